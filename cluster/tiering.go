@@ -16,6 +16,7 @@ func (m *Member) startTiering() error {
 	return m.tiering.Start(m.system, tiering.Ports{
 		Self: m.id.member, Log: m.reader, Objects: m.objects, Logger: m.config.Logger, Jobs: m.memory.Plan.Uploads(),
 		Now: m.config.Now, Ahead: m.clocks.ahead, Table: m.table.Load, Nodes: m.tieringNodes, Ask: awaitReply,
+		HasStream: m.directory.streams.InUse,
 		Replicas: func(yield func(tiering.Replica) bool) {
 			for _, p := range m.directory.here.Load().byID {
 				ref := p.ref.Load()

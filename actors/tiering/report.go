@@ -33,8 +33,13 @@ func (s *scheduler) publish() {
 			next.report.Waiting++
 			cause = cmp.Or(cause, status.Err)
 		}
+		if v := p.view(); v != nil && v.Earliest() < v.LogStart && s.p.HasStream(tp) {
+			next.report.Streams++
+		}
 	}
-	next.report.Probe, next.report.Problem = s.probe.written, s.describe(now, cmp.Or(cause, s.topics.err))
+	cause = cmp.Or(cause, s.topics.err)
+	next.report.Probe, next.report.Problem = s.probe.written, s.describe(now, cause)
+	next.report.InLog = next.report.Problem != "" && fault.CodeOf(cause) != fault.StorageError
 	s.published.Store(next)
 }
 

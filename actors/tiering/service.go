@@ -48,6 +48,9 @@ type Ports struct {
 	Nodes    func() placement.Nodes // the last reports of the other nodes
 	Replicas iter.Seq[Replica]
 
+	// HasStream reports whether a partition that this node leads is used as a stream, or has queues.
+	HasStream func(record.TopicPartition) bool
+
 	// Ask sends a request to a replica. Unlike the others, it blocks until the response has come or ctx ends.
 	Ask func(ctx context.Context, to actors.Ref, deadline time.Time, request any) (partition.Reply, error)
 }

@@ -87,6 +87,8 @@ type Config struct {
 
 	// Probe asks a member, this one too, how it is at this moment. done runs exactly once. Nil: only the controller is asked.
 	Probe func(m record.MemberID, p controller.Probe, deadline time.Time, done func(controller.Probed, error))
+	// CheckStore asks the object store of tiered topics whether it answers. done runs exactly once, within timeout. May be nil.
+	CheckStore func(timeout time.Duration, done func(error))
 
 	// Serves reports whether readers may be sent to a replica on another member. Nil: to none.
 	Serves func(placement.Replica) bool

@@ -131,6 +131,9 @@ func blockedOf(t *placement.Table, blocked []placement.Blocked) []Move {
 	moves := make([]controller.MoveState, len(blocked))
 	for i, b := range blocked {
 		moves[i] = controller.MoveState{Partition: b.Partition, From: []record.MemberID{b.Member}, Reason: b.Reason, Waits: b.Why}
+		if b.To != 0 {
+			moves[i].To = []record.MemberID{b.To}
+		}
 	}
 	return movesOf(t, moves)
 }

@@ -23,6 +23,10 @@ type Overview struct {
 
 	Offline, UnderReplicated, Damaged, Moving int // partitions
 	Lost                                      int // damaged partitions without an intact replica
+	Unwritable                                int // partitions with a leader, and too few nodes that can store a write
+
+	// StoreProblem is why the object store has not answered this node just now. It is asked only if streams depend on it.
+	StoreProblem string
 
 	Restoring Topics             `json:",omitzero"` // they serve nothing yet, and are in no other count
 	Fragile   Topics             // topics that one node failure would stop, even with all nodes healthy
@@ -83,6 +87,10 @@ type MemberState struct {
 
 	Critical      int           // partitions that accept no writes without it
 	FirstCritical PartitionName // the first of those
+
+	Offline    int // partitions without a leader of which it has a replica
+	Unwritable int // partitions that take no writes, and for which it stores none
+	Behind     int // partitions in which its replica does not keep up
 }
 
 // PartitionState describes a partition that is offline, under-replicated, damaged or being moved.
@@ -99,6 +107,7 @@ type PartitionState struct {
 const (
 	controllerTimeout = 2 * time.Second
 	probeTimeout      = time.Second
+	storeTimeout      = 2 * time.Second // of the object store
 )
 
 // Overview implements Port. It probes each node in addition to querying the controller, because a node that has just died still
@@ -109,8 +118,23 @@ func (b *Broker) Overview(who Who, deadline time.Time, done func(Overview)) {
 	}
 	ask(b, within(controllerTimeout), controller.ListMembers{}, func(heard controller.MembersListed, err error) {
 		b.probeAll(b.Table().MembersByID(), controller.Probe{}, within(probeTimeout), func(probed map[record.MemberID]probed) {
-			done(b.overview(who, heard, err, probed))
+			b.checkStore(b.overview(who, heard, err, probed), done)
 		})
+	})
+}
+
+// checkStore completes an Overview with the state of the object store, if a change of leader could stall streams.
+func (b *Broker) checkStore(o Overview, done func(Overview)) {
+	leadsTieredStreams := func(is MemberState) bool { return is.Report != nil && is.Report.Tiering.Streams > 0 }
+	if b.c.CheckStore == nil || len(o.Members) < 2 || !slices.ContainsFunc(o.States, leadsTieredStreams) {
+		done(o)
+		return
+	}
+	b.c.CheckStore(storeTimeout, func(err error) {
+		if err != nil {
+			o.StoreProblem = err.Error()
+		}
+		done(o)
 	})
 }
 
@@ -239,6 +263,9 @@ func (s *overviewBuilder) topic(t *placement.Topic, leaderOf func(record.TopicPa
 		need := max(len(voters)/2+1, min(t.Config.MinInsync, len(voters)))
 		fragile, oneRack = fragile || need == len(voters) && !is.Moving, oneRack || s.t.InOneRack(placement.MembersOf(p.Wished()))
 		s.replicas(&is, p, voters, inSync, need)
+		if is.Leader != 0 {
+			s.countUnwritable(voters, need)
+		}
 		s.Partitions++
 		if s.states[is.Leader] != nil {
 			s.states[is.Leader].Leads++
@@ -289,7 +316,25 @@ func (s *overviewBuilder) replicas(
 	}
 }
 
-// Count adds a partition to the counts if it is unhealthy.
+// countUnwritable counts a partition if fewer than need of its voters' nodes can store a write. A replica that only lags does not count
+// against it: writes wait for that one.
+func (s *overviewBuilder) countUnwritable(voters []placement.Replica, need int) {
+	var unable []record.MemberID
+	for _, r := range voters {
+		if !s.stores(r.Member) {
+			unable = append(unable, r.Member)
+		}
+	}
+	if len(voters)-len(unable) >= need {
+		return
+	}
+	s.Unwritable++
+	for _, m := range unable {
+		s.states[m].Unwritable++
+	}
+}
+
+// Count adds a partition to the counts if it is unhealthy. Members and States must be complete.
 func (o *Overview) Count(is PartitionState) {
 	if len(is.Damaged) > 0 && len(is.Damaged) >= len(is.Replicas) {
 		o.Lost++
@@ -304,10 +349,18 @@ func (o *Overview) Count(is PartitionState) {
 			troubled = true
 		}
 	}
-	if troubled {
-		o.InTrouble++
-		if o.InTrouble <= maxTroubled {
-			o.Troubled = append(o.Troubled, is)
+	if !troubled {
+		return
+	}
+	if o.InTrouble++; o.InTrouble <= maxTroubled {
+		o.Troubled = append(o.Troubled, is)
+	}
+	for i, m := range o.Members {
+		if is.Leader == 0 && slices.Contains(is.Replicas, m.ID) {
+			o.States[i].Offline++
+		}
+		if slices.Contains(is.Behind, m.ID) {
+			o.States[i].Behind++
 		}
 	}
 }

@@ -29,6 +29,9 @@ type Check struct {
 	Says, Remedy string
 }
 
+// BeforeRemedy separates a finding from its remedy where both are in one line, as in /readyz. Doctor splits the line there.
+const BeforeRemedy = "; remedy: "
+
 // Worst is the level of a cluster with these checks.
 func Worst(checks []Check) (worst Level) {
 	for _, c := range checks {
@@ -40,14 +43,19 @@ func Worst(checks []Check) (worst Level) {
 // Judge runs all health checks on a cluster, and returns both the passed and the failed ones.
 func Judge(o broker.Overview) []Check {
 	j := &checker{Overview: o}
-	j.metadata()
 	j.members()
+	ofNodes := len(j.checks)
+	j.metadata()
+	j.checks = slices.Concat(j.checks[ofNodes:], j.checks[:ofNodes]) // the metadata is shown first, and judged after its causes
 	j.partitions()
+	j.objectStore()
+	j.tieredLogs()
 	j.placement()
 	j.moves()
+	j.backup()
 	j.upgrade()
 	j.reserve()
-	return j.checks
+	return j.result()
 }
 
 // Needed returns the reasons why a node must not be stopped now; none if everything stays writable without it.
@@ -75,56 +83,43 @@ func Needed(o broker.Overview, id record.MemberID) (reasons []string) {
 	if o.Cut[0] != 0 && !slices.Contains(o.Cut[:], id) {
 		reasons = append(reasons, fmt.Sprintf("nodes %d and %d do not reach each other", o.Cut[0], o.Cut[1]))
 	}
+	for _, risk := range []string{j.streamsAtRisk(at), j.clientsAtRisk(at)} {
+		if risk != "" {
+			reasons = append(reasons, risk)
+		}
+	}
 	return reasons
 }
 
 // checker accumulates the checks of one cluster.
 type checker struct {
 	broker.Overview
-	checks []Check
+	checks []*Check
+
+	// Findings that explain others; see causes.go. The single ones are nil if there is none.
+	causes           []*cause
+	fullDisks        *cause
+	freeSpace, store *Check
+	lowOnSpace       []record.MemberID // the nodes of freeSpace that are not full
 }
 
-func (j *checker) say(level Level, name, remedy, format string, args ...any) {
-	j.checks = append(j.checks, Check{Name: name, Level: level, Says: fmt.Sprintf(format, args...), Remedy: remedy})
+func (j *checker) say(level Level, name, remedy, format string, args ...any) *Check {
+	c := &Check{Name: name, Level: level, Says: fmt.Sprintf(format, args...), Remedy: remedy}
+	j.checks = append(j.checks, c)
+	return c
 }
 
-func (j *checker) led() bool { return j.Controller != 0 && j.Err == nil }
-
-// quorum lists the voters of the metadata log, and those that are in sync.
-func (j *checker) quorum() (voters, inSync []record.MemberID) {
-	for i, is := range j.States {
-		if is.Votes {
-			voters = append(voters, j.Members[i].ID)
-		}
-		if is.InSync {
-			inSync = append(inSync, j.Members[i].ID)
-		}
+func (j *checker) result() []Check {
+	all := make([]Check, len(j.checks))
+	for i, c := range j.checks {
+		all[i] = *c
 	}
-	return voters, inSync
-}
-
-func (j *checker) metadata() {
-	voters, inSync := j.quorum()
-	switch {
-	case !j.led():
-		j.say(Bad, "metadata", "start nodes until more than half of them are there; if they are gone for good: millstream recover",
-			"no node leads the metadata: topics cannot change, and it is unknown which nodes are up")
-	case len(j.Members) < 2 || len(voters) == 0:
-		j.say(Well, "metadata", "", "node %d leads it", j.Controller)
-	case len(voters) < 3:
-		j.say(Warning, "metadata", "add nodes until there are three", "node %d leads it and is its only voter", j.Controller)
-	case len(inSync)-1 <= len(voters)/2:
-		behind := slices.DeleteFunc(voters, func(m record.MemberID) bool { return slices.Contains(inSync, m) })
-		j.say(Warning, "metadata", "start them, or replace those that are gone for good",
-			"node %d leads it, and it has no voter to spare: missing %s", j.Controller, nodes(behind))
-	default:
-		j.say(Well, "metadata", "", "node %d leads it, and %d of %d voters keep up", j.Controller, len(inSync), len(voters))
-	}
+	return all
 }
 
 // reserve upholds the package's invariant: it warns if a node cannot be spared and the other checks have missed that.
 func (j *checker) reserve() {
-	if len(j.Members) < 2 || Worst(j.checks) != Well {
+	if len(j.Members) < 2 || Worst(j.result()) != Well {
 		return
 	}
 	for _, m := range j.Members {

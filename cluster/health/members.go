@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 	"time"
 
@@ -10,11 +11,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// The thresholds of the checks.
-const (
-	maxSkew = time.Second // clock skew, including the latency of the message that reports it
-	minFree = 1 << 30
-)
+// maxSkew bounds the clock skew, including the latency of the message that reports it.
+const maxSkew = time.Second
 
 // Presence returns the state of the node at an index of Members: "here", "silent", "away" or "unknown".
 func Presence(o broker.Overview, at int) string {
@@ -32,6 +30,24 @@ func Presence(o broker.Overview, at int) string {
 		return "unknown" // the controller has only just taken over
 	}
 	return "here"
+}
+
+// responds reports whether what is known of the node at an index of Members is current. That holds without a controller too, if the node
+// has answered the probe.
+func (j *checker) responds(at int) bool {
+	presence := Presence(j.Overview, at)
+	return presence == "here" || presence == "unknown" && !j.Members[at].Away && !j.States[at].Unanswered
+}
+
+// reports yields the reports of the nodes that respond, by ascending id.
+func (j *checker) reports() iter.Seq2[record.MemberID, *placement.Report] {
+	return func(yield func(record.MemberID, *placement.Report) bool) {
+		for i, m := range j.Members {
+			if r := j.States[i].Report; r != nil && j.responds(i) && !yield(m.ID, r) {
+				return
+			}
+		}
+	}
 }
 
 func (j *checker) members() {
@@ -52,8 +68,11 @@ func (j *checker) members() {
 		j.say(Warning, "members", "look again in a moment", "node %d has not heard of %s since it leads the metadata", j.Controller,
 			nodes(unheard))
 	}
+	j.space()
+	j.clients()
 	if j.Cut[0] != 0 {
-		j.say(Warning, "links", "look at the network between them", "nodes %d and %d do not reach each other", j.Cut[0], j.Cut[1])
+		c := j.say(Warning, "links", "look at the network between them", "nodes %d and %d do not reach each other", j.Cut[0], j.Cut[1])
+		j.explains(c, j.Cut[:]...)
 	}
 	if len(j.checks) == before && there == len(j.Members) {
 		j.say(Well, "members", "", "%s, all there", count(there, "node"))
@@ -66,14 +85,17 @@ func (j *checker) absent(m *broker.Member, is broker.MemberState, presence strin
 	}
 	switch {
 	case m.State == broker.Leaving:
-		j.say(Warning, "members", "millstream cluster balance status", "node %d is %s and being removed; it still has %s", m.ID, presence,
-			count(is.Replicas, "replica"))
+		c := j.say(Warning, "members", "millstream cluster balance status", "node %d is %s and being removed; it still has %s", m.ID,
+			presence, count(is.Replicas, "replica"))
+		j.explains(c, m.ID).ifLeaderless = leaderlessRemedy
 	case is.Replicas == 0 && !is.Votes:
 		j.say(Well, "members", fmt.Sprintf("if it is gone for good: millstream cluster remove %d", m.ID), "node %d is %s, and keeps nothing",
 			m.ID, presence)
 	default:
-		j.say(Warning, "members", fmt.Sprintf("start it again; if it is gone for good: millstream cluster replace %d", m.ID),
-			"node %d is %s; it keeps %s", m.ID, presence, count(is.Replicas, "replica"))
+		const restart = "start it again; if it is gone for good: "
+		replace := fmt.Sprintf("millstream cluster replace %d", m.ID)
+		c := j.say(Warning, "members", restart+replace, "node %d is %s; it keeps %s", m.ID, presence, count(is.Replicas, "replica"))
+		j.explains(c, m.ID).ifLeaderless = restart + "millstream topic recover TOPIC/N, and then " + replace
 	}
 }
 
@@ -85,17 +107,15 @@ func (j *checker) present(m *broker.Member, is broker.MemberState) {
 	case broker.Leaving:
 		j.say(Well, "members", "", "node %d is being removed; it still has %s", m.ID, count(is.Replicas, "replica"))
 	}
-	if is.FreeBytes >= 0 && is.FreeBytes < minFree {
-		j.say(Warning, "free space", "free space on its volume", "node %d takes %dMiB more, then no writes", m.ID, is.FreeBytes>>20)
-	}
 	if is.Ahead.Abs() > maxSkew {
 		j.say(Warning, "clock", "timedatectl set-ntp true", "the clock of node %d differs from that of node %d by %s", m.ID, j.Controller,
 			is.Ahead.Abs().Round(time.Millisecond))
 	}
 	if is.Report != nil {
 		j.disk(m, *is.Report)
-		j.uploads(m, is.Report.Tiering)
-		j.remoteReads(m, *is.Report)
+	}
+	if is.Report != nil && is.Report.Stopping {
+		j.explains(j.say(Warning, "members", "start it again when it has stopped", "node %d is stopping", m.ID), m.ID)
 	}
 }
 
@@ -104,11 +124,11 @@ func (j *checker) disk(m *broker.Member, r placement.Report) {
 	if len(j.Members) < 2 {
 		level, remedy = Bad, "ask millstream doctor"
 	}
-	if r.Stalled >= placement.Stall {
-		j.say(level, "disk", "look at its disk", "the disk of node %d has not finished a write for %s", m.ID, r.Stalled.Round(time.Second))
-	}
 	if r.Broken != "" {
-		j.say(level, "disk", "look at its disk, and restart it; or else "+remedy, "node %d: %s", m.ID, r.Broken)
+		j.explains(j.say(level, "disk", "look at its disk, and restart it; or else "+remedy, "node %d: %s", m.ID, r.Broken), m.ID)
+	} else if r.Stalled >= placement.Stall {
+		c := j.say(level, "disk", "look at its disk", "the disk of node %d has not finished a write for %s", m.ID, r.Stalled.Round(time.Second))
+		j.explains(c, m.ID)
 	}
 	if slices.Contains(r.Damaged, m.Metadata) {
 		j.say(Warning, "damage", remedy, "the metadata log of node %d is damaged", m.ID)

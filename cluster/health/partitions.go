@@ -1,7 +1,7 @@
 package health
 
 import (
-	"fmt"
+	"cmp"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/record"
@@ -21,21 +21,63 @@ func on(members []record.MemberID) (string, bool) {
 	return " (" + nodes(members) + ")", len(members) > 0
 }
 
-func (j *checker) partitions() {
-	if j.Offline > 0 {
-		names := j.named(func(p broker.PartitionState) (string, bool) { return "", p.Leader == 0 })
-		j.say(Bad, "leaders", "start the nodes that keep them; if most are gone for good: millstream topic recover TOPIC/N",
-			"%s without a leader%s", count(j.Offline, "partition"), some(names, j.Offline))
-	} else {
-		j.say(Well, "leaders", "", "%s, each with a leader", count(j.Partitions, "partition"))
+const leaderlessRemedy = "start the nodes that keep them; if most are gone for good: millstream topic recover TOPIC/N"
+
+func offlineOn(is broker.MemberState) int    { return is.Offline }
+func unwritableOn(is broker.MemberState) int { return is.Unwritable }
+func behindOn(is broker.MemberState) int     { return is.Behind }
+
+// consequences appends the partitions that a cause affects to its line, and returns how many have no leader, and how many take no writes.
+func (j *checker) consequences(c *cause) (offline, unwritable int) {
+	offline, unwritable = j.share(c.nodes, j.Offline, offlineOn), j.share(c.nodes, j.Unwritable, unwritableOn)
+	if offline > 0 {
+		names := j.named(func(p broker.PartitionState) (string, bool) { return "", p.Leader == 0 && overlap(p.Replicas, c.nodes) })
+		c.fold(Bad, "%s without a leader%s", count(offline, "partition"), some(names, offline))
+		c.Remedy = cmp.Or(c.ifLeaderless, c.Remedy)
 	}
-	if j.UnderReplicated > 0 {
-		names := j.named(func(p broker.PartitionState) (string, bool) { return on(p.Behind) })
-		j.say(Warning, "replicas", "they catch up by themselves once their nodes are there", "%s with replicas that do not keep up%s",
-			count(j.UnderReplicated, "partition"), some(names, j.UnderReplicated))
-	} else if j.Offline == 0 {
+	if unwritable > 0 {
+		c.fold(Bad, "writes fail in %s", count(unwritable, "partition"))
+	}
+	if behind := j.share(c.nodes, j.UnderReplicated, behindOn); behind > unwritable {
+		names := j.named(func(p broker.PartitionState) (string, bool) { return "", overlap(p.Behind, c.nodes) })
+		c.fold(Warning, "%s with replicas that do not keep up%s", count(behind, "partition"), some(names, behind))
+	}
+	return offline, unwritable
+}
+
+// lagging reports the replicas that do not keep up although nothing is wrong with their nodes.
+func (j *checker) lagging() {
+	total := j.UnderReplicated
+	if len(j.causes) > 0 {
+		total = j.share(j.unexplained(j.allNodes()), total, behindOn)
+	}
+	if total > 0 {
+		names := j.named(func(p broker.PartitionState) (string, bool) { return on(j.unexplained(p.Behind)) })
+		j.say(Warning, "replicas", "they catch up by themselves", "%s with replicas that do not keep up%s", count(total, "partition"),
+			some(names, total))
+	} else if j.Offline+j.UnderReplicated == 0 {
 		j.say(Well, "replicas", "", "all keep up")
 	}
+}
+
+func (j *checker) partitions() {
+	offline, unwritable := j.Offline, j.Unwritable // that no cause explains
+	for _, c := range j.causes {
+		itsOffline, itsUnwritable := j.consequences(c)
+		offline, unwritable = offline-itsOffline, unwritable-itsUnwritable
+	}
+	if offline > 0 {
+		names := j.named(func(p broker.PartitionState) (string, bool) {
+			return "", p.Leader == 0 && j.causeOf(p.Replicas...) == nil
+		})
+		j.say(Bad, "leaders", leaderlessRemedy, "%s without a leader%s", count(offline, "partition"), some(names, offline))
+	} else if j.Offline == 0 {
+		j.say(Well, "leaders", "", "%s, each with a leader", count(j.Partitions, "partition"))
+	}
+	if unwritable > 0 {
+		j.say(Bad, "writes", "look again in a moment", "writes fail in %s: too few of their nodes are there", count(unwritable, "partition"))
+	}
+	j.lagging()
 	if r := j.Restoring; r.Total > 0 {
 		j.say(Warning, "restore", "if it was interrupted, run millstream backup restore --topic again, or delete the topic",
 			"%s being restored%s", count(r.Total, "topic"), some(r.Names, r.Total))
@@ -69,33 +111,5 @@ func (j *checker) placement() {
 	if r := j.OneRack; r.Total > 0 {
 		j.say(Warning, "racks", "with three racks or more the balancer spreads them: millstream cluster balance status",
 			"%s with the majority of a partition in one rack%s", count(r.Total, "topic"), some(r.Names, r.Total))
-	}
-}
-
-func (j *checker) moves() {
-	if j.Moving > 0 {
-		names := j.named(func(p broker.PartitionState) (string, bool) { return "", p.Moving })
-		j.say(Well, "moves", "", "%s on the way to other nodes%s", count(j.Moving, "partition"), some(names, j.Moving))
-	}
-	for _, stuck := range []struct {
-		moves []broker.Move
-		total int
-		what  string
-	}{{j.Stalled, j.StalledTotal, "without progress"}, {j.Blocked, j.BlockedTotal, "that cannot begin"}} {
-		var first []string
-		for _, m := range stuck.moves[:min(len(stuck.moves), 1)] {
-			first = append(first, fmt.Sprintf("%s (%s)", nameOf(m.PartitionName), m.Waits))
-		}
-		if stuck.total > 0 {
-			j.say(Warning, "moves", "millstream cluster balance status", "%s %s%s", count(stuck.total, "move"), stuck.what, some(first, stuck.total))
-		}
-	}
-	switch {
-	case len(j.Members) < 2 || j.Earlier:
-	case j.Balancer.Mode == broker.LeadersOnly:
-		j.say(Well, "balancer", "millstream cluster balance resume --dry-run",
-			"it moves only leaders, and replaces no node that is away: an earlier release founded this cluster")
-	case j.Balancer.Mode == broker.Paused:
-		j.say(Well, "balancer", "millstream cluster balance resume", "it is paused, and replaces no node that is away")
 	}
 }

@@ -66,7 +66,7 @@ func TestDevNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	says(`node 2 has (gone)`)
-	contains("not keep up")(t, harness.Bash(t, env, "until millstream cluster health | grep -F 't/0 (node 2)'; do :; done"))
+	contains("not keep up")(t, harness.Bash(t, env, "until millstream cluster health | grep 'node 2 is .*not keep up.*t/0'; do :; done"))
 	again, err := strconv.Atoi(says(`node 2 is back after .*: kill -9 (\d+)`))
 	if err != nil {
 		t.Fatal(err)

@@ -97,5 +97,5 @@ func TestAnotherMemberIsGone(t *testing.T) {
 	b.sees("td", "down since")
 	b.sees("#status", "needs attention")
 	b.press("Health")
-	b.sees(".findings", "down since")
+	b.sees(".findings li:only-child", "it keeps") // one cause is one line
 }

@@ -55,7 +55,7 @@ func TestOutage(t *testing.T) {
 		h.writeRound(t, n.client.ProduceAsync, true)
 		expect(h.all[before:])
 	}
-	n.awaitHealth(t, `"health":"warn"`, "remote reads", "not uploaded", b.url)
+	n.awaitHealth(t, `"health":"bad"`, "remote reads fail", "not uploaded", b.url)
 	logs, err := n.client.DescribeLogs(limited(t), "old")
 	if err != nil || logs[0].Start != 0 || logs[0].NewestMs != h.timestampMs(146) {
 		t.Errorf("description during the outage: %+v (%v)", logs, err)

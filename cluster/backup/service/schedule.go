@@ -73,6 +73,7 @@ func (s *Service) schedule() {
 			continue
 		}
 		made, err := s.Create(s.life, backup.Options{})
+		s.noteScheduled(err)
 		if err != nil || s.Config.Interval > s.Now().Sub(made.Time) && s.due() { // also if its time was not recorded
 			delay = afterFailure.Next(delay)
 			continue

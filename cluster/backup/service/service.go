@@ -50,6 +50,9 @@ type Service struct {
 	failures atomic.Int64
 	activity localActivity
 
+	started   time.Time
+	failedRun atomic.Pointer[failedRun] // nil unless the last scheduled backup has failed
+
 	mu       sync.Mutex // also orders running.Go before Close
 	sessions map[kind]*session
 	uploaded map[record.TopicPartition]uploadedLog
@@ -59,7 +62,7 @@ var errClosing = fault.New(fault.Closing, "the node is shutting down").WithHint(
 
 // Start offers the service to the other nodes, and starts the schedule if there is one.
 func Start(p Ports) *Service {
-	s := &Service{Ports: p, sessions: map[kind]*session{}, uploaded: map[record.TopicPartition]uploadedLog{}}
+	s := &Service{Ports: p, started: p.Now(), sessions: map[kind]*session{}, uploaded: map[record.TopicPartition]uploadedLog{}}
 	s.life, s.stop = context.WithCancelCause(context.Background())
 	p.Nodes.Offer(requestName, s.serve)
 	p.Nodes.Offer(activityName, func(context.Context, []byte) ([]byte, error) { return json.Marshal(s.activity.snapshot()) })

@@ -88,6 +88,19 @@ func (h *Host) Stream(tp record.TopicPartition) (actors.Ref, error) {
 	return h.activate(p, term)
 }
 
+// InUse reports whether a partition that this node leads has subjects bound to it, or a running stream.
+func (h *Host) InUse(tp record.TopicPartition) bool {
+	if t := h.c.Table().ByID[tp.Topic]; t != nil && t.Config.Stream != nil {
+		return true
+	}
+	p := h.c.Replicas().Serving(tp)
+	if p == nil {
+		return false
+	}
+	_, running := h.c.System.Lookup(streamactor.KindName, replica.Name(p.ID()))
+	return running
+}
+
 // activate returns the actor of a stream, and starts one if there is none. An actor of an older term is replaced.
 func (h *Host) activate(p broker.LocalReplica, term uint64) (actors.Ref, error) {
 	name := replica.Name(p.ID())

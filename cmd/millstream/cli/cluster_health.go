@@ -86,6 +86,7 @@ func withHealthChecks(s client.ClusterState) client.ClusterState {
 	for _, p := range s.Troubled {
 		o.Count(broker.PartitionState{
 			PartitionName: broker.PartitionName{Topic: p.Topic, Partition: p.Partition}, Leader: p.Leader, Behind: p.Behind, Moving: p.Moving,
+			Replicas: p.Replicas,
 		})
 	}
 	s.Members = slices.Clone(s.Members)

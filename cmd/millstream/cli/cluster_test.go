@@ -97,7 +97,8 @@ func TestClusterHealth(t *testing.T) {
 		}},
 		{"two are gone", doctorBad, func(s *client.ClusterState) {
 			s.Controller, s.ControllerErr = 0, fault.New(fault.NotController, "nobody")
-			s.Troubled = []client.PartitionState{{Topic: "t"}, {Topic: "t", Partition: 1}}
+			all := []record.MemberID{1, 2, 3}
+			s.Troubled = []client.PartitionState{{Topic: "t", Replicas: all}, {Topic: "t", Partition: 1, Replicas: all}}
 		}},
 	} {
 		var out bytes.Buffer

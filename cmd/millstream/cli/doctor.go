@@ -14,6 +14,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/health"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -314,7 +315,7 @@ func (e *examination) damaged(all []cluster.DamagedRange, writable func(cluster.
 func (e *examination) space(free int64) {
 	const mend = "make room on the volume, or: millstream topic alter NAME --config retention.ms=MS"
 	switch {
-	case free <= 0:
+	case free < health.FullBelow:
 		e.bad("free space", mend, "the volume is full: writes are refused")
 	case free < 1<<30:
 		e.warn("free space", mend, "%d MiB may be written before writes are refused", free>>20)

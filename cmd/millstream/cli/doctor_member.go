@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/health"
 )
 
 // doctorPatience bounds one question to a member.
@@ -92,10 +94,21 @@ func (e *examination) wellbeing(code int, health string) {
 		e.bad("ready", "look at its log", "readiness is not told: %v", err)
 	case code != http.StatusOK:
 		reasons, _, _ := strings.Cut(ready, "\nnote:")
-		e.bad("ready", "", "%s", reasons)
+		e.unready(reasons)
 	default:
 		e.ok("ready", "it serves all that lives on it")
 	}
+}
+
+// unready reports the reasons of /readyz as one finding, with the first remedy among them.
+func (e *examination) unready(reasons string) {
+	var all []string
+	first := ""
+	for line := range strings.Lines(reasons) {
+		says, remedy, _ := strings.Cut(strings.TrimSpace(line), health.BeforeRemedy)
+		all, first = append(all, says), cmp.Or(first, remedy)
+	}
+	e.bad("ready", first, "%s", strings.Join(all, "; "))
 }
 
 // counted judges what the member counts.

@@ -14,14 +14,16 @@ import (
 const fullShare = `{"limit_bytes":402653184,"shares":[{"name":"responses","limit_bytes":50331648,"used_bytes":37748736,"waiting":3,
 	"holders":[{"name":"User:ann","bytes":37748736}]}]}`
 
+// wellNode has the responses of a node with which nothing is wrong, by path.
+var wellNode = map[string]string{
+	"/healthz": "ok", "/readyz": "ready", "/damage": "{}",
+	"/metrics": "millstream_store_free_bytes 5e10\nprocess_max_fds 65536\n",
+}
+
 // Goal: over a connection, doctor judges each finding and says what mends it. Method: doors of the test's
 // own that tell one wrong thing each, and one that tells none.
 func TestDoctorOverAConnection(t *testing.T) {
 	t.Parallel()
-	well := map[string]string{
-		"/healthz": "ok", "/readyz": "ready", "/damage": "{}",
-		"/metrics": "millstream_store_free_bytes 5e10\nprocess_max_fds 65536\n",
-	}
 	for name, test := range map[string]struct {
 		change map[string]string
 		codes  map[string]int
@@ -32,17 +34,19 @@ func TestDoctorOverAConnection(t *testing.T) {
 	}{
 		"well":      {want: "ok    ready"},
 		"not alive": {codes: map[string]int{"/healthz": 503}, code: 2, want: "bad   member", mend: "restart it"},
-		"not ready": {codes: map[string]int{"/readyz": 503}, change: map[string]string{"/readyz": "3 partitions have no leader"},
-			code: 2, want: "3 partitions have no leader"},
+		"not ready": {codes: map[string]int{"/readyz": 503}, change: map[string]string{"/readyz": "no slot; remedy: close some\nno leader"},
+			code: 2, want: "bad   ready         no slot; no leader\n", mend: "mend: close some\n"},
+		"backup": {change: map[string]string{"/healthz": "ok\nnote: backup: 9 have failed; remedy: repair that"}, code: 1,
+			want: "warn  backup        9 have failed\n", mend: "mend: repair that"},
 		"full": {change: map[string]string{"/metrics": "millstream_store_free_bytes 0\nprocess_max_fds 65536\n"}, code: 2,
 			want: "the volume is full", mend: "make room"},
-		"slow disk": {change: map[string]string{"/metrics": well["/metrics"] + "millstream_engine_slow_groups_total{class=\"long\"} 3\n"},
+		"slow disk": {change: map[string]string{"/metrics": wellNode["/metrics"] + "millstream_engine_slow_groups_total{class=\"long\"} 3\n"},
 			code: 1, want: "a second or more for 3 of", mend: "iostat"},
 		"few files": {change: map[string]string{"/metrics": "millstream_store_free_bytes 5e10\nprocess_max_fds 256\n"}, code: 1,
 			want: "may open 256 files", mend: "ulimit"},
 		"memory":   {change: map[string]string{"/api/v1/nodes/self/memory": fullShare}, code: 1, want: "(User:ann 36", mend: "quota"},
 		"too much": {change: map[string]string{"/api/v1/nodes/self/memory": `{"overcommitted":true}`}, code: 1, want: "exceed", mend: "lower"},
-		"faults": {change: map[string]string{"/metrics": well["/metrics"] + "millstream_kafka_handler_panics_total 2\n"}, code: 1,
+		"faults": {change: map[string]string{"/metrics": wellNode["/metrics"] + "millstream_kafka_handler_panics_total 2\n"}, code: 1,
 			want: "2 requests and 0 actors met a fault", mend: "panic"},
 		"clock ahead":  {clock: time.Hour, code: 1, want: "ahead of the one here", mend: "set-ntp"},
 		"clock behind": {clock: -time.Minute, code: 1, want: "behind the one here", mend: "set-ntp"},
@@ -65,7 +69,7 @@ func TestDoctorOverAConnection(t *testing.T) {
 			s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				text, ok := test.change[r.URL.Path]
 				if !ok {
-					text = well[r.URL.Path]
+					text = wellNode[r.URL.Path]
 				}
 				w.Header().Set("Date", time.Now().Add(test.clock).UTC().Format(http.TimeFormat))
 				if code := test.codes[r.URL.Path]; code != 0 {

@@ -18,14 +18,25 @@ export function appFailure({failed, state}) {
 }
 
 /**
+ * The findings about nodes and partitions, one for each cause. Those of `cluster health` have the consequences folded in. The feed's own
+ * say the same in other words, and a few seconds earlier, so they are shown only until then.
+ * @param {import('./live.js').State} state
+ */
+function ofCluster(state) {
+  const {reasons = [], warnings = []} = state.health;
+  const down = all(state.members).filter(m => !m.up)
+    .map(m => `Node ${m.name} is down${m.gone_since_ms ? ` since ${clock(m.gone_since_ms)}` : ''}`);
+  return [warnings, down, reasons].find(lines => lines.length > 0) ?? [];
+}
+
+/**
  * @param {import('./live.js').State} state
  * @returns {import('./dom.js').Child[]}
  */
 export function findings(state) {
-  const {reasons = [], warnings = [], damaged} = state.health;
+  const {damaged} = state.health;
   return [
-    ...reasons, ...warnings,
-    ...all(state.members).filter(m => !m.up).map(m => `Node ${m.name} is down${m.gone_since_ms ? ` since ${clock(m.gone_since_ms)}` : ''}`),
+    ...ofCluster(state),
     ...all(state.members).filter(m => m.up && m.error).map(m => `Node ${m.name} reports no metrics: ${m.error}`),
     damaged > 0 && `Damage in ${many(damaged, 'place')}: the console of each node lists its own`,
     ...all(state.apps).filter(appFailure).map(a => [link('app', a.name), `: ${appFailure(a)}`]),
