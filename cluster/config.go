@@ -245,6 +245,7 @@ type Config struct {
 	maxStoredIDs    int // likewise
 	taskPorts       func(task.Ports) task.Ports
 	network         network
+	probeInterval   time.Duration // 0: as usual
 }
 
 // DefaultLink is where a member that joins others listens for them, unless it is told otherwise.

@@ -1,9 +1,13 @@
 package cluster
 
 import (
+	"log/slog"
+
 	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/health"
+	"github.com/millstream-io/millstream/cluster/internal/memory"
+	"github.com/millstream-io/millstream/cluster/internal/probe"
 	"github.com/millstream-io/millstream/cluster/observe"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -25,10 +29,14 @@ func (m *Member) overviewNow() broker.Overview {
 // healthNow is the cluster's health for metrics.
 func (m *Member) healthNow() observe.Health {
 	o := m.overviewNow()
-	return observe.Health{
+	h := observe.Health{
 		Level: int(health.Worst(health.Judge(o))), Offline: o.Offline, UnderReplicated: o.UnderReplicated, Damaged: o.Damaged,
 		Moving: o.Moving, Stuck: o.StalledTotal + o.BlockedTotal,
 	}
+	for _, s := range m.probes.Statuses() {
+		h.Probes = append(h.Probes, observe.Probe{Name: s.Name, Failing: s.Problem != probe.Problem{}, Answered: s.Answered})
+	}
+	return h
 }
 
 // warnings is the cluster's health for the live feed. All viewers get the same, so it names no topic.
@@ -41,4 +49,36 @@ func (m *Member) warnings() (all []string) {
 		}
 	}
 	return all
+}
+
+// newProber watches the memory for which clients wait. The pools come before the listeners, which may fail for lack of it.
+func newProber(log *slog.Logger, b *memory.Budget) *probe.Prober {
+	p := probe.New(log)
+	p.AddPool("requests", b.Requests)
+	p.AddPool("responses", b.Responses)
+	return p
+}
+
+// backupReport is this node's view of the scheduled backups. Heartbeats begin before there is a schedule.
+func backupReport(m *Member) placement.BackupReport {
+	if !m.ready.Load() {
+		return placement.BackupReport{}
+	}
+	return m.backups.Report()
+}
+
+// backupNotes tells doctor of the cluster's backups at any node, although only the controller sees them fail.
+func backupNotes(m *Member) []string {
+	reports := []placement.BackupReport{backupReport(m)}
+	if m.ready.Load() && m.peers != nil {
+		for id, n := range m.peers.listed.Load().nodes {
+			if id != m.id.member && n.Silent < placement.Quiet {
+				reports = append(reports, n.Backup)
+			}
+		}
+	}
+	if c, found := health.Backup(reports); found {
+		return []string{c.Name + ": " + c.Says + health.BeforeRemedy + c.Remedy}
+	}
+	return nil
 }

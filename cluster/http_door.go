@@ -13,6 +13,8 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/http"
+	"github.com/millstream-io/millstream/cluster/health"
+	"github.com/millstream-io/millstream/cluster/internal/probe"
 	"github.com/millstream-io/millstream/cluster/internal/streams"
 	"github.com/millstream-io/millstream/cluster/observe"
 	"github.com/millstream-io/millstream/partition/placement"
@@ -54,11 +56,13 @@ func (m *Member) openHTTP() error {
 	port := m.portWhenReady()
 	o := http.Options{
 		Logger: m.config.Logger, Metrics: m.metrics.Handler(), Health: m.unhealthy, Ready: m.unready,
-		Notes: m.notes, Observer: m.metrics.HTTP(), DrainTimeout: closeTimeout, Security: m.protection.forListener("http"),
+		Observer: m.metrics.HTTP(), DrainTimeout: closeTimeout, Security: m.protection.forListener("http"),
 		MaxConnections: httpConnections(m.config), Hosts: m.config.HTTPHosts,
+		Notes:  func() []string { return append(m.notes(), backupNotes(m)...) },
 		Routes: func(mux *nethttp.ServeMux, who http.Who) { m.mountRoutes(mux, who, port) },
 	}
 	_ = m.lock.Note(httpNote + m.http.listens) // on a full disk HTTPDoorOf knows nothing, and that is all
+	o.Security = m.probes.AddListener(probe.HTTP, "", l, o.Security)
 	m.serve(m.http, "http", func(ctx context.Context) error { return http.Serve(ctx, l, port, o) })
 	return nil
 }
@@ -102,6 +106,9 @@ func (m *Member) unready(ctx context.Context) []string {
 		return append(reasons, "the member is closing")
 	case !m.ready.Load():
 		return append(reasons, "the member is starting: "+*m.stage.Load())
+	}
+	for _, p := range m.probes.Problems() {
+		reasons = append(reasons, p.Cause+health.BeforeRemedy+p.Remedy)
 	}
 	here := m.directory.here.Load()
 	if err := m.awaitPlaced(ctx, here.at[record.TopicPartition{}]); err != nil {

@@ -138,7 +138,7 @@ func TestMetricsMove(t *testing.T) {
 		}
 	}
 	for series, want := range map[string]float64{
-		"millstream_partition_log_end_offset" + where: -1, "millstream_kafka_opened_connections_total": 0,
+		"millstream_partition_log_end_offset" + where: -1, "millstream_kafka_payload_bytes_total": 0,
 		"millstream_member_topics": 0, "millstream_member_partitions": 1,
 	} {
 		awaitMetric(t, two, series, want)

@@ -9,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/grpc"
 	"github.com/millstream-io/millstream/cluster/gateway/kafka"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
+	"github.com/millstream-io/millstream/cluster/internal/probe"
 	"github.com/millstream-io/millstream/cluster/observe/loglevel"
 )
 
@@ -92,6 +93,7 @@ func (m *Member) serveKafka(d *door, l net.Listener, name string) {
 	if o.Observer == nil {
 		o.Observer = m.metrics.Kafka()
 	}
+	o.Security = m.probes.AddListener(probe.Kafka, name, l, o.Security)
 	m.serve(d, "kafka", func(ctx context.Context) error { return kafka.Serve(ctx, l, m.protection.guard(m.broker), o) })
 }
 
@@ -118,6 +120,7 @@ func (m *Member) openGRPC(l net.Listener) {
 		ReadBytes: m.config.RequestBytes / 4, Degraded: m.sampler.Degraded, Actors: m.calls, Workers: m.workerApps,
 		Observer: m.metrics.GRPC(), Memberships: m.memberships, Ready: m.unready, Security: m.protection.forListener("grpc"),
 	}
+	o.Security = m.probes.AddListener(probe.GRPC, "", l, o.Security)
 	m.serve(m.grpc, "grpc", func(ctx context.Context) error { return grpc.Serve(ctx, l, m.protection.guard(m.port()), o) })
 }
 

@@ -31,6 +31,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/cluster/internal/memory"
+	"github.com/millstream-io/millstream/cluster/internal/probe"
 	"github.com/millstream-io/millstream/cluster/membership"
 	"github.com/millstream-io/millstream/cluster/observe"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
@@ -114,6 +115,7 @@ type Member struct {
 	relay         *relay.Relay // inside cluster; nil: nobody can join
 	tiering       tiering.Service
 	protection    protection
+	probes        *probe.Prober // of its own listeners and memory
 
 	objects      objectstore.Store // of tiered topics; nil: there is none
 	remoteReader *remotelog.Reader // nil without objects
@@ -168,6 +170,7 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 	offerMetrics(m.fanout, m.metrics, m.jobReports, m.config.Now)
 	offerNodeReport(m.fanout, m.config, memoryReport(m))
 	m.sampler = sampler.New()
+	m.probes = newProber(m.config.Logger, m.memory)
 	starting, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	m.stopStart = stop
@@ -293,6 +296,7 @@ func (m *Member) startBackgroundWork() error {
 	m.startBackups()
 	m.jobService.Start()
 	m.sampler.Start(samplerConfig(m))
+	m.probes.Start(m.config.probeInterval)
 	return nil
 }
 
@@ -387,6 +391,7 @@ func (m *Member) closing() bool {
 const closeTimeout = 10 * time.Second
 
 func (m *Member) shutdown() error {
+	m.probes.Close()
 	m.backups.Close()
 	m.handOverAll()
 	m.postgres.drain() // before SQL stops, so that its clients are told to reconnect

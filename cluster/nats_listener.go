@@ -15,6 +15,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/nats/actorapi"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/jetstream"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
+	"github.com/millstream-io/millstream/cluster/internal/probe"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -88,6 +89,7 @@ func (m *Member) openNATS() error {
 	if m.config.AdvertisedNATS != "" {
 		o.Advertised = m.config.AdvertisedNATS
 	}
+	o.Security = m.probes.AddListener(probe.NATS, "", l, o.Security)
 	m.serve(m.nats, "nats", func(ctx context.Context) error {
 		nats.Serve(ctx, l, o)
 		return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/millstream-io/millstream/cluster/gateway/postgres"
+	"github.com/millstream-io/millstream/cluster/internal/probe"
 )
 
 // PostgresAddr is the "host:port" of the PostgreSQL listener, or empty if there is none.
@@ -20,6 +21,7 @@ func (m *Member) openPostgres() error {
 		Logger: m.config.Logger, Security: m.protection.forListener("postgres"), MemberBytes: m.inFlight, Observer: m.metrics.Postgres(),
 		MaxConnections: min(postgres.DefaultMaxConnections, openFiles()/4*3), // the log needs files too
 	}
+	o.Security = m.probes.AddListener(probe.Postgres, "", l, o.Security)
 	m.serve(m.postgres, "postgres", func(ctx context.Context) error {
 		postgres.Serve(ctx, l, m.sql, o)
 		return nil

@@ -111,6 +111,7 @@ func (m *Member) probed(p controller.Probe) controller.Probed {
 		r.Damaged, r.Failed = here.damaged()
 	}
 	m.reportRemoteReads(&r)
+	r.Unserved, r.Backup = m.probes.Problems(), backupReport(m)
 	a := controller.Probed{FreeBytes: m.store.Free(), Report: r}
 	if p.Log != nil {
 		a.Log = logState(here, *p.Log)

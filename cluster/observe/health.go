@@ -2,10 +2,19 @@ package observe
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Health is the state of the whole cluster as this node sees it. All fields except Level count partitions.
+// Health is the state of the whole cluster as this node sees it. The numbers other than Level count partitions.
 type Health struct {
 	Level                                            int // 0 healthy, 1 reduced fault tolerance, 2 something is unavailable
 	Offline, UnderReplicated, Damaged, Moving, Stuck int
+
+	Probes []Probe // of this node only
+}
+
+// Probe is the state of a listener or a share of the memory, which the node checks itself.
+type Probe struct {
+	Name     string
+	Failing  bool
+	Answered uint64
 }
 
 // The metrics of cluster health, and of disk monitoring.
@@ -21,9 +30,12 @@ var (
 	scrubbedBytes   = describe("millstream_store_scrubbed_bytes_total", "Bytes that the scrubber has verified.")
 	scrubbedAt      = describe("millstream_store_last_scrub_timestamp_seconds",
 		"When the scrubber last finished with all logs; omitted until then.")
+	probeFailing = describe("millstream_member_probe_failing",
+		"1 while a listener or a share of the memory does not serve clients, else 0.", "probe")
+	probeAnswers = describe("millstream_member_probe_answers_total", "Requests of the node itself that a listener has answered.", "probe")
 
 	healthMetrics = []*prometheus.Desc{
-		healthLevel, offline, underReplicated, damagedAnywhere, moving, stuck, stalled, scrubbedBytes, scrubbedAt,
+		healthLevel, offline, underReplicated, damagedAnywhere, moving, stuck, stalled, scrubbedBytes, scrubbedAt, probeFailing, probeAnswers,
 	}
 )
 
@@ -35,6 +47,12 @@ func (s sink) health(of Snapshot) {
 	s.gauge(damagedAnywhere, float64(h.Damaged))
 	s.gauge(moving, float64(h.Moving))
 	s.gauge(stuck, float64(h.Stuck))
+	for _, p := range h.Probes {
+		s.gauge(probeFailing, truth(p.Failing), p.Name)
+		if p.Answered > 0 { // a pool, and a listener that cannot be dialled, get no requests
+			s.counter(probeAnswers, p.Answered, p.Name)
+		}
+	}
 	s.gauge(stalled, of.StalledFor.Seconds())
 	s.counter(scrubbedBytes, of.ScrubbedBytes)
 	if of.ScrubbedMs > 0 {

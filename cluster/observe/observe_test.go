@@ -59,6 +59,7 @@ func busy(n int, o Options) *Metrics {
 		return Snapshot{
 			Started: true, Ready: true, Member: 3, Cluster: "c", Topics: 1, Partitions: partitionsOf("t", n),
 			LostClasses: []string{"long"}, DamagedRanges: n, States: statesOf(n),
+			Health: Health{Probes: []Probe{{Name: "kafka", Answered: 1}}},
 		}
 	}
 	m := New(o)
@@ -154,7 +155,7 @@ var (
 	units = "messages|calls|restarts|wipes|timeouts|jobs|info|seconds|bytes|answers|connections|panics|throttles|ready|topics|" +
 		"partitions|tasks|inputs|offset|epoch|leader|entries|batches|stalls|changes|records|resets|retries|steps|fenced|" +
 		"buckets|compactions|groups|lost|only|ranges|rows|gets|walks|applies|rests|wakes|databases|failures|subscriptions|transactions|" +
-		"queues|logins|operations|events|moves|health|statements"
+		"queues|logins|operations|events|moves|health|failing|statements"
 	ruleOfNames = regexp.MustCompile(`^millstream_(` + packages + `)_([a-z]+_)*(` + units + `)(_total)?$`)
 )
 
@@ -171,7 +172,7 @@ func breaches(f family) []string {
 	bad(strings.HasSuffix(f.help, ".") && len(f.help) > 10, "help is no sentence")
 	known := []string{
 		"api", "app", "call", "cause", "class", "cluster", "decision", "door", "file", "goversion", "kind", "limit", "node", "outcome",
-		"partition", "reason", "revision", "route", "status", "subtopology", "topic", "version",
+		"partition", "probe", "reason", "revision", "route", "status", "subtopology", "topic", "version",
 	}
 	for _, l := range f.labels {
 		bad(slices.Contains(known, l), "unknown label "+l)

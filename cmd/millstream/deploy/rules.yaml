@@ -34,6 +34,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not ready."
           description: "Its route /readyz shows what it is waiting for."
+      - alert: MillstreamClientsNotServed
+        expr: millstream_member_probe_failing == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not serve its clients: the probe {{ $labels.probe }} fails."
+          description: "Its route /readyz and millstream cluster health give the cause and a remedy."
       - alert: MillstreamPartitionsOffline
         expr: max by (job) (millstream_cluster_offline_partitions) > 0
         for: 1m
@@ -63,7 +70,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The cluster has no complete backup from the last two intervals of its schedule."
-          description: "The controller logs why as \"backup failed\"; millstream backup create shows it too."
+          description: "millstream cluster health says why."
       - alert: MillstreamClusterUnhealthy
         expr: max by (job) (millstream_cluster_health) > 0
         for: 30m
