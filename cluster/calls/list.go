@@ -17,8 +17,8 @@ import (
 	"github.com/millstream-io/millstream/topology/query"
 )
 
-// pageBytes ends a page early, well below the default message limit of gRPC clients.
-const pageBytes = 1 << 20
+// PageBytes ends a page early, well below the default message limit of gRPC clients.
+const PageBytes = 1 << 20
 
 // ListActors implements call.Caller.
 func (c Session) ListActors(ctx context.Context, scan call.Scan) (call.Page, error) {
@@ -57,7 +57,7 @@ type lister struct {
 	bytes  int
 }
 
-func (l *lister) full() bool { return len(l.actors) >= l.limit || l.bytes >= pageBytes }
+func (l *lister) full() bool { return len(l.actors) >= l.limit || l.bytes >= PageBytes }
 
 func (l *lister) page(ctx context.Context) (call.Page, error) {
 	for int(l.at.Partition) < l.t.Partitions {

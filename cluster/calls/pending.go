@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
+	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/actor/call"
@@ -24,6 +26,7 @@ type Pending struct {
 	lane    *lane
 	release func()
 	done    chan struct{}
+	busy    time.Duration
 
 	// The service's mutex guards these until done is closed.
 	finished bool
@@ -32,8 +35,8 @@ type Pending struct {
 }
 
 // submit admits a message, and queues it for its mailbox.
-func (s *Service) submit(t call.Type, m mailbox.Message) (*Pending, error) {
-	release, err := s.admit(t.App, len(m.Payload))
+func (s *Service) submit(who caller.Who, t call.Type, m mailbox.Message) (*Pending, error) {
+	release, err := s.admit(who, t.App, len(m.Payload))
 	if err != nil {
 		return nil, err
 	}
@@ -51,6 +54,9 @@ func (s *Service) submit(t call.Type, m mailbox.Message) (*Pending, error) {
 }
 
 func (p *Pending) needsReply() bool { return p.message.Kind != mailbox.Send }
+
+// Busy is how long it took to validate, authorize and queue the request, without waits. Gateways charge it to the client's quota.
+func (p *Pending) Busy() time.Duration { return p.busy }
 
 // Wait blocks until a call has its reply, or a sent message is durable. It must be called exactly once. Errors are those of
 // call.Caller.

@@ -37,6 +37,11 @@ type Config struct {
 	Stores topology.Querier
 	Now    func() time.Time
 
+	// MemoryBytes is the node's share of memory for workers and calls. Charge takes bytes of it for a client's message without waiting,
+	// and reports whether they fit. Both are zero in a job, which has only the fixed limits.
+	MemoryBytes int64
+	Charge      func(who caller.Who, bytes int64) (release func(), ok bool)
+
 	// RefreshTopics updates the topics of a Log that caches them. It is nil on a node.
 	RefreshTopics func(context.Context) error
 	// NodeStatus is the status of an application on the nodes. It does not block, and is nil in a job.
@@ -63,6 +68,9 @@ type usage struct{ requests, bytes int }
 
 // New returns a service, which must be closed.
 func New(c Config) *Service {
+	if c.Charge == nil {
+		c.Charge = func(caller.Who, int64) (func(), bool) { return func() {}, true }
+	}
 	s := &Service{c: c, lanes: map[host.Partition]*lane{}, groups: map[string]cachedStatus{}, byApp: map[string]usage{}}
 	s.open, s.stop = context.WithCancel(context.Background())
 	return s
@@ -79,21 +87,35 @@ func (s *Service) Close() {
 	s.running.Wait()
 }
 
-// admit counts a request until release is called.
-func (s *Service) admit(app string, bytes int) (release func(), _ error) {
+// byteLimits are the bytes of waiting messages, for all applications and for one. They share their memory with the batches of workers.
+func (s *Service) byteLimits() (all, app int) {
+	if s.c.MemoryBytes == 0 {
+		return maxBytes, maxAppBytes
+	}
+	return int(min(maxBytes, s.c.MemoryBytes/2)), int(min(maxAppBytes, s.c.MemoryBytes/4))
+}
+
+// admit counts a request of a client until release is called.
+func (s *Service) admit(who caller.Who, app string, bytes int) (release func(), _ error) {
 	const hint = "retry with backoff; `millstream app describe` shows whether the application keeps up"
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	allBytes, appBytes := s.byteLimits()
 	switch used := s.byApp[app]; {
-	case used.requests >= MaxAppRequests || used.bytes+bytes > maxAppBytes:
+	case used.requests >= MaxAppRequests || used.bytes+bytes > appBytes:
 		return nil, fault.New(fault.TooManyCalls, "%d requests with %d bytes already wait for application %q", used.requests, used.bytes, app).
 			WithHint(hint)
-	case s.total.requests >= MaxRequests || s.total.bytes+bytes > maxBytes:
+	case s.total.requests >= MaxRequests || s.total.bytes+bytes > allBytes:
 		return nil, fault.New(fault.TooManyCalls, "%d requests with %d bytes already wait for actors", s.total.requests, s.total.bytes).
 			WithHint(hint)
 	}
+	uncharge, ok := s.c.Charge(who, int64(bytes))
+	if !ok {
+		return nil, fault.New(fault.TooManyCalls, "the node's memory for workers and calls has no room for %d more bytes", bytes).WithHint(hint)
+	}
 	s.count(app, 1, bytes)
 	return func() {
+		uncharge()
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.count(app, -1, -bytes)

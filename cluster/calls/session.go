@@ -2,6 +2,7 @@ package calls
 
 import (
 	"context"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/proto/access"
@@ -66,6 +67,7 @@ func (c Session) BeginSend(ctx context.Context, r call.Request) (*Pending, error
 }
 
 func (c Session) begin(ctx context.Context, kind mailbox.Kind, r call.Request) (*Pending, error) {
+	began := time.Now()
 	if err := r.Check(); err != nil {
 		return nil, err
 	}
@@ -73,17 +75,23 @@ func (c Session) begin(ctx context.Context, kind mailbox.Kind, r call.Request) (
 	if err != nil {
 		return nil, err
 	}
+	busy := time.Since(began) // the status may come from another node
 	if kind == mailbox.Call {
 		if err := checkRunning(t.App, c.s.status(ctx, t.App).status); err != nil {
 			return nil, err
 		}
 	}
+	began = time.Now()
 	if r.RequestID == "" {
 		r.RequestID = call.NewRequestID()
 	}
 	// The payload is never null, because some protocols cannot tell null from empty.
 	payload := append([]byte{}, r.Message...)
-	return c.s.submit(t, mailbox.Message{Kind: kind, ID: r.To.ID, Payload: payload, User: c.user, RequestID: r.RequestID})
+	p, err := c.s.submit(c.who, t, mailbox.Message{Kind: kind, ID: r.To.ID, Payload: payload, User: c.user, RequestID: r.RequestID})
+	if err == nil {
+		p.busy = busy + time.Since(began)
+	}
+	return p, err
 }
 
 // resource is what ACLs name for an operation on an actor type. Reading and describing are as for every store and application.

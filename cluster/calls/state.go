@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -30,7 +31,7 @@ func (c Session) ActorState(ctx context.Context, a call.Address) (call.Snapshot,
 	if err := checkRunning(a.App, is.status); err != nil {
 		return call.Snapshot{}, err
 	}
-	return c.s.requestState(ctx, t, a.ID)
+	return c.s.requestState(ctx, c.who, t, a.ID)
 }
 
 // queryState reads the stores, so it also works while the application is paused or behind.
@@ -51,8 +52,8 @@ func (s *Service) queryState(ctx context.Context, t call.Type, id string) (call.
 }
 
 // requestState asks the actor's task, whose stores may be out of reach.
-func (s *Service) requestState(ctx context.Context, t call.Type, id string) (call.Snapshot, error) {
-	p, err := s.submit(t, mailbox.Message{Kind: mailbox.Read, ID: id})
+func (s *Service) requestState(ctx context.Context, who caller.Who, t call.Type, id string) (call.Snapshot, error) {
+	p, err := s.submit(who, t, mailbox.Message{Kind: mailbox.Read, ID: id})
 	if err != nil {
 		return call.Snapshot{}, err
 	}
