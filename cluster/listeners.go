@@ -116,8 +116,8 @@ func (m *Member) openGRPC(l net.Listener) {
 	m.grpc = newDoor(l)
 	m.grpc.advertised = cmp.Or(m.config.AdvertisedGRPC, m.grpc.listens)
 	o := grpc.Options{
-		Logger: m.config.Logger, Now: m.config.Now, MemberBytes: m.inFlight, DrainTimeout: closeTimeout,
-		ReadBytes: m.config.RequestBytes / 4, Degraded: m.sampler.Degraded, Actors: m.calls, Workers: m.workerApps,
+		Logger: m.config.Logger, Now: m.config.Now, Requests: m.memory.Requests, Responses: m.memory.Responses,
+		DrainTimeout: closeTimeout, Degraded: m.sampler.Degraded, Actors: m.calls, Workers: m.workerApps,
 		Observer: m.metrics.GRPC(), Memberships: m.memberships, Ready: m.unready, Security: m.protection.forListener("grpc"),
 	}
 	o.Security = m.probes.AddListener(probe.GRPC, "", l, o.Security)

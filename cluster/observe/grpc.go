@@ -44,7 +44,7 @@ func newGRPCMeter(r *prometheus.Registry) *grpcMeter {
 	}, []string{"api"})
 	r.MustRegister(took, open)
 	stuck := counters(r, "millstream_grpc_stuck_calls_total",
-		"Streams that were ended because their client took nothing.", "api")
+		"Streams that were ended because their client stopped reading or sending.", "api")
 	panics := counters(r, "millstream_grpc_handler_panics_total", "Handlers that panicked.", "api")
 	return &grpcMeter{
 		opened:    counter(r, "millstream_grpc_opened_connections_total", "Connections that were taken."),

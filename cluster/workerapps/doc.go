@@ -14,5 +14,5 @@
 //   - A version with the same actor types restarts no task. A failed message stops no task.
 //   - With authentication, the text of an exception reaches no log line and no status that is not redacted for its reader.
 //
-// It must not depend on gateways.
+// It must not depend on gateways, apart from their budget.
 package workerapps

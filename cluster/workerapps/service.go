@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/internal/reconcile"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/cluster/security/audit"
@@ -35,6 +36,7 @@ type Ports struct {
 	Cluster broker.Inner // reaches all nodes, and checks no ACL
 	Guarded broker.Port  // enforces the ACLs of a caller
 	Fanout  *fanout.Registry
+	Memory  *budget.Pool // for the batches that workers have
 	Run     func(context.Context, *topology.Topology) error
 
 	NextTable func() <-chan struct{} // closed at the next change of the metadata
@@ -65,7 +67,9 @@ type Service struct {
 func New(p Ports) (_ *Service, err error) {
 	s := &Service{ports: p}
 	s.revisions.Store(&map[string]*revision{})
-	s.dispatcher, err = dispatch.New(dispatch.Options{Self: p.Self, System: p.System, Peers: s.peers, Logger: p.Logger, Now: p.Now})
+	s.dispatcher, err = dispatch.New(dispatch.Options{
+		Self: p.Self, System: p.System, Peers: s.peers, Logger: p.Logger, Now: p.Now, Memory: p.Memory,
+	})
 	if err != nil {
 		return nil, err
 	}

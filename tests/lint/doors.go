@@ -11,6 +11,7 @@ import (
 var doors = map[string][]string{
 	"cluster/gateway/http/api": {
 		"cluster/app/rows", "cluster/broker", "cluster/gateway/http/router", "cluster/seek", "partition/config", "partition/machine/group",
+		"cluster/gateway/budget",
 		"cluster/health",          // evaluates the port's reports
 		"cluster/internal/memory", // the type of a node's report on its memory
 		"proto/access", "proto/fault", "proto/record", "topology", "topology/query",
@@ -23,13 +24,16 @@ var doors = map[string][]string{
 		"cluster/queues", "cluster/client", "partition/queue", "partition/stream", "proto/nats", // queues and streams, through the port
 		"partition/permit", // validates ACLs, and predicts whether a change locks its caller out
 	},
-	"cluster/gateway/budget":   {},
-	"cluster/gateway/listener": {"cluster/caller", "proto/fault"},
+	"cluster/gateway/budget":          {},
+	"cluster/gateway/listener":        {"cluster/caller", "proto/fault"},
+	"cluster/gateway/internal/unsent": {"cluster/broker", "cluster/gateway/budget", "proto/record"},
 	"cluster/gateway/http": {
-		"cluster/broker", "cluster/gateway/http/router", "cluster/gateway/listener", "proto/access", "proto/fault",
+		"cluster/broker", "cluster/gateway/budget", "cluster/gateway/http/router", "cluster/gateway/listener", "proto/access", "proto/fault",
 	},
 	"cluster/gateway/http/console": {"cluster/broker", "cluster/gateway/http/router", "proto/fault"},
-	"cluster/gateway/http/router":  {"cluster/broker", "cluster/gateway/listener", "proto/access", "proto/fault"},
+	"cluster/gateway/http/router": {
+		"cluster/broker", "cluster/gateway/budget", "cluster/gateway/internal/unsent", "cluster/gateway/listener", "proto/access", "proto/fault",
+	},
 	"cluster/gateway/kafka": {
 		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/listener",
 		"partition/config", "partition/machine/group", "proto/access", "proto/fault", "proto/record", "proto/uncleared",
@@ -47,7 +51,7 @@ var doors = map[string][]string{
 	"cluster/gateway/postgres/codec": {"topology/sql/pgcatalog", "topology/sql/pgtext", "topology/sql/row", "topology/sql/syntax"},
 	"cluster/gateway/http/restproxy": {
 		"cluster/broker", "cluster/gateway/http/router", "partition/config", "proto/access", "proto/fault", "proto/pattern", "proto/record",
-		"cluster/seek",
+		"cluster/seek", "cluster/gateway/budget", "cluster/gateway/internal/unsent",
 		"cluster/client", "state/schema", "state/serde/registered", // clients of the guarded port and of the registry, as the caller
 	},
 	"cluster/gateway/http/internal/confluent": {"cluster/gateway/http/router", "state/schema"},
@@ -80,6 +84,7 @@ var doors = map[string][]string{
 		"proto/record",
 	},
 	"cluster/gateway/grpc": {
+		"cluster/gateway/internal/unsent",
 		"cluster/workerapps/dispatch",          // the stream of a worker
 		"cluster/calls", "topology/actor/call", // calls of virtual actors, which the port authorizes
 		"cluster/app", "cluster/broker", "cluster/client", "cluster/gateway/budget", "cluster/gateway/listener",

@@ -31,7 +31,12 @@ func (s *actorCalls) CallActor(ctx context.Context, r *apiv1.CallActorRequest) (
 	ctx, cancel := withDeadlineMargin(ctx)
 	defer cancel()
 	id := cmp.Or(r.RequestId, call.NewRequestID())
-	reply, err := s.session(ctx).CallActor(ctx, call.Request{To: actorAddress(r.Actor), Message: r.Message, RequestID: id})
+	pending, err := s.session(ctx).BeginCall(ctx, call.Request{To: actorAddress(r.Actor), Message: r.Message, RequestID: id})
+	if err != nil {
+		return nil, err
+	}
+	r.Message = nil
+	reply, err := s.await(ctx, pending)
 	if err != nil {
 		return nil, err
 	}
@@ -45,10 +50,23 @@ func (s *actorCalls) SendToActor(ctx context.Context, r *apiv1.SendToActorReques
 	ctx, cancel := withDeadlineMargin(ctx)
 	defer cancel()
 	id := cmp.Or(r.RequestId, call.NewRequestID())
-	if err := s.session(ctx).SendToActor(ctx, call.Request{To: actorAddress(r.Actor), Message: r.Message, RequestID: id}); err != nil {
+	pending, err := s.session(ctx).BeginSend(ctx, call.Request{To: actorAddress(r.Actor), Message: r.Message, RequestID: id})
+	if err != nil {
+		return nil, err
+	}
+	r.Message = nil
+	if _, err := s.await(ctx, pending); err != nil {
 		return nil, err
 	}
 	return &apiv1.SendToActorResponse{RequestId: id}, nil
+}
+
+// await waits for the outcome of a call or a send. The service has charged its own copy of the message, so a slow actor takes no memory
+// from other requests.
+func (s *actorCalls) await(ctx context.Context, p *calls.Pending) ([]byte, error) {
+	memoryOf(ctx).dropRequest()
+	s.d.used(whoOf(ctx), listener.Use{Busy: p.Busy()})
+	return p.Wait(ctx)
 }
 
 // GetActorState implements apiv1.ActorsServer.
@@ -78,6 +96,9 @@ func (s *actorCalls) ListActorTypes(ctx context.Context, r *apiv1.ListActorTypes
 
 // ListActors implements apiv1.ActorsServer.
 func (s *actorCalls) ListActors(ctx context.Context, r *apiv1.ListActorsRequest) (*apiv1.ListActorsResponse, error) {
+	if err := awaitPage(ctx, calls.PageBytes); err != nil {
+		return nil, err
+	}
 	page, err := s.session(ctx).ListActors(ctx, call.Scan{App: r.App, Type: r.Type, Prefix: r.Prefix, Cursor: r.Cursor, Limit: int(r.Limit)})
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package grpc
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -257,15 +258,7 @@ func (s *apps) ScanRows(ctx context.Context, r *apiv1.ScanRowsRequest) (*apiv1.S
 	if r.From != nil {
 		scan.From = query.Cursor{Partition: record.Partition(r.From.Partition), After: r.From.After}
 	}
-	room := int64(query.DefaultPageBytes)
-	if scan.MaxBytes > 0 {
-		room = int64(scan.MaxBytes)
-	}
-	back, err := s.d.charge(ctx, room)
-	if err != nil {
-		return nil, err
-	}
-	defer back()
+	scan.MaxBytes = reservePage(ctx, cmp.Or(scan.MaxBytes, query.DefaultPageBytes))
 	page, err := s.d.port.QueryPage(ctx, whoOf(ctx), scan)
 	if err != nil {
 		return nil, err

@@ -34,8 +34,8 @@ func isStranger(ctx context.Context) bool {
 	return asked && p == nil
 }
 
-// doorway registers services so that a unary call is authenticated before its message is read. Interceptors would run too late
-// for that.
+// doorway registers services so that a unary call is authenticated and admitted before its message is read. Interceptors would
+// run too late for that.
 type doorway struct {
 	*rpc.Server
 	d *door
@@ -53,7 +53,12 @@ func (w doorway) RegisterService(service *rpc.ServiceDesc, impl any) {
 				return nil, err
 			}
 			defer leave()
-			return m.Handler(srv, ctx, read, next)
+			s := memoryOf(ctx)
+			if err := s.open(ctx, true); err != nil {
+				return nil, w.d.begin(method)(nil, err)
+			}
+			defer s.finish()
+			return m.Handler(srv, ctx, func(request any) error { return wire.StatusOf(s.receive(ctx, request, read)) }, next)
 		}
 	}
 	w.Server.RegisterService(&guarded, impl)
@@ -68,7 +73,7 @@ func (d *door) enter(ctx context.Context, method string) (_ context.Context, lea
 	defer func() {
 		c.decided.Add(1)
 		if panicked := recover(); panicked != nil || err != nil {
-			err = d.begin(method, false)(panicked, err)
+			err = d.begin(method)(panicked, err)
 		}
 	}()
 	if c.lacksTLS {

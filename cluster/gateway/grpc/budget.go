@@ -2,79 +2,14 @@ package grpc
 
 import (
 	"context"
-	"sync"
-	"sync/atomic"
+	"path"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
+	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
+	"github.com/millstream-io/millstream/proto/api/wire"
+	"github.com/millstream-io/millstream/proto/fault"
 )
-
-// allowance is what an account takes from: the member's budget, or the part of it that readers share.
-type allowance interface {
-	Take(stop <-chan struct{}, n int64) (waited, ok bool)
-	Force(n int64)
-	Give(n int64)
-}
-
-// account is what one stream has out of the member's budget. Once it is settled, what comes back late does not count.
-type account struct {
-	budget allowance
-
-	mu      sync.Mutex
-	out     int64
-	settled bool
-}
-
-// force charges n bytes.
-func (a *account) force(n int64) {
-	a.mu.Lock()
-	if a.settled {
-		n = 0
-	}
-	a.out += n
-	a.mu.Unlock()
-	a.budget.Force(n)
-}
-
-// give returns n bytes.
-func (a *account) give(n int64) {
-	a.mu.Lock()
-	if a.settled {
-		n = 0
-	}
-	a.out -= n
-	a.mu.Unlock()
-	a.budget.Give(n)
-}
-
-// held is what is out.
-func (a *account) held() int64 {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.out
-}
-
-// settle gives back what is out, once and for all.
-func (a *account) settle() {
-	a.mu.Lock()
-	n := a.out
-	a.out, a.settled = 0, true
-	a.mu.Unlock()
-	a.budget.Give(n)
-}
-
-// charge takes n bytes of the member's budget, waiting for them. What it returns gives them back, once, and says whether
-// this was the time.
-func (d *door) charge(ctx context.Context, n int64) (back func() bool, err error) {
-	if err := d.await(ctx, n); err != nil {
-		return nil, err
-	}
-	var given atomic.Bool
-	return func() bool {
-		if !given.CompareAndSwap(false, true) {
-			return false
-		}
-		d.o.MemberBytes.Give(n)
-		return true
-	}, nil
-}
 
 // unless runs fn where its caller did not get as far as to set handed: a port that panicked may never answer.
 func unless(handed *bool, fn func()) {
@@ -83,15 +18,44 @@ func unless(handed *bool, fn func()) {
 	}
 }
 
-// await waits until the member's budget has room for n bytes and takes them. It ends with ctx.
-func (d *door) await(ctx context.Context, n int64) error {
-	defer waits(ctx)()
-	begun := d.o.Now()
-	waited, ok := d.o.MemberBytes.Take(ctx.Done(), n)
-	if waited {
-		d.o.Observer.Throttled(d.o.Now().Sub(begun))
+// repeatable reports whether a method may be called again although it has run. Its response may be dropped, and its stream reset.
+func repeatable(method string) bool {
+	switch method {
+	case apiv1.Records_Read_FullMethodName, apiv1.Records_Fetch_FullMethodName, apiv1.Consumer_Consume_FullMethodName,
+		apiv1.Workers_Work_FullMethodName, apiv1.Apps_ScanRows_FullMethodName:
+		return true
+	case apiv1.Queue_Take_FullMethodName: // the records are delivered again after their ack wait
+		return true
 	}
-	if !ok {
+	name := path.Base(method)
+	return strings.HasPrefix(name, "Get") || strings.HasPrefix(name, "List") || strings.HasPrefix(name, "Describe")
+}
+
+// respond charges the response of a unary call.
+func respond(ctx context.Context, answer any) error {
+	s := memoryOf(ctx)
+	if !repeatable(s.method) {
+		s.sending(answer)
+	} else if !s.trySending(answer) {
+		if read, ok := answer.(*wire.ReadAnswer); ok {
+			read.Sent()
+		}
+		return fault.New(fault.ThrottlingQuotaExceeded, "the node's memory for responses is full").
+			WithHint("retry in a moment; `millstream doctor` shows who holds it")
+	}
+	return nil
+}
+
+// reservePage takes memory for a response of up to most bytes before it is built, and returns how many. Under pressure that is less,
+// and never nothing. The call holds them until it ends.
+func reservePage(ctx context.Context, most int) int {
+	return max(int(memoryOf(ctx).responses.Reserve(int64(most))), min(most, budget.Allowance))
+}
+
+// awaitPage takes memory for a response that cannot be made smaller. It blocks until the bytes fit.
+func awaitPage(ctx context.Context, bytes int64) error {
+	defer waits(ctx)()
+	if !memoryOf(ctx).responses.Take(ctx.Done(), bytes) {
 		return ctx.Err()
 	}
 	return nil

@@ -6,7 +6,6 @@ import (
 	"runtime/debug"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	rpc "google.golang.org/grpc"
@@ -31,20 +30,21 @@ const maxClientID = 255
 
 // call is around every unary call.
 func (d *door) call(ctx context.Context, req any, info *rpc.UnaryServerInfo, next rpc.UnaryHandler) (answer any, err error) {
-	end := d.begin(info.FullMethod, !isStranger(ctx))
+	end := d.begin(info.FullMethod)
 	defer func() {
 		d.tellOver(ctx, err)
 		err = end(recover(), err)
 	}()
-	if err := d.admit(); err != nil {
-		return nil, err
-	}
-	return d.meter(ctx, info.FullMethod, req, func(ctx context.Context) (any, error) {
+	answer, err = d.meter(ctx, info.FullMethod, req, func(ctx context.Context) (any, error) {
 		if r, ok := req.(*apiv1.ReadRequest); ok {
 			return d.records.read(ctx, r)
 		}
 		return next(ctx, req)
 	})
+	if err != nil {
+		return nil, err
+	}
+	return answer, respond(ctx, answer)
 }
 
 // stream is around every stream.
@@ -54,55 +54,52 @@ func (d *door) stream(srv any, s rpc.ServerStream, info *rpc.StreamServerInfo, n
 		return err
 	}
 	defer leave()
-	end := d.begin(info.FullMethod, !isStranger(ctx))
+	end := d.begin(info.FullMethod)
 	defer func() {
 		d.tellOver(ctx, err)
 		err = end(recover(), err)
 	}()
-	if err := d.admit(); err != nil {
+	memory := memoryOf(ctx)
+	if err := memory.open(ctx, !info.IsClientStream); err != nil {
 		return err
 	}
+	defer memory.finish()
 	// Returning ends the stream, and so what the handler waits for.
-	w := &watched{ServerStream: s, d: d, ctx: ctx, who: principalOf(ctx), begun: time.Now()}
+	w := &watched{ServerStream: s, d: d, ctx: ctx, who: principalOf(ctx), memory: memory}
 	ended := d.beside(info.FullMethod, func() error { return next(srv, w) })
 	draining := d.draining
 	if strings.HasPrefix(info.FullMethod, ownMethods) {
 		draining = nil // they see to it; streams of health and reflection know nothing of it
 	}
-	every := max(d.o.SendTimeout/4, time.Millisecond)
+	var recheck <-chan time.Time
 	if w.who != nil {
-		every = min(every, listener.RecheckInterval)
+		look := time.NewTicker(listener.RecheckInterval)
+		defer look.Stop()
+		recheck = look.C
 	}
-	look := time.NewTicker(every)
-	defer look.Stop()
 	for {
 		select {
 		case err := <-ended:
 			return err
 		case <-draining:
 			return closing()
-		case <-look.C:
+		case <-memory.aborted:
+			return memory.abortErr
+		case <-recheck:
 			if err := d.over(w.who); err != nil {
 				return err
-			}
-			if w.stuck(d.o.SendTimeout) {
-				d.o.Observer.Stuck(info.FullMethod)
-				return fault.New(fault.RequestTimedOut, "the client has not taken a message for %s", d.o.SendTimeout).
-					WithHint("read the stream, or give less credit")
 			}
 		}
 	}
 }
 
-// watched is a stream that tells how long the message that is being sent has been waiting. No message passes once its
-// login is over.
+// watched is a stream whose messages are charged. No message passes once its login is over.
 type watched struct {
 	rpc.ServerStream
-	d     *door
-	ctx   context.Context
-	who   *caller.Principal // nil: there is no login
-	begun time.Time
-	since atomic.Int64 // nanoseconds from begun to when sending began; 0: none is being sent
+	d      *door
+	ctx    context.Context
+	who    *caller.Principal // nil: there is no login
+	memory *callMemory
 }
 
 // Context implements grpc.ServerStream.
@@ -110,8 +107,8 @@ func (w *watched) Context() context.Context { return w.ctx }
 
 // RecvMsg implements grpc.ServerStream.
 func (w *watched) RecvMsg(m any) error {
-	if err := w.ServerStream.RecvMsg(m); err != nil {
-		return err
+	if err := w.memory.receive(w.ctx, m, w.ServerStream.RecvMsg); err != nil {
+		return w.memory.causeOf(err)
 	}
 	return w.d.over(w.who)
 }
@@ -119,35 +116,28 @@ func (w *watched) RecvMsg(m any) error {
 // SendMsg implements grpc.ServerStream. So what the port has refused for a login that has just ended is not told as the refusal
 // of one batch, which would be for good: the stream ends, and the next one may go on.
 func (w *watched) SendMsg(m any) error {
-	if err := w.d.over(w.who); err != nil {
-		wire.Unsent(m)
-		return err
+	err := w.memory.awaitSending(w.ctx, m)
+	if err == nil {
+		err = w.d.over(w.who)
 	}
-	w.since.Store(int64(time.Since(w.begun)) + 1)
-	defer w.since.Store(0)
-	return w.ServerStream.SendMsg(m)
-}
-
-func (w *watched) stuck(long time.Duration) bool {
-	since := w.since.Load()
-	return since > 0 && int64(time.Since(w.begun))-since > int64(long)
+	if err != nil {
+		wire.Unsent(m)
+		return w.memory.causeOf(err)
+	}
+	if err := w.ServerStream.SendMsg(m); err != nil {
+		return w.memory.causeOf(err)
+	}
+	return nil
 }
 
 // ownMethods begin the names of this project's calls.
 const ownMethods = "/millstream."
 
-// begin counts a call; what it returns ends it, with what it panicked with if it did, and gives its status. Calls of
-// strangers take no place of others.
-func (d *door) begin(method string, placed bool) func(panicked any, err error) error {
-	var places int64
-	if placed {
-		places = 1
-	}
-	d.streams.Add(places)
+// begin counts a call; what it returns ends it, with what it panicked with if it did, and gives its status.
+func (d *door) begin(method string) func(panicked any, err error) error {
 	d.o.Observer.Began(method)
 	begun := d.o.Now()
 	return func(panicked any, err error) error {
-		d.streams.Add(-places)
 		if panicked != nil {
 			err = d.broken(method, panicked)
 		}
@@ -178,15 +168,6 @@ func (d *door) beside(method string, receive func() error) <-chan error {
 		err = receive()
 	})
 	return ended
-}
-
-// admit refuses a call that is one too many.
-func (d *door) admit() error {
-	if d.streams.Load() > int64(d.o.MaxStreams) {
-		return fault.New(fault.ThrottlingQuotaExceeded, "%d calls and streams are open on this member, as many as it takes",
-			d.o.MaxStreams).WithHint("retry in a moment, with fewer streams")
-	}
-	return nil
 }
 
 // closing is what streams are told when the door ends.

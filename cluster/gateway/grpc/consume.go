@@ -93,7 +93,7 @@ func (s *consumer) Consume(g rpc.BidiStreamingServer[apiv1.ConsumeRequest, apiv1
 func (d *door) newConsume(g rpc.BidiStreamingServer[apiv1.ConsumeRequest, apiv1.ConsumeResponse], j *apiv1.ConsumeJoin) *consumeStream {
 	return &consumeStream{
 		d: d, ctx: g.Context(), s: g, who: whoOf(g.Context()), group: j.Group, form: j.Form, maxBytes: answerBytes(j.MaxMessageBytes),
-		isolated: committed(j.Isolation), reader: d.newReader(), answers: newInbox[*apiv1.ConsumeCommitted](),
+		isolated: committed(j.Isolation), reader: d.newReader(g.Context()), answers: newInbox[*apiv1.ConsumeCommitted](),
 		commits:     make(chan struct{}, consumeCommits),
 		revocations: map[uint64][]client.TopicPartition{}, positions: map[client.TopicPartition]uint32{},
 		stopped: map[client.TopicPartition]bool{},
@@ -140,7 +140,6 @@ func (c *consumeStream) end() {
 	cancel()
 	_ = c.sub.Close(gone) // it is told to end, and not waited for
 	c.answers.close()
-	c.reader.settle()
 }
 
 // run is the stream: it sends what there is to tell.

@@ -146,7 +146,8 @@ func (c *consumeStream) sendStructured(e client.GroupRecords) error {
 		return nil
 	}
 	defer c.sent(n)
-	o := opener{from: e.From}
+	o := newOpener(c.ctx, e.From)
+	defer o.close()
 	for rest := e.Batches; ; {
 		list, _, err := c.d.opened(c.who, &o, min(c.maxBytes, structuredBytes))
 		if err != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/millstream-io/millstream/tests/integration"
 )
 
-// What deaf readers may cost: the share of readers is a quarter of RequestBytes, and each stream has two small messages
+// What deaf readers may cost: those that have not read yet share a quarter of RequestBytes, and each stream has two small messages
 // under way at most; the rest is what gRPC and Go need.
 const (
 	deafReaders = 24

@@ -9,10 +9,10 @@
 //
 // Invariants:
 //   - What a stream holds in flight is bounded: requests by number and bytes, answers by what a reader granted and by
-//     one message in the making. What all streams hold is charged to the member's budget, which all doors share.
-//   - A client that does not read costs its own stream: its handler waits, nobody else does, and after SendTimeout the
-//     stream is ended. What all readers have read ahead of their clients is bounded by ReadBytes, and beyond that by one
-//     small answer for each.
+//     one message in the making. A request is charged to the node's memory before gRPC reads it, and a response until the socket has
+//     taken it: see flow.go.
+//   - A client that stalls in a request or a response costs its own call, or its connection if it reads none of it. A call that is idle,
+//     or waits for credit, holds no records and is never cut off.
 //   - Every call ends when its context does, and gives back everything; Serve returns after every goroutine that it
 //     started.
 //   - Where the door asks for a login, only the health service answers without one. Of a connection that has none, little is

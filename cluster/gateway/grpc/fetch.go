@@ -19,7 +19,8 @@ const (
 	defaultFetchWait = 500 * time.Millisecond
 	maxFetchWait     = time.Minute
 	fetchPause       = 100 * time.Millisecond // before a partition is tried again that could not be read
-	commandsAhead    = 16                     // that the reader takes before the handler is at them
+	// keepWithoutCredit is how long fetched batches wait for the credit to send their records.
+	keepWithoutCredit = time.Second
 )
 
 // fetchStream is one Fetch stream. Its reader takes commands; the handler has the state, asks the port, one question at
@@ -49,6 +50,7 @@ type fetchStream struct {
 	idle     time.Time   // until then nothing is asked: the port would not wait
 	pending  []*opening  // batches that are sent record by record
 	retry    *time.Timer // set while a partition pauses
+	starved  *time.Timer // set while pending waits for credit
 	incoming []news
 }
 
@@ -110,13 +112,14 @@ func (d *door) newFetch(ctx context.Context, s rpc.ServerStream, start *apiv1.Fe
 		d: d, ctx: ctx, s: s, who: whoOf(ctx), form: start.Form, isolated: committed(start.Isolation),
 		maxBytes: answerBytes(start.MaxMessageBytes), minBytes: int(max(1, min(start.MinBytes, maxAnswerBytes))),
 		wait:   min(time.Duration(start.MaxWaitMs)*time.Millisecond, maxFetchWait),
-		reader: d.newReader(), commands: make(chan *apiv1.FetchRequest, commandsAhead),
+		reader: d.newReader(ctx), commands: make(chan *apiv1.FetchRequest), starved: time.NewTimer(time.Hour),
 		news: newInbox[news](), parts: map[partitionKey]*fetchPart{}, retry: time.NewTimer(time.Hour),
 	}
 	if f.wait == 0 {
 		f.wait = defaultFetchWait
 	}
 	f.retry.Stop()
+	f.starved.Stop()
 	return f
 }
 
@@ -128,11 +131,9 @@ func (f *fetchStream) end() {
 		}
 	}
 	f.interrupt()
-	for _, w := range f.pending {
-		w.sent.done()
-	}
+	f.dropPending()
 	f.retry.Stop()
-	f.reader.settle()
+	f.starved.Stop()
 }
 
 // read takes commands until the client closes its side or the stream ends.
@@ -156,9 +157,7 @@ func (f *fetchStream) run(read <-chan error) error {
 		if err := f.flush(); err != nil {
 			return err
 		}
-		if err := f.ask(); err != nil {
-			return err
-		}
+		f.ask()
 		select {
 		case m := <-f.commands:
 			if err := f.command(m); err != nil {
@@ -174,6 +173,8 @@ func (f *fetchStream) run(read <-chan error) error {
 			}
 		case <-f.retry.C:
 			f.interrupt()
+		case <-f.starved.C:
+			f.dropPending()
 		case err := <-read:
 			if errors.Is(err, io.EOF) {
 				return nil
@@ -215,14 +216,14 @@ func (f *fetchStream) grant(n uint64) error {
 }
 
 // ask puts the next question to the port, where there is none under way and something may be sent.
-func (f *fetchStream) ask() error {
+func (f *fetchStream) ask() {
 	if f.asked != nil || f.credit <= 0 || len(f.pending) > 0 {
-		return nil
+		return
 	}
 	now := f.d.o.Now()
 	if now.Before(f.idle) {
 		f.retry.Reset(f.idle.Sub(now))
-		return nil
+		return
 	}
 	var parts []*fetchPart
 	for _, p := range f.order {
@@ -235,16 +236,13 @@ func (f *fetchStream) ask() error {
 		}
 	}
 	if len(parts) == 0 {
-		return nil
-	}
-	if err := f.d.await(f.ctx, 0); err != nil {
-		return err
+		return
 	}
 	most := int(min(int64(f.maxBytes), f.credit))
 	q := broker.Fetch{
 		Who: f.who, MinBytes: min(f.minBytes, most), MaxBytes: most, Deadline: now.Add(f.wait), ReadCommitted: f.isolated,
 		Partitions: make([]broker.FetchPartition, len(parts)),
-		Borrow:     f.form == apiv1.Form_FORM_BATCHES, // structured records wait for credit as long as the client likes
+		Borrow:     f.form == apiv1.Form_FORM_BATCHES, // structured records may wait for credit
 	}
 	f.asked, f.askedAt, f.hurried, f.due = parts, f.askedAt[:0], false, q.Deadline
 	for i, p := range parts {
@@ -259,5 +257,4 @@ func (f *fetchStream) ask() error {
 			r.Release()
 		}
 	})
-	return nil
 }

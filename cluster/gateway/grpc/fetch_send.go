@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/internal/unsent"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -41,7 +42,7 @@ func (f *fetchStream) fetched(r *broker.Fetched) error {
 			}
 			continue
 		}
-		if len(got.Batches) == 0 && !(none && readable(got, f.isolated) > p.next) {
+		if len(got.Batches) == 0 && !(none && unsent.Readable(got, f.isolated) > p.next) {
 			continue
 		}
 		p.fed, fed = true, true
@@ -64,7 +65,7 @@ func (f *fetchStream) fetched(r *broker.Fetched) error {
 
 // skip goes on behind what compaction has left nothing of, and says so.
 func (f *fetchStream) skip(p *fetchPart, got *broker.FetchedPartition) error {
-	p.next = readable(got, f.isolated)
+	p.next = unsent.Readable(got, f.isolated)
 	return f.s.SendMsg(&apiv1.FetchResponse{Event: &apiv1.FetchResponse_Batches{
 		Batches: &apiv1.FetchedBatches{Data: f.head(p, got)},
 	}})
@@ -131,7 +132,7 @@ func (f *fetchStream) send(p *fetchPart, got *broker.FetchedPartition, sent *sen
 	sent.begin()
 	if f.form != apiv1.Form_FORM_BATCHES {
 		f.pending = append(f.pending, &opening{
-			part: p, head: head, rest: got.Batches, opener: opener{from: p.next}, sent: sent,
+			part: p, head: head, rest: got.Batches, opener: newOpener(f.ctx, p.next), sent: sent,
 		})
 		return nil
 	}
@@ -177,11 +178,25 @@ func (f *fetchStream) flush() error {
 			return err
 		}
 		if !more {
-			f.pending = f.pending[1:]
+			f.pending[0], f.pending = nil, f.pending[1:]
+			w.opener.close()
 			w.sent.done()
+		}
+		f.starved.Stop()
+		if len(f.pending) > 0 && f.credit <= 0 {
+			f.starved.Reset(keepWithoutCredit)
 		}
 	}
 	return nil
+}
+
+// dropPending releases the batches whose records wait for credit. They are fetched again once there is some.
+func (f *fetchStream) dropPending() {
+	for _, w := range f.pending {
+		w.opener.close()
+		w.sent.done()
+	}
+	f.pending = nil
 }
 
 // flushOne sends one message of a partition's records; more is false when it has no further ones.

@@ -18,7 +18,7 @@ type Observer interface {
 	Fetched(bytes int)
 	// Throttled is called when a stream had to wait for the member's byte budget.
 	Throttled(took time.Duration)
-	// Stuck is called when a stream is ended because its client took nothing for SendTimeout.
+	// Stuck is called when a stream is ended because its client stalled in the middle of a request or a response.
 	Stuck(method string)
 	// Panicked is called when a handler panicked.
 	Panicked(method string)

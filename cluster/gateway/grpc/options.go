@@ -16,13 +16,11 @@ import (
 
 // The defaults of Options.
 const (
-	DefaultMaxConnections   = 1000
+	DefaultMaxConnections   = 2000
 	DefaultMaxStreams       = 4096
 	DefaultConnStreams      = 256
 	DefaultStreamBytes      = 16 << 20
 	DefaultStreamRequests   = 1024
-	DefaultReadBytes        = 64 << 20
-	DefaultSendTimeout      = time.Minute
 	DefaultMaxPartitions    = 10_000
 	DefaultIdleTimeout      = 10 * time.Minute
 	DefaultKeepaliveTime    = time.Minute
@@ -52,14 +50,12 @@ type Options struct {
 	Ready func(ctx context.Context) []string
 	// Degraded lists the applications and connectors that have lately dropped records; nil means none. It may block until ctx ends.
 	Degraded func(ctx context.Context) []app.DegradedEntry
-	// MemberBytes is what may be in flight over all doors of the member; nil means no limit but the streams' own.
-	MemberBytes *budget.Bytes
-	// ReadBytes is what all readers together may have read ahead of what their clients take. Beyond it each reads a
-	// little at a time.
-	ReadBytes int64
-	// SendTimeout is how long one message of a stream may wait for its client to take it; then the stream is ended, and
-	// what it held is free.
-	SendTimeout time.Duration
+	// Requests and Responses are the node's memory for requests in progress and for unsent responses; nil means no limit but the
+	// streams' own.
+	Requests, Responses *budget.Pool
+	// StallTimeout is how long a client may send nothing of a request that it has begun, or read nothing of a response. Then its call
+	// is ended, and what it held is free.
+	StallTimeout time.Duration
 	// MaxConnections is the number of connections at one time; further ones are closed at once.
 	MaxConnections int
 	// MaxStreams is the number of calls and streams at one time over all connections, ConnStreams of one connection.
@@ -98,8 +94,7 @@ func (o Options) withDefaults() Options {
 	o.ConnStreams = orDefault(o.ConnStreams, DefaultConnStreams)
 	o.StreamBytes = orDefault(o.StreamBytes, int64(DefaultStreamBytes))
 	o.StreamRequests = orDefault(o.StreamRequests, DefaultStreamRequests)
-	o.ReadBytes = orDefault(o.ReadBytes, int64(DefaultReadBytes))
-	o.SendTimeout = orDefault(o.SendTimeout, DefaultSendTimeout)
+	o.StallTimeout = orDefault(o.StallTimeout, budget.StallTimeout)
 	o.MaxPartitions = orDefault(o.MaxPartitions, DefaultMaxPartitions)
 	o.IdleTimeout = orDefault(o.IdleTimeout, DefaultIdleTimeout)
 	o.KeepaliveTime = orDefault(o.KeepaliveTime, DefaultKeepaliveTime)

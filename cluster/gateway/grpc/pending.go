@@ -1,7 +1,6 @@
 package grpc
 
 import (
-	"bufio"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -11,8 +10,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc/credentials"
-	"google.golang.org/grpc/peer"
-	"google.golang.org/grpc/tap"
 
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 )
@@ -28,12 +25,12 @@ const (
 // firstOfTLS is the first byte of every TLS handshake.
 const firstOfTLS = 0x16
 
-// handshake begins the connections of a listener with TLS or authentication.
+// handshake begins the connections.
 type handshake struct{ d *door }
 
-// ServerHandshake implements credentials.TransportCredentials. A plaintext client at a TLS listener may still make calls, which
+// secure does the handshake at a listener with TLS or authentication. A plaintext client at a TLS listener may still make calls, which
 // fail: a call's status is the only error that clients in every language show to their users.
-func (h handshake) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (h handshake) secure(raw net.Conn) (*conn, error) {
 	e, v := h.d.o.Security, listener.SessionOf(raw)
 	stop := context.AfterFunc(h.d.life, func() {
 		if !v.Admitted() { // shutdown does not wait for pending connections
@@ -43,26 +40,26 @@ func (h handshake) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo
 	context.AfterFunc(v.Context(), func() { stop() })
 	begun := &peeked{Conn: raw, first: make([]byte, 1)}
 	if _, err := io.ReadFull(raw, begun.first); err != nil {
-		return nil, nil, io.EOF // a port probe; gRPC does not log io.EOF
+		return nil, io.EOF // a port probe; gRPC does not log io.EOF
 	}
 	c := &conn{Conn: begun, session: v, bytes: preAuthBytes}
 	var state *tls.ConnectionState
 	switch remote, speaksTLS := raw.RemoteAddr().String(), begun.first[0] == firstOfTLS; {
 	case e.TLS == nil && speaksTLS:
 		e.Reject(remote, listener.SpeaksTLS, nil) // the first bytes that gRPC sends make the client fail
-		return c, c, nil
+		return c, nil
 	case e.TLS != nil && !speaksTLS:
 		e.Reject(remote, listener.PlainText, listener.ErrPlainText)
 		c.lacksTLS = true
-		return c, c, nil
+		return c, nil
 	case speaksTLS:
 		secure, _, err := e.Secure(h.d.life, begun, "h2")
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		c.Conn, c.secure, state = secure, true, new(secure.ConnectionState())
 	}
-	return c, c, v.Begin(state)
+	return c, v.Begin(state)
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
@@ -97,7 +94,7 @@ func (p *peeked) Read(b []byte) (int, error) {
 // NetConn lets package listener find its own connection.
 func (p *peeked) NetConn() net.Conn { return p.Conn }
 
-// conn is a connection of a listener with TLS or authentication. gRPC reads from it, and calls get it as their AuthInfo.
+// conn is a connection of a listener with TLS or authentication.
 type conn struct {
 	net.Conn
 	session  *listener.Session
@@ -105,9 +102,10 @@ type conn struct {
 	lacksTLS bool
 
 	// Only the reading goroutine uses these.
-	bytes  int       // that may still be read before authentication
-	calls  int64     // begun before authentication
-	reader io.Reader // after authentication
+	bytes    int       // that may still be read before authentication
+	calls    int64     // begun before authentication
+	reader   io.Reader // after authentication
+	buffered io.Reader // becomes reader, unless there is TLS
 
 	decided atomic.Int64 // calls that were admitted or rejected
 	checks  atomic.Int64 // unauthenticated health calls that are open now
@@ -115,16 +113,8 @@ type conn struct {
 
 // connOf returns the connection of a call; nil at a listener without TLS and authentication.
 func connOf(ctx context.Context) *conn {
-	p, ok := peer.FromContext(ctx)
-	if !ok {
-		return nil
-	}
-	c, _ := p.AuthInfo.(*conn)
-	return c
+	return flowOf(ctx).secured
 }
-
-// AuthType implements credentials.AuthInfo.
-func (*conn) AuthType() string { return "millstream" }
 
 // Close implements net.Conn. It never waits: HTTP/2 does not need TLS's close_notify.
 func (c *conn) Close() error {
@@ -132,7 +122,7 @@ func (c *conn) Close() error {
 	return nil
 }
 
-// Read implements net.Conn. gRPC's own read buffer is off, because it would allocate one for every pending connection.
+// Read implements net.Conn.
 func (c *conn) Read(b []byte) (int, error) {
 	if c.reader != nil {
 		return c.reader.Read(b)
@@ -145,7 +135,7 @@ func (c *conn) Read(b []byte) (int, error) {
 	if c.session.Admitted() {
 		c.reader = c.Conn
 		if !c.secure { // TLS has a buffer of its own
-			c.reader = bufio.NewReaderSize(c.Conn, ioBuffer)
+			c.reader = c.buffered
 		}
 		return c.reader.Read(b)
 	}
@@ -173,13 +163,10 @@ func (c *conn) awaitAuth() error {
 	}
 }
 
-// countCall runs on the reading goroutine for each call. It rejects none: gRPC would keep the timer of the call's deadline, which
-// may be years away.
-func countCall(ctx context.Context, _ *tap.Info) (context.Context, error) {
-	c := connOf(ctx)
+// countCall runs on the reading goroutine for each call.
+func (c *conn) countCall() {
 	c.calls++
 	if c.calls == 1 && !c.lacksTLS {
 		listener.Progress(c.Conn)
 	}
-	return ctx, nil
 }

@@ -110,13 +110,13 @@ func (p *heldPort) Fetch(f broker.Fetch, done func(broker.Fetched)) (cancel func
 
 // served is a door over a port, with a budget that tells whether everything came back.
 type served struct {
-	t      testing.TB
-	port   broker.Port
-	budget *budget.Bytes
-	l      *bufconn.Listener
-	conn   *rpc.ClientConn
-	ctx    context.Context
-	seen   *watcher
+	t                   testing.TB
+	port                broker.Port
+	requests, responses *budget.Pool
+	l                   *bufconn.Listener
+	conn                *rpc.ClientConn
+	ctx                 context.Context
+	seen                *watcher
 }
 
 // watcher counts what an Observer is told.
@@ -161,8 +161,9 @@ func (w *watcher) now() (open, panicked int) {
 
 func serve(t testing.TB, port broker.Port, o Options) *served {
 	ignore := goleak.IgnoreCurrent()
-	s := &served{t: t, port: port, l: bufconn.Listen(1 << 20), budget: budget.New(1 << 20), seen: &watcher{}}
-	o.MemberBytes, o.Observer = s.budget, s.seen
+	s := &served{t: t, port: port, l: bufconn.Listen(1 << 20), seen: &watcher{}}
+	s.requests, s.responses = budget.NewPool(16<<20), budget.NewPool(64<<20)
+	o.Requests, o.Responses, o.Observer = s.requests, s.responses, s.seen
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- Serve(ctx, s.l, port, o) }()
@@ -183,7 +184,7 @@ func serve(t testing.TB, port broker.Port, o Options) *served {
 			t.Errorf("serve: %v", err)
 		}
 		goleak.VerifyNone(t, ignore)
-		if n := s.budget.Used(); n != 0 {
+		if n := s.requests.Usage(0).Used + s.responses.Usage(0).Used; n != 0 {
 			t.Errorf("%d bytes never came back", n)
 		}
 	})
@@ -230,7 +231,7 @@ func TestProduceIsBounded(t *testing.T) {
 	}{
 		"requests": {Options{StreamRequests: 5}, 10, 5},
 		"bytes":    {Options{StreamBytes: 100_000}, 30_000, 4},
-		"member":   {Options{}, 300_000, 3},
+		"member":   {Options{}, 3_000_000, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			port := newHeldPort()

@@ -119,6 +119,7 @@ func (p *produceStream) read() error {
 		}
 		p.began()
 		if refused := p.metered(m); refused != nil {
+			memoryOf(p.ctx).dropRequest()
 			p.answers.put(&apiv1.ProduceResponse{Id: m.Request.Id, Error: wire.ErrorOf(refused)})
 		}
 	}
@@ -141,12 +142,9 @@ func (p *produceStream) began() {
 	p.mu.Unlock()
 }
 
-// charge takes n bytes for a request from the stream's share and the member's budget; what it returns gives them back.
-func (p *produceStream) charge(n int64) (give func(), err error) {
-	back, err := p.d.charge(p.ctx, n)
-	if err != nil {
-		return nil, err
-	}
+// charge keeps n bytes of the last request charged, also to the stream; what it returns gives them back.
+func (p *produceStream) charge(n int64) (give func()) {
+	back := memoryOf(p.ctx).keepRequest(n)
 	p.mu.Lock()
 	p.bytes += n
 	p.mu.Unlock()
@@ -158,7 +156,7 @@ func (p *produceStream) charge(n int64) (give func(), err error) {
 		p.bytes -= n
 		p.mu.Unlock()
 		p.room.Signal()
-	}, nil
+	}
 }
 
 // metered is take, with what it costs of the client's quotas.
@@ -207,10 +205,7 @@ func (p *produceStream) takeBatches(m *wire.Produce, acks int8) error {
 	if len(r.TopicId) > 0 {
 		b.TopicID = t.ID
 	}
-	give, err := p.charge(int64(len(m.Frame)) + requestBytes)
-	if err != nil {
-		return err
-	}
+	give := p.charge(int64(len(m.Frame)) + requestBytes)
 	p.d.o.Observer.Produced(len(m.Frame) - frameRoom)
 	id, partition := r.Id, *r.Partition
 	handed := false
@@ -245,10 +240,7 @@ func (p *produceStream) takeRecords(r *apiv1.ProduceRequest, acks int8) error {
 	for _, part := range parts {
 		size += int64(len(part.frame))
 	}
-	give, err := p.charge(size)
-	if err != nil {
-		return err
-	}
+	give := p.charge(size)
 	a := &appending{
 		port: p.d.port, who: p.who, topic: t, acks: acks, deadline: p.d.until(p.ctx, r.TimeoutMs), parts: parts,
 		observer: p.d.o.Observer, transactionalID: r.TransactionalId,

@@ -98,10 +98,8 @@ func (s *records) Publish(ctx context.Context, r *apiv1.PublishRequest) (*apiv1.
 	for _, p := range parts {
 		size += int64(len(p.frame))
 	}
-	back, err := s.d.charge(ctx, size)
-	if err != nil {
-		return nil, err
-	}
+	r.Reset() // the batches have copies, and only those stay charged
+	back := memoryOf(ctx).keepRequest(size)
 	handed := false
 	defer unless(&handed, func() { back() })
 	a := &appending{

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/queues"
 	"github.com/millstream-io/millstream/proto/access"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
@@ -141,12 +142,13 @@ func asText(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
 
 // Take implements apiv1.QueueServer.
 func (s *queue) Take(ctx context.Context, r *apiv1.TakeRequest) (*apiv1.TakeResponse, error) {
-	if err := s.d.await(ctx, 0); err != nil {
-		return nil, err
+	most := answerBytes(r.MaxBytes)
+	if s.d.responses.Contended() { // nothing is reserved, because the call may wait for minutes
+		most = min(most, budget.Allowance)
 	}
 	of := s.of(ctx)
 	got, err := of.Take(ctx, client.TakeRequest{
-		QueueName: queueName(r), MaxRecords: int(min(r.MaxRecords, math.MaxInt32)), MaxBytes: answerBytes(r.MaxBytes),
+		QueueName: queueName(r), MaxRecords: int(min(r.MaxRecords, math.MaxInt32)), MaxBytes: most,
 		MaxWait: s.d.waitWithin(of.Who, wire.Duration(int64(r.MaxWaitMs))),
 	})
 	if len(got) > 0 && of.Who.Principal != nil { // records that are denied here are redelivered after their ack wait

@@ -17,6 +17,7 @@ import (
 var (
 	aWrite = listener.Use{Produced: 1, Busy: 1}
 	aRead  = listener.Use{Fetched: 1, Busy: 1}
+	aBatch = listener.Use{Produced: 1, Fetched: 1, Busy: 1} // of a worker
 	aCall  = listener.Use{Busy: 1}
 )
 

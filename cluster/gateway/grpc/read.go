@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/internal/unsent"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -40,10 +41,7 @@ func (s *records) read(ctx context.Context, r *apiv1.ReadRequest) (*wire.ReadAns
 	if err != nil {
 		return nil, err
 	}
-	if err := s.d.await(ctx, 0); err != nil {
-		return nil, err
-	}
-	reader := s.d.newReader()
+	reader := s.d.newReader(ctx)
 	got, err := s.fetchOnce(ctx, reader, f)
 	if err == nil && (r.MaxWaitMs == 0 || r.MinBytes == 0) && onlyPending(&got) {
 		// The caller does not want to wait for new records, but expects those that exist.
@@ -54,7 +52,7 @@ func (s *records) read(ctx context.Context, r *apiv1.ReadRequest) (*wire.ReadAns
 	if err != nil {
 		return nil, err
 	}
-	return s.answerRead(ctx, r, f, got, reader.account), nil
+	return s.answerRead(ctx, r, f, got), nil
 }
 
 // remoteReadWait is how long a Read without a wait of its own waits for the object store.
@@ -112,12 +110,13 @@ func (s *records) readOf(ctx context.Context, r *apiv1.ReadRequest) (broker.Fetc
 	return f, nil
 }
 
-// answerRead makes the answer of what was fetched. Its bytes count for the member until they are sent, or until the
-// connection has ended.
-func (s *records) answerRead(ctx context.Context, r *apiv1.ReadRequest, f broker.Fetch, got broker.Fetched,
-	a *account) *wire.ReadAnswer {
+// answerRead makes the answer of what was fetched. Its bytes are charged until they are sent.
+func (s *records) answerRead(ctx context.Context, r *apiv1.ReadRequest, f broker.Fetch, got broker.Fetched) *wire.ReadAnswer {
 	out := &wire.ReadAnswer{Response: &apiv1.ReadResponse{}, Batches: make([][][]byte, len(got.Partitions))}
-	none, room := skips(&got), f.MaxBytes
+	none, room := skips(&got), 0
+	if r.Form != apiv1.Form_FORM_BATCHES && !none {
+		room = reservePage(ctx, f.MaxBytes)
+	}
 	for i, p := range got.Partitions {
 		res := &apiv1.ReadResult{Error: wire.ErrorOf(p.Err), Data: &apiv1.Batches{
 			Topic: r.Partitions[i].GetTopic(), Partition: r.Partitions[i].GetPartition(),
@@ -127,7 +126,7 @@ func (s *records) answerRead(ctx context.Context, r *apiv1.ReadRequest, f broker
 		n := bytesOf(p.Batches)
 		s.d.o.Observer.Fetched(int(n))
 		if none && p.Err == nil {
-			res.Data.NextOffset = int64(max(f.Partitions[i].From, readable(&got.Partitions[i], f.ReadCommitted)))
+			res.Data.NextOffset = int64(max(f.Partitions[i].From, unsent.Readable(&got.Partitions[i], f.ReadCommitted)))
 			continue
 		}
 		if r.Form == apiv1.Form_FORM_BATCHES {
@@ -138,31 +137,27 @@ func (s *records) answerRead(ctx context.Context, r *apiv1.ReadRequest, f broker
 		if room <= 0 { // records come to more than the batches that were read: the others wait for the next call
 			continue
 		}
-		opened, err := openAll(res.Data, f.Partitions[i].From, p.Batches, room)
-		a.force(int64(opened)) // the copy that is encoded
+		opened, err := openAll(ctx, res.Data, f.Partitions[i].From, p.Batches, room)
 		room -= opened
 		if err != nil {
 			res.Error = wire.ErrorOf(err)
 		}
 	}
-	drop := keep(ctx, a)
-	out.Sent = func() {
-		got.Release()
-		a.settle()
-		drop()
-	}
+	out.Sent = got.Release
 	return out
 }
 
 // openAll fills in the records of batches, about room bytes of them but at least one where there is any, and says what
 // they come to.
-func openAll(b *apiv1.Batches, from record.Offset, batches [][]byte, room int) (opened int, err error) {
+func openAll(ctx context.Context, b *apiv1.Batches, from record.Offset, batches [][]byte, room int) (opened int, err error) {
 	for _, raw := range batches {
 		if opened > 0 && opened >= room {
 			return opened, nil
 		}
-		o := opener{rest: raw, from: from}
+		o := newOpener(ctx, from)
+		o.rest = raw
 		list, n, err := o.records(room - opened)
+		o.close()
 		b.Records = append(b.Records, list...)
 		opened += n
 		from = o.from

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/reflection"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/internal/unsent"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
@@ -36,14 +37,17 @@ type door struct {
 	port    broker.Port
 	o       Options
 	records *records
-	reading *readBudget
+
+	responses      *unsent.Share
+	early, buffers portion // of Options.Requests
+	places         places
+	cutOffs        *listener.CutOffLog
 
 	life      context.Context // ends with draining
 	end       context.CancelFunc
 	draining  <-chan struct{} // closed when the door ends: streams say so and end
-	streams   atomic.Int64
-	published atomic.Uint32  // spreads records without a key
-	wg        sync.WaitGroup // of goroutines beside the handlers'
+	published atomic.Uint32   // spreads records without a key
+	wg        sync.WaitGroup  // of goroutines beside the handlers'
 }
 
 // Serve takes connections from l and answers their calls from p. It blocks until ctx ends or l fails; then it takes
@@ -54,7 +58,9 @@ func Serve(ctx context.Context, l net.Listener, p broker.Port, o Options) error 
 	d.life, d.end = context.WithCancel(context.Background())
 	d.draining = d.life.Done()
 	d.records = &records{d: d}
-	d.reading = &readBudget{member: d.o.MemberBytes, limit: d.o.ReadBytes}
+	d.responses, d.cutOffs = unsent.NewShare(d.o.Responses), listener.NewCutOffLog(d.o.Logger, "grpc")
+	d.early.limit, d.buffers.limit = d.o.Requests.Limit()/16*3, d.o.Requests.Limit()/16
+	d.places.limit, d.places.byClient = d.o.MaxStreams, map[string]int{}
 	s, alive := d.server()
 	drained := make(chan struct{})
 	unhook := context.AfterFunc(ctx, func() {
@@ -84,11 +90,12 @@ func (d *door) listen(l net.Listener) net.Listener {
 // server makes the gRPC server with everything that it serves.
 func (d *door) server() (*rpc.Server, *health) {
 	options := []rpc.ServerOption{
-		rpc.ForceServerCodecV2(wire.Codec()),
+		rpc.ForceServerCodecV2(chargingCodec{wire.Codec()}),
 		rpc.MaxRecvMsgSize(MaxMessageBytes),
 		rpc.MaxConcurrentStreams(uint32(d.o.ConnStreams)),
 		rpc.StaticStreamWindowSize(streamWindow), rpc.StaticConnWindowSize(connWindow),
-		rpc.ReadBufferSize(ioBuffer), rpc.WriteBufferSize(ioBuffer), rpc.SharedWriteBuffer(true),
+		rpc.Creds(handshake{d}), rpc.InTapHandle(beginStream), rpc.ReadBufferSize(0), // see flow.Read
+		rpc.WriteBufferSize(d.writeBuffer()), rpc.SharedWriteBuffer(true),
 		experimental.BufferPool(wire.Buffers()),
 		rpc.MaxHeaderListSize(headerBytes), rpc.ConnectionTimeout(connectTimeout), rpc.WaitForHandlers(true),
 		rpc.KeepaliveParams(keepalive.ServerParameters{
@@ -97,9 +104,6 @@ func (d *door) server() (*rpc.Server, *health) {
 		rpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: d.o.MinPing, PermitWithoutStream: true}),
 		rpc.ChainUnaryInterceptor(d.call), rpc.ChainStreamInterceptor(d.stream),
 		rpc.StatsHandler(connections{d}),
-	}
-	if d.o.Security.Enabled() {
-		options = append(options, rpc.Creds(handshake{d}), rpc.InTapHandle(countCall), rpc.ReadBufferSize(0))
 	}
 	s := doorway{rpc.NewServer(options...), d}
 	apiv1.RegisterRecordsServer(s, d.records)
@@ -129,6 +133,15 @@ func (d *door) server() (*rpc.Server, *health) {
 	healthv1.RegisterHealthServer(s, alive)
 	reflection.Register(s)
 	return s.Server, alive
+}
+
+// writeBuffer is the size of the buffer that a connection holds while it writes. A thousand blocked connections should hold no more than
+// the pool for responses.
+func (d *door) writeBuffer() int {
+	if d.o.Responses == nil {
+		return ioBuffer
+	}
+	return int(min(max(d.o.Responses.Limit()>>10, ioBuffer/4), ioBuffer))
 }
 
 // drain ends the server: politely, and after DrainTimeout at once.

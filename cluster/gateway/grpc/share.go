@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -111,5 +112,8 @@ func (s *sharer) build(list []*apiv1.Record, partition record.Partition, indexes
 		}
 	}
 	frame, err := s.builder.Build(broker.FrameRoom, record.CodecNone)
+	if len(frame) > budget.Allowance { // an idle stream must not keep the buffer
+		s.builder = record.Builder{}
+	}
 	return part{partition, frame, indexes}, err
 }

@@ -1,6 +1,9 @@
 package grpc
 
 import (
+	"context"
+
+	"github.com/millstream-io/millstream/cluster/gateway/internal/unsent"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -20,6 +23,23 @@ type opener struct {
 	reader record.Reader
 	open   bool
 	last   record.Offset // of the batch that is open
+
+	ctx     context.Context
+	account *unsent.Account // is charged for decompressed records; may be nil
+	release func()          // of that charge
+}
+
+// newOpener returns an opener for the call of ctx. It needs a close.
+func newOpener(ctx context.Context, from record.Offset) opener {
+	return opener{from: from, ctx: ctx, account: memoryOf(ctx).responses}
+}
+
+// close releases the batch that is open.
+func (o *opener) close() {
+	if o.release != nil {
+		o.release()
+		o.release = nil
+	}
 }
 
 // records returns the next records, of about most bytes but at least one, and what they come to; none at the end. Then
@@ -66,7 +86,8 @@ func (o *opener) nextBatch() error {
 		o.from = max(o.from, b.LastOffset()+1)
 		return nil
 	}
-	if err := o.reader.Open(b, maxOpened); err != nil {
+	o.close()
+	if o.release, err = o.account.Open(o.ctx, &o.reader, b, maxOpened); err != nil {
 		return unreadable(b.BaseOffset(), err)
 	}
 	o.open, o.last = true, b.LastOffset()

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"time"
 
 	rpc "google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/workerapps/dispatch"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
@@ -38,7 +40,8 @@ type workers struct {
 
 // Work implements apiv1.WorkersServer. The trailers are for languages whose gRPC library does not decode the details of a status.
 func (s *workers) Work(g rpc.BidiStreamingServer[apiv1.WorkRequest, apiv1.WorkResponse]) error {
-	err := s.d.o.Workers.Work(g.Context(), whoOf(g.Context()), workStream{s.d, g})
+	who := whoOf(g.Context())
+	err := s.d.o.Workers.Work(g.Context(), who, workStream{s.d, g, who})
 	if _, ok := errors.AsType[*fault.Error](err); ok {
 		e := wire.ErrorOf(err)
 		g.SetTrailer(metadata.Pairs("millstream-code", e.Code, "millstream-retryable", strconv.FormatBool(e.Retryable)))
@@ -57,8 +60,9 @@ func (s *workers) RemoveApp(ctx context.Context, r *apiv1.RemoveAppRequest) (*ap
 }
 
 type workStream struct {
-	d *door
-	g rpc.ServerStream
+	d   *door
+	g   rpc.ServerStream
+	who broker.Who
 }
 
 // Recv implements dispatch.Stream. A message type without fields keeps all bytes as they are.
@@ -78,6 +82,15 @@ func (w workStream) Spawn(f func() error) <-chan error {
 
 // Closing implements dispatch.Stream.
 func (w workStream) Closing() <-chan struct{} { return w.d.draining }
+
+// Client implements dispatch.Stream.
+func (w workStream) Client() string { return memoryOf(w.g.Context()).client }
+
+// Meter implements dispatch.Stream.
+func (w workStream) Meter(use dispatch.Use) time.Duration {
+	w.d.used(w.who, listener.Use{Fetched: use.Read, Produced: use.Written, Busy: use.Busy})
+	return w.d.owed(w.who, aBatch)
+}
 
 // workerChecks names the applications of workers that do not process everything. The cluster itself is healthy, so the level is "ok",
 // as for degraded applications.

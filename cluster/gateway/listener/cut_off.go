@@ -11,7 +11,8 @@ type CutOff struct {
 	User     string // empty without authentication
 	Remote   string // "host:port"
 	ClientID string
-	Held     int64 // bytes of the node's memory
+	Method   string // of the gRPC or HTTP request; else empty
+	Held     int64  // bytes of the node's memory
 	Why      error
 }
 
@@ -41,6 +42,9 @@ func (l *CutOffLog) Add(c CutOff) {
 		return
 	}
 	facts := []any{"listener", l.listener, "user", c.User, "remote", c.Remote, "client_id", c.ClientID, "bytes", c.Held, "err", c.Why}
+	if c.Method != "" {
+		facts = append(facts, "method", c.Method)
+	}
 	if n := l.unlogged.Swap(0); n > 0 {
 		facts = append(facts, "others_not_logged", n)
 	}

@@ -7,8 +7,11 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -16,13 +19,14 @@ import (
 // workerWait is how long Run waits if no node has a worker.
 const workerWait = time.Second
 
-// Options holds a Dispatcher's dependencies. All are required.
+// Options holds a Dispatcher's dependencies. All but Memory are required.
 type Options struct {
 	Self   record.MemberID
 	System *actors.System
 	Peers  func() []record.MemberID // the other nodes; it must not block
 	Logger *slog.Logger
 	Now    func() time.Time // the clock of System
+	Memory *budget.Pool     // for the batches that workers have; nil means no limit
 }
 
 // Request asks for the result of a batch. Field names are wire format.
@@ -185,6 +189,7 @@ func (d *Dispatcher) Workers(of string) (all []app.Worker) {
 
 // submit queues a request for this node's workers. done runs once, and must not block.
 func (d *Dispatcher) submit(q Request, done func(Response)) {
+	bytes := int64(proto.Size(q.Batch))
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	p := d.pools[q.Generation]
@@ -192,7 +197,7 @@ func (d *Dispatcher) submit(q Request, done func(Response)) {
 		done(Response{})
 		return
 	}
-	p.enqueue(&job{Request: q, queued: time.Now(), done: done})
+	p.enqueue(&job{Request: q, bytes: bytes, queued: time.Now(), done: done})
 	step(p)
 }
 

@@ -10,6 +10,8 @@
 //   - Each request gets exactly one response, and a result in it has passed CheckResult.
 //   - A worker has at most as many batches as it has asked for, and a batch waits at a node for queueTime at most. So memory is bounded
 //     by what the tasks have in flight.
+//   - The batches that workers have are charged to the node's share for workers. An application holds a quarter of it and a worker an
+//     eighth, or one batch. A worker whose user is over a quota gets no batch.
 //   - Only a worker's own goroutines wait for its stream.
 //
 // It must not know definitions, ACLs or error policies.

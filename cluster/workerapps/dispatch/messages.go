@@ -63,14 +63,14 @@ func ReadRegistration(stream Stream) (*apiv1.WorkerRegister, error) {
 
 // take handles one message of the worker. It ignores kinds that a later protocol may add.
 func (s *session) take(b []byte) error {
+	s.heard = time.Now()
 	m, err := decodeRequest(b)
 	if err != nil {
 		return violation(err)
 	}
-	s.heard = time.Now()
 	switch m := m.Kind.(type) {
 	case *apiv1.WorkRequest_Result:
-		return s.takeResult(m.Result)
+		return s.takeResult(m.Result, len(b))
 	case *apiv1.WorkRequest_Register:
 		return violation(errors.New("the worker has registered twice"))
 	case *apiv1.WorkRequest_Heartbeat:
@@ -87,7 +87,7 @@ func (s *session) take(b []byte) error {
 // logLevels yields info for any other name.
 var logLevels = map[string]slog.Level{"debug": slog.LevelDebug, "warn": slog.LevelWarn, "error": slog.LevelError}
 
-func (s *session) takeResult(r *apiv1.WorkResult) error {
+func (s *session) takeResult(r *apiv1.WorkResult, bytes int) error {
 	s.d.mu.Lock()
 	j := s.credits.find(r.BatchId)
 	s.d.mu.Unlock()
@@ -103,6 +103,7 @@ func (s *session) takeResult(r *apiv1.WorkResult) error {
 	for i := range actors {
 		s.report.Messages += int64(actors[i].Handled)
 	}
+	s.meter(Use{Written: bytes, Busy: time.Since(s.heard)})
 	s.credits.finish(s.heard, j)
 	j.done(Response{Result: r, Took: s.heard.Sub(j.assigned)})
 	step(s.pool)

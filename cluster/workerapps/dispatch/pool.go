@@ -3,6 +3,8 @@ package dispatch
 import (
 	"slices"
 	"time"
+
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 )
 
 // queueTime is how long a batch waits for a credit before its task chooses a node again.
@@ -11,6 +13,7 @@ const queueTime = 2 * time.Second
 // job is a request at the node of the workers.
 type job struct {
 	Request
+	bytes    int64 // of the encoded batch
 	queued   time.Time
 	assigned time.Time
 	started  time.Time      // when it became its worker's oldest batch, or else when it was assigned
@@ -26,6 +29,10 @@ type credits struct {
 	inFlight []*job // oldest first
 	draining bool
 	send     func(*job) // does not block
+
+	account        *budget.Account // holds bytes
+	bytes          int64           // of inFlight
+	throttledUntil time.Time       // by its user's quota
 }
 
 func (w *credits) accepts(j *job) bool {
@@ -45,7 +52,8 @@ func (w *credits) find(batch uint64) *job {
 // finish frees the credit of j. A worker may handle its batches one by one, so the time of the next begins only now.
 func (w *credits) finish(now time.Time, j *job) {
 	i := slices.Index(w.inFlight, j)
-	w.inFlight = slices.Delete(w.inFlight, i, i+1)
+	w.inFlight, w.bytes = slices.Delete(w.inFlight, i, i+1), w.bytes-j.bytes
+	w.account.Give(j.bytes)
 	if i == 0 && len(w.inFlight) > 0 {
 		w.inFlight[0].started = now
 	}
@@ -63,6 +71,7 @@ func (w *credits) overdue(now time.Time) *job {
 type pool struct {
 	workers []*credits // the one that has had no batch for longest comes first
 	queue   []*job     // by creation, so a batch that asks again keeps its place
+	memory  int64      // the size of the node's share for workers; 0: no limit
 }
 
 type assignment struct {
@@ -96,8 +105,8 @@ func (p *pool) remove(w *credits) {
 func (p *pool) step(now time.Time) (assigned []assignment, returned []*job) {
 	for len(p.queue) > 0 {
 		j := p.queue[0]
-		w := p.leastBusy(j)
-		if w == nil {
+		w := p.leastBusy(now, j)
+		if w == nil || !p.charge(w, j) {
 			break
 		}
 		j.assigned, j.started = now, now
@@ -116,9 +125,32 @@ func (p *pool) step(now time.Time) (assigned []assignment, returned []*job) {
 	return assigned, returned
 }
 
-func (p *pool) leastBusy(j *job) (best *credits) {
+// charge takes the memory for a batch, and reports whether there was any. An application gets a quarter of the share, so that stalled
+// workers leave room for other applications. Its first batch always fits, so that any number of them cannot stop it.
+func (p *pool) charge(w *credits, j *job) bool {
+	var held int64
+	for _, other := range p.workers {
+		held += other.bytes
+	}
+	switch {
+	case held == 0 || p.memory == 0:
+		w.account.Force(j.bytes)
+	case held+j.bytes > p.memory/4 || !w.account.TryTake(j.bytes):
+		return false
+	}
+	w.bytes += j.bytes
+	return true
+}
+
+// mayHave reports whether a worker is within its quota, and within half of its application's memory.
+func (p *pool) mayHave(now time.Time, w *credits, j *job) bool {
+	fits := w.bytes == 0 || p.memory == 0 || w.bytes+j.bytes <= p.memory/8
+	return fits && !now.Before(w.throttledUntil)
+}
+
+func (p *pool) leastBusy(now time.Time, j *job) (best *credits) {
 	for _, w := range p.workers {
-		if w.accepts(j) && (best == nil || len(w.inFlight) < len(best.inFlight)) {
+		if w.accepts(j) && p.mayHave(now, w, j) && (best == nil || len(w.inFlight) < len(best.inFlight)) {
 			best = w
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -39,6 +40,16 @@ type Stream interface {
 	Spawn(f func() error) <-chan error
 	// Closing is closed when the node begins to close.
 	Closing() <-chan struct{}
+	// Client is the name under which the worker's batches are charged: see budget.ClientName.
+	Client() string
+	// Meter charges a use to the quotas of the worker's user, and returns the throttle time. It does not block.
+	Meter(Use) time.Duration
+}
+
+// Use is what a worker has cost.
+type Use struct {
+	Read, Written int           // bytes of batches, and of results
+	Busy          time.Duration // spent on its messages
 }
 
 // Registration is a worker that has been admitted.
@@ -56,9 +67,10 @@ type Registration struct {
 // session serves one worker. The dispatcher's lock guards pool, credits and report; the rest belongs to the goroutine of Serve.
 type session struct {
 	Registration
-	d   *Dispatcher
-	log *slog.Logger
-	out chan *apiv1.WorkResponse
+	d      *Dispatcher
+	stream Stream
+	log    *slog.Logger
+	out    chan *apiv1.WorkResponse
 
 	pool    *pool
 	credits credits
@@ -74,11 +86,13 @@ type session struct {
 func (d *Dispatcher) Serve(ctx context.Context, r Registration, stream Stream) (err error) {
 	now := time.Now()
 	s := &session{
-		Registration: r, d: d, log: d.o.Logger.With("app", r.App, "worker", r.Name, "version", r.Version), heard: now, beat: now,
+		Registration: r, d: d, stream: stream, heard: now, beat: now,
+		log:    d.o.Logger.With("app", r.App, "worker", r.Name, "version", r.Version),
 		out:    make(chan *apiv1.WorkResponse, r.InFlight+3), // also the registration, a heartbeat and a drain
 		report: app.Worker{Name: r.Name, Version: r.Version, Runtime: r.Runtime, Node: d.o.Self, ConnectedMs: d.o.Now().UnixMilli()},
 	}
-	s.credits = credits{limit: r.InFlight, send: func(j *job) { s.send(&apiv1.WorkResponse{Kind: &apiv1.WorkResponse_Batch{Batch: j.Batch}}) }}
+	s.credits = credits{limit: r.InFlight, send: s.sendBatch, account: d.o.Memory.Account(stream.Client())}
+	s.meter(Use{}) // connecting again does not avoid the quota
 	s.send(&apiv1.WorkResponse{Kind: &apiv1.WorkResponse_Registered{Registered: r.Response}})
 	if err := s.join(); err != nil {
 		return err
@@ -101,6 +115,22 @@ func (s *session) send(m *apiv1.WorkResponse) {
 	select {
 	case s.out <- m:
 	default:
+	}
+}
+
+// sendBatch is called with the dispatcher's lock.
+func (s *session) sendBatch(j *job) {
+	s.send(&apiv1.WorkResponse{Kind: &apiv1.WorkResponse_Batch{Batch: j.Batch}})
+	s.meter(Use{Read: int(j.bytes)})
+}
+
+// meter charges the quotas. A worker that is over one gets no further batch. Its results are still read, because a delay there would
+// count against the timeout of its batches. The caller holds the dispatcher's lock, once the session has joined.
+func (s *session) meter(use Use) {
+	if throttleTime := s.stream.Meter(use); throttleTime > 0 {
+		s.credits.throttledUntil = time.Now().Add(throttleTime)
+	} else {
+		s.credits.throttledUntil = time.Time{}
 	}
 }
 
@@ -181,7 +211,7 @@ func (s *session) join() error {
 			WithHint("connect to another node, or stop a worker")
 	}
 	if d.pools[s.Generation] == nil {
-		d.pools[s.Generation] = &pool{}
+		d.pools[s.Generation] = &pool{memory: d.o.Memory.Limit()}
 	}
 	s.pool, d.sessions[s.App] = d.pools[s.Generation], append(d.sessions[s.App], s)
 	s.pool.workers = append(s.pool.workers, &s.credits)
@@ -202,6 +232,7 @@ func (s *session) leave(why error) int {
 	if s.pool.remove(&s.credits); len(s.pool.workers) == 0 {
 		delete(d.pools, s.Generation)
 	}
+	s.credits.account.Release()
 	d.announce()
 	step(s.pool)
 	for _, j := range s.credits.inFlight {
@@ -212,8 +243,11 @@ func (s *session) leave(why error) int {
 
 // describeLoss returns "" for a loss that no batch can have caused.
 func (s *session) describeLoss(why error) string {
+	if stall, ok := errors.AsType[budget.Stall](why); ok && stall.Contended { // it may only have been busy
+		return ""
+	}
 	switch fault.CodeOf(why) {
-	case fault.Closing, fault.AuthenticationFailed:
+	case fault.Closing, fault.AuthenticationFailed, fault.ThrottlingQuotaExceeded:
 		return ""
 	case fault.RequestTimedOut, fault.InvalidRequest:
 		return fmt.Sprintf("worker %s was disconnected: %s", s.Name, fault.WordsOf(why).Message)
@@ -256,6 +290,9 @@ func (s *session) tick(now time.Time) error {
 	if len(s.credits.inFlight) == 0 && now.Sub(s.heard) > SessionTimeout {
 		return fault.New(fault.RequestTimedOut, "the worker has sent nothing for %s", SessionTimeout).
 			WithHint("send a heartbeat every %s", HeartbeatInterval)
+	}
+	if !s.credits.throttledUntil.IsZero() { // one throttle time is capped, and the quota may have changed
+		s.meter(Use{})
 	}
 	if now.Sub(s.d.announced) >= announceInterval {
 		s.d.announce()

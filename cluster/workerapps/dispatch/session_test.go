@@ -21,6 +21,7 @@ type pipe struct {
 	ctx      context.Context
 	requests chan []byte
 	batches  chan *apiv1.WorkBatch
+	meter    func(Use) time.Duration // nil: no quota
 }
 
 func (p pipe) Recv() ([]byte, error) {
@@ -47,6 +48,19 @@ func (pipe) Spawn(f func() error) <-chan error {
 
 func (pipe) Closing() <-chan struct{} { return nil }
 
+func (pipe) Client() string { return "User:ada" }
+
+func (p pipe) Meter(use Use) time.Duration {
+	if p.meter == nil {
+		return 0
+	}
+	return p.meter(use)
+}
+
+func newPipe(t *testing.T) pipe {
+	return pipe{ctx: t.Context(), requests: make(chan []byte), batches: make(chan *apiv1.WorkBatch, MaxInFlight)}
+}
+
 func withWorker(t *testing.T, test func(t *testing.T, d *Dispatcher, p pipe, ended <-chan error)) {
 	synctest.Test(t, func(t *testing.T) {
 		log := slog.New(slog.DiscardHandler)
@@ -56,7 +70,7 @@ func withWorker(t *testing.T, test func(t *testing.T, d *Dispatcher, p pipe, end
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := pipe{t.Context(), make(chan []byte), make(chan *apiv1.WorkBatch, 2)}
+		p := newPipe(t)
 		test(t, d, p, p.Spawn(func() error { return d.Serve(p.ctx, Registration{App: "a", InFlight: 2}, p) }))
 	})
 }

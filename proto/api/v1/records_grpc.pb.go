@@ -56,7 +56,7 @@ type RecordsClient interface {
 	// Fetch reads on and on. The first request says what and how (start); later ones grant credit, add, move and remove
 	// partitions. The member sends as many bytes as it has credit for and no more, so a client that stops granting stops
 	// the flow, and nothing piles up anywhere. The stream ends when the client closes its side. A client that has credit
-	// left and does not take a message for a minute has its stream ended: grant what there is room for.
+	// left and reads nothing for 30 s, or less if memory is short, has its stream ended: grant what there is room for.
 	Fetch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[FetchRequest, FetchResponse], error)
 	// ListOffsets looks offsets up: the ends of partitions, and the first record not older than a time. Answers are in the
 	// order of the queries.
@@ -177,7 +177,7 @@ type RecordsServer interface {
 	// Fetch reads on and on. The first request says what and how (start); later ones grant credit, add, move and remove
 	// partitions. The member sends as many bytes as it has credit for and no more, so a client that stops granting stops
 	// the flow, and nothing piles up anywhere. The stream ends when the client closes its side. A client that has credit
-	// left and does not take a message for a minute has its stream ended: grant what there is room for.
+	// left and reads nothing for 30 s, or less if memory is short, has its stream ended: grant what there is room for.
 	Fetch(grpc.BidiStreamingServer[FetchRequest, FetchResponse]) error
 	// ListOffsets looks offsets up: the ends of partitions, and the first record not older than a time. Answers are in the
 	// order of the queries.

@@ -1,0 +1,42 @@
+package grpc
+
+import (
+	"sync"
+
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// places counts the open calls and streams. One user or address leaves an eighth of them to others.
+type places struct {
+	limit int
+
+	mu       sync.Mutex
+	total    int
+	byClient map[string]int
+}
+
+func (p *places) take(client string) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	const hint = "retry in a moment, with fewer streams"
+	switch own := p.byClient[client]; {
+	case p.total >= p.limit:
+		return fault.New(fault.ThrottlingQuotaExceeded, "%d calls and streams are open on this member, as many as it takes", p.total).
+			WithHint(hint)
+	case own >= p.limit-p.limit/8:
+		return fault.New(fault.ThrottlingQuotaExceeded, "%s has %d calls and streams open on this node, which is the limit", client, own).
+			WithHint(hint)
+	}
+	p.total++
+	p.byClient[client]++
+	return nil
+}
+
+func (p *places) give(client string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.total--
+	if p.byClient[client]--; p.byClient[client] == 0 {
+		delete(p.byClient, client)
+	}
+}
