@@ -53,8 +53,8 @@ func (m *Member) mountRoutes(mux *nethttp.ServeMux, who http.Who, port func() br
 		})
 	}
 	restproxy.Mount(x, restproxy.Options{
-		Client: func(who broker.Who, opts ...client.Option) *client.Client {
-			return client.New(m.transportAs(who, port()), opts...)
+		Client: func(who broker.Who, guarded broker.Port, opts ...client.Option) *client.Client {
+			return client.New(m.transportAs(who, guarded), opts...)
 		},
 		Registry:  func(who broker.Who) registered.Registry { return m.schemasAs(who, port()) },
 		Languages: m.config.Schemas, Instances: &m.instances, Address: m.config.AdvertisedHTTP,

@@ -142,6 +142,37 @@ func TestActorCallsKeepQuotas(t *testing.T) {
 	}
 }
 
+// Goal: the time that a node spends on calls counts for the request quota, in every protocol. Method: calls under a quota of 10 µs a
+// second, until one is throttled. The control is a user with a whole CPU.
+func TestActorCallsKeepRequestQuota(t *testing.T) {
+	integration.Only(t)
+	for name, connect := range actorProtocols {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t)
+			counter.Run(t, "shop", w.Member)
+			as := func(user string, percent float64) actorClient {
+				w.allow(t, user, access.Topic, "*", access.Read, access.Write)
+				check(t, w.Client().AlterQuotas(within(t), access.QuotaChange{
+					Entity: access.Entity{User: access.Party{Name: user}}, Set: map[string]float64{access.RequestTime: percent},
+				}))
+				return connect(w, t, user)
+			}
+			free := as("free", 100)
+			for range 3 {
+				free("call", `{"add":1}`, "")
+			}
+			if got := w.pauses(); len(got) > 0 {
+				t.Errorf("pauses within the quota: %v", got)
+			}
+			held := as("held", 0.001)
+			for ctx := within(t); w.pauses()[access.RequestTime] == ""; check(t, ctx.Err()) {
+				held("call", `{"add":1}`, "")
+			}
+		})
+	}
+}
+
 func (w *world) spendsOnActors(t *testing.T, c actorClient, use string) spend {
 	return func(bytes int) {
 		switch use {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 )
@@ -47,14 +48,16 @@ type Options struct {
 	// Observer is told what happens; nil means nobody.
 	Observer Observer
 
+	// Requests and Responses are the node's memory for bodies and for unsent responses; nil means no limit.
+	Requests, Responses *budget.Pool
 	// MaxConnections is the number of connections at one time; further ones are closed at once.
 	MaxConnections int
 	// MaxHeaderBytes bounds the head of a request, in bytes.
 	MaxHeaderBytes int
-	// HeaderTimeout is how long the head of a request may take to arrive, ReadTimeout the whole of it.
+	// HeaderTimeout is how long the head of a request may take to arrive, ReadTimeout each further part of it.
 	HeaderTimeout time.Duration
 	ReadTimeout   time.Duration
-	// WriteTimeout is how long an answer may take from the head of its request on. A profile gets its own
+	// WriteTimeout is how long an answer may take to begin, from the head of its request on. A profile gets its own
 	// duration on top.
 	WriteTimeout time.Duration
 	// IdleTimeout closes a connection that asks for nothing.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 )
 
@@ -25,8 +26,12 @@ const (
 // goroutines have ended. It closes l. The error is nil where ctx was the reason.
 func Serve(ctx context.Context, l net.Listener, port func() broker.Port, o Options) error {
 	o = o.withDefaults()
+	meter := router.NewMeter(router.Limits{
+		Requests: o.Requests, Responses: o.Responses, BodyPatience: o.ReadTimeout, Multiplexed: max(o.MaxConnections, 2*openRequests),
+		Logger: o.Logger,
+	})
 	s := &nethttp.Server{
-		Handler:           handler(port, o, isLoopback(l.Addr()) && o.Security.TLS == nil), // a certificate names its hosts
+		Handler:           meter.Wrap(handler(port, o, isLoopback(l.Addr()) && o.Security.TLS == nil)), // a certificate names its hosts
 		ReadHeaderTimeout: o.HeaderTimeout,
 		ReadTimeout:       o.ReadTimeout,
 		WriteTimeout:      o.WriteTimeout,
@@ -36,7 +41,7 @@ func Serve(ctx context.Context, l net.Listener, port func() broker.Port, o Optio
 		// The end of the door ends what a request waits for.
 		BaseContext: func(net.Listener) context.Context { return ctx },
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-			return context.WithValue(ctx, visitKey{}, listener.SessionOf(c))
+			return context.WithValue(router.WithConn(ctx, c), visitKey{}, listener.SessionOf(c))
 		},
 		HTTP2: &nethttp.HTTP2Config{
 			MaxConcurrentStreams: connRequests, MaxReadFrameSize: frameBytes, MaxReceiveBufferPerConnection: bodyBytes,

@@ -33,24 +33,30 @@ func Mount(r *router.Router, service func() *calls.Service) {
 					return err
 				}
 			}
+			r := request{Call: c, actors: service().As(c.Who, c.Port)}
+			if c.Method == http.MethodPost { // the timeout is for the actor, so it begins after the body
+				r.body, r.bodyErr = c.Bytes()
+			}
 			ctx, cancel := context.WithTimeout(c.Context(), timeout)
 			defer cancel()
 			c.Request = c.WithContext(ctx)
-			return handle(request{c, service().As(c.Who, c.Port)})
+			return handle(r)
 		}
 	}
 	r.Mount(router.Set{OpenAPI: openAPI, Timeout: call.MaxTimeout, Routes: map[string]router.Route{
 		"GET /api/v1/virtual-actors":                         route(request.listTypes),
 		"GET /api/v1/virtual-actors/{app}/{type}":            route(request.listActors, router.Fetch),
 		"GET /api/v1/virtual-actors/{app}/{type}/{id}":       route(request.readState, router.Fetch),
-		"POST /api/v1/virtual-actors/{app}/{type}/{id}/call": route(request.call, router.Fetch, router.Produce),
-		"POST /api/v1/virtual-actors/{app}/{type}/{id}/send": route(request.send, router.Produce),
+		"POST /api/v1/virtual-actors/{app}/{type}/{id}/call": route(request.call, router.Work, router.Fetch, router.Produce),
+		"POST /api/v1/virtual-actors/{app}/{type}/{id}/send": route(request.send, router.Work, router.Produce),
 	}})
 }
 
 type request struct {
 	*router.Call
-	actors calls.Session
+	actors  calls.Session
+	body    []byte
+	bodyErr error
 }
 
 func (r request) listTypes() error {
@@ -66,6 +72,9 @@ func (r request) listActors() error {
 	limit, err := strconv.Atoi(cmp.Or(query.Get("limit"), "0"))
 	if err != nil {
 		return fault.New(fault.InvalidRequest, "limit=%.40q is not a number", query.Get("limit"))
+	}
+	if !r.Memory().Take(r.Context().Done(), calls.PageBytes) {
+		return r.Context().Err()
 	}
 	page, err := r.actors.ListActors(r.Context(), call.Scan{
 		App: r.PathValue("app"), Type: r.PathValue("type"), Prefix: query.Get("prefix"), Cursor: query.Get("cursor"), Limit: limit,
@@ -95,7 +104,7 @@ func (r request) call() error {
 	if err != nil {
 		return err
 	}
-	reply, err := r.actors.CallActor(r.Context(), message)
+	reply, err := r.await(r.actors.BeginCall(r.Context(), message))
 	if err != nil {
 		return err
 	}
@@ -118,10 +127,19 @@ func (r request) send() error {
 	if err != nil {
 		return err
 	}
-	if err := r.actors.SendToActor(r.Context(), message); err != nil {
+	if _, err := r.await(r.actors.BeginSend(r.Context(), message)); err != nil {
 		return err
 	}
 	return r.JSON(http.StatusAccepted, map[string]string{"request_id": message.RequestID})
+}
+
+// await waits for the outcome of a call or a send that has begun, unless that failed.
+func (r request) await(p *calls.Pending, err error) ([]byte, error) {
+	if err != nil {
+		return nil, err
+	}
+	r.CountWork(p.Busy())
+	return p.Wait(r.Context())
 }
 
 // address takes the id from the query if the path has "-" in its place. Clients and proxies rewrite segments such as "..".
@@ -133,14 +151,13 @@ func (r request) address() call.Address {
 	return a
 }
 
-// message reads the body, and puts the request id into the response, which may be an error.
+// message puts the request id into the response, which may be an error.
 func (r request) message() (call.Request, error) {
 	id := cmp.Or(r.Header.Get(requestIDHeader), call.NewRequestID())
 	if err := call.CheckRequestID(id); err != nil {
 		return call.Request{}, err
 	}
 	r.Writer.Header().Set(requestIDHeader, id)
-	body, err := r.Bytes()
 	r.ReleaseAll() // the service bounds what waits, so a slow actor does not take the memory budget of other routes
-	return call.Request{To: r.address(), Message: body, RequestID: id}, err
+	return call.Request{To: r.address(), Message: r.body, RequestID: id}, r.bodyErr
 }

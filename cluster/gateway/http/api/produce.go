@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"mime"
@@ -19,6 +20,8 @@ import (
 const (
 	// maxRecords bounds the lines of one body.
 	maxRecords = 200_000
+	// recordBytes is about what a line takes once it is decoded, beside its key and value.
+	recordBytes = 128
 	// maxRecordsBytes is larger than a body, because the key and the headers in the query count for each line.
 	maxRecordsBytes = 4 * router.MaxBodyBytes
 )
@@ -92,6 +95,9 @@ func (c call) posted() ([]outgoing, error) {
 		return nil, err
 	}
 	if kind, _, _ := mime.ParseMediaType(c.Header.Get("Content-Type")); slices.Contains(linesTypes, kind) {
+		if err := c.HoldDecoded(recordBytes * min(bytes.Count(body, []byte("\n")), maxRecords)); err != nil {
+			return nil, err
+		}
 		return readLines(body, usual)
 	}
 	usual.Value = listed(body)

@@ -211,7 +211,7 @@ func (r *recordReader) fetch(spans []*span, wait time.Duration) (broker.Fetched,
 		}
 	}
 	answer := make(chan broker.Fetched, 1)
-	cancel := r.Port.Fetch(f, func(a broker.Fetched) { answer <- a })
+	cancel := r.Fetch(f, func(a broker.Fetched) { answer <- a })
 	select {
 	case a := <-answer:
 		return a, r.Context().Err()
@@ -276,7 +276,9 @@ func (r *recordReader) take(s *span, p broker.FetchedPartition, none bool) error
 }
 
 func (r *recordReader) takeBatch(s *span, b record.Batch) error {
-	if err := r.batch.Open(b, 0); err != nil {
+	release, err := r.Memory().Open(r.Context(), &r.batch, b, 0)
+	defer release()
+	if err != nil {
 		return err
 	}
 	var rec record.Record

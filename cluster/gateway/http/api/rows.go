@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app/rows"
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/seek"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -154,6 +155,10 @@ func (p *pager) QueryPage(ctx context.Context, s query.Scan) (_ query.Page, err 
 				return query.Page{}, nil
 			}
 		}
+		if s.MaxBytes = p.reserve(); p.begun && s.MaxBytes < query.DefaultPageBytes { // under pressure the response ends early
+			p.cut = true
+			return query.Page{}, nil
+		}
 		s.From, p.begun = p.at, true
 		if p.page, err = p.c.Port.QueryPage(ctx, p.c.Who, s); err != nil {
 			return query.Page{}, err
@@ -163,6 +168,12 @@ func (p *pager) QueryPage(ctx context.Context, s query.Scan) (_ query.Page, err 
 	p.page.Rows, p.at = p.page.Rows[1:], query.Cursor{Partition: row.Partition, After: listed(row.Key)}
 	p.scanned += len(row.Key) + len(row.Value) + query.RowOverhead
 	return query.Page{Rows: []query.Row{row}, Window: p.page.Window, More: true}, nil
+}
+
+// reserve takes memory for the next page, its text and its JSON, and returns the size of the page.
+func (p *pager) reserve() int {
+	const copies = 3
+	return max(int(p.c.Memory().Reserve(copies*query.DefaultPageBytes))/copies, budget.Allowance/copies)
 }
 
 // cursor is "" at the end. Otherwise it is the partition, and after a dot the row key after which the scan continues.

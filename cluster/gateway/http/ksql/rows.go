@@ -145,7 +145,7 @@ func (a *rows) Flush() error {
 	err := a.c.AwaitQuota(a.c.Context(), router.Fetch)
 	a.c.Count(router.Fetch, len(a.held))
 	err = cmp.Or(a.c.Out.Send(a.held), err) // a canceled request still gets its error message
-	a.held = a.held[:0]
+	a.held = router.Emptied(a.held)
 	return err
 }
 

@@ -32,6 +32,8 @@ type source interface {
 	Poll(context.Context) ([]client.Record, error)
 	Positions() []client.Position
 	Seek(ctx context.Context, topic string, to client.Start, partitions ...record.Partition) error
+	Pause(topic string, partitions ...record.Partition) error
+	Resume(topic string, partitions ...record.Partition) error
 }
 
 // consumer is an instance's subscription and its progress. One goroutine uses it at a time.
@@ -52,6 +54,8 @@ type consumer struct {
 	// Consuming starts when it is first needed, as in Kafka's consumer, so an instance that never polls delays no rebalance.
 	who       broker.Who
 	ownClient *client.Client // nil: not consuming
+	port      *chargedPort   // of ownClient
+	parked    bool           // see prefetch.go
 	source    source
 	member    *client.Group   // the source, if there is a subscription
 	checkedAt time.Time       // when it last checked for a rebalance without consuming
@@ -78,7 +82,8 @@ func (k *consumer) read(c *call) (err error) {
 		return nil
 	}
 	k.who, k.committed = c.Who, map[client.TopicPartition]record.Offset{}
-	k.ownClient = c.p.Client(c.Who, client.WithClientID(k.id), client.WithCloseTimeout(leaveTimeout), k.isolation)
+	k.port = newChargedPort(c)
+	k.ownClient = c.p.Client(c.Who, k.port, client.WithClientID(k.id), client.WithCloseTimeout(leaveTimeout), k.isolation)
 	if k.subscribed() {
 		err = k.join(c.Context())
 	} else {
@@ -156,17 +161,20 @@ func (k *consumer) stop() {
 	}
 	if k.ownClient != nil {
 		_ = k.ownClient.Close() // nothing was produced
+		k.port.close()
 	}
-	k.ownClient, k.source, k.member, k.queue, k.queued = nil, nil, nil, nil, 0
+	k.ownClient, k.source, k.member, k.queue, k.queued, k.parked = nil, nil, nil, nil, 0, false
 }
 
 // poll queues the records of one Poll, and reports whether Poll returned before ctx ended.
 func (k *consumer) poll(ctx context.Context) (bool, error) {
 	records, err := k.source.Poll(ctx)
+	bytes := 0
 	for _, r := range records {
 		r.Headers = nil // v2 has no headers
-		k.queue, k.queued = append(k.queue, r.Clone()), k.queued+sizeOf(r)
+		k.queue, bytes = append(k.queue, r.Clone()), bytes+sizeOf(r)
 	}
+	k.addQueued(bytes)
 	if err == nil || ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 		return err == nil, nil
 	}
@@ -200,6 +208,7 @@ func (k *consumer) checkRebalance(ctx context.Context) error {
 
 // fill waits for a record until ctx ends, and then takes what else is available, until the queue has this many bytes.
 func (k *consumer) fill(ctx context.Context, bytes int) error {
+	k.unpark()
 	if k.member != nil && k.queued >= bytes && time.Since(k.checkedAt) >= rebalanceCheckInterval {
 		if err := k.checkRebalance(ctx); err != nil {
 			return err
@@ -229,9 +238,11 @@ func partitionOf(r client.Record) client.TopicPartition {
 
 // sent takes the first n records out of the queue.
 func (k *consumer) sent(n int) {
+	bytes := 0
 	for _, r := range k.queue[:n] {
-		k.queued -= sizeOf(r)
+		bytes += sizeOf(r)
 	}
+	k.addQueued(-bytes)
 	clear(k.queue[:n])
 	k.queue = k.queue[n:]
 	if len(k.queue) == 0 {
@@ -250,7 +261,7 @@ func (k *consumer) forget(parts []client.Position) {
 	k.queue = slices.DeleteFunc(k.queue, func(r client.Record) bool {
 		drop := gone[partitionOf(r)]
 		if drop {
-			k.queued -= sizeOf(r)
+			k.addQueued(-sizeOf(r))
 		}
 		return drop
 	})

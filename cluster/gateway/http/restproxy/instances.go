@@ -34,7 +34,7 @@ type Instances struct {
 	mu     sync.Mutex // also guards each instance's requests, idle, interrupt and sending
 	all    map[instanceName]*instance
 	closed bool
-	ending sync.WaitGroup // instances that are removed, and have not left their groups yet
+	ending sync.WaitGroup // instances that are removed, and have not left their groups yet; reviews
 }
 
 // instanceName is scoped to a user: another user may use the same name, and learns nothing about this instance.
@@ -155,7 +155,7 @@ func (s *Instances) depart(in *instance) {
 	in.requests--
 	if in.requests == 0 && s.all[in.name] == in {
 		in.idleSince = time.Now()
-		in.idle.Reset(s.idleTimeout())
+		in.idle.Reset(min(reviewInterval, s.idleTimeout()))
 	}
 }
 
@@ -195,11 +195,25 @@ func (s *Instances) timeSending(in *instance) {
 	}
 }
 
+// expire runs every reviewInterval while an instance has no request. It frees the instance's memory, and at last closes it.
 func (s *Instances) expire(in *instance) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if in.requests == 0 && time.Since(in.idleSince) >= s.idleTimeout() { // otherwise a request has arrived meanwhile
+	idle := time.Since(in.idleSince)
+	switch {
+	case in.requests > 0 || s.all[in.name] != in: // the last request to depart sets the timer again
+	case idle >= s.idleTimeout():
 		s.remove(in)
+	default:
+		in.idle.Reset(min(reviewInterval, s.idleTimeout()-idle))
+		select {
+		case in.turn <- struct{}{}:
+			s.ending.Go(func() {
+				in.review(idle)
+				<-in.turn
+			})
+		default: // the last review is still running
+		}
 	}
 }
 

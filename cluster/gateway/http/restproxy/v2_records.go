@@ -13,6 +13,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
+	"github.com/millstream-io/millstream/cluster/gateway/internal/unsent"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -46,6 +47,9 @@ func (c *call) records() error {
 	}
 	if most <= 0 || most > maxResponseBytes {
 		most = maxResponseBytes
+	}
+	if c.Memory().Contended() {
+		most = min(most, unsent.Small)
 	}
 	return c.p.Instances.use(c.Context(), c.instanceName(), false, func(in *instance) error {
 		if named := formatsIn(strings.Join(c.Header.Values("Accept"), ",")); len(named) > 0 && !slices.Contains(named, in.format) {

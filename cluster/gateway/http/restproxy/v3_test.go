@@ -161,12 +161,9 @@ func TestProduceStreams(t *testing.T) {
 // budget passes through one; then more than the budget stops inside of objects.
 func TestStreamsAreBounded(t *testing.T) {
 	integration.Only(t)
-	if testing.Short() {
-		t.Skip("half a gigabyte of JSON")
-	}
 	t.Parallel()
-	const many = 256/3 + 1
-	w := newWorld(t, cluster.Config{})
+	const many = 32/3 + 1
+	w := newWorld(t, cluster.Config{RequestBytes: 64 << 20})
 	w.topic("t", 1)
 	records, begun := "POST "+w.v3()+"/topics/t/records", "{"+strings.Repeat(" ", 3<<20)
 	one := w.stream(records)

@@ -16,11 +16,11 @@ import (
 // MaxBodyBytes bounds one body.
 const MaxBodyBytes = 16 << 20
 
-// BodyPatience is how long a body may take to arrive. Throttling does not count.
+// BodyPatience is how long the next 4 KiB of a body may take to arrive. Throttling does not count.
 const BodyPatience = 10 * time.Second
 
 // Bytes reads the body unchanged, whatever its Content-Type. Errors: fault.RecordListTooLarge, fault.ThrottlingQuotaExceeded,
-// fault.InvalidRequest.
+// fault.RequestTimedOut, fault.InvalidRequest.
 func (c *Call) Bytes() ([]byte, error) {
 	if coding := c.Header.Get("Content-Encoding"); coding != "" && coding != "identity" {
 		return nil, fault.New(fault.InvalidRequest, "the body has the encoding %.20q", coding).WithHint("send it as it is")
@@ -84,17 +84,12 @@ type meteredBody struct{ c *Call }
 // Read implements io.Reader.
 func (r meteredBody) Read(b []byte) (n int, err error) {
 	c := r.c
-	if c.ContentLength <= MaxBodyBytes {
-		n, err = c.Body.Read(b)
-	}
+	n, err = c.ReadBody(b, MaxBodyBytes)
 	if c.produces {
 		c.Count(Produce, n)
 	}
-	switch held, busy := c.Hold(n); {
-	case max(held, c.ContentLength) > MaxBodyBytes:
+	if errors.Is(err, ErrTooLarge) {
 		err = fault.New(fault.RecordListTooLarge, "the body has more than %d bytes", MaxBodyBytes).WithHint("send less at a time")
-	case busy != nil:
-		err = busy
 	}
 	return n, err
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -36,13 +37,18 @@ type Call struct {
 	cancel     context.CancelFunc
 	produces   bool // the body counts for the quota
 	stream     *Stream
+	transfer   *transfer
+	body       bodyMemory
 }
 
-// startTimeout restarts the timeouts of the context and of the response.
+// startTimeout restarts the timeouts of the context and of the response. A route may still use the earlier context.
 func (c *Call) startTimeout() {
-	c.cancel()
+	earlier := c.cancel
 	ctx, cancel := context.WithTimeout(c.noDeadline.Context(), c.set.Timeout)
-	c.Request, c.cancel = c.WithContext(ctx), cancel
+	c.Request, c.cancel = c.WithContext(ctx), func() {
+		cancel()
+		earlier()
+	}
 	// This fails only on a closed connection, where writing the response fails too.
 	_ = http.NewResponseController(c.Writer).SetWriteDeadline(time.Now().Add(c.set.Timeout + c.set.WriteGrace))
 }
@@ -67,13 +73,22 @@ func (c *Call) Flag(name string) bool {
 	return ok && !strings.EqualFold(v[0], "false") && v[0] != "0"
 }
 
-// JSON sends a whole response, as application/json unless Content-Type is set. It returns nil, for a route to return.
+// JSON sends a whole response, as application/json unless Content-Type is set. A route returns its result: that is an error
+// only if there is no memory for the response to a GET, which can be repeated.
 func (c *Call) JSON(status int, v any) error {
+	b := append(AppendJSON(nil, v), '\n')
+	if c.Method == http.MethodGet && status == http.StatusOK && len(b) > budget.Allowance {
+		if !c.Memory().Admit(int64(len(b))) {
+			c.Writer.Header().Set("Retry-After", "1")
+			return errResponsesFull
+		}
+		c.Memory().Give(int64(len(b))) // Write charges it again
+	}
 	if h := c.Writer.Header(); h.Get("Content-Type") == "" {
 		h.Set("Content-Type", JSONType)
 	}
 	c.Writer.WriteHeader(status)
-	_, _ = c.Writer.Write(append(AppendJSON(nil, v), '\n')) // the client has disconnected
+	_, _ = c.Writer.Write(b) // the client has disconnected
 	return nil
 }
 

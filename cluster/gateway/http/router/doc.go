@@ -23,8 +23,9 @@
 //
 // Invariants:
 //   - A page in a browser can change nothing unless this listener served it (CSRF protection).
-//   - No route runs and no body is read before the set's Gate has authenticated the caller. Each body is bounded, and so is their
-//     sum.
+//   - No route runs and no body is read before the set's Gate has authenticated the caller. Each body is bounded.
+//   - Behind a Meter, bodies and unsent responses are charged to the node's memory. Deadlines count progress, and a client that stalls
+//     while it holds memory that others need is cut off.
 //   - A route that produces or fetches records calls Call.Throttle first, and counts what it sends, so quotas hold across
 //     connections.
 //   - Streaming responses are bounded in number. Each ends when its client disconnects or stops reading, and when the node shuts

@@ -3,6 +3,7 @@ package router
 import (
 	"context"
 	"io"
+	"math"
 	"net/http"
 	"strconv"
 	"time"
@@ -11,30 +12,36 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Flow is the direction of records, which selects the quota.
-type Flow bool
+// Flow selects the quota.
+type Flow uint8
 
 // The flows.
 const (
-	Produce Flow = true
-	Fetch   Flow = false
+	Produce Flow = iota
+	Fetch
+	Work // request time, which only calls of actors are charged
 )
 
 // Count charges bytes to the caller's quota. Throttling comes before the next work, not after this one, so no response waits in
 // memory and a new connection does not avoid it.
 func (g *Caller) Count(f Flow, bytes int) { g.charge(f, bytes, true) }
 
+// CountWork is Count for the time that the node has worked for the caller.
+func (g *Caller) CountWork(busy time.Duration) { g.Count(Work, int(busy)) }
+
 // throttleTime is the throttle time that the caller is about to wait.
 func (g *Caller) throttleTime(f Flow) time.Duration { return g.charge(f, 1, false) }
 
-func (g *Caller) charge(f Flow, bytes int, deferred bool) time.Duration {
+func (g *Caller) charge(f Flow, amount int, deferred bool) time.Duration {
 	switch quotas := g.gate.Quotas; {
 	case quotas == nil:
 		return 0
 	case f == Produce:
-		return quotas.Charge(g.Who, listener.Use{Produced: bytes, Deferred: deferred})
+		return quotas.Charge(g.Who, listener.Use{Produced: amount, Deferred: deferred})
+	case f == Work:
+		return quotas.Charge(g.Who, listener.Use{Busy: time.Duration(amount), Deferred: deferred})
 	default:
-		return quotas.Charge(g.Who, listener.Use{Fetched: bytes, Deferred: deferred})
+		return quotas.Charge(g.Who, listener.Use{Fetched: amount, Deferred: deferred})
 	}
 }
 
@@ -97,10 +104,7 @@ func (r records) Read(b []byte) (int, error) {
 	if err := r.c.AwaitQuota(r.c.Context(), Produce); err != nil {
 		return 0, err
 	}
-	n, err := r.c.Body.Read(b)
+	n, err := r.c.ReadBody(b, math.MaxInt64)
 	r.c.Count(Produce, n)
-	if _, busy := r.c.Hold(n); busy != nil {
-		return 0, busy
-	}
 	return n, err
 }

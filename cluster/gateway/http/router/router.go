@@ -45,7 +45,7 @@ type Set struct {
 	// Middleware wraps the handlers of some patterns. It runs before authentication.
 	Middleware map[string]func(http.Handler) http.Handler
 
-	// Gate admits the set's requests, with its own memory budget; nil is the router's.
+	// Gate admits the set's requests; nil is the router's.
 	Gate *Gate
 	// WhileStarting runs the routes also while the node starts. Call.Port is nil then.
 	WhileStarting bool
@@ -63,16 +63,17 @@ var ErrStarting = fault.New(fault.LeaderNotAvailable, "the node is starting").Wi
 
 // Router is where sets are mounted, all before the first request.
 type Router struct {
-	mux     *http.ServeMux
-	o       Options
-	sets    []Set
-	streams atomic.Int64
+	mux       *http.ServeMux
+	o         Options
+	sets      []Set
+	streams   atomic.Int64
+	unmetered *Meter // for requests that have not passed a listener's
 }
 
 // New returns a router that adds its routes to mux.
 func New(mux *http.ServeMux, o Options) *Router {
 	o.Streams = cmp.Or(o.Streams, DefaultStreams)
-	return &Router{mux: mux, o: o}
+	return &Router{mux: mux, o: o, unmetered: NewMeter(Limits{})}
 }
 
 // Mount adds the routes of a set.
@@ -91,7 +92,13 @@ func (d *Router) Mount(s Set) {
 }
 
 func (d *Router) serve(w http.ResponseWriter, r *http.Request, s *Set, route Route) {
-	c := &Call{Request: r, Writer: w, d: d, set: s, noDeadline: r, cancel: func() {}}
+	t := transferOf(w)
+	if t == nil {
+		t = d.unmetered.open(w, r)
+		defer t.close()
+		w = t
+	}
+	c := &Call{Request: r, Writer: w, transfer: t, d: d, set: s, noDeadline: r, cancel: func() {}}
 	if s.Streaming {
 		ctx, out := openStreamWriter(w, r, d.o.Pace)
 		defer out.close()
@@ -128,6 +135,7 @@ func (d *Router) admit(c *Call) (err error) {
 	if c.Caller, err = c.set.Gate.admit(c.Writer, c.Request); err != nil {
 		return err
 	}
+	c.transfer.chargeTo(c.Who)
 	c.Port = d.o.Port()
 	if c.Port == nil && !c.set.WhileStarting {
 		return ErrStarting

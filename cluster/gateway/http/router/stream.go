@@ -96,7 +96,7 @@ func (s *Stream) Flush() error {
 		return nil
 	}
 	err := s.Send(s.held)
-	s.held = s.held[:0]
+	s.held = Emptied(s.held)
 	return err
 }
 

@@ -23,6 +23,7 @@ const (
 // StreamWriter writes a response of unbounded duration. Each write has its own deadline in place of the gateway's.
 type StreamWriter struct {
 	w                http.ResponseWriter
+	transfer         *transfer
 	control          *http.ResponseController
 	keepAlive, stall time.Duration
 	end              context.CancelCauseFunc
@@ -53,6 +54,7 @@ func openStreamWriter(w http.ResponseWriter, r *http.Request, s Pace) (context.C
 	}
 	ctx, end := context.WithCancelCause(r.Context())
 	o.end, o.multiplexed = end, r.ProtoMajor > 1
+	o.transfer = transferOf(w)
 	o.timed(func() {})
 	o.watchers.Go(func() {
 		select {
@@ -96,6 +98,8 @@ func (o *StreamWriter) Send(b []byte) (err error) {
 	o.writing.Lock()
 	defer o.writing.Unlock()
 	defer o.timed(func() { o.sending = false })
+	_, end := o.transfer.beginSend(len(b))
+	defer func() { end(err) }()
 	for first := true; err == nil && (first || len(b) > 0); first = false {
 		o.timed(func() { o.sending = true })
 		n := min(len(b), PieceBytes)
@@ -160,6 +164,14 @@ func (o *StreamWriter) Document(status int, v any) {
 	o.w.Header().Set("Content-Type", JSONType)
 	o.w.WriteHeader(status)
 	_ = o.Send(append(AppendJSON(nil, v), '\n')) // the client has disconnected
+}
+
+// Emptied returns a buffer for reuse, or nil if a large record has grown it: an idle stream should hold little.
+func Emptied(b []byte) []byte {
+	if cap(b) > 2*PieceBytes {
+		return nil
+	}
+	return b[:0]
 }
 
 // AppendJSON appends v as one line of JSON, without a newline. v must be encodable; otherwise it appends null.

@@ -20,12 +20,12 @@ type Request struct{ *router.Call }
 
 // Read reads the body. Errors: schema.BodyTooLarge, schema.Busy, those of the connection.
 func (r Request) Read(b []byte) (int, error) {
-	n, err := r.Body.Read(b)
-	switch held, busy := r.Hold(n); {
-	case max(held, r.ContentLength) > MaxBodyBytes:
+	n, err := r.ReadBody(b, MaxBodyBytes)
+	switch {
+	case errors.Is(err, router.ErrTooLarge):
 		err = schema.Refuse(schema.BodyTooLarge, "the body has more than %d bytes; make references of the parts of the schema", MaxBodyBytes)
-	case busy != nil:
-		err = schema.Refuse(schema.Busy, "%v", busy)
+	case errors.Is(err, router.ErrBusy):
+		err = schema.Refuse(schema.Busy, "%v", err)
 	}
 	return n, err
 }
