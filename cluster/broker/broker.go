@@ -75,6 +75,9 @@ type Config struct {
 	// Cluster returns the port that reaches every node. Nil: there is only this one.
 	Cluster func() Inner
 
+	// DecompressedBytes is the most that a produced batch may decompress to. Zero: record.MaxDecompressedBytes.
+	DecompressedBytes int
+
 	// OnlyKnownTopics says that nobody makes a topic for dead letters.
 	OnlyKnownTopics bool
 
@@ -111,7 +114,7 @@ type Broker struct {
 	full    atomic.Bool   // the last write was refused for lack of room
 	sizes   sizes
 
-	inspector inspector
+	inspector *inspector
 	recent    recentBatches
 }
 
@@ -119,7 +122,7 @@ var _ Port = (*Broker)(nil)
 
 // New makes a Broker.
 func New(c Config) *Broker {
-	return &Broker{Applications: c.Apps, Catalog: NewCatalog(c.Self, c.Table), c: c}
+	return &Broker{Applications: c.Apps, Catalog: NewCatalog(c.Self, c.Table), c: c, inspector: newInspector(c.DecompressedBytes)}
 }
 
 // clocksMs is what time it is for this member and for most members, in ms since 1970.

@@ -39,6 +39,7 @@ type read struct {
 	lost   error
 	loan   state.Loan
 	got    int
+	limit  int // of got: MaxBytes, or less where memory is short
 
 	confirmed map[int]error // by the number of a partition: nil where its followers have confirmed its leader, else the refusal
 
@@ -98,7 +99,7 @@ func (r *read) attempt() {
 		r.confirmLeaders(doubted, replicas)
 		return
 	}
-	r.got = 0
+	r.got, r.limit = 0, r.reserve(views)
 	if cold := r.readCached(out, views, 0); cold < len(out) {
 		err := r.b.c.Submit(func() { r.cold(out, views, replicas, refused, cold) })
 		if err == nil {
@@ -141,7 +142,7 @@ func (r *read) readCached(out []FetchedPartition, views []*segment.View, i int) 
 }
 
 // most is how many bytes a partition may give. What reads takes that for one batch at least.
-func (r *read) most(p *FetchPartition) int { return max(1, min(r.f.MaxBytes-r.got, p.MaxBytes)) }
+func (r *read) most(p *FetchPartition) int { return max(1, min(r.limit-r.got, p.MaxBytes)) }
 
 // isFull reports whether not even the smallest batch of a partition fits.
 func (r *read) isFull(p *FetchPartition) bool { return r.got > 0 && r.most(p) < record.HeaderSize }
@@ -242,6 +243,7 @@ func (r *read) finish(out []FetchedPartition, views []*segment.View, replicas []
 	now, rest := r.b.c.Now(), r.f.Rest
 	if refused || r.got >= r.f.MinBytes || !now.Before(r.f.Deadline) || r.gone.Load() || len(out) == 0 || r.outage(out) ||
 		r.got > 0 && r.cutShort(out, views) || rest != nil && (rest.closed.Load() || !canListen(out, views, replicas)) {
+		r.keep(out)
 		if rest != nil {
 			r.layToRest(out, views, replicas)
 		}
@@ -255,7 +257,7 @@ func (r *read) finish(out []FetchedPartition, views []*segment.View, replicas []
 		r.done(Fetched{Partitions: out, Release: r.loan.Release, Stirred: true})
 		return
 	}
-	r.loan.Release() // what is there now is read again
+	r.giveBack()
 	// A watch at a single partition counts the bytes that are missing.
 	if (rest != nil || len(views) > 1 || out[0].Pending) && canListen(out, views, replicas) {
 		r.listen(out, views, replicas, r.f.Deadline.Sub(now))

@@ -116,6 +116,8 @@ type member struct {
 	remote  *remotelog.Reader
 	noBells bool // readers wait at the actors
 
+	decompressed int // see Config.DecompressedBytes
+
 	mu       sync.Mutex
 	meta     *meta.Machine
 	index    uint64
@@ -146,7 +148,7 @@ func start(t *testing.T, partitions int32, set func(*member)) *member {
 	}})
 	t.Cleanup(m.close)
 	m.broker = broker.New(broker.Config{
-		Logger: slog.New(slog.DiscardHandler), Remote: m.remote,
+		Logger: slog.New(slog.DiscardHandler), Remote: m.remote, DecompressedBytes: m.decompressed,
 		Self: 1, Table: &m.table, Directory: m, Store: m.drive, Submit: func(job func()) error { return m.submit(job) },
 		Now: func() time.Time {
 			m.rounds.Add(1)

@@ -1,8 +1,10 @@
 package broker
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"runtime"
 	"sync"
 
 	"github.com/millstream-io/millstream/partition/config"
@@ -23,22 +25,39 @@ const (
 type inspector struct {
 	checkers sync.Pool  // of *record.Checker, with buffers of up to maxPooledBytes
 	large    sync.Mutex // held while a batch larger than that is decompressed and read
+
+	limit int           // see Config.DecompressedBytes
+	turns chan struct{} // one for each compressed batch that is being validated
+}
+
+// newInspector bounds the concurrent decompressions: each connection has its own goroutine, and a preempted one keeps its buffer.
+func newInspector(limit int) *inspector {
+	limit = cmp.Or(limit, record.MaxDecompressedBytes)
+	return &inspector{limit: limit, turns: make(chan struct{}, max(1, min(2*runtime.GOMAXPROCS(0), limit/maxPooledBytes)))}
 }
 
 // contents walks all records of a batch.
 func (in *inspector) contents(batch record.Batch) (record.Contents, error) {
-	c, _ := in.checkers.Get().(*record.Checker)
-	if c == nil {
-		c = new(record.Checker)
-	}
-	out, err := c.Check(batch, maxPooledBytes)
-	in.checkers.Put(c)
+	out, err := in.checkPooled(batch)
 	if fault.CodeOf(err) != fault.RecordTooLarge {
 		return out, err
 	}
 	in.large.Lock()
 	defer in.large.Unlock()
-	return new(record.Checker).Check(batch, 0)
+	return new(record.Checker).Check(batch, in.limit)
+}
+
+func (in *inspector) checkPooled(batch record.Batch) (record.Contents, error) {
+	if batch.Codec() != record.CodecNone {
+		in.turns <- struct{}{}
+		defer func() { <-in.turns }()
+	}
+	c, _ := in.checkers.Get().(*record.Checker)
+	if c == nil {
+		c = new(record.Checker)
+	}
+	defer in.checkers.Put(c)
+	return c.Check(batch, maxPooledBytes)
 }
 
 // admitRecords walks the records of a batch, so that one broken producer cannot stop every consumer of the partition. It enforces
@@ -68,7 +87,7 @@ func (in *inspector) refuse(found *inspection, batch record.Batch) error {
 	in.large.Lock()
 	defer in.large.Unlock()
 	var r record.Reader
-	if err := r.OpenBare(batch, 0); err != nil {
+	if err := r.OpenBare(batch, in.limit); err != nil {
 		return unreadable(found.topic, err)
 	}
 	index := int32(0)

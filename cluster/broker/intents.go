@@ -96,6 +96,9 @@ type Fetch struct {
 
 	// Rest, where it is not nil, may take partitions of the answer, and has others of this reader, for which the fetch waits too.
 	Rest *Rest
+
+	// Memory, where it is not nil, bounds the records and is charged for them. A fetch that involves other nodes ignores it.
+	Memory ResponseMemory
 }
 
 // FetchedPartition is the answer for one partition: whole batches, ascending, the first of which holds the

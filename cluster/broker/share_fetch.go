@@ -204,7 +204,7 @@ func (k *shareFetch) onReserved(i int, request stream.Reserve, r stream.Reserved
 func (k *shareFetch) read(i int) {
 	most, records := max(min(k.sources[i].reserved.Bytes, k.f.MaxBytes-k.bytes), 1), k.f.MaxRecords-k.records
 	k.reading = true
-	k.b.Fetch(k.readOf(i, most, time.Time{}), func(f Fetched) { k.post(func() { k.acquire(i, records, f) }) })
+	k.b.Fetch(k.readOf(i, k.readLimit(most), time.Time{}), func(f Fetched) { k.post(func() { k.acquire(i, records, f) }) })
 }
 
 // acquire locks records of a read. It also ends the reservation after a failed one.
@@ -216,6 +216,9 @@ func (k *shareFetch) acquire(i, records int, f Fetched) {
 	}
 	if k.bytes > 0 && k.bytes+found.bytes > k.f.MaxBytes {
 		found, k.f.MaxBytes = shareBatches{}, k.bytes
+	}
+	if !k.keep(found.bytes) {
+		found, k.f.MaxRecords = shareBatches{}, 0
 	}
 	request := stream.Acquire{Group: k.group, Reserved: s.reserved, Bytes: found.bytes, First: k.records == 0, Acquisition: queue.Acquisition{
 		Holder: k.f.holder(), Read: found.read, Batches: found.ranges, Records: records, WholeBatches: k.f.WholeBatches,
@@ -248,6 +251,7 @@ func (k *shareFetch) onAcquired(i int, found shareBatches, release func(), a str
 		return
 	}
 	release()
+	k.keep(0)
 	switch trimmed := fault.CodeOf(err) == fault.OffsetOutOfRange; {
 	case err != nil && !trimmed:
 		k.out[i].Err, k.failed = err, true

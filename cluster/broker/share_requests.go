@@ -74,6 +74,7 @@ type ShareFetch struct {
 	MaxBytes     int  // but at least one batch
 	WholeBatches bool // MaxRecords is rounded up to the end of a batch
 	Wait         time.Duration
+	Memory       ResponseMemory // nil: no limit. No record is acquired that it has no room for.
 }
 
 // ShareFetched is the response to ShareFetch. With Err, the rest is zero.

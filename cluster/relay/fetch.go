@@ -98,7 +98,7 @@ func (g *fetchCall) attempt() {
 // part returns the fetch request for some of the partitions.
 func (g *fetchCall) part(which []int, most int) broker.Fetch {
 	f := g.f
-	f.MaxBytes = most
+	f.MaxBytes, f.Memory = most, nil // the parts run concurrently
 	f.Partitions = make([]broker.FetchPartition, len(which))
 	for n, i := range which {
 		f.Partitions[n] = g.f.Partitions[i]
