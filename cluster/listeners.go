@@ -87,7 +87,9 @@ func (m *Member) openKafka(l net.Listener) {
 func (m *Member) serveKafka(d *door, l net.Listener, name string) {
 	o := kafka.Options{
 		Logger: m.loggerOf(loglevel.Kafka), Advertised: d.advertised, Listener: name, Now: m.config.Now,
-		MemberBytes: m.inFlight, DrainTimeout: closeTimeout, Bulletins: m.jobReports, Jobs: m.jobService,
+		Requests: m.memory.Requests, Responses: m.memory.Responses,
+		MaxConnections: m.memory.Plan.Connections(kafka.MemoryPerConnection, kafka.DefaultMaxConnections),
+		DrainTimeout:   closeTimeout, Bulletins: m.jobReports, Jobs: m.jobService,
 		Observer: m.config.doorObserver, Security: m.protection.forListener("kafka"), CommitByTopicID: m.config.KafkaCommitByTopicID,
 	}
 	if o.Observer == nil {

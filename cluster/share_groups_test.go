@@ -32,6 +32,7 @@ func TestShareGroups(t *testing.T) {
 		w.shareScene("timed", 1, shareStartsByDuration)
 		w.shareScene("lossy", 1, shareCountsLosses)
 		w.shareScene("failing", 1, shareWritesDeadLetters)
+		w.shareScene("starved", 1, shareWaitsForMemory)
 	})
 }
 

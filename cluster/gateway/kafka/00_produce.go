@@ -85,6 +85,7 @@ func (c *conn) produce(f *frame, k *call) error {
 	if f.err != nil {
 		return f.err
 	}
+	c.produceBytes += int64(k.inBytes)
 	if k.meter != nil {
 		k.meter.use.Produced = k.inBytes
 		k.slowDown(k.spend())
@@ -129,7 +130,7 @@ func (c *conn) produceTopic(f *frame, k *call, h produceHead, topics *[]produceT
 	if *elements += 1 + max(n, 0); *elements > maxProduced {
 		f.fail(malformed("more than %d topics and partitions", maxProduced))
 	}
-	k.force(elementBytes)
+	f.fail(k.reserve(elementBytes))
 	for i := 0; i < n && f.err == nil; i++ {
 		if p := c.producePartition(f, k, h, &t); p != nil {
 			t.partitions = append(t.partitions, p)
@@ -144,10 +145,12 @@ func (c *conn) producePartition(f *frame, k *call, h produceHead, t *produceTopi
 	p := &producePartition{partition: record.Partition(f.int32())}
 	p.produced = broker.Produced{Base: -1, LogStart: -1, AppendTimeMs: -1}
 	size := f.length(k.flexible, true)
+	if f.err == nil {
+		f.fail(k.reserve(elementBytes))
+	}
 	if f.err != nil {
 		return nil
 	}
-	k.force(elementBytes)
 	err := h.refused
 	if err == nil {
 		err = c.checkUnread(k, t, p.partition, size)
@@ -158,7 +161,8 @@ func (c *conn) producePartition(f *frame, k *call, h produceHead, t *produceTopi
 		c.refuseProduce(k, h, p, err)
 		return p
 	}
-	entry := c.readRecords(f, k, size)
+	from := c.recordsAccount(size)
+	entry := c.readRecords(f, k, from, size)
 	f.tags(k.flexible)
 	if f.err != nil {
 		return nil
@@ -166,7 +170,7 @@ func (c *conn) producePartition(f *frame, k *call, h produceHead, t *produceTopi
 	defer k.meter.stop(k.meter.start())
 	charged := len(entry)
 	if err := checkRecords(entry[broker.FrameRoom:], k.version); err != nil {
-		k.refund(charged)
+		k.refund(from, charged)
 		c.refuseProduce(k, h, p, err)
 		return p
 	}
@@ -176,7 +180,7 @@ func (c *conn) producePartition(f *frame, k *call, h produceHead, t *produceTopi
 		Acks: h.acks, Frame: entry, Deadline: c.replicated(h.timeoutMs),
 		TransactionalID: h.transactionalID, Enlist: h.transactionalID != "" && k.version >= produceEnlists,
 	}, func(r broker.Produced) {
-		k.refund(charged)
+		k.refund(from, charged)
 		if r.Err != nil {
 			c.refuseProduce(k, h, p, r.Err)
 		}
@@ -192,8 +196,8 @@ func (c *conn) producePartition(f *frame, k *call, h produceHead, t *produceTopi
 
 // readRecords reads size bytes of records into an entry's buffer, once there is credit for it. The call
 // is charged with the entry's bytes. Where f has failed, the buffer holds old memory and must be dropped.
-func (c *conn) readRecords(f *frame, k *call, size int) []byte {
-	if !k.charge(broker.FrameRoom + size) {
+func (c *conn) readRecords(f *frame, k *call, from account, size int) []byte {
+	if !k.charge(from, broker.FrameRoom+size) {
 		f.fail(errStopping)
 		return nil
 	}

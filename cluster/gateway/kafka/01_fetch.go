@@ -14,6 +14,7 @@ package kafka
 import (
 	"cmp"
 	"encoding/binary"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -32,8 +33,6 @@ const (
 
 	// fetchMaxBytes bounds every answer, as Kafka's fetch.max.bytes does.
 	fetchMaxBytes = 55 << 20
-	// fetchLeastBytes is the room that an answer gets at least; with less left, the next request is not read.
-	fetchLeastBytes = 64 << 10
 	// abortedBytes is what an aborted transaction takes in memory and in the answer.
 	abortedBytes = 48
 
@@ -65,7 +64,7 @@ func (c *conn) fetch(k *call, body []byte) error {
 	}
 	committed := req.IsolationLevel == readCommitted
 	f := broker.Fetch{
-		Who: k.who, MinBytes: int(req.MinBytes), Deadline: c.after(req.MaxWaitMillis),
+		Who: k.who, MinBytes: int(req.MinBytes), MaxBytes: c.fetchLimit(req.MaxBytes), Deadline: c.after(k.pollWaitMs(req.MaxWaitMillis)),
 		ReadCommitted: committed, ListAborted: committed, Partitions: partitions, Borrow: true,
 		Rack: req.Rack, Listener: c.s.o.Listener,
 	}
@@ -76,33 +75,66 @@ func (c *conn) fetch(k *call, body []byte) error {
 	if len(f.Partitions) == 0 {
 		return nil
 	}
-	most := int64(max(0, min(req.MaxBytes, fetchMaxBytes)))
-	reserved := c.credit.Reserve(fetchLeastBytes, most)
-	f.MaxBytes = int(min(most, reserved))
+	if c.unanswered.Load() == 0 {
+		fc.start(f, session)
+		return nil
+	}
+	// Records that were read now would only wait in memory. The reader goes on, so that it notices if the client leaves.
 	k.owe()
-	c.watch(k, fc.ask(f, session, func(r broker.Fetched) {
-		for i := range r.Partitions {
-			if p := &r.Partitions[i]; p.Pending {
-				p.Err = nil // a client would not show an outage of the object store, but back off from all partitions of this node
-			}
-		}
-		fc.fetched = r
-		if session != nil {
-			topics, news := session.answered(r.Partitions, committed)
-			if req.SessionEpoch != epochBegin {
-				req.Topics, fc.fetched.Partitions = topics, news
-			}
-		}
-		k.release = r.Release
-		n := fc.bytes()
-		k.force(int(n))
-		if k.meter != nil {
-			k.meter.use.Fetched = int(n)
-		}
-		c.credit.Give(reserved)
-		k.done()
-	}))
+	k.deferred = func() { fc.start(f, session) }
 	return nil
+}
+
+// start passes the fetch to the port. The caller is owed a done.
+func (fc *fetchCall) start(f broker.Fetch, session *fetchSession) {
+	memory := newFetchMemory(fc.k)
+	f.Memory = memory
+	finish := func(r broker.Fetched) { fc.finish(r, session, memory) }
+	fc.k.owe()
+	fc.c.watch(fc.k, fc.ask(f, session, func(r broker.Fetched) {
+		if memory.missing == 0 {
+			finish(r)
+			return
+		}
+		discard(r)
+		time.AfterFunc(0, func() { // this goroutine may be a replica's. The wait ends with the connection.
+			memory.await(memory.missing)
+			again := f
+			if again.Deadline = (time.Time{}); session != nil {
+				again.Partitions = session.ask()
+			}
+			fc.ask(again, session, finish)
+		})
+	}))
+}
+
+// discard frees a result that the client will not get.
+func discard(r broker.Fetched) {
+	for i := range r.Partitions {
+		if place := r.Partitions[i].Resting; place != nil {
+			place.Leave()
+		}
+	}
+	r.Release()
+}
+
+// finish makes a result of the port the response.
+func (fc *fetchCall) finish(r broker.Fetched, session *fetchSession, memory *fetchMemory) {
+	for i := range r.Partitions {
+		if p := &r.Partitions[i]; p.Pending {
+			p.Err = nil // a client would not show an outage of the object store, but back off from all partitions of this node
+		}
+	}
+	fc.fetched = r
+	if session != nil {
+		topics, news := session.answered(r.Partitions, fc.req.IsolationLevel == readCommitted)
+		if fc.req.SessionEpoch != epochBegin {
+			fc.req.Topics, fc.fetched.Partitions = topics, news
+		}
+	}
+	fc.k.release = r.Release
+	memory.settle(int(fc.bytes()))
+	fc.k.done()
 }
 
 // ask asks the port, and again whenever partitions of the session have been stirred.

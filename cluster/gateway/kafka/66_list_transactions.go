@@ -53,7 +53,9 @@ func (c *conn) listTransactions(k *call, body []byte) error {
 			r.ErrorCode = wireInvalidPattern
 			return nil
 		}
-		k.force(maxPatternInstructions * elementBytes)
+		if err := k.reserve(maxPatternInstructions * elementBytes); err != nil {
+			return err
+		}
 	}
 	k.owe()
 	c.s.port.ListTransactions(k.who, c.after(coordinatorTimeoutMs), func(list []broker.DescribedTransaction, err error) {

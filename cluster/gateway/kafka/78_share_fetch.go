@@ -83,25 +83,33 @@ func (fc *shareFetchCall) start(c *conn, req *kmsg.ShareFetchRequest) error {
 
 func (fc *shareFetchCall) fetch(c *conn, s *shareSession, req *kmsg.ShareFetchRequest) {
 	s.cancel() // a session has one fetch at a time
-	k, most := fc.k, int64(max(0, min(req.MaxBytes, fetchMaxBytes)))
+	k, memory := fc.k, newFetchMemory(fc.k)
+	if n := c.fetches.missing.Swap(0); n > 0 {
+		began := time.Now()
+		if memory.await(n); k.meter != nil {
+			k.meter.use.Busy -= time.Since(began) // the wait is no work
+		}
+	}
 	fc.requested = s.partitions()
 	k.force(len(fc.requested) * elementBytes)
-	reserved := c.credit.Reserve(fetchLeastBytes, most)
+	wait := time.Duration(max(k.pollWaitMs(req.MaxWaitMillis), 0)) * time.Millisecond
+	if memory.held > 0 { // another member may have taken the records for which this is held
+		wait = min(wait, fetchMemoryWait)
+	}
 	k.owe()
 	s.cancel = c.s.port.ShareFetch(broker.ShareFetch{
-		ShareMember: s.ShareMember, Partitions: fc.requested, MaxRecords: int(req.MaxRecords), MaxBytes: int(min(most, reserved)),
-		WholeBatches: req.ShareAcquireMode == acquireBatchOptimized, Wait: time.Duration(max(req.MaxWaitMillis, 0)) * time.Millisecond,
+		ShareMember: s.ShareMember, Partitions: fc.requested, MaxRecords: int(req.MaxRecords), MaxBytes: c.fetchLimit(req.MaxBytes),
+		WholeBatches: req.ShareAcquireMode == acquireBatchOptimized, Wait: wait, Memory: memory,
 	}, func(r broker.ShareFetched) {
 		fc.fetched, k.release = r, r.Release
 		n := 0
 		for _, p := range r.Partitions {
 			n += batchBytes(p.Batches) + len(p.Acquired)*shareRangeBytes
 		}
-		k.force(n)
-		if k.meter != nil {
-			k.meter.use.Fetched = n
+		if n == 0 && memory.missing > 0 {
+			c.fetches.missing.Store(memory.missing)
 		}
-		c.credit.Give(reserved)
+		memory.settle(n)
 		k.done()
 	})
 	c.watch(k, s.cancel)

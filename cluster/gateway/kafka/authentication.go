@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -85,10 +86,14 @@ func (c *conn) enter() error {
 
 // admit marks the connection as authenticated as p, which is nil if the node requires no authentication.
 func (c *conn) admit(p *caller.Principal) error {
-	if err := listener.Admit(c.nc); err != nil {
+	if err := listener.AdmitAs(c.nc, p); err != nil {
 		return turnedAway{err: err}
 	}
-	c.login.principal.Store(p)
+	if before := c.login.principal.Swap(p); p != nil && (before == nil || before.Name != p.Name) {
+		for _, a := range c.accounts {
+			a.Rename(budget.ClientName(p.Name, ""))
+		}
+	}
 	c.login.admitted, c.login.requests = true, 0
 	return nil
 }

@@ -20,7 +20,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/security/certs"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -206,9 +205,9 @@ func TestLoginRefused(t *testing.T) {
 // Goal: before its login a connection gets nothing, and costs little and not for long. Method: every other key, a large frame,
 // many tags, many requests and silence, at a node that has no credit left, where a login must succeed all the same.
 func TestBeforeLogin(t *testing.T) {
-	member := budget.New(1 << 20)
-	member.Force(1 << 20)
-	withLogins(t, Options{MemberBytes: member}, func(t *testing.T, dial func() *raw, port *memPort, logins *wordLogins) {
+	member := newShares(1 << 20)
+	member.fill()
+	withLogins(t, member.options(), func(t *testing.T, dial func() *raw, port *memPort, logins *wordLogins) {
 		var want []listener.Reason
 		ends := func(r *raw, why listener.Reason) {
 			t.Helper()
@@ -244,7 +243,7 @@ func TestBeforeLogin(t *testing.T) {
 		if ends(dial(), listener.Late); time.Since(began) != listener.AuthTimeout {
 			t.Errorf("silent for %v", time.Since(began))
 		}
-		if a := dial().logIn(strings.Repeat("a", 2*inputBytes)); a.ErrorCode != 0 || !port.takenAre(0, 0) || member.Used() != 1<<20 {
+		if a := dial().logIn(strings.Repeat("a", 2*inputBytes)); a.ErrorCode != 0 || !port.takenAre(0, 0) || member.Used() != 2<<20 {
 			t.Errorf("%+v; %d bytes of the member's", a, member.Used())
 		}
 	})

@@ -64,7 +64,7 @@ func TestDoorInFakeTime(t *testing.T) {
 		half := dial()
 		half.write([]byte{0, 0})
 		half.closed()
-		if took := time.Since(began); took != DefaultFrameTimeout {
+		if took := time.Since(began); took.Truncate(time.Second) != DefaultFrameTimeout {
 			t.Fatalf("half-open connection ended after %v", took)
 		}
 		began = time.Now()

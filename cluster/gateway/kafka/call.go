@@ -31,9 +31,11 @@ type call struct {
 	open  atomic.Int32  // dones that are owed, and one for the reader while it reads
 	ready chan struct{} // closed when finished
 
-	answer  func(o *output) // encodes the answer; runs on the writer
-	release func()          // gives the answer's buffers back
-	cost    atomic.Int64    // bytes charged to the connection and the member
+	deferred func()          // starts the call on the writer, once the responses before it are written; it is owed a done
+	answer   func(o *output) // encodes the answer; runs on the writer, for a listing possibly twice
+	release  func()          // gives the answer's buffers back
+
+	cost [accountCount]atomic.Int64 // bytes charged to each account, and all of them to the connection's credit
 }
 
 // newCall begins the request that the reader is at, of size bytes.
@@ -42,36 +44,6 @@ func (c *conn) newCall(key, version int16, size int) *call {
 	k.open.Store(1)
 	c.serving = k
 	return k
-}
-
-// charge takes n bytes of credit for the call. It blocks; false means that the connection ends.
-func (k *call) charge(n int) bool {
-	if !k.conn.take(int64(n)) {
-		return false
-	}
-	k.cost.Add(int64(n))
-	return true
-}
-
-// force charges n bytes that a request in hand needs on top: it may not wait, since it holds some
-// already. The next request waits instead.
-func (k *call) force(n int) {
-	k.cost.Add(int64(n))
-	k.conn.force(int64(n))
-}
-
-// refund gives n bytes back that were charged, unless the call has been freed.
-func (k *call) refund(n int) {
-	for {
-		cost := k.cost.Load()
-		if cost < int64(n) {
-			return
-		}
-		if k.cost.CompareAndSwap(cost, cost-int64(n)) {
-			k.conn.give(int64(n))
-			return
-		}
-	}
 }
 
 // owe says that the port will call done one more time.
@@ -107,5 +79,10 @@ func (k *call) free() {
 		k.release()
 		k.release = nil
 	}
-	k.conn.give(k.cost.Swap(0))
+	k.answer, k.deferred = nil, nil // a connection keeps its last call, which must not retain the response
+	for to := range accountCount {
+		if k.cost[to].Load() != 0 {
+			k.conn.give(to, k.cost[to].Swap(0))
+		}
+	}
 }

@@ -26,12 +26,19 @@ type conn struct {
 	s      *server
 	nc     net.Conn  // the socket, also below TLS
 	secure *tls.Conn // nil: plain text. It is set before the writer starts.
+	socket *listener.Socket
 	in     *input
 	remote string
 	credit *budget.Bytes
 	queue  chan *call
 	login  login
 	held   atomic.Pointer[time.Time] // until when a quota lets nothing be read; nil: it may be
+
+	accounts         [accountCount]*budget.Account
+	reading, writing *budget.Watch
+	receiving        bool  // the reader has begun to watch the frame that it is at
+	produceBytes     int64 // of the Produce requests that have arrived whole
+	fetches          fetchHistory
 
 	stopping atomic.Bool   // no further request is read
 	stop     chan struct{} // closed with stopping
@@ -44,11 +51,11 @@ type conn struct {
 	waits map[*call]func() // long polls that can be given up
 
 	unanswered atomic.Int64
-	active     atomic.Int64  // when it was last in use, in nanoseconds since 1970
-	clientID   string        // the newest, so that equal ones share their bytes
-	serving    *call         // the request that the reader is at
-	session    *fetchSession // nil: it has none
-	last       error         // why that one is the last that is answered
+	active     atomic.Int64           // when it was last in use, in nanoseconds since 1970
+	clientID   atomic.Pointer[string] // the newest, so that equal ones share their bytes
+	serving    *call                  // the request that the reader is at
+	session    *fetchSession          // nil: it has none
+	last       error                  // why that one is the last that is answered
 
 	shareSessions map[shareKey]*shareSession
 	shareBytes    int64 // of those sessions
@@ -56,7 +63,7 @@ type conn struct {
 
 func newConn(s *server, nc net.Conn) *conn {
 	c := &conn{
-		s: s, nc: nc, in: newInput(nc), remote: nc.RemoteAddr().String(),
+		s: s, nc: nc, socket: listener.NewSocket(nc), in: newInput(nc), remote: nc.RemoteAddr().String(),
 		credit: budget.New(s.o.ConnectionBytes),
 		queue:  make(chan *call, queueCalls),
 		stop:   make(chan struct{}), dead: make(chan struct{}),
@@ -64,6 +71,7 @@ func newConn(s *server, nc net.Conn) *conn {
 	}
 	c.login.origin = listener.Origin{Door: "kafka", Remote: c.remote}
 	c.login.admitted = !s.o.Security.Enabled()
+	c.openAccounts()
 	return c
 }
 
@@ -73,6 +81,7 @@ func (c *conn) run() {
 		c.kill(causeOf(c.unlessStopping(err)))
 		return
 	}
+	c.in.src = watchedReader{c.in.src, c.reading}
 	written := make(chan struct{})
 	go func() {
 		defer close(written)
@@ -98,12 +107,13 @@ func (c *conn) read() (err error) {
 			c.serving.free() // a port that panicked may never say done
 		}
 	}()
+	defer c.endReceiving()
 	for !c.stopping.Load() {
 		size, err := c.nextFrame()
 		if err != nil {
 			return c.unlessStopping(err)
 		}
-		if !c.hold(size) {
+		if !c.hold() || !c.limitPipeline() {
 			return nil
 		}
 		f := &frame{in: c.in, left: size}
@@ -139,10 +149,11 @@ var errPanicked = errors.New("handler panicked")
 
 // nextFrame waits for a request, as long as the connection may be idle, and returns the size of what follows.
 func (c *conn) nextFrame() (int, error) {
+	c.endReceiving()
 	c.touch()
 	for c.in.buffered() == 0 {
 		idle := time.Since(time.Unix(0, c.active.Load()))
-		c.readDeadline(c.s.o.IdleTimeout - idle)
+		c.readDeadline(time.Now().Add(c.s.o.IdleTimeout - idle))
 		_, err := c.in.peek(1)
 		if errors.Is(err, os.ErrDeadlineExceeded) && c.busy() {
 			continue
@@ -152,7 +163,7 @@ func (c *conn) nextFrame() (int, error) {
 		}
 	}
 	if c.in.buffered() < 4 {
-		c.readDeadline(c.s.o.FrameTimeout)
+		c.beginReceiving()
 	}
 	b, err := c.in.peek(4)
 	if err != nil {
@@ -168,9 +179,25 @@ func (c *conn) nextFrame() (int, error) {
 		return 0, malformed("frame of %d bytes, at least %d and at most %d are taken", size, least, most)
 	}
 	if c.in.buffered() < size {
-		c.readDeadline(c.s.o.transferTimeout(size))
+		c.beginReceiving()
 	}
 	return size, nil
+}
+
+// beginReceiving is called for a frame that has not arrived whole. Its progress is watched in place of a deadline.
+func (c *conn) beginReceiving() {
+	if !c.receiving {
+		c.receiving = true
+		c.readDeadline(time.Time{})
+		c.reading.Begin()
+	}
+}
+
+func (c *conn) endReceiving() {
+	if c.receiving {
+		c.receiving = false
+		c.reading.End()
+	}
 }
 
 // frameSizes bounds the next frame, in bytes.
@@ -201,8 +228,8 @@ func (c *conn) busy() bool {
 
 // readDeadline bounds the next reads. A connection that is stopping keeps the deadline in the past that
 // stops it.
-func (c *conn) readDeadline(d time.Duration) {
-	c.nc.SetReadDeadline(time.Now().Add(d))
+func (c *conn) readDeadline(at time.Time) {
+	_ = c.nc.SetReadDeadline(at) // if this fails, so does the next read
 	if c.stopping.Load() {
 		c.nc.SetReadDeadline(time.Unix(1, 0))
 	}
@@ -235,6 +262,15 @@ func (c *conn) kill(cause Cause) {
 		close(c.dead)
 		listener.Abort(c.nc)
 	})
+}
+
+func (c *conn) isDead() bool {
+	select {
+	case <-c.dead:
+		return true
+	default:
+		return false
+	}
 }
 
 // ended is why the connection ended.
@@ -277,40 +313,14 @@ func (c *conn) takeWaits() (cancels []func()) {
 	return cancels
 }
 
-// take blocks until n bytes may be held in flight; false means that the connection ends. Time spent
-// waiting does not count against the frame that is being read.
-func (c *conn) take(n int64) bool {
-	began := time.Now()
-	waited, ok := c.credit.Take(c.stop, n)
-	if !ok {
-		return false
-	}
-	waitedToo, ok := c.s.o.MemberBytes.Take(c.stop, n)
-	if !ok {
-		c.credit.Give(n)
-		return false
-	}
-	if waited || waitedToo {
-		c.s.o.Observer.Throttled(time.Since(began))
-		c.readDeadline(c.s.o.transferTimeout(int(n)))
-	}
-	return true
-}
-
-// force charges n bytes that are there already, or gives them back where n is negative.
-func (c *conn) force(n int64) {
-	c.credit.Force(n)
-	c.s.o.MemberBytes.Force(n)
-}
-
-func (c *conn) give(n int64) { c.force(-n) }
-
 // who is the origin of a request. Equal client ids share their bytes.
 func (c *conn) who(clientID []byte) broker.Who {
-	if string(clientID) != c.clientID {
-		c.clientID = string(clientID)
+	id := c.clientID.Load()
+	if id == nil || *id != string(clientID) {
+		id = new(string(clientID))
+		c.clientID.Store(id)
 	}
-	return broker.Who{ClientID: c.clientID, Remote: c.remote, Principal: c.login.principal.Load()}
+	return broker.Who{ClientID: *id, Remote: c.remote, Principal: c.login.principal.Load()}
 }
 
 // report logs why the reader ended, where that is worth a line. Anybody can fail at the entrance, as often as they like:

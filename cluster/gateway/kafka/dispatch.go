@@ -206,9 +206,8 @@ const maxControl = 8 << 20
 // errStopping ends a reader that was told to stop while it waited.
 var errStopping = errors.New("connection is stopping")
 
-// control takes a request that kmsg decodes. It is paid for once, its bytes and what they become in
-// memory, before anything of that size is allocated: a body that fits into the input is counted first, a
-// larger one is paid for as if it were all elements. Nobody waits for credit while holding some.
+// control takes a request that kmsg decodes. Its bytes are paid for before they are read, and its elements before they are decoded.
+// Strangers get none of the node's memory, and wait for none.
 func (c *conn) control(f *frame, k *call, a *api) error {
 	n := f.left
 	if n > maxControl {
@@ -221,29 +220,9 @@ func (c *conn) control(f *frame, k *call, a *api) error {
 		}
 		k.done()
 	}()
-	paid := n + min(n/2, maxElements)*elementBytes
-	large := n > inputBytes && c.login.admitted
-	if large && !k.charge(paid) {
-		return errStopping
-	}
-	body := f.body(n)
-	if f.err != nil {
-		return fmt.Errorf("read api key %d version %d: %w", k.key, k.version, f.err)
-	}
-	elements, err := a.shape.skim(body, k.version, k.flexible)
+	body, err := c.readControl(f, k, a)
 	if err != nil {
 		return fmt.Errorf("read api key %d version %d: %w", k.key, k.version, err)
-	}
-	cost := min(paid, n+elements*elementBytes)
-	switch {
-	case !c.login.admitted: // strangers get none of the member's credit, and wait for none
-		if elements > maxLoginElements {
-			return malformed("%d tagged fields before a login", elements)
-		}
-	case large:
-		k.refund(paid - cost)
-	case !k.charge(cost):
-		return errStopping
 	}
 	began := k.meter.start()
 	if err := a.handle(c, k, body); err != nil {
@@ -252,6 +231,34 @@ func (c *conn) control(f *frame, k *call, a *api) error {
 	k.meter.stop(began)
 	taken = true
 	return c.enqueue(k)
+}
+
+// readControl returns the body of such a request, once there is memory to decode and answer it.
+func (c *conn) readControl(f *frame, k *call, a *api) (body []byte, err error) {
+	n := f.left
+	if c.login.admitted && !k.charge(forRequests, n) {
+		return nil, errStopping
+	}
+	if body = f.body(n); f.err != nil {
+		return nil, f.err
+	}
+	elements, err := a.shape.skim(body, k.version, k.flexible)
+	switch {
+	case err != nil:
+		return nil, err
+	case !c.login.admitted && elements > maxLoginElements:
+		return nil, malformed("%d tagged fields before a login", elements)
+	case !c.login.admitted:
+		return body, nil
+	}
+	if err := c.s.o.checkFits(elements); err != nil {
+		return nil, err
+	}
+	cost := (1 + elements) * elementBytes
+	if isListing(k.key) && k.key != keyMetadata { // Metadata holds nothing until it is encoded
+		cost += listingBytes
+	}
+	return body, k.reserve(cost)
 }
 
 // decode reads a body that was skimmed. Strings are copied out of it.
@@ -271,6 +278,9 @@ func (c *conn) enqueue(k *call) error {
 		return nil
 	case <-c.dead:
 		c.unanswered.Add(-1)
+		if k.deferred != nil {
+			k.done()
+		}
 		k.abandon()
 		return errStopping
 	}

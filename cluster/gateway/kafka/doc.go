@@ -23,7 +23,8 @@
 //   - No count and no length of a request is believed before the bytes for it were seen: skim walks a
 //     body against its shape, without allocating, before kmsg decodes it.
 //   - What a connection holds in flight is paid for by byte credits, of its own and of the member; a
-//     reader without credit stops reading.
+//     reader without credit stops reading. Unsent responses hold nothing that a write needs (memory.go).
+//   - A request or response may take any time while it moves. A client that stalls is cut off, and logged.
 //   - A fetch session is its connection's alone, and the port is asked for each of its topics with every request.
 //   - So is a share session. However it ends, the records that its member holds are released.
 //   - Whatever a client sends costs at most its own connection. A panic in a handler does too.

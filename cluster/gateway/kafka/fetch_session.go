@@ -109,6 +109,7 @@ func (c *conn) continueSession(req *kmsg.FetchRequest, asked []broker.FetchParti
 // keep charges n more bytes to the session, and reports whether they fit.
 func (c *conn) keep(n int64) bool {
 	c.session.bytes += n
+	c.accounts[forSessions].Force(n)
 	all := c.s.sessionBytes.Add(n)
 	return n <= 0 || all <= c.s.o.SessionBytes && c.session.bytes <= c.s.o.SessionBytes/sessionShare
 }
@@ -117,6 +118,7 @@ func (c *conn) keep(n int64) bool {
 func (c *conn) endSession() {
 	if c.session != nil {
 		c.s.sessionBytes.Add(-c.session.bytes)
+		c.accounts[forSessions].Give(c.session.bytes)
 		if c.session.rest != nil {
 			c.session.rest.Close()
 		}

@@ -162,8 +162,7 @@ func TestSessionWaits(t *testing.T) {
 	for _, req := range []kmsg.Request{waits, overtakes, ends} {
 		c.send(req)
 	}
-	eventually(t, "all have been read", func() bool { return port.fetches.Load() == 3 })
-	d.dial().ask(produceRequest(9, "t", id, 1, testBatch("v", 1)))
+	c.send(produceRequest(9, "t", id, 1, testBatch("v", 1))) // on the same connection, so that it is read after them
 	answer := func() *kmsg.FetchResponse {
 		_, b := c.answer()
 		return decodeAnswer(t, waits, b).(*kmsg.FetchResponse)

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -138,8 +137,8 @@ func TestEncodePanicCostsItsConnection(t *testing.T) {
 	id := port.topic("t", 1).ID
 	released := make(chan struct{})
 	port.answer = broker.Fetched{Release: func() { close(released) }}
-	member := budget.New(1 << 20)
-	d := openDoorOn(t, port, func(o *Options) { o.MemberBytes = member })
+	member := newShares(1 << 20)
+	d := openDoorOn(t, port, member.set)
 	r := d.dial()
 	r.send(fetchRequest(12, "t", id, 0))
 	r.closed()

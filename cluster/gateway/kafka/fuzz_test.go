@@ -12,7 +12,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 )
 
@@ -38,9 +37,9 @@ func fuzzEntrance(t *testing.T, b []byte, e listener.Security) {
 	port := newMemPort()
 	port.topic("t", 2)
 	seen := &ledger{}
-	member := budget.New(64 << 20)
-	o := Options{Observer: seen, MemberBytes: member, Security: e}.withDefaults()
-	s := &server{port: port, o: o, conns: map[*conn]struct{}{}}
+	member := newShares(64 << 20)
+	o := Options{Observer: seen, Requests: member.requests, Responses: member.responses, Security: e}.withDefaults()
+	s := newServer(port, o, endpoint{})
 	c := newConn(s, silentConn{bytes.NewReader(b)})
 	c.run()
 	if seen.panics > 0 {

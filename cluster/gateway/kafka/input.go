@@ -3,6 +3,8 @@ package kafka
 import (
 	"errors"
 	"io"
+
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 )
 
 // Sizes of the reading side, in bytes.
@@ -84,6 +86,21 @@ func (in *input) skip(n int) error {
 		n -= k
 	}
 	return nil
+}
+
+// watchedReader tells a watch what arrives. Only the time within a read is the client's: otherwise the watch is paused.
+type watchedReader struct {
+	src   io.Reader
+	watch *budget.Watch
+}
+
+// Read implements io.Reader.
+func (r watchedReader) Read(p []byte) (int, error) {
+	r.watch.Resume()
+	n, err := r.src.Read(p)
+	r.watch.Pause()
+	r.watch.Moved(n)
+	return n, err
 }
 
 // truncated turns the end of the input into io.ErrUnexpectedEOF where something had begun.

@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/millstream-io/millstream/cluster/gateway/budget"
 )
 
 // longFetch is a Fetch that waits for an hour.
@@ -59,10 +57,8 @@ func TestServeDrainTimeout(t *testing.T) {
 	port := newMemPort()
 	id := port.topic("t", 1).ID
 	port.hold = make(chan struct{})
-	member := budget.New(1 << 20)
-	d := openDoor(t, port, func(o *Options) {
-		o.DrainTimeout, o.MemberBytes = 50*time.Millisecond, member
-	})
+	member := newShares(1 << 20)
+	d := openDoor(t, port, member.set, func(o *Options) { o.DrainTimeout = 50 * time.Millisecond })
 	r := d.dial()
 	r.send(produceRequest(9, "t", id, 0, testBatch("v", 1)))
 	eventually(t, "it reached the port", func() bool { return port.takenAre(1, 0) })
@@ -77,8 +73,8 @@ func TestServeDrainTimeout(t *testing.T) {
 func TestGoneClientCancelsFetch(t *testing.T) {
 	port := newMemPort()
 	id := port.topic("t", 1).ID
-	member := budget.New(1 << 20)
-	d := openDoor(t, port, func(o *Options) { o.MemberBytes = member })
+	member := newShares(1 << 20)
+	d := openDoor(t, port, member.set)
 	r := d.dial()
 	r.send(longFetch(id))
 	eventually(t, "it waits", func() bool { return port.takenAre(0, 1) })
@@ -97,9 +93,9 @@ func TestGoneClientCancelsFetch(t *testing.T) {
 func TestPanicCostsItsConnection(t *testing.T) {
 	port := newMemPort()
 	id := port.topic("t", 1).ID
-	member := budget.New(1 << 20)
+	member := newShares(1 << 20)
 	port.panics = true
-	d := openDoor(t, port, func(o *Options) { o.MemberBytes = member })
+	d := openDoor(t, port, member.set)
 	list := kmsg.NewPtrListOffsetsRequest()
 	partitions := []kmsg.ListOffsetsRequestTopicPartition{{}}
 	list.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: partitions}}
@@ -123,10 +119,8 @@ func TestPanicCostsItsConnection(t *testing.T) {
 func TestSlowReaderIsCutOff(t *testing.T) {
 	port := newMemPort()
 	id := port.topic("t", 1).ID
-	member := budget.New(1 << 30)
-	d := openDoor(t, port, func(o *Options) {
-		o.FrameTimeout, o.MinRate, o.MemberBytes = 100*time.Millisecond, 1<<30, member
-	})
+	member := newShares(1 << 30)
+	d := openDoor(t, port, member.set, func(o *Options) { o.FrameTimeout = 100 * time.Millisecond })
 	w := openDoor(t, port).dial() // a door that gives large frames their time
 	for range 30 {
 		w.ask(produceRequest(9, "t", id, 0, testBatch(strings.Repeat("x", 1<<19), 1)))
@@ -222,15 +216,16 @@ func TestListenerFailsForAWhile(t *testing.T) {
 
 // Goal: a reader that waits for credit ends with the door. Method: a member's budget that others have spent.
 func TestStopWhileWaitingForCredit(t *testing.T) {
-	member := budget.New(100)
-	member.Force(100)
-	d := openDoor(t, newMemPort(), func(o *Options) { o.MemberBytes = member })
+	member := newShares(1 << 20)
+	member.fill()
+	spent := member.Used()
+	d := openDoor(t, newMemPort(), member.set)
 	r := d.dial()
-	r.send(kmsg.NewPtrMetadataRequest())
+	r.send(&kmsg.FindCoordinatorRequest{CoordinatorKey: strings.Repeat("x", 20_000)})
 	eventually(t, "it waits", func() bool { return member.Waiting() == 1 })
 	d.stop()
 	r.closed()
-	if member.Used() != member.Limit() {
+	if member.Used() != spent {
 		t.Fatalf("%d bytes out, want those of the others", member.Used())
 	}
 }

@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/millstream-io/millstream/cluster/gateway/budget"
 )
 
 // framed puts a size and a request header of version 1 (flexible: 2) in front of a body. size 0 means the
@@ -73,8 +71,8 @@ func hostileFrames() map[string][]byte {
 func TestMalformedFrames(t *testing.T) {
 	port := newMemPort()
 	port.topic("t", 1)
-	member := budget.New(256 << 20)
-	d := openDoor(t, port, func(o *Options) { o.MemberBytes = member })
+	member := newShares(256 << 20)
+	d := openDoor(t, port, member.set)
 	healthy := d.dial()
 	meta := kmsg.NewPtrMetadataRequest()
 	meta.Version = 9
@@ -135,7 +133,7 @@ func TestOtherProtocols(t *testing.T) {
 func TestHalfOpenConnections(t *testing.T) {
 	port := newMemPort()
 	port.topic("t", 1)
-	d := openDoor(t, port, func(o *Options) { o.FrameTimeout, o.MinRate = 200*time.Millisecond, 64<<20 })
+	d := openDoor(t, port, func(o *Options) { o.FrameTimeout = 200 * time.Millisecond })
 	head := []byte{0, 0xff, 0xff, 0, 0, 0, 9, 2}
 	size := binary.AppendUvarint(nil, 1<<20-100)
 	openings := [][]byte{

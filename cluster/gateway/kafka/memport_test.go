@@ -212,19 +212,23 @@ func (p *memPort) Fetch(f broker.Fetch, done func(broker.Fetched)) func() {
 
 func (p *memPort) expire(w *memWait) {
 	p.mu.Lock()
-	_, waits := p.waiters[w]
+	if _, waits := p.waiters[w]; !waits {
+		p.mu.Unlock()
+		return
+	}
 	delete(p.waiters, w)
 	w.timer.Stop()
 	r, _ := p.gather(w.f)
 	p.mu.Unlock()
-	if waits {
-		w.done(r)
-	}
+	w.done(r)
 }
 
 // gather reads what is there; ok where it need not wait. The caller holds mu.
 func (p *memPort) gather(f broker.Fetch) (r broker.Fetched, ok bool) {
 	total := 0
+	if f.Memory != nil {
+		f.MaxBytes = f.Memory.Reserve(max(1, f.MaxBytes))
+	}
 	for _, q := range f.Partitions {
 		var a broker.FetchedPartition
 		var log *memLog
@@ -251,6 +255,11 @@ func (p *memPort) gather(f broker.Fetch) (r broker.Fetched, ok bool) {
 			total, mine = total+len(b), mine+len(b)
 		}
 		r.Partitions = append(r.Partitions, a)
+	}
+	if f.Memory != nil && !f.Memory.Keep(total) {
+		for i := range r.Partitions {
+			r.Partitions[i].Batches = nil
+		}
 	}
 	r.Release = func() { p.released.Add(1) }
 	return r, ok || total >= f.MinBytes

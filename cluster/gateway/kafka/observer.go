@@ -10,7 +10,7 @@ const (
 	CauseClient    Cause = "client"    // the client closed it
 	CauseDrain     Cause = "drain"     // the door closes
 	CauseMalformed Cause = "malformed" // it sent what cannot be read
-	CauseTimeout   Cause = "timeout"   // idle, half-open, or it took its answers too slowly
+	CauseTimeout   Cause = "timeout"   // idle, or cut off: it sent a request or read its responses too slowly
 	CausePanic     Cause = "panic"     // a handler panicked
 	CauseRefused   Cause = "refused"   // a Produce with acks 0 was refused
 	CauseLimit     Cause = "limit"     // it was one too many and was never taken

@@ -19,10 +19,12 @@ const (
 	DefaultSessionBytes    = 128 << 20
 	DefaultMaxConnections  = 10_000
 	DefaultIdleTimeout     = 10 * time.Minute // Kafka's connections.max.idle.ms
-	DefaultFrameTimeout    = 30 * time.Second
+	DefaultFrameTimeout    = budget.StallTimeout
 	DefaultDrainTimeout    = 10 * time.Second
-	DefaultMinRate         = 64 << 10
 )
+
+// MemoryPerConnection is how much of a node's memory limit allows one connection, in bytes: about four times what an idle one takes.
+const MemoryPerConnection = 128 << 10
 
 // Options says how a door behaves. The zero value is useful: every zero field means its default.
 type Options struct {
@@ -41,21 +43,18 @@ type Options struct {
 	MaxFrameBytes int
 	// ConnectionBytes is what one connection may hold in flight, requests and answers together.
 	ConnectionBytes int64
-	// MemberBytes is the same for the whole member, shared by its doors; nil means no limit but the
-	// connections' own.
-	MemberBytes *budget.Bytes
+	// Requests and Responses are the node's memory for each, shared by its listeners; nil means no limit but the connections' own.
+	Requests, Responses *budget.Pool
 	// SessionBytes is what the fetch sessions of all connections may take, at about 512 bytes a partition; one may have a quarter.
-	// Beyond that readers go without.
+	// Beyond that readers go without. They count in Responses, and by default get a quarter of it at most.
 	SessionBytes int64
 	// MaxConnections is the number of connections at one time; further ones are closed at once, or after their login.
 	MaxConnections int
 	// IdleTimeout closes a connection that asks for nothing and waits for nothing.
 	IdleTimeout time.Duration
-	// FrameTimeout is how long a frame that has begun may take to arrive, or an answer to be taken. A big
-	// one gets a second more for every MinRate bytes.
+	// FrameTimeout is how long a request that has begun to arrive, or a response that is being written, may move nothing. While others
+	// need its memory it has less: see budget.Watch.
 	FrameTimeout time.Duration
-	// MinRate is the slowest transfer that is put up with, in bytes per second.
-	MinRate int
 	// DrainTimeout is how long Serve waits for requests in flight once it has been told to end.
 	DrainTimeout time.Duration
 	// Now is the clock of deadlines that go to the port; nil means time.Now.
@@ -74,12 +73,11 @@ func (o Options) withDefaults() Options {
 	}
 	o.MaxFrameBytes = orDefault(o.MaxFrameBytes, DefaultMaxFrameBytes)
 	o.ConnectionBytes = orDefault(o.ConnectionBytes, int64(DefaultConnectionBytes))
-	o.SessionBytes = orDefault(o.SessionBytes, int64(DefaultSessionBytes))
+	o.SessionBytes = orDefault(o.SessionBytes, min(DefaultSessionBytes, orDefault(o.Responses.Limit()/4, DefaultSessionBytes)))
 	o.MaxConnections = orDefault(o.MaxConnections, DefaultMaxConnections)
 	o.IdleTimeout = orDefault(o.IdleTimeout, DefaultIdleTimeout)
 	o.FrameTimeout = orDefault(o.FrameTimeout, DefaultFrameTimeout)
 	o.DrainTimeout = orDefault(o.DrainTimeout, DefaultDrainTimeout)
-	o.MinRate = orDefault(o.MinRate, DefaultMinRate)
 	if o.Now == nil {
 		o.Now = time.Now
 	}
@@ -99,11 +97,6 @@ func orDefault[T int | int64 | time.Duration](v, def T) T {
 		return def
 	}
 	return v
-}
-
-// transferTimeout is how long n bytes of one frame may take on the wire.
-func (o Options) transferTimeout(n int) time.Duration {
-	return o.FrameTimeout + time.Duration(n/o.MinRate)*time.Second
 }
 
 // endpoint is an address as Metadata tells it.

@@ -3,12 +3,16 @@ package kafka
 import (
 	"encoding/binary"
 	"net"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // keepHead is the largest head buffer in bytes that is kept for the next answers.
 const keepHead = 256 << 10
+
+// outputs are shared, so that a connection has none while it is silent.
+var outputs = sync.Pool{New: func() any { return new(output) }}
 
 // output collects the answers of one write: what was encoded, in one buffer, and the batches that belong
 // in between.
@@ -18,6 +22,7 @@ type output struct {
 	head       []byte
 	cuts       []cut
 	spliced    int // bytes of batches
+	pieces     net.Buffers
 }
 
 // cut says that data stands in front of head[at].
@@ -66,8 +71,8 @@ func (o *output) splice(data []byte) {
 func (o *output) size() int { return len(o.head) + o.spliced }
 
 // buffers returns everything in the order of the wire, ready for one writev.
-func (o *output) buffers(dst net.Buffers) net.Buffers {
-	at := 0
+func (o *output) buffers() net.Buffers {
+	dst, at := o.pieces[:0], 0
 	for _, c := range o.cuts {
 		if c.at > at {
 			dst = append(dst, o.head[at:c.at])
@@ -78,18 +83,20 @@ func (o *output) buffers(dst net.Buffers) net.Buffers {
 	if at < len(o.head) {
 		dst = append(dst, o.head[at:])
 	}
+	o.pieces = dst
 	return dst
 }
 
 // reset forgets everything and keeps the buffers, unless they have grown out of proportion.
 func (o *output) reset() {
 	clear(o.cuts)
+	clear(o.pieces)
 	o.cuts, o.head, o.spliced = o.cuts[:0], o.head[:0], 0
 	if cap(o.head) > keepHead {
 		o.head = nil
 	}
 	if cap(o.cuts) > keepHead/16 {
-		o.cuts = nil
+		o.cuts, o.pieces = nil, nil
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
@@ -84,8 +83,8 @@ func TestProducePaysForRefusals(t *testing.T) {
 	port := newMemPort()
 	id := port.topic("t", 1).ID
 	port.hold = make(chan struct{})
-	member := budget.New(1 << 20)
-	d := openDoor(t, port, func(o *Options) { o.MemberBytes = member })
+	member := newShares(32 << 20)
+	d := openDoor(t, port, member.set)
 	r := d.dial()
 	many := func(n int) *kmsg.ProduceRequest {
 		req := produceRequest(9, "t", id, 0, testBatch("v", 1))
@@ -276,13 +275,14 @@ func TestProduceCopies(t *testing.T) {
 // requests may reach it until it lets go. That the reader waits can be seen at the member's budget.
 func TestProduceStopsReadingWithoutCredit(t *testing.T) {
 	const small, large, requests = 350 << 10, 1 << 30, 10
-	for name, limits := range map[string][2]int64{"connection": {small, large}, "member": {large, small}} {
+	const share = 2 * small // requests of this size have half of it
+	for name, limits := range map[string][2]int64{"connection": {small, large}, "member": {large, share}} {
 		t.Run(name, func(t *testing.T) {
 			port := newMemPort()
 			id := port.topic("t", 1).ID
 			port.hold = make(chan struct{})
-			member := budget.New(limits[1])
-			d := openDoor(t, port, func(o *Options) { o.ConnectionBytes, o.MemberBytes = limits[0], member })
+			member := newShares(limits[1])
+			d := openDoor(t, port, member.set, func(o *Options) { o.ConnectionBytes = limits[0] })
 			r := d.dial()
 			batch := testBatch(strings.Repeat("x", 100<<10), 1)
 			sent := make(chan struct{})

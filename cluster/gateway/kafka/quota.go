@@ -67,15 +67,13 @@ func (k *call) slowDown(pause time.Duration) {
 	}
 }
 
-// hold blocks the reader until its throttle time is over. size is that of the frame that has begun to arrive. It returns false if
-// the connection is closing.
-func (c *conn) hold(size int) bool {
+// hold blocks the reader until its throttle time is over. It returns false if the connection is closing.
+func (c *conn) hold() bool {
 	for until := c.held.Load(); until != nil; until = c.held.Load() {
 		if !c.sleep(*until) {
 			return false
 		}
 		c.held.CompareAndSwap(until, nil)
-		c.readDeadline(c.s.o.transferTimeout(size))
 	}
 	return true
 }

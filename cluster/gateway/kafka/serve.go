@@ -18,6 +18,9 @@ type server struct {
 	o    Options
 	self endpoint
 
+	cutOffs  *listener.CutOffLog
+	listings chan struct{} // one for each listing that is being encoded
+
 	lastSession  atomic.Uint32 // the id that was given last
 	sessionBytes atomic.Int64  // of the fetch sessions of all connections
 	shareBytes   atomic.Int64  // of their share sessions
@@ -39,7 +42,7 @@ func Serve(ctx context.Context, l net.Listener, p broker.Port, o Options) error 
 		l.Close()
 		return fmt.Errorf("serve kafka: %w", err)
 	}
-	s := &server{port: p, o: o, self: self, conns: map[*conn]struct{}{}}
+	s := newServer(p, o, self)
 	l = listener.Limit(l, listener.Limits{Security: o.Security, Connections: o.MaxConnections, Full: s.refused})
 	open, closed := context.WithCancel(ctx)
 	if o.Security.Authenticator != nil {
@@ -53,11 +56,17 @@ func Serve(ctx context.Context, l net.Listener, p broker.Port, o Options) error 
 	return nil
 }
 
+func newServer(p broker.Port, o Options, self endpoint) *server {
+	return &server{
+		port: p, o: o, self: self, conns: map[*conn]struct{}{},
+		cutOffs: listener.NewCutOffLog(o.Logger, "kafka"), listings: make(chan struct{}, maxListings),
+	}
+}
+
 // refused tells of a connection that was one too many.
 func (s *server) refused(nc net.Conn) {
 	s.o.Observer.Closed(CauseLimit)
-	s.o.Logger.Warn("kafka connection refused", "remote", nc.RemoteAddr().String(),
-		"err", "too many connections", "limit", s.o.MaxConnections)
+	s.o.Security.Reject(nc.RemoteAddr().String(), listener.Full, fmt.Errorf("too many connections: the limit is %d", s.o.MaxConnections))
 }
 
 // open starts a connection.

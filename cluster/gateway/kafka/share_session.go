@@ -90,6 +90,7 @@ func (c *conn) updateShareSession(s *shareSession, req *kmsg.ShareFetchRequest) 
 		return nil
 	}
 	s.bytes, c.shareBytes = s.bytes+more, c.shareBytes+more
+	c.accounts[forSessions].Force(more)
 	if all := c.s.shareBytes.Add(more); all <= c.s.o.SessionBytes && c.shareBytes <= c.s.o.SessionBytes/shareConnectionPart {
 		return nil
 	}
@@ -124,6 +125,7 @@ func (c *conn) closeShareSession(s *shareSession, last []broker.PartitionAcknowl
 	delete(c.shareSessions, shareKey{s.Group, s.Member})
 	c.shareBytes -= s.bytes
 	c.s.shareBytes.Add(-s.bytes)
+	c.accounts[forSessions].Give(s.bytes)
 	for _, p := range last {
 		delete(s.fetched, p.TopicPartition)
 	}

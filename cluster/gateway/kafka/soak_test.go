@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/millstream-io/millstream/cluster/gateway/budget"
 )
 
 // Goal: whatever the mix and however clients leave, nothing is kept. Method: connections that pipeline
@@ -17,8 +15,8 @@ import (
 func TestMixedLoadKeepsNothing(t *testing.T) {
 	port := newMemPort()
 	id := port.topic("t", 2).ID
-	member := budget.New(512 << 10)
-	d := openDoor(t, port, func(o *Options) { o.ConnectionBytes, o.MemberBytes = 256<<10, member })
+	member := newShares(512 << 10)
+	d := openDoor(t, port, member.set, func(o *Options) { o.ConnectionBytes = 256 << 10 })
 	var wg sync.WaitGroup
 	for seed := range uint64(6) {
 		wg.Go(func() {

@@ -2,9 +2,7 @@ package kafka
 
 import (
 	"bufio"
-	"errors"
 	"net"
-	"os"
 	"sync"
 	"time"
 
@@ -16,10 +14,9 @@ const flushBytes = 256 << 10
 
 // writer is the writing end of a connection.
 type writer struct {
-	c       *conn
-	out     output
-	buffers net.Buffers
-	done    []written // answers in out
+	c    *conn
+	out  *output   // nil while nothing is encoded
+	done []written // answers in out
 }
 
 type written struct {
@@ -32,6 +29,9 @@ type written struct {
 func (c *conn) write() {
 	w := &writer{c: c}
 	for k := range c.queue {
+		if k.deferred != nil {
+			w.start(k)
+		}
 		if !w.ready(k) || !w.encode(k) {
 			w.drop(k)
 			continue
@@ -43,28 +43,33 @@ func (c *conn) write() {
 	w.flush()
 }
 
+// start runs a deferred call, after writing the responses before it.
+func (w *writer) start(k *call) {
+	defer func() {
+		if p := recover(); p != nil {
+			_ = w.c.panicked(k.key, p)
+			k.free() // a port that panicked may never say done
+		}
+		k.done()
+	}()
+	if w.flush(); !w.c.isDead() {
+		k.deferred()
+	}
+}
+
 // ready waits for the call to be finished. What has been encoded before is sent first, if there is
 // anything to wait for.
 func (w *writer) ready(k *call) bool {
 	select {
 	case <-k.ready:
-		return !w.dead()
+		return !w.c.isDead()
 	default:
 		w.flush()
 	}
 	select {
 	case <-k.ready:
-		return !w.dead()
+		return !w.c.isDead()
 	case <-w.c.dead:
-		return false
-	}
-}
-
-func (w *writer) dead() bool {
-	select {
-	case <-w.c.dead:
-		return true
-	default:
 		return false
 	}
 }
@@ -81,33 +86,59 @@ func (w *writer) encode(k *call) (ok bool) {
 	if k.meter != nil {
 		throttleMs = w.throttle(k)
 	}
-	began := k.meter.start()
-	start, spliced := w.out.begin(k, throttleMs)
-	k.answer(&w.out)
+	size := w.build(k, throttleMs)
+	if isListing(k.key) && size > k.reserved() && !k.tryReserve(size-k.reserved()) {
+		// Its size is known only now. It is dropped while it waits for memory, and then built again.
+		w.out.head = w.out.head[:len(w.out.head)-size]
+		if w.flush(); k.awaitReserve(w.c.dead, size-k.reserved()) != nil {
+			return false
+		}
+		size = w.build(k, throttleMs)
+	}
 	if k.meter != nil {
-		k.meter.stop(began)
 		k.spend() // the next answer tells what that comes to
 	}
-	w.done = append(w.done, written{k, w.out.end(start, spliced)})
+	w.done = append(w.done, written{k, size})
 	return true
+}
+
+// build appends the call's answer, and returns its size in bytes.
+func (w *writer) build(k *call, throttleMs int32) int {
+	if isListing(k.key) {
+		w.c.s.listings <- struct{}{}
+		defer func() { <-w.c.s.listings }()
+	}
+	if w.out == nil {
+		w.out = outputs.Get().(*output)
+	}
+	began := k.meter.start()
+	start, spliced := w.out.begin(k, throttleMs)
+	k.answer(w.out)
+	k.meter.stop(began)
+	return w.out.end(start, spliced)
 }
 
 // flush writes everything that was encoded, and frees it.
 func (w *writer) flush() {
-	if len(w.done) == 0 {
+	if w.out == nil {
 		return
 	}
+	if len(w.done) > 0 {
+		w.writeOut()
+	}
+	w.out.reset()
+	outputs.Put(w.out)
+	w.out = nil
+}
+
+func (w *writer) writeOut() {
 	c := w.c
-	c.nc.SetWriteDeadline(time.Now().Add(c.s.o.transferTimeout(w.out.size())))
-	w.buffers = w.out.buffers(w.buffers[:0])
-	err := c.send(w.buffers)
+	c.writing.Begin()
+	err := c.socket.Write(w.out.buffers(), w.out.size(), c.send, c.writing.Moved)
+	c.writing.End()
 	if err != nil {
 		c.s.o.Logger.Debug("kafka answer not written", "remote", c.remote, "err", err)
-		cause := CauseClient
-		if errors.Is(err, os.ErrDeadlineExceeded) {
-			cause = CauseTimeout
-		}
-		c.kill(cause)
+		c.kill(CauseClient)
 	}
 	c.touch()
 	for _, d := range w.done {
@@ -118,9 +149,7 @@ func (w *writer) flush() {
 		d.k.free()
 	}
 	clear(w.done)
-	clear(w.buffers)
 	w.done = w.done[:0]
-	w.out.reset()
 }
 
 // recordBytes is the most that one record of TLS holds.
