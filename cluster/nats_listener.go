@@ -36,8 +36,11 @@ func (m *Member) openRouter() error {
 	if m.config.NATS == "" && m.config.NATSListener == nil {
 		return nil
 	}
+	subscriptions := m.memory.Plan.Subscriptions(router.DefaultMemberBytes)
 	m.router = router.New(router.Options{
-		Observer: m.metrics.Router(),
+		MemberBytes: subscriptions, ConnectionBytes: min(router.DefaultConnectionBytes, subscriptions/4*3),
+		OutboxBytes: m.memory.Plan.Outbox(router.DefaultOutboxBytes),
+		Observer:    m.metrics.Router(),
 		Post: func(to record.MemberID, parts [][]byte, done func(error)) {
 			m.system.On(to, routerKind, routerName, actors.AnyEpoch).
 				Ask(m.config.Now().Add(routerTimeout), routerMessage{m.id.member, parts}, func(_ any, err error) { done(err) })
@@ -67,14 +70,16 @@ func (m *Member) openNATS() error {
 		return err
 	}
 	m.nats = newDoor(l)
+	// A quarter of the open files is left to the log.
 	o := nats.Options{
 		Logger: m.config.Logger, Name: fmt.Sprintf("millstream-%d", m.id.member), Router: m.router, APILevel: jetstream.APILevel,
-		MemberBytes: m.inFlight, MemberPendingBytes: max(m.config.RequestBytes/2, 2*nats.DefaultPendingBytes),
+		Requests: m.memory.Requests, Responses: m.memory.Responses,
 		DrainTimeout: closeTimeout, Observer: m.metrics.NATS(), Security: m.protection.forListener("nats"),
-		MaxConnections: min(nats.DefaultMaxConnections, openFiles()/4*3), // the log needs files too
+		MaxConnections: m.memory.Plan.Connections(nats.MemoryPerConnection, min(nats.DefaultMaxConnections, openFiles()/4*3)),
 	}
 	port := m.protection.guard(m.port())
 	streams := jetstream.Options{Logger: m.config.Logger, Now: m.config.Now, Unstored: m.metrics.Unstored, Quotas: o.Security.Quotas}
+	streams.Requests, streams.Responses = o.Requests, o.Responses
 	if o.Security.Authenticator != nil {
 		o.Rules, streams.Unguarded = port, m.port()
 	}

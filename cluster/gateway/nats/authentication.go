@@ -55,14 +55,18 @@ func (c *conn) enter() *authResult {
 			return nil
 		}
 	}
-	if err := listener.Admit(c.socket); errors.Is(err, listener.ErrFull) {
+	var user *caller.Principal
+	if in != nil {
+		user = in.principal
+		c.rename(user)
+	}
+	if err := listener.AdmitAs(c.socket, user); errors.Is(err, listener.ErrFull) {
 		c.end(CauseLimit, nats.ErrManyConnections)
 		return nil
 	} else if err != nil {
 		c.end(CauseLogin, nil)
 		return nil
 	}
-	_ = c.socket.SetWriteDeadline(time.Time{})
 	return in
 }
 

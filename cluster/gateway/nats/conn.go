@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/proto/nats"
@@ -23,8 +24,9 @@ const (
 // Reasons for closing a connection without an -ERR. Clients treat an unknown -ERR as fatal, and would not reconnect.
 var (
 	errPending       = errors.New("slow consumer: too much output is pending for it")
-	errMemberPending = errors.New("slow consumer: too much output is pending for all connections, and most for this one")
-	errNotReading    = errors.New("slow consumer: it reads none of its pending output")
+	errMemberPending = errors.New("slow consumer: too much output is pending for all connections, and this one has kept the most")
+	errBacklog       = errors.New("slow consumer: others wait for the memory of its pending output")
+	errNotReading    = errors.New("slow consumer: it does not read its pending output")
 	errUnfinished    = errors.New("a message has begun and does not arrive")
 )
 
@@ -36,6 +38,9 @@ type conn struct {
 	id     uint64
 	remote string
 	out    output
+	kernel *listener.Socket
+
+	requests, responses accounts
 
 	takesInfo atomic.Bool          // the client accepts asynchronous INFO
 	user      atomic.Pointer[user] // nil without authentication
@@ -51,7 +56,9 @@ func newConn(s *server, nc net.Conn, id uint64) *conn {
 	if s.o.Security.Enabled() {
 		c.nc = bare(nc)
 	}
-	c.out.c, c.out.woken = c, make(chan struct{}, 1)
+	name := budget.ClientName("", listener.Origin{Remote: c.remote}.Network())
+	c.kernel, c.requests, c.responses = listener.NewSocket(nc), openAccounts(s.o.Requests, name), openAccounts(s.o.Responses, name)
+	c.out.c, c.out.woken, c.out.watch = c, make(chan struct{}, 1), c.watchOutput()
 	return c
 }
 
@@ -60,6 +67,7 @@ func (c *conn) run(tooMany bool) Cause {
 	var in *authResult
 	if c.s.o.Security.Enabled() {
 		in = c.enter()
+		_ = c.socket.SetWriteDeadline(time.Time{}) // if this fails, so does the next write
 	} else {
 		c.sayInfo(c.s.addresses(false))
 	}
@@ -70,7 +78,8 @@ func (c *conn) run(tooMany bool) Cause {
 		c.end(CauseLimit, nats.ErrManyConnections)
 	}
 	route := c.s.o.Router.Attach(&c.out)
-	newReader(c, route).run(in)
+	r := newReader(c, route)
+	r.run(in)
 	c.s.reading.Done()
 	if c.cause == CauseDrain {
 		<-c.s.served
@@ -82,14 +91,16 @@ func (c *conn) run(tooMany bool) Cause {
 	}
 	c.out.finish()
 	// A client that reads a byte now and then must not hold its connection slot forever.
-	late := time.AfterFunc(max(c.s.o.WriteTimeout, c.s.o.DrainTimeout), func() { c.kill(CauseSlow, errNotReading) })
+	late := time.AfterFunc(max(c.s.o.WriteTimeout, c.s.o.DrainTimeout), func() { c.dropSlow(errNotReading) })
 	writer.Wait()
 	late.Stop()
 	if c.cause != CauseClient {
 		c.linger()
 	}
 	listener.Abort(c.socket)
-	if c.why != nil && entered {
+	if why, ok := errors.AsType[cutOff](c.why); ok {
+		c.logCutOff(r.who, why)
+	} else if c.why != nil && entered {
 		c.s.o.Logger.Warn("nats connection ended", "remote", c.remote, "cause", string(c.cause), "err", c.why)
 	}
 	return c.cause

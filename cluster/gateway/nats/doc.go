@@ -10,7 +10,7 @@
 //
 // Invariants:
 //   - Nothing waits for a client that does not read. Such a slow consumer is disconnected when too much output is pending for it,
-//     when it reads nothing for a while, or when too much is pending for all connections and most of it for this one.
+//     when it reads nothing for a while, or when memory is short and it has kept the most (see memory.go).
 //   - Malformed input closes its connection, after an -ERR with the reason.
 //   - A publish to a subject that is not literal reaches subscriptions as in nats-server, but no stream.
 //   - When the listener closes, reading stops, then the service ends, then pending output is written.

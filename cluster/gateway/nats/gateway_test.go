@@ -46,10 +46,11 @@ func (p *pipes) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)
 // listener is one that is served until stop, or the end of the test, with what it has told its observer and its log.
 type door struct {
 	noopObserver
-	t      testing.TB
-	dial   func() net.Conn
-	stop   func()
-	budget *budget.Bytes
+	t    testing.TB
+	dial func() net.Conn
+	stop func()
+
+	requests, responses *budget.Pool
 
 	mu     sync.Mutex
 	causes map[Cause]int
@@ -57,24 +58,24 @@ type door struct {
 }
 
 func serveOn(t testing.TB, l net.Listener, o Options) *door {
-	d := &door{t: t, causes: map[Cause]int{}, budget: o.MemberBytes}
-	if d.budget == nil {
-		d.budget = budget.New(DefaultMemberBytes)
-	}
-	o.Observer, o.MemberBytes = d, d.budget
+	d := &door{t: t, causes: map[Cause]int{}}
+	o = o.withDefaults()
+	o.Observer, d.requests, d.responses = d, o.Requests, o.Responses
 	o.Logger = slog.New(slog.NewTextHandler(&d.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	ctx, cancel := context.WithCancel(context.Background())
 	var served sync.WaitGroup
 	served.Go(func() { Serve(ctx, l, o) })
 	d.stop = func() {
 		cancel()
-		if served.Wait(); d.budget.Used() != 0 {
-			t.Errorf("%d bytes of the budget are not given back", d.budget.Used())
+		if served.Wait(); d.used() != 0 {
+			t.Errorf("%d bytes of the budget are not given back", d.used())
 		}
 	}
 	t.Cleanup(d.stop)
 	return d
 }
+
+func (d *door) used() int64 { return d.requests.Usage(0).Used + d.responses.Usage(0).Used }
 
 // inBubble runs a test on a listener in fake time.
 func inBubble(t *testing.T, o Options, test func(*testing.T, *door)) {

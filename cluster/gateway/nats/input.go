@@ -16,7 +16,11 @@ const (
 
 // input is a connection's read buffer. Bytes that are read but not yet parsed are at its front.
 type input struct {
-	budget *budget.Bytes
+	pool     *budget.Pool
+	accounts accounts
+	budget   *budget.Account // the one of them that the buffer is charged to
+	parsed   int64           // bytes of all operations so far
+
 	buffer []byte
 	filled int
 	peak   int // the most that was used since the last trim
@@ -49,13 +53,14 @@ func (in *input) add(n int) []byte {
 func (in *input) keep(rest []byte, need int, stop <-chan struct{}) bool {
 	full := in.filled == len(in.buffer)
 	if len(rest) < in.filled {
+		in.parsed += int64(in.filled - len(rest))
 		in.filled = copy(in.buffer, rest)
 	}
 	size := len(in.buffer)
 	switch {
 	case in.filled == size:
 		return in.grow(need, stop)
-	case in.charged() && in.budget.Waiting() > 0:
+	case in.charged() && in.pool.Usage(0).Waiting > 0:
 		if in.filled < ownBytes {
 			in.resize(ownBytes)
 			in.budget.Give(charge(size))
@@ -63,7 +68,7 @@ func (in *input) keep(rest []byte, need int, stop <-chan struct{}) bool {
 	case full && size < batchBytes:
 		// Larger reads are worth some memory, but not waiting for it, nor memory that others need.
 		larger := min(4*size, batchBytes)
-		if in.budget.Used()+charge(larger) <= in.budget.Limit()/4 {
+		if in.pool.Usage(0).Used+charge(larger) <= in.pool.Limit()/4 {
 			in.budget.Force(charge(larger) - charge(size))
 			in.resize(larger)
 		}
@@ -72,7 +77,7 @@ func (in *input) keep(rest []byte, need int, stop <-chan struct{}) bool {
 }
 
 // grow makes room for an operation that is larger than the buffer. It releases its budget first, since connections that wait for
-// more would otherwise deadlock.
+// more would otherwise deadlock. A client is trusted with twice as much as it has sent in whole operations.
 func (in *input) grow(need int, stop <-chan struct{}) bool {
 	size := ownBytes
 	for size < need {
@@ -82,6 +87,7 @@ func (in *input) grow(need int, stop <-chan struct{}) bool {
 		size = nats.MaxOperationBytes
 	}
 	in.budget.Give(charge(len(in.buffer)))
+	in.budget = in.accounts.pick(int64(need) <= 2*in.parsed)
 	if charge(size) > 0 {
 		if _, ok := in.budget.Take(stop, charge(size)); !ok {
 			in.buffer, in.filled = nil, 0

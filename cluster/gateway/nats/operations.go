@@ -17,6 +17,8 @@ const (
 	reservedReply = "$JS."
 	// requestPrefix is the prefix of subjects that may end in a filter, like the one that creates a consumer.
 	requestPrefix = "$JS.API."
+	// pullPrefix is the prefix of the requests for whose responses the service applies backpressure itself.
+	pullPrefix = "$JS.API.CONSUMER.MSG.NEXT."
 
 	statusNoResponders = 503
 	maxNameBytes       = 255
@@ -122,6 +124,9 @@ func (r *reader) publish(m *nats.Message) error {
 		return nil
 	}
 	r.sendOK()
+	if bytes.HasPrefix(m.Subject, []byte(requestPrefix)) && !bytes.HasPrefix(m.Subject, []byte(pullPrefix)) {
+		r.awaitRoom()
+	}
 	subject, reply := m.Subject, m.Reply
 	var heard, taken bool
 	if r.user == nil {

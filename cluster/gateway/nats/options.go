@@ -18,13 +18,16 @@ const (
 	DefaultMaxConnections     = 65_536   // nats-server's max_connections
 	DefaultPendingBytes       = 64 << 20 // its max_pending
 	DefaultMemberPendingBytes = 512 << 20
-	DefaultMemberBytes        = 256 << 20
+	DefaultRequestBytes       = 256 << 20
 	DefaultConnectTimeout     = 10 * time.Second
-	DefaultPingInterval       = 2 * time.Minute  // its ping_interval
-	DefaultWriteTimeout       = 10 * time.Second // its write_deadline
-	DefaultMessageTimeout     = 30 * time.Second
+	DefaultPingInterval       = 2 * time.Minute // its ping_interval
+	DefaultWriteTimeout       = budget.StallTimeout
+	DefaultMessageTimeout     = budget.StallTimeout
 	DefaultDrainTimeout       = 10 * time.Second
 )
+
+// MemoryPerConnection is how much of a node's memory limit allows one connection, in bytes: about four times what an idle one takes.
+const MemoryPerConnection = 64 << 10
 
 // Options configures the gateway. The zero value is useful: every zero field means its default.
 type Options struct {
@@ -47,17 +50,19 @@ type Options struct {
 	APILevel int
 	// MaxConnections is the number of connections at one time; further ones are rejected.
 	MaxConnections int
-	// PendingBytes limits the pending output of one connection, and MemberPendingBytes that of all connections.
+	// PendingBytes limits the pending output of one connection, and MemberPendingBytes that of all connections. By default neither is
+	// more than Responses has for it.
 	PendingBytes, MemberPendingBytes int64
-	// MemberBytes bounds the read buffers of all connections, beyond a small one each. The node's gateways share it.
-	MemberBytes *budget.Bytes
+	// Requests is charged for the read buffers, beyond a small one for each connection, and Responses for pending output. The node's
+	// gateways share both.
+	Requests, Responses *budget.Pool
 	// ConnectTimeout is how long a new connection may take to send CONNECT.
 	ConnectTimeout time.Duration
 	// PingInterval is the idle time after which a client is sent a PING. A client that ignores two is disconnected.
 	PingInterval time.Duration
 	// WriteTimeout is how long a client may read none of its pending output.
 	WriteTimeout time.Duration
-	// MessageTimeout is how long a message that has begun to arrive may hold a part of MemberBytes.
+	// MessageTimeout is how long a message that has begun to arrive may move nothing while it holds a part of Requests.
 	MessageTimeout time.Duration
 	// DrainTimeout is how long Serve lets clients read their pending output during shutdown.
 	DrainTimeout time.Duration
@@ -69,16 +74,19 @@ func (o Options) withDefaults() Options {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	if o.MemberBytes == nil {
-		o.MemberBytes = budget.New(DefaultMemberBytes)
+	if o.Requests == nil {
+		o.Requests = budget.NewPool(DefaultRequestBytes)
+	}
+	if o.Responses == nil {
+		o.Responses = budget.NewPool(DefaultMemberPendingBytes)
 	}
 	if o.Observer == nil {
 		o.Observer = noopObserver{}
 	}
 	o.Name = cmp.Or(o.Name, "millstream")
 	o.MaxConnections = cmp.Or(o.MaxConnections, DefaultMaxConnections)
-	o.PendingBytes = cmp.Or(o.PendingBytes, DefaultPendingBytes)
-	o.MemberPendingBytes = cmp.Or(o.MemberPendingBytes, DefaultMemberPendingBytes)
+	o.PendingBytes = cmp.Or(o.PendingBytes, min(DefaultPendingBytes, o.Responses.ClientLimit()))
+	o.MemberPendingBytes = cmp.Or(o.MemberPendingBytes, o.Responses.Limit())
 	o.ConnectTimeout = cmp.Or(o.ConnectTimeout, DefaultConnectTimeout)
 	o.PingInterval = cmp.Or(o.PingInterval, DefaultPingInterval)
 	o.WriteTimeout = cmp.Or(o.WriteTimeout, DefaultWriteTimeout)

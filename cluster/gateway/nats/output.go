@@ -1,12 +1,12 @@
 package nats
 
 import (
-	"errors"
 	"net"
-	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/proto/nats"
 )
@@ -43,19 +43,25 @@ func borrow(from *sync.Pool, size int) *chunk {
 type output struct {
 	c     *conn
 	woken chan struct{}
+	watch *budget.Watch
+	began atomic.Int64 // when the write in progress began, in Unix nanoseconds; 0: there is none
 
 	mu         sync.Mutex
 	head, tail *chunk // the writer has not taken them yet
 	queued     int    // bytes in them
 	messages   int    // likewise
 	held       int64  // size of all chunks, including those being written; part of the server's pending
-	rooms      []func()
-	headers    bool // the client supports headers
-	finished   bool // nothing more is added
-	abandoned  bool // nothing more is written either
+	written    int64  // bytes so far
+	account    *budget.Account
+	charged    int64
+	rooms      []func() // called before the next write
+	drained    []func() // called after it
+	headers    bool     // the client supports headers
+	finished   bool     // nothing more is added
+	abandoned  bool     // nothing more is written either
 
 	pieces, unwritten net.Buffers // of the writer
-	joined            bool        // TLS: each write is one chunk of coalesced messages, and cannot resume after a timeout
+	joined            bool        // TLS: each write is one chunk of coalesced messages
 }
 
 // Deliver implements router.Output.
@@ -116,9 +122,14 @@ func (o *output) settle(before int64) bool {
 	}
 	s, held, queued := o.c.s, o.held, o.queued
 	all := s.pending.Add(held - before)
+	o.charge()
 	o.mu.Unlock()
 	if held > s.o.PendingBytes {
-		o.c.kill(CauseSlow, errPending)
+		o.c.dropSlow(errPending)
+		return false
+	}
+	if s.keepsOthersWaiting(held) {
+		o.c.dropSlow(errBacklog)
 		return false
 	}
 	if queued >= wakeBytes {
@@ -139,14 +150,21 @@ func (o *output) Wake() {
 }
 
 // Crowded implements router.Output. room is called when the writer takes the pending output, so that more is ready by the time
-// that is written.
+// that is written. While memory is short, one chunk is much, and room is called only when it is written.
 func (o *output) Crowded(room func()) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.finished || o.queued < backpressureBytes || len(o.rooms) >= router.MaxRooms {
+	switch {
+	case o.finished || len(o.rooms)+len(o.drained) >= router.MaxRooms:
+		return false
+	case o.held >= chunkBytes && o.c.s.o.Responses.Contended():
+		o.drained = append(o.drained, room)
+		o.Wake() // all of it may be in the write in progress
+	case o.queued >= backpressureBytes:
+		o.rooms = append(o.rooms, room)
+	default:
 		return false
 	}
-	o.rooms = append(o.rooms, room)
 	return true
 }
 
@@ -162,6 +180,14 @@ func (o *output) holds() int64 {
 	return o.held
 }
 
+// blockedFor is how long the write in progress has taken so far.
+func (o *output) blockedFor() time.Duration {
+	if began := o.began.Load(); began != 0 {
+		return max(0, time.Since(time.Unix(0, began)))
+	}
+	return 0
+}
+
 // finish makes the writer stop once it has written the pending output.
 func (o *output) finish() {
 	o.mu.Lock()
@@ -175,6 +201,7 @@ func (o *output) abandon() {
 	o.mu.Lock()
 	o.c.s.pending.Add(-o.held)
 	o.head, o.tail, o.queued, o.messages, o.held, o.finished, o.abandoned = nil, nil, 0, 0, 0, true, true
+	o.charge()
 	o.mu.Unlock()
 	o.Wake()
 }
@@ -184,25 +211,37 @@ func (o *output) write() {
 	for finished := false; !finished; {
 		<-o.woken
 		o.mu.Lock()
-		head, queued, messages, rooms := o.head, o.queued, o.messages, o.rooms
-		o.head, o.tail, o.queued, o.messages, o.rooms, finished = nil, nil, 0, 0, nil, o.finished
+		head, queued, messages, rooms, drained := o.head, o.queued, o.messages, o.rooms, o.drained
+		o.head, o.tail, o.queued, o.messages, o.rooms, o.drained, finished = nil, nil, 0, 0, nil, nil, o.finished
 		o.mu.Unlock()
 		for _, room := range rooms {
 			room()
 		}
-		var err error
-		for head != nil && err == nil {
-			head, err = o.writeSome(head)
-		}
-		switch {
-		case errors.Is(err, os.ErrDeadlineExceeded):
-			o.c.kill(CauseSlow, errNotReading)
-		case err != nil:
+		if err := o.writeAll(head); err != nil {
 			o.c.kill(CauseClient, nil)
-		case queued > 0:
+		} else if queued > 0 {
 			o.c.s.o.Observer.Sent(messages, queued)
 		}
+		for _, room := range drained {
+			room()
+		}
 	}
+}
+
+// writeAll writes a list of chunks, as one transfer of the watch.
+func (o *output) writeAll(head *chunk) (err error) {
+	o.watch.Begin()
+	defer o.watch.End()
+	for head != nil && err == nil {
+		head, err = o.writeSome(head)
+	}
+	return err
+}
+
+func (o *output) send(pieces net.Buffers) error {
+	o.unwritten = pieces // a field, since WriteTo would move a variable to the heap
+	_, err := o.unwritten.WriteTo(o.c.nc)
+	return err
 }
 
 // writeSome writes the first chunks of a list, returns them to the pool, and returns the rest.
@@ -211,16 +250,13 @@ func (o *output) writeSome(head *chunk) (rest *chunk, err error) {
 	if o.joined {
 		most = 1
 	}
+	size := 0
 	for rest = head; rest != nil && len(o.pieces) < most; rest = rest.next {
-		o.pieces = append(o.pieces, rest.bytes)
+		o.pieces, size = append(o.pieces, rest.bytes), size+len(rest.bytes)
 	}
-	for o.unwritten = o.pieces; len(o.unwritten) > 0 && err == nil; {
-		_ = o.c.nc.SetWriteDeadline(time.Now().Add(o.c.s.o.WriteTimeout))
-		var n int64
-		if n, err = o.unwritten.WriteTo(o.c.nc); n > 0 && errors.Is(err, os.ErrDeadlineExceeded) {
-			err = nil // it is slow, but it reads
-		}
-	}
+	o.began.Store(time.Now().UnixNano())
+	err = o.c.kernel.Write(o.pieces, size, o.send, o.watch.Moved)
+	o.began.Store(0)
 	clear(o.pieces)
 	o.pieces = o.pieces[:0]
 	var freed int64
@@ -234,7 +270,9 @@ func (o *output) writeSome(head *chunk) (rest *chunk, err error) {
 	defer o.mu.Unlock()
 	if !o.abandoned {
 		o.held -= freed
+		o.written += int64(size)
 		o.c.s.pending.Add(-freed)
+		o.charge()
 	}
 	return rest, err
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/proto/nats"
@@ -45,14 +46,17 @@ type reader struct {
 	connectBy time.Time
 	pingAt    time.Time
 	pings     int
-	heard     bool      // data arrived since pingAt was set
-	stuck     time.Time // since when an operation has been incomplete
+	heard     bool // data arrived since pingAt was set
+
+	watch   *budget.Watch
+	watched bool // an operation is incomplete, and its buffer is charged
 }
 
 func newReader(c *conn, route *router.Conn) *reader {
 	now := time.Now()
 	return &reader{
-		c: c, route: route, from: c.nc, in: input{budget: c.s.o.MemberBytes, buffer: make([]byte, smallBytes)},
+		c: c, route: route, from: c.nc, watch: c.watchInput(),
+		in:      input{pool: c.s.o.Requests, accounts: c.requests, budget: c.requests.restricted, buffer: make([]byte, smallBytes)},
 		options: nats.DefaultConnect(), connectBy: now.Add(c.s.o.ConnectTimeout), pingAt: now.Add(c.s.o.PingInterval),
 	}
 }
@@ -60,6 +64,7 @@ func newReader(c *conn, route *router.Conn) *reader {
 // run reads until the connection has ended. in is nil without authentication.
 func (r *reader) run(in *authResult) {
 	defer r.in.close()
+	defer r.setWatched(false)
 	r.recovering(func() {
 		if in != nil {
 			r.from = io.MultiReader(bytes.NewReader(in.early), r.from)
@@ -70,8 +75,12 @@ func (r *reader) run(in *authResult) {
 		}
 		// Invariant: ended is checked after every deadline is set, because that may have replaced the deadline that end has set.
 		for r.setAlarm(time.Now()); !r.c.ended(); {
+			r.setWatched(r.in.filled > 0 && r.in.charged())
+			r.watch.Resume()
 			n, err := r.from.Read(r.in.free())
 			if n > 0 {
+				r.watch.Pause() // the time until the next read is the node's
+				r.watch.Moved(n)
 				r.take(n)
 			}
 			if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -87,6 +96,17 @@ func (r *reader) run(in *authResult) {
 	if r.user != nil {
 		r.user.close()
 	}
+}
+
+func (r *reader) setWatched(watched bool) {
+	switch {
+	case watched == r.watched:
+	case watched:
+		r.watch.Begin()
+	default:
+		r.watch.End()
+	}
+	r.watched = watched
 }
 
 // recovering recovers a panic, so that it closes this connection rather than the process.
@@ -112,13 +132,14 @@ func (r *reader) take(n int) {
 	}
 	r.heard = true
 	rest := r.in.add(n)
-	all := len(rest)
+	all, pending := len(rest), r.c.s.pending.Load()
 	size, whole, err := nats.Parse(rest, &r.op)
 	for ; whole; size, whole, err = nats.Parse(rest, &r.op) {
 		if err = r.do(); err != nil {
 			break
 		}
-		rest, r.stuck = rest[size:], time.Time{}
+		rest, pending = rest[size:], r.yieldToWriters(pending)
+		r.setWatched(false)
 	}
 	r.op = nats.Operation{} // it would retain a buffer that has been replaced
 	var pause time.Duration
@@ -134,7 +155,6 @@ func (r *reader) take(n int) {
 	}
 	before := len(r.in.buffer)
 	if r.in.keep(rest, size, r.c.gone) && len(r.in.buffer) > before {
-		r.stuck = time.Time{} // it may have waited for the memory
 		r.setAlarm(time.Now())
 	}
 	if pause > 0 {
@@ -164,13 +184,6 @@ func (r *reader) onDeadline(now time.Time) {
 		r.c.end(CauseTimeout, nats.ErrNoConnect)
 	}
 	r.in.trim()
-	if r.in.filled == 0 || !r.in.charged() {
-		r.stuck = time.Time{}
-	} else if r.stuck.IsZero() {
-		r.stuck = now
-	} else if now.Sub(r.stuck) >= o.MessageTimeout {
-		r.c.end(CauseTimeout, errUnfinished)
-	}
 	if !now.Before(r.pingAt) {
 		switch {
 		case r.heard:

@@ -30,6 +30,7 @@ type server struct {
 
 	pending  atomic.Int64 // pending output of all connections, in bytes
 	shedding sync.Mutex
+	cutOffs  *listener.CutOffLog
 
 	mu     sync.Mutex
 	conns  map[*conn]struct{}
@@ -45,6 +46,7 @@ type server struct {
 // It closes l.
 func Serve(ctx context.Context, l net.Listener, o Options) {
 	s := &server{o: o.withDefaults(), conns: map[*conn]struct{}{}, served: make(chan struct{})}
+	s.cutOffs = listener.NewCutOffLog(s.o.Logger, listenerName)
 	if s.o.Router == nil {
 		s.o.Router = router.New(router.Options{})
 		defer s.o.Router.Close()
@@ -132,25 +134,6 @@ func (s *server) open(nc net.Conn) {
 		s.mu.Unlock()
 		s.o.Observer.Closed(cause)
 	})
-}
-
-// shed closes the connections with the most pending output, until the total fits again. Clients that keep up have little.
-func (s *server) shed() {
-	s.shedding.Lock()
-	defer s.shedding.Unlock()
-	for s.pending.Load() > s.o.MemberPendingBytes {
-		var worst *conn
-		var most int64
-		for _, c := range s.all() {
-			if held := c.out.holds(); held > most {
-				worst, most = c, held
-			}
-		}
-		if worst == nil {
-			return
-		}
-		worst.kill(CauseSlow, errMemberPending)
-	}
 }
 
 // drain closes all connections. Those that have not read their pending output after DrainTimeout are closed at once.

@@ -122,6 +122,7 @@ func (b *batch) finish(receipt func(i int) stream.Receipt) {
 		}
 		return nats.Message{Payload: b.answers[start:]}
 	})
+	p.account.Give(charge)
 	p.bytes.Give(charge)
 	p.s.bytes.Give(charge)
 }

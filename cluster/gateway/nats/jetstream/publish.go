@@ -42,6 +42,8 @@ type publisher struct {
 	client router.Client
 	bytes  *budget.Bytes
 
+	account *budget.Account // holds the same bytes in the node's memory
+
 	writes    writes
 	next      proposal
 	open      map[record.TopicID]*batch
@@ -168,8 +170,13 @@ func (p *publisher) take(n int64) bool {
 	if _, ok := p.bytes.Take(p.client.Gone(), n); !ok {
 		return false
 	}
+	if !p.takePublish(n) {
+		p.bytes.Give(n)
+		return false
+	}
 	_, ok := p.s.bytes.Take(p.client.Gone(), n)
 	if !ok {
+		p.account.Give(n)
 		p.bytes.Give(n)
 	}
 	return ok

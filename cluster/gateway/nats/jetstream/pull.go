@@ -16,10 +16,10 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Limits on waiting pulls, in addition to each consumer's own. Pulls count by their weight.
+// Limits on waiting pulls, in addition to each consumer's own. Pulls count by their weight. A node with little memory has fewer.
 const (
-	maxPulls        = 1 << 18
-	maxSessionPulls = 1 << 16
+	maxPulls         = 1 << 18
+	sessionPullsPart = 4 // one connection may have this fraction
 )
 
 // minHeartbeat is the shortest heartbeat interval, so that one pull cannot keep the node busy.
@@ -166,7 +166,7 @@ func (cs *consumers) pull(c *session, key consumerKey, inbox, body []byte) {
 		return
 	}
 	w.inbox, w.to, w.session, w.among = string(inbox), bytes.Clone(inbox), c, c.own
-	if c.pulls.Load() >= maxSessionPulls || cs.pulls.Load() >= maxPulls {
+	if c.pulls.Load() >= cs.s.maxPulls/sessionPullsPart || cs.pulls.Load() >= cs.s.maxPulls {
 		c.refusePull(inbox, w.tooMany())
 		return
 	}

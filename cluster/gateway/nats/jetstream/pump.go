@@ -58,6 +58,7 @@ type pump struct {
 	flight          *pumpCall
 	begun, answered uint64 // numbers of the latest call, and of the latest completed Take
 	pace            pace
+	memory          pumpMemory
 	full            bool // the consumer's limit of unacknowledged records is reached
 	tight           bool // the next record may not fit into the smallest max_bytes
 
@@ -105,6 +106,7 @@ func (p *pump) count(w *pull, n int64) {
 func (p *pump) run() {
 	timer := time.NewTimer(pumpLinger)
 	defer timer.Stop()
+	defer p.releaseMemory()
 	for p.round() {
 		timer.Stop()
 		if !p.alarm.IsZero() {
@@ -306,15 +308,29 @@ func (p *pump) applyBackpressure(w *pull) {
 		w.crowded.Store(false)
 		p.signal()
 	}
-	var crowded bool
-	if w.among != nil {
-		crowded = p.cs.s.sender.CrowdedAmong(w.inbox, w.among, room)
-	} else {
-		crowded = p.cs.s.sender.Crowded(w.inbox, room)
-	}
-	if !crowded {
+	if !p.isCrowded(w, room) {
 		w.crowded.Store(false)
 	}
+}
+
+// isCrowded is Sender.Crowded for the client of a pull. Without authentication anybody may subscribe to its inbox with a wildcard, and
+// must not hold it up by not reading.
+func (p *pump) isCrowded(w *pull, room func()) bool {
+	sender := p.cs.s.sender
+	if w.among != nil {
+		return sender.CrowdedAmong(w.inbox, w.among, room)
+	}
+	if !sender.Crowded(w.inbox, func() {}) {
+		return false
+	}
+	own := &router.Scope{Named: true}
+	if c := w.session; c != nil {
+		own = &router.Scope{Has: func(who *caller.Who) bool { return who.Remote == c.who.Remote }}
+	}
+	if _, subscribes := sender.Listener(w.inbox, "", own); subscribes {
+		return sender.CrowdedAmong(w.inbox, own, room)
+	}
+	return sender.Crowded(w.inbox, room)
 }
 
 // failed handles the error of a call.
@@ -405,6 +421,7 @@ func (p *pump) shutDown(timer *time.Timer) {
 	p.cs.mu.Unlock()
 	p.endAll(serverShutdown, serverShutdown)
 	p.send()
+	p.flight.cancelWait()
 	timer.Reset(closeTimeout)
 	for p.flight != nil {
 		select {

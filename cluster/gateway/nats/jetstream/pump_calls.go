@@ -58,11 +58,16 @@ func (p *pump) ask() {
 	case !p.current || p.checkExists:
 		p.describe(func() {})
 	case len(p.pulls) > 0:
-		if t, tightest := p.demand(); t.Records > 0 {
+		if t, tightest := p.demand(); t.Records > 0 && p.memory.oversized && p.memory.reserved == nil {
+			p.awaitMemory()
+		} else if t.Records > 0 {
 			p.take(t, tightest)
 		} else if idle := p.consumer.queue.Idle; idle > 0 && p.due(p.used.Add(max(idle/3, minHeartbeat))) {
 			p.take(t, nil) // takes no records: no client can receive any now, but the consumer is in use
 		}
+	}
+	if p.flight == nil { // no client can receive the record for which memory was granted
+		p.releaseMemory()
 	}
 }
 
@@ -168,8 +173,14 @@ func (p *pump) nextAckBytes() int {
 func (p *pump) take(t stream.Take, tightest *pull) {
 	var f *pumpCall
 	c, number := p.consumer, p.begun+1
+	limited := p.fit(&t)
+	if limited {
+		tightest = nil
+	}
 	done := begin(p, func(taken broker.Taken, err error) {
+		p.memory.note(&taken, limited)
 		if err != nil {
+			p.releaseMemory()
 			if !f.outdated { // otherwise the settings are read next, which says more
 				p.failed(err)
 			}
@@ -178,6 +189,7 @@ func (p *pump) take(t stream.Take, tightest *pull) {
 		p.seen, p.failingSince, p.used = true, time.Time{}, p.now
 		finish := func() {
 			p.deliver(c, &taken)
+			p.releaseMemory()
 			if t.Records > 0 {
 				p.took(number, &taken, tightest)
 			}
@@ -210,6 +222,7 @@ func (p *pump) took(number uint64, taken *broker.Taken, tightest *pull) {
 	switch {
 	case !empty:
 		p.pace.delivered(p, taken)
+	case p.memory.oversized:
 	case taken.TooLarge && tightest != nil && wasTight:
 		p.end(tightest, exceedsMaxBytes)
 	case taken.TooLarge:

@@ -41,6 +41,7 @@ func (p *pump) deliver(c *consumer, taken *broker.Taken) {
 	shared := 0
 	if p.consumer != nil {
 		shared = p.share(sh, taken)
+		p.memory.delivered += int64(sh.bytes)
 		p.pace.spent(p.now, sh.bytes, p.consumer.RateLimit)
 	}
 	var unsent []queue.Settlement

@@ -141,6 +141,10 @@ func (w *pumpWorld) Send(out []router.Outgoing) (unheard []int) {
 	return unheard
 }
 
+func (w *pumpWorld) Listener(string, string, *router.Scope) (caller.Who, bool) {
+	return caller.Who{}, false
+}
+
 func (w *pumpWorld) Crowded(_ string, room func()) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

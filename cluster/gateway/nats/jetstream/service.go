@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/nats"
 )
 
 // Port is the part of the broker that the service uses. It must route requests to leaders by itself.
@@ -31,6 +32,8 @@ type Options struct {
 	Unguarded Port
 	// Quotas is charged for what clients read from streams. May be nil.
 	Quotas listener.Quotas
+	// Requests is charged for publishes in flight, and Responses for what is read from streams until it is sent. Nil: no limit.
+	Requests, Responses *budget.Pool
 
 	// Unstored is called for each publish without a reply subject that its stream did not store, since nothing else reports
 	// those. Any goroutine may call it, and it must not block. May be nil.
@@ -78,6 +81,11 @@ type Service struct {
 	catalog    atomic.Pointer[catalog]
 	rebuilding sync.Mutex // only one goroutine builds the next catalog
 
+	publishes, responses *budget.Pool
+	promised             atomic.Int64  // the most that the Takes in flight may return without a reservation
+	gets                 *budget.Bytes // counts gets, not bytes
+	maxPulls             int64
+
 	bytes          *budget.Bytes // of publishes that are in flight
 	requests       *budget.Bytes // counts requests, not bytes
 	stored         atomic.Pointer[measured]
@@ -96,6 +104,8 @@ func New(port Port, sender router.Sender, o Options) *Service {
 		port: port, sender: sender, log: o.Logger, now: o.Now, unstored: o.Unstored,
 		guarded: o.Unguarded != nil, unguarded: o.Unguarded, quotas: o.Quotas,
 		bytes: budget.New(maxBytesInFlight), requests: budget.New(maxRequests), closing: make(chan struct{}),
+		publishes: o.Requests, responses: o.Responses,
+		gets: budget.New(fitted(o.Responses, nats.MaxPayloadBytes, maxRequests)), maxPulls: fitted(o.Requests, pullBytes, maxPulls),
 	}
 	if !s.guarded {
 		s.unguarded = port
@@ -117,7 +127,7 @@ func New(port Port, sender router.Sender, o Options) *Service {
 func (s *Service) Open(c router.Client) router.Session {
 	return &session{
 		s: s, client: c, who: c.Who(), own: router.Own(c.Who()), requests: budget.New(maxSessionRequests),
-		publisher: publisher{s: s, client: c, bytes: budget.New(maxSessionBytes)},
+		publisher: publisher{s: s, client: c, bytes: budget.New(maxSessionBytes), account: s.publishes.Account(clientName(c.Who()))},
 	}
 }
 

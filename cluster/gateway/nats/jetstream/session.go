@@ -77,19 +77,9 @@ func (c *session) Close() { c.Flush() }
 func (c *session) request(m *nats.Message) {
 	earlier := c.publisher.pendingBatches()
 	c.s.consumers.flush(c)
-	if hasPrefix(m.Subject, getPrefix) || hasPrefix(m.Subject, directPrefix) {
-		c.awaitThrottle()
-	}
-	if _, ok := c.requests.Take(c.client.Gone(), 1); !ok {
+	release, ok := c.admit(m)
+	if !ok {
 		return
-	}
-	if _, ok := c.s.requests.Take(c.client.Gone(), 1); !ok {
-		c.requests.Give(1)
-		return
-	}
-	release := func() {
-		c.s.requests.Give(1)
-		c.requests.Give(1)
 	}
 	op := string(m.Subject[len(apiPrefix):])
 	r := &request{s: c.s, session: c, who: c.who, inbox: bytes.Clone(m.Reply), body: bytes.Clone(m.Payload)}
@@ -110,6 +100,31 @@ func (c *session) request(m *nats.Message) {
 	if !c.s.spawn(serve) {
 		release()
 	}
+}
+
+// admit blocks until an API request may run, and returns what ends it. ok is false if the connection ends first.
+func (c *session) admit(m *nats.Message) (release func(), ok bool) {
+	weight, releaseGet := int64(1+len(m.Payload)/bodyBytesPerRequest), func() {}
+	if _, ok := c.requests.Take(c.client.Gone(), weight); !ok {
+		return nil, false
+	}
+	if hasPrefix(m.Subject, getPrefix) || hasPrefix(m.Subject, directPrefix) {
+		c.awaitThrottle()
+		if releaseGet, ok = c.reserveGet(m); !ok {
+			c.requests.Give(weight)
+			return nil, false
+		}
+	}
+	if _, ok := c.s.requests.Take(c.client.Gone(), weight); !ok {
+		releaseGet()
+		c.requests.Give(weight)
+		return nil, false
+	}
+	return func() {
+		c.s.requests.Give(weight)
+		releaseGet()
+		c.requests.Give(weight)
+	}, true
 }
 
 func hasPrefix(b []byte, prefix string) bool {

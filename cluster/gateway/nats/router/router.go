@@ -22,6 +22,10 @@ const (
 // pending output applies instead.
 const MaxRooms = 1 << 16
 
+// TrustedBytes is how much a connection must have read to count as one that keeps up. The kernel's buffers take less than that for a
+// client that is frozen.
+const TrustedBytes = 512 << 10
+
 // Options configures a router. The zero value is useful: every zero field means its default.
 type Options struct {
 	// ConnectionSubscriptions and ConnectionBytes bound the subscriptions of one connection: their number, and their worst-case
