@@ -30,7 +30,8 @@ type StreamWriter struct {
 	watchers         sync.WaitGroup
 	multiplexed      bool // HTTP/2
 
-	writing sync.Mutex // held during a write
+	// writing is full during a write. It is no mutex, because a write waits for the client, and fake time stands still behind a mutex.
+	writing chan struct{}
 
 	timing  sync.Mutex // never held during a write, so that canceling the request does not block
 	sending bool
@@ -55,6 +56,7 @@ func openStreamWriter(w http.ResponseWriter, r *http.Request, s Pace) (context.C
 	ctx, end := context.WithCancelCause(r.Context())
 	o.end, o.multiplexed = end, r.ProtoMajor > 1
 	o.transfer = transferOf(w)
+	o.writing = make(chan struct{}, 1)
 	o.timed(func() {})
 	o.watchers.Go(func() {
 		select {
@@ -95,8 +97,8 @@ func (o *StreamWriter) close() {
 
 // Send writes bytes to the client and flushes them. After an error the request is canceled.
 func (o *StreamWriter) Send(b []byte) (err error) {
-	o.writing.Lock()
-	defer o.writing.Unlock()
+	o.writing <- struct{}{}
+	defer func() { <-o.writing }()
 	defer o.timed(func() { o.sending = false })
 	_, end := o.transfer.beginSend(len(b))
 	defer func() { end(err) }()
