@@ -26,7 +26,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/backup/service"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
-	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/http/restproxy"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
@@ -99,8 +98,7 @@ type Member struct {
 	memberships   *subscription.Host  // of groups, for clients
 	instances     restproxy.Instances // the consumers of the REST proxy
 	memory        *memory.Budget
-	inFlight      *budget.Bytes // bytes of requests and answers, over all doors
-	kafka, grpc   *door         // closed doors are nil
+	kafka, grpc   *door // closed doors are nil
 	nats, http    *door
 	postgres      *door
 	named         namedListeners // more for Kafka
@@ -159,7 +157,7 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 	m.levels = loglevel.New(m.config.Logger.Handler())
 	m.config.Logger = m.loggerOf(loglevel.Root)
 	m.memory = openMemory(c.memoryPlan(), m.config.Logger)
-	m.inFlight, m.traffic = budget.New(m.config.RequestBytes), traffic.New()
+	m.traffic = traffic.New()
 	m.metrics = observe.New(observe.Options{Snapshot: m.snapshot, Tiering: m.tieringMetrics, Memory: memoryReport(m), Logger: m.config.Logger})
 	m.protection = protection{config: &m.config, meter: m.metrics.Security(), table: m.table.Load, caughtUp: &m.caughtUp}
 	m.disk = newDiskWatch(m.metrics, m.config.Logger, m.config.Now)

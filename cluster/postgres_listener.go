@@ -18,8 +18,10 @@ func (m *Member) openPostgres() error {
 	}
 	m.postgres = newDoor(l)
 	o := postgres.Options{
-		Logger: m.config.Logger, Security: m.protection.forListener("postgres"), MemberBytes: m.inFlight, Observer: m.metrics.Postgres(),
-		MaxConnections: min(postgres.DefaultMaxConnections, openFiles()/4*3), // the log needs files too
+		Logger: m.config.Logger, Security: m.protection.forListener("postgres"), Observer: m.metrics.Postgres(),
+		Requests: m.memory.Requests, Responses: m.memory.Responses, Queries: m.memory.Queries,
+		// The log needs files too.
+		MaxConnections: m.memory.Plan.Connections(postgres.MemoryPerConnection, min(postgres.DefaultMaxConnections, openFiles()/4*3)),
 	}
 	o.Security = m.probes.AddListener(probe.Postgres, "", l, o.Security)
 	m.serve(m.postgres, "postgres", func(ctx context.Context) error {

@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/crashloop"
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
 	"github.com/millstream-io/millstream/proto/access"
@@ -116,6 +117,8 @@ type Ports struct {
 	CrashLoop *crashloop.Guard
 	// AppsWithRows lists the applications that have state on this node's disk.
 	AppsWithRows func() ([]string, error)
+
+	Memory *budget.Pool // the share of clients' queries
 
 	DefaultPartitions int
 	OnlyKnownTopics   bool // dead-letter topics are not created by their first record

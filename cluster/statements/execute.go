@@ -21,8 +21,11 @@ import (
 // results are those of the statements before it, which are not rolled back.
 func (e *Engine) Execute(ctx context.Context, r Request) (results []Result, err error) {
 	defer e.contain(&err)
-	ctx, cancel := e.request(ctx)
-	defer cancel()
+	ctx, end, err := e.chargedRequest(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
 	results, err = e.execute(ctx, r.resolved())
 	return results, e.asFault(err)
 }
@@ -46,6 +49,11 @@ func (e *Engine) execute(ctx context.Context, r Request) ([]Result, error) {
 	}
 	var results []Result
 	for _, st := range all {
+		if len(results) > 0 { // not right after its statement, which has taken effect and must not fail
+			if err := charge(ctx, results[len(results)-1].bytes(), "the results"); err != nil {
+				return results, fmt.Errorf("only the first %d statements are done: %w", len(results), err)
+			}
+		}
 		result, err := e.executeOne(ctx, a, s, st, r)
 		if err != nil {
 			if len(results) > 0 {

@@ -38,7 +38,10 @@ func (r *resolver) records(i *syntax.Insert) (into sql.Source, _ []sql.Record, e
 			return into, nil, err
 		}
 	}
-	return sqlsource.ValuesIn(i, r.env(), c.ExprScope())
+	return sqlsource.ValuesIn(i, r.env(), c.ExprScope(), func(built sql.Record) error {
+		// A row is charged in the dry run and again in the real one, which covers its copy in the producer's batch.
+		return r.refuse(i.Span().Pos, charge(r.sampler.ctx, int64(recordBytes+len(built.Key)+len(built.Value)), "the rows of the INSERT"))
+	})
 }
 
 func (b *binder) insertQuery(i *syntax.Insert) error {

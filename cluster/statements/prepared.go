@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/sql/bind"
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -23,14 +24,19 @@ type Prepared struct {
 	dialect syntax.Dialect
 	parsed  []syntax.Statement
 	plan    atomic.Pointer[planned]
+
+	treeBytes, planBytes int64 // see BytesOf
 }
 
 // Prepare describes one statement without running it. A query keeps its plan until streams, tables or views change. Permissions are
 // checked at each run. Errors are as for Execute.
 func (e *Engine) Prepare(ctx context.Context, r Request) (_ *Prepared, err error) {
 	defer e.contain(&err)
-	ctx, cancel := e.request(ctx)
-	defer cancel()
+	ctx, end, err := e.chargedRequest(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
 	p, err := e.prepareOne(ctx, r.resolved())
 	return p, e.asFault(err)
 }
@@ -45,7 +51,7 @@ func (e *Engine) prepareOne(ctx context.Context, r Request) (*Prepared, error) {
 		return nil, fault.New(fault.InvalidRequest, "a prepared statement is one statement, and the text has %d", len(all))
 	}
 	p := &Prepared{Parameters: r.ParameterTypes, text: r.Text, dialect: dialectOf(r.Dialect, r.Properties), parsed: all}
-	r.Prepared = p
+	r.Prepared, p.treeBytes = p, querymemory.TreeBytes(r.Text)
 	switch st := all[0].(type) {
 	case *syntax.Query, *syntax.Print:
 		_, planned, err := e.bindQuery(ctx, r.resolved(), passing)
@@ -53,6 +59,7 @@ func (e *Engine) prepareOne(ctx context.Context, r Request) (*Prepared, error) {
 			return nil, err
 		}
 		p.Query, p.Parameters, p.Columns, p.Push, p.Retracts = true, planned.parameters, planned.Columns, planned.Plan == nil, planned.Retracts
+		p.planBytes = planned.bytes
 	case *syntax.Insert, *syntax.Explain:
 		e.tryCatchUp(ctx)
 		c, _ := e.catalog()
@@ -101,7 +108,7 @@ func (p *Prepared) planFor(b *binder, q *syntax.Query, u use) (*planned, error) 
 	if p.Query && (!slices.EqualFunc(p.Columns, fresh.Columns, same) || p.Retracts != fresh.Retracts) {
 		return nil, syntax.Codef(notSupported, q.Pos, "cached plan must not change result type") // drivers match this text
 	}
-	if fresh.reusable {
+	if fresh.reusable && (!p.Query || fresh.bytes <= 2*p.planBytes) { // the owner was charged for the first plan, and views can grow
 		p.plan.Store(fresh)
 	}
 	return fresh, nil

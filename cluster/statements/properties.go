@@ -68,11 +68,17 @@ func ignored(key string) string {
 	return fmt.Sprintf("the property %.100q has no effect here", key)
 }
 
+// maxPropertyBytes bounds a value, which a connection keeps. A duration could be padded to any length.
+const maxPropertyBytes = 256
+
 // property validates and normalizes a key and its value.
 func property(key, value string) (string, string, error) {
 	key, err := propertyKey(key)
 	if err != nil {
 		return "", "", err
+	}
+	if len(value) > maxPropertyBytes {
+		return "", "", fault.New(fault.InvalidRequest, "the value of %s has more than %d bytes", key, maxPropertyBytes)
 	}
 	takes, lower := propertyValues[key], strings.ToLower(value)
 	if d, ok := syntax.ParseDuration(lower); slices.Contains(takes.words, lower) || ok && takes.least > 0 && d >= takes.least {

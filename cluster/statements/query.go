@@ -22,11 +22,17 @@ import (
 // finishes, ctx ends, CloseQuery is called, or out returns an error. Errors are as for Execute.
 func (e *Engine) Query(ctx context.Context, r Request, out Rows) (_ Ending, err error) {
 	defer e.contain(&err)
-	ctx, cancel := e.request(ctx)
-	defer cancel()
+	ctx, end, err := e.chargedRequest(ctx, r)
+	if err != nil {
+		return Ending{}, err
+	}
+	defer end()
 	r = r.resolved()
 	b, p, err := e.bindQuery(ctx, r, asking)
 	if err != nil {
+		return Ending{}, e.asFault(err)
+	}
+	if err := charge(ctx, p.bytes, "the query's plan"); err != nil {
 		return Ending{}, e.asFault(err)
 	}
 	q, err := b.session(p)

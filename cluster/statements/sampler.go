@@ -117,6 +117,7 @@ func (s *sampler) newest(topic string, within time.Duration) ([]sql.Record, erro
 	}
 	ends, err := k.Ends(ctx)
 	var kept []client.Record
+	var charged int64
 	for err == nil && !k.Reached(ends) {
 		var polled []client.Record
 		polled, err = k.Poll(ctx)
@@ -127,6 +128,14 @@ func (s *sampler) newest(topic string, within time.Duration) ([]sql.Record, erro
 		}
 		slices.SortStableFunc(kept, func(a, b client.Record) int { return cmp.Compare(a.TimestampMs, b.TimestampMs) })
 		kept = slices.Delete(kept, 0, max(0, len(kept)-sampleRecords))
+		var size int64
+		for _, r := range kept {
+			size += int64(len(r.Key) + len(r.Value))
+		}
+		if err := charge(s.ctx, size-charged, "a sample of topic "+topic); err != nil {
+			return nil, err
+		}
+		charged = size
 	}
 	records := make([]sql.Record, len(kept))
 	for i, r := range kept {

@@ -24,6 +24,7 @@ type planned struct {
 	limit      syntax.Expr // that the session applies; nil: none
 	trial      *program    // of a push query, for its description
 	calls      bool        // it may call a function of PostgreSQL's catalog
+	bytes      int64       // see planBytes
 
 	// A reusable plan stays valid while these do.
 	reusable bool
@@ -68,6 +69,7 @@ func (r *resolver) planBatch(q *syntax.Query, p *planned) error {
 		return err
 	}
 	p.Columns, p.parameters = bound.Root.Columns[:bound.Visible], bound.Parameters
+	p.bytes = planBytes(p.Plan)
 	p.Repeated, p.calls = repeatedScans(p.Plan), r.readsSystem || mayCall(p.Plan)
 	if _, plain := q.Limit.(*syntax.Literal); plain && r.dialect == syntax.KSQL { // for the message "Limit reached"
 		p.limit = q.Limit
@@ -127,6 +129,7 @@ func (r *resolver) planPush(q *syntax.Query, p *planned) (err error) {
 	if err != nil {
 		return err
 	}
+	p.bytes = 2 * planBytes(flow.Plan) // it is compiled for the trial and for the run
 	p.calls, p.parameters = true, withLimitParameters(flow.Plan.Parameters, p.limit)
 	compile := func(s expr.Scope, parameters row.Row, o sql.Options) (*program, error) {
 		options := dataflowOptions(o)

@@ -3,6 +3,7 @@ package statements
 import (
 	"errors"
 
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -43,6 +44,8 @@ func sqlState(err error) string {
 	switch code := fault.CodeOf(err); {
 	case code.Denied():
 		return noPermission
+	case errors.Is(err, querymemory.ErrFull):
+		return querymemory.SQLState
 	case ok:
 		return s.state
 	case code == fault.UnknownTopicOrPartition:

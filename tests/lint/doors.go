@@ -46,6 +46,7 @@ var doors = map[string][]string{
 	},
 	"cluster/gateway/postgres": {
 		"cluster/caller", "cluster/gateway/budget", "cluster/gateway/listener", "cluster/gateway/postgres/codec", "proto/fault",
+		"cluster/internal/querymemory",
 		"cluster/statements", "topology/sql/pgcatalog", "topology/sql/pgtext", "topology/sql/row", "topology/sql/syntax",
 	},
 	"cluster/gateway/postgres/codec": {"topology/sql/pgcatalog", "topology/sql/pgtext", "topology/sql/row", "topology/sql/syntax"},
@@ -62,6 +63,7 @@ var doors = map[string][]string{
 	},
 	"cluster/gateway/http/ksql": {
 		"cluster/broker", "cluster/gateway/http/internal/confluent", "cluster/gateway/http/router", "proto/fault", "state/schema",
+		"cluster/gateway/budget", "cluster/internal/querymemory",
 		"cluster/statements", "cluster/client/ksql", "topology/sql", "topology/sql/row", "topology/sql/syntax", // SQL, and its JSON
 	},
 	"cluster/gateway/http/actorapi": {"cluster/gateway/http/router", "cluster/calls", "proto/fault", "topology/actor/call"},

@@ -190,6 +190,26 @@ func (a *Account) Overdraw(n int64) bool {
 	})
 }
 
+// smallClientBytes is the most that a client may hold to count as small in TryTakeSmall.
+const smallClientBytes = 4 << 20
+
+// TryTakeSmall is Overdraw for a pool whose bytes may be held for hours, so that one client must not be able to use up the overdraft. A
+// client that holds little may overdraw the pool by a quarter. Any other may exceed its room by a sixteenth of the pool, and only for
+// smallWork.
+func (a *Account) TryTakeSmall(n int64, smallWork bool) bool {
+	return a.try(n, func(a *Account, n int64) bool {
+		p, held := a.pool, n
+		if c := p.clients[a.client]; c != nil {
+			held += c.regular.held + c.large.held
+		}
+		fits := held <= smallClientBytes && p.regular.used+p.large.used+n <= p.limit+p.limit/4 || smallWork && n <= a.room()+p.limit/16
+		if fits {
+			a.charge(n, false)
+		}
+		return fits
+	})
+}
+
 // Reserve takes up to most bytes without waiting, and returns how many. It is for work that can be made smaller, such as a fetch. It
 // takes half of what is free at most, so that the next caller gets something too.
 func (a *Account) Reserve(most int64) int64 {

@@ -72,19 +72,6 @@ func (b *Bytes) withdraw(w *waiter) bool {
 	return true
 }
 
-// Reserve takes as much as is free, at most most bytes but never less than least, without waiting. It returns how much
-// that is.
-func (b *Bytes) Reserve(least, most int64) int64 {
-	if b == nil {
-		return max(least, most)
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	n := max(least, min(most, b.limit-b.used))
-	b.used += n
-	return n
-}
-
 // Force charges n bytes, or gives them back where n is negative, whatever the limit says.
 func (b *Bytes) Force(n int64) {
 	if b == nil || n == 0 {

@@ -52,9 +52,6 @@ func TestWithdraw(t *testing.T) {
 		if first || !second || c.Used() != 90 {
 			t.Fatalf("first %v second %v used %d", first, second, c.Used())
 		}
-		if n := c.Reserve(20, 50); n != 20 || c.Used() != 110 {
-			t.Fatalf("reserved %d, used %d: the least is given whatever is free", n, c.Used())
-		}
 		var none *Bytes
 		if _, ok := none.Take(nil, 1<<40); !ok {
 			t.Fatal("no budget must mean no limit")

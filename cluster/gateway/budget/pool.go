@@ -82,6 +82,9 @@ func (p *Pool) Limit() int64 {
 // ClientLimit is the most that one client can get with Take, TryTake and Reserve in small steps, or 0 for a nil Pool.
 func (p *Pool) ClientLimit() int64 { return clientPart(p.Limit()) }
 
+// LargestRegular is the largest take that is not large, in bytes.
+func (p *Pool) LargestRegular() int64 { return p.limit / 16 }
+
 func clientPart(room int64) int64 { return room - room/4 }
 
 // Usage is a snapshot of a Pool.
@@ -156,7 +159,7 @@ func (c *client) waiting() int {
 	return len(c.regular.waiters) + len(c.large.waiters)
 }
 
-func (p *Pool) isLarge(n int64) bool { return n > p.limit/16 }
+func (p *Pool) isLarge(n int64) bool { return n > p.LargestRegular() }
 
 func (p *Pool) client(name string) *client {
 	c := p.clients[name]

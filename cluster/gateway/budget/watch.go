@@ -41,6 +41,7 @@ type Watch struct {
 	timeout time.Duration
 	cutOff  func(Stall)
 	others  []*Account
+	awaited *Account
 	probe   func() int64
 
 	phase atomic.Uint64 // odd during a transfer; Begin and End each add one
@@ -61,6 +62,13 @@ func (a *Account) Watch(timeout time.Duration, cutOff func(Stall)) *Watch {
 // Also names further accounts, of any pool, whose bytes wait for the same transfers. Call it before the first Begin.
 func (w *Watch) Also(accounts ...*Account) *Watch {
 	w.others = append(w.others, accounts...)
+	return w
+}
+
+// WhileAwaited is Also for one account whose pool is often more than half full, and whose work is lost by a cut-off: that of a query. It
+// counts as contended only while somebody waits whom its bytes would help.
+func (w *Watch) WhileAwaited(a *Account) *Watch {
+	w.awaited = a
 	return w
 }
 
@@ -142,7 +150,16 @@ func (w *Watch) holdings() (held int64, contended bool) {
 		n := a.Held()
 		held, contended = held+n, contended || n > Allowance && a.pool.Contended()
 	}
-	return held, contended
+	n := w.awaited.Held()
+	return held + n, contended || n > Allowance && w.awaited.isAwaited()
+}
+
+// isAwaited reports whether the account's client waits, or another that does not only wait for its own bytes.
+func (a *Account) isAwaited() bool {
+	regular, large := a.pool.progress()
+	a.pool.mu.Lock()
+	defer a.pool.mu.Unlock()
+	return regular.Blocked || large.Blocked || a.pool.clients[a.client].waiting() > 0
 }
 
 // countCutOff returns the client's name.

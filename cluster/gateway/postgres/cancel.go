@@ -39,7 +39,7 @@ func (c *conn) interruptible(ctx context.Context, cancel context.CancelCauseFunc
 
 // call is interruptible for work that is not resumed later.
 func (c *conn) call(work func(context.Context) error) error {
-	ctx, cancel := context.WithCancelCause(c.ctx)
+	ctx, cancel := c.statementContext()
 	defer cancel(nil)
 	return c.interruptible(ctx, cancel, func() error { return work(ctx) })
 }

@@ -32,12 +32,14 @@ type conn struct {
 	cancel    context.CancelCauseFunc
 	principal atomic.Pointer[caller.Principal]        // nil without authentication
 	running   atomic.Pointer[context.CancelCauseFunc] // cancels the statement; nil between statements
+	cutOff    atomic.Bool                             // the log has named the client
 
 	stream net.Conn // socket, or TLS over it
 	in     *bufio.Reader
 	out    []byte
 	remote string
 	watch  disconnectWatch
+	memory memory
 
 	session    pgcatalog.Session // without the settings
 	started    bool              // startup is over
@@ -54,9 +56,10 @@ type conn struct {
 
 func newConn(s *server, socket net.Conn) *conn {
 	c := &conn{
-		server: s, socket: socket, stream: socket, in: bufio.NewReaderSize(socket, readBufferBytes), remote: socket.RemoteAddr().String(),
+		server: s, socket: socket, stream: socket, remote: socket.RemoteAddr().String(),
 		statements: map[string]*statement{}, portals: map[string]*portal{},
 	}
+	c.in = bufio.NewReaderSize(watchedReader{socket, &c.memory}, readBufferBytes)
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	return c
 }
@@ -67,13 +70,16 @@ func (c *conn) run() Cause {
 	for name := range c.portals {
 		c.recovering(func() { c.closePortal(name) })
 	}
-	c.release(c.retained)
+	c.memory.endMessage()
+	c.memory.kept.Release()
+	c.memory.unnamed.Release()
 	ending, _ := errors.AsType[*disconnect](context.Cause(c.ctx))
 	if ending.err != nil {
 		c.sendFatal(ending)
 	}
 	listener.Abort(c.socket)
-	if c.started && ending.cause != CauseClient && ending.cause != CauseDrain { // the listener reports failed startups, in aggregate
+	reported := !c.started || c.cutOff.Load() // the listener reports failed startups, in aggregate
+	if !reported && ending.cause != CauseClient && ending.cause != CauseDrain {
 		c.server.Logger.Warn("postgres connection ended", "remote", c.remote, "cause", string(ending.cause), "err", ending.err)
 	}
 	return ending.cause
@@ -127,6 +133,7 @@ func (c *conn) serve() error {
 				c.handle(message)
 			}
 		}
+		c.memory.endMessage()
 		if len(c.out) >= writeBufferBytes {
 			c.flush()
 		}
@@ -148,6 +155,7 @@ func (c *conn) handle(message pgproto3.FrontendMessage) {
 	case *pgproto3.Describe:
 		err = c.describe(m)
 	case *pgproto3.Execute:
+		c.memory.endMessage() // the query may run for long
 		err = c.execute(m)
 	case *pgproto3.Close:
 		err = c.close(m)
@@ -190,6 +198,9 @@ func (c *conn) ready() {
 	c.reportSettings()
 	c.send(&pgproto3.ReadyForQuery{TxStatus: c.tx.status()})
 	c.flush()
+	if len(c.out) == 0 && cap(c.out) > idleBufferBytes {
+		c.out = nil
+	}
 }
 
 func (c *conn) who() caller.Who {

@@ -67,7 +67,7 @@ func (c *conn) advance(p *portal, limit int64, encode encoder) (int64, error) {
 
 func newCursor(c *conn, p *portal, suspends bool) *cursor {
 	q := &cursor{conn: c, portal: p}
-	q.ctx, q.cancel = context.WithCancelCause(c.ctx)
+	q.ctx, q.cancel = c.statementContext()
 	if suspends {
 		q.resume, q.stop = iter.Pull(func(yield func(struct{}) bool) {
 			q.yield = yield
@@ -108,6 +108,11 @@ func (q *cursor) run() {
 
 func (q *cursor) runReport() error {
 	rows, err := q.portal.report.rows(q.ctx, q.conn.portalRequest(q.portal))
+	if err == nil && q.yield != nil { // a suspended portal keeps them
+		lease := q.conn.memory.kept.Sibling()
+		defer lease.Release()
+		err = lease.Take(q.ctx, rowBytes(rows...), "the rows of a portal")
+	}
 	if err == nil {
 		err = q.suspendIfFull()
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -111,6 +112,8 @@ func errorResponse(severity string, err error) *pgproto3.ErrorResponse {
 	}
 	if code.Denied() {
 		r.Code = insufficientPrivilege
+	} else if errors.Is(err, querymemory.ErrFull) {
+		r.Code = querymemory.SQLState
 	}
 	if r.Message == "cached plan must not change result type" {
 		r.Routine = "RevalidateCachedQuery" // JDBC and asyncpg prepare the statement again when they see this

@@ -33,19 +33,14 @@ func (c *conn) parse(m *pgproto3.Parse) error {
 	}
 	s, err := c.prepare(m.Query, append(all, nil)[0], declared)
 	if err == nil {
-		err = c.retain(len(m.Name) + s.size())
+		c.memory.parsing.Release()
+		err = c.retain(s.footprint(m.Name), "a prepared statement")
 	}
 	if err == nil {
 		c.statements[m.Name] = s
 		c.send(&pgproto3.ParseComplete{})
 	}
 	return err
-}
-
-// size is what a statement counts against maxRetainedBytes.
-func (s *statement) size() int {
-	const typeBytes = 64
-	return len(s.text) + typeBytes*(len(s.parameters)+len(s.columns))
 }
 
 func (c *conn) findStatement(name string) (*statement, error) {
@@ -57,7 +52,7 @@ func (c *conn) findStatement(name string) (*statement, error) {
 
 func (c *conn) closeStatement(name string) {
 	if s := c.statements[name]; s != nil {
-		c.release(len(name) + s.size())
+		c.release(s.footprint(name))
 		delete(c.statements, name)
 	}
 }

@@ -14,6 +14,7 @@ import (
 const (
 	readBufferBytes = 8 << 10
 	headerBytes     = 5 // the type of a message, and its length
+	messageCopies   = 2 // the bytes of a message, and what they are decoded to
 )
 
 // longAgo is a deadline that interrupts a read or a write.
@@ -22,7 +23,7 @@ var longAgo = time.Unix(1, 0)
 // receive reads the next message, which is valid until the next read. pgproto3.Backend is not used, because it allocates a
 // message's buffer before the node's budget could be asked.
 func (c *conn) receive() (pgproto3.FrontendMessage, error) {
-	if err := c.awaitHeader(); err != nil {
+	if err := c.awaitMessage(); err != nil {
 		return nil, err
 	}
 	kind, size, err := c.readHeader(maxMessageBytes)
@@ -34,14 +35,8 @@ func (c *conn) receive() (pgproto3.FrontendMessage, error) {
 		return nil, fatal(CauseMalformed, protocolViolation, "messages of type %q are not supported", kind)
 	}
 	if size > readBufferBytes {
-		if _, ok := c.server.MemberBytes.Take(c.ctx.Done(), int64(size)); !ok {
+		if _, ok := c.memory.message.Take(c.ctx.Done(), messageCopies*int64(size)); !ok {
 			return nil, context.Cause(c.ctx)
-		}
-		defer c.server.MemberBytes.Give(int64(size))
-	}
-	if size > c.in.Buffered() {
-		if err := c.setReadTimeout(c.server.MessageTimeout); err != nil {
-			return nil, err
 		}
 	}
 	body, err := c.read(size)
@@ -84,9 +79,9 @@ func decode(message pgproto3.FrontendMessage, body []byte) error {
 	return nil
 }
 
-// awaitHeader waits for as long as the connection may be idle.
-func (c *conn) awaitHeader() error {
-	if c.in.Buffered() >= headerBytes {
+// awaitMessage waits for as long as the connection may be idle.
+func (c *conn) awaitMessage() error {
+	if c.in.Buffered() > 0 {
 		return context.Cause(c.ctx)
 	}
 	timeout, code, limit := c.settings.current.idleTimeout, idleSessionTimeout, "idle_session_timeout"
@@ -99,7 +94,7 @@ func (c *conn) awaitHeader() error {
 	if err := c.setReadTimeout(timeout); err != nil {
 		return err
 	}
-	_, err := c.in.Peek(headerBytes)
+	_, err := c.in.Peek(1)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return fatal(CauseTimeout, code, "the connection was idle for %s, which is %s", timeout, limit)
 	}
@@ -136,6 +131,13 @@ func bodySize(length []byte, limit int) (int, error) {
 
 // read returns the next bytes, which are valid until the next read.
 func (c *conn) read(size int) (b []byte, err error) {
+	if c.started && size > c.in.Buffered() {
+		if err := c.setReadTimeout(0); err != nil {
+			return nil, err
+		}
+		c.memory.reading.Begin()
+		defer c.memory.reading.End()
+	}
 	if size > readBufferBytes {
 		b = make([]byte, size)
 		size, err = io.ReadFull(c.in, b)

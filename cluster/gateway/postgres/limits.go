@@ -14,31 +14,8 @@ const (
 	maxMessageBytes        = 8 << 20
 	maxStatements          = 4096
 	maxPortals             = 64
+	maxRetainedBytes       = 16 << 20 // the names, texts and parameters of statements, portals and savepoints
 )
-
-// The limits on the names, texts and parameters of statements, portals and savepoints.
-const (
-	maxRetainedBytes     = 16 << 20  // of one connection
-	maxNodeRetainedBytes = 64 << 20  // of all connections
-	assuredRetainedBytes = 128 << 10 // what a connection may keep regardless of the others
-)
-
-// retain counts bytes that the connection keeps between messages, until release.
-func (c *conn) retain(bytes int) error {
-	switch own := c.retained + bytes; {
-	case own > maxRetainedBytes:
-		return errorf(programLimitExceeded, "statements, cursors and savepoints may have %d bytes for each connection", maxRetainedBytes)
-	case own > assuredRetainedBytes && c.server.retained.Load()+int64(bytes) > maxNodeRetainedBytes:
-		return errorf(insufficientResources, "statements, cursors and savepoints may have %d bytes for each node", maxNodeRetainedBytes)
-	}
-	c.release(-bytes)
-	return nil
-}
-
-func (c *conn) release(bytes int) {
-	c.retained -= bytes
-	c.server.retained.Add(-int64(bytes))
-}
 
 // charge counts a use against the client's quotas, and returns the throttle time.
 func (c *conn) charge(use listener.Use) time.Duration {

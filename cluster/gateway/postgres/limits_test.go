@@ -59,15 +59,15 @@ func TestStartup(t *testing.T) {
 // with one slot, and each way to stall.
 func TestStalledConnections(t *testing.T) {
 	inBubble(t, func(t *testing.T, engine *statements.Engine) {
-		inFlight := budget.New(1 << 20)
-		g := serve(t, engine, postgres.Options{MaxConnections: 1, MemberBytes: inFlight, MessageTimeout: time.Second, CursorTimeout: time.Second})
+		inFlight := budget.NewPool(1 << 20)
+		g := serve(t, engine, postgres.Options{MaxConnections: 1, Requests: inFlight, MessageTimeout: time.Second, CursorTimeout: time.Second})
 		for _, header := range []string{"Q\x00\x01\x00\x00", "Q\x7f\x00\x00\x00", "Q\x00\x00\x00\x03", "?\x00\x00\x00\x04"} {
 			c := g.connect()
 			_, err := io.WriteString(c.Conn, header)
 			ok(t, err)
 			c.expect("FATAL 08P01 | closed")
 		}
-		equal(t, inFlight.Used(), "0")
+		equal(t, inFlight.Usage(0).Used, "0")
 		for _, idle := range [][3]string{
 			{"SET idle_session_timeout = '1s'", "SET | I", "57P05"},
 			{"BEGIN; SET idle_in_transaction_session_timeout = '1s'", "BEGIN | SET | T", "25P03"},

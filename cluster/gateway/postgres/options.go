@@ -27,6 +27,10 @@ const (
 	DefaultCursorTimeout  = 10 * time.Minute
 )
 
+// MemoryPerConnection is how much of the node's memory limit each connection needs, in bytes. One that is busy takes about a quarter of
+// that for its buffers and its stack, which no share counts.
+const MemoryPerConnection = 256 << 10
+
 // Options configures the gateway. Every zero field means its default.
 type Options struct {
 	// Logger receives the gateway's log lines; nil drops them.
@@ -35,9 +39,9 @@ type Options struct {
 	Security listener.Security
 	// MaxConnections is the number of connections at one time; further ones are rejected.
 	MaxConnections int
-	// MemberBytes bounds the large messages that are being read. The node's gateways share it.
-	MemberBytes *budget.Bytes
-	// MessageTimeout is how long a message may take to arrive once it has begun, and how long a client may leave its output unread.
+	// Requests, Responses and Queries are the node's shares of memory; nil has no limit. Queries must be the engine's.
+	Requests, Responses, Queries *budget.Pool
+	// MessageTimeout is how long a client may send nothing of a message that it has begun, or read nothing of its output.
 	MessageTimeout time.Duration
 	// CursorTimeout is how long a connection may be idle with an unfinished query, which holds one of the engine's sessions.
 	CursorTimeout time.Duration

@@ -9,8 +9,12 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// writeBufferBytes is the output at which a response is written before it is complete.
-const writeBufferBytes = 32 << 10
+const (
+	// writeBufferBytes is the output at which a response is written before it is complete.
+	writeBufferBytes = 32 << 10
+	// idleBufferBytes is the largest buffer that is kept between requests.
+	idleBufferBytes = 8 << 10
+)
 
 // send buffers a message.
 func (c *conn) send(message pgproto3.BackendMessage) {
@@ -24,14 +28,24 @@ func (c *conn) send(message pgproto3.BackendMessage) {
 
 // flush writes the buffered messages. A failure ends the connection.
 func (c *conn) flush() {
+	m := &c.memory
+	if cap(c.out) > 2*writeBufferBytes {
+		m.output.Force(int64(cap(c.out)))
+		defer m.output.Release()
+	}
+	if !c.started { // there is no watch yet
+		_ = c.socket.SetWriteDeadline(time.Now().Add(startupTimeout))
+	}
+	m.writing.Begin()
+	defer m.writing.End()
 	for rest := c.out; len(rest) > 0; {
-		_ = c.socket.SetWriteDeadline(time.Now().Add(c.server.MessageTimeout))
 		if c.ctx.Err() != nil {
 			c.out = rest // it precedes the last error
 			return
 		}
 		n, err := c.stream.Write(rest[:min(len(rest), 2*writeBufferBytes)])
 		c.server.Observer.Sent(n)
+		m.writing.Moved(n)
 		rest = rest[n:]
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			c.end(&disconnect{cause: CauseSlow})

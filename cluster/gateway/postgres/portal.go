@@ -20,7 +20,7 @@ type portal struct {
 
 	number   uint64 // in the order of creation
 	hold     bool   // it outlives COMMIT
-	retained int
+	retained footprint
 
 	cursor  *cursor // of a statement with rows, once it has started
 	fetched int64   // the rows that a FETCH has sent
@@ -36,8 +36,10 @@ func (c *conn) addPortal(name string, p *portal) error {
 	case len(c.portals) >= maxPortals:
 		return errorf(programLimitExceeded, "a connection may have %d cursors and portals; CLOSE some", maxPortals)
 	}
-	p.retained = len(name) + p.size() + p.valueBytes()
-	if err := c.retain(p.retained); err != nil {
+	p.retained = p.footprint(name) // it may outlive its statement
+	p.retained.sent += p.valueBytes()
+	p.retained.built += valueBytes * int64(len(p.values))
+	if err := c.retain(p.retained, "a cursor or a portal"); err != nil {
 		return err
 	}
 	c.lastPortal++

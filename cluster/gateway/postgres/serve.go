@@ -9,7 +9,6 @@ import (
 	"net"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -23,8 +22,8 @@ const maxOverflow = 128
 // server is the gateway on one listener.
 type server struct {
 	Options
-	engine   Engine
-	retained atomic.Int64 // the sum of conn.retained
+	engine  Engine
+	cutOffs *listener.CutOffLog
 
 	mu      sync.Mutex
 	conns   map[uint32]*conn // by process ID
@@ -35,6 +34,7 @@ type server struct {
 // tells the clients, and returns when all its goroutines have ended. It closes l.
 func Serve(ctx context.Context, l net.Listener, engine Engine, o Options) {
 	s := &server{Options: o.withDefaults(), engine: engine, conns: map[uint32]*conn{}}
+	s.cutOffs = listener.NewCutOffLog(s.Logger, "postgres")
 	ctx, stop := context.WithCancel(ctx)
 	if s.Security.Authenticator != nil {
 		s.running.Go(func() { s.recheckCredentials(ctx) })

@@ -5,6 +5,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -41,6 +42,11 @@ func (c *conn) simpleStatement(text string, parsed syntax.Statement) error {
 	if len(s.parameters) > 0 {
 		return errorf(undefinedParameter, "there is no value for $%d: the simple protocol has no parameters", len(s.parameters))
 	}
+	prepared := statements.BytesOf(s.prepared)
+	if err := c.take(c.memory.parsing, prepared, "the query's plan"); err != nil {
+		return err
+	}
+	defer c.memory.parsing.Give(prepared)
 	p := &portal{statement: s}
 	if cursor := c.fetchedPortal(s); cursor != nil {
 		p.formats = cursor.formats

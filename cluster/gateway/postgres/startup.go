@@ -47,6 +47,8 @@ func (c *conn) startup() error {
 	if err := c.initSettings(options); err != nil {
 		return err
 	}
+	c.openMemory()
+	_ = c.socket.SetWriteDeadline(time.Time{}) // the watch takes over; flush notices if the connection has ended meanwhile
 	c.send(&c.key)
 	c.started = true
 	c.ready()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/topology/sql/pgcatalog"
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -23,6 +24,8 @@ type statement struct {
 	text   string           // all that the client has sent, for the positions of errors
 	offset int              // in text, of the part that the engine gets
 	parsed syntax.Statement // nil: the empty statement
+
+	treeBytes int64 // the memory of parsed
 
 	parameters []row.Type
 	prepared   *statements.Prepared // of a query, also in DECLARE and COPY, and of other statements with parameters
@@ -55,6 +58,10 @@ func (c *conn) split(text string) ([]syntax.Statement, error) {
 	if !utf8.ValidString(text) {
 		return nil, errorf(characterNotInRepertoire, "the text is not UTF-8")
 	}
+	if err := c.take(c.memory.parsing, querymemory.TreeBytes(text), "the statement's text"); err != nil {
+		return nil, err
+	}
+	c.memory.message.Release()
 	all, err := syntax.ParseDialect(text, c.settings.current.dialect())
 	if found := syntax.Errors(err); len(found) > 0 {
 		found[0].Code = cmp.Or(found[0].Code, syntaxError)
@@ -70,6 +77,7 @@ func (c *conn) prepare(text string, parsed syntax.Statement, declared []row.Type
 	if err := c.checkTransaction(s); err != nil || parsed == nil {
 		return s, err
 	}
+	s.treeBytes = querymemory.TreeBytes(parsed.Span().Text)
 	if command, ok := parsed.(*syntax.SessionCommand); ok && command.Query != nil {
 		parsed = command.Query
 	}

@@ -115,7 +115,7 @@ func (c *conn) addSavepoint(name string) error {
 	if !c.tx.explicit {
 		return errNoSavepoints
 	}
-	if err := c.retain(len(name) + savepointBytes); err != nil {
+	if err := c.retain(footprint{sent: len(name) + savepointBytes}, "a savepoint"); err != nil {
 		return err
 	}
 	c.tx.savepoints = append(c.tx.savepoints, savepoint{strings.Clone(name), c.settings, c.lastPortal, c.tx.writes})
@@ -125,7 +125,7 @@ func (c *conn) addSavepoint(name string) error {
 // keepSavepoints removes all but the oldest ones.
 func (c *conn) keepSavepoints(count int) {
 	for _, s := range c.tx.savepoints[count:] {
-		c.release(len(s.name) + savepointBytes)
+		c.release(footprint{sent: len(s.name) + savepointBytes})
 	}
 	c.tx.savepoints = slices.Delete(c.tx.savepoints, count, len(c.tx.savepoints))
 }

@@ -61,6 +61,17 @@ type Settings struct {
 	SQL, Connectors, Tiering bool
 }
 
+// queryBufferBytes is the room for a query's plan and fetched records, which Settings.Query does not count.
+const queryBufferBytes = 16 * mib
+
+// wholeQuery is what one client must be able to hold so that its query can reach an explicit limit, or 0 without one.
+func (s Settings) wholeQuery() int64 {
+	if s.Query == 0 {
+		return 0
+	}
+	return min(s.Query, beyondAnyMachine) + queryBufferBytes
+}
+
 // Plan has the size of each share, in bytes.
 type Plan struct {
 	Limit int64
@@ -116,9 +127,9 @@ func Divide(s Settings) Plan {
 	p := Plan{Limit: s.Limit, State: s.State, TailCache: s.TailCache}
 	inFlight := cmp.Or(s.InFlight, DefaultInFlight(s.Limit))
 	p.Requests, p.Responses = inFlight/2, inFlight-inFlight/2
-	if s.SQL {
+	if s.SQL && s.wholeQuery() >= DefaultQueryBytes {
 		// A limit above the default is for a rare large query, and often stands for "no limit". The others do not shrink for it.
-		p.Queries = queriesFor(min(s.Query, DefaultQueryBytes))
+		p.Queries = queriesFor(DefaultQueryBytes)
 	}
 
 	defaults, others := p.claims(s)
@@ -133,7 +144,7 @@ func Divide(s Settings) Plan {
 		p.Connectors += sixteenth
 	}
 	if s.SQL {
-		p.Queries = max(p.Queries+6*sixteenth, queriesFor(s.Query))
+		p.Queries = max(p.Queries+6*sixteenth, queriesFor(s.wholeQuery()))
 		p.Query = cmp.Or(s.Query, min(DefaultQueryBytes, p.Queries-p.Queries/4))
 	}
 	return p
@@ -147,8 +158,8 @@ func (p *Plan) claims(s Settings) (defaults, others []claim) {
 	if s.TailCache == 0 {
 		defaults = append(defaults, claim{&p.TailCache, 4 * mib, DefaultTailCacheBytes})
 	}
-	if s.SQL && s.Query == 0 {
-		defaults = append(defaults, claim{&p.Queries, 16 * mib, queriesFor(DefaultQueryBytes)})
+	if s.SQL && s.wholeQuery() < DefaultQueryBytes { // a low limit for one query leaves room for more queries
+		defaults = append(defaults, claim{&p.Queries, max(16*mib, queriesFor(s.wholeQuery())), queriesFor(DefaultQueryBytes)})
 	}
 	others = []claim{
 		{&p.Tasks, 16 * mib, 128 * mib}, {&p.ReadCache, 8 * mib, 64 * mib}, {&p.Workers, 16 * mib, 64 * mib}, {&p.Backups, 24 * mib, 96 * mib},

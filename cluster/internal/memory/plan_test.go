@@ -63,6 +63,20 @@ func TestExplicitSettings(t *testing.T) {
 	}
 }
 
+// Goal: a query can reach an explicit limit beside its buffers, and a low one does not shrink the share. Method: limits around the default.
+func TestExplicitQueryLimit(t *testing.T) {
+	for _, limit := range []int64{384 * mib, 1536 * mib} {
+		for _, query := range []int64{1, 64 * mib, DefaultQueryBytes - queryBufferBytes - 1, DefaultQueryBytes} {
+			s := everything(limit)
+			usual := Divide(s)
+			s.Query = query
+			if p := Divide(s); p.Query != query || p.Queries < usual.Queries || budget.NewPool(p.Queries).ClientLimit() < query+queryBufferBytes {
+				t.Errorf("%+v gives %+v", s, p)
+			}
+		}
+	}
+}
+
 // Goal: a high limit for one query takes nothing from the other shares. Method: the same machine with and without it.
 func TestLargeQueryLimit(t *testing.T) {
 	s := everything(16 << 30)

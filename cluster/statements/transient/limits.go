@@ -35,6 +35,12 @@ func (l Limits) tooMany() error {
 		WithHint("try again when one has ended, or raise sql-max-sessions")
 }
 
+func (l Limits) displaced() error {
+	return fault.New(fault.ThrottlingQuotaExceeded,
+		"the query has given way to another client's: this node runs %d, which is sql-max-sessions, and yours are the most", l.Sessions).
+		WithHint("run fewer queries and cursors at a time, or raise sql-max-sessions")
+}
+
 func (l Limits) tooLarge(what string) error {
 	return fault.New(fault.PolicyViolation, "%s keeps more than %d bytes in memory, which is sql-session-bytes", what, l.SessionBytes).
 		WithHint("narrow it with WHERE, keep its result in a materialized view, or raise sql-session-bytes")

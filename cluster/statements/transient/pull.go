@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology"
@@ -76,7 +77,9 @@ func (in *inputs) pull(ctx context.Context, store Store, g *plan.Graph, r batch.
 	}
 	in.listsStore = r.Keys == nil && onlyLists(in.Plan.Root, false)
 	values, emitted := make(row.Row, len(r.Fields)), false
-	err = store.Read(ctx, stores{in.session}, r.Keys, fromMs, toMs, func(stored row.Row, startMs, timeMs int64) error {
+	pages := in.buffers.Sibling()
+	defer pages.Release()
+	err = store.Read(ctx, stores{in.session, pages}, r.Keys, fromMs, toMs, func(stored row.Row, startMs, timeMs int64) error {
 		pseudo := [...]int64{timeField: timeMs, startField: startMs, endField: startMs + r.Source.WindowMs}
 		for i, field := range r.Fields {
 			if field < declared {
@@ -117,7 +120,10 @@ func (s *session) complete(store Store, g *plan.Graph, fromMs int64) bool {
 }
 
 // stores wraps the session's Querier with retries, for as long as the session may continue.
-type stores struct{ s *session }
+type stores struct {
+	s    *session
+	page *querymemory.Lease // holds the last page
+}
 
 func (q stores) QueryRow(ctx context.Context, g query.Get) (query.Got, error) {
 	g.Wait = false
@@ -126,7 +132,15 @@ func (q stores) QueryRow(ctx context.Context, g query.Get) (query.Got, error) {
 
 func (q stores) QueryPage(ctx context.Context, scan query.Scan) (query.Page, error) {
 	scan.Wait = false
-	return retryWhileMoving(q.s, func() (query.Page, error) { return q.s.Querier.QueryPage(ctx, scan) })
+	page, err := retryWhileMoving(q.s, func() (query.Page, error) { return q.s.Querier.QueryPage(ctx, scan) })
+	if err != nil {
+		return page, err
+	}
+	var bytes int64
+	for _, r := range page.Rows {
+		bytes += int64(query.RowOverhead + len(r.Key) + len(r.Value))
+	}
+	return page, q.s.end(q.page.Take(ctx, bytes-q.page.Held(), "the rows of a state store"))
 }
 
 func retryWhileMoving[A any](s *session, ask func() (A, error)) (a A, err error) {

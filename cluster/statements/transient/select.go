@@ -71,6 +71,7 @@ func (s *session) evaluate() error {
 	in := &inputs{session: s, headerBy: time.Now().Add(headerDelay)}
 	in.topics = scan.Scanner{
 		Port: s.Port, Who: s.Who, Topics: s.watch.topics, Formats: s.Formats, Owner: in, TableBytes: limits.SessionBytes / tableShare,
+		Memory: s.buffers,
 	}
 	if len(s.Sources) > 1 { // the inputs of a join end at nearly the same moment
 		for _, source := range s.Sources {
@@ -80,7 +81,7 @@ func (s *session) evaluate() error {
 		}
 	}
 	given := 0
-	env := batch.Env{Scanner: in, Parameters: s.Parameters, MemoryBytes: limits.SessionBytes, Scope: s.Scope}
+	env := batch.Env{Scanner: in, Parameters: s.Parameters, MemoryBytes: limits.SessionBytes, Hold: s.holdState, Scope: s.Scope}
 	env.Skipped = func() { s.tally.Skipped(task.ID{}, nil, "null key") }
 	err := batch.Run(s.ctx, s.Plan, env, func(r row.Row) error {
 		if given++; in.listsStore && given > limits.ScanRows {

@@ -122,11 +122,15 @@ func TestPullQueries(t *testing.T) {
 	}
 	w.execute(`CREATE TABLE totals AS SELECT customer, sum(amount) AS total FROM orders GROUP BY customer;
 		CREATE TABLE minutes AS SELECT customer, count(*) AS n FROM orders WINDOW TUMBLING (SIZE 1 MINUTE) GROUP BY customer`)
+	later := fmt.Sprintf("WINDOWSTART > %d AND WINDOWSTART <= %d", minute, minute+120_000)
 	for text, want := range map[string][]string{
 		"SELECT total FROM totals WHERE customer = 'a'":  {"30"},
 		"SELECT total FROM totals LIMIT 3":               {"10", "10", "30"},
 		"SELECT n FROM minutes WHERE customer = 'a'":     {"1", "2"},
 		"SELECT total FROM totals WHERE customer = 'no'": nil,
+
+		// Only with a bound does it read the store, which may have a commit later than the topic.
+		"SELECT n FROM minutes WHERE customer = 'a' AND " + later: {"2"},
 	} {
 		await(t, patience, func() bool {
 			a := w.ask(text)
@@ -135,8 +139,6 @@ func TestPullQueries(t *testing.T) {
 			return slices.Equal(slices.Sorted(slices.Values(a.seen())), want)
 		}, "%q from %s", want, text)
 	}
-	later := fmt.Sprintf("WINDOWSTART > %d AND WINDOWSTART <= %d", minute, minute+120_000)
-	w.ask("SELECT n FROM minutes WHERE customer = 'a' AND " + later).ends("2")
 	w.ask("SELECT * FROM totals LIMIT 0").ends()
 	w.ask("SELECT * FROM totals").fails(fault.PolicyViolation, "sql-scan-rows")
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/cluster/statements/transient/solo"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology"
@@ -28,6 +29,9 @@ type session struct {
 	watch watch
 	tally tally
 
+	state   *querymemory.Lease // what counts against Limits.SessionBytes
+	buffers *querymemory.Lease // the rest
+
 	header    Header
 	begun     bool
 	left      int64 // rows until LIMIT; below 0: there is none
@@ -38,11 +42,15 @@ type session struct {
 func newSession(ctx context.Context, of *Sessions, e *entry, q Query, out Rows) *session {
 	s := &session{Query: q, ctx: ctx, of: of, entry: e, out: out, header: Header{QueryID: e.ID, Notes: q.Notes}}
 	s.watch = watch{port: q.Port, who: q.Who, allowed: q.Allowed}
+	lease := querymemory.FromContext(ctx)
+	s.state, s.buffers = lease.Sibling(), lease.Sibling()
 	s.Scope.Failed, s.left = s.tally.failed, q.Limit
 	return s
 }
 
 func (s *session) run() (Ending, error) {
+	defer s.state.Release()
+	defer s.buffers.Release()
 	message, err := s.answer()
 	if err != nil && s.ctx.Err() != nil {
 		err = context.Cause(s.ctx) // without the wrapping added by tasks and ports
@@ -74,6 +82,9 @@ func (s *session) answer() (message string, err error) {
 	if err := s.watch.checkCredentials(); err != nil {
 		return "", err
 	}
+	if err := s.buffers.Take(s.ctx, baseBytes, "the query"); err != nil {
+		return "", err
+	}
 	if st, ok := s.Statement.(*syntax.Print); ok {
 		return "", s.print(st)
 	}
@@ -87,8 +98,12 @@ func (s *session) follow(t *topology.Topology) error {
 	if err := s.watch.begin(g.SourceTopics(), s.header.Push); err != nil {
 		return err
 	}
+	if err := s.chargeTasks(g); err != nil {
+		return err
+	}
+	port := chargedPort{s.Port, s.buffers.Sibling()} // a response may outlast the session, and releases itself
 	return solo.Run(s.ctx, solo.Config{
-		Graph: g, Port: s.Port, Who: s.Who, Topics: s.watch.topics, Observer: &s.tally, Owner: s, Upstream: s.Upstream,
+		Graph: g, Port: port, Who: s.Who, Topics: s.watch.topics, Observer: &s.tally, Owner: s, Upstream: s.Upstream,
 	})
 }
 
@@ -107,6 +122,10 @@ func (s *session) Located() error {
 func (s *session) Look(heldBytes int64) error {
 	if heldBytes > s.of.limits.SessionBytes {
 		return s.end(s.of.limits.tooLarge("the query"))
+	}
+	// It waits, unlike a sort: a query that has run for hours should outlast a short peak.
+	if err := s.state.Take(s.ctx, heldBytes-s.state.Held(), "the state of a push query"); err != nil {
+		return s.end(err)
 	}
 	return s.look()
 }
@@ -148,7 +167,7 @@ func (s *session) give(r row.Row, deleted bool) error {
 	if s.ctx.Err() != nil {
 		return context.Cause(s.ctx)
 	}
-	if err := s.out.Row(r, deleted); err != nil {
+	if err := s.send(r, deleted); err != nil {
 		return s.end(err)
 	}
 	s.unflushed = true

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/cluster/statements/transient/solo"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology"
@@ -86,6 +88,7 @@ type Sessions struct {
 // entry is a session as other goroutines see it.
 type entry struct {
 	Listing
+	client string // see querymemory.ClientOf
 	number uint64
 	stop   context.CancelCauseFunc
 	over   chan struct{}
@@ -114,7 +117,7 @@ func (s *Sessions) Run(ctx context.Context, q Query, out Rows) (Ending, error) {
 
 func (s *Sessions) admit(q Query, stop context.CancelCauseFunc) (*entry, error) {
 	// The id is not a counter, so that an id from another node or from before a restart cannot end the wrong query.
-	e := &entry{stop: stop, over: make(chan struct{}), Listing: Listing{
+	e := &entry{client: querymemory.ClientOf(q.Who), stop: stop, over: make(chan struct{}), Listing: Listing{
 		ID: "transient_" + strings.ToLower(rand.Text()[:12]), Statement: q.Statement.Span().Text,
 	}}
 	if p := q.Who.Principal; p != nil {
@@ -125,12 +128,31 @@ func (s *Sessions) admit(q Query, stop context.CancelCauseFunc) (*entry, error) 
 	switch {
 	case s.closed:
 		return nil, closing()
-	case len(s.running) >= s.limits.Sessions:
+	case len(s.running) >= s.limits.Sessions && !s.displaceFor(e.client):
 		return nil, s.limits.tooMany()
 	}
 	s.begun++
 	e.number, s.running[e.ID] = s.begun, e
 	return e, nil
+}
+
+// displaceFor ends the newest session of the client that has the most, and reports whether it did. So one client may use all sessions, but
+// only until another needs one. The loser keeps at least as many as the winner gets, or they would displace each other in turn. The caller
+// holds the lock.
+func (s *Sessions) displaceFor(client string) bool {
+	counts := map[string]int{}
+	for _, e := range s.running {
+		counts[e.client]++
+	}
+	loser := slices.MaxFunc(slices.Collect(maps.Values(s.running)), func(a, b *entry) int {
+		return cmp.Or(cmp.Compare(counts[a.client], counts[b.client]), cmp.Compare(a.number, b.number))
+	})
+	if counts[loser.client] < counts[client]+2 {
+		return false
+	}
+	loser.stop(s.limits.displaced())
+	delete(s.running, loser.ID) // a suspended cursor ends only when its client goes on; its memory stays charged until then
+	return true
 }
 
 func (s *Sessions) remove(e *entry) {

@@ -27,10 +27,33 @@ func (e *MemoryError) Error() string {
 }
 
 // memory is the total of a query's accounts.
-type memory struct{ limit, used int64 }
+type memory struct {
+	limit, used int64
+
+	hold     func(bytes int64, operator string) error // see Env.Hold
+	reserved int64                                    // what hold has granted
+}
+
+// A query reserves ahead of its use, so that few rows cost a call of Env.Hold.
+const leastAheadBytes, mostAheadBytes = 4 << 10, 256 << 10
+
+// reserve makes the reservation cover bytes, and lowers one that is far above.
+func (m *memory) reserve(bytes int64, operator string) error {
+	ahead := min(max(bytes/8, leastAheadBytes), mostAheadBytes)
+	if m.hold == nil || bytes <= m.reserved && m.reserved <= bytes+2*ahead {
+		return nil
+	}
+	err := m.hold(bytes+ahead, operator)
+	if err == nil {
+		m.reserved = bytes + ahead
+	}
+	return err
+}
 
 // canSpare reports whether an optional cache may grow by bytes, and leave much of the limit to the operators.
-func (m *memory) canSpare(bytes int64) bool { return m.limit == 0 || m.used+bytes < m.limit/2 }
+func (m *memory) canSpare(bytes int64) bool {
+	return (m.limit == 0 || m.used+bytes < m.limit/2) && m.reserve(m.used+bytes, "a cache") == nil
+}
 
 // Account counts the memory of one operator against the limit of its query. It is not safe for concurrent use.
 type Account struct {
@@ -39,23 +62,26 @@ type Account struct {
 	held     int64
 }
 
-// Grow counts more bytes, or fewer if bytes is negative. Error: *MemoryError.
+// Grow counts more bytes, or fewer if bytes is negative. Errors: *MemoryError, that of Env.Hold.
 func (a *Account) Grow(bytes int64) error {
 	a.held += bytes
 	if a.total.used += bytes; a.total.limit > 0 && a.total.used > a.total.limit {
 		return &MemoryError{LimitBytes: a.total.limit, Operator: a.operator}
 	}
-	return nil
+	return a.total.reserve(a.total.used, a.operator)
 }
 
 func (a *Account) shrink(bytes int64) {
 	a.held -= bytes
 	a.total.used -= bytes
+	if a.total.used < a.total.reserved {
+		_ = a.total.reserve(a.total.used, a.operator) // holding less does not fail
+	}
 }
 
 func (a *Account) release() { a.shrink(a.held) }
 
-// Keep returns a copy of r, and counts its Size. Texts are copied too, since each may be part of a whole record. Error: *MemoryError.
+// Keep returns a copy of r, and counts its Size. Texts are copied too, since each may be part of a whole record. Errors: see Grow.
 func (a *Account) Keep(r row.Row) (row.Row, error) {
 	if err := a.Grow(Size(r)); err != nil {
 		return nil, err

@@ -16,6 +16,9 @@ type Env struct {
 	Scanner     Scanner // may be nil if the plan has no Scan
 	Parameters  row.Row // with the types of Plan.Parameters
 	MemoryBytes int64   // 0: no limit
+	// Hold, unless it is nil, is told the total that the query is about to hold. It may refuse a higher one with an error, which has the
+	// effect of MemoryBytes. The caller of Run releases the last total.
+	Hold func(bytes int64, operator string) error
 	// Scope has the functions and the session's settings. Now is read once, and Failed is only called in the dialect KSQL.
 	Scope expr.Scope
 	// Skipped is called for each row that an aggregate or a stream's join of the dialect KSQL skips for a NULL key. It may be nil.
@@ -23,9 +26,10 @@ type Env struct {
 }
 
 // Run passes the visible columns of each result row to emit, which may keep them. It blocks. Errors: *syntax.Error, also for an
-// expression that fails in the dialect Postgres; *MemoryError; the cause of ctx; those of the Scanner and of emit.
+// expression that fails in the dialect Postgres; *MemoryError; the cause of ctx; those of the Scanner, of Hold and of emit.
 func Run(ctx context.Context, plan *rel.Plan, env Env, emit func(row.Row) error) error {
 	q := &query{env: env, parameters: plan.Parameters, scope: env.Scope, memory: memory{limit: env.MemoryBytes}, done: ctx.Done()}
+	q.memory.hold = env.Hold
 	q.cause = func() error { return context.Cause(ctx) }
 	q.read = func(r Request, emit sink) error { return env.Scanner.Scan(ctx, r, emit) }
 	nowMs := time.Now().UnixMilli()

@@ -21,11 +21,11 @@ type Record struct {
 // Values builds the records of INSERT … VALUES. Columns that the statement does not name are NULL. A format with a schema
 // registry calls the registry, and blocks. Errors are *syntax.Error.
 func Values(i *syntax.Insert, env Env) (into Source, records []Record, err error) {
-	return ValuesIn(i, env, expr.Scope{Functions: env.Functions})
+	return ValuesIn(i, env, expr.Scope{Functions: env.Functions}, func(Record) error { return nil })
 }
 
-// ValuesIn is Values with the dialect, the parameters and the functions of a scope.
-func ValuesIn(i *syntax.Insert, env Env, scope expr.Scope) (into Source, records []Record, err error) {
+// ValuesIn is Values with the dialect, the parameters and the functions of a scope. It calls built for each record, and returns its error.
+func ValuesIn(i *syntax.Insert, env Env, scope expr.Scope, built func(Record) error) (into Source, records []Record, err error) {
 	if into, err = env.Source(i.Into); err != nil {
 		return into, nil, err
 	}
@@ -59,6 +59,9 @@ func ValuesIn(i *syntax.Insert, env Env, scope expr.Scope) (into Source, records
 		}
 		if at := r[len(into.Columns)]; at.Set {
 			rec.Time = time.UnixMilli(at.Int())
+		}
+		if err := built(rec); err != nil {
+			return into, nil, err
 		}
 		records = append(records, rec)
 	}

@@ -7,7 +7,9 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client/ksql"
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/sql"
@@ -23,10 +25,10 @@ type Catalog interface {
 }
 
 // MountEditor adds the routes that a SQL editor needs beside ksqlDB's. catalog is not called while the node starts.
-func MountEditor(to *router.Router, catalog func() Catalog) {
+func MountEditor(to *router.Router, catalog func() Catalog, queries *budget.Pool) {
 	to.Mount(router.Set{OpenAPI: editorAPI, Routes: map[string]router.Route{
 		"GET /api/v1/sql/catalog": func(c *router.Call) error { return listCatalog(c, catalog()) },
-		"POST /api/v1/sql/parse":  parseScript,
+		"POST /api/v1/sql/parse":  func(c *router.Call) error { return parseScript(c, querymemory.Open(queries, c.Who)) },
 	}})
 }
 
@@ -81,7 +83,7 @@ type scriptStatement struct {
 }
 
 // parseScript splits a script into statements, and runs nothing. A syntax error is a result, because editors ask while the user types.
-func parseScript(c *router.Call) error {
+func parseScript(c *router.Call, memory *querymemory.Lease) error {
 	var body struct {
 		SQL     string         `json:"sql"`
 		Dialect syntax.Dialect `json:"dialect"`
@@ -91,6 +93,10 @@ func parseScript(c *router.Call) error {
 	}
 	if body.Dialect != "" && body.Dialect != syntax.KSQL && body.Dialect != syntax.Postgres {
 		return fault.New(fault.InvalidRequest, "there is no dialect %.40q", body.Dialect).WithHint("write ksql or postgres")
+	}
+	defer memory.Release()
+	if err := memory.Take(c.Context(), querymemory.TreeBytes(body.SQL), "the script"); err != nil {
+		return err
 	}
 	parsed, err := syntax.ParseDialect(body.SQL, body.Dialect)
 	located := each(parsed, func(s syntax.Statement) scriptStatement {

@@ -14,8 +14,10 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client/ksql"
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/http/internal/confluent"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/schema"
@@ -38,6 +40,8 @@ type Options struct {
 	ClusterID func() string
 	// Healthy reports whether the node can do its work. It must not block.
 	Healthy func() bool
+	// Queries is the engine's share of memory; nil has no limit.
+	Queries *budget.Pool
 }
 
 // call is one admitted request.
@@ -45,6 +49,7 @@ type call struct {
 	confluent.Request
 	engine    Engine
 	clusterID string
+	memory    *querymemory.Lease
 }
 
 // routes are ksqlDB's. A route that returns an error has sent nothing.
@@ -62,7 +67,9 @@ func Mount(to *router.Router, o Options) {
 	set := router.Set{Unlisted: true, Streaming: true, Refuse: refuse, Routes: map[string]router.Route{}}
 	for pattern, handle := range routes {
 		set.Routes[pattern] = func(c *router.Call) error {
-			return handle(&call{confluent.Request{Call: c}, o.Engine(), o.ClusterID()})
+			memory := querymemory.Open(o.Queries, c.Who)
+			defer memory.Release()
+			return handle(&call{confluent.Request{Call: c}, o.Engine(), o.ClusterID(), memory})
 		}
 	}
 	to.Mount(set)
@@ -96,7 +103,11 @@ func (c *call) statements(f *framing) error {
 	if err != nil {
 		return err
 	}
+	if err := c.memory.Take(c.Context(), querymemory.TreeBytes(r.Text), "the statement's text"); err != nil {
+		return err
+	}
 	parsed, _ := r.Parse() // the engine reports syntax errors
+	c.memory.Release()     // and charges its own tree
 	if at := slices.IndexFunc(parsed, isQuery); at >= 0 && f == nil {
 		wrong := syntax.Errorf(parsed[at].Span().Pos, "/ksql sends no rows; send SELECT and PRINT to /query or /query-stream")
 		return &ksql.Error{Type: statementError, Code: 40002, Message: syntax.Marked(r.Text, wrong), Reason: fault.InvalidRequest.Reason()}
@@ -239,6 +250,9 @@ func ksqlError(ctx context.Context, err error) *ksql.Error {
 	}
 	if all := syntax.Errors(err); len(all) > 0 {
 		failure.SQLState, failure.Positions = all[0].Code, positionsOf(err)
+	}
+	if errors.Is(err, querymemory.ErrFull) {
+		failure.SQLState = querymemory.SQLState
 	}
 	if code.HTTP() == http.StatusBadRequest {
 		failure.Type, failure.Code = statementError, 40001

@@ -58,7 +58,7 @@ func script(t *testing.T, stall time.Duration) *scripted {
 		ksql.Mount(x, ksql.Options{
 			Engine: func() ksql.Engine { return s }, ClusterID: func() string { return "c1" }, Healthy: func() bool { return true },
 		})
-		ksql.MountEditor(x, nil)
+		ksql.MountEditor(x, nil, nil)
 	}}
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = door.Serve(t.Context(), l, func() broker.Port { return nil }, o) })

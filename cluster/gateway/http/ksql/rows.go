@@ -7,6 +7,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/client/ksql"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
@@ -81,7 +82,8 @@ func (c *call) query(r statements.Request, f *framing) error {
 	if f == &events && c.Flag("keys") {
 		out = keyedEvents{a}
 	}
-	ending, err := c.engine.Query(c.Context(), r, out)
+	c.WatchQuery(c.memory.Account())
+	ending, err := c.engine.Query(querymemory.NewContext(c.Context(), c.memory), r, out)
 	if a.stop == nil {
 		return err
 	}
@@ -106,6 +108,7 @@ func (a *rows) add(f frame, v any) {
 
 // Begin implements statements.Rows.
 func (a *rows) Begin(h statements.Header) error {
+	a.c.ReleaseAll() // the engine has charged the text, and a push query would keep the memory for requests for hours
 	header := ksql.Header{QueryID: h.QueryID, Push: h.Push, Warnings: warnings(h.Notes)}
 	for _, c := range h.Columns {
 		header.Names, header.Types = append(header.Names, c.Name), append(header.Types, typeName(c.Type))

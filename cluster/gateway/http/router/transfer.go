@@ -102,6 +102,7 @@ type transfer struct {
 
 	mu       sync.Mutex
 	watch    *budget.Watch
+	query    *budget.Account // see WatchQuery
 	sending  bool
 	pinned   bool      // the route has set a deadline during this write, which progress does not extend
 	deadline time.Time // the last that the route has set
@@ -198,7 +199,7 @@ func (t *transfer) beginSend(bytes int) (_ *budget.Watch, end func(error)) {
 		return t.watch, func(error) {}
 	}
 	if t.watch == nil {
-		t.watch = t.responses.Watch(budget.StallTimeout, t.cutOffReader)
+		t.watch = t.responses.Watch(budget.StallTimeout, t.cutOffReader).WhileAwaited(t.query)
 		if t.request.ProtoMajor == 1 && t.conn.Conn != nil {
 			t.watch.Probe(t.conn.socket.Acknowledged)
 		}
@@ -257,6 +258,13 @@ func (c *Call) CutOffReporter() func(held int64, why error) { return c.transfer.
 
 // Memory is the account of the call's response. The router closes it.
 func (c *Call) Memory() *unsent.Account { return c.transfer.responses }
+
+// WatchQuery names the account of a query whose memory waits for the client to read. Call it before the first write.
+func (c *Call) WatchQuery(a *budget.Account) {
+	c.transfer.mu.Lock()
+	defer c.transfer.mu.Unlock()
+	c.transfer.query = a
+}
 
 // NewAccount opens an account of the caller for records that outlast the call. It needs a Close.
 func (c *Call) NewAccount() *unsent.Account { return c.transfer.m.responses.Account(c.transfer.client) }

@@ -22,6 +22,7 @@ const (
 type cursor struct {
 	record.Record
 	partition
+	buffers
 	of         *Scanner
 	from, end  record.Offset // of the batches that are still to be opened
 	reportFrom record.Offset // an earlier scan has reported the unreadable records before it
@@ -49,11 +50,18 @@ func closeAll(cursors []*cursor) {
 	}
 }
 
+// close frees the cursor's records and their memory. It can go on with another fetch.
 func (c *cursor) close() {
+	c.dropRecords()
+	c.tryHold(0)
+}
+
+func (c *cursor) dropRecords() {
 	if c.release != nil {
 		c.release()
 	}
 	c.release, c.batches, c.rest = nil, nil, nil
+	c.reader, c.Record = record.Reader{}, record.Record{}
 }
 
 // next advances to the next record. After it has returned false, err is nil at the end of the partition.
@@ -84,7 +92,11 @@ func (c *cursor) advance(ctx context.Context) error {
 		c.rest, c.batches = c.batches[0], c.batches[1:]
 		return nil
 	default:
-		return c.of.retry(ctx, func() error { return c.fetch(ctx) })
+		err := c.of.retry(ctx, func() error { return c.fetch(ctx) })
+		if err == nil {
+			_, err = c.fit(ctx)
+		}
+		return err
 	}
 	b, rest, err := record.Next(c.rest)
 	if err != nil {
@@ -97,16 +109,20 @@ func (c *cursor) advance(ctx context.Context) error {
 	if err := c.of.Owner.Check(); err != nil {
 		return err
 	}
-	return c.reader.OpenBare(b, 0)
+	opened, err := c.open(ctx, b)
+	if !opened {
+		c.from = c.first // the batch is fetched again
+	}
+	return err
 }
 
 func (c *cursor) fetch(ctx context.Context) error {
-	c.close()
-	s := c.of
+	c.dropRecords()
+	s, maxBytes := c.of, c.reserve()
 	f, err := awaitFetch(ctx, s.Port, broker.Fetch{
-		Who: s.Who, MinBytes: 1, MaxBytes: c.maxBytes, Deadline: time.Now().Add(fetchWait), ReadCommitted: true,
+		Who: s.Who, MinBytes: 1, MaxBytes: maxBytes, Deadline: time.Now().Add(fetchWait), ReadCommitted: true,
 		Partitions: []broker.FetchPartition{{
-			Topic: c.topic, TopicID: s.Topics[c.topic].ID, Partition: c.number, From: c.from, MaxBytes: c.maxBytes,
+			Topic: c.topic, TopicID: s.Topics[c.topic].ID, Partition: c.number, From: c.from, MaxBytes: maxBytes,
 			Epoch: record.NoEpoch, LastEpoch: record.NoEpoch,
 		}},
 	})
@@ -115,6 +131,11 @@ func (c *cursor) fetch(ctx context.Context) error {
 	}
 	got := f.Partitions[0]
 	c.release, c.batches = f.Release, got.Batches
+	bytes := 0
+	for _, b := range got.Batches {
+		bytes += len(b)
+	}
+	c.fetched = max(c.fetched, bytes)
 	switch {
 	case fault.CodeOf(got.Err) == fault.OffsetOutOfRange && got.LogStart > c.from:
 		s.Owner.Missed(c.topic, c.number, c.from, min(got.LogStart, c.end))

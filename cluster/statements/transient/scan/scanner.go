@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -31,7 +32,8 @@ type Scanner struct {
 	Topics     map[string]broker.Topic // that the query reads
 	Formats    format.Formats
 	Owner      Owner
-	TableBytes int64 // what the scan of one table may hold
+	TableBytes int64              // what the scan of one table may hold
+	Memory     *querymemory.Lease // for fetched records
 
 	extents  map[string][]extent         // by topic and partition
 	reported map[partition]record.Offset // unreadable records before it have been reported
