@@ -92,13 +92,14 @@ type shell struct {
 	alarm   actors.Alarm
 	post    func(any)
 	calls   calls
+	abandon abandonment
 }
 
 func newShell(p Ports, submit func(job func()) error) *shell {
 	s := &shell{p: p, submit: submit}
 	s.stepper = actors.NewStepper(actors.Steps[task.Input, []task.Effects]{
 		Receive: s.receive, BeforeJob: s.beforeJob, Apply: s.apply, OnEnd: s.stop, Discard: task.Discard,
-		Step: s.step, OnPanic: s.panicked, Close: s.closeCore,
+		Step: s.stepInterruptibly, OnPanic: s.panicked, Close: s.closeCore,
 		Submit: func(job func()) error {
 			if err := submit(job); err != nil { // the member closes, or far too many tasks wait
 				return fmt.Errorf("run task %s: %w", p.Config.ID, err)
@@ -138,11 +139,13 @@ func (s *shell) receive(c actors.Context, m any) {
 	case task.Finish:
 		s.take(m)
 	case task.Pause:
-		s.interrupt(m)
+		s.pause(c, m)
 	case task.Skip:
 		s.interrupt(m)
 	case Halt:
-		s.interrupt(task.Stop{})
+		s.halt(c)
+	case overdue:
+		m.cancel(ErrAbandoned)
 	case sliceOver:
 		s.hurry.Store(true)
 	default:
@@ -190,6 +193,7 @@ func (s *shell) beforeJob(c actors.Context) {
 	s.hurry.Store(false)
 	s.sent.Store(false)
 	s.slice = c.After(slice, sliceOver{})
+	s.abandon.beginJob(c, &s.p.Config)
 }
 
 // step feeds the core with inputs until one fails. The first job of a life makes the core: that calls user code too.
@@ -235,6 +239,7 @@ func (s *shell) panicked(reason any, stack []byte) error {
 // apply carries out what a job decided.
 func (s *shell) apply(c actors.Context, effects []task.Effects, err error) {
 	s.slice()
+	s.abandon.endJob(c)
 	if s.over { // a call has panicked meanwhile
 		return
 	}

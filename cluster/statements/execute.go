@@ -32,7 +32,7 @@ func (e *Engine) Execute(ctx context.Context, r Request) (results []Result, err 
 
 func (e *Engine) execute(ctx context.Context, r Request) ([]Result, error) {
 	a, s := e.requester(r.Who), e.sampler(ctx)
-	all, notes, err := e.parse(a, &r)
+	all, notes, err := e.parse(ctx, a, &r)
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +79,7 @@ func (e *Engine) contain(err *error) {
 }
 
 // parse also normalizes the request's properties. notes name those that are ignored.
-func (e *Engine) parse(a requester, r *Request) (all []syntax.Statement, notes []string, err error) {
+func (e *Engine) parse(ctx context.Context, a requester, r *Request) (all []syntax.Statement, notes []string, err error) {
 	if e.life.Err() != nil {
 		return nil, nil, errClosed
 	}
@@ -93,7 +93,7 @@ func (e *Engine) parse(a requester, r *Request) (all []syntax.Statement, notes [
 		delete(r.Properties, dialectKey) // it keeps the dialect that it was parsed in
 		return r.Prepared.parsed, notes, nil
 	}
-	if all, err = r.Parse(); err != nil {
+	if all, err = syntax.ParseContext(ctx, r.Text, dialectOf(r.Dialect, r.Properties)); err != nil {
 		return nil, nil, marked(r.Text, err)
 	}
 	return all, notes, nil

@@ -17,7 +17,7 @@ var headlessBackoff = backoff.Policy{Min: 20 * time.Millisecond, Max: 2 * time.S
 
 // startHeadless makes the catalog match the file. Statements whose topics are still missing or empty are applied later.
 func (e *Engine) startHeadless(ctx context.Context) error {
-	all, _, err := e.parse(e.requester(engineCaller), &Request{Text: e.config.Headless})
+	all, _, err := e.parse(ctx, e.requester(engineCaller), &Request{Text: e.config.Headless})
 	if err != nil {
 		return err
 	}

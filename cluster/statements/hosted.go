@@ -56,7 +56,7 @@ func (e *Engine) keepRunning(ctx context.Context, q *query, h *hosted) {
 		if e.ports.Now().Sub(began) > queryBackoff.Max {
 			retry = queryBackoff.Min
 		}
-		if errors.Is(err, dataflow.ErrFanOut) && e.pauseQuery(q, err.Error()) == nil { // retries would keep workers from other queries
+		if dataflow.IsFanOut(err) && e.pauseQuery(q, err.Error()) == nil { // retries would keep workers from other queries
 			e.ports.Logger.Warn("query paused: one change causes too many rows", "query", q.ID, "app", q.App, "err", err)
 		} else {
 			why := fmt.Sprintf("%v; it is tried again", err)

@@ -38,6 +38,7 @@ func (r *resolver) records(i *syntax.Insert) (into sql.Source, _ []sql.Record, e
 			return into, nil, err
 		}
 	}
+	c.Scope.Interrupted = r.sampler.ctx.Err // computing the rows is not planning, and has no deadline
 	return sqlsource.ValuesIn(i, r.env(), c.ExprScope(), func(built sql.Record) error {
 		// A row is charged in the dry run and again in the real one, which covers its copy in the producer's batch.
 		return r.refuse(i.Span().Pos, charge(r.sampler.ctx, int64(recordBytes+len(built.Key)+len(built.Value)), "the rows of the INSERT"))

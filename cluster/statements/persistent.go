@@ -222,7 +222,7 @@ func sameSources(a, b []sql.Source) bool {
 
 // enter adds a candidate to the draft, if it may run.
 func (b *binder) enter(n *candidate) error {
-	p, err := n.compile(sql.Env{Formats: b.formats, Functions: b.config.Functions, Failed: func(syntax.Pos, string) {}})
+	p, err := n.compile((&resolver{binder: b}).env())
 	if err != nil {
 		return fmt.Errorf("the query cannot be compiled from what would be stored: %v", err)
 	}

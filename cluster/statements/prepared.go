@@ -43,7 +43,7 @@ func (e *Engine) Prepare(ctx context.Context, r Request) (_ *Prepared, err error
 
 func (e *Engine) prepareOne(ctx context.Context, r Request) (*Prepared, error) {
 	a := e.requester(r.Who)
-	all, _, err := e.parse(a, &r)
+	all, _, err := e.parse(ctx, a, &r)
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -70,7 +71,7 @@ func (a requester) hasSession(l transient.Listing, op access.Operation) bool {
 // bindQuery plans the query of a request, unless its prepared plan is still valid.
 func (e *Engine) bindQuery(ctx context.Context, r Request, undeclared use) (b *binder, p *planned, err error) {
 	a, s := e.requester(r.Who), e.sampler(ctx)
-	all, notes, err := e.parse(a, &r)
+	all, notes, err := e.parse(ctx, a, &r)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -141,7 +142,10 @@ func (b *binder) session(p *planned) (transient.Query, error) {
 	}
 	err := b.haveValues(p.statement, p.parameters)
 	if err == nil {
-		q.Limit, err = p.rowLimit(q.Scope, q.Parameters)
+		err = expr.Interruptible(func() (err error) {
+			q.Limit, err = p.rowLimit(q.Scope, q.Parameters)
+			return err
+		})
 	}
 	if err != nil {
 		return q, marked(b.request.Text, err)

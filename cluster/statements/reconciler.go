@@ -65,7 +65,9 @@ func (e *Engine) compileAll(c *catalog) *compiled {
 			why := fmt.Sprintf("this node cannot compile it: %v", err)
 			h.plan = nil
 			h.lastError.Store(&why)
-			e.ports.Logger.Error("query does not compile", "query", q.ID, "app", q.App, "err", err)
+			if e.life.Err() == nil { // otherwise Stop has interrupted it
+				e.ports.Logger.Error("query does not compile", "query", q.ID, "app", q.App, "err", err)
+			}
 		}
 		all[q.App] = h
 	}
@@ -85,7 +87,7 @@ func (e *Engine) compileOne(q *query, f *failures) (_ *program, err error) {
 			err = fmt.Errorf("panic: %v", reason)
 		}
 	}()
-	return q.compile(sql.Env{Formats: e.formats, Functions: e.config.Functions, Failed: f.count})
+	return q.compile(sql.Env{Formats: e.formats, Functions: e.config.Functions, Failed: f.count, Interrupted: e.life.Err})
 }
 
 // permitted reports whether a query's owner has all required permissions, and records the one that is missing.

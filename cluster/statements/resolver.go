@@ -39,27 +39,27 @@ type resolver struct {
 
 var errUndeclared = errors.New("the name is not declared")
 
-// maxBindTime bounds the constants that a statement computes. Rewriting and compiling compute them again, and cannot be canceled.
+// maxBindTime bounds the constants that a statement computes. Every node computes those of a stored query again.
 const maxBindTime = 10 * time.Second
 
 // bindEnv is the environment of the relational planner.
 func (r *resolver) bindEnv() bind.Env {
 	env := bind.Env{Scope: expr.Scope{Dialect: r.dialect, Functions: r.config.Functions}}
+	if r.adHoc {
+		env.Scope, env.Parameters = r.sessionScope(true), r.request.ParameterTypes
+	}
 	deadline := r.ports.Now().Add(maxBindTime)
 	env.Relation = func(schema, n syntax.Name) (bind.Relation, error) {
 		left := deadline.Sub(r.ports.Now()) // waiting for a topic or a schema does not count
 		defer func() { deadline = r.ports.Now().Add(left) }()
 		return r.relation(schema, n)
 	}
-	env.Interrupted = func() error {
+	env.Scope.Interrupted = func() error {
 		if r.ports.Now().After(deadline) {
 			return withState(tooComplex, fault.New(fault.PolicyViolation, "planning takes more than %v", maxBindTime).
 				WithHint("use fewer computed constants and patterns; views and WITH count once for each reference"))
 		}
 		return r.sampler.ctx.Err()
-	}
-	if r.adHoc {
-		env.Scope, env.Parameters = r.sessionScope(true), r.request.ParameterTypes
 	}
 	return env
 }
@@ -109,7 +109,10 @@ func (r *resolver) names() (all []string) {
 
 // env is the environment of the planner of 0.2.0.
 func (r *resolver) env() sql.Env {
-	return sql.Env{Source: r.resolve, Formats: r.formats, Functions: r.config.Functions, Failed: func(syntax.Pos, string) {}}
+	return sql.Env{
+		Source: r.resolve, Formats: r.formats, Functions: r.config.Functions, Failed: func(syntax.Pos, string) {},
+		Interrupted: r.sampler.ctx.Err,
+	}
 }
 
 func (r *resolver) resolve(n syntax.Name) (sql.Source, error) {

@@ -65,7 +65,7 @@ func (r *resolver) planBatch(q *syntax.Query, p *planned) error {
 	if err != nil {
 		return err
 	}
-	if p.Plan, err = rewrite.ForBatch(bound, env.Scope.Functions); err != nil {
+	if p.Plan, err = rewrite.ForBatch(bound, expr.Scope{Functions: env.Scope.Functions, Interrupted: r.sampler.ctx.Err}); err != nil {
 		return err
 	}
 	p.Columns, p.parameters = bound.Root.Columns[:bound.Visible], bound.Parameters
@@ -134,7 +134,7 @@ func (r *resolver) planPush(q *syntax.Query, p *planned) (err error) {
 	compile := func(s expr.Scope, parameters row.Row, o sql.Options) (*program, error) {
 		options := dataflowOptions(o)
 		options.Parameters, options.Zone = parameters, s.Zone
-		return compileDataflow(flow, sql.Env{Formats: r.formats, Functions: s.Functions, Failed: s.Failed}, options)
+		return compileDataflow(flow, sql.Env{Formats: r.formats, Functions: s.Functions, Failed: s.Failed, Interrupted: s.Interrupted}, options)
 	}
 	scope, values := r.sessionScope(true), make(row.Row, len(p.parameters))
 	scope.Failed = func(syntax.Pos, string) {}

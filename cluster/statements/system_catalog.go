@@ -30,6 +30,7 @@ func (b *binder) systemCatalog() *pgcatalog.Catalog {
 func (b *binder) sessionScope(withSystem bool) expr.Scope {
 	nowMs := b.ports.Now().UnixMilli()
 	s := expr.Scope{Dialect: b.dialect, Functions: b.config.Functions, Zone: b.request.Session.Zone, Now: func() int64 { return nowMs }}
+	s.Interrupted = b.sampler.ctx.Err
 	if withSystem && b.dialect == syntax.Postgres {
 		s.Functions = slices.Concat(s.Functions, b.systemCatalog().Functions())
 	}

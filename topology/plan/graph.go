@@ -2,6 +2,7 @@ package plan
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -34,6 +35,12 @@ type Graph struct {
 
 	// Bounded says that a run ends by itself. Every source has Bounds then, but for those whose topic the topology writes.
 	Bounded bool
+
+	// Interruptible, if set, runs a step of a task, and ends it even within a record when ctx ends. It then returns the cause of ctx,
+	// and the task must be closed without another step.
+	//
+	// Unstable: only SQL sets it.
+	Interruptible func(ctx context.Context, step func() error) error
 
 	Nodes []*Node // by ID
 	Subs  []*Sub  // by ID

@@ -144,12 +144,19 @@ func (a *application) handleEnd(name string, t *hostedTask, err error) {
 	full := a.full(name)
 	var crash *taskactor.Crash
 	err = a.view.withSkipHint(err)
+	abandoned := errors.Is(err, taskactor.ErrAbandoned)
+	if abandoned {
+		a.log.Warn("task was interrupted inside a record", "task", full, "err", err)
+	}
 	switch {
-	case err == nil || t.cut:
+	case err == nil || t.cut || abandoned && !t.limit.IsZero():
 		t.state = app.TaskStopped
 		if a.view.shared {
 			t.state = app.TaskMoving
 		}
+		return
+	case abandoned: // for a pause, in which the next attempt starts
+		t.state, t.again = app.TaskRestarting, a.now
 		return
 	case a.view.shared && (fenced(err) || errors.Is(err, fault.Closing) || !a.lease.Valid(a.now) && fault.CodeOf(err).Retryable()):
 		// The task has moved, or nodes were unreachable. If the table leaves it here, it gets another attempt.

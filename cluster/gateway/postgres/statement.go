@@ -62,11 +62,23 @@ func (c *conn) split(text string) ([]syntax.Statement, error) {
 		return nil, err
 	}
 	c.memory.message.Release()
-	all, err := syntax.ParseDialect(text, c.settings.current.dialect())
+	all, err := c.parseText(text)
 	if found := syntax.Errors(err); len(found) > 0 {
 		found[0].Code = cmp.Or(found[0].Code, syntaxError)
 		return nil, located{err, text, 0}
 	}
+	return all, err
+}
+
+// parseText can be canceled, unless the text is too short to need that.
+func (c *conn) parseText(text string) (all []syntax.Statement, err error) {
+	if len(text) <= readBufferBytes {
+		return syntax.ParseDialect(text, c.settings.current.dialect())
+	}
+	err = c.call(func(ctx context.Context) (err error) {
+		all, err = syntax.ParseContext(ctx, text, c.settings.current.dialect())
+		return err
+	})
 	return all, err
 }
 

@@ -102,9 +102,15 @@ func (s *session) follow(t *topology.Topology) error {
 		return err
 	}
 	port := chargedPort{s.Port, s.buffers.Sibling()} // a response may outlast the session, and releases itself
-	return solo.Run(s.ctx, solo.Config{
-		Graph: g, Port: port, Who: s.Who, Topics: s.watch.topics, Observer: &s.tally, Owner: s, Upstream: s.Upstream,
-	})
+	run := func() error {
+		return solo.Run(s.ctx, solo.Config{
+			Graph: g, Port: port, Who: s.Who, Topics: s.watch.topics, Observer: &s.tally, Owner: s, Upstream: s.Upstream,
+		})
+	}
+	if g.Interruptible == nil { // PRINT computes nothing
+		return run()
+	}
+	return g.Interruptible(s.ctx, run)
 }
 
 // Located implements solo.Owner.

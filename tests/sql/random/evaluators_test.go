@@ -115,7 +115,7 @@ func bindQuery(db *batchtest.Database, q Query) (*rel.Plan, error) {
 func evaluate(snapshots [Rounds]*batchtest.Database, q Query, rewritten bool) (all results, err error) {
 	plan, err := bindQuery(snapshots[0], q)
 	if err == nil && rewritten {
-		plan, err = rewrite.ForBatch(plan, nil)
+		plan, err = rewrite.ForBatch(plan, expr.Scope{})
 	}
 	for i := 0; i < Rounds && err == nil; i++ {
 		var rows []row.Row

@@ -61,10 +61,11 @@ func (a *aggregator) input(call *expr.Aggregate, r row.Row) (in keyedRow, ok boo
 	if ok && len(call.OrderBy) > 0 {
 		a.buffer = a.buffer[:0]
 		for _, by := range call.OrderBy {
-			if !a.q.fits("a key", int64(len(a.buffer))) {
+			v := by.Eval(r)
+			if !a.q.fitsEncoded("a key", int64(len(a.buffer)+len(v.Text))) {
 				return in, false
 			}
-			a.buffer = sortkey.Append(a.buffer, by.Type, by.Eval(r), sortkey.Order{Descending: by.Descending, NullsFirst: by.NullsFirst})
+			a.buffer = sortkey.Append(a.buffer, by.Type, v, sortkey.Order{Descending: by.Descending, NullsFirst: by.NullsFirst})
 		}
 		in.key = string(a.buffer)
 	}
@@ -73,6 +74,9 @@ func (a *aggregator) input(call *expr.Aggregate, r row.Row) (in keyedRow, ok boo
 
 func (a *aggregator) add(call *expr.Aggregate, acc *accumulator, in keyedRow) (err error) {
 	if call.Distinct {
+		if !a.q.fitsEncoded("a key", Size(in.row)) {
+			return a.q.err
+		}
 		a.buffer = a.buffer[:0]
 		for i := range call.Args {
 			a.buffer = sortkey.Append(a.buffer, call.Args[i].Type, in.row[i], sortkey.Order{})

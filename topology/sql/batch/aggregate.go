@@ -1,6 +1,8 @@
 package batch
 
 import (
+	"cmp"
+
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -122,7 +124,7 @@ func (g *grouping) results(groups []*group, emit sink) error {
 		g.out = append(g.out[:0], found.values...)
 		for i := range g.calls {
 			v, err := g.result(&g.calls[i], &found.calls[i])
-			if err != nil {
+			if err = cmp.Or(err, g.q.check()); err != nil {
 				return err
 			}
 			g.out = append(g.out, v)

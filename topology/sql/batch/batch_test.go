@@ -69,7 +69,7 @@ func plans(t testing.TB, db *batchtest.Database, dialect syntax.Dialect, text st
 	if err != nil {
 		t.Fatal(syntax.Marked(text, err))
 	}
-	rewritten, err := rewrite.ForBatch(bound, nil)
+	rewritten, err := rewrite.ForBatch(bound, expr.Scope{})
 	must(t, err)
 	return [2]*rel.Plan{bound, rewritten}
 }

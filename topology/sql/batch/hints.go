@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -13,6 +14,9 @@ import (
 
 // maxKeys bounds the keys that are looked up one by one. More are found by a scan.
 const maxKeys = 10_000
+
+// maxHintBytes bounds the constants that a query computes to narrow its scans.
+const maxHintBytes = 16 << 20
 
 // narrowed returns the request for the rows of a scan that can satisfy a condition. If no key can, Keys is empty but not nil.
 func (q *query) narrowed(scan *rel.Scan, condition syntax.Expr) Request {
@@ -53,6 +57,7 @@ func (q *query) keep(condition syntax.Expr) func(row.Row) bool {
 		return tests
 	})
 	return func(r row.Row) bool {
+		defer checkpoint.Recover(&q.err) // the query has failed then, whatever the Scanner keeps
 		tests := compiled()
 		failed, r = false, m.metered(r)
 		for i := range tests {
@@ -181,6 +186,7 @@ func (q *query) constant(e syntax.Expr, t row.Type) (v row.Value, ok bool) {
 	}
 	compiler, failed := q.plainCompiler(), false
 	compiler.Scope.Failed = func(syntax.Pos, string) { failed = true }
+	compiler.Scope.Memory = nil // what it compiles is not kept
 	compute := func(e syntax.Expr) (row.Value, row.Type) {
 		c, err := compiler.Expr(e)
 		if failed = failed || err != nil; failed {
@@ -189,6 +195,9 @@ func (q *query) constant(e syntax.Expr, t row.Type) (v row.Value, ok bool) {
 		return c.Eval(expr.Metered(nil)), c.Type
 	}
 	v, from := compute(e)
+	if q.hintBytes += len(v.Text); q.hintBytes > maxHintBytes {
+		return row.Value{}, false
+	}
 	if !v.Set || from.Kind == t.Kind && q.sameValues(from, t) {
 		return v, !failed
 	}

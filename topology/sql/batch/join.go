@@ -148,7 +148,10 @@ func (j *joiner) buildTable() (tooLarge bool, err error) {
 		return err
 	})
 	for i := 0; i < len(j.table.values) && side.time >= 0 && err == nil; i++ {
-		slices.SortFunc(*j.table.values[i], func(a, b joinRow) int { return cmp.Compare(a.row[side.time].Int(), b.row[side.time].Int()) })
+		slices.SortFunc(*j.table.values[i], func(a, b joinRow) int {
+			j.q.scope.Interrupted.Poll()
+			return cmp.Compare(a.row[side.time].Int(), b.row[side.time].Int())
+		})
 		err = j.q.check()
 	}
 	return tooLarge, err

@@ -2,6 +2,7 @@ package batch
 
 import (
 	"reflect"
+	"slices"
 
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -37,16 +38,22 @@ func ascending(columns []int) []rel.SortKey {
 	return keys
 }
 
-// of returns the key of r, which is valid until the next call. A key that exceeds the memory limit is cut, and fails the query.
+// of returns the key of r, which is valid until the next call. A key that is too large is empty, and fails the query.
 func (k *keyEncoder) of(r row.Row) []byte {
-	key := k.buffer[:0]
+	bytes := 0
 	for _, by := range k.keys {
-		if !k.q.fits("a key", int64(len(key))) {
-			break
-		}
+		bytes += len(r[by.Column].Text)
+	}
+	if !k.q.fitsEncoded("a key", int64(bytes)) {
+		return nil
+	}
+	key := slices.Grow(k.buffer[:0], bytes)
+	for _, by := range k.keys {
 		key = sortkey.Append(key, k.columns[by.Column].Type, r[by.Column], sortkey.Order{Descending: by.Descending, NullsFirst: by.NullsFirst})
 	}
-	k.buffer = key
+	if cap(key) <= maxBufferBytes {
+		k.buffer = key
+	}
 	return key
 }
 

@@ -48,6 +48,7 @@ const maxComputeBytes = 256 << 20
 // computed is NULL, and is reported to the scope's Failed. Error: *MemoryError, above 256 MiB.
 func (o *Over) Compute(rows []row.Row) ([]row.Row, error) {
 	q := &query{env: Env{Scope: o.scope}, memory: memory{limit: maxComputeBytes}}
+	q.task = o.scope.Interrupted
 	return o.compute(q, q.account("OVER"), rows)
 }
 

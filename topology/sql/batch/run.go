@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -27,7 +28,8 @@ type Env struct {
 
 // Run passes the visible columns of each result row to emit, which may keep them. It blocks. Errors: *syntax.Error, also for an
 // expression that fails in the dialect Postgres; *MemoryError; the cause of ctx; those of the Scanner, of Hold and of emit.
-func Run(ctx context.Context, plan *rel.Plan, env Env, emit func(row.Row) error) error {
+func Run(ctx context.Context, plan *rel.Plan, env Env, emit func(row.Row) error) (err error) {
+	defer checkpoint.Recover(&err)
 	q := &query{env: env, parameters: plan.Parameters, scope: env.Scope, memory: memory{limit: env.MemoryBytes}, done: ctx.Done()}
 	q.memory.hold = env.Hold
 	q.cause = func() error { return context.Cause(ctx) }
@@ -38,14 +40,15 @@ func Run(ctx context.Context, plan *rel.Plan, env Env, emit func(row.Row) error)
 	}
 	q.scope.Dialect, q.scope.Now = cmp.Or(plan.Dialect, syntax.KSQL), func() int64 { return nowMs }
 	q.scope.Resolve, q.scope.Builds = nil, nil
+	q.scope.Interrupted, q.scope.Memory = q.check, new(expr.PlanMemory)
 	q.scope.Failed = func(at syntax.Pos, why string) { q.expressionFailed(at, expr.SQLState(why), expr.Message(why)) }
 
 	root := q.compile(plan.Root, place{})
 	if err := q.check(); err != nil {
 		return err
 	}
-	err := root(func(r row.Row) error {
-		if q.check() != nil || !q.fits("SELECT", Size(r)) {
+	err = root(func(r row.Row) error {
+		if q.check() != nil || !q.fits("SELECT", Size(r)) || !q.fitsEncoded("a result row", printedBytes(plan.Root.Columns, r)) {
 			return q.err
 		}
 		return emit(append(make(row.Row, 0, plan.Visible), r[:plan.Visible]...))
@@ -69,14 +72,17 @@ type query struct {
 
 	done  <-chan struct{}
 	cause func() error
-	err   error // the first error of the compilation or of an expression
+	task  checkpoint.Check // in place of done, within a continuous query
+	err   error            // the first error of the compilation or of an expression
 
 	operators    int
+	hintBytes    int
 	dependencies map[*rel.Node]dependencies
 }
 
 // check returns the error that ends the query. Each loop that produces rows calls it.
 func (q *query) check() error {
+	q.task.Poll()
 	select {
 	case <-q.done:
 		q.fail(q.cause())

@@ -2,6 +2,7 @@ package batch
 
 import (
 	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -14,7 +15,10 @@ func (q *query) scan(r Request) operator {
 		}
 		r.Memory = q.account("reading " + r.Source.Name)
 		defer r.Memory.release()
-		return q.read(r, func(in row.Row) error { return q.send(emit, in[:r.width()]) })
+		return q.read(r, func(in row.Row) (err error) {
+			defer checkpoint.Recover(&err) // the Scanner gets an ordinary error
+			return q.send(emit, in[:r.width()])
+		})
 	}
 }
 
@@ -117,10 +121,15 @@ func (q *query) unnest(n *rel.Node, op *rel.Unnest, at place) operator {
 		return more
 	}
 	return func(emit sink) error {
+		account := q.account("a set-returning function")
+		defer account.release()
 		return input(func(r row.Row) error {
 			results, in, count := out[copy(out, r):], x.metered(r), int64(0)
 			for i := range sets {
 				cursors[i] = sets[i].Open(in)
+			}
+			if err := account.Grow(expr.BuiltBytes(in) - account.held); err != nil { // the cursors hold their arguments
+				return err
 			}
 			for advance(results) {
 				if count++; op.Ordinality {

@@ -41,10 +41,13 @@ func (x *expressions) subquery(plan *rel.Subplan) expr.Compiled {
 	var key []byte
 	return expr.Compiled{Type: plan.Type, Eval: func(r row.Row) row.Value {
 		if s.correlated {
-			if evaluate(s.outer, s.args, r); !x.q.fits("a subquery", Size(s.outer)) {
+			if evaluate(s.outer, s.args, r); !x.q.fitsEncoded("a subquery", Size(s.outer)) {
 				return row.Value{}
 			}
 			key = row.AppendPacked(key[:0], s.outer...)
+		}
+		if cap(key) > maxBufferBytes {
+			defer func() { key = nil }()
 		}
 		if v := memo.find(key); v != nil {
 			return *v

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -19,6 +20,9 @@ const (
 	maxParameters = 65535
 	maxErrors     = 100
 )
+
+// bytesPerWork is how much of a literal or a name counts as one visit. EXPLAIN and stored plans repeat them at each use.
+const bytesPerWork = 8
 
 // SQLSTATE codes, named as in PostgreSQL.
 const (
@@ -84,7 +88,8 @@ type mode struct {
 }
 
 // run binds a statement, and once more if that has inferred types of parameters, since earlier expressions may depend on them.
-func run[T any](env Env, start syntax.Pos, bind func(*binder) *T) (*T, error) {
+func run[T any](env Env, start syntax.Pos, bind func(*binder) *T) (_ *T, err error) {
+	defer checkpoint.Recover(&err)
 	env.Scope.Dialect = cmp.Or(env.Scope.Dialect, syntax.KSQL)
 	env.Scope.Failed, env.Scope.Builds = nil, nil
 	for {
@@ -147,6 +152,7 @@ func (b *binder) refuse(code string, at syntax.Pos, format string, args ...any) 
 
 // spend counts work, and reports whether binding may go on.
 func (b *binder) spend(work int) bool {
+	b.env.Scope.Interrupted.Poll()
 	if b.work += work; b.work > maxWork {
 		b.tooComplex()
 	}

@@ -176,7 +176,7 @@ func (d *database) query(text string, dialect syntax.Dialect) (answer, error) {
 	if err != nil {
 		return naive, err
 	}
-	plan, err := rewrite.ForBatch(bound.Plan, nil)
+	plan, err := rewrite.ForBatch(bound.Plan, expr.Scope{})
 	if err != nil {
 		return naive, err
 	}

@@ -10,15 +10,13 @@ import (
 
 // Env is what a query is bound against.
 type Env struct {
-	// Scope has the dialect, the functions and the session's hooks. Its Resolve, Failed and Builds are not used.
+	// Scope has the dialect, the functions and the session's hooks. Its Resolve, Failed and Builds are not used. The error of its
+	// Interrupted is passed on.
 	Scope expr.Scope
 	// Parameters are the types that the client gave for $1, $2 and so on. Missing ones and those of kind row.Unknown are inferred.
 	Parameters []row.Type
 	// Relation finds a name of FROM, also within views. schema is zero if it was not written. Its errors are passed on.
 	Relation func(schema, name syntax.Name) (Relation, error)
-	// Interrupted is called for each part of an expression, since constants take time to compute. Its error ends binding, and is passed
-	// on. It may be nil.
-	Interrupted func() error
 }
 
 // Relation is what a name stands for: a Source, a View, or else constant Rows with their Columns.

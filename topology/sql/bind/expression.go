@@ -46,7 +46,7 @@ func (b *binder) resolve(e syntax.Expr, s *scope) syntax.Expr {
 	e = b.relocated(e)
 	switch e := e.(type) {
 	case *syntax.Literal:
-		b.spend(len(e.Value.Text) / 64)
+		b.spend(len(e.Value.Text) / bytesPerWork)
 		return e
 	case *syntax.ColumnRef:
 		return b.columnRef(e, s)

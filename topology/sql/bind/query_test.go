@@ -16,6 +16,7 @@ import (
 
 	"github.com/millstream-io/millstream/topology/sql/batch"
 	"github.com/millstream-io/millstream/topology/sql/bind"
+	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/pgtext"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/rewrite"
@@ -183,7 +184,7 @@ func (d *database) survives(t *testing.T, text string, ksql bool) {
 		err = bound.Plan.Validate()
 	}
 	if err == nil {
-		bound.Plan, err = rewrite.ForBatch(bound.Plan, nil)
+		bound.Plan, err = rewrite.ForBatch(bound.Plan, expr.Scope{})
 	}
 	if err == nil {
 		_, err = d.run(ctx, bound.Plan, make(row.Row, len(bound.Plan.Parameters))...)
@@ -230,12 +231,13 @@ func TestInterrupted(t *testing.T) {
 	}
 	for limit := 1; ; limit++ {
 		calls := 0
-		env := bind.Env{Interrupted: func() error {
+		var env bind.Env
+		env.Scope.Interrupted = func() error {
 			if calls++; calls >= limit {
 				return context.Canceled
 			}
 			return nil
-		}}
+		}
 		env.Scope.Dialect = syntax.Postgres
 		_, err := bind.Query(all[0].(*syntax.Query), env)
 		if err == nil && calls > 0 && calls < limit {

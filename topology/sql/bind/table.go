@@ -100,6 +100,7 @@ func (n builder) positioned(e syntax.Expr) syntax.Expr {
 			n.include(e.table)
 			return n.positioned(e.Subplan)
 		case *variable:
+			n.b.spend(referenceWork + len(e.label)/bytesPerWork)
 			offset := 0
 			for _, in := range n.inputs {
 				if at := in.place(e.column); at >= 0 {
@@ -118,11 +119,18 @@ func (n builder) positioned(e syntax.Expr) syntax.Expr {
 // nodeWork is the work of an operator apart from its columns. It also bounds those that are bound but are not in the plan.
 const nodeWork = 100
 
+// The work of a column and of a reference to one stands for their memory, in the plan and in its rewritten copies.
+const columnWork, referenceWork = 10, 6
+
 func (n builder) finish(op rel.Op, columns ...[]*column) *table {
 	t := n.out
 	t.node.Op, t.columns = op, slices.Concat(columns...)
 	t.node.Columns = mapped(t.columns, func(c *column) row.Column { return row.Column{Name: c.name, Type: c.typ} })
-	if n.b.spend(nodeWork + 4*len(t.columns)); t.size > maxNodes || t.depth > maxDepth {
+	work := nodeWork
+	for _, c := range t.columns {
+		work += columnWork + len(c.name)/bytesPerWork
+	}
+	if n.b.spend(work); t.size > maxNodes || t.depth > maxDepth {
 		n.b.tooComplex()
 	}
 	return t

@@ -24,12 +24,6 @@ func (b *binder) exprScope() expr.Scope {
 }
 
 func (b *binder) leaf(e syntax.Expr) (expr.Compiled, bool, error) {
-	if b.env.Interrupted != nil && b.work <= maxWork {
-		if err := b.env.Interrupted(); err != nil {
-			b.fail(err)
-			b.work = maxWork
-		}
-	}
 	if !b.spend(1) {
 		return expr.Compiled{}, false, b.errs[0]
 	}

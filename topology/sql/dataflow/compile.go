@@ -9,6 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/sql/dataflow/internal/operator"
+	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -64,8 +65,9 @@ func (s Store) String() string {
 	return s.Name + ": " + s.Holds + "; bounded by " + s.Bound
 }
 
-// Compile builds the topology of a query. It does not use env.Source. Errors are *syntax.Error.
-func Compile(q *Query, env source.Env, o Options) (*Plan, error) {
+// Compile builds the topology of a query. It does not use env.Source. Errors are *syntax.Error, or that of env.Interrupted.
+func Compile(q *Query, env source.Env, o Options) (_ *Plan, err error) {
+	defer checkpoint.Recover(&err)
 	if q.Layout != Layout {
 		return nil, unsupported(syntax.Pos{}, "the query has layout %d, and this build knows only %d; upgrade this node", q.Layout, Layout)
 	}
@@ -83,10 +85,10 @@ func Compile(q *Query, env source.Env, o Options) (*Plan, error) {
 	if l.final() && !l.finalized {
 		return nil, notFinal(root.Pos)
 	}
-	var err error
 	if l.plan.Topology, err = l.b.Build(); err != nil {
 		return nil, syntax.Errorf(root.Pos, "%v", err)
 	}
+	l.tasks.Compiling, l.plan.Topology.Graph().Interruptible = nil, l.tasks.Run
 	l.plan.State = digest(strings.Join(l.notes, "\n"))
 	return l.plan, nil
 }
@@ -126,7 +128,7 @@ func (l *lowering) decide(_ context.Context, e *topology.RecordError) topology.D
 	whole := e.Stage == topology.StageDecode && !e.Node.Internal || e.Node.Kind == "tryMapValues" || e.Node.Kind == "tryFilter" ||
 		errors.As(e.Err, new(rejected))
 	switch {
-	case errors.As(e.Err, new(stopped)), l.retracts && !l.ksql && !whole:
+	case errors.As(e.Err, new(stopped)), errors.Is(e.Err, operator.ErrHeld), l.retracts && !l.ksql && !whole:
 		return topology.Fail
 	case !l.transient:
 		return topology.DeadLetter

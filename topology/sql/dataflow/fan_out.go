@@ -12,8 +12,10 @@ const (
 	fanOutInterval = 64         // rows between two checks
 )
 
-// ErrFanOut is wrapped by the error of a task in which one change causes too many rows. A retry takes as long, and fails again.
-var ErrFanOut = errors.New("a join or a set-returning function makes more than 20 million rows of one change; " +
+// IsFanOut reports whether a task has failed because one change causes too many rows. A retry takes as long, and fails again.
+func IsFanOut(err error) bool { return errors.Is(err, errFanOut) || errors.Is(err, operator.ErrHeld) }
+
+var errFanOut = errors.New("a join or a set-returning function makes more than 20 million rows of one change; " +
 	"join on more columns, or filter first")
 
 // fanOut counts the rows that an operator emits.
@@ -28,16 +30,14 @@ type fanOutCause struct {
 	offset, stepNs int64
 }
 
-// checkFanOut stops a task that is canceled or exceeds maxFanOut. Skipping the record would leave its change applied in part.
+// checkFanOut stops a task that is interrupted or exceeds maxFanOut. Skipping the record would leave its change applied in part.
 func (p *processor) checkFanOut() error {
-	if err := p.ctx.Err(); err != nil {
-		return stopped{err}
-	}
+	p.task.Interrupted.Poll()
 	if cause := (fanOutCause{p.out.Topic, int64(p.out.Offset), p.ctx.Now().UnixNano()}); cause != p.fanOut.cause {
 		p.fanOut = fanOut{cause: cause}
 	}
 	if p.fanOut.rows > maxFanOut && multiplies(p.op) {
-		return stopped{ErrFanOut}
+		return stopped{errFanOut}
 	}
 	return nil
 }

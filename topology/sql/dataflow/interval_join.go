@@ -103,7 +103,10 @@ func (l *lowering) intervalJoin(n *rel.Node, sides [2]flow, times [2]eventTime, 
 		Eager: op.Kind == rel.Semi || !declared || !l.ksql && !l.final(),
 	}
 	if j.Matches != nil {
-		m.Where = func(left, right row.Row) bool { return j.Matches(j.Pair(left, right)) }
+		m.Where = func(left, right row.Row) bool {
+			l.poll()
+			return j.Matches(j.Pair(left, right))
+		}
 	}
 	// Without a grace period, ksqlDB emits an unmatched row at once, and leaves it there if a match follows.
 	retracts := m.Eager && op.Kind != rel.Inner && op.Kind != rel.Semi && (!l.ksql || op.Kind == rel.Anti)

@@ -3,9 +3,11 @@ package dataflow
 import (
 	"cmp"
 	"fmt"
+	"sync"
 
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -22,6 +24,7 @@ type lowering struct {
 	b        *topology.Builder
 	plan     *Plan
 	compiler rel.Compiler
+	tasks    *checkpoint.Tasks
 
 	ksql      bool // it is one of ksqlDB's statements
 	transient bool // it is a push query
@@ -30,6 +33,9 @@ type lowering struct {
 	retracts  bool // some flow is not append-only
 	finalized bool // an operator has applied EMIT FINAL
 	builders  int  // expressions so far that count against a row's budget
+
+	projectedBytes int64    // the most that the select lists so far can build of one row
+	held           sync.Map // taskAttempt → its operator.Task.Held
 
 	inputs   map[string]*input // by topic
 	flows    map[*rel.Node]flow
@@ -51,7 +57,7 @@ func newLowering(q *Query, env source.Env, o Options) *lowering {
 		ksql: q.Statement != nil || q.Plan.Dialect != syntax.Postgres, transient: q.Sink == nil,
 		inputs: map[string]*input{}, flows: map[*rel.Node]flow{}, lineages: map[*rel.Node]lineage{}, counts: map[string]int{},
 		times: map[*rel.Node]eventTime{}, primaryKeys: map[*rel.Node]columnSets{}, tables: map[string]keyedTable{},
-		kept: map[*rel.Node]keptRows{},
+		kept: map[*rel.Node]keptRows{}, tasks: &checkpoint.Tasks{Compiling: env.Interrupted},
 	}
 	if !l.transient {
 		l.plan.Sink, l.view = *q.Sink, !l.ksql
@@ -61,6 +67,7 @@ func newLowering(q *Query, env source.Env, o Options) *lowering {
 	}
 	l.compiler = rel.Compiler{Parameters: q.Plan.Parameters, Values: o.Parameters, Scope: expr.Scope{
 		Dialect: q.Plan.Dialect, Functions: env.Functions, Failed: env.Failed, Zone: o.Zone, Builds: func() { l.builders++ },
+		Interrupted: l.tasks.Check, Memory: new(expr.PlanMemory),
 	}}
 	l.b = topology.NewBuilder(o.App, l.builderOptions()...)
 	return l
@@ -72,6 +79,7 @@ func (l *lowering) lower(n *rel.Node) (flow, error) {
 		return f, nil
 	}
 	f, err := l.lowerNode(n)
+	l.poll()
 	if err == nil && len(l.plan.Stores) > maxStores {
 		err = syntax.Codef("54001", n.Pos, "the query needs more than %d state stores; split it into several views", maxStores)
 	}
@@ -125,6 +133,9 @@ func (l *lowering) apply(n *rel.Node, in ...flow) (flow, error) {
 	}
 	return flow{}, unsupported(n.Pos, "this part of the query cannot be kept up to date; run it as a plain SELECT")
 }
+
+// poll ends the compilation, or later the calling task, if that is interrupted.
+func (l *lowering) poll() { l.compiler.Scope.Interrupted.Poll() }
 
 // name returns the name of the next operator of a kind, such as join-2.
 func (l *lowering) name(kind string) string {

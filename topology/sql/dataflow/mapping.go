@@ -46,13 +46,18 @@ func (l *lowering) memo(n *rel.Node, f flow, m operator.FlatMap) stream {
 }
 
 func (l *lowering) project(n *rel.Node, op *rel.Project, f flow) (flow, error) {
+	builders := l.builders
 	exprs, err := l.compiler.Exprs(op.Exprs)
 	if err != nil {
 		return f, err
 	}
 	from := copiedColumns(op)
+	mayBuild := min((l.builders-builders)*expr.MaxResultBytes, expr.MaxRowBytes)
+	l.projectedBytes += int64(mayBuild)
 	if m := operator.Project(exprs, l.metered()); l.needsMemo(n, f) {
 		f.stream = l.memo(n, f, m.Rows)
+	} else if mayBuild > 0 && l.projectedBytes > operator.MaxChangeBytes/2 { // few queries can build that much, and need to count
+		f.stream = l.stateless(f, m.Holding(from))
 	} else if !slices.Equal(from, sequence(0, len(f.columns))) {
 		f.stream = l.mapRows(f, m)
 	}
@@ -100,7 +105,10 @@ func (l *lowering) filter(n *rel.Node, op *rel.Filter, f flow) (flow, error) {
 	case l.needsMemo(n, f):
 		f.stream = l.memo(n, f, m.Rows)
 	case f.appendOnly && !l.metered():
-		f.stream = f.stream.Filter(func(_ source.Key, r row.Row) bool { return condition.Eval(r).True() })
+		f.stream = f.stream.Filter(func(_ source.Key, r row.Row) bool {
+			l.poll() // joins of streams may multiply rows that get no further
+			return condition.Eval(r).True()
+		})
 	default:
 		f.stream = l.stateless(f, m)
 	}

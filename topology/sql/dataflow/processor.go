@@ -3,6 +3,7 @@ package dataflow
 import (
 	"cmp"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/millstream-io/millstream/topology"
@@ -42,7 +43,8 @@ func (l *lowering) batched(f flow, s store, key operator.Key, create func() oper
 }
 
 func (l *lowering) process(f flow, template processor, create func() operator.Operator, opts ...topology.Option) stream {
-	template.width, template.task.EmitsUnchanged = len(f.columns), l.ksql
+	template.width, template.task.EmitsUnchanged, template.task.Interrupted = len(f.columns), l.ksql, l.tasks.Check
+	template.held = &l.held
 	return topology.Process(f.stream, func() topology.Processor[source.Key, row.Row, source.Key, row.Row] {
 		p := template
 		p.op = create()
@@ -65,11 +67,14 @@ type processor struct {
 	out  record
 
 	fanOut fanOut
+	held   *sync.Map // see lowering
 }
 
 // Init implements topology.Processor.
 func (p *processor) Init(ctx *processorContext) (err error) {
 	p.ctx, p.task.Forward, p.task.Skip, p.task.Partition = ctx, p.forward, ctx.CountSkipped, int32(ctx.Partition())
+	held, _ := p.held.LoadOrStore(p.attempt(), new(int))
+	p.task.Held = held.(*int)
 	if p.store != nil {
 		if p.task.Store, err = p.store.open(ctx); err != nil {
 			return err
@@ -136,6 +141,7 @@ func (p *processor) withoutRecord(run func(*operator.Task)) error {
 
 func (p *processor) begin(r *record) {
 	t := &p.task
+	t.Interrupted.Poll()
 	p.out, t.Key, t.NullKey, t.TimeMs, t.Err, t.Rejected = *r, r.Key.Text, !r.Key.Set, r.Time.UnixMilli(), nil, nil
 	if t.Expires || p.ticks {
 		t.NowMs = p.ctx.Now().UnixMilli()
@@ -164,6 +170,7 @@ func (p *processor) forward(c operator.Change) {
 	}
 	p.out.Time, p.out.NullValue = time.UnixMilli(p.task.TimeMs), p.out.Value == nil
 	p.ctx.Forward(p.out)
+	p.out.Value = nil // it may be large
 	p.task.Fail(p.ctx.Failed())
 	if p.fanOut.rows++; p.fanOut.rows%fanOutInterval == 0 {
 		p.task.Fail(p.checkFanOut())
@@ -171,4 +178,15 @@ func (p *processor) forward(c operator.Change) {
 }
 
 // Close implements topology.Processor.
-func (*processor) Close() error { return nil }
+func (p *processor) Close() error {
+	p.held.Delete(p.attempt())
+	return nil
+}
+
+// taskAttempt identifies the processors that run together. Each attempt of a task has its own context.
+type taskAttempt struct {
+	task string
+	done <-chan struct{}
+}
+
+func (p *processor) attempt() taskAttempt { return taskAttempt{p.ctx.Task(), p.ctx.Done()} }

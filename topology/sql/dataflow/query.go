@@ -3,6 +3,7 @@ package dataflow
 import (
 	"slices"
 
+	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/rewrite"
 	"github.com/millstream-io/millstream/topology/sql/source"
@@ -29,7 +30,7 @@ type Query struct {
 
 // NewPush prepares a push query from a bound plan. Errors are *syntax.Error.
 func NewPush(bound *rel.Plan, env source.Env) (*Query, error) {
-	plan, err := rewrite.ForDataflow(bound, env.Functions)
+	plan, err := rewrite.ForDataflow(bound, expr.Scope{Functions: env.Functions, Interrupted: env.Interrupted})
 	if err != nil {
 		return nil, err
 	}

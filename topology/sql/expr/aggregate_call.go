@@ -30,7 +30,7 @@ const valueBytes = 32
 // BindAggregate compiles a call of an aggregate. s is the scope of its arguments and clauses. Errors are as those of Bind. With the
 // zero Dialect, the result never has Distinct.
 func BindAggregate(e *syntax.Call, s Scope) (Aggregate, error) {
-	b := &binder{scope: s}
+	b := newBinder(s)
 	g := Aggregate{Filter: constant(typeBoolean, row.FromBool(true))}
 	a := b.accumulator(e, &g)
 	if e.Filter != nil {

@@ -18,7 +18,7 @@ func (b *binder) arithmetic(e *syntax.Binary, x, y operand) Compiled {
 	case isDay(x.Type) || isDay(y.Type):
 		return b.timeArithmetic(e, x, y)
 	case ok && t.Kind == row.Varchar && e.Op == "+":
-		return b.pair(t, x, y, func(u, v row.Value) row.Value { return fail.bounded(u.Text + v.Text) })
+		return b.pair(t, x, y, func(u, v row.Value) row.Value { return fail.concatenated(u.Text, v.Text) })
 	case !fitsNumber(x.Type) || !fitsNumber(y.Type):
 		hint := ""
 		if x.Type.Kind == row.Varchar || y.Type.Kind == row.Varchar {

@@ -41,8 +41,8 @@ var (
 // Bind compiles an expression. Its error joins all problems, each a *syntax.Error. An aggregate that s.Resolve does not resolve
 // is an error.
 func Bind(e syntax.Expr, s Scope) (Compiled, error) {
-	b := &binder{scope: s}
-	c := b.bind(e).Compiled
+	b := newBinder(s)
+	c := b.bindRoot(e).Compiled
 	if len(b.errs) > 0 {
 		return Compiled{}, errors.Join(b.errs...)
 	}
@@ -55,10 +55,18 @@ type binder struct {
 	scope           Scope
 	errs            []error
 	readsRow        bool
+	builders        int  // expressions that count against the budget of a row
 	folding, failed bool // a failure during constant folding is recorded, not reported
 
 	lambdas       *lambdaScope // nil outside of lambdas
 	constantBytes int          // of folded constants, for the cost of a lambda
+}
+
+func newBinder(s Scope) *binder {
+	if s.Memory == nil {
+		s.Memory = new(PlanMemory)
+	}
+	return &binder{scope: s}
 }
 
 // operand is a bound expression with its source, for errors.
@@ -80,7 +88,7 @@ func anyBad(operands ...operand) bool {
 }
 
 func (b *binder) bind(e syntax.Expr) operand {
-	if len(b.errs) >= maxErrors {
+	if b.poll(); len(b.errs) >= maxErrors || !b.hold(e, nodeBytes) {
 		return operand{e: e}
 	}
 	if b.scope.Resolve != nil {
@@ -210,6 +218,9 @@ func (b *binder) fold(t row.Type, eval func(row.Row) row.Value, operands ...oper
 		return c
 	}
 	v.Text, b.constantBytes = strings.Clone(v.Text), b.constantBytes+len(v.Text)
+	if v.Text != "" && len(operands) > 0 {
+		b.hold(operands[0].e, int64(len(v.Text)))
+	}
 	return constant(t, v)
 }
 
@@ -239,7 +250,14 @@ func (b *binder) apply(t row.Type, x operand, s step) operand {
 		return x
 	}
 	eval := x.Eval
-	return operand{b.fold(t, func(r row.Row) row.Value { return s.on(eval(r)) }, x), x.e}
+	return operand{b.fold(t, func(r row.Row) row.Value {
+		v := eval(r)
+		if !v.Set {
+			return v
+		}
+		b.reading(len(v.Text))
+		return s(v)
+	}, x), x.e}
 }
 
 // pair applies f to x and y. The result is NULL if either is.
@@ -249,6 +267,7 @@ func (b *binder) pair(t row.Type, x, y operand, f func(u, v row.Value) row.Value
 		v := right(nil)
 		return b.fold(t, func(r row.Row) row.Value {
 			if u := left(r); u.Set {
+				b.reading(len(u.Text) + len(v.Text))
 				return f(u, v)
 			}
 			return null
@@ -256,6 +275,7 @@ func (b *binder) pair(t row.Type, x, y operand, f func(u, v row.Value) row.Value
 	}
 	return b.fold(t, func(r row.Row) row.Value {
 		if u, v := left(r), right(r); u.Set && v.Set {
+			b.reading(len(u.Text) + len(v.Text))
 			return f(u, v)
 		}
 		return null

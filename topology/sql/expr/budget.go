@@ -33,12 +33,34 @@ func meterOf(r row.Row) *row.Value {
 	return nil
 }
 
+// BuiltBytes returns how much of its budget a Metered row has used, or 0 for another row.
+func BuiltBytes(r row.Row) int64 {
+	if m := meterOf(r); m != nil {
+		return int64(m.Num)
+	}
+	return 0
+}
+
+// bindRoot binds a whole expression. If that alone could exceed the budget, it also meters the rows that its caller does not.
+func (b *binder) bindRoot(e syntax.Expr) operand {
+	x := b.bind(e)
+	if eval := x.Eval; !x.bad() && b.builders*MaxResultBytes > MaxRowBytes {
+		x.Eval = func(r row.Row) row.Value {
+			if meterOf(r) == nil {
+				r = Metered(r)
+			}
+			return eval(r)
+		}
+	}
+	return x
+}
+
 // metered makes an expression count its results, if they can be large.
 func (b *binder) metered(e syntax.Expr, c Compiled) Compiled {
 	if c.bad() || c.Constant || c.Type.Kind != row.Varchar && c.Type.Kind != row.Bytes && c.Type.Kind != row.JSON && !c.Type.Nested() {
 		return c
 	}
-	if b.scope.Builds != nil {
+	if b.builders++; b.scope.Builds != nil {
 		b.scope.Builds()
 	}
 	eval, fail := c.Eval, b.failure(e)

@@ -174,10 +174,15 @@ func (c *call) strict(t row.Type, f func(values) row.Value) Compiled {
 	args := c.args
 	return c.fold(t, func(r row.Row) row.Value {
 		var a values
+		bytes := 0
 		for i := range args {
 			if a[i] = args[i].Eval(r); !a[i].Set {
 				return null
 			}
+			bytes += len(a[i].Text)
+		}
+		if bytes > shortBytes && !c.admits(bytes) {
+			return null
 		}
 		return f(a)
 	}, args...)
@@ -197,6 +202,7 @@ func prepared[T any](b *binder, x operand, what string, kept int64, compile func
 		if len(text) > maxPatternBytes {
 			return t, fmt.Errorf("it is longer than %d bytes", maxPatternBytes)
 		}
+		b.poll()
 		return compile(text)
 	}
 	if x.Constant && x.Eval(nil).Set {
@@ -204,10 +210,10 @@ func prepared[T any](b *binder, x operand, what string, kept int64, compile func
 		if err != nil {
 			b.refuseAs(cmp.Or(sqlstate.Of(err.Error()), SQLState("the text is no "+what)), x.e, "%s is no %s: %v", shown(x.e), what, err)
 		}
-		return func(string) (T, bool) { return t, true }, err == nil
+		return func(string) (T, bool) { return t, true }, err == nil && b.hold(x.e, preparedBytes(t, x.Eval(nil).Text))
 	}
 	var known sync.Map
-	var count atomic.Int64
+	var count, cachedBytes atomic.Int64
 	fail, why := b.failure(x.e), "the text is no "+what
 	return func(text string) (T, bool) {
 		if t, ok := known.Load(text); ok {
@@ -220,9 +226,13 @@ func prepared[T any](b *binder, x operand, what string, kept int64, compile func
 			return t, false
 		}
 		if count.Add(1)%kept == 0 {
+			b.scope.Memory.release(cachedBytes.Swap(0))
 			known.Clear()
 		}
-		known.Store(text, t)
+		if bytes := preparedBytes(t, text); b.scope.Memory.reserve(bytes) {
+			known.Store(text, t)
+			cachedBytes.Add(bytes)
+		}
 		return t, true
 	}, true
 }

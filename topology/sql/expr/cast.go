@@ -97,6 +97,9 @@ func (c converter) explicit(from, to row.Type) (s step, ok bool) {
 	switch {
 	case to.Kind == row.Varchar:
 		return func(v row.Value) row.Value {
+			if !c.fail.printable(&from, v) {
+				return null
+			}
 			var room [64]byte
 			return c.fail.bounded(string(row.AppendText(room[:0], from, v)))
 		}, true

@@ -22,11 +22,12 @@ type match struct {
 }
 
 // with compares v, a value of x, with y. It reports false if one of them is NULL.
-func (m *match) with(v row.Value, r row.Row) (order int, known bool) {
+func (m *match) with(b *binder, v row.Value, r row.Row) (order int, known bool) {
 	u, w := m.left.on(v), m.y.Eval(r)
 	if !u.Set || !w.Set {
 		return 0, false
 	}
+	b.reading(len(u.Text) + len(w.Text))
 	return m.order(u, w), true
 }
 
@@ -46,6 +47,7 @@ func (b *binder) comparison(e *syntax.Binary, x, y operand) Compiled {
 	if e.Op == "IS DISTINCT FROM" {
 		return b.fold(typeBoolean, func(r row.Row) row.Value {
 			u, v := x.Eval(r), m.y.Eval(r)
+			b.reading(len(u.Text) + len(v.Text))
 			return row.FromBool(u.Set != v.Set || u.Set && m.order(u, v) != 0)
 		}, x, m.y)
 	}
@@ -178,8 +180,8 @@ func (b *binder) between(e *syntax.Between) Compiled {
 	x := all[0].Eval
 	return b.fold(typeBoolean, func(r row.Row) row.Value {
 		v := x(r)
-		low, lowKnown := bounds[0].with(v, r)
-		high, highKnown := bounds[1].with(v, r)
+		low, lowKnown := bounds[0].with(b, v, r)
+		high, highKnown := bounds[1].with(b, v, r)
 		switch {
 		case low < 0 || high > 0:
 			return row.FromBool(false)
@@ -213,11 +215,11 @@ func (b *binder) in(e *syntax.In) Compiled {
 		if !v.Set {
 			return null
 		}
-		if set[same.on(v)] {
+		if b.reading(len(v.Text)); set[same.on(v)] {
 			return row.FromBool(true)
 		}
 		for i := range matches {
-			if order, known := matches[i].with(v, r); !known {
+			if order, known := matches[i].with(b, v, r); !known {
 				otherwise = null
 			} else if order == 0 {
 				return row.FromBool(true)

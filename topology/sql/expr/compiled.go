@@ -3,6 +3,7 @@ package expr
 import (
 	"time"
 
+	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -54,6 +55,12 @@ type Scope struct {
 	Now func() int64
 	// Zone is the session's time zone, which only PostgreSQL's functions and casts use. nil means UTC.
 	Zone *time.Location
+
+	// Interrupted is polled during binding and long evaluations. Its error unwinds the stack, so both must run within Interruptible or
+	// an entry point that says so, such as batch.Run. It is called concurrently. It may be nil.
+	Interrupted checkpoint.Check
+	// Memory is shared by the expressions of a query. With nil, each expression has its own.
+	Memory *PlanMemory
 }
 
 // Aggregate is a compiled call of an aggregate. Its state is Width values, initially NULL. The state is stored, so its meaning

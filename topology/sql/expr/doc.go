@@ -12,6 +12,7 @@
 //   - No row makes an expression panic. A result that cannot be computed is NULL, and is reported to Scope.Failed.
 //   - Each operand is evaluated at most once for a row, and no result is larger than MaxResultBytes or its operands. The results
 //     of a Metered row total at most MaxRowBytes plus one result.
+//   - An evaluation that Scope.Interrupted ends has no result, not even NULL.
 //   - A Constant expression never fails, and nothing is reported to Scope.Failed during binding.
 //   - The states of aggregates are stored. Their meaning never changes.
 //

@@ -42,6 +42,10 @@ func ksqlTopKRows(c *call) accumulator {
 		}
 	}
 	a := collecting(row.ArrayOf(t), add)
-	a.addFrom = func(state, args row.Row, _ row.Value) { add(collection(state), row.Pack(args[:last]...)) }
+	a.addFrom = func(state, args row.Row, _ row.Value) {
+		if v := c.fail.array(args[:last]); v.Set {
+			add(collection(state), v)
+		}
+	}
 	return a
 }

@@ -64,9 +64,9 @@ func ksqlConcatenation(c *call) Compiled {
 		case !a[0].Set && !a[1].Set:
 			return null
 		case t.Kind == row.Map:
-			return c.fail.ksqlMap(append(a[0].Parts(), a[1].Parts()...))
+			return c.fail.ksqlMap(packedPairs(a[0].Text + a[1].Text))
 		}
-		return c.fail.bounded(a[0].Text + a[1].Text)
+		return c.fail.concatenated(a[0].Text, a[1].Text)
 	})
 }
 
@@ -141,7 +141,7 @@ func ksqlExtreme(side int) func(*call) Compiled {
 		t := ksqlElement(c.args[0].Type)
 		return c.strict(t, func(a values) (best row.Value) {
 			for _, v := range parts(a[0].Text) {
-				if !best.Set || v.Set && side*row.Compare(t, v, best) > 0 {
+				if c.poll(); !best.Set || v.Set && side*row.Compare(t, v, best) > 0 {
 					best = v
 				}
 			}
@@ -155,7 +155,7 @@ func ksqlSort(c *call) Compiled {
 	return ksqlWithChoice(c, c.args[0].Type, "direction", directions, func(packed string, direction int) row.Value {
 		all := row.FromText(packed).Parts()
 		present := slices.DeleteFunc(all, func(v row.Value) bool { return !v.Set }) // this leaves NULLs at the end of all
-		slices.SortFunc(present, func(u, v row.Value) int { return direction * row.Compare(t, u, v) })
+		slices.SortFunc(present, c.polling(func(u, v row.Value) int { return direction * row.Compare(t, u, v) }))
 		return row.Pack(all...)
 	})
 }
@@ -175,28 +175,31 @@ const ksqlMaxCube = 16
 func ksqlCube(c *call) Set {
 	c.result = c.args[0].Type
 	return c.strictSet(func(args row.Row) func(row.Row) bool {
-		all, next := args[0].Parts(), 0
-		var present []int
-		for i, v := range slices.Backward(all) {
+		present, next := 0, 0
+		for _, v := range parts(args[0].Text) {
 			if v.Set {
-				present = append(present, i)
+				present++
 			}
 		}
-		if len(present) > ksqlMaxCube {
+		if present > ksqlMaxCube {
 			c.fail("the array has more than 16 elements that are not NULL")
 			return noRows
 		}
 		return func(out row.Row) bool {
-			if next == 1<<len(present) {
+			if next == 1<<present {
 				return false
 			}
-			chosen := make(row.Row, len(all))
-			for bit, i := range present {
-				if next>>bit&1 == 1 {
-					chosen[i] = all[i]
+			var packed []byte
+			bit := present
+			for _, v := range parts(args[0].Text) {
+				if v.Set {
+					if bit--; next>>bit&1 == 0 {
+						v = null
+					}
 				}
+				packed = row.AppendPacked(packed, v)
 			}
-			out[0], next = row.Pack(chosen...), next+1
+			out[0], next = row.FromText(string(packed)), next+1
 			return true
 		}
 	})

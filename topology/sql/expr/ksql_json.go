@@ -18,6 +18,9 @@ var ksqlJSONFunctions = []*builtin{
 		})},
 	{names: "TO_JSON_STRING", forms: "(x) → VARCHAR", about: "Any value as JSON, with times in ISO 8601. NULL becomes the text null.",
 		takes: []*class{anything}, scalar: ksqlLax(typeVarchar, func(c *call, a row.Row) row.Value {
+			if !c.printableArguments(a) {
+				return null
+			}
 			return c.fail.bounded(string(row.AppendJSON(nil, c.args[0].Type, a[0])))
 		})},
 	{names: "JSON_ARRAY_CONTAINS", forms: "(json, x) → BOOLEAN", about: "Whether the text is a JSON array with the element x. Never NULL.",
@@ -27,7 +30,7 @@ var ksqlJSONFunctions = []*builtin{
 		takes: []*class{texts}, repeats: true, scalar: ksqlLax(typeVarchar, ksqlJSONConcat)},
 	{names: "JSON_ITEMS", forms: "(json) → ARRAY<VARCHAR>", about: "The elements of an array, each as JSON; NULL for other values.",
 		takes:  []*class{texts},
-		scalar: ksqlOfJSON('[', row.ArrayOf(typeVarchar), func(d ksqlDocument) row.Value { return row.Pack(d.values...) })},
+		scalar: ksqlOfJSON('[', row.ArrayOf(typeVarchar), func(d ksqlDocument) row.Value { return row.FromText(string(d.elements)) })},
 	{names: "JSON_KEYS", forms: "(json) → ARRAY<VARCHAR>", about: "The names of an object's members; NULL for other values.",
 		takes:  []*class{texts},
 		scalar: ksqlOfJSON('{', row.ArrayOf(typeVarchar), func(d ksqlDocument) row.Value { return row.Pack(d.names...) })},
@@ -45,8 +48,9 @@ const ksqlWhyNoJSON = "the text is no JSON"
 
 // ksqlDocument is the top level of a JSON text. Unlike a jsonb, it keeps the order of members and the spelling of numbers.
 type ksqlDocument struct {
-	text          string // without white space
-	names, values row.Row
+	text          string         // without white space
+	elements      []byte         // of an array, packed
+	names, values row.Row        // of an object
 	index         map[string]int // of names
 }
 
@@ -59,7 +63,7 @@ func ksqlParseJSON(text string) (d ksqlDocument, ok bool) {
 	switch p := jsonscan.New(d.text); p.Peek() {
 	case '[':
 		for more := p.Open(']'); more; more = p.More(']') {
-			d.values = append(d.values, row.FromText(p.Value(1)))
+			d.elements = row.AppendPacked(d.elements, row.FromText(p.Value(1)))
 		}
 		return d, !p.Failed()
 	case '{':
@@ -99,7 +103,7 @@ func ksqlJSONContains(c *call, a row.Row) row.Value {
 	d, ok := ksqlParseJSON(a[0].Text)
 	t := c.args[1].Type
 	wanted := string(row.AppendJSON(nil, t, a[1]))
-	return row.FromBool(ok && d.text[0] == '[' && slices.ContainsFunc(d.values, func(element row.Value) bool {
+	isWanted := func(element row.Value) bool {
 		switch {
 		case element.Text[0] == '"' && t.Kind == row.Varchar:
 			return row.FromText(jsonText(element.Text)) == a[1]
@@ -109,7 +113,13 @@ func ksqlJSONContains(c *call, a row.Row) row.Value {
 			return err == nil && unreadable == nil && x == y
 		}
 		return element.Text == wanted
-	}))
+	}
+	for _, element := range parts(string(d.elements)) {
+		if ok && isWanted(element) {
+			return row.FromBool(true)
+		}
+	}
+	return row.FromBool(false)
 }
 
 func ksqlJSONConcat(c *call, a row.Row) row.Value {
@@ -120,6 +130,7 @@ func ksqlJSONConcat(c *call, a row.Row) row.Value {
 	var elements []string
 	onlyObjects := true
 	for _, v := range a {
+		c.poll()
 		d, ok := ksqlParseJSON(v.Text)
 		switch {
 		case !ok:

@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"iter"
 	"strings"
 
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -37,14 +38,25 @@ var ksqlMapFunctions = []*builtin{
 		takes: []*class{texts, texts, texts}, scalar: ksqlStrict(row.MapOf(typeVarchar), ksqlSplitToMap)},
 }
 
-// ksqlMap builds a MAP from alternating keys and values. The last value of a key wins.
-func (fail failure) ksqlMap(flat row.Row) row.Value {
-	entries := make([]row.Entry, len(flat)/2)
-	for i := range entries {
-		if !flat[2*i].Set {
+// ksqlMap builds a MAP from keys and values. The last value of a key wins.
+func (fail failure) ksqlMap(pairs iter.Seq2[row.Value, row.Value]) row.Value {
+	var entries []row.Entry
+	compactAt := 1 << 16 // an entry takes 48 bytes, and a text can repeat a key millions of times
+	for key, v := range pairs {
+		if !key.Set {
 			return fail("a key of the MAP is NULL")
 		}
-		entries[i] = row.Entry{Key: flat[2*i].Text, Value: flat[2*i+1]}
+		if entries = append(entries, row.Entry{Key: key.Text, Value: v}); len(entries) < compactAt {
+			continue
+		}
+		distinct := fail.bounded(row.PackMap(entries).Text)
+		if entries = entries[:0]; !distinct.Set {
+			return null
+		}
+		for key, v := range packedPairs(distinct.Text) {
+			entries = append(entries, row.Entry{Key: key.Text, Value: v})
+		}
+		compactAt = max(compactAt, 2*len(entries))
 	}
 	return fail.bounded(row.PackMap(entries).Text)
 }
@@ -61,12 +73,14 @@ func (c *call) ksqlEntries(element row.Type, of func(entry row.Row) row.Value) C
 
 func ksqlAsMap(c *call) Compiled {
 	return c.strict(row.MapOf(ksqlElement(c.args[1].Type)), func(a values) row.Value {
-		var flat row.Row
-		for _, key := range parts(a[0].Text) {
-			v, rest, _ := row.Next(a[1].Text)
-			flat, a[1].Text = append(flat, key, v), rest
-		}
-		return c.fail.ksqlMap(flat)
+		return c.fail.ksqlMap(func(yield func(key, v row.Value) bool) {
+			for _, key := range parts(a[0].Text) {
+				v, rest, _ := row.Next(a[1].Text)
+				if a[1].Text = rest; !yield(key, v) {
+					return
+				}
+			}
+		})
 	})
 }
 
@@ -74,11 +88,11 @@ func ksqlSplitToMap(fail failure, a values) row.Value {
 	if a[1].Text == "" || a[2].Text == "" || a[1] == a[2] {
 		return null
 	}
-	var flat row.Row
-	for entry := range strings.SplitSeq(a[0].Text, a[1].Text) {
-		if key, value, ok := strings.Cut(entry, a[2].Text); ok {
-			flat = append(flat, row.FromText(key), row.FromText(value))
+	return fail.ksqlMap(func(yield func(key, v row.Value) bool) {
+		for entry := range strings.SplitSeq(a[0].Text, a[1].Text) {
+			if key, value, ok := strings.Cut(entry, a[2].Text); ok && !yield(row.FromText(key), row.FromText(value)) {
+				return
+			}
 		}
-	}
-	return fail.ksqlMap(flat)
+	})
 }

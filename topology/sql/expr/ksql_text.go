@@ -1,7 +1,6 @@
 package expr
 
 import (
-	"regexp"
 	"slices"
 
 	"github.com/google/uuid"
@@ -28,12 +27,12 @@ var ksqlTextFunctions = []*builtin{
 }
 
 func ksqlExtractAll(c *call) Compiled {
-	compiled := c.withRegexp(0, func(re *regexp.Regexp, a values) row.Value {
-		group, most := a[2].Int(), maxRegexpPlaces/(re.NumSubexp()+1)
-		if group < 0 || group > int64(re.NumSubexp()) {
+	compiled := c.withRegexp(0, func(m *matcher, a values) row.Value {
+		group, most := a[2].Int(), maxRegexpPlaces/(m.re.NumSubexp()+1)
+		if group < 0 || group > int64(m.re.NumSubexp()) {
 			return c.fail("the regular expression has no such group")
 		}
-		found := re.FindAllStringSubmatchIndex(a[1].Text, most+1)
+		found := m.findAll(a[1].Text, most+1)
 		if len(found) > most {
 			return c.fail("the regular expression matches too often")
 		}

@@ -3,6 +3,7 @@ package expr
 import (
 	"slices"
 
+	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -30,10 +31,11 @@ type lambdaScope struct {
 }
 
 type lambda struct {
-	body       operand
-	parameters int
-	cost       uint64
-	fail       failure
+	body        operand
+	parameters  int
+	cost        uint64
+	fail        failure
+	interrupted checkpoint.Check
 }
 
 // lambda binds an argument as a lambda with the given types of parameters.
@@ -62,7 +64,8 @@ func (c *call) lambda(argument int, types ...row.Type) (l lambda) {
 	s.slots, s.depth = append(s.slots, row.Column{}), s.depth+1
 	body := c.bind(e.Body)
 	s.slots, s.depth = outer, s.depth-1
-	return lambda{body, len(types), uint64(lambdaCallCost + s.nodes - nodes + (c.constantBytes-constantBytes)/bytesPerCost), c.fail}
+	cost := uint64(lambdaCallCost + s.nodes - nodes + (c.constantBytes-constantBytes)/bytesPerCost)
+	return lambda{body, len(types), cost, c.fail, c.scope.Interrupted}
 }
 
 // enterLambdas makes the binder resolve variables, until leave is called.
@@ -136,6 +139,7 @@ func (l *lambda) each(r row.Row, packed string, skipped int, visit func(extended
 		defer func() { outer.Num = meter.Num }()
 	}
 	for packed != "" {
+		l.interrupted.Poll()
 		for i := skipped; i < len(parameters); i++ {
 			parameters[i], packed, _ = row.Next(packed)
 		}

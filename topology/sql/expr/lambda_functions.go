@@ -85,7 +85,7 @@ func lambdaTransformMap(c *call) Compiled {
 	both.body.Eval = func(r row.Row) row.Value { return row.Pack(key.body.Eval(r), value.body.Eval(r)) }
 	unsorted := c.rebuilt(t, both, func(packed []byte, _ row.Row, entry row.Value) []byte { return append(packed, entry.Text...) })
 	return c.apply(t, operand{unsorted, c.e}, func(v row.Value) row.Value {
-		sorted := c.fail.ksqlMap(v.Parts())
+		sorted := c.fail.ksqlMap(packedPairs(v.Text))
 		if sorted.Set && len(sorted.Text) < len(v.Text) {
 			return c.fail("two entries have the same new key")
 		}

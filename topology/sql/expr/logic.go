@@ -84,7 +84,7 @@ func (b *binder) choice(e *syntax.Case) Compiled {
 	return b.fold(t, func(r row.Row) row.Value {
 		v := x.Eval(r)
 		for i := range matches {
-			if order, known := matches[i].with(v, r); known && order == 0 {
+			if order, known := matches[i].with(b, v, r); known && order == 0 {
 				return results[i].Eval(r)
 			}
 		}
@@ -115,7 +115,7 @@ func nullIf(c *call) Compiled {
 	}
 	return c.fold(x.Type, func(r row.Row) row.Value {
 		v := x.Eval(r)
-		if order, known := m.with(v, r); known && order == 0 {
+		if order, known := m.with(c.binder, v, r); known && order == 0 {
 			return null
 		}
 		return v
@@ -132,7 +132,8 @@ func extreme(side int) func(*call) Compiled {
 		order := pgOrder(t)
 		return c.fold(t, func(r row.Row) (best row.Value) {
 			for i := range c.args {
-				if v := c.args[i].Eval(r); v.Set && (!best.Set || order(v, best) == side) {
+				v := c.args[i].Eval(r)
+				if c.reading(len(v.Text) + len(best.Text)); v.Set && (!best.Set || order(v, best) == side) {
 					best = v
 				}
 			}

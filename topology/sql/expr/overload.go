@@ -95,11 +95,15 @@ func (c *call) lax(f func(*call, row.Row) row.Value) Compiled {
 			args[i] = c.args[i].Eval(r)
 			size += len(args[i].Text)
 		}
+		if size > shortBytes && !c.admits(size) {
+			return null
+		}
 		return f(c, args)
 	}, c.args...)
 }
 
 func (c *call) evalAll(r row.Row) row.Row {
+	c.poll()
 	args := make(row.Row, len(c.args))
 	for i := range args {
 		args[i] = c.args[i].Eval(r)

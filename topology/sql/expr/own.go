@@ -128,6 +128,7 @@ func (b *binder) callOwn(e *syntax.Call, f *Function) Compiled {
 			}
 			in = append(in, v)
 		}
+		c.poll()
 		out, why := f.run(in)
 		if why != "" {
 			return c.fail(why)

@@ -28,24 +28,44 @@ func (b *binder) like(e *syntax.Like) Compiled {
 			return b.refuseAs(codeUndefined, o.e, "LIKE takes VARCHAR, not %s%s", o.Type, castHint(shown(o.e), o.Type, typeVarchar))
 		}
 	}
-	get, ok := prepared(b, pattern, "pattern of LIKE", keptPatterns, func(p string) (func(string) bool, error) {
-		return compileLike(p, e.Escape, e.AnyCase)
+	get, ok := prepared(b, pattern, "pattern of LIKE", keptPatterns, func(p string) (*likePattern, error) {
+		return b.compileLike(p, e.Escape, e.AnyCase)
 	})
 	if !ok {
 		return Compiled{}
 	}
 	fail, bounded := b.failure(e), b.scope.postgres()
 	return b.pair(typeBoolean, x, pattern, func(u, v row.Value) row.Value {
-		matches, ok := get(v.Text)
+		p, ok := get(v.Text)
 		if !ok || bounded && !fail.affords(u.Text, likeSteps(v.Text, e.AnyCase)) {
 			return null
 		}
-		return row.FromBool(matches(u.Text))
+		return row.FromBool(p.matches(u.Text))
 	})
 }
 
+// likePattern has either the pieces between its %, or a regular expression.
+type likePattern struct {
+	pieces []string
+	regexp *matcher
+}
+
+func (p *likePattern) matches(s string) bool {
+	if p.regexp == nil {
+		return hasPieces(s, p.pieces)
+	}
+	return p.regexp.matches(s)
+}
+
+func (p *likePattern) heldBytes() int64 {
+	if p.regexp == nil {
+		return 0
+	}
+	return p.regexp.bytes
+}
+
 // compileLike searches for the pieces between the % directly, unless a _ or case-insensitivity needs a regular expression.
-func compileLike(pattern, escape string, anyCase bool) (func(string) bool, error) {
+func (b *binder) compileLike(pattern, escape string, anyCase bool) (*likePattern, error) {
 	var pieces []string
 	var piece, expression strings.Builder
 	plain, escaped := !anyCase, false
@@ -70,17 +90,17 @@ func compileLike(pattern, escape string, anyCase bool) (func(string) bool, error
 		return nil, errors.New("it ends with its escape character; write that twice")
 	}
 	if pieces = append(pieces, piece.String()); plain {
-		return func(s string) bool { return hasPieces(s, pieces) }, nil
+		return &likePattern{pieces: pieces}, nil
 	}
 	flags := "(?s)"
 	if anyCase {
 		flags = "(?is)"
 	}
-	re, err := compileRegexp(flags + "^" + expression.String() + "$")
+	m, _, err := b.newTester(flags + "^" + expression.String() + "$")
 	if err != nil {
 		return nil, err
 	}
-	return re.MatchString, nil
+	return &likePattern{regexp: m}, nil
 }
 
 func hasPieces(s string, pieces []string) bool {
@@ -96,6 +116,14 @@ func hasPieces(s string, pieces []string) bool {
 }
 
 func compileRegexp(text string) (*regexp.Regexp, error) {
+	if _, err := parseRegexp(text); err != nil {
+		return nil, err
+	}
+	return regexp.Compile(text)
+}
+
+// parseRegexp refuses a pattern whose program would be too large.
+func parseRegexp(text string) (*regexpsyntax.Regexp, error) {
 	tree, err := regexpsyntax.Parse(text, regexpsyntax.Perl)
 	if wrong, ok := errors.AsType[*regexpsyntax.Error](err); ok {
 		return nil, fmt.Errorf("%s at %s; the syntax is RE2's, without look-arounds and back references", wrong.Code, clipped(wrong.Expr))
@@ -103,31 +131,34 @@ func compileRegexp(text string) (*regexp.Regexp, error) {
 	if err == nil && (pattern.StepsOf(tree) > maxRegexpSteps || tree.MaxCap() > maxRegexpGroups) {
 		return nil, fmt.Errorf("it has more than %d steps or %d groups; repeat less", maxRegexpSteps, maxRegexpGroups)
 	}
-	return regexp.Compile(text)
+	return tree, err
 }
 
 // withRegexp builds a function that returns text, and whose argument at is a regular expression.
-func (c *call) withRegexp(at int, f func(*regexp.Regexp, values) row.Value) Compiled {
-	get, ok := prepared(c.binder, c.args[at], "regular expression", keptPatterns, compileRegexp)
+func (c *call) withRegexp(at int, f func(*matcher, values) row.Value) Compiled {
+	get, ok := prepared(c.binder, c.args[at], "regular expression", keptPatterns, func(text string) (*matcher, error) {
+		m, _, err := c.newMatcher(text)
+		return m, err
+	})
 	if !ok {
 		return Compiled{}
 	}
 	return c.strict(typeVarchar, func(a values) row.Value {
-		re, ok := get(a[at].Text)
+		m, ok := get(a[at].Text)
 		if !ok {
 			return null
 		}
-		return f(re, a)
+		return f(m, a)
 	})
 }
 
 func regexpExtract(c *call) Compiled {
-	return c.withRegexp(0, func(re *regexp.Regexp, a values) row.Value {
+	return c.withRegexp(0, func(m *matcher, a values) row.Value {
 		group := a[2].Int()
-		if group < 0 || group > int64(re.NumSubexp()) {
+		if group < 0 || group > int64(m.re.NumSubexp()) {
 			return c.fail("the regular expression has no such group")
 		}
-		places := re.FindStringSubmatchIndex(a[1].Text)
+		places := m.findFrom(a[1].Text, 0)
 		if places == nil || places[2*group] < 0 {
 			return null
 		}
@@ -136,20 +167,20 @@ func regexpExtract(c *call) Compiled {
 }
 
 func regexpReplace(c *call) Compiled {
-	if pattern, by := c.args[1], c.args[2]; pattern.Constant && by.Constant {
+	if pattern, by := c.args[1], c.args[2]; pattern.Constant && by.Constant && len(pattern.Eval(nil).Text) <= maxPatternBytes {
 		if re, err := compileRegexp(pattern.Eval(nil).Text); err == nil && pattern.Eval(nil).Set {
 			if _, ok := parseReplacement(re, by.Eval(nil).Text); !ok {
 				return c.refuse(by.e, `%s names a group that the regular expression lacks; $1 is the first, and \$ a dollar sign`, shown(by.e))
 			}
 		}
 	}
-	return c.withRegexp(1, func(re *regexp.Regexp, a values) row.Value {
-		by, ok := parseReplacement(re, a[2].Text)
+	return c.withRegexp(1, func(m *matcher, a values) row.Value {
+		by, ok := parseReplacement(m.re, a[2].Text)
 		if !ok {
 			return c.fail("the replacement names a group that the regular expression lacks")
 		}
-		s, most := a[0].Text, maxRegexpPlaces/(re.NumSubexp()+len(by))
-		found := re.FindAllStringSubmatchIndex(s, most+1)
+		s, most := a[0].Text, maxRegexpPlaces/(m.re.NumSubexp()+len(by))
+		found := m.findAll(s, most+1)
 		if len(found) > most {
 			return c.fail("the regular expression matches too often")
 		}

@@ -15,7 +15,7 @@ var (
 		if !a[0].Set && !a[1].Set {
 			return null
 		}
-		return c.fail.bounded(a[0].Text + a[1].Text)
+		return c.fail.concatenated(a[0].Text, a[1].Text)
 	})
 	pgArrayAppend = pgLax("anyarray anyelement -> anyarray", func(c *call, a row.Row) row.Value {
 		return c.fail.bounded(a[0].Text + row.Pack(a[1]).Text)
@@ -56,11 +56,11 @@ var pgArrayFunctions = []*builtin{
 		})},
 	{names: "ARRAY_POSITION", forms: "(array, x [, from]) → INT", about: "The first subscript of x, which may be NULL; or else NULL.",
 		overloads: pgArraySearch("anyarray anyelement int? -> int", func(c *call, a row.Row, equal func(row.Value) bool) row.Value {
-			return append(c.subscriptsOf(a, equal), null)[0]
+			return partAt(c.subscriptsOf(a, equal), 0)
 		})},
 	{names: "ARRAY_POSITIONS", forms: "(array, x) → ARRAY<INT>", about: "All subscripts of x, which may be NULL.",
 		overloads: pgArraySearch("anyarray anyelement -> int[]", func(c *call, a row.Row, equal func(row.Value) bool) row.Value {
-			return c.fail.array(c.subscriptsOf(a, equal))
+			return c.fail.bounded(c.subscriptsOf(a, equal))
 		})},
 	{names: "ARRAY_REMOVE", forms: "(array, x) → ARRAY", about: "Removes each x, which may be NULL.",
 		overloads: pgArraySearch("anyarray anyelement -> anyarray", func(_ *call, a row.Row, equal func(row.Value) bool) row.Value {
@@ -191,14 +191,18 @@ func pgArraySearch(signature string, f func(c *call, args row.Row, equal func(ro
 	})
 }
 
-func (c *call) subscriptsOf(args row.Row, equal func(row.Value) bool) (found row.Row) {
+// subscriptsOf returns packed subscripts. It stops when they exceed MaxResultBytes.
+func (c *call) subscriptsOf(args row.Row, equal func(row.Value) bool) string {
+	var found []byte
 	first, _ := pgBounds(c.args[0].Type, null, 1)
 	for i, v := range parts(args[0].Text) {
 		if at := first + int64(i); equal(v) && (len(args) < 3 || at >= args[2].Int()) {
-			found = append(found, row.FromInt(at))
+			if found = row.AppendPacked(found, row.FromInt(at)); len(found) > MaxResultBytes {
+				break
+			}
 		}
 	}
-	return found
+	return string(found)
 }
 
 func pgArrayReplace(c *call, args row.Row, equal func(row.Value) bool) row.Value {
@@ -215,7 +219,7 @@ func pgArrayToString(c *call) Compiled {
 	c.args[0] = c.flatten(c.args[0])
 	output := pgConverter{c.binder, c.fail}.output(*c.args[0].Type.Element)
 	return c.lax(func(c *call, args row.Row) row.Value {
-		if !args[0].Set {
+		if !args[0].Set || !c.fail.printable(&c.args[0].Type, args[0]) {
 			return null
 		}
 		all, ofNull := args[0].Parts(), append(args, null)[2]
@@ -240,7 +244,9 @@ func pgStringToArray(c *call, args row.Row) row.Value {
 		if len(args) == 3 && v == args[2] {
 			v = null
 		}
-		packed = row.AppendPacked(packed, v)
+		if packed = row.AppendPacked(packed, v); len(packed) > MaxResultBytes {
+			return c.fail(whyLarge)
+		}
 	}
 	return c.fail.bounded(string(packed))
 }

@@ -87,6 +87,7 @@ func (b *binder) pgReader(t row.Type) func(row.Value) (row.Value, error) {
 	return func(v row.Value) (row.Value, error) {
 		parsed, err := pgtext.Parse(t, v.Text, b.scope.Zone)
 		if err != nil && byName != nil {
+			b.poll()
 			return byName.Eval(row.Row{v})
 		}
 		return parsed, err
@@ -121,11 +122,21 @@ func (c pgConverter) step(from, to row.Type) (s step, ok bool) {
 		return c.text(from).then(c.limit(to)), true
 	case from.Kind == row.Varchar:
 		read := c.pgReader(to)
-		return func(v row.Value) row.Value { return c.fail.unless(read(v)) }, true
+		return func(v row.Value) row.Value {
+			if len(v.Text) > maxOperandBytes {
+				return c.fail(whyLargeOperand)
+			}
+			return c.fail.unless(read(v))
+		}, true
 	case from.Kind == row.JSON:
 		return c.fromJSON(to)
 	case to.Kind == row.JSON:
-		return func(v row.Value) row.Value { return c.fail.json(pgtext.JSON(from, v, c.scope.Zone)) }, from.Nested()
+		return func(v row.Value) row.Value {
+			if !c.fail.printable(&from, v) {
+				return null
+			}
+			return c.fail.json(pgtext.JSON(from, v, c.scope.Zone))
+		}, from.Nested()
 	case from.Kind == row.Struct && to.Kind == row.Struct:
 		return c.fields(from, to)
 	case from.Nested() && from.Kind == to.Kind:
@@ -176,6 +187,9 @@ func (c pgConverter) output(from row.Type) step {
 		return func(v row.Value) row.Value { return c.fail.unless(name.Eval(row.Row{v})) }
 	}
 	return func(v row.Value) row.Value {
+		if !c.fail.printable(&from, v) {
+			return null
+		}
 		return c.fail.bounded(string(pgtext.Append(make([]byte, 0, 32), from, v, c.scope.Zone)))
 	}
 }

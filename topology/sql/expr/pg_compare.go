@@ -100,8 +100,9 @@ func (b *binder) quantified(e *syntax.Quantified) Compiled {
 		if !all.Set {
 			return null
 		}
-		if index != nil && len(all.Text) >= minIndexedBytes {
-			if found, known := index.find(v, all.Text); known {
+		b.reading(len(v.Text) + len(all.Text))
+		if indexed := index.of(all.Text); indexed != nil {
+			if found, known := indexed.find(index.key.on(v)); known {
 				return row.FromBool(found != e.All)
 			}
 			return null
@@ -144,17 +145,22 @@ func (b *binder) elementTest(e *syntax.Quantified, x, y operand) Compiled {
 	})
 }
 
-const minIndexedBytes = 128
+const (
+	minIndexedBytes = 128
+	indexEntryBytes = 64
+)
 
 // elementIndex hashes the elements of the most recent array, which is usually a parameter or the result of a subquery.
 type elementIndex struct {
 	key, elementKey step
 	recent          atomic.Pointer[indexedArray]
+	memory          *PlanMemory
 }
 
 type indexedArray struct {
 	packed string
 	has    map[row.Value]bool
+	bytes  int64
 }
 
 func (b *binder) newElementIndex(at syntax.Expr, x, element operand) *elementIndex {
@@ -163,19 +169,32 @@ func (b *binder) newElementIndex(at syntax.Expr, x, element operand) *elementInd
 		s, _ := pgConverter{b, b.failure(at)}.step(from, t)
 		return s.then(pgCanonical(t))
 	}
-	return &elementIndex{key: key(x.Type), elementKey: key(element.Type)}
+	return &elementIndex{key: key(x.Type), elementKey: key(element.Type), memory: b.scope.Memory}
 }
 
-func (x *elementIndex) find(v row.Value, packed string) (found, known bool) {
-	array := x.recent.Load()
-	if array == nil || array.packed != packed {
-		array = &indexedArray{packed, map[row.Value]bool{}}
-		for _, element := range parts(packed) {
-			array.has[x.elementKey.on(element)] = true
-		}
-		x.recent.Store(array)
+// of returns nil if an array has to be searched element by element. x may be nil.
+func (x *elementIndex) of(packed string) *indexedArray {
+	if x == nil || len(packed) < minIndexedBytes {
+		return nil
 	}
-	v = x.key.on(v)
-	found = array.has[v]
-	return found, v.Set && (found || !array.has[null])
+	if array := x.recent.Load(); array != nil && array.packed == packed {
+		return array
+	}
+	bytes := int64(len(packed)) + indexEntryBytes*countParts(packed)
+	if !x.memory.reserve(bytes) {
+		return nil
+	}
+	array := &indexedArray{packed, map[row.Value]bool{}, bytes}
+	for _, element := range parts(packed) {
+		array.has[x.elementKey.on(element)] = true
+	}
+	if old := x.recent.Swap(array); old != nil {
+		x.memory.release(old.bytes)
+	}
+	return array
+}
+
+func (a *indexedArray) find(key row.Value) (found, known bool) {
+	found = a.has[key]
+	return found, key.Set && (found || !a.has[null])
 }

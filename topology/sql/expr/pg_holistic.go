@@ -103,6 +103,9 @@ func (c *call) jsonType() row.Type {
 func pgJSONAgg(c *call) accumulator {
 	t := row.ArrayOf(c.args[0].Type)
 	a := c.holistic(func(packed string) row.Value {
+		if PrintedBytes(&t, row.FromText(packed)) > MaxRowBytes {
+			return c.fail(whyLongText)
+		}
 		return c.fail.checkedJSON(pgtext.JSON(t, row.FromText(packed), c.scope.Zone))
 	})
 	a.typ, a.nulls = c.jsonType(), true
@@ -117,6 +120,9 @@ func pgJSONObjectAgg(c *call) accumulator {
 
 // jsonObject builds an object from alternating keys and values, whose types are those of the arguments in rotation.
 func (c *call) jsonObject(all row.Row, checked func(string) row.Value) row.Value {
+	if !c.printableArguments(all) {
+		return null
+	}
 	doc := func(i int) string { return pgtext.JSON(c.args[i%len(c.args)].Type, all[i], c.scope.Zone) }
 	var members []jsonb.Member
 	for i := 0; i+1 < len(all); i += 2 {
@@ -136,7 +142,7 @@ func (c *call) sorted(packed string) (all row.Row) {
 			all = append(all, v)
 		}
 	}
-	if slices.SortFunc(all, pgOrder(c.args[0].Type)); c.e.OrderBy[0].Descending {
+	if slices.SortFunc(all, c.polling(pgOrder(c.args[0].Type))); c.e.OrderBy[0].Descending {
 		slices.Reverse(all)
 	}
 	return all
@@ -177,7 +183,7 @@ func interpolated(c *call, sorted row.Row, fraction float64) row.Value {
 }
 
 func pgMode(c *call) accumulator {
-	order := pgOrder(c.result)
+	order := c.polling(pgOrder(c.result))
 	return c.holistic(func(packed string) (best row.Value) {
 		all, from, longest := c.sorted(packed), 0, 0
 		for i, v := range all {

@@ -27,7 +27,7 @@ var pgJSONOperators = map[string][]overload{
 var pgJSONFunctions = []*builtin{
 	{names: "TO_JSONB TO_JSON ROW_TO_JSON ARRAY_TO_JSON", forms: "(x) → JSON", about: "Any value as JSON.",
 		overloads: pgJSONBuilder("any", func(c *call, args row.Row) row.Value {
-			if !args[0].Set {
+			if !args[0].Set || !c.printableArguments(args) {
 				return null
 			}
 			return c.fail.json(pgtext.JSON(c.args[0].Type, args[0], c.scope.Zone))
@@ -41,6 +41,9 @@ var pgJSONFunctions = []*builtin{
 		})},
 	{names: "JSONB_BUILD_ARRAY JSON_BUILD_ARRAY", forms: "(x, …) → JSON", about: "An array of the arguments, including NULL.",
 		overloads: pgJSONBuilder("any*", func(c *call, args row.Row) row.Value {
+			if !c.printableArguments(args) {
+				return null
+			}
 			elements := make([]string, len(args))
 			for i, v := range args {
 				elements[i] = pgtext.JSON(c.args[i].Type, v, c.scope.Zone)
@@ -107,6 +110,7 @@ func pgJSONPart(signatures string, asText bool, part func(doc string, k row.Kind
 				if !at.Set {
 					return null
 				}
+				c.reading(len(doc))
 				doc = part(doc, c.args[i].Type.Kind, at)
 			}
 			return result(doc)
@@ -207,8 +211,11 @@ func pgJSONSet(c *call, a values) row.Value {
 	}
 	var path []string
 	for _, key := range parts(a[1].Text) {
-		if path = append(path, key.Text); !key.Set {
+		if !key.Set {
 			return c.fail(whyNullPath)
+		}
+		if len(path) <= 2*jsonb.MaxDepth { // no document is that deep, so more keys change nothing
+			path = append(path, key.Text)
 		}
 	}
 	doc, err := jsonb.Set(a[0].Text, path, a[2].Text, create)
@@ -222,7 +229,7 @@ func pgJSONLength(c *call) Compiled {
 	return c.apply(typeInt, c.pgCoerce(c.args[0], pgJSON), func(v row.Value) row.Value {
 		switch {
 		case jsonb.KindOf(v.Text) == jsonb.KindArray:
-			return row.FromInt(int64(len(jsonb.Elements(v.Text))))
+			return row.FromInt(jsonb.Length(v.Text))
 		case c.scope.postgres():
 			return c.fail(whyJSONKind)
 		}
@@ -237,7 +244,12 @@ func pgJSONElements(asText bool) []overload {
 			if jsonb.KindOf(args[0].Text) != jsonb.KindArray {
 				c.fail(whyJSONKind)
 			}
-			return rowsOf(jsonb.Elements(args[0].Text), func(out row.Row, doc string) { out[0] = result(doc) })
+			next := jsonb.ElementCursor(args[0].Text)
+			return func(out row.Row) bool {
+				doc := next()
+				out[0] = result(doc)
+				return doc != ""
+			}
 		}, row.Column{Name: "value", Type: t})
 	})
 }
@@ -255,6 +267,13 @@ func (c *call) jsonMembers(write func(out row.Row, m jsonb.Member), columns ...r
 		if jsonb.KindOf(args[0].Text) != jsonb.KindObject {
 			c.fail(whyJSONKind)
 		}
-		return rowsOf(jsonb.Members(args[0].Text), write)
+		next := jsonb.MemberCursor(args[0].Text)
+		return func(out row.Row) bool {
+			m, ok := next()
+			if ok {
+				write(out, m)
+			}
+			return ok
+		}
 	}, columns...)
 }

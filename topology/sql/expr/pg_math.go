@@ -50,6 +50,7 @@ var pgMathFunctions = []*builtin{
 	{names: "LOG", forms: "([base,] x) → number", about: "The logarithm. The default base is 10 in the dialect postgres, and e in ksql.",
 		takes: []*class{numbers, numbers}, optional: 1, scalar: logarithm,
 		overloads: slices.Concat(pgLog10.overloads, pgStrict("numeric numeric -> numeric", func(c *call, a values) row.Value {
+			c.poll()
 			return c.fail.numericUnless(numberOf(a[0]).Log(numberOf(a[1])))
 		}))},
 	floatFunction("CBRT", "The cube root.", math.Cbrt),
@@ -120,6 +121,7 @@ func exactFunction(name, about string, f func(float64) float64, exact func(numer
 	function.forms = "(x) → number"
 	function.overloads = pgStrict("float8|numeric: T -> T", func(c *call, a values) row.Value {
 		if c.result.Kind == row.Numeric {
+			c.poll()
 			return c.fail.numericUnless(exact(numberOf(a[0])))
 		}
 		x := a[0].Float()
@@ -155,6 +157,7 @@ func logarithm(c *call) Compiled {
 
 var pgPower = pgStrict("float8|numeric: T T -> T", func(c *call, a values) row.Value {
 	if c.result.Kind == row.Numeric {
+		c.poll()
 		return c.fail.numericUnless(numberOf(a[0]).Pow(numberOf(a[1])))
 	}
 	x, y := a[0].Float(), a[1].Float()

@@ -44,7 +44,7 @@ func (b *binder) operator(e *syntax.Binary, x, y operand) Compiled {
 	if e.Op == "||" && (!ok || t.Kind != row.Bytes && t.Kind != row.JSON && !t.Nested()) && pgJoinsAsText(x.known(), y.known()) {
 		fail := b.failure(e)
 		return b.pair(typeVarchar, b.pgCoerce(x, typeVarchar), b.pgCoerce(y, typeVarchar),
-			func(u, v row.Value) row.Value { return fail.bounded(u.Text + v.Text) })
+			func(u, v row.Value) row.Value { return fail.concatenated(u.Text, v.Text) })
 	}
 	return b.pgOverloadedOperator(e, x, y)
 }

@@ -57,15 +57,15 @@ func pgQuoting(ofNull row.Value) []overload {
 }
 
 func pgParseIdentifier(c *call, a values) row.Value {
-	var names row.Row
+	var names []byte
 	for rest, strict := a[0].Text, !a[1].Set || a[1].True(); ; {
 		m := identifierPart.FindStringSubmatch(rest)
 		if m == nil || strict && m[3] == "" && m[0] != rest {
 			return c.fail("the text is no qualified name")
 		}
-		names, rest = append(names, row.FromText(strings.ReplaceAll(m[1], `""`, `"`)+strings.ToLower(m[2]))), rest[len(m[0]):]
-		if m[3] == "" {
-			return c.fail.array(names)
+		names, rest = row.AppendPacked(names, row.FromText(strings.ReplaceAll(m[1], `""`, `"`)+strings.ToLower(m[2]))), rest[len(m[0]):]
+		if c.poll(); m[3] == "" || len(names) > MaxResultBytes {
+			return c.fail.bounded(string(names))
 		}
 	}
 }
@@ -83,6 +83,7 @@ func pgFormat(c *call, args row.Row) row.Value {
 			out = append(out, '%')
 			continue
 		}
+		c.poll()
 		m := formatSpecifier.FindStringSubmatch(rest)
 		if m == nil {
 			return c.fail("the template has a % that is not %s, %I, %L or %%")

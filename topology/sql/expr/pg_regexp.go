@@ -12,7 +12,7 @@ var pgTextOperators = map[string][]overload{
 	"~": pgMatches("", true), "~*": pgMatches("i", true), "!~": pgMatches("", false), "!~*": pgMatches("i", false),
 	"~~": pgLikes(false, true), "~~*": pgLikes(true, true), "!~~": pgLikes(false, false), "!~~*": pgLikes(true, false),
 	"^@": pgStartsWith,
-	"||": pgStrict("bytea bytea -> bytea", func(c *call, a values) row.Value { return c.fail.bounded(a[0].Text + a[1].Text) }),
+	"||": pgStrict("bytea bytea -> bytea", func(c *call, a values) row.Value { return c.fail.concatenated(a[0].Text, a[1].Text) }),
 }
 
 var pgRegexpFunctions = []*builtin{
@@ -48,7 +48,7 @@ var pgRegexpFunctions = []*builtin{
 		})},
 }
 
-// maxMatchSteps bounds the worst case of one match to a few seconds, because it cannot be cancelled.
+// maxMatchSteps bounds the worst case of one match to a few seconds.
 const maxMatchSteps = 1 << 28
 
 var whySlowMatch = reason("54000", "the text is too long for a pattern of this size")
@@ -92,7 +92,7 @@ func (c *call) preparePgRegexp(flagsAt int) (get func(string) (*pgRegexp, bool),
 		if c.name == "REGEXP_SPLIT_TO_ARRAY" && !c.scope.postgres() {
 			pattern = wordBoundaries.Replace(pattern)
 		}
-		return compilePgRegexp(pattern, partAt(both, 0).Text)
+		return c.compilePgRegexp(pattern, partAt(both, 0).Text)
 	})
 }
 
@@ -120,19 +120,19 @@ func pgMatches(flags string, wanted bool) []overload {
 	return pgBuilt("text text text? -> bool", func(c *call) Compiled {
 		c.args = append(c.args, operand{constant(typeVarchar, row.FromText(flags)), c.e})
 		return c.withPgRegexp(2, func(p *pgRegexp, a values) row.Value {
-			return row.FromBool((strings.Contains(a[0].Text, p.literal) && p.re.MatchString(a[0].Text)) == wanted)
+			return row.FromBool((strings.Contains(a[0].Text, p.literal) && p.matches(a[0].Text)) == wanted)
 		})
 	})
 }
 
 func pgLikes(anyCase, wanted bool) []overload {
-	compile := func(pattern string) (func(string) bool, error) { return compileLike(pattern, `\`, anyCase) }
 	return pgBuilt("text text -> bool", func(c *call) Compiled {
-		return withPrepared(c, 1, "pattern of LIKE", compile, func(matches func(string) bool, a values) row.Value {
+		compile := func(pattern string) (*likePattern, error) { return c.compileLike(pattern, `\`, anyCase) }
+		return withPrepared(c, 1, "pattern of LIKE", compile, func(p *likePattern, a values) row.Value {
 			if !c.fail.affords(a[0].Text, likeSteps(a[1].Text, anyCase)) {
 				return null
 			}
-			return row.FromBool(matches(a[0].Text) == wanted)
+			return row.FromBool(p.matches(a[0].Text) == wanted)
 		})
 	})
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	patterns "github.com/millstream-io/millstream/proto/pattern"
 	"github.com/millstream-io/millstream/topology/sql/internal/sqlstate"
 )
 
@@ -18,13 +17,10 @@ var (
 
 // pgRegexp is a regular expression with PostgreSQL's escapes and its preference for the longest match, run by RE2.
 type pgRegexp struct {
-	re *regexp.Regexp
-	// after matches one character and then re. It searches from the middle of a text, where ^ and \y need that character.
-	after *regexp.Regexp
+	*matcher
 	// Each match has the text literal, at most leadBytes after its start. Finding that first skips most of the slow matching.
 	literal   string
 	leadBytes int
-	steps     int
 }
 
 var (
@@ -34,7 +30,7 @@ var (
 	pgFlags      = map[rune]string{'c': "(?-i)", 'i': "(?i)", 'm': "(?m-s)", 'n': "(?m-s)", 's': "(?s-m)", 'q': "", 'g': ""}
 )
 
-func compilePgRegexp(pattern, flags string) (*pgRegexp, error) {
+func (b *binder) compilePgRegexp(pattern, flags string) (*pgRegexp, error) {
 	text := "(?s)"
 	for _, flag := range flags {
 		setting, ok := pgFlags[flag]
@@ -51,19 +47,15 @@ func compilePgRegexp(pattern, flags string) (*pgRegexp, error) {
 		}
 		return `\x{` + escape[2:] + "}"
 	})
-	re, err := compileRegexp(text)
+	m, tree, err := b.newMatcher(text)
 	if err != nil {
 		return nil, err
 	}
-	p := &pgRegexp{re: re}
-	if p.after, err = compileRegexp("(?s:.)(" + text + ")"); err != nil {
-		return nil, err
-	}
-	tree, _ := regexpsyntax.Parse(text, regexpsyntax.Perl) // it has compiled
-	p.steps = int(patterns.StepsOf(tree))
+	p := &pgRegexp{matcher: m}
 	if first := firstQuantifier(tree); first == nil || first.Flags&regexpsyntax.NonGreedy == 0 {
-		p.re.Longest()
-		p.after.Longest()
+		if p.re.Longest(); p.after != nil {
+			p.after.Longest()
+		}
 	}
 	for i := 0; tree.Op == regexpsyntax.OpConcat && i < len(tree.Sub) && p.literal == ""; i++ {
 		if part := tree.Sub[i]; part.Op == regexpsyntax.OpLiteral && part.Flags&regexpsyntax.FoldCase == 0 {
@@ -113,20 +105,7 @@ func (p *pgRegexp) find(s string, from int) []int {
 	for from += max(at-p.leadBytes, 0); from > 0 && from < len(s) && !utf8.RuneStart(s[from]); {
 		from++
 	}
-	if from == 0 {
-		return p.re.FindStringSubmatchIndex(s)
-	}
-	_, size := utf8.DecodeLastRuneInString(s[:from])
-	places := p.after.FindStringSubmatchIndex(s[from-size:])
-	if places == nil {
-		return nil
-	}
-	for i := range places {
-		if places[i] >= 0 {
-			places[i] += from - size
-		}
-	}
-	return places[2:]
+	return p.findFrom(s, from)
 }
 
 // scanner returns a function that gives each match from an offset on, and then nil. Unlike in Go, an empty match may follow

@@ -21,7 +21,7 @@ type Set struct {
 
 // BindSet compiles a call of a set-returning function. Errors are as those of Bind.
 func BindSet(e *syntax.Call, s Scope) (set Set, err error) {
-	b, f := &binder{scope: s}, s.lookUp(e.Name)
+	b, f := newBinder(s), s.lookUp(e.Name)
 	if !f.isSet() {
 		return set, syntax.Codef(codeWrongObject, e.Pos, "%s is no set-returning function", clipped(e.Name.Text))
 	}
@@ -102,10 +102,14 @@ func (c *call) elementsOf(array Compiled) Set {
 func pgExpandArray(c *call) Set {
 	return c.strictSet(func(args row.Row) func(row.Row) bool {
 		var n int64
-		return rowsOf(args[0].Parts(), func(out row.Row, v row.Value) {
-			n++
-			out[0], out[1] = v, row.FromInt(n)
-		})
+		rest := args[0].Text
+		return func(out row.Row) (ok bool) {
+			if out[0], rest, ok = row.Next(rest); ok {
+				n++
+				out[1] = row.FromInt(n)
+			}
+			return ok
+		}
 	}, row.Column{Name: "x", Type: c.result}, row.Column{Name: "n", Type: typeInt})
 }
 
@@ -187,6 +191,7 @@ func seriesArray(c *call) Compiled {
 		if by == 0 || cmp.Compare(0, by) == direction {
 			return c.fail(whyStep)
 		}
+		c.poll()
 		var packed []byte
 		for next, out := integerSeries(a[0].Int(), a[1].Int(), by), make(row.Row, 1); next(out); {
 			if packed = row.AppendPacked(packed, out[0]); int64(len(packed)) > c.resultLimit() {

@@ -34,6 +34,7 @@ func (b *binder) concat(e syntax.Expr, all ...operand) Compiled {
 		joined := room[:0]
 		for i := range all {
 			part := all[i].Eval(r).Text
+			b.reading(len(part))
 			if len(joined)+len(part) > MaxResultBytes {
 				return fail(whyLarge)
 			}
@@ -46,7 +47,12 @@ func (b *binder) concat(e syntax.Expr, all ...operand) Compiled {
 // ofText is a function from one text to another.
 func ofText(f func(string) string) func(*call) Compiled {
 	return func(c *call) Compiled {
-		return c.apply(typeVarchar, c.args[0], func(v row.Value) row.Value { return c.fail.bounded(f(v.Text)) }).Compiled
+		return c.apply(typeVarchar, c.args[0], func(v row.Value) row.Value {
+			if len(v.Text) > maxOperandBytes {
+				return c.fail(whyLargeOperand)
+			}
+			return c.fail.bounded(f(v.Text))
+		}).Compiled
 	}
 }
 
@@ -198,7 +204,7 @@ func maskPart(right, keep bool) func(*call) Compiled {
 func masking(c *call, count operand, given []operand, right, keep bool) Compiled {
 	return c.fold(typeVarchar, func(r row.Row) row.Value {
 		v, n := c.args[0].Eval(r), count.Eval(r)
-		if !v.Set || !n.Set {
+		if !v.Set || !n.Set || !c.admits(len(v.Text)) {
 			return null
 		}
 		if n.Int() < 0 {

@@ -22,7 +22,7 @@ func partsLeft(t *row.Type, budget int) int {
 		return partsLeft(t.Element, budget)
 	}
 	for i := 0; i < len(t.Fields) && budget >= 0; i++ {
-		budget = partsLeft(&t.Fields[i].Type, budget)
+		budget = partsLeft(&t.Fields[i].Type, budget-len(t.Fields[i].Name)/64) // messages and stored plans repeat the name
 	}
 	return budget
 }

@@ -49,7 +49,11 @@ func (b *binder) adopt(x operand, t row.Type) operand {
 	if !x.quoted {
 		return operand{Compiled{Type: t, Eval: x.Eval, Constant: x.Constant}, x.e}
 	}
+	if b.poll(); !b.hold(x.e, 0) {
+		return operand{constant(t, null), x.e}
+	}
 	v, err := b.pgReader(t)(x.Eval(nil))
+	b.hold(x.e, int64(len(v.Text)))
 	if coded, ok := errors.AsType[*syntax.Error](err); ok {
 		b.refuseAs(coded.Code, x.e, "%s", coded.Message)
 	} else if err != nil {

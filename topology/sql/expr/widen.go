@@ -63,7 +63,9 @@ func Assign(c Compiled, to row.Type) (row.Value, error) {
 		if c.origin == nil || !c.origin.rowless {
 			return null, syntax.Errorf(x.e.Position(), "a constant has to stand here, not a column")
 		}
-		x = b.bind(x.e) // once more, to catch failures
+		if x = b.bindRoot(x.e); len(b.errs) > 0 { // once more, to catch failures
+			return null, b.errs[0]
+		}
 	}
 	if (b.pgRules(x) || pgOnly(to) || c.inferred != nil) && pgAssignable(x.known(), to) {
 		if x = b.pgConvert(x.e, x, to); len(b.errs) > 0 {
@@ -90,9 +92,9 @@ func Assign(c Compiled, to row.Type) (row.Value, error) {
 // unbind returns the binder that c was bound with, or one that reports nothing.
 func unbind(c Compiled) (*binder, operand) {
 	if c.origin == nil {
-		return &binder{}, operand{c, syntax.Pos{Line: 1, Column: 1}}
+		return newBinder(Scope{}), operand{c, syntax.Pos{Line: 1, Column: 1}}
 	}
-	return &binder{scope: c.origin.scope}, operand{c, c.origin.e}
+	return newBinder(c.origin.scope), operand{c, c.origin.e}
 }
 
 // widen converts x to a type that Common has given for it.

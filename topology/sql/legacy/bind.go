@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -16,6 +17,7 @@ import (
 type query struct {
 	*syntax.Select
 	env      source.Env
+	tasks    *checkpoint.Tasks
 	revision int // see Options
 	from     from
 	items    []item // with stars expanded: the statement's items, then the key parts that it omits
@@ -25,6 +27,7 @@ type query struct {
 	errs     []error
 	failed   func(syntax.Pos, string)
 	joins    []join
+	memory   *expr.PlanMemory
 	where    *expr.Compiled
 	grouping *grouping // nil: it has no aggregates
 	outputs  []expr.Compiled
@@ -46,7 +49,7 @@ func newQuery(s *syntax.Select, env source.Env, revision int) (*query, error) {
 	if err != nil {
 		return nil, err
 	}
-	q := &query{Select: s, env: env, from: f, revision: revision}
+	q := &query{Select: s, env: env, from: f, revision: revision, tasks: &checkpoint.Tasks{Compiling: env.Interrupted}}
 	for _, in := range f.inputs() {
 		in.revision = revision
 	}
@@ -72,7 +75,7 @@ func (q *query) settle() error {
 }
 
 func (q *query) bind() error {
-	q.errs, q.joins, q.outputs, q.builders = nil, nil, nil, 0
+	q.errs, q.joins, q.outputs, q.builders, q.memory = nil, nil, nil, 0, new(expr.PlanMemory)
 	for i := range q.Joins {
 		q.joins = append(q.joins, q.bindJoin(i))
 	}
@@ -113,7 +116,10 @@ func (q *query) refuse(at syntax.Pos, format string, args ...any) {
 }
 
 func (q *query) scope(resolve func(syntax.Expr) (expr.Compiled, bool, error)) expr.Scope {
-	return expr.Scope{Resolve: resolve, Failed: q.failed, Functions: q.env.Functions, Builds: func() { q.builders++ }}
+	return expr.Scope{
+		Resolve: resolve, Failed: q.failed, Functions: q.env.Functions, Builds: func() { q.builders++ },
+		Interrupted: q.tasks.Check, Memory: q.memory,
+	}
 }
 
 // compile records an error and continues, so that all errors are reported together. The type is then row.Unknown.

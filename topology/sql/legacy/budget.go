@@ -6,6 +6,7 @@ import (
 
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
@@ -17,8 +18,9 @@ var errWideRow = errors.New(expr.WhyOverBudget + "; select fewer or shorter text
 // mayExceed reports whether the query has enough expressions to exceed the budget of a row.
 func (q *query) mayExceed() bool { return q.builders*expr.MaxResultBytes > expr.MaxRowBytes }
 
-// meter gives a row its budget.
+// meter gives a row its budget. Every row of a join passes here, so it also ends an interrupted task.
 func (q *query) meter(r row.Row) row.Row {
+	checkpoint.Check(q.tasks.Check).Poll()
 	if !q.mayExceed() {
 		return r
 	}

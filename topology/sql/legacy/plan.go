@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -60,7 +61,8 @@ type Plan struct {
 }
 
 // Compile plans a *syntax.Create with AS, a *syntax.Insert with a SELECT, or a *syntax.Select. Errors are *syntax.Error, joined.
-func Compile(st syntax.Statement, env source.Env, o Options) (*Plan, error) {
+func Compile(st syntax.Statement, env source.Env, o Options) (_ *Plan, err error) {
+	defer checkpoint.Recover(&err)
 	s, _ := st.(*syntax.Select)
 	switch st := st.(type) {
 	case *syntax.Create:
@@ -99,6 +101,7 @@ func Compile(st syntax.Statement, env source.Env, o Options) (*Plan, error) {
 	for _, in := range q.from.inputs() {
 		plan.Sources = append(plan.Sources, in.Source)
 	}
+	q.tasks.Compiling, plan.Topology.Graph().Interruptible = nil, q.tasks.Run
 	plan.kept = p.kept
 	if plan.kept != nil {
 		plan.kept.keyItems = out.keyItems

@@ -8,6 +8,7 @@ import (
 	records "github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -41,9 +42,11 @@ func CompilePull(s *syntax.Select, env source.Env, keeper *Plan) (_ *Pull, ok bo
 	if keeper == nil || keeper.kept == nil || !keeper.Sink.Table || len(s.Joins) > 0 || s.Emit != syntax.EmitNone || s.PartitionBy != nil {
 		return nil, false, nil
 	}
+	defer checkpoint.Recover(&err)
 	q, err := newQuery(s, env, NewestRevision)
 	if err == nil {
 		err = q.settle()
+		q.tasks.Compiling = nil
 	}
 	if err != nil {
 		return nil, false, err

@@ -53,7 +53,7 @@ func query(c *Catalog, text string) (rows [][]string, err error) {
 		return bind.Relation{}, syntax.Codef("42P01", name.Pos, "no table %s", name.Text)
 	}})
 	if err == nil {
-		plan, err = rewrite.ForBatch(plan, scope.Functions)
+		plan, err = rewrite.ForBatch(plan, scope)
 	}
 	if err != nil {
 		return nil, err

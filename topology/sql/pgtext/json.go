@@ -29,11 +29,13 @@ func JSON(t row.Type, v row.Value, zone *time.Location) string {
 	case row.Timestamp:
 		return jsonb.Quote(string(appendTimestamp(nil, t, v.Int(), zone, true)))
 	case row.Array:
-		var elements []string
-		for _, element := range v.Parts() {
-			elements = append(elements, JSON(*t.Element, element, zone))
+		text := append(make([]byte, 0, 128), '[')
+		for element, rest, ok := row.Next(v.Text); ok; element, rest, ok = row.Next(rest) {
+			if text = append(text, JSON(*t.Element, element, zone)...); rest != "" {
+				text = append(text, ", "...)
+			}
 		}
-		return jsonb.Array(elements)
+		return string(append(text, ']'))
 	case row.Map, row.Struct:
 		var members []jsonb.Member
 		all := v.Parts()

@@ -105,10 +105,7 @@ func appendArray(dst []byte, t row.Type, v row.Value, zone *time.Location) []byt
 		opening, separator, closing = "", " ", ""
 	}
 	dst = append(dst, opening...)
-	for i, element := range v.Parts() {
-		if i > 0 {
-			dst = append(dst, separator...)
-		}
+	for element, rest, ok := row.Next(v.Text); ok; element, rest, ok = row.Next(rest) {
 		from := len(dst)
 		dst = Append(dst, *t.Element, element, zone)
 		switch text := dst[from:]; {
@@ -117,6 +114,9 @@ func appendArray(dst []byte, t row.Type, v row.Value, zone *time.Location) []byt
 		case t.Element.Kind == row.Array && !IsVector(*t.Element):
 		case len(text) == 0 || bytes.ContainsAny(text, `{},"\`+whiteSpace) || bytes.EqualFold(text, []byte("null")):
 			dst = quoteFrom(dst, from, elementEscapes)
+		}
+		if rest != "" {
+			dst = append(dst, separator...)
 		}
 	}
 	return append(dst, closing...)

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/topology/sql/batch/batchtest"
+	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/rewrite"
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -91,14 +92,14 @@ func checkRewrites(r *rand.Rand, text string, dialect syntax.Dialect) error {
 		return fmt.Errorf("bind: %v", err)
 	}
 	original := rel.Explain(bound)
-	plan, err := rewrite.ForBatch(bound, nil)
+	plan, err := rewrite.ForBatch(bound, expr.Scope{})
 	if err == nil {
 		err = sameRows(r, bound, plan)
 	}
 	if err != nil {
 		return fmt.Errorf("ForBatch: %v", err)
 	}
-	if plan, err = rewrite.ForDataflow(bound, nil); err != nil {
+	if plan, err = rewrite.ForDataflow(bound, expr.Scope{}); err != nil {
 		return err
 	}
 	var loaded rel.Plan

@@ -132,6 +132,7 @@ func isInteger(t row.Type) bool { return t.Kind == row.Int || t.Kind == row.BigI
 
 // volatile reports whether e may give two results for one row at one time.
 func (r *rewriter) volatile(e syntax.Expr) bool {
+	r.poll()
 	return some(e, func(e syntax.Expr) bool {
 		switch e := e.(type) {
 		case *rel.Subplan:

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/rewrite"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -34,7 +35,7 @@ func TestPlans(t *testing.T) {
 		case "ksql":
 			dialect = syntax.KSQL
 		}
-		plan, err := prepare(bound(t, text, dialect), nil)
+		plan, err := prepare(bound(t, text, dialect), expr.Scope{})
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = rel.Explain(plan)
@@ -84,7 +85,7 @@ func TestRareQueriesKeepRows(t *testing.T) {
 func TestLargeConditionStaysAboveUnion(t *testing.T) {
 	r := strings.Repeat
 	text := "SELECT * FROM (TABLE s" + r(" UNION ALL TABLE s", 200) + ") q WHERE a IN (1" + r(", 1", 5000) + ")"
-	plan, err := rewrite.ForBatch(bound(t, text, syntax.Postgres), nil)
+	plan, err := rewrite.ForBatch(bound(t, text, syntax.Postgres), expr.Scope{})
 	if err != nil || strings.Count(rel.Explain(plan), "Filter") != 1 {
 		t.Errorf("the condition was copied, or %v", err)
 	}
@@ -103,7 +104,7 @@ func TestPlansStaySmall(t *testing.T) {
 		for range 40 {
 			text = strings.Replace(form, "#", text, 1)
 		}
-		plan, err := rewrite.ForDataflow(bound(t, "SELECT q.a FROM t top, LATERAL ("+text+") q", syntax.Postgres), nil)
+		plan, err := rewrite.ForDataflow(bound(t, "SELECT q.a FROM t top, LATERAL ("+text+") q", syntax.Postgres), expr.Scope{})
 		if err != nil && !hasCode(err, "54001") || err == nil && len(rel.Explain(plan)) > 200_000 {
 			t.Errorf("%s: too large, or %v", form, err)
 		}

@@ -33,9 +33,11 @@ func (r *rewriter) prune(root *rel.Node) *rel.Node {
 	p.list(root)
 	p.need(root, sequence(0, width(root)))
 	for _, n := range slices.Backward(p.order) {
+		p.poll()
 		p.findNeeds(n, p.nodes[n])
 	}
 	for _, n := range p.order {
+		p.poll()
 		p.build(n, p.nodes[n])
 	}
 	return p.exactly(root, sequence(0, width(root)))

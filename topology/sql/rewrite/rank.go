@@ -42,7 +42,7 @@ func (r *rewriter) removeOrder(root *rel.Node) *rel.Node {
 }
 
 func (r *rewriter) withRanks(root *rel.Node) *rel.Node {
-	root = bottomUp(root, func(n *rel.Node) *rel.Node {
+	root = r.bottomUp(root, func(n *rel.Node) *rel.Node {
 		limit, ok := n.Op.(*rel.Limit)
 		if !ok {
 			return n
@@ -58,7 +58,7 @@ func (r *rewriter) withRanks(root *rel.Node) *rel.Node {
 		// The Sort tells a Limit further up about the order.
 		return selected(above(rank, &rel.Sort{OrderBy: order}, rank.Columns), sequence(0, width(n)))
 	})
-	return bottomUp(root, func(n *rel.Node) *rel.Node {
+	return r.bottomUp(root, func(n *rel.Node) *rel.Node {
 		if is[*rel.Sort](n.Op) {
 			return n.Inputs[0]
 		}

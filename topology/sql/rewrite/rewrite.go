@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -16,15 +17,18 @@ const (
 	maxBuilt = 200_000
 )
 
-// ForBatch prepares a plan for the batch evaluator. Subqueries that do not become joins stay, and run row by row.
-func ForBatch(plan *rel.Plan, functions []expr.Function) (*rel.Plan, error) {
-	return newRewriter(plan, functions).run(plan.Root)
+// ForBatch prepares a plan for the batch evaluator. Subqueries that do not become joins stay, and run row by row. Of scope it uses
+// Functions and Interrupted, whose error it passes on.
+func ForBatch(plan *rel.Plan, scope expr.Scope) (_ *rel.Plan, err error) {
+	defer checkpoint.Recover(&err)
+	return newRewriter(plan, scope).run(plan.Root)
 }
 
 // ForDataflow prepares a plan for a continuous query. The result has no Subplan, lateral join or Sort. Its only Limit is at the root
 // of a query with EMIT, which it ends. What cannot be expressed so is refused with a *syntax.Error.
-func ForDataflow(plan *rel.Plan, functions []expr.Function) (*rel.Plan, error) {
-	r := newRewriter(plan, functions)
+func ForDataflow(plan *rel.Plan, scope expr.Scope) (_ *rel.Plan, err error) {
+	defer checkpoint.Recover(&err)
+	r := newRewriter(plan, scope)
 	r.dataflow, r.ksql = true, plan.Dialect != syntax.Postgres
 	return r.run(r.removeOrder(plan.Root))
 }
@@ -40,26 +44,28 @@ type rewriter struct {
 	err           error
 }
 
-func newRewriter(plan *rel.Plan, functions []expr.Function) *rewriter {
-	scope := expr.Scope{Dialect: plan.Dialect, Functions: functions}
+func newRewriter(plan *rel.Plan, scope expr.Scope) *rewriter {
+	scope = expr.Scope{Dialect: plan.Dialect, Functions: scope.Functions, Interrupted: scope.Interrupted}
 	return &rewriter{plan: plan, compiler: rel.Compiler{Scope: scope, Parameters: plan.Parameters}, traits: map[*rel.Node]traits{}}
 }
 
 func (r *rewriter) run(root *rel.Node) (*rel.Plan, error) {
 	root = r.pushFilters(root)
-	if joined := bottomUp(root, r.joinSubqueries); joined != root && r.err == nil {
+	if joined := r.bottomUp(root, r.joinSubqueries); joined != root && r.err == nil {
 		root = r.pushFilters(joined)
 	}
 	if r.err != nil {
 		return nil, r.err
 	}
-	root = bottomUp(root, r.findKeys)
+	root = r.bottomUp(root, r.findKeys)
 	if r.dataflow && !r.ksql {
 		root = r.shareEqualNodes(root)
 	}
 	root = edited(r.prune(root), func(n *rel.Node) { n.Columns = r.plan.Root.Columns })
 	return edited(r.plan, func(p *rel.Plan) { p.Root = root }), nil
 }
+
+func (r *rewriter) poll() { r.compiler.Scope.Interrupted.Poll() }
 
 func (r *rewriter) refuse(at syntax.Pos, what, instead string) {
 	if r.err == nil {
@@ -69,19 +75,20 @@ func (r *rewriter) refuse(at syntax.Pos, what, instead string) {
 
 // afford counts a copy of e, and reports whether it is within maxCopied.
 func (r *rewriter) afford(e syntax.Expr) bool {
-	if r.copied <= maxCopied {
+	if r.poll(); r.copied <= maxCopied {
 		r.copied += size(e)
 	}
 	return r.copied <= maxCopied
 }
 
 // bottomUp converts each node once, after its inputs and subqueries. It returns root itself if nothing changes.
-func bottomUp(root *rel.Node, convert func(*rel.Node) *rel.Node) *rel.Node {
+func (r *rewriter) bottomUp(root *rel.Node, convert func(*rel.Node) *rel.Node) *rel.Node {
 	done := map[*rel.Node]*rel.Node{}
 	var visit func(*rel.Node) *rel.Node
 	visit = func(n *rel.Node) *rel.Node {
 		if done[n] == nil {
 			done[n] = convert(withInputs(mapSubplans(n, visit), mapped(n.Inputs, visit)...))
+			r.poll()
 		}
 		return done[n]
 	}

@@ -14,7 +14,7 @@ import (
 // operators are left alone: they have no state, or may choose between tied rows.
 func (r *rewriter) shareEqualNodes(root *rel.Node) *rel.Node {
 	ids, first := map[*rel.Node]int{}, map[string]*rel.Node{}
-	return bottomUp(root, func(n *rel.Node) *rel.Node {
+	return r.bottomUp(root, func(n *rel.Node) *rel.Node {
 		ids[n] = len(ids)
 		key, err := signature(n, mapped(n.Inputs, func(input *rel.Node) int { return ids[input] }))
 		switch equal := first[key]; {

@@ -3,6 +3,7 @@ package row
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 )
 
 // A packed value is a byte of these flags, then Num as a zigzag varint if it is not 0, then the length and bytes of Text if it is
@@ -84,7 +85,11 @@ func Unpack(dst Row, packed string) (Row, error) {
 
 // Parts returns the elements of an ARRAY, the fields of a STRUCT, or the alternating keys and values of a MAP. NULL has none.
 func (v Value) Parts() Row {
-	parts, _ := Unpack(nil, v.Text) // checksums protect the stored bytes
+	count := 0 // a slice that grows needs twice its size, and a part may take 32 times its packed bytes
+	for _, rest, ok := Next(v.Text); ok; _, rest, ok = Next(rest) {
+		count++
+	}
+	parts, _ := Unpack(slices.Grow(Row(nil), count), v.Text) // checksums protect the stored bytes
 	return parts
 }
 

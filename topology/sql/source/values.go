@@ -8,6 +8,7 @@ import (
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/format"
+	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -21,11 +22,12 @@ type Record struct {
 // Values builds the records of INSERT … VALUES. Columns that the statement does not name are NULL. A format with a schema
 // registry calls the registry, and blocks. Errors are *syntax.Error.
 func Values(i *syntax.Insert, env Env) (into Source, records []Record, err error) {
-	return ValuesIn(i, env, expr.Scope{Functions: env.Functions}, func(Record) error { return nil })
+	return ValuesIn(i, env, expr.Scope{Functions: env.Functions, Interrupted: env.Interrupted}, func(Record) error { return nil })
 }
 
 // ValuesIn is Values with the dialect, the parameters and the functions of a scope. It calls built for each record, and returns its error.
 func ValuesIn(i *syntax.Insert, env Env, scope expr.Scope, built func(Record) error) (into Source, records []Record, err error) {
+	defer checkpoint.Recover(&err)
 	if into, err = env.Source(i.Into); err != nil {
 		return into, nil, err
 	}
@@ -89,7 +91,7 @@ func constants(values []syntax.Expr, places []int, columns []Column, scope expr.
 		return nil, syntax.Errorf(values[0].Position(), "there are %d values for %d columns; name the columns, as in INSERT INTO s (a, b)",
 			len(values), len(places))
 	}
-	r := make(row.Row, len(columns))
+	r, bytes := make(row.Row, len(columns)), int64(0)
 	for n, e := range values {
 		c, err := expr.Bind(e, scope)
 		if err != nil {
@@ -102,6 +104,9 @@ func constants(values []syntax.Expr, places []int, columns []Column, scope expr.
 				code, err = marked[0].Code, errors.New(marked[0].Message)
 			}
 			return nil, syntax.Codef(code, e.Position(), "column %s: %v", syntax.QuoteName(to.Name), err)
+		}
+		if bytes += expr.PrintedBytes(&to.Type, r[places[n]]); bytes > expr.MaxRowBytes {
+			return nil, syntax.Codef("54000", e.Position(), "the row is larger than %d MiB; insert shorter values", expr.MaxRowBytes>>20)
 		}
 	}
 	return r, nil

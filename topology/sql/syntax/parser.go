@@ -2,10 +2,13 @@ package syntax
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
 )
 
 const (
@@ -36,6 +39,16 @@ func Parse(text string) ([]Statement, error) { return newParser(text, "").statem
 // ParseDialect is Parse for the full grammar, in which a query is a *Query. SET dialect switches the dialect for the rest of the text.
 func ParseDialect(text string, dialect Dialect) ([]Statement, error) {
 	return newParser(text, cmp.Or(dialect, KSQL)).statements()
+}
+
+// ParseContext is ParseDialect, and ends with the cause of ctx.
+//
+// Unstable: it is for the engine and its gateways.
+func ParseContext(ctx context.Context, text string, dialect Dialect) (_ []Statement, err error) {
+	defer checkpoint.Recover(&err)
+	p := newParser(text, cmp.Or(dialect, KSQL))
+	p.interrupted = func() error { return context.Cause(ctx) }
+	return p.statements()
 }
 
 func (p *parser) statements() ([]Statement, error) {
@@ -87,6 +100,8 @@ type parser struct {
 	err       error
 	nesting   int
 
+	interrupted checkpoint.Check
+
 	tried    []string // the keywords that tok was compared with: what it may be a misspelling of
 	misspelt *Error   // the error to report instead if last, which was parsed as an alias, is followed by text that does not fit
 	unitEnd  int      // the offset after the newest duration in an expression that was written without INTERVAL
@@ -133,7 +148,7 @@ func (p *parser) advance() token {
 	case ")", "]":
 		p.brackets--
 	}
-	if p.err == nil {
+	if p.interrupted.Poll(); p.err == nil {
 		p.tok = p.lexer.next()
 	}
 	return p.last

@@ -81,14 +81,48 @@ func Field(doc, name string) string {
 
 // Element returns an element, counted from 0 or backwards from -1, or "" if there is none.
 func Element(doc string, at int64) string {
-	all := Elements(doc)
 	if at < 0 {
-		at += int64(len(all))
+		at += Length(doc)
 	}
-	if at < 0 || at >= int64(len(all)) {
-		return ""
+	p := jsonscan.New(doc)
+	for more := p.Peek() == '[' && p.Open(']'); more; more, at = p.More(']'), at-1 {
+		if element := p.Value(0); at == 0 {
+			return element
+		}
 	}
-	return all[at]
+	return ""
+}
+
+// Length returns the number of Elements.
+func Length(doc string) (n int64) {
+	for next := ElementCursor(doc); next() != ""; {
+		n++
+	}
+	return n
+}
+
+// ElementCursor returns a function that gives each of the Elements, and then "".
+func ElementCursor(doc string) func() string {
+	p := jsonscan.New(doc)
+	more := p.Peek() == '[' && p.Open(']')
+	return func() (element string) {
+		if more {
+			element, more = p.Value(0), p.More(']')
+		}
+		return element
+	}
+}
+
+// MemberCursor returns a function that gives each of the Members, and then false.
+func MemberCursor(doc string) func() (Member, bool) {
+	p := jsonscan.New(doc)
+	more := p.Peek() == '{' && p.Open('}')
+	return func() (m Member, ok bool) {
+		if ok = more; ok {
+			m, more = Member{p.Name(), p.Value(0)}, p.More('}')
+		}
+		return m, ok
+	}
 }
 
 // AppendKey appends bytes that sort as doc does in PostgreSQL, and are no prefix of another value's. Keys are stored.

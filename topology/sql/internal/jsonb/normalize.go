@@ -68,11 +68,14 @@ func (n *normalizer) value(depth int) string {
 		}
 		return Object(members)
 	case first == '[':
-		var elements []string
+		text := append(make([]byte, 0, 128), '[')
 		for more := n.Open(']'); more; more = n.More(']') {
-			elements = append(elements, n.value(depth+1))
+			if len(text) > 1 {
+				text = append(text, ", "...)
+			}
+			text = append(text, n.value(depth+1)...)
 		}
-		return Array(elements)
+		return string(append(text, ']'))
 	case first == '"':
 		return Quote(n.checked(n.Text()))
 	case first > '9':

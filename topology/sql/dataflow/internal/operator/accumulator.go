@@ -159,6 +159,7 @@ func (a *Accumulator) collect(t *Task, c *call, values *multiset) row.Value {
 			seen[string(a.key)], count = true, 1
 		}
 		for ; count > 0 && collector.Bytes() <= expr.MaxRowBytes; count-- {
+			t.Interrupted.Poll()
 			collector.Add(args)
 		}
 		return count == 0

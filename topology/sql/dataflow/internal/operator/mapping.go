@@ -21,11 +21,12 @@ func Project(exprs []expr.Compiled, metered bool) Map {
 		if metered {
 			r = expr.Metered(r)
 		}
-		out := make(row.Row, len(exprs))
-		for i := range exprs {
+		out, bytes := make(row.Row, len(exprs)), int64(0)
+		for i := 0; i < len(exprs) && bytes <= expr.MaxRowBytes; i++ {
 			out[i] = exprs[i].Eval(r)
+			bytes += exprs[i].ResultBytes(out[i])
 		}
-		if textBytes(out) > expr.MaxRowBytes || expr.OverBudget(r) {
+		if bytes > expr.MaxRowBytes || expr.OverBudget(r) {
 			return nil, errWideRow
 		}
 		return out, nil
@@ -50,14 +51,16 @@ func Filter(condition expr.Compiled, metered bool) Map {
 }
 
 // Apply implements Operator.
-func (m Map) Apply(t *Task, c Change) {
+func (m Map) Apply(t *Task, c Change) { t.Emit(m.change(t, c)) }
+
+func (m Map) change(t *Task, c Change) Change {
 	if c.Old != nil {
 		c.Old, _ = m(c.Old) // an error was reported when the row was added
 	}
 	if c.New != nil {
 		c.New, t.Rejected = m(c.New)
 	}
-	t.Emit(c)
+	return c
 }
 
 // Rows is the Map as a FlatMap.
@@ -114,7 +117,7 @@ func (m FlatMap) Apply(t *Task, c Change) {
 	if c.New != nil {
 		after, t.Rejected = m(c.New)
 	}
-	emitDifference(t, before, after)
+	emitHeld(t, len(c.Row()), before, after)
 }
 
 // Memo runs a FlatMap that may give another result each time. It stores the results of each row, to retract exactly those.
@@ -148,5 +151,5 @@ func (m *Memo) Apply(t *Task, c Change) {
 		m.group = exactKey(m.group, c.New)
 		m.results.open(t, m.group, 0).add(e, 1)
 	}
-	emitDifference(t, before, after)
+	emitHeld(t, len(c.Row()), before, after)
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
@@ -54,6 +55,10 @@ type Task struct {
 	Late, Unmatched func()           // count a row
 	Timers          Timers           // of a Timed
 	Partition       int32
+	// Interrupted is polled at each read of the store, which every long loop of an operator does.
+	Interrupted checkpoint.Check
+	// Held is shared by the operators of a task: the bytes of the rows that they have built and are emitting.
+	Held *int
 	// EmitsUnchanged keeps updates that change nothing, since ksqlDB emits a result for each input.
 	EmitsUnchanged bool
 	// Expires makes stored values carry NowMs instead of TimeMs.
@@ -90,7 +95,7 @@ func (t *Task) Fail(err error) {
 
 // Get returns a stored value, which is valid until the next use of the store.
 func (t *Task) Get(key []byte) (value []byte, timeMs int64, ok bool) {
-	if t.Err == nil {
+	if t.Interrupted.Poll(); t.Err == nil {
 		value, timeMs, ok, t.Err = t.Store.Get(key)
 	}
 	return value, timeMs, ok
