@@ -112,11 +112,11 @@ func (s *listenerSubject) check(ctx context.Context) (Problem, bool) {
 	return Problem{}, true
 }
 
-// fullProblem judges a listener whose slots are all in use. If one client has most of them, every other client gets a slot at its
-// expense, and that one client must not take the node out of service. But the node's own address may be a proxy's, behind which
+// fullProblem judges a listener whose slots are all in use. While any client has two, a new client gets a slot at its expense, and
+// greedy clients must not take the node out of service. But if the node's own address has most slots, it may be a proxy's, behind which
 // all clients are rejected, as the probe would be.
 func (s *listenerSubject) fullProblem(o listener.Occupancy) Problem {
-	if oneGreedyClient := 2*o.Held > o.Limit && o.Held > 1 && !slices.Contains(s.local, o.Client); oneGreedyClient {
+	if proxied := 2*o.Held > o.Limit && slices.Contains(s.local, o.Client); o.Held > 1 && !proxied {
 		return Problem{}
 	}
 	return Problem{

@@ -151,7 +151,8 @@ func TestSlots(t *testing.T) {
 	}
 	for o, sick := range map[listener.Occupancy]bool{
 		{Limit: 100, Client: "192.0.2.1", Held: 90}: false, {Limit: 100, Client: "User:ada", Held: 100}: false,
-		{Limit: 100, Client: "192.0.2.1", Held: 10}: true,
+		{Limit: 100, Client: "192.0.2.1", Held: 50}: false, {Limit: 100, Client: "127.0.0.1", Held: 50}: false,
+		{Limit: 100, Client: "192.0.2.1", Held: 1}: true,
 	} {
 		if problem := p.subjects[0].subject.(*listenerSubject).fullProblem(o); (problem != Problem{}) != sick {
 			t.Errorf("%+v: %+v", o, problem)
