@@ -7,7 +7,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/backup/service"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/calls"
-	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/gateway/http"
 	"github.com/millstream-io/millstream/cluster/gateway/http/actorapi"
 	"github.com/millstream-io/millstream/cluster/gateway/http/api"
@@ -55,9 +54,7 @@ func (m *Member) mountRoutes(mux *nethttp.ServeMux, who http.Who, port func() br
 		})
 	}
 	restproxy.Mount(x, restproxy.Options{
-		Client: func(who broker.Who, guarded broker.Port, opts ...client.Option) *client.Client {
-			return client.New(m.transportAs(who, guarded), opts...)
-		},
+		Transport: m.transportAs,
 		Registry:  func(who broker.Who) registered.Registry { return m.schemasAs(who, port()) },
 		Languages: m.config.Schemas, Instances: &m.instances, Address: m.config.AdvertisedHTTP,
 	})

@@ -83,7 +83,8 @@ func (k *consumer) read(c *call) (err error) {
 	}
 	k.who, k.committed = c.Who, map[client.TopicPartition]record.Offset{}
 	k.port = newChargedPort(c)
-	k.ownClient = c.p.Client(c.Who, k.port, client.WithClientID(k.id), client.WithCloseTimeout(leaveTimeout), k.isolation)
+	transport := parkingTransport{c.p.Transport(c.Who, k.port), k}
+	k.ownClient = client.New(transport, client.WithClientID(k.id), client.WithCloseTimeout(leaveTimeout), k.isolation)
 	if k.subscribed() {
 		err = k.join(c.Context())
 	} else {

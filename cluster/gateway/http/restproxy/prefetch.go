@@ -47,6 +47,42 @@ func (p *chargedPort) close() {
 	p.fetches.Wait()
 }
 
+// parkingTransport gives a consumer a parkingSubscription.
+type parkingTransport struct {
+	client.Transport
+	k *consumer
+}
+
+// Subscribe implements client.Transport.
+func (t parkingTransport) Subscribe(ctx context.Context, r client.SubscribeRequest) (client.Subscription, error) {
+	s, err := t.Transport.Subscribe(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return &parkingSubscription{Subscription: s, k: t.k}, nil
+}
+
+// parkingSubscription keeps a revocation from a parked consumer until its deadline. Only the client's next poll confirms the last
+// response. A commit before that could lose its records, and without a commit the next owner would get them again.
+type parkingSubscription struct {
+	client.Subscription
+	k    *consumer
+	kept client.GroupEvent
+}
+
+// Receive implements client.Subscription.
+func (s *parkingSubscription) Receive(ctx context.Context) (e client.GroupEvent, err error) {
+	if e, s.kept = s.kept, nil; e == nil {
+		e, err = s.Subscription.Receive(ctx)
+	}
+	if revoked, ok := e.(client.Revoked); ok && s.k.parked && time.Now().Before(revoked.Deadline) {
+		s.kept = e
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	return e, err
+}
+
 // addQueued changes the size of the queue, and its charge.
 func (k *consumer) addQueued(bytes int) {
 	if k.queued += bytes; bytes > 0 {
@@ -73,8 +109,8 @@ func (k *consumer) review(idle time.Duration) {
 
 func (k *consumer) park() error {
 	k.pause()
-	// Only a Poll frees the batches of the previous one. It may also rebalance, but must not commit: the client has not confirmed the last
-	// response.
+	// Only a Poll frees the batches of the previous one. It may find a revocation that is overdue, but must not commit: the client has not
+	// confirmed the last response.
 	ctx, cancel := context.WithTimeout(context.Background(), rebalanceCheckWait)
 	defer cancel()
 	autoCommit := k.autoCommit

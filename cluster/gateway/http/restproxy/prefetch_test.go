@@ -5,6 +5,7 @@ package restproxy_test
 import (
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -35,6 +36,38 @@ func TestIdleInstancesHoldNothing(t *testing.T) {
 			w.want("GET "+in+"/records?max_bytes=1", "", 200, `"offset":2`)
 			<-time.After(time.Minute)
 			w.reads(in, values[5:]...)
+		}
+	})
+}
+
+// Goal: an instance that is parked during a rebalance commits nothing unconfirmed, and causes no duplicates. Method: it takes records of
+// both partitions, and pauses in fake time while another joins; then both read on.
+func TestParkingKeepsTheRevocation(t *testing.T) {
+	inBubble(t, func(w world, _ string, _ func(string) net.Conn) {
+		w.topic("u", 2)
+		w.write("u", 0, "0")
+		w.write("u", 1, "1")
+		slow, other := w.instance("h", "slow", "json", ""), w.instance("h", "other", "json", "")
+		w.want("POST "+slow+"/subscription", `{"topics":["u"]}`, 204)
+		w.want("POST "+other+"/subscription", `{"topics":["u"]}`, 204)
+		w.poll(slow, "")
+		w.poll(slow, "")
+		w.write("u", 0, "2")
+		w.write("u", 1, "3")
+		<-time.After(time.Second)
+		if got := w.poll(slow, ""); len(got) != 2 {
+			w.t.Fatalf("the last response has %v", got)
+		}
+		prefetched := `"` + strings.Repeat("x", 50_000) + `"`
+		w.write("u", 0, prefetched)
+		w.write("u", 1, prefetched)
+		got := w.poll(other, "timeout=40000")
+		w.committed("h", 1, 1)
+		for range 10 {
+			got = slices.Concat(got, w.poll(slow, ""), w.poll(other, ""))
+		}
+		if !slices.Equal(got, []string{prefetched, prefetched}) {
+			w.t.Errorf("they have read %.5q", got)
 		}
 	})
 }

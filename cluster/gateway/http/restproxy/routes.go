@@ -18,8 +18,8 @@ import (
 
 // Options is what the routes need.
 type Options struct {
-	// Client returns a client of a guarded port that acts as who. The proxy closes it.
-	Client func(who broker.Who, guarded broker.Port, opts ...client.Option) *client.Client
+	// Transport returns the transport of a client of a guarded port that acts as who.
+	Transport func(who broker.Who, guarded broker.Port) client.Transport
 	// Registry returns the schema registry with the permissions of who. It is not called without Languages.
 	Registry func(who broker.Who) registered.Registry
 	// Languages are the registry's schema languages. Without any, the formats that need a schema are rejected.
@@ -181,7 +181,8 @@ var described = sync.OnceValue(func() []byte {
 // would fill the partitions' producer state, and a client that repeats its request writes twice anyway.
 func (c *call) client() *client.Client {
 	if c.ownClient == nil {
-		c.ownClient = c.p.Client(c.Who, c.Port, client.WithClientID(c.Who.ClientID), client.WithoutIdempotence(), client.WithCloseTimeout(0),
+		c.ownClient = client.New(c.p.Transport(c.Who, c.Port),
+			client.WithClientID(c.Who.ClientID), client.WithoutIdempotence(), client.WithCloseTimeout(0),
 			client.WithMaxRecordBytes(router.MaxBodyBytes), client.WithMaxBufferedBytes(maxBufferedBytes),
 			client.WithDeliveryTimeout(deliveryTimeout))
 	}
