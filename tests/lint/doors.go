@@ -26,6 +26,7 @@ var doors = map[string][]string{
 	},
 	"cluster/gateway/budget":          {},
 	"cluster/gateway/listener":        {"cluster/caller", "proto/fault"},
+	"cluster/gateway/internal/places": {"proto/fault"},
 	"cluster/gateway/internal/unsent": {"cluster/broker", "cluster/gateway/budget", "proto/record"},
 	"cluster/gateway/http": {
 		"cluster/broker", "cluster/gateway/budget", "cluster/gateway/http/router", "cluster/gateway/listener", "proto/access", "proto/fault",
@@ -33,6 +34,7 @@ var doors = map[string][]string{
 	"cluster/gateway/http/console": {"cluster/broker", "cluster/gateway/http/router", "proto/fault"},
 	"cluster/gateway/http/router": {
 		"cluster/broker", "cluster/gateway/budget", "cluster/gateway/internal/unsent", "cluster/gateway/listener", "proto/access", "proto/fault",
+		"cluster/gateway/internal/places",
 	},
 	"cluster/gateway/kafka": {
 		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/listener",
@@ -86,7 +88,7 @@ var doors = map[string][]string{
 		"proto/record",
 	},
 	"cluster/gateway/grpc": {
-		"cluster/gateway/internal/unsent",
+		"cluster/gateway/internal/unsent", "cluster/gateway/internal/places",
 		"cluster/workerapps/dispatch",          // the stream of a worker
 		"cluster/calls", "topology/actor/call", // calls of virtual actors, which the port authorizes
 		"cluster/app", "cluster/broker", "cluster/client", "cluster/gateway/budget", "cluster/gateway/listener",

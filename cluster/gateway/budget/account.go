@@ -6,7 +6,7 @@ import "time"
 // pool nothing. It is safe for concurrent use. A nil Account has no limit and counts nothing.
 type Account struct {
 	pool *Pool
-	gate *Account // of a restricted account: it holds the same bytes in the pool of all those
+	gate *Account // of a restricted or session account: it holds the same bytes in the pool of all those
 
 	// The pool's lock guards these.
 	client         string
@@ -134,6 +134,9 @@ func (a *Account) try(n int64, take func(*Account, int64) bool) bool {
 	}
 	a.pool.mu.Lock()
 	ok := take(a, n)
+	if !ok {
+		a.pool.failedAt = time.Now()
+	}
 	a.pool.mu.Unlock()
 	if !ok {
 		a.gate.Give(n)
@@ -147,7 +150,10 @@ func (a *Account) takeAtOnce(n int64) bool {
 	switch {
 	case a.regular+a.large+n <= Allowance:
 	case p.isLarge(n):
-		if p.large.waiting > 0 || !p.fitsLarge(n) {
+		if c := p.clients[a.client]; c != nil && (len(c.large.waiters) > 0 || !p.mayTakeLarge(c, n)) {
+			return false
+		}
+		if p.nextLarge() >= 0 || !p.fitsLarge(n) {
 			return false
 		}
 		a.charge(n, true)
@@ -176,12 +182,16 @@ func (a *Account) TryTake(n int64) bool {
 const maxOverdraft = 1 << 20
 
 // Overdraw takes n bytes without waiting, even of a full pool, and reports whether it did. It is for small responses, such as
-// metadata, which large ones must not keep out. It fails if the account would hold more than 1 MiB, or the pool a quarter more than
-// its limit.
+// metadata, which large ones must not keep out. It fails if the account would hold more than 1 MiB, the pool a quarter more than
+// its limit, or the client over three quarters of that.
 func (a *Account) Overdraw(n int64) bool {
 	return a.try(n, func(a *Account, n int64) bool {
 		p, held := a.pool, a.regular+a.large+n
-		fits := held <= maxOverdraft && p.regular.used+p.large.used+n <= p.limit+p.limit/4
+		most := p.limit + p.limit/4
+		fits := held <= maxOverdraft && p.regular.used+p.large.used+n <= most
+		if c := p.clients[a.client]; c != nil {
+			fits = fits && c.regular.held+c.large.held+n <= clientPart(most)
+		}
 		if held > Allowance && !fits {
 			return false
 		}
@@ -213,11 +223,17 @@ func (a *Account) TryTakeSmall(n int64, smallWork bool) bool {
 // Reserve takes up to most bytes without waiting, and returns how many. It is for work that can be made smaller, such as a fetch. It
 // takes half of what is free at most, so that the next caller gets something too.
 func (a *Account) Reserve(most int64) int64 {
-	return a.reserve(most, func(a *Account) int64 { return a.room() / 2 })
+	return a.reserve(most, func(a *Account) int64 {
+		free := a.room() / 2
+		if free < min(most, usefulReserve) {
+			a.pool.failedAt = time.Now()
+		}
+		return free
+	})
 }
 
 // ReserveSpare is Reserve for bytes that only add speed. It takes a quarter of what is free in the first half of the pool, so it never
-// makes the pool contended, and no slow client is cut off for it.
+// makes the pool contended.
 func (a *Account) ReserveSpare(most int64) int64 {
 	return a.reserve(most, func(a *Account) int64 {
 		p := a.pool
@@ -294,11 +310,12 @@ func (a *Account) giveBack(n int64) {
 // room is how many bytes the account's client may still take of the regular lane. It is negative after too much was forced.
 func (a *Account) room() int64 {
 	p := a.pool
-	room, held := p.regularRoom(), int64(0)
+	room := p.regularRoom()
+	own := clientPart(room)
 	if c := p.clients[a.client]; c != nil {
-		held = c.regular.held
+		own = p.regularPart(c, room) - c.regular.held
 	}
-	return min(room-p.regular.used, clientPart(room)-held)
+	return min(room-p.regular.used, own)
 }
 
 // charge adds n bytes to the account, its client and the lane.

@@ -8,7 +8,8 @@
 // A request waits in its socket until its bytes fit. What a running request needs in addition is charged without waiting, because
 // a request that held some bytes and waited for more would block all others. The next request waits instead.
 //
-// Some bytes are freed only when the client goes on sending or reading. A Watch cuts off a client that does not.
+// Some bytes are freed only when the client goes on sending or reading. A Watch cuts off a client that does not. A request that
+// waits for as long as its client likes must end early once its account is Needed.
 //
 // Until then such a client holds memory, so what a connection does before it has shown that it keeps up goes on a restricted account.
 //

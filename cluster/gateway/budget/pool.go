@@ -4,7 +4,8 @@ package budget
 //
 //  1. An account may always hold Allowance bytes, so heartbeats and metadata never wait.
 //  2. Clients that wait take turns, however many connections each has.
-//  3. One client may take three quarters of the room. The rest is free for the next client that comes.
+//  3. One client may take three quarters of the pool, and of each lane. The rest is free for the next client that comes, and a client
+//     that waits for its own bytes holds up nobody. Only a single large take may exceed that: it could never run otherwise.
 //  4. Large takes, above a sixteenth of the pool, have a queue of their own and half of the pool. While one waits or runs, the regular
 //     takes keep the other half. So neither kind starves the other.
 //
@@ -18,6 +19,7 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"time"
 )
 
 // Allowance is what each account may hold without waiting, in bytes.
@@ -27,6 +29,7 @@ const Allowance = 16 << 10
 type Pool struct {
 	limit       int64
 	restricted  *Pool // what restricted accounts hold, which also counts in this pool; nil in that inner pool
+	sessions    *Pool // the same for session accounts
 	newestFirst bool  // see queue.next
 
 	mu             sync.Mutex
@@ -36,6 +39,8 @@ type Pool struct {
 	waited         uint64
 	refused        uint64
 	cutOff         uint64
+	failedAt       time.Time // when a take that cannot wait has last found no room
+	waitingOutside int       // see NoteWait
 }
 
 // lane has the takes of one size class.
@@ -54,6 +59,7 @@ type client struct {
 
 // queue is a client's part of a lane.
 type queue struct {
+	client  *client
 	held    int64
 	waiters []*accountWaiter
 	turn    int // how many of its waiters were admitted
@@ -68,7 +74,8 @@ type accountWaiter struct {
 // NewPool makes a pool of limit bytes.
 func NewPool(limit int64) *Pool {
 	restricted := &Pool{limit: limit / 2, newestFirst: true, clients: map[string]*client{}}
-	return &Pool{limit: limit, restricted: restricted, clients: map[string]*client{}}
+	sessions := &Pool{limit: limit / 4, clients: map[string]*client{}}
+	return &Pool{limit: limit, restricted: restricted, sessions: sessions, clients: map[string]*client{}}
 }
 
 // Limit is the size of the pool in bytes, or 0 for a nil Pool.
@@ -167,7 +174,7 @@ func (p *Pool) client(name string) *client {
 		if c, p.spare = p.spare, nil; c == nil {
 			c = new(client)
 		}
-		*c = client{name: name}
+		*c = client{name: name, regular: queue{client: c}, large: queue{client: c}}
 		p.clients[name] = c
 	}
 	return c
@@ -182,10 +189,33 @@ func (p *Pool) forgetIfIdle(c *client) {
 
 // regularRoom is the limit of the regular lane now.
 func (p *Pool) regularRoom() int64 {
-	if p.large.waiting > 0 {
+	if p.nextLarge() >= 0 {
 		return p.limit - p.limit/2
 	}
 	return p.limit - min(p.large.used, p.limit/2)
+}
+
+// largePart is a client's part of the large lane.
+func (p *Pool) largePart() int64 { return clientPart(p.limit / 2) }
+
+// regularPart is what a client may hold of a regular lane with this room. It leaves room for the client's own next large take.
+func (p *Pool) regularPart(c *client, room int64) int64 {
+	large := c.large.held
+	if len(c.large.waiters) > 0 {
+		large += p.first(&c.large).n
+	}
+	return min(clientPart(room), clientPart(p.limit)-min(large, p.largePart()))
+}
+
+// mayTakeLarge reports whether a large take keeps a client within rule 3.
+func (p *Pool) mayTakeLarge(c *client, n int64) bool {
+	large, part := c.large.held+n, p.largePart()
+	return (c.large.held == 0 || large <= part) && c.regular.held+min(large, part) <= clientPart(p.limit)
+}
+
+// nextLarge returns the index of the large lane's first queue that does not wait for its client's own bytes, or -1.
+func (p *Pool) nextLarge() int {
+	return slices.IndexFunc(p.large.turns, func(q *queue) bool { return p.mayTakeLarge(q.client, p.first(q).n) })
 }
 
 // fitsLarge lets a take above half of the pool in when it is the only large one: it could never run otherwise.
@@ -196,22 +226,23 @@ func (p *Pool) fitsLarge(n int64) bool {
 
 // anyAhead reports whether a regular waiter has its turn before a new take of the client. Those that wait for their own bytes have not.
 func (p *Pool) anyAhead(name string) bool {
-	part := clientPart(p.regularRoom())
+	room := p.regularRoom()
 	if c := p.clients[name]; c != nil && len(c.regular.waiters) > 0 {
 		return true
 	}
-	return slices.ContainsFunc(p.regular.turns, func(q *queue) bool { return q.held+p.first(q).n <= part })
+	return slices.ContainsFunc(p.regular.turns, func(q *queue) bool { return q.held+p.first(q).n <= p.regularPart(q.client, room) })
 }
 
 // serve admits the waiters that fit, one of each client in turn.
 func (p *Pool) serve() {
-	for len(p.large.turns) > 0 && p.fitsLarge(p.first(p.large.turns[0]).n) {
-		p.admit(&p.large, 0)
+	for i := p.nextLarge(); i >= 0 && p.fitsLarge(p.first(p.large.turns[i]).n); i = p.nextLarge() {
+		p.admit(&p.large, i)
 	}
+	room := p.regularRoom()
 	for i := 0; i < len(p.regular.turns); {
-		q, room := p.regular.turns[i], p.regularRoom()
+		q := p.regular.turns[i]
 		switch n := p.first(q).n; {
-		case q.held+n > clientPart(room):
+		case q.held+n > p.regularPart(q.client, room):
 			i++ // it waits for its own bytes, and holds up nobody else
 		case p.regular.used+n > room:
 			return

@@ -179,11 +179,12 @@ func TestWatch(t *testing.T) {
 		cutOffSeconds int // 0: never
 	}{
 		{"frozen", mib, 0, 0, 30},
+		{"frozen, and nobody lacks memory", mib, 60 * mib, 0, 30},
 		{"slow", mib, 0, 1, 0},
-		{"frozen and contended", mib, 60 * mib, 0, 2},
-		{"slow and contended", mib, 60 * mib, 1, 2},
-		{"slow, contended and small", Allowance, 60 * mib, 1, 0},
-		{"moving and contended", mib, 60 * mib, 200 << 10, 0},
+		{"frozen and contended", mib, 64 * mib, 0, 2},
+		{"slow and contended", mib, 64 * mib, 1, 2},
+		{"slow, contended and small", Allowance, 64 * mib, 1, 0},
+		{"moving and contended", mib, 64 * mib, 200 << 10, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p, began, cut := NewPool(64*mib), time.Now(), make(chan int, 2)
@@ -201,6 +202,51 @@ func TestWatch(t *testing.T) {
 			close(cut)
 			if got := <-cut; got != c.cutOffSeconds || len(cut) > 0 {
 				t.Errorf("%s: cut off after %d s, want %d, once", c.name, got, c.cutOffSeconds)
+			}
+		})
+	}
+}
+
+// Goal: both lanes together give one client three quarters, its waiting large take holds up nobody else, and its own regular takes do not
+// starve that. Method: many takes of both kinds, in both orders; then another client comes.
+func TestOneClientInBothLanes(t *testing.T) {
+	for _, sizes := range [][2]int64{{mib, 8 * mib}, {8 * mib, mib}} {
+		synctest.Test(t, func(t *testing.T) {
+			k := newTakers(t, 64*mib)
+			k.start("a", 100, sizes[0])
+			k.start("a", 100, sizes[1])
+			running := k.next()
+			if u := k.pool.Usage(0); u.Used != 48*mib || !k.pool.Account("b").TakeNow(mib) || !k.pool.Account("b").TakeNow(5*mib) {
+				t.Fatalf("%v: another client is kept out: %+v", sizes, u)
+			}
+			for _, a := range running[:8] {
+				a.Release()
+			}
+			if !slices.ContainsFunc(k.next(), func(a *Account) bool { return a.Held() == 8*mib }) {
+				t.Errorf("%v: no large take was served", sizes)
+			}
+		})
+	}
+}
+
+// Goal: memory is needed only while somebody lacks it. Method: each way to lack it, beside a client that holds all that it may.
+func TestNeeded(t *testing.T) {
+	for name, lack := range map[string]func(*Account){
+		"waits":            func(a *Account) { go a.TakeBy(nil, time.Now().Add(time.Second), mib) },
+		"waits outside":    func(a *Account) { time.AfterFunc(time.Second, a.pool.NoteWait()) },
+		"is refused":       func(a *Account) { a.TakeNow(mib) },
+		"reserves nothing": func(a *Account) { a.Reserve(mib) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := NewPool(64 * mib)
+			holder := p.Account("a")
+			holder.Force(p.ClientLimit())
+			before := holder.Needed()
+			lack(p.Account("a"))
+			synctest.Wait()
+			during := holder.Needed()
+			if <-time.After(failureCounts); before || !during || holder.Needed() {
+				t.Errorf("%s: needed before: %t, during: %t, after: %t", name, before, during, holder.Needed())
 			}
 		})
 	}

@@ -36,7 +36,7 @@ func (p *Pool) progress() (regular, large Progress) {
 // waits behind another client's.
 func (p *Pool) waitsForOwnRegular(c *client) bool {
 	n, room := p.first(&c.regular).n, p.regularRoom()
-	fits := c.regular.held+n <= clientPart(room) && p.regular.used+n <= room
+	fits := c.regular.held+n <= p.regularPart(c, room) && p.regular.used+n <= room
 	return !fits && p.regular.used-c.regular.held+n <= room
 }
 
@@ -44,5 +44,5 @@ func (p *Pool) waitsForOwnRegular(c *client) bool {
 func (p *Pool) waitsForOwnLarge(c *client) bool {
 	n := p.first(&c.large).n
 	others := Pool{limit: p.limit, regular: lane{used: p.regular.used - c.regular.held}, large: lane{used: p.large.used - c.large.held}}
-	return !p.fitsLarge(n) && others.fitsLarge(n)
+	return !p.mayTakeLarge(c, n) || !p.fitsLarge(n) && others.fitsLarge(n)
 }

@@ -16,7 +16,7 @@ func TestProgress(t *testing.T) {
 		"greedy":                {func(k *takers) { k.start("a", 100, mib) }, false},
 		"greedy with large":     {func(k *takers) { k.start("a", 5, 20*mib) }, false},
 		"greedy with both":      {func(k *takers) { k.start("a", 100, mib); k.start("a", 5, 20*mib) }, false},
-		"another behind greedy": {func(k *takers) { k.start("a", 2, 20*mib); k.start("b", 1, 5*mib) }, true},
+		"another behind greedy": {func(k *takers) { k.start("a", 2, 20*mib); k.start("b", 1, 5*mib) }, false},
 		"large kept out":        {func(k *takers) { k.start("a", 100, mib); k.start("b", 1, 20*mib) }, true},
 		"forced full":           {func(k *takers) { k.pool.Account("a").Force(64 * mib); k.start("b", 1, mib) }, true},
 		"restricted kept out": {func(k *takers) {

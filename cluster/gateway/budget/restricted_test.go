@@ -74,6 +74,11 @@ func TestOverdraftAndSpareBytes(t *testing.T) {
 	}
 	for p.Account("a").Overdraw(mib) {
 	}
+	if used := p.Usage(0).Used; used > 60*mib || !p.Account("b").TakeNow(mib) {
+		t.Errorf("one client has overdrawn to %d bytes", used)
+	}
+	for p.Account("b").Overdraw(mib) {
+	}
 	if used := p.Usage(0).Used; used <= 79*mib || used > 80*mib {
 		t.Errorf("%d bytes are in use, want a quarter above the limit", used)
 	}
@@ -96,7 +101,7 @@ func TestRemainderOfLargeTake(t *testing.T) {
 func TestWatchOptions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		other, began, cut := NewPool(64*mib).Account("a"), time.Now(), make(chan Stall, 1)
-		other.Force(40 * mib)
+		other.Force(70 * mib)
 		var kernel atomic.Int64
 		w := NewPool(64*mib).Account("a").Watch(StallTimeout, func(s Stall) { cut <- s }).Also(other).Probe(kernel.Load)
 		w.Pause()
@@ -108,7 +113,7 @@ func TestWatchOptions(t *testing.T) {
 			<-time.After(time.Second)
 		}
 		s := <-cut
-		if took := time.Since(began); took < 2*time.Minute || took > 2*time.Minute+2*contendedWindow || !s.Contended || s.Held != 40*mib {
+		if took := time.Since(began); took < 2*time.Minute || took > 2*time.Minute+2*Grace || !s.Contended || s.Held != 70*mib {
 			t.Errorf("cut off after %s: %+v", took, s)
 		}
 	})

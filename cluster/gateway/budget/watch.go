@@ -10,9 +10,8 @@ import (
 const (
 	// StallTimeout is how long a transfer may move nothing.
 	StallTimeout = 30 * time.Second
-	// While the pool is contended, an account that holds more than Allowance must move contendedBytes in each contendedWindow.
-	contendedWindow = 2 * time.Second
-	contendedBytes  = 128 << 10
+	// While an account is Needed, its transfer must move contendedBytes in each Grace.
+	contendedBytes = 128 << 10
 
 	checkInterval = 500 * time.Millisecond
 )
@@ -54,7 +53,7 @@ type Watch struct {
 }
 
 // Watch returns a watch for the account's transfers. It calls cutOff, on a goroutine of its own, when a transfer has moved nothing for
-// timeout, or too little while the pool is contended. cutOff must end the transfer, and should log the Stall.
+// timeout, or too little while the account is Needed. cutOff must end the transfer, and should log the Stall.
 func (a *Account) Watch(timeout time.Duration, cutOff func(Stall)) *Watch {
 	return &Watch{account: a, timeout: timeout, cutOff: cutOff}
 }
@@ -65,7 +64,7 @@ func (w *Watch) Also(accounts ...*Account) *Watch {
 	return w
 }
 
-// WhileAwaited is Also for one account whose pool is often more than half full, and whose work is lost by a cut-off: that of a query. It
+// WhileAwaited is Also for one account whose pool often refuses takes, and whose work is lost by a cut-off: that of a query. It
 // counts as contended only while somebody waits whom its bytes would help.
 func (w *Watch) WhileAwaited(a *Account) *Watch {
 	w.awaited = a
@@ -147,8 +146,7 @@ func (w *Watch) check() {
 // holdings returns what the accounts hold, and whether others need any of it.
 func (w *Watch) holdings() (held int64, contended bool) {
 	for _, a := range append([]*Account{w.account}, w.others...) {
-		n := a.Held()
-		held, contended = held+n, contended || n > Allowance && a.pool.Contended()
+		held, contended = held+a.Held(), contended || a.Needed()
 	}
 	n := w.awaited.Held()
 	return held + n, contended || n > Allowance && w.awaited.isAwaited()
@@ -199,7 +197,7 @@ func (p *progress) observe(now time.Time, phase uint64, moved int64, timeout tim
 	if still := now.Sub(p.last.at); still >= timeout {
 		return Stall{For: still.Round(time.Millisecond)}, true
 	}
-	if slow := now.Sub(p.window.at); contended && slow >= contendedWindow {
+	if slow := now.Sub(p.window.at); contended && slow >= Grace {
 		return Stall{Moved: moved - p.window.moved, For: slow.Round(time.Millisecond), Contended: true}, true
 	}
 	return Stall{}, false

@@ -39,7 +39,7 @@ func (d *door) call(ctx context.Context, req any, info *rpc.UnaryServerInfo, nex
 		if r, ok := req.(*apiv1.ReadRequest); ok {
 			return d.records.read(ctx, r)
 		}
-		return next(ctx, req)
+		return memoryOf(ctx).handle(ctx, req, next)
 	})
 	if err != nil {
 		return nil, err

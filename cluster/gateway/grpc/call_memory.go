@@ -38,12 +38,13 @@ type callMemory struct {
 	regular, restricted *budget.Account // for requests
 	requests            *budget.Account // the one that has the last request
 	request             int64           // charged for the last request
+	waitingSince        time.Time       // see reviewWait; zero until that has seen the request
 	receiving           bool            // the handler waits for the client
 	unwritten           []int64         // what is charged for each response that is not written yet
 	inputEnded          bool
 	finished, ended     bool // the handler has returned; the HTTP/2 stream is closed
 	abortErr            error
-	cancelWait          context.CancelFunc // ends the wait of a unary call for memory
+	cancelWait          context.CancelFunc // ends the wait of a unary call
 	inWatch, outWatch   *budget.Watch      // nil while there is no slow transfer
 	resetTimer          *time.Timer
 }
@@ -60,7 +61,7 @@ func (s *callMemory) open(ctx context.Context, single bool) error {
 	}
 	client, placed := budget.ClientName(user, s.c.address), !isStranger(ctx)
 	if placed {
-		if err := d.places.take(client); err != nil {
+		if err := d.places.Take(client); err != nil {
 			return err
 		}
 	}
@@ -119,6 +120,10 @@ func (s *callMemory) admit(ctx context.Context) (whole bool, err error) {
 	if err != nil || !begun || length > MaxMessageBytes {
 		return true, err // gRPC reports the end of the input, and a request that is too large
 	}
+	if length > preAuthRequestBytes && isStranger(ctx) {
+		return false, fault.New(fault.InvalidRequest, "a request without credentials may have %d bytes, not %d", preAuthRequestBytes, length).
+			WithHint("check the name of the service")
+	}
 	cost := 2*length + requestBytes // it is copied when it is decoded
 	if err := s.takeRequest(ctx, cost); err != nil {
 		return false, err
@@ -134,6 +139,9 @@ func (s *callMemory) admit(ctx context.Context) (whole bool, err error) {
 	s.c.addEarly(s.early() - early)
 	whole = s.hasArrived(s.admitted)
 	s.setReceiving(!whole)
+	if s.mayEndEarly() {
+		s.c.scheduleReview()
+	}
 	return whole, nil
 }
 
@@ -175,14 +183,8 @@ func (s *callMemory) takeRequest(ctx context.Context, cost int64) error {
 	d := s.c.d
 	if s.single && cost > budget.Allowance { // such a call must be able to end its waits when it is refused
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithCancel(ctx)
+		ctx, cancel = s.untilAborted(ctx)
 		defer cancel()
-		s.c.mu.Lock()
-		s.cancelWait = cancel
-		if s.abortErr != nil {
-			cancel()
-		}
-		s.c.mu.Unlock()
 		if d.payUp(ctx, whoOf(ctx), aWrite) != nil { // or it would hold the memory while it is throttled
 			return s.cause(ctx)
 		}
@@ -196,6 +198,17 @@ func (s *callMemory) takeRequest(ctx context.Context, cost int64) error {
 		return s.cause(ctx)
 	}
 	return nil
+}
+
+// untilAborted returns a context that ends when the call is aborted. A call has one at a time.
+func (s *callMemory) untilAborted(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	s.c.mu.Lock()
+	defer s.c.mu.Unlock()
+	if s.cancelWait = cancel; s.abortErr != nil {
+		cancel()
+	}
+	return ctx, cancel
 }
 
 // cause is the reason why a wait with ctx has ended.
@@ -334,6 +347,7 @@ func (s *callMemory) wroteData(piece []byte) {
 	s.outWatch.Moved(len(piece))
 	n := min(s.out.scan(piece, nil), len(s.unwritten))
 	for _, charged := range s.unwritten[:n] {
+		s.waitingSince = time.Time{}
 		if charged > 0 {
 			s.responses.Give(charged)
 		}
@@ -356,6 +370,7 @@ func (s *callMemory) setReceiving(is bool) {
 
 // review begins to watch the transfers that are in progress.
 func (s *callMemory) review() {
+	s.reviewWait()
 	if s.receiving && s.inWatch == nil {
 		s.inWatch = s.requests.Watch(s.c.d.o.StallTimeout, s.cutOffSender)
 		s.inWatch.Begin()
@@ -402,7 +417,7 @@ func (s *callMemory) end() {
 
 func (s *callMemory) releaseRequest() {
 	s.requests.Give(s.request)
-	s.request = 0
+	s.request, s.waitingSince = 0, time.Time{}
 }
 
 func (s *callMemory) releaseIfDone() {
@@ -411,6 +426,6 @@ func (s *callMemory) releaseIfDone() {
 	}
 	s.responses.Close()
 	if s.placed {
-		s.c.d.places.give(s.client)
+		s.c.d.places.Give(s.client)
 	}
 }

@@ -19,7 +19,7 @@ const (
 	defaultFetchWait = 500 * time.Millisecond
 	maxFetchWait     = time.Minute
 	fetchPause       = 100 * time.Millisecond // before a partition is tried again that could not be read
-	// keepWithoutCredit is how long fetched batches wait for the credit to send their records.
+	// keepWithoutCredit is how long fetched batches wait for the credit to send all their records.
 	keepWithoutCredit = time.Second
 )
 
@@ -51,6 +51,7 @@ type fetchStream struct {
 	pending  []*opening  // batches that are sent record by record
 	retry    *time.Timer // set while a partition pauses
 	starved  *time.Timer // set while pending waits for credit
+	starving bool        // starved is set
 	incoming []news
 }
 

@@ -182,16 +182,25 @@ func (f *fetchStream) flush() error {
 			w.opener.close()
 			w.sent.done()
 		}
+	}
+	switch starving := len(f.pending) > 0; {
+	case starving == f.starving: // credit for a part of the records earns no more time
+	case starving:
+		f.starving = true
+		f.starved.Reset(keepWithoutCredit)
+	default:
+		f.starving = false
 		f.starved.Stop()
-		if len(f.pending) > 0 && f.credit <= 0 {
-			f.starved.Reset(keepWithoutCredit)
-		}
 	}
 	return nil
 }
 
 // dropPending releases the batches whose records wait for credit. They are fetched again once there is some.
 func (f *fetchStream) dropPending() {
+	if len(f.pending) > 1 { // or the partitions after the first might be dropped every time
+		f.pending[0].part.fed = true
+		f.rotate()
+	}
 	for _, w := range f.pending {
 		w.opener.close()
 		w.sent.done()

@@ -20,6 +20,8 @@ const (
 	preAuthBytes  = 64 << 10 // four times the largest headers of a call
 	preAuthCalls  = 16
 	preAuthChecks = 2 // concurrent calls of the health service
+
+	preAuthRequestBytes = 1 << 10 // of such a call, which is charged for the length that it announces
 )
 
 // firstOfTLS is the first byte of every TLS handshake.

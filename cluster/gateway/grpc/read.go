@@ -74,6 +74,9 @@ func (s *records) fetchOnce(ctx context.Context, reader *reader, f broker.Fetch)
 		cancel()
 		(<-answer).Release() // it comes at once now
 		return got, ctx.Err()
+	case <-memoryOf(ctx).aborted: // see waiting.go
+		cancel()
+		got = <-answer
 	case <-s.d.draining:
 		cancel()
 		got = <-answer

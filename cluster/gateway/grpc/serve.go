@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/reflection"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/internal/places"
 	"github.com/millstream-io/millstream/cluster/gateway/internal/unsent"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
@@ -40,7 +41,7 @@ type door struct {
 
 	responses      *unsent.Share
 	early, buffers portion // of Options.Requests
-	places         places
+	places         *places.Counter
 	cutOffs        *listener.CutOffLog
 
 	life      context.Context // ends with draining
@@ -60,7 +61,7 @@ func Serve(ctx context.Context, l net.Listener, p broker.Port, o Options) error 
 	d.records = &records{d: d}
 	d.responses, d.cutOffs = unsent.NewShare(d.o.Responses), listener.NewCutOffLog(d.o.Logger, "grpc")
 	d.early.limit, d.buffers.limit = d.o.Requests.Limit()/16*3, d.o.Requests.Limit()/16
-	d.places.limit, d.places.byClient = d.o.MaxStreams, map[string]int{}
+	d.places = places.New(d.o.MaxStreams)
 	s, alive := d.server()
 	drained := make(chan struct{})
 	unhook := context.AfterFunc(ctx, func() {

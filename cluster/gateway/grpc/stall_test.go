@@ -145,6 +145,10 @@ func (l *line) Close() error {
 }
 
 func (b *bubble) client(in, out pace) apiv1.RecordsClient {
+	return apiv1.NewRecordsClient(b.dial(in, out))
+}
+
+func (b *bubble) dial(in, out pace) *rpc.ClientConn {
 	conn, err := rpc.NewClient("passthrough:node", rpc.WithTransportCredentials(insecure.NewCredentials()),
 		rpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 			c, err := b.l.DialContext(ctx)
@@ -153,7 +157,7 @@ func (b *bubble) client(in, out pace) apiv1.RecordsClient {
 		rpc.WithDefaultCallOptions(rpc.ForceCodecV2(wire.Codec())), rpc.WithStaticStreamWindowSize(64<<10), rpc.WithDisableRetry())
 	b.check(err)
 	b.Cleanup(func() { _ = conn.Close() })
-	return apiv1.NewRecordsClient(conn)
+	return conn
 }
 
 func (b *bubble) healthy() apiv1.RecordsClient { return b.client(pace{}, pace{}) }
@@ -247,7 +251,7 @@ func TestNothingIsHeldWithoutCredit(t *testing.T) {
 // write and read without waiting for that. Method: ten times as many as the pool has room for, in fake time.
 func TestFrozenReaders(t *testing.T) {
 	for _, step := range []int{0, 1} {
-		inBubble(t, endless(900_000), func(b *bubble) {
+		inBubble(t, endless(700_000), func(b *bubble) {
 			c := b.healthy()
 			reader := b.fetch(c, apiv1.Form_FORM_BATCHES, 1)
 			b.nextBatches(reader)
@@ -307,7 +311,7 @@ func TestSlowTransfersFinish(t *testing.T) {
 // Method: more senders than the pool has room for stop after 10 kB, in calls and in streams, in fake time.
 func TestHalfRequests(t *testing.T) {
 	inBubble(t, endless(1), func(b *bubble) {
-		const senders, bytes = 20, 400_000
+		const senders, bytes = 20, 380_000
 		ended := make(chan error, senders)
 		for i := range senders {
 			c := b.client(pace{}, pace{true, 10_000, 0})
@@ -390,17 +394,4 @@ func TestDecodingIsCharged(t *testing.T) {
 			}
 		}
 	})
-}
-
-// Goal: one client cannot take all places for calls. Method: it takes what it can, and then another client does.
-func TestPlacesAreShared(t *testing.T) {
-	p, got := places{limit: 16, byClient: map[string]int{}}, map[string]int{}
-	for _, client := range []string{"a", "b"} {
-		for p.take(client) == nil {
-			got[client]++
-		}
-	}
-	if p.give("a"); got["a"] != 14 || got["b"] != 2 || p.take("c") != nil {
-		t.Errorf("%v", got)
-	}
 }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	nethttp "net/http"
+	"net/http/httptest"
 	"strconv"
 	"strings"
 	"sync"
@@ -19,7 +20,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 )
 
-const poolBytes = 16 << 20
+const poolBytes, recordBytes = 16 << 20, 1 << 20
 
 // bubble is a gateway in fake time, with routes that send and take any number of bytes. All its clients have one address.
 type bubble struct {
@@ -62,6 +63,19 @@ var sizedRoutes = map[string]router.Route{
 		}
 		<-c.Context().Done()
 		return err
+	},
+	"POST /records": func(c *router.Call) error { // each is acknowledged after a minute
+		out, err := c.Duplex(router.JSONType)
+		if err != nil {
+			return err
+		}
+		for n := 0; ; n++ {
+			if _, err := io.CopyN(io.Discard, c.Records(), recordBytes); err != nil {
+				return out.Add("", strconv.Itoa(n)+" records, "+err.Error())
+			}
+			c.Submit(recordBytes)
+			time.AfterFunc(time.Minute, func() { c.Release(recordBytes) })
+		}
 	},
 	"POST /text": func(c *router.Call) error {
 		if _, err := c.Bytes(); err != nil {
@@ -238,6 +252,55 @@ func TestHalfBodies(t *testing.T) {
 			if status := <-statuses; status == 204 {
 				b.Errorf("half a body has succeeded")
 			}
+		}
+	})
+}
+
+// Goal: a streamed body waits for its own acknowledgements, and their delay is no stall. Method: twice as many records as fit, and a pause
+// with some in flight; a pause inside a record is the control.
+func TestStreamedRecordsWaitForTheNode(t *testing.T) {
+	inBubbles(t, func(b *bubble) {
+		for size, want := range map[int]string{7 * recordBytes: "7 records, EOF", recordBytes / 2: "has not arrived"} {
+			body, sender := io.Pipe()
+			go func() {
+				_, err := io.Copy(sender, zeros(size))
+				<-time.After(2 * budget.StallTimeout)
+				sender.CloseWithError(err)
+			}()
+			a, err := b.client().Post("http://localhost/records", router.JSONType, body)
+			if err != nil {
+				b.Fatal(err)
+			}
+			if got, err := io.ReadAll(a.Body); !strings.Contains(string(got), want) {
+				b.Errorf("%q, %v; want %s", got, err, want)
+			}
+			_ = a.Body.Close()
+		}
+	})
+}
+
+// Goal: one client of HTTP/2 keeps out neither other clients nor health checks. Method: requests that stay open, until they are refused.
+func TestMultiplexedRequestsAreShared(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		running := make(chan struct{}, 100)
+		handler := router.NewMeter(router.Limits{Multiplexed: 16}).Wrap(nethttp.HandlerFunc(func(nethttp.ResponseWriter, *nethttp.Request) {
+			running <- struct{}{}
+			<-t.Context().Done()
+		}))
+		admitted := func(remote, path string, requests int) int {
+			before := len(running)
+			for range requests {
+				r := httptest.NewRequest(nethttp.MethodGet, path, nil)
+				r.ProtoMajor, r.RemoteAddr = 2, remote
+				go handler.ServeHTTP(httptest.NewRecorder(), r)
+			}
+			synctest.Wait()
+			return len(running) - before
+		}
+		const one, other = "192.0.2.1:1", "192.0.2.2:1"
+		got := [...]int{admitted(one, "/", 20), admitted(other, "/", 20), admitted(one, "/healthz", 1), admitted(one, "/readyz", 1)}
+		if got != [...]int{14, 2, 1, 1} {
+			t.Errorf("admitted: %v", got)
 		}
 	})
 }

@@ -64,7 +64,7 @@ func (c *conn) fetch(k *call, body []byte) error {
 	}
 	committed := req.IsolationLevel == readCommitted
 	f := broker.Fetch{
-		Who: k.who, MinBytes: int(req.MinBytes), MaxBytes: c.fetchLimit(req.MaxBytes), Deadline: c.after(k.pollWaitMs(req.MaxWaitMillis)),
+		Who: k.who, MinBytes: int(req.MinBytes), MaxBytes: c.fetchLimit(req.MaxBytes), Deadline: c.after(req.MaxWaitMillis),
 		ReadCommitted: committed, ListAborted: committed, Partitions: partitions, Borrow: true,
 		Rack: req.Rack, Listener: c.s.o.Listener,
 	}
@@ -153,6 +153,7 @@ func (fc *fetchCall) ask(f broker.Fetch, s *fetchSession, done func(broker.Fetch
 		fc.ask(again, s, done)
 	})
 	return func() {
+		s.restClosed.Store(true)
 		f.Rest.Close() // for those that were asked later
 		first()
 	}

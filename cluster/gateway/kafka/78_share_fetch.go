@@ -92,7 +92,7 @@ func (fc *shareFetchCall) fetch(c *conn, s *shareSession, req *kmsg.ShareFetchRe
 	}
 	fc.requested = s.partitions()
 	k.force(len(fc.requested) * elementBytes)
-	wait := time.Duration(max(k.pollWaitMs(req.MaxWaitMillis), 0)) * time.Millisecond
+	wait := time.Duration(max(req.MaxWaitMillis, 0)) * time.Millisecond
 	if memory.held > 0 { // another member may have taken the records for which this is held
 		wait = min(wait, fetchMemoryWait)
 	}

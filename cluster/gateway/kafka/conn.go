@@ -303,6 +303,17 @@ func (c *conn) unwatch(k *call) {
 	delete(c.waits, k)
 }
 
+// endWait makes k respond now, if it is a long poll.
+func (c *conn) endWait(k *call) {
+	c.mu.Lock()
+	cancel := c.waits[k]
+	delete(c.waits, k)
+	c.mu.Unlock()
+	if cancel != nil {
+		cancel()
+	}
+}
+
 func (c *conn) takeWaits() (cancels []func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

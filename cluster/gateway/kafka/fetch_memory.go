@@ -24,8 +24,6 @@ const (
 	fetchFloorBytes = 256 << 10
 	// fetchMemoryWait bounds step 2. It is a little longer than a stalled client can keep memory that others need.
 	fetchMemoryWait = 3 * time.Second
-	// maxWidePollWait bounds a long poll whose partitions take more than budget.Allowance, since others may be waiting for that.
-	maxWidePollWait = 10 * time.Second
 	// inTransitBytes is how much may be unacknowledged in the socket of a consumer that keeps up: the responses to its other requests.
 	inTransitBytes = 8 << 10
 )
@@ -110,14 +108,6 @@ func (m *fetchMemory) settle(n int) {
 	if m.k.meter != nil {
 		m.k.meter.use.Fetched = n
 	}
-}
-
-// pollWaitMs returns how long a fetch that asks for a wait of ms may wait for records.
-func (k *call) pollWaitMs(ms int32) int32 {
-	if k.reserved() > budget.Allowance {
-		return min(ms, int32(maxWidePollWait/time.Millisecond))
-	}
-	return ms
 }
 
 // fetchLimit returns the most that a response to a fetch of maxBytes may have.

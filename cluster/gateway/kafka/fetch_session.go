@@ -45,6 +45,7 @@ type fetchSession struct {
 	partitions []sessionPartition
 	active     []int        // indexes of the active partitions, in fetch order
 	rest       *broker.Rest // the idle partitions; nil: all are active
+	restClosed atomic.Bool  // a long poll was ended early; no fetch would wait with that rest again
 }
 
 type partitionKey struct {
@@ -111,7 +112,8 @@ func (c *conn) keep(n int64) bool {
 	c.session.bytes += n
 	c.accounts[forSessions].Force(n)
 	all := c.s.sessionBytes.Add(n)
-	return n <= 0 || all <= c.s.o.SessionBytes && c.session.bytes <= c.s.o.SessionBytes/sessionShare
+	return n <= 0 || all <= c.s.o.SessionBytes && c.session.bytes <= c.s.o.SessionBytes/sessionShare &&
+		c.accounts[forSessions].SessionRoom() >= c.s.o.Responses.Limit()/shareReservePart
 }
 
 // endSession closes the session, if there is one. A request in flight still gets its response.
@@ -159,9 +161,7 @@ func (s *fetchSession) forget(topics []kmsg.FetchRequestForgottenTopic) (cost in
 		return 0
 	}
 	if s.rest != nil { // parked partitions are tagged with indexes that are about to change
-		for i := range s.partitions {
-			s.wake(i)
-		}
+		s.wakeAll()
 	}
 	index, kept := make(map[partitionKey]int, len(s.index)), make([]sessionPartition, 0, len(s.index))
 	active := make([]int, 0, len(s.index))
@@ -183,9 +183,19 @@ func (s *fetchSession) wake(i int) {
 	}
 }
 
+func (s *fetchSession) wakeAll() {
+	for i := range s.partitions {
+		s.wake(i)
+	}
+}
+
 // take marks the session busy until the response is built, and returns its set of idle partitions.
 func (s *fetchSession) take() *broker.Rest {
 	s.busy.Store(true)
+	if s.restClosed.Swap(false) {
+		s.wakeAll()
+		s.rest = nil
+	}
 	if s.rest == nil && len(s.partitions) >= minPartitionsToPark {
 		s.rest = &broker.Rest{}
 	}

@@ -59,7 +59,7 @@ func (c *conn) openAccounts() {
 	o, name := &c.s.o, budget.ClientName("", c.login.origin.Network())
 	c.accounts = [accountCount]*budget.Account{
 		forRecords: o.Requests.Account(name), forRequests: o.Requests.Restricted(name),
-		forResponses: o.Responses.Account(name), forRestrictedResponse: o.Responses.Restricted(name), forSessions: o.Responses.Account(name),
+		forResponses: o.Responses.Account(name), forRestrictedResponse: o.Responses.Restricted(name), forSessions: o.Responses.Session(name),
 	}
 	a := &c.accounts
 	stalled := func(what string) func(budget.Stall) {
@@ -73,6 +73,12 @@ func (c *conn) openAccounts() {
 		c.reading.Probe(c.socket.Received)
 	}
 	c.reading.Pause()
+}
+
+// holdsNeededMemory reports whether others need memory that the connection frees by responding.
+func (c *conn) holdsNeededMemory() bool {
+	a := &c.accounts
+	return a[forRequests].Needed() || a[forResponses].Needed() || a[forRestrictedResponse].Needed()
 }
 
 // cutOff ends the connection at once, and logs who its client is.

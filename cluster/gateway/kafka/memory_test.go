@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"crypto/tls"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"log/slog"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/proto/record"
@@ -323,6 +325,7 @@ func TestSlowClients(t *testing.T) {
 				other := pool.Account("other")
 				other.Force(shareBytes / 2)
 				defer other.Release()
+				defer pool.NoteWait()()
 			}
 			if u := n.responses.Usage(2); u.Holders[1].Client != "User:ann" {
 				n.t.Errorf("the holders are %+v", u.Holders)
@@ -347,23 +350,80 @@ func TestRequestThatCannotFit(t *testing.T) {
 	}
 }
 
-// Goal: fetch sessions count in the share of responses, and take a quarter of it at most. Method: many sessions of 1,000 partitions.
+// wideFetch begins a session of 1,000 partitions.
+func (n *smallNode) wideFetch() *kmsg.FetchRequest {
+	n.port.topic("wide", 1000)
+	req := fetchRequest(12, "wide", record.TopicID{}, 0)
+	req.SessionEpoch = epochBegin
+	for t := &req.Topics[0]; len(t.Partitions) < 1000; {
+		p := t.Partitions[0]
+		p.Partition = int32(len(t.Partitions))
+		t.Partitions = append(t.Partitions, p)
+	}
+	return req
+}
+
+// Goal: the sessions of all listeners take a quarter of the share of responses at most, one client leaves room for others, and fetch
+// sessions leave room for share sessions. Method: many of both kinds with 1,000 partitions, at two listeners.
 func TestSessionsCountInTheShare(t *testing.T) {
 	withSmallNode(t, listener.Security{}, func(n *smallNode) {
-		n.port.topic("wide", 1000)
-		req := fetchRequest(12, "wide", record.TopicID{}, 0)
-		req.SessionEpoch = epochBegin
-		for t := &req.Topics[0]; len(t.Partitions) < 1000; {
-			p := t.Partitions[0]
-			p.Partition = int32(len(t.Partitions))
-			t.Partitions = append(t.Partitions, p)
+		second, stop := servePipes(n.t, n.port, n.options())
+		defer stop()
+		share := &kmsg.ShareFetchRequest{Version: 1, GroupID: new("g"), MemberID: new("m"), Topics: make([]kmsg.ShareFetchRequestTopic, 1)}
+		for p := range int32(1000) {
+			share.Topics[0].Partitions = append(share.Topics[0].Partitions, kmsg.ShareFetchRequestTopicPartition{Partition: p})
 		}
-		for range 30 {
-			n.dial().ask(req)
-		}
-		synctest.Wait()
-		if used := n.responses.Usage(0).Used; used > shareBytes/4 || used < shareBytes/5 {
-			n.t.Errorf("sessions hold %d bytes", used)
+		before := int64(0)
+		for _, req := range []kmsg.Request{n.wideFetch(), share} {
+			for range 15 {
+				n.dial().ask(req)
+				second().ask(req)
+			}
+			synctest.Wait()
+			if n.Used() < before+mib || n.Used() > shareBytes/4 || n.responses.Session("other").SessionRoom() < shareBytes/16 {
+				n.t.Errorf("sessions hold %d bytes after api key %d", n.Used(), req.Key())
+			}
+			before = n.Used()
 		}
 	})
+}
+
+// Goal: a request that waits keeps its memory, and that of the requests after it, only until others need it. Method: waits of an hour,
+// with listings after them or with padding; a minute in which nobody lacks memory is the control.
+func TestLongWaitsEndEarly(t *testing.T) {
+	poll, join := greedyFetch(0), joinRequest(3, "g", "")
+	poll.MaxWaitMillis, join.RebalanceTimeoutMillis, join.SessionTimeoutMillis = 3_600_000, 3_600_000, 600_000
+	listings, padded := framesOf(3, &kmsg.ListGroupsRequest{}), append(framesOf(1, poll), make([]byte, mib)...)
+	binary.BigEndian.PutUint32(padded, uint32(len(padded)-4))
+	for name, sent := range map[string][]byte{
+		"fetches": slices.Concat(framesOf(50, poll), listings), "join": slices.Concat(framesOf(1, join), listings), "padding": padded,
+	} {
+		withSmallNode(t, listener.Security{}, func(n *smallNode) {
+			n.dial().ask(join) // the next member waits for this one to join again
+			r := n.dial()
+			r.write(sent)
+			go func() { _, _ = io.Copy(io.Discard, r.r) }()
+			if <-time.After(time.Minute); n.Used() < 3*listingBytes {
+				n.t.Fatalf("%s: only %d bytes are held", name, n.Used())
+			}
+			defer n.requests.NoteWait()()
+			defer n.responses.NoteWait()()
+			if <-time.After(cutOffTime); n.Used() > 0 || len(n.seen.causes()) > 0 {
+				n.t.Errorf("%s: %d bytes are held; connections ended for %v", name, n.Used(), n.seen.causes())
+			}
+		})
+	}
+}
+
+// Goal: a session can wait again after a long poll has ended early. Method: its next fetch has a new rest, and all partitions.
+func TestSessionAfterAnEarlyEnd(t *testing.T) {
+	s := &fetchSession{partitions: make([]sessionPartition, minPartitionsToPark)}
+	for i := range s.partitions {
+		s.partitions[i].place = &broker.Resting{}
+	}
+	fc, first := &fetchCall{c: &conn{s: &server{port: newMemPort()}}}, s.take()
+	fc.ask(broker.Fetch{Rest: first}, s, discard)()
+	if next := s.take(); next == nil || next == first || len(s.ask()) != minPartitionsToPark {
+		t.Errorf("the rest is %p after %p, and %d partitions are active", next, first, len(s.active))
+	}
 }

@@ -46,7 +46,7 @@ type Options struct {
 	// Requests and Responses are the node's memory for each, shared by its listeners; nil means no limit but the connections' own.
 	Requests, Responses *budget.Pool
 	// SessionBytes is what the fetch sessions of all connections may take, at about 512 bytes a partition; one may have a quarter.
-	// Beyond that readers go without. They count in Responses, and by default get a quarter of it at most.
+	// Beyond that readers go without. They count in Responses, of which the sessions of all listeners get a quarter at most.
 	SessionBytes int64
 	// MaxConnections is the number of connections at one time; further ones are closed at once, or after their login.
 	MaxConnections int

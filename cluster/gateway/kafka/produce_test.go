@@ -275,7 +275,7 @@ func TestProduceCopies(t *testing.T) {
 // requests may reach it until it lets go. That the reader waits can be seen at the member's budget.
 func TestProduceStopsReadingWithoutCredit(t *testing.T) {
 	const small, large, requests = 350 << 10, 1 << 30, 10
-	const share = 2 * small // requests of this size have half of it
+	const share = small * 8 / 3 // one client's requests of this size have three eighths of it
 	for name, limits := range map[string][2]int64{"connection": {small, large}, "member": {large, share}} {
 		t.Run(name, func(t *testing.T) {
 			port := newMemPort()

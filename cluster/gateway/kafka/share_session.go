@@ -91,11 +91,12 @@ func (c *conn) updateShareSession(s *shareSession, req *kmsg.ShareFetchRequest) 
 	}
 	s.bytes, c.shareBytes = s.bytes+more, c.shareBytes+more
 	c.accounts[forSessions].Force(more)
-	if all := c.s.shareBytes.Add(more); all <= c.s.o.SessionBytes && c.shareBytes <= c.s.o.SessionBytes/shareConnectionPart {
+	all, most := c.s.shareBytes.Add(more), c.s.o.SessionBytes
+	if all <= most && c.shareBytes <= most/shareConnectionPart && c.accounts[forSessions].SessionRoom() >= 0 {
 		return nil
 	}
 	c.abandonShareSession(s)
-	return fault.New(fault.ShareSessionLimitReached, "the share sessions of this node or connection use all of their memory").
+	return fault.New(fault.ShareSessionLimitReached, "the share sessions of this node, client or connection use all of their memory").
 		WithHint("use fewer members, or subscribe to fewer partitions")
 }
 
@@ -103,6 +104,7 @@ func (c *conn) updateShareSession(s *shareSession, req *kmsg.ShareFetchRequest) 
 const (
 	sharePartitionBytes = 128
 	shareConnectionPart = 32 // one connection may use this fraction
+	shareReservePart    = 32 // fetch sessions leave this fraction of Options.Responses to share sessions
 )
 
 func partitionOfID(id record.TopicID, p int32) record.TopicPartition {

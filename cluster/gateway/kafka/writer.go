@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 )
 
@@ -17,6 +18,8 @@ type writer struct {
 	c    *conn
 	out  *output   // nil while nothing is encoded
 	done []written // answers in out
+
+	review *time.Timer // see ready
 }
 
 type written struct {
@@ -27,7 +30,8 @@ type written struct {
 // write sends answers in the order of the requests until the queue ends. Once the connection is dead it
 // only frees.
 func (c *conn) write() {
-	w := &writer{c: c}
+	w := &writer{c: c, review: time.NewTimer(budget.Grace)}
+	defer w.review.Stop()
 	for k := range c.queue {
 		if k.deferred != nil {
 			w.start(k)
@@ -59,6 +63,9 @@ func (w *writer) start(k *call) {
 
 // ready waits for the call to be finished. What has been encoded before is sent first, if there is
 // anything to wait for.
+//
+// The client chooses how long a Fetch or a JoinGroup waits. Meanwhile the call keeps its memory, as do the calls after it, and no transfer
+// is watched. So its wait ends early if others need that memory.
 func (w *writer) ready(k *call) bool {
 	select {
 	case <-k.ready:
@@ -66,11 +73,19 @@ func (w *writer) ready(k *call) bool {
 	default:
 		w.flush()
 	}
-	select {
-	case <-k.ready:
-		return !w.c.isDead()
-	case <-w.c.dead:
-		return false
+	w.review.Reset(budget.Grace - w.c.s.o.Now().Sub(k.began))
+	for {
+		select {
+		case <-k.ready:
+			return !w.c.isDead()
+		case <-w.c.dead:
+			return false
+		case <-w.review.C:
+			if w.c.holdsNeededMemory() {
+				w.c.endWait(k)
+			}
+			w.review.Reset(budget.Grace / 2)
+		}
 	}
 }
 

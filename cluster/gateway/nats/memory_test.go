@@ -69,7 +69,7 @@ func TestFanOutFitsTheShare(t *testing.T) {
 }
 
 // Goal: a subscriber that is slow but moves is cut off only while others need its memory, and the log then names its user. Method: it
-// reads a message at 8 KiB a second; then again, while another client holds half of the share.
+// reads a message at 8 KiB a second; then again, while another client holds the whole share.
 func TestSlowSubscriber(t *testing.T) {
 	inBubble(t, withShares((&office{}).options(), 48*mib), func(t *testing.T, d *door) {
 		c := d.connect(loginOf("ann-secret") + "SUB open 1|").works()
@@ -85,7 +85,7 @@ func TestSlowSubscriber(t *testing.T) {
 			t.Fatalf("nobody needs its memory: %v", err)
 		}
 		other := d.responses.Account("other")
-		other.Force(24 * mib)
+		other.Force(48 * mib)
 		if read() == nil {
 			t.Error("it has kept memory that others need")
 		}

@@ -86,6 +86,7 @@ func (c *call) mayPoll() error {
 		return refuse(denied, "a page of another origin may not take records; send the request from its server, or use curl")
 	}
 	_, err := c.Bytes()
+	c.ReleaseAll() // the poll may wait for a minute
 	return err
 }
 

@@ -150,6 +150,7 @@ func (c *call) produceAll(in *objects, out *router.Stream) error {
 
 // produce writes one object of the body, and releases its bytes from the budget once the record is done.
 func (c *call) produce(s *schemas, text []byte, held int) report {
+	c.Submit(held)
 	r, fields, err := c.recordOf(s, text)
 	if err != nil {
 		c.Release(held)

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"context"
 	"errors"
 	"io"
 	"os"
@@ -39,10 +40,13 @@ type bodyMemory struct {
 	held    int64           // bytes of the body, which are charged several times
 	watch   *budget.Watch   // nil while the client may pause
 	stall   error
+
+	submitted int64         // the part of held that waits for the node, not for the client
+	released  chan struct{} // of a streamed body: holds a value after a Release
 }
 
 // MarkStreamed marks the body as streamed: its client may pause between records. Call it before reading.
-func (c *Call) MarkStreamed() { c.body.streamed = true }
+func (c *Call) MarkStreamed() { c.body.streamed, c.body.released = true, make(chan struct{}, 1) }
 
 // ReadBody reads from the body, and charges the node's memory for requests until Release or the end of the call. most is the limit on
 // the bytes that are not released. Errors: ErrTooLarge, ErrBusy, fault.RequestTimedOut, those of the connection.
@@ -88,6 +92,11 @@ func (c *Call) admitBody() error {
 	m.mu.Lock()
 	m.account = account
 	m.mu.Unlock()
+	if !m.streamed {
+		t.mu.Lock()
+		t.body = account
+		t.mu.Unlock()
+	}
 	m.began, m.extended, m.prepaid = time.Now(), time.Now(), cost > 0 && !m.streamed
 	if !m.prepaid || account.TakeNow(cost) {
 		return nil
@@ -120,7 +129,7 @@ func (c *Call) watchBody() *budget.Watch {
 	m := &c.body
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.watch == nil && m.account.Held() > budget.Allowance {
+	if m.watch == nil && m.awaitsClient() {
 		m.watch = m.account.Watch(budget.StallTimeout, c.cutOffSender)
 		m.watch.Begin()
 	}
@@ -163,13 +172,26 @@ func (c *Call) endBody(err error) error {
 	return err
 }
 
-// hold counts bytes that have arrived, and returns how many the request holds.
+// hold counts bytes that have arrived, and returns how many the request holds. Without room it waits for the request's own submitted
+// records. Waiting for other requests could deadlock.
 func (c *Call) hold(bytes int) (held int64, err error) {
 	m := &c.body
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !m.prepaid && !m.account.TryTake(arrivingCopies*int64(bytes)) {
-		return m.held, ErrBusy
+	for !m.prepaid && !m.account.TryTake(arrivingCopies*int64(bytes)) {
+		if m.submitted == 0 {
+			return m.held, ErrBusy
+		}
+		m.mu.Unlock()
+		select {
+		case <-m.released:
+		case <-c.Context().Done():
+			err = context.Cause(c.Context())
+		}
+		m.mu.Lock()
+		if err != nil {
+			return m.held, err
+		}
 	}
 	m.held += int64(bytes)
 	return m.held, nil
@@ -193,16 +215,27 @@ func (c *Call) HoldDecoded(bytes int) error {
 	return ErrBusy
 }
 
-// Release returns the memory for bytes of a streamed body. It is safe for concurrent use.
+// Submit notes that bytes of a streamed body are a whole record, for which the route will call Release whatever the client does.
+func (c *Call) Submit(bytes int) {
+	m := &c.body
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.submitted += int64(bytes); !m.awaitsClient() {
+		m.endWatch()
+	}
+}
+
+// Release returns the memory for submitted bytes. It is safe for concurrent use.
 func (c *Call) Release(bytes int) {
 	m := &c.body
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	n := min(int64(bytes), m.held) // a record may be acknowledged after the call has ended
-	m.held -= n
+	n := min(int64(bytes), m.submitted) // a record may be acknowledged after the call has ended
+	m.held, m.submitted = m.held-n, m.submitted-n
 	m.account.Give(arrivingCopies * n)
-	if m.account.Held() <= budget.Allowance {
-		m.endWatch()
+	select {
+	case m.released <- struct{}{}:
+	default:
 	}
 }
 
@@ -211,10 +244,15 @@ func (c *Call) ReleaseAll() {
 	m := &c.body
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.held = 0
+	m.held, m.submitted = 0, 0
 	m.account.Release()
 	m.decoded.Release()
 	m.endWatch()
+}
+
+// awaitsClient reports whether much is held that only the rest of the body can free.
+func (m *bodyMemory) awaitsClient() bool {
+	return m.account.Held()-arrivingCopies*m.submitted > budget.Allowance
 }
 
 func (m *bodyMemory) endWatch() {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
+	"github.com/millstream-io/millstream/cluster/gateway/internal/places"
 	"github.com/millstream-io/millstream/cluster/gateway/internal/unsent"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 )
@@ -36,28 +37,36 @@ type Limits struct {
 
 // Meter charges bodies and responses to the node's memory, and cuts off clients that stall. It is safe for concurrent use.
 type Meter struct {
-	limits      Limits
-	responses   *unsent.Share
-	cutOffs     *listener.CutOffLog
-	multiplexed atomic.Int64
+	limits    Limits
+	responses *unsent.Share
+	cutOffs   *listener.CutOffLog
+
+	multiplexed, checks *places.Counter // health checks have places of their own, so that no other request keeps them out
 }
 
 // NewMeter returns the meter of one listener.
 func NewMeter(l Limits) *Meter {
 	l.BodyPatience = cmp.Or(l.BodyPatience, BodyPatience)
 	log := cmp.Or(l.Logger, slog.New(slog.DiscardHandler))
-	return &Meter{limits: l, responses: unsent.NewShare(l.Responses), cutOffs: listener.NewCutOffLog(log, "http")}
+	return &Meter{
+		limits: l, responses: unsent.NewShare(l.Responses), cutOffs: listener.NewCutOffLog(log, "http"),
+		multiplexed: places.New(l.Multiplexed), checks: places.New(l.Multiplexed),
+	}
 }
 
 // Wrap returns a handler whose requests are metered. The server's ConnContext must call WithConn.
 func (m *Meter) Wrap(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ProtoMajor > 1 && m.limits.Multiplexed > 0 {
-			defer m.multiplexed.Add(-1)
-			if m.multiplexed.Add(1) > int64(m.limits.Multiplexed) {
+			open, address := m.multiplexed, listener.Origin{Remote: r.RemoteAddr}.Network()
+			if r.URL.Path == "/healthz" || r.URL.Path == "/readyz" || r.URL.Path == "/healthcheck" {
+				open = m.checks
+			}
+			if open.Take(address) != nil {
 				http.Error(w, "too many HTTP/2 requests are in progress; try again in a moment", http.StatusTooManyRequests)
 				return
 			}
+			defer open.Give(address)
 		}
 		t := m.open(w, r)
 		defer t.close()
@@ -103,6 +112,7 @@ type transfer struct {
 	mu       sync.Mutex
 	watch    *budget.Watch
 	query    *budget.Account // see WatchQuery
+	body     *budget.Account // of a body that stays charged until the response is written
 	sending  bool
 	pinned   bool      // the route has set a deadline during this write, which progress does not extend
 	deadline time.Time // the last that the route has set
@@ -199,7 +209,7 @@ func (t *transfer) beginSend(bytes int) (_ *budget.Watch, end func(error)) {
 		return t.watch, func(error) {}
 	}
 	if t.watch == nil {
-		t.watch = t.responses.Watch(budget.StallTimeout, t.cutOffReader).WhileAwaited(t.query)
+		t.watch = t.responses.Watch(budget.StallTimeout, t.cutOffReader).Also(t.body).WhileAwaited(t.query)
 		if t.request.ProtoMajor == 1 && t.conn.Conn != nil {
 			t.watch.Probe(t.conn.socket.Acknowledged)
 		}

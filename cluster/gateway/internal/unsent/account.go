@@ -17,15 +17,18 @@ const Small = 64 << 10
 type Share struct {
 	pool         *budget.Pool
 	decompressed *budget.Bytes // see Account.Open
-	cpus         chan struct{} // holds a value for each batch that is being decompressed
+	usual, huge  chan struct{} // hold a value for each batch that is being decompressed: up to usualBytes, and beyond
 }
 
 // NewShare returns a share of pool. With a nil pool nothing is limited.
 func NewShare(pool *budget.Pool) *Share {
-	s := &Share{pool: pool, cpus: make(chan struct{}, runtime.GOMAXPROCS(0))}
+	s := &Share{pool: pool, huge: make(chan struct{}, 1)}
+	turns := int64(runtime.GOMAXPROCS(0))
 	if pool != nil {
 		s.decompressed = budget.New(pool.Limit() / 2)
+		turns = max(1, min(turns, pool.Limit()/4/usualBytes))
 	}
+	s.usual = make(chan struct{}, turns)
 	return s
 }
 

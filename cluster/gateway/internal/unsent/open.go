@@ -1,10 +1,14 @@
 package unsent
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/millstream-io/millstream/proto/record"
 )
+
+// usualBytes is the decompressed size up to which batches are opened concurrently. Larger ones take turns.
+const usualBytes = 4 << 20
 
 // Open is record.Reader.Open with the decompressed records charged, until the caller calls release. It blocks while they do not fit.
 // The caller must have released the batch that it opened before. Errors: those of record.Reader.Open and of ctx.
@@ -16,16 +20,14 @@ func (a *Account) Open(ctx context.Context, r *record.Reader, b record.Batch, li
 		return func() {}, r.Open(b, limit)
 	}
 	s := a.share
-	n, err := s.decompress(r, b, limit)
+	n, fits, err := s.decompress(r, b, cmp.Or(limit, record.MaxDecompressedBytes))
 	if err != nil {
 		return func() {}, err
 	}
-	large := n
-	if n <= Small {
-		large = 0
-	} else if _, fits := s.decompressed.Take(noWait, n); !fits {
-		*r = record.Reader{}
-		if _, ok := s.decompressed.Take(ctx.Done(), n); !ok {
+	if !fits {
+		over := s.pool.NoteWait()
+		_, ok := s.decompressed.Take(ctx.Done(), n)
+		if over(); !ok {
 			return func() {}, ctx.Err()
 		}
 		err = r.Open(b, limit)
@@ -33,27 +35,50 @@ func (a *Account) Open(ctx context.Context, r *record.Reader, b record.Batch, li
 	a.Force(n)
 	return func() {
 		*r = record.Reader{}
-		a.Give(n)
-		s.decompressed.Give(large)
+		if a.Give(n); n > Small {
+			s.decompressed.Give(n)
+		}
 	}, err
 }
 
-// decompress opens a batch and returns the size of its records, which no header tells. They are not charged yet, so only as many
-// batches as there are CPUs are in this state.
-func (s *Share) decompress(r *record.Reader, b record.Batch, limit int) (bytes int64, _ error) {
-	s.cpus <- struct{}{}
-	defer func() { <-s.cpus }()
-	if err := r.Open(b, limit); err != nil {
-		return 0, err
+// decompress opens a batch and returns the size of its records, which no header tells. They are not charged until then, so few batches are
+// in this state. If they do not fit, r is left empty.
+func (s *Share) decompress(r *record.Reader, b record.Batch, limit int) (bytes int64, fits bool, err error) {
+	attempt := func(turns chan struct{}, most int) error {
+		turns <- struct{}{}
+		defer func() { <-turns }()
+		if err := r.Open(b, most); err != nil {
+			return err
+		}
+		var invalid error
+		if bytes, invalid = measure(*r); invalid != nil && most < limit { // the limit bounds the decoded headers too
+			*r = record.Reader{}
+			return invalid
+		}
+		if fits = bytes <= Small; !fits {
+			_, fits = s.decompressed.Take(noWait, bytes)
+		}
+		if !fits {
+			*r = record.Reader{}
+		}
+		return nil
 	}
+	if err = attempt(s.usual, min(limit, usualBytes)); err != nil {
+		err = attempt(s.huge, limit)
+	}
+	return bytes, fits, err
+}
+
+// measure returns the size of the records before the first invalid one, and its error.
+func measure(probe record.Reader) (bytes int64, _ error) {
 	var rec record.Record
-	for probe := *r; probe.Next(&rec); {
+	for probe.Next(&rec) {
 		bytes += int64(len(rec.Key) + len(rec.Value) + recordOverhead)
 		for _, h := range rec.Headers {
 			bytes += int64(len(h.Key) + len(h.Value))
 		}
 	}
-	return bytes, nil
+	return bytes, probe.Err()
 }
 
 // recordOverhead is about what a record takes in a batch beside its key, value and headers.

@@ -119,3 +119,39 @@ func TestAdmit(t *testing.T) {
 		t.Errorf("%+v", pool.Usage(2))
 	}
 }
+
+// Goal: memory, not the number of CPUs, bounds what is being decompressed. Method: while one large batch has the turn, a small one is
+// opened, and a large one and one with many headers wait; all are read whole.
+func TestLargeBatchesTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, opened := NewShare(budget.NewPool(poolBytes)), make(chan struct{}, 3)
+		s.huge <- struct{}{}
+		for _, sent := range []record.Record{{}, {Value: make([]byte, 3*usualBytes)}, {Headers: make([]record.Header, usualBytes/20)}} {
+			var b record.Builder
+			if err := b.Append(&sent); err != nil {
+				t.Fatal(err)
+			}
+			batch, err := b.Build(0, record.CodecSnappy)
+			if err != nil {
+				t.Fatal(err)
+			}
+			go func() {
+				var r record.Reader
+				var got record.Record
+				release, err := s.Account("a").Open(t.Context(), &r, batch, 0)
+				if err != nil || !r.Next(&got) || len(got.Value) != len(sent.Value) || len(got.Headers) != len(sent.Headers) {
+					t.Errorf("%d bytes, %d headers: %v, %v", len(got.Value), len(got.Headers), err, r.Err())
+				}
+				release()
+				opened <- struct{}{}
+			}()
+		}
+		if synctest.Wait(); len(opened) != 1 || cap(s.usual)*usualBytes > poolBytes/4 {
+			t.Errorf("%d were opened, with %d turns", len(opened), cap(s.usual))
+		}
+		<-s.huge
+		for range 3 {
+			<-opened
+		}
+	})
+}

@@ -1,4 +1,4 @@
-package grpc
+package places
 
 import (
 	"sync"
@@ -6,8 +6,8 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// places counts the open calls and streams. One user or address leaves an eighth of them to others.
-type places struct {
+// Counter counts the open calls and streams. One user or address leaves an eighth of them to others. It is safe for concurrent use.
+type Counter struct {
 	limit int
 
 	mu       sync.Mutex
@@ -15,7 +15,11 @@ type places struct {
 	byClient map[string]int
 }
 
-func (p *places) take(client string) error {
+// New returns a counter with limit places.
+func New(limit int) *Counter { return &Counter{limit: limit, byClient: map[string]int{}} }
+
+// Take takes a place without waiting. Error: fault.ThrottlingQuotaExceeded.
+func (p *Counter) Take(client string) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	const hint = "retry in a moment, with fewer streams"
@@ -32,7 +36,8 @@ func (p *places) take(client string) error {
 	return nil
 }
 
-func (p *places) give(client string) {
+// Give returns a place.
+func (p *Counter) Give(client string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.total--
