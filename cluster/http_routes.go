@@ -38,9 +38,8 @@ func (m *Member) mountRoutes(mux *nethttp.ServeMux, who http.Who, port func() br
 		registryapi.Mount(x, registryapi.Options{Registry: schemas, Audit: m.protection.note})
 	}
 	if m.config.SQL != nil {
-		ksql.Mount(x, ksql.Options{
-			Engine: func() ksql.Engine { return m.SQL() }, ClusterID: clusterID, Healthy: healthy, Queries: m.memory.Queries,
-		})
+		engine := func() ksql.Engine { return m.SQL() }
+		ksql.Mount(x, ksql.Options{Engine: engine, ClusterID: clusterID, Healthy: healthy, Queries: m.memory.Queries})
 		ksql.MountEditor(x, func() ksql.Catalog { return m.SQL() }, m.memory.Queries)
 	}
 	page := console.Console{Who: who}

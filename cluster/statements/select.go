@@ -129,11 +129,11 @@ func (r *resolver) planPush(q *syntax.Query, p *planned) (err error) {
 	if err != nil {
 		return err
 	}
-	p.bytes = 2 * planBytes(flow.Plan) // it is compiled for the trial and for the run
+	p.bytes = 2 * planBytes(flow.Plan) // and the operators of its topology
 	p.calls, p.parameters = true, withLimitParameters(flow.Plan.Parameters, p.limit)
 	compile := func(s expr.Scope, parameters row.Row, o sql.Options) (*program, error) {
 		options := dataflowOptions(o)
-		options.Parameters, options.Zone = parameters, s.Zone
+		options.Parameters, options.Zone, options.Memory = parameters, s.Zone, s.Memory
 		return compileDataflow(flow, sql.Env{Formats: r.formats, Functions: s.Functions, Failed: s.Failed, Interrupted: s.Interrupted}, options)
 	}
 	scope, values := r.sessionScope(true), make(row.Row, len(p.parameters))

@@ -187,20 +187,31 @@ func TestChargesFollowHeap(t *testing.T) {
 		"FOR SELECT " + strings.Repeat("n + 1, ", 500) + "1 FROM s",
 		"FOR SELECT text, count(*) FROM s GROUP BY text EMIT CHANGES",
 	} {
-		ok(t, c.Exec(t.Context(), "DISCARD ALL").Close())
-		ok(t, c.Exec(t.Context(), "SET auto.offset.reset = 'earliest'").Close())
-		before := liveBytes()
-		for i := 0; pool.Usage(0).Used < 16<<20; i++ {
-			if query, isCursor := strings.CutPrefix(text, "FOR "); isCursor {
-				ok(t, c.Exec(t.Context(), heldCursor(i, query)).Close())
-			} else {
-				_, err := c.Prepare(t.Context(), fmt.Sprint(i), text, nil)
-				ok(t, err)
-			}
+		// The heap is the whole process's, and what earlier tests have left may be freed during a measurement.
+		near := false
+		for attempt := 0; attempt < 3 && !near; attempt++ {
+			ratio := chargedPerHeapByte(t, c, pool, text)
+			t.Logf("%.2f times the heap: %.70s", ratio, text)
+			near = ratio >= 0.6 && ratio <= 4
 		}
-		ratio := float64(pool.Usage(0).Used) / float64(liveBytes()-before)
-		if t.Logf("%.2f times the heap: %.70s", ratio, text); ratio < 0.6 || ratio > 4 {
+		if !near {
 			t.Error("that is too far off")
 		}
 	}
+}
+
+// chargedPerHeapByte prepares a text many times, or declares cursors if it begins with FOR.
+func chargedPerHeapByte(t *testing.T, c *pgconn.PgConn, pool *budget.Pool, text string) float64 {
+	ok(t, c.Exec(t.Context(), "DISCARD ALL").Close())
+	ok(t, c.Exec(t.Context(), "SET auto.offset.reset = 'earliest'").Close())
+	before := liveBytes()
+	for i := 0; pool.Usage(0).Used < 16<<20; i++ {
+		if query, isCursor := strings.CutPrefix(text, "FOR "); isCursor {
+			ok(t, c.Exec(t.Context(), heldCursor(i, query)).Close())
+		} else {
+			_, err := c.Prepare(t.Context(), fmt.Sprint(i), text, nil)
+			ok(t, err)
+		}
+	}
+	return float64(pool.Usage(0).Used) / float64(liveBytes()-before)
 }

@@ -26,6 +26,17 @@ func (s *session) holdState(bytes int64, operator string) error {
 	return s.state.Grow(bytes-s.state.Held(), operator)
 }
 
+// TakeCompiled implements expr.Budget.
+func (s *session) TakeCompiled(bytes int64) error {
+	return s.end(s.buffers.Take(s.ctx, bytes, "the query's expressions and patterns"))
+}
+
+// TryCache implements expr.Budget. Caches only add speed, so on a small node they leave most of the memory to the state.
+func (s *session) TryCache(bytes int64) bool {
+	const leastCacheBytes = 8 << 20
+	return s.caches.Held()+bytes <= max(s.of.limits.SessionBytes/4, leastCacheBytes) && s.caches.Try(bytes)
+}
+
 // chargeTasks takes the memory for the tasks of a push query. No sub-topology has more than its widest input has partitions.
 func (s *session) chargeTasks(g *plan.Graph) error {
 	partitions := 0

@@ -101,6 +101,22 @@ func TestFetchesWaitForMemory(t *testing.T) {
 	})
 }
 
+// Goal: compiled patterns count, though their text is short. Method: a pull and a push query with 100 of them, in a pool of 2 MiB.
+func TestPatternsAreCharged(t *testing.T) {
+	pool := budget.NewPool(2 << 20)
+	w := start(t, cluster.Config{}).from("10.0.0.1", pool)
+	text := "SET dialect = 'postgres'; SELECT id"
+	for i := range 100 {
+		text += fmt.Sprintf(", customer ~ '(?:[a-z]{1,30}){30}%d' AS c%[1]d", i)
+	}
+	for _, emit := range []string{"", " EMIT CHANGES"} {
+		w.ask(text+" FROM orders"+emit).fails(fault.PolicyViolation, "expressions and patterns")
+	}
+	if u := pool.Usage(1); u.Used != 0 {
+		t.Errorf("the pool is %+v", u)
+	}
+}
+
 // Goal: one client may use all sessions, but cannot keep them from another. Method: four sessions and two addresses.
 func TestSessionsAreShared(t *testing.T) {
 	w := start(t, cluster.Config{SQL: limited(transient.Limits{Sessions: 4})})

@@ -9,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/statements/transient/solo"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -30,6 +31,7 @@ type session struct {
 	tally tally
 
 	state   *querymemory.Lease // what counts against Limits.SessionBytes
+	caches  *querymemory.Lease // of expressions
 	buffers *querymemory.Lease // the rest
 
 	header    Header
@@ -43,13 +45,15 @@ func newSession(ctx context.Context, of *Sessions, e *entry, q Query, out Rows) 
 	s := &session{Query: q, ctx: ctx, of: of, entry: e, out: out, header: Header{QueryID: e.ID, Notes: q.Notes}}
 	s.watch = watch{port: q.Port, who: q.Who, allowed: q.Allowed}
 	lease := querymemory.FromContext(ctx)
-	s.state, s.buffers = lease.Sibling(), lease.Sibling()
+	s.state, s.caches, s.buffers = lease.Sibling(), lease.Sibling(), lease.Sibling()
+	s.Scope.Memory = &expr.PlanMemory{Budget: s}
 	s.Scope.Failed, s.left = s.tally.failed, q.Limit
 	return s
 }
 
 func (s *session) run() (Ending, error) {
 	defer s.state.Release()
+	defer s.caches.Release()
 	defer s.buffers.Release()
 	message, err := s.answer()
 	if err != nil && s.ctx.Err() != nil {

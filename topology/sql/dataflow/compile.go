@@ -9,6 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/sql/dataflow/internal/operator"
+	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/source"
@@ -27,8 +28,9 @@ type Options struct {
 	// Unread is called for the records that a push query skips. It may be nil.
 	Unread func(e topology.RecordError)
 
-	Parameters row.Row        // the values of $1, $2 and so on
-	Zone       *time.Location // nil: UTC
+	Parameters row.Row          // the values of $1, $2 and so on
+	Zone       *time.Location   // nil: UTC
+	Memory     *expr.PlanMemory // counts the compiled expressions; it may be nil
 
 	// AtLeastOnce writes results without transactions. A materialized view ignores it, since an aborted row might never be retracted.
 	AtLeastOnce bool

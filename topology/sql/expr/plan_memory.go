@@ -16,10 +16,28 @@ const (
 )
 
 // PlanMemory counts what the expressions of one query hold. The zero value is empty. It is safe for concurrent use.
-type PlanMemory struct{ compiled, cached atomic.Int64 }
+type PlanMemory struct {
+	Budget Budget // nil: only the query's own limits apply
+
+	compiled, cached atomic.Int64
+}
+
+// Budget is memory that a query shares with others. Its owner releases it when the query ends.
+type Budget interface {
+	// TakeCompiled charges compiled expressions. It may block.
+	TakeCompiled(bytes int64) error
+	// TryCache charges a cache if there is room. A negative number gives bytes back.
+	TryCache(bytes int64) bool
+}
 
 // hold counts compiled bytes, and refuses the expression if they are too many.
 func (b *binder) hold(at syntax.Expr, bytes int64) bool {
+	if budget := b.scope.Memory.Budget; budget != nil {
+		if err := budget.TakeCompiled(bytes); err != nil {
+			b.refuseAs("53200", at, "%v", err)
+			return false
+		}
+	}
 	if b.scope.Memory.compiled.Add(bytes) <= maxPlanBytes {
 		return true
 	}
@@ -32,14 +50,18 @@ func (b *binder) hold(at syntax.Expr, bytes int64) bool {
 
 // reserve counts bytes for a cache, if there is room.
 func (m *PlanMemory) reserve(bytes int64) bool {
-	if m.cached.Add(bytes) > maxCacheBytes {
-		m.release(bytes)
+	if m.cached.Add(bytes) > maxCacheBytes || m.Budget != nil && !m.Budget.TryCache(bytes) {
+		m.cached.Add(-bytes)
 		return false
 	}
 	return true
 }
 
-func (m *PlanMemory) release(bytes int64) { m.cached.Add(-bytes) }
+func (m *PlanMemory) release(bytes int64) {
+	if m.cached.Add(-bytes); m.Budget != nil {
+		m.Budget.TryCache(-bytes)
+	}
+}
 
 // preparedBytes estimates the memory of what was compiled from a text.
 func preparedBytes(compiled any, text string) int64 {
