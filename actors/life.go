@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 
 	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/millstream-io/millstream/proto/unapplied"
 )
 
 // life is one actor value of an activation: the library's actor, and the Context that ours sees.
@@ -150,7 +152,11 @@ func (l *life) close() {
 	for w := asks; w != nil; {
 		next := w.next
 		w.next = nil
-		l.act.sys.answer(w.reply, nil, refusal)
+		if w.msg != nil { // it is still in the mailbox
+			l.act.sys.answer(w.reply, nil, unapplied.Mark(refusal))
+		} else {
+			l.act.sys.answer(w.reply, nil, refusal)
+		}
 		w = next
 	}
 }

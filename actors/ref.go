@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/unapplied"
 )
 
 // Ref points to an activation, through all its lives, on this member or on another. Comparable; the zero value points to
@@ -83,6 +84,7 @@ func (a *activation) tell(m any) {
 // once when that is past), fault.LeaderNotAvailable when the life crashed, fault.NotLeader when the
 // activation ended or there is none, fault.Closing when the system is, and for another member fault.Unreachable as soon
 // as it cannot be reached. Whether the request had an effect is then unknown, so callers repeat it idempotently.
+// Only the error of a request that provably never reached the actor has the mark of package unapplied.
 func (r Ref) Ask(deadline time.Time, m any, reply func(any, error)) {
 	if r.to == nil {
 		reply(nil, errNowhere)
@@ -95,7 +97,7 @@ func (a *activation) ask(deadline time.Time, m any, reply func(any, error)) {
 	s := a.sys
 	l := a.life.Load()
 	if l == nil {
-		s.answer(reply, nil, a.refusal())
+		s.answer(reply, nil, unapplied.Mark(a.refusal()))
 		return
 	}
 	at := deadline.Sub(s.base)
@@ -106,7 +108,7 @@ func (a *activation) ask(deadline time.Time, m any, reply func(any, error)) {
 	}
 	w := &wait{life: l, at: at, msg: m, reply: reply}
 	if !l.shard.add(w) {
-		s.answer(reply, nil, a.refusal())
+		s.answer(reply, nil, unapplied.Mark(a.refusal()))
 		return
 	}
 	// An answer may come from here on. If the life ends before the message is read, the answer was its

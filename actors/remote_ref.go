@@ -6,6 +6,7 @@ import (
 
 	"github.com/millstream-io/millstream/proto/fault"
 	letterv1 "github.com/millstream-io/millstream/proto/letter/v1"
+	"github.com/millstream-io/millstream/proto/unapplied"
 )
 
 // remoteRef is an activation on another node. Equal values share a handle, so that a Ref stays small and comparable.
@@ -91,7 +92,7 @@ func (f remoteRef) ask(deadline time.Time, m any, reply func(any, error)) {
 	}
 	w, err := f.m.await(f, at, reply)
 	if err != nil {
-		s.answer(reply, nil, err)
+		s.answer(reply, nil, unapplied.Mark(err))
 		return
 	}
 	n := w.msg.(*distant).n
@@ -100,7 +101,7 @@ func (f remoteRef) ask(deadline time.Time, m any, reply func(any, error)) {
 		err = f.m.post(b, bulk)
 	}
 	if err != nil && f.m.settle(n) != nil && w.life.shard.take(w) {
-		s.answer(reply, nil, err)
+		s.answer(reply, nil, unapplied.Mark(err))
 	}
 }
 

@@ -16,26 +16,29 @@ import (
 const (
 	// lastResort is how long a partition may be without a leader before a damaged or stalled replica asks for votes.
 	lastResort = 5 * time.Second
-	// handOverWithin ends each of the two rounds before a shutdown if it makes little progress. Raft abandons a transfer after a
-	// second, so this allows a second attempt.
-	handOverWithin = 2500 * time.Millisecond
+	// handOverWithin ends each of the two rounds before a shutdown if it makes little progress. A transfer is abandoned after three
+	// seconds at most, so this allows a second attempt.
+	handOverWithin = 4 * time.Second
 	handOverPoll   = 20 * time.Millisecond
-	// redirectFor is how long the listeners stay open afterwards, so that clients learn the new leaders (KIP-951).
+	// redirectFor is how long the node responds afterwards, so that other nodes and clients learn the new leaders (KIP-951).
 	redirectFor = 500 * time.Millisecond
+	// redirectSharesFor replaces it for share consumers. Their acknowledgements wait behind fetches of 500 ms each, and the Java client
+	// reports a closed connection as UNKNOWN_SERVER_ERROR.
+	redirectSharesFor = 3 * time.Second
 	// claimAfter is for how many heartbeats a node must be better connected than a leader: the links of a starting node come up
 	// one by one.
 	claimAfter = 3
 )
 
 // handOver asks the selected local leaders to transfer leadership to a healthy in-sync replica. It returns how many it has asked.
-func (d *directory) handOver(t *placement.Table, nodes placement.Nodes, which func(*placed) bool) (asked int) {
+func (d *directory) handOver(t *placement.Table, nodes placement.Nodes, reason string, which func(*placed) bool) (asked int) {
 	for _, p := range d.here.Load().byID {
 		v, ref := p.view.Load(), p.ref.Load()
 		if v == nil || !v.Leader || ref == nil || !which(p) {
 			continue
 		}
 		if to, ok := nodes.Successor(t, p.tp, d.self, v.InSync); ok {
-			ref.Tell(partition.TransferLeader{To: to})
+			ref.Tell(partition.TransferLeader{To: to, Reason: reason})
 			asked++
 		}
 	}
@@ -47,12 +50,11 @@ func (m *Member) handOverAll() {
 	if m.peers == nil || !m.ready.Load() || m.expelled.Load() != nil || m.config.network.crashes {
 		return
 	}
-	m.directory.streams.Flush() // only a leader can save its queues' buffered acknowledgements
 	handed := false
 	for _, metadata := range []bool{false, true} {
 		for end, least := time.Now().Add(handOverWithin), math.MaxInt; time.Now().Before(end); {
 			nodes := m.peers.nodes(m.probed(controller.Probe{}))
-			left := m.directory.handOver(m.table.Load(), nodes, func(p *placed) bool { return metadata || p.topic != nil })
+			left := m.directory.handOver(m.table.Load(), nodes, "shutdown", func(p *placed) bool { return metadata || p.topic != nil })
 			if left == 0 {
 				break
 			}
@@ -63,7 +65,9 @@ func (m *Member) handOverAll() {
 			<-time.After(handOverPoll * time.Duration(1+left/liveness.Permits))
 		}
 	}
-	if handed && m.kafka != nil {
+	if handed && m.broker.HasShareConsumers() {
+		<-time.After(redirectSharesFor)
+	} else if handed {
 		<-time.After(redirectFor)
 	}
 }
@@ -87,7 +91,7 @@ func (p *presence) claim(now time.Time, nodes placement.Nodes) {
 		lead, known := m.directory.Elsewhere(r.tp)
 		if known && p.claims[lead.Member] >= claimAfter && slices.Contains(lead.InSync, m.id.member) &&
 			nodes.CanLead(t, placement.Replica{ID: r.id, Member: m.id.member}) {
-			m.peers.transferLeader(r.tp, r.id)
+			m.peers.transferLeader(r.tp, r.id, "a link of the leader's node is cut")
 		}
 	}
 }
@@ -100,7 +104,7 @@ func (p *presence) claimMetadata() {
 		return
 	}
 	if voters := m.broker.Quorum(localWho).Voters; slices.Contains(voters, m.id.member) && slices.ContainsFunc(voters, t.Abandoned) {
-		m.peers.transferLeader(record.TopicPartition{}, m.id.metadata)
+		m.peers.transferLeader(record.TopicPartition{}, m.id.metadata, "a replaced node still votes")
 	}
 }
 

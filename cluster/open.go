@@ -383,6 +383,7 @@ func (m *Member) replicaPorts(id actors.Identity) replica.Ports {
 	default:
 		ports.Enlist = m.directory.transactions.enlisting(p)
 		ports.Leads = func(term record.Epoch) { m.directory.streams.LeadershipChanged(p, term) }
+		ports.PrepareTransfer, ports.AbandonTransfer = m.directory.streams.TransferPorts(id.Name)
 		ports.Config.SnapshotEntries, ports.Config.SnapshotBytes = replayShare(len(m.directory.here.Load().byID))
 	}
 	return ports

@@ -267,9 +267,9 @@ func (p *peers) changeReplicas(tp record.TopicPartition, m partition.ChangeMembe
 }
 
 // transferLeader implements controller.Ports.
-func (p *peers) transferLeader(tp record.TopicPartition, to record.ReplicaID) {
+func (p *peers) transferLeader(tp record.TopicPartition, to record.ReplicaID, reason string) {
 	if leader, ok := p.leader(tp); ok {
-		leader.Tell(partition.TransferLeader{To: to})
+		leader.Tell(partition.TransferLeader{To: to, Reason: reason})
 	}
 }
 
@@ -313,6 +313,7 @@ func (p *peers) ports(to *replica.Ports, r *placed) {
 	p.livenessPorts(to, r)
 	to.Config.DiskStalled = p.m.store.Stalled
 	to.Config.Unfit = func(id record.ReplicaID) bool { return p.unfit(tp, self, id) }
+	to.Config.NodeOf = func(id record.ReplicaID) record.MemberID { on, _ := p.on(tp, id); return on }
 	to.Config.Stall, to.Config.LastResort = placement.Stall, lastResort
 	to.Config.Witness = tp != record.TopicPartition{} // a node cannot work without the metadata
 	to.Send = func(m *partition.Message, bulk bool) {
@@ -408,5 +409,5 @@ func (d *directory) Elsewhere(tp record.TopicPartition) (broker.Leadership, bool
 		return broker.Leadership{}, false
 	}
 	on, l, ok := d.peers.told.Load().Leader(tp)
-	return broker.Leadership{Member: on, Epoch: l.Epoch, Known: ok, InSync: l.InSync}, ok
+	return broker.Leadership{Member: on, Epoch: l.Epoch, Known: ok, Ready: ok, InSync: l.InSync}, ok
 }

@@ -70,7 +70,7 @@ func (p *presence) beat(done func(error)) {
 	})
 	nodes := m.peers.nodes(own)
 	if t := m.table.Load(); !nodes.CanLead(t, placement.Replica{Member: m.id.member}) && !m.closing() && !away(t, m.id.member) {
-		m.directory.handOver(t, nodes, func(*placed) bool { return true })
+		m.directory.handOver(t, nodes, nodes.WhyUnfit(t, m.id.member), func(*placed) bool { return true })
 	}
 	p.claim(now, nodes)
 	p.claimMetadata()

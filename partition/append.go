@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/partition/tiered"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/unapplied"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -148,7 +149,7 @@ func (r *Replica) enqueue(p pending, err error) {
 
 func (r *Replica) refusePending(p pending, err error) {
 	if p.acks != noReply {
-		r.refuse(p.req, err)
+		r.refuse(p.req, unapplied.Mark(err))
 	}
 }
 
@@ -161,7 +162,7 @@ func (r *Replica) pump() bool {
 	if g := &r.gather; len(g.parts) > 0 && (g.closed || r.persisted || !r.unpersisted()) {
 		return r.propose()
 	}
-	if len(r.intake.queue) == 0 || r.cut.holds() {
+	if len(r.intake.queue) == 0 || r.cut.holds() || r.transfers() {
 		return false
 	}
 	p := r.intake.queue[0]

@@ -65,6 +65,10 @@ type Config struct {
 	Contact func(record.ReplicaID) liveness.Contact
 	// Permits has the replica ask before it does what thousands may do at once; see PermitEffect.
 	Permits bool
+	// PreparesTransfer makes a leadership transfer wait for TransferPrepared; see TransferEffect.
+	PreparesTransfer bool
+	// NodeOf is the node that has a replica of the group, or 0, for the log. May be nil.
+	NodeOf func(record.ReplicaID) record.MemberID
 
 	TickInterval   time.Duration // default 100 ms
 	ElectionTicks  int           // default 10

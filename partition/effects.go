@@ -33,6 +33,8 @@ type Effects struct {
 	Applied bool          // the Machine applied something
 	Wake    time.Time     // give Tick at this time, or at once where it has passed; the zero time asks for none
 	Stop    error         // not nil: the replica can't go on; carry out the rest of the value, then never Step again
+
+	Transfer TransferEffect
 }
 
 // Emptied returns the memory of effects that have been carried out, for StepInto.

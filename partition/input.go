@@ -150,7 +150,15 @@ type Damaged struct{ Err error }
 
 // TransferLeader asks a leader to let another voter lead; To 0 lets it choose. There is no reply: the next
 // view tells who leads. A replica that does not lead forgets it.
-type TransferLeader struct{ To record.ReplicaID }
+type TransferLeader struct {
+	To     record.ReplicaID
+	Reason string `json:",omitempty"` // for the log
+}
+
+// TransferPrepared is the response to TransferBegun.
+type TransferPrepared struct{}
+
+func (TransferPrepared) input() {}
 
 // ChangeMembers asks a leader to make Voters the replicas that decide about the log: one, or three and more. New ones must
 // have been started with Config.Join. They get the log first; then all changes take effect at once. The reply comes when

@@ -103,7 +103,7 @@ func (r *Replica) stepMembers() {
 		if slices.Contains(r.conf.Voters, uint64(r.cfg.ID)) {
 			r.proposeMembers(raftpb.ConfChangeV2{})
 		} else if !r.transfers() {
-			r.onTransferLeader(TransferLeader{To: cmp.Or(r.successor(r.fit), r.successor(anybody))})
+			r.onTransferLeader(TransferLeader{To: cmp.Or(r.successor(r.fit), r.successor(anybody)), Reason: "reassignment"})
 		}
 		return
 	}

@@ -46,6 +46,9 @@ func (r *Replica) plan() (acted bool) {
 	if r.node == nil || r.stopped != nil {
 		return false
 	}
+	if r.stepTransfer() {
+		return true
+	}
 	r.planTicks()
 	p, needs := &r.permit, r.needsPermit()
 	switch {

@@ -78,6 +78,7 @@ func (r *Replica) takeRole(rd raft.Ready) {
 	}
 	must(term <= maxTerm, "raft term %d does not fit a leader epoch", term)
 	lost := r.leading && (!leading || term != r.term)
+	r.logLeaderChange(term, lost, leading && !r.leading)
 	old := r.term
 	if r.lead != raft.None {
 		r.ledAt = r.now
@@ -89,7 +90,7 @@ func (r *Replica) takeRole(rd raft.Ready) {
 		r.producers.Drop()
 		r.dropRequests(fault.New(fault.NotLeader,
 			"replica %d of %s stopped leading epoch %d before the end of the request was known",
-			r.cfg.ID, r.cfg.Name, old).WithHint("the append may or may not be in the log: retry against the leader"))
+			r.cfg.ID, r.cfg.Name, old).WithHint("the append may or may not be in the log: retry against the leader"), r.notLeader())
 		r.answerWatches()
 	}
 	if term != old {

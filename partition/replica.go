@@ -14,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/partition/tiered"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/unapplied"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -192,6 +193,8 @@ func (r *Replica) dispatch(in Input) {
 		r.onDamaged(in)
 	case TransferLeader:
 		r.onTransferLeader(in)
+	case TransferPrepared:
+		r.transfer.preparing = false
 	case ChangeMembers:
 		r.onChangeMembers(in)
 	case Dismissed:
@@ -368,15 +371,19 @@ func (r *Replica) stop(err error) {
 	}
 	told := fault.New(code, "replica %d of %s stopped: %w", r.cfg.ID, r.cfg.Name, err).
 		WithHint("the append may or may not be in the log: retry against the leader")
-	r.dropRequests(told)
+	r.dropRequests(told, r.hasStopped(code))
 	for _, w := range r.watches {
 		r.refuse(w.Req, told)
 	}
 	r.watches = nil
 }
 
+func (r *Replica) hasStopped(code fault.Code) error {
+	return unapplied.Mark(fault.New(code, "replica %d of %s has stopped: %w", r.cfg.ID, r.cfg.Name, r.stopped))
+}
+
 func (r *Replica) refuseStopped(in Input) {
-	err := fault.New(fault.NotLeader, "replica %d of %s has stopped: %w", r.cfg.ID, r.cfg.Name, r.stopped)
+	err := r.hasStopped(fault.NotLeader)
 	switch in := in.(type) {
 	case Append:
 		if in.Acks != 0 {

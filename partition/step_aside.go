@@ -4,39 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/millstream-io/millstream/proto/record"
 )
-
-// transfer is a transfer of the leadership that waits for a permit. Writes go on meanwhile.
-type transfer struct {
-	wanted bool
-	to     record.ReplicaID // 0: the best
-}
-
-// onTransferLeader hands the leadership on. Raft gives up after an election timeout.
-func (r *Replica) onTransferLeader(in TransferLeader) {
-	if r.node == nil || !r.leading {
-		r.cfg.Observer.dropped("leadership to hand on that is not here")
-		return
-	}
-	r.transfer = transfer{wanted: true, to: in.To}
-}
-
-func (r *Replica) handOn() {
-	to := r.transfer.to
-	if r.transfer = (transfer{}); to == 0 {
-		to = r.successor(r.fit)
-	}
-	if to != 0 && to != r.cfg.ID && slices.Contains(r.conf.Voters, uint64(to)) {
-		r.node.TransferLeader(uint64(to))
-	}
-}
-
-// transfers reports whether raft is handing the leadership on.
-func (r *Replica) transfers() bool { return r.node.BasicStatus().LeadTransferee != raft.None }
 
 // successor is the suitable voter that was heard of lately and has most of the log, or 0.
 func (r *Replica) successor(suits func(record.ReplicaID) bool) record.ReplicaID {
@@ -113,13 +84,15 @@ func (r *Replica) stepAside() {
 		return
 	}
 	switch {
-	case r.aside() || r.full != nil:
-		r.onTransferLeader(TransferLeader{})
+	case r.aside():
+		r.onTransferLeader(TransferLeader{Reason: "the replica is damaged"})
+	case r.full != nil:
+		r.onTransferLeader(TransferLeader{Reason: "the disk is full"})
 	case r.stalled():
 		// Only to one that has more on its disk: else all disks may be slow.
 		progress := r.node.Status().Progress
 		if to := r.successor(r.fit); to != 0 && progress[uint64(to)].Match > progress[uint64(r.cfg.ID)].Match {
-			r.onTransferLeader(TransferLeader{To: to})
+			r.onTransferLeader(TransferLeader{To: to, Reason: "the disk is stalled"})
 		}
 	}
 }

@@ -84,8 +84,9 @@ func (r *Replica) succeed(w waiter) {
 	r.reply(Reply{Req: w.req, Base: w.base, AppendTimeMs: w.stampMs})
 }
 
-// dropRequests answers everything that only a leader can finish, and forgets what was gathered.
-func (r *Replica) dropRequests(err error) {
+// dropRequests answers everything that only a leader can finish, and forgets what was gathered. Appends that have no place in the
+// log yet get notAppended.
+func (r *Replica) dropRequests(err, notAppended error) {
 	for kind := range r.waits {
 		for _, w := range r.waits[kind] {
 			r.refuse(w.req, err)
@@ -100,11 +101,9 @@ func (r *Replica) dropRequests(err error) {
 	r.members = members{index: r.members.index, sole: r.members.sole}
 	r.reading = readIndex{asked: r.reading.asked}
 	r.gather, r.trim.proposed = gather{}, 0
-	r.dropHolds(err)
+	r.dropHolds(notAppended)
 	for _, p := range r.intake.drop() {
-		if p.acks != 0 {
-			r.refuse(p.req, err)
-		}
+		r.refusePending(p, notAppended)
 	}
 }
 

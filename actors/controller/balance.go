@@ -166,7 +166,7 @@ func (s *shell) transfer(now time.Time) {
 	for _, m := range d.plan.Transfers {
 		at, known := d.due[m.Partition]
 		if known && !now.Before(at) && d.plan.Waiting == "" && left > 0 {
-			s.p.TransferLeader(m.Partition, m.To.ID)
+			s.p.TransferLeader(m.Partition, m.To.ID, "balancer")
 			known, left = false, left-1
 		}
 		due[m.Partition] = at

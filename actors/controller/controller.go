@@ -45,7 +45,7 @@ type Ports struct {
 	// Leader tells who leads a partition, 0 for nobody, and the members whose voters keep up. It comes with ChangeReplicas.
 	Leader func(record.TopicPartition) (record.MemberID, []record.MemberID)
 	// TransferLeader asks the leader of a partition to hand over to a replica. It comes with ChangeReplicas.
-	TransferLeader func(record.TopicPartition, record.ReplicaID)
+	TransferLeader func(tp record.TopicPartition, to record.ReplicaID, reason string)
 	// Logger hears what the controller decides by itself. May be nil.
 	Logger *slog.Logger
 	// MetadataVoters tells which replicas vote about the metadata log, as its leader here has applied it, and which of them

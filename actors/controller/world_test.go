@@ -65,7 +65,7 @@ func (w *world) ports(id actors.Identity) Ports {
 	p.Policy.Defaults.Replicas = 0
 	p.ChangeReplicas = w.change
 	p.Leader = w.leader
-	p.TransferLeader = func(record.TopicPartition, record.ReplicaID) {}
+	p.TransferLeader = func(record.TopicPartition, record.ReplicaID, string) {}
 	p.MetadataVoters = func() (voters, inSync []record.ReplicaID) {
 		w.mu.Lock()
 		defer w.mu.Unlock()

@@ -53,6 +53,11 @@ type Ports struct {
 	// knows.
 	Leads func(term record.Epoch)
 
+	// PrepareTransfer is called before the leadership is transferred, which waits a while for done. AbandonTransfer follows if this
+	// replica stays the leader. They run in Receive and must not block. Both may be nil.
+	PrepareTransfer func(done func())
+	AbandonTransfer func()
+
 	// Stands is told the view whenever it says something new about who leads, since when, and who keeps up; nil where the
 	// replica has none. It runs in Receive and must not block.
 	Stands func(*segment.View)
@@ -206,6 +211,7 @@ func (s *shell) begin(c actors.Context, l loaded) {
 	}
 	cfg := s.p.Config
 	cfg.Incarnation, cfg.Tail, cfg.Rows = s.by, l.tail, l.rows
+	cfg.PreparesTransfer = s.p.PrepareTransfer != nil
 	if s.p.Machine != nil {
 		s.machine = s.p.Machine()
 		cfg.Machine = s.machine
@@ -349,6 +355,7 @@ func (s *shell) carryOut(c actors.Context, in partition.Input, e *partition.Effe
 	for _, q := range e.Enlist {
 		s.enlist(q)
 	}
+	s.reportTransfer(e.Transfer)
 	// Whoever gets a reply finds its effect in the view and in what the machine publishes.
 	before := s.p.View.Load()
 	if before == nil && e.View != nil && s.p.Replayed != nil {

@@ -3,6 +3,7 @@ package replica
 import (
 	"slices"
 
+	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/segment"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -49,4 +50,13 @@ func sameStanding(a, b *segment.View) bool {
 	}
 	return a.Leader == b.Leader && a.Ready == b.Ready && a.Epoch == b.Epoch && a.LeaderReplica == b.LeaderReplica &&
 		slices.Equal(a.InSync, b.InSync)
+}
+
+func (s *shell) reportTransfer(e partition.TransferEffect) {
+	switch post := s.post; e {
+	case partition.TransferBegun:
+		s.p.PrepareTransfer(func() { post(partition.TransferPrepared{}) })
+	case partition.TransferAbandoned:
+		s.p.AbandonTransfer()
+	}
 }

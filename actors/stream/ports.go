@@ -32,7 +32,7 @@ type Missing = stream.Missing
 // Reconfigured signals that Ports.Settings may have changed.
 type Reconfigured struct{}
 
-// Over signals that the leader's term has ended. The stream stops, and the runtime fails its pending requests.
+// Over signals that the leader's term has ended. The stream responds to its publishes and stops; the runtime fails other requests.
 type Over struct{}
 
 // Ports holds the dependencies of one incarnation of a stream. Its functions must not block, except Cache. Those with done are

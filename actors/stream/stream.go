@@ -9,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/unapplied"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -30,6 +31,8 @@ type shell struct {
 	post     func(any)
 
 	lastReq stream.ReqID
+	stepped stream.ReqID // the last request that was passed to the core
+	over    bool         // the term has ended
 	askers  map[stream.ReqID]asker
 	tickets map[uint64]stream.ReqID
 
@@ -45,7 +48,8 @@ type shell struct {
 
 type asker struct {
 	actors.Asker
-	ticket uint64
+	ticket  uint64
+	publish bool
 }
 
 // idleTimeout signals that the stream may have been idle long enough to passivate.
@@ -55,7 +59,8 @@ func newShell(p Ports, submit func(job func()) error) *shell {
 	s := &shell{p: p}
 	s.stepper = actors.NewStepper(actors.Steps[stream.Input, stream.Effects]{
 		Receive: s.receive, Apply: s.apply, OnEnd: s.end, Step: s.step, Close: s.closeCore,
-		OnPanic: func(reason any, stack []byte) error { return fmt.Errorf("panic in a step: %v\n%s", reason, stack) },
+		BeforeJob: func(actors.Context) { s.stepped = s.lastReq },
+		OnPanic:   func(reason any, stack []byte) error { return fmt.Errorf("panic in a step: %v\n%s", reason, stack) },
 		Submit: func(job func()) error {
 			if err := submit(job); err != nil { // the node is closing: the pool cannot be full, with one job per stream
 				return fault.New(fault.Closing, "no worker for stream %s: %w", p.Name, err)
@@ -88,7 +93,7 @@ func (s *shell) receive(c actors.Context, m any) {
 		s.idleTimerSet = false
 		s.passivateIfIdle(c)
 	case Over:
-		c.Stop(nil)
+		s.endTerm(c)
 	default:
 		c.Unknown(m)
 	}
@@ -110,7 +115,8 @@ func (s *shell) request(c actors.Context, r Request) {
 	s.configure() // a client must see its own topic change, even if Reconfigured has not arrived
 	s.lastReq++
 	s.asked = c.Now()
-	s.askers[s.lastReq] = asker{c.Asker(), r.Ticket}
+	_, publish := r.Body.(stream.Publish)
+	s.askers[s.lastReq] = asker{c.Asker(), r.Ticket, publish}
 	if r.Ticket != 0 {
 		s.tickets[r.Ticket] = s.lastReq
 	}
@@ -159,12 +165,37 @@ func (s *shell) apply(c actors.Context, e stream.Effects, err error) {
 		c.ReplyTo(a.Asker, r.Answer)
 	}
 	if e.Stop != nil {
-		c.Stop(e.Stop)
+		s.stop(c, e.Stop)
 		return
 	}
 	s.alarm.Set(c, e.Wake, stream.Tick{})
 	s.idle = e.Idle
 	s.passivateIfIdle(c)
+}
+
+// endTerm stops the stream. If publishes are pending, the core first finds out which of their records are stored.
+func (s *shell) endTerm(c actors.Context) {
+	for _, a := range s.askers {
+		if a.publish {
+			s.over = true
+			s.stepper.Push(stream.Deposed{})
+			return
+		}
+	}
+	c.Stop(nil)
+}
+
+// stop ends the incarnation after the core has stopped, and rejects the publishes that arrived during its last job.
+func (s *shell) stop(c actors.Context, why error) {
+	for req := s.stepped + 1; req <= s.lastReq; req++ {
+		if a := s.askers[req]; a.publish {
+			c.ReplyTo(a.Asker, unapplied.Mark(why))
+		}
+	}
+	if s.over {
+		why = nil // the end of a term is no failure
+	}
+	c.Stop(why)
 }
 
 // act starts the effects whose results come back as inputs.

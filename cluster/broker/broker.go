@@ -114,6 +114,8 @@ type Broker struct {
 	full    atomic.Bool   // the last write was refused for lack of room
 	sizes   sizes
 
+	shareFetchMs atomic.Int64 // when the last ShareFetch arrived
+
 	inspector *inspector
 	recent    recentBatches
 }
@@ -162,7 +164,7 @@ func (b *Broker) leadership(tp record.TopicPartition, all []placement.Replica) L
 		if v := r.View.Load(); v != nil && (!known || v.Epoch > told.Epoch) {
 			for _, lead := range all {
 				if lead.ID == v.LeaderReplica {
-					return Leadership{Member: lead.Member, Epoch: v.Epoch, Known: true, InSync: membersOf(all, v.InSync)}
+					return Leadership{Member: lead.Member, Epoch: v.Epoch, Known: true, Ready: v.Ready, InSync: membersOf(all, v.InSync)}
 				}
 			}
 		}

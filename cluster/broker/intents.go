@@ -386,5 +386,6 @@ type Leadership struct {
 	Member record.MemberID
 	Epoch  record.Epoch
 	Known  bool
+	Ready  bool              // it has committed an entry in its epoch, and so has begun to accept writes
 	InSync []record.MemberID // that hold what it has committed; nil where that is not known
 }

@@ -79,7 +79,7 @@ func (b *Broker) TransferLeader(_ Who, p PartitionName, to record.MemberID) erro
 	if !ok {
 		return fault.New(fault.LeaderNotAvailable, "%s/%d has no known leader", p.Topic, p.Partition).WithHint("try again in a moment")
 	}
-	leader.Tell(partition.TransferLeader{To: replica.ID})
+	leader.Tell(partition.TransferLeader{To: replica.ID, Reason: "transfer request"})
 	if to != 0 && meta.KnowOperations(b.Table()) == nil {
 		pin := controller.PinLeader{Partition: tp, Member: to, Deadline: b.c.Now().Add(controllerTimeout)}
 		AskController(b.c.Directory, pin.Deadline, pin, func(_ controller.Done, err error) {

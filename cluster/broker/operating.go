@@ -252,7 +252,7 @@ func (b *Broker) elect(name PartitionName) error {
 		return fault.New(fault.LeaderNotAvailable, "the preferred replica, on node %d, is not in sync or its node is drained", first.Member).
 			WithHint("millstream cluster health says more")
 	}
-	leader.Tell(partition.TransferLeader{To: first.ID})
+	leader.Tell(partition.TransferLeader{To: first.ID, Reason: "preferred leader election"})
 	return nil
 }
 

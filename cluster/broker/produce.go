@@ -4,6 +4,7 @@ import (
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/unapplied"
 )
 
 // Produce implements Port. An append with acks=0 is asked for like one with acks=1, so that what is under way
@@ -18,7 +19,7 @@ func (b *Broker) Produce(p Produce, done func(Produced)) {
 	}
 	t, r, err := b.route(p.Topic, p.TopicID, p.Partition)
 	if err != nil {
-		refuse(err)
+		refuse(unapplied.Mark(err))
 		return
 	}
 	if t.Internal {

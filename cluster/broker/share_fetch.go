@@ -29,6 +29,7 @@ func (b *Broker) ShareFetch(f ShareFetch, done func(ShareFetched)) (cancel func(
 		done(ShareFetched{Err: err})
 		return func() {}
 	}
+	b.shareFetchMs.Store(b.c.Now().UnixMilli())
 	n := len(f.Partitions)
 	k := &shareFetch{
 		b: b, f: f, group: g, done: done, until: b.c.Now().Add(f.Wait), out: make([]SharePartition, n), sources: make([]shareSource, n),
@@ -40,6 +41,11 @@ func (b *Broker) ShareFetch(f ShareFetch, done func(ShareFetched)) (cancel func(
 		}
 	})
 	return func() { k.post(func() { k.cancelled = true }) }
+}
+
+// HasShareConsumers reports whether a member of a share group has fetched here within the last minute, and so may still acknowledge here.
+func (b *Broker) HasShareConsumers() bool {
+	return b.c.Now().Sub(time.UnixMilli(b.shareFetchMs.Load())) < time.Minute
 }
 
 // shareFetch is one ShareFetch in progress. Only functions passed to post change it, and mu guards only events.

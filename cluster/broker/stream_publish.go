@@ -6,13 +6,14 @@ import (
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/unapplied"
 )
 
 // Publish implements Streams. A record that Produce would reject is stream.Failed, and does not affect the others.
 func (b *Broker) Publish(at At, p stream.Publish, done func(stream.Published, error)) {
 	s, err := b.stream(at)
 	if err != nil {
-		done(stream.Published{}, err)
+		done(stream.Published{}, unapplied.Mark(err))
 		return
 	}
 	admitted, refused, size := b.admitProposals(s.topic, p.Records)

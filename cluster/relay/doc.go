@@ -9,12 +9,12 @@
 // node, and the responses are merged in the order of the request.
 //
 // A request is retried until its deadline if the leader has moved, or if it was lost and is idempotent. There are two exceptions.
-// A produce or a publish is sent once: only its sender knows which records must stay in order, and clients and tasks retry by
-// themselves. And group members get a coordinator change as an error at once, because they must send the new coordinator more
-// than their last request.
+// A produce or a publish is sent again only if it is provably unapplied, and in its client's order; see pipeline.go. And group
+// members get a coordinator change as an error at once, except for commits, because they must send the new coordinator more than
+// their last request.
 //
 // Invariants: every done runs exactly once; only calls about applications block; a request that this node can serve is never
 // forwarded. A record is copied once on each side.
 //
-// The relay must not make decisions or keep state: the broker knows the leaders.
+// The relay must not make decisions or keep state beyond its pending requests: the broker knows the leaders.
 package relay

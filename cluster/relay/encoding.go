@@ -1,17 +1,20 @@
 package relay
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/cluster/broker"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
+	"github.com/millstream-io/millstream/proto/unapplied"
 )
 
 // writer encodes the frequent messages between nodes: numbers as varints, strings and bytes with a length prefix.
@@ -57,12 +60,19 @@ func (w *writer) nullable(b []byte) {
 // left writes a deadline as the time that remains.
 func (w *writer) left(deadline, now time.Time) { w.number(int64(deadline.Sub(now))) }
 
+// unappliedField follows an encoded error that has the mark of package unapplied. It is a Protobuf field that apiv1.Error does not
+// have, so nodes up to 0.3.0 skip it.
+var unappliedField = protowire.AppendVarint(protowire.AppendTag(nil, 2000, protowire.VarintType), 1)
+
 func (w *writer) err(err error) {
 	if err == nil {
 		w.count(0)
 		return
 	}
 	b, _ := proto.Marshal(wire.ErrorOf(err)) // cannot fail: ErrorOf makes the strings valid UTF-8
+	if unapplied.Is(err) {
+		b = append(b, unappliedField...)
+	}
 	w.count(len(b))
 	w.raw(b)
 }
@@ -151,6 +161,9 @@ func (r *reader) err() error {
 	if err := proto.Unmarshal(r.raw(n), e); err != nil {
 		r.b, r.bad = nil, err
 		return nil
+	}
+	if bytes.HasSuffix(e.ProtoReflect().GetUnknown(), unappliedField) {
+		return unapplied.Mark(wire.Refusal(e))
 	}
 	return wire.Refusal(e)
 }

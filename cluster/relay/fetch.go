@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -30,7 +31,15 @@ func (r *Relay) Fetch(f broker.Fetch, done func(broker.Fetched)) (cancel func())
 	g := &fetchCall{r: r, f: f, done: done}
 	g.begin()
 	if len(g.far) == 0 {
-		return r.Inner.Fetch(f, done)
+		stop := r.Inner.Fetch(f, func(a broker.Fetched) {
+			if !g.retry(a.Partitions, a.Release) {
+				done(a)
+			}
+		})
+		return func() {
+			g.abandon()
+			stop()
+		}
 	}
 	g.attempt()
 	return g.abandon
@@ -206,20 +215,31 @@ func (g *fetchCall) abandon() {
 	}
 }
 
-// finish responds, or retries if no records were found and a leader has moved.
-func (g *fetchCall) finish() {
-	moved := false
-	for i := range g.out {
-		moved = moved || retriable(g.out[i].Err)
+// retry releases a response and schedules another attempt, if no records were found and a leader has moved. A fetch that does not wait
+// for records still waits briefly for the next leader.
+func (g *fetchCall) retry(parts []broker.FetchedPartition, release func()) bool {
+	moved := slices.ContainsFunc(parts, func(p broker.FetchedPartition) bool { return retriable(p.Err) })
+	if !moved || sizeOf(parts) > 0 || g.gone.Load() || g.r.closed.Load() {
+		return false
 	}
 	delay := leaderBackoff.Delay(g.retries)
-	if moved && sizeOf(g.out) == 0 && !g.gone.Load() && g.r.canRetry(delay, g.f.Deadline) {
-		g.free()
-		g.retries++
-		time.AfterFunc(delay, func() {
-			g.begin()
-			g.attempt()
-		})
+	if g.retries >= moveRetries && !g.r.canRetry(delay, g.f.Deadline) {
+		return false
+	}
+	if release != nil {
+		release()
+	}
+	g.retries++
+	time.AfterFunc(delay, func() {
+		g.begin()
+		g.attempt()
+	})
+	return true
+}
+
+// finish responds, unless it retries.
+func (g *fetchCall) finish() {
+	if g.retry(g.out, g.free) {
 		return
 	}
 	g.cut()

@@ -117,7 +117,7 @@ func (f *fake) Topic(_ broker.Who, t broker.TopicRef) (broker.Topic, error) {
 
 func (f *fake) Leader(_ broker.Who, _ broker.TopicRef, p record.Partition) broker.Leadership {
 	m := f.w.leader(p)
-	return broker.Leadership{Member: m, Known: m != 0}
+	return broker.Leadership{Member: m, Known: m != 0, Ready: m != 0}
 }
 
 func (f *fake) refuse(p record.Partition) error {

@@ -225,12 +225,21 @@ func (q commitGroup) serve(p broker.Inner, respond func(any)) func() {
 	return nil
 }
 
-// CommitGroup implements broker.Port.
-func (r *Relay) CommitGroup(c broker.CommitGroup, done func([]error)) {
+// CommitGroup implements broker.Port. It follows a coordinator that moves: the next one has the same members and generation.
+func (r *Relay) CommitGroup(c broker.CommitGroup, done func([]error)) { r.commitGroup(c, 0, done) }
+
+func coordinatorMoved(err error) bool { return retriable(err) || coordinatorUnready(err) }
+
+func (r *Relay) commitGroup(c broker.CommitGroup, attempt int, done func([]error)) {
 	askGroupCoordinator(r, c.Who, c.Group, c.Deadline, commitGroup{c}, func(a responses[itemError], err error) {
 		errs := errorsOf(a.All)
 		if len(errs) != len(c.Offsets) {
 			errs = slices.Repeat([]error{orShort(err)}, len(c.Offsets))
+		}
+		delay := leaderBackoff.Delay(attempt)
+		if slices.ContainsFunc(errs, coordinatorMoved) && attempt < moveRetries && r.canRetry(delay, c.Deadline) {
+			time.AfterFunc(delay, func() { r.commitGroup(c, attempt+1, done) })
+			return
 		}
 		done(errs)
 	})

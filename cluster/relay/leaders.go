@@ -27,7 +27,10 @@ type route struct {
 
 // lead finds the node that serves a target. For an unknown or leaderless partition that is this node, which returns the error.
 func (r *Relay) lead(at target) route {
-	l := r.Leader(broker.Who{}, at.topic, at.partition)
+	return r.routeTo(r.Leader(broker.Who{}, at.topic, at.partition), at)
+}
+
+func (r *Relay) routeTo(l broker.Leadership, at target) route {
 	if !l.Known || l.Member == r.o.Self {
 		return route{member: r.o.Self}
 	}

@@ -2,6 +2,7 @@ package relay
 
 import (
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/unapplied"
 )
 
 // produce is the forwarded form of Broker.Produce.
@@ -22,7 +23,30 @@ type produceIf struct{ produce }
 
 // Produce implements broker.Port.
 func (r *Relay) Produce(p broker.Produce, done func(broker.Produced)) {
-	to := r.lead(target{broker.TopicRef{Name: p.Topic, ID: p.TopicID}, p.Partition})
+	at := target{broker.TopicRef{Name: p.Topic, ID: p.TopicID}, p.Partition}
+	r.write(p.Who, at, p.Deadline, &produceCall{request: p, done: done})
+}
+
+// produceCall is a Produce in progress. The log does not change a frame that it rejects as unapplied, so that can be sent again.
+type produceCall struct {
+	request  broker.Produce
+	response broker.Produced
+	done     func(broker.Produced)
+}
+
+func (c *produceCall) finish() { c.done(c.response) }
+
+func (c *produceCall) send(r *Relay, to route, responded func(bool, error)) {
+	r.produceAt(to, c.request, func(a broker.Produced) {
+		if c.response = a; unapplied.Is(a.Err) {
+			responded(false, a.Err)
+			return
+		}
+		responded(mayBeStored(a.Err), nil)
+	})
+}
+
+func (r *Relay) produceAt(to route, p broker.Produce, done func(broker.Produced)) {
 	if to.member == r.o.Self {
 		r.Inner.Produce(p, done)
 		return

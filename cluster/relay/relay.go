@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/unapplied"
 )
 
 // The defaults of Options.
@@ -44,6 +45,7 @@ type Relay struct {
 	takes atomic.Int64  // takes pending there, not counted in open
 	bytes atomic.Int64  // bytes of records in flight
 
+	writes [writeShards]writeShard
 	closed atomic.Bool
 }
 
@@ -118,7 +120,7 @@ func (r *Relay) ask(to route, size int, deadline time.Time, q any, done func(any
 		return
 	}
 	if err := r.admit(to.member, size); err != nil {
-		done(nil, err)
+		done(nil, unapplied.Mark(err))
 		return
 	}
 	if to.at != (target{}) {

@@ -12,6 +12,10 @@ import (
 // leaderBackoff is the delay before a forwarded request is retried. It grows to about the time that a leader election takes.
 var leaderBackoff = backoff.Policy{Min: 20 * time.Millisecond, Max: 200 * time.Millisecond, Jitter: 0.2}
 
+// moveRetries is how often a request is retried where it does not wait out an outage. They take about two seconds, which is enough for a
+// planned change of leader.
+const moveRetries = 12
+
 // retriable reports whether a retry may succeed, at another node or later at the same one.
 func retriable(err error) bool {
 	switch fault.CodeOf(err) {
@@ -35,6 +39,10 @@ func (r *Relay) remoteError(from record.MemberID, err error) error {
 		if from != r.o.Self {
 			return fault.New(fault.LeaderNotAvailable, "node %d does not know the partition yet: %w", from, err).
 				WithHint("retry in a moment")
+		}
+	case fault.Closing:
+		if from != r.o.Self && !r.closed.Load() {
+			return fault.New(fault.Unreachable, "node %d is shutting down: %w", from, err)
 		}
 	}
 	return err
@@ -87,6 +95,7 @@ type splitRequest[Q, A any] struct {
 	refused          A    // the result of an item after a transport error
 	idempotent       bool // may be retried even if its outcome is unknown
 	awaitCoordinator bool // is also retried while a coordinator is not ready
+	awaitMove        bool // likewise, but only moveRetries times
 	done             func([]A)
 
 	out     []A
@@ -149,9 +158,10 @@ func (e *splitRequest[Q, A]) take(s share, all []A, err error) {
 // settle completes the request, or retries the items that another node may serve.
 func (e *splitRequest[Q, A]) settle(which []int) {
 	var again []int
+	awaitCoordinator := e.awaitCoordinator || e.awaitMove && e.retries < moveRetries
 	for _, i := range which {
 		err := *e.errOf(&e.out[i])
-		if retriable(err) && (e.idempotent || fault.CodeOf(err) != fault.Unreachable) || e.awaitCoordinator && coordinatorUnready(err) {
+		if retriable(err) && (e.idempotent || fault.CodeOf(err) != fault.Unreachable) || awaitCoordinator && coordinatorUnready(err) {
 			again = append(again, i)
 		}
 	}

@@ -9,7 +9,9 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/queue"
 	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/unapplied"
 )
 
 // streamCodecs returns the codecs for streams and queues. Per-record messages are encoded field by field. The rest is JSON with
@@ -204,9 +206,15 @@ func (r *reader) sequence() *uint64 {
 	return new(uint64(r.number()))
 }
 
+// errMoved is short because a leader that steps down may return it for tens of thousands of records at once, on the control lane.
+var errMoved = unapplied.Mark(fault.New(fault.NotLeader, "no leader"))
+
 func (w *writer) published(p stream.Published) {
 	w.count(len(p.Receipts))
-	for _, c := range p.Receipts {
+	for i, c := range p.Receipts {
+		if i > 0 && unapplied.Is(c.Err) && leaderMoved(c.Err) {
+			c.Err = errMoved
+		}
 		w.number(int64(c.Verdict))
 		w.number(int64(c.Sequence))
 		w.text(c.LastID)

@@ -9,7 +9,6 @@ import (
 	"github.com/millstream-io/millstream/partition/queue"
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/record"
 )
 
 // ofStream is a request to a stream, or for its state rows, forwarded to the leader of the partition.
@@ -27,7 +26,7 @@ func (q ofStream[Q]) serve(p broker.Inner, respond func(any)) func() {
 func serveStream(p broker.Inner, at broker.At, request any, respond func(any)) {
 	switch r := request.(type) {
 	case stream.Publish:
-		p.Publish(at, r, either[stream.Published](respond))
+		servePublish(p, at, r, respond)
 	case stream.Describe:
 		p.DescribeStream(at, r, either[stream.Description](respond))
 	case stream.Find:
@@ -111,29 +110,6 @@ func askLeader[A any](r *Relay, lead func() route, deadline time.Time, q brokerR
 func askStream[Q, A any](r *Relay, at broker.At, request Q, mayRetry bool, done func(A, error)) {
 	at.Deadline = r.by(at.Deadline)
 	askLeader(r, func() route { return r.leadStream(at) }, at.Deadline, ofStream[Q]{at, request}, mayRetry, 0, done)
-}
-
-// Publish implements broker.Streams. It uses the same lane as Produce, so the two keep their relative order.
-func (r *Relay) Publish(at broker.At, p stream.Publish, done func(stream.Published, error)) {
-	to := r.leadStream(at)
-	if to.member == r.o.Self {
-		r.Inner.Publish(at, p, done)
-		return
-	}
-	at.Deadline = r.by(at.Deadline)
-	ask(r, to, proposedBytes(p), at.Deadline, ofStream[stream.Publish]{at, p}, func(a stream.Published, err error) {
-		if err != nil || len(a.Receipts) != len(p.Records) {
-			a, err = stream.Published{}, r.remoteError(to.member, orShort(err))
-		}
-		done(a, err)
-	})
-}
-
-func proposedBytes(p stream.Publish) (n int) {
-	for i := range p.Records {
-		n += record.RecordSize(&p.Records[i].Record) + len(p.Records[i].Subject) + len(p.Records[i].LastID)
-	}
-	return n
 }
 
 // DescribeStream implements broker.Streams.

@@ -84,6 +84,21 @@ func (all Nodes) CanLead(t *Table, r Replica) bool {
 	return is != nil && !is.Away && is.State == StateActive && (!heard || n.Sound()) && !all.Damaged(r)
 }
 
+// WhyUnfit says, for the log, why a node fails CanLead.
+func (all Nodes) WhyUnfit(t *Table, id record.MemberID) string {
+	switch is, n := t.Members[id], all[id]; {
+	case is != nil && is.State != StateActive:
+		return "the node is " + is.State.String()
+	case n.Stalled >= Stall:
+		return "the disk is stalled"
+	case n.Broken != "":
+		return "the node is broken: " + n.Broken
+	case n.FreeBytes < RoomToLead:
+		return "the disk is full"
+	}
+	return "the node is unhealthy"
+}
+
 // Reaches reports whether one node is connected to another, according to its own report.
 func (all Nodes) Reaches(from, to record.MemberID) bool {
 	return from == to || !all[from].Reported || slices.Contains(all[from].Peers, to)

@@ -64,6 +64,12 @@ type Request struct {
 // Cancel ends the wait of a Take or Reserve, which gets an empty response. It does nothing for one that has completed.
 type Cancel struct{ Req ReqID }
 
+// Resume ends a Pause: the leader stays.
+type Resume struct{}
+
+// Deposed says that the leader's term is over. The core stops once its appends have their responses.
+type Deposed struct{}
+
 // Missing names records that the stream has returned but that are no longer in the log.
 type Missing struct{ Offsets []record.Offset }
 
@@ -124,3 +130,5 @@ func (Watched) input()   {}
 func (Appended) input()  {}
 func (Trimmed) input()   {}
 func (Buried) input()    {}
+func (Resume) input()    {}
+func (Deposed) input()   {}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/unapplied"
 )
 
 // Limits of publishes.
@@ -179,6 +180,7 @@ func (c *Core) whyHeld() error {
 
 // abandon fails the proposals that are not decided. fill takes the publishing out of the line.
 func (c *Core) abandon(p *publishing, err error) {
+	err = unapplied.Mark(err)
 	for p.abandoned = true; p.next < len(p.proposals); p.next++ {
 		p.receipts[p.next] = Receipt{Verdict: Failed, Err: err}
 		c.conclude(p, p.next)

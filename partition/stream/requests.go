@@ -229,6 +229,10 @@ type Settle struct {
 // Flush responds with Done once all earlier deliveries and settlements are durable.
 type Flush struct{}
 
+// Pause prepares a leadership transfer. It responds with Done once the queues are saved. Until Resume they deliver nothing and all requests
+// but Publish wait, so the next leader continues exactly where this one stopped.
+type Pause struct{}
+
 // Done is the empty response.
 type Done struct{}
 

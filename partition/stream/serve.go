@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/unapplied"
 )
 
 // maxWaiters bounds the requests that wait for the index or for a save.
@@ -20,11 +21,15 @@ type waiter struct {
 func (c *Core) onRequest(r Request) {
 	c.see(r.View)
 	p, publishes := r.Body.(Publish)
+	_, pauses := r.Body.(Pause)
 	switch waiting := len(c.waiters) + len(c.saver.waiting); {
 	case !r.View.Leads:
-		c.reply(r.Req, c.deposed())
+		c.reply(r.Req, unapplied.Mark(c.deposed()))
 	case r.Body == nil:
 		c.reply(r.Req, c.unknownRequest(nil))
+	case pauses:
+		c.paused = true
+		c.flush(r.Req)
 	case publishes:
 		c.indexWanted = true
 		c.onPublish(r, p)

@@ -27,6 +27,7 @@ type Core struct {
 	now     time.Time
 	out     Effects
 	stopped error
+	paused  bool // see Pause
 	timers  timers
 
 	view        View      // the most advanced view seen so far
@@ -70,7 +71,7 @@ func New(cfg Config) *Core {
 // Step takes events in order, and returns what must happen. It reads no clock, and does no I/O except through the index's cache.
 // After Effects.Stop it does nothing.
 func (c *Core) Step(now time.Time, inputs ...Input) Effects {
-	if c.stopped != nil {
+	if c.stopped != nil && !c.awaitsAppends() {
 		return Effects{Stop: c.stopped}
 	}
 	c.now, c.out = now, Effects{}
@@ -83,12 +84,21 @@ func (c *Core) Step(now time.Time, inputs ...Input) Effects {
 	if c.index != nil && c.index.Err() != nil { // the index's results in this Step may be wrong
 		c.stopped = fault.New(fault.LeaderNotAvailable, "the index of %s is made again: %w", c.name, c.index.Err())
 		c.out = Effects{Counts: Counts{Queues: c.out.Counts.Queues}}
+	} else if c.awaitsAppends() {
+		return c.out
 	} else if c.stopped != nil {
 		c.refuseAll()
 	}
 	out := c.out
 	out.Stop, c.out = c.stopped, Effects{}
 	return out
+}
+
+// awaitsAppends reports whether a deposed stream delays its end. Only the responses to its appends tell publishers which records are
+// stored, and which may go to the next leader.
+func (c *Core) awaitsAppends() bool {
+	code := fault.CodeOf(c.stopped)
+	return len(c.pub.flights) > 0 && (code == fault.NotLeader || code == fault.FencedLeaderEpoch)
 }
 
 // Close closes the cache, and may block on the disk. The core is not used afterwards.
@@ -102,6 +112,10 @@ func (c *Core) accept(in Input) {
 	switch in := in.(type) {
 	case Request:
 		c.onRequest(in)
+	case Resume:
+		c.paused = false
+	case Deposed:
+		c.stop(c.deposed())
 	case Cancel:
 		c.onCancel(in.Req)
 	case Missing:
@@ -129,13 +143,17 @@ func (c *Core) accept(in Input) {
 func (c *Core) advance() {
 	c.timers.fire(c.now)
 	c.load()
-	c.serveUnindexed()
+	if !c.paused {
+		c.serveUnindexed()
+	}
 	c.follow()
 	if c.stopped != nil {
 		return
 	}
-	c.mark()
-	c.serve()
+	if !c.paused {
+		c.mark()
+		c.serve()
+	}
 	c.publish()
 	c.watch()
 	if c.serving || c.unindexed.used {
@@ -144,7 +162,7 @@ func (c *Core) advance() {
 	if c.serving {
 		c.trim()
 	}
-	if c.sweeping && c.serving {
+	if c.sweeping && c.serving && !c.paused {
 		c.wakeAt(c.now)
 	}
 	c.wakeAt(c.timers.next())

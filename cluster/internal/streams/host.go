@@ -189,12 +189,27 @@ func (h *Host) TableChanged(old, now *placement.Table, c placement.Change) {
 	}
 }
 
+// flushTimeout bounds the wait for a stream to save its queues.
+const flushTimeout = 2 * time.Second
+
+// TransferPorts returns PrepareTransfer and AbandonTransfer of replica.Ports. They pause and resume the replica's stream, if it runs.
+func (h *Host) TransferPorts(name string) (prepare func(done func()), abandon func()) {
+	running := func() actors.Ref {
+		ref, _ := h.c.System.Lookup(streamactor.KindName, name)
+		return ref // the zero Ref rejects a request at once
+	}
+	prepare = func(done func()) {
+		deadline := h.c.Now().Add(flushTimeout)
+		running().Ask(deadline, streamactor.Request{Body: stream.Pause{}, Deadline: deadline}, func(any, error) { done() })
+	}
+	return prepare, func() { running().Tell(stream.Resume{}) }
+}
+
 // Flush makes the running streams save their queues' buffered acknowledgements, and waits briefly for that. Otherwise a clean
 // shutdown would redeliver the records that were acknowledged last.
 func (h *Host) Flush() {
-	const timeout = 2 * time.Second
 	var asked sync.WaitGroup
-	deadline := h.c.Now().Add(timeout)
+	deadline := h.c.Now().Add(flushTimeout)
 	for p := range h.c.Replicas().All() {
 		if ref, ok := h.c.System.Lookup(streamactor.KindName, replica.Name(p.ID())); ok {
 			asked.Add(1)

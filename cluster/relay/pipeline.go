@@ -1,0 +1,162 @@
+package relay
+
+// A pipeline carries one client's writes to one partition across a change of leader, in order and at most once.
+//
+// While the leader stays, each write is sent at once. When a write comes back unapplied, or another leader is known, new writes wait
+// until all that are in flight have their response. Then the unapplied ones are sent again, followed by the new ones:
+//
+//	A B C → node 1    A is stored, B is unapplied; D arrives and waits; C is unapplied    B C D → node 2
+//
+// That keeps the order because a ready leader that has rejected one write rejects all later ones too. A leader that is not ready yet
+// could reject B and store C, so it gets one write at a time. If a later write may have been stored all the same, the earlier one fails
+// instead of being stored behind it.
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/backoff"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+const (
+	// maxHold is how long a write waits for a leader. It is longer than a transfer or an election takes.
+	maxHold = 5 * time.Second
+	// readyWait is how long a write waits for another node to announce that it leads, before it is sent there on a guess. A node of
+	// 0.3.0 that is asked too early does not say that the write is unapplied.
+	readyWait = time.Second
+)
+
+// writeBackoff is the delay before a write goes again to the leader that has rejected it.
+var writeBackoff = backoff.Policy{Min: 10 * time.Millisecond, Max: 200 * time.Millisecond}
+
+// destination is a partition's leader, as this node knows it.
+type destination struct {
+	node  record.MemberID
+	epoch record.Epoch
+	local bool
+	ready bool // it has accepted writes in this epoch
+}
+
+// writeOutcome is what one attempt has done. Both fields are set if a publish was stored in part.
+type writeOutcome struct {
+	stored bool // records were appended, or may have been
+	again  bool // records are unapplied, and the next leader may take them
+}
+
+// write is a produce or a publish in a pipeline.
+type write struct {
+	request  writeRequest
+	deadline time.Time
+
+	sequence uint64
+	round    uint64    // of its latest attempt
+	since    time.Time // its arrival, or its first rejection
+	rejected bool
+	last     bool // its attempt is not repeated
+}
+
+// patience is how long the write may wait. It ends before the deadline, so that the caller gets the cause rather than a timeout.
+func (w *write) patience() time.Duration { return min(maxHold, w.deadline.Sub(w.since)/4*3) }
+
+// pipeline is the state of the writes that have no final response. It does no I/O and reads no clock.
+type pipeline struct {
+	waiting  []*write // ascending by sequence
+	open     int      // waiting or in flight
+	sequence uint64
+	passed   uint64 // no write below this sequence is sent again
+
+	// A round is writes that are in flight together, to one destination.
+	round    uint64
+	to       destination
+	inFlight int
+
+	rejections int // rounds in a row that to has rejected
+	broken     bool
+	retryAt    time.Time
+}
+
+func (p *pipeline) add(now time.Time, w *write) {
+	p.sequence++
+	p.open++
+	w.sequence, w.since = p.sequence, now
+	p.waiting = append(p.waiting, w)
+}
+
+// next removes the first waiting write if its turn has come, or returns nil. The write must be sent to the leader, or else be finished
+// with its last response. With closing, nothing waits.
+func (p *pipeline) next(now time.Time, leader destination, closing bool) (w *write, send bool) {
+	if len(p.waiting) == 0 {
+		return nil, false
+	}
+	w = p.waiting[0]
+	expired := closing || now.Sub(w.since) >= w.patience()
+	switch {
+	case w.rejected && (expired || w.sequence < p.passed):
+		p.open--
+	case p.admits(now, w, leader):
+		send = true
+	case expired: // it gets its one attempt, without regard to writes that a hung leader keeps
+		send, w.last, p.passed, p.inFlight = true, true, w.sequence, 0
+	default:
+		return nil, false
+	}
+	if p.waiting[0] = nil; len(p.waiting) == 1 {
+		p.waiting = p.waiting[:0] // the usual case reuses the array
+	} else {
+		p.waiting = p.waiting[1:]
+	}
+	if send {
+		p.join(w, leader)
+	}
+	return w, send
+}
+
+func (p *pipeline) admits(now time.Time, w *write, leader destination) bool {
+	if p.inFlight > 0 {
+		return leader == p.to && leader.ready && p.rejections == 0
+	}
+	announced := leader.ready || leader.local || now.Sub(w.since) >= readyWait
+	return announced && (leader != p.to || !now.Before(p.retryAt))
+}
+
+// join adds a write to the round, or begins the next round with it.
+func (p *pipeline) join(w *write, leader destination) {
+	if leader != p.to {
+		p.to, p.rejections, p.retryAt = leader, 0, time.Time{}
+	}
+	if p.inFlight == 0 {
+		p.round, p.broken = p.round+1, false
+	}
+	p.inFlight++
+	w.round = p.round
+}
+
+// responded takes the outcome of an attempt, and reports whether that is final.
+func (p *pipeline) responded(now time.Time, w *write, o writeOutcome) (final bool) {
+	if o.stored {
+		p.passed = max(p.passed, w.sequence)
+	}
+	if w.round == p.round {
+		p.inFlight--
+		switch {
+		case p.broken:
+		case o.again:
+			p.broken, p.retryAt = true, now.Add(writeBackoff.Delay(p.rejections))
+			p.rejections++
+		default:
+			p.rejections = 0
+		}
+	}
+	if !o.again || w.last {
+		p.open--
+		return true
+	}
+	if !w.rejected {
+		w.rejected, w.since = true, now
+	}
+	at, _ := slices.BinarySearchFunc(p.waiting, w, func(a, b *write) int { return cmp.Compare(a.sequence, b.sequence) })
+	p.waiting = slices.Insert(p.waiting, at, w)
+	return false
+}

@@ -1,0 +1,96 @@
+package relay
+
+import (
+	"slices"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/unapplied"
+)
+
+// Publish implements broker.Streams. It uses the same pipeline and lane as Produce, so the two keep their relative order.
+func (r *Relay) Publish(at broker.At, p stream.Publish, done func(stream.Published, error)) {
+	if broker.CheckStreams(r.Table()) != nil { // the local broker has the error
+		r.Inner.Publish(at, p, done)
+		return
+	}
+	at.Deadline = r.by(at.Deadline)
+	to := target{broker.TopicRef{Name: at.Topic, ID: at.TopicID}, at.Partition}
+	r.write(at.Who, to, at.Deadline, &publishCall{at: at, records: p.Records, done: done})
+}
+
+// publishCall is a Publish in progress. A stream may need several appends for it, so an old leader may have stored only its beginning.
+type publishCall struct {
+	at      broker.At
+	records []stream.Proposal
+	done    func(stream.Published, error)
+
+	receipts []stream.Receipt
+	from     int   // the first record of the next attempt
+	err      error // of the whole request
+}
+
+func (c *publishCall) send(r *Relay, to route, responded func(bool, error)) {
+	p := stream.Publish{Records: c.records[c.from:]}
+	if to.member == r.o.Self {
+		r.Inner.Publish(c.at, p, func(a stream.Published, err error) { responded(c.take(a.Receipts, err)) })
+		return
+	}
+	ask(r, to, proposedBytes(p), c.at.Deadline, ofStream[stream.Publish]{c.at, p}, func(a stream.Published, err error) {
+		if err != nil || len(a.Receipts) != len(p.Records) {
+			err = r.remoteError(to.member, orShort(err))
+		}
+		responded(c.take(a.Receipts, err))
+	})
+}
+
+// take keeps the response to an attempt. The next attempt begins with the first unapplied record after all that may be stored.
+func (c *publishCall) take(receipts []stream.Receipt, err error) (stored bool, rejection error) {
+	if err != nil {
+		receipts = failedReceipts(len(c.records)-c.from, err)
+	}
+	first := c.from
+	if first == 0 {
+		c.receipts, c.err = receipts, err
+	} else {
+		copy(c.receipts[first:], receipts)
+	}
+	for i, receipt := range slices.Backward(receipts) {
+		if receipt.Verdict == stream.Stored || receipt.Verdict == stream.Failed && mayBeStored(receipt.Err) {
+			return true, rejection
+		}
+		if unapplied.Is(receipt.Err) {
+			c.from, rejection = first+i, receipt.Err
+		}
+	}
+	return false, rejection
+}
+
+func (c *publishCall) finish() {
+	if c.err != nil {
+		c.receipts = nil
+	}
+	c.done(stream.Published{Receipts: c.receipts}, c.err)
+}
+
+// servePublish responds to a publish that another leader may take with receipts, because an error response cannot say that it is unapplied.
+func servePublish(p broker.Inner, at broker.At, q stream.Publish, respond func(any)) {
+	p.Publish(at, q, func(a stream.Published, err error) {
+		if unapplied.Is(err) && leaderMoved(err) && len(q.Records) > 0 {
+			a, err = stream.Published{Receipts: failedReceipts(len(q.Records), err)}, nil
+		}
+		either[stream.Published](respond)(a, err)
+	})
+}
+
+func failedReceipts(n int, err error) []stream.Receipt {
+	return slices.Repeat([]stream.Receipt{{Verdict: stream.Failed, Err: err}}, n)
+}
+
+func proposedBytes(p stream.Publish) (n int) {
+	for i := range p.Records {
+		n += record.RecordSize(&p.Records[i].Record) + len(p.Records[i].Subject) + len(p.Records[i].LastID)
+	}
+	return n
+}
