@@ -144,6 +144,8 @@ func (s *shell) receive(c actors.Context, m any) {
 		s.interrupt(m)
 	case Halt:
 		s.halt(c)
+	case jobStarted:
+		s.abandon.startJob(c, m)
 	case overdue:
 		m.cancel(ErrAbandoned)
 	case sliceOver:
@@ -193,7 +195,7 @@ func (s *shell) beforeJob(c actors.Context) {
 	s.hurry.Store(false)
 	s.sent.Store(false)
 	s.slice = c.After(slice, sliceOver{})
-	s.abandon.beginJob(c, &s.p.Config)
+	s.abandon.beginJob(&s.p.Config)
 }
 
 // step feeds the core with inputs until one fails. The first job of a life makes the core: that calls user code too.

@@ -36,6 +36,8 @@ type binder struct {
 
 	step  *step // of the current statement
 	cause error // the first error with a fault code
+
+	rowBytes int64 // charged to the request for the rows of an INSERT
 }
 
 // step is the effects of a statement, which are applied in the order of the fields.

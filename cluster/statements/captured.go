@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -74,8 +75,12 @@ func (b *binder) capturedAs(n syntax.Name, topic string) (s sql.Source, from str
 	if topic != "" && b.dialect != syntax.Postgres {
 		return s, "", nil
 	}
+	candidates, err := b.captureCandidates(n, topic)
+	if err != nil {
+		return s, "", err
+	}
 	var topics []string
-	for _, t := range b.captureCandidates(n, topic) {
+	for _, t := range candidates {
 		s, topics = capturedSource(t.Name, t.Topic), append(topics, t.Topic)
 	}
 	switch len(topics) {
@@ -92,7 +97,7 @@ func (b *binder) capturedAs(n syntax.Name, topic string) (s sql.Source, from str
 
 // captureCandidates lists the topics that a name may refer to, each with the spelling of that name. Topics that an external
 // Debezium writes are recognized by their names, PREFIX.SCHEMA.TABLE, and their records.
-func (b *binder) captureCandidates(n syntax.Name, topic string) (found []CapturedTable) {
+func (b *binder) captureCandidates(n syntax.Name, topic string) (found []CapturedTable, _ error) {
 	nameOf := func(t CapturedTable) string {
 		if topic == "" && n.Matches(t.Name) {
 			return t.Name
@@ -110,24 +115,36 @@ func (b *binder) captureCandidates(n syntax.Name, topic string) (found []Capture
 	for _, info := range b.port.Topics(b.who) {
 		t := CapturedTable{Name: debeziumTable(info.Name), Topic: info.Name}
 		listed := slices.ContainsFunc(found, func(o CapturedTable) bool { return o.Topic == t.Topic })
-		if t.Name = nameOf(t); t.Name != "" && !listed && b.hasChangeEvents(t.Topic) {
+		if t.Name = nameOf(t); t.Name == "" || listed {
+			continue
+		}
+		if has, err := b.hasChangeEvents(t.Topic); err != nil {
+			return nil, err
+		} else if has {
 			found = append(found, t)
 		}
 	}
-	return found
+	return found, nil
 }
 
-func (b *binder) hasChangeEvents(topic string) bool {
-	return b.may(access.Read, topicNamed(topic)) && b.sampler.hasChangeEvents(topic)
+func (b *binder) hasChangeEvents(topic string) (bool, error) {
+	if !b.may(access.Read, topicNamed(topic)) {
+		return false, nil
+	}
+	return b.sampler.hasChangeEvents(topic)
 }
 
-func (s *sampler) hasChangeEvents(topic string) bool {
+// hasChangeEvents fails only for lack of memory. An unavailable topic is reported when it is read.
+func (s *sampler) hasChangeEvents(topic string) (bool, error) {
 	f, ok := s.formats[sqlsource.DebeziumFormat].(*debezium.Format)
 	if !ok || usable(topic) != nil {
-		return false
+		return false, nil
 	}
-	records, _ := s.newest(topic, fitTime) // an unavailable topic is reported when it is read
-	return f.HasEvents(topic, records)
+	records, err := s.newest(topic, fitTime)
+	if errors.Is(err, querymemory.ErrFull) {
+		return false, err
+	}
+	return f.HasEvents(topic, records), nil
 }
 
 func capturedSource(name, topic string) sql.Source {

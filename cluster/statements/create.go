@@ -119,7 +119,10 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 		return err
 	}
 	declared := s.KeyFormat
-	if b.fit(c, &s); old != nil && len(b.draft.users(old.Name)) > 0 && s.WrappedKey && !old.WrappedKey && old.KeyFormat == declared {
+	if err := b.fit(c, &s); err != nil {
+		return err
+	}
+	if old != nil && len(b.draft.users(old.Name)) > 0 && s.WrappedKey && !old.WrappedKey && old.KeyFormat == declared {
 		s.KeyFormat, s.WrappedKey = declared, false // its queries can read such keys anyway, and could not switch to another format
 	}
 	if old != nil {

@@ -145,6 +145,7 @@ func (e *Engine) try(ctx context.Context, b *binder, text string, all []syntax.S
 		if err == nil {
 			err = b.refuse(st.Span().Pos, e.prepare(ctx, b.requester, s, true))
 		}
+		b.releaseRows()
 		if err != nil && !errors.Is(b.cause, errFollows) {
 			if refusals = append(refusals, b.causing(err)); len(refusals) == maxErrors {
 				break
@@ -184,7 +185,9 @@ func (e *Engine) prepare(ctx context.Context, a requester, s *step, onlyAsk bool
 func (e *Engine) executeOne(ctx context.Context, a requester, sm *sampler, st syntax.Statement, r Request) (Result, error) {
 	var b *binder
 	var s *step
+	defer func() { b.releaseRows() }()
 	err := e.change(ctx, func(draft *catalog) (err error) {
+		b.releaseRows() // of an earlier attempt
 		b = e.binder(a, sm, draft, r)
 		if s, err = b.bind(st); err != nil {
 			return err

@@ -30,7 +30,11 @@ func (r *resolver) firstUse(n syntax.Name, op access.Operation) (sql.Source, err
 	}
 	topic, taken := s.Topic, r.draft.sources[key] != nil
 	if !taken && r.stores(topic) {
-		taken = r.forbiddenShadow(&source{Source: s}) != ""
+		shadowed, err := r.forbiddenShadow(&source{Source: s})
+		if err != nil {
+			return s, err
+		}
+		taken = shadowed != ""
 	}
 	if taken && r.use == lasting {
 		return s, fault.New(fault.InvalidRequest, "topic %s cannot be declared under its own name, which is taken", topic).

@@ -2,8 +2,10 @@ package statements
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/format"
@@ -14,14 +16,18 @@ import (
 
 // fit checks a declaration against the newest records of its topic. If no key format is named, it adopts the one that change data
 // capture has written, and it warns about all other records that cannot be read. An unavailable topic is not checked.
-func (b *binder) fit(c *syntax.Create, s *sql.Source) {
+// It fails only for lack of memory.
+func (b *binder) fit(c *syntax.Create, s *sql.Source) error {
 	if b.before != nil || len(b.step.topics) > 0 || !b.may(access.Read, topicNamed(s.Topic)) {
-		return
+		return nil
 	}
 	records, err := b.sampler.newest(s.Topic, fitTime)
+	if errors.Is(err, querymemory.ErrFull) {
+		return err
+	}
 	if err != nil {
 		b.remark("the declaration is not checked against the records of topic %s: %v", s.Topic, err)
-		return
+		return nil
 	}
 	if _, named := written(c, "FORMAT", "KEY_FORMAT"); (!named || s.KeyFormat == "JSON") && s.WrapsKeys(b.formats, records) {
 		s.KeyFormat, s.WrappedKey = "JSON", true
@@ -30,7 +36,7 @@ func (b *binder) fit(c *syntax.Create, s *sql.Source) {
 	}
 	m, err := s.Fit(b.formats, records)
 	if err != nil || m.KeyErr == nil && m.ValueErr == nil {
-		return
+		return nil
 	}
 	part, n := "values", m.Values
 	if m.KeyErr != nil {
@@ -42,11 +48,12 @@ func (b *binder) fit(c *syntax.Create, s *sql.Source) {
 	}
 	b.remark("warning: the %s of %d of the newest %d records of topic %s cannot be read so: %v; %s", part, n, len(records), s.Topic,
 		cmp.Or(m.KeyErr, m.ValueErr), advice)
+	return nil
 }
 
 // fitting searches for a declaration that reads all records, keeping the parts of s that work.
 func (b *binder) fitting(s sql.Source, m sql.Misfit, records []sql.Record) (sql.Source, bool) {
-	if b.hasChangeEvents(s.Topic) {
+	if has, _ := b.hasChangeEvents(s.Topic); has { // the sampler has the records already
 		captured := s
 		captured.KeyFormat, captured.ValueFormat = sqlsource.DebeziumFormat, sqlsource.DebeziumFormat
 		if m, err := captured.Fit(b.formats, records); err == nil && m.KeyErr == nil && m.ValueErr == nil {

@@ -3,6 +3,7 @@ package statements
 import (
 	"cmp"
 
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/bind"
 	"github.com/millstream-io/millstream/topology/sql/format"
@@ -40,9 +41,21 @@ func (r *resolver) records(i *syntax.Insert) (into sql.Source, _ []sql.Record, e
 	}
 	c.Scope.Interrupted = r.sampler.ctx.Err // computing the rows is not planning, and has no deadline
 	return sqlsource.ValuesIn(i, r.env(), c.ExprScope(), func(built sql.Record) error {
-		// A row is charged in the dry run and again in the real one, which covers its copy in the producer's batch.
-		return r.refuse(i.Span().Pos, charge(r.sampler.ctx, int64(recordBytes+len(built.Key)+len(built.Value)), "the rows of the INSERT"))
+		bytes := 2 * int64(recordBytes+len(built.Key)+len(built.Value)) // with its copy in the producer's batch
+		if err := charge(r.sampler.ctx, bytes, "the rows of the INSERT"); err != nil {
+			return r.refuse(i.Span().Pos, err)
+		}
+		r.rowBytes += bytes
+		return nil
 	})
+}
+
+// releaseRows gives back the memory of an INSERT, so that a script needs only that of its largest. b may be nil.
+func (b *binder) releaseRows() {
+	if b != nil {
+		querymemory.FromContext(b.sampler.ctx).Give(b.rowBytes)
+		b.rowBytes = 0
+	}
 }
 
 func (b *binder) insertQuery(i *syntax.Insert) error {

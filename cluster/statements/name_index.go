@@ -107,7 +107,10 @@ func (e *Engine) findCaptured(index *nameIndex) map[string][]string {
 	sampler := e.sampler(e.life)
 	for name, s := range c.sources { // reading records is worth it only where a declaration has the name
 		for _, topic := range index.qualified[name] {
-			if topic != s.Topic && !slices.Contains(found[name], topic) && sampler.hasChangeEvents(topic) {
+			if topic == s.Topic || slices.Contains(found[name], topic) {
+				continue
+			}
+			if has, _ := sampler.hasChangeEvents(topic); has { // the engine's own samples are not charged
 				found[name] = append(found[name], topic)
 			}
 		}

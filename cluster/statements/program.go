@@ -43,6 +43,7 @@ type program struct {
 
 // compile builds a query from what is stored with it.
 func (r recipe) compile(env sql.Env) (*program, error) {
+	env.Stored = true
 	switch r.Planner {
 	case 0:
 		all, err := syntax.Parse(r.Statement)

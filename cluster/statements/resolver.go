@@ -48,6 +48,9 @@ func (r *resolver) bindEnv() bind.Env {
 	if r.adHoc {
 		env.Scope, env.Parameters = r.sessionScope(true), r.request.ParameterTypes
 	}
+	if r.before != nil { // see env
+		env.Scope.Memory = &expr.PlanMemory{Stored: true}
+	}
 	deadline := r.ports.Now().Add(maxBindTime)
 	env.Relation = func(schema, n syntax.Name) (bind.Relation, error) {
 		left := deadline.Sub(r.ports.Now()) // waiting for a topic or a schema does not count
@@ -112,6 +115,7 @@ func (r *resolver) env() sql.Env {
 	return sql.Env{
 		Source: r.resolve, Formats: r.formats, Functions: r.config.Functions, Failed: func(syntax.Pos, string) {},
 		Interrupted: r.sampler.ctx.Err,
+		Stored:      r.before != nil, // a headless file is planned again at each start
 	}
 }
 

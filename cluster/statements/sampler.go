@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/topology/sql"
@@ -19,6 +20,9 @@ import (
 
 // sampleRecords is how many of a topic's newest records are used to infer its columns.
 const sampleRecords = 100
+
+// sampleBytes bounds a sample of more than one record.
+const sampleBytes = 4 << 20
 
 // fitTime is how long a declaration waits for the records that it is checked against.
 const fitTime = 5 * time.Second
@@ -100,7 +104,8 @@ func (s *sampler) lookUp(f format.Registered, topic string, isKey bool) (format.
 	return f.Lookup(ctx, topic, isKey)
 }
 
-// newest reads the newest records of a topic whose values are not null, the oldest of them first.
+// newest reads the newest records of a topic whose values are not null, the oldest of them first. It does not wait for memory, since
+// that would use up its time, and the topic would seem unavailable.
 func (s *sampler) newest(topic string, within time.Duration) ([]sql.Record, error) {
 	if records, ok := s.records[topic]; ok {
 		return records, nil
@@ -118,6 +123,7 @@ func (s *sampler) newest(topic string, within time.Duration) ([]sql.Record, erro
 	ends, err := k.Ends(ctx)
 	var kept []client.Record
 	var charged int64
+	lease := querymemory.FromContext(s.ctx)
 	for err == nil && !k.Reached(ends) {
 		var polled []client.Record
 		polled, err = k.Poll(ctx)
@@ -127,12 +133,10 @@ func (s *sampler) newest(topic string, within time.Duration) ([]sql.Record, erro
 			}
 		}
 		slices.SortStableFunc(kept, func(a, b client.Record) int { return cmp.Compare(a.TimestampMs, b.TimestampMs) })
-		kept = slices.Delete(kept, 0, max(0, len(kept)-sampleRecords))
 		var size int64
-		for _, r := range kept {
-			size += int64(len(r.Key) + len(r.Value))
-		}
-		if err := charge(s.ctx, size-charged, "a sample of topic "+topic); err != nil {
+		kept, size = trimSample(kept)
+		if err := lease.Grow(size-charged, "a sample of records"); err != nil { // the topic's name may be hidden from the user
+			lease.Give(charged)
 			return nil, err
 		}
 		charged = size
@@ -143,6 +147,20 @@ func (s *sampler) newest(topic string, within time.Duration) ([]sql.Record, erro
 	}
 	if err == nil {
 		s.records[topic] = records
+	} else {
+		lease.Give(charged)
 	}
 	return records, err
+}
+
+// trimSample keeps the last records that fit a sample, and returns their size.
+func trimSample(all []client.Record) (_ []client.Record, size int64) {
+	for i, r := range slices.Backward(all) {
+		count, n := len(all)-i, int64(len(r.Key)+len(r.Value))
+		if count > sampleRecords || count > 1 && size+n > sampleBytes {
+			return slices.Delete(all, 0, i+1), size
+		}
+		size += n
+	}
+	return all, size
 }

@@ -33,40 +33,45 @@ func mayShadow(may func(access.Operation, access.Resource) bool, s *source, topi
 
 // forbiddenShadow returns a topic that a new source would shadow without the right to, or "". It looks at all topics, not only at
 // those that the principal may describe.
-func (b *binder) forbiddenShadow(s *source) string {
+func (b *binder) forbiddenShadow(s *source) (string, error) {
 	if p := b.who.Principal; p == nil || p.Super {
-		return ""
+		return "", nil
 	}
 	forbidden := func(topic string) bool { return !mayShadow(b.may, s, topic) }
 	names := b.engine.topicNames()
 	for _, topic := range names.topics[fold(s.Name)] {
 		if b.partitions(topic) > 0 && forbidden(topic) {
-			return topic
+			return topic, nil
 		}
 	}
 	if s.Topic == s.Name && b.partitions(s.Topic) > 0 {
-		return "" // the name has meant this topic already, and no captured table
+		return "", nil // the name has meant this topic already, and no captured table
 	}
 	tables, _ := b.sampler.capturedTables(b.ports, 0) // those of a connector that is unavailable get a warning later
 	for _, t := range tables {
 		if (strings.EqualFold(t.Name, s.Name) || strings.EqualFold(t.Topic, s.Name)) && forbidden(t.Topic) {
-			return t.Topic
+			return t.Topic, nil
 		}
 	}
 	for _, topic := range names.qualified[fold(s.Name)] {
-		if forbidden(topic) && b.sampler.hasChangeEvents(topic) {
-			return topic
+		if !forbidden(topic) {
+			continue
+		}
+		if has, err := b.sampler.hasChangeEvents(topic); err != nil {
+			return "", err
+		} else if has {
+			return topic, nil
 		}
 	}
-	return ""
+	return "", nil
 }
 
 // needName checks the permission to store a source under its name. The error names the shadowed topic only to a principal that may
 // describe it.
 func (b *binder) needName(s *source, at syntax.Pos) error {
-	topic := b.forbiddenShadow(s)
-	if topic == "" {
-		return nil
+	topic, err := b.forbiddenShadow(s)
+	if err != nil || topic == "" {
+		return b.refuse(at, err)
 	}
 	_ = b.need(access.Create, topicNamed(topic)) // for the audit log: its error would name the topic
 	name := syntax.QuoteName(s.Name)

@@ -68,7 +68,11 @@ func (b *binder) topicsWithSchema() (topics []string) {
 // withSchema derives a stream from a topic's schema, or a table if that describes change events.
 func (b *binder) withSchema(topic string) (sql.Source, error) {
 	s, _, err := b.infer(syntax.Name{Text: topic, Quoted: true})
-	if err == nil && slices.Contains(s.ColumnNames(), "after") && b.hasChangeEvents(topic) {
+	if err != nil || !slices.Contains(s.ColumnNames(), "after") {
+		return s, err
+	}
+	captured, err := b.hasChangeEvents(topic)
+	if captured {
 		s = capturedSource(topic, topic)
 		s.Columns, err = b.inferCaptured(topic, false)
 	}

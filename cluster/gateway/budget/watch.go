@@ -149,7 +149,8 @@ func (w *Watch) holdings() (held int64, contended bool) {
 		held, contended = held+a.Held(), contended || a.Needed()
 	}
 	n := w.awaited.Held()
-	return held + n, contended || n > Allowance && w.awaited.isAwaited()
+	const worthBytes = 1 << 20 // less would hardly help a waiter
+	return held + n, contended || n > worthBytes && w.awaited.isAwaited()
 }
 
 // isAwaited reports whether the account's client waits, or another that does not only wait for its own bytes.

@@ -92,8 +92,9 @@ func TestFetchesWaitForMemory(t *testing.T) {
 		push := w.from("10.0.0.1", pool).ask(earliest + "SELECT id FROM orders EMIT CHANGES LIMIT 32")
 		w.from("10.0.0.1", pool).ask("SELECT id FROM orders").ends(ids...)
 		push.ends(ids...)
-		w.from("10.0.0.1", pool).ask(earliest+"SELECT id, len(max(customer)) FROM orders GROUP BY id EMIT CHANGES").
-			fails(fault.PolicyViolation, "out of memory")
+		grown := w.from("10.0.0.1", pool).ask(earliest + "SELECT id, len(max(customer)) FROM orders GROUP BY id EMIT CHANGES")
+		<-grown.over // a fetch that is refused first waits
+		grown.fails(fault.PolicyViolation, "out of memory")
 		synctest.Wait()
 		if u := pool.Usage(1); u.Used != 0 || u.Waited == 0 {
 			t.Errorf("the pool is %+v", u)
@@ -133,4 +134,18 @@ func TestSessionsAreShared(t *testing.T) {
 	for _, query := range all {
 		query.sees("1")
 	}
+}
+
+// Goal: a push query also waits for memory that its own connection holds. Method: fake time, and a lease that is full for two seconds.
+func TestFetchesWaitForOwnMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pool := budget.NewPool(8 << 20)
+		w := start(t, cluster.Config{}).from("10.0.0.1", pool)
+		own := querymemory.FromContext(w.ctx)
+		push := w.ask("SELECT id FROM orders EMIT CHANGES LIMIT 1")
+		synctest.Wait()
+		w.must(own.Grow(pool.ClientLimit()-own.Account().Held(), "a burst"))
+		time.AfterFunc(2*time.Second, own.Release)
+		push.ends(w.writeWide(1)...)
+	})
 }

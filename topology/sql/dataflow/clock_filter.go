@@ -135,7 +135,8 @@ func (l *lowering) followClock(n *rel.Node, limit *syntax.Binary, f flow) (flow,
 	f.stream = l.stateful(f, name, l.store(name, holds, bound), func() operator.Operator {
 		var clockMs int64
 		filter, compiler := template, l.compiler
-		compiler.Scope.Now, compiler.Scope.Builds, compiler.Scope.Memory = func() int64 { return clockMs }, nil, nil
+		compiler.Scope.Now, compiler.Scope.Builds = func() int64 { return clockMs }, nil
+		compiler.Scope.Memory = compiler.Scope.Memory.Scratch()
 		test, _ := compiler.Expr(limit) // it has compiled above; each task has its own clock
 		filter.Test = func(r row.Row, nowMs int64) row.Value {
 			clockMs = nowMs

@@ -148,6 +148,8 @@ func (b *binder) elementTest(e *syntax.Quantified, x, y operand) Compiled {
 const (
 	minIndexedBytes = 128
 	indexEntryBytes = 64
+	// maxLinearSearches is how often in a row an array is searched without an index, before the query must find the memory for one.
+	maxLinearSearches = 64
 )
 
 // elementIndex hashes the elements of the most recent array, which is usually a parameter or the result of a subquery.
@@ -155,12 +157,15 @@ type elementIndex struct {
 	key, elementKey step
 	recent          atomic.Pointer[indexedArray]
 	memory          *PlanMemory
+
+	refusedBytes, refusals atomic.Int64 // the last index that did not fit the caches, and how often in a row
+	ownBytes               atomic.Int64 // taken from the Budget until the query ends
 }
 
 type indexedArray struct {
 	packed string
 	has    map[row.Value]bool
-	bytes  int64
+	bytes  int64 // reserved as a cache
 }
 
 func (b *binder) newElementIndex(at syntax.Expr, x, element operand) *elementIndex {
@@ -180,18 +185,44 @@ func (x *elementIndex) of(packed string) *indexedArray {
 	if array := x.recent.Load(); array != nil && array.packed == packed {
 		return array
 	}
+	x.replace(nil)
 	bytes := int64(len(packed)) + indexEntryBytes*countParts(packed)
 	if !x.memory.reserve(bytes) {
-		return nil
+		if !x.require(bytes) {
+			return nil
+		}
+		bytes = 0
 	}
 	array := &indexedArray{packed, map[row.Value]bool{}, bytes}
 	for _, element := range parts(packed) {
 		array.has[x.elementKey.on(element)] = true
 	}
+	x.replace(array)
+	return array
+}
+
+func (x *elementIndex) replace(array *indexedArray) {
 	if old := x.recent.Swap(array); old != nil {
 		x.memory.release(old.bytes)
 	}
-	return array
+}
+
+// require charges an index that does not fit the caches as a part of the plan, once its array keeps coming back. Without it the query
+// would take quadratic time. A Budget that refuses ends the query. The array is known by its size, since keeping it would take memory.
+func (x *elementIndex) require(bytes int64) bool {
+	if x.refusedBytes.Swap(bytes) != bytes {
+		x.refusals.Store(0)
+	}
+	if x.memory.Budget == nil || x.refusals.Add(1) <= maxLinearSearches {
+		return false
+	}
+	if more := bytes - x.ownBytes.Load(); more > 0 {
+		if x.memory.Budget.TakeCompiled(more) != nil {
+			return false
+		}
+		x.ownBytes.Add(more)
+	}
+	return true
 }
 
 func (a *indexedArray) find(key row.Value) (found, known bool) {

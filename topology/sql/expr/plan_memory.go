@@ -18,6 +18,7 @@ const (
 // PlanMemory counts what the expressions of one query hold. The zero value is empty. It is safe for concurrent use.
 type PlanMemory struct {
 	Budget Budget // nil: only the query's own limits apply
+	Stored bool   // the query was accepted earlier, so its compiled expressions may have any size
 
 	compiled, cached atomic.Int64
 }
@@ -30,6 +31,9 @@ type Budget interface {
 	TryCache(bytes int64) bool
 }
 
+// Scratch returns an empty PlanMemory without a Budget, for expressions that are soon dropped. m may be nil.
+func (m *PlanMemory) Scratch() *PlanMemory { return &PlanMemory{Stored: m != nil && m.Stored} }
+
 // hold counts compiled bytes, and refuses the expression if they are too many.
 func (b *binder) hold(at syntax.Expr, bytes int64) bool {
 	if budget := b.scope.Memory.Budget; budget != nil {
@@ -38,7 +42,7 @@ func (b *binder) hold(at syntax.Expr, bytes int64) bool {
 			return false
 		}
 	}
-	if b.scope.Memory.compiled.Add(bytes) <= maxPlanBytes {
+	if b.scope.Memory.compiled.Add(bytes) <= maxPlanBytes || b.scope.Memory.Stored {
 		return true
 	}
 	if len(b.errs) == 0 {

@@ -7,10 +7,10 @@ import (
 )
 
 // maxOperandBytes bounds the operands of functions that need several times as much while they work. No record is that large; only the
-// result of an aggregate such as string_agg can be.
-const maxOperandBytes = 16 << 20
+// result of an aggregate such as string_agg can be. It covers the 32 MiB that a view may collect, and other arguments beside that.
+const maxOperandBytes = 33 << 20
 
-var whyLargeOperand = reason("54000", "the arguments are larger than 16 MiB; aggregate fewer rows, or take a part with SUBSTRING")
+var whyLargeOperand = reason("54000", "the arguments are larger than 33 MiB; aggregate fewer rows, or take a part with SUBSTRING")
 
 // readOnly has the functions and operators that take operands of any size, because they at most copy them once.
 var readOnly = map[string]bool{

@@ -75,7 +75,7 @@ func (q *query) settle() error {
 }
 
 func (q *query) bind() error {
-	q.errs, q.joins, q.outputs, q.builders, q.memory = nil, nil, nil, 0, new(expr.PlanMemory)
+	q.errs, q.joins, q.outputs, q.builders, q.memory = nil, nil, nil, 0, &expr.PlanMemory{Stored: q.env.Stored}
 	for i := range q.Joins {
 		q.joins = append(q.joins, q.bindJoin(i))
 	}

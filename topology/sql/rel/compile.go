@@ -38,7 +38,7 @@ func (c Compiler) Exprs(list []syntax.Expr) (all []expr.Compiled, err error) {
 
 // Type returns the type of a scalar expression. It needs neither Values nor the hooks.
 func (c Compiler) Type(e syntax.Expr) (row.Type, error) {
-	c.typesOnly, c.Scope.Failed, c.Scope.Builds, c.Scope.Memory = true, nil, nil, nil
+	c.typesOnly, c.Scope.Failed, c.Scope.Builds, c.Scope.Memory = true, nil, nil, c.Scope.Memory.Scratch()
 	compiled, err := c.Expr(e)
 	return compiled.Type, err
 }

@@ -183,4 +183,8 @@ type Env struct {
 	//
 	// Unstable: it is for the engine.
 	Interrupted func() error
+	// Stored lifts the limit on compiled expressions, for a query that an earlier release may have accepted.
+	//
+	// Unstable: it is for the engine.
+	Stored bool
 }

@@ -185,7 +185,7 @@ func merge(ctx context.Context, cursors []*cursor, visit func(*cursor) error) er
 		if c.next(ctx) {
 			heap.Push(&open, c)
 		} else if c.err != nil {
-			return c.err
+			return withMergeHint(c.err, cursors)
 		}
 	}
 	for len(open) > 0 {
@@ -196,7 +196,7 @@ func merge(ctx context.Context, cursors []*cursor, visit func(*cursor) error) er
 		case c.next(ctx):
 			heap.Fix(&open, 0)
 		case c.err != nil:
-			return c.err
+			return withMergeHint(c.err, cursors)
 		default:
 			heap.Pop(&open)
 		}

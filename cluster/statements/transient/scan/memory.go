@@ -12,7 +12,9 @@ package scan
 
 import (
 	"context"
+	"errors"
 
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -72,4 +74,14 @@ func (c *cursor) open(ctx context.Context, b record.Batch) (opened bool, err err
 			return true, err
 		}
 	}
+}
+
+// withMergeHint replaces the hint of a merge that exceeds its client's memory, because selecting less would not help.
+func withMergeHint(err error, cursors []*cursor) error {
+	var f *fault.Error
+	if len(cursors) == 1 || !errors.Is(err, querymemory.ErrFull) || !errors.As(err, &f) || f.Code != fault.PolicyViolation {
+		return err
+	}
+	return f.WithHint("the scan holds a batch of each of the %d partitions of topic %s: give the node more memory, "+
+		"or write the topic with smaller batches or fewer partitions", len(cursors), cursors[0].topic)
 }

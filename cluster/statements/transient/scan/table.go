@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/sql/batch"
 	"github.com/millstream-io/millstream/topology/sql/expr"
@@ -22,6 +23,9 @@ const entryBytes = 80
 
 // sampleKeys is how many keys decide where a range of keys is split.
 const sampleKeys = 256
+
+// leastPassBytes is the least that a pass must be able to hold while the node is short of memory.
+const leastPassBytes = 1 << 20
 
 var errNullKey = errors.New("a row of a table needs a key that is not NULL")
 
@@ -197,7 +201,11 @@ func (t *table) apply(deleted bool) error {
 	t.heldBytes += int64(entryBytes + len(entry))
 	full := t.Memory.Grow(int64(entryBytes + len(entry)))
 	// With a small part of its share, the scan would need too many passes.
-	if len(t.rows) == 1 || t.heldBytes <= t.of.TableBytes && (full == nil || t.heldBytes < t.of.TableBytes/4) {
+	least := t.of.TableBytes / 4
+	if errors.Is(full, querymemory.ErrFull) {
+		least = min(least, leastPassBytes)
+	}
+	if len(t.rows) == 1 || t.heldBytes <= t.of.TableBytes && (full == nil || t.heldBytes < least) {
 		return full
 	}
 	t.narrow()

@@ -3,12 +3,14 @@ package solo
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -153,9 +155,10 @@ func (f *feed) failed(err error) error {
 	if f.failing.IsZero() {
 		f.failing = now
 	}
+	full := errors.Is(err, querymemory.ErrFull) // whatever its code: the query's other fetches may hold the memory
 	if code := fault.CodeOf(err); code.Denied() || code == fault.AuthenticationFailed {
 		return err
-	} else if !code.Retryable() || code == fault.CorruptRecord || now.Sub(f.failing) > leaderTimeout {
+	} else if !code.Retryable() && !full || code == fault.CorruptRecord || now.Sub(f.failing) > leaderTimeout {
 		return fmt.Errorf("read %s/%d at offset %d: %w", f.Topic, f.of.id.Partition, f.from, err)
 	}
 	f.retryAt = now.Add(retryPause)
