@@ -392,6 +392,7 @@ func (m *Member) shutdown() error {
 	m.probes.Close()
 	m.backups.Close()
 	m.handOverAll()
+	m.relay.Drain()
 	m.postgres.drain() // before SQL stops, so that its clients are told to reconnect
 	awaitSQL, awaitConnect, awaitWorkerApps := m.stopSQL(), m.stopConnect(), m.workerApps.Stop()
 	faults := []error{m.closeDoors()}

@@ -18,6 +18,15 @@ func (q commit) serve(p broker.Inner, respond func(any)) func() {
 
 // Commit implements broker.Port.
 func (r *Relay) Commit(c broker.Commit, done func(error)) {
+	r.commitInOrder(c.Group, c.Offsets, c.Deadline, done, func(leave func()) {
+		r.sendCommit(c, func(err error) {
+			leave()
+			done(err)
+		})
+	})
+}
+
+func (r *Relay) sendCommit(c broker.Commit, done func(error)) {
 	r.withOffsetsTopic(c.Who, c.Group, c.Deadline, func() {
 		e := splitRequest[broker.Commit, itemError]{
 			r: r, deadline: c.Deadline, items: []broker.Commit{c}, idempotent: true, awaitMove: true,

@@ -226,9 +226,17 @@ func (q commitGroup) serve(p broker.Inner, respond func(any)) func() {
 }
 
 // CommitGroup implements broker.Port. It follows a coordinator that moves: the next one has the same members and generation.
-func (r *Relay) CommitGroup(c broker.CommitGroup, done func([]error)) { r.commitGroup(c, 0, done) }
+func (r *Relay) CommitGroup(c broker.CommitGroup, done func([]error)) {
+	refuse := func(err error) { done(slices.Repeat([]error{err}, len(c.Offsets))) }
+	r.commitInOrder(c.Group, c.Offsets, c.Deadline, refuse, func(leave func()) {
+		r.commitGroup(c, 0, func(errs []error) {
+			leave()
+			done(errs)
+		})
+	})
+}
 
-func coordinatorMoved(err error) bool { return retriable(err) || coordinatorUnready(err) }
+func coordinatorMoved(err error) bool { return retriable(err) || coordinatorMoving(err) }
 
 func (r *Relay) commitGroup(c broker.CommitGroup, attempt int, done func([]error)) {
 	askGroupCoordinator(r, c.Who, c.Group, c.Deadline, commitGroup{c}, func(a responses[itemError], err error) {

@@ -42,15 +42,17 @@ func (r *Relay) routeTo(l broker.Leadership, at target) route {
 }
 
 // leaderPollInterval is how often a pending request checks whether the leader has changed.
-const leaderPollInterval = 500 * time.Millisecond
+const leaderPollInterval = 250 * time.Millisecond
 
 // unlessMoved fails a pending request when another node becomes the leader: the old leader may be frozen, and its connection
 // stays open for seconds. The error is that of a broken connection: the outcome is unknown, so only idempotent requests are
-// retried.
+// retried. It takes two polls in a row, because in a planned change the old leader's response may arrive just after the news.
 func (r *Relay) unlessMoved(to route, done func(any, error)) func(any, error) {
+	var seen atomic.Bool
 	return unless(done, func() error {
 		is := r.Leader(broker.Who{}, to.at.topic, to.at.partition)
-		if !is.Known || is.Epoch == record.NoEpoch || is.Member == to.member {
+		moved := is.Known && is.Epoch != record.NoEpoch && is.Member != to.member
+		if before := seen.Swap(moved); !before || !moved {
 			return nil
 		}
 		return fault.New(fault.Unreachable, "node %d has not responded, and node %d leads now", to.member, is.Member).

@@ -23,6 +23,8 @@ import (
 const (
 	// maxHold is how long a write waits for a leader. It is longer than a transfer or an election takes.
 	maxHold = 5 * time.Second
+	// drainHold replaces maxHold on a node that shuts down. Its transfers are over, and without a quorum no leader will come.
+	drainHold = 500 * time.Millisecond
 	// readyWait is how long a write waits for another node to announce that it leads, before it is sent there on a guess. A node of
 	// 0.3.0 that is asked too early does not say that the write is unapplied.
 	readyWait = time.Second
@@ -51,19 +53,19 @@ type write struct {
 	deadline time.Time
 
 	sequence uint64
-	round    uint64    // of its latest attempt
-	since    time.Time // its arrival, or its first rejection
+	round    uint64 // of its latest attempt
+	arrived  time.Time
+	expires  time.Time // the end of its wait: before the deadline, so that the caller gets the cause rather than a timeout
+	since    time.Time // its arrival, or its first rejection; readyWait counts from here
 	rejected bool
 	last     bool // its attempt is not repeated
 }
 
-// patience is how long the write may wait. It ends before the deadline, so that the caller gets the cause rather than a timeout.
-func (w *write) patience() time.Duration { return min(maxHold, w.deadline.Sub(w.since)/4*3) }
-
 // pipeline is the state of the writes that have no final response. It does no I/O and reads no clock.
 type pipeline struct {
-	waiting  []*write // ascending by sequence
-	open     int      // waiting or in flight
+	waiting  []*write  // ascending by sequence
+	soonest  time.Time // no waiting write expires earlier
+	open     int       // waiting or in flight
 	sequence uint64
 	passed   uint64 // no write below this sequence is sent again
 
@@ -80,27 +82,36 @@ type pipeline struct {
 func (p *pipeline) add(now time.Time, w *write) {
 	p.sequence++
 	p.open++
-	w.sequence, w.since = p.sequence, now
-	p.waiting = append(p.waiting, w)
+	w.sequence, w.arrived, w.since = p.sequence, now, now
+	w.expires = now.Add(min(maxHold, w.deadline.Sub(now)/4*3))
+	p.insert(len(p.waiting), w)
 }
 
-// next removes the first waiting write if its turn has come, or returns nil. The write must be sent to the leader, or else be finished
-// with its last response. With closing, nothing waits.
-func (p *pipeline) next(now time.Time, leader destination, closing bool) (w *write, send bool) {
+func (p *pipeline) insert(at int, w *write) {
+	if len(p.waiting) == 0 || w.expires.Before(p.soonest) {
+		p.soonest = w.expires
+	}
+	p.waiting = slices.Insert(p.waiting, at, w)
+}
+
+// next removes a waiting write whose turn has come or whose time is up, or returns nil. The write must be sent to the leader, or else
+// fail. No write waits longer than hold.
+func (p *pipeline) next(now time.Time, leader destination, hold time.Duration) (w *write, send bool) {
 	if len(p.waiting) == 0 {
 		return nil, false
 	}
 	w = p.waiting[0]
-	expired := closing || now.Sub(w.since) >= w.patience()
+	expired := !now.Before(w.expires) || now.Sub(w.arrived) >= hold
+	tooLate := now.After(w.arrived) && !now.Before(w.deadline) // an attempt could only time out, with an unknown outcome
 	switch {
-	case w.rejected && (expired || w.sequence < p.passed):
+	case tooLate, w.rejected && (expired || w.sequence < p.passed):
 		p.open--
 	case p.admits(now, w, leader):
 		send = true
 	case expired: // it gets its one attempt, without regard to writes that a hung leader keeps
 		send, w.last, p.passed, p.inFlight = true, true, w.sequence, 0
 	default:
-		return nil, false
+		return p.removeExpired(now), false
 	}
 	if p.waiting[0] = nil; len(p.waiting) == 1 {
 		p.waiting = p.waiting[:0] // the usual case reuses the array
@@ -111,6 +122,22 @@ func (p *pipeline) next(now time.Time, leader destination, closing bool) (w *wri
 		p.join(w, leader)
 	}
 	return w, send
+}
+
+// removeExpired removes a write that has expired behind one that still waits, or returns nil. To send it would change the order.
+func (p *pipeline) removeExpired(now time.Time) *write {
+	if now.Before(p.soonest) {
+		return nil
+	}
+	at := slices.IndexFunc(p.waiting, func(w *write) bool { return !now.Before(w.expires) })
+	if at < 0 {
+		p.soonest = slices.MinFunc(p.waiting, func(a, b *write) int { return a.expires.Compare(b.expires) }).expires
+		return nil
+	}
+	w := p.waiting[at]
+	p.waiting = slices.Delete(p.waiting, at, at+1)
+	p.open--
+	return w
 }
 
 func (p *pipeline) admits(now time.Time, w *write, leader destination) bool {
@@ -157,6 +184,6 @@ func (p *pipeline) responded(now time.Time, w *write, o writeOutcome) (final boo
 		w.rejected, w.since = true, now
 	}
 	at, _ := slices.BinarySearchFunc(p.waiting, w, func(a, b *write) int { return cmp.Compare(a.sequence, b.sequence) })
-	p.waiting = slices.Insert(p.waiting, at, w)
+	p.insert(at, w)
 	return false
 }

@@ -18,6 +18,7 @@ import (
 // Goal: a pipeline repeats only unapplied writes, and never changes their order. Method: scripts. "+a" adds write a; "=a" says that it may
 // be stored and "-a" that it is unapplied; "@2" makes node 2 the leader and "?2" a leader that is not ready; a duration passes. After a
 // colon stands what must follow: "a2" sends a to node 2, and "a!" fails it. Node 1 is the local one, and leads at first.
+// "*a" adds a write with a deadline of 400 ms, and ".." begins a shutdown.
 func TestPipeline(t *testing.T) {
 	for name, script := range map[string]string{
 		"undisturbed":            "+a:a1 +b:b1 =a =b",
@@ -30,8 +31,13 @@ func TestPipeline(t *testing.T) {
 		"overtaken":              "+a:a1 +b:b1 -a =b:a!",
 		"no leader":              "+a:a1 -a +b 5s:a!b1 =b",
 		"hung leader":            "+a:a1 @2 +b 5s:b2 +c:c2 -a:a! =b =c",
+		"short deadline behind":  "?2 +a *b 300ms:b! @2:a2 =a",
+		"deadline has passed":    "?2 *a 1s:a!",
+		"late rejection":         "+a:a1 4s -a 1s:a!",
+		"shutdown":               "+a:a1 -a ?2 .. 499ms 1ms:a!",
 	} {
 		var p pipeline
+		hold := maxHold
 		now, leader, writes := time.Unix(1, 0), destination{node: 1, local: true, ready: true}, map[byte]*write{}
 		for step := range strings.FieldsSeq(script) {
 			event, want, _ := strings.Cut(step, ":")
@@ -39,6 +45,11 @@ func TestPipeline(t *testing.T) {
 			case '+':
 				writes[of] = &write{deadline: now.Add(time.Minute)}
 				p.add(now, writes[of])
+			case '*':
+				writes[of] = &write{deadline: now.Add(400 * time.Millisecond)}
+				p.add(now, writes[of])
+			case '.':
+				hold = drainHold
 			case '=', '-':
 				p.responded(now, writes[of], writeOutcome{stored: verb == '=', again: verb == '-'})
 			case '@', '?':
@@ -48,7 +59,7 @@ func TestPipeline(t *testing.T) {
 				now = now.Add(d)
 			}
 			got := ""
-			for w, send := p.next(now, leader, false); w != nil; w, send = p.next(now, leader, false) {
+			for w, send := p.next(now, leader, hold); w != nil; w, send = p.next(now, leader, hold) {
 				got += string(rune('a'+w.sequence-1)) + map[bool]string{true: fmt.Sprint(uint64(leader.node)), false: "!"}[send]
 			}
 			if got != want {

@@ -34,6 +34,8 @@ type produceCall struct {
 	done     func(broker.Produced)
 }
 
+func (c *produceCall) refuse(err error) { c.response = failedProduce(err) }
+
 func (c *produceCall) finish() { c.done(c.response) }
 
 func (c *produceCall) send(r *Relay, to route, responded func(bool, error)) {
@@ -59,9 +61,13 @@ func (r *Relay) produceAt(to route, p broker.Produce, done func(broker.Produced)
 	}
 	ask(r, to, len(p.Frame), p.Deadline, q, func(a broker.Produced, err error) {
 		if err != nil {
-			a = broker.Produced{Base: -1, LogStart: -1, AppendTimeMs: -1, Err: err}
+			a = failedProduce(err)
 		}
 		a.Err = r.remoteError(to.member, a.Err)
 		done(a)
 	})
+}
+
+func failedProduce(err error) broker.Produced {
+	return broker.Produced{Base: -1, LogStart: -1, AppendTimeMs: -1, Err: err}
 }

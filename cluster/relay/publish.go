@@ -41,6 +41,9 @@ func (c *publishCall) send(r *Relay, to route, responded func(bool, error)) {
 		if err != nil || len(a.Receipts) != len(p.Records) {
 			err = r.remoteError(to.member, orShort(err))
 		}
+		for i := range a.Receipts {
+			a.Receipts[i].Err = r.remoteError(to.member, a.Receipts[i].Err)
+		}
 		responded(c.take(a.Receipts, err))
 	})
 }
@@ -67,6 +70,8 @@ func (c *publishCall) take(receipts []stream.Receipt, err error) (stored bool, r
 	return false, rejection
 }
 
+func (c *publishCall) refuse(err error) { c.err = err }
+
 func (c *publishCall) finish() {
 	if c.err != nil {
 		c.receipts = nil
@@ -77,7 +82,7 @@ func (c *publishCall) finish() {
 // servePublish responds to a publish that another leader may take with receipts, because an error response cannot say that it is unapplied.
 func servePublish(p broker.Inner, at broker.At, q stream.Publish, respond func(any)) {
 	p.Publish(at, q, func(a stream.Published, err error) {
-		if unapplied.Is(err) && leaderMoved(err) && len(q.Records) > 0 {
+		if senderRetries(err) && len(q.Records) > 0 {
 			a, err = stream.Published{Receipts: failedReceipts(len(q.Records), err)}, nil
 		}
 		either[stream.Published](respond)(a, err)

@@ -45,8 +45,10 @@ type Relay struct {
 	takes atomic.Int64  // takes pending there, not counted in open
 	bytes atomic.Int64  // bytes of records in flight
 
-	writes [writeShards]writeShard
-	closed atomic.Bool
+	writes   [writeShards]writeShard
+	commits  commitOrder
+	draining atomic.Bool
+	closed   atomic.Bool
 }
 
 var _ broker.Inner = (*Relay)(nil)
@@ -66,6 +68,13 @@ func New(o Options) (*Relay, error) {
 	r := &Relay{Inner: o.Port, o: o}
 	r.calls.Store(uint64(o.Now().UnixNano())) // other nodes may still hold requests of the previous process
 	return r, nil
+}
+
+// Drain shortens the time that writes wait for a leader, so that they do not hold up the node's shutdown. r may be nil.
+func (r *Relay) Drain() {
+	if r != nil {
+		r.draining.Store(true)
+	}
 }
 
 // Close stops all retries: the node is closing, so they would fail. Pending requests end with the actor system.

@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -29,6 +30,13 @@ func retriable(err error) bool {
 func coordinatorUnready(err error) bool {
 	code := fault.CodeOf(err)
 	return code == fault.CoordinatorNotAvailable || code == fault.CoordinatorLoadInProgress
+}
+
+// coordinatorMoving is coordinatorUnready without the causes that have nothing to do with a change of leader. An error from another node
+// has lost its cause.
+func coordinatorMoving(err error) bool {
+	return coordinatorUnready(err) &&
+		!errors.Is(err, fault.DiskFull) && !errors.Is(err, fault.StorageError) && !errors.Is(err, fault.ThrottlingQuotaExceeded)
 }
 
 // remoteError translates an error from another node. This node knows the partition, so a node that does not know it only has
@@ -158,10 +166,11 @@ func (e *splitRequest[Q, A]) take(s share, all []A, err error) {
 // settle completes the request, or retries the items that another node may serve.
 func (e *splitRequest[Q, A]) settle(which []int) {
 	var again []int
-	awaitCoordinator := e.awaitCoordinator || e.awaitMove && e.retries < moveRetries
+	awaitMove := e.awaitMove && e.retries < moveRetries
 	for _, i := range which {
 		err := *e.errOf(&e.out[i])
-		if retriable(err) && (e.idempotent || fault.CodeOf(err) != fault.Unreachable) || awaitCoordinator && coordinatorUnready(err) {
+		await := e.awaitCoordinator && coordinatorUnready(err) || awaitMove && coordinatorMoving(err)
+		if retriable(err) && (e.idempotent || fault.CodeOf(err) != fault.Unreachable) || await {
 			again = append(again, i)
 		}
 	}

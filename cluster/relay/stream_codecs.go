@@ -212,7 +212,7 @@ var errMoved = unapplied.Mark(fault.New(fault.NotLeader, "no leader"))
 func (w *writer) published(p stream.Published) {
 	w.count(len(p.Receipts))
 	for i, c := range p.Receipts {
-		if i > 0 && unapplied.Is(c.Err) && leaderMoved(c.Err) {
+		if i > 0 && senderRetries(c.Err) {
 			c.Err = errMoved
 		}
 		w.number(int64(c.Verdict))

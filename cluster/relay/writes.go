@@ -17,6 +17,8 @@ type writeRequest interface {
 	// send makes one attempt with the records that are left. responded runs once, on any goroutine, with the error of the records that are
 	// unapplied, if any; stored is as in writeOutcome.
 	send(r *Relay, to route, responded func(stored bool, rejection error))
+	// refuse sets the response of a request that was never sent.
+	refuse(err error)
 	// finish passes the last response to the caller.
 	finish()
 }
@@ -65,11 +67,25 @@ func (r *Relay) write(who broker.Who, at target, deadline time.Time, q writeRequ
 		p = &partitionWriter{r: r, shard: s, key: key, at: at}
 		s.writers[key] = p
 	}
-	p.add(now, &write{request: q, deadline: deadline})
+	w := &write{request: q, deadline: r.by(deadline)}
+	p.add(now, w)
 	if len(p.waiting) == 1 { // else the timer is set, or will be
 		p.step(now, false)
 		p.schedule(0)
+	} else if w.expires.Sub(now) < writeBackoff.Max { // the timer may be set too late for it
+		p.schedule(0)
 	}
+}
+
+// hold returns how long a write may wait for a leader.
+func (r *Relay) hold() time.Duration {
+	switch {
+	case r.closed.Load():
+		return 0
+	case r.draining.Load():
+		return drainHold
+	}
+	return maxHold
 }
 
 // step sends or finishes the next write, and reports whether it did. The caller holds the lock, which is released meanwhile.
@@ -79,7 +95,7 @@ func (p *partitionWriter) step(now time.Time, held bool) bool {
 	}
 	l := p.r.Leader(broker.Who{}, p.at.topic, p.at.partition)
 	to := p.r.routeTo(l, p.at)
-	w, send := p.next(now, destination{to.member, l.Epoch, to.member == p.r.o.Self, l.Ready}, p.r.closed.Load())
+	w, send := p.next(now, destination{to.member, l.Epoch, to.member == p.r.o.Self, l.Ready}, p.r.hold())
 	if w == nil {
 		return false
 	}
@@ -90,6 +106,10 @@ func (p *partitionWriter) step(now time.Time, held bool) bool {
 		p.sending = false
 	}()
 	if !send {
+		if !w.rejected {
+			w.request.refuse(unapplied.Mark(fault.New(fault.LeaderNotAvailable,
+				"partition %d had no ready leader in time: nothing was written", p.at.partition).WithHint("retry in a moment")))
+		}
 		w.request.finish()
 		return true
 	}
@@ -124,7 +144,8 @@ func (p *partitionWriter) onTimer() {
 		return
 	}
 	// A transfer takes milliseconds. In an outage thousands of writers may wait, so they look for a leader less and less often.
-	p.schedule(min(2*time.Millisecond+p.r.o.Now().Sub(p.waiting[0].since)/8, writeBackoff.Max))
+	now := p.r.o.Now()
+	p.schedule(2*time.Millisecond + min(now.Sub(p.waiting[0].since)/8, p.soonest.Sub(now), writeBackoff.Max))
 }
 
 // schedule sets the timer if writes wait, and removes a writer that has none left. The caller holds the lock.
@@ -144,6 +165,15 @@ func (p *partitionWriter) schedule(delay time.Duration) {
 // leaderMoved reports whether another leader may take a write that was rejected with err.
 func leaderMoved(err error) bool {
 	return retriable(err) || fault.CodeOf(err) == fault.FencedLeaderEpoch
+}
+
+// senderRetries reports whether the node that has forwarded a write sends it again after err; see remoteError.
+func senderRetries(err error) bool {
+	if !unapplied.Is(err) {
+		return false
+	}
+	code := fault.CodeOf(err)
+	return leaderMoved(err) || code == fault.Closing || code == fault.UnknownTopicID || code == fault.UnknownTopicOrPartition
 }
 
 // mayBeStored reports whether a write that ended with err, or with nil, may be in the log.

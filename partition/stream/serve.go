@@ -12,7 +12,7 @@ const maxWaiters = 1 << 17
 
 // waiter is a request that waits for the index to have what was stable when it arrived.
 type waiter struct {
-	Request // Body is nil once it is rejected
+	Request // Body is nil once it is rejected, or served out of turn
 	arrived time.Time
 	due     time.Time
 	timer   timer
@@ -28,7 +28,7 @@ func (c *Core) onRequest(r Request) {
 	case r.Body == nil:
 		c.reply(r.Req, c.unknownRequest(nil))
 	case pauses:
-		c.paused = true
+		c.pause()
 		c.flush(r.Req)
 	case publishes:
 		c.indexWanted = true
@@ -45,6 +45,40 @@ func (c *Core) onRequest(r Request) {
 		w.timer.fire = func() { c.refuse(w, c.notYet()) }
 		c.timers.set(&w.timer, w.due)
 		c.waiters = append(c.waiters, w)
+	}
+}
+
+// pause first serves the requests that arrived earlier, so that the next leader does not deliver acknowledged records again.
+func (c *Core) pause() {
+	if !c.paused && c.stopped == nil {
+		c.serveUnindexed()
+		if c.follow(); c.stopped != nil { // expired records must go before anything is served
+			return
+		}
+		c.mark()
+		c.serve()
+		c.serveAcknowledgements()
+		c.tend() // passes the changes to the saver
+	}
+	c.paused = true
+}
+
+// serveAcknowledgements handles the acknowledgements that stand behind requests that wait for the index to catch up.
+func (c *Core) serveAcknowledgements() {
+	if !c.ready() {
+		return
+	}
+	for _, w := range c.waiters {
+		switch w.Body.(type) {
+		case PutQueue, DeleteQueue, ResetQueue: // these may change what a later acknowledgement means
+			return
+		case Settle, Acknowledge:
+			c.timers.stop(&w.timer)
+			if err := c.handle(w); err != nil {
+				c.reply(w.Req, err)
+			}
+			w.Body = nil
+		}
 	}
 }
 

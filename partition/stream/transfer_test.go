@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millstream-io/millstream/partition/queue"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/unapplied"
 )
@@ -50,5 +51,30 @@ func TestPause(t *testing.T) {
 	w.run(time.Second, responded)
 	if _, ok := response.(Description); !ok {
 		t.Errorf("after Resume: %+v", response)
+	}
+}
+
+// Goal: a pause saves the acknowledgements that arrived before it. Method: both in one Step, also behind a request that waits for the
+// index; the next incarnation has nothing to deliver again.
+func TestPauseSavesEarlierAcknowledgements(t *testing.T) {
+	for _, blocked := range []bool{false, true} {
+		w := newWorld(1, nil)
+		put(t, w, "q", queue.Config{})
+		fill(t, w, "a")
+		same(t, "deliveries", len(got[Taken](t, w, Take{Name: "q", Records: 1}).Deliveries), 1)
+		if blocked {
+			w.send(w.life, Describe{}, func(any) {})
+			last := len(w.life.inbox) - 1
+			ahead := w.life.inbox[last].(Request)
+			ahead.View.LastStable++
+			w.life.inbox[last] = ahead
+		}
+		settled := false
+		w.send(w.life, ack("q", 0), func(a any) { _, settled = a.(Done) })
+		got[Done](t, w, Pause{})
+		same(t, "settled", settled, true)
+		w.restart()
+		w.run(time.Minute, nil)
+		same(t, "redeliveries", len(got[Taken](t, w, Take{Name: "q", Records: 1}).Deliveries), 0)
 	}
 }
