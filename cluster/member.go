@@ -43,6 +43,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/subscription"
 	"github.com/millstream-io/millstream/cluster/worker"
+	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/engine"
@@ -269,7 +270,7 @@ func (m *Member) start(ctx context.Context) (err error) {
 	m.ready.Store(true)
 	m.config.Logger.Info("member ready", "node", uint64(m.id.member), "cluster", m.id.cluster,
 		"data", m.dir, "kafka", m.KafkaAddr(), "grpc", m.GRPCAddr(), "nats", m.NATSAddr(), "http", m.HTTPAddr(), "postgres", m.PostgresAddr())
-	logHold(m.config.Logger, 0, m.table.Load().HeldAt)
+	logHold(m.config.Logger, 0, meta.AssuredHold(m.table.Load()))
 	for _, note := range m.securityNotes() {
 		m.config.Logger.Warn("doors need attention", "note", note)
 	}

@@ -471,7 +471,7 @@ func (m *Member) publish(now *placement.Table) {
 	m.table.Store(now)
 	warnOfIdleIntervals(m.config.Logger, old, now)
 	if m.ready.Load() { // before that, the log may replay holds that ended long ago
-		logHold(m.config.Logger, old.HeldAt, now.HeldAt)
+		logHold(m.config.Logger, meta.AssuredHold(old), meta.AssuredHold(now))
 	}
 	m.peers.follow(old, now)
 	m.directory.changed(old, now)

@@ -80,7 +80,7 @@ func UpgradeOf(t *placement.Table) (u Upgrade) {
 		newest = max(newest, m.Newest)
 	}
 	// A hold above every node's build is left from an upgrade that has gone back. It holds neither this build nor the next.
-	if held := assuredHold(t); held != 0 && held <= max(newest, Newest) {
+	if held := AssuredHold(t); held != 0 && held <= max(newest, Newest) {
 		u.HeldAt, u.ForNext = FormatName(held), held >= Newest
 	}
 	for _, m := range t.MembersByID() {
@@ -132,17 +132,17 @@ func planHold(t *placement.Table, standalone uint32, unconfirmed bool) []definit
 	return storeHold(t, encodeHold(holdBody{version, unconfirmed}))
 }
 
-// ConfirmHold returns the change that confirms a hold of BeginHold, at assuredHold. It is empty for any other table.
+// ConfirmHold returns the change that confirms a hold of BeginHold, at AssuredHold. It is empty for any other table.
 func ConfirmHold(t *placement.Table) []definition.Change {
 	if !isUnconfirmed(t) {
 		return nil
 	}
-	return storeHold(t, encodeHold(holdBody{Format: assuredHold(t)}))
+	return storeHold(t, encodeHold(holdBody{Format: AssuredHold(t)}))
 }
 
-// assuredHold is the version to which a hold is known to keep the way back, or 0 without a hold. An unconfirmed hold was in time if
+// AssuredHold is the version to which a hold is known to keep the way back, or 0 without a hold. An unconfirmed hold was in time if
 // an old node is still there. Otherwise it promises no more than the builds that run.
-func assuredHold(t *placement.Table) uint32 {
+func AssuredHold(t *placement.Table) uint32 {
 	if isUnconfirmed(t) {
 		return max(t.HeldAt, oldestBuild(t))
 	}
