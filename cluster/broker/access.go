@@ -32,8 +32,14 @@ func (b *Broker) Explain(_ Who, q access.Question) (access.Explanation, error) {
 // DescribeUsers implements Access.
 func (b *Broker) DescribeUsers(Who) ([]access.User, error) {
 	var users []access.User
-	for _, u := range b.Table().Access.Users() {
-		if saslprep.IsCompanion(u.Name) {
+	all := b.Table().Access.Users()
+	// A companion whose user a node of 0.3.0 has removed is listed, so that it can be removed too.
+	hidden := make(map[string]bool, len(all))
+	for _, u := range all {
+		hidden[saslprep.CompanionName(u.Name)] = true
+	}
+	for _, u := range all {
+		if hidden[u.Name] {
 			continue
 		}
 		told := access.User{Name: u.Name}
