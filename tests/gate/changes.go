@@ -40,8 +40,10 @@ func changedFiles(repository, base string) (changes, error) {
 	}
 	var all changes
 	for commit := range strings.SplitSeq(strings.Join(parts, "\n"), "\x00") {
-		// Documents are checked in every run, which always runs.
-		all = append(all, slices.DeleteFunc(strings.Split(commit, "\n"), func(f string) bool { return f == "" || strings.HasSuffix(f, ".md") }))
+		all = append(all, slices.DeleteFunc(strings.Split(commit, "\n"), func(file string) bool {
+			checkedInEveryRun := strings.HasSuffix(file, ".md") && file != "docs/tutorial.md" // the tutorial has a suite
+			return file == "" || checkedInEveryRun
+		}))
 	}
 	return all, nil
 }

@@ -120,17 +120,15 @@ type tree struct {
 
 func readTree(t *testing.T, root string) tree {
 	t.Helper()
-	var tests []testFunc
+	tests, err := readTests(root)
+	if err != nil {
+		t.Fatal(err)
+	}
 	graph := useGraph{}
 	mayReachMarkers := func(name string) bool { return isTestFile(name) || isForTests(name) }
-	err := parseSources(root, mayReachMarkers, func(name string, file *ast.File) error {
+	err = parseSources(root, mayReachMarkers, func(name string, file *ast.File) error {
 		graph.add(name, file)
-		if !isTestFile(name) {
-			return nil
-		}
-		found, err := testsIn(root, name, file)
-		tests = append(tests, found...)
-		return err
+		return nil
 	})
 	if err != nil {
 		t.Fatal(err)

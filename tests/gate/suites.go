@@ -185,7 +185,8 @@ func faultSuites(z *sizes) []step {
 	victims := "-victims=" + z.count("VICTIMS", 1, 5)
 	const real3 = " tests/real tests/harness tests/stateful tests/internal/writeload"
 	const formats = core + node + "proto/disk/... state/... topology/... cluster/backup/... cluster/statements/... cluster/worker/... " +
-		"cluster/workerapps/... cluster/registry/... cluster/queues/... tests/stored"
+		"cluster/workerapps/... cluster/registry/... cluster/queues/... cluster/security/... cluster/internal/... " +
+		"cluster/connectors/... cluster/app/... cluster/jobs proto/record tests/stored"
 	return []step{
 		suite("tiering/reads", 60, tieredReads, []string{"weed"}, goTest{packages: "./tests/tiering", skip: names("Outage", "Damage")}),
 		suite("tiering/faults", 55, tieredReads, []string{"weed"}, goTest{

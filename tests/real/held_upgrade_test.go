@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -88,9 +89,11 @@ func heldUpgradeOfOneNode(t *testing.T, r harness.Release) {
 	node = startStandalone(t, earlier, dir, site.options()...)
 	site.round()
 	site.restoreWith(earlier)
+	site.user().do("", "user", "rm", "user_this")
 	node.Stop()
 
 	node = startStandalone(t, this, dir, site.options()...)
+	site.user().removeOrphanedPassword()
 	site.user().expectUpgrade("status", "held open at "+r.Version)
 	site.user().expectUpgrade("finish", "is finished")
 	node.Stop()
@@ -120,6 +123,16 @@ func TestHeldUpgradeControl(t *testing.T) {
 	if refusing, err := harness.TryProgram(t, serverOf(earlier, dir, nil)); err == nil || !strings.Contains(refusing.Log(), "reads up to") {
 		t.Errorf("0.2.0 does not refuse the directory: %v", err)
 	}
+}
+
+// removeOrphanedPassword removes the second entry of a password, which 0.3.0 leaves behind when it removes the user.
+func (u sqlUser) removeOrphanedPassword() {
+	u.t.Helper()
+	orphans := regexp.MustCompile(`millstream-saslprep-\w+`).FindAllString(u.do("", "user", "ls"), -1)
+	if len(orphans) != 1 {
+		u.t.Fatalf("the list of users has the entries %q, want one", orphans)
+	}
+	u.do("", "user", "rm", orphans[0])
 }
 
 // expectUpgrade runs a command of `cluster upgrade`, and checks a part of its output.

@@ -22,6 +22,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/client/remote"
+	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/workers/rawworker"
@@ -33,7 +34,8 @@ import (
 // gets a format of its own needs a row here.
 var storingFeatures = map[string]func(*featureUse) (round func()){
 	"view": useView, "query": useQuery, "sink": useSink, "tiered": useTieredTopic, "consumer": useConsumerGroup, "share": useShareGroup,
-	"stream": useStream, "actors": useActors, "schemas": useSchemas, "quota": useQuota,
+	"stream": useStream, "actors": useActors, "schemas": useSchemas, "quota": useQuota, "source": useSource, "timers": useTimers,
+	"user": useUser,
 }
 
 // featureSite is where features run: a cluster or a standalone node.
@@ -185,12 +187,28 @@ func useTotals(u *featureUse, kind string) func() {
 	}
 }
 
-func useSink(u *featureUse) func() {
+func (u *featureUse) createConnector(properties string) {
 	create := exec.Command(harness.Binary(u.t), "connect", "create", "-", "--name", u.name, "--http", u.node().HTTP())
-	create.Stdin = strings.NewReader(fmt.Sprintf("connector.class=file-sink\ntopics=%[1]s\nfile=%[1]s-${partition}.txt\n", u.name))
+	create.Stdin = strings.NewReader(properties)
 	if out, err := create.CombinedOutput(); err != nil {
 		u.t.Fatalf("create the connector: %v\n%s", err, out)
 	}
+}
+
+// useSource finds a source offset that is not continued: lines would be repeated or missing.
+func useSource(u *featureUse) func() {
+	u.createConnector(fmt.Sprintf("connector.class=file-source\ntopic=%[1]s\nfile=%[1]s.log\n", u.name))
+	return func() {
+		file, err := os.OpenFile(filepath.Join(u.files, u.name+".log"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
+		u.ok(err)
+		_, err = fmt.Fprintln(file, strings.Join(u.more(), "\n"))
+		u.ok(errors.Join(err, file.Close()))
+		u.poll(u.written, nil, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	}
+}
+
+func useSink(u *featureUse) func() {
+	u.createConnector(fmt.Sprintf("connector.class=file-sink\ntopics=%[1]s\nfile=%[1]s-${partition}.txt\n", u.name))
 	return func() {
 		u.produce(u.name)
 		u.expect(u.written, func() []string { return linesOf(filepath.Join(u.files, u.name+"-*.txt")) })
@@ -286,28 +304,68 @@ func useStream(u *featureUse) func() {
 	}
 }
 
-func useActors(u *featureUse) func() {
-	u.user().do("", "topic", "create", u.name+".in", "--partitions", "3")
-	return func() {
-		u.withClient(func(ctx context.Context, c *client.Client) {
-			worker, err := rawworker.Connect(ctx, u.node().GRPC(), rawworker.Registration(u.name, "1"))
-			u.ok(err)
-			worker.Serve(rawworker.Count)
-			defer worker.Kill()
-			u.produce(u.name + ".in")
-			var want []string
-			for k := range saleKeys {
-				want = append(want, fmt.Sprintf("%d=%d", k, len(u.written)/saleKeys))
-			}
-			u.expect(want, func() (counts []string) {
+// withWorker runs a worker of counting actors for the duration of use. await waits until every actor's count is within a range.
+func (u *featureUse) withWorker(handle func(*apiv1.WorkBatch) *apiv1.WorkResult, use func(await func(least, most int))) {
+	u.withClient(func(ctx context.Context, c *client.Client) {
+		worker, err := rawworker.Connect(ctx, u.node().GRPC(), rawworker.Registration(u.name, "1"))
+		u.ok(err)
+		worker.Serve(handle)
+		defer worker.Kill()
+		use(func(least, most int) {
+			inRange := fmt.Sprintf("%d to %d", least, most)
+			u.expect(slices.Repeat([]string{inRange}, saleKeys), func() (counts []string) {
 				for row, err := range topology.Scan(ctx, c, u.name, topology.KV("counter", serde.String, serde.JSON[int]())) {
-					if err != nil {
+					switch {
+					case err != nil:
 						return []string{err.Error()}
+					case row.Value < least || row.Value > most:
+						counts = append(counts, fmt.Sprintf("%s=%d", row.Key, row.Value))
+					default:
+						counts = append(counts, inRange)
 					}
-					counts = append(counts, fmt.Sprintf("%s=%d", row.Key, row.Value))
 				}
 				return counts
 			})
+		})
+	})
+}
+
+func useActors(u *featureUse) func() {
+	u.user().do("", "topic", "create", u.name+".in", "--partitions", "3")
+	return func() {
+		u.withWorker(rawworker.Count, func(await func(least, most int)) {
+			u.produce(u.name + ".in")
+			await(len(u.written)/saleKeys, len(u.written)/saleKeys)
+		})
+	}
+}
+
+// useTimers sets a timer for each sale, and counts both. The worker usually leaves before the timers are due, so the next build fires them.
+func useTimers(u *featureUse) func() {
+	const delayMs, fired = 3000, "fired"
+	u.user().do("", "topic", "create", u.name+".in", "--partitions", "3")
+	countAndSetTimers := func(b *apiv1.WorkBatch) *apiv1.WorkResult {
+		result := rawworker.Count(b)
+		result.Effects = nil // only replies, for which nobody waits
+		for i, value := range b.Values {
+			if string(value) != fired {
+				_, n := readSale(string(value))
+				result.Effects = append(result.Effects, &apiv1.WorkEffect{
+					Message: uint32(i), Kind: apiv1.WorkEffectKind_WORK_EFFECT_KIND_SET_TIMER,
+					Name: fmt.Sprint("sale", n), Value: []byte(fired), DueMs: b.NowMs + delayMs,
+				})
+			}
+		}
+		return result
+	}
+	return func() {
+		u.withWorker(countAndSetTimers, func(await func(least, most int)) {
+			before := 2 * len(u.written) / saleKeys
+			if before > 0 {
+				await(before, before)
+			}
+			sales := len(u.produce(u.name+".in")) / saleKeys
+			await(before+sales, before+2*sales)
 		})
 	}
 }
@@ -341,6 +399,19 @@ func useQuota(u *featureUse) func() {
 	return func() {
 		if out := u.user().do("", "quota", "ls"); !strings.Contains(out, u.name) {
 			u.t.Fatalf("the quota of %s is gone:\n%s", u.name, out)
+		}
+	}
+}
+
+// useUser has a password that SASLprep changes, for which this build stores a second entry.
+func useUser(u *featureUse) func() {
+	u.user().do("a long\u00a0password\n", "user", "add", u.name)
+	u.user().do("", "acl", "allow", u.name, "read", "topic", u.name)
+	return func() {
+		for _, kind := range []string{"user", "acl"} {
+			if out := u.user().do("", kind, "ls"); !strings.Contains(out, u.name) {
+				u.t.Fatalf("%s ls lacks %s:\n%s", kind, u.name, out)
+			}
 		}
 	}
 }

@@ -44,7 +44,11 @@ func TestDocumentNamesEachFormat(t *testing.T) {
 // Goal: no format changes without an archive of the old one and the new one. Method: the versions that the sources write into
 // files, against those of the newest archive, which testdata/formats.txt lists.
 func TestFormatsHaveArchives(t *testing.T) {
-	version := regexp.MustCompile(`(?m)^\s*(?:const )?(\w*Version|version)\s+=\s+([1-9][0-9]*)$`)
+	version := regexp.MustCompile(`(?m)^\s*(?:const )?(\w*Version|\w*Revision|version)(?: +[\w.]+)? += +([1-9][0-9]*)(?: +//.*)?$`)
+	notFormats := []string{
+		"cluster/connectors/postgres oldestVersion", "cluster/gateway/kafka wireInvalidUpdateVersion",
+		"partition/partitiontest disabledVersion", "state/schema InvalidVersion", "state/schema UnknownVersion",
+	}
 	var have []string
 	for _, folder := range []string{"proto", "actors", "state", "partition", "topology", "cluster"} {
 		err := filepath.WalkDir("../../"+folder, func(name string, d fs.DirEntry, err error) error {
@@ -54,7 +58,9 @@ func TestFormatsHaveArchives(t *testing.T) {
 			text, err := os.ReadFile(name)
 			for _, m := range version.FindAllStringSubmatch(string(text), -1) {
 				dir := strings.TrimPrefix(filepath.ToSlash(filepath.Dir(name)), "../../")
-				have = append(have, dir+" "+m[1]+" "+m[2])
+				if constant := dir + " " + m[1]; !slices.Contains(notFormats, constant) {
+					have = append(have, constant+" "+m[2])
+				}
 			}
 			return err
 		})
