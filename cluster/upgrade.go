@@ -34,7 +34,7 @@ func (m *Member) storeRequestedHold(ctx context.Context) error {
 	return m.file.EndHoldRequest()
 }
 
-// logHold reports that a hold has begun or ended. The arguments are values of placement.Table.HeldAt.
+// logHold reports that a hold has begun or ended. The arguments are values of meta.AssuredHold.
 func logHold(log *slog.Logger, was, is uint32) {
 	switch {
 	case is == was:
@@ -43,7 +43,7 @@ func logHold(log *slog.Logger, was, is uint32) {
 	case is > meta.Newest:
 		log.Warn("the hold is left from a later build and holds nothing; hold the next upgrade again", "format", meta.FormatName(is))
 	case is == meta.Newest:
-		log.Info("the next upgrade is held open; there is no way back from this build", "format", meta.FormatName(is))
+		log.Info("the next upgrade is held open, but not the one to this build", "format", meta.FormatName(is))
 	default:
 		log.Info("the upgrade is held open until `millstream cluster upgrade finish`", "format", meta.FormatName(is))
 	}

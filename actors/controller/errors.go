@@ -7,7 +7,8 @@ import "github.com/millstream-io/millstream/proto/fault"
 func Refusal(err error) error {
 	switch fault.CodeOf(err) {
 	case fault.NotLeader, fault.LeaderNotAvailable, fault.FencedLeaderEpoch, fault.UnknownLeaderEpoch:
-		return fault.New(fault.NotController, "the controller has changed or is starting").WithHint("try again in a moment")
+		return fault.New(fault.NotController, "the controller has changed or is starting").
+			WithHint("try again in a moment; if it lasts, check that a majority of the nodes runs")
 	}
 	return err
 }

@@ -32,7 +32,8 @@ func RequestHold(path string) error {
 	// Such a node need not start again before the upgrade finishes, so the request would hold nothing.
 	if lastBuildOf(file) >= meta.Newest {
 		return fault.New(fault.InvalidRequest, "%s is upgraded already: a build of %s has written it", path, meta.FormatName(file.GetNewest())).
-			WithHint("if another node is not upgraded yet, ask a running node, without --data; otherwise it is too late for a way back")
+			WithHint("`millstream cluster upgrade status` shows whether it is held. If not, ask a running node without --data while " +
+				"another is not upgraded, or start the earlier build here once and retry; that works until a newer feature is used")
 	}
 	if err := replaceFile(filepath.Join(path, holdRequestName), nil); err != nil {
 		return fmt.Errorf("request the hold: %w", err)

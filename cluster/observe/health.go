@@ -7,7 +7,8 @@ type Health struct {
 	Level                                            int // 0 healthy, 1 reduced fault tolerance, 2 something is unavailable
 	Offline, UnderReplicated, Damaged, Moving, Stuck int
 
-	Probes []Probe // of this node only
+	UpgradeHeld bool
+	Probes      []Probe // of this node only
 }
 
 // Probe is the state of a listener or a share of the memory, which the node checks itself.
@@ -26,6 +27,7 @@ var (
 	damagedAnywhere = describe("millstream_cluster_damaged_partitions", "Partitions with a damaged replica on any node.")
 	moving          = describe("millstream_cluster_moving_partitions", "Partitions whose replicas are moving to other nodes.")
 	stuck           = describe("millstream_cluster_stuck_moves", "Moves that make no progress, or are needed and cannot begin.")
+	upgradeHeld     = describe("millstream_cluster_upgrade_held", "1 while an upgrade is held open, else 0.")
 	stalled         = describe("millstream_store_stalled_seconds", "How long a write to the disk has been stalled.")
 	scrubbedBytes   = describe("millstream_store_scrubbed_bytes_total", "Bytes that the scrubber has verified.")
 	scrubbedAt      = describe("millstream_store_last_scrub_timestamp_seconds",
@@ -36,6 +38,7 @@ var (
 
 	healthMetrics = []*prometheus.Desc{
 		healthLevel, offline, underReplicated, damagedAnywhere, moving, stuck, stalled, scrubbedBytes, scrubbedAt, probeFailing, probeAnswers,
+		upgradeHeld,
 	}
 )
 
@@ -47,6 +50,7 @@ func (s sink) health(of Snapshot) {
 	s.gauge(damagedAnywhere, float64(h.Damaged))
 	s.gauge(moving, float64(h.Moving))
 	s.gauge(stuck, float64(h.Stuck))
+	s.gauge(upgradeHeld, truth(h.UpgradeHeld))
 	for _, p := range h.Probes {
 		s.gauge(probeFailing, truth(p.Failing), p.Name)
 		if p.Answered > 0 { // a pool, and a listener that cannot be dialled, get no requests

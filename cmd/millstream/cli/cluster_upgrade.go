@@ -28,7 +28,10 @@ func (s *shell) clusterUpgradeCommand() *urfave.Command {
 				Name: "hold", Usage: "write no format that the oldest node's build lacks (0.3.0 at the earliest), until the finish",
 				Description: "Run it before the last node has the new build. Nodes of 0.3.0 and earlier do not know the request:\n" +
 					"ask a node that is upgraded already, or use --data before a node's first start with the new build.",
-				Flags:  flags(&urfave.StringFlag{Name: "data", Usage: "leave the request in a node's data directory `DIR`, for its next start"}),
+				Flags: flags(
+					&urfave.StringFlag{Name: "data", Usage: "leave the request in a node's data directory `DIR`, for its next start"},
+					&urfave.BoolFlag{Name: "next", Usage: "the upgrade has not begun: keep the way back to the build that all nodes run"},
+				),
 				Action: s.upgradeHold,
 			},
 			{
@@ -63,7 +66,7 @@ func (r upgradeRow) summary() string {
 	case "held":
 		return "held open at " + r.HeldAt
 	case "held-for-next":
-		const forNext = "not held: there is no way back from this build. The hold at %s is for the next upgrade"
+		const forNext = "not held: a newer feature may close the way back. The hold at %s is for the next upgrade"
 		if r.mixed() {
 			return fmt.Sprintf(forNext+". To hold this one while a node is older: millstream cluster upgrade hold", r.HeldAt)
 		}
@@ -204,13 +207,25 @@ func (s *shell) upgradeHold(c *urfave.Context) error {
 	if c.IsSet("data") {
 		return s.requestHold(c)
 	}
-	return s.alterUpgrade(c, (*client.Client).HoldUpgrade, "the request to hold has failed", func(_, after upgradeRow) {
-		fmt.Fprintf(s.Stdout, "the upgrade is %s\n", printable(after.summary()))
-		beforeHolds := func(n nodeFormatRow) bool { return strings.Contains(n.Format, "0.2.0") } // or a build between that and 0.3.0
-		if slices.ContainsFunc(after.Nodes, beforeHolds) {
-			fmt.Fprintln(s.Stdout, noWayBeforeHolds)
-		}
-	})
+	var now upgradeRow
+	err := s.alterUpgrade(c, (*client.Client).HoldUpgrade, "the request to hold has failed", func(_, after upgradeRow) { now = after })
+	switch {
+	case err != nil:
+		return err
+	case now.State == "held-for-next" && c.Bool("next"):
+		fmt.Fprintf(s.Stdout, "the next upgrade is held open at %s\n", printable(now.HeldAt))
+	case now.State == "held-for-next":
+		return fail(exitFailure, "the upgrade to this build is not held").
+			because("no node runs an earlier build, so the hold is for the next upgrade").
+			hint("give --next if you meant that; millstream cluster upgrade finish ends the hold")
+	default:
+		fmt.Fprintf(s.Stdout, "the upgrade is %s\n", printable(now.summary()))
+	}
+	beforeHolds := func(n nodeFormatRow) bool { return strings.Contains(n.Format, "0.2.0") } // or a build between that and 0.3.0
+	if slices.ContainsFunc(now.Nodes, beforeHolds) {
+		fmt.Fprintln(s.Stdout, noWayBeforeHolds)
+	}
+	return nil
 }
 
 // noWayBeforeHolds is the limit of every hold.

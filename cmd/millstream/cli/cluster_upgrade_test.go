@@ -17,10 +17,11 @@ func TestUpgradeCommands(t *testing.T) {
 	env := memberWith(t, 1)
 	cmd := func(line string) outcome { return commandLine(t, "", env, strings.Fields(line)...) }
 	var said strings.Builder
-	for _, step := range []string{"status", "hold", "status", "status --output json", "finish", "finish", "status --output name"} {
+	for _, step := range []string{"status", "hold --next", "status", "status --output json", "finish", "finish", "status --output name"} {
 		said.WriteString("$ cluster upgrade " + step + "\n" + cmd("cluster upgrade "+step).must(t, 0).stdout)
 	}
 	golden(t, "cluster_upgrade.txt", strings.ReplaceAll(said.String(), meta.FormatName(meta.Newest), "FORMAT"))
+	cmd("cluster upgrade hold").must(t, 1).says(t, "not held")
 	cmd("cluster upgrade hold --data "+t.TempDir()).must(t, 3).says(t, "not the data directory of a node")
 	refusals(t, []refusal{
 		{"cluster upgrade hold --data=", 2, []string{"--data is empty"}},
