@@ -104,7 +104,11 @@ func TestHeapOfOneStatement(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		return batch.Run(t.Context(), plan, batch.Env{Scanner: db, MemoryBytes: 64 << 20}, func(r row.Row) error {
+		env := batch.Env{Scanner: db, MemoryBytes: 64 << 20}
+		if strings.Contains(text, "string_agg") { // the aggregate must fit, so that its result reaches the limit on operands
+			env.MemoryBytes *= 2
+		}
+		return batch.Run(t.Context(), plan, env, func(r row.Row) error {
 			var text []byte
 			for i, v := range r {
 				text = pgtext.Append(text, plan.Root.Columns[i].Type, v, nil)
