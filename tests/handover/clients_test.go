@@ -274,7 +274,7 @@ func (w *world) startActorCalls() {
 	worker, err := rawworker.Connect(w.t.Context(), w.entry.GRPC(), registration)
 	w.check(err)
 	ended := worker.Serve(rawworker.Count)
-	w.t.Cleanup(func() { <-ended })
+	w.t.Cleanup(func() { w.t.Logf("the worker has ended: %v", <-ended) })
 	caller := w.dialGo()
 	count := func(ctx context.Context, id string) ([]byte, error) {
 		return caller.CallActor(ctx, call.Request{To: call.Address{App: "calls", Type: "counter", ID: id}, Message: []byte("1")})

@@ -42,7 +42,8 @@ func (f *fetchStream) fetched(r *broker.Fetched) error {
 			}
 			continue
 		}
-		if len(got.Batches) == 0 && !(none && unsent.Readable(got, f.isolated) > p.next) {
+		hasRecordsToSkip := none && unsent.Readable(got, f.isolated) > p.next
+		if len(got.Batches) == 0 && !hasRecordsToSkip {
 			continue
 		}
 		p.fed, fed = true, true

@@ -96,7 +96,7 @@ func (d *door) server() (*rpc.Server, *health) {
 		rpc.MaxConcurrentStreams(uint32(d.o.ConnStreams)),
 		rpc.StaticStreamWindowSize(streamWindow), rpc.StaticConnWindowSize(connWindow),
 		rpc.Creds(handshake{d}), rpc.InTapHandle(beginStream), rpc.ReadBufferSize(0), // see flow.Read
-		rpc.WriteBufferSize(d.writeBuffer()), rpc.SharedWriteBuffer(true),
+		rpc.WriteBufferSize(d.writeBuffer()),
 		experimental.BufferPool(wire.Buffers()),
 		rpc.MaxHeaderListSize(headerBytes), rpc.ConnectionTimeout(connectTimeout), rpc.WaitForHandlers(true),
 		rpc.KeepaliveParams(keepalive.ServerParameters{

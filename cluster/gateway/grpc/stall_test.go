@@ -113,7 +113,7 @@ func (l *line) allow(p *pace, n int) int {
 	if !p.limited {
 		return n
 	}
-	for p.free == 0 {
+	for p.free <= 0 { // it is negative after a transfer on a closed line
 		select {
 		case <-time.After(time.Second):
 			p.free = p.step
