@@ -30,11 +30,11 @@ func buffersFollow(t *testing.T, taken int64) {
 	script.change = func(_ int, r *connect.Record) {
 		r.Value = data.Text(r.Value.Tree.(string) + strings.Repeat(" ", 1000))
 	}
-	var batches, lastBatch, largestWrite atomic.Int64
+	var largestBatch, largestWrite atomic.Int64
 	source := w.attempt(script.plugin())
 	source.Memory, source.Port = pool, between{member, func(p broker.Produce, done func(broker.Produced)) {
-		if p.Topic == w.name && batches.Add(1) > 4 { // each of the two sets learns its size when it is first written
-			lastBatch.Store(max(lastBatch.Load(), int64(len(p.Frame))))
+		if p.Topic == w.name {
+			largestBatch.Store(max(largestBatch.Load(), int64(len(p.Frame))))
 		}
 		member.Produce(p, done)
 	}}
@@ -43,9 +43,7 @@ func buffersFollow(t *testing.T, taken int64) {
 	var charged atomic.Bool
 	to := &target{refuse: func(r []connect.Record) error {
 		charged.Store(pool.Usage(0).Used > taken)
-		if r[0].Place.Offset > records/2 {
-			largestWrite.Store(max(largestWrite.Load(), 1000*int64(len(r))))
-		}
+		largestWrite.Store(max(largestWrite.Load(), 1000*int64(len(r))))
 		return nil
 	}}
 	sink := w.attempt(to.plugin())
@@ -54,8 +52,8 @@ func buffersFollow(t *testing.T, taken int64) {
 	w.until("all records are in the target", to.has(records, records))
 	w.must(running.stop())
 
-	if taken == share && lastBatch.Load() > small || (largestWrite.Load() <= small) != (taken == share) {
-		t.Errorf("with %d bytes taken: batches of up to %d bytes, writes of %d", taken, lastBatch.Load(), largestWrite.Load())
+	if full := taken == share; (largestBatch.Load() <= small) != full || (largestWrite.Load() <= small) != full {
+		t.Errorf("with %d bytes taken: batches of up to %d bytes, writes of %d", taken, largestBatch.Load(), largestWrite.Load())
 	}
 	if used := pool.Usage(0).Used; used != taken || !charged.Load() {
 		t.Errorf("with %d bytes taken: %d are in use at the end; the sink was charged: %v", taken, used, charged.Load())

@@ -41,7 +41,9 @@ func runSource(s *taskEnv, t times) error {
 	}
 	_, r.encoder.follow = r.plugin.(connect.Follower)
 	r.encoder.written, r.handoff = written, newHandoffBuffer(r.encoder.batchSet)
-	w.handoff = r.handoff
+	w.handoff, w.memory = r.handoff, s.Memory.Account(s.name)
+	defer w.memory.Release()
+	w.resize(r.encoder.batchSet)
 
 	var writing sync.WaitGroup
 	writing.Go(func() { r.handoff.fail(s.guarded(func() error { return w.run(t.last) })) })

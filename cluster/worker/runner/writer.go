@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -21,6 +22,7 @@ type writer struct {
 	handoff   *handoffBuffer
 	positions *placement.Topic
 	ledger    *origin.Ledger
+	memory    *budget.Account
 	exact     bool // exactly once: it writes spans
 }
 
@@ -29,19 +31,18 @@ func (w *writer) run(ctx context.Context) (err error) {
 	rows, rest := time.NewTicker(tickInterval), time.NewTicker(spanRefreshInterval)
 	defer rows.Stop()
 	defer rest.Stop()
-	memory := w.Memory.Account(w.name)
-	defer memory.Release()
 	for l, last := (&batchSet{}), false; err == nil; {
 		select {
 		case <-w.handoff.wake:
+			w.resize(l)
 			l, last = w.handoff.swap(l)
-			l.limit = bufferBytes(memory.Hold(2*l.footprint()), batchSetBytes) // the other set fills meanwhile
+			w.resize(l)
 			if err = w.write(ctx, l); err == nil && last {
 				w.ledger.Close()
 				return w.save(ctx)
 			}
 			l.reset()
-			memory.Hold(2 * l.footprint())
+			w.resize(l)
 		case <-rows.C:
 			err = w.save(ctx)
 		case <-rest.C:
@@ -51,6 +52,12 @@ func (w *writer) run(ctx context.Context) (err error) {
 		}
 	}
 	return err
+}
+
+// resize charges a batchSet, twice because the other one fills meanwhile, and limits it to what the share allows now. A set needs that
+// before the source fills it, and whenever its footprint has changed.
+func (w *writer) resize(l *batchSet) {
+	l.limit = bufferBytes(w.memory.Hold(2*l.footprint()), batchSetBytes)
 }
 
 func (w *writer) write(ctx context.Context, l *batchSet) error {
