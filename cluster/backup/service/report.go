@@ -3,6 +3,8 @@ package service
 import (
 	"errors"
 	"fmt"
+	"regexp"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/partition/placement"
@@ -28,11 +30,29 @@ func (s *Service) noteScheduled(err error) {
 		return
 	}
 	h, _ := s.history()
-	run := &failedRun{after: h.Configured, count: 1, problem: fmt.Sprintf("%.500s", err)}
+	run := &failedRun{after: h.Configured, count: 1, problem: problemOf(err, s.Cluster.Table())}
 	if before := s.failedRun.Load(); before != nil && before.after.Equal(run.after) {
 		run.count += before.count
 	}
 	s.failedRun.Store(run)
+}
+
+// topicMention matches the two ways in which errors name a topic: "topic orders", and the partition "orders/0".
+var topicMention = regexp.MustCompile(`topic "?([\w.-]+)"?|([\w.-]+)/\d+\b`)
+
+// problemOf is an error as one line of health. That goes to viewers who may not see every topic, so it names none; the log does.
+func problemOf(err error, t *placement.Table) string {
+	line := strings.ReplaceAll(err.Error(), "\n", "; ")
+	line = topicMention.ReplaceAllStringFunc(line, func(mention string) string {
+		switch names := topicMention.FindStringSubmatch(mention); {
+		case t.Topics[names[1]] != nil:
+			return "a topic"
+		case t.Topics[names[2]] != nil:
+			return "a partition"
+		}
+		return mention
+	})
+	return fmt.Sprintf("%.500s", line)
 }
 
 // Report returns the state of the schedule for the node's heartbeat. It does not block.

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -28,6 +29,21 @@ func TestReport(t *testing.T) {
 	} {
 		if got := reportOf(now, c.started, c.last, time.Hour, c.failed); got != c.want {
 			t.Errorf("%s: %+v, want %+v", name, got, c.want)
+		}
+	}
+}
+
+// Goal: the error of a backup reaches health as one line without the names of topics. Method: errors as the steps of a backup word them.
+func TestProblemNamesNoTopic(t *testing.T) {
+	table := &placement.Table{Topics: map[string]*placement.Topic{"pay.roll": {}}}
+	for text, want := range map[string]string{
+		"node 2: copy pay.roll/12: read-only file system": "node 2: copy a partition: read-only file system",
+		"no leader has confirmed the cut of pay.roll/0":   "no leader has confirmed the cut of a partition",
+		`topic "pay.roll" is being restored`:              "a topic is being restored",
+		"put s3://bucket/2026: denied\nHTTP/2 has failed": "put s3://bucket/2026: denied; HTTP/2 has failed",
+	} {
+		if got := problemOf(errors.New(text), table); got != want {
+			t.Errorf("%q, want %q", got, want)
 		}
 	}
 }
