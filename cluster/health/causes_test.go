@@ -213,3 +213,15 @@ func TestNeededForStreamsAndClients(t *testing.T) {
 		}
 	}
 }
+
+// Goal: disks that cost the metadata its majority are named at every node, and nobody is told to empty one. Method: two broken disks of
+// three, with and without that of the node that is asked.
+func TestBrokenDisksWithoutController(t *testing.T) {
+	for _, broken := range []ids{{1, 2}, {2, 3}} {
+		found := failed(changed(3, []change{noController, reporting(placement.Report{Broken: "I/O error"}, broken...)}))
+		disks := slices.DeleteFunc(slices.Clone(found), func(c Check) bool { return c.Name != "disk" || strings.Contains(c.Remedy, "empty") })
+		if len(disks) != 2 || Worst(found) != Bad {
+			t.Errorf("nodes %v: %+v", broken, found)
+		}
+	}
+}

@@ -57,6 +57,9 @@ func (j *checker) members() {
 		switch presence := Presence(j.Overview, i); presence {
 		case "unknown":
 			unheard = append(unheard, m.ID)
+			if r := j.States[i].Report; r != nil && j.responds(i) { // its disk may be why there is no controller
+				j.disk(m, *r)
+			}
 		case "here":
 			there++
 			j.present(m, j.States[i])
@@ -123,6 +126,8 @@ func (j *checker) disk(m *broker.Member, r placement.Report) {
 	level, remedy := Warning, "start it with an empty data directory at the same address, and it replaces itself"
 	if len(j.Members) < 2 {
 		level, remedy = Bad, "ask millstream doctor"
+	} else if !j.led() {
+		remedy = "ask millstream doctor" // an empty node cannot join now, and this one's data may be needed for a majority
 	}
 	if r.Broken != "" {
 		j.explains(j.say(level, "disk", "look at its disk, and restart it; or else "+remedy, "node %d: %s", m.ID, r.Broken), m.ID)

@@ -43,8 +43,7 @@ func (j *checker) stuck(moves []broker.Move, total int, how string) {
 		return
 	}
 	if lacksRoom(m) {
-		remedy = fmt.Sprintf("free space on the volume of %s, or enlarge it; to accept uneven replicas: millstream cluster balance pause",
-			nodes(m.To))
+		remedy = fmt.Sprintf("free space on the volume of %s, or enlarge it", nodes(m.To))
 	}
 	j.say(Warning, "moves", remedy, "%s", says)
 }
