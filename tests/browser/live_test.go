@@ -86,7 +86,7 @@ func TestMemberGoesAndComes(t *testing.T) {
 	b.await("window.neverLoadedAgain && !document.querySelector('#notice').textContent")
 }
 
-// Goal: the page of one node tells since when another is gone. Method: three real nodes, of which one is killed.
+// Goal: the page of one node tells since when another is gone. Method: three real nodes, of which one is killed, and then a second.
 func TestAnotherMemberIsGone(t *testing.T) {
 	browser, c := startBrowser(t), harness.StartCluster(t)
 	b := openTab(browser, t, c.Servers[0].HTTP())
@@ -98,4 +98,7 @@ func TestAnotherMemberIsGone(t *testing.T) {
 	b.sees("#status", "needs attention")
 	b.press("Health")
 	b.sees(".findings li:only-child", "it keeps") // one cause is one line
+	c.Servers[1].Kill()
+	b.sees(".findings", "no node leads the metadata")
+	b.sees(".findings", "is down since")
 }

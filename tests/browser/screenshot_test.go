@@ -17,8 +17,8 @@ import (
 
 var updateScreenshot = flag.Bool("update-screenshot", false, "replace docs/images/console.png")
 
-// ordersWritten is the record count that the graph shows for the topic orders.
-const ordersWritten = `Number([...document.querySelectorAll('.node')].map(e => /orders([\d,]+) record/.exec(e.textContent))
+// ordersWritten is the count of offsets that the graph shows for the topic orders.
+const ordersWritten = `Number([...document.querySelectorAll('.node')].map(e => /orders([\d,]+) offset/.exec(e.textContent))
 	.find(Boolean)?.[1].replaceAll(',', ''))`
 
 // Goal: the console draws the pipelines of README's first five minutes, as README's screenshot shows. Method: run the real binary's demo

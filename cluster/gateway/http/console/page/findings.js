@@ -19,14 +19,17 @@ export function appFailure({failed, state}) {
 
 /**
  * The findings about nodes and partitions, one for each cause. Those of `cluster health` have the consequences folded in. The feed's own
- * say the same in other words, and a few seconds earlier, so they are shown only until then.
+ * say the same in other words, but a few seconds earlier and also without a controller. So they are shown until those name the node.
  * @param {import('./live.js').State} state
  */
 function ofCluster(state) {
   const {reasons = [], warnings = []} = state.health;
-  const down = all(state.members).filter(m => !m.up)
-    .map(m => `Node ${m.name} is down${m.gone_since_ms ? ` since ${clock(m.gone_since_ms)}` : ''}`);
-  return [warnings, down, reasons].find(lines => lines.length > 0) ?? [];
+  const named = (warnings.join(';').match(/\bnodes?( \d+| and \d+)+/g) ?? []).join(' ').split(' ');
+  const ofOthers = all(state.members).filter(m => !named.includes(m.name)).flatMap(m => m.up
+    ? reasons.filter(reason => reason.startsWith(`node ${m.name}: `))
+    : [`Node ${m.name} is down${m.gone_since_ms ? ` since ${clock(m.gone_since_ms)}` : ''}`]);
+  const lines = [...warnings, ...ofOthers];
+  return lines.length > 0 ? lines : reasons;
 }
 
 /**
