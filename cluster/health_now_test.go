@@ -70,9 +70,10 @@ func TestFailingBackupsAndStoppedNode(t *testing.T) {
 
 		w.stop(3)
 		w.expectOneLine(1, 1, "node 3 is away")
-		if lines := w.member(1).warnings(); len(lines) != 1 || !strings.Contains(lines[0], "no voter to spare") {
-			w.t.Errorf("the feed has %q", lines)
-		}
+		w.within(time.Minute, "one line in the feed", func() (any, bool) { // it lags by a heartbeat
+			lines := w.member(1).warnings()
+			return lines, len(lines) == 1 && strings.Contains(lines[0], "no voter to spare")
+		})
 	}, func(_ int, c *Config) {
 		c.ObjectStore.Drivers, c.Backup = []objectstore.Driver{store.Driver()}, backup.Config{URL: "mem://backups", Interval: 30 * time.Second}
 	})

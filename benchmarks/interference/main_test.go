@@ -55,6 +55,9 @@ func TestQuick(t *testing.T) {
 
 // Goal: the mode -frozen runs through, and prints its ratios. Method: tiny sizes, with the test's binary on both sides.
 func TestQuickFrozen(t *testing.T) {
+	if _, err := measure.AnonymousMemory(os.Getpid()); err != nil {
+		t.Skip(err)
+	}
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

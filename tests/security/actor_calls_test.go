@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
@@ -151,11 +152,14 @@ func TestActorCallsKeepRequestQuota(t *testing.T) {
 			t.Parallel()
 			w := newWorld(t)
 			counter.Run(t, "shop", w.Member)
+			setQuota := func(user string, percent float64) error {
+				return w.Client().AlterQuotas(within(t), access.QuotaChange{
+					Entity: access.Entity{User: access.Party{Name: user}}, Set: map[string]float64{access.RequestTime: percent},
+				})
+			}
 			as := func(user string, percent float64) actorClient {
 				w.allow(t, user, access.Topic, "*", access.Read, access.Write)
-				check(t, w.Client().AlterQuotas(within(t), access.QuotaChange{
-					Entity: access.Entity{User: access.Party{Name: user}}, Set: map[string]float64{access.RequestTime: percent},
-				}))
+				check(t, setQuota(user, percent))
 				return connect(w, t, user)
 			}
 			free := as("free", 100)
@@ -165,10 +169,18 @@ func TestActorCallsKeepRequestQuota(t *testing.T) {
 			if got := w.pauses(); len(got) > 0 {
 				t.Errorf("pauses within the quota: %v", got)
 			}
-			held := as("held", 0.001)
-			for ctx := within(t); w.pauses()[access.RequestTime] == ""; check(t, ctx.Err()) {
+			held, ctx, raised := as("held", 0.001), within(t), make(chan error, 1)
+			throttled := func() bool { return w.pauses()[access.RequestTime] != "" }
+			go func() { // ends the throttling: each millisecond of a call on a slow machine would cost 100 s
+				for ctx.Err() == nil && !throttled() {
+					<-time.After(20 * time.Millisecond)
+				}
+				raised <- setQuota("held", 100)
+			}()
+			for ; !throttled(); check(t, ctx.Err()) {
 				held("call", `{"add":1}`, "")
 			}
+			check(t, <-raised)
 		})
 	}
 }

@@ -236,7 +236,7 @@ func TestNothingIsHeldWithoutCredit(t *testing.T) {
 					b.Fatalf("offset %d in place of %d", r.Offset, next-1)
 				}
 			}
-			if b.responses.Usage(0).Used == 0 && next == 1 {
+			if synctest.Wait(); b.responses.Usage(0).Used == 0 && next == 1 {
 				b.Fatal("the batch is not held at first")
 			}
 			if b.after(2 * keepWithoutCredit); b.responses.Usage(0).Used != 0 {
@@ -340,7 +340,7 @@ func TestHalfRequests(t *testing.T) {
 				b.Errorf("ended with %v", err)
 			}
 		}
-		if !b.logged("Records/Publish", "Records/Produce", "memory that others need") {
+		if synctest.Wait(); !b.logged("Records/Publish", "Records/Produce", "memory that others need") {
 			b.Errorf("log: %s", &b.log)
 		}
 	})
@@ -389,7 +389,7 @@ func TestDecodingIsCharged(t *testing.T) {
 	inBubble(t, endless(1), func(b *bubble) {
 		for records, want := range map[int]codes.Code{10_000: codes.OK, 200_000: codes.ResourceExhausted} {
 			_, err := b.healthy().Publish(b.Context(), &apiv1.PublishRequest{Topic: "t", Records: make([]*apiv1.Record, records)})
-			if status.Code(err) != want {
+			if synctest.Wait(); status.Code(err) != want {
 				b.Errorf("%d records: %v", records, err)
 			}
 		}

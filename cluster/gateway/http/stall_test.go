@@ -40,6 +40,7 @@ func (b *bubble) Write(line []byte) (int, error) {
 }
 
 func (b *bubble) logged(text string) bool {
+	synctest.Wait() // a client may see its cut-off before the log has it
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return strings.Contains(b.log.String(), text)

@@ -150,13 +150,14 @@ func framesOf(count int, req kmsg.Request) []byte {
 	return []byte(strings.Repeat(string(formatter.AppendRequest(nil, req, 1)), count))
 }
 
-// takes fails unless work is done within a fake time.
+// takes fails unless work is done within a fake time. Then it lets the node finish what is due, such as reporting a cut-off.
 func (n *smallNode) takes(what string, most time.Duration, work func()) {
 	n.t.Helper()
 	began := time.Now()
 	if work(); time.Since(began) > most {
 		n.t.Fatalf("%s took %s, want at most %s", what, time.Since(began), most)
 	}
+	synctest.Wait()
 }
 
 func (n *smallNode) holdsAtMost(pool *budget.Pool, most int64) {
@@ -341,11 +342,17 @@ func TestSlowClients(t *testing.T) {
 // share of 4 MiB has room for, and one more.
 func TestRequestThatCannotFit(t *testing.T) {
 	log, names := &logText{}, slices.Repeat([]string{"t"}, 5*mib/elementBytes+1)
-	d := openDoor(t, newMemPort(), newShares(4*mib).set, func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(log, nil)) })
-	r := d.dial()
-	r.ask(metadataRequest(8, names[1:], false))
-	r.send(metadataRequest(8, names, false))
-	if r.closed(); !strings.Contains(log.String(), "this node has memory for 10240") {
+	synctest.Test(t, func(t *testing.T) { // the first request overfills the share, so a client that is slow in real time would be cut off
+		o := newShares(4 * mib).options()
+		o.Logger = slog.New(slog.NewTextHandler(log, nil))
+		dial, stop := servePipes(t, newMemPort(), o)
+		defer stop()
+		r := dial()
+		r.ask(metadataRequest(8, names[1:], false))
+		r.send(metadataRequest(8, names, false))
+		r.closed()
+	})
+	if !strings.Contains(log.String(), "this node has memory for 10240") {
 		t.Errorf("the log is:\n%s", log)
 	}
 }
@@ -403,12 +410,14 @@ func TestLongWaitsEndEarly(t *testing.T) {
 			r := n.dial()
 			r.write(sent)
 			go func() { _, _ = io.Copy(io.Discard, r.r) }()
-			if <-time.After(time.Minute); n.Used() < 3*listingBytes {
+			<-time.After(time.Minute)
+			if synctest.Wait(); n.Used() < 3*listingBytes {
 				n.t.Fatalf("%s: only %d bytes are held", name, n.Used())
 			}
 			defer n.requests.NoteWait()()
 			defer n.responses.NoteWait()()
-			if <-time.After(cutOffTime); n.Used() > 0 || len(n.seen.causes()) > 0 {
+			<-time.After(cutOffTime)
+			if synctest.Wait(); n.Used() > 0 || len(n.seen.causes()) > 0 {
 				n.t.Errorf("%s: %d bytes are held; connections ended for %v", name, n.Used(), n.seen.causes())
 			}
 		})

@@ -21,6 +21,9 @@ func TestSocketCounts(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer Abort(client)
+	if err := client.(*net.TCPConn).SetReadBuffer(unsentBytes); err != nil { // else its size depends on the kernel's settings
+		t.Fatal(err)
+	}
 	c, err := l.Accept()
 	if err != nil {
 		t.Fatal(err)

@@ -26,7 +26,9 @@ func withShares(o Options, each int64) Options {
 
 func (d *door) logged(text string) {
 	d.t.Helper()
-	if d.stop(); !strings.Contains(d.log.String(), text) {
+	d.stop()
+	synctest.Wait() // a cut-off logs on a goroutine of its own
+	if !strings.Contains(d.log.String(), text) {
 		d.t.Errorf("the log lacks %q:\n%s", text, &d.log)
 	}
 }

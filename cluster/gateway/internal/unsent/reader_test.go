@@ -59,7 +59,7 @@ func TestReader(t *testing.T) {
 		}
 		cancel()
 		third.Close()
-		if Bytes(<-parked)+Bytes(<-closed) != 0 {
+		if synctest.Wait(); Bytes(<-parked)+Bytes(<-closed) != 0 {
 			t.Fatal("records after the end of a wait")
 		}
 		parked, _ = read(first, 1024)
@@ -67,7 +67,7 @@ func TestReader(t *testing.T) {
 		(<-parked).Release()
 		others.Release()
 		last := <-waiting
-		if Bytes(last) != 500_000 || second.Held() != 500_000 {
+		if synctest.Wait(); Bytes(last) != 500_000 || second.Held() != 500_000 {
 			t.Fatalf("%d bytes, %d are held", Bytes(last), second.Held())
 		}
 		second.Close()
