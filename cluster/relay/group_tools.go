@@ -29,7 +29,7 @@ func (r *Relay) Commit(c broker.Commit, done func(error)) {
 func (r *Relay) sendCommit(c broker.Commit, done func(error)) {
 	r.withOffsetsTopic(c.Who, c.Group, c.Deadline, func() {
 		e := splitRequest[broker.Commit, itemError]{
-			r: r, deadline: c.Deadline, items: []broker.Commit{c}, idempotent: true, awaitMove: true,
+			r: r, deadline: c.Deadline, items: []broker.Commit{c}, idempotent: true, moving: itemError.coordinatorMoving,
 			target: func(c broker.Commit) target { return r.groupPartition(c.Group) },
 			ask:    func(c []broker.Commit) brokerRequest { return commit{c[0]} },
 			errOf:  func(a *itemError) *error { return &a.Err },
@@ -50,7 +50,8 @@ func (q committed) serve(p broker.Inner, respond func(any)) func() {
 // Committed implements broker.Port.
 func (r *Relay) Committed(q broker.CommittedQuery, done func(broker.Committed)) {
 	e := splitRequest[broker.CommittedQuery, broker.Committed]{
-		r: r, deadline: r.by(q.Deadline), items: []broker.CommittedQuery{q}, idempotent: true, awaitMove: true,
+		r: r, deadline: r.by(q.Deadline), items: []broker.CommittedQuery{q}, idempotent: true,
+		moving: func(a broker.Committed) bool { return coordinatorMoving(a.Err) },
 		target: func(q broker.CommittedQuery) target { return r.groupPartition(q.Group) },
 		ask:    func(q []broker.CommittedQuery) brokerRequest { return committed{q[0]} },
 		errOf:  func(a *broker.Committed) *error { return &a.Err },
@@ -78,9 +79,10 @@ func (q describeGroups) serve(p broker.Inner, respond func(any)) func() {
 func (r *Relay) DescribeGroups(who broker.Who, names []string, deadline time.Time, done func([]broker.DescribedGroup)) {
 	deadline = r.by(deadline)
 	e := splitRequest[string, broker.DescribedGroup]{
-		r: r, deadline: deadline, items: names, target: r.groupPartition, idempotent: true, awaitMove: true,
-		ask:   func(names []string) brokerRequest { return describeGroups{who, names, deadline} },
-		errOf: func(d *broker.DescribedGroup) *error { return &d.Err },
+		r: r, deadline: deadline, items: names, target: r.groupPartition, idempotent: true,
+		moving: func(d broker.DescribedGroup) bool { return coordinatorMoving(d.Err) },
+		ask:    func(names []string) brokerRequest { return describeGroups{who, names, deadline} },
+		errOf:  func(d *broker.DescribedGroup) *error { return &d.Err },
 		done: func(d []broker.DescribedGroup) {
 			for i := range d {
 				d[i].Name, d[i].Err = names[i], broker.Coordination(d[i].Err)

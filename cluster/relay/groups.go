@@ -193,12 +193,19 @@ func oneOrAll(errs []error, err error) any {
 }
 
 // itemError is the error of one item in a list.
-type itemError struct{ Err error }
+type itemError struct {
+	Err error
+	// Overloaded is overloaded(Err), because an error loses its cause between nodes. A node of 0.3.0 neither sets nor reads it.
+	Overloaded bool `json:",omitempty"`
+}
+
+// coordinatorMoving reports whether a change of leader may be why the coordinator is not ready.
+func (e itemError) coordinatorMoving() bool { return !e.Overloaded && coordinatorMoving(e.Err) }
 
 func itemErrors(errs []error) []itemError {
 	out := make([]itemError, len(errs))
 	for i, err := range errs {
-		out[i].Err = err
+		out[i] = itemError{err, overloaded(err)}
 	}
 	return out
 }
@@ -236,19 +243,18 @@ func (r *Relay) CommitGroup(c broker.CommitGroup, done func([]error)) {
 	})
 }
 
-func coordinatorMoved(err error) bool { return retriable(err) || coordinatorMoving(err) }
+func coordinatorMoved(e itemError) bool { return retriable(e.Err) || e.coordinatorMoving() }
 
 func (r *Relay) commitGroup(c broker.CommitGroup, attempt int, done func([]error)) {
 	askGroupCoordinator(r, c.Who, c.Group, c.Deadline, commitGroup{c}, func(a responses[itemError], err error) {
-		errs := errorsOf(a.All)
-		if len(errs) != len(c.Offsets) {
-			errs = slices.Repeat([]error{orShort(err)}, len(c.Offsets))
+		if len(a.All) != len(c.Offsets) {
+			a.All = slices.Repeat([]itemError{{Err: orShort(err)}}, len(c.Offsets))
 		}
 		delay := leaderBackoff.Delay(attempt)
-		if slices.ContainsFunc(errs, coordinatorMoved) && attempt < moveRetries && r.canRetry(delay, c.Deadline) {
+		if slices.ContainsFunc(a.All, coordinatorMoved) && attempt < moveRetries && r.canRetry(delay, c.Deadline) {
 			time.AfterFunc(delay, func() { r.commitGroup(c, attempt+1, done) })
 			return
 		}
-		done(errs)
+		done(errorsOf(a.All))
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/millstream-io/millstream/actors/plain"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -82,5 +83,22 @@ func TestRejectedPublishKeepsMark(t *testing.T) {
 		if err := new(Relay).remoteError(2, a.Receipts[0].Err); !unapplied.Is(err) || !leaderMoved(err) {
 			t.Errorf("%v becomes %v", cause, err)
 		}
+	}
+}
+
+// Goal: a commit that another node rejects for a full disk is not retried. Method: its response through the codec; a closing node is the
+// control.
+func TestRemoteCommitKeepsCause(t *testing.T) {
+	codec := plain.Message[responses[itemError]](1, time.Now)
+	for cause, want := range map[fault.Code]bool{fault.DiskFull: false, fault.StorageError: false, fault.Closing: true} {
+		commitGroup{broker.CommitGroup{Offsets: make([]broker.CommitOffset, 1)}}.serve(&rejecting{err: cause}, func(m any) {
+			b, err := codec.Encode(m)
+			if err == nil {
+				m, err = codec.Decode(b)
+			}
+			if err != nil || coordinatorMoved(m.(responses[itemError]).All[0]) != want {
+				t.Errorf("%v: %+v, %v", cause, m, err)
+			}
+		})
 	}
 }

@@ -32,11 +32,12 @@ func coordinatorUnready(err error) bool {
 	return code == fault.CoordinatorNotAvailable || code == fault.CoordinatorLoadInProgress
 }
 
-// coordinatorMoving is coordinatorUnready without the causes that have nothing to do with a change of leader. An error from another node
-// has lost its cause.
-func coordinatorMoving(err error) bool {
-	return coordinatorUnready(err) &&
-		!errors.Is(err, fault.DiskFull) && !errors.Is(err, fault.StorageError) && !errors.Is(err, fault.ThrottlingQuotaExceeded)
+// coordinatorMoving is coordinatorUnready without the causes that have nothing to do with a change of leader.
+func coordinatorMoving(err error) bool { return coordinatorUnready(err) && !overloaded(err) }
+
+// overloaded reports whether a disk or a limit of this node has caused err.
+func overloaded(err error) bool {
+	return errors.Is(err, fault.DiskFull) || errors.Is(err, fault.StorageError) || errors.Is(err, fault.ThrottlingQuotaExceeded)
 }
 
 // remoteError translates an error from another node. This node knows the partition, so a node that does not know it only has
@@ -100,10 +101,10 @@ type splitRequest[Q, A any] struct {
 	target           func(Q) target
 	ask              func([]Q) brokerRequest
 	errOf            func(*A) *error
-	refused          A    // the result of an item after a transport error
-	idempotent       bool // may be retried even if its outcome is unknown
-	awaitCoordinator bool // is also retried while a coordinator is not ready
-	awaitMove        bool // likewise, but only moveRetries times
+	refused          A            // the result of an item after a transport error
+	idempotent       bool         // may be retried even if its outcome is unknown
+	awaitCoordinator bool         // is also retried while a coordinator is not ready
+	moving           func(A) bool // if set, an item for which it holds is retried moveRetries times
 	done             func([]A)
 
 	out     []A
@@ -166,10 +167,10 @@ func (e *splitRequest[Q, A]) take(s share, all []A, err error) {
 // settle completes the request, or retries the items that another node may serve.
 func (e *splitRequest[Q, A]) settle(which []int) {
 	var again []int
-	awaitMove := e.awaitMove && e.retries < moveRetries
+	awaitMove := e.moving != nil && e.retries < moveRetries
 	for _, i := range which {
 		err := *e.errOf(&e.out[i])
-		await := e.awaitCoordinator && coordinatorUnready(err) || awaitMove && coordinatorMoving(err)
+		await := e.awaitCoordinator && coordinatorUnready(err) || awaitMove && e.moving(e.out[i])
 		if retriable(err) && (e.idempotent || fault.CodeOf(err) != fault.Unreachable) || await {
 			again = append(again, i)
 		}

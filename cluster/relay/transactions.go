@@ -47,7 +47,7 @@ func errOfItem(a *itemError) *error { return &a.Err }
 
 // respondError returns the callback for a single-item request whose only result is an error.
 func respondError(respond func(any)) func(error) {
-	return func(err error) { respond(responses[itemError]{[]itemError{{err}}}) }
+	return func(err error) { respond(responses[itemError]{itemErrors([]error{err})}) }
 }
 
 // initProducer is the forwarded form of Broker.InitProducer, with a transactional id.
