@@ -40,7 +40,12 @@ type inbox struct {
 	spans   []span
 	at      int    // taken so far
 	free    func() // gives the buffers of the batches back
+	whole   bool   // see batchDecoder
 }
+
+// batchDecoder marks the Transport of a consumer inside a node, which must charge the node's memory before it decompresses. It polls one
+// Record for each batch: Value is the batch, and Offset the first offset to read of it.
+type batchDecoder interface{ DecodesBatches() }
 
 // span is the records of one partition, up to end.
 type span struct {
@@ -102,6 +107,10 @@ func (x *inbox) batch(r *reading, b record.Batch) error {
 }
 
 func (x *inbox) add(r *reading, b record.Batch) error {
+	if x.whole && b.Count() > 0 {
+		x.records = append(x.records, Record{Topic: r.topic, Partition: r.partition, Offset: max(r.next, b.BaseOffset()), Value: b})
+		return nil
+	}
 	if err := x.reader.Open(b, 0); err != nil {
 		return err
 	}

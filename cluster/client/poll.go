@@ -182,6 +182,7 @@ func (k *Consumer) resetPositions(ctx context.Context, asked []*reading) error {
 // read brings batches of one partition into an inbox. An error is about the first that could not be decoded.
 func (c *Client) read(x *inbox, r *reading, batches [][]byte, end record.Offset) (err error) {
 	was, from, bytes := len(x.records), r.next, 0
+	_, x.whole = c.t.(batchDecoder)
 	for _, b := range batches {
 		bytes += len(b)
 		if err = x.decode(r, b); err != nil {

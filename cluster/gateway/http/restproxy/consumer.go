@@ -59,7 +59,9 @@ type consumer struct {
 	source    source
 	member    *client.Group   // the source, if there is a subscription
 	checkedAt time.Time       // when it last checked for a rebalance without consuming
-	queue     []client.Record // fetched, and not yet in a written response; ascending in each partition
+	batches   []client.Record // polled, and not yet in the queue; see batches.go
+	open      openBatch
+	queue     []client.Record // decoded, and not yet in a written response; ascending in each partition
 	queued    int             // bytes
 	committed map[client.TopicPartition]record.Offset
 }
@@ -154,6 +156,7 @@ func (k *consumer) finish(ctx context.Context) {
 
 // stop ends consuming and commits nothing. The next start is at the committed offsets.
 func (k *consumer) stop() {
+	defer k.open.close()
 	if reader, ok := k.source.(*client.Consumer); ok {
 		reader.Close()
 	}
@@ -164,18 +167,17 @@ func (k *consumer) stop() {
 		_ = k.ownClient.Close() // nothing was produced
 		k.port.close()
 	}
-	k.ownClient, k.source, k.member, k.queue, k.queued, k.parked = nil, nil, nil, nil, 0, false
+	k.ownClient, k.source, k.member, k.batches, k.queue, k.queued, k.parked = nil, nil, nil, nil, nil, 0, false
 }
 
-// poll queues the records of one Poll, and reports whether Poll returned before ctx ended.
+// poll keeps the batches of one Poll, and reports whether Poll returned before ctx ended.
 func (k *consumer) poll(ctx context.Context) (bool, error) {
-	records, err := k.source.Poll(ctx)
+	batches, err := k.source.Poll(ctx)
 	bytes := 0
-	for _, r := range records {
-		r.Headers = nil // v2 has no headers
-		k.queue, bytes = append(k.queue, r.Clone()), bytes+sizeOf(r)
+	for _, b := range batches {
+		k.batches, bytes = append(k.batches, b.Clone()), bytes+sizeOf(b)
 	}
-	k.addQueued(bytes)
+	k.port.account.Force(int64(bytes))
 	if err == nil || ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 		return err == nil, nil
 	}
@@ -210,18 +212,22 @@ func (k *consumer) checkRebalance(ctx context.Context) error {
 // fill waits for a record until ctx ends, and then takes what else is available, until the queue has this many bytes.
 func (k *consumer) fill(ctx context.Context, bytes int) error {
 	k.unpark()
-	if k.member != nil && k.queued >= bytes && time.Since(k.checkedAt) >= rebalanceCheckInterval {
+	if k.member != nil && (k.hasEnough(bytes) || len(k.batches) > 0) && time.Since(k.checkedAt) >= rebalanceCheckInterval {
 		if err := k.checkRebalance(ctx); err != nil {
 			return err
 		}
 	}
 	ctx, enough := context.WithCancel(ctx)
 	defer enough()
-	for k.queued < bytes {
+	for !k.hasEnough(bytes) {
 		if len(k.queue) > 0 {
 			enough() // a group member still returns its buffered records
 		}
-		switch more, err := k.poll(ctx); {
+		step := k.poll
+		if len(k.batches) > 0 {
+			step = k.decode
+		}
+		switch more, err := step(ctx); {
 		case !more && len(k.queue) == 0:
 			return err
 		case !more:
@@ -249,6 +255,7 @@ func (k *consumer) sent(n int) {
 	if len(k.queue) == 0 {
 		k.queue = nil
 	}
+	k.closeIfSent()
 }
 
 // forget drops the queued records and the state of partitions.
@@ -266,6 +273,7 @@ func (k *consumer) forget(parts []client.Position) {
 		}
 		return drop
 	})
+	k.dropBatches(func(tp client.TopicPartition) bool { return gone[tp] })
 }
 
 // positions returns the offset that the client gets next in each consumed partition.
@@ -274,6 +282,9 @@ func (k *consumer) positions() (all []client.GroupOffset) {
 		return nil
 	}
 	unsent := map[client.TopicPartition]record.Offset{}
+	for _, b := range slices.Backward(k.batches) {
+		unsent[partitionOf(b)] = b.Offset
+	}
 	for _, r := range slices.Backward(k.queue) {
 		unsent[partitionOf(r)] = r.Offset
 	}

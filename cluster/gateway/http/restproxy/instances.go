@@ -120,6 +120,7 @@ func (s *Instances) use(ctx context.Context, name instanceName, urgent bool, wor
 	case in.gone:
 		return s.unknown(name)
 	}
+	in.yield()
 	return work(in)
 }
 

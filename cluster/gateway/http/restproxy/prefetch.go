@@ -126,6 +126,7 @@ func (k *consumer) park() error {
 		}
 	}
 	k.sent(len(k.queue))
+	k.dropBatches(func(client.TopicPartition) bool { return true })
 	return nil
 }
 
