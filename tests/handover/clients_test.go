@@ -35,10 +35,13 @@ func (w *world) startClients() {
 	w.startNATSWriters()
 	w.startBuckets()
 	w.startNATSConsumers()
+	w.startMemoryConsumers()
+	w.startWatcher()
 	w.startGRPC()
 	w.startGRPCReaders()
 	w.startHTTP()
 	w.startKafka()
+	w.startWideReads()
 	w.awaitProgress()
 	w.awaitInSync()
 }

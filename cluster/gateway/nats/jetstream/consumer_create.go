@@ -135,6 +135,10 @@ func (cs *consumers) put(r *request, st *streamView, c *js.ConsumerConfig, mode 
 	} else if inboxOf != "" {
 		put.Config = queueConfigFor(c, inboxOf)
 	}
+	// A memory consumer that no pump can recreate is stored, so that it outlasts a change of leader. With ACLs it is not, because a stored
+	// queue needs Read on its group.
+	ordered, epoch := isOrdered(&put.Config, c.Replicas, c.DeliverGroup), cs.s.leaderEpoch(st)
+	put.Config.Transient = ordered || put.Config.Transient && cs.s.guarded
 	if old != nil {
 		// A durable name may be added or removed, but whether the consumer's state is stored does not change.
 		put.Mode, put.Config.Transient = stream.Update, d.Config.Transient
@@ -159,6 +163,9 @@ func (cs *consumers) put(r *request, st *streamView, c *js.ConsumerConfig, mode 
 		cs.changed(note)
 	} else {
 		cs.learn(note, true)
+	}
+	if ordered && old == nil {
+		cs.remember(&createdConsumer{st, done.Queue, epoch})
 	}
 	return cs.info(r, st, &done.Queue), nil
 }

@@ -45,6 +45,7 @@ type pump struct {
 	seen     bool      // the consumer has responded since the clients began to wait
 	position queue.Position
 	pending  int64
+	resume   resumption
 
 	readers readers
 
@@ -75,6 +76,7 @@ type pumpMail struct {
 	outdated    bool // the consumer was created, changed or deleted
 	look        bool // subscribers of the deliver subject may have come or gone
 	checkExists bool
+	created     *createdConsumer
 }
 
 func newPump(cs *consumers, key consumerKey) *pump {
@@ -166,6 +168,10 @@ func (p *pump) readMail() {
 	if mail.outdated {
 		p.current, p.retry = false, time.Time{}
 		p.flight.outdate()
+		p.resume.outdated = true
+	}
+	if c := mail.created; c != nil && p.consumer == nil {
+		p.track(consumerOf(c.st, &c.queue), &c.queue, c.epoch)
 	}
 	if p.cs.s.guarded {
 		p.review()
@@ -335,6 +341,10 @@ func (p *pump) isCrowded(w *pull, room func()) bool {
 
 // failed handles the error of a call.
 func (p *pump) failed(err error) {
+	if p.mayResume(err) {
+		p.resume.due = true
+		return
+	}
 	if p.isGone(err) {
 		p.gone()
 		return
@@ -382,7 +392,7 @@ func (p *pump) gone() {
 	}
 	p.endAll(s, statusNoResponders)
 	p.consumer, p.current, p.seen, p.checkExists = nil, false, false, false
-	p.pace, p.failingSince = pace{}, time.Time{}
+	p.pace, p.resume, p.failingSince = pace{}, resumption{}, time.Time{}
 	if p.pushed != nil && p.cs.forget(p.key, p.pushed) {
 		p.cs.announce(consumerNote{Stream: p.key.stream, Consumer: p.key.name})
 	}
@@ -397,12 +407,12 @@ func (p *pump) retire() bool {
 	if p.idle.IsZero() {
 		p.idle, p.seen, p.failingSince = p.now, false, time.Time{}
 	}
-	if p.current && !p.due(p.idle.Add(pumpLinger)) || p.pace.replay && !p.due(p.pace.until) {
-		return false
-	}
 	p.cs.mu.Lock()
 	defer p.cs.mu.Unlock()
-	if m := &p.mail; len(m.pulls) > 0 || m.outdated || m.look || m.checkExists {
+	if !p.due(p.idle.Add(p.linger())) || p.pace.replay && !p.due(p.pace.until) {
+		return false
+	}
+	if m := &p.mail; len(m.pulls) > 0 || m.outdated || m.look || m.checkExists || m.created != nil {
 		return false
 	}
 	delete(p.cs.pumps, p.key)

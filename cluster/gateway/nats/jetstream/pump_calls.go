@@ -8,6 +8,7 @@ import (
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/nats"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 // The most that one Take requests, and how long it waits.
@@ -55,6 +56,8 @@ func (p *pump) complete(then func()) {
 func (p *pump) ask() {
 	switch {
 	case len(p.pulls)+len(p.fresh) == 0 && !p.listened && !p.checkExists, !p.due(p.retry):
+	case p.resume.due && !p.resume.outdated:
+		p.recreate()
 	case !p.current || p.checkExists:
 		p.describe(func() {})
 	case len(p.pulls) > 0:
@@ -74,6 +77,7 @@ func (p *pump) ask() {
 // describe reads the settings of the consumer, and calls then regardless of the result.
 func (p *pump) describe(then func()) {
 	var f *pumpCall
+	var epoch record.Epoch // read before the call: the response of a leader may arrive after the news of the next
 	st, missing := p.cs.s.lookup(p.key.stream)
 	done := begin(p, func(found stream.Queues, err error) {
 		defer then()
@@ -87,26 +91,28 @@ func (p *pump) describe(then func()) {
 			p.failed(err)
 			return
 		}
-		p.adopt(st, &found.Queues[0])
+		p.adopt(st, &found.Queues[0], epoch)
 	})
 	f = p.flight
 	if missing != nil {
 		done(stream.Queues{}, missing)
 		return
 	}
+	epoch = p.cs.s.leaderEpoch(st)
 	p.cs.s.unguarded.DescribeQueues(st.at(p.who(), p.now.Add(leaderTimeout)), stream.DescribeQueues{Name: p.key.name}, done)
 }
 
 // adopt applies the settings that were read.
-func (p *pump) adopt(st *streamView, d *queue.Description) {
+func (p *pump) adopt(st *streamView, d *queue.Description, epoch record.Epoch) {
 	c := consumerOf(st, d)
 	if old := p.consumer; old == nil || !old.created.Equal(c.created) {
 		for _, w := range p.pulls { // they waited for an earlier consumer of that name
 			p.end(w, consumerDeleted)
 		}
 		p.sweep()
-		p.pace = pace{replay: c.ReplayOriginal}
+		p.track(c, d, epoch)
 	}
+	p.resume.epoch, p.resume.outdated, p.resume.due = epoch, false, false
 	p.consumer, p.current, p.seen, p.checkExists, p.failingSince = c, true, true, false, time.Time{}
 	p.position, p.pending = d.Delivered, d.Pending
 	p.readers.known = nil // authorize the waiting clients against the new settings
@@ -166,13 +172,17 @@ func (p *pump) nextAckBytes() int {
 	var room [128]byte
 	return len(nats.AppendAck(room[:0], &nats.Ack{
 		Stream: p.key.stream, Consumer: p.key.name, Deliveries: 1, StreamSequence: sequenceOf(p.position.Next),
-		ConsumerSequence: p.position.Sequence + 1, TimeNs: p.now.UnixNano(), Pending: uint64(max(p.pending-1, 0)),
+		ConsumerSequence: p.resume.base + p.position.Sequence + 1, TimeNs: p.now.UnixNano(), Pending: uint64(max(p.pending-1, 0)),
 	}))
 }
 
 func (p *pump) take(t stream.Take, tightest *pull) {
 	var f *pumpCall
 	c, number := p.consumer, p.begun+1
+	epoch := p.resume.epoch
+	if p.resume.possible {
+		epoch = max(epoch, p.cs.s.leaderEpoch(c.st))
+	}
 	limited := p.fit(&t)
 	if limited {
 		tightest = nil
@@ -186,7 +196,7 @@ func (p *pump) take(t stream.Take, tightest *pull) {
 			}
 			return
 		}
-		p.seen, p.failingSince, p.used = true, time.Time{}, p.now
+		p.seen, p.failingSince, p.used, p.resume.epoch = true, time.Time{}, p.now, epoch
 		finish := func() {
 			p.deliver(c, &taken)
 			p.releaseMemory()

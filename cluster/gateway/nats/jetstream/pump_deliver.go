@@ -57,6 +57,7 @@ func (p *pump) deliver(c *consumer, taken *broker.Taken) {
 	for _, d := range taken.Deliveries[shared:] {
 		giveBack(d)
 	}
+	p.resume.advance(taken.Deliveries, unsent)
 	if len(unsent) > 0 { // if this fails, they are redelivered after their ack wait
 		at := c.st.at(p.who(), p.now.Add(brokerTimeout))
 		p.cs.s.unguarded.Settle(at, stream.Settle{Name: p.key.name, Settlements: unsent}, func(stream.Done, error) {})
@@ -127,7 +128,7 @@ func (p *pump) message(sh *outBatch, ack *nats.Ack, r *record.Record, d *queue.D
 	} else {
 		m, sh.text = c.st.message(sh.text, r)
 	}
-	ack.Deliveries, ack.StreamSequence, ack.ConsumerSequence = uint64(d.Count), sequenceOf(d.Offset), d.Sequence
+	ack.Deliveries, ack.StreamSequence, ack.ConsumerSequence = uint64(d.Count), sequenceOf(d.Offset), p.resume.base+d.Sequence
 	ack.TimeNs, ack.Pending = timeOf(r).UnixNano(), uint64(d.Pending)
 	start := len(sh.text)
 	sh.text = nats.AppendAck(sh.text, ack)

@@ -29,6 +29,7 @@ type pumpWorld struct {
 	mu      sync.Mutex
 	config  queue.Config
 	failure error
+	epoch   record.Epoch
 	calls   int
 	take    func(broker.Taken, error) // of the one that waits
 	unsent  []record.Offset
@@ -65,7 +66,7 @@ func (w *pumpWorld) answer(err error, offsets ...record.Offset) {
 	var taken broker.Taken
 	for _, o := range offsets {
 		taken.Records = append(taken.Records, record.Record{Offset: o, Value: []byte{'0' + byte(o)}})
-		taken.Deliveries = append(taken.Deliveries, queue.Delivery{Offset: o, Count: 1})
+		taken.Deliveries = append(taken.Deliveries, queue.Delivery{Offset: o, Count: 1, Sequence: uint64(o-w.config.StartOffset) + 1})
 	}
 	if done := w.take; done != nil {
 		w.take = nil
@@ -84,6 +85,19 @@ func (w *pumpWorld) expect(after time.Duration, want ...string) {
 
 func (w *pumpWorld) MetadataVersion() uint64          { return 1 }
 func (w *pumpWorld) Topics(caller.Who) []broker.Topic { return []broker.Topic{ordersTopic()} }
+
+func (w *pumpWorld) Leader(caller.Who, broker.TopicRef, record.Partition) broker.Leadership {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return broker.Leadership{Epoch: w.epoch}
+}
+
+func (w *pumpWorld) PutQueue(_ broker.At, p stream.PutQueue, done func(stream.Put, error)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.config, w.failure = p.Config, nil
+	done(stream.Put{Queue: queue.Description{Name: "c", Config: w.config}}, nil)
+}
 
 func (w *pumpWorld) ListQueues(_ caller.Who, _ time.Time, done func([]stream.Listed, error)) {
 	done(nil, nil)
@@ -228,5 +242,31 @@ func TestPullsCountByTheirInboxes(t *testing.T) {
 			w.session.Publish(&nats.Message{Subject: []byte(nextPrefix + "orders.c"), Reply: bytes.Repeat([]byte("a."), 2000)})
 		}
 		w.expect(0, "409 Exceeded MaxWaiting", "409 Exceeded MaxWaiting")
+	})
+}
+
+// Goal: an ordered consumer continues after its last message when the leader changes, and a deleted one ends. Method: its queue disappears
+// in a new epoch, during a pull and between two; then within an epoch.
+func TestOrderedConsumerResumes(t *testing.T) {
+	ordered := queue.Config{Transient: true, Acks: queue.AckNone, Idle: time.Hour, Client: []byte(`{"num_replicas":1}`)}
+	inPumpWorld(t, ordered, func(w *pumpWorld) {
+		lose := func(epoch record.Epoch) {
+			w.with(func() {
+				w.epoch, w.failure = epoch, fault.UnknownQueue
+				w.answer(w.failure)
+			})
+		}
+		deliverFirst := func() { w.answer(nil, w.config.StartOffset) }
+		w.pull("3")
+		w.with(func() { w.answer(nil, 0, 1) })
+		lose(1)
+		w.with(deliverFirst)
+		w.expect(time.Minute, "0", "1", "2")
+		lose(2)
+		w.pull("2")
+		w.with(deliverFirst)
+		w.expect(0, "3")
+		lose(2)
+		w.expect(0, "409 Consumer Deleted")
 	})
 }

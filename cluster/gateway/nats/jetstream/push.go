@@ -107,7 +107,7 @@ func (p *pump) chargePush(size int) {
 // sendHeartbeat sends the consumer's position to a pull that has received nothing for a while.
 func (p *pump) sendHeartbeat(w *pull) {
 	headers := []record.Header{
-		numberHeader("Nats-Last-Consumer", p.position.Sequence), numberHeader("Nats-Last-Stream", uint64(p.position.Next)),
+		numberHeader("Nats-Last-Consumer", p.resume.base+p.position.Sequence), numberHeader("Nats-Last-Stream", uint64(p.position.Next)),
 	}
 	if reply := p.flow.unanswered.Load(); reply != nil && w == p.push {
 		headers = append(headers, record.Header{Key: "Nats-Consumer-Stalled", Value: []byte(*reply)})

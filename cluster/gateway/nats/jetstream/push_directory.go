@@ -118,7 +118,7 @@ func (cs *consumers) learn(n consumerNote, news bool) {
 	cs.mu.Lock()
 	old, p := cs.pushes[key], cs.pumps[key]
 	if p != nil && news {
-		p.mail.outdated = true
+		p.mail.outdated, p.mail.created = true, nil
 		p.signal()
 	}
 	same := old == nil && n.Subject == "" || old != nil && old.subject == n.Subject && old.group == n.Group
