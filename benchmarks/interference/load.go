@@ -41,15 +41,14 @@ func startLoad(c settings, address string) (*openLoad, error) {
 	l := &openLoad{
 		writer: w, every: time.Second / time.Duration(c.rate), stop: cancel, ended: make(chan struct{}),
 	}
-	go l.run(ctx)
+	go l.run(ctx, time.Now())
 	return l, nil
 }
 
-func (l *openLoad) run(ctx context.Context) {
+func (l *openLoad) run(ctx context.Context, begin time.Time) {
 	defer close(l.ended)
 	pause, done := pauser()
 	defer done()
-	begin := time.Now()
 	for n := time.Duration(0); ; n++ {
 		meant := begin.Add(n * l.every)
 		for wait := time.Until(meant); wait > 0; wait = time.Until(meant) {
