@@ -2,43 +2,48 @@ package grpc
 
 import (
 	"testing"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// fixedPort has one response to all fetches.
-type fixedPort struct {
+// movingPort has records in one partition, and for some time no leader for another.
+type movingPort struct {
 	*heldPort
-	partitions []broker.FetchedPartition
+	records [][]byte
+	until   time.Time
 }
 
-func (p fixedPort) Fetch(_ broker.Fetch, done func(broker.Fetched)) (cancel func()) {
-	done(broker.Fetched{Partitions: p.partitions, Release: func() {}})
+func (p movingPort) Fetch(_ broker.Fetch, done func(broker.Fetched)) (cancel func()) {
+	moving := broker.FetchedPartition{HighWatermark: 9}
+	if time.Now().Before(p.until) {
+		moving = broker.FetchedPartition{Err: fault.NotLeader}
+	}
+	done(broker.Fetched{Partitions: []broker.FetchedPartition{{Batches: p.records}, moving}, Release: func() {}})
 	return func() {}
 }
 
-// Goal: a partition whose leader moves neither fails nor advances in a Read that has records of another. Method: such a response; another
-// error, and a response without records, are the controls.
+// Goal: a Read with records outlasts another partition's change of leader, reports an outage, and is delayed by that only once. Method:
+// no leader for a second, and for an hour, in fake time.
 func TestReadBesideMovingLeader(t *testing.T) {
 	records := [][]byte{batchOf(t, []byte("v"))}
-	for _, c := range []struct {
-		beside [][]byte
-		err    error
-		fails  bool
-	}{
-		{records, fault.NotLeader, false}, {records, fault.LeaderNotAvailable, false}, {records, fault.Unreachable, false},
-		{records, fault.OffsetOutOfRange, true}, {nil, fault.NotLeader, true},
-	} {
+	request := &apiv1.ReadRequest{Partitions: []*apiv1.ReadPartition{{Topic: "t"}, {Topic: "t", Partition: 1, Offset: 5}}}
+	for leaderless, fails := range map[time.Duration]bool{time.Second: false, time.Hour: true} {
 		inBubble(t, func(*testing.T) broker.Port {
-			return fixedPort{newHeldPort(), []broker.FetchedPartition{{Batches: c.beside}, {Err: c.err, HighWatermark: 9}}}
+			return movingPort{newHeldPort(), records, time.Now().Add(leaderless)}
 		}, func(b *bubble) {
-			request := &apiv1.ReadRequest{Partitions: []*apiv1.ReadPartition{{Topic: "t"}, {Topic: "t", Partition: 1, Offset: 5}}}
-			r, err := b.healthy().Read(b.Context(), request)
-			b.check(err)
-			if p := r.Partitions[1]; (p.Error != nil) != c.fails || p.Data.NextOffset != 5 || len(r.Partitions[0].Data.Records) != len(c.beside) {
-				b.Errorf("%v: %v", c.err, r)
+			began, client := time.Now(), b.healthy()
+			for range 3 {
+				r, err := client.Read(b.Context(), request)
+				b.check(err)
+				if p := r.Partitions[1]; (p.Error != nil) != fails || !fails && p.Data.HighWatermark != 9 || len(r.Partitions[0].Data.Records) != 1 {
+					b.Errorf("without a leader for %s: %v", leaderless, r)
+				}
+			}
+			if took := time.Since(began); took > 2*leaderWait {
+				b.Errorf("without a leader for %s, the reads took %s", leaderless, took)
 			}
 		})
 	}

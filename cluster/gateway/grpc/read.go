@@ -42,7 +42,7 @@ func (s *records) read(ctx context.Context, r *apiv1.ReadRequest) (*wire.ReadAns
 		return nil, err
 	}
 	reader := s.d.newReader(ctx)
-	got, err := s.fetchOnce(ctx, reader, f)
+	got, err := s.fetchFromLeaders(ctx, reader, f)
 	if err == nil && (r.MaxWaitMs == 0 || r.MinBytes == 0) && onlyPending(&got) {
 		// The caller does not want to wait for new records, but expects those that exist.
 		got.Release()
@@ -121,10 +121,6 @@ func (s *records) answerRead(ctx context.Context, r *apiv1.ReadRequest, f broker
 		room = reservePage(ctx, f.MaxBytes)
 	}
 	for i, p := range got.Partitions {
-		if !none && lacksLeader(p.Err) {
-			// The records of other partitions do not wait for this one. A Read that finds none waits for its leader, or has the error.
-			p = broker.FetchedPartition{HighWatermark: -1, LastStable: -1, LogStart: -1}
-		}
 		res := &apiv1.ReadResult{Error: wire.ErrorOf(p.Err), Data: &apiv1.Batches{
 			Topic: r.Partitions[i].GetTopic(), Partition: r.Partitions[i].GetPartition(),
 			HighWatermark: int64(p.HighWatermark), LogStart: int64(p.LogStart), NextOffset: int64(f.Partitions[i].From),
@@ -152,12 +148,6 @@ func (s *records) answerRead(ctx context.Context, r *apiv1.ReadRequest, f broker
 	}
 	out.Sent = got.Release
 	return out
-}
-
-// lacksLeader reports whether a change of leader may have caused err.
-func lacksLeader(err error) bool {
-	code := fault.CodeOf(err)
-	return code == fault.NotLeader || code == fault.LeaderNotAvailable || code == fault.Unreachable
 }
 
 // openAll fills in the records of batches, about room bytes of them but at least one where there is any, and says what

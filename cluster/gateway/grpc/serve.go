@@ -49,6 +49,8 @@ type door struct {
 	draining  <-chan struct{} // closed when the door ends: streams say so and end
 	published atomic.Uint32   // spreads records without a key
 	wg        sync.WaitGroup  // of goroutines beside the handlers'
+
+	outageUntil atomic.Int64 // in Unix nanoseconds: see outagePause
 }
 
 // Serve takes connections from l and answers their calls from p. It blocks until ctx ends or l fails; then it takes
