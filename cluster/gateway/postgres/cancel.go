@@ -73,10 +73,11 @@ func (c *conn) stopWatch() {
 	c.watch.done.Wait()
 }
 
-// readAhead fills the read buffer, and consumes nothing.
+// readAhead fills the read buffer, and consumes nothing. Once that is full, only the kernel can tell of a disconnect.
 func (c *conn) readAhead() {
 	defer c.watch.done.Done()
-	if _, err := c.in.Peek(readBufferBytes); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+	_, err := c.in.Peek(readBufferBytes)
+	if err == nil && awaitHangUp(c.socket) || err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 		c.end(errClientClosed)
 	}
 }
