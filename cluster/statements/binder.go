@@ -89,6 +89,10 @@ func (b *binder) bind(st syntax.Statement) (*step, error) {
 	b.step, b.cause = &step{result: Result{Statement: st.Span().Text, Kind: Done}}, nil
 	b.dialect = dialectOf(b.request.Dialect, b.properties)
 	err := b.dispatch(st)
+	releasePlanning(b.sampler.ctx)
+	if full := orFull(b.sampler.ctx, nil); full != nil {
+		err, b.cause = full, full
+	}
 	if err == nil && b.draft.needsPlans(was) {
 		err = b.knowPlans()
 	}

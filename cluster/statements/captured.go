@@ -127,24 +127,29 @@ func (b *binder) captureCandidates(n syntax.Name, topic string) (found []Capture
 	return found, nil
 }
 
+// hasChangeEvents fails only for lack of memory. An unavailable topic is reported when it is read.
 func (b *binder) hasChangeEvents(topic string) (bool, error) {
 	if !b.may(access.Read, topicNamed(topic)) {
 		return false, nil
 	}
-	return b.sampler.hasChangeEvents(topic)
+	has, err := b.sampler.hasChangeEvents(topic)
+	if errors.Is(err, querymemory.ErrFull) {
+		return false, err
+	}
+	return has, nil
 }
 
-// hasChangeEvents fails only for lack of memory. An unavailable topic is reported when it is read.
 func (s *sampler) hasChangeEvents(topic string) (bool, error) {
 	f, ok := s.formats[sqlsource.DebeziumFormat].(*debezium.Format)
 	if !ok || usable(topic) != nil {
 		return false, nil
 	}
 	records, err := s.newest(topic, fitTime)
-	if errors.Is(err, querymemory.ErrFull) {
-		return false, err
+	has, undecoded := f.HasEvents(topic, records)
+	if has { // the partitions that were read suffice
+		return true, nil
 	}
-	return f.HasEvents(topic, records), nil
+	return false, cmp.Or(err, undecoded)
 }
 
 func capturedSource(name, topic string) sql.Source {

@@ -93,7 +93,7 @@ func (e *Engine) parse(ctx context.Context, a requester, r *Request) (all []synt
 		delete(r.Properties, dialectKey) // it keeps the dialect that it was parsed in
 		return r.Prepared.parsed, notes, nil
 	}
-	if all, err = syntax.ParseContext(ctx, r.Text, dialectOf(r.Dialect, r.Properties)); err != nil {
+	if all, err = r.ParseContext(ctx); err != nil {
 		return nil, nil, marked(r.Text, err)
 	}
 	return all, notes, nil
@@ -102,6 +102,13 @@ func (e *Engine) parse(ctx context.Context, a requester, r *Request) (all []synt
 // Parse parses Text in the request's dialect. The error is a *syntax.Error.
 func (r Request) Parse() ([]syntax.Statement, error) {
 	return syntax.ParseDialect(r.Text, dialectOf(r.Dialect, r.Properties))
+}
+
+// ParseContext is Parse, and ends with the cause of ctx.
+//
+// Unstable: it is for the engine's gateways.
+func (r Request) ParseContext(ctx context.Context) ([]syntax.Statement, error) {
+	return syntax.ParseContext(ctx, r.Text, dialectOf(r.Dialect, r.Properties))
 }
 
 // caused is an error with a position, and the fault that caused it.
@@ -139,7 +146,7 @@ func (e *Engine) try(ctx context.Context, b *binder, text string, all []syntax.S
 	var refusals []error
 	for _, st := range all {
 		if err := ctx.Err(); err != nil {
-			return err
+			return orFull(ctx, err)
 		}
 		s, err := b.bind(st)
 		if err == nil {

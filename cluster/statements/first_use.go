@@ -2,6 +2,7 @@ package statements
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -31,10 +32,10 @@ func (r *resolver) firstUse(n syntax.Name, op access.Operation) (sql.Source, err
 	topic, taken := s.Topic, r.draft.sources[key] != nil
 	if !taken && r.stores(topic) {
 		shadowed, err := r.forbiddenShadow(&source{Source: s})
-		if err != nil {
+		if err != nil && (r.use == lasting || !errors.Is(err, errNameUnchecked)) {
 			return s, err
 		}
-		taken = shadowed != ""
+		taken = shadowed != "" || err != nil // a query can do without the declaration
 	}
 	if taken && r.use == lasting {
 		return s, fault.New(fault.InvalidRequest, "topic %s cannot be declared under its own name, which is taken", topic).

@@ -46,6 +46,7 @@ func (r *resolver) records(i *syntax.Insert) (into sql.Source, _ []sql.Record, e
 			return r.refuse(i.Span().Pos, err)
 		}
 		r.rowBytes += bytes
+		c.Scope.Workspace.Reset()
 		return nil
 	})
 }

@@ -15,8 +15,11 @@ import (
 // database.
 func (e *Engine) Sources(ctx context.Context, who caller.Who) (all []SourceReport, err error) {
 	defer e.contain(&err)
-	ctx, cancel := e.request(ctx)
-	defer cancel()
+	ctx, end, err := e.chargedRequest(ctx, Request{Who: who})
+	if err != nil {
+		return nil, err
+	}
+	defer end()
 	a := e.requester(who)
 	if err := a.checkCredentials(); err != nil {
 		return nil, e.asFault(err)
@@ -28,7 +31,11 @@ func (e *Engine) Sources(ctx context.Context, who caller.Who) (all []SourceRepor
 			all = append(all, b.sourceReport(ctx, s, false))
 		}
 	}
-	for _, s := range b.undeclaredSources() {
+	undeclared, err := b.undeclaredSources()
+	if err != nil {
+		return nil, e.asFault(err)
+	}
+	for _, s := range undeclared {
 		s.Columns = visibleColumns(s)
 		all = append(all, SourceReport{Source: s, Undeclared: true})
 	}

@@ -2,6 +2,7 @@ package statements
 
 import (
 	"context"
+	"errors"
 
 	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/topology/sql/rel"
@@ -42,7 +43,52 @@ func (e *Engine) chargedRequest(ctx context.Context, r Request) (_ context.Conte
 		cancel()
 		return nil, nil, e.asFault(err)
 	}
-	return ctx, func() { cancel(); lease.Release() }, nil
+	m := &planning{lease: lease.Sibling()}
+	ctx, m.abort = context.WithCancelCause(context.WithValue(ctx, planningKey{}, m))
+	return ctx, func() { cancel(); m.lease.Release(); lease.Release() }, nil
+}
+
+// planning is the memory in which a request's statements are planned.
+type planning struct {
+	lease *querymemory.Lease
+	abort context.CancelCauseFunc
+}
+
+type planningKey struct{}
+
+// planningHold returns the sql.Env.Hold of a request, which is nil for the engine's own.
+func planningHold(ctx context.Context) func(compiled, values int64) error {
+	m, ok := ctx.Value(planningKey{}).(*planning)
+	if !ok {
+		return nil
+	}
+	return func(compiled, values int64) error {
+		err := m.lease.HoldWorkspace(ctx, compiled, values)
+		abortIfFull(ctx, err)
+		return err
+	}
+}
+
+func releasePlanning(ctx context.Context) {
+	if m, ok := ctx.Value(planningKey{}).(*planning); ok {
+		m.lease.Release()
+	}
+}
+
+// abortIfFull ends a request if err is a lack of memory. Returning that is not enough where the caller has no error result, as
+// PostgreSQL's catalog, or takes an error as a reason to try another planner.
+func abortIfFull(ctx context.Context, err error) {
+	if m, ok := ctx.Value(planningKey{}).(*planning); ok && errors.Is(err, querymemory.ErrFull) {
+		m.abort(err)
+	}
+}
+
+// orFull returns the error with which abortIfFull has ended a request, or else err.
+func orFull(ctx context.Context, err error) error {
+	if ctx.Err() != nil && errors.Is(context.Cause(ctx), querymemory.ErrFull) {
+		return context.Cause(ctx)
+	}
+	return err
 }
 
 // charge takes memory until the end of the request. It may wait.

@@ -113,6 +113,7 @@ func (e *Engine) findCaptured(index *nameIndex) map[string][]string {
 			if has, _ := sampler.hasChangeEvents(topic); has { // the engine's own samples are not charged
 				found[name] = append(found[name], topic)
 			}
+			sampler.forget(topic)
 		}
 	}
 	return found

@@ -38,7 +38,10 @@ func (e *Engine) Prepare(ctx context.Context, r Request) (_ *Prepared, err error
 	}
 	defer end()
 	p, err := e.prepareOne(ctx, r.resolved())
-	return p, e.asFault(err)
+	if err = orFull(ctx, err); err != nil {
+		return nil, e.asFault(err)
+	}
+	return p, nil
 }
 
 func (e *Engine) prepareOne(ctx context.Context, r Request) (*Prepared, error) {

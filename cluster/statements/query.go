@@ -30,18 +30,23 @@ func (e *Engine) Query(ctx context.Context, r Request, out Rows) (_ Ending, err 
 	defer end()
 	r = r.resolved()
 	b, p, err := e.bindQuery(ctx, r, asking)
-	if err != nil {
+	if err = orFull(ctx, err); err != nil {
 		return Ending{}, e.asFault(err)
 	}
+	if p.trial != nil { // the plan of a push query is not shared, and its session compiles it again
+		p.trial = nil
+	}
+	releasePlanning(ctx)
 	if err := charge(ctx, p.bytes, "the query's plan"); err != nil {
 		return Ending{}, e.asFault(err)
 	}
 	q, err := b.session(p)
-	if err != nil {
+	if err = orFull(ctx, err); err != nil {
 		return Ending{}, e.asFault(err)
 	}
+	releasePlanning(ctx) // of the LIMIT
 	ending, err := e.sessions.Run(ctx, q, out)
-	if len(syntax.Errors(err)) > 0 {
+	if err = orFull(ctx, err); len(syntax.Errors(err)) > 0 {
 		err = marked(r.Text, err)
 	}
 	return ending, e.asFault(err)

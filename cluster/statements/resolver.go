@@ -47,6 +47,8 @@ func (r *resolver) bindEnv() bind.Env {
 	env := bind.Env{Scope: expr.Scope{Dialect: r.dialect, Functions: r.config.Functions}}
 	if r.adHoc {
 		env.Scope, env.Parameters = r.sessionScope(true), r.request.ParameterTypes
+	} else {
+		env.Scope.Workspace = expr.NewWorkspace(planningHold(r.sampler.ctx))
 	}
 	if r.before != nil { // see env
 		env.Scope.Memory = &expr.PlanMemory{Stored: true}
@@ -115,6 +117,7 @@ func (r *resolver) env() sql.Env {
 	return sql.Env{
 		Source: r.resolve, Formats: r.formats, Functions: r.config.Functions, Failed: func(syntax.Pos, string) {},
 		Interrupted: r.sampler.ctx.Err,
+		Hold:        planningHold(r.sampler.ctx),
 		Stored:      r.before != nil, // a headless file is planned again at each start
 	}
 }

@@ -2,17 +2,19 @@ package statements
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"sort"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/internal/querymemory"
+	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/format"
@@ -24,13 +26,13 @@ const sampleRecords = 100
 // sampleBytes bounds a sample of more than one record.
 const sampleBytes = 4 << 20
 
-// fitTime is how long a declaration waits for the records that it is checked against.
+// fitTime is how long a declaration waits for a partition whose records it is checked against.
 const fitTime = 5 * time.Second
 
 // sampler infers the columns of topics for one request, once per topic. It checks no ACLs.
 type sampler struct {
 	ctx     context.Context // of the request
-	client  *client.Client
+	port    broker.Port
 	formats format.Formats
 	known   map[string]sample
 	records map[string][]sql.Record // by topic
@@ -48,7 +50,7 @@ type sample struct {
 }
 
 func (e *Engine) sampler(ctx context.Context) *sampler {
-	return &sampler{ctx: ctx, client: e.ports.Client, formats: e.formats, known: map[string]sample{}, records: map[string][]sql.Record{}}
+	return &sampler{ctx: ctx, port: e.ports.Port, formats: e.formats, known: map[string]sample{}, records: map[string][]sql.Record{}}
 }
 
 // values samples a topic in the named format or, with guess, in the format of its schema.
@@ -104,57 +106,60 @@ func (s *sampler) lookUp(f format.Registered, topic string, isKey bool) (format.
 	return f.Lookup(ctx, topic, isKey)
 }
 
-// newest reads the newest records of a topic whose values are not null, the oldest of them first. It does not wait for memory, since
-// that would use up its time, and the topic would seem unavailable.
+// newest reads the newest records of a topic whose values are not null, the oldest of them first. within is for each request to a
+// partition, so that a wait for memory does not make the topic seem unavailable. With an error, it may return some records.
 func (s *sampler) newest(topic string, within time.Duration) ([]sql.Record, error) {
 	if records, ok := s.records[topic]; ok {
 		return records, nil
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, within)
-	defer cancel()
-	if _, err := s.client.Topic(ctx, topic); errors.Is(err, fault.UnknownTopicOrPartition) { // an earlier statement will create it
+	t, err := s.port.Topic(engineCaller, broker.TopicRef{Name: topic})
+	if errors.Is(err, fault.UnknownTopicOrPartition) { // an earlier statement will create it
 		return nil, nil
-	}
-	k := s.client.Consumer()
-	defer k.Close()
-	if err := k.Assign(ctx, topic, client.FromLast(sampleRecords)); err != nil {
+	} else if err != nil {
 		return nil, err
 	}
-	ends, err := k.Ends(ctx)
-	var kept []client.Record
-	var charged int64
+	var kept []record.Record
+	var charged, size int64
 	lease := querymemory.FromContext(s.ctx)
-	for err == nil && !k.Reached(ends) {
-		var polled []client.Record
-		polled, err = k.Poll(ctx)
-		for _, r := range polled {
-			if r.Value != nil {
-				kept = append(kept, client.Record{TimestampMs: r.TimestampMs, Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)})
-			}
+	tail := scan.Tail{Port: s.port, Who: engineCaller, Memory: lease, Offsets: sampleRecords, Timeout: within}
+	err = tail.Read(s.ctx, t, func(r record.Record) error {
+		if r.Value == nil {
+			return nil
 		}
-		slices.SortStableFunc(kept, func(a, b client.Record) int { return cmp.Compare(a.TimestampMs, b.TimestampMs) })
-		var size int64
-		kept, size = trimSample(kept)
-		if err := lease.Grow(size-charged, "a sample of records"); err != nil { // the topic's name may be hidden from the user
-			lease.Give(charged)
-			return nil, err
+		r.Key, r.Value = bytes.Clone(r.Key), bytes.Clone(r.Value)
+		at := sort.Search(len(kept), func(i int) bool { return kept[i].TimestampMs > r.TimestampMs })
+		kept, size = trimSample(slices.Insert(kept, at, r))
+		if err := lease.Grow(size-charged, "a sample of records"); err != nil {
+			return err
 		}
 		charged = size
-	}
+		return nil
+	})
 	records := make([]sql.Record, len(kept))
 	for i, r := range kept {
 		records[i] = sql.Record{Key: r.Key, Value: r.Value}
 	}
 	if err == nil {
 		s.records[topic] = records
-	} else {
-		lease.Give(charged)
+		return records, nil
+	}
+	lease.Give(charged)
+	if full, ok := errors.AsType[*fault.Error](err); ok && errors.Is(full, querymemory.ErrFull) {
+		return nil, full // without the topic's name, which may be hidden from the user
 	}
 	return records, err
 }
 
+// forget frees a topic's records, so that a listing needs the memory of only one sample.
+func (s *sampler) forget(topic string) {
+	for _, r := range s.records[topic] {
+		querymemory.FromContext(s.ctx).Give(int64(len(r.Key) + len(r.Value)))
+	}
+	delete(s.records, topic)
+}
+
 // trimSample keeps the last records that fit a sample, and returns their size.
-func trimSample(all []client.Record) (_ []client.Record, size int64) {
+func trimSample(all []record.Record) (_ []record.Record, size int64) {
 	for i, r := range slices.Backward(all) {
 		count, n := len(all)-i, int64(len(r.Key)+len(r.Value))
 		if count > sampleRecords || count > 1 && size+n > sampleBytes {

@@ -40,7 +40,7 @@ func (b *binder) planSelect(q *syntax.Query, u use) (*planned, error) {
 	if q.Emit != syntax.EmitNone {
 		plan = r.planPush
 	}
-	if err := plan(q, p); err != nil {
+	if err := orFull(b.sampler.ctx, plan(q, p)); err != nil {
 		return nil, err
 	}
 	p.Sources, p.reusable = r.inputs, u == known && p.Plan != nil && !r.readsSystem
@@ -65,7 +65,8 @@ func (r *resolver) planBatch(q *syntax.Query, p *planned) error {
 	if err != nil {
 		return err
 	}
-	if p.Plan, err = rewrite.ForBatch(bound, expr.Scope{Functions: env.Scope.Functions, Interrupted: r.sampler.ctx.Err}); err != nil {
+	env.Scope.Interrupted = r.sampler.ctx.Err // only binding has a deadline
+	if p.Plan, err = rewrite.ForBatch(bound, env.Scope); err != nil {
 		return err
 	}
 	p.Columns, p.parameters = bound.Root.Columns[:bound.Visible], bound.Parameters
@@ -133,7 +134,7 @@ func (r *resolver) planPush(q *syntax.Query, p *planned) (err error) {
 	p.calls, p.parameters = true, withLimitParameters(flow.Plan.Parameters, p.limit)
 	compile := func(s expr.Scope, parameters row.Row, o sql.Options) (*program, error) {
 		options := dataflowOptions(o)
-		options.Parameters, options.Zone, options.Memory = parameters, s.Zone, s.Memory
+		options.Parameters, options.Zone, options.Memory, options.Workspace = parameters, s.Zone, s.Memory, s.Workspace
 		return compileDataflow(flow, sql.Env{Formats: r.formats, Functions: s.Functions, Failed: s.Failed, Interrupted: s.Interrupted}, options)
 	}
 	scope, values := r.sessionScope(true), make(row.Row, len(p.parameters))

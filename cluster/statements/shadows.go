@@ -10,9 +10,11 @@ package statements
 // is stored. One that shadows a topic only later stays, because queries depend on it, and every use of its name gets a warning.
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -30,6 +32,8 @@ func mayShadow(may func(access.Operation, access.Resource) bool, s *source, topi
 	hasAny := may(access.Read, shadowed) || may(access.Write, shadowed)
 	return hasAny && !gains(access.Read) && !gains(access.Write)
 }
+
+var errNameUnchecked = errors.New("may be taken by a captured table whose records cannot be read now")
 
 // forbiddenShadow returns a topic that a new source would shadow without the right to, or "". It looks at all topics, not only at
 // those that the principal may describe.
@@ -57,9 +61,14 @@ func (b *binder) forbiddenShadow(s *source) (string, error) {
 		if !forbidden(topic) {
 			continue
 		}
-		if has, err := b.sampler.hasChangeEvents(topic); err != nil {
+		switch has, err := b.sampler.hasChangeEvents(topic); {
+		case errors.Is(err, querymemory.ErrFull):
 			return "", err
-		} else if has {
+		case err != nil: // its text would name the topic
+			b.ports.Logger.Warn("a name cannot be checked against a topic", "topic", topic, "err", err)
+			return "", fault.New(fault.RequestTimedOut, "the name %s %w", syntax.QuoteName(s.Name), errNameUnchecked).
+				WithHint("try again, or choose another name")
+		case has:
 			return topic, nil
 		}
 	}

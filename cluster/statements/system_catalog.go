@@ -30,7 +30,7 @@ func (b *binder) systemCatalog() *pgcatalog.Catalog {
 func (b *binder) sessionScope(withSystem bool) expr.Scope {
 	nowMs := b.ports.Now().UnixMilli()
 	s := expr.Scope{Dialect: b.dialect, Functions: b.config.Functions, Zone: b.request.Session.Zone, Now: func() int64 { return nowMs }}
-	s.Interrupted = b.sampler.ctx.Err
+	s.Interrupted, s.Workspace = b.sampler.ctx.Err, expr.NewWorkspace(planningHold(b.sampler.ctx))
 	if withSystem && b.dialect == syntax.Postgres {
 		s.Functions = slices.Concat(s.Functions, b.systemCatalog().Functions())
 	}
@@ -44,7 +44,9 @@ func (b *binder) relations() (all []pgcatalog.Relation) {
 			all = append(all, b.relationOf(s))
 		}
 	}
-	for _, s := range b.undeclaredSources() {
+	undeclared, err := b.undeclaredSources()
+	abortIfFull(b.sampler.ctx, err)
+	for _, s := range undeclared {
 		all = append(all, b.relationOf(&source{Source: s}))
 	}
 	return all

@@ -2,10 +2,12 @@ package statements
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/topology/sql"
@@ -16,8 +18,8 @@ import (
 const listingAge = 10 * time.Second
 
 // undeclaredSources lists the captured tables and the topics with a schema, as their first use would declare them. It leaves out
-// those whose columns are unavailable.
-func (b *binder) undeclaredSources() (all []sql.Source) {
+// those whose columns are unavailable, and fails only for lack of memory.
+func (b *binder) undeclaredSources() (all []sql.Source, _ error) {
 	tables, _ := b.capturedTables(listingAge)
 	uses, listed := map[string]int{}, map[string]bool{}
 	for _, t := range tables {
@@ -42,9 +44,12 @@ func (b *binder) undeclaredSources() (all []sql.Source) {
 		}
 		if s, err := b.withSchema(topic); err == nil {
 			all = append(all, s)
+		} else if errors.Is(err, querymemory.ErrFull) {
+			return nil, err
 		}
+		b.sampler.forget(topic)
 	}
-	return all
+	return all, nil
 }
 
 func (b *binder) topicsWithSchema() (topics []string) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -130,6 +131,23 @@ func (l *Lease) Take(ctx context.Context, n int64, what string) error {
 		return context.Cause(ctx)
 	}
 	return l.Grow(n, what)
+}
+
+// HoldWorkspace grows the lease to what an expr.Workspace needs, and waits as Take does. values is a high estimate, so it counts up to a
+// third of the pool: the largest rows can be computed on a small node too, but by few statements at a time.
+func (l *Lease) HoldWorkspace(ctx context.Context, compiled, values int64) error {
+	if l == nil {
+		return nil
+	}
+	return l.Take(ctx, max(0, compiled+min(values, l.pool.Limit()/3)-l.Held()), "computed values, expressions and patterns")
+}
+
+// ClientLimit is the most that the lease's client may hold, in bytes.
+func (l *Lease) ClientLimit() int64 {
+	if l == nil {
+		return math.MaxInt64
+	}
+	return l.pool.ClientLimit()
 }
 
 // await queues for a regular take, and then tries the rest. The pool's queue for large takes would halve the room of the running

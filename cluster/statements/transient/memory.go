@@ -26,6 +26,16 @@ func (s *session) holdState(bytes int64, operator string) error {
 	return s.state.Grow(bytes-s.state.Held(), operator)
 }
 
+// holdValues charges the session's expr.Workspace.
+func (s *session) holdValues(compiled, values int64) error {
+	return s.end(s.values.HoldWorkspace(s.ctx, compiled, values))
+}
+
+func (s *session) releaseValues() {
+	s.Scope.Workspace.Reset()
+	s.values.Release()
+}
+
 // TakeCompiled implements expr.Budget.
 func (s *session) TakeCompiled(bytes int64) error {
 	return s.end(s.buffers.Take(s.ctx, bytes, "the query's expressions and patterns"))
@@ -49,6 +59,9 @@ func (s *session) chargeTasks(g *plan.Graph) error {
 // send passes a row to the gateway. It first charges the encoding of a large one, which takes up to twice its size as text.
 func (s *session) send(r row.Row, deleted bool) error {
 	if size := batch.Size(r); size > largeRowBytes {
+		if s.Push == nil { // the batch evaluator counts the rows that it has built as state
+			s.releaseValues()
+		}
 		if err := s.buffers.Take(s.ctx, 2*size, "a row of the result"); err != nil {
 			return err
 		}

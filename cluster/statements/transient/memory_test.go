@@ -149,3 +149,42 @@ func TestFetchesWaitForOwnMemory(t *testing.T) {
 		push.ends(w.writeWide(1)...)
 	})
 }
+
+// Goal: large values wait for memory and are refused without it, small ones need none, and an idle query gives it back. Method: fake
+// time, and a client whose part is nearly full.
+func TestValuesAreCharged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pool := budget.NewPool(48 << 20)
+		w, other := start(t, cluster.Config{}).from("10.0.0.1", pool), pool.Account("10.0.0.1")
+		w.execute("INSERT INTO orders VALUES (1, 'a', 4000000)")
+		const prefix = earliest + "SET dialect = 'postgres'; SELECT "
+		const large = prefix + "length(repeat(customer, amount)) FROM orders"
+		other.Force(pool.ClientLimit() - 2<<20)
+		for _, emit := range []string{"", " EMIT CHANGES LIMIT 1"} {
+			w.ask(prefix + "length(repeat(customer, 1000)) FROM orders" + emit).ends("1000")
+			w.ask(large+emit).fails(fault.ThrottlingQuotaExceeded, "computed values")
+		}
+		time.AfterFunc(2*time.Second, other.Release)
+		w.ask(large).ends("4000000")
+		w.ask(large + " EMIT CHANGES").sees("4000000")
+		synctest.Wait()
+		if u := pool.Usage(1); u.Used > 1<<20 {
+			t.Errorf("the pool is %+v", u)
+		}
+	})
+}
+
+// Goal: a push query is charged for what its batches decompress to. Method: a record of 900 KiB that compresses well, and two pools.
+func TestDecompressionIsCharged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := start(t, cluster.Config{})
+		value := `{"id":1,"customer":"` + strings.Repeat("x", 900<<10) + `"}`
+		_, err := w.NewClient(client.WithCompression(record.CodecZstd)).Produce(w.ctx, client.Record{Topic: "orders", Value: []byte(value)})
+		w.must(err)
+		const text = earliest + "SELECT id FROM orders EMIT CHANGES LIMIT 1"
+		w.from("10.0.0.1", budget.NewPool(4<<20)).ask(text).ends("1")
+		refused := w.from("10.0.0.1", budget.NewPool(512<<10)).ask(text)
+		<-refused.over
+		refused.fails(fault.PolicyViolation, "decompressed records")
+	})
+}

@@ -32,6 +32,7 @@ type session struct {
 
 	state   *querymemory.Lease // what counts against Limits.SessionBytes
 	caches  *querymemory.Lease // of expressions
+	values  *querymemory.Lease // of Scope.Workspace
 	buffers *querymemory.Lease // the rest
 
 	header    Header
@@ -45,8 +46,8 @@ func newSession(ctx context.Context, of *Sessions, e *entry, q Query, out Rows) 
 	s := &session{Query: q, ctx: ctx, of: of, entry: e, out: out, header: Header{QueryID: e.ID, Notes: q.Notes}}
 	s.watch = watch{port: q.Port, who: q.Who, allowed: q.Allowed}
 	lease := querymemory.FromContext(ctx)
-	s.state, s.caches, s.buffers = lease.Sibling(), lease.Sibling(), lease.Sibling()
-	s.Scope.Memory = &expr.PlanMemory{Budget: s}
+	s.state, s.caches, s.values, s.buffers = lease.Sibling(), lease.Sibling(), lease.Sibling(), lease.Sibling()
+	s.Scope.Memory, s.Scope.Workspace = &expr.PlanMemory{Budget: s}, expr.NewWorkspace(s.holdValues)
 	s.Scope.Failed, s.left = s.tally.failed, q.Limit
 	return s
 }
@@ -54,6 +55,7 @@ func newSession(ctx context.Context, of *Sessions, e *entry, q Query, out Rows) 
 func (s *session) run() (Ending, error) {
 	defer s.state.Release()
 	defer s.caches.Release()
+	defer s.values.Release()
 	defer s.buffers.Release()
 	message, err := s.answer()
 	if err != nil && s.ctx.Err() != nil {
@@ -108,7 +110,7 @@ func (s *session) follow(t *topology.Topology) error {
 	port := chargedPort{s.Port, s.buffers.Sibling()} // a response may outlast the session, and releases itself
 	run := func() error {
 		return solo.Run(s.ctx, solo.Config{
-			Graph: g, Port: port, Who: s.Who, Topics: s.watch.topics, Observer: &s.tally, Owner: s, Upstream: s.Upstream,
+			Graph: g, Port: port, Who: s.Who, Topics: s.watch.topics, Observer: &s.tally, Owner: s, Upstream: s.Upstream, Memory: s.buffers,
 		})
 	}
 	if g.Interruptible == nil { // PRINT computes nothing
@@ -142,6 +144,11 @@ func (s *session) Look(heldBytes int64) error {
 
 // Idle implements solo.Owner.
 func (s *session) Idle() error {
+	s.releaseValues()
+	return s.flush()
+}
+
+func (s *session) flush() error {
 	if !s.unflushed {
 		return nil
 	}
@@ -159,7 +166,7 @@ func (s *session) look() error {
 		return s.end(err)
 	}
 	if s.unflushed && now.Sub(s.flushed) >= flushInterval {
-		return s.Idle()
+		return s.flush()
 	}
 	return nil
 }

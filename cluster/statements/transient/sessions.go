@@ -48,7 +48,7 @@ type Query struct {
 	Who        caller.Who
 	Port       broker.Port // enforces ACLs: all records are read through it, as Who
 	Formats    format.Formats
-	Scope      expr.Scope // Failed and Memory are set by the session
+	Scope      expr.Scope // Failed, Memory and Workspace are set by the session
 	Earliest   bool       // a push query starts at the oldest record
 
 	Options sql.Options // of which the session sets App, Latest, Emit and Unread

@@ -218,7 +218,7 @@ func (a *asking) fails(code fault.Code, words string) {
 	a.w.t.Helper()
 	select {
 	case <-a.over:
-	case <-time.After(5 * time.Second):
+	case <-time.After(patience):
 		a.w.t.Fatalf("the query goes on; want %q", words)
 	}
 	if a.err == nil || fault.CodeOf(a.err) != code || !strings.Contains(a.err.Error(), words) {

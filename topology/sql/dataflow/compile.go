@@ -31,6 +31,7 @@ type Options struct {
 	Parameters row.Row          // the values of $1, $2 and so on
 	Zone       *time.Location   // nil: UTC
 	Memory     *expr.PlanMemory // counts the compiled expressions; it may be nil
+	Workspace  *expr.Workspace  // nil unless one goroutine runs all tasks
 
 	// AtLeastOnce writes results without transactions. A materialized view ignores it, since an aborted row might never be retracted.
 	AtLeastOnce bool

@@ -30,7 +30,8 @@ type Query struct {
 
 // NewPush prepares a push query from a bound plan. Errors are *syntax.Error.
 func NewPush(bound *rel.Plan, env source.Env) (*Query, error) {
-	plan, err := rewrite.ForDataflow(bound, expr.Scope{Functions: env.Functions, Interrupted: env.Interrupted})
+	scope := expr.Scope{Functions: env.Functions, Interrupted: env.Interrupted, Workspace: expr.NewWorkspace(env.Hold)}
+	plan, err := rewrite.ForDataflow(bound, scope)
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
 	"github.com/millstream-io/millstream/topology/sql/format"
@@ -29,12 +30,16 @@ func Columns(key, value data.Value) ([]source.Column, error) {
 	return keyed(typeOf(after.Schema).Fields, names), nil
 }
 
-// HasEvents reports whether a record is a change event, and not a plain row.
-func (f *Format) HasEvents(topic string, records []source.Record) bool {
-	return slices.ContainsFunc(records, func(r source.Record) bool {
-		b, err := f.plain(topic, r.Value)
-		return err == nil && split(b).op != ""
-	})
+// HasEvents reports whether a record is a change event, and not a plain row. It fails if the schema registry is unavailable.
+func (f *Format) HasEvents(topic string, records []source.Record) (bool, error) {
+	for _, r := range records {
+		if b, err := f.plain(topic, r.Value); errors.Is(err, serde.ErrUnavailable) {
+			return false, err
+		} else if err == nil && split(b).op != "" {
+			return true, nil
+		}
+	}
+	return false, nil
 }
 
 // Infer derives a table's columns from the schema of its newest row, or else guesses them from the values of all. It returns none if

@@ -249,25 +249,25 @@ func (b *binder) apply(t row.Type, x operand, s step) operand {
 		x.Type = t
 		return x
 	}
-	eval := x.Eval
+	eval, weight := x.Eval, weightOf(x)
 	return operand{b.fold(t, func(r row.Row) row.Value {
 		v := eval(r)
 		if !v.Set {
 			return v
 		}
-		b.reading(len(v.Text))
+		b.building(len(v.Text), weight)
 		return s(v)
 	}, x), x.e}
 }
 
 // pair applies f to x and y. The result is NULL if either is.
 func (b *binder) pair(t row.Type, x, y operand, f func(u, v row.Value) row.Value) Compiled {
-	left, right := x.Eval, y.Eval
+	left, right, weight := x.Eval, y.Eval, weightOf(x, y)
 	if y.Constant && right(nil).Set {
 		v := right(nil)
 		return b.fold(t, func(r row.Row) row.Value {
 			if u := left(r); u.Set {
-				b.reading(len(u.Text) + len(v.Text))
+				b.building(len(u.Text)+len(v.Text), weight)
 				return f(u, v)
 			}
 			return null
@@ -275,7 +275,7 @@ func (b *binder) pair(t row.Type, x, y operand, f func(u, v row.Value) row.Value
 	}
 	return b.fold(t, func(r row.Row) row.Value {
 		if u, v := left(r), right(r); u.Set && v.Set {
-			b.reading(len(u.Text) + len(v.Text))
+			b.building(len(u.Text)+len(v.Text), weight)
 			return f(u, v)
 		}
 		return null

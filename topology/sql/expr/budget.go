@@ -63,7 +63,7 @@ func (b *binder) metered(e syntax.Expr, c Compiled) Compiled {
 	if b.builders++; b.scope.Builds != nil {
 		b.scope.Builds()
 	}
-	eval, fail := c.Eval, b.failure(e)
+	eval, fail := b.scope.Workspace.counting(c.Eval), b.failure(e)
 	c.Eval = func(r row.Row) row.Value {
 		m := meterOf(r)
 		if m == nil {

@@ -61,6 +61,8 @@ type Scope struct {
 	Interrupted checkpoint.Check
 	// Memory is shared by the expressions of a query. With nil, each expression has its own.
 	Memory *PlanMemory
+	// Workspace is nil unless one goroutine binds and evaluates the expressions.
+	Workspace *Workspace
 }
 
 // Aggregate is a compiled call of an aggregate. Its state is Width values, initially NULL. The state is stored, so its meaning

@@ -129,7 +129,7 @@ func ksqlJoin(c *call, a row.Row) row.Value {
 		} else {
 			joined = append(joined, "null"...)
 		}
-		if len(joined) > MaxResultBytes {
+		if c.tooLarge(int64(len(joined))) {
 			return c.fail(whyLarge)
 		}
 	}

@@ -141,7 +141,7 @@ func ksqlPadBytes(c *call) Compiled {
 			return null
 		case n <= int64(len(s)):
 			return row.FromText(s[:n])
-		case n > MaxResultBytes:
+		case c.tooLarge(n):
 			return c.fail(whyLarge)
 		}
 		padding := strings.Repeat(with, int(n)/len(with)+1)[:int(n)-len(s)]

@@ -63,7 +63,7 @@ func (c *call) rebuilt(t row.Type, l lambda, add func(packed []byte, entry row.R
 		v := c.args[0].Eval(r)
 		if !v.Set || !l.each(r, v.Text, 0, func(extended, entry row.Row) bool {
 			packed = add(packed, entry, l.body.Eval(extended))
-			return len(packed) <= MaxResultBytes || c.fail(whyLarge).Set
+			return !c.tooLarge(int64(len(packed))) || c.fail(whyLarge).Set
 		}) {
 			return null
 		}

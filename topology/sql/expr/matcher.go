@@ -48,8 +48,10 @@ func (b *binder) newTester(text string) (*matcher, *regexpsyntax.Regexp, error) 
 	if err != nil {
 		return nil, nil, err
 	}
+	bytes := programBytes(tree)
+	b.scope.Workspace.operate(bytes)
 	re, err := regexp.Compile(text)
-	return &matcher{re: re, steps: pattern.StepsOf(tree), bytes: programBytes(tree), interrupted: b.scope.Interrupted}, tree, err
+	return &matcher{re: re, steps: pattern.StepsOf(tree), bytes: bytes, interrupted: b.scope.Interrupted}, tree, err
 }
 
 func looksBehind(tree *regexpsyntax.Regexp) bool {

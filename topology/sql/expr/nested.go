@@ -138,6 +138,7 @@ func (b *binder) construct(e *syntax.Construct) Compiled {
 			if packed = row.AppendPacked(packed, all[i].Eval(r)); len(packed) > MaxResultBytes {
 				return fail(whyLarge)
 			}
+			b.building(len(packed), 1)
 		}
 		return row.FromText(string(packed))
 	}, all...)

@@ -107,6 +107,7 @@ func (c *call) evalAll(r row.Row) row.Row {
 	args := make(row.Row, len(c.args))
 	for i := range args {
 		args[i] = c.args[i].Eval(r)
+		c.building(len(args[i].Text), unpackedCopies)
 	}
 	return args
 }

@@ -192,7 +192,7 @@ func regexpReplace(c *call) Compiled {
 				if out = append(out, p.text...); p.group >= 0 && places[2*p.group] >= 0 {
 					out = append(out, s[places[2*p.group]:places[2*p.group+1]]...)
 				}
-				if len(out) > MaxResultBytes {
+				if c.tooLarge(int64(len(out))) {
 					return c.fail(whyLarge)
 				}
 			}

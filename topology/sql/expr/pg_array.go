@@ -226,7 +226,7 @@ func pgArrayToString(c *call) Compiled {
 		for i, v := range all {
 			all[i] = cmp.Or(output.on(v), ofNull)
 		}
-		return c.fail.joined(all, args[1])
+		return c.joined(all, args[1])
 	})
 }
 

@@ -79,6 +79,7 @@ func pgFormat(c *call, args row.Row) row.Value {
 		if out = append(out, plain...); !found || len(out) > MaxResultBytes {
 			return c.fail.bounded(string(out))
 		}
+		c.building(len(out), 1)
 		if rest, found = strings.CutPrefix(after, "%"); found {
 			out = append(out, '%')
 			continue
@@ -109,7 +110,7 @@ func pgFormat(c *call, args row.Row) row.Value {
 			text = quoteLiteral(text)
 		}
 		width, _ := strconv.ParseInt(m[3], 10, 24) // the nearest, which exceeds MaxResultBytes, if it is out of range
-		if int64(len(out))+max(width, -width) > c.resultLimit() {
+		if c.tooLarge(int64(len(out)) + max(width, -width)) {
 			return c.fail(whyLarge)
 		}
 		if padding := strings.Repeat(" ", int(max(max(width, -width)-characters(text), 0))); m[2] == "-" || width < 0 {

@@ -219,7 +219,7 @@ func pgRegexpReplace(c *call) Compiled {
 		s, end, next, global := a[0].Text, 0, p.scanner(a[0].Text, 0), isGlobal(a[1])
 		for places, work := next(), 0; places != nil; places = next() {
 			out, end = appendReplacement(append(out, s[end:places[0]]...), a[2].Text, s, places), places[1]
-			if work += len(a[2].Text); int64(len(out)) > c.resultLimit() || work > MaxRowBytes {
+			if work += len(a[2].Text); c.tooLarge(int64(len(out))) || work > MaxRowBytes {
 				return c.fail(whyLarge)
 			}
 			if !global {

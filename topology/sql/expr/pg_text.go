@@ -165,7 +165,7 @@ func pgOverlay(c *call, a values) row.Value {
 }
 
 func pgRepeat(c *call, a values) row.Value {
-	if int64(len(a[0].Text))*a[1].Int() > c.resultLimit() {
+	if c.tooLarge(int64(len(a[0].Text)) * a[1].Int()) {
 		return c.fail(whyLarge)
 	}
 	return row.FromText(strings.Repeat(a[0].Text, int(max(a[1].Int(), 0))))
@@ -231,11 +231,11 @@ func pgConcatWith(c *call) Compiled {
 	if c.result.Kind == row.Varchar {
 		c.asOutput()
 	}
-	return c.lax(func(c *call, args row.Row) row.Value { return c.fail.joined(args[1:], args[0]) })
+	return c.lax(func(c *call, args row.Row) row.Value { return c.joined(args[1:], args[0]) })
 }
 
 // joined skips the texts that are NULL. It is NULL if the separator is.
-func (fail failure) joined(texts row.Row, separator row.Value) row.Value {
+func (c *call) joined(texts row.Row, separator row.Value) row.Value {
 	if !separator.Set {
 		return null
 	}
@@ -243,10 +243,11 @@ func (fail failure) joined(texts row.Row, separator row.Value) row.Value {
 	before := ""
 	for _, v := range texts {
 		if v.Set && out.Len() <= MaxResultBytes {
+			c.building(out.Len()+len(before)+len(v.Text), 1)
 			out.WriteString(before)
 			out.WriteString(v.Text)
 			before = separator.Text
 		}
 	}
-	return fail.bounded(out.String())
+	return c.fail.bounded(out.String())
 }

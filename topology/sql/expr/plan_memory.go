@@ -41,6 +41,8 @@ func (b *binder) hold(at syntax.Expr, bytes int64) bool {
 			b.refuseAs("53200", at, "%v", err)
 			return false
 		}
+	} else {
+		b.scope.Workspace.compile(b.scope.Memory.compiled.Load() + bytes)
 	}
 	if b.scope.Memory.compiled.Add(bytes) <= maxPlanBytes || b.scope.Memory.Stored {
 		return true

@@ -194,7 +194,7 @@ func seriesArray(c *call) Compiled {
 		c.poll()
 		var packed []byte
 		for next, out := integerSeries(a[0].Int(), a[1].Int(), by), make(row.Row, 1); next(out); {
-			if packed = row.AppendPacked(packed, out[0]); int64(len(packed)) > c.resultLimit() {
+			if packed = row.AppendPacked(packed, out[0]); c.tooLarge(int64(len(packed))) {
 				return c.fail(whyLarge)
 			}
 		}

@@ -34,10 +34,10 @@ func (b *binder) concat(e syntax.Expr, all ...operand) Compiled {
 		joined := room[:0]
 		for i := range all {
 			part := all[i].Eval(r).Text
-			b.reading(len(part))
 			if len(joined)+len(part) > MaxResultBytes {
 				return fail(whyLarge)
 			}
+			b.building(len(joined)+len(part), 1)
 			joined = append(joined, part...)
 		}
 		return row.FromText(string(joined))
@@ -100,7 +100,7 @@ func replace(c *call) Compiled { return c.strict(typeVarchar, c.replaced) }
 
 func (c *call) replaced(a values) row.Value {
 	s, old, by := a[0].Text, a[1].Text, a[2].Text
-	if more := int64(len(by) - len(old)); more > 0 && int64(len(s))+int64(strings.Count(s, old))*more > c.resultLimit() {
+	if more := int64(len(by) - len(old)); more > 0 && c.tooLarge(int64(len(s))+int64(strings.Count(s, old))*more) {
 		return c.fail(whyLarge)
 	}
 	return row.FromText(strings.ReplaceAll(s, old, by))
@@ -181,7 +181,7 @@ func (c *call) padded(a values, left bool) row.Value {
 	if missing <= 0 {
 		return row.FromText(s[:offsetOf(s, n)])
 	}
-	if n > c.resultLimit() {
+	if c.tooLarge(n) {
 		return c.fail(whyLarge)
 	}
 	padding := strings.Repeat(with, int(missing/characters(with))) + with[:offsetOf(with, missing%characters(with))]

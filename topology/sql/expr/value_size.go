@@ -20,11 +20,14 @@ var readOnly = map[string]bool{
 	"JSON_TYPEOF": true, "REGEXP_LIKE": true, "REGEXP_COUNT": true, "~": true, "~*": true, "!~": true, "!~*": true,
 }
 
-// admits precedes a call whose arguments have so many bytes. It polls, and fails the call if they are too many.
+// admits precedes a call whose arguments have so many bytes. It polls, takes memory, and fails the call if they are too many.
 func (c *call) admits(bytes int) bool {
 	if c.poll(); bytes > maxOperandBytes && !readOnly[c.name] {
 		c.fail(whyLargeOperand)
 		return false
+	}
+	if w := c.scope.Workspace; w != nil && !readOnly[c.name] {
+		w.operate(int64(bytes * weightOf(c.args...)))
 	}
 	return true
 }
@@ -52,7 +55,11 @@ func (c *call) printableArguments(all row.Row) bool {
 	for i, v := range all {
 		bytes += PrintedBytes(&c.args[i%len(c.args)].Type, v)
 	}
-	return bytes <= MaxRowBytes || c.fail(whyLongText).Set
+	if bytes > MaxRowBytes {
+		return c.fail(whyLongText).Set
+	}
+	c.scope.Workspace.operate(bytes)
+	return true
 }
 
 var whyLongText = reason("54000", "the JSON is larger than 32 MiB; aggregate fewer rows")

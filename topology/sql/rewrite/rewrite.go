@@ -18,7 +18,7 @@ const (
 )
 
 // ForBatch prepares a plan for the batch evaluator. Subqueries that do not become joins stay, and run row by row. Of scope it uses
-// Functions and Interrupted, whose error it passes on.
+// Functions, and Interrupted and Workspace, whose errors it passes on.
 func ForBatch(plan *rel.Plan, scope expr.Scope) (_ *rel.Plan, err error) {
 	defer checkpoint.Recover(&err)
 	return newRewriter(plan, scope).run(plan.Root)
@@ -45,7 +45,7 @@ type rewriter struct {
 }
 
 func newRewriter(plan *rel.Plan, scope expr.Scope) *rewriter {
-	scope = expr.Scope{Dialect: plan.Dialect, Functions: scope.Functions, Interrupted: scope.Interrupted}
+	scope = expr.Scope{Dialect: plan.Dialect, Functions: scope.Functions, Interrupted: scope.Interrupted, Workspace: scope.Workspace}
 	return &rewriter{plan: plan, compiler: rel.Compiler{Scope: scope, Parameters: plan.Parameters}, traits: map[*rel.Node]traits{}}
 }
 

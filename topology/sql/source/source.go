@@ -183,6 +183,11 @@ type Env struct {
 	//
 	// Unstable: it is for the engine.
 	Interrupted func() error
+	// Hold is told the bytes that compiling a statement is about to use. Its error ends that, and is passed on. It must be nil if the
+	// compiled query is to run.
+	//
+	// Unstable: it is for the engine.
+	Hold func(compiled, values int64) error
 	// Stored lifts the limit on compiled expressions, for a query that an earlier release may have accepted.
 	//
 	// Unstable: it is for the engine.

@@ -98,7 +98,10 @@ func parseScript(c *router.Call, memory *querymemory.Lease) error {
 	if err := memory.Take(c.Context(), querymemory.TreeBytes(body.SQL), "the script"); err != nil {
 		return err
 	}
-	parsed, err := syntax.ParseDialect(body.SQL, body.Dialect)
+	parsed, err := syntax.ParseContext(c.Context(), body.SQL, body.Dialect)
+	if err != nil && c.Context().Err() != nil {
+		return err
+	}
 	located := each(parsed, func(s syntax.Statement) scriptStatement {
 		at := s.Span()
 		connector, ok := s.(*syntax.Connector)

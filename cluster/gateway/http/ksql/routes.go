@@ -106,8 +106,8 @@ func (c *call) statements(f *framing) error {
 	if err := c.memory.Take(c.Context(), querymemory.TreeBytes(r.Text), "the statement's text"); err != nil {
 		return err
 	}
-	parsed, _ := r.Parse() // the engine reports syntax errors
-	c.memory.Release()     // and charges its own tree
+	parsed, _ := r.ParseContext(c.Context()) // the engine reports errors
+	c.memory.Release()                       // and charges its own tree
 	if at := slices.IndexFunc(parsed, isQuery); at >= 0 && f == nil {
 		wrong := syntax.Errorf(parsed[at].Span().Pos, "/ksql sends no rows; send SELECT and PRINT to /query or /query-stream")
 		return &ksql.Error{Type: statementError, Code: 40002, Message: syntax.Marked(r.Text, wrong), Reason: fault.InvalidRequest.Reason()}

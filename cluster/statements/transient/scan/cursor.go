@@ -1,7 +1,7 @@
 package scan
 
 import (
-	"container/heap"
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -34,6 +34,9 @@ type cursor struct {
 	batches [][]byte
 	rest    []byte // of the current entry of batches
 	release func()
+
+	parked   []record.Record // copies of the next records: see park
+	onlyTime bool            // of Record only the timestamp is kept, and next reads it again
 }
 
 func (s *Scanner) cursors(topic string, maxBytes int) (all []*cursor) {
@@ -60,12 +63,16 @@ func (c *cursor) dropRecords() {
 	if c.release != nil {
 		c.release()
 	}
-	c.release, c.batches, c.rest = nil, nil, nil
+	c.release, c.batches, c.rest, c.parked, c.onlyTime = nil, nil, nil, nil, false
 	c.reader, c.Record = record.Reader{}, record.Record{}
 }
 
 // next advances to the next record. After it has returned false, err is nil at the end of the partition.
 func (c *cursor) next(ctx context.Context) bool {
+	if len(c.parked) > 0 {
+		c.Record, c.parked = c.parked[0], c.parked[1:]
+		return true
+	}
 	for c.err == nil {
 		for c.reader.Next(&c.Record) {
 			if c.Offset >= c.first && c.Offset < c.end {
@@ -119,8 +126,9 @@ func (c *cursor) advance(ctx context.Context) error {
 func (c *cursor) fetch(ctx context.Context) error {
 	c.dropRecords()
 	s, maxBytes := c.of, c.reserve()
+	wait := min(fetchWait, cmp.Or(s.timeout, fetchWait))
 	f, err := awaitFetch(ctx, s.Port, broker.Fetch{
-		Who: s.Who, MinBytes: 1, MaxBytes: maxBytes, Deadline: time.Now().Add(fetchWait), ReadCommitted: true,
+		Who: s.Who, MinBytes: 1, MaxBytes: maxBytes, Deadline: time.Now().Add(wait), ReadCommitted: !s.uncommitted,
 		Partitions: []broker.FetchPartition{{
 			Topic: c.topic, TopicID: s.Topics[c.topic].ID, Partition: c.number, From: c.from, MaxBytes: maxBytes,
 			Epoch: record.NoEpoch, LastEpoch: record.NoEpoch,
@@ -174,45 +182,4 @@ func awaitFetch(ctx context.Context, port Port, f broker.Fetch) (broker.Fetched,
 		discard()
 		return broker.Fetched{}, context.Cause(ctx)
 	}
-}
-
-// merge visits the records of all partitions, always the oldest of their next ones. A key may be in several partitions, for example
-// after partitions were added.
-func merge(ctx context.Context, cursors []*cursor, visit func(*cursor) error) error {
-	defer closeAll(cursors)
-	var open byTime
-	for _, c := range cursors {
-		if c.next(ctx) {
-			heap.Push(&open, c)
-		} else if c.err != nil {
-			return withMergeHint(c.err, cursors)
-		}
-	}
-	for len(open) > 0 {
-		c := open[0]
-		switch err := visit(c); {
-		case err != nil:
-			return err
-		case c.next(ctx):
-			heap.Fix(&open, 0)
-		case c.err != nil:
-			return withMergeHint(c.err, cursors)
-		default:
-			heap.Pop(&open)
-		}
-	}
-	return nil
-}
-
-// byTime is a heap of cursors.
-type byTime []*cursor
-
-func (h byTime) Len() int           { return len(h) }
-func (h byTime) Less(i, j int) bool { return h[i].TimestampMs < h[j].TimestampMs }
-func (h byTime) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *byTime) Push(c any)        { *h = append(*h, c.(*cursor)) }
-
-func (h *byTime) Pop() (last any) {
-	last, *h = (*h)[len(*h)-1], (*h)[:len(*h)-1]
-	return last
 }

@@ -1,7 +1,7 @@
 // Package scan reads streams and tables from their topics for the batch evaluator.
 //
 // Invariants:
-//   - Only committed records are read, and every scan of a topic within one query ends at the same offsets.
+//   - A Scanner reads only committed records, and every scan of a topic within one query ends at the same offsets.
 //   - A table's rows come in the order of their encoded keys. A table that does not fit in memory is read once per range of keys.
 //   - A record that is left out is reported to the Owner.
 //

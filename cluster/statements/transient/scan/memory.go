@@ -12,9 +12,7 @@ package scan
 
 import (
 	"context"
-	"errors"
 
-	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -33,9 +31,14 @@ type buffers struct {
 func (c *cursor) tryHold(n int) bool {
 	ok := c.of.Memory.Try(int64(n - c.charged))
 	if ok {
-		c.charged = n
+		c.setCharged(n)
 	}
 	return ok
+}
+
+func (c *cursor) setCharged(n int) {
+	c.of.charged += int64(n - c.charged)
+	c.charged = n
 }
 
 // reserve is step 1. It returns how many bytes to ask for.
@@ -54,7 +57,7 @@ func (c *cursor) fit(ctx context.Context) (kept bool, err error) {
 	}
 	c.close()
 	if err = c.of.Memory.Take(ctx, int64(need), "fetched records"); err == nil {
-		c.charged = need
+		c.setCharged(need)
 	}
 	return false, err
 }
@@ -74,14 +77,4 @@ func (c *cursor) open(ctx context.Context, b record.Batch) (opened bool, err err
 			return true, err
 		}
 	}
-}
-
-// withMergeHint replaces the hint of a merge that exceeds its client's memory, because selecting less would not help.
-func withMergeHint(err error, cursors []*cursor) error {
-	var f *fault.Error
-	if len(cursors) == 1 || !errors.Is(err, querymemory.ErrFull) || !errors.As(err, &f) || f.Code != fault.PolicyViolation {
-		return err
-	}
-	return f.WithHint("the scan holds a batch of each of the %d partitions of topic %s: give the node more memory, "+
-		"or write the topic with smaller batches or fewer partitions", len(cursors), cursors[0].topic)
 }

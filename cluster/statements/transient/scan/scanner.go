@@ -37,6 +37,10 @@ type Scanner struct {
 
 	extents  map[string][]extent         // by topic and partition
 	reported map[partition]record.Offset // unreadable records before it have been reported
+	timeout  time.Duration               // 0: retryTimeout
+	charged  int64                       // the bytes of all cursors
+
+	uncommitted bool // only for a Tail
 }
 
 // Port is the part of broker.Port that a Scanner uses.
@@ -110,11 +114,13 @@ func (s *Scanner) Locate(ctx context.Context, topic string) error {
 func (s *Scanner) offsets(ctx context.Context, topic string, atMs int64) (all []broker.OffsetAnswer, err error) {
 	ask := make([]broker.OffsetQuery, len(s.Topics[topic].Partitions))
 	for p := range ask {
-		ask[p] = broker.OffsetQuery{Topic: topic, Partition: record.Partition(p), Epoch: record.NoEpoch, TimestampMs: atMs, ReadCommitted: true}
+		ask[p] = broker.OffsetQuery{
+			Topic: topic, Partition: record.Partition(p), Epoch: record.NoEpoch, TimestampMs: atMs, ReadCommitted: !s.uncommitted,
+		}
 	}
 	err = s.retry(ctx, func() (err error) {
 		all, err = broker.Await(ctx, func(done func([]broker.OffsetAnswer)) {
-			s.Port.ListOffsets(s.Who, ask, time.Now().Add(retryTimeout), done)
+			s.Port.ListOffsets(s.Who, ask, time.Now().Add(cmp.Or(s.timeout, retryTimeout)), done)
 		})
 		for _, a := range all {
 			err = cmp.Or(err, a.Err)
@@ -126,7 +132,7 @@ func (s *Scanner) offsets(ctx context.Context, topic string, atMs int64) (all []
 
 // retry repeats a request while its error may pass.
 func (s *Scanner) retry(ctx context.Context, request func() error) error {
-	by := time.Now().Add(retryTimeout)
+	by := time.Now().Add(cmp.Or(s.timeout, retryTimeout))
 	return backoff.Retry(ctx, retryBackoff, func() (again bool, err error) {
 		if err := s.Owner.Check(); err != nil {
 			return false, err

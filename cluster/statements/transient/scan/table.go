@@ -143,7 +143,7 @@ func (t *table) read(ctx context.Context, c *cursor) (selected, deleted bool, er
 // pass calls visit for each selected record, and returns how many records the topic has.
 func (t *table) pass(ctx context.Context, visit func(deleted bool) error) (records int64, err error) {
 	topic := t.Source.Topic
-	err = merge(ctx, t.of.cursors(topic, min(fetchBytes, mergeBytes/max(1, len(t.of.extents[topic])))), func(c *cursor) error {
+	err = t.of.merge(ctx, t.of.cursors(topic, min(fetchBytes, mergeBytes/max(1, len(t.of.extents[topic])))), func(c *cursor) error {
 		records++
 		selected, deleted, err := t.read(ctx, c)
 		if !selected {

@@ -35,6 +35,8 @@ type feed struct {
 	ahead   bool      // the fetch in flight counts against mostAhead
 	failing time.Time // since when fetches fail; zero: they do not
 	retryAt time.Time
+
+	decompressed int // the expected size of a batch, in bytes
 }
 
 // behind reports whether the task waits for records that already exist.
@@ -132,6 +134,9 @@ func (a fetchResponse) release() {
 func (a fetchResponse) deliver() error {
 	f, got := a.to, a.Partitions[0]
 	f.cancel = nil
+	if got.Err == nil {
+		got.Err = a.chargeDecompression()
+	}
 	switch {
 	case fault.CodeOf(got.Err) == fault.OffsetOutOfRange: // the task locates again
 		f.Start, f.End = got.LogStart, max(got.LogStart, got.LastStable)

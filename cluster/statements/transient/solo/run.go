@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/mem"
@@ -15,7 +16,7 @@ import (
 	"github.com/millstream-io/millstream/topology/watermark"
 )
 
-// Config configures a run. All fields except Upstream are required.
+// Config configures a run. All fields except Upstream and Memory are required.
 type Config struct {
 	// Graph has neither sinks, global tables nor calls. All its stores are kept in memory, and changelogs are not written.
 	Graph    *plan.Graph
@@ -25,6 +26,7 @@ type Config struct {
 	Observer task.Observer
 	Owner    Owner
 	Upstream Upstream
+	Memory   *querymemory.Lease // for decompressed batches
 }
 
 // Port is the part of broker.Port that a run uses.

@@ -16,6 +16,13 @@ func (c Check) Poll() {
 	}
 }
 
+// Abort unwinds the stack as Poll does, unless cause is nil.
+func Abort(cause error) {
+	if cause != nil {
+		panic(interruption{cause})
+	}
+}
+
 // Recover stores the cause of an interruption in err, and passes any other panic on. It must be deferred.
 func Recover(err *error) {
 	switch reason := recover().(type) {

@@ -1,0 +1,54 @@
+package scan
+
+import (
+	"context"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/sql/source"
+)
+
+// Tail reads the last records of a topic, with the memory for one partition at a time. It includes those of open and aborted
+// transactions, so that a topic does not seem empty during a long one.
+type Tail struct {
+	Port    Port
+	Who     broker.Who
+	Memory  *querymemory.Lease
+	Offsets record.Offset // how many of each partition
+	Timeout time.Duration // how long a partition may be unavailable
+}
+
+// Read passes each record to visit, during which it is valid. It blocks.
+func (t Tail) Read(ctx context.Context, topic broker.Topic, visit func(record.Record) error) error {
+	s := &Scanner{
+		Port: t.Port, Who: t.Who, Topics: map[string]broker.Topic{topic.Name: topic}, Owner: noOwner{}, Memory: t.Memory,
+		timeout: t.Timeout, uncommitted: true,
+	}
+	if err := s.Locate(ctx, topic.Name); err != nil {
+		return err
+	}
+	cursors := s.cursors(topic.Name, fetchBytes)
+	defer closeAll(cursors)
+	for _, c := range cursors {
+		for c.from = max(c.from, c.end-t.Offsets); c.next(ctx); {
+			if err := visit(c.Record); err != nil {
+				return err
+			}
+		}
+		if c.err != nil {
+			return c.err
+		}
+	}
+	return nil
+}
+
+// noOwner ignores all reports: a sample need not be complete.
+type noOwner struct{}
+
+func (noOwner) Check() error                                                  { return nil }
+func (noOwner) HasNullKeys(source.Source) bool                                { return false }
+func (noOwner) Unreadable(string, record.Partition, record.Offset, error)     {}
+func (noOwner) Missed(string, record.Partition, record.Offset, record.Offset) {}
+func (noOwner) Warn(string)                                                   {}
