@@ -3,6 +3,7 @@ package cluster
 import (
 	"github.com/millstream-io/millstream/cluster/app/host"
 	hostlocal "github.com/millstream-io/millstream/cluster/app/host/local"
+	"github.com/millstream-io/millstream/cluster/app/trace"
 	"github.com/millstream-io/millstream/state/engine/statedb"
 	"github.com/millstream-io/millstream/topology/task"
 )
@@ -14,6 +15,7 @@ func (m *Member) newApps(port *hostlocal.Port) *host.Host {
 		CommitInterval: m.config.CommitInterval, RequestTime: localTimeout, OnlyKnownTopics: m.config.OnlyKnownTopics,
 		Self: m.id.member, Shared: port.Shared, Workers: m.config.TaskWorkers, CleanupDelay: m.config.StateCleanupDelay,
 		TaskPorts: m.config.taskPorts, MaxTransactionTimeout: m.config.MaxTransactionTimeout,
+		TraceBytes:  m.memory.Plan.Traces(trace.MaxBytes),
 		StateMemory: func() map[string]int64 { return stateMemory(m.states) }, Writers: m.sqlWriters,
 		Memory: func(app string) task.Memory { return m.memory.Tasks.Account(app) },
 		Observer: host.Observer{

@@ -60,11 +60,13 @@ func (h *groupHost) Groups(deadline time.Time, done func(map[string]group.Summar
 	broker.Ask(h.roster, deadline, groupactor.List{}, done)
 }
 
-// maxGroupBytes is what the members of all groups together may hold in memory, nearly.
+// maxGroupBytes is what the members of all groups together may hold in memory, nearly. A small node allows less.
 const maxGroupBytes = 256 << 20
 
 // Room implements broker.GroupDirectory.
-func (h *groupHost) Room(bytes int) bool { return h.bytes.Load()+int64(bytes) <= maxGroupBytes }
+func (h *groupHost) Room(bytes int) bool {
+	return h.bytes.Load()+int64(bytes) <= h.m.memory.Plan.GroupMembers(maxGroupBytes)
+}
 
 // stopped hears of a coordinator that ended.
 func (h *groupHost) stopped(id actors.Identity, err error) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"log/slog"
 
+	"github.com/millstream-io/millstream/actors/replica"
 	"github.com/millstream-io/millstream/cluster/internal/memory"
 )
 
@@ -43,6 +44,10 @@ func (c Config) validateMemory(bad func(field, format string, args ...any)) {
 	if c.TailCacheBytes < leastTailShare {
 		bad("TailCacheBytes", "%d is below %d, the share of one partition", c.TailCacheBytes, leastTailShare)
 	}
+}
+
+func replicaLimits(p memory.Plan) replica.Limits {
+	return replica.Limits{KeyBytes: p.CompactionKeys(replica.DefaultKeyBytes), TailBytes: p.RecentBatches()}
 }
 
 func openMemory(p memory.Plan, log *slog.Logger) *memory.Budget {

@@ -61,7 +61,7 @@ func (m *Member) openStore() (err error) {
 	}
 	m.states, err = statedb.OpenStates(statedb.Options{
 		Dir: filepath.Join(m.dir, stateDirName), Logger: m.config.Logger, MemoryBytes: m.config.StateBytes,
-		Counts: func(name string) *statedb.Counts { return m.metrics.State(appOf(name)) },
+		Counts: func(name string) *statedb.Counts { return m.metrics.State(appOf(name)) }, MaxAwake: m.memory.Plan.StateDatabases(),
 	})
 	if err != nil {
 		return fmt.Errorf("open the state of tasks in %s: %w", m.dir, err)
@@ -142,7 +142,7 @@ func (m *Member) openActors(ctx context.Context) error {
 	}
 	port.Broker, port.Cluster = m.broker, m.cluster
 	m.directory.streams = newStreamHost(m)
-	replicas := replica.Kind(m.replicaPorts, supervise.Replica())
+	replicas := replica.Kind(m.replicaPorts, supervise.Replica(), replicaLimits(m.memory.Plan))
 	replicas.Shared = m.directory.isPlain
 	m.system.Register(replicas)
 	m.system.Register(actors.Kind{Name: readOnlyKind, Restart: supervise.Replica(), New: m.readOnly})
@@ -482,7 +482,7 @@ func (m *Member) publish(now *placement.Table) {
 // what one decides that is over.
 func (m *Member) controllerPorts(id actors.Identity) controller.Ports {
 	ports := controller.Ports{
-		Table: m.table.Load,
+		Table: m.table.Load, MaxReplicas: m.memory.Plan.Replicas(m.config.linked()),
 		Policy: meta.Policy{CheckObjectStore: m.checkObjectStore, Defaults: placement.Defaults{
 			Partitions: int32(m.config.DefaultPartitions), Replicas: int16(m.config.DefaultReplicas),
 		}},

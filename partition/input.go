@@ -193,6 +193,9 @@ type PeerEnded liveness.Ended
 // Permitted answers WantPermit.
 type Permitted struct{}
 
+// DropCache frees the tail cache, because the node is short of memory; see Replica.CachePeak.
+type DropCache struct{}
+
 // Received is a raft message of another replica of the same partition.
 type Received struct{ Message Message }
 
@@ -235,6 +238,7 @@ type Settings struct {
 func (ContactsChanged) input() {}
 func (PeerEnded) input()       {}
 func (Permitted) input()       {}
+func (DropCache) input()       {}
 func (Append) input()          {}
 func (Propose) input()         {}
 func (Query) input()           {}

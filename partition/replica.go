@@ -205,6 +205,9 @@ func (r *Replica) dispatch(in Input) {
 		r.onTick()
 	case Configure:
 		r.onConfigure(in)
+	case DropCache:
+		r.log.DropCache()
+		r.viewStale = true
 	default:
 		r.dispatchLiveness(in)
 	}
@@ -259,6 +262,7 @@ func (r *Replica) finish() Effects {
 	}
 	r.annotate()
 	r.persisted, r.acknowledged = false, false
+	clear(r.opened)
 	r.opened = r.opened[:0]
 	return r.takeEffects()
 }
@@ -327,6 +331,9 @@ func earlier(a, b time.Time) time.Time {
 // SetClock says how far the time of the next Steps is ahead of what most members say. Records get their append time and
 // their age by that: one wrong clock must not let retention take what is young.
 func (r *Replica) SetClock(ahead time.Duration) { r.aheadMs = ahead.Milliseconds() }
+
+// CachePeak is the most bytes that the tail cache has held since the last DropCache.
+func (r *Replica) CachePeak() int { return r.log.CachePeak() }
 
 // wallMs is what time it is, in ms since 1970, by the clocks of all members and not by that of this one alone.
 func (r *Replica) wallMs() int64 { return r.now.UnixMilli() - r.aheadMs }

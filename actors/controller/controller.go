@@ -36,6 +36,8 @@ type Ports struct {
 	Propose func(frame []byte, deadline time.Time, done func(error))
 	// Policy makes the decisions.
 	Policy meta.Policy
+	// MaxReplicas is how many replicas fit into this node's memory. The other nodes are taken to have as much. 0: any number.
+	MaxReplicas int
 
 	// ChangeReplicas asks the leader of a partition, or, for the zero TopicPartition, of the metadata log, to make voters
 	// the replicas that decide about it, and learners those that only get the log; see partition.ChangeMembers. done runs
@@ -90,6 +92,8 @@ type step struct {
 	command    meta.Command
 	partitions int // that it adds
 	err        error
+
+	replicas map[record.MemberID]int // that it adds, until it has settled
 }
 
 func (s *step) sends() bool { return s.err == nil && !s.command.IsZero() }
@@ -270,7 +274,7 @@ func (s *shell) propose(c actors.Context, steps []step, deadline time.Time,
 
 func (s *shell) settle(c actors.Context, m settled) {
 	j := s.jobs[m.job]
-	j.steps[m.step].err = m.err
+	j.steps[m.step].err, j.steps[m.step].replicas = m.err, nil
 	s.open, s.adding = s.open-1, s.adding-j.steps[m.step].partitions
 	if j.open--; j.open > 0 {
 		return

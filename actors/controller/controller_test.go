@@ -26,7 +26,8 @@ const limit = time.Minute
 // fakeLog stands for the metadata replica: it applies what is proposed, in order, and publishes the table
 // before done. While it is held it only queues.
 type fakeLog struct {
-	table atomic.Pointer[placement.Table]
+	table       atomic.Pointer[placement.Table]
+	maxReplicas int
 
 	mu      sync.Mutex
 	machine *meta.Machine
@@ -112,7 +113,7 @@ func (l *fakeLog) await(t *testing.T, n int) {
 
 func (l *fakeLog) ports(actors.Identity) Ports {
 	return Ports{
-		Table: l.table.Load, Propose: l.propose,
+		Table: l.table.Load, Propose: l.propose, MaxReplicas: l.maxReplicas,
 		Policy: meta.Policy{Defaults: placement.Defaults{Partitions: 2, Replicas: 1}},
 	}
 }

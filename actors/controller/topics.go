@@ -12,12 +12,17 @@ func (s *shell) createTopics(c actors.Context, m CreateTopics) {
 	twice := repeated(m.Topics, func(n meta.NewTopic) any { return n.Name })
 	made := make([]TopicCreated, len(m.Topics))
 	steps := make([]step, len(m.Topics))
+	room := s.replicaRoom(table)
 	for i, n := range m.Topics {
 		made[i].Name = n.Name
 		if steps[i].err = twice[n.Name]; steps[i].err != nil {
 			continue
 		}
 		planned, err := s.p.Policy.CreateTopic(table, n)
+		if err == nil && !n.Internal { // groups and transactions must work on a full node too
+			steps[i].replicas = planned.NewReplicas()
+			err = room.take(n.Name, steps[i].replicas)
+		}
 		steps[i].err = err
 		made[i].Config, made[i].Partitions, made[i].Replicas = planned.Config, planned.Partitions, planned.Replicas
 		if err == nil && !m.ValidateOnly && n.Wanted.Replicas == 2 {
@@ -87,12 +92,17 @@ func topicKey(t TopicDeleted) any {
 func (s *shell) createPartitions(c actors.Context, m CreatePartitions) {
 	table, asker := s.table(), c.Asker()
 	twice := repeated(m.Topics, func(r meta.MorePartitions) any { return r.Topic })
+	room := s.replicaRoom(table)
 	steps := make([]step, len(m.Topics))
 	for i, r := range m.Topics {
 		if steps[i].err = twice[r.Topic]; steps[i].err != nil {
 			continue
 		}
 		command, err := s.p.Policy.CreatePartitions(table, r)
+		if err == nil {
+			steps[i].replicas = command.NewReplicas()
+			err = room.take(r.Topic, steps[i].replicas)
+		}
 		steps[i].err = err
 		if !m.ValidateOnly {
 			steps[i].command, steps[i].partitions = command, int(r.Count)

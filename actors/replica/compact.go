@@ -15,7 +15,7 @@ import (
 )
 
 // DefaultKeyBytes is how much memory the keys of all passes of log compaction may take that share a Kind, in
-// bytes, unless Ports.Keys says otherwise.
+// bytes, unless Limits or Ports.Keys says otherwise.
 const DefaultKeyBytes = 64 << 20
 
 const (

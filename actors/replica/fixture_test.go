@@ -85,6 +85,7 @@ type bench struct {
 	keys     func(int) (func(), bool)
 	wire     func(*Ports) // changes them; may be nil
 	gone     atomic.Bool  // ports are not given any more
+	limits   Limits
 	stopped  chan error
 	restarts atomic.Int32
 	received atomic.Int64
@@ -110,7 +111,7 @@ func (b *bench) start() *bench {
 		OnUnknown: func(_ actors.Identity, m any) { b.t.Errorf("unknown message %T", m) },
 	})
 	b.t.Cleanup(b.system.Close)
-	b.system.Register(Kind(b.ports, supervise.Replica()))
+	b.system.Register(Kind(b.ports, supervise.Replica(), b.limits))
 	ref, err := b.system.Activate(KindName, Name(1), 1)
 	if err != nil {
 		b.t.Fatal(err)

@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -77,19 +79,26 @@ type Ports struct {
 	Ahead func(now time.Time) time.Duration
 
 	// Keys lends memory for the keys of a pass of log compaction, in bytes, or refuses: then the pass comes
-	// later. release is called once, on any goroutine. nil: all replicas of the Kind share DefaultKeyBytes.
+	// later. release is called once, on any goroutine. nil: all replicas of the Kind share Limits.KeyBytes.
 	Keys func(bytes int) (release func(), ok bool)
+}
+
+// Limits bounds the memory of all replicas of a Kind together.
+type Limits struct {
+	KeyBytes  int64 // of log compaction; 0: DefaultKeyBytes
+	TailBytes int64 // of the tail caches; 0: no limit
 }
 
 // Kind makes the kind; ports is asked once a life for what the named replica works with. Zero Ports say that
 // there is no such replica any more: the activation ends.
-func Kind(ports func(actors.Identity) Ports, restart supervise.Policy) actors.Kind {
-	keys, turns := newKeyMemory(DefaultKeyBytes), new(catchUps)
+func Kind(ports func(actors.Identity) Ports, restart supervise.Policy, limits Limits) actors.Kind {
+	keys, turns := newKeyMemory(cmp.Or(limits.KeyBytes, DefaultKeyBytes)), new(catchUps)
+	tails := &tailCaches{limit: cmp.Or(limits.TailBytes, math.MaxInt64)}
 	return actors.Kind{
 		Name:    KindName,
 		Restart: restart,
 		New: func(id actors.Identity) actors.Actor {
-			s := &shell{p: ports(id), catchUps: turns}
+			s := &shell{p: ports(id), catchUps: turns, tails: tails}
 			if s.p.Keys == nil {
 				s.p.Keys = keys.acquire
 			}
@@ -117,6 +126,9 @@ type shell struct {
 
 	catchUps  *catchUps
 	catchesUp bool // it has a turn there
+
+	tails     *tailCaches
+	tailBytes int // that it has reported there
 }
 
 type request struct {
@@ -324,6 +336,7 @@ func (s *shell) step(c actors.Context, in partition.Input) {
 	}
 	e := effectsPool.Get().(*partition.Effects)
 	*e = s.core.StepInto(now, in, *e)
+	s.countTail(s.core.CachePeak())
 	s.carryOut(c, in, e)
 	*e = e.Emptied()
 	effectsPool.Put(e)
@@ -497,6 +510,7 @@ func (s *shell) storageError(c actors.Context, err error) {
 // stop leaves nothing that others could believe in. The runtime refuses what still waits.
 func (s *shell) stop() {
 	s.core = nil
+	s.tails.holders.Delete(s.p.Config.ID)
 	s.hide()
 }
 

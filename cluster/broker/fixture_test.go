@@ -163,7 +163,7 @@ func start(t *testing.T, partitions int32, set func(*member)) *member {
 		Volume:       func() (string, int64, int64) { return "/data", 1 << 40, m.drive.Free() },
 		MemberConfig: func() []config.Entry { return []config.Entry{{Key: "broker.id", Value: "1"}} },
 	})
-	m.system.Register(replica.Kind(m.ports, supervise.Replica()))
+	m.system.Register(replica.Kind(m.ports, supervise.Replica(), replica.Limits{}))
 	m.system.Register(controller.Kind(m.controller, supervise.Policy{}))
 	ref, err := m.system.Activate(controller.KindName, "cluster", 1)
 	if err != nil {

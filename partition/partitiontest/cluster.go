@@ -34,6 +34,7 @@ type Options struct {
 	Relaxed     bool          // records are acknowledged before they are durable; with one replica and no consumers
 	Move        bool          // replicas come and go, disks are lost and older copies of them brought back
 	Damage      bool          // bits flip in what one of at least three replicas has stored
+	DropCaches  bool          // replicas often have to free their tail caches
 	Older       int           // so many of the first hosts run a build without heartbeats between nodes
 	Break       Break         // what is broken on purpose
 

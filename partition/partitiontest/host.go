@@ -246,6 +246,9 @@ func (h *host) step(in partition.Input) {
 		h.crash() // the store is fenced: it must be opened again
 		return
 	}
+	if h.c.o.DropCaches && h.c.rng.IntN(4) == 0 {
+		h.live(0, func() { h.step(partition.DropCache{}) })
+	}
 	if eff.Wake.IsZero() {
 		h.wake = time.Time{}
 	} else if !eff.Wake.Equal(h.wake) {

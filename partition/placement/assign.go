@@ -280,6 +280,9 @@ func loads(t *Table) map[record.MemberID]int {
 	return load
 }
 
+// ReplicaCounts returns how many replicas each node has. The map is the caller's.
+func ReplicaCounts(t *Table) map[record.MemberID]int { return loads(t) }
+
 // present lists the members that are neither away nor leaving, ascending by id.
 func present(t *Table) []record.MemberID {
 	return slices.DeleteFunc(staying(t), func(m record.MemberID) bool { return t.Members[m].Away })

@@ -5,7 +5,8 @@
 //	                        └ older range asked for → Wanted → Read effect → store → Loaded → AddWindow → next try
 //
 // Invariants:
-//   - entries from the applied one to the last are always here, whatever the budget says;
+//   - entries from the applied one to the last are always here, whatever the budget says; DropCache takes only the
+//     records of the applied one;
 //   - the term of every index of [first-1, last] is known, as ranges;
 //   - a slice that was handed out never changes: appending goes behind it, truncating and trimming make a new one.
 //

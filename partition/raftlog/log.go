@@ -39,6 +39,9 @@ type Log struct {
 	dead    int            // of frames that were dropped but still hang in the backing array
 	applied uint64
 
+	peak       int    // see CachePeak
+	headerOnly uint64 // the index of the entry whose records DropCache has taken; if it is in entries, it is the first
+
 	windows []window
 	wanted  window
 	changed uint64 // entries through here are given to followers as the store has them
@@ -128,6 +131,9 @@ func (l *Log) Restore(e state.Entry) {
 	} else {
 		l.push(e)
 	}
+	if e.Index <= l.applied {
+		l.notePeak()
+	}
 	if e.Index < l.applied {
 		l.trim()
 	}
@@ -169,6 +175,7 @@ func (l *Log) SetApplied(index uint64) {
 		must(false, "applied %d outside [%d, %d]", index, l.applied, l.last)
 	}
 	l.applied = index
+	l.notePeak()
 	l.trim()
 }
 
@@ -183,7 +190,7 @@ func (l *Log) End() state.Entry {
 	return l.start
 }
 
-// At returns an entry that is in memory, or the end of the empty log for index first-1.
+// At returns an entry that is in memory, or the end of the empty log for index first-1. The applied one may lack its records.
 func (l *Log) At(index uint64) (state.Entry, bool) {
 	if index == l.first-1 {
 		return l.start, true
@@ -200,6 +207,9 @@ func (l *Log) Tail(index uint64) []state.Entry {
 		return nil
 	}
 	n := min(int(index-l.entries[0].Index)+1, len(l.entries))
+	if l.entries[0].Index == l.headerOnly {
+		return l.entries[1:n:n]
+	}
 	return l.entries[:n:n]
 }
 
@@ -347,7 +357,7 @@ func (l *Log) Entries(lo, hi, maxSize uint64) ([]raftpb.Entry, error) {
 	if len(l.entries) > 0 {
 		base = l.entries[0].Index
 	}
-	memory := max(base, min(l.changed, l.applied)+1)
+	memory := max(base, l.headerOnly+1, min(l.changed, l.applied)+1)
 	if lo >= memory {
 		return limit(l.raftEnt[lo-base:hi-base], maxSize), nil
 	}

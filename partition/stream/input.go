@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/millstream-io/millstream/partition/config"
@@ -16,24 +17,27 @@ type Settings struct {
 	Prefix        string         // the part of subjects that keys omit: config.Topic.SubjectPrefix
 	Limits        index.Limits   // what the stream keeps
 	MaxBatchBytes int            // max.message.bytes
+	MaxSubjects   int            // that fit into the node's memory; 0: any number
 }
 
 // How many subjects the index counts, at about 200 bytes each. A topic without bound subjects gets fewer: its keys may all
 // differ, it may have many partitions, and its queues do not need the counts.
 const (
+	boundSubjects     = 10_000_000
 	plainSubjects     = 100_000
 	compactedSubjects = 1_000_000
 )
 
 // maxSubjects is index.Options.MaxSubjects.
 func (s Settings) maxSubjects() int {
+	most := plainSubjects
 	switch {
 	case s.Stream != nil:
-		return 0
+		most = boundSubjects
 	case s.Limits.MaxPerSubject > 0:
-		return compactedSubjects
+		most = compactedSubjects
 	}
-	return plainSubjects
+	return min(most, cmp.Or(s.MaxSubjects, most))
 }
 
 // View is the state of the log at its leader.

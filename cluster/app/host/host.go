@@ -38,6 +38,7 @@ type Config struct {
 	Shared       bool          // other hosts may run the same applications
 	Job          bool          // a process of its own, whose cluster may be Apache Kafka
 	Workers      int           // that run tasks
+	TraceBytes   int           // of all record traces; 0: trace.MaxBytes
 	CleanupDelay time.Duration // how long the state of tasks that have moved away is kept
 
 	Now             func() time.Time

@@ -1,6 +1,10 @@
 package host
 
-import "github.com/millstream-io/millstream/cluster/app/trace"
+import (
+	"cmp"
+
+	"github.com/millstream-io/millstream/cluster/app/trace"
+)
 
 // Traces responds for those of the requested applications that run here. If it switches tracing on, every record written after it
 // returns is traced. It does not block.
@@ -17,7 +21,7 @@ func (h *Host) Traces(q trace.Request) (all []trace.Response) {
 		for _, v := range h.all() {
 			books = append(books, v.traces)
 		}
-		trace.Share(h.c.Now(), books)
+		trace.Share(h.c.Now(), books, cmp.Or(h.c.TraceBytes, trace.MaxBytes))
 	}
 	return all
 }

@@ -1,6 +1,7 @@
 package trace
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -16,7 +17,7 @@ const (
 	Kept  = 10 * time.Minute
 )
 
-// MaxBytes limits the traces in all Books of a node. One Book takes at most half of it.
+// MaxBytes limits the traces in all Books of a node, unless its memory is small. One Book takes at most half of it.
 const MaxBytes = 64 << 20
 
 // Book buffers the record traces of one application. The zero value is empty and off. It is safe for concurrent use.
@@ -24,7 +25,7 @@ type Book struct {
 	until atomic.Int64 // milliseconds since 1970; 0: it is off and empty
 
 	mu      sync.Mutex
-	shares  int // books among which MaxBytes is shared
+	share   int // its bytes; 0 until Share is called
 	entries map[key]*entry
 	queues  [2]entryQueue // the second is for records that were alone in their batch, so that a flood does not evict them
 }
@@ -60,12 +61,12 @@ func (b *Book) SwitchOn(now time.Time) {
 	b.until.Store(now.Add(While).UnixMilli())
 }
 
-// Share divides MaxBytes among those of a node's books that are in use. It is called when one has been switched on.
-func Share(now time.Time, books []*Book) {
+// Share divides bytes among those of a node's books that are in use. It is called when one has been switched on.
+func Share(now time.Time, books []*Book, bytes int) {
 	books = slices.DeleteFunc(slices.Clone(books), func(b *Book) bool { return !b.On(now) && b.until.Load() == 0 })
 	for _, b := range books {
 		b.mu.Lock()
-		b.shares = len(books)
+		b.share = bytes / max(2, len(books))
 		b.trim()
 		b.mu.Unlock()
 	}
@@ -117,7 +118,7 @@ func (b *Book) Put(now time.Time, t *task.Trace, ended <-chan struct{}) {
 
 // trim drops the oldest traces of each queue that is over its limit.
 func (b *Book) trim() {
-	most := MaxBytes / max(2, b.shares) / len(b.queues)
+	most := cmp.Or(b.share, MaxBytes/2) / len(b.queues)
 	for i := range b.queues {
 		for s := &b.queues[i]; s.bytes > most; s.entries = s.entries[1:] {
 			oldest := s.entries[0].trace

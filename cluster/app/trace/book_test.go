@@ -23,14 +23,14 @@ func TestBooksAreBounded(t *testing.T) {
 		books[i] = new(Book)
 		books[i].SwitchOn(now)
 	}
-	Share(now, books)
+	Share(now, books, MaxBytes/4)
 	const last = 5000
 	b := books[0]
 	for at := range record.Offset(last + 1) {
 		b.Put(now, &task.Trace{Topic: "t", Offset: at, Alone: at == 0}, nil)
 		b.Put(now, &task.Trace{Topic: "t", Offset: at, Alone: at == 0, Done: true}, nil)
 	}
-	if held := len(b.entries) * sizeOf(&task.Trace{}); held > MaxBytes/len(books) || held != b.queues[0].bytes+b.queues[1].bytes {
+	if held := len(b.entries) * sizeOf(&task.Trace{}); held > MaxBytes/4/len(books) || held != b.queues[0].bytes+b.queues[1].bytes {
 		t.Errorf("%d bytes are held, and %d counted", held, b.queues[0].bytes)
 	}
 	now = now.Add(While)

@@ -50,6 +50,7 @@ type Config struct {
 	Closing func() bool // the node is shutting down
 
 	CreateTopics bool // a missing dead letter topic is created
+	MaxSubjects  int  // see stream.Settings
 
 	Count  func(stream.Counts)
 	Logger *slog.Logger

@@ -43,18 +43,21 @@ func (h *Host) ports(id actors.Identity) streamactor.Ports {
 
 // settings returns a reader of the topic's current settings, for one incarnation. A deleted topic keeps its last settings.
 func (h *Host) settings(p broker.LocalReplica) func() stream.Settings {
-	topic, settings := p.Topic(), settingsOf(p.Topic())
+	topic, settings := p.Topic(), h.settingsOf(p.Topic())
 	return func() stream.Settings {
 		if t := h.c.Table().ByID[p.Partition().Topic]; t != nil && t != topic {
-			topic, settings = t, settingsOf(t)
+			topic, settings = t, h.settingsOf(t)
 		}
 		return settings
 	}
 }
 
-func settingsOf(t *placement.Topic) stream.Settings {
+func (h *Host) settingsOf(t *placement.Topic) stream.Settings {
 	c := &t.Config
-	return stream.Settings{Stream: c.Stream, Prefix: c.SubjectPrefix(t.Name), Limits: index.LimitsOf(c), MaxBatchBytes: c.MaxMessageBytes}
+	return stream.Settings{
+		Stream: c.Stream, Prefix: c.SubjectPrefix(t.Name), Limits: index.LimitsOf(c), MaxBatchBytes: c.MaxMessageBytes,
+		MaxSubjects: h.c.MaxSubjects,
+	}
 }
 
 // partitionLog is a stream's partition, in one term of its local replica.

@@ -27,6 +27,17 @@ func (c Command) Frame() []byte {
 // IsZero reports whether there is no command.
 func (c Command) IsZero() bool { return c.stored == nil }
 
+// NewReplicas returns how many replicas each node gets from the partitions that the command creates.
+func (c Command) NewReplicas() map[record.MemberID]int {
+	counts := map[record.MemberID]int{}
+	for _, p := range slices.Concat(c.stored.GetCreateTopic().GetPartitions(), c.stored.GetCreatePartitions().GetAdded()) {
+		for _, m := range p.Members {
+			counts[record.MemberID(m)]++
+		}
+	}
+	return counts
+}
+
 func initCluster(clusterID string, metadata record.ReplicaID) Command {
 	return command(&diskv1.MetadataCommand{Change: &diskv1.MetadataCommand_InitCluster{
 		InitCluster: &diskv1.InitCluster{ClusterId: clusterID, MetadataReplicaId: uint64(metadata)},

@@ -18,7 +18,8 @@ func (x *Index) SubjectsErr() error {
 	}
 	return fault.New(fault.PolicyViolation, "the stream has more than %d subjects, or more than %d MiB of them, and they are "+
 		"not counted any more", x.options.MaxSubjects, x.maxNameBytes()>>20).
-		WithHint("spread the keys over more topics, or purge the stream; reading in order and queues go on working")
+		WithHint("spread the keys over more topics, purge the stream, or give a small node more memory; " +
+			"reading in order and queues go on working")
 }
 
 // Subject returns how many records a literal subject has, and the offset of the newest.

@@ -33,7 +33,7 @@
 //     writes much gets more of the first half. Where there are more tasks than it has room for, each still gets the
 //     least that works.
 //   - A database that nobody has used for ten seconds rests: it has no memory, no goroutine and no timer until it
-//     is used again.
+//     is used again. Beyond Options.MaxAwake, a database that wakes makes another one rest at once.
 //
 // It must not know stores, changelogs or what a row is, beyond the number of the store for its errors.
 package statedb

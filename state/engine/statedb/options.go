@@ -20,6 +20,7 @@ type Options struct {
 	Dir         string       // one directory a task is made below it; nobody else may use it
 	Logger      *slog.Logger // nil: nothing is logged
 	MemoryBytes int64        // for all databases together: what was written last, and read caches; 0 = 256 MiB
+	MaxAwake    int          // databases that do not rest, as far as calls under way allow; 0 = any number
 
 	// Counts gives what the database of a task counts in; several tasks may be counted together. Nil counts for
 	// nobody.

@@ -31,6 +31,7 @@ func (u *use) touch() {
 // took notes the size of a memtable; mu is locked, or nobody else knows the database.
 func (u *use) took(memory int64, s *States) {
 	s.mem.Add(memory - u.memory)
+	s.awake.Add(min(memory, 1) - min(u.memory, 1))
 	u.memory = memory
 }
 
@@ -55,6 +56,7 @@ func (d *DB) acquire() error {
 	d.use.inside++
 	d.use.mu.Unlock()
 	if woken {
+		d.of.makeRoom(d)
 		d.of.share()
 	}
 	return nil
@@ -129,6 +131,11 @@ func (d *DB) rest() (gave int64) {
 	if d.badger == nil || d.use.inside > 0 || d.use.touched.Load() {
 		return 0
 	}
+	return d.restLocked()
+}
+
+// restLocked closes Badger, which is open. Nobody is inside, and use.mu is locked.
+func (d *DB) restLocked() (gave int64) {
 	gave = d.use.memory + int64(d.versions.cacheBytes())
 	if err := d.lieDown(); err != nil {
 		d.fail(fmt.Errorf("close it for a rest: %w", err))

@@ -37,6 +37,9 @@ type States struct {
 	lock  *dirlock.Lock
 	space *space
 	mem   atomic.Int64 // of the memtables of all open databases
+	awake atomic.Int64 // databases that have a memtable
+
+	warnedOfCrowding atomic.Bool
 
 	mu     sync.Mutex
 	open   map[string]*DB // nil while one is being opened or wiped
@@ -109,6 +112,7 @@ func (s *States) Open(task string) (state.StateDB, error) {
 	if late {
 		return nil, errors.Join(s.isClosed(), d.Close())
 	}
+	s.makeRoom(d)
 	s.share()
 	return d, nil
 }

@@ -1,0 +1,38 @@
+package memory
+
+import "math"
+
+// What clients create takes memory for as long as it exists, so it cannot wait for room in a pool. These limits keep each kind within
+// what the node can hold. They are not reserved: few nodes come near even one of them.
+
+// Replicas is how many replicas clients may create on a node. An idle one takes about 20 KB, or 35 KB if it has peers.
+func (p Plan) Replicas(inCluster bool) int {
+	if inCluster {
+		return p.count(36 << 10)
+	}
+	return p.count(20 << 10)
+}
+
+// StateDatabases is how many state databases may be in memory at a time. Each takes about 1 MiB, however small the share State is.
+func (p Plan) StateDatabases() int { return p.count(mib) }
+
+// Subjects is how many subjects the index of one stream may count. Each takes about 220 bytes.
+func (p Plan) Subjects() int { return p.count(256) }
+
+// count is how many objects there may be if each needs bytesEach of the limit.
+func (p Plan) count(bytesEach int64) int {
+	return int(min((max(p.Limit, MinLimit)-baseBytes)/bytesEach, math.MaxInt32))
+}
+
+// RecentBatches bounds the tail caches of all replicas, in bytes. It is above TailCache, because a replica keeps its last batch even
+// if that exceeds its part of the share.
+func (p Plan) RecentBatches() int64 { return 2*min(p.TailCache, beyondAnyMachine) + p.Limit/16 }
+
+// GroupMembers bounds the metadata and assignments of the members of all groups, in bytes: at most most.
+func (p Plan) GroupMembers(most int64) int64 { return min(p.Limit/6, most) }
+
+// CompactionKeys bounds the keys of all passes of log compaction, in bytes: at most most.
+func (p Plan) CompactionKeys(most int64) int64 { return min(p.Limit/16, most) }
+
+// Traces bounds the record traces of all applications, in bytes: at most most.
+func (p Plan) Traces(most int) int { return int(min(p.Limit/24, int64(most))) }
