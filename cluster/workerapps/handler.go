@@ -52,6 +52,7 @@ func (h *handler) handle(ctx context.Context, b *batch.Batch) ([]batch.Result, e
 		for i, p := range s.picks {
 			results[p.actor] = r.actorResult(ctx, b, &b.Actors[p.actor], parts[i], outputs)
 		}
+		results[len(results)-1].Release = response.Lease.Release // the task applies them in order
 	}
 	return results, nil
 }

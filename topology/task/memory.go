@@ -13,6 +13,14 @@ type Memory interface {
 	Hold(n int64) (most int64)
 }
 
+// elasticCalls is a plan.Calls whose records and results count as the task's buffers, as those of actors do.
+type elasticCalls interface {
+	Fit(most int64)
+	Held() int
+	// Flushed is called when there is room for the effects of a further result.
+	Flushed()
+}
+
 const (
 	// The limits fall no lower than these, so that a task makes progress on a node whose memory is full.
 	leastBufferBytes = 256 << 10
@@ -39,17 +47,26 @@ func (c *Core) fitBuffers() {
 	c.stores.maxBytes = within(c.cfg.MaxDirtyBytes, quarter, leastBufferBytes)
 	c.out.limit = within(c.cfg.MaxUnsentBytes, quarter, leastBufferBytes)
 	b.fetchBytes = within(c.cfg.MaxFetchBytes, quarter/int64(max(1, len(c.inputs))), leastFetchBytes)
+	if calls, ok := c.calls.(elasticCalls); ok {
+		calls.Fit(2 * quarter)
+	}
 	b.tight = c.stores.maxBytes < c.cfg.MaxDirtyBytes
 }
 
 // reportBuffers tells the node what the task holds after a Step.
 func (c *Core) reportBuffers() {
+	inCalls := 0
+	if calls, ok := c.calls.(elasticCalls); ok {
+		if inCalls = calls.Held(); !c.full() {
+			calls.Flushed()
+		}
+	}
 	switch {
 	case c.cfg.common.Memory == nil:
 	case c.phase == phaseStopped:
 		c.releaseBuffers()
 	default:
-		c.hold(int64(c.out.bytes + c.out.kept + c.inputBytes() + c.rowBytes()))
+		c.hold(int64(c.out.bytes + c.out.kept + c.inputBytes() + c.rowBytes() + inCalls))
 	}
 }
 

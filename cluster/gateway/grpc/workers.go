@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -70,6 +71,12 @@ func (w workStream) Recv() ([]byte, error) {
 	var m emptypb.Empty
 	err := w.g.RecvMsg(&m)
 	return m.ProtoReflect().GetUnknown(), err
+}
+
+// Keep implements dispatch.Stream.
+func (w workStream) Keep() func() {
+	release := memoryOf(w.g.Context()).keepRequest(math.MaxInt64)
+	return func() { release() }
 }
 
 // Send implements dispatch.Stream.

@@ -43,6 +43,7 @@ type Response struct {
 	Result *apiv1.WorkResult `json:"-"`
 	Took   time.Duration     // since the worker was sent the batch
 	Lost   string            // how the worker was lost while it had the batch
+	Lease  *Lease            `json:"-"` // of a large Result from a worker of this node
 }
 
 // Dispatcher has the workers of one node, and knows the capacity of the others. It is safe for concurrent use.

@@ -12,6 +12,7 @@
 //     by what the tasks have in flight.
 //   - The batches that workers have are charged to the node's share for workers. An application holds a quarter of it and a worker an
 //     eighth, or one batch. A worker whose user is over a quota gets no batch.
+//   - A large result stays charged as a request until its task has passed it on: see Lease.
 //   - Only a worker's own goroutines wait for its stream.
 //
 // It must not know definitions, ACLs or error policies.

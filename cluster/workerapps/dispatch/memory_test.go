@@ -125,3 +125,30 @@ func TestQuotaMetersWorkers(t *testing.T) {
 		}
 	})
 }
+
+// Goal: a large result stays charged until its task releases it, and not for long if the task never does. Method: fake time.
+func TestLargeResultsStayCharged(t *testing.T) {
+	withWorker(t, func(t *testing.T, d *Dispatcher, p pipe, _ <-chan error) {
+		run := func(bytes int) Response {
+			go func() {
+				result := &apiv1.WorkResult{BatchId: (<-p.batches).Id, States: [][]byte{make([]byte, bytes)}}
+				p.requests <- encoded(t, &apiv1.WorkRequest{Kind: &apiv1.WorkRequest_Result{Result: result}})
+			}()
+			return d.Run(p.ctx, nil, Request{Timeout: time.Minute, Batch: &apiv1.WorkBatch{Counts: []uint32{1}}})
+		}
+		expect := func(when string, want int64) {
+			if synctest.Wait(); p.kept.Load() != want {
+				t.Errorf("%s: %d results are charged, want %d", when, p.kept.Load(), want)
+			}
+		}
+		small, applied, stuck := run(100), run(batchBytes), run(batchBytes)
+		expect("at first", 2)
+		small.Lease.Release()
+		applied.Lease.Release()
+		expect("after a release", 1)
+		<-time.After(leaseTime)
+		expect("after the lease", 0)
+		stuck.Lease.Release()
+		expect("after a late release", 0)
+	})
+}

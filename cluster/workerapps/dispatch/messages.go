@@ -62,15 +62,18 @@ func ReadRegistration(stream Stream) (*apiv1.WorkerRegister, error) {
 }
 
 // take handles one message of the worker. It ignores kinds that a later protocol may add.
-func (s *session) take(b []byte) error {
+func (s *session) take(in message) error {
 	s.heard = time.Now()
-	m, err := decodeRequest(b)
+	m, err := decodeRequest(in.bytes)
+	if m.GetResult() == nil {
+		in.lease.Release()
+	}
 	if err != nil {
 		return violation(err)
 	}
 	switch m := m.Kind.(type) {
 	case *apiv1.WorkRequest_Result:
-		return s.takeResult(m.Result, len(b))
+		return s.takeResult(m.Result, in)
 	case *apiv1.WorkRequest_Register:
 		return violation(errors.New("the worker has registered twice"))
 	case *apiv1.WorkRequest_Heartbeat:
@@ -80,14 +83,14 @@ func (s *session) take(b []byte) error {
 	case *apiv1.WorkRequest_Log:
 		s.log.Log(context.Background(), logLevels[m.Log.Level], "worker log", "text", fmt.Sprintf("%.*s", maxLogRunes, m.Log.Text))
 	}
-	s.messages, s.bytes = s.messages+1, s.bytes+len(b)
+	s.messages, s.bytes = s.messages+1, s.bytes+len(in.bytes)
 	return nil
 }
 
 // logLevels yields info for any other name.
 var logLevels = map[string]slog.Level{"debug": slog.LevelDebug, "warn": slog.LevelWarn, "error": slog.LevelError}
 
-func (s *session) takeResult(r *apiv1.WorkResult, bytes int) error {
+func (s *session) takeResult(r *apiv1.WorkResult, in message) error {
 	s.d.mu.Lock()
 	j := s.credits.find(r.BatchId)
 	s.d.mu.Unlock()
@@ -103,9 +106,9 @@ func (s *session) takeResult(r *apiv1.WorkResult, bytes int) error {
 	for i := range actors {
 		s.report.Messages += int64(actors[i].Handled)
 	}
-	s.meter(Use{Written: bytes, Busy: time.Since(s.heard)})
+	s.meter(Use{Written: len(in.bytes), Busy: time.Since(s.heard)})
 	s.credits.finish(s.heard, j)
-	j.done(Response{Result: r, Took: s.heard.Sub(j.assigned)})
+	j.done(Response{Result: r, Took: s.heard.Sub(j.assigned), Lease: in.lease})
 	step(s.pool)
 	return nil
 }

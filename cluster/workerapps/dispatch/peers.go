@@ -108,6 +108,7 @@ func (s server) Receive(c actors.Context, m any) {
 		s.d.submit(m, func(r Response) { post(finished{to, r}) })
 	case finished:
 		c.ReplyTo(m.to, m.response)
+		m.response.Lease.Release()
 	case announcement:
 		s.d.takeAnnouncement(m)
 	case actors.Started, actors.Stopping:

@@ -35,6 +35,8 @@ const (
 type Stream interface {
 	// Recv returns the next WorkRequest, still encoded.
 	Recv() ([]byte, error)
+	// Keep leaves the last request charged to the node's memory beyond the next Recv, until release is first called.
+	Keep() (release func())
 	Send(*apiv1.WorkResponse) error
 	// Spawn runs f on a goroutine that the stream's owner waits for. The channel gets its result.
 	Spawn(f func() error) <-chan error
@@ -135,7 +137,7 @@ func (s *session) meter(use Use) {
 }
 
 func (s *session) run(ctx context.Context, stream Stream) (err error) {
-	received := make(chan []byte)
+	received := make(chan message)
 	reading := stream.Spawn(func() error { return read(ctx, stream, received) })
 	writing := stream.Spawn(func() error { return write(ctx, stream, s.out) })
 	ticker := time.NewTicker(tickInterval)
@@ -151,8 +153,8 @@ func (s *session) run(ctx context.Context, stream Stream) (err error) {
 			next = nil
 		}
 		select {
-		case b := <-next:
-			err = s.take(b)
+		case m := <-next:
+			err = s.take(m)
 		case <-ticker.C:
 			err = s.tick(time.Now())
 		case <-retired:
@@ -175,15 +177,23 @@ func (s *session) run(ctx context.Context, stream Stream) (err error) {
 
 var errClosing = fault.New(fault.Closing, "the node is closing").WithHint("connect again, or to another node")
 
-func read(ctx context.Context, stream Stream, to chan<- []byte) error {
+// message is an encoded WorkRequest.
+type message struct {
+	bytes []byte
+	lease *Lease
+}
+
+func read(ctx context.Context, stream Stream, to chan<- message) error {
 	for {
 		b, err := stream.Recv()
 		if err != nil {
 			return err
 		}
+		m := message{b, newLease(stream, len(b))}
 		select {
-		case to <- b:
+		case to <- m:
 		case <-ctx.Done():
+			m.lease.Release()
 			return ctx.Err()
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"math"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -22,6 +23,7 @@ type pipe struct {
 	requests chan []byte
 	batches  chan *apiv1.WorkBatch
 	meter    func(Use) time.Duration // nil: no quota
+	kept     *atomic.Int64
 }
 
 func (p pipe) Recv() ([]byte, error) {
@@ -31,6 +33,11 @@ func (p pipe) Recv() ([]byte, error) {
 	case <-p.ctx.Done():
 		return nil, p.ctx.Err()
 	}
+}
+
+func (p pipe) Keep() func() {
+	p.kept.Add(1)
+	return func() { p.kept.Add(-1) }
 }
 
 func (p pipe) Send(m *apiv1.WorkResponse) error {
@@ -58,7 +65,7 @@ func (p pipe) Meter(use Use) time.Duration {
 }
 
 func newPipe(t *testing.T) pipe {
-	return pipe{ctx: t.Context(), requests: make(chan []byte), batches: make(chan *apiv1.WorkBatch, MaxInFlight)}
+	return pipe{ctx: t.Context(), requests: make(chan []byte), batches: make(chan *apiv1.WorkBatch, MaxInFlight), kept: new(atomic.Int64)}
 }
 
 func withWorker(t *testing.T, test func(t *testing.T, d *Dispatcher, p pipe, ended <-chan error)) {

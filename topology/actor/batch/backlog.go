@@ -19,6 +19,7 @@ type backlog struct {
 	o        *operator
 	order    list.List // of *pending, by offset; those that are in the store come first
 	bytes    int
+	memory   memory
 	outdated []*chunk
 	queues   map[string]*queue
 	requests map[string]int // how many messages have a mailbox.RequestKey
@@ -54,12 +55,13 @@ type queue struct {
 	alone    int // this many of the next messages get a batch each, to find the one that fails
 	until    time.Time
 
-	actor  Actor   // as the handler got it
-	result *Result // nil: the first message may need no handler
+	actor       Actor   // as the handler got it
+	result      *Result // nil: the first message may need no handler
+	resultBytes int
 }
 
 func newBacklog(o *operator) *backlog {
-	return &backlog{o: o, queues: map[string]*queue{}, requests: map[string]int{}, running: map[uint64][]*queue{}}
+	return &backlog{o: o, memory: unlimitedMemory(), queues: map[string]*queue{}, requests: map[string]int{}, running: map[uint64][]*queue{}}
 }
 
 func (b *backlog) has(id string) bool { return b.queues[id] != nil }
@@ -96,7 +98,7 @@ func (b *backlog) add(offset record.Offset, row []byte, in *chunk) (err error) {
 
 // offer gives a queue that is in no place its next turn.
 func (b *backlog) offer(q *queue) {
-	q.actor, q.result = Actor{}, nil
+	b.deactivate(q)
 	switch {
 	case len(q.messages) == 0:
 		delete(b.queues, q.id)
@@ -109,7 +111,8 @@ func (b *backlog) offer(q *queue) {
 }
 
 func (b *backlog) backOff(q *queue, until time.Time) {
-	q.actor, q.result, q.until = Actor{}, nil, until
+	b.deactivate(q)
+	q.until = until
 	at, _ := slices.BinarySearchFunc(b.backingOff, until, func(q *queue, t time.Time) int { return cmp.Or(q.until.Compare(t), -1) })
 	b.backingOff = slices.Insert(b.backingOff, at, q)
 }
@@ -150,7 +153,7 @@ func (b *backlog) Running() int { return len(b.running) }
 // earlier version has left.
 func (b *backlog) Full() bool {
 	c, n := &b.o.Config, b.order.Len()
-	return n > 0 && (c.Inline != nil || n >= c.Backlog || b.bytes >= maxBacklogBytes ||
+	return n > 0 && (c.Inline != nil || n >= c.Backlog || b.bytes >= min(maxBacklogBytes, b.memory.limit) ||
 		b.weight >= (2*c.InFlight-len(b.running))*c.BatchMessages)
 }
 

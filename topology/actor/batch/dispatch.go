@@ -26,7 +26,7 @@ func (b *backlog) Start(now time.Time, calls []plan.Call) []plan.Call {
 	for len(b.backingOff) > 0 && !now.Before(b.backingOff[0].until) {
 		b.offer(pop(&b.backingOff))
 	}
-	for len(b.running) < b.o.InFlight && len(b.ready) > 0 && b.broken == nil {
+	for len(b.running) < b.o.InFlight && len(b.ready) > 0 && b.broken == nil && b.hasRoomForBatch() {
 		var queues []*queue
 		if queues, b.broken = b.nextBatch(); len(queues) > 0 {
 			calls = append(calls, b.call(now, queues))
@@ -68,7 +68,7 @@ func (b *backlog) activate(q *queue, free *room) error {
 		return err
 	}
 	q.actor = Actor{ID: q.id, State: bytes.Clone(state), Attempt: q.failures + 1}
-	free.bytes -= len(state)
+	free.bytes, b.memory.states = free.bytes-len(state), b.memory.states+len(state)
 	for i, p := range q.messages {
 		if i > 0 && (!free.left() || p.skipped || p.Kind == mailbox.Timer || b.mayRepeat(p)) {
 			break
@@ -143,12 +143,16 @@ func (b *backlog) Ended(now time.Time, id uint64, result any, err error) {
 		b.resume = now.Add(b.unavailable)
 	}
 	results, _ := result.([]Result)
-	for i, q := range queues {
+	dropped := err == nil && !b.admit(queues, results)
+	if dropped {
+		b.o.rt.CountRetried(b.o.plan.Node, errNoRoomForResult)
+	}
+	for _, q := range queues {
 		switch {
-		case err == nil:
-			q.result, b.done = &results[i], append(b.done, q)
-		case unavailable:
+		case unavailable, dropped:
 			b.offer(q)
+		case err == nil:
+			b.done = append(b.done, q)
 		case len(queues) == 1 && len(q.actor.Messages) == 1:
 			q.result, b.done, q.alone = &Result{Err: err}, append(b.done, q), max(q.alone, 1)
 		default:

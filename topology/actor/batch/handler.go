@@ -59,6 +59,10 @@ type Result struct {
 	// Wait, if positive, delays the actor's other messages, for a Handler that retries by itself. Err is then only told to a waiting
 	// caller, and is neither logged nor passed to the policy.
 	Wait time.Duration
+
+	// Release, if not nil, is called once the task has passed the result on, unless the task ends first. It must not block. It also lets a
+	// task without memory drop all results of the batch, and deliver their messages again without counting an attempt.
+	Release func()
 }
 
 // Step is the effects of one message.
