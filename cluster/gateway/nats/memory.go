@@ -105,12 +105,13 @@ func (o *output) charge() {
 }
 
 // keepsOthersWaiting reports whether a connection with this much pending output must give way.
-func (s *server) keepsOthersWaiting(held int64) bool {
-	if held <= backlogBytes {
+func (o *output) keepsOthersWaiting(held int64) bool {
+	if held <= backlogBytes || o.blockedFor() == 0 { // a writer that has not run yet says nothing about its client
 		return false
 	}
-	u := s.o.Responses.Usage(0)
-	return u.Waiting > 0 && u.Used > s.o.Responses.ClientLimit()
+	pool := o.c.s.o.Responses
+	u := pool.Usage(0)
+	return u.Waiting > 0 && u.Used > pool.ClientLimit()
 }
 
 // shed closes connections until the pending output of all fits again. A client that keeps up may have more than each of a thousand

@@ -128,7 +128,7 @@ func (o *output) settle(before int64) bool {
 		o.c.dropSlow(errPending)
 		return false
 	}
-	if s.keepsOthersWaiting(held) {
+	if o.keepsOthersWaiting(held) {
 		o.c.dropSlow(errBacklog)
 		return false
 	}
