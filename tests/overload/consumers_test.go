@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"os/signal"
 	"slices"
 	"strings"
 	"sync"
@@ -35,6 +36,10 @@ const (
 	slowBytesPerSecond = 4 * mib
 	freezeAfterBytes   = mib
 	frozenLine         = "freezing"
+
+	// The node cuts a frozen consumer off only if the sockets cannot hold the rest of a response.
+	frozenSocketBytes = 128 << 10
+	unreadFetchBytes  = 768 << 10
 )
 
 // slowAndFrozenConsumers checks that a consumer loses nothing when it is slow, or is frozen until the node has cut it off. Each is a
@@ -87,6 +92,7 @@ func slowAndFrozenConsumers(s *scene) {
 // consumer is the state of a process that slowAndFrozenConsumers has started.
 type consumer struct {
 	pace, address string
+	unread        int // it freezes in a read that leaves so many bytes of its buffer empty
 	received      atomic.Int64
 	freeze        sync.Once
 }
@@ -98,6 +104,7 @@ func consumeInChild(arguments string) error {
 	read := &ledger{stride: backlog.partitions, repeats: c.pace == frozenPace}
 	switch words[0] {
 	case "kafka":
+		c.unread = unreadFetchBytes // its buffer is the rest of the response
 		return errors.Join(c.overKafka(read), read.holdsExactly(backlog.records))
 	case "grpc":
 		return errors.Join(c.overGRPC(read), read.holdsExactly(backlog.records))
@@ -113,7 +120,10 @@ func (c *consumer) dial(ctx context.Context, address string) (net.Conn, error) {
 		return nil, err
 	}
 	fmt.Fprintln(os.Stderr, "connected from", conn.LocalAddr())
-	return &pacedConn{conn, c}, nil
+	if c.pace == frozenPace {
+		err = conn.(*net.TCPConn).SetReadBuffer(frozenSocketBytes)
+	}
+	return &pacedConn{conn, c}, err
 }
 
 // tolerate returns the errors of a slow consumer. One that was frozen may be told what it has missed.
@@ -135,10 +145,13 @@ func (p *pacedConn) Read(b []byte) (int, error) {
 	n, err := p.Conn.Read(b[:min(len(b), 128<<10)])
 	if received := c.received.Add(int64(n)); c.pace == slowPace {
 		pause(context.Background(), time.Duration(n)*time.Second/slowBytesPerSecond)
-	} else if received >= freezeAfterBytes {
+	} else if received >= freezeAfterBytes && len(b)-n >= c.unread {
 		c.freeze.Do(func() {
 			fmt.Fprintln(os.Stderr, frozenLine)
+			continued := make(chan os.Signal, 1)
+			signal.Notify(continued, syscall.SIGCONT)
 			err = errors.Join(err, syscall.Kill(os.Getpid(), syscall.SIGSTOP))
+			<-continued // this thread may run on for a moment
 		})
 	}
 	return n, err

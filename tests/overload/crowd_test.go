@@ -47,6 +47,8 @@ func someStalled(t tally) bool { return t[stalled] > 0 }
 
 func allEndedSomeServed(t tally) bool { return t[waiting] == 0 && t[served] > 0 }
 
+func allEndedSomeRefused(t tally) bool { return t[waiting] == 0 && t[refused] > 0 }
+
 func allEndedSomeAnswered(t tally) bool { return t[waiting] == 0 && t[served]+t[refused] > 0 }
 
 // crowd is visitors that do the same.
@@ -131,6 +133,7 @@ func TestCheckerOfCrowds(t *testing.T) {
 		{allEndedSomeAnswered, []*visitor{ended(errRefused)}, true},
 		{allEndedSomeAnswered, []*visitor{ended(io.EOF), ended(errors.New("syntax error"))}, false},
 		{allEndedSomeAnswered, nil, false},
+		{allEndedSomeRefused, []*visitor{ended(io.EOF)}, false},
 	} {
 		if counts, _ := (&crowd{visitors: c.visitors}).tally(); c.proof(counts) != c.want {
 			t.Errorf("case %d: %v is judged wrongly", i, counts)

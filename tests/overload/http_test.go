@@ -119,7 +119,9 @@ func (v *visitor) askHTTP(path string, body []byte, read func(io.Reader) error) 
 		return read(response.Body)
 	}
 	text, _ := io.ReadAll(response.Body) // the status decides
-	if isLimitStatus(response.StatusCode) {
+	cutOff := v.sendsOnly > 0 && bytes.Contains(text, []byte("the body has not arrived"))
+	headTimedOut := string(text) == "400 Bad Request" // from net/http, when a flood keeps it from reading the rest in time
+	if cutOff || headTimedOut || isLimitStatus(response.StatusCode) {
 		return fmt.Errorf("%w: %s: %s", errRefused, response.Status, text)
 	}
 	return sqlErrorOverHTTP(text)

@@ -38,6 +38,9 @@ var natsProtocol = protocol{
 				if err := publisher.Publish(v.name, filler[:64<<10]); err != nil {
 					return err
 				}
+				// The reset that cuts a subscriber off discards what it has not read, so the flood waits until it has stalled.
+				for !v.hasStalled() && !conn.IsClosed() && pause(v.ctx, sampleEvery) {
+				}
 			}
 			return publisher.FlushTimeout(patience)
 		})

@@ -25,6 +25,9 @@ type scene struct {
 	running sync.WaitGroup
 	crowds  []*crowd
 	logFrom []int // the length of each node's log at the start
+
+	// together gives each flood an address of its own, so that they fill whole shares. One may then find no room at all.
+	together bool
 }
 
 // play runs a scenario, sends its visitors away, and checks the nodes and the healthy clients.
@@ -68,6 +71,10 @@ func (s *scene) saveState() {
 // startCrowd starts count visitors that each make one request.
 func (s *scene) startCrowd(name string, count int, source string, h habit, r request, p proof) []*crowd {
 	c := &crowd{name: name, proof: p}
+	if s.together && source == floodSource {
+		source = fmt.Sprint("127.0.0.", firstOwnSource+len(s.crowds))
+		c.proof = func(t tally) bool { return p(t) || allEndedSomeRefused(t) }
+	}
 	unique := fmt.Sprint(name, crowdsStarted.Add(1))
 	for i := range count {
 		v := &visitor{
@@ -87,6 +94,7 @@ func (s *scene) startCrowd(name string, count int, source string, h habit, r req
 }
 
 func (s *scene) startOnEveryProtocol(ways []way, f force) (crowds []*crowd) {
+	s.together = true
 	for _, way := range ways {
 		for _, p := range protocols {
 			crowds = append(crowds, way.start(s, p, f)...)
@@ -95,14 +103,21 @@ func (s *scene) startOnEveryProtocol(ways []way, f force) (crowds []*crowd) {
 	return crowds
 }
 
-// until demands progress of the healthy clients while it waits for a fact. pending returns what is still missing.
+// until demands progress of the healthy clients while it waits for a fact. pending returns what is still missing. The
+// patience begins anew whenever the node has dealt with a visitor.
 func (s *scene) until(what string, pending func() []string) {
 	s.TB.Helper()
+	waitedBefore := 0
 	for deadline := time.Now().Add(patience); ; s.healthy.progress() {
+		waitNow := 0
 		for _, c := range s.crowds {
-			if _, examples := c.tally(); examples[failed] != nil {
+			counts, examples := c.tally()
+			if waitNow += counts[waiting]; examples[failed] != nil {
 				s.Fatalf("%s: an error that no limit explains: %v", c.name, examples[failed])
 			}
+		}
+		if waitNow != waitedBefore {
+			waitedBefore, deadline = waitNow, time.Now().Add(patience)
 		}
 		missing := pending()
 		if len(missing) == 0 {

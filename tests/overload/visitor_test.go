@@ -22,6 +22,7 @@ const (
 	sharedSource    = "127.0.0.1" // the producer and the group, and readers that stall
 	floodSource     = "127.0.0.2"
 	bystanderSource = "127.0.0.3" // newcomers, and the reader of the view
+	firstOwnSource  = 10          // the last byte: see scene.together
 )
 
 // firstBytes is what a stalling reader takes before it stalls: more than any handshake or error, so it has been sent records.
