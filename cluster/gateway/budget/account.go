@@ -328,7 +328,9 @@ func (a *Account) charge(n int64, large bool) {
 	if large {
 		a.large, c.large.held, p.large.used = a.large+n, c.large.held+n, p.large.used+n
 	} else {
-		a.regular, c.regular.held, p.regular.used = a.regular+n, c.regular.held+n, p.regular.used+n
+		c.regular.held += c.allowances.update(a.regular, a.regular+n, p.limit)
+		p.regular.used += p.allowances.update(a.regular, a.regular+n, p.limit)
+		a.regular += n
 	}
 	p.forgetIfIdle(c)
 }

@@ -2,7 +2,7 @@ package budget
 
 // A pool admits work by four rules:
 //
-//  1. An account may always hold Allowance bytes, so heartbeats and metadata never wait.
+//  1. An account may always hold Allowance bytes, so heartbeats and metadata never wait. See allowance.go.
 //  2. Clients that wait take turns, however many connections each has.
 //  3. One client may take three quarters of the pool, and of each lane. The rest is free for the next client that comes, and a client
 //     that waits for its own bytes holds up nobody. Only a single large take may exceed that: it could never run otherwise.
@@ -34,6 +34,7 @@ type Pool struct {
 
 	mu             sync.Mutex
 	regular, large lane
+	allowances     allowances
 	clients        map[string]*client // those that hold or wait
 	spare          *client            // the last one that was forgotten: a busy client comes and goes with each request
 	waited         uint64
@@ -55,6 +56,7 @@ type lane struct {
 type client struct {
 	name           string
 	regular, large queue
+	allowances     allowances
 }
 
 // queue is a client's part of a lane.
@@ -119,7 +121,7 @@ func (p *Pool) Usage(holders int) Usage {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	u := Usage{
-		Limit: p.limit, Used: p.regular.used + p.large.used, Waiting: p.regular.waiting + p.large.waiting,
+		Limit: p.limit, Used: p.regular.used + p.large.used + p.allowances.uncounted, Waiting: p.regular.waiting + p.large.waiting,
 		Waited: p.waited, Refused: p.refused, CutOff: p.cutOff,
 	}
 	if r := p.restricted; r != nil {
@@ -148,7 +150,8 @@ func (p *Pool) Contended() bool {
 // holders needs the lock of the restricted pool too.
 func (p *Pool) holders() (all []Holder) {
 	for name, c := range p.clients {
-		all = append(all, Holder{name, c.regular.held + c.large.held, c.waiting() + p.restricted.clients[name].waiting()})
+		held := c.regular.held + c.large.held + c.allowances.uncounted
+		all = append(all, Holder{name, held, c.waiting() + p.restricted.clients[name].waiting()})
 	}
 	for name, c := range p.restricted.clients {
 		if p.clients[name] == nil && c.waiting() > 0 {
