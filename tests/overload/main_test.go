@@ -104,6 +104,7 @@ func runScenarios(t *testing.T, with setup) {
 	t.Run("together", func(t *testing.T) {
 		run(t, "stalled", true, func(s *scene) { s.endure(true, s.startOnEveryProtocol(stallingWays, allLogged)) })
 		run(t, "consumers", true, slowAndFrozenConsumers)
+		run(t, "partitions", false, manyPartitions)
 		run(t, "everything", false, func(s *scene) { s.endure(false, s.startOnEveryProtocol(ways, with.amongOthers())) })
 	})
 }

@@ -25,6 +25,10 @@ const (
 	// The limits fall no lower than these, so that a task makes progress on a node whose memory is full.
 	leastBufferBytes = 256 << 10
 	leastFetchBytes  = 64 << 10
+
+	// A task that writes to many partitions forgets the idle ones while memory is full: their number grows with the square of the tasks.
+	outPartitionBytes = 1 << 10
+	keptPartitions    = 16
 )
 
 // buffers is what a task knows of its memory.
@@ -32,6 +36,7 @@ type buffers struct {
 	held       int64 // as last reported
 	fetchBytes int   // to ask for from each input
 	tight      bool  // the node allows less than Config does
+	full       bool  // and less than the least limits
 }
 
 // fitBuffers sets the limits for one Step.
@@ -50,7 +55,7 @@ func (c *Core) fitBuffers() {
 	if calls, ok := c.calls.(elasticCalls); ok {
 		calls.Fit(2 * quarter)
 	}
-	b.tight = c.stores.maxBytes < c.cfg.MaxDirtyBytes
+	b.tight, b.full = c.stores.maxBytes < c.cfg.MaxDirtyBytes, quarter < leastBufferBytes
 }
 
 // reportBuffers tells the node what the task holds after a Step.
@@ -66,7 +71,22 @@ func (c *Core) reportBuffers() {
 	case c.phase == phaseStopped:
 		c.releaseBuffers()
 	default:
-		c.hold(int64(c.out.bytes + c.out.kept + c.inputBytes() + c.rowBytes() + inCalls))
+		if c.buffers.full && c.out.partitions > keptPartitions {
+			c.out.forgetIdle()
+		}
+		c.hold(int64(c.out.bytes + c.out.kept + c.out.partitions*outPartitionBytes + c.inputBytes() + c.rowBytes() + inCalls))
+	}
+}
+
+// forgetIdle frees the output partitions that have no record. put makes them again.
+func (o *outbox) forgetIdle() {
+	for _, t := range o.order {
+		for i, p := range t.parts {
+			if p != nil && !t.fixed && p.flight == nil && len(p.closed)+p.origins.len() == 0 && p.pause == (pause{}) {
+				p.freeBuilder(o)
+				t.parts[i], o.partitions = nil, o.partitions-1
+			}
+		}
 	}
 }
 

@@ -20,17 +20,18 @@ type outbox struct {
 	first                   record.Partition // where records without a key begin
 	deadLetter              string
 
-	topics  map[string]*outTopic
-	order   []*outTopic // in the order of their first record
-	last    *outTopic   // of the last record: most tasks write one topic
-	flying  map[uint64]*outPartition
-	seq     uint64
-	round   uint64 // of the records that are written now
-	bytes   int    // not acknowledged
-	kept    int    // by the partitions' builders, for their next batches
-	written int    // records of this Step
-	queued  int    // full batches that are not in flight
-	ready   bool   // one of them can be sent now
+	topics     map[string]*outTopic
+	order      []*outTopic // in the order of their first record
+	last       *outTopic   // of the last record: most tasks write one topic
+	flying     map[uint64]*outPartition
+	seq        uint64
+	round      uint64 // of the records that are written now
+	bytes      int    // not acknowledged
+	kept       int    // by the partitions' builders, for their next batches
+	partitions int    // that put has made
+	written    int    // records of this Step
+	queued     int    // full batches that are not in flight
+	ready      bool   // one of them can be sent now
 
 	// A batch within a transaction has records of one round, and those behind gate wait for the next transaction.
 	within        func(topic string) bool
@@ -47,7 +48,7 @@ type outbox struct {
 // outTopic is one output topic.
 type outTopic struct {
 	name   string
-	parts  []*outPartition // none until it is described
+	parts  []*outPartition // none until it is described; nil until written to, as a view has a task for each
 	within bool            // a transaction
 	fixed  bool            // parts is the one partition that the task writes: a changelog
 	sticky int             // where records without a key go, until a batch of them is closed
@@ -103,7 +104,9 @@ func (o *outbox) oldestRound() uint64 {
 			oldest = min(oldest, t.round)
 		}
 		for _, p := range t.parts {
-			oldest = min(oldest, p.oldestRound())
+			if p != nil {
+				oldest = min(oldest, p.oldestRound())
+			}
 		}
 	}
 	return oldest
@@ -149,9 +152,14 @@ func (o *outbox) addChangelog(s *plan.Store, r *record.Record) error {
 }
 
 func (o *outbox) put(t *outTopic, r *record.Record, from *origin) error {
-	p := t.parts[t.sticky]
+	number := record.Partition(t.sticky)
 	if r.Key != nil {
-		p = t.parts[record.PartitionFor(r.Key, len(t.parts))]
+		number = record.PartitionFor(r.Key, len(t.parts))
+	}
+	p := t.parts[number]
+	if p == nil {
+		p = &outPartition{topic: t.name, number: number, within: t.within}
+		t.parts[number], o.partitions = p, o.partitions+1
 	}
 	closed := len(p.closed)
 	grown, err := p.add(o, r, from)
@@ -237,7 +245,7 @@ func (o *outbox) flush(c *Core) error {
 			continue
 		}
 		for _, p := range t.parts {
-			if !p.pause.over(c.now) {
+			if p == nil || !p.pause.over(c.now) {
 				continue
 			}
 			p.pause = pause{}
@@ -276,7 +284,7 @@ func (o *outbox) takeDescribed(c *Core, d Described) error {
 	switch {
 	case err == nil:
 		for len(t.parts) < d.Partitions && !t.fixed {
-			t.parts = append(t.parts, &outPartition{topic: t.name, number: record.Partition(len(t.parts)), within: t.within})
+			t.parts = append(t.parts, nil)
 		}
 		t.pause, t.missing = pause{}, time.Time{}
 		if len(t.held) > 0 {
@@ -338,7 +346,9 @@ func (o *outbox) wake() time.Time {
 			soonest(&w, t.pause.until)
 		}
 		for _, p := range t.parts {
-			soonest(&w, p.pause.until)
+			if p != nil {
+				soonest(&w, p.pause.until)
+			}
 		}
 	}
 	return w

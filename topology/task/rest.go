@@ -42,6 +42,9 @@ func (l *layer) rested() *layer {
 func (o *outbox) rest() {
 	for _, t := range o.order {
 		for _, p := range t.parts {
+			if p == nil {
+				continue
+			}
 			if cap(p.origins.offsets)+cap(p.spare.offsets) > restRows || o.kept > restBytes {
 				p.origins, p.spare = origins{}, origins{}
 				p.freeBuilder(o)
