@@ -84,6 +84,17 @@ func (r *resumption) advance(deliveries []queue.Delivery, unsent []queue.Settlem
 	}
 }
 
+// followReset takes over the position of a changed queue without deliveries, since a reset may have moved it.
+func (r *resumption) followReset(delivered queue.Position) {
+	if !r.outdated || delivered.Sequence > 0 {
+		return
+	}
+	if r.sent.Sequence > r.base || r.sent.Next > delivered.Next { // it has gone back, and counts from 1 again
+		r.base = 0
+	}
+	r.sent = queue.Position{Next: delivered.Next, Sequence: r.base}
+}
+
 // linger returns how long the pump stays without a client. The caller holds cs.mu.
 func (p *pump) linger() time.Duration {
 	switch r := &p.resume; {

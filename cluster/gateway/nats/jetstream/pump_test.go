@@ -270,3 +270,19 @@ func TestOrderedConsumerResumes(t *testing.T) {
 		w.expect(0, "409 Consumer Deleted")
 	})
 }
+
+// Goal: a change of leader does not undo a reset. Method: the queue is back at its start, and disappears before its next delivery.
+func TestOrderedConsumerResumesAtReset(t *testing.T) {
+	ordered := queue.Config{Transient: true, Acks: queue.AckNone, Idle: time.Hour, Client: []byte(`{"num_replicas":1}`)}
+	inPumpWorld(t, ordered, func(w *pumpWorld) {
+		w.pull("3")
+		w.with(func() { w.answer(nil, 0, 1) })
+		w.service.consumers.learn(consumerNote{Stream: "orders", Consumer: "c"}, true)
+		w.with(func() {
+			w.epoch, w.failure = 1, fault.UnknownQueue
+			w.answer(w.failure)
+		})
+		w.with(func() { w.answer(nil, w.config.StartOffset) })
+		w.expect(0, "0", "1", "0")
+	})
+}
