@@ -3,9 +3,13 @@ package cluster
 import (
 	"cmp"
 	"log/slog"
+	"slices"
 
 	"github.com/millstream-io/millstream/actors/replica"
 	"github.com/millstream-io/millstream/cluster/internal/memory"
+	"github.com/millstream-io/millstream/cluster/internal/taskroom"
+	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/topology/plan"
 )
 
 // memoryPlan divides the node's memory. It takes the zero fields for defaults, so c must not be filled yet.
@@ -48,6 +52,19 @@ func (c Config) validateMemory(bad func(field, format string, args ...any)) {
 
 func replicaLimits(p memory.Plan) replica.Limits {
 	return replica.Limits{KeyBytes: p.CompactionKeys(replica.DefaultKeyBytes), TailBytes: p.RecentBatches()}
+}
+
+func taskRoom(m *Member) taskroom.Room {
+	return taskroom.Room{
+		Bytes: m.memory.Plan.TaskRoom(), DefaultPartitions: m.config.DefaultPartitions, Table: m.table.Load,
+		Apps: func() []*plan.Graph {
+			var queries []*plan.Graph
+			if m.ready.Load() { // workers can connect before m.sql is set
+				queries = statements.GraphsOf(m.sql)
+			}
+			return slices.Concat(m.apps.Graphs(), queries, m.workerApps.Graphs())
+		},
+	}
 }
 
 func openMemory(p memory.Plan, log *slog.Logger) *memory.Budget {

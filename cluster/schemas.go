@@ -40,7 +40,8 @@ func (m *Member) openRegistry() {
 	}
 	m.registry = registry.New(registry.Options{
 		Client: m.ownClient(), Languages: m.config.Schemas, Shared: m.config.linked(), Logger: m.config.Logger, Now: m.config.Now,
-		CatchUp: func(ctx context.Context) error { return m.patiently(ctx, func() error { return m.awaitTable(ctx) }) },
+		MaxBytes: m.memory.Plan.Schemas(),
+		CatchUp:  func(ctx context.Context) error { return m.patiently(ctx, func() error { return m.awaitTable(ctx) }) },
 		Confirm: func(ctx context.Context) error {
 			return m.patiently(ctx, func() error { return m.confirmLeader(ctx, registry.Topic) })
 		},

@@ -31,7 +31,7 @@ func (m *Member) openSQL(ctx context.Context) error {
 		KnowPlans:     func() error { return meta.KnowPlans(m.table.Load()) },
 		Run:           m.Run, Backlog: m.backlog, CrashLoop: m.crashLoop,
 		AppsWithRows: func() ([]string, error) { return appsWithRows(m.states) },
-		Captured:     m.capturedTables, Connect: m.sqlConnect, Memory: m.memory.Queries,
+		Captured:     m.capturedTables, Connect: m.sqlConnect, Memory: m.memory.Queries, TaskRoom: taskRoom(m),
 		DefaultPartitions: m.config.DefaultPartitions, OnlyKnownTopics: m.config.OnlyKnownTopics, Logger: m.config.Logger, Now: m.config.Now,
 	})
 	if err := m.sql.Start(ctx); err != nil {

@@ -13,7 +13,7 @@ import (
 func (m *Member) openWorkerApps() (err error) {
 	m.workerApps, err = workerapps.New(workerapps.Ports{
 		Self: m.id.member, System: m.system, Cluster: m.cluster, Guarded: m.protection.guard(m.cluster), Fanout: m.fanout, Run: m.Run,
-		NextTable: m.news.next, Define: m.define, Memory: m.memory.Workers,
+		NextTable: m.news.next, Define: m.define, Memory: m.memory.Workers, TaskRoom: taskRoom(m),
 		CatchUp: func(ctx context.Context) error { return m.patiently(ctx, func() error { return m.awaitTable(ctx) }) },
 		OwnerOf: definitionOwner, Allows: m.protection.allows, Audit: m.protection.note,
 		Authenticates: m.config.requiresAuthentication(), OnlyKnownTopics: m.config.OnlyKnownTopics, Logger: m.config.Logger, Now: m.config.Now,

@@ -17,6 +17,8 @@ type fold struct {
 	*schema.Registry
 	position
 	current time.Time // when it was last up to date, or was created
+
+	bytesAtMost int64 // an upper bound of its versions, so that checkRoom seldom has to count them
 }
 
 type position struct {
@@ -98,6 +100,7 @@ func (r *Registry) fill(ctx context.Context, f *fold, end record.Offset) error {
 					skipped = append(skipped, fmt.Errorf("at offset %d: %w", rec.Offset, err))
 				}
 				f.foreign = writeOf(rec) == ""
+				f.bytesAtMost += int64(len(rec.Value))
 			}
 			f.next = next
 			if skipped != nil {

@@ -24,7 +24,7 @@ type Client interface {
 	ProduceAt(context.Context, client.Position, ...client.Record) error
 }
 
-// Options is what a Registry needs. All but Confirm and Shared are required.
+// Options is what a Registry needs. All but Confirm, Shared and MaxBytes are required.
 type Options struct {
 	Client    Client
 	Languages map[schema.Type]schema.Language
@@ -36,6 +36,8 @@ type Options struct {
 	Shared  bool // other nodes may write too
 	Logger  *slog.Logger
 	Now     func() time.Time
+
+	MaxBytes int64 // of the versions that fit into the node's memory; 0: only schema.MaxBytes applies
 }
 
 // Registry is a node's view of the schemas. It is safe for concurrent use. Its methods block, as long as their ctx allows.
@@ -144,8 +146,10 @@ func (r *Registry) write(ctx context.Context, adopt bool, decide func(*schema.Re
 			var at position
 			err := r.Read(ctx, func(s *schema.Registry) (err error) {
 				at = r.shown.position
-				rows, err = decide(s)
-				return err
+				if rows, err = decide(s); err != nil {
+					return err
+				}
+				return r.shown.checkRoom(rows, r.o.MaxBytes)
 			})
 			switch {
 			case err != nil || len(rows) == 0:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/pgcatalog"
@@ -33,6 +34,8 @@ type binder struct {
 	properties map[string]string
 	dialect    syntax.Dialect  // of the query that is being bound
 	refused    map[string]bool // folded names whose CREATE was rejected
+
+	graphs map[*query]*plan.Graph // see graphOf
 
 	step  *step // of the current statement
 	cause error // the first error with a fault code
@@ -78,6 +81,7 @@ func (e *Engine) binder(a requester, s *sampler, draft *catalog, r Request) *bin
 	b := &binder{
 		requester: a, engine: e, config: &e.config, formats: e.formats, sampler: s, draft: draft, request: r,
 		topics: map[string]int{}, properties: map[string]string{}, refused: map[string]bool{}, step: &step{},
+		graphs: map[*query]*plan.Graph{},
 	}
 	maps.Copy(b.properties, r.Properties)
 	return b

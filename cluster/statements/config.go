@@ -14,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/crashloop"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
+	"github.com/millstream-io/millstream/cluster/internal/taskroom"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
 	"github.com/millstream-io/millstream/proto/access"
@@ -118,7 +119,8 @@ type Ports struct {
 	// AppsWithRows lists the applications that have state on this node's disk.
 	AppsWithRows func() ([]string, error)
 
-	Memory *budget.Pool // the share of clients' queries
+	Memory   *budget.Pool // the share of clients' queries
+	TaskRoom taskroom.Room
 
 	DefaultPartitions int
 	OnlyKnownTopics   bool // dead-letter topics are not created by their first record

@@ -287,5 +287,5 @@ func (b *binder) withinLimits(n *candidate, g *plan.Graph) error {
 		return fault.New(fault.PolicyViolation, "the query would have %d tasks, and sql-query-tasks is %d", tasks, limits.Tasks).
 			WithHint("read topics with fewer partitions, split the query, or raise sql-query-tasks")
 	}
-	return nil
+	return b.roomForTasks(n, g)
 }

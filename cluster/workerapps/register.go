@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/internal/taskroom"
 	"github.com/millstream-io/millstream/cluster/workerapps/dispatch"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
@@ -136,7 +137,17 @@ func (s *Service) define(ctx context.Context, who caller.Who, request *apiv1.Wor
 		return next, err
 	}
 	if next != current {
-		if err := cmp.Or(s.checkName(all, p), s.checkTopics(p, types)); err != nil {
+		select {
+		case s.defining <- struct{}{}:
+			defer func() { <-s.defining }()
+		case <-ctx.Done():
+			return nil, fault.New(fault.RequestTimedOut, "other applications are being defined: %v", ctx.Err()).WithHint("try again")
+		}
+		if r := s.revision(d.Name); r != nil && r.stored.Version != d.Version { // spares each worker of a fleet a proposal in turn
+			return nil, fault.New(fault.ConditionFailed, "another worker has defined application %q", d.Name)
+		}
+		full := s.ports.TaskRoom.Check(taskroom.Request{Graph: p.topology.Graph()})
+		if err := cmp.Or(s.checkName(all, p), s.checkTopics(p, types), full); err != nil {
 			return nil, err
 		}
 	}

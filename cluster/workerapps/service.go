@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/internal/reconcile"
+	"github.com/millstream-io/millstream/cluster/internal/taskroom"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/cluster/workerapps/dispatch"
@@ -21,6 +22,7 @@ import (
 	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/plan"
 )
 
 // requestTime bounds a registration, a reset and a removal.
@@ -38,6 +40,8 @@ type Ports struct {
 	Fanout  *fanout.Registry
 	Memory  *budget.Pool // for the batches that workers have
 	Run     func(context.Context, *topology.Topology) error
+
+	TaskRoom taskroom.Room
 
 	NextTable func() <-chan struct{} // closed at the next change of the metadata
 	CatchUp   func(context.Context) error
@@ -58,6 +62,7 @@ type Service struct {
 	ports      Ports
 	dispatcher *dispatch.Dispatcher
 	reconciler *reconcile.Reconciler
+	defining   chan struct{} // held from the check for room until the definition is stored
 
 	refreshing sync.Mutex
 	revisions  atomic.Pointer[map[string]*revision] // by application
@@ -65,7 +70,7 @@ type Service struct {
 
 // New returns a service that runs nothing until Start. The caller must call Stop.
 func New(p Ports) (_ *Service, err error) {
-	s := &Service{ports: p}
+	s := &Service{ports: p, defining: make(chan struct{}, 1)}
 	s.revisions.Store(&map[string]*revision{})
 	s.dispatcher, err = dispatch.New(dispatch.Options{
 		Self: p.Self, System: p.System, Peers: s.peers, Logger: p.Logger, Now: p.Now, Memory: p.Memory,
@@ -106,6 +111,16 @@ func (s *Service) WaitsForWorker(name string) bool {
 func (s *Service) Paused(name string) bool {
 	r := s.revision(name)
 	return r != nil && r.Paused
+}
+
+// Graphs lists the topologies of the stored applications.
+func (s *Service) Graphs() (all []*plan.Graph) {
+	for _, r := range *s.revisions.Load() {
+		if r.program != nil {
+			all = append(all, r.program.topology.Graph())
+		}
+	}
+	return all
 }
 
 // announceDelay is how long a node may know a version, but not its first worker.

@@ -199,6 +199,14 @@ func (h *Host) all() []*view {
 	return views
 }
 
+// Graphs lists the topologies of the applications that run here. It does not block.
+func (h *Host) Graphs() (all []*plan.Graph) {
+	for _, v := range h.appSet.Load().running {
+		all = append(all, v.graph)
+	}
+	return all
+}
+
 // tell sends an input to an application's core.
 func (h *Host) tell(v *view, in any) { h.ref.Tell(toApp{v, in}) }
 

@@ -36,3 +36,13 @@ func (p Plan) CompactionKeys(most int64) int64 { return min(p.Limit/16, most) }
 
 // Traces bounds the record traces of all applications, in bytes: at most most.
 func (p Plan) Traces(most int) int { return int(min(p.Limit/24, int64(most))) }
+
+// TaskRoom bounds the estimated memory of the tasks that clients define, in bytes. Of a limit of 384 MiB it leaves 150 MiB for other
+// uses, and 42 MiB for garbage.
+func (p Plan) TaskRoom() int64 { return int64(p.count(mib)) * mib * 3 / 5 }
+
+// Schemas bounds the texts in the schema registry, in bytes.
+func (p Plan) Schemas() int64 { return p.Limit / 6 }
+
+// TransactionalIDs is how many transactional ids there may be. At about 400 bytes each, they take less than a sixth of the limit.
+func (p Plan) TransactionalIDs() int { return p.count(2560) }
