@@ -91,7 +91,8 @@ func (h *transactionHost) load(p *placed, id string, deadline time.Time, done fu
 			fit := h.m.memory.Plan.TransactionalIDs() / config.TransactionsPartitions / (1 + len(id)/256) // an id may have 32 KiB
 			if n >= cmp.Or(h.m.config.maxStoredIDs, min(fit, maxStoredIDs)) {
 				s.Full = fault.New(fault.PolicyViolation, "transactional id %q is new, and %s keeps %d already", id, p.name(), n).
-					WithHint("use the same ids again, keep them short, give a small node more memory, or let unused ones go sooner: transactions.id_expiration")
+					WithHint("use the same ids again, keep them short, give a small node more memory, " +
+						"or let unused ones go sooner: transactions.id_expiration")
 			}
 			done(s, err)
 		})
