@@ -161,6 +161,7 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 	m.traffic = traffic.New()
 	m.metrics = observe.New(observe.Options{Snapshot: m.snapshot, Tiering: m.tieringMetrics, Memory: memoryReport(m), Logger: m.config.Logger})
 	m.protection = protection{config: &m.config, meter: m.metrics.Security(), table: m.table.Load, caughtUp: &m.caughtUp}
+	m.protection.room = m.memory.Connections
 	m.disk = newDiskWatch(m.metrics, m.config.Logger, m.config.Now)
 	m.damage = newDamageLog(m.config.Logger, m.replicaName)
 	m.damage.tell = m.tellReplica

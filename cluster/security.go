@@ -8,6 +8,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
+	"github.com/millstream-io/millstream/cluster/internal/memory"
 	"github.com/millstream-io/millstream/cluster/observe"
 	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
 	"github.com/millstream-io/millstream/cluster/security"
@@ -25,6 +26,7 @@ type protection struct {
 	meter    *observe.Security
 	table    func() *placement.Table
 	caughtUp *atomic.Bool // table is current, not an old one from the disk
+	room     *listener.Room
 
 	certificates  map[certs.Files]*certs.Source
 	authenticator *login.Service // nil without authentication
@@ -90,6 +92,7 @@ func (p *protection) forListener(door string) listener.Security {
 		p.meter.Rejected(door, string(why))
 		tell(remote, why, err)
 	}}
+	e.Room, e.ConnBytes = p.room, memory.ConnectionBytes(door)
 	shares := len(p.config.listeners())
 	if !p.config.listenerNamed("postgres").opens() { // it is closed by default, and must not cost the others their share
 		shares--

@@ -10,14 +10,22 @@ import "container/list"
 // userPrefix keeps a user's name apart from an address.
 const userPrefix = "User:"
 
-// occupy gives c a slot, and reports whether there was one. If another connection has lost its slot for that, the caller must
-// displace it after unlocking. The caller holds the lock.
-func (l *limiter) occupy(c *conn, client string) (displaced *conn, ok bool) {
-	if l.admitted >= l.Connections {
-		if displaced = l.pickDisplaced(client); displaced == nil {
-			return nil, false
-		}
-		l.release(displaced)
+// occupy gives c a slot, and reports whether there was one. If other connections have lost theirs for that, the caller must
+// displace them after unlocking. The caller holds the lock.
+func (l *limiter) occupy(c *conn, client string) (displaced []*conn, ok bool) {
+	switch {
+	case l.admitted >= l.Connections:
+		displaced = l.pickDisplaced(client)
+	case l.room.lacks(l) > 0:
+		displaced = l.room.pickDisplaced(l, client)
+	default:
+		ok = true
+	}
+	if !ok && len(displaced) == 0 {
+		return nil, false
+	}
+	for _, loser := range displaced {
+		loser.limiter.release(loser)
 	}
 	if c.state == pending {
 		l.addresses[c.address].recordSuccess(c)
@@ -32,17 +40,16 @@ func (l *limiter) occupy(c *conn, client string) (displaced *conn, ok bool) {
 	return displaced, true
 }
 
-// pickDisplaced returns the connection that gives way to one of client, or nil. The loser keeps at least as many as the winner has, so
+// pickDisplaced returns the connection that gives way to one of client, or none. The loser keeps at least as many as the winner has, so
 // two clients never take a slot from each other in turn.
-func (l *limiter) pickDisplaced(client string) *conn {
+func (l *limiter) pickDisplaced(client string) (newest []*conn) {
 	least := 2
 	if own := l.clients[client]; own != nil {
 		least += own.Len()
 	}
-	var newest *conn
 	for _, conns := range l.clients {
 		if conns.Len() >= least {
-			least, newest = conns.Len()+1, conns.Back().Value.(*conn)
+			least, newest = conns.Len()+1, append(newest[:0], conns.Back().Value.(*conn))
 		}
 	}
 	return newest
@@ -57,9 +64,9 @@ func (l *limiter) vacate(c *conn) {
 	l.admitted--
 }
 
-// displace closes a connection that has lost its slot. It does nothing for nil.
-func (c *conn) displace() {
-	if c != nil {
+// displace closes connections that have lost their slots.
+func displace(conns []*conn) {
+	for _, c := range conns {
 		c.reject(Displaced)
 	}
 }

@@ -76,3 +76,29 @@ func TestSlotsAreShared(t *testing.T) {
 		}
 	}
 }
+
+// Goal: the connections of all listeners together fit into their room, and a flood at one leaves half of it to another. Method: one
+// address floods two listeners in turn, whose connections cost 1 and 3.
+func TestListenersShareTheirRoom(t *testing.T) {
+	room, cheap, costly := &Room{Bytes: 12}, &dialer{}, &dialer{}
+	listeners := map[*dialer]net.Listener{}
+	for d, bytes := range map[*dialer]int64{cheap: 1, costly: 3} {
+		listeners[d] = Limit(d, Limits{Security: Security{Room: room, ConnBytes: bytes}, Connections: 100, Overflow: 100})
+	}
+	var admitted [3]int
+	for i, d := range []*dialer{cheap, costly, cheap} {
+		for range 20 {
+			c, err := listeners[d].Accept()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if Admit(c) == nil {
+				admitted[i]++
+			}
+		}
+	}
+	closed := len(slices.DeleteFunc(cheap.made, func(c *fromAddress) bool { return !c.closed }))
+	if o := listeners[costly].(*limiter).occupancy(); admitted != [3]int{12, 2, 0} || closed != 6 || o.Used != o.Limit {
+		t.Errorf("admitted %v, closed %d, %+v", admitted, closed, o)
+	}
+}

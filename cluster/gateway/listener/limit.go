@@ -1,6 +1,7 @@
 package listener
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"crypto/tls"
@@ -38,6 +39,11 @@ type Limits struct {
 // returns it closed.
 func Limit(l net.Listener, limits Limits) net.Listener {
 	limited := &limiter{Listener: l, Limits: limits, addresses: map[string]*addressConns{}, clients: map[string]*list.List{}}
+	room := cmp.Or(limits.Security.Room, &Room{})
+	limited.room, limited.mu = room, &room.mu
+	room.mu.Lock()
+	room.limiters = append(room.limiters, limited)
+	room.mu.Unlock()
 	if report := limits.Security.Limited; report != nil {
 		report(limited.occupancy)
 	}
@@ -48,7 +54,9 @@ type limiter struct {
 	net.Listener
 	Limits
 
-	mu                          sync.Mutex
+	room *Room
+
+	mu                          sync.Locker              // that of the room
 	admitted, pending, overflow int                      // connections in each state
 	addresses                   map[string]*addressConns // the pending connections, by Origin.Network
 	clients                     map[string]*list.List    // the admitted ones, by user or address, the oldest first
@@ -119,7 +127,7 @@ func (l *limiter) takeSlot(c *conn) bool {
 		l.overflow++
 	}
 	l.mu.Unlock()
-	displaced.displace()
+	displace(displaced)
 	return ok
 }
 
@@ -154,14 +162,14 @@ func AdmitAs(nc net.Conn, p *caller.Principal) error {
 		client = userPrefix + p.Name
 	}
 	displaced, err := c.limiter.admit(c, client)
-	displaced.displace()
+	displace(displaced)
 	if security := c.limiter.Security; errors.Is(err, ErrFull) && security.Enabled() {
 		security.Reject(c.RemoteAddr().String(), Full, nil)
 	}
 	return err
 }
 
-func (l *limiter) admit(c *conn, client string) (displaced *conn, err error) {
+func (l *limiter) admit(c *conn, client string) (displaced []*conn, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch c.state {

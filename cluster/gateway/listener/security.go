@@ -17,6 +17,10 @@ type Security struct {
 	// PendingBytes is the memory for pending (unauthenticated) connections. Zero means enough for MaxPending of them.
 	PendingBytes int64
 
+	// Room is the memory that admitted connections share with other listeners, and ConnBytes what each takes of it. Both may be zero.
+	Room      *Room
+	ConnBytes int64
+
 	// Rejected is called for each connection that is rejected before it has tried to authenticate. It must not block. May be nil.
 	Rejected func(remote string, why Reason, err error)
 

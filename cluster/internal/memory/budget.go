@@ -16,6 +16,8 @@ type Budget struct {
 	Requests, Responses, Queries, Tasks, Connectors, Workers *budget.Pool
 
 	Backups *budget.Bytes // its jobs are the node's own, and wait in order
+
+	Connections *listener.Room
 }
 
 // New makes the pools of a plan.
@@ -23,7 +25,7 @@ func New(p Plan) *Budget {
 	return &Budget{
 		Plan: p, Requests: budget.NewPool(p.Requests), Responses: budget.NewPool(p.Responses), Queries: budget.NewPool(p.Queries),
 		Tasks: budget.NewPool(p.Tasks), Connectors: budget.NewPool(p.Connectors), Workers: budget.NewPool(p.Workers),
-		Backups: budget.New(p.Backups),
+		Backups: budget.New(p.Backups), Connections: &listener.Room{Bytes: p.Limit / 4},
 	}
 }
 

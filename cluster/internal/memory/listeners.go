@@ -8,6 +8,11 @@ func (p Plan) Connections(bytesEach int64, most int) int {
 	return int(min(p.Limit/bytesEach, int64(most)))
 }
 
+// ConnectionBytes is about what a connection of a listener takes of Budget.Connections, with the stacks of its goroutines.
+func ConnectionBytes(listener string) int64 {
+	return map[string]int64{"nats": 16, "kafka": 32, "http": 48, "postgres": 64, "grpc": 96}[listener] << 10
+}
+
 // Decompressed is the most that one produced batch may decompress to, in bytes: at most most. Its buffer grows by doubling.
 func (p Plan) Decompressed(most int) int { return int(min(p.Limit/12, int64(most))) }
 
