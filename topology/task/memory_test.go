@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/task"
 )
@@ -94,4 +95,43 @@ func TestStoresUnderChangingLimits(t *testing.T) {
 			t.Fatalf("seed %d: %.300v", seed, err)
 		}
 	}
+}
+
+// Goal: a task pays for the output partitions that it writes to, and not for idle ones while memory is full. Method: 200 keys to a topic
+// of 1,000 partitions, twice; the control has memory, and keeps them.
+func TestIdleOutputPartitionsAreForgotten(t *testing.T) {
+	for _, most := range []int64{0, math.MaxInt64} {
+		memory := &allowance{most: most}
+		h := newHarness(t, build(t, copying()), func(cfg *task.Config) { *cfg = task.Common{Memory: memory}.Into(*cfg) })
+		h.begin()
+		h.acknowledge(h.open(h.fetched(0, "first"), 1000)...)
+		if memory.held > 16<<10 {
+			t.Errorf("after one record, the task holds %d bytes", memory.held)
+		}
+		for round := range record.Offset(2) {
+			sends, written := h.fetchedKeys(1+200*round, 200).Send, 0
+			for _, s := range sends {
+				written += len(values(t, s))
+			}
+			if h.acknowledge(sends...); written != 200 || (memory.held > 100<<10) != (most > 0) {
+				t.Errorf("with %d bytes allowed: %d records are written, and %d bytes held", most, written, memory.held)
+			}
+		}
+	}
+}
+
+// fetchedKeys delivers n records with distinct keys.
+func (h *harness) fetchedKeys(base record.Offset, n int) task.Effects {
+	var b record.Builder
+	for i := range n {
+		if err := b.Append(&record.Record{TimestampMs: 500, Key: fmt.Append(nil, i), Value: []byte("v")}); err != nil {
+			h.t.Fatal(err)
+		}
+	}
+	frame, err := b.Build(0, record.CodecNone)
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	record.Batch(frame).SetBaseOffset(base)
+	return h.step(task.Fetched{Batches: []record.Batch{frame}})
 }

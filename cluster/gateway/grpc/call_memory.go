@@ -2,6 +2,7 @@ package grpc
 
 import (
 	"context"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -23,6 +24,7 @@ type callMemory struct {
 	method  string
 	changed chan struct{} // holds a value after a change for which receive waits
 	aborted chan struct{} // closed when the handler must return abortErr
+	heldUp  atomic.Int64  // when a request has last waited for memory, in Unix nanoseconds; the largest value while it waits
 
 	// open sets these.
 	client    string
@@ -189,8 +191,13 @@ func (s *callMemory) takeRequest(ctx context.Context, cost int64) error {
 			return s.cause(ctx)
 		}
 	}
+	if s.requests.TakeNow(cost) {
+		return nil
+	}
 	begun := d.o.Now()
+	s.heldUp.Store(math.MaxInt64)
 	waited, ok := s.requests.Take(ctx.Done(), cost)
+	s.heldUp.Store(time.Now().UnixNano())
 	if waited {
 		d.o.Observer.Throttled(d.o.Now().Sub(begun))
 	}

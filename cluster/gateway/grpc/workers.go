@@ -79,6 +79,12 @@ func (w workStream) Keep() func() {
 	return func() { release() }
 }
 
+// HeldUp implements dispatch.Stream.
+func (w workStream) HeldUp() time.Time {
+	now := time.Now()
+	return now.Add(time.Duration(min(0, memoryOf(w.g.Context()).heldUp.Load()-now.UnixNano())))
+}
+
 // Send implements dispatch.Stream.
 func (w workStream) Send(m *apiv1.WorkResponse) error { return w.g.SendMsg(m) }
 

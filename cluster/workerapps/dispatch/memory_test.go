@@ -152,3 +152,17 @@ func TestLargeResultsStayCharged(t *testing.T) {
 		expect("after a late release", 0)
 	})
 }
+
+// Goal: the time in which a result waits for the node's memory does not count against its batch. Method: a silent worker whose stream
+// is held up for a minute, with a timeout of a second.
+func TestWaitForMemoryIsNoTimeout(t *testing.T) {
+	withNode(t, func(n node) {
+		p := newPipe(n.T)
+		p.heldUp = time.Now().Add(time.Minute)
+		n.connect(1, p)
+		r := n.d.Run(p.ctx, nil, Request{Generation: 1, Timeout: time.Second, Batch: &apiv1.WorkBatch{Counts: []uint32{1}}})
+		if late := time.Since(p.heldUp); r.Lost == "" || late.Round(time.Second) != time.Second {
+			n.Errorf("%+v, %s after the wait", r, late)
+		}
+	})
+}

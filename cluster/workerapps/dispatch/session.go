@@ -37,6 +37,8 @@ type Stream interface {
 	Recv() ([]byte, error)
 	// Keep leaves the last request charged to the node's memory beyond the next Recv, until release is first called.
 	Keep() (release func())
+	// HeldUp is the last time at which Recv was waiting for the node's memory, or a time long ago.
+	HeldUp() time.Time
 	Send(*apiv1.WorkResponse) error
 	// Spawn runs f on a goroutine that the stream's owner waits for. The channel gets its result.
 	Spawn(f func() error) <-chan error
@@ -284,6 +286,16 @@ func (s *session) drained() bool {
 	return s.credits.draining && len(s.credits.inFlight) == 0
 }
 
+// excuse starts the timeouts anew at a time until which the node has not read the worker's stream. The caller holds the lock.
+func (s *session) excuse(until time.Time) {
+	if until.After(s.heard) {
+		s.heard = until
+	}
+	if jobs := s.credits.inFlight; len(jobs) > 0 && until.After(jobs[0].started) {
+		jobs[0].started = until
+	}
+}
+
 // tick checks the timeouts, and sends heartbeats and announcements.
 func (s *session) tick(now time.Time) error {
 	s.messages, s.bytes = 0, max(0, s.bytes-bytesPerTick)
@@ -293,6 +305,7 @@ func (s *session) tick(now time.Time) error {
 	}
 	s.d.mu.Lock()
 	defer s.d.mu.Unlock()
+	s.excuse(s.stream.HeldUp())
 	if j := s.credits.overdue(now); j != nil {
 		return fault.New(fault.RequestTimedOut, "a batch of actor type %s has had no result for %s", j.Batch.Type, j.Timeout).
 			WithHint("look for a handler that hangs, or raise the timeout of the type")

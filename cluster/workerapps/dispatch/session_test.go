@@ -24,6 +24,7 @@ type pipe struct {
 	batches  chan *apiv1.WorkBatch
 	meter    func(Use) time.Duration // nil: no quota
 	kept     *atomic.Int64
+	heldUp   time.Time
 }
 
 func (p pipe) Recv() ([]byte, error) {
@@ -39,6 +40,8 @@ func (p pipe) Keep() func() {
 	p.kept.Add(1)
 	return func() { p.kept.Add(-1) }
 }
+
+func (p pipe) HeldUp() time.Time { return p.heldUp }
 
 func (p pipe) Send(m *apiv1.WorkResponse) error {
 	if b := m.GetBatch(); b != nil {

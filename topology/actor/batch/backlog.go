@@ -153,7 +153,7 @@ func (b *backlog) Running() int { return len(b.running) }
 // earlier version has left.
 func (b *backlog) Full() bool {
 	c, n := &b.o.Config, b.order.Len()
-	return n > 0 && (c.Inline != nil || n >= c.Backlog || b.bytes >= min(maxBacklogBytes, b.memory.limit) ||
+	return n > 0 && (c.Inline != nil || n >= c.Backlog || b.bytes >= b.messageLimit() ||
 		b.weight >= (2*c.InFlight-len(b.running))*c.BatchMessages)
 }
 

@@ -55,6 +55,15 @@ func (b *backlog) Flushed() {
 	b.memory.releases = b.memory.releases[:0]
 }
 
+// messageLimit is the bytes of messages at which the task stops reading. Those of an actor that waits for a retry do not drain, and
+// stop all other actors at the limit. So they may take all that the node allows the task, which is four times the usual.
+func (b *backlog) messageLimit() int {
+	if len(b.backingOff) > 0 {
+		return min(4*b.memory.limit, maxBacklogBytes)
+	}
+	return min(b.memory.limit, maxBacklogBytes)
+}
+
 func (b *backlog) hasRoomForBatch() bool {
 	m, running := &b.memory, len(b.running)
 	idle := running == 0 && len(b.done) == 0

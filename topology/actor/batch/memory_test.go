@@ -95,4 +95,8 @@ func TestMessagesFollowTheTask(t *testing.T) {
 			t.Errorf("with %d bytes allowed and %d held, Full is %v", allowed, b.Held(), !full)
 		}
 	}
+	b.Fit(2 << 20)
+	if b.backOff(pop(&b.ready), b.Now().Add(time.Hour)); b.Full() {
+		t.Error("an actor that waits for a retry stops the others at the usual limit")
+	}
 }
