@@ -3,6 +3,7 @@ package grpc
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -21,29 +22,40 @@ var leaderBackoff = backoff.Policy{Min: 5 * time.Millisecond, Max: 200 * time.Mi
 
 // fetchFromLeaders is fetchOnce that outlasts a change of leader. The port waits for a leader only if it has no records at all.
 func (s *records) fetchFromLeaders(ctx context.Context, reader *reader, f broker.Fetch) (broker.Fetched, error) {
-	var giveUp time.Time
+	var waited time.Duration
+	defer func() { reader.paid = false }()
 	for attempt := 0; ; attempt++ {
 		got, err := s.fetchOnce(ctx, reader, f)
-		if err != nil || skips(&got) || !slices.ContainsFunc(got.Partitions, lacksLeader) {
+		if err != nil || skips(&got) || !slices.ContainsFunc(got.Partitions, lacksLeader) || s.d.outage.lasts() {
 			return got, err
 		}
-		now, delay := time.Now(), leaderBackoff.Delay(attempt)
-		if attempt == 0 {
-			giveUp = now.Add(leaderWait)
-		}
-		if now.After(giveUp) {
-			s.d.outageUntil.Store(now.Add(outagePause).UnixNano())
-		}
-		deadline, hasDeadline := ctx.Deadline()
-		if now.UnixNano() < s.d.outageUntil.Load() || hasDeadline && deadline.Sub(now) < 4*delay {
+		delay := leaderBackoff.Delay(attempt)
+		if deadline, has := ctx.Deadline(); waited >= leaderWait || has && time.Until(deadline) < 4*delay {
+			s.d.outage.waitedInVain(waited)
 			return got, nil
 		}
 		got.Release()
-		waited := waits(ctx)
+		reader.paid, waited = true, waited+delay
+		over := waits(ctx)
 		err = backoff.Sleep(ctx, delay)
-		if waited(); err != nil {
+		if over(); err != nil {
 			return broker.Fetched{}, err
 		}
+	}
+}
+
+// outage tells a partition without a leader from one whose leader moves. It is safe for concurrent use.
+type outage struct {
+	inVain atomic.Int64 // nanoseconds; Reads with short deadlines add up
+	until  atomic.Int64 // in Unix nanoseconds
+}
+
+func (o *outage) lasts() bool { return time.Now().UnixNano() < o.until.Load() }
+
+func (o *outage) waitedInVain(d time.Duration) {
+	if o.inVain.Add(int64(d)) >= int64(leaderWait) {
+		o.inVain.Store(0)
+		o.until.Store(time.Now().Add(outagePause).UnixNano())
 	}
 }
 

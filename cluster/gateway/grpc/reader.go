@@ -13,6 +13,7 @@ import (
 type reader struct {
 	d       *door
 	charged *unsent.Reader
+	paid    bool // the next fetch replaces one that the quota has counted
 }
 
 func (d *door) newReader(ctx context.Context) *reader {
@@ -21,14 +22,16 @@ func (d *door) newReader(ctx context.Context) *reader {
 
 // Fetch is broker.Port.Fetch within the budget and the quotas: the answer may be smaller than what was asked for, and later.
 func (r *reader) Fetch(f broker.Fetch, done func(broker.Fetched)) (cancel func()) {
-	d := r.d
+	d, paid := r.d, r.paid
 	answer := func(a broker.Fetched) {
-		d.used(f.Who, listener.Use{Fetched: int(unsent.Bytes(a))})
+		if !paid {
+			d.used(f.Who, listener.Use{Fetched: int(unsent.Bytes(a))})
+		}
 		a.Partitions = d.stillAllowed(f, a.Partitions)
 		done(a)
 	}
 	owed := d.owed(f.Who, aRead)
-	if owed <= 0 {
+	if owed <= 0 || paid {
 		return r.charged.Fetch(f, answer)
 	}
 	// The stream goes on with all else meanwhile. A fetch that is given up before has found nothing: else giving up would be a way

@@ -50,7 +50,7 @@ type door struct {
 	published atomic.Uint32   // spreads records without a key
 	wg        sync.WaitGroup  // of goroutines beside the handlers'
 
-	outageUntil atomic.Int64 // in Unix nanoseconds: see outagePause
+	outage outage
 }
 
 // Serve takes connections from l and answers their calls from p. It blocks until ctx ends or l fails; then it takes
