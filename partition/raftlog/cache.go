@@ -30,7 +30,11 @@ func (l *Log) DropCache() {
 	if len(l.entries) == 0 || l.entries[0].Index > l.applied {
 		return
 	}
-	l.release(min(int(l.applied-l.entries[0].Index), len(l.entries)-1)) // a replay may not have reached the applied entry
+	first := min(int(l.applied-l.entries[0].Index), len(l.entries)-1) // a replay may not have reached the applied entry
+	for first > 0 && Follows(l.entries[first]) {                      // a log cannot be cut at such an entry
+		first--
+	}
+	l.release(first)
 	l.entries, l.raftEnt, l.dead = slices.Clone(l.entries), slices.Clone(l.raftEnt), 0
 	if e := &l.entries[0]; e.Type == state.EntryRecords && len(e.Frame) > len(droppedFrame) {
 		l.bytes -= len(e.Frame) - len(droppedFrame)
