@@ -133,5 +133,5 @@ func (h *harness) fetchedKeys(base record.Offset, n int) task.Effects {
 		h.t.Fatal(err)
 	}
 	record.Batch(frame).SetBaseOffset(base)
-	return h.step(task.Fetched{Batches: []record.Batch{frame}})
+	return h.step(task.Fetched{Topic: "in", Batches: [][]byte{frame}})
 }
