@@ -185,6 +185,10 @@ type Config struct {
 	// that limit: a program in a container should, with GOMEMLIMIT.
 	MemoryBytes int64
 
+	// OwnsHeap says that the process's whole heap counts against the node's memory, as in the binary. While the heap is nearly full,
+	// the node then refuses new topics, groups and other lasting objects, and starts garbage collections.
+	OwnsHeap bool
+
 	// StateBytes is the memory for the stores of all stream tasks together, in bytes: what was written last, and
 	// caches of what is read. What tasks have changed and not committed yet comes on top of it.
 	StateBytes int64

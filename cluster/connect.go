@@ -26,7 +26,7 @@ func (m *Member) openConnect() (err error) {
 	hosting := &hostlocal.Port{Broker: m.broker, Cluster: m.cluster, Shared: m.config.linked()}
 	m.connect, err = worker.Start(*m.config.Connect, worker.Ports{
 		Self: m.id.member, Shared: hosting.Shared, DataDir: m.dir, System: m.system, Port: m.cluster, Guarded: m.protection.guard(m.port()),
-		Registry: m.registryOf, Offer: hosting.Offer, NextTable: m.news.next, Define: m.define,
+		Registry: m.registryOf, Offer: hosting.Offer, NextTable: m.news.next, Define: m.define, Shortage: m.memory.Shortage,
 		CatchUp: func(ctx context.Context) error { return m.patiently(ctx, func() error { return m.awaitTable(ctx) }) },
 		OwnerOf: definitionOwner, Allows: m.protection.allows, LetIn: m.protection.checkPrincipal, Note: m.protection.note,
 		Logger: m.config.Logger, Now: m.config.Now, CrashLoop: m.crashLoop, Result: m.sqlResult, Memory: m.memory.Connectors,

@@ -89,6 +89,7 @@ func (h *groupHost) ports(id actors.Identity) groupactor.Ports {
 		Table:    h.m.table.Load,
 		Submit:   h.m.matchers.Submit,
 		NewID:    rand.Text,
+		Shortage: h.m.memory.Shortage,
 		Noted: func(e group.Entry) {
 			h.m.config.Logger.Info("group membership", "group", id.Name, "generation", e.Generation, "member", e.Member, "reason", e.What)
 		},

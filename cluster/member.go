@@ -171,6 +171,9 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 	offerNodeReport(m.fanout, m.config, memoryReport(m))
 	m.sampler = sampler.New()
 	m.probes = newProber(m.config.Logger, m.memory)
+	if c.OwnsHeap {
+		m.memory.Watch(memory.ProcessHeap{}, m.config.Logger)
+	}
 	starting, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	m.stopStart = stop
@@ -392,6 +395,7 @@ const closeTimeout = 10 * time.Second
 
 func (m *Member) shutdown() error {
 	m.probes.Close()
+	m.memory.Close()
 	m.backups.Close()
 	m.handOverAll()
 	m.relay.Drain()

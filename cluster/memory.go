@@ -56,7 +56,7 @@ func replicaLimits(p memory.Plan) replica.Limits {
 
 func taskRoom(m *Member) taskroom.Room {
 	return taskroom.Room{
-		Bytes: m.memory.Plan.TaskRoom(), DefaultPartitions: m.config.DefaultPartitions, Table: m.table.Load,
+		Bytes: m.memory.Plan.TaskRoom(), DefaultPartitions: m.config.DefaultPartitions, Table: m.table.Load, Shortage: m.memory.Shortage,
 		Apps: func() []*plan.Graph {
 			var queries []*plan.Graph
 			if m.ready.Load() { // workers can connect before m.sql is set

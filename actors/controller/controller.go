@@ -38,6 +38,8 @@ type Ports struct {
 	Policy meta.Policy
 	// MaxReplicas is how many replicas fit into this node's memory. The other nodes are taken to have as much. 0: any number.
 	MaxReplicas int
+	// Shortage returns an error while the node has no memory for new partitions. It may be nil.
+	Shortage func() error
 
 	// ChangeReplicas asks the leader of a partition, or, for the zero TopicPartition, of the metadata log, to make voters
 	// the replicas that decide about it, and learners those that only get the log; see partition.ChangeMembers. done runs

@@ -28,6 +28,7 @@ const limit = time.Minute
 type fakeLog struct {
 	table       atomic.Pointer[placement.Table]
 	maxReplicas int
+	shortage    func() error
 
 	mu      sync.Mutex
 	machine *meta.Machine
@@ -113,7 +114,7 @@ func (l *fakeLog) await(t *testing.T, n int) {
 
 func (l *fakeLog) ports(actors.Identity) Ports {
 	return Ports{
-		Table: l.table.Load, Propose: l.propose, MaxReplicas: l.maxReplicas,
+		Table: l.table.Load, Propose: l.propose, MaxReplicas: l.maxReplicas, Shortage: l.shortage,
 		Policy: meta.Policy{Defaults: placement.Defaults{Partitions: 2, Replicas: 1}},
 	}
 }

@@ -15,9 +15,16 @@ type replicaRoom struct {
 	most    int
 	held    map[record.MemberID]int // in the table, and from earlier topics of the request
 	pending map[record.MemberID]int // from other requests, which may yet fail
+
+	shortage error // see Ports.Shortage
 }
 
 func (s *shell) replicaRoom(t *placement.Table) replicaRoom {
+	if s.p.Shortage != nil {
+		if err := s.p.Shortage(); err != nil {
+			return replicaRoom{shortage: err}
+		}
+	}
 	if s.p.MaxReplicas == 0 {
 		return replicaRoom{}
 	}
@@ -34,8 +41,8 @@ func (s *shell) replicaRoom(t *placement.Table) replicaRoom {
 
 // take counts the new replicas of a topic, if they fit. Errors: fault.PolicyViolation, fault.ThrottlingQuotaExceeded.
 func (r replicaRoom) take(topic string, added map[record.MemberID]int) error {
-	if r.most == 0 {
-		return nil
+	if r.shortage != nil || r.most == 0 {
+		return r.shortage
 	}
 	for _, node := range slices.Sorted(maps.Keys(added)) {
 		switch n := r.held[node] + added[node]; {

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"errors"
+	"sync/atomic"
 	"testing"
 
 	"github.com/millstream-io/millstream/partition/config"
@@ -19,6 +20,13 @@ func TestReplicasFitIntoMemory(t *testing.T) {
 	}
 	l := newLog()
 	l.maxReplicas = 5
+	var short atomic.Bool
+	l.shortage = func() error {
+		if short.Load() {
+			return fault.New(fault.ThrottlingQuotaExceeded, "no memory")
+		}
+		return nil
+	}
 	_, ref := start(t, l)
 	l.set(true, nil)
 	first := ask(ref, CreateTopics{Topics: topics("a", "b", "c")})
@@ -30,9 +38,14 @@ func TestReplicasFitIntoMemory(t *testing.T) {
 	want("growing to the limit", grownTo(t, ref, false, meta.MorePartitions{Topic: "a", Count: 3})[0], nil)
 	want("an existing topic", created(t, ref, topics("a"))[0].Err, fault.TopicAlreadyExists)
 
+	short.Store(true)
 	deleted(t, ref, meta.TopicRef{Name: "b"})
+	want("in a shortage", created(t, ref, topics("c"))[0].Err, fault.ThrottlingQuotaExceeded)
+	want("growing in a shortage", grownTo(t, ref, false, meta.MorePartitions{Topic: "a", Count: 4})[0], fault.ThrottlingQuotaExceeded)
+	short.Store(false)
 	want("after a deletion", created(t, ref, topics("c"))[0].Err, nil)
 	internal := topics(config.OffsetsTopic)
 	internal[0].Internal = true
+	short.Store(true)
 	want("an internal topic", created(t, ref, internal)[0].Err, nil)
 }

@@ -67,6 +67,8 @@ type Ports struct {
 	Noted func(group.Entry)
 	// Changed is told what the group is now.
 	Changed func(group.Summary)
+	// Shortage returns an error while the node has no memory for new groups. It may be nil.
+	Shortage func() error
 }
 
 // Kind makes the kind; ports is asked once a life for what the named group works with. Zero Ports say that
@@ -184,11 +186,31 @@ func (s *shell) request(c actors.Context, r request) {
 		c.ReplyTo(r.asker, s.busy(c, s.underWay(m), "commits are under way"))
 		return
 	}
+	if err := s.roomFor(r.m); err != nil {
+		c.ReplyTo(r.asker, err)
+		return
+	}
 	s.lastReq++
 	if !r.asker.IsZero() {
 		s.askers[s.lastReq] = r.asker
 	}
 	s.step(c, r.m.Numbered(s.lastReq))
+}
+
+// roomFor refuses a request that would create the group while memory is short.
+func (s *shell) roomFor(m group.Request) error {
+	if s.summary.State != group.Dead || s.p.Shortage == nil {
+		return nil
+	}
+	switch m := m.(type) {
+	case group.Join, group.CommitOffsets, group.AddShareTopics:
+		return s.p.Shortage()
+	case group.MemberHeartbeat:
+		if m.Epoch == group.EpochJoin {
+			return s.p.Shortage()
+		}
+	}
+	return nil
 }
 
 // underWay is how many appends of a commit's kind have not ended.

@@ -139,6 +139,9 @@ func (w *Worker) store(ctx context.Context, decide func(*catalog) (*defined, err
 			return err
 		}
 		change, err := d.change()
+		if err == nil && d.version == 0 && w.ports.Shortage != nil {
+			err = w.ports.Shortage()
+		}
 		if err != nil {
 			return err
 		}

@@ -62,6 +62,8 @@ type Ports struct {
 	NextTable func() <-chan struct{}
 	// Define makes all changes or none. Error for a wrong Expect: fault.ConditionFailed.
 	Define func(context.Context, []definition.Change) error
+	// Shortage returns an error while the node has no memory for new connectors. It may be nil.
+	Shortage func() error
 	// CatchUp waits until the table has all changes that were committed before the call.
 	CatchUp func(context.Context) error
 	OwnerOf func(caller.Who) definition.Owner

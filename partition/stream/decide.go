@@ -69,6 +69,9 @@ func (c *Core) decide(d *draft, p *publishing) bool {
 	if receipt.Verdict == Stored && r.LastID != "" && r.LastID != c.lastID(d) {
 		receipt = Receipt{Verdict: WrongLastID, LastID: c.lastID(d)}
 	}
+	if s := &c.settings; s.Shortage != nil && receipt.Verdict == Stored && len(r.id) > 0 && c.index.IDs() >= s.ShortageIDs {
+		receipt = Receipt{Verdict: Failed, Err: s.Shortage}
+	}
 	if receipt.Verdict == Stored && c.discardsNew() {
 		receipt.Verdict = c.checkLimits(d, &r)
 		if receipt.Verdict != Stored && d.records > 0 {

@@ -18,6 +18,11 @@ type Settings struct {
 	Limits        index.Limits   // what the stream keeps
 	MaxBatchBytes int            // max.message.bytes
 	MaxSubjects   int            // that fit into the node's memory; 0: any number
+
+	// Shortage is set while the node is nearly out of memory. It is the error for a new queue, and for a new message id once the
+	// stream remembers ShortageIDs of them.
+	Shortage    error
+	ShortageIDs int
 }
 
 // How many subjects the index counts, at about 200 bytes each. A topic without bound subjects gets fewer: its keys may all

@@ -39,6 +39,8 @@ func (c *Core) putQueue(req ReqID, p PutQueue) error {
 	switch {
 	case s == nil && p.Mode == Update:
 		return unknown
+	case s == nil && !p.Spread && c.settings.Shortage != nil:
+		return c.settings.Shortage
 	case s != nil && (p.Mode == Ensure || s.q.Config().Equal(p.Config)):
 		c.replyOf(s, req, Put{Queue: c.describeQueue(s, 0)})
 		return nil

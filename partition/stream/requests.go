@@ -131,7 +131,7 @@ type PutQueue struct {
 	Name   string
 	Config queue.Config // a change leaves PausedUntil as it is
 	Mode   PutMode
-	Spread bool // other partitions have the queue already, so a missing dead-letter topic is not an error
+	Spread bool // it continues a queue of another partition or term, despite a missing dead-letter topic or Settings.Shortage
 }
 
 // PutMode says whether the queue of a PutQueue may exist.

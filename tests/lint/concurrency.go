@@ -16,7 +16,7 @@ var goroutineFolders = []string{
 	"cluster/backup/...", "cluster/jobs", "cluster/internal/reconcile", "cluster/workerapps",
 	"cluster/calls",
 	"cluster/remotelog",
-	"cluster/internal/probe",
+	"cluster/internal/probe", "cluster/internal/memory",
 }
 
 // coreFolders hold the pure state machines.

@@ -17,6 +17,8 @@ type Budget struct {
 
 	Backups *budget.Bytes // its jobs are the node's own, and wait in order
 
+	gauge gauge
+
 	Connections *listener.Room
 }
 

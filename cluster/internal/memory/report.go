@@ -18,6 +18,7 @@ type Report struct {
 	Limit         int64   `json:"limit_bytes"`
 	Overcommitted bool    `json:"overcommitted"` // see Plan.Overcommitted
 	Shares        []Share `json:"shares"`
+	Short         bool    `json:"short,omitempty"` // see Budget.Shortage
 }
 
 // Share is the state of one share. The counts are since the node's start.
@@ -58,7 +59,7 @@ func (b *Budget) Report(m Measured) Report {
 		{Name: "read_cache", Limit: p.ReadCache, Used: Unmeasured, Holders: []Holder{}},
 	}
 	shares = slices.DeleteFunc(shares, func(s Share) bool { return s.Limit == 0 })
-	return Report{Limit: p.Limit, Overcommitted: p.Overcommitted(), Shares: shares}
+	return Report{Limit: p.Limit, Overcommitted: p.Overcommitted(), Shares: shares, Short: b.Shortage() != nil}
 }
 
 func ofPool(name string, p *budget.Pool) Share {

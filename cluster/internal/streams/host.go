@@ -52,6 +52,8 @@ type Config struct {
 	CreateTopics bool // a missing dead letter topic is created
 	MaxSubjects  int  // see stream.Settings
 
+	Shortage func() error // see stream.Settings
+
 	Count  func(stream.Counts)
 	Logger *slog.Logger
 	Now    func() time.Time

@@ -17,6 +17,9 @@ import (
 // maxLoggedOffsets bounds a log line about dropped records.
 const maxLoggedOffsets = 100
 
+// shortageIDs is stream.Settings.ShortageIDs: about 1,700 messages a second in the default duplicate window.
+const shortageIDs = 200_000
+
 // ports returns the dependencies of one incarnation of a stream.
 func (h *Host) ports(id actors.Identity) streamactor.Ports {
 	p := h.led(id)
@@ -48,6 +51,7 @@ func (h *Host) settings(p broker.LocalReplica) func() stream.Settings {
 		if t := h.c.Table().ByID[p.Partition().Topic]; t != nil && t != topic {
 			topic, settings = t, h.settingsOf(t)
 		}
+		settings.Shortage = h.c.Shortage()
 		return settings
 	}
 }
@@ -56,7 +60,7 @@ func (h *Host) settingsOf(t *placement.Topic) stream.Settings {
 	c := &t.Config
 	return stream.Settings{
 		Stream: c.Stream, Prefix: c.SubjectPrefix(t.Name), Limits: index.LimitsOf(c), MaxBatchBytes: c.MaxMessageBytes,
-		MaxSubjects: h.c.MaxSubjects,
+		MaxSubjects: h.c.MaxSubjects, ShortageIDs: shortageIDs,
 	}
 }
 

@@ -24,6 +24,8 @@ type Room struct {
 	Table             func() *placement.Table
 	// Apps lists the applications, also paused ones. Of several with one name, the last counts.
 	Apps func() []*plan.Graph
+	// Shortage returns an error while the node has no memory for new tasks.
+	Shortage func() error
 }
 
 // Request is an application that is to be defined.
@@ -36,7 +38,7 @@ type Request struct {
 	Topics map[string]int         // overrides the partition counts of the table
 }
 
-// Check accepts an application that fits, or is no larger than the one that it replaces. Error: fault.PolicyViolation.
+// Check accepts an application that fits, or is no larger than the one that it replaces. Errors: fault.PolicyViolation, that of Shortage.
 func (r Room) Check(q Request) error {
 	apps := map[string]*plan.Graph{}
 	for _, g := range r.Apps() {
@@ -56,7 +58,7 @@ func (r Room) Check(q Request) error {
 		used += bytes
 	}
 	if used+needed <= r.Bytes {
-		return nil
+		return r.Shortage()
 	}
 	return fault.New(fault.PolicyViolation, "the %d tasks of %s would need %d MiB per node; the memory limit allows %d MiB for tasks, "+
 		"and other applications have %d MiB of that", tasks, q.Graph.App, (needed+mib-1)/mib, r.Bytes/mib, used/mib).

@@ -11,6 +11,7 @@ import (
 type nodeMemory struct {
 	Limit         int64 `json:"limit_bytes"`
 	Overcommitted bool
+	Short         bool
 	Shares        []memoryShare
 }
 
@@ -36,6 +37,10 @@ func (e *examination) memory() {
 }
 
 func (e *examination) judgeMemory(m nodeMemory) {
+	if m.Short {
+		e.warn("memory", "delete unused topics, groups, consumers, connectors or views, shorten duplicate windows, or give the node more memory",
+			"the node has nearly used up its %s, and refuses new objects", volume(m.Limit))
+	}
 	if m.Overcommitted {
 		e.warn("memory", "give the node more memory, or lower tasks.state_bytes, storage.tail_cache_bytes and sql.session_bytes",
 			"when all shares are full, they exceed the node's limit of %s", volume(m.Limit))

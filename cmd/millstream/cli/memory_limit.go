@@ -31,6 +31,7 @@ func (s *shell) limitMemory(c *cluster.Config) {
 	if s.containerMemory == nil {
 		return
 	}
+	c.OwnsHeap = true
 	container, err := s.containerMemory()
 	switch explicit := s.env("GOMEMLIMIT") != ""; {
 	case err != nil && !explicit:

@@ -23,6 +23,9 @@ func (x *Index) Duplicate(now time.Time, id []byte) (record.Offset, bool) {
 	return s.offset, true
 }
 
+// IDs is how many message ids are in memory.
+func (x *Index) IDs() int { return len(x.ids.order) }
+
 // LastID is the message id of the newest record, removed or not; empty if that has none.
 func (x *Index) LastID() string { return x.lastID }
 

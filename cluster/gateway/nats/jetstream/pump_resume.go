@@ -121,7 +121,7 @@ func (p *pump) recreate() {
 	if !keepsStart {
 		config.Start, config.StartOffset, config.StartTime = queue.StartOffset, r.sent.Next, time.Time{}
 	}
-	put, epoch := stream.PutQueue{Name: c.name, Config: config, Mode: stream.Create}, p.cs.s.leaderEpoch(c.st)
+	put, epoch := stream.PutQueue{Name: c.name, Config: config, Mode: stream.Create, Spread: true}, p.cs.s.leaderEpoch(c.st)
 	p.cs.s.unguarded.PutQueue(c.st.at(p.who(), p.now.Add(leaderTimeout)), put, begin(p, func(done stream.Put, err error) {
 		r.due, p.current = false, false
 		switch {

@@ -25,7 +25,7 @@ const holdersOf = s => s.holders.map(one => `${one.name} ${bytes(one.bytes)}`).j
 
 /** @type {Page} */
 export function memoryView(signal, id) {
-  /** @type {Watched<{limit_bytes: number, overcommitted: boolean, shares: Share[]}>} */
+  /** @type {Watched<{limit_bytes: number, overcommitted: boolean, short?: boolean, shares: Share[]}>} */
   const known = watch(path`nodes/${id}/memory`, signal, 1000);
   const list = table('Shares', (/** @type {Share} */ s) => s.name, [
     ['Share', 'name', s => s.name.replace('_', ' ')], ['In use', 'used_bytes', useOf, 'number'],
@@ -33,6 +33,7 @@ export function memoryView(signal, id) {
     number('Waiting', 'waiting', count, true), number('Refused', 'refused', count, true), number('Cut off', 'cut_off', count, true),
   ]);
   return () => [
+    known.data?.short && caution('The node is nearly out of memory, and refuses new objects. Delete unused ones, or give it more memory.'),
     known.data?.overcommitted &&
       caution('When all shares are full, they exceed the limit. Give the node more memory, or lower the settings that name a share.'),
     card(known.data ? `Shares of ${bytes(known.data.limit_bytes)}` : 'Shares', null, loaded(known, ({shares}) => list(shares))),
