@@ -185,9 +185,9 @@ type Config struct {
 	// that limit: a program in a container should, with GOMEMLIMIT.
 	MemoryBytes int64
 
-	// OwnsHeap says that the process's whole heap counts against the node's memory, as in the binary. While the heap is nearly full,
-	// the node then refuses new topics, groups and other lasting objects, and starts garbage collections.
-	OwnsHeap bool
+	// HeapBytes is how far the whole process's heap may grow, such as three quarters of its container. While it is nearly full, the node
+	// refuses new topics, groups and other lasting objects, and starts garbage collections. Zero: the node does not watch the heap.
+	HeapBytes int64
 
 	// StateBytes is the memory for the stores of all stream tasks together, in bytes: what was written last, and
 	// caches of what is read. What tasks have changed and not committed yet comes on top of it.

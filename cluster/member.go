@@ -171,7 +171,7 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 	offerNodeReport(m.fanout, m.config, memoryReport(m))
 	m.sampler = sampler.New()
 	m.probes = newProber(m.config.Logger, m.memory)
-	if c.OwnsHeap {
+	if c.HeapBytes > 0 {
 		m.memory.Watch(memory.ProcessHeap{}, m.config.Logger)
 	}
 	starting, stop := context.WithCancelCause(ctx)

@@ -17,6 +17,7 @@ func (c Config) memoryPlan() memory.Plan {
 	s := memory.Settings{
 		Limit: cmp.Or(c.MemoryBytes, memory.Available()), InFlight: c.RequestBytes, State: c.StateBytes, TailCache: c.TailCacheBytes,
 		SQL: c.SQL != nil, Connectors: c.Connect != nil, Tiering: c.ObjectStore.URL != "",
+		Capacity: memory.Capacity(cmp.Or(c.HeapBytes, c.MemoryBytes)),
 	}
 	if c.SQL != nil {
 		s.Query = c.SQL.Limits.SessionBytes

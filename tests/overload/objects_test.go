@@ -16,13 +16,14 @@ import (
 // manyPartitions is a client that behaves, but asks for more replicas than fit into 512 MiB, and then leaves more than that in the
 // last batches of its partitions.
 func manyPartitions(s *scene) {
-	if s.limit <= 512*mib && s.nodes > 1 { // a single node has room for the largest topic
+	small := s.limit <= 512*mib && s.inCgroup // GOMEMLIMIT alone refuses no object
+	if small && s.nodes > 1 {                 // a single node has room for the largest topic
 		_, err := s.admin.CreateTopic(s.ctx, client.NewTopic{Name: "too-wide", Partitions: 10_000})
 		if !errors.Is(err, fault.PolicyViolation) {
 			s.Fatalf("10,000 partitions are not refused: %v", err)
 		}
 	}
-	if s.limit <= 512*mib && s.nodes == 1 {
+	if small && s.nodes == 1 {
 		widestView(s)
 	}
 	const partitions, atOnce = 600, 20

@@ -54,6 +54,7 @@ type world struct {
 	testing.TB
 	setup
 	cleanups []func()
+	inCgroup bool
 
 	servers []*harness.Server
 	target  *harness.Server // the node that the crowds use
@@ -133,7 +134,7 @@ func (w *world) command(dir string, options ...string) *exec.Cmd {
 				w.Error(err)
 			}
 		})
-		words = group.around(words...)
+		words, w.inCgroup = group.around(words...), true
 	}
 	if err != nil || *goMemLimitFlag {
 		env = append(env, fmt.Sprint("GOMEMLIMIT=", w.limit/4*3))

@@ -102,7 +102,10 @@ func TestStoresUnderChangingLimits(t *testing.T) {
 func TestIdleOutputPartitionsAreForgotten(t *testing.T) {
 	for _, most := range []int64{0, math.MaxInt64} {
 		memory := &allowance{most: most}
-		h := newHarness(t, build(t, copying()), func(cfg *task.Config) { *cfg = task.Common{Memory: memory}.Into(*cfg) })
+		h := newHarness(t, build(t, copying()), func(cfg *task.Config) {
+			cfg.MaxFetchBytes = 8 << 10
+			*cfg = task.Common{Memory: memory}.Into(*cfg)
+		})
 		h.begin()
 		h.acknowledge(h.open(h.fetched(0, "first"), 1000)...)
 		if memory.held > 16<<10 {

@@ -1,8 +1,8 @@
 package memory
 
 // The gauge is the backstop for objects that stay in memory and that no share counts. It reads the live heap, less what the pools hold.
-// A shortage begins above 80 % of the limit and ends below 70 %, in both cases once that has lasted for settleTime and two more
-// collections. With a limit of 384 MiB, it begins above 307 MiB and ends below 269 MiB.
+// A shortage begins above 80 % of the capacity and ends below 70 %, in both cases once that has lasted for settleTime and two more
+// collections. With 384 MiB, it begins above 307 MiB and ends below 269 MiB.
 //
 // Only a collection measures the live heap, and an idle process has one every two minutes. So the gauge starts one itself when the
 // heap is high and its reading is old.
@@ -74,7 +74,7 @@ func (b *Budget) Watch(heap Heap, log *slog.Logger) {
 		defer close(b.gauge.done)
 		ticker := time.NewTicker(sampleInterval)
 		defer ticker.Stop()
-		l := level{limit: max(b.Plan.Limit, MinLimit)}
+		l := level{limit: b.Plan.capacity()}
 		for {
 			select {
 			case <-ticker.C:

@@ -17,3 +17,14 @@ func TestLimitsOfObjects(t *testing.T) {
 		}
 	}
 }
+
+// Goal: a low GOMEMLIMIT refuses nothing that the container has room for. Method: the same capacity with two limits.
+func TestSoftLimitRefusesNothing(t *testing.T) {
+	limits := func(s Settings) [5]int64 {
+		p := Divide(s)
+		return [5]int64{int64(p.Replicas(true)), int64(p.Subjects()), p.TaskRoom(), p.Schemas(), p.GroupMembers(256 * mib)}
+	}
+	if soft, hard := limits(Settings{Limit: 384 * mib, Capacity: 1536 * mib}), limits(Settings{Limit: 1536 * mib}); soft != hard {
+		t.Errorf("%v, want %v", soft, hard)
+	}
+}

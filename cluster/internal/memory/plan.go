@@ -49,9 +49,16 @@ func Available() int64 {
 	return min(cmp.Or(machine, limit), limit)
 }
 
+// Capacity is how far the heap can grow before the process is killed: the given bytes, if not 0, within the machine's memory. Go's
+// limit is soft and does not count.
+func Capacity(given int64) int64 {
+	return min(cmp.Or(given, beyondAnyMachine), cmp.Or(machineMemory(), beyondAnyMachine))
+}
+
 // Settings is the input of Divide, in bytes. Only Limit is required; zero means the default.
 type Settings struct {
 	Limit     int64
+	Capacity  int64 // counts only if it is above Limit
 	InFlight  int64 // requests and responses together
 	State     int64
 	TailCache int64
@@ -74,7 +81,8 @@ func (s Settings) wholeQuery() int64 {
 
 // Plan has the size of each share, in bytes.
 type Plan struct {
-	Limit int64
+	Limit    int64
+	Capacity int64 // as in Settings
 
 	Requests   int64 // that are being read or served
 	Responses  int64 // that clients have not read yet
@@ -124,7 +132,7 @@ type claim struct {
 
 // Divide plans the shares.
 func Divide(s Settings) Plan {
-	p := Plan{Limit: s.Limit, State: s.State, TailCache: s.TailCache}
+	p := Plan{Limit: s.Limit, Capacity: s.Capacity, State: s.State, TailCache: s.TailCache}
 	inFlight := cmp.Or(s.InFlight, DefaultInFlight(s.Limit))
 	p.Requests, p.Responses = inFlight/2, inFlight-inFlight/2
 	if s.SQL && s.wholeQuery() >= DefaultQueryBytes {

@@ -31,8 +31,11 @@ func (s *shell) limitMemory(c *cluster.Config) {
 	if s.containerMemory == nil {
 		return
 	}
-	c.OwnsHeap = true
 	container, err := s.containerMemory()
+	c.HeapBytes = math.MaxInt64 // the machine's memory
+	if err == nil && container > 0 {
+		c.HeapBytes = heapWithin(container)
+	}
 	switch explicit := s.env("GOMEMLIMIT") != ""; {
 	case err != nil && !explicit:
 		c.Logger.Warn("the container's memory limit cannot be read; set GOMEMLIMIT to three quarters of it", "err", err)
