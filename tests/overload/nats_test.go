@@ -121,8 +121,9 @@ func overNATS(use func(*visitor, *nats.Conn) error) request {
 			err = use(v, conn)
 		}
 		var api *jetstream.APIError
+		connectTimedOut := err != nil && strings.Contains(err.Error(), "Authentication Timeout") // a flood has delayed its own CONNECT
 		switch {
-		case errors.Is(err, nats.ErrConnectionClosed), errors.Is(err, nats.ErrDisconnected):
+		case connectTimedOut, errors.Is(err, nats.ErrConnectionClosed), errors.Is(err, nats.ErrDisconnected):
 			return fmt.Errorf("%w: %w", errDisconnected, err)
 		case errors.Is(err, nats.ErrMaxConnectionsExceeded), errors.As(err, &api) && (api.Code == 429 || api.Code == 503):
 			return fmt.Errorf("%w: %w", errRefused, err)
