@@ -2,6 +2,11 @@ package cluster
 
 import (
 	"log/slog"
+	"maps"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
 
 	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -81,4 +86,34 @@ func backupNotes(m *Member) []string {
 		return []string{c.Name + ": " + c.Says + health.BeforeRemedy + c.Remedy}
 	}
 	return nil
+}
+
+// storeNotes tells doctor of an outage of the object store, whichever node has met it.
+func storeNotes(m *Member) []string {
+	if !m.ready.Load() {
+		return nil
+	}
+	nodes := m.tieringNodes()
+	for _, id := range slices.Sorted(maps.Keys(nodes)) {
+		n := nodes[id]
+		if id == m.id.member {
+			m.reportRemoteReads(&n.Report)
+		}
+		if c, found := health.Store(&n.Report); found && n.Silent < placement.Quiet {
+			return []string{c.Name + ": " + c.Says + health.BeforeRemedy + c.Remedy}
+		}
+	}
+	return nil
+}
+
+func backupsInStore(c Config) bool { return sameStore(c.ObjectStore.URL, c.Backup.URL) }
+
+// sameStore reports whether backups go to the bucket of tiered topics, or into their folder, so that both fail together.
+func sameStore(tieringURL, backupURL string) bool {
+	a, errA := url.Parse(tieringURL)
+	b, errB := url.Parse(backupURL)
+	if errA != nil || errB != nil || a.Host != b.Host || a.RawQuery != b.RawQuery {
+		return false
+	}
+	return a.Host != "" || strings.HasPrefix(path.Clean(b.Path)+"/", path.Clean(a.Path)+"/")
 }

@@ -47,8 +47,10 @@ func TestStoreOutageKeepsStreamLeaders(t *testing.T) {
 			w.t.Errorf("with a queue: %q", needed())
 		}
 		w.expectOneLine(2, 1, "the object store fails on nodes 1 2 3")
+		w.within(time.Minute, "the note", func() (any, bool) { notes := storeNotes(w.member(2)); return notes, len(notes) == 1 })
 		w.store.SetDown(false)
 		w.awaitHealth(2, 0, "")
+		w.within(time.Minute, "no note", func() (any, bool) { notes := storeNotes(w.member(2)); return notes, len(notes) == 0 })
 	})
 }
 
@@ -77,4 +79,19 @@ func TestFailingBackupsAndStoppedNode(t *testing.T) {
 	}, func(_ int, c *Config) {
 		c.ObjectStore.Drivers, c.Backup = []objectstore.Driver{store.Driver()}, backup.Config{URL: "mem://backups", Interval: 30 * time.Second}
 	})
+}
+
+// Goal: only one bucket or folder counts as one cause. Method: pairs of the URLs of tiering and backups.
+func TestSameStore(t *testing.T) {
+	for urls, want := range map[[2]string]bool{
+		{"s3://a/tiered", "s3://a/backups"}:  true,
+		{"s3://a", "s3://b"}:                 false,
+		{"s3://a", "s3://a?endpoint=other"}:  false,
+		{"/mnt/a/", "file:///mnt/a/backups"}: true,
+		{"/mnt/a", "/mnt/ab"}:                false,
+	} {
+		if sameStore(urls[0], urls[1]) != want {
+			t.Errorf("%v: want %v", urls, want)
+		}
+	}
 }

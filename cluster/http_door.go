@@ -58,7 +58,7 @@ func (m *Member) openHTTP() error {
 		Logger: m.config.Logger, Metrics: m.metrics.Handler(), Health: m.unhealthy, Ready: m.unready,
 		Observer: m.metrics.HTTP(), DrainTimeout: closeTimeout, Security: m.protection.forListener("http"),
 		MaxConnections: httpConnections(m.config), Hosts: m.config.HTTPHosts, Requests: m.memory.Requests, Responses: m.memory.Responses,
-		Notes:  func() []string { return append(m.notes(), backupNotes(m)...) },
+		Notes:  func() []string { return slices.Concat(m.notes(), storeNotes(m), backupNotes(m)) },
 		Routes: func(mux *nethttp.ServeMux, who http.Who) { m.mountRoutes(mux, who, port) },
 	}
 	_ = m.lock.Note(httpNote + m.http.listens) // on a full disk HTTPDoorOf knows nothing, and that is all

@@ -135,7 +135,7 @@ func (m *Member) openActors(ctx context.Context) error {
 		MemberConfig: m.describe, Loggers: m.levels, Volume: m.volume, Tiering: m.tieringOf, Logger: m.config.Logger,
 		Apps: m.apps, Runs: m.apps.Runs, Hosted: hostedGroups{m}, Damage: m.Damage, Traffic: m.traffic, Settle: m.settled,
 		LeaderOf: func(tp record.TopicPartition) (actors.Ref, bool) { return m.peers.leader(tp) }, CheckStore: m.tiering.Check,
-		DecompressedBytes: m.memory.Plan.Decompressed(record.MaxDecompressedBytes),
+		DecompressedBytes: m.memory.Plan.Decompressed(record.MaxDecompressedBytes), BackupsInStore: backupsInStore(m.config),
 	})
 	if err := errors.Join(m.openRelay(), m.openWorkerApps()); err != nil {
 		return err

@@ -92,6 +92,8 @@ type Config struct {
 	Probe func(m record.MemberID, p controller.Probe, deadline time.Time, done func(controller.Probed, error))
 	// CheckStore asks the object store of tiered topics whether it answers. done runs exactly once, within timeout. May be nil.
 	CheckStore func(timeout time.Duration, done func(error))
+	// BackupsInStore is passed on in each Overview.
+	BackupsInStore bool
 
 	// Serves reports whether readers may be sent to a replica on another member. Nil: to none.
 	Serves func(placement.Replica) bool

@@ -27,6 +27,8 @@ type Overview struct {
 
 	// StoreProblem is why the object store has not answered this node just now. It is asked only if streams depend on it.
 	StoreProblem string
+	// BackupsInStore is true if scheduled backups go to the bucket or folder of tiered topics.
+	BackupsInStore bool `json:"-"`
 
 	Restoring Topics             `json:",omitzero"` // they serve nothing yet, and are in no other count
 	Fragile   Topics             // topics that one node failure would stop, even with all nodes healthy
@@ -179,7 +181,7 @@ func (b *Broker) overview(who Who, heard controller.MembersListed, err error, pr
 	s := &overviewBuilder{t: t, nodes: placement.Nodes{}, states: map[record.MemberID]*MemberState{}, Overview: Overview{
 		Cluster: Cluster{ID: t.ClusterID, Self: b.c.Self, Controller: b.controller(), Members: t.MembersByID()}, Err: err,
 		Balancer: t.Balancer, Upgrade: meta.UpgradeOf(t), StalledTotal: heard.StalledTotal, BlockedTotal: heard.BlockedTotal,
-		Stalled: movesOf(t, heard.Stalled), Blocked: blockedOf(t, heard.Blocked),
+		Stalled: movesOf(t, heard.Stalled), Blocked: blockedOf(t, heard.Blocked), BackupsInStore: b.c.BackupsInStore,
 	}}
 	if heard.Voters == nil { // a single node, or a controller of release 0.2.0
 		heard.Voters = b.Quorum(who).Voters

@@ -32,7 +32,7 @@ func Backup(reports []placement.BackupReport) (_ Check, found bool) {
 	return Check{Name: "backup", Level: Warning, Says: strings.Join(says, "; "), Remedy: remedy}, len(says) > 0
 }
 
-// backup folds failing backups into an outage: they need every partition, and mostly the same store as tiered topics.
+// backup folds failing backups into an outage: they need every partition, and may share the store of tiered topics.
 func (j *checker) backup() {
 	var reports []placement.BackupReport
 	for _, r := range j.reports() {
@@ -40,10 +40,10 @@ func (j *checker) backup() {
 	}
 	switch c, found := Backup(reports); {
 	case !found:
-	case j.store != nil:
-		j.store.fold(Warning, "backups fail or are overdue")
+	case j.store != nil && j.BackupsInStore:
+		j.store.fold(Warning, "%s", c.Says)
 	case j.outage() != nil:
-		j.outage().fold(Warning, "backups fail or are overdue")
+		j.outage().fold(Warning, "%s", c.Says)
 	default:
 		j.checks = append(j.checks, &c)
 	}

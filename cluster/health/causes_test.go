@@ -67,6 +67,8 @@ func onlyReplicaOn3(o *broker.Overview) {
 	o.Count(broker.PartitionState{PartitionName: broker.PartitionName{Topic: "single"}, Replicas: ids{3}})
 }
 
+func backupsInStore(o *broker.Overview) { o.BackupsInStore = true }
+
 func storeJustFailed(o *broker.Overview) { o.StoreProblem = "connection refused" }
 
 var (
@@ -133,8 +135,8 @@ var oneCause = map[string]struct {
 	},
 	"store just failed": {[]change{storeJustFailed}, Warning, "the object store fails on node 1: connection refused", "object store"},
 	"store outage": {
-		[]change{storeJustFailed, reporting(placement.Report{Tiering: uploadsWait, Backup: backupsFail}, 1, 2, 3)},
-		Warning, "fails on nodes 1 2 3: connection refused…6 partitions (3.0MiB not uploaded)…backups fail", "object store",
+		[]change{storeJustFailed, backupsInStore, reporting(placement.Report{Tiering: uploadsWait, Backup: backupsFail}, 1, 2, 3)},
+		Warning, "fails on nodes 1 2 3: connection refused…6 partitions (3.0MiB not uploaded)…backups fail…read-only", "object store",
 	},
 	"store outage with readers": {
 		[]change{reporting(placement.Report{Tiering: uploadsWait}, 1, 3), reporting(placement.Report{RemoteRead: "refused"}, 2)},
@@ -223,5 +225,13 @@ func TestBrokenDisksWithoutController(t *testing.T) {
 		if len(disks) != 2 || Worst(found) != Bad {
 			t.Errorf("nodes %v: %+v", broken, found)
 		}
+	}
+}
+
+// Goal: backups that go elsewhere keep their own error and remedy in an outage of the store. Method: both fail on one node.
+func TestSeparateBackupLocation(t *testing.T) {
+	found := failed(changed(3, []change{reporting(placement.Report{Tiering: uploadsWait, Backup: backupsFail}, 1)}))
+	if len(found) != 2 || !strings.Contains(found[1].Says, backupsFail.Problem) || !strings.Contains(found[1].Remedy, "backup create") {
+		t.Errorf("%+v", found)
 	}
 }

@@ -9,6 +9,15 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
+const storeRemedy = "check the object store, --object-store-url, and the nodes' credentials and route; " +
+	"records stay on the nodes until they are uploaded"
+
+// Store judges the object store by the report of one node. found is false while that node has no problem with it.
+func Store(r *placement.Report) (_ Check, found bool) {
+	why := storeProblem(r)
+	return Check{Name: "object store", Level: Warning, Says: "tiered storage fails: " + why, Remedy: storeRemedy}, why != ""
+}
+
 // storeProblem is why a node cannot use the object store, or "".
 func storeProblem(r *placement.Report) string {
 	if r.Tiering.InLog {
@@ -44,9 +53,7 @@ func (j *checker) objectStore() {
 	if len(failing) == 0 {
 		return
 	}
-	j.store = j.say(Warning, "tiered storage",
-		"check the object store, --object-store-url, and the nodes' credentials and route; records stay on the nodes until they are uploaded",
-		"the object store fails on %s: %s", nodes(failing), why)
+	j.store = j.say(Warning, "tiered storage", storeRemedy, "the object store fails on %s: %s", nodes(failing), why)
 	if waiting > 0 {
 		j.store.fold(Warning, "uploads or deletions wait for %s (%.1fMiB not uploaded)", count(waiting, "partition"), float64(lagBytes)/(1<<20))
 	}

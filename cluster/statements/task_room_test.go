@@ -17,9 +17,9 @@ func TestTasksFitIntoMemory(t *testing.T) {
 		w.topic("wide", 20)
 		w.do("CREATE STREAM wide (id VARCHAR KEY, amount INT) WITH (KAFKA_TOPIC = 'wide', VALUE_FORMAT = 'JSON')")
 		const two = "CREATE TABLE a" + counts + "CREATE TABLE b" + counts
-		w.refused(two+"CREATE TABLE c"+counts, fault.PolicyViolation, "MiB for tasks")
+		w.refused(two+"CREATE TABLE c"+counts, fault.PolicyViolation, "MiB for applications")
 		w.do(two)
-		w.refused("CREATE TABLE c"+counts, fault.PolicyViolation, "MiB for tasks")
+		w.refused("CREATE TABLE c"+counts, fault.PolicyViolation, "MiB for applications")
 
 		w.config.MemoryBytes = 128 << 20
 		w.ok(w.start())
@@ -27,7 +27,7 @@ func TestTasksFitIntoMemory(t *testing.T) {
 		w.gives("SELECT n FROM a", "[1]")
 		w.gives("SELECT n FROM b", "[1]")
 		w.do("PAUSE b")
-		w.refused("CREATE STREAM s AS SELECT * FROM wide", fault.PolicyViolation, "MiB for tasks")
+		w.refused("CREATE STREAM s AS SELECT * FROM wide", fault.PolicyViolation, "MiB for applications")
 		w.do("DROP TABLE b; CREATE STREAM s AS SELECT * FROM wide")
 	})
 }

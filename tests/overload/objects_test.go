@@ -62,7 +62,7 @@ func widestView(s *scene) {
 			s.Logf("a view over %d partitions is accepted", partitions)
 			countInEveryTask(s, name, partitions)
 			s.ok(execute("DROP MATERIALIZED VIEW %s_counts", name))
-		case !strings.Contains(err.Error(), "MiB for tasks"):
+		case !strings.Contains(err.Error(), "MiB for applications"):
 			s.ok(err)
 		}
 		s.ok(execute("DROP STREAM %s", name))

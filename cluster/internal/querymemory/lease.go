@@ -182,15 +182,19 @@ func (l *Lease) Release() {
 // exceedsClientLimit reports whether n more bytes cannot fit, whatever other connections give back.
 func (l *Lease) exceedsClientLimit(n int64) bool { return l.account.Held()+n > l.pool.ClientLimit() }
 
+// enlargeHint takes the client's limit. The share has room for an explicit sql.session_bytes, so any greater value enlarges it.
+const enlargeHint = "give the node more memory, or set sql.session_bytes above %d if it has memory to spare"
+
 // refusal names no other client, because any user may read it.
 func (l *Lease) refusal(n int64, what string) error {
 	if l.exceedsClientLimit(n) {
 		return fault.New(fault.PolicyViolation, "%w: with %s, this connection's queries need more than the %d MiB that one client may hold",
 			ErrFull, what, l.pool.ClientLimit()>>20).
-			WithHint("send or select less at a time, close cursors and prepared statements, use a materialized view, or give the node more memory")
+			WithHint("send or select less at a time, close cursors and prepared statements, use a materialized view, "+enlargeHint,
+				l.pool.ClientLimit())
 	}
 	u := l.pool.Usage(0)
 	return fault.New(fault.ThrottlingQuotaExceeded, "%w for %s: queries and cursors hold %d of their %d MiB, and one client may hold %d",
 		ErrFull, what, u.Used>>20, u.Limit>>20, l.pool.ClientLimit()>>20).
-		WithHint("try again later, close cursors, or give the node more memory; `millstream doctor` shows who holds it")
+		WithHint("try again later, close cursors, "+enlargeHint+"; `millstream doctor` shows who holds it", l.pool.ClientLimit())
 }

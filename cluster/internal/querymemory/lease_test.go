@@ -63,3 +63,17 @@ func TestCountTokens(t *testing.T) {
 		}
 	}
 }
+
+// Goal: both refusals name the setting that enlarges the share. Method: a sort that does not fit now, and one that never does.
+func TestRefusalsNameTheSetting(t *testing.T) {
+	pool := budget.NewPool(48 << 20)
+	if err := Open(pool, caller.Who{}).Grow(26<<20, "a sort"); err != nil {
+		t.Fatal(err)
+	}
+	for _, n := range []int64{20 << 20, 50 << 20} {
+		err := Open(pool, caller.Who{}).Grow(n, "a sort")
+		if !errors.Is(err, ErrFull) || !strings.Contains(err.Error(), "sql.session_bytes above 37748736") {
+			t.Errorf("%d bytes: %v", n, err)
+		}
+	}
+}

@@ -60,8 +60,8 @@ func (r Room) Check(q Request) error {
 	if used+needed <= r.Bytes {
 		return r.Shortage()
 	}
-	return fault.New(fault.PolicyViolation, "the %d tasks of %s would need %d MiB per node; the memory limit allows %d MiB for tasks, "+
-		"and other applications have %d MiB of that", tasks, q.Graph.App, (needed+mib-1)/mib, r.Bytes/mib, used/mib).
+	return fault.New(fault.PolicyViolation, "the %d tasks of %s would need %d MiB per node; the memory limit allows %d MiB "+
+		"for applications, and the others have %d MiB of that", tasks, q.Graph.App, (needed+mib-1)/mib, r.Bytes/mib, used/mib).
 		WithHint("use fewer partitions, remove views, queries or applications, add nodes, or give every node more memory")
 }
 

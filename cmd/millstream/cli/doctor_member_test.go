@@ -38,6 +38,8 @@ func TestDoctorOverAConnection(t *testing.T) {
 			code: 2, want: "bad   ready         no slot; no leader\n", mend: "mend: close some\n"},
 		"backup": {change: map[string]string{"/healthz": "ok\nnote: backup: 9 have failed; remedy: repair that"}, code: 1,
 			want: "warn  backup        9 have failed\n", mend: "mend: repair that"},
+		"store": {change: map[string]string{"/healthz": "ok\nnote: object store: it fails; remedy: check it"}, code: 1,
+			want: "warn  object store  it fails\n", mend: "mend: check it"},
 		"full": {change: map[string]string{"/metrics": "millstream_store_free_bytes 0\nprocess_max_fds 65536\n"}, code: 2,
 			want: "the volume is full", mend: "make room"},
 		"slow disk": {change: map[string]string{"/metrics": wellNode["/metrics"] + "millstream_engine_slow_groups_total{class=\"long\"} 3\n"},

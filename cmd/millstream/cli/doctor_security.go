@@ -58,9 +58,9 @@ func (e *examination) note(text string) {
 		e.warn("doors", "millstream server --secure, or let it listen on loopback", "%s", says)
 	case about == "certificate":
 		e.warn("certificates", "put a valid one into the file: the node reloads it while it runs", "%s", says)
-	case about == "backup":
+	case about == "backup", about == "object store":
 		says, remedy, _ := strings.Cut(says, health.BeforeRemedy)
-		e.warn("backup", remedy, "%s", says)
+		e.warn(about, remedy, "%s", says)
 	case about == "damaged", strings.HasSuffix(text, "see /damage"):
 		e.damageNotes = append(e.damageNotes, text)
 	default:

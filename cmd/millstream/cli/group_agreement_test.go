@@ -155,3 +155,27 @@ func (n groupNode) agreesOnResets(conn *grpc.ClientConn) {
 		}
 	}
 }
+
+// Goal: where the metric omits partitions, the command line shows its number too. Method: a commit in one of two partitions, then in both.
+func TestLagWithoutCommit(t *testing.T) {
+	t.Parallel()
+	n := startGroupNode(t)
+	n.prints("topic create t --partitions 2")
+	for i := range 40 {
+		n.Client().ProduceFuture(n.ctx, client.Record{Topic: "t", Key: fmt.Append(nil, i), Value: []byte("x")})
+	}
+	n.check(n.Client().Flush(n.ctx))
+	group := n.commits(0)
+	first := numberAfter(`"lag":`, n.run("group lag "+group+" --output json").stdout)
+	said := n.run("group lag " + group).stderr
+	if !strings.Contains(said, "40 offsets behind") || !strings.Contains(said, "note: "+first+" after committed offsets") {
+		t.Errorf("with a lag of %s in partition 0: %s", first, said)
+	}
+	harness.Await(t, time.Minute, func() bool {
+		return numberAfter(`millstream_group_lag_records\{group="`+group+`"\}`, n.fetch(http.MethodGet, "/metrics", "")) == first
+	}, "a lag of %s in the metric", first)
+	n.prints("group reset " + group + " --topic t --to-start --execute")
+	if said = n.run("group lag " + group).stderr; strings.Contains(said, "note:") {
+		t.Errorf("with a commit in each partition: %s", said)
+	}
+}

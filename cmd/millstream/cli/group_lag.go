@@ -25,6 +25,8 @@ type lagRow struct {
 	End       record.Offset    `json:"end"`
 	Lag       int64            `json:"lag"`
 	Member    string           `json:"member"`
+
+	uncommitted bool // a consumer group has no offset here, so the metric omits Lag
 }
 
 func (s *shell) groupLagCommand() *urfave.Command {
@@ -45,10 +47,13 @@ func (s *shell) groupLag(c *urfave.Context) error {
 		if err != nil {
 			return err
 		}
-		total := int64(0)
+		var total, uncommitted int64
 		l := listing{columns: []string{"topic", "partition", "committed", "end", "lag", "member"}}
 		for _, r := range rows {
 			total += max(r.Lag, 0)
+			if r.uncommitted {
+				uncommitted += r.Lag
+			}
 			l.names = append(l.names, fmt.Sprintf("%s/%d", r.Topic, r.Partition))
 			l.rows = append(l.rows, []string{
 				r.Topic, strconv.Itoa(int(r.Partition)), known(int64(r.Committed)), known(int64(r.End)), known(r.Lag), orDash(r.Member),
@@ -59,6 +64,10 @@ func (s *shell) groupLag(c *urfave.Context) error {
 			return err
 		}
 		s.notef("%s behind", count(total, "offset"))
+		if uncommitted > 0 {
+			s.notef("note: %d after committed offsets, and %d in partitions without a commit; the metric and the console count only the first, "+
+				"because consumers may start at the end of such partitions or never read them", total-uncommitted, uncommitted)
+		}
 		return nil
 	})
 }
@@ -117,6 +126,7 @@ func lagOf(ctx context.Context, cl *client.Client, g client.GroupDescription) ([
 				r.Committed = o.Offset
 			}
 			r.Lag = seek.Lag(r.Committed, e.start, e.end)
+			r.uncommitted = r.Committed < 0
 			rows = append(rows, r)
 		}
 	}
