@@ -11,10 +11,12 @@ func overloadSuites() []step {
 	}
 	return []step{
 		part("checkers", 5, goTest{run: names("Checker")}),
-		onlyFull(part("protocols", 150, goTest{run: "^TestNode512MiB$", skip: "^TestNode512MiB$/^together$"})),
-		onlyFull(part("small", 130, goTest{run: "^TestNode512MiB$/^together$"})),
-		onlyFull(part("large", 100, goTest{run: "^TestNode2GiB$/^together$/^(stalled|everything)$"})),
-		onlyFull(part("cluster", 130, goTest{run: "^TestCluster512MiB$/^together$/^(everything|consumers)$"})),
+		part("kafka-nats", 100, goTest{run: "^TestNode512MiB$/^(kafka|nats|jetstream)$"}),
+		part("grpc", 100, goTest{run: "^TestNode512MiB$/^(grpc|workers)$"}),
+		part("http-postgres", 70, goTest{run: "^TestNode512MiB$/^(http|postgres)$"}),
+		part("objects", 90, goTest{run: "^TestNode512MiB$/^together$/^(partitions|compressed)$"}),
+		part("large", 80, goTest{run: "^TestNode2GiB$/^together$/^stalled$"}),
+		part("cluster", 70, goTest{run: "^TestCluster512MiB$/^together$/^consumers$"}),
 		onlyFull(part("matrix", 0, goTest{args: []string{"-cut-off"}})),
 	}
 }
