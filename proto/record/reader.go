@@ -32,8 +32,10 @@ type Reader struct {
 	headerRoom int // bytes of memory that headers may still take
 	headers    []Header
 	names      [rememberedNames]string
-	bare       bool // headers are stepped over
-	headed     bool // the last record had headers, so the next is hardly plain
+	bare       bool    // headers are stepped over
+	headed     bool    // the last record had headers, so the next is hardly plain
+	held       int     // see Held
+	window     *window // nil: rest has all records that are left
 	err        error
 }
 
@@ -57,10 +59,19 @@ func (r *Reader) Open(b Batch, limit int) error {
 		r.err = err
 		return err
 	}
-	if n := b.Count(); n < 0 || int64(n)*minRecordBytes > int64(len(rest)) {
-		return r.fail("batch counts %d records in %d bytes", n, len(rest))
+	r.rest, r.headerRoom = rest, limit
+	if b.Codec() != CodecNone {
+		r.held = len(rest)
 	}
-	r.rest, r.left, r.headerRoom = rest, b.Count(), limit
+	return r.begin(b, len(rest))
+}
+
+// begin takes the header of a batch whose records have size bytes.
+func (r *Reader) begin(b Batch, size int) error {
+	if n := b.Count(); n < 0 || int64(n)*minRecordBytes > int64(size) {
+		return r.fail("batch counts %d records in %d bytes", n, size)
+	}
+	r.left = b.Count()
 	r.base, r.lastDelta = b.BaseOffset(), b.LastOffsetDelta()
 	r.appended, r.timeMs = b.LogAppendTime(), b.BaseTimestampMs()
 	if r.appended {
@@ -84,9 +95,12 @@ func (r *Reader) Next(rec *Record) bool {
 		return false
 	}
 	if r.left == 0 {
-		if len(r.rest) != 0 {
-			_ = r.fail("batch has %d bytes behind its last record", len(r.rest))
+		if n := len(r.rest) + r.window.left(); n != 0 {
+			_ = r.fail("batch has %d bytes behind its last record", n)
 		}
+		return false
+	}
+	if len(r.rest) == 0 && r.window.left() > 0 && r.nextWindow() != nil {
 		return false
 	}
 	var at plain

@@ -394,7 +394,7 @@ func (c *Core) peek(in *inputPartition) error {
 		in.drop()
 		return nil
 	}
-	if err := in.read(); err != nil || !in.hasHead {
+	if err := in.read(c.buffers.batchBytes); err != nil || !in.hasHead {
 		return err
 	}
 	if in.bounded && in.head.Offset >= in.to {
@@ -410,14 +410,14 @@ func (c *Core) peek(in *inputPartition) error {
 	return nil
 }
 
-// read makes head the next record to process, unless nothing is left. Its error is damage.
-func (in *inputPartition) read() error {
+// read makes head the next record to process, unless nothing is left. It decompresses about most bytes at a time. Its error is damage.
+func (in *inputPartition) read(most int) error {
 	for !in.hasHead {
 		if err := in.cut(); err != nil || in.batch == nil {
 			return err
 		}
 		if !in.reading {
-			if err := in.reader.Open(in.batch, 0); err != nil {
+			if err := in.reader.OpenWithin(in.batch, most); err != nil {
 				return err
 			}
 			in.reading = true

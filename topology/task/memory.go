@@ -7,6 +7,8 @@ package task
 // Example: the node allows 8 MiB. Changed rows are then committed at 2 MiB, since as much again may be on its way to the database.
 // Reading stops at 2 MiB of output, and each of four inputs fetches 512 KiB.
 
+import "github.com/millstream-io/millstream/proto/record"
+
 // Memory is a task's part of the memory that all tasks of a node buffer in.
 type Memory interface {
 	// Hold reports that the task holds n bytes now, and returns the most that it should hold. It must not block.
@@ -35,6 +37,7 @@ const (
 type buffers struct {
 	held       int64 // as last reported
 	fetchBytes int   // to ask for from each input
+	batchBytes int   // to hold of each input's decompressed batch
 	tight      bool  // the node allows less than Config does
 	full       bool  // and less than the least limits
 }
@@ -42,7 +45,7 @@ type buffers struct {
 // fitBuffers sets the limits for one Step.
 func (c *Core) fitBuffers() {
 	b, memory := &c.buffers, c.cfg.common.Memory
-	if b.fetchBytes = c.cfg.MaxFetchBytes; memory == nil {
+	if b.fetchBytes, b.batchBytes = c.cfg.MaxFetchBytes, record.MaxDecompressedBytes; memory == nil {
 		return
 	}
 	quarter := memory.Hold(b.held) / 4
@@ -52,6 +55,7 @@ func (c *Core) fitBuffers() {
 	c.stores.maxBytes = within(c.cfg.MaxDirtyBytes, quarter, leastBufferBytes)
 	c.out.limit = within(c.cfg.MaxUnsentBytes, quarter, leastBufferBytes)
 	b.fetchBytes = within(c.cfg.MaxFetchBytes, quarter/int64(max(1, len(c.inputs))), leastFetchBytes)
+	b.batchBytes = within(record.MaxDecompressedBytes, 4*quarter/int64(max(1, len(c.inputs))), 0)
 	if calls, ok := c.calls.(elasticCalls); ok {
 		calls.Fit(2 * quarter)
 	}
@@ -103,7 +107,7 @@ func (c *Core) hold(n int64) {
 func (c *Core) inputBytes() (n int) {
 	for _, in := range c.inputs {
 		if !in.empty() || in.asked && in.position < in.end {
-			n += in.fetchBytes
+			n += in.fetchBytes + in.reader.Held()
 		}
 	}
 	for _, l := range c.changelogs {

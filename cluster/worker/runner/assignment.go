@@ -148,6 +148,7 @@ type fetchResult struct {
 	part     *part
 	from, to record.Offset
 	batches  [][]byte
+	memory   *budget.Account // of its fetcher; nil: no limit
 
 	stable  record.Offset // the last stable offset, read after horizon was
 	horizon horizon
@@ -213,7 +214,7 @@ func (f *fetcher) take(ctx context.Context) (results []fetchResult, err error) {
 			rejected = true
 			continue
 		}
-		h := fetchResult{part: p, from: p.next, batches: a.Batches, stable: a.LastStable, horizon: f.horizon}
+		h := fetchResult{part: p, from: p.next, batches: a.Batches, stable: a.LastStable, horizon: f.horizon, memory: f.memory}
 		p.failing, p.end = time.Time{}, max(p.end, a.LastStable)
 		if len(a.Batches) > 0 {
 			p.next = max(p.next, record.Batch(a.Batches[len(a.Batches)-1]).LastOffset()+1)
@@ -268,12 +269,13 @@ func (f *fetcher) rejected(p *part, a broker.FetchedPartition) error {
 // walk calls see for each record until it returns an error.
 func (h fetchResult) walk(see func(*fetched) error) error {
 	var reader record.Reader
-	f := fetched{part: h.part}
+	f, held := fetched{part: h.part}, h.memory.Held()
+	defer h.memory.Hold(held)
 	for _, b := range h.batches {
 		if record.Batch(b).Control() || record.Batch(b).Count() == 0 {
 			continue
 		}
-		err := reader.Open(b, 0)
+		err := h.open(&reader, b, held)
 		for err == nil && reader.Next(&f.Record) {
 			if f.Offset >= h.from {
 				if err := see(&f); err != nil {
@@ -286,4 +288,14 @@ func (h fetchResult) walk(see func(*fetched) error) error {
 		}
 	}
 	return nil
+}
+
+// open decompresses as much of a batch as the share allows beside the bytes that the fetcher holds, and charges that.
+func (h fetchResult) open(reader *record.Reader, b record.Batch, held int64) error {
+	if b.Codec() == record.CodecNone {
+		return reader.Open(b, 0)
+	}
+	err := reader.OpenWithin(b, int(min(h.memory.Hold(held)-held, record.MaxDecompressedBytes)))
+	h.memory.Hold(held + int64(reader.Held()))
+	return err
 }
