@@ -19,6 +19,9 @@ func (c Config) memoryPlan() memory.Plan {
 		SQL: c.SQL != nil, Connectors: c.Connect != nil, Tiering: c.ObjectStore.URL != "",
 		Capacity: memory.Capacity(cmp.Or(c.HeapBytes, c.MemoryBytes)),
 	}
+	if c.MemoryBytes == 0 && s.Limit == memory.Capacity(0) { // Go has no limit
+		s.Limit = s.Capacity
+	}
 	if c.SQL != nil {
 		s.Query = c.SQL.Limits.SessionBytes
 	}

@@ -3,7 +3,7 @@ package record
 // A batch of 100 KB may decompress to 100 MB, and a node may have hundreds of readers that each keep one open. So a reader can be told
 // how much it may hold. Of a larger batch it keeps a window of whole records, and decompresses the batch again for the next window.
 //
-// Example: a batch has 30 MB of records, and the reader may hold 8 MB. It decompresses the batch four times.
+// Example: a batch has 30 MB of records, and the reader may hold 8 MB. It decompresses the batch up to four times.
 
 import (
 	"bytes"
@@ -16,12 +16,19 @@ const (
 	// usualBatchBytes is above what producers put into a batch by default. Such a batch is always held whole.
 	usualBatchBytes  = 1100 << 10
 	leastWindowBytes = 512 << 10
+	mostWindows      = 64 // bounds the time for one batch
 )
 
 // oversized lets one batch at a time be decompressed for a window, so that all readers together need one large buffer.
 var oversized struct {
 	sync.Mutex
-	buffers sync.Pool // of *[]byte
+	buffers sync.Pool // of *decompressed
+}
+
+// decompressed is all records of a batch. They serve its next window too, unless another reader has come between.
+type decompressed struct {
+	of      *window
+	records []byte
 }
 
 // window is a reader's place in a batch that it cannot hold whole.
@@ -63,17 +70,20 @@ func (w *window) left() int {
 func (r *Reader) nextWindow() error {
 	oversized.Lock()
 	defer oversized.Unlock()
-	buffer, _ := oversized.buffers.Get().(*[]byte)
-	if buffer == nil {
-		buffer = new([]byte)
+	whole, _ := oversized.buffers.Get().(*decompressed)
+	if whole == nil {
+		whole = new(decompressed)
 	}
-	defer oversized.buffers.Put(buffer)
 	w := r.window
-	if *buffer, r.err = decompress(w.batch.Codec(), *buffer, w.batch[HeaderSize:], MaxDecompressedBytes); r.err != nil {
-		return r.err
+	if whole.of != w {
+		if whole.records, r.err = decompress(w.batch.Codec(), whole.records, w.batch[HeaderSize:], MaxDecompressedBytes); r.err != nil {
+			return r.err
+		}
+		whole.of = w
 	}
-	r.rest = bytes.Clone(firstRecords((*buffer)[w.next:], w.bytes))
-	r.held, w.next, w.size = len(r.rest), w.next+len(r.rest), len(*buffer)
+	r.rest = bytes.Clone(firstRecords(whole.records[w.next:], max(w.bytes, len(whole.records)/mostWindows)))
+	r.held, w.next, w.size = len(r.rest), w.next+len(r.rest), len(whole.records)
+	oversized.buffers.Put(whole)
 	return nil
 }
 

@@ -11,9 +11,9 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 )
 
-// viewOfCompressedBatches gives each task of a view a small batch that decompresses to 30 MB. The view must count every record.
-func viewOfCompressedBatches(s *scene) {
-	const partitions, perBatch, keys = 32, 3000, 10
+// viewOfCompressedBatches gives each task of a view a small batch that decompresses to 30 MB, in perBatch records. It must count all.
+func viewOfCompressedBatches(s *scene, perBatch int) {
+	const partitions, keys = 32, 2
 	name := fmt.Sprint("compressed", crowdsStarted.Add(1))
 	execute := func(format string) { s.ok(s.healthy.sql.Exec(s.ctx, fmt.Sprintf(format, name)).Close()) }
 	_, err := s.admin.CreateTopic(s.ctx, client.NewTopic{Name: name, Partitions: partitions})
@@ -25,7 +25,7 @@ func viewOfCompressedBatches(s *scene) {
 	defer producer.Close()
 	var values [keys][]byte
 	for k := range values {
-		values[k] = fmt.Appendf(nil, `{"k":%d,"text":"%s"}`, k, strings.Repeat("a", 10_000))
+		values[k] = fmt.Appendf(nil, `{"k":%d,"text":"%s"}`, k, strings.Repeat("a", 30_000_000/perBatch))
 	}
 	for p := range int32(partitions) {
 		var written kgo.FirstErrPromise

@@ -105,7 +105,10 @@ func runScenarios(t *testing.T, with setup) {
 		run(t, "stalled", true, func(s *scene) { s.endure(true, s.startOnEveryProtocol(stallingWays, allLogged)) })
 		run(t, "consumers", true, slowAndFrozenConsumers)
 		run(t, "partitions", false, manyPartitions)
-		run(t, "compressed", false, viewOfCompressedBatches)
+		run(t, "compressed", false, func(s *scene) {
+			viewOfCompressedBatches(s, 3000)
+			viewOfCompressedBatches(s, 2)
+		})
 		run(t, "everything", false, func(s *scene) { s.endure(false, s.startOnEveryProtocol(ways, with.amongOthers())) })
 	})
 }

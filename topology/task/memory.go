@@ -27,6 +27,7 @@ const (
 	// The limits fall no lower than these, so that a task makes progress on a node whose memory is full.
 	leastBufferBytes = 256 << 10
 	leastFetchBytes  = 64 << 10
+	hugeRecordBytes  = 2 << 20
 
 	// A task that writes to many partitions forgets the idle ones while memory is full: their number grows with the square of the tasks.
 	outPartitionBytes = 1 << 10
@@ -106,6 +107,7 @@ func (c *Core) hold(n int64) {
 // inputBytes counts a fetch from when it is sent, if records are known to be there: many tasks may start at once.
 func (c *Core) inputBytes() (n int) {
 	for _, in := range c.inputs {
+		in.forgetHugeRecord(c.buffers.batchBytes)
 		if !in.empty() || in.asked && in.position < in.end {
 			n += in.fetchBytes + in.reader.Held()
 		}
@@ -116,6 +118,13 @@ func (c *Core) inputBytes() (n int) {
 		}
 	}
 	return n
+}
+
+// forgetHugeRecord closes a compressed batch after a record that alone exceeds most bytes. read opens it again, at the position.
+func (in *inputPartition) forgetHugeRecord(most int) {
+	if most = max(most, hugeRecordBytes); !in.hasHead && in.reader.Held() > most && record.RecordSize(&in.head) > most {
+		in.reader, in.head, in.reading = record.Reader{}, record.Record{}, false
+	}
 }
 
 // rowBytes is the memory of changed rows. An empty layer keeps its memory for the next rows, unless it is larger than the

@@ -224,7 +224,7 @@ func (a *application) takePrepared(p prepared) {
 	case p.over:
 		a.leave(nil)
 		return
-	case !a.ready && a.view.shared && lease.Unavailable(p.err):
+	case !a.ready && (a.view.shared && lease.Unavailable(p.err) || fault.CodeOf(p.err) == fault.ThrottlingQuotaExceeded):
 		a.refused(p.err)
 		return
 	case p.err != nil && !a.ready:

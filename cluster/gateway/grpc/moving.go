@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/internal/unsent"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -23,7 +24,7 @@ var leaderBackoff = backoff.Policy{Min: 5 * time.Millisecond, Max: 200 * time.Mi
 // fetchFromLeaders is fetchOnce that outlasts a change of leader. The port waits for a leader only if it has no records at all.
 func (s *records) fetchFromLeaders(ctx context.Context, reader *reader, f broker.Fetch) (broker.Fetched, error) {
 	var waited time.Duration
-	defer func() { reader.paid = false }()
+	defer func() { reader.paid = 0 }()
 	for attempt := 0; ; attempt++ {
 		got, err := s.fetchOnce(ctx, reader, f)
 		if err != nil || skips(&got) || !slices.ContainsFunc(got.Partitions, lacksLeader) || s.d.outage.lasts() {
@@ -34,8 +35,8 @@ func (s *records) fetchFromLeaders(ctx context.Context, reader *reader, f broker
 			s.d.outage.waitedInVain(waited)
 			return got, nil
 		}
+		reader.paid, waited = max(reader.paid, unsent.Bytes(got)), waited+delay
 		got.Release()
-		reader.paid, waited = true, waited+delay
 		over := waits(ctx)
 		err = backoff.Sleep(ctx, delay)
 		if over(); err != nil {

@@ -13,7 +13,7 @@ import (
 type reader struct {
 	d       *door
 	charged *unsent.Reader
-	paid    bool // the next fetch replaces one that the quota has counted
+	paid    int64 // bytes that the quota has counted of a response that the next fetch replaces
 }
 
 func (d *door) newReader(ctx context.Context) *reader {
@@ -24,14 +24,12 @@ func (d *door) newReader(ctx context.Context) *reader {
 func (r *reader) Fetch(f broker.Fetch, done func(broker.Fetched)) (cancel func()) {
 	d, paid := r.d, r.paid
 	answer := func(a broker.Fetched) {
-		if !paid {
-			d.used(f.Who, listener.Use{Fetched: int(unsent.Bytes(a))})
-		}
+		d.used(f.Who, listener.Use{Fetched: int(max(0, unsent.Bytes(a)-paid))})
 		a.Partitions = d.stillAllowed(f, a.Partitions)
 		done(a)
 	}
 	owed := d.owed(f.Who, aRead)
-	if owed <= 0 || paid {
+	if owed <= 0 || paid > 0 {
 		return r.charged.Fetch(f, answer)
 	}
 	// The stream goes on with all else meanwhile. A fetch that is given up before has found nothing: else giving up would be a way

@@ -102,3 +102,20 @@ func TestListenersShareTheirRoom(t *testing.T) {
 		t.Errorf("admitted %v, closed %d, %+v", admitted, closed, o)
 	}
 }
+
+// Goal: clients with one connection each, of which none can be displaced, do not close another listener. Method: they fill the room.
+func TestFullRoomLeavesSomeSlots(t *testing.T) {
+	room, d := &Room{Bytes: 10, Least: 2}, &dialer{}
+	for _, want := range []int{10, 2} {
+		l := Limit(d, Limits{Security: Security{Room: room, ConnBytes: 1}, Connections: 100, Overflow: 100})
+		for range 20 {
+			d.from++
+			if _, err := l.Accept(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if o := l.(*limiter).occupancy(); o.Used != want {
+			t.Errorf("%+v, want %d", o, want)
+		}
+	}
+}

@@ -10,6 +10,7 @@ import "sync"
 // Room is the memory for the admitted connections of several listeners. It is safe for concurrent use.
 type Room struct {
 	Bytes int64
+	Least int // connections that each listener has even in a full room, for health checks and operators
 
 	mu       sync.Mutex // the lock of its limiters
 	limiters []*limiter
@@ -19,11 +20,14 @@ type Room struct {
 
 // lacks returns how many bytes are missing for one more connection of l.
 func (r *Room) lacks(l *limiter) int64 {
+	if l.admitted < r.Least {
+		return 0
+	}
 	needed := l.Security.ConnBytes
 	for _, other := range r.limiters {
 		needed += int64(other.admitted) * other.Security.ConnBytes
 	}
-	return max(0, needed-r.Bytes)
+	return min(max(0, needed-r.Bytes), l.Security.ConnBytes)
 }
 
 // largest returns the client that takes the most memory, and its limiter, or nil.

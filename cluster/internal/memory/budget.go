@@ -27,7 +27,7 @@ func New(p Plan) *Budget {
 	return &Budget{
 		Plan: p, Requests: budget.NewPool(p.Requests), Responses: budget.NewPool(p.Responses), Queries: budget.NewPool(p.Queries),
 		Tasks: budget.NewPool(p.Tasks), Connectors: budget.NewPool(p.Connectors), Workers: budget.NewPool(p.Workers),
-		Backups: budget.New(p.Backups), Connections: &listener.Room{Bytes: p.Limit / 4},
+		Backups: budget.New(p.Backups), Connections: &listener.Room{Bytes: p.Limit / 4, Least: 32},
 	}
 }
 

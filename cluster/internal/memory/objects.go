@@ -17,7 +17,8 @@ func (p Plan) Replicas(inCluster bool) int {
 }
 
 // StateDatabases is how many state databases may be in memory at a time. Each takes about 1 MiB, however small the share State is.
-func (p Plan) StateDatabases() int { return p.count(mib) }
+// It refuses nothing, so it follows the limit and not the capacity.
+func (p Plan) StateDatabases() int { return Plan{Limit: p.Limit}.count(mib) }
 
 // Subjects is how many subjects the index of one stream may count. Each takes about 220 bytes.
 func (p Plan) Subjects() int { return p.count(256) }

@@ -39,7 +39,7 @@ func (e *examination) memory() {
 func (e *examination) judgeMemory(m nodeMemory) {
 	if m.Short {
 		e.warn("memory", "delete unused topics, groups, consumers, connectors or views, shorten duplicate windows, or give the node more memory",
-			"the node has nearly used up its %s, and refuses new objects", volume(m.Limit))
+			"the node has nearly used up its memory, and refuses new objects")
 	}
 	if m.Overcommitted {
 		e.warn("memory", "give the node more memory, or lower tasks.state_bytes, storage.tail_cache_bytes and sql.session_bytes",
