@@ -112,6 +112,7 @@ func (m *Member) probed(p controller.Probe) controller.Probed {
 	}
 	m.reportRemoteReads(&r)
 	r.Unserved, r.Backup = m.probes.Problems(), backupReport(m)
+	r.InvalidCertificates = m.protection.invalidCertificates()
 	a := controller.Probed{FreeBytes: m.store.Free(), Report: r}
 	if p.Log != nil {
 		a.Log = logState(here, *p.Log)

@@ -186,3 +186,43 @@ func TestUnservedClientsFailReadiness(t *testing.T) {
 	}
 	expect("nats", "the NATS listener on "+n.NATSAddr())
 }
+
+// Goal: a certificate that is not valid now is one line of the cluster's health and one note for doctor, the node starts and stays ready,
+// and new files end it. Method: all listeners start with an expired certificate, then get a future one, then a valid one.
+func TestInvalidCertificateFailsHealth(t *testing.T) {
+	const year = 365 * 24 * time.Hour
+	authority, err := certs.NewAuthority("test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	files := serverTLS(t)
+	issue := func(from, until time.Duration) {
+		pair, err := authority.Between(time.Now().Add(from), time.Now().Add(until)).Server("127.0.0.1", "localhost")
+		if err := errors.Join(err, os.WriteFile(files.Cert, pair.Cert, 0o600), os.WriteFile(files.Key, pair.Key, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	issue(-year, -time.Hour)
+	n := startProbed(t, func(c *Config) { c.Security.TLS = TLS{Cert: files.Cert, Key: files.Key} })
+	expect := func(lines int, cause string) {
+		t.Helper()
+		n.ReloadCertificates()
+		n.await("readiness", func() bool { return len(n.unready(t.Context())) == 0 })
+		state, err := n.Client().ClusterState(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		found := slices.DeleteFunc(state.Checks, func(c client.HealthCheck) bool { return c.Name != "certificates" })
+		if len(found) != lines || lines > 0 && (found[0].Level != 2 || !strings.Contains(found[0].Says, cause)) {
+			t.Errorf("%s: health has %+v", cause, found)
+		}
+		if notes := strings.Join(n.securityNotes(), "\n"); strings.Count(notes, cause) != lines {
+			t.Errorf("%s: the notes are %q", cause, notes)
+		}
+	}
+	expect(1, " expired ")
+	issue(time.Hour, year)
+	expect(1, "is not valid before")
+	issue(-time.Hour, year)
+	expect(0, "is not valid before")
+}

@@ -66,6 +66,17 @@ func (p *protection) meterExpiries() {
 	}
 }
 
+// invalidCertificates says why clients that verify the listeners' certificates fail. It does not touch the disk.
+func (p *protection) invalidCertificates() (causes []string) {
+	for _, source := range p.certificates {
+		if why := source.WhyInvalid(p.config.Now()); why != "" {
+			causes = append(causes, why)
+		}
+	}
+	slices.Sort(causes)
+	return slices.Compact(causes)
+}
+
 // notes lists the security warnings for an operator. served has the open listeners by name.
 func (p *protection) notes(served map[string]*door, linked bool) (notes []string) {
 	for _, d := range p.config.listeners() {
@@ -101,6 +112,11 @@ func certificateNotes(source *certs.Source, now time.Time) (notes []string) {
 		notes = append(notes, fmt.Sprintf("certificate: the files have changed and cannot be used, the old ones still serve: %v", err))
 	}
 	for _, e := range source.Expiries() {
+		if now.Before(e.NotBefore) && len(notes) < maxUnready {
+			from := e.NotBefore.UTC().Format(time.RFC3339)
+			notes = append(notes, fmt.Sprintf("certificate: %q in %s is not valid before %s", e.Subject, e.File, from))
+			continue
+		}
 		verb := "expires"
 		if e.NotAfter.Before(now) {
 			verb = "has expired"

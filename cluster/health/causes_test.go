@@ -143,6 +143,9 @@ var oneCause = map[string]struct {
 		Bad, "fails on nodes 1 2 3…remote reads fail on node 2", "object store",
 	},
 	"damaged object": {[]change{reporting(placement.Report{RemoteDamage: []string{"object o"}}, 1, 2)}, Bad, "object o", "topic trim"},
+	"expired certificate": {
+		[]change{reporting(placement.Report{InvalidCertificates: []string{"expired"}}, 1, 2, 3)}, Bad, "nodes 1 2 3: expired", "reloads",
+	},
 	"not served": {
 		[]change{reporting(placement.Report{Unserved: unserved}, 2)}, Bad, "node 2 does not serve…no memory; no answer", "stop that client",
 	},

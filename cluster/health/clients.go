@@ -2,6 +2,8 @@ package health
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -17,6 +19,21 @@ func (j *checker) clients() {
 		for _, more := range r.Unserved[1:] {
 			c.fold(Bad, "%s", more.Cause)
 		}
+	}
+}
+
+// certificates reports each certificate that is not valid now in one line, however many nodes have it. Those nodes stay ready, and keep
+// no other from stopping: they still serve open connections, plaintext listeners, and clients that do not verify.
+func (j *checker) certificates() {
+	const remedy = "replace the certificate and its key with a pair that is valid now; a node reloads its files within 10 seconds"
+	affected := map[string][]record.MemberID{}
+	for id, r := range j.reports() {
+		for _, why := range r.InvalidCertificates {
+			affected[why] = append(affected[why], id)
+		}
+	}
+	for _, why := range slices.Sorted(maps.Keys(affected)) {
+		j.say(Bad, "certificates", remedy, "clients that verify TLS cannot connect to %s: %s", nodes(affected[why]), why)
 	}
 }
 

@@ -73,6 +73,7 @@ func (j *checker) members() {
 	}
 	j.space()
 	j.clients()
+	j.certificates()
 	if j.Cut[0] != 0 {
 		c := j.say(Warning, "links", "look at the network between them", "nodes %d and %d do not reach each other", j.Cut[0], j.Cut[1])
 		j.explains(c, j.Cut[:]...)

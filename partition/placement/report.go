@@ -33,6 +33,8 @@ type Report struct {
 
 	Unserved []Unserved   `json:",omitempty"` // why its clients are not served; a cause precedes what may follow from it
 	Backup   BackupReport `json:",omitzero"`
+
+	InvalidCertificates []string `json:",omitempty"` // why certificates of its listeners are not valid now, sorted
 }
 
 // Unserved is a listener, or a share of the memory, that keeps clients out. Field names are wire format.

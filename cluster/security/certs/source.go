@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -137,6 +138,7 @@ func (s *Source) Problem() error { return s.now.Load().problem }
 // Expiry says when a certificate expires.
 type Expiry struct {
 	File, Subject string
+	NotBefore     time.Time
 	NotAfter      time.Time
 }
 
@@ -145,12 +147,40 @@ func (s *Source) Expiries() []Expiry {
 	l := s.now.Load()
 	var all []Expiry
 	for _, c := range l.pair.chain {
-		all = append(all, Expiry{s.files.Cert, c.Subject.String(), c.NotAfter})
+		all = append(all, Expiry{s.files.Cert, c.Subject.String(), c.NotBefore, c.NotAfter})
 	}
 	for _, c := range l.clients {
-		all = append(all, Expiry{s.files.ClientCA, c.Subject.String(), c.NotAfter})
+		all = append(all, Expiry{s.files.ClientCA, c.Subject.String(), c.NotBefore, c.NotAfter})
 	}
 	return all
+}
+
+// WhyInvalid says that the listener's certificate, or the issuer that follows it in the file, has expired or is not valid yet. It returns
+// "" otherwise. The rest of the chain does not count: clients may trust a root before it, as with an expired cross-signature.
+func (s *Source) WhyInvalid(now time.Time) string {
+	l := s.now.Load()
+	chain := l.pair.chain
+	what, why := "the certificate", outsideValidity(chain[0], now)
+	if why == "" && len(chain) > 1 && slices.Equal(chain[0].RawIssuer, chain[1].RawSubject) {
+		what, why = "the issuer's certificate", outsideValidity(chain[1], now)
+	}
+	if why == "" {
+		return ""
+	}
+	if l.problem != nil {
+		why += fmt.Sprintf(", and the changed files cannot be used: %v", l.problem)
+	}
+	return fmt.Sprintf("%s from %s %s", what, s.files.Cert, why)
+}
+
+func outsideValidity(c *x509.Certificate, now time.Time) string {
+	switch {
+	case now.After(c.NotAfter):
+		return "expired at " + c.NotAfter.UTC().Format(time.RFC3339)
+	case now.Before(c.NotBefore):
+		return "is not valid before " + c.NotBefore.UTC().Format(time.RFC3339)
+	}
+	return ""
 }
 
 // Names returns nil if the certificate is valid for host, a name or an IP address without a port. Error: fault.InvalidConfig.

@@ -201,3 +201,24 @@ func TestNamesAndExpiries(t *testing.T) {
 		}
 	}
 }
+
+// Goal: an expired issuer makes a certificate invalid, an unrelated one in the file does not, and a failed renewal is named. Method: an
+// expired CA after a leaf of another CA, then after its own leaf, then with a broken key.
+func TestWhyInvalid(t *testing.T) {
+	t.Parallel()
+	s, now := newSite(t), time.Now()
+	expired := sure(NewAuthorityBetween("old", now.Add(-2*time.Hour), now.Add(-time.Hour)))
+	expect := func(pair Pair, want string) {
+		t.Helper()
+		write(t, s.files.Cert, pair.Cert, expired.Pair().Cert)
+		write(t, s.files.Key, pair.Key)
+		s.Reload()
+		if got := s.WhyInvalid(now); (got == "") != (want == "") || !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	expect(sure(s.ca.Server("one")), "")
+	pair := sure(expired.Server("one"))
+	expect(pair, "the issuer's certificate from "+s.files.Cert+" expired at")
+	expect(Pair{Cert: pair.Cert, Key: []byte("half a file")}, "the changed files cannot be used")
+}
