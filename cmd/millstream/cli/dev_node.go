@@ -45,7 +45,7 @@ type node struct {
 	known                   bool   // the directory belongs to a cluster
 	sqlFile                 string // empty: none
 	insecure, verbose       bool
-	memoryLimit             int64 // its GOMEMLIMIT; 0: it finds its own
+	clusterSize             int // how many nodes divide the container's memory
 
 	shared map[string]string // further settings, by their keys
 
@@ -94,7 +94,7 @@ func (n *node) back(took time.Duration) {
 // run runs the process once. When ctx ends, the process's standard input is closed, which shuts it down gracefully. The same
 // happens if this process dies in any way.
 func (n *node) run(ctx context.Context, ready func()) (*os.ProcessState, error) {
-	cmd := exec.CommandContext(ctx, n.program, nodeCommand, strconv.Itoa(n.number))
+	cmd := exec.CommandContext(ctx, n.program, nodeCommand, strconv.Itoa(n.number), strconv.Itoa(n.clusterSize))
 	cmd.Env = n.environment()
 	cmd.Stdout = lineWriter(func(line string) {
 		if line == nodeReady {
@@ -121,9 +121,6 @@ func (n *node) environment() (env []string) {
 		if !strings.HasPrefix(pair, "MILLSTREAM_") {
 			env = append(env, pair)
 		}
-	}
-	if n.memoryLimit > 0 {
-		env = append(env, fmt.Sprint("GOMEMLIMIT=", n.memoryLimit))
 	}
 	level := "error" // warnings about unreachable peers are expected while a node is killed
 	if n.verbose {
@@ -191,13 +188,16 @@ func (l *lines) Write(p []byte) (int, error) {
 	}
 }
 
-// nodeCommand runs one node of `dev --nodes`. Its settings are in the environment.
+// nodeCommand runs one node of `dev --nodes`. Its settings are in the environment; its arguments are its number and the count of nodes.
 func (s *shell) nodeCommand() *urfave.Command {
 	return &urfave.Command{Name: nodeCommand, Hidden: true, Action: s.node}
 }
 
 func (s *shell) node(c *urfave.Context) error {
-	signal.Ignore(os.Interrupt, syscall.SIGHUP) // a terminal signals all its processes, but dev must stop the nodes in order
+	signal.Ignore(os.Interrupt, syscall.SIGHUP)                  // a terminal signals all its processes, but dev must stop the nodes in order
+	if nodes, err := strconv.Atoi(c.Args().Get(1)); err == nil { // an older dev, whose binary was replaced, passes no count
+		s.shareContainer(nodes)
+	}
 	all, err := s.loadSettings(c)
 	if err != nil {
 		return err

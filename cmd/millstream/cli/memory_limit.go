@@ -48,14 +48,14 @@ func (s *shell) limitMemory(c *cluster.Config) {
 	}
 }
 
-// sharedMemoryLimit is GOMEMLIMIT for each of several nodes that run in this process's container. It is 0 if the user has set
-// one, or there is no limit.
-func (s *shell) sharedMemoryLimit(nodes int) int64 {
-	if s.containerMemory == nil || s.env("GOMEMLIMIT") != "" {
-		return 0
+// shareContainer makes limitMemory take an equal part of the container, for one of several nodes that run in it.
+func (s *shell) shareContainer(nodes int) {
+	whole := s.containerMemory
+	if whole == nil || nodes < 2 {
+		return
 	}
-	if container, err := s.containerMemory(); err == nil && container > 0 { // each node reports an error itself
-		return heapWithin(container / int64(nodes))
+	s.containerMemory = func() (int64, error) {
+		container, err := whole()
+		return container / int64(nodes), err
 	}
-	return 0
 }

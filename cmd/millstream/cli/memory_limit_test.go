@@ -23,10 +23,10 @@ func TestContainerLimit(t *testing.T) {
 		variable                 string
 		err                      error
 		container, before, after int64
-		planned, ofThree         int64
+		planned                  int64
 		logged                   string
 	}{
-		"container":    {container: container, before: none, after: 300 << 30, ofThree: heapWithin(container / 3), logged: "from the container"},
+		"container":    {container: container, before: none, after: 300 << 30, logged: "from the container"},
 		"no container": {before: none, after: none},
 		"GOMEMLIMIT":   {variable: "390GiB", container: container, before: 390 << 30, after: 390 << 30},
 		"off":          {variable: "off", container: container, before: none, after: none, planned: 300 << 30},
@@ -42,8 +42,22 @@ func TestContainerLimit(t *testing.T) {
 		if got := debug.SetMemoryLimit(-1); got != c.after || config.MemoryBytes != c.planned || !strings.Contains(log.String(), c.logged) {
 			t.Errorf("%s: Go's limit is %d, the node's %d, and the log has %q", name, got, config.MemoryBytes, &log)
 		}
-		if got := s.sharedMemoryLimit(3); got != c.ofThree {
-			t.Errorf("%s: each of three nodes gets %d", name, got)
+	}
+}
+
+// Goal: the nodes of dev divide the container's capacity, and Go's limit unless GOMEMLIMIT sets it. Method: one of three nodes.
+func TestNodesDivideTheContainer(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	for variable, want := range map[string]int64{"": 150 << 30, "50GiB": 50 << 30} {
+		debug.SetMemoryLimit(50 << 30)
+		config := cluster.Config{Logger: slog.New(slog.DiscardHandler)}
+		s := &shell{Process: Process{
+			Environ: []string{"GOMEMLIMIT=" + variable}, containerMemory: func() (int64, error) { return 600 << 30, nil },
+		}}
+		s.shareContainer(3)
+		s.limitMemory(&config)
+		if got := debug.SetMemoryLimit(-1); got != want || config.HeapBytes != 150<<30 {
+			t.Errorf("GOMEMLIMIT=%s: Go's limit is %d, and the capacity %d", variable, got, config.HeapBytes)
 		}
 	}
 }
