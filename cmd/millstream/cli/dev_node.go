@@ -194,7 +194,8 @@ func (s *shell) nodeCommand() *urfave.Command {
 }
 
 func (s *shell) node(c *urfave.Context) error {
-	signal.Ignore(os.Interrupt, syscall.SIGHUP)                  // a terminal signals all its processes, but dev must stop the nodes in order
+	signal.Ignore(os.Interrupt, syscall.SIGHUP) // a terminal signals all its processes, but dev must stop the nodes in order
+
 	if nodes, err := strconv.Atoi(c.Args().Get(1)); err == nil { // an older dev, whose binary was replaced, passes no count
 		s.shareContainer(nodes)
 	}
