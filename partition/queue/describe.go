@@ -42,6 +42,9 @@ func (q *Queue) Describe(now time.Time, oldest int) Description {
 	if q.Shared() {
 		d.End = q.src.End()
 	}
+	if q.cfg.Transient && len(q.begin.Chosen) > 0 {
+		d.SnapshotEnd = q.begin.From
+	}
 	switch {
 	case hold == HeldPaused:
 		d.Detail = "until " + q.cfg.PausedUntil.UTC().Format(time.RFC3339)

@@ -88,6 +88,8 @@ type Description struct {
 	End record.Offset `json:",omitempty"` // up to which Pending counts; only for a share group
 	// MemberBusy is the response to stream.DescribeShare's Isolate.
 	MemberBusy bool `json:",omitempty"`
+	// SnapshotEnd is the offset before which a transient queue delivers only the last record of each subject; 0 once it is past those.
+	SnapshotEnd record.Offset `json:",omitempty"`
 
 	Hold   Hold
 	Detail string // more about Hold, such as the error of the dead letters

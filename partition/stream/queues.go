@@ -61,6 +61,9 @@ func (c *Core) putQueue(req ReqID, p PutQueue) error {
 		if err != nil {
 			return err
 		}
+		if end := min(p.SnapshotEnd, c.index.End()); begin.From < end {
+			begin = queue.Begin{From: end, Chosen: c.lastPerSubjectBetween(p.Config.Filters, begin.From, end)}
+		}
 		p.Config.Share.Unindexed = false
 		s = c.makeQueue(p.Name, p.Config, begin)
 	} else {

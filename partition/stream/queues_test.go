@@ -80,6 +80,24 @@ func TestStarts(t *testing.T) {
 	}
 }
 
+// Goal: a queue that continues the last records of all subjects delivers what the first queue would have. Method: subjects with older
+// records, some written again since; the second queue starts at each position of the first.
+func TestSnapshotContinues(t *testing.T) {
+	want := []record.Offset{0, 3, 5, 6, 7, 8}
+	for sent := 1; sent < len(want); sent++ {
+		w := newWorld(1, nil)
+		fill(t, w, "k.a", "k.b", "k.c", "k.b", "x", "k.c")
+		cfg := queue.Config{Start: queue.StartLastPerSubject, Filters: []string{"s.k.>"}, Transient: true, Acks: queue.AckNone}
+		end := got[Put](t, w, PutQueue{Name: "first", Config: cfg}).Queue.SnapshotEnd
+		fill(t, w, "k.a", "k.a", "k.c")
+		same(t, "first", offsetsOf(got[Taken](t, w, Take{Name: "first", Records: 9})), want)
+		cfg.Start, cfg.StartOffset = queue.StartOffset, want[sent-1]+1
+		second := got[Put](t, w, PutQueue{Name: "second", Config: cfg, SnapshotEnd: end})
+		same(t, "pending", second.Queue.Pending, int64(len(want)-sent))
+		same(t, "second", offsetsOf(got[Taken](t, w, Take{Name: "second", Records: 9})), want[sent:])
+	}
+}
+
 // Goal: takes wait in turn and up to a limit, and each way out of the wait answers. Method: five takes, four may wait.
 func TestWaitingTakes(t *testing.T) {
 	w := newWorld(1, nil)

@@ -132,6 +132,10 @@ type PutQueue struct {
 	Config queue.Config // a change leaves PausedUntil as it is
 	Mode   PutMode
 	Spread bool // it continues a queue of another partition or term, despite a missing dead-letter topic or Settings.Shortage
+
+	// SnapshotEnd is that of the queue.Description of an earlier term. Of the records between its start and this offset, a new queue
+	// delivers only the last of each subject.
+	SnapshotEnd record.Offset `json:",omitempty"`
 }
 
 // PutMode says whether the queue of a PutQueue may exist.

@@ -1,6 +1,9 @@
 package stream
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/millstream-io/millstream/partition/queue"
 	"github.com/millstream-io/millstream/partition/stream/index"
 	"github.com/millstream-io/millstream/proto/record"
@@ -57,6 +60,15 @@ func (c *Core) beginOf(cfg queue.Config) (b queue.Begin, err error) {
 		b.Chosen, err = c.index.LastPerSubject(filter)
 	}
 	return b, err
+}
+
+// lastPerSubjectBetween returns the last offset in [from, to) of each subject that passes the filters, ascending.
+func (c *Core) lastPerSubjectBetween(filters []string, from, to record.Offset) []record.Offset {
+	filter, last := index.NewFilter(filters...), map[string]record.Offset{}
+	for e, ok := c.index.Next(filter, from); ok && e.Offset < to; e, ok = c.index.Next(filter, e.Offset+1) {
+		last[e.Subject] = e.Offset
+	}
+	return slices.Sorted(maps.Values(last))
 }
 
 // observer passes the changes of the index on to the queues that they concern.

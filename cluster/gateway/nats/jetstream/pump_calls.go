@@ -112,7 +112,7 @@ func (p *pump) adopt(st *streamView, d *queue.Description, epoch record.Epoch) {
 		p.sweep()
 		p.track(c, d, epoch)
 	}
-	p.resume.followReset(d.Delivered)
+	p.resume.followReset(d)
 	p.resume.epoch, p.resume.outdated, p.resume.due = epoch, false, false
 	p.consumer, p.current, p.seen, p.checkExists, p.failingSince = c, true, true, false, time.Time{}
 	p.position, p.pending = d.Delivered, d.Pending

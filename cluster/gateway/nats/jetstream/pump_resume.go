@@ -41,6 +41,9 @@ type resumption struct {
 	epoch    record.Epoch   // in which it last responded
 	sent     queue.Position // as the client counts
 	base     uint64         // the deliveries of its earlier queues
+
+	// snapshotEnd is where a watcher's initial values end. Clients count those, so an older revision among them would displace a key.
+	snapshotEnd record.Offset
 }
 
 // createdConsumer is an ordered consumer that a client of this node has just created.
@@ -71,6 +74,7 @@ func (cs *consumers) remember(c *createdConsumer) {
 func (p *pump) track(c *consumer, d *queue.Description, epoch record.Epoch) {
 	p.consumer, p.position, p.pending, p.pace = c, d.Delivered, d.Pending, pace{replay: c.ReplayOriginal}
 	p.resume = resumption{possible: isOrdered(&c.queue, c.Replicas, c.DeliverGroup), epoch: epoch, sent: d.Delivered}
+	p.resume.snapshotEnd = d.SnapshotEnd
 }
 
 // advance moves the position over the deliveries before the first that was not sent.
@@ -85,14 +89,15 @@ func (r *resumption) advance(deliveries []queue.Delivery, unsent []queue.Settlem
 }
 
 // followReset takes over the position of a changed queue without deliveries, since a reset may have moved it.
-func (r *resumption) followReset(delivered queue.Position) {
+func (r *resumption) followReset(d *queue.Description) {
+	delivered := d.Delivered
 	if !r.outdated || delivered.Sequence > 0 {
 		return
 	}
 	if r.sent.Sequence > r.base || r.sent.Next > delivered.Next { // it has gone back, and counts from 1 again
 		r.base = 0
 	}
-	r.sent = queue.Position{Next: delivered.Next, Sequence: r.base}
+	r.sent, r.snapshotEnd = queue.Position{Next: delivered.Next, Sequence: r.base}, d.SnapshotEnd
 }
 
 // linger returns how long the pump stays without a client. The caller holds cs.mu.
@@ -116,12 +121,14 @@ func (p *pump) mayResume(err error) bool {
 func (p *pump) recreate() {
 	c, r := p.consumer, &p.resume
 	config := c.queue
-	// No offset stands for a start time in the future, or for the last records of all subjects.
-	keepsStart := r.sent.Sequence == 0 && (config.Start == queue.StartTime || config.Start == queue.StartLastPerSubject && p.pending > 0)
+	// No offset stands for a start time in the future, or for the last records of all subjects if their leader (0.3.0) gave no end.
+	unknownEnd := config.Start == queue.StartLastPerSubject && p.pending > 0 && r.snapshotEnd == 0
+	keepsStart := r.sent.Sequence == 0 && (config.Start == queue.StartTime || unknownEnd)
 	if !keepsStart {
 		config.Start, config.StartOffset, config.StartTime = queue.StartOffset, r.sent.Next, time.Time{}
 	}
-	put, epoch := stream.PutQueue{Name: c.name, Config: config, Mode: stream.Create, Spread: true}, p.cs.s.leaderEpoch(c.st)
+	put := stream.PutQueue{Name: c.name, Config: config, Mode: stream.Create, Spread: true, SnapshotEnd: r.snapshotEnd}
+	epoch := p.cs.s.leaderEpoch(c.st)
 	p.cs.s.unguarded.PutQueue(c.st.at(p.who(), p.now.Add(leaderTimeout)), put, begin(p, func(done stream.Put, err error) {
 		r.due, p.current = false, false
 		switch {

@@ -36,6 +36,8 @@ type pumpWorld struct {
 	got     []string // payloads and first lines of statuses
 	deaf    bool
 	room    func() // not nil: the client is crowded
+
+	snapshotEnd record.Offset
 }
 
 func inPumpWorld(t *testing.T, c queue.Config, test func(w *pumpWorld)) {
@@ -95,7 +97,7 @@ func (w *pumpWorld) Leader(caller.Who, broker.TopicRef, record.Partition) broker
 func (w *pumpWorld) PutQueue(_ broker.At, p stream.PutQueue, done func(stream.Put, error)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.config, w.failure = p.Config, nil
+	w.config, w.snapshotEnd, w.failure = p.Config, p.SnapshotEnd, nil
 	done(stream.Put{Queue: queue.Description{Name: "c", Config: w.config}}, nil)
 }
 
@@ -107,7 +109,7 @@ func (w *pumpWorld) DescribeQueues(_ broker.At, _ stream.DescribeQueues, done fu
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.calls++
-	done(stream.Queues{Queues: []queue.Description{{Name: "c", Config: w.config}}}, w.failure)
+	done(stream.Queues{Queues: []queue.Description{{Name: "c", Config: w.config, SnapshotEnd: w.snapshotEnd}}}, w.failure)
 }
 
 func (w *pumpWorld) Take(_ broker.At, t stream.Take, done func(broker.Taken, error)) (cancel func()) {
@@ -284,5 +286,27 @@ func TestOrderedConsumerResumesAtReset(t *testing.T) {
 		})
 		w.with(func() { w.answer(nil, w.config.StartOffset) })
 		w.expect(0, "0", "1", "0")
+	})
+}
+
+// Goal: a watcher keeps the end of its initial values over changes of leader. Method: its queue disappears before each delivery.
+func TestOrderedConsumerKeepsSnapshotEnd(t *testing.T) {
+	watcher := queue.Config{Start: queue.StartLastPerSubject, Transient: true, Acks: queue.AckNone, Client: []byte(`{"num_replicas":1}`)}
+	inPumpWorld(t, watcher, func(w *pumpWorld) {
+		w.with(func() { w.snapshotEnd = 7 })
+		w.pull("5")
+		for next := range record.Offset(3) {
+			w.with(func() {
+				w.epoch, w.failure, w.snapshotEnd = w.epoch+1, fault.UnknownQueue, 0
+				w.answer(w.failure)
+			})
+			w.with(func() {
+				if w.config.StartOffset != next || w.snapshotEnd != 7 {
+					w.Errorf("the initial values are [%d, %d), want [%d, 7)", w.config.StartOffset, w.snapshotEnd, next)
+				}
+				w.answer(nil, next)
+			})
+		}
+		w.expect(0, "0", "1", "2")
 	})
 }
