@@ -26,6 +26,9 @@ const MaxEarly = 4096
 // which wait for other coordinators, may be as many again.
 const MaxCommits = 4096
 
+// shortageOffsetBytes is how far a group's offsets may grow while memory is short: to 1,000, if their metadata is small.
+const shortageOffsetBytes = 256_000
+
 // idleFor is how long a group without members keeps its actor, and deadFor one that does not exist.
 const (
 	idleFor = 30 * time.Second
@@ -67,7 +70,7 @@ type Ports struct {
 	Noted func(group.Entry)
 	// Changed is told what the group is now.
 	Changed func(group.Summary)
-	// Shortage returns an error while the node has no memory for new groups. It may be nil.
+	// Shortage returns an error while the node has no memory for new groups, or for the growth of large ones. It may be nil.
 	Shortage func() error
 }
 
@@ -197,17 +200,27 @@ func (s *shell) request(c actors.Context, r request) {
 	s.step(c, r.m.Numbered(s.lastReq))
 }
 
-// roomFor refuses a request that would create the group while memory is short.
+// roomFor refuses a request that would create the group, or enlarge one that has many offsets, while memory is short.
 func (s *shell) roomFor(m group.Request) error {
-	if s.summary.State != group.Dead || s.p.Shortage == nil {
+	if s.p.Shortage == nil {
+		return nil
+	}
+	err := s.p.Shortage()
+	if err == nil {
+		return nil
+	}
+	if s.summary.State != group.Dead {
+		if commit, ok := m.(group.CommitOffsets); ok && s.core.GrowsBeyond(shortageOffsetBytes, commit) {
+			return err
+		}
 		return nil
 	}
 	switch m := m.(type) {
 	case group.Join, group.CommitOffsets, group.AddShareTopics:
-		return s.p.Shortage()
+		return err
 	case group.MemberHeartbeat:
 		if m.Epoch == group.EpochJoin {
-			return s.p.Shortage()
+			return err
 		}
 	}
 	return nil

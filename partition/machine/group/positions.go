@@ -42,8 +42,33 @@ func (g *Coordinator) heir() bool { return g.stored || len(g.members) > 0 }
 func (g *Coordinator) keep(in CommitOffsets, atMs int64) {
 	for i := range in.Positions {
 		p := in.Positions[i].TopicPartition
-		g.rows[p] = kept{timeMs: atMs, fenced: g.rows[p].fenced, expiresMs: in.ExpiresMs}
+		g.rows[p] = kept{timeMs: atMs, fenced: g.rows[p].fenced, bytes: offsetBytes(in.Positions[i].Metadata), expiresMs: in.ExpiresMs}
 	}
+}
+
+// offsetBytes estimates the memory of one committed offset. Metadata counts in whole steps, because clients put member ids and
+// timestamps there, whose lengths vary from commit to commit.
+func offsetBytes(metadata string) int32 {
+	const fixed, step = 256, 128
+	return int32(fixed + len(metadata)/step*step)
+}
+
+// GrowsBeyond reports whether a commit adds offsets or enlarges their metadata, and the group's offsets would then take more than
+// limitBytes of memory.
+func (g *Coordinator) GrowsBeyond(limitBytes int, in CommitOffsets) bool {
+	total := 0
+	for _, p := range in.Positions {
+		total += int(max(offsetBytes(p.Metadata)-g.rows[p.TopicPartition].bytes, 0))
+	}
+	if total == 0 {
+		return false
+	}
+	for _, k := range g.rows {
+		if total += int(k.bytes); total > limitBytes {
+			break
+		}
+	}
+	return total > limitBytes
 }
 
 // committed answers a commit with the end of its append.

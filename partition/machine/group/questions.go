@@ -29,6 +29,8 @@ type StoredPosition struct {
 	TimeMs    int64
 	Fenced    bool
 	ExpiresMs int64
+
+	bytes int32 // see offsetBytes
 }
 
 // List asks for all groups of the partition; answered by a []Listed, ascending by name.
@@ -73,7 +75,7 @@ func (m *Machine) load(group string) Stored {
 	rows := m.foreseen(group)
 	for _, p := range slices.SortedFunc(maps.Keys(rows), compare) {
 		v := rows[p]
-		s.Positions = append(s.Positions, StoredPosition{p, v.timeMs, v.generation != NoGeneration, v.expiresMs})
+		s.Positions = append(s.Positions, StoredPosition{p, v.timeMs, v.generation != NoGeneration, v.expiresMs, offsetBytes(v.metadata)})
 	}
 	for _, p := range slices.AppendSeq(slices.Collect(maps.Keys(rows)), maps.Keys(m.pending[group])) {
 		if fence := m.generation(key{group: group, TopicPartition: p}); fence != NoGeneration {
