@@ -359,8 +359,8 @@ func (m *Member) replicaPorts(id actors.Identity) replica.Ports {
 		Store: m.reader, View: &p.view, Shown: p.bell.Ring, Machine: machineOf(p.topic),
 		Config: partition.Config{
 			Group: p.tp, Name: p.name(), ID: p.id, Voters: p.voters, Join: p.joins, Written: m.hasWritten(p), Settings: *p.settings.Load(),
-			RecoveredIn: p.recoveredIn,
-			Logger:      slog.New(m.raftLog), Observer: m.replicaObserver(p.id), MaxTailCacheBytes: m.tailShare(),
+			RecoveredIn: p.recoveredIn, Shortage: m.memory.Shortage,
+			Logger: slog.New(m.raftLog), Observer: m.replicaObserver(p.id), MaxTailCacheBytes: m.tailShare(),
 		},
 	}
 	ports.Turned = func(before, now *segment.View) { m.directory.turned(p, before, now) }

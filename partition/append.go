@@ -337,6 +337,9 @@ func (r *Replica) checkProducer(p pending, b record.Batch) (settled bool, err er
 	if h := r.holds.of[b.ProducerID()]; h != nil {
 		return true, r.holdBack(h, p)
 	}
+	if err := r.roomForProducer(b.ProducerID()); err != nil {
+		return false, err
+	}
 	dup, known, err := r.producers.Check(b, r.wallMs())
 	switch {
 	case errors.Is(err, fault.OutOfOrderSequence), errors.Is(err, fault.UnknownProducer), errors.Is(err, fault.InvalidTransactionState):

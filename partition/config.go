@@ -69,6 +69,8 @@ type Config struct {
 	PreparesTransfer bool
 	// NodeOf is the node that has a replica of the group, or 0, for the log. May be nil.
 	NodeOf func(record.ReplicaID) record.MemberID
+	// Shortage returns an error while the node is nearly out of memory; see shortage.go. Only a leader calls it. May be nil.
+	Shortage func() error
 
 	TickInterval   time.Duration // default 100 ms
 	ElectionTicks  int           // default 10

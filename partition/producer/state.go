@@ -64,6 +64,16 @@ func New() *State {
 // Len is the number of producers with applied batches or fences.
 func (s *State) Len() int { return len(s.applied) }
 
+// GrowsBeyond reports whether a batch of id would add a producer to a table that has about limit or more. It is false for the one batch
+// that starts a sweep: only an applied batch does that, so a table that admitted none would keep its expired producers.
+func (s *State) GrowsBeyond(limit int, id record.ProducerID, nowMs int64) bool {
+	if len(s.applied)+len(s.pending) < limit || len(s.pending) == 0 && s.sweepDue(nowMs) {
+		return false
+	}
+	_, known := s.get(id)
+	return !known
+}
+
 // Check says whether a batch of an idempotent producer may be appended at nowMs. A duplicate comes back as
 // the batch that holds it. Order as in Kafka: epoch, duplicate, gap. Errors: fault.InvalidProducerEpoch,
 // fault.OutOfOrderSequence, fault.UnknownProducer, and fault.DuplicateSequence for a duplicate whose offset is not known;
@@ -183,10 +193,12 @@ func (s *State) settle(id record.ProducerID, p producer, index uint64, appendMs 
 	if q, ok := s.pending[id]; ok && q.index <= index {
 		delete(s.pending, id)
 	}
-	if appendMs-s.sweptAtMs > ExpiryMs/100 || len(s.applied) > MaxProducers {
+	if s.sweepDue(appendMs) || len(s.applied) > MaxProducers {
 		s.sweep(appendMs)
 	}
 }
+
+func (s *State) sweepDue(nowMs int64) bool { return nowMs-s.sweptAtMs > ExpiryMs/100 }
 
 // ForgetProducers forgets all but the aborted transactions. No transaction may be open.
 func (s *State) ForgetProducers() { clear(s.applied) }
