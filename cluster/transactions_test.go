@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -229,5 +230,30 @@ func TestTransactionalIDsAreBounded(t *testing.T) {
 		refusedWith(t, "an unused one", describeTransaction(t, m, "x").Err, fault.TransactionalIDNotFound)
 		refusedWith(t, "its producer", x.send(0, "b"), fault.InvalidProducerIDMapping)
 		newTransactor(t, m, other, time.Minute, true)
+	})
+}
+
+// Goal: the limit of transactional ids follows the node's memory and the length of the id. Method: long ids of one partition on a
+// small node, until one is refused.
+func TestTransactionalIDsFitIntoMemory(t *testing.T) {
+	alone(t, Config{MemoryBytes: 384 << 20}, func(t *testing.T, m *Member) {
+		n := 0
+		next := func(prefix string) string {
+			for {
+				n++
+				if id := fmt.Sprint(prefix, n); txn.PartitionOf(id, config.TransactionsPartitions) == 0 {
+					return id
+				}
+			}
+		}
+		long := strings.Repeat("x", 99*256) // counts as 100 ids
+		var id string
+		for range m.memory.Plan.TransactionalIDs() / config.TransactionsPartitions / 100 {
+			id = next(long)
+			newTransactor(t, m, id, time.Minute, true)
+		}
+		refusedWith(t, "one more", tryInit(t, m, next(long), time.Minute).Err, fault.PolicyViolation)
+		refusedWith(t, "a known id", tryInit(t, m, id, time.Minute).Err, fault.None)
+		refusedWith(t, "a short id", tryInit(t, m, next("x"), time.Minute).Err, fault.None)
 	})
 }
