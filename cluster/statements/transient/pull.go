@@ -79,7 +79,7 @@ func (in *inputs) pull(ctx context.Context, store Store, g *plan.Graph, r batch.
 	values, emitted := make(row.Row, len(r.Fields)), false
 	pages := in.buffers.Sibling()
 	defer pages.Release()
-	err = store.Read(ctx, stores{in.session, pages}, r.Keys, fromMs, toMs, func(stored row.Row, startMs, timeMs int64) error {
+	found := func(stored row.Row, startMs, timeMs int64) error {
 		pseudo := [...]int64{timeField: timeMs, startField: startMs, endField: startMs + r.Source.WindowMs}
 		for i, field := range r.Fields {
 			if field < declared {
@@ -90,7 +90,13 @@ func (in *inputs) pull(ctx context.Context, store Store, g *plan.Graph, r batch.
 		}
 		emitted = true
 		return emit(values)
-	})
+	}
+	read := func() error { return store.Read(ctx, stores{in.session, pages}, r.Keys, fromMs, toMs, found) }
+	if slices.Contains(in.Materialized, r.Source.Name) { // its store has finished rows
+		err = read()
+	} else { // the rows are computed by the expressions of the table's query, which do not know ctx
+		err = g.Interruptible(ctx, read)
+	}
 	if err == nil && !in.complete(store, g, fromMs) {
 		err = fault.New(fault.TaskNotRunning, "windows of %s may have left its store while they were read", r.Source.Name).WithHint("ask again")
 	}
