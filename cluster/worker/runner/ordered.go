@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -15,7 +16,7 @@ import (
 )
 
 const (
-	// queueBytes is the size of a queue at which its partition is not fetched.
+	// queueBytes is the size of a queue at which its partition is not fetched, unless memory is short or a change needs more.
 	queueBytes = 512 << 10
 	// overdueTime is how long a change waits for its source's stored offset to reach it. After a reset of the offsets, that may
 	// never happen.
@@ -54,6 +55,9 @@ type queue struct {
 	heldSince        time.Time     // its first record waits for other partitions
 	overdueEnd       record.Offset // until this offset is written, nothing waits for a source offset
 
+	footprint int  // the memory of its records
+	extended  bool // no change is due until more of its partition is read
+
 	rejected   *rejection
 	suppressed bool // until the next retry
 }
@@ -76,6 +80,10 @@ type merger struct {
 	retryAt   time.Time
 	backoff   time.Duration
 	batch     []*queued
+
+	memory    *budget.Account
+	footprint int64 // of all queues
+	limit     int   // of the footprint of one queue; see charge
 }
 
 func newMerger(k *sink) *merger {
@@ -83,12 +91,14 @@ func newMerger(k *sink) *merger {
 	for _, p := range k.parts {
 		m.queues[p] = &queue{end: p.next}
 	}
+	m.memory = k.Memory.Account(k.name)
+	m.charge()
 	return m
 }
 
 // plan is called before each fetch.
 func (m *merger) plan() fetchPlan {
-	plan := fetchPlan{wait: tickInterval, horizon: m.positions.known, skip: func(p *part) bool { return m.queues[p].bytes >= queueBytes }}
+	plan := fetchPlan{wait: tickInterval, horizon: m.positions.known, skip: func(p *part) bool { return m.paused(m.queues[p]) }}
 	for p, q := range m.queues {
 		if len(q.records) > 0 && !q.suppressed {
 			plan.wait = tickInterval / 10
@@ -117,9 +127,14 @@ func (m *merger) pass(results []fetchResult) error {
 		if err := m.writeBatch(); err != nil {
 			return err
 		}
+		clear(m.batch) // it would keep the former arrays of queues alive
 	}
+	m.charge()
 	if !held {
 		return nil
+	}
+	if err := m.resolveDeadlock(); err != nil {
+		return err
 	}
 	// The source offsets are read first, so every topic with an earlier change is known by then.
 	return cmp.Or(m.positions.read(m.calls), m.reassigned())
@@ -127,9 +142,14 @@ func (m *merger) pass(results []fetchResult) error {
 
 func (m *merger) enqueue(h fetchResult) error {
 	q := m.queues[h.part]
-	m.Progress.used(h.part.topic.Name, moved{read: int64(h.to - h.from)})
+	before := q.footprint
 	err := h.walk(func(f *fetched) error {
+		if m.full(q) {
+			h.to, h.part.next = f.Offset, f.Offset // no fetch is in flight; the next one begins here
+			return errQueueFull
+		}
 		one := queued{fetched: *f}
+		one.detach()
 		if s, ok := origin.Captured(f.Headers); ok && s.At != (connect.Mark{}) {
 			if string(s.Source) != q.source {
 				q.source = string(s.Source)
@@ -139,8 +159,17 @@ func (m *merger) enqueue(h fetchResult) error {
 		}
 		one.at = q.at
 		q.records, q.bytes = append(q.records, one), q.bytes+f.size()
+		q.footprint += one.footprint()
 		return nil
 	})
+	if errors.Is(err, errQueueFull) {
+		err = nil
+	}
+	if q.footprint > before {
+		m.footprint += int64(q.footprint - before)
+		m.charge()
+	}
+	m.Progress.used(h.part.topic.Name, moved{read: int64(h.to - h.from)})
 	q.end = h.to
 	if q.pending.none() {
 		q.pending, q.goal = h.horizon, h.stable
@@ -171,15 +200,20 @@ func (m *merger) release(now time.Time) {
 func (m *merger) frontier(source string) connect.Mark {
 	least := lastMark
 	for _, q := range m.queues {
-		at := q.covered.of(source)
-		if q.source == source && q.at.Compare(at) > 0 {
-			at = q.at
-		}
-		if !q.suppressed && at.Compare(least) < 0 {
+		if at := q.frontier(source); !q.suppressed && at.Compare(least) < 0 {
 			least = at
 		}
 	}
 	return least
+}
+
+// frontier returns the source offset up to which the partition's changes of a source have been read.
+func (q *queue) frontier(source string) connect.Mark {
+	at := q.covered.of(source)
+	if q.source == source && q.at.Compare(at) > 0 {
+		return q.at
+	}
+	return at
 }
 
 // choose fills the batch, and reports whether a change waits for a frontier.
@@ -305,7 +339,9 @@ func (m *merger) dequeue(batch []*queued) error {
 			m.counts.filtered++
 		}
 		counts[q.part]++
-		m.queues[q.part].bytes -= q.size()
+		from, freed := m.queues[q.part], q.footprint()
+		from.bytes, from.footprint = from.bytes-q.size(), from.footprint-freed
+		m.footprint -= int64(freed)
 	}
 	if err := m.letters.flush(m.calls); err != nil {
 		return err
@@ -313,9 +349,11 @@ func (m *merger) dequeue(batch []*queued) error {
 	for p, n := range counts {
 		q := m.queues[p]
 		clear(q.records[:n])
-		q.records, p.done = q.records[n:], q.end
+		q.records, q.extended, p.done = q.records[n:], false, q.end
 		if len(q.records) > 0 {
 			p.done = q.records[0].Offset
+		} else {
+			q.records = nil
 		}
 		if q.rejected != nil && q.rejected.offset < p.done {
 			q.rejected, q.suppressed, m.backoff = nil, false, 0

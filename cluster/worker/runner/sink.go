@@ -109,6 +109,7 @@ func (k *sink) pump() error {
 	pass, plan := k.pass, (func() fetchPlan)(nil)
 	if k.Plugin.Tables {
 		k.merger = newMerger(k)
+		defer k.merger.memory.Release()
 		pass, plan = k.merger.pass, k.merger.plan
 	}
 	f := newFetcher(k.taskEnv, k.parts, plan)

@@ -1,0 +1,113 @@
+//go:build node || integration
+
+package runner_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
+	"github.com/millstream-io/millstream/cluster/worker/runner"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/origin"
+)
+
+func changeValue(n int) string { return fmt.Sprintf("%-1000d", n) }
+
+// writeChanges writes one compressed batch of captured changes. Their numbers begin at the partition's, and rise by step.
+func (w *world) writeChanges(source string, partition, count, step int) {
+	w.Helper()
+	var b record.Builder
+	for i := range count {
+		n := partition + i*step
+		stamp := record.Header{Key: origin.Header, Value: fmt.Appendf(nil, "%s:log@%d.1.1", source, n+1)}
+		w.must(b.Append(&record.Record{TimestampMs: time.Now().UnixMilli(), Value: []byte(changeValue(n)), Headers: []record.Header{stamp}}))
+	}
+	frame, err := b.Build(broker.FrameRoom, record.CodecZstd)
+	w.must(err)
+	w.call(func(d time.Time, done func(error)) {
+		p := broker.Produce{Topic: w.name, Partition: record.Partition(partition), Acks: -1, Frame: frame, Deadline: d}
+		member.Produce(p, func(a broker.Produced) { done(a.Err) })
+	})
+}
+
+// tableSink is a sink that keeps tables, in a share of which another connector has taken some bytes.
+func (w *world) tableSink(to *target, taken int64) runner.Attempt {
+	sink := w.attempt(to.plugin())
+	sink.Plugin.Tables, sink.Memory = true, budget.NewPool(share)
+	sink.Memory.Account("another").Force(taken)
+	return sink
+}
+
+// Goal: the queues of a sink that keeps tables are charged, shrink in a full share, and keep the source's order. Method: four partitions
+// have one batch each before the sink starts. The batches are compressed, so the charge for the fetch is small.
+func TestQueuesFollowTheShare(t *testing.T) {
+	for name, taken := range map[string]int64{"full": share, "empty": 0} {
+		t.Run(name, func(t *testing.T) {
+			w, to := newWorld(t, 4), &target{}
+			for p := range 4 {
+				w.writeChanges("db", p, 400, 4)
+			}
+			sink, next, largest := w.tableSink(to, taken), 0, 0
+			to.refuse = func(records []connect.Record) error {
+				largest = max(largest, 1000*len(records))
+				if used := sink.Memory.Usage(0).Used - taken; len(records) > 100 && used < 500*int64(len(records)) {
+					t.Errorf("%d records are charged with %d bytes", len(records), used)
+				}
+				for _, r := range records {
+					if r.Value.Tree != changeValue(next) {
+						t.Errorf("change %d is %.8v", next, r.Value.Tree)
+					}
+					next++
+				}
+				return nil
+			}
+			running := w.start(sink)
+			w.until("all changes are in the target", to.has(1600, 1600))
+			w.must(running.stop())
+			if used := sink.Memory.Usage(0).Used; used != taken || (largest <= 256<<10) != (taken == share) {
+				t.Errorf("writes of up to %d bytes; %d bytes are in use at the end", largest, used)
+			}
+		})
+	}
+}
+
+// Goal: a full share does not keep a change from the later row that it needs. Method: the first of 900 is accepted only with the last.
+func TestQueuesGrowForARejectedChange(t *testing.T) {
+	w := newWorld(t, 1)
+	w.writeChanges("db", 0, 900, 1)
+	to := &target{refuse: func(records []connect.Record) error {
+		if find(records, changeValue(899)) < 0 {
+			return connect.Early{{Err: errors.New("its parent is missing")}}
+		}
+		return nil
+	}}
+	w.start(w.tableSink(to, share))
+	w.until("all changes are in the target", to.has(900, 900))
+}
+
+// Goal: queues that wait for each other complete or fail, and never hang. Method: in a full share, two partitions have a source each, so
+// one must be read to its end first.
+func TestQueuesOfSeveralSources(t *testing.T) {
+	sinkOf := func(w *world, to *target, count int) runner.Attempt {
+		w.writeChanges("one", 0, count, 2)
+		w.writeChanges("two", 1, count, 2)
+		return w.tableSink(to, share)
+	}
+	t.Run("fits", func(t *testing.T) {
+		w, to := newWorld(t, 2), &target{}
+		w.start(sinkOf(w, to, 900))
+		w.until("all changes are in the target", to.has(1800, 1800))
+	})
+	t.Run("too large", func(t *testing.T) {
+		w := newWorld(t, 2)
+		if err := w.run(sinkOf(w, &target{}, 2500)); err == nil || !strings.Contains(err.Error(), "one sink for each source") {
+			t.Errorf("the attempt ends with %v", err)
+		}
+	})
+}
