@@ -10,6 +10,7 @@ package restproxy
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/client"
@@ -60,6 +61,8 @@ func (k *consumer) decode(ctx context.Context) (bool, error) {
 	if errors.Is(err, ctx.Err()) {
 		return false, nil
 	}
+	// A seek to any earlier offset would fetch the same batch again.
+	err = fmt.Errorf("%w; POST positions with the offset %d to skip the rest of this batch", err, record.Batch(first.Value).LastOffset()+1)
 	return false, &client.PartitionError{Topic: first.Topic, Partition: first.Partition, Offset: k.batches[0].Offset, Err: err}
 }
 
