@@ -27,6 +27,7 @@ type cursor struct {
 	from, end  record.Offset // of the batches that are still to be opened
 	reportFrom record.Offset // an earlier scan has reported the unreadable records before it
 	maxBytes   int
+	gap        bool // records were removed among the offsets that it has passed
 	err        error
 
 	reader  record.Reader
@@ -109,6 +110,7 @@ func (c *cursor) advance(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	c.gap = c.gap || hasGap(c.from, b)
 	c.rest, c.first, c.from = rest, c.from, max(c.from, b.LastOffset()+1)
 	if b.Control() || b.Count() == 0 {
 		return nil
@@ -148,6 +150,7 @@ func (c *cursor) fetch(ctx context.Context) error {
 	case fault.CodeOf(got.Err) == fault.OffsetOutOfRange && got.LogStart > c.from:
 		s.Owner.Missed(c.topic, c.number, c.from, min(got.LogStart, c.end))
 		c.from, s.extents[c.topic][c.number].start = got.LogStart, got.LogStart
+		c.gap = true // compaction moves the start of a NATS stream
 		return nil
 	case got.Err == nil && got.Pending:
 		return fault.New(fault.RequestTimedOut, "the object store has not sent the records at offset %d in time", c.from)

@@ -40,7 +40,8 @@ type Scanner struct {
 	timeout  time.Duration               // 0: retryTimeout
 	charged  int64                       // the bytes of all cursors
 
-	uncommitted bool // only for a Tail
+	firstPasses map[string]firstPass // by topic
+	uncommitted bool                 // only for a Tail
 }
 
 // Port is the part of broker.Port that a Scanner uses.
@@ -89,7 +90,7 @@ func (s *Scanner) Scan(ctx context.Context, r batch.Request, emit func(row.Row) 
 	return t.current(ctx, emit)
 }
 
-// Locate fixes where the scans of a topic end, unless that is done.
+// Locate fixes where the scans of a topic end, unless that is done. Those of a compacted table may end later: see readTable.
 func (s *Scanner) Locate(ctx context.Context, topic string) error {
 	if s.extents[topic] != nil {
 		return nil
@@ -104,6 +105,7 @@ func (s *Scanner) Locate(ctx context.Context, topic string) error {
 	}
 	if s.extents == nil {
 		s.extents, s.reported = map[string][]extent{}, map[partition]record.Offset{}
+		s.firstPasses = map[string]firstPass{}
 	}
 	for p := range ends {
 		s.extents[topic] = append(s.extents[topic], extent{starts[p].Offset, ends[p].Offset})
@@ -156,14 +158,8 @@ func (s *Scanner) stream(ctx context.Context, r batch.Request, emit func(row.Row
 		lowMs, highMs = r.Range(len(r.Source.Columns))
 	}
 	if lowMs > 0 {
-		firsts, err := s.offsets(ctx, r.Source.Topic, lowMs)
-		if err != nil {
+		if err := s.seek(ctx, r.Source.Topic, cursors, lowMs); err != nil {
 			return err
-		}
-		for p, c := range cursors {
-			if c.from = firsts[p].Offset; c.from < 0 {
-				c.from = c.end
-			}
 		}
 	}
 	values := make(row.Row, d.Width)
@@ -184,6 +180,29 @@ func (s *Scanner) stream(ctx context.Context, r batch.Request, emit func(row.Row
 		}
 		if c.err != nil {
 			return c.err
+		}
+	}
+	return nil
+}
+
+// seek moves each cursor to its first record at or after a time. If that record may have been deleted during the query, the cursor
+// stays, so that its fetch reports the loss.
+func (s *Scanner) seek(ctx context.Context, topic string, cursors []*cursor, atMs int64) error {
+	firsts, err := s.offsets(ctx, topic, atMs)
+	if err != nil {
+		return err
+	}
+	starts, err := s.offsets(ctx, topic, broker.TimestampEarliest)
+	if err != nil {
+		return err
+	}
+	for p, c := range cursors {
+		first := firsts[p].Offset
+		if first < 0 {
+			first = c.end
+		}
+		if first > starts[p].Offset {
+			c.from = first
 		}
 	}
 	return nil

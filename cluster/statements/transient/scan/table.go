@@ -140,42 +140,32 @@ func (t *table) read(ctx context.Context, c *cursor) (selected, deleted bool, er
 	return selected, deleted, nil
 }
 
-// pass calls visit for each selected record, and returns how many records the topic has.
-func (t *table) pass(ctx context.Context, visit func(deleted bool) error) (records int64, err error) {
-	topic := t.Source.Topic
-	err = t.of.merge(ctx, t.of.cursors(topic, min(fetchBytes, mergeBytes/max(1, len(t.of.extents[topic])))), func(c *cursor) error {
-		records++
+// pass calls visit for each selected record.
+func (t *table) pass(ctx context.Context, visit func(deleted bool) error) error {
+	return t.of.readTable(ctx, t.Source.Topic, func(c *cursor) error {
 		selected, deleted, err := t.read(ctx, c)
 		if !selected {
 			return err
 		}
 		return visit(deleted)
 	})
-	return records, err
 }
 
 func (t *table) history(ctx context.Context, emit func(row.Row) error) error {
 	var version row.Row
-	_, err := t.pass(ctx, func(deleted bool) error {
+	return t.pass(ctx, func(deleted bool) error {
 		version = append(append(version[:0], t.values[:len(t.Fields)]...), t.values[t.timeSlot], row.FromBool(deleted))
 		return emit(version)
 	})
-	return err
 }
 
 // current emits the newest row of each key.
 func (t *table) current(ctx context.Context, emit func(row.Row) error) error {
-	for before := int64(0); ; t.low, t.high = t.high, "" {
+	for ; ; t.low, t.high = t.high, "" {
 		t.rows = map[string]string{}
-		records, err := t.pass(ctx, t.apply)
-		if err != nil {
+		if err := t.pass(ctx, t.apply); err != nil {
 			return err
 		}
-		if records < before {
-			t.of.Owner.Warn(fmt.Sprintf("topic %s was compacted while it was read, so rows that changed meanwhile may be missing; "+
-				"run the query again", t.Source.Topic))
-		}
-		before = records
 		if err := t.drain(emit); err != nil {
 			return err
 		}

@@ -1,0 +1,94 @@
+package scan
+
+// Compaction may remove a record before a scan reads it, because its key has a newer record after the scan's end. The row would then be
+// missing or stale. All that a reader sees of this is a gap in the offsets, which may as well be older than the query. So if a partition
+// had a gap and has grown, the first pass over a table reads on to the current ends of all partitions. The result is the table as of
+// those ends.
+//
+// Example: the scan begins with a=1 b=1, and ends at offset 2. Then a=2 is written, and offset 0 is removed. The scan reads b=1 after
+// a gap, and reads on to offset 3. That part has no gap, so the table is complete.
+//
+// Later passes must agree with the rows that the first has emitted, and keep its ends. They can only warn.
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// maxExtensions bounds how often a pass reads on, for a scan that is slower than writers and compaction.
+const maxExtensions = 8
+
+// firstPass is what a query's first complete pass over a table's topic has read.
+type firstPass struct {
+	ends    []record.Offset // by partition
+	records int64
+}
+
+// hasGap reports whether compaction may have removed records from an offset to the end of the next batch. An aborted batch also comes
+// without records, but compaction leaves no committed batch transactional.
+func hasGap(from record.Offset, next record.Batch) bool {
+	return next.BaseOffset() > from || !next.Transactional() && next.Count() <= next.LastOffsetDelta()
+}
+
+// readTable visits the records of a table's topic.
+func (s *Scanner) readTable(ctx context.Context, topic string, visit func(*cursor) error) error {
+	cursors := s.cursors(topic, min(fetchBytes, mergeBytes/max(1, len(s.extents[topic]))))
+	first, repeated := s.firstPasses[topic]
+	for p, end := range first.ends {
+		cursors[p].end = end
+	}
+	var records int64
+	count := func(c *cursor) error {
+		records++
+		return visit(c)
+	}
+	config := s.Topics[topic].Config
+	mayExtend := !repeated && config != nil && config.Compact
+	for extensions := 0; ; extensions++ {
+		if err := s.merge(ctx, cursors, count); err != nil {
+			return err
+		}
+		if !mayExtend && records >= first.records {
+			break
+		}
+		ends, err := s.endsAfterGap(ctx, topic, cursors)
+		if err != nil {
+			return err
+		}
+		if ends == nil {
+			break
+		}
+		if !mayExtend || extensions == maxExtensions {
+			s.Owner.Warn(fmt.Sprintf("topic %s was compacted while it was read, so rows that changed meanwhile may be missing; "+
+				"run the query again", topic))
+			break
+		}
+		for p, c := range cursors {
+			c.from, c.end, c.gap = c.end, max(c.end, ends[p].Offset), false
+		}
+	}
+	if !repeated {
+		first.records = records
+		for _, c := range cursors {
+			first.ends = append(first.ends, c.end)
+		}
+		s.firstPasses[topic] = first
+	}
+	return nil
+}
+
+// endsAfterGap returns the current ends of all partitions if one with a gap has grown, and otherwise nil.
+func (s *Scanner) endsAfterGap(ctx context.Context, topic string, cursors []*cursor) ([]broker.OffsetAnswer, error) {
+	if !slices.ContainsFunc(cursors, func(c *cursor) bool { return c.gap }) {
+		return nil, nil
+	}
+	ends, err := s.offsets(ctx, topic, broker.TimestampLatest)
+	if err != nil || !slices.ContainsFunc(cursors, func(c *cursor) bool { return c.gap && ends[c.number].Offset > c.end }) {
+		return nil, err
+	}
+	return ends, nil
+}
