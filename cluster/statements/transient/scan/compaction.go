@@ -71,6 +71,7 @@ func (s *Scanner) readTable(ctx context.Context, topic string, visit func(*curso
 			c.from, c.end, c.gap = c.end, max(c.end, ends[p].Offset), false
 		}
 	}
+	s.warnOfTombstones(topic, cursors)
 	if !repeated {
 		first.records = records
 		for _, c := range cursors {
@@ -91,4 +92,16 @@ func (s *Scanner) endsAfterGap(ctx context.Context, topic string, cursors []*cur
 		return nil, err
 	}
 	return ends, nil
+}
+
+// warnOfTombstones warns if a pass took so long that compaction may have removed the tombstone of a row that it had read.
+func (s *Scanner) warnOfTombstones(topic string, cursors []*cursor) {
+	config := s.Topics[topic].Config
+	if config == nil || !config.Compact {
+		return
+	}
+	if slices.ContainsFunc(cursors, func(c *cursor) bool { return c.gapAge > 0 && c.gapAge.Milliseconds() >= config.DeleteRetentionMs }) {
+		s.Owner.Warn(fmt.Sprintf("reading topic %s took longer than its delete.retention.ms, so the result may have deleted rows; "+
+			"raise that setting", topic))
+	}
 }

@@ -31,9 +31,10 @@ type changingLog struct {
 
 func locatedLog(t *testing.T, keys string) *changingLog {
 	l := &changingLog{keys: keys}
+	settings := &config.Topic{Compact: true, DeleteRetentionMs: config.DefaultDeleteRetentionMs}
 	l.scanner = &Scanner{
 		Port: l, Owner: l, Formats: format.BuiltIn(), Memory: querymemory.Open(nil, caller.Who{}),
-		Topics: map[string]broker.Topic{"t": {Partitions: make([]placement.Partition, 1), Config: &config.Topic{Compact: true}}},
+		Topics: map[string]broker.Topic{"t": {Partitions: make([]placement.Partition, 1), Config: settings}},
 	}
 	if err := l.scanner.Locate(t.Context(), "t"); err != nil {
 		t.Fatal(err)
@@ -149,6 +150,17 @@ func TestRetentionDuringScan(t *testing.T) {
 		l.keys = "-b"
 		if got := l.scan(t, isTable); got != "b" || l.reports != 1 {
 			t.Errorf("table %t: keys %q and %d reports", isTable, got, l.reports)
+		}
+	}
+}
+
+// Goal: a scan warns if it may have missed a tombstone. Method: tombstones that expire at once, and gaps before and after the first row.
+func TestTombstoneExpiresDuringScan(t *testing.T) {
+	for keys, want := range map[string]int{"ab": 0, ".ab": 0, "a.b": 1} {
+		l := locatedLog(t, keys)
+		l.scanner.Topics["t"].Config.DeleteRetentionMs = 0
+		if l.scan(t, true); l.reports != want {
+			t.Errorf("%q: %d reports, want %d", keys, l.reports, want)
 		}
 	}
 }

@@ -27,8 +27,12 @@ type cursor struct {
 	from, end  record.Offset // of the batches that are still to be opened
 	reportFrom record.Offset // an earlier scan has reported the unreadable records before it
 	maxBytes   int
-	gap        bool // records were removed among the offsets that it has passed
 	err        error
+
+	gap        bool // records were removed among the offsets that it has passed
+	firstFetch time.Time
+	fetchAge   time.Duration // from the first fetch to the latest response after it
+	gapAge     time.Duration // the fetchAge at the latest gap
 
 	reader  record.Reader
 	first   record.Offset // the reader's records before it are skipped
@@ -110,7 +114,9 @@ func (c *cursor) advance(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.gap = c.gap || hasGap(c.from, b)
+	if hasGap(c.from, b) {
+		c.gap, c.gapAge = true, c.fetchAge
+	}
 	c.rest, c.first, c.from = rest, c.from, max(c.from, b.LastOffset()+1)
 	if b.Control() || b.Count() == 0 {
 		return nil
@@ -129,8 +135,9 @@ func (c *cursor) fetch(ctx context.Context) error {
 	c.dropRecords()
 	s, maxBytes := c.of, c.reserve()
 	wait := min(fetchWait, cmp.Or(s.timeout, fetchWait))
+	began := time.Now()
 	f, err := awaitFetch(ctx, s.Port, broker.Fetch{
-		Who: s.Who, MinBytes: 1, MaxBytes: maxBytes, Deadline: time.Now().Add(wait), ReadCommitted: !s.uncommitted,
+		Who: s.Who, MinBytes: 1, MaxBytes: maxBytes, Deadline: began.Add(wait), ReadCommitted: !s.uncommitted,
 		Partitions: []broker.FetchPartition{{
 			Topic: c.topic, TopicID: s.Topics[c.topic].ID, Partition: c.number, From: c.from, MaxBytes: maxBytes,
 			Epoch: record.NoEpoch, LastEpoch: record.NoEpoch,
@@ -138,6 +145,11 @@ func (c *cursor) fetch(ctx context.Context) error {
 	})
 	if err != nil {
 		return err
+	}
+	if c.firstFetch.IsZero() {
+		c.firstFetch = began
+	} else {
+		c.fetchAge = time.Since(c.firstFetch)
 	}
 	got := f.Partitions[0]
 	c.release, c.batches = f.Release, got.Batches
