@@ -123,11 +123,12 @@ func (t *sending) again(err error) {
 }
 
 // shouldRetry reports whether to retry after err. A full disk is retried without a time limit, because a task that gave up would
-// not restart by itself when there is room. So is an unavailable coordinator, whose disk may be the full one.
+// not restart by itself when there is room. So are a shortage of memory, and an unavailable coordinator, whose disk may be the full one.
 func (t *sending) shouldRetry(err error) bool {
 	code := fault.CodeOf(err)
 	if !code.Retryable() || code == fault.Closing || t.p.life.Err() != nil {
 		return false
 	}
-	return code == fault.DiskFull || code == fault.CoordinatorNotAvailable || t.p.h.c.Now().Before(t.until)
+	awaitsRoom := code == fault.DiskFull || code == fault.ThrottlingQuotaExceeded || code == fault.CoordinatorNotAvailable
+	return awaitsRoom || t.p.h.c.Now().Before(t.until)
 }
