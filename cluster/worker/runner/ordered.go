@@ -55,8 +55,10 @@ type queue struct {
 	heldSince        time.Time     // its first record waits for other partitions
 	overdueEnd       record.Offset // until this offset is written, nothing waits for a source offset
 
-	footprint int  // the memory of its records
-	extended  bool // no change is due until more of its partition is read
+	footprint int           // the memory of its records
+	extended  bool          // no change is due until more of its partition is read
+	allowance int           // the footprint that it may reach for a retry, whatever the limit is
+	counted   record.Offset // earlier records are reported as read
 
 	rejected   *rejection
 	suppressed bool // until the next retry
@@ -84,6 +86,7 @@ type merger struct {
 	memory    *budget.Account
 	footprint int64 // of all queues
 	limit     int   // of the footprint of one queue; see charge
+	growing   bool  // a retry waits for a fetch
 }
 
 func newMerger(k *sink) *merger {
@@ -98,6 +101,7 @@ func newMerger(k *sink) *merger {
 
 // plan is called before each fetch.
 func (m *merger) plan() fetchPlan {
+	m.shrink()
 	plan := fetchPlan{wait: tickInterval, horizon: m.positions.known, skip: func(p *part) bool { return m.paused(m.queues[p]) }}
 	for p, q := range m.queues {
 		if len(q.records) > 0 && !q.suppressed {
@@ -121,7 +125,9 @@ func (m *merger) pass(results []fetchResult) error {
 	for m.attemptCtx.Err() == nil {
 		m.release(time.Now())
 		held = m.choose(time.Now()) || held
-		if len(m.batch) == 0 {
+		m.growing = m.growForRetry()
+		if m.growing || len(m.batch) == 0 {
+			clear(m.batch)
 			break
 		}
 		if err := m.writeBatch(); err != nil {
@@ -169,8 +175,8 @@ func (m *merger) enqueue(h fetchResult) error {
 		m.footprint += int64(q.footprint - before)
 		m.charge()
 	}
-	m.Progress.used(h.part.topic.Name, moved{read: int64(h.to - h.from)})
-	q.end = h.to
+	m.Progress.used(h.part.topic.Name, moved{read: int64(max(0, h.to-max(h.from, q.counted)))})
+	q.end, q.counted = h.to, max(q.counted, h.to)
 	if q.pending.none() {
 		q.pending, q.goal = h.horizon, h.stable
 	}
@@ -187,6 +193,9 @@ func (m *merger) enqueue(h fetchResult) error {
 
 // release retries all rejected changes at once, since one may depend on another.
 func (m *merger) release(now time.Time) {
+	if m.growing && !m.retryAt.IsZero() { // otherwise the first queues would be retried again before the last had their turn
+		m.retryAt = now.Add(m.backoff)
+	}
 	if m.retryAt.IsZero() || now.Before(m.retryAt) {
 		return
 	}

@@ -5,6 +5,7 @@ package runner_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -89,6 +90,46 @@ func TestQueuesGrowForARejectedChange(t *testing.T) {
 	}}
 	w.start(w.tableSink(to, share))
 	w.until("all changes are in the target", to.has(900, 900))
+}
+
+// Goal: rejected queues overdraw a full share by little together, and all complete. Method: the first change of each of 12 partitions
+// needs a later one, and the first large Writes fail anyway. In the source's order, the partitions alternate or follow each other.
+func TestQueuesOfManyRejectedChanges(t *testing.T) {
+	for name, c := range map[string]struct {
+		step, values int
+		needed       record.Offset
+	}{"interleaved": {12, 12 * 900, 149}, "consecutive": {0, 12, 899}} {
+		t.Run(name, func(t *testing.T) {
+			w, to := newWorld(t, 12), &target{}
+			for p := range 12 {
+				w.writeChanges("db", p, 900, c.step)
+			}
+			sink, large, peak := w.tableSink(to, share), 0, int64(0)
+			to.refuse = func(records []connect.Record) error {
+				peak = max(peak, sink.Memory.Usage(0).Used-share)
+				if len(records) >= 900 {
+					large++
+				}
+				var early connect.Early
+				for i, r := range records {
+					isParent := func(o connect.Record) bool { return o.Place.Number == r.Place.Number && o.Place.Offset == c.needed }
+					if r.Place.Offset == 0 && (large < 5 || !slices.ContainsFunc(records, isParent)) {
+						early = append(early, connect.Refusal{Index: i, Err: errors.New("its parent is missing")})
+					}
+				}
+				if early == nil {
+					return nil
+				}
+				return early
+			}
+			running := w.start(sink)
+			w.until("all changes are in the target", to.has(c.values, 12*900))
+			w.must(running.stop())
+			if peak > 8<<20 {
+				t.Errorf("the share is overdrawn by %d bytes", peak)
+			}
+		})
+	}
 }
 
 // Goal: queues that wait for each other complete or fail, and never hang. Method: in a full share, two partitions have a source each, so
