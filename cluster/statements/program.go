@@ -126,6 +126,8 @@ func dataflowOptions(o sql.Options) dataflow.Options {
 // tableStore is the transient.Store of a table without windows.
 type tableStore struct{ *dataflow.Table }
 
+func (tableStore) Computes() bool { return false }
+
 func (tableStore) Complete(int64, time.Time) bool { return true }
 
 func (t tableStore) Read(
@@ -145,6 +147,8 @@ func (t tableStore) Read(
 
 // windowStore is the transient.Store of a windowed table.
 type windowStore struct{ table *dataflow.WindowTable }
+
+func (windowStore) Computes() bool { return false }
 
 func (w windowStore) Complete(fromMs int64, streamTime time.Time) bool {
 	return w.table.Complete(fromMs, streamTime)

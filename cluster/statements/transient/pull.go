@@ -29,6 +29,7 @@ const lastWindowMs = 1 << 50
 
 // Store is the state store that has the rows of a table. See legacy.Store for its methods.
 type Store interface {
+	Computes() bool
 	Complete(fromMs int64, streamTime time.Time) bool
 	Read(ctx context.Context, q topology.Querier, keys []row.Row, fromMs, toMs int64, emit func(r row.Row, startMs, timeMs int64) error) error
 }
@@ -92,10 +93,10 @@ func (in *inputs) pull(ctx context.Context, store Store, g *plan.Graph, r batch.
 		return emit(values)
 	}
 	read := func() error { return store.Read(ctx, stores{in.session, pages}, r.Keys, fromMs, toMs, found) }
-	if slices.Contains(in.Materialized, r.Source.Name) { // its store has finished rows
-		err = read()
-	} else { // the rows are computed by the expressions of the table's query, which do not know ctx
+	if store.Computes() { // the expressions of the table's query do not know ctx
 		err = g.Interruptible(ctx, read)
+	} else { // which saves a lookup the stack trace that Interruptible takes
+		err = read()
 	}
 	if err == nil && !in.complete(store, g, fromMs) {
 		err = fault.New(fault.TaskNotRunning, "windows of %s may have left its store while they were read", r.Source.Name).WithHint("ask again")

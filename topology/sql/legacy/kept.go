@@ -18,6 +18,7 @@ type kept struct {
 	keyItems   []int // the sink's column for each value of a key
 	partitions int
 	spread     bool // keys are partitioned by their hash; otherwise by some producer's partitioner
+	computes   bool // see Store.Computes
 	// present builds a row of the sink from a stored row, or returns nil if the query drops it.
 	present func(k key, startMs int64, stored row.Row) row.Row
 }

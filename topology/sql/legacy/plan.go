@@ -104,7 +104,7 @@ func Compile(st syntax.Statement, env source.Env, o Options) (_ *Plan, err error
 	q.tasks.Compiling, plan.Topology.Graph().Interruptible = nil, q.tasks.Run
 	plan.kept = p.kept
 	if plan.kept != nil {
-		plan.kept.keyItems = out.keyItems
+		plan.kept.keyItems, plan.kept.computes = out.keyItems, q.computesOnRead()
 	}
 	return plan, nil
 }

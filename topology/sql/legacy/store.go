@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 // Store reads the rows of a query's table from its state store, for queries of the relational planner.
@@ -18,6 +20,25 @@ func StoreOf(p *Plan) (_ Store, ok bool) { return Store{p}, p.kept != nil && p.S
 // Complete reports whether the store has all windows that start at fromMs or later, given that no task is past a stream time.
 func (s Store) Complete(fromMs int64, streamTime time.Time) bool {
 	return (&puller{kept: s.plan.kept, from: time.UnixMilli(fromMs)}).complete(streamTime)
+}
+
+// Computes reports whether Read evaluates more than columns and the results of aggregates. Only the Interruptible of the query's graph
+// can end such expressions.
+func (s Store) Computes() bool { return s.plan.kept.computes }
+
+func (q *query) computesOnRead() bool {
+	if q.Having != nil || q.grouping == nil && q.Where != nil {
+		return true
+	}
+	return slices.ContainsFunc(q.items, func(it item) bool {
+		switch e := it.expr.(type) {
+		case *syntax.ColumnRef:
+			return false
+		case *syntax.Call:
+			return !expr.IsAggregate(e.Name.Text)
+		}
+		return true
+	})
 }
 
 // Read passes the sink's committed rows to emit: those with the given values of its key columns, or all if keys is nil, whose windows
