@@ -41,6 +41,8 @@ type cleaning struct {
 	told     bool       // that a pass failed was logged
 	waited   bool       // a replica gets nothing before a pass has ended; see withheld
 
+	end record.Offset // see segment.View.CompactionEnd
+
 	stable record.Offset // where transactions were open from when the last pass began
 	held   bool          // and it came as far as that
 
@@ -164,6 +166,7 @@ func (r *Replica) planCompaction(in Measured) {
 		return
 	}
 	c.underWay, c.dirt, c.stable = true, state.Dirt{}, stable
+	c.end, r.viewStale = r.commitEnd, true
 	r.eff.Compact = &Compact{
 		First: r.tail.First, Cleaned: c.cleaned, Through: work.Through, Tombstones: l.Tombstones, End: r.commitEnd,
 		Commits: c.marks.Commits, Stable: stable, Aborts: r.producers.Aborts(), KeepPerKey: s.KeepPerKey,

@@ -285,6 +285,7 @@ func (r *Replica) begin() {
 	end, ok := r.log.At(r.applied)
 	must(ok, "the committed entry %d is not in memory", r.applied)
 	r.commitEnd = end.Next()
+	r.clean.end = r.commitEnd // no pass goes beyond the durable commit
 	node, err := raft.NewRawNode(&raft.Config{
 		ID: uint64(r.cfg.ID), ElectionTick: r.cfg.ElectionTicks, HeartbeatTick: r.cfg.HeartbeatTicks,
 		Storage: r.log, Applied: r.applied, AsyncStorageWrites: true,

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"sync/atomic"
 
@@ -238,6 +239,9 @@ func (r *read) finish(out []FetchedPartition, views []*segment.View, replicas []
 	}
 	for i := range out {
 		refused = refused || out[i].Err != nil && !out[i].Pending
+		if len(out[i].Batches) > 0 {
+			out[i].CompactionEnd = compactionEnd(replicas[i])
+		}
 	}
 	HideOutage(out)
 	now, rest := r.b.c.Now(), r.f.Rest
@@ -267,6 +271,14 @@ func (r *read) finish(out []FetchedPartition, views []*segment.View, replicas []
 	if r.remote.ended.Load() { // before the wait began
 		r.interrupt()
 	}
+}
+
+// compactionEnd loads the view again, because a pass may have begun during the read.
+func compactionEnd(at Replica) record.Offset {
+	if v := at.View.Load(); v != nil {
+		return v.CompactionEnd
+	}
+	return math.MaxInt64
 }
 
 // cutShort reports whether there is more to read than the limits allow. Then MinBytes is out of reach.

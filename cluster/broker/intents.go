@@ -119,6 +119,9 @@ type FetchedPartition struct {
 	Aborted []record.Aborted // that have records in Batches, ascending by First; only for Fetch.ListAborted
 
 	Resting *Resting // not nil: it lies in Fetch.Rest, and has nothing new to say until this is stirred
+
+	// CompactionEnd is the replica's segment.View.CompactionEnd after Batches were read. It is 0 if another node has read them.
+	CompactionEnd record.Offset
 }
 
 // EpochEnd is the end offset of a leader epoch.
@@ -187,6 +190,9 @@ type OffsetAnswer struct {
 	Epoch       record.Epoch
 	Err         error
 	Tiering     *Tiering `json:",omitempty"`
+
+	// CompactionEnd is the leader's segment.View.CompactionEnd, for TimestampLatest. A node of 0.3.0 leaves it nil.
+	CompactionEnd *record.Offset `json:",omitempty"`
 }
 
 // NewTopic asks for a topic. Partitions and Replicas may be -1 for the member's default. Assignment, where

@@ -72,9 +72,9 @@ func logEnd(v *segment.View, q OffsetQuery) OffsetAnswer {
 		a.Err = fault.New(fault.OffsetNotAvailable, "the leader of partition %d is not established yet", q.Partition).
 			WithHint("retry in a moment")
 	case q.ReadCommitted:
-		a.Offset = v.LastStable
+		a.Offset, a.CompactionEnd = v.LastStable, new(v.CompactionEnd)
 	default:
-		a.Offset = v.HighWatermark
+		a.Offset, a.CompactionEnd = v.HighWatermark, new(v.CompactionEnd)
 	}
 	return a
 }

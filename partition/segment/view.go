@@ -45,6 +45,9 @@ type View struct {
 	Remote    *tiered.List `json:"-"` // the segments in the object store; nil if the log was never tiered
 	Committed int64        `json:"-"` // the bytes of all batches that this incarnation has seen committed
 
+	// No compaction pass of this replica has used a record at or after CompactionEnd. It rises before a pass removes anything.
+	CompactionEnd record.Offset `json:"-"`
+
 	commit uint64        // the index of the last entry that readers may see
 	tail   []state.Entry // recent entries up to commit, ascending and contiguous; never changed
 }

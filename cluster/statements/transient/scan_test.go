@@ -3,12 +3,15 @@
 package transient_test
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
@@ -79,4 +82,46 @@ func TestScanBounds(t *testing.T) {
 	if notes := w.ask("SELECT n FROM t").ends("2", "4", "5").ending.Notes; !strings.Contains(fmt.Sprint(notes), "lost its oldest") {
 		t.Errorf("notes %q", notes)
 	}
+}
+
+// Goal: a table ends with the query's other inputs unless it is compacted during the query, and then a warning says so. Method: the
+// real compactor in fake time. The row of a first input replaces the table's row; a stream over its topic shows what is left.
+func TestScanOfCompactedTable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := start(t, cluster.Config{})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		w.ctx = ctx
+		w.execute(`CREATE TABLE t (k VARCHAR PRIMARY KEY, n INT) WITH (KAFKA_TOPIC = 't', PARTITIONS = 1);
+			CREATE STREAM s (n INT) WITH (KAFKA_TOPIC = 't')`)
+		w.must(w.Client().AlterConfigs(ctx, client.ConfigChange{Topic: "t", Set: map[string]string{"max.compaction.lag.ms": "1000"}}))
+		put := func(n int) { w.write("t", n, "a", fmt.Sprintf(`{"n":%d}`, n)) }
+		awaitCompaction := func() {
+			for range time.Tick(5 * time.Second) {
+				a := w.ask("SELECT n FROM s")
+				<-a.over
+				if w.must(a.err); len(a.seen()) == 1 {
+					return
+				}
+			}
+		}
+		askDuring := func(change func()) *asking {
+			changed := make(chan struct{})
+			defer close(changed)
+			a := w.askWith("SELECT amount FROM orders UNION ALL SELECT n FROM t", func() error { <-changed; return nil })
+			change()
+			return a
+		}
+		w.write("orders", 0, "a", `{"amount":0}`)
+		put(1)
+		put(2)
+		awaitCompaction()
+		if notes := askDuring(func() { put(3) }).ends("0", "2").ending.Notes; len(notes) > 0 {
+			t.Errorf("compacted before the query: notes %q", notes)
+		}
+		notes := askDuring(func() { put(4); awaitCompaction() }).ends("0", "4").ending.Notes
+		if len(notes) != 1 || !strings.Contains(notes[0], "later moment") {
+			t.Errorf("compacted during the query: notes %q", notes)
+		}
+	})
 }

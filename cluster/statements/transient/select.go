@@ -71,9 +71,9 @@ func (s *session) evaluate() error {
 	in := &inputs{session: s, headerBy: time.Now().Add(headerDelay)}
 	in.topics = scan.Scanner{
 		Port: s.Port, Who: s.Who, Topics: s.watch.topics, Formats: s.Formats, Owner: in, TableBytes: limits.SessionBytes / tableShare,
-		Memory: s.buffers,
+		Memory: s.buffers, SeveralInputs: len(s.Sources) > 1,
 	}
-	if len(s.Sources) > 1 { // the inputs of a join end at nearly the same moment
+	if in.topics.SeveralInputs { // the inputs of a join end at nearly the same moment
 		for _, source := range s.Sources {
 			if err := in.topics.Locate(s.ctx, source.Topic); err != nil {
 				return err

@@ -1,9 +1,8 @@
 package scan
 
 // Compaction may remove a record before a scan reads it, because its key has a newer record after the scan's end. The row would then be
-// missing or stale. All that a reader sees of this is a gap in the offsets, which may as well be older than the query. So if a partition
-// had a gap and has grown, the first pass over a table reads on to the current ends of all partitions. The result is the table as of
-// those ends.
+// missing or stale. So if a partition had a gap in its offsets, and compaction may have used records after the scan's end, the first
+// pass over a table reads on to the current ends of all partitions. The result is the table as of those ends.
 //
 // Example: the scan begins with a=1 b=1, and ends at offset 2. Then a=2 is written, and offset 0 is removed. The scan reads b=1 after
 // a gap, and reads on to offset 3. That part has no gap, so the table is complete.
@@ -67,8 +66,13 @@ func (s *Scanner) readTable(ctx context.Context, topic string, visit func(*curso
 				"run the query again", topic))
 			break
 		}
+		if s.SeveralInputs {
+			s.Owner.Warn(fmt.Sprintf("topic %s may have been compacted during the query, so its table was read as of a later moment "+
+				"than the other inputs; run the query again", topic))
+		}
 		for p, c := range cursors {
-			c.from, c.end, c.gap = c.end, max(c.end, ends[p].Offset), false
+			c.from, c.end = max(c.end, s.extents[topic][p].start), max(c.end, ends[p].Offset)
+			c.gap, c.compactionEnd = false, 0
 		}
 	}
 	s.warnOfTombstones(topic, cursors)
@@ -82,16 +86,25 @@ func (s *Scanner) readTable(ctx context.Context, topic string, visit func(*curso
 	return nil
 }
 
-// endsAfterGap returns the current ends of all partitions if one with a gap has grown, and otherwise nil.
+// endsAfterGap returns the current ends of all partitions if a cursor may lack a row, and otherwise nil.
 func (s *Scanner) endsAfterGap(ctx context.Context, topic string, cursors []*cursor) ([]broker.OffsetAnswer, error) {
 	if !slices.ContainsFunc(cursors, func(c *cursor) bool { return c.gap }) {
 		return nil, nil
 	}
 	ends, err := s.offsets(ctx, topic, broker.TimestampLatest)
-	if err != nil || !slices.ContainsFunc(cursors, func(c *cursor) bool { return c.gap && ends[c.number].Offset > c.end }) {
+	if err != nil || !slices.ContainsFunc(cursors, func(c *cursor) bool { return c.mayLackRow(ends[c.number]) }) {
 		return nil, err
 	}
 	return ends, nil
+}
+
+// mayLackRow reports whether a record after the cursor's end may have caused a gap. Replicas compact independently, so both count: the
+// leader, and a local follower that has served a fetch. What an earlier leader has compacted is unknown.
+func (c *cursor) mayLackRow(latest broker.OffsetAnswer) bool {
+	if !c.gap || latest.Offset <= c.end {
+		return false
+	}
+	return latest.CompactionEnd == nil || latest.Epoch != c.of.epochs[c.partition] || max(*latest.CompactionEnd, c.compactionEnd) > c.end
 }
 
 // warnOfTombstones warns if a pass took so long that compaction may have removed the tombstone of a row that it had read.

@@ -27,6 +27,10 @@ type changingLog struct {
 	growth  string // is appended at each fetch
 	reports int
 	scanner *Scanner
+
+	epoch       record.Epoch
+	leaderEnd   *record.Offset // the CompactionEnd of ListOffsets
+	followerEnd record.Offset  // and of Fetch
 }
 
 func locatedLog(t *testing.T, keys string) *changingLog {
@@ -53,13 +57,14 @@ func (l *changingLog) ListOffsets(_ broker.Who, q []broker.OffsetQuery, _ time.T
 	if q[0].TimestampMs == broker.TimestampLatest {
 		at = record.Offset(len(l.keys))
 	}
-	done([]broker.OffsetAnswer{{Offset: at}})
+	done([]broker.OffsetAnswer{{Offset: at, Epoch: l.epoch, CompactionEnd: l.leaderEnd}})
 }
 
 func (l *changingLog) Fetch(f broker.Fetch, done func(broker.Fetched)) func() {
 	l.keys += l.growth
 	b, err := l.batchFrom(f.Partitions[0].From)
-	done(broker.Fetched{Partitions: []broker.FetchedPartition{{Batches: [][]byte{b}, Err: err, LogStart: l.start()}}})
+	got := broker.FetchedPartition{Batches: [][]byte{b}, Err: err, LogStart: l.start(), CompactionEnd: l.followerEnd}
+	done(broker.Fetched{Partitions: []broker.FetchedPartition{got}})
 	return func() {}
 }
 
@@ -161,6 +166,28 @@ func TestTombstoneExpiresDuringScan(t *testing.T) {
 		l.scanner.Topics["t"].Config.DeleteRetentionMs = 0
 		if l.scan(t, true); l.reports != want {
 			t.Errorf("%q: %d reports, want %d", keys, l.reports, want)
+		}
+	}
+}
+
+// Goal: a scan reads on only if a record after its end may have caused a gap. Method: a log that ends at 2 when it is located.
+func TestCompactionEnd(t *testing.T) {
+	for _, c := range []struct {
+		name, keys, want string
+		leader, follower record.Offset
+		epoch            record.Epoch
+		reports          int
+	}{
+		{"old gap", ".abc", "a", 2, 2, 0, 0},
+		{"leader compacts", ".abc", "abc", 3, 0, 0, 0},
+		{"follower compacts", ".abc", "abc", 2, 3, 0, 0},
+		{"new leader", ".abc", "abc", 0, 0, 1, 0},
+		{"start passes the end", "---a", "a", 0, 0, 0, 1},
+	} {
+		l := locatedLog(t, ".a")
+		l.keys, l.leaderEnd, l.followerEnd, l.epoch = c.keys, &c.leader, c.follower, c.epoch
+		if got := l.scan(t, true); got != c.want || l.reports != c.reports {
+			t.Errorf("%s: keys %q and %d reports, want %q and %d", c.name, got, l.reports, c.want, c.reports)
 		}
 	}
 }

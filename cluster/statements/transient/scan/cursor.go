@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -33,6 +34,8 @@ type cursor struct {
 	firstFetch time.Time
 	fetchAge   time.Duration // from the first fetch to the latest response after it
 	gapAge     time.Duration // the fetchAge at the latest gap
+
+	compactionEnd record.Offset // the highest of its fetches
 
 	reader  record.Reader
 	first   record.Offset // the reader's records before it are skipped
@@ -153,6 +156,7 @@ func (c *cursor) fetch(ctx context.Context) error {
 	}
 	got := f.Partitions[0]
 	c.release, c.batches = f.Release, got.Batches
+	c.compactionEnd = max(c.compactionEnd, got.CompactionEnd)
 	bytes := 0
 	for _, b := range got.Batches {
 		bytes += len(b)
@@ -162,7 +166,7 @@ func (c *cursor) fetch(ctx context.Context) error {
 	case fault.CodeOf(got.Err) == fault.OffsetOutOfRange && got.LogStart > c.from:
 		s.Owner.Missed(c.topic, c.number, c.from, min(got.LogStart, c.end))
 		c.from, s.extents[c.topic][c.number].start = got.LogStart, got.LogStart
-		c.gap = true // compaction moves the start of a NATS stream
+		c.gap, c.compactionEnd = true, math.MaxInt64 // a NATS stream moves its start past replaced records without a compaction pass
 		return nil
 	case got.Err == nil && got.Pending:
 		return fault.New(fault.RequestTimedOut, "the object store has not sent the records at offset %d in time", c.from)

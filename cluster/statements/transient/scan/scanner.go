@@ -35,13 +35,16 @@ type Scanner struct {
 	TableBytes int64              // what the scan of one table may hold
 	Memory     *querymemory.Lease // for fetched records
 
+	SeveralInputs bool // the query reads more than one stream or table
+
 	extents  map[string][]extent         // by topic and partition
 	reported map[partition]record.Offset // unreadable records before it have been reported
 	timeout  time.Duration               // 0: retryTimeout
 	charged  int64                       // the bytes of all cursors
 
-	firstPasses map[string]firstPass // by topic
-	uncommitted bool                 // only for a Tail
+	firstPasses map[string]firstPass       // by topic
+	epochs      map[partition]record.Epoch // the leader epochs at Locate
+	uncommitted bool                       // only for a Tail
 }
 
 // Port is the part of broker.Port that a Scanner uses.
@@ -105,10 +108,11 @@ func (s *Scanner) Locate(ctx context.Context, topic string) error {
 	}
 	if s.extents == nil {
 		s.extents, s.reported = map[string][]extent{}, map[partition]record.Offset{}
-		s.firstPasses = map[string]firstPass{}
+		s.firstPasses, s.epochs = map[string]firstPass{}, map[partition]record.Epoch{}
 	}
 	for p := range ends {
 		s.extents[topic] = append(s.extents[topic], extent{starts[p].Offset, ends[p].Offset})
+		s.epochs[partition{topic, record.Partition(p)}] = ends[p].Epoch
 	}
 	return nil
 }
