@@ -126,7 +126,7 @@ func dataflowOptions(o sql.Options) dataflow.Options {
 // tableStore is the transient.Store of a table without windows.
 type tableStore struct{ *dataflow.Table }
 
-func (tableStore) Computes() bool { return false }
+func (t tableStore) Computes() bool { return t.Table.Computes }
 
 func (tableStore) Complete(int64, time.Time) bool { return true }
 
@@ -148,7 +148,7 @@ func (t tableStore) Read(
 // windowStore is the transient.Store of a windowed table.
 type windowStore struct{ table *dataflow.WindowTable }
 
-func (windowStore) Computes() bool { return false }
+func (w windowStore) Computes() bool { return w.table.Computes }
 
 func (w windowStore) Complete(fromMs int64, streamTime time.Time) bool {
 	return w.table.Complete(fromMs, streamTime)

@@ -95,7 +95,8 @@ func TestScanOfCompactedTable(t *testing.T) {
 		w.execute(`CREATE TABLE t (k VARCHAR PRIMARY KEY, n INT) WITH (KAFKA_TOPIC = 't', PARTITIONS = 1);
 			CREATE STREAM s (n INT) WITH (KAFKA_TOPIC = 't')`)
 		w.must(w.Client().AlterConfigs(ctx, client.ConfigChange{Topic: "t", Set: map[string]string{"max.compaction.lag.ms": "1000"}}))
-		put := func(n int) { w.write("t", n, "a", fmt.Sprintf(`{"n":%d}`, n)) }
+		now := int((time.Now().UnixMilli() - minute) / 1000) // fake time is long before minute
+		put := func(n int) { w.write("t", now, "a", fmt.Sprintf(`{"n":%d}`, n)) }
 		awaitCompaction := func() {
 			for range time.Tick(5 * time.Second) {
 				a := w.ask("SELECT n FROM s")
@@ -112,7 +113,7 @@ func TestScanOfCompactedTable(t *testing.T) {
 			change()
 			return a
 		}
-		w.write("orders", 0, "a", `{"amount":0}`)
+		w.write("orders", now, "a", `{"amount":0}`)
 		put(1)
 		put(2)
 		awaitCompaction()

@@ -16,6 +16,8 @@ type Table struct {
 	Get func(ctx context.Context, q topology.Querier, key row.Row, emit func(r row.Row, timeMs int64) error) error
 	// Scan finds all rows.
 	Scan func(ctx context.Context, q topology.Querier, emit func(r row.Row, timeMs int64) error) error
+	// Computes says that reading evaluates the query's expressions, which only the Interruptible of its graph can end.
+	Computes bool
 }
 
 // tableReader reads the rows of a sink from a store.

@@ -21,6 +21,8 @@ type WindowTable struct {
 	// Complete reports whether the store has all windows from fromMs on, given that no task is past a stream time. It drops old
 	// windows that the topic still has.
 	Complete func(fromMs int64, streamTime time.Time) bool
+	// Computes is that of Table.
+	Computes bool
 }
 
 // keptRows is a store from which the rows of a node can be computed, so that a statement needs no store for its result.
@@ -94,10 +96,13 @@ func (l *lowering) servePulls() error {
 		}
 		return values[:min(len(values), width)], err
 	}
+	computes := slices.ContainsFunc(above, func(n *rel.Node) bool {
+		return !isProject(n) || slices.Contains(copiedColumns(n.Op.(*rel.Project)), -1)
+	})
 	if kept.store.windows == nil {
-		l.plan.Table = &Table{Get: r.get, Scan: r.scan}
+		l.plan.Table = &Table{Get: r.get, Scan: r.scan, Computes: computes}
 	} else {
-		l.plan.Windows = &WindowTable{Read: r.readWindows, Complete: r.hasWindows}
+		l.plan.Windows = &WindowTable{Read: r.readWindows, Complete: r.hasWindows, Computes: computes}
 	}
 	return nil
 }
