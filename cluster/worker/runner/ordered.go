@@ -46,6 +46,7 @@ type queue struct {
 	records []queued
 	bytes   int
 	end     record.Offset // the offset after its last record
+	stable  record.Offset // the last stable offset at the latest fetch
 	source  string        // of the last change
 	at      connect.Mark
 
@@ -102,7 +103,7 @@ func newMerger(k *sink) *merger {
 // plan is called before each fetch.
 func (m *merger) plan() fetchPlan {
 	m.shrink()
-	plan := fetchPlan{wait: tickInterval, horizon: m.positions.known, skip: func(p *part) bool { return m.paused(m.queues[p]) }}
+	plan := fetchPlan{wait: tickInterval, horizon: m.positions.known, skip: func(p *part) bool { return m.skips(m.queues[p]) }}
 	for p, q := range m.queues {
 		if len(q.records) > 0 && !q.suppressed {
 			plan.wait = tickInterval / 10
@@ -176,7 +177,7 @@ func (m *merger) enqueue(h fetchResult) error {
 		m.charge()
 	}
 	m.Progress.used(h.part.topic.Name, moved{read: int64(max(0, h.to-max(h.from, q.counted)))})
-	q.end, q.counted = h.to, max(q.counted, h.to)
+	q.end, q.stable, q.counted = h.to, h.stable, max(q.counted, h.to)
 	if q.pending.none() {
 		q.pending, q.goal = h.horizon, h.stable
 	}

@@ -71,7 +71,13 @@ func (m *merger) full(q *queue) bool {
 // fillsWrite reports whether the queue has enough for the largest Write.
 func (q *queue) fillsWrite() bool { return q.bytes >= writeBytes || q.footprint >= writeFootprint }
 
-// paused reports whether the next fetch leaves out a queue's partition. An empty queue is never paused.
+// skips reports whether the next fetch leaves out a queue's partition. One with a rejected change is fetched until it is known to
+// have more, because the row that the change needs may not be written yet.
+func (m *merger) skips(q *queue) bool {
+	return m.paused(q) && (q.rejected == nil || q.end < q.stable)
+}
+
+// paused reports whether a queue has enough for now. An empty queue is never paused.
 func (m *merger) paused(q *queue) bool {
 	switch {
 	case q.extended:
@@ -91,7 +97,7 @@ func (m *merger) growForRetry() bool {
 			break
 		}
 		q := m.queues[r.part]
-		if q.rejected != nil && !q.suppressed && r == &q.records[len(q.records)-1] && q.end < r.part.end {
+		if q.rejected != nil && !q.suppressed && r == &q.records[len(q.records)-1] && q.end < q.stable {
 			q.allowance = 2 * q.footprint
 			return true
 		}

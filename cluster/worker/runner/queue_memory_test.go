@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -90,6 +91,27 @@ func TestQueuesGrowForARejectedChange(t *testing.T) {
 	}}
 	w.start(w.tableSink(to, share))
 	w.until("all changes are in the target", to.has(900, 900))
+}
+
+// Goal: a rejected change gets the row that it needs, although that is written after its queue has filled. Method: 100 changes are
+// rejected until there are 101.
+func TestQueuesFetchALateRow(t *testing.T) {
+	w := newWorld(t, 1)
+	w.writeChanges("db", 0, 100, 0)
+	var rejected atomic.Bool
+	to := &target{refuse: func(records []connect.Record) error {
+		if len(records) > 100 {
+			return nil
+		}
+		if len(records) == 100 {
+			rejected.Store(true)
+		}
+		return connect.Early{{Err: errors.New("its parent is missing")}}
+	}}
+	w.start(w.tableSink(to, share))
+	w.until("all changes are rejected", rejected.Load)
+	w.writeChanges("db", 0, 1, 0)
+	w.until("all changes are in the target", to.has(1, 101))
 }
 
 // Goal: rejected queues overdraw a full share by little together, and all complete. Method: the first change of each of 12 partitions
