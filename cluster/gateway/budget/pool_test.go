@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -250,4 +251,23 @@ func TestNeeded(t *testing.T) {
 			}
 		})
 	}
+}
+
+type sendQueue struct{ filled atomic.Bool }
+
+func (*sendQueue) Acknowledged() int64 { return 1 }
+func (q *sendQueue) Drained() bool     { return !q.filled.Load() }
+
+// Goal: a client is not cut off for the node's own delay. Method: in a full pool, the response reaches the socket only after 10 s.
+func TestWatchOfLateWriter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const delay = 10 * time.Second
+		a, q, began, cut := NewPool(64*mib).Account("a"), &sendQueue{}, time.Now(), make(chan Stall, 1)
+		a.Force(70 * mib)
+		a.Watch(StallTimeout, func(s Stall) { cut <- s }).Sending(q).Begin()
+		time.AfterFunc(delay, func() { q.filled.Store(true) })
+		if s := <-cut; time.Since(began) <= delay || !s.Contended {
+			t.Errorf("cut off after %s: %+v", time.Since(began), s)
+		}
+	})
 }

@@ -42,6 +42,7 @@ type Watch struct {
 	others  []*Account
 	awaited *Account
 	probe   func() int64
+	drained func() bool
 
 	phase atomic.Uint64 // odd during a transfer; Begin and End each add one
 	moved atomic.Int64
@@ -76,6 +77,19 @@ func (w *Watch) WhileAwaited(a *Account) *Watch {
 func (w *Watch) Probe(moved func() int64) *Watch {
 	w.probe = moved
 	return w
+}
+
+// SendQueue is what the kernel knows of the bytes that were written to a client.
+type SendQueue interface {
+	Acknowledged() int64
+	Drained() bool
+}
+
+// Sending is Probe for responses. While the client has taken all that was written, it does not count as slow: on a node that is short of
+// CPU, the writer can wait longer than Grace for its turn.
+func (w *Watch) Sending(q SendQueue) *Watch {
+	w.drained = q.Drained
+	return w.Probe(q.Acknowledged)
 }
 
 // Pause notes that the node, not the client, holds up the transfer, as when it waits for memory. That is no stall. It lasts until Resume,
@@ -131,7 +145,11 @@ func (w *Watch) check() {
 		if w.probe != nil {
 			moved += w.probe()
 		}
-		if stall, stalled := w.seen.observe(time.Now(), phase, moved, w.timeout, contended); stalled {
+		now := time.Now()
+		if w.drained != nil && w.drained() {
+			w.seen.window = mark{now, moved}
+		}
+		if stall, stalled := w.seen.observe(now, phase, moved, w.timeout, contended); stalled {
 			stall.Client, stall.Held = w.account.countCutOff(), held
 			w.cutOff(stall)
 			return // it stays armed, so a client is cut off once

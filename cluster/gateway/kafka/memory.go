@@ -68,7 +68,7 @@ func (c *conn) openAccounts() {
 	c.reading = a[forRecords].Watch(o.FrameTimeout, stalled("its request is incomplete")).
 		Also(a[forRequests], a[forResponses], a[forRestrictedResponse])
 	c.writing = a[forResponses].Watch(o.FrameTimeout, stalled("its responses are unread")).
-		Also(a[forRestrictedResponse], a[forRequests]).Probe(c.socket.Acknowledged)
+		Also(a[forRestrictedResponse], a[forRequests]).Sending(c.socket)
 	if o.Security.TLS != nil { // a read returns only whole TLS records
 		c.reading.Probe(c.socket.Received)
 	}

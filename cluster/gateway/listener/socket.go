@@ -59,6 +59,9 @@ func (s *Socket) Received() int64 { return s.control(bytesReceived) }
 // Unacknowledged is how many written bytes the client's machine has not taken yet.
 func (s *Socket) Unacknowledged() int64 { return s.control(bytesUnacknowledged) }
 
+// Drained reports whether the client's machine is known to have taken all that was written.
+func (s *Socket) Drained() bool { return s.Acknowledged() > 0 && s.Unacknowledged() == 0 }
+
 // DiscardOnClose makes Close free what the client has not taken. The kernel would keep it for minutes.
 func (s *Socket) DiscardOnClose() {
 	if s.tcp != nil {

@@ -68,7 +68,7 @@ func (c *conn) dropSlow(why error) {
 // watchOutput returns the watch of the writer.
 func (c *conn) watchOutput() *budget.Watch {
 	stalled := func(s budget.Stall) { c.dropSlow(fmt.Errorf("%w: %w", errNotReading, s)) }
-	return c.responses.trusted.Watch(c.s.o.WriteTimeout, stalled).Also(c.responses.restricted).Probe(c.kernel.Acknowledged)
+	return c.responses.trusted.Watch(c.s.o.WriteTimeout, stalled).Also(c.responses.restricted).Sending(c.kernel)
 }
 
 // watchInput returns the watch of the reader.

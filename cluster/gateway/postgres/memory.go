@@ -54,7 +54,7 @@ func (c *conn) openMemory() {
 	m.writing = m.output.Watch(s.MessageTimeout, func(stall budget.Stall) {
 		socket.DiscardOnClose()
 		cutOff(stall, "its responses are unread", &disconnect{cause: CauseSlow})
-	}).Also(m.message).WhileAwaited(m.kept.Account()).Probe(socket.Acknowledged)
+	}).Also(m.message).WhileAwaited(m.kept.Account()).Sending(socket)
 }
 
 // endMessage releases what only the current message has needed.

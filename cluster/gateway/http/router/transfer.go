@@ -211,7 +211,7 @@ func (t *transfer) beginSend(bytes int) (_ *budget.Watch, end func(error)) {
 	if t.watch == nil {
 		t.watch = t.responses.Watch(budget.StallTimeout, t.cutOffReader).Also(t.body).WhileAwaited(t.query)
 		if t.request.ProtoMajor == 1 && t.conn.Conn != nil {
-			t.watch.Probe(t.conn.socket.Acknowledged)
+			t.watch.Sending(t.conn.socket)
 		}
 	}
 	t.responses.Force(int64(bytes))
