@@ -191,7 +191,8 @@ func (l *ledger) failures() (all []app.WorkerFailure) {
 	return firstFailures(all)
 }
 
-// firstFailures returns the oldest blocking failures, and then the newest others.
+// firstFailures returns the oldest blocking failures, and then the newest others. It lists a message once, although several nodes
+// report it after its task has moved.
 func firstFailures(all []app.WorkerFailure) []app.WorkerFailure {
 	slices.SortFunc(all, func(a, b app.WorkerFailure) int {
 		byAge := cmp.Or(cmp.Compare(a.AtMs, b.AtMs), cmp.Compare(a.Offset, b.Offset), cmp.Compare(a.Partition, b.Partition))
@@ -204,6 +205,12 @@ func firstFailures(all []app.WorkerFailure) []app.WorkerFailure {
 			return 1
 		}
 		return -byAge
+	})
+	listed := map[mailbox.Position]bool{}
+	all = slices.DeleteFunc(all, func(f app.WorkerFailure) bool {
+		repeated := listed[failedAt(f)]
+		listed[failedAt(f)] = true
+		return repeated
 	})
 	return all[:min(len(all), maxReported)]
 }

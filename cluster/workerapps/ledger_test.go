@@ -53,3 +53,11 @@ func TestBlockedMessages(t *testing.T) {
 		t.Fatal(got)
 	}
 }
+
+// Goal: a message that has failed on two nodes is listed once, as blocking. Method: the reports of a task's former and present node.
+func TestFailureOfMovedTask(t *testing.T) {
+	got := firstFailures([]app.WorkerFailure{{Offset: 1, AtMs: 1}, {Offset: 2, AtMs: 2}, {Offset: 1, AtMs: 3, Blocking: true}})
+	if len(got) != 2 || !got[0].Blocking || got[1].Offset != 2 {
+		t.Errorf("the failures are %+v", got)
+	}
+}
