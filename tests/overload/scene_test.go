@@ -109,7 +109,7 @@ func (s *scene) startOnEveryProtocol(ways []way, f force) (crowds []*crowd) {
 // until demands progress of the healthy clients while it waits for a fact. pending returns what is still missing. The
 // patience begins anew whenever the node has dealt with a visitor.
 func (s *scene) until(what string, pending func() []string) {
-	s.TB.Helper()
+	s.Helper()
 	waitedBefore := 0
 	for deadline := time.Now().Add(patience); ; s.healthy.progress() {
 		waitNow := 0

@@ -80,7 +80,7 @@ func (w *world) close(t *testing.T) {
 
 func (w *world) ok(err error) {
 	if err != nil {
-		w.TB.Helper()
+		w.Helper()
 		w.Fatal(err)
 	}
 }

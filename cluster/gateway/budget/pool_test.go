@@ -200,6 +200,7 @@ func TestWatch(t *testing.T) {
 			}
 			w.End()
 			<-time.After(time.Hour) // an idle connection is not stalled
+			synctest.Wait()
 			close(cut)
 			if got := <-cut; got != c.cutOffSeconds || len(cut) > 0 {
 				t.Errorf("%s: cut off after %d s, want %d, once", c.name, got, c.cutOffSeconds)

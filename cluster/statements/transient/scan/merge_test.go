@@ -60,7 +60,7 @@ func TestMergeWithLittleMemory(t *testing.T) {
 		s := &Scanner{Port: port, Owner: noOwner{}, Memory: querymemory.Open(pool, caller.Who{})}
 		s.extents = map[string][]extent{"t": slices.Repeat([]extent{{start, end}}, partitions)}
 		err := s.merge(t.Context(), s.cursors("t", leastFetchBytes), func(c *cursor) error {
-			all = append(all, fmt.Sprint(c.number, c.Offset, c.TimestampMs, c.Key, c.Value == nil, crc32.ChecksumIEEE(c.Value)))
+			all = append(all, fmt.Sprint(c.number, c.Offset, c.TimestampMs, string(c.Key), c.Value == nil, crc32.ChecksumIEEE(c.Value)))
 			return nil
 		})
 		if err != nil || len(all) != partitions*(end-start) || s.Memory.Held() != 0 {
