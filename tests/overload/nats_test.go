@@ -164,13 +164,13 @@ func awaitClosed(v *visitor, conn *nats.Conn) error {
 // subscribeToEverything makes the 100,000 subscriptions that a connection may have. It speaks the protocol itself, because each would
 // cost nats.go more than it costs the node.
 func subscribeToEverything(v *visitor) error {
-	conn, err := v.dial(v.node.NATS())
-	if err != nil {
-		return err
-	}
 	commands := []byte("CONNECT {\"verbose\":false}\r\n")
 	for i := range 100_000 {
 		commands = fmt.Appendf(commands, "SUB %s.%d.*.> %d\r\n", v.name, i, i)
+	}
+	conn, err := v.dial(v.node.NATS())
+	if err != nil {
+		return err
 	}
 	go func() { _, _ = conn.Write(append(commands, "PING\r\n"...)) }() // it ends with the connection, and the reader sees any error
 	var refusal error
