@@ -50,18 +50,7 @@ var kafkaProtocol = protocol{
 	largest:      func(v *visitor) error { return v.produceKafka(largestProduce()) },
 	largestBytes: int64(sink.partitions) * batchRecords * recordBytes,
 	expensive: map[string]request{
-		"unbounded-fetch": func(v *visitor) error {
-			response := &kmsg.FetchResponse{Version: 11}
-			if err := v.askKafka(fetchRequest(math.MaxInt32, math.MaxInt32), response); err != nil {
-				return err
-			}
-			for _, p := range response.Topics[0].Partitions {
-				if len(p.RecordBatches) > 0 {
-					return nil
-				}
-			}
-			return fmt.Errorf("a fetch has no records: %+v", response)
-		},
+		"unbounded-fetch":    fetchUnbounded,
 		"compressed-batches": func(v *visitor) error { return v.produceKafka(compressedProduce()) },
 		"many-topics":        func(v *visitor) error { return v.askKafka(manyTopics(), &kmsg.MetadataResponse{Version: 8}) },
 	},
@@ -178,4 +167,24 @@ func readUntilClosed(conn net.Conn) error {
 		return err
 	}
 	return io.EOF
+}
+
+// fetchUnbounded fetches until it gets records, as a consumer does. A fetch that finds no memory in time has none, and no error.
+func fetchUnbounded(v *visitor) error {
+	for {
+		response := &kmsg.FetchResponse{Version: 11}
+		if err := v.askKafka(fetchRequest(math.MaxInt32, math.MaxInt32), response); err != nil {
+			return err
+		}
+		readable := false
+		for _, p := range response.Topics[0].Partitions {
+			if len(p.RecordBatches) > 0 {
+				return nil
+			}
+			readable = readable || p.ErrorCode == 0
+		}
+		if !readable {
+			return fmt.Errorf("a fetch has only errors: %+v", response)
+		}
+	}
 }
