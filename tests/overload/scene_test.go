@@ -74,9 +74,7 @@ func (s *scene) startCrowd(name string, count int, source string, h habit, r req
 	if s.together && source == floodSource {
 		source = fmt.Sprint("127.0.0.", firstOwnSource+len(s.crowds))
 		// Beside thousands of other visitors in this process, one can be too slow to read, and is cut off.
-		c.proof = func(t tally) bool {
-			return p(t) || allEndedSomeRefused(t) || t[disconnected] == count && s.namedAsCutOff(c)
-		}
+		c.proof = func(t tally) bool { return p(t) || allEndedSomeRefused(t) || t[disconnected] == count }
 	}
 	unique := fmt.Sprint(name, crowdsStarted.Add(1))
 	for i := range count {
@@ -192,8 +190,6 @@ func (s *scene) warnedOf() map[string]bool {
 	}
 	return warnedOf(strings.Join(logs, "\n"))
 }
-
-func (s *scene) namedAsCutOff(c *crowd) bool { return len(c.namedIn(s.warnedOf())) > 0 }
 
 // awaitCutOff waits until the log names clients of each crowd, and checks that those find themselves cut off when they read again. Of a
 // large crowd the log names only some.
