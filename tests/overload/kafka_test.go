@@ -143,6 +143,9 @@ func (v *visitor) produceKafka(request []byte) error {
 		return err
 	}
 	var err error = kerr.NotLeaderForPartition
+	if amongOtherFloods := v.source != floodSource; amongOtherFloods { // they can take so much CPU that the node loses its leaderships
+		err = fmt.Errorf("%w: %w", errRefused, err)
+	}
 	for _, p := range response.Topics[0].Partitions {
 		if p.ErrorCode == 0 {
 			return nil
