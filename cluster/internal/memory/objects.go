@@ -20,6 +20,9 @@ func (p Plan) Replicas(inCluster bool) int {
 // It refuses nothing, so it follows the limit and not the capacity.
 func (p Plan) StateDatabases() int { return Plan{Limit: p.Limit}.count(mib) }
 
+// StateCompactions is how many state databases may build tables at a time. With large values, each takes tens of MiB meanwhile.
+func (p Plan) StateCompactions() int { return max(int(p.Limit/(192*mib)), 2) }
+
 // Subjects is how many subjects the index of one stream may count. Each takes about 220 bytes.
 func (p Plan) Subjects() int { return p.count(256) }
 

@@ -30,6 +30,9 @@ func (d *DB) Apply(rows []state.StateRow, mark []byte) error {
 	defer d.gate.Leave()
 	d.writer.Lock()
 	defer d.writer.Unlock()
+	if d.awaitTurn(size) {
+		defer d.watchTurn()
+	}
 	if err := d.of.space.take(size, d.of.held()); err != nil {
 		return err
 	}

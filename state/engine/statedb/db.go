@@ -34,6 +34,7 @@ type DB struct {
 	failed   atomic.Pointer[error]
 	long     atomic.Bool // there may be long values
 	batch    batch       // of the Apply under way; its memory is used again
+	turn     turn
 
 	closing sync.Once
 	closed  error

@@ -46,6 +46,7 @@ type States struct {
 	closed bool
 
 	tender tender
+	turns  turns
 }
 
 var _ state.States = (*States)(nil)
@@ -66,6 +67,7 @@ func OpenStates(o Options) (*States, error) {
 			WithHint("stop the process that has it open, or use another directory")
 	}
 	s := &States{o: o, lock: lock, open: map[string]*DB{}, space: &space{measure: o.Faults.Space, now: o.Now}}
+	s.turns.taken = make(chan struct{}, max(o.MaxCompacting, 0))
 	if err := s.removeGone(); err != nil {
 		return nil, errors.Join(fault.New(fault.StorageError, "%w", err), lock.Release())
 	}
@@ -286,5 +288,6 @@ func (s *States) Close() error {
 	for _, d := range s.databases() {
 		errs = append(errs, d.Close())
 	}
+	s.turns.watchers.Wait()
 	return errors.Join(append(errs, s.lock.Release())...)
 }

@@ -77,6 +77,7 @@ func (s *States) tend() {
 			continue
 		}
 		g, w := d.tend()
+		d.releaseBuilders()
 		gave, written = gave+g, written+w
 		d.gate.Leave()
 	}
