@@ -22,6 +22,7 @@ import (
 	hostlocal "github.com/millstream-io/millstream/cluster/app/host/local"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/internal/streams"
 	"github.com/millstream-io/millstream/cluster/observe/loglevel"
 	"github.com/millstream-io/millstream/cluster/subscription"
 	"github.com/millstream-io/millstream/partition"
@@ -62,7 +63,7 @@ func (m *Member) openStore() (err error) {
 	m.states, err = statedb.OpenStates(statedb.Options{
 		Dir: filepath.Join(m.dir, stateDirName), Logger: m.config.Logger, MemoryBytes: m.config.StateBytes,
 		Counts: func(name string) *statedb.Counts { return m.metrics.State(appOf(name)) }, MaxAwake: m.memory.Plan.StateDatabases(),
-		MaxCompacting: m.memory.Plan.StateCompactions(),
+		MaxCompacting: m.memory.Plan.StateCompactions(), UrgentPrefix: streams.CachePrefix,
 	})
 	if err != nil {
 		return fmt.Errorf("open the state of tasks in %s: %w", m.dir, err)
@@ -134,7 +135,7 @@ func (m *Member) openActors(ctx context.Context) error {
 		Serves: func(r placement.Replica) bool { return m.peers.serves(r) }, Cluster: func() broker.Inner { return m.cluster },
 		Now: m.config.Now, Ahead: m.clocks.ahead, AutoCreate: m.config.AutoCreateTopics, OnlyKnownTopics: m.config.OnlyKnownTopics,
 		MemberConfig: m.describe, Loggers: m.levels, Volume: m.volume, Tiering: m.tieringOf, Logger: m.config.Logger,
-		Apps: m.apps, Runs: m.apps.Runs, Hosted: hostedGroups{m}, Damage: m.Damage, Traffic: m.traffic, Settle: m.settled,
+		Apps: m.apps, Runs: m.apps.Runs, Hosted: hostedGroups{m}, Damage: m.Damage, Traffic: m.traffic, Settle: m.catchUp,
 		LeaderOf: func(tp record.TopicPartition) (actors.Ref, bool) { return m.peers.leader(tp) }, CheckStore: m.tiering.Check,
 		DecompressedBytes: m.memory.Plan.Decompressed(record.MaxDecompressedBytes), BackupsInStore: backupsInStore(m.config),
 	})

@@ -70,7 +70,7 @@ type Config struct {
 
 	// Settle runs done when the table has what the controller has just answered, or time is up. It must not block. Nil:
 	// it has it at once, because the controller is always here.
-	Settle func(deadline time.Time, done func())
+	Settle func(deadline time.Time, done func(caughtUp bool))
 
 	// Cluster returns the port that reaches every node. Nil: there is only this one.
 	Cluster func() Inner

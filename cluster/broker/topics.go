@@ -158,7 +158,7 @@ func (b *Broker) settle(deadline time.Time, done func()) {
 		done()
 		return
 	}
-	b.c.Settle(deadline, done)
+	b.c.Settle(deadline, func(bool) { done() })
 }
 
 // AskController puts a request to the controller and takes an answer of type A. It does not block; done runs exactly

@@ -29,8 +29,8 @@ func FormatOf(m *Member) string { return meta.FormatOf(m) }
 
 // AlterUpgrade implements Port. The change is planned here, because the controller may run a release that knows no holds.
 func (b *Broker) AlterUpgrade(who Who, step UpgradeStep, deadline time.Time, done func(error)) {
-	// After the controller's response, ask waits for its table. A plan from an outdated one could pin a build that no node has any more.
-	ask(b, deadline, controller.ListMembers{}, func(_ controller.MembersListed, err error) {
+	// A plan from an outdated table could pin a build that no node has any more.
+	askAndCatchUp(b, deadline, controller.ListMembers{}, func(_ controller.MembersListed, err error) {
 		if err != nil {
 			done(err)
 			return
@@ -59,7 +59,33 @@ func (b *Broker) AlterUpgrade(who Who, step UpgradeStep, deadline time.Time, don
 
 func (b *Broker) changeDefinitions(changes []definition.Change, deadline time.Time, done func(error)) {
 	request := controller.ChangeDefinitions{Request: rand.Uint64() | 1, Changes: changes, Deadline: deadline}
-	ask(b, deadline, request, func(a controller.DefinitionsChanged, err error) { done(cmp.Or(err, a.Err)) })
+	ask(b, deadline, request, func(a controller.DefinitionsChanged, err error) {
+		if err == nil && b.Table().Version < a.Version {
+			err = outdatedTable()
+		}
+		done(cmp.Or(err, a.Err))
+	})
+}
+
+// askAndCatchUp is ask, but fails unless the local table has caught up with the controller's.
+func askAndCatchUp[A any](b *Broker, deadline time.Time, m any, done func(A, error)) {
+	AskController(b.c.Directory, deadline, m, func(a A, err error) {
+		if err != nil || b.c.Settle == nil {
+			done(a, err)
+			return
+		}
+		b.c.Settle(deadline, func(caughtUp bool) {
+			if !caughtUp {
+				err = outdatedTable()
+			}
+			done(a, err)
+		})
+	})
+}
+
+func outdatedTable() error {
+	return fault.New(fault.RequestTimedOut, "this node has not received the controller's latest metadata").
+		WithHint("the request may be incomplete: repeat it before you restart another node")
 }
 
 func planUpgrade(t *placement.Table, step UpgradeStep) ([]definition.Change, error) {
