@@ -36,7 +36,7 @@ func (m *Member) healthNow() observe.Health {
 	o := m.overviewNow()
 	h := observe.Health{
 		Level: int(health.Worst(health.Judge(o))), Offline: o.Offline, UnderReplicated: o.UnderReplicated, Damaged: o.Damaged,
-		Moving: o.Moving, Stuck: o.StalledTotal + o.BlockedTotal, UpgradeHeld: o.Upgrade.HeldAt != "",
+		Moving: o.Moving, Stuck: o.StalledTotal + o.BlockedTotal, UpgradeHeld: o.Upgrade.Held(m.id.member),
 	}
 	for _, s := range m.probes.Statuses() {
 		h.Probes = append(h.Probes, observe.Probe{Name: s.Name, Failing: s.Problem != probe.Problem{}, Answered: s.Answered})

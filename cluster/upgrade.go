@@ -7,6 +7,8 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -15,23 +17,43 @@ import (
 func (m *Member) storeRequestedHold(ctx context.Context) error {
 	lastBuild := m.file.RequestedHold()
 	if lastBuild == 0 {
+		confirmPendingHold(ctx, m)
 		return nil
 	}
-	store := func() error {
-		if err := m.awaitTable(ctx); err != nil {
-			return err
-		}
-		return m.define(ctx, meta.HoldUpgrade(m.table.Load(), lastBuild))
-	}
-	err := m.patiently(ctx, store)
-	for fault.CodeOf(err) == fault.ConditionFailed { // another node has stored its request first
-		err = m.patiently(ctx, store)
-	}
-	if err != nil {
+	plan := func(t *placement.Table) []definition.Change { return meta.HoldUpgrade(t, lastBuild) }
+	if err := defineFromTable(ctx, m, plan); err != nil {
 		return fmt.Errorf("hold the upgrade open, as the file hold-upgrade in %s requests: %w", m.dir, err)
 	}
 	m.config.Logger.Info("the request in the file hold-upgrade is stored", "data", m.dir)
 	return m.file.EndHoldRequest()
+}
+
+// confirmPendingHold completes an interrupted hold while this node's earlier registration still proves that the hold was in time.
+// Only the first start with a newer build waits for that, and not for long: a node may have to register before it gets the metadata.
+func confirmPendingHold(ctx context.Context, m *Member) {
+	if self := m.table.Load().Members[m.id.member]; self == nil || self.Newest == 0 || self.Newest >= meta.Newest {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*defineAttempt)
+	defer cancel()
+	if err := defineFromTable(ctx, m, meta.ConfirmTimelyHold); err != nil {
+		m.config.Logger.Warn("could not check for an incomplete hold; see `millstream cluster upgrade status`", "err", err)
+	}
+}
+
+// defineFromTable stores what plan makes of an up-to-date table. It plans again if another node's change comes first.
+func defineFromTable(ctx context.Context, m *Member, plan func(*placement.Table) []definition.Change) error {
+	for {
+		err := m.patiently(ctx, func() error {
+			if err := m.awaitTable(ctx); err != nil {
+				return err
+			}
+			return m.define(ctx, plan(m.table.Load()))
+		})
+		if fault.CodeOf(err) != fault.ConditionFailed {
+			return err
+		}
+	}
 }
 
 // logHold reports that a hold has begun or ended. The arguments are values of meta.AssuredHold.

@@ -41,6 +41,9 @@ func TestUpgradeIsHeldInThree(t *testing.T) {
 				if err != nil || s.UpgradeHeldAt != heldAt || shown != (says != "") {
 					w.t.Fatalf("node %d: held at %q, %+v: %v", n, s.UpgradeHeldAt, s.Checks, err)
 				}
+				if held := w.member(n).healthNow().UpgradeHeld; held != (heldAt == "0.3.0") {
+					w.t.Errorf("node %d: with a hold at %q, the metric is %v", n, heldAt, held)
+				}
 			}
 		}
 		expect("", "")
@@ -57,6 +60,29 @@ func TestUpgradeIsHeldInThree(t *testing.T) {
 		expect("0.3.0", "held open at 0.3.0")
 		atAllNodes((*client.Client).FinishUpgrade)
 		expect("", "")
+		atAllNodes((*client.Client).HoldUpgrade)
+		expect(meta.FormatName(meta.Newest), "the next one is held")
+	})
+}
+
+// Goal: a hold without its confirming write outlasts the last old node, and a repeated request. Method: only the first write is made,
+// while that node is down for its upgrade.
+func TestInterruptedHoldIsConfirmedAtStart(t *testing.T) {
+	t.Parallel()
+	together(t, func(ctx context.Context, w *trio) {
+		w.runsBuild(ctx, meta.BeforeHolds)
+		w.stop(3)
+		m := w.member(1)
+		if err := m.define(ctx, meta.BeginHold(m.table.Load())); err != nil {
+			w.t.Fatal(err)
+		}
+		w.start(3)
+		if err := m.Client().HoldUpgrade(ctx); err != nil {
+			w.t.Fatal(err)
+		}
+		if u := meta.UpgradeOf(m.table.Load()); u.HeldAt != "0.3.0" || len(u.Behind) > 0 {
+			w.t.Errorf("after the last node's upgrade: %+v", u)
+		}
 	})
 }
 

@@ -1,9 +1,6 @@
 package health
 
-import (
-	"slices"
-	"strings"
-)
+import "strings"
 
 // upgrade reports an upgrade that is held open or under way. Neither is a warning: scripts wait for a healthy cluster between nodes.
 func (j *checker) upgrade() {
@@ -19,7 +16,7 @@ func (j *checker) upgrade() {
 	if len(says) > 0 {
 		details = "; " + strings.Join(says, "; ")
 	}
-	forNext := u.ForNext && !slices.Contains(u.Behind, j.Self) // a hold at the build of a node that is behind is for this upgrade
+	forNext := u.ForNext && !u.Held(j.Self)
 	switch {
 	case forNext && len(u.Behind) > 0:
 		j.say(Well, "upgrade", "to keep the way back: millstream cluster upgrade hold",

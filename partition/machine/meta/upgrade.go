@@ -15,6 +15,7 @@ package meta
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/definition"
@@ -71,6 +72,12 @@ type Upgrade struct {
 	ForNext bool              // the hold is at the format of this build, so it keeps no way back from it
 	Behind  []record.MemberID // the nodes whose build is older than another node's, ascending
 	Waiting []string          // the features of this build that wait for those nodes, or for the end of the hold
+}
+
+// Held reports whether the hold is for this upgrade, and not for the next. self is the node that has called UpgradeOf: a hold at the
+// build of a node that is behind is for this upgrade.
+func (u Upgrade) Held(self record.MemberID) bool {
+	return u.HeldAt != "" && (!u.ForNext || slices.Contains(u.Behind, self))
 }
 
 // UpgradeOf describes the upgrade of a cluster. It is zero if all nodes have this build, and there is no hold.
@@ -138,6 +145,14 @@ func ConfirmHold(t *placement.Table) []definition.Change {
 		return nil
 	}
 	return storeHold(t, encodeHold(holdBody{Format: AssuredHold(t)}))
+}
+
+// ConfirmTimelyHold is ConfirmHold for a caller that answers no operator: it never raises a hold, which would free newer formats.
+func ConfirmTimelyHold(t *placement.Table) []definition.Change {
+	if AssuredHold(t) != t.HeldAt {
+		return nil
+	}
+	return ConfirmHold(t)
 }
 
 // AssuredHold is the version to which a hold is known to keep the way back, or 0 without a hold. An unconfirmed hold was in time if

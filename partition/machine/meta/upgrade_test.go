@@ -174,6 +174,9 @@ func TestHoldThatMayBeLate(t *testing.T) {
 			if got := UpgradeOf(after).HeldAt; got != FormatName(oldest) || after.HeldAt != BeforeHolds {
 				t.Errorf("with a node at %d, an unconfirmed hold is shown at %s", oldest, got)
 			}
+			if got := ConfirmTimelyHold(after); (got != nil) != (oldest == BeforeHolds) {
+				t.Errorf("with a node at %d, a start stores %v", oldest, got)
+			}
 			if again := BeginHold(after); string(again[0].Body) != string(begun[0].Body) {
 				t.Errorf("with a node at %d, a retry stores %s", oldest, again[0].Body)
 			}
