@@ -209,17 +209,27 @@ func (s *shell) upgradeHold(c *urfave.Context) error {
 	}
 	var now upgradeRow
 	err := s.alterUpgrade(c, (*client.Client).HoldUpgrade, "the request to hold has failed", func(_, after upgradeRow) { now = after })
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case now.State == "held-for-next" && c.Bool("next"):
+	}
+	return s.reportHold(now, c.Bool("next"))
+}
+
+// reportHold prints the state after a request to hold, and fails unless the intended upgrade is held.
+func (s *shell) reportHold(now upgradeRow, next bool) error {
+	switch {
+	case now.State == "held-for-next" && next:
 		fmt.Fprintf(s.Stdout, "the next upgrade is held open at %s\n", printable(now.HeldAt))
 	case now.State == "held-for-next":
 		return fail(exitFailure, "the upgrade to this build is not held").
 			because("no node runs an earlier build, so the hold is for the next upgrade").
 			hint("give --next if you meant that; millstream cluster upgrade finish ends the hold")
-	default:
+	case now.State == "held":
 		fmt.Fprintf(s.Stdout, "the upgrade is %s\n", printable(now.summary()))
+	default:
+		return fail(exitFailure, "the upgrade is not held").
+			because("the node shows no hold after the request; another request may have ended it").
+			hint("repeat millstream cluster upgrade hold before you restart another node")
 	}
 	beforeHolds := func(n nodeFormatRow) bool { return strings.Contains(n.Format, "0.2.0") } // or a build between that and 0.3.0
 	if slices.ContainsFunc(now.Nodes, beforeHolds) {

@@ -42,3 +42,15 @@ func TestUpgradeStateWithAnOlderNode(t *testing.T) {
 		}
 	}
 }
+
+// Goal: hold succeeds only if there is a hold afterwards. Method: its report of each state, with and without --next.
+func TestHoldFailsWithoutAHold(t *testing.T) {
+	s := &shell{Process: Process{Stdout: new(strings.Builder)}}
+	for _, next := range []bool{false, true} {
+		for state, succeeds := range map[string]bool{"held": true, "held-for-next": next, "mixed": false, "finished": false} {
+			if err := s.reportHold(upgradeRow{State: state}, next); (err == nil) != succeeds {
+				t.Errorf("%s, with --next=%v: %v", state, next, err)
+			}
+		}
+	}
+}
