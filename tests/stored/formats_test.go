@@ -44,7 +44,7 @@ func TestDocumentNamesEachFormat(t *testing.T) {
 // Goal: no format changes without an archive of the old one and the new one. Method: the versions that the sources write into
 // files, against those of the newest archive, which testdata/formats.txt lists.
 func TestFormatsHaveArchives(t *testing.T) {
-	version := regexp.MustCompile(`(?m)^\s*(?:const )?(\w*Version|\w*Revision|version)(?: +[\w.]+)? += +([1-9][0-9]*)(?: +//.*)?$`)
+	version := regexp.MustCompile(`(?m)^\s*(?:const )?(\w*Version|\w*Revision|\w*Layout|version)(?: +[\w.]+)? += +([1-9][0-9]*)(?: +//.*)?$`)
 	notFormats := []string{
 		"cluster/connectors/postgres oldestVersion", "cluster/gateway/kafka wireInvalidUpdateVersion",
 		"partition/partitiontest disabledVersion", "state/schema InvalidVersion", "state/schema UnknownVersion",

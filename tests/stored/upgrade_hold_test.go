@@ -1,6 +1,8 @@
 package stored
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -44,6 +46,14 @@ func TestNewFormatsWaitForHolds(t *testing.T) {
 	gates := map[string]func(*placement.Table) error{"state b 2": meta.KnowWorkers}
 	if got := ungated(t, []string{"state FrameVersion 1", "state a 2", "state b 2"}, gates); len(got) != 2 {
 		t.Errorf("of the controls, only %q are found", got)
+	}
+}
+
+// Goal: a new format cannot avoid its gate by joining the list of 0.3.0. Method: the checksum of that list.
+func TestReleasedFormatsAreUnchanged(t *testing.T) {
+	const list, want = "testdata/formats-0.3.0.txt", "b494c9cf788c2fa3080feecfe8c1e40fd42bdf5026c15ee94f724c5884375e2d"
+	if got := fmt.Sprintf("%x", sha256.Sum256([]byte(strings.Join(fileLines(t, list), "\n")))); got != want {
+		t.Errorf("%s has changed (checksum %s): restore it, and name a newer format in formatGates", list, got)
 	}
 }
 
