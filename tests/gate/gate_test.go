@@ -117,6 +117,14 @@ func TestFileSelectsSuite(t *testing.T) {
 	}
 }
 
+// Goal: the NATS gateway decides what is stored for a consumer, so its changes go back to the release. Method: select by one file.
+func TestNATSSelectsHeldUpgrade(t *testing.T) {
+	selected, _ := selectSuites(allSuites(&sizes{}), changes{{"cluster/gateway/nats/jetstream/consumer_create.go"}}, 0)
+	if !slices.ContainsFunc(selected, func(s step) bool { return s.name == "upgrade/held" }) {
+		t.Error("upgrade/held is not selected")
+	}
+}
+
 // repository makes a git repository with one commit for each set of files.
 func repository(t *testing.T, commits ...map[string]string) string {
 	t.Helper()

@@ -213,7 +213,7 @@ func faultSuites(z *sizes) []step {
 		suite("faults/disk", 50, storage+"tests/fault", diskTools, disk("", names("PowerCut", "KillWhile", "BitFlips"))),
 		suite("upgrade/rolling", 60, core+node+"proto/peer/... cluster/worker/... cluster/statements/..."+real3, releases,
 			real(names("UpgradeFromRelease"), "")),
-		suite("upgrade/held", 80, formats+real3, releases, real(names("HeldUpgrade"), names("HeldUpgradeOfOneNode"))),
+		suite("upgrade/held", 80, natsAPI+formats+real3, releases, real(names("HeldUpgrade"), names("HeldUpgradeOfOneNode"))),
 		suite("operator/runbooks", 150, core+node+"cmd/millstream/cli"+real3, nil, real(names("OperatorRe"), "", victims)),
 		suite("operator/healing", 230, core+node+real3, append(network, "mkfs.ext4"), real(names("OperatorSees"), "", victims)),
 		suite("operator/growing", 170, core+node+real3, nil, real(names("OperatorGrows"), "", victims)),

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
@@ -264,6 +265,10 @@ func useShareGroup(u *featureUse) func() {
 
 func useStream(u *featureUse) func() {
 	stream := u.name + "_nats"
+	configs := []jetstream.ConsumerConfig{{Name: "reader", Durable: "reader"}}
+	if strings.HasSuffix(u.name, "_this") { // 0.3.0 stores no ephemeral memory consumer, but must continue one that this build has stored
+		configs = append(configs, jetstream.ConsumerConfig{Name: "ephemeral", MemoryStorage: true, InactiveThreshold: time.Hour})
+	}
 	with := func(use func(context.Context, jetstream.JetStream)) {
 		ctx, cancel := context.WithTimeout(u.t.Context(), limit)
 		defer cancel()
@@ -277,31 +282,58 @@ func useStream(u *featureUse) func() {
 	with(func(ctx context.Context, js jetstream.JetStream) {
 		_, err := js.CreateStream(ctx, jetstream.StreamConfig{Name: stream, Subjects: []string{stream + ".>"}})
 		u.ok(err)
-		_, err = js.CreateConsumer(ctx, stream, jetstream.ConsumerConfig{Durable: "reader", AckPolicy: jetstream.AckExplicitPolicy})
-		u.ok(err)
+		for _, config := range configs {
+			config.AckPolicy = jetstream.AckExplicitPolicy
+			_, err = js.CreateConsumer(ctx, stream, config)
+			u.ok(err)
+		}
 	})
 	return func() {
 		with(func(ctx context.Context, js jetstream.JetStream) {
-			var consumer jetstream.Consumer
-			harness.Await(u.t, limit, func() bool { // its leader may just have changed
-				var err error
-				consumer, err = js.Consumer(ctx, stream, "reader")
-				return err == nil
-			}, "the consumer of %s", stream)
+			consumers := make([]jetstream.Consumer, len(configs))
+			for i, config := range configs {
+				harness.Await(u.t, limit, func() bool { // its leader may just have changed
+					var err error
+					consumers[i], err = js.Consumer(ctx, stream, config.Name)
+					return err == nil
+				}, "the consumer %s of %s", config.Name, stream)
+			}
 			for _, text := range u.more() {
 				harness.Await(u.t, limit, func() bool {
 					_, err := js.Publish(ctx, stream+".sales", []byte(text), jetstream.WithMsgID(text))
 					return err == nil
 				}, "%s to take %s", stream, text)
-				m, err := consumer.Next(jetstream.FetchContext(ctx))
-				u.ok(err)
-				if string(m.Data()) != text {
-					u.t.Fatalf("%s delivers %s, want %s", stream, m.Data(), text)
+				for i, consumer := range consumers {
+					m, err := consumer.Next(jetstream.FetchContext(ctx))
+					u.ok(err)
+					if string(m.Data()) != text {
+						u.t.Fatalf("%s delivers %s to %s, want %s", stream, m.Data(), configs[i].Name, text)
+					}
+					u.ok(m.DoubleAck(ctx))
 				}
-				u.ok(m.DoubleAck(ctx))
 			}
+			u.expect(u.written, func() []string { return readOrdered(ctx, js, stream, len(u.written)) })
 		})
 	}
+}
+
+// readOrdered returns a stream's first messages, or the text of an error. It leaves its ordered consumer behind for the next build.
+func readOrdered(ctx context.Context, js jetstream.JetStream, stream string, count int) (texts []string) {
+	consumer, err := js.OrderedConsumer(ctx, stream, jetstream.OrderedConsumerConfig{MaxResetAttempts: 3})
+	if err != nil {
+		return []string{err.Error()}
+	}
+	batch, err := consumer.Fetch(count, jetstream.FetchMaxWait(5*time.Second))
+	if err != nil {
+		return []string{err.Error()}
+	}
+	for m := range batch.Messages() {
+		texts = append(texts, string(m.Data()))
+	}
+	if err := batch.Error(); err != nil {
+		return []string{err.Error()}
+	}
+	return texts
 }
 
 // withWorker runs a worker of counting actors for the duration of use. await waits until every actor's count is within a range.
