@@ -12,10 +12,16 @@ const (
 	emptyBuilderBytes = 512 // the size of the smallest buffer
 )
 
+// provideBuilders fills the pool with empty buffers. They grow as needed, whereas Badger gives a new one 256 MiB for a compaction
+// within level 0.
+func provideBuilders(db *badger.DB) {
+	for range pooledBuilders {
+		builderPool(db).Return(z.NewAllocator(emptyBuilderBytes, ""))
+	}
+}
+
 // releaseBuilders frees the buffers in which Badger has built tables, and returns their size. A database that is written to would
-// keep them all, each of several MiB.
-//
-// An empty buffer takes the place of each. It grows as needed, whereas Badger gives a new one 256 MiB for a compaction within level 0.
+// keep them all, each of several MiB. An empty buffer takes the place of each.
 func (d *DB) releaseBuilders() (released int64) {
 	d.use.mu.Lock()
 	defer d.use.mu.Unlock()

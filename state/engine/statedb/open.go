@@ -162,7 +162,10 @@ func openOnce(o badger.Options) (db *badger.DB, err error) {
 			db, err = nil, fmt.Errorf("%v", p)
 		}
 	}()
-	return badger.OpenManaged(o)
+	if db, err = badger.OpenManaged(o); err == nil {
+		provideBuilders(db)
+	}
+	return db, err
 }
 
 // isLimit reports whether the disk or the process refused: nothing is wrong with the data then. Badger does not

@@ -22,8 +22,10 @@ type Options struct {
 	MemoryBytes int64        // for all databases together: what was written last, and read caches; 0 = 256 MiB
 	MaxAwake    int          // databases that do not rest, as far as calls under way allow; 0 = any number
 
-	// MaxCompacting is how many databases may build tables at a time; large writes to the others wait. 0 = any number.
+	// MaxCompacting is about how many databases build tables at a time; large writes to the others wait. 0 = any number.
 	MaxCompacting int
+	// UrgentPrefix begins the names of databases whose writes never wait for that, because clients wait for them. "" = none.
+	UrgentPrefix string
 
 	// Counts gives what the database of a task counts in; several tasks may be counted together. Nil counts for
 	// nobody.

@@ -3,12 +3,15 @@ package statedb
 // Databases take turns to build tables, because a compaction needs tens of MiB however small the memtable is.
 //
 // Badger cannot be told when to compact, but it only has cause to after it has flushed a memtable. So the write that fills a
-// memtable waits for one of Options.MaxCompacting turns, and the turn lasts until no compaction is due. Other writes never wait.
+// memtable waits for one of Options.MaxCompacting turns, and the turn lasts until no compaction is due.
+// The limit is approximate, since Badger may flush some writes earlier or later. A database that thus compacts without a turn takes
+// one at its next write. Other writes never wait.
 //
 // Example, with one turn: A fills a memtable and takes the turn. B fills one and waits. A fills its next one and, since B waits,
 // has to wait too. A's compactions finish, B gets the turn, and then A again.
 
 import (
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -48,7 +51,11 @@ func (t *turn) lasts() bool {
 // awaitTurn returns when size bytes may be written. If it has taken a turn, the caller must call watchTurn after the write.
 func (d *DB) awaitTurn(size int64) (taken bool) {
 	all := &d.of.turns
-	if cap(all.taken) == 0 || !d.fillsMemTable(size) {
+	urgent := d.of.o.UrgentPrefix != "" && strings.HasPrefix(d.task, d.of.o.UrgentPrefix)
+	if cap(all.taken) == 0 || urgent {
+		return false
+	}
+	if needsTurn := d.fillsMemTable(size) || !d.turn.lasts() && d.compactionDue(); !needsTurn {
 		return false
 	}
 	if d.turn.lasts() {
