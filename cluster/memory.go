@@ -61,12 +61,13 @@ func replicaLimits(p memory.Plan) replica.Limits {
 func taskRoom(m *Member) taskroom.Room {
 	return taskroom.Room{
 		Bytes: m.memory.Plan.TaskRoom(), DefaultPartitions: m.config.DefaultPartitions, Table: m.table.Load, Shortage: m.memory.Shortage,
+		Running: m.apps.Graphs,
 		Apps: func() []*plan.Graph {
 			var queries []*plan.Graph
 			if m.ready.Load() { // workers can connect before m.sql is set
 				queries = statements.GraphsOf(m.sql)
 			}
-			return slices.Concat(m.apps.Graphs(), queries, m.workerApps.Graphs())
+			return slices.Concat(queries, m.workerApps.Graphs())
 		},
 	}
 }

@@ -485,6 +485,7 @@ func (m *Member) publish(now *placement.Table) {
 func (m *Member) controllerPorts(id actors.Identity) controller.Ports {
 	ports := controller.Ports{
 		Table: m.table.Load, MaxReplicas: m.memory.Plan.Replicas(m.config.linked()), Shortage: m.memory.Shortage,
+		TaskRoom: taskRoom(m).ForPartitions,
 		Policy: meta.Policy{CheckObjectStore: m.checkObjectStore, Defaults: placement.Defaults{
 			Partitions: int32(m.config.DefaultPartitions), Replicas: int16(m.config.DefaultReplicas),
 		}},

@@ -40,6 +40,9 @@ type Ports struct {
 	MaxReplicas int
 	// Shortage returns an error while the node has no memory for new partitions. It may be nil.
 	Shortage func() error
+	// TaskRoom returns a check for the topics of one request, which refuses a partition count whose tasks do not fit into memory. It
+	// owns planned, the counts of the requests that have not settled. It may be nil.
+	TaskRoom func(planned map[string]int) func(topic string, partitions int) error
 
 	// ChangeReplicas asks the leader of a partition, or, for the zero TopicPartition, of the metadata log, to make voters
 	// the replicas that decide about it, and learners those that only get the log; see partition.ChangeMembers. done runs
@@ -96,6 +99,7 @@ type step struct {
 	err        error
 
 	replicas map[record.MemberID]int // that it adds, until it has settled
+	topic    string                  // that gets the replicas
 }
 
 func (s *step) sends() bool { return s.err == nil && !s.command.IsZero() }

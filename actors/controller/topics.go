@@ -12,7 +12,7 @@ func (s *shell) createTopics(c actors.Context, m CreateTopics) {
 	twice := repeated(m.Topics, func(n meta.NewTopic) any { return n.Name })
 	made := make([]TopicCreated, len(m.Topics))
 	steps := make([]step, len(m.Topics))
-	room := s.replicaRoom(table)
+	room, roomForTasks := s.replicaRoom(table), s.taskRoom()
 	for i, n := range m.Topics {
 		made[i].Name = n.Name
 		if steps[i].err = twice[n.Name]; steps[i].err != nil {
@@ -20,8 +20,10 @@ func (s *shell) createTopics(c actors.Context, m CreateTopics) {
 		}
 		planned, err := s.p.Policy.CreateTopic(table, n)
 		if err == nil && !n.Internal { // groups and transactions must work on a full node too
-			steps[i].replicas = planned.NewReplicas()
-			err = room.take(n.Name, steps[i].replicas)
+			steps[i].topic, steps[i].replicas = n.Name, planned.NewReplicas()
+			if err = roomForTasks(n.Name, int(planned.Partitions)); err == nil { // an application's input may be created again
+				err = room.take(n.Name, steps[i].replicas)
+			}
 		}
 		steps[i].err = err
 		made[i].Config, made[i].Partitions, made[i].Replicas = planned.Config, planned.Partitions, planned.Replicas
@@ -92,7 +94,7 @@ func topicKey(t TopicDeleted) any {
 func (s *shell) createPartitions(c actors.Context, m CreatePartitions) {
 	table, asker := s.table(), c.Asker()
 	twice := repeated(m.Topics, func(r meta.MorePartitions) any { return r.Topic })
-	room := s.replicaRoom(table)
+	room, roomForTasks := s.replicaRoom(table), s.taskRoom()
 	steps := make([]step, len(m.Topics))
 	for i, r := range m.Topics {
 		if steps[i].err = twice[r.Topic]; steps[i].err != nil {
@@ -100,8 +102,10 @@ func (s *shell) createPartitions(c actors.Context, m CreatePartitions) {
 		}
 		command, err := s.p.Policy.CreatePartitions(table, r)
 		if err == nil {
-			steps[i].replicas = command.NewReplicas()
-			err = room.take(r.Topic, steps[i].replicas)
+			steps[i].topic, steps[i].replicas = r.Topic, command.NewReplicas()
+			if err = roomForTasks(r.Topic, int(r.Count)); err == nil {
+				err = room.take(r.Topic, steps[i].replicas)
+			}
 		}
 		steps[i].err = err
 		if !m.ValidateOnly {

@@ -22,8 +22,10 @@ type Room struct {
 	Bytes             int64 // per node
 	DefaultPartitions int   // of an input that does not exist yet
 	Table             func() *placement.Table
-	// Apps lists the applications, also paused ones. Of several with one name, the last counts.
+	// Apps lists the queries and the applications of workers, also paused ones. Of several with one name, the last counts.
 	Apps func() []*plan.Graph
+	// Running lists the applications that run on this node. Those that Apps lacks take room, but cause no refusal. It may be nil.
+	Running func() []*plan.Graph
 	// Shortage returns an error while the node has no memory for new tasks.
 	Shortage func() error
 }
@@ -40,10 +42,7 @@ type Request struct {
 
 // Check accepts an application that fits, or is no larger than the one that it replaces. Errors: fault.PolicyViolation, that of Shortage.
 func (r Room) Check(q Request) error {
-	apps := map[string]*plan.Graph{}
-	for _, g := range r.Apps() {
-		apps[g.App] = g
-	}
+	apps := r.withRunning(r.Apps())
 	maps.Copy(apps, q.Apps)
 	e := estimator{table: r.Table(), topics: q.Topics, defaultPartitions: r.DefaultPartitions}
 	e.nodes = activeNodes(e.table)
@@ -52,17 +51,26 @@ func (r Room) Check(q Request) error {
 		return nil
 	}
 	delete(apps, q.Graph.App)
-	var used int64
-	for _, g := range apps {
-		_, bytes := e.estimate(g)
-		used += bytes
-	}
+	used := e.total(apps)
 	if used+needed <= r.Bytes {
 		return r.Shortage()
 	}
 	return fault.New(fault.PolicyViolation, "the %d tasks of %s would need %d MiB per node; the memory limit allows %d MiB "+
 		"for applications, and the others have %d MiB of that", tasks, q.Graph.App, (needed+mib-1)/mib, r.Bytes/mib, used/mib).
 		WithHint("use fewer partitions, remove views, queries or applications, add nodes, or give every node more memory")
+}
+
+// withRunning returns all applications by name.
+func (r Room) withRunning(defined []*plan.Graph) map[string]*plan.Graph {
+	var running []*plan.Graph
+	if r.Running != nil {
+		running = r.Running()
+	}
+	apps := map[string]*plan.Graph{}
+	for _, g := range slices.Concat(running, defined) {
+		apps[g.App] = g
+	}
+	return apps
 }
 
 func activeNodes(t *placement.Table) (n int) {
@@ -78,6 +86,15 @@ type estimator struct {
 	table                    *placement.Table
 	topics                   map[string]int
 	nodes, defaultPartitions int
+}
+
+// total returns the memory of applications per node.
+func (e estimator) total(apps map[string]*plan.Graph) (sum int64) {
+	for _, g := range apps {
+		_, bytes := e.estimate(g)
+		sum += bytes
+	}
+	return sum
 }
 
 // estimate returns the tasks of an application, and their memory per node. g may be nil.
