@@ -14,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/query"
 	"github.com/millstream-io/millstream/topology/sql/batch"
+	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
@@ -94,7 +95,7 @@ func (in *inputs) pull(ctx context.Context, store Store, g *plan.Graph, r batch.
 	}
 	read := func() error { return store.Read(ctx, stores{in.session, pages}, r.Keys, fromMs, toMs, found) }
 	if store.Computes() { // the expressions of the table's query do not know ctx
-		err = g.Interruptible(ctx, read)
+		err = g.Interruptible(expr.ForReader(ctx), read)
 	} else { // which saves a lookup the stack trace that Interruptible takes
 		err = read()
 	}

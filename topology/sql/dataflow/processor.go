@@ -44,7 +44,7 @@ func (l *lowering) batched(f flow, s store, key operator.Key, create func() oper
 
 func (l *lowering) process(f flow, template processor, create func() operator.Operator, opts ...topology.Option) stream {
 	template.width, template.task.EmitsUnchanged, template.task.Interrupted = len(f.columns), l.ksql, l.tasks.Check
-	template.held = &l.held
+	template.held, template.task.Tasks = &l.held, l.tasks
 	return topology.Process(f.stream, func() topology.Processor[source.Key, row.Row, source.Key, row.Row] {
 		p := template
 		p.op = create()

@@ -1,6 +1,9 @@
 package expr
 
 import (
+	"context"
+
+	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -10,6 +13,12 @@ const MaxRowBytes = 32 << 20
 
 // WhyOverBudget is the reason that Scope.Failed gets for an expression that exceeds MaxRowBytes.
 const WhyOverBudget = "the expressions build more than 32 MiB of one row"
+
+// largeValueBytes is the size above which one result makes its row large, whether or not that is Metered.
+const largeValueBytes = 1 << 20
+
+// ForReader returns the context for a client that evaluates the expressions of a running query. The query's tasks never wait for it.
+func ForReader(ctx context.Context) context.Context { return checkpoint.WithoutTurn(ctx) }
 
 // meterText marks the extra value after a row that counts the bytes built. No other value is NULL and has a text.
 const meterText = "\x00meter"
@@ -63,20 +72,27 @@ func (b *binder) metered(e syntax.Expr, c Compiled) Compiled {
 	if b.builders++; b.scope.Builds != nil {
 		b.scope.Builds()
 	}
-	eval, fail := b.scope.Workspace.counting(c.Eval), b.failure(e)
+	eval, fail, tasks := b.scope.Workspace.counting(c.Eval), b.failure(e), b.scope.Tasks
 	c.Eval = func(r row.Row) row.Value {
 		m := meterOf(r)
-		if m == nil {
-			return eval(r)
-		}
-		if m.Num > MaxRowBytes { // counted where it happened
+		if m != nil && m.Num > MaxRowBytes { // counted where it happened
 			return null
 		}
 		v := eval(r)
+		if len(v.Text) > largeValueBytes {
+			tasks.TakeTurn()
+		}
+		if m == nil {
+			return v
+		}
 		if m.Num > MaxRowBytes {
 			return null
 		}
+		before := m.Num
 		m.Num += uint64(len(v.Text))
+		if m.Num/checkpoint.LargeRowBytes > before/checkpoint.LargeRowBytes {
+			tasks.TakeTurn()
+		}
 		if m.Num > MaxRowBytes {
 			return fail(WhyOverBudget)
 		}

@@ -59,6 +59,8 @@ type Scope struct {
 	// Interrupted is polled during binding and long evaluations. Its error unwinds the stack, so both must run within Interruptible or
 	// an entry point that says so, such as batch.Run. It is called concurrently. It may be nil.
 	Interrupted checkpoint.Check
+	// Tasks are those of a continuous query, which take turns with large rows. It may be nil.
+	Tasks *checkpoint.Tasks
 	// Memory is shared by the expressions of a query. With nil, each expression has its own.
 	Memory *PlanMemory
 	// Workspace is nil unless one goroutine binds and evaluates the expressions.

@@ -118,7 +118,7 @@ func (q *query) refuse(at syntax.Pos, format string, args ...any) {
 func (q *query) scope(resolve func(syntax.Expr) (expr.Compiled, bool, error)) expr.Scope {
 	return expr.Scope{
 		Resolve: resolve, Failed: q.failed, Functions: q.env.Functions, Builds: func() { q.builders++ },
-		Interrupted: q.tasks.Check, Memory: q.memory, Workspace: expr.NewWorkspace(q.env.Hold),
+		Interrupted: q.tasks.Check, Tasks: q.tasks, Memory: q.memory, Workspace: expr.NewWorkspace(q.env.Hold),
 	}
 }
 

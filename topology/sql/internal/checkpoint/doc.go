@@ -7,5 +7,7 @@
 //
 // Invariant: code that is given a Check runs below a Recover, and its state is not used after an interruption.
 //
+// Tasks also makes the steps of a query run one at a time while its rows are large.
+//
 // The package must not depend on rows, plans or tasks.
 package checkpoint

@@ -19,6 +19,8 @@ type Tasks struct {
 
 	marked atomic.Int32
 	causes sync.Map // goroutine id → error
+
+	turn turn
 }
 
 // Run calls step, and interrupts it when ctx ends. The error is that of step, or the cause of ctx. It is safe for concurrent use.
@@ -37,6 +39,11 @@ func (t *Tasks) Run(ctx context.Context, step func() error) (err error) {
 		}
 	}()
 	defer Recover(&err)
+	if ctx.Value(withoutTurn{}) == nil {
+		s := &runningStep{done: ctx.Done(), cause: func() error { return context.Cause(ctx) }}
+		defer t.turn.end(id, s)
+		t.turn.begin(id, s)
+	}
 	return step()
 }
 

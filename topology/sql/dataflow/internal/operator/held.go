@@ -3,6 +3,7 @@ package operator
 import (
 	"errors"
 
+	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
@@ -15,6 +16,9 @@ var ErrHeld = errors.New("nested set-returning functions and select lists hold m
 
 // hold adds to Held, and fails the task if that is too much. The caller subtracts the bytes when it has emitted its rows.
 func (t *Task) hold(bytes int) {
+	if *t.Held <= checkpoint.LargeRowBytes && *t.Held+bytes > checkpoint.LargeRowBytes {
+		t.Tasks.TakeTurn()
+	}
 	if *t.Held += bytes; *t.Held > MaxChangeBytes {
 		t.Fail(ErrHeld)
 	}

@@ -59,6 +59,8 @@ type Task struct {
 	Interrupted checkpoint.Check
 	// Held is shared by the operators of a task: the bytes of the rows that they have built and are emitting.
 	Held *int
+	// Tasks are those of the query, which take turns while Held is large. It may be nil.
+	Tasks *checkpoint.Tasks
 	// EmitsUnchanged keeps updates that change nothing, since ksqlDB emits a result for each input.
 	EmitsUnchanged bool
 	// Expires makes stored values carry NowMs instead of TimeMs.
