@@ -241,7 +241,10 @@ type end struct {
 	err   error
 }
 
-func newHost(t *testing.T, w *world, g *plan.Graph) *host {
+func newHost(t *testing.T, w *world, g *plan.Graph) *host { return newBusyHost(t, w, g, 0) }
+
+// newBusyHost returns a host on which every job waits for its worker.
+func newBusyHost(t *testing.T, w *world, g *plan.Graph, wait time.Duration) *host {
 	h := &host{t: t, stopped: make(chan end, 8)}
 	h.system = actors.New(actors.Options{
 		OnStopped: func(id actors.Identity, err error) { h.stopped <- end{id.Epoch, err} },
@@ -262,7 +265,12 @@ func newHost(t *testing.T, w *world, g *plan.Graph) *host {
 		return Ports{Ports: w, Config: task.Config{
 			ID: tid, Graph: g, Epoch: record.Epoch(id.Epoch), FrameRoom: state.FrameRoom, CommitInterval: time.Millisecond,
 		}}
-	}, workers.Submit))
+	}, func(job func()) error {
+		return workers.Submit(func() {
+			<-time.After(wait)
+			job()
+		})
+	}))
 	return h
 }
 

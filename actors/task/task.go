@@ -87,6 +87,7 @@ type shell struct {
 	hurry   atomic.Bool // something waits for the job that runs: it is to end behind its record
 	sent    atomic.Bool // the answer to a Send waits for the job that runs
 	slice   func()      // forgets the end of the slice of the job that runs
+	contest atomic.Bool // set by whichever comes first: the start of the job, or the end of its slice
 	over    bool
 	revoke  context.CancelFunc // tells user code to give up
 	alarm   actors.Alarm
@@ -121,6 +122,13 @@ type sliceOver struct{}
 // worker that others wait for, until all that was fetched is done.
 const slice = 100 * time.Millisecond
 
+// lateSlice is for a job whose slice has passed while it waited for a worker. Without it, the tasks that have the workers would starve
+// all others. It is short, so that a round through hundreds of busy tasks takes seconds at most.
+const lateSlice = 10 * time.Millisecond
+
+// startedLate says that such a job has started.
+type startedLate struct{}
+
 func (s *shell) receive(c actors.Context, m any) {
 	switch m := m.(type) {
 	case actors.Started:
@@ -149,7 +157,12 @@ func (s *shell) receive(c actors.Context, m any) {
 	case overdue:
 		m.cancel(ErrAbandoned)
 	case sliceOver:
-		s.hurry.Store(true)
+		if started := s.contest.Swap(true); started {
+			s.hurry.Store(true)
+		}
+	case startedLate:
+		s.slice()
+		s.slice = c.After(lateSlice, sliceOver{})
 	default:
 		c.Unknown(m)
 	}
@@ -194,6 +207,7 @@ func (s *shell) beforeJob(c actors.Context) {
 	}
 	s.hurry.Store(false)
 	s.sent.Store(false)
+	s.contest.Store(false)
 	s.slice = c.After(slice, sliceOver{})
 	s.abandon.beginJob(&s.p.Config)
 }
@@ -203,6 +217,9 @@ func (s *shell) step(now time.Time, inputs []task.Input, effects *[]task.Effects
 	if w := s.p.Stopwatch; w != nil {
 		w.Start()
 		defer w.Stop()
+	}
+	if late := s.contest.Swap(true); late {
+		s.post(startedLate{})
 	}
 	defer func() {
 		for _, in := range inputs {

@@ -238,3 +238,17 @@ func TestSlowRecordsLeaveInSlices(t *testing.T) {
 		w.settled(t)
 	})
 }
+
+// Goal: a task makes progress although others keep the workers busy. Method: each job waits for two slices, in fake time.
+func TestWaitingTaskIsNotStarved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, s := newWorld(numbered(3)...), &story{}
+		h := newBusyHost(t, w, s.graph(t), 2*slice)
+		ref := h.start(1)
+		w.awaitCommit(t, 3)
+		ref.Tell(Halt{})
+		if err := h.wantEnd(1); err != nil {
+			t.Fatal(err)
+		}
+	})
+}
