@@ -36,7 +36,8 @@ func (s *shell) clusterUpgradeCommand() *urfave.Command {
 			},
 			{
 				Name: "finish", Usage: "end the hold: newer features start, and their first use prevents a downgrade",
-				Flags: flags(), Action: s.upgradeFinish,
+				Flags:  flags(&urfave.BoolFlag{Name: "force", Usage: "finish although a node is down; it must come back with the new build"}),
+				Action: s.upgradeFinish,
 			},
 		},
 	}
@@ -223,7 +224,7 @@ func (s *shell) reportHold(now upgradeRow, next bool) error {
 	case now.State == "held-for-next":
 		return fail(exitFailure, "the upgrade to this build is not held").
 			because("no node runs an earlier build, so the hold is for the next upgrade").
-			hint("give --next if you meant that; millstream cluster upgrade finish ends the hold")
+			hint("that hold is stored; if you do not want it: millstream cluster upgrade finish. With --next, this is no error")
 	case now.State == "held":
 		fmt.Fprintf(s.Stdout, "the upgrade is %s\n", printable(now.summary()))
 	default:
@@ -249,6 +250,8 @@ func (s *shell) requestHold(c *urfave.Context) error {
 		return usage("--data is empty").hint("give the directory of the node's setting data")
 	case slices.Contains(c.LocalFlagNames(), "addr"):
 		return usage("--data and --addr exclude each other").hint("--addr asks a running node; --data leaves a request for its next start")
+	case c.Bool("next"):
+		return usage("--data and --next exclude each other").hint("ask the running node: millstream cluster upgrade hold --next")
 	}
 	if err := membership.RequestHold(dir); err != nil {
 		return refused("the request to hold has failed", err)
@@ -258,9 +261,39 @@ func (s *shell) requestHold(c *urfave.Context) error {
 	return nil
 }
 
+func checkFinish(ctx context.Context, cl *client.Client) error {
+	r, err := readUpgrade(ctx, cl)
+	if f, ok := errors.AsType[*failure](err); ok && f.code == exitDenied {
+		return nil // the finish is denied too, and names the right that it needs
+	} else if err != nil {
+		return err
+	}
+	return r.refuseAbsentNodes()
+}
+
+// refuseAbsentNodes keeps a hold while an upgraded node is down, since that may be on its way back to the earlier build.
+func (r upgradeRow) refuseAbsentNodes() error {
+	if r.State != "held" || r.mixed() { // newer features go on waiting for an older node
+		return nil
+	}
+	for _, n := range r.Nodes {
+		if n.Presence == "silent" || n.Presence == "away" {
+			return fail(exitFailure, "the upgrade is still held").
+				because("node %d is down, and could not come back with the earlier build once a newer feature is used", n.ID).
+				hint("start it with the new build, or give --force")
+		}
+	}
+	return nil
+}
+
 func (s *shell) upgradeFinish(c *urfave.Context) error {
 	if err := noArguments(c); err != nil {
 		return err
+	}
+	if !c.Bool("force") {
+		if err := s.upgradedNode(c, checkFinish); err != nil {
+			return err
+		}
 	}
 	return s.alterUpgrade(c, (*client.Client).FinishUpgrade, "the request to finish has failed", func(before, after upgradeRow) {
 		switch {

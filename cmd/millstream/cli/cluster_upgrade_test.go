@@ -26,6 +26,7 @@ func TestUpgradeCommands(t *testing.T) {
 	refusals(t, []refusal{
 		{"cluster upgrade hold --data=", 2, []string{"--data is empty"}},
 		{"cluster upgrade hold --data d --addr 127.0.0.1:1", 2, []string{"exclude each other"}},
+		{"cluster upgrade hold --data d --next", 2, []string{"ask the running node"}},
 		{"cluster upgrade finish now", 2, []string{"now"}},
 	})
 }
@@ -51,6 +52,16 @@ func TestHoldFailsWithoutAHold(t *testing.T) {
 			if err := s.reportHold(upgradeRow{State: state}, next); (err == nil) != succeeds {
 				t.Errorf("%s, with --next=%v: %v", state, next, err)
 			}
+		}
+	}
+}
+
+// Goal: finish keeps the hold while a node may be on its way back. Method: each presence of one node.
+func TestFinishWaitsForAbsentNodes(t *testing.T) {
+	for presence, refused := range map[string]bool{"here": false, "silent": true, "away": true} {
+		r := upgradeRow{State: "held", Nodes: []nodeFormatRow{{ID: 1, Presence: "here"}, {ID: 2, Presence: presence}}}
+		if err := r.refuseAbsentNodes(); (err != nil) != refused {
+			t.Errorf("with a node that is %s: %v", presence, err)
 		}
 	}
 }

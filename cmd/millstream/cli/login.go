@@ -276,6 +276,10 @@ func (s *shell) passwordOf(user string) (string, error) {
 		if err != nil {
 			return "", err
 		}
+		if other := s.env(userVariable); !asked && other != "" && other != user {
+			return "", fail(exitDenied, fmt.Sprintf("the password of %q is missing", user)).
+				hint("--%s FILE; %s is only for the user in %s", passwordFileFlag, passwordVariable, userVariable)
+		}
 		if !asked || password == "" {
 			return "", fail(exitDenied, fmt.Sprintf("the password of %q is missing", user)).
 				hint("--%s FILE, or set %s", passwordFileFlag, passwordVariable)
