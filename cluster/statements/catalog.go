@@ -96,10 +96,12 @@ type catalog struct {
 
 	stored  map[string]definition.Definition // the definitions that it was read from, by name
 	foreign []string                         // names of those that this build cannot read
+	feeds   map[string][]string              // by topic: the inputNames of the stored queries that write it
 }
 
 func readCatalog(all []definition.Definition) *catalog {
 	c := &catalog{sources: map[string]*source{}, queries: map[string]*query{}, stored: map[string]definition.Definition{}}
+	c.feeds = map[string][]string{}
 	for _, d := range all {
 		c.stored[d.Name] = d
 		var b body
@@ -112,6 +114,7 @@ func readCatalog(all []definition.Definition) *catalog {
 		case b.Query != nil:
 			b.Query.owner = d.Owner
 			c.queries[b.Query.App] = b.Query
+			c.feeds[b.Query.Sink.Topic] = append(c.feeds[b.Query.Sink.Topic], b.Query.inputNames()...)
 		default:
 			c.given, c.file = b.Given, b.File
 		}
@@ -269,6 +272,11 @@ func (q *query) reads(name string) bool {
 	return slices.ContainsFunc(q.Reads, func(r string) bool { return strings.EqualFold(r, name) })
 }
 
+// inputNames lists the sources and plain views that the query reads.
+func (q *query) inputNames() []string {
+	return slices.Concat(q.Reads, slices.Sorted(maps.Keys(q.Views)))
+}
+
 // topics lists the query's input topics.
 func (q *query) topics() []string {
 	var all []string
@@ -284,7 +292,7 @@ func (q *query) topics() []string {
 func (q *query) made() *source {
 	s := &source{Source: q.Sink, Statement: q.Statement, Derived: true, owner: q.owner}
 	if q.Materialized {
-		s.View = &view{Materialized: true, Reads: slices.Concat(q.Reads, slices.Sorted(maps.Keys(q.Views)))}
+		s.View = &view{Materialized: true, Reads: q.inputNames()}
 	}
 	return s
 }

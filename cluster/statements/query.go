@@ -171,6 +171,8 @@ func (b *binder) printed(p *syntax.Print) (*syntax.Print, error) {
 	if s := b.visible(p.Topic); s != nil && !s.plainView() && errors.Is(err, errNotYet) {
 		topic, err = s.Topic, nil
 		b.warnOfShadows(s)
+	} else if err == nil {
+		b.warnOfTopic(topic)
 	}
 	exact := *p
 	exact.Topic.Text, exact.Topic.Quoted = topic, true

@@ -92,6 +92,9 @@ func (b *binder) describe(d *syntax.Describe) error {
 		s = &source{Source: inferred, Statement: declaration(inferred)}
 	}
 	b.warnOfShadows(s)
+	if s.plainView() { // a SELECT resolves these names itself
+		b.warnOfInputs(s, s.View.Reads)
+	}
 	b.later(Source, func(ctx context.Context, r *Result) error {
 		r.Sources = []SourceReport{b.sourceReport(ctx, s, d.Extended)}
 		if d.Extended {
@@ -178,7 +181,7 @@ func (b *binder) queryReports(ctx context.Context, queries []*query, extended bo
 		if topic := b.engine.lostTopic(q); topic != "" {
 			r.State, r.Why = Failing, "topic "+topic+" was deleted, so the view has wrong rows; create the view again"
 		}
-		r.Degraded = apps[q.App].Degraded
+		r.Why, r.Degraded = b.withShadows(r.Why, q), apps[q.App].Degraded
 		if !b.owns(q.owner) {
 			r.Degraded = r.Degraded.Public()
 		}

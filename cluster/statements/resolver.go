@@ -158,7 +158,11 @@ func (r *resolver) find(n syntax.Name, op access.Operation) (sql.Source, error) 
 		if r.use == known {
 			return sql.Source{}, errUndeclared
 		}
-		return r.firstUse(n, op)
+		s, err := r.firstUse(n, op)
+		if err == nil {
+			r.warnOfInputs(&source{Source: s}, r.draft.feeds[s.Topic])
+		}
+		return s, err
 	}
 	if declared.plainView() {
 		return sql.Source{}, withState(wrongKind, fmt.Errorf("%s is the result of its SELECT, and has no topic", declared.called()))

@@ -90,7 +90,7 @@ type QueryReport struct {
 	ID, Statement string
 	Push          bool
 	State         string // RUNNING, PAUSED, STARTING, CATCHING_UP or ERROR; "" for a statement that is only explained
-	Why           string // why it is paused or not running; of a running view, an expression that has failed
+	Why           string // why it is paused or not running; of a running view, an expression that has failed; a name that hides a topic
 	Owner, App    string
 	Sources       []string
 	Sink, Topic   string

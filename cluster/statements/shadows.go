@@ -8,9 +8,11 @@ package statements
 //
 // A declaration may therefore shadow a topic only if that gives its owner nothing new: see mayShadow. It is checked when the declaration
 // is stored. One that shadows a topic only later stays, because queries depend on it, and every use of its name gets a warning.
+// So does every use of what queries compute from it.
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -91,26 +93,93 @@ func (b *binder) needName(s *source, at syntax.Pos) error {
 		s.called()).WithHint("choose another name, or get the permission to create or alter that topic"))
 }
 
-// warnOfShadows adds a warning for each topic that a stored source shadows, and that its owner has no right to.
-func (b *binder) warnOfShadows(s *source) {
+// shadowedBy lists the topics that a stored source shadows, and that its owner has no right to.
+func (b *binder) shadowedBy(s *source) []string {
 	ownerMay := func(op access.Operation, r access.Resource) bool { return b.ports.Allows(s.owner, op, r) == nil }
 	if s.owner.Name == "" || s.owner.Super && ownerMay(access.Alter, theCluster) {
-		return // it has every right; the owner has no name without authentication
+		return nil // it has every right; the owner has no name without authentication
 	}
-	names := b.engine.topicNames()
-	for _, topic := range slices.Concat(names.topics[fold(s.Name)], b.engine.capturedNames(b.sampler.ctx, names)[fold(s.Name)]) {
-		if mayShadow(ownerMay, s, topic) {
-			continue
-		}
-		what := s.called()
-		if !s.plainView() {
-			what += " over topic " + s.Topic
-		}
+	names, key := b.engine.topicNames(), fold(s.Name)
+	topics := slices.Concat(names.topics[key], b.engine.capturedNames(b.sampler.ctx, names)[key])
+	return slices.DeleteFunc(topics, func(topic string) bool { return mayShadow(ownerMay, s, topic) })
+}
+
+func (s *source) calledWithTopic() string {
+	if s.plainView() {
+		return s.called()
+	}
+	return s.called() + " over topic " + s.Topic
+}
+
+// warnOfShadows adds a warning for each topic that is shadowed by a source, or by one that queries compute its topic from.
+func (b *binder) warnOfShadows(s *source) {
+	for _, topic := range b.shadowedBy(s) {
 		if b.may(access.Describe, topicNamed(topic)) {
 			b.remark("warning: %s hides topic %s, which its owner lacks the rights to; to use that topic, declare it under another name, "+
-				"or DROP the %s", what, topic, s.kind())
+				"or DROP the %s", s.calledWithTopic(), topic, s.kind())
 		} else {
-			b.remark("warning: this is %s, and other users may mean something else by its name; consider another name", what)
+			b.remark("warning: this is %s, and other users may mean something else by its name; consider another name", s.calledWithTopic())
 		}
 	}
+	b.warnOfInputs(s, b.draft.feeds[s.Topic])
+}
+
+// warnOfInputs adds the warnings of upstreamShadows for a source with the given inputs.
+func (b *binder) warnOfInputs(s *source, inputs []string) {
+	for _, shadow := range b.upstreamShadows(inputs) {
+		b.remark("warning: %s depends on %s", s.called(), shadow)
+	}
+}
+
+// warnOfTopic is warnOfInputs for a topic that is read without a declaration.
+func (b *binder) warnOfTopic(topic string) {
+	for _, shadow := range b.upstreamShadows(b.draft.feeds[topic]) {
+		b.remark("warning: topic %s depends on %s", topic, shadow)
+	}
+}
+
+// withShadows adds to a query's status the shadows among the names that it uses, and upstream of its inputs.
+func (b *binder) withShadows(why string, q *query) string {
+	var all []string
+	if why != "" {
+		all = append(all, why)
+	}
+	for _, shadow := range b.upstreamShadows(q.inputNames()) {
+		all = append(all, "it depends on "+shadow)
+	}
+	if sink := b.draft.sources[fold(q.Sink.Name)]; sink != nil {
+		for _, shadow := range b.describeShadows(sink) {
+			all = append(all, "it writes to "+shadow)
+		}
+	}
+	return strings.Join(slices.Compact(all), "; ")
+}
+
+// upstreamShadows describes the shadows among the named sources and all that feed them. It visits each of those once, and no other.
+func (b *binder) upstreamShadows(names []string) (all []string) {
+	seen := map[*source]bool{}
+	for next := slices.Clip(names); len(next) > 0; next = next[1:] {
+		if s := b.draft.sources[fold(next[0])]; s != nil && !seen[s] {
+			seen[s] = true
+			all = append(all, b.describeShadows(s)...)
+			next = append(next, b.draft.feeds[s.Topic]...)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// describeShadows names only what the principal may describe. The shadowed topic would reveal the name of a hidden source.
+func (b *binder) describeShadows(s *source) (all []string) {
+	for _, topic := range b.shadowedBy(s) {
+		switch {
+		case !b.seesSource(s):
+			all = append(all, "a stream, table or view whose name may mean something else to other users")
+		case !b.may(access.Describe, topicNamed(topic)):
+			all = append(all, s.calledWithTopic()+", whose name may mean something else to other users")
+		default:
+			all = append(all, fmt.Sprintf("%s, which hides topic %s without the rights to it", s.calledWithTopic(), topic))
+		}
+	}
+	return all
 }

@@ -5,6 +5,7 @@ package statements_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -141,5 +142,62 @@ func TestLaterShadowsWarn(t *testing.T) {
 		}
 		w.ok(w.start())
 		w.has(admin.do("CREATE STREAM more AS SELECT * FROM payroll").Notes, "hides topic PAYROLL")
+	})
+}
+
+// Goal: whoever reads what was computed from a shadowing name is warned, and learns no hidden name. Method: each kind of query and of
+// reading, before the topic exists, for three users while it does, and after its owner has got the right.
+func TestShadowsWarnDownstream(t *testing.T) {
+	withMaker(t, func(w, maker world) {
+		admin, reader := w.as("admin"), w.as("reader")
+		maker.do("CREATE STREAM later (pay VARCHAR) WITH (KAFKA_TOPIC = 'own')")
+		admin.do(`CREATE MATERIALIZED VIEW r_count AS SELECT count(*) AS n FROM later;
+			CREATE VIEW r_plain AS SELECT n FROM r_count;
+			CREATE MATERIALIZED VIEW r_top AS SELECT max(n) FROM r_plain;
+			CREATE STREAM r_copy WITH (KAFKA_TOPIC = 'r_topic') AS SELECT * FROM later;
+			CREATE STREAM r_alias (pay VARCHAR) WITH (KAFKA_TOPIC = 'r_topic');
+			CREATE STREAM r_into (pay VARCHAR) WITH (PARTITIONS = 1);
+			INSERT INTO r_into SELECT * FROM r_alias`)
+		admin.gives("SELECT count(*) FROM r_into", "[1]")
+		maker.allow("r_", access.Read)
+		reader.allow("r_", access.Read)
+		reader.allow("LATER", access.Read)
+		reader.allow("sql-", access.Describe)
+		prepared, err := w.m.SQL().Prepare(w.ctx, statements.Request{Who: admin.who, Text: "SELECT * FROM r_top"})
+		w.ok(err)
+		check := func(user world, want string, hidden ...string) {
+			said := map[string]string{}
+			requests := []statements.Request{{Prepared: prepared}, {Text: "PRINT r_topic FROM BEGINNING LIMIT 1"}}
+			for _, name := range []string{"r_count", "r_plain", "r_top", "r_copy", "r_alias", "r_into"} {
+				said[name] = fmt.Sprint(user.do("DESCRIBE " + name).Notes)
+				requests = append(requests, statements.Request{Text: "SELECT * FROM " + name})
+			}
+			said["undeclared"] = fmt.Sprint(user.do("EXPLAIN SELECT * FROM r_topic").Notes)
+			for _, r := range requests {
+				a := &answer{begun: make(chan struct{})}
+				r.Who = user.who
+				_, err := w.m.SQL().Query(w.ctx, r, a)
+				w.ok(err)
+				said[r.Text] = fmt.Sprint(a.header.Notes)
+			}
+			queries := user.do("SHOW QUERIES").Queries
+			w.equal(len(queries), "4")
+			for _, q := range queries {
+				said[q.ID] = q.Why
+			}
+			for use, text := range said {
+				leaks := slices.ContainsFunc(hidden, func(name string) bool { return strings.Contains(text, name) })
+				if leaks || want != "" && strings.Count(text, want) != 1 {
+					w.t.Errorf("%q says %q; want %q once, and none of %q", use, text, want, hidden)
+				}
+			}
+		}
+		check(admin, "", "hides")
+		w.topic("LATER", 1)
+		check(admin, "depends on stream later over topic own, which hides topic LATER")
+		check(maker, "depends on stream later over topic own, whose name", "LATER")
+		check(reader, "depends on a stream, table or view whose name", "LATER", "later", "topic own")
+		maker.allow("LATER", access.Alter)
+		check(admin, "", "hides")
 	})
 }
