@@ -200,7 +200,7 @@ const (
 func prepared[T any](b *binder, x operand, what string, kept int64, compile func(string) (T, error)) (get func(string) (T, bool), ok bool) {
 	bounded := func(text string) (t T, err error) {
 		if len(text) > maxPatternBytes {
-			return t, fmt.Errorf("it is longer than %d bytes", maxPatternBytes)
+			return t, errPatternBytes
 		}
 		b.poll()
 		return compile(text)
@@ -222,7 +222,7 @@ func prepared[T any](b *binder, x operand, what string, kept int64, compile func
 		text = strings.Clone(text) // it is a substring of a whole record
 		t, err := bounded(text)
 		if err != nil {
-			fail(why)
+			fail(withLimit(why, err))
 			return t, false
 		}
 		if count.Add(1)%kept == 0 {

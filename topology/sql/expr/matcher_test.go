@@ -3,7 +3,10 @@ package expr
 import (
 	"math/rand/v2"
 	"reflect"
+	"strings"
 	"testing"
+
+	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 // Goal: a search that polls finds what package regexp finds. Method: random patterns and texts, also with invalid UTF-8.
@@ -29,6 +32,22 @@ func TestMatcherEqualsRegexp(t *testing.T) {
 		got, want := m.findAll(s, 6), m.re.FindAllStringSubmatchIndex(s, 6)
 		if !reflect.DeepEqual(got, want) || m.matches(s) != (want != nil) {
 			t.Fatalf("%q in %q: got %v, want %v", text, s, got, want)
+		}
+	}
+}
+
+// Goal: a computed pattern that is too large names its limit and keeps its SQLSTATE; no reason quotes it. Method: a table.
+func TestComputedPatternsNameTheirLimit(t *testing.T) {
+	for _, c := range []struct{ text, code, end string }{
+		{"x LIKE '%' || repeat(x || '_', 20000) || 'b'", "22025", errPatternBytes.Error()},
+		{"x ~ repeat(x, 100000)", "2201B", errPatternBytes.Error()},
+		{"x ~ repeat(x || '{200}', 100)", "2201B", errRegexpSteps.Error()},
+		{"x ~ (x || '(')", "2201B", "the text is no regular expression"},
+	} {
+		var said string
+		_, err := evalOver(t, c.text, "a", Scope{Failed: func(_ syntax.Pos, why string) { said = why }})
+		if err != nil || !strings.HasSuffix(said, c.end) || SQLState(said) != c.code {
+			t.Errorf("%s: %q, SQLSTATE %s, %v", c.text, said, SQLState(said), err)
 		}
 	}
 }

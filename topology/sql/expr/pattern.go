@@ -18,6 +18,21 @@ const (
 	maxRegexpPlaces = 1 << 20 // matches times groups that a replacement holds at once
 )
 
+var (
+	errPatternBytes = fmt.Errorf("it is longer than %d bytes", maxPatternBytes)
+	errRegexpSteps  = fmt.Errorf("it has more than %d steps or %d groups; repeat less", maxRegexpSteps, maxRegexpGroups)
+)
+
+// withLimit adds the limit that a computed pattern exceeds to a reason. Other errors are left out, since they may quote a record.
+func withLimit(why string, err error) string {
+	for _, limit := range []error{errPatternBytes, errRegexpSteps} {
+		if errors.Is(err, limit) {
+			return why + ": " + limit.Error()
+		}
+	}
+	return why
+}
+
 func (b *binder) like(e *syntax.Like) Compiled {
 	x, pattern := b.expect(b.bind(e.X), typeVarchar), b.expect(b.bind(e.Pattern), typeVarchar)
 	if anyBad(x, pattern) {
@@ -129,7 +144,7 @@ func parseRegexp(text string) (*regexpsyntax.Regexp, error) {
 		return nil, fmt.Errorf("%s at %s; the syntax is RE2's, without look-arounds and back references", wrong.Code, clipped(wrong.Expr))
 	}
 	if err == nil && (pattern.StepsOf(tree) > maxRegexpSteps || tree.MaxCap() > maxRegexpGroups) {
-		return nil, fmt.Errorf("it has more than %d steps or %d groups; repeat less", maxRegexpSteps, maxRegexpGroups)
+		return nil, errRegexpSteps
 	}
 	return tree, err
 }

@@ -36,7 +36,8 @@ func SQLState(why string) string {
 	if at := len(why) - len("00000)"); at > 0 && strings.HasSuffix(why[:at], codeMark) {
 		return why[at : len(why)-1]
 	}
-	return cmp.Or(reasonCodes[why], sqlstate.Of(why), codeArgument)
+	general, _, _ := strings.Cut(why, ": ") // see withLimit
+	return cmp.Or(reasonCodes[why], sqlstate.Of(why), reasonCodes[general], sqlstate.Of(general), codeArgument)
 }
 
 // Message returns such a reason without the code that it may carry.
