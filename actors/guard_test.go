@@ -153,3 +153,24 @@ func TestMisuseCrashes(t *testing.T) {
 		})
 	}
 }
+
+// Goal: a change of leader is no warning, and the stop hook still gets the error. Method: a coordinator's error with each cause.
+func TestChangeOfLeaderIsNoWarning(t *testing.T) {
+	for cause, level := range map[fault.Code]string{
+		fault.NotLeader: "INFO", fault.FencedLeaderEpoch: "INFO", fault.TransactionCoordinatorFenced: "INFO", fault.DiskFull: "WARN",
+	} {
+		var log logText
+		stopped := make(chan error, 1)
+		_, ref := start(t, Options{Logger: log.logger(), OnStopped: func(_ Identity, err error) { stopped <- err }},
+			kindOf("k", supervise.Policy{}, func(c Context, m any) {
+				if m == "stop" {
+					c.Stop(fault.New(fault.NotCoordinator, "coordinate: %w", fault.New(cause, "refused")))
+				}
+			}))
+		ref.Tell("stop")
+		if err := <-stopped; fault.CodeOf(err) != fault.NotCoordinator {
+			t.Errorf("the hook has got %v", err)
+		}
+		log.has(t, "level="+level+` msg="actor stopped`)
+	}
+}

@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -269,7 +270,10 @@ func (s *System) complain() {
 
 // ended reports an activation and forgets it, in this order: Stop must not say that it is gone before.
 func (s *System) ended(a *activation, err error) {
-	if err != nil {
+	if lostLeadership(err) {
+		s.o.Logger.Info("actor stopped after a change of leader", "kind", a.id.Kind, "identity", a.id.Name,
+			"epoch", a.id.Epoch, "err", err)
+	} else if err != nil {
 		s.o.Logger.Warn("actor stopped by an error", "kind", a.id.Kind, "identity", a.id.Name,
 			"epoch", a.id.Epoch, "err", err)
 	}
@@ -278,6 +282,11 @@ func (s *System) ended(a *activation, err error) {
 	defer s.mu.Unlock()
 	delete(s.acts, a)
 	s.many[a.id.Kind]--
+}
+
+// lostLeadership reports whether an actor has ended only because its partition has another leader, as after every planned transfer.
+func lostLeadership(err error) bool {
+	return errors.Is(err, fault.NotLeader) || errors.Is(err, fault.FencedLeaderEpoch) || errors.Is(err, fault.TransactionCoordinatorFenced)
 }
 
 func (s *System) report(a *activation, err error) {
