@@ -31,7 +31,8 @@ func (e *examination) member(id string) {
 		}
 	}
 	if err != nil {
-		mend := "millstream server --data " + e.place()
+		mend := "millstream doctor --http ADDRESS, or set " + httpDoor.variable + " (" + grpcDoor.variable + " is for gRPC); " +
+			"if no node runs: millstream server --data " + e.place()
 		if e.dir != "" { // somebody has the directory
 			mend = "millstream doctor --data " + e.dir + " --http ADDRESS, or stop the member"
 		}

@@ -310,3 +310,15 @@ func TestDoctorJudges(t *testing.T) {
 		}
 	}
 }
+
+// Goal: when no node answers, doctor says how to give it another address. Method: the address of a server that has closed.
+func TestDoctorNamesItsAddressFlag(t *testing.T) {
+	closed := httptest.NewServer(nil)
+	closed.Close()
+	o := commandLine(t, "", nil, "doctor", "--http", closed.Listener.Addr().String()).must(t, doctorBad)
+	for _, want := range []string{"--http ADDRESS", "MILLSTREAM_HTTP_LISTEN", "millstream server"} {
+		if !strings.Contains(o.stdout, want) {
+			t.Errorf("the hint lacks %q:\n%s", want, o.stdout)
+		}
+	}
+}
