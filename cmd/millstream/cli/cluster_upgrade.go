@@ -277,9 +277,9 @@ func (r upgradeRow) refuseAbsentNodes() error {
 		return nil
 	}
 	for _, n := range r.Nodes {
-		if n.Presence == "silent" || n.Presence == "away" {
+		if n.Presence != "here" {
 			return fail(exitFailure, "the upgrade is still held").
-				because("node %d is down, and could not come back with the earlier build once a newer feature is used", n.ID).
+				because("node %d may be down, and could not come back with the earlier build once a newer feature is used", n.ID).
 				hint("start it with the new build, or give --force")
 		}
 	}

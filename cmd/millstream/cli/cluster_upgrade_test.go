@@ -58,7 +58,7 @@ func TestHoldFailsWithoutAHold(t *testing.T) {
 
 // Goal: finish keeps the hold while a node may be on its way back. Method: each presence of one node.
 func TestFinishWaitsForAbsentNodes(t *testing.T) {
-	for presence, refused := range map[string]bool{"here": false, "silent": true, "away": true} {
+	for presence, refused := range map[string]bool{"here": false, "silent": true, "away": true, "unknown": true} {
 		r := upgradeRow{State: "held", Nodes: []nodeFormatRow{{ID: 1, Presence: "here"}, {ID: 2, Presence: presence}}}
 		if err := r.refuseAbsentNodes(); (err != nil) != refused {
 			t.Errorf("with a node that is %s: %v", presence, err)
