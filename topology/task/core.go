@@ -389,11 +389,15 @@ func (c *Core) room() bool { return !c.callsFull() && c.roomToWrite() }
 
 // roomToWrite is room for the result of a call.
 func (c *Core) roomToWrite() bool {
-	if c.full() || c.out.asking || c.sub.Globals != nil && !c.globalsThere() {
+	if c.cannotWrite() {
 		return false
 	}
 	c.cut = c.cut || c.cfg.Interrupted() || c.out.ready || c.out.queued > 0 && c.cfg.Answered()
 	return !c.cut
+}
+
+func (c *Core) cannotWrite() bool {
+	return c.full() || c.out.asking || c.sub.Globals != nil && !c.globalsThere()
 }
 
 // begin starts what undone takes back: one record, or one punctuation.

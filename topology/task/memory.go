@@ -120,6 +120,12 @@ func (c *Core) inputBytes() (n int) {
 	return n
 }
 
+// mustTakeHugeRecord reports whether the next record is processed although the Step has been interrupted. Decompressing it may have
+// used up the Step's time, and every task that waits for a worker would otherwise hold such a record.
+func (c *Core) mustTakeHugeRecord(in *inputPartition) bool {
+	return in.hasHead && record.RecordSize(&in.head) > hugeRecordBytes && !c.callsFull() && !c.cannotWrite()
+}
+
 // forgetHugeRecord closes a compressed batch after a record that alone exceeds most bytes. read opens it again, at the position.
 func (in *inputPartition) forgetHugeRecord(most int) {
 	if most = max(most, hugeRecordBytes); !in.hasHead && in.reader.Held() > most && record.RecordSize(&in.head) > most {
