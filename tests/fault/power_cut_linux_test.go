@@ -136,6 +136,7 @@ func (r *rounds) settle(s *harness.Server) {
 	r.t.Helper()
 	l := startMixed(r.t, s, rand.New(rand.NewPCG(*seed, lastLoad)), r.ledger)
 	r.awaitWorks(l)
+	r.awaitRolls()
 	if err := l.failure(); err != nil {
 		r.t.Errorf("a write ended with %v", err)
 	}
@@ -144,14 +145,21 @@ func (r *rounds) settle(s *harness.Server) {
 	mustAgreeMixed(r.t, s.Kafka(), r.ledger, "after the last one")
 	s.Stop()
 	inspect(r.t, r.data)
+}
+
+// awaitRolls waits until each class has begun its third bucket.
+func (r *rounds) awaitRolls() {
+	r.t.Helper()
 	for _, class := range []string{"long", "short", "compact"} {
-		names := bucketsOf(r.data, class)
-		last, _, _ := strings.Cut(filepath.Base(names[len(names)-1]), ".")
-		sequence, err := strconv.Atoi(strings.TrimLeft(last, "0"))
-		if err != nil || sequence < 3 {
-			r.t.Errorf("class %s has not rolled: %v", class, names)
-		}
-		r.work["rolled "+class] = sequence
+		harness.Await(r.t, limit, func() bool {
+			for _, name := range bucketsOf(r.data, class) {
+				number, _, _ := strings.Cut(filepath.Base(name), ".")
+				if sequence, err := strconv.Atoi(number); err == nil {
+					r.work["rolled "+class] = max(r.work["rolled "+class], sequence)
+				}
+			}
+			return r.work["rolled "+class] >= 3
+		}, "the third bucket of class %s", class)
 	}
 }
 
