@@ -12,3 +12,10 @@ const HastySilence = 400 * time.Millisecond
 func OpenHasty(o Options) (Link, error) {
 	return open(o, framing, pace{HastySilence / 4, HastySilence * 3 / 4, HastySilence / 2})
 }
+
+// Connections returns how many connections are tied to the secrets.
+func (s *Secrets) Connections() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.secretConn)
+}

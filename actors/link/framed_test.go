@@ -159,8 +159,12 @@ func TestLanesEndWithTheirSecret(t *testing.T) {
 		}
 		t.Log(await(t, one.gone), await(t, two.gone))
 		two.Close()
-		if ended, err := rings[2].Replace([]byte(laterSecret)); ended != 0 || err != nil {
-			t.Errorf("%d connections are left after Close: %v", ended, err)
+		// gRPC's Close does not wait for a connection that is already closing by itself.
+		tick := time.Tick(time.Millisecond)
+		for deadline := time.Now().Add(20 * time.Second); rings[2].Connections() > 0; <-tick {
+			if time.Now().After(deadline) {
+				t.Fatalf("%d connections are left after Close", rings[2].Connections())
+			}
 		}
 	})
 }
