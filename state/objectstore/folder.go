@@ -79,6 +79,9 @@ func missing(err error) bool {
 }
 
 func (f *folder) failed(operation, key string, err error) error {
+	if errors.Is(err, fs.ErrPermission) {
+		err = fmt.Errorf("the request %w: %w", ErrDenied, err)
+	}
 	return fault.New(fault.StorageError, "%s %s: %w", operation, f.URL(key), err).
 		WithHint("check that the folder is mounted, has room, and is accessible to the node's user")
 }

@@ -41,11 +41,20 @@ func (o Observer) Report(operation string, began time.Time, bytes int64, err err
 type Opener struct {
 	Drivers  []Driver
 	Observer Observer
+	Wrap     func(Store) Store // is applied to every store, for encryption; may be nil
 }
 
 // Open returns the store at a location: a path, file:///path, or a URL with the scheme of a driver. It neither sends a request nor
 // creates anything. The caller closes the store. Error: fault.InvalidConfig, which never repeats a secret of the location.
 func (o Opener) Open(location string) (Store, error) {
+	store, err := o.open(location)
+	if err != nil || o.Wrap == nil {
+		return store, err
+	}
+	return o.Wrap(store), nil
+}
+
+func (o Opener) open(location string) (Store, error) {
 	const forms = "use s3://BUCKET/PREFIX, file:///PATH or a path"
 	if !strings.Contains(location, "://") {
 		if location == "" || strings.HasPrefix(location, "s3:") || strings.HasPrefix(location, "file:") {

@@ -22,10 +22,10 @@ type Store interface {
 	// amount. If write fails, nothing is stored. After any other error the complete object may exist.
 	Put(ctx context.Context, key string, write func(io.Writer) error) error
 
-	// Get fills into with the bytes at offset. Errors: ErrNotFound, and ErrDamaged if the object ends earlier.
+	// Get fills into with the bytes at offset. Errors: ErrNotFound, ErrArchived, and ErrDamaged if the object ends earlier.
 	Get(ctx context.Context, key string, offset int64, into []byte) error
 
-	// Stat describes one object. Error: ErrNotFound.
+	// Stat describes one object, also an archived one. Error: ErrNotFound.
 	Stat(ctx context.Context, key string) (Object, error)
 
 	// List yields the objects whose keys begin with prefix, in no promised order. An incomplete listing ends with an error.
@@ -49,12 +49,16 @@ type Object struct {
 	Key      string
 	Size     int64     // in bytes
 	Modified time.Time // by the store's clock, which may have whole seconds only
+	Archived bool      // its storage class needs a retrieval before a read, as S3's GLACIER does
 }
 
 // The causes of a fault.StorageError that a retry does not help with. Test for them with errors.Is.
 var (
 	ErrNotFound = errors.New("does not exist")
 	ErrDamaged  = errors.New("is damaged")
+	ErrArchived = errors.New("is archived")
+	ErrDenied   = errors.New("was denied")  // by the credentials, a policy, or a lock that forbids overwriting and deleting
+	ErrNoKey    = errors.New("needs a key") // it is encrypted with a key that is not at hand, or is plaintext where that is not allowed
 )
 
 // NotFound returns the error for a missing object.

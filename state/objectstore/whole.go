@@ -2,6 +2,7 @@ package objectstore
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 )
@@ -33,8 +34,19 @@ func GetBytes(ctx context.Context, s Store, key string, maxBytes int64) ([]byte,
 	return data, nil
 }
 
+type onServerOnly struct{}
+
+// OnServerOnly returns a context with which a Copy fails with errors.ErrUnsupported instead of passing through this process. It is for
+// callers that verify all bytes that they read.
+func OnServerOnly(ctx context.Context) context.Context {
+	return context.WithValue(ctx, onServerOnly{}, true)
+}
+
 // CopyThrough copies an object through this process. Stores fall back to it in their Copy.
 func CopyThrough(ctx context.Context, to Store, key string, from Store, fromKey string) error {
+	if ctx.Value(onServerOnly{}) != nil {
+		return errors.ErrUnsupported
+	}
 	object, err := from.Stat(ctx, fromKey)
 	if err != nil {
 		return err

@@ -21,11 +21,12 @@ const attemptLimit = 10 * time.Minute
 var (
 	retryPolicy = backoff.Policy{Min: 100 * time.Millisecond, Max: 20 * time.Second, Jitter: 1}
 
-	// These come with a status that is otherwise final. S3 reports a late failure of a copy or a multipart upload with status 200.
+	// These come with a status that is otherwise final.
 	transientCodes = []string{
 		"RequestTimeout", "IncompleteBody", "BadDigest", "OperationAborted", "InternalError", "SlowDown", "ServiceUnavailable",
 		"ExpiredToken", "TokenRefreshRequired",
 	}
+	lockCodes        = []string{"ObjectLocked", "ObjectLockedByBucketPolicy", "RetentionPolicyNotMet", "FileImmutable"}
 	rejectedKeyCodes = []string{"ExpiredToken", "TokenRefreshRequired", "InvalidToken", "InvalidAccessKeyId", "SignatureDoesNotMatch"}
 )
 
@@ -45,7 +46,9 @@ func (s *store) request(ctx context.Context, operation, key string, bytes int, s
 		}
 		err := s.explain(operation, key, cause)
 		s.observer.Report(operation, began, int64(bytes), err)
-		attempts++
+		if attempts++; err != nil && ctx.Err() == nil && transient(cause) {
+			err = objectstore.Unavailable(err)
+		}
 		return attempts < s.attempts && transient(cause), err
 	})
 }
@@ -57,6 +60,8 @@ func transient(err error) bool {
 	response := s3client.Response(err)
 	switch response.StatusCode {
 	case 0, http.StatusRequestTimeout, http.StatusTooManyRequests: // 0: the connection failed
+		return true
+	case http.StatusOK, http.StatusNoContent, http.StatusPartialContent: // not the success that belongs to the request
 		return true
 	case http.StatusNotImplemented:
 		return false
@@ -72,7 +77,15 @@ func untrusted(err error) bool {
 // noSuchKey requires S3's error document: minio-go gives that code to any 404, also to one from a load balancer without a backend.
 func noSuchKey(err error) bool {
 	response := s3client.Response(err)
-	return response.Code == "NoSuchKey" && response.XMLName.Local == "Error"
+	return response.StatusCode == http.StatusNotFound && response.Code == "NoSuchKey" && response.XMLName.Local == "Error"
+}
+
+func archived(err error) bool { return s3client.Response(err).Code == "InvalidObjectState" }
+
+func denied(err error) bool {
+	response := s3client.Response(err)
+	return slices.Contains(lockCodes, response.Code) ||
+		response.StatusCode == http.StatusForbidden && !archived(err) && !transient(err) && response.Code != "RequestTimeTooSkewed"
 }
 
 // explain adds the object and what to try.
@@ -81,7 +94,7 @@ func (s *store) explain(operation, key string, err error) error {
 	switch {
 	case fault.CodeOf(err) != fault.Unknown:
 		return err
-	case noSuchKey(err):
+	case noSuchKey(err) && (operation == "get" || operation == "stat"):
 		return objectstore.NotFound(s.URL(key))
 	case errors.Is(err, context.Canceled):
 		return fault.New(fault.StorageError, "%s %s: %w", operation, s.URL(key), context.Canceled)
@@ -91,6 +104,12 @@ func (s *store) explain(operation, key string, err error) error {
 	case response.StatusCode != 0:
 		response.Message = fmt.Sprintf("status %d, %.60q: %.300q", response.StatusCode, response.Code, response.Message)
 		err = response
+	}
+	switch {
+	case archived(err):
+		err = fmt.Errorf("the object %w: %w", objectstore.ErrArchived, err)
+	case denied(err):
+		err = fmt.Errorf("the request %w: %w", objectstore.ErrDenied, err)
 	}
 	return fault.New(fault.StorageError, "%s %s: %w", operation, s.URL(key), err).WithHint("%s", s.hint(operation, err))
 }
@@ -119,6 +138,8 @@ func (s *store) hint(operation string, err error) string {
 		return "the server is overloaded or limits the request rate: try again later"
 	}
 	switch {
+	case slices.Contains(lockCodes, response.Code):
+		return "the bucket's lock or retention policy protects the object: wait until that has expired"
 	case errors.Is(err, errCredentials):
 		return "check the role or the profile"
 	case untrusted(err):

@@ -7,6 +7,7 @@ import (
 	"io"
 	"iter"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
@@ -45,28 +46,31 @@ func (s *store) Get(ctx context.Context, key string, offset int64, into []byte) 
 	})
 }
 
-// getRange tells a short object, which is damage, from a short response, which is retried.
+// getRange tells a short object, which is damage, from a short response, which is retried. It also describes a short object.
 func (s *store) getRange(ctx context.Context, key string, offset int64, into []byte) (objectstore.Object, error) {
 	end := offset + int64(len(into))
 	var options minio.GetObjectOptions
 	options.Set("Range", fmt.Sprintf("bytes=%d-%d", offset, end-1))
 	body, info, header, err := s.client.GetObject(ctx, s.bucket, s.prefix+key, options)
 	if s3client.Response(err).StatusCode == http.StatusRequestedRangeNotSatisfiable {
-		err = objectstore.TooShort(s.URL(key), end)
+		return s.confirmShort(ctx, key, end)
 	}
 	if err != nil {
 		return objectstore.Object{}, err
 	}
 	defer func() { _ = body.Close() }()
-	object := objectstore.Object{Key: key, Size: info.Size, Modified: info.LastModified}
-	var first, last int64
-	sent := header.Get("Content-Range")
+	object, sent := describe(key, info), header.Get("Content-Range")
+	first, last := int64(0), info.Size-1
 	if sent != "" {
 		_, err = fmt.Sscanf(sent, "bytes %d-%d/%d", &first, &last, &object.Size)
 	}
 	switch {
-	case err != nil || first != offset || object.Size < 0:
+	case err != nil || first != offset || object.Size < 0 || last != min(end, object.Size)-1:
 		return object, fmt.Errorf("the server sent the range %.60q for bytes %d-%d", sent, offset, end-1)
+	case isDocument(info) || sent == "" && info.ETag == "":
+		return object, errNoObject
+	case object.Size < end && sent == "":
+		return s.confirmShort(ctx, key, end)
 	case object.Size < end:
 		return object, objectstore.TooShort(s.URL(key), end)
 	}
@@ -76,14 +80,50 @@ func (s *store) getRange(ctx context.Context, key string, offset int64, into []b
 	return object, nil
 }
 
-// Stat reads the first byte. A HEAD costs the same, but has no error document to tell a missing bucket from a missing object.
+// confirmShort asks for the size of an object after a response without a range, which a proxy may have made up.
+func (s *store) confirmShort(ctx context.Context, key string, end int64) (objectstore.Object, error) {
+	info, err := s.head(ctx, key)
+	switch {
+	case err != nil:
+		return objectstore.Object{}, err
+	case info.Size >= end:
+		return objectstore.Object{}, fmt.Errorf("the server sent no range up to byte %d of %d", end, info.Size)
+	}
+	return describe(key, info), objectstore.TooShort(s.URL(key), end)
+}
+
+func (s *store) head(ctx context.Context, key string) (minio.ObjectInfo, error) {
+	info, err := s.client.StatObject(ctx, s.bucket, s.prefix+key, minio.StatObjectOptions{})
+	if err == nil && (isDocument(info) || info.ETag == "" || info.Size < 0) {
+		return minio.ObjectInfo{}, errNoObject
+	}
+	return info, err
+}
+
+var errNoObject = errors.New("the response is not about the object: it is HTML or XML, or has no ETag")
+
+// isDocument recognizes an error page. Objects are uploaded as application/octet-stream.
+func isDocument(info minio.ObjectInfo) bool {
+	return strings.Contains(info.ContentType, "html") || strings.Contains(info.ContentType, "xml")
+}
+
+func describe(key string, info minio.ObjectInfo) objectstore.Object {
+	return objectstore.Object{Key: key, Size: info.Size, Modified: info.LastModified}
+}
+
+// Stat reads the first byte. A HEAD costs the same, but has no error document to tell a missing bucket from a missing object. So an
+// archived object that has been retrieved does not count as archived here, as it does in a listing.
 func (s *store) Stat(ctx context.Context, key string) (object objectstore.Object, err error) {
 	err = s.request(ctx, "stat", key, 0, func(ctx context.Context) (err error) {
-		if object, err = s.getRange(ctx, key, 0, make([]byte, 1)); !errors.Is(err, objectstore.ErrDamaged) {
-			return err
+		switch object, err = s.getRange(ctx, key, 0, make([]byte, 1)); {
+		case errors.Is(err, objectstore.ErrDamaged): // it is empty
+			return nil
+		case archived(err):
+			info, headErr := s.head(ctx, key)
+			if object = describe(key, info); headErr == nil || transient(headErr) {
+				object.Archived, err = true, headErr
+			}
 		}
-		empty, err := s.client.StatObject(ctx, s.bucket, s.prefix+key, minio.StatObjectOptions{})
-		object = objectstore.Object{Key: key, Size: empty.Size, Modified: empty.LastModified}
 		return err
 	})
 	return object, err
@@ -116,14 +156,20 @@ func (s *store) listPage(ctx context.Context, prefix, after string) (page []obje
 	options := minio.ListObjectsOptions{Prefix: s.prefix + prefix, StartAfter: after, Recursive: true, MaxKeys: pageObjects}
 	err = s.request(ctx, "list", prefix+"*", 0, func(ctx context.Context) error {
 		page = nil
+		previous := after
 		for info := range s.client.ListObjectsIter(ctx, s.bucket, options) {
 			if info.Err != nil {
 				return info.Err
 			}
-			if !strings.HasPrefix(info.Key, options.Prefix) || info.Key == after { // callers delete what is listed
+			if !strings.HasPrefix(info.Key, options.Prefix) { // callers delete what is listed
 				return fmt.Errorf("the server listed %.100q, which was not asked for", info.Key)
 			}
-			page = append(page, objectstore.Object{Key: info.Key[len(s.prefix):], Size: info.Size, Modified: info.LastModified})
+			if !follows(info.Key, previous) {
+				return fmt.Errorf("the server listed %.100q again, or out of order", info.Key)
+			}
+			object := describe(info.Key[len(s.prefix):], info)
+			object.Archived = info.StorageClass == "GLACIER" || info.StorageClass == "DEEP_ARCHIVE"
+			page, previous = append(page, object), info.Key
 			if len(page) == pageObjects {
 				break
 			}
@@ -131,6 +177,11 @@ func (s *store) listPage(ctx context.Context, prefix, after string) (page []obje
 		return ctx.Err()
 	})
 	return page, err
+}
+
+// follows accepts S3's order, and that of servers that walk folders, where "a/b" comes before "a-b".
+func follows(key, previous string) bool {
+	return key > previous || slices.Compare(strings.Split(key, "/"), strings.Split(previous, "/")) > 0
 }
 
 func (s *store) Delete(ctx context.Context, key string) error {
@@ -150,12 +201,16 @@ func (s *store) Copy(ctx context.Context, key string, from objectstore.Store, fr
 	if err := objectstore.CheckKey(fromKey); err != nil {
 		return err
 	}
-	rejected := false
+	rejected, attempts := false, 0
 	err := s.request(ctx, "copy", key, 0, func(ctx context.Context) error {
-		info, err := s.client.CopyObject(ctx, source.bucket, source.prefix+fromKey, s.bucket, s.prefix+key, nil,
+		_, err := s.client.CopyObject(ctx, source.bucket, source.prefix+fromKey, s.bucket, s.prefix+key, nil,
 			minio.CopySrcOptions{}, minio.PutObjectOptions{})
-		if err == nil && info.ETag == "" { // minio-go takes an error document with status 200 for a result
-			err = errors.New("the server did not finish the copy")
+		if attempts++; attempts > 1 && denied(err) {
+			original, headErr := source.head(ctx, fromKey)
+			if headErr != nil {
+				return headErr
+			}
+			err = s.unlessStored(ctx, key, original.UserMetadata[nonceKey], original.ETag, err)
 		}
 		rejected = err != nil && !transient(err)
 		return err

@@ -131,6 +131,7 @@ func TestInvalidConfig(t *testing.T) {
 // Goal: keys that the server calls expired are replaced at once. Method: it accepts only the second keys.
 func TestRejectedKeysAreReplaced(t *testing.T) {
 	config := mock(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("ETag", `"e"`)
 		if r.Header.Get("X-Amz-Security-Token") != "2" {
 			http.Error(w, "<Error><Code>ExpiredToken</Code></Error>", http.StatusBadRequest)
 		}

@@ -6,6 +6,7 @@ import (
 	"crypto/md5"
 	"crypto/rand"
 	"encoding/base64"
+	"encoding/hex"
 	"io"
 	"slices"
 	"sync"
@@ -31,7 +32,7 @@ func (s *store) Put(ctx context.Context, key string, write func(io.Writer) error
 	if err := objectstore.CheckKey(key); err != nil {
 		return err
 	}
-	u := &upload{store: s, key: key}
+	u := &upload{store: s, key: key, nonce: rand.Text()}
 	pooled := partBuffers.Get().(*[]byte)
 	w := &partWriter{buffer: (*pooled)[:0], flush: func(part []byte) error { return u.sendPart(ctx, part) }}
 	err := write(w)
@@ -77,6 +78,10 @@ type upload struct {
 	parts []minio.CompletePart
 }
 
+func (u *upload) options() minio.PutObjectOptions {
+	return minio.PutObjectOptions{UserMetadata: map[string]string{nonceKey: u.nonce}, DisableContentSha256: true}
+}
+
 // send uploads data with Content-MD5, the checksum that S3 servers have in common and that Object Lock accepts.
 func (u *upload) send(ctx context.Context, data []byte, put func(ctx context.Context, body io.Reader, checksum string) error) error {
 	sum := md5.Sum(data)
@@ -89,10 +94,8 @@ func (u *upload) send(ctx context.Context, data []byte, put func(ctx context.Con
 
 func (u *upload) sendPart(ctx context.Context, data []byte) error {
 	if u.id == "" {
-		u.nonce = rand.Text()
-		options := minio.PutObjectOptions{UserMetadata: map[string]string{nonceKey: u.nonce}}
 		if err := u.request(ctx, "put", u.key, 0, func(ctx context.Context) (err error) {
-			u.id, err = u.client.NewMultipartUpload(ctx, u.bucket, u.prefix+u.key, options)
+			u.id, err = u.client.NewMultipartUpload(ctx, u.bucket, u.prefix+u.key, u.options())
 			return err
 		}); err != nil {
 			return err
@@ -101,6 +104,9 @@ func (u *upload) sendPart(ctx context.Context, data []byte) error {
 	return u.send(ctx, data, func(ctx context.Context, body io.Reader, checksum string) error {
 		part, err := u.client.PutObjectPart(ctx, u.bucket, u.prefix+u.key, u.id, len(u.parts)+1, body, int64(len(data)),
 			minio.PutObjectPartOptions{Md5Base64: checksum, DisableContentSha256: true})
+		if err == nil && part.ETag == "" {
+			return errNoObject
+		}
 		if err == nil {
 			u.parts = append(u.parts, minio.CompletePart{PartNumber: part.PartNumber, ETag: part.ETag})
 		}
@@ -108,28 +114,45 @@ func (u *upload) sendPart(ctx context.Context, data []byte) error {
 	})
 }
 
+func (u *upload) sendWhole(ctx context.Context, data []byte) error {
+	attempts := 0
+	return u.send(ctx, data, func(ctx context.Context, body io.Reader, checksum string) error {
+		info, err := u.client.PutObject(ctx, u.bucket, u.prefix+u.key, body, int64(len(data)), checksum, "", u.options())
+		switch attempts++; {
+		case err == nil && info.ETag == "":
+			return errNoObject
+		case attempts > 1 && denied(err):
+			sum := md5.Sum(data)
+			return u.unlessStored(ctx, u.key, u.nonce, hex.EncodeToString(sum[:]), err)
+		}
+		return err
+	})
+}
+
 func (u *upload) finish(ctx context.Context, rest []byte) error {
-	name := u.prefix + u.key
 	if u.id == "" {
-		return u.send(ctx, rest, func(ctx context.Context, body io.Reader, checksum string) error {
-			options := minio.PutObjectOptions{DisableContentSha256: true}
-			_, err := u.client.PutObject(ctx, u.bucket, name, body, int64(len(rest)), checksum, "", options)
-			return err
-		})
+		return u.sendWhole(ctx, rest)
 	}
 	if err := u.sendPart(ctx, rest); err != nil {
 		return err
 	}
 	return u.request(ctx, "put", u.key, 0, func(ctx context.Context) error {
-		_, err := u.client.CompleteMultipartUpload(ctx, u.bucket, name, u.id, u.parts, minio.PutObjectOptions{})
-		if s3client.Response(err).Code == "NoSuchUpload" { // an attempt whose response was lost may have completed it
-			info, statErr := u.client.StatObject(ctx, u.bucket, name, minio.StatObjectOptions{})
-			if transient(statErr) || info.UserMetadata[nonceKey] == u.nonce {
-				return statErr
-			}
+		_, err := u.client.CompleteMultipartUpload(ctx, u.bucket, u.prefix+u.key, u.id, u.parts, minio.PutObjectOptions{})
+		if s3client.Response(err).Code == "NoSuchUpload" || denied(err) {
+			return u.unlessStored(ctx, u.key, u.nonce, "", err)
 		}
 		return err
 	})
+}
+
+// unlessStored drops the rejection of a retry if the object has the nonce or the ETag of this write. Then an attempt whose response was
+// lost has stored it, and the multipart upload is gone, or the bucket forbids overwriting.
+func (s *store) unlessStored(ctx context.Context, key, nonce, etag string, rejection error) error {
+	info, err := s.head(ctx, key)
+	if transient(err) || err == nil && (info.ETag == etag || nonce != "" && info.UserMetadata[nonceKey] == nonce) {
+		return err
+	}
+	return rejection
 }
 
 // abort frees the parts, also after ctx has ended. If it fails, they are left to the bucket's lifecycle rule.

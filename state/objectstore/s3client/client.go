@@ -57,7 +57,7 @@ func New(o Options) (Client, error) {
 		defaultPort = ":443"
 	}
 	client, err := minio.New(strings.TrimSuffix(o.Address, defaultPort), &minio.Options{
-		Creds: o.Credentials, Secure: o.TLS != nil, Transport: bounded{transport}, Region: o.Region, BucketLookup: o.Lookup, MaxRetries: 1,
+		Creds: o.Credentials, Secure: o.TLS != nil, Transport: checked{transport}, Region: o.Region, BucketLookup: o.Lookup, MaxRetries: 1,
 	})
 	if err != nil {
 		return Client{}, err
@@ -94,15 +94,4 @@ func (c stallConn) Read(p []byte) (int, error) {
 func (c stallConn) Write(p []byte) (int, error) {
 	_ = c.SetDeadline(time.Now().Add(c.timeout))
 	return c.Conn.Write(p)
-}
-
-// bounded limits the responses that the client reads into memory: all except those with an object's content.
-type bounded struct{ *http.Transport }
-
-func (b bounded) RoundTrip(r *http.Request) (*http.Response, error) {
-	response, err := b.Transport.RoundTrip(r)
-	if err == nil && (r.Method != http.MethodGet || r.URL.RawQuery != "" || response.StatusCode >= http.StatusMultipleChoices) {
-		response.Body = http.MaxBytesReader(nil, response.Body, maxResponseBytes)
-	}
-	return response, err
 }
