@@ -32,6 +32,7 @@ type class struct {
 	noteMu  sync.Mutex                   // held while the sidecar is written
 	note    note                         // what stands in it
 	damage  atomic.Pointer[state.Damage] // what was lost and not accepted
+	grown   atomic.Bool                  // see Store.Progress
 
 	manifestMu sync.Mutex // held while the manifest, and buckets with it, are replaced
 
@@ -69,6 +70,9 @@ func (c *class) open() error {
 		return c.begin()
 	}
 	m, err := decodeManifest(raw)
+	if err == nil && c.s.o.OpenEmptied && c.id != state.ClassMeta {
+		m, err = c.restartIfEmptied(m)
+	}
 	if err != nil {
 		return fault.New(fault.StorageError, "open class %s: %w", c.id, err)
 	}
@@ -140,7 +144,7 @@ func (c *class) newborn() bool {
 
 func errManifestLost(id state.Class) error {
 	return fault.New(fault.StorageError, "class %s has buckets and no manifest", id).
-		WithHint("restore the directory from a copy, or let the member rebuild from its peers")
+		WithHint(restoreHint)
 }
 
 // removeLeftovers removes what a roll left that did not come as far as the manifest.
@@ -148,6 +152,9 @@ func (c *class) removeLeftovers(m manifest) error {
 	names, err := c.vol.list()
 	if err != nil {
 		return err
+	}
+	if !slices.Contains(names, m.buckets[len(m.buckets)-1].String()) {
+		return nil // the class does not open, and its manifest may be older than the buckets
 	}
 	for _, n := range names {
 		if !slices.ContainsFunc(m.buckets, func(id bucketID) bool { return id.String() == n }) {

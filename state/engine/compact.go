@@ -20,6 +20,8 @@ type compaction struct {
 	err    error // why it ended early
 
 	before, after int64 // of the bucket that is being looked at
+
+	replacements []state.Entry // not nil: this is a repair, which has no Keep
 }
 
 // errKeep marks errors of a compaction's Keep.

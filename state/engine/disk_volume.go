@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/interrupt"
 )
 
@@ -54,8 +53,7 @@ func (v *diskVolume) create(id bucketID) (bucket, error) {
 
 func (v *diskVolume) open(id bucketID, writable bool) (bucket, error) {
 	if _, err := os.Stat(v.path(id)); err != nil {
-		return nil, fault.New(fault.StorageError, "bucket %s of the manifest is not there: %w", id, err).
-			WithHint("restore the directory from a copy, or let the member rebuild from its peers")
+		return nil, v.errMissing(id, err)
 	}
 	b, err := openBucket(v.path(id), writable, v.bucketOptions())
 	if err != nil {

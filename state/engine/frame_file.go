@@ -89,7 +89,7 @@ func decodeFrameHeader(b []byte) (nonce uint64, err error) {
 	if len(b) < frameHeader || [8]byte(b) != frameMagic ||
 		frameHeaderCRC(b[:frameHeader]) != binary.BigEndian.Uint32(b[12:]) {
 		return 0, fault.New(fault.CorruptRecord, "the header of the frame file is damaged").
-			WithHint("restore the directory from a copy, or let the member rebuild from its peers")
+			WithHint(restoreHint)
 	}
 	if v := binary.BigEndian.Uint32(b[8:]); v != frameVersion {
 		return 0, fault.New(fault.StorageError, "the frame file has format version %d, this build reads %d", v,

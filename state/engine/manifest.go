@@ -71,7 +71,7 @@ func decodeManifest(b []byte) (manifest, error) {
 func decodeManifestCopy(b []byte) (manifest, error) {
 	if len(b) < manifestHeader || [8]byte(b) != manifestMagic {
 		return manifest{}, fault.New(fault.StorageError, "the manifest does not begin like one").
-			WithHint("restore the directory from a copy, or let the member rebuild from its peers")
+			WithHint(restoreHint)
 	}
 	if v := binary.BigEndian.Uint32(b[8:]); v != manifestVersion {
 		return manifest{}, fault.New(fault.StorageError, "the data has format version %d, this build reads %d", v,
@@ -79,7 +79,7 @@ func decodeManifestCopy(b []byte) (manifest, error) {
 	}
 	if want, got := binary.BigEndian.Uint32(b[12:]), manifestCRC(b); want != got {
 		return manifest{}, fault.New(fault.StorageError, "the manifest has checksum %08x, it says %08x", got, want).
-			WithHint("restore the directory from a copy, or let the member rebuild from its peers")
+			WithHint(restoreHint)
 	}
 	n := int(binary.BigEndian.Uint32(b[16:]))
 	if n < 1 || n > manifestMost || len(b) != manifestHeader+n*manifestBucket {

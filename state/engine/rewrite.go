@@ -120,12 +120,13 @@ func (c *class) rewrite(id bucketID, from []source, ks []*compaction) (*handle, 
 	}
 	w := &rewriter{s: c.s, to: b, t: newTxn(0)}
 	all := shares(from)
+	write, verify := w.copySteps(ks)
 	for _, sh := range all {
 		w.k = nil
 		if i := slices.IndexFunc(ks, func(k *compaction) bool { return k.Replica == sh.id }); i >= 0 {
 			w.k = ks[i]
 		}
-		if err := w.share(sh); err != nil {
+		if err := write(sh); err != nil {
 			return nil, drop(b, err)
 		}
 	}
@@ -145,7 +146,7 @@ func (c *class) rewrite(id bucketID, from []source, ks []*compaction) (*handle, 
 	n := c.newSealed(id, b)
 	n.weight.made = w.made
 	for _, sh := range all {
-		err := n.verify(c.s, sh)
+		err := verify(n, c.s, sh)
 		if c.s.stopping() {
 			return nil, drop(b, errClosing())
 		}

@@ -157,6 +157,7 @@ func (c *class) examine(b bucket, sealed []*handle, damage error) error {
 		return err
 	}
 	c.note = n
+	c.note.sequence = max(n.sequence, c.s.o.Reached[c.id.String()])
 	c.durable.Store(c.group.sequence)
 	if c.s.o.Faults.NoSync {
 		return nil // whoever breaks syncs wants to see what becomes of it
@@ -168,6 +169,8 @@ func (c *class) examine(b bucket, sealed []*handle, damage error) error {
 		c.lose(0, 0, damage.Error())
 	case n.sequence > c.group.sequence:
 		c.lose(c.group.sequence+1, n.sequence, "the active bucket ends early")
+	case c.note.sequence > c.group.sequence:
+		c.lose(c.group.sequence+1, c.note.sequence, "its folder is an older copy")
 	default:
 		if err = c.findGap(b, sealed); err != nil {
 			return err

@@ -179,6 +179,9 @@ func (c *class) stageWrite(t *txn, st *staging, w state.Write) {
 	}
 	for _, e := range w.Entries {
 		t.add(t.key(st.id, kindEntry, e.Index), e.Frame)
+		if len(e.Frame) > state.FrameRoom && !c.grown.Load() {
+			c.grown.Store(true)
+		}
 		begins := st.span.lo == 0
 		if begins || e.Index < st.span.lo {
 			st.span.lo, st.span.base, st.span.maxTimeMs = e.Index, e.Base, e.MaxTimestampMs
