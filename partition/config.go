@@ -51,6 +51,9 @@ type Config struct {
 
 	// RecoveredIn, where it is above the stored term, makes this replica the whole group in that term, with all of its log committed.
 	RecoveredIn uint64
+	// SkipTerms is added to the term of a stored log, and FirstTerm is the lowest term of that or a new log. The gap in the leader
+	// epochs tells readers that offsets may be used again.
+	SkipTerms, FirstTerm uint64
 	// Unfit reports whether a replica of the group, this one too, should not be given the leadership. Nil: none is known to be.
 	Unfit func(record.ReplicaID) bool
 	// Witness lets a replica whose log cannot be replayed go on voting, where it has peers; see witness.go. Else it stops.

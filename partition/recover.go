@@ -15,13 +15,15 @@ import (
 // what was acknowledged. The changed tail is stored with the election that follows the replay.
 func (r *Replica) recover() (err error) {
 	t := &r.tail
-	if r.cfg.RecoveredIn <= t.Term {
-		return nil
+	if r.cfg.RecoveredIn > t.Term {
+		if t.Conf, err = (&raftpb.ConfState{Voters: []uint64{uint64(r.cfg.ID)}}).Marshal(); err != nil {
+			return fmt.Errorf("encode membership: %w", err)
+		}
+		t.Term, t.Vote, t.Commit, t.ConfIndex = r.cfg.RecoveredIn, 0, t.Last, t.Last
 	}
-	if t.Conf, err = (&raftpb.ConfState{Voters: []uint64{uint64(r.cfg.ID)}}).Marshal(); err != nil {
-		return fmt.Errorf("encode membership: %w", err)
+	if r.cfg.SkipTerms > 0 {
+		t.Term, t.Vote = max(t.Term+r.cfg.SkipTerms, r.cfg.FirstTerm), 0
 	}
-	t.Term, t.Vote, t.Commit, t.ConfIndex = r.cfg.RecoveredIn, 0, t.Last, t.Last
 	return nil
 }
 

@@ -191,6 +191,8 @@ func (r *Replica) dispatch(in Input) {
 		r.onRewritten(in)
 	case Damaged:
 		r.onDamaged(in)
+	case Repaired:
+		r.onRepaired()
 	case TransferLeader:
 		r.onTransferLeader(in)
 	case TransferPrepared:

@@ -52,7 +52,7 @@ func (r *Replica) openNew() error {
 	if err != nil {
 		return fmt.Errorf("encode membership: %w", err)
 	}
-	r.tail = state.Tail{First: 2, Last: 1, LastTerm: 1, Term: max(1, r.cfg.RecoveredIn), Commit: 1, Conf: conf, ConfIndex: 1}
+	r.tail = state.Tail{First: 2, Last: 1, LastTerm: 1, Term: max(1, r.cfg.RecoveredIn, r.cfg.FirstTerm), Commit: 1, Conf: conf, ConfIndex: 1}
 	r.log = raftlog.New(r.tail, r.conf, []raftlog.TermStart{{Term: 1, Index: 1}}, 0, r.cfg.MaxTailCacheBytes)
 	r.write.dirty, r.write.sync = true, true
 	r.write.row(RowTerms, raftlog.EncodeTerms(r.log.Terms()))
@@ -244,6 +244,9 @@ func (r *Replica) replayChunk(entries []state.Entry) error {
 	}
 	for i, e := range entries {
 		if err := r.belongs(e, i == 0); err != nil {
+			return err
+		}
+		if err := r.checkBuilt(e); err != nil {
 			return err
 		}
 		r.log.Restore(e)

@@ -35,7 +35,7 @@ func (r *Replica) onDamaged(in Damaged) {
 
 // spoil notes that an entry of this replica can't be read. It goes on to take part, because what others need
 // of it is in memory or elsewhere, but it does not lead any more where somebody else can: a leader would have
-// to send that entry one day. It is healed by being made again from the others.
+// to send that entry one day. It is repaired, or made again from the others.
 func (r *Replica) spoil(err error) {
 	if r.damage == nil {
 		r.damage, r.viewStale = err, true

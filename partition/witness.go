@@ -19,7 +19,7 @@ func (r *Replica) replayPast(err error) bool {
 	}
 	if !r.witness {
 		r.witness, r.damage = true, err
-		r.cfg.Logger.Error("the log of a replica is damaged: it only votes until it is renewed", "partition", r.cfg.Name,
+		r.cfg.Logger.Error("the log of a replica is damaged: it only votes until it is repaired or renewed", "partition", r.cfg.Name,
 			"replica", uint64(r.cfg.ID), "err", err)
 	}
 	switch {

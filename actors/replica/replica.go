@@ -31,6 +31,9 @@ type Ports struct {
 	Store   state.LogStore
 	View    *atomic.Pointer[segment.View] // what readers see; nil while there is no core
 
+	// Prepare runs on the pool before the log is loaded, while nothing writes to it. May be nil.
+	Prepare func() error
+
 	// Applied is told that the machine has applied something, in Receive; it must not block. A life that
 	// replays its log is silent until it has caught up: what it knows on the way is older than what a former
 	// life has told already.
@@ -208,8 +211,13 @@ func (s *shell) load(c actors.Context, err error) {
 		s.storageError(c, fmt.Errorf("fence replica %d: %w", s.p.Config.ID, err))
 		return
 	}
-	store, id := s.p.Store, s.p.Config.ID
+	store, id, prepare := s.p.Store, s.p.Config.ID, s.p.Prepare
 	c.Go(func() any {
+		if prepare != nil {
+			if err := prepare(); err != nil {
+				return loaded{err: err}
+			}
+		}
 		tail, rows, err := store.Load(id)
 		return loaded{tail, rows, err}
 	})

@@ -55,6 +55,15 @@ func (l leader) PendingErasures(ctx context.Context) (erasure.List, error) {
 	return orders, err
 }
 
+// Confirm implements offload.Leader.
+func (l leader) Confirm(ctx context.Context) error {
+	_, err := l.query(ctx, partition.Leads{})
+	if err == nil && l.view() == nil {
+		return fault.New(fault.NotLeader, "leader epoch %d is over", l.term)
+	}
+	return err
+}
+
 func (l leader) query(ctx context.Context, q any) (any, error) {
 	deadline := l.p.Now().Add(requestTimeout)
 	reply, err := l.p.Ask(ctx, l.Ref, deadline, partition.Query{Question: q, Deadline: deadline})

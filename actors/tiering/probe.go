@@ -13,7 +13,6 @@ import (
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/state/objectstore"
 	"github.com/millstream-io/millstream/state/objectstore/segmentfile"
 )
 
@@ -137,7 +136,7 @@ func (s *scheduler) submitProbe(work func(context.Context) error, done func(erro
 
 // exchangeProbes writes this process's object, notes all that the store has, and deletes this node's others. It blocks.
 func (s *scheduler) exchangeProbes(ctx context.Context, dir, name string, found map[string]bool) (deleted []string, err error) {
-	if err := objectstore.PutBytes(ctx, s.p.Objects, dir+name, []byte(name)); err != nil {
+	if err := putUnlessLocked(ctx, s.p.Objects, dir+name, []byte(name)); err != nil {
 		return nil, err
 	}
 	for object, err := range s.p.Objects.List(ctx, dir) {
@@ -168,6 +167,9 @@ func (s *scheduler) storeProblem(t *placement.Table, nodes placement.Nodes) erro
 	case p.written == "":
 		return fault.New(fault.StorageError, "the object store %s has not responded yet", s.p.Objects.URL(""))
 	}
+	if err := checkKey(t, nodes, s.p.Self); err != nil {
+		return err
+	}
 	for _, m := range t.MembersByID() {
 		switch n := nodes[m.ID]; {
 		case m.ID == s.p.Self || m.Away || p.found[n.Tiering.Probe]:
@@ -178,6 +180,19 @@ func (s *scheduler) storeProblem(t *placement.Table, nodes placement.Nodes) erro
 		default:
 			return fault.New(fault.StorageError, "nodes %d and %d do not share an object store: what node %d has written is not in %s",
 				s.p.Self, m.ID, m.ID, s.p.Objects.URL("")).WithHint("give all nodes the same bucket, or a folder that all of them mount")
+		}
+	}
+	return nil
+}
+
+// checkKey keeps a node from uploading what another could not decrypt. An id is a hash of its key, so equal ids prove equal keys. Each
+// probe and glance rereads the key file for the node's report.
+func checkKey(t *placement.Table, nodes placement.Nodes, self record.MemberID) error {
+	current, _, _ := strings.Cut(nodes[self].Tiering.Keys, " ")
+	for _, m := range t.MembersByID() {
+		if n := nodes[m.ID]; current != "" && !m.Away && n.Tiering.HasStore && !slices.Contains(strings.Fields(n.Tiering.Keys), current) {
+			return fault.New(fault.StorageError, "node %d lacks the key %s, with which node %d encrypts", m.ID, current, self).
+				WithHint("give all nodes the same --object-store-key-file")
 		}
 	}
 	return nil

@@ -35,7 +35,7 @@ func TestCopyOfRunningNode(t *testing.T) {
 			original, stopOriginal := start()
 			<-time.After(3*time.Minute + phase)
 			copied, stopCopy := start()
-			<-time.After(firstSearch - time.Second)
+			<-time.After(foundDelay - time.Second)
 			for range 30 {
 				if !strings.Contains(copied.Report().Problem, "is a copy") || original.Report().Problem != "" {
 					t.Errorf("phase %s: the copy reports %+v, the original %+v", phase, copied.Report(), original.Report())

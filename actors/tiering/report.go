@@ -3,9 +3,11 @@ package tiering
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/partition/offload"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -14,6 +16,7 @@ const (
 	slowJob     = time.Minute     // a job that runs longer is reported, because a store that hangs returns no error
 	reportAfter = 5 * time.Second // shorter problems are normal, for example while a node starts
 	logEvery    = time.Minute
+	maxNamed    = 5 // objects of each kind in a heartbeat
 )
 
 // problem is the time in which some work has been waiting without a break.
@@ -37,10 +40,37 @@ func (s *scheduler) publish() {
 			next.report.Streams++
 		}
 	}
-	cause = cmp.Or(cause, s.topics.err)
+	cause = cmp.Or(cause, s.topics.err, s.own.err)
+	s.reportObjects(&next.report)
 	next.report.Probe, next.report.Problem = s.probe.written, s.describe(now, cause)
 	next.report.InLog = next.report.Problem != "" && fault.CodeOf(cause) != fault.StorageError
+	next.copiedAt = s.own.copiedAt
 	s.published.Store(next)
+}
+
+// reportObjects adds whose the objects are, and what the scrub has found.
+func (s *scheduler) reportObjects(r *placement.TieringReport) {
+	s.own.report(r)
+	r.InUse, r.Checking, r.UnknownTopic = s.topics.anyTiered, s.checking(), s.topics.unknown
+	for _, p := range s.partitions {
+		if p.status.Spared != "" {
+			r.Spared = append(r.Spared, p.status.Spared)
+		}
+		for _, f := range p.status.Findings {
+			if f.Lost {
+				r.Lost = append(r.Lost, f.Err.Error())
+			} else {
+				r.Unreadable = append(r.Unreadable, f.Err.Error())
+			}
+		}
+	}
+	r.Lost, r.Unreadable, r.Spared = firstNamed(r.Lost), firstNamed(r.Unreadable), firstNamed(r.Spared)
+}
+
+func firstNamed(all []string) []string {
+	slices.Sort(all)
+	all = slices.Compact(all)
+	return all[:min(len(all), maxNamed)]
 }
 
 // statusAt updates the status of a partition whose task is owned by a job.

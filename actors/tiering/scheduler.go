@@ -38,6 +38,13 @@ type scheduler struct {
 	topics     deletedTopics
 	problem    problem
 	totals     offload.Totals
+
+	peers            placement.Nodes
+	own              ownerCheck
+	orders           atomic.Pointer[orders]
+	pressureLoggedAt time.Time
+	scrubbing        atomic.Pointer[ledPartition] // the partition whose turn it is
+	scrubAt          time.Time                    // of the next turn
 }
 
 // ledPartition is a tiered partition during one term.
@@ -47,11 +54,18 @@ type ledPartition struct {
 	cancel  context.CancelFunc // not nil while a job owns the task
 	beganMs atomic.Int64       // of that job; 0 while it is queued
 
-	status    offload.Status
-	committed int64 // of the view that the status is from
+	status     offload.Status
+	committed  int64 // of the view that the status is from
+	scrubbedAt time.Time
+	suspects   []record.Offset // for the task, once no job owns it
 }
 
 type scan struct{}
+
+type scrubNext struct {
+	partition record.TopicPartition
+	at        record.Offset
+}
 
 // finished carries the end of a job to the actor.
 type finished func()
@@ -67,6 +81,10 @@ func (s *scheduler) Receive(c actors.Context, m any) {
 		s.post = c.Post()
 		s.scan()
 		c.After(scanEvery, scan{})
+	case scrubNext:
+		if p := s.partitions[m.partition]; p != nil && len(p.suspects) < maxNamed {
+			p.suspects = append(p.suspects, m.at)
+		}
 	case finished:
 		m()
 	case actors.Stopping:
@@ -81,7 +99,8 @@ func (s *scheduler) scan() {
 		return
 	}
 	s.noteTopics(t)
-	s.checkStore(t)
+	s.notePeers(t)
+	s.checkAccess(t)
 	for tp, p := range s.partitions {
 		if p.view() == nil || t.ByID[tp.Topic] == nil {
 			if delete(s.partitions, tp); p.cancel != nil {
@@ -99,17 +118,24 @@ func (s *scheduler) scan() {
 			if s.partitions[r.Partition] == nil {
 				s.partitions[r.Partition] = s.newPartition(t, leader{r, &s.p, v.Epoch})
 			}
-			s.advance(s.partitions[r.Partition])
 		}
+	}
+	s.noteController(metadata)
+	s.giveOrders()
+	s.grantScrub()
+	for _, p := range s.partitions {
+		s.advance(p)
 	}
 	s.removeDeletedTopics(t, metadata)
 	s.publish()
 }
 
 func (s *scheduler) newPartition(t *placement.Table, l leader) *ledPartition {
-	return &ledPartition{leader: l, task: offload.New(offload.Ports{
+	resumed := s.terms[l.Partition] == l.term
+	s.terms[l.Partition] = l.term
+	return &ledPartition{leader: l, status: offload.Status{Surveying: true}, task: offload.New(offload.Ports{
 		ClusterID: t.ClusterID, Partition: l.Partition, Leader: l, Log: s.p.Log, Objects: s.p.Objects,
-		NewID: segmentfile.NewID, PageEntries: tiered.PageEntries,
+		NewID: segmentfile.NewID, PageEntries: tiered.PageEntries, Scrub: scrubTimes, Resumed: resumed, Started: s.started,
 		Logger: s.p.Logger.With("topic", t.ByID[l.Partition.Topic].Name, "partition", l.Partition.Partition),
 	})}
 }
@@ -121,8 +147,11 @@ func (s *scheduler) conditions(l leader) (offload.Conditions, bool) {
 	if v == nil || topic == nil {
 		return offload.Conditions{}, false
 	}
+	o := s.orders.Load()
 	return offload.Conditions{
+		Keep: o.keep, TakenOver: o.takenOver, Pressed: o.pressed(t, l.Partition), MayScrub: s.mayScrub(l.Partition),
 		NowMs: now.Add(-s.p.Ahead(now)).UnixMilli(), View: v, Blocked: *s.blocked.Load(),
+		InConflict: o.inConflict, AuditTrigger: o.trigger,
 		Settings: t.Version, Tiering: topic.Config.Tiering, DeleteDelayMs: topic.Config.DeleteDelayMs(),
 		DeleteOnDisable: topic.Config.DeleteOnDisable(),
 		Retention:       retention.Policy{Ms: topic.Config.LogRetentionMs(), Bytes: topic.Config.RetentionBytes},
@@ -135,6 +164,8 @@ func (s *scheduler) advance(p *ledPartition) {
 	if !ok || p.cancel != nil {
 		return
 	}
+	p.task.Suspect(p.suspects)
+	p.suspects = nil
 	due := p.task.Due(c)
 	if p.status, p.committed = p.task.Status(), c.View.Committed; !due {
 		return
@@ -151,7 +182,13 @@ func (s *scheduler) advance(p *ledPartition) {
 		if p.cancel = nil; cancelled {
 			return
 		}
-		s.count(done)
+		if s.count(done); done.ScrubbedBytes > 0 {
+			s.chargeScrub(p, done.ScrubbedBytes)
+		}
+		if u, ok := errors.AsType[*offload.Unexplained](err); ok && s.own.current().Why == "" {
+			s.own.found = conflict{Why: u.Error(), At: u.Modified.Unix()}
+			s.checkAccess(s.p.Table())
+		}
 		if errors.Is(err, fault.StorageError) {
 			s.probe.suspect = true
 		}
@@ -203,5 +240,6 @@ func (s *scheduler) count(done offload.Totals) {
 	s.totals.UploadedBytes += done.UploadedBytes
 	s.totals.UploadedSegments += done.UploadedSegments
 	s.totals.DeletedObjects += done.DeletedObjects
+	s.totals.ScrubbedBytes += done.ScrubbedBytes
 	s.totals.Failures += done.Failures
 }

@@ -42,6 +42,14 @@ type Ports struct {
 	Logger  *slog.Logger
 	Jobs    int // of partitions at once; 0 means Workers
 
+	Dir       string    // for what tells the data directory from its copies; empty for nowhere
+	DirID     string    // the same in all copies of the data directory, and in no other directory of the cluster
+	TakeOver  time.Time // conflicts with another copy of the cluster are accepted up to then
+	ScrubRate int64     // bytes per second; no scrub unless it is positive
+
+	// Space returns the bytes that the log still takes, and the size of its volume. It may be nil.
+	Space func() (free, total int64)
+
 	Now      func() time.Time
 	Ahead    func(now time.Time) time.Duration // of the clock that gives records their append time
 	Table    func() *placement.Table
@@ -59,11 +67,15 @@ type Ports struct {
 // Start and Close.
 type Service struct {
 	p         Ports
+	actor     actors.Ref
+	started   time.Time
 	jobs      *pool.Pool
-	upkeep    *pool.Pool // for the probe and deleted topics, which must not wait for uploads
+	upkeep    *pool.Pool // for the probe, the ownership and deleted topics, which must not wait for uploads
 	cancel    context.CancelFunc
 	published atomic.Pointer[snapshot]
 	running   atomic.Int32 // jobs of partitions
+
+	terms map[record.TopicPartition]record.Epoch // of the last tasks; the actor owns it, and it outlasts a restart of the actor
 }
 
 // snapshot is the result of a scan. It is immutable.
@@ -71,17 +83,19 @@ type snapshot struct {
 	partitions map[record.TopicPartition]offload.Status
 	totals     offload.Totals
 	report     placement.TieringReport
+	copiedAt   int64
 }
 
 // Start starts the actor.
-func (s *Service) Start(system *actors.System, p Ports) error {
+func (s *Service) Start(system *actors.System, p Ports) (err error) {
 	ctx, cancel := context.WithCancel(context.Background())
-	s.p, s.cancel = p, cancel
-	s.jobs, s.upkeep = pool.New(pool.Options{Size: cmp.Or(p.Jobs, Workers)}), pool.New(pool.Options{Size: 2})
+	s.p, s.cancel, s.terms = p, cancel, map[record.TopicPartition]record.Epoch{}
+	s.started = p.Now()
+	s.jobs, s.upkeep = pool.New(pool.Options{Size: cmp.Or(p.Jobs, Workers)}), pool.New(pool.Options{Size: 3})
 	system.Register(actors.Kind{
 		Name: KindName, Restart: supervise.Replica(), New: func(actors.Identity) actors.Actor { return newScheduler(ctx, s) },
 	})
-	if _, err := system.Activate(KindName, "node", 1); err != nil {
+	if s.actor, err = system.Activate(KindName, "node", 1); err != nil {
 		return fmt.Errorf("start tiered storage: %w", err)
 	}
 	return nil
@@ -109,6 +123,11 @@ func (s *Service) Status(tp record.TopicPartition) (offload.Status, bool) {
 	return status, ok
 }
 
+// ScrubNext has the scrub of a partition that this node leads read the segment with an offset next. It needs Start, and does not block.
+func (s *Service) ScrubNext(tp record.TopicPartition, at record.Offset) {
+	s.actor.Tell(scrubNext{tp, at})
+}
+
 // Running is how many jobs of partitions run now.
 func (s *Service) Running() int { return int(s.running.Load()) }
 
@@ -117,3 +136,6 @@ func (s *Service) Totals() offload.Totals { return s.last().totals }
 
 // Report returns the node's state for its heartbeat, without HasStore.
 func (s *Service) Report() placement.TieringReport { return s.last().report }
+
+// CopiedAt returns the Unix seconds of the last unresolved sign that this node is a copy, or 0. Another store does not resolve one.
+func (s *Service) CopiedAt() int64 { return s.last().copiedAt }

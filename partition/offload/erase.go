@@ -23,7 +23,17 @@ func (t *Task) erase(ctx context.Context) error {
 		listed = t.erasuresIn(tiered.Segment{Name: t.list.Segments[0].Name, End: t.list.End()})
 	}
 	change := tiered.Change{Kind: tiered.Put}
-	var r rewrite
+	var erased []record.Offset
+	r := rewrite{segment: func(s tiered.Segment) (tiered.Segment, error) {
+		erased, t.eraseFrom = t.erasuresIn(s), s.End
+		if s.Dir != t.dir { // from before the cluster's recovery, so it is never deleted
+			t.garbage.sweepSoon()
+			if err := t.mark(ctx, erasedDir, s.Name); err != nil {
+				return s, err
+			}
+		}
+		return t.rewriteSegment(ctx, s, erased)
+	}}
 	if len(listed) > 0 {
 		at, _ := slices.BinarySearch(listed, t.eraseFrom) // in turns, so that a damaged segment does not hold up the others
 		r.offset = listed[at%len(listed)]
@@ -36,17 +46,14 @@ func (t *Task) erase(ctx context.Context) error {
 	}
 	change.Erased = slices.DeleteFunc(slices.Clone(t.list.Erasures), func(o record.Offset) bool {
 		_, isListed := slices.BinarySearch(listed, o)
-		_, isErased := slices.BinarySearch(r.erased, o)
+		_, isErased := slices.BinarySearch(erased, o)
 		return isListed && !isErased
 	})
 	if err := t.commit(ctx, change); err != nil {
 		return err
 	}
 	for _, old := range r.replaced {
-		if t.discard(old); old.Dir != t.dir && old.Level == 0 {
-			t.p.Logger.Warn("erased records stay in an object from before the cluster's recovery: delete it",
-				"object", t.p.Objects.URL(old.Key()))
-		}
+		t.discard(old)
 	}
 	return nil
 }
@@ -54,14 +61,17 @@ func (t *Task) erase(ctx context.Context) error {
 // rewrite is the replacement of the segment that holds an offset, and of the pages that lead to it.
 type rewrite struct {
 	offset   record.Offset
-	erased   []record.Offset
+	segment  func(old tiered.Segment) (tiered.Segment, error) // uploads the new one
 	replaced []tiered.Name
 }
 
 func (t *Task) rewriteEntry(ctx context.Context, s tiered.Segment, r *rewrite) (tiered.Segment, error) {
 	if r.replaced = append(r.replaced, s.Name); !s.IsPage() {
-		r.erased, t.eraseFrom = t.erasuresIn(s), s.End
-		return t.rewriteSegment(ctx, s, r.erased)
+		s, err := r.segment(s)
+		if err == nil {
+			err = t.verify(ctx, s)
+		}
+		return s, err
 	}
 	entries, err := t.loader(ctx)(s)
 	if err != nil {

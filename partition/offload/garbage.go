@@ -3,10 +3,13 @@ package offload
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/millstream-io/millstream/partition/tiered"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/objectstore"
 )
 
 const (
@@ -25,6 +28,9 @@ type garbage struct {
 	undecided uint64       // the last sweep met an object that a list of this revision will decide on; 0 for none
 	list      *tiered.List // that the planned sweep goes by; nil without one
 	plannedMs int64
+
+	sparing, spared sparedObjects // by the running sweep, and by the last complete one
+	marked          bool          // an object may have a marker
 }
 
 type discarded struct {
@@ -70,7 +76,7 @@ func (t *Task) noteTrimmed(before *tiered.List) {
 
 // unused reports whether readers and backups are done with the objects that were obsolete at a time.
 func (t *Task) unused(sinceMs int64) bool {
-	return !t.View.Pinned && t.NowMs-sinceMs >= t.DeleteDelayMs
+	return !t.Keep && !t.View.Pinned && t.NowMs-sinceMs >= t.DeleteDelayMs
 }
 
 func (t *Task) deleteDue() bool {
@@ -86,19 +92,30 @@ func (t *Task) deletable(d discarded) bool {
 func (t *Task) delete(ctx context.Context) error {
 	g, load := &t.garbage, t.loader(ctx)
 	for ; t.deleteDue(); g.discarded = slices.Delete(g.discarded, 0, 1) {
-		if err := t.deleteIfObsolete(ctx, t.list, load, g.discarded[0].Name); err != nil {
+		obsolete, err := t.list.Obsolete(load, g.discarded[0].Name)
+		if obsolete {
+			err = t.deleteObject(ctx, g.discarded[0].Name)
+		}
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (t *Task) deleteIfObsolete(ctx context.Context, l *tiered.List, load tiered.Loader, n tiered.Name) error {
-	obsolete, err := l.Obsolete(load, n)
-	if err != nil || !obsolete {
-		return err
+var errLocked = errors.New("the store denies deletions, so unused objects stay until its lock or policy allows them; uploads go on")
+
+// Delete removes an object, and explains the error of a store that forbids that. It blocks.
+func Delete(ctx context.Context, store objectstore.Store, key string) error {
+	err := store.Delete(ctx, key)
+	if errors.Is(err, objectstore.ErrDenied) {
+		return fmt.Errorf("%w: %w", errLocked, err)
 	}
-	if err := t.p.Objects.Delete(ctx, n.Key()); err != nil {
+	return err
+}
+
+func (t *Task) deleteObject(ctx context.Context, n tiered.Name) error {
+	if err := Delete(ctx, t.p.Objects, n.Key()); err != nil {
 		return err
 	}
 	t.done.DeletedObjects++
@@ -118,47 +135,74 @@ func (t *Task) sweepDue() bool {
 }
 
 func (t *Task) sweep(ctx context.Context) error {
+	g := &t.garbage
+	g.sparing = sparedObjects{}
 	err := t.sweepDirectory(ctx)
-	if err != nil || t.done.DeletedObjects < maxDeleted {
-		t.garbage.list = nil
+	if err == nil && t.done.DeletedObjects >= maxDeleted {
+		return nil
+	}
+	if g.list = nil; err == nil && g.marked {
+		err = t.sweepMarkers(ctx)
+	}
+	if err == nil {
+		g.spared = g.sparing
 	}
 	return err
 }
 
 func (t *Task) sweepDirectory(ctx context.Context) error {
 	load := t.loader(ctx)
-	var names []tiered.Name
-	for object, err := range t.p.Objects.List(ctx, t.dir) {
-		if err != nil {
-			return err
+	var names []storedObject
+	err := t.eachObject(ctx, func(n storedObject) (more bool, err error) {
+		if names = append(names, n); len(names) == sweepBatch {
+			err, names = t.sweepNames(ctx, load, names), names[:0]
 		}
-		if n, ok := tiered.ParseKey(object.Key); ok && n.Dir == t.dir {
-			names = append(names, n)
-		}
-		if len(names) == sweepBatch {
-			if err := t.sweepNames(ctx, load, names); err != nil || t.done.DeletedObjects == maxDeleted {
-				return err
-			}
-			names = names[:0]
-		}
+		return t.done.DeletedObjects < maxDeleted, err
+	})
+	if err != nil {
+		return err
 	}
 	return t.sweepNames(ctx, load, names)
 }
 
-func (t *Task) sweepNames(ctx context.Context, load tiered.Loader, names []tiered.Name) error {
+func (t *Task) sweepNames(ctx context.Context, load tiered.Loader, names []storedObject) error {
 	g := &t.garbage
-	slices.SortStableFunc(names, func(a, b tiered.Name) int { return cmp.Compare(a.Base, b.Base) })
+	slices.SortStableFunc(names, func(a, b storedObject) int { return cmp.Compare(a.Base, b.Base) })
 	for _, n := range names {
 		if n.Revision == g.list.Revision {
-			if err := t.noteUndecided(load, n); err != nil {
+			if err := t.noteUndecided(load, n.Name); err != nil {
 				return err
 			}
 		}
-		if err := t.deleteIfObsolete(ctx, g.list, load, n); err != nil || t.done.DeletedObjects == maxDeleted {
+		obsolete, err := g.list.Obsolete(load, n.Name)
+		switch {
+		case obsolete:
+			err = t.sweepObject(ctx, n)
+		case n.Term < g.list.Since:
+			t.reportSpared(n.Name, "is of a log that was given up, and may hold lost or erased records")
+		case n.Revision >= t.list.Revision && t.beforeRecovery(n.Name): // an idle partition would never make it obsolete
+			_, err = t.spare(ctx, n)
+		}
+		if err != nil || t.done.DeletedObjects == maxDeleted {
 			return err
 		}
 	}
 	return nil
+}
+
+// sweepObject deletes an obsolete object, unless it is spared.
+func (t *Task) sweepObject(ctx context.Context, o storedObject) error {
+	spared, err := t.spare(ctx, o)
+	if spared {
+		return nil
+	}
+	if err == nil && t.done.DeletedObjects == 0 { // this listing is not over yet, and may be short
+		err = t.surveyDirectory(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return t.deleteObject(ctx, o.Name)
 }
 
 // noteUndecided asks for another sweep after the next change, unless that has listed the object.

@@ -53,5 +53,9 @@ func (t *Task) page(ctx context.Context) error {
 
 func (t *Task) putPage(ctx context.Context, entries []tiered.Segment) (tiered.Segment, error) {
 	page, object := tiered.NewPage(t.newName(entries[0].Base), entries)
-	return page, objectstore.PutBytes(ctx, t.p.Objects, page.Key(), object)
+	err := objectstore.PutBytes(ctx, t.p.Objects, page.Key(), object)
+	if err == nil {
+		_, err = t.loader(ctx)(page) // it will be the only place that has these entries
+	}
+	return page, err
 }

@@ -2,16 +2,17 @@ package offload
 
 import (
 	"context"
-	"errors"
 
 	"github.com/millstream-io/millstream/partition/retention"
 	"github.com/millstream-io/millstream/partition/tiered"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/state/objectstore"
 )
 
-// maxReleased is how many segments one job verifies and releases.
-const maxReleased = 64
+// One job verifies and releases so many segments, or ends after so many bytes. That is more than an upload adds, so releases catch up.
+const (
+	maxReleased      = 64
+	maxReleasedBytes = 96 << 20
+)
 
 // expired returns the end of the leading entries that a policy lets go, or 0. later are the rest of the list.
 func (t *Task) expired(p retention.Policy, entries, later []tiered.Segment) (to record.Offset) {
@@ -60,15 +61,23 @@ func (t *Task) localRetention() retention.Policy {
 }
 
 func (t *Task) releaseDue() bool {
-	if !t.copies() || !t.localRetention().Limited() {
+	if !t.copies() || !t.Pressed && !t.localRetention().Limited() {
 		return false
 	}
 	entries, later := t.oldestLocal()
-	return len(entries) > 0 && (entries[0].IsPage() || t.expired(t.localRetention(), entries, later) > 0)
+	return len(entries) > 0 && (entries[0].IsPage() || t.releasable(entries, later) > 0)
+}
+
+// releasable returns the end of the leading entries that the nodes need not keep, or 0.
+func (t *Task) releasable(entries, later []tiered.Segment) record.Offset {
+	if t.Pressed {
+		return t.list.End()
+	}
+	return t.expired(t.localRetention(), entries, later)
 }
 
 // release lets the replicas drop the records that local retention does not keep. Their segments may have been uploaded long ago,
-// or to another store, so it checks each of them first.
+// or to another store, so it reads each of them first.
 func (t *Task) release(ctx context.Context) error {
 	load := t.loader(ctx)
 	entries, later := t.oldestLocal()
@@ -80,42 +89,34 @@ func (t *Task) release(ctx context.Context) error {
 		}
 		return t.withdrawIfLost(ctx, t.list.Local, err)
 	}
-	limit, to, count := t.expired(t.localRetention(), entries, later), t.list.Local, 0
+	limit, to, count, bytes := t.releasable(entries, later), t.list.Local, 0, int64(0)
 	for s, err := range t.list.From(load, to) {
-		if err == nil {
-			err = t.verify(ctx, s)
-		}
 		if err != nil {
 			return t.withdrawIfLost(ctx, to, err)
 		}
-		if to, count = s.End, count+1; to >= limit || count == maxReleased {
+		if err = t.verify(ctx, s); err != nil && count > 0 {
+			break // the next job begins with it
+		} else if unusable(err) {
+			return t.uploadAgain(ctx, s, err)
+		} else if err != nil {
+			return err
+		}
+		if to, count, bytes = s.End, count+1, bytes+s.Size; to >= limit || count == maxReleased || bytes >= maxReleasedBytes {
 			break
 		}
 	}
 	return t.commit(ctx, tiered.Change{Kind: tiered.Release, Offset: to})
 }
 
-func (t *Task) verify(ctx context.Context, s tiered.Segment) error {
-	object, err := t.p.Objects.Stat(ctx, s.Key())
-	if err == nil && object.Size != s.Size {
-		return objectstore.Damaged(t.p.Objects.URL(s.Key()), "its size has changed")
-	}
-	return err
-}
-
-func lost(err error) bool {
-	return errors.Is(err, objectstore.ErrNotFound) || errors.Is(err, objectstore.ErrDamaged)
-}
-
-// withdrawIfLost has the local records from an offset on uploaded again, if cause says that their object is lost. It returns
+// withdrawIfLost has the local records from an offset on uploaded again, if cause says that their page is unusable. It returns
 // cause, so that the job backs off.
 func (t *Task) withdrawIfLost(ctx context.Context, from record.Offset, cause error) error {
-	if !lost(cause) {
+	if !unusable(cause) {
 		return cause
 	}
 	// Unfolding keeps the sizes exact. A page that is lost itself can only be shortened.
 	entries, err := tiered.Unfold(t.loader(ctx), tiered.After(t.list.Segments, from)[0], from)
-	if err != nil && !lost(err) {
+	if err != nil && !unusable(err) {
 		return err
 	}
 	if err := t.commit(ctx, tiered.Change{Kind: tiered.Withdraw, Offset: from, Segments: entries}); err != nil {

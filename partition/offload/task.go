@@ -2,6 +2,7 @@ package offload
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"time"
@@ -27,6 +28,8 @@ type Leader interface {
 	Trim(context.Context, record.Offset) error
 	// PendingErasures returns the records that are erased, but still in the replica's files.
 	PendingErasures(context.Context) (erasure.List, error)
+	// Confirm succeeds if the peers confirm now that the term goes on.
+	Confirm(context.Context) error
 }
 
 // Ports holds the dependencies of a Task. All fields are required.
@@ -39,6 +42,9 @@ type Ports struct {
 	NewID       func() segmentfile.ID
 	PageEntries int // tiered.PageEntries
 	Logger      *slog.Logger
+	Scrub       ScrubTimes
+	Resumed     bool      // another Task has run in this term
+	Started     time.Time // of the process: an older object may be from the original of a snapshot
 }
 
 // Conditions is what a Task decides by.
@@ -51,6 +57,14 @@ type Conditions struct {
 	DeleteDelayMs   int64
 	Settings        uint64 // the version of the metadata that has these settings
 	Blocked         error  // why the object store must not be used now
+
+	Keep      bool  // no object may be deleted now
+	Pressed   bool  // a replica's node is LowOnSpace, so local retention keeps nothing that is uploaded
+	MayScrub  bool  // the node's rate allows a segment
+	TakenOver int64 // Unix seconds: the operator has accepted the unexplained objects up to then
+
+	InConflict   bool  // Blocked is set because another copy of the cluster has used the store, which may still be read
+	AuditTrigger int64 // each new value but 0 means that segments may have become unreadable
 }
 
 // Status is the progress of a partition's uploads.
@@ -58,10 +72,15 @@ type Status struct {
 	LagBytes int64 // of the batches that are not uploaded; partly an estimate after a leader change
 	OldestMs int64 // the append time of the first of them; 0 for none
 	Err      error // why work that is due waits
+
+	Surveying  bool // the partition's objects are not all explained yet
+	WantsScrub bool
+	Findings   []Finding // read-only
+	Spared     string    // which unused object stays until the operator decides, and why
 }
 
 // Totals counts what jobs have done.
-type Totals struct{ UploadedBytes, UploadedSegments, DeletedObjects, Failures int64 }
+type Totals struct{ UploadedBytes, UploadedSegments, DeletedObjects, ScrubbedBytes, Failures int64 }
 
 // Task does the work of one partition during one term, one job at a time. It is not safe for concurrent use.
 type Task struct {
@@ -79,24 +98,29 @@ type Task struct {
 	backlog   backlog
 	local     unfolded
 	garbage   garbage
+	survey    survey
+	scrub     scrub
+	audit     audit
 	eraseFrom record.Offset
 }
 
 type job struct {
 	name   string
-	remote bool // it uses the object store
+	remote bool // it waits while the object store must not be used
 	due    func(*Task) bool
 	run    func(*Task, context.Context) error
 }
 
 const (
-	jobCount = 9
-	sweepJob = "sweep"
+	jobCount  = 13
+	surveyJob = "list the objects"
+	sweepJob  = "sweep"
 )
 
 var jobs = [jobCount]job{
 	{"apply " + config.KeyRemoteStorage, false, (*Task).switchDue, (*Task).switchTiering},
 	{"measure the log", false, (*Task).measureDue, (*Task).measure},
+	{surveyJob, true, (*Task).surveyDue, (*Task).surveyDirectory},
 	{"upload a segment", true, (*Task).uploadDue, (*Task).upload},
 	{"release local records", true, (*Task).releaseDue, (*Task).release},
 	{"apply retention", false, (*Task).expireDue, (*Task).expire},
@@ -104,6 +128,9 @@ var jobs = [jobCount]job{
 	{"erase records", true, (*Task).eraseDue, (*Task).erase},
 	{sweepJob, true, (*Task).sweepDue, (*Task).sweep},
 	{"delete objects", true, (*Task).deleteDue, (*Task).delete},
+	{"scrub a segment", true, (*Task).scrubDue, (*Task).scrubSegment},
+	{"look up a spared object", true, (*Task).sparedDue, (*Task).checkSpared},
+	{"read the footers of segments", false, (*Task).auditDue, (*Task).auditSegments}, // it only reads, also during a conflict
 }
 
 // failure is the backoff of one job. The others go on meanwhile.
@@ -114,6 +141,9 @@ type failure struct {
 }
 
 var retries = backoff.Policy{Min: 500 * time.Millisecond, Max: 30 * time.Second}
+
+// lockedRetries is for deletions that the store denies, which a bucket lock may do for months.
+var lockedRetries = backoff.Policy{Min: 10 * time.Second, Max: time.Hour}
 
 // errOutdated ends a job whose view is behind the log, or ahead of the disk.
 var errOutdated = fault.New(fault.ConditionFailed, "the log has changed meanwhile")
@@ -126,8 +156,15 @@ func New(p Ports) *Task {
 // Due reports whether Run has a job to do. It does not block.
 func (t *Task) Due(c Conditions) bool {
 	before := t.list
+	if before == nil && c.View.Remote != nil {
+		t.survey.firstRevision = c.View.Remote.Revision
+	}
+	if c.TakenOver > t.TakenOver {
+		t.garbage.sweepSoon()
+	}
 	t.Conditions, t.list, t.blocked = c, c.View.Remote, false
 	t.noteTrimmed(before)
+	t.updateScrub()
 	for n := range jobs {
 		i := (t.turn + n) % len(jobs)
 		switch j, f := &jobs[i], &t.failures[i]; {
@@ -138,6 +175,7 @@ func (t *Task) Due(c Conditions) bool {
 			}
 		case j.remote && t.Blocked != nil:
 			t.blocked = true
+		case j.remote && !t.survey.clean && j.name != surveyJob:
 		default:
 			t.turn = i
 			return true
@@ -160,7 +198,11 @@ func (t *Task) Run(ctx context.Context, c Conditions) (Totals, error) {
 		return t.done, nil
 	}
 	t.garbage.sweepSoon() // it may have left an object
-	f.delay = retries.Next(f.delay)
+	if errors.Is(err, errLocked) {
+		f.delay = lockedRetries.Next(f.delay)
+	} else {
+		f.delay = retries.Next(f.delay)
+	}
 	f.retryMs = t.NowMs + f.delay.Milliseconds()
 	switch fault.CodeOf(err) {
 	case fault.NotLeader, fault.FencedLeaderEpoch, fault.OffsetOutOfRange, fault.ConditionFailed, fault.Closing:
@@ -173,6 +215,8 @@ func (t *Task) Run(ctx context.Context, c Conditions) (Totals, error) {
 
 // Status returns the progress as of the last call of Due.
 func (t *Task) Status() (s Status) {
+	s.Surveying, s.WantsScrub, s.Spared = t.surveyDue(), t.wantsScrub(), t.describeSpared()
+	s.Findings = append(t.audit.named(), t.scrub.findings...)
 	if t.copies() && t.View.HighWatermark > t.list.End() {
 		s.LagBytes, s.OldestMs = t.backlog.estimate(t.View), t.backlog.oldestMs
 	}
@@ -215,6 +259,9 @@ func (t *Task) commit(ctx context.Context, c tiered.Change) error {
 	if c.Settings = t.Settings; t.list != nil {
 		c.Revision = t.list.Revision
 	}
+	if err := t.markErased(ctx, c.Erased); err != nil {
+		return err
+	}
 	after, err := t.p.Leader.Change(ctx, c)
 	if err == nil && (after == nil || after.Revision != c.Revision+1) {
 		return errOutdated
@@ -227,5 +274,6 @@ func (t *Task) commit(ctx context.Context, c tiered.Change) error {
 
 // newName names an object that only the next change can list.
 func (t *Task) newName(base record.Offset) tiered.Name {
+	t.survey.wrote = true
 	return tiered.Name{Dir: t.dir, Base: base, Revision: t.list.Revision, ID: t.p.NewID(), Term: t.View.Epoch}
 }

@@ -22,7 +22,8 @@ func (t *Task) uploadDue() bool {
 	if !t.copies() || t.measureDue() || t.View.LastStable <= t.list.End() {
 		return false
 	}
-	return t.backlog.estimate(t.View) >= t.Tiering.SegmentBytes || t.NowMs-t.backlog.oldestMs >= t.Tiering.SegmentMs
+	size, ageMs := t.backlog.estimate(t.View), t.NowMs-t.backlog.oldestMs
+	return size >= t.Tiering.SegmentBytes || ageMs >= t.Tiering.SegmentMs || t.Pressed && size >= pressedBytes && ageMs >= pressedMs
 }
 
 // upload streams the next segment from the log to the object store, and commits it.
@@ -30,11 +31,23 @@ func (t *Task) upload(ctx context.Context) error {
 	if err := t.checkSameStore(ctx); err != nil {
 		return err
 	}
-	u, err := t.beginUpload(ctx)
+	u, err := t.beginUpload(ctx, t.list.End(), t.View.LastStable, t.Tiering.SegmentBytes)
 	if err != nil {
 		return err
 	}
-	name := t.newName(u.end)
+	s, err := t.putSegment(ctx, t.newName(u.end), u)
+	if err != nil {
+		return err
+	}
+	if err := t.commit(ctx, tiered.Change{Kind: tiered.Put, Segments: []tiered.Segment{s}, Erased: t.erasuresIn(s)}); err != nil {
+		return err
+	}
+	u.backlog.advance(t.View, s.End)
+	t.backlog, t.done.UploadedBytes, t.done.UploadedSegments = u.backlog, s.Size, 1
+	return nil
+}
+
+func (t *Task) putSegment(ctx context.Context, name tiered.Name, u *uploader) (tiered.Segment, error) {
 	footer, err := segmentfile.Put(ctx, t.p.Objects, name.Key(), func(w *segmentfile.Writer) (segmentfile.Description, error) {
 		for !u.complete && u.next <= u.last {
 			if err := u.copyEntries(ctx, w); err != nil {
@@ -47,15 +60,9 @@ func (t *Task) upload(ctx context.Context) error {
 		}, nil
 	})
 	if err != nil {
-		return err
+		return tiered.Segment{}, err
 	}
-	s := segmentOf(name, footer, u.appendTimeMs)
-	if err := t.commit(ctx, tiered.Change{Kind: tiered.Put, Segments: []tiered.Segment{s}, Erased: t.erasuresIn(s)}); err != nil {
-		return err
-	}
-	u.backlog.advance(t.View, s.End)
-	t.backlog, t.done.UploadedBytes, t.done.UploadedSegments = u.backlog, s.Size, 1
-	return nil
+	return segmentOf(name, footer, u.appendTimeMs), nil
 }
 
 // checkSameStore keeps a log from being split over two stores, as it would be after a change of the URL or with a folder that is not
@@ -80,6 +87,7 @@ type uploader struct {
 	view    *segment.View
 	eraser  *erasure.Eraser
 	limit   int64
+	to      record.Offset
 	backlog backlog
 	entries []state.Entry
 
@@ -89,14 +97,15 @@ type uploader struct {
 	complete     bool
 }
 
-func (t *Task) beginUpload(ctx context.Context) (u *uploader, err error) {
+// beginUpload prepares a segment of the stable offsets [from, to), which ends earlier once it has limit bytes.
+func (t *Task) beginUpload(ctx context.Context, from, to record.Offset, limit int64) (u *uploader, err error) {
 	var orders erasure.List
 	if t.View.Erasures > 0 {
 		if orders, err = t.p.Leader.PendingErasures(ctx); err != nil {
 			return nil, err
 		}
 	}
-	first, err := t.entryAt(t.list.End())
+	first, err := t.entryAt(from)
 	if err != nil {
 		return nil, err
 	}
@@ -105,8 +114,8 @@ func (t *Task) beginUpload(ctx context.Context) (u *uploader, err error) {
 		return nil, err
 	}
 	return &uploader{
-		log: t.p.Log, view: t.View, eraser: erasure.NewEraser(orders), limit: t.Tiering.SegmentBytes, backlog: t.backlog,
-		next: first.Index, last: min(tail.Last, t.View.LastIndex()), end: batchStart(first, t.list.End()),
+		log: t.p.Log, view: t.View, eraser: erasure.NewEraser(orders), limit: limit, to: to, backlog: t.backlog,
+		next: first.Index, last: min(tail.Last, t.View.LastIndex()), end: batchStart(first, from),
 	}, nil
 }
 
@@ -172,7 +181,7 @@ func (u *uploader) copyEntry(w *segmentfile.Writer, e state.Entry) (err error) {
 		if b, rest, err = record.Next(rest); err != nil {
 			return err
 		}
-		if b.LastOffset() < u.end || b.BaseOffset() >= u.view.LastStable {
+		if b.LastOffset() < u.end || b.BaseOffset() >= u.to {
 			continue
 		}
 		if err := w.Append(b); err != nil {
@@ -183,8 +192,8 @@ func (u *uploader) copyEntry(w *segmentfile.Writer, e state.Entry) (err error) {
 			return nil
 		}
 	}
-	u.end = min(e.Next(), u.view.LastStable) // past the gaps of a topic that was compacted earlier
-	u.complete = u.end == u.view.LastStable
+	u.end = min(e.Next(), u.to) // past the gaps of a topic that was compacted earlier
+	u.complete = u.end == u.to
 	return nil
 }
 

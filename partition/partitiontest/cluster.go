@@ -88,9 +88,11 @@ const (
 	LoseUpload             // P15: the object store acknowledges what it does not keep
 	ReleaseEarly           // P15: a restart drops local records that are not uploaded
 	SweepListed            // P15: a sweep goes by a list that was never committed
-	NeverSweep             // P16: the object store cannot be listed
+	NeverSweep             // P16: the object store deletes nothing
 	ForgetRemote           // P4: a restart forgets the remote segments
 	DisableStale           // P4: a leader takes the settings from before tiering for new ones
+	ForeignObject          // P15: another history writes to the same directory
+	SkipVerify             // P15: a damaged segment seems whole to the leader
 	KeepErased             // P13: a segment with an erased record is not replaced
 )
 

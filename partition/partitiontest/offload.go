@@ -2,8 +2,10 @@ package partitiontest
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/partition"
@@ -35,7 +37,8 @@ func (s *tiering) startOffloader(h *host) {
 	o := &offloader{h: h, term: h.view.Epoch, settings: s.c.rng.IntN(len(s.enabled))}
 	o.task = offload.New(offload.Ports{
 		ClusterID: simulatedCluster, Leader: o, Log: h.store, Objects: &s.objects, NewID: segmentfile.NewID,
-		PageEntries: s.pageEntries, Logger: slog.New(slog.DiscardHandler),
+		PageEntries: s.pageEntries, Logger: slog.New(slog.DiscardHandler), Scrub: offload.ScrubTimes{PassMs: 5000, RecheckMs: 500},
+		Resumed: slices.ContainsFunc(s.offloaders, func(earlier *offloader) bool { return earlier.term == o.term }),
 	})
 	s.offloaders = append(s.offloaders, o)
 	h.live(0, o.scan)
@@ -52,6 +55,7 @@ func (o *offloader) scan() {
 	conditions := offload.Conditions{
 		NowMs: c.now.UnixMilli(), View: s.misreport(v), Settings: uint64(o.settings), DeleteDelayMs: s.deleteDelayMs, DeleteOnDisable: true,
 		Retention: retention.Policy{Ms: c.topic.RetentionMs, Bytes: c.topic.RetentionBytes},
+		MayScrub:  c.chance(0.5), Pressed: s.faulty(0.05), Keep: s.faulty(0.1),
 	}
 	if s.enabled[o.settings] {
 		conditions.Tiering = &s.settings
@@ -66,6 +70,9 @@ func (o *offloader) scan() {
 		o.yield = yield
 		if _, err := o.task.Run(context.Background(), conditions); err != nil {
 			c.reached["offload-failed"]++
+			if _, ok := errors.AsType[*offload.Unexplained](err); ok && c.o.Break != SweepListed {
+				c.history.fail("P15", "the only history is taken for a copy: %v", err)
+			}
 		}
 		o.h.live(c.between(0, time.Millisecond), o.scan)
 	})
@@ -135,4 +142,15 @@ func (o *offloader) PendingErasures(context.Context) (erasure.List, error) {
 	})
 	orders, _ := reply.Answer.(erasure.List)
 	return orders, reply.Err
+}
+
+// Confirm implements offload.Leader.
+func (o *offloader) Confirm(context.Context) error {
+	err := o.ask(func(req partition.ReqID) partition.Input {
+		return partition.Query{Req: req, Question: partition.Leads{}, Deadline: o.deadline()}
+	}).Err
+	if err == nil && o.h.view.Epoch != o.term {
+		return fault.New(fault.NotLeader, "term %d is over", o.term)
+	}
+	return err
 }

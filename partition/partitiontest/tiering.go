@@ -10,7 +10,9 @@ import (
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/segment"
 	"github.com/millstream-io/millstream/partition/tiered"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
+	"github.com/millstream-io/millstream/state/objectstore"
 	"github.com/millstream-io/millstream/state/objectstore/objectstoretest"
 )
 
@@ -34,6 +36,8 @@ type tiering struct {
 
 	newest *tiered.List    // of all committed lists
 	listed map[string]bool // its keys
+
+	damaged map[string]bool // by key, for each segment that was read: whether the store has changed it
 }
 
 var errStoreDown = errors.New("the object store is down")
@@ -48,6 +52,11 @@ func newTiering(c *Cluster) *tiering {
 	}
 	if !c.o.Trim {
 		c.history.keepMs, c.hold = 1<<50, c.between(0, 2*time.Second)
+	}
+	s.damaged = map[string]bool{}
+	if c.o.Break == ForeignObject {
+		name := tiered.Name{Dir: tiered.PartitionDir(simulatedCluster, record.TopicPartition{}), Term: 99, Revision: 99}
+		_ = objectstore.PutBytes(context.Background(), &s.objects, name.Key(), nil) // there is no hook yet
 	}
 	s.objects.SetHook(s.request)
 	at := c.between(0, 3*time.Second)
@@ -78,7 +87,7 @@ func (s *tiering) request(_ context.Context, operation, key string) error {
 	if err := s.running.sleep(latency); err != nil {
 		return err
 	}
-	if c.now.Before(s.downUntil) || s.faulty(0.03) || c.o.Break == NeverSweep && operation == "list" {
+	if c.now.Before(s.downUntil) || s.faulty(0.03) || c.o.Break == NeverSweep && operation == "delete" {
 		return errStoreDown
 	}
 	if c.reached["object-"+operation]++; operation == "delete" && s.listed[key] {
@@ -87,11 +96,26 @@ func (s *tiering) request(_ context.Context, operation, key string) error {
 	if operation == "put" && c.o.Break == LoseUpload {
 		c.after(0, func() { _ = s.objects.Delete(context.Background(), key) })
 	}
+	if operation == "get" {
+		s.damageUnread(key)
+	}
 	if s.faulty(0.05) {
 		c.reached["object-response-lost"]++
 		return objectstoretest.ErrResponseLost
 	}
 	return nil
+}
+
+// damageUnread changes a bit in some segments before a job first reads them, as if the store had kept them wrongly.
+func (s *tiering) damageUnread(key string) {
+	name, _ := tiered.ParseKey(key)
+	if _, read := s.damaged[key]; read || name.Level > 0 {
+		return
+	}
+	if s.damaged[key] = s.faulty(0.1) && slices.Contains(s.objects.Keys(), key); s.damaged[key] && s.c.o.Break != SkipVerify {
+		s.objects.Damage(key, 0)
+		s.c.reached["object-damaged"]++
+	}
 }
 
 // misreport returns the view that a task gets.

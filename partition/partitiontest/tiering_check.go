@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/partition/segment"
@@ -61,6 +62,9 @@ func (s *tiering) noteList(l *tiered.List) {
 		return true
 	}
 	for entry, err := range l.Matching(s.loadPage, 0, note) {
+		if damaged, read := s.damaged[entry.Key()]; err == nil && entry.End <= l.Local && (damaged || !read) {
+			c.history.fail("P15", "the records of %s are released, and it is not verified", entry.Key())
+		}
 		if err == nil {
 			_, err = s.objects.Stat(context.Background(), entry.Key())
 		}
@@ -130,11 +134,19 @@ func (s *tiering) orphan() string {
 		if s.listed[key] {
 			continue
 		}
-		if name, _ := tiered.ParseKey(key); name.Revision != s.newest.Revision {
+		if name, ok := tiered.ParseKey(key); ok && name.Revision != s.newest.Revision && !s.spared(key) {
 			return key
 		}
 	}
 	return ""
+}
+
+// spared reports whether a leader has marked a damaged object, because it could not tell whose it is.
+func (s *tiering) spared(key string) bool {
+	marks := func(marker string) bool {
+		return strings.HasSuffix(marker, "/doubtful/"+strings.ReplaceAll(key, "/", "~"))
+	}
+	return s.damaged[key] && slices.ContainsFunc(s.objects.Keys(), marks)
 }
 
 // finish: P16, obsolete objects are deleted in the end. s may be nil.

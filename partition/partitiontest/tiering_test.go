@@ -34,7 +34,7 @@ func TestTieredSeeds(t *testing.T) {
 	}
 	for _, what := range []string{
 		"object-put", "object-list", "object-delete", "object-response-lost", "offload-failed", "remote-read", "remote-expired",
-		"remote-erased", "remote-installed", "page-of-pages", "tiering-disabled",
+		"remote-erased", "remote-installed", "page-of-pages", "tiering-disabled", "object-damaged",
 	} {
 		if t.Log(what, reached[what]); reached[what] == 0 && last-first >= 99 {
 			t.Errorf("never reached: %s", what)
@@ -58,6 +58,7 @@ func TestTieredSeedsNegativeControls(t *testing.T) {
 	}{
 		{LoseUpload, "P15: revision"}, {ReleaseEarly, "has dropped the records"}, {SweepListed, "P15: object"}, {NeverSweep, "P16"},
 		{ForgetRemote, "P4"}, {DisableStale, "is given up"}, {KeepErased, "P13: an object"},
+		{ForeignObject, "taken for a copy"}, {SkipVerify, "is not verified"},
 	} {
 		t.Run(c.want, func(t *testing.T) {
 			for s := uint64(1); s <= 30; s++ {

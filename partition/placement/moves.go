@@ -122,7 +122,7 @@ func Raise(t *Table, d Defaults) []Move {
 		if topic.Internal || topic.DefaultReplicas {
 			n = max(n, byDefault)
 		}
-		if !slices.ContainsFunc(topic.Partitions, func(p Partition) bool { return len(p.Wished()) < n }) {
+		if topic.Restoring || !slices.ContainsFunc(topic.Partitions, func(p Partition) bool { return len(p.Wished()) < n }) {
 			continue
 		}
 		more, _ := Resize(t, topic, n) // an error means too few nodes; a later table may have enough

@@ -35,6 +35,8 @@ type Report struct {
 	Backup   BackupReport `json:",omitzero"`
 
 	InvalidCertificates []string `json:",omitempty"` // why certificates of its listeners are not valid now, sorted
+
+	PendingLosses int `json:",omitempty"` // that it keeps in a file, because the metadata has not recorded them yet
 }
 
 // Unserved is a listener, or a share of the memory, that keeps clients out. Field names are wire format.
@@ -46,7 +48,29 @@ type BackupReport struct {
 	Interval time.Duration `json:",omitempty"`
 	Failures int           `json:",omitempty"` // of those that this node has started, since the cluster's last complete one
 	Problem  string        `json:",omitempty"` // why the last of them has failed
+	Skipped  int           `json:",omitempty"` // unavailable or damaged partitions that the last one lacks
+
+	Verification BackupVerification `json:",omitzero"`
+
+	OtherWriter  string `json:",omitempty"` // the id of a backup that a copy of the cluster, or its original, has made in the location
+	PruneProblem string `json:",omitempty"` // why the last scheduled prune has left outdated data
 }
+
+// BackupVerification is what the controller has found in the scheduled backups. Field names are wire format.
+type BackupVerification struct {
+	Unrestorable int    `json:",omitempty"` // how many backups
+	Newest       string `json:",omitempty"` // the id of one of them
+	Damage       string `json:",omitempty"` // why that one cannot be restored
+	Problem      string `json:",omitempty"` // why verification itself fails
+	Cause        string `json:",omitempty"` // the kind of Damage; empty for any other than those below
+}
+
+// The values of BackupVerification.Cause.
+const (
+	BackupLost     = "lost" // an object is damaged or missing
+	BackupArchived = "archived"
+	BackupNeedsKey = "key"
+)
 
 // TieringReport is the state of a node's uploads. Field names are wire format.
 type TieringReport struct {
@@ -58,6 +82,20 @@ type TieringReport struct {
 
 	InLog   bool `json:",omitempty"` // Problem is one of a partition's log, not of the store
 	Streams int  `json:",omitempty"` // partitions that it leads whose next leader would need the store to index their streams
+
+	InUse      bool     `json:",omitempty"` // a topic is tiered
+	Lost       []string `json:",omitempty"` // errors of the scrub that name missing or damaged objects
+	Unreadable []string `json:",omitempty"` // and those that name other objects, such as archived ones
+	Spared     []string `json:",omitempty"` // which unused objects stay until the operator decides, and why
+
+	Conflict     string `json:",omitempty"` // why the objects may belong to another copy of the cluster
+	ConflictAt   int64  `json:",omitempty"` // since when, in Unix seconds; 0 if another node's Owner would resolve it
+	TakenOver    int64  `json:",omitempty"` // the operator has accepted the conflicts up to then
+	Owner        bool   `json:",omitempty"` // it has used the store, and has no conflict
+	UnknownTopic string `json:",omitempty"` // the URL of objects whose topic the metadata never had
+	Checking     bool   `json:",omitempty"` // it has not explained all objects yet, so no node deletes any
+
+	Keys string `json:",omitempty"` // the ids of its encryption keys, with spaces; the first encrypts
 }
 
 // Node is the current health of a node.

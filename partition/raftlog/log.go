@@ -152,7 +152,8 @@ func (l *Log) Append(e state.Entry) {
 	}
 	if e.Term != l.terms[len(l.terms)-1].Term {
 		must(e.Term > l.terms[len(l.terms)-1].Term, "term %d behind term %d", e.Term, l.terms[len(l.terms)-1].Term)
-		l.terms = append(l.terms, TermStart{Term: e.Term, Index: e.Index, Offset: e.Base})
+		// A witness may know too low an offset, and a table whose offsets fall cannot be decoded.
+		l.terms = append(l.terms, TermStart{Term: e.Term, Index: e.Index, Offset: max(e.Base, l.terms[len(l.terms)-1].Offset)})
 		l.fresh = true
 	}
 	l.last = e.Index

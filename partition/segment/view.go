@@ -42,6 +42,9 @@ type View struct {
 	Copied  Copied // by a leader
 	Pinned  bool   `json:"-"` // a backup is reading the log
 
+	// EndUnknown means that damage has taken the end of the log, so readers may have seen offsets after LogEnd.
+	EndUnknown bool `json:"-"`
+
 	Remote    *tiered.List `json:"-"` // the segments in the object store; nil if the log was never tiered
 	Committed int64        `json:"-"` // the bytes of all batches that this incarnation has seen committed
 

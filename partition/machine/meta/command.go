@@ -158,6 +158,7 @@ const (
 	versionOfObjectStorage = 17 // remote segments in partition logs, and the requests of backups
 	versionOfWorkers       = 18 // applications of workers, calls of virtual actors, and commands for jobs
 	versionOfHolds         = 19 // no command has it: a node says by it that it honours the hold of an upgrade
+	versionOfProtection    = 20 // encrypted objects, partial backups and the record of losses
 )
 
 func command(c *diskv1.MetadataCommand) Command {

@@ -96,6 +96,12 @@ func (p Policy) ChangeDefinitions(t *placement.Table, request uint64, changes []
 			total+grows, definition.MaxTotalBytes>>20).WithHint("drop those that are not needed")
 	}
 	change := &diskv1.MetadataCommand_ChangeDefinitions{ChangeDefinitions: s}
+	if slices.ContainsFunc(changes, beginsEncryption) {
+		return Command{&diskv1.MetadataCommand{Version: versionOfProtection, Change: change}}, KnowEncryption(t)
+	}
+	if slices.ContainsFunc(changes, changesLosses) {
+		return Command{&diskv1.MetadataCommand{Version: versionOfProtection, Change: change}}, KnowLosses(t)
+	}
 	return Command{&diskv1.MetadataCommand{Version: versionOfDefinitions, Change: change}}, nil
 }
 

@@ -10,7 +10,7 @@ import (
 )
 
 // Newest is the newest command version that this build reads. A node reports it when it registers.
-const Newest = versionOfHolds
+const Newest = versionOfProtection
 
 // Readable rejects a command that some node could not decode, which would stop that node's replica of the metadata log. A node
 // that reports no build is assumed to read what a single node writes. An away node is ignored if the cluster has given it up, or
@@ -117,6 +117,17 @@ func KnowObjectStorage(t *placement.Table) error {
 // Error: fault.UnsupportedVersion.
 func KnowWorkers(t *placement.Table) error {
 	return know(t, versionOfWorkers, "workers and commands for jobs are available when every node has a build that knows them")
+}
+
+// KnowEncryption rejects encrypted uploads while a node has a build that cannot read them. Error: fault.UnsupportedVersion.
+func KnowEncryption(t *placement.Table) error {
+	return know(t, versionOfProtection, "objects are encrypted when every node has a build that can read them")
+}
+
+// KnowPartialBackups rejects a partial backup or restore while a node has a build that would take it for a complete one.
+// Error: fault.UnsupportedVersion.
+func KnowPartialBackups(t *placement.Table) error {
+	return know(t, versionOfProtection, "partial backups and restores work when every node has a build that knows them")
 }
 
 func know(t *placement.Table, version uint32, when string) error {

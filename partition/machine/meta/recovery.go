@@ -3,6 +3,7 @@ package meta
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/millstream-io/millstream/partition/placement"
 	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
@@ -24,6 +25,24 @@ type Survivor struct {
 	Replica record.ReplicaID
 	Member  record.MemberID
 	Term    uint64 // the newest known term of the partition
+}
+
+// NewestTerm returns the term from which a recovery must count its gap. The survivor may have missed an earlier recovery, and without a
+// survivor no log tells the term. It is for the proposer: all releases must apply a command alike.
+func (s Survivor) NewestTerm(p placement.Partition, now time.Time) uint64 {
+	term := s.Term
+	for _, r := range p.All() {
+		term = max(term, r.RecoveredIn)
+	}
+	if s.Replica == 0 {
+		term = max(term, TermFloor(now))
+	}
+	return term
+}
+
+// TermFloor stands in for the term of a log that is lost. It is the minutes since 2026, which outgrow elections, restores and recoveries.
+func TermFloor(now time.Time) uint64 {
+	return uint64(max(0, now.Sub(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC))/time.Minute)) // Sub saturates, so it fits a leader epoch
 }
 
 // RecoverPartition makes one replica the only voter of a partition. The others are dropped, and new ones follow by

@@ -3,10 +3,12 @@ package meta
 import (
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/definition"
 	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -20,11 +22,18 @@ type Refounding struct {
 	Settings func(*placement.Topic) (map[string]string, error)
 	// Body returns the body that a definition has in the new cluster.
 	Body func(definition.Definition) ([]byte, error)
+	// Withheld has the topics that get no logs and are marked as restoring, each with a definition to store for it.
+	Withheld map[string]definition.Definition
+	// Encrypts makes the new cluster encrypt its uploads, also if the original did not.
+	Encrypts bool
+	// Losses are recorded, unless the original was in a held upgrade.
+	Losses []Loss
 }
 
 // Refound rewrites the state outside of any log: the caller stores its Snapshot as the start of a new log, at the table's Version.
 // Topics keep their ids and are placed anew, and counters rise as in Recover. The result depends only on the state and on r.
-// Errors: those of r's functions and placement.Assign, after which the machine is useless.
+// Errors: those of r's functions and placement.Assign, and fault.UnsupportedVersion if a held upgrade forbids encryption. The machine
+// is then useless.
 func (m *Machine) Refound(r Refounding) error {
 	was := m.Table()
 	t := m.editTopics()
@@ -41,7 +50,8 @@ func (m *Machine) Refound(r Refounding) error {
 	clear(t.Topics)
 	clear(t.ByID)
 	for _, topic := range was.TopicsByName() {
-		if topic.Restoring {
+		_, withheld := r.Withheld[topic.Name]
+		if topic.Restoring && !withheld {
 			continue
 		}
 		settings, err := r.Settings(topic)
@@ -49,6 +59,7 @@ func (m *Machine) Refound(r Refounding) error {
 			return err
 		}
 		is := *topic
+		is.Restoring = withheld
 		is.Config, is.DefaultReplicas = t.Config.Topic(is.Name, settings), topic.DefaultReplicas || !was.Joinable()
 		if err := m.placeAnew(&is); err != nil {
 			return fmt.Errorf("place topic %s: %w", is.Name, err)
@@ -68,7 +79,34 @@ func (m *Machine) Refound(r Refounding) error {
 			t.Definitions[kind] = append(t.Definitions[kind], d)
 		}
 	}
-	return nil
+	if err := m.defineRefounding(r); err != nil || withinHold(m.table, versionOfProtection) != nil {
+		return err
+	}
+	return m.recordLosses(r.Losses)
+}
+
+// defineRefounding stores the definitions that the restore adds.
+func (m *Machine) defineRefounding(r Refounding) error {
+	var added []definition.Definition
+	for _, topic := range slices.Sorted(maps.Keys(r.Withheld)) {
+		added = append(added, r.Withheld[topic])
+	}
+	if r.Encrypts && !Encrypts(m.table) {
+		if withinHold(m.table, versionOfProtection) != nil {
+			return fault.New(fault.UnsupportedVersion, "the backup is from an upgrade that was held open, so its cluster cannot encrypt yet").
+				WithHint("restore it without a key file, and give that to the nodes after millstream cluster upgrade finish")
+		}
+		added = append(added, BeginEncryption()[0].Definition)
+	}
+	if len(added) == 0 {
+		return nil
+	}
+	c := &diskv1.ChangeDefinitions{Request: m.table.Version} // higher than in any earlier restore
+	for _, d := range added {
+		was, _ := m.table.Definition(d.Kind, d.Name)
+		c.Changes = append(c.Changes, &diskv1.DefinitionChange{Definition: storedDefinition(d), Expect: was.Version})
+	}
+	return m.changeDefinitions(c)
 }
 
 // placeAnew adds a topic with as many of its replicas as fit. The others follow by placement.Raise when nodes join.

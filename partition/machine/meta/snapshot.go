@@ -94,6 +94,7 @@ func (m *Machine) Snapshot() []byte {
 	if slices.ContainsFunc(s.Topics, (*diskv1.StoredTopic).GetRestoring) {
 		s.Version = max(s.Version, snapshotOfObjectStorage)
 	}
+	s.Version = max(s.Version, encryptionSnapshot(m.table))
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(s)
 	must(err == nil, "encode snapshot: %v", err)
 	return b
@@ -116,7 +117,7 @@ func (m *Machine) Restore(snapshot []byte) error {
 	}
 	r := New()
 	r.table.Version, r.table.ClusterID = s.Index, s.ClusterId
-	r.table.Tiered = s.Version >= snapshotOfTiering
+	r.table.Tiered = s.Version >= snapshotOfTiering && s.Version != snapshotOfEncryption
 	r.table.NextProducer = record.ProducerID(s.NextProducerId)
 	r.nextReplica, r.nextTopic = record.ReplicaID(s.NextReplicaId), s.NextTopic
 	for _, member := range s.Members {
@@ -325,5 +326,5 @@ func storedApp(
 
 func damaged(format string, args ...any) error {
 	return fault.New(fault.CorruptRecord, "metadata snapshot: "+format, args...).
-		WithHint("restore the data directory from a copy")
+		WithHint("replace a node of a cluster, or use millstream backup restore")
 }

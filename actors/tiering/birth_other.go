@@ -1,0 +1,7 @@
+//go:build unix && !linux
+
+package tiering
+
+import "os"
+
+func bornNs(*os.File) int64 { return 0 }

@@ -1,0 +1,15 @@
+//go:build unix
+
+package tiering
+
+import (
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+func identify(file *os.File) (FileID, error) {
+	var s unix.Stat_t
+	err := unix.Fstat(int(file.Fd()), &s)
+	return FileID{Inode: s.Ino, ChangedNs: s.Ctim.Nano(), BornNs: bornNs(file)}, err
+}
