@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/observe/traffic"
 	"github.com/millstream-io/millstream/cluster/remotelog"
 	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/partition/segment"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -90,6 +91,14 @@ type Config struct {
 
 	// Probe asks a member, this one too, how it is at this moment. done runs exactly once. Nil: only the controller is asked.
 	Probe func(m record.MemberID, p controller.Probe, deadline time.Time, done func(controller.Probed, error))
+
+	// Examine has replicas verified and repaired by their nodes, unless those are away. done runs exactly once, with the logs that a
+	// partition could continue with, and the first error. Nil: logs are not read.
+	Examine func(replicas []placement.Replica, within time.Duration, done func([]ExaminedLog, error))
+
+	// KeepLoss saves a loss on this node until the metadata can record it, and PendingLosses lists those. Nil: none is kept.
+	KeepLoss      func(l meta.Loss, done func(error))
+	PendingLosses func() []meta.Loss
 	// CheckStore asks the object store of tiered topics whether it answers. done runs exactly once, within timeout. May be nil.
 	CheckStore func(timeout time.Duration, done func(error))
 	// BackupsInStore is passed on in each Overview.
@@ -210,7 +219,7 @@ func (b *Broker) route(name string, id record.TopicID, p record.Partition) (*pla
 	r, ok := b.c.Directory.Replica(record.TopicPartition{Topic: t.ID, Partition: p})
 	if t.Restoring {
 		return t, Replica{}, fault.New(fault.LeaderNotAvailable, "topic %s is being restored from a backup", t.Name).
-			WithHint("wait for the restore; if it was interrupted, run it again or delete the topic")
+			WithHint("wait for the restore; if none runs, fill the topic with millstream backup restore --topic, or delete it")
 	}
 	if !ok {
 		return t, Replica{}, fault.New(fault.LeaderNotAvailable, "partition %s/%d is not up on this member", t.Name, p).

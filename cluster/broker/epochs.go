@@ -18,6 +18,9 @@ func (b *Broker) EpochEnds(_ Who, q []EpochQuery) []EpochAnswer {
 			err = fault.New(fault.NotLeader, "this member does not lead %s/%d, and may have less of the last epoch than readers have seen",
 				query.Topic, query.Partition).WithHint("refresh the metadata and ask the leader")
 		}
+		if err == nil && v.EndUnknown {
+			err = errEndUnknown(query.Topic, query.Partition)
+		}
 		if err != nil {
 			out[i].Err = err
 			continue

@@ -46,7 +46,7 @@ func (b *Broker) Fence(f Fence, done func(Fenced)) {
 		return
 	}
 	if f.OnlyLook {
-		b.survey(t, r, -1, done)
+		b.survey(t, f.Partition, r, -1, done)
 		return
 	}
 	m := partition.Fence{Producer: f.Producer, Epoch: f.Epoch, Deadline: f.Deadline}
@@ -56,16 +56,20 @@ func (b *Broker) Fence(f Fence, done func(Fenced)) {
 			done(Fenced{End: -1, Err: err})
 			return
 		}
-		b.survey(t, r, a.Base, done)
+		b.survey(t, f.Partition, r, a.Base, done)
 	})
 }
 
 // survey tells what a log has up to end; -1 stands for the high watermark, which only a leader knows.
-func (b *Broker) survey(t *placement.Topic, r Replica, end record.Offset, done func(Fenced)) {
+func (b *Broker) survey(t *placement.Topic, p record.Partition, r Replica, end record.Offset, done func(Fenced)) {
 	v := r.View.Load()
 	if v == nil || end < 0 && !v.Ready {
 		done(Fenced{End: -1, Err: fault.New(fault.NotLeader, "this member does not lead that partition of %q", t.Name).
 			WithHint("ask the leader")})
+		return
+	}
+	if v.EndUnknown {
+		done(Fenced{End: -1, Err: errEndUnknown(t.Name, p)})
 		return
 	}
 	if end < 0 {

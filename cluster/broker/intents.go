@@ -193,6 +193,8 @@ type OffsetAnswer struct {
 
 	// CompactionEnd is the leader's segment.View.CompactionEnd, for TimestampLatest. A node of 0.3.0 leaves it nil.
 	CompactionEnd *record.Offset `json:",omitempty"`
+	// EndUnknown is segment.View.EndUnknown, for TimestampLatest: Offset is only how far the log can be read.
+	EndUnknown bool `json:",omitempty"`
 }
 
 // NewTopic asks for a topic. Partitions and Replicas may be -1 for the member's default. Assignment, where

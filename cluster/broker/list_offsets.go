@@ -53,7 +53,7 @@ func (b *Broker) ListOffsets(_ Who, q []OffsetQuery, deadline time.Time, done fu
 // refused until the leader has committed an entry of its own term: before that its watermark may still be behind
 // what a former leader acknowledged.
 func logEnd(v *segment.View, q OffsetQuery) OffsetAnswer {
-	a := OffsetAnswer{Offset: -1, TimestampMs: -1, Epoch: v.Epoch}
+	a := OffsetAnswer{Offset: -1, TimestampMs: -1, Epoch: v.Epoch, EndUnknown: v.EndUnknown && q.TimestampMs == TimestampLatest}
 	switch {
 	case q.TimestampMs == TimestampEarliest:
 		a.Offset, a.Epoch = v.Earliest(), epochAt(v, v.Earliest())

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -23,6 +22,8 @@ type Operating interface {
 	AlterBalancer(who Who, c BalancerChange, deadline time.Time, done func(error))
 	// AlterUpgrade holds an upgrade open, or ends the hold. Repeating a step changes nothing.
 	AlterUpgrade(who Who, step UpgradeStep, deadline time.Time, done func(error))
+	// ReviewLosses acknowledges the losses with these numbers, ignoring unknown ones, and lists all.
+	ReviewLosses(who Who, acknowledge []uint64, deadline time.Time, done func(LossesReviewed))
 	// Reassign assigns partitions to nodes and pins them there, or cancels their moves. Results are in the order of r.
 	Reassign(who Who, r []Reassignment, deadline time.Time, done func([]error))
 	// ElectLeaders runs a preferred leader election, and waits until the preferred replicas lead. Results are in the order of p.
@@ -111,6 +112,8 @@ type Recovered struct {
 	Empty   bool
 	Damaged bool
 	Dropped []record.MemberID // the nodes of all other replicas
+	Unread  []record.MemberID // those of Dropped whose replica is away or unusable, and may have what is given up
+	GivenUp string            // the offsets that no reachable replica can supply, in words; empty for none
 	Err     error
 }
 
@@ -254,61 +257,6 @@ func (b *Broker) elect(name PartitionName) error {
 	}
 	leader.Tell(partition.TransferLeader{To: first.ID, Reason: "preferred leader election"})
 	return nil
-}
-
-// RecoverPartition implements Port. Error: fault.InvalidRequest if the partition has a leader, or if a node with a replica does
-// not respond but is not yet marked away.
-func (b *Broker) RecoverPartition(_ Who, name PartitionName, execute bool, deadline time.Time, done func(Recovered)) {
-	tp, p, err := b.partition(name)
-	if leader, _ := b.LeaderOfLog(tp); err == nil && leader != 0 {
-		err = fault.New(fault.InvalidRequest, "node %d leads %s/%d: there is nothing to recover", leader, name.Topic, name.Partition).
-			WithHint("a partition with a majority heals by itself")
-	}
-	if err != nil {
-		done(Recovered{Err: err})
-		return
-	}
-	holders := slices.DeleteFunc(b.Table().MembersByID(), func(m *placement.Member) bool { _, has := p.On(m.ID); return !has })
-	b.probeAll(holders, controller.Probe{Log: &tp}, deadline, func(probes map[record.MemberID]probed) {
-		r, survivor := b.survivor(p, probes)
-		if r.Err != nil || !execute {
-			done(r)
-			return
-		}
-		ask(b, deadline, controller.RecoverPartition{Partition: tp, Survivor: survivor, Deadline: deadline}, func(_ controller.Done, err error) {
-			r.Err = err
-			done(r)
-		})
-	})
-}
-
-// survivor chooses the most advanced intact replica, and a damaged one only if there is no other.
-func (b *Broker) survivor(p placement.Partition, probes map[record.MemberID]probed) (Recovered, meta.Survivor) {
-	r, s := Recovered{Member: b.c.Self, Empty: true}, meta.Survivor{Member: b.c.Self}
-	var best controller.LogState
-	for _, replica := range p.All() {
-		a, asked := probes[replica.Member]
-		if a.err != nil {
-			r.Err = fault.New(fault.InvalidRequest, "node %d has a replica and does not respond: %v", replica.Member, a.err).
-				WithHint("wait until it is back, or counts as away")
-		}
-		if !asked || a.Log == nil {
-			continue
-		}
-		l := *a.Log
-		s.Term = max(s.Term, l.Term)
-		if r.Empty || best.Damaged && !l.Damaged ||
-			best.Damaged == l.Damaged && cmp.Or(cmp.Compare(l.LastTerm, best.LastTerm), cmp.Compare(l.End, best.End)) > 0 {
-			best, s.Replica, s.Member = l, l.Replica, replica.Member
-			r.Member, r.End, r.Empty, r.Damaged = replica.Member, l.End, false, l.Damaged
-		}
-	}
-	for _, replica := range p.All() {
-		if replica.ID != s.Replica {
-			r.Dropped = append(r.Dropped, replica.Member)
-		}
-	}
-	return r, s
 }
 
 // StateNamed parses the result of State.String, for the states that can be requested. Error: fault.InvalidRequest.

@@ -40,6 +40,9 @@ type Overview struct {
 
 	Stalled, Blocked           []Move // the first moves that make no progress, and the first that cannot start
 	StalledTotal, BlockedTotal int
+
+	Losses      []Loss `json:",omitzero"` // the newest that are not acknowledged
+	LossesTotal int    `json:",omitzero"`
 }
 
 // Only removes the names of topics that the caller may not see. The counts stay.
@@ -47,6 +50,7 @@ func (o *Overview) Only(sees func(topic string) bool) {
 	hidden := func(topic string) bool { return !sees(topic) }
 	hiddenMove := func(m Move) bool { return !sees(m.Topic) }
 	o.Troubled = slices.DeleteFunc(o.Troubled, func(p PartitionState) bool { return !sees(p.Topic) })
+	o.Losses = slices.DeleteFunc(o.Losses, func(l Loss) bool { return !sees(l.Topic) })
 	o.Restoring.Names = slices.DeleteFunc(o.Restoring.Names, hidden)
 	o.Fragile.Names, o.OneRack.Names = slices.DeleteFunc(o.Fragile.Names, hidden), slices.DeleteFunc(o.OneRack.Names, hidden)
 	o.Stalled, o.Blocked = slices.DeleteFunc(o.Stalled, hiddenMove), slices.DeleteFunc(o.Blocked, hiddenMove)
@@ -103,6 +107,13 @@ type PartitionState struct {
 	Behind   []record.MemberID
 	Damaged  []record.MemberID
 	Moving   bool
+
+	VotersDamaged bool // all of them; a new replica that cannot get their log does not help
+}
+
+// Lost reports whether the partition has no intact replica.
+func (p PartitionState) Lost() bool {
+	return p.VotersDamaged || len(p.Damaged) > 0 && len(p.Damaged) >= len(p.Replicas)
 }
 
 // How long an Overview waits for the controller, which may itself be down, and for the other nodes.
@@ -187,6 +198,7 @@ func (b *Broker) overview(who Who, heard controller.MembersListed, err error, pr
 		heard.Voters = b.Quorum(who).Voters
 		heard.InSync = heard.Voters
 	}
+	s.Losses, s.LossesTotal = openLosses(t)
 	s.States = make([]MemberState, len(s.Members))
 	for i, m := range s.Members {
 		s.member(&s.States[i], m, heard, probes)
@@ -296,6 +308,7 @@ func (s *overviewBuilder) replicas(
 			is.Damaged = append(is.Damaged, r.Member)
 		}
 	}
+	is.VotersDamaged = !slices.ContainsFunc(voters, func(r placement.Replica) bool { return !s.nodes.Damaged(r) })
 	var live, whole []record.MemberID
 	for _, r := range voters {
 		switch {
@@ -338,7 +351,7 @@ func (s *overviewBuilder) countUnwritable(voters []placement.Replica, need int) 
 
 // Count adds a partition to the counts if it is unhealthy. Members and States must be complete.
 func (o *Overview) Count(is PartitionState) {
-	if len(is.Damaged) > 0 && len(is.Damaged) >= len(is.Replicas) {
+	if is.Lost() {
 		o.Lost++
 	}
 	troubled := false

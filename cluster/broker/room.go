@@ -23,7 +23,8 @@ func (b *Broker) room(n int) bool {
 
 func diskFull() error {
 	return fault.New(fault.DiskFull, "the member's disk is full: nothing was written").
-		WithHint("delete or trim topics, shorten their retention, or free space on its data volume; writes go on by themselves")
+		WithHint("delete or trim topics, shorten their retention, or free space on its data volume; tiered topics lose nothing " +
+			"with a lower local.retention.bytes, and release what is uploaded unasked; writes go on by themselves")
 }
 
 // underWay makes a refusal of one that only says that time is over: in front of a full disk requests wait for

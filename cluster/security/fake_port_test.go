@@ -217,6 +217,7 @@ func (b *behind) Topic(_ who, t broker.TopicRef) (broker.Topic, error) {
 
 func (b *behind) Overview(_ who, _ when, done func(broker.Overview)) {
 	done(broker.Overview{
+		Losses:   []broker.Loss{{Topic: "secret"}},
 		Troubled: []broker.PartitionState{{PartitionName: bothPartitions[1]}}, Stalled: slices.Clone(bothMoves), Blocked: slices.Clone(bothMoves),
 		Fragile: broker.Topics{Names: []string{"secret"}}, OneRack: broker.Topics{Names: []string{"secret"}},
 		States: []broker.MemberState{{Critical: 1, FirstCritical: bothPartitions[1]}}, Err: b.do("Overview", nil),
@@ -246,6 +247,10 @@ func (b *behind) DescribeBalancer(_ who, _ when, done func(broker.BalancerStatus
 		Moving: bothMoves, Planned: bothMoves, Blocked: bothMoves, Pinned: broker.Topics{Names: []string{"secret"}},
 		Err: b.do("DescribeBalancer", nil),
 	})
+}
+
+func (b *behind) ReviewLosses(_ who, _ []uint64, _ when, done func(broker.LossesReviewed)) {
+	done(broker.LossesReviewed{Losses: []broker.Loss{{Topic: "secret"}}, Err: b.do("ReviewLosses", nil)})
 }
 
 func (b *behind) AlterUpgrade(_ who, _ broker.UpgradeStep, _ when, done func(error)) {

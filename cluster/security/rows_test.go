@@ -275,6 +275,8 @@ var clusterRows = []row{
 	{method: "ChangeMember to try", args: args(broker.MemberChange{DryRun: true}), least: least(onCluster(alter)), traits: filters},
 	{method: "DescribeBalancer", least: least(onCluster(describe)), traits: filters},
 	{method: "AlterBalancer", args: args(broker.BalancerChange{}), least: least(onCluster(alter)), traits: changes},
+	{method: "ReviewLosses", args: args([]uint64{1}), least: least(onCluster(alter)), traits: changes | filters},
+	{method: "ReviewLosses to list", args: args([]uint64{}), least: least(onCluster(describe)), traits: filters},
 	{method: "AlterUpgrade", args: args(broker.HoldUpgrade), least: least(onCluster(alter)), traits: changes},
 	{method: "Reassign", args: args(one(broker.Reassignment{Topic: "orders"})), least: least(onCluster(alter)), traits: changes},
 	{method: "ElectLeaders", args: args(one(orders0)), least: least(onCluster(alter)), traits: changes},

@@ -174,7 +174,7 @@ func (w *Worker) cleanUp(ctx context.Context, d *defined, keepPositions bool) (w
 	}
 	for is := current(); is != nil; is = current() {
 		drop := dropOf(definition.Definition{Kind: definitionKind, Name: is.name, Version: is.version})
-		if err := w.ports.Define(ctx, append(w.leave(is, keepPositions), drop)); !errors.Is(err, fault.ConditionFailed) {
+		if err := w.ports.Define(ctx, append(w.leave(ctx, is, keepPositions), drop)); !errors.Is(err, fault.ConditionFailed) {
 			return warnings, err
 		}
 	}

@@ -135,6 +135,8 @@ func (a requester) note(operation, name, detail string, err error) {
 type leftovers struct {
 	Topics []record.TopicID `json:"topics,omitempty"`
 	Group  bool             `json:"group,omitempty"`
+
+	History bool `json:"history,omitempty"` // the runner.HistoryGroup
 }
 
 // needLeftovers keeps a connector's name from giving access to another user's topics or group. Once the connector exists, these
@@ -154,11 +156,14 @@ func (a requester) needLeftovers(ctx context.Context, name string, sink bool) er
 			taken = append(taken, topicNamed(topic))
 		}
 	}
-	if sink && !theirs.Group {
-		if used, err := a.w.groupInUse(ctx, runner.Group(name)); err != nil {
+	for group, own := range map[string]bool{runner.Group(name): theirs.Group, runner.HistoryGroup(name): theirs.History} {
+		if !sink || own {
+			continue
+		}
+		if used, err := a.w.groupInUse(ctx, group); err != nil {
 			return err
 		} else if used {
-			taken = append(taken, groupNamed(runner.Group(name)))
+			taken = append(taken, groupNamed(group))
 		}
 	}
 	for _, r := range taken {
@@ -200,15 +205,19 @@ func wrapped(err error, doing string) error {
 }
 
 // leave returns the changes that record a connector's leftovers. They are not needed without authentication.
-func (w *Worker) leave(d *defined, keepPositions bool) []definition.Change {
+func (w *Worker) leave(ctx context.Context, d *defined, keepPositions bool) []definition.Change {
 	t, rest := w.ports.Port.Table(), leftovers{Group: keepPositions && d.Way == waySink}
+	if d.Way == waySink && d.owner != (definition.Owner{}) {
+		used, err := w.groupInUse(ctx, runner.HistoryGroup(d.name))
+		rest.History = used || err != nil // until now the name was the owner's
+	}
 	for _, topic := range []string{runner.PositionsTopic(d.name), runner.DeadLetterTopic(d.name)} {
 		if is := t.Topics[topic]; is != nil {
 			rest.Topics = append(rest.Topics, is.ID)
 		}
 	}
 	was, had := t.Definition(leftoversKind, d.name)
-	if d.owner == (definition.Owner{}) || !rest.Group && len(rest.Topics) == 0 {
+	if d.owner == (definition.Owner{}) || !rest.Group && !rest.History && len(rest.Topics) == 0 {
 		if had {
 			return []definition.Change{dropOf(was)}
 		}

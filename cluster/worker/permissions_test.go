@@ -160,6 +160,14 @@ func TestNameGivesNoRights(t *testing.T) {
 		}
 		w.far.last.Store(2)
 		w.taken("1 2")
+
+		w.produce("empty")
+		ann.allow(access.Read, "empty")
+		ann.create("e", "class=list topics=empty")
+		w.ok(w.m.Client().SetGroupOffsets(w.ctx, "connect-e~history", client.GroupOffset{TopicPartition: client.TopicPartition{Topic: "n"}}))
+		ann.remove("e", false)
+		eve.refused(eve.try("e", out), fault.GroupDenied, "connect-e~history")
+		ann.create("e", out)
 	})
 }
 

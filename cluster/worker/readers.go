@@ -113,7 +113,7 @@ func (a requester) groupReaders(ctx context.Context, except map[string]bool) (al
 		return nil, err
 	}
 	for _, g := range groups {
-		if except[g.Name] || g.Kind == group.KindShare { // a share group has a queue
+		if except[g.Name] || runner.IsHistoryGroup(g.Name) || g.Kind == group.KindShare { // a share group has a queue
 			continue
 		}
 		topics, err := a.w.topicsOfGroup(ctx, g)

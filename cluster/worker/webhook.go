@@ -109,7 +109,9 @@ func (w *Worker) webhookState(d *defined, heard map[record.MemberID]told) report
 	}
 	if _, linked := w.plugin(d.Plugin); linked && d.Target == report.Running {
 		p := w.newACLCheck(d.owner, nil)
-		if len(p.prepare(d).problems) == 0 {
+		if s := p.prepare(d); len(s.problems) == 0 {
+			sum.Warnings = lossWarnings(w.ports.Port.Table(), s.writes)
+			sum.Degraded.Warnings = int64(len(sum.Warnings))
 			if err := p.needKnown(); err != nil {
 				sum.State, sum.Reason = report.Paused, heldFor(err)
 			}

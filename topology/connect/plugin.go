@@ -148,8 +148,8 @@ type Holder interface {
 // Bookkeeper is a Sink that stores offsets in the external system, and skips the records that it has written before.
 type Bookkeeper interface {
 	// Readings is called before Open with an identifier for the consumption of each partition. The identifier stays the same
-	// across task attempts, until a user sets or deletes the committed offset or the topic is recreated. Offsets stored under
-	// another identifier must be ignored.
+	// across task attempts, until a user sets or deletes the committed offset or the topic is recreated, restored or
+	// recovered. Offsets stored under another identifier must be ignored. It has at most 64 bytes.
 	Readings(map[Partition]string)
 }
 

@@ -43,7 +43,8 @@ func (c *Core) bound(in *inputPartition, p Position) {
 	if !in.bounded {
 		return
 	}
-	if in.position > p.End { // the topic was recreated
+	if in.position > p.End { // the topic was recreated, or has lost its end
+		c.cfg.Observer.Reset(c.cfg.ID, p.Topic, in.position, p.Start)
 		in.position, in.dirty = p.Start, true
 	}
 	if same {

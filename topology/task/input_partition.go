@@ -2,6 +2,7 @@ package task
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -27,6 +28,7 @@ type inputPartition struct {
 	noted     string        // what of skips is stored with committed
 	noting    string        // the same of the commit that is on its way
 	end       record.Offset // behind the newest record that is known to be there
+	truncated bool          // see rewinding
 	bounded   bool          // no record is read from to on
 	to        record.Offset
 
@@ -195,14 +197,11 @@ func (c *Core) resetPosition(in *inputPartition, p Position) {
 		in.pause.begin(c.now)
 		return
 	}
-	from := in.position
-	if in.position = p.Start; in.source.Start == plan.StartLatest {
-		in.position = p.End - p.Pending
+	to := p.Start
+	if in.source.Start == plan.StartLatest {
+		to = p.End - p.Pending
 	}
-	in.dirty = true
-	in.gate.cleared, in.gate.waiting = 0, nil
-	in.within(p.End)
-	c.cfg.Observer.Reset(c.cfg.ID, in.source.Topic, from, in.position)
+	c.moveTo(in, to, p.End)
 }
 
 // fetch asks for more where everything fetched is processed and the outbox has room. Where a start at the
@@ -211,8 +210,8 @@ func (c *Core) fetch() {
 	if c.out.full() || c.anchoring() {
 		return
 	}
-	for _, in := range c.inputs {
-		if !in.there || in.asked || in.reset || !in.empty() || !in.pause.over(c.now) || in.reached() {
+	for i, in := range c.inputs {
+		if !in.there || in.asked || in.reset || c.rewinding(i) || !in.empty() || !in.pause.over(c.now) || in.reached() {
 			continue
 		}
 		if c.processed(in); c.tooFarAhead(in) {
@@ -281,7 +280,11 @@ func (in *inputPartition) fetchedNothing(now time.Time, stable record.Offset) {
 }
 
 func (c *Core) fetchFailed(in *inputPartition, err error) error {
+	var lost *TruncationError
 	switch {
+	case errors.As(err, &lost):
+		in.truncated = true
+		c.moveTo(in, lost.At, lost.End)
 	case fault.CodeOf(err) == fault.OffsetOutOfRange:
 		in.reset = true
 		c.locate()

@@ -199,7 +199,7 @@ type Described struct {
 
 // Fetched answers Fetch. The core takes Batches over and calls Release, if there is one, when it is done with
 // them. An answer without batches moves no position: a broker may give one at any time. Errors: fault.OffsetOutOfRange;
-// retryable ones are tried again after a pause, others stop the task.
+// *TruncationError; retryable ones are retried after a backoff, others stop the task.
 type Fetched struct {
 	Topic   string
 	Batches [][]byte      // each one or more whole batches, ascending

@@ -213,3 +213,13 @@ func TestOwnTopicWithoutLastRecords(t *testing.T) {
 	header := batch(t, 9, "gone").AppendEmptied(nil)
 	wantCommit(t, h.after(time.Second, task.Fetched{Topic: "in", Batches: [][]byte{header}, End: 14, Stable: 10}), 10)
 }
+
+// Goal: a run whose offset is beyond the end of the log starts over, and reports that. Method: offsets at the end and after it.
+func TestBoundedRunBeyondEnd(t *testing.T) {
+	for committed, want := range map[record.Offset][]record.Offset{14: nil, 15: {2}} {
+		h, _ := beginBounded(t, boundedReader(t, topology.UntilEnd()), task.Position{Committed: committed, Start: 2, End: 14})
+		if !slices.Equal(h.seen.resets, want) {
+			t.Errorf("at %d: reported %v, want %v", committed, h.seen.resets, want)
+		}
+	}
+}

@@ -12,6 +12,7 @@ import (
 const (
 	whyMisplaced = "table key in the wrong partition"
 	whyDeleted   = "input deleted before it was read"
+	whyLost      = "input lost after it was read"
 )
 
 // degrade adds to the records that the application has recently dropped on this node. The count belongs to the view, so that it

@@ -42,7 +42,7 @@ func (p *taskPorts) AddOffsetsEarly(id task.ID, c task.Commit) {
 	if _, ok := p.port.(EarlyTransactions); !ok || len(c.Offsets) == 0 {
 		return
 	}
-	commit, early := commitOf(id, c), &earlyOffsets{}
+	commit, early := p.commitOf(id, c), &earlyOffsets{}
 	commit.Within, p.out.early = p.out.transactor.Load(), early
 	p.out.open.Store(true)
 	p.port.Commit(p.who, commit, p.deadline(), func(err error) {

@@ -46,6 +46,9 @@ func (o taskObserver) Reset(id task.ID, topic string, from, to record.Offset) {
 	o.h.c.Logger.Warn("input offset out of range", "task", id.String(), "topic", topic, "offset", from, "resumes", to)
 	if to > from {
 		o.degrade(int64(to-from), whyDeleted, fmt.Sprintf("offsets %d to %d of %s/%d", from, to-1, topic, id.Partition))
+	} else {
+		o.degrade(int64(from-to), whyLost, fmt.Sprintf("the task went back from offset %d to %d of %s/%d, and kept its state",
+			from, to, topic, id.Partition))
 	}
 }
 

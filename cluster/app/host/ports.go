@@ -31,6 +31,8 @@ type taskPorts struct {
 
 	generation int32       // of its commits
 	begun      atomic.Bool // it has read stable offsets; from then on only its own transactions change them
+
+	epochs atomic.Pointer[map[Partition]*inputEpoch] // see truncation.go
 }
 
 var _ task.Ports = (*taskPorts)(nil)
@@ -83,6 +85,7 @@ func (p *taskPorts) Locate(id task.ID, l task.Locate, done func(task.Located)) {
 			done(task.Located{Err: c.Err})
 			return
 		}
+		p.noteEpochs(c.Positions)
 		p.claim(id, c.Positions, func(err error) {
 			if err != nil {
 				done(task.Located{Err: err})
@@ -145,7 +148,11 @@ func (p *taskPorts) Fetch(_ task.ID, f task.Fetch, done func(task.Fetched)) {
 		} else if writers := p.h.c.Writers; writers != nil && len(a.Batches) > 0 {
 			got.Derived = len(writers(f.Topic)) > 0
 		}
-		if !f.Changelog || a.Err != nil || gapless(f.From, a) {
+		if !f.Changelog {
+			p.checkTruncation(f, got, done)
+			return
+		}
+		if a.Err != nil || gapless(f.From, a) {
 			done(got)
 			return
 		}
@@ -173,7 +180,7 @@ func gapless(from record.Offset, a Fetched) bool {
 
 // Commit implements task.Ports.
 func (p *taskPorts) Commit(id task.ID, c task.Commit, done func(task.Committed)) {
-	commit := commitOf(id, c)
+	commit := p.commitOf(id, c)
 	respond := func(err error) {
 		p.countFenced(id, "commit", err)
 		done(task.Committed{Err: err})
@@ -185,11 +192,12 @@ func (p *taskPorts) Commit(id task.ID, c task.Commit, done func(task.Committed))
 	p.port.Commit(p.who, commit, p.deadline(), respond)
 }
 
-func commitOf(id task.ID, c task.Commit) Commit {
+func (p *taskPorts) commitOf(id task.ID, c task.Commit) Commit {
 	commit := Commit{Group: id.App, Generation: int32(c.Epoch)}
 	for _, o := range c.Offsets {
+		_, known := p.inputAt(Partition{o.Topic, o.Partition})
 		commit.Positions = append(commit.Positions, Position{
-			Partition: Partition{o.Topic, o.Partition}, Offset: o.Next, LeaderEpoch: record.NoEpoch, Note: o.Note,
+			Partition: Partition{o.Topic, o.Partition}, Offset: o.Next, LeaderEpoch: known.epochOf(o.Next), Note: o.Note,
 		})
 	}
 	return commit

@@ -80,8 +80,7 @@ func (h *Host) resetPlan(ctx context.Context, who caller.Who, name string) (app.
 		return r, nil, err
 	}
 	for _, t := range h.c.Port.TopicNames(who) {
-		foreign := slices.ContainsFunc(others, func(o string) bool { return internalTopicOf(t, o) })
-		if internalTopicOf(t, name) && !foreign {
+		if ownsTopic(name, others, t) {
 			r.Topics = append(r.Topics, t)
 		}
 	}
@@ -99,6 +98,10 @@ func (h *Host) resetPlan(ctx context.Context, who caller.Who, name string) (app.
 		r.Offsets = append(r.Offsets, app.Offset{Topic: o.Topic, Partition: o.Number, Offset: o.Offset})
 	}
 	return r, positions, nil
+}
+
+func ownsTopic(name string, others []string, topic string) bool {
+	return internalTopicOf(topic, name) && !slices.ContainsFunc(others, func(o string) bool { return internalTopicOf(topic, o) })
 }
 
 // internalTopicOf reports whether a topic is named like an internal topic of an application.
@@ -149,7 +152,29 @@ func (h *Host) reset(ctx context.Context, who caller.Who, r app.Reset, positions
 			return err
 		}
 	}
-	return h.takeBack(ctx, who, r.App, positions)
+	if err := h.takeBack(ctx, who, r.App, positions); err != nil {
+		return err
+	}
+	return h.acknowledgeWithheld(ctx, who, r.App)
+}
+
+// lossPort is a Port whose cluster warns of topics that were deleted while a restore withheld them.
+type lossPort interface {
+	AcknowledgeWithheld(owns func(topic string) bool, deadline time.Time, done func(error))
+}
+
+// acknowledgeWithheld ends those warnings for an application that was reset, since its empty state now fits its offsets.
+func (h *Host) acknowledgeWithheld(ctx context.Context, who caller.Who, name string) error {
+	port, ok := h.c.Port.(lossPort)
+	if !ok {
+		return nil
+	}
+	others, err := h.otherApps(ctx, who, name)
+	if err != nil {
+		return err
+	}
+	owns := func(topic string) bool { return ownsTopic(name, others, topic) }
+	return wait(ctx, func(done func(error)) { port.AcknowledgeWithheld(owns, h.by(ctx), done) })
 }
 
 // takeBack resets an application's committed offsets. They are not deleted, but set to "none" under their current generation, so

@@ -212,6 +212,17 @@ func Sorted[T any](tables map[Name]T) []Name {
 
 // Lost returns the error for a log that does not continue at the connector's source offset.
 func Lost(format string, args ...any) error {
-	return connect.Fatal(fmt.Errorf("%s, so changes may be missing from the topics: to begin again with a snapshot, stop the connector, "+
-		"delete its offsets and empty its topics", fmt.Sprintf(format, args...)))
+	return connect.Fatal(fmt.Errorf("%s, so %w", fmt.Sprintf(format, args...), errLost))
+}
+
+var errLost = errors.New("changes may be missing from the topics")
+
+// withRemedy completes an error of Lost, and returns any other as it is.
+func withRemedy(err error, connector string) error {
+	if !errors.Is(err, errLost) {
+		return err
+	}
+	return fmt.Errorf("%w: to begin again with a snapshot, stop the connector, delete its offsets "+
+		"(`millstream connect offsets %s --reset`), empty its topics (`millstream topic trim TOPIC --partition P --to end` for each "+
+		"partition), and run `millstream connect resume %s`", err, connector, connector)
 }

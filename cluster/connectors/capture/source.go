@@ -47,6 +47,7 @@ func NewSource(task connect.Task, settings *Settings, db Database) connect.Sourc
 
 // Open connects. Slow steps, such as waiting for open transactions, run in the background afterwards.
 func (s *source) Open(ctx context.Context, from connect.Resume) (err error) {
+	defer func() { err = withRemedy(err, s.task.Connector) }()
 	ctx, s.cancel = context.WithCancel(ctx)
 	if s.task.Preview {
 		from = connect.Resume{}
@@ -71,7 +72,7 @@ func (s *source) Open(ctx context.Context, from connect.Resume) (err error) {
 				s.queue.end(fmt.Errorf("what the database has sent cannot be read: %v", r))
 			}
 		}()
-		if err := s.run(ctx); err != nil {
+		if err := withRemedy(s.run(ctx), s.task.Connector); err != nil {
 			s.queue.end(fmt.Errorf("capture: %w", err)) // never a bare io.EOF, which means that everything was read
 		} else {
 			s.queue.end(io.EOF)

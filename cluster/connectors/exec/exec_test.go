@@ -192,7 +192,7 @@ func TestTextStaysText(t *testing.T) {
 		for range random.IntN(8) {
 			text += parts[random.IntN(len(parts))]
 		}
-		line := appendRecord(nil, &connect.Record{Topic: text, Key: data.Text(text), Value: data.Text(text)})
+		line := appendRecord(nil, &connect.Record{Topic: text, Key: data.Text(text), Value: data.Text(text)}, "")
 		back, err := parseLine(line)
 		if err != nil || strings.Count(string(line), "\n") != 1 ||
 			back[0].Topic != text || back[0].Key.Tree != text || back[0].Value.Tree != text {

@@ -15,8 +15,11 @@ import (
 const maxPositionBytes = 16 << 10
 
 // appendRecord appends the input line for a record. Of headers with the same name, the line has the last.
-func appendRecord(dst []byte, r *connect.Record) []byte {
+func appendRecord(dst []byte, r *connect.Record, history string) []byte {
 	dst = data.AppendJSON(append(dst, `{"topic":`...), data.Text(r.Topic))
+	if history != "" {
+		dst = data.AppendQuoted(append(dst, `,"history":`...), history)
+	}
 	dst = fmt.Appendf(dst, `,"partition":%d,"offset":%d,"timestamp":%d,"headers":`, r.Place.Number, r.Place.Offset, r.Time.UnixMilli())
 	headers := data.Object{}
 	for _, h := range r.Headers {

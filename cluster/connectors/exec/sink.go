@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -17,6 +18,7 @@ const (
 )
 
 type sink struct {
+	history.Branches
 	task    connect.Task
 	topic   string // "" if responses are not written
 	process *process
@@ -91,7 +93,7 @@ func (s *sink) exchange(ctx context.Context, records []connect.Record, from int,
 	p, timeout := s.process, s.task.Config.Duration("timeout.ms")
 	var text []byte
 	for i := from; i < len(records); i++ {
-		text = appendRecord(text, &records[i])
+		text = appendRecord(text, &records[i], s.Suffix(records[i].Place))
 	}
 	p.work.Go(func() { _, _ = p.in.Write(text) }) // a write error shows in the responses
 	var wait time.Duration

@@ -2,6 +2,7 @@ package file
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"path"
 	"strings"
 
+	forks "github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 )
@@ -34,10 +36,14 @@ type written struct {
 
 // take returns false for a record that is already written.
 func (w *written) take(r *connect.Record, reading string) bool {
-	if r.Place.Offset < w.Next && (w.Reading == reading || w.Reading == "") {
+	if w.Reading != reading {
+		base, _ := forks.Split(reading)
+		w.Next, w.Reading = forks.Covered(cmp.Or(w.Reading, base), w.Next, reading), reading
+	}
+	if r.Place.Offset < w.Next {
 		return false
 	}
-	w.Next, w.Reading = r.Place.Offset+1, reading
+	w.Next = r.Place.Offset + 1
 	return true
 }
 

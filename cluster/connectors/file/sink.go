@@ -82,11 +82,16 @@ type sink struct {
 	line    []byte
 
 	readings map[connect.Partition]string
+	skipped  map[connect.Partition]record.Offset
 }
+
+// Skipped implements history.Skipper.
+func (s *sink) Skipped(p connect.Partition) record.Offset { return s.skipped[p] }
 
 func (s *sink) Readings(names map[connect.Partition]string) { s.readings = names }
 
 func (s *sink) Open(context.Context, []connect.Partition) (err error) {
+	s.skipped = map[connect.Partition]record.Offset{}
 	var name string
 	if s.root, name, err = openRoot(s.task); err != nil {
 		return err
@@ -150,6 +155,7 @@ func (s *sink) add(name string, records []connect.Record) error {
 	for i := range records {
 		r := &records[i]
 		if !at.take(r, reading) {
+			s.skipped[r.Place.Partition] = r.Place.Offset + 1
 			continue
 		}
 		s.line = append(s.line[:0], "null"...)

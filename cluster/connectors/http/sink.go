@@ -17,6 +17,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
 	"github.com/millstream-io/millstream/cluster/connectors/web"
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -84,6 +85,7 @@ func checkSink(ctx context.Context, t connect.Task) []connect.Problem {
 }
 
 type sink struct {
+	history.Branches
 	task   connect.Task
 	client *web.Client
 	to     template
@@ -183,7 +185,7 @@ func (s *sink) spread(records []connect.Record) (lanes []lane, refused connect.R
 
 func (s *sink) item(r *connect.Record) (it item, err error) {
 	c := s.task.Config
-	it.method, it.place, it.topicID = strings.ToUpper(c["method"]), r.Place, s.topicID(r.Place.Topic)
+	it.method, it.place, it.topicID = strings.ToUpper(c["method"]), r.Place, s.topicID(r.Place.Topic)+s.Suffix(r.Place)
 	switch {
 	case r.Value.Tree == nil && c["behavior.on.null.values"] == "fail":
 		return it, errors.New("it is a tombstone, and behavior.on.null.values is fail")
@@ -197,7 +199,7 @@ func (s *sink) item(r *connect.Record) (it item, err error) {
 			return it, errors.New("it has a line end, and would be two records of a batch: try format lines")
 		}
 	}
-	it.url, err = s.to.fill(r)
+	it.url, err = s.to.fill(r, s.Suffix(r.Place))
 	return it, err
 }
 

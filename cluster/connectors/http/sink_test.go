@@ -174,7 +174,7 @@ func TestPlaceholdersStayText(t *testing.T) {
 		for range random.IntN(4) {
 			key += signs[random.IntN(len(signs))]
 		}
-		filled, err := to.fill(&connect.Record{Key: data.Text(key)})
+		filled, err := to.fill(&connect.Record{Key: data.Text(key)}, "")
 		if problems != nil || (err != nil) != (key == "" || key == "." || key == "..") {
 			t.Fatalf("%q: %v %v", key, problems, err)
 		} else if err != nil {
@@ -236,5 +236,13 @@ func TestConflicts(t *testing.T) {
 		if s.Put(batch(t, "k=0"), c.refused...); len(asked) != len(c.statuses) {
 			t.Errorf("%v: %d requests", c.statuses, len(asked))
 		}
+	}
+}
+
+// Goal: an offset that is used again gives another URL. Method: a template is filled with the suffix of a branch.
+func TestOffsetInURLHasHistory(t *testing.T) {
+	to, _ := parseTemplate("https://h/${partition}/${offset}")
+	if got, err := to.fill(&connect.Record{Place: connect.Place{Offset: 7}}, "~ab"); err != nil || got != "https://h/0/7~ab" {
+		t.Error(got, err)
 	}
 }

@@ -35,9 +35,13 @@ func parseTemplate(text string) (t template, problems []connect.Problem) {
 	return t, problems
 }
 
-// fill returns the URL for a record. Text from the record stays within one path segment or one query value.
-func (t template) fill(r *connect.Record) (string, error) {
-	return t.FillWith(r, func(before, _, text string) (string, error) {
+// fill returns the URL for a record. Text from the record stays within one path segment or one query value. suffix follows
+// ${offset}; see history.Branch.Suffix.
+func (t template) fill(r *connect.Record, suffix string) (string, error) {
+	return t.FillWith(r, func(before, of, text string) (string, error) {
+		if of == "offset" {
+			text += suffix
+		}
 		switch {
 		case !strings.Contains(before, "?") && strings.Trim(text, ".") == "" && len(text) < 3:
 			return "", errors.New(`a step that is empty, "." or ".." would lead to another path`)

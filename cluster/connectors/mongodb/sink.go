@@ -10,6 +10,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
 
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -48,6 +49,7 @@ func Sink() connect.Plugin {
 }
 
 type sink struct {
+	history.Branches
 	task connect.Task
 	db   connection
 }
@@ -189,7 +191,7 @@ func (s *sink) idOf(r *connect.Record, document bson.D, existing bool) (any, err
 	}
 	switch {
 	case mode == "offset", mode == "auto" && !structured && !existing:
-		return fmt.Sprintf("%s-%d-%d", r.Place.Topic, r.Place.Number, r.Place.Offset), nil
+		return fmt.Sprintf("%s-%d-%d%s", r.Place.Topic, r.Place.Number, r.Place.Offset, s.Suffix(r.Place)), nil
 	case r.Key.Tree == nil, mode == "auto" && !structured && r.Value.Tree != nil:
 		return nil, errors.New("the record has no key to find a document by: check document.id and key.converter")
 	case len(fields) == 1 && !wrappers[fields[0].Name]:

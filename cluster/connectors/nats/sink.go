@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -88,16 +89,23 @@ type sink struct {
 	connCtx context.Context     // ends with the connection, whose error is its cause
 	end     context.CancelCauseFunc
 
-	readings map[connect.Partition]string
+	readings map[connect.Partition]string // without their branches
+	branches history.Branches
 }
 
-func (s *sink) Readings(names map[connect.Partition]string) { s.readings = names }
+func (s *sink) Readings(names map[connect.Partition]string) {
+	s.branches.Readings(names)
+	s.readings = map[connect.Partition]string{}
+	for p, name := range names {
+		s.readings[p], _ = history.Split(name)
+	}
+}
 
 // id returns the message ID, which includes the identifier from Readings. Otherwise a stream would drop, as duplicates, the
-// records that another connector or a recreated topic has at the same offsets.
+// records that another connector or a recreated or restored topic has at the same offsets.
 func (s *sink) id(r *connect.Record) string {
 	if reading := s.readings[r.Place.Partition]; reading != "" {
-		return messages.Place(r) + "/" + reading
+		return messages.Place(r) + "/" + reading + s.branches.Suffix(r.Place)
 	}
 	return messages.Place(r)
 }

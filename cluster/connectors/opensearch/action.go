@@ -63,8 +63,8 @@ func newActions(c connect.Config) actions {
 	return a
 }
 
-// of returns an action without a verb for a record that needs no operation.
-func (a *actions) of(r *connect.Record) (action, error) {
+// of returns an action without a verb for a record that needs no operation. suffix ends an id that is made of an offset.
+func (a *actions) of(r *connect.Record, suffix string) (action, error) {
 	if a.index == "" || a.topic != r.Topic {
 		a.topic, a.index = r.Topic, indexName(strings.ReplaceAll(a.format, "${topic}", r.Topic))
 	}
@@ -85,7 +85,7 @@ func (a *actions) of(r *connect.Record) (action, error) {
 	case document.Tree == nil:
 		return action{}, errTruncation
 	case id == "":
-		id = r.Place.Topic + "+" + strconv.Itoa(int(r.Place.Number)) + "+" + strconv.FormatInt(int64(r.Place.Offset), 10)
+		id = r.Place.Topic + "+" + strconv.Itoa(int(r.Place.Number)) + "+" + strconv.FormatInt(int64(r.Place.Offset), 10) + suffix
 	}
 	out.target = (target{a.index, shortened(id, maxIDBytes)})
 	if a.method == "versioned" {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
 	"github.com/millstream-io/millstream/cluster/connectors/web"
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -90,6 +91,7 @@ func check(ctx context.Context, t connect.Task) []connect.Problem {
 }
 
 type sink struct {
+	history.Branches
 	task    connect.Task
 	client  *web.Client
 	server  string // its URL, without a slash at the end
@@ -152,7 +154,7 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	s.batch, s.actions.documents = s.batch[:0], s.actions.documents[:0]
 	for i := range records {
 		r := &records[i]
-		switch a, err := s.actions.of(r); {
+		switch a, err := s.actions.of(r, s.Suffix(r.Place)); {
 		case errors.Is(err, errTruncation):
 			s.losses.Add(s.task.Now(), "truncated "+r.Topic, fmt.Sprintf("the table of topic %s has been truncated, and index %s keeps "+
 				"its documents: delete those that are gone", r.Topic, s.actions.index))

@@ -133,8 +133,8 @@ func (d *database) Connect(ctx context.Context, from *capture.Point) error {
 	case slot == nil:
 		return capture.Lost("the slot %s is gone, as after a failover", d.slot)
 	case slot.confirmed > from.At:
-		return capture.Lost("the slot %s is at %s, ahead of the connector at %s: it was made anew, or another reads it", d.slot,
-			formatLSN(slot.confirmed), formatLSN(from.At))
+		return capture.Lost("the slot %s is at %s, ahead of the connector at %s: this cluster was restored, the slot was recreated, "+
+			"or another reads it", d.slot, formatLSN(slot.confirmed), formatLSN(from.At))
 	case end < from.At:
 		return capture.Lost("the log ends at %s, before the connector at %s, as after a restore", formatLSN(end), formatLSN(from.At))
 	}

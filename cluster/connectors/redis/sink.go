@@ -8,6 +8,7 @@ import (
 	redigo "github.com/gomodule/redigo/redis"
 
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -56,6 +57,7 @@ func template(c connect.Config) (messages.Template, error) {
 }
 
 type sink struct {
+	history.Branches
 	connection
 	task connect.Task
 	key  messages.Template
@@ -118,19 +120,19 @@ func (s *sink) commands(r *connect.Record) ([]command, error) {
 	}
 	switch s.task.Config["redis.type"] {
 	case "stream":
-		return []command{addEntry(key, r, s.task.Config.Int("stream.maxlen"))}, nil
+		return []command{s.addEntry(key, r, s.task.Config.Int("stream.maxlen"))}, nil
 	case "string":
 		return setString(key, r.Value)
 	}
 	return setHash(key, r.Value)
 }
 
-func addEntry(key string, r *connect.Record, maxLen int) command {
+func (s *sink) addEntry(key string, r *connect.Record, maxLen int) command {
 	args := []any{key}
 	if maxLen > 0 {
 		args = append(args, "MAXLEN", "~", maxLen)
 	}
-	args = append(args, "*", "place", messages.Place(r))
+	args = append(args, "*", "place", messages.Place(r)+s.Suffix(r.Place))
 	if r.Key.Tree != nil {
 		args = append(args, "key", messages.Bytes(r.Key))
 	}

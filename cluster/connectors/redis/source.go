@@ -127,6 +127,11 @@ func (s *source) Open(ctx context.Context, from connect.Resume) error {
 	return nil
 }
 
+// RewindAdvice implements history.Rewinder.
+func (s *source) RewindAdvice() string {
+	return fmt.Sprintf("for each stream run `XGROUP SETID STREAM %s ID` in Redis, with an ID from before the loss, or 0 for all", s.group)
+}
+
 // start returns where the group starts if it does not exist. Only the first group may start at the end: Redis can lose a group,
 // and the entries added since are unread. So a source offset records that the group has existed.
 func (s *source) start(from connect.Resume, stream string) string {

@@ -8,6 +8,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"fmt"
+	"math"
 	"regexp"
 	"strconv"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/minio/minio-go/v7"
 
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 )
@@ -25,6 +27,7 @@ const (
 	metaLast   = "X-Amz-Meta-Last-Offset"
 	metaNewest = "X-Amz-Meta-Newest-Time" // in milliseconds, of this object and all before it
 	metaTopic  = "X-Amz-Meta-Topic"       // the topic that the offsets belong to, if the name does not show it
+	metaBranch = "X-Amz-Meta-History"     // the history.Branch that they belong to, after a restore or a recovery
 )
 
 // The suffixes of the sink's object names.
@@ -51,8 +54,10 @@ type chain struct {
 	folder    string
 	stem      string // the prefix before the offset in a name for format.class; otherwise ""
 	partition connect.Partition
-	last      record.Offset // of the last record, including those buffered in lines; -1: none
-	newest    int64         // the highest time of all its records
+	last      record.Offset  // of the last record, including those buffered in lines; -1: none
+	newest    int64          // the highest time of all its records
+	branch    history.Branch // of the partition
+	foreign   record.Offset  // the offsets from here to last have records of another branch
 
 	lines        []byte
 	count        int
@@ -85,7 +90,7 @@ func (c *chain) firstOf(name string) (record.Offset, bool) {
 
 // findEnd finds the last object. It is near from unless the group's offset was reset, so the listing starts there.
 func (b *bucket) findEnd(ctx context.Context, c *chain, from record.Offset) error {
-	c.last = -1
+	c.last, c.foreign = -1, math.MaxInt64
 	name, last := "", record.Offset(-1)
 	for back := record.Offset(1 << 17); ; back <<= 4 {
 		start := max(0, from-back)
@@ -135,6 +140,10 @@ func (b *bucket) readEnd(ctx context.Context, c *chain, name string, from record
 	if err != nil {
 		return fmt.Errorf("%q does not say where it ends: it has been copied without its metadata; try another topics.dir", name)
 	}
+	_, stored := history.Split(info.Metadata.Get(metaBranch))
+	if shared := c.branch.Shared(stored, c.last+1); shared <= c.last {
+		c.foreign = shared
+	}
 	return nil
 }
 
@@ -146,6 +155,9 @@ func (b *bucket) put(ctx context.Context, c *chain, config connect.Config) error
 	options := minio.PutObjectOptions{ContentType: "application/x-ndjson", DisableContentSha256: true, UserMetadata: map[string]string{
 		metaLast: strconv.FormatInt(int64(c.last), 10), metaNewest: strconv.FormatInt(c.newest, 10),
 	}}
+	if c.branch.ID != "" {
+		options.UserMetadata[metaBranch] = c.branch.String()
+	}
 	body, suffix := c.lines, suffixRecords
 	switch class := formatClass(config); {
 	case class == jsonFormat:

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 )
@@ -46,6 +47,7 @@ func Sink() connect.Plugin {
 }
 
 type sink struct {
+	history.Branches
 	bucket
 	task     connect.Task
 	chains   map[route]*chain
@@ -138,6 +140,10 @@ func (s *sink) add(ctx context.Context, r *connect.Record) error {
 	}
 	config, ms := s.task.Config, r.Time.UnixMilli()
 	if r.Place.Offset <= c.last {
+		if r.Place.Offset >= c.foreign {
+			return connect.Fatal(fmt.Errorf("%q has objects up to offset %d, but the topic was restored or recovered, and has other records "+
+				"from %d on: set another topics.dir with `millstream connect create FILE --replace`", c.folder, c.last, c.foreign))
+		}
 		if ms > c.newest {
 			return connect.Fatal(fmt.Errorf("%q has objects up to offset %d, but not this topic's %d, which is newer than all in them: "+
 				"the topic has been recreated, or the folder is another's; set another topics.dir", c.folder, c.last, r.Place.Offset))
@@ -181,7 +187,7 @@ func (s *sink) chain(ctx context.Context, r *connect.Record) (*chain, error) {
 		}
 		clear(s.chains)
 	}
-	c := &chain{folder: folder(s.task.Config) + way.folder(), partition: way.from}
+	c := &chain{folder: folder(s.task.Config) + way.folder(), partition: way.from, branch: s.Branch(way.from)}
 	if formatClass(s.task.Config) != "" {
 		c.classNames(folder(s.task.Config), way)
 	}

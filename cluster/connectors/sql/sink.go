@@ -117,6 +117,7 @@ func (s *sink) Open(ctx context.Context, parts []connect.Partition) error {
 	for i, name := range s.keyFields {
 		s.keyFields[i] = s.name(name)
 	}
+	s.offsetStore.keyed = s.task.Config["pk.mode"] == "kafka"
 	s.offsetStore.db, s.offsetStore.name = &s.db, parseTableName(s.task.Config["offsets.table"])
 	return s.db.bounded(ctx, func() error { return s.offsetStore.open(s.task.Connector, parts) })
 }

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 )
@@ -26,6 +27,9 @@ type offsetStore struct {
 	db       *session
 	name     tableName
 	readings map[connect.Partition]string
+	keyed    bool // offsets are the keys of rows: pk.mode=kafka
+
+	found map[connect.Partition]record.Offset // next, as earlier attempts have left it
 
 	life string
 	ids  map[connect.Partition]string
@@ -71,7 +75,7 @@ func (b *offsetStore) create() error {
 	return err
 }
 
-// take writes this task attempt's name into the rows, and resets offsets that were stored under another identifier from Readings.
+// take writes this task attempt's name into the rows, and converts offsets that were stored under another identifier from Readings.
 func (b *offsetStore) take(connector string, ids []string, byID map[string]connect.Partition) error {
 	table, fresh := b.db.table(b.name), func(column string) string { return fill(b.db.Excluded, column) }
 	st := b.db.statement("INSERT INTO ", table, " (id, connector, topic, topic_partition, reading, life, next_offset) VALUES ")
@@ -79,27 +83,61 @@ func (b *offsetStore) take(connector string, ids []string, byID map[string]conne
 		p := byID[id]
 		st.add(between(i, ", ")).list([]any{id, connector, p.Topic, int64(p.Number), b.readings[p], b.life, int64(0)})
 	}
-	// next_offset comes first: MySQL assigns from left to right.
-	st.add(fill(b.db.Conflict, "id"), "next_offset = CASE WHEN ", table, ".reading = ", fresh("reading"), " THEN ", table,
-		".next_offset ELSE 0 END, reading = ", fresh("reading"), ", life = ", fresh("life"))
+	st.add(fill(b.db.Conflict, "id"), "life = ", fresh("life"))
 	if _, err := b.db.exec(st); err != nil {
 		return err
 	}
-	st = b.db.statement("SELECT id, next_offset FROM ", table, " WHERE life = ").arg(b.life).add(" AND id IN ", literals(ids))
+	st = b.db.statement("SELECT id, next_offset, reading FROM ", table, " WHERE life = ").arg(b.life).add(" AND id IN ", literals(ids))
 	_, rows, err := b.db.all(string(st.text), st.args...)
 	if err != nil {
 		return err
 	} else if len(rows) != len(ids) {
 		return errTakenOver
 	}
+	if b.found == nil {
+		b.found = map[connect.Partition]record.Offset{}
+	}
+	var blocked []error
 	for _, row := range rows {
 		next, err := strconv.ParseInt(cellText(row[1]), 10, 64)
 		if err != nil {
 			return errors.New("a next_offset is no number")
 		}
-		b.next[byID[cellText(row[0])]] = record.Offset(next)
+		p, stored := byID[cellText(row[0])], cellText(row[2])
+		b.next[p] = history.Covered(stored, record.Offset(next), b.readings[p])
+		b.found[p] = b.next[p]
+		if err := b.checkKeys(p, stored, record.Offset(next)); err != nil {
+			blocked = append(blocked, err)
+		} else if err := b.convert(p, stored); err != nil {
+			return err
+		}
+	}
+	return errors.Join(blocked...)
+}
+
+// Skipped implements history.Skipper.
+func (s *sink) Skipped(p connect.Partition) record.Offset { return s.offsetStore.found[p] }
+
+// checkKeys keeps new records from replacing the rows of lost records that had the same offsets.
+func (b *offsetStore) checkKeys(p connect.Partition, stored string, next record.Offset) error {
+	_, then := history.Split(stored)
+	_, now := history.Split(b.readings[p])
+	if shared := now.Shared(then, next); b.keyed && shared < next {
+		return fmt.Errorf("%s/%d was restored or recovered, and with pk.mode=kafka new records would replace its rows from offset %d on: "+
+			"move those rows away, then run `UPDATE %s SET next_offset = %d WHERE id = '%s'`",
+			p.Topic, p.Number, shared, b.db.table(b.name), shared, b.ids[p])
 	}
 	return nil
+}
+
+// convert stores a partition's offset under the current identifier.
+func (b *offsetStore) convert(p connect.Partition, stored string) error {
+	if stored == b.readings[p] {
+		return nil
+	}
+	st := b.db.statement("UPDATE ", b.db.table(b.name), fmt.Sprintf(" SET next_offset = %d, reading = ", b.next[p])).arg(b.readings[p])
+	_, err := b.db.exec(st.add(" WHERE life = ").arg(b.life).add(" AND id = ").arg(b.ids[p])) // the first write notices a takeover
+	return err
 }
 
 // literals quotes IDs, which consist only of hex digits.

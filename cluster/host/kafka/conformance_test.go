@@ -48,6 +48,7 @@ func conform(t *testing.T, address string) {
 	}
 	run("topics", false, testTopics)
 	run("records", false, testRecords)
+	run("epochs", false, testEpochs)
 	run("crowded", false, testCrowded)
 	run("positions", false, testPositions)
 	run("tombstones", false, testTombstones)
@@ -99,6 +100,21 @@ func testTopics(r *rig) {
 	_, there = r.Topic(who, name+"-late")
 	same(r, "there after it is deleted", there, false)
 	r.refused(r.delete(name+"-late"), "", fault.UnknownTopicOrPartition)
+}
+
+func testEpochs(r *rig) {
+	part := r.topic("", 1)[0]
+	r.ok(r.send(part, life(1), 0, "a", "b").Err)
+	for epoch, most := range map[record.Epoch]record.Offset{0: 0, 1: 0, 2: 0, 250: -1} { // the epoch of the records has not ended
+		r.ok(await(func(done func(error)) {
+			r.EpochEnd(who, part, epoch, soon(), func(end record.Offset, err error) {
+				if end > most {
+					r.Errorf("epoch %d ends at %d", epoch, end)
+				}
+				done(err)
+			})
+		}))
+	}
 }
 
 func testRecords(r *rig) {

@@ -84,7 +84,7 @@ type Status struct {
 	Snapshots bool   `json:"snapshots,omitempty"` // it can read a table again
 
 	Degraded app.Degraded `json:"degraded,omitzero"`  // of all tasks
-	Warnings []string     `json:"warnings,omitempty"` // about the settings; they do not make it degraded
+	Warnings []string     `json:"warnings,omitempty"` // about the settings, which do not make it degraded, or a copied cluster
 }
 
 // ConnectorState is the state of a connector as a whole.

@@ -28,16 +28,24 @@ type part struct {
 	durable record.Offset
 	end     record.Offset
 	stored  broker.CommitOffset // the group's offset when this attempt last read or committed it
+	copied  note                // the copy of the lineage
 	reading uint64              // for a connect.Bookkeeper
 	failing time.Time           // since when fetches have failed
 	rows    RowReader           // as of the last fetch that brought records
+	lineage
+
+	newEpoch  bool           // leaderEpoch may not be committed yet
+	unwritten *record.Offset // no earlier attempt has delivered a record from here on; nil: unknown
 }
 
 func (p *part) name() connect.Partition {
 	return connect.Partition{Topic: p.topic.Name, Number: record.Partition(p.number)}
 }
 
-func (p *part) same(o *part) bool { return p.topic.ID == o.topic.ID && p.number == o.number }
+// same reports whether p has the log of a part from an earlier table.
+func (p *part) same(was *part) bool {
+	return p.topic.ID == was.topic.ID && p.number == was.number && recoveredIn(p.topic, p.number) <= recoveredIn(was.topic, was.number)
+}
 
 // ByPattern is the index of a topic that a sink reads because it matches a pattern.
 const ByPattern = -1
@@ -213,6 +221,11 @@ func (f *fetcher) take(ctx context.Context) (results []fetchResult, err error) {
 			}
 			rejected = true
 			continue
+		}
+		if n := len(a.Batches); n > 0 {
+			if err := f.followEpoch(ctx, p, record.Batch(a.Batches[n-1]).LeaderEpoch()); err != nil {
+				return nil, err
+			}
 		}
 		h := fetchResult{part: p, from: p.next, batches: a.Batches, stable: a.LastStable, horizon: f.horizon, memory: f.memory}
 		p.failing, p.end = time.Time{}, max(p.end, a.LastStable)

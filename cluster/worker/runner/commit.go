@@ -4,14 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/partition/machine/group"
-	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -20,9 +20,6 @@ import (
 const (
 	// keepTime is the retention of a sink's offsets. It overrides the time after which a group without members loses them.
 	keepTime = 100 * 365 * 24 * time.Hour
-	// truncationCheckDelay is how long a sink waits before it believes that its offset is beyond the log end, and rereads the
-	// partition.
-	truncationCheckDelay = 3 * time.Second
 	// commitParts keeps a commit far below group.MaxCommitBytes.
 	commitParts = 2000
 )
@@ -34,15 +31,28 @@ type note struct {
 	topic   string // the topic's id
 	reading uint64
 	offset  record.Offset // a tool may keep the metadata when it moves the offset
+	lineage
 }
 
-const noteForm = "connect epoch=%d topic=%s reading=%x offset=%d"
+// Release 0.3.0 reads noteForm, and ignores what follows.
+const (
+	noteForm    = "connect epoch=%d topic=%s reading=%x offset=%d"
+	lineageForm = " leader=%d cluster=%x forked=%d inferred=%t fetched=%d"
+)
 
-func (n note) String() string { return fmt.Sprintf(noteForm, n.epoch, n.topic, n.reading, n.offset) }
+func (n note) String() string {
+	return fmt.Sprintf(noteForm+lineageForm+"%s",
+		n.epoch, n.topic, n.reading, n.offset, n.leaderEpoch, n.cluster, n.forkedAt, n.inferred, n.fetched, n.branch)
+}
 
 // noteOf parses the metadata of a committed offset. ours is false if no sink has committed that offset.
 func noteOf(o broker.CommitOffset) (n note, ours bool) {
 	_, err := fmt.Sscanf(o.Metadata, noteForm, &n.epoch, &n.topic, &n.reading, &n.offset)
+	if text, branch := history.Split(o.Metadata); err == nil && strings.Contains(text, " leader=") {
+		n.branch = branch
+		_, err = fmt.Sscanf(text[strings.Index(text, " leader="):], lineageForm,
+			&n.leaderEpoch, &n.cluster, &n.forkedAt, &n.inferred, &n.fetched)
+	}
 	return n, err == nil && n.offset == o.Offset
 }
 
@@ -81,55 +91,73 @@ func offsetOf(p connect.Partition, next record.Offset) broker.CommitOffset {
 	return broker.CommitOffset{Topic: p.Topic, Partition: p.Number, Offset: next, LeaderEpoch: record.NoEpoch}
 }
 
-func (k *sink) lookAtGroup(ctx context.Context) ([]broker.CommitOffset, error) {
+func (k *sink) lookAtGroup(ctx context.Context, name string) ([]broker.CommitOffset, error) {
 	parts := make([]broker.CommitOffset, len(k.parts))
 	for i, p := range k.parts {
 		parts[i] = offsetOf(p.name(), -1)
 	}
-	return k.committed(ctx, Group(k.name), parts)
+	return k.committed(ctx, name, parts)
 }
 
-// resume starts each partition at its committed offset, or at its log start if that offset is missing or out of range.
+// resume finds where each partition continues.
 func (k *sink) resume(ctx context.Context) error {
-	stored, err := k.lookAtGroup(ctx)
+	if err := k.readStored(ctx); err != nil {
+		return err
+	}
+	return each(len(k.parts), func(i int) error { return k.resumePart(ctx, k.parts[i]) })
+}
+
+// readStored reads the committed offsets and the copies of their lineages.
+func (k *sink) readStored(ctx context.Context) error {
+	for _, p := range k.parts {
+		if p.topic.Restoring { // its committed offsets may be still to come
+			return fmt.Errorf("topic %s is not restored yet: `millstream cluster health` says what it waits for", p.topic.Name)
+		}
+	}
+	stored, err := k.lookAtGroup(ctx, Group(k.name))
 	if err != nil {
 		return err
 	}
-	return each(len(k.parts), func(i int) error {
-		p := k.parts[i]
-		bounds, err := k.look(ctx, p.topic, p.number)
-		if err == nil && stored[i].Offset > bounds.End { // perhaps a deposed leader has responded
-			if err = backoff.Sleep(ctx, truncationCheckDelay); err == nil {
-				bounds, err = k.look(ctx, p.topic, p.number)
-			}
-		}
-		p.stored, p.next, p.end = stored[i], stored[i].Offset, bounds.End
-		switch n, ours := noteOf(p.stored); {
-		case p.next < 0 || p.next > bounds.End || ours && n.topic != p.topic.ID.String():
-			p.next, p.reading = bounds.Start, rand.Uint64()
-		case ours:
-			p.reading = n.reading
-		default:
-			p.reading = rand.Uint64()
-		}
-		p.done, p.durable = p.next, p.next
+	copies, err := k.lookAtGroup(ctx, HistoryGroup(k.name))
+	if err != nil {
 		return err
-	})
+	}
+	for i, p := range k.parts {
+		p.stored = stored[i]
+		p.copied, _ = noteOf(copies[i])
+	}
+	return nil
 }
 
-// publishReadings gives a connect.Bookkeeper the ids of its readings. They are committed first, or the next attempt would
-// generate other ids.
+func (k *sink) resumePart(ctx context.Context, p *part) error {
+	n, _ := p.lastNote()
+	if n.topic != p.topic.ID.String() {
+		n.leaderEpoch, n.fetched = 0, 0
+	}
+	l, err := k.logSince(ctx, p.topic, p.number, n.leaderEpoch, max(p.stored.Offset, n.fetched))
+	if err == nil {
+		err = p.locate(l, k.table.ClusterID, k.Task.Now())
+	}
+	if err == nil {
+		err = p.findUnwritten(l)
+	}
+	if p.forkedAt != 0 && p.forkedAt != n.forkedAt {
+		k.log.Warn("partition continues after a restore, a recovery or a power cut",
+			"topic", p.topic.Name, "partition", p.number, "offset", p.branch.Start)
+	}
+	return err
+}
+
+// publishReadings gives a connect.Bookkeeper the ids of its readings. They and the lineages are committed first, or the next attempt
+// would generate other ids.
 func (k *sink) publishReadings(ctx context.Context) error {
 	b, ok := k.plugin.(connect.Bookkeeper)
-	if !ok {
-		return nil
-	}
-	if err := k.commit(ctx, false); err != nil {
+	if err := k.commit(ctx, false); err != nil || !ok {
 		return err
 	}
 	names := map[connect.Partition]string{}
 	for _, p := range k.parts {
-		names[p.name()] = strconv.FormatUint(p.reading, 16)
+		names[p.name()] = strconv.FormatUint(p.reading, 16) + p.branch.String()
 	}
 	b.Readings(names)
 	return nil
@@ -138,7 +166,7 @@ func (k *sink) publishReadings(ctx context.Context) error {
 // commit stores the durable offsets. It first reads what others have committed since: it overwrites an earlier attempt, ends for
 // a newer attempt, and follows a tool.
 func (k *sink) commit(ctx context.Context, last bool) error {
-	stored, err := k.lookAtGroup(ctx)
+	stored, err := k.lookAtGroup(ctx, Group(k.name))
 	if err != nil {
 		return err
 	}
@@ -165,9 +193,11 @@ func (k *sink) commit(ctx context.Context, last bool) error {
 			}
 		}
 		p.stored = now
-		if n, ours := noteOf(now); max(now.Offset, 0) != p.durable || books && (!ours || n.reading != p.reading) {
+		n, ours := noteOf(now)
+		outdated := !ours || n.reading != p.reading || n.lineage != p.lineage
+		if max(now.Offset, 0) != p.durable || outdated && (books || now.Offset >= 0) {
 			o := offsetOf(p.name(), p.durable)
-			o.Metadata = note{k.Epoch, p.topic.ID.String(), p.reading, p.durable}.String()
+			o.Metadata = note{k.Epoch, p.topic.ID.String(), p.reading, p.durable, p.lineage}.String()
 			offsets, parts = append(offsets, o), append(parts, p)
 		}
 	}
@@ -177,5 +207,5 @@ func (k *sink) commit(ctx context.Context, last bool) error {
 	for i, p := range parts {
 		p.stored = offsets[i]
 	}
-	return moved
+	return cmp.Or(k.copyLineages(ctx), moved)
 }

@@ -68,20 +68,27 @@ func AlterPositions(ctx context.Context, l Attempt, to Positions) error {
 	if err != nil {
 		return err
 	}
-	recovery, err := newTakeover(s, topic, nil).recover(ctx)
+	t := newTakeover(s, topic, nil)
+	recovery, err := t.recover(ctx)
 	if err != nil {
 		return err
 	}
-	return (&sender{taskEnv: s}).sendRows(ctx, topic, recovery.Override(to.Source))
+	rows := append(recovery.Override(to.Source), t.accept(s.Port.Table())...)
+	rewound, err := s.findRewind(ctx, topic, &t.sourceHistory) // these rows would hide the fork from the tasks
+	if err != nil {
+		return err
+	}
+	return (&sender{taskEnv: s}).sendRows(ctx, topic, append(rows, rewound...))
 }
 
 func (s *taskEnv) alterSink(ctx context.Context, to []connect.Place) error {
 	var (
 		set    []broker.CommitOffset
 		forget []group.TopicPartition
+		k      = &sink{taskEnv: s, table: s.Port.Table()}
 	)
 	for _, p := range to {
-		switch t, ok := s.Port.Table().Topic(p.Topic); {
+		switch t, ok := k.table.Topic(p.Topic); {
 		case p.Offset < 0:
 			forget = append(forget, group.TopicPartition{Topic: p.Topic, Partition: p.Number})
 		case !ok || p.Number < 0 || int(p.Number) >= len(t.Partitions):
@@ -89,9 +96,16 @@ func (s *taskEnv) alterSink(ctx context.Context, to []connect.Place) error {
 				WithHint("check the name with a topic listing")
 		default:
 			set = append(set, offsetOf(p.Partition, p.Offset))
+			k.parts = append(k.parts, &part{topic: t, number: int(p.Number)})
 		}
 	}
+	if err := k.addLineages(ctx, set); err != nil {
+		return err
+	}
 	if err := s.storeOwn(ctx, set); err != nil || len(forget) == 0 {
+		return err
+	}
+	if err := s.keepPowerCuts(ctx); err != nil {
 		return err
 	}
 	return unless(fault.GroupIDNotFound, requestNoResult(ctx, s, func(deadline time.Time, done func(error)) {
@@ -99,11 +113,37 @@ func (s *taskEnv) alterSink(ctx context.Context, to []connect.Place) error {
 	}))
 }
 
+// addLineages ties offsets, one for each part, to the current history. A partition without a leader, or with a damaged end, keeps its last
+// known lineage: if it has forked since, the sink goes back to the fork and warns.
+func (k *sink) addLineages(ctx context.Context, set []broker.CommitOffset) error {
+	if err := k.readStored(ctx); err != nil {
+		return err
+	}
+	epochs := k.leaderEpochs(ctx, alterProbeTimeout)
+	return each(len(k.parts), func(i int) error {
+		p := k.parts[i]
+		if epochs[i] > 0 {
+			err := k.resumePart(ctx, p)
+			if endIsDamaged := fault.CodeOf(err) == fault.PolicyViolation; !endIsDamaged { // see logOf
+				set[i].Metadata = p.lineageNote().String()
+				return err
+			}
+		}
+		if n, _ := p.lastNote(); n.leaderEpoch > 0 {
+			set[i].Metadata = note{topic: n.topic, offset: -1, lineage: n.lineage}.String()
+		}
+		return nil
+	})
+}
+
 // DeletePositions deletes all offsets of a stopped or deleted connector. The caller calls Plugin.Forget. It reads the same fields
 // as AlterPositions.
 func DeletePositions(ctx context.Context, l Attempt) error {
 	s := newTaskEnv(l)
 	if l.Plugin.IsSink() {
+		if err := s.keepPowerCuts(ctx); err != nil {
+			return err
+		}
 		return unless(fault.GroupIDNotFound, requestNoResult(ctx, s, func(deadline time.Time, done func(error)) {
 			s.Port.DeleteGroups(s.who, []string{Group(s.name)}, deadline, func(errs []error) { done(errs[0]) })
 		}))

@@ -22,7 +22,7 @@ const (
 	commitTime   = 500 * time.Millisecond
 )
 
-// errReopen closes a Sink so that a new one is opened: the task's partitions have changed, or a tool has moved an offset.
+// errReopen closes a Sink so that a new one is opened: the task's partitions have changed or forked, or a tool has moved an offset.
 var errReopen = errors.New("the sink begins anew")
 
 // sink is one Sink with its partitions.
@@ -35,6 +35,8 @@ type sink struct {
 	letters *encoder
 	counts  counts
 	merger  *merger // of a plugin that keeps tables
+
+	fetchedAt time.Time // when commitFetched last committed
 
 	// The next Write.
 	records []connect.Record
@@ -115,11 +117,18 @@ func (k *sink) pump() error {
 	f := newFetcher(k.taskEnv, k.parts, plan)
 	defer f.close()
 	var settled, committed time.Time
+	followed := time.Now()
 	for k.attemptCtx.Err() == nil {
 		if now := time.Now(); now.Sub(settled) >= tickInterval/2 {
 			settled = now
 			if err := cmp.Or(k.settle(), k.reassigned()); err != nil {
 				return err
+			}
+			if now.Sub(followed) >= followIdleInterval {
+				followed = now
+				if err := k.followIdle(k.attemptCtx); err != nil {
+					return err
+				}
 			}
 			if now.Sub(committed) >= commitTime {
 				committed = now
@@ -130,6 +139,9 @@ func (k *sink) pump() error {
 		}
 		results, err := f.take(k.attemptCtx)
 		if err != nil {
+			return err
+		}
+		if err := k.commitFetched(results); err != nil {
 			return err
 		}
 		if err := pass(results); err != nil {
@@ -171,9 +183,10 @@ func (k *sink) settle() error {
 		k.advance(p, to)
 		lag += int64(max(0, p.end-p.done))
 	}
-	var warnings []string
+	k.checkSkipped()
+	warnings := k.forkWarnings()
 	if k.merger != nil {
-		warnings = k.merger.warnings()
+		warnings = append(warnings, k.merger.warnings()...)
 	}
 	k.measure(k.plugin, lag, warnings...)
 	return nil

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
@@ -22,6 +23,9 @@ type source struct {
 	encoder *encoder
 	handoff *handoffBuffer
 	reached connect.Position // the last record's source offset, not yet in the batchSet
+
+	rewoundAt   int64                     // see sourceHistory
+	gapWarnings *atomic.Pointer[[]string] // the writer's
 }
 
 func runSource(s *taskEnv, t times) error {
@@ -33,6 +37,10 @@ func runSource(s *taskEnv, t times) error {
 		return err
 	}
 	r := &source{taskEnv: s, times: t, plugin: s.Plugin.Source(s.Task), encoder: newEncoder(s, s.Transform)}
+	r.rewoundAt, r.gapWarnings = w.rewoundAt, &w.gapWarnings
+	if err := r.awaitRewind(); err != nil {
+		return err
+	}
 	end, err := t.open(s, func(ctx context.Context) error { return r.plugin.Open(ctx, from) })
 	defer end()
 	defer s.closePlugin(r.plugin.Close)
@@ -56,7 +64,7 @@ func runSource(s *taskEnv, t times) error {
 		return err
 	}
 	if err = cmp.Or(r.handoff.err, r.acknowledge(t.last)); err == nil {
-		s.measure(r.plugin, -1)
+		s.measure(r.plugin, -1, r.warnings()...)
 		s.Progress.change(func(st *Status) { st.Finished = finished })
 	}
 	return err
@@ -78,9 +86,14 @@ func beginWriter(ctx context.Context, s *taskEnv) (*writer, connect.Resume, *ori
 	self := origin.Life{Producer: s.Producer.ID, Epoch: s.Producer.Epoch}
 	written, ledger, rows := recovery.Finish(self)
 	w := &writer{sender: sender{taskEnv: s, as: self, next: map[partitionKey]record.Sequence{}}, positions: positions, ledger: ledger}
-	w.exact = s.Plugin.Guarantee == connect.ExactlyOnce
+	guarantee := s.Plugin.Guarantee
 	if s.Plugin.GuaranteeOf != nil {
-		w.exact = s.Plugin.GuaranteeOf(s.Task.Config) == connect.ExactlyOnce
+		guarantee = s.Plugin.GuaranteeOf(s.Task.Config)
+	}
+	w.exact, w.replays, w.sourceHistory = guarantee == connect.ExactlyOnce, guarantee != connect.AtMostOnce, t.sourceHistory
+	w.adoptOutputs(t)
+	if err := w.beginHistory(ctx); err != nil {
+		return nil, connect.Resume{}, nil, err
 	}
 	return w, connect.Resume{Positions: t.book.Positions, Written: written.Positions()}, written, w.sendRows(ctx, positions, rows)
 }
@@ -90,7 +103,7 @@ func (r *source) read() error {
 	for r.attemptCtx.Err() == nil {
 		if now := time.Now(); now.Sub(measured) >= tickInterval {
 			measured = now
-			r.measure(r.plugin, -1)
+			r.measure(r.plugin, -1, r.warnings()...)
 		}
 		if err := r.acknowledge(r.calls); err != nil {
 			return err

@@ -106,7 +106,7 @@ func TestCrashesRepeatNothing(t *testing.T) {
 			}
 			left := map[string]bool{}
 			for _, row := range w.read(runner.PositionsTopic(w.name)) {
-				if left[string(row.Key)] = true; row.Value == nil {
+				if left[string(row.Key)] = true; row.Value == nil || strings.HasPrefix(string(row.Key), "output/") {
 					delete(left, string(row.Key))
 				}
 			}

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -26,12 +27,15 @@ type takeover struct {
 	book   *origin.Book
 	next   record.Offset    // in the offsets topic
 	unread map[string]error // by key: rows that cannot be decoded
+	sourceHistory
+	trailEnds map[connect.Partition]outputEnd // of the batches after the last rows
 }
 
 func newTakeover(s *taskEnv, positions *placement.Topic, self *host.Producer) *takeover {
 	return &takeover{
 		taskEnv: s, positions: positions, self: self, floors: map[record.ProducerID]record.ProducerEpoch{}, book: origin.NewBook(),
-		unread: map[string]error{},
+		unread: map[string]error{}, sourceHistory: sourceHistory{outputs: map[outputKey]*output{}},
+		trailEnds: map[connect.Partition]outputEnd{},
 	}
 }
 
@@ -114,6 +118,7 @@ func (t *takeover) readRows(ctx context.Context, end record.Offset) (map[record.
 		if b.Control() || b.Count() == 0 {
 			return nil
 		}
+		t.lastEpoch = b.LeaderEpoch()
 		id, epoch := b.ProducerID(), b.ProducerEpoch()
 		floor, known := t.floors[id]
 		if id > 0 && b.BaseOffset() < end && (!known || t.self == nil && epoch >= floor) {
@@ -132,7 +137,8 @@ func (t *takeover) readRows(ctx context.Context, end record.Offset) (map[record.
 
 // apply takes a row, and records it if it cannot be decoded. A later row with the same key repairs that.
 func (t *takeover) apply(r record.Record) {
-	if err := t.book.Apply(origin.Row{Key: r.Key, Value: r.Value}); err != nil {
+	row := origin.Row{Key: r.Key, Value: r.Value}
+	if err := cmp.Or(t.book.Apply(row), t.sourceHistory.apply(row)); err != nil {
 		t.unread[string(r.Key)] = fmt.Errorf("the row at offset %d of %s cannot be read: %w", r.Offset, t.positions.Name, err)
 	} else if len(t.unread) > 0 {
 		delete(t.unread, string(r.Key))
@@ -165,7 +171,10 @@ func (t *takeover) recover(ctx context.Context) (*origin.Recovery, error) {
 	for i, trail := range r.Trails {
 		for p := 0; topics[i] != nil && p < len(trail.From); p++ {
 			cut, err := t.scan(ctx, topics[i], p, trail.From[p], func(record.Offset) record.Offset { return trail.To[p] },
-				func(b record.Batch) error { return r.See(trail, record.Partition(p), b) })
+				func(b record.Batch) error {
+					t.noteTrail(trail, record.Partition(p), b)
+					return r.See(trail, record.Partition(p), b)
+				})
 			if err != nil {
 				return nil, err
 			}
@@ -182,7 +191,10 @@ func (t *takeover) recover(ctx context.Context) (*origin.Recovery, error) {
 
 // closeTrails sets the end offsets of trails, and returns their topics, with nil for a deleted topic.
 func (t *takeover) closeTrails(ctx context.Context, trails []*origin.Trail) ([]*placement.Topic, error) {
-	type open struct{ trail, partition int }
+	type open struct {
+		trail, partition int
+		closed           bool
+	}
 	var (
 		opens  []open
 		newest uint64
@@ -201,15 +213,21 @@ func (t *takeover) closeTrails(ctx context.Context, trails []*origin.Trail) ([]*
 			continue
 		}
 		topics[i], trail.Compacted = topic, topic.Config.Compact
-		if trail.To == nil {
+		closed := trail.To != nil
+		if !closed {
 			trail.To = make([]record.Offset, len(trail.From))
-			for p := range trail.To {
-				opens = append(opens, open{i, p})
-			}
+		}
+		for p := range trail.To {
+			opens = append(opens, open{i, p, closed})
 		}
 	}
 	return topics, each(len(opens), func(i int) (err error) {
 		trail, topic, p := trails[opens[i].trail], topics[opens[i].trail], opens[i].partition
+		if opens[i].closed { // a recovery may have cut into it
+			l, err := t.logSince(ctx, topic, p, 0, trail.To[p])
+			trail.To[p] = min(trail.To[p], l.End)
+			return err
+		}
 		if err = t.fenceProducer(ctx, topic, p, trail.Life.Producer); err == nil {
 			trail.To[p], err = t.end(ctx, topic, p)
 		}

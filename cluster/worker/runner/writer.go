@@ -3,6 +3,7 @@ package runner
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
@@ -24,6 +25,13 @@ type writer struct {
 	ledger    *origin.Ledger
 	memory    *budget.Account
 	exact     bool // exactly once: it writes spans
+	replays   bool // at least once: it keeps outputs
+
+	sourceHistory
+	checked *placement.Table // that the outputs were last compared with
+	probed  time.Time        // when checkAvailable last asked for leaders
+
+	gapWarnings atomic.Pointer[[]string]
 }
 
 // run returns after the last batchSet and the last row.
@@ -61,6 +69,9 @@ func (w *writer) resize(l *batchSet) {
 }
 
 func (w *writer) write(ctx context.Context, l *batchSet) error {
+	if err := w.checkWritten(ctx, l); err != nil {
+		return err
+	}
 	var fresh []*placement.Topic
 	for _, n := range l.byPartition {
 		if t := n.topic; w.exact && !slices.Contains(fresh, t) && !w.ledger.Knows(t.Name, t.ID.String(), len(t.Partitions)) {
@@ -76,12 +87,16 @@ func (w *writer) write(ctx context.Context, l *batchSet) error {
 	if err := w.send(ctx, l); err != nil {
 		return err
 	}
+	if err := w.checkWritten(ctx, l); err != nil { // the write may have waited for a recovery
+		return err
+	}
 	var places []stored
 	for _, n := range l.byPartition {
 		for _, b := range n.batches {
 			if b.base < 0 {
 				continue
 			}
+			w.noteOutput(n.topic.Name, n.partition, b.base+record.Offset(b.Count()))
 			if w.exact {
 				w.ledger.Wrote(n.topic.Name, n.partition, b.base+record.Offset(b.Count()))
 			}
@@ -114,6 +129,13 @@ func (w *writer) begin(ctx context.Context, topics []*placement.Topic) error {
 }
 
 func (w *writer) rest(ctx context.Context) error {
+	w.expireChecks()
+	w.publishGaps()
+	if rows := w.expireOutputs(w.Port.Table(), w.Task.Now()); len(rows) > 0 {
+		if err := w.sendRows(ctx, w.positions, rows); err != nil {
+			return err
+		}
+	}
 	var topics []*placement.Topic
 	for _, name := range w.ledger.Rest() {
 		if t, ok := w.Port.Table().Topic(name); ok {
@@ -125,8 +147,12 @@ func (w *writer) rest(ctx context.Context) error {
 
 // save writes the rows that are due, if any.
 func (w *writer) save(ctx context.Context) error {
+	w.confirmEpochs(ctx)
+	if err := w.checkAvailable(ctx); err != nil {
+		return err
+	}
 	rows, acked := w.ledger.Rows()
-	if len(rows) > 0 {
+	if rows = append(w.changedRows(), rows...); len(rows) > 0 {
 		if err := w.sendRows(ctx, w.positions, rows); err != nil {
 			return err
 		}

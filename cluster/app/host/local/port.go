@@ -80,6 +80,11 @@ func (p *Port) DeleteTopics(who caller.Who, names []string, deadline time.Time, 
 	})
 }
 
+// AcknowledgeWithheld is the last step of a reset; see broker.Broker.AcknowledgeWithheld.
+func (p *Port) AcknowledgeWithheld(owns func(topic string) bool, deadline time.Time, done func(error)) {
+	p.Broker.AcknowledgeWithheld(owns, deadline, done)
+}
+
 func errorsOf[A any](answers []A, errorOf func(A) error) []error {
 	errs := make([]error, len(answers))
 	for i, a := range answers {
@@ -135,7 +140,7 @@ func (p *Port) Bounds(who caller.Who, parts []host.Partition, deadline time.Time
 	p.Cluster.ListOffsets(who, ask, deadline, func(ends []broker.OffsetAnswer) {
 		out := make([]host.Bounds, len(parts))
 		for i := range out {
-			start, stable, end := ends[3*i], ends[3*i+1], ends[3*i+2]
+			start, stable, end := ends[3*i], ends[3*i+1], ends[3*i+2].Certain(ask[3*i+2])
 			out[i] = host.Bounds{Start: start.Offset, Stable: stable.Offset, End: end.Offset, Err: cmp.Or(start.Err, stable.Err, end.Err)}
 		}
 		done(out)

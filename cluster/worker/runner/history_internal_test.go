@@ -1,0 +1,227 @@
+package runner
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/history"
+	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/partition/segment"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect/origin"
+)
+
+// Goal: this build and 0.3.0 read each other's offset metadata. Method: random notes, also through that release's format.
+func TestNotesRoundTrip(t *testing.T) {
+	const released = "connect epoch=%d topic=%s reading=%x offset=%d"
+	random := rand.New(rand.NewPCG(1, 0))
+	for i := range 300 {
+		old := note{epoch: random.Uint64(), topic: "a-_B", reading: random.Uint64(), offset: record.Offset(random.Int64())}
+		n := old
+		n.lineage = lineage{leaderEpoch: record.Epoch(random.Int32()), cluster: random.Uint32(), forkedAt: random.Int64(), inferred: i%2 == 0}
+		n.fetched = record.Offset(random.Int64())
+		for range i % 3 {
+			n.branch = n.branch.Fork(record.Offset(random.Int64()), "event")
+		}
+		for text, want := range map[string]note{n.String(): n, fmt.Sprintf(released, n.epoch, n.topic, n.reading, n.offset): old} {
+			var then note
+			_, err := fmt.Sscanf(text, released, &then.epoch, &then.topic, &then.reading, &then.offset)
+			if got, ours := noteOf(broker.CommitOffset{Offset: n.offset, Metadata: text}); !ours || got != want || err != nil || then != old {
+				t.Fatalf("%q is read as %v, and by the release as %v, %v", text, got, then, err)
+			}
+		}
+	}
+}
+
+// Goal: no stored text panics, and an accepted row survives being written again. Method: fuzzing.
+func FuzzHistoryRows(f *testing.F) {
+	f.Add([]byte("output/0/t"), []byte(`{"ends":{"0":{"id":"a","epoch":3,"next":140}}}`))
+	f.Add([]byte("rewound"), []byte("connect epoch=1 topic=a reading=1 offset=0 leader=2 cluster=f forked=0 inferred=false fetched=3~a~~1"))
+	f.Fuzz(func(t *testing.T, key, value []byte) {
+		noteOf(broker.CommitOffset{Metadata: string(value)})
+		first, second := sourceHistory{outputs: map[outputKey]*output{}}, sourceHistory{outputs: map[outputKey]*output{}}
+		_ = first.apply(origin.Row{Key: key, Value: value})
+		for _, o := range first.outputs {
+			o.changed, o.Gaps = true, append(o.Gaps, "g") // an empty list would be read back as nil
+		}
+		for _, row := range first.changedRows() {
+			if err := second.apply(row); err != nil || !reflect.DeepEqual(first, second) {
+				t.Errorf("%s: %v", row.Value, err)
+			}
+		}
+	})
+}
+
+// logWithEpochs returns a log that ends at 300. Each leader epoch is followed by its first offset.
+func logWithEpochs(start record.Offset, epochs ...int) history.Log {
+	v := &segment.View{LogEnd: 300}
+	for e := range slices.Chunk(epochs, 2) {
+		v.Epoch = record.Epoch(e[0])
+		v.Epochs = append(v.Epochs, segment.EpochStart{Epoch: v.Epoch, Start: record.Offset(e[1])})
+	}
+	return history.Log{Start: start, End: v.LogEnd, Epoch: v.Epoch, EpochEnd: func(e record.Epoch) (record.Epoch, record.Offset, error) {
+		e, end := v.EndOffsetFor(e)
+		return e, end, nil
+	}}
+}
+
+// Goal: a sink keeps its branch whoever commits, no offset counts across a fork, and doubt gives a warning.
+// Method: a table of what is stored, with the offset 200, and of logs. The stored lineage is that of a restore at 50.
+func TestLocate(t *testing.T) {
+	topic := &placement.Topic{Name: "t", ID: record.TopicID{1}}
+	was := part{topic: topic, lineage: lineage{leaderEpoch: 1002, branch: history.Branch{ID: "b", Start: 50}}}
+	at := func(text string) broker.CommitOffset { return broker.CommitOffset{Offset: 200, Metadata: text} }
+	ahead := was.lineage
+	ahead.fetched = 250
+	var (
+		crashed    = at(note{1, topic.ID.String(), 1, 200, ahead}.String())
+		copied     = was.lineageNote()
+		own        = at(note{1, topic.ID.String(), 1, 200, was.lineage}.String())
+		released   = at(fmt.Sprintf(noteForm, 1, topic.ID.String(), 1, 200))
+		set, reset = at(copied.String()), broker.CommitOffset{Offset: -1}
+		restarted  = logWithEpochs(0, 2, 0, 1002, 50, 1003, 150)
+		expired    = logWithEpochs(160, 1003, 150)
+		recovered  = logWithEpochs(0, 2, 0, 1002, 50, 2002, 100)
+	)
+	for name, c := range map[string]struct {
+		stored broker.CommitOffset
+		copied note
+		log    history.Log
+		next   record.Offset
+		branch string // its id, or "new"
+		warns  bool
+	}{
+		"restart":             {own, copied, logWithEpochs(0, 1002, 50, 1003, 200), 200, "b", false},
+		"power cut":           {own, copied, restarted, 150, "new", true},
+		"crash":               {crashed, copied, logWithEpochs(0, 1002, 50, 1003, 250), 200, "b", false},
+		"uncommitted are cut": {crashed, copied, logWithEpochs(0, 1002, 50, 1003, 249), 200, "new", true},
+		"cut, then recovery":  {own, copied, logWithEpochs(0, 1002, 50, 1003, 150, 2003, 250), 150, "new", true},
+		"recovery":            {own, copied, recovered, 100, "new", true},
+		"set":                 {set, note{}, expired, 200, "b", false},
+		"reset":               {reset, copied, expired, 160, "b", false},
+		"tool":                {at(""), copied, restarted, 200, "b", false},
+		"0.3.0 in between":    {released, copied, restarted, 200, "b", false},
+		"set, then recovery":  {set, note{}, recovered, 100, "new", true},
+		"tool, then recovery": {at(""), copied, recovered, 100, "new", true},
+		"tool, no lineage":    {at(""), note{}, restarted, 200, "new", true},
+		"upgrade":             {released, note{}, restarted, 200, "", true},
+		"no groups":           {reset, note{}, restarted, 0, "new", true},
+		"expired elections":   {reset, note{}, expired, 160, "", true},
+		"recreated":           {at(fmt.Sprintf(noteForm, 1, "x", 1, 200)), note{}, logWithEpochs(0, 2, 0), 0, "", false},
+	} {
+		locate := func() *part {
+			p := &part{topic: topic, stored: c.stored, copied: c.copied}
+			if err := p.locate(c.log, "", time.Unix(1, 0)); err != nil {
+				t.Fatal(name, err)
+			}
+			return p
+		}
+		p := locate()
+		branch := p.branch.ID
+		if len(branch) > 1 {
+			branch = "new"
+		}
+		if p.next != c.next || branch != c.branch || (p.forkedAt != 0) != c.warns {
+			t.Errorf("%s: continues at %d with %+v", name, p.next, p.lineage)
+		}
+		if branch == "new" && locate().branch == p.branch {
+			t.Errorf("%s: a repetition has the same branch", name)
+		}
+	}
+}
+
+// Goal: stored lineages and rows stay readable. Method: the sample of their first format.
+func TestStoredHistory(t *testing.T) {
+	sample, err := os.ReadFile("../../../tests/stored/testdata/connector-history-1.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines := strings.Split(strings.TrimSpace(string(sample)), "\n")
+	want := note{1, "a", 15, 7, lineage{2002, 16, 9, true, history.Branch{ID: "c", Parent: "b", Start: 5}, 11}}
+	if got, ours := noteOf(broker.CommitOffset{Offset: 7, Metadata: lines[0]}); !ours || got != want {
+		t.Error(got)
+	}
+	h := sourceHistory{outputs: map[outputKey]*output{}}
+	for _, line := range lines[1:] {
+		key, value, _ := strings.Cut(line, " ")
+		if err := h.apply(origin.Row{Key: []byte(key), Value: []byte(value)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	o := &output{Ends: map[uint]outputEnd{1: {"a", 3, 140, 120, true}}, Gone: 4, Loss: 5, Incomplete: true, Gaps: []string{"g"}, GapsAt: 6}
+	if !reflect.DeepEqual(h, sourceHistory{outputs: map[outputKey]*output{{2, "t"}: o}, rewoundAt: 8, acceptedLoss: 9}) {
+		t.Error(h)
+	}
+}
+
+// Goal: a new hole always concerns a source, and a lost end only if no row shows how far it has written. Method: a table.
+func TestGapOfLoss(t *testing.T) {
+	for name, c := range map[string]struct {
+		output output
+		to     record.Offset
+		gap    bool
+	}{
+		"hole":               {output{Loss: 6}, 20, true},
+		"earlier hole":       {output{Loss: 7}, 20, false},
+		"end, not written":   {output{}, meta.OpenEnd, false},
+		"end, 0.3.0":         {output{Incomplete: true}, meta.OpenEnd, true},
+		"end, written since": {output{Incomplete: true, Ends: map[uint]outputEnd{0: {}}}, meta.OpenEnd, false},
+	} {
+		if gap := c.output.gapOf(meta.Loss{Number: 7, Ranges: []meta.LostRange{{From: 10, To: c.to}}}); (gap != "") != c.gap {
+			t.Errorf("%s: %q", name, gap)
+		}
+	}
+}
+
+// Goal: the row of a deleted topic outlasts a restore, but does not stay for ever. Method: the clock advances without the topic.
+func TestOutputsExpire(t *testing.T) {
+	h := sourceHistory{outputs: map[outputKey]*output{{0, "gone"}: {}, {0, "back"}: {Gone: 1}}}
+	table := &placement.Table{Topics: map[string]*placement.Topic{"back": {}}}
+	for i, want := range []int{0, 0, 1} {
+		if rows := h.expireOutputs(table, time.Unix(1, 0).Add(time.Duration(i)*goneOutputTime)); len(rows) != want || len(h.outputs) != 2-want {
+			t.Errorf("step %d: %v", i, rows)
+		}
+	}
+}
+
+// Goal: a source adopts only the topics that it may have named. Method: a table.
+func TestPrefixedTopics(t *testing.T) {
+	table := &placement.Table{Topics: map[string]*placement.Topic{"db.t": {}, "db2.t": {}, "db.own": {Internal: true}}}
+	for _, c := range []struct {
+		key     string
+		changes bool
+		want    int
+	}{{"topic.prefix", true, 1}, {"database", true, 1}, {"topic.prefix", false, 2}, {"database", false, 0}, {"other", true, 0}} {
+		if got := prefixedTopics(table, map[string]string{c.key: "db"}, c.changes); len(got) != c.want {
+			t.Errorf("%+v: %v", c, got)
+		}
+	}
+}
+
+// Goal: setting the offsets accepts no later loss. Method: partition 0 has lost its end before that, and partition 1 afterwards.
+func TestAcceptanceEndsAtLaterLoss(t *testing.T) {
+	o, end := &output{Ends: map[uint]outputEnd{0: {Accepted: true}, 1: {Accepted: true}}}, []meta.LostRange{{To: meta.OpenEnd}}
+	w := writer{sourceHistory: sourceHistory{acceptedLoss: 1}}
+	err := w.checkLosses(o, []meta.Loss{{Number: 1, Ranges: end}, {Number: 2, Partition: 1, Ranges: end}})
+	if err != nil || !o.Ends[0].Accepted || o.Ends[1].Accepted {
+		t.Error(o.Ends, err)
+	}
+}
+
+// Goal: the record of a power cut stops no source. Method: an output from 0.3.0, which any other lost end stops.
+func TestPowerCutIsNoGap(t *testing.T) {
+	for cause, want := range map[meta.LossCause]bool{meta.LostByPowerCut: false, meta.LostByRecover: true} {
+		l := meta.Loss{Number: 1, Cause: cause, Ranges: []meta.LostRange{{To: meta.OpenEnd}}}
+		if gap := (&output{Incomplete: true}).gapOf(l); (gap != "") != want {
+			t.Errorf("%s: the gap is %q", cause, gap)
+		}
+	}
+}

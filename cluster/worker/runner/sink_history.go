@@ -1,0 +1,236 @@
+package runner
+
+import (
+	"context"
+	"fmt"
+	"hash/crc32"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/history"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// A sink commits, with each offset, the leader epoch up to which it has followed the log. When it opens, it looks for a fork after that
+// epoch. With one at offset 100, a sink that has committed 200 goes back to 100, and one that has committed 90 stays there. Both give
+// their plugin a new history.Branch, in which the target's offsets count only up to 100.
+//
+// A reset, a Kafka tool and a task of 0.3.0 all erase that lineage, while the target keeps the ids of the branch. So the lineage of a
+// partition that may have forked has a copy in a second group, which has no offsets. A sink with neither infers a branch, and warns.
+//
+// Invariant: a plugin gets no record from after a fork until the fork's branch is committed. A fetch that meets one reopens the sink.
+
+// historySuffix follows a sink's group in the name of that second group. Like the target, the group outlasts the connector.
+const historySuffix = "~history"
+
+// HistoryGroup returns the name of that group for a connector.
+func HistoryGroup(connector string) string { return Group(connector) + historySuffix }
+
+// IsHistoryGroup reports whether a group only remembers a sink's restores and recoveries, and reads nothing.
+func IsHistoryGroup(name string) bool {
+	return strings.HasPrefix(name, Group("")) && strings.HasSuffix(name, historySuffix)
+}
+
+// lineage says which history a committed offset belongs to. It is zero in the commits of 0.3.0.
+type lineage struct {
+	leaderEpoch record.Epoch
+	cluster     uint32 // a checksum of its id
+	forkedAt    int64  // when a task last found a fork, in Unix seconds
+	inferred    bool   // it had no lineage then, so the target may have either side of the fork
+	branch      history.Branch
+	fetched     record.Offset // how far the target may have records that a power cut can take; see commitFetched
+}
+
+// lastNote returns the note of p.stored, with the copy of the lineage if it has none. ours is as in noteOf.
+func (p *part) lastNote() (n note, ours bool) {
+	if n, ours = noteOf(p.stored); n.leaderEpoch == 0 && (!ours || n.topic == p.copied.topic) {
+		n.topic, n.lineage = p.copied.topic, p.copied.lineage
+	}
+	return n, ours
+}
+
+// locate sets the offset, the reading and the lineage with which a partition continues from p.stored and p.copied.
+func (p *part) locate(l history.Log, clusterID string, now time.Time) error {
+	cluster := crc32.ChecksumIEEE([]byte(clusterID))
+	fork, forked, err := p.findFork(l, cluster)
+	if err != nil {
+		return err
+	}
+	n, ours := p.lastNote()
+	p.next, p.end = p.stored.Offset, l.End
+	if !forked && n.topic != p.topic.ID.String() {
+		if ours { // the topic was recreated
+			p.next = -1
+		}
+		n, ours = note{}, false
+	}
+	if !ours {
+		n.reading = rand.Uint64()
+	}
+	p.reading, p.lineage = n.reading, n.lineage
+	p.leaderEpoch, p.cluster = l.Epoch, cluster
+	if forked {
+		// Nothing in the cluster distinguishes two restores of one backup with one cluster id.
+		p.branch, p.forkedAt, p.inferred = n.branch.Fork(fork, fmt.Sprint(rand.Uint64())), now.Unix(), false
+		p.next, p.fetched = min(p.next, max(fork, l.Start)), min(p.fetched, fork)
+	} else if n.leaderEpoch == 0 {
+		err = p.inferLineage(l, ours, now)
+	}
+	if p.next < 0 || p.next > l.End {
+		p.next = l.Start
+	}
+	p.done, p.durable = p.next, p.next
+	return err
+}
+
+// inferLineage is for a sink that has no lineage. It also warns if a fork may have expired. After an upgrade, the ids of 0.3.0 stay.
+func (p *part) inferLineage(l history.Log, upgraded bool, now time.Time) error {
+	if _, possible, err := l.FirstFork(0, 0); !possible {
+		return err
+	}
+	p.forkedAt, p.inferred = now.Unix(), true
+	fork, forked, err := l.FirstGap()
+	if forked && !upgraded {
+		p.branch = p.branch.Fork(fork, fmt.Sprint(rand.Uint64()))
+	}
+	return err
+}
+
+// findFork finds where the log has left the history of the last note.
+func (p *part) findFork(l history.Log, cluster uint32) (at record.Offset, found bool, err error) {
+	n, ours := p.lastNote()
+	switch {
+	case !ours && n.leaderEpoch == 0:
+		return 0, false, nil
+	case n.topic != p.topic.ID.String(): // restored with its groups' offsets, or else recreated
+		return l.FirstFork(n.leaderEpoch, p.stored.Offset)
+	case n.leaderEpoch == 0: // a fork before the offset may be one that the sink has long passed
+		at, found, err = l.FirstFork(0, n.offset)
+		return at, found || n.offset > l.End, err
+	case !ours: // a tool's offset does not show that the log ever reached it
+		n.offset = 0
+	}
+	reached := max(n.offset, n.fetched)
+	if at, found, err = l.ForkSince(n.leaderEpoch, reached); found { // a power cut may have come before that fork
+		reached = min(reached, at)
+	}
+	if own, _ := noteOf(p.stored); err == nil && own.leaderEpoch > 0 { // the copy's epoch may be older than the offset
+		if end, cut, err := l.Truncation(n.leaderEpoch, reached); cut || err != nil {
+			return end, cut, err
+		}
+	}
+	return at, found || n.cluster != cluster, err // without a gap, nothing of another cluster's log has been kept
+}
+
+// copyLineages must follow the commit of the lineages.
+func (k *sink) copyLineages(ctx context.Context) error {
+	var offsets []broker.CommitOffset
+	due := map[*part]note{}
+	for _, p := range k.parts {
+		_, there := k.Port.Table().TopicByID(p.topic.ID)
+		n := p.lineageNote()
+		n.fetched = 0 // it would double the commits
+		if there && n != p.copied && (p.leaderEpoch >= history.Gap || p.branch.ID != "") {
+			o := offsetOf(p.name(), -1)
+			o.Metadata = n.String()
+			offsets, due[p] = append(offsets, o), n
+		}
+	}
+	if err := k.store(ctx, HistoryGroup(k.name), offsets, k.Task.Now().Add(keepTime).UnixMilli()); err != nil {
+		return err
+	}
+	for p, n := range due {
+		p.copied = n
+	}
+	return nil
+}
+
+// lineageNote returns a note that claims no offset, so an offset that is committed with it counts as a tool's.
+func (p *part) lineageNote() note {
+	return note{topic: p.topic.ID.String(), offset: -1, lineage: p.lineage}
+}
+
+// followIdle learns the leader epochs that no batch shows. Many elections without a record would otherwise look like a fork.
+func (k *sink) followIdle(ctx context.Context) error {
+	for i, epoch := range k.leaderEpochs(ctx, probeTimeout) {
+		if err := k.followEpoch(ctx, k.parts[i], epoch); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (k *sink) leaderEpochs(ctx context.Context, timeout time.Duration) []record.Epoch {
+	queries := make([]broker.OffsetQuery, len(k.parts))
+	for i, p := range k.parts {
+		queries[i] = latestOf(p.topic, p.number)
+	}
+	return k.probeLeaders(ctx, queries, timeout)
+}
+
+// followEpoch notes a leader epoch of the log. It returns errReopen if a fork may lie before that epoch.
+func (s *taskEnv) followEpoch(ctx context.Context, p *part, epoch record.Epoch) error {
+	switch {
+	case p.leaderEpoch == 0 || epoch <= p.leaderEpoch: // a preview has no epoch
+		return nil
+	case epoch-p.leaderEpoch > history.MinGap:
+		return errReopen
+	}
+	// The new leader may lack records that the sink has read (KIP-320). The next open decides that, and reports a lasting error.
+	reached := max(p.next, p.fetched)
+	if was, err := s.epochEnd(ctx, p.topic, p.number, p.leaderEpoch, reached); err != nil || was.End < reached {
+		return errReopen
+	}
+	p.leaderEpoch, p.newEpoch = epoch, true
+	return nil
+}
+
+// maxForksNamed limits the partitions in one warning. The node's log has all.
+const maxForksNamed = 10
+
+// forkWarnings has a warning for each topic that has recently forked, and one for each that probably has.
+func (k *sink) forkWarnings() (warnings []string) {
+	forks := map[string][]string{}
+	for _, p := range k.parts {
+		switch name := p.topic.Name; {
+		case p.forkedAt == 0 || k.Task.Now().Sub(time.Unix(p.forkedAt, 0)) >= forkWarningTime:
+		case p.inferred:
+			warnings = append(warnings, fmt.Sprintf("topic %s was probably once restored or recovered, and may use offsets again, but the "+
+				"sink has no record of that: unless the target is new, check it for missing and repeated records", name))
+		default:
+			forks[name] = append(forks[name], fmt.Sprintf("partition %d from %d on", p.number, p.branch.Start))
+		}
+	}
+	for name, at := range forks {
+		if more := len(at) - maxForksNamed; more > 0 {
+			at = append(at[:maxForksNamed], fmt.Sprintf("and %d more", more))
+		}
+		warnings = append(warnings, fmt.Sprintf("topic %s continues after a restore, a recovery or a power cut (%s): check the target, "+
+			"which keeps what it got of lost records. Only a partition that has lost its end uses offsets again; there, new records "+
+			"replace lost ones if a transform makes keys of offsets", name, strings.Join(at, ", ")))
+	}
+	slices.Sort(warnings)
+	return slices.Compact(warnings)
+}
+
+// keepPowerCuts must precede the deletion of offsets, since only they show a power cut. It stores the branches of those that it finds.
+func (s *taskEnv) keepPowerCuts(ctx context.Context) error {
+	stored, err := s.committed(ctx, Group(s.name), nil)
+	k := &sink{taskEnv: s, table: s.Port.Table()}
+	for _, o := range stored {
+		if t, ok := k.table.Topic(o.Topic); ok && !t.Restoring && t.Config.FlushMs > 0 && int(o.Partition) < len(t.Partitions) {
+			k.parts = append(k.parts, &part{topic: t, number: int(o.Partition)})
+		}
+	}
+	if err != nil || len(k.parts) == 0 {
+		return unless(fault.GroupIDNotFound, err)
+	}
+	if err := k.addLineages(ctx, make([]broker.CommitOffset, len(k.parts))); err != nil {
+		return err
+	}
+	return k.copyLineages(ctx)
+}
