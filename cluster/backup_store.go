@@ -13,19 +13,23 @@ import (
 type BackupStore struct {
 	URL     string               // s3://BUCKET/PREFIX, file:///PATH or a path
 	Drivers []objectstore.Driver // as in ObjectStore
+
+	KeyFile        string // as in ObjectStore; Restore also encrypts the tiered segments of the new cluster with it
+	AllowPlaintext bool   // also read backups that are not encrypted
 }
 
-// List describes the complete backups, oldest first.
+// List describes the backups, oldest first. It lists their objects too, for Summary.Unrestorable.
 func (b BackupStore) List(ctx context.Context) (all []backup.Summary, err error) {
 	err = b.with(func(store objectstore.Store) error {
-		all, err = archive.List(ctx, store)
+		all, err = archive.Survey(ctx, store)
 		return err
 	})
 	return all, err
 }
 
 // Verify reads a whole backup, or the newest for an empty id. progress may be nil. Errors: fault.ResourceNotFound without such a
-// backup; a joined fault.StorageError for each missing or damaged object, which names it.
+// backup; a joined fault.StorageError for each missing, archived or damaged object, which names it. With write access it marks
+// them, and the next backup uploads them again.
 func (b BackupStore) Verify(ctx context.Context, id string, progress func(backup.Progress)) (s backup.Summary, err error) {
 	err = b.with(func(store objectstore.Store) error {
 		m, err := archive.Open(ctx, store, id)
@@ -38,7 +42,8 @@ func (b BackupStore) Verify(ctx context.Context, id string, progress func(backup
 	return s, err
 }
 
-// Prune deletes backups, and the objects that no other backup needs. It is safe while a backup is being made.
+// Prune deletes backups, and the objects that no other backup needs. It is safe while a backup is being made. It goes on past
+// deletions that the store refuses, and returns its result with objectstore.ErrDenied.
 func (b BackupStore) Prune(ctx context.Context, o backup.PruneOptions) (p backup.Pruned, err error) {
 	err = b.with(func(store objectstore.Store) error {
 		p, err = archive.Prune(ctx, store, o, time.Now())
@@ -47,8 +52,12 @@ func (b BackupStore) Prune(ctx context.Context, o backup.PruneOptions) (p backup
 	return p, err
 }
 
+func (b BackupStore) opener() objectstore.Opener {
+	return ObjectStore{Drivers: b.Drivers, KeyFile: b.KeyFile, AllowPlaintext: b.AllowPlaintext}.Opener()
+}
+
 func (b BackupStore) with(do func(objectstore.Store) error) error {
-	store, err := objectstore.Opener{Drivers: b.Drivers}.Open(b.URL)
+	store, err := b.opener().Open(b.URL)
 	if err != nil {
 		return err
 	}

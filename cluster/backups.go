@@ -6,6 +6,7 @@ import (
 
 	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/cluster/backup"
+	"github.com/millstream-io/millstream/cluster/backup/archive"
 	"github.com/millstream-io/millstream/cluster/backup/service"
 	"github.com/millstream-io/millstream/state/objectstore"
 )
@@ -28,7 +29,8 @@ func (m *Member) startBackups() {
 	m.backups = service.Start(service.Ports{
 		Config: m.config.Backup, Self: m.id.member, Logger: m.config.Logger, Opener: m.objectOpener, Remote: m.objects, Logs: m.reader,
 		Broker: m.broker, Cluster: m.cluster, Directory: m.directory, Nodes: m.fanout, Replicas: m.directory.localReplicas,
-		Define: m.define, Deadline: m.by, Memory: m.memory.Backups,
+		Define: m.define, KeepLosses: m.repairs.Keep, Deadline: m.by, Memory: m.memory.Backups,
+		Tiering: m.tiering.Report, CopiedAt: m.tiering.CopiedAt, ScrubNext: m.tiering.ScrubNext, CopiedMs: m.repairs.CopiedMs,
 		Now: func() time.Time { return m.clocks.middle(m.config.Now()) },
 		IsController: func() bool {
 			_, here := m.system.Lookup(controller.KindName, controllerName)
@@ -50,6 +52,9 @@ func validateBackup(c backup.Config, opener objectstore.Opener, bad func(field, 
 	}
 	for _, url := range c.Allowed {
 		check("Backup.Allowed", url)
+	}
+	if err := archive.CheckPatterns(c.Exclude); err != nil {
+		bad("Backup.Exclude", "%v", err)
 	}
 	switch {
 	case c.Interval < 0 || c.Rate < 0 || c.Retention.Keep < 0 || c.Retention.KeepFor < 0:

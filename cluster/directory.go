@@ -17,6 +17,7 @@ import (
 	txnactor "github.com/millstream-io/millstream/actors/txn"
 	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/repair"
 	"github.com/millstream-io/millstream/cluster/internal/streams"
 	"github.com/millstream-io/millstream/cluster/membership"
 	"github.com/millstream-io/millstream/partition"
@@ -41,6 +42,7 @@ type directory struct {
 	apps     *host.Host
 	groups   *groupHost
 	peers    *peers
+	repairs  *repair.Service
 
 	transactions *transactionHost
 	streams      *streams.Host
@@ -81,7 +83,8 @@ type placed struct {
 	voters   []record.ReplicaID // of the group, where it begins with this replica
 	joins    bool               // the group is there: this replica gets the log from it
 
-	recoveredIn uint64 // see placement.Replica
+	recoveredIn uint64        // see placement.Replica
+	replays     atomic.Uint64 // how often it was started anew after a repair
 
 	unreadable atomic.Pointer[error] // why not even that can be done
 }
@@ -154,8 +157,10 @@ func (d *directory) changed(old, now *placement.Table) {
 			c.Start = append(c.Start, h) // it begins a new life, as the whole group
 		}
 	}
-	if len(c.Start)+len(c.Stop) > 0 || !d.settled {
-		d.replace(c.Start, c.Stop, c.Reconfigure)
+	dropped, setAside := d.repairs.KeepDropped(old, now, c.Stop, !d.settled)
+	if len(c.Start)+len(c.Stop)+len(dropped) > 0 || !d.settled {
+		d.replace(c.Start, c.Stop, c.Reconfigure, dropped)
+		setAside()
 		d.settled = true
 	}
 	d.keepRestoring(old, now)
@@ -178,8 +183,8 @@ func (d *directory) keepRestoring(old, now *placement.Table) {
 	d.store.Ended(slices.Values(was))
 }
 
-// replace publishes a new set of residents, stops those that left and starts those that came.
-func (d *directory) replace(start, stop, stay []placement.Hosted) {
+// replace publishes a new set of residents, stops those that left and starts those that came. The store keeps the logs of keep.
+func (d *directory) replace(start, stop, stay []placement.Hosted, keep []record.ReplicaID) {
 	before := d.here.Load()
 	after := &residents{at: maps.Clone(before.at), byID: maps.Clone(before.byID)}
 	came, left := []record.ReplicaID{d.metadata}, []record.ReplicaID(nil) // no table names the first
@@ -200,10 +205,12 @@ func (d *directory) replace(start, stop, stay []placement.Hosted) {
 		}
 	}
 	d.here.Store(after)
-	d.store.ChangeLive(came, left)
+	d.store.ChangeLive(append(came, keep...), left)
 	d.store.Ended(slices.Values(left))
 	for _, h := range stop {
 		d.system.Stop(replica.KindName, replica.Name(h.Replica))
+	}
+	for _, h := range slices.Concat(stop, start) { // a recovery starts a read-only replica anew
 		if p := before.byID[h.Replica]; p != nil && p.readOnly.Load() {
 			d.system.Stop(readOnlyKind, replica.Name(h.Replica))
 		}
@@ -226,7 +233,7 @@ func (d *directory) reconfigure(h placement.Hosted) {
 }
 
 func (d *directory) activate(p *placed) error {
-	ref, err := d.system.Activate(replica.KindName, replica.Name(p.id), 1+p.recoveredIn)
+	ref, err := d.system.Activate(replica.KindName, replica.Name(p.id), 1+p.recoveredIn+p.replays.Load())
 	if err != nil {
 		return err
 	}
@@ -301,6 +308,7 @@ func (d *directory) stopped(id actors.Identity, err error) {
 func (d *directory) turned(p *placed, before, now *segment.View) {
 	if now != nil && now.Damaged {
 		d.anyDamaged.Store(true)
+		d.repairs.Wake()
 	}
 	if now != nil && now.Copied.Total > 0 {
 		d.anyCopying.Store(true)

@@ -73,7 +73,7 @@ func backupReport(m *Member) placement.BackupReport {
 }
 
 // backupNotes tells doctor of the cluster's backups at any node, although only the controller sees them fail.
-func backupNotes(m *Member) []string {
+func backupNotes(m *Member) (notes []string) {
 	reports := []placement.BackupReport{backupReport(m)}
 	if m.ready.Load() && m.peers != nil {
 		for id, n := range m.peers.listed.Load().nodes {
@@ -82,10 +82,12 @@ func backupNotes(m *Member) []string {
 			}
 		}
 	}
-	if c, found := health.Backup(reports); found {
-		return []string{c.Name + ": " + c.Says + health.BeforeRemedy + c.Remedy}
+	for _, judge := range []func([]placement.BackupReport) (health.Check, bool){health.UnrestorableBackup, health.Backup} {
+		if c, found := judge(reports); found {
+			notes = append(notes, c.Name+": "+c.Says+health.BeforeRemedy+c.Remedy)
+		}
 	}
-	return nil
+	return notes
 }
 
 // storeNotes tells doctor of an outage of the object store, whichever node has met it.

@@ -64,7 +64,7 @@ func (i *Inspection) open(dir string) (err error) {
 	if i.id, err = loadIdentity(dir); err != nil {
 		return err
 	}
-	i.store, err = engine.Open(engine.Options{Dir: filepath.Join(dir, logDirName), BallastBytes: -1, SalvageBelow: -1})
+	i.store, err = openStopped(dir)
 	if err != nil {
 		return fmt.Errorf("open the log in %s: %w", dir, err)
 	}

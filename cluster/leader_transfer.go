@@ -110,6 +110,12 @@ func (p *presence) claimMetadata() {
 
 // unfit implements partition.Config.Unfit for the replica self.
 func (p *peers) unfit(tp record.TopicPartition, self, id record.ReplicaID) bool {
+	if _, where, _ := p.m.table.Load().Partition(tp); len(where.Next) > 0 {
+		node, _ := p.on(tp, id)
+		if newest, ok := where.On(node); ok && newest.ID != id {
+			return true // even if it was repaired meanwhile: its node sends clients to its replacement
+		}
+	}
 	if id == self {
 		return p.m.closing()
 	}

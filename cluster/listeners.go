@@ -119,7 +119,7 @@ func (m *Member) openGRPC(l net.Listener) {
 	m.grpc.advertised = cmp.Or(m.config.AdvertisedGRPC, m.grpc.listens)
 	o := grpc.Options{
 		Logger: m.config.Logger, Now: m.config.Now, Requests: m.memory.Requests, Responses: m.memory.Responses,
-		DrainTimeout: closeTimeout, Degraded: m.sampler.Degraded, Actors: m.calls, Workers: m.workerApps,
+		DrainTimeout: closeTimeout, Degraded: m.sampler.Degraded, Advisories: m.sampler.Advisories, Actors: m.calls, Workers: m.workerApps,
 		Observer: m.metrics.GRPC(), Memberships: m.memberships, Ready: m.unready, Security: m.protection.forListener("grpc"),
 	}
 	o.Security = m.probes.AddListener(probe.GRPC, "", l, o.Security)

@@ -8,6 +8,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/internal/streams"
 	"github.com/millstream-io/millstream/cluster/observe/live"
 	"github.com/millstream-io/millstream/cluster/observe/sampler"
+	"github.com/millstream-io/millstream/cluster/statements"
 )
 
 // samplerConfig reads fields that are set only at the end of the node's start.
@@ -17,6 +18,7 @@ func samplerConfig(m *Member) sampler.Config {
 		Table: m.table.Load, Spans: m.store.Spans, Replicas: m.directory.localReplicas, Directory: m.directory,
 		Broker: m.broker, Caller: localWho, System: m.system, Fanout: m.fanout, Metrics: m.metrics, Traffic: m.traffic,
 		Cluster: m.cluster, Apps: m.apps.Reports, Jobs: m.jobService.Sample, Connect: m.connect, Warnings: m.warnings,
+		FailingQueries: func() []string { return statements.FailingQueries(m.sql, m.apps.Reports()) },
 		Status: func() *live.Part {
 			d := m.Damage()
 			return &live.Part{

@@ -32,7 +32,7 @@ func (l local) ClusterState(ctx context.Context) (client.ClusterState, error) {
 			Format: broker.FormatOf(m),
 		})
 	}
-	for _, c := range health.Judge(o) {
+	for _, c := range append(health.Judge(o), l.m.sampler.Advisories(ctx, o.Losses)...) {
 		s.Checks = append(s.Checks, client.HealthCheck{Name: c.Name, Level: int(c.Level), Says: c.Says, Remedy: c.Remedy})
 	}
 	for _, p := range o.Troubled {

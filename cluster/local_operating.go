@@ -62,6 +62,6 @@ func (l local) RecoverPartition(ctx context.Context, p client.TopicPartition, ex
 		l.m.broker.RecoverPartition(localWho, name, execute, l.m.by(ctx), done)
 	})
 	return client.RecoveredPartition{
-		Member: a.Member, End: a.End, Empty: a.Empty, Damaged: a.Damaged, Dropped: a.Dropped,
+		Member: a.Member, End: a.End, Empty: a.Empty, Damaged: a.Damaged, Dropped: a.Dropped, Unread: a.Unread, GivenUp: a.GivenUp,
 	}, firstError(err, a.Err)
 }

@@ -62,6 +62,9 @@ func TestLossIsNoticed(t *testing.T) {
 			t.Errorf("a write to a log that lost its end: %v, want %q", err, word)
 		}
 	}
+	if _, err := m.Client().RecoverPartition(ctx, client.TopicPartition{Topic: "lines"}, true); !containsAll(fmt.Sprint(err), "accept-loss") {
+		t.Errorf("a recovery that cannot help: %v", err)
+	}
 	if d := m.Damage(); len(d.Lost) != 1 || d.Lost[0].Class != "long" || len(d.ReadOnly) != 1 || d.ReadOnly[0].Topic != "lines" {
 		t.Errorf("damage is told as %+v", d)
 	}
@@ -79,6 +82,9 @@ func TestLossIsNoticed(t *testing.T) {
 	m = start(t, cluster.Config{DataDir: dir, AcceptLoss: true})
 	if got := readAll(t, m, "lines", 50); len(got) != 50 {
 		t.Fatalf("%d records are left of 50", len(got))
+	}
+	if s, err := m.Client().ClusterState(ctx); err != nil || !containsAll(fmt.Sprint(s.Checks), "lines", "cluster losses") {
+		t.Errorf("health after the loss: %v, %v", s.Checks, err)
 	}
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
@@ -137,6 +143,12 @@ func TestLostMetadata(t *testing.T) {
 		t.Fatalf("a start without metadata: %v", err)
 	}
 	m = start(t, cluster.Config{DataDir: dir, AcceptLoss: true})
+	if s, err := m.Client().ClusterState(ctx); !containsAll(fmt.Sprint(s.Checks), "__cluster_metadata", "ACLs", "--acknowledge 1001") {
+		t.Errorf("health after the loss: %v, %v", s.Checks, err)
+	}
+	if all, err := m.Client().ReviewLosses(ctx, 1001); len(all) != 1 || !all[0].Acknowledged {
+		t.Errorf("the losses are %+v: %v", all, err)
+	}
 	if _, err := m.Client().CreateTopic(ctx, client.NewTopic{Name: "later"}); err != nil {
 		t.Error(err)
 	}

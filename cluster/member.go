@@ -31,6 +31,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/cluster/internal/memory"
 	"github.com/millstream-io/millstream/cluster/internal/probe"
+	"github.com/millstream-io/millstream/cluster/internal/repair"
 	"github.com/millstream-io/millstream/cluster/membership"
 	"github.com/millstream-io/millstream/cluster/observe"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
@@ -50,6 +51,7 @@ import (
 	"github.com/millstream-io/millstream/state/engine/dirlock"
 	"github.com/millstream-io/millstream/state/engine/statedb"
 	"github.com/millstream-io/millstream/state/objectstore"
+	"github.com/millstream-io/millstream/state/objectstore/encrypted"
 )
 
 // Member is one running member of a cluster. It is safe for concurrent use. Close ends it.
@@ -70,6 +72,8 @@ type Member struct {
 	store         *engine.Store
 	reader        *watchedStore // the store as readers and replicas see it
 	damage        *damageLog
+	repairs       *repair.Service
+	losses        *repair.LossFile
 	disk          *diskWatch
 	raftLog       raftLog
 	jobs          *pool.Pool
@@ -120,6 +124,7 @@ type Member struct {
 	remoteReader *remotelog.Reader // nil without objects
 	backups      *service.Service
 	objectOpener objectstore.Opener // for other URLs, such as those of backups
+	objectKeys   *encrypted.KeyFile // nil without encryption
 
 	stage       atomic.Pointer[string] // of the start
 	caughtUp    atomic.Bool            // the table is not an old one from the disk any more
@@ -296,6 +301,7 @@ func (m *Member) startBackgroundWork() error {
 	if err := m.workerApps.Start(m.workerAddress()); err != nil {
 		return err
 	}
+	m.repairs.CheckCopy()
 	m.startBackups()
 	m.jobService.Start()
 	m.sampler.Start(samplerConfig(m))
@@ -323,6 +329,7 @@ func (m *Member) populate(ctx context.Context, kafka string) (grpc net.Listener,
 	if err := m.awaitReplicas(ctx); err != nil {
 		return nil, err
 	}
+	m.repairs.RecordAccepted()
 	if err := m.directory.groups.resume(ctx); err != nil {
 		return nil, err
 	}
@@ -394,6 +401,7 @@ func (m *Member) closing() bool {
 const closeTimeout = 10 * time.Second
 
 func (m *Member) shutdown() error {
+	m.repairs.Stop()
 	m.probes.Close()
 	m.memory.Close()
 	m.backups.Close()
@@ -439,6 +447,11 @@ func (m *Member) shutdown() error {
 			p.Close() // user code that does not come back is waited for
 		}
 	}
+	return errors.Join(append(faults, closeStorage(m)...)...)
+}
+
+// closeStorage ends a shutdown, once no actor and no task is left.
+func closeStorage(m *Member) (faults []error) {
 	if m.states != nil {
 		faults = append(faults, m.states.Close())
 	}
@@ -448,8 +461,11 @@ func (m *Member) shutdown() error {
 	}
 	m.noteWritten()
 	if m.store != nil {
-		faults = append(faults, m.store.Close())
+		err := m.store.Close()
+		noteStop(m, err == nil && m.fenced.Load() == nil)
+		faults = append(faults, err)
 	}
+	m.repairs.Wait()
 	// Last of what answers: a member that is slow to close can be looked into.
 	if m.http == nil {
 		listener.Close(m.config.HTTPListener)
@@ -461,5 +477,5 @@ func (m *Member) shutdown() error {
 	if m.temporary {
 		faults = append(faults, os.RemoveAll(m.dir))
 	}
-	return errors.Join(faults...)
+	return faults
 }

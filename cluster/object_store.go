@@ -2,8 +2,14 @@ package cluster
 
 import (
 	"cmp"
+	"context"
+	"time"
 
+	"github.com/millstream-io/millstream/cluster/backup/archive"
+	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/objectstore"
+	"github.com/millstream-io/millstream/state/objectstore/encrypted"
 )
 
 // ObjectStore configures the object stores of tiered storage and backups.
@@ -18,24 +24,52 @@ type ObjectStore struct {
 
 	// CacheBytes bounds the cache of remote segments in the data directory, in bytes. Zero means 1 GiB.
 	CacheBytes int64
+
+	// ScrubRate is how many bytes of remote segments the node verifies per second. Zero means 256 KiB, and a negative rate none.
+	ScrubRate int64
+
+	// TakeOver makes this cluster the owner of its objects, whatever another copy of its data directories has done up to that time.
+	// It then deletes the objects that only the other needs. Use a fixed time, never time.Now(): a later copy would take over too.
+	TakeOver time.Time
+
+	// KeyFile is the path of a file of `millstream secure key`. Its first key encrypts tiered segments and backups, and all decrypt. It
+	// is read at each use. Once a cluster has encrypted an object, a node without keys uploads nothing.
+	KeyFile string
+
+	// AllowPlaintext lets a node with a KeyFile read the objects from before it.
+	AllowPlaintext bool
 }
 
 const (
 	defaultRemoteCacheBytes = 1 << 30
+	defaultRemoteScrubRate  = 256 << 10
 	minRemoteCacheBytes     = 1 << 20
 )
 
-// Opener returns what opens the URLs of these drivers, and folders.
-func (o ObjectStore) Opener() objectstore.Opener { return objectstore.Opener{Drivers: o.Drivers} }
+// Opener returns what opens the URLs of these drivers, and folders, with these keys.
+func (o ObjectStore) Opener() objectstore.Opener {
+	return objectstore.Opener{Drivers: o.Drivers, Wrap: o.encryption().Wrap}
+}
+
+func (o ObjectStore) encryption() encrypted.Options {
+	return encrypted.Options{Keys: encrypted.NewKeyFile(o.KeyFile), AllowPlaintext: o.AllowPlaintext, Exempt: archive.Unencrypted}
+}
 
 func (o ObjectStore) withDefaults() ObjectStore {
 	o.CacheBytes = cmp.Or(o.CacheBytes, defaultRemoteCacheBytes)
+	o.ScrubRate = cmp.Or(o.ScrubRate, defaultRemoteScrubRate)
 	return o
 }
 
 func (o ObjectStore) validate(bad func(field, format string, args ...any)) {
+	if time.Until(o.TakeOver) > time.Minute {
+		bad("ObjectStore.TakeOver", "%s is in the future, and would let later copies take over too", o.TakeOver.Format(time.RFC3339))
+	}
 	if o.CacheBytes < minRemoteCacheBytes {
 		bad("ObjectStore.CacheBytes", "%d is below %d, the size of one chunk", o.CacheBytes, minRemoteCacheBytes)
+	}
+	if _, err := o.encryption().Keys.Read(); err != nil {
+		bad("ObjectStore.KeyFile", "%v; copy that of the other nodes, or create the first with `millstream secure key`", err)
 	}
 	if o.URL == "" {
 		return
@@ -50,12 +84,36 @@ func (o ObjectStore) validate(bad func(field, format string, args ...any)) {
 
 // openObjectStore sends no request: a node starts and serves its local logs while the store is unreachable.
 func (m *Member) openObjectStore() (err error) {
-	m.objectOpener = m.config.ObjectStore.Opener()
-	m.objectOpener.Observer = m.metrics.ObjectStore()
+	encryption := m.config.ObjectStore.encryption()
+	m.objectKeys, encryption.BeforeWrite = encryption.Keys, m.admitUpload
+	if _, err := m.objectKeys.Read(); err != nil { // for the first heartbeat
+		return err
+	}
+	m.objectOpener = objectstore.Opener{Drivers: m.config.ObjectStore.Drivers, Observer: m.metrics.ObjectStore(), Wrap: encryption.Wrap}
 	if location := m.config.ObjectStore.URL; location != "" {
 		m.objects, err = m.objectOpener.Open(location)
 	}
 	return err
+}
+
+// admitUpload records in the metadata that the cluster encrypts, before its first encrypted object. From then on it rejects plaintext.
+func (m *Member) admitUpload(ctx context.Context) error {
+	t := m.table.Load()
+	switch hasKeys := m.objectKeys != nil; {
+	case hasKeys == meta.Encrypts(t):
+		return nil
+	case !hasKeys:
+		return fault.New(fault.StorageError, "node %d %w: the cluster encrypts its uploads", m.id.member, objectstore.ErrNoKey).
+			WithHint("start every node with --object-store-key-file")
+	}
+	err := meta.KnowEncryption(t)
+	if err == nil {
+		err = m.define(ctx, meta.BeginEncryption())
+	}
+	if err == nil || meta.Encrypts(m.table.Load()) {
+		return nil
+	}
+	return fault.New(fault.StorageError, "uploads wait until they can be encrypted: %w", err)
 }
 
 func (m *Member) closeObjectStore() error {
@@ -63,4 +121,11 @@ func (m *Member) closeObjectStore() error {
 		return nil
 	}
 	return m.objects.Close()
+}
+
+func (o ObjectStore) shownTakeOver() string {
+	if o.TakeOver.IsZero() {
+		return ""
+	}
+	return o.TakeOver.Format(time.RFC3339)
 }

@@ -22,6 +22,7 @@ import (
 	hostlocal "github.com/millstream-io/millstream/cluster/app/host/local"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/internal/repair"
 	"github.com/millstream-io/millstream/cluster/internal/streams"
 	"github.com/millstream-io/millstream/cluster/observe/loglevel"
 	"github.com/millstream-io/millstream/cluster/subscription"
@@ -47,7 +48,7 @@ const controllerName = "cluster"
 func (m *Member) openStore() (err error) {
 	m.store, err = engine.Open(engine.Options{
 		Dir: filepath.Join(m.dir, logDirName), Logger: m.loggerOf(loglevel.Store), BucketBytes: m.config.BucketBytes,
-		Observer: m.disk.observer(), ReadCache: m.memory.Plan.ReadCache,
+		Observer: m.disk.observer(), ReadCache: m.memory.Plan.ReadCache, OpenEmptied: m.config.AcceptLoss, Reached: repair.Reached(m.dir),
 		OnFence: func(err error) {
 			m.fenced.Store(&err)
 			m.config.Logger.Error("store fenced: nothing more is written; restart the member", "err", err)
@@ -57,6 +58,9 @@ func (m *Member) openStore() (err error) {
 		return fmt.Errorf("open the log in %s: %w", m.dir, err)
 	}
 	m.reader = &watchedStore{LogStore: m.store, damage: m.damage}
+	if err := noteLosses(m); err != nil {
+		return err
+	}
 	if err := m.judgeDamage(); err != nil {
 		return err
 	}
@@ -76,7 +80,7 @@ func (m *Member) openStore() (err error) {
 // knows what there is to serve.
 func (m *Member) judgeDamage() error {
 	var faults []error
-	hint := "restore the directory from a copy, or start once with storage.accept_loss (AcceptLoss)"
+	hint := "use millstream backup restore, or start once with storage.accept_loss (AcceptLoss)"
 	if len(m.standing.Neighbours) > 0 {
 		hint = replaceItself
 	}
@@ -129,21 +133,21 @@ func (m *Member) openActors(ctx context.Context) error {
 	}
 	m.table.Store(meta.New().Table())
 	m.openRemoteReader()
+	m.repairs = openRepairs(m)
 	m.broker = broker.New(broker.Config{
-		Self: m.id.member, Table: &m.table, Directory: m.directory, Submit: m.jobs.Submit, Remote: m.remoteReader,
-		Store: &watchedStore{LogStore: m.store, damage: m.damage, elsewhere: m.wholeElsewhere}, Probe: m.probe,
+		Self: m.id.member, Table: &m.table, Directory: m.directory, Submit: m.jobs.Submit, Remote: m.remoteReader, KeepLoss: m.repairs.KeepLoss,
+		Store: &watchedStore{LogStore: m.store, damage: m.damage, elsewhere: m.wholeElsewhere}, Probe: m.probe, Examine: m.repairs.Examine,
 		Serves: func(r placement.Replica) bool { return m.peers.serves(r) }, Cluster: func() broker.Inner { return m.cluster },
 		Now: m.config.Now, Ahead: m.clocks.ahead, AutoCreate: m.config.AutoCreateTopics, OnlyKnownTopics: m.config.OnlyKnownTopics,
-		MemberConfig: m.describe, Loggers: m.levels, Volume: m.volume, Tiering: m.tieringOf, Logger: m.config.Logger,
-		Apps: m.apps, Runs: m.apps.Runs, Hosted: hostedGroups{m}, Damage: m.Damage, Traffic: m.traffic, Settle: m.catchUp,
+		MemberConfig: m.describe, Loggers: m.levels, Volume: m.volume, Tiering: m.tieringOf, Logger: m.config.Logger, Settle: m.catchUp,
+		Apps: m.apps, Runs: m.apps.Runs, Hosted: hostedGroups{m}, Damage: m.Damage, Traffic: m.traffic, PendingLosses: m.repairs.Pending,
 		LeaderOf: func(tp record.TopicPartition) (actors.Ref, bool) { return m.peers.leader(tp) }, CheckStore: m.tiering.Check,
 		DecompressedBytes: m.memory.Plan.Decompressed(record.MaxDecompressedBytes), BackupsInStore: backupsInStore(m.config),
 	})
 	if err := errors.Join(m.openRelay(), m.openWorkerApps()); err != nil {
 		return err
 	}
-	port.Broker, port.Cluster = m.broker, m.cluster
-	m.directory.streams = newStreamHost(m)
+	port.Broker, port.Cluster, m.directory.streams = m.broker, m.cluster, newStreamHost(m)
 	replicas := replica.Kind(m.replicaPorts, supervise.Replica(), replicaLimits(m.memory.Plan))
 	replicas.Shared = m.directory.isPlain
 	m.system.Register(replicas)
@@ -164,7 +168,7 @@ func (m *Member) openActors(ctx context.Context) error {
 	if err := m.openPeers(); err != nil {
 		return err
 	}
-	m.directory.peers = m.peers
+	m.directory.peers, m.directory.repairs = m.peers, m.repairs
 	if err := m.directory.begin(); err != nil {
 		return fmt.Errorf("start the metadata replica: %w", err)
 	}
@@ -365,7 +369,13 @@ func (m *Member) replicaPorts(id actors.Identity) replica.Ports {
 			Logger: slog.New(m.raftLog), Observer: m.replicaObserver(p.id), MaxTailCacheBytes: m.tailShare(),
 		},
 	}
+	if len(p.voters) == 1 && p.topic != nil && !p.topic.Internal {
+		ports.Config.SkipTerms, ports.Config.FirstTerm = m.repairs.Terms(p)
+	}
 	ports.Turned = func(before, now *segment.View) { m.directory.turned(p, before, now) }
+	if p.recoveredIn > 0 {
+		ports.Prepare = func() error { return m.repairs.GiveUp(p, p.recoveredIn) }
+	}
 	m.peers.ports(&ports, p)
 	leads := func(beside string) func(record.Epoch) {
 		return func(term record.Epoch) { m.directory.leads(id.Name, beside, term) }
@@ -410,7 +420,8 @@ func machineOf(t *placement.Topic) func() partition.Machine {
 func (m *Member) readOnly(id actors.Identity) actors.Actor {
 	r := &readOnly{p: m.directory.named(id.Name), store: m.reader}
 	if r.p != nil {
-		r.why = *r.p.failed.Load()
+		r.why, r.lostWrites = *r.p.failed.Load(), m.repairs.LostWrites(r.p)
+		m.config.Logger.Error("partition takes no writes", "topic", r.p.topicName(), "partition", r.p.tp.Partition, "hint", r.remedy())
 	}
 	return r
 }
@@ -451,7 +462,7 @@ func (m *Member) replicaObserver(id record.ReplicaID) partition.Observer {
 func (m *Member) forget(id actors.Identity, err error) {
 	n, parseErr := strconv.ParseUint(id.Name, 10, 64)
 	must(parseErr == nil, "replica actor named %q", id.Name)
-	if err == nil {
+	if err == nil && m.directory.named(id.Name) == nil { // a recovery or a repair starts a replica anew
 		m.metrics.Forget(record.ReplicaID(n))
 		m.damage.forget(record.ReplicaID(n))
 	}
@@ -477,6 +488,7 @@ func (m *Member) publish(now *placement.Table) {
 	}
 	m.peers.follow(old, now)
 	m.directory.changed(old, now)
+	m.repairs.RecordPending()
 	m.news.tell()
 }
 
@@ -497,7 +509,7 @@ func (m *Member) controllerPorts(id actors.Identity) controller.Ports {
 		},
 	}
 	if m.peers != nil {
-		ports.ChangeReplicas, ports.MetadataVoters, ports.Down = m.peers.changeReplicas, m.peers.metadataVoters, m.peers.isDown
+		ports.ChangeReplicas, ports.MetadataVoters, ports.Down = m.repairs.Guard(m.peers.changeReplicas), m.peers.metadataVoters, m.peers.isDown
 		ports.Leader, ports.TransferLeader, ports.Logger = m.broker.LeaderOfLog, m.peers.transferLeader, m.config.Logger
 	}
 	return ports

@@ -255,6 +255,7 @@ func TestRecoverPartition(t *testing.T) {
 		w.within(time.Minute, "three replicas", func() (any, bool) { return w.placed(0), len(w.placed(0).Replicas) == 3 })
 		w.start(4)
 		w.start(5)
+		w.acknowledgeLost("[from 5 on]")
 		w.awaitHealth(1, 0, "")
 		w.stop(1)
 		if got := readAll(ctx, w.t, w.member(4).Client(), "t", 1, 6); len(got) != 6 {

@@ -112,7 +112,7 @@ func (m *Member) probed(p controller.Probe) controller.Probed {
 	}
 	m.reportRemoteReads(&r)
 	r.Unserved, r.Backup = m.probes.Problems(), backupReport(m)
-	r.InvalidCertificates = m.protection.invalidCertificates()
+	r.InvalidCertificates, r.PendingLosses = m.protection.invalidCertificates(), len(m.repairs.Pending())
 	a := controller.Probed{FreeBytes: m.store.Free(), Report: r}
 	if p.Log != nil {
 		a.Log = logState(here, *p.Log)

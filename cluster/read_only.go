@@ -25,6 +25,8 @@ type readOnly struct {
 	store state.LogStore
 	why   error // what ended the replica
 
+	lostWrites bool // its storage class has, or its whole log is gone
+
 	up      bool
 	err     error    // why nothing can be shown
 	early   []asking // came before the log was loaded
@@ -63,7 +65,7 @@ func (r *readOnly) Receive(c actors.Context, m any) {
 		r.answer(c, m.key)
 	case partition.Append, partition.Propose, partition.Query, partition.Trim, partition.Fence, partition.Mark, partition.Erase:
 		c.Reply(r.refusal())
-	case partition.Configure, partition.Damaged, partition.ContactsChanged: // there is nothing that they would change
+	case partition.Configure, partition.Damaged, partition.Repaired, partition.ContactsChanged: // there is nothing that they would change
 	case actors.Stopping:
 		if r.p != nil {
 			r.p.hide()
@@ -89,6 +91,7 @@ func (r *readOnly) start(c actors.Context) {
 func (r *readOnly) show(c actors.Context, m shown) {
 	r.up, r.err = true, m.err
 	if m.err == nil {
+		m.view.EndUnknown = m.view.EndUnknown || r.lostWrites
 		r.p.view.Store(m.view)
 	} else {
 		r.p.unreadable.Store(&m.err)
@@ -149,7 +152,14 @@ func (r *readOnly) answer(c actors.Context, key uint64) {
 // refusal is what a write gets.
 func (r *readOnly) refusal() error {
 	return fault.New(fault.PolicyViolation, "%s takes no writes: %w", r.p.name(), r.why).
-		WithHint("it can be read; millstream doctor says what is damaged and what mends it")
+		WithHint("it can be read, and millstream doctor says what is damaged; %s", r.remedy())
+}
+
+func (r *readOnly) remedy() string {
+	if r.lostWrites {
+		return "to give up what is lost, start the node once with --storage-accept-loss"
+	}
+	return "to give up the damaged batches: millstream topic recover " + r.p.name() + " --execute"
 }
 
 // viewOfLog shows the log of a partition with one voter as the store has it. Everything that is there was
@@ -177,7 +187,7 @@ func viewOfLog(store state.LogStore, id record.ReplicaID) (*segment.View, error)
 		}
 	}
 	if !whole {
-		v.HighWatermark++
+		v.HighWatermark, v.EndUnknown = v.HighWatermark+1, true
 	}
 	v.LogEnd = v.HighWatermark
 	if v.Remote, err = partition.RemoteOf(rows); err != nil {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/millstream-io/millstream/cluster/backup/archive"
 	"github.com/millstream-io/millstream/cluster/membership"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/machine/meta"
@@ -30,6 +31,8 @@ type Recovery struct {
 	// What had to be repaired, if the recovery was carried out.
 	Aborted []AbortedTransaction
 	Rewound []RewoundOffset
+
+	SetAside []string // the folders with what the survivors had, and the recovery has given up
 }
 
 // RecoveredPartition is the replica that a partition continues with. End is the offset after its last record. Empty means that no
@@ -40,6 +43,7 @@ type RecoveredPartition struct {
 	Member         record.MemberID
 	End            record.Offset
 	Empty, Damaged bool
+	GivenUp        string // the offsets that are damaged on all survivors, in words; empty for none
 }
 
 // AbortedTransaction was open in a partition from an offset on, unknown to its coordinator.
@@ -63,7 +67,17 @@ type RewoundOffset struct {
 // blocks on the disk. Errors: fault.InvalidRequest if the directories are not of one cluster, or are its majority; those of
 // Inspect.
 func Recover(ctx context.Context, dirs []string, execute bool) (_ Recovery, err error) {
-	r := &recovery{best: map[record.TopicPartition]meta.Survivor{}, ends: map[string][]record.Offset{}}
+	return recoverDirs(ctx, dirs, execute, false)
+}
+
+// RecoverOlderCopy is Recover for an older copy or a snapshot of a cluster's directories, before their first start. They may be all of
+// its nodes. The end of every partition counts as lost, so connectors notice that offsets are used again.
+func RecoverOlderCopy(ctx context.Context, dirs []string, execute bool) (Recovery, error) {
+	return recoverDirs(ctx, dirs, execute, true)
+}
+
+func recoverDirs(ctx context.Context, dirs []string, execute, older bool) (_ Recovery, err error) {
+	r := &recovery{older: older, best: map[record.TopicPartition]meta.Survivor{}, ends: map[string][]record.Offset{}}
 	defer func() { err = errors.Join(err, r.close()) }()
 	for _, dir := range dirs {
 		if err := r.open(dir); err != nil {
@@ -83,11 +97,15 @@ func Recover(ctx context.Context, dirs []string, execute bool) (_ Recovery, err 
 // recovery is a Recovery in progress.
 type recovery struct {
 	Recovery
+	older     bool        // see RecoverOlderCopy
 	survivors []*survivor // ascending by node
 	machine   *meta.Machine
 	metadata  state.Tail // of the best replica
 	best      map[record.TopicPartition]meta.Survivor
 	ends      map[string][]record.Offset // by topic
+
+	consolidations []consolidation // one for each partition
+	losses         []meta.Loss
 }
 
 // survivor is a data directory that is open.
@@ -116,7 +134,7 @@ func (r *recovery) open(dir string) (err error) {
 		return fault.New(fault.InvalidRequest, "%s and %s are both of node %d", other.dir, dir, s.id.Member).WithHint("name the newer one")
 	}
 	slices.SortFunc(r.survivors, func(a, b *survivor) int { return cmp.Compare(a.id.Member, b.id.Member) })
-	s.store, err = engine.Open(engine.Options{Dir: filepath.Join(dir, logDirName), BallastBytes: -1, SalvageBelow: -1})
+	s.store, err = openStopped(dir)
 	if err != nil {
 		return fmt.Errorf("open the log in %s: %w", dir, err)
 	}
@@ -154,6 +172,7 @@ type candidate struct {
 	end     record.Offset
 	machine partition.Machine
 	err     error // why it cannot be replayed
+	gaps    int   // damaged ranges that no other replica can fill
 }
 
 // examine replays a replica as if it were the whole group, and writes nothing. It is nil where the survivor has no such log.
@@ -182,7 +201,7 @@ func bestOf(all []*candidate) (best *candidate, term uint64) {
 		}
 		term = max(term, c.tail.Term)
 		if best == nil || best.err != nil && c.err == nil || (best.err == nil) == (c.err == nil) &&
-			cmp.Or(cmp.Compare(c.tail.LastTerm, best.tail.LastTerm), cmp.Compare(c.tail.Last, best.tail.Last)) > 0 {
+			cmp.Or(cmp.Compare(c.tail.LastTerm, best.tail.LastTerm), cmp.Compare(c.tail.Last, best.tail.Last), cmp.Compare(best.gaps, c.gaps)) > 0 {
 			best = c
 		}
 	}
@@ -200,24 +219,10 @@ func (r *recovery) plan(ctx context.Context) error {
 		}
 	}
 	for _, topic := range t.TopicsByName() {
-		for n, p := range topic.Partitions {
-			if err := ctx.Err(); err != nil {
-				return err
+		for n := range topic.Partitions {
+			if err := cmp.Or(ctx.Err(), r.planPartition(ctx, topic, record.Partition(n))); err != nil {
+				return fmt.Errorf("examine %s/%d: %w", topic.Name, n, err)
 			}
-			var all []*candidate
-			for _, replica := range p.All() {
-				if on := r.of(replica.Member); on != nil {
-					all = append(all, examine(on, replica.ID, topic))
-				}
-			}
-			best, term := bestOf(all)
-			is := RecoveredPartition{Topic: topic.Name, Partition: record.Partition(n), Member: r.Members[n%len(r.Members)], Empty: true}
-			s := meta.Survivor{Member: is.Member, Term: term}
-			if best != nil {
-				is.Member, is.End, is.Empty, is.Damaged = best.on.id.Member, best.end, false, best.err != nil
-				s.Member, s.Replica = is.Member, best.id
-			}
-			r.Partitions, r.best[record.TopicPartition{Topic: topic.ID, Partition: is.Partition}] = append(r.Partitions, is), s
 		}
 	}
 	return nil
@@ -249,10 +254,10 @@ func (r *recovery) readMetadata() error {
 	have := len(slices.DeleteFunc(slices.Clone(all), func(c *candidate) bool {
 		return c == nil || c.err != nil || c.on.file.Recovering() || !slices.Contains(voters, c.id)
 	}))
-	if err == nil && have > len(voters)/2 {
+	if err == nil && !r.older && have > len(voters)/2 {
 		err = fault.New(fault.InvalidRequest, "these nodes are %d of the %d that vote about the metadata: they need no recovery",
 			have, len(voters)).
-			WithHint("start them, and replace the others; millstream topic recover is for a single partition")
+			WithHint("start them, and replace the others; millstream topic recover is for a single partition, and --older-copy for a snapshot")
 	}
 	return err
 }
@@ -268,14 +273,24 @@ func (r *recovery) execute(ctx context.Context) error {
 			}
 		}
 	}
+	for _, c := range r.consolidations {
+		folders, err := c.execute(ctx)
+		if err != nil {
+			return err
+		}
+		r.SetAside = append(r.SetAside, folders...)
+	}
 	index := r.metadata.Last + 1
 	r.machine.Recover(meta.Recovery{
-		ClusterID: membership.NewClusterID(), Index: index, Members: r.Members,
+		ClusterID: archive.RecoveredClusterID(), Index: index, Members: r.Members,
 		Survivor: func(tp record.TopicPartition) meta.Survivor { return r.best[tp] },
 	})
 	t := r.machine.Table()
 	if err := r.reconcile(ctx, t); err != nil {
 		return err
+	}
+	if err := r.recordLosses(); err != nil {
+		return fmt.Errorf("record the losses: %w", err)
 	}
 	var replicas []record.ReplicaID
 	for _, m := range t.MembersByID() {

@@ -86,11 +86,14 @@ func (r *recovery) abortHanging(l *offlineLog, at txn.TopicPartition, known map[
 		if p.Open < 0 || known[share{at, p.ID}] {
 			continue
 		}
+		aborted := AbortedTransaction{Topic: at.Topic, Partition: at.Partition, Producer: p.ID, From: p.Open}
+		if err := r.keepAborted(aborted, l.view.LogEnd); err != nil {
+			return err
+		}
 		abort := record.Marker{Producer: p.ID, Epoch: p.Epoch, CoordinatorEpoch: record.NoEpoch}
 		if _, err := l.ask(partition.Mark{Marker: abort, ByHand: true}); err != nil {
 			return fmt.Errorf("abort the transaction of producer %d: %w", p.ID, err)
 		}
-		r.Aborted = append(r.Aborted, AbortedTransaction{Topic: at.Topic, Partition: at.Partition, Producer: p.ID, From: p.Open})
 	}
 	return nil
 }

@@ -62,6 +62,10 @@ func TestRecoverFromSurvivors(t *testing.T) {
 			w.t.Fatalf("aborted %+v, rewound %+v", r.Aborted, r.Rewound)
 		}
 		w.startTogether(1, 2)
+		if all, err := w.member(1).Client().ReviewLosses(ctx); strings.Count(fmt.Sprint(all), "aborted by recover") != 1 ||
+			!strings.Contains(fmt.Sprint(all), "__cluster_metadata") {
+			w.t.Errorf("the losses are %v: %v", all, err)
+		}
 		reader := w.kafka(kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 		defer reader.Close()
 		w.fill(reader, 3, 1, 10)

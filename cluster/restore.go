@@ -12,6 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/backup"
 	"github.com/millstream-io/millstream/cluster/backup/archive"
+	"github.com/millstream-io/millstream/cluster/internal/repair"
 	"github.com/millstream-io/millstream/cluster/membership"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/partition"
@@ -25,16 +26,18 @@ import (
 )
 
 // Restore writes the data directory of one node of a new cluster from a backup. Start the nodes on their directories afterwards.
-// If it is interrupted, the directory cannot be started until Restore has run again. Errors: fault.InvalidRequest for the options
+// If it is interrupted, the directory cannot be started until Restore has run again, which resumes it. It waits up to 15 minutes
+// for a store that is throttled or down. Errors: fault.InvalidRequest for the options, a partial backup without AllowPartial
 // or a directory with data, fault.InvalidConfig for a tiered topic without an object store, those of Verify and of the disk.
 func (b BackupStore) Restore(ctx context.Context, o backup.RestoreOptions) (_ backup.Restored, err error) {
 	if err := checkRestoreOptions(o); err != nil {
 		return backup.Restored{}, err
 	}
-	r := &restoration{options: o, settings: archive.Settings{Source: o.Source, HasObjectStore: o.ObjectStoreURL != ""}}
+	r := &restoration{options: o}
+	r.Source, r.HasObjectStore, r.Encrypts = o.Source, o.ObjectStoreURL != "", b.KeyFile != ""
 	r.Node, r.Transfer = record.MemberID(max(o.Node, 1)), archive.NewTransfer(o.Rate, o.Progress)
 	if o.ObjectStoreURL != "" {
-		if r.Remote, err = (objectstore.Opener{Drivers: b.Drivers}).Open(o.ObjectStoreURL); err != nil {
+		if r.Remote, err = b.opener().Open(o.ObjectStoreURL); err != nil {
 			return backup.Restored{}, err
 		}
 		defer func() { _ = r.Remote.Close() }() // it only releases connections
@@ -42,7 +45,7 @@ func (b BackupStore) Restore(ctx context.Context, o backup.RestoreOptions) (_ ba
 	if err := b.with(func(store objectstore.Store) error { return r.run(ctx, store) }); err != nil {
 		return backup.Restored{}, err
 	}
-	return r.result(), nil
+	return r.Result(), nil
 }
 
 func checkRestoreOptions(o backup.RestoreOptions) error {
@@ -61,25 +64,20 @@ func checkRestoreOptions(o backup.RestoreOptions) error {
 		return fault.New(fault.InvalidRequest, "node %d needs the id of the new cluster", o.Node).
 			WithHint("begin with node 1, which prints the --cluster-id for the others")
 	}
-	return nil
+	return archive.CheckPatterns(o.Exclude)
 }
 
 // restoration is a Restore in progress.
 type restoration struct {
-	archive.Download
+	archive.Plan
 	options  backup.RestoreOptions
-	settings archive.Settings
 	metadata *meta.Machine
-}
-
-func (r *restoration) result() backup.Restored {
-	return backup.Restored{Backup: r.Manifest.Summary(), ClusterID: r.ClusterID, Notes: r.settings.Notes}
 }
 
 func (r *restoration) run(ctx context.Context, store objectstore.Store) (err error) {
 	dir := r.options.DataDir
 	r.Store = store
-	if r.Manifest, err = archive.Open(ctx, store, r.options.ID); err != nil {
+	if r.Manifest, err = r.Transfer.Open(ctx, store, r.options.ID); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -90,23 +88,17 @@ func (r *restoration) run(ctx context.Context, store objectstore.Store) (err err
 		return err
 	}
 	defer func() { err = errors.Join(err, lock.Release()) }()
-	if err := r.nameCluster(); err != nil {
-		return err
-	}
-	if err := membership.BeginRestore(dir, r.ClusterID); err != nil {
-		return err
-	}
 	if err := r.plan(ctx); err != nil {
 		return err
 	}
 	if r.options.Planned != nil {
-		r.options.Planned(r.result())
+		r.options.Planned(r.Result())
 	}
 	if err := r.writeLogs(ctx); err != nil {
-		return err
+		return r.Failed(err)
 	}
 	if n := r.Aborted.Load(); n > 0 {
-		r.settings.Note("transactions that were open at the time of the backup are aborted (markers on this node: %d)", n)
+		r.Note("transactions that were open at the time of the backup are aborted (markers on this node: %d)", n)
 	}
 	var others []membership.Neighbour
 	for _, m := range r.metadata.Table().MembersByID() {
@@ -117,48 +109,79 @@ func (r *restoration) run(ctx context.Context, store objectstore.Store) (err err
 	return membership.EndRestore(dir, membership.Identity{Cluster: r.ClusterID, Member: r.Node, Metadata: record.ReplicaID(r.Node)}, others)
 }
 
-// nameCluster keeps the id of an interrupted restore, which other nodes and copied objects may have already.
-func (r *restoration) nameCluster() error {
-	interrupted, err := membership.CheckRestorable(r.options.DataDir)
+// plan decides what to write, and prepares the directory for it.
+func (r *restoration) plan(ctx context.Context) error {
+	dir := r.options.DataDir
+	interrupted, err := membership.CheckRestorable(dir)
 	if err != nil {
 		return err
 	}
+	if err := membership.BeginRestore(dir, interrupted); err != nil {
+		return err
+	}
+	r.Checkpoint, r.SaveCheckpoint = membership.RestoreCheckpoint(dir)
+	if err := r.ForCluster(ctx, r.options.Exclude); err != nil {
+		return r.Failed(err)
+	}
+	if err := r.nameCluster(interrupted); err != nil {
+		return errors.Join(err, r.SaveCheckpoint(nil)) // node 1 may have found newer damage
+	}
+	if err := r.refound(); err != nil {
+		return err
+	}
+	if interrupted != "" && interrupted != r.ClusterID && r.Remote != nil {
+		r.Note("the restore has started over; unless cluster %s runs elsewhere, delete its objects in %s", interrupted, r.Remote.URL(""))
+	}
+	if err := membership.BeginRestore(dir, r.ClusterID); err != nil {
+		return err
+	}
+	resumed, err := membership.ResumeRestore(dir, fmt.Sprintln(r.ClusterID, r.Node, r.options.ObjectStoreURL))
+	if resumed {
+		r.NoteResumed()
+	}
+	return err
+}
+
+// nameCluster keeps the id of an interrupted restore, which other nodes and copied objects may have already.
+func (r *restoration) nameCluster(interrupted string) error {
 	candidates := []string{r.options.ClusterID}
 	if r.options.ClusterID == "" {
-		candidates = []string{interrupted, r.Manifest.NewClusterID(r.options, time.Now())}
+		candidates = []string{interrupted, r.Manifest.NewClusterID(r.options, r.Fingerprint(), time.Now())}
 	}
 	for _, id := range candidates {
-		if ms, ok := r.Manifest.RestoredAt(id, r.options); ok {
-			r.ClusterID, r.NowMs, r.settings.Began = id, ms, time.UnixMilli(ms)
+		if ms, ok := r.Manifest.RestoredAt(id, r.options, r.Fingerprint()); ok {
+			r.ClusterID, r.NowMs, r.Began = id, ms, time.UnixMilli(ms)
 			return nil
 		}
 	}
-	return fault.New(fault.InvalidRequest, "cluster id %.40q is not that of a restore of backup %s with these options",
-		r.options.ClusterID, r.Manifest.ID).WithHint("give every node the build, --id, --nodes, --local and --no-expiry of node 1")
+	return fault.New(fault.InvalidRequest, "cluster id %.40q is not that of a restore of backup %s with these options and missing records",
+		r.options.ClusterID, r.Manifest.ID).
+		WithHint("give every node the build, --id, --nodes, --local, --no-expiry, --exclude, --key-file and --allow-partial of node 1; " +
+			"if objects were damaged or repaired since its restore, begin again there")
 }
 
-// plan turns the backup's metadata into that of the new cluster.
-func (r *restoration) plan(ctx context.Context) (err error) {
-	if err := r.Manifest.CheckPresent(ctx, r.Store); err != nil {
-		return err
-	}
-	if r.settings.Queues, err = r.Manifest.QueueState(ctx, r.Store); err != nil {
-		return err
-	}
+// refound turns the backup's metadata into that of the new cluster.
+func (r *restoration) refound() error {
 	r.metadata = meta.New()
 	if err := r.metadata.Restore(r.Manifest.Metadata); err != nil {
 		return err
 	}
-	return r.metadata.Refound(meta.Refounding{
-		ClusterID: r.ClusterID, Links: r.options.Nodes, Settings: r.settings.Of,
-		Body: func(d definition.Definition) ([]byte, error) {
-			body, paused, err := worker.PausedBody(d)
-			if paused {
-				r.settings.Note("connector %s is paused; millstream connect resume starts it", d.Name)
-			}
-			return body, err
-		},
-	})
+	changes, err := r.Refounding()
+	if err != nil {
+		return err
+	}
+	changes.Links = r.options.Nodes
+	changes.Body = func(d definition.Definition) ([]byte, error) {
+		body, paused, err := worker.PausedBody(d)
+		if paused {
+			r.Note("connector %s is paused; millstream connect resume starts it", d.Name)
+		}
+		return body, err
+	}
+	if err := r.metadata.Refound(changes); err != nil {
+		return err
+	}
+	return repair.KeepRestored(r.options.DataDir, r.metadata.Table(), changes.Losses)
 }
 
 func (r *restoration) writeLogs(ctx context.Context) (err error) {
@@ -171,7 +194,9 @@ func (r *restoration) writeLogs(ctx context.Context) (err error) {
 	t := r.metadata.Table()
 	var jobs []archive.Job
 	for _, topic := range t.TopicsByName() {
-		jobs = append(jobs, r.Jobs(topic.Name, topic, machineOf(topic))...)
+		if !topic.Restoring {
+			jobs = append(jobs, r.Jobs(topic.Name, topic, machineOf(topic))...)
+		}
 	}
 	if err := r.Transfer.Run(ctx, jobs); err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/cluster/backup/service"
 	"github.com/millstream-io/millstream/cluster/internal/redact"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
@@ -114,12 +115,20 @@ func storageSettings(c Config) map[string]any {
 		"storage.scrub_interval":   max(c.ScrubInterval, 0),
 		"object_store.url":         redact.URL(c.ObjectStore.URL),
 		"object_store.cache_bytes": c.ObjectStore.CacheBytes,
+		"object_store.scrub_rate":  max(c.ObjectStore.ScrubRate, 0),
+		"object_store.take_over":   c.ObjectStore.shownTakeOver(),
 		"backup.url":               redact.URL(c.Backup.URL),
 		"backup.allowed":           allowed,
 		"backup.interval":          c.Backup.Interval,
 		"backup.keep":              c.Backup.Retention.Keep,
 		"backup.keep_for":          c.Backup.Retention.KeepFor,
 		"backup.rate":              c.Backup.Rate,
+		"backup.exclude":           c.Backup.Exclude,
+		"backup.allow_partial":     c.Backup.AllowPartial,
+		"backup.verify_rate":       max(cmp.Or(c.Backup.VerifyRate, service.DefaultVerifyRate), 0),
+
+		"object_store.key_file":        c.ObjectStore.KeyFile,
+		"object_store.allow_plaintext": c.ObjectStore.AllowPlaintext,
 	}
 }
 

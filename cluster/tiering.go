@@ -1,8 +1,12 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"maps"
+	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/actors"
@@ -13,10 +17,13 @@ import (
 )
 
 func (m *Member) startTiering() error {
+	_, total, _ := m.volume() // without it, only the other nodes can be under disk pressure
 	return m.tiering.Start(m.system, tiering.Ports{
 		Self: m.id.member, Log: m.reader, Objects: m.objects, Logger: m.config.Logger, Jobs: m.memory.Plan.Uploads(),
 		Now: m.config.Now, Ahead: m.clocks.ahead, Table: m.table.Load, Nodes: m.tieringNodes, Ask: awaitReply,
-		HasStream: m.directory.streams.InUse,
+		HasStream: m.directory.streams.InUse, DirID: fmt.Sprint(m.id.member, "-", m.id.metadata),
+		Dir: tieringDir(m), TakeOver: m.config.ObjectStore.TakeOver, ScrubRate: m.config.ObjectStore.ScrubRate,
+		Space: func() (int64, int64) { return m.store.Free(), cmp.Or(m.volumeBytes.Load(), total) },
 		Replicas: func(yield func(tiering.Replica) bool) {
 			for _, p := range m.directory.here.Load().byID {
 				ref := p.ref.Load()
@@ -27,6 +34,8 @@ func (m *Member) startTiering() error {
 		},
 	})
 }
+
+func tieringDir(m *Member) string { return filepath.Join(m.dir, "tiering") }
 
 func awaitReply(ctx context.Context, to actors.Ref, deadline time.Time, request any) (partition.Reply, error) {
 	reply, err := broker.Await(ctx, func(done func(partition.Reply)) {
@@ -40,7 +49,7 @@ func awaitReply(ctx context.Context, to actors.Ref, deadline time.Time, request 
 
 func (m *Member) tieringReport() placement.TieringReport {
 	r := m.tiering.Report()
-	r.HasStore = m.objects != nil
+	r.HasStore, r.Keys = m.objects != nil, strings.Join(m.objectKeys.IDs(), " ")
 	return r
 }
 

@@ -40,7 +40,8 @@ func (m *Member) tieringMetrics() observe.Tiering {
 	t := observe.Tiering{
 		Topics: map[string]observe.TieredTopic{}, Waiting: int(m.tiering.Report().Waiting),
 		UploadedBytes: totals.UploadedBytes, UploadedSegments: totals.UploadedSegments, DeletedObjects: totals.DeletedObjects,
-		ReadErrors: reads.Errors, CacheHits: reads.CacheHits, CacheBytes: reads.CacheBytes, MemoryBytes: reads.MemoryBytes,
+		ScrubbedBytes: totals.ScrubbedBytes,
+		ReadErrors:    reads.Errors, CacheHits: reads.CacheHits, CacheBytes: reads.CacheBytes, MemoryBytes: reads.MemoryBytes,
 	}
 	var tiered []broker.PartitionName
 	for _, h := range placement.ReplicasOf(m.table.Load(), m.id.member) {

@@ -197,25 +197,40 @@ func TestTieringLostObjects(t *testing.T) {
 	})
 }
 
-// Goal: the objects of a topic that was deleted just before a restart are found, and nothing else is deleted. Method: copies of a
-// key below an unknown topic, below another cluster, and with a foreign name.
+// Goal: the objects of a topic that was deleted just before a restart are found. A topic that the metadata never had stops all deletions
+// until a takeover, and nothing else is ever deleted. Method: copies of a key below an unknown topic, below another cluster, and with a
+// foreign name.
 func TestTieringSweepsDeletedTopics(t *testing.T) {
 	integration.Only(t)
 	withTiering(t, 1, func(w *tieredNodes) {
-		w.create(1)
-		w.set(eagerTiering)
-		w.write(1, 100)
-		w.awaitReleased()
+		fill := func() {
+			clear(w.written)
+			w.client.PurgeTopicsFromClient("t")
+			w.create(1)
+			w.set(eagerTiering)
+			w.write(1, 100)
+			w.awaitReleased()
+		}
+		fill()
+		w.must(w.member(1).Client().DeleteTopic(w.t.Context(), "t"))
+		w.restart(1, w.store)
+		w.awaitObjects(0)
+		fill()
 		live, m := w.objects()[0], w.member(1)
-		deleted := strings.Replace(live, m.table.Load().Topics["t"].ID.String(), record.TopicID{1}.String(), 1)
-		kept := []string{live + ".bak", deleted + ".bak", strings.Replace(deleted, m.ClusterID(), m.ClusterID()+"2", 1)}
-		for _, key := range append(kept, deleted) {
+		unknown := strings.Replace(live, m.table.Load().Topics["t"].ID.String(), record.TopicID{1}.String(), 1)
+		kept := []string{live + ".bak", unknown + ".bak", strings.Replace(unknown, m.ClusterID(), m.ClusterID()+"2", 1)}
+		for _, key := range append(kept, unknown) {
 			w.must(objectstore.PutBytes(w.t.Context(), w.store, key, nil))
 		}
 		w.restart(1, w.store)
+		w.set("retention.ms=1000")
 		<-time.After(2 * time.Minute)
-		if want := slices.Sorted(slices.Values(append(kept, live))); !slices.Equal(w.objects(), want) {
-			w.t.Errorf("%q, want %q", w.objects(), want)
+		w.awaitHealth(1, 1, "never had the topic")
+		w.awaitObjects(5)
+		w.takeOver()
+		w.awaitGone(live, unknown)
+		if w.awaitHealth(1, 0, ""); !slices.Equal(w.objects(), slices.Sorted(slices.Values(kept))) {
+			w.t.Errorf("%q, want %q", w.objects(), kept)
 		}
 	})
 }
@@ -244,8 +259,8 @@ func TestTieringManyIdlePartitions(t *testing.T) {
 			w.t.Error("uploaded too early")
 		}
 		w.awaitReleased()
-		if <-time.After(3 * time.Minute); requests.Load() != 3*200 {
-			w.t.Errorf("%d requests, want one list, put and stat for each partition", requests.Load())
+		if <-time.After(3 * time.Minute); requests.Load() > 6*200+3*10 {
+			w.t.Errorf("%d requests, want two lists, a put and three reads for each partition, and a few scrubs", requests.Load())
 		}
 	})
 }
@@ -277,9 +292,10 @@ func TestTieringMove(t *testing.T) {
 		}
 		w.set(eagerTiering + "local.retention.ms=-2 local.retention.bytes=1200000")
 		w.awaitViews("the release", func(v *segment.View) bool { return v.LogStart == 34 })
+		verified := w.store.Requests("get")
 		weight, copied := move(2), w.replica(2, 0).view.Load().Committed
-		if weight < 1_200_000 || max(weight, copied) > 1_300_000 || w.store.Requests("get") > 0 {
-			w.t.Errorf("it weighs %d bytes, %d were copied, with %d GETs", weight, copied, w.store.Requests("get"))
+		if weight < 1_200_000 || max(weight, copied) > 1_300_000 || w.store.Requests("get") > verified {
+			w.t.Errorf("it weighs %d bytes, %d were copied, with %d GETs", weight, copied, w.store.Requests("get")-verified)
 		}
 		w.expect(2, 0)
 	})

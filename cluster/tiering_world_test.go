@@ -153,3 +153,12 @@ func (w *tieredNodes) expect(n int, start record.Offset) {
 		}
 	}
 }
+
+// takeOver restarts node 1 with ObjectStore.TakeOver.
+func (w *tieredNodes) takeOver() {
+	now := time.Now()
+	w.adjust = append(w.adjust, func(_ int, c *Config) { c.ObjectStore.TakeOver = now })
+	w.restart(1, w.store)
+	w.adjust = w.adjust[:len(w.adjust)-1]
+	w.within(time.Minute, "the takeover", func() (any, bool) { r := w.member(1).tieringReport(); return r, r.Owner })
+}

@@ -90,6 +90,8 @@ type RecoveredPartition struct {
 	End            record.Offset
 	Empty, Damaged bool
 	Dropped        []record.MemberID // the nodes of all other replicas
+	Unread         []record.MemberID // those of Dropped whose replica is away or unusable, and may have what is given up
+	GivenUp        string            // the offsets that no reachable replica can supply, in words; empty for none
 }
 
 // callOperating calls an OperatingTransport, and retries retryable errors.
@@ -125,8 +127,8 @@ func (c *Client) AlterBalancer(ctx context.Context, change BalancerChange) error
 }
 
 // RecoverPartition continues a partition that has lost its majority with the best remaining replica. Without execute it only
-// reports which replica that is. Records that only the other replicas had are lost. Error: fault.InvalidRequest if the partition
-// has a leader.
+// reports which replica that is. Records that only the other replicas had are lost. So are batches that are damaged on all replicas,
+// for which it may be called too. The nodes set both aside on disk. Error: fault.InvalidRequest if the partition heals by itself.
 func (c *Client) RecoverPartition(ctx context.Context, p TopicPartition, execute bool) (RecoveredPartition, error) {
 	return callOperating(ctx, c, func(t OperatingTransport) (RecoveredPartition, error) { return t.RecoverPartition(ctx, p, execute) })
 }

@@ -55,6 +55,7 @@ func Judge(o broker.Overview) []Check {
 	j.backup()
 	j.upgrade()
 	j.reserve()
+	j.losses() // last, because a warning would hide that of reserve
 	return j.result()
 }
 

@@ -53,8 +53,11 @@ func (j *checker) lagging() {
 	}
 	if total > 0 {
 		names := j.named(func(p broker.PartitionState) (string, bool) { return on(j.unexplained(p.Behind)) })
-		j.say(Warning, "replicas", "they catch up by themselves", "%s with replicas that do not keep up%s", count(total, "partition"),
-			some(names, total))
+		remedy := "they catch up by themselves"
+		if j.Lost > 0 {
+			remedy = "those without a whole replica need the remedy for their damage, below"
+		}
+		j.say(Warning, "replicas", remedy, "%s with replicas that do not keep up%s", count(total, "partition"), some(names, total))
 	} else if j.Offline+j.UnderReplicated == 0 {
 		j.say(Well, "replicas", "", "all keep up")
 	}
@@ -79,25 +82,27 @@ func (j *checker) partitions() {
 	}
 	j.lagging()
 	if r := j.Restoring; r.Total > 0 {
-		j.say(Warning, "restore", "if it was interrupted, run millstream backup restore --topic again, or delete the topic",
-			"%s being restored%s", count(r.Total, "topic"), some(r.Names, r.Total))
+		j.say(Warning, "restore", "if no restore runs, fill each with millstream backup restore --topic, or delete it; "+
+			"for a changelog, reset its application or create its SQL query again",
+			"%s being restored or withheld by a restore, so that readers and writers wait%s", count(r.Total, "topic"), some(r.Names, r.Total))
 	}
 	j.damage()
 }
 
+const lostRemedy = "nothing is deleted, and replicas repair each other; if this stays with all nodes up, millstream doctor names the " +
+	"offsets, and millstream topic recover TOPIC/N gives them up"
+
 func (j *checker) damage() {
-	lost := func(p broker.PartitionState) bool { return len(p.Damaged) > 0 && len(p.Damaged) >= len(p.Replicas) }
 	if j.Lost > 0 {
-		names := j.named(func(p broker.PartitionState) (string, bool) { return "", lost(p) })
-		j.say(Bad, "damage", "nothing is deleted; millstream doctor names the offsets on each node", "%s without a whole replica%s",
-			count(j.Lost, "partition"), some(names, j.Lost))
+		names := j.named(func(p broker.PartitionState) (string, bool) { return "", p.Lost() })
+		j.say(Bad, "damage", lostRemedy, "%s without a whole replica%s", count(j.Lost, "partition"), some(names, j.Lost))
 	}
 	if healing := j.Damaged - j.Lost; healing > 0 {
 		names := j.named(func(p broker.PartitionState) (string, bool) {
 			where, damaged := on(p.Damaged)
-			return where, damaged && !lost(p)
+			return where, damaged && !p.Lost()
 		})
-		j.say(Warning, "damage", "they are renewed from a whole replica: millstream cluster balance status", "%s with damaged replicas%s",
+		j.say(Warning, "damage", "they are repaired or renewed from others: millstream cluster balance status", "%s with damaged replicas%s",
 			count(healing, "partition"), some(names, healing))
 	}
 }

@@ -44,7 +44,7 @@ func (j *checker) space() {
 	if len(full) == len(j.Members) {
 		level = Bad // also without a partition
 	}
-	j.freeSpace = j.say(level, "free space", spaceRemedy, "%s", strings.Join(says, "; "))
+	j.freeSpace = j.say(level, "free space", j.remedyForSpace(), "%s", strings.Join(says, "; "))
 	if len(full) > 0 {
 		j.fullDisks = j.explains(j.freeSpace, full...)
 	}

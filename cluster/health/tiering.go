@@ -14,13 +14,16 @@ const storeRemedy = "check the object store, --object-store-url, and the nodes' 
 
 // Store judges the object store by the report of one node. found is false while that node has no problem with it.
 func Store(r *placement.Report) (_ Check, found bool) {
+	if says := otherCopy(r); says != "" {
+		return Check{Name: "object store", Level: Warning, Says: says, Remedy: placement.TakeOverRemedy}, true
+	}
 	why := storeProblem(r)
 	return Check{Name: "object store", Level: Warning, Says: "tiered storage fails: " + why, Remedy: storeRemedy}, why != ""
 }
 
 // storeProblem is why a node cannot use the object store, or "".
 func storeProblem(r *placement.Report) string {
-	if r.Tiering.InLog {
+	if r.Tiering.InLog || r.Tiering.Conflict != "" {
 		return r.RemoteRead
 	}
 	return cmp.Or(r.Tiering.Problem, r.RemoteRead)
@@ -32,10 +35,10 @@ func (j *checker) objectStore() {
 	var failing, reading []record.MemberID
 	var waiting int
 	var lagBytes int64
-	why := ""
+	why, conflict := "", j.ownership()
 	for id, r := range j.reports() {
 		problem := storeProblem(r)
-		if problem == "" {
+		if problem == "" || conflict && r.RemoteRead == "" {
 			continue
 		}
 		// The others wait for a node that has never reached the store, and only that node knows why.
@@ -64,6 +67,8 @@ func (j *checker) objectStore() {
 
 // tieredLogs reports uploads that wait for a partition's log, and objects that are missing or damaged.
 func (j *checker) tieredLogs() {
+	j.unreadableObjects()
+	j.sparedObjects()
 	var damaged []string
 	for id, r := range j.reports() {
 		if c := cmp.Or(j.causeOf(id), j.outage()); r.Tiering.InLog && c != nil {
@@ -71,7 +76,7 @@ func (j *checker) tieredLogs() {
 		} else if r.Tiering.InLog {
 			j.say(Warning, "tiered storage", "look at its log", "uploads or deletions wait on node %d: %s", id, r.Tiering.Problem)
 		}
-		for _, damage := range r.RemoteDamage {
+		for _, damage := range remoteDamage(r) {
 			if !slices.Contains(damaged, damage) { // each node that has read the object reports it
 				damaged = append(damaged, damage)
 				j.say(Bad, "remote damage", "put an intact copy in its place, or give up the records up to there: millstream topic trim",

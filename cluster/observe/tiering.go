@@ -17,6 +17,7 @@ type Tiering struct {
 	Waiting   int   // partitions whose uploads or deletions fail
 
 	UploadedBytes, UploadedSegments, DeletedObjects int64
+	ScrubbedBytes                                   int64
 	ReadErrors, CacheHits, CacheBytes, MemoryBytes  int64
 }
 
@@ -45,6 +46,7 @@ var (
 	uploadedBytes    = describe("millstream_tiering_uploaded_bytes_total", "Bytes of uploaded segments.")
 	uploadedSegments = describe("millstream_tiering_uploaded_segments_total", "Uploaded segments.")
 	deletedObjects   = describe("millstream_tiering_deleted_objects_total", "Objects removed from the object store.")
+	remoteScrubbed   = describe("millstream_tiering_scrubbed_bytes_total", "Bytes of remote segments that the scrub has checked.")
 	remoteReadErrors = describe("millstream_tiering_read_errors_total", "Reads of remote segments that failed after their retries.")
 	remoteCacheHits  = describe("millstream_tiering_cache_hits_total", "Chunks of remote segments read from the disk cache.")
 	remoteCacheBytes = describe("millstream_tiering_cache_bytes", "Bytes of remote segments in the caches.", "medium")
@@ -57,7 +59,7 @@ type tieringCollector func() Tiering
 func (tieringCollector) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		tieredLocal, tieredRemote, tieredSegments, uploadLagBytes, uploadLagAge, uploadOverdue, uploadsWaiting, uploadedBytes,
-		uploadedSegments, deletedObjects, remoteReadErrors, remoteCacheHits, remoteCacheBytes,
+		uploadedSegments, deletedObjects, remoteScrubbed, remoteReadErrors, remoteCacheHits, remoteCacheBytes,
 	} {
 		to <- d
 	}
@@ -71,6 +73,7 @@ func (c tieringCollector) Collect(to chan<- prometheus.Metric) {
 	out.counter(uploadedBytes, uint64(t.UploadedBytes))
 	out.counter(uploadedSegments, uint64(t.UploadedSegments))
 	out.counter(deletedObjects, uint64(t.DeletedObjects))
+	out.counter(remoteScrubbed, uint64(t.ScrubbedBytes))
 	out.counter(remoteReadErrors, uint64(t.ReadErrors))
 	out.counter(remoteCacheHits, uint64(t.CacheHits))
 	out.gauge(remoteCacheBytes, float64(t.CacheBytes), "disk")

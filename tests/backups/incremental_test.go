@@ -75,6 +75,7 @@ func TestPinsAndCompaction(t *testing.T) {
 		made <- s
 	}()
 	<-reached
+	l.SetHook(nil) // the prune lists too
 	pruned, err := l.backups.Prune(within(t), backup.PruneOptions{Delete: []string{first.ID}})
 	if err != nil || !pruned.Deferred || pruned.Objects > 0 {
 		t.Fatalf("beside a backup: %+v, %v", pruned, err)

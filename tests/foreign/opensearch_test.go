@@ -157,3 +157,31 @@ func newestValueWins(t *testing.T, base string, ask func(method, path, body stri
 		}
 	}
 }
+
+// Goal: after a restore, a keyless record gets a document of its own even if it equals a lost one, a replay gets none, and a keyed
+// record replaces a higher version. Method: four records, then the offsets from 0 on again, in a history that forks at 1.
+func TestOpenSearchAfterRestore(t *testing.T) {
+	base, ask := startOpenSearch(t)
+	plugin := opensearch.Sink()
+	write := func(reading string, pairs ...string) {
+		sink := plugin.Sink(connecttest.Task(t, plugin, connect.Config{"connection.url": base}))
+		defer func() { _ = sink.Close() }()
+		sink.(connect.Bookkeeper).Readings(map[connect.Partition]string{{Topic: "shop"}: reading})
+		err := errors.Join(sink.Open(t.Context(), nil), sink.Write(t.Context(), documents("shop", 0, pairs...)))
+		for held := map[connect.Partition]record.Offset{{}: 0}; err == nil && len(held) > 0; {
+			held, err = sink.(connect.Holder).Held(t.Context())
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		ask("POST", "/shop/_refresh", "")
+	}
+	write("1", ``, `{"n":1}`, ``, `{"n":2}`, `7`, `{"n":8}`, `7`, `{"n":9}`)
+	for range 2 {
+		write("1~abc~~1", ``, `{"n":1}`, ``, `{"n":2}`, `7`, `{"n":3}`)
+	}
+	const want = `{"hits":{"hits":[{"_source":{"n":1}},{"_source":{"n":2}},{"_source":{"n":2}},{"_source":{"n":3}}]}}`
+	if got := ask("GET", "/shop/_search?sort=n&filter_path=hits.hits._source", ""); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

@@ -85,6 +85,7 @@ func heldUpgradeOfOneNode(t *testing.T, r harness.Release) {
 	site.round()
 	site.backUp()
 	node.Kill()
+	site.expectUploadsToWait(dir)
 
 	node = startStandalone(t, earlier, dir, site.options()...)
 	site.round()
@@ -101,8 +102,9 @@ func heldUpgradeOfOneNode(t *testing.T, r harness.Release) {
 	if err == nil || !strings.Contains(string(tooLate), "upgraded already") {
 		t.Errorf("a request after the finish: %v\n%s", err, tooLate)
 	}
-	node = startStandalone(t, this, dir, site.options()...)
+	node = startStandalone(t, this, dir, site.optionsWithKey()...)
 	site.user().expectUpgrade("status", "finished")
+	site.expectNoWayBack(earlier, dir)
 }
 
 // Goal: the control of these tests: a release does notice a format that it lacks. Method: a node of 0.2.0, which no hold protects, is
@@ -166,6 +168,11 @@ func startStandalone(t *testing.T, build, dir string, options ...string) *harnes
 
 func (s *featureSite) backUp() {
 	runBuild(s.t, harness.Binary(s.t), "backup", "create", "--http", s.node().HTTP())
+	partial := exec.CommandContext(s.t.Context(), harness.Binary(s.t), "backup", "create", "--exclude", "*", "--http", s.node().HTTP())
+	partial.Env = []string{"XDG_CONFIG_HOME=" + s.t.TempDir()}
+	if out, err := partial.CombinedOutput(); err == nil || !strings.Contains(string(out), "held open") {
+		s.t.Errorf("a partial backup does not wait for the end of the upgrade: %v\n%s", err, out)
+	}
 }
 
 // restoreWith has a build verify and restore the backup, and read from it what this build had written in its round.

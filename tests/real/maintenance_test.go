@@ -221,7 +221,7 @@ func TestOperatorRestores(t *testing.T) {
 				}
 			}
 		},
-		"start a node on each copy, with the new link addresses behind --join": func() { o.start(o.nodes[3:]...) },
+		"start a node on each copy, with the new link addresses in --join": func() { o.start(o.nodes[3:]...) },
 	})
 	o.resume()
 	o.checkReserve()

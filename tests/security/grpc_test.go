@@ -155,6 +155,7 @@ var rpcTable = []rpcRow{
 	{method: "Operations/AlterBalancer", request: `{"mode":"on"}`, needs: "alter cluster", fails: fault.InvalidRequest},
 	{method: "Operations/RecoverPartition", request: `{"topic":"t@"}`, needs: "alter cluster, delete topic t@", fails: fault.InvalidRequest},
 
+	{method: "Losses/ReviewLosses", needs: "describe cluster"},
 	{method: "Upgrades/HoldUpgrade", needs: "alter cluster"},
 	{method: "Upgrades/FinishUpgrade", needs: "alter cluster"},
 

@@ -15,7 +15,12 @@ import (
 
 // formatGates has, for each line of testdata/formats.txt that 0.3.0 lacks, the function of package meta that the writer of that
 // format asks first. The upgrade suite (storingFeatures in tests/real) checks that it does ask.
-var formatGates = map[string]func(*placement.Table) error{}
+var formatGates = map[string]func(*placement.Table) error{
+	"cluster/backup/archive partialVersion 2":     meta.KnowPartialBackups,
+	"proto/disk/v1 MetadataCommandVersion 20":     meta.KnowEncryption,
+	"proto/disk/v1 MetadataSnapshotVersion 16":    meta.KnowEncryption,
+	"state/objectstore/encrypted formatVersion 1": meta.KnowEncryption,
+}
 
 // ungated returns the formats that 0.3.0 lacks, and that no gate keeps back while an upgrade from it is held open.
 func ungated(t *testing.T, formats []string, gates map[string]func(*placement.Table) error) []string {

@@ -9,29 +9,58 @@ import (
 	"github.com/millstream-io/millstream/cluster/backup"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/objectstore"
+	"github.com/millstream-io/millstream/state/objectstore/encrypted"
 )
 
 // MaxManifestBytes bounds a manifest, to about ten million segments.
 const MaxManifestBytes = 1 << 30
 
+// maxEarlier bounds Manifest.Earlier.
+const maxEarlier = 100
+
 // List describes the backups of a location, oldest first.
 func List(ctx context.Context, store objectstore.Store) ([]backup.Summary, error) {
-	ids, err := listIDs(ctx, store)
+	return lineages{}.list(ctx, store)
+}
+
+// list is List, and notes the lineages.
+func (ls lineages) list(ctx context.Context, store objectstore.Store) ([]backup.Summary, error) {
+	ids, err := knownIDs(ctx, store)
 	if err != nil {
 		return nil, err
 	}
 	all := []backup.Summary{}
 	for _, id := range ids {
-		switch m, err := load(ctx, store, id); {
-		case err == nil:
-			all = append(all, m.Summary())
-		case errors.Is(err, objectstore.ErrDamaged), errors.Is(err, fault.UnsupportedVersion):
-			all = append(all, backup.Summary{ID: id, Damage: err.Error()})
-		case !errors.Is(err, objectstore.ErrNotFound): // pruned since the listing
+		if s, m, err := describe(ctx, store, id); err == nil {
+			if all = append(all, s); m != nil {
+				ls[id] = lineageOf(m.Table)
+			}
+		} else if !errors.Is(err, objectstore.ErrNotFound) { // pruned, or never completed
 			return nil, err
 		}
 	}
 	return all, nil
+}
+
+// describe returns no manifest, and a summary without a time, for a backup that this build cannot read.
+func describe(ctx context.Context, store objectstore.Store, id string) (backup.Summary, *Manifest, error) {
+	m, err := load(ctx, store, id)
+	if unreadable(err) { // a response can be wrong while the object is right
+		m, err = load(ctx, store, id)
+	}
+	switch {
+	case err == nil:
+		s := m.Summary()
+		s.NeedsKey = m.lackingKey(store)
+		return s, m, nil
+	case errors.Is(err, objectstore.ErrNoKey):
+		needed, _ := errors.AsType[encrypted.KeyError](err)
+		return backup.Summary{ID: id, Keys: needed.ID, NeedsKey: err.Error()}, nil, nil
+	case errors.Is(err, objectstore.ErrDamaged), errors.Is(err, objectstore.ErrArchived), errors.Is(err, fault.UnsupportedVersion):
+		return backup.Summary{ID: id, Damage: err.Error()}, nil, nil
+	default:
+		return backup.Summary{}, nil, err
+	}
 }
 
 func listIDs(ctx context.Context, store objectstore.Store) (ids []string, _ error) {
@@ -39,21 +68,19 @@ func listIDs(ctx context.Context, store objectstore.Store) (ids []string, _ erro
 		if err != nil {
 			return nil, err
 		}
-		if match := manifestPattern.FindStringSubmatch(o.Key); match != nil {
+		if match := manifestPattern.FindStringSubmatch(o.Key); match != nil && match[1] != markerID {
 			ids = append(ids, match[1])
 		}
 	}
 	slices.Sort(ids)
-	return ids, nil
+	return slices.Compact(ids), nil
 }
 
 // Open reads the manifest of a backup, or of the newest for an empty id. It never falls back to an older one. Errors:
-// fault.ResourceNotFound without such a backup, fault.InvalidRequest if several clusters have a newest one, those of the store.
+// fault.ResourceNotFound without such a backup, fault.InvalidRequest if unrelated clusters have a newest one, those of the store.
 func Open(ctx context.Context, store objectstore.Store, id string) (m *Manifest, err error) {
 	if id == "" {
-		if id, err = newest(ctx, store); err != nil {
-			return nil, err
-		}
+		return openNewest(ctx, store)
 	}
 	if !manifestPattern.MatchString(manifestKey(id)) {
 		return nil, unknownBackup(store, id)
@@ -64,20 +91,38 @@ func Open(ctx context.Context, store objectstore.Store, id string) (m *Manifest,
 	return m, err
 }
 
-func newest(ctx context.Context, store objectstore.Store) (string, error) {
-	all, err := List(ctx, store)
+func openNewest(ctx context.Context, store objectstore.Store) (*Manifest, error) {
+	ls := lineages{}
+	all, err := ls.list(ctx, store)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	if len(all) == 0 {
-		return "", fault.New(fault.ResourceNotFound, "%s has no complete backup", store.URL("")).WithHint("check the location")
+		return nil, fault.New(fault.ResourceNotFound, "%s has no complete backup", store.URL("")).WithHint("check the location")
 	}
 	last := all[len(all)-1]
-	if last.Damage == "" && slices.ContainsFunc(all, func(s backup.Summary) bool { return s.Damage == "" && s.Cluster != last.Cluster }) {
-		return "", fault.New(fault.InvalidRequest, "%s has backups of several clusters", store.URL("")).
+	if heads := slices.DeleteFunc(ls.heads(all), func(s backup.Summary) bool { return s.Cluster != last.Cluster }); len(heads) > 1 {
+		return nil, fault.New(fault.InvalidRequest, "%s has backups of a cluster and of a copy of it: the last of one is %s, and of the other %s",
+			store.URL(""), heads[0].ID, heads[1].ID).WithHint("name one with --id; each node logs the ids of the backups that it makes")
+	}
+	if one, err := succeedsAll(ctx, store, all); err != nil {
+		return nil, err
+	} else if !one && !last.Time.IsZero() {
+		return nil, fault.New(fault.InvalidRequest, "%s has backups of several clusters", store.URL("")).
 			WithHint("name one with --id; millstream backup ls shows them")
 	}
-	return last.ID, nil
+	m, err := Open(ctx, store, last.ID)
+	if last.Damage != "" && err != nil && len(all) > 1 {
+		return nil, fault.New(fault.CodeOf(err), "%w", err).WithHint("name an earlier backup with --id; millstream backup ls shows them")
+	} else if err != nil {
+		return nil, err
+	}
+	for _, s := range all {
+		if !s.Time.IsZero() && s.Cluster != last.Cluster {
+			m.predecessor = s.ID
+		}
+	}
+	return m, nil
 }
 
 func unknownBackup(store objectstore.Store, id string) error {
@@ -107,6 +152,14 @@ func Commit(ctx context.Context, store objectstore.Store, lease *Lease, m *Manif
 	if err := m.validate(); err != nil {
 		return fmt.Errorf("the manifest is incomplete: %w", err)
 	}
+	earlier, err := listIDs(ctx, store)
+	if err != nil {
+		return err
+	}
+	m.Earlier = earlier[max(0, len(earlier)-maxEarlier):]
+	if store, err = m.chooseKey(ctx, store); err != nil {
+		return err
+	}
 	object, err := Encode(m)
 	if err != nil {
 		return err
@@ -114,11 +167,17 @@ func Commit(ctx context.Context, store objectstore.Store, lease *Lease, m *Manif
 	if len(object) > MaxManifestBytes {
 		return fault.New(fault.PolicyViolation, "the manifest would have %d bytes, and the limit is %d", len(object), MaxManifestBytes)
 	}
+	if err := lease.awaitPrunes(ctx, func() {}); err != nil { // in case that listings have hidden the leases from each other
+		return err
+	}
 	if err := m.CheckPresent(ctx, store); err != nil {
+		return err
+	}
+	if err := m.recordID(ctx, store, earlier); err != nil {
 		return err
 	}
 	if err := lease.Check(); err != nil {
 		return err
 	}
-	return objectstore.PutBytes(ctx, store, manifestKey(m.ID), object)
+	return PutOnce(ctx, store, manifestKey(m.ID), object)
 }

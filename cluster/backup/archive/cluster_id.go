@@ -21,24 +21,31 @@ const (
 	clusterIDBytes     = 16
 )
 
-// NewClusterID returns the id of a cluster that is restored from the backup.
-func (m *Manifest) NewClusterID(o backup.RestoreOptions, now time.Time) string {
-	unique := make([]byte, clusterUniqueBytes)
-	binary.BigEndian.PutUint64(unique, uint64(now.UnixMilli())<<16)
-	_, _ = rand.Read(unique[clusterTimeBytes:]) // never fails
-	return m.clusterID(unique, o)
+// NewClusterID returns the id of a cluster that is restored from the backup, with the Fingerprint of its Plan.
+func (m *Manifest) NewClusterID(o backup.RestoreOptions, fingerprint string, now time.Time) string {
+	return m.clusterID(timedID(now)[:clusterUniqueBytes], o, fingerprint)
+}
+
+// RecoveredClusterID returns the id of a cluster that is recovered now. Its time shows which backups the cluster succeeds.
+func RecoveredClusterID() string { return base64.RawURLEncoding.EncodeToString(timedID(time.Now())) }
+
+func timedID(now time.Time) []byte {
+	id := make([]byte, clusterIDBytes)
+	binary.BigEndian.PutUint64(id, uint64(now.UnixMilli())<<16)
+	_, _ = rand.Read(id[clusterTimeBytes:]) // never fails
+	return id
 }
 
 // RestoredAt returns the time in a cluster's id. It reports false unless the id was made for this backup and these options.
-func (m *Manifest) RestoredAt(clusterID string, o backup.RestoreOptions) (unixMs int64, ok bool) {
+func (m *Manifest) RestoredAt(clusterID string, o backup.RestoreOptions, fingerprint string) (unixMs int64, ok bool) {
 	id, err := base64.RawURLEncoding.DecodeString(clusterID)
 	if err != nil || len(id) != clusterIDBytes {
 		return 0, false
 	}
-	return int64(binary.BigEndian.Uint64(id) >> 16), m.clusterID(id[:clusterUniqueBytes], o) == clusterID
+	return int64(binary.BigEndian.Uint64(id) >> 16), m.clusterID(id[:clusterUniqueBytes], o, fingerprint) == clusterID
 }
 
-func (m *Manifest) clusterID(unique []byte, o backup.RestoreOptions) string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%x %s %q %t %t %d", unique, m.ID, o.Nodes, o.Local, o.NoExpiry, meta.Newest))
+func (m *Manifest) clusterID(unique []byte, o backup.RestoreOptions, fingerprint string) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%x %s %q %t %t %d%s", unique, m.ID, o.Nodes, o.Local, o.NoExpiry, meta.Newest, fingerprint))
 	return base64.RawURLEncoding.EncodeToString(slices.Concat(unique, sum[:])[:clusterIDBytes])
 }

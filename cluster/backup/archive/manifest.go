@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/backup"
@@ -17,8 +18,11 @@ import (
 	"github.com/millstream-io/millstream/state/objectstore/segmentfile"
 )
 
-// Version is the format of the manifests that this build writes, and the newest that it reads.
+// Version is the format of the manifest of a complete backup.
 const Version = 1
+
+// partialVersion is the format of a partial backup, and the newest that this build reads. 0.3.0 would take it for complete.
+const partialVersion = 2
 
 // header is the first line of a manifest: the version, and the SHA-256 of the JSON that follows.
 const header = "millstream-backup %d %x"
@@ -31,7 +35,18 @@ type Manifest struct {
 	Metadata []byte           `json:"metadata"` // a snapshot of meta.Machine
 	Topics   map[string][]Log `json:"topics"`   // by name and partition
 
+	// Missing makes the backup partial. Each of its partitions still has a Log, which starts after the missing offsets or has a hole.
+	Missing []backup.Missing `json:"missing,omitempty"`
+	// ExcludedWithheld names the withheld topics that the backup was told to leave out anyway.
+	ExcludedWithheld []string `json:"excluded_withheld,omitempty"`
+	// Earlier has the ids of the newest backups that the location had before. A prune checks its listings against them.
+	Earlier []string `json:"earlier,omitempty"`
+	// KeyID names the key that encrypts the manifest itself.
+	KeyID string `json:"key,omitempty"`
+
 	Table *placement.Table `json:"-"` // Metadata, decoded
+
+	predecessor string // if Open has chosen among several clusters: the id of the last backup of the one before
 }
 
 // Log is one partition at the cut.
@@ -56,6 +71,10 @@ type Segment struct {
 	ID     segmentfile.ID `json:"id"` // a hash of the content, or the id of the tiered segment that it is a copy of
 	Size   int64          `json:"size"`
 	Tiered bool           `json:"tiered,omitempty"`
+	KeyID  string         `json:"key,omitempty"` // of its encryption
+
+	// Lost makes it a hole without an object, and says why the backup could not read these offsets.
+	Lost string `json:"lost,omitempty"`
 }
 
 // LastEpoch is the leader epoch at the cut.
@@ -67,7 +86,11 @@ func Encode(v any) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return append(fmt.Appendf(nil, header+"\n", Version, sha256.Sum256(body)), body...), nil
+	version := Version
+	if m, ok := v.(*Manifest); ok && m.partial() != nil {
+		version = partialVersion
+	}
+	return append(fmt.Appendf(nil, header+"\n", version, sha256.Sum256(body)), body...), nil
 }
 
 // Decode is the inverse of Encode. Its error is fault.UnsupportedVersion for a newer format.
@@ -76,11 +99,11 @@ func Decode(object []byte, into any) error {
 	var version int
 	var sum []byte
 	_, _ = fmt.Sscanf(string(line), header, &version, &sum) // the whole line is compared below
-	if version > Version {
-		return fault.New(fault.UnsupportedVersion, "it has format %d, and this build reads up to %d", version, Version).
+	if version > partialVersion {
+		return fault.New(fault.UnsupportedVersion, "it has format %d, and this build reads up to %d", version, partialVersion).
 			WithHint("use the build that made the backup, or a later one")
 	}
-	if string(line) != fmt.Sprintf(header, Version, sha256.Sum256(body)) {
+	if string(line) != fmt.Sprintf(header, max(version, Version), sha256.Sum256(body)) {
 		return errors.New("its checksum is wrong")
 	}
 	return json.Unmarshal(body, into)
@@ -122,13 +145,13 @@ func (m *Manifest) validate() error {
 			}
 		}
 	}
-	return nil
+	return m.validateMissing()
 }
 
 func (l *Log) covered() bool {
 	next, tiered := l.Start, true
 	for i, s := range l.Segments {
-		if s.From < 0 || s.From > next || i > 0 && s.From < next || s.To <= next || s.Size <= 0 || s.Tiered && !tiered {
+		if s.From < 0 || s.From > next || i > 0 && s.From < next || s.To <= next || s.Size <= 0 && s.Lost == "" || s.Tiered && !tiered {
 			return false
 		}
 		next, tiered = s.To, s.Tiered
@@ -151,7 +174,7 @@ func (l *Log) validEpochs() bool {
 func (m *Manifest) Refs() (refs []segmentfile.Ref) {
 	for _, topic := range m.Table.TopicsByName() {
 		for n, l := range m.Topics[topic.Name] {
-			for _, s := range l.Segments {
+			for _, s := range l.objects() {
 				refs = append(refs, s.Ref(PartitionOf(topic, n)))
 			}
 		}
@@ -170,6 +193,7 @@ func (m *Manifest) Summary() backup.Summary {
 			}
 		}
 	}
+	sum.Partial, sum.Keys = m.partial(), strings.Join(m.keyIDs(), ",")
 	return sum
 }
 

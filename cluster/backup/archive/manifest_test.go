@@ -65,7 +65,7 @@ func TestManifestDamage(t *testing.T) {
 			}
 		}
 	}
-	if _, err := DecodeManifest([]byte("millstream-backup 2\n")); !errors.Is(err, fault.UnsupportedVersion) {
+	if _, err := DecodeManifest([]byte("millstream-backup 9\n")); !errors.Is(err, fault.UnsupportedVersion) {
 		t.Errorf("a newer version: %v", err)
 	}
 	for name, change := range map[string]func(*Log){
@@ -85,6 +85,7 @@ func FuzzManifest(f *testing.F) {
 	seed, err := json.Marshal(manifestOf(f, 1, sampleLog()))
 	check(f, err)
 	f.Add(seed)
+	f.Add(append([]byte(`{"missing":[{"topic":"t","to":2,"reason":"damaged"}],`), seed[1:]...))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		_, _ = DecodeManifest(body)
 		object, _ := Encode(json.RawMessage(body))
@@ -103,13 +104,13 @@ func FuzzManifest(f *testing.F) {
 // Goal: nodes that would write different logs cannot have one cluster id. Method: change one input at a time.
 func TestClusterID(t *testing.T) {
 	m, o := &Manifest{ID: "a"}, backup.RestoreOptions{Nodes: []string{"a:1", "b:1"}}
-	id := m.NewClusterID(o, time.UnixMilli(12345))
-	if ms, ok := m.RestoredAt(id, o); !ok || ms != 12345 || id == m.NewClusterID(o, time.UnixMilli(12345)) {
+	id := m.NewClusterID(o, "", time.UnixMilli(12345))
+	if ms, ok := m.RestoredAt(id, o, ""); !ok || ms != 12345 || id == m.NewClusterID(o, "", time.UnixMilli(12345)) {
 		t.Errorf("%s has the time %d, %t", id, ms, ok)
 	}
-	_, otherBackup := (&Manifest{ID: "b"}).RestoredAt(id, o)
+	_, otherBackup := (&Manifest{ID: "b"}).RestoredAt(id, o, "")
 	slices.Reverse(o.Nodes)
-	if _, otherOrder := m.RestoredAt(id, o); otherBackup || otherOrder {
+	if _, otherOrder := m.RestoredAt(id, o, ""); otherBackup || otherOrder {
 		t.Errorf("it fits another backup: %t, another order of nodes: %t", otherBackup, otherOrder)
 	}
 }

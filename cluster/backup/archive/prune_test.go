@@ -28,7 +28,7 @@ func TestOutdated(t *testing.T) {
 		"ab":   {Retention: backup.Retention{Keep: 1}, Cluster: "new"},
 		"?xac": {Retention: backup.Retention{Keep: 1}, Delete: []string{"c", "?"}},
 	} {
-		if got := strings.Join(outdated(all, o, at(6)), ""); got != want {
+		if got := strings.Join(outdated(all, nil, o, at(6)), ""); got != want {
 			t.Errorf("%+v deletes %q, want %q", o, got, want)
 		}
 	}
@@ -38,9 +38,11 @@ func TestOutdated(t *testing.T) {
 // has lapsed writes no manifest. Method: fake time, and a store that stops taking the backup's renewals.
 func TestLeases(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store, ctx := new(objectstoretest.Memory), t.Context()
+		store, ctx := new(oddStore), t.Context()
 		unused := Segment{To: 1}.Ref(record.TopicPartition{}).Key
 		check(t, errors.Join(objectstore.PutBytes(ctx, store, unused, nil), objectstore.PutBytes(ctx, store, "data/foreign", nil)))
+		older := manifestOf(t, 1, Log{Epochs: []Epoch{{1, 0}}})
+		check(t, WhileBackingUp(ctx, store, nil, func(ctx context.Context, l *Lease) error { return Commit(ctx, store, l, older) }))
 		prune := func(after time.Duration, want int) {
 			<-time.After(after)
 			if p, err := Prune(ctx, store, backup.PruneOptions{}, time.Now()); err != nil || p.Objects != want || p.Deferred != (want == 0) {
@@ -56,7 +58,8 @@ func TestLeases(t *testing.T) {
 			prune(respectedFor, 1)
 			return Commit(ctx, store, l, manifestOf(t, 1, Log{Epochs: []Epoch{{1, 0}}}))
 		})
-		if keys := store.Keys(); err == nil || !slices.Equal(keys, []string{"data/foreign"}) {
+		keys := slices.DeleteFunc(store.Keys(), func(key string) bool { return strings.HasSuffix(key, endedSuffix) })
+		if err == nil || !slices.Equal(keys, []string{manifestKey(older.ID), "data/foreign", receiptsDir + older.ID, recentKey}) {
 			t.Errorf("left %q, %v", keys, err)
 		}
 	})
@@ -76,16 +79,29 @@ func TestBackupWaitsForPrune(t *testing.T) {
 
 // Goal: a prune deletes nothing while a manifest cannot be read. Method: damage one, and then delete it by its id.
 func TestPruneWithDamagedManifest(t *testing.T) {
-	store, ctx, m := new(objectstoretest.Memory), t.Context(), manifestOf(t, 1, sampleLog())
+	store, ctx, m := new(oddStore), t.Context(), manifestOf(t, 1, sampleLog())
 	for _, ref := range m.Refs() {
 		check(t, objectstore.PutBytes(ctx, store, ref.Key, []byte{0}))
 	}
 	check(t, WhileBackingUp(ctx, store, nil, func(ctx context.Context, l *Lease) error { return Commit(ctx, store, l, m) }))
 	store.Damage(manifestKey(m.ID), -5)
-	if _, err := Prune(ctx, store, backup.PruneOptions{}, time.Now()); !errors.Is(err, objectstore.ErrDamaged) || len(store.Keys()) != 3 {
+	if _, err := Prune(ctx, store, backup.PruneOptions{}, time.Now()); !errors.Is(err, objectstore.ErrDamaged) || len(store.Keys()) != 5 {
 		t.Errorf("left %q, %v", store.Keys(), err)
 	}
-	if _, err := Prune(ctx, store, backup.PruneOptions{Delete: []string{m.ID}}, time.Now()); err != nil || len(store.Keys()) != 0 {
+	o := backup.PruneOptions{Delete: []string{m.ID}, DeleteUnexplained: true}
+	if _, err := Prune(ctx, store, o, time.Now()); err != nil || len(store.Keys()) != 1 {
 		t.Errorf("left %q, %v", store.Keys(), err)
+	}
+}
+
+// Goal: unreadable backups do not count towards Keep. Method: the newest two of six.
+func TestKeepCountsRestorable(t *testing.T) {
+	var all []backup.Summary
+	for i, id := range "abcdef" {
+		all = append(all, backup.Summary{ID: string(id), Time: time.Unix(int64(i), 0)})
+	}
+	all[4].Unrestorable, all[5].NeedsKey = "damaged", "k"
+	if got := outdated(all, nil, backup.PruneOptions{Retention: backup.Retention{Keep: 3}}, time.Now()); len(got) != 1 {
+		t.Errorf("it deletes %q", got)
 	}
 }

@@ -45,7 +45,7 @@ func (r *rig) batch(base record.Offset, count int, value []byte) record.Batch {
 
 // segment stores batches as they are.
 func (r *rig) segment(s Segment, batches ...[]byte) Segment {
-	u := Upload{Store: r.store, Transfer: NewTransfer(0, nil)}
+	u := Upload{Store: r.store, Transfer: NewTransfer(0, nil), keys: []string{""}}
 	s, err := u.put(r.Context(), s, segmentfile.Description{From: s.From, To: s.To}, batches)
 	check(r, err)
 	return s
@@ -150,4 +150,31 @@ func TestTransferRate(t *testing.T) {
 			t.Errorf("%+v in %v", p, took)
 		}
 	})
+}
+
+// Goal: an unreadable remote segment costs only its released records. Method: of three, that of the offsets 2 and 3 is missing, and the
+// local log starts at, in, or after it.
+func TestUploadFallsBackToLocalLog(t *testing.T) {
+	r, s := newRig(t), newTieredSite(t)
+	var batches [][]byte
+	for offset := range record.Offset(6) {
+		batches = append(batches, r.batch(offset, 1, []byte{0}))
+	}
+	_, lost, _ := s.grow(2, 1), s.grow(2, 1), s.grow(2, 1)
+	check(t, s.remote.Delete(t.Context(), lost.Key()))
+	for local, want := range map[record.Offset]Gaps{2: nil, 3: {{2, 3}}, 4: {{2, 4}}} {
+		v := *r.download(Log{Start: local, End: 6, Epochs: []Epoch{{1, 0}}, Segments: []Segment{r.segment(Segment{To: 6}, batches...)}})
+		v.Remote, s.list.Local = &s.list, local
+		u := Upload{Store: r.store, Remote: s.remote, Logs: r.logs, Transfer: NewTransfer(0, nil), Cut: &partition.Cut{View: &v}}
+		u.SkipDamage = want != nil
+		l, err := u.Run(t.Context())
+		check(t, err)
+		p := r.restorePlan(l)
+		p.Manifest.Missing = l.Holes("t", 0)
+		check(t, p.Manifest.validate())
+		check(t, p.ForCluster(t.Context(), nil))
+		if !slices.Equal(p.Gaps["t"][0], want) || want == nil && !bytes.Equal(r.read(r.download(l)), bytes.Join(batches, nil)) {
+			t.Errorf("local from %d: %+v", local, l)
+		}
+	}
 }

@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"time"
@@ -11,33 +10,12 @@ import (
 	"github.com/millstream-io/millstream/partition/machine/queuestate"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/state"
-	"github.com/millstream-io/millstream/state/objectstore"
 )
 
 const tieredHint = "set object_store.url for the cluster, or restore all records to the nodes' disks with --local"
 
 // shortRetention is a retention that may be over before the operator has used the restored records.
 const shortRetention = 24 * time.Hour
-
-// QueueState returns the rows of all streams and queues at the cut.
-func (m *Manifest) QueueState(ctx context.Context, store objectstore.Store) (*queuestate.Machine, error) {
-	machine, topic := queuestate.New(), m.Table.Topics[config.QueuesTopic]
-	if topic == nil || !topic.Internal {
-		return machine, nil
-	}
-	apply := func(batches []byte) error {
-		return machine.Apply(state.Entry{Type: state.EntryRecords, Frame: append(make([]byte, state.FrameRoom), batches...)})
-	}
-	for n, l := range m.Topics[topic.Name] {
-		for _, s := range l.Segments {
-			if err := readSegment(ctx, store, s.Ref(PartitionOf(topic, n)), NewTransfer(0, nil), apply); err != nil {
-				return nil, fmt.Errorf("read the state of queues: %w", err)
-			}
-		}
-	}
-	return machine, nil
-}
 
 // Settings decides the settings of restored topics, and collects what the operator must know about them.
 type Settings struct {

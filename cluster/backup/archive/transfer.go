@@ -2,13 +2,16 @@ package archive
 
 import (
 	"context"
+	"errors"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/time/rate"
 
 	"github.com/millstream-io/millstream/cluster/backup"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
+	"github.com/millstream-io/millstream/state/objectstore"
 )
 
 const (
@@ -28,8 +31,11 @@ type Transfer struct {
 	limit  *rate.Limiter // nil: none
 	report func(backup.Progress)
 
+	streams atomic.Bool // a copy on the server was not possible, so no job reads a segment for one again
+
 	mu       sync.Mutex
 	progress backup.Progress
+	waiting  int // requests in Retry
 }
 
 // NewTransfer returns a Transfer with a limit in bytes per second, or none for 0. report may be nil.
@@ -89,4 +95,14 @@ func (t *Transfer) update(change func(*backup.Progress)) {
 	if change(&t.progress); t.report != nil {
 		t.report(t.progress)
 	}
+}
+
+// copyOnServer copies a verified object. It reports false if the bytes would pass through this process, where nothing would check them.
+func (t *Transfer) copyOnServer(ctx context.Context, to, from objectstore.Store, key, source string) (bool, error) {
+	err := to.Copy(objectstore.OnServerOnly(ctx), key, from, source)
+	if errors.Is(err, errors.ErrUnsupported) {
+		t.streams.Store(true)
+		return false, nil
+	}
+	return true, err
 }

@@ -3,14 +3,17 @@ package archive
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/erasure"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/objectstore"
+	"github.com/millstream-io/millstream/state/objectstore/encrypted"
 	"github.com/millstream-io/millstream/state/objectstore/segmentfile"
 )
 
@@ -33,7 +36,15 @@ type Upload struct {
 	Unchanged []Segment // of an earlier cut with the same partition.Revision: they need not be read
 	Full      bool      // upload stored segments again
 
+	Suspect    map[string]bool // the keys of stored segments that must not be reused
+	SkipDamage bool            // leave holes for damage in the partition, instead of failing
+
+	OnRemoteDamage func(record.Offset) // if set, gets an offset of each unreadable remote segment whose records are released
+
 	reusable map[Segment]bool
+	keys     []string        // see pinKeys
+	verified segmentfile.Ref // the remote segment that was read during the copy of the one before
+	local    bool            // the rest comes from the local log, because a log cannot go back to tiered segments
 }
 
 // EmptyLog is a log that has no record, and continues after a cut.
@@ -45,35 +56,77 @@ func EmptyLog(cut *partition.Cut) Log {
 	return l
 }
 
-// Run blocks until the location has all segments of the log.
-func (u *Upload) Run(ctx context.Context) (l Log, err error) {
-	u.reusable = map[Segment]bool{}
-	for _, s := range u.Stored {
-		u.reusable[s] = !u.Full
+// Run blocks until the location has all segments of the log. Errors: fault.CorruptRecord for damage in the partition, and those of
+// the stores.
+func (u *Upload) Run(ctx context.Context) (_ Log, err error) {
+	if u.Store, u.keys, err = pinKeys(u.Store); err != nil {
+		return Log{}, err
 	}
+	u.reusable, u.local = map[Segment]bool{}, false
+	for _, s := range u.Stored {
+		u.reusable[s] = !u.Full && !u.Suspect[s.Ref(u.Partition).Key]
+	}
+	l := EmptyLog(u.Cut)
+	for l.Start = u.Cut.View.Earliest(); ; {
+		err := u.copyLog(ctx, &l)
+		switch damage, ok := errors.AsType[*sourceDamage](err); {
+		case !ok:
+			return l, err
+		case u.readsRemote(l.next()) && l.next() >= u.localStart():
+			u.local = true
+		case !u.SkipDamage || damage.end <= l.next():
+			return Log{}, fault.New(fault.CorruptRecord, "%w", err)
+		default:
+			hole := Segment{From: l.next(), To: damage.end, Lost: fmt.Sprintf("%.500s", MessageOf(err))}
+			if hole.Tiered = u.readsRemote(hole.From); hole.Tiered && hole.To > u.localStart() {
+				hole.To, u.local = u.localStart(), true
+			}
+			l.Segments = append(l.Segments, hole)
+		}
+	}
+}
+
+func (u *Upload) readsRemote(from record.Offset) bool {
+	return !u.local && !u.Cut.View.Remote.Empty() && from < u.Cut.View.Remote.End()
+}
+
+// localStart is the first offset of a tiered partition that is not released.
+func (u *Upload) localStart() record.Offset { return max(u.Cut.View.LogStart, u.Cut.View.Remote.Local) }
+
+// next is the first offset that the segments do not cover yet.
+func (l *Log) next() record.Offset {
+	if len(l.Segments) == 0 {
+		return l.Start
+	}
+	return l.Segments[len(l.Segments)-1].To
+}
+
+// copyLog adds the remaining segments.
+func (u *Upload) copyLog(ctx context.Context, l *Log) (err error) {
 	unchanged := map[record.Offset]Segment{}
 	for _, s := range u.Unchanged {
 		unchanged[s.From] = s
 	}
-	l = EmptyLog(u.Cut)
-	l.Start = u.Cut.View.Earliest()
-	from := l.Start
-	if remote := u.Cut.View.Remote; !remote.Empty() {
-		if l.Segments, err = u.copyTiered(ctx, remote); err != nil {
-			return Log{}, err
+	from := l.next()
+	if remote := u.Cut.View.Remote; u.readsRemote(from) {
+		if err := u.copyTiered(ctx, l, remote); err != nil {
+			if _, damaged := errors.AsType[*sourceDamage](err); damaged && u.OnRemoteDamage != nil && l.next() < u.localStart() {
+				u.OnRemoteDamage(l.next())
+			}
+			return err
 		}
 		from = remote.End()
 	}
 	for b := boundariesOf(u.Stored, l.End); from < l.End; {
-		s, limit := unchanged[from], b.limit(from, l.End)
-		if s.To != limit || s.Tiered || !u.reusable[s] {
+		s, stored := u.reuse(unchanged[from])
+		if limit := b.limit(from, l.End); !stored || s.To != limit || s.Tiered {
 			if s, err = u.copyLocal(ctx, from, limit); err != nil {
-				return Log{}, err
+				return err
 			}
 		}
 		l.Segments, from = append(l.Segments, s), s.To
 	}
-	return l, nil
+	return nil
 }
 
 // copyLocal stores the batches from an offset on, up to a limit or to the size of a segment.
@@ -94,8 +147,10 @@ func (u *Upload) copyLocal(ctx context.Context, from, limit record.Offset) (Segm
 		batches, size = append(batches, b), size+len(b)
 		return true
 	})
-	if err != nil {
-		return Segment{}, fmt.Errorf("read the log from offset %d: %w", from, err)
+	if errors.Is(err, fault.CorruptRecord) && u.SkipDamage && len(batches) > 0 { // the next call meets the damage
+		d.To = record.Batch(batches[len(batches)-1]).LastOffset() + 1
+	} else if err != nil {
+		return Segment{}, u.locateDamage(ctx, fmt.Errorf("read the log from offset %d: %w", from, err), from)
 	}
 	return u.put(ctx, Segment{From: from, To: d.To}, d, batches)
 }
@@ -129,12 +184,22 @@ func (u *Upload) scan(ctx context.Context, from record.Offset, take func(record.
 
 // put names a segment by the hash of its content, and uploads it unless the location has it.
 func (u *Upload) put(ctx context.Context, s Segment, d segmentfile.Description, batches [][]byte) (Segment, error) {
-	write := func(out io.Writer) error {
-		w := segmentfile.NewWriter(out)
+	return u.putFrom(ctx, s, d, func(w *segmentfile.Writer) error {
 		for _, b := range batches {
 			if err := w.Append(b); err != nil {
 				return err
 			}
+		}
+		return nil
+	})
+}
+
+// putFrom is put for the batches that each call of fill appends.
+func (u *Upload) putFrom(ctx context.Context, s Segment, d segmentfile.Description, fill func(*segmentfile.Writer) error) (Segment, error) {
+	write := func(out io.Writer) error {
+		w := segmentfile.NewWriter(out)
+		if err := fill(w); err != nil {
+			return err
 		}
 		footer, err := w.Finish(d)
 		if err == nil {
@@ -146,12 +211,19 @@ func (u *Upload) put(ctx context.Context, s Segment, d segmentfile.Description, 
 	if err := write(hash); err != nil {
 		return Segment{}, err
 	}
-	s.ID = segmentfile.ID(hash.Sum(nil))
-	if d.ID = s.ID; u.reusable[s] {
-		return s, nil
-	}
-	if err := u.Transfer.Add(ctx, s.Size); err != nil {
+	names, err := encrypted.Conceal(u.Store, hash.Sum(nil))
+	if err != nil {
 		return Segment{}, err
 	}
-	return s, u.Store.Put(ctx, s.Ref(u.Partition).Key, write)
+	for _, name := range names {
+		s.ID = segmentfile.ID(name)
+		if stored, ok := u.reuse(s); ok {
+			return stored, nil
+		}
+	}
+	s.ID = segmentfile.ID(names[0])
+	return u.keep(ctx, s, func(as Segment) error {
+		d.ID = as.ID
+		return u.write(ctx, as.Ref(u.Partition).Key, write)
+	})
 }

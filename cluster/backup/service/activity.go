@@ -102,7 +102,7 @@ func (s *Service) Activity(ctx context.Context) (all Activity, missing []record.
 // CreateInBackground starts a backup that only Close cancels, and calls done with its result. Errors: those of the options, and
 // fault.ConditionFailed while another backup runs.
 func (s *Service) CreateInBackground(o backup.Options, done func(backup.Summary, error)) error {
-	if err := s.check(cmp.Or(o.URL, s.Config.URL), o.Rate); err != nil {
+	if _, err := s.withSettings(o); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -121,7 +121,7 @@ func (s *Service) CreateInBackground(o backup.Options, done func(backup.Summary,
 	return nil
 }
 
-// List describes the complete backups at the node's own location, oldest first. It blocks.
+// List describes the backups at the node's own location, oldest first. It blocks.
 func (s *Service) List(ctx context.Context) (all []backup.Summary, err error) {
 	err = s.withLocation(ctx, s.Config.URL, 0, func(ctx context.Context, store objectstore.Store) error {
 		all, err = archive.List(ctx, store)

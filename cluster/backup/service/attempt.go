@@ -90,6 +90,9 @@ func (a *attempt) work(ctx context.Context, job request, report func(backup.Prog
 		for _, r := range responses {
 			sum.Partitions, sum.Done, sum.Bytes = sum.Partitions+r.Progress.Partitions, sum.Done+r.Progress.Done, sum.Bytes+r.Progress.Bytes
 			running = running || !r.Done
+			if sum.Retry == "" {
+				sum.Retry = r.Progress.Retry
+			}
 		}
 		if sum != a.progress {
 			a.progress = sum

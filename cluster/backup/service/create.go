@@ -1,7 +1,6 @@
 package service
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -10,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/backup/archive"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/proto/backoff"
+	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/objectstore"
@@ -18,15 +18,24 @@ import (
 // maxCuts is how many attempts of a backup may fail after their cut.
 const maxCuts = 8
 
+// maxDamagedCuts is how many attempts are repeated after damage in a partition. The next may find it repaired, or another leader.
+const maxDamagedCuts = 2
+
+const pruneRuns = "a prune is running; if it was killed, its lease ends within 5 minutes"
+
 // creation is one backup, over all its attempts.
 type creation struct {
 	*Service
 	backup.Options
-	store    objectstore.Store
-	cuts     int
-	bytes    int64
-	giveUpAt time.Time
-	summary  backup.Summary
+	store       objectstore.Store
+	cuts        int
+	damaged     int // of the cuts
+	bytes       int64
+	skipAt      time.Time // from when on unavailable partitions may be left out
+	giveUpAt    time.Time
+	summary     backup.Summary
+	numbered    bool
+	otherWriter string
 }
 
 // Create blocks until a backup is complete. After the failure of a node or a request it takes a new cut, and reuses the uploads.
@@ -37,12 +46,14 @@ func (s *Service) Create(ctx context.Context, o backup.Options) (backup.Summary,
 }
 
 func (s *Service) create(ctx context.Context, o backup.Options) (backup.Summary, error) {
-	o.URL, o.Rate = cmp.Or(o.URL, s.Config.URL), cmp.Or(o.Rate, s.Config.Rate)
+	o, err := s.withSettings(o)
 	c := &creation{Service: s, Options: o}
-	err := s.withLocation(ctx, o.URL, o.Rate, func(ctx context.Context, store objectstore.Store) error {
-		c.store = store
-		return archive.WhileBackingUp(ctx, store, func() { o.Progress(backup.Progress{Retry: "a prune is running"}) }, c.run)
-	})
+	if err == nil {
+		err = s.withLocation(ctx, o.URL, o.Rate, func(ctx context.Context, store objectstore.Store) error {
+			c.store = store
+			return archive.WhileBackingUp(ctx, store, func() { o.Progress(backup.Progress{Retry: pruneRuns}) }, c.run)
+		})
+	}
 	if err != nil {
 		s.failures.Add(1)
 		s.recordFailure(err)
@@ -50,16 +61,25 @@ func (s *Service) create(ctx context.Context, o backup.Options) (backup.Summary,
 		return backup.Summary{}, err
 	}
 	s.Logger.Info("backup complete", "backup", c.summary.ID, "bytes", c.summary.Uploaded, "took", s.Now().Sub(c.summary.Time))
-	if err := s.recordSuccess(ctx, c.summary.Time, o.URL); err != nil {
+	if skipped := archive.Skipped(c.summary); skipped > 0 {
+		s.Logger.Warn("the backup lacks unavailable or damaged partitions", "backup", c.summary.ID, "partitions", skipped)
+	}
+	if err := s.recordSuccess(ctx, c.summary, o.URL, c.otherWriter); err != nil {
 		s.Logger.Warn("the time of the backup was not recorded", "backup", c.summary.ID, "err", err)
 	}
 	return c.summary, nil
 }
 
 func (c *creation) run(ctx context.Context, lease *archive.Lease) error {
-	c.giveUpAt = time.Now().Add(patience)
+	c.giveUpAt, c.skipAt = time.Now().Add(patience), time.Now().Add(electionTime)
 	return backoff.Retry(ctx, retryBackoff, func() (bool, error) {
 		err := c.try(ctx, lease)
+		if errors.Is(err, fault.CorruptRecord) {
+			err = fault.New(fault.StorageError, "%w", err).WithHint("unless the topic is internal, --allow-partial or --exclude backs up the rest")
+			if c.damaged++; c.damaged > maxDamagedCuts {
+				return false, err
+			}
+		}
 		if err == nil || ctx.Err() != nil || errors.Is(err, fault.InvalidConfig) || c.cuts >= maxCuts || time.Now().After(c.giveUpAt) {
 			return false, err
 		}
@@ -74,11 +94,15 @@ func (c *creation) try(ctx context.Context, lease *archive.Lease) error {
 		return err
 	}
 	defer a.end(ctx)
+	c.number(ctx)
 	at := c.Now()
-	if err := a.cut(ctx); err != nil {
+	uncut, err := a.cut(ctx, c.Exclude, c.AllowPartial && time.Now().After(c.skipAt))
+	if err != nil {
 		return err
 	}
-	err = a.work(ctx, request{Step: stepUpload, Upload: uploadRequest{Lease: lease.Key, Full: c.Full}}, c.Progress)
+	upload := uploadRequest{Lease: lease.Key(), Full: c.Full, Exclude: c.Exclude, SkipDamage: c.AllowPartial && c.damaged >= maxDamagedCuts}
+	err = a.work(ctx, request{Step: stepUpload, Upload: upload}, c.Progress)
+	c.skipAt = time.Now().Add(electionTime)
 	c.cuts, c.bytes, c.giveUpAt = c.cuts+1, c.bytes+a.progress.Bytes, time.Now().Add(patience)
 	if err != nil {
 		return err
@@ -87,40 +111,60 @@ func (c *creation) try(ctx context.Context, lease *archive.Lease) error {
 	if err != nil {
 		return err
 	}
+	addUncut(m, uncut)
+	m.ExcludeWithheld(c.Exclude)
 	m.ID, m.Time, m.Uploaded = archive.NewID(at), at.UTC().Truncate(time.Millisecond), c.bytes
+	if err := archive.Commit(ctx, c.store, lease, m); err != nil {
+		return err
+	}
 	c.summary = m.Summary()
-	return archive.Commit(ctx, c.store, lease, m)
+	c.findOtherWriter(ctx, m)
+	return nil
 }
 
-// cut has all logs cut at one instant, and checks that they are those of the metadata at that instant.
-func (a *attempt) cut(ctx context.Context) error {
+// number does not fail the backup, which is needed most when a full disk keeps the metadata from changing.
+func (c *creation) number(ctx context.Context) {
+	if c.numbered {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, briefTimeout)
+	defer cancel()
+	err := backoff.Retry(ctx, retryBackoff, func() (bool, error) {
+		change, err := archive.NumberBackup(c.Cluster.Table(), c.process, c.Now())
+		if err == nil {
+			err = c.Define(ctx, []definition.Change{change})
+		}
+		return errors.Is(err, fault.ConditionFailed), err
+	})
+	if c.numbered = err == nil; !c.numbered {
+		c.Logger.Warn("the backup was not numbered, so a copy of this cluster may take it for its own", "err", err)
+	}
+}
+
+// findOtherWriter looks for a rehearsal that shares the configured location, or for the original of one.
+func (c *creation) findOtherWriter(ctx context.Context, m *archive.Manifest) {
+	if c.URL != c.Config.URL {
+		return
+	}
+	h, _ := c.history()
+	var err error
+	if c.otherWriter, err = m.OtherWriter(ctx, c.store, h.Configured.Add(-c.Config.Interval), h.OtherWriter); err != nil {
+		c.Logger.Warn("the location was not checked for backups of a second cluster", "err", err)
+	} else if c.otherWriter != "" {
+		c.Logger.Warn("two clusters write backups to one location", "backup", c.otherWriter)
+	}
+}
+
+// cut has all logs cut at one instant, and lists those of the metadata at that instant that the backup goes without.
+func (a *attempt) cut(ctx context.Context, exclude []string, skipUnavailable bool) ([]backup.Missing, error) {
 	if _, err := a.askNodes(ctx, a.nodes, partition.MaxCutHold, request{Step: stepHold}); err != nil {
-		return err
+		return nil, err
 	}
 	responses, err := a.askNodes(ctx, a.nodes, stepTimeout, request{Step: stepTake})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	const hint = "a backup needs every partition; millstream cluster health names those without a leader"
-	var topics []topicAtCut
-	leaders := map[record.TopicPartition]int{}
-	for _, r := range responses {
-		topics = append(topics, r.Topics...)
-		for _, tp := range r.Cut {
-			leaders[tp]++
-		}
-	}
-	if leaders[record.TopicPartition{}] != 1 {
-		return fault.New(fault.LeaderNotAvailable, "no leader has confirmed the cut of the metadata").WithHint(hint)
-	}
-	for _, topic := range topics {
-		for n := range topic.Partitions {
-			if leaders[record.TopicPartition{Topic: topic.ID, Partition: record.Partition(n)}] != 1 {
-				return fault.New(fault.LeaderNotAvailable, "no leader has confirmed the cut of %s/%d", topic.Name, n).WithHint(hint)
-			}
-		}
-	}
-	return nil
+	return missingFromCut(responses, exclude, skipUnavailable)
 }
 
 // collect reads and deletes the parts of all nodes.
@@ -142,12 +186,12 @@ func (a *attempt) collect(ctx context.Context, store objectstore.Store) (*archiv
 
 func merge(parts []part) (m *archive.Manifest, err error) {
 	m = &archive.Manifest{Topics: map[string][]archive.Log{}}
-	logs := map[record.TopicPartition]archive.Log{}
+	logs := map[record.TopicPartition]partLog{}
 	var commits []decidedCommit
 	for _, p := range parts {
 		m.Metadata, commits = append(m.Metadata, p.Metadata...), append(commits, p.Commits...)
 		for _, l := range p.Logs {
-			logs[l.Partition] = l.Log
+			logs[l.Partition] = l
 		}
 	}
 	if m.Table, err = archive.TableOf(m.Metadata); err != nil {
@@ -155,7 +199,11 @@ func merge(parts []part) (m *archive.Manifest, err error) {
 	}
 	for name, topic := range m.Table.Topics {
 		for n := 0; n < len(topic.Partitions) && !topic.Restoring; n++ {
-			m.Topics[name] = append(m.Topics[name], logs[archive.PartitionOf(topic, n)])
+			l := logs[archive.PartitionOf(topic, n)]
+			if m.Topics[name] = append(m.Topics[name], l.Log); l.Missing != nil {
+				m.Missing = append(m.Missing, *l.Missing)
+			}
+			m.Missing = append(m.Missing, l.Log.Holes(name, n)...)
 		}
 	}
 	for _, c := range commits {

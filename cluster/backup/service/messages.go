@@ -42,6 +42,9 @@ type request struct {
 type uploadRequest struct {
 	Lease string // the key of an object that the coordinator has written
 	Full  bool
+
+	Exclude    []string `json:",omitempty"`
+	SkipDamage bool     `json:",omitempty"`
 }
 
 type downloadRequest struct {
@@ -49,6 +52,7 @@ type downloadRequest struct {
 	Original string         // the topic's name in the backup
 	Topic    record.TopicID // in this cluster
 	NowMs    int64
+	Gaps     map[int]archive.Gaps `json:",omitempty"` // by partition; it needs meta.KnowPartialBackups
 }
 
 type response struct {
@@ -75,6 +79,7 @@ type part struct {
 type partLog struct {
 	Partition record.TopicPartition
 	Log       archive.Log
+	Missing   *backup.Missing `json:",omitempty"`
 }
 
 // decidedCommit is a partition of a transaction that its coordinator had committed at the cut, and that may lack the marker.

@@ -21,6 +21,8 @@ type pin struct {
 	actor actors.Ref
 	held  bool
 	cut   *partition.Cut // nil unless it was confirmed
+
+	readOnly error // why the replica has refused, if its view stands in for the cut
 }
 
 // snapshotOnly reports whether a backup needs the log's state machine instead of its records.
@@ -35,7 +37,7 @@ func (s *session) hold(ctx context.Context) {
 	deadline := s.Deadline(ctx)
 	var responses sync.WaitGroup
 	for r := range s.Replicas().All() {
-		if _, err := r.Term(); err != nil || s.released {
+		if _, err := r.Term(); err != nil && !mayBeReadOnly(r, err) || s.released {
 			continue
 		}
 		p := &pin{LocalReplica: r, actor: *r.Ref()}
@@ -43,6 +45,7 @@ func (s *session) hold(ctx context.Context) {
 		responses.Add(1)
 		broker.QueryMachine(p.actor, partition.BeginCut{ID: s.id, Snapshot: p.snapshotOnly()}, deadline, func(_ any, err error) {
 			p.held = err == nil
+			p.cutReadOnly(err)
 			responses.Done()
 		})
 	}

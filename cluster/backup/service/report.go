@@ -25,7 +25,7 @@ type failedRun struct {
 // noteScheduled takes the result of a scheduled backup.
 func (s *Service) noteScheduled(err error) {
 	// Backups wait for the end of an upgrade from a build without them, and scripts wait for a healthy cluster between its nodes.
-	if err == nil || s.life.Err() != nil || errors.Is(err, fault.UnsupportedVersion) {
+	if err == nil || s.life.Err() != nil || errors.Is(err, fault.UnsupportedVersion) && len(s.Config.Exclude) == 0 {
 		s.failedRun.Store(nil)
 		return
 	}
@@ -37,12 +37,34 @@ func (s *Service) noteScheduled(err error) {
 	s.failedRun.Store(run)
 }
 
+// notePruned takes the result of a scheduled prune.
+func (s *Service) notePruned(err error) {
+	if err == nil || s.life.Err() != nil {
+		s.failedPrune.Store(nil)
+		return
+	}
+	s.recordFailure(fmt.Errorf("prune old backups: %w", err))
+	s.Logger.Warn("old backups were not pruned", "err", err)
+	h, _ := s.history()
+	s.failedPrune.Store(&failedRun{after: h.Configured, problem: problemOf(err, s.Cluster.Table())})
+}
+
+// expireFailedPrune ends the warning after a backup by the operator or by another controller.
+func (s *Service) expireFailedPrune() {
+	h, _ := s.history()
+	if failed := s.failedPrune.Load(); failed != nil && !failed.after.Equal(h.Configured) {
+		s.failedPrune.Store(nil)
+	}
+}
+
 // topicMention matches the two ways in which errors name a topic: "topic orders", and the partition "orders/0".
 var topicMention = regexp.MustCompile(`topic "?([\w.-]+)"?|([\w.-]+)/\d+\b`)
 
 // problemOf is an error as one line of health. That goes to viewers who may not see every topic, so it names none; the log does.
-func problemOf(err error, t *placement.Table) string {
-	line := strings.ReplaceAll(err.Error(), "\n", "; ")
+func problemOf(err error, t *placement.Table) string { return lineOf(err.Error(), t) }
+
+func lineOf(problem string, t *placement.Table) string {
+	line := strings.ReplaceAll(problem, "\n", "; ")
 	line = topicMention.ReplaceAllStringFunc(line, func(mention string) string {
 		switch names := topicMention.FindStringSubmatch(mention); {
 		case t.Topics[names[1]] != nil:
@@ -61,7 +83,15 @@ func (s *Service) Report() placement.BackupReport {
 		return placement.BackupReport{}
 	}
 	h, _ := s.history()
-	return reportOf(s.Now(), s.started, h.Configured, s.Config.Interval, s.failedRun.Load())
+	r := reportOf(s.Now(), s.started, h.Configured, s.Config.Interval, s.failedRun.Load())
+	r.Skipped, r.OtherWriter = h.Skipped, h.OtherWriter
+	if failed := s.failedPrune.Load(); failed != nil {
+		r.PruneProblem = failed.problem
+	}
+	if verified := s.verified.Load(); verified != nil {
+		r.Verification = *verified
+	}
+	return r
 }
 
 // reportOf judges a schedule whose last complete backup was cut at last. Without any, the node's start takes its place.

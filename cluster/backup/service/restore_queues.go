@@ -14,8 +14,12 @@ import (
 // come back. It is safe to repeat.
 func (r *topicRestore) restoreRows(ctx context.Context, topic *placement.Topic, n int) error {
 	load := queuestate.Load{Stream: archive.PartitionOf(r.original, n)}
-	page := r.settings.Queues.Query(load).(queuestate.Loaded)
+	page := r.plan.Queues.Query(load).(queuestate.Loaded)
 	if len(page.Rows) == 0 {
+		return nil
+	}
+	if r.restarted[n] { // their acknowledgements would apply to new messages
+		r.plan.Note("the queues of partition %d are not restored, because its records are missing", n)
 		return nil
 	}
 	to := archive.PartitionOf(topic, n)
@@ -24,13 +28,13 @@ func (r *topicRestore) restoreRows(ctx context.Context, topic *placement.Topic, 
 	if err != nil {
 		return err
 	}
-	open := broker.OpenRows{Stream: to, Term: r.manifest.Topics[r.original.Name][n].LastEpoch()}
+	open := broker.OpenRows{Stream: to, Term: r.plan.Manifest.Topics[r.original.Name][n].LastEpoch()}
 	life, err := await(ctx, func(done func(queuestate.Life, error)) { r.Cluster.OpenRows(at, open, done) })
 	for number := uint64(1); err == nil && len(page.Rows) > 0; number++ {
 		save := broker.SaveRows{Stream: to, Life: life, Number: number, Rows: page.Rows}
 		_, err = await(ctx, func(done func(stream.Done, error)) { r.Cluster.SaveRows(at, save, done) })
 		load.After = page.Rows[len(page.Rows)-1].Key
-		page = r.settings.Queues.Query(load).(queuestate.Loaded)
+		page = r.plan.Queues.Query(load).(queuestate.Loaded)
 	}
 	return err
 }

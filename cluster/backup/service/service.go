@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +13,8 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
+	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -37,7 +40,12 @@ type Ports struct {
 	Nodes        *fanout.Registry
 	Replicas     func() broker.LocalReplicas
 	IsController func() bool
+	Tiering      func() placement.TieringReport
+	CopiedAt     func() int64                    // see tiering.Service
+	CopiedMs     func() (ms int64, decided bool) // see repair.Service
+	ScrubNext    func(record.TopicPartition, record.Offset)
 	Define       func(context.Context, []definition.Change) error
+	KeepLosses   func([]meta.Loss) error         // on this node, until the metadata can record them
 	Deadline     func(context.Context) time.Time // of a request to an actor, by this node's clock
 }
 
@@ -50,8 +58,12 @@ type Service struct {
 	failures atomic.Int64
 	activity localActivity
 
-	started   time.Time
-	failedRun atomic.Pointer[failedRun] // nil unless the last scheduled backup has failed
+	process     uint64 // random; see archive.NumberBackup
+	started     time.Time
+	failedRun   atomic.Pointer[failedRun] // nil unless the last scheduled backup has failed
+	failedPrune atomic.Pointer[failedRun] // likewise for the prune after it
+
+	verified atomic.Pointer[placement.BackupVerification] // nil unless this node verifies
 
 	mu       sync.Mutex // also orders running.Go before Close
 	sessions map[kind]*session
@@ -63,11 +75,15 @@ var errClosing = fault.New(fault.Closing, "the node is shutting down").WithHint(
 // Start offers the service to the other nodes, and starts the schedule if there is one.
 func Start(p Ports) *Service {
 	s := &Service{Ports: p, started: p.Now(), sessions: map[kind]*session{}, uploaded: map[record.TopicPartition]uploadedLog{}}
+	s.process = rand.Uint64()
 	s.life, s.stop = context.WithCancelCause(context.Background())
 	p.Nodes.Offer(requestName, s.serve)
 	p.Nodes.Offer(activityName, func(context.Context, []byte) ([]byte, error) { return json.Marshal(s.activity.snapshot()) })
 	if p.Config.Interval > 0 {
 		s.running.Go(s.schedule)
+		if p.Config.VerifyRate >= 0 {
+			s.running.Go(s.verifyInTurn)
+		}
 	}
 	return s
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/backup/archive"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition"
+	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/machine/txn"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -36,7 +37,7 @@ func (s *session) upload(ctx context.Context, q uploadRequest) error {
 		return err
 	}
 	pins, mine := s.confirmed()
-	stored, err := archive.Stored(ctx, s.store, func(tp record.TopicPartition) bool { return mine[tp] })
+	stored, suspect, err := archive.Stored(ctx, s.store, func(tp record.TopicPartition) bool { return mine[tp] })
 	if err != nil {
 		return err
 	}
@@ -51,8 +52,23 @@ func (s *session) upload(ctx context.Context, q uploadRequest) error {
 			}
 			continue
 		}
+		if archive.Excludes(q.Exclude, p.Topic().Name) {
+			p.actor.Tell(partition.Query{Question: partition.EndCut{ID: s.id}})
+			share.Logs[i].Log, share.Logs[i].Missing = p.excluded()
+			continue
+		}
 		jobs = append(jobs, func(ctx context.Context) (err error) {
-			if share.Logs[i].Log, err = s.uploadLog(ctx, p, stored[p.Partition()], q.Full); err != nil {
+			u := &archive.Upload{
+				Store: s.store, Logs: s.Logs, Remote: s.Remote, Transfer: s.transfer, Partition: p.Partition(), Cut: p.cut,
+				Stored: stored[p.Partition()], Suspect: suspect, Full: q.Full, SkipDamage: q.SkipDamage && !config.Reserved(p.Topic().Name),
+				OnRemoteDamage: func(at record.Offset) { s.ScrubNext(p.Partition(), at) },
+			}
+			if p.readOnly != nil {
+				share.Logs[i].Log, share.Logs[i].Missing, err = p.uploadReadOnly(ctx, u)
+			} else {
+				share.Logs[i].Log, err = s.uploadLog(ctx, p, u)
+			}
+			if err != nil {
 				return fmt.Errorf("copy %s: %w", p.Name(), err)
 			}
 			return nil
@@ -65,7 +81,7 @@ func (s *session) upload(ctx context.Context, q uploadRequest) error {
 	if err != nil {
 		return err
 	}
-	return objectstore.PutBytes(ctx, s.store, archive.PartKey(s.id, s.Self), object)
+	return archive.PutOnce(ctx, s.store, archive.PartKey(s.id, s.Self), object)
 }
 
 // confirmed returns the logs to upload, and forgets the uploads of all others. Compacted logs are first, because they grow while
@@ -113,7 +129,7 @@ func (share *part) addSnapshot(p *pin) error {
 	return nil
 }
 
-func (s *session) uploadLog(ctx context.Context, p *pin, stored []archive.Segment, full bool) (archive.Log, error) {
+func (s *session) uploadLog(ctx context.Context, p *pin, u *archive.Upload) (archive.Log, error) {
 	ask := func(question any) (partition.CutState, error) {
 		return await(ctx, func(done func(partition.CutState, error)) {
 			broker.QueryMachine(p.actor, question, s.Deadline(ctx), done)
@@ -126,9 +142,6 @@ func (s *session) uploadLog(ctx context.Context, p *pin, stored []archive.Segmen
 	})
 	if err != nil {
 		return archive.Log{}, err
-	}
-	u := archive.Upload{
-		Store: s.store, Logs: s.Logs, Remote: s.Remote, Transfer: s.transfer, Partition: p.Partition(), Cut: p.cut, Stored: stored, Full: full,
 	}
 	s.mu.Lock()
 	if last := s.uploaded[u.Partition]; last.revision == pinned.Revision {

@@ -126,7 +126,7 @@ func open(addr string, o options) (*transport, error) {
 	t.settings, t.shares = apiv1.NewSettingsClient(conn), apiv1.NewShareGroupsClient(conn)
 	t.workers = apiv1.NewWorkersClient(conn)
 	t.apps, t.members, t.operations = apiv1.NewAppsClient(conn), apiv1.NewMembersClient(conn), apiv1.NewOperationsClient(conn)
-	t.upgrades = apiv1.NewUpgradesClient(conn)
+	t.upgrades, t.losses = apiv1.NewUpgradesClient(conn), apiv1.NewLossesClient(conn)
 	t.txns, t.queues = apiv1.NewTransactionsClient(conn), apiv1.NewQueueClient(conn)
 	t.access, t.actors = apiv1.NewAccessClient(conn), apiv1.NewActorsClient(conn)
 	t.life, t.end = context.WithCancel(context.Background())

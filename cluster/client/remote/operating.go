@@ -64,6 +64,6 @@ func (t *transport) RecoverPartition(ctx context.Context, p client.TopicPartitio
 	}
 	return client.RecoveredPartition{
 		Member: record.MemberID(a.MemberId), End: record.Offset(a.EndOffset), Empty: a.Empty, Damaged: a.Damaged,
-		Dropped: convert(a.Dropped, memberID),
+		Dropped: convert(a.Dropped, memberID), Unread: convert(a.Unread, memberID), GivenUp: a.GivenUp,
 	}, nil
 }

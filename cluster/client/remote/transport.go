@@ -35,6 +35,7 @@ type transport struct {
 	members    apiv1.MembersClient
 	operations apiv1.OperationsClient
 	upgrades   apiv1.UpgradesClient
+	losses     apiv1.LossesClient
 	txns       apiv1.TransactionsClient
 	queues     apiv1.QueueClient
 	access     apiv1.AccessClient

@@ -44,7 +44,12 @@ func (s *members) DescribeState(ctx context.Context, _ *apiv1.DescribeStateReque
 			Votes: is.Votes, Tasks: int32(is.Tasks), Needed: verdict.Needed(o, m.ID), Format: broker.FormatOf(m),
 		})
 	}
-	for _, c := range verdict.Judge(o) {
+	checks := verdict.Judge(o)
+	if s.d.o.Advisories != nil {
+		waits(ctx)
+		checks = append(checks, s.d.o.Advisories(ctx, o.Losses)...)
+	}
+	for _, c := range checks {
 		out.Checks = append(out.Checks, &apiv1.HealthCheck{Name: c.Name, Level: int32(c.Level), Says: c.Says, Remedy: c.Remedy})
 	}
 	for _, p := range o.Troubled {

@@ -89,5 +89,6 @@ func (s *operations) RecoverPartition(ctx context.Context, r *apiv1.RecoverParti
 	}
 	return &apiv1.RecoverPartitionResponse{
 		MemberId: uint64(a.Member), EndOffset: int64(a.End), Empty: a.Empty, Damaged: a.Damaged, Dropped: numbers(a.Dropped),
+		Unread: numbers(a.Unread), GivenUp: a.GivenUp,
 	}, nil
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/broker"
+	verdict "github.com/millstream-io/millstream/cluster/health"
 
 	"github.com/millstream-io/millstream/cluster/calls"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
@@ -50,6 +52,8 @@ type Options struct {
 	Ready func(ctx context.Context) []string
 	// Degraded lists the applications and connectors that have lately dropped records; nil means none. It may block until ctx ends.
 	Degraded func(ctx context.Context) []app.DegradedEntry
+	// Advisories adds health checks of connectors, queries and the readers of losses; nil means none. It may block until ctx ends.
+	Advisories func(ctx context.Context, losses []broker.Loss) []verdict.Check
 	// Requests and Responses are the node's memory for requests in progress and for unsent responses; nil means no limit but the
 	// streams' own.
 	Requests, Responses *budget.Pool

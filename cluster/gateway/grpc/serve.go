@@ -129,6 +129,7 @@ func (d *door) server() (*rpc.Server, *health) {
 	apiv1.RegisterTransactionsServer(s, &transactions{d: d})
 	apiv1.RegisterMembersServer(s, &members{d: d})
 	apiv1.RegisterOperationsServer(s, &operations{d: d})
+	apiv1.RegisterLossesServer(s, &losses{d: d})
 	apiv1.RegisterUpgradesServer(s, &upgrades{d: d})
 	apiv1.RegisterQueueServer(s, &queue{d: d})
 	apiv1.RegisterAccessServer(s, &rights{d: d})

@@ -68,6 +68,9 @@ func (c *conn) listOffsets(k *call, body []byte) error {
 		timeoutMs = req.TimeoutMillis
 	}
 	c.s.port.ListOffsets(k.who, queries, c.after(timeoutMs), func(a []broker.OffsetAnswer) {
+		for i := range a {
+			a[i] = a[i].Certain(queries[i]) // KIP-207: the latest offset never goes back
+		}
 		answers = a
 		k.done()
 	})

@@ -38,14 +38,8 @@ func (l *Sampler) Degraded(ctx context.Context) (sums []app.DegradedEntry) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	var present []record.MemberID
-	for _, other := range l.c.Table().MembersByID() {
-		if other.ID != l.c.Self && !other.Away {
-			present = append(present, other.ID)
-		}
-	}
 	all := l.degradedHere()
-	for _, a := range l.c.Fanout.Ask(ctx, present, degradedReport, nil) {
+	for _, a := range l.c.Fanout.Ask(ctx, l.presentPeers(), degradedReport, nil) {
 		if part := new([]app.DegradedEntry); readReport(a, part) == nil {
 			all = append(all, *part...)
 		}
@@ -62,4 +56,13 @@ func (l *Sampler) Degraded(ctx context.Context) (sums []app.DegradedEntry) {
 		}
 	}
 	return sums
+}
+
+func (l *Sampler) presentPeers() (present []record.MemberID) {
+	for _, other := range l.c.Table().MembersByID() {
+		if other.ID != l.c.Self && !other.Away {
+			present = append(present, other.ID)
+		}
+	}
+	return present
 }

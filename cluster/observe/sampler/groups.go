@@ -116,6 +116,10 @@ func groupParts(stood []group.Standing) []live.GroupPart {
 			g.State = group.Stable.String()
 		}
 		for _, p := range s.Positions {
+			// A sink's history group has no lag. A share group has no offsets here either, but addShareProgress fills them in.
+			if onlyMetadata := p.Offset < 0 && p.Generation <= 0 && s.Kind != group.KindShare; onlyMetadata {
+				continue
+			}
 			if n := len(g.Topics); n == 0 || g.Topics[n-1].Topic != p.Topic {
 				g.Topics = append(g.Topics, live.Positions{Topic: p.Topic})
 			}

@@ -66,6 +66,8 @@ type Config struct {
 	Status   func() *live.Part     // a new Part with only FreeBytes, Reasons, Notes and Damaged
 	Warnings func() []string       // of the cluster's health
 
+	FailingQueries func() []string // their ids; it may be nil
+
 	ReplicaKinds []string // the actor kinds that are named after a replica's id
 	HideErrors   bool     // clients authenticate, so a connector's errors are for its owner only
 	KeepHistory  bool     // record the history in the background
@@ -74,7 +76,7 @@ type Config struct {
 }
 
 // Sampler is the source of a node's live feed, and reports to the feeds of other nodes. It is safe for concurrent use. Before Start,
-// only Degraded and Close may be called.
+// only Degraded, Advisories and Close may be called.
 type Sampler struct {
 	c          Config
 	started    atomic.Bool
@@ -110,6 +112,7 @@ func (l *Sampler) Start(c Config) {
 	c.Fanout.Offer(lagsReport, func(ctx context.Context, _ []byte) ([]byte, error) { return json.Marshal(l.lagsPart(ctx)) })
 	c.Fanout.Offer(ActorsReport, func(context.Context, []byte) ([]byte, error) { return json.Marshal(l.ownActors()) })
 	c.Fanout.Offer(degradedReport, func(context.Context, []byte) ([]byte, error) { return json.Marshal(l.degradedHere()) })
+	c.Fanout.Offer(advisoriesReport, func(ctx context.Context, _ []byte) ([]byte, error) { return json.Marshal(l.advisoriesHere(ctx)) })
 	var ctx context.Context
 	ctx, l.end = context.WithCancel(context.Background())
 	l.background.Go(func() { l.measureSizes(ctx) })

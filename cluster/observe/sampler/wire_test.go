@@ -12,5 +12,5 @@ import (
 // of the exported reports are in package cluster.
 func TestWireFormatStays(t *testing.T) {
 	promise.KeepMessages(t, "testdata/promised_messages.txt",
-		promise.JSON[live.Part](lagsReport), promise.JSON[[]app.DegradedEntry](degradedReport))
+		promise.JSON[live.Part](lagsReport), promise.JSON[[]app.DegradedEntry](degradedReport), promise.JSON[advisories](advisoriesReport))
 }

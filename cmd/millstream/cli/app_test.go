@@ -152,6 +152,9 @@ func TestAppCommands(t *testing.T) {
 	end()
 	tell("app ls --output json", "app reset shop", "app reset shop --output json", "app reset shop --execute --output name")
 	cmd("app reset shop").must(t, exitNotFound)
+	if lag := cmd("group lag shop --output json").must(t, 0).stdout; !strings.Contains(lag, `"topic"`) {
+		t.Errorf("a reset application has the lag %s", lag)
+	}
 	golden(t, "app.txt", said.String())
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/backup"
+	"github.com/millstream-io/millstream/cluster/backup/archive"
 	"github.com/millstream-io/millstream/cluster/gateway/http/backups"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/state/objectstore"
@@ -19,29 +21,35 @@ import (
 func (s *shell) backupCommand() *urfave.Command {
 	return &urfave.Command{
 		Name: "backup", Usage: "back up a running cluster to S3 or a folder, and restore it",
-		Description: "URL is s3://BUCKET/PREFIX or a folder. Restrict access to it, because\n" + backup.Secrets + ".",
+		Description: "URL is s3://BUCKET/PREFIX or a folder. Restrict access to it. Unless the nodes have --object-store-key-file,\n" +
+			backup.Secrets + ".",
 		Subcommands: []*urfave.Command{{
 			Name: "create", ArgsUsage: "[URL]", Usage: "make a consistent backup, and upload what the location does not have yet",
 			Description: "The nodes write it, to their --backup-url or to a URL that their --backup-allowed covers.",
 			Action:      s.backupCreate,
 			Flags: append([]urfave.Flag{
-				&urfave.BoolFlag{Name: "full", Usage: "upload everything again, which also repairs damaged objects"}, outputFlag(),
+				&urfave.BoolFlag{Name: "full", Usage: "upload everything again, with the current key, which also repairs damaged objects"},
+				outputFlag(),
+				&urfave.StringSliceFlag{Name: "exclude", Usage: "leave out the topics that match `PATTERN`, such as logs-*; repeat it for more"},
+				&urfave.BoolFlag{Name: "allow-partial", Usage: "go on past unavailable or damaged partitions, list them, and exit with 7"},
 			}, backupRequestFlags()...),
 		}, {
-			Name: "ls", ArgsUsage: "URL", Usage: "list the complete backups, oldest first", Action: s.backupList,
-			Flags: append([]urfave.Flag{outputFlag()}, s3Flags()...),
+			Name: "ls", ArgsUsage: "URL", Usage: "list the backups, oldest first", Action: s.backupList,
+			Flags: append([]urfave.Flag{outputFlag()}, locationFlags()...),
 		}, {
 			Name: "verify", ArgsUsage: "URL", Usage: "read a whole backup, and name its missing or damaged objects", Action: s.backupVerify,
-			Flags: append([]urfave.Flag{backupIDFlag()}, s3Flags()...),
+			Flags: append([]urfave.Flag{backupIDFlag()}, locationFlags()...),
 		}, s.backupRestoreCommand(), {
 			Name: "prune", ArgsUsage: "URL", Usage: "delete old backups, and the objects that no backup needs", Action: s.backupPrune,
-			Description: "--keep and --keep-for apply to each cluster in the location, and always keep its newest backup.",
+			Description: "--keep and --keep-for apply to each cluster in the location, and always keep its newest backup\n" +
+				"and its newest complete one.",
 			Flags: append([]urfave.Flag{
 				&urfave.IntFlag{Name: "keep", Usage: "keep the newest `N` backups"},
 				&urfave.DurationFlag{Name: "keep-for", Usage: "keep the backups that are younger than `DURATION`"},
 				&urfave.StringSliceFlag{Name: "id", Usage: "delete the backup `ID`; repeat it for more"},
+				&urfave.BoolFlag{Name: "delete-unexplained", Usage: "also delete the objects that an interrupted or unlisted backup may need"},
 				&urfave.BoolFlag{Name: "dry-run", Usage: "only show what would be deleted"},
-			}, s3Flags()...),
+			}, locationFlags()...),
 		}},
 		Action: func(c *urfave.Context) error { return urfave.ShowSubcommandHelp(c) },
 	}
@@ -58,7 +66,10 @@ func (s *shell) backupStore(c *urfave.Context) (cluster.BackupStore, error) {
 		return cluster.BackupStore{}, usage("%s takes the location of the backups", c.Command.HelpName).hint("s3://BUCKET/PREFIX, or a folder")
 	}
 	_, s3, err := s.s3Options(c)
-	return cluster.BackupStore{URL: url, Drivers: s.objectDrivers(s3)}, err
+	if err != nil {
+		return cluster.BackupStore{}, err
+	}
+	return s.withKeys(c, cluster.BackupStore{URL: url, Drivers: s.objectDrivers(s3)})
 }
 
 // backupFailed keeps the whole text of an error, which names the partition and the object.
@@ -89,7 +100,10 @@ func (s *shell) backupProgress() func(backup.Progress) {
 }
 
 func (s *shell) backupCreate(c *urfave.Context) (err error) {
-	o := backup.Options{Full: c.Bool("full")}
+	o := backup.Options{Full: c.Bool("full"), Exclude: c.StringSlice("exclude"), AllowPartial: c.Bool("allow-partial")}
+	if err := archive.CheckPatterns(o.Exclude); err != nil {
+		return usage("--exclude: %v", err)
+	}
 	if o.URL, o.Rate, err = backupRequest(c); err != nil {
 		return err
 	}
@@ -100,19 +114,51 @@ func (s *shell) backupCreate(c *urfave.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	s.notef("note: %s", backup.Secrets)
+	if last.Backup.Keys == "" {
+		s.notef("note: %s", backup.Secrets)
+	}
+	for _, pattern := range o.Exclude {
+		matches := func(m backup.Missing) bool { return archive.Excludes([]string{pattern}, m.Topic) }
+		if p := last.Backup.Partial; p == nil || !slices.ContainsFunc(p.Missing, matches) {
+			s.sayf("note: no topic matches --exclude %q", pattern)
+		}
+	}
 	l := backupListing([]backup.Summary{*last.Backup})
 	l.value = last.Backup
-	return s.show(c.String("output"), l)
+	return cmp.Or(s.show(c.String("output"), l), s.reportPartial(*last.Backup))
+}
+
+// reportPartial lists what a backup lacks, and fails if that is more than was excluded.
+func (s *shell) reportPartial(b backup.Summary) error {
+	if b.Partial == nil {
+		return nil
+	}
+	for _, gap := range b.Partial.Missing {
+		s.sayf("backup %s lacks %s", b.ID, printable(gap.String()))
+	}
+	if archive.Skipped(b) > 0 {
+		return fail(exitPartial, "")
+	}
+	return nil
+}
+
+func backupState(b backup.Summary) string {
+	switch {
+	case b.Unrestorable != "":
+		return "unreadable"
+	case b.Partial != nil:
+		return "partial"
+	}
+	return "complete"
 }
 
 func backupListing(all []backup.Summary) listing {
-	l := listing{columns: []string{"id", "time", "cluster", "topics", "size", "uploaded"}, value: all}
+	l := listing{columns: []string{"id", "time", "cluster", "topics", "size", "uploaded", "state", "keys"}, value: all}
 	for _, b := range all {
-		if b.Damage == "" {
+		if !b.Time.IsZero() {
 			l.names, l.rows = append(l.names, b.ID), append(l.rows, []string{
 				b.ID, b.Time.Format(time.RFC3339), b.Cluster, fmt.Sprint(b.Topics),
-				humanize.IBytes(uint64(b.Bytes)), humanize.IBytes(uint64(b.Uploaded)),
+				humanize.IBytes(uint64(b.Bytes)), humanize.IBytes(uint64(b.Uploaded)), backupState(b), cmp.Or(b.Keys, "-"),
 			})
 		}
 	}
@@ -130,8 +176,13 @@ func (s *shell) backupList(c *urfave.Context) error {
 	}
 	err = s.show(c.String("output"), backupListing(all))
 	for _, b := range all {
-		if b.Damage != "" {
-			s.sayf("backup %s cannot be used: %s", b.ID, printable(b.Damage))
+		if archive.Skipped(b) > 0 {
+			_ = s.reportPartial(b) // the listing itself is complete
+		}
+		if why := cmp.Or(b.Damage, b.Unrestorable, b.NeedsKey); why != "" {
+			s.sayf("backup %s cannot be used: %s", b.ID, printable(why))
+		}
+		if b.Damage != "" || b.NeedsKey != "" {
 			err = cmp.Or(err, error(fail(exitPartial, "")))
 		}
 	}
@@ -145,18 +196,27 @@ func (s *shell) backupVerify(c *urfave.Context) error {
 	}
 	b, err := store.Verify(c.Context, c.String("id"), s.backupProgress())
 	damaged := errors.Is(err, objectstore.ErrDamaged) || errors.Is(err, objectstore.ErrNotFound)
-	if each, ok := err.(interface{ Unwrap() []error }); ok && damaged {
+	if each, ok := err.(interface{ Unwrap() []error }); ok && (damaged || errors.Is(err, objectstore.ErrArchived)) {
 		for _, damage := range each.Unwrap() {
 			_, e := router.StatusOf(damage)
 			fmt.Fprintln(s.Stdout, printable(e.Message))
 		}
-		return fail(exitFailure, "backup "+b.ID+" is damaged").hint("`millstream backup create --full`: later backups reuse these objects")
+		if !damaged {
+			return fail(exitFailure, "backup "+b.ID+" has archived objects").hint("retrieve them in the store, and run the command again")
+		}
+		return fail(exitFailure, "backup "+b.ID+" is damaged").
+			hint("`millstream backup create` replaces those whose records the cluster still has (add --full if this command " +
+				"may not write to the location); retrieve archived ones in the store")
 	}
 	if err != nil {
 		return backupFailed(c, "the backup was not verified", err)
 	}
-	fmt.Fprintf(s.Stdout, "backup %s is intact: %s, %s\n", b.ID, count(int64(b.Partitions), "partition"), humanize.IBytes(uint64(b.Bytes)))
-	return nil
+	state := "intact"
+	if b.Partial != nil {
+		state = "partial, and what it has is intact"
+	}
+	fmt.Fprintf(s.Stdout, "backup %s is %s: %s, %s\n", b.ID, state, count(int64(b.Partitions), "partition"), humanize.IBytes(uint64(b.Bytes)))
+	return s.reportPartial(b)
 }
 
 func (s *shell) backupPrune(c *urfave.Context) error {
@@ -166,9 +226,10 @@ func (s *shell) backupPrune(c *urfave.Context) error {
 	}
 	o := backup.PruneOptions{
 		Retention: backup.Retention{Keep: c.Int("keep"), KeepFor: c.Duration("keep-for")}, Delete: c.StringSlice("id"), DryRun: c.Bool("dry-run"),
+		DeleteUnexplained: c.Bool("delete-unexplained"),
 	}
 	p, err := store.Prune(c.Context, o)
-	if err != nil {
+	if err != nil && p.Locked == 0 {
 		return backupFailed(c, "the prune is not complete", err)
 	}
 	verb := "deleted"
@@ -180,8 +241,14 @@ func (s *shell) backupPrune(c *urfave.Context) error {
 	}
 	if p.Deferred {
 		fmt.Fprintln(s.Stdout, "a backup is running, or was killed in the last five minutes: the next prune deletes the unused objects")
-		return nil
+	} else {
+		fmt.Fprintf(s.Stdout, "%s %s, %s\n", verb, count(int64(p.Objects), "unused object"), humanize.IBytes(uint64(p.Bytes)))
 	}
-	fmt.Fprintf(s.Stdout, "%s %s, %s\n", verb, count(int64(p.Objects), "unused object"), humanize.IBytes(uint64(p.Bytes)))
+	if p.Unexplained > 0 {
+		fmt.Fprintf(s.Stdout, "kept %s %s\n", count(int64(p.Unexplained), "object"), archive.WhyUnexplained)
+	}
+	if err != nil {
+		return backupFailed(c, "the prune is not complete", err)
+	}
 	return nil
 }

@@ -17,7 +17,8 @@ func (s *shell) backupRestoreCommand() *urfave.Command {
 	return &urfave.Command{
 		Name: "restore", ArgsUsage: "URL", Usage: "found a new cluster from a backup, or restore one topic into a running cluster",
 		Description: "With --data it writes the data directory of one node; start the node on it afterwards. For several nodes, run it\n" +
-			"on each with --nodes and --node. With --topic the nodes of a running cluster restore that topic.",
+			"on each with --nodes and --node. With --topic the nodes of a running cluster restore that topic.\n" +
+			"An interrupted restore resumes if it gets the same backup and options. The exit code is 7 if records are lost.",
 		Action: s.backupRestore,
 		Flags: slices.Concat([]urfave.Flag{
 			backupIDFlag(),
@@ -30,7 +31,10 @@ func (s *shell) backupRestoreCommand() *urfave.Command {
 			&urfave.StringFlag{Name: "as", Usage: "give that topic another `NAME`"},
 			&urfave.BoolFlag{Name: "local", Usage: "turn tiered storage off, and restore all records to the nodes' disks"},
 			&urfave.BoolFlag{Name: "no-expiry", Usage: "set retention.ms=-1 on streams, topics with queues, and topics that keep less than a day"},
-		}, backupRequestFlags(), s3Flags()),
+			&urfave.StringSliceFlag{Name: "exclude", Usage: "with --data, leave out the topics that match `PATTERN`; repeat it for more"},
+			&urfave.BoolFlag{Name: "allow-partial", Usage: "accept a partial backup and unreadable objects, and list the missing offsets"},
+			&urfave.BoolFlag{Name: "groups", Usage: "with --topic, also restore the offsets of its consumer groups"},
+		}, backupRequestFlags(), locationFlags()),
 	}
 }
 
@@ -40,22 +44,29 @@ func (s *shell) backupRestore(c *urfave.Context) error {
 		return err
 	}
 	source := backup.Source{ID: c.String("id"), Local: c.Bool("local"), NoExpiry: c.Bool("no-expiry"), Rate: rate}
-	switch ofCluster := slices.ContainsFunc([]string{"data", "nodes", "node", "cluster-id", "object-store-url"}, c.IsSet); {
-	case c.IsSet("data") && !c.IsSet("topic") && !c.IsSet("as"):
+	source.AllowPartial = c.Bool("allow-partial")
+	switch ofCluster := slices.ContainsFunc([]string{"data", "nodes", "node", "cluster-id", "object-store-url", "exclude"}, c.IsSet); {
+	case c.IsSet("data") && !c.IsSet("topic") && !c.IsSet("as") && !c.IsSet("groups"):
 		return s.restoreNode(c, source)
 	case c.IsSet("topic") && !ofCluster:
-		return s.restoreTopic(c, backup.TopicOptions{Source: source, URL: url, Topic: c.String("topic"), As: c.String("as")})
+		o := backup.TopicOptions{Source: source, URL: url, Topic: c.String("topic"), As: c.String("as"), Groups: c.Bool("groups")}
+		return s.restoreTopic(c, o)
 	}
 	return usage("%s restores either a node or a topic", c.Command.HelpName).
-		hint("--data DIR for a node of a new cluster, or --topic NAME [--as NAME] for a running one")
+		hint("--data DIR [--exclude PATTERN] for a node of a new cluster, or --topic NAME [--as NAME] [--groups] for a running one")
 }
 
 func (s *shell) restoreTopic(c *urfave.Context, o backup.TopicOptions) error {
-	last, err := s.callBackups(c, "the topic is not restored", backups.RestorePath, o, func(l backups.Line) bool { return l.Restored != nil })
-	if err == nil {
-		s.sayRestored("topic "+cmp.Or(o.As, o.Topic), *last.Restored)
+	if c.IsSet("key-file") || c.IsSet("allow-plaintext") {
+		return usage("--topic takes neither --key-file nor --allow-plaintext").because("the nodes read the backup, with their own keys").
+			hint("give the nodes --object-store-key-file or --object-store-allow-plaintext")
 	}
-	return err
+	last, err := s.callBackups(c, "the topic is not restored", backups.RestorePath, o, func(l backups.Line) bool { return l.Restored != nil })
+	if err != nil {
+		return err
+	}
+	s.sayRestored("topic "+cmp.Or(o.As, o.Topic), *last.Restored)
+	return exitOfRestore(*last.Restored)
 }
 
 func (s *shell) restoreNode(c *urfave.Context, source backup.Source) error {
@@ -66,9 +77,13 @@ func (s *shell) restoreNode(c *urfave.Context, source backup.Source) error {
 	o := backup.RestoreOptions{
 		Source: source, DataDir: c.String("data"), Nodes: commaList(c.String("nodes")), Node: c.Int("node"), ClusterID: c.String("cluster-id"),
 		ObjectStoreURL: cmp.Or(c.String("object-store-url"), s.env(setting{key: objectStoreKey}.env())), Progress: s.backupProgress(),
+		Exclude: c.StringSlice("exclude"),
 	}
-	if len(o.Nodes) > 1 && o.ClusterID == "" {
-		o.Planned = func(r backup.Restored) {
+	o.Planned = func(r backup.Restored) {
+		if o.ID == "" {
+			s.notef("restoring the newest backup; after an interruption, resume with --id %s", printable(r.Backup.ID))
+		}
+		if len(o.Nodes) > 1 && o.ClusterID == "" {
 			fmt.Fprintf(s.Stdout, "on the other nodes, run this command with their --node and: --id %s --cluster-id %s\n", r.Backup.ID, r.ClusterID)
 		}
 	}
@@ -86,13 +101,33 @@ func (s *shell) restoreNode(c *urfave.Context, source backup.Source) error {
 	if o.ObjectStoreURL != "" {
 		start += " --object-store-url " + o.ObjectStoreURL
 	}
+	if store.KeyFile != "" {
+		start += " --object-store-key-file " + store.KeyFile
+		if store.AllowPlaintext {
+			start += " --object-store-allow-plaintext"
+		}
+	}
 	s.notef("start it with your settings, such as those for security: %s", printable(start))
+	return exitOfRestore(r)
+}
+
+// exitOfRestore tells a script that records are missing which nobody has excluded.
+func exitOfRestore(r backup.Restored) error {
+	if slices.ContainsFunc(r.Missing, func(m backup.Missing) bool { return m.Reason != backup.Excluded }) {
+		return fail(exitPartial, "")
+	}
 	return nil
 }
 
 func (s *shell) sayRestored(what string, r backup.Restored) {
+	if len(r.Missing) > 0 {
+		what += " in part,"
+	}
 	fmt.Fprintf(s.Stdout, "restored %s as of %s, from backup %s\n",
 		printable(what), r.Backup.Time.Format(time.RFC3339), printable(r.Backup.ID))
+	for _, m := range r.Missing {
+		fmt.Fprintln(s.Stdout, "missing:", printable(m.String()))
+	}
 	for _, note := range r.Notes {
 		fmt.Fprintln(s.Stdout, "note:", printable(note))
 	}

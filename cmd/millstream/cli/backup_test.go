@@ -3,11 +3,15 @@
 package cli
 
 import (
+	"os"
+	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/backup"
+	"github.com/millstream-io/millstream/cluster/client"
 )
 
 // Goal: the JSON of backups stays, and mistakes have their exit codes. Method: a node with a folder; ids and times are masked.
@@ -25,5 +29,69 @@ func TestBackupCommands(t *testing.T) {
 	printed := do(exitOK, "create", "--http", m.HTTPAddr(), "--output", "json").stdout + do(exitOK, "ls", dir, "--output", "json").stdout
 	golden(t, "backup.txt", regexp.MustCompile(`: "[^"]+"`).ReplaceAllString(printed, `: "…"`))
 	do(exitNotFound, "restore", "--topic", "none", "--http", m.HTTPAddr()).says(t, `no topic "none"`)
+	for _, option := range []string{"--key-file=keys", "--allow-plaintext"} {
+		do(exitUsage, "restore", "--topic", "none", option, "--http", m.HTTPAddr()).says(t, "their own keys")
+	}
 	do(exitUsage, "restore", dir).says(t, "--data", "--topic")
+
+	if _, err := m.Client().CreateTopic(t.Context(), client.NewTopic{Name: "logs-1", Partitions: 1}); err != nil {
+		t.Fatal(err)
+	}
+	create := []string{"create", "--http", m.HTTPAddr(), "--allow-partial", "--exclude"}
+	do(exitOK, append(create, "logs-*")...).says(t, "lacks logs-1/0: all records (excluded)")
+	do(exitUsage, append(create, "[")...).says(t, "no pattern")
+	do(exitUsage, append(create, "__consumer_offsets")...).says(t, "cannot be left out")
+	printed = do(exitOK, "prune", dir, "--keep", "1").stdout + do(exitOK, "ls", dir).stdout + do(exitOK, "verify", dir).stdout
+	if !regexp.MustCompile(`(?s)\scomplete.*\spartial.* is partial`).MatchString(printed) {
+		t.Error(printed)
+	}
+
+	if _, err := m.Client().Produce(t.Context(), client.Record{Topic: "logs-1"}); err != nil {
+		t.Fatal(err)
+	}
+	do(exitOK, "create", "--http", m.HTTPAddr())
+	if err := os.RemoveAll(filepath.Join(dir, "data")); err != nil {
+		t.Fatal(err)
+	}
+	do(exitOK, "ls", dir).says(t, "cannot be used")
+}
+
+// Goal: topics can be listed while one is withheld, and the hints for one that the backup lacks lead to a way out. Method: follow them.
+func TestTopicExcludedFromBackup(t *testing.T) {
+	dir, data := t.TempDir(), t.TempDir()
+	var m *cluster.Member
+	start := func(data string) {
+		c := cluster.Config{DataDir: data, HTTP: "127.0.0.1:0", GRPC: "127.0.0.1:0", Backup: backup.Config{URL: dir}}
+		started, err := cluster.Start(t.Context(), c)
+		if m = started; err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = started.Close() })
+	}
+	do := func(code int, args ...string) outcome { return commandLine(t, "", nil, args...).must(t, code) }
+	start(t.TempDir())
+	do(exitOK, "topic", "create", "logs", "--addr", m.GRPCAddr())
+	whole, err := m.Backup(t.Context(), backup.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	do(exitOK, "backup", "create", "--exclude", "logs", "--exclude", "typo", "--http", m.HTTPAddr()).says(t, `matches --exclude "typo"`)
+	const remedy = "--allow-partial and the --id of a backup that has it"
+	if o := do(exitOK, "backup", "restore", dir, "--data", data); !strings.Contains(o.stdout, remedy) {
+		t.Error(o.stdout)
+	}
+	start(data)
+	if o := do(exitOK, "topic", "ls", "--addr", m.GRPCAddr()); !regexp.MustCompile(`logs.*\s-\n`).MatchString(o.stdout) {
+		t.Error(o.stdout)
+	}
+	do(exitOK, "topic", "describe", "logs", "--addr", m.GRPCAddr())
+	fill := []string{"backup", "restore", "--topic", "logs", "--http", m.HTTPAddr()}
+	do(exitFailure, fill...).says(t, remedy)
+	do(exitFailure, append(fill, "--id", whole.ID)...).says(t, remedy)
+	do(exitOK, append(fill, "--id", whole.ID, "--allow-partial")...)
+
+	if err := os.WriteFile(filepath.Join(dir, "backups", "29990101-000000-00000000.manifest"), []byte("x"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	commandLine(t, "", nil, "backup", "restore", dir, "--data", t.TempDir()).says(t, "an earlier backup with --id")
 }

@@ -18,7 +18,7 @@ func (s *shell) clusterCommand() *urfave.Command {
 		Subcommands: []*urfave.Command{
 			s.clusterListCommand(), s.clusterHealthCommand(), s.clusterOKToStopCommand(), s.clusterDrainCommand(), s.clusterUndrainCommand(),
 			s.clusterRemoveCommand(), s.clusterReplaceCommand(), s.clusterBalanceCommand(), s.clusterTransferCommand(),
-			s.clusterConfigCommand(), s.clusterUpgradeCommand(),
+			s.clusterConfigCommand(), s.clusterUpgradeCommand(), s.clusterLossesCommand(),
 		},
 		Action: func(c *urfave.Context) error { return urfave.ShowSubcommandHelp(c) },
 	}

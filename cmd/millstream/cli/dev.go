@@ -66,13 +66,16 @@ func (s *shell) dev(c *urfave.Context) error {
 	defer removeObjects()
 	if c.Int("nodes") > 1 {
 		maps.Copy(given, givenS3)
-		given[objectStoreKey], given[backupURLKey] = objects, c.String("backup-url")
+		given[objectStoreKey], given[backupURLKey], given[takeOverKey] = objects, c.String("backup-url"), c.String(takeOverFlag)
 		return s.devNodes(c, given)
 	}
 	begin := time.Now()
 	config := s.devConfig(c)
 	config.Connect = s.connectors(reach)
 	config.ObjectStore = cluster.ObjectStore{URL: objects, Drivers: s.objectDrivers(s3)}
+	if config.ObjectStore.TakeOver, err = parseTakeOver(c.String(takeOverFlag)); err != nil {
+		return usage("invalid --%s", takeOverFlag).because("%v", err)
+	}
 	config.Backup.URL, config.Program = c.String("backup-url"), describeProgram(nil)
 	if err := s.headless(config.SQL, c.String("sql-file")); err != nil {
 		return err

@@ -301,6 +301,8 @@ func (e *examination) damaged(all []cluster.DamagedRange, writable func(cluster.
 		case strings.HasPrefix(d.Topic, "__") || strings.HasPrefix(d.Topic, "replica "):
 		case d.First > 0 && d.To >= 0 && writable(d):
 			mend += fmt.Sprintf("; or give it up: millstream topic trim %s --partition %d --to %d", d.Topic, d.Partition, d.To+1)
+		case d.First > 0:
+			mend += fmt.Sprintf("; or give it up: millstream topic recover %s/%d, or topic delete %[1]s", d.Topic, d.Partition)
 		default:
 			mend += fmt.Sprintf("; or give it up: millstream topic delete %s", d.Topic)
 		}
@@ -354,7 +356,7 @@ func (e *examination) clockJump() {
 }
 
 func (e *examination) restore() string {
-	return "restore " + e.place() + " from a copy"
+	return "restore " + e.place() + " from a backup (a plain copy needs millstream recover --older-copy before its first start)"
 }
 
 // place is the data directory, as far as it is known.

@@ -97,6 +97,11 @@ func lagOf(ctx context.Context, cl *client.Client, g client.GroupDescription) ([
 	if err != nil {
 		return nil, err
 	}
+	for p, o := range committed {
+		if o.Offset < 0 && !o.OfTask { // only metadata, as in a sink's history group
+			delete(committed, p)
+		}
+	}
 	readers, topics := map[client.TopicPartition]string{}, map[string]bool{}
 	for _, m := range g.Members {
 		for _, p := range m.Partitions {
@@ -111,6 +116,7 @@ func lagOf(ctx context.Context, cl *client.Client, g client.GroupDescription) ([
 		described, err := cl.Topics(ctx, slices.Sorted(maps.Keys(topics))...)
 		if err == nil {
 			described = slices.DeleteFunc(described, func(t client.TopicMetadata) bool { return t.Err != nil })
+			described, _ = withoutRestoring(ctx, cl, described)
 			held, err = extents(ctx, cl, described...)
 		}
 		if err != nil {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -77,4 +79,33 @@ func lookUp(ctx context.Context, cl *client.Client, sees client.Isolation, times
 		delete(out, topic)
 	}
 	return out, nil
+}
+
+// withoutRestoring separates the topics that a restore fills or withholds, because a request for their offsets would be retried until
+// its timeout. Only the text of the error tells them from topics that are electing leaders.
+func withoutRestoring(ctx context.Context, cl *client.Client, topics []client.TopicMetadata) ([]client.TopicMetadata, map[string]bool) {
+	var ask []client.OffsetQuery
+	for _, t := range topics {
+		if isLeaderless(t) {
+			ask = append(ask, client.OffsetQuery{Topic: t.Name, TimestampMs: client.TimestampEarliest})
+		}
+	}
+	restoring := map[string]bool{}
+	for part := range slices.Chunk(ask, offsetsAtOnce) {
+		var answers []client.OffsetAnswer
+		for try := 0; try < 3 && answers == nil; try++ { // the time may end during a request
+			brief, cancel := context.WithTimeout(ctx, time.Second)
+			answers, _ = cl.Offsets(brief, part...) // the caller's own request reports errors
+			cancel()
+		}
+		for i, a := range answers {
+			restoring[part[i].Topic] = a.Err != nil && strings.Contains(a.Err.Error(), "is being restored")
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(topics), func(t client.TopicMetadata) bool { return restoring[t.Name] }), restoring
+}
+
+func isLeaderless(t client.TopicMetadata) bool {
+	led := func(p client.PartitionMetadata) bool { return p.Leader != 0 && p.LeaderEpoch != record.NoEpoch } // a guess has no epoch
+	return !slices.ContainsFunc(t.Partitions, led)
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -11,6 +12,11 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/record"
+)
+
+const (
+	lostMarkers = "a tombstone or transaction marker that is given up loses its effect: check the records before it"
+	lossesKept  = "`millstream cluster losses` lists what is given up, and health warns until you acknowledge it"
 )
 
 func executeFlag() urfave.Flag {
@@ -24,6 +30,7 @@ func (s *shell) recoverCommand() *urfave.Command {
 			"and those nodes cannot rejoin.",
 		Flags: []urfave.Flag{
 			&urfave.StringSliceFlag{Name: "data", Usage: "data directory `DIR` of a survivor; repeat it for each"}, executeFlag(),
+			&urfave.BoolFlag{Name: "older-copy", Usage: "the directories are an older copy or a snapshot", DisableDefaultText: true},
 		},
 		Action: s.recoverCluster,
 	}
@@ -34,7 +41,11 @@ func (s *shell) recoverCluster(c *urfave.Context) error {
 	if len(dirs) == 0 {
 		return usage("recover takes the data directories of the survivors").hint("millstream recover --data /var/lib/millstream")
 	}
-	r, err := cluster.Recover(c.Context, dirs, c.Bool("execute"))
+	run := cluster.Recover
+	if c.Bool("older-copy") {
+		run = cluster.RecoverOlderCopy
+	}
+	r, err := run(c.Context, dirs, c.Bool("execute"))
 	if err != nil {
 		return refused("the cluster was not recovered", err)
 	}
@@ -43,6 +54,9 @@ func (s *shell) recoverCluster(c *urfave.Context) error {
 		end, note := fmt.Sprint(p.End), "-"
 		if p.Damaged {
 			end, note = "-", "damaged: it will take no writes"
+		}
+		if p.GivenUp != "" {
+			note = "damaged on all survivors, and given up: " + p.GivenUp
 		}
 		if p.Empty {
 			note, empty = "no replica is left: it begins empty", empty+1
@@ -59,13 +73,24 @@ func (s *shell) recoverCluster(c *urfave.Context) error {
 	for _, o := range r.Rewound {
 		s.sayRewound(o.Group, client.TopicPartition{Topic: o.Topic, Partition: o.Partition}, o.From, o.To)
 	}
+	for _, folder := range r.SetAside {
+		fmt.Fprintf(s.Stdout, "set aside what was given up in %s\n", folder)
+	}
+	if slices.ContainsFunc(r.Partitions, func(p cluster.RecoveredPartition) bool { return !p.Empty }) {
+		fmt.Fprintln(s.Stdout, lostMarkers)
+	}
 	if r.ClusterID == "" {
 		fmt.Fprintf(s.Stdout, "would continue with %s and remove %s; records after these ends are lost, and %s completely\n",
 			nodeList(r.Members), nodeList(r.Removed), count(int64(empty), "partition"))
 		s.notef("nothing has changed; --execute does it")
 		return nil
 	}
-	fmt.Fprintf(s.Stdout, "recovered as cluster %s: start %s, then add nodes with empty data directories\n", r.ClusterID, nodeList(r.Members))
+	next := ", then add nodes with empty data directories"
+	if c.Bool("older-copy") && len(r.Removed) == 0 {
+		next = ""
+	}
+	fmt.Fprintf(s.Stdout, "recovered as cluster %s: start %s%s\n", r.ClusterID, nodeList(r.Members), next)
+	s.notef(lossesKept)
 	return nil
 }
 
@@ -85,10 +110,11 @@ func (s *shell) sayRewound(group string, p client.TopicPartition, from, to recor
 
 func (s *shell) topicRecoverCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "recover", Usage: "continue with the best replica of a partition that has permanently lost its majority", ArgsUsage: "TOPIC/N",
-		Description: "Records that only other replicas had are lost. Stop the topic's writers first: its groups are moved back to its end.",
-		Flags:       []urfave.Flag{executeFlag(), addrFlag(), timeoutFlag()},
-		Action:      s.topicRecover,
+		Name: "recover", Usage: "continue a partition that has permanently lost its majority, or is damaged everywhere", ArgsUsage: "TOPIC/N",
+		Description: "It continues with its best replica. The others, and batches that no replica has intact, are set aside on disk.\n" +
+			"Stop the topic's writers first: its groups are moved back to its end.",
+		Flags:  []urfave.Flag{executeFlag(), addrFlag(), timeoutFlag()},
+		Action: s.topicRecover,
 	}
 }
 
@@ -111,27 +137,67 @@ func (s *shell) topicRecover(c *urfave.Context) error {
 	with := fmt.Sprintf("with the replica on node %d, which ends before offset %d", r.Member, r.End)
 	if r.Empty {
 		with = fmt.Sprintf("empty on node %d, since no replica is left", r.Member)
-	} else if r.Damaged {
-		with = fmt.Sprintf("with the damaged replica on node %d", r.Member)
 	}
 	if !c.Bool("execute") {
-		fmt.Fprintf(s.Stdout, "%s would continue %s; what only %s had is lost\n", name, with, nodeList(r.Dropped))
+		fmt.Fprintf(s.Stdout, "%s would continue %s%s\n", name, with, lostWithUnread(r))
+		s.sayGivenUp(p, r)
 		s.notef("nothing has changed; --execute does it")
 		return nil
 	}
 	fmt.Fprintf(s.Stdout, "%s goes on %s\n", name, with)
-	if r.Damaged {
-		return nil
+	s.sayGivenUp(p, r)
+	s.notef(lossesKept)
+	return s.member(c, func(ctx context.Context, cl *client.Client) error { return s.reconcile(ctx, cl, p, r) })
+}
+
+// lostWithUnread names only the replicas that were not read: the survivor has what the others could supply.
+func lostWithUnread(r client.RecoveredPartition) string {
+	nodes := r.Unread
+	if len(nodes) == 0 && !r.Damaged { // 0.3.0 does not list them
+		nodes = r.Dropped
 	}
-	return s.member(c, func(ctx context.Context, cl *client.Client) error { return s.reconcile(ctx, cl, p, r.End) })
+	if len(nodes) == 0 {
+		return ""
+	}
+	return "; what only " + nodeList(nodes) + " had is lost"
+}
+
+func (s *shell) sayGivenUp(p client.TopicPartition, r client.RecoveredPartition) {
+	folder := fmt.Sprintf("<data>/set-aside/%s-%d", printable(p.Topic), p.Partition)
+	if r.Damaged {
+		fmt.Fprintf(s.Stdout, "batches that no reachable replica can supply are given up, and kept in %s on node %d: %s\n", folder, r.Member,
+			cmp.Or(r.GivenUp, "`millstream doctor` lists their offsets"))
+	}
+	if len(r.Unread) > 0 {
+		fmt.Fprintf(s.Stdout, "away or unusable: %s, which may have what is given up, and offsets from %d on\n", nodeList(r.Unread), r.End)
+	}
+	if !r.Empty {
+		fmt.Fprintln(s.Stdout, lostMarkers)
+	}
+	if len(r.Dropped) > 0 {
+		fmt.Fprintf(s.Stdout, "the dropped replicas are kept in %s on %s, from release 0.4 on\n", folder, nodeList(r.Dropped))
+	}
 }
 
 // reconcile adjusts committed offsets and open transactions to a partition that has lost the end of its log.
-func (s *shell) reconcile(ctx context.Context, cl *client.Client, p client.TopicPartition, end record.Offset) error {
+func (s *shell) reconcile(ctx context.Context, cl *client.Client, p client.TopicPartition, r client.RecoveredPartition) error {
 	unfinished := func(what string, err error) error {
 		f := refused("the partition is recovered, but "+what, err)
 		f.code = exitPartial
 		return f.hint("recover the other partitions without a leader; then look at `millstream group lag` and `millstream txn ls`")
+	}
+	end := r.End
+	if r.Damaged { // its end is certain only once it runs
+		got, err := cl.Offsets(ctx, client.OffsetQuery{Topic: p.Topic, Partition: p.Partition, TimestampMs: client.TimestampLatest})
+		if err == nil {
+			end, err = got[0].Offset, got[0].Err
+		}
+		if err != nil {
+			return unfinished("it does not respond yet, so its groups were not looked at", err)
+		}
+		if r.GivenUp != "" { // the node has verified the end; the response may count new records, or a read-only log's extra offset
+			end = min(end, r.End)
+		}
 	}
 	groups, err := cl.Groups(ctx)
 	if err != nil {
@@ -164,7 +230,8 @@ func (s *shell) reconcile(ctx context.Context, cl *client.Client, p client.Topic
 	if len(ahead) > 0 {
 		return fail(exitPartial, "the partition is recovered, but these are ahead of its end: "+strings.Join(ahead, ", ")).
 			because("the offsets of a group with consumers, and those of an application, cannot be moved").
-			hint("stop them, then `millstream group reset` to offset %d, or `millstream app reset`", end)
+			hint("stop a group, then `millstream group reset` to offset %d; an application continues there by itself, and keeps "+
+				"the lost records in its state until `millstream app reset`", end)
 	}
 	if err != nil {
 		return unfinished("its open transactions were not looked at", err)

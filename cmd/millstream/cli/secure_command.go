@@ -13,8 +13,8 @@ import (
 
 func (s *shell) secureCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "secure", Usage: "create the CA and the password that nodes share, and certificates for clients",
-		Description: "A single node needs none of this: `millstream server --secure` creates its own.",
+		Name: "secure", Usage: "create the CA, password and encryption keys that nodes share, and certificates for clients",
+		Description: "A single node needs no init: `millstream server --secure` creates its own.",
 		Subcommands: []*urfave.Command{
 			{
 				Name: "init", Usage: "create the files that all nodes of a cluster need for --secure", ArgsUsage: "DIR", Action: s.secureInit,
@@ -26,6 +26,7 @@ func (s *shell) secureCommand() *urfave.Command {
 				Description: "DIR is that of --secure. The file has the certificate and its key. It cannot be revoked, but the user's ACLs can.",
 				Flags:       []urfave.Flag{&urfave.StringFlag{Name: "file", Usage: "write to `FILE` instead of USER.pem"}},
 			},
+			s.secureKeyCommand(),
 		},
 		Action: func(c *urfave.Context) error { return urfave.ShowSubcommandHelp(c) },
 	}

@@ -25,6 +25,21 @@ var backupSettings = []setting{
 		func(c *serverConfig, v string) error { return takeDuration(&c.backup.Retention.KeepFor, v) }},
 	{"backup.rate", "0", "bytes per second that a node uploads for a backup, such as 50MiB; 0 is no limit",
 		func(c *serverConfig, v string) error { return takeRate(&c.backup.Rate, v) }},
+	{"backup.exclude", "", "topics that backups at backup.url leave out: names or patterns such as logs-*, with commas",
+		func(c *serverConfig, v string) error {
+			c.backup.Exclude = commaList(v)
+			return nil
+		}},
+	{"backup.allow_partial", "false", "let scheduled backups go on past unavailable or damaged partitions",
+		func(c *serverConfig, v string) error { return takeBool(&c.backup.AllowPartial, v) }},
+	{"backup.verify_rate", "128KiB", "bytes per second that the controller reads to verify scheduled backups; 0 turns it off",
+		func(c *serverConfig, v string) error {
+			err := takeRate(&c.backup.VerifyRate, v)
+			if c.backup.VerifyRate == 0 {
+				c.backup.VerifyRate = -1 // in the Config, zero means the default
+			}
+			return err
+		}},
 }
 
 func takeRate(to *int64, v string) error {

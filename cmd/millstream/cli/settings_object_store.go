@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	urfave "github.com/urfave/cli/v2"
 
@@ -25,6 +26,40 @@ var objectStoreSettings = []setting{
 		func(c *serverConfig) *string { return &c.objectStoreURL }),
 	{"object_store.cache_bytes", "1073741824", "disk space for the cache of remote segments, in bytes",
 		func(c *serverConfig, v string) error { return takeInt64(&c.member.ObjectStore.CacheBytes, v) }},
+	{"object_store.scrub_rate", "262144", "bytes of remote segments that the node verifies per second; 0 is none", takeRemoteScrubRate},
+	{takeOverKey, "", takeOverHelp, func(c *serverConfig, v string) (err error) {
+		c.member.ObjectStore.TakeOver, err = parseTakeOver(v)
+		return err
+	}},
+	textSetting(keyFileKey, "file with the keys that encrypt tiered segments and backups; millstream secure key creates it",
+		func(c *serverConfig) *string { return &c.member.ObjectStore.KeyFile }),
+	{allowPlaintextKey, "false", "with a key file, also read the unencrypted objects from before it",
+		func(c *serverConfig, v string) error { return takeBool(&c.member.ObjectStore.AllowPlaintext, v) }},
+}
+
+const (
+	takeOverKey  = "object_store.take_over"
+	takeOverFlag = "object-store-take-over"
+	takeOverHelp = "the present time, to take the tiered objects over from another copy of this cluster"
+)
+
+func parseTakeOver(v string) (time.Time, error) {
+	at, err := time.Parse(time.RFC3339, v)
+	if err != nil && v != "" {
+		return at, fmt.Errorf("%q is no time such as %s", v, time.Now().UTC().Format(time.RFC3339))
+	}
+	return at, nil
+}
+
+func takeRemoteScrubRate(c *serverConfig, v string) error {
+	rate := &c.member.ObjectStore.ScrubRate
+	err := takeInt64(rate, v)
+	if *rate < 0 {
+		return fmt.Errorf("%q is negative", v)
+	} else if *rate == 0 {
+		*rate = -1 // in the Config, zero means the default
+	}
+	return err
 }
 
 // s3Settings apply to every s3:// URL. Those that are empty fall back to AWS's variables and profiles.
@@ -97,7 +132,7 @@ func (s *shell) s3Options(c *urfave.Context) (map[string]string, awsconfig.Setti
 func devObjectStoreFlags() []urfave.Flag {
 	return append([]urfave.Flag{&urfave.StringFlag{
 		Name: "object-store-url", Usage: "keep the history of tiered topics at `URL`, or nowhere; by default in the folder objects of --data",
-	}}, s3Flags()...)
+	}, &urfave.StringFlag{Name: takeOverFlag, Usage: takeOverHelp}}, s3Flags()...)
 }
 
 // devObjectStore returns the store of dev, and what removes a temporary one. A folder is created by the first upload.

@@ -3,6 +3,7 @@ package cli
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -49,16 +50,16 @@ func (s *shell) topicDelete(c *urfave.Context) error {
 }
 
 func (s *shell) deleteOne(ctx context.Context, cl *client.Client, t client.TopicMetadata, dry, ask bool) error {
-	held, err := extents(ctx, cl, t)
+	held, err := describeContent(ctx, cl, t)
 	if err != nil {
 		return err
 	}
-	name, n := t.Name, records(held[t.Name])
+	name := t.Name
 	if dry {
-		fmt.Fprintf(s.Stdout, "would delete topic %s with %s\n", name, count(n, "offset"))
+		fmt.Fprintf(s.Stdout, "would delete topic %s with %s\n", name, held)
 		return nil
 	}
-	if ask && !s.confirm(fmt.Sprintf("delete topic %s with %s?", name, count(n, "offset"))) {
+	if ask && !s.confirm(fmt.Sprintf("delete topic %s with %s?", name, held)) {
 		return fail(exitFailure, fmt.Sprintf("topic %q was kept", name))
 	}
 	if err := cl.DeleteTopic(ctx, name); err != nil {
@@ -66,6 +67,21 @@ func (s *shell) deleteOne(ctx context.Context, cl *client.Client, t client.Topic
 	}
 	fmt.Fprintf(s.Stdout, "deleted topic %s\n", name)
 	return nil
+}
+
+// describeContent says what the deletion of a topic would remove. A topic that a restore withholds has no leader to ask. It may go all
+// the same, unless it is a changelog: its application would continue from its offsets with empty state.
+func describeContent(ctx context.Context, cl *client.Client, t client.TopicMetadata) (string, error) {
+	leaderless := isLeaderless(t)
+	if leaderless && !strings.HasSuffix(t.Name, "-changelog") {
+		return "an unknown number of offsets", nil
+	}
+	held, err := extents(ctx, cl, t)
+	if f, ok := errors.AsType[*failure](err); ok && leaderless {
+		return "", f.hint("if a restore withholds this changelog, use `millstream app reset`, or drop its SQL query: " +
+			"without the changelog alone, the application would continue with empty state")
+	}
+	return count(records(held[t.Name]), "offset"), err
 }
 
 // confirm asks on the terminal; only yes is yes.

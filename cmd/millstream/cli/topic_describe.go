@@ -133,7 +133,7 @@ func partitionListing(d topicDetail) listing {
 		l.rows = append(l.rows, []string{
 			strconv.Itoa(p.Partition), strconv.FormatInt(p.Leader, 10), strconv.Itoa(int(p.Epoch)),
 			strings.Trim(fmt.Sprint(p.Replicas), "[]"),
-			strconv.FormatInt(int64(p.Start), 10), strconv.FormatInt(int64(p.End), 10), instant(p.Newest), known(p.Bytes),
+			known(int64(p.Start)), known(int64(p.End)), instant(p.Newest), known(p.Bytes),
 		})
 	}
 	return l
@@ -163,8 +163,10 @@ func describeTopic(ctx context.Context, cl *client.Client, name string) (topicDe
 	if err != nil {
 		return topicDetail{}, err
 	}
-	logs, err := cl.DescribeLogs(ctx, name)
-	if err != nil {
+	var logs []client.PartitionLog
+	if _, restoring := withoutRestoring(ctx, cl, []client.TopicMetadata{t}); restoring[name] {
+		logs = slices.Repeat([]client.PartitionLog{{Start: -1, End: -1, NewestMs: -1, Bytes: -1}}, len(t.Partitions))
+	} else if logs, err = cl.DescribeLogs(ctx, name); err != nil {
 		return topicDetail{}, refused(fmt.Sprintf("the logs of topic %q could not be described", name), err)
 	}
 	d := topicDetail{

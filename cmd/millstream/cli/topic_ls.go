@@ -11,7 +11,7 @@ import (
 )
 
 // topicRow is one topic of `topic ls`. Records is what lies between the first and the next offset of all
-// partitions.
+// partitions, or -1 while a restore fills or withholds the topic.
 type topicRow struct {
 	Name       string `json:"name"`
 	Partitions int    `json:"partitions"`
@@ -53,7 +53,7 @@ func (s *shell) topicList(c *urfave.Context) error {
 		for _, r := range rows {
 			l.names = append(l.names, r.Name)
 			l.rows = append(l.rows, []string{
-				r.Name, strconv.Itoa(r.Partitions), strconv.Itoa(r.Replicas), strconv.FormatInt(r.Records, 10),
+				r.Name, strconv.Itoa(r.Partitions), strconv.Itoa(r.Replicas), known(r.Records),
 			})
 		}
 		return s.show(c.String("output"), l)
@@ -62,16 +62,20 @@ func (s *shell) topicList(c *urfave.Context) error {
 
 func topicRows(ctx context.Context, cl *client.Client, topics []client.TopicMetadata) ([]topicRow, error) {
 	rows := make([]topicRow, 0, len(topics)) // an empty list is [] in JSON
-	held, err := extents(ctx, cl, topics...)
+	served, restoring := withoutRestoring(ctx, cl, topics)
+	held, err := extents(ctx, cl, served...)
 	if err != nil {
 		return nil, err
 	}
 	for _, t := range topics {
-		if held[t.Name] == nil {
+		n := records(held[t.Name])
+		if restoring[t.Name] {
+			n = -1
+		} else if held[t.Name] == nil {
 			continue // deleted while we looked
 		}
 		rows = append(rows, topicRow{
-			Name: t.Name, Partitions: len(t.Partitions), Replicas: len(t.Partitions[0].Replicas), Records: records(held[t.Name]),
+			Name: t.Name, Partitions: len(t.Partitions), Replicas: len(t.Partitions[0].Replicas), Records: n,
 		})
 	}
 	return rows, nil

@@ -236,7 +236,7 @@ func TestEveryJSONIsGolden(t *testing.T) {
 		"debug dump-log": "debug_dump_log.txt",
 		"app ls":         "app.txt", "app describe": "app.txt", "app tasks": "app.txt", "app reset": "app.txt", "app query": "app.txt",
 		"app diff": "app_diff.txt", "app skip": "app_skip.txt", "cluster ls": "cluster.txt", "cluster health": "cluster.txt",
-		"cluster balance status": "cluster.txt", "cluster upgrade status": "cluster_upgrade.txt",
+		"cluster balance status": "cluster.txt", "cluster upgrade status": "cluster_upgrade.txt", "cluster losses": "cluster_losses.txt",
 		"connect plugins": "connect.txt", "connect ls": "connect.txt", "connect create": "connect.txt", "connect describe": "connect.txt",
 		"connect validate": "connect.txt", "connect preview": "connect.txt", "connect offsets": "connect.txt",
 		"group config": "dynamic_config.txt", "cluster config": "dynamic_config.txt",

@@ -21,6 +21,200 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type ReviewLossesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The numbers of losses; none to only list them.
+	Acknowledge   []uint64 `protobuf:"varint,1,rep,packed,name=acknowledge,proto3" json:"acknowledge,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReviewLossesRequest) Reset() {
+	*x = ReviewLossesRequest{}
+	mi := &file_proto_api_v1_members_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReviewLossesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReviewLossesRequest) ProtoMessage() {}
+
+func (x *ReviewLossesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_members_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReviewLossesRequest.ProtoReflect.Descriptor instead.
+func (*ReviewLossesRequest) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *ReviewLossesRequest) GetAcknowledge() []uint64 {
+	if x != nil {
+		return x.Acknowledge
+	}
+	return nil
+}
+
+type ReviewLossesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Ascending by number.
+	Losses        []*Loss `protobuf:"bytes,1,rep,name=losses,proto3" json:"losses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReviewLossesResponse) Reset() {
+	*x = ReviewLossesResponse{}
+	mi := &file_proto_api_v1_members_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReviewLossesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReviewLossesResponse) ProtoMessage() {}
+
+func (x *ReviewLossesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_members_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReviewLossesResponse.ProtoReflect.Descriptor instead.
+func (*ReviewLossesResponse) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ReviewLossesResponse) GetLosses() []*Loss {
+	if x != nil {
+		return x.Losses
+	}
+	return nil
+}
+
+// Loss is records of a partition that were given up, or may have been.
+type Loss struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Number uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	Topic  string                 `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`
+	// -1: any partition of the topic.
+	Partition int32 `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
+	// Such as "10 to 19, from 50 on".
+	Offsets string `protobuf:"bytes,4,opt,name=offsets,proto3" json:"offsets,omitempty"`
+	Cause   string `protobuf:"bytes,5,opt,name=cause,proto3" json:"cause,omitempty"`
+	TimeMs  int64  `protobuf:"varint,6,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	// What may be wrong now, and what to do about it.
+	Consequence   string `protobuf:"bytes,7,opt,name=consequence,proto3" json:"consequence,omitempty"`
+	Acknowledged  bool   `protobuf:"varint,8,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Loss) Reset() {
+	*x = Loss{}
+	mi := &file_proto_api_v1_members_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Loss) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Loss) ProtoMessage() {}
+
+func (x *Loss) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_members_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Loss.ProtoReflect.Descriptor instead.
+func (*Loss) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Loss) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *Loss) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *Loss) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *Loss) GetOffsets() string {
+	if x != nil {
+		return x.Offsets
+	}
+	return ""
+}
+
+func (x *Loss) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *Loss) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *Loss) GetConsequence() string {
+	if x != nil {
+		return x.Consequence
+	}
+	return ""
+}
+
+func (x *Loss) GetAcknowledged() bool {
+	if x != nil {
+		return x.Acknowledged
+	}
+	return false
+}
+
 type HoldUpgradeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -29,7 +223,7 @@ type HoldUpgradeRequest struct {
 
 func (x *HoldUpgradeRequest) Reset() {
 	*x = HoldUpgradeRequest{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[0]
+	mi := &file_proto_api_v1_members_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -41,7 +235,7 @@ func (x *HoldUpgradeRequest) String() string {
 func (*HoldUpgradeRequest) ProtoMessage() {}
 
 func (x *HoldUpgradeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[0]
+	mi := &file_proto_api_v1_members_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -54,7 +248,7 @@ func (x *HoldUpgradeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldUpgradeRequest.ProtoReflect.Descriptor instead.
 func (*HoldUpgradeRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{0}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{3}
 }
 
 type HoldUpgradeResponse struct {
@@ -65,7 +259,7 @@ type HoldUpgradeResponse struct {
 
 func (x *HoldUpgradeResponse) Reset() {
 	*x = HoldUpgradeResponse{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[1]
+	mi := &file_proto_api_v1_members_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -77,7 +271,7 @@ func (x *HoldUpgradeResponse) String() string {
 func (*HoldUpgradeResponse) ProtoMessage() {}
 
 func (x *HoldUpgradeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[1]
+	mi := &file_proto_api_v1_members_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -90,7 +284,7 @@ func (x *HoldUpgradeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldUpgradeResponse.ProtoReflect.Descriptor instead.
 func (*HoldUpgradeResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{1}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{4}
 }
 
 type FinishUpgradeRequest struct {
@@ -101,7 +295,7 @@ type FinishUpgradeRequest struct {
 
 func (x *FinishUpgradeRequest) Reset() {
 	*x = FinishUpgradeRequest{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[2]
+	mi := &file_proto_api_v1_members_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -113,7 +307,7 @@ func (x *FinishUpgradeRequest) String() string {
 func (*FinishUpgradeRequest) ProtoMessage() {}
 
 func (x *FinishUpgradeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[2]
+	mi := &file_proto_api_v1_members_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -126,7 +320,7 @@ func (x *FinishUpgradeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishUpgradeRequest.ProtoReflect.Descriptor instead.
 func (*FinishUpgradeRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{2}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{5}
 }
 
 type FinishUpgradeResponse struct {
@@ -137,7 +331,7 @@ type FinishUpgradeResponse struct {
 
 func (x *FinishUpgradeResponse) Reset() {
 	*x = FinishUpgradeResponse{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[3]
+	mi := &file_proto_api_v1_members_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -149,7 +343,7 @@ func (x *FinishUpgradeResponse) String() string {
 func (*FinishUpgradeResponse) ProtoMessage() {}
 
 func (x *FinishUpgradeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[3]
+	mi := &file_proto_api_v1_members_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -162,7 +356,7 @@ func (x *FinishUpgradeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishUpgradeResponse.ProtoReflect.Descriptor instead.
 func (*FinishUpgradeResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{3}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{6}
 }
 
 type DescribeStateRequest struct {
@@ -173,7 +367,7 @@ type DescribeStateRequest struct {
 
 func (x *DescribeStateRequest) Reset() {
 	*x = DescribeStateRequest{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[4]
+	mi := &file_proto_api_v1_members_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -185,7 +379,7 @@ func (x *DescribeStateRequest) String() string {
 func (*DescribeStateRequest) ProtoMessage() {}
 
 func (x *DescribeStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[4]
+	mi := &file_proto_api_v1_members_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -198,7 +392,7 @@ func (x *DescribeStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeStateRequest.ProtoReflect.Descriptor instead.
 func (*DescribeStateRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{4}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{7}
 }
 
 type DescribeStateResponse struct {
@@ -234,7 +428,7 @@ type DescribeStateResponse struct {
 
 func (x *DescribeStateResponse) Reset() {
 	*x = DescribeStateResponse{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[5]
+	mi := &file_proto_api_v1_members_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -246,7 +440,7 @@ func (x *DescribeStateResponse) String() string {
 func (*DescribeStateResponse) ProtoMessage() {}
 
 func (x *DescribeStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[5]
+	mi := &file_proto_api_v1_members_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -259,7 +453,7 @@ func (x *DescribeStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeStateResponse.ProtoReflect.Descriptor instead.
 func (*DescribeStateResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{5}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DescribeStateResponse) GetClusterId() string {
@@ -368,7 +562,7 @@ type HealthCheck struct {
 
 func (x *HealthCheck) Reset() {
 	*x = HealthCheck{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[6]
+	mi := &file_proto_api_v1_members_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -380,7 +574,7 @@ func (x *HealthCheck) String() string {
 func (*HealthCheck) ProtoMessage() {}
 
 func (x *HealthCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[6]
+	mi := &file_proto_api_v1_members_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -393,7 +587,7 @@ func (x *HealthCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheck.ProtoReflect.Descriptor instead.
 func (*HealthCheck) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{6}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *HealthCheck) GetName() string {
@@ -439,7 +633,7 @@ type DegradedEntry struct {
 
 func (x *DegradedEntry) Reset() {
 	*x = DegradedEntry{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[7]
+	mi := &file_proto_api_v1_members_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -451,7 +645,7 @@ func (x *DegradedEntry) String() string {
 func (*DegradedEntry) ProtoMessage() {}
 
 func (x *DegradedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[7]
+	mi := &file_proto_api_v1_members_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -464,7 +658,7 @@ func (x *DegradedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DegradedEntry.ProtoReflect.Descriptor instead.
 func (*DegradedEntry) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{7}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DegradedEntry) GetKind() string {
@@ -534,7 +728,7 @@ type MemberState struct {
 
 func (x *MemberState) Reset() {
 	*x = MemberState{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[8]
+	mi := &file_proto_api_v1_members_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -546,7 +740,7 @@ func (x *MemberState) String() string {
 func (*MemberState) ProtoMessage() {}
 
 func (x *MemberState) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[8]
+	mi := &file_proto_api_v1_members_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -559,7 +753,7 @@ func (x *MemberState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberState.ProtoReflect.Descriptor instead.
 func (*MemberState) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{8}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *MemberState) GetMemberId() uint64 {
@@ -698,7 +892,7 @@ type PartitionState struct {
 
 func (x *PartitionState) Reset() {
 	*x = PartitionState{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[9]
+	mi := &file_proto_api_v1_members_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -710,7 +904,7 @@ func (x *PartitionState) String() string {
 func (*PartitionState) ProtoMessage() {}
 
 func (x *PartitionState) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[9]
+	mi := &file_proto_api_v1_members_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -723,7 +917,7 @@ func (x *PartitionState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionState.ProtoReflect.Descriptor instead.
 func (*PartitionState) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{9}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PartitionState) GetTopic() string {
@@ -779,7 +973,7 @@ type AlterReplicasRequest struct {
 
 func (x *AlterReplicasRequest) Reset() {
 	*x = AlterReplicasRequest{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[10]
+	mi := &file_proto_api_v1_members_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -791,7 +985,7 @@ func (x *AlterReplicasRequest) String() string {
 func (*AlterReplicasRequest) ProtoMessage() {}
 
 func (x *AlterReplicasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[10]
+	mi := &file_proto_api_v1_members_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -804,7 +998,7 @@ func (x *AlterReplicasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicasRequest.ProtoReflect.Descriptor instead.
 func (*AlterReplicasRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{10}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AlterReplicasRequest) GetTopics() []*ReplicaCount {
@@ -832,7 +1026,7 @@ type ReplicaCount struct {
 
 func (x *ReplicaCount) Reset() {
 	*x = ReplicaCount{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[11]
+	mi := &file_proto_api_v1_members_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -844,7 +1038,7 @@ func (x *ReplicaCount) String() string {
 func (*ReplicaCount) ProtoMessage() {}
 
 func (x *ReplicaCount) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[11]
+	mi := &file_proto_api_v1_members_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -857,7 +1051,7 @@ func (x *ReplicaCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaCount.ProtoReflect.Descriptor instead.
 func (*ReplicaCount) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{11}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReplicaCount) GetTopic() string {
@@ -883,7 +1077,7 @@ type AlterReplicasResponse struct {
 
 func (x *AlterReplicasResponse) Reset() {
 	*x = AlterReplicasResponse{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[12]
+	mi := &file_proto_api_v1_members_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -895,7 +1089,7 @@ func (x *AlterReplicasResponse) String() string {
 func (*AlterReplicasResponse) ProtoMessage() {}
 
 func (x *AlterReplicasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[12]
+	mi := &file_proto_api_v1_members_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -908,7 +1102,7 @@ func (x *AlterReplicasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicasResponse.ProtoReflect.Descriptor instead.
 func (*AlterReplicasResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{12}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AlterReplicasResponse) GetTopics() []*TopicResult {
@@ -929,7 +1123,7 @@ type ReplaceMemberRequest struct {
 
 func (x *ReplaceMemberRequest) Reset() {
 	*x = ReplaceMemberRequest{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[13]
+	mi := &file_proto_api_v1_members_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -941,7 +1135,7 @@ func (x *ReplaceMemberRequest) String() string {
 func (*ReplaceMemberRequest) ProtoMessage() {}
 
 func (x *ReplaceMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[13]
+	mi := &file_proto_api_v1_members_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -954,7 +1148,7 @@ func (x *ReplaceMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceMemberRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceMemberRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{13}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReplaceMemberRequest) GetOld() uint64 {
@@ -979,7 +1173,7 @@ type ReplaceMemberResponse struct {
 
 func (x *ReplaceMemberResponse) Reset() {
 	*x = ReplaceMemberResponse{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[14]
+	mi := &file_proto_api_v1_members_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -991,7 +1185,7 @@ func (x *ReplaceMemberResponse) String() string {
 func (*ReplaceMemberResponse) ProtoMessage() {}
 
 func (x *ReplaceMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[14]
+	mi := &file_proto_api_v1_members_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1004,7 +1198,7 @@ func (x *ReplaceMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceMemberResponse.ProtoReflect.Descriptor instead.
 func (*ReplaceMemberResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{14}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{17}
 }
 
 type TransferLeaderRequest struct {
@@ -1019,7 +1213,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[15]
+	mi := &file_proto_api_v1_members_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1031,7 +1225,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[15]
+	mi := &file_proto_api_v1_members_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1044,7 +1238,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{15}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *TransferLeaderRequest) GetTopic() string {
@@ -1076,7 +1270,7 @@ type TransferLeaderResponse struct {
 
 func (x *TransferLeaderResponse) Reset() {
 	*x = TransferLeaderResponse{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[16]
+	mi := &file_proto_api_v1_members_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1088,7 +1282,7 @@ func (x *TransferLeaderResponse) String() string {
 func (*TransferLeaderResponse) ProtoMessage() {}
 
 func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[16]
+	mi := &file_proto_api_v1_members_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1101,7 +1295,7 @@ func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{16}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{19}
 }
 
 type ChangeMemberRequest struct {
@@ -1121,7 +1315,7 @@ type ChangeMemberRequest struct {
 
 func (x *ChangeMemberRequest) Reset() {
 	*x = ChangeMemberRequest{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[17]
+	mi := &file_proto_api_v1_members_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1133,7 +1327,7 @@ func (x *ChangeMemberRequest) String() string {
 func (*ChangeMemberRequest) ProtoMessage() {}
 
 func (x *ChangeMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[17]
+	mi := &file_proto_api_v1_members_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1146,7 +1340,7 @@ func (x *ChangeMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMemberRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMemberRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{17}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ChangeMemberRequest) GetMemberId() uint64 {
@@ -1199,7 +1393,7 @@ type ChangeMemberResponse struct {
 
 func (x *ChangeMemberResponse) Reset() {
 	*x = ChangeMemberResponse{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[18]
+	mi := &file_proto_api_v1_members_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1211,7 +1405,7 @@ func (x *ChangeMemberResponse) String() string {
 func (*ChangeMemberResponse) ProtoMessage() {}
 
 func (x *ChangeMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[18]
+	mi := &file_proto_api_v1_members_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1224,7 +1418,7 @@ func (x *ChangeMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMemberResponse.ProtoReflect.Descriptor instead.
 func (*ChangeMemberResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{18}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ChangeMemberResponse) GetMoves() []*ReplicaMove {
@@ -1280,7 +1474,7 @@ type ReplicaMove struct {
 
 func (x *ReplicaMove) Reset() {
 	*x = ReplicaMove{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[19]
+	mi := &file_proto_api_v1_members_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1292,7 +1486,7 @@ func (x *ReplicaMove) String() string {
 func (*ReplicaMove) ProtoMessage() {}
 
 func (x *ReplicaMove) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[19]
+	mi := &file_proto_api_v1_members_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1305,7 +1499,7 @@ func (x *ReplicaMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaMove.ProtoReflect.Descriptor instead.
 func (*ReplicaMove) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{19}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ReplicaMove) GetTopic() string {
@@ -1386,7 +1580,7 @@ type DescribeBalancerRequest struct {
 
 func (x *DescribeBalancerRequest) Reset() {
 	*x = DescribeBalancerRequest{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[20]
+	mi := &file_proto_api_v1_members_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1398,7 +1592,7 @@ func (x *DescribeBalancerRequest) String() string {
 func (*DescribeBalancerRequest) ProtoMessage() {}
 
 func (x *DescribeBalancerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[20]
+	mi := &file_proto_api_v1_members_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1411,7 +1605,7 @@ func (x *DescribeBalancerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeBalancerRequest.ProtoReflect.Descriptor instead.
 func (*DescribeBalancerRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{20}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{23}
 }
 
 type DescribeBalancerResponse struct {
@@ -1440,7 +1634,7 @@ type DescribeBalancerResponse struct {
 
 func (x *DescribeBalancerResponse) Reset() {
 	*x = DescribeBalancerResponse{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[21]
+	mi := &file_proto_api_v1_members_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1452,7 +1646,7 @@ func (x *DescribeBalancerResponse) String() string {
 func (*DescribeBalancerResponse) ProtoMessage() {}
 
 func (x *DescribeBalancerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[21]
+	mi := &file_proto_api_v1_members_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1465,7 +1659,7 @@ func (x *DescribeBalancerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeBalancerResponse.ProtoReflect.Descriptor instead.
 func (*DescribeBalancerResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{21}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DescribeBalancerResponse) GetMode() string {
@@ -1567,7 +1761,7 @@ type AlterBalancerRequest struct {
 
 func (x *AlterBalancerRequest) Reset() {
 	*x = AlterBalancerRequest{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[22]
+	mi := &file_proto_api_v1_members_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1579,7 +1773,7 @@ func (x *AlterBalancerRequest) String() string {
 func (*AlterBalancerRequest) ProtoMessage() {}
 
 func (x *AlterBalancerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[22]
+	mi := &file_proto_api_v1_members_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1592,7 +1786,7 @@ func (x *AlterBalancerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterBalancerRequest.ProtoReflect.Descriptor instead.
 func (*AlterBalancerRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{22}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AlterBalancerRequest) GetMode() string {
@@ -1631,7 +1825,7 @@ type AlterBalancerResponse struct {
 
 func (x *AlterBalancerResponse) Reset() {
 	*x = AlterBalancerResponse{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[23]
+	mi := &file_proto_api_v1_members_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1643,7 +1837,7 @@ func (x *AlterBalancerResponse) String() string {
 func (*AlterBalancerResponse) ProtoMessage() {}
 
 func (x *AlterBalancerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[23]
+	mi := &file_proto_api_v1_members_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1656,7 +1850,7 @@ func (x *AlterBalancerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterBalancerResponse.ProtoReflect.Descriptor instead.
 func (*AlterBalancerResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{23}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{26}
 }
 
 type RecoverPartitionRequest struct {
@@ -1671,7 +1865,7 @@ type RecoverPartitionRequest struct {
 
 func (x *RecoverPartitionRequest) Reset() {
 	*x = RecoverPartitionRequest{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[24]
+	mi := &file_proto_api_v1_members_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1683,7 +1877,7 @@ func (x *RecoverPartitionRequest) String() string {
 func (*RecoverPartitionRequest) ProtoMessage() {}
 
 func (x *RecoverPartitionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[24]
+	mi := &file_proto_api_v1_members_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1696,7 +1890,7 @@ func (x *RecoverPartitionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverPartitionRequest.ProtoReflect.Descriptor instead.
 func (*RecoverPartitionRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{24}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RecoverPartitionRequest) GetTopic() string {
@@ -1729,14 +1923,18 @@ type RecoverPartitionResponse struct {
 	Empty   bool `protobuf:"varint,3,opt,name=empty,proto3" json:"empty,omitempty"`
 	Damaged bool `protobuf:"varint,4,opt,name=damaged,proto3" json:"damaged,omitempty"`
 	// The nodes of all other replicas.
-	Dropped       []uint64 `protobuf:"varint,5,rep,packed,name=dropped,proto3" json:"dropped,omitempty"`
+	Dropped []uint64 `protobuf:"varint,5,rep,packed,name=dropped,proto3" json:"dropped,omitempty"`
+	// The offsets that no reachable replica has intact, in words; empty for none.
+	GivenUp string `protobuf:"bytes,6,opt,name=given_up,json=givenUp,proto3" json:"given_up,omitempty"`
+	// The nodes of the dropped replicas that were not read, and may have what is given up.
+	Unread        []uint64 `protobuf:"varint,7,rep,packed,name=unread,proto3" json:"unread,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RecoverPartitionResponse) Reset() {
 	*x = RecoverPartitionResponse{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[25]
+	mi := &file_proto_api_v1_members_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1748,7 +1946,7 @@ func (x *RecoverPartitionResponse) String() string {
 func (*RecoverPartitionResponse) ProtoMessage() {}
 
 func (x *RecoverPartitionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[25]
+	mi := &file_proto_api_v1_members_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1761,7 +1959,7 @@ func (x *RecoverPartitionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverPartitionResponse.ProtoReflect.Descriptor instead.
 func (*RecoverPartitionResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{25}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RecoverPartitionResponse) GetMemberId() uint64 {
@@ -1799,11 +1997,38 @@ func (x *RecoverPartitionResponse) GetDropped() []uint64 {
 	return nil
 }
 
+func (x *RecoverPartitionResponse) GetGivenUp() string {
+	if x != nil {
+		return x.GivenUp
+	}
+	return ""
+}
+
+func (x *RecoverPartitionResponse) GetUnread() []uint64 {
+	if x != nil {
+		return x.Unread
+	}
+	return nil
+}
+
 var File_proto_api_v1_members_proto protoreflect.FileDescriptor
 
 const file_proto_api_v1_members_proto_rawDesc = "" +
 	"\n" +
-	"\x1aproto/api/v1/members.proto\x12\x11millstream.api.v1\x1a\x17proto/api/v1/apps.proto\x1a\x18proto/api/v1/error.proto\x1a\x19proto/api/v1/topics.proto\"\x14\n" +
+	"\x1aproto/api/v1/members.proto\x12\x11millstream.api.v1\x1a\x17proto/api/v1/apps.proto\x1a\x18proto/api/v1/error.proto\x1a\x19proto/api/v1/topics.proto\"7\n" +
+	"\x13ReviewLossesRequest\x12 \n" +
+	"\vacknowledge\x18\x01 \x03(\x04R\vacknowledge\"G\n" +
+	"\x14ReviewLossesResponse\x12/\n" +
+	"\x06losses\x18\x01 \x03(\v2\x17.millstream.api.v1.LossR\x06losses\"\xe1\x01\n" +
+	"\x04Loss\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
+	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\x03 \x01(\x05R\tpartition\x12\x18\n" +
+	"\aoffsets\x18\x04 \x01(\tR\aoffsets\x12\x14\n" +
+	"\x05cause\x18\x05 \x01(\tR\x05cause\x12\x17\n" +
+	"\atime_ms\x18\x06 \x01(\x03R\x06timeMs\x12 \n" +
+	"\vconsequence\x18\a \x01(\tR\vconsequence\x12\"\n" +
+	"\facknowledged\x18\b \x01(\bR\facknowledged\"\x14\n" +
 	"\x12HoldUpgradeRequest\"\x15\n" +
 	"\x13HoldUpgradeResponse\"\x16\n" +
 	"\x14FinishUpgradeRequest\"\x17\n" +
@@ -1928,14 +2153,16 @@ const file_proto_api_v1_members_proto_rawDesc = "" +
 	"\x17RecoverPartitionRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x18\n" +
-	"\aexecute\x18\x03 \x01(\bR\aexecute\"\xa0\x01\n" +
+	"\aexecute\x18\x03 \x01(\bR\aexecute\"\xd3\x01\n" +
 	"\x18RecoverPartitionResponse\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\x04R\bmemberId\x12\x1d\n" +
 	"\n" +
 	"end_offset\x18\x02 \x01(\x03R\tendOffset\x12\x14\n" +
 	"\x05empty\x18\x03 \x01(\bR\x05empty\x12\x18\n" +
 	"\adamaged\x18\x04 \x01(\bR\adamaged\x12\x18\n" +
-	"\adropped\x18\x05 \x03(\x04R\adropped2\x9c\x03\n" +
+	"\adropped\x18\x05 \x03(\x04R\adropped\x12\x19\n" +
+	"\bgiven_up\x18\x06 \x01(\tR\agivenUp\x12\x16\n" +
+	"\x06unread\x18\a \x03(\x04R\x06unread2\x9c\x03\n" +
 	"\aMembers\x12b\n" +
 	"\rDescribeState\x12'.millstream.api.v1.DescribeStateRequest\x1a(.millstream.api.v1.DescribeStateResponse\x12b\n" +
 	"\rAlterReplicas\x12'.millstream.api.v1.AlterReplicasRequest\x1a(.millstream.api.v1.AlterReplicasResponse\x12b\n" +
@@ -1949,7 +2176,9 @@ const file_proto_api_v1_members_proto_rawDesc = "" +
 	"\x10RecoverPartition\x12*.millstream.api.v1.RecoverPartitionRequest\x1a+.millstream.api.v1.RecoverPartitionResponse2\xcc\x01\n" +
 	"\bUpgrades\x12\\\n" +
 	"\vHoldUpgrade\x12%.millstream.api.v1.HoldUpgradeRequest\x1a&.millstream.api.v1.HoldUpgradeResponse\x12b\n" +
-	"\rFinishUpgrade\x12'.millstream.api.v1.FinishUpgradeRequest\x1a(.millstream.api.v1.FinishUpgradeResponseB8Z6github.com/millstream-io/millstream/proto/api/v1;apiv1b\x06proto3"
+	"\rFinishUpgrade\x12'.millstream.api.v1.FinishUpgradeRequest\x1a(.millstream.api.v1.FinishUpgradeResponse2i\n" +
+	"\x06Losses\x12_\n" +
+	"\fReviewLosses\x12&.millstream.api.v1.ReviewLossesRequest\x1a'.millstream.api.v1.ReviewLossesResponseB8Z6github.com/millstream-io/millstream/proto/api/v1;apiv1b\x06proto3"
 
 var (
 	file_proto_api_v1_members_proto_rawDescOnce sync.Once
@@ -1963,77 +2192,83 @@ func file_proto_api_v1_members_proto_rawDescGZIP() []byte {
 	return file_proto_api_v1_members_proto_rawDescData
 }
 
-var file_proto_api_v1_members_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_proto_api_v1_members_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_proto_api_v1_members_proto_goTypes = []any{
-	(*HoldUpgradeRequest)(nil),       // 0: millstream.api.v1.HoldUpgradeRequest
-	(*HoldUpgradeResponse)(nil),      // 1: millstream.api.v1.HoldUpgradeResponse
-	(*FinishUpgradeRequest)(nil),     // 2: millstream.api.v1.FinishUpgradeRequest
-	(*FinishUpgradeResponse)(nil),    // 3: millstream.api.v1.FinishUpgradeResponse
-	(*DescribeStateRequest)(nil),     // 4: millstream.api.v1.DescribeStateRequest
-	(*DescribeStateResponse)(nil),    // 5: millstream.api.v1.DescribeStateResponse
-	(*HealthCheck)(nil),              // 6: millstream.api.v1.HealthCheck
-	(*DegradedEntry)(nil),            // 7: millstream.api.v1.DegradedEntry
-	(*MemberState)(nil),              // 8: millstream.api.v1.MemberState
-	(*PartitionState)(nil),           // 9: millstream.api.v1.PartitionState
-	(*AlterReplicasRequest)(nil),     // 10: millstream.api.v1.AlterReplicasRequest
-	(*ReplicaCount)(nil),             // 11: millstream.api.v1.ReplicaCount
-	(*AlterReplicasResponse)(nil),    // 12: millstream.api.v1.AlterReplicasResponse
-	(*ReplaceMemberRequest)(nil),     // 13: millstream.api.v1.ReplaceMemberRequest
-	(*ReplaceMemberResponse)(nil),    // 14: millstream.api.v1.ReplaceMemberResponse
-	(*TransferLeaderRequest)(nil),    // 15: millstream.api.v1.TransferLeaderRequest
-	(*TransferLeaderResponse)(nil),   // 16: millstream.api.v1.TransferLeaderResponse
-	(*ChangeMemberRequest)(nil),      // 17: millstream.api.v1.ChangeMemberRequest
-	(*ChangeMemberResponse)(nil),     // 18: millstream.api.v1.ChangeMemberResponse
-	(*ReplicaMove)(nil),              // 19: millstream.api.v1.ReplicaMove
-	(*DescribeBalancerRequest)(nil),  // 20: millstream.api.v1.DescribeBalancerRequest
-	(*DescribeBalancerResponse)(nil), // 21: millstream.api.v1.DescribeBalancerResponse
-	(*AlterBalancerRequest)(nil),     // 22: millstream.api.v1.AlterBalancerRequest
-	(*AlterBalancerResponse)(nil),    // 23: millstream.api.v1.AlterBalancerResponse
-	(*RecoverPartitionRequest)(nil),  // 24: millstream.api.v1.RecoverPartitionRequest
-	(*RecoverPartitionResponse)(nil), // 25: millstream.api.v1.RecoverPartitionResponse
-	(*Error)(nil),                    // 26: millstream.api.v1.Error
-	(*Degraded)(nil),                 // 27: millstream.api.v1.Degraded
-	(*TopicResult)(nil),              // 28: millstream.api.v1.TopicResult
+	(*ReviewLossesRequest)(nil),      // 0: millstream.api.v1.ReviewLossesRequest
+	(*ReviewLossesResponse)(nil),     // 1: millstream.api.v1.ReviewLossesResponse
+	(*Loss)(nil),                     // 2: millstream.api.v1.Loss
+	(*HoldUpgradeRequest)(nil),       // 3: millstream.api.v1.HoldUpgradeRequest
+	(*HoldUpgradeResponse)(nil),      // 4: millstream.api.v1.HoldUpgradeResponse
+	(*FinishUpgradeRequest)(nil),     // 5: millstream.api.v1.FinishUpgradeRequest
+	(*FinishUpgradeResponse)(nil),    // 6: millstream.api.v1.FinishUpgradeResponse
+	(*DescribeStateRequest)(nil),     // 7: millstream.api.v1.DescribeStateRequest
+	(*DescribeStateResponse)(nil),    // 8: millstream.api.v1.DescribeStateResponse
+	(*HealthCheck)(nil),              // 9: millstream.api.v1.HealthCheck
+	(*DegradedEntry)(nil),            // 10: millstream.api.v1.DegradedEntry
+	(*MemberState)(nil),              // 11: millstream.api.v1.MemberState
+	(*PartitionState)(nil),           // 12: millstream.api.v1.PartitionState
+	(*AlterReplicasRequest)(nil),     // 13: millstream.api.v1.AlterReplicasRequest
+	(*ReplicaCount)(nil),             // 14: millstream.api.v1.ReplicaCount
+	(*AlterReplicasResponse)(nil),    // 15: millstream.api.v1.AlterReplicasResponse
+	(*ReplaceMemberRequest)(nil),     // 16: millstream.api.v1.ReplaceMemberRequest
+	(*ReplaceMemberResponse)(nil),    // 17: millstream.api.v1.ReplaceMemberResponse
+	(*TransferLeaderRequest)(nil),    // 18: millstream.api.v1.TransferLeaderRequest
+	(*TransferLeaderResponse)(nil),   // 19: millstream.api.v1.TransferLeaderResponse
+	(*ChangeMemberRequest)(nil),      // 20: millstream.api.v1.ChangeMemberRequest
+	(*ChangeMemberResponse)(nil),     // 21: millstream.api.v1.ChangeMemberResponse
+	(*ReplicaMove)(nil),              // 22: millstream.api.v1.ReplicaMove
+	(*DescribeBalancerRequest)(nil),  // 23: millstream.api.v1.DescribeBalancerRequest
+	(*DescribeBalancerResponse)(nil), // 24: millstream.api.v1.DescribeBalancerResponse
+	(*AlterBalancerRequest)(nil),     // 25: millstream.api.v1.AlterBalancerRequest
+	(*AlterBalancerResponse)(nil),    // 26: millstream.api.v1.AlterBalancerResponse
+	(*RecoverPartitionRequest)(nil),  // 27: millstream.api.v1.RecoverPartitionRequest
+	(*RecoverPartitionResponse)(nil), // 28: millstream.api.v1.RecoverPartitionResponse
+	(*Error)(nil),                    // 29: millstream.api.v1.Error
+	(*Degraded)(nil),                 // 30: millstream.api.v1.Degraded
+	(*TopicResult)(nil),              // 31: millstream.api.v1.TopicResult
 }
 var file_proto_api_v1_members_proto_depIdxs = []int32{
-	8,  // 0: millstream.api.v1.DescribeStateResponse.members:type_name -> millstream.api.v1.MemberState
-	9,  // 1: millstream.api.v1.DescribeStateResponse.troubled:type_name -> millstream.api.v1.PartitionState
-	26, // 2: millstream.api.v1.DescribeStateResponse.controller_error:type_name -> millstream.api.v1.Error
-	7,  // 3: millstream.api.v1.DescribeStateResponse.degraded:type_name -> millstream.api.v1.DegradedEntry
-	6,  // 4: millstream.api.v1.DescribeStateResponse.checks:type_name -> millstream.api.v1.HealthCheck
-	27, // 5: millstream.api.v1.DegradedEntry.degraded:type_name -> millstream.api.v1.Degraded
-	11, // 6: millstream.api.v1.AlterReplicasRequest.topics:type_name -> millstream.api.v1.ReplicaCount
-	28, // 7: millstream.api.v1.AlterReplicasResponse.topics:type_name -> millstream.api.v1.TopicResult
-	19, // 8: millstream.api.v1.ChangeMemberResponse.moves:type_name -> millstream.api.v1.ReplicaMove
-	19, // 9: millstream.api.v1.ChangeMemberResponse.blocked:type_name -> millstream.api.v1.ReplicaMove
-	19, // 10: millstream.api.v1.DescribeBalancerResponse.moving:type_name -> millstream.api.v1.ReplicaMove
-	19, // 11: millstream.api.v1.DescribeBalancerResponse.planned:type_name -> millstream.api.v1.ReplicaMove
-	19, // 12: millstream.api.v1.DescribeBalancerResponse.blocked:type_name -> millstream.api.v1.ReplicaMove
-	4,  // 13: millstream.api.v1.Members.DescribeState:input_type -> millstream.api.v1.DescribeStateRequest
-	10, // 14: millstream.api.v1.Members.AlterReplicas:input_type -> millstream.api.v1.AlterReplicasRequest
-	13, // 15: millstream.api.v1.Members.ReplaceMember:input_type -> millstream.api.v1.ReplaceMemberRequest
-	15, // 16: millstream.api.v1.Members.TransferLeader:input_type -> millstream.api.v1.TransferLeaderRequest
-	17, // 17: millstream.api.v1.Operations.ChangeMember:input_type -> millstream.api.v1.ChangeMemberRequest
-	20, // 18: millstream.api.v1.Operations.DescribeBalancer:input_type -> millstream.api.v1.DescribeBalancerRequest
-	22, // 19: millstream.api.v1.Operations.AlterBalancer:input_type -> millstream.api.v1.AlterBalancerRequest
-	24, // 20: millstream.api.v1.Operations.RecoverPartition:input_type -> millstream.api.v1.RecoverPartitionRequest
-	0,  // 21: millstream.api.v1.Upgrades.HoldUpgrade:input_type -> millstream.api.v1.HoldUpgradeRequest
-	2,  // 22: millstream.api.v1.Upgrades.FinishUpgrade:input_type -> millstream.api.v1.FinishUpgradeRequest
-	5,  // 23: millstream.api.v1.Members.DescribeState:output_type -> millstream.api.v1.DescribeStateResponse
-	12, // 24: millstream.api.v1.Members.AlterReplicas:output_type -> millstream.api.v1.AlterReplicasResponse
-	14, // 25: millstream.api.v1.Members.ReplaceMember:output_type -> millstream.api.v1.ReplaceMemberResponse
-	16, // 26: millstream.api.v1.Members.TransferLeader:output_type -> millstream.api.v1.TransferLeaderResponse
-	18, // 27: millstream.api.v1.Operations.ChangeMember:output_type -> millstream.api.v1.ChangeMemberResponse
-	21, // 28: millstream.api.v1.Operations.DescribeBalancer:output_type -> millstream.api.v1.DescribeBalancerResponse
-	23, // 29: millstream.api.v1.Operations.AlterBalancer:output_type -> millstream.api.v1.AlterBalancerResponse
-	25, // 30: millstream.api.v1.Operations.RecoverPartition:output_type -> millstream.api.v1.RecoverPartitionResponse
-	1,  // 31: millstream.api.v1.Upgrades.HoldUpgrade:output_type -> millstream.api.v1.HoldUpgradeResponse
-	3,  // 32: millstream.api.v1.Upgrades.FinishUpgrade:output_type -> millstream.api.v1.FinishUpgradeResponse
-	23, // [23:33] is the sub-list for method output_type
-	13, // [13:23] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	2,  // 0: millstream.api.v1.ReviewLossesResponse.losses:type_name -> millstream.api.v1.Loss
+	11, // 1: millstream.api.v1.DescribeStateResponse.members:type_name -> millstream.api.v1.MemberState
+	12, // 2: millstream.api.v1.DescribeStateResponse.troubled:type_name -> millstream.api.v1.PartitionState
+	29, // 3: millstream.api.v1.DescribeStateResponse.controller_error:type_name -> millstream.api.v1.Error
+	10, // 4: millstream.api.v1.DescribeStateResponse.degraded:type_name -> millstream.api.v1.DegradedEntry
+	9,  // 5: millstream.api.v1.DescribeStateResponse.checks:type_name -> millstream.api.v1.HealthCheck
+	30, // 6: millstream.api.v1.DegradedEntry.degraded:type_name -> millstream.api.v1.Degraded
+	14, // 7: millstream.api.v1.AlterReplicasRequest.topics:type_name -> millstream.api.v1.ReplicaCount
+	31, // 8: millstream.api.v1.AlterReplicasResponse.topics:type_name -> millstream.api.v1.TopicResult
+	22, // 9: millstream.api.v1.ChangeMemberResponse.moves:type_name -> millstream.api.v1.ReplicaMove
+	22, // 10: millstream.api.v1.ChangeMemberResponse.blocked:type_name -> millstream.api.v1.ReplicaMove
+	22, // 11: millstream.api.v1.DescribeBalancerResponse.moving:type_name -> millstream.api.v1.ReplicaMove
+	22, // 12: millstream.api.v1.DescribeBalancerResponse.planned:type_name -> millstream.api.v1.ReplicaMove
+	22, // 13: millstream.api.v1.DescribeBalancerResponse.blocked:type_name -> millstream.api.v1.ReplicaMove
+	7,  // 14: millstream.api.v1.Members.DescribeState:input_type -> millstream.api.v1.DescribeStateRequest
+	13, // 15: millstream.api.v1.Members.AlterReplicas:input_type -> millstream.api.v1.AlterReplicasRequest
+	16, // 16: millstream.api.v1.Members.ReplaceMember:input_type -> millstream.api.v1.ReplaceMemberRequest
+	18, // 17: millstream.api.v1.Members.TransferLeader:input_type -> millstream.api.v1.TransferLeaderRequest
+	20, // 18: millstream.api.v1.Operations.ChangeMember:input_type -> millstream.api.v1.ChangeMemberRequest
+	23, // 19: millstream.api.v1.Operations.DescribeBalancer:input_type -> millstream.api.v1.DescribeBalancerRequest
+	25, // 20: millstream.api.v1.Operations.AlterBalancer:input_type -> millstream.api.v1.AlterBalancerRequest
+	27, // 21: millstream.api.v1.Operations.RecoverPartition:input_type -> millstream.api.v1.RecoverPartitionRequest
+	3,  // 22: millstream.api.v1.Upgrades.HoldUpgrade:input_type -> millstream.api.v1.HoldUpgradeRequest
+	5,  // 23: millstream.api.v1.Upgrades.FinishUpgrade:input_type -> millstream.api.v1.FinishUpgradeRequest
+	0,  // 24: millstream.api.v1.Losses.ReviewLosses:input_type -> millstream.api.v1.ReviewLossesRequest
+	8,  // 25: millstream.api.v1.Members.DescribeState:output_type -> millstream.api.v1.DescribeStateResponse
+	15, // 26: millstream.api.v1.Members.AlterReplicas:output_type -> millstream.api.v1.AlterReplicasResponse
+	17, // 27: millstream.api.v1.Members.ReplaceMember:output_type -> millstream.api.v1.ReplaceMemberResponse
+	19, // 28: millstream.api.v1.Members.TransferLeader:output_type -> millstream.api.v1.TransferLeaderResponse
+	21, // 29: millstream.api.v1.Operations.ChangeMember:output_type -> millstream.api.v1.ChangeMemberResponse
+	24, // 30: millstream.api.v1.Operations.DescribeBalancer:output_type -> millstream.api.v1.DescribeBalancerResponse
+	26, // 31: millstream.api.v1.Operations.AlterBalancer:output_type -> millstream.api.v1.AlterBalancerResponse
+	28, // 32: millstream.api.v1.Operations.RecoverPartition:output_type -> millstream.api.v1.RecoverPartitionResponse
+	4,  // 33: millstream.api.v1.Upgrades.HoldUpgrade:output_type -> millstream.api.v1.HoldUpgradeResponse
+	6,  // 34: millstream.api.v1.Upgrades.FinishUpgrade:output_type -> millstream.api.v1.FinishUpgradeResponse
+	1,  // 35: millstream.api.v1.Losses.ReviewLosses:output_type -> millstream.api.v1.ReviewLossesResponse
+	25, // [25:36] is the sub-list for method output_type
+	14, // [14:25] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_proto_api_v1_members_proto_init() }
@@ -2050,9 +2285,9 @@ func file_proto_api_v1_members_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_proto_api_v1_members_proto_rawDesc), len(file_proto_api_v1_members_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   26,
+			NumMessages:   29,
 			NumExtensions: 0,
-			NumServices:   3,
+			NumServices:   4,
 		},
 		GoTypes:           file_proto_api_v1_members_proto_goTypes,
 		DependencyIndexes: file_proto_api_v1_members_proto_depIdxs,

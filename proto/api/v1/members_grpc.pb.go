@@ -627,3 +627,111 @@ var Upgrades_ServiceDesc = grpc.ServiceDesc{
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "proto/api/v1/members.proto",
 }
+
+const (
+	Losses_ReviewLosses_FullMethodName = "/millstream.api.v1.Losses/ReviewLosses"
+)
+
+// LossesClient is the client API for Losses service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Losses serves the record of what recoveries and restores have given up. Any node after release 0.3.0 accepts its call.
+type LossesClient interface {
+	// ReviewLosses acknowledges losses, so that health no longer warns of them, and lists all.
+	ReviewLosses(ctx context.Context, in *ReviewLossesRequest, opts ...grpc.CallOption) (*ReviewLossesResponse, error)
+}
+
+type lossesClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewLossesClient(cc grpc.ClientConnInterface) LossesClient {
+	return &lossesClient{cc}
+}
+
+func (c *lossesClient) ReviewLosses(ctx context.Context, in *ReviewLossesRequest, opts ...grpc.CallOption) (*ReviewLossesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReviewLossesResponse)
+	err := c.cc.Invoke(ctx, Losses_ReviewLosses_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// LossesServer is the server API for Losses service.
+// All implementations must embed UnimplementedLossesServer
+// for forward compatibility.
+//
+// Losses serves the record of what recoveries and restores have given up. Any node after release 0.3.0 accepts its call.
+type LossesServer interface {
+	// ReviewLosses acknowledges losses, so that health no longer warns of them, and lists all.
+	ReviewLosses(context.Context, *ReviewLossesRequest) (*ReviewLossesResponse, error)
+	mustEmbedUnimplementedLossesServer()
+}
+
+// UnimplementedLossesServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedLossesServer struct{}
+
+func (UnimplementedLossesServer) ReviewLosses(context.Context, *ReviewLossesRequest) (*ReviewLossesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReviewLosses not implemented")
+}
+func (UnimplementedLossesServer) mustEmbedUnimplementedLossesServer() {}
+func (UnimplementedLossesServer) testEmbeddedByValue()                {}
+
+// UnsafeLossesServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to LossesServer will
+// result in compilation errors.
+type UnsafeLossesServer interface {
+	mustEmbedUnimplementedLossesServer()
+}
+
+func RegisterLossesServer(s grpc.ServiceRegistrar, srv LossesServer) {
+	// If the following call panics, it indicates UnimplementedLossesServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Losses_ServiceDesc, srv)
+}
+
+func _Losses_ReviewLosses_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReviewLossesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LossesServer).ReviewLosses(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Losses_ReviewLosses_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LossesServer).ReviewLosses(ctx, req.(*ReviewLossesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Losses_ServiceDesc is the grpc.ServiceDesc for Losses service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Losses_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "millstream.api.v1.Losses",
+	HandlerType: (*LossesServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "ReviewLosses",
+			Handler:    _Losses_ReviewLosses_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "proto/api/v1/members.proto",
+}

@@ -68,6 +68,10 @@ log:
 object_store:
   url: ""
   cache_bytes: 1073741824
+  scrub_rate: 262144
+  take_over: ""
+  key_file: ""
+  allow_plaintext: false
 s3:
   endpoint: ""
   region: ""
@@ -84,6 +88,9 @@ backup:
   keep: 0
   keep_for: 0s
   rate: 0
+  exclude: ""
+  allow_partial: false
+  verify_rate: 128KiB
 sql:
   file: ""
   max_queries: 1000

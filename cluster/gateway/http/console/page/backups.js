@@ -15,18 +15,20 @@ import {badge, button, card, check, heading, loaded, metrics, number, table} fro
  * @typedef {{node: number, at_ms: number, error: string}} Failure
  * @typedef {{configured: boolean, url?: string, interval_ms: number, keep: number, keep_for_ms: number, last_ms: number, next_ms: number,
  *   running: Running[], failures: Failure[], unresponsive_nodes: number[]}} Status
- * @typedef {{id: string, cluster: string, time: string, damage?: string}} Backup
+ * @typedef {{topic: string, partition: number, from: number, to: number, reason: string}} Missing
+ * @typedef {{id: string, cluster: string, time: string, damage?: string, needs_key?: string, partial?: {missing: Missing[]}}} Backup
  */
 
 /** @param {() => unknown} refresh */
 const start = refresh => ask({
   title: 'Back up now', action: 'Start',
   body: [
-    h('p', 'The backup continues if you leave this page. It is not encrypted, and holds all records, password hashes, and the secrets ',
+    h('p', 'The backup continues if you leave this page. Without a key file, it exposes all records, password hashes, and the secrets ',
       'in connector settings and SQL statements.'),
     check('Upload everything again, not only what is new', {name: 'full'}),
+    check('Go on past unavailable or damaged partitions', {name: 'partial'}),
   ],
-  run: ({full}) => send('POST', 'backups/start', {full: Boolean(full)}).then(refresh),
+  run: ({full, partial}) => send('POST', 'backups/start', {full: Boolean(full), allow_partial: Boolean(partial)}).then(refresh),
 });
 
 /** @param {Running} running */
@@ -61,6 +63,17 @@ const warnings = s => [
     caution(`Node ${s.unresponsive_nodes.join(', node ')} has not reported: a running or failed backup may be missing here.`),
 ];
 
+/** @param {Missing} m */
+const missingLine = m => h('div', `${m.topic}/${m.partition}: ${m.to > m.from ? `offsets ${m.from} to ${m.to - 1}` : 'all records'}`,
+  ` (${m.reason})`);
+
+/** @param {Backup} backup */
+const partialOf = ({partial}) => partial && [
+  badge('partial', 'warn'),
+  h('details', h('summary', `Lacks records of ${many(new Set(partial.missing.map(m => `${m.topic}/${m.partition}`)).size, 'partition')}`),
+    partial.missing.map(missingLine)),
+];
+
 /**
  * Each listing costs requests to the object store, so it is repeated only after a new backup.
  * @type {(signal: AbortSignal) => (s: Status) => Child}
@@ -68,23 +81,25 @@ const warnings = s => [
 function storedView(signal) {
   /** @type {{data: Backup[] | null, error: unknown}} */
   let known = {data: null, error: null};
-  let listedFor = NaN;
+  let listedFor = '';
   async function load() {
     known = await get('backups', signal).then(r => ({data: r.backups.reverse(), error: null}), error => ({data: null, error}));
     redraw();
   }
-  const foreign = (/** @type {Backup} */ b) => live.state && !b.damage && b.cluster !== live.state.cluster;
+  const foreign = (/** @type {Backup} */ b) => live.state && b.cluster !== '' && b.cluster !== live.state.cluster;
   const list = table('Backups', (/** @type {Backup} */ b) => b.id, [
-    ['Backup', 'id', b => [h('code', b.id), foreign(b) && badge('another cluster'), errorLine(b.damage)], 'wrap'],
+    ['Backup', 'id', b => [h('code', b.id), foreign(b) && badge('another cluster'), partialOf(b), errorLine(b.damage ?? b.needs_key)],
+      'wrap'],
     ['Time', 'time', b => timeOf(Date.parse(b.time)), 'minor'], number('Topics', 'topics', count, true), number('Size', 'bytes', bytes),
     number('Uploaded', 'uploaded', bytes, true),
   ], 'The location has no backup yet.');
   return s => {
-    if (listedFor !== s.last_ms) {
-      listedFor = s.last_ms;
+    const state = `${s.last_ms} ${s.running.length}`; // a partial backup does not move last_ms
+    if (listedFor !== state) {
+      listedFor = state;
       load();
     }
-    return card('Complete backups', button('Reload', load), loaded(known, list));
+    return card('Stored backups', button('Reload', load), loaded(known, list));
   };
 }
 

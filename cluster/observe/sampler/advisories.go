@@ -1,0 +1,124 @@
+package sampler
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/health"
+	"github.com/millstream-io/millstream/cluster/observe/live"
+	"github.com/millstream-io/millstream/cluster/worker"
+	"github.com/millstream-io/millstream/cluster/worker/report"
+	"github.com/millstream-io/millstream/partition/machine/meta"
+)
+
+// advisoriesReport is the fan-out report of a node's advisories.
+const advisoriesReport = "advisories"
+
+// maxReaders is how many readers of one loss are named.
+const maxReaders = 20
+
+// advisories names what needs an operator although the cluster works. It has no errors, which only their owners may see. Its keys are
+// wire format.
+type advisories struct {
+	Failed  []string            `json:"failed,omitempty"`  // connectors
+	Waiting []string            `json:"waiting,omitempty"` // connectors
+	Queries []string            `json:"queries,omitempty"`
+	Readers map[uint64][]string `json:"readers,omitempty"` // groups that have reached a lost end, by the number of the loss
+}
+
+func (l *Sampler) advisoriesHere(ctx context.Context) advisories {
+	a, sinks := advisories{}, map[string]bool{}
+	if l.c.FailingQueries != nil {
+		a.Queries = l.c.FailingQueries()
+	}
+	if l.c.Connect != nil {
+		for _, c := range worker.Tallies(l.c.Connect) {
+			sinks[c.Group] = true
+			for _, t := range c.Here {
+				switch {
+				case c.Target != report.Running:
+				case t.State == report.Failed:
+					a.Failed = append(a.Failed, c.Name)
+				case t.State == report.Paused && t.Reason != "", !t.FailingSince.IsZero():
+					a.Waiting = append(a.Waiting, c.Name)
+				}
+			}
+		}
+	}
+	a.Readers = l.readersOfLosses(ctx, sinks)
+	return a
+}
+
+// readersOfLosses looks at the groups that this node coordinates, except those of sinks, which have their own warnings.
+func (l *Sampler) readersOfLosses(ctx context.Context, sinks map[string]bool) map[uint64][]string {
+	t, readers := l.c.Table(), map[uint64][]string{}
+	losses := slices.DeleteFunc(meta.Losses(t), func(loss meta.Loss) bool { return loss.Acknowledged })
+	if len(losses) == 0 {
+		return readers
+	}
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout/2)
+	defer cancel()
+	groups, _ := l.storedGroups(ctx)
+	for _, loss := range losses {
+		from, reused := broker.ReusedFrom(t, loss)
+		reached := func(at [3]int64) bool {
+			return (loss.Partition == meta.AllPartitions || at[0] == int64(loss.Partition)) && at[1] >= int64(from)
+		}
+		reads := func(p live.Positions) bool { return p.Topic == loss.Name && slices.ContainsFunc(p.At, reached) }
+		for _, g := range groups {
+			if reused && !sinks[g.Name] && slices.ContainsFunc(g.Topics, reads) {
+				readers[loss.Number] = append(readers[loss.Number], g.Name)
+			}
+		}
+	}
+	return readers
+}
+
+// Advisories names the connectors and queries that do not work on the responding nodes, and the readers of the given losses. Their
+// level is health.Well, because they do not make the cluster unhealthy. It returns nil before Start.
+func (l *Sampler) Advisories(ctx context.Context, losses []broker.Loss) (checks []health.Check) {
+	if !l.started.Load() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	all := l.advisoriesHere(ctx)
+	for _, response := range l.c.Fanout.Ask(ctx, l.presentPeers(), advisoriesReport, nil) {
+		if a := new(advisories); readReport(response, a) == nil {
+			all.Failed, all.Waiting = append(all.Failed, a.Failed...), append(all.Waiting, a.Waiting...)
+			all.Queries = append(all.Queries, a.Queries...)
+			for number, names := range a.Readers {
+				all.Readers[number] = append(all.Readers[number], names...)
+			}
+		}
+	}
+	say := func(name, says, remedy string) {
+		checks = append(checks, health.Check{Name: name, Says: says, Remedy: remedy})
+	}
+	for _, loss := range losses {
+		names := distinct(all.Readers[loss.Number])
+		if more := len(names) - maxReaders; more > 0 {
+			names = append(names[:maxReaders], fmt.Sprintf("and %d more", more))
+		}
+		if len(names) > 0 {
+			say("readers", fmt.Sprintf("loss %d of topic %s may affect these groups, applications and queries: %s",
+				loss.Number, loss.Topic, strings.Join(names, ", ")), "reset a group as the loss says; applications and queries keep lost "+
+				"records in their state, until `millstream app reset`, or until you drop and create the query")
+		}
+	}
+	for _, name := range distinct(all.Failed) {
+		say("connector", "connector "+name+" has a failed task", "millstream connect describe "+name)
+	}
+	for _, name := range distinct(all.Waiting) {
+		say("connector", "connector "+name+" has a task that waits or retries", "millstream connect describe "+name)
+	}
+	for _, id := range distinct(all.Queries) {
+		say("query", "query "+id+" is in the state ERROR", "millstream sql -e 'SHOW QUERIES'")
+	}
+	return checks
+}
+
+func distinct(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
