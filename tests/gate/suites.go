@@ -48,7 +48,8 @@ func names(words ...string) string { return "^Test(" + strings.Join(words, "|") 
 
 // allSuites has every test that go test ./... leaves out, and the simulations with more seeds.
 func allSuites(z *sizes) []step {
-	return slices.Concat(simulationSuites(z), slowSuites(), faultSuites(z), protocolSuites(z), groupSuites(), actorCallSuites(z),
+	return slices.Concat(simulationSuites(z), slowSuites(), faultSuites(z), oddStoreSuites(z),
+		protocolSuites(z), groupSuites(), actorCallSuites(z),
 		connectorSuites(z), programSuites(z), browserSuites(), pythonSuites(z), releasedClientSuites(z), overloadSuites(), handoverSuites())
 }
 
@@ -155,6 +156,9 @@ func slowSuites() []step {
 		suite("slow/cli", 40, "cmd/millstream cmd/millstream/cli", nil,
 			goTest{packages: "./cmd/millstream ./cmd/millstream/cli", onlyMarked: true}),
 		suite("objectstore", 40, "state/objectstore/... tests/servers/...", []string{"weed"}, goTest{packages: "./state/objectstore/s3"}),
+		suite("encryption", 70, "state/objectstore/... cluster/backup/... actors/tiering tests/encryption/...",
+			[]string{"weed", "kcat", "python3-cryptography", "commit/6a023fc3"},
+			goTest{packages: "./tests/encryption", flags: []string{"-parallel=5"}}),
 		suite("slow/gate", 15, "tests/gate tests/integration .ci", []string{"gcc"}, goTest{packages: "./tests/gate", onlyMarked: true}),
 		suite("race/cluster", 240, "cluster", []string{"gcc"}, underRace(inFakeTime(goTest{onlyMarked: true}))),
 		onlyFull(suite("race/suites", 0, "", slices.Concat(diskTools, servers, []string{"gcc", "kcat"}), underRace(goTest{
@@ -216,6 +220,10 @@ func faultSuites(z *sizes) []step {
 		suite("upgrade/held", 80, natsAPI+formats+real3, releases, real(names("HeldUpgrade"), names("HeldUpgradeOfOneNode"))),
 		suite("operator/runbooks", 150, core+node+"cmd/millstream/cli"+real3, nil, real(names("OperatorRe"), "", victims)),
 		suite("operator/healing", 230, core+node+real3, append(network, "mkfs.ext4"), real(names("OperatorSees"), "", victims)),
+		suite("operator/repair", 30, storage+core+node+"cluster/internal/repair"+real3, nil,
+			real(names("OperatorNeedsNoRepair"), "", "-repair"+seed)),
+		suite("upgrade/damage", 60, storage+"cluster/internal/repair"+real3, releases,
+			real(names("DamageInMixedCluster", "LossInMixedCluster"), "")),
 		suite("operator/growing", 170, core+node+real3, nil, real(names("OperatorGrows"), "", victims)),
 		suite("operator/upgrade", 130, core+node+real3, []string{"commit/" + release2}, real(names("OperatorUpgrades"), "", victims)),
 		// The last commit without transactions: its nodes must hold back what they do not know.
@@ -350,7 +358,10 @@ func connectorSuites(z *sizes) (suites []step) {
 		suite("connectors/opensearch", 30, "cluster/connectors/opensearch cluster/connectors/web",
 			[]string{"javac", "mvn", "clients/opensearch/2.19.1"}, goTest{packages: "./tests/foreign", run: names("OpenSearch")}),
 		suite("connectors/pipelines", 30, connectAPI+pipelines, servers,
-			goTest{packages: "./tests/connect", skip: names("Copies", "RandomCopy", "StoredBy", "Captured"), args: kills}),
+			goTest{packages: "./tests/connect", skip: names("Copies", "RandomCopy", "StoredBy", "Captured", "History"), args: kills}),
+		suite("connectors/history", 200, connectAPI+pipelines+"cluster/connectors/... cluster/internal/history cluster/backup/...",
+			append([]string{"commit/" + release3, "weed", "mongod", "redis-server"}, databases...),
+			goTest{packages: "./tests/connect", run: names("History")}),
 		suite("connectors/views", 40, "topology/sql/debezium cluster/statements cluster/connectors/capture tests/connect", databases,
 			goTest{packages: "./tests/connect", run: names("Captured")}),
 		suite("connectors/copies", 150, connectAPI+pipelines+copying,
