@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/millstream-io/millstream/cluster/internal/repair"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
@@ -44,8 +45,8 @@ type InspectedPartition struct {
 }
 
 // Inspect opens the data directory dir. It blocks on the disk and must be closed. Errors: fault.PolicyViolation
-// where a member, or another inspection, has it open; fault.InvalidConfig where it is no data directory; and
-// those of what keeps a member from opening it.
+// where a member, or another inspection, has it open; fault.InvalidConfig where it is no data directory;
+// fault.InvalidRecord if its file of pending losses cannot be read; and those of what keeps a member from opening it.
 func Inspect(dir string) (*Inspection, error) {
 	if err := hasMember(dir); err != nil {
 		return nil, err
@@ -63,6 +64,9 @@ func (i *Inspection) open(dir string) (err error) {
 	}
 	if i.id, err = loadIdentity(dir); err != nil {
 		return err
+	}
+	if _, err := repair.OpenLossFile(dir); err != nil {
+		return fault.New(fault.InvalidRecord, "%v", err)
 	}
 	i.store, err = openStopped(dir)
 	if err != nil {

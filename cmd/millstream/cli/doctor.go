@@ -232,6 +232,9 @@ func (e *examination) data() {
 			e.member(id)
 		}
 		return
+	case errors.Is(err, fault.InvalidRecord):
+		e.bad("losses", "note what that file lists as pending, remove it, and run doctor again", "%v", err)
+		return
 	case err != nil:
 		e.bad("log", e.restore(), "the log does not open: %v", err)
 		return

@@ -187,6 +187,23 @@ func TestDoctorLoss(t *testing.T) {
 	}
 }
 
+// Goal: doctor names a damaged file of pending losses, which stops a start, and its remedy works. Method: cut the file, then remove it.
+func TestDoctorLossFile(t *testing.T) {
+	dir := t.TempDir()
+	directory(t, dir, "a")
+	file := filepath.Join(dir, "recovery", "losses.json")
+	if err := os.Truncate(file, 1); err != nil {
+		t.Fatal(err)
+	}
+	if o := commandLine(t, "", nil, "doctor", "--data", dir).must(t, doctorBad); !strings.Contains(o.stdout, "remove "+file) {
+		t.Error(o.stdout)
+	}
+	if err := os.Remove(file); err != nil {
+		t.Fatal(err)
+	}
+	directory(t, dir, "b")
+}
+
 // Goal: where a member runs it is asked, and another one than the directory's is not believed. Method: two
 // members, the address of each, and one where nobody is.
 func TestDoctorAsksTheMember(t *testing.T) {
