@@ -29,7 +29,10 @@ func (m *Member) openSQL(ctx context.Context) error {
 		CatchUp:       func(ctx context.Context) error { return m.patiently(ctx, func() error { return m.awaitTable(ctx) }) },
 		KnowRevisions: func() error { return meta.KnowRevisions(m.table.Load()) },
 		KnowPlans:     func() error { return meta.KnowPlans(m.table.Load()) },
-		Run:           m.Run, Backlog: m.backlog, CrashLoop: m.crashLoop,
+
+		KnowDatabaseTypes: func() error { return meta.KnowDatabaseTypes(m.table.Load()) },
+
+		Run: m.Run, Backlog: m.backlog, CrashLoop: m.crashLoop,
 		AppsWithRows: func() ([]string, error) { return appsWithRows(m.states) },
 		Captured:     m.capturedTables, Connect: m.sqlConnect, Memory: m.memory.Queries, TaskRoom: taskRoom(m),
 		DefaultPartitions: m.config.DefaultPartitions, OnlyKnownTopics: m.config.OnlyKnownTopics, Logger: m.config.Logger, Now: m.config.Now,

@@ -98,6 +98,8 @@ type Ports struct {
 	KnowRevisions func() error
 	// KnowPlans does the same for what needs the relational planner.
 	KnowPlans func() error
+	// KnowDatabaseTypes does the same for the types and plans that 0.3.0 would misread.
+	KnowDatabaseTypes func() error
 	// Connect returns nil on a node without connectors.
 	Connect func() Connect
 

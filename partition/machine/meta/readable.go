@@ -156,3 +156,9 @@ func oldestBuild(t *placement.Table) uint32 {
 	}
 	return max(version, versionOfSeveral)
 }
+
+// KnowDatabaseTypes rejects SQL's types and plans that follow a source database, while a node has a build that would misread them.
+// Error: fault.UnsupportedVersion.
+func KnowDatabaseTypes(t *placement.Table) error {
+	return know(t, versionOfProtection, "the types of databases in SQL")
+}
