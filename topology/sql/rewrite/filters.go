@@ -109,6 +109,7 @@ func (p *pusher) intoJoin(n *rel.Node, j rel.Join, where []syntax.Expr) *rel.Nod
 	}
 	middle := width(n.Inputs[0])
 	end := middle + width(n.Inputs[1])
+	where = p.withSharedEquations(where, middle)
 	if !looksUp(&j) {
 		j.Kind = reducedKind(j.Kind, where, middle, end)
 	}
@@ -125,7 +126,7 @@ func (p *pusher) intoJoin(n *rel.Node, j rel.Join, where []syntax.Expr) *rel.Nod
 		return true
 	}
 	keepsLeft, keepsRight := j.Kind == rel.Left || j.Kind == rel.Full || j.Kind == rel.Anti, j.Kind == rel.Right || j.Kind == rel.Full
-	for _, e := range rel.Conjuncts(j.Condition) {
+	for _, e := range p.withSharedEquations(rel.Conjuncts(j.Condition), middle) {
 		switch {
 		case isTrue(e):
 		case j.Kind == rel.Inner && p.dataflow && !p.stable(e):

@@ -68,6 +68,8 @@ var grammar = map[byte][2][]string{
 		"SELECT @x.a, @y.b, @y.a c FROM {R} @x {J} {R} @y ON @x.a = @y.b AND {Cy} AND {Cx} WHERE {Cxy}",
 		"SELECT @x.a, @y.b, @y.c FROM {R} @x, LATERAL (SELECT p.a, q.b, q.c FROM ({Qx}) p {J} {R} q ON p.a = q.c AND q.b {O} @x.b) @y",
 		"SELECT @x.a, @y.b, @y.c FROM {R} @x, {R} @y WHERE {Cxy} AND {Cxy}",
+		"SELECT @x.a, @y.b, @y.c FROM {R} @x {J} {R} @y ON @x.a = @y.b AND {Cx} AND {Cy} OR {Cxy} AND @y.b = @x.a AND {Cx}",
+		"SELECT @x.a, @y.b, @y.c FROM {R} @x {J} {R} @y ON {Cxy} WHERE {Cy} AND @x.a = @y.a OR {Cx} AND (@x.a = @y.a OR @x.a {O} @y.a AND {Cy})",
 		"SELECT @x.a, @y.b, @y.c FROM s @x {J} u @y ON @y.at >= @x.at - interval '{N} ms' AND @x.at + interval '{N} ms' {O} @y.at",
 		"SELECT @x.a, @y.b, @y.c FROM s @x, u @y WHERE @x.b - @y.b BETWEEN -{N} AND {N} AND @x.b {O} @y.b + 1",
 		"SELECT @x.a, @y.b, @y.c FROM {R} @x, LATERAL ({Qx}) @y WHERE {Cxy}",
