@@ -44,6 +44,7 @@ func (b *binder) explained(st syntax.Statement) (*program, error) {
 		} else if p.trial != nil {
 			return p.trial, nil
 		}
+		b.warnOfKeylessJoins(p.Plan)
 		return &program{Sources: p.Sources, Columns: p.Columns, relational: rel.Explain(p.Plan)}, nil
 	case *syntax.CreateView:
 		if b.dialect = syntax.Postgres; !st.Materialized {

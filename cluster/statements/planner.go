@@ -110,6 +110,7 @@ func (r *resolver) planRelational(st syntax.Statement, n *candidate) error {
 		return err
 	}
 	r.adopt(n)
+	r.warnOfKeylessJoins(q.Plan)
 	n.Plan, err = deflated(q)
 	return err
 }
