@@ -364,6 +364,8 @@ func connectorSuites(z *sizes) (suites []step) {
 			goTest{packages: "./tests/connect", run: names("History")}),
 		suite("connectors/views", 40, "topology/sql/debezium cluster/statements cluster/connectors/capture tests/connect", databases,
 			goTest{packages: "./tests/connect", run: names("Captured")}),
+		suite("sql/tpch", 90, "topology/sql/... cluster/statements/... tests/sql/tpch", []string{"postgres"},
+			goTest{packages: "./tests/connect", run: names("TPCH")}),
 		suite("connectors/copies", 150, connectAPI+pipelines+copying,
 			append([]string{"postgres-newest", "mysql-server"}, databases...),
 			goTest{packages: "./tests/connect", run: names("Copies", "RandomCopy"),
