@@ -81,6 +81,11 @@ type Node struct {
 	Mailbox bool
 
 	Timing Timing
+
+	// Partitioner, if set, chooses among the partitions of a sink's topic, given a record's key and the partition of its task.
+	//
+	// Unstable: only SQL sets it.
+	Partitioner func(key []byte, task, partitions int) int
 }
 
 // Start says where a task begins to read a topic in which it has committed no offset yet.

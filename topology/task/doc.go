@@ -40,7 +40,8 @@
 //
 // Invariants:
 //   - A store is the replay of what is committed of its changelog, up to the offset in the mark.
-//   - The changelogs have the changes of exactly the records before the committed positions.
+//   - The changelogs have the changes of exactly the records before the committed positions, and of the finished parts of a
+//     record that a processor continues.
 //   - What fails has no effect: the rows and outputs of a record that ends with an error are taken back.
 //   - Changed rows in memory are bounded: at the limit they are frozen early, and while older ones are still
 //     frozen the task stops reading.

@@ -56,12 +56,14 @@ type inputPartition struct {
 	release func()
 
 	fetchBytes int // asked for, and then received
+
+	continuations []continuation // what is left to do for head
 }
 
 // drop forgets what is fetched and not processed.
 func (in *inputPartition) drop() {
 	in.chunks, in.batch, in.reading, in.hasHead = nil, nil, false, false
-	in.reader, in.head = record.Reader{}, record.Record{}
+	in.reader, in.head, in.continuations = record.Reader{}, record.Record{}, nil
 	if in.release != nil {
 		in.release()
 		in.release = nil
@@ -489,12 +491,12 @@ func (c *Core) run(in *inputPartition, until int64) error {
 		}
 		c.current, c.raw = in, &in.head
 		c.begin()
-		if c.tracer.busy {
+		if c.tracer.busy && len(in.continuations) == 0 {
 			c.follow(in)
 		}
 		var err error
 		if in.skips != nil && in.skipped(in.head.Offset) {
-			err = c.undone(c.letGo(in))
+			in.continuations, err = nil, c.undone(c.letGo(in))
 		} else {
 			err = c.processRecord(in)
 		}
@@ -508,6 +510,10 @@ func (c *Core) run(in *inputPartition, until int64) error {
 				return nil
 			}
 			return err
+		}
+		if len(in.continuations) > 0 {
+			in.dirty = true
+			return nil
 		}
 		if c.taken++; in.partitions > 0 {
 			c.checkKey(in)

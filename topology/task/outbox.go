@@ -153,7 +153,9 @@ func (o *outbox) addChangelog(s *plan.Store, r *record.Record) error {
 
 func (o *outbox) put(t *outTopic, r *record.Record, from *origin) error {
 	number := record.Partition(t.sticky)
-	if r.Key != nil {
+	if n := from.node; n != nil && n.Partitioner != nil && n.Topic == t.name {
+		number = record.Partition(n.Partitioner(r.Key, int(o.first), len(t.parts)))
+	} else if r.Key != nil {
 		number = record.PartitionFor(r.Key, len(t.parts))
 	}
 	p := t.parts[number]

@@ -28,10 +28,16 @@ func (l *recordLimit) spend(bytes int) error {
 // processRecord runs the operators on the next record of an input. One that exceeds the limit has no effect, and goes to the
 // error policy of its source.
 func (c *Core) processRecord(in *inputPartition) error {
+	if len(in.continuations) > 0 {
+		return c.continueRecord(in)
+	}
 	l := &c.stores.limit
 	l.left, l.counting, l.err = l.most, l.most > 0, nil
 	err := in.chain.Process(&in.head)
 	l.counting = false
+	if err != nil || l.err != nil {
+		in.continuations = nil
+	}
 	if l.err == nil {
 		return c.undone(err)
 	}

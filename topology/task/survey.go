@@ -45,6 +45,9 @@ type surveys struct {
 	by     time.Time // the latest start of the pending request's round; zero: none is pending
 	failed pause
 
+	answeredSeq uint64 // of the newest response
+	forBarrier  bool   // a Barrier needs another response
+
 	round        uint64        // of the newest response; 0: there is none
 	pace         time.Duration // the interval between surveys that follow the watermark
 	taken        bool          // records were taken since the newest request
@@ -133,7 +136,7 @@ func (c *Core) surveyWait() (wait time.Duration, needed bool) {
 		}
 	}
 	switch s := &c.surveys; {
-	case c.idle.wantsSurvey, s.round == 0 && c.followsWriters(), c.awaitsFirstSurvey():
+	case c.idle.wantsSurvey, s.forBarrier, s.round == 0 && c.followsWriters(), c.awaitsFirstSurvey():
 		wait = 0
 	case c.followsRecords(), s.settled:
 	case c.followsWriters() || c.behindRecords():
@@ -163,6 +166,7 @@ func (c *Core) takeSurveyed(a Surveyed) error {
 		return nil
 	}
 	confirming := c.idle.surveying
+	s.answeredSeq, s.forBarrier = a.Seq, false
 	s.failed, s.round, s.answered, c.time.atOnce = pause{}, a.Survey.Round, true, a.Survey.AtOnce
 	for _, in := range c.inputs {
 		m, known := a.Survey.Mark(in.source.Topic, c.cfg.ID.Partition)

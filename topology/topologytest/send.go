@@ -39,12 +39,25 @@ func SendBatch[K, V any](d *Driver, t topology.Topic[K, V], records ...topology.
 // without a key go to the partitions in turn.
 func SendRaw(d *Driver, topic string, records ...record.Record) {
 	d.t.Helper()
+	d.send(topic, d.log.partitionOf, records)
+}
+
+// SendRawTo is SendRaw to one partition.
+//
+// Unstable: it is for the tests of SQL.
+func SendRawTo(d *Driver, topic string, partition int, records ...record.Record) {
+	d.t.Helper()
+	d.send(topic, func(*record.Record, int) record.Partition { return record.Partition(partition) }, records)
+}
+
+func (d *Driver) send(topic string, partitionOf func(*record.Record, int) record.Partition, records []record.Record) {
+	d.t.Helper()
 	builders := make([]record.Builder, len(d.log.topic(topic)))
 	if len(builders) == 0 {
 		d.t.Fatalf("topologytest: topic %s has no partitions", topic)
 	}
 	for i := range records {
-		if err := builders[d.log.partitionOf(&records[i], len(builders))].Append(&records[i]); err != nil {
+		if err := builders[partitionOf(&records[i], len(builders))].Append(&records[i]); err != nil {
 			d.t.Fatalf("topologytest: %v", err)
 		}
 	}
