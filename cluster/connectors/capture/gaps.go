@@ -19,8 +19,9 @@ type Facts map[string]string
 
 // Catalog holds the facts of the captured tables as of the log position At.
 type Catalog struct {
-	At     uint64
-	Tables map[Name]Facts
+	At          uint64
+	Tables      map[Name]Facts
+	Definitions map[Name]*Definition
 }
 
 // Gap is a change of a table's rows that its topic lacks. The zero value is no gap.
@@ -44,6 +45,16 @@ type syncState struct {
 	Stale   bool   `json:"stale,omitempty"`   // the table was read again without a truncation, so the topic may have deleted rows
 	Again   bool   `json:"again,omitempty"`   // the table is being read again: the topic has all keys, so all changes are written
 	Request uint64 `json:"request,omitempty"` // the last connect.Snapshot that was carried out
+	History string `json:"history,omitempty"` // see origin.HeaderHistory
+
+	// Release 0.3.0 ignores the following fields.
+	Key      []string  `json:"key,omitzero"`      // of the latest records; nil: unknown
+	NewKey   bool      `json:"new_key,omitempty"` // earlier records have another key
+	Cascades []Cascade `json:"cascades,omitempty"`
+	Unread   bool      `json:"unread,omitempty"`  // the table has had no snapshot
+	Omitted  string    `json:"omitted,omitempty"` // how the settings have kept changes from the topic, as a clause
+	Topics   []string  `json:"topics,omitempty"`  // that the transforms have chosen
+	Routing  string    `json:"routing,omitempty"` // the source.routing of Topics
 
 	version uint64
 }
@@ -69,6 +80,7 @@ func (ps progresses) readSyncState(name string, at connect.Position) bool {
 func (s *source) save(ctx context.Context, n Name) error {
 	st := &s.tables.of(n).syncState
 	st.version++
+	s.changed, s.cascades = true, nil
 	note, _ := json.Marshal(st) // no field can fail to marshal
 	s.publishWarning(n)
 	return s.queue.move(ctx, connect.Position{Where: n.syncStateWhere(), At: connect.Mark{st.version}, Note: string(note)})
@@ -133,9 +145,15 @@ func (s *source) freeze(ctx context.Context, names []Name) (View, *Catalog, erro
 
 func (s *source) compareCatalog(ctx context.Context) error {
 	catalog := s.catalog
-	s.catalog = nil
+	s.catalog, s.changed = nil, true
 	for _, n := range Sorted(s.tables) {
 		p, facts := s.tables[n], catalog.Tables[n]
+		p.shape = catalog.shapeOf(n)
+		if d := catalog.Definitions[n]; p.done && facts != nil && d != nil {
+			if err := s.compareDefinition(ctx, n, d); err != nil {
+				return err
+			}
+		}
 		if !p.done || maps.Equal(p.Facts, facts) {
 			continue
 		}
@@ -159,7 +177,8 @@ func (s *source) compareCatalog(ctx context.Context) error {
 // wanted reports whether a table that was read must be read again.
 func (s *source) wanted(n Name, p *progress) bool {
 	r, asked := s.task.Snapshots[n.String()]
-	return asked && r.ID != p.Request && !r.Dismiss || p.Why != "" && s.settings.Config["snapshot.mode"] == "when_needed"
+	return asked && r.ID != p.Request && !r.Dismiss || p.Why != "" && s.settings.Config["snapshot.mode"] == "when_needed" &&
+		p.futile < maxFutileSnapshots || p.NewKey && s.followsKey(n, p)
 }
 
 // dismiss carries out the requests that only clear a warning, and publishes the remaining warnings.
@@ -168,6 +187,7 @@ func (s *source) dismiss(ctx context.Context) error {
 		p := s.tables[n]
 		if r := s.task.Snapshots[n.String()]; r.Dismiss && r.ID != p.Request {
 			p.Gap, p.Stale, p.Request = Gap{}, false, r.ID
+			p.NewKey, p.Unread, p.Omitted = false, false, ""
 			if err := s.save(ctx, n); err != nil {
 				return err
 			}
@@ -196,23 +216,26 @@ func (s *source) command(table string) string {
 	return "millstream connect snapshot " + s.task.Connector + " " + table
 }
 
-func (s *source) publishWarning(n Name) {
-	p, command := s.tables[n], s.command(n.String())
+func (s *source) publishWarning(n Name) { s.warnings.Set(n.String(), s.gapWarning(n, s.tables[n])) }
+
+func (s *source) gapWarning(n Name, p *progress) string {
+	command := s.command(n.String())
 	why, remedy := p.Why, "run "+command
 	switch _, there := s.ids[n]; {
 	case why == "" && !p.Stale:
-		s.warnings.Set(n.String(), "")
-		return
+		return ""
 	case !there:
 		remedy = "drop its copies, and run " + command + " --dismiss"
+	case p.NewKey && !s.truncates():
+		remedy = "empty the topic and its copies, give those the new key, and then " + remedy
 	case (p.Removed || p.Stale) && !s.truncates():
 		remedy = "empty its copies, and then " + remedy
 	}
 	if why == "" {
 		why = "it was read again, and rows that were gone by then are still in the topic"
 	}
-	s.warnings.Set(n.String(), fmt.Sprintf("table %q differs from topic %s: %s; %s (--dismiss only clears this warning)",
-		n, s.settings.Topic(n), why, remedy))
+	return fmt.Sprintf("table %q differs from topic %s: %s; %s (--dismiss only clears this warning)",
+		n, s.settings.Topic(n), why, remedy)
 }
 
 // Gap records a change of a table by the current transaction that has no rows in the log.

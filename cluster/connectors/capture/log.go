@@ -9,10 +9,11 @@ import (
 
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
+	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
 // recordShift reserves the low bits of a Mark's last number for source.settle.
-const recordShift = 32
+const recordShift = origin.RecordShift
 
 // Log receives the events of a database's log. An error from its methods ends Follow.
 type Log struct {
@@ -23,12 +24,15 @@ type Log struct {
 	looked      time.Time     // last check for new tables
 	unknown     map[Name]bool // tables that appeared in the log and were not read
 	hasNewTable bool          // one of those is new
+	hinted      bool          // see LookSoon
 }
 
 // follow reads the log up to a view or, without a view, until a table needs a snapshot.
 func (s *source) follow(ctx context.Context, view View) error {
 	l := &Log{s: s, view: view, looked: s.task.Now(), unknown: map[Name]bool{}}
 	if view == nil {
+		s.publish()
+		s.changed = true // a snapshot may have left a table pending
 		if err := s.inspect(ctx); err != nil {
 			return err
 		}
@@ -55,8 +59,10 @@ func (l *Log) Skip(changes int) { l.at.At[1] += uint64(changes) }
 func (l *Log) Change(ctx context.Context, t *Table, e Event) error {
 	s := l.s
 	l.at.At[1]++
-	if l.at.At[0] < s.at.At[0] || slices.Contains(s.settings.skipped, e.Op) {
+	if l.at.At[0] < s.at.At[0] {
 		return nil
+	} else if s.settings.Skips(e.Op) {
+		return s.omit(ctx, t.Name, "skipped.operations has left out some of its changes")
 	}
 	if p := s.tables[t.Name]; (p == nil || !p.done && !p.Again) && s.settings.Snapshots() {
 		if !l.unknown[t.Name] {
@@ -75,11 +81,17 @@ func (l *Log) Change(ctx context.Context, t *Table, e Event) error {
 			return err
 		}
 	}
+	if e.Op != change.OpTruncate {
+		if err := s.compareKey(ctx, t.Name, t.key); err != nil {
+			return err
+		}
+	}
 	fresh := s.records[:0]
 	for i, r := range s.records {
 		l.at.At[2] = uint64(i+1) << recordShift
 		if l.at.At.Compare(s.at.At) > 0 {
 			r.Position, s.at = l.at, l.at
+			r.Headers = s.tables[t.Name].withHistory(r.Headers...)
 			fresh = append(fresh, r)
 		}
 	}
@@ -92,7 +104,7 @@ func (t *Table) lost(s *Settings, op string) Gap {
 	case op == change.OpCreate, !s.Bool("unwrap"):
 	case op == change.OpTruncate:
 		return Gap{Why: "it was truncated, which no record says with unwrap=true", Removed: true}
-	case t.keyless:
+	case len(t.key) == 0:
 		return Gap{Why: "it has no key, so no record says with unwrap=true which row was updated or deleted", Removed: true}
 	}
 	return Gap{}
@@ -148,7 +160,7 @@ func (l *Log) covered(ctx context.Context, p *progress, key Row) (bool, error) {
 
 // Passed reports, between transactions, that everything before a point has been delivered. Call it periodically even if the log
 // is idle.
-func (l *Log) Passed(ctx context.Context, p Point) (err error) {
+func (l *Log) Passed(ctx context.Context, p Point) error {
 	s := l.s
 	if l.view != nil && p.At >= l.view.Point().At {
 		return errEnough
@@ -162,23 +174,5 @@ func (l *Log) Passed(ctx context.Context, p Point) (err error) {
 	if l.view != nil {
 		return nil
 	}
-	due := l.hasNewTable || s.task.Now().Sub(l.looked) >= s.settings.Duration("table.poll.interval.ms")
-	if due {
-		if s.ids, err = s.db.Tables(ctx); err != nil {
-			return err
-		}
-		if err := s.inspect(ctx); err != nil {
-			return err
-		}
-		l.looked, l.hasNewTable = s.task.Now(), false
-	}
-	if s.catalog != nil && p.At >= s.catalog.At {
-		if err := s.compareCatalog(ctx); err != nil {
-			return err
-		}
-	}
-	if due && len(s.pending()) > 0 {
-		return errEnough
-	}
-	return nil
+	return l.poll(ctx, p.At)
 }

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/origin"
@@ -46,7 +47,12 @@ type progress struct {
 	written map[hash]bool // after the cursor
 	begun   bool          // rows may be in the topic
 
-	table *Table // in the current view
+	table     *Table    // in the current view
+	passBegan time.Time // its rows must not be older than its truncation, even if the clock is set back
+
+	shape   string   // as of the last catalog that the log has reached
+	readKey []string // of this attempt's last snapshot
+	futile  int      // consecutive snapshots for a new key that have found readKey again
 }
 
 func (n Name) where() string {

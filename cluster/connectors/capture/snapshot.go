@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -14,14 +15,22 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
+// outcomeRows is how often a snapshot stores the outcomes of its records.
+const outcomeRows = 256
+
 // pending returns the tables that still need a snapshot.
 func (s *source) pending() (names []Name) {
 	for _, n := range Sorted(s.ids) {
-		if p := s.tables[n]; p == nil || !p.done || p.id != s.ids[n] || s.wanted(n, p) {
+		if s.isPending(n) {
 			names = append(names, n)
 		}
 	}
 	return names
+}
+
+func (s *source) isPending(n Name) bool {
+	p := s.tables[n]
+	return p == nil || !p.done || p.id != s.ids[n] || s.wanted(n, p)
 }
 
 // toRead returns the pending tables whose rows must be read, parents first, and marks the others as finished.
@@ -29,7 +38,7 @@ func (s *source) toRead(ctx context.Context) (names []Name, err error) {
 	for _, n := range s.pending() {
 		if p := s.tables.of(n); s.settings.Snapshots() || p.Again || s.wanted(n, p) {
 			names = append(names, n)
-		} else if err := s.finish(ctx, n); err != nil {
+		} else if err := s.finishUnread(ctx, n); err != nil {
 			return nil, err
 		}
 	}
@@ -69,6 +78,7 @@ func (s *source) snapshot(ctx context.Context) error {
 	}
 	s.catalog = nil       // it is older than the initial facts of these tables
 	s.publishScans(names) // the view may have to wait for open transactions
+	s.publish()
 	view, catalog, err := s.freeze(ctx, names)
 	if err != nil {
 		return err
@@ -77,7 +87,7 @@ func (s *source) snapshot(ctx context.Context) error {
 	if err := s.catchUp(ctx, view, names, catalog); err != nil {
 		return err
 	}
-	scans := s.publishScans(names)
+	scans, published := s.publishScans(names), time.Time{}
 	for i, n := range names {
 		scans[i].started.Store(true)
 		if err := s.scan(ctx, view, s.tables[n], i+1, &scans[i].rows); err != nil {
@@ -87,6 +97,10 @@ func (s *source) snapshot(ctx context.Context) error {
 			return err
 		}
 		scans[i].done.Store(true)
+		if now := s.task.Now(); now.Sub(published) >= probeInterval || i == len(names)-1 {
+			published = now
+			s.publish()
+		}
 	}
 	s.task.Logger.Info("snapshot read", "tables", len(names))
 	return s.settle(ctx)
@@ -101,7 +115,12 @@ func (s *source) tidy(ctx context.Context) error {
 			if delete(s.tables, n); p.done {
 				p.passes[n.where()] = true
 			}
-			if s.warnings.Set(n.String(), ""); p.version > 0 {
+			if s.warnings.Set(n.String(), ""); p.begun || p.Omitted != "" { // its topic goes stale, also if the table returns
+				s.tables.of(n).syncState = syncState{Key: p.Key, Request: p.Request, Topics: p.Topics, Routing: p.Routing, version: p.version}
+				if err := s.omit(ctx, n, "the connector's settings have excluded it"); err != nil {
+					return err
+				}
+			} else if p.version > 0 {
 				p.passes[n.syncStateWhere()] = true
 			}
 		} else if !p.done {
@@ -128,11 +147,20 @@ func (s *source) forget(ctx context.Context, p *progress, but string) error {
 	return nil
 }
 
+// finishUnread takes the place of a snapshot that snapshot.mode rules out.
+func (s *source) finishUnread(ctx context.Context, n Name) error {
+	s.tables.of(n).Unread = true
+	if err := s.save(ctx, n); err != nil {
+		return err
+	}
+	return s.finish(ctx, n)
+}
+
 // finish records that a table is completely read.
 func (s *source) finish(ctx context.Context, n Name) error {
 	p := s.tables.of(n)
 	p.done, p.id, p.begun, p.cursor, p.table = true, s.ids[n], true, nil, nil
-	p.written = map[hash]bool{}
+	p.written, s.changed = map[hash]bool{}, true
 	if err := s.queue.move(ctx, connect.Position{Where: n.where(), At: connect.Mark{s.at.At[0]}, Note: p.id}); err != nil {
 		return err
 	}
@@ -180,8 +208,9 @@ func (s *source) catchUp(ctx context.Context, view View, names []Name, catalog *
 		return err
 	}
 	for _, n := range names {
-		truncate, changed := s.begin(n, anew[n], catalog.Tables[n])
-		if err := s.beginPass(ctx, view, n, truncate, changed); err != nil {
+		newKey := s.keyDiffers(s.tables[n])
+		truncate, changed := s.begin(n, anew[n] || newKey, catalog)
+		if err := s.beginPass(ctx, view, n, truncate, changed, newKey); err != nil {
 			return err
 		}
 	}
@@ -199,7 +228,7 @@ func (p *progress) restart(n Name) {
 }
 
 // begin sets the sync state of a table that is about to be read, and reports whether the topic may have deleted rows.
-func (s *source) begin(n Name, anew bool, facts Facts) (truncate, changed bool) {
+func (s *source) begin(n Name, anew bool, catalog *Catalog) (truncate, changed bool) {
 	p, r := s.tables[n], s.task.Snapshots[n.String()]
 	asked := r.ID != p.Request && r.ID != 0 && !r.Dismiss
 	if p.done || asked && p.begun || !s.settings.Snapshots() {
@@ -209,27 +238,36 @@ func (s *source) begin(n Name, anew bool, facts Facts) (truncate, changed bool) 
 		}
 		p.Again = true
 	}
-	if p.begun {
+	if p.shape = catalog.shapeOf(n); p.begun {
 		return false, false
 	}
+	s.beginHistory(p)
 	// A user who requests a snapshot has been told to empty the copies.
 	p.Stale = !asked && (p.Stale || anew) && !s.truncates()
-	p.Gap, p.Facts, p.Request = Gap{}, facts, r.ID
+	p.Gap, p.Facts, p.Request, p.Unread = Gap{}, catalog.Tables[n], r.ID, false
+	if anew && s.truncates() || asked && !s.truncates() {
+		p.Omitted = ""
+	}
+	s.takeDefinition(p, catalog.Definitions[n])
 	return anew, true
 }
 
 // beginPass passes the cursor to a new pass. The sync state is stored after the truncation that resolves it.
-func (s *source) beginPass(ctx context.Context, view View, n Name, truncate, changed bool) error {
+func (s *source) beginPass(ctx context.Context, view View, n Name, truncate, changed, newKey bool) error {
 	p := s.tables[n]
 	p.pass++
+	p.passBegan = s.task.Now()
 	at := connect.Position{Where: n.wherePass(p.pass), Note: cursorNote(p.layout, p.cursor)}
 	if truncate {
 		s.task.Logger.Warn("table is read again from its beginning", "topic", s.settings.Topic(n))
 		// The truncation has no source offset. It is repeated, harmlessly, unless the records that follow it here are durable.
 		if s.truncates() {
-			e := Event{Op: change.OpTruncate, Time: s.task.Now(), Origin: view.Origin(p.table)}
+			e := Event{Op: change.OpTruncate, Time: p.passBegan, Origin: view.Origin(p.table)}
 			records := p.table.appendRecords(nil, s.settings, e, e.Time)
-			records[0].Headers = []record.Header{origin.SnapshotHeader(view.Point().At, 0)}
+			records[0].Headers = p.withHistory(origin.SnapshotHeader(view.Point().At, 0))
+			if newKey {
+				records[0].Headers = append(records[0].Headers, record.Header{Key: origin.HeaderNewKey, Value: []byte("true")})
+			}
 			if err := s.queue.put(ctx, 0, records...); err != nil {
 				return err
 			}
@@ -249,11 +287,18 @@ func (s *source) beginPass(ctx context.Context, view View, n Name, truncate, cha
 
 // scan reads the rows that are not covered. rank is the table's number in the snapshot.
 func (s *source) scan(ctx context.Context, view View, p *progress, rank int, rows *atomic.Int64) error {
-	t, headers := p.table, []record.Header{origin.SnapshotHeader(view.Point().At, rank)}
+	t, headers := p.table, p.withHistory(origin.SnapshotHeader(view.Point().At, rank))
 	at := connect.Position{Where: t.Name.wherePass(p.pass), At: connect.Mark{inherits}}
 	e := Event{Op: change.OpRead, Time: s.task.Now(), Origin: view.Origin(t)}
+	if e.Time.UnixMilli() < p.passBegan.UnixMilli() {
+		e.Time = p.passBegan
+	}
 	return view.Scan(ctx, t, p.cursor, func(row Row) error {
-		rows.Add(1)
+		if rows.Add(1)%outcomeRows == 0 {
+			if err := s.saveOutcomes(ctx); err != nil {
+				return err
+			}
+		}
 		key := t.Key(row)
 		h := hashOf(key)
 		at.At, at.Note = connect.Mark{at.At[0] + 1, h[0], h[1]}, cursorNote(p.layout, key)

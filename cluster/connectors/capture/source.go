@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -31,6 +32,9 @@ type source struct {
 	warnings warnings
 	scans    atomic.Pointer[[]*tableScan] // of the latest snapshot
 	beat     time.Time                    // of the last heartbeat
+	observer observer
+	barrier  *capturestate.Barrier
+	routing  string // a digest of the settings that decide a record's topic
 
 	// The remaining fields belong to that goroutine.
 	tables  progresses
@@ -38,11 +42,21 @@ type source struct {
 	catalog *Catalog         // that the log has not reached yet
 	at      connect.Position // of the log, after everything that was queued
 	records []connect.Record // reused for each event
+
+	probed, reached probe     // equal unless the log has yet to reach probed
+	listedAt        time.Time // of ids
+	states          []capturestate.SourceTable
+	changed         bool                        // states is outdated
+	cascades        map[Name]map[Name][]Cascade // by parent and child; nil: outdated
 }
 
 // NewSource returns one attempt of a change data capture task.
 func NewSource(task connect.Task, settings *Settings, db Database) connect.Source {
-	return &source{task: task, settings: settings, db: db, queue: newQueue(), cancel: func() {}}
+	return &source{
+		task: task, settings: settings, db: db, queue: newQueue(), cancel: func() {}, barrier: capturestate.NewBarrier(),
+		observer: observer{predicted: map[string]string{}, outcomes: map[string]outcome{}},
+		routing:  digest(fmt.Sprint(settings.Config["topic.prefix"], settings.List("transforms"), settings.Below("transforms."))),
+	}
 }
 
 // Open connects. Slow steps, such as waiting for open transactions, run in the background afterwards.
@@ -83,7 +97,10 @@ func (s *source) Open(ctx context.Context, from connect.Resume) (err error) {
 
 // Read returns the queued records.
 func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
-	records, err := s.queue.take(ctx)
+	records, checkpoint, err := s.queue.take(ctx)
+	if checkpoint != nil {
+		s.observer.last, s.observer.due = checkpoint, true
+	}
 	every, now := s.settings.Duration("heartbeat.interval.ms"), s.task.Now()
 	if err != nil || every <= 0 || s.task.Preview || now.Sub(s.beat) < every {
 		return records, err
@@ -132,19 +149,23 @@ func (s *source) Close() error {
 
 // run ends without an error only in a preview.
 func (s *source) run(ctx context.Context) (err error) {
-	if s.ids, err = s.db.Tables(ctx); err != nil {
+	if err := s.listTables(ctx); err != nil {
 		return err
 	}
 	if s.task.Preview {
 		return s.preview(ctx)
 	}
 	if s.at.Where == "" {
+		s.publish()
 		start, err := s.db.Start(ctx)
 		if err != nil {
 			return err
 		}
 		s.at = connect.Position{Where: whereLog, At: connect.Mark{start.At}, Note: start.Note}
 		if err := s.settle(ctx); err != nil {
+			return err
+		}
+		if err := s.beginWithoutSnapshot(ctx); err != nil {
 			return err
 		}
 	}
