@@ -75,3 +75,26 @@ func TestSQLWaitsForThePlanner(t *testing.T) {
 		}
 	})
 }
+
+// Goal: a view from before an upgrade follows added partitions on all nodes once the upgrade is over. Method: a node registers as an
+// earlier build while the view is created and its table grows. Each row then changes in another partition.
+func TestSQLViewFollowsPartitionsAfterUpgrade(t *testing.T) {
+	withSQL(t, func(w *sqlTrio) {
+		w.runsBuild(w.ctx, meta.BeforeHolds)
+		w.do(1, `SET dialect = 'postgres'; CREATE TABLE items (id int PRIMARY KEY, n int) WITH (PARTITIONS = 1);
+			CREATE MATERIALIZED VIEW totals AS SELECT id % 2 AS odd, sum(n) AS total FROM items GROUP BY 1`)
+		set := func(n int) {
+			w.do(2, fmt.Sprintf("INSERT INTO items VALUES (1, %d), (2, %[1]d), (3, %[1]d), (4, %[1]d)", n))
+		}
+		set(1)
+		w.sums(3, 4)
+		if err := w.member(1).Client().AddPartitions(w.ctx, "items", 4); err != nil {
+			w.t.Fatal(err)
+		}
+		set(10)
+		w.runsBuild(w.ctx, meta.Newest)
+		w.sums(3, 40)
+		set(100)
+		w.sums(1, 400)
+	})
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -62,6 +63,9 @@ type recipe struct {
 	Planner int            `json:"planner,omitempty"` // relationalPlanner, or 0 for that of 0.2.0, which compiles Statement
 	Dialect syntax.Dialect `json:"dialect,omitempty"` // with the relational planner
 	Plan    []byte         `json:"plan,omitempty"`    // of the relational planner: deflated JSON
+
+	SinkPartitions int            `json:"sink_partitions,omitempty"` // see dataflow.Options
+	Times          expr.Precision `json:"times,omitempty"`           // of Plan
 }
 
 // query is a persistent query of the catalog. It is immutable.
@@ -80,6 +84,7 @@ type query struct {
 
 	Beside bool   `json:"beside,omitempty"` // it replaces the query of Sink once it has caught up
 	Paused string `json:"paused,omitempty"` // the reason
+	Failed string `json:"failed,omitempty"` // the first expression that has failed and given NULL; 0.3.0 ignores it
 
 	// Ended marks a terminated query whose state is still to be deleted. It has only ID and App.
 	Ended bool `json:"ended,omitempty"`

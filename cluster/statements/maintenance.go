@@ -50,6 +50,7 @@ func (e *Engine) maintain() {
 			continue
 		case <-timer.C:
 		}
+		e.pinEarlierViews(c)
 		longest := longestRound
 		if e.advancePending(c, trackers) {
 			longest = busyRound

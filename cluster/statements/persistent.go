@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/dataflow"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -54,7 +55,7 @@ func (n *candidate) planLike(old *query) {
 		was, _ := named(old.Inputs, syntax.Name{Text: s.Name})
 		r.Inputs[i].Hashed = was.Hashed
 	}
-	if p, err := r.compile(n.env); err == nil && p.State == old.State {
+	if p, err := r.compile(n.env, dataflow.Cluster{}); err == nil && p.State == old.State {
 		n.recipe, n.State, n.program = r, p.State, p
 	}
 }
@@ -65,6 +66,8 @@ func (q *query) writeTo(topic string) { q.Topic, q.Sink.Topic = topic, topic }
 // follow makes a candidate continue an existing query, with its application and its topic.
 func (q *query) follow(old *query) {
 	q.ID, q.App, q.Filling, q.TopicIDs = old.ID, old.App, old.Filling, old.TopicIDs
+	q.Failed = old.Failed
+	q.SinkPartitions = old.SinkPartitions
 	q.writeTo(old.Sink.Topic)
 }
 
@@ -222,7 +225,8 @@ func sameSources(a, b []sql.Source) bool {
 
 // enter adds a candidate to the draft, if it may run.
 func (b *binder) enter(n *candidate) error {
-	p, err := n.compile((&resolver{binder: b}).env())
+	b.pinView(n)
+	p, err := n.compile((&resolver{binder: b}).env(), b.engine.cluster())
 	if err != nil {
 		return fmt.Errorf("the query cannot be compiled from what would be stored: %v", err)
 	}

@@ -45,6 +45,12 @@ func (b *binder) begin(st syntax.Statement, sink, into syntax.Name, u use) (*can
 			return n, nil
 		}
 	}
+	if former := b.roundingPredecessors(sink, into); len(former) > 0 {
+		n, err := attempt((*resolver).planAsStored)
+		if err == nil && slices.ContainsFunc(former, func(q *query) bool { return n.unchangedFrom(q) || n.canFollow(q) == "" }) {
+			return n, nil
+		}
+	}
 	n, err := attempt((*resolver).planRelational)
 	if b.cause == nil && (err != nil || len(encode(&body{Query: &n.query})) > definition.MaxBytes) {
 		if old, refused := attempt((*resolver).planLegacy); refused == nil {
@@ -109,14 +115,28 @@ func (r *resolver) planRelational(st syntax.Statement, n *candidate) error {
 	if n.program, err = compileDataflow(q, n.env, dataflowOptions(n.options())); err != nil {
 		return err
 	}
+	if err := r.orderLookups(q, n); err != nil {
+		return err
+	}
 	r.adopt(n)
 	r.warnOfKeylessJoins(q.Plan)
+	if n.Times = q.Plan.Times; n.Materialized {
+		r.warnOfClock(q, n.env)
+	}
 	n.Plan, err = deflated(q)
 	return err
 }
 
 // continuous binds a persistent or a push query.
 func (r *resolver) continuous(st syntax.Statement) (*dataflow.Query, error) {
+	q, err := r.bindContinuous(st)
+	if err == nil {
+		_, err = r.warnOfInexact(q.Plan, r.bindEnv().Scope, true)
+	}
+	return q, err
+}
+
+func (r *resolver) bindContinuous(st syntax.Statement) (*dataflow.Query, error) {
 	names, env := r.bindEnv(), r.env()
 	env.Functions = names.Scope.Functions
 	if v, ok := st.(*syntax.CreateView); ok {

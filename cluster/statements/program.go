@@ -39,10 +39,12 @@ type program struct {
 	store             transient.Store // nil if no state store has the rows of the sink
 	relational        string
 	stores, unbounded []string
+	outgrown          func() bool // see dataflow.Plan; it may be nil
+	canOrderLookups   bool
 }
 
 // compile builds a query from what is stored with it.
-func (r recipe) compile(env sql.Env) (*program, error) {
+func (r recipe) compile(env sql.Env, cluster dataflow.Cluster) (*program, error) {
 	env.Stored = true
 	switch r.Planner {
 	case 0:
@@ -60,7 +62,9 @@ func (r recipe) compile(env sql.Env) (*program, error) {
 		if err := json.NewDecoder(io.LimitReader(flate.NewReader(bytes.NewReader(r.Plan)), maxPlanBytes)).Decode(&q); err != nil {
 			return nil, fmt.Errorf("read its plan: %w", err)
 		}
-		return compileDataflow(&q, env, dataflowOptions(r.options()))
+		o := dataflowOptions(r.options())
+		o.Cluster, o.SinkPartitions = cluster, r.SinkPartitions
+		return compileDataflow(&q, env, o)
 	}
 	return nil, fmt.Errorf("it needs planner %d; upgrade this node", r.Planner)
 }
@@ -101,7 +105,7 @@ func compileDataflow(q *dataflow.Query, env sql.Env, o dataflow.Options) (*progr
 	}
 	compiled := &program{
 		Topology: p.Topology, Sources: p.Sources, Sink: p.Sink, Columns: p.Columns, Upsert: p.Upsert, State: p.State,
-		relational: rel.Explain(q.Plan),
+		relational: rel.Explain(q.Plan), outgrown: p.Outgrown, canOrderLookups: p.CanOrderLookups,
 	}
 	for _, s := range p.Stores {
 		if compiled.stores = append(compiled.stores, s.String()); s.Bound == "" {

@@ -35,7 +35,7 @@ func (e *Engine) newReconciler() *reconcile.Reconciler {
 func (e *Engine) desiredRuns() map[string]reconcile.Job {
 	c, _ := e.catalog()
 	all, jobs := e.compiled.Load(), map[string]reconcile.Job{}
-	if all.catalog != c {
+	if all.catalog != c || all.outgrown() {
 		all = e.compileAll(c)
 	}
 	for app, h := range all.hosted {
@@ -55,7 +55,7 @@ func (e *Engine) compileAll(c *catalog) *compiled {
 	all := map[string]*hosted{}
 	for _, q := range c.live(anyQuery) {
 		all[q.App] = e.hosting(q)
-		if all[q.App] != nil {
+		if all[q.App] != nil && !all[q.App].outgrown() {
 			continue
 		}
 		h := &hosted{recipe: q.recipe, failures: &failures{}}
@@ -87,7 +87,7 @@ func (e *Engine) compileOne(q *query, f *failures) (_ *program, err error) {
 			err = fmt.Errorf("panic: %v", reason)
 		}
 	}()
-	return q.compile(sql.Env{Formats: e.formats, Functions: e.config.Functions, Failed: f.count, Interrupted: e.life.Err})
+	return q.compile(sql.Env{Formats: e.formats, Functions: e.config.Functions, Failed: e.onFailure(q.App, f), Interrupted: e.life.Err}, e.cluster())
 }
 
 // permitted reports whether a query's owner has all required permissions, and records the one that is missing.

@@ -34,6 +34,7 @@ type resolver struct {
 
 	adHoc       bool // the statement is not stored, so it may use the session, parameters and PostgreSQL's catalog
 	readsSystem bool
+	asStored    bool // see planAsStored
 	unchecked   bool // permissions are not checked, because the statement is another user's
 }
 
@@ -48,7 +49,9 @@ func (r *resolver) bindEnv() bind.Env {
 	if r.adHoc {
 		env.Scope, env.Parameters = r.sessionScope(true), r.request.ParameterTypes
 	} else {
+		env.NoRules = r.withoutRules()
 		env.Scope.Workspace = expr.NewWorkspace(planningHold(r.sampler.ctx))
+		env.Scope.Times = r.storedPrecision()
 	}
 	if r.before != nil { // see env
 		env.Scope.Memory = &expr.PlanMemory{Stored: true}
@@ -179,6 +182,7 @@ func (r *resolver) find(n syntax.Name, op access.Operation) (sql.Source, error) 
 	}
 	for _, q := range r.draft.producersOf(s.Name) {
 		s.Hashed = s.Hashed || q.Revision > 0 && q.Sink.Topic == s.Topic
+		r.placeKeys(&s, q)
 		if q.Beside && r.use == lasting {
 			return s, fault.New(fault.PolicyViolation, "%s is being replaced, and gets another topic then", called(s)).
 				WithHint("try again when SHOW QUERIES has no query of it that is CATCHING_UP")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
@@ -27,6 +28,9 @@ const transitionTimeout = 15 * time.Second
 
 // stateOf returns the state of a query, with the reason. h may be nil; r is the nodes' report on its application.
 func stateOf(q *query, h *hosted, r app.Report) (state, why string) {
+	if why, stopped := strings.CutPrefix(q.Paused, stoppedPrefix); stopped {
+		return Failing, why
+	}
 	if q.Paused != "" {
 		return Paused, q.Paused
 	}
@@ -42,6 +46,9 @@ func stateOf(q *query, h *hosted, r app.Report) (state, why string) {
 		}
 		return Paused, *why
 	}
+	if h.outgrown() {
+		return Starting, ""
+	}
 	if why := h.lastError.Load(); why != nil {
 		return Failing, *why
 	}
@@ -52,9 +59,9 @@ func stateOf(q *query, h *hosted, r app.Report) (state, why string) {
 	}
 	switch {
 	case r.Paused && q.Materialized:
-		return Paused, "as application " + q.App + "; resume that, or if a source has got more partitions, create the view again"
+		return Paused, "as application " + q.App + "; resume that, or if a source has got more partitions, finish any upgrade and wait"
 	case r.Paused:
-		return Paused, "as application " + q.App + "; resume that"
+		return Paused, "as application " + q.App + "; resume that, or if a source has got more partitions, create the query again"
 	case !h.runs() || len(r.Tasks) == 0 || slices.ContainsFunc(r.Tasks, func(t app.Task) bool { return t.State != app.TaskRunning }):
 		return Starting, ""
 	case q.catchingUp():
@@ -122,7 +129,7 @@ func (e *Engine) awaitStart(ctx context.Context, name string) (notes []string) {
 			return true
 		case Running, CatchingUp:
 			if settled(d, h.plan.Topology.Graph()) {
-				h.report.Store(nil) // it may say that the query is starting
+				h.forgetReport() // it may say that the query is starting
 				return true
 			}
 		}

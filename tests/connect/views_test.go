@@ -10,7 +10,6 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/servers"
 )
@@ -146,23 +145,4 @@ func TestCapturedTypes(t *testing.T) {
 			}
 		}
 	}
-}
-
-// Goal: a truncation stops the readers of a table, and the steps in their error repair it. Method: follow those steps.
-func TestCapturedTruncation(t *testing.T) {
-	p, r := newViewsPipeline(t, postgres, shopTables, ""), rand.New(rand.NewPCG(1, 1))
-	p.changeShop(r, 0, 20)
-	p.run("CREATE MATERIALIZED VIEW revenue AS " + revenueQuery)
-	p.awaitEqual("SELECT * FROM revenue", revenueQuery)
-	p.from.Exec(t, "TRUNCATE orders")
-	p.changeShop(r, 20, 30)
-	await(t, func() bool { return strings.Contains(fmt.Sprint(p.run("SHOW QUERIES")), "truncated") }, "the view to stop")
-	if _, err := p.try("SELECT * FROM orders"); err == nil || !strings.Contains(err.Error(), "truncated") {
-		t.Fatalf("a SELECT ends with %v", err)
-	}
-	p.run("DROP MATERIALIZED VIEW revenue")
-	p.run("DROP TABLE orders DELETE TOPIC")
-	p.snapshot(report.Snapshot{Table: "orders"})
-	p.run("CREATE MATERIALIZED VIEW revenue AS " + revenueQuery)
-	p.awaitEqual("SELECT * FROM revenue", revenueQuery)
 }

@@ -76,6 +76,9 @@ func (s *shell) confirmPauses(ctx context.Context, cl *client.Client, topic stri
 		s.sayf("this pauses applications whose state does not fit more partitions of %s, until they are stopped and reset: %s",
 			topic, strings.Join(paused, ", "))
 	}
+	if slices.ContainsFunc(paused, func(name string) bool { return strings.HasPrefix(name, "sql-") }) {
+		s.sayf("materialized views go on by themselves, and need no reset; SHOW QUERIES names the queries that stay paused")
+	}
 	if !yes && isTerminal(s.Stdin) && !s.confirm(fmt.Sprintf("add partitions to topic %s?", topic)) {
 		return fail(exitFailure, fmt.Sprintf("topic %q was kept as it is", topic))
 	}

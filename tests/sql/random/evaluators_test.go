@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/tests/servers"
 	"github.com/millstream-io/millstream/topology/sql/batch/batchtest"
 	"github.com/millstream-io/millstream/topology/sql/bind"
@@ -21,7 +22,7 @@ import (
 // results are the rows of a query after each round.
 type results [Rounds][][]string
 
-var env = source.Env{Formats: format.BuiltIn()}
+var env = source.Env{Formats: formats()}
 
 func parse[S syntax.Statement](text string) (s S, err error) {
 	all, err := syntax.ParseDialect(text, syntax.Postgres)
@@ -49,16 +50,16 @@ func declare(t testing.TB, partitions func() int) (sources []source.Source) {
 		must(t, err)
 		s, err := source.Declare(create, env)
 		must(t, err)
-		sources = append(sources, s)
+		sources = append(sources, source.MarkTimes(s, func(_ source.Column, t *row.Type) { t.Micros = true }))
 	}
 	return sources
 }
 
-func decode(t testing.TB, s source.Source, key, value []byte) row.Row {
+func decode(t testing.TB, s source.Source, key, value []byte, headers ...record.Header) row.Row {
 	decoder, err := source.NewDecoder(s, env.Formats, s.Slots(format.AllSlots(len(s.Columns))), len(s.Columns))
 	must(t, err)
 	r := make(row.Row, decoder.Width)
-	_, err = decoder.Decode(key, value, source.Position{}, r)
+	_, err = decoder.Decode(key, value, source.Position{Headers: headers}, r)
 	must(t, err)
 	return r
 }
@@ -109,7 +110,7 @@ func bindQuery(db *batchtest.Database, q Query) (*rel.Plan, error) {
 		}
 		return db.Relation(schema, name)
 	}
-	return bind.Query(query, bind.Env{Scope: expr.Scope{Dialect: syntax.Postgres}, Relation: relation})
+	return bind.Query(query, bind.Env{Scope: expr.Scope{Dialect: syntax.Postgres, Times: expr.Micros}, Relation: relation})
 }
 
 func evaluate(snapshots [Rounds]*batchtest.Database, q Query, rewritten bool) (all results, err error) {

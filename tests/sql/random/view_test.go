@@ -27,6 +27,9 @@ type runningView struct {
 	driver  *topologytest.Driver
 	columns []row.Column
 	failed  error // of an expression
+
+	compile    func() error
+	partitions map[string]int // that its sources have now
 }
 
 // startView compiles a view from its stored form, as a node does.
@@ -50,7 +53,12 @@ func startView(t *testing.T, r dice, v View, sources []source.Source) (*runningV
 		return nil, err
 	}
 	reporting.Failed = func(at syntax.Pos, why string) { running.failed = syntax.Errorf(at, "%s", why) }
-	if running.Plan, err = dataflow.Compile(loaded, reporting, dataflow.Options{App: v.Name}); err != nil {
+	running.partitions = map[string]int{}
+	running.compile = func() (err error) {
+		running.Plan, err = dataflow.Compile(loaded, reporting, dataflow.Options{App: v.Name, Cluster: running.cluster()})
+		return err
+	}
+	if err := running.compile(); err != nil {
 		return nil, err
 	}
 	options := []topologytest.Option{
@@ -58,13 +66,14 @@ func startView(t *testing.T, r dice, v View, sources []source.Source) (*runningV
 		topologytest.TopicPartitions(running.Sink.Topic, running.Sink.Partitions),
 	}
 	for _, s := range sources {
+		running.partitions[s.Topic] = s.Partitions
 		options = append(options, topologytest.TopicPartitions(s.Topic, s.Partitions))
 	}
 	running.driver = topologytest.New(t, running.Topology, options...)
 	return running, nil
 }
 
-// feed sends the records of the view's sources in random pieces, with crashes between and within them. It returns what the view writes.
+// feed sends the records of the view's sources in random pieces, with crashes and added partitions. It returns what the view writes.
 func (v *runningView) feed(r dice, topics map[string][]record.Record) (written []record.Record, err error) {
 	pending := maps.Clone(topics)
 	maps.DeleteFunc(pending, func(topic string, records []record.Record) bool {
@@ -73,7 +82,7 @@ func (v *runningView) feed(r dice, topics map[string][]record.Record) (written [
 	for len(pending) > 0 {
 		topic := oneOf(r, slices.Sorted(maps.Keys(pending))...)
 		n := 1 + r.IntN(len(pending[topic]))
-		topologytest.SendRaw(v.driver, topic, pending[topic][:n]...)
+		v.send(r, topic, pending[topic][:n])
 		if pending[topic] = pending[topic][n:]; len(pending[topic]) == 0 {
 			delete(pending, topic)
 		}
@@ -86,6 +95,10 @@ func (v *runningView) feed(r dice, topics map[string][]record.Record) (written [
 			v.driver.CrashAfter(1 + r.IntN(60))
 		case 4, 5, 6, 7:
 			v.driver.Advance(100 * time.Millisecond)
+		case 8, 9:
+			if err := v.grow(r); err != nil {
+				return nil, err
+			}
 		}
 	}
 	v.driver.Advance(5 * time.Second)
@@ -98,7 +111,7 @@ func (v *runningView) feed(r dice, topics map[string][]record.Record) (written [
 		err = fmt.Errorf("a dead letter: %v", letters[0].About)
 	}
 	for _, out := range topologytest.Read(v.driver, topology.Topic[[]byte, []byte]{Name: v.Sink.Topic}) {
-		written = append(written, record.Record{Key: out.Key, Value: out.Value, TimestampMs: out.Time.UnixMilli()})
+		written = append(written, record.Record{Key: out.Key, Value: out.Value, Headers: out.Headers, TimestampMs: out.Time.UnixMilli()})
 	}
 	return written, errors.Join(err, v.driver.Failed(), v.failed)
 }
@@ -107,6 +120,7 @@ func (v *runningView) feed(r dice, topics map[string][]record.Record) (written [
 func materialize(t *testing.T, r dice, c Case, rounds [Rounds][]Change) (all results, err error) {
 	partitions := oneOf(r, []int{1}, []int{3}, []int{1, 2, 4})
 	sources, views := declare(t, func() int { return oneOf(r, partitions...) }), make([]*runningView, len(c.Views))
+	captured := capture(r, sources)
 	for i, v := range c.Views {
 		if views[i], err = startView(t, r, v, sources); err != nil {
 			return all, err
@@ -119,7 +133,8 @@ func materialize(t *testing.T, r dice, c Case, rounds [Rounds][]Change) (all res
 		for _, change := range changes {
 			key, value := change.Record()
 			ms := firstMs + r.Int64N(Rounds*roundMs) // unrelated to the event times
-			topics[change.Name] = append(topics[change.Name], record.Record{Key: key, Value: value, TimestampMs: ms})
+			records := captured[change.Name].records(r, record.Record{Key: key, Value: value, TimestampMs: ms})
+			topics[change.Name] = append(topics[change.Name], records...)
 		}
 		for _, v := range views {
 			if topics[v.Sink.Topic], err = v.feed(r, topics); err != nil {
@@ -128,7 +143,7 @@ func materialize(t *testing.T, r dice, c Case, rounds [Rounds][]Change) (all res
 		}
 		for _, out := range topics[last.Sink.Topic] {
 			if delete(rows, string(out.Key)); out.Value != nil {
-				rows[string(out.Key)] = decode(t, last.Sink, out.Key, out.Value)
+				rows[string(out.Key)] = decode(t, last.Sink, out.Key, out.Value, out.Headers...)
 			}
 		}
 		all[round] = asText(last.columns, slices.Collect(maps.Values(rows)))

@@ -37,6 +37,11 @@ type Options struct {
 	AtLeastOnce bool
 	// These match the options of package topology. A MaxAhead of 0 means an hour, and a negative one means no limit.
 	MaxAhead, IdleAfter, IdleInputsAfter time.Duration
+
+	Cluster Cluster
+	// SinkPartitions, if not 0, keeps the results of a view in that many partitions when its topic gains more. Their timestamps are event
+	// times, so no reader could order the records of a key that has moved.
+	SinkPartitions int
 }
 
 // Plan is a query that is ready to run. It is immutable.
@@ -51,6 +56,10 @@ type Plan struct {
 	Stores   []Store
 	Table    *Table       // nil if the sink's rows have to be read from its topic
 	Windows  *WindowTable // in place of Table, if the sink has windows
+	// CanOrderLookups means that Query.OrdersLookups would make a difference.
+	CanOrderLookups bool
+
+	outgrown func() []string
 }
 
 // Store describes a state store for EXPLAIN.
@@ -69,7 +78,18 @@ func (s Store) String() string {
 }
 
 // Compile builds the topology of a query. It does not use env.Source. Errors are *syntax.Error, or that of env.Interrupted.
-func Compile(q *Query, env source.Env, o Options) (_ *Plan, err error) {
+func Compile(q *Query, env source.Env, o Options) (*Plan, error) {
+	if q.Sink == nil || q.OrdersLookups { // no earlier release runs it
+		o.Cluster.Upgraded = func() bool { return true }
+	}
+	p, err := compile(q, env, o, nil)
+	if err == nil && p.Outgrown() {
+		return compile(q, env, o, p.outgrown())
+	}
+	return p, err
+}
+
+func compile(q *Query, env source.Env, o Options, gathered []string) (_ *Plan, err error) {
 	defer checkpoint.Recover(&err)
 	if q.Layout != Layout {
 		return nil, unsupported(syntax.Pos{}, "the query has layout %d, and this build knows only %d; upgrade this node", q.Layout, Layout)
@@ -77,6 +97,9 @@ func Compile(q *Query, env source.Env, o Options) (_ *Plan, err error) {
 	l, root := newLowering(q, env, o), q.Plan.Root
 	if err := l.findInputs(); err != nil {
 		return nil, err
+	}
+	for _, topic := range gathered {
+		l.inputs[topic].gathered = true
 	}
 	lower := l.lowerResult
 	if q.Statement != nil {
@@ -93,6 +116,8 @@ func Compile(q *Query, env source.Env, o Options) (_ *Plan, err error) {
 	}
 	l.tasks.Compiling, l.plan.Topology.Graph().Interruptible = nil, l.tasks.Run
 	l.plan.State = digest(strings.Join(l.notes, "\n"))
+	l.plan.outgrown = l.outgrown
+	l.keepPlacement(l.plan.Topology.Graph())
 	return l.plan, nil
 }
 
@@ -131,6 +156,8 @@ func (l *lowering) decide(_ context.Context, e *topology.RecordError) topology.D
 	whole := e.Stage == topology.StageDecode && !e.Node.Internal || e.Node.Kind == "tryMapValues" || e.Node.Kind == "tryFilter" ||
 		errors.As(e.Err, new(rejected))
 	switch {
+	case errors.Is(e.Err, errGrown):
+		return topology.RetryAfter(grownBackoff)
 	case errors.As(e.Err, new(stopped)), errors.Is(e.Err, operator.ErrHeld), l.retracts && !l.ksql && !whole:
 		return topology.Fail
 	case !l.transient:

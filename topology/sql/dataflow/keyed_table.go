@@ -188,7 +188,7 @@ func (l *lowering) storedTable(in *input, layout tableLayout, at syntax.Pos) (ke
 	l.note(name, f.columns, key.Types, layout.historyMs)
 	plain := in.KeyFormat == source.KafkaFormat && len(key.Types) == 1 && in.KeyTypes().Plain() == key.Types[0].Kind
 	rekey := in.widenKeys(key, plain)
-	f.stream = l.process(f, processor{rekeys: true, upserts: true}, func() operator.Operator { return rekey })
+	f = l.lookedUp(in, f, layout.historyMs > 0, processor{rekeys: true, upserts: true}, rekey)
 	placed := in.Partitions == layout.partitions && (in.Partitions == 1 || plain && in.Hashed) && f.stage.plain()
 	if !placed || layout.reader != nil && (f.stage.root() == layout.reader.root() || f.stage.feeds(layout.reader)) {
 		f = l.exchange(f, nil, name, layout.partitions)

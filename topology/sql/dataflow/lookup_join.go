@@ -109,7 +109,7 @@ func (l *lowering) versionsJoin(n *rel.Node, op rel.Join, left flow) (flow, erro
 		return f, err
 	}
 	l.note(name, f.columns, in.KeyTypes())
-	f.stream = l.rekeyed(f, in.keyRecords(false))
+	f = l.lookedUp(in, f, true, processor{rekeys: true}, in.keyRecords(nil))
 	f = l.exchange(f, in.slots(in.keyFields()), name, f.partitions)
 	width, at := len(f.columns), &rel.Ref{Pos: n.Pos, Column: *op.AsOf, Type: left.columns[*op.AsOf].Type}
 	s := l.store(name, "all versions of "+syntax.QuoteName(in.Name), "")

@@ -26,11 +26,15 @@ func (l *lowering) rekeyed(f flow, op operator.Func) stream {
 
 // stateful adds an operator with a store. create is called for each task.
 func (l *lowering) stateful(f flow, name string, s store, create func() operator.Operator, opts ...topology.Option) stream {
+	return l.process(f, f.processorWith(s), create, append(opts, topology.Named(name), s.using())...)
+}
+
+func (f flow) processorWith(s store) processor {
 	p := processor{store: &s}
 	if f.by != nil && !f.foreign {
 		p.partitions = int32(f.partitions)
 	}
-	return l.process(f, p, create, append(opts, topology.Named(name), s.using())...)
+	return p
 }
 
 // batched is stateful for an operator.Grouped. The result differs from f in its stream, and in being deferred.
@@ -61,6 +65,7 @@ type processor struct {
 	upserts    bool  // it forwards new rows and null values instead of changes
 	ticks      bool  // its operator reads Task.NowMs
 	partitions int32 // that the plan relies on; 0: any number
+	table      tableRecords
 
 	ctx  *processorContext
 	task operator.Task
@@ -87,6 +92,7 @@ func (p *processor) Init(ctx *processorContext) (err error) {
 	if b, ok := p.op.(*operator.Batched); ok && b.Defer {
 		ctx.BeforeCommit(func() error { return p.withoutRecord(b.Flush) })
 	}
+	p.initTable()
 	if err := p.initTime(); err != nil {
 		return err
 	}
@@ -153,6 +159,11 @@ func (p *processor) Process(_ *processorContext, r record) error {
 	if p.partitions > 0 && p.task.Partition >= p.partitions {
 		return stopped{fmt.Errorf("topic %s has gained partitions, and the query's state is laid out for %d; create the query again",
 			r.Topic, p.partitions)}
+	}
+	if p.table.in != nil {
+		if err := p.readVersion(&r); err != nil {
+			return err
+		}
 	}
 	p.begin(&r)
 	if p.op.Apply(&p.task, operator.Decode(r.Value, p.width)); p.task.Rejected != nil {

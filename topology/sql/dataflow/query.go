@@ -26,6 +26,10 @@ type Query struct {
 	Key   []int `json:"key,omitempty"`
 
 	StateTTLMs int64 `json:"state_ttl_ms,omitempty"` // 0: state does not expire
+
+	// OrdersLookups adds a store for each captured table of a lookup join or a temporal join, with which that follows truncations.
+	// Release 0.3.0 would ignore it.
+	OrdersLookups bool `json:"orders_lookups,omitempty"`
 }
 
 // NewPush prepares a push query from a bound plan. Errors are *syntax.Error.

@@ -22,6 +22,10 @@ type input struct {
 	records *flow // see open
 	changes *flow
 
+	cluster   Cluster
+	gathered  bool // see growth.go
+	unordered bool // a join stores its records as they arrive
+
 	// These are for a table that one of ksqlDB's statements reads alone.
 	stays      bool      // its records are not repartitioned
 	skipsNulls bool      // a key with a NULL is skipped
@@ -44,7 +48,7 @@ func (l *lowering) findInputs() error {
 	for _, scan := range scansOf(root) {
 		s, in := scan.Source, l.inputs[scan.Source.Topic]
 		if in == nil {
-			in = &input{Source: s, latest: l.options.Latest && !l.view && !s.Table}
+			in = &input{Source: s, cluster: l.options.Cluster, latest: l.options.Latest && !l.view && !s.Table}
 			if s.Timestamp != "" {
 				in.fields = []int{source.Find(s.ColumnNames(), syntax.Name{Text: s.Timestamp})}
 			}
@@ -94,7 +98,8 @@ func (in *input) keyFields() []int {
 // plainKey reports whether a record's key is the partitionKey of its key column.
 func (in *input) plainKey() bool {
 	kind := in.KeyTypes().Plain()
-	return in.KeyFormat == source.KafkaFormat && in.WindowMs == 0 && kind != row.Unknown && kind != row.Double
+	return in.KeyFormat == source.KafkaFormat && in.WindowMs == 0 && kind != row.Unknown && kind != row.Double &&
+		!in.KeyTypes()[0].Rules.Folds()
 }
 
 // open returns the records of a topic with their own keys. Unlike in other flows, their values are rows, or nil for a deletion.
@@ -107,7 +112,7 @@ func (l *lowering) open(in *input, at syntax.Pos) (_ flow, err error) {
 	}
 	defer l.setLabel(l.setLabel("FROM " + in.Name))
 	l.note("source", in.Topic, in.Table, in.Timestamp, in.TimestampFormat)
-	f := flow{stream: source.Open(l.b, in.decoder, source.OpenOptions{Latest: in.latest}), columns: pick(in.Fields(), in.fields)}
+	f := flow{stream: source.Open(l.b, in.decoder, source.OpenOptions{Truncations: true, Latest: in.latest}), columns: pick(in.Fields(), in.fields)}
 	f.placement = placement{stage: &stage{}, partitions: max(in.Partitions, 1)}
 	// A stream's key column may also come from the value of a record without a key. ksqlDB skips NULL keys, which can be anywhere.
 	keyed := in.plainKey() && (in.Table || l.ksql && in.Columns[in.KeyColumns()[0]].OnlyInKey)
@@ -116,6 +121,9 @@ func (l *lowering) open(in *input, at syntax.Pos) (_ flow, err error) {
 		f.by = columnSets{}
 	case keyed && in.Partitions > 0:
 		f.by, f.foreign = setsOf(in.KeyColumns()).through(in.fields), !in.Hashed
+	}
+	if in.gathered {
+		f.stream = l.gather(in, f)
 	}
 	in.records = &f
 	return f, nil
@@ -144,13 +152,17 @@ func (l *lowering) tableChanges(in *input, f flow) flow {
 	name, origin := l.name("table"), -1
 	l.note(name, f.columns, in.KeyTypes())
 	moves := !in.Hashed && in.Partitions != 1 && !in.stays
-	if f.stream = l.rekeyed(f, in.keyRecords(moves)); moves {
+	if !moves {
+		f.stream = l.keyedRecords(in, f, false, len(f.columns), in.keyRecords(nil))
+	} else {
+		partition := func(t *operator.Task) row.Value { return row.FromInt(int64(t.Partition)) }
+		f.stream = l.keyedRecords(in, f, true, len(f.columns)+1, in.keyRecords(partition))
 		origin, f.columns = len(f.columns), append(slices.Clip(f.columns), row.Column{Type: row.Of(row.Int)})
 		f = l.exchange(f, in.slots(in.keyFields()), name, f.partitions)
 	}
 	s, width := l.store(name, "the rows of "+syntax.QuoteName(in.Name), boundTables), len(f.columns)
-	f.stream = l.stateful(f, name, s, func() operator.Operator {
-		return &operator.Table{Width: width, Origin: origin, Tombstones: in.tombstones}
+	f.stream = l.storeRecords(in, f, moves, s, operator.Table{
+		Width: width, Origin: origin, Tombstones: in.tombstones, Retimed: in.Timestamp != "",
 	})
 	if in.copied != nil {
 		l.keepTable(in, s, width)
@@ -163,12 +175,16 @@ func (l *lowering) tableChanges(in *input, f flow) flow {
 	return f
 }
 
-// keyRecords returns the operator that gives a table's records their canonical key, and with origin their partition as a last column.
-func (in *input) keyRecords(origin bool) operator.Func {
+// keyRecords returns the operator that gives a table's records their canonical key, and one more column if extra is not nil.
+func (in *input) keyRecords(extra func(*operator.Task) row.Value) operator.Func {
 	fields := in.keyFields()
 	key, canonical := operator.NewKey(pick(in.Fields(), fields), sequence(0, len(fields))), in.Hashed && in.copied == nil || in.plainKey()
 	slots := in.slots(fields)
 	return func(t *operator.Task, c operator.Change) {
+		var last row.Value
+		if extra != nil {
+			last = extra(t)
+		}
 		var values row.Row
 		if !t.NullKey && (!canonical || in.tombstones && c.New == nil) {
 			if values, t.Rejected = in.keyValues(t.Key); t.Rejected != nil {
@@ -189,8 +205,8 @@ func (in *input) keyRecords(origin bool) operator.Func {
 				}
 			}
 		}
-		if origin {
-			*r = append(slices.Clip(*r), row.FromInt(int64(t.Partition)))
+		if extra != nil {
+			*r = append(slices.Clip(*r), last)
 		}
 		t.Emit(c)
 	}

@@ -42,6 +42,9 @@ type shop struct {
 	driver  *topologytest.Driver
 	results map[string]row.Row
 	written []record.Record // by the view
+
+	cluster dataflow.Cluster
+	log     *laggingLog // nil: records go to their topics at once
 }
 
 func newShop(t testing.TB, partitions ...int) *shop {
@@ -106,16 +109,18 @@ func (s *shop) prepare(text string) (_ []byte, err error) {
 func (s *shop) load(stored []byte) (err error) {
 	var q dataflow.Query
 	s.check(json.Unmarshal(stored, &q))
-	s.plan, err = dataflow.Compile(&q, s.env, dataflow.Options{App: "app", Emit: func(key string, r row.Row, deleted bool) error {
-		if !s.plan.Upsert {
-			key = fmt.Sprint(len(s.results))
-		}
-		if s.results[key] = slices.Clone(r); deleted {
-			delete(s.results, key)
-		}
-		return nil
-	}})
+	s.plan, err = dataflow.Compile(&q, s.env, dataflow.Options{App: "app", Cluster: s.cluster, Emit: s.emit})
 	return err
+}
+
+func (s *shop) emit(key string, r row.Row, deleted bool) error {
+	if !s.plan.Upsert {
+		key = fmt.Sprint(len(s.results))
+	}
+	if s.results[key] = slices.Clone(r); deleted {
+		delete(s.results, key)
+	}
+	return nil
 }
 
 func (s *shop) compile(text string) error {
@@ -144,7 +149,7 @@ func (s *shop) start(opts ...topologytest.Option) *shop {
 func (s *shop) record(name string, r row.Row) record.Record {
 	in, out := s.source(name), record.Record{TimestampMs: s.driver.Now().UnixMilli()}
 	encode := func(name string, spec format.Spec, values row.Row) []byte {
-		write, err := s.env.Formats[name].Writer(spec)
+		write, err := s.env.Formats[strings.Replace(name, source.DebeziumFormat, source.JSONFormat, 1)].Writer(spec)
 		s.check(err)
 		b, err := write(nil, values)
 		s.check(err)
@@ -188,7 +193,11 @@ func (s *shop) mutate(random *rand.Rand, n int) {
 			}
 			out := s.record(in.Name, r)
 			out.TimestampMs -= random.Int64N(1000)
-			records = append(records, out)
+			if s.log != nil {
+				s.log.write(in.Name, out)
+			} else {
+				records = append(records, out)
+			}
 		}
 		topologytest.SendRaw(s.driver, in.Topic, records...)
 	}

@@ -55,9 +55,9 @@ func (l *lowering) keepTable(in *input, s store, width int) {
 		store: s, key: setsOf(columns).through(slots),
 		storeKey: func(values row.Row) []byte { return operator.TableKey(nil, partitionKey(&key, values).Text) },
 		decode: func(stored []byte) (row.Row, error) {
-			r, err := row.Unpack(make(row.Row, 0, width), string(stored))
-			if err != nil || len(r) != width {
-				return nil, row.ErrDamaged
+			r, err := operator.TableRow(stored, width)
+			if err != nil || r == nil {
+				return nil, err
 			}
 			return source.Pick(r, slots), nil
 		},

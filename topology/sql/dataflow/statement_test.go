@@ -65,6 +65,7 @@ func (s *shop) compileStatement(text string, o dataflow.Options) error {
 	}
 	q, err := dataflow.NewStatement(bound, s.env)
 	s.check(err)
+	q.OrdersLookups = s.log != nil
 	stored, err := json.Marshal(q)
 	s.check(err)
 	q, o.App = &dataflow.Query{}, "app"

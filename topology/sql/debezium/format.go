@@ -3,12 +3,10 @@ package debezium
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"strings"
 	"sync"
 
 	"github.com/millstream-io/millstream/proto/jsonscan"
-	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/convert"
@@ -22,6 +20,8 @@ import (
 type Format struct {
 	auto connect.Format
 	json format.Format
+
+	missing func(topic, column string, seenMs int64) error // see OnMissing
 
 	// A converter serves one goroutine at a time. A sync.Pool would drop the schemas that it has cached.
 	mu   sync.Mutex
@@ -38,26 +38,31 @@ func (*Format) Writer(format.Spec) (format.Writer, error) {
 	return nil, errors.New("the format DEBEZIUM is only read; change a captured table in its database")
 }
 
-// Reader implements format.Format. The reader of values returns source.ErrDeleted for a delete event.
+// Reader implements format.Format. The reader of values returns source.ErrDeleted for a delete event, and
+// source.ErrTruncated for a truncation.
 func (f *Format) Reader(s format.Spec, slots []int) (format.Reader, error) {
 	if s.IsKey {
 		return f.keyReader(s, slots)
 	}
 	read, err := f.json.Reader(s, slots)
 	return func(b []byte, dst row.Row) error {
-		b, err := f.plain(s.Topic, b)
+		b, err := f.plain(s.Topic, b, s.Columns...)
 		if err != nil {
 			return err
 		}
+		event := b
 		switch e := split(b); {
 		case e.op == change.OpDelete:
 			return source.ErrDeleted
 		case e.op == change.OpTruncate:
-			return truncatedError{s.Topic}
+			return source.ErrTruncated
 		case e.op != "":
 			b = e.after
 		}
 		if err := read(b, dst); err != nil {
+			return err
+		}
+		if err := f.checkPresent(s, slots, dst, event, b); err != nil {
 			return err
 		}
 		return checkAvailable(s.Columns, slots, dst)
@@ -76,14 +81,17 @@ func (f *Format) keyReader(s format.Spec, slots []int) (format.Reader, error) {
 		case err != nil:
 			return err
 		case bytes.HasPrefix(b, []byte("{")):
-			return fields(b, dst)
+			if err := fields(b, dst); err != nil {
+				return err
+			}
+			return f.checkPresent(s, slots, dst, b, b)
 		}
 		return whole(b, dst)
 	}, errors.Join(err1, err2)
 }
 
 // plain returns a key or value as JSON without a schema. Plain JSON is not decoded, so its decimals keep all their digits.
-func (f *Format) plain(topic string, b []byte) ([]byte, error) {
+func (f *Format) plain(topic string, b []byte, columns ...row.Column) ([]byte, error) {
 	if bytes.HasPrefix(b, []byte("{")) && !bytes.Contains(b, []byte(`"payload"`)) {
 		return b, nil
 	}
@@ -91,6 +99,7 @@ func (f *Format) plain(topic string, b []byte) ([]byte, error) {
 	if err != nil || v.Schema == nil && bytes.HasPrefix(b, []byte("{")) {
 		return b, err
 	}
+	keepJSONNulls(v, columns)
 	return data.AppendJSON(nil, v), nil
 }
 
@@ -123,8 +132,9 @@ func (f *Format) release(c connect.Converter) {
 
 // envelope is a change event. op is empty for anything else, including a row with a column "op".
 type envelope struct {
-	op    string
-	after []byte
+	op     string
+	after  []byte
+	source string
 }
 
 // split applies the rules of change.Of to JSON text.
@@ -141,7 +151,7 @@ func split(b []byte) (e envelope) {
 		case name == "before":
 			before = object
 		case name == "source":
-			origin = object
+			origin, e.source = object, raw
 		}
 	}
 	var valid bool
@@ -169,14 +179,4 @@ func checkAvailable(columns []row.Column, slots []int, r row.Row) error {
 		}
 	}
 	return nil
-}
-
-// truncatedError stops a query, because skipping the record would keep rows that the database no longer has.
-type truncatedError struct{ topic string }
-
-func (truncatedError) Unwrap() error { return serde.ErrUnusable }
-
-func (e truncatedError) Error() string {
-	return fmt.Sprintf("the captured table was truncated, which SQL cannot follow; drop its views, DROP TABLE … DELETE TOPIC (%s), "+
-		"and run millstream connect snapshot", e.topic)
 }

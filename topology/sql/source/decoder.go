@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	records "github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -25,7 +26,7 @@ func newKeyReader(s Source, formats format.Formats) (in *keyReader, err error) {
 	}
 	in = &keyReader{Source: s, keyColumns: s.KeyColumns(), unwrap: newUnwrapper(s, formats)}
 	if len(in.keyColumns) > 0 {
-		in.readKey, err = formats[s.KeyFormat].Reader(s.KeySpec(), format.AllSlots(len(in.keyColumns)))
+		in.readKey, err = fineKeyReader(s, formats, format.AllSlots(len(in.keyColumns)))
 	}
 	return in, err
 }
@@ -69,6 +70,11 @@ type Decoder struct {
 
 	clock                func(row.Value) (ms int64, ok bool) // nil: the records' timestamps are used
 	timeColumn, timeSlot int
+
+	documents map[string]int // see documentSlots
+	fine      fineColumns
+
+	positions logPositioner // nil unless the table is captured
 }
 
 // NewDecoder returns a Decoder that puts field i of Source.Fields into slots[i] of rows with width values, or skips it if that is -1.
@@ -79,6 +85,7 @@ func NewDecoder(s Source, formats format.Formats, slots []int, width int) (*Deco
 		return nil, err
 	}
 	d := &Decoder{keyReader: in, Width: width}
+	d.positions, _ = formats[s.ValueFormat].(logPositioner)
 	slots = append(slices.Clone(slots), -1, -1) // for a source without windows
 	if c, clock, _ := s.Clock(); clock != nil {
 		d.clock, d.timeColumn = clock, slices.Index(s.ColumnNames(), c.Name)
@@ -96,6 +103,8 @@ func NewDecoder(s Source, formats format.Formats, slots []int, width int) (*Deco
 			d.keySlots = append(d.keySlots, slots[i])
 		}
 	}
+	d.fine = newFineColumns(s, slots)
+	d.documents = s.documentSlots(slots)
 	pseudo := slots[len(s.Columns):]
 	d.time, d.partition, d.offset, d.whole, d.start, d.end = pseudo[0], pseudo[1], pseudo[2], pseudo[3], pseudo[4], pseudo[5]
 	d.needsKey = slices.Max(append([]int{d.whole, d.start, d.end}, d.keySlots...)) >= 0
@@ -112,10 +121,11 @@ func (s Source) Slots(fields []int) []int {
 	return slots
 }
 
-// Position is where and when a record was written.
+// Position is where and when a record was written, and with which headers.
 type Position struct {
 	Partition      int32
 	Offset, TimeMs int64
+	Headers        []records.Header
 }
 
 // Key converts the bytes of a record's key, which are nil for a null key, to the declared format.
@@ -161,8 +171,10 @@ func (d *Decoder) eventTime(r row.Row) (int64, error) {
 	return ms, nil
 }
 
-// fill adds the key columns and the pseudocolumns to a decoded value.
+// fill adds the key columns, the pseudocolumns and the microseconds to a decoded value.
 func (d *Decoder) fill(k Key, at Position, dst row.Row) error {
+	defer d.fine.restore(at.Headers, dst) // last, since the key replaces columns of the value
+	d.restoreJSONNulls(at.Headers, dst)
 	put(dst, d.time, row.FromInt(at.TimeMs))
 	put(dst, d.partition, row.FromInt(int64(at.Partition)))
 	put(dst, d.offset, row.FromInt(at.Offset))

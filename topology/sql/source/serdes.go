@@ -34,6 +34,8 @@ type formatted struct {
 	read  format.Reader
 	write format.Writer
 	lone  int // the index of the unwrapped value, whose NULL makes the record's value null; -1: none
+
+	truncations bool // see OpenOptions
 }
 
 func (f *formatted) Append(dst []byte, _ serde.Info, r row.Row) ([]byte, error) {
@@ -47,6 +49,9 @@ func (f *formatted) Decode(b []byte, _ serde.Info) (row.Row, error) {
 	if errors.Is(err, ErrDeleted) {
 		return nil, nil
 	}
+	if f.truncations && errors.Is(err, ErrTruncated) {
+		return make(row.Row, f.width+1), nil
+	}
 	return r, err
 }
 
@@ -56,6 +61,7 @@ type Encoder struct {
 	Keys   []int // where the key columns are
 	key    format.Writer
 	value  *formatted
+	fine   fineColumns
 }
 
 // NewEncoder returns the encoder of a source. Its errors are those of Source.Check.
@@ -77,6 +83,7 @@ func NewEncoder(s Source, formats format.Formats) (*Encoder, error) {
 	if err != nil {
 		return nil, err
 	}
+	write, e.fine = changingTimes(write, spec.Columns, inField), newFineColumns(s, format.AllSlots(len(s.Columns)))
 	e.value = &formatted{write: write, lone: -1}
 	if len(values) < len(s.Columns) {
 		e.value.write = func(dst []byte, r row.Row) ([]byte, error) { return write(dst, Pick(r, values)) }
@@ -85,7 +92,7 @@ func NewEncoder(s Source, formats format.Formats) (*Encoder, error) {
 		e.value.lone = values[0]
 	}
 	if len(e.Keys) > 0 {
-		e.key, err = formats[s.KeyFormat].Writer(s.KeySpec())
+		e.key, err = KeyWriter(s, formats)
 	}
 	return e, err
 }

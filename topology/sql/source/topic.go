@@ -17,11 +17,13 @@ type record = topology.Record[Key, row.Row]
 type OpenOptions struct {
 	Latest  bool // start at the end of the topic
 	RawKeys bool // keys such as {"id":1} keep their bytes, as in release 0.2.0
+	// Truncations gives a truncation a row with one value too many. Otherwise it stops the task.
+	Truncations bool
 }
 
 // Open adds the source node of a topic. Its records have their event time and complete rows; a deletion has a nil row.
 func Open(b *topology.Builder, d *Decoder, o OpenOptions) topology.Stream[Key, row.Row] {
-	values := &formatted{width: d.Width, read: d.read, lone: -1}
+	values := &formatted{width: d.Width, read: d.read, lone: -1, truncations: o.Truncations}
 	topic := topology.NewTopic[Key, row.Row](d.Topic, Keys, values)
 	if d.unwrap != nil && !o.RawKeys {
 		topic.Key = unwrappingKeys{unwrapper: d.unwrap}
@@ -37,18 +39,18 @@ func Open(b *topology.Builder, d *Decoder, o OpenOptions) topology.Stream[Key, r
 		opts = append(opts, topology.FromLatest())
 	}
 	s := topology.From(b, topic, opts...)
-	if d.needsKey || max(d.time, d.partition, d.offset) >= 0 {
+	if d.needsKey || d.fine != nil || d.documents != nil || max(d.time, d.partition, d.offset) >= 0 {
 		s = topology.TryMapValues(s, func(_ context.Context, r record) (row.Row, error) {
 			if r.Value == nil { // see ErrDeleted
 				return nil, nil
 			}
-			return r.Value, d.fill(r.Key, Position{int32(r.Partition), int64(r.Offset), r.Time.UnixMilli()}, r.Value)
+			return r.Value, d.fill(r.Key, Position{int32(r.Partition), int64(r.Offset), r.Time.UnixMilli(), r.Headers}, r.Value)
 		})
 	}
 	if timeInKey {
 		s = topology.TryMapValues(s, func(_ context.Context, r record) (row.Row, error) {
-			if r.Value == nil { // see ErrDeleted
-				return nil, nil
+			if len(r.Value) != d.Width { // see ErrDeleted and ErrTruncated
+				return r.Value, nil
 			}
 			_, err := d.eventTime(r.Value)
 			return r.Value, err
@@ -69,7 +71,7 @@ func (d *Decoder) readTimed(b []byte, dst row.Row) error {
 func timeOf(d *Decoder, r record) time.Time {
 	var v row.Value
 	switch {
-	case r.Value == nil && d.Table:
+	case len(r.Value) != d.Width && d.Table:
 		return time.Time{}
 	case r.NullValue: // it is skipped, and must not advance stream time
 	case d.Columns[d.timeColumn].Key && r.Key.Set:

@@ -6,6 +6,7 @@ import (
 
 	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
 	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/source"
 )
 
 // Operator is one operator in one task.
@@ -71,6 +72,12 @@ type Task struct {
 	NullKey bool
 	TimeMs  int64
 	NowMs   int64
+
+	// These are for the operators that get the records of a table.
+	Version   *source.Version                    // of the record; nil: the order of arrival counts
+	Truncates bool                               // the record is a truncation
+	Continue  func(step func(*Task) (more bool)) // see topology.ProcessorContext
+	Barrier   func() (passed func() bool)        // likewise
 
 	// Err means that the change was applied only in part.
 	Err error

@@ -135,4 +135,6 @@ func (w *Windowed) close(t *Task, window string) {
 }
 
 // IsGroup reports whether a store key, without its window, is that of a group and not of one of the group's values.
-func IsGroup(key []byte) bool { return len(key) > 0 && len(groupOf(key)) == len(key) }
+func IsGroup(key []byte) bool {
+	return len(key) > 0 && key[0] <= hashedKey && len(groupOf(key)) == len(key)
+}

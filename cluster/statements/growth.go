@@ -1,0 +1,84 @@
+package statements
+
+import (
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/dataflow"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// cluster returns what lets persistent queries follow truncations and added partitions.
+func (e *Engine) cluster() dataflow.Cluster {
+	return dataflow.Cluster{Upgraded: func() bool { return e.ports.KnowDatabaseTypes() == nil }, Partitions: e.partitionsOf}
+}
+
+// partitionsOf returns 0 for a topic that does not exist.
+func (e *Engine) partitionsOf(topic string) int {
+	t, _ := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: topic})
+	return len(t.Partitions)
+}
+
+// outgrown reports whether a source has gained partitions, so that the query has to be compiled again.
+func (h *hosted) outgrown() bool { return h.plan != nil && h.plan.outgrown != nil && h.plan.outgrown() }
+
+func (c *compiled) outgrown() bool {
+	for _, h := range c.hosted {
+		if h.outgrown() {
+			return true
+		}
+	}
+	return false
+}
+
+// pinView fixes the partitions that a new view writes. One that continues another view has taken those over.
+func (b *binder) pinView(n *candidate) {
+	if n.Materialized && !b.draft.gave(n.App) && b.ports.KnowDatabaseTypes() == nil {
+		n.SinkPartitions = n.Sink.Partitions
+	}
+}
+
+// pinEarlierViews does the same for the views of release 0.3.0, unless their keys have moved already.
+func (e *Engine) pinEarlierViews(c *catalog) {
+	unpinned := func(q *query) bool {
+		return q.Materialized && q.SinkPartitions == 0 && q.Sink.Partitions > 0 && e.partitionsOf(q.Sink.Topic) == q.Sink.Partitions
+	}
+	if c.unreadable() != nil || e.ports.KnowDatabaseTypes() != nil || len(c.live(unpinned)) == 0 {
+		return
+	}
+	err := e.change(e.life, func(draft *catalog) error {
+		for _, q := range draft.live(unpinned) {
+			pinned := *q
+			pinned.SinkPartitions, draft.queries[q.App] = q.Sink.Partitions, &pinned
+		}
+		return nil
+	})
+	if err != nil && e.life.Err() == nil {
+		e.ports.Logger.Debug("partitions of views are not pinned yet", "err", err)
+	}
+}
+
+// placeKeys tells the planner where the keys of a table are, if the topic that q writes has gained partitions.
+func (r *resolver) placeKeys(s *sql.Source, q *query) {
+	switch {
+	case !s.Table || q.Sink.Topic != s.Topic:
+	case q.SinkPartitions == 0:
+		s.Hashed = s.Hashed && s.Partitions <= q.Sink.Partitions
+	case r.use == lasting:
+		s.Partitions = min(s.Partitions, q.SinkPartitions)
+	}
+}
+
+// orderLookups lets the joins of a new query follow truncations, unless that would cost a replaced query its state.
+func (r *resolver) orderLookups(q *dataflow.Query, n *candidate) (err error) {
+	if !n.program.canOrderLookups || r.ports.KnowDatabaseTypes() != nil {
+		return nil
+	}
+	for _, old := range r.predecessors(syntax.Name{Text: q.Sink.Name}, r.into, relationalPlanner) {
+		if old.State == n.program.State {
+			return nil
+		}
+	}
+	q.OrdersLookups = true
+	n.program, err = compileDataflow(q, n.env, dataflowOptions(n.options()))
+	return err
+}

@@ -1,0 +1,73 @@
+//go:build integration
+
+package connect
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster/worker/report"
+)
+
+func (p viewsPipeline) growTopic(topic string, partitions int) {
+	p.t.Helper()
+	grown, err := p.admin.UpdatePartitions(p.t.Context(), partitions, topic)
+	succeed(p.t, errors.Join(err, grown.Error()))
+}
+
+func (p viewsPipeline) growTable(table string, partitions int) {
+	p.t.Helper()
+	p.growTopic(p.source["topic.prefix"]+"."+p.space+"."+table, partitions)
+}
+
+// Goal: views follow truncations, snapshots and added partitions. Method: after each, compare a join, a view on a view and a SELECT with
+// the database. A last view reads the whole history, whose keys have moved twice.
+func TestCapturedTruncation(t *testing.T) {
+	for name, s := range map[string]system{"postgres": postgres, "mariadb": mariadb} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			const totals = "SELECT count(*), sum(total) FROM "
+			p, r := newViewsPipeline(t, s, shopTables, ""), rand.New(rand.NewPCG(1, 1))
+			p.run("CREATE MATERIALIZED VIEW revenue AS " + revenueQuery)
+			p.run("CREATE MATERIALIZED VIEW copied AS SELECT * FROM orders")
+			p.run("CREATE MATERIALIZED VIEW totals AS " + totals + "copied")
+			truncate := func() {
+				p.from.Exec(t, `BEGIN; INSERT INTO orders (id) VALUES (9001), (9002), (9003); TRUNCATE orders;
+					INSERT INTO orders (id) VALUES (9004), (9005), (9006); COMMIT`)
+			}
+			for i, event := range []func(){
+				func() {},
+				truncate,
+				func() { p.growTable("orders", 3); p.from.Exec(t, "DELETE FROM orders WHERE id % 2 = 0") },
+				func() { p.growTopic("copied", 4); p.growTable("customers", 2) },
+				func() { truncate(); p.node.Kill(); p.start() },
+				func() { p.snapshot(report.Snapshot{Table: "orders"}) },
+				func() { p.snapshot(report.Snapshot{Table: "orders", Truncate: true}) },
+				func() {
+					p.from.Exec(t, "DROP TABLE orders; CREATE TABLE orders (id int PRIMARY KEY, customer int, total decimal(10, 2), placed date)")
+				},
+				func() {
+					p.connect("stop", p.source["name"])
+					p.from.Exec(t, "DELETE FROM orders WHERE id % 3 = 0")
+					p.startOver(p.source["name"])
+					p.run("FLUSH")
+					p.snapshot(report.Snapshot{Table: "orders", Truncate: true})
+				},
+				func() { p.growTable("orders", 5); p.from.Exec(t, "DELETE FROM orders WHERE id % 2 = 0") },
+			} {
+				t.Log("event", i)
+				event()
+				p.changeShop(r, 40*i, 40*i+40)
+				p.awaitEqual("SELECT * FROM revenue", revenueQuery)
+				p.awaitEqual("SELECT * FROM totals", totals+"orders")
+				p.awaitEqual(revenueQuery, revenueQuery)
+			}
+			for _, from := range []string{"orders", "copied"} {
+				p.run(fmt.Sprintf("CREATE MATERIALIZED VIEW late_%s AS %s%[1]s", from, totals))
+				p.awaitEqual("SELECT * FROM late_"+from, totals+"orders")
+			}
+		})
+	}
+}

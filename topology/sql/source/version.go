@@ -1,0 +1,110 @@
+package source
+
+// The order of a table's records. A key has records in several partitions once its topic has gained some, and a truncation is in one
+// partition but concerns all. Of two records, the later one is:
+//
+//  1. within a partition, the one with the higher offset;
+//  2. within one history of a connector of this project, the one later in the database's log. Timestamps would not do: a transaction
+//     has one for all its changes, and a snapshot has those of another clock;
+//  3. otherwise the one with the later timestamp, then the one whose envelope has the later log position, then the one in the higher
+//     partition.
+//
+// For example, INSERT 1; TRUNCATE; INSERT 2 in one transaction has the log positions 70.1, 70.2 and 70.3. Whichever a reader gets first,
+// row 1 is before the truncation, and row 2 is not.
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	records "github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/topology/connect/origin"
+)
+
+// ErrTruncated is returned by a format.Reader for a value that deletes all rows whose Version is before its own. It stops a query that
+// does not look for it.
+var ErrTruncated = fmt.Errorf("the captured table was truncated: %w", serde.ErrUnusable)
+
+// Version is the place of a record among all records of its table.
+type Version struct {
+	Partition      int32
+	Offset, TimeMs int64
+
+	history uint64    // see origin.History; 0: log only breaks ties
+	log     [3]uint64 // zero if unknown
+}
+
+// logPositioner is a format whose values may have a position in a database's log.
+type logPositioner interface {
+	LogPosition(topic string, value []byte) [3]uint64
+}
+
+// Version returns the version of a record. It does not retain r.
+func (d *Decoder) Version(partition int32, r *records.Record) Version {
+	v := Version{Partition: partition, Offset: int64(r.Offset), TimeMs: r.TimestampMs}
+	if d.positions == nil { // the results of a query inherit the headers of change events, but not their order
+		return v
+	}
+	s, _ := origin.Captured(r.Headers)
+	if v.log = s.At; v.log == [3]uint64{} {
+		v.log = d.positions.LogPosition(d.Topic, r.Value)
+		return v
+	}
+	v.history = origin.History(s.Source, r.Headers)
+	if s.Snapshot { // those of an idle database share a position; each one's truncation has rank 0
+		v.log[2] = uint64(r.TimestampMs)<<1 | min(s.At[2], 1)
+	}
+	return v
+}
+
+// Before reports whether v is older than w.
+func (v Version) Before(w Version) bool {
+	if v.Partition == w.Partition {
+		return v.Offset < w.Offset
+	}
+	return cmp.Or(v.compare(w), cmp.Compare(v.Partition, w.Partition)) < 0
+}
+
+func (v Version) compare(w Version) int {
+	byLog := slices.Compare(v.log[:], w.log[:])
+	if v.history != 0 && v.history == w.history {
+		return byLog
+	}
+	return cmp.Or(cmp.Compare(v.TimeMs, w.TimeMs), byLog)
+}
+
+// Replace reports whether a record replaces the stored one of its key, and returns the version to store then. Each partition must be
+// read in order. A record counts as no older than its predecessor there, so the interleaving of partitions does not affect the result.
+func (v Version) Replace(stored Version) (kept Version, wins bool) {
+	if v.Partition != stored.Partition {
+		return v, stored.Before(v)
+	}
+	if v.history == 0 && v.compare(stored) < 0 {
+		v.log = stored.log
+	}
+	v.TimeMs = max(v.TimeMs, stored.TimeMs)
+	return v, true
+}
+
+// Append appends the stored form of v.
+func (v Version) Append(dst []byte) []byte {
+	for _, n := range [...]uint64{uint64(v.Partition), uint64(v.Offset), uint64(v.TimeMs), v.history, v.log[0], v.log[1], v.log[2]} {
+		dst = binary.AppendUvarint(dst, n)
+	}
+	return dst
+}
+
+// ParseVersion is the inverse of Version.Append.
+func ParseVersion(b []byte) (_ Version, ok bool) {
+	var n [7]uint64
+	for i := range n {
+		var size int
+		if n[i], size = binary.Uvarint(b); size <= 0 {
+			return Version{}, false
+		}
+		b = b[size:]
+	}
+	return Version{int32(n[0]), int64(n[1]), int64(n[2]), n[3], [3]uint64(n[4:])}, len(b) == 0
+}
