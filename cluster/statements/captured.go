@@ -17,7 +17,6 @@ import (
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/debezium"
 	"github.com/millstream-io/millstream/topology/sql/format"
-	"github.com/millstream-io/millstream/topology/sql/row"
 	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -168,15 +167,18 @@ func (b *binder) fillCaptured(s *sql.Source) (from string, err error) {
 		}
 	} else {
 		from = "its newest records"
+		b.remark("no connector describes %s, so its text is compared by its bytes, whatever its type and collation in the database",
+			called(*s))
 		s.Columns, err = b.inferCaptured(s.Topic, complete)
 	}
 	if err != nil {
 		return "", fmt.Errorf("topic %s cannot be read as a captured table: %w", s.Topic, err)
 	}
 	s.Partitions = b.partitions(s.Topic)
-	if slices.ContainsFunc(s.Columns, func(c sql.Column) bool { return c.Type.Kind == row.Timestamp || c.Type.Kind == row.Time }) {
+	if b.settleTimes(s); sqlsource.HasMillis(*s) {
 		b.remark("the times of %s are read to the millisecond", called(*s))
 	}
+	b.gateCapturedTypes(s)
 	return from, s.Check(b.formats)
 }
 

@@ -96,6 +96,9 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 	if err != nil {
 		return err
 	}
+	if err := b.gateWrittenTypes(&s); err != nil {
+		return err
+	}
 	if !b.may(access.Write, topicNamed(s.Topic)) {
 		if err := b.need(access.Read, topicNamed(s.Topic)); err != nil {
 			return err
@@ -112,6 +115,7 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 	if err := b.place(c, &s); err != nil {
 		return err
 	}
+	b.declareTimes(&s)
 	if err := b.complete(c, &s); err != nil {
 		return err
 	}
@@ -139,6 +143,7 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 	owns = owns || old != nil && old.OwnsTopic && old.Topic == s.Topic
 	b.draft.sources[fold(s.Name)] = &source{Source: s, Statement: c.Text, OwnsTopic: owns, owner: b.owner}
 	b.step.change.detail = "topic " + s.Topic
+	b.acceptUncaptured(s.Topic)
 	b.say("%s is declared over topic %s", called(s), s.Topic)
 	return nil
 }

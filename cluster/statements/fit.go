@@ -51,6 +51,23 @@ func (b *binder) fit(c *syntax.Create, s *sql.Source) error {
 	return nil
 }
 
+// warnOfTextKeys checks the keys of a new query's inputs, whose topics may have been empty when they were declared.
+func (b *binder) warnOfTextKeys(inputs []sql.Source) {
+	for _, s := range inputs {
+		if b.before != nil || !sqlsource.HasBinaryKey(s) || !b.may(access.Read, topicNamed(s.Topic)) {
+			continue
+		}
+		var keys sqlsource.KeySurvey
+		records, _ := b.sampler.newest(s.Topic, fitTime) // an unavailable topic shows in the query's status
+		for _, r := range records {
+			keys.Add(&s, r.Key)
+		}
+		if warning := keys.Warning(&s); warning != "" {
+			b.remark("warning: %s", warning)
+		}
+	}
+}
+
 // fitting searches for a declaration that reads all records, keeping the parts of s that work.
 func (b *binder) fitting(s sql.Source, m sql.Misfit, records []sql.Record) (sql.Source, bool) {
 	if has, _ := b.hasChangeEvents(s.Topic); has { // the sampler has the records already

@@ -123,6 +123,7 @@ func (r *resolver) planRelational(st syntax.Statement, n *candidate) error {
 	if n.Times = q.Plan.Times; n.Materialized {
 		r.warnOfClock(q, n.env)
 	}
+	r.warnOfTextKeys(r.inputs)
 	n.Plan, err = deflated(q)
 	return err
 }

@@ -99,6 +99,7 @@ func (p *Prepared) planFor(b *binder, q *syntax.Query, u use) (*planned, error) 
 		for _, s := range kept.reads {
 			b.warnOfShadows(s)
 		}
+		b.warnOfTypes(kept.Inexact)
 		return kept, nil
 	}
 	fresh, err := b.planSelect(q, u)

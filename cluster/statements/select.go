@@ -70,6 +70,9 @@ func (r *resolver) planBatch(q *syntax.Query, p *planned) error {
 		return err
 	}
 	p.Columns, p.parameters = bound.Root.Columns[:bound.Visible], bound.Parameters
+	if p.Inexact, err = r.warnOfInexact(p.Plan, env.Scope, false); err != nil {
+		return err
+	}
 	p.bytes = planBytes(p.Plan)
 	p.Repeated, p.calls = repeatedScans(p.Plan), r.readsSystem || mayCall(p.Plan)
 	if _, plain := q.Limit.(*syntax.Literal); plain && r.dialect == syntax.KSQL { // for the message "Limit reached"

@@ -26,7 +26,8 @@ func needsPlans(s sql.Source) bool {
 }
 
 func isNewType(t row.Type) bool {
-	return t.Kind == row.Numeric || t.Kind == row.Interval || t.Kind == row.JSON || t.Element != nil && isNewType(*t.Element) ||
+	return t.Rules != nil || t.Kind == row.Numeric || t.Kind == row.Interval || t.Kind == row.JSON || t.Micros ||
+		t.Element != nil && isNewType(*t.Element) ||
 		slices.ContainsFunc(t.Fields, func(f row.Column) bool { return isNewType(f.Type) })
 }
 

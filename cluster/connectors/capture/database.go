@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
@@ -28,10 +29,14 @@ type Database interface {
 	View(ctx context.Context, tables []Name) (View, error)
 	// Follow passes all transactions at or after a point to the Log. It runs until there is an error, and returns it.
 	Follow(ctx context.Context, from Point, to *Log) error
+	// End returns a log position that Follow will pass, after all commits so far. Unless exact is set, it may leave out commits that
+	// are not durable yet.
+	End(ctx context.Context, exact bool) (uint64, error)
 	// Durable reports that nothing before this log position will be requested again.
 	Durable(at uint64)
 	Figures() map[string]int64
-	// Warnings returns what the last call of Tables found, such as tables that are excluded.
+	// Warnings returns what the last call of Tables found, such as tables that are excluded. A warning about one table begins
+	// with its quoted name.
 	Warnings() []string
 	// Close is called after the context of Connect has ended, and waits for background work.
 	Close()
@@ -85,6 +90,8 @@ type Column struct {
 	Digits  int     // fractional digits of a second
 	Length  int     // of text, in characters; 0: any
 	Element *Column // of an array
+
+	Type change.ColumnType // for Describe; a View sets it
 
 	split  Splitter
 	masked bool

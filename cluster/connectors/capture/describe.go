@@ -32,6 +32,7 @@ func (s *source) Describe(ctx context.Context) ([]connect.TableSample, error) {
 			return nil, err
 		}
 		t = withNumericText(t)
+		t.sample = true
 		e := Event{Op: change.OpRead, After: make(Row, len(t.Columns)), Time: s.task.Now(), Origin: view.Origin(t)}
 		samples = append(samples, connect.TableSample{Table: name.Table, Record: t.appendRecords(nil, s.settings, e, e.Time)[0]})
 	}

@@ -34,7 +34,8 @@ type Table struct {
 	records *change.Table
 	shown   []int    // indexes of the columns that records include
 	shaped  []Column // those columns, as the settings represent them
-	keyless bool
+	key     []string // see Settings.keyNames
+	sample  bool     // its schemas have the types of the database
 	// Why no change can be written, and why no update or delete can.
 	unusable, unchangeable error
 	source                 data.Object
@@ -74,6 +75,9 @@ func (t *Table) prepare(s *Settings) {
 		if c = s.shaped(t.Name, c); inKey {
 			shape.Key = append(shape.Key, len(shape.Columns))
 		}
+		if t.sample {
+			c.Schema = s.withColumnType(t.Columns[i], c)
+		}
 		// Only the key is sure to be present: the log does not say which columns are nullable, and a delete has little else.
 		schema := c.Schema
 		if slices.Contains(t.Order, i) {
@@ -86,7 +90,7 @@ func (t *Table) prepare(s *Settings) {
 		t.shown, t.shaped = append(t.shown, i), append(t.shaped, c)
 		shape.Columns = append(shape.Columns, data.Field{Name: c.Name, Schema: schema})
 	}
-	t.records, t.keyless = change.NewTable(shape), len(key) == 0
+	t.records, t.key = change.NewTable(shape), s.keyNames(t)
 }
 
 // appendRecords appends the records of an event. If a value cannot be parsed, the event becomes one bad record.

@@ -75,7 +75,7 @@ func (d *database) catalog(c *connection, n capture.Name) (columns []column, ord
 		col := column{
 			name: a.text(i, 0), kind: a.text(i, 1), unsigned: strings.Contains(a.text(i, 2), " unsigned"), precision: a.number(i, 3),
 			scale: a.number(i, 4), charset: a.text(i, 5), collation: a.text(i, 6), json: a.text(i, 9) == "1",
-			digits: a.number(i, 12), length: a.number(i, 13),
+			digits: a.number(i, 12), length: a.number(i, 13), labels: enumLabels(a.text(i, 2)),
 		}
 		if strings.HasSuffix(col.kind, "char") || strings.HasSuffix(col.kind, "text") {
 			col.kind = "text"

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/text/encoding/unicode/utf32"
 
 	"github.com/millstream-io/millstream/cluster/connectors/capture"
+	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
@@ -84,6 +85,7 @@ func (c column) captured() capture.Column {
 	}
 	captured.Name, captured.Digits, captured.Length = c.name, c.digits, c.length
 	captured.Numeric = c.kind == "decimal"
+	captured.Type = change.ColumnType{MySQL: true, Name: c.kind, Labels: c.labels, Collation: c.collation}
 	return captured
 }
 

@@ -109,6 +109,9 @@ func (v *view) Table(ctx context.Context, name capture.Name) (*capture.Table, er
 	if s.table, err = v.d.describe(ctx, r); err != nil {
 		return nil, err
 	}
+	if err := v.addColumnTypes(ctx, s.table, found.text(0, 0)); err != nil {
+		return nil, err
+	}
 	if found.yes(0, 1) {
 		s.from = qualified(name)
 	}

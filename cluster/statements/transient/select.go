@@ -24,7 +24,7 @@ const (
 // it a gateway sends keep-alives.
 const headerDelay = time.Second
 
-// tableShare divides a session's memory to give what the scan of one table may hold.
+// tableShare divides a session's memory to give what the replay of one table may hold.
 const tableShare = 4
 
 func (s *session) selectRows() (message string, err error) {
@@ -71,17 +71,21 @@ func (s *session) evaluate() error {
 	in := &inputs{session: s, headerBy: time.Now().Add(headerDelay)}
 	in.topics = scan.Scanner{
 		Port: s.Port, Who: s.Who, Topics: s.watch.topics, Formats: s.Formats, Owner: in, TableBytes: limits.SessionBytes / tableShare,
-		Memory: s.buffers, SeveralInputs: len(s.Sources) > 1,
+		Memory: s.buffers, Indexes: s.Indexes, Inputs: s.Sources,
 	}
-	if in.topics.SeveralInputs { // the inputs of a join end at nearly the same moment
-		for _, source := range s.Sources {
-			if err := in.topics.Locate(s.ctx, source.Topic); err != nil {
-				return err
-			}
-		}
+	defer in.topics.Close()
+	if err := in.align(); err != nil {
+		return err
 	}
 	given := 0
 	env := batch.Env{Scanner: in, Parameters: s.Parameters, MemoryBytes: limits.SessionBytes, Hold: s.holdState, Scope: s.Scope}
+	warned := slices.Clone(s.Inexact)
+	env.Scope.Inexact = func(warning string, certain bool) {
+		if certain && !slices.Contains(warned, warning) {
+			warned = append(warned, warning)
+			s.tally.warn(warning)
+		}
+	}
 	env.Skipped = func() { s.tally.Skipped(task.ID{}, nil, "null key") }
 	err := batch.Run(s.ctx, s.Plan, env, func(r row.Row) error {
 		if given++; in.listsStore && given > limits.ScanRows {
@@ -106,6 +110,26 @@ type inputs struct {
 	listsStore bool // the result is the rows of a whole state store, which Limits.ScanRows bounds
 }
 
+// align makes several inputs end at nearly the same moment. A view that is read from its own store needs no index.
+func (in *inputs) align() error {
+	if len(in.Sources) < 2 {
+		return nil
+	}
+	for _, source := range in.Sources {
+		if err := in.topics.Locate(in.ctx, source.Topic); err != nil {
+			return err
+		}
+	}
+	for _, source := range in.Sources {
+		if source.Table && !slices.Contains(in.Materialized, source.Name) {
+			if err := in.topics.Pin(in.ctx, source); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 // Check implements scan.Owner.
 func (in *inputs) Check() error {
 	if !in.begun && time.Now().After(in.headerBy) {
@@ -122,8 +146,8 @@ func (in *inputs) HasNullKeys(table sql.Source) bool {
 }
 
 // Unreadable implements scan.Owner.
-func (in *inputs) Unreadable(topic string, p record.Partition, at record.Offset, err error) {
-	in.tally.unread(topology.RecordError{Topic: topic, Partition: p, Offset: at, Err: err})
+func (in *inputs) Unreadable(topic string, p record.Partition, at record.Offset, count int64, err error) {
+	in.tally.unreadMany(count, topology.RecordError{Topic: topic, Partition: p, Offset: at, Err: err})
 }
 
 // Missed implements scan.Owner.

@@ -14,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/internal/querymemory"
+	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
 	"github.com/millstream-io/millstream/cluster/statements/transient/solo"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology"
@@ -28,6 +29,8 @@ import (
 
 // Select is a planned SELECT. It is immutable, so sessions may share it.
 type Select struct {
+	Inexact []string // the warnings about types that planning has given, which the session does not repeat
+
 	// Plan is for the batch evaluator. A push query has Push instead, which builds its topology.
 	Plan *rel.Plan
 	Push func(scope expr.Scope, parameters row.Row, o sql.Options) (*topology.Topology, error)
@@ -59,6 +62,8 @@ type Query struct {
 	Keeper func(table sql.Source) (Store, *plan.Graph)
 	// Querier reads the state stores of such a query. It checks no ACLs, so the session first checks Read on the table's topic.
 	Querier topology.Querier
+	// Indexes serve the tables without such a store.
+	Indexes *scan.Indexes
 	// Upstream describes the persistent queries that write the input topics. It may be the zero value.
 	Upstream solo.Upstream
 	// Allowed returns an error if Who's credentials are no longer valid. When changed is closed, it and the ACLs are checked
@@ -66,6 +71,8 @@ type Query struct {
 	Allowed func() (changed <-chan struct{}, err error)
 
 	Notes []string // for the Header
+	// Status returns the current warnings about Sources, or an error that ends a push query. It may be nil.
+	Status func() ([]string, error)
 }
 
 // Listing describes a running session.

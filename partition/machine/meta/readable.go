@@ -160,5 +160,5 @@ func oldestBuild(t *placement.Table) uint32 {
 // KnowDatabaseTypes rejects SQL's types and plans that follow a source database, while a node has a build that would misread them.
 // Error: fault.UnsupportedVersion.
 func KnowDatabaseTypes(t *placement.Table) error {
-	return know(t, versionOfProtection, "the types of databases in SQL")
+	return know(t, versionOfProtection, "this statement works when every node has a build with the types of databases")
 }

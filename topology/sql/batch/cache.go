@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -149,7 +150,7 @@ func (q *query) sameValues(a, b row.Type) bool {
 	if a.Kind == row.Timestamp && a.Postgres != b.Postgres && q.scope.Zone != nil && q.scope.Zone != time.UTC {
 		return false
 	}
-	return a.Equal(b) && a.Postgres != "bpchar" && b.Postgres != "bpchar" || isInteger(a) && isInteger(b)
+	return a.Equal(b) && expr.SameKeys(a, b) && !expr.PaddedWithoutRules(a) && !expr.PaddedWithoutRules(b) || isInteger(a) && isInteger(b)
 }
 
 func isInteger(t row.Type) bool { return t.Kind == row.Int || t.Kind == row.BigInt }

@@ -1,12 +1,14 @@
 package batch
 
 import (
+	"cmp"
 	"math"
 	"slices"
-	"sync"
 
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
+	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
+	"github.com/millstream-io/millstream/topology/sql/pgtext"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -26,6 +28,9 @@ func (q *query) narrowed(scan *rel.Scan, condition syntax.Expr) Request {
 			return
 		}
 		if v, ok := q.constant(e, ref.Type); ok && v.Set {
+			if op == "<" && v.SubMillis() != 0 || op == ">" && ref.Type.Micros { // a range has whole milliseconds
+				op += "="
+			}
 			r.narrow(scan.Fields[ref.Column], op, v.Int())
 		}
 	}
@@ -36,37 +41,25 @@ func (q *query) narrowed(scan *rel.Scan, condition syntax.Expr) Request {
 			bound(columnOf(between.X), "<=", between.High)
 		}
 	}
-	if scan.Source.Table {
-		r.Keep = q.keep(condition)
-	}
 	return r
 }
 
-// keep returns Request.Keep. It keeps a row for which the condition fails, so that the Filter reports that if the row is still current.
-func (q *query) keep(condition syntax.Expr) func(row.Row) bool {
-	var m meter
-	var failed bool
-	compiled := sync.OnceValue(func() (tests []expr.Compiled) { // a key look-up does not need it
-		compiler := q.plainCompiler()
-		compiler.Scope.Failed, compiler.Scope.Builds = func(syntax.Pos, string) { failed = true }, func() { m.builds = true }
-		for _, e := range rel.Conjuncts(condition) {
-			if c, err := compiler.Expr(e); err == nil && !q.callsVolatile(e) {
-				tests = append(tests, c)
-			}
-		}
-		return tests
-	})
-	return func(r row.Row) bool {
-		defer checkpoint.Recover(&q.err) // the query has failed then, whatever the Scanner keeps
-		tests := compiled()
-		failed, r = false, m.metered(r)
-		for i := range tests {
-			if !tests[i].Eval(r).True() {
-				return failed
-			}
-		}
-		return true
+// RequestOf predicts the request of a Scan node, for EXPLAIN. Its Keys only tell whether there will be any. parent may be nil.
+func RequestOf(plan *rel.Plan, scope expr.Scope, parent, n *rel.Node) (r Request) {
+	scan := n.Op.(*rel.Scan)
+	if r = (Request{Source: scan.Source, Fields: scan.Fields}); parent == nil {
+		return r
 	}
+	switch op := parent.Op.(type) {
+	case *rel.Join:
+		r.History = op.AsOf != nil && parent.Inputs[1] == n
+	case *rel.Filter:
+		scope.Dialect = cmp.Or(plan.Dialect, syntax.KSQL)
+		q := &query{scope: scope, parameters: plan.Parameters, env: Env{Parameters: make(row.Row, len(plan.Parameters))}}
+		defer checkpoint.Recover(&q.err)
+		r.Keys = q.keys(scan, op.Condition)
+	}
+	return r
 }
 
 func (r *Request) narrow(field int, op string, n int64) {
@@ -114,7 +107,7 @@ func columnOf(e syntax.Expr) *rel.Ref {
 
 func (q *query) keys(scan *rel.Scan, condition syntax.Expr) (keys []row.Row) {
 	for i, field := range scan.Source.KeyColumns() {
-		if t := scan.Source.Columns[field].Type; t.Nested() || expr.Canonical(t) != nil { // equal keys may have different bytes
+		if scan.Source.Columns[field].Type.Nested() {
 			return nil
 		}
 		if i == 0 {
@@ -198,8 +191,17 @@ func (q *query) constant(e syntax.Expr, t row.Type) (v row.Value, ok bool) {
 	if q.hintBytes += len(v.Text); q.hintBytes > maxHintBytes {
 		return row.Value{}, false
 	}
+	if _, quoted := e.(*syntax.Literal); v.Set && from.Kind == row.Varchar && t.Kind == row.Varchar {
+		if quoted && (t.Rules.Keyed() || t.Postgres == "uuid" && q.scope.Dialect == syntax.Postgres) {
+			v, err := pgtext.Parse(t, v.Text, nil)
+			return v, err == nil
+		}
+		if t.Rules.Is(dbtype.Text) && from.Rules == nil { // it takes the column's collation
+			from.Rules = t.Rules
+		}
+	}
 	if !v.Set || from.Kind == t.Kind && q.sameValues(from, t) {
-		return v, !failed
+		return expr.Micros.Fit(t, v), !failed
 	}
 	if from.Element != nil {
 		from = *from.Element
@@ -210,5 +212,5 @@ func (q *query) constant(e syntax.Expr, t row.Type) (v row.Value, ok bool) {
 	cast := &syntax.Cast{X: e, Type: t}
 	v, _ = compute(cast)
 	exact, _ := compute(&syntax.Binary{Op: "=", X: cast, Y: e})
-	return v, exact.True()
+	return expr.Micros.Fit(t, v), exact.True()
 }

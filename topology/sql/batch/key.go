@@ -4,9 +4,11 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/sortkey"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 // keyEncoder encodes columns of a row so that the bytes compare as the values do.
@@ -15,6 +17,9 @@ type keyEncoder struct {
 	columns []row.Column
 	keys    []rel.SortKey
 	buffer  []byte
+
+	ordered int               // how many of the last keys are sorted by; the others are only equated
+	checks  []func(row.Value) // see expr.Scope.Uses
 }
 
 func (q *query) groupKey(columns []row.Column, indexes []int) *keyEncoder {
@@ -47,6 +52,7 @@ func (k *keyEncoder) of(r row.Row) []byte {
 	if !k.q.fitsEncoded("a key", int64(bytes)) {
 		return nil
 	}
+	k.check(r)
 	key := slices.Grow(k.buffer[:0], bytes)
 	for _, by := range k.keys {
 		key = sortkey.Append(key, k.columns[by.Column].Type, r[by.Column], sortkey.Order{Descending: by.Descending, NullsFirst: by.NullsFirst})
@@ -55,6 +61,22 @@ func (k *keyEncoder) of(r row.Row) []byte {
 		k.buffer = key
 	}
 	return key
+}
+
+// check warns of the values of r that may be compared differently in their database.
+func (k *keyEncoder) check(r row.Row) {
+	for i := len(k.checks); i < len(k.keys); i++ {
+		use := dbtype.Equality
+		if i >= len(k.keys)-k.ordered {
+			use = dbtype.Order
+		}
+		k.checks = append(k.checks, k.q.scope.Uses(syntax.Pos{}, k.columns[k.keys[i].Column].Type, use))
+	}
+	for i, by := range k.keys {
+		if check := k.checks[i]; check != nil {
+			check(r[by.Column])
+		}
+	}
 }
 
 // equal reports whether two rows have the same key.

@@ -124,7 +124,7 @@ func (q *query) sorted(input operator, order *keyEncoder, limit int64, account *
 
 // sort reads limit when it runs.
 func (q *query) sort(n *rel.Node, op *rel.Sort, at place, limit *int64) operator {
-	input, order := q.compile(n.Inputs[0], at), &keyEncoder{q: q, columns: n.Columns, keys: op.OrderBy}
+	input, order := q.compile(n.Inputs[0], at), &keyEncoder{q: q, columns: n.Columns, keys: op.OrderBy, ordered: len(op.OrderBy)}
 	return func(emit sink) error {
 		account := q.account("ORDER BY")
 		defer account.release()
@@ -139,7 +139,7 @@ func (q *query) sort(n *rel.Node, op *rel.Sort, at place, limit *int64) operator
 // partitioned returns an operator that calls each for the ordered rows of every partition of n.
 func (q *query) partitioned(name string, n *rel.Node, at place, by []int, order []rel.SortKey, each func([]row.Row, sink) error) operator {
 	input, partition := q.compile(n, at), q.groupKey(n.Columns, by)
-	key := &keyEncoder{q: q, columns: n.Columns, keys: slices.Concat(partition.keys, order)}
+	key := &keyEncoder{q: q, columns: n.Columns, keys: slices.Concat(partition.keys, order), ordered: len(order)}
 	return func(emit sink) error {
 		account := q.account(name)
 		defer account.release()
@@ -158,7 +158,7 @@ func (q *query) partitioned(name string, n *rel.Node, at place, by []int, order 
 func (q *query) rank(n *rel.Node, op *rel.Rank, at place) operator {
 	input, partition, out := q.compile(n.Inputs[0], at), q.groupKey(n.Columns, op.PartitionBy), make(row.Row, len(n.Columns))
 	k := &ranking{q: q, account: q.account(op.Function), function: op.Function, limit: max(saturatingAdd(op.Offset, op.Limit), 0)}
-	k.order = &keyEncoder{q: q, columns: n.Columns, keys: op.OrderBy}
+	k.order = &keyEncoder{q: q, columns: n.Columns, keys: op.OrderBy, ordered: len(op.OrderBy)}
 	return func(emit sink) error {
 		defer k.account.release()
 		partitions := newHashTable[candidates](k.account)

@@ -111,7 +111,7 @@ func (x *expressions) membership(e *syntax.Quantified, dialect syntax.Dialect) (
 	}
 	types := x.q.plainCompiler()
 	types.Scope.Dialect = dialect
-	if t, err := types.Type(e.X); err != nil || !x.q.sameValues(t, *plan.Type.Element) {
+	if t, err := types.Type(e.X); err != nil || !x.q.sameValues(t, *plan.Type.Element) || len(plan.Args) > 0 && expr.Respells(t) {
 		return expr.Compiled{}, false, nil
 	}
 	left, err := x.compilerFor(dialect).Expr(e.X)

@@ -60,6 +60,7 @@ type binder struct {
 	env Env
 	mode
 	continuous bool // the keys of results are needed
+	ruled      bool // a source so far has the types of a database
 	start      syntax.Pos
 
 	parameters []row.Type
@@ -119,7 +120,9 @@ func (b *binder) plan(t *table, visible int, emit syntax.Emit) *rel.Plan {
 		b.refuse(invalidColumnReference, t.free[0].outer.Pos, "%s is not known yet at this place; use it in an enclosing query",
 			syntax.QuoteName(t.free[0].column.name))
 	}
-	return &rel.Plan{Root: t.node, Dialect: b.env.Scope.Dialect, Visible: visible, Parameters: b.parameters, Emit: emit}
+	return &rel.Plan{
+		Root: t.node, Dialect: b.env.Scope.Dialect, Visible: visible, Parameters: b.parameters, Emit: emit, Times: b.env.Scope.Times,
+	}
 }
 
 func (b *binder) postgres() bool { return b.dialect == syntax.Postgres }

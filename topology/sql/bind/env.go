@@ -15,6 +15,8 @@ type Env struct {
 	Scope expr.Scope
 	// Parameters are the types that the client gave for $1, $2 and so on. Missing ones and those of kind row.Unknown are inferred.
 	Parameters []row.Type
+	// NoRules, if set, says why the plan must not have a row.Type with Rules. Casts then mean what they did in release 0.3.0.
+	NoRules error
 	// Relation finds a name of FROM, also within views. schema is zero if it was not written. Its errors are passed on.
 	Relation func(schema, name syntax.Name) (Relation, error)
 }

@@ -43,7 +43,10 @@ func (b *binder) resolve(e syntax.Expr, s *scope) syntax.Expr {
 	if !b.spend(1) {
 		return null(e.Position())
 	}
-	e = b.relocated(e)
+	e = b.storableCast(b.relocated(b.withoutIdleCollate(e)))
+	if cast, ok := e.(*syntax.Cast); ok {
+		e = b.ruledCast(cast)
+	}
 	switch e := e.(type) {
 	case *syntax.Literal:
 		b.spend(len(e.Value.Text) / bytesPerWork)

@@ -52,7 +52,7 @@ func (b *binder) tableRef(ref *syntax.TableRef, s *scope) *from {
 		b.fail(err)
 		return b.fromItem(nil, nil, nil)
 	case found.Source != nil:
-		return b.scan(found.Source, ref)
+		return b.scan(new(source.ReadAs(*b.ruledSource(found.Source), b.env.Scope.Times)), ref)
 	case found.View != nil:
 		return b.derived(b.inlineView(found.View, ref.Name), ref.Name, ref.Alias)
 	}

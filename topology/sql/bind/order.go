@@ -46,7 +46,7 @@ func (b *binder) sortItem(q *selection, e syntax.Expr) int {
 
 // itemReference returns the selected item that e refers to by name or number, or -1.
 func (b *binder) itemReference(q *selection, e syntax.Expr, what string) int {
-	switch e := e.(type) {
+	switch e := b.withoutIdleCollate(e).(type) {
 	case *syntax.ColumnRef:
 		found := matching(b, e.Name, q.items[:q.visible], func(it item) string { return it.name })
 		if found == nil || e.Of.Text != "" {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/internal/micros"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -58,6 +59,7 @@ func (b *binder) infer(p *syntax.Parameter, t row.Type) {
 	}
 	if b.parameters[p.Number-1].Kind == row.Unknown {
 		t.Postgres, _, _ = strings.Cut(t.Postgres, "(")
+		t = micros.Mark(t, func(t *row.Type) { t.Millis, t.RoundTo = false, 0 })
 		b.parameters[p.Number-1], b.inferred = t, true
 	}
 }
@@ -103,7 +105,8 @@ func (b *binder) untyped(e syntax.Expr) bool {
 // cast returns e with the type t.
 func (b *binder) cast(e syntax.Expr, t row.Type) syntax.Expr {
 	from := b.typeOf(e)
-	if t.Kind == row.Unknown || from.Equal(t) && (t.Kind != row.Timestamp || from.Postgres == t.Postgres) {
+	if t.Kind == row.Unknown || t.RoundTo == 0 && from.Equal(t) && expr.SameRules(from, t) &&
+		(t.Kind != row.Timestamp || from.Postgres == t.Postgres) {
 		return e
 	}
 	e = &syntax.Cast{Pos: e.Position(), X: e, Type: t}
@@ -127,6 +130,9 @@ func (b *binder) unify(code, what string, list []syntax.Expr) (common row.Type) 
 	}
 	if common.Kind == row.Unknown {
 		common = typeText
+	}
+	if slices.ContainsFunc(list, b.untyped) {
+		common.Rules = common.Rules.Unlimited()
 	}
 	for i, e := range list {
 		list[i] = b.cast(e, common)

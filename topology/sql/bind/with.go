@@ -140,7 +140,7 @@ func (b *binder) recursive(op *syntax.SetOperation, s *scope, c *commonTable) *r
 			b.refuse(datatypeMismatch, b.value(first, i).Position(),
 				"this column is %s, but %s in later rounds; write CAST(… AS %[2]s)", to.typ, t)
 		}
-		initial, later = append(initial, b.cast(b.value(first, i), to.typ)), append(later, pair[1])
+		initial, later = append(initial, b.cast(b.value(first, i), to.typ)), append(later, b.cast(pair[1], to.typ))
 	}
 	n := b.build(op.Pos, b.project(first.table, columns, initial), b.project(next.table, columns, later))
 	return &result{table: n.finish(&rel.Recursive{ID: w.id, Distinct: !op.All}, columns), record: record{changes: true}, names: first.names}

@@ -66,6 +66,9 @@ func (l *lowering) aggregate(n *rel.Node, op *rel.Aggregate, f flow) (flow, erro
 		return f, err
 	}
 	a, err := l.aggregation(n, op)
+	if err == nil && retracts {
+		err = l.showLiveSpellings(&a, n, len(op.GroupBy))
+	}
 	if err != nil {
 		return f, err
 	}

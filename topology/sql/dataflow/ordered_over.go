@@ -18,7 +18,7 @@ func (l *lowering) orderedOver(n *rel.Node, op *rel.Over, f flow) (_ flow, ok bo
 		return f, false, nil
 	}
 	template := operator.OrderedOver{
-		Key: operator.NewKey(f.columns, op.PartitionBy), Order: operator.NewOrder(f.columns, op.OrderBy), Width: len(f.columns),
+		Key: operator.NewKey(f.columns, op.PartitionBy), Order: l.checkedOrder(n, f.columns, op.OrderBy), Width: len(f.columns),
 		Time: op.OrderBy[0].Column, GraceMs: *time.graceMs, Calls: make([]operator.TrailingCall, len(op.Calls)),
 	}
 	order, ok := time.columns[template.Time]
@@ -87,7 +87,7 @@ func constantOffset(c expr.Compiled) (n int64, ok bool) {
 		n, ok = v.Int(), v.Set
 	case row.Interval:
 		months, days, ms := v.Interval()
-		n, ok = days*dayMs+ms, v.Set && months == 0
+		n, ok = days*dayMs+ms, v.Set && months == 0 && v.SubMillis() == 0
 	}
 	return n, ok && n >= 0
 }

@@ -23,7 +23,7 @@ func (l *lowering) over(n *rel.Node, op *rel.Over, f flow) (flow, error) {
 	l.note(name, l.lineage(n))
 	f = l.grouped(f, op.PartitionBy, name)
 	template := operator.Over{
-		Key: operator.NewKey(f.columns, op.PartitionBy), Order: operator.NewOrder(f.columns, op.OrderBy), Width: len(f.columns),
+		Key: operator.NewKey(f.columns, op.PartitionBy), Order: l.checkedOrder(n, f.columns, op.OrderBy), Width: len(f.columns),
 		Compute: functions.Compute,
 	}
 	for _, call := range op.Calls {

@@ -20,7 +20,7 @@ func (l *lowering) rank(n *rel.Node, op *rel.Rank, f flow) flow {
 	if limited && f.appendOnly {
 		holds, stored = fmt.Sprintf("the top %d of each partition", op.Offset+op.Limit), f.bound
 	}
-	template := operator.Rank{Rank: op, Order: operator.NewOrder(f.columns, op.OrderBy), Width: len(f.columns)}
+	template := operator.Rank{Rank: op, Order: l.checkedOrder(n, f.columns, op.OrderBy), Width: len(f.columns)}
 	template.AppendOnly = f.appendOnly && limited
 	key := operator.NewKey(f.columns, op.PartitionBy)
 	f = l.batched(f, l.store(name, holds, stored), key, func() operator.Grouped { return new(template) })

@@ -9,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
 	"github.com/millstream-io/millstream/topology/sql/format"
+	"github.com/millstream-io/millstream/topology/sql/internal/micros"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/source"
 )
@@ -125,7 +126,9 @@ func typeOf(s *data.Schema) row.Type {
 	case s == nil:
 		return row.Of(row.Varchar)
 	case logicalKinds[s.Name] != row.Unknown:
-		return row.Type{Kind: logicalKinds[s.Name], Postgres: postgresTypes[s.Name]}
+		t := row.Type{Kind: logicalKinds[s.Name], Postgres: postgresTypes[s.Name]}
+		t.Micros = micros.IsTime(t) && s.Name != data.NameTime && s.Name != data.NameTimestamp // time.precision.mode=connect truncates
+		return t
 	case s.Name == data.NameDecimal:
 		return decimalType(s)
 	case s.Type == data.TypeArray:
@@ -135,7 +138,7 @@ func typeOf(s *data.Schema) row.Type {
 	}
 	t := row.Of(plainKinds[s.Type])
 	for _, f := range s.Fields {
-		t.Fields = append(t.Fields, row.Column{Name: f.Name, Type: typeOf(f.Schema)})
+		t.Fields = append(t.Fields, row.Column{Name: f.Name, Type: fieldType(f.Schema)})
 	}
 	return t
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -33,6 +34,7 @@ func BindAggregate(e *syntax.Call, s Scope) (Aggregate, error) {
 	b := newBinder(s)
 	g := Aggregate{Filter: constant(typeBoolean, row.FromBool(true))}
 	a := b.accumulator(e, &g)
+	a.typ = b.inherited(a.typ)
 	if e.Filter != nil {
 		o := b.expect(b.bind(e.Filter), typeBoolean)
 		b.condition("FILTER", o)
@@ -50,6 +52,9 @@ func BindAggregate(e *syntax.Call, s Scope) (Aggregate, error) {
 	}
 	if a.unordered {
 		g.OrderBy = nil
+	}
+	for i, term := range g.OrderBy {
+		g.OrderBy[i].Compiled = s.Using(e.Pos, term.Compiled, dbtype.Order)
 	}
 	for _, i := range a.best {
 		g.Best, g.Distinct = append(g.Best, SortTerm{Compiled: g.Args[i], Descending: a.greatest}), false

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -55,8 +56,11 @@ type binder struct {
 	scope           Scope
 	errs            []error
 	readsRow        bool
+	comparisons     int  // that enclose the current expression
 	builders        int  // expressions that count against the budget of a row
 	folding, failed bool // a failure during constant folding is recorded, not reported
+
+	collation dbtype.Collation // of the operands so far of the expression that is being bound
 
 	lambdas       *lambdaScope // nil outside of lambdas
 	constantBytes int          // of folded constants, for the cost of a lambda
@@ -101,14 +105,26 @@ func (b *binder) bind(e syntax.Expr) operand {
 			return operand{e: e}
 		}
 		if ok {
-			b.readsRow = b.readsRow || !c.Constant
+			b.readsRow, b.collation = b.readsRow || !c.Constant, b.collation.Merge(collationOf(c.Type))
 			return operand{b.sized(e, c), e}
 		}
 	}
-	c := b.metered(e, b.sized(e, b.node(e)))
+	c := b.metered(e, b.sized(e, b.collatedNode(e)))
 	literal, ok := e.(*syntax.Literal)
-	c.quoted, c.inferred = ok && literal.Value.Set && c.Type.Kind == row.Varchar && c.Type.Postgres == "", nil
+	c.quoted, c.inferred = ok && literal.Value.Set && c.Type.Kind == row.Varchar && c.Type.Postgres == "" && c.Type.Rules == nil, nil
 	return operand{c, e}
+}
+
+// collatedNode is node, and passes the collation of operands on to the text that is computed from them.
+func (b *binder) collatedNode(e syntax.Expr) Compiled {
+	siblings := b.collation
+	b.collation = dbtype.Collation{}
+	c := b.node(e)
+	if c.Type = b.inherited(c.Type); c.Type.Kind != row.JSON { // which passes it on, as in doc->'a'->>'b'
+		b.collation = collationOf(c.Type)
+	}
+	b.collation = siblings.Merge(b.collation)
+	return c
 }
 
 func (b *binder) bindAll(list ...syntax.Expr) []operand {
@@ -120,6 +136,10 @@ func (b *binder) bindAll(list ...syntax.Expr) []operand {
 }
 
 func (b *binder) node(e syntax.Expr) Compiled {
+	if isComparison(e) {
+		b.comparisons++
+		defer func() { b.comparisons-- }()
+	}
 	switch e := e.(type) {
 	case *syntax.Literal:
 		return constant(e.Type, e.Value)

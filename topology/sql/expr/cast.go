@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -24,6 +25,9 @@ type converter struct {
 }
 
 func (b *binder) cast(e *syntax.Cast) Compiled {
+	if e.Type.Rules.Is(dbtype.Collate) {
+		return b.collate(e)
+	}
 	if b.scope.postgres() {
 		return b.pgCast(e)
 	}
@@ -31,7 +35,8 @@ func (b *binder) cast(e *syntax.Cast) Compiled {
 	if x.bad() {
 		return Compiled{}
 	}
-	if pgOnly(x.Type) || pgOnly(e.Type) || e.Type.Postgres != "" && !isNumber(e.Type) && !isMoment(e.Type) {
+	ruled := isKeyed(e.Type) || isKeyed(x.Type) && x.Type.Kind == e.Type.Kind || x.Type.Rules.Is(dbtype.Money)
+	if ruled || pgOnly(x.Type) || pgOnly(e.Type) || e.Type.Postgres != "" && !isNumber(e.Type) && !isMoment(e.Type) {
 		return b.pgConvert(e, x, e.Type).Compiled
 	}
 	if _, literal := e.X.(*syntax.Literal); literal && x.Type.Kind == row.Varchar && x.Constant && isMoment(e.Type) {
@@ -103,12 +108,14 @@ func (c converter) explicit(from, to row.Type) (s step, ok bool) {
 			var room [64]byte
 			return c.fail.bounded(string(row.AppendText(room[:0], from, v)))
 		}, true
-	case from.Kind == row.Timestamp && to.Kind == row.BigInt, from.Kind == row.Boolean && isWhole(to):
+	case from.Kind == row.Timestamp && to.Kind == row.BigInt:
+		return wholeMillis, true
+	case from.Kind == row.Boolean && isWhole(to):
 		return nil, true
 	case from.Kind == row.Timestamp && to.Kind == row.Date:
 		return func(v row.Value) row.Value { return row.FromInt((v.Int() - floorMod(v.Int(), dayMs)) / dayMs) }, true
 	case from.Kind == row.Timestamp && to.Kind == row.Time:
-		return func(v row.Value) row.Value { return row.FromInt(floorMod(v.Int(), dayMs)) }, true
+		return timeOfDay, true
 	case isWhole(from) && to.Kind == row.Boolean:
 		return func(v row.Value) row.Value { return row.FromBool(v.Num != 0) }, true
 	}

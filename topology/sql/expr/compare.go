@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -58,14 +59,16 @@ func (b *binder) comparison(e *syntax.Binary, x, y operand) Compiled {
 // match decides how x and y are compared: by less and greater if ordered, or else only whether they are equal.
 func (b *binder) match(at syntax.Expr, x, y operand, ordered bool) (m match, ok bool) {
 	switch {
+	case HasRules(x.Type) || HasRules(y.Type):
+		return b.ruledMatch(at, x, y, ordered)
 	case b.pgRules(x, y) || x.inferred != nil || y.inferred != nil:
 		return b.pgMatch(at, x, y)
 	case isTextConstant(y) && isMoment(timeType(x)):
 		v, ok := b.parseMoment(y, timeType(x))
-		return match{nil, operand{constant(x.Type, v), y.e}, orderWhole}, ok
+		return match{nil, operand{constant(x.Type, v), y.e}, orderTimes}, ok
 	case isTextConstant(x) && isMoment(timeType(y)):
 		v, ok := b.parseMoment(x, timeType(y))
-		return match{func(row.Value) row.Value { return v }, y, orderWhole}, ok
+		return match{func(row.Value) row.Value { return v }, y, orderTimes}, ok
 	case isWhole(x.Type) && y.Type.Kind == row.Timestamp, x.Type.Kind == row.Timestamp && isWhole(y.Type):
 		return match{nil, y, orderWhole}, true
 	case isWhole(x.Type) && y.Type.Kind == row.Decimal:
@@ -118,8 +121,12 @@ func orderWhole(u, v row.Value) int { return cmp.Compare(u.Int(), v.Int()) }
 // orderOf gives nested types an ordering that only distinguishes equal from unequal.
 func orderOf(t row.Type) ordering {
 	switch {
+	case isKeyed(t):
+		return func(u, v row.Value) int { return row.Compare(t, u, v) }
 	case t.Kind == row.Double:
 		return func(u, v row.Value) int { return cmp.Compare(-v.Float(), -u.Float()) } // as row.Compare: NaN is above all
+	case t.Kind == row.Timestamp || t.Kind == row.Time:
+		return orderTimes
 	case t.Kind == row.Decimal || pgOnly(t):
 		return func(u, v row.Value) int { return row.Compare(t, u, v) }
 	case t.Kind == row.Varchar || t.Kind == row.Bytes || t.Nested():
@@ -139,7 +146,7 @@ func orderWholeAndDecimal(decimal operand) ordering {
 
 // canonical returns the step that makes equal values of t identical under ==, or nil if they already are.
 func canonical(t row.Type) step {
-	if pgOnly(t) {
+	if pgOnly(t) || isKeyed(t) {
 		return pgCanonical(t)
 	}
 	if t.Kind != row.Double {
@@ -202,6 +209,7 @@ func (b *binder) in(e *syntax.In) Compiled {
 	if !ok {
 		return Compiled{}
 	}
+	x = b.using(x, x.Type, dbtype.Equality)
 	same, set := canonicalOf(x.Type), map[row.Value]bool{}
 	matches = slices.DeleteFunc(matches, func(m match) bool {
 		key, ok := m.key(x.Type)
@@ -232,6 +240,9 @@ func (b *binder) in(e *syntax.In) Compiled {
 // key returns the one value of type t that equals y, or NULL if none does. It returns false if that depends on the row.
 func (m *match) key(t row.Type) (row.Value, bool) {
 	if !m.y.Constant || m.left != nil || !m.y.Eval(nil).Set || (pgOnly(t) || pgOnly(m.y.Type)) && !t.Equal(m.y.Type) {
+		return null, false
+	}
+	if !SameKeys(t, m.y.Type) {
 		return null, false
 	}
 	v := m.y.Eval(nil)

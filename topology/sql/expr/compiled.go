@@ -41,6 +41,11 @@ type Scope struct {
 	// concurrently. It may be nil.
 	Failed func(at syntax.Pos, why string)
 
+	// Inexact is called with a warning when a comparison or a function may differ from that of a type's database. certain is false
+	// during binding if that depends on the values; it is then called again for each such value. With nil, a value that its type's
+	// declaration does not know is reported to Failed.
+	Inexact func(warning string, certain bool)
+
 	// Functions are the user-defined functions.
 	Functions []Function
 	// Builds is called for each expression that counts against the budget of a Metered row. It may be nil.
@@ -55,6 +60,8 @@ type Scope struct {
 	Now func() int64
 	// Zone is the session's time zone, which only PostgreSQL's functions and casts use. nil means UTC.
 	Zone *time.Location
+	// Times is the precision of computed times.
+	Times Precision
 
 	// Interrupted is polled during binding and long evaluations. Its error unwinds the stack, so both must run within Interruptible or
 	// an entry point that says so, such as batch.Run. It is called concurrently. It may be nil.

@@ -78,6 +78,7 @@ func (b *binder) choice(e *syntax.Case) Compiled {
 		return Compiled{}
 	}
 	t, ok := b.unify("the results of CASE", results)
+	b.collation = collationOf(t) // not that of the operand
 	if !ok || !matched {
 		return Compiled{}
 	}

@@ -223,6 +223,7 @@ func (b *binder) resolve(e *syntax.Call, f *builtin) (*call, *overload) {
 			return nil, nil
 		}
 		if f.overloads == nil || !b.pgRules(c.args...) {
+			c.applyRules()
 			return c, own
 		}
 	} else {
@@ -230,6 +231,9 @@ func (b *binder) resolve(e *syntax.Call, f *builtin) (*call, *overload) {
 		if anyBad(c.args...) {
 			return nil, nil
 		}
+	}
+	if o := c.applyRules(); o != nil {
+		return c, o
 	}
 	o := c.choose(f.overloads, c.knownTypes(), costImpossible)
 	if o == nil {

@@ -43,6 +43,9 @@ func (b *binder) like(e *syntax.Like) Compiled {
 			return b.refuseAs(codeUndefined, o.e, "LIKE takes VARCHAR, not %s%s", o.Type, castHint(shown(o.e), o.Type, typeVarchar))
 		}
 	}
+	if x.Type.Rules != nil || pattern.Type.Rules != nil {
+		e, x, pattern = b.likeOperands(*e, x, pattern)
+	}
 	get, ok := prepared(b, pattern, "pattern of LIKE", keptPatterns, func(p string) (*likePattern, error) {
 		return b.compileLike(p, e.Escape, e.AnyCase)
 	})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millstream-io/millstream/topology/sql/internal/calendar"
 	"github.com/millstream-io/millstream/topology/sql/internal/jsonb"
+	"github.com/millstream-io/millstream/topology/sql/internal/micros"
 	"github.com/millstream-io/millstream/topology/sql/pgtext"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -61,7 +62,10 @@ func (b *binder) pgConvert(at syntax.Expr, x operand, to row.Type) operand {
 	if !ok {
 		return operand{b.refuseAs(codeNoCast, at, "%s cannot be cast to %s", pgtext.TypeName(x.Type), pgtext.TypeName(to)), x.e}
 	}
-	return b.apply(pgWithoutLength(to), x, s)
+	if x.Type.Millis && micros.IsTime(to) && !x.Constant {
+		to.Micros, to.Millis = false, true
+	}
+	return b.rounded(b.apply(pgWithoutLength(to), x, s), b.failure(at))
 }
 
 // pgCoerce converts x to a type that it is known to convert to.
@@ -82,15 +86,15 @@ func pgAssignable(from, to row.Type) bool {
 }
 
 // pgReader returns the input function of a type.
-func (b *binder) pgReader(t row.Type) func(row.Value) (row.Value, error) {
-	byName := b.scope.signature(t.Postgres + "in")
+func (b *binder) pgReader(t row.Type, times Precision) func(row.Value) (row.Value, error) {
+	byName, as := b.scope.signature(t.Postgres+"in"), times.parsedAs(t)
 	return func(v row.Value) (row.Value, error) {
-		parsed, err := pgtext.Parse(t, v.Text, b.scope.Zone)
+		parsed, err := pgtext.Parse(as, v.Text, b.scope.Zone)
 		if err != nil && byName != nil {
 			b.poll()
 			return byName.Eval(row.Row{v})
 		}
-		return parsed, err
+		return times.parsed(t, parsed, err)
 	}
 }
 
@@ -112,16 +116,19 @@ func (s step) then(next step) step {
 
 // step returns nil if a value needs no conversion.
 func (c pgConverter) step(from, to row.Type) (s step, ok bool) {
+	if s, ok = c.ruledStep(from, to); ok {
+		return s, true
+	}
 	switch {
 	case from.Kind == row.Unknown, from.Kind == row.JSON && to.Kind == row.JSON,
 		!from.Nested() && from.Equal(to) && from.Postgres == to.Postgres:
 		return nil, true
 	case pgIsNumber(from) && pgIsNumber(to):
 		return c.number(from, to), true
-	case to.Kind == row.Varchar && to.Postgres != "uuid":
+	case to.Kind == row.Varchar && !isParsed(to):
 		return c.text(from).then(c.limit(to)), true
 	case from.Kind == row.Varchar:
-		read := c.pgReader(to)
+		read := c.pgReader(to, c.scope.Times)
 		return func(v row.Value) row.Value {
 			if len(v.Text) > maxOperandBytes {
 				return c.fail(whyLargeOperand)
@@ -145,9 +152,9 @@ func (c pgConverter) step(from, to row.Type) (s step, ok bool) {
 	case isDay(from) && isMoment(to):
 		return c.moment(from, to), from.Kind != row.Date || to.Kind != row.Time
 	case to.Kind == row.Interval && (from.Kind == row.Time || isWhole(from) && !c.scope.postgres()):
-		return func(v row.Value) row.Value { return c.fail.interval(calendar.Interval{Ms: v.Int()}) }, true
+		return func(v row.Value) row.Value { return c.fail.interval(intervalOf(v)) }, true
 	case from.Kind == row.Interval && to.Kind == row.Time:
-		return func(v row.Value) row.Value { return row.FromInt(floorMod(v.Int(), dayMs)) }, true
+		return timeOfDay, true
 	}
 	return converter{casting, c.fail}.step(from, to)
 }
@@ -181,7 +188,7 @@ func (c pgConverter) text(from row.Type) step {
 // output returns the output function of a type.
 func (c pgConverter) output(from row.Type) step {
 	if from.Kind == row.Varchar || from.Kind == row.JSON || pgIsExact(from) {
-		return nil
+		return printed(from)
 	}
 	if name := c.scope.signature(from.Postgres + "out"); name != nil {
 		return func(v row.Value) row.Value { return c.fail.unless(name.Eval(row.Row{v})) }
@@ -272,7 +279,10 @@ func (c pgConverter) fromJSON(to row.Type) (step, bool) {
 	wanted, convert := jsonb.KindNumber, step(nil)
 	switch {
 	case to.Nested():
-		return func(v row.Value) row.Value { return c.fail.unless(pgtext.FromJSON(to, v.Text, c.scope.Zone)) }, true
+		as := c.scope.Times.parsedAs(to)
+		return func(v row.Value) row.Value {
+			return c.scope.Times.Fit(to, c.fail.unless(pgtext.FromJSON(as, v.Text, c.scope.Zone)))
+		}, true
 	case to.Kind == row.Boolean:
 		wanted, convert = jsonb.KindBoolean, func(v row.Value) row.Value { return row.FromBool(v.Text == "true") }
 	case pgIsNumber(to):
@@ -308,11 +318,11 @@ func (c pgConverter) moment(from, to row.Type) step {
 		case toDate:
 			return row.FromInt(days)
 		case toTime:
-			return row.FromInt(clock)
+			return row.FromInt(clock).AddMicros(v.SubMillis())
 		case fromDate:
 			local *= dayMs
 		}
-		return c.fail.timestamp(calendar.FromLocal(local, toZone))
+		return c.fail.timestamp(calendar.FromLocal(local, toZone)).AddMicros(v.SubMillis())
 	}
 }
 

@@ -3,6 +3,8 @@ package expr
 import (
 	"sync/atomic"
 
+	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
+	"github.com/millstream-io/millstream/topology/sql/internal/micros"
 	"github.com/millstream-io/millstream/topology/sql/internal/numeric"
 	"github.com/millstream-io/millstream/topology/sql/pgtext"
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -12,6 +14,7 @@ import (
 // pgMatch is match by PostgreSQL's rules. It also compares a TIMESTAMP with milliseconds, for ROWTIME.
 func (b *binder) pgMatch(at syntax.Expr, x, y operand) (match, bool) {
 	xType, yType := x.known(), y.known()
+	y = b.comparedWith(y, xType)
 	switch {
 	case xType.Kind == row.BigInt && yType.Kind == row.Timestamp, xType.Kind == row.Timestamp && yType.Kind == row.BigInt:
 		return match{nil, y, orderWhole}, true
@@ -27,8 +30,8 @@ func (b *binder) pgMatch(at syntax.Expr, x, y operand) (match, bool) {
 		return match{}, false
 	}
 	left, _ := pgConverter{b, b.failure(at)}.step(xType, t)
-	if xType.Kind == row.Unknown {
-		typed := b.pgCoerce(b.adopt(x, yType), t)
+	if xType.Kind == row.Unknown || x.Constant && micros.Any(yType, micros.Coarse) {
+		typed := b.pgCoerce(b.comparedWith(b.adopt(x, yType), yType), t)
 		left = func(row.Value) row.Value { return typed.Eval(nil) }
 	}
 	return match{left, b.pgCoerce(b.adopt(y, xType), t), pgOrder(t)}, true
@@ -40,8 +43,8 @@ func (b *binder) pgComparedAs(at syntax.Expr, x, y operand) (row.Type, bool) {
 	if !ok {
 		b.refuseAs(codeUndefined, at, "%s cannot be compared with %s%s", pgtext.TypeName(x.Type), pgtext.TypeName(y.Type), comparisonHint(x, y))
 	}
-	if t.Postgres == "bpchar" { // its padding does not count
-		t = typeVarchar
+	if t = compared(t); t.Postgres == "bpchar" && !t.Rules.Is(dbtype.Char) { // its padding does not count
+		t = collated(typeVarchar, collationOf(t))
 	}
 	return pgUnlimited(pgOperandType(x, y, t)), ok
 }
@@ -57,7 +60,7 @@ func (b *binder) pgUnifyIn(x operand, list []operand) operand {
 	}
 	t = pgUnlimited(t)
 	for i := range list {
-		list[i] = b.pgCoerce(list[i], t)
+		list[i] = b.comparedWith(b.pgCoerce(list[i], t), x.Type)
 	}
 	return b.pgCoerce(x, pgOperandType(x, list[0], t))
 }
@@ -86,6 +89,7 @@ func (b *binder) quantified(e *syntax.Quantified) Compiled {
 		array = b.flatten(array)
 	}
 	x = b.adopt(x, *array.Type.Element)
+	x, array = b.comparedWith(x, *array.Type.Element), b.comparedWith(array, row.ArrayOf(x.Type))
 	element := operand{Column(1, *array.Type.Element), e.Array}
 	test := b.elementTest(e, operand{Column(0, x.Type), e.X}, element)
 	if !b.condition("ANY or ALL", operand{test, e}) {
@@ -94,6 +98,7 @@ func (b *binder) quantified(e *syntax.Quantified) Compiled {
 	var index *elementIndex
 	if t, ok := pgCommon(x.Type, element.Type); ok && t.Kind != row.Struct && (e.Op == "=" && !e.All || e.Op == "<>" && e.All) {
 		index = b.newElementIndex(e, x, element)
+		x, array = b.using(x, t, dbtype.Equality), b.using(array, row.ArrayOf(t), dbtype.Equality)
 	}
 	return b.fold(typeBoolean, func(r row.Row) row.Value {
 		v, all := x.Eval(r), array.Eval(r)
@@ -130,7 +135,8 @@ func (b *binder) elementTest(e *syntax.Quantified, x, y operand) Compiled {
 	if !ok {
 		return Compiled{}
 	}
-	return b.pair(typeBoolean, b.pgCoerce(x, t), b.pgCoerce(y, t), func(u, v row.Value) row.Value {
+	use := useOf(is[0] != is[2])
+	return b.pair(typeBoolean, b.using(b.pgCoerce(x, t), t, use), b.using(b.pgCoerce(y, t), t, use), func(u, v row.Value) row.Value {
 		result, rest := row.FromBool(is[1]), v.Text
 		for i, field := range parts(u.Text) {
 			if v, rest, _ = row.Next(rest); !field.Set || !v.Set {

@@ -4,6 +4,7 @@ import (
 	"math"
 	"strings"
 
+	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
 	"github.com/millstream-io/millstream/topology/sql/internal/numeric"
 	"github.com/millstream-io/millstream/topology/sql/pgtext"
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -26,11 +27,17 @@ func isArithmetic(op string) bool { return len(op) == 1 && strings.Contains("+-*
 
 // operator binds every binary operator but AND and OR.
 func (b *binder) operator(e *syntax.Binary, x, y operand) Compiled {
-	switch _, compares := holds[e.Op]; {
+	_, compares := holds[e.Op]
+	if !compares {
+		b.usesFunction(e.Op, x, y)
+	}
+	switch {
 	case compares:
 		return b.comparison(e, x, y)
 	case e.Op == "||" && !b.scope.postgres() && (x.Type.Kind != row.JSON || y.Type.Kind != row.JSON):
 		return b.concat(e, x, y)
+	case isArithmetic(e.Op) && (x.Type.Rules.Is(dbtype.Money) || y.Type.Rules.Is(dbtype.Money)):
+		return b.moneyOperator(e, x, y)
 	case isArithmetic(e.Op) && !b.pgRules(x, y):
 		return b.arithmetic(e, b.expect(x, y.Type), b.expect(y, x.Type))
 	}
@@ -59,6 +66,7 @@ func (b *binder) pgOverloadedOperator(e *syntax.Binary, x, y operand) Compiled {
 		overloads = append(overloads, table[e.Op]...)
 	}
 	c := &call{binder: b, e: &syntax.Call{Pos: e.Pos}, name: e.Op, args: []operand{x, y}, fail: b.failure(e)}
+	c.applyRules()
 	if x.known().Kind == row.Unknown || y.known().Kind == row.Unknown { // first try the type of the other operand
 		t, _ := pgCommon(x.known(), y.known())
 		if o := c.choose(overloads, []row.Type{t, t}, costConversion); o != nil {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/topology/sql/internal/calendar"
+	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
 	"github.com/millstream-io/millstream/topology/sql/internal/jsonb"
 	"github.com/millstream-io/millstream/topology/sql/internal/numeric"
 	"github.com/millstream-io/millstream/topology/sql/pgtext"
@@ -30,6 +31,8 @@ var pgDays = []row.Type{row.Of(row.Date), pgLocal, typeTimestamp}
 func pgRank(list []row.Type, t row.Type) int {
 	if t.Kind == row.Decimal {
 		t = pgNumeric
+	} else if t.Rules.Is(dbtype.MySQLFloat) {
+		t = typeDouble
 	}
 	return slices.IndexFunc(list, func(u row.Type) bool { return u.Kind == t.Kind && (u.Postgres == t.Postgres || u.Postgres == "") })
 }
@@ -52,20 +55,27 @@ func (b *binder) pgRules(operands ...operand) bool {
 
 // Common returns the type that both a and b widen to in the scope's dialect.
 func (s Scope) Common(a, b row.Type) (row.Type, bool) {
-	if s.postgres() || pgOnly(a) || pgOnly(b) {
+	if s.postgres() || pgOnly(a) || pgOnly(b) || isKeyed(a) || isKeyed(b) {
 		return pgCommon(a, b)
 	}
 	return Common(a, b)
 }
 
 func pgCommon(a, b row.Type) (row.Type, bool) {
+	if a.Kind == b.Kind {
+		a.Millis = a.Millis && b.Millis
+	}
 	switch {
+	case a.Kind == row.Varchar && b.Kind == row.Varchar && (a.Rules != nil || b.Rules != nil):
+		return commonText(a, b)
+	case a.Rules == nil && b.Rules != nil && a.Kind == b.Kind:
+		return pgCommon(b, a)
 	case a.Kind == row.Unknown, pgIsOID(b) && isWhole(a) && !pgIsOID(a):
 		return b, true
 	case b.Kind == row.Unknown, pgIsOID(a) && isWhole(b), !a.Nested() && a.Equal(b) && a.Postgres == b.Postgres:
 		return a, true
 	case pgIsNumber(a) && pgIsNumber(b):
-		return pgNumbers[max(pgRank(pgNumbers, a), pgRank(pgNumbers, b))], true
+		return commonNumberOf(a, b), true
 	case isDay(a) && isDay(b):
 		return pgDays[max(pgRank(pgDays, a), pgRank(pgDays, b))], true
 	case pgIsDocument(a) && b.Kind == row.JSON, a.Kind == row.JSON && pgIsDocument(b):
@@ -122,7 +132,7 @@ func (b *binder) pgUnify(code, what string, all []operand) (t row.Type, ok bool)
 		t, untyped = wider, untyped || o.quoted || o.inferred != nil
 	}
 	if untyped {
-		t = pgUnlimited(t)
+		t = compared(pgUnlimited(t))
 	}
 	for i, o := range all {
 		all[i] = b.pgCoerce(o, t)
@@ -147,6 +157,9 @@ func Canonical(t row.Type) func(row.Value) row.Value {
 }
 
 func pgCanonical(t row.Type) step {
+	if t.Rules.Folds() {
+		return ruledCanonical(t)
+	}
 	switch t.Kind {
 	case row.Double:
 		return canonical(t)
@@ -156,8 +169,8 @@ func pgCanonical(t row.Type) step {
 		return func(v row.Value) row.Value { return row.FromText(jsonb.Canonical(v.Text)) }
 	case row.Interval:
 		return func(v row.Value) row.Value {
-			span := intervalOf(v).SpanMs()
-			return row.FromInterval(span/dayMs/calendar.MonthDays, span/dayMs%calendar.MonthDays, span%dayMs)
+			i := calendar.Interval{Ms: intervalOf(v).SpanMs(), Us: v.SubMillis()}.JustifyHours()
+			return row.FromInterval(i.Days/calendar.MonthDays, i.Days%calendar.MonthDays, i.Ms).AddMicros(i.Us)
 		}
 	case row.Array:
 		return partsStep(pgCanonical(*t.Element))
@@ -187,6 +200,7 @@ func partsStep(steps ...step) step {
 
 func intervalOf(v row.Value) (i calendar.Interval) {
 	i.Months, i.Days, i.Ms = v.Interval()
+	i.Us = v.SubMillis()
 	return i
 }
 
@@ -196,7 +210,7 @@ func (fail failure) interval(i calendar.Interval) row.Value {
 	if !i.Valid() {
 		return fail(whyInterval)
 	}
-	return row.FromInterval(i.Months, i.Days, i.Ms)
+	return row.FromInterval(i.Months, i.Days, i.Ms).AddMicros(i.Us)
 }
 
 // numberOf reads an integer, a DECIMAL or a NUMERIC; only the latter two have text.

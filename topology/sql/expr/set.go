@@ -29,6 +29,10 @@ func BindSet(e *syntax.Call, s Scope) (set Set, err error) {
 	onlySet.scalar = nil
 	if c, o := b.resolve(e, &onlySet); o != nil && b.plainCall(e) {
 		set = o.set(c)
+		set.Columns = append([]row.Column(nil), set.Columns...)
+		for i, column := range set.Columns {
+			set.Columns[i].Type = b.inherited(column.Type)
+		}
 	}
 	return set, errors.Join(b.errs...)
 }
@@ -158,8 +162,8 @@ func pgSeries(c *call) Set {
 		var direction int
 		var advance step
 		if c.result.Kind == row.Timestamp {
-			direction = cmp.Compare(intervalOf(by).SpanMs(), 0)
-			advance = func(v row.Value) row.Value { return row.FromInt(intervalOf(by).After(v.Int(), zone)) }
+			direction = intervalSign(by)
+			advance = func(v row.Value) row.Value { return shifted(v, intervalOf(by), zone) }
 		} else {
 			direction = numberOf(by).Sign()
 			advance = func(v row.Value) row.Value { return c.fail.numeric(numberOf(v).Add(numberOf(by))) }

@@ -52,7 +52,7 @@ func (b *binder) adopt(x operand, t row.Type) operand {
 	if b.poll(); !b.hold(x.e, 0) {
 		return operand{constant(t, null), x.e}
 	}
-	v, err := b.pgReader(t)(x.Eval(nil))
+	v, err := b.pgReader(t, b.literalPrecision())(x.Eval(nil))
 	b.hold(x.e, int64(len(v.Text)))
 	if coded, ok := errors.AsType[*syntax.Error](err); ok {
 		b.refuseAs(coded.Code, x.e, "%s", coded.Message)
@@ -72,6 +72,8 @@ func pgUnlimited(t row.Type) row.Type {
 	case row.Array:
 		t.Element = new(pgUnlimited(*t.Element))
 	}
+	t.RoundTo = 0
+	t.Rules = t.Rules.Unlimited()
 	return pgWithoutLength(t)
 }
 

@@ -4,17 +4,23 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 // Common returns the type that both a and b widen to.
 func Common(a, b row.Type) (row.Type, bool) {
+	if a.Kind == b.Kind {
+		a.Millis = a.Millis && b.Millis
+	}
 	switch {
 	case a.Kind == row.Unknown:
 		return b, true
 	case b.Kind == row.Unknown:
 		return a, true
+	case a.Kind == row.Varchar && b.Kind == row.Varchar && (a.Rules != nil || b.Rules != nil):
+		return commonText(a, b)
 	case isNumber(a) && isNumber(b):
 		return commonNumber(a, b), true
 	case isDay(a) && isDay(b) && a.Kind != b.Kind:
@@ -67,7 +73,8 @@ func Assign(c Compiled, to row.Type) (row.Value, error) {
 			return null, b.errs[0]
 		}
 	}
-	if (b.pgRules(x) || pgOnly(to) || c.inferred != nil) && pgAssignable(x.known(), to) {
+	if (b.pgRules(x) || pgOnly(to) || to.Rules.Is(dbtype.Money, dbtype.Inet, dbtype.CIDR) || c.inferred != nil) &&
+		pgAssignable(x.known(), to) {
 		if x = b.pgConvert(x.e, x, to); len(b.errs) > 0 {
 			return null, b.errs[0]
 		}
@@ -108,7 +115,7 @@ func (b *binder) widen(x operand, to row.Type) operand {
 
 // unify widens all operands in place to one type.
 func (b *binder) unify(what string, all []operand) (t row.Type, ok bool) {
-	if b.pgRules(all...) {
+	if b.pgRules(all...) || slices.ContainsFunc(all, func(x operand) bool { return isKeyed(x.Type) }) {
 		return b.pgUnify(codeMismatch, what, all)
 	}
 	for _, o := range all {

@@ -1,12 +1,14 @@
 package format
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/millstream-io/millstream/proto/jsonscan"
+	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
 	"github.com/millstream-io/millstream/topology/sql/internal/jsonb"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
@@ -14,7 +16,28 @@ import (
 // jsonFormat is an object with a field for each column, or one value alone.
 type jsonFormat struct{}
 
-func (jsonFormat) Reader(s Spec, slots []int) (Reader, error) {
+func (f jsonFormat) Reader(s Spec, slots []int) (Reader, error) {
+	read, err := f.reader(s, slots)
+	if !slices.ContainsFunc(s.Columns, hasCapturedJSON) {
+		return read, err
+	}
+	return func(b []byte, dst row.Row) error {
+		if bytes.Contains(b, []byte(dbtype.NullJSON)) {
+			b = bytes.ReplaceAll(b, []byte(dbtype.NullJSON), []byte(jsonb.NullInRecord))
+		}
+		return read(b, dst)
+	}, err
+}
+
+func hasCapturedJSON(c row.Column) bool {
+	t := c.Type
+	for t.Element != nil {
+		t = *t.Element
+	}
+	return t.Kind == row.JSON && t.Rules != nil || slices.ContainsFunc(t.Fields, hasCapturedJSON)
+}
+
+func (jsonFormat) reader(s Spec, slots []int) (Reader, error) {
 	if s.Lone() {
 		return loneReader(s.Columns[0], slots[0]), nil
 	}

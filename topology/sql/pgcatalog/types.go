@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
@@ -25,6 +26,9 @@ func Describe(t row.Type) WireType {
 	}
 	if t.Kind == row.Decimal {
 		w.Modifier = int32(t.Precision<<16|t.Scale) + modifierBase
+	}
+	if t.Rules != nil && t.Rules.Length > 0 {
+		w.Modifier = int32(t.Rules.Length) + modifierBase
 	}
 	return w
 }
@@ -88,8 +92,11 @@ var baseTypes = []struct {
 	{"oidvector", 30, 0, -1, "A", "oidvector", row.Array, ""},
 	{"json", 114, 199, -1, "U", "json_", row.JSON, ""},
 	{"pg_node_tree", 194, 0, -1, "Z", "pg_node_tree_", row.Varchar, ""},
+	{"cidr", 650, 651, -1, "I", "cidr_", row.Varchar, ""},
 	{"float4", 700, 1021, 4, "N", "float4", row.Double, "real"},
 	{"float8", 701, 1022, 8, "N", "float8", row.Double, "double precision"},
+	{"money", 790, 791, 8, "N", "cash_", row.Varchar, ""},
+	{"inet", 869, 1041, -1, "I", "inet_", row.Varchar, ""},
 	{"aclitem", 1033, 1034, 12, "U", "aclitem", row.Varchar, ""},
 	{"bpchar", 1042, 1014, -1, "S", "bpchar", row.Varchar, "character"},
 	{"varchar", 1043, 1015, -1, "S", "varchar", row.Varchar, "character varying"},
@@ -118,7 +125,7 @@ var types, typesByName, typesByOID = func() (all []*pgType, byName map[string]*p
 			category: b.category, io: b.io, sql: row.Of(b.kind),
 		}
 		if usualTypes[b.kind] != b.name {
-			p.sql.Postgres = b.name
+			p.sql.Postgres, p.sql.Rules = b.name, dbtype.Named(b.name)
 		}
 		if element, ok := strings.CutSuffix(b.name, "vector"); ok {
 			p.element, p.sql.Element = byName[element], &byName[element].sql
@@ -175,7 +182,7 @@ func (p *pgType) storage() string {
 	switch {
 	case p.size > 0, strings.HasSuffix(p.name, "vector"):
 		return "p"
-	case p.name == "numeric":
+	case p.name == "numeric", p.category == "I":
 		return "m"
 	}
 	return "x"

@@ -28,6 +28,7 @@ var (
 )
 
 // Parse reads a value, which may refer to s. A timestamp without an offset is in zone. The error is an *Error.
+// Times have microseconds; one whose type has Millis is never rounded up, since its query will truncate it.
 func Parse(t row.Type, s string, zone *time.Location) (row.Value, error) {
 	v, err := parse(t, s, zone)
 	if err != nil {
@@ -51,7 +52,10 @@ func parse(t row.Type, s string, zone *time.Location) (row.Value, error) {
 			err = errRange
 		}
 		return row.FromText(n.String()), err
-	case row.Numeric, row.Interval, row.JSON:
+	case row.Interval:
+		t.Micros = true
+		return row.ParseText(t, s)
+	case row.Numeric, row.JSON:
 		return row.ParseText(t, s)
 	case row.Bytes:
 		return parseBytes(s)
@@ -72,7 +76,8 @@ func parse(t row.Type, s string, zone *time.Location) (row.Value, error) {
 	if _, size := utf8.DecodeRuneInString(s); t.Postgres == "char" {
 		s = s[:size]
 	}
-	return row.FromText(s), nil
+	s, err := t.Rules.Parse(s)
+	return row.FromText(s), err
 }
 
 func parseBoolean(s string) (row.Value, error) {

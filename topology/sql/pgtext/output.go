@@ -22,6 +22,10 @@ func Append(dst []byte, t row.Type, v row.Value, zone *time.Location) []byte {
 		return dst
 	}
 	switch t.Kind {
+	case row.Varchar:
+		return append(dst, t.Rules.Printed(v.Text)...)
+	case row.Interval:
+		t.Rules = nil // only records have ISO 8601
 	case row.Boolean:
 		return append(dst, "ft"[v.Num&1])
 	case row.Double:
@@ -29,9 +33,9 @@ func Append(dst []byte, t row.Type, v row.Value, zone *time.Location) []byte {
 	case row.Bytes:
 		return hex.AppendEncode(append(dst, `\x`...), []byte(v.Text))
 	case row.Time:
-		return calendar.AppendClock(dst, v.Int())
+		return calendar.AppendClock(dst, v.Micros())
 	case row.Timestamp:
-		return appendTimestamp(dst, t, v.Int(), zone, false)
+		return appendTimestamp(dst, t, v, zone, false)
 	case row.Array:
 		return appendArray(dst, t, v, zone)
 	case row.Map, row.Struct:
@@ -46,7 +50,7 @@ func Append(dst []byte, t row.Type, v row.Value, zone *time.Location) []byte {
 func appendFloat(dst []byte, f float64, single bool) []byte {
 	width, low, high := 64, 1e-4, 1e15
 	if single {
-		width, low, high = 32, float64(float32(1e-4)), 1e6
+		f, width, low, high = float64(float32(f)), 32, float64(float32(1e-4)), 1e6
 	}
 	switch size := math.Abs(f); {
 	case math.IsNaN(f) || math.IsInf(f, 0):
@@ -70,21 +74,22 @@ func isHalfway(text string, f float64, single bool) bool {
 	return exact && g != f && (!single || float64(float32(g)) == g)
 }
 
-func appendTimestamp(dst []byte, t row.Type, ms int64, zone *time.Location, iso bool) []byte {
-	layout := "2006-01-02 15:04:05.999"
+func appendTimestamp(dst []byte, t row.Type, v row.Value, zone *time.Location, iso bool) []byte {
+	at := time.UnixMilli(v.Int()).Add(time.Duration(v.SubMillis()) * time.Microsecond)
+	layout := "2006-01-02 15:04:05.999999"
 	if iso {
-		layout = "2006-01-02T15:04:05.999"
+		layout = "2006-01-02T15:04:05.999999"
 	}
 	if t.Postgres == "timestamp" {
-		return time.UnixMilli(ms).UTC().AppendFormat(dst, layout)
+		return at.UTC().AppendFormat(dst, layout)
 	}
 	offsetLayout := "-07"
-	if offset := calendar.OffsetMs(ms, zone); offset%calendar.MinuteMs != 0 {
+	if offset := calendar.OffsetMs(v.Int(), zone); offset%calendar.MinuteMs != 0 {
 		offsetLayout = "-07:00:00"
 	} else if iso || offset%calendar.HourMs != 0 {
 		offsetLayout = "-07:00"
 	}
-	local := time.UnixMilli(ms).In(cmp.Or(zone, time.UTC))
+	local := at.In(cmp.Or(zone, time.UTC))
 	return local.AppendFormat(local.AppendFormat(dst, layout), offsetLayout)
 }
 

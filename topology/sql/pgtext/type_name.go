@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
@@ -23,6 +24,9 @@ var longNames = map[string]string{
 func TypeName(t row.Type) string {
 	if t.Kind == row.Array && t.Postgres == "" {
 		return strings.TrimSuffix(TypeName(*t.Element), "[]") + "[]"
+	}
+	if t.Rules.Is(dbtype.Enum, dbtype.Opaque) {
+		return t.Rules.Name
 	}
 	return cmp.Or(longNames[t.Postgres], t.Postgres, kindNames[t.Kind])
 }

@@ -28,7 +28,7 @@ type correlation struct {
 
 func (r *rewriter) correlate(outer *rel.Node, args []syntax.Expr) *correlation {
 	c := &correlation{rewriter: r}
-	c.outer, c.args = r.computed(outer, args...)
+	c.outer, c.args = r.computed(outer, r.withSpellings(args)...)
 	return c
 }
 

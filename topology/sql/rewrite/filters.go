@@ -82,11 +82,11 @@ func (p *pusher) through(n *rel.Node, e syntax.Expr) syntax.Expr {
 	case *rel.Window:
 		passes = !op.Session && readsOnly(e, 0, width(n.Inputs[0]))
 	case *rel.Rank:
-		passes = among(op.PartitionBy)
+		passes = among(op.PartitionBy) && !p.seesSpelling(e)
 	case *rel.Over:
-		passes = among(op.PartitionBy)
+		passes = among(op.PartitionBy) && !p.seesSpelling(e)
 	case *rel.Aggregate:
-		if passes = !p.ksql && len(op.GroupBy) > 0 && readsOnly(e, 0, len(op.GroupBy)); passes {
+		if passes = !p.ksql && len(op.GroupBy) > 0 && readsOnly(e, 0, len(op.GroupBy)) && !p.seesSpelling(e); passes {
 			e = rel.MapRefs(e, func(column int) int { return op.GroupBy[column] })
 		}
 	}
@@ -168,7 +168,8 @@ func (p *pusher) withImplied(on []syntax.Expr, middle int, sides [2][]syntax.Exp
 	for i, conditions := range sides {
 		fixed[i] = map[int]syntax.Expr{}
 		for _, e := range conditions {
-			if b, ok := e.(*syntax.Binary); ok && b.Op == "=" && is[*rel.Ref](b.X) && !has[syntax.Extension](b.Y) && p.stable(b.Y) {
+			if b, ok := e.(*syntax.Binary); ok && b.Op == "=" && is[*rel.Ref](b.X) && !has[syntax.Extension](b.Y) && p.stable(b.Y) &&
+				!p.seesSpelling(e) {
 				fixed[i][b.X.(*rel.Ref).Column] = b.Y
 			}
 		}
@@ -181,6 +182,9 @@ func (p *pusher) withImplied(on []syntax.Expr, middle int, sides [2][]syntax.Exp
 		columns := [2]*rel.Ref{q.x.(*rel.Ref), shifted(q.y, -middle).(*rel.Ref)}
 		for i, c := range columns {
 			other := columns[1-i]
+			if c.Type.Millis != other.Type.Millis { // only one of them truncates the constant
+				continue
+			}
 			if value := fixed[1-i][other.Column]; value != nil && !preserved[i] && c.Type.Postgres == other.Type.Postgres {
 				if implied := binary(c, "=", value); fixed[i][c.Column] == nil && p.afford(value) && p.typeOf(implied).Kind == row.Boolean {
 					sides[i], fixed[i][c.Column] = append(sides[i], implied), value

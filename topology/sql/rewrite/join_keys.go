@@ -3,8 +3,8 @@ package rewrite
 import (
 	"math"
 	"slices"
-	"strings"
 
+	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -49,7 +49,7 @@ func (r *rewriter) equationOf(e syntax.Expr, fit func(x, y syntax.Expr) bool) (q
 func (r *rewriter) keyType(a, b row.Type) (_ row.Type, ok bool) {
 	both := func(kinds ...row.Kind) bool { return slices.Contains(kinds, a.Kind) && slices.Contains(kinds, b.Kind) }
 	switch {
-	case a.Kind == row.Unknown, strings.HasPrefix(a.Postgres, "bpchar"), strings.HasPrefix(b.Postgres, "bpchar"):
+	case a.Kind == row.Unknown, expr.PaddedWithoutRules(a), expr.PaddedWithoutRules(b):
 	case sameValues(a, b):
 		return a, true
 	case both(row.Int, row.BigInt):
@@ -61,7 +61,7 @@ func (r *rewriter) keyType(a, b row.Type) (_ row.Type, ok bool) {
 		return row.Of(row.Numeric), true
 	case both(row.Int, row.BigInt, row.Decimal, row.Numeric, row.Double):
 		return row.Of(row.Double), true
-	case both(row.Date, row.Timestamp):
+	case both(row.Date, row.Timestamp), a.Equal(b) && !expr.SameKeys(a, b):
 		return r.compiler.Scope.Common(a, b)
 	}
 	return a, false
@@ -69,7 +69,7 @@ func (r *rewriter) keyType(a, b row.Type) (_ row.Type, ok bool) {
 
 // sameValues reports whether two types need no conversion. That between timestamps with and without a zone depends on the session.
 func sameValues(a, b row.Type) bool {
-	return a.Equal(b) && (a.Kind != row.Timestamp || a.Postgres == b.Postgres)
+	return a.Equal(b) && expr.SameKeys(a, b) && (a.Kind != row.Timestamp || a.Postgres == b.Postgres)
 }
 
 func converted(e syntax.Expr, from, to row.Type) syntax.Expr {

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/millstream-io/millstream/proto/jsonscan"
+	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
 	"github.com/millstream-io/millstream/topology/sql/internal/jsonb"
 )
 
@@ -25,7 +26,9 @@ func appendJSON(dst []byte, t *Type, v Value, inRecord bool) []byte {
 	case Int, BigInt:
 		return strconv.AppendInt(dst, v.Int(), 10)
 	case JSON:
-		if inRecord && v.Text == "null" {
+		if inRecord && v.Text == "null" && t.Rules != nil {
+			return append(dst, dbtype.NullJSON...)
+		} else if inRecord && v.Text == "null" {
 			return append(dst, jsonb.NullInRecord...)
 		}
 		return append(dst, v.Text...)

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
 	"github.com/millstream-io/millstream/topology/sql/internal/jsonb"
 	"github.com/millstream-io/millstream/topology/sql/internal/numeric"
 )
@@ -35,8 +36,12 @@ func AppendText(dst []byte, t Type, v Value) []byte {
 	case Bytes:
 		return base64.StdEncoding.AppendEncode(dst, []byte(v.Text))
 	case Date, Time, Timestamp:
-		return appendMoment(dst, t.Kind, v.Int())
+		return appendMoment(dst, t.Kind, v)
 	case Interval:
+		if t.Rules.Is(dbtype.Interval) {
+			months, days, _ := v.Interval()
+			return dbtype.AppendInterval(dst, months, days, v.Micros())
+		}
 		return append(dst, v.interval().Append(nil)...)
 	case Array, Map, Struct:
 		return AppendJSON(dst, t, v)
@@ -71,9 +76,9 @@ func ParseText(t Type, s string) (Value, error) {
 	case Bytes:
 		return parseBase64(s)
 	case Date, Time, Timestamp:
-		return parseMoment(t.Kind, s)
+		return parseMoment(t.Kind, s, t.Micros)
 	case Interval:
-		return parseInterval(s)
+		return parseInterval(s, t.Micros)
 	case Numeric:
 		n, err := numeric.Parse(s)
 		if err != nil {
@@ -92,13 +97,18 @@ func ParseText(t Type, s string) (Value, error) {
 func Compare(t Type, a, b Value) int {
 	switch t.Kind {
 	case Varchar, Bytes:
-		return strings.Compare(a.Text, b.Text)
+		return strings.Compare(t.Rules.Key(a.Text), t.Rules.Key(b.Text))
 	case Double:
+		if t.Rules.IsReal() {
+			return cmp.Compare(-float32(b.Float()), -float32(a.Float()))
+		}
 		return cmp.Compare(-b.Float(), -a.Float()) // cmp has NaN below all numbers
 	case Decimal, Numeric:
 		return compareDecimals(a.Text, b.Text)
 	case Interval:
-		return cmp.Compare(a.interval().SpanMs(), b.interval().SpanMs())
+		return compareTimes(a, b, a.interval().SpanMs(), b.interval().SpanMs())
+	case Time, Timestamp:
+		return compareTimes(a, b, a.Int(), b.Int())
 	case JSON:
 		return bytes.Compare(jsonb.AppendKey(nil, a.Text), jsonb.AppendKey(nil, b.Text))
 	case Array, Map, Struct:

@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
 )
 
 // Kind is a type without its parameters. Its text is its name in SQL.
 type Kind string
 
-// The kinds, and how a Value holds each.
+// The kinds, and how a Value holds each. A TIME, TIMESTAMP or INTERVAL also has its SubMillis in Text, unless they are 0.
 const (
 	Unknown   Kind = ""          // of the literal NULL, which fits every type
 	Boolean   Kind = "BOOLEAN"   // Num is 0 or 1
@@ -44,6 +46,23 @@ type Type struct {
 
 	// Postgres names the PostgreSQL type where that is not the kind's usual one, such as int2, oid or regclass. Equal ignores it.
 	Postgres string `json:"postgres,omitempty"`
+	// Rules says how a database compares and prints the values, where that is not as the kind does: a collation, the labels of an
+	// enum, and so on. It may be nil. Compare follows it, and Equal ignores it.
+	//
+	// Unstable: only the engine sets and reads it.
+	Rules *dbtype.Rules `json:"rules,omitempty"`
+
+	// Micros says that a column's TIME, TIMESTAMP or INTERVAL has microseconds. Without it, ParseText and formats truncate to
+	// milliseconds. Equal ignores it.
+	Micros bool `json:"micros,omitempty"`
+	// Millis marks a column without Micros within a query that computes microseconds. Equal ignores it.
+	//
+	// Unstable: it is for the planner.
+	Millis bool `json:"millis,omitempty"`
+	// RoundTo is the unit in microseconds to which a cast or an INSERT rounds, such as 1000 for timestamp(3), or 0. Equal ignores it.
+	//
+	// Unstable: it is for the planner.
+	RoundTo int32 `json:"round_to,omitempty"`
 }
 
 // Column is a name with a type: a column of a row, or a field of a struct.

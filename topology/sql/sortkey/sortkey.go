@@ -8,6 +8,7 @@ import (
 
 	"github.com/millstream-io/millstream/topology/sql/internal/calendar"
 	"github.com/millstream-io/millstream/topology/sql/internal/jsonb"
+	"github.com/millstream-io/millstream/topology/sql/internal/micros"
 	"github.com/millstream-io/millstream/topology/sql/internal/numeric"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
@@ -30,6 +31,9 @@ func Append(dst []byte, t row.Type, v row.Value, o Order) []byte {
 		return append(dst, nullFirst)
 	case !v.Set:
 		return append(dst, nullLast)
+	case o.Descending && v.Text != "" && micros.IsTime(t) && v.SubMillis() != 0: // it follows the next millisecond
+		us := 1000 - v.SubMillis()
+		return appendSubMillis(Append(dst, t, v.AddMicros(us), o), us)
 	}
 	from := len(dst)
 	dst = appendValue(dst, &t, v)
@@ -42,8 +46,11 @@ func Append(dst []byte, t row.Type, v row.Value, o Order) []byte {
 func appendValue(dst []byte, t *row.Type, v row.Value) []byte {
 	switch t.Kind {
 	case row.Varchar, row.Bytes:
-		return appendText(append(dst, present), v.Text)
+		return appendText(append(dst, present), t.Rules.Key(v.Text))
 	case row.Double:
+		if t.Rules.IsReal() {
+			v = row.FromFloat(float64(float32(v.Float())))
+		}
 		return binary.BigEndian.AppendUint64(append(dst, present), orderedBits(v.Float()))
 	case row.Decimal, row.Numeric:
 		return numeric.AppendKey(append(dst, present), v.Text)
@@ -51,7 +58,9 @@ func appendValue(dst []byte, t *row.Type, v row.Value) []byte {
 		return append(append(dst, present), jsonb.AppendKey(nil, v.Text)...)
 	case row.Interval:
 		months, days, ms := v.Interval()
-		return appendInteger(dst, calendar.Interval{Months: months, Days: days, Ms: ms}.SpanMs())
+		return appendSubMillis(appendInteger(dst, calendar.Interval{Months: months, Days: days, Ms: ms}.SpanMs()), v.SubMillis())
+	case row.Time, row.Timestamp:
+		return appendSubMillis(appendInteger(dst, v.Int()), v.SubMillis())
 	case row.Array, row.Map, row.Struct:
 		dst = append(dst, present)
 		for i, rest := 0, v.Text; rest != ""; i++ {
@@ -61,6 +70,14 @@ func appendValue(dst []byte, t *row.Type, v row.Value) []byte {
 		return append(dst, endOfParts)
 	}
 	return appendInteger(dst, v.Int())
+}
+
+// appendSubMillis extends the key of a whole millisecond, which stored state has, with a byte that no key or packed row starts with.
+func appendSubMillis(dst []byte, us int64) []byte {
+	if us == 0 {
+		return dst
+	}
+	return append(dst, 0xff, byte(us>>8), byte(us))
 }
 
 func appendInteger(dst []byte, n int64) []byte {

@@ -61,8 +61,7 @@ func (s Source) Fit(formats format.Formats, records []Record) (m Misfit, err err
 
 // numberOfText reports whether a key is read as a binary number although all its bytes are printable.
 func (in *keyReader) numberOfText(k []byte) bool {
-	kind := in.KeyTypes().Plain()
-	if in.KeyFormat != KafkaFormat || kind != row.Int && kind != row.BigInt {
+	if in.KeyFormat != KafkaFormat || !isBinaryNumber(in.KeyTypes()[0].Kind) {
 		return false
 	}
 	if _, wrapped := in.unwrap.value(k); wrapped {

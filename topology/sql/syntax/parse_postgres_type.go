@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
@@ -15,7 +16,7 @@ var postgresTypes = func() map[string]row.Type {
 		"FLOAT": row.Of(row.Double), "INTERVAL": row.Of(row.Interval), "JSONB": row.Of(row.JSON),
 	}
 	for kind, names := range map[row.Kind]string{
-		row.Int: "int2", row.Double: "float4", row.JSON: "json", row.Varchar: "name bpchar uuid pg_node_tree aclitem",
+		row.Int: "int2", row.Double: "float4", row.JSON: "json", row.Varchar: "name bpchar uuid citext money inet cidr pg_node_tree aclitem",
 		row.BigInt: "oid xid cid regclass regtype regproc regprocedure regnamespace regrole regoper regoperator regcollation regconfig",
 	} {
 		for name := range strings.FieldsSeq(names) {
@@ -34,7 +35,7 @@ var postgresTypes = func() map[string]row.Type {
 }()
 
 // missingTypes are PostgreSQL's types that have no kind here.
-var missingTypes = setOf("SERIAL BIGSERIAL SMALLSERIAL MONEY INET CIDR MACADDR BIT VARBIT XML TIMETZ TSVECTOR TSQUERY POINT JSONPATH " +
+var missingTypes = setOf("SERIAL BIGSERIAL SMALLSERIAL MACADDR BIT VARBIT XML TIMETZ TSVECTOR TSQUERY POINT JSONPATH " +
 	"INT4RANGE INT8RANGE NUMRANGE TSRANGE TSTZRANGE DATERANGE")
 
 // postgresType takes a type that only the full grammar has in this form. Otherwise it consumes at most a schema.
@@ -62,17 +63,30 @@ func (p *parser) postgresType() (t row.Type, ok bool) {
 		return row.ArrayOf(t), true
 	case ok:
 		p.advance()
-		t = p.typeSuffix(name, t)
+		t = p.withRules(p.typeSuffix(name, t))
 	}
 	return t, ok
+}
+
+// withRules adds PostgreSQL's rules to a type. A cast leaves a real or a uuid in its usual form, but a topic may hold any.
+func (p *parser) withRules(t row.Type) row.Type {
+	switch declared := p.postgres() && !p.casting; {
+	case declared && t.Postgres == "float4":
+		t.Rules = &dbtype.Rules{Class: dbtype.Real}
+	case declared && t.Postgres == "uuid":
+		t.Rules = &dbtype.Rules{Class: dbtype.UUID}
+	case t.Rules == nil:
+		t.Rules = dbtype.Named(t.Postgres)
+	}
+	return t
 }
 
 func isType(key string) bool {
 	return kinds[key] != row.Unknown || postgresTypes[key].Kind != row.Unknown
 }
 
-// typeSuffix takes what may follow the first word of a type. A cast keeps a length and the lack of a zone in Type.Postgres. A
-// declaration ignores both, because the topic decides what a column holds.
+// typeSuffix takes what may follow the first word of a type. A cast keeps a length in Type.Postgres. A
+// declaration ignores it, because the topic decides what a column holds.
 func (p *parser) typeSuffix(name token, t row.Type) row.Type {
 	const float4Bits, maxLength = 24, 10 << 20
 	switch {
@@ -80,6 +94,8 @@ func (p *parser) typeSuffix(name token, t row.Type) row.Type {
 		return p.timeSuffix(name, t)
 	case t.Kind == row.Interval && p.tok.is(intervalFields...):
 		p.refuse("a qualifier of the type INTERVAL", "leave it out, or write date_trunc")
+	case t.Kind == row.Interval:
+		t.RoundTo = p.timePrecision()
 	case name.key == "FLOAT" && p.typeModifier(float4Bits+1) <= float4Bits:
 		return postgresTypes["FLOAT4"]
 	case name.is("CHAR", "CHARACTER", "BPCHAR", "VARCHAR"):
@@ -89,7 +105,10 @@ func (p *parser) typeSuffix(name token, t row.Type) row.Type {
 		} else if name.is("CHAR", "CHARACTER") && p.tok.kind != stringToken {
 			length = 1
 		}
-		switch length = p.typeModifier(length); {
+		if length = p.typeModifier(length); t.Postgres == "bpchar" && p.postgres() {
+			t.Rules = &dbtype.Rules{Class: dbtype.Char, Length: int(max(length, 0))}
+		}
+		switch {
 		case length == 0 || length > maxLength:
 			p.failCode(invalidValue, name.pos, "the length of %s is 1 to %d", name.text, maxLength)
 		case p.casting && length > 0:
@@ -102,10 +121,7 @@ func (p *parser) typeSuffix(name token, t row.Type) row.Type {
 }
 
 func (p *parser) timeSuffix(name token, t row.Type) row.Type {
-	const digits = 3 // of milliseconds
-	if p.typeModifier(digits) < digits && p.casting {
-		p.refuse("a cast that rounds a time", "leave the precision out, or write date_trunc")
-	}
+	t.RoundTo = p.timePrecision()
 	zoned := p.acceptBoth("WITH", "TIME")
 	if zoned && t.Kind == row.Time {
 		p.refuse("TIME WITH TIME ZONE", "write TIME or TIMESTAMP")
@@ -113,10 +129,32 @@ func (p *parser) timeSuffix(name token, t row.Type) row.Type {
 	if zoned || p.acceptBoth("WITHOUT", "TIME") {
 		p.expect("ZONE")
 	}
-	if name.key == "TIMESTAMP" && !zoned && p.casting && p.postgres() {
+	if name.key == "TIMESTAMP" && !zoned && p.postgres() {
 		t.Postgres = "timestamp"
 	}
 	return t
+}
+
+// timePrecision takes the digits after the second, and returns them as a row.Type.RoundTo. The dialect ksql always has three.
+func (p *parser) timePrecision() int32 {
+	digits := min(max(p.typeModifier(6), 0), 6)
+	if p.postgres() {
+		return [...]int32{1e6, 1e5, 1e4, 1e3, 100, 10, 0}[digits]
+	}
+	if digits < 3 && p.casting {
+		p.refuse("a cast that rounds a time", "leave the precision out, or write date_trunc")
+	}
+	return 0
+}
+
+// roundedTypeText is typeText for a time with a precision.
+func roundedTypeText(t row.Type) string {
+	digits := 6
+	for ; t.RoundTo > 1; t.RoundTo /= 10 {
+		digits--
+	}
+	t.RoundTo = 0
+	return fmt.Sprintf("%s(%d)", typeText(t), digits)
 }
 
 // typeModifier takes a number in parentheses, if there is one.

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"math"
 	"strings"
+
+	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
+	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
 var (
@@ -61,8 +64,13 @@ func (p *parser) relationalOperator(x Expr, op token, l level) Expr {
 		if !bytewiseCollations[capitals(p.tok.text)] {
 			p.refuse("the collation "+shown(p.tok.text), `text is ordered by its bytes, as with COLLATE "C"`)
 		}
-		p.advance()
-		return x
+		name := capitals(p.advance().text)
+		if name == "DEFAULT" {
+			return x
+		}
+		rules := &dbtype.Rules{Class: dbtype.Collate, Collation: dbtype.PostgresCollation(name, name)}
+		rules.Collation.Explicit = true
+		return &Cast{op.pos, x, row.Type{Kind: row.Varchar, Rules: rules}}
 	case "SIMILAR":
 		return p.similar(x, op.pos)
 	case "OVERLAPS":

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
@@ -120,6 +121,11 @@ func (w *writer) expr(e Expr) {
 		w.then(" ELSE ", e.Else)
 		w.put(" END")
 	case *Cast:
+		if e.Type.Rules.Is(dbtype.Collate) {
+			w.then("((", e.X)
+			w.put(`) COLLATE "`, e.Type.Rules.Collation.Name, `")`)
+			break
+		}
 		w.then("CAST(", e.X)
 		w.put(" AS ", typeText(e.Type), ")")
 	case *Call:

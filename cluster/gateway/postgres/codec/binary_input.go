@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"math"
 	"strconv"
-	"time"
 
 	"github.com/jackc/pgx/v5/pgtype"
 
@@ -43,13 +42,21 @@ func (c Codec) decodeBinary(t row.Type, b []byte) (row.Value, error) {
 	case pgtype.ByteaOID:
 		return row.FromText(string(b)), nil
 	case pgtype.DateOID:
-		return timeValue(t, signed(b)+epochDays)
+		return timeValue(t, row.FromInt(signed(b)+epochDays))
 	case pgtype.TimeOID:
-		return timeValue(t, milliseconds(signed(b)))
+		return timeValue(t, row.FromMicros(signed(b)))
 	case pgtype.TimestampOID, pgtype.TimestamptzOID:
-		return timeValue(t, milliseconds(signed(b))+epochMs)
+		return timeValue(t, row.FromInt(epochMs).AddMicros(signed(b)))
 	case pgtype.IntervalOID:
 		return intervalValue(signed(b[12:]), signed(b[8:12]), signed(b[:8]))
+	case moneyOID:
+		return c.parse(t, moneyText(signed(b)))
+	case pgtype.InetOID, pgtype.CIDROID:
+		text, ok := addressText(b)
+		if !ok {
+			return row.Value{}, errMalformed
+		}
+		return c.parse(t, text)
 	case pgtype.QCharOID:
 		b = bytes.TrimRight(b, "\x00")
 	case pgtype.UUIDOID:
@@ -80,26 +87,19 @@ func signed(b []byte) int64 {
 	return n
 }
 
-// milliseconds rounds halves up, as the text formats do.
-func milliseconds(microseconds int64) int64 {
-	return time.UnixMicro(microseconds).Round(time.Millisecond).UnixMilli()
-}
-
-func timeValue(t row.Type, count int64) (row.Value, error) {
-	v, err := row.ParseCount(t.Kind, strconv.FormatInt(count, 10))
-	if err != nil {
-		return v, errTimeRange
+func timeValue(t row.Type, v row.Value) (row.Value, error) {
+	if _, err := row.ParseCount(t.Kind, strconv.FormatInt(v.Int(), 10)); err != nil {
+		return row.Value{}, errTimeRange
 	}
 	return v, nil
 }
 
-// intervalValue rounds halves away from zero.
 func intervalValue(months, days, microseconds int64) (row.Value, error) {
-	ms := microseconds/1000 + microseconds%1000/500
-	if max(ms, -ms) > math.MaxInt64/1000 {
+	const most = math.MaxInt64 / 1000 * 1000
+	if microseconds < -most || microseconds > most {
 		return row.Value{}, invalid("22008", "the interval is out of range")
 	}
-	return row.FromInterval(months, days, ms), nil
+	return row.FromInterval(months, days, 0).AddMicros(microseconds), nil
 }
 
 const maxArrayBytes = 16 << 20

@@ -21,7 +21,14 @@ const (
 
 func (c Codec) appendBinary(dst []byte, t row.Type, v row.Value) []byte {
 	wire := pgcatalog.Describe(t)
+	if t.Kind == row.Varchar {
+		v.Text = t.Rules.Printed(v.Text)
+	}
 	switch wire.OID {
+	case moneyOID:
+		return appendMoney(dst, v.Text)
+	case pgtype.InetOID, pgtype.CIDROID:
+		return appendAddress(dst, v.Text, wire.OID == pgtype.CIDROID)
 	case pgtype.Float4OID:
 		return binary.BigEndian.AppendUint32(dst, math.Float32bits(float32(v.Float())))
 	case pgtype.NumericOID:
@@ -29,12 +36,12 @@ func (c Codec) appendBinary(dst []byte, t row.Type, v row.Value) []byte {
 	case pgtype.DateOID:
 		return appendInteger(dst, v.Int()-epochDays, 4)
 	case pgtype.TimeOID:
-		return appendInteger(dst, v.Int()*1000, 8)
+		return appendInteger(dst, v.Micros(), 8)
 	case pgtype.TimestampOID, pgtype.TimestamptzOID:
-		return appendInteger(dst, (v.Int()-epochMs)*1000, 8)
+		return appendInteger(dst, v.Micros()-epochMs*1000, 8)
 	case pgtype.IntervalOID:
-		months, days, ms := v.Interval()
-		return appendInteger(appendInteger(appendInteger(dst, ms*1000, 8), days, 4), months, 4)
+		months, days, _ := v.Interval()
+		return appendInteger(appendInteger(appendInteger(dst, v.Micros(), 8), days, 4), months, 4)
 	case pgtype.QCharOID:
 		return append(dst, (v.Text + "\x00")[0])
 	case pgtype.UUIDOID:

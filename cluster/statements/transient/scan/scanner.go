@@ -25,26 +25,29 @@ const retryTimeout = 30 * time.Second
 
 var retryBackoff = backoff.Policy{Min: 5 * time.Millisecond, Max: 200 * time.Millisecond}
 
-// Scanner is the batch.Scanner of one query. All its exported fields are required. It is not safe for concurrent use.
+// Scanner is the batch.Scanner of one query. It needs Close, and is not safe for concurrent use.
 type Scanner struct {
 	Port       Port
 	Who        broker.Who
 	Topics     map[string]broker.Topic // that the query reads
 	Formats    format.Formats
 	Owner      Owner
-	TableBytes int64              // what the scan of one table may hold
+	TableBytes int64              // what the replay of one table may hold
 	Memory     *querymemory.Lease // for fetched records
-
-	SeveralInputs bool // the query reads more than one stream or table
+	Indexes    *Indexes           // nil: tables are replayed
+	Inputs     []source.Source    // of the query, as they are declared
 
 	extents  map[string][]extent         // by topic and partition
 	reported map[partition]record.Offset // unreadable records before it have been reported
 	timeout  time.Duration               // 0: retryTimeout
 	charged  int64                       // the bytes of all cursors
 
-	firstPasses map[string]firstPass       // by topic
-	epochs      map[partition]record.Epoch // the leader epochs at Locate
-	uncommitted bool                       // only for a Tail
+	firstPasses map[string]firstPass // by topic
+	located     map[string]bounds    // by topic, as Locate has found them
+	snapshots   map[string]*snapshot // by table; nil for one that is replayed
+	remembered  map[recordID]bool    // unreadable records of tables that have been reported
+	lacking     *int64               // unless it is nil, a cursor does not wait for memory, but notes here how much it needs
+	uncommitted bool                 // only for a Tail
 }
 
 // Port is the part of broker.Port that a Scanner uses.
@@ -59,8 +62,8 @@ type Owner interface {
 	Check() error
 	// HasNullKeys reports whether the key columns of a table may be NULL, as those of a materialized view.
 	HasNullKeys(table source.Source) bool
-	// Unreadable reports a record that is skipped.
-	Unreadable(topic string, p record.Partition, at record.Offset, err error)
+	// Unreadable reports records that are skipped, with the offset and the error of the first.
+	Unreadable(topic string, p record.Partition, at record.Offset, count int64, err error)
 	// Missed reports the offsets [from, to), which were deleted during the query.
 	Missed(topic string, p record.Partition, from, to record.Offset)
 	// Warn reports why rows may be missing. The same text may be repeated.
@@ -75,53 +78,56 @@ type partition struct {
 // extent is the offsets [start, end) of a partition.
 type extent struct{ start, end record.Offset }
 
+// bounds are where the partitions of a topic start and end.
+type bounds struct{ starts, ends []broker.OffsetAnswer }
+
 // Scan implements batch.Scanner.
 func (s *Scanner) Scan(ctx context.Context, r batch.Request, emit func(row.Row) error) error {
 	if err := s.Locate(ctx, r.Source.Topic); err != nil {
 		return err
 	}
-	if !r.Source.Table {
-		return s.stream(ctx, r, emit)
-	}
-	t, err := s.openTable(r)
 	switch {
-	case err != nil:
-		return err
+	case !r.Source.Table:
+		return s.stream(ctx, r, emit)
 	case r.History:
-		return t.history(ctx, emit)
+		return s.history(ctx, r, emit)
 	}
-	return t.current(ctx, emit)
+	return s.current(ctx, r, emit)
 }
 
-// Locate fixes where the scans of a topic end, unless that is done. Those of a compacted table may end later: see readTable.
+// Locate fixes where the scans of a topic end, unless that is done. Those of a table may end later: see Pin and readTable.
 func (s *Scanner) Locate(ctx context.Context, topic string) error {
 	if s.extents[topic] != nil {
 		return nil
 	}
-	starts, err := s.offsets(ctx, topic, broker.TimestampEarliest)
-	if err != nil {
-		return err
-	}
-	ends, err := s.offsets(ctx, topic, broker.TimestampLatest)
+	b, err := s.bounds(ctx, topic)
 	if err != nil {
 		return err
 	}
 	if s.extents == nil {
 		s.extents, s.reported = map[string][]extent{}, map[partition]record.Offset{}
-		s.firstPasses, s.epochs = map[string]firstPass{}, map[partition]record.Epoch{}
+		s.firstPasses, s.located, s.snapshots = map[string]firstPass{}, map[string]bounds{}, map[string]*snapshot{}
 	}
-	for p := range ends {
-		s.extents[topic] = append(s.extents[topic], extent{starts[p].Offset, ends[p].Offset})
-		s.epochs[partition{topic, record.Partition(p)}] = ends[p].Epoch
+	extents := make([]extent, len(b.ends))
+	for p := range extents {
+		extents[p] = extent{b.starts[p].Offset, b.ends[p].Offset}
 	}
+	s.extents[topic], s.located[topic] = extents, b
 	return nil
 }
 
-func (s *Scanner) offsets(ctx context.Context, topic string, atMs int64) (all []broker.OffsetAnswer, err error) {
-	ask := make([]broker.OffsetQuery, len(s.Topics[topic].Partitions))
-	for p := range ask {
-		ask[p] = broker.OffsetQuery{
-			Topic: topic, Partition: record.Partition(p), Epoch: record.NoEpoch, TimestampMs: atMs, ReadCommitted: !s.uncommitted,
+func (s *Scanner) bounds(ctx context.Context, topic string) (bounds, error) {
+	all, err := s.offsets(ctx, topic, broker.TimestampEarliest, broker.TimestampLatest)
+	return bounds{all[:len(all)/2], all[len(all)/2:]}, err
+}
+
+// offsets lists the offsets of all partitions for each time in turn, with one request.
+func (s *Scanner) offsets(ctx context.Context, topic string, atMs ...int64) (all []broker.OffsetAnswer, err error) {
+	n := len(s.Topics[topic].Partitions)
+	ask := make([]broker.OffsetQuery, n*len(atMs))
+	for i := range ask {
+		ask[i] = broker.OffsetQuery{
+			Topic: topic, Partition: record.Partition(i % n), Epoch: record.NoEpoch, TimestampMs: atMs[i/n], ReadCommitted: !s.uncommitted,
 		}
 	}
 	err = s.retry(ctx, func() (err error) {
@@ -167,15 +173,18 @@ func (s *Scanner) stream(ctx context.Context, r batch.Request, emit func(row.Row
 		}
 	}
 	values := make(row.Row, d.Width)
+	var keys source.KeySurvey
+	defer s.warnOfKeys(&keys, r)
 	for _, c := range cursors {
 		for c.next(ctx) {
 			if c.Value == nil || c.TimestampMs < lowMs || c.TimestampMs > highMs {
 				continue
 			}
-			deleted, err := c.decode(ctx, d, c.Value, values)
+			deleted, err := s.decode(ctx, d, c.number, &c.Record, values)
 			if err != nil {
 				err = c.skip(err)
 			} else if !deleted {
+				keys.Add(&r.Source, c.Key)
 				err = emit(values[:len(r.Fields)])
 			}
 			if err != nil {
@@ -212,31 +221,36 @@ func (s *Scanner) seek(ctx context.Context, topic string, cursors []*cursor, atM
 	return nil
 }
 
-// decode reads the current record's key, and value, into dst.
-func (c *cursor) decode(ctx context.Context, d *source.Decoder, value []byte, dst row.Row) (deleted bool, err error) {
-	at := source.Position{Partition: int32(c.number), Offset: int64(c.Offset), TimeMs: c.TimestampMs}
+// decode reads a record into dst.
+func (s *Scanner) decode(ctx context.Context, d *source.Decoder, p record.Partition, r *record.Record, dst row.Row) (gone bool, err error) {
+	at := source.Position{Partition: int32(p), Offset: int64(r.Offset), TimeMs: r.TimestampMs, Headers: r.Headers}
 	once := func() (err error) {
 		clear(dst)
-		deleted, err = d.Decode(c.Key, value, at, dst)
+		gone, err = d.Decode(r.Key, r.Value, at, dst)
 		return err
 	}
 	if err = once(); err != nil && errors.Is(err, serde.ErrUnavailable) {
-		err = c.of.retry(ctx, once)
+		err = s.retry(ctx, once)
 	}
-	return deleted, err
+	return gone, err
+}
+
+// fatal returns an error if the query must end rather than skip an unreadable record.
+func (s *Scanner) fatal(p partition, at record.Offset, cause error) error {
+	if errors.Is(cause, serde.ErrUnavailable) || errors.Is(cause, serde.ErrUnusable) {
+		return fmt.Errorf("read %s/%d at offset %d: %w", p.topic, p.number, at, cause)
+	}
+	return s.Owner.Check()
 }
 
 // skip reports the current record as unreadable. It returns an error if the query must end instead.
 func (c *cursor) skip(cause error) error {
-	if errors.Is(cause, serde.ErrUnavailable) || errors.Is(cause, serde.ErrUnusable) {
-		return fmt.Errorf("read %s/%d at offset %d: %w", c.topic, c.number, c.Offset, cause)
-	}
-	if err := c.of.Owner.Check(); err != nil {
+	if err := c.of.fatal(c.partition, c.Offset, cause); err != nil {
 		return err
 	}
 	if c.Offset >= c.reportFrom {
 		c.of.reported[c.partition] = max(c.of.reported[c.partition], c.Offset+1)
-		c.of.Owner.Unreadable(c.topic, c.number, c.Offset, cause)
+		c.of.Owner.Unreadable(c.topic, c.number, c.Offset, 1, cause)
 	}
 	return nil
 }

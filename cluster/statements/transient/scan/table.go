@@ -1,54 +1,42 @@
 package scan
 
 import (
+	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/sql/batch"
-	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// entryBytes is the memory of a held row, without the bytes of its key and values.
-const entryBytes = 80
+const (
+	// A scan copies entries in pages, so that no iterator is open while a client is slow. Pages double, so LIMIT reads little.
+	firstPageBytes = 8 << 10
+	maxPageBytes   = 256 << 10
+	// windowBytes is the size of the window with which an id may end.
+	windowBytes = 16
+	// maxRemembered bounds the unreadable records that a query knows to have reported. Further ones count once for each scan.
+	maxRemembered = 1024
+)
 
-// sampleKeys is how many keys decide where a range of keys is split.
-const sampleKeys = 256
-
-// leastPassBytes is the least that a pass must be able to hold while the node is short of memory.
-const leastPassBytes = 1 << 20
-
-var errNullKey = errors.New("a row of a table needs a key that is not NULL")
-
-// table is one scan of a table.
+// table is one scan of a table's current rows.
 type table struct {
 	batch.Request
-	of      *Scanner
-	decoder *source.Decoder
-	values  row.Row // the requested fields, then the others that the scan needs
-
-	keySlots, windowSlots []int
-	timeSlot              int
-	keyTypes              source.KeyTypes
-	canonical             []func(row.Value) row.Value
-	key                   row.Row
-	id                    []byte          // the current record's encoded key and window
-	wanted                map[string]bool // encoded keys without windows; nil: all
-
-	// A pass holds the packed rows whose ids are in [low, high). An empty bound is none.
-	low, high string
-	rows      map[string]string
-	heldBytes int64
-	packed    []byte
+	summary
+	of     *Scanner
+	emit   func(row.Row) error
+	layout *layout
+	values row.Row
+	parser entryParser
+	wanted []string // sorted ids without windows; nil: all
+	low    string   // the ids before it are done
 }
 
 // Truncated reports whether a topic with this start offset has lost records other than by compaction. The start of a compacted NATS
@@ -57,191 +45,185 @@ func Truncated(t broker.Topic, start record.Offset) bool {
 	return start > 0 && (t.Config == nil || !t.Config.Compact || t.Config.Stream == nil)
 }
 
-func (s *Scanner) openTable(r batch.Request) (t *table, err error) {
-	src, fields := r.Source, slices.Clone(r.Fields)
-	slot := func(field int) int {
-		if !slices.Contains(fields, field) {
-			fields = append(fields, field)
-		}
-		return slices.Index(fields, field)
+func (s *Scanner) warnOfLostRows(src source.Source) {
+	if src.WindowMs > 0 || !slices.ContainsFunc(s.extents[src.Topic], func(e extent) bool { return Truncated(s.Topics[src.Topic], e.start) }) {
+		return
 	}
-	t = &table{Request: r, of: s, timeSlot: slot(len(src.Columns)), keyTypes: src.KeyTypes()}
-	for i, column := range src.KeyColumns() {
-		t.keySlots, t.canonical = append(t.keySlots, slot(column)), append(t.canonical, expr.Canonical(t.keyTypes[i]))
+	remedy := "a table's topic needs cleanup.policy=compact"
+	if src.ValueFormat == source.DebeziumFormat {
+		remedy = "set retention.ms=-1 on the topic; a new snapshot (millstream connect snapshot) brings those rows back"
 	}
-	if n := len(src.Fields()); src.WindowMs > 0 {
-		t.windowSlots = []int{slot(n - 2), slot(n - 1)}
-	}
-	if t.decoder, err = source.NewDecoder(src, s.Formats, src.Slots(fields), len(fields)); err != nil {
-		return nil, err
-	}
-	t.values, t.key = make(row.Row, t.decoder.Width), make(row.Row, len(t.keySlots))
-	if r.Keys != nil {
-		t.wanted = map[string]bool{}
-	}
-	for _, key := range r.Keys {
-		copy(t.key, key)
-		t.encodeKey()
-		t.wanted[string(t.id)] = true
-	}
-	if src.WindowMs == 0 && slices.ContainsFunc(s.extents[src.Topic], func(e extent) bool { return Truncated(s.Topics[src.Topic], e.start) }) {
-		s.Owner.Warn(fmt.Sprintf("topic %s has lost its oldest records, so table %s lacks the rows that have not changed since; "+
-			"a table's topic needs cleanup.policy=compact", src.Topic, syntax.QuoteName(src.Name)))
-	}
-	return t, nil
+	s.Owner.Warn(fmt.Sprintf("topic %s has lost its oldest records, so table %s lacks the rows that have not changed since; %s",
+		src.Topic, syntax.QuoteName(src.Name), remedy))
 }
 
-// encodeKey sets id from key, and reports whether the key has no NULL.
-func (t *table) encodeKey() (whole bool) {
-	for i, canonical := range t.canonical {
-		if canonical != nil && t.key[i].Set {
-			t.key[i] = canonical(t.key[i])
-		}
+// current emits the newest row of each key, in the order of the ids. If the index fails, a replay goes on from the same id.
+func (s *Scanner) current(ctx context.Context, r batch.Request, emit func(row.Row) error) (err error) {
+	if err := s.Pin(ctx, r.Source); err != nil {
+		return err
 	}
-	k := t.keyTypes.Encode(t.key)
-	if t.id = append(append(t.id[:0], 0), k.Text...); !k.Set {
-		t.id = row.AppendPacked(append(t.id[:0], 1), t.key...)
-	}
-	return k.Set
-}
-
-// identify sets id from values, and reports whether this pass selects it.
-func (t *table) identify(c *cursor) (selected bool, err error) {
-	for i, slot := range t.keySlots {
-		t.key[i] = t.values[slot]
-	}
-	if whole := t.encodeKey(); c.Key == nil || !whole && !t.of.Owner.HasNullKeys(t.Source) {
-		return false, errNullKey
-	}
-	if t.wanted != nil && !t.wanted[string(t.id)] {
-		return false, nil
-	}
-	for _, slot := range t.windowSlots {
-		t.id = binary.BigEndian.AppendUint64(t.id, t.values[slot].Num)
-	}
-	return string(t.id) >= t.low && (t.high == "" || string(t.id) < t.high), nil
-}
-
-// read decodes a record into values and id. The first pass decodes every wanted value, to report those that are unreadable.
-func (t *table) read(ctx context.Context, c *cursor) (selected, deleted bool, err error) {
-	if t.wanted != nil || t.low != "" {
-		if _, err := c.decode(ctx, t.decoder, nil, t.values); err == nil && c.Key != nil {
-			if selected, err := t.identify(c); err == nil && !selected && (t.low != "" || t.high == "") {
-				return false, false, nil
-			}
-		}
-	}
-	if deleted, err = c.decode(ctx, t.decoder, c.Value, t.values); err == nil {
-		selected, err = t.identify(c)
+	s.warnOfLostRows(r.Source)
+	t, from := &table{Request: r, of: s, emit: emit}, s.snapshots[r.Source.Name]
+	if from != nil {
+		t.layout, err = from.index.layoutOf(s, r)
+	} else {
+		t.layout, err = s.newLayout(r.Source, r.Fields, false)
 	}
 	if err != nil {
-		return false, false, c.skip(err)
+		return err
 	}
-	return selected, deleted, nil
-}
-
-// pass calls visit for each selected record.
-func (t *table) pass(ctx context.Context, visit func(deleted bool) error) error {
-	return t.of.readTable(ctx, t.Source.Topic, func(c *cursor) error {
-		selected, deleted, err := t.read(ctx, c)
-		if !selected {
+	t.values, t.wanted = make(row.Row, t.layout.decoder.Width), t.layout.ids(r.Keys)
+	if from != nil {
+		if err := t.readIndex(ctx, from); !errors.Is(err, errNoIndex) {
 			return err
 		}
-		return visit(deleted)
-	})
+	}
+	return t.replay(ctx)
 }
 
-func (t *table) history(ctx context.Context, emit func(row.Row) error) error {
-	var version row.Row
-	return t.pass(ctx, func(deleted bool) error {
-		version = append(append(version[:0], t.values[:len(t.Fields)]...), t.values[t.timeSlot], row.FromBool(deleted))
-		return emit(version)
-	})
+// ids encodes keys, and returns them sorted and distinct.
+func (l *layout) ids(keys []row.Row) (all []string) {
+	for _, key := range keys {
+		all = append(all, string(l.appendKey(nil, slices.Clone(key))))
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
-// current emits the newest row of each key.
-func (t *table) current(ctx context.Context, emit func(row.Row) error) error {
-	for ; ; t.low, t.high = t.high, "" {
-		t.rows = map[string]string{}
-		if err := t.pass(ctx, t.apply); err != nil {
+func (t *table) wants(id string) bool {
+	if t.Source.WindowMs > 0 {
+		id = id[:len(id)-windowBytes]
+	}
+	_, found := slices.BinarySearch(t.wanted, id)
+	return found || t.wanted == nil
+}
+
+func (t *table) readIndex(ctx context.Context, from *snapshot) error {
+	t.summary = from.summary
+	t.reportKeyless()
+	memory := t.of.Memory.Sibling()
+	defer memory.Release()
+	if t.wanted == nil {
+		return t.readPrefix(ctx, from, "", memory)
+	}
+	read := t.readKey
+	if t.Source.WindowMs > 0 {
+		read = t.readPrefix
+	}
+	for _, id := range t.wanted {
+		if err := read(ctx, from, id, memory); err != nil {
 			return err
 		}
-		if err := t.drain(emit); err != nil {
+	}
+	return nil
+}
+
+func (t *table) readKey(ctx context.Context, from *snapshot, id string, memory *querymemory.Lease) error {
+	t.low = id
+	encoded, _, err := from.Get(nil, from.key(liveEntries, id))
+	if err != nil {
+		return from.db.fail(err)
+	}
+	if len(encoded) > firstPageBytes {
+		if err := memory.Take(ctx, int64(len(encoded))-memory.Held(), "a row of a table"); err != nil {
 			return err
 		}
-		if t.high == "" {
+	}
+	return t.resolve(ctx, encoded)
+}
+
+// readPrefix emits the wanted rows whose ids begin with prefix, unless they are done.
+func (t *table) readPrefix(ctx context.Context, from *snapshot, prefix string, memory *querymemory.Lease) error {
+	var p page
+	t.low = max(t.low, prefix)
+	for size := firstPageBytes; ; size = min(2*size, maxPageBytes) {
+		if err := p.read(from.Snapshot, from.key(liveEntries, t.low), from.key(liveEntries, prefix), size); err != nil {
+			return from.db.fail(err)
+		}
+		if err := cmp.Or(t.of.Owner.Check(), memory.Take(ctx, p.heldBytes()-memory.Held(), "the rows of a table")); err != nil {
+			return err
+		}
+		for _, r := range p.rows {
+			if t.wanted != nil && !t.wants(string(r.Key[prefixBytes:])) {
+				continue
+			}
+			if err := t.resolve(ctx, r.Value); err != nil {
+				return err
+			}
+		}
+		if len(p.rows) > 0 {
+			t.low = string(p.next()[prefixBytes:])
+		}
+		if !p.full {
 			return nil
 		}
 	}
 }
 
-// apply holds the current row. When memory runs out, it leaves the highest keys to a later pass.
-func (t *table) apply(deleted bool) error {
-	r := t.values[:len(t.Fields)]
-	if packed, ok := t.rows[string(t.id)]; ok {
-		t.release(string(t.id), packed)
-		delete(t.rows, string(t.id))
+// resolve emits the row of an entry, if it has one.
+func (t *table) resolve(ctx context.Context, encoded []byte) error {
+	e, err := t.parser.parse(encoded)
+	if err != nil {
+		return err
 	}
-	if deleted || t.Keep != nil && !t.Keep(r) {
-		return nil
-	}
-	t.packed = row.AppendPacked(append(t.packed[:0], t.id...), r...)
-	entry := string(t.packed)
-	t.rows[entry[:len(t.id)]] = entry[len(t.id):]
-	t.heldBytes += int64(entryBytes + len(entry))
-	full := t.Memory.Grow(int64(entryBytes + len(entry)))
-	// With a small part of its share, the scan would need too many passes.
-	least := t.of.TableBytes / 4
-	if errors.Is(full, querymemory.ErrFull) {
-		least = min(least, leastPassBytes)
-	}
-	if len(t.rows) == 1 || t.heldBytes <= t.of.TableBytes && (full == nil || t.heldBytes < least) {
-		return full
-	}
-	t.narrow()
-	return nil
-}
-
-// narrow lowers high, to drop about a quarter of the rows. The order of a map makes its first keys a random sample.
-func (t *table) narrow() {
-	var sample []string
-	for id := range t.rows {
-		if sample = append(sample, id); len(sample) == sampleKeys {
-			break
+	for e = t.surviving(e, t.of.extents[t.Source.Topic]); len(e) > 0; {
+		at := e.newest()
+		c := &e[at]
+		if c.deletes {
+			return nil
 		}
-	}
-	slices.Sort(sample)
-	t.high = sample[len(sample)*3/4]
-	for id, packed := range t.rows {
-		if id >= t.high {
-			t.release(id, packed)
-			delete(t.rows, id)
+		deleted, cause := t.of.decode(ctx, t.layout.decoder, c.partition, &c.Record, t.values)
+		switch {
+		case cause == nil && deleted:
+			return nil
+		case cause == nil:
+			return t.emit(t.values[:len(t.Fields)])
 		}
-	}
-}
-
-// drain emits the held rows in order, and releases each, because the query may keep its own copy.
-func (t *table) drain(emit func(row.Row) error) error {
-	type entry struct{ id, packed string }
-	all := make([]entry, 0, len(t.rows))
-	for id, packed := range t.rows {
-		all = append(all, entry{id, packed})
-	}
-	t.rows = nil
-	slices.SortFunc(all, func(a, b entry) int { return strings.Compare(a.id, b.id) })
-	for i, e := range all {
-		all[i] = entry{}
-		t.release(e.id, e.packed)
-		r, _ := row.Unpack(t.values[:0], e.packed) // apply has packed it
-		if err := emit(r); err != nil {
+		if err := t.of.fatal(partition{t.Source.Topic, c.partition}, c.Offset, cause); err != nil {
 			return err
 		}
+		t.report(c.partition, c.Offset, 1, cause)
+		e = slices.Delete(e, at, at+1)
 	}
 	return nil
 }
 
-func (t *table) release(id, packed string) {
-	bytes := int64(entryBytes + len(id) + len(packed))
-	t.heldBytes -= bytes
-	_ = t.Memory.Grow(-bytes) // less memory is no new failure
+// reportKeyless also serves a look-up, since any of those records might have been meant for its key.
+func (t *table) reportKeyless() {
+	if t.of.warnOfKeys(&t.keys, t.Request); t.wanted != nil && t.keys.LookUpWarning != "" {
+		t.of.Owner.Warn(t.keys.LookUpWarning)
+	}
+	for p := range t.keyless {
+		if k := &t.keyless[p]; k.count > 0 && !t.truncates(k.last) {
+			t.report(record.Partition(p), k.first, k.count, k.cause)
+		}
+	}
+}
+
+// warnOfKeys tells a query that reads a key column that the keys do not look like its type.
+func (s *Scanner) warnOfKeys(keys *source.KeySurvey, r batch.Request) {
+	isRead := func(column int) bool { return slices.Contains(r.Fields, column) }
+	if warning := keys.Warning(&r.Source); warning != "" && slices.ContainsFunc(r.Source.KeyColumns(), isRead) {
+		s.Owner.Warn(warning)
+	}
+}
+
+// recordID names a record.
+type recordID struct {
+	partition
+	offset record.Offset
+}
+
+func (t *table) report(p record.Partition, first record.Offset, count int64, cause error) {
+	s, id := t.of, recordID{partition{t.Source.Topic, p}, first}
+	if s.remembered[id] {
+		return
+	}
+	if s.remembered == nil {
+		s.remembered = map[recordID]bool{}
+	}
+	if len(s.remembered) < maxRemembered {
+		s.remembered[id] = true
+	}
+	s.Owner.Unreadable(id.topic, p, first, count, cause)
 }

@@ -1,0 +1,173 @@
+package scan
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/format"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/source"
+)
+
+var errNullKey = errors.New("a row of a table needs a key that is not NULL")
+
+// The first byte of an id.
+const (
+	wholeKey = iota
+	keyWithNull
+)
+
+// layout decodes some fields of a table, and identifies its rows. It is immutable.
+type layout struct {
+	fields   []int
+	decoder  *source.Decoder // of fields, and then of the others that a scan needs
+	nullKeys bool            // see Owner.HasNullKeys
+
+	keySlots, windowSlots []int
+	timeSlot              int
+	keyTypes              source.KeyTypes
+	canonical             []func(row.Value) row.Value
+}
+
+// newLayout returns a layout. Without identifies it decodes no more than fields, and has no slots.
+func (s *Scanner) newLayout(src source.Source, fields []int, identifies bool) (l *layout, err error) {
+	l = &layout{fields: fields, nullKeys: s.Owner.HasNullKeys(src), keyTypes: src.KeyTypes()}
+	for _, t := range l.keyTypes {
+		l.canonical = append(l.canonical, expr.Canonical(t))
+	}
+	slot := func(field int) int {
+		if !slices.Contains(fields, field) {
+			fields = append(slices.Clip(fields), field)
+		}
+		return slices.Index(fields, field)
+	}
+	if identifies {
+		l.timeSlot = slot(len(src.Columns))
+		for _, column := range src.KeyColumns() {
+			l.keySlots = append(l.keySlots, slot(column))
+		}
+		if n := len(src.Fields()); src.WindowMs > 0 {
+			l.windowSlots = []int{slot(n - 2), slot(n - 1)}
+		}
+	}
+	l.decoder, err = source.NewDecoder(src, s.Formats, src.Slots(fields), len(fields))
+	return l, err
+}
+
+// appendKey appends bytes that are the same for equal keys. It modifies key.
+func (l *layout) appendKey(dst []byte, key row.Row) []byte {
+	for i, canonical := range l.canonical {
+		if canonical != nil && key[i].Set {
+			key[i] = canonical(key[i])
+		}
+	}
+	if k := l.keyTypes.Encode(key); k.Set {
+		return append(append(dst, wholeKey), k.Text...)
+	}
+	return row.AppendPacked(append(dst, keyWithNull), key...)
+}
+
+// identifier decodes records, and computes their ids: the key, and then the window.
+type identifier struct {
+	*layout
+	values, key row.Row
+	id          []byte
+}
+
+func (l *layout) identifier() identifier {
+	return identifier{layout: l, values: make(row.Row, l.decoder.Width), key: make(row.Row, len(l.keySlots))}
+}
+
+// read sets values and id.
+func (x *identifier) read(ctx context.Context, s *Scanner, p record.Partition, r *record.Record) (deleted bool, err error) {
+	if deleted, err = s.decode(ctx, x.decoder, p, r, x.values); err != nil {
+		return false, err
+	}
+	for i, slot := range x.keySlots {
+		x.key[i] = x.values[slot]
+	}
+	if x.id = x.appendKey(x.id[:0], x.key); r.Key == nil || x.id[0] == keyWithNull && !x.nullKeys {
+		return false, errNullKey
+	}
+	for _, slot := range x.windowSlots {
+		x.id = binary.BigEndian.AppendUint64(x.id, x.values[slot].Num)
+	}
+	return deleted, nil
+}
+
+// classifier makes changes of a table's records. It decodes all columns, so its results serve every query.
+type classifier struct {
+	identifier
+	table   source.Source
+	probes  []*layout // one for each column, and one without any; made for the first unreadable record
+	current change
+}
+
+func (s *Scanner) newClassifier(src source.Source) (*classifier, error) {
+	l, err := s.newLayout(src, format.AllSlots(len(src.Columns)), true)
+	if err != nil {
+		return nil, err
+	}
+	return &classifier{identifier: l.identifier(), table: src}, nil
+}
+
+// classify sets current and id from the cursor's record. One without a usable key goes into the summary instead.
+func (x *classifier) classify(ctx context.Context, c *cursor, into *summary) (keyed bool, err error) {
+	version := x.decoder.Version(int32(c.number), &c.Record)
+	deletes, cause := x.read(ctx, c.of, c.number, &c.Record)
+	x.current = change{Record: c.Record, partition: c.number, version: version.Append(x.current.version[:0]), deletes: deletes}
+	if deletes {
+		x.current.Record = record.Record{Offset: c.Offset}
+	}
+	if cause == nil {
+		into.keys.Add(&x.table, c.Key)
+		for i, v := range x.key {
+			into.keys.AddValue(&x.keyTypes[i], v)
+		}
+		return true, nil
+	}
+	if !errors.Is(cause, source.ErrTruncated) && !errors.Is(cause, serde.ErrUnavailable) {
+		if _, cause = x.read(ctx, c.of, c.number, &record.Record{Key: c.Key, Headers: c.Headers}); cause == nil {
+			return true, x.probe(ctx, c)
+		}
+	}
+	if !errors.Is(cause, source.ErrTruncated) {
+		if err := c.of.fatal(c.partition, c.Offset, cause); err != nil {
+			return false, err
+		}
+	}
+	into.note(landmark{c.number, c.Offset, version}, cause)
+	return false, context.Cause(ctx)
+}
+
+// probe finds the unreadable columns of the current record.
+func (x *classifier) probe(ctx context.Context, c *cursor) error {
+	for n := len(x.table.Columns); len(x.probes) <= n; {
+		l, err := c.of.newLayout(x.table, x.fields[len(x.probes):min(len(x.probes)+1, n)], false)
+		if err != nil {
+			return err
+		}
+		x.probes = append(x.probes, l)
+	}
+	x.current.unreadable = make([]byte, len(x.probes))
+	for i, l := range x.probes {
+		if _, err := c.of.decode(ctx, l.decoder, c.number, &c.Record, x.values); errors.Is(err, serde.ErrUnavailable) {
+			return c.of.fatal(c.partition, c.Offset, err)
+		} else if err != nil {
+			x.current.unreadable[i] = 1
+		}
+	}
+	return context.Cause(ctx) // a decoding that was canceled says nothing about the record
+}
+
+// forget drops all references to the last record and its batch.
+func (x *classifier) forget() {
+	clear(x.values)
+	clear(x.key)
+	x.current, x.id = change{}, nil
+}

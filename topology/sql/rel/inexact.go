@@ -1,0 +1,86 @@
+package rel
+
+import (
+	"slices"
+
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
+	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// Inexact returns a warning for each order, equality or function in a plan that may differ from that of a column's database. With
+// possible it includes those that differ only for some values. Its error is that of scope.Interrupted.
+func Inexact(p *Plan, scope expr.Scope, possible bool) (warnings []string, err error) {
+	defer checkpoint.Recover(&err)
+	ruled := false
+	Walk(p.Root, func(n *Node) bool {
+		ruled = ruled || slices.ContainsFunc(n.Columns, func(c row.Column) bool { return expr.HasRules(c.Type) })
+		return !ruled
+	})
+	if !ruled {
+		return nil, nil
+	}
+	scope.Dialect, scope.Resolve, scope.Failed, scope.Builds, scope.Memory = p.Dialect, nil, nil, nil, scope.Memory.Scratch()
+	scope.Inexact = func(warning string, certain bool) {
+		if (certain || possible) && !slices.Contains(warnings, warning) {
+			warnings = append(warnings, warning)
+		}
+	}
+	c := Compiler{Scope: scope, Parameters: p.Parameters, typesOnly: true}
+	Walk(p.Root, func(n *Node) bool {
+		columns := InputColumns(n)
+		equated, sorted := comparedColumns(n)
+		for _, column := range equated {
+			scope.Uses(n.Pos, columns[column].Type, dbtype.Equality)
+		}
+		for _, key := range sorted {
+			scope.Uses(n.Pos, columns[key.Column].Type, dbtype.Order)
+		}
+		for _, e := range Expressions(n) {
+			c.declareUses(n, e)
+		}
+		return true
+	})
+	return warnings, nil
+}
+
+// declareUses compiles an expression of n only for its calls of Scope.Inexact. The binder has reported its errors.
+func (c Compiler) declareUses(n *Node, e syntax.Expr) {
+	switch n.Op.(type) {
+	case *Unnest:
+		_, _ = c.Set(e.(*syntax.Call))
+	case *Aggregate, *Over:
+		if _, err := c.Aggregate(e.(*syntax.Call)); err != nil { // a window function such as LAG
+			_, _ = c.Exprs(e.(*syntax.Call).Args)
+		}
+	default:
+		_, _ = c.Type(e)
+	}
+}
+
+// comparedColumns returns the input columns that an operator compares outside its expressions.
+func comparedColumns(n *Node) (equated []int, sorted []SortKey) {
+	switch op := n.Op.(type) {
+	case *Aggregate:
+		return op.GroupBy, nil
+	case *Window:
+		return op.PartitionBy, nil
+	case *Rank:
+		return op.PartitionBy, op.OrderBy
+	case *Over:
+		return op.PartitionBy, op.OrderBy
+	case *Sort:
+		return nil, op.OrderBy
+	case *Join:
+		for _, k := range op.Keys {
+			equated = append(equated, k.Left, len(n.Inputs[0].Columns)+k.Right)
+		}
+	case *Recursive:
+		for i := 0; op.Distinct && i < len(n.Columns); i++ {
+			equated = append(equated, i)
+		}
+	}
+	return equated, nil
+}
