@@ -229,7 +229,11 @@ func (e *Engine) finish(ctx context.Context, a requester, s *step) error {
 		}
 	}
 	for _, app := range s.started {
-		s.result.Notes = slices.Concat(s.result.Notes, e.awaitStart(patient, app), e.awaitFilled(patient, app))
+		notes, err := e.awaitResult(ctx, patient, a, s, app)
+		if err != nil {
+			return err
+		}
+		s.result.Notes = slices.Concat(s.result.Notes, notes)
 	}
 	if s.session != "" {
 		e.sessions.End(s.session)
@@ -249,7 +253,7 @@ func (e *Engine) write(ctx context.Context, s *step) error {
 	defer cancel()
 	answers := make([]*client.Future, len(s.records))
 	for i, r := range s.records {
-		out := client.Record{Topic: s.into, Key: r.Key, Value: r.Value}
+		out := client.Record{Topic: s.into, Key: r.Key, Value: r.Value, Headers: r.Headers}
 		if !r.Time.IsZero() {
 			out = out.Timed(r.Time.UnixMilli())
 		}

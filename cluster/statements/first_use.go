@@ -182,6 +182,7 @@ func (b *binder) fillValue(s *sql.Source, guess bool) (from string, _ error) {
 			s.Columns = append(s.Columns, sql.Column{Column: c})
 		}
 	}
+	b.declareTimes(s)
 	return found.from, nil
 }
 

@@ -42,6 +42,9 @@ func (r *resolver) records(i *syntax.Insert) (into sql.Source, _ []sql.Record, e
 	c.Scope.Interrupted = r.sampler.ctx.Err // computing the rows is not planning, and has no deadline
 	return sqlsource.ValuesIn(i, r.env(), c.ExprScope(), func(built sql.Record) error {
 		bytes := 2 * int64(recordBytes+len(built.Key)+len(built.Value)) // with its copy in the producer's batch
+		for _, h := range built.Headers {
+			bytes += 2 * int64(recordBytes+len(h.Value))
+		}
 		if err := charge(r.sampler.ctx, bytes, "the rows of the INSERT"); err != nil {
 			return r.refuse(i.Span().Pos, err)
 		}

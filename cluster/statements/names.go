@@ -76,6 +76,7 @@ func called(s sql.Source) string { return kindOf(s.Table) + " " + syntax.QuoteNa
 
 // declaration returns the statement that would declare a stream, with example columns if the stream has none.
 func declaration(s sql.Source) string {
+	s = withZonesSpelled(s)
 	columns := make([]string, len(s.Columns))
 	for i, c := range s.Columns {
 		if columns[i] = syntax.QuoteName(c.Name) + " " + c.Type.String(); c.Key && s.Table {

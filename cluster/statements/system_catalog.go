@@ -31,6 +31,7 @@ func (b *binder) sessionScope(withSystem bool) expr.Scope {
 	nowMs := b.ports.Now().UnixMilli()
 	s := expr.Scope{Dialect: b.dialect, Functions: b.config.Functions, Zone: b.request.Session.Zone, Now: func() int64 { return nowMs }}
 	s.Interrupted, s.Workspace = b.sampler.ctx.Err, expr.NewWorkspace(planningHold(b.sampler.ctx))
+	s.Times = b.dialectPrecision()
 	if withSystem && b.dialect == syntax.Postgres {
 		s.Functions = slices.Concat(s.Functions, b.systemCatalog().Functions())
 	}

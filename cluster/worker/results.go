@@ -10,6 +10,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology/connect/data"
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -48,7 +49,7 @@ func (w *Worker) rowsFor(s *setup) func(topic string) runner.RowReader {
 // rowReader gives the key the key columns, and the value all columns.
 func rowReader(r *statements.Output) runner.RowReader {
 	if r.Err != nil {
-		return func(_, _ []byte) (k, v data.Value, err error) {
+		return func(_, _ []byte, _ []record.Header) (k, v data.Value, err error) {
 			return k, v, fmt.Errorf("%w: this node cannot read the results of SQL in the topic: %w", serde.ErrUnusable, r.Err)
 		}
 	}
@@ -60,8 +61,8 @@ func rowReader(r *statements.Output) runner.RowReader {
 			keySchema.Fields = append(keySchema.Fields, f)
 		}
 	}
-	return func(key, value []byte) (k, v data.Value, err error) {
-		values, err := r.Reader.Read(key, value)
+	return func(key, value []byte, headers []record.Header) (k, v data.Value, err error) {
+		values, err := r.Reader.ReadWithHeaders(key, value, headers)
 		if err != nil {
 			return k, v, err
 		}
@@ -138,7 +139,7 @@ func treeOf(t row.Type, v row.Value) any {
 	case row.Date:
 		return time.Unix(v.Int()*24*60*60, 0).UTC()
 	case row.Time, row.Timestamp:
-		return time.UnixMilli(v.Int()).UTC()
+		return time.UnixMilli(v.Int()).Add(time.Duration(v.SubMillis()) * time.Microsecond).UTC()
 	case row.Array, row.Map, row.Struct:
 		return nestedTree(t, v.Parts())
 	}

@@ -51,7 +51,7 @@ func newEvaluator(t testing.TB, zone string) *evaluator {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v := &evaluator{scope: expr.Scope{Dialect: syntax.Postgres, Zone: location}}
+	v := &evaluator{scope: expr.Scope{Dialect: syntax.Postgres, Zone: location, Times: expr.Micros}}
 	v.scope.Failed = func(_ syntax.Pos, why string) { v.failure = cmp.Or(v.failure, why) }
 	return v
 }

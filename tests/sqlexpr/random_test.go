@@ -57,7 +57,7 @@ func eachSeed(t *testing.T, run func(t *testing.T, o *oracle, v *evaluator, g gr
 	}
 }
 
-var beyondTime = regexp.MustCompile(`:\d\d\.\d{4}| BC|\d{5}-\d\d-|infinity`)
+var beyondTime = regexp.MustCompile(`^24:00:00$| BC|\d{5}-\d\d-|infinity`)
 
 // beyondRange reports whether PostgreSQL's answer has no counterpart: docs/sql-dialects.md lists those limits.
 func beyondRange(a answer) bool {
@@ -70,7 +70,7 @@ func beyondRange(a answer) bool {
 // operandPattern selects the results that become operands: moderate ones, since PostgreSQL 15 wraps around at some extremes.
 var operandPattern = regexp.MustCompile(`^(?:(?:integer|bigint|numeric) «-?\d{1,9}(\.\d{1,24})?|` +
 	`(?:date|timestamp.*) «(19[7-9]|20[0-2])\d-.*|` +
-	`interval «(\D*\d{1,3}\b)+\D*|(?:text|jsonb|integer\[\]|boolean) «.{0,40})»$`)
+	`interval «(\D*\d{1,3}\b)+(\.\d+)?\D*|(?:text|jsonb|integer\[\]|boolean) «.{0,40})»$`)
 
 // Goal: random expressions have PostgreSQL's type, text and SQLSTATE. Method: ask both. Those that succeed become operands of later
 // ones, so that at most the outermost operation fails, and the order of evaluation does not matter.

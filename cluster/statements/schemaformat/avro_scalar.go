@@ -57,13 +57,14 @@ func (n *node) counts(k row.Kind, per int64) {
 		if count > most || count < -most-1 {
 			c.fail(errDamaged)
 		}
-		return row.FromInt(floorDiv(count, per))
+		ms := floorDiv(count, per)
+		return withNanos(ms, (count-ms*per)*1e6/per)
 	}
 	n.write = func(dst []byte, v row.Value) ([]byte, error) {
-		if v.Int() > most/per || v.Int() < (-most-1)/per {
+		if v.Int() > (most-v.SubMillis()*per/1000)/per || v.Int() < (-most-1)/per {
 			return dst, errRange
 		}
-		return binary.AppendVarint(dst, v.Int()*per), nil
+		return binary.AppendVarint(dst, v.Int()*per+v.SubMillis()*per/1000), nil
 	}
 }
 

@@ -17,6 +17,12 @@ type conversion func(row.Value) (row.Value, error)
 
 func unchanged(v row.Value) (row.Value, error) { return v, nil }
 
+// withNanos returns a time to the nearest microsecond within its millisecond, which a column without microseconds reads.
+func withNanos(ms, ns int64) row.Value {
+	whole := floorDiv(ns, 1e6)
+	return row.FromInt(ms + whole).AddMicros(min((ns-whole*1e6+500)/1000, 999))
+}
+
 func isWhole(k row.Kind) bool { return k == row.Int || k == row.BigInt }
 func isNumber(k row.Kind) bool {
 	return isWhole(k) || k == row.Double || k == row.Decimal || k == row.Numeric
@@ -72,10 +78,14 @@ func scalarDecoder(n *node, t row.Type) (decoder, error) {
 	if n.read == nil || !ok {
 		return nil, cannotBe(n)
 	}
+	truncates := isMoment(n.t.Kind) && !t.Micros
 	formed := n.t.Kind != row.Decimal || isNumber(t.Kind)
 	return func(c *cursor) (v row.Value, err error) {
 		if v = n.read(c); c.err != nil {
 			return row.Value{}, c.err
+		}
+		if truncates {
+			v.Text = ""
 		}
 		if !formed {
 			if v, err = row.ParseText(n.t, v.Text); err != nil {

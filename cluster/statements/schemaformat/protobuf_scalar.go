@@ -116,7 +116,7 @@ func wellKnown(d protoreflect.MessageDescriptor, declared protoreflect.FieldDesc
 			if max(f[1], -f[1]) > math.MaxInt64/2000 {
 				c.fail(errRange)
 			}
-			return row.FromInt(f[1]*1000 + floorDiv(f[2], 1e6))
+			return withNanos(f[1]*1000, f[2])
 		}
 		n.write = func(dst []byte, v row.Value) ([]byte, error) {
 			seconds := floorDiv(v.Int(), 1000)
@@ -135,7 +135,7 @@ func wellKnown(d protoreflect.MessageDescriptor, declared protoreflect.FieldDesc
 			if min(f[1], f[2], f[3], f[4]) < 0 || f[1] > 23 || f[2] > 59 || f[3] > 59 || f[4] >= 1e9 {
 				c.fail(errRange)
 			}
-			return row.FromInt(((f[1]*60+f[2])*60+f[3])*1000 + f[4]/1e6)
+			return withNanos(((f[1]*60+f[2])*60+f[3])*1000, f[4])
 		}
 		n.write = func(dst []byte, v row.Value) ([]byte, error) {
 			return appendSmall(dst, v.Int()/3600_000, v.Int()/60_000%60, v.Int()/1000%60, v.Int()%1000*1e6), nil

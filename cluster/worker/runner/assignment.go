@@ -115,7 +115,7 @@ func (s *taskEnv) decode(f *fetched, r *connect.Record) recordError {
 	}
 	var err error
 	if f.part.rows != nil {
-		r.Key, r.Value, err = f.part.rows(f.Key, f.Value)
+		r.Key, r.Value, err = f.part.rows(f.Key, f.Value, f.Headers)
 		return recordError{stageValue, err}
 	}
 	if f.Key != nil {

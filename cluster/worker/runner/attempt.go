@@ -9,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
@@ -62,7 +63,7 @@ type Attempt struct {
 }
 
 // RowReader reads the results of SQL with the types of the catalog. Errors are as those of a connect.Converter.
-type RowReader func(key, value []byte) (k, v data.Value, err error)
+type RowReader func(key, value []byte, headers []record.Header) (k, v data.Value, err error)
 
 // ErrTooLarge is in the chain of the error about a record that its topic does not take.
 var ErrTooLarge = errors.New("the record is too large")
@@ -82,6 +83,8 @@ type Errors struct {
 	Topic string // of the dead letters
 	// Written says that the user has set errors.tolerance explicitly. Only then may a change event become a dead letter.
 	Written bool
+	// Skips become dead letters without reaching the sink, whatever the other fields say.
+	Skips []Skip
 }
 
 // Creation says how missing topics are created. Zero means the cluster's default.

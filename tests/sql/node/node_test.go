@@ -66,6 +66,10 @@ func newNode(t *testing.T) *node {
 
 func (n *node) start() {
 	n.server = harness.StartServer(n.t, n.dir, "--postgres-listen", n.address)
+	n.connect()
+}
+
+func (n *node) connect() {
 	conn, err := pgconn.Connect(n.t.Context(), "postgres://test@"+n.address+"/millstream?sslmode=disable")
 	if err != nil {
 		n.t.Fatal(err)

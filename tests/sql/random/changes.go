@@ -111,7 +111,7 @@ func Changes(seed int) (rounds [Rounds][]Change) {
 			for i, column := range c.columns {
 				switch {
 				case c.eventTime && column.kind == timestamp: // out of order, by almost the whole grace period
-					c.values = append(c.values, startMs+5000*(n/4-r.Int64N(3))-oneOf[int64](r, 0, 0, 0, 1))
+					c.values = append(c.values, r.near(startMs+5000*(n/4-r.Int64N(3))))
 				case similar && r.percent(85):
 					c.values = append(c.values, previous[c.Name][i])
 				case i >= c.keys && r.percent(15):
@@ -131,7 +131,7 @@ func Changes(seed int) (rounds [Rounds][]Change) {
 func heartbeat(ms int64) Change {
 	c := Change{Relation: events}
 	for _, column := range c.columns {
-		c.values = append(c.values, map[kind]any{text: "heartbeat", timestamp: ms}[column.kind])
+		c.values = append(c.values, map[kind]any{text: "heartbeat", timestamp: time.UnixMilli(ms).UTC()}[column.kind])
 	}
 	return c
 }
@@ -183,7 +183,7 @@ func literal(k kind, v any) string {
 	case k == text:
 		return "'" + strings.ReplaceAll(v.(string), "'", "''") + "'"
 	case k == timestamp:
-		return time.UnixMilli(v.(int64)).UTC().Format("timestamptz '2006-01-02 15:04:05.000Z'")
+		return v.(time.Time).Format("timestamptz '2006-01-02 15:04:05.000000Z'")
 	case k == date:
 		return time.Unix(int64(v.(int))*86400, 0).UTC().Format("date '2006-01-02'")
 	case k == array:
@@ -201,6 +201,11 @@ func (r dice) percent(p int) bool { return r.IntN(100) < p }
 
 func oneOf[T any](r dice, choices ...T) T { return choices[r.IntN(len(choices))] }
 
+// near returns a time on the bound of a window, or within a millisecond of it.
+func (r dice) near(ms int64) time.Time {
+	return time.UnixMicro(ms*1000 + oneOf[int64](r, 0, 0, 0, -1000, -1, 1, 2, 999)).UTC()
+}
+
 func (r dice) value(k kind) any {
 	switch k {
 	case text:
@@ -211,8 +216,8 @@ func (r dice) value(k kind) any {
 		return oneOf(r, -1.5, 0, 0.1, 1, 2, 2.55)
 	case boolean:
 		return r.percent(60)
-	case timestamp: // often on the bound of a window, or just before it
-		return firstMs + 5000*r.Int64N(10) - oneOf[int64](r, 0, 0, 0, 1)
+	case timestamp:
+		return r.near(firstMs + 5000*r.Int64N(10))
 	case date:
 		return 19_675 + r.IntN(4)
 	case array:

@@ -83,7 +83,8 @@ func (g *generator) joinCondition(left, right scope, needsEquation bool) string 
 	}
 	switch l, r := left.of(timestamp), right.of(timestamp); {
 	case len(l) > 0 && len(r) > 0 && (g.percent(15) || g.timed && g.percent(70)):
-		condition += fmt.Sprintf(" AND %s BETWEEN %s - INTERVAL '10 seconds' AND %[2]s + INTERVAL '15 seconds'", l[0].name, r[0].name)
+		condition += fmt.Sprintf(oneOf(g.dice, " AND %s BETWEEN %s - INTERVAL '10 seconds' AND %[2]s + INTERVAL '15 seconds'",
+			" AND %s > %s AND %[1]s < %[2]s + INTERVAL '15.000002 seconds'"), l[0].name, r[0].name)
 	case g.percent(15):
 		condition += " AND " + g.link(left, right, "=", "<=", "<>")
 	case g.percent(15):
@@ -120,10 +121,10 @@ func (g *generator) unnest(left fragment, of column) fragment {
 const postgresHop = "(SELECT i.*, w AS window_start, w + %[3]s AS window_end FROM %[1]s i, " +
 	"generate_series(date_bin(%[2]s, ts, timestamptz 'epoch'), ts - %[3]s, - %[2]s) w WHERE w + %[3]s > ts)"
 
-// postgresSession numbers the sessions of a relation's rows by the gaps before them.
-const postgresSession = "(SELECT *, min(ts) OVER w AS window_start, max(ts) OVER w + %[2]s AS window_end FROM " +
+// postgresSession numbers the sessions of a relation's rows by the gaps before them. Event time has whole milliseconds.
+const postgresSession = "(SELECT *, min(ms) OVER w AS window_start, max(ms) OVER w + %[2]s AS window_end FROM " +
 	"(SELECT *, count(*) FILTER (WHERE gap > %[2]s) OVER (PARTITION BY ok ORDER BY ts) AS session FROM " +
-	"(SELECT *, ts - lag(ts) OVER (PARTITION BY ok ORDER BY ts) AS gap FROM %[1]s WHERE ts IS NOT NULL) i) i " +
+	"(SELECT *, ms - lag(ms) OVER (PARTITION BY ok ORDER BY ts) AS gap FROM %[1]s, date_trunc('ms', ts) ms WHERE ts IS NOT NULL) i) i " +
 	"WINDOW w AS (PARTITION BY ok, session))"
 
 // timeWindows returns TUMBLE, HOP or SESSION of a relation. Its last columns are the bounds of the window.

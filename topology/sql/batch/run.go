@@ -39,7 +39,7 @@ func Run(ctx context.Context, plan *rel.Plan, env Env, emit func(row.Row) error)
 		nowMs = env.Scope.Now()
 	}
 	q.scope.Dialect, q.scope.Now = cmp.Or(plan.Dialect, syntax.KSQL), func() int64 { return nowMs }
-	q.scope.Resolve, q.scope.Builds = nil, nil
+	q.scope.Resolve, q.scope.Builds, q.scope.Times = nil, nil, plan.Times
 	q.scope.Interrupted, q.scope.Memory = q.check, cmp.Or(env.Scope.Memory, new(expr.PlanMemory))
 	q.scope.Failed = func(at syntax.Pos, why string) { q.expressionFailed(at, expr.SQLState(why), expr.Message(why)) }
 

@@ -15,7 +15,7 @@ func (q *query) scan(r Request) operator {
 		}
 		r.Memory = q.account("reading " + r.Source.Name)
 		defer r.Memory.release()
-		return q.read(r, func(in row.Row) (err error) {
+		return q.readTimes(r, func(in row.Row) (err error) {
 			defer checkpoint.Recover(&err) // the Scanner gets an ordinary error
 			return q.send(emit, in[:r.width()])
 		})

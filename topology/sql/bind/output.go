@@ -154,7 +154,8 @@ func (o *output) declareColumns(keyInValue bool) {
 		}
 		items = append(items, item{name: c.name, pos: pos})
 		o.Sink.Columns = append(o.Sink.Columns, source.Column{
-			Column: row.Column{Name: c.name, Type: c.typ}, Key: isKey, OnlyInKey: isKey && (i >= o.visible || !keyInValue),
+			Column: row.Column{Name: c.name, Type: source.ResultType(c.typ, o.b.env.Scope.Times)},
+			Key:    isKey, OnlyInKey: isKey && (i >= o.visible || !keyInValue),
 		})
 	}
 	o.b.checkUniqueNames(items)

@@ -7,6 +7,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/dataflow/internal/operator"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -42,6 +43,24 @@ func (l *lowering) clockFilter(n *rel.Node, op *rel.Filter, f flow) (_ flow, ok 
 	}
 	l.times[n] = eventTime{}
 	return f, true, err
+}
+
+// FreezesClock reports whether a view reads the clock anywhere but in the conditions that follow it. A row keeps such a value.
+func FreezesClock(q *Query, env source.Env) (found bool) {
+	l := newLowering(q, env, Options{})
+	l.tasks.Compiling = nil // Compile has done all this work before
+	rel.Walk(q.Plan.Root, func(n *rel.Node) bool {
+		exprs := rel.Expressions(n)
+		if op, ok := n.Op.(*rel.Filter); ok {
+			exprs = nil
+			for _, e := range rel.Conjuncts(op.Condition) {
+				exprs = append(exprs, slices.DeleteFunc(inequalities(e), func(e syntax.Expr) bool { return l.clockLimit(e) != nil })...)
+			}
+		}
+		found = found || slices.ContainsFunc(exprs, l.compiler.Scope.ReadsClock)
+		return !found
+	})
+	return found
 }
 
 // inequalities returns BETWEEN as two comparisons, and any other condition as it is.

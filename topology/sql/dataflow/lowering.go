@@ -68,8 +68,11 @@ func newLowering(q *Query, env source.Env, o Options) *lowering {
 	l.compiler = rel.Compiler{Parameters: q.Plan.Parameters, Values: o.Parameters, Scope: expr.Scope{
 		Dialect: q.Plan.Dialect, Functions: env.Functions, Failed: env.Failed, Zone: o.Zone, Builds: func() { l.builders++ },
 		Interrupted: l.tasks.Check, Tasks: l.tasks, Memory: cmp.Or(o.Memory, &expr.PlanMemory{Stored: env.Stored}),
-		Workspace: cmp.Or(o.Workspace, expr.NewWorkspace(env.Hold)),
+		Workspace: cmp.Or(o.Workspace, expr.NewWorkspace(env.Hold)), Times: q.Plan.Times,
 	}}
+	if q.Plan.Times != expr.RoundedMillis {
+		l.note("times", q.Plan.Times)
+	}
 	l.b = topology.NewBuilder(o.App, l.builderOptions()...)
 	return l
 }

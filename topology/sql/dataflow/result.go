@@ -99,12 +99,12 @@ func (l *lowering) writeView(f flow, key []int) error {
 	if err != nil {
 		return err
 	}
-	writeKey, err := l.env.Formats[sink.KeyFormat].Writer(sink.KeySpec()) // unlike Encoder.KeyOf, it writes a single NULL
+	writeKey, err := source.KeyWriter(sink, l.env.Formats) // unlike Encoder.KeyOf, it writes a single NULL
 	if err != nil {
 		return err
 	}
-	l.process(f, processor{rekeys: true, upserts: true}, func() operator.Operator {
+	l.withMicros(encoder, l.process(f, processor{rekeys: true, upserts: true}, func() operator.Operator {
 		return &operator.Upserts{Key: key, WriteKey: writeKey}
-	}).To(source.Topic(encoder))
+	})).To(source.Topic(encoder))
 	return nil
 }

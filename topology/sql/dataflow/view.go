@@ -86,6 +86,7 @@ func (q *Query) viewColumns(st *syntax.CreateView) (all []source.Column, err err
 			return nil, syntax.Codef("42701", st.Name.Pos, "the view has two columns named %s; rename one with AS", syntax.QuoteName(c.Name))
 		}
 		taken[strings.ToLower(c.Name)] = true
+		c.Type = source.ResultType(c.Type, q.Plan.Times)
 		c.Type.Kind = cmp.Or(c.Type.Kind, row.Varchar)
 		all = append(all, source.Column{Column: c, Key: isKey, Hidden: hidden, OnlyInKey: hidden && isKey})
 	}

@@ -80,7 +80,7 @@ func ksqlShiftTime(sign int64) func(*call) Compiled {
 			return Compiled{}
 		}
 		return c.pair(row.Of(row.Time), c.args[1], c.args[2], func(n, v row.Value) row.Value {
-			return row.FromInt(floorMod(v.Int()+sign*(n.Int()%dayMs)*unit.ms, dayMs))
+			return row.FromInt(floorMod(v.Int()+sign*(n.Int()%dayMs)*unit.ms, dayMs)).AddMicros(v.SubMillis())
 		})
 	}
 }
@@ -100,6 +100,6 @@ func ksqlConvertZone(c *call) Compiled {
 		t := time.UnixMilli(a[0].Int()).UTC()
 		t = time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), from).In(to)
 		_, offsetSeconds := t.Zone()
-		return c.fail.timestamp(t.UnixMilli() + 1000*int64(offsetSeconds))
+		return c.fail.timestamp(t.UnixMilli() + 1000*int64(offsetSeconds)).AddMicros(a[0].SubMillis())
 	})
 }

@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
@@ -133,7 +134,7 @@ func (b *binder) callOwn(e *syntax.Call, f *Function) Compiled {
 		if why != "" {
 			return c.fail(why)
 		}
-		return f.result.fromGo(out, c.fail)
+		return cmp.Or(b.scope.Times, Millis).Fit(f.result.sql, f.result.fromGo(out, c.fail))
 	}}
 }
 
@@ -174,9 +175,10 @@ var goTypes = map[reflect.Type]goType{
 		out: func(v reflect.Value, fail failure) row.Value { return fail.bounded(v.String()) }},
 	reflect.TypeFor[[]byte](): {sql: row.Of(row.Bytes), in: func(v row.Value) any { return []byte(v.Text) },
 		out: func(v reflect.Value, fail failure) row.Value { return fail.bounded(string(v.Bytes())) }},
-	reflect.TypeFor[time.Time](): {sql: typeTimestamp, in: func(v row.Value) any { return time.UnixMilli(v.Int()).UTC() },
+	reflect.TypeFor[time.Time](): {sql: typeTimestamp, in: func(v row.Value) any { return goTime(v) },
 		out: func(v reflect.Value, fail failure) row.Value {
-			return fail.timestamp(v.Interface().(time.Time).UnixMilli())
+			t := v.Interface().(time.Time)
+			return fail.timestamp(t.UnixMilli()).AddMicros(int64(t.Nanosecond() / 1000 % 1000))
 		}},
 }
 

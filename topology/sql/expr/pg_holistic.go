@@ -177,7 +177,11 @@ func interpolated(c *call, sorted row.Row, fraction float64) row.Value {
 	}
 	low, high := sorted[int(at)], sorted[int(at)+1]
 	if c.args[0].Type.Kind == row.Interval {
-		return c.fail.interval(intervalOf(high).Add(intervalOf(low).Neg()).Scale(share, 1).Add(intervalOf(low)))
+		part := c.computedInterval(intervalOf(high).Add(intervalOf(low).Neg()).Scale(share, 1))
+		if !part.Set {
+			return null
+		}
+		return c.fail.interval(intervalOf(part).Add(intervalOf(low)))
 	}
 	return c.fail.float(low.Float()+float64(share*(high.Float()-low.Float())), true, true)
 }

@@ -59,12 +59,12 @@ func pgSum(average bool) func(*call) accumulator {
 				return sum
 			})
 		case row.Interval:
-			return invertible(c.result, 3, changeIntervalSum, mergeCounts(3), func(n int64, state row.Row) row.Value {
-				sum := calendar.Interval{Months: state[0].Int(), Days: state[1].Int(), Ms: state[2].Int()}
+			return invertible(c.result, 3, changeIntervalSum, mergeIntervalSums, func(n int64, state row.Row) row.Value {
+				sum := calendar.Interval{Months: state[0].Int(), Days: state[1].Int(), Ms: state[2].Int(), Us: state[2].SubMillis()}
 				if average {
 					sum = sum.Scale(1, float64(n))
 				}
-				return c.fail.interval(sum)
+				return c.computedInterval(sum)
 			})
 		}
 		return invertible(c.result, numericSumWidth, changeNumericSum, mergeNumericSums, func(n int64, state row.Row) row.Value {
@@ -80,7 +80,11 @@ func changeIntervalSum(state row.Row, v row.Value, sign int64) {
 	months, days, ms := v.Interval()
 	increase(&state[0], sign*months)
 	increase(&state[1], sign*days)
-	increase(&state[2], sign*ms)
+	state[2] = row.FromInt(state[2].Int() + sign*ms).AddMicros(state[2].SubMillis() + sign*v.SubMillis())
+}
+
+func mergeIntervalSums(state, later row.Row) {
+	changeIntervalSum(state, row.FromInterval(later[0].Int(), later[1].Int(), later[2].Int()).AddMicros(later[2].SubMillis()), 1)
 }
 
 // numericSum has the largest scale of its values, so it counts them by scale. Its values are the sum (unscaled while that fits an

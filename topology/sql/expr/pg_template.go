@@ -20,13 +20,20 @@ var pgTemplateFunctions = []*builtin{
 	{names: "TO_TIMESTAMP", forms: "(text, template) → TIMESTAMP; (seconds) → TIMESTAMP",
 		about: "Reads a time, or converts seconds since 1970.",
 		overloads: slices.Concat(pgBuilt("text text -> timestamptz", pgFromChar),
-			pgStrict("float8 -> timestamptz", func(c *call, a values) row.Value {
-				if ms := math.Round(a[0].Float() * 1000); math.Abs(ms) < endMs {
-					return c.fail.timestamp(int64(ms))
-				}
-				return c.fail(whyCalendar)
-			}))},
+			pgStrict("float8 -> timestamptz", pgFromSeconds))},
 	{names: "TO_DATE", forms: "(text, template) → DATE", about: "Reads a date.", overloads: pgBuilt("text text -> date", pgFromChar)},
+}
+
+func pgFromSeconds(c *call, a values) row.Value {
+	switch seconds := a[0].Float(); {
+	case !(math.Abs(seconds) < endMs/1000):
+		return c.fail(whyCalendar)
+	case c.scope.Times == RoundedMillis:
+		return c.fail.timestamp(int64(math.Round(seconds * 1000)))
+	default:
+		us := int64(math.RoundToEven((seconds-postgresEpochUs/1e6)*1e6)) + postgresEpochUs
+		return c.fail.instant(c.scope.Times.Fit(c.result, row.FromMicros(us)))
+	}
 }
 
 func pgTimeToChar(c *call) Compiled {
@@ -44,7 +51,7 @@ func pgTimeToChar(c *call) Compiled {
 		case t.Kind == row.Interval:
 			return row.FromText(p.FormatInterval(intervalOf(a[0])))
 		}
-		return row.FromText(p.Format(time.UnixMilli(a[0].Int()).In(zone)))
+		return row.FromText(p.Format(goTime(a[0]).In(zone)))
 	})
 }
 
@@ -62,10 +69,11 @@ func pgNumberToChar(c *call) Compiled {
 
 func pgFromChar(c *call) Compiled {
 	return withPrepared(c, 1, "template", template.ForParsing, func(p template.Time, a values) row.Value {
-		local, stated, err := p.Parse(a[0].Text)
-		if days, _ := calendar.Split(local); err != nil || c.result.Kind == row.Date {
+		us, stated, err := p.Parse(a[0].Text)
+		local := c.scope.Times.Fit(typeTimestamp, row.FromMicros(us))
+		if days, _ := calendar.Split(local.Int()); err != nil || c.result.Kind == row.Date {
 			return c.fail.unless(row.FromInt(days), err)
 		}
-		return c.fail.timestamp(calendar.FromLocal(local, cmp.Or(stated, c.scope.Zone)))
+		return c.fail.timestamp(calendar.FromLocal(local.Int(), cmp.Or(stated, c.scope.Zone))).AddMicros(local.SubMillis())
 	})
 }

@@ -50,15 +50,13 @@ var pgTimeFunctions = []*builtin{
 		overloads: pgLax("int? int? int? int? int? int? float8? -> interval", pgMakeInterval)},
 	{names: "JUSTIFY_HOURS", forms: "(interval) → INTERVAL", about: "Turns 24 hours into a day.",
 		overloads: pgStrict("interval -> interval", func(c *call, a values) row.Value {
-			i := intervalOf(a[0])
-			ms := i.Days*dayMs + i.Ms
-			return c.fail.interval(calendar.Interval{Months: i.Months, Days: ms / dayMs, Ms: ms % dayMs})
+			return c.fail.interval(intervalOf(a[0]).JustifyHours())
 		})},
 	{names: "JUSTIFY_DAYS", forms: "(interval) → INTERVAL", about: "Turns 30 days into a month.",
 		overloads: pgStrict("interval -> interval", func(c *call, a values) row.Value {
 			i := intervalOf(a[0])
 			days := i.Months*calendar.MonthDays + i.Days
-			return c.fail.interval(calendar.Interval{Months: days / calendar.MonthDays, Days: days % calendar.MonthDays, Ms: i.Ms})
+			return c.fail.interval(calendar.Interval{Months: days / calendar.MonthDays, Days: days % calendar.MonthDays, Ms: i.Ms, Us: i.Us})
 		})},
 	{names: "JUSTIFY_INTERVAL", forms: "(interval) → INTERVAL", about: "JUSTIFY_HOURS and JUSTIFY_DAYS, with one sign for all fields.",
 		overloads: pgStrict("interval -> interval", func(c *call, a values) row.Value {
@@ -100,12 +98,15 @@ func pgDateBin(c *call, a values) row.Value {
 	switch stride := intervalOf(a[0]); {
 	case stride.Months != 0:
 		return c.fail(whyMonths)
-	case stride.SpanMs() <= 0:
+	case intervalSign(a[0]) <= 0:
 		return c.fail(whyStride)
 	default:
-		return c.fail.timestamp(a[1].Int() - floorMod(a[1].Int()-a[2].Int(), stride.SpanMs()))
+		us := min(stride.SpanMs(), endMs-firstMs)*1000 + stride.Us // all longer strides have the same result
+		return c.fail.instant(a[1].AddMicros(-floorMod(a[1].Micros()-a[2].Micros(), us)))
 	}
 }
+
+func intervalSign(v row.Value) int { return row.Compare(pgInterval, v, row.FromInt(0)) }
 
 func pgAge(c *call) Compiled {
 	t := c.args[0].Type
@@ -114,15 +115,20 @@ func pgAge(c *call) Compiled {
 	}
 	zone := c.zoneOf(t)
 	return c.strict(pgInterval, func(a values) row.Value {
-		later, earlier := calendar.ToLocal(max(a[0].Int(), a[1].Int()), zone), calendar.ToLocal(min(a[0].Int(), a[1].Int()), zone)
+		negative := orderTimes(a[0], a[1]) < 0
+		if negative {
+			a[0], a[1] = a[1], a[0]
+		}
+		later, earlier := calendar.ToLocal(a[0].Int(), zone), calendar.ToLocal(a[1].Int(), zone)
 		toYear, toMonth, toDay := time.UnixMilli(later).UTC().Date()
 		year, month, day := time.UnixMilli(earlier).UTC().Date()
-		borrowed, ms := calendar.Split(floorMod(later, dayMs) - floorMod(earlier, dayMs))
+		clock := row.FromInt(floorMod(later, dayMs) - floorMod(earlier, dayMs)).AddMicros(a[0].SubMillis() - a[1].SubMillis())
+		borrowed, ms := calendar.Split(clock.Int())
 		age := calendar.Interval{Months: int64(toYear-year)*12 + int64(toMonth-month), Days: int64(toDay-day) + borrowed, Ms: ms}
-		if age.Days < 0 {
+		if age.Us = clock.SubMillis(); age.Days < 0 {
 			age = age.Add(calendar.Interval{Months: -1, Days: int64(calendar.DaysIn(year, month))})
 		}
-		if a[0].Int() < a[1].Int() {
+		if negative {
 			age = age.Neg()
 		}
 		return c.fail.interval(age)
@@ -136,14 +142,14 @@ func pgAtZone(c *call) Compiled {
 	}
 	if c.args[0].Type.Kind == row.Interval {
 		return c.strict(c.result, func(a values) row.Value {
-			if a[0].Text != "" {
+			if months, days, _ := a[0].Interval(); months != 0 || days != 0 {
 				return c.fail("the offset of a time zone cannot have days or months")
 			}
-			return c.fail.timestamp(a[1].Int() + sign*a[0].Int())
+			return c.fail.timestamp(a[1].Int() + sign*a[0].Int()).AddMicros(a[1].SubMillis())
 		})
 	}
 	return withPrepared(c, 0, "time zone", pgtext.Zone, func(zone *time.Location, a values) row.Value {
-		return c.fail.timestamp(convert(a[1].Int(), zone))
+		return c.fail.timestamp(convert(a[1].Int(), zone)).AddMicros(a[1].SubMillis())
 	})
 }
 
@@ -166,6 +172,7 @@ func pgMakeTime(c *call, args row.Row) row.Value {
 		text = append(text, args[3].Text...)
 	}
 	v, err := pgtext.Parse(c.result, string(text), c.scope.Zone)
+	v, err = c.scope.Times.parsed(c.result, v, err)
 	if err != nil || slices.ContainsFunc(args, func(v row.Value) bool { return v.Int() < 0 }) || bytes.Contains(text, []byte("--")) {
 		return c.fail(whyTimeField)
 	}
@@ -178,7 +185,7 @@ func pgMakeInterval(c *call, args row.Row) row.Value {
 	}
 	var a [7]row.Value
 	copy(a[:], args)
-	return c.fail.interval(calendar.Interval{
+	return c.computedInterval(calendar.Interval{
 		Months: a[0].Int()*12 + a[1].Int(), Days: a[2].Int()*7 + a[3].Int(), Ms: a[4].Int()*calendar.HourMs + a[5].Int()*calendar.MinuteMs,
 	}.Add(calendar.Lengths["second"].Scale(a[6].Float(), 1)))
 }

@@ -1,7 +1,6 @@
 package expr
 
 import (
-	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/topology/sql/internal/calendar"
@@ -19,13 +18,15 @@ var (
 // julianEpoch is the Julian day of 1970-01-01.
 const julianEpoch = 2440588
 
-// clockFields reads the milliseconds of a day or of an interval.
-var clockFields = map[string]func(ms int64) numeric.Number{
-	"microsecond": func(ms int64) numeric.Number { return numeric.New(ms%calendar.MinuteMs*1000, 0) },
-	"millisecond": func(ms int64) numeric.Number { return numeric.New(ms%calendar.MinuteMs*1000, 3) },
-	"second":      func(ms int64) numeric.Number { return numeric.New(ms%calendar.MinuteMs*1000, 6) },
-	"minute":      func(ms int64) numeric.Number { return numeric.New(ms/calendar.MinuteMs%60, 0) },
-	"hour":        func(ms int64) numeric.Number { return numeric.New(ms/calendar.HourMs, 0) },
+const minuteUs = calendar.MinuteMs * 1000
+
+// clockFields reads the microseconds of a day or of an interval.
+var clockFields = map[string]func(us int64) numeric.Number{
+	"microsecond": func(us int64) numeric.Number { return numeric.New(us%minuteUs, 0) },
+	"millisecond": func(us int64) numeric.Number { return numeric.New(us%minuteUs, 3) },
+	"second":      func(us int64) numeric.Number { return numeric.New(us%minuteUs, 6) },
+	"minute":      func(us int64) numeric.Number { return numeric.New(us/minuteUs%60, 0) },
+	"hour":        func(us int64) numeric.Number { return numeric.New(us/minuteUs/60, 0) },
 }
 
 var dateFields = map[string]func(time.Time) int{
@@ -99,13 +100,13 @@ func fieldOfTimestamp(unit string, zone *time.Location) timeField {
 	return func(v row.Value) numeric.Number {
 		switch days, clock := calendar.Split(calendar.ToLocal(v.Int(), zone)); {
 		case ofClock != nil:
-			return ofClock(clock)
+			return ofClock(clock*1000 + v.SubMillis())
 		case ofZone != nil:
 			return numeric.New(ofZone(calendar.OffsetMs(v.Int(), zone)), 0)
 		case unit == "epoch":
-			return numeric.New(v.Int(), 3).Round(6)
+			return numeric.New(v.Int(), 3).Add(numeric.New(v.SubMillis(), 6))
 		case unit == "julian":
-			return ofDate(row.FromInt(days)).Add(numeric.New(clock*1000, 0).Div(numeric.New(dayMs*1000, 0)))
+			return ofDate(row.FromInt(days)).Add(numeric.New(clock*1000+v.SubMillis(), 0).Div(numeric.New(dayMs*1000, 0)))
 		default:
 			return ofDate(row.FromInt(days))
 		}
@@ -121,9 +122,9 @@ func fieldOfInterval(unit string) timeField {
 	return func(v row.Value) numeric.Number {
 		switch i := intervalOf(v); {
 		case ofClock != nil:
-			return ofClock(i.Ms)
+			return ofClock(i.Micros())
 		case unit == "epoch": // here a year has 365.25 days
-			return numeric.New(i.SpanMs()+i.Months/12*(5.25*dayMs), 3).Round(6)
+			return numeric.New(i.SpanMs()+i.Months/12*(5.25*dayMs), 3).Add(numeric.New(i.Us, 6))
 		case unit == "day":
 			return numeric.New(i.Days, 0)
 		case unit == "month":
@@ -146,7 +147,7 @@ func pgDateTrunc(c *call) Compiled {
 		}
 	}
 	return withPrepared(c, 0, "unit of time", func(word string) (calendar.Interval, error) {
-		unit, ok := calendar.Lengths[strings.Replace(calendar.Unit(word), "microsecond", "millisecond", 1)]
+		unit, ok := calendar.Lengths[calendar.Unit(word)]
 		switch {
 		case !ok:
 			return unit, errUnit
@@ -158,7 +159,9 @@ func pgDateTrunc(c *call) Compiled {
 		if ofInterval {
 			return c.fail.interval(truncateInterval(intervalOf(a[1]), unit))
 		}
-		if zone, ok := zoneNamed(a[2].Text); ok {
+		if zone, ok := zoneNamed(a[2].Text); ok && unit.Us != 0 {
+			return c.fail.instant(a[1])
+		} else if ok {
 			return c.fail.timestamp(truncateTimestamp(a[1].Int(), unit, zone))
 		}
 		return null
@@ -170,11 +173,9 @@ func truncateInterval(i, unit calendar.Interval) calendar.Interval {
 	case unit.Months != 0:
 		return calendar.Interval{Months: i.Months - i.Months%unit.Months}
 	case unit.Days != 0:
-		i.Ms = 0
-	default:
-		i.Ms -= i.Ms % unit.Ms
+		return i.WithMicros(0)
 	}
-	return i
+	return i.WithMicros(i.Micros() - i.Micros()%unit.Micros())
 }
 
 func truncateTimestamp(ms int64, unit calendar.Interval, zone *time.Location) int64 {

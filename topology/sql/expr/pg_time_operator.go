@@ -9,22 +9,21 @@ import (
 
 var pgTimeOperators = map[string][]overload{
 	"+": slices.Concat(pgCommutative(pgTimeShifts(1)), pgCommutative(pgStrict("date time -> timestamp", func(_ *call, a values) row.Value {
-		return row.FromInt(a[0].Int()*dayMs + a[1].Int())
+		return row.FromInt(a[0].Int() * dayMs).AddMicros(a[1].Micros())
 	}))),
 	"-": slices.Concat(pgTimeShifts(-1),
 		pgStrict("date date -> int", func(_ *call, a values) row.Value { return row.FromInt(a[0].Int() - a[1].Int()) }),
 		pgStrict("time|timestamp|timestamptz: T T -> interval", func(c *call, a values) row.Value {
-			ms := a[0].Int() - a[1].Int()
-			return c.fail.interval(calendar.Interval{Days: ms / dayMs, Ms: ms % dayMs})
+			return c.fail.interval(intervalOf(a[0]).Add(intervalOf(a[1]).Neg()).JustifyHours())
 		})),
 	"*": pgCommutative(pgStrict("interval float8 -> interval", func(c *call, a values) row.Value {
-		return c.fail.interval(intervalOf(a[0]).Scale(a[1].Float(), 1))
+		return c.computedInterval(intervalOf(a[0]).Scale(a[1].Float(), 1))
 	})),
 	"/": pgStrict("interval float8 -> interval", func(c *call, a values) row.Value {
 		if a[1].Float() == 0 {
 			return c.fail(whyZero)
 		}
-		return c.fail.interval(intervalOf(a[0]).Scale(1, a[1].Float()))
+		return c.computedInterval(intervalOf(a[0]).Scale(1, a[1].Float()))
 	}),
 }
 
@@ -62,9 +61,9 @@ func pgTimeShifts(sign int64) []overload {
 		pgBuilt("timestamp|timestamptz: T interval -> T; date interval -> timestamp", func(c *call) Compiled {
 			zone := c.zoneOf(c.result)
 			return c.pair(c.result, c.pgCoerce(c.args[0], c.result), c.args[1], func(u, v row.Value) row.Value {
-				return c.fail.timestamp(by(v).After(u.Int(), zone))
+				return c.fail.instant(shifted(u, by(v), zone))
 			})
 		}),
-		pgStrict("time interval -> time", func(_ *call, a values) row.Value { return row.FromInt(floorMod(a[0].Int()+by(a[1]).Ms, dayMs)) }),
+		pgStrict("time interval -> time", func(_ *call, a values) row.Value { return timeOfDay(a[0].AddMicros(by(a[1]).Micros())) }),
 		pgStrict("interval interval -> interval", func(c *call, a values) row.Value { return c.fail.interval(intervalOf(a[0]).Add(by(a[1]))) }))
 }

@@ -37,7 +37,7 @@ func formatTimestamp(c *call) Compiled {
 			return null
 		}
 		var room [64]byte
-		return row.FromText(string(p.format(room[:0], time.UnixMilli(v.Int()).In(zone))))
+		return row.FromText(string(p.format(room[:0], goTime(v).In(zone))))
 	})
 }
 
@@ -59,7 +59,7 @@ func unixTimestamp(c *call) Compiled {
 	if len(c.args) == 0 {
 		return Compiled{Type: typeBigInt, Eval: func(row.Row) row.Value { return row.FromInt(c.scope.nowMs()) }}
 	}
-	return c.apply(typeBigInt, c.args[0], nil).Compiled
+	return c.apply(typeBigInt, c.args[0], wholeMillis).Compiled
 }
 
 // timeUnit is a number of milliseconds, or a number of months.
@@ -122,10 +122,10 @@ func dateAdd(c *call) Compiled {
 		case ms < firstMs || ms >= endMs || n > most || n < -most:
 			return c.fail(whyCalendar)
 		case u.months == 0:
-			return result(ms + n*u.ms)
+			return result(ms + n*u.ms).AddMicros(v.SubMillis())
 		}
 		year, month, day := time.UnixMilli(ms).UTC().Date()
 		last := time.Date(year, month+time.Month(n*u.months)+1, 0, 0, 0, 0, 0, time.UTC) // of the month that is reached
-		return result(last.UnixMilli() - int64(max(last.Day()-day, 0))*dayMs + floorMod(ms, dayMs))
+		return result(last.UnixMilli() - int64(max(last.Day()-day, 0))*dayMs + floorMod(ms, dayMs)).AddMicros(v.SubMillis())
 	})
 }

@@ -99,7 +99,7 @@ func printedBytes(t *row.Type, v row.Value, quoteBytes int64) int64 {
 	case t.Kind == row.Bytes:
 		n += 2 * int64(len(v.Text))
 	case t.Kind == row.Timestamp:
-		n += int64(len("2006-01-02 15:04:05"))
+		n += int64(len("2006-01-02 15:04:05") + len(v.Text))
 	default:
 		n += escapedBytes(v.Text, quoteBytes)
 	}

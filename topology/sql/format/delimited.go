@@ -169,6 +169,7 @@ func appendField(dst []byte, t row.Type, v row.Value) []byte {
 	case t.Kind == row.Varchar:
 		return append(dst, strings.ToValidUTF8(v.Text, "\ufffd")...)
 	case t.Kind == row.Timestamp && (19e6 <= n && n < 21e6 || 19e12 <= n && n < 21e12), t.Kind == row.Date && maybeSerial(n):
+		v = row.FromInt(n)
 	case t.Kind == row.Timestamp || t.Kind == row.Date || t.Kind == row.Time:
 		return strconv.AppendInt(dst, n, 10)
 	}

@@ -2,8 +2,10 @@ package pgtext
 
 import (
 	"cmp"
+	"math"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -29,7 +31,9 @@ var (
 const maxTimeBytes = 128
 
 func parseTime(t row.Type, s string, zone *time.Location) (row.Value, error) {
-	local, stated, err := parseLocal(t.Kind, s)
+	us, stated, err := parseLocal(t.Kind, s, t.Millis)
+	v := row.FromMicros(us)
+	local := v.Int()
 	switch {
 	case err != nil:
 		return row.Value{}, err
@@ -41,11 +45,12 @@ func parseTime(t row.Type, s string, zone *time.Location) (row.Value, error) {
 	if local < calendar.FirstMs || local >= calendar.EndMs || t.Kind == row.Time && local >= calendar.DayMs {
 		return row.Value{}, errTimeField
 	}
-	return row.FromInt(local), nil
+	return row.FromInt(local).AddMicros(v.SubMillis()), nil
 }
 
-// parseLocal returns the fields that a kind uses as a local time, and the zone if the text has one.
-func parseLocal(k row.Kind, s string) (local int64, stated *time.Location, err error) {
+// parseLocal returns the fields that a kind uses as a local time in microseconds, and the zone if the text has one. Further digits
+// are rounded, or with truncate dropped.
+func parseLocal(k row.Kind, s string, truncate bool) (local int64, stated *time.Location, err error) {
 	switch {
 	case len(s) > maxTimeBytes:
 		return 0, nil, errTime
@@ -63,7 +68,10 @@ func parseLocal(k row.Kind, s string) (local int64, stated *time.Location, err e
 		if statedZone.MatchString(s) {
 			stated = time.UTC
 		}
-		return t.Round(time.Millisecond).UnixMilli(), stated, nil
+		if truncate {
+			t = t.Truncate(time.Microsecond)
+		}
+		return calendar.RoundMicros(t), stated, nil
 	}
 	if k == row.Time && m[4] == "" || k != row.Time && m[1] == "" {
 		return 0, nil, errTime
@@ -76,16 +84,20 @@ func parseLocal(k row.Kind, s string) (local int64, stated *time.Location, err e
 		}
 	}
 	midnight, exists := calendar.Midnight(digits(m[1]), digits(m[2]), digits(m[3]))
-	clock := digits(m[4])*calendar.HourMs + digits(m[5])*calendar.MinuteMs + digits(m[6])*1000 + (digits((m[7] + "00000")[1:5])+5)/10
+	if truncate {
+		m[7] = m[7][:min(len(m[7]), len(".123456"))]
+	}
+	fraction, _ := strconv.ParseFloat("0"+m[7], 64) // the pattern has checked it
+	clock := ((digits(m[4])*60+digits(m[5]))*60+digits(m[6]))*1e6 + int64(math.RoundToEven(fraction*1e6))
 	switch {
-	case m[1] != "" && !exists || digits(m[5]) > 59 || digits(m[6]) > 60 || clock > calendar.DayMs:
+	case m[1] != "" && !exists || digits(m[5]) > 59 || digits(m[6]) > 60 || clock > calendar.DayMs*1000:
 		return 0, nil, errTimeField
 	case k == row.Date:
-		return midnight, stated, nil
+		return midnight * 1000, stated, nil
 	case k == row.Time:
 		return clock, stated, nil
 	}
-	return midnight + clock, stated, nil
+	return midnight*1000 + clock, stated, nil
 }
 
 // digits reads a few decimal digits; none are 0.

@@ -27,7 +27,7 @@ func JSON(t row.Type, v row.Value, zone *time.Location) string {
 			return n.String()
 		}
 	case row.Timestamp:
-		return jsonb.Quote(string(appendTimestamp(nil, t, v.Int(), zone, true)))
+		return jsonb.Quote(string(appendTimestamp(nil, t, v, zone, true)))
 	case row.Array:
 		text := append(make([]byte, 0, 128), '[')
 		for element, rest, ok := row.Next(v.Text); ok; element, rest, ok = row.Next(rest) {

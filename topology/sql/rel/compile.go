@@ -143,7 +143,7 @@ func (c *Compiler) parameter(p *syntax.Parameter) (expr.Compiled, error) {
 	case c.typesOnly:
 		return expr.Column(0, c.Parameters[i]), nil
 	default:
-		v := c.Values[i]
+		v := cmp.Or(c.Scope.Times, expr.Millis).Fit(c.Parameters[i], c.Values[i])
 		return expr.Compiled{Type: c.Parameters[i], Constant: true, Eval: func(row.Row) row.Value { return v }}, nil
 	}
 }

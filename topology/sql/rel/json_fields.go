@@ -40,7 +40,9 @@ type fields map[string]any
 func fieldsOf(v any) fields {
 	switch v := v.(type) {
 	case *Plan:
-		return fields{"root": &v.Root, "dialect": &v.Dialect, "visible": &v.Visible, "parameters": &v.Parameters, "emit": &v.Emit}
+		return fields{
+			"root": &v.Root, "dialect": &v.Dialect, "visible": &v.Visible, "parameters": &v.Parameters, "emit": &v.Emit, "times": &v.Times,
+		}
 	case *Node:
 		return fields{"op": &v.Op, "inputs": &v.Inputs, "columns": &v.Columns, "at": &v.Pos}
 	case *row.Column:

@@ -1,6 +1,7 @@
 package rel
 
 import (
+	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -14,6 +15,7 @@ type Plan struct {
 	Visible    int
 	Parameters []row.Type // of $1, $2 and so on
 	Emit       syntax.Emit
+	Times      expr.Precision
 }
 
 // Node is an operator with its inputs.

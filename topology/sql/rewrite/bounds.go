@@ -4,13 +4,14 @@ import (
 	"math"
 	"slices"
 
+	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 const (
-	// maxBound keeps sums of bounds far from an overflow. In milliseconds it is 35,000 years.
+	// maxBound keeps sums of bounds far from an overflow. In milliseconds it is 35,000 years, in microseconds 35.
 	maxBound = 1 << 50
 	// maxTimePairs bounds the pairs of columns for which all conditions of a join are examined.
 	maxTimePairs = 16
@@ -54,13 +55,7 @@ func (i *interval) narrow(e syntax.Expr, bound func(x, y syntax.Expr) (c int64, 
 func (r *rewriter) timeBounds(conditions []syntax.Expr, middle int) (found *rel.TimeBounds, remaining []syntax.Expr) {
 	remaining = conditions
 	for _, pair := range r.timePairs(conditions, middle) {
-		ms := interval{math.MinInt64, math.MaxInt64}
-		_, rest := split(conditions, func(e syntax.Expr) bool {
-			return ms.narrow(e, func(x, y syntax.Expr) (int64, bool) {
-				d, ok := r.difference(x, y)
-				return -d.ms, ok && d.columns() == pair
-			})
-		})
+		ms, rest := r.pairBounds(conditions, pair)
 		if ms.low == math.MinInt64 || ms.high == math.MaxInt64 || ms.low > ms.high {
 			continue
 		}
@@ -75,10 +70,31 @@ func (r *rewriter) timeBounds(conditions []syntax.Expr, middle int) (found *rel.
 	return found, remaining
 }
 
+// pairBounds returns the bounds of a difference in milliseconds, and the conditions that they do not imply. Joins apply bounds to whole
+// milliseconds, so those of times with microseconds are rounded outwards, and imply nothing.
+func (r *rewriter) pairBounds(conditions []syntax.Expr, pair timePair) (bounds interval, rest []syntax.Expr) {
+	bounds = interval{math.MinInt64, math.MaxInt64}
+	fine := pair.kind == row.Timestamp && (r.plan.Times == expr.Micros || pair.micros)
+	_, rest = split(conditions, func(e syntax.Expr) bool {
+		return bounds.narrow(e, func(x, y syntax.Expr) (int64, bool) {
+			d, ok := r.difference(x, y)
+			if fine {
+				return -d.ms*1000 - d.us, ok && d.columns() == pair
+			}
+			return -d.ms, ok && d.us == 0 && d.columns() == pair
+		}) && !fine
+	})
+	if fine && bounds.low != math.MinInt64 && bounds.high != math.MaxInt64 {
+		bounds = interval{row.FromMicros(bounds.low).Int(), row.FromMicros(bounds.high + 999).Int()}
+	}
+	return bounds, rest
+}
+
 // timePair stands for the difference of two columns.
 type timePair struct {
 	plus, minus int
 	kind        row.Kind
+	micros      bool // a column has them
 }
 
 func (r *rewriter) timePairs(conditions []syntax.Expr, middle int) (pairs []timePair) {
@@ -96,13 +112,15 @@ func (r *rewriter) timePairs(conditions []syntax.Expr, middle int) (pairs []time
 	return pairs
 }
 
-// timeSum is plus - minus + ms.
+// timeSum is plus - minus + ms + us.
 type timeSum struct {
 	plus, minus *rel.Ref
-	ms          int64
+	ms, us      int64
 }
 
-func (s timeSum) columns() timePair { return timePair{s.plus.Column, s.minus.Column, s.plus.Type.Kind} }
+func (s timeSum) columns() timePair {
+	return timePair{s.plus.Column, s.minus.Column, s.plus.Type.Kind, s.plus.Type.Micros || s.minus.Type.Micros}
+}
 
 // difference returns x - y if that is the difference of two times of one type, plus a constant.
 func (r *rewriter) difference(x, y syntax.Expr) (s timeSum, ok bool) {
@@ -136,6 +154,7 @@ func (r *rewriter) addTerms(s *timeSum, e syntax.Expr, sign int64) bool {
 	if t.Kind == row.Interval && v.Set {
 		months, days, _ := v.Interval()
 		ms, ok = ms+days*dayMs, months == 0
+		s.us += sign * v.SubMillis()
 	}
 	s.ms += sign * ms
 	return ok && v.Set && (t.Kind == row.Interval || isInteger(t)) && max(s.ms, -s.ms) <= maxBound

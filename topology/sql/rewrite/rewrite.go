@@ -46,6 +46,7 @@ type rewriter struct {
 
 func newRewriter(plan *rel.Plan, scope expr.Scope) *rewriter {
 	scope = expr.Scope{Dialect: plan.Dialect, Functions: scope.Functions, Interrupted: scope.Interrupted, Workspace: scope.Workspace}
+	scope.Times = plan.Times
 	return &rewriter{plan: plan, compiler: rel.Compiler{Scope: scope, Parameters: plan.Parameters}, traits: map[*rel.Node]traits{}}
 }
 

@@ -22,13 +22,17 @@ func (v Value) Interval() (months, days, ms int64) {
 
 func (v Value) interval() (i calendar.Interval) {
 	i.Months, i.Days, i.Ms = v.Interval()
+	i.Us = v.SubMillis()
 	return i
 }
 
-func parseInterval(s string) (Value, error) {
+func parseInterval(s string, micros bool) (Value, error) {
 	i, err := calendar.ParseInterval(s)
 	if err != nil {
 		return Value{}, err
 	}
-	return FromInterval(i.Months, i.Days, i.Ms), nil
+	if !micros {
+		return FromInterval(i.Months, i.Days, i.Micros()/1000), nil
+	}
+	return FromInterval(i.Months, i.Days, i.Ms).AddMicros(i.Us), nil
 }

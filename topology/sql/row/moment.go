@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 	"time"
+
+	"github.com/millstream-io/millstream/topology/sql/internal/calendar"
 )
 
 const (
@@ -24,8 +26,13 @@ var (
 	errNoMsOfDay = errors.New("as a number it is milliseconds since midnight, whole and less than a day")
 )
 
-func appendMoment(dst []byte, k Kind, n int64) []byte {
-	switch {
+func appendMoment(dst []byte, k Kind, v Value) []byte {
+	n := v.Int()
+	switch us := v.SubMillis(); {
+	case us != 0 && k == Timestamp:
+		return time.UnixMicro(v.Micros()).UTC().AppendFormat(dst, "2006-01-02T15:04:05.000000")
+	case us != 0:
+		return time.UnixMicro(v.Micros()).UTC().AppendFormat(dst, "15:04:05.000000")
 	case k == Date:
 		return time.UnixMilli(n*dayMs).UTC().AppendFormat(dst, time.DateOnly)
 	case k == Timestamp:
@@ -54,7 +61,7 @@ func ParseCount(k Kind, s string) (Value, error) {
 }
 
 // parseMoment parses the common formats of dates and times, and rejects ambiguous text.
-func parseMoment(k Kind, s string) (Value, error) {
+func parseMoment(k Kind, s string, micros bool) (Value, error) {
 	if _, err := parseNumeral(s); err == nil && (k == Time || !isCompactDate(s)) {
 		return ParseCount(k, s)
 	}
@@ -64,6 +71,15 @@ func parseMoment(k Kind, s string) (Value, error) {
 		return Value{}, err
 	case k == Date:
 		return FromInt(t.UnixMilli() / dayMs), nil
+	case micros:
+		endMs := int64(calendar.EndMs)
+		if k == Time {
+			endMs = dayMs
+		}
+		if us := calendar.RoundMicros(t); us != endMs*1000 { // rounding must not leave the range of the type
+			return FromMicros(us), nil
+		}
+		return FromMicros(t.UnixMicro()), nil
 	}
 	return FromInt(t.UnixMilli()), nil
 }

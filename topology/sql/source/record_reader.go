@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	records "github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -17,6 +18,7 @@ type RecordReader struct {
 	key, value format.Reader
 	start      int // where the start of a window goes; -1: there is none
 	session    bool
+	fine       fineColumns
 }
 
 // NewRecordReader returns a reader for a source. Its errors are those of Source.Check.
@@ -24,7 +26,7 @@ func NewRecordReader(s Source, formats format.Formats) (r *RecordReader, err err
 	if err := s.Check(formats); err != nil {
 		return nil, err
 	}
-	r = &RecordReader{Columns: slices.Clone(s.Columns), start: -1}
+	r = &RecordReader{Columns: slices.Clone(s.Columns), start: -1, fine: newFineColumns(s, format.AllSlots(len(s.Columns)))}
 	var keySlots, valueSlots []int
 	for i, c := range s.Columns {
 		if c.Key {
@@ -46,12 +48,21 @@ func NewRecordReader(s Source, formats format.Formats) (r *RecordReader, err err
 		r.Columns[r.start].Key, r.session = true, s.Session
 	}
 	if len(keySlots) > 0 {
-		if r.key, err = formats[s.KeyFormat].Reader(s.KeySpec(), keySlots); err != nil {
+		if r.key, err = fineKeyReader(s, formats, keySlots); err != nil {
 			return nil, err
 		}
 	}
 	r.value, err = formats[s.ValueFormat].Reader(s.ValueSpec(), valueSlots)
 	return r, err
+}
+
+// ReadWithHeaders is Read with the microseconds that the record's headers add to its times.
+func (r *RecordReader) ReadWithHeaders(k, value []byte, headers []records.Header) (row.Row, error) {
+	values, err := r.Read(k, value)
+	if err == nil {
+		r.fine.restore(headers, values)
+	}
+	return values, err
 }
 
 // Read returns a value for each of Columns. The columns of a null key or a null value are NULL.

@@ -5,10 +5,12 @@ import (
 	"slices"
 	"time"
 
+	records "github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
+	"github.com/millstream-io/millstream/topology/sql/internal/micros"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -17,6 +19,7 @@ import (
 type Record struct {
 	Key, Value []byte
 	Time       time.Time
+	Headers    []records.Header // with the microseconds of its times, if it has any
 }
 
 // Values builds the records of INSERT … VALUES. Columns that the statement does not name are NULL. A format with a schema
@@ -98,6 +101,7 @@ func constants(values []syntax.Expr, places []int, columns []Column, scope expr.
 			return nil, err
 		}
 		to := columns[places[n]]
+		to.Type = micros.Mark(to.Type, func(t *row.Type) { t.Millis = !t.Micros })
 		if r[places[n]], err = expr.Assign(c, to.Type); err != nil {
 			code := ""
 			if marked := syntax.Errors(err); len(marked) > 0 {
@@ -122,6 +126,7 @@ func (e *Encoder) record(r row.Row) (rec Record, err error) {
 	case e.source.Table:
 		return rec, errors.New("a row of a table needs a key that is not NULL")
 	}
+	rec.Headers = e.Headers(nil, r)
 	rec.Value, err = serde.Encode[row.Row](e.value, nil, serde.Info{Topic: e.source.Topic}, r)
 	return rec, err
 }

@@ -23,7 +23,7 @@ func newUnwrapper(s Source, formats format.Formats) *unwrapper {
 	if !spec.Unwrapped || spec.Columns[0].Type.Nested() || s.WindowMs > 0 || s.KeyFormat != KafkaFormat && s.KeyFormat != JSONFormat {
 		return nil
 	}
-	write, err := formats[s.KeyFormat].Writer(spec)
+	write, err := KeyWriter(s, formats)
 	spec.Unwrapped = false
 	read, readErr := format.BuiltIn()[JSONFormat].Reader(spec, format.AllSlots(1))
 	if err != nil || readErr != nil {

@@ -93,6 +93,8 @@ func (w *writer) bound(before string, b Bound) {
 // typeText is Type.String with PostgreSQL's name where the type has one, since a cast to regclass is not a cast to BIGINT.
 func typeText(t row.Type) string {
 	switch {
+	case t.RoundTo != 0:
+		return roundedTypeText(t)
 	case t.Postgres == "char":
 		return `"char"`
 	case t.Postgres != "":

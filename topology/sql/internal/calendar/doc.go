@@ -1,4 +1,4 @@
-// Package calendar has intervals and time zones as PostgreSQL defines them, to the millisecond.
+// Package calendar has intervals and time zones as PostgreSQL defines them. Intervals have microseconds.
 //
 // An instant is milliseconds since 1970 in UTC. A local time is the instant at which a clock in UTC shows the same. A nil zone is UTC.
 //

@@ -11,24 +11,46 @@ const MonthDays = 30
 
 const maxIntervalMs = math.MaxInt64 / 1000 // clients count microseconds
 
-// Interval keeps months, days and time apart, since their lengths vary.
-type Interval struct{ Months, Days, Ms int64 }
+// Interval keeps months, days and time apart, since their lengths vary. The time is Ms, rounded down, and 0 to 999 microseconds.
+type Interval struct{ Months, Days, Ms, Us int64 }
+
+// Micros returns the time of a valid interval.
+func (i Interval) Micros() int64 { return i.Ms*1000 + i.Us }
+
+// WithMicros returns i with another time.
+func (i Interval) WithMicros(us int64) Interval {
+	return Interval{Months: i.Months, Days: i.Days}.Add(Interval{Ms: us / 1000, Us: us % 1000})
+}
+
+// JustifyHours turns each 24 hours into a day, and gives the days and the time one sign.
+func (i Interval) JustifyHours() Interval {
+	if i.Days, i.Ms = Split(i.Days*DayMs + i.Ms); i.Days < 0 && i.Ms+i.Us > 0 {
+		i.Days, i.Ms = i.Days+1, i.Ms-DayMs
+	}
+	return i
+}
+
+// RoundMicros returns microseconds since 1970. It rounds the fraction as a float64, since PostgreSQL does.
+func RoundMicros(t time.Time) int64 {
+	return t.Unix()*1e6 + int64(math.RoundToEven(float64(t.Nanosecond())/1e9*1e6))
+}
 
 // Valid reports whether the fields are within PostgreSQL's range.
 func (i Interval) Valid() bool {
-	return i.Months == int64(int32(i.Months)) && i.Days == int64(int32(i.Days)) && -maxIntervalMs <= i.Ms && i.Ms <= maxIntervalMs
+	return i.Months == int64(int32(i.Months)) && i.Days == int64(int32(i.Days)) && -maxIntervalMs <= i.Ms && i.Ms+min(i.Us, 1) <= maxIntervalMs
 }
 
-// SpanMs returns the length by which intervals compare. It cannot overflow for a valid interval.
+// SpanMs returns the length by which intervals compare, without Us. It cannot overflow for a valid interval.
 func (i Interval) SpanMs() int64 { return (i.Months*MonthDays+i.Days)*DayMs + i.Ms }
 
 // Add returns i + j, which may not be Valid.
 func (i Interval) Add(j Interval) Interval {
-	return Interval{i.Months + j.Months, i.Days + j.Days, i.Ms + j.Ms}
+	us := i.Us + j.Us + 1000 // j.Us may be negative
+	return Interval{i.Months + j.Months, i.Days + j.Days, i.Ms + j.Ms + us/1000 - 1, us % 1000}
 }
 
 // Neg returns -i.
-func (i Interval) Neg() Interval { return Interval{-i.Months, -i.Days, -i.Ms} }
+func (i Interval) Neg() Interval { return Interval{}.Add(Interval{-i.Months, -i.Days, -i.Ms, -i.Us}) }
 
 // Scale returns i * factor / divisor, which may not be Valid. Fractions of months become days, and fractions of days time.
 func (i Interval) Scale(factor, divisor float64) Interval {
@@ -38,18 +60,19 @@ func (i Interval) Scale(factor, divisor float64) Interval {
 	moreDays, moreOfDay := math.Modf(micro(ofMonth * MonthDays))
 	seconds := micro((ofDay + moreOfDay) * 86400)
 	days += moreDays + math.Trunc(seconds/86400)
-	ms := float64(i.Ms)*factor/divisor + float64(math.Mod(seconds, 86400)*1000)
-	if math.Abs(ms) < 1e12 {
-		ms = math.RoundToEven(ms*1000) / 1000
+	us := float64(i.Ms) * 1000 // a sum that is divided may not be Valid
+	if i.Valid() {
+		us = float64(i.Micros())
 	}
-	if size := max(math.Abs(months), math.Abs(days), math.Abs(ms)); size > maxIntervalMs || math.IsNaN(size) {
+	us = math.RoundToEven(us*factor/divisor + float64(math.Mod(seconds, 86400)*1e6))
+	if size := max(math.Abs(months), math.Abs(days), math.Abs(us)/1000); size >= maxIntervalMs || math.IsNaN(size) {
 		return Interval{Months: 1 << 40}
 	}
-	return Interval{int64(months), int64(days), int64(math.Round(ms))}
+	return Interval{Months: int64(months), Days: int64(days)}.WithMicros(int64(us))
 }
 
 // After returns the instant that is i after ms, which may be outside the years 1 to 9999. Months and days keep the local time of
-// day, and a day that the month lacks becomes its last.
+// day, and a day that the month lacks becomes its last. The caller adds Us.
 func (i Interval) After(ms int64, zone *time.Location) int64 {
 	if i.Months != 0 {
 		local := ToLocal(ms, zone)
@@ -86,17 +109,19 @@ func (i Interval) Append(dst []byte) []byte {
 			}
 		}
 	}
-	if i.Ms == 0 && len(dst) > from {
+	us := i.Micros()
+	if us == 0 && len(dst) > from {
 		return dst
 	}
-	begin(i.Ms)
-	return AppendClock(dst, max(i.Ms, -i.Ms))
+	begin(us)
+	return AppendClock(dst, max(us, -us))
 }
 
-// AppendClock appends milliseconds as in "04:05:06.7".
-func AppendClock(dst []byte, ms int64) []byte {
-	if ms < 10*HourMs {
+// AppendClock appends microseconds as in "04:05:06.7".
+func AppendClock(dst []byte, us int64) []byte {
+	const hour = HourMs * 1000
+	if us < 10*hour {
 		dst = append(dst, '0')
 	}
-	return time.UnixMilli(ms%HourMs).UTC().AppendFormat(strconv.AppendInt(dst, ms/HourMs, 10), ":04:05.999")
+	return time.UnixMicro(us%hour).UTC().AppendFormat(strconv.AppendInt(dst, us/hour, 10), ":04:05.999999")
 }

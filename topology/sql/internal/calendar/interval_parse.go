@@ -37,11 +37,11 @@ func Unit(word string) string {
 	return cmp.Or(unitNames[word], word)
 }
 
-// Lengths has the length of each Unit from the millisecond upwards. It is read-only.
+// Lengths has the length of each Unit. It is read-only.
 var Lengths = map[string]Interval{
 	"millisecond": {Ms: 1}, "second": {Ms: 1000}, "minute": {Ms: MinuteMs}, "hour": {Ms: HourMs}, "day": {Days: 1}, "week": {Days: 7},
 	"month": {Months: 1}, "quarter": {Months: 3}, "year": {Months: 12}, "decade": {Months: 120}, "century": {Months: 1200},
-	"millennium": {Months: 12000},
+	"millennium": {Months: 12000}, "microsecond": {Us: 1},
 }
 
 var (
@@ -121,14 +121,19 @@ func (p *intervalParser) field(s string) int {
 func (p *intervalParser) add(number, unit string) float64 {
 	n, err := strconv.ParseFloat(number, 64)
 	length, known := Lengths[unit]
-	switch {
-	case unit == "microsecond":
-		length, known, n = Interval{Ms: 1}, true, n/1000
+	quantity := length.Scale(n, 1)
+	switch whole, fraction, _ := strings.Cut(number, "."); {
+	case length.Micros() != 0 && quantity.Valid() && max(quantity.Ms, -quantity.Ms) < maxIntervalMs-HourMs:
+		// A float64 cannot hold all the digits of a long time.
+		count, _ := strconv.ParseInt(whole, 10, 64) // 0 if it is left out
+		part, _ := strconv.ParseFloat("0."+fraction, 64)
+		us, rest := math.Modf(math.Copysign(part, n) * float64(length.Micros()))
+		quantity = Interval{}.WithMicros(count*length.Micros() + int64(us+math.RoundToEven(rest)))
 	case length.Months > 1:
-		length, n = Interval{Months: 1}, math.RoundToEven(n*float64(length.Months))
+		quantity = Interval{Months: 1}.Scale(math.RoundToEven(n*float64(length.Months)), 1)
 	}
 	p.check(err == nil && known && !slices.Contains(p.units, unit), errInterval)
-	p.units, p.sum = append(p.units, unit), p.sum.Add(length.Scale(n, 1))
+	p.units, p.sum = append(p.units, unit), p.sum.Add(quantity)
 	p.check(p.sum.Valid(), errIntervalField)
 	return math.Abs(n)
 }

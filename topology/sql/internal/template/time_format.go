@@ -14,6 +14,7 @@ var tens = [...]int{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6}
 // moment has the fields of a time or an interval.
 type moment struct {
 	year, month, day, clockMs int
+	fractionUs                int
 	time                      time.Time
 }
 
@@ -21,12 +22,13 @@ type moment struct {
 func (t Time) Format(at time.Time) string {
 	year, month, day := at.Date()
 	hour, minute, second := at.Clock()
-	return t.format(&moment{year, int(month), day, ((hour*60+minute)*60+second)*1000 + at.Nanosecond()/1e6, at})
+	return t.format(&moment{year, int(month), day, ((hour*60+minute)*60+second)*1000 + at.Nanosecond()/1e6, at.Nanosecond() / 1e3, at})
 }
 
 // FormatInterval writes an interval.
 func (t Time) FormatInterval(i calendar.Interval) string {
-	return t.format(&moment{year: int(i.Months / 12), month: int(i.Months % 12), day: int(i.Days), clockMs: int(i.Ms)})
+	us := int(i.Micros())
+	return t.format(&moment{year: int(i.Months / 12), month: int(i.Months % 12), day: int(i.Days), clockMs: us / 1000, fractionUs: us % 1e6})
 }
 
 func (t Time) format(m *moment) string {
@@ -105,7 +107,7 @@ func (m *moment) value(p *pattern) int {
 	case second:
 		return m.clockMs / 1000 % 60
 	case fraction:
-		return m.clockMs % 1000 * tens[p.width] / 1000
+		return m.fractionUs * tens[p.width] / 1e6
 	case secondOfDay:
 		return m.clockMs / 1000
 	}

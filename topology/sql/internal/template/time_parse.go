@@ -25,8 +25,8 @@ type reading struct {
 	halfDay, hasZone, westward bool
 }
 
-// Parse returns a local time, and the zone if the text has one. As in PostgreSQL, any separator matches any other, and either the
-// text or the template may end early.
+// Parse returns a local time in microseconds, and the zone if the text has one. As in PostgreSQL, any separator matches any other,
+// and either the text or the template may end early.
 func (t Time) Parse(s string) (local int64, zone *time.Location, err error) {
 	r := reading{text: strings.TrimSpace(s)}
 	for i := 0; i < len(t) && r.at < len(r.text); i++ {
@@ -126,5 +126,5 @@ func (r *reading) local() (int64, error) {
 		v[fraction] >= 1e6 || v[zoneHour] > 15 {
 		return 0, errRange
 	}
-	return midnight + seconds*1000 + (v[fraction]+500)/1000, nil
+	return (midnight+seconds*1000)*1000 + v[fraction], nil
 }

@@ -164,6 +164,11 @@ func (s *overStep) navigate(c *TrailingCall) {
 	}
 }
 
+// ceilMsBetween returns the distance of two times in milliseconds, rounded up.
+func ceilMsBetween(from, to row.Value) int64 {
+	return to.Int() - from.Int() + (to.SubMillis()-from.SubMillis()+999)/1000
+}
+
 func (s *overStep) aggregate(c *TrailingCall, group []byte, state row.Row) {
 	from, to := state[0].Int(), s.first
 	for i, current := range s.peers {
@@ -173,7 +178,7 @@ func (s *overStep) aggregate(c *TrailingCall, group []byte, state row.Row) {
 		}
 		for ; c.Preceding >= 0 && from < number && (c.Range || from < number-c.Preceding) && s.t.Err == nil; from++ {
 			oldest := s.row(from)
-			if c.Range && current[s.Time].Int()-oldest[s.Time].Int() <= c.Preceding {
+			if c.Range && ceilMsBetween(oldest[s.Time], current[s.Time]) <= c.Preceding {
 				break
 			}
 			c.Accumulator.Add(s.t, group, state[1:], oldest, -1)

@@ -15,7 +15,7 @@ func SessionBounds(w *rel.Window) func([]row.Row) ([]row.Row, error) {
 		all := make([]row.Row, len(rows))
 		for i, r := range rows {
 			if ms := r[w.Time]; i == 0 || ms.Num-rows[i-1][w.Time].Num > uint64(w.SizeMs) {
-				all[i] = row.Row{ms, {}}
+				all[i] = row.Row{row.FromInt(ms.Int()), {}}
 			} else {
 				all[i] = all[i-1]
 			}

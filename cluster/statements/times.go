@@ -1,0 +1,86 @@
+package statements
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/dataflow"
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// dialectPrecision is the precision of times in a new query.
+func (b *binder) dialectPrecision() expr.Precision {
+	if b.dialect == syntax.Postgres {
+		return expr.Micros
+	}
+	return expr.Millis
+}
+
+// storedPrecision is dialectPrecision for a query that all nodes must run alike.
+func (r *resolver) storedPrecision() expr.Precision {
+	if r.asStored || r.ports.KnowDatabaseTypes() != nil {
+		return expr.RoundedMillis
+	}
+	return r.dialectPrecision()
+}
+
+// planAsStored is planRelational with the precision of 0.3.0, to continue a query of that release with its state.
+func (r *resolver) planAsStored(st syntax.Statement, n *candidate) error {
+	r.asStored = true
+	return r.planRelational(st, n)
+}
+
+// roundingPredecessors lists the predecessors that have that precision.
+func (b *binder) roundingPredecessors(sink, into syntax.Name) []*query {
+	return slices.DeleteFunc(b.predecessors(sink, into, relationalPlanner), func(q *query) bool { return q.Times != expr.RoundedMillis })
+}
+
+// declareTimes gives the times of a declaration the precision of its dialect.
+func (b *binder) declareTimes(s *sql.Source) {
+	bareAvroKey := s.Table && s.KeyFormat == "AVRO" && s.KeySpec().Lone()
+	*s = sqlsource.MarkTimes(*s, func(c sql.Column, t *row.Type) {
+		if t.Micros = b.dialect == syntax.Postgres; t.Micros && c.Key && bareAvroKey {
+			t.Micros = false
+			b.remark("warning: a single Avro key has milliseconds, so rows whose %s differs by less replace each other; "+
+				"KEY_FORMAT = 'JSON' keeps them apart", syntax.QuoteName(c.Name))
+		}
+	})
+	b.settleTimes(s)
+}
+
+// settleTimes leaves the times of an existing declaration as they are, and new ones in milliseconds while a node could misread them.
+func (b *binder) settleTimes(s *sql.Source) {
+	wanted := *s
+	why := "as they were declared first"
+	if b.ports.KnowDatabaseTypes() != nil {
+		why = "because the upgrade of the cluster is not complete"
+		*s = sqlsource.MarkTimes(*s, func(_ sql.Column, t *row.Type) { t.Micros, t.RoundTo = false, 0 })
+	}
+	if was := cmp.Or(b.before, b.draft).sources[fold(s.Name)]; was != nil && was.Topic == s.Topic {
+		*s = sqlsource.KeepTimes(*s, was.Source)
+	}
+	if sqlsource.HasMillis(*s) && !sqlsource.HasMillis(wanted) {
+		b.remark("warning: times of %s are truncated to milliseconds, %s; only a new declaration has microseconds", called(*s), why)
+	}
+}
+
+// withZonesSpelled returns a source only for printing. In the dialect postgres, TIMESTAMP would declare a column without a zone.
+func withZonesSpelled(s sql.Source) sql.Source {
+	return sqlsource.MarkTimes(s, func(_ sql.Column, t *row.Type) {
+		if t.Kind == row.Timestamp && t.Postgres == "" && t.Micros {
+			t.Kind = "TIMESTAMPTZ"
+		}
+	})
+}
+
+// warnOfClock tells the creator of a materialized view that it does not follow the clock everywhere.
+func (b *binder) warnOfClock(q *dataflow.Query, env sql.Env) {
+	if dataflow.FreezesClock(q, env) {
+		b.remark("warning: the view reads the clock, as now() does, only when a row changes, so its result goes stale; " +
+			"compare a column with now() in WHERE, which follows the clock, or compute this in a plain view or in the SELECT that reads it")
+	}
+}

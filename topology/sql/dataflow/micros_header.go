@@ -1,0 +1,30 @@
+package dataflow
+
+import (
+	"slices"
+
+	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/source"
+)
+
+// withMicros gives results their own source.HeaderMicros in place of the one that they have inherited from an input record.
+func (l *lowering) withMicros(encoder *source.Encoder, results stream) stream {
+	if l.query.Plan.Times == expr.RoundedMillis || !source.HasTimes(l.plan.Sink) && !slices.ContainsFunc(l.plan.Sources, source.HasTimes) {
+		return results
+	}
+	create := func() topology.Processor[source.Key, row.Row, source.Key, row.Row] { return headerSetter{encoder} }
+	return topology.Process(results, create, topology.Transparent())
+}
+
+type headerSetter struct{ encoder *source.Encoder }
+
+func (headerSetter) Init(*processorContext) error { return nil }
+func (headerSetter) Close() error                 { return nil }
+
+func (s headerSetter) Process(ctx *processorContext, r record) error {
+	r.Headers = s.encoder.Headers(r.Headers, r.Value)
+	ctx.Forward(r)
+	return nil
+}
