@@ -6,6 +6,7 @@ import (
 	"time"
 
 	hostlocal "github.com/millstream-io/millstream/cluster/app/host/local"
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/cluster/observe"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker"
@@ -29,7 +30,7 @@ func (m *Member) openConnect() (err error) {
 		Registry: m.registryOf, Offer: hosting.Offer, NextTable: m.news.next, Define: m.define, Shortage: m.memory.Shortage,
 		CatchUp: func(ctx context.Context) error { return m.patiently(ctx, func() error { return m.awaitTable(ctx) }) },
 		OwnerOf: definitionOwner, Allows: m.protection.allows, LetIn: m.protection.checkPrincipal, Note: m.protection.note,
-		Logger: m.config.Logger, Now: m.config.Now, CrashLoop: m.crashLoop, Result: m.sqlResult, Memory: m.memory.Connectors,
+		Logger: m.config.Logger, Now: m.config.Now, CrashLoop: m.crashLoop, Result: m.sqlResult, SQL: m.SQL, Memory: m.memory.Connectors,
 	})
 	return err
 }
@@ -40,6 +41,19 @@ func (m *Member) capturedTables(ctx context.Context, maxAge time.Duration) ([]st
 		return nil, m.config.Connect == nil
 	}
 	return worker.CapturedTables(ctx, m.connect, maxAge)
+}
+
+// captureState implements statements.Ports.Capture.
+func captureState(m *Member) capturestate.Port {
+	if m.config.Connect == nil {
+		return nil
+	}
+	return worker.CaptureState(func() *worker.Worker {
+		if !m.ready.Load() {
+			return nil
+		}
+		return m.connect
+	})
 }
 
 // registryOf is the schema registry with the permissions of a definition's owner.

@@ -17,7 +17,7 @@ func samplerConfig(m *Member) sampler.Config {
 		Self: m.id.member, ClusterID: m.id.cluster, Metadata: m.id.metadata,
 		Table: m.table.Load, Spans: m.store.Spans, Replicas: m.directory.localReplicas, Directory: m.directory,
 		Broker: m.broker, Caller: localWho, System: m.system, Fanout: m.fanout, Metrics: m.metrics, Traffic: m.traffic,
-		Cluster: m.cluster, Apps: m.apps.Reports, Jobs: m.jobService.Sample, Connect: m.connect, Warnings: m.warnings,
+		Cluster: m.cluster, Apps: m.apps.Reports, Jobs: m.jobService.Sample, Connect: m.connect, Warnings: m.warnings, SQL: m.sql,
 		FailingQueries: func() []string { return statements.FailingQueries(m.sql, m.apps.Reports()) },
 		Status: func() *live.Part {
 			d := m.Damage()

@@ -75,12 +75,16 @@ func run(c settings, w io.Writer) error {
 		b.restartNode()
 		b.nexmark()
 		b.captured()
+		b.tables()
+		b.flush()
 		b.tpch()
 		b.out.Table()
 		b.out.Ratio("select_cpu_s", "tpch/q19", "tpch/q3", "at most 3")
 		b.out.Ratio("view_cpu_s", "tpch/q19", "tpch/q3", "at most 3")
 		b.nexmarkRatios()
 		b.out.Ratio("p50_ms", "lookup", "lookup/postgres", "at most 2")
+		b.out.Ratio("p50_ms", "table-lookup", "table-lookup/postgres", "at most 2")
+		b.out.Ratio("p50_ms", "table-updated", "table-updated/postgres", "at most 2")
 		return nil
 	})
 }

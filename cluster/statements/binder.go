@@ -57,6 +57,9 @@ type step struct {
 	started []string // applications whose start is awaited
 	session string   // the session to end
 	fill    func(context.Context, *Result) error
+
+	wait     bool         // see createWait
+	progress func(string) // see Request
 }
 
 // schemaOf is a schema to be registered.
@@ -92,6 +95,7 @@ func (b *binder) bind(st syntax.Statement) (*step, error) {
 	was, at := b.draft.draft(), st.Span().Pos
 	b.step, b.cause = &step{result: Result{Statement: st.Span().Text, Kind: Done}}, nil
 	b.dialect = dialectOf(b.request.Dialect, b.properties)
+	b.step.wait, b.step.progress = b.properties[createWait] == "true", b.request.Progress
 	err := b.dispatch(st)
 	releasePlanning(b.sampler.ctx)
 	if full := orFull(b.sampler.ctx, nil); full != nil {
@@ -141,6 +145,8 @@ func (b *binder) dispatch(st syntax.Statement) error {
 		return syntax.Codef(notSupported, st.Pos, "this statement is only for connections to the PostgreSQL listener")
 	case *syntax.Control:
 		return b.control(st)
+	case *syntax.Flush:
+		return b.flush(st)
 	case *syntax.Set:
 		return b.set(st)
 	case *syntax.Show:

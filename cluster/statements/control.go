@@ -52,6 +52,9 @@ func (b *binder) control(c *syntax.Control) error {
 	}
 	for _, q := range queries {
 		err = cmp.Or(err, b.steer(c.Verb, q))
+		if c.Verb == "RESUME" && !c.All && q.Paused == "" {
+			b.draft.setFailed(q.App, "")
+		}
 	}
 	ids, verb := strings.Join(b.ids(queries), ", "), strings.ToLower(c.Verb)
 	b.step.change = change{operation: verb + " query", name: ids}

@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/internal/reconcile"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
+	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/sql/format"
 )
@@ -30,6 +31,7 @@ type Engine struct {
 	formats  format.Formats
 	outputs  atomic.Pointer[outputs]
 	sessions *transient.Sessions
+	indexes  *scan.Indexes
 
 	read     atomic.Pointer[catalog]  // the newest one that was read
 	compiled atomic.Pointer[compiled] // what the reconciler has published
@@ -41,6 +43,10 @@ type Engine struct {
 	reconciler *reconcile.Reconciler
 
 	staleReports chan *hosted
+	lineages     atomic.Pointer[lineage]
+	captureIndex atomic.Pointer[captureIndex]
+	uncaptured   atomic.Pointer[uncaptured]
+	columnChecks sync.Map // columnCheck, by topicColumn
 
 	life context.Context
 	end  context.CancelFunc
@@ -55,10 +61,12 @@ func New(c Config, p Ports) *Engine {
 		maps.Copy(e.formats, c.Formats(p.Registry))
 	}
 	addDebezium(e.formats)
+	e.watchColumns()
 	e.staleReports = make(chan *hosted)
 	e.listings = make(chan *capturedListing, 1)
 	e.compiled.Store(&compiled{})
 	e.life, e.end = context.WithCancel(context.Background())
+	e.indexes = e.newIndexes()
 	e.reconciler = e.newReconciler()
 	return e
 }
@@ -75,6 +83,7 @@ func (e *Engine) Start(ctx context.Context) error {
 		return err
 	}
 	e.runs.Go(e.maintain)
+	e.runs.Go(func() { e.indexes.Maintain(e.life) })
 	e.runs.Go(e.renewReports)
 	e.runs.Go(e.listCaptured)
 	return nil

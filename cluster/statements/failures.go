@@ -2,10 +2,16 @@ package statements
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 
+	"github.com/millstream-io/millstream/proto/backoff"
+	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -13,6 +19,8 @@ import (
 type failures struct {
 	mu sync.Mutex
 	at map[syntax.Pos]*Failure
+
+	unsaved atomic.Pointer[string] // query.Failed, until the catalog has it
 }
 
 // count keeps the newest reason.
@@ -40,11 +48,66 @@ func (f *failures) list() []Failure {
 	return all
 }
 
-// summary describes the first failing expression, or returns "".
-func (f *failures) summary() string {
-	all := f.list()
-	if len(all) == 0 {
+// failureWait is how long a task waits for the catalog to take its query's first failure.
+const failureWait = 2 * time.Second
+
+// onFailure returns the sql.Env.Failed of a persistent query. The first failure is stored in the catalog before its task goes on, so
+// that every node knows it by the time the NULL is committed.
+func (e *Engine) onFailure(app string, f *failures) func(syntax.Pos, string) {
+	return func(at syntax.Pos, why string) {
+		f.count(at, why)
+		if q := e.read.Load().queries[app]; q == nil || q.Ended || q.Failed != "" || f.unsaved.Load() != nil {
+			return
+		}
+		text := fmt.Sprintf("the expression at %d:%d has failed and given NULL: %s", at.Line, at.Column, withoutValues(why))
+		if !f.unsaved.CompareAndSwap(nil, &text) {
+			return
+		}
+		save := func() (again bool, _ error) {
+			err := e.storeFailure(app, text)
+			if err == nil {
+				f.unsaved.Store(nil)
+			}
+			return err != nil, err
+		}
+		if again, _ := save(); again && e.life.Err() == nil {
+			e.runs.Go(func() { _ = backoff.Retry(e.life, queryBackoff, save) }) // it only fails when the node closes
+		}
+	}
+}
+
+// withoutValues cuts a reason where it may begin to quote a record, which does not belong in the metadata.
+func withoutValues(why string) string {
+	if why = expr.Message(why); strings.ContainsAny(why, `:"'`) {
+		why = strings.TrimSpace(why[:strings.IndexAny(why, `:"'`)]) + "…"
+	}
+	return clip(why)
+}
+
+func (e *Engine) storeFailure(app, text string) error {
+	ctx, cancel := context.WithTimeout(e.life, failureWait)
+	defer cancel()
+	return e.change(ctx, func(draft *catalog) error {
+		if q := draft.queries[app]; q != nil && !q.Ended && q.Failed == "" {
+			draft.setFailed(app, text)
+		}
+		return nil
+	})
+}
+
+func (c *catalog) setFailed(app, text string) {
+	q := *c.queries[app]
+	q.Failed, c.queries[app] = text, &q
+}
+
+// failureOf describes the first failed expression of a query, or returns "". h may be nil.
+func failureOf(q *query, h *hosted) string {
+	text := q.Failed
+	if h != nil {
+		text = *cmp.Or(h.failures.unsaved.Load(), &q.Failed)
+	}
+	if text == "" {
 		return ""
 	}
-	return fmt.Sprintf("the expression at %d:%d has failed and given NULL: %s", all[0].Line, all[0].Column, all[0].Why)
+	return text + "; once the rows are repaired, RESUME " + q.ID + " ends this warning"
 }

@@ -28,6 +28,7 @@ type hosted struct {
 	lastError       atomic.Pointer[string] // why it does not compile, or why its last run ended
 	running         atomic.Bool            // Run has been called, and has not returned
 	report          atomic.Pointer[recentReport]
+	failingSince    atomic.Pointer[time.Time] // see keepsFailing
 }
 
 func (h *hosted) runs() bool { return h.running.Load() && h.held.Load() == nil }
@@ -58,6 +59,8 @@ func (e *Engine) keepRunning(ctx context.Context, q *query, h *hosted) {
 		}
 		if dataflow.IsFanOut(err) && e.pauseQuery(q, err.Error()) == nil { // retries would keep workers from other queries
 			e.ports.Logger.Warn("query paused: one change causes too many rows", "query", q.ID, "app", q.App, "err", err)
+		} else if gone, ok := errors.AsType[goneError](err); ok && e.pauseQuery(q, stoppedPrefix+gone.Error()) == nil {
+			e.ports.Logger.Warn("query stopped: a column has gone", "query", q.ID, "app", q.App, "err", err)
 		} else {
 			why := fmt.Sprintf("%v; it is tried again", err)
 			h.lastError.Store(&why)
@@ -87,6 +90,7 @@ func (e *Engine) runOnce(ctx context.Context, q *query, h *hosted) error {
 	}
 	defer end()
 	h.running.Store(true)
+	h.forgetReport()
 	defer h.running.Store(false)
 	if err := e.ports.Run(ctx, h.plan.Topology); err != nil {
 		return err

@@ -21,7 +21,10 @@ const (
 	idleAfter       = "idle.after"           // see topology.IdleAfter
 	idleInputsAfter = "idle.inputs.after"    // see topology.IdleInputsAfter
 	dialectKey      = "dialect"
-	partialReplace  = "replace.partial" // whether a replacement may start from sources that have lost their oldest records
+	partialReplace  = "replace.partial"    // whether a replacement may start from sources that have lost their oldest records
+	createWait      = "create.wait"        // whether a statement that starts a query waits for its first complete result
+	onWarning       = "read.on.warning"    // whether a SELECT fails instead of warning
+	maxStaleness    = "read.max.staleness" // the age of the acknowledged writes that a SELECT may miss
 )
 
 const (
@@ -38,6 +41,9 @@ var propertyValues = map[string]struct {
 	guarantee:       {words: []string{"exactly_once", "exactly_once_v2", atLeastOnce}},
 	dialectKey:      {words: []string{string(syntax.KSQL), string(syntax.Postgres)}},
 	partialReplace:  {words: []string{"true", "false"}},
+	createWait:      {words: []string{"true", "false"}},
+	onWarning:       {words: []string{"warn", "error"}},
+	maxStaleness:    {[]string{unlimited, "0"}, time.Millisecond},
 	maxAhead:        {[]string{unlimited}, time.Millisecond},
 	idleAfter:       {[]string{unlimited}, time.Second},
 	idleInputsAfter: {nil, time.Millisecond},

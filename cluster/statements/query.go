@@ -29,7 +29,7 @@ func (e *Engine) Query(ctx context.Context, r Request, out Rows) (_ Ending, err 
 	}
 	defer end()
 	r = r.resolved()
-	b, p, err := e.bindQuery(ctx, r, asking)
+	b, p, err := e.bindFresh(ctx, r)
 	if err = orFull(ctx, err); err != nil {
 		return Ending{}, e.asFault(err)
 	}
@@ -45,7 +45,7 @@ func (e *Engine) Query(ctx context.Context, r Request, out Rows) (_ Ending, err 
 		return Ending{}, e.asFault(err)
 	}
 	releasePlanning(ctx) // of the LIMIT
-	ending, err := e.sessions.Run(ctx, q, out)
+	ending, err := b.readPolicy(p).run(ctx, b.draft, q, out)
 	if err = orFull(ctx, err); len(syntax.Errors(err)) > 0 {
 		err = marked(r.Text, err)
 	}
@@ -134,8 +134,8 @@ func (b *binder) session(p *planned) (transient.Query, error) {
 	e, reset := b.engine, b.properties[offsetReset]
 	q := transient.Query{
 		Statement: p.statement, Select: p.Select, Parameters: b.request.Parameters, Who: b.who, Port: b.port, Formats: b.formats,
-		Scope: b.sessionScope(p.calls), Earliest: reset == "earliest", Notes: slices.Concat(b.step.result.Notes, b.viewNotes(p.Materialized)),
-		Querier: e.ports.Querier, Keeper: e.storeOf, StreamTime: e.streamTime,
+		Scope: b.sessionScope(p.calls), Earliest: reset == "earliest", Notes: b.step.result.Notes,
+		Querier: e.ports.Querier, Keeper: e.storeOf, Indexes: e.indexes, StreamTime: e.streamTime,
 		Upstream: solo.Upstream{Writers: e.Writers, Port: e.ports.Port, Who: engineCaller},
 	}
 	if p.Push != nil {

@@ -44,7 +44,7 @@ func (b *binder) show(s *syntax.Show) error {
 		b.later(Topics, b.listTopics)
 	case "QUERIES":
 		b.later(Queries, func(ctx context.Context, r *Result) error {
-			r.Queries = slices.Concat(b.queryReports(ctx, b.draft.live(anyQuery), s.Extended), b.sessionReports())
+			r.Queries = slices.Concat(b.queryReports(ctx, b.draft.live(anyQuery), s.Extended), b.sessionReports(ctx))
 			return nil
 		})
 	case "FUNCTIONS":
@@ -175,13 +175,11 @@ func (b *binder) queryReports(ctx context.Context, queries []*query, extended bo
 		}
 		h := b.engine.hosting(q)
 		r.State, r.Why = stateOf(q, h, apps[q.App])
-		if q.Materialized && h != nil {
-			r.Why = cmp.Or(r.Why, h.failures.summary())
-		}
+		r.Why = cmp.Or(r.Why, failureOf(q, h))
 		if topic := b.engine.lostTopic(q); topic != "" {
 			r.State, r.Why = Failing, "topic "+topic+" was deleted, so the view has wrong rows; create the view again"
 		}
-		r.Why, r.Degraded = b.withShadows(r.Why, q), apps[q.App].Degraded
+		r.Why, r.Degraded = b.withShadows(b.withUpstream(ctx, r.Why, q.topics()), q), apps[q.App].Degraded
 		if !b.owns(q.owner) {
 			r.Degraded = r.Degraded.Public()
 		}
@@ -208,11 +206,20 @@ func (e *Engine) measure(ctx context.Context, r *QueryReport, h *hosted) {
 	}
 }
 
-func (b *binder) sessionReports() []QueryReport {
+func (b *binder) sessionReports(ctx context.Context) []QueryReport {
 	var all []QueryReport
 	for _, l := range b.engine.sessions.List() {
 		if b.hasSession(l, access.Describe) {
-			all = append(all, QueryReport{ID: l.ID, Statement: l.Statement, Push: true, State: Running, Owner: l.Owner, Sources: l.Sources})
+			var topics []string
+			for _, name := range l.Sources {
+				if s := b.draft.sources[fold(name)]; s != nil {
+					name = s.Topic
+				}
+				topics = append(topics, name)
+			}
+			all = append(all, QueryReport{
+				ID: l.ID, Statement: l.Statement, Push: true, State: Running, Why: b.withUpstream(ctx, "", topics), Owner: l.Owner, Sources: l.Sources,
+			})
 		}
 	}
 	return all

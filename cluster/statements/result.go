@@ -28,6 +28,11 @@ type Request struct {
 	Parameters row.Row
 	// Prepared, if set, takes the place of Text, Dialect and ParameterTypes.
 	Prepared *Prepared
+
+	// Progress, if set, gets notes from a statement that waits because of create.wait, on the goroutine of Execute.
+	//
+	// Unstable: it is for the engine's gateways.
+	Progress func(note string)
 }
 
 // Result is the response to a statement other than SELECT or PRINT. Kind says which of Sources, Topics, Queries, Functions and
@@ -90,7 +95,7 @@ type QueryReport struct {
 	ID, Statement string
 	Push          bool
 	State         string // RUNNING, PAUSED, STARTING, CATCHING_UP or ERROR; "" for a statement that is only explained
-	Why           string // why it is paused or not running; of a running view, an expression that has failed; a name that hides a topic
+	Why           string // why it is paused or not running; an expression that has failed; a problem upstream; a name that hides a topic
 	Owner, App    string
 	Sources       []string
 	Sink, Topic   string

@@ -11,7 +11,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 // awaitFilled waits until a view has caught up, so that the next SELECT sees its rows, and otherwise returns a note.
@@ -43,11 +42,14 @@ func (e *Engine) awaitFilled(ctx context.Context, name string) (notes []string) 
 const (
 	reportAge    = time.Second
 	maxReportAge = 5 * time.Second
+	// unsettledReportAge replaces maxReportAge while a task does not run, so that the warning ends with its cause.
+	unsettledReportAge = 100 * time.Millisecond
 )
 
 type recentReport struct {
 	app.Report
-	at time.Time
+	at     time.Time
+	maxAge time.Duration
 }
 
 // recent returns the nodes' report on a query. h may be nil.
@@ -56,7 +58,7 @@ func (e *Engine) recent(h *hosted) app.Report {
 		return app.Report{}
 	}
 	last := h.report.Load()
-	if last == nil || e.ports.Now().Sub(last.at).Abs() >= maxReportAge {
+	if last == nil || e.ports.Now().Sub(last.at).Abs() >= last.maxAge {
 		return e.renewReport(h)
 	}
 	if e.ports.Now().Sub(last.at) >= reportAge {
@@ -81,66 +83,42 @@ func (e *Engine) renewReports() {
 }
 
 func (e *Engine) renewReport(h *hosted) app.Report {
+	last := h.report.Load()
 	r, _ := e.ports.Port.App(engineCaller, h.App) // after an error it has no tasks
-	h.report.Store(&recentReport{r, e.ports.Now()})
+	next := &recentReport{r, e.ports.Now(), maxReportAge}
+	if h.runs() && (len(r.Tasks) == 0 || slices.ContainsFunc(r.Tasks, func(t app.Task) bool { return t.State != app.TaskRunning })) {
+		next.maxAge = unsettledReportAge
+	}
+	h.report.CompareAndSwap(last, next)
 	return r
 }
 
-// viewNotes says which of the named materialized views may not equal their SELECT, because of their own query or one that feeds it.
-func (b *binder) viewNotes(names []string) (notes []string) {
-	for _, name := range names {
-		for upstream, i := []string{name}, 0; i < len(upstream); i++ {
-			s, q := b.draft.sources[fold(upstream[i])], b.draft.producerOf(upstream[i])
-			if s == nil || q == nil && !s.materialized() {
-				continue
-			}
-			if trouble := b.trouble(q); trouble != "" {
-				subject := "its query"
-				if i > 0 {
-					subject = "it depends on " + b.shown(s) + ", whose query"
-				}
-				notes = append(notes, fmt.Sprintf("warning: materialized view %s may not equal its SELECT: %s %s",
-					syntax.QuoteName(name), subject, trouble))
-				break
-			}
-			for _, read := range q.Reads {
-				if !slices.Contains(upstream, read) {
-					upstream = append(upstream, read)
-				}
-			}
-		}
-	}
-	return notes
-}
+// forgetReport also discards a report that is being requested.
+func (h *hosted) forgetReport() { h.report.Store(&recentReport{}) }
 
-// trouble returns "" for a healthy query. q is nil if it was terminated.
-func (b *binder) trouble(q *query) string {
-	if q == nil {
-		return "was terminated"
-	}
-	h := b.engine.hosting(q)
-	r := b.engine.recent(h)
+const hasFailed = "has failed"
+
+// queryProblem returns one without a text for a healthy query. h and r are as for stateOf.
+func (e *Engine) queryProblem(q *query, h *hosted, r app.Report) problem {
 	state, why := stateOf(q, h, r)
-	if why = " (" + why + ")"; !b.seesQuery(q) {
-		why = ""
-	}
+	p := problem{topic: q.Sink.Topic, query: q, detail: why}
 	switch {
-	case b.engine.lostTopic(q) != "":
-		return "has a topic that was deleted; create the view again"
+	case e.lostTopic(q) != "":
+		p.what, p.detail, p.stopped = "has a topic that was deleted; create the view again", "", true
 	case state == Failing:
-		return "has failed" + why
+		p.what, p.stopped = hasFailed, q.Paused != ""
 	case state == Paused:
-		return "is paused" + why
+		p.what, p.stopped = "is paused", true
 	case q.Filling:
-		return "is still reading the records that were there before it"
+		p.what = "is still reading the records that were there before it"
 	case state == Starting:
-		return "is starting, or moving between nodes"
+		p.what = "is starting, or moving between nodes"
 	case r.Degraded.Any():
-		return fmt.Sprintf("is degraded (%s)", r.Degraded.Public())
-	case q.Materialized && h.failures.summary() != "":
-		return "has written NULL for an expression that failed; see EXPLAIN"
+		p.what = fmt.Sprintf("is degraded (%s)", r.Degraded.Public())
+	case failureOf(q, h) != "":
+		p.what, p.detail = "has written NULL for an expression that failed", failureOf(q, h)
 	}
-	return ""
+	return p
 }
 
 // topicIDs identifies the topics of a materialized view, and returns nil for any other query.

@@ -136,6 +136,7 @@ func (w *Worker) Delete(ctx context.Context, who caller.Who, name string, keepPo
 		if was.Deleting || was.readable() != nil {
 			return nil, was.readable()
 		}
+		w.recordDeletion(ctx, name)
 		d.Target, d.Deleting = report.Stopped, true
 		return &d, nil
 	})

@@ -30,6 +30,10 @@ func (w *Worker) tell(q connector.Report) told {
 	for _, name := range q.Connectors {
 		if d := c.byName[name]; d != nil {
 			all[name] = w.statusBoard.tasks(now, d, q.Topics)
+			if t := all[name][0]; t.Placed && q.Tables {
+				t.Capture = w.statusBoard.slot(d, 0).captureReport(now, q.Flush)
+				all[name][0] = t
+			}
 		}
 	}
 	return all
@@ -81,8 +85,13 @@ func (w *Worker) gather(of []*defined, withTopics bool) map[record.MemberID]told
 	for _, d := range of {
 		q.Connectors = append(q.Connectors, d.name)
 	}
+	return w.gatherFrom(w.present()[1:], q)
+}
+
+// gatherFrom collects the reports of some other nodes, and of this one.
+func (w *Worker) gatherFrom(others []record.MemberID, q connector.Report) map[record.MemberID]told {
 	all := map[record.MemberID]told{}
-	for _, a := range w.askNodes(w.present()[1:], briefTimeout, q) {
+	for _, a := range w.askNodes(others, briefTimeout, q) {
 		var t told
 		if r, ok := a.m.(connector.Reported); ok && json.Unmarshal(r.JSON, &t) == nil {
 			all[a.from] = t
@@ -168,7 +177,7 @@ func (w *Worker) Status(ctx context.Context, who caller.Who, name string) (repor
 	if err != nil {
 		return report.Status{}, err
 	}
-	return w.status(d, w.gather([]*defined{d}, false)), nil
+	return w.withUpstream(ctx, who, d, w.status(d, w.gather([]*defined{d}, false))), nil
 }
 
 // TaskStatus implements API.
@@ -207,7 +216,7 @@ func (w *Worker) List(ctx context.Context, who caller.Who, withInfo, withStatus 
 			all[i].Info = &info
 		}
 		if withStatus {
-			status := w.status(d, heard)
+			status := w.withUpstream(ctx, who, d, w.status(d, heard))
 			all[i].Status = &status
 		}
 	}

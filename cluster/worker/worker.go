@@ -76,6 +76,10 @@ type Ports struct {
 	CrashLoop *crashloop.Guard
 	// Result describes a topic that SQL writes. It is nil on a node without SQL.
 	Result func(topic string) *statements.Output
+	// SQL returns the engine that knows what feeds a topic. It, or its result, is nil on a node without SQL.
+	//
+	// Unstable: it is for the node.
+	SQL func() *statements.Engine
 
 	Logger *slog.Logger
 	Now    func() time.Time
@@ -96,6 +100,7 @@ type Worker struct {
 	trials      chan struct{}
 	// descriptions holds one map, by connector. Whoever has taken it may contact the databases.
 	descriptions chan map[string]description
+	captures     captureCache
 
 	life   context.Context
 	end    context.CancelFunc
@@ -115,6 +120,7 @@ func Start(c Config, p Ports) (*Worker, error) {
 	}
 	w.descriptions = make(chan map[string]description, 1)
 	w.descriptions <- nil
+	w.captures.turn = make(chan struct{}, 1)
 	w.formats = w.formatsOver(p.Registry(definition.Owner{}))
 	w.tasks.Run, w.tasks.Logger = w.runAttempt, p.Logger
 	p.System.Register(w.tasks.Kind())

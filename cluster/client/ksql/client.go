@@ -66,7 +66,12 @@ type Rows interface {
 
 // Query runs one SELECT or PRINT. When ctx ends, the query also ends on the node.
 func (c *Client) Query(ctx context.Context, text string, properties map[string]string, out Rows) (Ending, error) {
-	body, err := c.post(ctx, "/query", text, properties)
+	path := "/query"
+	warned, wantsWarnings := out.(interface{ Warn(Warning) }) // otherwise those of a running push query are in the Ending
+	if wantsWarnings {
+		path += "?warnings"
+	}
+	body, err := c.post(ctx, path, text, properties)
 	if err != nil {
 		return Ending{}, err
 	}
@@ -76,9 +81,10 @@ func (c *Client) Query(ctx context.Context, text string, properties map[string]s
 	for begun := false; err == nil; {
 		var part struct {
 			*Ending
-			Header *Header
-			Row    *Row
-			Error  *Error `json:"errorMessage"`
+			Header  *Header
+			Row     *Row
+			Warning *Warning
+			Error   *Error `json:"errorMessage"`
 		}
 		switch err = d.Decode(&part); {
 		case err != nil:
@@ -88,6 +94,8 @@ func (c *Client) Query(ctx context.Context, text string, properties map[string]s
 			begun, err = true, out.Begin(*part.Header)
 		case begun && part.Row != nil:
 			err = out.Row(*part.Row)
+		case wantsWarnings && part.Warning != nil:
+			warned.Warn(*part.Warning)
 		case begun && part.Ending != nil:
 			return *part.Ending, out.Flush()
 		default:

@@ -15,6 +15,11 @@ func (c *conn) command(p *portal) (tag string, err error) {
 	switch st := p.parsed.(type) {
 	case *syntax.SessionCommand:
 		return c.sessionCommand(p, st)
+	case *syntax.Flush: // it writes nothing, so a read-only transaction may use it
+		return "FLUSH", c.call(func(ctx context.Context) error {
+			_, err := c.server.engine.Execute(ctx, c.portalRequest(p))
+			return err
+		})
 	case *syntax.Set:
 		if st.Unset {
 			return "SET", c.reset(st.Key, st.Local)
@@ -124,6 +129,10 @@ func (c *conn) write(p *portal) (tag string, err error) {
 	var results []statements.Result
 	err = c.call(func(ctx context.Context) (err error) {
 		request := c.portalRequest(p)
+		request.Progress = func(note string) {
+			c.notice(note)
+			c.flush()
+		}
 		if tag == "INSERT" {
 			if err := c.throttle(ctx, producing); err != nil {
 				return err

@@ -144,6 +144,12 @@ func (q *cursor) Begin(h statements.Header) error {
 	return q.suspendIfFull()
 }
 
+// Warn sends a warning that arises while a push query runs.
+func (q *cursor) Warn(text string) error {
+	q.conn.warn(warning, text)
+	return q.Flush()
+}
+
 func isUnlimited(parsed syntax.Statement) bool {
 	switch st := parsed.(type) {
 	case *syntax.Query:

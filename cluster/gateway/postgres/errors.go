@@ -128,10 +128,17 @@ func cString(s string) string {
 	return strings.ToValidUTF8(strings.ReplaceAll(s, "\x00", "\uFFFD"), "\uFFFD")
 }
 
-// notice sends information, unless client_min_messages hides it.
+// warningPrefix marks the engine's notes that are warnings.
+const warningPrefix = "warning: "
+
+// notice sends information and warnings, unless client_min_messages hides them.
 func (c *conn) notice(messages ...string) {
-	if level := c.settings.current.values["client_min_messages"]; level != "warning" && level != "error" {
-		c.sendNotices("NOTICE", successfulCompletion, messages)
+	for i, message := range messages {
+		if strings.HasPrefix(message, warningPrefix) {
+			c.warn(warning, message)
+		} else if level := c.settings.current.values["client_min_messages"]; level != "warning" && level != "error" {
+			c.sendNotices("NOTICE", successfulCompletion, messages[i:i+1])
+		}
 	}
 }
 
@@ -143,6 +150,7 @@ func (c *conn) warn(code string, messages ...string) {
 
 func (c *conn) sendNotices(severity, code string, messages []string) {
 	for _, message := range messages {
+		message = strings.TrimPrefix(message, warningPrefix)
 		c.send(&pgproto3.NoticeResponse{Severity: severity, SeverityUnlocalized: severity, Code: code, Message: cString(message)})
 	}
 }

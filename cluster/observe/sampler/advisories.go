@@ -9,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/health"
 	"github.com/millstream-io/millstream/cluster/observe/live"
+	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/partition/machine/meta"
@@ -117,6 +118,14 @@ func (l *Sampler) Advisories(ctx context.Context, losses []broker.Loss) (checks 
 	}
 	for _, id := range distinct(all.Queries) {
 		say("query", "query "+id+" is in the state ERROR", "millstream sql -e 'SHOW QUERIES'")
+	}
+	for _, id := range statements.StaleQueries(ctx, l.c.SQL) {
+		say("query", "query "+id+" may have stale or wrong results", "millstream sql -e 'SHOW QUERIES'")
+	}
+	if l.c.Connect != nil {
+		for _, name := range worker.StaleSinks(ctx, l.c.Connect) {
+			say("connector", "connector "+name+" reads a topic that may be stale or wrong", "millstream connect describe "+name)
+		}
 	}
 	return checks
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/jobs"
 	"github.com/millstream-io/millstream/cluster/observe"
+	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker"
 
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
@@ -66,7 +67,8 @@ type Config struct {
 	Status   func() *live.Part     // a new Part with only FreeBytes, Reasons, Notes and Damaged
 	Warnings func() []string       // of the cluster's health
 
-	FailingQueries func() []string // their ids; it may be nil
+	FailingQueries func() []string    // their ids; it may be nil
+	SQL            *statements.Engine // it may be nil
 
 	ReplicaKinds []string // the actor kinds that are named after a replica's id
 	HideErrors   bool     // clients authenticate, so a connector's errors are for its owner only

@@ -30,6 +30,8 @@ type session struct {
 	watch watch
 	tally tally
 
+	status statusWatch
+
 	state   *querymemory.Lease // what counts against Limits.SessionBytes
 	caches  *querymemory.Lease // of expressions
 	values  *querymemory.Lease // of Scope.Workspace
@@ -45,6 +47,7 @@ type session struct {
 func newSession(ctx context.Context, of *Sessions, e *entry, q Query, out Rows) *session {
 	s := &session{Query: q, ctx: ctx, of: of, entry: e, out: out, header: Header{QueryID: e.ID, Notes: q.Notes}}
 	s.watch = watch{port: q.Port, who: q.Who, allowed: q.Allowed}
+	s.status.told = q.Notes
 	lease := querymemory.FromContext(ctx)
 	s.state, s.caches, s.values, s.buffers = lease.Sibling(), lease.Sibling(), lease.Sibling(), lease.Sibling()
 	s.Scope.Memory, s.Scope.Workspace = &expr.PlanMemory{Budget: s}, expr.NewWorkspace(s.holdValues)
@@ -163,6 +166,9 @@ func (s *session) look() error {
 	}
 	now := time.Now()
 	if err := s.watch.look(now); err != nil {
+		return s.end(err)
+	}
+	if err := s.watchStatus(now); err != nil {
 		return s.end(err)
 	}
 	if s.unflushed && now.Sub(s.flushed) >= flushInterval {

@@ -170,7 +170,11 @@ func (q *sqlSession) query(ctx context.Context, text string) error {
 
 func (q *sqlSession) warn(all []ksql.Warning) {
 	for _, w := range all {
-		q.notef("note: %s", printableLines(w.Message))
+		if strings.HasPrefix(w.Message, "warning: ") {
+			q.sayf("%s", printableLines(w.Message))
+		} else {
+			q.notef("note: %s", printableLines(w.Message))
+		}
 	}
 }
 

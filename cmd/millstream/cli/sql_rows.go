@@ -30,6 +30,9 @@ type rowPrinter struct {
 	err    error // of standard output
 }
 
+// Warn prints a warning that arises while a push query runs.
+func (p *rowPrinter) Warn(w ksql.Warning) { p.q.warn([]ksql.Warning{w}) }
+
 // Begin implements ksql.Rows.
 func (p *rowPrinter) Begin(h ksql.Header) error {
 	p.header, p.widths = h, make([]int, len(h.Names)+1)

@@ -6,7 +6,7 @@ import (
 )
 
 // verbs begin statements.
-var verbs = strings.Fields("SELECT CREATE INSERT DROP SHOW LIST DESCRIBE EXPLAIN PRINT TERMINATE PAUSE RESUME SET UNSET")
+var verbs = strings.Fields("SELECT CREATE INSERT DROP SHOW LIST DESCRIBE EXPLAIN PRINT TERMINATE PAUSE RESUME SET UNSET FLUSH")
 
 // laterVerbs maps the statements of other dialects to advice on what to do instead.
 var laterVerbs = map[string]string{
@@ -49,6 +49,8 @@ func (p *parser) statement() Statement {
 		return p.describe(from)
 	case "EXPLAIN":
 		return p.explain(from)
+	case "FLUSH":
+		return p.flush(from)
 	case "PRINT":
 		return p.print(from)
 	case "SET", "UNSET":

@@ -20,6 +20,7 @@ type framing struct {
 	contentType                   string
 	header, row, deleted, failure frame
 	ending                        *frame // nil: the format has no final message, and last is sent instead
+	warning                       *frame // nil: the format has none between rows
 	last, keepAlive               string
 }
 
@@ -27,7 +28,7 @@ var (
 	chunked = framing{
 		contentType: router.JSONType, header: frame{`[{"header":`, "},\n"}, row: frame{`{"row":{"columns":`, "}},\n"},
 		deleted: frame{`{"row":{"columns":`, `,"tombstone":true}},` + "\n"}, failure: frame{`{"errorMessage":`, "}]\n"},
-		ending: &frame{"", "]\n"}, keepAlive: "\n",
+		ending: &frame{"", "]\n"}, keepAlive: "\n", warning: &frame{`{"warning":`, "},\n"},
 	}
 	// An empty line would be invalid JSON to a client that reads lines, so the keep-alive is a space.
 	delimited = framing{
@@ -41,7 +42,7 @@ var (
 	events = framing{
 		contentType: "text/event-stream", header: frame{"event: header\ndata: ", "\n\n"}, row: frame{"data: ", "\n\n"},
 		deleted: frame{"event: tombstone\ndata: ", "\n\n"}, failure: frame{"event: error\ndata: ", "\n\n"},
-		ending: &frame{"event: end\ndata: ", "\n\n"}, keepAlive: ": keep-alive\n\n",
+		ending: &frame{"event: end\ndata: ", "\n\n"}, keepAlive: ": keep-alive\n\n", warning: &frame{"event: warning\ndata: ", "\n\n"},
 	}
 )
 
@@ -81,6 +82,9 @@ func (c *call) query(r statements.Request, f *framing) error {
 	var out statements.Rows = a
 	if f == &events && c.Flag("keys") {
 		out = keyedEvents{a}
+	}
+	if c.Flag("warnings") && f.warning != nil {
+		out = warnedRows{a, c.Flag("keys") && f == &events}
 	}
 	c.WatchQuery(c.memory.Account())
 	ending, err := c.engine.Query(querymemory.NewContext(c.Context(), c.memory), r, out)
@@ -150,6 +154,25 @@ func (a *rows) Flush() error {
 	err = cmp.Or(a.c.Out.Send(a.held), err) // a canceled request still gets its error message
 	a.held = router.Emptied(a.held)
 	return err
+}
+
+// warnedRows sends the warnings of a running push query between its rows, which ksqlDB's clients do not expect.
+type warnedRows struct {
+	*rows
+	keyed bool
+}
+
+// Warn sends a warning at once.
+func (a warnedRows) Warn(text string) error {
+	a.add(*a.f.warning, ksql.Warning{Message: text})
+	return a.Flush()
+}
+
+// Key implements transient.KeyedRows.
+func (a warnedRows) Key(key string) {
+	if a.keyed {
+		keyedEvents{a.rows}.Key(key)
+	}
 }
 
 // keyedEvents adds the field key to the events of rows that can change.

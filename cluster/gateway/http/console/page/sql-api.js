@@ -70,7 +70,7 @@ export async function* queryEvents(sql, properties, signal) {
   const body = JSON.stringify({sql, properties}), headers = {'Accept': 'text/event-stream', 'Content-Type': 'application/json'};
   /** @type {Record<string, string>} */
   let fields = {};
-  for await (const line of linesOf(await request('/query?keys', {method: 'POST', body, headers, signal}))) {
+  for await (const line of linesOf(await request('/query?keys&warnings', {method: 'POST', body, headers, signal}))) {
     const colon = line.indexOf(':');
     if (colon > 0) fields[line.slice(0, colon)] = line.slice(colon + 2);
     if (line || !fields.data) continue;

@@ -46,6 +46,9 @@ async function runQuery(step, session, signal) {
         result = new ResultSet(header, session.rowLimit);
         Object.assign(step, {view: resultView(result), notes: header.warnings ?? [], state: header.push ? 'live' : 'running'});
         redraw();
+      } else if (e.event === 'warning') {
+        step.notes = [...step.notes.slice(-19), JSON.parse(e.data ?? '')];
+        redraw();
       } else if (e.event === 'end') {
         const ending = JSON.parse(e.data ?? '');
         step.notes.push(...ending.warnings ?? [], {message: ending.finalMessage});

@@ -1,0 +1,125 @@
+package statements
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/definition"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// uncapturedKind is the kind of the definitions that list the topics of deleted connectors. Without them, such a topic would look like
+// one that an external Debezium keeps current.
+const uncapturedKind = "sql-uncaptured"
+
+// topicsPerDefinition keeps a list within definition.MaxBytes.
+const topicsPerDefinition = 100
+
+// uncapturedTopic is a topic whose connector was deleted. Its JSON is stored.
+type uncapturedTopic struct {
+	Topic     string         `json:"topic"`
+	ID        record.TopicID `json:"id"`
+	Connector string         `json:"connector"`
+}
+
+// uncaptured is the definitions of uncapturedKind. It is immutable.
+type uncaptured struct {
+	stored  []definition.Definition
+	byTopic map[string]uncapturedTopic
+}
+
+func (e *Engine) uncapturedTopics() *uncaptured {
+	stored, _ := e.ports.Definitions(uncapturedKind)
+	u := e.uncaptured.Load()
+	if u != nil && slices.EqualFunc(u.stored, stored, func(a, b definition.Definition) bool { return a.Version == b.Version }) {
+		return u
+	}
+	u = &uncaptured{stored, map[string]uncapturedTopic{}}
+	for _, d := range stored {
+		var topics []uncapturedTopic
+		_ = json.Unmarshal(d.Body, &topics) // another form would get another kind
+		for _, t := range topics {
+			u.byTopic[t.Topic] = t
+		}
+	}
+	e.uncaptured.Store(u)
+	return u
+}
+
+// deletedConnector names the deleted connector that wrote a topic, or returns "".
+func (e *Engine) deletedConnector(topic string) string {
+	if t, ok := e.uncapturedTopics().byTopic[topic]; ok && e.stillExists(t) {
+		return t.Connector
+	}
+	return ""
+}
+
+func (e *Engine) stillExists(t uncapturedTopic) bool {
+	now, err := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: t.Topic})
+	return err == nil && now.ID == t.ID
+}
+
+// RecordDeletion stores the captured topics of a connector that is about to be deleted, so that their readers are warned. e may be nil.
+//
+// Unstable: it is for the Connect worker.
+func RecordDeletion(ctx context.Context, e *Engine, connector string) error {
+	if e == nil || e.ports.Capture == nil || e.ports.KnowDatabaseTypes() != nil {
+		return nil
+	}
+	left := map[string]uncapturedTopic{}
+	for _, t := range e.ports.Capture.Tables(ctx) {
+		if topic, err := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: t.Topic}); err == nil && t.Connector == connector {
+			left[t.Topic] = uncapturedTopic{t.Topic, topic.ID, connector}
+		}
+	}
+	if len(left) == 0 {
+		return nil
+	}
+	return e.changeUncaptured(ctx, func(all map[string]uncapturedTopic) { maps.Copy(all, left) })
+}
+
+// acceptUncaptured ends the warnings about a topic's deleted connector, when a principal who may write the topic declares it.
+func (b *binder) acceptUncaptured(topic string) {
+	if b.engine.deletedConnector(topic) == "" || b.before != nil || !b.may(access.Write, topicNamed(topic)) {
+		return
+	}
+	b.remark("readers of topic %s are no longer warned that its connector was deleted", topic)
+	b.later(Done, func(ctx context.Context, _ *Result) error {
+		return b.engine.changeUncaptured(ctx, func(all map[string]uncapturedTopic) { delete(all, topic) })
+	})
+}
+
+// changeUncaptured also forgets deleted topics.
+func (e *Engine) changeUncaptured(ctx context.Context, edit func(map[string]uncapturedTopic)) error {
+	for {
+		was := e.uncapturedTopics()
+		all := maps.Clone(was.byTopic)
+		edit(all)
+		maps.DeleteFunc(all, func(_ string, t uncapturedTopic) bool { return !e.stillExists(t) })
+		if err := e.ports.Define(ctx, was.changesTo(all)); !errors.Is(err, fault.ConditionFailed) || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
+func (u *uncaptured) changesTo(all map[string]uncapturedTopic) (changes []definition.Change) {
+	lists := slices.Collect(slices.Chunk(slices.Collect(maps.Values(all)), topicsPerDefinition))
+	for i := range max(len(lists), len(u.stored)) {
+		c := definition.Change{Definition: definition.Definition{Kind: uncapturedKind, Name: fmt.Sprint(i)}, Drop: i >= len(lists)}
+		if at := slices.IndexFunc(u.stored, func(d definition.Definition) bool { return d.Name == c.Name }); at >= 0 {
+			c.Expect = u.stored[at].Version
+		}
+		if !c.Drop {
+			c.Body, _ = json.Marshal(lists[i]) // strings and ids
+		}
+		changes = append(changes, c)
+	}
+	return changes
+}

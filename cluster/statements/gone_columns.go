@@ -1,0 +1,115 @@
+package statements
+
+// A change event lacks a column in two cases: it is older than ADD COLUMN, or newer than DROP or RENAME COLUMN. The first reads as NULL.
+// The second would turn the sum of 10 and 20 into 20 when the first row is updated, so it stops the query. The record cannot tell
+// which case it is, but the table can: a column that it has after the record was written has not gone.
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/debezium"
+	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+const (
+	// connectorSkew is how far the clock of a connector's node may be behind this one's.
+	connectorSkew = time.Second
+	// untimedTrust is how long a check serves records without a time: keys, and unwrapped rows.
+	untimedTrust = 250 * time.Millisecond
+)
+
+// stoppedPrefix begins query.Paused for a query that a record has stopped. It is shown as failed.
+const stoppedPrefix = "stopped: "
+
+type topicColumn struct{ topic, column string }
+
+// goneError stops a query, and fails a SELECT.
+type goneError topicColumn
+
+func (goneError) Unwrap() error { return serde.ErrUnusable }
+
+func (e goneError) Error() string {
+	return fmt.Sprintf("column %s has gone from the table in topic %s; declare the table again with CREATE OR REPLACE TABLE … WITH "+
+		"(KAFKA_TOPIC = %s, FORMAT = 'DEBEZIUM'), replace the views that use the column, and after a rename run millstream connect snapshot",
+		syntax.QuoteName(e.column), e.topic, syntax.QuoteString(e.topic))
+}
+
+// columnCheck is a finding that a table has a column.
+type columnCheck struct {
+	at       time.Time
+	coversMs int64 // change events up to this time are older than the check
+}
+
+func (e *Engine) watchColumns() {
+	if f, ok := e.formats[sqlsource.DebeziumFormat].(*debezium.Format); ok {
+		f.OnMissing(e.missingColumn)
+	}
+}
+
+// missingColumn decides about a record that lacks a column. Like the look-up of a schema, it seldom blocks.
+func (e *Engine) missingColumn(topic, column string, seenMs int64) error {
+	key := topicColumn{topic, column}
+	if last, ok := e.columnChecks.Load(key); ok {
+		if c := last.(columnCheck); seenMs > 0 && seenMs <= c.coversMs || seenMs <= 0 && time.Since(c.at) < untimedTrust {
+			return nil
+		}
+	}
+	ctx, cancel := context.WithTimeout(e.life, requestTime)
+	defer cancel()
+	coversMs := max(seenMs, e.ports.Now().Add(-connectorSkew).UnixMilli())
+	err := e.checkColumn(ctx, key, seenMs > 0)
+	if err == nil {
+		e.columnChecks.Store(key, columnCheck{time.Now(), coversMs})
+	}
+	return err
+}
+
+// checkColumn asks the topic's connector, and without one looks at the newest change events.
+func (e *Engine) checkColumn(ctx context.Context, c topicColumn, isEvent bool) error {
+	tables, complete := e.ports.Captured(ctx, 0)
+	described := false
+	for _, t := range tables {
+		if t.Topic != c.topic || t.Err != nil {
+			continue
+		}
+		if described = true; slices.ContainsFunc(t.Columns, func(has sql.Column) bool { return strings.EqualFold(has.Name, c.column) }) {
+			return nil
+		}
+	}
+	if described {
+		return goneError(c)
+	}
+	records, err := e.sampler(ctx).newest(c.topic, fitTime)
+	s := e.lineage(nil).sources[c.topic]
+	had, has := s != nil && s.Inferred, false
+	for _, r := range records {
+		if found, ok := e.formats[sqlsource.DebeziumFormat].(*debezium.Format).HasColumn(c.topic, r.Value, c.column); ok {
+			had, has = had || found, found
+		}
+	}
+	switch {
+	case err == nil && has:
+	case err != nil || !complete:
+		return uncheckedError(c)
+	case had && isEvent:
+		return goneError(c)
+	}
+	return nil
+}
+
+// uncheckedError makes a task retry the record.
+type uncheckedError topicColumn
+
+func (uncheckedError) Unwrap() error { return serde.ErrUnavailable }
+
+func (e uncheckedError) Error() string {
+	return fmt.Sprintf("a record of topic %s lacks column %s, and no connector can tell now whether the table still has it; "+
+		"see SHOW CONNECTORS", e.topic, syntax.QuoteName(e.column))
+}

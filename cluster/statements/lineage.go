@@ -1,0 +1,78 @@
+package statements
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+)
+
+// lineage says which queries feed which topics in one catalog. It is safe for concurrent use.
+type lineage struct {
+	of      *catalog
+	writers map[string][]*query // by topic
+	sources map[string]*source  // by topic; a materialized view, if there is one
+
+	flushes     sync.Map // *sharedFlush, by flushScope.key
+	flushScopes atomic.Int64
+}
+
+// lineage returns that of the newest catalog. recent, which may be nil, saves reading the metadata if it is that catalog.
+func (e *Engine) lineage(recent *catalog) *lineage {
+	l := e.lineages.Load()
+	if l != nil && l.of == recent {
+		return l
+	}
+	if c, _ := e.catalog(); l == nil || l.of != c {
+		l = newLineage(c)
+		e.lineages.Store(l)
+	}
+	return l
+}
+
+func newLineage(c *catalog) *lineage {
+	l := &lineage{of: c, writers: map[string][]*query{}, sources: map[string]*source{}}
+	for _, q := range c.live(anyQuery) {
+		l.writers[q.Sink.Topic] = append(l.writers[q.Sink.Topic], q)
+	}
+	for _, s := range c.allSources() {
+		if !s.plainView() && (l.sources[s.Topic] == nil || s.materialized()) {
+			l.sources[s.Topic] = s
+		}
+	}
+	return l
+}
+
+// upstream lists some topics and all that feed them, the nearest first. writers gives the queries of a topic.
+func upstream(topics []string, writers func(topic string) []*query) (all []string) {
+	seen := map[string]bool{}
+	for next := slices.Clip(topics); len(next) > 0; next = next[1:] {
+		if topic := next[0]; !seen[topic] {
+			seen[topic], all = true, append(all, topic)
+			for _, q := range writers(topic) {
+				next = append(next, q.topics()...)
+			}
+		}
+	}
+	return all
+}
+
+func (l *lineage) currentWriters(topic string) []*query { return l.writers[topic] }
+
+// comingWriters is currentWriters, but a query that is being replaced gives way to its replacement.
+func (l *lineage) comingWriters(topic string) []*query {
+	all := slices.Clone(l.writers[topic])
+	for i, q := range all {
+		for _, other := range l.of.queries {
+			if other.Beside && q.makes(other.Sink.Name) {
+				all[i] = other
+			}
+		}
+	}
+	return all
+}
+
+// terminated reports whether a topic is that of a materialized view without a query.
+func (l *lineage) terminated(topic string) bool {
+	s := l.sources[topic]
+	return s != nil && s.materialized() && len(l.writers[topic]) == 0
+}
