@@ -240,7 +240,7 @@ func (r *read) finish(out []FetchedPartition, views []*segment.View, replicas []
 	for i := range out {
 		refused = refused || out[i].Err != nil && !out[i].Pending
 		if len(out[i].Batches) > 0 {
-			out[i].CompactionEnd = compactionEnd(replicas[i])
+			out[i].CompactionEnd, out[i].Removals = compactionEnd(replicas[i]), removalsOf(views[i])
 		}
 	}
 	HideOutage(out)

@@ -122,6 +122,8 @@ type FetchedPartition struct {
 
 	// CompactionEnd is the replica's segment.View.CompactionEnd after Batches were read. It is 0 if another node has read them.
 	CompactionEnd record.Offset
+	// Removals are the replica's before Batches were read. They are unknown if another node has read them.
+	Removals Removals
 }
 
 // EpochEnd is the end offset of a leader epoch.
@@ -193,6 +195,8 @@ type OffsetAnswer struct {
 
 	// CompactionEnd is the leader's segment.View.CompactionEnd, for TimestampLatest. A node of 0.3.0 leaves it nil.
 	CompactionEnd *record.Offset `json:",omitempty"`
+	// Removals are the leader's, for TimestampLatest with ReadCommitted. A node of 0.3.0 leaves them unknown.
+	Removals Removals `json:",omitzero"`
 	// EndUnknown is segment.View.EndUnknown, for TimestampLatest: Offset is only how far the log can be read.
 	EndUnknown bool `json:",omitempty"`
 }

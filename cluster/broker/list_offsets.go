@@ -72,7 +72,7 @@ func logEnd(v *segment.View, q OffsetQuery) OffsetAnswer {
 		a.Err = fault.New(fault.OffsetNotAvailable, "the leader of partition %d is not established yet", q.Partition).
 			WithHint("retry in a moment")
 	case q.ReadCommitted:
-		a.Offset, a.CompactionEnd = v.LastStable, new(v.CompactionEnd)
+		a.Offset, a.CompactionEnd, a.Removals = v.LastStable, new(v.CompactionEnd), removalsOf(v)
 	default:
 		a.Offset, a.CompactionEnd = v.HighWatermark, new(v.CompactionEnd)
 	}

@@ -50,6 +50,8 @@ type View struct {
 
 	// No compaction pass of this replica has used a record at or after CompactionEnd. It rises before a pass removes anything.
 	CompactionEnd record.Offset `json:"-"`
+	// LastErasure is the index of the newest erasure order, or 0.
+	LastErasure uint64 `json:"-"`
 
 	commit uint64        // the index of the last entry that readers may see
 	tail   []state.Entry // recent entries up to commit, ascending and contiguous; never changed
