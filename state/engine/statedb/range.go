@@ -11,13 +11,18 @@ import (
 // Range calls fn with the rows lo ≤ key < hi; see state.StateDB. It walks the version that is the newest when it
 // begins, and does not look into the cache.
 func (d *DB) Range(lo, hi []byte, reverse bool, fn func(key, value []byte) bool) error {
+	s := d.Snapshot()
+	defer s.Release()
+	return d.rangeAt(s.version, lo, hi, reverse, fn)
+}
+
+// rangeAt walks a version that is held.
+func (d *DB) rangeAt(version uint64, lo, hi []byte, reverse bool, fn func(key, value []byte) bool) error {
 	if err := d.enter(); err != nil {
 		return err
 	}
 	defer d.gate.Leave()
 	d.counts.Walks.Add(1)
-	version := d.versions.holdNewest()
-	defer d.versions.end(version, nil, nil, false)
 	if err := d.acquire(); err != nil {
 		return err
 	}
