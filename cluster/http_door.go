@@ -17,6 +17,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/internal/probe"
 	"github.com/millstream-io/millstream/cluster/internal/streams"
 	"github.com/millstream-io/millstream/cluster/observe"
+	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/engine/dirlock"
@@ -242,6 +243,8 @@ func (m *Member) snapshot() observe.Snapshot {
 func appOf(name string) string {
 	if strings.HasPrefix(name, streams.CachePrefix) {
 		return streamsApp
+	} else if strings.HasPrefix(name, scan.DatabasePrefix) {
+		return "(sql-indexes)"
 	}
 	if of, _, ok := task.ParseGlobalName(name); ok {
 		return of

@@ -24,7 +24,7 @@ func (m *Member) openSQL(ctx context.Context) error {
 	m.reached("starting the queries of SQL")
 	m.sql = statements.New(*m.config.SQL, statements.Ports{
 		Port: m.port(), Guarded: m.protection.guard(m.port()), Client: m.ownClient(), Querier: m, Registry: m.Schemas(),
-		System: m.system, Definitions: m.definitions, Define: m.define,
+		System: m.system, States: m.states, Definitions: m.definitions, Define: m.define,
 		OwnerOf: definitionOwner, Allows: m.protection.allows, LetIn: m.protection.checkPrincipal, Note: m.protection.note,
 		CatchUp:       func(ctx context.Context) error { return m.patiently(ctx, func() error { return m.awaitTable(ctx) }) },
 		KnowRevisions: func() error { return meta.KnowRevisions(m.table.Load()) },
@@ -34,7 +34,7 @@ func (m *Member) openSQL(ctx context.Context) error {
 
 		Run: m.Run, Backlog: m.backlog, CrashLoop: m.crashLoop,
 		AppsWithRows: func() ([]string, error) { return appsWithRows(m.states) },
-		Captured:     m.capturedTables, Connect: m.sqlConnect, Memory: m.memory.Queries, TaskRoom: taskRoom(m),
+		Captured:     m.capturedTables, Connect: m.sqlConnect, Memory: m.memory.Queries, TaskRoom: taskRoom(m), Capture: captureState(m),
 		DefaultPartitions: m.config.DefaultPartitions, OnlyKnownTopics: m.config.OnlyKnownTopics, Logger: m.config.Logger, Now: m.config.Now,
 	})
 	if err := m.sql.Start(ctx); err != nil {

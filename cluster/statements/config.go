@@ -14,11 +14,13 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/crashloop"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/cluster/internal/taskroom"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/definition"
+	"github.com/millstream-io/millstream/state/engine/statedb"
 	"github.com/millstream-io/millstream/state/serde/registered"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/plan"
@@ -106,6 +108,8 @@ type Ports struct {
 	// Captured lists the tables of change data capture connectors, as they were at most maxAge ago. It blocks. complete is false
 	// if a connector's database did not respond.
 	Captured func(ctx context.Context, maxAge time.Duration) (tables []CapturedTable, complete bool)
+	// Capture has the state of those tables. It is nil on a node without connectors.
+	Capture capturestate.Port
 
 	OwnerOf func(caller.Who) definition.Owner
 	// Allows checks the current ACLs, without an audit event.
@@ -120,6 +124,8 @@ type Ports struct {
 	CrashLoop *crashloop.Guard
 	// AppsWithRows lists the applications that have state on this node's disk.
 	AppsWithRows func() ([]string, error)
+	// States holds the indexes of tables.
+	States *statedb.States
 
 	Memory   *budget.Pool // the share of clients' queries
 	TaskRoom taskroom.Room

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/topology/plan"
-	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -45,7 +44,7 @@ func (b *binder) explained(st syntax.Statement) (*program, error) {
 			return p.trial, nil
 		}
 		b.warnOfKeylessJoins(p.Plan)
-		return &program{Sources: p.Sources, Columns: p.Columns, relational: rel.Explain(p.Plan)}, nil
+		return &program{Sources: p.Sources, Columns: p.Columns, relational: p.Explain(b.sessionScope(p.calls), b.engine.storeOf)}, nil
 	case *syntax.CreateView:
 		if b.dialect = syntax.Postgres; !st.Materialized {
 			return b.explained(st.Query)

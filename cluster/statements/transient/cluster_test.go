@@ -52,4 +52,5 @@ func TestEveryMemberAnswers(t *testing.T) {
 		pushed[i].sees(ids...)
 		m.ask("SELECT customer, count(*) FROM orders GROUP BY customer").ends("a 12")
 	}
+	readOwnWrites(members[:])
 }

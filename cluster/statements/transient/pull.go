@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/query"
+	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/batch"
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/rel"
@@ -35,7 +36,7 @@ type Store interface {
 	Read(ctx context.Context, q topology.Querier, keys []row.Row, fromMs, toMs int64, emit func(r row.Row, startMs, timeMs int64) error) error
 }
 
-// Scan implements batch.Scanner. It prefers a state store, which has no replaced rows to read past.
+// Scan implements batch.Scanner. It prefers the state store of a table's query, which saves building an index.
 func (in *inputs) Scan(ctx context.Context, r batch.Request, emit func(row.Row) error) error {
 	if in.mayUseStore(r) {
 		if store, g := in.Keeper(r.Source); store != nil {
@@ -55,17 +56,38 @@ const (
 )
 
 // mayUseStore is false for a table that the query scans twice, because a store may change between the scans.
-func (in *inputs) mayUseStore(r batch.Request) bool {
+func (s *Select) mayUseStore(r batch.Request) bool {
 	table := r.Source
-	if !table.Table || r.History || table.Timestamp != "" || table.Session || slices.Contains(in.Repeated, table.Name) {
+	if !table.Table || r.History || table.Timestamp != "" || table.Session || slices.Contains(s.Repeated, table.Name) {
+		return false
+	}
+	// Equal keys may have different bytes, and only an index finds them all.
+	if r.Keys != nil && slices.ContainsFunc(table.KeyTypes(), func(t row.Type) bool { return expr.Canonical(t) != nil }) {
 		return false
 	}
 	// The topic of any other table may have rows that its query has not written, which joins and aggregates have always seen.
-	if !slices.Contains(in.Materialized, table.Name) && !onlyLists(in.Plan.Root, true) {
+	if !slices.Contains(s.Materialized, table.Name) && !onlyLists(s.Plan.Root, true) {
 		return false
 	}
 	return !slices.ContainsFunc(r.Fields, func(field int) bool {
 		return field-len(table.Columns) > timeField && field-len(table.Columns) < startField
+	})
+}
+
+// Explain formats the plan of a query that ends, with the way in which each table is read. keeper is as in Query.
+func (s *Select) Explain(scope expr.Scope, keeper func(sql.Source) (Store, *plan.Graph)) string {
+	return rel.ExplainScans(s.Plan, func(parent, n *rel.Node) string {
+		r, from := batch.RequestOf(s.Plan, scope, parent, n), "index"
+		if !r.Source.Table || r.History {
+			return ""
+		}
+		if store, _ := keeper(r.Source); store != nil && s.mayUseStore(r) {
+			from = "state store"
+		}
+		if r.Keys != nil {
+			return " (" + from + ", by key)"
+		}
+		return " (" + from + ")"
 	})
 }
 

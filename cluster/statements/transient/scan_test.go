@@ -19,18 +19,19 @@ import (
 )
 
 // Goal: a table larger than a session's memory is listed in order, counted and filtered; an unreadable record replaces no row and is
-// reported once. Method: random changes against a map, with partitions added in the middle.
+// reported until it is replaced. Method: random changes against a map, with partitions added in the middle.
 func TestLargeTable(t *testing.T) {
 	w := start(t, cluster.Config{SQL: limited(transient.Limits{SessionBytes: 32 << 10})})
 	random, names := rand.New(rand.NewPCG(1, 2)), map[string]int{}
+	unreadable := map[string]bool{}
 	for half := range 2 {
 		var sent []*client.Future
 		for i := range 1500 {
 			id, name := fmt.Sprintf("%03d", random.IntN(1000)), random.IntN(5)
 			r := client.Record{Topic: "customers", Key: []byte(id), TimestampMs: minute + int64(1500*half+i)}
-			switch {
+			switch delete(unreadable, id); {
 			case i%500 == 499:
-				r.Value = []byte("no JSON")
+				r.Value, unreadable[id] = []byte("no JSON"), true
 			case name == 0:
 				delete(names, id)
 			default:
@@ -51,7 +52,7 @@ func TestLargeTable(t *testing.T) {
 		}
 	}
 	a := w.ask("SELECT * FROM customers").ends(all...)
-	if !slices.IsSorted(a.seen()) || len(a.ending.Notes) != 1 || !strings.HasPrefix(a.ending.Notes[0], "6 records could not be read") {
+	if !slices.IsSorted(a.seen()) || len(a.ending.Notes) != 1 || !strings.HasPrefix(a.ending.Notes[0], fmt.Sprint(len(unreadable), " records")) {
 		t.Errorf("sorted: %t, notes %q", slices.IsSorted(a.seen()), a.ending.Notes)
 	}
 	w.ask("SELECT count(name) FROM customers").ends(fmt.Sprint(len(all)))
@@ -84,7 +85,7 @@ func TestScanBounds(t *testing.T) {
 	}
 }
 
-// Goal: a table ends with the query's other inputs unless it is compacted during the query, and then a warning says so. Method: the
+// Goal: a table ends with the query's other inputs despite compaction, and notices an expired tombstone. Method: the
 // real compactor in fake time. The row of a first input replaces the table's row; a stream over its topic shows what is left.
 func TestScanOfCompactedTable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -120,9 +121,20 @@ func TestScanOfCompactedTable(t *testing.T) {
 		if notes := askDuring(func() { put(3) }).ends("0", "2").ending.Notes; len(notes) > 0 {
 			t.Errorf("compacted before the query: notes %q", notes)
 		}
-		notes := askDuring(func() { put(4); awaitCompaction() }).ends("0", "4").ending.Notes
-		if len(notes) != 1 || !strings.Contains(notes[0], "later moment") {
+		notes := askDuring(func() { put(4); awaitCompaction() }).ends("0", "3").ending.Notes
+		if len(notes) > 0 {
 			t.Errorf("compacted during the query: notes %q", notes)
 		}
+		w.must(w.Client().AlterConfigs(ctx, client.ConfigChange{Topic: "t", Set: map[string]string{"delete.retention.ms": "1000"}}))
+		w.write("t", now, "a", "")
+		w.write("t", now, "b", `{"n":5}`)
+		for range time.Tick(30 * time.Second) {
+			a := w.ask("PRINT t FROM BEGINNING LIMIT 1")
+			<-a.over
+			if w.must(a.err); strings.Contains(a.seen()[0], `{"n":5}`) {
+				break
+			}
+		}
+		w.ask("SELECT n FROM t").ends("5")
 	})
 }

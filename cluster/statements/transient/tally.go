@@ -65,8 +65,10 @@ func (t *tally) failed(at syntax.Pos, why string) {
 	})
 }
 
-func (t *tally) unread(e topology.RecordError) {
-	t.add(kind{what: "unread"}, 1, "record", func() string {
+func (t *tally) unread(e topology.RecordError) { t.unreadMany(1, e) }
+
+func (t *tally) unreadMany(n int64, e topology.RecordError) {
+	t.add(kind{what: "unread"}, n, "record", func() string {
 		return fmt.Sprintf("could not be read; the first is offset %d of %s/%d: %v", e.Offset, e.Topic, e.Partition, e.Err)
 	})
 }

@@ -15,17 +15,16 @@ type Scanner interface {
 	Scan(ctx context.Context, r Request, emit func(row.Row) error) error
 }
 
-// Request describes a scan. Keys, Ranges and Keep are hints: a Scanner may also return rows that they exclude.
+// Request describes a scan. Keys and Ranges are hints: a Scanner may also return rows that they exclude.
 type Request struct {
 	Source source.Source
 	Fields []int // for each value of a row, its index in Source.Fields
 
 	// Keys are the distinct keys that the query selects, each with the values of Source.KeyColumns, none NULL. nil means all.
+	// Each stands for all keys with the same expr.Canonical values, which two of them may share.
 	Keys []row.Row
 	// Ranges bound fields of the types BIGINT and TIMESTAMP. No field has two.
 	Ranges []Range
-	// Keep returns false for a row of a table that the query drops, so that a Scanner need not hold it. It may be nil.
-	Keep func(row.Row) bool
 
 	// History asks for every record of a table, in the order of each key's offsets. A row then has two more values: its ROWTIME,
 	// and a BOOLEAN that is true for a deletion. A deletion has only the key columns.

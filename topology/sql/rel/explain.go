@@ -16,18 +16,22 @@ import (
 const maxIndent = 60
 
 // Explain formats a plan for people: a line for each operator, above its indented subqueries and inputs.
-func Explain(p *Plan) string {
-	x := explainer{lineOf: map[*Node]int{}}
-	x.tree(p.Root, 0)
+func Explain(p *Plan) string { return ExplainScans(p, func(_, _ *Node) string { return "" }) }
+
+// ExplainScans is Explain with a suffix for the line of each Scan. parent is nil for the root of the plan or of a subquery.
+func ExplainScans(p *Plan, suffix func(parent, scan *Node) string) string {
+	x := explainer{lineOf: map[*Node]int{}, suffix: suffix}
+	x.tree(nil, p.Root, 0)
 	return strings.Join(x.lines, "\n")
 }
 
 type explainer struct {
 	lines  []string
 	lineOf map[*Node]int
+	suffix func(parent, scan *Node) string
 }
 
-func (x *explainer) tree(n *Node, depth int) {
+func (x *explainer) tree(parent, n *Node, depth int) {
 	indent := strings.Repeat("  ", min(depth, maxIndent))
 	if line, shared := x.lineOf[n]; shared && len(n.Inputs) > 0 {
 		x.lines = append(x.lines, fmt.Sprintf("%sSame as line %d", indent, line))
@@ -35,13 +39,16 @@ func (x *explainer) tree(n *Node, depth int) {
 	}
 	d := description{node: n, names: inputNames(n), subplans: Subplans(n)}
 	x.lines = append(x.lines, indent+strings.TrimSpace(d.operator()))
+	if _, ok := n.Op.(*Scan); ok {
+		x.lines[len(x.lines)-1] += x.suffix(parent, n)
+	}
 	x.lineOf[n] = len(x.lines)
 	for i, s := range d.subplans {
 		x.lines = append(x.lines, fmt.Sprintf("%s  Subquery %d, %s", indent, i+1, s.Kind))
-		x.tree(s.Root, depth+2)
+		x.tree(nil, s.Root, depth+2)
 	}
 	for _, input := range n.Inputs {
-		x.tree(input, depth+1)
+		x.tree(n, input, depth+1)
 	}
 }
 

@@ -24,7 +24,7 @@ const maxExtensions = 8
 // firstPass is what a query's first complete pass over a table's topic has read.
 type firstPass struct {
 	ends    []record.Offset // by partition
-	records int64
+	records int64           // math.MaxInt64 if an index was read instead
 }
 
 // hasGap reports whether compaction may have removed records from an offset to the end of the next batch. An aborted batch also comes
@@ -66,10 +66,7 @@ func (s *Scanner) readTable(ctx context.Context, topic string, visit func(*curso
 				"run the query again", topic))
 			break
 		}
-		if s.SeveralInputs {
-			s.Owner.Warn(fmt.Sprintf("topic %s may have been compacted during the query, so its table was read as of a later moment "+
-				"than the other inputs; run the query again", topic))
-		}
+		s.warnOfLaterMoment(topic)
 		for p, c := range cursors {
 			c.from, c.end = max(c.end, s.extents[topic][p].start), max(c.end, ends[p].Offset)
 			c.gap, c.compactionEnd = false, 0
@@ -86,13 +83,21 @@ func (s *Scanner) readTable(ctx context.Context, topic string, visit func(*curso
 	return nil
 }
 
+func (s *Scanner) warnOfLaterMoment(topic string) {
+	if len(s.Inputs) > 1 {
+		s.Owner.Warn(fmt.Sprintf("topic %s may have been compacted during the query, so its table was read as of a later moment "+
+			"than the other inputs; run the query again", topic))
+	}
+}
+
 // endsAfterGap returns the current ends of all partitions if a cursor may lack a row, and otherwise nil.
 func (s *Scanner) endsAfterGap(ctx context.Context, topic string, cursors []*cursor) ([]broker.OffsetAnswer, error) {
 	if !slices.ContainsFunc(cursors, func(c *cursor) bool { return c.gap }) {
 		return nil, nil
 	}
 	ends, err := s.offsets(ctx, topic, broker.TimestampLatest)
-	if err != nil || !slices.ContainsFunc(cursors, func(c *cursor) bool { return c.mayLackRow(ends[c.number]) }) {
+	first := s.located[topic].ends
+	if err != nil || !slices.ContainsFunc(cursors, func(c *cursor) bool { return c.mayLackRow(first[c.number], ends[c.number]) }) {
 		return nil, err
 	}
 	return ends, nil
@@ -100,11 +105,11 @@ func (s *Scanner) endsAfterGap(ctx context.Context, topic string, cursors []*cur
 
 // mayLackRow reports whether a record after the cursor's end may have caused a gap. Replicas compact independently, so both count: the
 // leader, and a local follower that has served a fetch. What an earlier leader has compacted is unknown.
-func (c *cursor) mayLackRow(latest broker.OffsetAnswer) bool {
+func (c *cursor) mayLackRow(first, latest broker.OffsetAnswer) bool {
 	if !c.gap || latest.Offset <= c.end {
 		return false
 	}
-	return latest.CompactionEnd == nil || latest.Epoch != c.of.epochs[c.partition] || max(*latest.CompactionEnd, c.compactionEnd) > c.end
+	return latest.CompactionEnd == nil || latest.Epoch != first.Epoch || max(*latest.CompactionEnd, c.compactionEnd) > c.end
 }
 
 // warnOfTombstones warns if a pass took so long that compaction may have removed the tombstone of a row that it had read.

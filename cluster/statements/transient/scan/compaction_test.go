@@ -1,6 +1,7 @@
 package scan
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -53,11 +54,13 @@ func (l *changingLog) Missed(string, record.Partition, record.Offset, record.Off
 func (l *changingLog) start() record.Offset { return record.Offset(strings.Count(l.keys, "-")) }
 
 func (l *changingLog) ListOffsets(_ broker.Who, q []broker.OffsetQuery, _ time.Time, done func([]broker.OffsetAnswer)) {
-	at := l.start()
-	if q[0].TimestampMs == broker.TimestampLatest {
-		at = record.Offset(len(l.keys))
+	all := slices.Repeat([]broker.OffsetAnswer{{Offset: l.start(), Epoch: l.epoch, CompactionEnd: l.leaderEnd}}, len(q))
+	for i := range q {
+		if q[i].TimestampMs == broker.TimestampLatest {
+			all[i].Offset = record.Offset(len(l.keys))
+		}
 	}
-	done([]broker.OffsetAnswer{{Offset: at, Epoch: l.epoch, CompactionEnd: l.leaderEnd}})
+	done(all)
 }
 
 func (l *changingLog) Fetch(f broker.Fetch, done func(broker.Fetched)) func() {

@@ -35,7 +35,8 @@ type cursor struct {
 	fetchAge   time.Duration // from the first fetch to the latest response after it
 	gapAge     time.Duration // the fetchAge at the latest gap
 
-	compactionEnd record.Offset // the highest of its fetches
+	compactionEnd record.Offset   // the highest of its fetches
+	removals      broker.Removals // of its last fetch
 
 	reader  record.Reader
 	first   record.Offset // the reader's records before it are skipped
@@ -155,7 +156,7 @@ func (c *cursor) fetch(ctx context.Context) error {
 		c.fetchAge = time.Since(c.firstFetch)
 	}
 	got := f.Partitions[0]
-	c.release, c.batches = f.Release, got.Batches
+	c.release, c.batches, c.removals = f.Release, got.Batches, got.Removals
 	c.compactionEnd = max(c.compactionEnd, got.CompactionEnd)
 	bytes := 0
 	for _, b := range got.Batches {

@@ -1,10 +1,13 @@
-// Package scan reads streams and tables from their topics for the batch evaluator.
+// Package scan reads streams and tables for the batch evaluator, and owns the indexes of tables.
+//
+//	a stream, a table's history: topic → cursor → decode
+//	a table's current rows:      topic → cursor → entries, in the table's index or else in memory → decode
 //
 // Invariants:
 //   - A Scanner reads only committed records, and every scan of a stream or table within one query ends at the same offsets.
-//   - The first scan of a table moves those offsets forward if compaction may have removed a row before them.
-//   - A table's rows come in the order of their encoded keys. A table that does not fit in memory is read once per range of keys.
-//   - A record that is left out is reported to the Owner.
+//   - The first scan of a table moves those offsets forward if its index is ahead, or compaction may have removed a row before them.
+//   - A table's rows come in the order of their encoded keys, with or without an index. An index may be discarded at any time.
+//   - A record that could have changed the result and is left out is reported to the Owner.
 //
 // It must not start goroutines or write to the cluster.
 package scan

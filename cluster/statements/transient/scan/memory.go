@@ -12,6 +12,7 @@ package scan
 
 import (
 	"context"
+	"errors"
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -19,6 +20,8 @@ import (
 
 // leastFetchBytes is the size of a fetch while memory is short.
 const leastFetchBytes = 32 << 10
+
+var errLacksMemory = errors.New("there is no memory for fetched records")
 
 // buffers is the memory of a cursor, in bytes.
 type buffers struct {
@@ -55,7 +58,10 @@ func (c *cursor) fit(ctx context.Context) (kept bool, err error) {
 	if c.tryHold(need) {
 		return true, nil
 	}
-	c.close()
+	if c.close(); c.of.lacking != nil {
+		*c.of.lacking = int64(need)
+		return false, errLacksMemory
+	}
 	if err = c.of.Memory.Take(ctx, int64(need), "fetched records"); err == nil {
 		c.setCharged(need)
 	}
@@ -65,14 +71,14 @@ func (c *cursor) fit(ctx context.Context) (kept bool, err error) {
 // open is step 2. It points the reader at a batch, unless it had to drop the records.
 func (c *cursor) open(ctx context.Context, b record.Batch) (opened bool, err error) {
 	if b.Codec() == record.CodecNone {
-		return true, c.reader.OpenBare(b, 0)
+		return true, c.reader.Open(b, 0)
 	}
 	for limit := max(c.decompressed, 2*len(b)); ; limit *= 2 {
 		c.decompressed = min(limit, record.MaxDecompressedBytes)
 		if kept, err := c.fit(ctx); !kept {
 			return false, err
 		}
-		err := c.reader.OpenBare(b, c.decompressed)
+		err := c.reader.Open(b, c.decompressed)
 		if fault.CodeOf(err) != fault.RecordTooLarge || limit >= record.MaxDecompressedBytes {
 			return true, err
 		}

@@ -11,6 +11,8 @@ import (
 	"bytes"
 	"container/heap"
 	"context"
+	"slices"
+	"strings"
 
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -20,6 +22,7 @@ const (
 	mergeShare = 4
 	// parkedRecordBytes is the memory of a copied record beside its key and value.
 	parkedRecordBytes = 128
+	parkedHeaderBytes = 48
 )
 
 // merge visits the records of all partitions, always the oldest of their next ones. A key may be in several partitions, for example
@@ -69,12 +72,14 @@ func (c *cursor) park(maxBytes int) {
 	r, held := c.Record, 0
 	for more := true; more; more = c.reader.Next(&r) {
 		size := parkedRecordBytes + len(r.Key) + len(r.Value)
+		for _, h := range r.Headers {
+			size += parkedHeaderBytes + len(h.Key) + len(h.Value)
+		}
 		if r.Offset >= c.end || held+size > maxBytes {
 			c.from = r.Offset
 			break
 		}
-		r.Key, r.Value = bytes.Clone(r.Key), bytes.Clone(r.Value)
-		copies, held = append(copies, r), held+size
+		copies, held = append(copies, cloneRecord(r)), held+size
 	}
 	c.err = c.reader.Err() // next reports it after the copies
 	c.dropRecords()
@@ -84,6 +89,14 @@ func (c *cursor) park(maxBytes int) {
 	} else {
 		c.Record, c.parked = copies[0], copies[1:]
 	}
+}
+
+func cloneRecord(r record.Record) record.Record {
+	r.Key, r.Value, r.Headers = bytes.Clone(r.Key), bytes.Clone(r.Value), slices.Clone(r.Headers)
+	for i, h := range r.Headers {
+		r.Headers[i] = record.Header{Key: strings.Clone(h.Key), Value: bytes.Clone(h.Value)}
+	}
+	return r
 }
 
 // byTime is a heap of cursors.

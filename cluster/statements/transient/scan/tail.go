@@ -47,8 +47,8 @@ func (t Tail) Read(ctx context.Context, topic broker.Topic, visit func(record.Re
 // noOwner ignores all reports: a sample need not be complete.
 type noOwner struct{}
 
-func (noOwner) Check() error                                                  { return nil }
-func (noOwner) HasNullKeys(source.Source) bool                                { return false }
-func (noOwner) Unreadable(string, record.Partition, record.Offset, error)     {}
-func (noOwner) Missed(string, record.Partition, record.Offset, record.Offset) {}
-func (noOwner) Warn(string)                                                   {}
+func (noOwner) Check() error                                                     { return nil }
+func (noOwner) HasNullKeys(source.Source) bool                                   { return false }
+func (noOwner) Unreadable(string, record.Partition, record.Offset, int64, error) {}
+func (noOwner) Missed(string, record.Partition, record.Offset, record.Offset)    {}
+func (noOwner) Warn(string)                                                      {}

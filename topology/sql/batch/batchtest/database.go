@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/topology/sql/batch"
+	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/source"
 )
@@ -73,10 +74,8 @@ func (d *Database) Scan(_ context.Context, r batch.Request, emit func(row.Row) e
 		if r.History {
 			out = append(out, c.fields[len(r.Source.Columns)], row.FromBool(c.deleted))
 		}
-		if r.Keep == nil || r.Keep(out) {
-			if err := emit(out); err != nil {
-				return err
-			}
+		if err := emit(out); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -89,6 +88,15 @@ func selects(r batch.Request, fields row.Row) bool {
 		}
 	}
 	return r.Keys == nil || slices.ContainsFunc(r.Keys, func(key row.Row) bool {
-		return slices.Equal(key, source.Pick(fields, r.Source.KeyColumns()))
+		for i, column := range r.Source.KeyColumns() {
+			a, b := key[i], fields[column]
+			if canonical := expr.Canonical(r.Source.Columns[column].Type); canonical != nil {
+				a, b = canonical(a), canonical(b)
+			}
+			if a != b {
+				return false
+			}
+		}
+		return true
 	})
 }

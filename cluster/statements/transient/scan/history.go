@@ -1,0 +1,104 @@
+package scan
+
+import (
+	"context"
+	"errors"
+
+	"github.com/millstream-io/millstream/topology/sql/batch"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/source"
+)
+
+// liveKeyBytes is the memory of a liveKey in its map, without its texts.
+const liveKeyBytes = 192
+
+// historyScan serves batch.Request.History. A truncation becomes a deletion of each row that it covers.
+type historyScan struct {
+	batch.Request
+	identifier
+	summary
+	emit        func(row.Row) error
+	out         row.Row
+	live        map[string]liveKey // by id; nil for a format without truncations
+	truncatedMs int64
+}
+
+type liveKey struct {
+	packed  string // the key columns
+	timeMs  int64
+	version source.Version
+}
+
+func (s *Scanner) history(ctx context.Context, r batch.Request, emit func(row.Row) error) error {
+	s.warnOfLostRows(r.Source)
+	l, err := s.newLayout(r.Source, r.Fields, true)
+	if err != nil {
+		return err
+	}
+	h := &historyScan{Request: r, identifier: l.identifier(), emit: emit}
+	if r.Source.ValueFormat == source.DebeziumFormat {
+		h.live = map[string]liveKey{}
+	}
+	return s.readTable(ctx, r.Source.Topic, func(c *cursor) error {
+		deleted, err := h.read(ctx, s, c.number, &c.Record)
+		switch {
+		case errors.Is(err, source.ErrTruncated):
+			return h.truncate(c)
+		case err != nil:
+			return c.skip(err)
+		}
+		if err := h.send(deleted); err != nil || h.live == nil {
+			return err
+		}
+		return h.track(c, deleted)
+	})
+}
+
+func (h *historyScan) send(deleted bool) error {
+	h.out = append(append(h.out[:0], h.values[:len(h.Fields)]...), h.values[h.timeSlot], row.FromBool(deleted))
+	return h.emit(h.out)
+}
+
+// track notes the row that was sent last. It may be older than a truncation that another partition has delivered first.
+func (h *historyScan) track(c *cursor, deleted bool) error {
+	id := string(h.id)
+	if h.drop(id); deleted {
+		return nil
+	}
+	k := liveKey{row.Pack(h.key...).Text, h.values[h.timeSlot].Int(), h.decoder.Version(int32(c.number), &c.Record)}
+	if h.truncates(k.version) {
+		return h.sendDeletion(k)
+	}
+	h.live[id] = k
+	return h.Memory.Grow(int64(liveKeyBytes + 2*len(id)))
+}
+
+func (h *historyScan) drop(id string) {
+	if _, held := h.live[id]; held {
+		delete(h.live, id)
+		_ = h.Memory.Grow(-int64(liveKeyBytes + 2*len(id))) // less memory is no new failure
+	}
+}
+
+func (h *historyScan) truncate(c *cursor) error {
+	h.truncation, h.truncatedMs = &landmark{version: h.decoder.Version(int32(c.number), &c.Record)}, c.TimestampMs
+	for id, k := range h.live {
+		if h.truncates(k.version) {
+			h.drop(id)
+			if err := h.sendDeletion(k); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (h *historyScan) sendDeletion(k liveKey) error {
+	clear(h.values)
+	key, _ := row.Unpack(h.key[:0], k.packed) // track has packed it
+	for i, slot := range h.keySlots {
+		h.values[slot] = key[i]
+	}
+	h.values[h.timeSlot] = row.FromInt(max(k.timeMs, h.truncatedMs))
+	return h.send(true)
+}
