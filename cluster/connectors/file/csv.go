@@ -209,6 +209,12 @@ func (t *table) short(row string) bool {
 	return t.even && err == nil && !begins(row, t.comment) && strings.TrimSpace(row) != "" && len(cells) < len(t.schema.Fields)
 }
 
+// The rows that make no record, and are counted.
+var (
+	errNoCells        = fmt.Errorf("%w: all its cells are empty", errEmpty)
+	errRepeatedHeader = fmt.Errorf("%w: it repeats the header", errEmpty)
+)
+
 // value converts a row. Empty cells, and cells that a short row lacks, are null.
 func (t *table) value(row string) (data.Value, error) {
 	if begins(row, t.comment) {
@@ -219,8 +225,10 @@ func (t *table) value(row string) (data.Value, error) {
 	switch {
 	case err != nil:
 		return data.Value{}, err
-	case filled(cells) == 0, slices.EqualFunc(cells, fields, func(cell string, f data.Field) bool { return cell == f.Name }):
-		return data.Value{}, errEmpty // or a repeated header in concatenated files
+	case filled(cells) == 0:
+		return data.Value{}, errNoCells
+	case len(fields) > 1 && slices.EqualFunc(cells, fields, func(cell string, f data.Field) bool { return cell == f.Name }):
+		return data.Value{}, errRepeatedHeader // as in concatenated files; a single word may well be a value
 	case len(cells) > len(fields) && filled(cells[len(fields):]) > 0:
 		return data.Value{}, fmt.Errorf("it has %d cells and the header %d: quote cells with %q in them, or set csv.delimiter",
 			len(cells), len(fields), t.delimiter[0])

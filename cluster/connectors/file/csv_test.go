@@ -2,6 +2,7 @@ package file
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -152,5 +153,23 @@ func TestCellsComeBack(t *testing.T) {
 			f := newFolder(t, Source(), settings(more+" csv.delimiter="+strings.Replace(delimiter, "\t", "tab", 1)))
 			f.readsAs(text, objects("x|y", rows...)...)
 		})
+	}
+}
+
+// Goal: no row is dropped without a count. Method: rows that equal the header, in one column and in two, and a row of empty cells.
+func TestSkippedRowsAreCounted(t *testing.T) {
+	readCases(t, map[string]fileCase{"one column": {"", "word\nword\nother\n", objects("word", "word", "other")}})
+	task := connecttest.Task(t, Source(), settings("csv.header.row=1"))
+	root, err := task.Files()
+	if err == nil {
+		err = errors.Join(root.WriteFile("in", []byte("n,s\n1,a\nn,s\n,\n,\n2,b\n"), 0o600), root.Close())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := connecttest.Read(t, Source(), task, nil)
+	r.Next(2)
+	if got := r.Source.(connect.Measurer).Figures(); got["skipped_header_rows"] != 1 || got["skipped_empty_rows"] != 2 {
+		t.Errorf("the figures are %v", got)
 	}
 }

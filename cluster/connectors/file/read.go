@@ -207,6 +207,10 @@ func (s *source) rows(c *cursor, raw []byte, at int64, end ending, records []con
 			c.open = width
 		}
 		switch {
+		case errors.Is(err, errNoCells):
+			s.emptyRows++
+		case errors.Is(err, errRepeatedHeader):
+			s.headerRows++
 		case errors.Is(err, errEmpty):
 		case err != nil:
 			records = append(records, s.bad(c, at, row, fmt.Errorf("the row before byte %d: %w", at, err)))

@@ -130,8 +130,10 @@ type source struct {
 	busy    bool      // something was read in this round
 	checked int64     // the bytes that this turn has read only to identify the file
 	buffer  []byte
-	scratch []byte           // for checksums
-	list    []connect.Record // of the last Read, for reuse
+
+	emptyRows, headerRows int64            // of CSV, skipped by this attempt
+	scratch               []byte           // for checksums
+	list                  []connect.Record // of the last Read, for reuse
 }
 
 func (s *source) Open(_ context.Context, from connect.Resume) (err error) {
@@ -223,7 +225,11 @@ func (s *source) Figures() map[string]int64 {
 			}
 		}
 	}
-	return map[string]int64{"found_files": files, "lag_bytes": lag}
+	figures := map[string]int64{"found_files": files, "lag_bytes": lag}
+	if s.emptyRows+s.headerRows > 0 {
+		figures["skipped_empty_rows"], figures["skipped_header_rows"] = s.emptyRows, s.headerRows
+	}
+	return figures
 }
 
 // Warnings names the files whose reading is suspended, and those whose header is in doubt.
