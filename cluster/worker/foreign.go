@@ -23,7 +23,7 @@ func aliasKeys(p *connect.Plugin, given connect.Config) (keys []connect.Key) {
 // translate renames the settings of other products to ours, and rejects those that are not supported.
 func (s *setup) translate(c connect.Config) {
 	for _, key := range slices.Sorted(maps.Keys(c)) {
-		switch f := connect.FindForeign(s.plugin.Foreign, key); {
+		switch f := foreignOf(&s.plugin, key); {
 		case f == nil, f.As == "" && findKey(s.keys, key) != nil:
 		case f.As != "":
 			v := cmp.Or(f.Values[strings.ToLower(strings.TrimSpace(c[key]))], c[key])

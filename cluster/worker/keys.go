@@ -81,13 +81,17 @@ func findKey(keys []connect.Key, name string) *connect.Key {
 func isIgnoredKey(key string) bool {
 	for _, converter := range []string{keyKeyConverter, keyValueConverter} {
 		if rest, ok := strings.CutPrefix(key, converter+"."); ok {
-			return rest == "schemas.enable" || rest == "enhanced.avro.schema.support" || rest == "connect.meta.data" ||
+			return rest == "schemas.enable" || rest == "enhanced.avro.schema.support" || rest == "connect.meta.data" || rest == "plugin.version" ||
 				hasAnyPrefix(rest, "schema.registry.", "basic.auth.", "apicurio.registry.", "bearer.auth.", "schemas.cache.")
 		}
+	}
+	if isClientOverride(key) {
+		return true
 	}
 	return hasAnyPrefix(key, "errors.log.", "errors.retry.", "header.converter.") || slices.Contains([]string{
 		"header.converter", "config.action.reload", "tasks.max.enforce", "connector.plugin.version", "exactly.once.support",
 		"errors.deadletterqueue.topic.replication.factor", "errors.deadletterqueue.context.headers.enable",
+		"offset.flush.interval.ms", "offset.flush.timeout.ms", "offsets.storage.topic", "transaction.boundary.interval.ms",
 	}, key)
 }
 

@@ -24,32 +24,33 @@ func TestRefusals(t *testing.T) {
 	withMember(t, cluster.Config{Connect: c}, func(w world) {
 		const in = "class=numbers topic=n "
 		for text, want := range map[string]string{
-			"topic=n":                                          "connector.class: is needed",
-			"class=number":                                     "did you mean numbers?",
-			"class=s3-sink":                                    "the-full-one has it",
-			"class=numbers":                                    "topic: is needed",
-			in + "pasword=x":                                   "pasword: is no setting of numbers; did you mean password?",
-			in + "name=other":                                  "make them the same",
-			in + "value.converter=xml":                         "value.converter: names no converter",
-			in + "value.converter.colour=red":                  "value.converter.colour: is no setting",
-			in + "transforms=a":                                "transforms.a.type: is needed",
-			in + "transforms.a.type=Filter":                    "does not list",
-			in + "errors.tolerance=some":                       "takes one of all, none",
-			in + "password=${env:X}":                           "not among the variables",
-			in + "password=${file:x}":                          "no folder of secrets",
-			in + "password=[hidden]":                           "give it again",
-			"class=numbers topic=${env:X}":                     "takes no reference",
-			in + "say=${env:X}":                                "takes no reference",
-			"class=list":                                       "topics: is needed",
-			"class=list topics=a/b":                            "holds the character",
-			"class=list topics.regex=a)|(b":                    "no regular expression",
-			"class=list topics=a tasks.max=5":                  "at most 4",
-			"class=list topics=a tasks.max=0":                  "at least 1",
-			"class=list topics.regex=" + huge:                  "steps",
-			"class=list topics=a topics.regex=a":               "cannot stand beside",
-			"class=list topics=connect-c-dead-letter":          "round for ever",
-			in + "topic.creation.default.cleanup.policy=shred": "topic.creation.default.cleanup.policy: ",
-			in + "errors.deadletterqueue.topic.name=connect-c-positions":                                                 "choose another",
+			"topic=n":       "connector.class: is needed",
+			"class=number":  "did you mean numbers?",
+			"class=s3-sink": "the-full-one has it",
+			in + "producer.override.bootstrap.servers=b": "kafka-sink",
+			"class=numbers":                                              "topic: is needed",
+			in + "pasword=x":                                             "pasword: is no setting of numbers; did you mean password?",
+			in + "name=other":                                            "make them the same",
+			in + "value.converter=xml":                                   "value.converter: names no converter",
+			in + "value.converter.colour=red":                            "value.converter.colour: is no setting",
+			in + "transforms=a":                                          "transforms.a.type: is needed",
+			in + "transforms.a.type=Filter":                              "does not list",
+			in + "errors.tolerance=some":                                 "takes one of all, none",
+			in + "password=${env:X}":                                     "not among the variables",
+			in + "password=${file:x}":                                    "no folder of secrets",
+			in + "password=[hidden]":                                     "give it again",
+			"class=numbers topic=${env:X}":                               "takes no reference",
+			in + "say=${env:X}":                                          "takes no reference",
+			"class=list":                                                 "topics: is needed",
+			"class=list topics=a/b":                                      "holds the character",
+			"class=list topics.regex=a)|(b":                              "no regular expression",
+			"class=list topics=a tasks.max=5":                            "at most 4",
+			"class=list topics=a tasks.max=0":                            "at least 1",
+			"class=list topics.regex=" + huge:                            "steps",
+			"class=list topics=a topics.regex=a":                         "cannot stand beside",
+			"class=list topics=connect-c-dead-letter":                    "round for ever",
+			in + "topic.creation.default.cleanup.policy=shred":           "topic.creation.default.cleanup.policy: ",
+			in + "errors.deadletterqueue.topic.name=connect-c-positions": "choose another",
 			in + "transforms=a transforms.a.type=InsertHeader transforms.a.header=h transforms.a.value.literal=${env:X}": "takes no reference",
 		} {
 			w.refused(w.try("c", text), fault.InvalidConfig, want)
@@ -60,6 +61,7 @@ func TestRefusals(t *testing.T) {
 		w.refused(failed(w.api().Create(w.ctx, w.who, report.Create{Name: "c", InitialState: "FAILED"})), fault.InvalidRequest)
 		w.refused(w.try("c", in+"say="+strings.Repeat("x", 70_000)), fault.PolicyViolation, "${file:NAME}")
 		w.ok(failed(w.api().Create(w.ctx, w.who, report.Create{Name: "c", InitialState: report.Paused, Config: settings(in +
+			"consumer.override.max.poll.records=100 consumer.override.auto.offset.reset=earliest producer.override.linger.ms=5 " +
 			"errors.log.enable=true key.converter=org.apache.kafka.connect.storage.StringConverter key.converter.schemas.enable=false " +
 			"value.converter.schema.registry.url=http://r topic.creation.default.partitions=3 topic.creation.default.retention.ms=77000")})))
 		w.is("c", "PAUSED PAUSED")
