@@ -69,6 +69,10 @@ type Done struct{}
 type Report struct {
 	Connectors []string
 	Topics     bool // include their active topics
+
+	// Release 0.3.0 ignores the following fields.
+	Tables bool `json:",omitempty"` // include the state of their captured tables
+	Flush  bool `json:",omitempty"` // request a flush of those first
 }
 
 // Reported carries the result of Ports.Report.

@@ -36,7 +36,11 @@ func CapturedTables(ctx context.Context, w *Worker, maxAge time.Duration) (all [
 		return nil, false
 	}
 	current, complete := map[string]description{}, true
-	defer func() { w.descriptions <- current }()
+	defer func() {
+		w.captures.described.Store(&current)
+		w.captures.version.Add(1)
+		w.descriptions <- current
+	}()
 	for _, d := range w.catalog().sorted() {
 		if p, _ := w.plugin(d.Plugin); !p.Changes || p.Source == nil || d.Deleting {
 			continue
@@ -60,7 +64,7 @@ func (w *Worker) describeTables(request context.Context, d *defined, last descri
 	err := w.withAttempt(d, func(l runner.Attempt) error {
 		samples, err := runner.Describe(ctx, l)
 		for _, s := range samples {
-			t := statements.CapturedTable{Name: s.Table, Topic: s.Record.Topic}
+			t := statements.CapturedTable{Schema: s.Schema, Name: s.Table, Topic: s.Record.Topic}
 			t.Columns, t.Err = debezium.Columns(s.Record.Key, s.Record.Value)
 			t.CreateTopic = func(ctx context.Context) error {
 				return w.withAttempt(d, func(l runner.Attempt) error { return runner.EnsureTopic(ctx, l, t.Topic) })
@@ -76,7 +80,10 @@ func (w *Worker) describeTables(request context.Context, d *defined, last descri
 	}
 	if now := w.ports.Now(); err != nil {
 		w.ports.Logger.Warn("connector cannot describe its tables", "connector", d.name, "err", err)
-		next.tables, next.failed, next.retryAt = last.tables, true, now.Add(describeBackoff*now.Sub(next.at))
+		next.tables, next.failed, next.retryAt = slices.Clone(last.tables), true, now.Add(describeBackoff*now.Sub(next.at))
+		for i := range next.tables {
+			next.tables[i].Stale = true
+		}
 	}
 	return next
 }

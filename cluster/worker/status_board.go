@@ -114,6 +114,8 @@ type nodeTaskState struct {
 	report.TaskState
 	Placed bool     `json:"placed,omitempty"` // it is placed on that node, with the current settings
 	Topics []string `json:"topics,omitempty"`
+
+	Capture *captureReport `json:"capture,omitempty"`
 }
 
 // tasks returns the status of a connector's tasks that run or have run on this node.

@@ -115,3 +115,6 @@ func (shopSession) Durable(uint64)              {}
 func (shopSession) Figures() map[string]int64   { return nil }
 func (shopSession) Warnings() []string          { return nil }
 func (shopSession) Close()                      {}
+
+// End is reached at once.
+func (shopSession) End(context.Context, bool) (uint64, error) { return 0, nil }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -22,6 +23,9 @@ type queue struct {
 	bytes   int
 	err     error
 	acked   connect.Mark // of the log
+
+	checkpoint *capturestate.Checkpoint // holds after some or all of records
+	outcomes   map[string]outcome       // passed in the other direction
 }
 
 func newQueue() *queue { return &queue{filled: make(chan struct{}, 1), moved: make(chan struct{}, 1)} }
@@ -89,26 +93,49 @@ func (q *queue) acknowledge(at connect.Mark) {
 	wake(q.moved)
 }
 
-func (q *queue) take(ctx context.Context) ([]connect.Record, error) {
+func (q *queue) putCheckpoint(c *capturestate.Checkpoint) {
+	q.Lock()
+	defer q.Unlock()
+	q.checkpoint = c
+	wake(q.filled)
+}
+
+func (q *queue) putOutcome(topic string, o outcome) {
+	q.Lock()
+	defer q.Unlock()
+	if q.outcomes == nil {
+		q.outcomes = map[string]outcome{}
+	}
+	q.outcomes[topic] = o
+}
+
+func (q *queue) takeOutcomes() (all map[string]outcome) {
+	q.Lock()
+	defer q.Unlock()
+	all, q.outcomes = q.outcomes, nil
+	return all
+}
+
+func (q *queue) take(ctx context.Context) ([]connect.Record, *capturestate.Checkpoint, error) {
 	timer := time.NewTimer(readWait)
 	defer timer.Stop()
 	for {
 		q.Lock()
-		records, err := q.records, q.err
-		q.records, q.bytes = make([]connect.Record, 0, len(records)), 0
+		records, checkpoint, err := q.records, q.checkpoint, q.err
+		q.records, q.bytes, q.checkpoint = make([]connect.Record, 0, len(records)), 0, nil
 		q.Unlock()
-		if len(records) > 0 {
+		if len(records) > 0 || checkpoint != nil {
 			wake(q.moved)
-			return records, nil
+			return records, checkpoint, nil
 		} else if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		select {
 		case <-q.filled:
 		case <-timer.C:
-			return nil, nil
+			return nil, nil, nil
 		case <-ctx.Done():
-			return nil, ctx.Err()
+			return nil, nil, ctx.Err()
 		}
 	}
 }

@@ -55,7 +55,7 @@ func NewSource(task connect.Task, settings *Settings, db Database) connect.Sourc
 	return &source{
 		task: task, settings: settings, db: db, queue: newQueue(), cancel: func() {}, barrier: capturestate.NewBarrier(),
 		observer: observer{predicted: map[string]string{}, outcomes: map[string]outcome{}},
-		routing:  digest(fmt.Sprint(settings.Config["topic.prefix"], settings.List("transforms"), settings.Below("transforms."))),
+		routing:  digest(fmt.Sprint(task.Config["topic.prefix"], task.Config.List("transforms"), task.Config.Below("transforms."))),
 	}
 }
 

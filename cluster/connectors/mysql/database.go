@@ -147,6 +147,12 @@ func (d *database) Start(context.Context) (capture.Point, error) {
 	return end.point(), nil
 }
 
+// End is always exact, since a transaction is in the log before it is visible.
+func (d *database) End(ctx context.Context, _ bool) (uint64, error) {
+	end, err := d.Start(ctx)
+	return end.At, err
+}
+
 // selectTables returns the tables that the settings select, whether each can be captured, and if not, why.
 func (d *database) selectTables() (all map[capture.Name]bool, problems []connect.Problem, err error) {
 	a, err := d.control.ask("SELECT table_schema, table_name, table_type, engine FROM information_schema.tables WHERE table_type IN " +

@@ -14,21 +14,30 @@ import (
 )
 
 // Inspect returns the type of each column, by name. Every other change of a table is a statement in the log.
-func (d *database) Inspect(_ context.Context, tables []capture.Name) (*capture.Catalog, error) {
-	c := &capture.Catalog{Tables: map[capture.Name]capture.Facts{}}
+func (d *database) Inspect(ctx context.Context, tables []capture.Name) (*capture.Catalog, error) {
+	c := &capture.Catalog{Tables: map[capture.Name]capture.Facts{}, Definitions: map[capture.Name]*capture.Definition{}}
 	var spaces []string
 	for _, n := range tables {
 		c.Tables[n], spaces = capture.Facts{}, append(spaces, literal("utf8", []byte(n.Space)))
+		c.Definitions[n] = &capture.Definition{Cascades: cascadesTo(n, d.keys)}
 	}
 	if spaces == nil {
 		return c, nil
 	}
-	a, err := d.control.ask("SELECT table_schema, table_name, column_name, column_type FROM information_schema.columns " +
-		"WHERE table_schema IN (" + strings.Join(slices.Compact(slices.Sorted(slices.Values(spaces))), ", ") + ")")
+	a, err := d.control.ask("SELECT table_schema, table_name, column_name, column_type, column_key, collation_name " +
+		"FROM information_schema.columns WHERE table_schema IN (" + strings.Join(slices.Compact(slices.Sorted(slices.Values(spaces))), ", ") +
+		") ORDER BY ordinal_position")
 	for i := range a {
-		if facts := c.Tables[capture.Name{Space: a.text(i, 0), Table: a.text(i, 1)}]; facts != nil {
-			facts[a.text(i, 2)] = a.text(i, 3)
+		n, column := capture.Name{Space: a.text(i, 0), Table: a.text(i, 1)}, a.text(i, 2)
+		if t := c.Definitions[n]; t != nil {
+			c.Tables[n][column], t.Columns, t.Collations = a.text(i, 3), append(t.Columns, column), append(t.Collations, a.text(i, 5))
+			if a.text(i, 4) == "PRI" {
+				t.Key = append(t.Key, column)
+			}
 		}
+	}
+	if err == nil {
+		c.At, err = d.End(ctx, true)
 	}
 	maps.DeleteFunc(c.Tables, func(_ capture.Name, f capture.Facts) bool { return len(f) == 0 })
 	return c, err

@@ -29,6 +29,16 @@ func (s *stream) named(n capture.Name) capture.Name {
 // definition handles the effects of a DDL statement on rows.
 func (s *stream) definition(ctx context.Context, h *replication.EventHeader, e *replication.QueryEvent) error {
 	s.log.Look(time.Unix(int64(h.Timestamp), 0))
+	if child, added := addedCascades(string(e.Query), string(e.Schema)); s.d.variables["innodb_native_foreign_keys"] != "OFF" {
+		for _, c := range added {
+			c.Parent = s.named(c.Parent)
+			for _, one := range append(cascadesTo(c.Parent, s.d.keys), c) {
+				if err := s.log.AddCascade(ctx, s.named(child), one); err != nil {
+					return err
+				}
+			}
+		}
+	}
 	for _, effect := range effectsOf(string(e.Query), string(e.Schema)) {
 		n := s.named(effect.table)
 		if effect.column != "" && !s.d.settings.TakesColumn(n, effect.column) {
@@ -101,6 +111,13 @@ func (s *stream) cascades(ctx context.Context, e *replication.RowsEvent, op stri
 	for _, k := range s.d.keys {
 		if k.parent == parent && (op == change.OpDelete && k.onDelete != "" || op == change.OpUpdate && k.onUpdate != "" && alters(e, k.column)) {
 			reached[k.child] = true
+		}
+	}
+	for child, stored := range s.log.Cascades(parent) {
+		for _, c := range stored {
+			if op == change.OpDelete && c.OnDelete || op == change.OpUpdate && c.OnUpdate && alters(e, c.Column) {
+				reached[child] = true
+			}
 		}
 	}
 	if len(reached) == 0 {

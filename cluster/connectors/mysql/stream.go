@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	protocol "github.com/go-mysql-org/go-mysql/mysql"
@@ -52,11 +53,23 @@ func (d *database) Follow(ctx context.Context, from capture.Point, to *capture.L
 	if err != nil {
 		return err
 	}
-	defer c.close()
+	events, stop := readAhead(c)
+	defer stop()
 	s, parser := &stream{d: d, log: to, tables: map[capture.Name]*table{}, next: at, point: from}, d.parser()
 	s.taken, s.prepared = map[capture.Name]bool{}, map[string]map[capture.Name]bool{}
 	for {
-		raw, err := c.event()
+		var next rawEvent
+		select {
+		case next = <-events:
+		case <-to.Woken():
+			if !s.within { // otherwise the end of the transaction calls Passed
+				if err := to.Passed(ctx, s.point); err != nil {
+					return err
+				}
+			}
+			continue
+		}
+		raw, err := next.bytes, next.err
 		if code(err) == protocol.ER_MASTER_FATAL_ERROR_READING_BINLOG && !strings.Contains(err.Error(), "same server") {
 			return capture.Lost("the server has not the log after %.200q, most likely since it is purged (%v)", s.point.Note, err)
 		} else if err != nil {
@@ -72,6 +85,34 @@ func (d *database) Follow(ctx context.Context, from capture.Point, to *capture.L
 		if err := s.handle(ctx, e, s.checksum); err != nil {
 			return err
 		}
+	}
+}
+
+// rawEvent is a result of connection.event.
+type rawEvent struct {
+	bytes []byte
+	err   error
+}
+
+// readAhead reads a dump in a goroutine, so that its reader can be woken while the log is idle. stop closes the connection.
+func readAhead(c *connection) (_ <-chan rawEvent, stop func()) {
+	const ahead = 8
+	events, stopped := make(chan rawEvent, ahead), make(chan struct{})
+	var reading sync.WaitGroup
+	reading.Go(func() {
+		for e := (rawEvent{}); e.err == nil; {
+			e.bytes, e.err = c.event()
+			select {
+			case events <- e:
+			case <-stopped:
+				return
+			}
+		}
+	})
+	return events, func() {
+		close(stopped)
+		c.close()
+		reading.Wait()
 	}
 }
 

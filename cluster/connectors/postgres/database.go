@@ -177,6 +177,20 @@ func (d *database) makeSlot(ctx context.Context, conn *pgconn.PgConn, words stri
 	return at, a.text(0, 2), err
 }
 
+// End needs no privilege. The log is sent only as far as it is flushed, and a commit with synchronous_commit=off may lie beyond
+// that. Taking a transaction ID then adds a commit record, which makes the server flush within wal_writer_delay.
+func (d *database) End(ctx context.Context, exact bool) (uint64, error) {
+	sql := "SELECT pg_current_wal_flush_lsn()"
+	if exact {
+		sql = "SELECT l, CASE WHEN l > pg_current_wal_flush_lsn() THEN txid_current() END FROM pg_current_wal_insert_lsn() l"
+	}
+	a, err := d.query(ctx, sql)
+	if err != nil {
+		return 0, fmt.Errorf("find the end of the log: %w", err)
+	}
+	return parseLSN(a.text(0, 0))
+}
+
 // Durable confirms the position to the slot.
 func (d *database) Durable(at uint64) {
 	d.durable.Store(at)

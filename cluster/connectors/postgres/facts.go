@@ -20,13 +20,20 @@ const (
 	factTruncated = "truncated" // the log has had a truncation since
 )
 
+// The keys of the rows of allFacts that belong to a capture.Definition. Their values are names of columns.
+const (
+	rowPublished = "published"
+	rowKey       = "key"
+)
+
 // withPartitions selects the OIDs of the table c and all its partitions. pg_partition_tree would lock them, and wait for a
 // truncation.
 const withPartitions = `ARRAY(WITH RECURSIVE tree(oid) AS (SELECT c.oid
 	UNION ALL SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = tree.oid WHERE c.relkind = 'p') SELECT oid FROM tree)`
 
 // allFacts selects schema, name, key and value.
-const allFacts = `WITH t AS MATERIALIZED (SELECT c.oid, c.relkind, n.nspname, c.relname FROM pg_class c
+const allFacts = `WITH t AS MATERIALIZED (SELECT c.oid, c.relkind, n.nspname, c.relname, c.relreplident,
+	nullif(to_jsonb(p)->'attnames', 'null') AS columns FROM pg_class c
 	JOIN pg_namespace n ON n.oid = c.relnamespace
 	JOIN pg_publication_tables p ON p.pubname = $1 AND p.schemaname = n.nspname AND p.tablename = c.relname)
 SELECT nspname, relname, '` + factTable + `', oid::text FROM t
@@ -37,7 +44,11 @@ UNION ALL SELECT t.nspname, t.relname, '` + factColumn + `' || a.attnum, a.xmin:
 UNION ALL SELECT t.nspname, t.relname, '` + factLabel + `' || e.oid, e.enumlabel::text FROM t
 	JOIN pg_attribute a ON a.attrelid = t.oid AND NOT a.attisdropped JOIN pg_type y ON y.oid = a.atttypid
 	JOIN pg_enum e ON e.enumtypid IN (y.oid, y.typelem, y.typbasetype)
-UNION ALL SELECT '', '', '', pg_current_wal_lsn()::text`
+UNION ALL SELECT t.nspname, t.relname, '` + rowPublished + `', a.attname::text FROM t JOIN pg_attribute a ON a.attrelid = t.oid
+	AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = '' AND coalesce(t.columns ? a.attname::text, true)
+UNION ALL SELECT l.nspname, l.relname, '` + rowKey + `', a.attname::text FROM t l JOIN pg_index i ON ` + keyIndex + `
+	JOIN pg_attribute a ON a.attrelid = l.oid AND a.attnum = ANY ((i.indkey::int2[])[0:i.indnkeyatts - 1])
+UNION ALL SELECT '', '', '', pg_current_wal_lsn()::text ORDER BY 4`
 
 // Inspect runs one statement.
 func (d *database) Inspect(ctx context.Context, tables []capture.Name) (*capture.Catalog, error) {
@@ -45,15 +56,22 @@ func (d *database) Inspect(ctx context.Context, tables []capture.Name) (*capture
 	if err != nil {
 		return nil, fmt.Errorf("read the catalog: %w", err)
 	}
-	c := &capture.Catalog{Tables: map[capture.Name]capture.Facts{}}
+	c := &capture.Catalog{Tables: map[capture.Name]capture.Facts{}, Definitions: map[capture.Name]*capture.Definition{}}
 	for _, n := range tables {
-		c.Tables[n] = capture.Facts{}
+		c.Tables[n], c.Definitions[n] = capture.Facts{}, &capture.Definition{}
 	}
 	for i := range a {
-		if facts := c.Tables[capture.Name{Space: a.text(i, 0), Table: a.text(i, 1)}]; facts != nil {
-			facts[a.text(i, 2)] = a.text(i, 3)
-		} else if a.text(i, 2) == "" {
-			c.At, err = parseLSN(a.text(i, 3))
+		n, key, value := capture.Name{Space: a.text(i, 0), Table: a.text(i, 1)}, a.text(i, 2), a.text(i, 3)
+		switch definition := c.Definitions[n]; {
+		case key == "":
+			c.At, err = parseLSN(value)
+		case definition == nil:
+		case key == rowPublished:
+			definition.Columns = append(definition.Columns, value)
+		case key == rowKey:
+			definition.Key = append(definition.Key, value)
+		default:
+			c.Tables[n][key] = value
 		}
 	}
 	maps.DeleteFunc(c.Tables, func(_ capture.Name, f capture.Facts) bool { return len(f) == 0 })

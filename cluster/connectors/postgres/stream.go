@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -19,7 +20,7 @@ import (
 )
 
 // statusEvery is far below wal_sender_timeout. Each status requests a keep-alive, so a silent server is dead.
-const statusEvery = 10 * time.Second
+const statusEvery = time.Second
 
 var errBroken = errors.New("the server has sent a message that is not of pgoutput")
 
@@ -52,6 +53,7 @@ type stream struct {
 	log    *capture.Log
 	tables map[uint32]*table // nil for a table that the settings exclude
 
+	columns map[uint32][]attribute  // as last described
 	renamed map[uint32]capture.Name // captured tables that the log has under another name
 	leaf    uint32                  // the last relation described; a partition comes after its table and before its first change
 
@@ -75,7 +77,7 @@ func (d *database) Follow(ctx context.Context, from capture.Point, to *capture.L
 			disconnect(conn)
 			return err
 		}
-		s := &stream{d: d, log: to, tables: map[uint32]*table{}, renamed: map[uint32]capture.Name{}}
+		s := &stream{d: d, log: to, tables: map[uint32]*table{}, renamed: map[uint32]capture.Name{}, columns: map[uint32][]attribute{}}
 		return s.read(ctx, deadlineConn{taken.Conn}, from.At)
 	})
 }
@@ -104,7 +106,7 @@ func (s *stream) read(ctx context.Context, conn deadlineConn, from uint64) error
 		case *pgproto3.CopyBothResponse:
 			if !reporting {
 				reporting = true
-				helpers.Go(func() { s.d.sendStatuses(ctx, conn) })
+				helpers.Go(func() { s.d.sendStatuses(ctx, conn, s.log.Woken()) })
 			}
 		case *pgproto3.ErrorResponse:
 			err = pgconn.ErrorResponseToPgError(m)
@@ -116,7 +118,7 @@ func (s *stream) read(ctx context.Context, conn deadlineConn, from uint64) error
 }
 
 // sendStatuses keeps running while backpressure blocks the reader. Otherwise the server would close the connection.
-func (d *database) sendStatuses(ctx context.Context, conn deadlineConn) {
+func (d *database) sendStatuses(ctx context.Context, conn deadlineConn, woken <-chan struct{}) {
 	tick := time.NewTicker(min(statusEvery, d.task.Config.Duration("table.poll.interval.ms")))
 	defer tick.Stop()
 	for wantsReply := true; ; {
@@ -127,6 +129,8 @@ func (d *database) sendStatuses(ctx context.Context, conn deadlineConn) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
+			wantsReply = true
+		case <-woken:
 			wantsReply = true
 		case <-d.report:
 			wantsReply = false
@@ -201,6 +205,10 @@ func (s *stream) learn(ctx context.Context, r relation) (err error) {
 	s.tables[r.oid] = nil
 	if !s.d.settings.Takes(r.name) {
 		return nil
+	}
+	if !slices.Equal(s.columns[r.oid], r.columns) { // it may have been altered
+		s.columns[r.oid] = r.columns
+		s.log.LookSoon()
 	}
 	t, err := s.d.describe(ctx, r)
 	if err == nil {

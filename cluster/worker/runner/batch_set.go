@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -41,6 +42,8 @@ type batchSet struct {
 	counts      counts // published once it is durable
 	spare       []*batch
 	limit       int // the size at which it is full; 0 means batchSetBytes
+
+	checkpoint *capturestate.Checkpoint // holds once it is durable
 }
 
 type partitionKey struct {

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -25,6 +26,7 @@ type encoder struct {
 	step     connect.Step
 	written  *origin.Written // records that an earlier attempt wrote, to skip; may be nil
 	follow   bool
+	capture  capturestate.Source // may be nil
 	// uncounted is set for records that a sink emits. A sink's output counter covers only the records that it writes to its
 	// target.
 	uncounted bool
@@ -115,8 +117,12 @@ func (e *encoder) put(ctx context.Context, in *connect.Record) error {
 		case err != nil:
 			return e.deadLetterRead(ctx, in, &in.Position, recordError{stageTransform, err})
 		case !keep:
-			e.batchSet.counts.filtered++
+			if e.batchSet.counts.filtered++; e.capture != nil {
+				e.capture.Observe(in, nil)
+			}
 			return nil
+		case e.capture != nil:
+			e.capture.Observe(in, r)
 		}
 	}
 	f, err := e.place(ctx, r, &in.Position)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -18,6 +19,8 @@ type Progress struct {
 	mu     sync.Mutex
 	status Status
 	topics map[string]moved
+
+	barrier *capturestate.Barrier
 }
 
 // moved counts the records that were written to a topic, and read from it.
@@ -44,6 +47,8 @@ type Status struct {
 	Warnings             []string                // of a connect.Warner; read-only. They stay between attempts
 	Snapshot             []connect.TableProgress // of a connect.SnapshotReporter; read-only
 	Topics               []string                // that were read or written, ascending
+
+	Checkpoint *capturestate.Checkpoint // the attempt's latest, whose records are durable
 }
 
 // Status does not wait for the attempt.

@@ -30,6 +30,7 @@ func Run(ctx context.Context, l Attempt) error {
 	s.Task.Hold = ofPlugin.Hold
 	s.Progress.change(func(st *Status) {
 		st.Opened, st.Finished, st.LagRecords, st.LagBytes, st.Figures, st.Snapshot = false, false, -1, -1, nil, nil
+		st.Checkpoint = nil
 	})
 	defer s.Progress.change(func(st *Status) { st.Opened = false })
 

@@ -41,6 +41,7 @@ func runSource(s *taskEnv, t times) error {
 	if err := r.awaitRewind(); err != nil {
 		return err
 	}
+	r.encoder.capture, _ = s.attach(r.plugin)
 	end, err := t.open(s, func(ctx context.Context) error { return r.plugin.Open(ctx, from) })
 	defer end()
 	defer s.closePlugin(r.plugin.Close)
@@ -119,6 +120,7 @@ func (r *source) read() error {
 				return err
 			}
 		}
+		r.handOverCheckpoint()
 	}
 	return nil
 }
@@ -167,8 +169,11 @@ func (r *source) fill(records []connect.Record) error {
 			}
 		}
 		if !onlyMoves(in) {
+			dead := e.batchSet.counts.dead
 			if err := e.put(r.calls, in); err != nil {
 				return err
+			} else if e.capture != nil && e.batchSet.counts.dead > dead {
+				e.capture.DeadLettered(in)
 			}
 		}
 		r.reached = *at

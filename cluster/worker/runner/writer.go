@@ -108,6 +108,7 @@ func (w *writer) write(ctx context.Context, l *batchSet) error {
 	}
 	w.ledger.Move(&l.moves)
 	w.handoff.report(places, nil)
+	w.publishCheckpoint(l)
 	return nil
 }
 

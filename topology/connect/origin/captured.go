@@ -18,6 +18,9 @@ const (
 // 0 for a truncation, and otherwise the table's number in the snapshot, from 1.
 const HeaderSnapshot = "ms-snapshot"
 
+// HeaderNewKey is set on the truncation before a snapshot whose records have other key columns than the earlier ones.
+const HeaderNewKey = "ms-new-key"
+
 // Sequence orders a change event among all events of its source, across topics and partitions.
 type Sequence struct {
 	Source   []byte       // the connector's name; aliases a header
@@ -74,3 +77,9 @@ func parseMark(text []byte) (m connect.Mark) {
 	}
 	return m
 }
+
+// RecordShift is the position of a record's number within its change, from 1, in the last number of a Mark of WhereLog.
+const RecordShift = 32
+
+// IsSecond reports whether a record is the second of its change in the log.
+func (s Sequence) IsSecond() bool { return !s.Snapshot && s.At[2]>>RecordShift == 2 }

@@ -1,0 +1,155 @@
+package capture
+
+// A topic whose records have two different keys is no table: {"id":1} is never replaced or deleted by {"id":1,"n":3}. So the sync
+// state has the key of the topic's records, and each change and each read of the catalog is compared with it. After a difference, the
+// table is read again after a truncation, or has a warning where a truncation could do harm.
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/topology/connect/change"
+)
+
+// maxFutileSnapshots ends the automatic snapshots of a table whose log or catalog keeps showing another key than its snapshots do.
+const maxFutileSnapshots = 3
+
+// Definition is the part of a table's catalog entry that is the same for all databases.
+type Definition struct {
+	Columns, Key []string
+	Collations   []string  // unless the table's Facts change with them
+	Cascades     []Cascade // that reach the table, also through other tables
+}
+
+// Cascade is a column of a foreign key whose actions change rows without appearing in the log.
+type Cascade struct {
+	Parent   Name   `json:"parent"`
+	Column   string `json:"column"` // of the parent
+	OnDelete bool   `json:"on_delete,omitempty"`
+	OnUpdate bool   `json:"on_update,omitempty"`
+}
+
+// keyNames returns the sorted columns of the records' key. It is not nil.
+func (s *Settings) keyNames(t *Table) []string {
+	names := []string{}
+	places, _ := s.keyOf(t) // the table's records report the error
+	for _, i := range places {
+		names = append(names, t.Columns[i].Name)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// table returns a table without types. It has no key if a key column is not published.
+func (d *Definition) table(n Name) *Table {
+	t := &Table{Name: n}
+	for i, name := range d.Columns {
+		if t.Columns = append(t.Columns, Column{Name: name}); slices.Contains(d.Key, name) {
+			t.Order = append(t.Order, i)
+		}
+	}
+	if len(t.Order) < len(d.Key) {
+		t.Order = nil
+	}
+	return t
+}
+
+// compareDefinition is called when the log has reached the catalog that d is from.
+func (s *source) compareDefinition(ctx context.Context, n Name, d *Definition) error {
+	if p := s.tables[n]; !slices.Equal(p.Cascades, d.Cascades) {
+		p.Cascades = d.Cascades
+		if err := s.save(ctx, n); err != nil {
+			return err
+		}
+	}
+	return s.compareKey(ctx, n, s.settings.keyNames(d.table(n)))
+}
+
+// compareKey adopts the first key that it sees of a table that release 0.3.0 has read, or that has had no snapshot.
+func (s *source) compareKey(ctx context.Context, n Name, key []string) error {
+	p := s.tables[n]
+	switch {
+	case p == nil || p.Key != nil && slices.Equal(p.Key, key):
+		return nil
+	case p.Key == nil:
+		p.Unread = p.Unread || !s.settings.Snapshots() && p.Request == 0
+	default:
+		why := fmt.Sprintf("its key has changed from %s to %s", keyText(p.Key), keyText(key))
+		s.task.Logger.Warn("table has a new key", "topic", s.settings.Topic(n), "err", why)
+		p.Gap, p.NewKey = p.Plus(Gap{Why: why, Removed: true}), true
+	}
+	p.Key = key
+	return s.save(ctx, n)
+}
+
+func keyText(key []string) string {
+	if len(key) == 0 {
+		return "none"
+	}
+	return "(" + strings.Join(key, ", ") + ")"
+}
+
+// followsKey reports whether a table with a new key is read again without a request. A compacted topic and some transforms fail at a
+// truncation, and a transform may route other tables to the same topic, which the truncation would empty too. Without deletes,
+// the copies are an archive that no snapshot restores.
+func (s *source) followsKey(n Name, p *progress) bool {
+	mirrors := s.truncates() && !s.settings.Skips(change.OpDelete) && len(s.settings.List("transforms")) == 0
+	if !mirrors || !s.settings.Snapshots() || p.futile >= maxFutileSnapshots {
+		return false
+	}
+	if s.task.Topic == nil {
+		return true
+	}
+	topic, _ := s.task.Topic(s.settings.Topic(n))
+	return !topic.Compacted
+}
+
+// keyDiffers reports whether the topic has records with another key than the table has in the current view.
+func (s *source) keyDiffers(p *progress) bool {
+	return p.NewKey || p.Key != nil && !slices.Equal(p.Key, s.settings.keyNames(p.table))
+}
+
+// takeDefinition is called when a table is read from its first row.
+func (s *source) takeDefinition(p *progress, d *Definition) {
+	if d == nil {
+		return
+	}
+	key := s.settings.keyNames(p.table)
+	if p.futile++; !p.NewKey || !slices.Equal(key, p.readKey) {
+		p.futile = 0
+	}
+	p.Key, p.readKey, p.NewKey, p.Cascades = key, key, false, d.Cascades
+}
+
+// Cascades returns the foreign keys to a parent by the captured table that they reach, as of the current transaction. The catalog
+// may no longer have them. The result is read-only.
+func (l *Log) Cascades(parent Name) map[Name][]Cascade {
+	s := l.s
+	if s.cascades == nil {
+		s.cascades = map[Name]map[Name][]Cascade{}
+		for n, p := range s.tables {
+			for _, c := range p.Cascades {
+				if s.cascades[c.Parent] == nil {
+					s.cascades[c.Parent] = map[Name][]Cascade{}
+				}
+				s.cascades[c.Parent][n] = append(s.cascades[c.Parent][n], c)
+			}
+		}
+	}
+	return s.cascades[parent]
+}
+
+// AddCascade records a foreign key that the current transaction gives to a table.
+func (l *Log) AddCascade(ctx context.Context, child Name, c Cascade) error {
+	for _, n := range append(Sorted(l.Cascades(child)), child) {
+		if p := l.s.tables[n]; p != nil && !slices.Contains(p.Cascades, c) {
+			p.Cascades = append(slices.Clip(p.Cascades), c)
+			if err := l.s.save(ctx, n); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,150 @@
+package capture
+
+// Only the runner knows where the transforms send a record, and whether it is dropped. It tells the source, which adds that to its
+// checkpoints at once, and stores it in the table's sync state after the current transaction.
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/change"
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+// maxRoutes bounds the topics that are remembered for one table, since transforms may derive them from its rows.
+const maxRoutes = 64
+
+// outcome is what has become of a table's records.
+type outcome struct {
+	topics  []string
+	omitted string // as syncState.Omitted
+}
+
+// observer belongs to the goroutine that calls Read. Its maps are by the topic before the transforms.
+type observer struct {
+	route         func(connect.Record) string
+	predicted     map[string]string
+	outcomes      map[string]outcome
+	deleteDropped bool // the last record was a delete event, so its tombstone is needed
+
+	last *capturestate.Checkpoint
+	due  bool // last or outcomes has changed
+}
+
+// Observe implements capturestate.Source. A delete needs only one of its event and its tombstone.
+func (s *source) Observe(r, out *connect.Record) {
+	needsTombstone := s.observer.deleteDropped || s.settings.Bool("unwrap")
+	_, deletes := change.Row(r.Value)
+	kept := out != nil
+	if kept {
+		if o := s.observer.outcomes[r.Topic]; len(o.topics) < maxRoutes && !slices.Contains(o.topics, out.Topic) {
+			o.topics = append(slices.Clip(o.topics), out.Topic)
+			s.setOutcome(r.Topic, o)
+		}
+		if deletes { // it may have been rewritten as a row
+			_, kept = change.Row(out.Value)
+		}
+	}
+	s.observer.deleteDropped = !kept && deletes && r.Value.Tree != nil && r.Key.Tree != nil && s.settings.Bool("tombstones.on.delete")
+	if !kept && !s.observer.deleteDropped && (r.Value.Tree != nil || needsTombstone) {
+		s.noteDropped(r, "a transform has dropped some of its changes")
+	}
+}
+
+// DeadLettered implements capturestate.Source.
+func (s *source) DeadLettered(r *connect.Record) {
+	s.noteDropped(r, "some of its changes have become dead letters")
+}
+
+func (s *source) noteDropped(r *connect.Record, why string) {
+	if o := s.observer.outcomes[r.Topic]; o.omitted == "" {
+		o.omitted = why
+		s.setOutcome(r.Topic, o)
+	}
+}
+
+func (s *source) setOutcome(topic string, o outcome) {
+	s.observer.outcomes[topic], s.observer.due = o, true
+	s.queue.putOutcome(topic, o)
+	s.barrier.Wake()
+}
+
+// Checkpoint implements capturestate.Source.
+func (s *source) Checkpoint() *capturestate.Checkpoint {
+	o := &s.observer
+	if !o.due || o.last == nil {
+		return nil
+	}
+	c := *o.last
+	c.Tables, o.due = s.withOutcomes(c.Tables), false
+	return &c
+}
+
+func (s *source) withOutcomes(tables []capturestate.SourceTable) []capturestate.SourceTable {
+	tables = slices.Clone(tables)
+	for i := range tables {
+		t := &tables[i]
+		n := Name{t.Schema, t.Name}
+		topic := s.settings.Topic(n)
+		o := s.observer.outcomes[topic]
+		if t.Topics = union(t.Topics, o.topics); len(t.Topics) == 0 {
+			t.Topics = []string{s.observer.predict(n, topic)}
+		}
+		if o.omitted != "" {
+			t.Warnings = union(t.Warnings, []string{s.omissionWarning(n, o.omitted)})
+		}
+	}
+	return tables
+}
+
+// predict routes a table that has had no record yet. A tombstone passes the transforms that need columns.
+func (o *observer) predict(n Name, topic string) string {
+	if o.predicted[topic] == "" {
+		source := data.Object{{Name: "db", Value: n.Space}, {Name: "schema", Value: n.Space}, {Name: "table", Value: n.Table}}
+		event := data.Object{{Name: "after", Value: data.Object{}}, {Name: "source", Value: source}, {Name: "op", Value: change.OpRead}}
+		o.predicted[topic] = cmp.Or(o.route(connect.Record{Topic: topic, Value: data.Value{Tree: event}}), o.route(connect.Record{Topic: topic}),
+			topic)
+	}
+	return o.predicted[topic]
+}
+
+func union(a, b []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+}
+
+// saveOutcomes stores what the runner has reported since the last call.
+func (s *source) saveOutcomes(ctx context.Context) error {
+	outcomes := s.queue.takeOutcomes()
+	if outcomes == nil {
+		return nil
+	}
+	for _, n := range Sorted(s.tables) {
+		p, o := s.tables[n], outcomes[s.settings.Topic(n)]
+		if p.Routing != s.routing {
+			p.Topics = nil
+		}
+		if topics := union(p.Topics, o.topics); len(topics) > len(p.Topics) && len(p.Topics) < maxRoutes {
+			p.Topics, p.Routing = topics, s.routing
+			if err := s.save(ctx, n); err != nil {
+				return err
+			}
+		}
+		if err := s.omit(ctx, n, o.omitted); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// omit records that the settings have kept a change of a table from its topic.
+func (s *source) omit(ctx context.Context, n Name, why string) error {
+	p := s.tables[n]
+	if p == nil || p.Omitted != "" || why == "" {
+		return nil
+	}
+	p.Omitted = why
+	return s.save(ctx, n)
+}

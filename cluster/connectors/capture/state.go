@@ -1,0 +1,109 @@
+package capture
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/change"
+)
+
+var _ capturestate.Source = (*source)(nil)
+
+// Attach implements capturestate.Source.
+func (s *source) Attach(b *capturestate.Barrier, route func(connect.Record) string) {
+	s.barrier, s.observer.route = b, route
+}
+
+// Stored implements capturestate.Source.
+func (s *source) Stored(from connect.Resume) (_ []capturestate.SourceTable, err error) {
+	if s.tables, err = readProgress(from); err != nil {
+		return nil, err
+	}
+	s.ids = map[Name]string{}
+	for n, p := range s.tables {
+		if s.settings.Takes(n) && (p.Facts != nil || !p.Removed) {
+			s.ids[n] = p.id
+		}
+	}
+	return s.withOutcomes(s.tableStates()), nil
+}
+
+// publish queues a checkpoint after all records that are queued.
+func (s *source) publish() {
+	if s.changed {
+		s.states, s.changed = s.tableStates(), false
+	}
+	s.queue.putCheckpoint(&capturestate.Checkpoint{
+		Tables: s.states, ListedAt: s.listedAt, CompleteAt: s.reached.at, Flushed: s.reached.request,
+	})
+}
+
+// tableStates lists the tables that are captured, and those that were and still have a warning.
+func (s *source) tableStates() (all []capturestate.SourceTable) {
+	tables := maps.Clone(s.tables)
+	for n := range s.ids {
+		tables.of(n)
+	}
+	for _, n := range Sorted(tables) {
+		p := tables[n]
+		_, there := s.ids[n]
+		if !there && p.Why == "" && p.Omitted == "" {
+			continue
+		}
+		t := capturestate.SourceTable{Schema: n.Space, Name: n.Table, Dropped: !there, Warnings: s.tableWarnings(n, p)}
+		if there {
+			t.Snapshot, t.Shape = s.isPending(n), p.shape
+		}
+		if p.Routing == s.routing {
+			t.Topics = p.Topics
+		}
+		all = append(all, t)
+	}
+	return all
+}
+
+// tableWarnings is for the readers of a table. Unlike the connector's own warnings, they include what its settings ask for.
+func (s *source) tableWarnings(n Name, p *progress) (all []string) {
+	if text := s.gapWarning(n, p); text != "" {
+		all = append(all, text)
+	}
+	if p.Omitted != "" {
+		all = append(all, s.omissionWarning(n, p.Omitted))
+	} else if slices.ContainsFunc([]string{change.OpCreate, change.OpUpdate, change.OpDelete}, s.settings.Skips) {
+		all = append(all, fmt.Sprintf("table %q may differ from its topic: skipped.operations leaves out changes; remove that setting", n))
+	}
+	if p.Unread {
+		all = append(all, fmt.Sprintf("table %q was captured without a snapshot (snapshot.mode), so its topic lacks the earlier rows: run %s "+
+			"(--dismiss only clears this warning)", n, s.command(n.String())))
+	}
+	for _, text := range s.db.Warnings() {
+		if !strings.HasPrefix(text, `"`) {
+			all = append(all, fmt.Sprintf("table %q: %s", n, text))
+		} else if strings.HasPrefix(text, strconv.Quote(n.String())) {
+			all = append(all, "table "+text)
+		}
+	}
+	return all
+}
+
+func (s *source) omissionWarning(n Name, why string) string {
+	remedy := "run " + s.command(n.String()) + " --truncate"
+	if !s.truncates() {
+		remedy = "empty the topic and its copies, and run " + s.command(n.String())
+	}
+	return fmt.Sprintf("table %q differs from its topic: %s; remove the cause, then %s (--dismiss only clears this warning)", n, why, remedy)
+}
+
+// shapeOf returns a capturestate.Table.Shape.
+func (c *Catalog) shapeOf(n Name) string {
+	d := cmp.Or(c.Definitions[n], &Definition{})
+	return digest(fmt.Sprintf("%q %q %q %q", c.Tables[n], d.Columns, d.Key, d.Collations))
+}
+
+func digest(text string) string { return strconv.FormatUint(hashOf(Row{[]byte(text)})[0], 36) }

@@ -1,0 +1,50 @@
+package capturestate
+
+import (
+	"context"
+	"time"
+)
+
+// State says whether a connector delivers changes.
+type State string
+
+// The states of a connector.
+const (
+	Running  State = "running"
+	Starting State = "starting" // it is being placed or is connecting, or its node does not respond
+	Retrying State = "retrying"
+	Failed   State = "failed"
+	Paused   State = "paused"
+	Stopped  State = "stopped"
+)
+
+// Table is the state of a captured table and its topic. Several tables may share a topic.
+type Table struct {
+	Connector    string
+	Schema, Name string // Schema is the database in MySQL
+	Topic        string // after the transforms
+
+	State  State
+	Reason string // for a State other than Running; it has no secrets, but may name the database's address
+	// Snapshot means that the table waits for a snapshot, or is being read.
+	Snapshot bool
+	// Warnings says how the topic differs from the table, with remedies. Each names the table.
+	Warnings []string
+	// CompleteAt is a time before which all the database's commits are readable in the topic, by this node's clock. Zero: unknown.
+	CompleteAt time.Time
+	// Shape changes with the table's columns, types, enum labels and key, and with the connector's settings. "": unknown or dropped.
+	Shape string
+	// Dropped means that the table was captured, and is gone from the database or from the connector's selection.
+	Dropped bool
+}
+
+// Port gives the state of all captured tables of a cluster. It checks no permission.
+type Port interface {
+	// Tables returns a read-only list that is usually at most 100 ms old, and never older than a Flush on this node that has returned.
+	// It may block for other nodes, but never for a database.
+	Tables(ctx context.Context) []Table
+	// Flush waits until all that the databases have committed before the call is readable in topics, or is a warning in Tables. It
+	// concerns the connectors that write any of the topics, or all connectors for nil. Its error names the connector. For nil, a
+	// connector that a user has paused or stopped is left out.
+	Flush(ctx context.Context, topics []string) error
+}
