@@ -10,6 +10,7 @@ import (
 
 	"github.com/millstream-io/millstream/actors/connector"
 	"github.com/millstream-io/millstream/cluster/worker/report"
+	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -51,6 +52,8 @@ type stored struct {
 	// Release 0.2.0 neither writes nor reads the following fields.
 	Rules     int                         `json:"rules,omitempty"` // the currentRules that the settings were accepted under
 	Snapshots map[string]connect.Snapshot `json:"snapshots,omitempty"`
+
+	Skips []runner.Skip `json:"skips,omitempty"` // release 0.3.0 ignores them, and stops at their records
 }
 
 // defined is a connector as it is stored in the metadata. It is immutable.

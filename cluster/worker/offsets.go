@@ -107,6 +107,9 @@ func (w *Worker) whileStopped(
 	if err == nil {
 		message, err = do(ctx, d)
 	}
+	if err == nil {
+		err = w.forgetSkips(ctx, d)
+	}
 	err = w.clientError(err)
 	if a.note(operation, name, "", err); err != nil {
 		return "", err

@@ -29,9 +29,10 @@ type workload struct {
 	types          []typed
 	added          int // columns of the table grown
 	tried, refused int
+	keyless        bool // the table rekeyed
 }
 
-var copiedTables = []string{"parents", "children", "parts", "docs", "kinds", "heap"}
+var copiedTables = []string{"parents", "children", "parts", "docs", "kinds", "heap", "rekeyed"}
 
 func (l *workload) schema() string {
 	var columns []string
@@ -86,6 +87,27 @@ var changesOfRows = []string{
 	"INSERT INTO parts VALUES ($1, $2)", "UPDATE parts SET id = $2 WHERE id = $1", "DELETE FROM parts WHERE id = $1",
 	"INSERT INTO heap VALUES ($1 % 4, 'x'), ($1 % 4, 'x')", "UPDATE heap SET b = 'v$2' WHERE a = $1 % 4", "DELETE FROM heap WHERE b = 'v$1'",
 	"UPDATE docs SET n = n + 1 WHERE id = $1 % 8", "INSERT INTO grown (id, n) VALUES ($1, $2)", "DELETE FROM grown WHERE id = $1",
+	"INSERT INTO rekeyed VALUES ($1 % 9, $2, 'v$3')", "INSERT INTO rekeyed VALUES ($1, $2 % 9, 'v$3')",
+	"UPDATE rekeyed SET b = $2 WHERE a % 5 = $1 % 5", "UPDATE rekeyed SET c = 'v$2' WHERE b % 5 = $1 % 5",
+	"DELETE FROM rekeyed WHERE a % 4 = $1 % 4",
+}
+
+// rekey gives the table rekeyed another key or none, unless its rows do not fit that.
+func (l *workload) rekey() {
+	key := []string{"a", "b", "c", "a, b", "b, c", "a, b, c", ""}[l.IntN(7)]
+	sql, identity := l.dropKey("rekeyed")+",", "FULL"
+	if l.keyless {
+		sql = "ALTER TABLE rekeyed"
+	}
+	if key != "" {
+		sql, identity = sql+" ADD PRIMARY KEY ("+key+"),", "DEFAULT"
+	}
+	if l.postgres {
+		sql += " REPLICA IDENTITY " + identity
+	}
+	if _, err := l.session.Try(strings.TrimSuffix(sql, ",")); err == nil {
+		l.keyless = key == ""
+	}
 }
 
 // step is one transaction, or one statement of DDL that changes no row.
@@ -106,6 +128,9 @@ func (l *workload) step() {
 		sql = l.filled("REPLACE INTO docs VALUES ($1 % 2, 0, repeat('é$2', 300000))")
 	case n < 15:
 		sql = l.kindsRow(l.IntN(20), func(values []string) string { return values[l.IntN(len(values))] })
+	case n < 18:
+		l.rekey()
+		return
 	default:
 		sql = l.filled(changesOfRows[l.IntN(len(changesOfRows))])
 	}
@@ -135,8 +160,8 @@ func (l *workload) unlogged(t *testing.T) {
 }
 
 // Goal: at rest the copy equals the source; after a change that has no rows in the log, it does or the status names the table.
-// Method: random DML and DDL on tables with constraints, partitions, large rows and all types, through each converter, while the node
-// is killed. Before the unlogged changes the status has to be clean; after them each table that it names is read again.
+// Method: random DML and DDL on tables with constraints, partitions, changing keys, large rows and all types, through each converter,
+// while the node is killed. Before the unlogged changes the status has to be clean; after them each table that it names is read again.
 func TestRandomCopy(t *testing.T) {
 	for _, s := range []system{postgres, newestPostgres, mariadb, mysql} {
 		t.Run(s.name, func(t *testing.T) { randomCopy(t, s) })
@@ -147,6 +172,7 @@ func randomCopy(t *testing.T, s system) {
 	from, w := s.database(t), newWorld(t)
 	l := &workload{Rand: rand.New(rand.NewPCG(*copySeed, 0)), system: s, session: from.Session(t), types: typesOf(s)}
 	l.session.Rows(t, l.schema()+"; CREATE TABLE grown (id int PRIMARY KEY, n int); INSERT INTO grown VALUES (100, 1)")
+	l.session.Rows(t, "CREATE TABLE rekeyed (a int PRIMARY KEY, b int NOT NULL, c varchar(9) NOT NULL)")
 	if !s.postgres {
 		l.session.Rows(t, "SET sql_mode = 'STRICT_ALL_TABLES'") // with zero dates
 	}

@@ -96,6 +96,12 @@ func (c *Client) Snapshot(ctx context.Context, name string, r report.Snapshot) e
 	return err
 }
 
+// Skip makes a sink dead-letter one record instead of writing it. It returns when the request is stored.
+func (c *Client) Skip(ctx context.Context, name string, r report.Skip) error {
+	_, err := call[struct{}](ctx, c, http.MethodPost, connector(name)+"/skip", r)
+	return err
+}
+
 // RestartTask restarts one task.
 func (c *Client) RestartTask(ctx context.Context, name string, task int) error {
 	return c.callNoBody(ctx, http.MethodPost, fmt.Sprintf("%s/tasks/%d/restart", connector(name), task))

@@ -145,7 +145,7 @@ func (s *sink) modelOf(r *connect.Record) (mongo.WriteModel, error) {
 		return nil, nil
 	case c.Op == change.OpTruncate:
 		return nil, errors.New("the record says that its table was truncated, which partitions give no order for: " +
-			"delete the documents from before it by hand, and set errors.tolerance=all until the sink has passed it")
+			"delete the documents from before it by hand, and then skip this record")
 	case r.Value.Tree == nil && r.Key.Tree == nil:
 		return nil, nil
 	}

@@ -26,7 +26,7 @@ var (
 )
 
 // errTruncation does not reject the record; the record is skipped.
-var errTruncation = errors.New("it is a truncation")
+var errTruncation = errors.New("it is a truncation: delete the documents from before it by hand")
 
 const noVersion = -1
 

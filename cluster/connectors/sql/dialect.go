@@ -64,6 +64,9 @@ type Dialect struct {
 	Widen     string // in ALTER TABLE, precedes the new type of the column {}
 	RowID     string // the columns that distinguish identical rows; "" if DELETE takes LIMIT
 	ZeroDates bool   // 0000-00-00 is a valid date
+	// DropKey has the parameters of Key, and selects the clauses of an ALTER TABLE that drops the primary key and lets its columns be
+	// null.
+	DropKey string
 	// Same returns the SQL before and after a parameter that compares it exactly with a quoted column, with null equal to null.
 	Same func(column, typeName string, kind Column) (before, after string)
 }

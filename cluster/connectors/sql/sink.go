@@ -55,7 +55,7 @@ func sinkKeys() []connect.Key {
 		{Name: "auto.evolve", Type: connect.Bool, Default: "true", Doc: "add missing columns, and widen columns in the sink's own tables"},
 		{Name: "delete.enabled", Type: connect.Bool, Default: "true", Doc: "false skips deletes, tombstones and truncations"},
 		{Name: "truncate.enabled", Type: connect.Bool, Default: "false",
-			Doc: "true: a truncation empties the table; false: it is skipped; if not set, the task waits at a truncation"},
+			Doc: "true: a truncation empties the table; false: it is skipped; if not set, the table waits at a truncation"},
 		{Name: "quote.identifiers", Type: connect.Bool, Default: "true", Doc: "false writes names in lower case, as PostgreSQL folds them"},
 		{Name: "defaults", Default: "millstream", Choices: []string{"millstream", "confluent"}, Doc: "whose defaults apply to unset settings"},
 		{Name: "offsets.table", Default: offsetsTable, Doc: "the table that the offsets are kept in"},
@@ -91,6 +91,10 @@ type sink struct {
 	lastInfo  connect.TopicInfo
 	lower     bool              // names are folded
 	warnings  map[string]string // by subject
+
+	superseded map[connect.Place]bool // changes that are left out if the database rejects them
+	waiting    map[connect.Place]waiting
+	incomplete map[string]tableName // by edit.rowName
 }
 
 // warn sets a warning for the rest of the task attempt.
@@ -101,12 +105,15 @@ func (s *sink) warn(subject, format string, args ...any) {
 }
 
 // Warnings implements connect.Warner.
-func (s *sink) Warnings() []string { return slices.Sorted(maps.Values(s.warnings)) }
+func (s *sink) Warnings() []string {
+	return slices.Sorted(slices.Values(slices.AppendSeq(s.incompleteWarnings(), maps.Values(s.warnings))))
+}
 
 func (s *sink) Readings(names map[connect.Partition]string) { s.offsetStore.readings = names }
 
 func (s *sink) Open(ctx context.Context, parts []connect.Partition) error {
 	s.tables, s.only, s.keyFields = map[tableName]*table{}, map[string]bool{}, s.task.Config.List("pk.fields")
+	s.superseded, s.waiting, s.incomplete = map[connect.Place]bool{}, map[connect.Place]waiting{}, map[string]tableName{}
 	if err := s.db.open(ctx, s.dialects, s.task, true); err != nil {
 		return err
 	}
@@ -133,13 +140,38 @@ func (s *sink) name(name string) string {
 // Write rejects records only with Unfit and Early. With Refused, the offset would move past a record that may be retried.
 func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	return s.db.bounded(ctx, func() error {
-		err := s.write(records, false)
-		if len(records) == 1 && errors.Is(err, connect.ErrUnfit) { // someone may have altered the table to take it
-			clear(s.tables)
-			err = s.write(records, true)
+		for from, i := 0, 0; i < len(records); i++ {
+			newKey := beginsNewKey(&records[i]) // the table is altered between two transactions
+			if !newKey && i < len(records)-1 {
+				continue
+			}
+			if err := s.writePart(records[from : i+1]); err != nil {
+				early, _ := errors.AsType[connect.Early](err)
+				for j := range early {
+					early[j].Index += from
+				}
+				return err
+			}
+			if from = i + 1; newKey {
+				clear(s.tables)
+			}
 		}
-		return err
+		return nil
 	})
+}
+
+func (s *sink) writePart(records []connect.Record) error {
+	err := s.write(records, false)
+	if len(records) == 1 && errors.Is(err, connect.ErrUnfit) { // someone may have altered the table to take it
+		if !s.superseded[records[0].Place] {
+			clear(s.tables)
+		}
+		err = s.write(records, true)
+	}
+	if err != nil {
+		return s.rejected(records, err)
+	}
+	return nil
 }
 
 func (s *sink) write(records []connect.Record, again bool) error {
@@ -150,7 +182,7 @@ func (s *sink) write(records []connect.Record, again bool) error {
 	}
 	for _, t := range targets {
 		if err := s.prepare(t); err != nil {
-			return fmt.Errorf("table %q: %w", t.name, err)
+			return tableError{fmt.Errorf("table %q: %w", t.name, err), t}
 		}
 		// An upsert that lacks a NOT NULL column is rejected, even if the row exists and has a value in that column.
 		if e := &t.edits[len(t.edits)-1]; again && e.verb == upsert && e.keys < len(e.columns) && len(e.columns) < len(s.tables[t.name].columns) {
@@ -158,7 +190,18 @@ func (s *sink) write(records []connect.Record, again bool) error {
 		}
 	}
 	edits := s.unwritten(targets)
-	err = s.offsetStore.write(records, func() error { return s.apply(edits) })
+	if err := s.checkOrder(records, edits); err != nil {
+		return err
+	}
+	if err = s.commit(records, edits); err == nil {
+		s.noteIncomplete(edits)
+	}
+	return err
+}
+
+// commit applies edits in one transaction, in another order if a constraint needs that.
+func (s *sink) commit(records []connect.Record, edits []*edit) error {
+	err := s.offsetStore.write(records, func() error { return s.apply(edits) })
 	if !errors.Is(err, ErrConstraint) || !slices.ContainsFunc(edits, func(e *edit) bool { return e.isChange }) {
 		return err
 	}
@@ -167,7 +210,7 @@ func (s *sink) write(records []connect.Record, again bool) error {
 	}
 	// A constraint that is checked at the commit names no row.
 	if errors.Is(err, ErrConstraint) && len(records) == 1 && edits[0].verb != truncate {
-		return connect.Early{{Err: fmt.Errorf("table %q: %w", edits[0].target.name, err)}}
+		return connect.Early{{Err: fmt.Errorf("table %q: %w", edits[0].target.name, s.withRemedy(edits[0], err))}}
 	}
 	return err
 }

@@ -89,7 +89,7 @@ func (s *sink) apply(edits []*edit) error {
 			n++
 		}
 		if err := s.applyTo(s.db.table(to.name), edits[:n]); err != nil {
-			return fmt.Errorf("write to the table %q: %w", to.name, err)
+			return tableError{fmt.Errorf("write to the table %q: %w", to.name, err), to}
 		}
 		edits = edits[n:]
 	}
@@ -163,6 +163,7 @@ func (s *sink) single(table string, e *edit) error {
 	n, err := s.db.exec(s.db.matching(st.add(" WHERE "), e))
 	if err == nil && n == 0 && e.verb == patch {
 		_, err = s.db.exec(s.db.insertion(table, []*edit{e}))
+		e.incomplete = e.partial && err == nil
 	}
 	return err
 }

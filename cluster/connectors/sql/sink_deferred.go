@@ -55,7 +55,7 @@ func (s *sink) applyDeferring(edits []*edit) error {
 		case c.edits[0].verb == truncate: // no later row of its table may be written before it
 			return connect.Unfit(c.err)
 		default:
-			early = append(early, connect.Refusal{Index: c.edits[0].index, Err: c.err})
+			early = append(early, connect.Refusal{Index: c.edits[0].index, Err: s.withRemedy(c.edits[0], c.err)})
 		}
 	}
 	if early == nil {
@@ -72,15 +72,23 @@ func (p *deferredEdits) offer(e *edit) error {
 		}
 	}
 	name := rowName{e.target, e.rowID()}
+	if e.target.mixedKeys { // different columns may name the same row, so the whole table stays in order
+		name.key = ""
+	}
+	same := func(o *edit) bool { return reflect.DeepEqual(e.cells, o.cells) }
 	switch earlier := p.byRow[name]; {
 	case e.verb == truncate:
 		for _, c := range p.chains {
 			c.edits = slices.DeleteFunc(c.edits, func(o *edit) bool { return o.target == e.target })
 		}
 	case earlier == nil || len(earlier.edits) == 0:
-	case e.verb == removeOne && !reflect.DeepEqual(e.cells, earlier.edits[0].cells): // the row that had the key before is deleted first
+	case e.target.mixedKeys:
+		earlier.edits = append(earlier.edits, e)
+		return nil
+	case e.verb == removeOne && !slices.ContainsFunc(earlier.edits, same): // the row that had the key before is deleted first
 	case e.verb == removeOne:
-		earlier.edits = nil
+		i := slices.IndexFunc(earlier.edits, same)
+		earlier.edits = slices.Delete(earlier.edits, i, i+1)
 		return nil
 	case e.verb == remove || e.verb != insert && e.verb != update && len(e.columns) >= len(earlier.edits[0].columns):
 		earlier.edits = nil
@@ -95,7 +103,7 @@ func (p *deferredEdits) offer(e *edit) error {
 	p.chains = append(p.chains, c)
 	if e.verb == truncate {
 		p.truncation[e.target] = c
-	} else if e.keys > 0 {
+	} else if e.keys > 0 || e.target.mixedKeys {
 		p.byRow[name] = c
 	}
 	return nil

@@ -58,6 +58,9 @@ type edit struct {
 	keys    int      // the number of key fields
 	columns []string // of cells
 	cells   []any
+
+	otherKey   bool // the record's key is not the table's
+	incomplete bool // it has inserted a partial row
 }
 
 // target is a table with the edits of a batch for it, in their order.
@@ -65,6 +68,8 @@ type target struct {
 	name  tableName
 	edits []edit
 	table *table // nil if the table does not exist and there is nothing to write
+
+	mixedKeys bool // its edits find their rows by different columns
 }
 
 // sourceField stands in table.name.format for a field of an envelope's source.
@@ -199,6 +204,7 @@ func (s *sink) decide(e *edit, t *table) error {
 	if err != nil {
 		return err
 	}
+	key = s.guardKey(e, t, key)
 	e.fields, e.keys = append(make([]field, 0, len(key)+len(e.row)), key...), len(key)
 	if e.verb, err = s.verbOf(e, t); err != nil || e.deleted && e.verb != removeOne {
 		return err
@@ -216,7 +222,7 @@ func (s *sink) decideTruncation(e *edit, t *table) error {
 	switch enabled := s.task.Config.Bool("truncate.enabled"); {
 	case !enabled && (s.task.Has("truncate.enabled") || s.task.Config["connector.class"] == debeziumSink):
 		return nil
-	case !enabled:
+	case !enabled && !s.refills(e, t):
 		return unfit("the record says that its table was truncated: set truncate.enabled to true to empty this one too, or to false to " +
 			"leave truncations out")
 	case e.sequence.Snapshot && t.cascades:
@@ -251,10 +257,12 @@ func (s *sink) verbOf(e *edit, t *table) (verb, error) {
 		return leave, nil
 	case e.deleted && byValues:
 		return removeOne, nil
-	case splits:
+	case splits, e.otherKey && e.record.Key.Tree == nil && mode != "update" && (e.op == change.OpCreate || e.op == change.OpRead):
 		return insert, nil
 	case e.deleted && keyed && keyMode != "kafka":
 		return remove, nil
+	case e.deleted && e.followsDelete(t):
+		return leave, nil
 	case e.deleted && e.op == "" && (len(t.key) == 0 || keyMode == "none" || keyMode == "kafka"):
 		return leave, s.checkAppending(e) // a tombstone means nothing to an append-only table
 	case e.deleted:

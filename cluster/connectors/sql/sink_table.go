@@ -22,6 +22,12 @@ type table struct {
 	generated map[string]bool // by folded name; nothing can be written to these
 
 	own, linked, cascades, noUpsert bool // see Dialect.Traits
+
+	// What the records have shown.
+	recordKey []field // of the first that had one
+	otherKey  bool    // see edit.otherKey
+	unwrapped bool    // rows come without an envelope
+	filled    bool    // it has rows, so it gets no key
 }
 
 // look returns nil if the table does not exist.
@@ -116,6 +122,14 @@ func (s *sink) prepare(to *target) (err error) {
 			return err
 		}
 	}
+	was := t
+	if t, err = s.followKey(to, t); err == nil && t != was {
+		_, err = s.missing(to, t) // decides by the new key
+	}
+	if err != nil {
+		return err
+	}
+	s.noteKeys(to, t)
 	return s.fitAll(to, t)
 }
 

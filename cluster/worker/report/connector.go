@@ -130,6 +130,13 @@ type Snapshot struct {
 	Dismiss  bool   `json:"dismiss,omitempty"`  // nothing is read: only the table's warning is cleared
 }
 
+// Skip names a record that a sink is to dead-letter instead of writing it.
+type Skip struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"`
+}
+
 // Restart says what to restart (KIP-745). The tasks restart even without IncludeTasks, because a connector here consists only of
 // its tasks.
 type Restart struct {

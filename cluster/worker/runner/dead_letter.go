@@ -65,15 +65,22 @@ func (s *taskEnv) verdict(f recordError, isChange bool, what func() string) erro
 		return err
 	}
 	if needed && f.stage == stagePut { // the external system may be repaired, so retry
-		return fmt.Errorf("%s waits: %w (errors.tolerance=all would make it a dead letter)", what(), f.err)
+		return fmt.Errorf("%s %w: %w (errors.tolerance=all would make it a dead letter)", what(), errWaits, f.err)
 	}
 	return connect.Fatal(fmt.Errorf("%s fails at %s: %w (errors.tolerance=all would make it a dead letter)", what(), f.stage, f.err))
 }
 
 func (s *taskEnv) verdictOf(r *fetched, f recordError) error {
-	return s.verdict(f, r.isChange(), func() string {
+	if errors.Is(f.err, errSkipped) {
+		return nil
+	}
+	err := s.verdict(f, r.isChange(), func() string {
 		return fmt.Sprintf("the record at offset %d of %s/%d", r.Offset, r.part.topic.Name, r.part.number)
 	})
+	if err == nil || errors.Is(err, serde.ErrUnavailable) {
+		return err
+	}
+	return stuckError{fmt.Errorf("%w; or %s", err, s.skipAdvice(r.part, r.Offset)), connect.Place{Partition: r.part.name(), Offset: r.Offset}}
 }
 
 // tooLarge returns the error for a record of that size, with advice.

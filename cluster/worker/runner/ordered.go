@@ -65,11 +65,12 @@ type queue struct {
 	suppressed bool // until the next retry
 }
 
-// rejection is the first record of a queue that a constraint has rejected.
+// rejection is the first record of a queue that the sink has rejected for now.
 type rejection struct {
-	offset record.Offset
-	err    error
-	since  time.Time
+	offset   record.Offset
+	sequence origin.Sequence
+	err      error // nil if it only waits for another partition of its topic
+	since    time.Time
 }
 
 // merger writes the changes of all partitions in the order of their source.
@@ -79,6 +80,7 @@ type rejection struct {
 type merger struct {
 	*sink
 	queues    map[*part]*queue
+	topics    map[string][]*part
 	positions positionReader
 	retryAt   time.Time
 	backoff   time.Duration
@@ -92,8 +94,9 @@ type merger struct {
 
 func newMerger(k *sink) *merger {
 	m := &merger{sink: k, queues: map[*part]*queue{}, positions: positionReader{taskEnv: k.taskEnv, sources: map[string]*takeover{}}}
+	m.topics = map[string][]*part{}
 	for _, p := range k.parts {
-		m.queues[p] = &queue{end: p.next}
+		m.queues[p], m.topics[p.topic.Name] = &queue{end: p.next}, append(m.topics[p.topic.Name], p)
 	}
 	m.memory = k.Memory.Account(k.name)
 	m.charge()
@@ -300,7 +303,7 @@ func (m *merger) writeBatch() error {
 				batch = batch[:i]
 				break
 			}
-		} else if stop = m.overtakes(r); stop != nil {
+		} else if m.holdBehind(q, r) {
 			batch = batch[:i]
 			break
 		} else if q.keep {
@@ -319,22 +322,28 @@ func (m *merger) writeBatch() error {
 	return cmp.Or(m.dequeue(batch), err, stop)
 }
 
-// overtakes rejects a truncation while an earlier change of its topic waits. The next attempt has both in one batch, or waits
-// again.
-func (m *merger) overtakes(r *connect.Record) error {
+// holdBehind holds a partition back at a change that is later than a rejected change of its topic. The rejected one may be followed
+// by a truncation, which would delete the later rows. A truncation of unknown order waits for any rejected change.
+func (m *merger) holdBehind(next *queued, r *connect.Record) bool {
 	if m.retryAt.IsZero() {
-		return nil
+		return false
 	}
-	if c, _ := change.Of(r.Value); c.Op != change.OpTruncate {
-		return nil
-	}
-	for p, q := range m.queues {
-		if q.suppressed && p.topic.Name == r.Place.Topic {
-			return fmt.Errorf("a truncation waits behind the change at offset %d of %s/%d: %w", q.rejected.offset, p.topic.Name, p.number,
-				q.rejected.err)
+	c, _ := change.Of(r.Value)
+	for _, p := range m.topics[r.Place.Topic] {
+		q := m.queues[p]
+		if !q.suppressed || p == next.part {
+			continue
+		}
+		first := q.rejected.sequence
+		if ordered := next.source != "" && next.source == string(first.Source); ordered && next.at.Compare(first.At) > 0 ||
+			!ordered && c.Op == change.OpTruncate {
+			own := m.queues[next.part]
+			own.suppressed, own.rejected = true, &rejection{offset: next.Offset}
+			own.rejected.sequence, _ = origin.Captured(next.Headers)
+			return true
 		}
 	}
-	return nil
+	return false
 }
 
 // dequeue finishes records that are written, filtered or bad.
@@ -381,13 +390,14 @@ var errPostponed = errors.New("a change waits for other partitions")
 // false if the change has waited too long and the user has set errors.tolerance.
 func (m *merger) postpone(f *fetched, why error) bool {
 	q, now := m.queues[f.part], time.Now()
-	if q.rejected == nil {
-		q.rejected = &rejection{since: now}
+	if q.rejected == nil || q.rejected.err == nil {
+		q.suppressed, q.rejected = false, &rejection{since: now}
 	} else if m.Errors.Written && now.Sub(q.rejected.since) >= toleranceTime {
 		return false
 	}
 	if !q.suppressed || f.Offset < q.rejected.offset {
 		q.suppressed, q.rejected.offset, q.rejected.err = true, f.Offset, why
+		q.rejected.sequence, _ = origin.Captured(f.Headers)
 	}
 	if m.retryAt.IsZero() {
 		m.backoff = backoff.Policy{Min: firstRetry, Max: lastRetry}.Next(m.backoff)
@@ -399,9 +409,9 @@ func (m *merger) postpone(f *fetched, why error) bool {
 // warnings describes the changes that have waited for a while.
 func (m *merger) warnings() (all []string) {
 	for _, p := range m.parts {
-		if r := m.queues[p].rejected; r != nil && time.Since(r.since) >= warnTime {
+		if r := m.queues[p].rejected; r != nil && r.err != nil && time.Since(r.since) >= warnTime {
 			all = append(all, fmt.Sprintf("the change at offset %d of %s/%d waits, and is tried again after those of other partitions: %v; "+
-				"add the row that it needs, or drop the constraint until the copy has caught up", r.offset, p.topic.Name, p.number, r.err))
+				"if the target cannot take it, %s", r.offset, p.topic.Name, p.number, r.err, m.skipAdvice(p, r.offset)))
 		}
 	}
 	return all

@@ -36,6 +36,8 @@ type sink struct {
 	counts  counts
 	merger  *merger // of a plugin that keeps tables
 
+	heldTopics heldTopics // of the whole attempt
+
 	fetchedAt time.Time // when commitFetched last committed
 
 	// The next Write.
@@ -49,20 +51,20 @@ func runSink(s *taskEnv, t times) error {
 	if err := s.Allow(ReadGroup, Group(s.name)); err != nil {
 		return err
 	}
-	for t.attemptCtx.Err() == nil {
+	for held := (heldTopics{}); t.attemptCtx.Err() == nil; {
 		k := &sink{taskEnv: s, times: t, table: s.Port.Table(), letters: newEncoder(s, nil), passed: map[*part]record.Offset{}}
 		var err error
 		if k.parts, err = s.assign(k.table); err != nil {
 			return err
 		}
-		if len(k.parts) == 0 {
+		if k.parts, k.heldTopics = held.without(k.parts), held; len(k.parts) == 0 {
 			s.measure(nil, 0)
 			for s.Port.Table() == k.table {
 				if backoff.Sleep(t.attemptCtx, tickInterval/2) != nil {
 					return nil
 				}
 			}
-		} else if err := k.run(); err != nil && !errors.Is(err, errReopen) {
+		} else if err := k.run(); err != nil && !errors.Is(err, errReopen) && !k.holdTopic(err) {
 			return err
 		}
 	}
@@ -121,7 +123,7 @@ func (k *sink) pump() error {
 	for k.attemptCtx.Err() == nil {
 		if now := time.Now(); now.Sub(settled) >= tickInterval/2 {
 			settled = now
-			if err := cmp.Or(k.settle(), k.reassigned()); err != nil {
+			if err := cmp.Or(k.settle(), k.reassigned(), k.retryHeld()); err != nil {
 				return err
 			}
 			if now.Sub(followed) >= followIdleInterval {
@@ -159,7 +161,7 @@ func (k *sink) reassigned() error {
 	}
 	k.table = table
 	parts, err := k.assign(table)
-	if err == nil && !slices.EqualFunc(parts, k.parts, (*part).same) {
+	if err == nil && !slices.EqualFunc(k.heldTopics.without(parts), k.parts, (*part).same) {
 		return errReopen
 	}
 	return err
@@ -188,7 +190,7 @@ func (k *sink) settle() error {
 	if k.merger != nil {
 		warnings = append(warnings, k.merger.warnings()...)
 	}
-	k.measure(k.plugin, lag, warnings...)
+	k.measure(k.plugin, lag, append(warnings, k.heldWarnings()...)...)
 	return nil
 }
 
@@ -244,6 +246,9 @@ func (k *sink) take(f *fetched) error {
 
 // prepare takes a record through converters and transforms.
 func (k *sink) prepare(f *fetched, r *connect.Record) (bad recordError, keep bool) {
+	if k.isSkipped(f) {
+		return recordError{stagePut, errSkipped}, true
+	}
 	bad = k.decode(f, r)
 	if bad.err != nil {
 		return bad, true

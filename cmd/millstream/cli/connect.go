@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -52,6 +53,8 @@ func (s *shell) connectCommand() *urfave.Command {
 				"TABLE is SCHEMA.TABLE. Its rows are emitted again.",
 				s.connectSnapshot, on("truncate", "emit a truncation first, even if no row is known to be deleted"),
 				on("dismiss", "read nothing: only clear the warning about the table")),
+			command("skip", "NAME TOPIC PARTITION OFFSET", "make a sink dead-letter one record that it cannot write",
+				"The sink's status names the record.", s.connectSkip),
 			command("delete", "NAME...", "delete connectors and their offsets; their topics stay", "", s.connectDelete,
 				&urfave.BoolFlag{Name: "keep-offsets", Aliases: []string{"keep-positions"},
 					Usage: "keep the offsets: a new connector of the same name resumes from them"},
@@ -196,6 +199,25 @@ func (s *shell) connectSnapshot(c *urfave.Context) error {
 			does = "clears its warning about %s"
 		}
 		fmt.Fprintf(s.Stdout, "connector %s "+does+"\n", printable(name), printable(asked.Table))
+		return nil
+	})
+}
+
+func (s *shell) connectSkip(c *urfave.Context) error {
+	if err := schemaWords(c, 4, 4); err != nil {
+		return err
+	}
+	partition, badPartition := strconv.ParseUint(c.Args().Get(2), 10, 31)
+	offset, badOffset := strconv.ParseUint(c.Args().Get(3), 10, 63)
+	if badPartition != nil || badOffset != nil {
+		return usage("PARTITION and OFFSET must be numbers").hint("copy the command from the sink's status")
+	}
+	name, asked := c.Args().First(), report.Skip{Topic: c.Args().Get(1), Partition: int32(partition), Offset: int64(offset)}
+	return s.callConnect(c, fmt.Sprintf("connector %q rejected the request", name), func(ctx context.Context, cl *connectors.Client) error {
+		if err := cl.Skip(ctx, name, asked); err != nil {
+			return err
+		}
+		fmt.Fprintf(s.Stdout, "connector %s dead-letters offset %d of %s/%d\n", printable(name), offset, printable(asked.Topic), partition)
 		return nil
 	})
 }

@@ -45,6 +45,9 @@ func Dialect() sql.Dialect {
 				ON unique_constraint_schema = t.s AND referenced_table_name = t.n WHERE delete_rule NOT IN ('RESTRICT', 'NO ACTION')
 			UNION SELECT 'no upsert' FROM t JOIN information_schema.statistics ON table_schema = t.s AND table_name = t.n
 				WHERE non_unique = 0 AND index_name <> 'PRIMARY'`,
+		DropKey: named + `SELECT 'DROP PRIMARY KEY' UNION ALL SELECT CONCAT('MODIFY ', CHAR(96),
+			REPLACE(column_name, CHAR(96), CHAR(96, 96)), CHAR(96), ' ', column_type, COALESCE(CONCAT(' COLLATE ', collation_name), ''), ' NULL')
+			FROM t JOIN information_schema.columns ON table_schema = t.s AND table_name = t.n WHERE column_key = 'PRI'`,
 		Widen: "MODIFY {}", ZeroDates: true, Same: same,
 	}
 }

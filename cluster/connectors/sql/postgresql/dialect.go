@@ -32,6 +32,9 @@ func Dialect() sql.Dialect {
 			UNION SELECT 'linked' FROM t JOIN pg_constraint c ON c.contype = 'f' AND t.oid IN (c.conrelid, c.confrelid)
 			UNION SELECT 'cascades' FROM t JOIN pg_constraint c ON c.contype = 'f' AND t.oid = c.confrelid AND c.confdeltype NOT IN ('a', 'r')
 			UNION SELECT 'no upsert' FROM t JOIN pg_constraint c ON c.contype = 'p' AND t.oid = c.conrelid AND c.condeferrable`,
+		DropKey: `WITH k AS (SELECT * FROM pg_constraint WHERE contype = 'p' AND conrelid = ` + named + `)
+			SELECT format('DROP CONSTRAINT %I', conname), 0 FROM k UNION ALL SELECT format('ALTER %I DROP NOT NULL', attname), attnum
+			FROM k JOIN pg_attribute ON attrelid = conrelid AND attnum = ANY (conkey) ORDER BY 2`,
 		Mark: "COMMENT ON TABLE {} IS '" + sql.OwnTable + "'", Widen: "ALTER COLUMN {} TYPE", RowID: "tableoid, ctid", Same: same,
 	}
 }

@@ -15,7 +15,7 @@ import (
 // dialect is the Kafka Connect version whose API this is. Clients use it to decide which requests they may send.
 const dialect = "4.0.0"
 
-// routes are Kafka Connect's, except preview, snapshot and dead-letters.
+// routes are Kafka Connect's, except preview, snapshot, skip and dead-letters.
 var routes = map[string]func(*call) (any, error){
 	"GET /{$}": func(c *call) (any, error) {
 		return map[string]string{"version": dialect, "commit": "millstream", "kafka_cluster_id": c.clusterID}, nil
@@ -37,6 +37,7 @@ var routes = map[string]func(*call) (any, error){
 	"PUT /connectors/{name}/stop":      func(c *call) (any, error) { return done, c.api.Stop(c.Context(), c.Who, c.name()) },
 	"POST /connectors/{name}/restart":  (*call).restart,
 	"POST /connectors/{name}/snapshot": (*call).snapshot,
+	"POST /connectors/{name}/skip":     (*call).skip,
 
 	"GET /connectors/{name}/dead-letters":         (*call).deadLetters,
 	"POST /connectors/{name}/dead-letters/resend": (*call).resend,
@@ -165,6 +166,18 @@ func (c *call) snapshot() (any, error) {
 		return nil, fault.New(fault.InvalidRequest, "this node takes no requests for snapshots")
 	}
 	return accepted, s.Snapshot(c.Context(), c.Who, c.name(), asked)
+}
+
+func (c *call) skip() (any, error) {
+	asked := report.Skip{Partition: -1, Offset: -1} // neither has a default
+	if err := c.ReadJSON(&asked, `{"topic":"orders","partition":0,"offset":41}`); err != nil {
+		return nil, err
+	}
+	s, ok := c.api.(worker.Skipper)
+	if !ok {
+		return nil, fault.New(fault.InvalidRequest, "this node takes no requests to skip records")
+	}
+	return accepted, s.Skip(c.Context(), c.Who, c.name(), asked)
 }
 
 func (c *call) tasks() (any, error) { return nonNil(c.api.Tasks(c.Context(), c.Who, c.name())) }

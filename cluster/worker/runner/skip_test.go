@@ -1,0 +1,54 @@
+//go:build node || integration
+
+package runner_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster/worker/runner"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// Goal: in any sink, a rejected change holds up only its topic, and a skip dead-letters only that change. Method: the target rejects the
+// second of three changes; another topic is filled when the status says so.
+func TestSkipOfARejectedChange(t *testing.T) {
+	w := newWorld(t, 1)
+	other := w.name + "-other"
+	w.writeChanges("gone", 0, 3, 1)
+	w.fill(other, 100, 1, 1)
+	there := &target{refuse: func(records []connect.Record) error {
+		if find(records, changeValue(1)) >= 0 {
+			return connect.Unfit(errBad)
+		}
+		return nil
+	}}
+	has := func(value string) (so bool) {
+		there.locked(func() { so = there.got[value] > 0 })
+		return so
+	}
+	l := w.attempt(there.plugin())
+	l.Topics = []string{w.name, other}
+	attempt := w.start(l)
+	w.until("the warning", func() bool { return strings.Contains(fmt.Sprint(l.Progress.Status().Warnings), w.name+" 0 1`") })
+	w.fill(other, 101, 1, 1)
+	w.until("the other topic", func() bool { return has("101") })
+	if w.must(attempt.stop()); has(changeValue(2)) {
+		t.Error("a later change has overtaken")
+	}
+
+	part := connect.Partition{Topic: w.name}
+	if _, err := runner.NewSkip(w.Context(), l, connect.Place{Partition: part, Offset: 3}); err == nil {
+		t.Error("a record that does not exist is skipped")
+	}
+	skip, err := runner.NewSkip(w.Context(), l, connect.Place{Partition: part, Offset: 1})
+	w.must(err)
+	l.Errors.Skips = []runner.Skip{skip}
+	attempt = w.start(l)
+	w.until("all is committed", func() bool { return w.committed(l) == 5 })
+	w.must(attempt.stop())
+	if dead := w.deadLetters(); len(dead) != 1 || string(dead[0].Value) != changeValue(1) || !has(changeValue(2)) {
+		t.Errorf("%d dead letters", len(dead))
+	}
+}
