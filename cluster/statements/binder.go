@@ -34,6 +34,7 @@ type binder struct {
 	properties map[string]string
 	dialect    syntax.Dialect  // of the query that is being bound
 	refused    map[string]bool // folded names whose CREATE was rejected
+	rebuilds   *query          // the view that is planned again for its owner, or nil
 
 	graphs map[*query]*plan.Graph // see graphOf
 

@@ -6,12 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/proto/access"
-	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/convert"
 	"github.com/millstream-io/millstream/topology/sql"
@@ -24,8 +22,12 @@ import (
 // CapturedTable is a table of a database whose changes a connector writes to a topic.
 type CapturedTable struct {
 	Name, Topic string
-	Columns     []sql.Column
-	Err         error // why it cannot be a SQL table
+	// Schema is the table's schema, or its database in MySQL. "" means public.
+	Schema string
+	// Stale means that the database did not respond, and this is an earlier description.
+	Stale   bool
+	Columns []sql.Column
+	Err     error // why it cannot be a SQL table
 	// CreateTopic creates the topic, which an empty table does not have yet. It blocks.
 	CreateTopic func(context.Context) error
 }
@@ -78,46 +80,50 @@ func (b *binder) capturedAs(n syntax.Name, topic string) (s sql.Source, from str
 	if err != nil {
 		return s, "", err
 	}
-	var topics []string
-	for _, t := range candidates {
-		s, topics = capturedSource(t.Name, t.Topic), append(topics, t.Topic)
+	public := slices.DeleteFunc(slices.Clone(candidates), func(t capturedCandidate) bool { return t.origin.Schema != publicSchema })
+	if len(public) == 1 { // as with PostgreSQL's default search_path
+		candidates = public
 	}
-	switch len(topics) {
+	switch len(candidates) {
 	case 0:
 		return s, "", nil
 	case 1:
+		s = capturedSource(candidates[0].name, candidates[0].topic)
 		from, err = b.fillCaptured(&s)
 		return s, from, err
 	}
-	return s, "", fault.New(fault.InvalidRequest, "%s may be the captured table of any of the topics %s", n.Text, strings.Join(topics, ", ")).
-		WithHint("choose one: CREATE TABLE %s WITH (KAFKA_TOPIC = %s, FORMAT = 'DEBEZIUM')",
-			syntax.QuoteName(n.Text), syntax.QuoteString(topics[0]))
+	return s, "", ambiguousTable(n, candidates)
+}
+
+// capturedCandidate is a captured table that a name may mean.
+type capturedCandidate struct {
+	name, topic string
+	origin      tableName
 }
 
 // captureCandidates lists the topics that a name may refer to, each with the spelling of that name. Topics that an external
 // Debezium writes are recognized by their names, PREFIX.SCHEMA.TABLE, and their records.
-func (b *binder) captureCandidates(n syntax.Name, topic string) (found []CapturedTable, _ error) {
-	nameOf := func(t CapturedTable) string {
-		if topic == "" && n.Matches(t.Name) {
-			return t.Name
-		} else if t.Topic == cmp.Or(topic, n.Text) {
-			return t.Topic
+func (b *binder) captureCandidates(n syntax.Name, topic string) (found []capturedCandidate, _ error) {
+	candidate := func(origin tableName, of string) (capturedCandidate, bool) {
+		for _, name := range []string{origin.Name, origin.String()} {
+			if topic == "" && origin.Name != "" && n.Matches(name) {
+				return capturedCandidate{name, of, origin}, true
+			}
 		}
-		return ""
+		return capturedCandidate{of, of, origin}, of == cmp.Or(topic, n.Text)
 	}
 	own, _ := b.capturedTables(0)
-	for _, t := range own {
-		if t.Name = nameOf(t); t.Name != "" {
+	for _, table := range own {
+		if t, ok := candidate(table.origin(), table.Topic); ok {
 			found = append(found, t)
 		}
 	}
 	for _, info := range b.port.Topics(b.who) {
-		t := CapturedTable{Name: debeziumTable(info.Name), Topic: info.Name}
-		listed := slices.ContainsFunc(found, func(o CapturedTable) bool { return o.Topic == t.Topic })
-		if t.Name = nameOf(t); t.Name == "" || listed {
+		t, ok := candidate(debeziumTable(info.Name), info.Name)
+		if !ok || slices.ContainsFunc(found, func(o capturedCandidate) bool { return o.topic == t.topic }) {
 			continue
 		}
-		if has, err := b.hasChangeEvents(t.Topic); err != nil {
+		if has, err := b.hasChangeEvents(t.topic); err != nil {
 			return nil, err
 		} else if has {
 			found = append(found, t)
@@ -155,6 +161,8 @@ func capturedSource(name, topic string) sql.Source {
 	return sql.Source{Name: name, Table: true, Topic: topic, KeyFormat: sqlsource.DebeziumFormat, ValueFormat: sqlsource.DebeziumFormat}
 }
 
+const fromConnector = "its connector"
+
 // fillCaptured gives a table in the format DEBEZIUM its key and columns, and returns where they come from.
 func (b *binder) fillCaptured(s *sql.Source) (from string, err error) {
 	if err := b.need(access.Read, topicNamed(s.Topic)); err != nil {
@@ -162,7 +170,7 @@ func (b *binder) fillCaptured(s *sql.Source) (from string, err error) {
 	}
 	all, complete := b.capturedTables(0)
 	if i := slices.IndexFunc(all, func(t CapturedTable) bool { return t.Topic == s.Topic }); i >= 0 {
-		if from, s.Columns, err = "its connector", all[i].Columns, all[i].Err; err == nil && b.partitions(s.Topic) == 0 {
+		if from, s.Columns, err = fromConnector, all[i].Columns, all[i].Err; err == nil && b.partitions(s.Topic) == 0 {
 			err = all[i].CreateTopic(b.sampler.ctx)
 		}
 	} else {

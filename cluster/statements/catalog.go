@@ -47,6 +47,11 @@ type source struct {
 	View      *view  `json:"view,omitempty"`
 	OwnsTopic bool   `json:"owns_topic,omitempty"` // PostgreSQL's CREATE TABLE has created the topic, so its DROP TABLE deletes it
 
+	// These are for a captured table. Release 0.3.0 ignores them.
+	Origin  tableName `json:"origin,omitzero"`
+	Shape   string    `json:"shape,omitempty"`   // of the table when it was last compared with Columns
+	Differs string    `json:"differs,omitempty"` // why Columns has not followed it; it completes "its declaration …"
+
 	owner definition.Owner
 }
 
@@ -85,6 +90,13 @@ type query struct {
 	Beside bool   `json:"beside,omitempty"` // it replaces the query of Sink once it has caught up
 	Paused string `json:"paused,omitempty"` // the reason
 	Failed string `json:"failed,omitempty"` // the first expression that has failed and given NULL; 0.3.0 ignores it
+
+	Takeover *takeover     `json:"takeover,omitempty"` // its topic may still have rows of the query that it replaces
+	Trails   bool          `json:"trails,omitempty"`   // it has not caught up since a takeover upstream
+	Rebuilt  bool          `json:"rebuilt,omitempty"`  // no statement has started it
+	Stuck    string        `json:"stuck,omitempty"`    // why it is outdated and cannot be built again
+	Caveat   string        `json:"caveat,omitempty"`   // a warning of that rebuild, which no user has seen
+	Former   []formerTopic `json:"former,omitempty"`
 
 	// Ended marks a terminated query whose state is still to be deleted. It has only ID and App.
 	Ended bool `json:"ended,omitempty"`
@@ -318,6 +330,7 @@ func (c *catalog) promote(q *query, topicIDs map[string]record.TopicID) {
 		c.end(old)
 	}
 	promoted := *q
+	promoted.Takeover, promoted.Trails = nil, false
 	promoted.Beside, promoted.Filling, promoted.TopicIDs = false, false, topicIDs
 	c.queries[q.App], c.sources[fold(q.Sink.Name)] = &promoted, q.made()
 }

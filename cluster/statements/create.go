@@ -133,7 +133,9 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 		if producersOf := b.draft.producersOf(s.Name); len(producersOf) > 0 {
 			return fault.New(fault.PolicyViolation, "%s is kept by a query (%s)", called(s), b.naming(producersOf)).WithHint("TERMINATE it first")
 		}
-		if err := b.usersFollow(old.Source, s); err != nil {
+		if isCaptured(old.Source) && isCaptured(s) && old.Topic == s.Topic && len(c.Columns) == 0 && b.canRebuild() {
+			b.redeclare(&source{Source: s}) // the database has decided
+		} else if err := b.usersFollow(old.Source, s); err != nil {
 			return err
 		}
 	}
@@ -179,7 +181,9 @@ func (b *binder) complete(c *syntax.Create, s *sql.Source) error {
 		return err
 	}
 	from, err := b.fillColumns(s, !formatNamed)
-	if err == nil {
+	if err == nil && from == fromConnector {
+		b.remark("the columns are from %s, and follow the table: %s;", from, declaration(*s))
+	} else if err == nil {
 		b.remark("the columns are from %s, and stay so: %s;", from, declaration(*s))
 	}
 	return err
@@ -258,6 +262,11 @@ func (b *binder) usersFollow(old, next sql.Source) error {
 	}
 	if why == "" || len(users) == 0 {
 		return b.viewsFollow(&source{Source: next})
+	}
+	if was := b.draft.sources[fold(old.Name)]; b.canRebuild() && was.materialized() {
+		return b.viewsFollow(&source{Source: next}) // derive checks the queries
+	} else if b.canRebuild() && isCaptured(old) && isCaptured(next) && old.Topic == next.Topic {
+		return cmp.Or(b.viewsFollow(&source{Source: next}), b.readersFollow(&source{Source: next}))
 	}
 	return b.cannotFollow(old, why)
 }

@@ -83,6 +83,8 @@ func (e *Engine) Start(ctx context.Context) error {
 		return err
 	}
 	e.runs.Go(e.maintain)
+	e.runs.Go(e.followChanges)
+	e.runs.Go(func() { e.watch(e.advanceTakeovers) })
 	e.runs.Go(func() { e.indexes.Maintain(e.life) })
 	e.runs.Go(e.renewReports)
 	e.runs.Go(e.listCaptured)

@@ -29,25 +29,36 @@ func (r *resolver) firstUse(n syntax.Name, op access.Operation) (sql.Source, err
 	if err != nil {
 		return s, err
 	}
+	return s, r.declareImplicitly(s, from)
+}
+
+// declareImplicitly stores the declaration of a first use, if that is wanted and allowed.
+func (r *resolver) declareImplicitly(s sql.Source, from string) error {
+	key := fold(s.Name)
 	topic, taken := s.Topic, r.draft.sources[key] != nil
 	if !taken && r.stores(topic) {
 		shadowed, err := r.forbiddenShadow(&source{Source: s})
 		if err != nil && (r.use == lasting || !errors.Is(err, errNameUnchecked)) {
-			return s, err
+			return err
 		}
 		taken = shadowed != "" || err != nil // a query can do without the declaration
 	}
 	if taken && r.use == lasting {
-		return s, fault.New(fault.InvalidRequest, "topic %s cannot be declared under its own name, which is taken", topic).
+		return fault.New(fault.InvalidRequest, "topic %s cannot be declared under its own name, which is taken", topic).
 			WithHint("declare it under another one: CREATE STREAM other WITH (KAFKA_TOPIC = %s)", syntax.QuoteString(topic))
 	}
 	if taken || !r.stores(topic) || r.use == asking && needsPlans(s) && r.ports.KnowPlans() != nil {
 		r.remark("topic %s is not declared; from %s it is read as: %s;", topic, from, declaration(s))
-		return s, nil
+		return nil
 	}
-	r.draft.sources[key] = &source{Source: s, Statement: declaration(s), Inferred: true, owner: r.owner}
-	r.remark("topic %s was declared from %s, and stays so: %s;", topic, from, declaration(s))
-	return s, nil
+	declared := &source{Source: s, Statement: declaration(s), Inferred: true, owner: r.owner}
+	declared.Origin, r.draft.sources[key] = r.originOf(declared), declared
+	if from == fromConnector {
+		r.remark("topic %s was declared from %s, and follows its table: %s;", topic, from, declaration(s))
+	} else {
+		r.remark("topic %s was declared from %s, and stays so: %s;", topic, from, declaration(s))
+	}
+	return nil
 }
 
 // undeclared derives the source that a name means, and returns what its columns were inferred from.

@@ -45,6 +45,10 @@ func (f *flushRun) run(ctx context.Context) error {
 	if err := f.awaitConnectors(ctx); err != nil {
 		return err
 	}
+	if err := e.followTables(ctx); err != nil {
+		return err
+	}
+	_ = e.rebuildOutdated(ctx, true) // followChanges does the same, and reports errors
 	for replanned := true; replanned; replanned = f.plan() {
 		if err := f.awaitQueries(ctx); err != nil {
 			return err
@@ -74,7 +78,9 @@ func (f *flushRun) plan() bool {
 	for _, topic := range slices.Backward(f.topics) {
 		f.queries = append(f.queries, l.comingWriters(topic)...)
 	}
-	if slices.EqualFunc(before, f.queries, func(a, b *query) bool { return a.App == b.App && a.Statement == b.Statement }) {
+	if slices.EqualFunc(before, f.queries, func(a, b *query) bool {
+		return a.App == b.App && a.Statement == b.Statement && (a.Takeover == nil) == (b.Takeover == nil) // a sweep writes too
+	}) {
 		return false
 	}
 	f.progress = map[string]*queryFlush{}
@@ -145,6 +151,12 @@ func flushPause(waited time.Duration) time.Duration {
 // advance looks at a query once.
 func (f *flushRun) advance(ctx context.Context, q *query) (advanced bool, _ error) {
 	e, at, h := f.engine, f.progress[q.App], f.engine.hosting(q)
+	if p := e.rebuildProblem(f.lineage, q); p.stopped {
+		return false, f.stoppedBy(p)
+	} else if p.what != "" {
+		at.done = false
+		return false, nil
+	}
 	if at.done && !q.catchingUp() {
 		return false, nil
 	}
@@ -155,7 +167,7 @@ func (f *flushRun) advance(ctx context.Context, q *query) (advanced bool, _ erro
 	if p := e.queryProblem(q, h, reportOf(d)); p.stopped || p.what == hasFailed && h.keepsFailing(time.Now()) {
 		return false, f.stoppedBy(p)
 	}
-	if len(d.Tasks) == 0 || e.hosting(q) != h || !settled(d, h.plan.Topology.Graph()) {
+	if len(d.Tasks) == 0 || e.hosting(q) != h || h.outgrown() || !settled(d, h.plan.Topology.Graph()) {
 		return false, nil
 	}
 	if at.done {

@@ -32,7 +32,7 @@ func (c *compiled) outgrown() bool {
 
 // pinView fixes the partitions that a new view writes. One that continues another view has taken those over.
 func (b *binder) pinView(n *candidate) {
-	if n.Materialized && !b.draft.gave(n.App) && b.ports.KnowDatabaseTypes() == nil {
+	if n.Materialized && n.Takeover == nil && !b.draft.gave(n.App) && b.ports.KnowDatabaseTypes() == nil {
 		n.SinkPartitions = n.Sink.Partitions
 	}
 }
@@ -65,6 +65,22 @@ func (r *resolver) placeKeys(s *sql.Source, q *query) {
 		s.Hashed = s.Hashed && s.Partitions <= q.Sink.Partitions
 	case r.use == lasting:
 		s.Partitions = min(s.Partitions, q.SinkPartitions)
+	}
+}
+
+// lastingTombstonesMs is a delete.retention.ms that counts as for ever: about 30 years.
+const lastingTombstonesMs int64 = 1e12
+
+// warnOfMovedKeys is for a table whose topic has gained partitions. Compaction works within a partition, so it removes a tombstone and
+// leaves the key's older row in another one.
+func (r *resolver) warnOfMovedKeys(s sql.Source) {
+	if q := r.draft.producerOf(s.Name); q != nil && q.SinkPartitions > 0 {
+		return
+	}
+	t, _ := r.ports.Port.Topic(engineCaller, broker.TopicRef{Name: s.Topic})
+	if t.Config != nil && t.Config.Compact && t.Config.DeleteRetentionMs < lastingTombstonesMs {
+		r.remark("warning: topic %s has gained partitions, so a deleted row of %s can return once compaction has removed its tombstone; "+
+			"set the topic's delete.retention.ms to %d", s.Topic, called(s), lastingTombstonesMs)
 	}
 }
 

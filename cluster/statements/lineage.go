@@ -12,6 +12,10 @@ type lineage struct {
 	writers map[string][]*query // by topic
 	sources map[string]*source  // by topic; a materialized view, if there is one
 
+	captured   map[string][]*source // the declarations in the format DEBEZIUM, by topic
+	successors map[string]*query    // by the topics that they no longer write
+	changes    sync.Map             // see outdated
+
 	flushes     sync.Map // *sharedFlush, by flushScope.key
 	flushScopes atomic.Int64
 }
@@ -31,10 +35,17 @@ func (e *Engine) lineage(recent *catalog) *lineage {
 
 func newLineage(c *catalog) *lineage {
 	l := &lineage{of: c, writers: map[string][]*query{}, sources: map[string]*source{}}
+	l.captured, l.successors = map[string][]*source{}, map[string]*query{}
 	for _, q := range c.live(anyQuery) {
+		for _, t := range q.Former {
+			l.successors[t.Name] = q
+		}
 		l.writers[q.Sink.Topic] = append(l.writers[q.Sink.Topic], q)
 	}
 	for _, s := range c.allSources() {
+		if isCaptured(s.Source) {
+			l.captured[s.Topic] = append(l.captured[s.Topic], s)
+		}
 		if !s.plainView() && (l.sources[s.Topic] == nil || s.materialized()) {
 			l.sources[s.Topic] = s
 		}
@@ -61,6 +72,9 @@ func (l *lineage) currentWriters(topic string) []*query { return l.writers[topic
 // comingWriters is currentWriters, but a query that is being replaced gives way to its replacement.
 func (l *lineage) comingWriters(topic string) []*query {
 	all := slices.Clone(l.writers[topic])
+	if q := l.successors[topic]; q != nil && len(all) == 0 && l.sources[topic] == nil { // its readers are about to be built again
+		all = append(all, q)
+	}
 	for i, q := range all {
 		for _, other := range l.of.queries {
 			if other.Beside && q.makes(other.Sink.Name) {

@@ -190,12 +190,16 @@ func (e *Engine) describe(q *query) (d app.Description, ok bool) {
 
 // follow moves a source's name to a replacing query, or marks a new view as filled, once the query has caught up.
 func (e *Engine) follow(q *query, c *catchUpTracker) error {
+	if phase := [2]bool{q.Takeover != nil, q.Trails}; c.phase != phase || e.awaitsInputs(q) {
+		*c = catchUpTracker{phase: phase}
+		return nil
+	}
 	if d, ok := e.describe(q); !ok || !c.caughtUp(d) {
 		return nil
 	}
 	return e.change(e.life, func(draft *catalog) error {
-		if now := draft.queries[q.App]; now != nil && now.catchingUp() {
-			draft.promote(now, e.topicIDs(now))
+		if now := draft.queries[q.App]; now != nil && now.catchingUp() && now.Trails == q.Trails {
+			draft.caughtUp(now, e.topicIDs(now))
 			e.ports.Logger.Info("query has caught up", "query", q.ID, "app", q.App, "topic", q.Sink.Topic)
 		}
 		return nil
@@ -207,6 +211,7 @@ func (e *Engine) follow(q *query, c *catchUpTracker) error {
 type catchUpTracker struct {
 	goals   map[input]record.Offset
 	reached int
+	phase   [2]bool // whether the goals are those of a takeover, and of a view that trails
 }
 
 type input struct {

@@ -103,8 +103,8 @@ func (b *binder) needHistory(n *candidate, why string) error {
 		} else if lost && b.dialect == syntax.KSQL {
 			b.remark("warning: topic %s has lost its oldest records, and the new query's results will lack them", topic)
 		} else if lost {
-			return fault.New(fault.PolicyViolation, "the new query %s, so it has to begin anew, and topic %s has lost its oldest records",
-				why, topic).WithHint("to accept results without them, first SET '%s' = 'true'", partialReplace)
+			return fault.New(fault.PolicyViolation, "the new query %s, so it has to begin anew, and topic %s %w", why, topic, errLostHistory).
+				WithHint("to accept results without them, or after a new snapshot, first SET '%s' = 'true'", partialReplace)
 		}
 	}
 	return nil

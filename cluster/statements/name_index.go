@@ -3,7 +3,6 @@ package statements
 import (
 	"context"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 )
@@ -20,7 +19,7 @@ const (
 type nameIndex struct {
 	version   <-chan struct{} // of Ports.Definitions
 	topics    map[string][]string
-	qualified map[string][]string // topics named PREFIX.SCHEMA.TABLE, by TABLE
+	qualified map[string][]string // topics named PREFIX.SCHEMA.TABLE, by TABLE and by SCHEMA.TABLE
 	listing   atomic.Pointer[capturedListing]
 }
 
@@ -40,20 +39,14 @@ func (e *Engine) topicNames() *nameIndex {
 	index := &nameIndex{version: version, topics: map[string][]string{}, qualified: map[string][]string{}}
 	for _, t := range e.ports.Port.Topics(engineCaller) {
 		index.topics[fold(t.Name)] = append(index.topics[fold(t.Name)], t.Name)
-		if table := fold(debeziumTable(t.Name)); table != "" {
+		if table := fold(debeziumTable(t.Name).Name); table != "" {
+			index.qualified[table] = append(index.qualified[table], t.Name)
+			table = fold(debeziumTable(t.Name).String())
 			index.qualified[table] = append(index.qualified[table], t.Name)
 		}
 	}
 	e.names.Store(index)
 	return index
-}
-
-// debeziumTable returns the TABLE of a topic named PREFIX.SCHEMA.TABLE, or "".
-func debeziumTable(topic string) string {
-	if parts := strings.Split(topic, "."); len(parts) >= 3 {
-		return parts[len(parts)-1]
-	}
-	return ""
 }
 
 // capturedNames returns the topics of captured tables, by the folded names that may mean them. The map is read-only.
@@ -100,7 +93,9 @@ func (e *Engine) findCaptured(index *nameIndex) map[string][]string {
 	found := map[string][]string{}
 	tables, _ := e.ports.Captured(e.life, capturedAge)
 	for _, t := range tables {
-		found[fold(t.Name)] = append(found[fold(t.Name)], t.Topic)
+		for _, name := range []string{t.Name, t.origin().String()} {
+			found[fold(name)] = append(found[fold(name)], t.Topic)
+		}
 		found[fold(t.Topic)] = append(found[fold(t.Topic)], t.Topic) // an empty table has no topic yet
 	}
 	c, _ := e.catalog()

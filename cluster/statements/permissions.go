@@ -29,6 +29,8 @@ type requester struct {
 	who   caller.Who
 	owner definition.Owner
 	port  broker.Port // enforces the principal's ACLs
+
+	absent bool // the engine acts for owner
 }
 
 func (e *Engine) requester(who caller.Who) requester {
@@ -56,6 +58,9 @@ func (a requester) need(op access.Operation, r access.Resource) error {
 }
 
 func (a requester) may(op access.Operation, r access.Resource) bool {
+	if a.absent {
+		return a.ports.Allows(a.owner, op, r) == nil
+	}
 	return a.who.Principal == nil || a.port.Operations(a.who, r).Has(op)
 }
 

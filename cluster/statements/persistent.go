@@ -6,6 +6,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/access"
@@ -68,6 +69,7 @@ func (q *query) follow(old *query) {
 	q.ID, q.App, q.Filling, q.TopicIDs = old.ID, old.App, old.Filling, old.TopicIDs
 	q.Failed = old.Failed
 	q.SinkPartitions = old.SinkPartitions
+	q.Takeover, q.Trails, q.Former = old.Takeover, old.Trails, old.Former
 	q.writeTo(old.Sink.Topic)
 }
 
@@ -109,11 +111,11 @@ func (b *binder) derive(st syntax.Statement, c *syntax.Create, was *source) erro
 	if b.before != nil {
 		b.inherit(n, b.before.producerOf(c.Name.Text))
 	} else if was != nil {
-		if old, err = b.replace(n, was); err != nil {
+		if old, err = b.replace(n, c, was); err != nil {
 			return err
 		}
 	}
-	if n.Materialized && !b.draft.gave(n.App) {
+	if n.Materialized && n.Takeover == nil && !b.draft.gave(n.App) {
 		if err := b.startView(n, c); err != nil {
 			return err
 		}
@@ -143,7 +145,9 @@ func (b *binder) derive(st syntax.Statement, c *syntax.Create, was *source) erro
 	switch {
 	case n.Beside:
 		b.say("query %s runs beside %s into topic %s; when it has caught up, %s is that topic", n.ID, old.ID, n.Sink.Topic, name)
-		return nil
+		return b.readersFollow(n.made())
+	case old != nil && old.App != n.App:
+		b.say("%s is replaced; query %s builds it again in topic %s", name, n.ID, n.Sink.Topic)
 	case old != nil:
 		b.say("%s is replaced; query %s goes on with its state", name, n.ID)
 	default:
@@ -153,11 +157,11 @@ func (b *binder) derive(st syntax.Statement, c *syntax.Create, was *source) erro
 		}
 	}
 	b.draft.sources[fold(c.Name.Text)] = n.made()
-	return nil
+	return b.readersFollow(n.made())
 }
 
 // replace decides how a candidate replaces a source, and returns the query that produces the source, if any.
-func (b *binder) replace(n *candidate, was *source) (*query, error) {
+func (b *binder) replace(n *candidate, c *syntax.Create, was *source) (*query, error) {
 	for _, q := range b.draft.producersOf(was.Name) {
 		if err := b.needToEnd(q); err != nil {
 			return nil, err
@@ -171,6 +175,10 @@ func (b *binder) replace(n *candidate, was *source) (*query, error) {
 	if old == nil {
 		return nil, nil
 	}
+	if n.Rebuilt = b.rebuilds != nil; n.repeats(old) && b.engine.lostTopic(old) == "" && !strings.HasPrefix(old.Paused, stoppedPrefix) {
+		n.keep(old)
+		return old, nil
+	}
 	why := n.canFollow(old)
 	if b.engine.lostTopic(old) != "" {
 		why = "has a topic that was deleted"
@@ -180,17 +188,22 @@ func (b *binder) replace(n *candidate, was *source) (*query, error) {
 		n.Paused = old.Paused
 		return old, b.usersFollow(was.Source, n.Sink)
 	}
-	if len(b.draft.users(was.Name)) > 0 {
+	read := len(b.draft.users(was.Name)) > 0
+	if read && (!n.Materialized || !b.canRebuild()) {
 		return nil, b.cannotFollow(was.Source, why+", so it has to begin anew in a topic of its own")
 	}
 	if err := cmp.Or(b.needHistory(n, why), b.viewsFollow(n.made())); err != nil {
 		return nil, err
 	}
+	if (read || n.Rebuilt) && b.takeOver(n, c, old) {
+		return old, nil
+	}
 	n.Beside = true
+	b.leaveTopic(n, old)
 	if n.Named == old.Named || n.Named == old.Sink.Topic {
 		n.writeTo(topicBeside(n.Named, b.draft.given+1))
 	}
-	if b.may(access.Describe, topicNamed(n.Sink.Topic)) && b.partitions(n.Sink.Topic) > 0 {
+	if !n.Rebuilt && b.may(access.Describe, topicNamed(n.Sink.Topic)) && b.partitions(n.Sink.Topic) > 0 {
 		return nil, fault.New(fault.TopicAlreadyExists, "%s %s, so it has to begin anew in a topic of its own, and topic %s is there already",
 			was.called(), why, n.Sink.Topic).WithHint("name a new one with KAFKA_TOPIC")
 	}
@@ -206,6 +219,9 @@ func (b *binder) inherit(n *candidate, old *query) {
 		latest, set := n.Latest, n.Settings
 		n.query = *old
 		n.Latest, n.Settings, n.Paused, n.owner = latest, set, "", b.owner
+	case n.repeats(old):
+		n.keep(old)
+		n.Paused = ""
 	case n.canFollow(old) == "":
 		n.follow(old)
 	}

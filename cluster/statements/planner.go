@@ -47,7 +47,8 @@ func (b *binder) begin(st syntax.Statement, sink, into syntax.Name, u use) (*can
 	}
 	if former := b.roundingPredecessors(sink, into); len(former) > 0 {
 		n, err := attempt((*resolver).planAsStored)
-		if err == nil && slices.ContainsFunc(former, func(q *query) bool { return n.unchangedFrom(q) || n.canFollow(q) == "" }) {
+		continues := func(q *query) bool { return n.unchangedFrom(q) || n.repeats(q) || n.canFollow(q) == "" }
+		if err == nil && (slices.ContainsFunc(former, continues) || b.keepsEarlierTypes(n)) {
 			return n, nil
 		}
 	}

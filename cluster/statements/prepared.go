@@ -99,6 +99,9 @@ func (p *Prepared) planFor(b *binder, q *syntax.Query, u use) (*planned, error) 
 		for _, s := range kept.reads {
 			b.warnOfShadows(s)
 		}
+		for _, use := range kept.tables {
+			b.warnOfNamesakes(use)
+		}
 		b.warnOfTypes(kept.Inexact)
 		return kept, nil
 	}

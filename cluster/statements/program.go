@@ -58,15 +58,23 @@ func (r recipe) compile(env sql.Env, cluster dataflow.Cluster) (*program, error)
 		env.Source = r.source
 		return compileLegacy(all[0], env, r.options())
 	case relationalPlanner:
-		var q dataflow.Query
-		if err := json.NewDecoder(io.LimitReader(flate.NewReader(bytes.NewReader(r.Plan)), maxPlanBytes)).Decode(&q); err != nil {
-			return nil, fmt.Errorf("read its plan: %w", err)
+		q, err := r.inflated()
+		if err != nil {
+			return nil, err
 		}
 		o := dataflowOptions(r.options())
 		o.Cluster, o.SinkPartitions = cluster, r.SinkPartitions
-		return compileDataflow(&q, env, o)
+		return compileDataflow(q, env, o)
 	}
 	return nil, fmt.Errorf("it needs planner %d; upgrade this node", r.Planner)
+}
+
+func (r recipe) inflated() (*dataflow.Query, error) {
+	var q dataflow.Query
+	if err := json.NewDecoder(io.LimitReader(flate.NewReader(bytes.NewReader(r.Plan)), maxPlanBytes)).Decode(&q); err != nil {
+		return nil, fmt.Errorf("read its plan: %w", err)
+	}
+	return &q, nil
 }
 
 // deflated returns the stored form of a plan. Its JSON repeats the columns of every operator, and would not fit a definition.

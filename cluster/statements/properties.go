@@ -146,6 +146,9 @@ type settings struct {
 }
 
 func (b *binder) settings() settings {
+	if b.rebuilds != nil {
+		return b.rebuilds.Settings
+	}
 	ms := func(key string) int64 {
 		d, _ := syntax.ParseDuration(b.properties[key])
 		return d.Milliseconds()

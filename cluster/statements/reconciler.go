@@ -39,7 +39,7 @@ func (e *Engine) desiredRuns() map[string]reconcile.Job {
 		all = e.compileAll(c)
 	}
 	for app, h := range all.hosted {
-		if q := c.queries[app]; h.plan != nil && e.permitted(q, h) && q.Paused == "" {
+		if q := c.queries[app]; h.plan != nil && e.permitted(q, h) && q.Paused == "" && !q.Takeover.holds() {
 			jobs[app] = reconcile.Job{Key: h, Run: func(ctx context.Context) { e.keepRunning(ctx, q, h) }}
 		}
 	}
@@ -87,7 +87,8 @@ func (e *Engine) compileOne(q *query, f *failures) (_ *program, err error) {
 			err = fmt.Errorf("panic: %v", reason)
 		}
 	}()
-	return q.compile(sql.Env{Formats: e.formats, Functions: e.config.Functions, Failed: e.onFailure(q.App, f), Interrupted: e.life.Err}, e.cluster())
+	env := sql.Env{Formats: e.formats, Functions: e.config.Functions, Failed: e.onFailure(q.App, f), Interrupted: e.life.Err}
+	return q.compile(env, e.cluster())
 }
 
 // permitted reports whether a query's owner has all required permissions, and records the one that is missing.

@@ -1,6 +1,7 @@
 package statements
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -31,6 +32,7 @@ type resolver struct {
 	into   syntax.Name // is written; all others are read
 	inputs []sql.Source
 	views  []*source // the plain ones
+	tables []tableUse
 
 	adHoc       bool // the statement is not stored, so it may use the session, parameters and PostgreSQL's catalog
 	readsSystem bool
@@ -74,33 +76,49 @@ func (r *resolver) bindEnv() bind.Env {
 
 // relation finds a name of FROM. The sources of a view are read with the principal's own permissions.
 func (r *resolver) relation(schema, n syntax.Name) (bind.Relation, error) {
-	declared, public := r.visible(n), schema.Matches("public")
-	if r.unchecked {
-		declared = r.draft.source(n)
-	}
+	declared, public := r.declared(n), schema.Matches(publicSchema)
 	if r.adHoc && !public && (schema.Text != "" || declared == nil && r.dialect == syntax.Postgres) {
 		if columns, rows, ok := r.systemCatalog().Table(schema, n); ok {
 			r.readsSystem = true
 			return bind.Relation{Columns: columns, Rows: rows()}, nil
 		}
 	}
+	use := tableUse{schema: schema, name: n}
+	if schema.Text != "" {
+		var err error
+		if n, err = r.unqualify(schema, n); err != nil {
+			return bind.Relation{}, r.refuse(schema.Pos, err)
+		}
+		declared = r.declared(n)
+	}
 	switch {
-	case schema.Text != "" && !public:
-		return bind.Relation{}, syntax.Codef(undefinedTable, schema.Pos, "there is no table %s in schema %s here; a name with a dot needs "+
-			"quotes, as %s", syntax.QuoteName(n.Text), syntax.QuoteName(schema.Text), syntax.QuoteName(schema.Text+"."+n.Text))
 	case declared != nil && declared.plainView() && n != r.into:
 		if !slices.Contains(r.views, declared) {
 			r.views = append(r.views, declared)
 			r.warnOfShadows(declared)
 		}
-		query, err := declared.query()
-		return bind.Relation{View: &bind.View{Query: query, Columns: declared.ColumnNames()}}, err
+		v, err := declared.inlined()
+		return bind.Relation{View: v}, r.refuse(n.Pos, err)
 	case declared != nil && r.unchecked:
 		r.inputs = append(r.inputs, declared.Source)
 		return bind.Relation{Source: &declared.Source}, nil
 	}
 	s, err := r.resolve(n)
-	return bind.Relation{Source: &s}, err
+	if err == nil && isCaptured(s) {
+		use.source = cmp.Or(r.declared(n), &source{Source: s, Inferred: true})
+		r.tables = append(r.tables, use)
+		r.warnOfNamesakes(use)
+		return bind.Relation{Source: &s, Schema: r.qualifiedName(use.source).Schema}, nil
+	}
+	return bind.Relation{Source: &s, Schema: publicSchema}, err
+}
+
+// declared returns the source with a name, or nil.
+func (r *resolver) declared(n syntax.Name) *source {
+	if r.unchecked {
+		return r.draft.source(n)
+	}
+	return r.visible(n)
 }
 
 // names lists the sources and views that the statement reads, also through views.
@@ -137,10 +155,7 @@ func (r *resolver) resolve(n syntax.Name) (sql.Source, error) {
 	if err != nil {
 		return sql.Source{}, r.refuse(n.Pos, err)
 	}
-	if _, ok := named(r.inputs, n); !ok {
-		r.inputs = append(r.inputs, s)
-	}
-	return s, nil
+	return r.addInput(r.asPlanned(s)), nil
 }
 
 func named(all []sql.Source, n syntax.Name) (sql.Source, bool) {
@@ -179,6 +194,9 @@ func (r *resolver) find(n syntax.Name, op access.Operation) (sql.Source, error) 
 	if s.Partitions == 0 {
 		return s, fault.New(fault.UnknownTopicOrPartition, "the topic %s of %s was deleted", s.Topic, called(s)).
 			WithHint("make the topic again, or DROP the %s", kindOf(s.Table))
+	}
+	if op == access.Read && s.Table && declared.Partitions > 0 && s.Partitions > declared.Partitions {
+		r.warnOfMovedKeys(s)
 	}
 	for _, q := range r.draft.producersOf(s.Name) {
 		s.Hashed = s.Hashed || q.Revision > 0 && q.Sink.Topic == s.Topic

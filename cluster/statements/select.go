@@ -31,6 +31,7 @@ type planned struct {
 	catalog  *catalog
 	zone     *time.Location
 	reads    []*source
+	tables   []tableUse
 }
 
 func (b *binder) planSelect(q *syntax.Query, u use) (*planned, error) {
@@ -44,6 +45,7 @@ func (b *binder) planSelect(q *syntax.Query, u use) (*planned, error) {
 		return nil, err
 	}
 	p.Sources, p.reusable = r.inputs, u == known && p.Plan != nil && !r.readsSystem
+	p.tables = r.tables
 	for _, name := range r.names() {
 		s := b.draft.sources[fold(name)]
 		if p.reads = append(p.reads, s); s != nil && s.materialized() && b.seesSource(s) {

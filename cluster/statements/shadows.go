@@ -55,7 +55,7 @@ func (b *binder) forbiddenShadow(s *source) (string, error) {
 	}
 	tables, _ := b.sampler.capturedTables(b.ports, 0) // those of a connector that is unavailable get a warning later
 	for _, t := range tables {
-		if (strings.EqualFold(t.Name, s.Name) || strings.EqualFold(t.Topic, s.Name)) && forbidden(t.Topic) {
+		if slices.Contains([]string{fold(t.Name), fold(t.origin().String()), fold(t.Topic)}, fold(s.Name)) && forbidden(t.Topic) {
 			return t.Topic, nil
 		}
 	}

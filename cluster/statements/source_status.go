@@ -18,6 +18,7 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 // connectorKind is the kind of the definitions that the Connect worker stores.
@@ -34,6 +35,8 @@ type problem struct {
 	what      string // completes "its query …" or "its connector …", for any reader
 	detail    string // only for those who may see the query or the connector
 	stopped   bool   // nothing arrives until somebody acts
+
+	declaration *source // if it is at fault, and no writer
 }
 
 // captureIndex is one result of capturestate.Port.Tables, by topic.
@@ -68,11 +71,18 @@ func (e *Engine) problems(ctx context.Context, l *lineage, topics ...string) (al
 			all = append(all, terminatedView(topic))
 		}
 		for _, q := range l.writers[topic] {
+			all = append(all, l.of.declarationProblems(q.Reads...)...)
 			h := e.hosting(q)
-			if p := e.queryProblem(q, h, e.recent(h)); p.what != "" {
+			if p := e.rebuildProblem(l, q); p.what != "" {
+				all = append(all, p)
+			} else if p := e.queryProblem(q, h, e.recent(h)); p.what != "" {
 				all = append(all, p)
 			}
 		}
+		if p := e.abandonedProblem(l, topic); p.what != "" {
+			all = append(all, p)
+		}
+		all = append(all, e.pendingChange(ctx, l, topic)...)
 	}
 	all = append(all, e.connectorProblems(ctx, topics)...)
 	return all[:min(len(all), maxProblems)]
@@ -133,6 +143,11 @@ func (a requester) seesAllConnectors() bool {
 
 // writerOf words a problem, as in "connector shop is paused".
 func (a requester) writerOf(p problem) string {
+	if p.declaration != nil && a.seesSource(p.declaration) {
+		return "declaration " + syntax.QuoteName(p.declaration.Name) + " " + p.what
+	} else if p.declaration != nil {
+		return "declaration differs from the database"
+	}
 	text, visible := "query", p.query != nil && a.seesQuery(p.query)
 	if p.connector != "" {
 		if text, visible = "connector", a.seesConnector(p.connector); visible {
@@ -179,7 +194,7 @@ func (a requester) explainProblems(l *lineage, topic string, problems []problem)
 // sourceWarnings returns the notes for a reader of some sources.
 func (e *Engine) sourceWarnings(ctx context.Context, a requester, l *lineage, sources []sql.Source) (notes []string) {
 	for _, s := range sources {
-		for _, text := range a.explainProblems(l, s.Topic, e.problems(ctx, l, s.Topic)) {
+		for _, text := range a.explainProblems(l, s.Topic, append(e.problems(ctx, l, s.Topic), l.of.declarationProblems(s.Name)...)) {
 			claim := called(s) + " may be stale or wrong"
 			if v := l.sources[s.Topic]; v != nil && v.materialized() {
 				claim = v.called() + " may not equal its SELECT"
@@ -233,7 +248,8 @@ func StaleQueries(ctx context.Context, e *Engine) (ids []string) {
 	}
 	l := e.lineage(nil)
 	for _, q := range l.of.live(anyQuery) {
-		if ctx.Err() == nil && (failureOf(q, e.hosting(q)) != "" || len(e.problems(ctx, l, q.topics()...)) > 0) {
+		_, why := e.withRebuild(q, Running, failureOf(q, e.hosting(q)))
+		if ctx.Err() == nil && (why != "" || len(e.problems(ctx, l, q.topics()...)) > 0) {
 			ids = append(ids, q.ID)
 		}
 	}

@@ -70,7 +70,7 @@ func stateOf(q *query, h *hosted, r app.Report) (state, why string) {
 	return Running, ""
 }
 
-func (q *query) catchingUp() bool { return q.Beside || q.Filling }
+func (q *query) catchingUp() bool { return q.Beside || q.Filling || q.Trails }
 
 func reportOf(d app.Description) app.Report {
 	r := app.Report{Name: d.Name, Paused: d.State == app.Paused}

@@ -40,15 +40,26 @@ func (b *binder) sessionScope(withSystem bool) expr.Scope {
 
 // relations lists what the principal may describe.
 func (b *binder) relations() (all []pgcatalog.Relation) {
-	for _, s := range b.draft.allSources() {
-		if b.seesSource(s) {
-			all = append(all, b.relationOf(s))
-		}
-	}
+	sources := slices.DeleteFunc(b.draft.allSources(), func(s *source) bool { return !b.seesSource(s) })
 	undeclared, err := b.undeclaredSources()
 	abortIfFull(b.sampler.ctx, err)
 	for _, s := range undeclared {
-		all = append(all, b.relationOf(&source{Source: s}))
+		sources = append(sources, &source{Source: s, Inferred: true})
+	}
+	listed := map[tableName]*source{}
+	for _, bare := range []bool{true, false} { // a bare name hides a qualified one
+		for _, s := range sources {
+			name := b.qualifiedName(s)
+			other := listed[name]
+			if bare != (s.Name == name.Name) || other != nil && other.Topic == s.Topic {
+				continue
+			} else if other != nil {
+				name = tableName{publicSchema, s.Topic}
+			}
+			r := b.relationOf(s)
+			r.Schema, r.Name, r.Qualified = name.Schema, name.Name, !bare && other == nil
+			all, listed[name] = append(all, r), s
+		}
 	}
 	return all
 }

@@ -24,14 +24,19 @@ func (b *binder) undeclaredSources() (all []sql.Source, _ error) {
 	uses, listed := map[string]int{}, map[string]bool{}
 	for _, t := range tables {
 		uses[fold(t.Name)]++
+		uses[fold(t.origin().String())]++
 	}
 	free := func(name, topic string) bool {
 		return !listed[topic] && b.draft.sources[fold(name)] == nil && b.draft.over(topic) == nil && b.may(access.Read, topicNamed(topic))
 	}
 	for _, t := range tables {
 		s := capturedSource(t.Name, t.Topic)
-		if uses[fold(t.Name)] > 1 || b.draft.sources[fold(t.Name)] != nil || b.partitions(t.Name) > 0 {
+		taken := b.draft.sources[fold(t.Name)] != nil || t.Name != t.Topic && b.partitions(t.Name) > 0
+		switch origin := t.origin(); {
+		case uses[fold(origin.String())] > 1:
 			s.Name = t.Topic
+		case taken || uses[fold(t.Name)] > 1 && origin.Schema != publicSchema:
+			s.Name = origin.String()
 		}
 		if s.Columns = t.Columns; t.Err == nil && free(s.Name, s.Topic) {
 			all = append(all, s)

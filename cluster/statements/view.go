@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/bind"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
+	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -19,6 +20,7 @@ type view struct {
 	Materialized bool     `json:"materialized,omitempty"`
 	Reads        []string `json:"reads,omitempty"`  // the sources and views that it names, also through plain views
 	Digest       string   `json:"digest,omitempty"` // of a plain view's SELECT and column names
+	Broken       bool     `json:"broken,omitempty"` // the names that it lists would now go to other columns of a captured table
 }
 
 func (s *source) plainView() bool    { return s.View != nil && !s.View.Materialized }
@@ -51,10 +53,32 @@ func (b *binder) shown(s *source) string {
 
 // query parses the SELECT of a view.
 func (s *source) query() (*syntax.Query, error) {
+	st, err := s.statement()
+	if err != nil {
+		return nil, err
+	}
+	return st.Query, nil
+}
+
+// inlined returns a plain view for the planner. Only listed names are fixed, because * follows a captured table.
+func (s *source) inlined() (*bind.View, error) {
+	st, err := s.statement()
+	if err != nil {
+		return nil, err
+	}
+	if s.View.Broken || len(st.Columns) > len(s.Columns) {
+		return nil, withState(invalidDefinition, fmt.Errorf("the column names of %s no longer fit its table; replace the view", s.called()))
+	}
+	return &bind.View{Query: st.Query, Columns: s.ColumnNames()[:len(st.Columns)]}, nil
+}
+
+func shortDigest(text string) string { return fmt.Sprintf("%.16x", sha256.Sum256([]byte(text))) }
+
+func (s *source) statement() (*syntax.CreateView, error) {
 	all, err := syntax.ParseDialect(s.Statement, syntax.Postgres)
 	if len(all) == 1 {
 		if c, ok := all[0].(*syntax.CreateView); ok {
-			return c.Query, nil
+			return c, nil
 		}
 	}
 	return nil, fmt.Errorf("the statement of %s cannot be read: %v", s.called(), err)
@@ -107,8 +131,8 @@ func (b *binder) plainView(v *syntax.CreateView, old *source) error {
 	if slices.ContainsFunc(s.View.Reads, func(name string) bool { return strings.EqualFold(name, s.Name) }) {
 		return syntax.Codef(invalidDefinition, v.Name.Pos, "%s would read itself; give it another name", s.called())
 	}
-	s.View.Digest = fmt.Sprintf("%.16x", sha256.Sum256(fmt.Appendf(nil, "%q %s", s.ColumnNames(), v.Query.Text)))
-	if users := b.draft.users(s.Name); old != nil && len(users) > 0 && old.View.Digest != s.View.Digest {
+	s.View.Digest = shortDigest(fmt.Sprintf("%q %s", s.ColumnNames(), v.Query.Text))
+	if users := b.draft.users(s.Name); old != nil && len(users) > 0 && old.View.Digest != s.View.Digest && !b.canRebuild() {
 		return withState(hasDependents, fault.New(fault.PolicyViolation, "the queries that read %s (%s) cannot follow a change of it",
 			s.called(), b.naming(users)).WithHint("DROP them first, or make the new view under another name"))
 	}
@@ -117,7 +141,7 @@ func (b *binder) plainView(v *syntax.CreateView, old *source) error {
 	}
 	b.draft.sources[fold(s.Name)] = s
 	b.say("%s is made", s.called())
-	return nil
+	return b.readersFollow(s)
 }
 
 func viewColumns(v *syntax.CreateView, p *rel.Plan) (all []sql.Column, _ error) {
@@ -134,6 +158,7 @@ func viewColumns(v *syntax.CreateView, p *rel.Plan) (all []sql.Column, _ error) 
 		if slices.ContainsFunc(all, func(other sql.Column) bool { return other.Name == c.Name }) {
 			return nil, syntax.Codef(duplicateColumn, v.Name.Pos, "two columns are named %s; rename one with AS", syntax.QuoteName(c.Name))
 		}
+		c.Type = sqlsource.ResultType(c.Type, p.Times)
 		all = append(all, sql.Column{Column: c})
 	}
 	return all, nil
@@ -149,6 +174,9 @@ func noParameters(st syntax.Statement, p *rel.Plan) error {
 // viewsFollow rejects the replacement of a source if that would break a plain view or change its columns, as it may with *. It also
 // updates what those views read.
 func (b *binder) viewsFollow(next *source) error {
+	if b.rebuilds != nil { // the names of its columns stay, and their types follow the database
+		return nil
+	}
 	after := b.draft.draft()
 	after.sources[fold(next.Name)] = next
 	for _, v := range b.draft.viewsOn(next.Name) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -89,8 +90,28 @@ func (e *Engine) renewReport(h *hosted) app.Report {
 	if h.runs() && (len(r.Tasks) == 0 || slices.ContainsFunc(r.Tasks, func(t app.Task) bool { return t.State != app.TaskRunning })) {
 		next.maxAge = unsettledReportAge
 	}
+	e.checkDeadLetters(h)
 	h.report.CompareAndSwap(last, next)
 	return r
+}
+
+// checkDeadLetters finds what outlasts app.Degraded, which ends after an hour and with a restart while the rows are still missing.
+func (e *Engine) checkDeadLetters(h *hosted) {
+	topic := h.App + "-dead-letter"
+	var ask []client.OffsetQuery
+	for p := range record.Partition(e.partitionsOf(topic)) {
+		ask = append(ask, client.OffsetQuery{Topic: topic, Partition: p, TimestampMs: client.TimestampLatest})
+	}
+	if len(ask) == 0 {
+		h.deadLetters.Store(false)
+		return
+	}
+	ctx, cancel := context.WithTimeout(e.life, reportAge)
+	defer cancel()
+	if ends, err := e.ports.Client.Offsets(ctx, ask...); err == nil {
+		had := h.deadLetters.Load()
+		h.deadLetters.Store(slices.ContainsFunc(ends, func(end client.OffsetAnswer) bool { return end.Offset > 0 || end.Err != nil && had }))
+	}
 }
 
 // forgetReport also discards a report that is being requested.
@@ -109,14 +130,22 @@ func (e *Engine) queryProblem(q *query, h *hosted, r app.Report) problem {
 		p.what, p.stopped = hasFailed, q.Paused != ""
 	case state == Paused:
 		p.what, p.stopped = "is paused", true
+	case q.Takeover != nil:
+		p.what = "is being built again"
+	case q.Trails:
+		p.what = "is catching up with a view that was built again"
 	case q.Filling:
 		p.what = "is still reading the records that were there before it"
 	case state == Starting:
 		p.what = "is starting, or moving between nodes"
 	case r.Degraded.Any():
 		p.what = fmt.Sprintf("is degraded (%s)", r.Degraded.Public())
+	case q.Materialized && h.deadLetters.Load():
+		p.what, p.detail = "has skipped records", "they are in topic "+q.App+"-dead-letter; deleting that ends this warning"
 	case failureOf(q, h) != "":
 		p.what, p.detail = "has written NULL for an expression that failed", failureOf(q, h)
+	case q.Caveat != "":
+		p.what, p.detail = "was built again with a warning; run its CREATE OR REPLACE to accept that", q.Caveat
 	}
 	return p
 }

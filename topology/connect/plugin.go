@@ -119,6 +119,10 @@ type Describer interface {
 type TableSample struct {
 	Table  string // without its schema or database
 	Record Record // of a row whose columns are all null
+	// Schema is the schema of the table, or its database in MySQL. "" means public.
+	//
+	// Unstable: it is for the engine.
+	Schema string
 }
 
 // Follower is a Source that needs the topic, partition and offset at which its records were stored.

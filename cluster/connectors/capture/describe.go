@@ -34,7 +34,8 @@ func (s *source) Describe(ctx context.Context) ([]connect.TableSample, error) {
 		t = withNumericText(t)
 		t.sample = true
 		e := Event{Op: change.OpRead, After: make(Row, len(t.Columns)), Time: s.task.Now(), Origin: view.Origin(t)}
-		samples = append(samples, connect.TableSample{Table: name.Table, Record: t.appendRecords(nil, s.settings, e, e.Time)[0]})
+		sample := t.appendRecords(nil, s.settings, e, e.Time)[0]
+		samples = append(samples, connect.TableSample{Schema: name.Space, Table: name.Table, Record: sample})
 	}
 	return samples, nil
 }

@@ -21,7 +21,7 @@ func Describe(ctx context.Context, l Attempt) (tables []connect.TableSample, err
 		samples, err := describer.Describe(ctx)
 		for _, s := range samples {
 			if v := p.transform(s.Record, s.Record.Bad); v.Err == nil && !v.Filtered && p.badName(v.After.Topic) == nil {
-				tables = append(tables, connect.TableSample{Table: s.Table, Record: v.After})
+				tables = append(tables, connect.TableSample{Schema: s.Schema, Table: s.Table, Record: v.After})
 			}
 		}
 		return err

@@ -30,6 +30,7 @@ const (
 	invalidParameterValue  = "22023"
 	syntaxError            = "42601"
 	duplicateColumn        = "42701"
+	ambiguousAlias         = "42P09"
 	ambiguousColumn        = "42702"
 	undefinedColumn        = "42703"
 	duplicateAlias         = "42712"

@@ -23,6 +23,8 @@ type Env struct {
 
 // Relation is what a name stands for: a Source, a View, or else constant Rows with their Columns.
 type Relation struct {
+	Schema string // that a column's name may begin with; "": any
+
 	Source *source.Source
 	View   *View
 

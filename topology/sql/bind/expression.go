@@ -53,6 +53,12 @@ func (b *binder) resolve(e syntax.Expr, s *scope) syntax.Expr {
 		return e
 	case *syntax.ColumnRef:
 		return b.columnRef(e, s)
+	case *syntax.Field:
+		if table, ok := e.X.(*syntax.ColumnRef); ok {
+			if r, _ := b.qualifiedTable(table, s); r != nil {
+				return b.columnRef(&syntax.ColumnRef{Pos: table.Pos, Schema: table.Of, Of: table.Name, Name: e.Name}, s)
+			}
+		}
 	case *syntax.Parameter:
 		return b.parameter(e)
 	case *syntax.Subquery:

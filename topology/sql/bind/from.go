@@ -47,10 +47,19 @@ func (b *binder) tableRef(ref *syntax.TableRef, s *scope) *from {
 		return b.derived(b.inline(c, ref.Pos), ref.Name, ref.Alias)
 	}
 	found, err := b.env.Relation(ref.Schema, ref.Name)
-	switch {
-	case err != nil:
+	if err != nil {
 		b.fail(err)
 		return b.fromItem(nil, nil, nil)
+	}
+	f := b.relationRef(found, ref)
+	if ref.Alias.Name.Text == "" {
+		f.relations[0].schema = cmp.Or(found.Schema, b.spelling(ref.Schema))
+	}
+	return f
+}
+
+func (b *binder) relationRef(found Relation, ref *syntax.TableRef) *from {
+	switch {
 	case found.Source != nil:
 		return b.scan(new(source.ReadAs(*b.ruledSource(found.Source), b.env.Scope.Times)), ref)
 	case found.View != nil:

@@ -111,7 +111,8 @@ func (b *binder) bothRelations(j *join) []*relation {
 	b.spend(len(j.left.relations) * len(j.right.relations))
 	for _, r := range j.right.relations {
 		for _, l := range j.left.relations {
-			if r.name.Text != "" && (l.name.Text == r.name.Text || !b.postgres() && strings.EqualFold(l.name.Text, r.name.Text)) {
+			apart := l.schema != "" && r.schema != "" && l.schema != r.schema
+			if !apart && r.name.Text != "" && (l.name.Text == r.name.Text || !b.postgres() && strings.EqualFold(l.name.Text, r.name.Text)) {
 				b.refuse(duplicateAlias, r.name.Pos, "%s is named twice; give each an alias of its own", syntax.QuoteName(r.name.Text))
 			}
 			l.nullable = l.nullable || j.padsLeft()

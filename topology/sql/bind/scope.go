@@ -31,6 +31,7 @@ type clause struct {
 type relation struct {
 	name     syntax.Name
 	original string // the name that an alias hides
+	schema   string // "" with an alias, or if it is unknown
 	fields   []field
 	key      []*column // the primary key, if it is a table
 	scalar   bool      // it is a function with one column, which its name also stands for
@@ -120,13 +121,35 @@ func (b *binder) fieldsNamed(n syntax.Name, fields []field) []field {
 }
 
 // relationNamed returns nil if there is none.
-func (b *binder) relationNamed(n syntax.Name, s *scope) (*relation, *scope) {
+func (b *binder) relationNamed(schema, n syntax.Name, s *scope) (*relation, *scope) {
 	for ; s != nil; s = s.parent {
 		if s.from == nil {
 			continue
 		}
-		if found := matching(b, n, s.from.relations, func(r *relation) string { return r.name.Text }); found != nil {
+		found := matching(b, n, s.from.relations, func(r *relation) string {
+			if schema.Text != "" && r.schema != "" && !schema.Matches(r.schema) {
+				return ""
+			}
+			return r.name.Text
+		})
+		if len(found) > 1 && found[0].name.Text == found[1].name.Text && found[0].schema != found[1].schema {
+			b.refuse(ambiguousAlias, n.Pos, "%s is a table of two schemas here; write its schema, or give it an alias", syntax.QuoteName(n.Text))
+		}
+		if found != nil {
 			return found[0], s
+		}
+	}
+	return nil, nil
+}
+
+// qualifiedTable returns the relation that a.b means as schema.table, or nil. The parser cannot tell that from table.column.
+func (b *binder) qualifiedTable(ref *syntax.ColumnRef, s *scope) (*relation, *scope) {
+	if ref.Of.Text == "" || ref.Schema.Text != "" {
+		return nil, nil
+	}
+	if columns, _ := b.lookup(ref, s); columns == nil {
+		if r, owner := b.relationNamed(ref.Of, ref.Name, s); r != nil && r.schema != "" {
+			return r, owner
 		}
 	}
 	return nil, nil
@@ -135,7 +158,7 @@ func (b *binder) relationNamed(n syntax.Name, s *scope) (*relation, *scope) {
 // lookup returns the columns that a name may mean, from the innermost scope that has any.
 func (b *binder) lookup(ref *syntax.ColumnRef, s *scope) ([]field, *scope) {
 	if ref.Of.Text != "" {
-		if r, owner := b.relationNamed(ref.Of, s); r != nil {
+		if r, owner := b.relationNamed(ref.Schema, ref.Of, s); r != nil {
 			return b.fieldsNamed(ref.Name, r.fields), owner
 		}
 		return nil, nil
@@ -163,7 +186,10 @@ func (b *binder) columnRef(ref *syntax.ColumnRef, s *scope) syntax.Expr {
 		b.report(ambiguous(ref.Name, found[0], found[1]))
 		return null(ref.Pos)
 	}
-	if r, owner := b.relationNamed(ref.Name, s); r != nil && ref.Of.Text == "" {
+	if r, owner := b.qualifiedTable(ref, s); r != nil {
+		return b.wholeRow(r, ref.Pos, owner)
+	}
+	if r, owner := b.relationNamed(syntax.Name{}, ref.Name, s); r != nil && ref.Of.Text == "" {
 		return b.wholeRow(r, ref.Pos, owner)
 	}
 	if f := syntax.ValueFunction(ref); f != nil {
@@ -213,8 +239,10 @@ func (s *scope) relations() (all []*relation) {
 func (b *binder) noColumn(ref *syntax.ColumnRef, s *scope) error {
 	searched := s.relations()
 	if ref.Of.Text != "" {
-		r, _ := b.relationNamed(ref.Of, s)
-		if r == nil {
+		r, _ := b.relationNamed(ref.Schema, ref.Of, s)
+		if r == nil && ref.Schema.Text != "" {
+			return syntax.Codef(undefinedTable, ref.Pos, "there is no table %s.%s at this place", ref.Schema.Text, ref.Of.Text)
+		} else if r == nil {
 			return b.noRelation(ref.Of, s)
 		}
 		searched = []*relation{r}

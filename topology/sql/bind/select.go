@@ -128,7 +128,7 @@ func (b *binder) expand(q *selection, it syntax.Item) []syntax.Expr {
 		}
 		return fields
 	case it.Of.Text != "":
-		r, owner := b.relationNamed(it.Of, q.scope)
+		r, owner := b.relationNamed(syntax.Name{}, it.Of, q.scope)
 		if r == nil {
 			b.report(b.noRelation(it.Of, q.scope))
 			return nil

@@ -33,6 +33,9 @@ type Relation struct {
 	Definition         string   // the query of a view
 	Reads              []string // the relations that this query names
 	Readable, Writable bool     // by the session's user
+
+	Schema    string // "": public
+	Qualified bool   // its bare name means another relation, or none
 }
 
 // Session is what a query can learn about its connection. The zero value is useful.
@@ -118,10 +121,11 @@ type objects struct {
 	classes []*class
 	byOID   map[uint32]*class
 	roles   []named // the session's user, then the owners of relations
+	schemas []named
 }
 
 func newObjects(user string, relations []Relation) *objects {
-	o := &objects{byOID: map[uint32]*class{}, roles: []named{{hashOID(user), user}}}
+	o := &objects{byOID: map[uint32]*class{}, roles: []named{{hashOID(user), user}}, schemas: slices.Clone(schemas)}
 	for _, t := range tables() {
 		o.add(&class{Relation: Relation{Name: t.name, Kind: Table, Columns: t.columns, Readable: true}, oid: t.oid, schema: t.schema})
 	}
@@ -129,7 +133,13 @@ func newObjects(user string, relations []Relation) *objects {
 		if r.Kind != Table {
 			r.Key = nil
 		}
-		c := &class{Relation: r, oid: hashOID(r.Name), schema: publicSchema}
+		c := &class{Relation: r, oid: hashOID(r.Name), schema: cmp.Or(r.Schema, publicSchema)}
+		if c.schema != publicSchema {
+			c.oid = hashOID(c.schema + "." + r.Name)
+		}
+		if oidOf(o.schemas, c.schema) == 0 {
+			o.schemas = append(o.schemas, named{hashOID(c.schema), c.schema})
+		}
 		for o.byOID[c.oid] != nil {
 			c.oid += oidsPerName
 		}
@@ -149,8 +159,10 @@ func (o *objects) add(c *class) {
 	}
 }
 
+func (c *class) builtIn() bool { return c.schema == systemSchema || c.schema == standardSchema }
+
 func (c *class) primaryKey() *class {
-	key := Relation{Name: c.Name + "_pkey", Kind: index, Owner: c.Owner}
+	key := Relation{Name: c.Name + "_pkey", Kind: index, Owner: c.Owner, Qualified: c.Qualified}
 	for _, at := range c.Key {
 		key.Columns = append(key.Columns, c.Columns[at])
 	}

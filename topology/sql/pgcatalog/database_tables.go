@@ -11,7 +11,7 @@ func (c *Catalog) pgDatabase() []fields {
 }
 
 func (c *Catalog) pgNamespace() (rows []fields) {
-	for _, s := range schemas {
+	for _, s := range c.objects().schemas {
 		rows = append(rows, fields{"oid": s.oid, "nspname": s.name, "nspowner": hashOID(c.session.User)})
 	}
 	return rows

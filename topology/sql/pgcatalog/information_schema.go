@@ -62,6 +62,10 @@ func describeType(f fields, t row.Type) {
 	switch p.name {
 	case "int2", "int4", "int8":
 		f["numeric_precision"], f["numeric_precision_radix"], f["numeric_scale"] = 8*p.size, 2, 0
+	case "bpchar":
+		if t.Rules != nil && t.Rules.Length > 0 {
+			f["character_maximum_length"] = t.Rules.Length
+		}
 	case "float4":
 		f["numeric_precision"], f["numeric_precision_radix"] = 24, 2
 	case "float8":
@@ -74,8 +78,19 @@ func describeType(f fields, t row.Type) {
 	case "date":
 		f["datetime_precision"] = 0
 	case "time", "timestamp", "timestamptz", "interval":
-		f["datetime_precision"] = 3
+		f["datetime_precision"] = fractionDigits(t)
 	}
+}
+
+func fractionDigits(t row.Type) int {
+	if !t.Micros {
+		return 3
+	}
+	digits := 6
+	for unit := t.RoundTo; unit > 1; unit /= 10 {
+		digits--
+	}
+	return digits
 }
 
 func (c *Catalog) views() (rows []fields) {
@@ -107,7 +122,7 @@ func (c *Catalog) keyColumns() (rows []fields) {
 }
 
 func (c *Catalog) schemata() (rows []fields) {
-	for _, s := range schemas {
+	for _, s := range c.objects().schemas {
 		rows = append(rows, fields{"catalog_name": c.session.Database, "schema_name": s.name, "schema_owner": c.session.User})
 	}
 	return rows

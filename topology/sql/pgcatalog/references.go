@@ -21,7 +21,7 @@ var references = map[string]reference{
 	"regclass":     {"relation", "42P01", (*Catalog).findClass, (*Catalog).className},
 	"regtype":      {"type", "42704", (*Catalog).findType, (*Catalog).typeName},
 	"regproc":      {"function", "42883", (*Catalog).findProcedure, func(c *Catalog, oid uint32) string { return c.procedure(oid).name }},
-	"regnamespace": {"schema", "3F000", (*Catalog).findSchema, func(_ *Catalog, oid uint32) string { return nameOf(schemas, oid) }},
+	"regnamespace": {"schema", "3F000", (*Catalog).findSchema, (*Catalog).schemaName},
 	"regrole":      {"role", "42704", (*Catalog).findRole, func(c *Catalog, oid uint32) string { return nameOf(c.objects().roles, oid) }},
 }
 
@@ -79,7 +79,7 @@ func (c *Catalog) findClass(text string) (oid uint32) {
 }
 
 // visible reports whether the relation is on the search path.
-func (c *class) visible() bool { return c.schema != standardSchema }
+func (c *class) visible() bool { return c.schema != standardSchema && !c.Qualified }
 
 func (c *Catalog) className(oid uint32) string {
 	switch r := c.objects().byOID[oid]; {
@@ -88,7 +88,7 @@ func (c *Catalog) className(oid uint32) string {
 	case r.visible():
 		return quote(r.Name)
 	default:
-		return r.schema + "." + quote(r.Name)
+		return quote(r.schema) + "." + quote(r.Name)
 	}
 }
 
@@ -130,7 +130,9 @@ func (c *Catalog) findProcedure(text string) uint32 {
 	return 0
 }
 
-func (*Catalog) findSchema(text string) uint32 { return findNamed(schemas, text) }
+func (c *Catalog) findSchema(text string) uint32 { return findNamed(c.objects().schemas, text) }
+
+func (c *Catalog) schemaName(oid uint32) string { return nameOf(c.objects().schemas, oid) }
 
 func (c *Catalog) findRole(text string) uint32 { return findNamed(c.objects().roles, text) }
 

@@ -16,7 +16,8 @@ const (
 func (c *Catalog) pgClass() (rows []fields) {
 	for _, r := range c.objects().classes {
 		f := fields{
-			"oid": r.oid, "relname": r.Name, "relnamespace": oidOf(schemas, r.schema), "relowner": hashOID(r.Owner), "relam": heapOID,
+			"oid": r.oid, "relname": r.Name, "relnamespace": oidOf(c.objects().schemas, r.schema),
+			"relowner": hashOID(r.Owner), "relam": heapOID,
 			"reltuples": -1.0, "relhasindex": len(r.Key) > 0, "relpersistence": "p", "relkind": string(r.Kind),
 			"relnatts": len(r.Columns), "relhasrules": r.Definition != "", "relispopulated": true, "relreplident": "d",
 		}
@@ -64,7 +65,8 @@ func (c *Catalog) pgIndex() (rows []fields) {
 func (c *Catalog) pgConstraint() (rows []fields) {
 	for _, key := range c.classes(index) {
 		rows = append(rows, fields{
-			"oid": key.table.oid + constraintOffset, "conname": key.Name, "connamespace": publicOID, "contype": "p", "convalidated": true,
+			"oid": key.table.oid + constraintOffset, "conname": key.Name, "connamespace": oidOf(c.objects().schemas, key.schema),
+			"contype": "p", "convalidated": true,
 			"conrelid": key.table.oid, "conindid": key.oid, "confupdtype": " ", "confdeltype": " ", "confmatchtype": " ",
 			"conislocal": true, "connoinherit": true, "conkey": key.table.keyNumbers(),
 		})
@@ -97,7 +99,8 @@ func (c *Catalog) pgDepend() (rows []fields) {
 	for _, v := range c.classes(View, MaterializedView) {
 		rows = append(rows, dependency(v, v, "i"))
 		for _, input := range c.objects().classes {
-			if input.schema == publicSchema && slices.Contains(v.Reads, input.Name) {
+			bare := input.visible() && slices.Contains(v.Reads, input.Name)
+			if !input.builtIn() && (bare || slices.Contains(v.Reads, input.schema+"."+input.Name)) {
 				rows = append(rows, dependency(v, input, "n"))
 			}
 		}
@@ -144,7 +147,7 @@ func (c *Catalog) pgIndexes() (rows []fields) {
 // pgStatUserTables leaves all statistics NULL.
 func (c *Catalog) pgStatUserTables() (rows []fields) {
 	for _, r := range c.classes(Table, MaterializedView) {
-		if r.schema == publicSchema {
+		if !r.builtIn() {
 			rows = append(rows, fields{"relid": r.oid, "schemaname": r.schema, "relname": r.Name})
 		}
 	}

@@ -23,6 +23,10 @@ type Literal struct {
 type ColumnRef struct {
 	Pos
 	Of, Name Name
+	// Schema is that of Of, if it is written.
+	//
+	// Unstable: it is for the engine.
+	Schema Name
 }
 
 // Unary is "-" or "NOT" before an operand. The negated forms of IS, IN, BETWEEN and LIKE are a NOT around the plain ones.

@@ -99,7 +99,7 @@ func (p *parser) named() Expr {
 	case p.tok.key == "(":
 		return p.call(name)
 	case p.accept("."):
-		e := &ColumnRef{name.Pos, name, p.anyName("the name of a column")}
+		e := &ColumnRef{Pos: name.Pos, Of: name, Name: p.anyName("the name of a column")}
 		if p.tok.key == "." {
 			p.fail(p.tok.pos, "a dot stands only between a stream or a table and its column; for a field of a STRUCT write ->")
 		}

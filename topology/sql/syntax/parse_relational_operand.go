@@ -132,7 +132,7 @@ func (p *parser) qualified(first Name) Expr {
 		if p.tok.key == "*" {
 			p.refuse("t.* within an expression", "name the columns")
 		}
-		ref.Of, ref.Name = ref.Name, p.anyName("the name of a column")
+		ref.Schema, ref.Of, ref.Name = ref.Of, ref.Name, p.anyName("the name of a column")
 	}
 	if p.tok.key == "(" {
 		p.checkSchema(ref.Of)

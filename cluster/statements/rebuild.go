@@ -1,0 +1,312 @@
+package statements
+
+// A query stores its inputs as they were when it was planned. One rule keeps views right: a materialized view whose inputs differ from the
+// catalog's is replaced by its own statement, with its owner's permissions, once those inputs have settled. For example:
+//
+//  1. the table orders gets another key, and its declaration follows;
+//  2. the view big, which selects from orders, is outdated. Its rows get another key, so it is built beside its old topic;
+//  3. when it has caught up, the name moves, and the view total over big is outdated. Its key stays, so it keeps its topic (takeover.go);
+//  4. the views over total are not outdated. They read its changes as always.
+//
+// Each step is one change of the catalog, and the next is derived from the catalog alone, so any node can go on after a crash. A new plan
+// has the current inputs, so a change causes one rebuild. A view that cannot be planned keeps its query, and stores why.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// followInterval is how often a node looks for changed tables, and repeats a step of a rebuild that has failed.
+const followInterval = time.Second
+
+// errLostHistory is wrapped by the error for a view that would be built from a part of its input.
+var errLostHistory = errors.New("has lost its oldest records")
+
+// watch calls step at each change of the metadata until Stop, and after followInterval while step returns true or fails.
+func (e *Engine) watch(step func() (again bool, _ error)) {
+	for {
+		_, changed := e.catalog()
+		again, err := func() (_ bool, err error) {
+			defer e.contain(&err)
+			return step()
+		}()
+		if err != nil && e.life.Err() == nil {
+			e.ports.Logger.Debug("rebuild of views is tried again", "err", err)
+		}
+		var due <-chan time.Time
+		if again || err != nil {
+			due = time.After(followInterval)
+		}
+		select {
+		case <-e.life.Done():
+			return
+		case <-changed:
+		case <-due:
+		}
+	}
+}
+
+// followChanges runs until Stop. It is apart from the maintenance loop, because a database may be slow.
+func (e *Engine) followChanges() {
+	var retriedAt time.Time
+	var seen *lineage
+	e.watch(func() (bool, error) {
+		err := e.followTables(e.life)
+		l := e.lineage(nil)
+		retry := l != seen || time.Since(retriedAt) >= longestRound
+		if retry {
+			seen, retriedAt = l, time.Now()
+		}
+		outdated := l.of.live(func(q *query) bool { return l.outdated(q) != "" })
+		return len(l.captured)+len(outdated) > 0, errors.Join(err, e.rebuildOutdated(e.life, retry))
+	})
+}
+
+// rebuildOutdated starts the rebuilds that are due. With retry, it also tries those that were rejected.
+func (e *Engine) rebuildOutdated(ctx context.Context, retry bool) (err error) {
+	l := e.lineage(nil)
+	if l.of.unreadable() != nil || e.config.Headless != "" || e.ports.KnowDatabaseTypes() != nil {
+		return nil
+	}
+	for _, q := range l.of.live(func(q *query) bool { return q.Stuck == "" && l.outdated(q) != "" || q.Stuck != "" && retry }) {
+		err = errors.Join(err, e.change(ctx, func(draft *catalog) error { return e.rebuild(ctx, draft, q.App) }))
+	}
+	return err
+}
+
+func (e *Engine) rebuild(ctx context.Context, draft *catalog, app string) error {
+	q := draft.queries[app]
+	if q == nil || q.Ended {
+		return nil
+	}
+	why := draft.outdated(q)
+	if why == "" {
+		draft.update(q, func(q *query) { q.Stuck = "" })
+		return nil
+	}
+	if q.Paused != "" && !strings.HasPrefix(q.Paused, stoppedPrefix) || draft.rebuildWaits(q) {
+		return nil
+	}
+	b := e.rebuilder(e.sampler(ctx), draft.draft(), q)
+	s, err := b.bindAgain()
+	if err == nil {
+		err = e.prepare(ctx, b.requester, s, false)
+	}
+	switch {
+	case err == nil:
+		*draft = *b.draft
+		draft.update(draft.queries[s.started[0]], func(next *query) { next.Caveat = cmp.Or(b.newWarning(s.result.Notes), q.Caveat) })
+		e.ports.Logger.Info("view is built again", "query", q.ID, "app", q.App, "why", why)
+	case ctx.Err() != nil, codeOf(err, 0).Retryable() && !errors.Is(err, fault.UnknownTopicOrPartition):
+		return err
+	case errors.Is(err, errLostHistory) && draft.acceptLabels(q):
+	default:
+		draft.update(q, func(q *query) { q.Stuck = cmp.Or(q.Stuck, clip(err.Error())) }) // another text each time would never settle
+	}
+	return nil
+}
+
+// newWarning returns a warning of a rebuild that the view's creator cannot have got, such as one about a new collation, or "".
+func (b *binder) newWarning(notes []string) string {
+	b.step = &step{}
+	if was, err := b.rebuilds.inflated(); err == nil {
+		r := &resolver{binder: b}
+		_, _ = b.warnOfInexact(was.Plan, r.bindEnv().Scope, true) // after an error, all warnings count as new
+		r.warnOfKeylessJoins(was.Plan)
+		b.warnOfClock(was, r.env())
+	}
+	for _, note := range notes {
+		if warning, ok := strings.CutPrefix(note, warningPrefix); ok && !slices.Contains(b.step.result.Notes, note) {
+			return warning
+		}
+	}
+	return ""
+}
+
+// update replaces a query by an edited copy.
+func (c *catalog) update(q *query, edit func(*query)) {
+	edited := *q
+	edit(&edited)
+	c.queries[q.App] = &edited
+}
+
+// acceptLabels lets a view go on with its plan, if its inputs have only gained enum labels.
+func (c *catalog) acceptLabels(q *query) bool {
+	next := *q
+	next.Inputs, next.Stuck = slices.Clone(q.Inputs), ""
+	for i, was := range next.Inputs {
+		if now := c.sources[fold(was.Name)]; now != nil {
+			next.Inputs[i] = withAddedLabels(was, now.Source)
+		}
+	}
+	if c.outdated(&next) != "" {
+		return false
+	}
+	c.queries[q.App] = &next
+	return true
+}
+
+// rebuildWaits reports whether a query has a replacement already, or an input that is about to change.
+func (c *catalog) rebuildWaits(q *query) bool {
+	changing := func(p *query) bool { return p.Beside || p.Takeover != nil || p.Stuck == "" && c.outdated(p) != "" }
+	return !q.Beside && len(c.producersOf(q.Sink.Name)) > 1 ||
+		slices.ContainsFunc(q.Reads, func(name string) bool { return slices.ContainsFunc(c.producersOf(name), changing) })
+}
+
+// rebuilder returns a binder that acts for the owner of a query.
+func (e *Engine) rebuilder(s *sampler, draft *catalog, q *query) *binder {
+	a := e.requester(engineCaller)
+	a.owner, a.absent = q.owner, true
+	b := e.binder(a, s, draft, Request{})
+	b.rebuilds = q
+	return b
+}
+
+// bindAgain replaces the query of a rebuilder by its own statement. After an error, the draft must be discarded.
+func (b *binder) bindAgain() (*step, error) {
+	q := b.rebuilds
+	if !q.Materialized {
+		return nil, errors.New("only a materialized view is built again")
+	}
+	if topic := b.engine.lostTopic(q); topic != "" {
+		return nil, fmt.Errorf("topic %s was deleted", topic)
+	}
+	st, err := q.made().statement()
+	if err != nil {
+		return nil, err
+	}
+	st.OrReplace, st.IfNotExists = true, false
+	s, err := b.bind(st)
+	if err != nil {
+		return nil, cmp.Or(b.cause, err)
+	}
+	if next := b.draft.queries[s.started[0]]; b.draft.replacedPlainView(q) == "" {
+		return s, sameMeaning(q, next)
+	}
+	return s, nil
+}
+
+// sameMeaning rejects a new plan whose names have found other things. With *, or in a subquery, a lost column is no error of the text.
+func sameMeaning(old, next *query) error {
+	uses := old.columnUses()
+	for _, now := range next.Inputs {
+		i := slices.IndexFunc(old.Inputs, func(s sql.Source) bool { return s.Name == now.Name || s.Topic == now.Topic })
+		if i < 0 {
+			return fmt.Errorf("it would now read %s", called(now))
+		}
+		for _, c := range visibleColumns(old.Inputs[i]) {
+			if !hasColumn(now, c.Name) && uses(old.Inputs[i].Name, c.Name) {
+				return fmt.Errorf("it uses column %s", syntax.QuoteName(c.Name))
+			}
+		}
+	}
+	return nil
+}
+
+// asPlanned hides from a rebuild the columns that a source has gained, and keeps the order of the others. So * means what it did, as in
+// PostgreSQL, and no name becomes ambiguous.
+func (b *binder) asPlanned(s sql.Source) sql.Source {
+	if b.rebuilds == nil || b.draft.replacedPlainView(b.rebuilds) != "" {
+		return s
+	}
+	i := slices.IndexFunc(b.rebuilds.Inputs, func(was sql.Source) bool { return was.Name == s.Name || isCaptured(s) && was.Topic == s.Topic })
+	if i < 0 {
+		return s
+	}
+	was := visibleColumns(b.rebuilds.Inputs[i])
+	place := func(c sql.Column) int {
+		return slices.IndexFunc(was, func(w sql.Column) bool { return w.Name == c.Name })
+	}
+	s.Columns = slices.Clone(s.Columns)
+	for i, c := range s.Columns {
+		s.Columns[i].Hidden = c.Hidden || place(c) < 0
+	}
+	if isCaptured(s) || s.ValueFormat == sqlsource.JSONFormat && s.KeyFormat == sqlsource.JSONFormat { // fields are found by name
+		slices.SortStableFunc(s.Columns, func(a, b sql.Column) int { return cmp.Compare(uint(place(a)), uint(place(b))) })
+	}
+	return s
+}
+
+// keepsEarlierTypes reports whether a rebuild, planned as by release 0.3.0, loses none of its database's types.
+func (b *binder) keepsEarlierTypes(n *candidate) bool {
+	uses := n.columnUses()
+	return b.rebuilds != nil && !slices.ContainsFunc(n.Inputs, func(s sql.Source) bool {
+		return slices.ContainsFunc(s.Columns, func(c sql.Column) bool { return expr.HasRules(c.Type) && (c.Key || uses(s.Name, c.Name)) })
+	})
+}
+
+// canRebuild reports whether the readers of a source will follow its replacement.
+func (b *binder) canRebuild() bool { return b.before == nil && b.ports.KnowDatabaseTypes() == nil }
+
+// readersFollow rejects the replacement of a source unless all that it outdates can be built again. It rehearses that on a copy of the
+// draft, in which every query catches up at once.
+func (b *binder) readersFollow(next *source) error {
+	if b.rebuilds != nil || len(b.draft.users(next.Name)) == 0 {
+		return nil
+	}
+	after, topics := b.draft.draft(), maps.Clone(b.topics)
+	settle := func(s *step) {
+		for _, t := range s.topics {
+			topics[t.Name] = int(t.Partitions)
+		}
+		for _, q := range after.live((*query).catchingUp) {
+			after.promote(q, q.TopicIDs)
+		}
+	}
+	settle(b.step)
+	after.sources[fold(next.Name)] = next
+	for _, q := range after.live(anyQuery) {
+		after.update(q, func(q *query) { q.Stuck = b.engine.lineage(nil).of.outdated(q) }) // not by this statement
+	}
+	for {
+		due := after.live(func(q *query) bool { return q.Stuck == "" && after.outdated(q) != "" && !after.rebuildWaits(q) })
+		if len(due) == 0 {
+			return nil
+		}
+		q, r := due[0], b.engine.rebuilder(b.sampler, after, due[0])
+		r.topics, r.formats = topics, b.formats
+		why := after.outdated(q)
+		switch s, err := r.bindAgain(); {
+		case err == nil:
+			b.remark("%s will be built again", b.shown(q.made()))
+			settle(s)
+		case errors.Is(err, errLostHistory) && b.properties[partialReplace] == "true":
+			b.remark("warning: %s has lost a part of its input, and stops following until it is replaced too", b.shown(q.made()))
+			after.update(q, func(q *query) { q.Stuck = why })
+		case !b.seesQuery(q):
+			return withState(hasDependents, fault.New(fault.PolicyViolation, "a query of another user cannot follow this change of %s",
+				next.called()).WithHint("keep the key and the columns, or make the new one under another name"))
+		default:
+			return withState(hasDependents, fault.New(fault.PolicyViolation, "query %s cannot follow when %s: %v", q.ID, why, err).
+				WithHint("replace or DROP that first, or make the new one under another name"))
+		}
+	}
+}
+
+// rebuildProblem returns one without a text unless a query is outdated.
+func (e *Engine) rebuildProblem(l *lineage, q *query) problem {
+	p := problem{topic: q.Sink.Topic, query: q, detail: l.outdated(q)}
+	switch {
+	case p.detail == "":
+	case q.Stuck != "" || e.config.Headless != "" || e.ports.KnowDatabaseTypes() != nil:
+		p.what, p.stopped = "cannot follow a change of what it reads; run CREATE OR REPLACE for it", true
+		p.detail = strings.TrimSuffix(p.detail+": "+q.Stuck, ": ")
+	case q.Paused != "" && !strings.HasPrefix(q.Paused, stoppedPrefix):
+		p.what, p.stopped = "is paused", true
+	default:
+		p.what = "is being built again"
+	}
+	return p
+}

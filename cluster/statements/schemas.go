@@ -1,0 +1,267 @@
+package statements
+
+// The catalog has one name space, the schema public. A captured table that its first use has declared belongs to its own schema instead,
+// and a qualified name finds that declaration by its origin, whatever it is called:
+//
+//	SELECT * FROM sales;         -- only eu.sales exists: it is declared as sales
+//	SELECT * FROM public.sales;  -- created since: it is declared as "public.sales"
+//	SELECT * FROM eu.sales;      -- the declaration sales
+//
+// A bare name keeps its first meaning, because views depend on it. Its readers are warned once they may mean another table.
+
+import (
+	"cmp"
+	"errors"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/sql"
+	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+const publicSchema = "public"
+
+// tableName is the name of a captured table in its database. In MySQL, Schema is the database.
+type tableName struct {
+	Schema string `json:"schema"`
+	Name   string `json:"name"`
+}
+
+func (t tableName) String() string { return t.Schema + "." + t.Name }
+
+func (t tableName) is(schema, n syntax.Name) bool {
+	return schema.Matches(t.Schema) && n.Matches(t.Name)
+}
+
+func (t CapturedTable) origin() tableName { return tableName{cmp.Or(t.Schema, publicSchema), t.Name} }
+
+// debeziumTable splits a topic named PREFIX.SCHEMA.TABLE, and returns zero for any other.
+func debeziumTable(topic string) tableName {
+	if parts := strings.Split(topic, "."); len(parts) >= 3 {
+		return tableName{parts[len(parts)-2], parts[len(parts)-1]}
+	}
+	return tableName{}
+}
+
+func isCaptured(s sql.Source) bool { return s.ValueFormat == sqlsource.DebeziumFormat }
+
+func exactName(text string, at syntax.Pos) syntax.Name {
+	return syntax.Name{Text: text, Quoted: true, Pos: at}
+}
+
+// originOf returns the table that a declaration reads, or zero. It asks no database.
+func (b *binder) originOf(s *source) tableName {
+	if !isCaptured(s.Source) || s.Origin != (tableName{}) {
+		return s.Origin
+	}
+	for _, t := range b.sampler.captured.tables {
+		if t.Topic == s.Topic {
+			return t.origin()
+		}
+	}
+	for _, t := range b.engine.captureStates(b.sampler.ctx)[s.Topic] {
+		if t.Schema != "" {
+			return tableName{t.Schema, t.Name}
+		}
+	}
+	if b.before != nil {
+		if was := b.before.over(s.Topic); was != nil && was.Origin.Name != "" {
+			return was.Origin
+		}
+	}
+	return debeziumTable(s.Topic)
+}
+
+// qualifiedName returns the schema and the name that a source has for PostgreSQL's clients.
+func (b *binder) qualifiedName(s *source) tableName {
+	if s.Inferred {
+		if t := b.originOf(s); t.Name != "" && (s.Name != s.Topic || s.Name == t.Name) {
+			return t
+		}
+	}
+	return tableName{publicSchema, s.Name}
+}
+
+// unqualify returns the name in the catalog, or in r.inputs, that a qualified name means.
+func (r *resolver) unqualify(schema, n syntax.Name) (syntax.Name, error) {
+	declared, public := r.declared(n), schema.Matches(publicSchema)
+	if declared != nil && r.qualifiedName(declared).is(schema, n) || public && n == r.into {
+		return n, nil
+	}
+	mayBeTopic := public && declared == nil && len(r.engine.topicNames().topics[fold(n.Text)]) > 0
+	if s := r.declarationOf(r.draft, schema, n); s != nil && !mayBeTopic {
+		return exactName(s.Name, n.Pos), nil
+	}
+	if r.before != nil { // a node must start while the database is unavailable
+		if s := r.declarationOf(r.before, schema, n); s != nil && r.draft.sources[fold(s.Name)] == nil {
+			r.draft.sources[fold(s.Name)] = s
+			return exactName(s.Name, n.Pos), nil
+		}
+	}
+	if r.use == known {
+		return n, errUndeclared
+	}
+	all, err := r.captureCandidates(n, "")
+	if err != nil {
+		return n, err
+	}
+	all = slices.DeleteFunc(all, func(t capturedCandidate) bool { return !n.Matches(t.origin.Name) })
+	topic, _ := r.topicOf(n)
+	plain := topic != "" && !slices.ContainsFunc(all, func(t capturedCandidate) bool { return t.topic == topic })
+	found := slices.DeleteFunc(slices.Clone(all), func(t capturedCandidate) bool { return !t.origin.is(schema, n) })
+	switch {
+	case public && declared == nil && (plain || len(all) == 0):
+		return n, nil
+	case len(found) == 1:
+		if s := r.declarationOf(r.draft, schema, n); s != nil {
+			return exactName(s.Name, n.Pos), nil
+		}
+		return r.declareQualified(found[0], n.Pos)
+	case len(found) > 1:
+		return n, ambiguousTable(n, found)
+	}
+	remedy := "a name with a dot needs quotes, as " + syntax.QuoteName(schema.Text+"."+n.Text)
+	if len(all) > 0 {
+		remedy = "did you mean " + all[0].origin.String() + "?"
+	}
+	return n, notYet{withState(undefinedTable, fault.New(fault.InvalidRequest, "there is no table %s in schema %s here; %s",
+		syntax.QuoteName(n.Text), syntax.QuoteName(schema.Text), remedy))}
+}
+
+// declarationOf finds the implicit declaration of a captured table. Of several, it takes the first by name.
+func (r *resolver) declarationOf(in *catalog, schema, n syntax.Name) (found *source) {
+	for _, s := range in.sources {
+		if s.Inferred && r.originOf(s).is(schema, n) && (r.unchecked || r.seesSource(s)) {
+			if s.Name == r.originOf(s).String() {
+				return s
+			} else if found == nil || s.Name < found.Name {
+				found = s
+			}
+		}
+	}
+	return found
+}
+
+// declareQualified is firstUse for a qualified name. Only a table of the schema public takes the bare name.
+func (r *resolver) declareQualified(t capturedCandidate, at syntax.Pos) (syntax.Name, error) {
+	names := []string{t.origin.String()}
+	if t.origin.Schema == publicSchema {
+		names = slices.Insert(names, 0, t.origin.Name)
+	}
+	s := capturedSource(t.topic, t.topic)
+	for _, name := range names {
+		_, used := named(r.inputs, syntax.Name{Text: name})
+		if used || r.draft.sources[fold(name)] != nil || name != t.topic && r.partitions(name) > 0 {
+			continue
+		}
+		shadowed, err := r.forbiddenShadow(&source{Source: capturedSource(name, t.topic)})
+		if err != nil && !errors.Is(err, errNameUnchecked) {
+			return syntax.Name{}, err
+		} else if shadowed == "" && err == nil {
+			s.Name = name
+			break
+		}
+	}
+	n := exactName(s.Name, at)
+	if r.draft.sources[fold(s.Name)] != nil {
+		return n, fault.New(fault.InvalidRequest, "the names for table %s are taken", t.origin).
+			WithHint("declare it: CREATE TABLE other WITH (KAFKA_TOPIC = %s, FORMAT = 'DEBEZIUM')", syntax.QuoteString(t.topic))
+	}
+	from, err := r.fillCaptured(&s)
+	if err == nil {
+		err = r.declareImplicitly(s, from)
+	}
+	if err == nil {
+		n.Text = r.addInput(s).Name
+	}
+	return n, err
+}
+
+// addInput returns the first of two equal declarations of a captured table, since a query reads a topic in only one way.
+func (r *resolver) addInput(s sql.Source) sql.Source {
+	for _, other := range r.inputs {
+		renamed := s
+		if renamed.Name = other.Name; other.Name == s.Name {
+			return s
+		} else if isCaptured(s) && reflect.DeepEqual(renamed, other) {
+			return other
+		}
+	}
+	r.inputs = append(r.inputs, s)
+	return s
+}
+
+func ambiguousTable(n syntax.Name, candidates []capturedCandidate) error {
+	var topics []string
+	for _, t := range candidates {
+		topics = append(topics, t.topic)
+	}
+	choose := "choose one"
+	if candidates[0].origin != candidates[1].origin {
+		choose = "write its schema, as in " + candidates[0].origin.String() + ", or declare one"
+	}
+	return fault.New(fault.InvalidRequest, "%s may be the captured table of any of the topics %s", n.Text, strings.Join(topics, ", ")).
+		WithHint("%s: CREATE TABLE %s WITH (KAFKA_TOPIC = %s, FORMAT = 'DEBEZIUM')", choose,
+			syntax.QuoteName(n.Text), syntax.QuoteString(topics[0]))
+}
+
+// tableUse is a name of a statement, and the captured table that it was resolved to.
+type tableUse struct {
+	schema, name syntax.Name
+	source       *source
+}
+
+// warnOfNamesakes warns if the author of a name may mean another captured table than it was resolved to.
+func (b *binder) warnOfNamesakes(u tableUse) {
+	own, qualified := b.originOf(u.source), u.schema.Text != ""
+	if !u.name.Matches(own.Name) || b.rebuilds != nil {
+		return
+	}
+	for _, t := range b.namesakes(u) {
+		other, meant := tableName{t.Schema, t.Name}, u.schema.Matches(t.Schema)
+		if !qualified {
+			meant = t.Schema == publicSchema || b.searches(t.Schema) || u.source.Inferred && own.Schema != publicSchema
+		}
+		switch {
+		case t.Topic == u.source.Topic:
+			if other != own && qualified && u.source.Inferred {
+				b.remark("warning: topic %s has the rows of both %s and %s; route each table to a topic of its own", t.Topic, own, other)
+			}
+		case meant && (u.source.Inferred || other != own) && b.may(access.Describe, topicNamed(t.Topic)):
+			b.remark("warning: %s is ambiguous: it is read as %s from topic %s, not as %s from topic %s; write the schema or the topic's "+
+				"name, or DROP the declaration %s", u.name.Text, own, u.source.Topic, other, t.Topic, syntax.QuoteName(u.source.Name))
+		}
+	}
+}
+
+// searches reports whether the session's search_path has a schema.
+func (b *binder) searches(schema string) bool {
+	return slices.ContainsFunc(strings.Split(b.request.Session.Settings["search_path"], ","), func(part string) bool {
+		return strings.EqualFold(strings.Trim(part, ` "`), schema)
+	})
+}
+
+// namesakes lists the captured tables with the name or the topic of a use. Every SELECT calls it, so it relies on cached listings.
+func (b *binder) namesakes(u tableUse) (all []capturestate.Table) {
+	e, ctx, key := b.engine, b.sampler.ctx, fold(u.name.Text)
+	if b.ports.Capture != nil {
+		for _, t := range b.ports.Capture.Tables(ctx) {
+			if !t.Dropped && t.Schema != "" && (u.name.Matches(t.Name) || t.Topic == u.source.Topic) {
+				all = append(all, t)
+			}
+		}
+	}
+	names := e.topicNames()
+	for _, topic := range names.qualified[key] { // of an external Debezium
+		if t := debeziumTable(topic); topic != u.source.Topic && u.name.Matches(t.Name) && len(e.captureStates(ctx)[topic]) == 0 &&
+			slices.Contains(e.capturedNames(ctx, names)[key], topic) {
+			all = append(all, capturestate.Table{Schema: t.Schema, Name: t.Name, Topic: topic})
+		}
+	}
+	return all
+}

@@ -1,0 +1,307 @@
+package statements
+
+// A view that is built again keeps its topic if it can, so that its consumers follow. This is mark and sweep:
+//
+//  1. The new query waits until its predecessor is gone from all nodes. The topic's end offsets are stored.
+//  2. It runs from the oldest records, and so writes each of its rows again.
+//  3. When it has caught up it stops, and each key without a record after those offsets gets a tombstone.
+//  4. It runs on. The views downstream trail until they have read all that.
+//
+// With the rows a and b before, and b and c after, the topic is: a b | b c, and a tombstone for a. A tombstone is appended only if the
+// partition still ends where the sweep has read to. So it is right at any time, also from a node that was slow, or after a crash.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"hash/maphash"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+const (
+	// sweepBytes bounds the keys that a sweep holds. With more, it reads the partition several times.
+	sweepBytes = 32 << 20
+	// keyOverheadBytes is what a key costs in a map or a batch, besides its bytes.
+	keyOverheadBytes = 48
+	// tombstoneBatchBytes is the size at which a batch of tombstones is written.
+	tombstoneBatchBytes = 256 << 10
+	// maxFormerTopics is how many of its earlier topics a result remembers.
+	maxFormerTopics = 16
+)
+
+// takeover is the progress of a query that continues the topic of another. It is immutable.
+type takeover struct {
+	After    []string        `json:"after,omitempty"` // the applications that may still write the topic
+	Ends     []record.Offset `json:"ends,omitempty"`  // of their records, by partition
+	Sweeping bool            `json:"sweeping,omitempty"`
+}
+
+// holds reports whether the query must not run. t may be nil.
+func (t *takeover) holds() bool { return t != nil && (len(t.After) > 0 || t.Sweeping) }
+
+// formerTopic is a topic that a result had before it was replaced.
+type formerTopic struct {
+	Name string         `json:"name"`
+	ID   record.TopicID `json:"id"`
+}
+
+// takeOver lets a new view continue the topic of the one that it replaces, if their records are compatible.
+func (b *binder) takeOver(n *candidate, c *syntax.Create, old *query) bool {
+	partitions := b.partitions(old.Sink.Topic)
+	_, sized := written(c, "PARTITIONS")
+	if n.Named != old.Named && n.Named != old.Sink.Topic || b.engine.lostTopic(old) != "" || !readsRecordsOf(n.Sink, old.Sink) ||
+		partitions == 0 || sized && n.Sink.Partitions != partitions || old.SinkPartitions == 0 && partitions != old.Sink.Partitions {
+		return false
+	}
+	n.writeTo(old.Sink.Topic)
+	n.SinkPartitions, n.Former, n.Takeover = cmp.Or(old.SinkPartitions, partitions), old.Former, &takeover{After: []string{old.App}}
+	if old.Takeover != nil {
+		n.Takeover.After = append(n.Takeover.After, old.Takeover.After...)
+	}
+	b.draft.end(old)
+	return true
+}
+
+// readsRecordsOf reports whether a view can read the records of its predecessor, and writes a key with the same bytes.
+func readsRecordsOf(next, old sql.Source) bool {
+	sameKey := func(a, b row.Column) bool {
+		widened := next.KeyFormat == sqlsource.JSONFormat && a.Type.Kind == row.Int && b.Type.Kind == row.BigInt
+		return a.Name == b.Name && (widened || sameEncoding(a.Type, b.Type))
+	}
+	if old.KeyFormat != next.KeyFormat || old.ValueFormat != next.ValueFormat || old.WrappedKey != next.WrappedKey ||
+		!slices.EqualFunc(old.KeySpec().Columns, next.KeySpec().Columns, sameKey) {
+		return false
+	}
+	if next.ValueFormat != sqlsource.JSONFormat { // the registry may reject another schema
+		return slices.EqualFunc(old.Columns, next.Columns, func(a, b sql.Column) bool { return a.Name == b.Name && sameEncoding(a.Type, b.Type) })
+	}
+	return !slices.ContainsFunc(old.Columns, func(c sql.Column) bool {
+		now, ok := columnNamed(next, c.Name)
+		return ok && !sameEncoding(c.Type, now.Type) && !widens(c.Type, now.Type)
+	})
+}
+
+func sameEncoding(a, b row.Type) bool {
+	plain := func(t row.Type) bool { return t.Postgres == "" || t.Postgres == "varchar" || t.Postgres == "int2" }
+	return a.Equal(b) && (a.Postgres == b.Postgres || plain(a) && plain(b))
+}
+
+// widens reports whether every number of one type is one of another.
+func widens(from, to row.Type) bool {
+	switch to.Kind {
+	case row.BigInt:
+		return from.Kind == row.Int
+	case row.Decimal:
+		return from.Kind == row.Decimal && to.Scale >= from.Scale && to.Precision-to.Scale >= from.Precision-from.Scale
+	}
+	return to.Kind == row.Numeric && (from.Kind == row.Int || from.Kind == row.BigInt || from.Kind == row.Decimal)
+}
+
+// leaveTopic records the topic that a replacement will abandon, for the warnings of its readers.
+func (b *binder) leaveTopic(n *candidate, old *query) {
+	t, _ := b.ports.Port.Topic(engineCaller, broker.TopicRef{Name: old.Sink.Topic}) // a missing topic differs from any later one
+	n.Former = append(slices.Clone(old.Former[max(0, len(old.Former)+1-maxFormerTopics):]), formerTopic{old.Sink.Topic, t.ID})
+}
+
+// abandonedProblem returns one without a text unless a topic's query was replaced by one with another topic.
+func (e *Engine) abandonedProblem(l *lineage, topic string) problem {
+	if q := l.successors[topic]; q != nil && len(l.writers[topic]) == 0 {
+		t, err := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: topic})
+		if err == nil && slices.Contains(q.Former, formerTopic{topic, t.ID}) {
+			return problem{topic: topic, query: q, what: "was replaced, and writes another topic", detail: "read topic " + q.Sink.Topic}
+		}
+	}
+	return problem{}
+}
+
+// withRebuild adds to a query's state that it is outdated, or that a rebuild has left its consumers behind.
+func (e *Engine) withRebuild(q *query, state, why string) (string, string) {
+	l := e.lineage(nil)
+	if p := e.rebuildProblem(l, q); p.what != "" && state != Paused {
+		if state, why = CatchingUp, "it "+p.what+" ("+p.detail+")"; p.stopped {
+			state = Failing
+		}
+	}
+	for _, p := range l.of.declarationProblems(q.Reads...) {
+		why += "; the declaration of " + p.declaration.called() + " " + p.what
+	}
+	if q.Caveat != "" {
+		why += "; it was built again, and " + q.Caveat
+	}
+	for _, t := range q.Former {
+		if q.Rebuilt && e.abandonedProblem(l, t.Name).what != "" {
+			why += fmt.Sprintf("; topic %s is no longer written: move its consumers to topic %s, and delete it", t.Name, q.Sink.Topic)
+		}
+	}
+	return state, strings.TrimPrefix(why, "; ")
+}
+
+// advanceTakeovers does steps 1 and 3, and reports whether one is pending.
+func (e *Engine) advanceTakeovers() (pending bool, err error) {
+	c, _ := e.catalog()
+	for _, q := range c.live(func(q *query) bool { return q.Takeover.holds() && q.Paused == "" }) {
+		if pending = true; !slices.ContainsFunc(q.Takeover.After, func(app string) bool { return c.queries[app] != nil }) {
+			err = errors.Join(err, e.advanceTakeover(q))
+		}
+	}
+	return pending, err
+}
+
+func (e *Engine) advanceTakeover(q *query) error {
+	if err := e.ports.Allows(q.owner, access.Write, topicNamed(q.Sink.Topic)); err != nil {
+		return err
+	}
+	ends, err := e.quiesce(q)
+	for p := 0; err == nil && p < min(len(ends), len(q.Takeover.Ends)); p++ {
+		end := client.Position{Topic: q.Sink.Topic, Partition: record.Partition(p), Offset: ends[p]}
+		s := sweep{client: e.ports.Client, end: end, before: q.Takeover.Ends[p], maxBytes: sweepBytes, seed: maphash.MakeSeed()}
+		err = s.run(e.life, 1, 0)
+	}
+	if err != nil {
+		return fmt.Errorf("take over topic %s: %w", q.Sink.Topic, err)
+	}
+	return e.change(e.life, func(draft *catalog) error {
+		switch now := draft.queries[q.App]; {
+		case now == nil || !now.Takeover.holds() || now.Takeover.Sweeping != q.Takeover.Sweeping:
+		case now.Takeover.Sweeping:
+			draft.update(now, func(q *query) { q.Takeover = nil })
+			for _, r := range draft.live(func(r *query) bool { return r.Materialized && r.App != q.App }) {
+				if draft.leadsTo(q.Sink.Topic, r.Sink.Topic) {
+					draft.update(r, func(r *query) { r.Trails = true })
+				}
+			}
+		default:
+			draft.update(now, func(q *query) { q.Takeover, q.TopicIDs = &takeover{Ends: ends}, e.topicIDs(q) })
+		}
+		return nil
+	})
+}
+
+// quiesce returns the end offsets of a query's topic, once nothing writes it. It aborts the transactions that a crash has left open, since
+// no task will resume them, and they would hide all later records until their timeout.
+func (e *Engine) quiesce(q *query) ([]record.Offset, error) {
+	ctx, cancel := context.WithTimeout(e.life, requestTime)
+	defer cancel()
+	overtaken := false
+	poll(ctx, func() bool {
+		_, err := e.ports.Port.App(engineCaller, q.App)
+		now := e.lineage(nil).of.queries[q.App]
+		overtaken = now == nil || !now.Takeover.holds()
+		return err != nil || overtaken
+	})
+	if overtaken {
+		return nil, errors.New("another node has done this step")
+	}
+	open, err := e.ports.Client.Transactions(ctx)
+	for _, t := range open {
+		began := func(app string) bool { return strings.HasPrefix(t.ID, app+"/") }
+		if t.Open() && (began(q.App) || slices.ContainsFunc(q.Takeover.After, began)) {
+			err = errors.Join(err, e.ports.Client.AbortTransaction(ctx, t.ID))
+		}
+	}
+	if err := cmp.Or(err, e.awaitStable(ctx, []string{q.Sink.Topic})); err != nil {
+		return nil, err
+	}
+	_, ends, err := e.binder(e.requester(engineCaller), e.sampler(ctx), nil, Request{}).offsets(q.Sink.Topic, client.TimestampLatest)
+	return ends, err
+}
+
+// caughtUp takes the next step for a query that has read all its input.
+func (c *catalog) caughtUp(q *query, topicIDs map[string]record.TopicID) {
+	switch {
+	case q.Takeover.holds():
+	case q.Takeover != nil:
+		c.update(q, func(q *query) { q.Takeover = &takeover{Ends: q.Takeover.Ends, Sweeping: true} })
+	case q.Beside || q.Filling:
+		c.promote(q, topicIDs)
+	default:
+		c.update(q, func(q *query) { q.Trails = false })
+	}
+}
+
+// awaitsInputs reports whether a query cannot have caught up, because what it reads is incomplete. A sweep during a snapshot would delete
+// rows that are still to come.
+func (e *Engine) awaitsInputs(q *query) bool {
+	if !q.Trails && q.Takeover == nil {
+		return false
+	}
+	l, states := e.lineage(nil), e.captureStates(e.life)
+	return slices.ContainsFunc(q.topics(), func(topic string) bool {
+		return slices.ContainsFunc(l.writers[topic], (*query).catchingUp) || len(states[topic]) > 0 && states[topic][0].Snapshot
+	})
+}
+
+// sweep deletes the keys of a partition whose newest record is before an offset.
+type sweep struct {
+	client   *client.Client
+	end      client.Position // it moves with the tombstones
+	before   record.Offset
+	maxBytes int
+	seed     maphash.Seed
+}
+
+var errTooManyKeys = errors.New("the keys do not fit in memory")
+
+// run sweeps the keys whose hash has a remainder. Error: fault.ConditionFailed if another producer has appended.
+func (s *sweep) run(ctx context.Context, modulus, remainder uint64) error {
+	stale, err := s.staleKeys(ctx, modulus, remainder)
+	if errors.Is(err, errTooManyKeys) {
+		if err := s.run(ctx, 2*modulus, remainder); err != nil {
+			return err
+		}
+		return s.run(ctx, 2*modulus, remainder+modulus)
+	}
+	for len(stale) > 0 && err == nil {
+		var batch []client.Record
+		for size := 0; len(stale) > 0 && size < tombstoneBatchBytes; stale = stale[1:] {
+			batch, size = append(batch, client.Record{Key: []byte(stale[0])}), size+len(stale[0])+keyOverheadBytes
+		}
+		limited, cancel := context.WithTimeout(ctx, requestTime)
+		err = s.client.ProduceAt(limited, s.end, batch...)
+		cancel()
+		s.end.Offset += record.Offset(len(batch))
+	}
+	return err
+}
+
+func (s *sweep) staleKeys(ctx context.Context, modulus, remainder uint64) ([]string, error) {
+	k := s.client.Consumer(client.ReadCommitted)
+	defer k.Close()
+	if err := k.Assign(ctx, s.end.Topic, client.FromEarliest(), s.end.Partition); err != nil {
+		return nil, err
+	}
+	stale, size := map[string]bool{}, 0
+	for !k.Reached([]client.Position{s.end}) {
+		limited, cancel := context.WithTimeout(ctx, requestTime)
+		records, err := k.Poll(limited)
+		if cancel(); err != nil {
+			return nil, err
+		}
+		for _, r := range records {
+			switch is := r.Offset < s.before && r.Value != nil; {
+			case maphash.Bytes(s.seed, r.Key)%modulus != remainder || is == stale[string(r.Key)]:
+			case is:
+				stale[string(r.Key)], size = true, size+len(r.Key)+keyOverheadBytes
+			default:
+				delete(stale, string(r.Key))
+				size -= len(r.Key) + keyOverheadBytes
+			}
+			if size > s.maxBytes && len(stale) > 1 {
+				return nil, errTooManyKeys
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(stale)), nil
+}
