@@ -207,6 +207,13 @@ func TestDatabaseTypesOfPostgres(t *testing.T) {
 				SELECT t.id, u.id FROM t JOIN t u ON t.c = u.v
 				SELECT t.id, u.id FROM t JOIN t u ON t.c = u.v::text AND t.c = u.d
 				SELECT t.id, u.id FROM t JOIN t u ON t.ci = u.v
+				SELECT coalesce(c, v::text), coalesce(v, c), CASE WHEN id < 4 THEN c ELSE v END, CASE WHEN id < 4 THEN v::text ELSE d END FROM t
+				SELECT c, v FROM t UNION ALL SELECT v::text, d FROM t
+				SELECT id, n FROM (SELECT id, c FROM t) a JOIN (SELECT id AS n, v::text AS c FROM t) b USING (c)
+				SELECT id, lag(e, 1, 'm') OVER (ORDER BY id) > 's', (e, ci) > ('m', 'ANN'), e > ALL (SELECT e FROM t WHERE id = 0) FROM t
+				SELECT id, x FROM t, unnest(es) x ORDER BY x, id
+				SELECT id FROM t WHERE (c, ci) IN (SELECT d, ci FROM t) OR ci NOT IN (SELECT v FROM t WHERE id < 9)
+				SELECT id, v IN (SELECT c FROM t), c IN (SELECT v::text FROM t WHERE id = 2) FROM t
 				SELECT id, upper(v), v ILIKE 'É' FROM t
 				SELECT * FROM w WHERE id = 'A0EEBC999C0B4EF8BB6D6BB9BD380A11'
 				SELECT en, count(span) FROM w WHERE en LIKE 'a%' OR span::text = '' GROUP BY en
@@ -227,6 +234,10 @@ func TestDatabaseTypesOfPostgres(t *testing.T) {
 			c.query("CREATE MATERIALIZED VIEW correlated AS " + correlated)
 			c.checkColumns(columns)
 			c.agrees("SELECT * FROM correlated", correlated)
+			c.query("CREATE MATERIALIZED VIEW in_avro WITH (VALUE_FORMAT = 'AVRO') AS SELECT * FROM t")
+			c.query("CREATE MATERIALIZED VIEW from_avro AS SELECT * FROM in_avro")
+			c.query("FLUSH")
+			c.agrees("SELECT * FROM from_avro", "SELECT * FROM t")
 			c.checkKSQL()
 			c.checkRespelledKeys()
 		})
@@ -235,12 +246,12 @@ func TestDatabaseTypesOfPostgres(t *testing.T) {
 
 // checkKSQL checks that a SELECT follows the types in the other dialect too, and that a query by record keys is warned.
 func (c *typesClient) checkKSQL() {
-	c.query("SET 'sql.dialect' = 'ksql'")
+	c.query("SET dialect = 'ksql'")
 	c.checkAll(`SELECT id FROM t WHERE c = 'NL' AND ci IN ('ANN', 'x') OR e > 'm' OR m > '10' OR i > '10 hours'
 		SELECT min(e), max(m), count(DISTINCT ci) FROM t
 		SELECT t.id, u.id AS other FROM t JOIN t u ON t.c = u.v
 		!CREATE TABLE by_name AS SELECT ci, count(*) AS n FROM t GROUP BY ci`)
-	c.query("SET 'sql.dialect' = 'postgres'")
+	c.query("SET dialect = 'postgres'")
 }
 
 // Goal: declared columns behave as PostgreSQL's do, also in the binary format. Method: give both the same statements.

@@ -74,7 +74,7 @@ func (b *binder) quantified(e *syntax.Quantified, sub *syntax.Subquery, s *scope
 	columns, values := slices.Clone(t.columns), variables(t.columns, e.Pos)
 	for i := range parts {
 		pair := []syntax.Expr{parts[i], values[i]}
-		if common := b.unify(undefinedFunction, "a comparison with a subquery", pair); pair[1] != values[i] {
+		if common := b.unifyCompared(undefinedFunction, "a comparison with a subquery", pair); pair[1] != values[i] {
 			columns[i] = b.newColumn(r.names[i], common)
 		}
 		parts[i], values[i] = pair[0], pair[1]

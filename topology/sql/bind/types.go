@@ -115,7 +115,16 @@ func (b *binder) cast(e syntax.Expr, t row.Type) syntax.Expr {
 }
 
 // unify casts expressions, in place, to their common type.
-func (b *binder) unify(code, what string, list []syntax.Expr) (common row.Type) {
+func (b *binder) unify(code, what string, list []syntax.Expr) row.Type {
+	return b.unifyBy(expr.ResultType, code, what, list)
+}
+
+// unifyCompared is unify for the operands of a comparison.
+func (b *binder) unifyCompared(code, what string, list []syntax.Expr) row.Type {
+	return b.unifyBy(func(_, common row.Type) row.Type { return common }, code, what, list)
+}
+
+func (b *binder) unifyBy(choose func(first, common row.Type) row.Type, code, what string, list []syntax.Expr) (common row.Type) {
 	for _, e := range list {
 		if b.untyped(e) {
 			continue
@@ -126,7 +135,7 @@ func (b *binder) unify(code, what string, list []syntax.Expr) (common row.Type) 
 			b.refuse(code, e.Position(), "%s cannot match %s with %s; CAST one of them", what, common, t)
 			return common
 		}
-		common = wider
+		common = choose(common, wider)
 	}
 	if common.Kind == row.Unknown {
 		common = typeText

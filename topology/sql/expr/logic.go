@@ -51,6 +51,8 @@ func (b *binder) isNull(e *syntax.IsNull) Compiled {
 	return b.fold(typeBoolean, func(r row.Row) row.Value { return row.FromBool(!x.Eval(r).Set) }, x)
 }
 
+const caseResults = "the results of CASE"
+
 // choice is CASE. Only the branch that is taken is evaluated.
 func (b *binder) choice(e *syntax.Case) Compiled {
 	x := operand{constant(typeBoolean, row.FromBool(true)), e}
@@ -77,7 +79,7 @@ func (b *binder) choice(e *syntax.Case) Compiled {
 	if anyBad(results...) {
 		return Compiled{}
 	}
-	t, ok := b.unify("the results of CASE", results)
+	t, ok := b.unify(caseResults, results)
 	b.collation = collationOf(t) // not that of the operand
 	if !ok || !matched {
 		return Compiled{}

@@ -131,6 +131,13 @@ func (b *binder) pgUnify(code, what string, all []operand) (t row.Type, ok bool)
 		}
 		t, untyped = wider, untyped || o.quoted || o.inferred != nil
 	}
+	first := slices.IndexFunc(all, func(o operand) bool { return o.known().Kind != row.Unknown })
+	if last := len(all) - 1; what == caseResults && all[last].known().Kind != row.Unknown { // ELSE counts as the first
+		first = last
+	}
+	if first >= 0 {
+		t = ResultType(all[first].Type, t)
+	}
 	if untyped {
 		t = compared(pgUnlimited(t))
 	}

@@ -136,6 +136,18 @@ func commonText(a, b row.Type) (row.Type, bool) {
 	return collated(a, collation), true
 }
 
+// ResultType corrects the common type of alternatives, such as those of COALESCE or UNION. PostgreSQL converts between char(n) and other
+// text in both directions, so the type of the first alternative stays.
+func ResultType(first, common row.Type) row.Type {
+	switch {
+	case first.Rules.Is(dbtype.Char) && (common.Rules == nil || common.Rules.Is(dbtype.Text)):
+		return collated(pgUnlimited(first), collationOf(common))
+	case first.Postgres == "varchar" && common.Rules.Is(dbtype.Char):
+		return collated(first, collationOf(common))
+	}
+	return common
+}
+
 // commonNumberOf keeps the rules of a real, so that its values keep their short form in records.
 func commonNumberOf(a, b row.Type) row.Type {
 	t := pgNumbers[max(pgRank(pgNumbers, a), pgRank(pgNumbers, b))]
