@@ -50,6 +50,9 @@ func (b *binder) declareTimes(s *sql.Source) {
 		}
 	})
 	b.settleTimes(s)
+	if key := s.KeyTypes(); s.Table && s.KeyFormat == sqlsource.KafkaFormat && len(key) == 1 && key[0].Micros {
+		b.remark("a key with microseconds is longer than Kafka's deserializers expect; write KEY_FORMAT = 'JSON' if they read topic %s", s.Topic)
+	}
 }
 
 // settleTimes leaves the times of an existing declaration as they are, and new ones in milliseconds while a node could misread them.

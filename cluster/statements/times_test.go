@@ -40,7 +40,7 @@ func TestClockWarning(t *testing.T) {
 		w.do("CREATE STREAM bills (id INT, due TIMESTAMP) WITH (PARTITIONS = 1); CREATE VIEW aged AS SELECT id, age(due) FROM bills")
 		for query, warns := range map[string]bool{
 			"CASE WHEN due < now() THEN 'overdue' END AS state FROM bills": true, "* FROM aged": true, "id FROM aged": false,
-			"count(*) FILTER (WHERE due < current_date) FROM bills": true, "id FROM bills WHERE due < now() OR id = 1": true,
+			"count(*) FILTER (WHERE due < current_date) FROM bills":                         true,
 			"id FROM bills WHERE id > 0 AND due BETWEEN now() - interval '1 day' AND now()": false,
 		} {
 			notes := fmt.Sprint(w.do("CREATE MATERIALIZED VIEW v AS SELECT " + query).Notes)

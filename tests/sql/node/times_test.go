@@ -43,6 +43,8 @@ func TestDeclaredTimes(t *testing.T) {
 		p.run(named("CREATE MATERIALIZED VIEW x# AS SELECT * FROM w#; FLUSH"))
 		p.postgres.Rows(t, named("CREATE VIEW x# AS SELECT * FROM w#"))
 		for _, query := range []string{
+			"data_type, datetime_precision FROM information_schema.columns WHERE lower(table_name) = lower('t#')",
+			"timestamp(3) '2026-01-01 00:00:00.1236', time(0) without time zone '10:00:00.5'",
 			"* FROM t#", "* FROM v#", "* FROM x#", "c FROM t# WHERE at = '2026-01-01 23:30:00.000002'",
 			"c FROM v# WHERE at = '2026-01-01 23:30:00.000001'", "c FROM t# WHERE at > '2026-01-01 23:30' AND at < '2026-01-01 23:30:00.000002'",
 			"c FROM t# WHERE z BETWEEN '2026-01-01' AND '2026-01-31 23:59:59.999999'", "at FROM t# ORDER BY at DESC LIMIT 2",

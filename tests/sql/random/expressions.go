@@ -24,7 +24,7 @@ var forms = map[kind][]string{
 	text:      {"({s} || {s})", "lower({s})", "left({s}, 1)", "CAST({i} AS varchar)", "concat({s}, {i})"},
 	double:    {"({x} + {x})", "({x} - {i})", "({x} * 2)", "abs({x})"},
 	decimal:   {"({d} + {d})", "({d} - {i})", "({d} * 1.5)", "round({d}, 1)", "extract(second FROM {t})"},
-	timestamp: {"({t} + INTERVAL '5 seconds')", "({t} - INTERVAL '1 microsecond')", "date_trunc('second', {t})", "CAST({t} AS timestamptz(3))"},
+	timestamp: {"({t} + INTERVAL '5 seconds')", "({t} - INTERVAL '1 us')", "date_trunc('second', {t})", "CAST({t} AS timestamptz(3))"},
 	date:      {"({y} + 1)", "CAST({t} AS date)"},
 	array:     {"({a} || {a})", "ARRAY[CAST({i} AS int), 1]"},
 	boolean: {

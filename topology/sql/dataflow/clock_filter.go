@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/topology/sql/dataflow/internal/operator"
+	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/source"
@@ -47,17 +48,10 @@ func (l *lowering) clockFilter(n *rel.Node, op *rel.Filter, f flow) (_ flow, ok 
 
 // FreezesClock reports whether a view reads the clock anywhere but in the conditions that follow it. A row keeps such a value.
 func FreezesClock(q *Query, env source.Env) (found bool) {
-	l := newLowering(q, env, Options{})
-	l.tasks.Compiling = nil // Compile has done all this work before
+	scope := expr.Scope{Dialect: q.Plan.Dialect, Functions: env.Functions}
 	rel.Walk(q.Plan.Root, func(n *rel.Node) bool {
-		exprs := rel.Expressions(n)
-		if op, ok := n.Op.(*rel.Filter); ok {
-			exprs = nil
-			for _, e := range rel.Conjuncts(op.Condition) {
-				exprs = append(exprs, slices.DeleteFunc(inequalities(e), func(e syntax.Expr) bool { return l.clockLimit(e) != nil })...)
-			}
-		}
-		found = found || slices.ContainsFunc(exprs, l.compiler.Scope.ReadsClock)
+		_, follows := n.Op.(*rel.Filter) // or else Compile refuses it
+		found = found || !follows && slices.ContainsFunc(rel.Expressions(n), scope.ReadsClock)
 		return !found
 	})
 	return found

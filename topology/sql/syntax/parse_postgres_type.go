@@ -185,6 +185,8 @@ func (p *parser) atTypedLiteral(next token) bool {
 		return false
 	case next.is("WITH", "WITHOUT"):
 		return p.ahead(2).key == "TIME"
+	case next.key == "(" && p.postgres() && p.tok.is("TIME", "TIMESTAMP", "TIMESTAMPTZ"):
+		return p.ahead(3).key == ")" && (p.ahead(4).kind == stringToken || p.ahead(4).is("WITH", "WITHOUT"))
 	case next.is("PRECISION", "VARYING"):
 		return p.ahead(2).kind == stringToken
 	}
