@@ -25,7 +25,8 @@ func TestViewsFollowAddedPartitions(t *testing.T) {
 		w.do("INSERT INTO prices VALUES (1, 10), (2, 10), (3, 10), (4, 10); INSERT INTO sales VALUES (1, 1), (2, 1), (3, 1), (4, 1)")
 		w.gives("SELECT * FROM total", "[4,80]")
 		w.gives("SELECT count(*) FROM sold", "[8]")
-		w.do("CREATE MATERIALIZED VIEW later AS SELECT count(*), sum(amount + price) FROM income JOIN prices USING (id)")
+		later := w.do("CREATE MATERIALIZED VIEW later AS SELECT count(*), sum(amount + price) FROM income JOIN prices USING (id)")
+		w.has(later.Notes, "topic prices has gained partitions")
 		w.gives("SELECT * FROM later", "[4,120]")
 		for _, r := range w.records("income") {
 			w.equal(r.Partition, "0")

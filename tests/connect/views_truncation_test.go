@@ -29,7 +29,7 @@ func TestCapturedTruncation(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			const totals = "SELECT count(*), sum(total) FROM "
-			p, r := newViewsPipeline(t, s, shopTables, ""), rand.New(rand.NewPCG(1, 1))
+			p, r := newViewsPipeline(t, s, shopTables, "topic.creation.default.partitions=1"), rand.New(rand.NewPCG(1, 1))
 			p.run("CREATE MATERIALIZED VIEW revenue AS " + revenueQuery)
 			p.run("CREATE MATERIALIZED VIEW copied AS SELECT * FROM orders")
 			p.run("CREATE MATERIALIZED VIEW totals AS " + totals + "copied")

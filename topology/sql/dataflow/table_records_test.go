@@ -167,7 +167,7 @@ func truncateAndGrow(t *testing.T, query string, random *rand.Rand) {
 	}
 }
 
-// Goal: a truncation is applied in parts, and its offset is committed only after the last. Method: more rows than a page of keys, and
+// Goal: a truncation is applied in parts, and a restart does not skip the rest of them. Method: more rows than a page of keys, and
 // than one record may write. A crash comes after the first parts.
 func TestTruncationInParts(t *testing.T) {
 	const rows = 5000
@@ -306,8 +306,26 @@ func TestStoredVersions(t *testing.T) {
 		got = append(got, fmt.Sprintf("%x %x", r.Key, r.Value))
 	}
 	if slices.Sort(got); !slices.Equal(got, []string{
-		"GOLD",
+		"080000000000000001 0000018bcfe568000501780510010080d095ffbc31a9f8d29f0e000201",
+		"080000000000000002 0000018bcfe56800000510000280d095ffbc31a9f8d29f0e0004010380a0abfef962",
+		"f1 0000018bcfe56800000080d095ffbc31a9f8d29f0e000101",
+		"f20000018bcfe56800080000000000000002 0000018bcfe56800",
 	}) {
 		t.Errorf("%q", got)
+	}
+}
+
+// Goal: the comparison finds a deleted row that returns. Method: release 0.3.0's layout reads a delete before the older insert.
+func TestResultDiffersWithoutVersions(t *testing.T) {
+	const query = "SELECT count(*) FROM orders"
+	for _, upgraded := range []bool{false, true} {
+		s := newShop(t, 2)
+		newLaggingLog(s, 1).upgraded = upgraded
+		older := s.run(asView(query)).record("orders", shopRow(1, 1, 1, ""))
+		topologytest.SendRawTo(s.driver, "orders", 1, s.record("orders", row.Row{row.FromInt(1)}))
+		topologytest.SendRawTo(s.driver, "orders", 0, older)
+		if equal := slices.Equal(s.rows(), s.selected(query)); equal != upgraded {
+			t.Errorf("upgraded: %t, equal: %t", upgraded, equal)
+		}
 	}
 }
