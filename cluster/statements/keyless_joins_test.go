@@ -13,7 +13,7 @@ import (
 // Goal: EXPLAIN and CREATE warn of a join without a key, and of no other. Method: queries of both kinds.
 func TestKeylessJoinWarns(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
-		w.do("CREATE TABLE a (id INT PRIMARY KEY, k INT, x INT); CREATE TABLE b (id INT PRIMARY KEY, k INT, y INT)")
+		w.do(postgres + "CREATE TABLE a (id INT PRIMARY KEY, k INT, x INT); CREATE TABLE b (id INT PRIMARY KEY, k INT, y INT)")
 		for from, want := range map[string]int{
 			"a, b WHERE x < y":                                      1,
 			"a JOIN b ON a.k = b.k OR x = y":                        1,
