@@ -121,7 +121,7 @@ func expressionFields(e syntax.Expr) fields {
 	case *syntax.Literal:
 		return fields{"at": &v.Pos, "type": &v.Type, "value": &v.Value}
 	case *syntax.ColumnRef: // a bare unit, as in DATEADD(DAYS, 1, t)
-		return fields{"at": &v.Pos, "of": &v.Of, "name": &v.Name}
+		return fields{"at": &v.Pos, "schema": &v.Schema, "of": &v.Of, "name": &v.Name}
 	case *syntax.Unary:
 		return fields{"at": &v.Pos, "op": &v.Op, "x": &v.X}
 	case *syntax.Binary:

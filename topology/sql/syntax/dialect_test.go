@@ -13,7 +13,7 @@ var postgresExpressions = map[string]string{
 	"a + t AT TIME ZONE 'x' AT TIME ZONE z":                     "a + timezone(z, timezone('x', t))",
 	"a @> b IS NOT UNKNOWN OR c NOTNULL":                        "(a @> b) IS NOT NULL OR c IS NOT NULL",
 	"a OPERATOR(pg_catalog.*) b + c COLLATE pg_catalog.default": "a * (b + c)",
-	"pg_catalog.f(public.t.c, t.c.f, $2, +a, @a)":               "f(t.c, (t.c).f, $2, a, abs(a))",
+	"pg_catalog.f(public.t.c, t.c.f, $2, +a, @a)":               "f(public.t.c, (t.c).f, $2, a, abs(a))",
 	`E'\t\x41\101\u00e4\ud83d\ude00\'''\q'`:                     "'\tAAä😀''''q'",
 	"$a$ $$;' $a$ /* /* */ */":                                  "' $$;'' '",
 	"a !~~* b OR a NOT LIKE ALL (c)":                            `NOT a ILIKE b ESCAPE '\' OR a !~~ ALL (c)`,
