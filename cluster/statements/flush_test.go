@@ -52,6 +52,9 @@ func TestFlushShowsEarlierWrites(t *testing.T) {
 		w.ok(w.start())
 		w.do("FLUSH")
 		w.equal(w.rows("SELECT * FROM grand", "[127]").header.Notes, "[]")
+		w.ok(w.m.Client().AddPartitions(w.ctx, "orders", 4))
+		w.do("INSERT INTO orders VALUES (1, 1, 0), (2, 1, 0), (3, 1, 0); FLUSH")
+		w.rows("SELECT * FROM grand", "[5]")
 		w.refused("FLUSH grant_", fault.UnknownTopicOrPartition)
 	})
 }

@@ -29,6 +29,7 @@ type hosted struct {
 	running         atomic.Bool            // Run has been called, and has not returned
 	report          atomic.Pointer[recentReport]
 	failingSince    atomic.Pointer[time.Time] // see keepsFailing
+	deadLetters     atomic.Bool               // see checkDeadLetters
 }
 
 func (h *hosted) runs() bool { return h.running.Load() && h.held.Load() == nil }

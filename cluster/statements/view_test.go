@@ -92,6 +92,10 @@ func TestViewStatus(t *testing.T) {
 		w.becomes(func() any {
 			return strings.Contains(fmt.Sprint(w.rows("SELECT id FROM ratios", `["a"]`).header.Notes), "degraded")
 		}, "true")
+		w.do("FLUSH")
+		w.ok(w.start())
+		w.do("FLUSH")
+		w.has(w.rows("SELECT id FROM ratios", `["a"]`).header.Notes, "has skipped records")
 	})
 }
 
