@@ -47,6 +47,10 @@ func TestCapturedTruncation(t *testing.T) {
 				func() { p.snapshot(report.Snapshot{Table: "orders", Truncate: true}) },
 				func() {
 					p.from.Exec(t, "DROP TABLE orders; CREATE TABLE orders (id int PRIMARY KEY, customer int, total decimal(10, 2), placed date)")
+					if name == "mariadb" { // its tables have no identity, so the connector only warns
+						p.awaitSaying(p.source["name"], "dropped")
+						p.snapshot(report.Snapshot{Table: "orders"})
+					}
 				},
 				func() {
 					p.connect("stop", p.source["name"])
