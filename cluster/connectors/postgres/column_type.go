@@ -16,7 +16,7 @@ import (
 const columnTypes = `SELECT t.typname, t.typtype = 'b',
 		(SELECT json_agg(enumlabel ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = t.oid),
 		coalesce(c.j->>'colllocale', c.j->>'colliculocale', c.j->>'collcollate'), c.j->>'collctype', c.j->>'collisdeterministic' = 'false',
-		coalesce(d.j->>'datlocale', d.j->>'daticulocale'), d.j->>'datcollate', d.j->>'datctype', getdatabaseencoding()
+		coalesce(d.j->>'datlocale', d.j->>'daticulocale'), d.j->>'datcollate', d.j->>'datctype', getdatabaseencoding(), t.typtype = 'c'
 	FROM ROWS FROM (json_array_elements_text($2::json), unnest($3::oid[])) WITH ORDINALITY k (name, base, place)
 	CROSS JOIN (SELECT to_jsonb(d) FROM pg_database d WHERE datname = current_database()) d (j)
 	LEFT JOIN pg_type t ON t.oid = k.base LEFT JOIN pg_attribute a ON a.attrelid = $1 AND a.attname = k.name
@@ -39,7 +39,7 @@ func (v *view) addColumnTypes(ctx context.Context, t *table, oid string) error {
 	}
 	for i := range min(len(a), len(t.Columns)) {
 		c := change.ColumnType{
-			Name: a.text(i, 0), Nondeterministic: a.yes(i, 5), Encoding: a.text(i, 9),
+			Name: a.text(i, 0), Nondeterministic: a.yes(i, 5), Encoding: a.text(i, 9), Composite: a.yes(i, 10),
 			Collation: cmp.Or(a.text(i, 3), a.text(i, 6), a.text(i, 7)), Letters: cmp.Or(a.text(i, 6), a.text(i, 8)),
 		}
 		if c.Name != "citext" { // which takes its lower case from the database

@@ -19,6 +19,7 @@ type ColumnType struct {
 	// Collation is MySQL's name, or PostgreSQL's locale for order. Letters is its locale for upper and lower case.
 	Collation, Letters string
 	Nondeterministic   bool
+	Composite          bool
 	Encoding           string // of a PostgreSQL database
 	Setting            string // of the connector, if that gives the values another type
 }

@@ -78,7 +78,7 @@ func withPostgresRules(t row.Type, c change.ColumnType) row.Type {
 			rules.Length = c.Length
 		}
 	case c.Name != "text":
-		rules.Class, rules.Name = dbtype.Opaque, c.Name
+		rules.Class, rules.Name, rules.Composite = dbtype.Opaque, c.Name, c.Composite
 	}
 	t.Rules = rules
 	return t

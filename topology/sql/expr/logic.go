@@ -48,6 +48,9 @@ func (b *binder) isNull(e *syntax.IsNull) Compiled {
 	if x.bad() {
 		return Compiled{}
 	}
+	if rules := x.Type.Rules; rules != nil && rules.Composite {
+		b.usesFunction("IS NULL", x)
+	}
 	return b.fold(typeBoolean, func(r row.Row) row.Value { return row.FromBool(!x.Eval(r).Set) }, x)
 }
 

@@ -43,6 +43,8 @@ type Rules struct {
 	Labels []string `json:"labels,omitempty"`
 	// Collation also applies to the text that is computed from a value.
 	Collation Collation `json:"collation,omitzero"`
+	// Composite marks an Opaque row, for which PostgreSQL's IS NULL tests the fields.
+	Composite bool `json:"composite,omitempty"`
 }
 
 // Named returns the rules of a PostgreSQL type that cannot do without them, or nil.
@@ -72,7 +74,8 @@ func (r *Rules) Equal(o *Rules) bool {
 	if r == o || r == nil || o == nil {
 		return r == o
 	}
-	return r.Class == o.Class && r.Name == o.Name && r.Length == o.Length && r.Collation == o.Collation && slices.Equal(r.Labels, o.Labels)
+	return r.Class == o.Class && r.Name == o.Name && r.Length == o.Length && r.Collation == o.Collation && r.Composite == o.Composite &&
+		slices.Equal(r.Labels, o.Labels)
 }
 
 // Unlimited returns the rules without a length.
