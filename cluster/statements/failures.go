@@ -60,6 +60,9 @@ func (e *Engine) onFailure(app string, f *failures) func(syntax.Pos, string) {
 			return
 		}
 		text := fmt.Sprintf("the expression at %d:%d has failed and given NULL: %s", at.Line, at.Column, withoutValues(why))
+		if at == (syntax.Pos{}) { // of a record's value
+			text = withoutValues(why)
+		}
 		if !f.unsaved.CompareAndSwap(nil, &text) {
 			return
 		}

@@ -60,6 +60,10 @@ func (t *tally) warn(text string) {
 }
 
 func (t *tally) failed(at syntax.Pos, why string) {
+	if at == (syntax.Pos{}) { // of a record's value
+		t.warn(why)
+		return
+	}
 	t.add(kind{"failed", at}, 1, "failure", func() string {
 		return fmt.Sprintf("of the expression at %d:%d gave NULL; the first: %s", at.Line, at.Column, why)
 	})

@@ -9,9 +9,10 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/source"
 )
 
-// withMicros gives results their own source.HeaderMicros in place of the one that they have inherited from an input record.
+// withMicros gives results their own source.HeaderMicros, and notes of JSON's null, in place of those of an input record.
 func (l *lowering) withMicros(encoder *source.Encoder, results stream) stream {
-	if l.query.Plan.Times == expr.RoundedMillis || !source.HasTimes(l.plan.Sink) && !slices.ContainsFunc(l.plan.Sources, source.HasTimes) {
+	hasTimes := source.HasTimes(l.plan.Sink) || slices.ContainsFunc(l.plan.Sources, source.HasTimes)
+	if (l.query.Plan.Times == expr.RoundedMillis || !hasTimes) && !encoder.NotesJSONNulls() {
 		return results
 	}
 	create := func() topology.Processor[source.Key, row.Row, source.Key, row.Row] { return headerSetter{encoder} }

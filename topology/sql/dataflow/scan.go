@@ -112,7 +112,8 @@ func (l *lowering) open(in *input, at syntax.Pos) (_ flow, err error) {
 	}
 	defer l.setLabel(l.setLabel("FROM " + in.Name))
 	l.note("source", in.Topic, in.Table, in.Timestamp, in.TimestampFormat)
-	f := flow{stream: source.Open(l.b, in.decoder, source.OpenOptions{Truncations: true, Latest: in.latest}), columns: pick(in.Fields(), in.fields)}
+	options := source.OpenOptions{Truncations: true, Latest: in.latest, Failed: l.env.Failed}
+	f := flow{stream: source.Open(l.b, in.decoder, options), columns: pick(in.Fields(), in.fields)}
 	f.placement = placement{stage: &stage{}, partitions: max(in.Partitions, 1)}
 	// A stream's key column may also come from the value of a record without a key. ksqlDB skips NULL keys, which can be anywhere.
 	keyed := in.plainKey() && (in.Table || l.ksql && in.Columns[in.KeyColumns()[0]].OnlyInKey)

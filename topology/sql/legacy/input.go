@@ -69,7 +69,7 @@ func (in *input) plainKey() bool {
 }
 
 // open adds the source of the topic. Its rows are whole; null values pass.
-func (in *input) open(b *topology.Builder, formats format.Formats, latest bool) (stream, error) {
+func (in *input) open(b *topology.Builder, env source.Env, latest bool) (stream, error) {
 	if in.records != nil {
 		return *in.records, nil
 	}
@@ -77,11 +77,11 @@ func (in *input) open(b *topology.Builder, formats format.Formats, latest bool) 
 	for i := range slots {
 		slots[i] = in.used.find(in.part(i))
 	}
-	d, err := source.NewDecoder(in.Source, formats, slots, in.used.width)
+	d, err := source.NewDecoder(in.Source, env.Formats, slots, in.used.width)
 	if err != nil {
 		return stream{}, err
 	}
-	s := source.Open(b, d, source.OpenOptions{Latest: latest, RawKeys: in.revision == 0})
+	s := source.Open(b, d, source.OpenOptions{Latest: latest, RawKeys: in.revision == 0, Failed: env.Failed})
 	in.records, in.decoder = &s, d
 	return s, nil
 }

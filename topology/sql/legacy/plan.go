@@ -278,7 +278,7 @@ func (p *planner) open(r *relation, mayBeLatest bool) (stream, error) {
 	if p.note("source", r.number, r.Topic, r.Table, r.Timestamp, r.TimestampFormat); r.Table || len(p.joins) > 0 {
 		p.note(r.used.names) // such rows are stored
 	}
-	s, err := r.open(p.b, p.env.Formats, mayBeLatest && p.options.Latest && (!p.transient || p.Emit != syntax.EmitNone))
+	s, err := r.open(p.b, p.env, mayBeLatest && p.options.Latest && (!p.transient || p.Emit != syntax.EmitNone))
 	if err != nil {
 		return s, syntax.Errorf(r.name.Pos, "%s cannot be read: %v", syntax.QuoteName(r.Name), err)
 	}

@@ -71,8 +71,10 @@ type Decoder struct {
 	clock                func(row.Value) (ms int64, ok bool) // nil: the records' timestamps are used
 	timeColumn, timeSlot int
 
-	documents map[string]int // see documentSlots
+	documents documents
 	fine      fineColumns
+
+	approximable []string // see approximableColumns
 
 	positions logPositioner // nil unless the table is captured
 }
@@ -104,7 +106,7 @@ func NewDecoder(s Source, formats format.Formats, slots []int, width int) (*Deco
 		}
 	}
 	d.fine = newFineColumns(s, slots)
-	d.documents = s.documentSlots(slots)
+	d.documents, d.approximable = newDocuments(s, slots), s.approximableColumns(slots)
 	pseudo := slots[len(s.Columns):]
 	d.time, d.partition, d.offset, d.whole, d.start, d.end = pseudo[0], pseudo[1], pseudo[2], pseudo[3], pseudo[4], pseudo[5]
 	d.needsKey = slices.Max(append([]int{d.whole, d.start, d.end}, d.keySlots...)) >= 0
@@ -174,7 +176,7 @@ func (d *Decoder) eventTime(r row.Row) (int64, error) {
 // fill adds the key columns, the pseudocolumns and the microseconds to a decoded value.
 func (d *Decoder) fill(k Key, at Position, dst row.Row) error {
 	defer d.fine.restore(at.Headers, dst) // last, since the key replaces columns of the value
-	d.restoreJSONNulls(at.Headers, dst)
+	d.documents.restore(at.Headers, dst)
 	put(dst, d.time, row.FromInt(at.TimeMs))
 	put(dst, d.partition, row.FromInt(int64(at.Partition)))
 	put(dst, d.offset, row.FromInt(at.Offset))

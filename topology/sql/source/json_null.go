@@ -1,54 +1,120 @@
 package source
 
+// JSON's null in a captured column is a null field, like NULL: in a change event in plain JSON, and in a view's record in Avro or
+// Protobuf, whose consumers have always read it so. The header change.HeaderExact tells the two apart:
+//
+//	{"after":{"doc":{"text":"json:null"},"docs":{"elements":{"0":"json:null"}}}}
+
 import (
 	"slices"
 
 	records "github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect/change"
+	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// documentSlots returns the slots of the captured columns that tell JSON's null from NULL, by name. It is nil without any.
-func (s Source) documentSlots(slots []int) (byName map[string]int) {
+// document is such a column, and its place in a row.
+type document struct {
+	name  string
+	slot  int
+	array bool
+}
+
+type documents []document
+
+var jsonNull = row.FromText("null")
+
+// newDocuments takes the slot of each column, or -1. A view's key must tell the two apart in its bytes.
+func newDocuments(s Source, slots []int) (all documents) {
 	for i, c := range s.Columns {
 		t := c.Type
 		if t.Kind == row.Array {
 			t = *t.Element
 		}
-		if t.Kind == row.JSON && t.Rules != nil && slots[i] >= 0 && s.ValueFormat == DebeziumFormat {
-			if byName == nil {
-				byName = map[string]int{}
-			}
-			byName[c.Name] = slots[i]
+		nullable := s.ValueFormat == "AVRO" || s.ValueFormat == "PROTOBUF" && c.Type.Kind != row.Array
+		inHeader := nullable && !s.Unwrapped && !c.Key
+		if t.Kind == row.JSON && t.Rules != nil && slots[i] >= 0 && (s.ValueFormat == DebeziumFormat || inHeader) {
+			all = append(all, document{c.Name, slots[i], c.Type.Kind == row.Array})
 		}
 	}
-	return byName
+	return all
 }
 
-// restoreJSONNulls completes a decoded row. A change event in plain JSON has null for both JSON's null and NULL, and
-// the header change.HeaderExact tells them apart.
-func (d *Decoder) restoreJSONNulls(headers []records.Header, dst row.Row) {
-	if d.documents == nil {
+// restore completes a decoded row.
+func (all documents) restore(headers []records.Header, dst row.Row) {
+	if all == nil {
 		return
 	}
-	exact, _ := change.ExactOf(headers) // a header that no connector has written has no notes
-	for name, note := range exact.After {
-		switch slot, wanted := d.documents[name]; {
-		case !wanted:
-		case note.Text == change.JSONNull && !dst[slot].Set && !d.isArray(name):
-			dst[slot] = row.FromText("null")
-		case note.Elements != nil && dst[slot].Set && d.isArray(name):
-			elements := dst[slot].Parts()
+	exact, _ := change.ExactOf(headers) // a foreign header has no notes
+	for _, d := range all {
+		switch note := exact.After[d.name]; {
+		case note.Text == change.JSONNull && !dst[d.slot].Set && !d.array:
+			dst[d.slot] = jsonNull
+		case note.Elements != nil && dst[d.slot].Set && d.array:
+			elements := dst[d.slot].Parts()
 			for i := range elements {
 				if note.Elements[i] == change.JSONNull {
-					elements[i] = row.FromText("null")
+					elements[i] = jsonNull
 				}
 			}
-			dst[slot] = row.Pack(elements...)
+			dst[d.slot] = row.Pack(elements...)
 		}
 	}
 }
 
-func (d *Decoder) isArray(column string) bool {
-	return slices.ContainsFunc(d.Columns, func(c Column) bool { return c.Name == column && c.Type.Kind == row.Array })
+// split is the inverse of restore. It does not change r.
+func (all documents) split(r row.Row) (_ row.Row, exact change.Exact) {
+	replace := func(d document, v row.Value, note change.Note) {
+		if exact.After == nil {
+			r, exact.After = slices.Clone(r), map[string]change.Note{}
+		}
+		r[d.slot], exact.After[d.name] = v, note
+	}
+	for _, d := range all {
+		switch {
+		case r == nil || !r[d.slot].Set:
+		case d.array:
+			elements, notes := r[d.slot].Parts(), map[int]string{}
+			for i, v := range elements {
+				if v == jsonNull {
+					elements[i], notes[i] = row.Value{}, change.JSONNull
+				}
+			}
+			if len(notes) > 0 {
+				replace(d, row.Pack(elements...), change.Note{Elements: notes})
+			}
+		case r[d.slot] == jsonNull:
+			replace(d, row.Value{}, change.Note{Text: change.JSONNull})
+		}
+	}
+	return r, exact
 }
+
+func (all documents) writer(write format.Writer) format.Writer {
+	if all == nil {
+		return write
+	}
+	return func(dst []byte, r row.Row) ([]byte, error) {
+		r, _ = all.split(r)
+		return write(dst, r)
+	}
+}
+
+// headers replaces the notes of the input record with those of a row.
+func (all documents) headers(inherited []records.Header, r row.Row) []records.Header {
+	if all == nil {
+		return inherited
+	}
+	headers := slices.DeleteFunc(slices.Clone(inherited), func(h records.Header) bool { return h.Key == change.HeaderExact })
+	_, exact := all.split(r)
+	if h, ok := exact.Header(); ok {
+		return append(headers, h)
+	}
+	return headers
+}
+
+// NotesJSONNulls reports whether records need Headers to tell JSON's null from NULL.
+//
+// Unstable: it is for the planner.
+func (e *Encoder) NotesJSONNulls() bool { return e.documents != nil }

@@ -49,6 +49,7 @@ func newFineColumns(s Source, slots []int) (all fineColumns) {
 
 // Headers returns the headers of the record for a row, which is nil for a deletion. It does not change inherited.
 func (e *Encoder) Headers(inherited []records.Header, r row.Row) []records.Header {
+	inherited = e.documents.headers(inherited, r)
 	if slices.ContainsFunc(inherited, isMicrosHeader) {
 		inherited = slices.DeleteFunc(slices.Clone(inherited), isMicrosHeader)
 	}

@@ -19,6 +19,7 @@ type RecordReader struct {
 	start      int // where the start of a window goes; -1: there is none
 	session    bool
 	fine       fineColumns
+	documents  documents
 }
 
 // NewRecordReader returns a reader for a source. Its errors are those of Source.Check.
@@ -27,6 +28,7 @@ func NewRecordReader(s Source, formats format.Formats) (r *RecordReader, err err
 		return nil, err
 	}
 	r = &RecordReader{Columns: slices.Clone(s.Columns), start: -1, fine: newFineColumns(s, format.AllSlots(len(s.Columns)))}
+	r.documents = newDocuments(s, format.AllSlots(len(s.Columns)))
 	var keySlots, valueSlots []int
 	for i, c := range s.Columns {
 		if c.Key {
@@ -61,6 +63,7 @@ func (r *RecordReader) ReadWithHeaders(k, value []byte, headers []records.Header
 	values, err := r.Read(k, value)
 	if err == nil {
 		r.fine.restore(headers, values)
+		r.documents.restore(headers, values)
 	}
 	return values, err
 }

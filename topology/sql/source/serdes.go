@@ -62,6 +62,8 @@ type Encoder struct {
 	key    format.Writer
 	value  *formatted
 	fine   fineColumns
+
+	documents documents
 }
 
 // NewEncoder returns the encoder of a source. Its errors are those of Source.Check.
@@ -88,6 +90,8 @@ func NewEncoder(s Source, formats format.Formats) (*Encoder, error) {
 	if len(values) < len(s.Columns) {
 		e.value.write = func(dst []byte, r row.Row) ([]byte, error) { return write(dst, Pick(r, values)) }
 	}
+	e.documents = newDocuments(s, format.AllSlots(len(s.Columns)))
+	e.value.write = e.documents.writer(e.value.write)
 	if len(values) == 1 && (s.Unwrapped || s.ValueFormat == KafkaFormat) {
 		e.value.lone = values[0]
 	}

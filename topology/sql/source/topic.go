@@ -7,6 +7,7 @@ import (
 
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 // These are functions, not methods: each package that names a type which refers to a generic stream compiles the DSL again.
@@ -19,6 +20,10 @@ type OpenOptions struct {
 	RawKeys bool // keys such as {"id":1} keep their bytes, as in release 0.2.0
 	// Truncations gives a truncation a row with one value too many. Otherwise it stops the task.
 	Truncations bool
+	// Failed gets the results of Decoder.Approximated, without a position. It may be nil.
+	//
+	// Unstable: it is for the planners.
+	Failed func(at syntax.Pos, why string)
 }
 
 // Open adds the source node of a topic. Its records have their event time and complete rows; a deletion has a nil row.
@@ -39,10 +44,13 @@ func Open(b *topology.Builder, d *Decoder, o OpenOptions) topology.Stream[Key, r
 		opts = append(opts, topology.FromLatest())
 	}
 	s := topology.From(b, topic, opts...)
-	if d.needsKey || d.fine != nil || d.documents != nil || max(d.time, d.partition, d.offset) >= 0 {
+	if d.needsKey || d.fine != nil || d.documents != nil || d.approximable != nil || max(d.time, d.partition, d.offset) >= 0 {
 		s = topology.TryMapValues(s, func(_ context.Context, r record) (row.Row, error) {
 			if r.Value == nil { // see ErrDeleted
 				return nil, nil
+			}
+			if why := d.Approximated(r.Headers); why != "" && o.Failed != nil {
+				o.Failed(syntax.Pos{}, why)
 			}
 			return r.Value, d.fill(r.Key, Position{int32(r.Partition), int64(r.Offset), r.Time.UnixMilli(), r.Headers}, r.Value)
 		})
