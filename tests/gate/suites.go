@@ -49,7 +49,7 @@ func names(words ...string) string { return "^Test(" + strings.Join(words, "|") 
 // allSuites has every test that go test ./... leaves out, and the simulations with more seeds.
 func allSuites(z *sizes) []step {
 	return slices.Concat(simulationSuites(z), slowSuites(), faultSuites(z), oddStoreSuites(z),
-		protocolSuites(z), groupSuites(), actorCallSuites(z),
+		protocolSuites(z), groupSuites(), actorCallSuites(z), answerSuites(z),
 		connectorSuites(z), programSuites(z), browserSuites(), pythonSuites(z), releasedClientSuites(z), overloadSuites(), handoverSuites())
 }
 
@@ -359,7 +359,8 @@ func connectorSuites(z *sizes) (suites []step) {
 			[]string{"javac", "mvn", "clients/opensearch/2.19.1"}, goTest{packages: "./tests/foreign", run: names("OpenSearch")}),
 		suite("connectors/pipelines", 30, connectAPI+pipelines, servers,
 			goTest{packages: "./tests/connect",
-				skip: names("DatabaseTypes", "Copies", "RandomCopy", "StoredBy", "Captured", "History"), args: kills}),
+				skip: names("DatabaseTypes", "Copies", "RandomCopy", "StoredBy", "Captured", "History",
+					"TPCH", "Answers", "RandomAnswers", "ReleasedViews"), args: kills}),
 		suite("connectors/history", 200, connectAPI+pipelines+"cluster/connectors/... cluster/internal/history cluster/backup/...",
 			append([]string{"commit/" + release3, "weed", "mongod", "redis-server"}, databases...),
 			goTest{packages: "./tests/connect", run: names("History")}),
