@@ -232,6 +232,9 @@ func (s *Scanner) decode(ctx context.Context, d *source.Decoder, p record.Partit
 	if err = once(); err != nil && errors.Is(err, serde.ErrUnavailable) {
 		err = s.retry(ctx, once)
 	}
+	if why := d.Approximated(r.Headers); why != "" && err == nil {
+		s.Owner.Warn(why)
+	}
 	return gone, err
 }
 
