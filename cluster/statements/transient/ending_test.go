@@ -94,6 +94,7 @@ func TestRights(t *testing.T) {
 			Principal: "User:ann", Host: "*", Permission: access.Allow, Operation: op, Kind: access.Topic, Name: topic, Pattern: access.Literal,
 		}))
 	}
+	w.ask("SELECT * FROM customers").ends() // so that it has an index
 	ann := caller.Principal{Name: "ann", Host: "127.0.0.1", Door: "http", Method: "token"}
 	w.who = caller.Who{Principal: &ann}
 	for _, text := range []string{

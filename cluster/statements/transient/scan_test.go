@@ -51,8 +51,8 @@ func TestLargeTable(t *testing.T) {
 			threes = append(threes, id)
 		}
 	}
-	a := w.ask("SELECT * FROM customers").ends(all...)
-	if !slices.IsSorted(a.seen()) || len(a.ending.Notes) != 1 || !strings.HasPrefix(a.ending.Notes[0], fmt.Sprint(len(unreadable), " records")) {
+	a, note := w.ask("SELECT * FROM customers").ends(all...), fmt.Sprint(len(unreadable), " records could not be read")
+	if !slices.IsSorted(a.seen()) || len(a.ending.Notes) != 1 || !strings.HasPrefix(a.ending.Notes[0], note) {
 		t.Errorf("sorted: %t, notes %q", slices.IsSorted(a.seen()), a.ending.Notes)
 	}
 	w.ask("SELECT count(name) FROM customers").ends(fmt.Sprint(len(all)))

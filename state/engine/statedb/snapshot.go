@@ -1,6 +1,6 @@
 package statedb
 
-// Snapshot reads one version of a database, whatever is applied later. It bypasses the row cache. Between its calls the database may
+// Snapshot reads one version of a database, whatever is applied later. Between its calls the database may
 // rest or be closed, but the space of replaced rows comes back only after Release.
 type Snapshot struct {
 	d       *DB
@@ -13,7 +13,7 @@ func (d *DB) Snapshot() Snapshot { return Snapshot{d, d.versions.holdNewest()} }
 // Release must be called once.
 func (s Snapshot) Release() { s.d.versions.end(s.version, nil, nil, false) }
 
-// Get is DB.Get of the snapshot's version.
+// Get is DB.Get of the snapshot's version, without the row cache.
 func (s Snapshot) Get(dst, key []byte) (value []byte, ok bool, err error) {
 	d := s.d
 	if err := d.enter(); err != nil {
@@ -28,6 +28,15 @@ func (s Snapshot) Get(dst, key []byte) (value []byte, ok bool, err error) {
 	txn := d.badger.NewTransactionAt(s.version, false)
 	defer txn.Discard()
 	return d.read(txn, dst, key)
+}
+
+// GetCached is Get that uses the row cache while the snapshot is the newest version.
+func (s Snapshot) GetCached(dst, key []byte) (value []byte, ok bool, err error) {
+	value, ok, err = s.d.Get(dst, key)
+	if newest, _ := s.d.versions.state(); newest == s.version {
+		return value, ok, err
+	}
+	return s.Get(dst, key)
 }
 
 // Range is a forward DB.Range of the snapshot's version.

@@ -216,7 +216,7 @@ func TestReads(t *testing.T) {
 		SELECT s FROM t WHERE $1 = id ⇒ [1 keys [] 1 rows]
 		SELECT s FROM t WHERE id = '5' OR id = ANY ('{1,5,NULL}') ⇒ [2 keys [] 2 rows]
 		SELECT s FROM t WHERE id = NULL ⇒ []
-		SELECT s FROM t WHERE id = 1 OR g = 2 ⇒ [0 keys [] 4 rows]
+		SELECT s FROM t WHERE id = 1 OR g = 2 ⇒ [0 keys [] 8 rows]
 		SELECT s FROM t WHERE id = (random() * 0)::int ⇒ [0 keys [] 8 rows]
 		SELECT c FROM pairs WHERE b IN ('x', 'y') AND c > 0 AND a IN (1, 2, 3) ⇒ [6 keys [] 0 rows]
 		SELECT c FROM pairs WHERE b = 'x' ⇒ [0 keys [] 0 rows]

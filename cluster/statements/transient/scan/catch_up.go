@@ -49,11 +49,12 @@ func (s *Scanner) Pin(ctx context.Context, src source.Source) error {
 	} else if err := s.Locate(ctx, src.Topic); err != nil || s.Indexes == nil {
 		return err
 	}
+	declared := &src
 	if at := slices.IndexFunc(s.Inputs, func(in source.Source) bool { return in.Name == src.Name }); at >= 0 {
-		src = s.Inputs[at]
+		declared = &s.Inputs[at]
 	}
 	s.snapshots[src.Name] = nil
-	u := catchUp{index: s.Indexes.find(src, s.Topics[src.Topic].ID, s.Owner.HasNullKeys(src)), reader: s, bounds: s.located[src.Topic]}
+	u := catchUp{index: s.Indexes.find(declared, s.Topics[src.Topic].ID, s.Owner.HasNullKeys(src)), reader: s, bounds: s.located[src.Topic]}
 	got, err := u.run(ctx)
 	if errors.Is(err, errNoIndex) {
 		return nil
@@ -221,6 +222,8 @@ func (u *catchUp) update(ctx context.Context) (err error) {
 	defer w.memory.Release()
 	began, cursors := time.Now(), u.quiet().cursors(u.table.Topic, fetchBytes)
 	defer closeAll(cursors)
+	// Partitions advance evenly. A snapshot's keys then come nearly in order, which spares the database most of its merging.
+	slices.SortFunc(cursors, func(a, b *cursor) int { return cmp.Compare(u.progress(a.number), u.progress(b.number)) })
 	for _, c := range cursors {
 		if err := w.read(ctx, c); errors.Is(err, errLacksMemory) {
 			break
@@ -234,7 +237,7 @@ func (u *catchUp) update(ctx context.Context) (err error) {
 	if err := u.of.write(u.db, w.finish(), w.bytes-u.bytes); err != nil {
 		return u.suspend(err)
 	}
-	if w.truncation != u.truncation {
+	if w.truncation != u.truncation && u.bytes > 0 {
 		u.db.garbage.Store(true)
 	}
 	if u.set(w.contents); !u.built {
@@ -252,7 +255,8 @@ func (u *catchUp) checkGaps(ctx context.Context, w *writer, cursors []*cursor) (
 	if err != nil {
 		return false, err
 	}
-	if slices.ContainsFunc(cursors, func(c *cursor) bool { return c.gap && now.ends[c.number].Removals.Tombstones != u.tombstones[c.number] }) {
+	mayLackTombstone := func(c *cursor) bool { return c.gap && now.ends[c.number].Removals.Tombstones != u.tombstones[c.number] }
+	if slices.ContainsFunc(cursors, mayLackTombstone) {
 		u.discard()
 	}
 	if u.db == nil || !u.sameLog(now) {

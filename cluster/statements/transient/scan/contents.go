@@ -34,9 +34,10 @@ type contents struct {
 
 	counts    [2]int64 // of live and deleted entries
 	bytes     int64
-	deletions int64 // of live entries, which a scan may still have to step over
-	trimmed   bool  // some entries may be before their partition's start
-	expired   bool  // the topic may have dropped tombstones that still have entries
+	highest   string // no entry has a later id, so rising keys are written without a read
+	deletions int64  // of live entries, which a scan may still have to step over
+	trimmed   bool   // some entries may be before their partition's start
+	expired   bool   // the topic may have dropped tombstones that still have entries
 }
 
 func (c *contents) key(kind byte, id string) []byte {
@@ -58,6 +59,12 @@ func (c *contents) count(r state.StateRow, sign int64) {
 // complete reports whether the entries have reached their targets.
 func (c *contents) complete() bool {
 	return slices.EqualFunc(c.extents, c.targets, func(e extent, t broker.OffsetAnswer) bool { return e.end >= t.Offset })
+}
+
+// progress is the fraction of a partition that was applied.
+func (c *contents) progress(p record.Partition) float64 {
+	e := c.extents[p]
+	return float64(e.end-e.start) / float64(max(c.targets[p].Offset-e.start, 1))
 }
 
 // covers reports whether the entries are at least as new as b.

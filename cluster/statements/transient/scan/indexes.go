@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"reflect"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -89,7 +88,8 @@ type index struct {
 	table    source.Source
 	topic    record.TopicID
 	nullKeys bool
-	usedAt   time.Time // under Indexes.mu
+	usedAt   time.Time      // under Indexes.mu
+	usedBy   *source.Source // likewise; it spares a prepared statement the comparison
 	layouts  atomic.Pointer[[]*layout]
 
 	// turn has room for one token, whose sender owns the fields below. Unlike the wait for a mutex, that for a turn can be canceled.
@@ -103,14 +103,13 @@ type index struct {
 }
 
 // find returns the index of a table, which may be empty, or nil once Maintain has ended.
-func (x *Indexes) find(src source.Source, topic record.TopicID, nullKeys bool) *index {
-	src.Partitions, src.Replicas, src.Hashed = 0, 0, false // they do not change what a record means
+func (x *Indexes) find(src *source.Source, topic record.TopicID, nullKeys bool) *index {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	id := tableID{src.Name, src.Topic}
 	for _, ix := range x.byTable[id] {
-		if ix.topic == topic && ix.nullKeys == nullKeys && reflect.DeepEqual(&ix.table, &src) {
-			ix.usedAt = time.Now()
+		if ix.topic == topic && ix.nullKeys == nullKeys && (ix.usedBy == src || reflect.DeepEqual(ix.table, meaningOf(*src))) {
+			ix.usedAt, ix.usedBy = time.Now(), src
 			return ix
 		}
 	}
@@ -119,9 +118,15 @@ func (x *Indexes) find(src source.Source, topic record.TopicID, nullKeys bool) *
 	} else if x.byTable == nil {
 		x.byTable = map[tableID][]*index{}
 	}
-	ix := &index{of: x, table: src, topic: topic, nullKeys: nullKeys, usedAt: time.Now(), turn: make(chan struct{}, 1)}
+	ix := &index{of: x, table: meaningOf(*src), topic: topic, nullKeys: nullKeys, usedAt: time.Now(), turn: make(chan struct{}, 1)}
 	x.byTable[id] = append(x.byTable[id], ix)
 	return ix
+}
+
+// meaningOf leaves out what does not affect the rows.
+func meaningOf(src source.Source) source.Source {
+	src.Partitions, src.Replicas = 0, 0
+	return src
 }
 
 // database returns the current database, open. It blocks on the disk.
@@ -178,7 +183,7 @@ func (ix *index) layoutOf(s *Scanner, r batch.Request) (*layout, error) {
 		known = *all
 	}
 	for _, l := range known {
-		if slices.Equal(l.fields, r.Fields) && reflect.DeepEqual(l.decoder.Columns, r.Source.Columns) {
+		if l.serves(r.Fields, r.Source.Columns) {
 			return l, nil
 		}
 	}

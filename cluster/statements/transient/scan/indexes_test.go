@@ -170,7 +170,25 @@ func TestStalledReader(t *testing.T) {
 				t.Errorf("removed %t: %d rows from %d records: %v", removed, len(got), l.fetched, err)
 			}
 		}
+		if got, err := n.scan(t.Context(), s, 0, []string{"00000"}, nil); err != nil || !slices.Equal(got, want[:1]) {
+			t.Errorf("removed %t: a look-up gives %v: %v", removed, got, err)
+		}
 		s.Close()
+	}
+}
+
+// Goal: a query's table keeps a row whose key changes its spelling. Method: the old spelling is deleted after the new one is written.
+func TestRespelledKey(t *testing.T) {
+	l := newTableLog(t, 1)
+	l.table.Hashed, l.table.Columns[0].Type = true, row.Of(row.Numeric)
+	l.write(0, "u", "1.0", 1, 0)
+	l.write(0, "u", "1.00", 2, 0)
+	l.write(0, "u", "12", 3, 0)
+	l.write(0, "d", "1.0", 0, 0)
+	for _, n := range []*testNode{l.node(), {log: l}} {
+		if got, err := n.scan(t.Context(), n.scanner(), 0, []string{"1"}, nil); err != nil || fmt.Sprint(got) != "[1.00=2]" {
+			t.Errorf("%v: %v", got, err)
+		}
 	}
 }
 

@@ -2,9 +2,12 @@ package scan
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/binary"
 	"errors"
+	"reflect"
 	"slices"
+	"sync/atomic"
 
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
@@ -22,11 +25,23 @@ const (
 	keyWithNull
 )
 
-// layout decodes some fields of a table, and identifies its rows. It is immutable.
+// The sizes of what may follow the key in an id.
+const (
+	windowBytes   = 16
+	spellingBytes = 16
+)
+
+// layout decodes some fields of a table, and identifies its rows. It is safe for concurrent use.
 type layout struct {
 	fields   []int
 	decoder  *source.Decoder // of fields, and then of the others that a scan needs
 	nullKeys bool            // see Owner.HasNullKeys
+
+	usedWith atomic.Pointer[source.Column] // see serves
+
+	// spelled keeps equal keys with different bytes apart. A query may write the new spelling before it deletes the old one.
+	spelled     bool
+	suffixBytes int // of an id, after the key
 
 	keySlots, windowSlots []int
 	timeSlot              int
@@ -38,7 +53,13 @@ type layout struct {
 func (s *Scanner) newLayout(src source.Source, fields []int, identifies bool) (l *layout, err error) {
 	l = &layout{fields: fields, nullKeys: s.Owner.HasNullKeys(src), keyTypes: src.KeyTypes()}
 	for _, t := range l.keyTypes {
-		l.canonical = append(l.canonical, expr.Canonical(t))
+		canonical := expr.Canonical(t)
+		if l.canonical = append(l.canonical, canonical); canonical != nil && (src.Hashed || l.nullKeys) {
+			l.spelled, l.suffixBytes = true, spellingBytes
+		}
+	}
+	if src.WindowMs > 0 {
+		l.suffixBytes += windowBytes
 	}
 	slot := func(field int) int {
 		if !slices.Contains(fields, field) {
@@ -59,6 +80,15 @@ func (s *Scanner) newLayout(src source.Source, fields []int, identifies bool) (l
 	return l, err
 }
 
+// serves reports whether the layout fits a request for its table. It compares the columns of a prepared statement only once.
+func (l *layout) serves(fields []int, columns []source.Column) bool {
+	ok := slices.Equal(l.fields, fields) && (l.usedWith.Load() == &columns[0] || reflect.DeepEqual(l.decoder.Columns, columns))
+	if ok {
+		l.usedWith.Store(&columns[0])
+	}
+	return ok
+}
+
 // appendKey appends bytes that are the same for equal keys. It modifies key.
 func (l *layout) appendKey(dst []byte, key row.Row) []byte {
 	for i, canonical := range l.canonical {
@@ -72,7 +102,7 @@ func (l *layout) appendKey(dst []byte, key row.Row) []byte {
 	return row.AppendPacked(append(dst, keyWithNull), key...)
 }
 
-// identifier decodes records, and computes their ids: the key, and then the window.
+// identifier decodes records, and computes their ids: the key, the window, and the spelling.
 type identifier struct {
 	*layout
 	values, key row.Row
@@ -96,6 +126,10 @@ func (x *identifier) read(ctx context.Context, s *Scanner, p record.Partition, r
 	}
 	for _, slot := range x.windowSlots {
 		x.id = binary.BigEndian.AppendUint64(x.id, x.values[slot].Num)
+	}
+	if x.spelled {
+		sum := sha256.Sum256(row.AppendPacked(nil, source.Pick(x.values, x.keySlots)...))
+		x.id = append(x.id, sum[:spellingBytes]...)
 	}
 	return deleted, nil
 }

@@ -128,7 +128,8 @@ func (x *Indexes) sweep(ctx context.Context, now time.Time) {
 func (x *Indexes) idle(ix *index, now time.Time) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	replaced := slices.ContainsFunc(x.byTable[tableID{ix.table.Name, ix.table.Topic}], func(o *index) bool { return o.usedAt.After(ix.usedAt) })
+	others := x.byTable[tableID{ix.table.Name, ix.table.Topic}]
+	replaced := slices.ContainsFunc(others, func(o *index) bool { return o.usedAt.After(ix.usedAt) })
 	return now.Sub(ix.usedAt) > idleTime || replaced && now.Sub(ix.usedAt) > replacedTime
 }
 

@@ -20,8 +20,6 @@ const (
 	// A scan copies entries in pages, so that no iterator is open while a client is slow. Pages double, so LIMIT reads little.
 	firstPageBytes = 8 << 10
 	maxPageBytes   = 256 << 10
-	// windowBytes is the size of the window with which an id may end.
-	windowBytes = 16
 	// maxRemembered bounds the unreadable records that a query knows to have reported. Further ones count once for each scan.
 	maxRemembered = 1024
 )
@@ -35,7 +33,7 @@ type table struct {
 	layout *layout
 	values row.Row
 	parser entryParser
-	wanted []string // sorted ids without windows; nil: all
+	wanted []string // sorted ids without suffixes; nil: all
 	low    string   // the ids before it are done
 }
 
@@ -91,10 +89,7 @@ func (l *layout) ids(keys []row.Row) (all []string) {
 }
 
 func (t *table) wants(id string) bool {
-	if t.Source.WindowMs > 0 {
-		id = id[:len(id)-windowBytes]
-	}
-	_, found := slices.BinarySearch(t.wanted, id)
+	_, found := slices.BinarySearch(t.wanted, id[:len(id)-t.layout.suffixBytes])
 	return found || t.wanted == nil
 }
 
@@ -107,7 +102,7 @@ func (t *table) readIndex(ctx context.Context, from *snapshot) error {
 		return t.readPrefix(ctx, from, "", memory)
 	}
 	read := t.readKey
-	if t.Source.WindowMs > 0 {
+	if t.layout.suffixBytes > 0 {
 		read = t.readPrefix
 	}
 	for _, id := range t.wanted {
@@ -120,7 +115,7 @@ func (t *table) readIndex(ctx context.Context, from *snapshot) error {
 
 func (t *table) readKey(ctx context.Context, from *snapshot, id string, memory *querymemory.Lease) error {
 	t.low = id
-	encoded, _, err := from.Get(nil, from.key(liveEntries, id))
+	encoded, _, err := from.GetCached(nil, from.key(liveEntries, id))
 	if err != nil {
 		return from.db.fail(err)
 	}

@@ -89,14 +89,14 @@ func (w *writer) add(id []byte, c *change) error {
 func (w *writer) load(id string) (err error) {
 	r, was := state.StateRow{Key: w.key(liveEntries, id)}, storedAs{}
 	for kind, count := range w.before.counts {
-		if count > 0 && !was.found {
+		if count > 0 && !was.found && id <= w.before.highest {
 			r.Key[prefixBytes-1], was.kind = byte(kind), byte(kind)
 			if r.Value, was.found, err = w.before.Get(nil, r.Key); err != nil {
 				return err
 			}
 		}
 	}
-	if was.found {
+	if w.highest = max(w.highest, id); was.found {
 		w.count(r, -1)
 	}
 	w.positions[id], w.rows, w.stored = len(w.rows), append(w.rows, r), append(w.stored, was)
