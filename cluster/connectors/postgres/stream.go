@@ -71,8 +71,12 @@ func (d *database) Follow(ctx context.Context, from capture.Point, to *capture.L
 		if err != nil {
 			return err
 		}
-		// From here on one goroutine reads and one writes, which pgconn does not allow.
-		taken, err := conn.Hijack()
+		// From here on one goroutine reads and one writes, which pgconn does not allow. After a slow write pgconn reads in the
+		// background, and would take the first messages of the log unless SyncConn ends that.
+		var taken *pgconn.HijackedConn
+		if err = conn.SyncConn(ctx); err == nil {
+			taken, err = conn.Hijack()
+		}
 		if err != nil {
 			disconnect(conn)
 			return err
