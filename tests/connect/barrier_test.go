@@ -4,11 +4,13 @@ package connect
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 // tableWarnings returns the warnings that a reader of a table gets.
@@ -94,4 +96,29 @@ func TestCapturedOmissions(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Goal: FLUSH reaches a connector from every node, also while its task moves. Method: three nodes, and then the task's node is killed.
+func TestCapturedBarrierInCluster(t *testing.T) {
+	w, nodes := newTrio(t)
+	p := w.newPipeline(t, postgres, postgres.database(t))
+	p.from.Exec(t, "CREATE TABLE t (id serial PRIMARY KEY)")
+	p.create(t, p.source)
+	inserted := 0
+	flushAtEach := func() {
+		for name, node := range nodes {
+			p.from.Exec(t, "INSERT INTO t DEFAULT VALUES")
+			w.http, w.kafka, inserted = node.HTTP(), node.Kafka(), inserted+1
+			w.admin = kadm.NewClient(w.client(t))
+			status, answer := w.call("POST", "/ksql", map[string]string{"ksql": "FLUSH;"})
+			if n := w.count(p.to.Name + ".public.t"); status != http.StatusOK || n != inserted {
+				t.Fatalf("%s has %d of %d records: %d %s", name, n, inserted, status, answer)
+			}
+		}
+	}
+	flushAtEach()
+	victim := w.status(p.source["name"]).Tasks[0].WorkerID
+	nodes[victim].Kill()
+	delete(nodes, victim)
+	flushAtEach()
 }

@@ -68,6 +68,7 @@ func storedBy(t *testing.T, r harness.Release) {
 		await(t, func() bool { return strings.Contains(fmt.Sprint(w.trouble(appending)), "a new row for each change") }, "the warning")
 	}
 	for _, p := range pipelines {
+		p.awaitNoTrouble()
 		p.from.Exec(t, "ALTER TABLE t ADD n int DEFAULT 1")
 		p.awaitTrouble("added with a default")
 		w.node.Kill()

@@ -6,11 +6,14 @@ package capture
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect/change"
+	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
 // maxFutileSnapshots ends the automatic snapshots of a table whose log or catalog keeps showing another key than its snapshots do.
@@ -78,10 +81,21 @@ func (s *source) compareKey(ctx context.Context, n Name, key []string) error {
 	default:
 		why := fmt.Sprintf("its key has changed from %s to %s", keyText(p.Key), keyText(key))
 		s.task.Logger.Warn("table has a new key", "topic", s.settings.Topic(n), "err", why)
-		p.Gap, p.NewKey = p.Plus(Gap{Why: why, Removed: true}), true
+		p.Gap, p.NewKey, p.Rekeyed = p.Plus(Gap{Why: why, Removed: true}), true, true
 	}
 	p.Key = key
 	return s.save(ctx, n)
+}
+
+// nameKey gives the records of the current event an origin.HeaderKey if they need one.
+func (s *source) nameKey(t *Table) {
+	if p := s.tables[t.Name]; p == nil || !p.Rekeyed || len(t.key) == 0 {
+		return
+	}
+	names, _ := json.Marshal(t.key) // strings cannot fail to marshal
+	for i, r := range s.records {
+		s.records[i].Headers = append(slices.Clip(r.Headers), record.Header{Key: origin.HeaderKey, Value: names})
+	}
 }
 
 func keyText(key []string) string {
@@ -117,6 +131,7 @@ func (s *source) takeDefinition(p *progress, d *Definition) {
 		return
 	}
 	key := s.settings.keyNames(p.table)
+	p.Rekeyed = p.Rekeyed || s.keyDiffers(p)
 	if p.futile++; !p.NewKey || !slices.Equal(key, p.readKey) {
 		p.futile = 0
 	}

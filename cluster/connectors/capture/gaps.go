@@ -50,6 +50,7 @@ type syncState struct {
 	// Release 0.3.0 ignores the following fields.
 	Key      []string  `json:"key,omitzero"`      // of the latest records; nil: unknown
 	NewKey   bool      `json:"new_key,omitempty"` // earlier records have another key
+	Rekeyed  bool      `json:"rekeyed,omitempty"` // NewKey was ever set
 	Cascades []Cascade `json:"cascades,omitempty"`
 	Unread   bool      `json:"unread,omitempty"`  // the table has had no snapshot
 	Omitted  string    `json:"omitted,omitempty"` // how the settings have kept changes from the topic, as a clause

@@ -85,6 +85,7 @@ func (l *Log) Change(ctx context.Context, t *Table, e Event) error {
 		if err := s.compareKey(ctx, t.Name, t.key); err != nil {
 			return err
 		}
+		s.nameKey(t)
 	}
 	fresh := s.records[:0]
 	for i, r := range s.records {

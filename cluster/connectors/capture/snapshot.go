@@ -116,7 +116,9 @@ func (s *source) tidy(ctx context.Context) error {
 				p.passes[n.where()] = true
 			}
 			if s.warnings.Set(n.String(), ""); p.begun || p.Omitted != "" { // its topic goes stale, also if the table returns
-				s.tables.of(n).syncState = syncState{Key: p.Key, Request: p.Request, Topics: p.Topics, Routing: p.Routing, version: p.version}
+				s.tables.of(n).syncState = syncState{
+					Key: p.Key, Rekeyed: p.Rekeyed, Request: p.Request, Topics: p.Topics, Routing: p.Routing, version: p.version,
+				}
 				if err := s.omit(ctx, n, "the connector's settings have excluded it"); err != nil {
 					return err
 				}
@@ -311,6 +313,7 @@ func (s *source) scan(ctx context.Context, view View, p *progress, rank int, row
 		}
 		e.After = row
 		s.records = t.appendRecords(s.records[:0], s.settings, e, s.task.Now())
+		s.nameKey(t)
 		r := &s.records[0]
 		r.Position = at
 		if r.Headers == nil {

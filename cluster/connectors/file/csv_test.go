@@ -2,14 +2,12 @@ package file
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
 
 	"github.com/millstream-io/millstream/topology/connect"
-	"github.com/millstream-io/millstream/topology/connect/connecttest"
 )
 
 // settings are those of a source of the CSV file "in" that does not wait for line ends, and more, written as key=value with spaces between.
@@ -159,17 +157,12 @@ func TestCellsComeBack(t *testing.T) {
 // Goal: no row is dropped without a count. Method: rows that equal the header, in one column and in two, and a row of empty cells.
 func TestSkippedRowsAreCounted(t *testing.T) {
 	readCases(t, map[string]fileCase{"one column": {"", "word\nword\nother\n", objects("word", "word", "other")}})
-	task := connecttest.Task(t, Source(), settings("csv.header.row=1"))
-	root, err := task.Files()
-	if err == nil {
-		err = errors.Join(root.WriteFile("in", []byte("n,s\n1,a\nn,s\n,\n,\n2,b\n"), 0o600), root.Close())
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := connecttest.Read(t, Source(), task, nil)
-	r.Next(2)
-	if got := r.Source.(connect.Measurer).Figures(); got["skipped_header_rows"] != 1 || got["skipped_empty_rows"] != 2 {
+	f := newFolder(t, Source(), settings("csv.header.row=1"))
+	f.add("in", "n,s\n1,a\nn,s\n,\n,\n2,b\n")
+	s := f.open(nil)
+	defer func() { f.must(s.Close()) }()
+	f.readAll(s, map[string]connect.Position{})
+	if got := s.Figures(); got["skipped_header_rows"] != 1 || got["skipped_empty_rows"] != 2 {
 		t.Errorf("the figures are %v", got)
 	}
 }

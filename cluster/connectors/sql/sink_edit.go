@@ -321,7 +321,7 @@ func (s *sink) find(fields []field, name string) (field, bool) {
 // keyOf returns nil if a row has no key and needs none.
 func (s *sink) keyOf(e *edit, t *table) ([]field, error) {
 	mode, names := s.task.Config["pk.mode"], s.keyFields
-	own, structured := fieldsOf(e.record.Key)
+	own, structured := keyFieldsOf(e.record)
 	own, topic := s.named(own), s.topic(e)
 	switch {
 	case mode == "none":

@@ -7,6 +7,7 @@ package sql
 // The sink gives its own tables the new key: at once if the key only gains columns, and otherwise when the source reads the table again.
 
 import (
+	"encoding/json"
 	"fmt"
 	"reflect"
 	"slices"
@@ -60,9 +61,24 @@ func (s *sink) bothKeys(e *edit, key, own []field) []field {
 	return both
 }
 
+// keyFieldsOf leaves out the columns of a former key; see origin.HeaderKey.
+func keyFieldsOf(r *connect.Record) (fields []field, structured bool) {
+	fields, structured = fieldsOf(r.Key)
+	if !slices.ContainsFunc(fields, func(f field) bool { return f.value.Tree == nil }) {
+		return fields, structured
+	}
+	for _, h := range r.Headers {
+		var names []string
+		if h.Key == origin.HeaderKey && json.Unmarshal(h.Value, &names) == nil {
+			fields = slices.DeleteFunc(fields, func(f field) bool { return f.value.Tree == nil && !slices.Contains(names, f.name) })
+		}
+	}
+	return fields, structured
+}
+
 // recordKey returns nil unless the record's key has fields.
 func (s *sink) recordKey(e *edit) []field {
-	if own, _ := fieldsOf(e.record.Key); len(own) > 0 {
+	if own, _ := keyFieldsOf(e.record); len(own) > 0 {
 		return s.named(own)
 	}
 	return nil

@@ -80,7 +80,6 @@ type rejection struct {
 type merger struct {
 	*sink
 	queues    map[*part]*queue
-	topics    map[string][]*part
 	positions positionReader
 	retryAt   time.Time
 	backoff   time.Duration
@@ -94,9 +93,8 @@ type merger struct {
 
 func newMerger(k *sink) *merger {
 	m := &merger{sink: k, queues: map[*part]*queue{}, positions: positionReader{taskEnv: k.taskEnv, sources: map[string]*takeover{}}}
-	m.topics = map[string][]*part{}
 	for _, p := range k.parts {
-		m.queues[p], m.topics[p.topic.Name] = &queue{end: p.next}, append(m.topics[p.topic.Name], p)
+		m.queues[p] = &queue{end: p.next}
 	}
 	m.memory = k.Memory.Account(k.name)
 	m.charge()
@@ -329,12 +327,11 @@ func (m *merger) holdBehind(next *queued, r *connect.Record) bool {
 		return false
 	}
 	c, _ := change.Of(r.Value)
-	for _, p := range m.topics[r.Place.Topic] {
-		q := m.queues[p]
-		if !q.suppressed || p == next.part {
+	for _, p := range m.parts {
+		if p.topic != next.part.topic || p == next.part || !m.queues[p].suppressed {
 			continue
 		}
-		first := q.rejected.sequence
+		first := m.queues[p].rejected.sequence
 		if ordered := next.source != "" && next.source == string(first.Source); ordered && next.at.Compare(first.At) > 0 ||
 			!ordered && c.Op == change.OpTruncate {
 			own := m.queues[next.part]

@@ -21,6 +21,10 @@ const HeaderSnapshot = "ms-snapshot"
 // HeaderNewKey is set on the truncation before a snapshot whose records have other key columns than the earlier ones.
 const HeaderNewKey = "ms-new-key"
 
+// HeaderKey lists the key's columns, as a JSON array, on the records of a table that once had another key. To stay compatible, a key's
+// schema in a registry may keep the former columns, as nulls.
+const HeaderKey = "ms-key"
+
 // Sequence orders a change event among all events of its source, across topics and partitions.
 type Sequence struct {
 	Source   []byte       // the connector's name; aliases a header
