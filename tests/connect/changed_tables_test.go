@@ -30,6 +30,18 @@ func TestCapturedSchemas(t *testing.T) {
 	r.gets(`SELECT count(*) FROM "second.eu.sales"`, "[2]")
 }
 
+// Goal: the schema of a MySQL table is its database. Method: a view by the qualified name, and a new key under it.
+func TestCapturedSchemasOfMySQL(t *testing.T) {
+	p := newViewsPipeline(t, mariadb, "CREATE TABLE sales (id int PRIMARY KEY, n int NOT NULL); INSERT INTO sales VALUES (1, 1)", "")
+	r := newStatusReader(p)
+	p.run("CREATE MATERIALIZED VIEW counted AS SELECT count(*) FROM " + p.from.Name + ".sales")
+	r.gets("FLUSH", "")
+	r.isTold("SELECT * FROM public.sales", "42P01", p.from.Name+".sales")
+	p.from.Exec(t, "ALTER TABLE sales DROP PRIMARY KEY, ADD PRIMARY KEY (id, n); INSERT INTO sales VALUES (1, 2)")
+	r.gets("FLUSH", "")
+	r.gets("SELECT * FROM counted", "[2]")
+}
+
 // Goal: declarations, views and a sink follow a changed table. Method: a new column, enum label, type and key, with kills during the
 // rebuilds; the database has the same views.
 func TestCapturedViewsFollowTable(t *testing.T) {
