@@ -31,10 +31,7 @@ func (b *bench) captured() {
 	db.Exec(b.t, fmt.Sprintf(`CREATE TABLE customers (id int PRIMARY KEY, region int, name text);
 		CREATE TABLE orders (id serial PRIMARY KEY, customer int, total numeric(10, 2));
 		INSERT INTO customers SELECT n, n %% %d, md5(n::text) FROM generate_series(0, %d) n`, regions, customers-1))
-	b.check(connectworker.Create(b.node.HTTP, "shop", map[string]string{
-		"connector.class": "postgres-cdc", "database.hostname": "127.0.0.1", "database.port": db.Port, "database.dbname": db.Name,
-		"database.user": db.User, "database.password": servers.DatabasePassword, "topic.prefix": "shop",
-	}))
+	b.capture("shop", db.Port, db.Name, db.User)
 	b.exec("CREATE MATERIALIZED VIEW names AS SELECT id, region, name FROM customers")
 	b.exec(`CREATE MATERIALIZED VIEW revenue AS SELECT region, count(*) AS n, sum(total) AS total
 		FROM orders o JOIN customers c ON c.id = o.customer GROUP BY region`)
@@ -46,9 +43,9 @@ func (b *bench) captured() {
 	for n := range b.Repetitions {
 		if b.selected.MatchString("lookup") {
 			profiled := b.profile("lookup")
-			b.out.Add("lookup", n, b.lookUp(b.conn, "names", count))
+			b.out.Add("lookup", n, b.lookUp(b.conn, "names", customers, count))
 			profiled()
-			b.out.Add("lookup/postgres", n, b.lookUp(postgres, "customers", count))
+			b.out.Add("lookup/postgres", n, b.lookUp(postgres, "customers", customers, count))
 		}
 		if b.selected.MatchString("freshness") {
 			b.out.Add("freshness", n, b.freshness(postgres, n*count, count))
@@ -56,12 +53,19 @@ func (b *bench) captured() {
 	}
 }
 
-func (b *bench) lookUp(conn *pgx.Conn, table string, count int) map[string]float64 {
+func (b *bench) capture(name, port, database, user string) {
+	b.check(connectworker.Create(b.node.HTTP, name, map[string]string{
+		"connector.class": "postgres-cdc", "database.hostname": "127.0.0.1", "database.port": port, "database.dbname": database,
+		"database.user": user, "database.password": servers.DatabasePassword, "topic.prefix": name,
+	}))
+}
+
+func (b *bench) lookUp(conn *pgx.Conn, table string, rows, count int) map[string]float64 {
 	took, figures := make([]time.Duration, count), map[string]float64{}
 	for i := range took {
 		var name string
 		begin := time.Now()
-		b.check(conn.QueryRow(b.ctx, "SELECT name FROM "+table+" WHERE id = $1", rand.IntN(customers)).Scan(&name))
+		b.check(conn.QueryRow(b.ctx, "SELECT name FROM "+table+" WHERE id = $1", rand.IntN(rows)).Scan(&name))
 		took[i] = time.Since(begin)
 	}
 	measure.Latencies(figures, took)

@@ -11,4 +11,7 @@
 //
 // A look-up is a prepared SELECT by primary key on one connection. Freshness runs from the return of a commit in PostgreSQL to the
 // first SELECT of a join and aggregate view that counts the row. A scan is an ad-hoc GROUP BY over Nexmark's bids.
+//
+// The subject table reads captured tables without a view: look-ups among 1,000 rows, before and after 1,000 updates of each; and the
+// first use, a full scan and LIMIT 10 of a million rows.
 package main
