@@ -34,7 +34,9 @@ type binder struct {
 	properties map[string]string
 	dialect    syntax.Dialect  // of the query that is being bound
 	refused    map[string]bool // folded names whose CREATE was rejected
+	public     []string        // see repeatedPublicNames
 	rebuilds   *query          // the view that is planned again for its owner, or nil
+	leftOver   []string        // topics of earlier attempts at this statement, which lost a race for the catalog
 
 	graphs map[*query]*plan.Graph // see graphOf
 
@@ -97,6 +99,7 @@ func (b *binder) bind(st syntax.Statement) (*step, error) {
 	b.step, b.cause = &step{result: Result{Statement: st.Span().Text, Kind: Done}}, nil
 	b.dialect = dialectOf(b.request.Dialect, b.properties)
 	b.step.wait, b.step.progress = b.properties[createWait] == "true", b.request.Progress
+	b.public = b.repeatedPublicNames(st)
 	err := b.dispatch(st)
 	releasePlanning(b.sampler.ctx)
 	if full := orFull(b.sampler.ctx, nil); full != nil {

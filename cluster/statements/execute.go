@@ -192,12 +192,17 @@ func (e *Engine) prepare(ctx context.Context, a requester, s *step, onlyAsk bool
 func (e *Engine) executeOne(ctx context.Context, a requester, sm *sampler, st syntax.Statement, r Request) (Result, error) {
 	var b *binder
 	var s *step
+	var leftOver []string
 	defer func() { b.releaseRows() }()
 	err := e.change(ctx, func(draft *catalog) (err error) {
 		b.releaseRows() // of an earlier attempt
 		b = e.binder(a, sm, draft, r)
+		b.leftOver = leftOver
 		if s, err = b.bind(st); err != nil {
 			return err
+		}
+		for _, t := range s.topics {
+			leftOver = append(leftOver, t.Name)
 		}
 		return e.prepare(ctx, a, s, false)
 	})

@@ -69,7 +69,7 @@ func (q *query) follow(old *query) {
 	q.ID, q.App, q.Filling, q.TopicIDs = old.ID, old.App, old.Filling, old.TopicIDs
 	q.Failed = old.Failed
 	q.SinkPartitions = old.SinkPartitions
-	q.Takeover, q.Trails, q.Former = old.Takeover, old.Trails, old.Former
+	q.Takeover, q.Trails, q.Former, q.Replayed = old.Takeover, old.Trails, old.Former, old.Replayed
 	q.writeTo(old.Sink.Topic)
 }
 
@@ -173,6 +173,9 @@ func (b *binder) replace(n *candidate, c *syntax.Create, was *source) (*query, e
 	}
 	old := b.draft.producerOf(was.Name)
 	if old == nil {
+		if was.materialized() { // it was terminated
+			b.leaveTopic(n, &query{Sink: was.Source})
+		}
 		return nil, nil
 	}
 	if n.Rebuilt = b.rebuilds != nil; n.repeats(old) && b.engine.lostTopic(old) == "" && !strings.HasPrefix(old.Paused, stoppedPrefix) {
@@ -203,7 +206,8 @@ func (b *binder) replace(n *candidate, c *syntax.Create, was *source) (*query, e
 	if n.Named == old.Named || n.Named == old.Sink.Topic {
 		n.writeTo(topicBeside(n.Named, b.draft.given+1))
 	}
-	if !n.Rebuilt && b.may(access.Describe, topicNamed(n.Sink.Topic)) && b.partitions(n.Sink.Topic) > 0 {
+	own := slices.Contains(b.leftOver, n.Sink.Topic) && b.draft.over(n.Sink.Topic) == nil
+	if !n.Rebuilt && !own && b.may(access.Describe, topicNamed(n.Sink.Topic)) && b.partitions(n.Sink.Topic) > 0 {
 		return nil, fault.New(fault.TopicAlreadyExists, "%s %s, so it has to begin anew in a topic of its own, and topic %s is there already",
 			was.called(), why, n.Sink.Topic).WithHint("name a new one with KAFKA_TOPIC")
 	}
