@@ -96,7 +96,7 @@ func (w *randomWorld) inOurDialect(query string) string {
 	return w.either(query, hexLiteral.ReplaceAllString(strings.ReplaceAll(query, `\\`, `\`), `'\x$1'`))
 }
 
-// randomQuery returns a query that the database accepts.
+// randomQuery returns a query that the database accepts, and prefers one with rows.
 func (w *randomWorld) randomQuery() *relation {
 	for {
 		a := oneOf(w, w.tables...)
@@ -107,7 +107,8 @@ func (w *randomWorld) randomQuery() *relation {
 			continue
 		}
 		q := w.queryOf(oneOf(w, queryShapes...), a, oneOf(w, a.columns...))
-		if rows, err := w.db.Try(q.onTables()); err == nil && len(rows) < 500 && strings.Count(q.onTables(), "JOIN") < 3 {
+		rows, err := w.db.Try(q.onTables())
+		if err == nil && (len(rows) > 0 || w.IntN(4) == 0) && len(rows) < 500 && strings.Count(q.onTables(), "JOIN") < 3 {
 			return q
 		}
 	}

@@ -69,7 +69,7 @@ func newReleasedViews(t *testing.T, s system, release string) *releasedViews {
 	r.db.Rows(t, strings.ReplaceAll(kindsTable(r.types)+";"+rowsOfKinds(comparedTypes(s, true), 0), "kinds", "extremes"))
 	keys := r.columns(s.either("char(4)|citext|mood|uuid|inet|money|interval|timestamp|timestamptz|time|real|numeric",
 		"char(4)|varchar(12)|enum('ok', 'so, so', 'bad')|uuid|inet4|datetime(6)|time(6)|float|decimal(9,3)"))
-	r.db.Rows(t, fmt.Sprintf("CREATE TABLE keyed AS SELECT id, %s FROM kinds WHERE id > 0; ALTER TABLE keyed ADD PRIMARY KEY (id, %[1]s)", keys))
+	r.db.Rows(t, "CREATE TABLE keyed AS SELECT id, "+keys+" FROM kinds WHERE id > 0; ALTER TABLE keyed ADD PRIMARY KEY (id, "+keys+")")
 	start := func(program string) viewsPipeline {
 		address := harness.FreeAddress(t)
 		p := viewsPipeline{newWorldOf(t, program, "--postgres-listen", address).newPipeline(t, s, from), address}
