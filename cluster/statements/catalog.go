@@ -51,6 +51,11 @@ type source struct {
 	Origin  tableName `json:"origin,omitzero"`
 	Shape   string    `json:"shape,omitempty"`   // of the table when it was last compared with Columns
 	Differs string    `json:"differs,omitempty"` // why Columns has not followed it; it completes "its declaration …"
+	MySQL   bool      `json:"mysql,omitempty"`
+	Seen    seenTypes `json:"seen,omitzero"`   // nil: it was never compared
+	Doubts  doubts    `json:"doubts,omitzero"` // nil: no connector has described the table
+	// Absent has the listed columns that the table lacks: true if it had them at an earlier comparison.
+	Absent map[string]bool `json:"absent,omitempty"`
 
 	owner definition.Owner
 }
@@ -96,6 +101,7 @@ type query struct {
 	Rebuilt  bool          `json:"rebuilt,omitempty"`  // no statement has started it
 	Stuck    string        `json:"stuck,omitempty"`    // why it is outdated and cannot be built again
 	Caveat   string        `json:"caveat,omitempty"`   // a warning of that rebuild, which no user has seen
+	Replayed bool          `json:"replayed,omitempty"` // it has looked rows up during a takeover upstream
 	Former   []formerTopic `json:"former,omitempty"`
 
 	// Ended marks a terminated query whose state is still to be deleted. It has only ID and App.

@@ -143,7 +143,11 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 		b.remark("topic %s was there already: its records are the rows of %s, and DROP leaves them", s.Topic, called(s))
 	}
 	owns = owns || old != nil && old.OwnsTopic && old.Topic == s.Topic
-	b.draft.sources[fold(s.Name)] = &source{Source: s, Statement: c.Text, OwnsTopic: owns, owner: b.owner}
+	if !owns && hasFineKey(s) {
+		b.remark("warning: a sink of topic %s merges inserted rows whose keys differ only by microseconds; let it read a materialized view",
+			s.Topic)
+	}
+	b.draft.sources[fold(s.Name)] = b.compared(&source{Source: s, Statement: c.Text, OwnsTopic: owns, owner: b.owner})
 	b.step.change.detail = "topic " + s.Topic
 	b.acceptUncaptured(s.Topic)
 	b.say("%s is declared over topic %s", called(s), s.Topic)

@@ -30,6 +30,7 @@ type Engine struct {
 	ports    Ports
 	formats  format.Formats
 	outputs  atomic.Pointer[outputs]
+	doubts   atomic.Pointer[doubtCache]
 	sessions *transient.Sessions
 	indexes  *scan.Indexes
 
@@ -46,6 +47,7 @@ type Engine struct {
 	lineages     atomic.Pointer[lineage]
 	captureIndex atomic.Pointer[captureIndex]
 	uncaptured   atomic.Pointer[uncaptured]
+	cancels      sync.Map // the context.CancelFunc of each run, by *hosted
 	columnChecks sync.Map // columnCheck, by topicColumn
 
 	life context.Context
@@ -84,6 +86,7 @@ func (e *Engine) Start(ctx context.Context) error {
 	}
 	e.runs.Go(e.maintain)
 	e.runs.Go(e.followChanges)
+	e.runs.Go(func() { e.watch(e.stopEnded) })
 	e.runs.Go(func() { e.watch(e.advanceTakeovers) })
 	e.runs.Go(func() { e.indexes.Maintain(e.life) })
 	e.runs.Go(e.renewReports)

@@ -51,7 +51,7 @@ func (r *resolver) declareImplicitly(s sql.Source, from string) error {
 		r.remark("topic %s is not declared; from %s it is read as: %s;", topic, from, declaration(s))
 		return nil
 	}
-	declared := &source{Source: s, Statement: declaration(s), Inferred: true, owner: r.owner}
+	declared := r.compared(&source{Source: s, Statement: declaration(s), Inferred: true, owner: r.owner})
 	declared.Origin, r.draft.sources[key] = r.originOf(declared), declared
 	if from == fromConnector {
 		r.remark("topic %s was declared from %s, and follows its table: %s;", topic, from, declaration(s))

@@ -31,3 +31,13 @@ func TestKeylessJoinWarns(t *testing.T) {
 		w.has(w.do("CREATE MATERIALIZED VIEW v AS SELECT x, y FROM a, b").Notes, "warning: the join of a with b has no key")
 	})
 }
+
+// Goal: an equation that leaves its OR stays behind the condition that guards it. Method: a row for which it would fail.
+func TestSharedEquationKeepsGuard(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(postgres + "CREATE TABLE a (id INT PRIMARY KEY, v TEXT); INSERT INTO a VALUES (1, '2'), (2, 'x')")
+		const shared = "a.v ~ '^[0-9]+$' AND a.v::int = b.id"
+		w.do("CREATE MATERIALIZED VIEW v AS SELECT b.v FROM a, a b WHERE " + shared + " AND b.v = 'x' OR " + shared + " AND a.id > 5; FLUSH")
+		w.equal(w.rows("SELECT v FROM v", `["x"]`).header.Notes, "[]")
+	})
+}

@@ -31,7 +31,7 @@ func OutputOf(e *Engine, topic string) *Output {
 			all.byTopic[s.Topic] = r
 		}
 		for _, s := range c.sources {
-			if s.Derived && !s.plainView() {
+			if s.Derived && !s.plainView() || s.OwnsTopic && hasFineKey(s.Source) { // the fields of such keys do not identify rows
 				add(s.Source)
 			}
 		}

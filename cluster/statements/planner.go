@@ -51,6 +51,7 @@ func (b *binder) begin(st syntax.Statement, sink, into syntax.Name, u use) (*can
 		if err == nil && (slices.ContainsFunc(former, continues) || b.keepsEarlierTypes(n)) {
 			return n, nil
 		}
+		b.forgetRounding()
 	}
 	n, err := attempt((*resolver).planRelational)
 	if b.cause == nil && (err != nil || len(encode(&body{Query: &n.query})) > definition.MaxBytes) {
@@ -132,7 +133,11 @@ func (r *resolver) planRelational(st syntax.Statement, n *candidate) error {
 // continuous binds a persistent or a push query.
 func (r *resolver) continuous(st syntax.Statement) (*dataflow.Query, error) {
 	q, err := r.bindContinuous(st)
+	if err == nil && q.Sink != nil && hasUnreadableKey(*q.Sink) {
+		q, err = r.bindInMillis(st)
+	}
 	if err == nil {
+		r.warnOfDoubts(st, q.Plan, q.Statement != nil)
 		_, err = r.warnOfInexact(q.Plan, r.bindEnv().Scope, true)
 	}
 	return q, err

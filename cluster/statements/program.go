@@ -41,6 +41,7 @@ type program struct {
 	stores, unbounded []string
 	outgrown          func() bool // see dataflow.Plan; it may be nil
 	canOrderLookups   bool
+	roundsLiteral     bool
 }
 
 // compile builds a query from what is stored with it.
@@ -64,7 +65,12 @@ func (r recipe) compile(env sql.Env, cluster dataflow.Cluster) (*program, error)
 		}
 		o := dataflowOptions(r.options())
 		o.Cluster, o.SinkPartitions = cluster, r.SinkPartitions
-		return compileDataflow(q, env, o)
+		p, err := compileDataflow(q, env, o)
+		if err != nil {
+			return nil, err
+		}
+		p.roundsLiteral, err = roundsLiteral(q.Plan, env)
+		return p, err
 	}
 	return nil, fmt.Errorf("it needs planner %d; upgrade this node", r.Planner)
 }

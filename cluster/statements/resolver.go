@@ -37,6 +37,7 @@ type resolver struct {
 	adHoc       bool // the statement is not stored, so it may use the session, parameters and PostgreSQL's catalog
 	readsSystem bool
 	asStored    bool // see planAsStored
+	inMillis    bool // see bindInMillis
 	unchecked   bool // permissions are not checked, because the statement is another user's
 }
 
@@ -51,7 +52,7 @@ func (r *resolver) bindEnv() bind.Env {
 	if r.adHoc {
 		env.Scope, env.Parameters = r.sessionScope(true), r.request.ParameterTypes
 	} else {
-		env.NoRules = r.withoutRules()
+		env.NoRules, env.Public = r.withoutRules(), r.public
 		env.Scope.Workspace = expr.NewWorkspace(planningHold(r.sampler.ctx))
 		env.Scope.Times = r.storedPrecision()
 	}
@@ -97,7 +98,7 @@ func (r *resolver) relation(schema, n syntax.Name) (bind.Relation, error) {
 			r.views = append(r.views, declared)
 			r.warnOfShadows(declared)
 		}
-		v, err := declared.inlined()
+		v, err := declared.inlined(r.publicNames(r.draft, declared.View.Reads))
 		return bind.Relation{View: v}, r.refuse(n.Pos, err)
 	case declared != nil && r.unchecked:
 		r.inputs = append(r.inputs, declared.Source)

@@ -12,10 +12,10 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
+	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/debezium"
 	"github.com/millstream-io/millstream/topology/sql/row"
-	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -34,8 +34,8 @@ func (e *Engine) currentShape(tables []capturestate.Table) (shape string) {
 	return shortDigest(fmt.Sprint(shape, e.ports.KnowDatabaseTypes() == nil))
 }
 
-// followTables compares the declarations whose tables have changed with their databases.
-func (e *Engine) followTables(ctx context.Context) error {
+// changedShapes returns the shapes that a declaration has not been compared with, by topic.
+func (e *Engine) changedShapes(ctx context.Context) map[string]string {
 	l, shapes := e.lineage(nil), map[string]string{}
 	if len(l.captured) == 0 || l.of.unreadable() != nil {
 		return nil
@@ -47,10 +47,19 @@ func (e *Engine) followTables(ctx context.Context) error {
 			}
 		}
 	}
-	if len(shapes) == 0 {
+	return shapes
+}
+
+// followTables compares the declarations whose tables have changed with their databases.
+func (e *Engine) followTables(ctx context.Context) error {
+	if len(e.changedShapes(ctx)) == 0 {
 		return nil
 	}
 	return e.change(ctx, func(draft *catalog) error {
+		shapes := e.changedShapes(ctx)
+		if len(shapes) == 0 { // another node was faster
+			return nil
+		}
 		b := e.binder(e.requester(engineCaller), e.sampler(ctx), draft, Request{})
 		tables, complete := b.capturedTables(0) // after the draft was read, so that it cannot undo a newer description
 		for _, s := range draft.allSources() {
@@ -69,26 +78,32 @@ func (e *Engine) followTables(ctx context.Context) error {
 
 // followTable gives a declaration the columns of its table, or stores why the two differ.
 func (b *binder) followTable(s *source, t CapturedTable, shape string) {
-	next, followed := *s, withColumns(s.Source, t.Columns)
+	next := *s
+	changed := next.observe(t.Columns, describedType, s.Seen == nil)
+	followed := withColumns(s.Source, t.Columns, changed)
 	next.Shape, next.Differs, next.Origin = shape, "", t.origin()
 	change := difference(s.Source, followed, func(name string) bool { return hasColumn(followed, name) })
 	switch err := cmp.Or(t.Err, followed.Check(b.formats)); {
 	case s.listsColumns():
-		if key := keyNames(s.Source); t.Err == nil && key != keyNames(followed) && !slices.ContainsFunc(
-			slices.Concat(s.Columns, t.Columns), func(c sql.Column) bool { return strings.EqualFold(c.Name, sqlsource.RowKey) }) {
-			next.Differs = fmt.Sprintf("has the key (%s), and the table has (%s); declare it again", key, keyNames(followed))
-		}
+		next.Absent = s.absentColumns(t)
+		next.Differs = s.misfit(t.Columns, changed, "declare it again")
 	case err != nil:
 		next.Differs = "cannot follow the table: " + err.Error()
 	case b.config.Headless == "" && b.ports.KnowDatabaseTypes() == nil:
 		if next.Source = followed; s.Inferred {
 			next.Statement = declaration(followed)
 		}
+		next.observe(t.Columns, describedType, true)
 	case change == "":
 	case b.config.Headless != "":
 		next.Differs = "is fixed by the node's file, and the table " + change + "; write a new CREATE TABLE for it there"
 	default:
 		next.Differs = "waits for the end of the cluster's upgrade, and the table " + change
+	}
+	next.compareWith(t)
+	if len(encode(&body{Source: &next})) > definition.MaxBytes { // it would fail the change for all other tables too
+		next = *s
+		next.Shape, next.Differs = shape, "is too large to follow the table; list only the columns that are needed"
 	}
 	b.redeclare(&next)
 }
@@ -108,11 +123,11 @@ func (s *source) listsColumns() bool {
 }
 
 // withColumns returns a declaration with the described columns. Those that have not changed keep the types of release 0.3.0.
-func withColumns(declared sql.Source, described []sql.Column) sql.Source {
+func withColumns(declared sql.Source, described []sql.Column, changed []string) sql.Source {
 	next := declared
 	next.Columns = slices.Clone(described)
 	for i, c := range next.Columns {
-		if was, ok := columnNamed(declared, c.Name); ok && !debezium.TypeChanged(was.Type, c.Type) {
+		if was, ok := columnNamed(declared, c.Name); ok && !debezium.TypeChanged(was.Type, c.Type) && !slices.Contains(changed, c.Name) {
 			next.Columns[i].Type = was.Type
 		}
 	}

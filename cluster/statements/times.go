@@ -7,6 +7,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/dataflow"
 	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -25,6 +26,9 @@ func (r *resolver) storedPrecision() expr.Precision {
 	if r.asStored || r.ports.KnowDatabaseTypes() != nil {
 		return expr.RoundedMillis
 	}
+	if r.inMillis {
+		return expr.Millis
+	}
 	return r.dialectPrecision()
 }
 
@@ -41,18 +45,63 @@ func (b *binder) roundingPredecessors(sink, into syntax.Name) []*query {
 
 // declareTimes gives the times of a declaration the precision of its dialect.
 func (b *binder) declareTimes(s *sql.Source) {
-	bareAvroKey := s.Table && s.KeyFormat == "AVRO" && s.KeySpec().Lone()
+	*s = sqlsource.MarkTimes(*s, func(_ sql.Column, t *row.Type) { t.Micros = b.dialect == syntax.Postgres })
+	b.truncateUnreadableKey(s)
+	b.settleTimes(s)
+}
+
+// hasFineKey reports whether a table's records have microseconds beside the fields of their keys.
+func hasFineKey(s sql.Source) (fine bool) {
+	sqlsource.MarkTimes(s, func(c sql.Column, t *row.Type) { fine = fine || c.Key && t.Micros && t.Rules == nil })
+	return fine && s.Table && s.KeyFormat != sqlsource.DebeziumFormat
+}
+
+// hasUnreadableKey reports whether the deserializers of other programs would reject such a key.
+func hasUnreadableKey(s sql.Source) bool {
+	hasRoom := slices.Contains([]string{"JSON", "JSON_SR", "PROTOBUF"}, s.KeyFormat) || s.KeyFormat == "AVRO" && !s.KeySpec().Lone()
+	return !hasRoom && hasFineKey(s)
+}
+
+func (b *binder) truncateUnreadableKey(s *sql.Source) {
+	if !hasUnreadableKey(*s) {
+		return
+	}
 	*s = sqlsource.MarkTimes(*s, func(c sql.Column, t *row.Type) {
-		if t.Micros = b.dialect == syntax.Postgres; t.Micros && c.Key && bareAvroKey {
+		if c.Key && t.Micros && t.Rules == nil {
 			t.Micros = false
-			b.remark("warning: a single Avro key has milliseconds, so rows whose %s differs by less replace each other; "+
-				"KEY_FORMAT = 'JSON' keeps them apart", syntax.QuoteName(c.Name))
+			b.remark("warning: this key has milliseconds in the format %s, so rows whose %s differs by less replace each other; "+
+				"KEY_FORMAT = 'JSON' keeps them apart", s.KeyFormat, syntax.QuoteName(c.Name))
 		}
 	})
-	b.settleTimes(s)
-	if key := s.KeyTypes(); s.Table && s.KeyFormat == sqlsource.KafkaFormat && len(key) == 1 && key[0].Micros {
-		b.remark("a key with microseconds is longer than Kafka's deserializers expect; write KEY_FORMAT = 'JSON' if they read topic %s", s.Topic)
+}
+
+// bindInMillis is for a result whose key has no room for microseconds. With only the key truncated, groups would replace each other.
+func (r *resolver) bindInMillis(st syntax.Statement) (*dataflow.Query, error) {
+	r.inMillis = true
+	q, err := r.bindContinuous(st)
+	if err != nil {
+		return nil, err
 	}
+	if r.truncateUnreadableKey(q.Sink); r.dialect == syntax.Postgres {
+		r.remark("warning: the query truncates times to milliseconds, as its key in the format %s does; KEY_FORMAT = 'JSON' keeps "+
+			"microseconds", q.Sink.KeyFormat)
+	}
+	return q, nil
+}
+
+// roundsLiteral reports whether a stored plan has the warning expr.RoundedLiteral.
+func roundsLiteral(p *rel.Plan, env sql.Env) (bool, error) {
+	if p.Times != expr.RoundedMillis {
+		return false, nil
+	}
+	scope := expr.Scope{Functions: env.Functions, Interrupted: env.Interrupted, Memory: &expr.PlanMemory{Stored: true}}
+	warnings, err := rel.Inexact(p, scope, false)
+	return slices.Contains(warnings, expr.RoundedLiteral), err
+}
+
+// forgetRounding withdraws that warning for a plan that is not taken.
+func (b *binder) forgetRounding() {
+	b.step.result.Notes = slices.DeleteFunc(b.step.result.Notes, func(note string) bool { return note == warningPrefix+expr.RoundedLiteral })
 }
 
 // settleTimes leaves the times of an existing declaration as they are, and new ones in milliseconds while a node could misread them.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
@@ -12,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/sql/expr"
 )
 
 // awaitFilled waits until a view has caught up, so that the next SELECT sees its rows, and otherwise returns a note.
@@ -114,6 +116,21 @@ func (e *Engine) checkDeadLetters(h *hosted) {
 	}
 }
 
+func deadLetterAdvice(q *query) string {
+	return "they are in topic " + q.App + "-dead-letter; deleting that ends this warning"
+}
+
+// lastingWarning describes a query's failed expression or its dead letters, or returns "". h may be nil.
+func (e *Engine) lastingWarning(q *query, h *hosted) string {
+	if text := failureOf(q, h); text != "" || h == nil {
+		return text
+	}
+	if e.checkDeadLetters(h); !h.deadLetters.Load() || e.recent(h).Degraded.Any() { // that is reported by itself
+		return ""
+	}
+	return "it has skipped records: " + deadLetterAdvice(q)
+}
+
 // forgetReport also discards a report that is being requested.
 func (h *hosted) forgetReport() { h.report.Store(&recentReport{}) }
 
@@ -140,12 +157,19 @@ func (e *Engine) queryProblem(q *query, h *hosted, r app.Report) problem {
 		p.what = "is starting, or moving between nodes"
 	case r.Degraded.Any():
 		p.what = fmt.Sprintf("is degraded (%s)", r.Degraded.Public())
-	case q.Materialized && h.deadLetters.Load():
-		p.what, p.detail = "has skipped records", "they are in topic "+q.App+"-dead-letter; deleting that ends this warning"
+	case h.deadLetters.Load():
+		p.what, p.detail = "has skipped records", deadLetterAdvice(q)
 	case failureOf(q, h) != "":
 		p.what, p.detail = "has written NULL for an expression that failed", failureOf(q, h)
+		if !strings.HasPrefix(p.detail, "the expression at") { // see onFailure
+			p.what = "may have misread a record"
+		}
+	case q.Replayed:
+		p.what, p.detail = joinedReplay, q.replayRemedy()
 	case q.Caveat != "":
 		p.what, p.detail = "was built again with a warning; run its CREATE OR REPLACE to accept that", q.Caveat
+	case h != nil && h.plan != nil && h.plan.roundsLiteral:
+		p.what, p.detail = "may be wrong at a boundary in time", expr.RoundedLiteral
 	}
 	return p
 }

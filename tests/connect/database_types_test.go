@@ -350,7 +350,7 @@ func TestDatabaseTypesOfMySQL(t *testing.T) {
 			c.checkRespelledKeys()
 			c.from.Exec(t, "INSERT INTO k VALUES ('søren')")
 			c.query("FLUSH")
-			c.checkAll("!SELECT * FROM k WHERE name = 'soren'")
+			c.checkAll("!SELECT * FROM k WHERE name = 'soren'\n!SELECT * FROM names WHERE name = 'soren'")
 		})
 	}
 }
@@ -367,4 +367,37 @@ func (c *typesClient) checkCollation(name string) {
 			c.t.Errorf("%s tells the characters %s apart", name, pair[0])
 		}
 	}
+}
+
+// Goal: a statement is warned if and only if it compares a column that is declared without its database's type. Method: a list of
+// columns with the types of 0.3.0, read directly and through a view; then the remedy.
+func TestDatabaseTypesMisdeclared(t *testing.T) {
+	c := newTypesClient(t, postgres, `CREATE TYPE size AS ENUM ('s', 'm'); CREATE TABLE t (id int PRIMARY KEY, c char(3), e size, i interval,
+		en text COLLATE "en-US-x-icu", b text COLLATE "C", at timestamptz, r real, m money);
+		INSERT INTO t VALUES (1, 'NL', 's', '9 minutes', 'a', 'a', '2026-01-01', 0.1, 5); CREATE VIEW v AS SELECT * FROM t`, "")
+	c.query("SET dialect = 'ksql'")
+	c.checkAll("!CREATE TABLE reals AS SELECT id, b FROM t WHERE r > 0.1")
+	topic := c.to.Name + ".public.t"
+	c.query("DROP TABLE reals")
+	c.query("DROP TABLE t")
+	c.query("CREATE TABLE t (id INT PRIMARY KEY, c STRING, e STRING, i STRING, en STRING, b STRING, at TIMESTAMP, r DOUBLE) " +
+		"WITH (FORMAT = 'DEBEZIUM', KAFKA_TOPIC = '" + topic + "')")
+	c.query("SET dialect = 'postgres'")
+	c.query("CREATE MATERIALIZED VIEW v AS SELECT * FROM t")
+	c.query("FLUSH")
+	const queries = `SELECT c, e, r * 0, extract(year FROM at + interval '9 days') FROM @ WHERE e = 's' AND en = 'a' AND b < 'x'
+		SELECT min(en COLLATE "C"), count(i), count(at) FROM @ GROUP BY date_trunc('day', at)
+		!SELECT id FROM @ WHERE c = 'NL'
+		!SELECT 1 WHERE EXISTS (SELECT 1 FROM @ WHERE lower(c) IN ('nl', 'de'))
+		!SELECT id FROM @ ORDER BY e
+		!SELECT id FROM @ WHERE i > '30 minutes'
+		!SELECT id FROM @ WHERE at > '2026-01-01'
+		!SELECT id FROM @ WHERE at IN ('2026-01-01', '2026-01-02')
+		!SELECT id FROM @ WHERE r = 0.1`
+	for _, name := range []string{"t", "v"} {
+		c.checkAll(strings.ReplaceAll(queries+"\n!EXPLAIN CREATE MATERIALIZED VIEW w AS SELECT max(en) FROM @", "@", name))
+	}
+	c.query("DROP MATERIALIZED VIEW v")
+	c.query("DROP TABLE t")
+	c.checkAll(strings.NewReplacer("@", "t", "!", "").Replace(queries + "\nSELECT sum(m) FROM t"))
 }

@@ -36,7 +36,7 @@ import (
 var storingFeatures = map[string]func(*featureUse) (round func()){
 	"view": useView, "query": useQuery, "sink": useSink, "tiered": useTieredTopic, "consumer": useConsumerGroup, "share": useShareGroup,
 	"stream": useStream, "actors": useActors, "schemas": useSchemas, "quota": useQuota, "source": useSource, "timers": useTimers,
-	"user": useUser,
+	"user": useUser, "types": useTypes,
 }
 
 // featureSite is where features run: a cluster or a standalone node.
@@ -179,6 +179,18 @@ func useQuery(u *featureUse) func() { return useTotals(u, "TABLE") }
 func useTotals(u *featureUse, kind string) func() {
 	u.user().sql(fmt.Sprintf(`CREATE STREAM %[1]s (k INT, n BIGINT);
 		CREATE %[2]s %[1]s_totals AS SELECT k, count(*), sum(n) FROM %[1]s GROUP BY k`, u.name, kind))
+	return u.totalsRound()
+}
+
+// useTypes groups by a char(n) and a time, whose keys in a store would change with a database's rules and with microseconds.
+func useTypes(u *featureUse) func() {
+	u.user().sql(fmt.Sprintf(`SET 'dialect' = 'postgres'; CREATE STREAM %[1]s (k int, n bigint, code char(3), at timestamp);
+		CREATE MATERIALIZED VIEW %[1]s_totals AS SELECT k, count(*), sum(n) FROM %[1]s
+		GROUP BY k, k::char(5), coalesce(at, '2026-01-01 00:00:00.0006')`, u.name))
+	return u.totalsRound()
+}
+
+func (u *featureUse) totalsRound() func() {
 	return func() {
 		u.produce(u.name)
 		u.expect(totalsOf(u.written), func() []string {

@@ -23,6 +23,10 @@ const columnTypes = `SELECT t.typname, t.typtype = 'b',
 	LEFT JOIN LATERAL (SELECT to_jsonb(c) FROM pg_collation c WHERE c.oid = a.attcollation AND c.collprovider <> 'd') c (j) ON true
 	ORDER BY k.place`
 
+// monetaryScale selects the default locale for money, and whether it has two decimals. The last column restores the session's locale.
+const monetaryScale = `SELECT set_config(name, reset_val, true), scale(length(name)::money::numeric) = 2, set_config(name, 'C', true)
+	FROM pg_settings WHERE name = 'lc_monetary'`
+
 // addColumnTypes sets the Type of each column of the table with an OID.
 func (v *view) addColumnTypes(ctx context.Context, t *table, oid string) error {
 	names, bases := []string{}, []string{}
@@ -50,6 +54,15 @@ func (v *view) addColumnTypes(ctx context.Context, t *table, oid string) error {
 		}
 		if !a.yes(i, 1) && c.Labels == nil { // a user's composite type may have the name of a built-in one
 			c.Name = strings.TrimSuffix(t.types[i].name, "[]")
+		}
+		if c.Name == "money" {
+			locale, err := ask(ctx, v.conn, monetaryScale)
+			if err != nil {
+				return err
+			}
+			if !locale.yes(0, 1) {
+				c.Setting = "lc_monetary=" + locale.text(0, 0)
+			}
 		}
 		t.Columns[i].Type = c
 	}

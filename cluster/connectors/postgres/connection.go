@@ -48,6 +48,11 @@ func (d *database) connect(ctx context.Context, replication bool) (*pgconn.PgCon
 	}
 	if replication {
 		c.RuntimeParams["replication"], c.RuntimeParams["wal_sender_timeout"] = "database", "60s"
+	} else { // as a parameter, it would hide the database's default from monetaryScale
+		delete(c.RuntimeParams, "lc_monetary")
+		c.AfterConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
+			return conn.Exec(ctx, "SET lc_monetary = 'C'").Close()
+		}
 	}
 	if mode := s["database.sslmode"]; mode != "disable" {
 		c.TLSConfig = d.settings.Secure(mode == "verify-ca" || s["tls.ca"] != "", mode == "verify-full")

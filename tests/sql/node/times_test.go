@@ -34,7 +34,7 @@ func TestDeclaredTimes(t *testing.T) {
 			('2026-01-01 23:30:00.000001', '2026-01-31 23:59:59.999999', '23:59:59.999999', '-1 us', '2026-01-01 00:00:00.12345', '{epoch}'),
 			('2026-01-01 23:30:00.000002', '2026-02-01', '00:00:00.000001', '1 month 2 us', NULL, '{1969-01-01 00:00:00.000007Z}'),
 			('2026-01-01 23:30:00+05', '2026-02-01 00:00:00.000001', '00:00', '2 us', '2026-01-01', '{epoch,2026-01-01 00:00:00.5005}');`
-		p.run(named(table + " WITH (VALUE_FORMAT = '#')" + rows))
+		p.run(named(table + " WITH (KEY_FORMAT = 'JSON', VALUE_FORMAT = '#')" + rows))
 		p.postgres.Rows(t, named(table+rows))
 		for _, view := range []string{"v#%s AS SELECT * FROM t#", "w#%s AS SELECT c, i, min(at) AS at, avg(i / 3) FROM v# GROUP BY c, i"} {
 			p.run("CREATE MATERIALIZED VIEW " + fmt.Sprintf(named(view), with))
@@ -96,7 +96,8 @@ func TestOwnTime(t *testing.T) {
 func TestStoredTimes(t *testing.T) {
 	const script = `CREATE OR REPLACE TABLE t (at timestamp PRIMARY KEY, took interval, r timestamp(3));
 		CREATE OR REPLACE MATERIALIZED VIEW v AS SELECT took / 3 AS third, max(at::timestamptz(3)) AS at FROM t GROUP BY 1;
-		CREATE OR REPLACE MATERIALIZED VIEW w AS SELECT at, count(*) FROM v GROUP BY at;`
+		CREATE OR REPLACE MATERIALIZED VIEW w AS SELECT at, count(*) FROM v GROUP BY at;
+		CREATE OR REPLACE MATERIALIZED VIEW december AS SELECT took FROM t WHERE at <= '2025-12-31 23:59:59.999999';`
 	n := &node{t: t, dir: t.TempDir(), address: harness.FreeAddress(t)}
 	const anyPort = "127.0.0.1:0"
 	var err error
@@ -108,10 +109,12 @@ func TestStoredTimes(t *testing.T) {
 	n.connect()
 	n.run(script + "INSERT INTO t VALUES ('2026-01-01', '2 seconds')")
 	n.run("SELECT * FROM w EMIT CHANGES LIMIT 1")
+	n.run("SELECT * FROM december EMIT CHANGES LIMIT 1")
 	n.restart(n.server.Stop)
 	n.run(script + "INSERT INTO t VALUES ('2026-01-01 00:00:00.0006', '5 seconds'); FLUSH")
 	n.expect("SELECT * FROM v WHERE at = '2026-01-01 00:00:00.0006'", "[[00:00:01.667 2026-01-01 00:00:00+00]]")
 	n.expect("SELECT at, count FROM t JOIN w USING (at)", "[[2026-01-01 00:00:00+00 1]]")
+	n.expect("SELECT * FROM december", "[[00:00:05]]")
 	n.run("CREATE MATERIALIZED VIEW anew AS SELECT took / 3 AS third FROM t; FLUSH")
 	n.expect("SELECT * FROM anew", "[[00:00:01.666667]]")
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/sql/dataflow/internal/operator"
+	"github.com/millstream-io/millstream/topology/sql/internal/micros"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/source"
@@ -84,7 +85,10 @@ func (l *lowering) servePulls() error {
 		}
 	}
 	order := f.unique.through(sinkKey).first()
-	if len(order) != len(sinkKey) {
+	truncated := func(i int) bool { // then the store keeps rows apart that the topic merges
+		return micros.Any(l.query.Plan.Root.Columns[i].Type, micros.Fine) && !micros.Any(l.plan.Sink.Columns[i].Type, micros.Fine)
+	}
+	if len(order) != len(sinkKey) || slices.ContainsFunc(sinkKey, truncated) {
 		return nil
 	}
 	r := newTableReader(l.options.App, kept.store, f, sinkKey)

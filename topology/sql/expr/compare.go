@@ -58,6 +58,9 @@ func (b *binder) comparison(e *syntax.Binary, x, y operand) Compiled {
 
 // match decides how x and y are compared: by less and greater if ordered, or else only whether they are equal.
 func (b *binder) match(at syntax.Expr, x, y operand, ordered bool) (m match, ok bool) {
+	if !ordered && !x.Constant && !y.Constant {
+		b.scope.Equates(x.Type, y.Type)
+	}
 	switch {
 	case HasRules(x.Type) || HasRules(y.Type):
 		return b.ruledMatch(at, x, y, ordered)

@@ -51,6 +51,7 @@ func (b *binder) pgComparedAs(at syntax.Expr, x, y operand) (row.Type, bool) {
 
 // pgUnifyIn gives the operands of IN one type if they have one. Otherwise each pair is compared on its own.
 func (b *binder) pgUnifyIn(x operand, list []operand) operand {
+	b.usesDoubted(dbtype.Equality, x)
 	t, ok := x.known(), len(list) > 1
 	for i := 0; ok && i < len(list); i++ {
 		t, ok = pgCommon(t, list[i].known())

@@ -22,8 +22,7 @@ type Precision string
 
 // The precisions.
 const (
-	// RoundedMillis is that of the plans of 0.3.0. They must go on rounding, or they could not retract what is in their state. Only the
-	// literals of their comparisons are truncated.
+	// RoundedMillis is that of the plans of 0.3.0. They must go on rounding, or they could not retract what is in their state.
 	RoundedMillis Precision = ""
 	Millis        Precision = "ms"
 	Micros        Precision = "us"
@@ -68,12 +67,30 @@ func roundedOut(t row.Type, v row.Value) bool {
 	return t.Kind == row.Time && v.Int() >= dayMs || t.Kind == row.Timestamp && v.Int() >= endMs
 }
 
-// literalPrecision returns the precision of a literal in the expression that is being bound.
-func (b *binder) literalPrecision() Precision {
-	if b.comparisons > 0 {
-		return cmp.Or(b.scope.Times, Millis)
+// RoundedLiteral is the warning for a comparison with RoundedMillis whose literal is rounded up.
+const RoundedLiteral = "the query rounds a compared time such as '23:59:59.999999' up to the next millisecond, as release 0.3.0 does; " +
+	"write at most three digits after the second, or DROP and create it when the cluster's upgrade is complete"
+
+// checkRounding takes a quoted literal, and the value of type t that it was read as.
+func (b *binder) checkRounding(literal operand, t row.Type, v row.Value) {
+	if b.scope.Inexact == nil || b.scope.Times != RoundedMillis || b.comparisons == 0 || !micros.Any(t, micros.IsTime) {
+		return
 	}
-	return b.scope.Times
+	if truncated, err := b.pgReader(t, Millis)(literal.Eval(nil)); err == nil && truncated != v {
+		b.scope.Inexact(RoundedLiteral, true)
+	}
+}
+
+// Truncates reports whether a query of this precision has only the milliseconds of a time of type t.
+func (p Precision) Truncates(t row.Type) bool { return t.Millis || p != Micros && !t.Micros }
+
+// Equates declares that columns of two types are tested for equality, and tells s.Inexact if only one of them has microseconds.
+func (s Scope) Equates(a, b row.Type) {
+	finer := func(a, b row.Type) bool { return micros.Any(a, micros.Fine) && micros.Any(b, s.Times.Truncates) }
+	if s.Inexact != nil && finer(a, b) != finer(b, a) {
+		s.Inexact("a time in milliseconds is compared with one in microseconds, so times that were equal may not match; "+
+			"write date_trunc('milliseconds', …) around the finer one", true)
+	}
 }
 
 func isComparison(e syntax.Expr) bool {

@@ -93,6 +93,7 @@ func useOf(ordered bool) dbtype.Use {
 
 // ruledMatch is match for operands of which at least one has rules.
 func (b *binder) ruledMatch(at syntax.Expr, x, y operand, ordered bool) (match, bool) {
+	b.usesDoubted(useOf(ordered), x, y)
 	switch {
 	case x.Type.Rules.Is(dbtype.MySQLEnum) && isWhole(y.Type):
 		return match{b.labelNumber(x), y, orderWhole}, true
@@ -112,6 +113,15 @@ func (b *binder) ruledMatch(at syntax.Expr, x, y operand, ordered bool) (match, 
 		}
 	}
 	return m, true
+}
+
+// usesDoubted declares a use of times and numbers before they are converted, since only text passes a doubt on.
+func (b *binder) usesDoubted(use dbtype.Use, operands ...operand) {
+	for _, x := range operands {
+		if x.Type.Rules.Doubted() && x.Type.Kind != row.Varchar {
+			b.scope.Uses(syntax.Pos{}, x.Type, use)
+		}
+	}
 }
 
 func (b *binder) labelNumber(x operand) step {

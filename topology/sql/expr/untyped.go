@@ -52,7 +52,8 @@ func (b *binder) adopt(x operand, t row.Type) operand {
 	if b.poll(); !b.hold(x.e, 0) {
 		return operand{constant(t, null), x.e}
 	}
-	v, err := b.pgReader(t, b.literalPrecision())(x.Eval(nil))
+	v, err := b.pgReader(t, b.scope.Times)(x.Eval(nil))
+	b.checkRounding(x, t, v)
 	b.hold(x.e, int64(len(v.Text)))
 	if coded, ok := errors.AsType[*syntax.Error](err); ok {
 		b.refuseAs(coded.Code, x.e, "%s", coded.Message)

@@ -6,6 +6,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
 	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
+	"github.com/millstream-io/millstream/topology/sql/internal/micros"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -14,12 +15,7 @@ import (
 // possible it includes those that differ only for some values. Its error is that of scope.Interrupted.
 func Inexact(p *Plan, scope expr.Scope, possible bool) (warnings []string, err error) {
 	defer checkpoint.Recover(&err)
-	ruled := false
-	Walk(p.Root, func(n *Node) bool {
-		ruled = ruled || slices.ContainsFunc(n.Columns, func(c row.Column) bool { return expr.HasRules(c.Type) })
-		return !ruled
-	})
-	if !ruled {
+	if scope.Times = p.Times; !mayBeInexact(p) {
 		return nil, nil
 	}
 	scope.Dialect, scope.Resolve, scope.Failed, scope.Builds, scope.Memory = p.Dialect, nil, nil, nil, scope.Memory.Scratch()
@@ -30,6 +26,7 @@ func Inexact(p *Plan, scope expr.Scope, possible bool) (warnings []string, err e
 	}
 	c := Compiler{Scope: scope, Parameters: p.Parameters, typesOnly: true}
 	Walk(p.Root, func(n *Node) bool {
+		declareColumnUses(n, scope)
 		columns := InputColumns(n)
 		equated, sorted := comparedColumns(n)
 		for _, column := range equated {
@@ -44,6 +41,47 @@ func Inexact(p *Plan, scope expr.Scope, possible bool) (warnings []string, err e
 		return true
 	})
 	return warnings, nil
+}
+
+// mayBeInexact saves a plan with plain types the compilation of its expressions.
+func mayBeInexact(p *Plan) bool {
+	var ruled, fine, coarse bool
+	Walk(p.Root, func(n *Node) bool {
+		for _, c := range n.Columns {
+			ruled = ruled || expr.HasRules(c.Type)
+			fine, coarse = fine || micros.Any(c.Type, micros.Fine), coarse || micros.Any(c.Type, p.Times.Truncates)
+		}
+		return !ruled
+	})
+	return ruled || fine && coarse || p.Times == expr.RoundedMillis
+}
+
+// declareColumnUses reports columns that are inexact as soon as they are read, and join keys of two precisions.
+func declareColumnUses(n *Node, scope expr.Scope) {
+	switch op := n.Op.(type) {
+	case *Scan:
+		for _, c := range n.Columns {
+			if c.Type.Rules.Misscaled() || c.Type.Element != nil && c.Type.Element.Rules.Misscaled() {
+				scope.Uses(n.Pos, c.Type, "a value")
+			}
+		}
+	case *Join:
+		for _, k := range op.Keys {
+			scope.Equates(typeBeforeCast(n.Inputs[0], k.Left), typeBeforeCast(n.Inputs[1], k.Right))
+		}
+	}
+}
+
+// typeBeforeCast returns the type of a column, or that of the time which it only moves to another zone.
+func typeBeforeCast(n *Node, column int) row.Type {
+	if _, ok := n.Op.(*Project); ok {
+		if cast, ok := Expressions(n)[column].(*syntax.Cast); ok && cast.Type.RoundTo == 0 {
+			if from, ok := cast.X.(*Ref); ok && from.Type.Kind == cast.Type.Kind {
+				return from.Type
+			}
+		}
+	}
+	return n.Columns[column].Type
 }
 
 // declareUses compiles an expression of n only for its calls of Scope.Inexact. The binder has reported its errors.

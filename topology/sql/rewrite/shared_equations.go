@@ -38,7 +38,7 @@ func (r *rewriter) withSharedEquations(conditions []syntax.Expr, middle int) (al
 	return all
 }
 
-// factor returns the equations that all branches of an OR have, and the other conjuncts of each branch.
+// factor returns the equations that all branches of an OR have, with their guards, and the other conjuncts of each branch.
 func (r *rewriter) factor(e syntax.Expr) (shared []syntax.Expr, branches [][]syntax.Expr) {
 	if !isOr(e) || r.volatile(e) || !r.afford(e) {
 		return nil, nil
@@ -50,17 +50,18 @@ func (r *rewriter) factor(e syntax.Expr) (shared []syntax.Expr, branches [][]syn
 		}
 		branch, own := r.factoredConjuncts(part), map[[3]string]bool{}
 		for _, c := range branch {
-			if id, ok := equationID(c); ok && (branches == nil || common[id]) {
+			if id, ok := conjunctID(c); ok && (branches == nil || common[id]) {
 				own[id] = true
 			}
 		}
 		common, branches = own, append(branches, branch)
 		return false
 	})
+	r.keepEquationsAndGuards(common, branches[0])
 	missing := maps.Clone(common)
 	for i, branch := range branches {
 		branches[i] = slices.DeleteFunc(branch, func(c syntax.Expr) bool {
-			id, _ := equationID(c)
+			id, _ := conjunctID(c)
 			if missing[id] {
 				shared, missing[id] = append(shared, c), false
 			}
@@ -80,6 +81,26 @@ func (r *rewriter) factoredConjuncts(branch syntax.Expr) (all []syntax.Expr) {
 		}
 	}
 	return all
+}
+
+// keepEquationsAndGuards removes the other conjuncts from common. A guard precedes an equation that may fail, as in d <> 0 AND x / d = k.
+func (r *rewriter) keepEquationsAndGuards(common map[[3]string]bool, branch []syntax.Expr) {
+	guards := false
+	for _, c := range slices.Backward(branch) {
+		if id, ok := equationID(c); ok {
+			guards = guards || common[id] && !r.cannotFail(c)
+		} else if id, _ = conjunctID(c); !guards {
+			delete(common, id)
+		}
+	}
+}
+
+// conjunctID is equationID for any condition without a subquery.
+func conjunctID(e syntax.Expr) (id [3]string, ok bool) {
+	if id, ok = equationID(e); ok || has[*rel.Subplan](e) {
+		return id, ok
+	}
+	return [3]string{"", syntax.Text(e, nil)}, true
 }
 
 // equationID identifies an equation between columns by its operator and its operands, in either order.

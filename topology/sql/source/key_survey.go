@@ -3,6 +3,8 @@ package source
 import (
 	"fmt"
 	"slices"
+	"strings"
+	"sync/atomic"
 
 	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -66,4 +68,24 @@ func (k *KeySurvey) Warning(s *Source) string {
 	}
 	return fmt.Sprintf("the keys of topic %s are %s, but %s reads their bytes as %s; declare the key %s",
 		s.Topic, looks, syntax.QuoteName(s.Name), s.kafkaKey(), remedy)
+}
+
+// watchKeys returns a KeySurvey for a running query, which is safe for concurrent use. Its report lasts and rests on the first keys, so
+// it passes over those that a number often gives by chance. failed may be nil.
+func (d *Decoder) watchKeys(failed func(syntax.Pos, string)) func(Key) {
+	var settled atomic.Bool
+	kind := d.kafkaKey()
+	settled.Store(failed == nil || kind == row.Unknown || !slices.ContainsFunc(d.keySlots, func(slot int) bool { return slot >= 0 }))
+	return func(key Key) {
+		if settled.Load() {
+			return
+		}
+		var k KeySurvey
+		if k.Add(&d.Source, []byte(key.Text)); k.fitting {
+			settled.Store(true)
+		} else if k.misfitting && (kind == row.Varchar || kind == row.BigInt || strings.Trim(key.Text, "-.0123456789") == "") {
+			failed(syntax.Pos{}, fmt.Sprintf("the keys of %s do not look like %s; declare the type and the KEY_FORMAT that their producer "+
+				"writes", d.Name, kind))
+		}
+	}
 }

@@ -45,6 +45,7 @@ func Open(b *topology.Builder, d *Decoder, o OpenOptions) topology.Stream[Key, r
 	}
 	s := topology.From(b, topic, opts...)
 	if d.needsKey || d.fine != nil || d.documents != nil || d.approximable != nil || max(d.time, d.partition, d.offset) >= 0 {
+		watch := d.watchKeys(o.Failed)
 		s = topology.TryMapValues(s, func(_ context.Context, r record) (row.Row, error) {
 			if r.Value == nil { // see ErrDeleted
 				return nil, nil
@@ -52,6 +53,7 @@ func Open(b *topology.Builder, d *Decoder, o OpenOptions) topology.Stream[Key, r
 			if why := d.Approximated(r.Headers); why != "" && o.Failed != nil {
 				o.Failed(syntax.Pos{}, why)
 			}
+			watch(r.Key)
 			return r.Value, d.fill(r.Key, Position{int32(r.Partition), int64(r.Offset), r.Time.UnixMilli(), r.Headers}, r.Value)
 		})
 	}

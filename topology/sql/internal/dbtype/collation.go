@@ -27,6 +27,8 @@ type Collation struct {
 	Explicit  bool      `json:"explicit,omitempty"`   // it comes from COLLATE
 	Equality  Exactness `json:"equality,omitempty"`
 	Order     Exactness `json:"order,omitempty"`
+	// Doubt completes the warning "the order of …". Only plans that are bound for their warnings have it: see debezium.Doubt.
+	Doubt string `json:"-"`
 }
 
 // PostgresCollation describes a deterministic collation of a database in UTF-8, by its locales for order and for letter case.

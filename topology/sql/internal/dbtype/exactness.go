@@ -57,19 +57,31 @@ func (r *Rules) Covers(use Use, s string) bool {
 
 // Warning explains a use that is not Always exact. It reveals no value.
 func (r *Rules) Warning(use Use) string {
-	r = r.Copy()
+	if r = r.Copy(); r.Doubted() {
+		return fmt.Sprintf("%s of %s", use, r.Collation.Doubt)
+	}
 	const toBytes = `write COLLATE "C" to compare bytes`
 	subject, detail := "the type "+cmp.Or(r.Name, string(r.Class)), "; it is treated as its record holds it: cast it to a type that fits"
 	if r.NeedsASCII(use) || r.Is(Text, Char) || r.Is(CIText, JSON) && use == Order {
 		subject, detail = "text with the collation "+r.Collation.Name, "; "+toBytes
 	}
 	switch {
+	case r.Misscaled():
+		detail = "; it is text with two decimals, which its currency does not have: change the column to numeric in the database"
 	case r.NeedsASCII(use):
 		detail = " for characters outside ASCII; " + toBytes
 	case r.Exactness(use) == Covered:
 		detail = ", because its declaration does not know one of the values, which sorts last; declare the table again"
 	}
 	return fmt.Sprintf("%s of %s may differ from the database's%s", use, subject, detail)
+}
+
+// Doubted reports whether the rules only stand for a warning.
+func (r *Rules) Doubted() bool { return r != nil && r.Collation.Doubt != "" }
+
+// Misscaled reports whether the values are amounts whose decimal point is misplaced in records.
+func (r *Rules) Misscaled() bool {
+	return r.Is(Opaque) && strings.HasPrefix(r.Name, "money with lc_monetary")
 }
 
 // Bytewise returns the rules for a statement that can only compare bytes. They have no keys, and admit what is lost.

@@ -1,0 +1,44 @@
+package statements
+
+import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"testing"
+
+	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/dataflow"
+	"github.com/millstream-io/millstream/topology/sql/format"
+)
+
+// Goal: a declaration, a plan and a record with a database's types and microseconds keep their meaning. Method: the sample's definitions
+// are written back, its plan is compiled to the same state, and its record is read.
+func TestStoredDatabaseTypes(t *testing.T) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	text, err := os.ReadFile("../../tests/stored/testdata/sql-types-1.jsonl")
+	must(err)
+	lines := bytes.Split(text, []byte("\n"))
+	var table, view body
+	var r sql.Record
+	for i, into := range []any{&table, &view, &r} {
+		must(json.Unmarshal(lines[i], into))
+		if b, ok := into.(*body); ok && !bytes.Equal(encode(b), lines[i]) {
+			t.Errorf("line %d is written back as %s", i+1, encode(b))
+		}
+	}
+	p, err := view.Query.compile(sql.Env{Formats: format.BuiltIn()}, dataflow.Cluster{})
+	if must(err); p.State != view.Query.State {
+		t.Errorf("the plan has the state %s, want %s", p.State, view.Query.State)
+	}
+	reader, err := sql.NewRecordReader(table.Source.Source, format.BuiltIn())
+	must(err)
+	values, err := reader.ReadWithHeaders(r.Key, r.Value, r.Headers)
+	if must(err); values[0].Micros() != 999_600 || values[1].Micros() != 1_000_007 {
+		t.Errorf("the record is read as %v", values)
+	}
+}
