@@ -24,6 +24,8 @@ type CapturedTable struct {
 	Name, Topic string
 	// Schema is the table's schema, or its database in MySQL. "" means public.
 	Schema string
+	// MySQL means that the table also has its name in the schema public.
+	MySQL bool
 	// Stale means that the database did not respond, and this is an earlier description.
 	Stale   bool
 	Columns []sql.Column

@@ -53,7 +53,7 @@ func (b *binder) control(c *syntax.Control) error {
 	for _, q := range queries {
 		err = cmp.Or(err, b.steer(c.Verb, q))
 		if c.Verb == "RESUME" && !c.All && q.Paused == "" {
-			b.draft.setFailed(q.App, "")
+			b.draft.update(b.draft.queries[q.App], func(q *query) { q.Failed, q.Replayed = "", false })
 		}
 	}
 	ids, verb := strings.Join(b.ids(queries), ", "), strings.ToLower(c.Verb)

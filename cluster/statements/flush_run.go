@@ -2,7 +2,9 @@ package statements
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
@@ -46,6 +48,9 @@ func (f *flushRun) run(ctx context.Context) error {
 		return err
 	}
 	if err := e.followTables(ctx); err != nil {
+		return err
+	}
+	if err := e.compareExternal(ctx, f.topics); err != nil {
 		return err
 	}
 	_ = e.rebuildOutdated(ctx, true) // followChanges does the same, and reports errors
@@ -98,6 +103,9 @@ func (f *flushRun) stoppedBy(p problem) error {
 func (f *flushRun) awaitConnectors(ctx context.Context) (err error) {
 	switch capture := f.ports.Capture; {
 	case capture == nil:
+		if err := f.needNoConnector(); err != nil {
+			return err
+		}
 	case f.scope.allConnectors:
 		err = capture.Flush(ctx, nil)
 	case len(f.topics) > 0:
@@ -116,6 +124,24 @@ func (f *flushRun) awaitConnectors(ctx context.Context) (err error) {
 			WithHint("its status tells its owner why")
 	}
 	return withState(notCurrent, err)
+}
+
+// needNoConnector is for a node without Connect, which cannot wait for the connectors of other nodes.
+func (f *flushRun) needNoConnector() error {
+	all, _ := f.ports.Definitions(connectorKind)
+	for _, d := range all {
+		var c struct {
+			Plugin string
+			Config map[string]string
+		}
+		_ = json.Unmarshal(d.Body, &c) // no node runs one that is unreadable
+		writes := func(topic string) bool { return strings.HasPrefix(topic, c.Config["topic.prefix"]+".") }
+		if strings.HasSuffix(c.Plugin, "-cdc") && (f.scope.allConnectors || slices.ContainsFunc(f.topics, writes)) {
+			return withState(notCurrent, fault.New(fault.PolicyViolation, "this node runs without Connect, and cannot wait for a database").
+				WithHint("ask a node that runs connectors"))
+		}
+	}
+	return nil
 }
 
 func (f *flushRun) awaitQueries(ctx context.Context) error {

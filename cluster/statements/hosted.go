@@ -51,7 +51,7 @@ func (e *Engine) keepRunning(ctx context.Context, q *query, h *hosted) {
 	defer h.lastError.Store(nil)
 	for retry := queryBackoff.Min; ; retry = queryBackoff.Next(retry) {
 		began := e.ports.Now()
-		err := e.runOnce(ctx, q, h)
+		err := e.runUnlessEnded(ctx, q, h)
 		if ctx.Err() != nil {
 			break
 		}
@@ -75,6 +75,35 @@ func (e *Engine) keepRunning(ctx context.Context, q *query, h *hosted) {
 	if c, _ := e.catalog(); e.life.Err() == nil && c.queries[q.App] == nil && c.unreadable() == nil {
 		_ = e.deleteState(q.App) // if the query still runs elsewhere, that node does the same
 	}
+}
+
+// stopEnded stops terminated queries without waiting for the reconciler, which first compiles the new ones. On a node that was cut off,
+// one could meanwhile get tasks again, and write to the topic that its successor has taken over.
+func (e *Engine) stopEnded() (again bool, _ error) {
+	c, _ := e.catalog()
+	for h, cancel := range e.cancels.Range {
+		if app := h.(*hosted).App; c.ended(app) && e.lineage(nil).of.ended(app) { // c may be older than the run
+			cancel.(context.CancelFunc)()
+		}
+	}
+	return false, nil
+}
+
+func (c *catalog) ended(app string) bool { return c.queries[app] == nil || c.queries[app].Ended }
+
+// runUnlessEnded is runOnce, but for a terminated query it waits for the end of ctx.
+func (e *Engine) runUnlessEnded(ctx context.Context, q *query, h *hosted) error {
+	run, cancel := context.WithCancel(ctx)
+	defer cancel()
+	e.cancels.Store(h, cancel)
+	defer e.cancels.Delete(h)
+	if c, _ := e.catalog(); !c.ended(q.App) {
+		if err := e.runOnce(run, q, h); run.Err() == nil {
+			return err
+		}
+	}
+	<-ctx.Done()
+	return ctx.Err()
 }
 
 func (e *Engine) runOnce(ctx context.Context, q *query, h *hosted) error {

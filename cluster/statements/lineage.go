@@ -15,6 +15,8 @@ type lineage struct {
 	captured   map[string][]*source // the declarations in the format DEBEZIUM, by topic
 	successors map[string]*query    // by the topics that they no longer write
 	changes    sync.Map             // see outdated
+	sampled    sync.Map             // the end offsets at which a *source was last compared with its records
+	gone       sync.Map             // see goneColumn
 
 	flushes     sync.Map // *sharedFlush, by flushScope.key
 	flushScopes atomic.Int64

@@ -58,12 +58,37 @@ func (e *Engine) watch(step func() (again bool, _ error)) {
 	}
 }
 
+// describePace backs off while the same changes cannot be followed, because each attempt queries all databases.
+type describePace struct {
+	shapes map[string]string
+	at     time.Time
+	delay  time.Duration
+}
+
+func (p *describePace) due(shapes map[string]string, now time.Time) bool {
+	if !maps.Equal(shapes, p.shapes) {
+		p.delay = 0
+	} else if now.Sub(p.at) < p.delay {
+		return false
+	}
+	*p = describePace{shapes, now, min(max(2*p.delay, followInterval), longestRound)}
+	return len(shapes) > 0
+}
+
 // followChanges runs until Stop. It is apart from the maintenance loop, because a database may be slow.
 func (e *Engine) followChanges() {
-	var retriedAt time.Time
+	var retriedAt, sampledAt time.Time
+	var pace describePace
 	var seen *lineage
 	e.watch(func() (bool, error) {
-		err := e.followTables(e.life)
+		var err error
+		if pace.due(e.changedShapes(e.life), time.Now()) {
+			err = e.followTables(e.life)
+		}
+		if time.Since(sampledAt) >= externalInterval {
+			err = errors.Join(err, e.compareExternal(e.life, slices.Collect(maps.Keys(e.lineage(nil).captured))))
+			sampledAt = time.Now()
+		}
 		l := e.lineage(nil)
 		retry := l != seen || time.Since(retriedAt) >= longestRound
 		if retry {
@@ -192,10 +217,14 @@ func (b *binder) bindAgain() (*step, error) {
 	if err != nil {
 		return nil, cmp.Or(b.cause, err)
 	}
-	if next := b.draft.queries[s.started[0]]; b.draft.replacedPlainView(q) == "" {
-		return s, sameMeaning(q, next)
+	next := b.draft.queries[s.started[0]]
+	if b.draft.replacedPlainView(q) == "" {
+		err = sameMeaning(q, next)
 	}
-	return s, nil
+	if err == nil && b.draft.outdated(next) != "" { // it would be built again without end
+		err = errors.New("its new plan would be outdated too")
+	}
+	return s, err
 }
 
 // sameMeaning rejects a new plan whose names have found other things. With *, or in a subquery, a lost column is no error of the text.
@@ -300,6 +329,9 @@ func (e *Engine) rebuildProblem(l *lineage, q *query) problem {
 	p := problem{topic: q.Sink.Topic, query: q, detail: l.outdated(q)}
 	switch {
 	case p.detail == "":
+		if p.detail = l.goneColumn(q); p.detail != "" {
+			p.what, p.stopped = "uses a column that has gone", true
+		}
 	case q.Stuck != "" || e.config.Headless != "" || e.ports.KnowDatabaseTypes() != nil:
 		p.what, p.stopped = "cannot follow a change of what it reads; run CREATE OR REPLACE for it", true
 		p.detail = strings.TrimSuffix(p.detail+": "+q.Stuck, ": ")

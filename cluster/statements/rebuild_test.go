@@ -179,3 +179,105 @@ func TestSweep(t *testing.T) {
 		}
 	})
 }
+
+// event writes a row as an external Debezium does. The arguments after topic are the members of JSON objects.
+func (w world) event(topic, key, values, source string) {
+	w.topic(topic, 1)
+	value := fmt.Sprintf(`{"op":"c","after":{%s,%s},"source":{%s}}`, key, values, source)
+	w.produce(client.Record{Topic: topic, Key: []byte("{" + key + "}"), Value: []byte(value)})
+}
+
+// Goal: public.orders means the only MySQL table of that name. Method: a second database gets one, after a view was made.
+func TestPublicNameOfMySQLTable(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.event("db.shop.orders", `"id":1`, `"n":1`, `"file":"binlog.000001"`)
+		w.rows(postgres+"SELECT id FROM public.orders", "[1]")
+		w.flushed(postgres+"SELECT public.orders.id FROM public.orders", "[1]")
+		w.do("CREATE VIEW v AS SELECT id FROM public.orders")
+		w.event("db.test.orders", `"id":2`, `"n":1`, `"file":"binlog.000001"`)
+		_, err := w.ask(postgres + "SELECT id FROM public.orders")
+		w.hasState(err, "42P01")
+		w.has(w.rows("SELECT * FROM v", "[1]").header.Notes, "ambiguous")
+	})
+}
+
+// Goal: views of release 0.3.0 that call eu.sales public.sales go on, and nothing else may. Method: read, repeat and rebuild them.
+func TestPublicNameInStoredViews(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const view = "CREATE OR REPLACE MATERIALIZED VIEW m AS SELECT id, k FROM sales, factor"
+		w.event("db.eu.sales", `"id":1`, `"n":1`, "")
+		w.do("CREATE VIEW v AS SELECT id FROM sales; CREATE VIEW factor AS SELECT 2 AS k;" + view)
+		w.ok(statements.RewriteStored(w.ctx, w.m.SQL(), "FROM sales", "FROM public.sales"))
+		w.flushed("SELECT * FROM v", "[1]")
+		_, err := w.ask(postgres + "SELECT * FROM v, public.sales")
+		w.hasState(err, "42P01")
+		w.has(w.do(strings.Replace(view, "sales", "public.sales", 1)).Message, "goes on with its state")
+		w.do("CREATE OR REPLACE VIEW factor AS SELECT 3 AS k")
+		w.do("FLUSH")
+		w.rows("SELECT * FROM m", "[1,3]")
+	})
+}
+
+// Goal: readers learn that an external Debezium's table has changed. Method: values that are no change, then a type, then the key.
+func TestExternalTableChanges(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const topic, with = "db.public.t", " WITH (KAFKA_TOPIC = 'db.public.t', FORMAT = 'DEBEZIUM');"
+		w.event(topic, `"id":1`, `"code":"9","x":1.5`, "")
+		w.do("CREATE TABLE listed (id BIGINT PRIMARY KEY, x VARCHAR)" + with + "CREATE MATERIALIZED VIEW n AS SELECT count(*) FROM t")
+		for _, x := range []string{"null", "2"} {
+			w.event(topic, `"id":1`, `"code":null,"x":`+x, "")
+			w.flushed(postgres+"SELECT n.* FROM n, listed", "[1]")
+		}
+		w.event(topic, `"id":1`, `"code":10,"x":1`, "")
+		w.flushed("SELECT id FROM listed", "[1]")
+		w.has(w.rows("SELECT * FROM n", "[1]").header.Notes, "new type of column code")
+		w.do("CREATE OR REPLACE TABLE t (id BIGINT PRIMARY KEY, code BIGINT, x DOUBLE)" + with)
+		w.flushed("SELECT * FROM n", "[1]")
+		w.event(topic, `"id":1`, `"code":1.5,"x":1`, "") // still a number, so the reader has to tell
+		if a, err := w.ask("SELECT code FROM t"); err == nil {
+			t.Errorf("a fraction is read as a BIGINT: %v %v", a.rows, a.header.Notes)
+		}
+		w.event(topic, `"id":1,"code":11`, `"x":1`, "")
+		w.becomes(func() any { return strings.Contains(w.do("EXPLAIN n").Queries[0].Why, "the table has (code, id)") }, "true")
+	})
+}
+
+// Goal: a stream that is joined with a view says lastingly that the view was rebuilt. Method: the view is downstream of the replaced one.
+func TestLookupDuringRebuild(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(diamond)
+		w.do(`CREATE STREAM clicks (item INT) WITH (PARTITIONS = 1);
+			CREATE STREAM priced AS SELECT item, amount FROM clicks JOIN copied ON item = id`)
+		w.do(replaceBig + "id, amount FROM orders WHERE amount > 5")
+		w.flushed("SELECT * FROM top", "[2,17]")
+		w.ok(w.start())
+		w.do("FLUSH")
+		w.has(w.rows("SELECT * FROM priced", "[]").header.Notes, "partial results", "RESUME")
+		w.do("RESUME priced")
+		w.flushed("SELECT * FROM priced", "[]")
+	})
+}
+
+// Goal: the readers of a terminated view follow its replacement, or are warned. Method: views, and the warnings for a sink.
+func TestReplaceTerminatedView(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(diamond + "TERMINATE big;" + replaceBig + "id, amount FROM orders WHERE amount > 5")
+		w.flushed("SELECT * FROM top", "[2,17]")
+		w.has(statements.TopicWarnings(w.ctx, w.m.SQL(), w.who, []string{"big"}), "was replaced", "read topic big-")
+	})
+}
+
+// Goal: the tombstone for an old spelling of a key cannot delete the new one in a sink. Method: it must precede the row.
+func TestRebuildRespellsKey(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const view = "CREATE OR REPLACE MATERIALIZED VIEW v AS SELECT name, count(*) AS n FROM t WHERE id = %d GROUP BY name;"
+		w.do(postgres + "CREATE TABLE t (id int PRIMARY KEY, name citext) WITH (PARTITIONS = 1); INSERT INTO t VALUES (1, 'A'), (2, 'a');" +
+			fmt.Sprintf(view, 1) + "CREATE MATERIALIZED VIEW total AS SELECT count(*) FROM v; FLUSH;" + fmt.Sprintf(view, 2))
+		w.flushed("SELECT * FROM total", "[1]")
+		var got []string
+		for _, r := range w.records("v") {
+			got = append(got, fmt.Sprintf("%s:%t", r.Key, r.Value != nil))
+		}
+		w.equal(got, `[{"name":"A"}:true {"name":"A"}:false {"name":"a"}:true]`)
+	})
+}

@@ -103,6 +103,9 @@ func (r *resolver) unqualify(schema, n syntax.Name) (syntax.Name, error) {
 			return exactName(s.Name, n.Pos), nil
 		}
 	}
+	if public && r.isOnlyMySQLTable(declared, n) {
+		return n, nil
+	}
 	if r.use == known {
 		return n, errUndeclared
 	}
@@ -122,6 +125,8 @@ func (r *resolver) unqualify(schema, n syntax.Name) (syntax.Name, error) {
 			return exactName(s.Name, n.Pos), nil
 		}
 		return r.declareQualified(found[0], n.Pos)
+	case public && len(all) == 1 && (declared == nil || declared.Topic == all[0].topic) && r.isOfMySQL(all[0].topic):
+		return n, nil
 	case len(found) > 1:
 		return n, ambiguousTable(n, found)
 	}

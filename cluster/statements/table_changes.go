@@ -166,7 +166,7 @@ func (b *binder) redeclare(next *source) {
 // pendingChange reports that the table of a topic has changed, and has not been compared with its declarations yet.
 func (e *Engine) pendingChange(ctx context.Context, l *lineage, topic string) []problem {
 	for _, s := range l.captured[topic] {
-		if shape := e.currentShape(e.captureStates(ctx)[topic]); s.Shape != "" && shape != "" && shape != s.Shape {
+		if shape := e.reportedShape(ctx, topic); s.Shape != "" && shape != "" && shape != s.Shape {
 			return []problem{{topic: topic, declaration: s, what: "has yet to follow a change of the table"}}
 		}
 	}

@@ -9,6 +9,9 @@ package statements
 //
 // With the rows a and b before, and b and c after, the topic is: a b | b c, and a tombstone for a. A tombstone is appended only if the
 // partition still ends where the sweep has read to. So it is right at any time, also from a node that was slow, or after a crash.
+//
+// If equal keys can have different bytes, a late tombstone for 'A' would delete the new row 'a' in a sink. Such a topic is also swept
+// before step 2, which empties it.
 
 import (
 	"cmp"
@@ -22,9 +25,12 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -46,6 +52,7 @@ type takeover struct {
 	After    []string        `json:"after,omitempty"` // the applications that may still write the topic
 	Ends     []record.Offset `json:"ends,omitempty"`  // of their records, by partition
 	Sweeping bool            `json:"sweeping,omitempty"`
+	Early    bool            `json:"early,omitempty"` // that sweep is before step 2
 }
 
 // holds reports whether the query must not run. t may be nil.
@@ -137,6 +144,9 @@ func (e *Engine) withRebuild(q *query, state, why string) (string, string) {
 	for _, p := range l.of.declarationProblems(q.Reads...) {
 		why += "; the declaration of " + p.declaration.called() + " " + p.what
 	}
+	if q.Replayed {
+		why += "; it " + joinedReplay + " (" + q.replayRemedy() + ")"
+	}
 	if q.Caveat != "" {
 		why += "; it was built again, and " + q.Caveat
 	}
@@ -174,7 +184,10 @@ func (e *Engine) advanceTakeover(q *query) error {
 	}
 	return e.change(e.life, func(draft *catalog) error {
 		switch now := draft.queries[q.App]; {
-		case now == nil || !now.Takeover.holds() || now.Takeover.Sweeping != q.Takeover.Sweeping:
+		case now == nil || !now.Takeover.holds() || now.Takeover.Sweeping != q.Takeover.Sweeping || now.Takeover.Early != q.Takeover.Early:
+			return nil
+		case now.Takeover.Early:
+			draft.update(now, func(q *query) { q.Takeover = &takeover{Ends: q.Takeover.Ends} })
 		case now.Takeover.Sweeping:
 			draft.update(now, func(q *query) { q.Takeover = nil })
 			for _, r := range draft.live(func(r *query) bool { return r.Materialized && r.App != q.App }) {
@@ -183,10 +196,49 @@ func (e *Engine) advanceTakeover(q *query) error {
 				}
 			}
 		default:
-			draft.update(now, func(q *query) { q.Takeover, q.TopicIDs = &takeover{Ends: ends}, e.topicIDs(q) })
+			early := slices.ContainsFunc(q.Sink.KeyTypes(), func(t row.Type) bool { return expr.Canonical(t) != nil })
+			draft.update(now, func(q *query) {
+				q.Takeover, q.TopicIDs = &takeover{Ends: ends, Sweeping: early, Early: early}, e.topicIDs(q)
+			})
 		}
+		draft.markLookups(q.Sink.Topic)
 		return nil
 	})
+}
+
+const joinedReplay = "may have joined rows with partial results of a view that was being built again"
+
+func (q *query) replayRemedy() string { return "RESUME " + q.ID + " accepts those rows" }
+
+// markLookups marks the queries that will not retract what they have looked up downstream of a topic during its takeover. Holding them
+// would not suffice, because the replayed records have their old timestamps, and so change the table's history too.
+func (c *catalog) markLookups(topic string) {
+	replays := func(s sql.Source) bool { return s.Table && c.leadsTo(topic, s.Topic) }
+	for _, q := range c.live(func(q *query) bool { return !q.Replayed && len(q.Reads) > 1 && q.looksUp(replays) }) {
+		c.update(q, func(q *query) { q.Replayed = true })
+	}
+}
+
+// looksUp reports whether a query joins rows once with a table that passes a test.
+func (q *query) looksUp(test func(sql.Source) bool) (found bool) {
+	if !slices.ContainsFunc(q.Inputs, test) {
+		return false
+	}
+	stored, err := q.inflated()
+	if err != nil { // the planner of 0.2.0
+		return slices.ContainsFunc(q.Inputs, func(s sql.Source) bool { return !s.Table })
+	}
+	rel.Walk(stored.Plan.Root, func(n *rel.Node) bool {
+		if join, ok := n.Op.(*rel.Join); ok && (join.Lookup || join.AsOf != nil) {
+			rel.Walk(n.Inputs[1], func(n *rel.Node) bool {
+				scan, ok := n.Op.(*rel.Scan)
+				found = found || ok && test(scan.Source)
+				return !found
+			})
+		}
+		return !found
+	})
+	return found
 }
 
 // quiesce returns the end offsets of a query's topic, once nothing writes it. It aborts the transactions that a crash has left open, since
@@ -239,7 +291,8 @@ func (e *Engine) awaitsInputs(q *query) bool {
 	}
 	l, states := e.lineage(nil), e.captureStates(e.life)
 	return slices.ContainsFunc(q.topics(), func(topic string) bool {
-		return slices.ContainsFunc(l.writers[topic], (*query).catchingUp) || len(states[topic]) > 0 && states[topic][0].Snapshot
+		return slices.ContainsFunc(l.writers[topic], (*query).catchingUp) ||
+			slices.ContainsFunc(states[topic], func(t capturestate.Table) bool { return t.Snapshot })
 	})
 }
 

@@ -61,7 +61,7 @@ func (s *source) query() (*syntax.Query, error) {
 }
 
 // inlined returns a plain view for the planner. Only listed names are fixed, because * follows a captured table.
-func (s *source) inlined() (*bind.View, error) {
+func (s *source) inlined(public []string) (*bind.View, error) {
 	st, err := s.statement()
 	if err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func (s *source) inlined() (*bind.View, error) {
 	if s.View.Broken || len(st.Columns) > len(s.Columns) {
 		return nil, withState(invalidDefinition, fmt.Errorf("the column names of %s no longer fit its table; replace the view", s.called()))
 	}
-	return &bind.View{Query: st.Query, Columns: s.ColumnNames()[:len(st.Columns)]}, nil
+	return &bind.View{Query: st.Query, Columns: s.ColumnNames()[:len(st.Columns)], Public: public}, nil
 }
 
 func shortDigest(text string) string { return fmt.Sprintf("%.16x", sha256.Sum256([]byte(text))) }
@@ -201,7 +201,7 @@ func (b *binder) rebind(v *source, in *catalog) (columns []row.Column, reads []s
 		return nil, nil, err
 	}
 	r := &resolver{binder: b.engine.binder(b.requester, b.sampler, in, Request{}), use: known, unchecked: true}
-	r.dialect = syntax.Postgres
+	r.dialect, r.public = syntax.Postgres, r.publicNames(in, v.View.Reads)
 	p, err := bind.Query(query, r.bindEnv())
 	if err != nil {
 		return nil, nil, err

@@ -63,8 +63,9 @@ func (w *Worker) describeTables(request context.Context, d *defined, last descri
 	next := description{generation: d.Generation, at: w.ports.Now()}
 	err := w.withAttempt(d, func(l runner.Attempt) error {
 		samples, err := runner.Describe(ctx, l)
+		plugin, _ := w.plugin(d.Plugin)
 		for _, s := range samples {
-			t := statements.CapturedTable{Schema: s.Schema, Name: s.Table, Topic: s.Record.Topic}
+			t := statements.CapturedTable{Schema: s.Schema, Name: s.Table, Topic: s.Record.Topic, MySQL: plugin.Name == "mysql-cdc"}
 			t.Columns, t.Err = debezium.Columns(s.Record.Key, s.Record.Value)
 			t.CreateTopic = func(ctx context.Context) error {
 				return w.withAttempt(d, func(l runner.Attempt) error { return runner.EnsureTopic(ctx, l, t.Topic) })

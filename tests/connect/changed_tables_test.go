@@ -36,7 +36,7 @@ func TestCapturedSchemasOfMySQL(t *testing.T) {
 	r := newStatusReader(p)
 	p.run("CREATE MATERIALIZED VIEW counted AS SELECT count(*) FROM " + p.from.Name + ".sales")
 	r.gets("FLUSH", "")
-	r.isTold("SELECT * FROM public.sales", "42P01", p.from.Name+".sales")
+	r.gets("SELECT * FROM public.sales", "[1 1]")
 	p.from.Exec(t, "ALTER TABLE sales DROP PRIMARY KEY, ADD PRIMARY KEY (id, n); INSERT INTO sales VALUES (1, 2)")
 	r.gets("FLUSH", "")
 	r.gets("SELECT * FROM counted", "[2]")
@@ -53,7 +53,7 @@ func TestCapturedViewsFollowTable(t *testing.T) {
 	p.run("CREATE MATERIALIZED VIEW urgent AS " + urgent)
 	p.run("CREATE MATERIALIZED VIEW teams AS " + teams)
 	p.run("CREATE VIEW labeled AS SELECT *, 'x' AS tag FROM tickets")
-	p.run("CREATE TABLE listed (id int PRIMARY KEY) WITH (KAFKA_TOPIC = '" + p.to.Name + ".public.tickets', FORMAT = 'DEBEZIUM')")
+	p.run("CREATE TABLE listed (id int PRIMARY KEY, cost int) WITH (KAFKA_TOPIC = '" + p.to.Name + ".public.tickets', FORMAT = 'DEBEZIUM')")
 	p.create(t, p.sink.with("topics.regex=teams"))
 	check := func() {
 		t.Helper()
@@ -84,6 +84,7 @@ func TestCapturedViewsFollowTable(t *testing.T) {
 	p.from.Exec(t, "ALTER TABLE tickets ALTER cost TYPE bigint; UPDATE tickets SET cost = 5000000000 WHERE id = 1")
 	p.snapshot(report.Snapshot{Table: "tickets"})
 	check()
+	newStatusReader(p).isTold("SELECT count(*) FROM listed", "WARNING", "new type of column cost")
 	p.from.Exec(t, `ALTER TABLE tickets DROP CONSTRAINT tickets_pkey, ADD PRIMARY KEY (id, team);
 		INSERT INTO tickets VALUES (1, 7, 'high', 1); DELETE FROM tickets WHERE team = 0`)
 	killDuringRebuild()

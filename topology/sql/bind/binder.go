@@ -86,6 +86,7 @@ type mode struct {
 	// records selects ksqlDB's operators: a stream looks up a table, NULL is no group, and no rows have no aggregate.
 	records    bool
 	view       *syntax.Name // the statement's reference to the view that is being inlined
+	public     []string     // see Env
 	subqueries int          // enclosing subqueries in expressions
 }
 
@@ -96,7 +97,7 @@ func run[T any](env Env, start syntax.Pos, bind func(*binder) *T) (_ *T, err err
 	env.Scope.Failed, env.Scope.Builds = nil, nil
 	for {
 		b := &binder{
-			env: env, mode: mode{dialect: env.Scope.Dialect, records: env.Scope.Dialect == syntax.KSQL}, start: start,
+			env: env, mode: mode{dialect: env.Scope.Dialect, records: env.Scope.Dialect == syntax.KSQL, public: env.Public}, start: start,
 			parameters: slices.Clone(env.Parameters),
 			ids:        map[syntax.Expr]int{}, shapes: map[string]int{}, names: map[syntax.Expr]string{},
 		}

@@ -19,6 +19,8 @@ type Env struct {
 	NoRules error
 	// Relation finds a name of FROM, also within views. schema is zero if it was not written. Its errors are passed on.
 	Relation func(schema, name syntax.Name) (Relation, error)
+	// Public lists the names that mean the same with and without the schema public, outside views.
+	Public []string
 }
 
 // Relation is what a name stands for: a Source, a View, or else constant Rows with their Columns.
@@ -36,6 +38,7 @@ type Relation struct {
 type View struct {
 	Query   *syntax.Query
 	Columns []string // renames its first columns
+	Public  []string // see Env
 }
 
 // Output is a continuous query in ksqlDB's form, with the keys of its results and their destination.

@@ -46,7 +46,14 @@ func (b *binder) tableRef(ref *syntax.TableRef, s *scope) *from {
 	if c := b.commonTableNamed(ref.Name, s); c != nil && ref.Schema.Text == "" {
 		return b.derived(b.inline(c, ref.Pos), ref.Name, ref.Alias)
 	}
-	found, err := b.env.Relation(ref.Schema, ref.Name)
+	schema, public := ref.Schema, ref.Schema.Matches("public")
+	if public && slices.ContainsFunc(b.public, ref.Name.Matches) {
+		schema = syntax.Name{}
+	}
+	found, err := b.env.Relation(schema, ref.Name)
+	if public {
+		found.Schema = "public"
+	}
 	if err != nil {
 		b.fail(err)
 		return b.fromItem(nil, nil, nil)

@@ -12,7 +12,7 @@ import (
 // inlineView binds a reference to a view.
 func (b *binder) inlineView(v *View, name syntax.Name) *result {
 	defer func(outer mode) { b.mode = outer }(b.mode)
-	b.dialect, b.records, b.view = syntax.Postgres, false, cmp.Or(b.view, &name)
+	b.dialect, b.records, b.view, b.public = syntax.Postgres, false, cmp.Or(b.view, &name), v.Public
 	return b.renamed(b.typed(b.query(v.Query, nil, nil)), name, v.Columns)
 }
 
