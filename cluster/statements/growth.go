@@ -2,6 +2,7 @@ package statements
 
 import (
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/dataflow"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -68,9 +69,6 @@ func (r *resolver) placeKeys(s *sql.Source, q *query) {
 	}
 }
 
-// lastingTombstonesMs is a delete.retention.ms that counts as for ever: about 30 years.
-const lastingTombstonesMs int64 = 1e12
-
 // warnOfMovedKeys is for a table whose topic has gained partitions. Compaction works within a partition, so it removes a tombstone and
 // leaves the key's older row in another one.
 func (r *resolver) warnOfMovedKeys(s sql.Source) {
@@ -78,9 +76,9 @@ func (r *resolver) warnOfMovedKeys(s sql.Source) {
 		return
 	}
 	t, _ := r.ports.Port.Topic(engineCaller, broker.TopicRef{Name: s.Topic})
-	if t.Config != nil && t.Config.Compact && t.Config.DeleteRetentionMs < lastingTombstonesMs {
+	if scan.DropsTombstones(t) {
 		r.remark("warning: topic %s has gained partitions, so a deleted row of %s can return once compaction has removed its tombstone; "+
-			"set the topic's delete.retention.ms to %d", s.Topic, called(s), lastingTombstonesMs)
+			"set the topic's delete.retention.ms to %d", s.Topic, called(s), scan.LastingTombstonesMs)
 	}
 }
 

@@ -44,7 +44,8 @@ func (b *binder) startView(n *candidate, c *syntax.Create) error {
 			continue
 		}
 		if lost, _ := b.truncated(s.Topic); lost { // an unavailable topic shows in the query's status
-			b.remark("warning: topic %s has lost its oldest records, so %s lacks the rows that have not changed since", s.Topic, called(s))
+			b.remark("warning: topic %s has lost its oldest records, so %s lacks the rows that no change or snapshot has written since",
+				s.Topic, called(s))
 		}
 	}
 	if zone := b.request.Session.Zone; zone != nil && zone.String() != "UTC" && zone.String() != "Etc/UTC" {

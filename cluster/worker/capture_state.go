@@ -33,7 +33,8 @@ const (
 
 // captureReport is the part of a task's status that concerns captured tables.
 type captureReport struct {
-	Now        time.Time                `json:"now"` // by the clock of the checkpoint
+	Now        time.Time                `json:"now"`            // by the clock of the checkpoint
+	Began      time.Time                `json:"began,omitzero"` // of the running attempt
 	Barrier    uint64                   `json:"barrier"`
 	Requested  uint64                   `json:"requested"`
 	Checkpoint *capturestate.Checkpoint `json:"checkpoint,omitempty"` // of the running attempt
@@ -44,11 +45,19 @@ func (s *slot) captureReport(now time.Time, flush bool) *captureReport {
 	if flush {
 		b.Request()
 	}
-	r := &captureReport{Now: now, Barrier: b.ID, Requested: b.Requested()}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r := &captureReport{Now: now, Began: s.began, Barrier: b.ID, Requested: b.Requested()}
 	if p := s.progress.Status(); p.Opened {
 		r.Checkpoint = p.Checkpoint
 	}
 	return r
+}
+
+// behind reports whether the running attempt has not caught up for capturestate.MaxBehind. r may be nil.
+func (r *captureReport) behind() bool {
+	old := func(t time.Time) bool { return r.Now.Sub(t) >= capturestate.MaxBehind }
+	return r != nil && !r.Began.IsZero() && old(r.Began) && (r.Checkpoint == nil || old(r.Checkpoint.CompleteAt))
 }
 
 // captureCache holds this node's latest captureListing.
@@ -66,6 +75,9 @@ type captureListing struct {
 	expires    time.Time
 	connectors map[uint64]captureConnector // by ID
 	tables     []capturestate.Table
+
+	interrupted map[string][]capturestate.Table // by topic
+	written     map[uint64]writtenTopics        // of those connectors, by ID
 }
 
 // captureConnector is what this node knows of one connector. Its times are by this node's clock.
@@ -139,10 +151,7 @@ func (w *Worker) listCaptures(last *captureListing) *captureListing {
 		d := sources[i]
 		c := last.connectors[d.ID]
 		if now := task.Checkpoint; now != nil {
-			c = captureConnector{Checkpoint: capturestate.Checkpoint{Tables: now.Tables, CompleteAt: c.CompleteAt}}
-			if c.ListedAt = began.Add(now.ListedAt.Sub(task.Now)); !now.CompleteAt.IsZero() {
-				c.CompleteAt = began.Add(now.CompleteAt.Sub(task.Now))
-			}
+			c = captureConnector{Checkpoint: capturestate.Checkpoint{Tables: now.Tables, ListedAt: began.Add(now.ListedAt.Sub(task.Now))}}
 		} else if c.generation != d.Generation || began.Sub(c.storedAt) >= storedTablesAge || task.outdated {
 			w.readStoredTables(d, &c)
 		}
@@ -154,26 +163,25 @@ func (w *Worker) listCaptures(last *captureListing) *captureListing {
 			behind = append(behind, d)
 		}
 		for _, t := range slices.Concat(c.Tables, unlisted) {
-			l.tables = append(l.tables, w.topicStates(d, task, t, c.CompleteAt)...)
+			l.tables = append(l.tables, w.topicStates(d, task, t)...)
 		}
 	}
+	capturestate.WarnOfSharedTopics(l.tables)
 	w.captureTasks(behind, true) // they need not wait for table.poll.interval.ms
+	w.listInterrupted(l, last)
 	now := w.ports.Now()
 	l.expires = now.Add(captureAge + 4*now.Sub(began))
 	return l
 }
 
 // topicStates leaves out the topics that the connector may not write, so that it cannot disturb the readers of another user's topic.
-func (w *Worker) topicStates(d *defined, task captureTask, t capturestate.SourceTable, completeAt time.Time) (all []capturestate.Table) {
+func (w *Worker) topicStates(d *defined, task captureTask, t capturestate.SourceTable) (all []capturestate.Table) {
 	one := capturestate.Table{
 		Connector: d.name, Schema: t.Schema, Name: t.Name, State: task.state, Reason: task.reason, Snapshot: t.Snapshot,
-		Warnings: t.Warnings, Dropped: t.Dropped,
+		Warnings: t.Warnings, Dropped: t.Dropped, Milestones: t.Milestones, Behind: task.behind(),
 	}
 	if t.Shape != "" {
 		one.Shape = fmt.Sprintf("%s-%x", t.Shape, d.Generation)
-	}
-	if !t.Snapshot && !t.Dropped {
-		one.CompleteAt = completeAt
 	}
 	for _, one.Topic = range t.Topics {
 		if w.ports.Allows(d.owner, access.Write, topicNamed(one.Topic)) == nil {
@@ -228,16 +236,23 @@ func (w *Worker) unlistedTables(d *defined, c captureConnector) (all []capturest
 	return all
 }
 
-// captureTasks asks only the nodes that run the connectors.
-func (w *Worker) captureTasks(of []*defined, flush bool) []captureTask {
-	metadata, q, nodes := w.ports.Port.Table(), connector.Report{Tables: true, Flush: flush}, map[record.MemberID]bool{}
+// gatherPlaced asks only the nodes that run the connectors.
+func (w *Worker) gatherPlaced(metadata *placement.Table, of []*defined, flush bool) map[record.MemberID]told {
+	q, others, nodes := connector.Report{Tables: true, Flush: flush}, w.present()[1:], map[record.MemberID]bool{}
 	for _, d := range of {
 		q.Connectors = append(q.Connectors, d.name)
-		if at, placed := connector.Placed(metadata, d.name, 0); placed && slices.Contains(w.present()[1:], at.Member) {
-			nodes[at.Member] = true
+		for n := range d.Tasks {
+			if at, placed := connector.Placed(metadata, d.name, n); placed && slices.Contains(others, at.Member) {
+				nodes[at.Member] = true
+			}
 		}
 	}
-	heard := w.gatherFrom(slices.Collect(maps.Keys(nodes)), q)
+	return w.gatherFrom(slices.Collect(maps.Keys(nodes)), q)
+}
+
+func (w *Worker) captureTasks(of []*defined, flush bool) []captureTask {
+	metadata := w.ports.Port.Table()
+	heard := w.gatherPlaced(metadata, of, flush)
 	all := make([]captureTask, len(of))
 	for i, d := range of {
 		at, _ := connector.Placed(metadata, d.name, 0)

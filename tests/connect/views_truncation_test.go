@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/millstream-io/millstream/cluster/worker/report"
 )
 
@@ -74,4 +76,47 @@ func TestCapturedTruncation(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Goal: readers are warned while a truncation has deleted too much or is missing, and each remedy works. Method: two tables in one topic;
+// then a connector that starts over, and a trim.
+func TestCapturedTruncationWarnings(t *testing.T) {
+	p := newViewsPipeline(t, postgres, `CREATE TABLE t1 (id int PRIMARY KEY); CREATE TABLE t2 (id int PRIMARY KEY);
+		CREATE TABLE u1 (id int PRIMARY KEY); INSERT INTO t1 VALUES (1); INSERT INTO t2 VALUES (2); INSERT INTO u1 SELECT generate_series(1, 9)`,
+		`topic.creation.default.partitions=3 transforms=r transforms.r.type=RegexRouter transforms.r.regex=.*\.(\w)\d `+
+			`transforms.r.replacement=$1`)
+	r := newStatusReader(p)
+	p.run("FLUSH")
+	for _, name := range []string{"t", "u"} {
+		p.run(fmt.Sprintf("CREATE TABLE %s (id int PRIMARY KEY) WITH (KAFKA_TOPIC = '%[1]s', FORMAT = 'DEBEZIUM')", name))
+	}
+	p.run("CREATE MATERIALIZED VIEW total AS SELECT sum(id) FROM t")
+	repair := func(read, warning string, remedy report.Snapshot, want string) {
+		t.Helper()
+		p.run("FLUSH")
+		r.isTold(read, "WARNING", warning)
+		p.snapshot(remedy)
+		p.run("FLUSH")
+		r.gets(read, want)
+	}
+	p.run("FLUSH")
+	r.gets("SELECT * FROM total", "[3]")
+	p.from.Exec(t, "TRUNCATE t1")
+	p.run("FLUSH")
+	p.node.Kill()
+	p.start()
+	r = newStatusReader(p)
+	repair("SELECT * FROM total", "shares its topic", report.Snapshot{Table: "t2"}, "[2]")
+
+	p.connect("stop", p.source["name"])
+	p.from.Exec(t, "DELETE FROM u1 WHERE id = 1")
+	p.startOver(p.source["name"])
+	repair("SELECT count(*) FROM u", "deleted meanwhile", report.Snapshot{Table: "u1", Truncate: true}, "[8]")
+
+	admin := kadm.NewClient(p.client(t))
+	ends, err := admin.ListEndOffsets(t.Context(), "u")
+	succeed(t, err)
+	_, err = admin.DeleteRecords(t.Context(), ends.Offsets())
+	succeed(t, err)
+	repair("SELECT count(*) FROM u", "lost its oldest", report.Snapshot{Table: "u1", Truncate: true}, "[8]")
 }

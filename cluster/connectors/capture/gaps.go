@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 )
@@ -56,6 +57,7 @@ type syncState struct {
 	Omitted  string    `json:"omitted,omitempty"` // how the settings have kept changes from the topic, as a clause
 	Topics   []string  `json:"topics,omitempty"`  // that the transforms have chosen
 	Routing  string    `json:"routing,omitempty"` // the source.routing of Topics
+	capturestate.Milestones
 
 	version uint64
 }
@@ -188,7 +190,7 @@ func (s *source) dismiss(ctx context.Context) error {
 		p := s.tables[n]
 		if r := s.task.Snapshots[n.String()]; r.Dismiss && r.ID != p.Request {
 			p.Gap, p.Stale, p.Request = Gap{}, false, r.ID
-			p.NewKey, p.Unread, p.Omitted = false, false, ""
+			p.NewKey, p.Unread, p.Omitted, p.ReadMs = false, false, "", s.task.Now().UnixMilli()
 			if err := s.save(ctx, n); err != nil {
 				return err
 			}

@@ -37,3 +37,37 @@ func (p *progress) withHistory(headers ...record.Header) []record.Header {
 	}
 	return append(slices.Clip(headers), record.Header{Key: origin.HeaderHistory, Value: []byte(p.History)})
 }
+
+// startedOver is a syncState.Omitted. The connector does not truncate by itself, since the earlier records may be another source's.
+const startedOver = "the connector began on a topic with earlier records, so rows that were deleted meanwhile remain"
+
+// findUsedTopics lists the tables whose topics have had records, unless the connector may have written those since it began. It
+// belongs to Open, because the transforms are in use afterwards.
+func (s *source) findUsedTopics(ctx context.Context) error {
+	begun := func(n Name) bool { return s.tables[n].done || s.tables[n].pass > 0 }
+	if s.topicUsed == nil || s.task.Preview || slices.ContainsFunc(Sorted(s.tables), begun) {
+		return nil
+	}
+	ids, err := s.db.Tables(ctx)
+	if err != nil {
+		return err
+	}
+	for _, n := range Sorted(ids) {
+		if used, err := s.topicUsed(ctx, s.observer.predict(n, s.settings.Topic(n))); err != nil {
+			return err
+		} else if used {
+			s.reused = append(s.reused, n)
+		}
+	}
+	return nil
+}
+
+func (s *source) warnOfUsedTopics(ctx context.Context) error {
+	for _, n := range s.reused {
+		s.beginHistory(s.tables.of(n))
+		if err := s.omit(ctx, n, startedOver); err != nil {
+			return err
+		}
+	}
+	return nil
+}

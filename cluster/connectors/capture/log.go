@@ -96,6 +96,12 @@ func (l *Log) Change(ctx context.Context, t *Table, e Event) error {
 			fresh = append(fresh, r)
 		}
 	}
+	if p := s.tables[t.Name]; p != nil && e.Op == change.OpTruncate && len(fresh) > 0 {
+		p.TruncatedMs = s.task.Now().UnixMilli()
+		if err := s.save(ctx, t.Name); err != nil {
+			return err
+		}
+	}
 	return s.queue.put(ctx, e.weight(), fresh...)
 }
 

@@ -36,6 +36,9 @@ type source struct {
 	barrier  *capturestate.Barrier
 	routing  string // a digest of the settings that decide a record's topic
 
+	topicUsed capturestate.TopicUsed // nil without Attach
+	reused    []Name                 // see findUsedTopics
+
 	// The remaining fields belong to that goroutine.
 	tables  progresses
 	ids     map[Name]string
@@ -77,6 +80,9 @@ func (s *source) Open(ctx context.Context, from connect.Resume) (err error) {
 		return err
 	}
 	if err := s.db.Connect(ctx, point); err != nil {
+		return err
+	}
+	if err := s.findUsedTopics(ctx); err != nil {
 		return err
 	}
 	s.db.Durable(s.at.At[0])
@@ -170,6 +176,9 @@ func (s *source) run(ctx context.Context) (err error) {
 		}
 	}
 	if err := s.dismiss(ctx); err != nil {
+		return err
+	}
+	if err := s.warnOfUsedTopics(ctx); err != nil {
 		return err
 	}
 	for {

@@ -16,8 +16,8 @@ import (
 var _ capturestate.Source = (*source)(nil)
 
 // Attach implements capturestate.Source.
-func (s *source) Attach(b *capturestate.Barrier, route func(connect.Record) string) {
-	s.barrier, s.observer.route = b, route
+func (s *source) Attach(b *capturestate.Barrier, route func(connect.Record) string, used capturestate.TopicUsed) {
+	s.barrier, s.observer.route, s.topicUsed = b, route, used
 }
 
 // Stored implements capturestate.Source.
@@ -56,7 +56,7 @@ func (s *source) tableStates() (all []capturestate.SourceTable) {
 		if !there && p.Why == "" && p.Omitted == "" {
 			continue
 		}
-		t := capturestate.SourceTable{Schema: n.Space, Name: n.Table, Dropped: !there, Warnings: s.tableWarnings(n, p)}
+		t := capturestate.SourceTable{Schema: n.Space, Name: n.Table, Dropped: !there, Warnings: s.tableWarnings(n, p), Milestones: p.Milestones}
 		if there {
 			t.Snapshot, t.Shape = s.isPending(n), p.shape
 		}
@@ -96,6 +96,9 @@ func (s *source) omissionWarning(n Name, why string) string {
 	remedy := "run " + s.command(n.String()) + " --truncate"
 	if !s.truncates() {
 		remedy = "empty the topic and its copies, and run " + s.command(n.String())
+	}
+	if why == startedOver {
+		return fmt.Sprintf("table %q may differ from its topic: %s; %s (--dismiss only clears this warning)", n, why, remedy)
 	}
 	return fmt.Sprintf("table %q differs from its topic: %s; remove the cause, then %s (--dismiss only clears this warning)", n, why, remedy)
 }

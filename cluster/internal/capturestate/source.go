@@ -1,6 +1,7 @@
 package capturestate
 
 import (
+	"context"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
@@ -11,7 +12,7 @@ import (
 // Source is a connect.Source that reports the state of its tables. The goroutine that calls Read calls its methods, and none blocks.
 type Source interface {
 	// Attach is called before Open or Stored. route returns the topic that the transforms give a record, or "" if they drop it.
-	Attach(b *Barrier, route func(connect.Record) string)
+	Attach(b *Barrier, route func(connect.Record) string, used TopicUsed)
 	// Observe reports what the transforms have made of a record: nil if they have dropped it.
 	Observe(r, out *connect.Record)
 	// DeadLettered reports that a record has become a dead letter.
@@ -22,6 +23,9 @@ type Source interface {
 	// Stored is called in place of Open, and returns the tables that source offsets describe.
 	Stored(from connect.Resume) ([]SourceTable, error)
 }
+
+// TopicUsed reports whether a topic has ever had a record. It blocks.
+type TopicUsed func(ctx context.Context, topic string) (bool, error)
 
 // Checkpoint is the state of a source at one point in its records. It is immutable once it is published.
 type Checkpoint struct {
@@ -40,6 +44,13 @@ type SourceTable struct {
 	Warnings []string `json:"warnings,omitempty"`
 	Shape    string   `json:"shape,omitempty"`
 	Dropped  bool     `json:"dropped,omitempty"`
+	Milestones
+}
+
+// Milestones show whether a truncation of one table has removed the rows of another from a shared topic. 0 means never.
+type Milestones struct {
+	ReadMs      int64 `json:"read_ms,omitempty"` // when its last snapshot began, or its warnings were dismissed
+	TruncatedMs int64 `json:"truncated_ms,omitempty"`
 }
 
 // Barrier numbers the flush requests for a task on one node, across its attempts. A source fulfils all pending requests at once.

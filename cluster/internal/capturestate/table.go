@@ -18,6 +18,9 @@ const (
 	Stopped  State = "stopped"
 )
 
+// MaxBehind is twice the time for which an idle PostgreSQL may leave the last record of its log partly flushed.
+const MaxBehind = 30 * time.Second
+
 // Table is the state of a captured table and its topic. Several tables may share a topic.
 type Table struct {
 	Connector    string
@@ -30,12 +33,13 @@ type Table struct {
 	Snapshot bool
 	// Warnings says how the topic differs from the table, with remedies. Each names the table.
 	Warnings []string
-	// CompleteAt is a time before which all the database's commits are readable in the topic, by this node's clock. Zero: unknown.
-	CompleteAt time.Time
+	// Behind means that the connector has not caught up with its database for MaxBehind: it lags, hangs, or has lost it without an error.
+	Behind bool
 	// Shape changes with the table's columns, types, enum labels and key, and with the connector's settings. "": unknown or dropped.
 	Shape string
 	// Dropped means that the table was captured, and is gone from the database or from the connector's selection.
 	Dropped bool
+	Milestones
 }
 
 // Port gives the state of all captured tables of a cluster. It checks no permission.
@@ -43,6 +47,9 @@ type Port interface {
 	// Tables returns a read-only list that is usually at most 100 ms old, and never older than a Flush on this node that has returned.
 	// It may block for other nodes, but never for a database.
 	Tables(ctx context.Context) []Table
+	// Interrupted returns, by topic, the source connectors that report no tables and do not deliver. Only Connector, Topic, State and
+	// Reason are set. It is cached like Tables.
+	Interrupted(ctx context.Context) map[string][]Table
 	// Flush waits until all that the databases have committed before the call is readable in topics, or is a warning in Tables. It
 	// concerns the connectors that write any of the topics, or all connectors for nil. Its error names the connector. For nil, a
 	// connector that a user has paused or stopped is left out.

@@ -17,7 +17,7 @@ func (s *taskEnv) attach(plugin connect.Source) (capturestate.Source, bool) {
 				return v.After.Topic
 			}
 			return ""
-		})
+		}, s.topicUsed)
 	}
 	return c, ok
 }

@@ -154,6 +154,13 @@ func (e *encoder) place(ctx context.Context, r *connect.Record, at *connect.Posi
 			e.headers = append(e.headers, h)
 		}
 	}
+	if e.capture != nil && r.Pinned && at.Where == "" && len(t.Partitions) > 1 { // the truncation before a snapshot
+		ends, err := e.topicEnds(ctx, t)
+		if err != nil {
+			return recordError{}, err
+		}
+		e.headers = append(e.headers, capturestate.EndsHeader(ends))
+	}
 	e.headers = append(e.headers, record.Header{Key: origin.Header, Value: e.stamper.Stamp(at)})
 	out.Headers = e.headers
 

@@ -41,6 +41,12 @@ func (in *input) grown() bool {
 	return in.Partitions > 0 && in.cluster.Partitions != nil && in.cluster.Partitions(in.Topic) > in.Partitions
 }
 
+// misplaces reports whether a key has its state in another task. Its record can arrive before this node knows of added partitions.
+func (in *input) misplaces(key []byte, partition int32) bool {
+	return in.Hashed && in.Partitions > 1 && in.WindowMs == 0 && in.cluster.Partitions != nil && key != nil &&
+		int32(records.PartitionFor(key, in.Partitions)) != partition
+}
+
 // Outgrown reports whether a source has gained partitions, so that the query has to be compiled again. It does not block.
 func (p *Plan) Outgrown() bool { return p.outgrown != nil && len(p.outgrown()) > 0 }
 

@@ -22,6 +22,7 @@ type input struct {
 	records *flow // see open
 	changes *flow
 
+	failed    func(at syntax.Pos, why string) // source.Env.Failed
 	cluster   Cluster
 	gathered  bool // see growth.go
 	unordered bool // a join stores its records as they arrive
@@ -48,7 +49,7 @@ func (l *lowering) findInputs() error {
 	for _, scan := range scansOf(root) {
 		s, in := scan.Source, l.inputs[scan.Source.Topic]
 		if in == nil {
-			in = &input{Source: s, cluster: l.options.Cluster, latest: l.options.Latest && !l.view && !s.Table}
+			in = &input{Source: s, failed: l.env.Failed, cluster: l.options.Cluster, latest: l.options.Latest && !l.view && !s.Table}
 			if s.Timestamp != "" {
 				in.fields = []int{source.Find(s.ColumnNames(), syntax.Name{Text: s.Timestamp})}
 			}

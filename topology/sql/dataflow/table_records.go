@@ -101,6 +101,7 @@ func (p *processor) readSourceVersion(r *record) error {
 	if t.Truncates = len(r.Value) > p.width; t.Truncates {
 		r.Value = nil
 	}
+	previous := v.version
 	switch {
 	case v.grown:
 		return errGrown
@@ -109,7 +110,27 @@ func (p *processor) readSourceVersion(r *record) error {
 	case v.versions && t.Truncates:
 		return stopped{errNotUpgraded}
 	}
+	if why := p.doubt(previous); why != "" && v.in.failed != nil {
+		v.in.failed(syntax.Pos{}, why)
+	}
 	return nil
+}
+
+// doubt says why the results may be wrong after the current record of the source, or returns "".
+func (p *processor) doubt(previous source.Version) (why string) {
+	v, in, r := &p.table, p.table.in, p.ctx.Input()
+	switch {
+	case p.task.Truncates && in.latest:
+		return "topic " + in.Topic + " has a truncation, and the query began at the latest record, so it deletes only the rows that it has seen"
+	case p.task.Truncates:
+		why = in.decoder.TruncationDoubt(r)
+	case v.inPlace && in.misplaces(r.Key, p.task.Partition):
+		return "a key of topic " + in.Topic + " has moved to another partition, so its row may count twice; create the query again"
+	}
+	if why == "" && v.versions {
+		why = in.decoder.OrderDoubt(previous, v.version, r)
+	}
+	return why
 }
 
 // keyedRecords adds the operator that sets the keys by which a Table stores records. If they move to other tasks, it copies each

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -17,6 +18,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/debezium"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/source"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
 	"github.com/millstream-io/millstream/topology/task"
 	"github.com/millstream-io/millstream/topology/topologytest"
 )
@@ -305,12 +307,9 @@ func TestStoredVersions(t *testing.T) {
 	for _, r := range s.replay("app-table-1-changelog") {
 		got = append(got, fmt.Sprintf("%x %x", r.Key, r.Value))
 	}
-	if slices.Sort(got); !slices.Equal(got, []string{
-		"080000000000000001 0000018bcfe568000501780510010080d095ffbc31a9f8d29f0e000201",
-		"080000000000000002 0000018bcfe56800000510000280d095ffbc31a9f8d29f0e0004010380a0abfef962",
-		"f1 0000018bcfe56800000080d095ffbc31a9f8d29f0e000101",
-		"f20000018bcfe56800080000000000000002 0000018bcfe56800",
-	}) {
+	sample, err := os.ReadFile("../../../tests/stored/testdata/sql-versions-1.txt")
+	s.check(err)
+	if slices.Sort(got); strings.Join(got, "\n")+"\n" != string(sample) {
 		t.Errorf("%q", got)
 	}
 }
@@ -326,6 +325,40 @@ func TestResultDiffersWithoutVersions(t *testing.T) {
 		topologytest.SendRawTo(s.driver, "orders", 0, older)
 		if equal := slices.Equal(s.rows(), s.selected(query)); equal != upgraded {
 			t.Errorf("upgraded: %t, equal: %t", upgraded, equal)
+		}
+	}
+}
+
+// Goal: a query reports the records after which it may be wrong. Method: each cause, after records that give no warning.
+func TestDoubtfulRecordsWarn(t *testing.T) {
+	for warning, cause := range map[string]func(*laggingLog){
+		"began at the latest": func(l *laggingLog) { l.truncate("orders") },
+		"go back":             func(l *laggingLog) { l.position = 8; l.insert("orders", 0, 8) },
+		"has moved": func(l *laggingLog) {
+			for p := range 2 {
+				topologytest.SendRawTo(l.driver, "orders", p, l.record("orders", shopRow(1, 1, 1, "")))
+			}
+		},
+		"was routed": func(l *laggingLog) {
+			topologytest.SendRawTo(l.driver, "orders", 0, record.Record{Value: []byte(`{"op":"t","source":{"db":"eu","table":"orders"}}`)})
+		},
+	} {
+		s, said := newShop(t, 2), ""
+		l := newLaggingLog(s, 1, "orders")
+		s.env.Failed = func(_ syntax.Pos, why string) { said += why }
+		l.position, s.source("orders").Hashed = 80, warning == "has moved"
+		if warning == "began at the latest" {
+			s.check(s.compileStatement("CREATE TABLE out AS SELECT * FROM orders", dataflow.Options{Cluster: s.cluster, Latest: true}))
+			s.start()
+		} else {
+			s.run(asView("SELECT count(*) FROM orders"))
+		}
+		l.insert("orders", 0, 8)
+		l.deliver(true)
+		before := said
+		cause(l)
+		if l.deliver(true); before != "" || !strings.Contains(said, warning) {
+			t.Errorf("%s: %q, and before the cause %q", warning, said, before)
 		}
 	}
 }

@@ -1,6 +1,8 @@
 package debezium
 
 import (
+	"cmp"
+	"encoding/json"
 	"strconv"
 	"strings"
 
@@ -34,6 +36,16 @@ func (f *Format) LogPosition(topic string, value []byte) (at [3]uint64) {
 		at[2]++
 	}
 	return at
+}
+
+// Rerouted reports whether a change event names a table, and is in another topic than PREFIX.SCHEMA.TABLE.
+func (f *Format) Rerouted(topic string, value []byte) bool {
+	var from struct{ DB, Schema, Table string }
+	value, err := f.plain(topic, value)
+	if err != nil || json.Unmarshal([]byte(split(value).source), &from) != nil || from.Table == "" {
+		return false
+	}
+	return !strings.HasSuffix(topic, change.Topic(cmp.Or(from.Schema, from.DB)+"."+from.Table))
 }
 
 // lastNumber reads 7, "7" and "binlog.000007", and returns 0 for other JSON.

@@ -39,6 +39,7 @@ type Version struct {
 // logPositioner is a format whose values may have a position in a database's log.
 type logPositioner interface {
 	LogPosition(topic string, value []byte) [3]uint64
+	Rerouted(topic string, value []byte) bool
 }
 
 // Version returns the version of a record. It does not retain r.
@@ -57,6 +58,29 @@ func (d *Decoder) Version(partition int32, r *records.Record) Version {
 		v.log[2] = uint64(r.TimestampMs)<<1 | min(s.At[2], 1)
 	}
 	return v
+}
+
+// OrderDoubt returns a warning for a table with several partitions, if the record r with the version v shows that they cannot be
+// ordered. previous is an earlier record of the same partition, or zero.
+//
+// Unstable: it is for the readers of tables.
+func (d *Decoder) OrderDoubt(previous, v Version, r *records.Record) string {
+	if v.history == 0 || v.history != previous.history || v.Offset <= previous.Offset || v.log[0] >= previous.log[0] ||
+		slices.ContainsFunc(r.Headers, func(h records.Header) bool { return h.Key == origin.HeaderHistory }) {
+		return ""
+	}
+	return "log positions go back in topic " + d.Topic + ", so a truncation may delete the wrong rows; delete the topic, and take a snapshot"
+}
+
+// TruncationDoubt returns a warning if a truncation may be meant for only one of several tables in the topic. The connectors of this
+// project know that, and report it themselves.
+//
+// Unstable: it is for the readers of tables.
+func (d *Decoder) TruncationDoubt(r *records.Record) string {
+	if _, own := origin.Captured(r.Headers); own || d.positions == nil || !d.positions.Rerouted(d.Topic, r.Value) {
+		return ""
+	}
+	return "a truncation was routed to topic " + d.Topic + ", and has deleted all rows; if other tables share it, take snapshots of them"
 }
 
 // Before reports whether v is older than w.

@@ -45,7 +45,7 @@ func (c *contents) key(kind byte, id string) []byte {
 }
 
 func (c contents) clone() contents {
-	c.keyless, c.extents = slices.Clone(c.keyless), slices.Clone(c.extents)
+	c.keyless, c.extents, c.latest = slices.Clone(c.keyless), slices.Clone(c.extents), slices.Clone(c.latest)
 	c.targets, c.tombstones = slices.Clone(c.targets), slices.Clone(c.tombstones)
 	return c
 }

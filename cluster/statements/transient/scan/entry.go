@@ -159,6 +159,8 @@ type summary struct {
 	truncation *landmark // the latest
 	keyless    []keyless // by partition
 	keys       source.KeySurvey
+	latest     []source.Version // by partition; it may be too short
+	rewind     *landmark        // the last record before the log positions went back
 }
 
 // landmark is a record's place in its topic and in the order of the table. It is immutable.
@@ -166,6 +168,8 @@ type landmark struct {
 	partition record.Partition
 	offset    record.Offset
 	version   source.Version
+	doubt     string          // a warning for readers
+	ends      []record.Offset // of a truncation: see capturestate.Ends
 }
 
 // keyless counts the records of a partition whose key is unreadable.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology/sql/expr"
@@ -153,6 +154,7 @@ func (s *Scanner) newClassifier(src source.Source) (*classifier, error) {
 // classify sets current and id from the cursor's record. One without a usable key goes into the summary instead.
 func (x *classifier) classify(ctx context.Context, c *cursor, into *summary) (keyed bool, err error) {
 	version := x.decoder.Version(int32(c.number), &c.Record)
+	into.checkOrder(x.decoder, version, &c.Record)
 	deletes, cause := x.read(ctx, c.of, c.number, &c.Record)
 	x.current = change{Record: c.Record, partition: c.number, version: version.Append(x.current.version[:0]), deletes: deletes}
 	if deletes {
@@ -170,12 +172,13 @@ func (x *classifier) classify(ctx context.Context, c *cursor, into *summary) (ke
 			return true, x.probe(ctx, c)
 		}
 	}
-	if !errors.Is(cause, source.ErrTruncated) {
-		if err := c.of.fatal(c.partition, c.Offset, cause); err != nil {
-			return false, err
-		}
+	at := landmark{partition: c.number, offset: c.Offset, version: version}
+	if errors.Is(cause, source.ErrTruncated) {
+		at.doubt, at.ends = x.decoder.TruncationDoubt(&c.Record), capturestate.Ends(c.Headers)
+	} else if err := c.of.fatal(c.partition, c.Offset, cause); err != nil {
+		return false, err
 	}
-	into.note(landmark{c.number, c.Offset, version}, cause)
+	into.note(at, cause)
 	return false, context.Cause(ctx)
 }
 

@@ -42,6 +42,7 @@ type tableLog struct {
 	fetched    int    // records
 	onFetch    func() // may be nil
 	follower   broker.Removals
+	edit       func(event, *record.Record) // may be nil
 }
 
 type logPartition struct {
@@ -172,6 +173,9 @@ func (l *tableLog) batch(e event) record.Batch {
 	r := record.Record{TimestampMs: e.timeMs, Value: []byte(strings.ReplaceAll(value, "-1", `"bad"`))}
 	if e.key != "" {
 		r.Key = fmt.Appendf(nil, `{"k":%q}`, e.key)
+	}
+	if l.edit != nil {
+		l.edit(e, &r)
 	}
 	var b record.Builder
 	l.must(b.Append(&r))

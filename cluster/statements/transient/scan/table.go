@@ -35,6 +35,8 @@ type table struct {
 	parser entryParser
 	wanted []string // sorted ids without suffixes; nil: all
 	low    string   // the ids before it are done
+
+	watchesKeys bool // see checkPlacement
 }
 
 // Truncated reports whether a topic with this start offset has lost records other than by compaction. The start of a compacted NATS
@@ -49,7 +51,8 @@ func (s *Scanner) warnOfLostRows(src source.Source) {
 	}
 	remedy := "a table's topic needs cleanup.policy=compact"
 	if src.ValueFormat == source.DebeziumFormat {
-		remedy = "set retention.ms=-1 on the topic; a new snapshot (millstream connect snapshot) brings those rows back"
+		remedy = "it may also have rows whose truncation was lost; set retention.ms=-1 on the topic; a new snapshot (millstream connect " +
+			"snapshot) brings missing rows back, and with --truncate it repairs both and ends this warning"
 	}
 	s.Owner.Warn(fmt.Sprintf("topic %s has lost its oldest records, so table %s lacks the rows that have not changed since; %s",
 		src.Topic, syntax.QuoteName(src.Name), remedy))
@@ -60,7 +63,6 @@ func (s *Scanner) current(ctx context.Context, r batch.Request, emit func(row.Ro
 	if err := s.Pin(ctx, r.Source); err != nil {
 		return err
 	}
-	s.warnOfLostRows(r.Source)
 	t, from := &table{Request: r, of: s, emit: emit}, s.snapshots[r.Source.Name]
 	if from != nil {
 		t.layout, err = from.index.layoutOf(s, r)
@@ -164,7 +166,7 @@ func (t *table) resolve(ctx context.Context, encoded []byte) error {
 	for e = t.surviving(e, t.of.extents[t.Source.Topic]); len(e) > 0; {
 		at := e.newest()
 		c := &e[at]
-		if c.deletes {
+		if t.checkPlacement(e, c); c.deletes {
 			return nil
 		}
 		deleted, cause := t.of.decode(ctx, t.layout.decoder, c.partition, &c.Record, t.values)
@@ -185,6 +187,7 @@ func (t *table) resolve(ctx context.Context, encoded []byte) error {
 
 // reportKeyless also serves a look-up, since any of those records might have been meant for its key.
 func (t *table) reportKeyless() {
+	t.reportDoubts()
 	if t.of.warnOfKeys(&t.keys, t.Request); t.wanted != nil && t.keys.LookUpWarning != "" {
 		t.of.Owner.Warn(t.keys.LookUpWarning)
 	}

@@ -56,9 +56,11 @@ type truncation struct {
 // step examines one key. After an error it can be repeated.
 func (s *truncation) step(t *Task) (more bool) {
 	if len(s.keys) == 0 {
-		if s.keys, s.next = t.pageOfKeys(s.next, []byte{truncationKey}); len(s.keys) == 0 {
+		keys, next := t.pageOfKeys(s.next, []byte{truncationKey})
+		if t.Err != nil || len(keys) == 0 {
 			return false
 		}
+		s.keys, s.next = keys, next
 	}
 	if e := s.get(t, s.keys[0]); s.covers(t, &e) {
 		t.Delete(s.keys[0])

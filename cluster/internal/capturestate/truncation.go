@@ -1,0 +1,57 @@
+package capturestate
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// WarnOfSharedTopics adds a warning to each table whose rows a truncation of another has deleted, for the readers of their topic.
+func WarnOfSharedTopics(tables []Table) {
+	truncated := map[string][]*Table{}
+	for i := range tables {
+		if t := &tables[i]; t.TruncatedMs > 0 {
+			truncated[t.Topic] = append(truncated[t.Topic], t)
+		}
+	}
+	for i := range tables {
+		t := &tables[i]
+		cleared := func(by *Table) bool { return by != t && by.TruncatedMs > t.ReadMs && by.TruncatedMs >= t.TruncatedMs }
+		if !t.Dropped && slices.ContainsFunc(truncated[t.Topic], cleared) {
+			t.Warnings = append(slices.Clip(t.Warnings), fmt.Sprintf("table %q shares its topic with a table whose truncation has deleted the "+
+				"rows of both: run millstream connect snapshot %s %[1]q (--dismiss only clears this warning)", t.Schema+"."+t.Name, t.Connector))
+		}
+	}
+}
+
+// headerEnds is on the truncation before a snapshot. It has an offset for each partition, as in "12,0,7". All records below those are
+// older than the truncation, so a table loses nothing with them.
+const headerEnds = "ms-ends"
+
+// EndsHeader returns the header for a truncation that is about to be written to a topic with these ends.
+func EndsHeader(ends []record.Offset) record.Header {
+	texts := make([]string, len(ends))
+	for p, end := range ends {
+		texts[p] = strconv.FormatInt(int64(end), 10)
+	}
+	return record.Header{Key: headerEnds, Value: []byte(strings.Join(texts, ","))}
+}
+
+// Ends is the inverse of EndsHeader. It returns nil if that header is missing or invalid.
+func Ends(headers []record.Header) (ends []record.Offset) {
+	at := slices.IndexFunc(headers, func(h record.Header) bool { return h.Key == headerEnds })
+	if at < 0 {
+		return nil
+	}
+	for text := range strings.SplitSeq(string(headers[at].Value), ",") {
+		end, err := strconv.ParseInt(text, 10, 64)
+		if err != nil {
+			return nil
+		}
+		ends = append(ends, record.Offset(end))
+	}
+	return ends
+}

@@ -1,0 +1,65 @@
+package scan
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+type warnedOwner struct {
+	noOwner
+	said string
+}
+
+func (o *warnedOwner) Warn(text string) { o.said += text }
+
+// Goal: a reader is warned of rows that may be wrong, and only then. Method: each cause and its harmless twin, with and without an index.
+func TestDoubtsAboutRows(t *testing.T) {
+	for warning, prepare := range map[string]func(l *tableLog, harm int){
+		"lost its oldest": func(l *tableLog, harm int) {
+			l.fill(2, 1)
+			l.write(0, "t", "", 0, 0)
+			l.fill(2, 2)
+			l.edit = func(_ event, r *record.Record) { r.Headers = []record.Header{{Key: "ms-ends", Value: []byte("1,1")}} }
+			l.partitions[1].trim(record.Offset(1 + harm))
+		},
+		"truncation was lost": func(l *tableLog, harm int) {
+			l.fill(2, 1)
+			l.write(0, "t", "", 0, 0)
+			l.partitions[0].trim(record.Offset(1 + harm))
+		},
+		"have moved": func(l *tableLog, harm int) {
+			home := int(record.PartitionFor([]byte(`{"k":"a"}`), 2))
+			l.write(home^harm, "u", "a", 1, 1)
+			l.write(home, "d", "a", 0, 0)
+			l.partitions[home].compact(true)
+		},
+		"go back": func(l *tableLog, harm int) {
+			l.fill(4, 1)
+			l.edit = func(e event, r *record.Record) {
+				r.Headers = []record.Header{{Key: "ms-origin", Value: fmt.Appendf(nil, "db:log@%d.1.1", 9-harm*int(e.offset))}}
+			}
+		},
+		"was routed": func(l *tableLog, harm int) {
+			l.write(0, "t", "", 0, 0)
+			l.edit = func(_ event, r *record.Record) {
+				r.Value = fmt.Appendf(nil, `{"op":"t","source":{"table":%q}}`, "u"[:harm])
+			}
+		},
+	} {
+		for harm := range 2 {
+			l := newTableLog(t, 2)
+			prepare(l, harm)
+			for _, n := range []*testNode{l.node(), {log: l}} {
+				s, owner := n.scanner(), &warnedOwner{}
+				s.Owner = owner
+				if _, err := n.scan(t.Context(), s, 0, nil, nil); err != nil || strings.Contains(owner.said, warning) != (harm == 1) {
+					t.Errorf("%s, harm %d: %q, %v", warning, harm, owner.said, err)
+				}
+				s.Close()
+			}
+		}
+	}
+}
