@@ -43,7 +43,7 @@ func (b *binder) startView(n *candidate, c *syntax.Create) error {
 		if !s.Table || s.WindowMs > 0 || b.before != nil {
 			continue
 		}
-		if lost, _ := b.truncated(s.Topic); lost { // an unavailable topic shows in the query's status
+		if lost, _ := b.truncated(s.Topic, true); lost { // an unavailable topic shows in the query's status
 			b.remark("warning: topic %s has lost its oldest records, so %s lacks the rows that no change or snapshot has written since",
 				s.Topic, called(s))
 		}
@@ -98,8 +98,12 @@ func (b *binder) needHistory(n *candidate, why string) error {
 	if n.Latest || b.properties[partialReplace] == "true" {
 		return nil
 	}
+	onlyTables := n.Sink.Table // a stream needs a table's former rows too
+	for _, s := range n.Inputs {
+		onlyTables = onlyTables && s.Table
+	}
 	for _, topic := range n.topics() {
-		if lost, err := b.truncated(topic); err != nil {
+		if lost, err := b.truncated(topic, onlyTables); err != nil {
 			return err
 		} else if lost && b.dialect == syntax.KSQL {
 			b.remark("warning: topic %s has lost its oldest records, and the new query's results will lack them", topic)
@@ -111,9 +115,14 @@ func (b *binder) needHistory(n *candidate, why string) error {
 	return nil
 }
 
-func (b *binder) truncated(topic string) (bool, error) {
+// truncated reports whether a topic has lost records; with currentRows, only those that its table still needs.
+func (b *binder) truncated(topic string, currentRows bool) (bool, error) {
 	t, starts, err := b.offsets(topic, client.TimestampEarliest)
-	return slices.ContainsFunc(starts, func(start record.Offset) bool { return scan.Truncated(t, start) }), err
+	lost := slices.ContainsFunc(starts, func(start record.Offset) bool { return scan.Truncated(t, start) })
+	if lost && currentRows {
+		lost = !scan.Repaired(b.sampler.ctx, b.sampler.port, engineCaller, t)
+	}
+	return lost, err
 }
 
 // writable rejects writing to the topic of a materialized view, other than the named one.

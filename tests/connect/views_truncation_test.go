@@ -118,5 +118,10 @@ func TestCapturedTruncationWarnings(t *testing.T) {
 	succeed(t, err)
 	_, err = admin.DeleteRecords(t.Context(), ends.Offsets())
 	succeed(t, err)
+	const replace = "CREATE OR REPLACE MATERIALIZED VIEW late AS SELECT sum(id) AS n FROM u"
+	r.isTold("CREATE MATERIALIZED VIEW late AS SELECT count(*) AS n FROM u", "lost its oldest")
+	r.isTold(replace, "ERROR", "lost its oldest")
 	repair("SELECT count(*) FROM u", "lost its oldest", report.Snapshot{Table: "u1", Truncate: true}, "[8]")
+	r.gets(replace, "")
+	p.awaitEqual("SELECT * FROM late", "SELECT sum(id) FROM u1")
 }

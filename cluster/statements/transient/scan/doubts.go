@@ -1,10 +1,15 @@
 package scan
 
 import (
+	"context"
 	"fmt"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect/origin"
 	"github.com/millstream-io/millstream/topology/sql/source"
 )
 
@@ -46,6 +51,31 @@ func (s *summary) truncatesLosses(extents []extent) bool {
 		}
 	}
 	return true
+}
+
+// repairSearch bounds Repaired, since a statement waits for it.
+const repairSearch = 2 * time.Second
+
+// Repaired reports whether a snapshot with a truncation has certainly replaced all that a captured table's topic has lost. It blocks.
+func Repaired(ctx context.Context, port Port, who broker.Who, topic broker.Topic) bool {
+	ctx, cancel := context.WithTimeout(ctx, repairSearch)
+	defer cancel()
+	s := &Scanner{Port: port, Who: who, Topics: map[string]broker.Topic{topic.Name: topic}, Owner: noOwner{}}
+	if s.Memory = querymemory.FromContext(ctx); len(topic.Partitions) == 0 || s.Locate(ctx, topic.Name) != nil {
+		return false
+	}
+	c := s.cursors(topic.Name, fetchBytes)[0] // it has the truncations
+	defer c.close()
+	for c.next(ctx) && ctx.Err() == nil {
+		if c.Key != nil {
+			continue
+		}
+		found := summary{truncation: &landmark{offset: c.Offset, ends: capturestate.Ends(c.Headers)}}
+		if at, _ := origin.Captured(c.Headers); at.Snapshot && at.At[0] != 0 && at.At[2] == 0 && found.truncatesLosses(s.extents[topic.Name]) {
+			return true
+		}
+	}
+	return false
 }
 
 // reportDoubts runs when the summary is complete, before the rows.
