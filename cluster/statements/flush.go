@@ -98,9 +98,10 @@ func (b *binder) readableScope(ctx context.Context) (scope flushScope) {
 
 // sharedFlush lets the flushes of one scope take turns. One that succeeds serves all that were requested before it began.
 type sharedFlush struct {
-	turn  chan struct{}
-	begun atomic.Uint64
-	last  atomic.Pointer[finishedFlush]
+	turn   chan struct{}
+	begun  atomic.Uint64
+	failed atomic.Uint64
+	last   atomic.Pointer[finishedFlush]
 }
 
 type finishedFlush struct {
@@ -121,7 +122,7 @@ func (l *lineage) sharedFlush(key string) *sharedFlush {
 
 // do returns when a call of run has succeeded that began at most maxAge before it. It uses the monotonic clock.
 func (s *sharedFlush) do(ctx context.Context, maxAge time.Duration, run func() error) error {
-	earlier, oldest := s.begun.Load(), time.Now().Add(-maxAge)
+	earlier, failed, oldest := s.begun.Load(), s.failed.Load(), time.Now().Add(-maxAge)
 	served := func() bool {
 		last := s.last.Load()
 		return last != nil && (last.number > earlier || last.began.After(oldest))
@@ -131,7 +132,11 @@ func (s *sharedFlush) do(ctx context.Context, maxAge time.Duration, run func() e
 	}
 	select {
 	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
+		if s.failed.Load() == failed {
+			defer func() { <-s.turn }()
+		} else { // each caller needs an error of its own, and in turns they would add up their waits for it
+			<-s.turn
+		}
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -142,6 +147,8 @@ func (s *sharedFlush) do(ctx context.Context, maxAge time.Duration, run func() e
 	err := run()
 	if err == nil {
 		s.last.Store(this)
+	} else if ctx.Err() == nil {
+		s.failed.Add(1)
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 package statements
 
 import (
+	"errors"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -30,6 +31,24 @@ func TestFlushesShareRuns(t *testing.T) {
 			if callers.Wait(); runs != c.runs {
 				t.Fatalf("%+v: %d runs", c, runs)
 			}
+		}
+	})
+}
+
+// Goal: flushes that fail slowly do not add up their waits. Method: a hundred callers, on a fake clock.
+func TestFlushesFailTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, began := new(lineage).sharedFlush(""), time.Now()
+		var callers sync.WaitGroup
+		for range 100 {
+			callers.Go(func() {
+				if s.do(t.Context(), 0, func() error { <-time.After(time.Second); return errors.New("retrying") }) == nil {
+					t.Error("a flush has succeeded")
+				}
+			})
+		}
+		if callers.Wait(); time.Since(began) != 2*time.Second {
+			t.Errorf("they took %v", time.Since(began))
 		}
 	})
 }

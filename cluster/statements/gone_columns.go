@@ -3,6 +3,9 @@ package statements
 // A change event lacks a column in two cases: it is older than ADD COLUMN, or newer than DROP or RENAME COLUMN. The first reads as NULL.
 // The second would turn the sum of 10 and 20 into 20 when the first row is updated, so it stops the query. The record cannot tell
 // which case it is, but the table can: a column that it has after the record was written has not gone.
+//
+// An unwrapped row has no time, and may pass on a check that is just too old. So readers are also warned, and FLUSH fails, as soon as the
+// connector reports the table without the column.
 
 import (
 	"context"
@@ -11,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/debezium"
@@ -44,7 +48,8 @@ func (e goneError) Error() string {
 // columnCheck is a finding that a table has a column.
 type columnCheck struct {
 	at       time.Time
-	coversMs int64 // change events up to this time are older than the check
+	tables   []capturestate.Table // as reported before the check
+	coversMs int64                // change events up to this time are older than the check
 }
 
 func (e *Engine) watchColumns() {
@@ -57,16 +62,19 @@ func (e *Engine) watchColumns() {
 func (e *Engine) missingColumn(topic, column string, seenMs int64) error {
 	key := topicColumn{topic, column}
 	if last, ok := e.columnChecks.Load(key); ok {
-		if c := last.(columnCheck); seenMs > 0 && seenMs <= c.coversMs || seenMs <= 0 && time.Since(c.at) < untimedTrust {
+		c, sameShape := last.(columnCheck), func(a, b capturestate.Table) bool { return a.Shape == b.Shape }
+		if seenMs > 0 && seenMs <= c.coversMs ||
+			seenMs <= 0 && time.Since(c.at) < untimedTrust && slices.EqualFunc(c.tables, e.captureStates(e.life)[topic], sameShape) {
 			return nil
 		}
 	}
 	ctx, cancel := context.WithTimeout(e.life, requestTime)
 	defer cancel()
 	coversMs := max(seenMs, e.ports.Now().Add(-connectorSkew).UnixMilli())
+	tables := e.captureStates(ctx)[topic]
 	err := e.checkColumn(ctx, key, seenMs > 0)
 	if err == nil {
-		e.columnChecks.Store(key, columnCheck{time.Now(), coversMs})
+		e.columnChecks.Store(key, columnCheck{time.Now(), tables, coversMs})
 	}
 	return err
 }
@@ -76,7 +84,7 @@ func (e *Engine) checkColumn(ctx context.Context, c topicColumn, isEvent bool) e
 	tables, complete := e.ports.Captured(ctx, 0)
 	described := false
 	for _, t := range tables {
-		if t.Topic != c.topic || t.Err != nil {
+		if t.Topic != c.topic || t.Err != nil || t.Stale || ctx.Err() != nil { // an old description may be older than the record
 			continue
 		}
 		if described = true; slices.ContainsFunc(t.Columns, func(has sql.Column) bool { return strings.EqualFold(has.Name, c.column) }) {
@@ -85,6 +93,9 @@ func (e *Engine) checkColumn(ctx context.Context, c topicColumn, isEvent bool) e
 	}
 	if described {
 		return goneError(c)
+	}
+	if states := e.captureStates(ctx); len(states) > 0 && len(states[c.topic]) == 0 {
+		complete = true // the database that does not respond has other tables
 	}
 	records, err := e.sampler(ctx).newest(c.topic, fitTime)
 	s := e.lineage(nil).sources[c.topic]
@@ -102,6 +113,40 @@ func (e *Engine) checkColumn(ctx context.Context, c topicColumn, isEvent bool) e
 		return goneError(c)
 	}
 	return nil
+}
+
+// absentColumns returns the next value of Absent. A column that was never described may come from a transform.
+func (s *source) absentColumns(t CapturedTable) map[string]bool {
+	if t.Err != nil {
+		return s.Absent
+	}
+	all := map[string]bool{}
+	for _, c := range s.Columns {
+		if !c.Key && !slices.ContainsFunc(t.Columns, func(has sql.Column) bool { return strings.EqualFold(has.Name, c.Name) }) {
+			gone, absent := s.Absent[c.Name]
+			all[c.Name] = gone || !absent && s.Shape != ""
+		}
+	}
+	return all
+}
+
+// goneColumn describes a listed column that a query uses and that its table has lost, or returns "". It is computed once for each query.
+func (l *lineage) goneColumn(q *query) (why string) {
+	if known, ok := l.gone.Load(q); ok {
+		return known.(string)
+	}
+	uses := q.columnUses()
+	for _, name := range q.Reads {
+		if s := l.of.sources[fold(name)]; s != nil {
+			for column, gone := range s.Absent {
+				if gone && uses(s.Name, column) {
+					why = max(why, goneError{s.Topic, column}.Error())
+				}
+			}
+		}
+	}
+	l.gone.Store(q, why)
+	return why
 }
 
 // uncheckedError makes a task retry the record.

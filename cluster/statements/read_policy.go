@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/statements/transient"
 	"github.com/millstream-io/millstream/proto/access"
@@ -20,6 +21,9 @@ const warningPrefix = "warning: "
 // notCurrent is PostgreSQL's object_not_in_prerequisite_state.
 const notCurrent = "55000"
 
+// longRead is the duration from which a pull query checks its sources again at its end: a snapshot may have emptied one meanwhile.
+const longRead = 100 * time.Millisecond
+
 // readPolicy applies read.on.warning to one query. It does not keep the binder, because a push query may run for days.
 type readPolicy struct {
 	requester
@@ -27,10 +31,11 @@ type readPolicy struct {
 	sources []sql.Source
 	at      syntax.Pos
 	strict  bool
+	push    bool
 }
 
 func (b *binder) readPolicy(p *planned) readPolicy {
-	return readPolicy{b.requester, b.engine, p.Sources, p.statement.Span().Pos, b.properties[onWarning] == "error"}
+	return readPolicy{b.requester, b.engine, p.Sources, p.statement.Span().Pos, b.properties[onWarning] == "error", p.Push != nil}
 }
 
 // run runs the query's session. recent is as for Engine.lineage.
@@ -40,7 +45,12 @@ func (r readPolicy) run(ctx context.Context, recent *catalog, q transient.Query,
 		return Ending{}, err
 	}
 	q.Notes, q.Status = slices.Concat(q.Notes, warnings), func() ([]string, error) { return r.check(ctx, nil) }
+	began := time.Now()
 	ending, err := r.engine.sessions.Run(ctx, q, out)
+	if err == nil && !r.push && len(warnings) == 0 && time.Since(began) >= longRead {
+		warnings, err = r.check(ctx, nil)
+		ending.Notes = append(ending.Notes, warnings...)
+	}
 	if err == nil {
 		err = r.reject(ending.Notes)
 	}

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
@@ -43,9 +44,31 @@ type problem struct {
 type captureIndex struct {
 	tables  []capturestate.Table
 	byTopic map[string][]capturestate.Table
+	shapes  sync.Map // see reportedShape
 }
 
 func (e *Engine) captureStates(ctx context.Context) map[string][]capturestate.Table {
+	if index := e.indexCaptures(ctx); index != nil {
+		return index.byTopic
+	}
+	return nil
+}
+
+// reportedShape is currentShape for a topic, computed once for each index, since every SELECT needs it.
+func (e *Engine) reportedShape(ctx context.Context, topic string) string {
+	index := e.indexCaptures(ctx)
+	if index == nil {
+		return ""
+	}
+	shape, ok := index.shapes.Load(topic)
+	if !ok {
+		shape, _ = index.shapes.LoadOrStore(topic, e.currentShape(index.byTopic[topic]))
+	}
+	return shape.(string)
+}
+
+// indexCaptures returns nil if there are no captured tables.
+func (e *Engine) indexCaptures(ctx context.Context) *captureIndex {
 	if e.ports.Capture == nil {
 		return nil
 	}
@@ -54,13 +77,13 @@ func (e *Engine) captureStates(ctx context.Context) map[string][]capturestate.Ta
 		return nil
 	}
 	if index == nil || len(index.tables) != len(tables) || &index.tables[0] != &tables[0] {
-		index = &captureIndex{tables, map[string][]capturestate.Table{}}
+		index = &captureIndex{tables: tables, byTopic: map[string][]capturestate.Table{}}
 		for _, t := range tables {
 			index.byTopic[t.Topic] = append(index.byTopic[t.Topic], t)
 		}
 		e.captureIndex.Store(index)
 	}
-	return index.byTopic
+	return index
 }
 
 // problems lists those of some topics and of all that feeds them.
@@ -84,7 +107,7 @@ func (e *Engine) problems(ctx context.Context, l *lineage, topics ...string) (al
 		}
 		all = append(all, e.pendingChange(ctx, l, topic)...)
 	}
-	all = append(all, e.connectorProblems(ctx, topics)...)
+	all = slices.Concat(all, e.connectorProblems(ctx, topics), e.interruptions(ctx, topics))
 	return all[:min(len(all), maxProblems)]
 }
 
@@ -109,6 +132,20 @@ func (e *Engine) connectorProblems(ctx context.Context, topics []string) (all []
 	return all
 }
 
+// interruptions lists the problems of the source connectors that a flush does not wait for.
+func (e *Engine) interruptions(ctx context.Context, topics []string) (all []problem) {
+	if e.ports.Capture == nil {
+		return nil
+	}
+	interrupted := e.ports.Capture.Interrupted(ctx)
+	for _, topic := range topics {
+		for _, t := range interrupted[topic] {
+			all = append(all, tableProblems(t)...)
+		}
+	}
+	return all
+}
+
 func tableProblems(t capturestate.Table) (all []problem) {
 	add := func(what, detail string, stopped bool) {
 		all = append(all, problem{topic: t.Topic, connector: t.Connector, what: what, detail: detail, stopped: stopped})
@@ -122,6 +159,9 @@ func tableProblems(t capturestate.Table) (all []problem) {
 		add("no longer captures the table", "", false)
 	case t.Snapshot:
 		add("has not finished the table's snapshot", "", false)
+	case t.Behind:
+		add(fmt.Sprintf("has not caught up with its database for over %v", capturestate.MaxBehind),
+			"it has a backlog, reads another table's snapshot, or gets no response", false)
 	}
 	for _, warning := range t.Warnings {
 		add("has a warning about the table", warning, false)
@@ -238,7 +278,7 @@ func TopicWarnings(ctx context.Context, e *Engine, who caller.Who, topics []stri
 	return all
 }
 
-// StaleQueries lists the ids of the queries that have a problem upstream, or have written NULL for a failed expression. e may be nil.
+// StaleQueries lists the ids of the queries that have a problem upstream, or a lasting warning of their own. e may be nil.
 // It checks no permission, and may wait for other nodes.
 //
 // Unstable: it is for the node's health.
@@ -248,7 +288,7 @@ func StaleQueries(ctx context.Context, e *Engine) (ids []string) {
 	}
 	l := e.lineage(nil)
 	for _, q := range l.of.live(anyQuery) {
-		_, why := e.withRebuild(q, Running, failureOf(q, e.hosting(q)))
+		_, why := e.withRebuild(q, Running, e.lastingWarning(q, e.hosting(q)))
 		if ctx.Err() == nil && (why != "" || len(e.problems(ctx, l, q.topics()...)) > 0) {
 			ids = append(ids, q.ID)
 		}

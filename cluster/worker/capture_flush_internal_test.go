@@ -30,3 +30,18 @@ func TestFlushWaitSteps(t *testing.T) {
 		t.Errorf("the error is %v", err)
 	}
 }
+
+// Goal: a connector is behind if it has stopped catching up or never did, but not when it is idle or new. Method: one report of each.
+func TestCaptureBehind(t *testing.T) {
+	now := time.Unix(1000, 0)
+	old, recent, never := now.Add(-capturestate.MaxBehind), now.Add(-time.Second), time.Time{}
+	for _, c := range []struct {
+		began, complete time.Time
+		behind          bool
+	}{{old, old, true}, {old, never, true}, {old, recent, false}, {recent, never, false}, {never, never, false}} {
+		r := captureReport{Now: now, Began: c.began, Checkpoint: &capturestate.Checkpoint{CompleteAt: c.complete}}
+		if r.behind() != c.behind {
+			t.Errorf("%+v", c)
+		}
+	}
+}

@@ -248,14 +248,18 @@ func (w *Worker) Topics(ctx context.Context, who caller.Who, name string) (repor
 	if err != nil {
 		return report.Topics{}, err
 	}
+	return report.Topics{Topics: activeTopics(w.gather([]*defined{d}, true), name)}, nil
+}
+
+func activeTopics(heard map[record.MemberID]told, name string) []string {
 	all := []string{}
-	for _, t := range w.gather([]*defined{d}, true) {
+	for _, t := range heard {
 		for _, task := range t[name] {
 			all = append(all, task.Topics...)
 		}
 	}
 	slices.Sort(all)
-	return report.Topics{Topics: slices.Compact(all)}, nil
+	return slices.Compact(all)
 }
 
 // ResetTopics implements API.

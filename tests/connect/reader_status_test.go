@@ -163,3 +163,19 @@ func TestCapturedStatusDuringSnapshot(t *testing.T) {
 	r.gets("SET statement_timeout = 1", "")
 	r.isTold("FLUSH", "57014")
 }
+
+// Goal: a listed column that has gone is reported without the help of a record, since an unwrapped row may pass unchecked. Method: a
+// column is dropped under two views, of which one uses it.
+func TestCapturedStatusOfUnwrappedRows(t *testing.T) {
+	p := newViewsPipeline(t, postgres, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 10)", "unwrap=true")
+	r := newStatusReader(p)
+	r.gets("FLUSH", "")
+	p.run("CREATE TABLE t (id int PRIMARY KEY, n int) WITH (KAFKA_TOPIC = '" + p.to.Name + ".public.t', FORMAT = 'DEBEZIUM')")
+	p.run("CREATE MATERIALIZED VIEW summed AS SELECT sum(n) FROM t")
+	p.run("CREATE MATERIALIZED VIEW counted AS SELECT count(*) FROM t")
+	r.gets("FLUSH", "")
+	p.from.Exec(t, "ALTER TABLE t DROP n")
+	r.isTold("FLUSH summed", "ERROR", "column n has gone")
+	r.isTold("SELECT * FROM summed", "WARNING", "column n has gone", "[10]")
+	r.gets("FLUSH counted", "")
+}

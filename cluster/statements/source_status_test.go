@@ -1,0 +1,215 @@
+//go:build node || integration
+
+package statements_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
+	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/cluster/worker"
+	"github.com/millstream-io/millstream/cluster/worker/report"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/sql/row"
+)
+
+// feed is the source connector "secret". It writes one record to the topic db.t, and fails or hangs on request.
+type feed struct {
+	err         atomic.Pointer[error]
+	hangs, sent atomic.Bool
+}
+
+func (f *feed) Open(context.Context, connect.Resume) error    { return *f.err.Load() }
+func (*feed) Acked(context.Context, []connect.Position) error { return nil }
+func (*feed) Close() error                                    { return nil }
+func (f *feed) fail(err error)                                { f.err.Store(&err) }
+
+func (f *feed) Read(context.Context) ([]connect.Record, error) {
+	if !f.sent.Swap(true) {
+		return []connect.Record{{Topic: "db.t", Value: data.Value{Tree: `{"n":1}`}}}, nil
+	}
+	<-time.After(100 * time.Millisecond)
+	return nil, *f.err.Load()
+}
+
+var _ capturestate.Source = (*capturingFeed)(nil)
+
+// capturingFeed also reports its table.
+type capturingFeed struct {
+	*feed
+	barrier *capturestate.Barrier
+}
+
+func (f *capturingFeed) Attach(b *capturestate.Barrier, _ func(connect.Record) string, _ capturestate.TopicUsed) {
+	f.barrier = b
+}
+func (*capturingFeed) Observe(_, _ *connect.Record) {}
+func (*capturingFeed) DeadLettered(*connect.Record) {}
+
+func (*capturingFeed) Stored(connect.Resume) ([]capturestate.SourceTable, error) {
+	return []capturestate.SourceTable{{Name: "t", Topics: []string{"db.t"}}}, nil
+}
+
+func (f *capturingFeed) Checkpoint() *capturestate.Checkpoint {
+	if f.hangs.Load() {
+		return nil
+	}
+	tables, _ := f.Stored(connect.Resume{})
+	return &capturestate.Checkpoint{Tables: tables, CompleteAt: time.Now(), Flushed: f.barrier.Requested()}
+}
+
+// withFeed runs a feed below the view v. kind says how its topic is known: by "tables", "prefix", "settings", or only as "active".
+func withFeed(t *testing.T, kind string, do func(world, *feed)) {
+	f, c := &feed{}, withLogins
+	f.fail(nil)
+	p := connect.Plugin{
+		Name: "feed-cdc", Guarantee: connect.AtLeastOnce, ValueConverter: "string", Keys: []connect.Key{{Name: "topic.prefix"}},
+		Changes: kind == "tables" || kind == "prefix", Source: func(connect.Task) connect.Source { return f },
+	}
+	switch kind {
+	case "tables":
+		p.Source = func(connect.Task) connect.Source { return &capturingFeed{feed: f} }
+	case "settings":
+		p.Writes = func(connect.Config) []string { return []string{"db.t"} }
+	}
+	c.Connect = &worker.Config{Plugins: []connect.Plugin{p}}
+	withMember(t, c, func(w world) {
+		w.do(`CREATE STREAM s (n INT) WITH (KAFKA_TOPIC = 'db.t', PARTITIONS = 1); CREATE MATERIALIZED VIEW v AS SELECT count(*) FROM s;
+			CREATE STREAM other (n INT) WITH (PARTITIONS = 1); INSERT INTO other VALUES (2)`)
+		config := map[string]string{"connector.class": p.Name, "topic.prefix": "db"}
+		_, err := w.m.Connect().Create(w.ctx, w.who, report.Create{Name: "secret", Config: config})
+		w.ok(err)
+		w.gives("SELECT * FROM v", "[1]")
+		w.do("FLUSH")
+		do(w, f)
+	})
+}
+
+// notesOfV waits until the notes of a SELECT of the view v contain a text.
+func (w world) notesOfV(part string) (notes string) {
+	w.t.Helper()
+	for range 120 {
+		if notes = fmt.Sprint(w.rows("SELECT * FROM v", "[1]").header.Notes); strings.Contains(notes, part) {
+			break
+		}
+		<-time.After(time.Second)
+	}
+	w.has(notes, part)
+	return notes
+}
+
+// Goal: the states of any source connector reach the readers of its topics, and its name and errors only those who may see it.
+// Method: each state for each way to know its topics, with a user who may read only the view.
+func TestSourceStatesReachReaders(t *testing.T) {
+	for _, kind := range []string{"tables", "prefix", "settings", "active"} {
+		t.Run(kind, func(t *testing.T) {
+			withFeed(t, kind, func(w world, f *feed) {
+				ann := w.as("ann")
+				ann.allow("v", access.Read)
+				expect := func(state, reason string) {
+					w.has(w.notesOfV("connector secret "+state), reason)
+					w.equal(w.rows("SELECT * FROM other", "[2]").header.Notes, "[]")
+					_, err := ann.try("FLUSH v")
+					if said := fmt.Sprint(ann.notesOfV("connector "+state), err); strings.Contains(said, "secret") || err != nil != (kind == "tables") {
+						w.t.Fatalf("%s: ann is told %s", state, said)
+					}
+				}
+				f.fail(errors.New("secret host is down"))
+				expect("is retrying", "host is down")
+				f.fail(nil)
+				w.notesOfV("[]")
+				f.fail(connect.Fatal(errors.New("secret log is gone")))
+				expect("has failed", "log is gone")
+				w.ok(w.m.Connect().Pause(w.ctx, w.who, "secret"))
+				expect("is paused", "")
+				w.ok(w.m.Connect().Stop(w.ctx, w.who, "secret"))
+				if kind != "active" {
+					w.ok(w.start())
+				}
+				expect("is stopped", "")
+			})
+		})
+	}
+}
+
+// Goal: a connector that hangs warns its readers, and an idle one does not. A FLUSH that waits for it ends when it is canceled, without
+// ending another, and when the node closes. Method: a source that stops catching up.
+func TestFlushOfAHangingConnector(t *testing.T) {
+	withFeed(t, "tables", func(w world, f *feed) {
+		<-time.After(2 * capturestate.MaxBehind)
+		w.equal(w.notesOfV(""), "[]")
+		var flushes sync.WaitGroup
+		defer flushes.Wait()
+		flush := func(ctx context.Context) <-chan error {
+			ended, engine := make(chan error, 1), w.m.SQL()
+			flushes.Go(func() {
+				_, err := engine.Execute(ctx, statements.Request{Text: "FLUSH v"})
+				ended <- err
+			})
+			<-time.After(time.Second)
+			return ended
+		}
+		f.hangs.Store(true)
+		w.notesOfV("has not caught up with its database")
+		ctx, cancel := context.WithCancel(w.ctx)
+		first, second := flush(ctx), flush(w.ctx)
+		cancel()
+		w.equal(<-first != nil && len(second) == 0, "true")
+		f.hangs.Store(false)
+		w.ok(<-second)
+		w.equal(w.notesOfV(""), "[]")
+
+		f.hangs.Store(true)
+		last := flush(w.ctx)
+		w.config.Connect = nil
+		w.ok(w.start())
+		w.equal(<-last != nil && w.ctx.Err() == nil, "true")
+		w.rejects("FLUSH v", "55000", "without Connect")
+		w.do("FLUSH other")
+	})
+}
+
+// slowRows calls a function for each row.
+type slowRows func()
+
+func (slowRows) Begin(statements.Header) error { return nil }
+func (s slowRows) Row(row.Row, bool) error     { s(); return nil }
+func (slowRows) Flush() error                  { return nil }
+
+// Goal: a pull query warns of a problem that has arisen while it ran. Method: its connector fails during its only row.
+func TestLongReadChecksAgain(t *testing.T) {
+	withFeed(t, "tables", func(w world, f *feed) {
+		ending, err := w.m.SQL().Query(w.ctx, statements.Request{Text: "SELECT * FROM v"}, slowRows(func() {
+			f.fail(connect.Fatal(errors.New("the log is gone")))
+			<-time.After(time.Second)
+		}))
+		w.ok(err)
+		w.has(ending.Notes, "has failed")
+	})
+}
+
+// Goal: the dead letters of a query that is no view warn until their topic is deleted. Method: an unreadable record, and a restart.
+func TestDeadLettersOfAQueryWarn(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do("CREATE STREAM s (n INT) WITH (PARTITIONS = 1); CREATE STREAM v AS SELECT n FROM s; INSERT INTO s VALUES (1)")
+		w.produce(client.Record{Topic: "s", Value: []byte("{")})
+		w.do("FLUSH")
+		w.ok(w.start())
+		w.notesOfV("has skipped records")
+		q := w.do("SHOW QUERIES").Queries[0]
+		w.has(q.Why, "has skipped records")
+		w.ok(w.m.Client().DeleteTopic(w.ctx, q.DeadLetters))
+		w.notesOfV("[]")
+	})
+}
