@@ -32,7 +32,7 @@ type workload struct {
 	keyless        bool // the table rekeyed
 }
 
-var copiedTables = []string{"parents", "children", "parts", "docs", "kinds", "heap", "rekeyed"}
+var copiedTables = []string{"parents", "children", "parts", "docs", "kinds", "heap", "a, b, c FROM rekeyed"}
 
 func (l *workload) schema() string {
 	var columns []string

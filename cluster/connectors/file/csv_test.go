@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/connecttest"
 )
 
 // settings are those of a source of the CSV file "in" that does not wait for line ends, and more, written as key=value with spaces between.

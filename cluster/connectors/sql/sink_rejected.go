@@ -172,10 +172,10 @@ func (s *sink) noteIncomplete(edits []*edit) {
 		switch {
 		case e.incomplete && len(s.incomplete) < maxTables:
 			s.incomplete[e.rowName()] = e.target.name
-		case len(s.incomplete) == 0:
 		case e.verb == truncate:
+			delete(s.warnings, e.target.unmatched())
 			maps.DeleteFunc(s.incomplete, func(_ string, n tableName) bool { return n == e.target.name })
-		case e.deleted || !e.partial:
+		case len(s.incomplete) > 0 && (e.deleted || !e.partial):
 			delete(s.incomplete, e.rowName())
 		}
 	}
