@@ -22,6 +22,8 @@ const maxFutileSnapshots = 3
 // Definition is the part of a table's catalog entry that is the same for all databases.
 type Definition struct {
 	Columns, Key []string
+	Unlogged     []string  // the other columns, which the log leaves out
+	Partial      []string  // why the log leaves out some of the table's rows, each with a remedy
 	Collations   []string  // unless the table's Facts change with them
 	Cascades     []Cascade // that reach the table, also through other tables
 }
@@ -61,11 +63,14 @@ func (d *Definition) table(n Name) *Table {
 
 // compareDefinition is called when the log has reached the catalog that d is from.
 func (s *source) compareDefinition(ctx context.Context, n Name, d *Definition) error {
-	if p := s.tables[n]; !slices.Equal(p.Cascades, d.Cascades) {
-		p.Cascades = d.Cascades
+	if p := s.tables[n]; !slices.Equal(p.Cascades, d.Cascades) || !slices.Equal(p.Partial, d.Partial) {
+		p.Cascades, p.Partial = d.Cascades, d.Partial
 		if err := s.save(ctx, n); err != nil {
 			return err
 		}
+	}
+	if err := s.compareColumns(ctx, n, d); err != nil {
+		return err
 	}
 	return s.compareKey(ctx, n, s.settings.keyNames(d.table(n)))
 }
@@ -135,7 +140,8 @@ func (s *source) takeDefinition(p *progress, d *Definition) {
 	if p.futile++; !p.NewKey || !slices.Equal(key, p.readKey) {
 		p.futile = 0
 	}
-	p.Key, p.readKey, p.NewKey, p.Cascades = key, key, false, d.Cascades
+	p.Key, p.readKey, p.NewKey, p.Cascades, p.Partial = key, key, false, d.Cascades, d.Partial
+	p.columnState, _ = s.nextColumns(p.table.Name, d)
 }
 
 // Cascades returns the foreign keys to a parent by the captured table that they reach, as of the current transaction. The catalog

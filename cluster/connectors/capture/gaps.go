@@ -53,10 +53,13 @@ type syncState struct {
 	NewKey   bool      `json:"new_key,omitempty"` // earlier records have another key
 	Rekeyed  bool      `json:"rekeyed,omitempty"` // NewKey was ever set
 	Cascades []Cascade `json:"cascades,omitempty"`
-	Unread   bool      `json:"unread,omitempty"`  // the table has had no snapshot
-	Omitted  string    `json:"omitted,omitempty"` // how the settings have kept changes from the topic, as a clause
-	Topics   []string  `json:"topics,omitempty"`  // that the transforms have chosen
-	Routing  string    `json:"routing,omitempty"` // the source.routing of Topics
+	Unread   bool      `json:"unread,omitempty"`   // the table has had no snapshot
+	Omitted  string    `json:"omitted,omitempty"`  // how the settings have kept changes from the topic, as a clause
+	Topics   []string  `json:"topics,omitempty"`   // that the transforms have chosen
+	Routing  string    `json:"routing,omitempty"`  // the source.routing of Topics
+	Partial  []string  `json:"partial,omitempty"`  // see Definition
+	Accepted []string  `json:"accepted,omitempty"` // those of Partial that were dismissed
+	columnState
 	capturestate.Milestones
 
 	version uint64
@@ -189,7 +192,7 @@ func (s *source) dismiss(ctx context.Context) error {
 	for _, n := range Sorted(s.tables) {
 		p := s.tables[n]
 		if r := s.task.Snapshots[n.String()]; r.Dismiss && r.ID != p.Request {
-			p.Gap, p.Stale, p.Request = Gap{}, false, r.ID
+			p.Gap, p.Stale, p.Request, p.Accepted = Gap{}, false, r.ID, p.Partial
 			p.NewKey, p.Unread, p.Omitted, p.ReadMs = false, false, "", s.task.Now().UnixMilli()
 			if err := s.save(ctx, n); err != nil {
 				return err
@@ -255,10 +258,8 @@ func (l *Log) Note(ctx context.Context, n Name, key string) error {
 	if p == nil || p.Facts == nil || l.at.At[0] < l.s.at.At[0] {
 		return nil
 	}
-	if c := l.s.catalog; c != nil && l.view == nil && l.at.At[0] >= c.At { // the catalog predates this transaction
-		if err := l.s.compareCatalog(ctx); err != nil {
-			return err
-		}
+	if err := l.compareEarlierCatalog(ctx); err != nil {
+		return err
 	}
 	if _, known := p.Facts[key]; known || p.Facts == nil {
 		return nil

@@ -78,6 +78,12 @@ func (s *source) tableWarnings(n Name, p *progress) (all []string) {
 	} else if slices.ContainsFunc([]string{change.OpCreate, change.OpUpdate, change.OpDelete}, s.settings.Skips) {
 		all = append(all, fmt.Sprintf("table %q may differ from its topic: skipped.operations leaves out changes; remove that setting", n))
 	}
+	for _, why := range p.Partial {
+		if !slices.Contains(p.Accepted, why) {
+			all = append(all, fmt.Sprintf("table %q may have rows that its topic lacks: %s, or accept that with %s --dismiss",
+				n, why, s.command(n.String())))
+		}
+	}
 	if p.Unread {
 		all = append(all, fmt.Sprintf("table %q was captured without a snapshot (snapshot.mode), so its topic lacks the earlier rows: run %s "+
 			"(--dismiss only clears this warning)", n, s.command(n.String())))

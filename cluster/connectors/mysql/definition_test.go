@@ -56,6 +56,9 @@ func TestEffectsOfDefinitions(t *testing.T) {
 					spaced += gaps[random.IntN(len(gaps))]
 				}
 			}
+			if got, want := fmt.Sprint(alteredColumnsOf(spaced, "d")), fmt.Sprint(alteredColumnsOf(sql, "d")); got != want {
+				t.Fatalf("seed %d: %q alters %s, not %s", seed, spaced, got, want)
+			}
 			if got := changed(spaced); got != want {
 				t.Fatalf("seed %d: %q changes %q, not %q", seed, spaced, got, want)
 			}
@@ -72,6 +75,7 @@ func TestKeepsValues(t *testing.T) {
 		"int(11)>bigint": true, "int>decimal(20,2)": true, "decimal(4,1)>decimal(9,3)": true, "decimal(4,2)>decimal(9,1)": false,
 		"varchar(5)>text": true, "varchar(5)>char(5)": false, "datetime(6)>datetime": false, "datetime>datetime(3)": true, "float>double": false,
 		"enum('a')>enum('a','b')": true, "enum('a','b')>enum('a')": false, "int>varchar(9)": false,
+		"enum('a','c')>enum('a','b','c')": true, "set('a','c')>set('c','a')": false,
 	} {
 		if from, to, _ := strings.Cut(pair, ">"); keepsValues(from, to) != want {
 			t.Errorf("%s: not %v", pair, want)
@@ -85,6 +89,8 @@ func FuzzDefinition(f *testing.F) {
 		f.Add(sql)
 	}
 	f.Fuzz(func(t *testing.T, sql string) {
+		alteredColumnsOf(sql, "d")
+		isStrict([]byte(sql))
 		for _, e := range effectsOf(sql, "d") {
 			if e.Why == "" {
 				t.Fatal(fmt.Sprint(e), "has no reason")

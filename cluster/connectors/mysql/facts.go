@@ -2,7 +2,6 @@ package mysql
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -24,13 +23,16 @@ func (d *database) Inspect(ctx context.Context, tables []capture.Name) (*capture
 	if spaces == nil {
 		return c, nil
 	}
-	a, err := d.control.ask("SELECT table_schema, table_name, column_name, column_type, column_key, collation_name " +
-		"FROM information_schema.columns WHERE table_schema IN (" + strings.Join(slices.Compact(slices.Sorted(slices.Values(spaces))), ", ") +
+	a, err := d.control.ask("SELECT table_schema, table_name, column_name, column_type, column_key, collation_name, " + computedBy +
+		" FROM information_schema.columns WHERE table_schema IN (" + strings.Join(slices.Compact(slices.Sorted(slices.Values(spaces))), ", ") +
 		") ORDER BY ordinal_position")
 	for i := range a {
 		n, column := capture.Name{Space: a.text(i, 0), Table: a.text(i, 1)}, a.text(i, 2)
 		if t := c.Definitions[n]; t != nil {
 			c.Tables[n][column], t.Columns, t.Collations = a.text(i, 3), append(t.Columns, column), append(t.Collations, a.text(i, 5))
+			if c.Tables[n][factComputed] = "known"; a.text(i, 6) != "" {
+				c.Tables[n][column+factComputed] = a.text(i, 6)
+			}
 			if a.text(i, 4) == "PRI" {
 				t.Key = append(t.Key, column)
 			}
@@ -44,13 +46,13 @@ func (d *database) Inspect(ctx context.Context, tables []capture.Name) (*capture
 }
 
 // Compare finds the changes of a type that round or convert values.
-func (d *database) Compare(_ context.Context, n capture.Name, was, is capture.Facts) (capture.Gap, error) {
+func (d *database) Compare(_ context.Context, n capture.Name, was, is capture.Facts) (g capture.Gap, _ error) {
 	for _, column := range slices.Sorted(maps.Keys(is)) {
-		if from := was[column]; from != "" && from != is[column] && !keepsValues(from, is[column]) && d.settings.TakesColumn(n, column) {
-			return capture.Gap{Why: fmt.Sprintf("column %q has another type, which may have changed its values", column)}, nil
+		if !strings.HasSuffix(column, factComputed) && d.settings.TakesColumn(n, column) {
+			g = g.Plus(columnGap(column, was, is))
 		}
 	}
-	return capture.Gap{}, nil
+	return g, nil
 }
 
 var (
@@ -77,7 +79,10 @@ func keepsValues(from, to string) bool {
 		return texts.MatchString(b[1]) || a[1] == b[1]
 	case blobs.MatchString(a[1]):
 		return blobs.MatchString(b[1])
-	case a[1] == "enum", a[1] == "set": // labels are added at the end
+	case a[1] == "enum": // values are converted by their labels
+		labels := enumLabels(to)
+		return !slices.ContainsFunc(enumLabels(from), func(label string) bool { return !slices.Contains(labels, label) })
+	case a[1] == "set": // labels are added at the end
 		return strings.HasPrefix(to, strings.TrimSuffix(from, ")"))
 	}
 	return a[1] == b[1] && digits(b) >= digits(a) && slices.Contains([]string{"decimal", "datetime", "timestamp", "time"}, a[1])

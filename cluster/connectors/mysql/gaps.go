@@ -48,7 +48,7 @@ func (s *stream) definition(ctx context.Context, h *replication.EventHeader, e *
 			return err
 		}
 	}
-	return nil
+	return s.alterColumns(ctx, e)
 }
 
 func (s *stream) gapWhere(ctx context.Context, g capture.Gap, concerns func(capture.Name) bool) error {

@@ -18,12 +18,17 @@ const (
 	factColumn    = "column "   // plus its number: the transaction that last altered it, and its name
 	factLabel     = "label "    // plus the OID of an enum label: the label
 	factTruncated = "truncated" // the log has had a truncation since
+
+	factLastColumn  = "last"         // the highest number of a column, including dropped ones
+	factUnpublished = "unpublished " // plus an operation that the publication leaves out: that operation
 )
 
-// The keys of the rows of allFacts that belong to a capture.Definition. Their values are names of columns.
+// The keys of the rows of allFacts that belong to a capture.Definition. Their values are names of columns, or a reason.
 const (
 	rowPublished = "published"
 	rowKey       = "key"
+	rowUnlogged  = "unlogged"
+	rowPartial   = "partial"
 )
 
 // withPartitions selects the OIDs of the table c and all its partitions. pg_partition_tree would lock them, and wait for a
@@ -32,11 +37,12 @@ const withPartitions = `ARRAY(WITH RECURSIVE tree(oid) AS (SELECT c.oid
 	UNION ALL SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = tree.oid WHERE c.relkind = 'p') SELECT oid FROM tree)`
 
 // allFacts selects schema, name, key and value.
-const allFacts = `WITH t AS MATERIALIZED (SELECT c.oid, c.relkind, n.nspname, c.relname, c.relreplident,
-	nullif(to_jsonb(p)->'attnames', 'null') AS columns FROM pg_class c
+const allFacts = `WITH t AS MATERIALIZED (SELECT c.oid, c.relkind, n.nspname, c.relname, c.relreplident, c.relnatts,
+	nullif(to_jsonb(p)->'attnames', 'null') AS columns, to_jsonb(p)->>'rowfilter' IS NOT NULL AS filtered FROM pg_class c
 	JOIN pg_namespace n ON n.oid = c.relnamespace
 	JOIN pg_publication_tables p ON p.pubname = $1 AND p.schemaname = n.nspname AND p.tablename = c.relname)
-SELECT nspname, relname, '` + factTable + `', oid::text FROM t
+SELECT nspname, relname, '` + factTable + `', oid::text FROM t` + unloggedFacts + `
+UNION ALL SELECT nspname, relname, '` + factLastColumn + `', relnatts::text FROM t
 UNION ALL SELECT c.nspname, c.relname, '` + factLeaf + `' || l.oid, l.relfilenode::text FROM t c JOIN pg_class l ON l.relkind = 'r'
 	AND l.oid = ANY (` + withPartitions + `)
 UNION ALL SELECT t.nspname, t.relname, '` + factColumn + `' || a.attnum, a.xmin::text || ' ' || a.attname FROM t
@@ -68,6 +74,10 @@ func (d *database) Inspect(ctx context.Context, tables []capture.Name) (*capture
 		case definition == nil:
 		case key == rowPublished:
 			definition.Columns = append(definition.Columns, value)
+		case key == rowUnlogged:
+			definition.Unlogged = append(definition.Unlogged, value)
+		case key == rowPartial:
+			definition.Partial = append(definition.Partial, value)
 		case key == rowKey:
 			definition.Key = append(definition.Key, value)
 		default:
@@ -98,11 +108,16 @@ func (d *database) Compare(ctx context.Context, n capture.Name, was, is capture.
 		switch {
 		case strings.HasPrefix(key, factLeaf) && is[key] == "":
 			g = g.Plus(capture.Gap{Why: "a partition was detached or dropped", Removed: true})
+		case strings.HasPrefix(key, factUnpublished) && is[key] == "" && !d.settings.Skips(was[key]):
+			g = g.Plus(capture.Gap{Why: "its publication has left out some operations for a while", Removed: true})
 		case strings.HasPrefix(key, factLabel) && is[key] != "" && is[key] != was[key]:
 			g = g.Plus(capture.Gap{Why: "a label of an enum was renamed"})
 		}
 	}
 	ofColumns, err := d.compareColumns(ctx, n, was, is, leaves, changed > 0 && kept == 0)
+	if err == nil && ofColumns.Why == "" {
+		ofColumns, err = d.compareFile(ctx, was, is)
+	}
 	if err != nil {
 		return g, err
 	}
@@ -129,6 +144,8 @@ func (d *database) compareColumns(ctx context.Context, n capture.Name, was, is c
 			why = "column %q had another name"
 		case was[key] != "" && rewritten:
 			why = "column %q was rewritten by ALTER TABLE, which may have changed its values"
+		case was[key] == "" && !rewritten && followsUnseenColumn(was, is, key):
+			why = "column %q may have replaced another of its name"
 		case was[key] == "":
 			a, err := d.query(ctx, "SELECT FROM pg_attribute WHERE attrelid = ANY ($1::oid[]) AND attname = $2 AND atthasmissing",
 				array(leaves), name)

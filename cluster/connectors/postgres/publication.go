@@ -86,7 +86,7 @@ func (d *database) selectTables(ctx context.Context) (f findings, err error) {
 		case published:
 		case !a.yes(i, 6):
 			why = "has no key that the log can name its rows by, and publishing it would make its UPDATEs and DELETEs fail: give it a " +
-				"primary key or REPLICA IDENTITY FULL, its partitions too"
+				"primary key or REPLICA IDENTITY FULL, its partitions too (a deferrable or generated key does not count)"
 		case !a.yes(i, 5):
 			why = "can be published by its owner only: have a publication made, and name it in publication.name"
 		default:

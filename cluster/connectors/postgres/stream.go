@@ -213,6 +213,13 @@ func (s *stream) learn(ctx context.Context, r relation) (err error) {
 	if !slices.Equal(s.columns[r.oid], r.columns) { // it may have been altered
 		s.columns[r.oid] = r.columns
 		s.log.LookSoon()
+		var names []string
+		for _, c := range r.columns {
+			names = append(names, c.name)
+		}
+		if err := s.log.NoteColumns(ctx, r.name, names, nil); err != nil {
+			return err
+		}
 	}
 	t, err := s.d.describe(ctx, r)
 	if err == nil {

@@ -44,7 +44,7 @@ func (s *shell) connectCommand() *urfave.Command {
 				on("no-check", "do not test the connection to the external system first"), outputFlag()),
 			command("describe", "NAME", "show the tasks, topics and settings of a connector", "", s.connectDescribe, outputFlag()),
 			command("pause", "NAME...", "pause connectors", "", s.connectSetState("paused", (*connectors.Client).Pause)),
-			command("resume", "NAME...", "resume paused or stopped connectors", "", s.connectSetState("resumed", (*connectors.Client).Resume)),
+			command("resume", "NAME...", "resume paused, stopped or failed connectors", "", s.connectSetState("resumed", resumeConnector)),
 			command("stop", "NAME...", "stop the tasks of connectors, so that their offsets can be changed", "",
 				s.connectSetState("stopped", (*connectors.Client).Stop)),
 			command("restart", "NAME", "restart the tasks of a connector from their committed offsets", "", s.connectRestart,
@@ -154,6 +154,18 @@ func (s *shell) connectSetState(done string, set func(*connectors.Client, contex
 	}
 }
 
+// resumeConnector also restarts failed tasks, which the route leaves alone, as in Kafka Connect.
+func resumeConnector(cl *connectors.Client, ctx context.Context, name string) error {
+	if err := cl.Resume(ctx, name); err != nil {
+		return err
+	}
+	status, err := cl.Status(ctx, name)
+	if err == nil && tasksIn(status, report.Failed) > 0 {
+		_, err = cl.Restart(ctx, name, true)
+	}
+	return err
+}
+
 func (s *shell) connectRestart(c *urfave.Context) error {
 	if err := schemaWords(c, 1, 1); err != nil {
 		return err
@@ -194,7 +206,7 @@ func (s *shell) connectSnapshot(c *urfave.Context) error {
 		if err := cl.Snapshot(ctx, name, asked); err != nil {
 			return err
 		}
-		does := "reads %s again"
+		does := "reads %s again if that table exists and is captured; otherwise its status warns"
 		if asked.Dismiss {
 			does = "clears its warning about %s"
 		}

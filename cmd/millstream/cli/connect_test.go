@@ -28,7 +28,7 @@ func (unreachable) Open(ctx context.Context, _ connect.Resume) error {
 func (unreachable) Close() error { return nil }
 
 // connectUser returns what runs `millstream connect` against a new node, wants an exit code, and gives the standard input.
-func connectUser(t *testing.T) func(code int, stdin, words string) outcome {
+func connectUser(t *testing.T, more ...connect.Plugin) func(code int, stdin, words string) outcome {
 	away := connect.Plugin{
 		Name: "away", Keys: []connect.Key{{Name: "password", Type: connect.Secret}},
 		Check: func(context.Context, connect.Task) []connect.Problem {
@@ -37,7 +37,7 @@ func connectUser(t *testing.T) func(code int, stdin, words string) outcome {
 		Source: func(connect.Task) connect.Source { return unreachable{} },
 	}
 	m, err := cluster.Start(t.Context(), cluster.Config{DataDir: t.TempDir(), HTTP: "127.0.0.1:0", Connect: &worker.Config{
-		Plugins:   []connect.Plugin{generator.Source(), away},
+		Plugins:   append([]connect.Plugin{generator.Source(), away}, more...),
 		Elsewhere: map[string]string{"heavy": "millstream-full"}, //nolint:staticcheck // deprecated, and must keep working
 	}})
 	if err != nil {
@@ -147,4 +147,25 @@ func doorWithoutConnectors(t *testing.T) string {
 	}
 	t.Cleanup(func() { _ = m.Close() })
 	return m.HTTPAddr()
+}
+
+// failing is a source that fails for good, and reports each attempt.
+type failing struct {
+	unreachable
+	opened chan<- struct{}
+}
+
+func (f failing) Open(context.Context, connect.Resume) error {
+	f.opened <- struct{}{}
+	return connect.Fatal(errors.New("it has failed"))
+}
+
+// Goal: resume restarts a failed task. Method: a source that fails whenever it opens.
+func TestConnectResumeFailed(t *testing.T) {
+	opened := make(chan struct{}, 10)
+	do := connectUser(t, connect.Plugin{Name: "failing", Source: func(connect.Task) connect.Source { return failing{opened: opened} }})
+	do(exitPartial, "connector.class=failing", "create - --name f")
+	<-opened
+	do(0, "", "resume f")
+	<-opened
 }

@@ -15,7 +15,8 @@ import (
 )
 
 // ErrNoKey means that updates and deletes cannot be matched to rows.
-var ErrNoKey = errors.New("its records have no key; give the table a primary key, or set message.key.columns in the connector")
+var ErrNoKey = errors.New("its records have no key; give the table a primary key that is not deferrable and whose columns are all " +
+	"captured, or set message.key.columns in the connector to columns that are unique after every row's change")
 
 // Columns derives a table's columns from the schemas of a change event or a row, and of its key. Error: ErrNoKey.
 func Columns(key, value data.Value) ([]source.Column, error) {
