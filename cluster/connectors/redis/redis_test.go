@@ -260,3 +260,29 @@ func TestTrimmedEntries(t *testing.T) {
 		t.Errorf("an old loss is told again: %v", got)
 	}
 }
+
+// Goal: a source whose offsets have gone back waits, and its remedy brings the entries; a crash is no alarm.
+// Method: task attempts start from the same offsets, before and after the next entry is acknowledged.
+func TestOlderOffsetsWait(t *testing.T) {
+	w := newWorld(t)
+	task := w.task(Source(), connect.Config{"streams": "a,s", "topic": "t", "value.field": "n"})
+	w.do("XADD", "a", 1, "n", 1)
+	w.do("XADD", "s", 9, "n", 9)
+	w.do("XADD", "s", 10, "n", 10)
+	first := connecttest.Read(t, Source(), task, nil)
+	first.Next(2)
+	first.Ack()
+	second := connecttest.Read(t, Source(), task, maps.Clone(first.Positions))
+	connecttest.Pairs(t, second.Next(1), "=10")
+	second.Ack()
+	connecttest.Read(t, Source(), task, second.Positions)
+
+	older := Source().Source(task)
+	defer func() { _ = older.Close() }()
+	err := older.Open(t.Context(), connect.Resume{Positions: first.Positions})
+	if !strings.Contains(fmt.Sprint(err), `XGROUP SETID "s" connect-test 9-0`) {
+		t.Fatal(err)
+	}
+	w.do("XGROUP", "SETID", "s", "connect-test", "9-0")
+	connecttest.Pairs(t, connecttest.Read(t, Source(), task, first.Positions).Next(1), "=10")
+}

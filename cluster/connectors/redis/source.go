@@ -98,6 +98,7 @@ type source struct {
 	joined  []connect.Record // source offsets to return first
 	scans   []scan           // run before new entries are read
 	claimed time.Time
+	marks   map[string]string // the last entry read, by stream; nil if the group has other readers
 
 	at      connect.Mark // {task attempt, entries read in it}
 	unacked []entryID    // the newest of those entries
@@ -124,7 +125,10 @@ func (s *source) Open(ctx context.Context, from connect.Resume) error {
 			return fmt.Errorf("join group %q of stream %q: %w", s.group, stream, err)
 		}
 	}
-	return nil
+	if s.task.Preview {
+		return nil
+	}
+	return s.resumeMarks(ctx, from)
 }
 
 // RewindAdvice implements history.Rewinder.
@@ -271,7 +275,7 @@ func (s *source) peek(ctx context.Context) ([]connect.Record, error) {
 
 func (s *source) records(stream string, found []entry) []connect.Record {
 	records := make([]connect.Record, len(found))
-	deleted := 0
+	deleted, note := 0, s.noter(stream)
 	for i, e := range found {
 		if e.fields == nil {
 			deleted++ // its record only advances the source offset, so that it is acknowledged with the others
@@ -279,7 +283,7 @@ func (s *source) records(stream string, found []entry) []connect.Record {
 			records[i] = e.record(s.task.Config, stream)
 		}
 		s.at[1]++
-		records[i].Position = connect.Position{Where: s.name, At: s.at}
+		records[i].Position = connect.Position{Where: s.name, At: s.at, Note: note(e.id)}
 		s.unacked = append(s.unacked, entryID{stream, e.id})
 	}
 	s.miss(stream, deleted)
