@@ -51,6 +51,9 @@ type stored struct {
 	// Release 0.2.0 neither writes nor reads the following fields.
 	Rules     int                         `json:"rules,omitempty"` // the currentRules that the settings were accepted under
 	Snapshots map[string]connect.Snapshot `json:"snapshots,omitempty"`
+
+	// Restored is when a source or a webhook was resumed after a restore of the cluster, in Unix seconds, or notResumed. 0.3.0 ignores it.
+	Restored int64 `json:"restored,omitempty"`
 }
 
 // defined is a connector as it is stored in the metadata. It is immutable.

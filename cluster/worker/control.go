@@ -46,6 +46,7 @@ func (w *Worker) setTargetState(ctx context.Context, who caller.Who, name string
 		}
 		d := *was
 		d.Target = target
+		d.noteResumed(w.ports.Port.Table(), w.ports.Now())
 		return &d, nil
 	}))
 	a.note(operation, name, "", err)

@@ -135,7 +135,7 @@ func (a requester) draft(name string, given connect.Config, was *defined) (*defi
 		if err := was.changeable(); err != nil {
 			return nil, err
 		}
-		d.version, d.ID, d.Target, d.Snapshots = was.version, was.ID, was.Target, was.Snapshots
+		d.version, d.ID, d.Target, d.Snapshots, d.Restored = was.version, was.ID, was.Target, was.Snapshots, was.Restored
 	}
 	if why := nameProblem(name); why != "" {
 		return nil, invalid(connect.Problemf(keyName, "%s", why))

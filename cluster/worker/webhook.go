@@ -110,7 +110,7 @@ func (w *Worker) webhookState(d *defined, heard map[record.MemberID]told) report
 	if _, linked := w.plugin(d.Plugin); linked && d.Target == report.Running {
 		p := w.newACLCheck(d.owner, nil)
 		if s := p.prepare(d); len(s.problems) == 0 {
-			sum.Warnings = lossWarnings(w.ports.Port.Table(), s.writes)
+			sum.Warnings = lossWarnings(w.ports.Port.Table(), s.writes, s.step() != nil)
 			sum.Degraded.Warnings = int64(len(sum.Warnings))
 			if err := p.needKnown(); err != nil {
 				sum.State, sum.Reason = report.Paused, heldFor(err)

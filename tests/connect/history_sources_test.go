@@ -144,8 +144,24 @@ func TestHistoryOfWebhookTopic(t *testing.T) {
 	_, err := w.admin.CreateTopic(t.Context(), 1, 1, nil, "lines")
 	succeed(t, err)
 	w.create(t, settings{"name": "hook", "connector.class": "webhook", "topic": "lines", "secret": "a secret of the test"})
+	w.create(t, settings{"name": "routed", "connector.class": "webhook", "topic": "x", "secret": "a secret of the test"}.
+		with("transforms=r transforms.r.type=RegexRouter transforms.r.regex=x transforms.r.replacement=lines"))
 	restoreTopic.save(w, "lines")()
 	w.awaitSaying("hook", "have the senders repeat")
+	w.awaitSaying("routed", "have the senders repeat")
+}
+
+// Goal: a webhook warns after a restore of the cluster, and not before. Method: its status while paused, resumed and restarted.
+func TestHistoryOfWebhookCluster(t *testing.T) {
+	w := newBackedUpWorld(t, harness.Binary(t))
+	w.create(t, settings{"name": "hook", "connector.class": "webhook", "topic": "lines", "secret": "a secret of the test"})
+	restart := func() { w.node.Kill(); w.start() }
+	for i, step := range []func(){restart, restoreData.save(w, ""), func() { w.connect("resume", "hook") }, restart} {
+		step()
+		if said := w.connect("describe", "hook"); bytes.Contains(said, []byte("cluster was restored")) != (i > 0) {
+			t.Errorf("step %d: %s", i, said)
+		}
+	}
 }
 
 const damaged = 987654321
