@@ -100,42 +100,114 @@ func TestHistoryOfPowerCut(t *testing.T) {
 	}
 }
 
-// Goal: sinks that read offsets from their targets warn after a disk snapshot, and setting their offsets delivers what they have skipped.
-// Method: the whole data directory goes back by 30 records, and gets 30 others before the sinks resume. A crash before that is no alarm.
+// Goal: a target's offsets do not count after a volume snapshot, and kills raise no alarm. Method: the snapshot has 30 records that the
+// sinks have not read. The targets get 30 more. Back at the snapshot, the log grows by 60, and one target is down until a restart.
 func TestHistoryOfDiskSnapshot(t *testing.T) {
-	w, db := newWorld(t), servers.Postgres(t)
-	to := target{rows: db.Session(t).Try}
-	s := &sinks{world: w, all: map[string]*checkedSink{"file": w.fileSink(), "sql": {
-		config:  settings{"connector.class": "sql-sink", "connection.url": db.URL()},
-		arrived: func() []int { return to.numbers("SELECT n FROM numbers") },
-	}}}
-	w.topic(t, "numbers")
-	for name, sink := range s.all {
-		w.create(t, sink.config.with("topics=numbers name="+name))
+	s := newSinks(t, harness.Binary(t))
+	s.connect("stop", "http") // its server gives no sign
+	delete(s.all, "http")
+	for range 3 {
+		s.send(30)
+		s.restart()
 	}
 	s.leaveUncommitted()
 	s.restart()
-	if said := s.trouble(settings{"name": "file"}, settings{"name": "sql"}); said != nil {
-		t.Error(said)
+	for _, sink := range s.all {
+		if said := s.trouble(sink.config); said != nil {
+			t.Error(said)
+		}
 	}
 	s.each("stop")
-	offsets := filepath.Join(t.TempDir(), "offsets.json")
-	succeed(t, os.WriteFile(offsets, w.connect("offsets", "file", "--output", "json"), 0o600))
-	putBack := w.copyOf(w.data())
+	s.send(30)
+	goBack := s.snapshot()
 	s.each("resume")
 	s.send(30)
 	s.check()
-	putBack()
-	w.start()
-	s.send(30)
+	goBack()
+	s.send(60)
+	file := filepath.Join(s.files, "out.txt")
+	succeed(t, errors.Join(os.Rename(file, file+".away"), os.Mkdir(file, 0o700)))
+	s.connect("resume", "file")
+	s.awaitSaying("file", "not a regular file")
+	s.node.Kill()
+	succeed(t, errors.Join(os.Remove(file), os.Rename(file+".away", file)))
+	s.start()
 	s.each("resume")
+	s.awaitSaying("mongodb", "may have replaced")
+	delete(s.all, "mongodb")
+	s.all["nats"].repeats = true
+	s.applyRemedies()
+	s.check()
+	s.restart()
 	for name := range s.all {
-		w.awaitSaying(name, "check it for missing")
-		w.connect("stop", name)
-		w.connect("offsets", name, "--set", offsets)
+		s.awaitSaying(name, "never sent")
 	}
-	s.each("resume")
+	if said := string(s.connect("describe", "file")); strings.Contains(said, "--older-copy") {
+		t.Errorf("the node has noticed the snapshot: %s", said)
+	}
+}
+
+// snapshot saves the data of the killed node. goBack spares the folder tiering, by which the node would notice a copy.
+func (w *world) snapshot() (goBack func()) {
+	saved := filepath.Join(w.t.TempDir(), "saved")
+	w.node.Kill()
+	succeed(w.t, os.CopyFS(saved, os.DirFS(w.data())))
+	w.start()
+	return func() {
+		w.node.Kill()
+		entries, err := os.ReadDir(w.data())
+		succeed(w.t, errors.Join(err, os.RemoveAll(filepath.Join(saved, "tiering"))))
+		for _, e := range entries {
+			if e.Name() != "tiering" {
+				succeed(w.t, os.RemoveAll(filepath.Join(w.data(), e.Name())))
+			}
+		}
+		succeed(w.t, os.CopyFS(w.data(), os.DirFS(saved)))
+		w.start()
+	}
+}
+
+// Goal: a file that is ahead is noticed even if the sink meets it late. Method: records are routed by their day. After the snapshot, the
+// sink first writes to another file, and is killed.
+func TestHistoryOfRoutedSnapshot(t *testing.T) {
+	s := &sinks{world: newWorld(t)}
+	config := settings{"name": "file", "connector.class": "file-sink", "file": "${topic}.txt"}.
+		with("topics=numbers transforms=r transforms.r.type=TimestampRouter")
+	s.all = map[string]*checkedSink{"file": {config: config, arrived: func() (all []int) {
+		names, _ := filepath.Glob(filepath.Join(s.files, "*.txt"))
+		for _, name := range names {
+			text, err := os.ReadFile(name)
+			succeed(t, err)
+			all = append(all, numberFields(text)...)
+		}
+		return all
+	}}}
+	s.topic(t, "numbers")
+	s.create(t, config)
+	s.send(30)
+	s.restart()
+	goBack := s.snapshot()
+	s.send(90)
 	s.check()
+	goBack()
+	s.age = 48 * time.Hour
+	s.send(30)
+	s.restart()
+	if said := s.trouble(config); said != nil {
+		t.Error(said)
+	}
+	s.age = 0
+	s.send(90)
+	s.check()
+	s.awaitSaying("file", "never sent")
+}
+
+// Goal: connectors warn of copied files until that is acknowledged. Method: the data directory is replaced by its copy.
+func TestHistoryOfCopiedFiles(t *testing.T) {
+	w := newWorld(t)
+	w.create(t, w.fileSink().config.with("topics=numbers name=file"))
+	w.copyOf(w.data())()
+	w.start()
 	warns := func() bool { return strings.Contains(string(w.connect("describe", "file")), "--older-copy") }
 	await(t, warns, "a warning of the copy")
 	if w.command("cluster", "losses", "--acknowledge", "all", "--addr", w.node.GRPC()); warns() {
@@ -162,6 +234,7 @@ type sinks struct {
 	*world
 	all  map[string]*checkedSink
 	sent int
+	age  time.Duration // of the records to send
 }
 
 type checkedSink struct {
@@ -234,7 +307,7 @@ func (s *sinks) send(count int) {
 	var records []*kgo.Record
 	for range count {
 		value := fmt.Appendf(nil, `{"n":%d}`, s.sent)
-		records = append(records, &kgo.Record{Topic: "numbers", Partition: int32(s.sent % 3), Value: value, Timestamp: oneMoment})
+		records = append(records, &kgo.Record{Topic: "numbers", Partition: int32(s.sent % 3), Value: value, Timestamp: oneMoment.Add(-s.age)})
 		s.sent++
 	}
 	succeed(s.t, c.ProduceSync(s.t.Context(), records...).FirstErr())

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -163,7 +164,7 @@ func newestValueWins(t *testing.T, base string, ask func(method, path, body stri
 func TestOpenSearchAfterRestore(t *testing.T) {
 	base, ask := startOpenSearch(t)
 	plugin := opensearch.Sink()
-	write := func(reading string, pairs ...string) {
+	write := func(reading string, pairs ...string) (collided bool) {
 		sink := plugin.Sink(connecttest.Task(t, plugin, connect.Config{"connection.url": base}))
 		defer func() { _ = sink.Close() }()
 		sink.(connect.Bookkeeper).Readings(map[connect.Partition]string{{Topic: "shop"}: reading})
@@ -175,8 +176,11 @@ func TestOpenSearchAfterRestore(t *testing.T) {
 			t.Fatal(err)
 		}
 		ask("POST", "/shop/_refresh", "")
+		return reflect.ValueOf(sink).MethodByName("Collided").Call(nil)[0].Len() > 0 // its interface is internal to cluster
 	}
-	write("1", ``, `{"n":1}`, ``, `{"n":2}`, `7`, `{"n":8}`, `7`, `{"n":9}`)
+	if write("1", ``, `{"n":1}`, ``, `{"n":2}`, `7`, `{"n":8}`, `7`, `{"n":9}`) || !write("1", ``, `{"n":1}`) {
+		t.Error("only the id of an offset that is written again is a collision")
+	}
 	for range 2 {
 		write("1~abc~~1", ``, `{"n":1}`, ``, `{"n":2}`, `7`, `{"n":3}`)
 	}

@@ -34,12 +34,18 @@ type written struct {
 	Reading   string           `json:"reading"` // the identifier from Readings that Next is valid for; "": any
 }
 
+// next converts Next to an identifier from Readings.
+func (w *written) next(reading string) record.Offset {
+	if w.Reading == reading {
+		return w.Next
+	}
+	base, _ := forks.Split(reading)
+	return forks.Covered(cmp.Or(w.Reading, base), w.Next, reading)
+}
+
 // take returns false for a record that is already written.
 func (w *written) take(r *connect.Record, reading string) bool {
-	if w.Reading != reading {
-		base, _ := forks.Split(reading)
-		w.Next, w.Reading = forks.Covered(cmp.Or(w.Reading, base), w.Next, reading), reading
-	}
+	w.Next, w.Reading = w.next(reading), reading
 	if r.Place.Offset < w.Next {
 		return false
 	}

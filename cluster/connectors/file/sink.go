@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	forks "github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -82,16 +83,38 @@ type sink struct {
 	line    []byte
 
 	readings map[connect.Partition]string
-	skipped  map[connect.Partition]record.Offset
 }
 
-// Skipped implements history.Skipper.
-func (s *sink) Skipped(p connect.Partition) record.Offset { return s.skipped[p] }
+// Remembered implements history.Skipper.
+func (s *sink) Remembered(_ context.Context, records []connect.Record) (forks.Ends, error) {
+	ends := forks.Ends{}
+	for i := range records {
+		r, p := &records[i], records[i].Place.Partition
+		if i > 0 && r.Topic == records[i-1].Topic && p == records[i-1].Place.Partition {
+			continue
+		}
+		name, err := s.nameOf(r)
+		if err != nil {
+			continue // Write rejects the record
+		}
+		out, err := s.output(name)
+		if err != nil {
+			return nil, fmt.Errorf("writing %s: %w", name, err)
+		}
+		ends[p] = max(ends[p], out.partition(p).next(s.readings[p]))
+	}
+	return ends, nil
+}
+
+// Routes implements history.Skipper.
+func (s *sink) Routes() bool {
+	t, _ := nameTemplate(s.task.Config["file"]) // Open reports the error
+	return t.Has("topic")
+}
 
 func (s *sink) Readings(names map[connect.Partition]string) { s.readings = names }
 
 func (s *sink) Open(context.Context, []connect.Partition) (err error) {
-	s.skipped = map[connect.Partition]record.Offset{}
 	var name string
 	if s.root, name, err = openRoot(s.task); err != nil {
 		return err
@@ -155,7 +178,6 @@ func (s *sink) add(name string, records []connect.Record) error {
 	for i := range records {
 		r := &records[i]
 		if !at.take(r, reading) {
-			s.skipped[r.Place.Partition] = r.Place.Offset + 1
 			continue
 		}
 		s.line = append(s.line[:0], "null"...)

@@ -44,14 +44,17 @@ func Sink() connect.Plugin {
 			}
 			return nil
 		},
-		Sink: func(t connect.Task) connect.Sink { return &sink{task: t} },
+		Sink: func(t connect.Task) connect.Sink { return &sink{task: t, byOffset: map[connect.Place]bool{}} },
 	}
 }
 
 type sink struct {
 	history.Branches
+	history.Collisions
 	task connect.Task
 	db   connection
+
+	byOffset map[connect.Place]bool // the records of this Write whose _id is made of their offset
 }
 
 func (s *sink) Open(ctx context.Context, _ []connect.Partition) error { return s.db.open(ctx, s.task) }
@@ -68,6 +71,7 @@ type bulk struct {
 func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	var refused connect.Refused
 	var bulks []*bulk
+	clear(s.byOffset)
 	for i := range records {
 		name := strings.ReplaceAll(s.task.Config["collection"], "${topic}", records[i].Topic)
 		model, err := s.modelOf(&records[i])
@@ -82,7 +86,7 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 		}
 	}
 	for _, b := range bulks {
-		more, err := s.send(ctx, b)
+		more, err := s.send(ctx, b, records)
 		if err != nil {
 			return fmt.Errorf("write to the collection %q: %w", b.collection, err)
 		}
@@ -111,12 +115,15 @@ var documentErrors = map[int]string{
 }
 
 // send writes in order. The server stops at the first rejected document, so the rest is sent again.
-func (s *sink) send(ctx context.Context, b *bulk) (refused connect.Refused, err error) {
+func (s *sink) send(ctx context.Context, b *bulk, records []connect.Record) (refused connect.Refused, err error) {
 	for from := 0; from < len(b.models); {
 		bounded, cancel := context.WithTimeout(ctx, s.db.timeout)
-		_, err := s.db.Collection(b.collection).BulkWrite(bounded, b.models[from:])
+		result, err := s.db.Collection(b.collection).BulkWrite(bounded, b.models[from:])
 		cancel()
 		e, ok := errors.AsType[mongo.BulkWriteException](err)
+		if err == nil {
+			s.noteMatches(result, b.indexes[from:], records)
+		}
 		if !ok || len(e.WriteErrors) == 0 {
 			return refused, err
 		}
@@ -127,6 +134,7 @@ func (s *sink) send(ctx context.Context, b *bulk) (refused connect.Refused, err 
 		case why == "" || first.Index < 0 || first.Index >= len(b.models)-from:
 			return nil, fmt.Errorf("the server answers with error %d: its log tells more", first.Code)
 		default:
+			s.noteMatches(result, b.indexes[from:from+first.Index], records)
 			from += first.Index + 1
 			refused = append(refused, connect.Refusal{
 				Index: b.indexes[from-1], Err: fmt.Errorf("the collection %q rejects the document: %s (error %d)", b.collection, why, first.Code),
@@ -134,6 +142,18 @@ func (s *sink) send(ctx context.Context, b *bulk) (refused connect.Refused, err 
 		}
 	}
 	return refused, nil
+}
+
+// noteMatches reports the written records that have replaced a document with the _id of their offset.
+func (s *sink) noteMatches(result *mongo.BulkWriteResult, indexes []int, records []connect.Record) {
+	if result == nil || result.MatchedCount == 0 {
+		return
+	}
+	for i, index := range indexes {
+		if _, inserted := result.UpsertedIDs[int64(i)]; !inserted && s.byOffset[records[index].Place] {
+			s.Collide(records[index].Place, false)
+		}
+	}
 }
 
 // modelOf returns nil for a record that changes nothing.
@@ -191,6 +211,7 @@ func (s *sink) idOf(r *connect.Record, document bson.D, existing bool) (any, err
 	}
 	switch {
 	case mode == "offset", mode == "auto" && !structured && !existing:
+		s.byOffset[r.Place] = true
 		return fmt.Sprintf("%s-%d-%d%s", r.Place.Topic, r.Place.Number, r.Place.Offset, s.Suffix(r.Place)), nil
 	case r.Key.Tree == nil, mode == "auto" && !structured && r.Value.Tree != nil:
 		return nil, errors.New("the record has no key to find a document by: check document.id and key.converter")

@@ -83,6 +83,7 @@ func isControlHeader(header string) bool { return strings.HasPrefix(strings.ToLo
 
 type sink struct {
 	connection
+	history.Collisions
 	task    connect.Task
 	subject messages.Template
 	js      jetstream.JetStream // nil for core NATS
@@ -123,6 +124,7 @@ func (s *sink) Open(ctx context.Context, _ []connect.Partition) (err error) {
 
 type inFlight struct {
 	index  int
+	place  connect.Place
 	answer jetstream.PubAckFuture
 }
 
@@ -149,7 +151,7 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 		case err != nil:
 			return fmt.Errorf("publish: %w", err)
 		case answer != nil:
-			window, size = append(window, inFlight{i, answer}), size+len(m.Data)
+			window, size = append(window, inFlight{i, records[i].Place, answer}), size+len(m.Data)
 		}
 		if len(window) >= windowMessages || size >= windowBytes {
 			if err := s.await(window, &refused); err != nil {
@@ -172,7 +174,10 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 func (s *sink) await(window []inFlight, refused *connect.Refused) error {
 	for _, m := range window {
 		select {
-		case <-m.answer.Ok():
+		case ack := <-m.answer.Ok():
+			if ack.Duplicate {
+				s.Collide(m.place, true)
+			}
 		case <-s.connCtx.Done():
 			return fmt.Errorf("publish: %w", context.Cause(s.connCtx))
 		case err := <-m.answer.Err():

@@ -92,6 +92,7 @@ func check(ctx context.Context, t connect.Task) []connect.Problem {
 
 type sink struct {
 	history.Branches
+	history.Collisions
 	task    connect.Task
 	client  *web.Client
 	server  string // its URL, without a slash at the end
@@ -209,6 +210,9 @@ func (s *sink) send(ctx context.Context, actions []action) (refused connect.Refu
 	var taken []action
 	for i, it := range results {
 		a, conflict := &actions[i], it.Error.Type == "version_conflict_engine_exception" && s.actions.method != "upsert"
+		if a.byPlace && (conflict || it.Status == http.StatusOK) { // a new document has status 201
+			s.Collide(a.place, false)
+		}
 		switch deletes := a.verb == "delete"; {
 		case it.Status/100 == 2, it.Status == http.StatusNotFound && deletes:
 			s.supersede(a.target)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster/connectors/opensearch"
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/connecttest"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -162,6 +163,20 @@ func TestValidate(t *testing.T) {
 		problems := opensearch.Sink().Validate(connect.Config{"connection.url": address})
 		if len(problems) != 1 || strings.Contains(problems[0].Error(), "hush") {
 			t.Errorf("%s: %v", address, problems)
+		}
+	}
+}
+
+// Goal: only a replaced document whose id is an offset is a collision. Method: a table of keys and responses.
+func TestCollisions(t *testing.T) {
+	const updated = `{"items":[{"index":{"status":200}}]}`
+	for _, c := range []struct {
+		key, response string
+		want          int
+	}{{"null", updated, 1}, {"null", fine, 0}, {"1", updated, 0}} {
+		s, _, err := writeAndKeep(t, connect.Config{}, http.StatusOK, c.response, rec("t", c.key, "{}"))
+		if ends, _ := s.(history.Collider).Collided(); err != nil || len(ends) != c.want {
+			t.Errorf("%v: %v, %v", c, ends, err)
 		}
 	}
 }

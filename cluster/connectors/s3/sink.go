@@ -112,6 +112,26 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	return messages.Refusals(refused)
 }
 
+// Remembered implements history.Skipper.
+func (s *sink) Remembered(ctx context.Context, records []connect.Record) (history.Ends, error) {
+	ends := history.Ends{}
+	for i := range records {
+		r, p := &records[i], records[i].Place.Partition
+		if i > 0 && r.Topic == records[i-1].Topic && p == records[i-1].Place.Partition {
+			continue
+		}
+		if c, err := s.chain(ctx, r); err == nil {
+			ends[p] = max(ends[p], min(c.last+1, c.foreign))
+		} else if !errors.Is(err, errNameTooLong) { // Write rejects that record
+			return nil, err
+		}
+	}
+	return ends, nil
+}
+
+// Routes implements history.Skipper.
+func (s *sink) Routes() bool { return true }
+
 // minBufferBytes keeps objects from getting tiny on a node that is short of memory.
 const minBufferBytes = 1 << 20
 
@@ -141,8 +161,8 @@ func (s *sink) add(ctx context.Context, r *connect.Record) error {
 	config, ms := s.task.Config, r.Time.UnixMilli()
 	if r.Place.Offset <= c.last {
 		if r.Place.Offset >= c.foreign {
-			return connect.Fatal(fmt.Errorf("%q has objects up to offset %d, but the topic was restored or recovered, and has other records "+
-				"from %d on: set another topics.dir with `millstream connect create FILE --replace`", c.folder, c.last, c.foreign))
+			return connect.Fatal(fmt.Errorf("%q has objects up to offset %d, but the topic was recreated, restored or recovered, and has other "+
+				"records from %d on: set another topics.dir with `millstream connect create FILE --replace`", c.folder, c.last, c.foreign))
 		}
 		if ms > c.newest {
 			return connect.Fatal(fmt.Errorf("%q has objects up to offset %d, but not this topic's %d, which is newer than all in them: "+

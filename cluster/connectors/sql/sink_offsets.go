@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"errors"
@@ -28,8 +29,6 @@ type offsetStore struct {
 	name     tableName
 	readings map[connect.Partition]string
 	keyed    bool // offsets are the keys of rows: pk.mode=kafka
-
-	found map[connect.Partition]record.Offset // next, as earlier attempts have left it
 
 	life string
 	ids  map[connect.Partition]string
@@ -94,9 +93,6 @@ func (b *offsetStore) take(connector string, ids []string, byID map[string]conne
 	} else if len(rows) != len(ids) {
 		return errTakenOver
 	}
-	if b.found == nil {
-		b.found = map[connect.Partition]record.Offset{}
-	}
 	var blocked []error
 	for _, row := range rows {
 		next, err := strconv.ParseInt(cellText(row[1]), 10, 64)
@@ -105,7 +101,6 @@ func (b *offsetStore) take(connector string, ids []string, byID map[string]conne
 		}
 		p, stored := byID[cellText(row[0])], cellText(row[2])
 		b.next[p] = history.Covered(stored, record.Offset(next), b.readings[p])
-		b.found[p] = b.next[p]
 		if err := b.checkKeys(p, stored, record.Offset(next)); err != nil {
 			blocked = append(blocked, err)
 		} else if err := b.convert(p, stored); err != nil {
@@ -115,8 +110,13 @@ func (b *offsetStore) take(connector string, ids []string, byID map[string]conne
 	return errors.Join(blocked...)
 }
 
-// Skipped implements history.Skipper.
-func (s *sink) Skipped(p connect.Partition) record.Offset { return s.offsetStore.found[p] }
+// Remembered implements history.Skipper.
+func (s *sink) Remembered(context.Context, []connect.Record) (history.Ends, error) {
+	return s.offsetStore.next, nil
+}
+
+// Routes implements history.Skipper.
+func (s *sink) Routes() bool { return false }
 
 // checkKeys keeps new records from replacing the rows of lost records that had the same offsets.
 func (b *offsetStore) checkKeys(p connect.Partition, stored string, next record.Offset) error {

@@ -99,12 +99,6 @@ func (s *Branches) Branch(p connect.Partition) Branch { return s.byPartition[p] 
 // Suffix is Branch.Suffix for a record.
 func (s *Branches) Suffix(at connect.Place) string { return s.Branch(at.Partition).Suffix(at.Offset) }
 
-// Skipper is a connect.Bookkeeper that reads offsets from its target.
-type Skipper interface {
-	// Skipped returns the end of the offsets that it takes for written by earlier attempts, as far as it has looked.
-	Skipped(connect.Partition) record.Offset
-}
-
 // Rewinder is a source whose external system keeps the read position, which an operator can move back. After a fork of the source's
 // offsets it waits for that.
 type Rewinder interface {

@@ -34,8 +34,10 @@ type part struct {
 	rows    RowReader           // as of the last fetch that brought records
 	lineage
 
-	newEpoch  bool           // leaderEpoch may not be committed yet
-	unwritten *record.Offset // no earlier attempt has delivered a record from here on; nil: unknown
+	newEpoch   bool          // leaderEpoch may not be committed yet
+	inherited  record.Offset // the sentBound of earlier attempts
+	sentBefore record.Offset // sent, before the last Write
+	sentEpoch  record.Epoch  // of the last record that has raised sent
 }
 
 func (p *part) name() connect.Partition {
@@ -95,7 +97,8 @@ func (s *taskEnv) assign(table *placement.Table) (parts []*part, err error) {
 type fetched struct {
 	record.Record
 	part     *part
-	envelope bool // its decoded value is a change event envelope
+	epoch    record.Epoch // of its batch
+	envelope bool         // its decoded value is a change event envelope
 }
 
 // isChange reports whether a copy would differ from its source without the record.
@@ -288,6 +291,7 @@ func (h fetchResult) walk(see func(*fetched) error) error {
 		if record.Batch(b).Control() || record.Batch(b).Count() == 0 {
 			continue
 		}
+		f.epoch = record.Batch(b).LeaderEpoch()
 		err := h.open(&reader, b, held)
 		for err == nil && reader.Next(&f.Record) {
 			if f.Offset >= h.from {

@@ -38,11 +38,12 @@ type note struct {
 const (
 	noteForm    = "connect epoch=%d topic=%s reading=%x offset=%d"
 	lineageForm = " leader=%d cluster=%x forked=%d inferred=%t fetched=%d"
+	boundForm   = " sent=%d scope=%d exceeded=%d"
 )
 
 func (n note) String() string {
-	return fmt.Sprintf(noteForm+lineageForm+"%s",
-		n.epoch, n.topic, n.reading, n.offset, n.leaderEpoch, n.cluster, n.forkedAt, n.inferred, n.fetched, n.branch)
+	return fmt.Sprintf(noteForm+lineageForm+boundForm+"%s",
+		n.epoch, n.topic, n.reading, n.offset, n.leaderEpoch, n.cluster, n.forkedAt, n.inferred, n.fetched, n.sent, n.scope, n.exceeded, n.branch)
 }
 
 // noteOf parses the metadata of a committed offset. ours is false if no sink has committed that offset.
@@ -52,6 +53,9 @@ func noteOf(o broker.CommitOffset) (n note, ours bool) {
 		n.branch = branch
 		_, err = fmt.Sscanf(text[strings.Index(text, " leader="):], lineageForm,
 			&n.leaderEpoch, &n.cluster, &n.forkedAt, &n.inferred, &n.fetched)
+		if i := strings.Index(text, " sent="); i >= 0 && err == nil {
+			_, err = fmt.Sscanf(text[i:], boundForm, &n.sent, &n.scope, &n.exceeded)
+		}
 	}
 	return n, err == nil && n.offset == o.Offset
 }
@@ -138,9 +142,6 @@ func (k *sink) resumePart(ctx context.Context, p *part) error {
 	if err == nil {
 		err = p.locate(l, k.table.ClusterID, k.Task.Now())
 	}
-	if err == nil {
-		err = p.findUnwritten(l)
-	}
 	if p.forkedAt != 0 && p.forkedAt != n.forkedAt {
 		k.log.Warn("partition continues after a restore, a recovery or a power cut",
 			"topic", p.topic.Name, "partition", p.number, "offset", p.branch.Start)
@@ -190,6 +191,8 @@ func (k *sink) commit(ctx context.Context, last bool) error {
 			case now.Offset >= 0 && !ours:
 				moved = errReopen
 				continue
+			case ours:
+				p.inherit(n)
 			}
 		}
 		p.stored = now

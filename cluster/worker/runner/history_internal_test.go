@@ -28,6 +28,7 @@ func TestNotesRoundTrip(t *testing.T) {
 		n := old
 		n.lineage = lineage{leaderEpoch: record.Epoch(random.Int32()), cluster: random.Uint32(), forkedAt: random.Int64(), inferred: i%2 == 0}
 		n.fetched = record.Offset(random.Int64())
+		n.sentBound = sentBound{record.Offset(random.Int64()), boundScope(i % 3), random.Int64()}
 		for range i % 3 {
 			n.branch = n.branch.Fork(record.Offset(random.Int64()), "event")
 		}
@@ -145,7 +146,7 @@ func TestStoredHistory(t *testing.T) {
 		t.Fatal(err)
 	}
 	lines := strings.Split(strings.TrimSpace(string(sample)), "\n")
-	want := note{1, "a", 15, 7, lineage{2002, 16, 9, true, history.Branch{ID: "c", Parent: "b", Start: 5}, 11}}
+	want := note{1, "a", 15, 7, lineage{2002, 16, 9, true, history.Branch{ID: "c", Parent: "b", Start: 5}, 11, sentBound{12, boundExact, 13}}}
 	if got, ours := noteOf(broker.CommitOffset{Offset: 7, Metadata: lines[0]}); !ours || got != want {
 		t.Error(got)
 	}
@@ -222,6 +223,15 @@ func TestPowerCutIsNoGap(t *testing.T) {
 		l := meta.Loss{Number: 1, Cause: cause, Ranges: []meta.LostRange{{To: meta.OpenEnd}}}
 		if gap := (&output{Incomplete: true}).gapOf(l); (gap != "") != want {
 			t.Errorf("%s: the gap is %q", cause, gap)
+		}
+	}
+}
+
+// Goal: a bound covers the rest of its leader epoch, and no more. Method: a table.
+func TestBoundary(t *testing.T) {
+	for from, want := range map[record.Offset]record.Offset{0: 0, 1: 50, 50: 50, 51: 150, 151: 300, 400: 400} {
+		if got, err := logWithEpochs(0, 2, 0, 3, 50, 1003, 150).Boundary(from); got != want || err != nil {
+			t.Errorf("from %d: %d, %v", from, got, err)
 		}
 	}
 }

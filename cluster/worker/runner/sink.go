@@ -36,7 +36,7 @@ type sink struct {
 	counts  counts
 	merger  *merger // of a plugin that keeps tables
 
-	fetchedAt time.Time // when commitFetched last committed
+	fetchedAt time.Time // when commitPaced last committed
 
 	// The next Write.
 	records []connect.Record
@@ -78,6 +78,9 @@ func (k *sink) run() error {
 		names[i] = p.name()
 	}
 	k.plugin = k.Plugin.Sink(k.Task)
+	if err := k.beginBounds(); err != nil {
+		return err
+	}
 	if err := k.publishReadings(k.attemptCtx); err != nil {
 		return err
 	}
@@ -108,6 +111,9 @@ func (k *sink) run() error {
 }
 
 func (k *sink) pump() error {
+	if err := k.checkRemembered(nil); err != nil {
+		return err
+	}
 	pass, plan := k.pass, (func() fetchPlan)(nil)
 	if k.Plugin.Tables {
 		k.merger = newMerger(k)
@@ -183,7 +189,6 @@ func (k *sink) settle() error {
 		k.advance(p, to)
 		lag += int64(max(0, p.end-p.done))
 	}
-	k.checkSkipped()
 	warnings := k.forkWarnings()
 	if k.merger != nil {
 		warnings = append(warnings, k.merger.warnings()...)
@@ -287,7 +292,7 @@ func (k *sink) write(records []connect.Record, raw []fetched, postpone func(*fet
 	if len(records) == 0 {
 		return 0, nil
 	}
-	err := k.plugin.Write(k.calls, slices.Clip(records))
+	err := k.send(slices.Clip(records), raw)
 	rejected, isRefused := errors.AsType[connect.Refused](err)
 	early, _ := errors.AsType[connect.Early](err)
 	for _, r := range slices.Concat(rejected, []connect.Refusal(early)) {

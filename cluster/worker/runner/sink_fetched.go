@@ -3,7 +3,6 @@ package runner
 import (
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/topology/connect"
 )
@@ -11,9 +10,6 @@ import (
 // A power cut can take records that a sink has written to its target, but not committed. If the sink has committed 100 and written 150,
 // and the log is cut at 120, the committed offset shows no loss, and the target would skip 30 new records. So the sink first commits that
 // it has fetched up to 150. The next attempt finds that its leader epoch ends before that, which no crash or election can cause.
-//
-// On any topic, a new leader epoch is committed before its first record is delivered. So a target that remembers offsets beyond the end of
-// the committed epoch has them from another history, as after an older copy of the whole data directory was put back.
 //
 // Invariant: a connect.Bookkeeper gets no record that a power cut can take until a committed lineage covers its offset and leader epoch.
 
@@ -36,6 +32,11 @@ func (k *sink) commitFetched(results []fetchResult) error {
 	if !due {
 		return nil
 	}
+	return k.commitPaced(lags)
+}
+
+// commitPaced keeps fetchedInterval, unless the sink lags.
+func (k *sink) commitPaced(lags bool) error {
 	if wait := fetchedInterval - time.Since(k.fetchedAt); wait > 0 && !lags {
 		_ = backoff.Sleep(k.attemptCtx, wait) // a task that is ending only commits sooner
 	}
@@ -48,32 +49,4 @@ func (k *sink) acknowledgesEarly(p *part) bool {
 	now, ok := k.Port.Table().TopicByID(p.topic.ID)
 	return p.topic.Config.FlushMs > 0 && len(p.topic.Partitions[p.number].Replicas) == 1 ||
 		ok && now.Config.FlushMs > 0 && len(now.Partitions[p.number].Replicas) == 1
-}
-
-// findUnwritten must follow locate.
-func (p *part) findUnwritten(l history.Log) error {
-	n, ours := noteOf(p.stored)
-	if !ours || n.leaderEpoch == 0 || n.leaderEpoch >= l.Epoch || n.reading != p.reading || n.branch != p.branch {
-		return nil
-	}
-	_, end, err := l.EpochEnd(n.leaderEpoch)
-	end = max(end, p.next)
-	p.unwritten = &end
-	return err
-}
-
-// checkSkipped warns of a target that is ahead of this history. It makes no branch, since a task of 0.3.0 or an attempt that is about to
-// be fenced may have written those records, which would then repeat.
-func (k *sink) checkSkipped() {
-	plugin, ok := k.plugin.(history.Skipper)
-	if !ok {
-		return
-	}
-	for _, p := range k.parts {
-		if p.unwritten != nil && plugin.Skipped(p.name()) > *p.unwritten {
-			k.log.Warn("sink skips offsets that only its target remembers: if an older copy of the data was put back, set its offset to this one",
-				"topic", p.topic.Name, "partition", p.number, "offset", *p.unwritten)
-			p.forkedAt, p.inferred, p.unwritten = k.Task.Now().Unix(), true, nil
-		}
-	}
 }

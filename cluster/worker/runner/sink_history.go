@@ -43,6 +43,7 @@ type lineage struct {
 	inferred    bool   // it had no lineage then, so the target may have either side of the fork
 	branch      history.Branch
 	fetched     record.Offset // how far the target may have records that a power cut can take; see commitFetched
+	sentBound
 }
 
 // lastNote returns the note of p.stored, with the copy of the lineage if it has none. ours is as in noteOf.
@@ -74,9 +75,8 @@ func (p *part) locate(l history.Log, clusterID string, now time.Time) error {
 	p.reading, p.lineage = n.reading, n.lineage
 	p.leaderEpoch, p.cluster = l.Epoch, cluster
 	if forked {
-		// Nothing in the cluster distinguishes two restores of one backup with one cluster id.
-		p.branch, p.forkedAt, p.inferred = n.branch.Fork(fork, fmt.Sprint(rand.Uint64())), now.Unix(), false
-		p.next, p.fetched = min(p.next, max(fork, l.Start)), min(p.fetched, fork)
+		p.forkAt(fork, now)
+		p.next = min(p.next, max(fork, l.Start))
 	} else if n.leaderEpoch == 0 {
 		err = p.inferLineage(l, ours, now)
 	}
@@ -133,7 +133,7 @@ func (k *sink) copyLineages(ctx context.Context) error {
 	for _, p := range k.parts {
 		_, there := k.Port.Table().TopicByID(p.topic.ID)
 		n := p.lineageNote()
-		n.fetched = 0 // it would double the commits
+		n.fetched, n.sentBound = 0, sentBound{} // they would double the commits
 		if there && n != p.copied && (p.leaderEpoch >= history.Gap || p.branch.ID != "") {
 			o := offsetOf(p.name(), -1)
 			o.Metadata = n.String()
@@ -196,8 +196,11 @@ const maxForksNamed = 10
 func (k *sink) forkWarnings() (warnings []string) {
 	forks := map[string][]string{}
 	for _, p := range k.parts {
+		if k.isRecent(p.exceeded) {
+			warnings = append(warnings, p.exceededWarning())
+		}
 		switch name := p.topic.Name; {
-		case p.forkedAt == 0 || k.Task.Now().Sub(time.Unix(p.forkedAt, 0)) >= forkWarningTime:
+		case !k.isRecent(p.forkedAt):
 		case p.inferred:
 			warnings = append(warnings, fmt.Sprintf("topic %s was probably once restored or recovered, and may use offsets again, but the "+
 				"sink has no record of that: unless the target is new, check it for missing and repeated records", name))
