@@ -2,12 +2,9 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"io"
-	"strings"
-	"time"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/benchmarks/server"
@@ -16,10 +13,7 @@ import (
 	"github.com/millstream-io/millstream/tests/servers/seaweedfs"
 )
 
-const (
-	allParts  = "local,tiered,resume,memory"
-	partLimit = time.Hour
-)
+const allParts = "local,tiered,resume,memory"
 
 type settings struct {
 	measure.Settings
@@ -57,29 +51,11 @@ func run(c settings, w io.Writer) error {
 	parts := map[string]func(*bench, context.Context){
 		"local": (*bench).localRate, "tiered": (*bench).tieredRate, "resume": (*bench).resume, "memory": (*bench).memory,
 	}
-	for name := range strings.SplitSeq(c.parts, ",") {
-		if parts[name] == nil {
-			return fmt.Errorf("-parts: %q is none of %s", name, allParts)
-		}
-	}
 	defer servers.StopAll()
-	for name := range strings.SplitSeq(c.parts, ",") {
-		err := standalone.Run(func(t *standalone.TB) error {
-			if !c.Quick {
-				t.Cleanup(servers.StopAll) // frees the disk for the next part
-			}
-			ctx, cancel := context.WithTimeout(context.Background(), partLimit)
-			defer cancel()
-			parts[name](&bench{settings: c, t: t, out: out, dir: dir, weed: seaweedfs.Shared(t)}, ctx)
-			return nil
-		})
-		if errors.Is(err, standalone.ErrMissing) {
-			out.Note("left out: %v", err)
-			return nil
-		} else if err != nil {
-			return fmt.Errorf("%s: %w", name, err)
+	return standalone.RunParts(c.parts, parts, out, func(t *standalone.TB) *bench {
+		if !c.Quick {
+			t.Cleanup(servers.StopAll) // frees the disk for the next part
 		}
-	}
-	out.Table()
-	return nil
+		return &bench{settings: c, t: t, out: out, dir: dir, weed: seaweedfs.Shared(t)}
+	})
 }

@@ -2,11 +2,8 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
-	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
@@ -16,10 +13,7 @@ import (
 	"github.com/millstream-io/millstream/tests/servers/seaweedfs"
 )
 
-const (
-	allParts  = "scan,produce,move,memory,partitions"
-	partLimit = time.Hour
-)
+const allParts = "scan,produce,move,memory,partitions"
 
 type settings struct {
 	measure.Settings
@@ -67,24 +61,8 @@ func run(c settings, w io.Writer) error {
 		"scan": (*bench).scan, "produce": (*bench).produce, "move": (*bench).move, "memory": (*bench).memory,
 		"partitions": (*bench).manyPartitions,
 	}
-	for name := range strings.SplitSeq(c.parts, ",") {
-		if parts[name] == nil {
-			return fmt.Errorf("-parts: %q is none of %s", name, allParts)
-		}
-		err := standalone.Run(func(t *standalone.TB) error {
-			t.Cleanup(servers.StopAll)
-			ctx, cancel := context.WithTimeout(context.Background(), partLimit)
-			defer cancel()
-			parts[name](&bench{settings: c, t: t, out: out, dir: dir, weed: seaweedfs.Shared(t)}, ctx)
-			return nil
-		})
-		if errors.Is(err, standalone.ErrMissing) {
-			out.Note("left out: %v", err)
-			return nil
-		} else if err != nil {
-			return fmt.Errorf("%s: %w", name, err)
-		}
-	}
-	out.Table()
-	return nil
+	return standalone.RunParts(c.parts, parts, out, func(t *standalone.TB) *bench {
+		t.Cleanup(servers.StopAll)
+		return &bench{settings: c, t: t, out: out, dir: dir, weed: seaweedfs.Shared(t)}
+	})
 }
