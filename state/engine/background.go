@@ -63,7 +63,7 @@ func (s *Store) slice(least time.Duration, work func() error) error {
 	if err != nil {
 		return err
 	}
-	if rest > 0 && s.space.left() < s.o.BucketBytes {
+	if rest > 0 && s.Free() < s.o.BucketBytes {
 		rest = 0
 	}
 	s.rest(max(rest, least-max(took, 0)))

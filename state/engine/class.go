@@ -67,6 +67,7 @@ func (c *class) open() error {
 		return fault.New(fault.StorageError, "open class %s: %w", c.id, err)
 	}
 	if raw == nil {
+		c.noteMissing()
 		return c.begin()
 	}
 	m, err := decodeManifest(raw)
@@ -123,6 +124,7 @@ func (c *class) begin() error {
 	if err != nil {
 		return fault.New(fault.StorageError, "begin class %s: %w", c.id, err)
 	}
+	c.group.sequence = c.s.o.Reached[c.id.String()] // so that any copy of a lost folder stays behind
 	c.active = c.newHandle(first, b)
 	c.active.complete = true
 	c.buckets.Store(&[]*handle{c.active})

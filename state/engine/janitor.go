@@ -17,7 +17,7 @@ const (
 )
 
 // short reports whether there is hardly room for the next buckets: then whatever can be given back is.
-func (s *Store) short() bool { return s.space.left() < 4*s.o.BucketBytes }
+func (s *Store) short() bool { return s.Free() < 4*s.o.BucketBytes }
 
 // look asks the janitor to see whether space can be given back. It never blocks.
 func (s *Store) look() {

@@ -47,7 +47,7 @@ type Options struct {
 
 	OpenEmptied bool // a class that has lost all its buckets opens as damaged, except that of the metadata; see Store.Accept
 
-	Reached Progress // from an earlier Store.Progress; a class that exists and is behind it opens as damaged
+	Reached Progress // from an earlier Store.Progress; a class that is behind it opens as damaged
 
 	BucketBytes   int64         // a bucket is closed and the next begun at this size, earlier on a small volume; 0 = 1 GiB
 	BucketAge     time.Duration // … or at this age, with the next write; 0 = 24 h

@@ -350,6 +350,11 @@ func (c *class) accept() error {
 	if err := c.s.fencedErr(); err != nil {
 		return err
 	}
+	if c.active == nil { // its folder is not there
+		if err := c.open(); err != nil {
+			return err
+		}
+	}
 	c.noteMu.Lock()
 	last := max(c.group.sequence, c.note.sequence)
 	c.noteMu.Unlock()

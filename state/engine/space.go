@@ -159,6 +159,23 @@ func (sp *space) left() int64 {
 	return max(0, free-watermark(total))
 }
 
+// Admission stops before the watermark, so that the writes under way still fit. A rejected write holds up all later ones of its
+// replica, also those that would release segments or move the log start.
+const (
+	maxHeadroomBytes = 64 << 20
+	headroomPart     = 8 // of what a small volume can hold
+)
+
+// admissible is what new requests may still write.
+func (sp *space) admissible() int64 {
+	free, total, err := sp.look()
+	if err != nil {
+		return 0
+	}
+	headroom := min(maxHeadroomBytes, max(0, total-watermark(total))/headroomPart)
+	return max(0, free-watermark(total)-headroom)
+}
+
 // restore makes the ballast again once there is room for two of it.
 func (sp *space) restore(free, total int64) error {
 	sp.mu.Lock()

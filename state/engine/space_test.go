@@ -61,3 +61,15 @@ func TestFigureOfTheVolume(t *testing.T) {
 		t.Fatalf("it can be asked again: %v", err)
 	}
 }
+
+// Goal: writes under way still fit when admission stops. Method: fill a small and a large volume up to that point.
+func TestHeadroomAfterAdmission(t *testing.T) {
+	for total, underWay := range map[int64]int64{160 << 20: 8 << 20, 1 << 40: maxHeadroomBytes} {
+		free := total
+		s := &Store{space: &space{now: time.Now, measure: func() (int64, int64, error) { return free, total, nil }}}
+		free -= s.Free()
+		if err := s.space.check(groupSize{valueBytes: underWay}); err != nil || s.Free() != 0 {
+			t.Errorf("a volume of %d bytes admits %d more: %v", total, s.Free(), err)
+		}
+	}
+}

@@ -117,7 +117,7 @@ func Open(o Options) (*Store, error) {
 	for id := range state.ClassCount {
 		v := &diskVolume{
 			dir: filepath.Join(o.Dir, id.String()), o: o, fence: func(err error) { s.fence(err) },
-			spare: s.space.left, sound: s.sound, blocks: s.blocks, relaxed: id == state.ClassRelaxed, past: past,
+			spare: s.Free, sound: s.sound, blocks: s.blocks, relaxed: id == state.ClassRelaxed, past: past,
 		}
 		s.classes[id] = newClass(s, id, v)
 	}
@@ -151,6 +151,7 @@ func (s *Store) recover() error {
 			return fault.New(fault.StorageError, "look for class %s: %w", c.id, err)
 		}
 		if !there {
+			c.noteMissing()
 			continue
 		}
 		if err := c.open(); err != nil {
@@ -291,7 +292,7 @@ func (s *Store) absenceLocked(r *replica, nowMs int64) time.Duration {
 }
 
 // Free implements state.LogStore.
-func (s *Store) Free() int64 { return s.space.left() }
+func (s *Store) Free() int64 { return s.space.admissible() }
 
 // Close implements state.LogStore. Writes that have not been settled are, so their done runs before Close
 // returns; compactions are broken off. A fenced store that does not come to an end is left after 10 s, with

@@ -35,7 +35,7 @@ func fillDisk(t *testing.T, v *volume) {
 	l := startLoad(t, s.Kafka(), rand.New(rand.NewPCG(*seed, 3)), &acked)
 	acked.awaitMore(t, 300)
 
-	v.fill(90 << 20) // some more room than the member wants to keep: it takes the rest itself
+	v.fill(155 << 20) // some more room than the member wants to keep: it takes the rest itself
 	awaitRefusal(t, s, &acked)
 	left := v.free()
 	served(t, s, &acked, "refused writes")

@@ -79,29 +79,21 @@ func TestTieredFollowerUnderPressure(t *testing.T) {
 	}, "the release of both partitions")
 }
 
-// Goal: a disk that has filled up under load takes writes again once its records can be uploaded. Method: turn tiering on only then, and
-// write 27 MB. A release waits for a write that the full disk has caught under way, so 2 MiB are freed first, as the manual says.
+// Goal: a disk that has filled up under load takes writes again once its records can be uploaded. Method: turn tiering on only then.
 func TestTieringFreesFullDisk(t *testing.T) {
 	t.Parallel()
-	v := newTmpfs(t, "160m")
-	v.fill(v.free() - 2<<20)
-	s := harness.StartServer(t, v.data(), "--object-store-url", t.TempDir())
+	s := harness.StartServer(t, newTmpfs(t, "160m").data(), "--object-store-url", t.TempDir())
 	create(t, s.Kafka(), topics[0])
 	var acked journal
-	rng := rand.New(rand.NewPCG(*seed, 21))
-	l := startLoadOf(t, s.Kafka(), rng, &acked, topics[0])
+	l := startLoadOf(t, s.Kafka(), rand.New(rand.NewPCG(*seed, 21)), &acked, topics[0])
 	harness.Await(t, limit, func() bool { return strings.Contains(s.Log(), "disk full") }, "a full disk")
-	l.stop()
-	v.unfill()
 	c := connect(t, s.Kafka())
 	defer c.Close()
 	on := []kadm.AlterConfig{{Name: "remote.storage.enable", Value: new("true")}}
 	if responses, err := kadm.NewClient(c).AlterTopicConfigs(t.Context(), on, topics[0]); err != nil || responses[0].Err != nil {
 		t.Fatal(responses, err)
 	}
-	for range 30 {
-		value := newValue(rng, 900_000)
-		harness.Await(t, limit, func() bool { return write(t, s.Kafka(), topics[0], value, &acked) == nil }, "room")
-	}
+	acked.awaitMore(t, acked.len()/4)
+	l.stop()
 	consumeAcked(t, s, &acked)
 }
