@@ -67,7 +67,7 @@ func TestRecoverRejectsReadOnlyClass(t *testing.T) {
 			content, err := os.ReadFile(path)
 			w.succeeds(err)
 			w.succeeds(os.Truncate(path, int64(strings.LastIndex(string(content), string(marked(1, repairedSize))))))
-			w.writeFile(n, "recovery/losses.json", `{"reached":{"long":1000}}`)
+			w.writeFile(n, "recovery/losses.json", withChecksum(`{"reached":{"long":1000}}`))
 		}
 		recovery := func(want string) {
 			w.startTogether(1, 2, 3)
@@ -85,4 +85,46 @@ func TestRecoverRejectsReadOnlyClass(t *testing.T) {
 		recovery("<nil>")
 		w.writeUncompressed(1)
 	})
+}
+
+// Goal: a start without the folder of a class does not hide an older copy. Method: with and without a new log in between.
+func TestOlderClassAfterMissingFolder(t *testing.T) {
+	for _, accept := range []bool{false, true} {
+		withRecords(t, 1, func(w *trio) {
+			putBack := w.olderClass(1)
+			w.adjust = append(w.adjust, func(_ int, c *Config) { c.AcceptLoss = accept })
+			w.writeUncompressed(1)
+			w.stop(1)
+			w.removeFolder(1, "log/long")
+			w.start(1)
+			putBack()
+			accept = false
+			if w.start(1); len(w.member(1).Damage().Lost) != 1 {
+				w.t.Errorf("the damage is %+v", w.member(1).Damage())
+			}
+		})
+	}
+}
+
+func (w *trio) setTopicConfig(key, value string) {
+	w.t.Helper()
+	w.succeeds(w.member(1).Client().AlterConfigs(w.t.Context(), client.ConfigChange{Topic: "t", Set: map[string]string{key: value}}))
+}
+
+// Goal: an accepted loss includes a partition of which no trace is left in the class. Method: records in class short, which loses
+// its bucket or its folder after the topic has changed back.
+func TestAcceptLossAfterClassAndBack(t *testing.T) {
+	for _, lost := range []string{"log/short/00000001.0", "log/short"} {
+		withRecords(t, 1, func(w *trio) {
+			w.setTopicConfig("retention.ms", "3600000")
+			w.writeUncompressed(3)    // the first may still follow a waiting write into the old class
+			<-time.After(time.Minute) // of fake time, in which the commit index is written
+			w.setTopicConfig("retention.ms", "-1")
+			w.stop(1)
+			w.removeFolder(1, lost)
+			w.adjust = append(w.adjust, func(_ int, c *Config) { c.AcceptLoss = true })
+			w.start(1)
+			w.acknowledgeLost("[from 0 on]")
+		})
+	}
 }

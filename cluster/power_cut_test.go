@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -23,7 +24,7 @@ func TestPowerCutIsRecorded(t *testing.T) {
 		}
 		boot, err := os.ReadFile(filepath.Join(w.dirs[1], marker))
 		w.succeeds(err)
-		want := 0
+		want, id := 0, w.member(1).table.Load().Topics["interval"].Partitions[0].Replicas[0].ID
 		for _, c := range []struct {
 			name, file, content string
 			loses               bool
@@ -32,8 +33,9 @@ func TestPowerCutIsRecorded(t *testing.T) {
 			{"kill", marker, string(boot), len(boot) == 0},
 			{"reboot", marker, "another boot", true},
 			{"unknown boot", marker, "", true},
-			{"interrupted start", "recovery/losses.json", `{"power_cut":{"time_ms":1,"ends":{"1":0,"2":0,"3":0,"4":0}}}`, true},
+			{"interrupted start", "recovery/losses.json", withChecksum(fmt.Sprintf(`{"power_cut":{"time_ms":1,"ends":{"%d":0}}}`, id)), true},
 			{"clean stop after a loss", "", "", false},
+			{"no room for a new marker", marker + ".partial/obstacle", "", false},
 		} {
 			w.stop(1)
 			if _, err := os.Stat(filepath.Join(w.dirs[1], marker)); err == nil {
@@ -56,5 +58,24 @@ func TestPowerCutIsRecorded(t *testing.T) {
 			}
 		}
 		w.awaitHealth(1, 1, "interval/0: offsets from 0 on may be lost (power cut")
+	})
+}
+
+// Goal: a power cut counts by the policy of the last write, not by the present one. Method: two cuts after a change to durable.
+func TestPowerCutAndChangeOfPolicy(t *testing.T) {
+	withRecords(t, 1, func(w *trio) {
+		w.setTopicConfig("flush.policy", "interval")
+		w.writeUncompressed(3)
+		<-time.After(time.Minute) // of fake time, in which the commit index is written
+		w.setTopicConfig("flush.policy", "durable")
+		for range 2 {
+			w.stop(1)
+			w.writeFile(1, "recovery/running", "another boot")
+			w.start(1)
+			if got, err := w.member(1).Client().ReviewLosses(w.t.Context()); len(got) != 1 {
+				w.t.Fatalf("the losses are %+v: %v", got, err)
+			}
+			w.writeUncompressed(1)
+		}
 	})
 }

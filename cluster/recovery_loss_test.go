@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"fmt"
+	"hash/crc32"
 	"os"
 	"path/filepath"
 	"slices"
@@ -33,6 +34,11 @@ func (w *trio) acknowledgeLost(want string) meta.Loss {
 		w.t.Fatal(err)
 	}
 	return losses[0]
+}
+
+// withChecksum returns the content of recovery/losses.json.
+func withChecksum(notes string) string {
+	return fmt.Sprintf(`{"crc32":%d,"notes":%s}`, crc32.ChecksumIEEE([]byte(notes)), notes)
 }
 
 func (w *trio) removeFolder(node int, path string) {
@@ -114,7 +120,7 @@ func TestAcceptLossAfterCrash(t *testing.T) {
 	withRecords(t, 1, func(w *trio) {
 		note := fmt.Sprintf(`{"accepted":{"time_ms":1,"classes":["long"],"ends":{"1":0,"%d":12}}}`, w.placed(0).Replicas[0].ID)
 		w.stop(1)
-		w.writeFile(1, "recovery/losses.json", note)
+		w.writeFile(1, "recovery/losses.json", withChecksum(note))
 		w.start(1)
 		if l := w.acknowledgeLost("[from 12 on]"); l.Term < meta.TermGap {
 			w.t.Errorf("no gap before term %d", l.Term)

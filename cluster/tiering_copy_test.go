@@ -56,6 +56,7 @@ func (w *tieredNodes) copyDir(from, how string) string {
 	w.must(os.CopyFS(to, os.DirFS(from)))
 	switch anchor := filepath.Join("tiering", "anchor"); how {
 	case volumeCopy:
+		w.must(os.Remove(filepath.Join(to, "tiering", "stamp.json")))
 		w.must(os.Remove(filepath.Join(to, anchor)))
 		w.must(os.Link(filepath.Join(from, anchor), filepath.Join(to, anchor)))
 	case earlierBuild:

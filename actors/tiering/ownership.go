@@ -311,11 +311,7 @@ func OpenAnchor(dir string) (FileID, error) {
 	if err != nil {
 		return FileID{}, err
 	}
-	for _, path := range []string{dir, filepath.Dir(dir)} {
-		if folder, err := os.Open(path); err == nil {
-			_, _ = folder.Sync(), folder.Close() // not every system syncs folders
-		}
-	}
+	syncFolders(dir, filepath.Dir(dir))
 	id, err := identify(file)
 	return id, errors.Join(err, file.Sync(), file.Close())
 }

@@ -19,10 +19,12 @@ func copyOfFiles(t *testing.T, dir string) string {
 	return to
 }
 
-// snapshotOf keeps the identity of the anchor, as a snapshot of the volume does.
+// snapshotOf keeps the identity of the anchor and the stamp, as a snapshot of the volume does.
 func snapshotOf(t *testing.T, dir string) string {
-	to, anchor := copyOfFiles(t, dir), filepath.Join("tiering", "anchor")
-	check(t, errors.Join(os.Remove(filepath.Join(to, anchor)), os.Link(filepath.Join(dir, anchor), filepath.Join(to, anchor))))
+	to := copyOfFiles(t, dir)
+	for _, file := range []string{"tiering/anchor", "tiering/stamp.json"} {
+		check(t, errors.Join(os.Remove(filepath.Join(to, file)), os.Link(filepath.Join(dir, file), filepath.Join(to, file))))
+	}
 	return to
 }
 
@@ -104,4 +106,30 @@ func TestOriginalMissesItsBackups(t *testing.T) {
 	backUp(t, m)
 	awaitHealthText(t, m, "is not in backup.url", false)
 	awaitHealthText(t, m, "may have pruned", true)
+}
+
+// Goal: an older copy over the existing files is noticed once, and new permissions are no copy. Method: the anchor stays, and the
+// stamp is overwritten as by cp, or replaced as by rsync.
+func TestCopyOverExistingFiles(t *testing.T) {
+	t.Parallel()
+	for _, replaces := range []bool{false, true} {
+		c := newLocation().config()
+		c.DataDir = t.TempDir()
+		m, stamp := start(t, c, 1)[0], filepath.Join(c.DataDir, "tiering", "stamp.json")
+		backUp(t, m)
+		older, err := os.ReadFile(stamp)
+		check(t, errors.Join(err, m.Close()))
+		if replaces {
+			check(t, os.Remove(stamp))
+		}
+		check(t, os.WriteFile(stamp, older, 0o640))
+		m = start(t, c, 1)[0]
+		acknowledgeCopy(t, m)
+		check(t, errors.Join(m.Close(), os.Chmod(stamp, 0o600)))
+		m = start(t, c, 1)[0]
+		backUp(t, m)
+		if losses, err := m.Client().ReviewLosses(within(t)); len(losses) != 1 {
+			t.Errorf("the losses are %+v: %v", losses, err)
+		}
+	}
 }

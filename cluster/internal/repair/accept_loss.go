@@ -27,7 +27,7 @@ type acceptance struct {
 	Classes []string                           `json:"classes,omitempty"` // that have lost durable writes
 	Written record.ReplicaID                   `json:"written,omitempty"` // the local replicas up to this one have had a log
 	Ends    map[record.ReplicaID]record.Offset `json:"ends,omitempty"`    // of the logs that were left; a lower bound
-	Used    map[record.ReplicaID][]string      `json:"used,omitempty"`    // the classes that those logs have written to
+	Used    map[record.ReplicaID][]string      `json:"used,omitempty"`    // the classes that those logs may have written to
 
 	// Term is the highest in which a log has continued after an earlier acceptance. It outlasts the rest, because the metadata records
 	// nothing during an upgrade.
@@ -40,18 +40,19 @@ func (f *LossFile) Accept(store *engine.Store, written record.ReplicaID, now tim
 		was := n.Accepted
 		a := &n.Accepted
 		a.Ends, a.Used, a.Classes = map[record.ReplicaID]record.Offset{}, map[record.ReplicaID][]string{}, slices.Clone(was.Classes)
+		for _, d := range store.Damaged() {
+			a.Classes = append(a.Classes, d.Class.String())
+		}
 		for _, id := range store.Replicas() {
+			a.Used[id] = slices.DeleteFunc(slices.Clone(n.Assigned[id]), func(class string) bool { return !a.damaged(class) })
 			for _, class := range store.ClassesOf(id) {
-				a.Used[id] = append(a.Used[id], class.String())
+				a.Used[id] = withClass(a.Used[id], class.String())
 			}
 			if earlier, had := was.Ends[id]; had {
 				a.Ends[id] = min(Log{store, id}.end(), earlier)
 			} else if was.TimeMs == 0 { // otherwise the interrupted start has begun this log
 				a.Ends[id] = Log{store, id}.end()
 			}
-		}
-		for _, d := range store.Damaged() {
-			a.Classes = append(a.Classes, d.Class.String())
 		}
 		if was.TimeMs == 0 {
 			a.TimeMs, a.Written = now.UnixMilli(), written

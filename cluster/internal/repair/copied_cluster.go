@@ -3,12 +3,13 @@ package repair
 // A cluster that starts on copied files may be a rehearsal, an older state, or a plain move. Only the operator knows which. So if it has
 // connectors or backups, it records a loss of the cause LostByCopy, which the operator acknowledges.
 //
-// A node's files are copied if its anchor (see tiering.FileID) is not the one in its LossFile. Such a node asks the others:
+// A node's files are copied if its anchor (see tiering.FileID) is not the one in its LossFile, or if tiering.StampCopied says so.
+// Such a node asks the others:
 //
 //	copied, in place, in place    one node has moved, and the cluster vouches for it
 //	copied, copied, away          the cluster is a copy; all use the latest time, so that the metadata gets one loss
 //
-// It then saves the new anchor together with the loss, so a crash repeats the request.
+// It then saves the new anchor together with the loss, and renews the stamp after that, so a crash repeats the request.
 
 import (
 	"context"
@@ -53,9 +54,10 @@ func copyVerdict(nodes []origin) (copiedMs int64) {
 
 // openAnchor must precede the node's links: to the others, a node without the report has an earlier build.
 func (s *Service) openAnchor() {
+	known := s.c.Losses.notes.Load().Anchor
 	if anchor, err := tiering.OpenAnchor(s.c.AnchorDir); err != nil {
 		s.c.Logger.Warn("a copy of the data directory cannot be recognized", "err", err)
-	} else if s.anchor = anchor; anchor.Replaces(s.c.Losses.notes.Load().Anchor) {
+	} else if s.anchor = anchor; anchor.Replaces(known) || anchor.Same(known) && tiering.StampCopied(s.c.AnchorDir) {
 		s.undecidedMs.Store(time.Now().UnixMilli())
 	}
 	s.c.Nodes.Offer(originReport, func(context.Context, []byte) ([]byte, error) {
@@ -78,6 +80,8 @@ func (s *Service) CheckCopy() {
 	if s.undecidedMs.Load() == 0 {
 		if s.anchor != (tiering.FileID{}) && s.anchor != s.c.Losses.notes.Load().Anchor {
 			s.settleCopy(0)
+		} else {
+			s.renewStamp()
 		}
 		return
 	}
@@ -111,6 +115,9 @@ func (s *Service) askOrigins() (nodes []origin, complete bool) {
 }
 
 func (s *Service) settleCopy(copiedMs int64) {
+	if copiedMs == 0 { // first, because the saved anchor makes an old stamp count
+		s.renewStamp()
+	}
 	err := s.c.Losses.change(func(n *lossNotes) {
 		if n.Anchor = s.anchor; copiedMs != 0 {
 			n.add(s.c.Table(), []meta.Loss{{Name: meta.MetadataName, Partition: meta.AllPartitions, Cause: broker.LostByCopy, TimeMs: copiedMs}})
@@ -118,7 +125,16 @@ func (s *Service) settleCopy(copiedMs int64) {
 	})
 	if err != nil {
 		s.c.Logger.Warn("the identity of the data directory was not saved", "err", err)
+	} else if copiedMs != 0 {
+		s.renewStamp()
 	}
 	s.undecidedMs.Store(0)
 	s.RecordPending()
+}
+
+func (s *Service) renewStamp() {
+	s.stamped.Store(true)
+	if err := tiering.RenewStamp(s.c.AnchorDir); err != nil {
+		s.c.Logger.Warn("a copy that is taken now may not be recognized", "err", err)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
@@ -33,6 +34,7 @@ type LossFile struct {
 	dataDir string
 	writing sync.Mutex
 	notes   atomic.Pointer[lossNotes]
+	unsaved atomic.Bool // the last change is not in the file, so a clean stop tries again
 
 	ownsMarker bool // only for NoteStart and NoteStop, which never overlap
 }
@@ -45,7 +47,33 @@ type lossNotes struct {
 	Hosted   hostedList     `json:"hosted,omitzero"`
 	Anchor   tiering.FileID `json:"anchor,omitzero"` // see CheckCopy
 
-	Reached engine.Progress `json:"reached,omitempty"`
+	Reached  engine.Progress               `json:"reached,omitempty"`
+	Assigned map[record.ReplicaID][]string `json:"assigned,omitempty"` // see noteClasses
+}
+
+// checkedNotes is the stored form of lossNotes.
+type checkedNotes struct {
+	CRC   uint32          `json:"crc32"` // IEEE, of the bytes of Notes
+	Notes json.RawMessage `json:"notes"`
+}
+
+func (n *lossNotes) decode(content []byte) error {
+	var c checkedNotes
+	if err := json.Unmarshal(content, &c); err != nil {
+		return err
+	}
+	if len(c.Notes) == 0 || crc32.ChecksumIEEE(c.Notes) != c.CRC {
+		return errors.New("the file does not match its checksum")
+	}
+	return json.Unmarshal(c.Notes, n)
+}
+
+func (n *lossNotes) encode(w io.Writer) error {
+	notes, err := json.Marshal(n)
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(w).Encode(checkedNotes{crc32.ChecksumIEEE(notes), notes})
 }
 
 type pendingLoss struct {
@@ -58,7 +86,7 @@ func OpenLossFile(dataDir string) (*LossFile, error) {
 	f, n, path := &LossFile{dataDir: dataDir}, &lossNotes{}, filepath.Join(dataDir, notesName, lossFileName)
 	content, err := os.ReadFile(path)
 	if err == nil {
-		err = json.Unmarshal(content, n)
+		err = n.decode(content)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read the losses that are not recorded yet (remove %s to go on without them): %w", path, err)
@@ -77,11 +105,13 @@ func (f *LossFile) change(edit func(*lossNotes)) error {
 	n := *f.notes.Load()
 	edit(&n)
 	f.notes.Store(&n)
-	return n.save(f.dataDir)
+	err := n.save(f.dataDir)
+	f.unsaved.Store(err != nil)
+	return err
 }
 
 func (n *lossNotes) save(dataDir string) error {
-	err := saveFrom(filepath.Join(dataDir, notesName), lossFileName, func(w io.Writer) error { return json.NewEncoder(w).Encode(n) })
+	err := saveFrom(filepath.Join(dataDir, notesName), lossFileName, n.encode)
 	if err != nil {
 		return fmt.Errorf("save the losses that are not recorded yet: %w", err)
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/engine"
 )
 
@@ -26,12 +25,15 @@ import (
 //
 // Every node writes the marker, because a topic may get the policy at any time.
 
-const runningName = "running"
+const (
+	runningName = "running"
+	stoppedName = "stopped" // the marker after a clean stop, kept for a start on a full volume
+)
 
 // powerCut is what the store had after a power cut. Its keys are a stored format.
 type powerCut struct {
 	TimeMs int64                              `json:"time_ms"` // of the next start
-	Ends   map[record.ReplicaID]record.Offset `json:"ends"`    // of the logs that have used state.ClassRelaxed
+	Ends   map[record.ReplicaID]record.Offset `json:"ends"`    // of the logs that end in state.ClassRelaxed
 }
 
 // NoteStart notes a power cut since the last start, and writes the marker. Call it before the store's first write. It blocks on the disk.
@@ -49,13 +51,27 @@ func (f *LossFile) NoteStart(store *engine.Store, now time.Time) error {
 	if sameBoot {
 		return nil
 	}
-	return saveFrom(folder, runningName, func(w io.Writer) error { _, err := w.Write(boot); return err })
+	if saveFrom(folder, runningName, func(w io.Writer) error { _, err := w.Write(boot); return err }) != nil {
+		return markWithoutSpace(folder)
+	}
+	return nil
+}
+
+// markWithoutSpace brings the last marker back, or creates an empty one. Unless that has the present boot id, a kill counts as a power cut.
+func markWithoutSpace(folder string) error {
+	path := filepath.Join(folder, runningName)
+	if os.Rename(filepath.Join(folder, stoppedName), path) != nil {
+		if err := os.WriteFile(path, nil, 0o600); err != nil {
+			return err
+		}
+	}
+	return syncFolder(folder)
 }
 
 func (f *LossFile) notePowerCut(store *engine.Store, now time.Time) error {
 	ends := map[record.ReplicaID]record.Offset{}
 	for _, id := range store.Replicas() {
-		if slices.Contains(store.ClassesOf(id), state.ClassRelaxed) {
+		if store.EndsRelaxed(id) {
 			ends[id] = Log{store, id}.end()
 		}
 	}
@@ -64,7 +80,9 @@ func (f *LossFile) notePowerCut(store *engine.Store, now time.Time) error {
 	}
 	return f.change(func(n *lossNotes) {
 		for id, earlier := range n.PowerCut.Ends { // of an interrupted start
-			ends[id] = min(ends[id], earlier)
+			if end, has := ends[id]; !has || earlier < end {
+				ends[id] = earlier
+			}
 		}
 		n.PowerCut = powerCut{TimeMs: now.UnixMilli(), Ends: ends}
 	})
@@ -79,7 +97,7 @@ func (f *LossFile) NoteStop(synced bool) {
 	path := filepath.Join(f.dataDir, notesName, runningName)
 	if !synced {
 		_ = os.Truncate(path, 0) // otherwise only a reboot shows the loss
-	} else if os.Remove(path) == nil {
+	} else if os.Rename(path, filepath.Join(filepath.Dir(path), stoppedName)) == nil || os.Remove(path) == nil {
 		_ = syncFolder(filepath.Dir(path)) // a marker that stays causes a needless warning at worst
 	}
 }
@@ -96,11 +114,11 @@ func (s *Service) keepPowerCut() {
 		alone := slices.ContainsFunc([][]placement.Replica{p.Replicas, p.Next}, func(group []placement.Replica) bool {
 			return len(group) == 1 && group[0].ID == h.Replica
 		})
-		if end, has := cut.Ends[h.Replica]; has && alone && h.Topic.Config.FlushMs > 0 {
+		if end, has := cut.Ends[h.Replica]; has && alone {
 			losses = append(losses, meta.Loss{
 				Topic: h.Topic.ID, Partition: h.Partition.Partition, Cause: meta.LostByPowerCut, TimeMs: cut.TimeMs,
 				Ranges: []meta.LostRange{{From: end, To: meta.OpenEnd}},
-				Detail: fmt.Sprintf("check its connectors too; node %d did not stop cleanly, and the topic has flush.policy=interval", s.c.Self),
+				Detail: fmt.Sprintf("check its connectors too; node %d did not stop cleanly, and the topic had flush.policy=interval", s.c.Self),
 			})
 		}
 	}

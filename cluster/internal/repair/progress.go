@@ -9,8 +9,8 @@ import (
 // The LossFile has each storage class's progress as of the last start or clean stop, and a class that is behind it opens as damaged.
 // For example, log/long is copied at group 40, the node stops at 70, and the copy is put back: groups 41 to 70 are lost.
 //
-// The numbers come from the sidecars, so no crash leaves them ahead of the log. An accepted loss continues after them. Only a class
-// whose folder is gone counts from 0 again, so a start forgets its number.
+// The numbers come from the sidecars, so no crash leaves them ahead of the log. An accepted loss continues after them, even
+// that of a whole folder.
 
 // Reached returns engine.Options.Reached for a data directory. It blocks on the disk.
 func Reached(dataDir string) engine.Progress {
@@ -38,7 +38,7 @@ func (f *LossFile) NoteClosed(store *engine.Store) error {
 }
 
 func (f *LossFile) noteReached(p engine.Progress) error {
-	if maps.Equal(p, f.notes.Load().Reached) {
+	if maps.Equal(p, f.notes.Load().Reached) && !f.unsaved.Load() {
 		return nil
 	}
 	return f.change(func(n *lossNotes) { n.Reached = p })

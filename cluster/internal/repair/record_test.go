@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -66,4 +67,17 @@ func FuzzLossFile(f *testing.F) {
 			t.Errorf("the sample becomes %s: %v", got, err)
 		}
 	})
+}
+
+// Goal: no flipped bit changes the notes silently. Method: each bit of the stored sample.
+func TestLossFileChecksum(t *testing.T) {
+	sample, err := os.ReadFile("../../../tests/stored/testdata/pending-losses-1.json")
+	var want lossNotes
+	check(t, errors.Join(err, want.decode(sample)))
+	for bit := range 8 * len(sample) {
+		got, flipped := lossNotes{}, slices.Clone(sample)
+		if flipped[bit/8] ^= 1 << (bit % 8); got.decode(flipped) == nil && !reflect.DeepEqual(got, want) {
+			t.Fatalf("accepted: %s", flipped)
+		}
+	}
 }

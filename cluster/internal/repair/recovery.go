@@ -57,6 +57,7 @@ func (s *Service) GiveUp(r broker.LocalReplica, recoveredIn uint64) error {
 // them: some of stopped, and some that an earlier run has left. Call it with every table, and setAside once the store knows; that does
 // not block. KeepDropped writes an empty file for each such replica.
 func (s *Service) KeepDropped(old, now *placement.Table, stopped []placement.Hosted, first bool) (_ []record.ReplicaID, setAside func()) {
+	s.noteClasses(old, now, first)
 	folders, unmarked := map[record.ReplicaID]string{}, map[record.ReplicaID]bool{}
 	keep := func(id record.ReplicaID, topic string, p record.Partition) {
 		folders[id] = Folder(s.c.Dir, topic, p, id)

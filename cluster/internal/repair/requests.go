@@ -14,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state"
 )
 
 // The names of the requests between nodes. A node of 0.3.0 responds with fault.UnsupportedVersion.
@@ -111,8 +112,7 @@ func (s *Service) examineFor(ctx context.Context, q examineRequest) (all []broke
 func (s *Service) examine(ctx context.Context, r broker.LocalReplica) (broker.ExaminedLog, error) {
 	for _, d := range s.c.Store.Damaged() {
 		if slices.Contains(s.c.Store.ClassesOf(r.ID()), d.Class) || r.Topic() != nil && r.Topic().Config.Class() == d.Class {
-			return broker.ExaminedLog{}, fault.New(fault.InvalidRequest, "%s cannot take writes, because class %s has lost durable writes",
-				r.Name(), d.Class).WithHint("start that node once with --storage-accept-loss; if damage remains, recover the partition then")
+			return broker.ExaminedLog{}, errLostWrites(r.Name(), d.Class)
 		}
 	}
 	j := s.start(r, func(last *job) bool {
@@ -126,15 +126,19 @@ func (s *Service) examine(ctx context.Context, r broker.LocalReplica) (broker.Ex
 	}
 	log := Log{s.c.Store, r.ID()}
 	tail, _, err := log.open() // it may have grown since the pass
-	if err != nil || tail.First == 0 || r.View() == nil && len(s.c.Store.Damaged()) > 0 {
+	if err != nil || tail.First == 0 {
 		return broker.ExaminedLog{}, err
+	}
+	running := r.View() != nil || j.Repaired > 0 // a repaired witness is restarting
+
+	if lost := s.c.Store.Damaged(); !running && len(lost) > 0 { // its log may be the best, so it must not be passed over
+		return broker.ExaminedLog{}, errLostWrites(r.Name(), lost[0].Class)
 	}
 	if err := j.inconclusive(r.Name()); err != nil {
 		return broker.ExaminedLog{}, err
 	}
 	l := broker.ExaminedLog{
-		Replica: r.ID(), Term: tail.Term, LastTerm: tail.LastTerm, Last: tail.Last, End: j.End, Gaps: len(j.Lost),
-		Running: r.View() != nil || j.Repaired > 0, // a repaired witness is restarting
+		Replica: r.ID(), Term: tail.Term, LastTerm: tail.LastTerm, Last: tail.Last, End: j.End, Gaps: len(j.Lost), Running: running,
 	}
 	if l.Gaps > 0 {
 		l.LastLost, l.Lost, l.GivenUp = j.Lost[l.Gaps-1].Index, RangesIn(j.Lost.String()), j.Lost.String()
@@ -143,6 +147,11 @@ func (s *Service) examine(ctx context.Context, r broker.LocalReplica) (broker.Ex
 		l.End = max(l.End, e.Next())
 	}
 	return l, nil
+}
+
+func errLostWrites(name string, class state.Class) error {
+	return fault.New(fault.InvalidRequest, "%s cannot take writes, because class %s has lost durable writes", name, class).
+		WithHint("start that node once with --storage-accept-loss; if damage remains, recover the partition then")
 }
 
 // inconclusive returns why a finished job does not tell what its replica has. The error has a code of its own: that of the cause would

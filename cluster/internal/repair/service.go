@@ -70,6 +70,7 @@ type Service struct {
 
 	anchor      tiering.FileID
 	undecidedMs atomic.Int64 // when the files were found copied, until CheckCopy has a verdict
+	stamped     atomic.Bool  // the stamp is of this run, so renewing it hides no copy
 
 	mu   sync.Mutex
 	jobs map[record.ReplicaID]*job // the latest of each replica
@@ -119,12 +120,16 @@ func (s *Service) Stop() {
 	}
 }
 
-// Wait returns when no goroutine is left after Stop. Closing the store first ends the rewrite of a bucket.
+// Wait returns when no goroutine is left after Stop, and the stamp is renewed. Closing the store first ends the rewrite of a bucket.
 func (s *Service) Wait() {
 	if s != nil {
 		s.requests.Close()
 		s.passes.Close()
 		s.copies.Close()
+		if s.stamped.Load() {
+			s.renewStamp()
+			s.stamped.Store(false)
+		}
 	}
 }
 

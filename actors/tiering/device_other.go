@@ -1,0 +1,5 @@
+//go:build !linux
+
+package tiering
+
+func volumeOf(string) string { return "" }
