@@ -77,7 +77,7 @@ func (c *class) swap(from []source, dead deaths, ks []*compaction) (bool, error)
 		id.generation = max(id.generation, src.h.id.generation)
 	}
 	id.generation++
-	room := c.s.space.check(groupSize{valueBytes: 2 * live})
+	room := c.s.space.checkRewrite(2 * live)
 	if len(ks) == 0 && live < before/4*3 { // a full disk must not keep what makes room on it
 		room = c.s.space.toGain(2 * live)
 	}

@@ -172,8 +172,17 @@ func (sp *space) admissible() int64 {
 	if err != nil {
 		return 0
 	}
-	headroom := min(maxHeadroomBytes, max(0, total-watermark(total))/headroomPart)
-	return max(0, free-watermark(total)-headroom)
+	return max(0, free-watermark(total)-headroom(total))
+}
+
+func headroom(total int64) int64 {
+	return min(maxHeadroomBytes, max(0, total-watermark(total))/headroomPart)
+}
+
+// checkRewrite rejects a copy of n bytes that would take the room of the writes under way.
+func (sp *space) checkRewrite(n int64) error {
+	_, total, _ := sp.look() // check reports the error
+	return sp.check(groupSize{valueBytes: n + headroom(total)})
 }
 
 // restore makes the ballast again once there is room for two of it.
