@@ -153,6 +153,18 @@ type Bookkeeper interface {
 	Readings(map[Partition]string)
 }
 
+// Skipper is a Bookkeeper that reports its stored offsets. If one is beyond what the cluster has sent, as after a start from an older
+// snapshot, the task warns and opens a new Sink with another identifier.
+type Skipper interface {
+	Bookkeeper
+	// Remembered returns, for at least the partitions of these records, the offset below which Write would skip. It is called after
+	// Open without records, and before each Write. It writes no record, and may block. The caller does not change the result.
+	Remembered(context.Context, []Record) (map[Partition]record.Offset, error)
+	// Routes reports whether there is a separate offset for each topic that transforms give to a partition's records. Remembered then
+	// returns the highest for those records. Routes may be called before Open, and does no I/O.
+	Routes() bool
+}
+
 // Measurer is a Source or a Sink with metrics of its own for the status, such as the bytes that a database retains for it.
 type Measurer interface {
 	// Figures returns the metrics, and does no I/O. Names are in snake case and end in their unit. "lag_records" and "lag_bytes"

@@ -85,7 +85,7 @@ type sink struct {
 	readings map[connect.Partition]string
 }
 
-// Remembered implements history.Skipper.
+// Remembered implements connect.Skipper.
 func (s *sink) Remembered(_ context.Context, records []connect.Record) (forks.Ends, error) {
 	ends := forks.Ends{}
 	for i := range records {
@@ -106,7 +106,7 @@ func (s *sink) Remembered(_ context.Context, records []connect.Record) (forks.En
 	return ends, nil
 }
 
-// Routes implements history.Skipper.
+// Routes implements connect.Skipper.
 func (s *sink) Routes() bool {
 	t, _ := nameTemplate(s.task.Config["file"]) // Open reports the error
 	return t.Has("topic")

@@ -112,7 +112,7 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	return messages.Refusals(refused)
 }
 
-// Remembered implements history.Skipper.
+// Remembered implements connect.Skipper.
 func (s *sink) Remembered(ctx context.Context, records []connect.Record) (history.Ends, error) {
 	ends := history.Ends{}
 	for i := range records {
@@ -129,7 +129,7 @@ func (s *sink) Remembered(ctx context.Context, records []connect.Record) (histor
 	return ends, nil
 }
 
-// Routes implements history.Skipper.
+// Routes implements connect.Skipper.
 func (s *sink) Routes() bool { return true }
 
 // minBufferBytes keeps objects from getting tiny on a node that is short of memory.

@@ -110,12 +110,12 @@ func (b *offsetStore) take(connector string, ids []string, byID map[string]conne
 	return errors.Join(blocked...)
 }
 
-// Remembered implements history.Skipper.
+// Remembered implements connect.Skipper.
 func (s *sink) Remembered(context.Context, []connect.Record) (history.Ends, error) {
 	return s.offsetStore.next, nil
 }
 
-// Routes implements history.Skipper.
+// Routes implements connect.Skipper.
 func (s *sink) Routes() bool { return false }
 
 // checkKeys keeps new records from replacing the rows of lost records that had the same offsets.

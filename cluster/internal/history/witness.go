@@ -1,7 +1,6 @@
 package history
 
 import (
-	"context"
 	"sort"
 
 	"github.com/millstream-io/millstream/proto/record"
@@ -9,16 +8,7 @@ import (
 )
 
 // Ends has, for each partition, the offset after the last record of some kind.
-type Ends map[connect.Partition]record.Offset
-
-// Skipper is a connect.Bookkeeper that reads offsets from its target.
-type Skipper interface {
-	// Remembered returns how far the files, folders or tables of these records count as written. It writes no record, and may block.
-	// It may cover more partitions, also without any record. The result is read-only.
-	Remembered(context.Context, []connect.Record) (Ends, error)
-	// Routes reports whether the target has a separate offset for each topic that transforms give to a partition's records.
-	Routes() bool
-}
+type Ends = map[connect.Partition]record.Offset
 
 // Collider is a connect.Bookkeeper whose target responds that it had an id already.
 type Collider interface {

@@ -35,9 +35,8 @@ type part struct {
 	lineage
 
 	newEpoch   bool          // leaderEpoch may not be committed yet
-	inherited  record.Offset // the sentBound of earlier attempts
+	inherited  sentBound     // of earlier attempts
 	sentBefore record.Offset // sent, before the last Write
-	sentEpoch  record.Epoch  // of the last record that has raised sent
 }
 
 func (p *part) name() connect.Partition {

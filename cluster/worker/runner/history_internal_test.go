@@ -28,7 +28,7 @@ func TestNotesRoundTrip(t *testing.T) {
 		n := old
 		n.lineage = lineage{leaderEpoch: record.Epoch(random.Int32()), cluster: random.Uint32(), forkedAt: random.Int64(), inferred: i%2 == 0}
 		n.fetched = record.Offset(random.Int64())
-		n.sentBound = sentBound{record.Offset(random.Int64()), boundScope(i % 3), random.Int64()}
+		n.sentBound = sentBound{record.Offset(random.Int64()), boundScope(i % 4), random.Int64(), record.Epoch(i), i%5 == 0, random.Int64()}
 		for range i % 3 {
 			n.branch = n.branch.Fork(record.Offset(random.Int64()), "event")
 		}
@@ -146,7 +146,8 @@ func TestStoredHistory(t *testing.T) {
 		t.Fatal(err)
 	}
 	lines := strings.Split(strings.TrimSpace(string(sample)), "\n")
-	want := note{1, "a", 15, 7, lineage{2002, 16, 9, true, history.Branch{ID: "c", Parent: "b", Start: 5}, 11, sentBound{12, boundExact, 13}}}
+	bound := sentBound{12, boundExact, 13, 14, true, 15}
+	want := note{1, "a", 15, 7, lineage{2002, 16, 9, true, history.Branch{ID: "c", Parent: "b", Start: 5}, 11, bound}}
 	if got, ours := noteOf(broker.CommitOffset{Offset: 7, Metadata: lines[0]}); !ours || got != want {
 		t.Error(got)
 	}
@@ -232,6 +233,15 @@ func TestBoundary(t *testing.T) {
 	for from, want := range map[record.Offset]record.Offset{0: 0, 1: 50, 50: 50, 51: 150, 151: 300, 400: 400} {
 		if got, err := logWithEpochs(0, 2, 0, 3, 50, 1003, 150).Boundary(from); got != want || err != nil {
 			t.Errorf("from %d: %d, %v", from, got, err)
+		}
+	}
+}
+
+// Goal: retention does not shorten a bound, nor extend it to a later epoch. Method: the log starts at 50, in epoch 3.
+func TestBoundAfterRetention(t *testing.T) {
+	for epoch, want := range map[record.Epoch]record.Offset{2: 50, 3: 150} {
+		if got, err := (sentBound{sent: 10, sentEpoch: epoch}).endIn(logWithEpochs(50, 3, 50, 4, 150)); got != want || err != nil {
+			t.Errorf("epoch %d: %d, %v", epoch, got, err)
 		}
 	}
 }

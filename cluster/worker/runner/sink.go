@@ -157,7 +157,7 @@ func (k *sink) pump() error {
 	return nil
 }
 
-// reassigned returns errReopen where the task has other partitions now.
+// reassigned returns errReopen where the task has other partitions now, or an upgrade has ended.
 func (k *sink) reassigned() error {
 	table := k.Port.Table()
 	if table == k.table {
@@ -165,7 +165,7 @@ func (k *sink) reassigned() error {
 	}
 	k.table = table
 	parts, err := k.assign(table)
-	if err == nil && !slices.EqualFunc(parts, k.parts, (*part).same) {
+	if err == nil && (!slices.EqualFunc(parts, k.parts, (*part).same) || k.boundScope() != k.parts[0].scope) {
 		return errReopen
 	}
 	return err

@@ -199,6 +199,9 @@ func (k *sink) forkWarnings() (warnings []string) {
 		if k.isRecent(p.exceeded) {
 			warnings = append(warnings, p.exceededWarning())
 		}
+		if k.isRecent(p.doubted) {
+			warnings = append(warnings, p.doubtedWarning())
+		}
 		switch name := p.topic.Name; {
 		case !k.isRecent(p.forkedAt):
 		case p.inferred:

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/internal/history"
+	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 )
@@ -21,13 +22,19 @@ import (
 // Where transforms spread a partition over files or folders, the one that is ahead may be met long after the epoch has begun. There the
 // bound is exact, and is committed before each Write.
 //
-// Invariant: the bound passes a record only after a history.Skipper has been asked about it. So no failed attempt erases the evidence.
+// A task of 0.3.0 sends without raising the bound. So until an upgrade is finished, a target that is ahead only causes a warning.
+//
+// Invariant: the bound passes a record only after a connect.Skipper has been asked about it. So no failed attempt erases the evidence.
 
 // sentBound limits what this history of a partition may have sent to the target.
 type sentBound struct {
 	sent     record.Offset
 	scope    boundScope
 	exceeded int64 // when the target last had more, in Unix seconds
+
+	sentEpoch record.Epoch // of the last record that has raised sent; the log no longer tells once that is deleted
+	assumed   bool         // the sink began without a note, and has not written since
+	doubted   int64        // when the target last had offsets that may be of either history, in Unix seconds
 }
 
 // boundScope is stored.
@@ -37,19 +44,20 @@ const (
 	boundUnknown boundScope = iota
 	boundEpoch              // up to history.Log.Boundary of sent
 	boundExact
+	boundAdvisory // like boundEpoch, but a task of 0.3.0 may have sent more
 )
 
 func (k *sink) boundScope() boundScope {
-	switch plugin := k.plugin.(type) {
-	case history.Skipper:
-		if k.Transform != nil && plugin.Routes() {
-			return boundExact
-		}
-		return boundEpoch
-	case history.Collider:
-		return boundEpoch
+	skipper, skips := k.plugin.(connect.Skipper)
+	switch _, collides := k.plugin.(history.Collider); {
+	case !skips && !collides:
+		return boundUnknown
+	case meta.KnowLosses(k.table) != nil:
+		return boundAdvisory
+	case skips && k.Transform != nil && skipper.Routes():
+		return boundExact
 	}
-	return boundUnknown
+	return boundEpoch
 }
 
 // beginBounds converts the stored bounds to this attempt's scope. Without one, the whole log may have been sent.
@@ -59,13 +67,16 @@ func (k *sink) beginBounds() error {
 		p := k.parts[i]
 		switch {
 		case scope == boundUnknown:
-			p.sent = 0
+			p.sentBound = sentBound{}
 		case p.scope == boundUnknown:
+			_, ours := noteOf(p.stored)
+			p.sent, p.assumed = p.end, !ours
+		case p.scope == boundAdvisory && scope != boundAdvisory:
 			p.sent = p.end
 		case scope == boundExact:
-			p.sent, err = k.limitOf(p, p.sent, 0)
+			p.sent, err = k.limitOf(p, p.sentBound, 0)
 		}
-		p.scope, p.inherited = scope, p.sent
+		p.scope, p.inherited = scope, p.sentBound
 		return err
 	})
 }
@@ -73,21 +84,32 @@ func (k *sink) beginBounds() error {
 // inherit adds the bound that an earlier attempt has committed while this one ran.
 func (p *part) inherit(n note) {
 	if n.topic == p.topic.ID.String() && n.branch == p.branch && p.scope != boundUnknown {
-		sent := max(n.sent, n.offset)
-		p.sent, p.inherited = max(p.sent, sent), max(p.inherited, sent)
+		for _, b := range []*sentBound{&p.sentBound, &p.inherited} {
+			b.sent, b.sentEpoch, b.assumed = max(b.sent, n.sent, n.offset), max(b.sentEpoch, n.sentEpoch), b.assumed && n.assumed
+		}
 	}
 }
 
 // limitOf returns the end of the offsets that a bound covers. claimed is how far the target says that the log has reached.
-func (k *sink) limitOf(p *part, bound, claimed record.Offset) (record.Offset, error) {
+func (k *sink) limitOf(p *part, bound sentBound, claimed record.Offset) (record.Offset, error) {
 	if p.scope == boundExact {
-		return bound, nil
+		return bound.sent, nil
 	}
 	l, err := k.logSince(k.calls, p.topic, p.number, p.leaderEpoch, claimed)
 	if err != nil {
 		return 0, err
 	}
-	return l.Boundary(bound)
+	return bound.endIn(l)
+}
+
+// endIn returns the end of the leader epoch that the bound covers.
+func (b sentBound) endIn(l history.Log) (record.Offset, error) {
+	end, err := l.Boundary(b.sent)
+	if err != nil || end > l.Start || b.sentEpoch == 0 || b.sentEpoch > l.Epoch {
+		return end, err
+	}
+	_, later, err := l.EpochEnd(b.sentEpoch) // the start of a log looks like that of an epoch
+	return max(end, later), err
 }
 
 // send is the plugin's Write, between the checks of its target.
@@ -107,10 +129,12 @@ func (k *sink) send(records []connect.Record, raw []fetched) error {
 
 // raiseBounds commits unless the committed bounds cover the records.
 func (k *sink) raiseBounds(raw []fetched) error {
-	for i := range raw {
-		raw[i].part.sentBefore = raw[i].part.sent
-	}
 	due := false
+	for i := range raw {
+		p := raw[i].part
+		due = due || p.assumed
+		p.sentBefore, p.assumed = p.sent, false
+	}
 	for i := range raw {
 		if f, p := &raw[i], raw[i].part; f.Offset >= p.sent {
 			due = due || p.scope == boundExact || f.epoch != p.sentEpoch
@@ -120,17 +144,21 @@ func (k *sink) raiseBounds(raw []fetched) error {
 	if !due {
 		return nil
 	}
-	return k.commitPaced(slices.ContainsFunc(k.parts, func(p *part) bool { return max(p.sent, p.done) < p.end }))
+	err := k.commitPaced(slices.ContainsFunc(k.parts, func(p *part) bool { return max(p.sent, p.done) < p.end }))
+	if err == nil && k.attemptCtx.Err() != nil {
+		return errReopen // the next attempt may have read the old bound, and overwrite this one
+	}
+	return err
 }
 
 // checkRemembered returns errReopen if the target has offsets of another history.
 func (k *sink) checkRemembered(records []connect.Record) error {
-	plugin, ok := k.plugin.(history.Skipper)
+	plugin, ok := k.plugin.(connect.Skipper)
 	if !ok {
 		return nil
 	}
 	ends, err := plugin.Remembered(k.calls, records)
-	ahead := func(p *part) bool { return ends[p.name()] > p.sent }
+	ahead := func(p *part) bool { return ends[p.name()] > p.sent || p.assumed && ends[p.name()] > p.done }
 	if err != nil || !slices.ContainsFunc(k.parts, ahead) {
 		return err
 	}
@@ -139,15 +167,22 @@ func (k *sink) checkRemembered(records []connect.Record) error {
 	}
 	return k.judge(ahead, func(p *part) (forked bool, _ error) {
 		end := ends[p.name()]
-		limit, err := k.limitOf(p, p.sent, end)
+		limit, err := k.limitOf(p, p.sentBound, end)
 		if err != nil {
 			return false, err
 		}
-		if p.sent = min(end, limit); end > limit {
+		switch {
+		case end > limit && p.scope != boundAdvisory:
 			k.noteExceeded(p, limit)
 			p.forkAt(limit, k.Task.Now())
+			return true, nil
+		case p.assumed:
+			k.noteDoubted(p, p.done)
+		case end > limit:
+			k.noteDoubted(p, limit)
 		}
-		return end > limit, nil
+		p.sent = max(p.sent, end)
+		return false, nil
 	})
 }
 
@@ -162,11 +197,15 @@ func (k *sink) checkCollisions() error {
 	if len(ends) == 0 {
 		return nil
 	}
-	unsent := func(p *part) bool { return ends[p.name()] > max(p.sentBefore, p.inherited) }
+	unsent := func(p *part) bool { return ends[p.name()] > max(p.sentBefore, p.inherited.sent) }
 	return k.judge(unsent, func(p *part) (forked bool, _ error) {
 		limit, err := k.limitOf(p, p.inherited, ends[p.name()])
 		if err != nil || ends[p.name()] <= limit {
 			return false, err
+		}
+		if p.scope == boundAdvisory {
+			k.noteDoubted(p, limit)
+			return false, nil
 		}
 		if k.noteExceeded(p, limit); dropped {
 			p.forkAt(max(limit, p.sentBefore), k.Task.Now())
@@ -196,6 +235,13 @@ func (k *sink) noteExceeded(p *part, limit record.Offset) {
 	p.exceeded = k.Task.Now().Unix()
 }
 
+func (k *sink) noteDoubted(p *part, from record.Offset) {
+	if !k.isRecent(p.doubted) {
+		k.log.Warn("target has offsets that the sink has no note of sending", "topic", p.topic.Name, "partition", p.number, "offset", from)
+	}
+	p.doubted = k.Task.Now().Unix()
+}
+
 func (k *sink) isRecent(seconds int64) bool {
 	return seconds != 0 && k.Task.Now().Sub(time.Unix(seconds, 0)) < forkWarningTime
 }
@@ -203,7 +249,13 @@ func (k *sink) isRecent(seconds int64) bool {
 // forkAt begins a branch. Its id is random, since nothing in the cluster distinguishes two restores of one backup or snapshot.
 func (p *part) forkAt(at record.Offset, now time.Time) {
 	p.branch, p.forkedAt, p.inferred = p.branch.Fork(at, fmt.Sprint(rand.Uint64())), now.Unix(), false
-	p.fetched, p.sent = min(p.fetched, at), at
+	p.fetched, p.sent, p.sentEpoch = min(p.fetched, at), at, 0
+}
+
+func (p *part) doubtedWarning() string {
+	return fmt.Sprintf("the target has offsets of topic %s that this sink has no note of sending, and it takes them for the same records. "+
+		"That is right after a reset of its offsets or a task of 0.3.0. After a start from an older snapshot, new records are skipped or "+
+		"replace others: deliver them to a new target, from the offsets in the node's log", p.topic.Name)
 }
 
 func (p *part) exceededWarning() string {
