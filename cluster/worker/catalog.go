@@ -54,6 +54,9 @@ type stored struct {
 	Snapshots map[string]connect.Snapshot `json:"snapshots,omitempty"`
 
 	Skips []runner.Skip `json:"skips,omitempty"` // release 0.3.0 ignores them, and stops at their records
+
+	// Restored is when a source or a webhook was resumed after a restore of the cluster, in Unix seconds, or notResumed. 0.3.0 ignores it.
+	Restored int64 `json:"restored,omitempty"`
 }
 
 // defined is a connector as it is stored in the metadata. It is immutable.

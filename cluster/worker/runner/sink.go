@@ -38,7 +38,7 @@ type sink struct {
 
 	heldTopics heldTopics // of the whole attempt
 
-	fetchedAt time.Time // when commitFetched last committed
+	fetchedAt time.Time // when commitPaced last committed
 
 	// The next Write.
 	records []connect.Record
@@ -80,6 +80,9 @@ func (k *sink) run() error {
 		names[i] = p.name()
 	}
 	k.plugin = k.Plugin.Sink(k.Task)
+	if err := k.beginBounds(); err != nil {
+		return err
+	}
 	if err := k.publishReadings(k.attemptCtx); err != nil {
 		return err
 	}
@@ -110,6 +113,9 @@ func (k *sink) run() error {
 }
 
 func (k *sink) pump() error {
+	if err := k.checkRemembered(nil); err != nil {
+		return err
+	}
 	pass, plan := k.pass, (func() fetchPlan)(nil)
 	if k.Plugin.Tables {
 		k.merger = newMerger(k)
@@ -153,7 +159,7 @@ func (k *sink) pump() error {
 	return nil
 }
 
-// reassigned returns errReopen where the task has other partitions now.
+// reassigned returns errReopen where the task has other partitions now, or an upgrade has ended.
 func (k *sink) reassigned() error {
 	table := k.Port.Table()
 	if table == k.table {
@@ -161,7 +167,7 @@ func (k *sink) reassigned() error {
 	}
 	k.table = table
 	parts, err := k.assign(table)
-	if err == nil && !slices.EqualFunc(k.heldTopics.without(parts), k.parts, (*part).same) {
+	if err == nil && (!slices.EqualFunc(k.heldTopics.without(parts), k.parts, (*part).same) || k.boundScope() != k.parts[0].scope) {
 		return errReopen
 	}
 	return err
@@ -185,7 +191,6 @@ func (k *sink) settle() error {
 		k.advance(p, to)
 		lag += int64(max(0, p.end-p.done))
 	}
-	k.checkSkipped()
 	warnings := k.forkWarnings()
 	if k.merger != nil {
 		warnings = append(warnings, k.merger.warnings()...)
@@ -292,7 +297,7 @@ func (k *sink) write(records []connect.Record, raw []fetched, postpone func(*fet
 	if len(records) == 0 {
 		return 0, nil
 	}
-	err := k.plugin.Write(k.calls, slices.Clip(records))
+	err := k.send(slices.Clip(records), raw)
 	rejected, isRefused := errors.AsType[connect.Refused](err)
 	early, _ := errors.AsType[connect.Early](err)
 	for _, r := range slices.Concat(rejected, []connect.Refusal(early)) {
