@@ -234,9 +234,9 @@ func TestExternalTableChanges(t *testing.T) {
 		w.do("CREATE OR REPLACE TABLE t (id BIGINT PRIMARY KEY, code BIGINT, x DOUBLE)" + with)
 		w.flushed("SELECT * FROM n", "[1]")
 		w.event(topic, `"id":1`, `"code":1.5,"x":1`, "") // still a number, so the reader has to tell
-		if a, err := w.ask("SELECT code FROM t"); err == nil {
-			t.Errorf("a fraction is read as a BIGINT: %v %v", a.rows, a.header.Notes)
-		}
+		end, err := w.m.SQL().Query(w.ctx, statements.Request{Text: "SELECT code FROM t"}, &answer{begun: make(chan struct{})})
+		w.ok(err)
+		w.has(end, "code", "BIGINT")
 		w.event(topic, `"id":1,"code":11`, `"x":1`, "")
 		w.becomes(func() any { return strings.Contains(w.do("EXPLAIN n").Queries[0].Why, "the table has (code, id)") }, "true")
 	})
