@@ -73,16 +73,35 @@ func (s *shell) confirmPauses(ctx context.Context, cl *client.Client, topic stri
 	case len(paused) == 0:
 		return nil
 	default:
-		s.sayf("this pauses applications whose state does not fit more partitions of %s, until they are stopped and reset: %s",
-			topic, strings.Join(paused, ", "))
-	}
-	if slices.ContainsFunc(paused, func(name string) bool { return strings.HasPrefix(name, "sql-") }) {
-		s.sayf("materialized views go on by themselves, and need no reset; SHOW QUERIES names the queries that stay paused")
+		for _, note := range growthNotes(topic, paused) {
+			s.sayf("%s", note)
+		}
 	}
 	if !yes && isTerminal(s.Stdin) && !s.confirm(fmt.Sprintf("add partitions to topic %s?", topic)) {
 		return fail(exitFailure, fmt.Sprintf("topic %q was kept as it is", topic))
 	}
 	return nil
+}
+
+// growthNotes says what more partitions mean for the applications that keep state by them.
+func growthNotes(topic string, apps []string) (notes []string) {
+	var queries, others []string
+	for _, name := range apps {
+		if strings.HasPrefix(name, "sql-") {
+			queries = append(queries, name)
+		} else {
+			others = append(others, name)
+		}
+	}
+	if len(others) > 0 {
+		notes = append(notes, fmt.Sprintf("this pauses applications whose state does not fit more partitions of %s, until they are "+
+			"stopped and reset: %s", topic, strings.Join(others, ", ")))
+	}
+	if len(queries) > 0 {
+		notes = append(notes, fmt.Sprintf("SQL queries keep state by the partitions of %s: %s; materialized views go on by themselves, and "+
+			"SHOW QUERIES names any other query that has to be created again", topic, strings.Join(queries, ", ")))
+	}
+	return notes
 }
 
 // pausedBy names the applications whose state does not fit a topic of that many partitions.

@@ -48,3 +48,11 @@ func TestGrowingATopicAsksFirst(t *testing.T) {
 		t.Errorf("nothing keeps state by it, and still: %s", o.stderr)
 	}
 }
+
+// Goal: a view is not said to need a reset. Method: the notes for a view and an application.
+func TestGrowthNotes(t *testing.T) {
+	notes := growthNotes("visits", []string{"shop", "sql-v-1"})
+	if len(notes) != 2 || !strings.HasSuffix(notes[0], "reset: shop") || !strings.Contains(notes[1], "sql-v-1; materialized views go on") {
+		t.Errorf("notes: %q", notes)
+	}
+}
