@@ -36,6 +36,7 @@ type binder struct {
 	refused    map[string]bool // folded names whose CREATE was rejected
 	public     []string        // see repeatedPublicNames
 	rebuilds   *query          // the view that is planned again for its owner, or nil
+	dropsState bool            // that rebuild starts anew although nothing has changed
 	leftOver   []string        // topics of earlier attempts at this statement, which lost a race for the catalog
 
 	graphs map[*query]*plan.Graph // see graphOf

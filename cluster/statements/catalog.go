@@ -104,6 +104,8 @@ type query struct {
 	Replayed bool          `json:"replayed,omitempty"` // it has looked rows up during a takeover upstream
 	Former   []formerTopic `json:"former,omitempty"`
 
+	TruncatedMs int64 `json:"truncated_ms,omitempty"` // the last truncation of an input that needs no rebuild; see superseded.go
+
 	// Ended marks a terminated query whose state is still to be deleted. It has only ID and App.
 	Ended bool `json:"ended,omitempty"`
 

@@ -17,6 +17,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/bind"
 	"github.com/millstream-io/millstream/topology/sql/debezium"
+	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -28,6 +29,7 @@ type doubts map[string]debezium.Doubt
 type doubtCache struct {
 	of       *catalog
 	bySource sync.Map
+	unwarned sync.Map // see comparesUnwarned
 }
 
 // compareWith records how a declaration that is not in a catalog yet differs from its connector's description.
@@ -116,14 +118,7 @@ func (d doubter) inherited(view *source) doubts {
 	if producer == nil || !slices.ContainsFunc(producer.Inputs, func(s sql.Source) bool { return len(d.about(s)) > 0 }) {
 		return nil
 	}
-	q, err := view.query()
-	if err != nil {
-		return nil
-	}
-	quiet := *d.binder
-	quiet.dialect, quiet.step, quiet.public = syntax.Postgres, &step{}, d.publicNames(d.draft, view.View.Reads)
-	d.resolver = &resolver{binder: &quiet, use: known, unchecked: true}
-	p, err := bind.Query(q, d.markingEnv(false))
+	p, _, err := d.bindMarked(view)
 	if err != nil {
 		return nil
 	}
@@ -134,6 +129,61 @@ func (d doubter) inherited(view *source) doubts {
 		}
 	}
 	return all
+}
+
+func (d doubter) bindMarked(view *source) (*rel.Plan, expr.Scope, error) {
+	q, err := view.query()
+	if err != nil {
+		return nil, expr.Scope{}, err
+	}
+	quiet := *d.binder
+	quiet.dialect, quiet.step, quiet.public = syntax.Postgres, &step{}, d.publicNames(d.draft, view.View.Reads)
+	d.resolver = &resolver{binder: &quiet, use: known, unchecked: true}
+	env := d.markingEnv(false)
+	p, err := bind.Query(q, env)
+	return p, env.Scope, err
+}
+
+// comparesUnwarned reports whether an input is, or depends on, a view of 0.3.0 that compares a doubted column. That release did not warn
+// its creator.
+func (d doubter) comparesUnwarned(input sql.Source) (found bool) {
+	view := d.draft.sources[fold(input.Name)]
+	if view == nil || view.Topic != input.Topic || !view.materialized() {
+		return false
+	}
+	if cached, ok := d.unwarned.Load(view); ok {
+		return cached.(bool)
+	}
+	q := d.draft.producerOf(view.Name)
+	if q == nil {
+		return false
+	}
+	if q.Times == expr.RoundedMillis && slices.ContainsFunc(q.Inputs, func(s sql.Source) bool { return len(d.about(s)) > 0 }) {
+		if p, scope, err := d.bindMarked(view); err == nil { // see inherited
+			warnings, _ := rel.Inexact(p, scope, false)
+			found = slices.ContainsFunc(warnings, func(w string) bool { return strings.Contains(w, doubtReason) })
+		}
+	}
+	if found = found || slices.ContainsFunc(q.Inputs, d.comparesUnwarned); d.sampler.ctx.Err() == nil {
+		d.unwarned.Store(view, found)
+	}
+	return found
+}
+
+// warnOfEarlierViews notes such inputs, and returns those warnings. They name nothing upstream, which may be hidden from the reader.
+func (r *resolver) warnOfEarlierViews() (warnings []string) {
+	if r.rebuilds != nil || r.before != nil {
+		return nil
+	}
+	d := r.doubter()
+	for _, s := range r.inputs {
+		if d.comparesUnwarned(s) {
+			warnings = append(warnings, "the result of materialized view "+syntax.QuoteName(s.Name)+doubtReason+"it depends on a comparison "+
+				"that release 0.3.0 planned without the column's type; DROP the captured table and its views, and create them again")
+		}
+	}
+	r.warnOfTypes(warnings)
+	return warnings
 }
 
 const doubtReason = " may differ from the database's, since "

@@ -48,6 +48,9 @@ func (f *failures) list() []Failure {
 	return all
 }
 
+// inexactMark is in the reason for a value that was kept but may be compared wrongly, such as an unknown enum label.
+const inexactMark = " may differ from the database's"
+
 // failureWait is how long a task waits for the catalog to take its query's first failure.
 const failureWait = 2 * time.Second
 
@@ -62,6 +65,8 @@ func (e *Engine) onFailure(app string, f *failures) func(syntax.Pos, string) {
 		text := fmt.Sprintf("the expression at %d:%d has failed and given NULL: %s", at.Line, at.Column, withoutValues(why))
 		if at == (syntax.Pos{}) { // of a record's value
 			text = withoutValues(why)
+		} else if use, _, inexact := strings.Cut(why, inexactMark); inexact {
+			text = fmt.Sprintf("at %d:%d, %s%s for an unknown value", at.Line, at.Column, withoutValues(use), inexactMark)
 		}
 		if !f.unsaved.CompareAndSwap(nil, &text) {
 			return
@@ -112,5 +117,8 @@ func failureOf(q *query, h *hosted) string {
 	if text == "" {
 		return ""
 	}
-	return text + "; once the rows are repaired, RESUME " + q.ID + " ends this warning"
+	if text += "; once the rows are repaired, RESUME " + q.ID + " ends this warning"; q.readsCapturedTables() {
+		text += ", and so does millstream connect snapshot --truncate"
+	}
+	return text
 }

@@ -64,6 +64,9 @@ func (r *resolver) declareImplicitly(s sql.Source, from string) error {
 // undeclared derives the source that a name means, and returns what its columns were inferred from.
 func (r *resolver) undeclared(n syntax.Name, op access.Operation) (s sql.Source, from string, err error) {
 	topic, noTopic := r.topicOf(n)
+	if err := r.needSuccessor(n, topic, op); err != nil {
+		return s, "", err
+	}
 	if op == access.Read {
 		if s, from, err = r.capturedAs(n, topic); err != nil || from != "" {
 			return s, from, err
@@ -76,6 +79,22 @@ func (r *resolver) undeclared(n syntax.Name, op access.Operation) (s sql.Source,
 		return s, "", err
 	}
 	return r.infer(syntax.Name{Text: topic, Quoted: true, Pos: n.Pos})
+}
+
+// needSuccessor rejects a name that has moved to a topic which the principal may not see. It would mean the abandoned topic, as a stream.
+func (r *resolver) needSuccessor(n syntax.Name, topic string, op access.Operation) error {
+	moved := r.draft.source(n)
+	if moved == nil || !r.may(op, topicNamed(topic)) {
+		return nil
+	}
+	if q := r.engine.abandonedProblem(r.engine.lineage(nil), topic).query; q == nil || !q.makes(moved.Name) {
+		return nil
+	}
+	if err := r.need(op, topicNamed(moved.Topic)); err != nil {
+		return fault.New(fault.CodeOf(err), "%s was built again in topic %s, for which you lack the permission", moved.called(), moved.Topic).
+			WithHint("ask for an ACL on that topic; one on the prefix %s- also covers later rebuilds", topic)
+	}
+	return nil
 }
 
 // stores reports whether the implicit declaration of a topic is persisted.

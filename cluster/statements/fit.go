@@ -34,6 +34,7 @@ func (b *binder) fit(c *syntax.Create, s *sql.Source) error {
 		field := syntax.QuoteName(s.KeySpec().Columns[0].Name)
 		b.remark("the keys of topic %s are JSON objects with the field %s, and are read so", s.Topic, field)
 	}
+	records = b.sinceTruncation(*s, records)
 	m, err := s.Fit(b.formats, records)
 	if err != nil || m.KeyErr == nil && m.ValueErr == nil {
 		return nil
@@ -73,7 +74,7 @@ func (b *binder) fitting(s sql.Source, m sql.Misfit, records []sql.Record) (sql.
 	if has, _ := b.hasChangeEvents(s.Topic); has { // the sampler has the records already
 		captured := s
 		captured.KeyFormat, captured.ValueFormat = sqlsource.DebeziumFormat, sqlsource.DebeziumFormat
-		if m, err := captured.Fit(b.formats, records); err == nil && m.KeyErr == nil && m.ValueErr == nil {
+		if m, err := captured.Fit(b.formats, b.sinceTruncation(captured, records)); err == nil && m.KeyErr == nil && m.ValueErr == nil {
 			return captured, true
 		}
 	}

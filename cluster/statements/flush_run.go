@@ -64,6 +64,7 @@ func (f *flushRun) run(ctx context.Context) error {
 		if err := e.catchUp(ctx); err != nil { // for the failed expressions that other nodes have stored
 			return err
 		}
+		_ = e.rebuildSuperseded(ctx, f.queries) // as above
 	}
 	for _, q := range f.queries {
 		if h := e.hosting(q); h != nil {

@@ -114,6 +114,9 @@ func (e *Engine) runOnce(ctx context.Context, q *query, h *hosted) error {
 		}
 	}
 	h.lastError.Store(nil)
+	if err := e.skipSuperseded(ctx, q); err != nil && ctx.Err() == nil {
+		e.ports.Logger.Info("query may read records from before a truncation", "query", q.ID, "app", q.App, "err", err)
+	}
 	end, err := e.admit(ctx, h)
 	if err != nil {
 		return err

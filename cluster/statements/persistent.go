@@ -67,7 +67,7 @@ func (q *query) writeTo(topic string) { q.Topic, q.Sink.Topic = topic, topic }
 // follow makes a candidate continue an existing query, with its application and its topic.
 func (q *query) follow(old *query) {
 	q.ID, q.App, q.Filling, q.TopicIDs = old.ID, old.App, old.Filling, old.TopicIDs
-	q.Failed = old.Failed
+	q.Failed, q.TruncatedMs = old.Failed, old.TruncatedMs
 	q.SinkPartitions = old.SinkPartitions
 	q.Takeover, q.Trails, q.Former, q.Replayed = old.Takeover, old.Trails, old.Former, old.Replayed
 	q.writeTo(old.Sink.Topic)
@@ -178,17 +178,21 @@ func (b *binder) replace(n *candidate, c *syntax.Create, was *source) (*query, e
 		}
 		return nil, nil
 	}
-	if n.Rebuilt = b.rebuilds != nil; n.repeats(old) && b.engine.lostTopic(old) == "" && !strings.HasPrefix(old.Paused, stoppedPrefix) {
+	stopped := strings.HasPrefix(old.Paused, stoppedPrefix)
+	if n.Rebuilt = b.rebuilds != nil; n.repeats(old) && b.engine.lostTopic(old) == "" && !stopped && !b.dropsState {
 		n.keep(old)
 		return old, nil
 	}
 	why := n.canFollow(old)
 	if b.engine.lostTopic(old) != "" {
 		why = "has a topic that was deleted"
+	} else if b.dropsState {
+		why = "has skipped records"
 	}
 	if why == "" {
-		n.follow(old)
-		n.Paused = old.Paused
+		if n.follow(old); !stopped { // otherwise it tries the record again
+			n.Paused = old.Paused
+		}
 		return old, b.usersFollow(was.Source, n.Sink)
 	}
 	read := len(b.draft.users(was.Name)) > 0
@@ -275,6 +279,7 @@ func (b *binder) enter(n *candidate) error {
 	}
 	if !b.draft.gave(n.App) {
 		b.draft.given++
+		n.TruncatedMs = b.engine.truncatedMs(b.sampler.ctx, &n.query)
 	}
 	if b.dialect == syntax.Postgres && !n.Materialized {
 		b.remark("unlike in PostgreSQL, this SELECT goes on as query %s, with ksqlDB's joins and groups; TERMINATE ends it", n.ID)

@@ -94,6 +94,7 @@ func (e *Engine) followChanges() {
 		if retry {
 			seen, retriedAt = l, time.Now()
 		}
+		err = errors.Join(err, e.rebuildSuperseded(e.life, l.of.live((*query).readsCapturedTables)))
 		outdated := l.of.live(func(q *query) bool { return l.outdated(q) != "" })
 		return len(l.captured)+len(outdated) > 0, errors.Join(err, e.rebuildOutdated(e.life, retry))
 	})

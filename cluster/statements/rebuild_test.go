@@ -281,3 +281,23 @@ func TestRebuildRespellsKey(t *testing.T) {
 		w.equal(got, `[{"name":"A"}:true {"name":"A"}:false {"name":"a"}:true]`)
 	})
 }
+
+// Goal: a view's name never means its abandoned topic. Method: a reader with an ACL on exactly that topic, and then on the prefix.
+func TestReaderOfMovedView(t *testing.T) {
+	withMember(t, withLogins, func(w world) {
+		w.do(shop + shopRows + replaceBig + "id FROM orders")
+		ann := w.as("ann")
+		w.ok(w.m.Client().CreateRules(w.ctx, access.Rule{
+			Principal: access.UserPrefix + "ann", Host: "*", Permission: access.Allow, Operation: access.Read,
+			Kind: access.Topic, Name: "big", Pattern: access.Literal,
+		}))
+		ann.flushed("SELECT count(*) FROM big", "[3]")
+		w.do(replaceBig + "DISTINCT customer FROM orders")
+		w.do("FLUSH")
+		for _, text := range []string{"FLUSH big", "EXPLAIN SELECT * FROM big"} {
+			ann.rejects(text, "42501", "topic big-2", "prefix big-")
+		}
+		ann.allow("big-", access.Read)
+		ann.flushed("SELECT count(*) FROM big", "[2]")
+	})
+}

@@ -76,6 +76,7 @@ func (r *resolver) planBatch(q *syntax.Query, p *planned) error {
 		return err
 	}
 	p.Inexact = append(p.Inexact, r.warnOfDoubts(q, p.Plan, false)...)
+	p.Inexact = append(p.Inexact, r.warnOfEarlierViews()...)
 	p.bytes = planBytes(p.Plan)
 	p.Repeated, p.calls = repeatedScans(p.Plan), r.readsSystem || mayCall(p.Plan)
 	if _, plain := q.Limit.(*syntax.Literal); plain && r.dialect == syntax.KSQL { // for the message "Limit reached"

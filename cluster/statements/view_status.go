@@ -1,6 +1,7 @@
 package statements
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -156,7 +157,7 @@ func (e *Engine) queryProblem(q *query, h *hosted, r app.Report) problem {
 	case state == Starting:
 		p.what = "is starting, or moving between nodes"
 	case r.Degraded.Any():
-		p.what = fmt.Sprintf("is degraded (%s)", r.Degraded.Public())
+		p.what, p.detail = fmt.Sprintf("is degraded (%s)", r.Degraded.Public()), cmp.Or(why, supersedeAdvice(q))
 	case h.deadLetters.Load():
 		p.what, p.detail = "has skipped records", deadLetterAdvice(q)
 	case failureOf(q, h) != "":

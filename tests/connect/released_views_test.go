@@ -207,7 +207,8 @@ func (r *releasedViews) compareViews(when string) {
 	r.fresh.answersExactly("SELECT * FROM joined_avro", "SELECT * FROM kinds")
 	for _, name := range append([]string{"kinds", "declared"}, r.views...) {
 		want, got := r.reference.ask("SELECT * FROM "+name), r.upgraded.ask("SELECT * FROM "+name)
-		if why := rowsDiffer(want.rows, got.rows); why != "" || falseWarnings(got) != nil || got.typeWarnings != nil {
+		compares := strings.HasPrefix(name, "grouped") // by columns that lack their database's types
+		if why := rowsDiffer(want.rows, got.rows); why != "" || falseWarnings(got) != nil || compares != (got.typeWarnings != nil) {
 			r.t.Errorf("%s, %s: %s %q %q", when, name, why, got.problems, got.typeWarnings)
 		}
 		if !slices.Equal(want.fields, got.fields) {
@@ -239,7 +240,9 @@ func (r *releasedViews) truncate() {
 	succeed(r.t, r.upgraded.flush())
 	for _, v := range r.views {
 		if !strings.HasPrefix(v, "visited") {
-			r.upgraded.answersExactly("SELECT id FROM "+v, "SELECT id FROM kinds")
+			if got := r.upgraded.ask("SELECT id FROM " + v); len(got.rows) > 0 || got.problems != nil {
+				r.t.Errorf("%s after TRUNCATE: %q %q", v, got.rows, got.problems)
+			}
 			if left := r.upgraded.consume(v, true); len(left) > 0 {
 				r.t.Errorf("a consumer of %s keeps %d fields after TRUNCATE", v, len(left))
 			}
