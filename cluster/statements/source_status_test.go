@@ -57,6 +57,8 @@ func (f *capturingFeed) Attach(b *capturestate.Barrier, _ func(connect.Record) s
 func (*capturingFeed) Observe(_, _ *connect.Record) {}
 func (*capturingFeed) DeadLettered(*connect.Record) {}
 
+func (*capturingFeed) TakeOmissions() []connect.Position { return nil }
+
 func (*capturingFeed) Stored(connect.Resume) ([]capturestate.SourceTable, error) {
 	return []capturestate.SourceTable{{Name: "t", Topics: []string{"db.t"}}}, nil
 }

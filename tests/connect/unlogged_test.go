@@ -40,7 +40,7 @@ var unloggedInMySQL = []unloggedCase{
 }
 
 // Goal: DDL that changes values without logging them warns the table's readers until a snapshot, and harmless DDL does not. Method:
-// a table for each case; the node is down during the second step, so the connector sees only its outcome in the catalog.
+// a table for each case; the connector is paused during the second step, so it sees only its outcome in the catalog.
 func TestCapturedUnloggedValues(t *testing.T) {
 	for _, s := range onAll {
 		t.Run(s.name, func(t *testing.T) {
@@ -63,9 +63,9 @@ func TestCapturedUnloggedValues(t *testing.T) {
 			p.run("FLUSH")
 			each(func(c unloggedCase) string { return c.first })
 			p.run("FLUSH")
-			p.node.Kill()
+			p.setState("pause", report.Paused)
 			each(func(c unloggedCase) string { return c.then })
-			p.start()
+			p.setState("resume", report.Running)
 			p.run("FLUSH")
 			for i, c := range cases {
 				if said := p.tableWarnings(fmt.Sprint("t", i)); !strings.Contains(said, c.says) || c.says == "" && said != "" {
@@ -83,6 +83,15 @@ func TestCapturedUnloggedValues(t *testing.T) {
 			}
 		})
 	}
+}
+
+func (p viewsPipeline) setState(verb string, state report.State) {
+	p.t.Helper()
+	p.call("PUT", "/connectors/"+p.source["name"]+"/"+verb, nil)
+	await(p.t, func() bool {
+		tasks := p.status(p.source["name"]).Tasks
+		return len(tasks) > 0 && tasks[0].State == state
+	}, "the new state")
 }
 
 // checkTable requires that a table has the database's rows, and no warning.
@@ -136,4 +145,39 @@ func TestCapturedUnloggedRows(t *testing.T) {
 	change("ALTER PUBLICATION listed SET (publish = 'insert'); DELETE FROM filtered")
 	change("ALTER PUBLICATION listed SET (publish = 'insert, update, delete, truncate')")
 	r.isTold("SELECT id FROM filtered", "WARNING", "left out")
+}
+
+// Goal: readers are warned while message.key.columns may merge rows. Method: a constraint is added.
+func TestCapturedKeyNotUnique(t *testing.T) {
+	for _, s := range onAll {
+		t.Run(s.name, func(t *testing.T) {
+			p := newViewsPipeline(t, s, "CREATE TABLE t (id int PRIMARY KEY, a int NOT NULL, b int NOT NULL, c int UNIQUE)",
+				`message.key.columns=.*\.t:a,b,c`)
+			p.run("FLUSH")
+			newStatusReader(p).isTold("SELECT id FROM t", "WARNING", "replace each other")
+			p.from.Exec(t, "ALTER TABLE t ADD UNIQUE (b, a)")
+			p.run("FLUSH")
+			p.checkTable("t")
+		})
+	}
+}
+
+// Goal: the warning about a dead letter survives a crash, and stays cleared. Method: a kill before the offsets are due to be stored.
+func TestCapturedDeadLetterBeforeKill(t *testing.T) {
+	p := newViewsPipeline(t, postgres, plainTable+";"+twoRows, `errors.tolerance=all message.key.columns=.*\.t:id,v`)
+	p.run("FLUSH")
+	for id := range 2 {
+		p.from.Exec(t, fmt.Sprint("DELETE FROM t WHERE id = ", id+1)) // the log lacks v
+		p.run("FLUSH")
+		p.node.Kill()
+		p.start()
+		p.run("FLUSH")
+		newStatusReader(p).isTold("SELECT id FROM t", "WARNING", "dead letters")
+		p.snapshot(report.Snapshot{Table: "t", Truncate: true})
+		p.run("FLUSH")
+		p.setState("pause", report.Paused)
+		p.setState("resume", report.Running)
+		p.run("FLUSH")
+		p.checkTable("t")
+	}
 }

@@ -22,10 +22,11 @@ const maxFutileSnapshots = 3
 // Definition is the part of a table's catalog entry that is the same for all databases.
 type Definition struct {
 	Columns, Key []string
-	Unlogged     []string  // the other columns, which the log leaves out
-	Partial      []string  // why the log leaves out some of the table's rows, each with a remedy
-	Collations   []string  // unless the table's Facts change with them
-	Cascades     []Cascade // that reach the table, also through other tables
+	Unlogged     []string   // the other columns, which the log leaves out
+	Partial      []string   // why the log leaves out some of the table's rows, each with a remedy
+	Unique       [][]string // other sets of columns that no two rows share
+	Collations   []string   // unless the table's Facts change with them
+	Cascades     []Cascade  // that reach the table, also through other tables
 }
 
 // Cascade is a column of a foreign key whose actions change rows without appearing in the log.
@@ -61,10 +62,20 @@ func (d *Definition) table(n Name) *Table {
 	return t
 }
 
+// partial returns why the topic, read as a table, may lack rows.
+func (s *source) partial(n Name, d *Definition) []string {
+	key := s.settings.keyNames(d.table(n))
+	inKey := func(columns []string) bool { return len(columns) > 0 && len(union(key, columns)) == len(key) }
+	if len(key) == 0 || inKey(d.Key) || slices.ContainsFunc(d.Unique, inKey) {
+		return d.Partial
+	}
+	return append(slices.Clip(d.Partial), "rows with the same message.key.columns replace each other; make those UNIQUE and NOT NULL")
+}
+
 // compareDefinition is called when the log has reached the catalog that d is from.
 func (s *source) compareDefinition(ctx context.Context, n Name, d *Definition) error {
-	if p := s.tables[n]; !slices.Equal(p.Cascades, d.Cascades) || !slices.Equal(p.Partial, d.Partial) {
-		p.Cascades, p.Partial = d.Cascades, d.Partial
+	if p, partial := s.tables[n], s.partial(n, d); !slices.Equal(p.Cascades, d.Cascades) || !slices.Equal(p.Partial, partial) {
+		p.Cascades, p.Partial = d.Cascades, partial
 		if err := s.save(ctx, n); err != nil {
 			return err
 		}
@@ -140,7 +151,7 @@ func (s *source) takeDefinition(p *progress, d *Definition) {
 	if p.futile++; !p.NewKey || !slices.Equal(key, p.readKey) {
 		p.futile = 0
 	}
-	p.Key, p.readKey, p.NewKey, p.Cascades, p.Partial = key, key, false, d.Cascades, d.Partial
+	p.Key, p.readKey, p.NewKey, p.Cascades, p.Partial = key, key, false, d.Cascades, s.partial(p.table.Name, d)
 	p.columnState, _ = s.nextColumns(p.table.Name, d)
 }
 

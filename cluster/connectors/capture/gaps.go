@@ -59,6 +59,7 @@ type syncState struct {
 	Routing  string    `json:"routing,omitempty"`  // the source.routing of Topics
 	Partial  []string  `json:"partial,omitempty"`  // see Definition
 	Accepted []string  `json:"accepted,omitempty"` // those of Partial that were dismissed
+	Marker   uint64    `json:"marker,omitempty"`   // the last that Omitted has taken; see loadTables
 	columnState
 	capturestate.Milestones
 

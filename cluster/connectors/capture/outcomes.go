@@ -1,11 +1,15 @@
 package capture
 
 // Only the runner knows where the transforms send a record, and whether it is dropped. It tells the source, which adds that to its
-// checkpoints at once, and stores it in the table's sync state after the current transaction.
+// checkpoints at once, and stores it in the table's sync state after the current transaction. A crash could come
+// between, and a dead letter is not made twice. So the runner first stores a numbered marker for the topic, which the next attempt
+// reads. The marker looks like the sync state of a table without a schema, which release 0.3.0 ignores.
 
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"maps"
 	"slices"
 
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
@@ -29,6 +33,9 @@ type observer struct {
 	predicted     map[string]string
 	outcomes      map[string]outcome
 	deleteDropped bool // the last record was a delete event, so its tombstone is needed
+
+	marker  uint64             // the number of this attempt's markers
+	markers []connect.Position // that the runner has not taken
 
 	last *capturestate.Checkpoint
 	due  bool // last or outcomes has changed
@@ -63,7 +70,32 @@ func (s *source) noteDropped(r *connect.Record, why string) {
 	if o := s.observer.outcomes[r.Topic]; o.omitted == "" {
 		o.omitted = why
 		s.setOutcome(r.Topic, o)
+		note, _ := json.Marshal(syncState{Omitted: why}) // no field can fail to marshal
+		s.observer.markers = append(s.observer.markers,
+			connect.Position{Where: Name{Table: r.Topic}.syncStateWhere(), At: connect.Mark{s.observer.marker}, Note: string(note)})
 	}
+}
+
+// TakeOmissions implements capturestate.Source.
+func (s *source) TakeOmissions() (all []connect.Position) {
+	all, s.observer.markers = s.observer.markers, nil
+	return all
+}
+
+// loadTables reads the source offsets, and applies the markers that are new to their tables.
+func (s *source) loadTables(from connect.Resume) (progresses, error) {
+	tables, err := readProgress(from)
+	s.observer.marker = 1
+	for n, p := range tables {
+		if n.Space == "" {
+			p.Marker = p.version
+		} else if m := tables[Name{Table: s.settings.Topic(n)}]; m != nil && m.version > p.Marker {
+			p.Omitted, p.Marker = cmp.Or(p.Omitted, m.Omitted), m.version
+		}
+		s.observer.marker = max(s.observer.marker, p.Marker+1)
+	}
+	maps.DeleteFunc(tables, func(n Name, _ *progress) bool { return n.Space == "" })
+	return tables, err
 }
 
 func (s *source) setOutcome(topic string, o outcome) {

@@ -76,7 +76,7 @@ func (s *source) Open(ctx context.Context, from connect.Resume) (err error) {
 	} else if len(from.Positions) > 0 {
 		return Lost("the offsets have none for %q", whereLog)
 	}
-	if s.tables, err = readProgress(from); err != nil {
+	if s.tables, err = s.loadTables(from); err != nil {
 		return err
 	}
 	if err := s.db.Connect(ctx, point); err != nil {

@@ -22,7 +22,7 @@ func (s *source) Attach(b *capturestate.Barrier, route func(connect.Record) stri
 
 // Stored implements capturestate.Source.
 func (s *source) Stored(from connect.Resume) (_ []capturestate.SourceTable, err error) {
-	if s.tables, err = readProgress(from); err != nil {
+	if s.tables, err = s.loadTables(from); err != nil {
 		return nil, err
 	}
 	s.ids = map[Name]string{}

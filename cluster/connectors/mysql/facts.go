@@ -23,9 +23,9 @@ func (d *database) Inspect(ctx context.Context, tables []capture.Name) (*capture
 	if spaces == nil {
 		return c, nil
 	}
+	selected := "table_schema IN (" + strings.Join(slices.Compact(slices.Sorted(slices.Values(spaces))), ", ") + ")"
 	a, err := d.control.ask("SELECT table_schema, table_name, column_name, column_type, column_key, collation_name, " + computedBy +
-		" FROM information_schema.columns WHERE table_schema IN (" + strings.Join(slices.Compact(slices.Sorted(slices.Values(spaces))), ", ") +
-		") ORDER BY ordinal_position")
+		" FROM information_schema.columns WHERE " + selected + " ORDER BY ordinal_position")
 	for i := range a {
 		n, column := capture.Name{Space: a.text(i, 0), Table: a.text(i, 1)}, a.text(i, 2)
 		if t := c.Definitions[n]; t != nil {
@@ -38,11 +38,25 @@ func (d *database) Inspect(ctx context.Context, tables []capture.Name) (*capture
 			}
 		}
 	}
+	if err == nil && d.task.Config["message.key.columns"] != "" {
+		err = d.addUniqueKeys(c, selected)
+	}
 	if err == nil {
 		c.At, err = d.End(ctx, true)
 	}
 	maps.DeleteFunc(c.Tables, func(_ capture.Name, f capture.Facts) bool { return len(f) == 0 })
 	return c, err
+}
+
+func (d *database) addUniqueKeys(c *capture.Catalog, selected string) error {
+	a, err := d.control.ask("SELECT table_schema, table_name, group_concat(column_name) FROM information_schema.statistics WHERE " + selected +
+		" AND non_unique = 0 GROUP BY table_schema, table_name, index_name HAVING max(nullable = 'YES' OR column_name IS NULL) = 0")
+	for i := range a {
+		if t := c.Definitions[capture.Name{Space: a.text(i, 0), Table: a.text(i, 1)}]; t != nil {
+			t.Unique = append(t.Unique, strings.Split(a.text(i, 2), ",")) // a comma in a name causes a needless warning
+		}
+	}
+	return err
 }
 
 // Compare finds the changes of a type that round or convert values.

@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -29,6 +30,7 @@ const (
 	rowKey       = "key"
 	rowUnlogged  = "unlogged"
 	rowPartial   = "partial"
+	rowUnique    = "unique" // as a JSON array
 )
 
 // withPartitions selects the OIDs of the table c and all its partitions. pg_partition_tree would lock them, and wait for a
@@ -54,6 +56,10 @@ UNION ALL SELECT t.nspname, t.relname, '` + rowPublished + `', a.attname::text F
 	AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = '' AND coalesce(t.columns ? a.attname::text, true)
 UNION ALL SELECT l.nspname, l.relname, '` + rowKey + `', a.attname::text FROM t l JOIN pg_index i ON ` + keyIndex + `
 	JOIN pg_attribute a ON a.attrelid = l.oid AND a.attnum = ANY ((i.indkey::int2[])[0:i.indnkeyatts - 1])
+UNION ALL SELECT t.nspname, t.relname, '` + rowUnique + `', json_agg(a.attname)::text FROM t JOIN pg_index i ON i.indrelid = t.oid
+	AND i.indisunique AND i.indimmediate AND i.indisvalid AND i.indpred IS NULL AND i.indexprs IS NULL
+	JOIN pg_attribute a ON a.attrelid = t.oid AND a.attnum = ANY ((i.indkey::int2[])[0:i.indnkeyatts - 1])
+	GROUP BY 1, 2, i.indexrelid HAVING bool_and(a.attnotnull)
 UNION ALL SELECT '', '', '', pg_current_wal_lsn()::text ORDER BY 4`
 
 // Inspect runs one statement.
@@ -78,6 +84,10 @@ func (d *database) Inspect(ctx context.Context, tables []capture.Name) (*capture
 			definition.Unlogged = append(definition.Unlogged, value)
 		case key == rowPartial:
 			definition.Partial = append(definition.Partial, value)
+		case key == rowUnique:
+			var columns []string
+			_ = json.Unmarshal([]byte(value), &columns) // the server has written it
+			definition.Unique = append(definition.Unique, columns)
 		case key == rowKey:
 			definition.Key = append(definition.Key, value)
 		default:

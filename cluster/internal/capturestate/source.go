@@ -17,6 +17,8 @@ type Source interface {
 	Observe(r, out *connect.Record)
 	// DeadLettered reports that a record has become a dead letter.
 	DeadLettered(r *connect.Record)
+	// TakeOmissions returns source offsets that must be durable before the records that have been reported since the last call.
+	TakeOmissions() []connect.Position
 	// Checkpoint returns what holds once all records that Read has returned are durable, or nil if nothing has changed. The caller
 	// may replace the fields of its tables.
 	Checkpoint() *Checkpoint

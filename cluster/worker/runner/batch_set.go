@@ -44,6 +44,7 @@ type batchSet struct {
 	limit       int // the size at which it is full; 0 means batchSetBytes
 
 	checkpoint *capturestate.Checkpoint // holds once it is durable
+	omissions  []connect.Position       // stored before the records
 }
 
 type partitionKey struct {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
 // attach reports whether a plugin is a capturestate.Source, and connects it to the attempt.
@@ -47,6 +48,26 @@ func (r *source) handOverCheckpoint() {
 	}
 	r.handoff.enter().checkpoint = c
 	r.handoff.leave()
+}
+
+func (e *encoder) noteOmissions(in *connect.Record, deadLettered bool) {
+	if deadLettered {
+		e.capture.DeadLettered(in)
+	}
+	e.batchSet.omissions = append(e.batchSet.omissions, e.capture.TakeOmissions()...)
+}
+
+func (w *writer) saveOmissions(ctx context.Context, l *batchSet) error {
+	if len(l.omissions) == 0 {
+		return nil
+	}
+	var moves origin.Moves
+	for _, at := range l.omissions {
+		moves.Add(at)
+	}
+	l.omissions = nil
+	w.ledger.Move(&moves)
+	return w.save(ctx)
 }
 
 func (w *writer) publishCheckpoint(l *batchSet) {

@@ -172,8 +172,8 @@ func (r *source) fill(records []connect.Record) error {
 			dead := e.batchSet.counts.dead
 			if err := e.put(r.calls, in); err != nil {
 				return err
-			} else if e.capture != nil && e.batchSet.counts.dead > dead {
-				e.capture.DeadLettered(in)
+			} else if e.capture != nil {
+				e.noteOmissions(in, e.batchSet.counts.dead > dead)
 			}
 		}
 		r.reached = *at

@@ -83,6 +83,9 @@ func (w *writer) write(ctx context.Context, l *batchSet) error {
 			return err
 		}
 	}
+	if err := w.saveOmissions(ctx, l); err != nil {
+		return err
+	}
 	l.counts.settled = l.counts.out + l.counts.dead + l.counts.filtered
 	if err := w.send(ctx, l); err != nil {
 		return err
