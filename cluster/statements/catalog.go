@@ -54,6 +54,8 @@ type source struct {
 	MySQL   bool      `json:"mysql,omitempty"`
 	Seen    seenTypes `json:"seen,omitzero"`   // nil: it was never compared
 	Doubts  doubts    `json:"doubts,omitzero"` // nil: no connector has described the table
+	// SchemaDoubts come from the schema of its records, while Doubts is nil.
+	SchemaDoubts doubts `json:"schema_doubts,omitempty"`
 	// Absent has the listed columns that the table lacks: true if it had them at an earlier comparison.
 	Absent map[string]bool `json:"absent,omitempty"`
 

@@ -6,10 +6,12 @@ package statements
 //	SELECT code FROM t WHERE id = 1           no warning
 //	SELECT id FROM t WHERE lower(code) = 'nl' the equality of column code of table t may differ from the database's …
 //
-// Binding the SELECT of a materialized view in that way tells which of its columns inherit a mark.
+// Binding the SELECT of a materialized view or of CREATE … AS in that way tells which of its columns inherit a mark.
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -34,17 +36,22 @@ type doubtCache struct {
 
 // compareWith records how a declaration that is not in a catalog yet differs from its connector's description.
 func (s *source) compareWith(t CapturedTable) {
-	s.Doubts, s.MySQL = doubts{}, t.MySQL
+	s.Doubts, s.SchemaDoubts, s.MySQL = s.doubtsBeside(t.Columns), nil, t.MySQL
+}
+
+func (s *source) doubtsBeside(table []sql.Column) doubts {
+	all := doubts{}
 	for _, c := range s.Columns {
-		for _, described := range t.Columns {
+		for _, described := range table {
 			if c.Name != described.Name && (!strings.EqualFold(c.Name, described.Name) || hasColumn(s.Source, described.Name)) {
 				continue
 			}
 			if d, ok := debezium.DoubtOf(c.Type, described.Type); ok {
-				s.Doubts[c.Name] = d
+				all[c.Name] = d
 			}
 		}
 	}
+	return all
 }
 
 // compared is compareWith for a new declaration. A headless file does not wait for databases: followTables makes up for that.
@@ -56,10 +63,14 @@ func (b *binder) compared(s *source) *source {
 			s.observe(all[i].Columns, describedType, true)
 		} else if s.Statement != "" { // it will be stored
 			_ = b.compareWithRecords(s) // compareExternal tries again
+			if s.Seen != nil && s.listsColumns() && len(undescribedText(s)) > 0 {
+				b.remark("no connector describes %s, so the columns that it lists as text are compared by their bytes; "+
+					"list them as char(n), citext or uuid if the database has that type", s.called())
+			}
 		}
 	} else if b.before != nil {
 		if was := b.before.sources[fold(s.Name)]; was != nil && was.Statement == s.Statement && s.listsColumns() {
-			s.Seen = was.Seen
+			s.Seen, s.Doubts, s.SchemaDoubts = was.Seen, was.Doubts, was.SchemaDoubts
 		}
 	}
 	return s
@@ -69,6 +80,7 @@ func (b *binder) compared(s *source) *source {
 type doubter struct {
 	*resolver
 	*doubtCache
+	readers []*source // those through which the search has come
 }
 
 func (r *resolver) doubter() doubter {
@@ -78,7 +90,7 @@ func (r *resolver) doubter() doubter {
 			r.engine.doubts.Store(cache)
 		}
 	}
-	return doubter{r, cache}
+	return doubter{resolver: r, doubtCache: cache}
 }
 
 func (d doubter) about(input sql.Source) doubts {
@@ -97,12 +109,21 @@ func (d doubter) about(input sql.Source) doubts {
 }
 
 func (d doubter) find(s *source) doubts {
-	if s.materialized() {
+	if s.Derived && !s.plainView() {
 		return d.inherited(s)
 	}
-	if !isCaptured(s.Source) || s.Doubts != nil || s.listsColumns() {
+	if !isCaptured(s.Source) || s.Doubts != nil {
 		return s.Doubts
 	}
+	if s.listsColumns() {
+		return s.SchemaDoubts
+	}
+	all := undescribedText(s)
+	maps.Copy(all, s.SchemaDoubts)
+	return all
+}
+
+func undescribedText(s *source) doubts {
 	all := doubts{}
 	for _, c := range s.Columns {
 		if debezium.IsPlainText(c.Type) {
@@ -112,43 +133,64 @@ func (d doubter) find(s *source) doubts {
 	return all
 }
 
-// inherited returns the doubts about a materialized view. One that no longer binds is outdated, of which its readers are warned.
+// inherited returns the doubts about the result of a query. A view that no longer binds is outdated, of which its readers are warned.
 func (d doubter) inherited(view *source) doubts {
 	producer := d.draft.producerOf(view.Name)
-	if producer == nil || !slices.ContainsFunc(producer.Inputs, func(s sql.Source) bool { return len(d.about(s)) > 0 }) {
+	if producer == nil || slices.Contains(d.readers, view) {
 		return nil
 	}
-	p, _, err := d.bindMarked(view)
+	d.readers = append(d.readers, view)
+	if !slices.ContainsFunc(producer.Inputs, func(s sql.Source) bool { return len(d.about(s)) > 0 }) {
+		return nil
+	}
+	p, _, err := d.bindMarked(view, producer)
 	if err != nil {
 		return nil
 	}
 	all := doubts{}
-	for i, c := range p.Root.Columns[:min(p.Visible, len(view.Columns))] {
-		if doubt, ok := debezium.InheritedDoubt(c.Type); ok {
+	for i, c := range p.Root.Columns[:min(len(p.Root.Columns), len(view.Columns))] {
+		if doubt, ok := debezium.InheritedDoubt(c.Type); ok && (i < p.Visible || !view.materialized()) {
 			all[view.Columns[i].Name] = doubt
 		}
 	}
 	return all
 }
 
-func (d doubter) bindMarked(view *source) (*rel.Plan, expr.Scope, error) {
+func (d doubter) bindMarked(view *source, producer *query) (*rel.Plan, expr.Scope, error) {
+	quiet := *d.binder
+	quiet.dialect, quiet.step, quiet.public = syntax.Postgres, &step{}, d.publicNames(d.draft, producer.inputNames())
+	d.resolver = &resolver{binder: &quiet, use: known, unchecked: true}
+	if !view.materialized() {
+		quiet.dialect = cmp.Or(producer.Dialect, syntax.KSQL)
+		return d.bindMarkedStatement(producer.Statement)
+	}
 	q, err := view.query()
 	if err != nil {
 		return nil, expr.Scope{}, err
 	}
-	quiet := *d.binder
-	quiet.dialect, quiet.step, quiet.public = syntax.Postgres, &step{}, d.publicNames(d.draft, view.View.Reads)
-	d.resolver = &resolver{binder: &quiet, use: known, unchecked: true}
 	env := d.markingEnv(false)
 	p, err := bind.Query(q, env)
 	return p, env.Scope, err
 }
 
-// comparesUnwarned reports whether an input is, or depends on, a view of 0.3.0 that compares a doubted column. That release did not warn
-// its creator.
+func (d doubter) bindMarkedStatement(text string) (*rel.Plan, expr.Scope, error) {
+	env := d.markingEnv(false)
+	all, err := syntax.ParseDialect(text, d.dialect)
+	if err != nil || len(all) != 1 {
+		return nil, env.Scope, fmt.Errorf("the stored statement cannot be read: %v", err)
+	}
+	out, err := bind.Continuous(all[0], env)
+	if err != nil {
+		return nil, env.Scope, err
+	}
+	return out.Plan, env.Scope, nil
+}
+
+// comparesUnwarned reports whether an input depends on a query that compares a doubted column, and whose creator was not warned: it is
+// from 0.3.0, or from a headless file.
 func (d doubter) comparesUnwarned(input sql.Source) (found bool) {
 	view := d.draft.sources[fold(input.Name)]
-	if view == nil || view.Topic != input.Topic || !view.materialized() {
+	if view == nil || view.Topic != input.Topic || !view.Derived || slices.Contains(d.readers, view) {
 		return false
 	}
 	if cached, ok := d.unwarned.Load(view); ok {
@@ -158,8 +200,10 @@ func (d doubter) comparesUnwarned(input sql.Source) (found bool) {
 	if q == nil {
 		return false
 	}
-	if q.Times == expr.RoundedMillis && slices.ContainsFunc(q.Inputs, func(s sql.Source) bool { return len(d.about(s)) > 0 }) {
-		if p, scope, err := d.bindMarked(view); err == nil { // see inherited
+	d.readers = append(d.readers, view)
+	unseen := q.Times == expr.RoundedMillis || d.config.Headless != ""
+	if unseen && slices.ContainsFunc(q.Inputs, func(s sql.Source) bool { return len(d.about(s)) > 0 }) {
+		if p, scope, err := d.bindMarked(view, q); err == nil { // see inherited
 			warnings, _ := rel.Inexact(p, scope, false)
 			found = slices.ContainsFunc(warnings, func(w string) bool { return strings.Contains(w, doubtReason) })
 		}
@@ -176,10 +220,14 @@ func (r *resolver) warnOfEarlierViews() (warnings []string) {
 		return nil
 	}
 	d := r.doubter()
+	why := "that release 0.3.0 planned without the column's type; DROP the captured table and its views, and create them again"
+	if r.config.Headless != "" {
+		why = "of a column that the node's file declares without its type; declare the captured table there under a new name, " +
+			"and list its columns with their types only if no connector describes it"
+	}
 	for _, s := range r.inputs {
 		if d.comparesUnwarned(s) {
-			warnings = append(warnings, "the result of materialized view "+syntax.QuoteName(s.Name)+doubtReason+"it depends on a comparison "+
-				"that release 0.3.0 planned without the column's type; DROP the captured table and its views, and create them again")
+			warnings = append(warnings, "the result of "+r.draft.sources[fold(s.Name)].called()+doubtReason+"it depends on a comparison "+why)
 		}
 	}
 	r.warnOfTypes(warnings)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/backoff"
@@ -61,6 +62,7 @@ func (e *Engine) applyFile(ctx context.Context, all []syntax.Statement, found st
 	}
 	a, sampler := e.requester(engineCaller), e.sampler(ctx)
 	var begun, ended []string
+	var steps []*step
 	err = e.change(ctx, func(draft *catalog) error {
 		before, own := draft.draft(), fmt.Sprintf("%.16x", sha256.Sum256([]byte(e.config.Headless)))
 		if draft.file != own && draft.file != found {
@@ -68,7 +70,6 @@ func (e *Engine) applyFile(ctx context.Context, all []syntax.Statement, found st
 		}
 		draft.file = own
 		b := e.binder(a, sampler, draft, Request{})
-		var steps []*step
 		if steps, waits, err = b.file(all, before); err != nil {
 			return marked(e.config.Headless, err)
 		}
@@ -87,11 +88,23 @@ func (e *Engine) applyFile(ctx context.Context, all []syntax.Statement, found st
 	})
 	if err == nil && len(begun)+len(ended) > 0 {
 		e.ports.Logger.Info("queries follow the sql file", "begun", begun, "terminated", ended)
+		e.logWarnings(steps)
 	}
 	if waits != nil {
 		waits = marked(e.config.Headless, waits)
 	}
 	return waits, err
+}
+
+// logWarnings is for the statements of the file, whose results no client sees.
+func (e *Engine) logWarnings(steps []*step) {
+	for _, s := range steps {
+		for _, note := range s.result.Notes {
+			if why, ok := strings.CutPrefix(note, warningPrefix); ok {
+				e.ports.Logger.Warn("a statement of the sql file has a warning", "name", s.change.name, "why", why)
+			}
+		}
+	}
 }
 
 // missingIn lists the queries of one catalog that are absent or terminated in another.

@@ -133,6 +133,8 @@ func (b *binder) compareWithRecords(s *source) error {
 		if guessed {
 			name = jsonType
 			clearUntyped(table, r.Value)
+		} else if s.SchemaDoubts = s.doubtsBeside(table); len(s.SchemaDoubts) == 0 {
+			s.SchemaDoubts = nil // as it is read back
 		}
 		changed := s.observe(table, name, s.Seen == nil && s.listsColumns())
 		s.Differs = s.misfit(table, changed, "have Debezium snapshot the table into a new topic, and declare that")
@@ -183,7 +185,7 @@ func (e *Engine) compareIfGrown(ctx context.Context, l *lineage, s *source) erro
 	err = e.change(ctx, func(draft *catalog) error {
 		if now := draft.sources[fold(s.Name)]; now != nil && now.Differs == "" && now.Shape == "" && reflect.DeepEqual(now.Source, s.Source) {
 			updated := *now
-			updated.Seen, updated.Differs, updated.MySQL = next.Seen, next.Differs, next.MySQL
+			updated.Seen, updated.Differs, updated.MySQL, updated.SchemaDoubts = next.Seen, next.Differs, next.MySQL, next.SchemaDoubts
 			draft.sources[fold(s.Name)] = &updated
 		}
 		return nil

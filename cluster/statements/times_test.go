@@ -67,7 +67,10 @@ func TestMixedPrecisionsWarn(t *testing.T) {
 			"c JOIN f ON at = z": true, "f JOIN c ON at = l": true, "c, f WHERE at = z OR c.id = f.id": true,
 			"c WHERE at IN (SELECT z FROM f)": true, "c JOIN f ON at = date_trunc('milliseconds', z)": false,
 			"c, f WHERE at = '2026-01-01' AND z = l": false, "c JOIN f ON at::date = z::date": false,
-			"c JOIN f ON at = date_trunc('milliseconds', l)": false,
+			"c JOIN f ON at = date_trunc('milliseconds', l)": false, "c JOIN f ON at = z + interval '1 day'": true,
+			"c, f WHERE at + interval '1 day' <> z": true, "c WHERE at = (SELECT max(z - interval '1 day') FROM f)": true,
+			"c JOIN f ON at = date_trunc('milliseconds', z + interval '1 day')": false, "c, f WHERE at = at + interval '0' AND z = l": false,
+			"c JOIN f ON extract(year FROM at) = extract(year FROM z)": false,
 		} {
 			w.warns("EXPLAIN SELECT 1 FROM "+from, "one in microseconds", want)
 			w.warns("EXPLAIN CREATE MATERIALIZED VIEW v AS SELECT 1 AS n FROM "+from, "one in microseconds", want)

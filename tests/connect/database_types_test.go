@@ -218,6 +218,8 @@ func TestDatabaseTypesOfPostgres(t *testing.T) {
 				SELECT * FROM w WHERE id = 'A0EEBC999C0B4EF8BB6D6BB9BD380A11'
 				SELECT en, count(span) FROM w WHERE en LIKE 'a%' OR span::text = '' GROUP BY en
 				SELECT min(en COLLATE "C"), count(*) FILTER (WHERE en < 'a' COLLATE "C") FROM w
+				SELECT max(CASE WHEN span IS NULL THEN 'a' ELSE 'B' END COLLATE "C") FROM w
+				!SELECT max(CASE WHEN span IS NULL THEN 'a' ELSE 'B' END) FROM w
 				!SELECT min(en) FROM w
 				!SELECT id FROM w ORDER BY lower(en) || 'x'
 				!SELECT string_agg(nd, ',' ORDER BY en) FROM w
@@ -337,6 +339,12 @@ func TestDatabaseTypesOfMySQL(t *testing.T) {
 				SELECT id FROM t WHERE v LIKE 'An_' OR b LIKE 'bob' OR concat(v, 'x') = 'ABX'
 				SELECT t.id, u.id FROM t JOIN t u ON t.v = u.b
 				SELECT id, f, f * f, v FROM w WHERE s = 'A' AND j IS NOT NULL AND f NOT IN (0.1, 0.2)
+				SELECT id FROM w WHERE f = 0.1 OR f = '0.5'
+				SELECT id FROM w ORDER BY CASE WHEN id = 1 THEN 'low' ELSE 'high' END, id
+				!SELECT id FROM w WHERE f = '0.1'
+				!SELECT id FROM w WHERE f IN ('0.1', '2')
+				!SELECT CASE WHEN id = 1 THEN 'a' ELSE 'B' END AS k, count(*) FROM w GROUP BY k ORDER BY k
+				!SELECT max(CASE WHEN id = 1 THEN 'a' ELSE 'B' END) FROM w
 				!SELECT id FROM w ORDER BY s
 				!SELECT id FROM w WHERE bits = '1'
 				!SELECT id FROM w WHERE v IN ('o', 'p')

@@ -34,6 +34,8 @@ func DoubtOf(declared, described row.Type) (_ Doubt, doubted bool) {
 	switch {
 	case declared.Kind == described.Kind && described.Micros && !declared.Micros:
 		return Doubt{LacksMicros, true}, true
+	case described.Postgres == "uuid" && declared.Kind == row.Varchar && declared.Postgres != "uuid":
+		return Doubt{"the type uuid", true}, true
 	case r == nil, r.Equal(declared.Rules), declared.Kind != row.Varchar && (declared.Kind != row.Double || declared.Rules != nil):
 		return Doubt{}, false
 	}

@@ -15,8 +15,11 @@ import (
 // possible it includes those that differ only for some values. Its error is that of scope.Interrupted.
 func Inexact(p *Plan, scope expr.Scope, possible bool) (warnings []string, err error) {
 	defer checkpoint.Recover(&err)
+	if sortsLiterals(p) {
+		warnings = append(warnings, literalOrder)
+	}
 	if scope.Times = p.Times; !mayBeInexact(p) {
-		return nil, nil
+		return warnings, nil
 	}
 	scope.Dialect, scope.Resolve, scope.Failed, scope.Builds, scope.Memory = p.Dialect, nil, nil, nil, scope.Memory.Scratch()
 	scope.Inexact = func(warning string, certain bool) {
@@ -25,6 +28,7 @@ func Inexact(p *Plan, scope expr.Scope, possible bool) (warnings []string, err e
 		}
 	}
 	c := Compiler{Scope: scope, Parameters: p.Parameters, typesOnly: true}
+	coarse := scansType(p, func(t row.Type) bool { return micros.Any(t, micros.Coarse) })
 	Walk(p.Root, func(n *Node) bool {
 		declareColumnUses(n, scope)
 		columns := InputColumns(n)
@@ -38,6 +42,7 @@ func Inexact(p *Plan, scope expr.Scope, possible bool) (warnings []string, err e
 		for _, e := range Expressions(n) {
 			c.declareUses(n, e)
 		}
+		c.declareComparisons(n, coarse)
 		return true
 	})
 	return warnings, nil
