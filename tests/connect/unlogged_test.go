@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster/worker/report"
+	"github.com/millstream-io/millstream/tests/servers"
 )
 
 // unloggedCase changes the table @, which has the columns id and a. The connector reads the catalog between first and then.
@@ -180,4 +181,21 @@ func TestCapturedDeadLetterBeforeKill(t *testing.T) {
 		p.run("FLUSH")
 		p.checkTable("t")
 	}
+}
+
+// Goal: neither a lifted column.exclude.list nor later row-level security hides values in silence. Method: a user who sees no row.
+func TestCapturedHiddenValues(t *testing.T) {
+	const limited = "database.user=limited publication.name=listed"
+	p := newViewsPipeline(t, postgres, plainTable+";"+twoRows+"; CREATE ROLE limited LOGIN REPLICATION PASSWORD '"+servers.DatabasePassword+
+		"'; GRANT SELECT ON t TO limited; CREATE PUBLICATION listed FOR TABLE t", limited+` column.exclude.list=.*\.v`)
+	r := newStatusReader(p)
+	p.run("FLUSH")
+	p.from.Exec(t, "ALTER TABLE t ENABLE ROW LEVEL SECURITY; INSERT INTO t VALUES (3, 'c')")
+	p.run("FLUSH")
+	r.gets("SELECT count(*) FROM t", "[3]")
+	p.call("PUT", "/connectors/"+p.source["name"]+"/config", p.source.with(limited))
+	p.awaitTrouble(`column "v"`)
+	p.snapshot(report.Snapshot{Table: "t", Truncate: true})
+	p.awaitTrouble("row-level security")
+	r.isTold("SELECT count(*) FROM t", "WARNING")
 }
