@@ -22,7 +22,9 @@ func TestReplaceAfterLostRace(t *testing.T) {
 					w.do(fmt.Sprintf("CREATE VIEW other_%d_%d AS SELECT amount FROM sales", i, j))
 				}
 			})
-			both.Go(func() { w.do(fmt.Sprintf("CREATE OR REPLACE MATERIALIZED VIEW v AS SELECT sum(amount + %d) AS n FROM sales", i)) })
+			both.Go(func() {
+				w.do(fmt.Sprintf("CREATE OR REPLACE MATERIALIZED VIEW v AS SELECT sum(amount + %d) AS n FROM sales", i))
+			})
 			both.Wait()
 		}
 	})

@@ -131,8 +131,6 @@ type Snapshot struct {
 }
 
 // Skip names a record that a sink is to dead-letter instead of writing it.
-//
-// Unstable: it is for the CLI and the REST API.
 type Skip struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
