@@ -190,6 +190,7 @@ func TestCapturedHiddenValues(t *testing.T) {
 		"'; GRANT SELECT ON t TO limited; CREATE PUBLICATION listed FOR TABLE t", limited+` column.exclude.list=.*\.v`)
 	r := newStatusReader(p)
 	p.run("FLUSH")
+	r.gets("SELECT count(*) FROM t", "[2]")
 	p.from.Exec(t, "ALTER TABLE t ENABLE ROW LEVEL SECURITY; INSERT INTO t VALUES (3, 'c')")
 	p.run("FLUSH")
 	r.gets("SELECT count(*) FROM t", "[3]")
