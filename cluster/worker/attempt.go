@@ -83,7 +83,7 @@ func (w *Worker) run(ctx context.Context, l connector.Attempt, p *aclCheck, slot
 	d := l.Spec.(*defined)
 	life := s.life(w.ports.Port, w.task(s, l.Task, d.Tasks))
 	life.Task.Legacy, life.Task.Snapshots, life.Errors.Skips = d.Rules < currentRules, d.Snapshots, d.Skips
-	life.Rows, life.Memory = w.rowsFor(s), w.ports.Memory
+	life.Rows, life.Memory, life.Upgraded = w.rowsFor(s), w.ports.Memory, w.ports.Upgraded
 	life.Epoch, life.Producer, life.Peers, life.Retired = l.Epoch, host.Producer(l.Producer), producers(l.Peers), producers(l.Retired)
 	life.Allow, life.Progress, life.Committed = p.allow, &slot.progress, attempt.End
 	life.Task.Logger.Debug("task begins", "epoch", l.Epoch)

@@ -58,6 +58,8 @@ type Ports struct {
 	// Offer sends a heartbeat to the controller.
 	Offer func(who caller.Who, o placement.Offer, deadline time.Time, done func(revision uint64, err error))
 
+	// Upgraded means that the node's previous run was with an earlier release.
+	Upgraded bool
 	// NextTable returns a channel that is closed when the metadata table next changes.
 	NextTable func() <-chan struct{}
 	// Define makes all changes or none. Error for a wrong Expect: fault.ConditionFailed.

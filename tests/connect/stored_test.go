@@ -4,7 +4,6 @@ package connect
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -16,19 +15,6 @@ import (
 // Goal: connectors that a release has stored continue from their offsets, and that release can continue from those of this build.
 // Method: the release copies tables and a compacted topic, and is killed; this build takes its directory, and hands it back.
 func TestStoredByRelease(t *testing.T) { harness.SinceRelease(t, "0.2.0", storedBy) }
-
-// A release that is killed before its commit leaves offsets in the target that look like those of an older snapshot.
-const unnoted = "has no note of sending"
-
-func (p *pipeline) awaitNoTroubleBut(expected string) {
-	p.t.Helper()
-	var said lazy
-	await(p.t, func() bool {
-		others := slices.DeleteFunc(p.trouble(p.source, p.sink), func(text string) bool { return strings.Contains(text, expected) })
-		said.text = strings.Join(others, "\n")
-		return said.text == ""
-	}, "a clean status: %v", &said)
-}
 
 func storedBy(t *testing.T, r harness.Release) {
 	release := harness.EarlierProgram(t, r.Commit, "./cmd/millstream-full")
@@ -82,13 +68,13 @@ func storedBy(t *testing.T, r harness.Release) {
 		await(t, func() bool { return strings.Contains(fmt.Sprint(w.trouble(appending)), "a new row for each change") }, "the warning")
 	}
 	for _, p := range pipelines {
-		p.awaitNoTroubleBut(unnoted)
+		p.awaitNoTrouble()
 		p.from.Exec(t, "ALTER TABLE t ADD n int DEFAULT 1")
 		p.awaitTrouble("added with a default")
 		w.node.Kill()
 		w.start()
 		p.awaitTrouble("added with a default")
 		p.snapshot(report.Snapshot{Table: "t", Dismiss: true})
-		p.awaitNoTroubleBut(unnoted)
+		p.awaitNoTrouble()
 	}
 }

@@ -40,6 +40,8 @@ type Attempt struct {
 
 	// Epoch is that of the placement. It is higher for each later attempt of any task of the connector.
 	Epoch uint64
+	// Upgraded means that the node's previous run was with an earlier release.
+	Upgraded bool
 	// Producer is that of the placement. Its epoch serves one call of Run: a source that has returned has to be placed again.
 	Producer host.Producer
 	// Peers are the producers of the connector's other tasks, from the same table. A change of the settings or of the number of

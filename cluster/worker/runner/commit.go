@@ -38,13 +38,13 @@ type note struct {
 const (
 	noteForm    = "connect epoch=%d topic=%s reading=%x offset=%d"
 	lineageForm = " leader=%d cluster=%x forked=%d inferred=%t fetched=%d"
-	boundForm   = " sent=%d scope=%d exceeded=%d in=%d assumed=%t doubted=%d unnoted=%d"
+	boundForm   = " sent=%d scope=%d exceeded=%d in=%d assumed=%t doubted=%d"
 )
 
 func (n note) String() string {
 	return fmt.Sprintf(noteForm+lineageForm+boundForm+"%s",
 		n.epoch, n.topic, n.reading, n.offset, n.leaderEpoch, n.cluster, n.forkedAt, n.inferred, n.fetched,
-		n.sent, n.scope, n.exceeded, n.sentEpoch, n.assumed, n.doubted, n.unnoted, n.branch)
+		n.sent, n.scope, n.exceeded, n.sentEpoch, n.assumed, n.doubted, n.branch)
 }
 
 // noteOf parses the metadata of a committed offset. ours is false if no sink has committed that offset.
@@ -55,7 +55,7 @@ func noteOf(o broker.CommitOffset) (n note, ours bool) {
 		_, err = fmt.Sscanf(text[strings.Index(text, " leader="):], lineageForm,
 			&n.leaderEpoch, &n.cluster, &n.forkedAt, &n.inferred, &n.fetched)
 		if i := strings.Index(text, " sent="); i >= 0 && err == nil {
-			_, err = fmt.Sscanf(text[i:], boundForm, &n.sent, &n.scope, &n.exceeded, &n.sentEpoch, &n.assumed, &n.doubted, &n.unnoted)
+			_, err = fmt.Sscanf(text[i:], boundForm, &n.sent, &n.scope, &n.exceeded, &n.sentEpoch, &n.assumed, &n.doubted)
 		}
 	}
 	return n, err == nil && n.offset == o.Offset

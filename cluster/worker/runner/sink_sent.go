@@ -22,8 +22,8 @@ import (
 // Where transforms spread a partition over files or folders, the one that is ahead may be met long after the epoch has begun. There the
 // bound is exact, and is committed before each Write.
 //
-// A task of 0.3.0 sends without raising the bound. So until an upgrade is finished, a target that is ahead only causes a warning. The same
-// holds for the records that were there after an attempt that has left no note, since it may have run during a return to 0.3.0.
+// A task of 0.3.0 sends without raising the bound. So until an upgrade is finished, a target that is ahead only causes a warning.
+// After a return to that release, a stored bound may be older than its writes, so the next upgrade discards the bound.
 //
 // Invariant: the bound passes a record only after a connect.Skipper has been asked about it. So no failed attempt erases the evidence.
 
@@ -36,8 +36,6 @@ type sentBound struct {
 	sentEpoch record.Epoch // of the last record that has raised sent; the log no longer tells once that is deleted
 	assumed   bool         // the sink began without a note, and has not written since
 	doubted   int64        // when the target last had offsets that may be of either history, in Unix seconds
-
-	unnoted record.Offset // how far an attempt without a note may have sent
 }
 
 // boundScope is stored.
@@ -68,16 +66,13 @@ func (k *sink) beginBounds() error {
 	scope := k.boundScope()
 	return each(len(k.parts), func(i int) (err error) {
 		p := k.parts[i]
-		if n, ours := noteOf(p.stored); ours && n.epoch+1 < k.Epoch {
-			p.unnoted = p.end
-		}
 		switch {
 		case scope == boundUnknown:
 			p.sentBound = sentBound{}
 		case p.scope == boundUnknown:
 			_, ours := noteOf(p.stored)
 			p.sent, p.assumed = p.end, !ours
-		case p.scope == boundAdvisory && scope != boundAdvisory:
+		case p.scope == boundAdvisory && scope != boundAdvisory, k.Upgraded:
 			p.sent = p.end
 		case scope == boundExact:
 			p.sent, err = k.limitOf(p, p.sentBound, 0)
@@ -85,11 +80,6 @@ func (k *sink) beginBounds() error {
 		p.scope, p.inherited = scope, p.sentBound
 		return err
 	})
-}
-
-// releaseMayHaveSent reports whether a task of 0.3.0 may have sent the records before an offset.
-func (b sentBound) releaseMayHaveSent(end record.Offset) bool {
-	return b.scope == boundAdvisory || end <= b.unnoted
 }
 
 // inherit adds the bound that an earlier attempt has committed while this one ran.
@@ -183,7 +173,7 @@ func (k *sink) checkRemembered(records []connect.Record) error {
 			return false, err
 		}
 		switch {
-		case end > limit && !p.releaseMayHaveSent(end):
+		case end > limit && p.scope != boundAdvisory:
 			k.noteExceeded(p, limit)
 			p.forkAt(limit, k.Task.Now())
 			return true, nil
@@ -214,7 +204,7 @@ func (k *sink) checkCollisions() error {
 		if err != nil || ends[p.name()] <= limit {
 			return false, err
 		}
-		if p.releaseMayHaveSent(ends[p.name()]) {
+		if p.scope == boundAdvisory {
 			k.noteDoubted(p, limit)
 			return false, nil
 		}
@@ -260,7 +250,7 @@ func (k *sink) isRecent(seconds int64) bool {
 // forkAt begins a branch. Its id is random, since nothing in the cluster distinguishes two restores of one backup or snapshot.
 func (p *part) forkAt(at record.Offset, now time.Time) {
 	p.branch, p.forkedAt, p.inferred = p.branch.Fork(at, fmt.Sprint(rand.Uint64())), now.Unix(), false
-	p.fetched, p.sent, p.sentEpoch, p.unnoted = min(p.fetched, at), at, 0, 0
+	p.fetched, p.sent, p.sentEpoch = min(p.fetched, at), at, 0
 }
 
 func (p *part) doubtedWarning() string {

@@ -73,17 +73,17 @@ func TestTargetAhead(t *testing.T) {
 	}
 }
 
-// Goal: what a task of 0.3.0 has written without a commit is not written again. Method: skip an attempt between the bound and the records.
-func TestTargetAheadAfterUnnotedAttempt(t *testing.T) {
+// Goal: what a task of 0.3.0 has written without a commit is not written again. Method: an upgraded node finds an earlier bound.
+func TestTargetAheadAfterUpgrade(t *testing.T) {
 	w := newWorld(t, 1)
 	w.commit(0, fmt.Sprintf("connect epoch=0 topic=%s reading=1 offset=0", member.Table().Topics[w.name].ID))
 	w.stopAtCommit(w.skipping(0), member, " sent=0 ")
 	w.fill(w.name, 0, 10, 1)
 	l := w.skipping(5)
-	l.Epoch += 2
+	l.Upgraded = true
 	w.start(l)
 	w.until("all is committed", func() bool { return w.committed(l) == 10 })
-	if warns(l, "never sent") || !warns(l, "no note") {
+	if warns(l, "never sent") || warns(l, "no note") {
 		t.Error(l.Progress.Status().Warnings)
 	}
 }
