@@ -22,9 +22,10 @@ func TestStoredRebuild(t *testing.T) {
 	var got body
 	want := body{
 		Source: &source{Origin: tableName{"shop", "sales"}, Shape: "5f", Differs: "is older than the table's key", MySQL: true,
-			Seen: seenTypes{keyEntry: "rowkey", "code": describedType(citextType(t))}, View: &view{Broken: true}},
+			Seen: seenTypes{keyEntry: "rowkey", "code": describedType(citextType(t))}, View: &view{Broken: true},
+			Absent: map[string]bool{"old": true}, SchemaDoubts: doubts{"code": {Lacks: "the type citext", Equality: true}}},
 		Query: &query{recipe: recipe{SinkPartitions: 2}, Takeover: &takeover{[]string{"sql-big-1"}, []record.Offset{3, 0}, true, true},
-			Trails: true, Rebuilt: true, Stuck: "it uses column n", Caveat: "a join has no key", Replayed: true,
+			Trails: true, Rebuilt: true, Stuck: "it uses column n", Caveat: "a join has no key", Replayed: true, TruncatedMs: 7,
 			Former: []formerTopic{{"big", record.TopicID{0: 1, 15: 2}}}},
 	}
 	if err := json.Unmarshal(text, &got); err != nil || !reflect.DeepEqual(got, want) {
