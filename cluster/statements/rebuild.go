@@ -135,13 +135,18 @@ func (e *Engine) rebuild(ctx context.Context, draft *catalog, app string) error 
 		*draft = *b.draft
 		draft.update(draft.queries[s.started[0]], func(next *query) { next.Caveat = cmp.Or(b.newWarning(s.result.Notes), q.Caveat) })
 		e.ports.Logger.Info("view is built again", "query", q.ID, "app", q.App, "why", why)
-	case ctx.Err() != nil, codeOf(err, 0).Retryable() && !errors.Is(err, fault.UnknownTopicOrPartition):
+	case mayPass(ctx, err):
 		return err
 	case errors.Is(err, errLostHistory) && draft.acceptLabels(q):
 	default:
 		draft.update(q, func(q *query) { q.Stuck = cmp.Or(q.Stuck, clip(err.Error())) }) // another text each time would never settle
 	}
 	return nil
+}
+
+// mayPass reports whether a rebuild that has failed with err is worth another attempt.
+func mayPass(ctx context.Context, err error) bool {
+	return ctx.Err() != nil || codeOf(err, 0).Retryable() && !errors.Is(err, fault.UnknownTopicOrPartition)
 }
 
 // newWarning returns a warning of a rebuild that the view's creator cannot have got, such as one about a new collation, or "".

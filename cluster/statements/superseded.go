@@ -52,7 +52,7 @@ func (q *query) currentTables() []sql.Source {
 // skipSuperseded lets a query that has committed nothing start at the last truncation of each table.
 func (e *Engine) skipSuperseded(ctx context.Context, q *query) error {
 	tables := q.currentTables()
-	if len(tables) == 0 || q.Materialized && !q.Filling || e.ports.KnowDatabaseTypes() != nil {
+	if len(tables) == 0 || q.Latest || q.Materialized && !q.Filling || e.ports.KnowDatabaseTypes() != nil {
 		return nil
 	}
 	if begun, err := e.hasOffsets(ctx, q.App); begun || err != nil {
@@ -153,28 +153,38 @@ func (e *Engine) rebuildSuperseded(ctx context.Context, queries []*query) (err e
 			if q == nil || q.Ended || ms <= q.TruncatedMs || q.Paused != "" || q.catchingUp() || draft.rebuildWaits(q) {
 				return nil
 			}
-			if !warns || len(q.currentTables()) == 0 || !e.rebuildInPlace(ctx, draft, q) {
-				draft.update(q, func(q *query) { q.TruncatedMs = ms })
+			if warns && len(q.currentTables()) > 0 {
+				if rebuilt, err := e.rebuildInPlace(ctx, draft, q); rebuilt || err != nil {
+					return err
+				}
 			}
+			draft.update(q, func(q *query) { q.TruncatedMs = ms })
 			return ctx.Err()
 		}))
 	}
 	return err
 }
 
-// rebuildInPlace reports false, and leaves a view as it is, unless that can be built again in its own topic.
-func (e *Engine) rebuildInPlace(ctx context.Context, draft *catalog, q *query) bool {
+// rebuildInPlace reports false, and leaves a view as it is, unless that can be built again in its own topic. Its errors are transient.
+func (e *Engine) rebuildInPlace(ctx context.Context, draft *catalog, q *query) (bool, error) {
 	b := e.rebuilder(e.sampler(ctx), draft.draft(), q)
 	b.dropsState = true
 	s, err := b.bindAgain()
-	if err != nil || b.draft.queries[s.started[0]].Takeover == nil || e.prepare(ctx, b.requester, s, false) != nil {
+	keepsTopic := err == nil && b.draft.queries[s.started[0]].Takeover != nil
+	if keepsTopic {
+		err = e.prepare(ctx, b.requester, s, false)
+	}
+	if err != nil && mayPass(ctx, err) {
+		return false, err
+	}
+	if err != nil || !keepsTopic {
 		e.ports.Logger.Info("view keeps its warning after a truncation", "query", q.ID, "app", q.App, "err", err)
-		return false
+		return false, nil
 	}
 	*draft = *b.draft
 	draft.update(draft.queries[s.started[0]], func(next *query) { next.Caveat = q.Caveat })
 	e.ports.Logger.Info("view is built again", "query", q.ID, "app", q.App, "why", "a truncation may have outdated its warning")
-	return true
+	return true, nil
 }
 
 // sinceTruncation returns the records of a sample that a captured table still depends on.

@@ -108,3 +108,18 @@ func TestCapturedMigrationOfLabel(t *testing.T) {
 	p.snapshot(report.Snapshot{Table: "t", Truncate: true})
 	r.getsFlushed("SELECT * FROM v", "[top]")
 }
+
+// Goal: a query from the latest offset does not go back to a truncation. Method: a row between the two, and one after its start.
+func TestCapturedLatestAfterTruncation(t *testing.T) {
+	p := newViewsPipeline(t, postgres, plainTable+";"+twoRows, "")
+	p.run("FLUSH")
+	p.from.Exec(t, "TRUNCATE t;"+twoRows)
+	p.run("FLUSH")
+	r := newStatusReader(p)
+	r.gets("SET 'auto.offset.reset' = 'latest'", "")
+	r.gets("CREATE TABLE later AS SELECT * FROM t", "")
+	r.gets("FLUSH later", "")
+	p.from.Exec(t, "INSERT INTO t VALUES (3, 'c')")
+	p.run("FLUSH later")
+	r.gets("SELECT id FROM later", "[3]")
+}

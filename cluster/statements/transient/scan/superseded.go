@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect/origin"
 	"github.com/millstream-io/millstream/topology/sql/format"
@@ -35,6 +36,9 @@ func (s *Scanner) Superseded(ctx context.Context, table source.Source) (ends []r
 	if last == nil || err != nil {
 		return nil, err
 	}
+	if last.mayRewind && last.ends == nil && len(s.extents[table.Topic]) > 1 {
+		return nil, nil // only a reader of all records sees that log positions go back, and warns
+	}
 	for _, c := range s.cursors(table.Topic, fetchBytes) {
 		if c.number == last.partition {
 			ends = append(ends, last.offset)
@@ -43,6 +47,9 @@ func (s *Scanner) Superseded(ctx context.Context, table source.Source) (ends []r
 		end, err := c.endOfOlder(ctx, d, last.version)
 		if err != nil {
 			return nil, err
+		}
+		if last.mayRewind && int(c.number) < len(last.ends) {
+			end = max(end, min(last.ends[c.number], s.extents[table.Topic][c.number].end))
 		}
 		ends = append(ends, end)
 	}
@@ -58,14 +65,22 @@ func (c *cursor) endOfOlder(ctx context.Context, d *source.Decoder, v source.Ver
 	return end, c.err
 }
 
+// foundTruncation is a result of lastTruncation.
+type foundTruncation struct {
+	landmark
+	mayRewind bool // its table was first captured by 0.3.0, which does not mark that a connector has started over
+}
+
+func isHistory(h record.Header) bool { return h.Key == origin.HeaderHistory }
+
 // lastTruncation searches backwards, so that its cost depends on the records since then. It returns nil if there is none.
-func (s *Scanner) lastTruncation(ctx context.Context, table source.Source, d *source.Decoder) (last *landmark, _ error) {
+func (s *Scanner) lastTruncation(ctx context.Context, table source.Source, d *source.Decoder) (last *foundTruncation, _ error) {
 	truncates, err := TruncationTest(table, s.Formats)
 	if err = errors.Join(err, s.Locate(ctx, table.Topic)); err != nil {
 		return nil, err
 	}
 	for p, e := range s.extents[table.Topic] {
-		var found *landmark
+		var found *foundTruncation
 		own := false
 		for end, n := e.end, record.Offset(firstSearchOffsets); end > e.start && found == nil; end, n = end-n, 2*n {
 			c := &cursor{partition: partition{table.Topic, record.Partition(p)}, of: s, from: max(e.start, end-n), end: end, maxBytes: fetchBytes}
@@ -74,7 +89,8 @@ func (s *Scanner) lastTruncation(ctx context.Context, table source.Source, d *so
 					_, own = origin.Captured(c.Headers)
 				}
 				if truncates(c.Key, c.Value) {
-					found = &landmark{partition: c.number, offset: c.Offset, version: d.Version(int32(p), &c.Record)}
+					at := landmark{partition: c.number, offset: c.Offset, version: d.Version(int32(p), &c.Record), ends: capturestate.Ends(c.Headers)}
+					found = &foundTruncation{at, own && !slices.ContainsFunc(c.Headers, isHistory)}
 				}
 			}
 			if c.err != nil {
