@@ -61,7 +61,6 @@ type Member struct {
 	dir       string
 	crashLoop *crashloop.Guard
 	temporary bool
-	upgraded  bool // its previous run was with an earlier build
 
 	lock          *dirlock.Lock
 	file          *membership.Directory

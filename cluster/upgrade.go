@@ -15,8 +15,6 @@ import (
 // storeRequestedHold moves a hold from the data directory into the metadata. It must precede the registration: the last node that
 // registers with a new build finishes the upgrade.
 func (m *Member) storeRequestedHold(ctx context.Context) error {
-	self := m.table.Load().Members[m.id.member]
-	m.upgraded = self != nil && self.Newest != 0 && self.Newest < meta.Newest
 	lastBuild := m.file.RequestedHold()
 	if lastBuild == 0 {
 		confirmPendingHold(ctx, m)
@@ -33,7 +31,7 @@ func (m *Member) storeRequestedHold(ctx context.Context) error {
 // confirmPendingHold completes an interrupted hold while this node's earlier registration still proves that the hold was in time.
 // Only the first start with a newer build waits for that, and not for long: a node may have to register before it gets the metadata.
 func confirmPendingHold(ctx context.Context, m *Member) {
-	if !m.upgraded {
+	if self := m.table.Load().Members[m.id.member]; self == nil || self.Newest == 0 || self.Newest >= meta.Newest {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*defineAttempt)

@@ -14,6 +14,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/millstream-io/millstream/partition/machine/meta"
 	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -48,6 +49,7 @@ type Neighbour struct {
 type Directory struct {
 	path          string
 	requestedHold atomic.Uint32 // see RequestedHold
+	upgraded      bool
 
 	mu   sync.Mutex
 	file *diskv1.MemberFile // never changed, but replaced
@@ -99,6 +101,7 @@ func open(path string, toRecover bool) (*Directory, error) {
 // directory, the higher start count wins; two incarnations with the same start count reveal a copy. A starting node calls it
 // first. For a new directory it writes no file yet, because no other node knows the directory.
 func (d *Directory) Begin() (start, life uint64, err error) {
+	d.upgraded = lastBuildOf(d.now()) < meta.Newest
 	err = d.change(func(f *diskv1.MemberFile) bool {
 		f.Starts++
 		start = f.Starts

@@ -53,6 +53,9 @@ func lastBuildOf(f *diskv1.MemberFile) uint32 {
 	return f.GetNewest()
 }
 
+// Upgraded reports, after Begin, whether the previous start was with an earlier build.
+func (d *Directory) Upgraded() bool { return d.upgraded }
+
 // readHoldRequest notes whether the directory has the file of RequestHold.
 func (d *Directory) readHoldRequest() error {
 	_, err := os.Stat(filepath.Join(d.path, holdRequestName))

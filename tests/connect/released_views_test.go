@@ -301,10 +301,10 @@ func (w *world) consume(topic string, latest bool) map[[2]string]string {
 	records, schemas, all := w.committed(topic), map[uint32]string{}, map[[2]string]string{}
 	last, versions := map[string]*kgo.Record{}, map[string]int{}
 	for _, r := range records {
-		last[fmt.Sprint(r.Partition, r.Key)] = r
+		last[fmt.Sprintf("%d %x", r.Partition, r.Key)] = r
 	}
 	for _, r := range records {
-		if latest && (last[fmt.Sprint(r.Partition, r.Key)] != r || r.Value == nil) {
+		if latest && (last[fmt.Sprintf("%d %x", r.Partition, r.Key)] != r || r.Value == nil) {
 			continue
 		}
 		fields := map[string]string{}
@@ -365,7 +365,7 @@ func (w *world) decodeFields(fields map[string]string, path string, b []byte, sc
 	for i, f := range record.Fields {
 		fields[fmt.Sprint(path, " schema.", f["name"])] = fmt.Sprint(i, f)
 	}
-	fields[path+" rest"] = fmt.Sprint(rest)
+	fields[path+" rest"] = fmt.Sprintf("%x", rest)
 	flattenFields(fields, path, tree)
 }
 
