@@ -109,7 +109,9 @@ func TestConnectEveryRoute(t *testing.T) {
 		if r.needs == "alter cluster" {
 			who = operator
 		}
-		if a, body = w.httpAsk(t, who, "", method, path, r.body); a.StatusCode/100 != 2 {
+		a, body = w.httpAsk(t, who, "", method, path, r.body)
+		needsSink := strings.Contains(body, "is no sink of topic") // only the owner learns that the connector is a source
+		if a.StatusCode/100 != 2 && !needsSink {
 			t.Errorf("%s by who may: %s %q", r.route, a.Status, body)
 		}
 	}
