@@ -29,8 +29,9 @@ func (m *Member) openConnect() (err error) {
 		Self: m.id.member, Shared: hosting.Shared, DataDir: m.dir, System: m.system, Port: m.cluster, Guarded: m.protection.guard(m.port()),
 		Registry: m.registryOf, Offer: hosting.Offer, NextTable: m.news.next, Define: m.define, Shortage: m.memory.Shortage,
 		CatchUp: func(ctx context.Context) error { return m.patiently(ctx, func() error { return m.awaitTable(ctx) }) },
-		OwnerOf: definitionOwner, Allows: m.protection.allows, LetIn: m.protection.checkPrincipal, Note: m.protection.note, Upgraded: m.file.Upgraded(),
+		OwnerOf: definitionOwner, Allows: m.protection.allows, LetIn: m.protection.checkPrincipal, Note: m.protection.note,
 		Logger: m.config.Logger, Now: m.config.Now, CrashLoop: m.crashLoop, Result: m.sqlResult, SQL: m.SQL, Memory: m.memory.Connectors,
+		Upgraded: m.file.Upgraded(),
 	})
 	return err
 }
