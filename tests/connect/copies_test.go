@@ -144,7 +144,9 @@ func TestCopies(t *testing.T) {
 	for _, c := range append(followed, named...) {
 		for _, s := range c.systems {
 			t.Run(s.name+"/"+c.name, func(t *testing.T) {
-				t.Parallel()
+				if !strings.Contains(c.then, "binlog_format") { // all connectors of the shared server would warn of that statement
+					t.Parallel()
+				}
 				c.run(w.newPipeline(t, s, s.database(t)))
 			})
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 // Goal: a table larger than a session's memory is listed in order, counted and filtered; an unreadable record replaces no row and is
@@ -29,6 +30,7 @@ func TestLargeTable(t *testing.T) {
 		for i := range 1500 {
 			id, name := fmt.Sprintf("%03d", random.IntN(1000)), random.IntN(5)
 			r := client.Record{Topic: "customers", Key: []byte(id), TimestampMs: minute + int64(1500*half+i)}
+			r = r.At(record.PartitionFor(r.Key, 3+half)) // the producer learns of new partitions in the background
 			switch delete(unreadable, id); {
 			case i%500 == 499:
 				r.Value, unreadable[id] = []byte("no JSON"), true
