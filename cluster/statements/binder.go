@@ -56,10 +56,11 @@ type step struct {
 	// The catalog is stored at this point.
 	into    string // the topic of records
 	records []sql.Record
-	stopped []string // applications whose stop is awaited
-	deletes []string // topics
-	started []string // applications whose start is awaited
-	session string   // the session to end
+	stopped []string    // applications whose stop is awaited
+	deletes []string    // topics
+	started []string    // applications whose start is awaited
+	left    []leftTopic // those whose readers it names
+	session string      // the session to end
 	fill    func(context.Context, *Result) error
 
 	wait     bool         // see createWait

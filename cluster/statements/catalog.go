@@ -31,11 +31,12 @@ const (
 
 // body is the JSON of a definition. It has Source, Query, or the fields of the head.
 type body struct {
-	Version int     `json:"version"`
-	Given   uint64  `json:"given,omitempty"`
-	File    string  `json:"file,omitempty"`
-	Source  *source `json:"source,omitempty"`
-	Query   *query  `json:"query,omitempty"`
+	Version int         `json:"version"`
+	Given   uint64      `json:"given,omitempty"`
+	File    string      `json:"file,omitempty"`
+	Left    []leftTopic `json:"left,omitempty"` // 0.3.0 ignores it
+	Source  *source     `json:"source,omitempty"`
+	Query   *query      `json:"query,omitempty"`
 }
 
 // source is a stream, a table or a view of the catalog. It is immutable.
@@ -98,18 +99,18 @@ type query struct {
 	Paused string `json:"paused,omitempty"` // the reason
 	Failed string `json:"failed,omitempty"` // the first expression that has failed and given NULL; 0.3.0 ignores it
 
-	Takeover *takeover     `json:"takeover,omitempty"` // its topic may still have rows of the query that it replaces
-	Trails   bool          `json:"trails,omitempty"`   // it has not caught up since a takeover upstream
-	Rebuilt  bool          `json:"rebuilt,omitempty"`  // no statement has started it
-	Stuck    string        `json:"stuck,omitempty"`    // why it is outdated and cannot be built again
-	Caveat   string        `json:"caveat,omitempty"`   // a warning of that rebuild, which no user has seen
-	Replayed bool          `json:"replayed,omitempty"` // it has looked rows up during a takeover upstream
-	Former   []formerTopic `json:"former,omitempty"`
+	Takeover *takeover `json:"takeover,omitempty"` // its topic may still have rows of the query that it replaces
+	Trails   bool      `json:"trails,omitempty"`   // it has not caught up since a takeover upstream
+	Rebuilt  bool      `json:"rebuilt,omitempty"`  // no statement has started it
+	Stuck    string    `json:"stuck,omitempty"`    // why it is outdated and cannot be built again
+	Caveat   string    `json:"caveat,omitempty"`   // a warning of that rebuild, which no user has seen
+	Replayed bool      `json:"replayed,omitempty"` // it has looked rows up during a takeover upstream
 
 	TruncatedMs int64 `json:"truncated_ms,omitempty"` // the last truncation of an input that needs no rebuild; see superseded.go
 
-	// Ended marks a terminated query whose state is still to be deleted. It has only ID and App.
-	Ended bool `json:"ended,omitempty"`
+	// Ended marks a terminated query whose state is still to be deleted. It has only ID, App and Superseded.
+	Ended      bool `json:"ended,omitempty"`
+	Superseded bool `json:"superseded,omitempty"` // an automatic rebuild has ended it
 
 	owner definition.Owner
 }
@@ -118,6 +119,7 @@ type query struct {
 type catalog struct {
 	given   uint64             // the highest query number assigned
 	file    string             // hash of the headless file that changed the catalog last
+	left    []leftTopic        // the oldest first; drafts share it
 	sources map[string]*source // by folded name
 	queries map[string]*query  // by application
 
@@ -143,7 +145,7 @@ func readCatalog(all []definition.Definition) *catalog {
 			c.queries[b.Query.App] = b.Query
 			c.feeds[b.Query.Sink.Topic] = append(c.feeds[b.Query.Sink.Topic], b.Query.inputNames()...)
 		default:
-			c.given, c.file = b.Given, b.File
+			c.given, c.file, c.left = b.Given, b.File, b.Left
 		}
 	}
 	return c
@@ -192,7 +194,7 @@ func (c *catalog) changes(from *catalog) ([]definition.Change, error) {
 			put("query/"+app, nil, definition.Owner{})
 		}
 	}
-	if len(all) == 0 {
+	if len(all) == 0 && slices.Equal(c.left, from.left) {
 		return nil, nil
 	}
 	for _, change := range all {
@@ -201,7 +203,7 @@ func (c *catalog) changes(from *catalog) ([]definition.Change, error) {
 				len(change.Body), definition.MaxBytes).WithHint("split it, or declare only the columns that are needed")
 		}
 	}
-	put(headName, &body{Given: c.given, File: c.file}, definition.Owner{})
+	put(headName, &body{Given: c.given, File: c.file, Left: c.left}, definition.Owner{})
 	return all, c.unreadable()
 }
 
@@ -324,8 +326,10 @@ func (q *query) made() *source {
 	return s
 }
 
-func (c *catalog) end(q *query) {
-	c.queries[q.App] = &query{ID: q.ID, recipe: recipe{App: q.App}, Ended: true}
+func (c *catalog) end(q *query) { c.endFor(q, false) }
+
+func (c *catalog) endFor(q *query, rebuild bool) {
+	c.queries[q.App] = &query{ID: q.ID, recipe: recipe{App: q.App}, Ended: true, Superseded: rebuild}
 }
 
 func (c *catalog) pause(q *query, why string) {
@@ -337,7 +341,7 @@ func (c *catalog) pause(q *query, why string) {
 // promote moves a source's name to a query that has caught up, and terminates the previous query.
 func (c *catalog) promote(q *query, topicIDs map[string]record.TopicID) {
 	if old := c.producerOf(q.Sink.Name); old != nil && old != q {
-		c.end(old)
+		c.endFor(old, q.Rebuilt)
 	}
 	promoted := *q
 	promoted.Takeover, promoted.Trails = nil, false

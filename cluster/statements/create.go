@@ -150,6 +150,7 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 	b.draft.sources[fold(s.Name)] = b.compared(&source{Source: s, Statement: c.Text, OwnsTopic: owns, owner: b.owner})
 	b.step.change.detail = "topic " + s.Topic
 	b.acceptUncaptured(s.Topic)
+	b.acceptLeft(s.Topic)
 	b.say("%s is declared over topic %s", called(s), s.Topic)
 	return nil
 }

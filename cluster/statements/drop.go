@@ -44,6 +44,7 @@ func (b *binder) remove(s *source, cascade, deleteTopic bool) (done string, err 
 	if err := b.needSource(s); err != nil {
 		return "", err
 	}
+	b.recallLeft(s.Name)
 	delete(b.draft.sources, fold(s.Name))
 	if cascade {
 		err = b.removeDependents(s)

@@ -228,6 +228,7 @@ func (e *Engine) finish(ctx context.Context, a requester, s *step) error {
 	for _, app := range s.stopped {
 		s.result.Notes = slices.Concat(s.result.Notes, e.awaitStop(patient, app))
 	}
+	s.result.Notes = slices.Concat(s.result.Notes, e.fenceDropped(ctx, s))
 	for _, topic := range s.deletes {
 		if err := e.deleteTopic(ctx, a, topic); err != nil {
 			return fmt.Errorf("it is dropped, but topic %s is not deleted: %w", topic, err)
@@ -240,6 +241,7 @@ func (e *Engine) finish(ctx context.Context, a requester, s *step) error {
 		}
 		s.result.Notes = slices.Concat(s.result.Notes, notes)
 	}
+	s.result.Notes = slices.Concat(s.result.Notes, e.leftNotes(ctx, a, s.left))
 	if s.session != "" {
 		e.sessions.End(s.session)
 	}

@@ -87,7 +87,7 @@ func (r *resolver) needSuccessor(n syntax.Name, topic string, op access.Operatio
 	if moved == nil || !r.may(op, topicNamed(topic)) {
 		return nil
 	}
-	if q := r.engine.abandonedProblem(r.engine.lineage(nil), topic).query; q == nil || !q.makes(moved.Name) {
+	if t, ok := r.engine.lineage(nil).left[topic]; !ok || !r.engine.exists(t) || fold(t.Of) != fold(moved.Name) {
 		return nil
 	}
 	if err := r.need(op, topicNamed(moved.Topic)); err != nil {

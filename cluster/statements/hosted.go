@@ -26,6 +26,7 @@ type hosted struct {
 	held            atomic.Pointer[string] // the permission that its owner lacks
 	crashLoopReason atomic.Pointer[string] // why it is delayed after a crash loop; nil or empty: it is not
 	lastError       atomic.Pointer[string] // why it does not compile, or why its last run ended
+	waits           atomic.Pointer[string] // why it does not start yet
 	running         atomic.Bool            // Run has been called, and has not returned
 	report          atomic.Pointer[recentReport]
 	failingSince    atomic.Pointer[time.Time] // see keepsFailing
@@ -77,8 +78,7 @@ func (e *Engine) keepRunning(ctx context.Context, q *query, h *hosted) {
 	}
 }
 
-// stopEnded stops terminated queries without waiting for the reconciler, which first compiles the new ones. On a node that was cut off,
-// one could meanwhile get tasks again, and write to the topic that its successor has taken over.
+// stopEnded stops terminated queries without waiting for the reconciler, which first compiles the new ones.
 func (e *Engine) stopEnded() (again bool, _ error) {
 	c, _ := e.catalog()
 	for h, cancel := range e.cancels.Range {
@@ -114,8 +114,11 @@ func (e *Engine) runOnce(ctx context.Context, q *query, h *hosted) error {
 		}
 	}
 	h.lastError.Store(nil)
-	if err := e.skipSuperseded(ctx, q); err != nil && ctx.Err() == nil {
+	if err := e.skipSuperseded(ctx, q, h); err != nil && ctx.Err() == nil {
 		e.ports.Logger.Info("query may read records from before a truncation", "query", q.ID, "app", q.App, "err", err)
+	}
+	if err := e.warnOfMissedDeletes(ctx, q, h); err != nil {
+		return fmt.Errorf("look for expired tombstones: %w", err)
 	}
 	end, err := e.admit(ctx, h)
 	if err != nil {
@@ -125,7 +128,7 @@ func (e *Engine) runOnce(ctx context.Context, q *query, h *hosted) error {
 	h.running.Store(true)
 	h.forgetReport()
 	defer h.running.Store(false)
-	if err := e.ports.Run(ctx, h.plan.Topology); err != nil {
+	if err := e.ports.Run(e.fenceable(ctx, q.App), h.plan.Topology); err != nil {
 		return err
 	}
 	return errors.New("its tasks have stopped")

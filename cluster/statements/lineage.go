@@ -13,10 +13,11 @@ type lineage struct {
 	sources map[string]*source  // by topic; a materialized view, if there is one
 
 	captured   map[string][]*source // the declarations in the format DEBEZIUM, by topic
-	successors map[string]*query    // by the topics that they no longer write
-	changes    sync.Map             // see outdated
-	sampled    sync.Map             // the end offsets at which a *source was last compared with its records
-	gone       sync.Map             // see goneColumn
+	left       map[string]leftTopic
+	successors map[string]*query // by the topics that they no longer write
+	changes    sync.Map          // see outdated
+	sampled    sync.Map          // the end offsets at which a *source was last compared with its records
+	gone       sync.Map          // see goneColumn
 
 	flushes     sync.Map // *sharedFlush, by flushScope.key
 	flushScopes atomic.Int64
@@ -39,10 +40,13 @@ func newLineage(c *catalog) *lineage {
 	l := &lineage{of: c, writers: map[string][]*query{}, sources: map[string]*source{}}
 	l.captured, l.successors = map[string][]*source{}, map[string]*query{}
 	for _, q := range c.live(anyQuery) {
-		for _, t := range q.Former {
-			l.successors[t.Name] = q
-		}
 		l.writers[q.Sink.Topic] = append(l.writers[q.Sink.Topic], q)
+	}
+	l.left = map[string]leftTopic{}
+	for _, t := range c.left {
+		if c.topicOf(t.Of) != t.Name && len(l.writers[t.Name]) == 0 { // otherwise the name has not moved yet
+			l.left[t.Name], l.successors[t.Name] = t, c.producerOf(t.Of)
+		}
 	}
 	for _, s := range c.allSources() {
 		if isCaptured(s.Source) {

@@ -93,15 +93,28 @@ func (e *Engine) advancePending(c *catalog, trackers map[string]*catchUpTracker)
 	return busy
 }
 
-// forget deletes a query's state, and then its catalog entry. That fails while any node still runs the query.
+// forget deletes a query's state, fences it, and deletes its catalog entry. That fails while any node still runs the query.
 func (e *Engine) forget(q *query) error {
 	if err := e.deleteState(q.App); err != nil {
+		return err
+	}
+	if err := cmp.Or(e.fence(e.life, q.App), e.deleteRepeatedLetters(q)); err != nil {
 		return err
 	}
 	return e.change(e.life, func(draft *catalog) error {
 		delete(draft.queries, q.App)
 		return nil
 	})
+}
+
+// deleteRepeatedLetters deletes the dead letters of a view that was rebuilt automatically. Its successor reads all the records that
+// still count, and has its own.
+func (e *Engine) deleteRepeatedLetters(q *query) error {
+	topic := q.App + "-dead-letter"
+	if c, _ := e.catalog(); !q.Superseded || e.partitionsOf(topic) == 0 || c.over(topic) != nil {
+		return nil
+	}
+	return e.deleteTopic(e.life, requester{who: engineCaller, port: e.ports.Port}, topic)
 }
 
 func (e *Engine) deleteState(name string) error {

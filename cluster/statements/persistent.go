@@ -69,7 +69,7 @@ func (q *query) follow(old *query) {
 	q.ID, q.App, q.Filling, q.TopicIDs = old.ID, old.App, old.Filling, old.TopicIDs
 	q.Failed, q.TruncatedMs = old.Failed, old.TruncatedMs
 	q.SinkPartitions = old.SinkPartitions
-	q.Takeover, q.Trails, q.Former, q.Replayed = old.Takeover, old.Trails, old.Former, old.Replayed
+	q.Takeover, q.Trails, q.Replayed = old.Takeover, old.Trails, old.Replayed
 	q.writeTo(old.Sink.Topic)
 }
 
@@ -142,6 +142,8 @@ func (b *binder) derive(st syntax.Statement, c *syntax.Create, was *source) erro
 		return err
 	}
 	b.register(n.Sink)
+	b.leaveTopic(n, was)
+	b.leaveDeadLetters(n, old)
 	switch {
 	case n.Beside:
 		b.say("query %s runs beside %s into topic %s; when it has caught up, %s is that topic", n.ID, old.ID, n.Sink.Topic, name)
@@ -167,15 +169,12 @@ func (b *binder) replace(n *candidate, c *syntax.Create, was *source) (*query, e
 			return nil, err
 		}
 		if q.Beside {
-			b.draft.end(q)
+			b.draft.endFor(q, b.rebuilds != nil)
 			b.remark("query %s had not caught up, and is terminated; its topic %s stays", q.ID, q.Sink.Topic)
 		}
 	}
 	old := b.draft.producerOf(was.Name)
 	if old == nil {
-		if was.materialized() { // it was terminated
-			b.leaveTopic(n, &query{Sink: was.Source})
-		}
 		return nil, nil
 	}
 	stopped := strings.HasPrefix(old.Paused, stoppedPrefix)
@@ -206,7 +205,6 @@ func (b *binder) replace(n *candidate, c *syntax.Create, was *source) (*query, e
 		return old, nil
 	}
 	n.Beside = true
-	b.leaveTopic(n, old)
 	if n.Named == old.Named || n.Named == old.Sink.Topic {
 		n.writeTo(topicBeside(n.Named, b.draft.given+1))
 	}

@@ -316,6 +316,7 @@ func (b *binder) readersFollow(next *source) error {
 		switch s, err := r.bindAgain(); {
 		case err == nil:
 			b.remark("%s will be built again", b.shown(q.made()))
+			b.step.left = append(b.step.left, s.left...)
 			settle(s)
 		case errors.Is(err, errLostHistory) && b.properties[partialReplace] == "true":
 			b.remark("warning: %s has lost a part of its input, and stops following until it is replaced too", b.shown(q.made()))

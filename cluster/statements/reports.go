@@ -45,6 +45,7 @@ func (b *binder) show(s *syntax.Show) error {
 	case "QUERIES":
 		b.later(Queries, func(ctx context.Context, r *Result) error {
 			r.Queries = slices.Concat(b.queryReports(ctx, b.draft.live(anyQuery), s.Extended), b.sessionReports(ctx))
+			r.Notes = append(r.Notes, b.orphanedNotes(ctx)...)
 			return nil
 		})
 	case "FUNCTIONS":
@@ -180,6 +181,7 @@ func (b *binder) queryReports(ctx context.Context, queries []*query, extended bo
 			r.State, r.Why = Failing, "topic "+topic+" was deleted, so the view has wrong rows; create the view again"
 		}
 		r.Why, r.Degraded = b.withShadows(b.withUpstream(ctx, r.Why, q.topics()), q), apps[q.App].Degraded
+		r.Why = b.withLeft(ctx, r.Why, q)
 		if !b.owns(q.owner) {
 			r.Degraded = r.Degraded.Public()
 		}

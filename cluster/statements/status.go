@@ -52,6 +52,12 @@ func stateOf(q *query, h *hosted, r app.Report) (state, why string) {
 	if why := h.lastError.Load(); why != nil {
 		return Failing, *why
 	}
+	if q.Takeover.holds() {
+		return q.Takeover.state()
+	}
+	if why := h.waits.Load(); why != nil {
+		return Starting, *why
+	}
 	for _, t := range r.Tasks {
 		if t.State == app.TaskFailed || t.State == app.TaskRestarting && t.Error != "" {
 			return Failing, fmt.Sprintf("task %s is %s: %s", t.Task, t.State, t.Error)
@@ -127,6 +133,11 @@ func (e *Engine) awaitStart(ctx context.Context, name string) (notes []string) {
 		case Failing, Paused:
 			notes = []string{fmt.Sprintf("query %s is %s: %s", q.ID, state, why)}
 			return true
+		case Starting:
+			if why != "" {
+				notes = []string{fmt.Sprintf("query %s is still starting: %s", q.ID, why)}
+				return false
+			}
 		case Running, CatchingUp:
 			if settled(d, h.plan.Topology.Graph()) {
 				h.forgetReport() // it may say that the query is starting

@@ -5,7 +5,7 @@ package statements
 //	offsets 0-99: key (id)    100: truncation    101-150: key (id, tenant)
 //
 // a new query gets 100 as its committed offset before its tasks start. It still reads the truncation, so its result is the same if only
-// some offsets are set, or if two nodes find different truncations.
+// some offsets are set, or if two nodes find different truncations. See query_start.go.
 //
 // A view that has skipped records does not know which of them a later truncation covers. It is built again, and so finds out.
 
@@ -15,20 +15,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
-	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 )
 
-const (
-	// truncationWait is how long a new query waits for its connectors, since a table has its new key before its topic has the truncation.
-	truncationWait = 2 * time.Second
-	// truncationAge is for how long after a truncation a view's new warning may be about records before it.
-	truncationAge = time.Minute
-)
+// truncationAge is for how long after a truncation a view's new warning may be about records before it.
+const truncationAge = time.Minute
 
 // currentTables lists the captured tables of a query, unless it has a join that needs their earlier rows.
 func (q *query) currentTables() []sql.Source {
@@ -47,61 +40,6 @@ func (q *query) currentTables() []sql.Source {
 		return true
 	})
 	return tables
-}
-
-// skipSuperseded lets a query that has committed nothing start at the last truncation of each table.
-func (e *Engine) skipSuperseded(ctx context.Context, q *query) error {
-	tables := q.currentTables()
-	if len(tables) == 0 || q.Latest || q.Materialized && !q.Filling || e.ports.KnowDatabaseTypes() != nil {
-		return nil
-	}
-	if begun, err := e.hasOffsets(ctx, q.App); begun || err != nil {
-		return err
-	}
-	e.awaitTruncations(ctx, q)
-	var starts []client.GroupOffset
-	for _, table := range tables {
-		t, err := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: table.Topic})
-		if err != nil {
-			return err
-		}
-		s := &scan.Scanner{Port: e.ports.Port, Who: engineCaller, Formats: e.formats, Topics: map[string]broker.Topic{t.Name: t}}
-		ends, err := s.Superseded(ctx, table)
-		if err != nil {
-			return err
-		}
-		for p, end := range ends {
-			if at := (client.TopicPartition{Topic: t.Name, Partition: record.Partition(p)}); end > 0 {
-				starts = append(starts, client.GroupOffset{TopicPartition: at, Offset: end, LeaderEpoch: record.NoEpoch})
-			}
-		}
-	}
-	if len(starts) == 0 {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, requestTime)
-	defer cancel()
-	return e.ports.Client.SetGroupOffsets(ctx, q.App, starts...) // it cannot replace the offset of a task on a faster node
-}
-
-func (e *Engine) hasOffsets(ctx context.Context, app string) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTime)
-	defer cancel()
-	all, err := e.ports.Client.GroupOffsets(ctx, app)
-	return slices.ContainsFunc(all, func(o client.GroupOffset) bool { return o.Offset >= 0 }), err
-}
-
-func (e *Engine) awaitTruncations(ctx context.Context, q *query) {
-	if e.ports.Capture == nil {
-		return
-	}
-	wait := truncationWait
-	if q.Rebuilt {
-		wait = requestTime
-	}
-	ctx, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	_ = e.ports.Capture.Flush(ctx, q.topics()) // the query's status has the problems of its connectors
 }
 
 // truncatedMs returns when a connector has last truncated an input of a view, or 0. It is also 0 if an input is a stream, whose late

@@ -3,10 +3,13 @@ package statements
 import (
 	"context"
 	"hash/maphash"
+	"slices"
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
 // Sweep is for tests with a node, which this package cannot import.
@@ -26,4 +29,25 @@ func RewriteStored(ctx context.Context, e *Engine, old, text string) error {
 		}
 		return nil
 	})
+}
+
+// RepeatColumn gives a stored source its last column again, with another type. No plan is up to date with that, as after a bug.
+func RepeatColumn(ctx context.Context, e *Engine, name string) error {
+	return e.change(ctx, func(draft *catalog) error {
+		s := *draft.sources[fold(name)]
+		last := s.Columns[len(s.Columns)-1]
+		last.Type, last.Hidden = row.Of(row.Varchar), true
+		s.Columns = slices.Insert(slices.Clone(s.Columns), len(s.Columns)-1, last)
+		draft.sources[fold(name)] = &s
+		return nil
+	})
+}
+
+// StartOf returns where a new query would start in a table, if a connector has reported a truncation at a time, or none for 0.
+func StartOf(ctx context.Context, e *Engine, table string, truncatedMs int64, flushed bool) ([]record.Offset, error) {
+	s := e.lineage(nil).of.sources[fold(table)]
+	own := &Engine{ports: e.ports, formats: e.formats}
+	tables := []capturestate.Table{{Topic: s.Topic}}
+	tables[0].TruncatedMs, own.ports.Capture = truncatedMs, fixedTables{tables: tables}
+	return own.startOf(ctx, s.Source, flushed)
 }

@@ -2,7 +2,7 @@ package statements
 
 // A view that is built again keeps its topic if it can, so that its consumers follow. This is mark and sweep:
 //
-//  1. The new query waits until its predecessor is gone from all nodes. The topic's end offsets are stored.
+//  1. The new query waits until its predecessor is fenced (fence.go). The topic's end offsets are stored.
 //  2. It runs from the oldest records, and so writes each of its rows again.
 //  3. When it has caught up it stops, and each key without a record after those offsets gets a tombstone.
 //  4. It runs on. The views downstream trail until they have read all that.
@@ -23,7 +23,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/proto/access"
@@ -43,8 +42,6 @@ const (
 	keyOverheadBytes = 48
 	// tombstoneBatchBytes is the size at which a batch of tombstones is written.
 	tombstoneBatchBytes = 256 << 10
-	// maxFormerTopics is how many of its earlier topics a result remembers.
-	maxFormerTopics = 16
 )
 
 // takeover is the progress of a query that continues the topic of another. It is immutable.
@@ -53,19 +50,20 @@ type takeover struct {
 	Ends     []record.Offset `json:"ends,omitempty"`  // of their records, by partition
 	Sweeping bool            `json:"sweeping,omitempty"`
 	Early    bool            `json:"early,omitempty"` // that sweep is before step 2
+
+	Node     record.MemberID `json:"node,omitempty"`     // that has the lease for the sweep
+	Renewals int             `json:"renewals,omitempty"` // of that lease
+	Failed   string          `json:"failed,omitempty"`   // why this step keeps failing
 }
 
 // holds reports whether the query must not run. t may be nil.
 func (t *takeover) holds() bool { return t != nil && (len(t.After) > 0 || t.Sweeping) }
 
-// formerTopic is a topic that a result had before it was replaced.
-type formerTopic struct {
-	Name string         `json:"name"`
-	ID   record.TopicID `json:"id"`
-}
-
 // takeOver lets a new view continue the topic of the one that it replaces, if their records are compatible.
 func (b *binder) takeOver(n *candidate, c *syntax.Create, old *query) bool {
+	if !old.Materialized { // it may write without transactions, which cannot be fenced
+		return false
+	}
 	partitions := b.partitions(old.Sink.Topic)
 	_, sized := written(c, "PARTITIONS")
 	if n.Named != old.Named && n.Named != old.Sink.Topic || b.engine.lostTopic(old) != "" || !readsRecordsOf(n.Sink, old.Sink) ||
@@ -73,11 +71,11 @@ func (b *binder) takeOver(n *candidate, c *syntax.Create, old *query) bool {
 		return false
 	}
 	n.writeTo(old.Sink.Topic)
-	n.SinkPartitions, n.Former, n.Takeover = cmp.Or(old.SinkPartitions, partitions), old.Former, &takeover{After: []string{old.App}}
+	n.SinkPartitions, n.Takeover = cmp.Or(old.SinkPartitions, partitions), &takeover{After: []string{old.App}}
 	if old.Takeover != nil {
 		n.Takeover.After = append(n.Takeover.After, old.Takeover.After...)
 	}
-	b.draft.end(old)
+	b.draft.endFor(old, n.Rebuilt)
 	return true
 }
 
@@ -116,24 +114,7 @@ func widens(from, to row.Type) bool {
 	return to.Kind == row.Numeric && (from.Kind == row.Int || from.Kind == row.BigInt || from.Kind == row.Decimal)
 }
 
-// leaveTopic records the topic that a replacement will abandon, for the warnings of its readers.
-func (b *binder) leaveTopic(n *candidate, old *query) {
-	t, _ := b.ports.Port.Topic(engineCaller, broker.TopicRef{Name: old.Sink.Topic}) // a missing topic differs from any later one
-	n.Former = append(slices.Clone(old.Former[max(0, len(old.Former)+1-maxFormerTopics):]), formerTopic{old.Sink.Topic, t.ID})
-}
-
-// abandonedProblem returns one without a text unless a topic's query was replaced by one with another topic.
-func (e *Engine) abandonedProblem(l *lineage, topic string) problem {
-	if q := l.successors[topic]; q != nil && len(l.writers[topic]) == 0 {
-		t, err := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: topic})
-		if err == nil && slices.Contains(q.Former, formerTopic{topic, t.ID}) {
-			return problem{topic: topic, query: q, what: "was replaced, and writes another topic", detail: "read topic " + q.Sink.Topic}
-		}
-	}
-	return problem{}
-}
-
-// withRebuild adds to a query's state that it is outdated, or that a rebuild has left its consumers behind.
+// withRebuild adds to a query's state that it is outdated, or what a rebuild has left to accept.
 func (e *Engine) withRebuild(q *query, state, why string) (string, string) {
 	l := e.lineage(nil)
 	if p := e.rebuildProblem(l, q); p.what != "" && state != Paused {
@@ -150,25 +131,10 @@ func (e *Engine) withRebuild(q *query, state, why string) (string, string) {
 	if q.Caveat != "" {
 		why += "; it was built again, and " + q.Caveat
 	}
-	for _, t := range q.Former {
-		if q.Rebuilt && e.abandonedProblem(l, t.Name).what != "" {
-			why += fmt.Sprintf("; topic %s is no longer written: move its consumers to topic %s, and delete it", t.Name, q.Sink.Topic)
-		}
-	}
 	return state, strings.TrimPrefix(why, "; ")
 }
 
-// advanceTakeovers does steps 1 and 3, and reports whether one is pending.
-func (e *Engine) advanceTakeovers() (pending bool, err error) {
-	c, _ := e.catalog()
-	for _, q := range c.live(func(q *query) bool { return q.Takeover.holds() && q.Paused == "" }) {
-		if pending = true; !slices.ContainsFunc(q.Takeover.After, func(app string) bool { return c.queries[app] != nil }) {
-			err = errors.Join(err, e.advanceTakeover(q))
-		}
-	}
-	return pending, err
-}
-
+// advanceTakeover does step 1 or 3.
 func (e *Engine) advanceTakeover(q *query) error {
 	if err := e.ports.Allows(q.owner, access.Write, topicNamed(q.Sink.Topic)); err != nil {
 		return err
@@ -184,7 +150,7 @@ func (e *Engine) advanceTakeover(q *query) error {
 	}
 	return e.change(e.life, func(draft *catalog) error {
 		switch now := draft.queries[q.App]; {
-		case now == nil || !now.Takeover.holds() || now.Takeover.Sweeping != q.Takeover.Sweeping || now.Takeover.Early != q.Takeover.Early:
+		case now == nil || !now.Takeover.atStepOf(q.Takeover):
 			return nil
 		case now.Takeover.Early:
 			draft.update(now, func(q *query) { q.Takeover = &takeover{Ends: q.Takeover.Ends} })
@@ -263,8 +229,11 @@ func (e *Engine) quiesce(q *query) ([]record.Offset, error) {
 			err = errors.Join(err, e.ports.Client.AbortTransaction(ctx, t.ID))
 		}
 	}
-	if err := cmp.Or(err, e.awaitStable(ctx, []string{q.Sink.Topic})); err != nil {
+	if err != nil {
 		return nil, err
+	}
+	if err := e.awaitStable(ctx, []string{q.Sink.Topic}); err != nil {
+		return nil, fmt.Errorf("a partition is unavailable, or has an open transaction (see millstream txn ls): %w", err)
 	}
 	_, ends, err := e.binder(e.requester(engineCaller), e.sampler(ctx), nil, Request{}).offsets(q.Sink.Topic, client.TimestampLatest)
 	return ends, err

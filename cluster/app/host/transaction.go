@@ -28,11 +28,17 @@ func (p *taskPorts) TakeOver(id task.ID, t task.TakeOver, done func(task.TakenOv
 		return
 	}
 	p.port.TakeOver(p.who, id.String(), t.Timeout, p.deadline(), func(by Transactor, err error) {
-		if err == nil {
-			p.out.transactor.Store(&by)
-			context.AfterFunc(p.life, p.abandon)
+		if err != nil {
+			done(task.TakenOver{Err: err})
+			return
 		}
-		done(task.TakenOver{Err: err})
+		confirmOf(p.life)(func(err error) {
+			if err == nil {
+				p.out.transactor.Store(&by)
+				context.AfterFunc(p.life, p.abandon)
+			}
+			done(task.TakenOver{Err: err})
+		})
 	})
 }
 

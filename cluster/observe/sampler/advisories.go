@@ -127,6 +127,9 @@ func (l *Sampler) Advisories(ctx context.Context, losses []broker.Loss) (checks 
 			say("connector", "connector "+name+" reads a topic that may be stale or wrong", "millstream connect describe "+name)
 		}
 	}
+	for _, text := range statements.LeftTopics(ctx, l.c.SQL) {
+		say("readers", text, "move the consumers, and delete the topic that is no longer written")
+	}
 	return checks
 }
 

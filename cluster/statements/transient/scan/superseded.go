@@ -25,14 +25,15 @@ func TruncationTest(table source.Source, formats format.Formats) (func(key, valu
 }
 
 // Superseded returns, for each partition of a captured table, an offset below which its last truncation covers all records. The
-// truncation itself is not below it. Without one, it returns nil. s needs no Owner, and serves no other scan.
-func (s *Scanner) Superseded(ctx context.Context, table source.Source) (ends []record.Offset, _ error) {
+// truncation itself is not below it. It searches about limit offsets below before, and returns nil if they have none. s needs no Owner, and
+// serves no other scan.
+func (s *Scanner) Superseded(ctx context.Context, table source.Source, before, limit record.Offset) (ends []record.Offset, _ error) {
 	s.Owner = noOwner{}
 	d, err := source.NewDecoder(table, s.Formats, table.Slots(nil), 0)
 	if err != nil {
 		return nil, err
 	}
-	last, err := s.lastTruncation(ctx, table, d)
+	last, err := s.lastTruncation(ctx, table, d, before, limit)
 	if last == nil || err != nil {
 		return nil, err
 	}
@@ -56,10 +57,31 @@ func (s *Scanner) Superseded(ctx context.Context, table source.Source) (ends []r
 	return ends, nil
 }
 
+// FirstRecords follows Superseded. It visits the first records of each partition from starts, which may be nil, while more returns true.
+func (s *Scanner) FirstRecords(ctx context.Context, topic string, starts []record.Offset, more func(key, value []byte) bool) error {
+	for _, c := range s.cursors(topic, fetchBytes) {
+		if int(c.number) < len(starts) {
+			c.from = max(c.from, starts[c.number])
+		}
+		for range firstSearchOffsets {
+			if !c.next(ctx) || !more(c.Key, c.Value) {
+				break
+			}
+		}
+		if c.close(); c.err != nil {
+			return c.err
+		}
+	}
+	return nil
+}
+
 // endOfOlder reads while the records are before a version, and returns the offset after the last of those, or 0.
 func (c *cursor) endOfOlder(ctx context.Context, d *source.Decoder, v source.Version) (end record.Offset, _ error) {
 	defer c.close()
-	for c.next(ctx) && d.Version(int32(c.number), &c.Record).Before(v) {
+	for c.next(ctx) {
+		if own := d.Version(int32(c.number), &c.Record); !own.Before(v) || own.Disputes(v) {
+			break
+		}
 		end = c.Offset + 1
 	}
 	return end, c.err
@@ -74,7 +96,9 @@ type foundTruncation struct {
 func isHistory(h record.Header) bool { return h.Key == origin.HeaderHistory }
 
 // lastTruncation searches backwards, so that its cost depends on the records since then. It returns nil if there is none.
-func (s *Scanner) lastTruncation(ctx context.Context, table source.Source, d *source.Decoder) (last *foundTruncation, _ error) {
+func (s *Scanner) lastTruncation(
+	ctx context.Context, table source.Source, d *source.Decoder, before, limit record.Offset,
+) (last *foundTruncation, _ error) {
 	truncates, err := TruncationTest(table, s.Formats)
 	if err = errors.Join(err, s.Locate(ctx, table.Topic)); err != nil {
 		return nil, err
@@ -82,6 +106,8 @@ func (s *Scanner) lastTruncation(ctx context.Context, table source.Source, d *so
 	for p, e := range s.extents[table.Topic] {
 		var found *foundTruncation
 		own := false
+		e.end = min(e.end, before)
+		e.start = max(e.start, e.end-limit)
 		for end, n := e.end, record.Offset(firstSearchOffsets); end > e.start && found == nil; end, n = end-n, 2*n {
 			c := &cursor{partition: partition{table.Topic, record.Partition(p)}, of: s, from: max(e.start, end-n), end: end, maxBytes: fetchBytes}
 			for c.next(ctx) {
