@@ -58,6 +58,7 @@ type Topic struct {
 	Internal   bool                  // only the cluster itself writes it
 	Partitions []placement.Partition // by number
 	Config     *config.Topic
+	GrownFrom  []int32 // see placement.Topic
 }
 
 // Catalog serves the requests that need only the metadata table. It is safe for concurrent use.
@@ -109,7 +110,7 @@ func (c Catalog) Topic(_ Who, ref TopicRef) (Topic, error) {
 }
 
 func topicOf(t *placement.Topic) Topic {
-	return Topic{Name: t.Name, ID: t.ID, Internal: t.Internal, Partitions: t.Partitions, Config: &t.Config}
+	return Topic{Name: t.Name, ID: t.ID, Internal: t.Internal, Partitions: t.Partitions, Config: &t.Config, GrownFrom: t.GrownFrom}
 }
 
 // topic finds a topic by id where one is given, else by name.

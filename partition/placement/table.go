@@ -68,6 +68,8 @@ type Topic struct {
 	DefaultReplicas bool // nobody named the number of its replicas, so it goes up with the default
 	RestoreReplicas int  // how many it had before a recovery, and is to have again; 0 without one
 	Restoring       bool // its logs are being written from a backup, and its replicas do not run yet
+
+	GrownFrom []int32 // its earlier partition counts, ascending; release 0.3.0 recorded none
 }
 
 // Partition lists the replicas of one partition; the first is the preferred leader. Next, where it is not empty, are those

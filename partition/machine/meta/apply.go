@@ -136,6 +136,9 @@ func (m *Machine) createPartitions(c *diskv1.CreatePartitions) error {
 	}
 	grown := *topic
 	grown.Partitions = m.placed(topic.Partitions, c.Added, c.Pinned)
+	if KnowDatabaseTypes(m.table) == nil {
+		grown.GrownFrom = append(append([]int32(nil), topic.GrownFrom...), c.From)
+	}
 	m.putTopic(&grown)
 	return nil
 }

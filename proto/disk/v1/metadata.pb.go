@@ -2628,7 +2628,9 @@ type StoredTopic struct {
 	// How many replicas its partitions had before a recovery, and are to have again; 0 without one.
 	RestoreReplicas int32 `protobuf:"varint,7,opt,name=restore_replicas,json=restoreReplicas,proto3" json:"restore_replicas,omitempty"`
 	// As in CreateTopic.
-	Restoring     bool `protobuf:"varint,8,opt,name=restoring,proto3" json:"restoring,omitempty"`
+	Restoring bool `protobuf:"varint,8,opt,name=restoring,proto3" json:"restoring,omitempty"`
+	// The partition counts that it had before, ascending.
+	GrownFrom     []int32 `protobuf:"varint,9,rep,packed,name=grown_from,json=grownFrom,proto3" json:"grown_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2717,6 +2719,13 @@ func (x *StoredTopic) GetRestoring() bool {
 		return x.Restoring
 	}
 	return false
+}
+
+func (x *StoredTopic) GetGrownFrom() []int32 {
+	if x != nil {
+		return x.GrownFrom
+	}
+	return nil
 }
 
 // StoredPartition lists the replicas of one partition, preferred leader first.
@@ -3333,7 +3342,7 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\x06groups\x18\x10 \x03(\v2!.millstream.disk.v1.GroupSettingsR\x06groups\"^\n" +
 	"\rGroupSettings\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x127\n" +
-	"\bsettings\x18\x02 \x03(\v2\x1b.millstream.disk.v1.SettingR\bsettings\"\xca\x02\n" +
+	"\bsettings\x18\x02 \x03(\v2\x1b.millstream.disk.v1.SettingR\bsettings\"\xe9\x02\n" +
 	"\vStoredTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12\x1a\n" +
@@ -3344,7 +3353,9 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"partitions\x12)\n" +
 	"\x10default_replicas\x18\x06 \x01(\bR\x0fdefaultReplicas\x12)\n" +
 	"\x10restore_replicas\x18\a \x01(\x05R\x0frestoreReplicas\x12\x1c\n" +
-	"\trestoring\x18\b \x01(\bR\trestoring\"\xb7\x01\n" +
+	"\trestoring\x18\b \x01(\bR\trestoring\x12\x1d\n" +
+	"\n" +
+	"grown_from\x18\t \x03(\x05R\tgrownFrom\"\xb7\x01\n" +
 	"\x0fStoredPartition\x12=\n" +
 	"\breplicas\x18\x01 \x03(\v2!.millstream.disk.v1.StoredReplicaR\breplicas\x125\n" +
 	"\x04next\x18\x02 \x03(\v2!.millstream.disk.v1.StoredReplicaR\x04next\x12\x10\n" +

@@ -1,0 +1,31 @@
+package meta
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state"
+)
+
+// Goal: a snapshot keeps a topic's earlier partition counts, in fixed bytes, unless a node has an earlier build. Method: grow twice, alone
+// and beside such a node.
+func TestGrowthIsRecorded(t *testing.T) {
+	one := [][]record.MemberID{{1}}
+	for node, want := range map[record.MemberID][]int32{1: {1, 2}, 2: nil} {
+		m, _ := replay([]state.Entry{
+			entry(1, initCluster("c", 1)), entry(2, registerMember(1, "", "")), entry(3, registerMember(node, "", "")),
+			entry(4, createTopic("t", false, nil, one)),
+		})
+		for n := range 2 {
+			must(m.Apply(entry(uint64(5+n), createPartitions(m.Table().Topics["t"].ID, 1+n, one))) == nil, "the growth was refused")
+		}
+		restored := New()
+		must(restored.Restore(m.Snapshot()) == nil, "the snapshot was refused")
+		got := restored.Table().Topics["t"].GrownFrom
+		if !slices.Equal(got, want) || bytes.Contains(m.Snapshot(), []byte{9<<3 | 2, 2, 1, 2}) != (want != nil) {
+			t.Errorf("node %d: %v in %x", node, got, m.Snapshot())
+		}
+	}
+}
