@@ -118,7 +118,7 @@ func (s *source) tidy(ctx context.Context) error {
 			if s.warnings.Set(n.String(), ""); p.begun || p.Omitted != "" { // its topic goes stale, also if the table returns
 				s.tables.of(n).syncState = syncState{
 					Key: p.Key, Rekeyed: p.Rekeyed, Request: p.Request, Topics: p.Topics, Routing: p.Routing, version: p.version,
-					History: p.History, Milestones: p.Milestones,
+					History: p.History, Milestones: p.Milestones, Former: p.Former,
 				}
 				if err := s.omit(ctx, n, "the connector's settings have excluded it"); err != nil {
 					return err
@@ -216,6 +216,9 @@ func (s *source) catchUp(ctx context.Context, view View, names []Name, catalog *
 		truncate, changed := s.begin(n, anew[n] || newKey, catalog)
 		if changed {
 			s.tables[n].ReadMs = nowMs
+			if err := s.noteRemainingRows(ctx, n, truncate); err != nil {
+				return err
+			}
 		}
 		if truncate && s.truncates() {
 			s.tables[n].TruncatedMs = nowMs
@@ -255,7 +258,7 @@ func (s *source) begin(n Name, anew bool, catalog *Catalog) (truncate, changed b
 	// A user who requests a snapshot has been told to empty the copies.
 	p.Stale = !asked && (p.Stale || anew) && !s.truncates()
 	p.Gap, p.Facts, p.Request, p.Unread = Gap{}, catalog.Tables[n], r.ID, false
-	if anew && s.truncates() || asked && !s.truncates() && (p.Again || p.Omitted != startedOver) {
+	if anew && s.truncates() {
 		p.Omitted = ""
 	}
 	s.takeDefinition(p, catalog.Definitions[n])

@@ -53,7 +53,7 @@ func (s *source) tableStates() (all []capturestate.SourceTable) {
 	for _, n := range Sorted(tables) {
 		p := tables[n]
 		_, there := s.ids[n]
-		if !there && p.Why == "" && p.Omitted == "" {
+		if all = append(all, s.formerStates(n, p)...); !there && p.Why == "" && p.Omitted == "" {
 			continue
 		}
 		t := capturestate.SourceTable{Schema: n.Space, Name: n.Table, Dropped: !there, Warnings: s.tableWarnings(n, p), Milestones: p.Milestones}
@@ -80,9 +80,12 @@ func (s *source) tableWarnings(n Name, p *progress) (all []string) {
 	}
 	for _, why := range p.Partial {
 		if !slices.Contains(p.Accepted, why) {
-			all = append(all, fmt.Sprintf("table %q may have rows that its topic lacks: %s, or accept that with %s --dismiss",
+			all = append(all, fmt.Sprintf("table %q may differ from its topic: %s, or accept that with %s --dismiss",
 				n, why, s.command(n.String())))
 		}
+	}
+	if _, there := s.ids[n]; there && p.Unverified {
+		all = append(all, fmt.Sprintf("table %q is being compared with its topic after an upgrade: FLUSH waits for that", n))
 	}
 	if p.Unread {
 		all = append(all, fmt.Sprintf("table %q was captured without a snapshot (snapshot.mode), so its topic lacks the earlier rows: run %s "+
@@ -101,9 +104,13 @@ func (s *source) tableWarnings(n Name, p *progress) (all []string) {
 func (s *source) omissionWarning(n Name, why string) string {
 	remedy := "run " + s.command(n.String()) + " --truncate"
 	if !s.truncates() {
-		remedy = "empty the topic and its copies, and run " + s.command(n.String())
+		remedy = "allow truncations (unwrap, skipped.operations) and " + remedy + ", or delete the topic and empty its copies before that command"
 	}
-	if why == startedOver {
+	if why == spread {
+		return fmt.Sprintf("table %q may differ from its topics: %s; route it to one topic, or accept that with %s --dismiss",
+			n, why, s.command(n.String()))
+	}
+	if why == startedOver || why == reshaped || why == unproven {
 		return fmt.Sprintf("table %q may differ from its topic: %s; %s (--dismiss only clears this warning)", n, why, remedy)
 	}
 	return fmt.Sprintf("table %q differs from its topic: %s; remove the cause, then %s (--dismiss only clears this warning)", n, why, remedy)
