@@ -5,12 +5,37 @@ import (
 	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/dataflow"
+	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 // cluster returns what lets persistent queries follow truncations and added partitions.
 func (e *Engine) cluster() dataflow.Cluster {
-	return dataflow.Cluster{Upgraded: func() bool { return e.ports.KnowDatabaseTypes() == nil }, Partitions: e.partitionsOf}
+	return dataflow.Cluster{
+		Upgraded: func() bool { return e.ports.KnowDatabaseTypes() == nil }, Partitions: e.partitionsOf, Placement: e.placementOf,
+	}
+}
+
+func (e *Engine) placementOf(topic string) sqlsource.Placement {
+	t, _ := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: topic}) // a missing topic has no keys
+	return e.placement(t)
+}
+
+// placement adds what the catalog knows about the writer of a topic that has grown. It does not block.
+func (e *Engine) placement(t broker.Topic) sqlsource.Placement {
+	p := scan.PlacementOf(t)
+	if len(p.GrownFrom) == 0 {
+		return p
+	}
+	for _, q := range e.read.Load().queries {
+		if q.Sink.Topic != t.Name || !q.Sink.Table || q.Ended {
+			continue
+		}
+		if p.OneWriter = true; q.SinkPartitions > 0 {
+			p.Partitions, p.GrownFrom = q.SinkPartitions, nil
+		}
+	}
+	return p
 }
 
 // partitionsOf returns 0 for a topic that does not exist.
@@ -70,15 +95,15 @@ func (r *resolver) placeKeys(s *sql.Source, q *query) {
 }
 
 // warnOfMovedKeys is for a table whose topic has gained partitions. Compaction works within a partition, so it removes a tombstone and
-// leaves the key's older row in another one.
-func (r *resolver) warnOfMovedKeys(s sql.Source) {
-	if q := r.draft.producerOf(s.Name); q != nil && q.SinkPartitions > 0 {
+// leaves the key's older row in another one. A SELECT finds recorded growth by itself.
+func (r *resolver) warnOfMovedKeys(s sql.Source, declared int) {
+	t, _ := r.ports.Port.Topic(engineCaller, broker.TopicRef{Name: s.Topic})
+	if grown := declared > 0 && s.Partitions > declared || r.use == lasting && len(t.GrownFrom) > 0; !grown {
 		return
 	}
-	t, _ := r.ports.Port.Topic(engineCaller, broker.TopicRef{Name: s.Topic})
-	if scan.DropsTombstones(t) {
+	if q := r.draft.producerOf(s.Name); (q == nil || q.SinkPartitions == 0) && scan.PlacementOf(t).DropsTombstones() {
 		r.remark("warning: topic %s has gained partitions, so a deleted row of %s can return once compaction has removed its tombstone; "+
-			"set the topic's delete.retention.ms to %d", s.Topic, called(s), scan.LastingTombstonesMs)
+			"set the topic's delete.retention.ms to %d", s.Topic, called(s), sqlsource.LastingTombstonesMs)
 	}
 }
 

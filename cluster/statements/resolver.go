@@ -59,6 +59,7 @@ func (r *resolver) bindEnv() bind.Env {
 	if r.before != nil { // see env
 		env.Scope.Memory = &expr.PlanMemory{Stored: true}
 	}
+	env.Databases = r.doubter().databases
 	deadline := r.ports.Now().Add(maxBindTime)
 	env.Relation = func(schema, n syntax.Name) (bind.Relation, error) {
 		left := deadline.Sub(r.ports.Now()) // waiting for a topic or a schema does not count
@@ -196,8 +197,8 @@ func (r *resolver) find(n syntax.Name, op access.Operation) (sql.Source, error) 
 		return s, fault.New(fault.UnknownTopicOrPartition, "the topic %s of %s was deleted", s.Topic, called(s)).
 			WithHint("make the topic again, or DROP the %s", kindOf(s.Table))
 	}
-	if op == access.Read && s.Table && declared.Partitions > 0 && s.Partitions > declared.Partitions {
-		r.warnOfMovedKeys(s)
+	if op == access.Read && s.Table && s.Partitions > 1 {
+		r.warnOfMovedKeys(s, declared.Partitions)
 	}
 	for _, q := range r.draft.producersOf(s.Name) {
 		s.Hashed = s.Hashed || q.Revision > 0 && q.Sink.Topic == s.Topic

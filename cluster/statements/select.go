@@ -141,6 +141,7 @@ func (r *resolver) planPush(q *syntax.Query, p *planned) (err error) {
 	p.calls, p.parameters = true, withLimitParameters(flow.Plan.Parameters, p.limit)
 	compile := func(s expr.Scope, parameters row.Row, o sql.Options) (*program, error) {
 		options := dataflowOptions(o)
+		options.Cluster.Placement = r.engine.placementOf
 		options.Parameters, options.Zone, options.Memory, options.Workspace = parameters, s.Zone, s.Memory, s.Workspace
 		return compileDataflow(flow, sql.Env{Formats: r.formats, Functions: s.Functions, Failed: s.Failed, Interrupted: s.Interrupted}, options)
 	}

@@ -87,10 +87,11 @@ func (e *Engine) renewReports() {
 }
 
 func (e *Engine) renewReport(h *hosted) app.Report {
-	last := h.report.Load()
-	r, _ := e.ports.Port.App(engineCaller, h.App) // after an error it has no tasks
+	last, began := h.report.Load(), e.ports.Now()
+	r, _ := e.ports.Report(engineCaller, h.App) // after an error it has no tasks
 	next := &recentReport{r, e.ports.Now(), maxReportAge}
-	if h.runs() && (len(r.Tasks) == 0 || slices.ContainsFunc(r.Tasks, func(t app.Task) bool { return t.State != app.TaskRunning })) {
+	unsettled := len(r.Tasks) == 0 || slices.ContainsFunc(r.Tasks, func(t app.Task) bool { return t.State != app.TaskRunning })
+	if h.runs() && unsettled && next.at.Sub(began) < reportAge { // readers who are warned need not wait for a frozen node again
 		next.maxAge = unsettledReportAge
 	}
 	e.checkDeadLetters(h)
@@ -165,6 +166,8 @@ func (e *Engine) queryProblem(q *query, h *hosted, r app.Report) problem {
 		if !strings.HasPrefix(p.detail, "the expression at") { // see onFailure
 			p.what = "may have misread a record"
 		}
+	case e.unorderedTopic(q) != "":
+		p.what = "cannot order the keys that added partitions have moved in topic " + e.unorderedTopic(q) + "; drop it, and create it again"
 	case q.Replayed:
 		p.what, p.detail = joinedReplay, q.replayRemedy()
 	case q.Caveat != "":

@@ -28,6 +28,8 @@ type Cluster struct {
 	Upgraded func() bool
 	// Partitions returns how many partitions a topic has now.
 	Partitions func(topic string) int
+	// Placement describes the topic of a table. Without it, a query does not warn of moved keys.
+	Placement func(topic string) source.Placement
 }
 
 func (c Cluster) upgraded() bool { return c.Upgraded != nil && c.Upgraded() }
@@ -43,7 +45,7 @@ func (in *input) grown() bool {
 
 // misplaces reports whether a key has its state in another task. Its record can arrive before this node knows of added partitions.
 func (in *input) misplaces(key []byte, partition int32) bool {
-	return in.Hashed && in.Partitions > 1 && in.WindowMs == 0 && in.cluster.Partitions != nil && key != nil &&
+	return in.Hashed && in.Partitions > 1 && in.cluster.Partitions != nil && key != nil &&
 		int32(records.PartitionFor(key, in.Partitions)) != partition
 }
 

@@ -7,6 +7,7 @@ package dataflow
 //	source → [input-N topic, once the source has grown] → keyRecords → [table-N topic, a truncation to every partition] → Table
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -21,8 +22,11 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// versionHeader has 't' for a truncation or 'r', and then perhaps a source.Version. It never leaves the query.
+// versionHeader has 't' for a truncation or 'r', and then perhaps source.KeyHashes and a source.Version. It never leaves the query.
 const versionHeader = "ms-version"
+
+// versionAt is where the version begins in that header.
+const versionAt = 1 + 4*len(source.KeyHashes{})
 
 // forgetInterval is how often a Table looks for deletions that it can forget.
 const forgetInterval = time.Minute
@@ -38,14 +42,19 @@ type tableRecords struct {
 	versions bool   // the records of several partitions meet
 	inPlace  bool   // the table is stored in this task, as long as its topic has not grown
 
-	checkedAt       time.Time // the step in which the next two were read
+	checkedAt       time.Time // the step in which the next three were read
 	upgraded, grown bool
+	placement       source.Placement
 	version         source.Version
+	scatter         source.Scatter
+	misplaced       bool      // the current record; see input.misplaces
+	misplacedAt     time.Time // when the first one came
 }
 
 func (p *processor) initTable() {
 	if t, ok := p.op.(*operator.Table); ok {
 		p.task.Continue, p.task.Barrier = p.continueWith, p.ctx.Barrier
+		t.Placement, t.Doubt = p.table.in.placement, p.table.in.doubtOrder
 		if p.ticks = p.table.versions; p.ticks {
 			p.repeat(forgetInterval, forgetInterval, t.ForgetDeletions)
 		}
@@ -76,16 +85,22 @@ func (p *processor) readVersion(r *record) error {
 		}
 	} else if len(header) > 0 {
 		var ok bool
-		if v.version, ok = source.ParseVersion(header[1:]); ok {
+		if v.version, ok = source.ParseVersion(header[min(versionAt, len(header)):]); ok {
 			t.Version = &v.version
+			for i := range t.Hashes {
+				t.Hashes[i] = binary.BigEndian.Uint32(header[1+4*i:])
+			}
 		}
 		t.Truncates = header[0] == 't'
 	}
 	if v.passes && (t.Truncates || t.Version != nil) {
-		if header = append(make([]byte, 0, 48), 'r'); t.Truncates {
+		if header = append(make([]byte, 0, 64), 'r'); t.Truncates {
 			header[0] = 't'
 		}
 		if t.Version != nil {
+			for _, hash := range t.Hashes {
+				header = binary.BigEndian.AppendUint32(header, hash)
+			}
 			header = t.Version.Append(header)
 		}
 		r.Headers = append(slices.Clip(r.Headers), records.Header{Key: versionHeader, Value: header})
@@ -96,6 +111,7 @@ func (p *processor) readVersion(r *record) error {
 func (p *processor) readSourceVersion(r *record) error {
 	t, v := &p.task, &p.table
 	if now := p.ctx.Now(); !now.Equal(v.checkedAt) {
+		v.placement = v.in.placement() // first, so that it is no newer than grown
 		v.checkedAt, v.upgraded, v.grown = now, v.upgraded || v.in.cluster.upgraded(), v.inPlace && v.in.grown()
 	}
 	if t.Truncates = len(r.Value) > p.width; t.Truncates {
@@ -103,10 +119,11 @@ func (p *processor) readSourceVersion(r *record) error {
 	}
 	previous := v.version
 	switch {
-	case v.grown:
+	case v.grown, p.awaitsMetadata():
 		return errGrown
 	case v.upgraded && (v.versions || t.Truncates):
 		v.version, t.Version = v.in.decoder.Version(t.Partition, p.ctx.Input()), &v.version
+		t.Hashes = source.HashKey(p.ctx.Input().Key)
 	case v.versions && t.Truncates:
 		return stopped{errNotUpgraded}
 	}
@@ -124,8 +141,10 @@ func (p *processor) doubt(previous source.Version) (why string) {
 		return "topic " + in.Topic + " has a truncation, and the query began at the latest record, so it deletes only the rows that it has seen"
 	case p.task.Truncates:
 		why = in.decoder.TruncationDoubt(r)
-	case v.inPlace && in.misplaces(r.Key, p.task.Partition):
+	case v.misplaced:
 		return "a key of topic " + in.Topic + " has moved to another partition, so its row may count twice; create the query again"
+	default:
+		why = p.movedKeys()
 	}
 	if why == "" && v.versions {
 		why = in.decoder.OrderDoubt(previous, v.version, r)

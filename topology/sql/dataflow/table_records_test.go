@@ -338,6 +338,7 @@ func TestDoubtfulRecordsWarn(t *testing.T) {
 			for p := range 2 {
 				topologytest.SendRawTo(l.driver, "orders", p, l.record("orders", shopRow(1, 1, 1, "")))
 			}
+			l.driver.Advance(time.Minute)
 		},
 		"was routed": func(l *laggingLog) {
 			topologytest.SendRawTo(l.driver, "orders", 0, record.Record{Value: []byte(`{"op":"t","source":{"db":"eu","table":"orders"}}`)})

@@ -6,8 +6,9 @@ package source
 //  1. within a partition, the one with the higher offset;
 //  2. within one history of a connector of this project, the one later in the database's log. Timestamps would not do: a transaction
 //     has one for all its changes, and a snapshot has those of another clock;
-//  3. otherwise the one with the later timestamp, then the one whose envelope has the later log position, then the one in the higher
-//     partition.
+//  3. if one is the truncation before a snapshot, as its header ms-ends says;
+//  4. otherwise the one with the later timestamp, then the one whose envelope has the later log position, then the one in the higher
+//     partition. That is a guess, which Placement.Later and Version.Disputes check.
 //
 // For example, INSERT 1; TRUNCATE; INSERT 2 in one transaction has the log positions 70.1, 70.2 and 70.3. Whichever a reader gets first,
 // row 1 is before the truncation, and row 2 is not.
@@ -17,6 +18,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 
 	records "github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
@@ -34,6 +37,7 @@ type Version struct {
 
 	history uint64    // see origin.History; 0: log only breaks ties
 	log     [3]uint64 // zero if unknown
+	ends    string    // the header ms-ends: an offset for each partition, as in "12,0,7"
 }
 
 // logPositioner is a format whose values may have a position in a database's log.
@@ -56,6 +60,9 @@ func (d *Decoder) Version(partition int32, r *records.Record) Version {
 	v.history = origin.History(s.Source, r.Headers)
 	if s.Snapshot { // those of an idle database share a position; each one's truncation has rank 0
 		v.log[2] = uint64(r.TimestampMs)<<1 | min(s.At[2], 1)
+		if at := slices.IndexFunc(r.Headers, func(h records.Header) bool { return h.Key == "ms-ends" }); at >= 0 && s.At[2] == 0 {
+			v.ends = string(r.Headers[at].Value)
+		}
 	}
 	return v
 }
@@ -85,10 +92,40 @@ func (d *Decoder) TruncationDoubt(r *records.Record) string {
 
 // Before reports whether v is older than w.
 func (v Version) Before(w Version) bool {
-	if v.Partition == w.Partition {
+	switch {
+	case v.Partition == w.Partition:
 		return v.Offset < w.Offset
+	case v.history != w.history && w.ends != "":
+		return v.Offset < w.endOf(v.Partition)
+	case v.history != w.history && v.ends != "":
+		return w.Offset >= v.endOf(w.Partition)
 	}
 	return cmp.Or(v.compare(w), cmp.Compare(v.Partition, w.Partition)) < 0
+}
+
+func (v Version) endOf(partition int32) (end int64) {
+	if all := strings.Split(v.ends, ","); uint(partition) < uint(len(all)) {
+		end, _ = strconv.ParseInt(all[partition], 10, 64) // an invalid one covers nothing
+	}
+	return end
+}
+
+// maxSkewMs is how far two clocks are taken to differ at most. Beyond it, log positions that disagree are those of two databases.
+const maxSkewMs = 24 * 60 * 60_000
+
+// Disputes reports whether timestamps order v and a truncation, and their log positions say the opposite.
+func (v Version) Disputes(truncation Version) bool {
+	w, apartMs := truncation, v.TimeMs-truncation.TimeMs
+	return v.Partition != w.Partition && (v.history == 0 || v.history != w.history) && w.ends == "" &&
+		max(apartMs, -apartMs) < maxSkewMs && v.compareLogs(w)*cmp.Compare(apartMs, 0) < 0
+}
+
+// compareLogs returns 0 unless both have a log position of the same kind.
+func (v Version) compareLogs(w Version) int {
+	if v.log == [3]uint64{} || w.log == [3]uint64{} || (v.history == 0) != (w.history == 0) {
+		return 0
+	}
+	return slices.Compare(v.log[:], w.log[:])
 }
 
 func (v Version) compare(w Version) int {
@@ -105,7 +142,7 @@ func (v Version) Replace(stored Version) (kept Version, wins bool) {
 	if v.Partition != stored.Partition {
 		return v, stored.Before(v)
 	}
-	if v.history == 0 && v.compare(stored) < 0 {
+	if v.history == 0 && (v.log == [3]uint64{} || v.compare(stored) < 0) { // a tombstone has the position of its delete event
 		v.log = stored.log
 	}
 	v.TimeMs = max(v.TimeMs, stored.TimeMs)
@@ -117,7 +154,7 @@ func (v Version) Append(dst []byte) []byte {
 	for _, n := range [...]uint64{uint64(v.Partition), uint64(v.Offset), uint64(v.TimeMs), v.history, v.log[0], v.log[1], v.log[2]} {
 		dst = binary.AppendUvarint(dst, n)
 	}
-	return dst
+	return append(dst, v.ends...)
 }
 
 // ParseVersion is the inverse of Version.Append.
@@ -130,5 +167,5 @@ func ParseVersion(b []byte) (_ Version, ok bool) {
 		}
 		b = b[size:]
 	}
-	return Version{int32(n[0]), int64(n[1]), int64(n[2]), n[3], [3]uint64(n[4:])}, len(b) == 0
+	return Version{int32(n[0]), int64(n[1]), int64(n[2]), n[3], [3]uint64(n[4:]), string(b)}, true
 }

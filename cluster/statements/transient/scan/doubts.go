@@ -2,7 +2,7 @@ package scan
 
 import (
 	"context"
-	"fmt"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -13,12 +13,13 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/source"
 )
 
-// LastingTombstonesMs is a delete.retention.ms that counts as for ever: about 30 years.
-const LastingTombstonesMs int64 = 1e12
-
-// DropsTombstones reports whether compaction can remove a tombstone, and so uncover the key's older row in another partition.
-func DropsTombstones(t broker.Topic) bool {
-	return t.Config != nil && t.Config.Compact && t.Config.DeleteRetentionMs < LastingTombstonesMs
+// PlacementOf describes a topic that any producer may write.
+func PlacementOf(t broker.Topic) source.Placement {
+	p := source.Placement{Partitions: len(t.Partitions), GrownFrom: t.GrownFrom}
+	if c := t.Config; c != nil {
+		p.AppendTime, p.Compacted, p.DeleteRetentionMs = c.LogAppendTime, c.Compact, c.DeleteRetentionMs
+	}
+	return p
 }
 
 // checkOrder takes each record of a partition in turn.
@@ -90,11 +91,44 @@ func (t *table) reportDoubts() {
 	if r := t.rewind; r != nil && len(extents) > 1 && r.offset >= extents[r.partition].start {
 		t.of.Owner.Warn(r.doubt)
 	}
-	t.watchesKeys = len(extents) > 1 && DropsTombstones(t.of.Topics[t.Source.Topic])
+	describe := PlacementOf
+	if x := t.of.Indexes; x != nil && x.Placement != nil {
+		describe = x.Placement
+	}
+	t.placement = describe(t.of.Topics[t.Source.Topic])
+	scattered := t.scatter.Found() && !t.Source.Hashed && time.Now().UnixMilli()-t.scatter.OldestMs >= t.placement.DeleteRetentionMs
+	if t.watchesKeys = t.placement.DropsTombstones(); t.watchesKeys && (scattered || len(t.placement.GrownFrom) > 0) {
+		t.warnOfMovedKeys()
+	}
 }
 
-// checkPlacement warns of a moved key, also if the table was declared after its topic had grown. Once the tombstone has gone, only a
-// known partitioner shows that, such as that of change data capture.
+func (t *table) warnOfMovedKeys() {
+	t.watchesKeys = false
+	t.of.Owner.Warn(source.TombstoneWarning(t.Source.Topic))
+}
+
+func (t *table) warnOfOrder() {
+	if !t.guessed {
+		t.guessed = true
+		t.of.Owner.Warn(source.OrderWarning(t.Source.Topic))
+	}
+}
+
+// untruncated completes summary.surviving.
+func (t *table) untruncated(e entry) entry {
+	if e = t.surviving(e, t.of.extents[t.Source.Topic]); t.truncation == nil {
+		return e
+	}
+	return slices.DeleteFunc(e, func(c change) bool {
+		v := c.order()
+		if !c.deletes && v.Disputes(t.truncation.version) {
+			t.warnOfOrder()
+		}
+		return t.truncates(v)
+	})
+}
+
+// checkPlacement warns of a key that has moved although no growth is recorded. Change data capture has a known partitioner.
 func (t *table) checkPlacement(e entry, newest *change) {
 	if !t.watchesKeys {
 		return
@@ -102,8 +136,6 @@ func (t *table) checkPlacement(e entry, newest *change) {
 	misplaced := t.Source.ValueFormat == source.DebeziumFormat && !newest.deletes &&
 		record.PartitionFor(newest.Key, len(t.of.extents[t.Source.Topic])) != newest.partition
 	if misplaced || e[0].partition != e[len(e)-1].partition {
-		t.watchesKeys = false
-		t.of.Owner.Warn(fmt.Sprintf("keys of topic %s have moved between partitions, so a deleted row returns once compaction has removed its "+
-			"tombstone; set the topic's delete.retention.ms to %d, and delete such rows again", t.Source.Topic, LastingTombstonesMs))
+		t.warnOfMovedKeys()
 	}
 }

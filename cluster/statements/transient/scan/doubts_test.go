@@ -36,6 +36,18 @@ func TestDoubtsAboutRows(t *testing.T) {
 			l.write(home, "d", "a", 0, 0)
 			l.partitions[home].compact(true)
 		},
+		"is a guess": func(l *tableLog, harm int) {
+			home := int(record.PartitionFor([]byte(`{"k":"a"}`), 2))
+			l.write(home^harm^1, "u", "a", 1, 1)
+			l.write(home^harm, "d", "a", 0, 0)
+		},
+		"a guess from": func(l *tableLog, harm int) {
+			l.write(1, "u", "a", 1, 1)
+			l.write(0, "t", "", 0, 0)
+			l.edit = func(e event, r *record.Record) {
+				r.Value = fmt.Appendf(nil, `{"op":%q,"after":{},"source":{"lsn":%d}}`, e.op, 5+(1-2*harm)*int(e.timeMs))
+			}
+		},
 		"go back": func(l *tableLog, harm int) {
 			l.fill(4, 1)
 			l.edit = func(e event, r *record.Record) {

@@ -65,15 +65,33 @@ func (e entry) with(c *change) entry {
 	return slices.Insert(e, at, next)
 }
 
-// newest returns the index of the record that decides the row. e must not be empty.
-func (e entry) newest() (at int) {
-	at = len(e) - 1
-	for i := at - 1; i >= 0; i-- {
-		if e[i].partition != e[i+1].partition && e[at].order().Before(e[i].order()) {
+// newest returns the index of the record that decides the row, and whether that is a guess. e must not be empty.
+func (e entry) newest(p *source.Placement) (at int, guessed bool) {
+	if at = len(e) - 1; e[0].partition == e[at].partition {
+		return at, false
+	}
+	var key source.KeyHashes
+	var lasts []int // of each partition
+	for i := range e {
+		if !e[i].deletes { // a deletion is stored without its key
+			key = source.HashKey(e[i].Key)
+		}
+		if i == at || e[i].partition != e[i+1].partition {
+			lasts = append(lasts, i)
+		}
+	}
+	for _, i := range lasts[:len(lasts)-1] {
+		if later, _ := p.Later(key, e[i].order(), e[at].order()); later {
 			at = i
 		}
 	}
-	return at
+	if !e[at].deletes { // it may be spelled differently
+		key = source.HashKey(e[at].Key)
+	}
+	return at, slices.ContainsFunc(lasts, func(i int) bool {
+		later, trusted := p.Later(key, e[at].order(), e[i].order())
+		return i != at && (!later || !trusted) && (!e[i].deletes || !e[at].deletes)
+	})
 }
 
 func (e entry) onlyDeletes() bool {
@@ -159,6 +177,7 @@ type summary struct {
 	truncation *landmark // the latest
 	keyless    []keyless // by partition
 	keys       source.KeySurvey
+	scatter    source.Scatter
 	latest     []source.Version // by partition; it may be too short
 	rewind     *landmark        // the last record before the log positions went back
 }
@@ -203,9 +222,10 @@ func (s *summary) dependsOn(p int, before record.Offset) bool {
 	return t != nil && int(t.partition) == p && t.offset < before || k.count > 0 && k.first < before
 }
 
-// surviving removes the records that were truncated, or are before their partition's start.
+// surviving removes the records that were truncated beyond doubt, or are before their partition's start.
 func (s *summary) surviving(e entry, extents []extent) entry {
 	return slices.DeleteFunc(e, func(c change) bool {
-		return c.Offset < extents[c.partition].start || s.truncation != nil && s.truncates(c.order())
+		return c.Offset < extents[c.partition].start ||
+			s.truncation != nil && s.truncates(c.order()) && !c.order().Disputes(s.truncation.version)
 	})
 }

@@ -31,6 +31,9 @@ type liveKey struct {
 
 func (s *Scanner) history(ctx context.Context, r batch.Request, emit func(row.Row) error) error {
 	s.warnOfLostRows(r.Source)
+	if p := PlacementOf(s.Topics[r.Source.Topic]); p.DropsTombstones() && len(p.GrownFrom) > 0 && !r.Source.Hashed {
+		s.Owner.Warn(source.TombstoneWarning(r.Source.Topic))
+	}
 	l, err := s.newLayout(r.Source, r.Fields, true)
 	if err != nil {
 		return err

@@ -44,6 +44,8 @@ type Indexes struct {
 	MaxBytes int64                  // of all entries
 	Logger   *slog.Logger
 
+	Placement func(broker.Topic) source.Placement // nil: PlacementOf
+
 	mu      sync.Mutex
 	byTable map[tableID][]*index // one for each declaration that was read lately
 	current *database            // takes new contents; nil: none yet

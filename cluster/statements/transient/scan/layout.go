@@ -161,6 +161,7 @@ func (x *classifier) classify(ctx context.Context, c *cursor, into *summary) (ke
 		x.current.Record = record.Record{Offset: c.Offset}
 	}
 	if cause == nil {
+		into.scatter.Add(&c.Record, int32(c.number), len(into.keyless))
 		into.keys.Add(&x.table, c.Key)
 		for i, v := range x.key {
 			into.keys.AddValue(&x.keyTypes[i], v)

@@ -36,7 +36,9 @@ type table struct {
 	wanted []string // sorted ids without suffixes; nil: all
 	low    string   // the ids before it are done
 
+	placement   source.Placement
 	watchesKeys bool // see checkPlacement
+	guessed     bool // see warnOfOrder
 }
 
 // Truncated reports whether a topic with this start offset has lost records other than by compaction. The start of a compacted NATS
@@ -163,8 +165,11 @@ func (t *table) resolve(ctx context.Context, encoded []byte) error {
 	if err != nil {
 		return err
 	}
-	for e = t.surviving(e, t.of.extents[t.Source.Topic]); len(e) > 0; {
-		at := e.newest()
+	for e = t.untruncated(e); len(e) > 0; {
+		at, guessed := e.newest(&t.placement)
+		if guessed {
+			t.warnOfOrder()
+		}
 		c := &e[at]
 		if t.checkPlacement(e, c); c.deletes {
 			return nil

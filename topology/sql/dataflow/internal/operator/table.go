@@ -9,6 +9,7 @@ package operator
 //	TableKey                          → NULLs, a version, the time   (a deletion)
 //	truncationKey                     → the version of the latest truncation
 //	deletionKey, the time, a TableKey → nothing                      (the queue of deletions to forget)
+//	forgottenKey                      → the version of the latest deletion that was forgotten, once the topic has grown
 
 import (
 	"slices"
@@ -20,6 +21,7 @@ import (
 const (
 	truncationKey = hashedKey + 1 + iota
 	deletionKey
+	forgottenKey
 )
 
 // Table turns the records of a table's topic into changes, by storing the row of each Task.Key. A change without New deletes.
@@ -34,6 +36,9 @@ type Table struct {
 	// KeysOnly is for a reader with its own store. The last column has the record's original key, and only that is stored. The output
 	// is records with that key: a New without the column, or nothing for a deletion.
 	KeysOnly bool
+	// Placement describes the topic, and Doubt reports that the order of two records was guessed. Only versions need them.
+	Placement func() source.Placement
+	Doubt     func()
 
 	key, buf  []byte
 	values    row.Row
@@ -110,11 +115,28 @@ func (o *Table) Apply(t *Task, c Change) {
 // wins reports whether the current record replaces an entry, and leaves the version to store in t. A row with neither a version nor an
 // origin was stored before the topic gained partitions, so it always loses.
 func (o *Table) wins(t *Task, c Change, old *tableEntry) (wins bool) {
-	if t.Version != nil && old.versioned {
+	moved := o.Origin >= 0 && old.row != nil && old.row[o.Origin] != c.Row()[o.Origin]
+	switch {
+	case t.Version == nil:
+		return !moved || t.TimeMs >= old.timeMs
+	case old.versioned && old.version.Partition == t.Version.Partition:
 		*t.Version, wins = t.Version.Replace(old.version)
 		return wins
+	case !old.versioned && !moved:
+		if old.row == nil && c.New != nil && o.precedesForgotten(t) {
+			o.Doubt()
+		}
+		return true
 	}
-	return o.Origin < 0 || old.row == nil || old.row[o.Origin] == c.Row()[o.Origin] || t.TimeMs >= old.timeMs
+	current := *t.Version
+	if !old.versioned {
+		current.TimeMs, old.version = t.TimeMs, source.Version{Partition: int32(old.row[o.Origin].Int()), TimeMs: old.timeMs}
+	}
+	wins, trusted := o.Placement().Later(t.Hashes, current, old.version)
+	if !trusted && (c.New != nil || old.row != nil) {
+		o.Doubt()
+	}
+	return wins
 }
 
 // put stores a row under the current key, or a deletion if r is nil.

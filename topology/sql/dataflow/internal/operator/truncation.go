@@ -30,6 +30,9 @@ func (o *Table) lastTruncation(t *Task) *source.Version {
 // isTruncated reports whether a truncation has overtaken the current record, which one in its own partition cannot.
 func (o *Table) isTruncated(t *Task) bool {
 	last := o.lastTruncation(t)
+	if last != nil && t.Version.Disputes(*last) {
+		o.Doubt()
+	}
 	return last != nil && last.Partition != t.Version.Partition && t.Version.Before(*last)
 }
 
@@ -75,6 +78,9 @@ func (s *truncation) step(t *Task) (more bool) {
 func (s *truncation) covers(t *Task, e *tableEntry) bool {
 	switch v := s.version; {
 	case v != nil && e.versioned:
+		if e.row != nil && e.version.Disputes(*v) {
+			s.Doubt()
+		}
 		return e.version.Partition == v.Partition || e.version.Before(*v)
 	case v == nil, e.row == nil, s.Origin < 0, e.row[s.Origin].Int() == int64(v.Partition), e.timeMs < v.TimeMs:
 		return true

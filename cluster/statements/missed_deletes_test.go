@@ -1,0 +1,36 @@
+//go:build node || integration
+
+package statements_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/client"
+)
+
+// Goal: a view that was paused while a tombstone expired warns. Method: two paused views, of which one had read the tombstone.
+func TestPausedViewMissesTombstone(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		_, err := w.m.Client().EnsureTopic(w.ctx, client.NewTopic{Name: "t", Partitions: 1, Configs: map[string]string{
+			"cleanup.policy": "compact", "delete.retention.ms": "1000", "max.compaction.lag.ms": "1000",
+		}})
+		w.ok(err)
+		w.do(`CREATE TABLE t (k VARCHAR PRIMARY KEY, n INT); INSERT INTO t VALUES ('a', 1), ('b', 2);
+			CREATE MATERIALIZED VIEW behind AS SELECT sum(n) FROM t; FLUSH; PAUSE ALL`)
+		w.do("CREATE MATERIALIZED VIEW level AS SELECT sum(n) FROM t")
+		w.produce(client.Record{Topic: "t", Key: []byte("a")})
+		w.do("FLUSH level; PAUSE ALL; INSERT INTO t VALUES ('c', 4)")
+		w.becomes(func() any {
+			<-time.After(10 * time.Second) // the clock is fake
+			return len(w.records("t"))
+		}, "2")
+		w.do("RESUME ALL; FLUSH")
+		for _, q := range w.do("SHOW QUERIES").Queries {
+			w.equal(strings.Contains(fmt.Sprint(q), "removed tombstones"), fmt.Sprint(strings.Contains(strings.ToLower(q.ID), "behind")))
+		}
+	})
+}

@@ -1,0 +1,117 @@
+package dataflow_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect/origin"
+	"github.com/millstream-io/millstream/topology/sql/dataflow"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/source"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+	"github.com/millstream-io/millstream/topology/topologytest"
+)
+
+// watched collects the warnings of a query on topics with a placement.
+func (l *laggingLog) watched(p source.Placement) (said *string) {
+	said = new(string)
+	l.env.Failed = func(_ syntax.Pos, why string) { *said = why }
+	l.cluster.Placement = func(string) source.Placement { return p }
+	return said
+}
+
+// Goal: a moved key waits until its node knows of added partitions. Method: a query's table grows from 2 to 3, and the keys that move
+// among the first two partitions arrive before the metadata.
+func TestMovedKeyAwaitsMetadata(t *testing.T) {
+	s, text := newShop(t, 2), asView("SELECT count(*) FROM orders")
+	l := newLaggingLog(s, 1)
+	said := l.watched(source.Placement{})
+	s.source("orders").Hashed = true
+	s.run(text)
+	l.insert("orders", 0, 20)
+	l.deliver(true)
+	l.partitions["orders"] = 3
+	l.insert("orders", 0, 20)
+	l.partitions["orders"] = 2
+	l.deliver(true)
+	s.driver.Advance(3 * time.Second)
+	l.grow("orders", 1, func() error { return s.compile(text) })
+	l.deliver(true)
+	if s.expect("20"); *said != "" {
+		t.Error(*said)
+	}
+}
+
+// Goal: a row that comes after its deletion was forgotten is reported. Method: an hour's delay and a restart, to the old partition or,
+// as a control, to the present one.
+func TestRowAfterForgottenDeletion(t *testing.T) {
+	for harm := range 2 {
+		s := newShop(t, 2)
+		l := newLaggingLog(s, 1)
+		said := l.watched(source.Placement{Partitions: 2, GrownFrom: []int32{1}})
+		older := s.run(asView("SELECT count(*) FROM orders")).record("orders", shopRow(1, 1, 1, ""))
+		home := int(record.PartitionFor(older.Key, 2))
+		topologytest.SendRawTo(s.driver, "orders", home, s.record("orders", row.Row{row.FromInt(1)}))
+		s.driver.Advance(time.Hour)
+		s.driver.Restart()
+		topologytest.SendRawTo(s.driver, "orders", home^harm, older)
+		if s.expect("1"); strings.Contains(*said, "guess") != (harm == 1) {
+			t.Errorf("harm %d: %q", harm, *said)
+		}
+	}
+}
+
+// Goal: growth that 0.3.0 did not record is found, by views and by queries that cannot order partitions. Method: old records, placed for
+// one partition or, as a control, for all three.
+func TestUnrecordedGrowthWarns(t *testing.T) {
+	for _, warning := range []string{"tombstone", "during the upgrade", "cannot order"} {
+		for _, written := range []int{1, 3} {
+			s := newShop(t, 3)
+			l := newLaggingLog(s, 1)
+			said := l.watched(source.Placement{Partitions: 3, Compacted: true, DeleteRetentionMs: 1000})
+			if l.upgraded = warning != "during the upgrade"; warning == "cannot order" {
+				s.check(s.compileStatement("CREATE STREAM out AS SELECT page, note FROM visits JOIN orders ON page = id",
+					dataflow.Options{Cluster: s.cluster}))
+				s.start()
+			} else {
+				s.run(asView("SELECT count(*) FROM orders"))
+			}
+			l.partitions["orders"] = written
+			l.insert("orders", 0, 20)
+			l.deliver(true)
+			if s.driver.Advance(2 * time.Second); written == 1 && !strings.Contains(*said, warning) || written == 3 && *said != "" {
+				t.Errorf("%s, written to %d: %q", warning, written, *said)
+			}
+		}
+	}
+}
+
+// Goal: a truncation from a clock that is behind is followed or reported. Method: that of a connector that has started over, and that of
+// an external Debezium.
+func TestTruncationFromAnotherClock(t *testing.T) {
+	for _, external := range []bool{false, true} {
+		s := newShop(t, 2)
+		l := newLaggingLog(s, 1, "orders")
+		said := l.watched(source.Placement{Partitions: 2})
+		s.run(asView("SELECT count(*) FROM orders"))
+		l.external, l.position = external, 80
+		l.insert("orders", 0, 8)
+		r := record.Record{TimestampMs: 1, Value: []byte(`{"op":"t","source":{"lsn":99}}`)}
+		if !external {
+			r.Headers = []record.Header{
+				origin.SnapshotHeader(1, 0), {Key: origin.Header, Value: []byte("db:")},
+				{Key: origin.HeaderHistory, Value: []byte("2")}, {Key: "ms-ends", Value: fmt.Append(nil, "0,", len(l.pending["orders"][1]))},
+			}
+		}
+		l.deliver(true)
+		if topologytest.SendRawTo(s.driver, "orders", 0, r); !external {
+			s.expect("0")
+		}
+		if s.driver.Advance(time.Second); strings.Contains(*said, "guess") != external {
+			t.Errorf("external %t: %q", external, *said)
+		}
+	}
+}
