@@ -118,6 +118,8 @@ func (s *scripted) Query(ctx context.Context, r statements.Request, out statemen
 		for value := (row.Row{row.FromText(strings.Repeat("x", 1000))}); err == nil; {
 			err = out.Row(value, false)
 		}
+	case strings.Contains(r.Text, "late"):
+		return statements.Ending{Notes: []string{"stale"}}, err
 	case strings.Contains(r.Text, "broken"):
 		return statements.Ending{}, fault.New(fault.ThrottlingQuotaExceeded, "too much")
 	default:
@@ -245,5 +247,23 @@ func TestSQLInserts(t *testing.T) {
 	defer s.mu.Unlock()
 	if got := strings.Join(s.inserted, "|"); !strings.EqualFold(strings.ReplaceAll(got, "`", ""), strings.ReplaceAll(want, "`", "")) {
 		t.Errorf("inserted\n%s, want\n%s", got, want)
+	}
+}
+
+// Goal: the formats without a final message carry late warnings, and change their body only on request. Method: both, in both ways.
+func TestLateWarnings(t *testing.T) {
+	s := script(t, time.Minute)
+	for request, want := range map[string]string{
+		"":                                  `"stale"`,
+		" Accept:application/json":          "]\n" + `"stale"`,
+		"?warnings":                         `{"warning":{"message":"stale"}}` + "\n",
+		"?warnings Accept:application/json": `,{"warning":{"message":"stale"}}` + "\n]\n",
+	} {
+		resp := s.open("POST /query-stream"+request, strings.NewReader(`{"sql":"SELECT * FROM late;"}`))
+		body, err := io.ReadAll(resp.Body)
+		s.check(err)
+		if _, got, _ := strings.Cut(string(body)+resp.Trailer.Get("Millstream-Warning"), "\n"); got != want {
+			t.Errorf("%q: got %q, want %q", request, got, want)
+		}
 	}
 }

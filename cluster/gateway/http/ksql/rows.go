@@ -3,6 +3,8 @@ package ksql
 import (
 	"cmp"
 	"encoding/base64"
+	"fmt"
+	"net/http"
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/client/ksql"
@@ -20,7 +22,7 @@ type framing struct {
 	contentType                   string
 	header, row, deleted, failure frame
 	ending                        *frame // nil: the format has no final message, and last is sent instead
-	warning                       *frame // nil: the format has none between rows
+	warning                       frame
 	last, keepAlive               string
 }
 
@@ -28,21 +30,21 @@ var (
 	chunked = framing{
 		contentType: router.JSONType, header: frame{`[{"header":`, "},\n"}, row: frame{`{"row":{"columns":`, "}},\n"},
 		deleted: frame{`{"row":{"columns":`, `,"tombstone":true}},` + "\n"}, failure: frame{`{"errorMessage":`, "}]\n"},
-		ending: &frame{"", "]\n"}, keepAlive: "\n", warning: &frame{`{"warning":`, "},\n"},
+		ending: &frame{"", "]\n"}, keepAlive: "\n", warning: frame{`{"warning":`, "},\n"},
 	}
 	// An empty line would be invalid JSON to a client that reads lines, so the keep-alive is a space.
 	delimited = framing{
 		contentType: "application/vnd.ksqlapi.delimited.v1", header: frame{"", "\n"}, row: frame{"", "\n"}, deleted: frame{"", "\n"},
-		failure: frame{"", "\n"}, keepAlive: " ",
+		failure: frame{"", "\n"}, keepAlive: " ", warning: frame{`{"warning":`, "}\n"},
 	}
 	array = framing{
 		contentType: router.JSONType, header: frame{"[", "\n"}, row: frame{",", "\n"}, deleted: frame{",", "\n"}, failure: frame{",", "]\n"},
-		last: "]\n", keepAlive: " ",
+		last: "]\n", keepAlive: " ", warning: frame{`,{"warning":`, "}\n"},
 	}
 	events = framing{
 		contentType: "text/event-stream", header: frame{"event: header\ndata: ", "\n\n"}, row: frame{"data: ", "\n\n"},
 		deleted: frame{"event: tombstone\ndata: ", "\n\n"}, failure: frame{"event: error\ndata: ", "\n\n"},
-		ending: &frame{"event: end\ndata: ", "\n\n"}, keepAlive: ": keep-alive\n\n", warning: &frame{"event: warning\ndata: ", "\n\n"},
+		ending: &frame{"event: end\ndata: ", "\n\n"}, keepAlive: ": keep-alive\n\n", warning: frame{"event: warning\ndata: ", "\n\n"},
 	}
 )
 
@@ -83,7 +85,7 @@ func (c *call) query(r statements.Request, f *framing) error {
 	if f == &events && c.Flag("keys") {
 		out = keyedEvents{a}
 	}
-	if c.Flag("warnings") && f.warning != nil {
+	if c.Flag("warnings") {
 		out = warnedRows{a, c.Flag("keys") && f == &events}
 	}
 	c.WatchQuery(c.memory.Account())
@@ -100,10 +102,23 @@ func (c *call) query(r statements.Request, f *framing) error {
 			Message: cmp.Or(ending.Message, "the query has ended"), Closed: ending.Closed && f == &events, Warnings: warnings(ending.Notes),
 		})
 	default:
+		a.addLastWarnings(ending.Notes)
 		a.held = append(a.held, f.last...)
 	}
 	_ = a.Flush() // the client has disconnected
 	return nil
+}
+
+// addLastWarnings is for a format without a final message. ksqlDB's clients take any object after the header for an error, so unless the
+// request asks for warnings, the first is sent as a trailer, which clients limit to a few kilobytes.
+func (a *rows) addLastWarnings(notes []string) {
+	if a.c.Flag("warnings") {
+		for _, w := range warnings(notes) {
+			a.add(a.f.warning, w)
+		}
+	} else if len(notes) > 0 {
+		a.c.Writer.Header().Set(http.TrailerPrefix+"Millstream-Warning", fmt.Sprintf("%+.300q", notes[0]))
+	}
 }
 
 func (a *rows) add(f frame, v any) {
@@ -164,7 +179,7 @@ type warnedRows struct {
 
 // Warn sends a warning at once.
 func (a warnedRows) Warn(text string) error {
-	a.add(*a.f.warning, ksql.Warning{Message: text})
+	a.add(a.f.warning, ksql.Warning{Message: text})
 	return a.Flush()
 }
 
