@@ -18,6 +18,9 @@ import (
 // reportTimeout is how long a host may take to report what it has in memory.
 const reportTimeout = 2 * time.Second
 
+// bystanderTimeout replaces reportTimeout for a host whose report is not needed.
+const bystanderTimeout = 100 * time.Millisecond
+
 // reportApps is the forwarded form of Applications.Apps.
 type reportApps struct {
 	Who      broker.Who
@@ -32,6 +35,32 @@ func (q reportApps) run(_ context.Context, p broker.Inner) any {
 
 // Apps implements broker.Applications.
 func (r *Relay) Apps(who broker.Who) []app.Report {
+	return r.apps(who, func(record.MemberID) bool { return true })
+}
+
+// PromptApp returns an App that hardly waits for the hosts without a task of the application, which add only the counters of their former
+// tasks. On a single node r is nil, and local is used.
+func (r *Relay) PromptApp(local broker.Inner) func(broker.Who, string) (app.Report, error) {
+	if r == nil {
+		return local.App
+	}
+	return r.promptApp
+}
+
+func (r *Relay) promptApp(who broker.Who, name string) (app.Report, error) {
+	owners := map[record.MemberID]bool{}
+	for _, t := range r.Table().App(name).Tasks {
+		owners[t.Member] = true
+	}
+	for _, a := range r.apps(who, func(m record.MemberID) bool { return owners[m] }) {
+		if a.Name == name {
+			return a, nil
+		}
+	}
+	return r.Inner.App(who, name)
+}
+
+func (r *Relay) apps(who broker.Who, needed func(record.MemberID) bool) []app.Report {
 	t, to := r.Table(), []record.MemberID{r.o.Self}
 	whole := map[string]app.Report{}
 	for name, a := range t.Apps {
@@ -40,8 +69,17 @@ func (r *Relay) Apps(who broker.Who) []app.Report {
 		}
 	}
 	slices.Sort(to)
-	q := reportApps{who, r.o.Now().Add(reportTimeout)}
-	for m, o := range atAll[responses[app.Report]](context.Background(), r, slices.Compact(to), q, r.isAlive) {
+	q, waits := reportApps{who, r.o.Now().Add(reportTimeout)}, map[record.MemberID]func(context.Context) outcome[responses[app.Report]]{}
+	for _, m := range slices.Compact(to) {
+		waits[m] = start[responses[app.Report]](r, m, q, r.isAlive)
+	}
+	for m, wait := range waits {
+		ctx, cancel := context.Background(), func() {}
+		if m != r.o.Self && !needed(m) {
+			ctx, cancel = context.WithTimeout(ctx, bystanderTimeout)
+		}
+		o := wait(ctx)
+		cancel()
 		for _, part := range o.a.All {
 			is, ok := whole[part.Name]
 			if !ok { // the application has only just started

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/client"
@@ -119,6 +120,10 @@ type Ports struct {
 	Note  func(audit.Event)
 
 	Run func(context.Context, *topology.Topology) error
+	// Report describes the tasks of an application, and waits only for their nodes.
+	//
+	// Unstable: it is for the node.
+	Report func(who caller.Who, name string) (app.Report, error)
 	// Backlog reports whether an application has records to process, and gives its committed offsets as text.
 	Backlog   func(context.Context, *plan.Graph) (waiting bool, offsets string, err error)
 	CrashLoop *crashloop.Guard

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -26,7 +27,7 @@ const topicsPerDefinition = 100
 type uncapturedTopic struct {
 	Topic     string         `json:"topic"`
 	ID        record.TopicID `json:"id"`
-	Connector string         `json:"connector"`
+	Connector string         `json:"connector"` // "": see accepted
 }
 
 // uncaptured is the definitions of uncapturedKind. It is immutable.
@@ -66,17 +67,21 @@ func (e *Engine) stillExists(t uncapturedTopic) bool {
 	return err == nil && now.ID == t.ID
 }
 
-// RecordDeletion stores the captured topics of a connector that is about to be deleted, so that their readers are warned. e may be nil.
+// accepted reports whether a user has accepted a topic whose connector still exists, and no longer reads its table.
+func (e *Engine) accepted(topic string) bool {
+	t, ok := e.uncapturedTopics().byTopic[topic]
+	return ok && t.Connector == "" && e.stillExists(t)
+}
+
+// RecordDeletion stores the topics that copy the tables of a deleted connector, so that their readers are warned. It needs no version
+// gate, because earlier releases keep definitions of any kind.
 //
 // Unstable: it is for the Connect worker.
-func RecordDeletion(ctx context.Context, e *Engine, connector string) error {
-	if e == nil || e.ports.Capture == nil || e.ports.KnowDatabaseTypes() != nil {
-		return nil
-	}
+func RecordDeletion(ctx context.Context, e *Engine, connector string, topics []string) error {
 	left := map[string]uncapturedTopic{}
-	for _, t := range e.ports.Capture.Tables(ctx) {
-		if topic, err := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: t.Topic}); err == nil && t.Connector == connector {
-			left[t.Topic] = uncapturedTopic{t.Topic, topic.ID, connector}
+	for _, name := range topics {
+		if topic, err := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: name}); err == nil {
+			left[name] = uncapturedTopic{name, topic.ID, connector}
 		}
 	}
 	if len(left) == 0 {
@@ -85,13 +90,22 @@ func RecordDeletion(ctx context.Context, e *Engine, connector string) error {
 	return e.changeUncaptured(ctx, func(all map[string]uncapturedTopic) { maps.Copy(all, left) })
 }
 
-// acceptUncaptured ends the warnings about a topic's deleted connector, when a principal who may write the topic declares it.
+const acceptAdvice = "accept the topic as it is with CREATE OR REPLACE TABLE or STREAM"
+
+// acceptUncaptured ends the warnings that a topic has lost its connector, when a principal who may write the topic declares it.
 func (b *binder) acceptUncaptured(topic string) {
-	if b.engine.deletedConnector(topic) == "" || b.before != nil || !b.may(access.Write, topicNamed(topic)) {
+	if b.before != nil || !b.may(access.Write, topicNamed(topic)) {
 		return
 	}
-	b.remark("readers of topic %s are no longer warned that its connector was deleted", topic)
+	dropped := slices.ContainsFunc(b.engine.otherStates(b.sampler.ctx, topic)[topic], func(t capturestate.Table) bool { return t.Dropped })
+	if b.engine.deletedConnector(topic) == "" && !dropped {
+		return
+	}
+	b.remark("readers of topic %s are no longer warned that it has lost its connector", topic)
 	b.later(Done, func(ctx context.Context, _ *Result) error {
+		if dropped {
+			return RecordDeletion(ctx, b.engine, "", []string{topic})
+		}
 		return b.engine.changeUncaptured(ctx, func(all map[string]uncapturedTopic) { delete(all, topic) })
 	})
 }

@@ -3,6 +3,7 @@ package statements
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -64,23 +65,62 @@ func (b *binder) flush(st *syntax.Flush) error {
 	}
 	b.step.result.Notes = nil // about declarations, which FLUSH does not store
 	b.say("all earlier writes are visible")
-	b.later(Done, func(ctx context.Context, _ *Result) error {
+	b.later(Done, func(ctx context.Context, result *Result) error {
 		scope := flushScope{sources: r.inputs}
 		if len(st.Names) == 0 {
 			scope = b.readableScope(ctx)
 		}
-		return b.engine.flush(ctx, b.requester, scope, 0)
+		if err := b.engine.flush(ctx, b.requester, scope, 0); err != nil {
+			return err
+		}
+		if notes := b.engine.flushCaveats(ctx, b.requester, scope); len(notes) > 0 {
+			result.Message, result.Notes = "all earlier writes to the cluster are visible", append(result.Notes, notes...)
+		}
+		return nil
 	})
 	return nil
+}
+
+// flushCaveats names the external writes that a flush does not cover. They are notices, since nothing is known to be wrong.
+func (e *Engine) flushCaveats(ctx context.Context, a requester, scope flushScope) (notes []string) {
+	l := e.lineage(nil)
+	topics := upstream(scope.topics(l.of), l.currentWriters)
+	if len(topics) == 0 {
+		return nil
+	}
+	note := func(p problem, why string) {
+		if text := a.subjectOf(l, p) + " may lack earlier writes: " + why; len(notes) < maxProblems && !slices.Contains(notes, text) {
+			notes = append(notes, text)
+		}
+	}
+	for _, p := range e.unknownConnectors(l, topics) {
+		note(p, "its "+a.writerOf(p))
+	}
+	others, captured := e.otherStates(ctx, topics...), e.captureStates(ctx, topics...)
+	for _, topic := range topics {
+		for _, t := range others[topic] {
+			if p := (problem{topic: topic, connector: t.Connector, what: t.Caveat}); p.what != "" {
+				note(p, "its "+a.writerOf(p))
+			}
+		}
+		changes := len(l.captured[topic]) > 0 ||
+			slices.ContainsFunc(scope.sources, func(s sql.Source) bool { return s.Topic == topic && isCaptured(s) })
+		if changes && len(others[topic])+len(captured[topic]) == 0 {
+			note(problem{topic: topic}, "no connector of this cluster captures it, so a flush does not wait for its database")
+		}
+	}
+	return notes
 }
 
 // readableScope is the results of queries and the captured tables that the principal may read. It leaves out the undeclared tables of
 // connectors that do not run.
 func (b *binder) readableScope(ctx context.Context) (scope flushScope) {
 	e := b.engine
-	l, captured := e.lineage(nil), e.captureStates(ctx)
+	l, captured := e.lineage(nil), map[string][]capturestate.Table{}
+	maps.Copy(captured, e.otherStates(ctx))
+	maps.Copy(captured, e.captureStates(ctx))
 	for topic, s := range l.sources {
-		if s.materialized() || len(l.writers[topic]) > 0 || len(captured[topic]) > 0 || e.deletedConnector(topic) != "" {
+		if s.materialized() || len(l.writers[topic]) > 0 || len(captured[topic])+len(l.captured[topic]) > 0 || e.deletedConnector(topic) != "" {
 			scope.sources = append(scope.sources, s.Source)
 		}
 	}
@@ -174,7 +214,7 @@ func (e *Engine) awaitResult(ctx, patient context.Context, a requester, s *step,
 		if err := e.flushWithProgress(ctx, a, q, s.progress); err != nil {
 			return nil, fmt.Errorf("query %s is stored, and has no complete result yet: %w", q.ID, err)
 		}
-		notes = nil
+		notes = e.flushCaveats(ctx, a, flushScope{sources: []sql.Source{q.Sink}})
 	}
 	l := e.lineage(nil)
 	for _, text := range a.explainProblems(l, "", e.problems(ctx, l, q.topics()...)) {

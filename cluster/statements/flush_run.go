@@ -2,9 +2,7 @@ package statements
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
@@ -129,15 +127,14 @@ func (f *flushRun) awaitConnectors(ctx context.Context) (err error) {
 
 // needNoConnector is for a node without Connect, which cannot wait for the connectors of other nodes.
 func (f *flushRun) needNoConnector() error {
-	all, _ := f.ports.Definitions(connectorKind)
-	for _, d := range all {
-		var c struct {
-			Plugin string
-			Config map[string]string
+	topics := slices.Clip(f.topics)
+	if f.scope.allConnectors {
+		for _, t := range f.ports.Port.Topics(engineCaller) {
+			topics = append(topics, t.Name)
 		}
-		_ = json.Unmarshal(d.Body, &c) // no node runs one that is unreadable
-		writes := func(topic string) bool { return strings.HasPrefix(topic, c.Config["topic.prefix"]+".") }
-		if strings.HasSuffix(c.Plugin, "-cdc") && (f.scope.allConnectors || slices.ContainsFunc(f.topics, writes)) {
+	}
+	for _, p := range f.engine.unknownConnectors(f.lineage, topics) {
+		if p.stopped {
 			return withState(notCurrent, fault.New(fault.PolicyViolation, "this node runs without Connect, and cannot wait for a database").
 				WithHint("ask a node that runs connectors"))
 		}

@@ -5,7 +5,7 @@ package statements
 // which case it is, but the table can: a column that it has after the record was written has not gone.
 //
 // An unwrapped row has no time, and may pass on a check that is just too old. So readers are also warned, and FLUSH fails, as soon as the
-// connector reports the table without the column.
+// connector reports the table without the column, or without a connector as soon as the newest row of the topic lacks it.
 
 import (
 	"context"
@@ -55,6 +55,7 @@ type columnCheck struct {
 func (e *Engine) watchColumns() {
 	if f, ok := e.formats[sqlsource.DebeziumFormat].(*debezium.Format); ok {
 		f.OnMissing(e.missingColumn)
+		f.OnInfinite(e.ports.KnowDatabaseTypes)
 	}
 }
 
@@ -64,14 +65,14 @@ func (e *Engine) missingColumn(topic, column string, seenMs int64) error {
 	if last, ok := e.columnChecks.Load(key); ok {
 		c, sameShape := last.(columnCheck), func(a, b capturestate.Table) bool { return a.Shape == b.Shape }
 		if seenMs > 0 && seenMs <= c.coversMs ||
-			seenMs <= 0 && time.Since(c.at) < untimedTrust && slices.EqualFunc(c.tables, e.captureStates(e.life)[topic], sameShape) {
+			seenMs <= 0 && time.Since(c.at) < untimedTrust && slices.EqualFunc(c.tables, e.captureStates(e.life, topic)[topic], sameShape) {
 			return nil
 		}
 	}
 	ctx, cancel := context.WithTimeout(e.life, requestTime)
 	defer cancel()
 	coversMs := max(seenMs, e.ports.Now().Add(-connectorSkew).UnixMilli())
-	tables := e.captureStates(ctx)[topic]
+	tables := e.captureStates(ctx, topic)[topic]
 	err := e.checkColumn(ctx, key, seenMs > 0)
 	if err == nil {
 		e.columnChecks.Store(key, columnCheck{time.Now(), tables, coversMs})
@@ -79,8 +80,11 @@ func (e *Engine) missingColumn(topic, column string, seenMs int64) error {
 	return err
 }
 
-// checkColumn asks the topic's connector, and without one looks at the newest change events.
+// checkColumn asks the topic's connector, and without one looks at the newest rows.
 func (e *Engine) checkColumn(ctx context.Context, c topicColumn, isEvent bool) error {
+	if e.schemaless(ctx, c.topic) {
+		return nil
+	}
 	tables, complete := e.ports.Captured(ctx, 0)
 	described := false
 	for _, t := range tables {
@@ -94,25 +98,56 @@ func (e *Engine) checkColumn(ctx context.Context, c topicColumn, isEvent bool) e
 	if described {
 		return goneError(c)
 	}
-	if states := e.captureStates(ctx); len(states) > 0 && len(states[c.topic]) == 0 {
+	if states := e.captureStates(ctx, c.topic); len(states) > 0 && len(states[c.topic]) == 0 {
 		complete = true // the database that does not respond has other tables
 	}
 	records, err := e.sampler(ctx).newest(c.topic, fitTime)
 	s := e.lineage(nil).sources[c.topic]
-	had, has := s != nil && s.Inferred, false
-	for _, r := range records {
-		if found, ok := e.formats[sqlsource.DebeziumFormat].(*debezium.Format).HasColumn(c.topic, r.Value, c.column); ok {
-			had, has = had || found, found
-		}
-	}
+	has, had, sampled := e.findColumn(c, records)
 	switch {
 	case err == nil && has:
 	case err != nil || !complete:
 		return uncheckedError(c)
-	case had && isEvent:
+	case (had || s != nil && (s.Inferred || s.Absent[c.column])) && (isEvent || sampled):
 		return goneError(c)
 	}
 	return nil
+}
+
+func (e *Engine) schemaless(ctx context.Context, topic string) bool {
+	return slices.ContainsFunc(e.otherStates(ctx, topic)[topic], func(t capturestate.Table) bool { return t.Schemaless })
+}
+
+// findColumn reports whether the newest row among some records has a column, whether any has, and whether there is a row at all.
+func (e *Engine) findColumn(c topicColumn, records []sql.Record) (has, had, sampled bool) {
+	for _, r := range slices.Backward(records) {
+		found, isRow := e.formats[sqlsource.DebeziumFormat].(*debezium.Format).HasColumn(c.topic, r.Value, c.column)
+		if isRow && found {
+			return !sampled, true, true
+		}
+		sampled = sampled || isRow
+	}
+	return false, false, sampled
+}
+
+// absentFromRows is absentColumns for a table that no connector describes. It must precede source.observe.
+func (b *binder) absentFromRows(s *source, records []sql.Record) (all map[string]bool) {
+	if b.engine.schemaless(b.sampler.ctx, s.Topic) {
+		return nil
+	}
+	for _, c := range s.Columns {
+		has, had, sampled := b.engine.findColumn(topicColumn{s.Topic, c.Name}, records)
+		if !sampled {
+			return s.Absent
+		}
+		if gone, absent := s.Absent[c.Name]; !has && !c.Key {
+			if all == nil {
+				all = map[string]bool{}
+			}
+			all[c.Name] = gone || had || !absent && s.Seen != nil
+		}
+	}
+	return all
 }
 
 // absentColumns returns the next value of Absent. A column that was never described may come from a transform.

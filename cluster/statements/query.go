@@ -202,7 +202,7 @@ func (e *Engine) storeOf(table sql.Source) (transient.Store, *plan.Graph) {
 
 // streamTime returns the highest stream time among a query's tasks, or false if a task has not reported its own.
 func (e *Engine) streamTime(name string) (highest time.Time, ok bool) {
-	r, err := e.ports.Port.App(engineCaller, name)
+	r, err := e.ports.Report(engineCaller, name)
 	for _, t := range r.Tasks {
 		if t.State != app.TaskRunning {
 			return highest, false

@@ -109,6 +109,9 @@ func (e *Engine) bindFresh(ctx context.Context, r Request) (*binder, *planned, e
 		}
 		return nil, nil, marked(r.Text, notCurrentAt(p.statement.Span().Pos, fmt.Errorf("the query cannot meet %s: %w", maxStaleness, err)))
 	}
+	for _, note := range e.flushCaveats(ctx, b.requester, flushScope{sources: p.Sources}) {
+		b.remark("%s", note)
+	}
 	if c, _ := e.catalog(); c == b.draft {
 		return b, p, nil
 	}

@@ -64,7 +64,7 @@ func (b *binder) originOf(s *source) tableName {
 			return t.origin()
 		}
 	}
-	for _, t := range b.engine.captureStates(b.sampler.ctx)[s.Topic] {
+	for _, t := range b.engine.captureStates(b.sampler.ctx, s.Topic)[s.Topic] {
 		if t.Schema != "" {
 			return tableName{t.Schema, t.Name}
 		}
@@ -255,7 +255,7 @@ func (b *binder) searches(schema string) bool {
 func (b *binder) namesakes(u tableUse) (all []capturestate.Table) {
 	e, ctx, key := b.engine, b.sampler.ctx, fold(u.name.Text)
 	if b.ports.Capture != nil {
-		for _, t := range b.ports.Capture.Tables(ctx) {
+		for _, t := range b.ports.Capture.Tables(ctx, u.source.Topic) {
 			if !t.Dropped && t.Schema != "" && (u.name.Matches(t.Name) || t.Topic == u.source.Topic) {
 				all = append(all, t)
 			}
@@ -263,8 +263,8 @@ func (b *binder) namesakes(u tableUse) (all []capturestate.Table) {
 	}
 	names := e.topicNames()
 	for _, topic := range names.qualified[key] { // of an external Debezium
-		if t := debeziumTable(topic); topic != u.source.Topic && u.name.Matches(t.Name) && len(e.captureStates(ctx)[topic]) == 0 &&
-			slices.Contains(e.capturedNames(ctx, names)[key], topic) {
+		if t := debeziumTable(topic); topic != u.source.Topic && u.name.Matches(t.Name) &&
+			len(e.captureStates(ctx, u.source.Topic)[topic]) == 0 && slices.Contains(e.capturedNames(ctx, names)[key], topic) {
 			all = append(all, capturestate.Table{Schema: t.Schema, Name: t.Name, Topic: topic})
 		}
 	}

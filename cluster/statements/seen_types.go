@@ -121,6 +121,7 @@ func (b *binder) compareWithRecords(s *source) error {
 	if err != nil {
 		return err
 	}
+	s.Absent = b.absentFromRows(s, records)
 	s.MySQL = s.MySQL || b.isOfMySQL(s.Topic)
 	for i, r := range slices.Backward(records) {
 		table, guessed, err := f.Infer(s.Topic, records[i:i+1])
@@ -129,15 +130,20 @@ func (b *binder) compareWithRecords(s *source) error {
 		} else if len(table) == 0 { // a delete
 			continue
 		}
-		name := describedType
-		if guessed {
-			name = jsonType
+		evidence, err := b.sampler.evidence(f, s.Topic, records)
+		if err != nil {
+			return err
+		}
+		name, before := describedType, s.SchemaDoubts
+		if s.SchemaDoubts = s.doubtsBeside(table); guessed {
+			name, s.SchemaDoubts = jsonType, doubts{}
 			clearUntyped(table, r.Value)
-		} else if s.SchemaDoubts = s.doubtsBeside(table); len(s.SchemaDoubts) == 0 {
-			s.SchemaDoubts = nil // as it is read back
 		}
 		changed := s.observe(table, name, s.Seen == nil && s.listsColumns())
-		s.Differs = s.misfit(table, changed, "have Debezium snapshot the table into a new topic, and declare that")
+		s.Differs = cmp.Or(s.misfit(table, changed, newTopicRemedy), s.weigh(evidence, before, guessed))
+		if len(s.SchemaDoubts) == 0 {
+			s.SchemaDoubts = nil // as it is read back
+		}
 		break
 	}
 	return nil
@@ -167,7 +173,7 @@ func (e *Engine) compareExternal(ctx context.Context, topics []string) (failed e
 	l := e.lineage(nil)
 	for _, topic := range topics {
 		for _, s := range l.captured[topic] {
-			if s.Shape == "" && s.Doubts == nil && s.Differs == "" && l.of.unreadable() == nil && len(e.captureStates(ctx)[topic]) == 0 {
+			if s.Shape == "" && s.Doubts == nil && s.Differs == "" && l.of.unreadable() == nil && len(e.captureStates(ctx, topic)[topic]) == 0 {
 				failed = errors.Join(failed, e.compareIfGrown(ctx, l, s))
 			}
 		}
@@ -185,6 +191,7 @@ func (e *Engine) compareIfGrown(ctx context.Context, l *lineage, s *source) erro
 	err = e.change(ctx, func(draft *catalog) error {
 		if now := draft.sources[fold(s.Name)]; now != nil && now.Differs == "" && now.Shape == "" && reflect.DeepEqual(now.Source, s.Source) {
 			updated := *now
+			updated.Absent = next.Absent
 			updated.Seen, updated.Differs, updated.MySQL, updated.SchemaDoubts = next.Seen, next.Differs, next.MySQL, next.SchemaDoubts
 			draft.sources[fold(s.Name)] = &updated
 		}

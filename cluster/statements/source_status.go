@@ -47,8 +47,9 @@ type captureIndex struct {
 	shapes  sync.Map // see reportedShape
 }
 
-func (e *Engine) captureStates(ctx context.Context) map[string][]capturestate.Table {
-	if index := e.indexCaptures(ctx); index != nil {
+// captureStates waits for the connectors of the given topics, or without any for all. A SELECT must name its topics.
+func (e *Engine) captureStates(ctx context.Context, topics ...string) map[string][]capturestate.Table {
+	if index := e.indexCaptures(ctx, topics...); index != nil {
 		return index.byTopic
 	}
 	return nil
@@ -56,7 +57,7 @@ func (e *Engine) captureStates(ctx context.Context) map[string][]capturestate.Ta
 
 // reportedShape is currentShape for a topic, computed once for each index, since every SELECT needs it.
 func (e *Engine) reportedShape(ctx context.Context, topic string) string {
-	index := e.indexCaptures(ctx)
+	index := e.indexCaptures(ctx, topic)
 	if index == nil {
 		return ""
 	}
@@ -68,11 +69,11 @@ func (e *Engine) reportedShape(ctx context.Context, topic string) string {
 }
 
 // indexCaptures returns nil if there are no captured tables.
-func (e *Engine) indexCaptures(ctx context.Context) *captureIndex {
+func (e *Engine) indexCaptures(ctx context.Context, topics ...string) *captureIndex {
 	if e.ports.Capture == nil {
 		return nil
 	}
-	tables, index := e.ports.Capture.Tables(ctx), e.captureIndex.Load()
+	tables, index := e.ports.Capture.Tables(ctx, topics...), e.captureIndex.Load()
 	if len(tables) == 0 {
 		return nil
 	}
@@ -89,6 +90,9 @@ func (e *Engine) indexCaptures(ctx context.Context) *captureIndex {
 // problems lists those of some topics and of all that feeds them.
 func (e *Engine) problems(ctx context.Context, l *lineage, topics ...string) (all []problem) {
 	topics = upstream(topics, l.currentWriters)
+	if e.observes() {
+		return append(unknownQueries(l, topics), e.connectorProblems(ctx, topics)...)
+	}
 	for _, topic := range topics {
 		if l.terminated(topic) {
 			all = append(all, terminatedView(topic))
@@ -107,7 +111,7 @@ func (e *Engine) problems(ctx context.Context, l *lineage, topics ...string) (al
 		}
 		all = append(all, e.pendingChange(ctx, l, topic)...)
 	}
-	all = slices.Concat(all, e.connectorProblems(ctx, topics), e.interruptions(ctx, topics))
+	all = slices.Concat(all, e.connectorProblems(ctx, topics), e.unknownConnectors(l, topics))
 	return all[:min(len(all), maxProblems)]
 }
 
@@ -115,32 +119,35 @@ func terminatedView(topic string) problem {
 	return problem{topic: topic, what: "was terminated", stopped: true}
 }
 
+// otherStates is captureStates for the connectors that describe no tables.
+func (e *Engine) otherStates(ctx context.Context, topics ...string) map[string][]capturestate.Table {
+	if e.ports.Capture == nil {
+		return nil
+	}
+	return e.ports.Capture.Others(ctx, topics...)
+}
+
 func (e *Engine) connectorProblems(ctx context.Context, topics []string) (all []problem) {
-	states := e.captureStates(ctx)
+	if len(topics) == 0 {
+		return nil
+	}
+	others, states := e.otherStates(ctx, topics...), e.captureStates(ctx, topics...)
 	for _, topic := range topics {
 		for _, t := range states[topic] {
 			all = append(all, tableProblems(t)...)
 		}
-		if len(states[topic]) > 0 {
+		written := len(states[topic]) > 0 || slices.ContainsFunc(others[topic], func(t capturestate.Table) bool { return !t.Dropped })
+		for _, t := range others[topic] {
+			if !t.Dropped || !written && !e.accepted(topic) {
+				all = append(all, tableProblems(t)...)
+			}
+		}
+		if written {
 			continue
 		}
 		if name := e.deletedConnector(topic); name != "" {
 			all = append(all, problem{topic: topic, connector: name, what: "was deleted", stopped: true,
-				detail: "create it again, or accept the topic as it is with CREATE OR REPLACE TABLE"})
-		}
-	}
-	return all
-}
-
-// interruptions lists the problems of the source connectors that a flush does not wait for.
-func (e *Engine) interruptions(ctx context.Context, topics []string) (all []problem) {
-	if e.ports.Capture == nil {
-		return nil
-	}
-	interrupted := e.ports.Capture.Interrupted(ctx)
-	for _, topic := range topics {
-		for _, t := range interrupted[topic] {
-			all = append(all, tableProblems(t)...)
+				detail: "create it again, or " + acceptAdvice})
 		}
 	}
 	return all
@@ -148,23 +155,33 @@ func (e *Engine) interruptions(ctx context.Context, topics []string) (all []prob
 
 func tableProblems(t capturestate.Table) (all []problem) {
 	add := func(what, detail string, stopped bool) {
-		all = append(all, problem{topic: t.Topic, connector: t.Connector, what: what, detail: detail, stopped: stopped})
+		all = append(all, problem{topic: t.Topic, connector: t.Connector, what: what, detail: detail, stopped: stopped && !t.Stream})
 	}
 	switch {
 	case t.State == capturestate.Failed:
 		add("has failed", t.Reason, true)
 	case t.State != capturestate.Running:
 		add("is "+string(t.State), t.Reason, t.State == capturestate.Paused || t.State == capturestate.Stopped)
+	case t.Outdated:
+		add("runs on a node of an earlier release, so its state is unknown", "upgrade that node", false)
+	case t.Dropped && t.Name == "":
+		add("no longer reads the table", "have it do so again, or "+acceptAdvice, false)
 	case t.Dropped:
 		add("no longer captures the table", "", false)
 	case t.Snapshot:
 		add("has not finished the table's snapshot", "", false)
+	case t.Behind && t.Stream:
+		add(fmt.Sprintf("has been stuck for over %v", capturestate.MaxBehind), "a read or a write gets no response", false)
 	case t.Behind:
 		add(fmt.Sprintf("has not caught up with its database for over %v", capturestate.MaxBehind),
 			"it has a backlog, reads another table's snapshot, or gets no response", false)
 	}
 	for _, warning := range t.Warnings {
-		add("has a warning about the table", warning, false)
+		if t.Stream {
+			add("has a warning", warning, false)
+		} else {
+			add("has a warning about the table", warning, false)
+		}
 	}
 	return all
 }

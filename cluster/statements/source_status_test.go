@@ -28,6 +28,8 @@ import (
 type feed struct {
 	err         atomic.Pointer[error]
 	hangs, sent atomic.Bool
+
+	blocks, warns, loads atomic.Bool
 }
 
 func (f *feed) Open(context.Context, connect.Resume) error    { return *f.err.Load() }
@@ -35,12 +37,23 @@ func (*feed) Acked(context.Context, []connect.Position) error { return nil }
 func (*feed) Close() error                                    { return nil }
 func (f *feed) fail(err error)                                { f.err.Store(&err) }
 
-func (f *feed) Read(context.Context) ([]connect.Record, error) {
+func (f *feed) Read(ctx context.Context) ([]connect.Record, error) {
+	for f.blocks.Load() && ctx.Err() == nil {
+		<-time.After(time.Second)
+	}
 	if !f.sent.Swap(true) {
 		return []connect.Record{{Topic: "db.t", Value: data.Value{Tree: `{"n":1}`}}}, nil
 	}
 	<-time.After(100 * time.Millisecond)
 	return nil, *f.err.Load()
+}
+
+func (f *feed) Warnings() []string {
+	return map[bool][]string{true: {"a file has vanished"}}[f.warns.Load()]
+}
+
+func (f *feed) SnapshotProgress() []connect.TableProgress {
+	return map[bool][]connect.TableProgress{true: {{State: connect.TableReading}}}[f.loads.Load()]
 }
 
 var _ capturestate.Source = (*capturingFeed)(nil)
@@ -71,7 +84,11 @@ func (f *capturingFeed) Checkpoint() *capturestate.Checkpoint {
 	return &capturestate.Checkpoint{Tables: tables, CompleteAt: time.Now(), Flushed: f.barrier.Requested()}
 }
 
-// withFeed runs a feed below the view v. kind says how its topic is known: by "tables", "prefix", "settings", or only as "active".
+// nowhere is a sink that must stay stopped.
+var nowhere = connect.Plugin{Name: "nowhere", Guarantee: connect.AtLeastOnce, Sink: func(connect.Task) connect.Sink { return nil }}
+
+// withFeed runs a feed below the view v. kind says how its topic is known: by "tables", "prefix", "settings", or only as "active",
+// which a "lossy" one also is, without a guarantee.
 func withFeed(t *testing.T, kind string, do func(world, *feed)) {
 	f, c := &feed{}, withLogins
 	f.fail(nil)
@@ -82,10 +99,12 @@ func withFeed(t *testing.T, kind string, do func(world, *feed)) {
 	switch kind {
 	case "tables":
 		p.Source = func(connect.Task) connect.Source { return &capturingFeed{feed: f} }
+	case "lossy":
+		p.Guarantee = connect.AtMostOnce
 	case "settings":
 		p.Writes = func(connect.Config) []string { return []string{"db.t"} }
 	}
-	c.Connect = &worker.Config{Plugins: []connect.Plugin{p}}
+	c.Connect = &worker.Config{Plugins: []connect.Plugin{p, nowhere}}
 	withMember(t, c, func(w world) {
 		w.do(`CREATE STREAM s (n INT) WITH (KAFKA_TOPIC = 'db.t', PARTITIONS = 1); CREATE MATERIALIZED VIEW v AS SELECT count(*) FROM s;
 			CREATE STREAM other (n INT) WITH (PARTITIONS = 1); INSERT INTO other VALUES (2)`)
@@ -114,7 +133,7 @@ func (w world) notesOfV(part string) (notes string) {
 // Goal: the states of any source connector reach the readers of its topics, and its name and errors only those who may see it.
 // Method: each state for each way to know its topics, with a user who may read only the view.
 func TestSourceStatesReachReaders(t *testing.T) {
-	for _, kind := range []string{"tables", "prefix", "settings", "active"} {
+	for _, kind := range []string{"tables", "prefix", "settings", "active", "lossy"} {
 		t.Run(kind, func(t *testing.T) {
 			withFeed(t, kind, func(w world, f *feed) {
 				ann := w.as("ann")
@@ -136,9 +155,7 @@ func TestSourceStatesReachReaders(t *testing.T) {
 				w.ok(w.m.Connect().Pause(w.ctx, w.who, "secret"))
 				expect("is paused", "")
 				w.ok(w.m.Connect().Stop(w.ctx, w.who, "secret"))
-				if kind != "active" {
-					w.ok(w.start())
-				}
+				w.ok(w.start())
 				expect("is stopped", "")
 			})
 		})
@@ -179,6 +196,8 @@ func TestFlushOfAHangingConnector(t *testing.T) {
 		w.equal(<-last != nil && w.ctx.Err() == nil, "true")
 		w.rejects("FLUSH v", "55000", "without Connect")
 		w.do("FLUSH other")
+		w.notesOfV("connector secret has an unknown state")
+		w.equal(w.rows("SELECT * FROM other", "[2]").header.Notes, "[]")
 	})
 }
 
@@ -213,5 +232,44 @@ func TestDeadLettersOfAQueryWarn(t *testing.T) {
 		w.has(q.Why, "has skipped records")
 		w.ok(w.m.Client().DeleteTopic(w.ctx, q.DeadLetters))
 		w.notesOfV("[]")
+	})
+}
+
+// Goal: any source passes on its snapshot, its warnings and a hang, and FLUSH says that it has not waited for it. The deletion of a stream
+// is no problem. Method: each in turn, after an idle minute.
+func TestSourceWithoutTablesWarns(t *testing.T) {
+	withFeed(t, "active", func(w world, f *feed) {
+		<-time.After(2 * capturestate.MaxBehind)
+		w.equal(w.notesOfV(""), "[]")
+		for text, cause := range map[string]*atomic.Bool{"snapshot": &f.loads, "a file has vanished": &f.warns, "stuck": &f.blocks} {
+			cause.Store(true)
+			w.notesOfV(text)
+			cause.Store(false)
+			w.notesOfV("[]")
+		}
+		w.has(w.do("FLUSH v").Notes, "stream s may lack earlier writes: its connector secret")
+		w.equal(w.do("FLUSH other").Notes, "[]")
+		_, err := w.m.Connect().Delete(w.ctx, w.who, "secret", false)
+		w.ok(err)
+		w.equal(w.notesOfV(""), "[]")
+	})
+}
+
+// Goal: a node without SQL tells a sink what it knows and what it does not, and records a deletion. Method: restarts without SQL and with.
+func TestSourceStatusWithoutSQL(t *testing.T) {
+	withFeed(t, "tables", func(w world, _ *feed) {
+		w.config.SQL = nil
+		w.ok(w.start())
+		config := map[string]string{"connector.class": nowhere.Name, "topics": "v"}
+		_, err := w.m.Connect().Create(w.ctx, w.who, report.Create{Name: "sink", Config: config, InitialState: report.Stopped})
+		w.ok(err)
+		_, err = w.m.Connect().Delete(w.ctx, w.who, "secret", false)
+		w.ok(err)
+		status, err := w.m.Connect().Status(w.ctx, w.who, "sink")
+		w.ok(err)
+		w.has(status.Warnings, "runs without SQL", "connector secret was deleted")
+		w.config.SQL = &statements.Config{}
+		w.ok(w.start())
+		w.notesOfV("connector secret was deleted")
 	})
 }

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -8,7 +9,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/cluster/worker/report"
-	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -19,9 +19,10 @@ const (
 	flushStartingTime = time.Minute
 )
 
-// flushWait is one flush's wait for one connector.
+// flushWait is one flush's wait for one task.
 type flushWait struct {
 	connector        string
+	task, tasks      int
 	barrier, request uint64    // zero until the task's node has taken the request
 	ranAt            time.Time // when the wait began, or the connector was last seen to run without an error
 }
@@ -45,7 +46,10 @@ func (worker CaptureState) Flush(ctx context.Context, topics []string) error {
 			if d == nil {
 				return fault.New(fault.ResourceNotFound, "connector %s was deleted during the flush", f.connector)
 			}
-			if done, err := f.step(w.ports.Now(), w.captureTasks([]*defined{d}, f.barrier == 0)[0]); err != nil {
+			if d.Tasks != f.tasks { // its tables are divided anew
+				return worker.Flush(ctx, topics)
+			}
+			if done, err := f.step(w.ports.Now(), w.captureTask(d, f.task, f.barrier == 0)); err != nil {
 				return err
 			} else if !done {
 				open = append(open, f)
@@ -64,21 +68,25 @@ func (worker CaptureState) Flush(ctx context.Context, topics []string) error {
 
 // flushWaits selects the connectors. A topic that none is known to write may be that of a new table.
 func (w *Worker) flushWaits(ctx context.Context, topics []string) (waits []flushWait) {
-	l := w.captureListing(ctx)
-	writers, written := map[string]bool{}, map[string]bool{}
-	for _, t := range l.tables {
-		if slices.Contains(topics, t.Topic) {
-			writers[t.Connector], written[t.Topic] = true, true
+	l := w.captureListing(ctx, topics, func(d *defined) bool { return w.capturesChanges(d) || capturestate.Flushes(d.Plugin) })
+	for _, s := range w.sourceWatches() {
+		state := s.state.Load()
+		if !capturestate.Flushes(s.Plugin) && (state.capture.silent || !w.capturesChanges(s.defined)) {
+			continue
 		}
-	}
-	for _, d := range w.captureSources() {
+		prefix := cmp.Or(s.Config["topic.prefix"], s.Config["database"])
+		if w.capturesChanges(s.defined) {
+			prefix += "."
+		}
+		writes := func(topic string) bool { return state.topics[topic] }
 		mayWrite := func(topic string) bool {
-			return !written[topic] && strings.HasPrefix(topic, d.Config["topic.prefix"]+".") &&
-				w.ports.Allows(d.owner, access.Write, topicNamed(topic)) == nil
+			return prefix != "" && strings.HasPrefix(topic, prefix) && w.mayWrite(s.defined, topic) &&
+				!slices.ContainsFunc(l.states, func(other *sourceState) bool { return other.topics[topic] })
 		}
-		runs := d.Target == report.Running && !l.connectors[d.ID].silent
-		if writers[d.name] || runs && (topics == nil || slices.ContainsFunc(topics, mayWrite)) {
-			waits = append(waits, flushWait{connector: d.name, ranAt: w.ports.Now()})
+		if slices.ContainsFunc(topics, writes) || s.Target == report.Running && (topics == nil || slices.ContainsFunc(topics, mayWrite)) {
+			for n := range s.Tasks {
+				waits = append(waits, flushWait{connector: s.name, task: n, tasks: s.Tasks, ranAt: w.ports.Now()})
+			}
 		}
 	}
 	return waits

@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/actors/connector"
@@ -20,16 +19,11 @@ import (
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/partition/placement"
-	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-const (
-	// captureAge is how long a captureListing is used, besides four times as long as it took to make.
-	captureAge = 100 * time.Millisecond
-	// storedTablesAge is how long the tables from source offsets are used.
-	storedTablesAge = 10 * time.Second
-)
+// storedTablesAge is how long the tables from source offsets are used.
+const storedTablesAge = 10 * time.Second
 
 // captureReport is the part of a task's status that concerns captured tables.
 type captureReport struct {
@@ -60,26 +54,6 @@ func (r *captureReport) behind() bool {
 	return r != nil && !r.Began.IsZero() && old(r.Began) && (r.Checkpoint == nil || old(r.Checkpoint.CompleteAt))
 }
 
-// captureCache holds this node's latest captureListing.
-type captureCache struct {
-	turn      chan struct{} // full while a listing is being made
-	listing   atomic.Pointer[captureListing]
-	version   atomic.Uint64 // rises when a listing must no longer be used
-	described atomic.Pointer[map[string]description]
-}
-
-// captureListing is the state of all captured tables at one time. It is immutable.
-type captureListing struct {
-	version    uint64
-	metadata   *placement.Table
-	expires    time.Time
-	connectors map[uint64]captureConnector // by ID
-	tables     []capturestate.Table
-
-	interrupted map[string][]capturestate.Table // by topic
-	written     map[uint64]writtenTopics        // of those connectors, by ID
-}
-
 // captureConnector is what this node knows of one connector. Its times are by this node's clock.
 type captureConnector struct {
 	capturestate.Checkpoint
@@ -88,105 +62,61 @@ type captureConnector struct {
 	silent     bool      // its plugin reports no tables
 }
 
-// captureTask is the status of a connector's only task.
+// captureTask is the status of one task.
 type captureTask struct {
 	captureReport
 	state    capturestate.State
 	reason   string
 	outdated bool // it runs on a node of release 0.3.0
+
+	unanswered bool
 }
 
-// CaptureState implements capturestate.Port with the node's worker, which is nil until the node has started.
-type CaptureState func() *Worker
-
-// Tables implements capturestate.Port.
-func (worker CaptureState) Tables(ctx context.Context) []capturestate.Table {
-	if w := worker(); w != nil {
-		return w.captureListing(ctx).tables
-	}
-	return nil
+// capturesChanges reports whether a connector may have captured tables.
+func (w *Worker) capturesChanges(d *defined) bool {
+	p, _ := w.plugin(d.Plugin)
+	return p.Changes && p.Source != nil
 }
 
-// captureListing returns an older listing if ctx ends.
-func (w *Worker) captureListing(ctx context.Context) *captureListing {
-	c, began := &w.captures, w.ports.Now()
-	version, metadata := c.version.Load(), w.ports.Port.Table()
-	latest := func() (*captureListing, bool) {
-		l := c.listing.Load()
-		if l == nil {
-			return &captureListing{}, false
-		}
-		return l, l.version >= version && l.metadata.Version >= metadata.Version && began.Before(l.expires)
+// listCaptured renews the state of such a connector.
+func (w *Worker) listCaptured(d *defined, s *sourceState) {
+	c, began := &s.capture, w.ports.Now()
+	if c.generation != d.Generation {
+		w.readStoredTables(d, c)
 	}
-	l, fresh := latest()
-	if fresh {
-		return l
+	if c.silent {
+		return
 	}
-	select {
-	case c.turn <- struct{}{}:
-		defer func() { <-c.turn }()
-	case <-ctx.Done():
-		return l
+	task := w.captureTask(d, 0, false)
+	if now := task.Checkpoint; now != nil {
+		c.Tables, c.ListedAt, c.generation, c.storedAt = now.Tables, began.Add(now.ListedAt.Sub(task.Now)), d.Generation, time.Time{}
+	} else if began.Sub(c.storedAt) >= storedTablesAge && !task.unanswered || task.outdated {
+		w.readStoredTables(d, c)
 	}
-	if l, fresh = latest(); !fresh {
-		l = w.listCaptures(l)
-		c.listing.Store(l)
+	unlisted := w.unlistedTables(d, *c)
+	if len(unlisted) > 0 && task.Checkpoint != nil {
+		w.captureTask(d, 0, true) // it need not wait for table.poll.interval.ms
 	}
-	return l
+	s.tables, s.unanswered = nil, task.unanswered
+	for _, t := range slices.Concat(c.Tables, unlisted) {
+		s.tables = append(s.tables, topicStates(d, task, t)...)
+	}
+	if denied := func(t capturestate.Table) bool { return !w.mayWrite(d, t.Topic) }; slices.ContainsFunc(s.tables, denied) {
+		s.written = w.storedTopics(w.ports.Port.Table(), d, s.written)
+		s.tables = slices.DeleteFunc(s.tables, func(t capturestate.Table) bool { return denied(t) && !s.written.names[t.Topic] })
+	}
 }
 
-// captureSources lists the connectors that may have captured tables.
-func (w *Worker) captureSources() []*defined {
-	return slices.DeleteFunc(w.catalog().sorted(), func(d *defined) bool {
-		p, _ := w.plugin(d.Plugin)
-		return !p.Changes || p.Source == nil
-	})
-}
-
-func (w *Worker) listCaptures(last *captureListing) *captureListing {
-	l := &captureListing{version: w.captures.version.Load(), metadata: w.ports.Port.Table(), connectors: map[uint64]captureConnector{}}
-	began, sources := w.ports.Now(), w.captureSources()
-	var behind []*defined
-	for i, task := range w.captureTasks(sources, false) {
-		d := sources[i]
-		c := last.connectors[d.ID]
-		if now := task.Checkpoint; now != nil {
-			c = captureConnector{Checkpoint: capturestate.Checkpoint{Tables: now.Tables, ListedAt: began.Add(now.ListedAt.Sub(task.Now))}}
-		} else if c.generation != d.Generation || began.Sub(c.storedAt) >= storedTablesAge || task.outdated {
-			w.readStoredTables(d, &c)
-		}
-		if l.connectors[d.ID] = c; c.silent {
-			continue
-		}
-		unlisted := w.unlistedTables(d, c)
-		if len(unlisted) > 0 && task.Checkpoint != nil {
-			behind = append(behind, d)
-		}
-		for _, t := range slices.Concat(c.Tables, unlisted) {
-			l.tables = append(l.tables, w.topicStates(d, task, t)...)
-		}
-	}
-	capturestate.WarnOfSharedTopics(l.tables)
-	w.captureTasks(behind, true) // they need not wait for table.poll.interval.ms
-	w.listInterrupted(l, last)
-	now := w.ports.Now()
-	l.expires = now.Add(captureAge + 4*now.Sub(began))
-	return l
-}
-
-// topicStates leaves out the topics that the connector may not write, so that it cannot disturb the readers of another user's topic.
-func (w *Worker) topicStates(d *defined, task captureTask, t capturestate.SourceTable) (all []capturestate.Table) {
+func topicStates(d *defined, task captureTask, t capturestate.SourceTable) (all []capturestate.Table) {
 	one := capturestate.Table{
 		Connector: d.name, Schema: t.Schema, Name: t.Name, State: task.state, Reason: task.reason, Snapshot: t.Snapshot,
-		Warnings: t.Warnings, Dropped: t.Dropped, Milestones: t.Milestones, Behind: task.behind(),
+		Warnings: t.Warnings, Dropped: t.Dropped, Milestones: t.Milestones, Behind: task.behind(), Outdated: task.outdated,
 	}
 	if t.Shape != "" {
 		one.Shape = fmt.Sprintf("%s-%x", t.Shape, d.Generation)
 	}
 	for _, one.Topic = range t.Topics {
-		if w.ports.Allows(d.owner, access.Write, topicNamed(one.Topic)) == nil {
-			all = append(all, one)
-		}
+		all = append(all, one)
 	}
 	return all
 }
@@ -236,29 +166,35 @@ func (w *Worker) unlistedTables(d *defined, c captureConnector) (all []capturest
 	return all
 }
 
-// gatherPlaced asks only the nodes that run the connectors.
-func (w *Worker) gatherPlaced(metadata *placement.Table, of []*defined, flush bool) map[record.MemberID]told {
-	q, others, nodes := connector.Report{Tables: true, Flush: flush}, w.present()[1:], map[record.MemberID]bool{}
-	for _, d := range of {
-		q.Connectors = append(q.Connectors, d.name)
-		for n := range d.Tasks {
-			if at, placed := connector.Placed(metadata, d.name, n); placed && slices.Contains(others, at.Member) {
-				nodes[at.Member] = true
-			}
+// gatherPlaced asks only the nodes that run a connector.
+func (w *Worker) gatherPlaced(metadata *placement.Table, d *defined, q connector.Report) map[record.MemberID]told {
+	q.Connectors, q.Tables = []string{d.name}, true
+	others, nodes := w.present()[1:], map[record.MemberID]bool{}
+	for n := range d.Tasks {
+		if at, placed := connector.Placed(metadata, d.name, n); placed && slices.Contains(others, at.Member) {
+			nodes[at.Member] = true
 		}
 	}
 	return w.gatherFrom(slices.Collect(maps.Keys(nodes)), q)
 }
 
-func (w *Worker) captureTasks(of []*defined, flush bool) []captureTask {
-	metadata := w.ports.Port.Table()
-	heard := w.gatherPlaced(metadata, of, flush)
-	all := make([]captureTask, len(of))
-	for i, d := range of {
-		at, _ := connector.Placed(metadata, d.name, 0)
-		all[i] = captureTaskOf(d.Target, w.taskState(metadata, d, 0, heard), heard[at.Member][d.name][0].Capture)
+func unanswered(metadata *placement.Table, d *defined, heard map[record.MemberID]told) bool {
+	for n := range d.Tasks {
+		if at, placed := connector.Placed(metadata, d.name, n); placed && heard[at.Member] == nil {
+			return true
+		}
 	}
-	return all
+	return false
+}
+
+// captureTask returns the status of task n. A flush request goes to all tasks.
+func (w *Worker) captureTask(d *defined, n int, flush bool) captureTask {
+	metadata := w.ports.Port.Table()
+	heard := w.gatherPlaced(metadata, d, connector.Report{Flush: flush})
+	at, _ := connector.Placed(metadata, d.name, n)
+	t := captureTaskOf(d.Target, w.taskState(metadata, d, n, heard), heard[at.Member][d.name][n].Capture)
+	t.unanswered = unanswered(metadata, d, heard)
+	return t
 }
 
 func captureTaskOf(target report.State, s report.TaskState, r *captureReport) captureTask {

@@ -128,6 +128,7 @@ func (w *Worker) Delete(ctx context.Context, who caller.Who, name string, keepPo
 	ctx, cancel := w.request(context.WithoutCancel(ctx), 4*requestTime)
 	defer cancel()
 	var d defined
+	var unrecorded []string
 	err = w.store(ctx, func(c *catalog) (*defined, error) {
 		was, err := a.find(c, name)
 		if err != nil {
@@ -137,13 +138,14 @@ func (w *Worker) Delete(ctx context.Context, who caller.Who, name string, keepPo
 		if was.Deleting || was.readable() != nil {
 			return nil, was.readable()
 		}
-		w.recordDeletion(ctx, name)
+		unrecorded = w.recordDeletion(ctx, name)
 		d.Target, d.Deleting = report.Stopped, true
 		return &d, nil
 	})
 	var deleted report.Deleted
 	if err == nil {
 		deleted.Warnings, err = w.cleanUp(ctx, &d, keepPositions)
+		deleted.Warnings = append(deleted.Warnings, unrecorded...)
 	}
 	err = w.clientError(err)
 	a.note("delete connector", name, "keep positions: "+strconv.FormatBool(keepPositions), err)

@@ -30,9 +30,11 @@ func (w *Worker) tell(q connector.Report) told {
 	for _, name := range q.Connectors {
 		if d := c.byName[name]; d != nil {
 			all[name] = w.statusBoard.tasks(now, d, q.Topics)
-			if t := all[name][0]; t.Placed && q.Tables {
-				t.Capture = w.statusBoard.slot(d, 0).captureReport(now, q.Flush)
-				all[name][0] = t
+			for n, t := range all[name] {
+				if t.Placed && q.Tables {
+					t.Capture = w.statusBoard.slot(d, n).captureReport(now, q.Flush)
+					all[name][n] = t
+				}
 			}
 		}
 	}

@@ -1,19 +1,33 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker/report"
+	"github.com/millstream-io/millstream/proto/definition"
 )
 
-// sqlEngine returns nil on a node without SQL.
+// sqlEngine returns the node's engine, or an observer on a node without SQL.
 func (w *Worker) sqlEngine() *statements.Engine {
 	if w.ports.SQL == nil {
-		return nil
+		return w.observer
 	}
-	return w.ports.SQL()
+	return cmp.Or(w.ports.SQL(), w.observer)
+}
+
+func (w *Worker) newObserver() *statements.Engine {
+	p := w.ports
+	return statements.NewObserver(statements.Ports{
+		Port: p.Port, Guarded: p.Guarded, Define: p.Define, OwnerOf: p.OwnerOf, Allows: p.Allows,
+		Capture: CaptureState(func() *Worker { return w }),
+		Definitions: func(kind string) ([]definition.Definition, <-chan struct{}) {
+			return p.Port.Table().Definitions[kind], nil
+		},
+	})
 }
 
 // withUpstream adds to a sink's status the warnings about the connectors and queries that feed its topics.
@@ -52,9 +66,28 @@ func StaleSinks(ctx context.Context, w *Worker) (names []string) {
 	return names
 }
 
-// recordDeletion must not prevent a deletion, which may be the remedy for full metadata.
-func (w *Worker) recordDeletion(ctx context.Context, name string) {
-	if err := statements.RecordDeletion(ctx, w.sqlEngine(), name); err != nil {
-		w.ports.Logger.Warn("readers of a deleted connector's topics will not be warned", "connector", name, "err", err)
+// recordDeletion returns a warning if it fails. It must not prevent a deletion, which may be the remedy for full metadata.
+func (w *Worker) recordDeletion(ctx context.Context, name string) (warnings []string) {
+	for _, s := range w.sourceWatches() {
+		if s.name == name && (capturestate.Flushes(s.Plugin) || w.capturesChanges(s.defined)) {
+			w.captures.version.Add(1)
+			w.captureListing(ctx, nil, func(d *defined) bool { return d.name == name })
+			return w.recordTables(ctx, s)
+		}
 	}
+	return nil
+}
+
+func (w *Worker) recordTables(ctx context.Context, s sourceWatch) (warnings []string) {
+	var topics []string
+	for _, t := range s.state.Load().tables {
+		if !t.Stream || w.capturesChanges(s.defined) {
+			topics = append(topics, t.Topic)
+		}
+	}
+	if err := statements.RecordDeletion(ctx, w.sqlEngine(), s.name, topics); err != nil {
+		w.ports.Logger.Warn("readers of a deleted connector's topics will not be warned", "connector", s.name, "err", err)
+		return []string{"the readers of its topics will not be warned of the deletion: " + err.Error()}
+	}
+	return nil
 }

@@ -103,6 +103,7 @@ type Worker struct {
 	// descriptions holds one map, by connector. Whoever has taken it may contact the databases.
 	descriptions chan map[string]description
 	captures     captureCache
+	observer     *statements.Engine // see sqlEngine
 
 	life   context.Context
 	end    context.CancelFunc
@@ -122,7 +123,8 @@ func Start(c Config, p Ports) (*Worker, error) {
 	}
 	w.descriptions = make(chan map[string]description, 1)
 	w.descriptions <- nil
-	w.captures.turn = make(chan struct{}, 1)
+	w.captures.renewals, w.observer = make(chan func()), w.newObserver()
+	w.captures.watches.Store(&sourceWatches{})
 	w.formats = w.formatsOver(p.Registry(definition.Owner{}))
 	w.tasks.Run, w.tasks.Logger = w.runAttempt, p.Logger
 	p.System.Register(w.tasks.Kind())
@@ -153,18 +155,22 @@ func (w *Worker) Close() (wait func()) {
 	}
 }
 
-// follow notifies the host actor of each new table, and samples the counters for rates.
+// follow notifies the host actor of each new table, samples the counters for rates, and starts the renewals of the sources' states.
 func (w *Worker) follow(next <-chan struct{}) {
 	tick := time.NewTicker(sampleTime)
 	defer tick.Stop()
-	for {
+	for sources := w.sourceWatches(); ; {
 		select {
 		case <-next:
 			next = w.ports.NextTable()
 			w.host.Tell(connector.Changed{})
+			sources = w.noticeDeletions(sources)
+		case run := <-w.captures.renewals:
+			w.follower.Go(run)
 		case <-tick.C:
 			w.statusBoard.sample(w.ports.Now(), w.catalog)
 			w.levels.keep(w.catalog)
+			w.learnTopics()
 		case <-w.closed:
 			return
 		}

@@ -364,7 +364,8 @@ func connectorSuites(z *sizes) (suites []step) {
 		suite("connectors/history", 200, connectAPI+pipelines+"cluster/connectors/... cluster/internal/history cluster/backup/...",
 			append([]string{"commit/" + release3, "weed", "mongod", "redis-server"}, databases...),
 			goTest{packages: "./tests/connect", run: names("History")}),
-		suite("connectors/views", 40, "topology/sql/debezium cluster/statements cluster/connectors/capture tests/connect", databases,
+		suite("connectors/views", 40, "topology/sql/debezium cluster/statements cluster/connectors/capture tests/connect "+
+			"cluster/worker cluster/connectors/sql cluster/connectors/mongodb", append([]string{"mongod"}, databases...),
 			goTest{packages: "./tests/connect", run: names("Captured")}),
 		suite("sql/types", 60, "topology/sql/... cluster/connectors/capture cluster/connectors/postgres cluster/connectors/mysql",
 			append([]string{"postgres-newest", "mysql-server"}, databases...),

@@ -161,8 +161,11 @@ func (s *source) cancelCopy(collection string) {
 
 // Warnings implements connect.Warner.
 func (s *source) Warnings() []string {
-	warnings := s.losses.Warnings(s.task.Now())
-	for _, collection := range slices.Sorted(maps.Keys(s.collectionState.Stale)) {
+	return s.addWarnings(s.losses.Warnings(s.task.Now()), slices.Sorted(maps.Keys(s.collectionState.Stale))...)
+}
+
+func (s *source) addWarnings(warnings []string, stale ...string) []string {
+	for _, collection := range stale {
 		name, why := s.task.Config["database"]+"."+collection, s.collectionState.Stale[collection]
 		command := "millstream connect snapshot " + s.task.Connector + " "
 		switch {

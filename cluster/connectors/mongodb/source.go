@@ -93,6 +93,7 @@ type source struct {
 	collectionState collectionState
 	noted           []byte // collectionState as JSON; nil after a change
 	losses          messages.Losses
+	catchUp         catchUp
 
 	offsetPending bool      // at has advanced without a record
 	told          time.Time // when a source offset was last returned

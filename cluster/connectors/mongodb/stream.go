@@ -103,7 +103,11 @@ func (s *source) follow(ctx context.Context) (records []connect.Record, err erro
 			return nil, err
 		}
 	}
-	for size := 0; size < batchBytes && (size == 0 || s.stream.RemainingBatchLength() > 0) && s.stream.TryNext(ctx); {
+	if err := s.setGoal(ctx); err != nil {
+		return nil, err
+	}
+	size := 0
+	for size < batchBytes && (size == 0 || s.stream.RemainingBatchLength() > 0) && s.stream.TryNext(ctx) {
 		size += len(s.stream.Current)
 		records = s.event(records, s.stream.Current)
 	}
@@ -114,6 +118,7 @@ func (s *source) follow(ctx context.Context) (records []connect.Record, err erro
 		s.at.Token = bytes.Clone(token)
 		s.offsetPending = s.offsetPending || s.task.Now().Sub(s.told) >= heartbeat
 	}
+	s.catchUp.pass(s.at.Token, size == 0)
 	if s.collectionState.ByTime != nil && !bytes.Equal(s.collectionState.ByTime, s.at.Token) {
 		s.collectionState.ByTime = nil
 		s.changed()

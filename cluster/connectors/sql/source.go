@@ -30,6 +30,8 @@ type source struct {
 	feeds  []*feed // the one whose turn it is comes first
 	listed time.Time
 	page   *page // that is being read
+	flush  flushState
+	loaded bool // see Mirrored
 }
 
 func (s *source) Open(ctx context.Context, from connect.Resume) error {
@@ -127,9 +129,15 @@ func (s *source) read() (records []connect.Record, err error) {
 		}
 		f := s.feeds[i]
 		s.feeds = append(slices.Delete(s.feeds, i, i+1), f)
+		if f.began.IsZero() {
+			f.began = now
+		}
 		if s.page, err = s.ask(f); err != nil {
 			return nil, fmt.Errorf("ask %s for rows: %w", f.where, err)
 		} else if s.page == nil {
+			if f.ceiling == nil { // the table is empty
+				f.endPass()
+			}
 			return nil, nil
 		}
 	}
@@ -142,6 +150,7 @@ func (s *source) read() (records []connect.Record, err error) {
 		p.rows.Close()
 		s.page = nil
 		if p.last {
+			p.endPass()
 			p.due, p.ceiling = s.task.Now().Add(s.pause), nil
 		}
 	}
@@ -151,13 +160,18 @@ func (s *source) read() (records []connect.Record, err error) {
 // Warnings implements connect.Warner.
 func (s *source) Warnings() (all []string) {
 	for _, f := range s.feeds {
-		if f.future {
-			all = append(all, fmt.Sprintf("%s has rows whose %s lies in the future by db.timezone=%s, and is not read until then: set "+
-				"db.timezone to the zone that the column is written in", f.where, f.order[0].name, s.zone))
-		}
+		all = append(all, s.warningsOf(f)...)
 	}
 	slices.Sort(all)
 	return all
+}
+
+func (s *source) warningsOf(f *feed) []string {
+	if !f.future {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s has rows whose %s lies in the future by db.timezone=%s, and is not read until then: set "+
+		"db.timezone to the zone that the column is written in", f.where, f.order[0].name, s.zone)}
 }
 
 func (s *source) Acked(context.Context, []connect.Position) error { return nil }

@@ -29,6 +29,8 @@ type feed struct {
 
 	probed time.Time // last check for rows with future timestamps
 	future bool
+
+	began, covered time.Time // the starts of the running pass and of the last finished one; zero: there is none
 }
 
 // step is one value that rows are ordered by.
@@ -38,7 +40,7 @@ type step struct {
 }
 
 func (s *source) newFeed(n tableName) (f *feed, err error) {
-	f = &feed{name: n, where: n.String(), topic: topicOf(s.task.Config, n.name), from: s.db.table(n) + " q"}
+	f = &feed{name: n, where: n.String(), topic: topicOf(s.task.Config, n.name), from: s.db.table(n) + " q", due: s.listed}
 	var columns []Column
 	if s.query == "" {
 		columns, f.key, err = s.db.describe(n)

@@ -46,6 +46,7 @@ type SourceTable struct {
 	Warnings []string `json:"warnings,omitempty"`
 	Shape    string   `json:"shape,omitempty"`
 	Dropped  bool     `json:"dropped,omitempty"`
+	Caveat   string   `json:"caveat,omitempty"`
 	Milestones
 }
 

@@ -24,7 +24,7 @@ const MaxBehind = 30 * time.Second
 // Table is the state of a captured table and its topic. Several tables may share a topic.
 type Table struct {
 	Connector    string
-	Schema, Name string // Schema is the database in MySQL
+	Schema, Name string // Schema is the database in MySQL; both are empty in a warning about a former topic
 	Topic        string // after the transforms
 
 	State  State
@@ -40,16 +40,24 @@ type Table struct {
 	// Dropped means that the table was captured, and is gone from the database or from the connector's selection.
 	Dropped bool
 	Milestones
+
+	// Outdated means that the connector's node is of a release that reports too little to vouch for the table.
+	Outdated bool
+	// Caveat says why the topic may lack writes after a flush. It completes "its connector …".
+	Caveat string
+	// Stream means that the topic is no copy of a table, so a flush does not wait for the connector, whose deletion is no problem.
+	Stream bool
+	// Schemaless means that its rows need not have the same fields.
+	Schemaless bool
 }
 
 // Port gives the state of all captured tables of a cluster. It checks no permission.
 type Port interface {
-	// Tables returns a read-only list that is usually at most 100 ms old, and never older than a Flush on this node that has returned.
-	// It may block for other nodes, but never for a database.
-	Tables(ctx context.Context) []Table
-	// Interrupted returns, by topic, the source connectors that report no tables and do not deliver. Only Connector, Topic, State and
-	// Reason are set. It is cached like Tables.
-	Interrupted(ctx context.Context) map[string][]Table
+	// Tables returns a read-only list of all tables. Those of the given topics, or all if none is given, are usually at most 100 ms old,
+	// and never older than a Flush on this node that has returned. It may block for their connectors' nodes, but never for a database.
+	Tables(ctx context.Context, topics ...string) []Table
+	// Others is Tables for the source connectors that describe no tables, by topic. Schema, Name and Shape are not set.
+	Others(ctx context.Context, topics ...string) map[string][]Table
 	// Flush waits until all that the databases have committed before the call is readable in topics, or is a warning in Tables. It
 	// concerns the connectors that write any of the topics, or all connectors for nil. Its error names the connector. For nil, a
 	// connector that a user has paused or stopped is left out.

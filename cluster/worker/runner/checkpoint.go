@@ -3,6 +3,7 @@ package runner
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -20,6 +21,9 @@ func (s *taskEnv) attach(plugin connect.Source) (capturestate.Source, bool) {
 			return ""
 		}, s.topicUsed)
 	}
+	if v, verifies := plugin.(capturestate.Verifier); verifies {
+		v.AttachReader(topicReader{s})
+	}
 	return c, ok
 }
 
@@ -35,10 +39,7 @@ func (p *Progress) Barrier() *capturestate.Barrier {
 
 // handOverCheckpoint gives the plugin's checkpoint to the writer, which publishes it when the records before it are durable.
 func (r *source) handOverCheckpoint() {
-	if r.encoder.capture == nil {
-		return
-	}
-	c := r.encoder.capture.Checkpoint()
+	c := r.checkpoint()
 	if c == nil {
 		return
 	}
@@ -48,6 +49,21 @@ func (r *source) handOverCheckpoint() {
 	}
 	r.handoff.enter().checkpoint = c
 	r.handoff.leave()
+}
+
+// checkpoint returns nil if none is due. For a plugin without tables, it only shows that neither Read nor the writer hangs.
+func (r *source) checkpoint() *capturestate.Checkpoint {
+	if r.encoder.capture != nil {
+		return r.encoder.capture.Checkpoint()
+	}
+	m, mirrors := r.plugin.(capturestate.Mirror)
+	if age := time.Since(r.checkpointAt); age < tickInterval/2 || !mirrors && age < capturestate.MaxBehind/10 {
+		return nil
+	}
+	if r.checkpointAt = time.Now(); mirrors {
+		return m.Mirrored(r.Progress.Barrier().Requested())
+	}
+	return &capturestate.Checkpoint{CompleteAt: r.Task.Now()}
 }
 
 func (e *encoder) noteOmissions(in *connect.Record, deadLettered bool) {
@@ -98,4 +114,35 @@ func StoredTables(ctx context.Context, l Attempt) (tables []capturestate.SourceT
 		tables[i].Warnings = s.shown(tables[i].Warnings)
 	}
 	return tables, true, err
+}
+
+// StoredTopics returns the topics that a source's offsets topic names: true for those that the source has certainly written. resumes
+// means that it has offsets. It reads Port and Task.
+func StoredTopics(ctx context.Context, l Attempt) (topics map[string]bool, resumes bool, err error) {
+	s, topics := newTaskEnv(l), map[string]bool{}
+	positions, ok := s.Port.Table().Topic(PositionsTopic(s.name))
+	if !ok {
+		return topics, false, nil
+	}
+	t := newTakeover(s, positions, nil)
+	end, err := t.end(ctx, positions, 0)
+	if err == nil {
+		_, err = t.readRows(ctx, end)
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	for key, o := range t.outputs {
+		topics[key.topic] = topics[key.topic] || len(o.Ends) > 0
+	}
+	return topics, len(t.book.Positions) > 0, nil
+}
+
+// noteTopics is for a source that keeps no end offsets. It stores the topics that its settings do not tell, for StoredTopics.
+func (w *writer) noteTopics(l *batchSet) {
+	if w.Task.Config["transforms"] != "" || w.Plugin.Writes == nil {
+		for _, n := range l.byPartition {
+			w.outputOf(outputKey{w.Task.Number, n.topic.Name}, w.Port.Table())
+		}
+	}
 }

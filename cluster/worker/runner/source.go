@@ -24,6 +24,8 @@ type source struct {
 	handoff *handoffBuffer
 	reached connect.Position // the last record's source offset, not yet in the batchSet
 
+	checkpointAt time.Time
+
 	rewoundAt   int64                     // see sourceHistory
 	gapWarnings *atomic.Pointer[[]string] // the writer's
 }

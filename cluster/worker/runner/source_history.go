@@ -222,6 +222,7 @@ func (w *writer) checkAvailable(ctx context.Context) error {
 // checkWritten checks the partitions of a batchSet that are due or new, and waits for their leaders.
 func (w *writer) checkWritten(ctx context.Context, l *batchSet) error {
 	if !w.replays {
+		w.noteTopics(l)
 		return nil
 	}
 	if err := w.markDue(); err != nil {

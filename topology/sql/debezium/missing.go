@@ -15,16 +15,20 @@ import (
 // Unstable: it is for the engine.
 func (f *Format) OnMissing(decide func(topic, column string, seenMs int64) error) { f.missing = decide }
 
-// HasColumn reports whether the row in a record's value has a field for a column. ok is false unless it is a change event with a row.
+// HasColumn reports whether the row in a record's value has a field for a column. ok is false unless it has a row, perhaps unwrapped.
 //
 // Unstable: it is for the engine.
 func (f *Format) HasColumn(topic string, value []byte, column string) (has, ok bool) {
 	b, err := f.plain(topic, value)
-	after := split(b).after
+	event := split(b)
+	after := event.after
+	if event.op == "" && len(fieldNames(string(b), 0)) > 0 && strings.Trim(rawField(string(b), "__deleted"), `"`) != "true" {
+		after = b
+	}
 	return rawField(string(after), column) != "", err == nil && after != nil
 }
 
-// checkPresent looks at the NULLs that were read from object, which is event or a part of it.
+// checkPresent looks at the NULLs and infinities that were read from object, which is event or a part of it.
 func (f *Format) checkPresent(s format.Spec, slots []int, r row.Row, event, object []byte) error {
 	var names []string
 	for i, slot := range slots {
@@ -45,7 +49,7 @@ func (f *Format) checkPresent(s format.Spec, slots []int, r row.Row, event, obje
 			return err
 		}
 	}
-	return nil
+	return f.checkInfinite(s.Columns, slots, r)
 }
 
 // hasName starts at the index where the name usually is.
