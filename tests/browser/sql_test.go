@@ -9,6 +9,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
+	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/tests/harness"
@@ -257,4 +258,31 @@ func TestQueryPage(t *testing.T) {
 	b.fill("Type", id)
 	b.press("Terminate")
 	b.sees(".empty", "No query to show")
+}
+
+// Goal: a connector's state is shown as a warning with the results, queries and sinks downstream. Method: pause it under a live query.
+func TestSQLWarnings(t *testing.T) {
+	s, b := openSQL(t)
+	s.sql(`CREATE STREAM ticks (id BIGINT) WITH (PARTITIONS = 1); CREATE MATERIALIZED VIEW counted AS SELECT count(*) FROM ticks;
+		CREATE SOURCE CONNECTOR clock WITH ('connector.class' = 'generator', 'topic' = 'ticks', 'count' = '3');
+		CREATE SINK CONNECTOR poster WITH ('connector.class' = 'http-sink', 'topics' = 'counted', 'url' = '` + startReceiver(t).URL + `')`)
+	b.runSQL("SELECT * FROM counted EMIT CHANGES")
+	b.resultIs("3")
+	b.lacks(".sql-note.warn")
+	check(t, s.Connect().Pause(t.Context(), caller.Who{}, "clock"))
+	const warning = "whose connector clock is paused"
+	b.sees(".sql-note.warn", warning)
+	b.press("Stop")
+	b.runSQL("FLUSH; SELECT count + 1 FROM counted")
+	b.resultIs("4")
+	b.sees(".sql-step:last-of-type .sql-note.warn", warning)
+	b.picture("warnings-sql", 1440, "light")
+	for _, at := range [][3]string{
+		{"queries", "td", warning}, {"queries", ".badge", "degraded"}, {"queries/counted", ".problem", warning},
+		{"connectors", ".badge", "degraded"}, {"connectors/poster", ".problem", warning},
+	} {
+		b.visit(at[0])
+		b.sees(at[1], at[2])
+		b.picture("warnings-"+strings.ReplaceAll(at[0], "/", "-"), 1440, "light")
+	}
 }

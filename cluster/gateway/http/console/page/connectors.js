@@ -31,7 +31,8 @@ const droppedBy = s => dropped({degraded: s.degraded?.records, degraded_reason: 
 
 /** @param {Status} s */
 function degradation(s) {
-  const warnings = s.tasks.flatMap(t => t.warnings ?? []).length;
+  const upstream = (s.warnings ?? []).filter(text => text.includes(' may be stale or wrong: ')); // the others are about its settings
+  const warnings = s.tasks.flatMap(t => t.warnings ?? []).length + upstream.length;
   return warnings ? many(warnings, 'warning') : droppedBy(s);
 }
 

@@ -17,7 +17,9 @@ function listed(label, rows = [], columns) {
 export const textBlock = (title, text) => Boolean(text) && h('div.sql-text', h('h3', title), h('pre', {tabindex: 0}, text));
 
 /** @param {Entity} query */
-export const queryState = query => [badge(query.state.replace('_', ' ')), query.degraded?.records > 0 && [' ', badge('degraded')]];
+export const queryState = query => [
+  badge(query.state.replace('_', ' ')), (query.degraded?.records > 0 || query.state === 'RUNNING' && query.why) && [' ', badge('degraded')],
+];
 
 /** @param {Entity} query */
 export const planView = query => [textBlock('Plan', query.relationalPlan), textBlock('State', query.stateStores?.join('\n'))];

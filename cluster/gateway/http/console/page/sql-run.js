@@ -83,7 +83,8 @@ async function runCommand(step, session, dialect) {
 /** @type {(step: Step, key: number) => unknown} */
 const stepView = (step, key) => h('section.card.sql-step', {key},
   h('header', h('h2', h('code', summaryOf(step.statement))), h('span', {role: 'status'}, badge(step.state, tones[step.state]))),
-  problem(step.error), step.view?.(step.state === 'done'), step.notes.map(note => h('p.sql-note', note.message)),
+  problem(step.error), step.view?.(step.state === 'done'),
+  step.notes.map(note => h(note.message.startsWith('warning: ') ? 'p.sql-note.warn' : 'p.sql-note', note.message)),
   step.view && /stopped|failed/.test(step.state) && h('p.sql-note.warn', 'The query did not run to its end, so rows may be missing.'));
 
 export class ScriptRun {
