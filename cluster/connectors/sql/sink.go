@@ -92,9 +92,9 @@ type sink struct {
 	lower     bool              // names are folded
 	warnings  map[string]string // by subject
 
-	superseded map[connect.Place]bool // changes that are left out if the database rejects them
-	waiting    map[connect.Place]waiting
-	incomplete map[string]tableName // by edit.rowName
+	superseded  map[connect.Place]bool // changes that are left out if the database rejects them
+	waiting     map[connect.Place]waiting
+	differences map[string]difference // by id
 }
 
 // warn sets a warning for the rest of the task attempt.
@@ -106,14 +106,14 @@ func (s *sink) warn(subject, format string, args ...any) {
 
 // Warnings implements connect.Warner.
 func (s *sink) Warnings() []string {
-	return slices.Sorted(slices.Values(slices.AppendSeq(s.incompleteWarnings(), maps.Values(s.warnings))))
+	return slices.Sorted(slices.Values(slices.AppendSeq(s.differenceWarnings(), maps.Values(s.warnings))))
 }
 
 func (s *sink) Readings(names map[connect.Partition]string) { s.offsetStore.readings = names }
 
 func (s *sink) Open(ctx context.Context, parts []connect.Partition) error {
 	s.tables, s.only, s.keyFields = map[tableName]*table{}, map[string]bool{}, s.task.Config.List("pk.fields")
-	s.superseded, s.waiting, s.incomplete = map[connect.Place]bool{}, map[connect.Place]waiting{}, map[string]tableName{}
+	s.superseded, s.waiting, s.differences = map[connect.Place]bool{}, map[connect.Place]waiting{}, map[string]difference{}
 	if err := s.db.open(ctx, s.dialects, s.task, true); err != nil {
 		return err
 	}
@@ -126,7 +126,12 @@ func (s *sink) Open(ctx context.Context, parts []connect.Partition) error {
 	}
 	s.offsetStore.keyed = s.task.Config["pk.mode"] == "kafka"
 	s.offsetStore.db, s.offsetStore.name = &s.db, parseTableName(s.task.Config["offsets.table"])
-	return s.db.bounded(ctx, func() error { return s.offsetStore.open(s.task.Connector, parts) })
+	return s.db.bounded(ctx, func() error {
+		if err := s.offsetStore.open(s.task.Connector, parts); err != nil {
+			return err
+		}
+		return s.loadDifferences()
+	})
 }
 
 // name converts the name of a table or a column for the database.
@@ -193,20 +198,17 @@ func (s *sink) write(records []connect.Record, again bool) error {
 	if err := s.checkOrder(records, edits); err != nil {
 		return err
 	}
-	if err = s.commit(records, edits); err == nil {
-		s.noteIncomplete(edits)
-	}
-	return err
+	return s.commit(records, edits)
 }
 
 // commit applies edits in one transaction, in another order if a constraint needs that.
 func (s *sink) commit(records []connect.Record, edits []*edit) error {
-	err := s.offsetStore.write(records, func() error { return s.apply(edits) })
+	err := s.transact(records, edits, s.apply)
 	if !errors.Is(err, ErrConstraint) || !slices.ContainsFunc(edits, func(e *edit) bool { return e.isChange }) {
 		return err
 	}
 	if len(edits) > 1 {
-		err = s.offsetStore.write(records, func() error { return s.applyDeferring(edits) })
+		err = s.transact(records, edits, s.applyDeferring)
 	}
 	// A constraint that is checked at the commit names no row.
 	if errors.Is(err, ErrConstraint) && len(records) == 1 && edits[0].verb != truncate {

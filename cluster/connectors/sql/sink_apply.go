@@ -188,14 +188,11 @@ func (s *sink) removeOne(table string, e *edit) error {
 	case e.keys > 0:
 		_, err = s.db.exec(s.db.deletion(table, []*edit{e}))
 	default:
-		s.warn(e.target.unmatched(), "table %q has no key, and no row with the values that a change names, so it differs from its source: "+
+		e.differs("unmatched", "table %q has no key, and no row with the values that a change names, so it differs from its source: "+
 			"give both a primary key, or read it again with millstream connect snapshot", e.target.name)
 	}
 	return err
 }
-
-// unmatched is the subject of the warning about a change that has found no row. A truncation resolves it.
-func (t *target) unmatched() string { return "unmatched " + t.name.String() }
 
 // firstSet returns the first column that an update sets. If a row is only a key, the update sets the last key column, since it
 // must set something.

@@ -61,6 +61,9 @@ type edit struct {
 
 	otherKey   bool // the record's key is not the table's
 	incomplete bool // it has inserted a partial row
+	ownKeys    int  // of a row without an envelope: how many of keys are the record's, if the table has another key
+
+	differences map[string]string // warnings to store, by subject
 }
 
 // target is a table with the edits of a batch for it, in their order.
@@ -230,7 +233,7 @@ func (s *sink) decideTruncation(e *edit, t *table) error {
 			"to it until it has caught up")
 	}
 	if topic := s.topic(e); topic.Partitions > 1 && (s.task.Count > 1 || e.sequence.At == connect.Mark{}) {
-		s.warn(e.target.name.String(), "table %q was emptied in no order with the other partitions of its topic, so it may differ from its "+
+		e.differs("order", "table %q was emptied in no order with the other partitions of its topic, so it may differ from its "+
 			"source: set tasks.max=1, and read it again with millstream connect snapshot --truncate", e.target.name)
 	}
 	e.verb = truncate

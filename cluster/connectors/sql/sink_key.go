@@ -21,7 +21,7 @@ import (
 
 // guardKey returns the fields that find the row of an edit, given those that keyOf has chosen.
 func (s *sink) guardKey(e *edit, t *table, key []field) []field {
-	e.otherKey = false
+	e.otherKey, e.ownKeys = false, 0
 	mode, topic := s.task.Config["pk.mode"], s.topic(e)
 	if t == nil || key == nil || mode == "kafka" || s.task.Config["insert.mode"] == "insert" || topic.Stream ||
 		!e.isChange && (!topic.Compacted || s.task.Legacy) {
@@ -42,7 +42,9 @@ func (s *sink) guardKey(e *edit, t *table, key []field) []field {
 		}
 		return key
 	}
-	e.otherKey = true
+	if e.otherKey = true; e.op == "" {
+		e.ownKeys = len(own)
+	}
 	return s.bothKeys(e, key, own)
 }
 

@@ -74,10 +74,14 @@ func (b *offsetStore) create() error {
 	return err
 }
 
+func (b *offsetStore) insertion() *statement {
+	return b.db.statement("INSERT INTO ", b.db.table(b.name), " (id, connector, topic, topic_partition, reading, life, next_offset) VALUES ")
+}
+
 // take writes this task attempt's name into the rows, and converts offsets that were stored under another identifier from Readings.
 func (b *offsetStore) take(connector string, ids []string, byID map[string]connect.Partition) error {
 	table, fresh := b.db.table(b.name), func(column string) string { return fill(b.db.Excluded, column) }
-	st := b.db.statement("INSERT INTO ", table, " (id, connector, topic, topic_partition, reading, life, next_offset) VALUES ")
+	st := b.insertion()
 	for i, id := range ids {
 		p := byID[id]
 		st.add(between(i, ", ")).list([]any{id, connector, p.Topic, int64(p.Number), b.readings[p], b.life, int64(0)})

@@ -165,30 +165,3 @@ func (e *edit) rowName() string {
 	}
 	return string(name)
 }
-
-// noteIncomplete keeps track of the rows that were inserted without an unavailable value, until they are deleted or written whole.
-func (s *sink) noteIncomplete(edits []*edit) {
-	for _, e := range edits {
-		switch {
-		case e.incomplete && len(s.incomplete) < maxTables:
-			s.incomplete[e.rowName()] = e.target.name
-		case e.verb == truncate:
-			delete(s.warnings, e.target.unmatched())
-			maps.DeleteFunc(s.incomplete, func(_ string, n tableName) bool { return n == e.target.name })
-		case len(s.incomplete) > 0 && (e.deleted || !e.partial):
-			delete(s.incomplete, e.rowName())
-		}
-	}
-}
-
-func (s *sink) incompleteWarnings() (all []string) {
-	named := map[tableName]bool{}
-	for _, n := range s.incomplete {
-		if !named[n] {
-			named[n] = true
-			all = append(all, fmt.Sprintf("table %q has a new row without a large (TOAST) value that its source has not sent: read the table "+
-				"again with millstream connect snapshot", n))
-		}
-	}
-	return all
-}

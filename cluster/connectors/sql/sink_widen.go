@@ -50,7 +50,7 @@ func (s *sink) cell(e *edit, f field, c declared, t *table) (any, error) {
 	}
 	wider, why, rounds := s.db.loss(cell, f.value, c)
 	if why != nil && rounds && !t.own { // users choose such columns in order to round
-		s.warn(e.target.name.String()+"."+c.Name, "table %q: a value for the column %q %v, and was rounded: run %s, and write the rows again",
+		e.differs("rounded "+c.Name, "table %q: a value for the column %q %v, and was rounded: run %s, and write the rows again",
 			e.target.name, c.Name, why, s.widening(e.target.name, wider))
 	} else if why != nil {
 		return nil, narrow{c, wider, why}
