@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/connectors/file"
 	"github.com/millstream-io/millstream/cluster/connectors/generator"
 	httpconnectors "github.com/millstream-io/millstream/cluster/connectors/http"
 	"github.com/millstream-io/millstream/cluster/worker"
@@ -50,7 +52,7 @@ var connectRouteTable = []connectRouteRow{
 	{"POST /connectors/{name}/tasks/{task}/restart", "", "", toOwn},
 	{"POST /connectors/{name}/restart", "", "", toOwn},
 	{"POST /connectors/{name}/snapshot", "", `{"table":"shop.items"}`, toOwn},
-	{"POST /connectors/{name}/skip", "", `{"topic":"orders","partition":0,"offset":0}`, toOwn},
+	{"POST /connectors/{name}/skip", "there-out", `{"topic":"cskipped","partition":0,"offset":0}`, toOwn},
 	{"GET /connectors/{name}/dead-letters", "", "", toOwn},
 	{"POST /connectors/{name}/dead-letters/resend", "", "{}", toOwn},
 	{"GET /connectors/{name}/topics", "", "", toOwn},
@@ -75,7 +77,7 @@ func TestConnectEveryRoute(t *testing.T) {
 	w := newWorld(t, func(c *cluster.Config) {
 		source := generator.Source()
 		source.Snapshots = true
-		c.Connect = &worker.Config{Plugins: []connect.Plugin{source, httpconnectors.Webhook()}}
+		c.Connect = &worker.Config{Plugins: []connect.Plugin{source, httpconnectors.Webhook(), file.Sink()}, Files: t.TempDir()}
 	})
 	w.addTopic(t, "cthere")
 	w.addTopic(t, "cdead")
@@ -89,6 +91,14 @@ func TestConnectEveryRoute(t *testing.T) {
 	}
 	if a, body := w.httpAsk(t, owner, "", "POST", "/connectors/hook/webhook", "{}"); a.StatusCode != http.StatusUnauthorized {
 		t.Errorf("a login is taken for the secret of a webhook: %s %q", a.Status, body)
+	}
+	w.addTopic(t, "cskipped")
+	check(t, w.Client().CreateRules(within(t), rpcRow{needs: "read topic cskipped"}.rules(t, "owner", -1)...))
+	_, err := w.Client().Produce(within(t), client.Record{Topic: "cskipped", Value: []byte("1")})
+	check(t, err)
+	const sink = `{"name":"there-out","initial_state":"STOPPED","config":{"connector.class":"file-sink","topics":"cskipped","file":"out"}}`
+	if a, body := w.httpAsk(t, owner, "", "POST", "/connectors", sink); a.StatusCode != http.StatusCreated {
+		t.Fatalf("%s %q", a.Status, body)
 	}
 	for _, r := range connectRouteTable {
 		method, path, _ := strings.Cut(strings.NewReplacer("{name}", cmp.Or(r.name, "there"), "{task}", "0", "{$}", "").Replace(r.route), " ")
@@ -110,8 +120,7 @@ func TestConnectEveryRoute(t *testing.T) {
 			who = operator
 		}
 		a, body = w.httpAsk(t, who, "", method, path, r.body)
-		needsSink := strings.Contains(body, "is no sink of topic") // only the owner learns that the connector is a source
-		if a.StatusCode/100 != 2 && !needsSink {
+		if a.StatusCode/100 != 2 {
 			t.Errorf("%s by who may: %s %q", r.route, a.Status, body)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
@@ -20,7 +21,8 @@ type Progress struct {
 	status Status
 	topics map[string]moved
 
-	barrier *capturestate.Barrier
+	barrier  *capturestate.Barrier
+	suspects atomic.Pointer[suspects]
 }
 
 // moved counts the records that were written to a topic, and read from it.

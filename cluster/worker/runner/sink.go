@@ -167,7 +167,7 @@ func (k *sink) reassigned() error {
 	}
 	k.table = table
 	parts, err := k.assign(table)
-	if err == nil && (!slices.EqualFunc(k.heldTopics.without(parts), k.parts, (*part).same) || k.boundScope() != k.parts[0].scope) {
+	if err == nil && (!slices.EqualFunc(k.heldTopics.without(parts), k.parts, (*part).same) || k.boundsOutdated()) {
 		return errReopen
 	}
 	return err
@@ -274,7 +274,10 @@ func (k *sink) flushBefore(f *fetched) error {
 
 // flush writes the records that are gathered, and the dead letters.
 func (k *sink) flush() error {
-	if _, err := k.write(k.records, k.raw, nil); err != nil {
+	if n, err := k.write(k.records, k.raw, nil); err != nil {
+		for i := 0; i < n && k.letters.batchSet.empty(); i++ { // retries need not repeat these
+			k.raw[i].part.done = k.raw[i].Offset + 1
+		}
 		return err
 	}
 	if err := k.letters.flush(k.calls); err != nil {
@@ -296,6 +299,9 @@ func (k *sink) flush() error {
 func (k *sink) write(records []connect.Record, raw []fetched, postpone func(*fetched, error) bool) (int, error) {
 	if len(records) == 0 {
 		return 0, nil
+	}
+	if n := k.Progress.loadSuspects().together(raw); n < len(raw) {
+		return k.writeSplit(n, records, raw, postpone)
 	}
 	err := k.send(slices.Clip(records), raw)
 	rejected, isRefused := errors.AsType[connect.Refused](err)
@@ -320,12 +326,7 @@ func (k *sink) write(records []connect.Record, raw []fetched, postpone func(*fet
 	case len(records) == 1:
 		rejected = connect.Refused{{Err: err}}
 	default:
-		half := len(records) / 2
-		if n, err := k.write(records[:half], raw[:half], postpone); err != nil {
-			return n, err
-		}
-		n, err := k.write(records[half:], raw[half:], postpone)
-		return half + n, err
+		return k.writeSplit(len(records)/2, records, raw, postpone)
 	}
 	if err := k.deadLetterRejected(rejected, raw); err != nil {
 		return 0, err
