@@ -23,7 +23,7 @@ import (
 // do declarations follow.
 func (e *Engine) currentShape(tables []capturestate.Table) (shape string) {
 	for _, t := range tables {
-		if t.Shape == "" && !t.Dropped {
+		if t.Shape == "" && !t.Dropped && t.Name != "" {
 			return ""
 		}
 		shape += t.Shape

@@ -111,6 +111,11 @@ func (p *aclCheck) allow(use runner.Use, name string) error {
 	return p.need(permission{access.Write, topicNamed(name)})
 }
 
+// mayWrite is runner.Attempt.MayWrite.
+func (p *aclCheck) mayWrite(topic string) bool {
+	return p.decide(permission{access.Write, topicNamed(topic)}) == nil
+}
+
 // watch ends the attempt when an ACL change alters one of its decisions. It returns when ctx ends.
 func (p *aclCheck) watch(ctx context.Context) {
 	for seen, first := p.w.ports.Port.Table().Access, true; ; first = false {

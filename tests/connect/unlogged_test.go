@@ -26,9 +26,14 @@ var unloggedEverywhere = []unloggedCase{
 	{"", "TRUNCATE @; INSERT INTO @ VALUES (4, 4)", ""},
 }
 
+const swapColumns = "ALTER TABLE @ RENAME a TO c; ALTER TABLE @ RENAME b TO a; ALTER TABLE @ RENAME c TO b;"
+
 var unloggedInPostgres = []unloggedCase{
 	{"", "ALTER TABLE @ SET UNLOGGED; DELETE FROM @ WHERE id = 1; ALTER TABLE @ SET LOGGED", "unlogged"},
 	{"", "VACUUM FULL @", ""},
+	{"", "BEGIN; TRUNCATE @; COMMIT; ALTER TABLE @ SET UNLOGGED; INSERT INTO @ VALUES (7, 7); ALTER TABLE @ SET LOGGED", "unlogged"},
+	{"", "ALTER TABLE @ RENAME a TO b; UPDATE @ SET b = 7; ALTER TABLE @ RENAME b TO a", `column "a"`},
+	{"ALTER TABLE @ ADD b int", swapColumns + "UPDATE @ SET b = 7;" + swapColumns, `column "a"`},
 }
 
 var unloggedInMySQL = []unloggedCase{

@@ -65,6 +65,9 @@ func (l *Log) NoteColumns(ctx context.Context, n Name, written, dropped []string
 	if err := l.compareEarlierCatalog(ctx); err != nil {
 		return err
 	}
+	if replayed := l.at.At[0] == l.s.at.At[0] && l.at.At[1] < l.s.at.At[1]; written != nil && !replayed { // as during a brief renaming
+		dropped = slices.DeleteFunc(union(p.Present, dropped), func(name string) bool { return slices.Contains(written, name) })
+	}
 	return l.s.setColumns(ctx, n, columnState{union(p.Present, written), union(p.Absent, dropped)})
 }
 

@@ -23,7 +23,7 @@ const maxFutileSnapshots = 3
 type Definition struct {
 	Columns, Key []string
 	Unlogged     []string   // the other columns, which the log leaves out
-	Partial      []string   // why the log leaves out some of the table's rows, each with a remedy
+	Partial      []string   // why the log leaves out some of the table's rows or values, each with a remedy
 	Unique       [][]string // other sets of columns that no two rows share
 	Collations   []string   // unless the table's Facts change with them
 	Cascades     []Cascade  // that reach the table, also through other tables

@@ -62,6 +62,10 @@ type syncState struct {
 	Marker   uint64    `json:"marker,omitempty"`   // the last that Omitted has taken; see loadTables
 	columnState
 	capturestate.Milestones
+	Shaping    *shaping          `json:"shaping,omitempty"`    // nil: an earlier release has stored the state
+	Unverified bool              `json:"unverified,omitempty"` // see verify
+	Former     map[string]string `json:"former,omitempty"`     // the IDs of former topics, by name
+	Spread     bool              `json:"spread,omitempty"`     // the warning spread was dismissed
 
 	version uint64
 }
@@ -87,6 +91,7 @@ func (ps progresses) readSyncState(name string, at connect.Position) bool {
 func (s *source) save(ctx context.Context, n Name) error {
 	st := &s.tables.of(n).syncState
 	st.version++
+	st.Shaping = s.shapingOf(n)
 	s.changed, s.cascades = true, nil
 	note, _ := json.Marshal(st) // no field can fail to marshal
 	s.publishWarning(n)
@@ -194,6 +199,7 @@ func (s *source) dismiss(ctx context.Context) error {
 		p := s.tables[n]
 		if r := s.task.Snapshots[n.String()]; r.Dismiss && r.ID != p.Request {
 			p.Gap, p.Stale, p.Request, p.Accepted = Gap{}, false, r.ID, p.Partial
+			p.Former, p.Unverified = nil, false
 			p.NewKey, p.Unread, p.Omitted, p.ReadMs = false, false, "", s.task.Now().UnixMilli()
 			if err := s.save(ctx, n); err != nil {
 				return err
@@ -213,7 +219,7 @@ func (s *source) dismiss(ctx context.Context) error {
 
 // truncates reports whether a truncation becomes a record.
 func (s *source) truncates() bool {
-	return !s.settings.Bool("unwrap") && !slices.Contains(s.settings.skipped, change.OpTruncate)
+	return !s.settings.Bool("unwrap") && !slices.Contains(s.settings.skipped, change.OpTruncate) && !s.settings.unwrapsByTransform()
 }
 
 func (s *source) command(table string) string {

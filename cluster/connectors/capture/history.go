@@ -45,8 +45,14 @@ const startedOver = "the connector began on a topic with earlier records, so row
 // belongs to Open, because the transforms are in use afterwards.
 func (s *source) findUsedTopics(ctx context.Context) error {
 	begun := func(n Name) bool { return s.tables[n].done || s.tables[n].pass > 0 }
-	if s.topicUsed == nil || s.task.Preview || slices.ContainsFunc(Sorted(s.tables), begun) {
+	if s.topicUsed == nil || s.task.Preview {
 		return nil
+	}
+	if names := Sorted(s.tables); slices.ContainsFunc(names, begun) {
+		if !slices.ContainsFunc(names, func(n Name) bool { return s.tables[n].Unverified }) {
+			return nil
+		}
+		return s.findRoutedTopics(ctx, names)
 	}
 	ids, err := s.db.Tables(ctx)
 	if err != nil {
@@ -59,7 +65,7 @@ func (s *source) findUsedTopics(ctx context.Context) error {
 			s.reused = append(s.reused, n)
 		}
 	}
-	return nil
+	return s.findRoutedTopics(ctx, Sorted(ids))
 }
 
 func (s *source) warnOfUsedTopics(ctx context.Context) error {

@@ -25,6 +25,7 @@ const maxRoutes = 64
 type outcome struct {
 	topics  []string
 	omitted string // as syncState.Omitted
+	spread  bool   // as syncState.Spread
 }
 
 // observer belongs to the goroutine that calls Read. Its maps are by the topic before the transforms.
@@ -32,7 +33,8 @@ type observer struct {
 	route         func(connect.Record) string
 	predicted     map[string]string
 	outcomes      map[string]outcome
-	deleteDropped bool // the last record was a delete event, so its tombstone is needed
+	writers       map[string]string // other connectors that had written before this one began, by the final topic
+	deleteDropped bool              // the last record was a delete event, so its tombstone is needed
 
 	marker  uint64             // the number of this attempt's markers
 	markers []connect.Position // that the runner has not taken
@@ -51,7 +53,7 @@ func (s *source) Observe(r, out *connect.Record) {
 			o.topics = append(slices.Clip(o.topics), out.Topic)
 			s.setOutcome(r.Topic, o)
 		}
-		if deletes { // it may have been rewritten as a row
+		if s.observeRoute(r, out.Topic); deletes { // it may have been rewritten as a row
 			_, kept = change.Row(out.Value)
 		}
 	}

@@ -36,6 +36,10 @@ type source struct {
 	barrier  *capturestate.Barrier
 	routing  string // a digest of the settings that decide a record's topic
 
+	recordsDigest string
+	reader        capturestate.TopicReader // nil without AttachReader
+	verifying     atomic.Bool              // reader is in use, so Read must return no heartbeat
+
 	topicUsed capturestate.TopicUsed // nil without Attach
 	reused    []Name                 // see findUsedTopics
 
@@ -59,6 +63,8 @@ func NewSource(task connect.Task, settings *Settings, db Database) connect.Sourc
 		task: task, settings: settings, db: db, queue: newQueue(), cancel: func() {}, barrier: capturestate.NewBarrier(),
 		observer: observer{predicted: map[string]string{}, outcomes: map[string]outcome{}},
 		routing:  digest(fmt.Sprint(task.Config["topic.prefix"], task.Config.List("transforms"), task.Config.Below("transforms."))),
+
+		recordsDigest: recordsDigest(task.Config),
 	}
 }
 
@@ -82,6 +88,8 @@ func (s *source) Open(ctx context.Context, from connect.Resume) (err error) {
 	if err := s.db.Connect(ctx, point); err != nil {
 		return err
 	}
+	s.compareSettings()
+	s.loadRoutes()
 	if err := s.findUsedTopics(ctx); err != nil {
 		return err
 	}
@@ -108,7 +116,7 @@ func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
 		s.observer.last, s.observer.due = checkpoint, true
 	}
 	every, now := s.settings.Duration("heartbeat.interval.ms"), s.task.Now()
-	if err != nil || every <= 0 || s.task.Preview || now.Sub(s.beat) < every {
+	if err != nil || every <= 0 || s.task.Preview || now.Sub(s.beat) < every || s.verifying.Load() {
 		return records, err
 	}
 	s.beat = now
@@ -181,8 +189,14 @@ func (s *source) run(ctx context.Context) (err error) {
 	if err := s.warnOfUsedTopics(ctx); err != nil {
 		return err
 	}
+	if err := s.saveOpened(ctx); err != nil {
+		return err
+	}
 	for {
 		if err := s.snapshot(ctx); err != nil {
+			return err
+		}
+		if err := s.verify(ctx); err != nil {
 			return err
 		}
 		if err := s.follow(ctx, nil); err != nil {

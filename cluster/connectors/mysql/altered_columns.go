@@ -19,6 +19,8 @@ import (
 const (
 	// factComputed follows a column's name; its value is computedBy. By itself, it marks the facts that are newer than release 0.3.0.
 	factComputed = "\x00"
+	// factFiltered means that the log leaves out the table's database.
+	factFiltered = "\x00filtered" + factComputed
 	// factModified is between a column's name in lower case and a type that the log has given it since the catalog was read.
 	factModified = "\x00type "
 )

@@ -38,3 +38,12 @@ func FuzzAddedCascades(f *testing.F) {
 	f.Add("ALTER TABLE t ADD o int REFERENCES p (a, ON DELETE")
 	f.Fuzz(func(_ *testing.T, sql string) { addedCascades(sql, "d") })
 }
+
+// Goal: the server's filters are read as it applies them. Method: binlog-do-db overrides binlog-ignore-db.
+func TestLogFilters(t *testing.T) {
+	for lists, want := range map[[2]string]bool{{"", ""}: true, {"", "a,b"}: false, {"ab", ""}: false, {"a,b", "b"}: true} {
+		if isLogged("b", lists[0], lists[1]) != want {
+			t.Errorf("%q: want %v", lists, want)
+		}
+	}
+}

@@ -32,7 +32,8 @@ type database struct {
 	charsets  map[uint64]string // by the number of a collation
 	told      map[connect.Problem]bool
 
-	keys []foreignKey // as of the last call of Tables
+	keys   []foreignKey          // as of the last call of Tables
+	viewed map[capture.Name]bool // the tables that this attempt has read
 
 	leftOut, unread, lag atomic.Int64
 	warnings             atomic.Pointer[[]string]
@@ -40,6 +41,7 @@ type database struct {
 
 func newDatabase(t connect.Task) *database {
 	d := &database{task: t, variables: map[string]string{}, charsets: map[uint64]string{}, told: map[connect.Problem]bool{}}
+	d.viewed = map[capture.Name]bool{}
 	d.settings, _ = capture.ReadSettings(t.Config, "database") // Validate has reported the problems
 	return d
 }

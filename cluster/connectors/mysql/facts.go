@@ -25,7 +25,7 @@ func (d *database) Inspect(ctx context.Context, tables []capture.Name) (*capture
 	}
 	selected := "table_schema IN (" + strings.Join(slices.Compact(slices.Sorted(slices.Values(spaces))), ", ") + ")"
 	a, err := d.control.ask("SELECT table_schema, table_name, column_name, column_type, column_key, collation_name, " + computedBy +
-		" FROM information_schema.columns WHERE " + selected + " ORDER BY ordinal_position")
+		", extra FROM information_schema.columns WHERE " + selected + " ORDER BY ordinal_position")
 	for i := range a {
 		n, column := capture.Name{Space: a.text(i, 0), Table: a.text(i, 1)}, a.text(i, 2)
 		if t := c.Definitions[n]; t != nil {
@@ -38,8 +38,16 @@ func (d *database) Inspect(ctx context.Context, tables []capture.Name) (*capture
 			}
 		}
 	}
+	for i := range a {
+		if n := (capture.Name{Space: a.text(i, 0), Table: a.text(i, 1)}); c.Definitions[n] != nil && strings.Contains(a.text(i, 7), "VIRTUAL") {
+			d.checkVirtual(c, n, a.text(i, 2))
+		}
+	}
 	if err == nil && d.task.Config["message.key.columns"] != "" {
 		err = d.addUniqueKeys(c, selected)
+	}
+	if err == nil {
+		err = d.checkLogFilters(c)
 	}
 	if err == nil {
 		c.At, err = d.End(ctx, true)
@@ -61,6 +69,9 @@ func (d *database) addUniqueKeys(c *capture.Catalog, selected string) error {
 
 // Compare finds the changes of a type that round or convert values.
 func (d *database) Compare(_ context.Context, n capture.Name, was, is capture.Facts) (g capture.Gap, _ error) {
+	if was[factFiltered] != "" && is[factFiltered] == "" {
+		g = capture.Gap{Why: "the log has left out its database for a while", Removed: true}
+	}
 	for _, column := range slices.Sorted(maps.Keys(is)) {
 		if !strings.HasSuffix(column, factComputed) && d.settings.TakesColumn(n, column) {
 			g = g.Plus(columnGap(column, was, is))

@@ -90,7 +90,11 @@ func (s *stream) xa(ctx context.Context, verb, sql string) error {
 			s.prepared[id] = maps.Clone(s.taken)
 		}
 	case "COMMIT":
-		delete(s.prepared, id)
+		_, seen := s.prepared[id]
+		if delete(s.prepared, id); !seen && !strings.HasSuffix(id, "PHASE") {
+			g := capture.Gap{Why: "its snapshot may lack an XA transaction that was prepared before it", Removed: true}
+			return s.gapWhere(ctx, g, func(n capture.Name) bool { return s.d.viewed[n] })
+		}
 	case "ROLLBACK":
 		delete(s.prepared, id)
 		return s.rolledBack(ctx, tables)
@@ -149,4 +153,29 @@ func alters(e *replication.RowsEvent, column string) bool {
 		}
 	}
 	return false
+}
+
+// checkLogFilters finds the tables that the server's options keep out of the log.
+func (d *database) checkLogFilters(c *capture.Catalog) error {
+	a, err := d.control.ask("SHOW MASTER STATUS")
+	if code(err) != 0 { // from MySQL 8.4 on
+		a, err = d.control.ask("SHOW BINARY LOG STATUS")
+	}
+	if code(err) != 0 { // on MariaDB, nothing else needs this privilege
+		return nil
+	}
+	for n, t := range c.Definitions {
+		if len(c.Tables[n]) > 0 && !isLogged(n.Space, a.text(0, 2), a.text(0, 3)) {
+			t.Partial = append(t.Partial, "binlog-do-db or binlog-ignore-db keeps its changes out of the log; remove that option")
+			c.Tables[n][factFiltered] = "yes"
+		}
+	}
+	return err
+}
+
+func isLogged(database, only, ignored string) bool {
+	if only != "" {
+		return slices.Contains(strings.Split(only, ","), database)
+	}
+	return !slices.Contains(strings.Split(ignored, ","), database)
 }

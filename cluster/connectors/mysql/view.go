@@ -118,7 +118,7 @@ func (v *view) Table(_ context.Context, name capture.Name) (*capture.Table, erro
 	for _, i := range order {
 		t.Collation += columns[i].sorted() + columns[i].literal(nil)
 	}
-	v.tables[name] = t
+	v.tables[name], v.d.viewed[name] = t, true
 	return &t.Table, nil
 }
 

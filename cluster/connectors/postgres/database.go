@@ -27,6 +27,7 @@ type database struct {
 	slot, publication string
 	system            string // the identifier of the server's cluster: the Note of every point
 	begun             bool   // a source offset exists, so the publication cannot be recreated
+	version           int64  // server_version_num
 	types             map[int64]*pgType
 	told              map[connect.Problem]bool
 
@@ -55,10 +56,10 @@ func (d *database) open(ctx context.Context) (err error) {
 	}
 	a, err := d.query(ctx, "SELECT current_setting('server_version_num'), current_setting('wal_level'), pg_is_in_recovery()")
 	why := ""
-	switch {
+	switch d.version = a.number(0, 0); {
 	case err != nil:
 		return err
-	case a.number(0, 0) < oldestVersion:
+	case d.version < oldestVersion:
 		why = "the server is older than PostgreSQL 13"
 	case a.yes(0, 2):
 		why = "the server is a standby: name the primary"

@@ -18,7 +18,7 @@ const (
 	factLeaf      = "leaf "     // plus the OID of a partition, or of an unpartitioned table: its file
 	factColumn    = "column "   // plus its number: the transaction that last altered it, and its name
 	factLabel     = "label "    // plus the OID of an enum label: the label
-	factTruncated = "truncated" // the log has had a truncation since
+	factTruncated = "truncated" // the log has had a truncation since; also with its transaction ID appended
 
 	factLastColumn  = "last"         // the highest number of a column, including dropped ones
 	factUnpublished = "unpublished " // plus an operation that the publication leaves out: that operation
@@ -40,6 +40,7 @@ const withPartitions = `ARRAY(WITH RECURSIVE tree(oid) AS (SELECT c.oid
 
 // allFacts selects schema, name, key and value.
 const allFacts = `WITH t AS MATERIALIZED (SELECT c.oid, c.relkind, n.nspname, c.relname, c.relreplident, c.relnatts,
+	` + withAncestors + ` AS ancestors,
 	nullif(to_jsonb(p)->'attnames', 'null') AS columns, to_jsonb(p)->>'rowfilter' IS NOT NULL AS filtered FROM pg_class c
 	JOIN pg_namespace n ON n.oid = c.relnamespace
 	JOIN pg_publication_tables p ON p.pubname = $1 AND p.schemaname = n.nspname AND p.tablename = c.relname)
@@ -60,11 +61,11 @@ UNION ALL SELECT t.nspname, t.relname, '` + rowUnique + `', json_agg(a.attname):
 	AND i.indisunique AND i.indimmediate AND i.indisvalid AND i.indpred IS NULL AND i.indexprs IS NULL
 	JOIN pg_attribute a ON a.attrelid = t.oid AND a.attnum = ANY ((i.indkey::int2[])[0:i.indnkeyatts - 1])
 	GROUP BY 1, 2, i.indexrelid HAVING bool_and(a.attnotnull)
-UNION ALL SELECT '', '', '', pg_current_wal_lsn()::text ORDER BY 4`
+UNION ALL SELECT '', '', '', pg_current_wal_lsn()::text`
 
 // Inspect runs one statement.
 func (d *database) Inspect(ctx context.Context, tables []capture.Name) (*capture.Catalog, error) {
-	a, err := d.query(ctx, allFacts, d.publication)
+	a, err := d.query(ctx, d.factsQuery(), d.publication)
 	if err != nil {
 		return nil, fmt.Errorf("read the catalog: %w", err)
 	}
@@ -132,7 +133,7 @@ func (d *database) Compare(ctx context.Context, n capture.Name, was, is capture.
 		return g, err
 	}
 	ofLeaves, err := d.compareLeaves(ctx, was, is, leaves)
-	return g.Plus(ofColumns).Plus(ofLeaves), err
+	return g.Plus(ofColumns).Plus(ofLeaves).Plus(compareVersions(was, is)), err
 }
 
 func (d *database) compareColumns(ctx context.Context, n capture.Name, was, is capture.Facts, leaves []string, rewritten bool) (

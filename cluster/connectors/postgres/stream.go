@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -220,6 +221,9 @@ func (s *stream) learn(ctx context.Context, r relation) (err error) {
 		if err := s.log.NoteColumns(ctx, r.name, names, nil); err != nil {
 			return err
 		}
+		if err := s.checkColumnOrder(ctx, r); err != nil {
+			return err
+		}
 	}
 	t, err := s.d.describe(ctx, r)
 	if err == nil {
@@ -271,7 +275,7 @@ func (s *stream) noteFacts(ctx context.Context, oid uint32, t *table, op string)
 		return s.log.Gap(ctx, n, capture.Gap{Why: "it was written under another name", Removed: op != change.OpCreate})
 	case t == nil:
 	case op == change.OpTruncate:
-		return s.log.Note(ctx, t.Name, factTruncated)
+		return cmp.Or(s.log.Note(ctx, t.Name, factTruncated), s.log.Note(ctx, t.Name, factTruncated+formatOID(s.xid)))
 	case leaf != 0 && leaf != oid:
 		return s.log.Note(ctx, t.Name, factLeaf+formatOID(leaf))
 	}

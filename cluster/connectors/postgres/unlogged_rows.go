@@ -39,13 +39,19 @@ func followsUnseenColumn(was, is capture.Facts, key string) bool {
 // publication lists the table by name. SET LOGGED writes all rows again, while VACUUM FULL keeps their transaction IDs.
 func (d *database) compareFile(ctx context.Context, was, is capture.Facts) (capture.Gap, error) {
 	file := factLeaf + is[factTable]
-	if _, truncated := was[factTruncated]; truncated || was[file] == is[file] {
+	if was[file] == is[file] {
 		return capture.Gap{}, nil
 	}
-	a, err := d.query(ctx, `SELECT c.oid::regclass, c.xmin FROM pg_class c WHERE c.oid = $1
+	a, err := d.query(ctx, `SELECT c.oid::regclass, c.xmin, c.relfilenode FROM pg_class c WHERE c.oid = $1
 		AND NOT EXISTS (SELECT FROM pg_publication_rel WHERE prrelid = c.oid)`, is[factTable])
-	if err != nil || len(a) == 0 || d.hasRow(ctx, a.text(0, 0), fmt.Sprintf("age(xmin) > age('%d'::xid)", a.number(0, 1)), false) {
+	if _, logged := was[factTruncated+a.text(0, 1)]; err != nil || len(a) == 0 || logged ||
+		d.hasRow(ctx, a.text(0, 0), fmt.Sprintf("age(xmin) > age('%d'::xid)", a.number(0, 1)), false) {
 		return capture.Gap{}, err
+	}
+	// After a truncation, having no older row is normal.
+	if _, truncated := was[factTruncated]; truncated &&
+		(a.text(0, 2) != is[file] || !d.hasRow(ctx, a.text(0, 0), fmt.Sprintf("xmin = '%d'::xid", a.number(0, 1)), false)) {
+		return capture.Gap{}, nil
 	}
 	return capture.Gap{Why: "it was rewritten, and may have been unlogged", Removed: true}, nil
 }

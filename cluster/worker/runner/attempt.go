@@ -54,6 +54,8 @@ type Attempt struct {
 	// Allow is called before the first use of a topic or a group, except the offsets topic. nil allows all. Its error ends the
 	// attempt, but a topic that only matches Pattern is skipped instead.
 	Allow func(use Use, name string) error
+	// MayWrite is like Allow for WriteTopic, but a denial does not end the attempt. nil allows all.
+	MayWrite func(topic string) bool
 	// Scrub takes secrets out of the reason of a dead letter. It may be nil.
 	Scrub func(string) string
 	// Memory is the share that the attempt and its plugin buffer in. It may be nil.

@@ -13,8 +13,8 @@ import (
 
 // topicUsed implements capturestate.TopicUsed. It reveals nothing about a topic that the owner may not write.
 func (s *taskEnv) topicUsed(ctx context.Context, name string) (bool, error) {
-	t, exists := s.Port.Table().Topic(name)
-	if writable := exists && s.Allow(WriteTopic, name) == nil; !writable {
+	t, exists := s.ownTopic(name)
+	if !exists {
 		return false, nil
 	}
 	ends, err := s.topicEnds(ctx, t)
