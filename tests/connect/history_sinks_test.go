@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -53,13 +54,27 @@ func TestHistoryOutlastsUpgrade(t *testing.T) {
 	harness.SinceRelease(t, "0.3.0", func(t *testing.T, r harness.Release) {
 		release := harness.EarlierBinary(t, r.Commit)
 		s := newSinks(t, release)
-		for _, binary := range []string{harness.Binary(t), release, harness.Binary(t)} {
+		change := func(binary string) {
 			s.leaveUncommitted()
 			s.binary = binary
 			s.restart()
-			if said := s.trouble(settings{"name": "file"}); said != nil {
-				t.Error(said)
+			for _, name := range []string{"file", "s3", "mongodb"} {
+				if said := s.trouble(settings{"name": name}); said != nil {
+					t.Error(said)
+				}
 			}
+		}
+		succeed(t, exec.Command(harness.Binary(t), "cluster", "upgrade", "hold", "--data", s.data()).Run())
+		change(harness.Binary(t))
+		s.awaitSaying("nats", "ids of 0.3.0")
+		change(release)
+		change(harness.Binary(t))
+		s.leaveUncommitted()
+		s.command("cluster", "upgrade", "finish", "--addr", s.node.GRPC())
+		s.restart()
+		change(harness.Binary(t))
+		if said := s.trouble(settings{"name": "nats"}); said != nil {
+			t.Errorf("the ids still lack digests: %v", said)
 		}
 	})
 }
@@ -104,8 +119,6 @@ func TestHistoryOfPowerCut(t *testing.T) {
 // sinks have not read. The targets get 30 more. Back at the snapshot, the log grows by 60, and one target is down until a restart.
 func TestHistoryOfDiskSnapshot(t *testing.T) {
 	s := newSinks(t, harness.Binary(t))
-	s.connect("stop", "http") // its server gives no sign
-	delete(s.all, "http")
 	for range 3 {
 		s.send(30)
 		s.restart()
@@ -133,21 +146,22 @@ func TestHistoryOfDiskSnapshot(t *testing.T) {
 	succeed(t, errors.Join(os.Remove(file), os.Rename(file+".away", file)))
 	s.start()
 	s.each("resume")
-	s.awaitSaying("mongodb", "may have replaced")
-	delete(s.all, "mongodb")
-	s.all["nats"].repeats = true
-	s.applyRemedies()
+	s.awaitSaying("mongodb", "both are kept")
+	s.all["s3"].remedy()
+	s.all["keyed"].remedy()
 	s.check()
 	s.restart()
 	for name := range s.all {
-		s.awaitSaying(name, "never sent")
+		if !slices.Contains([]string{"mongodb", "nats", "http"}, name) { // their ids have digests
+			s.awaitSaying(name, "never sent")
+		}
 	}
 	if said := string(s.connect("describe", "file")); strings.Contains(said, "--older-copy") {
 		t.Errorf("the node has noticed the snapshot: %s", said)
 	}
 }
 
-// snapshot saves the data of the killed node. goBack spares the folder tiering, by which the node would notice a copy.
+// snapshot saves the data of the killed node. goBack spares the anchor and removes the stamp, by which the node would notice a copy.
 func (w *world) snapshot() (goBack func()) {
 	saved := filepath.Join(w.t.TempDir(), "saved")
 	w.node.Kill()
@@ -157,6 +171,7 @@ func (w *world) snapshot() (goBack func()) {
 		w.node.Kill()
 		entries, err := os.ReadDir(w.data())
 		succeed(w.t, errors.Join(err, os.RemoveAll(filepath.Join(saved, "tiering"))))
+		succeed(w.t, os.RemoveAll(filepath.Join(w.data(), "tiering", "stamp.json")))
 		for _, e := range entries {
 			if e.Name() != "tiering" {
 				succeed(w.t, os.RemoveAll(filepath.Join(w.data(), e.Name())))

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"os/exec"
 	"path/filepath"
-	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -120,6 +119,35 @@ func TestOpenSearch(t *testing.T) {
 		}
 	}
 	newestValueWins(t, base, ask)
+	offsetsAreUsedAgain(t, base, ask)
+}
+
+// offsetsAreUsedAgain writes four records with one offset, each twice, to an alias that is never refreshed. They are equal as floats.
+func offsetsAreUsedAgain(t *testing.T, base string, ask func(method, path, body string) string) {
+	for _, method := range []string{"versioned", "index", "create", "upsert"} {
+		for behavior, want := range map[string]int{"keep": 4, "replace": 1} {
+			alias := method + behavior
+			if method == "create" {
+				want = 4
+			}
+			ask("PUT", "/"+alias+"1", `{"aliases":{"`+alias+`":{}}}`)
+			ask("PUT", "/"+alias+"2", `{"settings":{"refresh_interval":-1},"aliases":{"`+alias+`":{"is_write_index":true}}}`)
+			config := connect.Config{"connection.url": base, "write.method": method, "behavior.on.offset.conflict": behavior}
+			for i := range 8 {
+				s := connecttest.Write(t, opensearch.Sink(), connecttest.Task(t, opensearch.Sink(), config))
+				records := documents(alias, 0, ``, fmt.Sprintf(`{"n":%d}`, 1<<60+int64(i/2)))
+				records[0].Digest = fmt.Sprint(i / 2)
+				s.Put(records)
+				if got := s.Sink.(connect.Warner).Warnings(); (got != nil) != (i > 1 && want > 1) {
+					t.Errorf("%s, write %d: %v", alias, i, got)
+				}
+			}
+			ask("POST", "/"+alias+"/_refresh", "")
+			if got := ask("GET", "/"+alias+"/_search", ""); strings.Count(got, `"n"`) != want || !strings.Contains(got, "846979}") {
+				t.Errorf("%s has %s", alias, got)
+			}
+		}
+	}
 }
 
 // newestValueWins writes a topic, the same again, and a topic of the same name whose offsets begin again, each in its own task
@@ -164,7 +192,7 @@ func newestValueWins(t *testing.T, base string, ask func(method, path, body stri
 func TestOpenSearchAfterRestore(t *testing.T) {
 	base, ask := startOpenSearch(t)
 	plugin := opensearch.Sink()
-	write := func(reading string, pairs ...string) (collided bool) {
+	write := func(reading string, pairs ...string) {
 		sink := plugin.Sink(connecttest.Task(t, plugin, connect.Config{"connection.url": base}))
 		defer func() { _ = sink.Close() }()
 		sink.(connect.Bookkeeper).Readings(map[connect.Partition]string{{Topic: "shop"}: reading})
@@ -176,11 +204,8 @@ func TestOpenSearchAfterRestore(t *testing.T) {
 			t.Fatal(err)
 		}
 		ask("POST", "/shop/_refresh", "")
-		return reflect.ValueOf(sink).MethodByName("Collided").Call(nil)[0].Len() > 0 // its interface is internal to cluster
 	}
-	if write("1", ``, `{"n":1}`, ``, `{"n":2}`, `7`, `{"n":8}`, `7`, `{"n":9}`) || !write("1", ``, `{"n":1}`) {
-		t.Error("only the id of an offset that is written again is a collision")
-	}
+	write("1", ``, `{"n":1}`, ``, `{"n":2}`, `7`, `{"n":8}`, `7`, `{"n":9}`)
 	for range 2 {
 		write("1~abc~~1", ``, `{"n":1}`, ``, `{"n":2}`, `7`, `{"n":3}`)
 	}

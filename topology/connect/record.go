@@ -25,6 +25,9 @@ type Record struct {
 	// Place is where a sink read the record. A source may set Place.Number and Pinned to choose the partition.
 	Place  Place
 	Pinned bool
+	// Digest is 16 hex digits of the stored timestamp, key, value and headers. With Place, it identifies a record even if the cluster has
+	// gone back to a snapshot. It is set only for a Bookkeeper that is no Skipper.
+	Digest string
 }
 
 // Partition identifies a partition of a topic.

@@ -20,6 +20,9 @@ func appendRecord(dst []byte, r *connect.Record, history string) []byte {
 	if history != "" {
 		dst = data.AppendQuoted(append(dst, `,"history":`...), history)
 	}
+	if r.Digest != "" {
+		dst = data.AppendQuoted(append(dst, `,"digest":`...), r.Digest)
+	}
 	dst = fmt.Appendf(dst, `,"partition":%d,"offset":%d,"timestamp":%d,"headers":`, r.Place.Number, r.Place.Offset, r.Time.UnixMilli())
 	headers := data.Object{}
 	for _, h := range r.Headers {
@@ -46,8 +49,8 @@ type printed struct {
 // records.
 var errStray = errors.New("print anything else to standard error")
 
-// fields lists the fields that an output object may have. A program may echo the partition and the offset of its input.
-var fields = []string{"value", "key", "headers", "timestamp", "topic", "position", "error", "partition", "offset"}
+// fields lists the fields that an output object may have. A program may echo all those of its input.
+var fields = []string{"value", "key", "headers", "timestamp", "topic", "position", "error", "partition", "offset", "history", "digest"}
 
 // parseLine reads null, an object, or an array of objects. An object with "error" is an error.
 func parseLine(line []byte) (all []printed, err error) {

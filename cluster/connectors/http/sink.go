@@ -39,7 +39,8 @@ func Sink() connect.Plugin {
 	return connect.Plugin{
 		Name: "http-sink", Doc: "Sends records to a URL, one or several in a request, in order by key.",
 		Keys: append([]connect.Key{
-			{Name: "url", Required: true, Doc: "the URL; path and query may have ${topic}, ${partition}, ${offset}, ${key} and ${value.FIELD}"},
+			{Name: "url", Required: true,
+				Doc: "the URL; path and query may have ${topic}, ${partition}, ${offset}, ${digest}, ${key} and ${value.FIELD}"},
 			{Name: "method", Default: "post", Choices: []string{"post", "put", "patch"}, Doc: "the method of the requests"},
 			{Name: "format", Default: "json", Choices: []string{"json", "lines", "text"},
 				Doc: "a body is JSON, an array if batch.size is above 1; JSON lines; or the values as they are"},
@@ -85,7 +86,7 @@ func checkSink(ctx context.Context, t connect.Task) []connect.Problem {
 }
 
 type sink struct {
-	history.Branches
+	history.IDs
 	task   connect.Task
 	client *web.Client
 	to     template
@@ -185,7 +186,7 @@ func (s *sink) spread(records []connect.Record) (lanes []lane, refused connect.R
 
 func (s *sink) item(r *connect.Record) (it item, err error) {
 	c := s.task.Config
-	it.method, it.place, it.topicID = strings.ToUpper(c["method"]), r.Place, s.topicID(r.Place.Topic)+s.Suffix(r.Place)
+	it.method, it.place, it.topicID = strings.ToUpper(c["method"]), r.Place, s.topicID(r.Place.Topic)+s.IDSuffix(r)
 	switch {
 	case r.Value.Tree == nil && c["behavior.on.null.values"] == "fail":
 		return it, errors.New("it is a tombstone, and behavior.on.null.values is fail")
@@ -297,8 +298,8 @@ func joined(items []item, format string, batch bool) []byte {
 	return parts[0]
 }
 
-// idempotencyKey returns topic/partition/offset@ID, with the topic's ID. For several records it is the key of the first, with a
-// digest of all.
+// idempotencyKey returns topic/partition/offset@ID, with the topic's ID and the record's suffix. For several records it is the key
+// of the first, with a digest of all.
 func idempotencyKey(items []item) string {
 	place := func(it item) string {
 		return strings.TrimSuffix(fmt.Sprintf("%s/%d/%d@%s", it.place.Topic, it.place.Number, it.place.Offset, it.topicID), "@")

@@ -22,7 +22,7 @@ type template struct {
 func parseTemplate(text string) (t template, problems []connect.Problem) {
 	text = strings.TrimSpace(text)
 	var err error
-	t.Template, err = messages.ParseTemplateOf(text, "topic", "partition", "offset", "key", "key.FIELD", "value.FIELD")
+	t.Template, err = messages.ParseTemplateOf(text, "topic", "partition", "offset", "digest", "key", "key.FIELD", "value.FIELD")
 	switch before, _, found := strings.Cut(text, "${"); {
 	case err != nil:
 		return t, connect.Problemf("url", "%v", err)

@@ -127,6 +127,8 @@ func (p part) lookUp(r *connect.Record) (text string, ok bool) {
 		return strconv.Itoa(int(r.Place.Number)), true
 	case "offset":
 		return strconv.FormatInt(int64(r.Place.Offset), 10), true
+	case "digest":
+		return r.Digest, true
 	case "header":
 		for _, h := range slices.Backward(r.Headers) {
 			if h.Key == p.below {

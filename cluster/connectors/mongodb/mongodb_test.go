@@ -249,6 +249,19 @@ func TestSinkWritesByID(t *testing.T) {
 	equal(t, d.documents("t2", false), `{"_id":"t-0-0","day":{"$date":"1970-01-02T00:00:00Z"},"doc":[1]}`)
 }
 
+// Goal: a record replaces no other record's document unless that is set, and a retry adds none. Method: three records have offset 0.
+func TestSinkKeepsOtherDocuments(t *testing.T) {
+	d := newDatabase(t)
+	for _, n := range strings.Fields("1 1 2 2 3") {
+		r := parse(t, `null {"n":`+n+`}`)[0]
+		r.Digest = n
+		d.must(nil, d.write(nil, r))
+		d.must(nil, d.write(connect.Config{"collection": "u", "behavior.on.offset.conflict": "replace"}, r))
+	}
+	equal(t, d.documents("t", false), `{"_id":"t-0-0","n":1}{"_id":"t-0-0~2","n":2}{"_id":"t-0-0~3","n":3}`)
+	equal(t, d.documents("u", false), `{"_id":"t-0-0","n":3}`)
+}
+
 // Goal: a document that is rejected costs only itself, and the error does not show it.
 // Method: faults that the sink finds and faults that the server finds, between good records.
 func TestSinkRefusesSingleDocuments(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
 
+	"github.com/millstream-io/millstream/cluster/connectors/messages"
 	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
@@ -28,6 +29,7 @@ func Sink() connect.Plugin {
 			connect.Key{Name: "document.id", Default: "auto", Choices: []string{"auto", "key", "offset"},
 				Doc: "the source of _id; auto: the value's _id, else a key with fields, else topic, partition and offset"},
 			connect.Key{Name: "delete.enabled", Type: connect.Bool, Default: "true", Doc: "false skips deletes, tombstones and truncations"},
+			messages.OffsetConflictKey(),
 		),
 		Validate: func(c connect.Config) []connect.Problem {
 			problems := validateConnection(c)
@@ -44,22 +46,24 @@ func Sink() connect.Plugin {
 			}
 			return nil
 		},
-		Sink: func(t connect.Task) connect.Sink { return &sink{task: t, byOffset: map[connect.Place]bool{}} },
+		Sink: func(t connect.Task) connect.Sink { return &sink{task: t, byOffset: map[connect.Place]bson.Raw{}} },
 	}
 }
 
 type sink struct {
 	history.Branches
-	history.Collisions
-	task connect.Task
-	db   connection
+	task   connect.Task
+	db     connection
+	losses messages.Losses
 
-	byOffset map[connect.Place]bool // the records of this Write whose _id is made of their offset
+	byOffset map[connect.Place]bson.Raw // the documents of this Write whose _id is made of their offset
 }
 
 func (s *sink) Open(ctx context.Context, _ []connect.Partition) error { return s.db.open(ctx, s.task) }
 
 func (s *sink) Close() error { return s.db.close() }
+
+func (s *sink) Warnings() []string { return s.losses.Warnings(s.task.Now()) }
 
 // bulk holds the writes of a batch for one collection.
 type bulk struct {
@@ -74,7 +78,7 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	clear(s.byOffset)
 	for i := range records {
 		name := strings.ReplaceAll(s.task.Config["collection"], "${topic}", records[i].Topic)
-		model, err := s.modelOf(&records[i])
+		model, err := s.modelOf(&records[i], "")
 		if err = errors.Join(err, checkCollection(name)); err != nil {
 			refused = append(refused, connect.Refusal{Index: i, Err: err})
 		} else if model != nil {
@@ -86,7 +90,10 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 		}
 	}
 	for _, b := range bulks {
-		more, err := s.send(ctx, b, records)
+		if err := s.avoidConflicts(ctx, b, records); err != nil {
+			return fmt.Errorf("look up ids in the collection %q: %w", b.collection, err)
+		}
+		more, err := s.send(ctx, b)
 		if err != nil {
 			return fmt.Errorf("write to the collection %q: %w", b.collection, err)
 		}
@@ -115,15 +122,12 @@ var documentErrors = map[int]string{
 }
 
 // send writes in order. The server stops at the first rejected document, so the rest is sent again.
-func (s *sink) send(ctx context.Context, b *bulk, records []connect.Record) (refused connect.Refused, err error) {
+func (s *sink) send(ctx context.Context, b *bulk) (refused connect.Refused, err error) {
 	for from := 0; from < len(b.models); {
 		bounded, cancel := context.WithTimeout(ctx, s.db.timeout)
-		result, err := s.db.Collection(b.collection).BulkWrite(bounded, b.models[from:])
+		_, err := s.db.Collection(b.collection).BulkWrite(bounded, b.models[from:])
 		cancel()
 		e, ok := errors.AsType[mongo.BulkWriteException](err)
-		if err == nil {
-			s.noteMatches(result, b.indexes[from:], records)
-		}
 		if !ok || len(e.WriteErrors) == 0 {
 			return refused, err
 		}
@@ -134,7 +138,6 @@ func (s *sink) send(ctx context.Context, b *bulk, records []connect.Record) (ref
 		case why == "" || first.Index < 0 || first.Index >= len(b.models)-from:
 			return nil, fmt.Errorf("the server answers with error %d: its log tells more", first.Code)
 		default:
-			s.noteMatches(result, b.indexes[from:from+first.Index], records)
 			from += first.Index + 1
 			refused = append(refused, connect.Refusal{
 				Index: b.indexes[from-1], Err: fmt.Errorf("the collection %q rejects the document: %s (error %d)", b.collection, why, first.Code),
@@ -144,20 +147,8 @@ func (s *sink) send(ctx context.Context, b *bulk, records []connect.Record) (ref
 	return refused, nil
 }
 
-// noteMatches reports the written records that have replaced a document with the _id of their offset.
-func (s *sink) noteMatches(result *mongo.BulkWriteResult, indexes []int, records []connect.Record) {
-	if result == nil || result.MatchedCount == 0 {
-		return
-	}
-	for i, index := range indexes {
-		if _, inserted := result.UpsertedIDs[int64(i)]; !inserted && s.byOffset[records[index].Place] {
-			s.Collide(records[index].Place, false)
-		}
-	}
-}
-
-// modelOf returns nil for a record that changes nothing.
-func (s *sink) modelOf(r *connect.Record) (mongo.WriteModel, error) {
+// modelOf returns nil for a record that changes nothing. suffix ends an _id that is made of an offset.
+func (s *sink) modelOf(r *connect.Record, suffix string) (mongo.WriteModel, error) {
 	c, _ := change.Of(r.Value)
 	row, deleted := change.Row(r.Value)
 	switch gone := deleted || c.Op == change.OpTruncate; {
@@ -183,11 +174,18 @@ func (s *sink) modelOf(r *connect.Record) (mongo.WriteModel, error) {
 	} else if fields, _ := id.(bson.D); slices.ContainsFunc(fields, func(e bson.E) bool { return strings.HasPrefix(e.Key, "$") }) {
 		return nil, errors.New("the _id has a field whose name begins with $, which MongoDB does not allow")
 	}
+	text, byOffset := id.(offsetID)
+	if byOffset {
+		id = string(text) + suffix
+	}
 	filter := bson.M{"_id": bson.M{"$eq": id}} // without $eq, a regular expression would be a query
 	if deleted {
 		return mongo.NewDeleteOneModel().SetFilter(filter), nil
 	}
 	raw, err := bson.Marshal(append(bson.D{{Key: "_id", Value: id}}, slices.DeleteFunc(document, isID)...))
+	if byOffset {
+		s.byOffset[r.Place] = raw
+	}
 	switch {
 	case err != nil:
 		return nil, errors.New("the value has no form in BSON")
@@ -211,8 +209,7 @@ func (s *sink) idOf(r *connect.Record, document bson.D, existing bool) (any, err
 	}
 	switch {
 	case mode == "offset", mode == "auto" && !structured && !existing:
-		s.byOffset[r.Place] = true
-		return fmt.Sprintf("%s-%d-%d%s", r.Place.Topic, r.Place.Number, r.Place.Offset, s.Suffix(r.Place)), nil
+		return offsetID(fmt.Sprintf("%s-%d-%d%s", r.Place.Topic, r.Place.Number, r.Place.Offset, s.Suffix(r.Place))), nil
 	case r.Key.Tree == nil, mode == "auto" && !structured && r.Value.Tree != nil:
 		return nil, errors.New("the record has no key to find a document by: check document.id and key.converter")
 	case len(fields) == 1 && !wrappers[fields[0].Name]:

@@ -51,7 +51,7 @@ func Sink() connect.Plugin {
 		Check: func(ctx context.Context, t connect.Task) []connect.Problem {
 			return check(ctx, t, func(c *connection) error { return checkJetStream(ctx, c, t.Config) })
 		},
-		Sink: func(t connect.Task) connect.Sink { return &sink{task: t} },
+		Sink: func(t connect.Task) connect.Sink { return &sink{task: t, dropped: history.Ends{}} },
 	}
 }
 
@@ -83,7 +83,7 @@ func isControlHeader(header string) bool { return strings.HasPrefix(strings.ToLo
 
 type sink struct {
 	connection
-	history.Collisions
+	history.IDs
 	task    connect.Task
 	subject messages.Template
 	js      jetstream.JetStream // nil for core NATS
@@ -91,11 +91,12 @@ type sink struct {
 	end     context.CancelCauseFunc
 
 	readings map[connect.Partition]string // without their branches
-	branches history.Branches
+	losses   messages.Losses
+	dropped  history.Ends // the first offsets of noteDropped
 }
 
 func (s *sink) Readings(names map[connect.Partition]string) {
-	s.branches.Readings(names)
+	s.IDs.Readings(names)
 	s.readings = map[connect.Partition]string{}
 	for p, name := range names {
 		s.readings[p], _ = history.Split(name)
@@ -106,7 +107,7 @@ func (s *sink) Readings(names map[connect.Partition]string) {
 // records that another connector or a recreated or restored topic has at the same offsets.
 func (s *sink) id(r *connect.Record) string {
 	if reading := s.readings[r.Place.Partition]; reading != "" {
-		return messages.Place(r) + "/" + reading + s.branches.Suffix(r.Place)
+		return messages.Place(r) + "/" + reading + s.IDSuffix(r)
 	}
 	return messages.Place(r)
 }
@@ -175,8 +176,8 @@ func (s *sink) await(window []inFlight, refused *connect.Refused) error {
 	for _, m := range window {
 		select {
 		case ack := <-m.answer.Ok():
-			if ack.Duplicate {
-				s.Collide(m.place, true)
+			if ack.Duplicate && s.Kept(m.place) {
+				s.noteDropped(m.place)
 			}
 		case <-s.connCtx.Done():
 			return fmt.Errorf("publish: %w", context.Cause(s.connCtx))
@@ -194,6 +195,19 @@ func (s *sink) await(window []inFlight, refused *connect.Refused) error {
 	}
 	return nil
 }
+
+// noteDropped warns of a duplicate whose id does not prove that it is the same record.
+func (s *sink) noteDropped(at connect.Place) {
+	if _, known := s.dropped[at.Partition]; !known {
+		s.dropped[at.Partition] = at.Offset
+		s.task.Logger.Warn("stream has dropped a message from before an upgrade", "topic", at.Topic, "partition", at.Number, "offset", at.Offset)
+	}
+	s.losses.Add(s.task.Now(), at.Topic, fmt.Sprintf("the stream has dropped records of topic %s as duplicates, by the ids of 0.3.0. That is "+
+		"right after a crash. After a start from an older snapshot they are new: set the connector's offsets to those in the node's log",
+		at.Topic))
+}
+
+func (s *sink) Warnings() []string { return s.losses.Warnings(s.task.Now()) }
 
 func (s *sink) message(r *connect.Record) (*natsgo.Msg, error) {
 	subject, err := s.subject.Fill(r)

@@ -36,7 +36,10 @@ type action struct {
 	verb     string
 	version  int64
 	document []byte // nil for a deletion
-	byPlace  bool   // its ID is its topic, partition and offset
+	byPlace  bool   // its ID is made of its offset, and must not replace another document
+	renamed  bool   // its ID has the topic's ID too
+	digest   string // of its record
+	takenIn  string // the index that has its ID; never an alias
 	keyed    bool   // other records may have its id
 	place    connect.Place
 	number   int // in the batch
@@ -46,6 +49,7 @@ type action struct {
 type actions struct {
 	format, method, onNull          string
 	ignoreKeys, unwrap, timeNumbers bool
+	keepConflicts                   bool
 	keyless                         []string // topics
 
 	topic, index string // the last lookup
@@ -56,6 +60,7 @@ func newActions(c connect.Config) actions {
 	a := actions{
 		format: c["index.name.format"], method: c["write.method"], onNull: c["behavior.on.null.values"], ignoreKeys: c.Bool("key.ignore"),
 		unwrap: c.Bool("unwrap"), timeNumbers: c.Bool("schema.ignore"), keyless: c.List("topic.key.ignore"),
+		keepConflicts: messages.KeepsConflicts(c),
 	}
 	if a.method == "insert" {
 		a.method = "versioned"
@@ -74,7 +79,7 @@ func (a *actions) of(r *connect.Record, suffix string) (action, error) {
 			document, deletes = change.Row(r.Value)
 		}
 	}
-	out := action{verb: verbs[a.method], version: noVersion, keyed: id != "", byPlace: id == "", place: r.Place}
+	out := action{verb: verbs[a.method], version: noVersion, keyed: id != "", byPlace: id == "", place: r.Place, digest: r.Digest}
 	switch {
 	case deletes && a.onNull == "fail":
 		return action{}, errDeletion
@@ -88,8 +93,10 @@ func (a *actions) of(r *connect.Record, suffix string) (action, error) {
 		id = r.Place.Topic + "+" + strconv.Itoa(int(r.Place.Number)) + "+" + strconv.FormatInt(int64(r.Place.Offset), 10) + suffix
 	}
 	out.target = (target{a.index, shortened(id, maxIDBytes)})
-	if a.method == "versioned" {
+	if out.byPlace = out.byPlace && (a.keepConflicts || a.method == "create"); a.method == "versioned" {
 		out.version = int64(r.Place.Offset)
+	} else if out.byPlace {
+		out.verb = "create"
 	}
 	if deletes {
 		return out, nil
@@ -114,7 +121,7 @@ func (a *action) appendTo(dst []byte) []byte {
 	dst = data.AppendQuoted(append(data.AppendQuoted(dst, a.index), `,"_id":`...), a.id)
 	switch {
 	case a.version == noVersion:
-	case a.keyed:
+	case !a.byPlace:
 		dst = strconv.AppendInt(append(dst, `,"version_type":"external_gte","version":`...), a.version, 10)
 	default:
 		dst = strconv.AppendInt(append(dst, `,"version_type":"external","version":`...), a.version, 10)

@@ -1,21 +1,22 @@
 package opensearch
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
-	"reflect"
 	"slices"
+	"strings"
 )
 
 // searchIDs is far below the hits that a server gives at once.
 const searchIDs = 1000
 
 // notRepeats checks actions whose IDs, made of topic, partition and offset, already exist. It returns those for which the server
-// has a different document, as after the topic was recreated, with the topic's ID added to their IDs.
+// has a different document, as after the topic was recreated, with longer IDs.
 func (s *sink) notRepeats(ctx context.Context, taken []action) (others []action, err error) {
 	byIndex := map[string][]action{}
 	for _, a := range taken {
@@ -23,16 +24,14 @@ func (s *sink) notRepeats(ctx context.Context, taken []action) (others []action,
 	}
 	for _, index := range slices.Sorted(maps.Keys(byIndex)) {
 		for some := range slices.Chunk(byIndex[index], searchIDs) {
-			found, err := s.search(ctx, index, some)
+			found, err := s.find(ctx, index, some)
 			if err != nil {
 				return nil, err
 			}
 			for _, a := range some {
-				// A document that no search finds yet has just been written.
-				same := func(stored map[string]any) bool { return holds(stored, a.document) }
-				if found[a.id] != nil && !slices.ContainsFunc(found[a.id], same) {
-					a.id, a.byPlace = shortened(a.id+"+"+s.topicID(a.place.Topic), maxIDBytes), false
-					others = append(others, a)
+				if !s.isRepeat(a, found[a.id]) {
+					s.losses.AddConflict(s.task, "index "+index)
+					others = append(others, s.renamed(a))
 				}
 			}
 		}
@@ -40,61 +39,122 @@ func (s *sink) notRepeats(ctx context.Context, taken []action) (others []action,
 	return others, nil
 }
 
+// renamed adds the topic's ID to an action's ID, and the second time the record's digest, which no other record has.
+func (s *sink) renamed(a action) action {
+	suffix := "+" + s.topicID(a.place.Topic)
+	if a.renamed {
+		suffix, a.byPlace = "~"+a.digest, false
+	}
+	a.id, a.renamed = shortened(a.id+suffix, maxIDBytes), true
+	return a
+}
+
+// isRepeat compares an action with the documents that have its ID. It warns unless the result is certain.
+func (s *sink) isRepeat(a action, stored []map[string]any) bool {
+	sent := parseDocument(a.document)
+	switch {
+	case len(stored) == 0:
+		s.losses.Add(s.task.Now(), "hidden "+a.index, fmt.Sprintf("index %s has the ids of some records already and does not show their "+
+			"documents, so they are left out as repeats, which is wrong after a start from an older snapshot or if the topic was recreated: "+
+			"let the user read _source, and reset the offsets", a.index))
+	case slices.ContainsFunc(stored, func(d map[string]any) bool { return sameValue(d, sent) }):
+	case slices.ContainsFunc(stored, func(d map[string]any) bool { return holds(d, sent) }):
+		s.losses.Add(s.task.Now(), "extended "+a.index, fmt.Sprintf("index %s has some records already with more fields, so they are left "+
+			"out as repeats. That is right if an ingest pipeline adds fields. Otherwise write the topic to a new index", a.index))
+	default:
+		return false
+	}
+	return true
+}
+
+// parseDocument returns nil for anything but an object.
+func parseDocument(text []byte) (document map[string]any) {
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	_ = decoder.Decode(&document)
+	return document
+}
+
 // holds ignores the fields that an ingest pipeline has added.
-func holds(stored map[string]any, document []byte) bool {
-	var sent map[string]any
-	_ = json.Unmarshal(document, &sent) // it is an object; a number that is too large is left out
+func holds(stored, sent map[string]any) bool {
 	for name, v := range sent {
-		if !reflect.DeepEqual(stored[name], v) {
+		if !sameValue(stored[name], v) {
 			return false
 		}
 	}
 	return true
 }
 
-// search returns the documents with the given IDs; an alias may have several for one ID. If the server does not show them, search
-// warns and returns none.
-func (s *sink) search(ctx context.Context, index string, actions []action) (map[string][]map[string]any, error) {
-	ids := make([]string, len(actions))
+// sameValue compares integers exactly, and other numbers as an ingest pipeline rounds them.
+func sameValue(stored, sent any) bool {
+	switch a := stored.(type) {
+	case map[string]any:
+		b, ok := sent.(map[string]any)
+		return ok && maps.EqualFunc(a, b, sameValue)
+	case []any:
+		b, ok := sent.([]any)
+		return ok && slices.EqualFunc(a, b, sameValue)
+	case json.Number:
+		b, _ := sent.(json.Number)
+		x, errA := a.Float64()
+		y, errB := b.Float64()
+		return a == b || errA == nil && errB == nil && x == y && strings.ContainsAny(string(a+b), ".eE")
+	}
+	return stored == sent
+}
+
+// documentsByID may have several documents for an ID of an alias.
+type documentsByID map[string][]map[string]any
+
+// find returns the documents with the actions' IDs that the server shows. A search misses those since the last refresh. A multi-get does
+// not, but needs the permission for the index behind an alias.
+func (s *sink) find(ctx context.Context, index string, actions []action) (documentsByID, error) {
+	type object = map[string]any
+	found, ids := documentsByID{}, make([]string, len(actions))
 	for i, a := range actions {
 		ids[i] = a.id
 	}
-	values, _ := json.Marshal(ids) // text cannot fail
-	query := fmt.Appendf(nil, `{"size":%d,"query":{"ids":{"values":%s}}}`, 5*len(ids), values)
-	address := s.server + "/" + url.PathEscape(index) + "/_search?allow_partial_search_results=false"
+	search := object{"size": 5 * len(ids), "query": object{"ids": object{"values": ids}}}
+	err := s.read(ctx, index, "_search?allow_partial_search_results=false", search, found)
+	var missing []object
+	for _, a := range actions {
+		if found[a.id] == nil {
+			missing = append(missing, object{"_index": a.takenIn, "_id": a.id})
+		}
+	}
+	if err != nil || missing == nil {
+		return found, err
+	}
+	return found, s.read(ctx, index, "_mget", object{"docs": missing}, found)
+}
+
+// read adds the documents of a search or a multi-get to found.
+func (s *sink) read(ctx context.Context, index, endpoint string, request any, found documentsByID) error {
+	query, _ := json.Marshal(request) // numbers and text cannot fail
+	address := s.server + "/" + url.PathEscape(index) + "/" + endpoint
 	a, err := s.client.Do(ctx, http.MethodPost, address, http.Header{"Content-Type": {"application/json"}}, query)
+	type hit struct {
+		ID     string          `json:"_id"`
+		Source json.RawMessage `json:"_source"`
+	}
 	var answer struct {
-		Hits struct {
-			Hits []struct {
-				ID     string          `json:"_id"`
-				Source json.RawMessage `json:"_source"`
-			}
-		}
+		Hits struct{ Hits []hit }
+		Docs []hit
 	}
-	hidden := a.Status == http.StatusForbidden
 	switch {
-	case err != nil:
-		return nil, err
-	case hidden:
+	case err != nil, a.Status == http.StatusForbidden:
+		return err
 	case !a.OK():
-		return nil, failure(a)
+		return failure(a)
 	case json.Unmarshal(a.Body, &answer) != nil:
-		return nil, errForeign
+		return errForeign
 	}
-	found := map[string][]map[string]any{}
-	for _, hit := range answer.Hits.Hits {
-		var stored map[string]any
-		if _ = json.Unmarshal(hit.Source, &stored); stored == nil {
-			hidden = true
-		} else {
-			found[hit.ID] = append(found[hit.ID], stored)
+	for _, h := range slices.Concat(answer.Hits.Hits, answer.Docs) {
+		if stored := parseDocument(h.Source); stored != nil {
+			found[h.ID] = append(found[h.ID], stored)
 		}
 	}
-	if hidden {
-		s.losses.Add(s.task.Now(), "hidden "+index, fmt.Sprintf("index %s has the ids of some records already and does not show their "+
-			"documents, so they are left out as repeats, which is wrong if the topic was recreated: let the user read _source", index))
-	}
-	return found, nil
+	return nil
 }
 
 // topicID returns the ID that the topic has for this task attempt.

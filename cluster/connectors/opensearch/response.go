@@ -14,7 +14,7 @@ import (
 )
 
 // wanted is the filter that keeps a response small.
-const wanted = "filter_path=items.*.status,items.*.error.type,items.*.error.reason,error.type,error.reason"
+const wanted = "filter_path=items.*.status,items.*.error.type,items.*.error.reason,items.*.error.index,error.type,error.reason"
 
 var errForeign = connect.Problem{Key: "connection.url", Message: "the server does not answer as OpenSearch and Elasticsearch do"}
 
@@ -22,7 +22,7 @@ const onlyCreate = "only write ops with an op_type"
 
 var errDataStream = errors.New("it is a deletion, which a data stream does not take: set behavior.on.null.values to ignore")
 
-type cause struct{ Type, Reason string }
+type cause struct{ Type, Reason, Index string }
 
 type item struct {
 	Status int

@@ -1,6 +1,7 @@
 package opensearch
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -50,6 +51,7 @@ func Sink() connect.Plugin {
 				Name: "write.method", Default: "versioned", Choices: []string{"versioned", "index", "create", "insert", "upsert"},
 				Doc: "which record of an ID wins: the newest (also insert), the last written, the first, or all, merged",
 			},
+			messages.OffsetConflictKey(),
 		}, web.Keys()...),
 		Validate: func(c connect.Config) []connect.Problem {
 			_, problems := servers(c)
@@ -92,7 +94,6 @@ func check(ctx context.Context, t connect.Task) []connect.Problem {
 
 type sink struct {
 	history.Branches
-	history.Collisions
 	task    connect.Task
 	client  *web.Client
 	server  string // its URL, without a slash at the end
@@ -209,14 +210,17 @@ func (s *sink) send(ctx context.Context, actions []action) (refused connect.Refu
 	}
 	var taken []action
 	for i, it := range results {
-		a, conflict := &actions[i], it.Error.Type == "version_conflict_engine_exception" && s.actions.method != "upsert"
-		if a.byPlace && (conflict || it.Status == http.StatusOK) { // a new document has status 201
-			s.Collide(a.place, false)
+		a, conflict := &actions[i], it.Error.Type == "version_conflict_engine_exception" &&
+			(s.actions.method != "upsert" || actions[i].verb == "create")
+		if a.byPlace && it.Status == http.StatusOK { // a new document has status 201
+			s.losses.Add(s.task.Now(), "replaced "+a.index, fmt.Sprintf("records have replaced documents of index %s that had the ids of their "+
+				"offsets, and were written with another write.method: if those were other records, restore them from a backup", a.index))
 		}
 		switch deletes := a.verb == "delete"; {
 		case it.Status/100 == 2, it.Status == http.StatusNotFound && deletes:
 			s.supersede(a.target)
 		case conflict && a.byPlace:
+			a.takenIn = cmp.Or(it.Error.Index, a.index)
 			taken = append(taken, *a)
 		case conflict && a.keyed && s.actions.method == "versioned":
 			s.postpone(*a, it.Error.Reason)

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster/connectors/opensearch"
-	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/connecttest"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -167,7 +166,7 @@ func TestValidate(t *testing.T) {
 	}
 }
 
-// Goal: only a replaced document whose id is an offset is a collision. Method: a table of keys and responses.
+// Goal: only a replaced document whose id is an offset is a warning. Method: a table of keys and responses.
 func TestCollisions(t *testing.T) {
 	const updated = `{"items":[{"index":{"status":200}}]}`
 	for _, c := range []struct {
@@ -175,8 +174,8 @@ func TestCollisions(t *testing.T) {
 		want          int
 	}{{"null", updated, 1}, {"null", fine, 0}, {"1", updated, 0}} {
 		s, _, err := writeAndKeep(t, connect.Config{}, http.StatusOK, c.response, rec("t", c.key, "{}"))
-		if ends, _ := s.(history.Collider).Collided(); err != nil || len(ends) != c.want {
-			t.Errorf("%v: %v, %v", c, ends, err)
+		if warnings := s.(connect.Warner).Warnings(); err != nil || len(warnings) != c.want {
+			t.Errorf("%v: %v, %v", c, warnings, err)
 		}
 	}
 }

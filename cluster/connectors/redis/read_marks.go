@@ -3,9 +3,9 @@ package redis
 import (
 	"cmp"
 	"context"
-	"encoding/json"
+	"crypto/sha256"
 	"fmt"
-	"maps"
+	"strconv"
 	"strings"
 
 	redigo "github.com/gomodule/redigo/redis"
@@ -13,83 +13,92 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// The only reader of a group notes, in its source offset, the last entry that it has read of each stream. It acknowledges an entry only
-// when that note is durable. So if the note has 5-0, and 6-0 is delivered but not pending, the cluster has gone back to an older snapshot.
+// Redis does not tell who has acknowledged an entry. So before it acknowledges any, a task leaves a mark in the group: a consumer that
+// reads nothing, and whose name has the task's durable source offset. Unlike a key, it goes with the group.
+//
+// If a task starts at source offset 2.50 and finds its mark at 2.80, the cluster has gone back to an older snapshot, and lacks 30 entries.
+// The mark also has one of them, so it shows when an operator has moved the group back.
 
-// maxNoteBytes is room for some dozens of streams. With more, nothing is noted.
-const maxNoteBytes = 2048
+// markForm follows markPrefix: the task, its source offset, and an entry. It is a stored format.
+// Redis lists a task's marks oldest first.
+const markForm = "%d:%010d.%016d:%s"
 
-// resumeMarks fails if the group has passed entries that the source has not stored.
-func (s *source) resumeMarks(ctx context.Context, from connect.Resume) error {
-	note := from.Positions[s.name].Note
-	if s.task.Count > 1 || s.task.Config["group"] != "" {
-		if note != "" { // other readers will outdate it
-			s.joined = append(s.joined, connect.Record{Position: connect.Position{Where: s.name, At: s.at}})
+// markPrefix differs between the connectors that share a group.
+func (s *source) markPrefix() string {
+	return fmt.Sprintf("acknowledged:%.6x:", sha256.Sum256([]byte(s.task.ClusterID+" "+s.task.Connector)))
+}
+
+// checkMarks fails if this task, or a removed one in its share, has acknowledged entries that the cluster does not have.
+func (s *source) checkMarks(ctx context.Context, from connect.Resume, stream string, consumers []any) error {
+	var skips []string
+	for _, consumer := range consumers {
+		var task int
+		var at connect.Mark
+		var id string
+		name, _ := redigo.String(element(consumer, 1), nil)
+		if _, err := fmt.Sscanf(name, s.markPrefix()+markForm, &task, &at[0], &at[1], &id); err != nil {
+			continue
 		}
+		stored, known := from.Positions[consumerPrefix+strconv.Itoa(task)]
+		switch {
+		case at.Compare(stored.At) <= 0:
+			if task == s.task.Number {
+				s.marks[stream] = append(s.marks[stream], name)
+			}
+			continue
+		case s.isRewound(ctx, stream, id): // also for another task, which cannot tell once this one has read on
+		case task%s.task.Count != s.task.Number:
+			continue
+		case !known && s.task.Config["group"] != "":
+			s.task.Logger.Warn("group was read by a task that has no offset", "stream", stream, "group", s.group)
+			s.losses.Add(s.task.Now(), "mark", "the connector has read its group before, but has no offset of that. That is right if it was "+
+				"reset or recreated. After a start from an older snapshot, entries are missing: "+s.RewindAdvice())
+		default:
+			skips = append(skips, fmt.Sprintf("`XGROUP DELCONSUMER %q %q %s`", stream, s.group, name))
+			continue
+		}
+		if _, err := s.do(ctx, cmd("XGROUP", "DELCONSUMER", stream, s.group, name)); err != nil {
+			return err
+		}
+	}
+	if skips == nil {
 		return nil
 	}
-	var stored map[string]string
-	_ = json.Unmarshal([]byte(note), &stored) // 0.3.0 writes none, and a user may remove it
-	s.marks = map[string]string{}
-	for _, stream := range s.streams {
-		mark := stored[stream]
-		if mark == "" {
-			continue
-		}
-		s.marks[stream] = mark
-		if passed, err := s.passed(ctx, stream, mark); err != nil && code(err) != "NOPERM" {
-			return fmt.Errorf("check group %q of stream %q: %w", s.group, stream, err)
-		} else if passed {
-			return fmt.Errorf("the group has passed entries that this cluster has not stored, as after a start from an older snapshot: "+
-				"run `XGROUP SETID %q %s %s` in Redis; to skip them instead, remove the note with `millstream connect offsets %s --set FILE`",
-				stream, s.group, mark, s.task.Connector)
-		}
-	}
-	return nil
+	return fmt.Errorf("the connector has acknowledged entries that this cluster does not have, as after a start from an older snapshot: "+
+		"stop it and the group's other readers, %s, and resume it. To skip them instead, run %s", s.RewindAdvice(), strings.Join(skips, " and "))
 }
 
-// passed reports whether the first delivered entry after mark is no longer pending. If all are deleted, it asks for the last.
-func (s *source) passed(ctx context.Context, stream, mark string) (bool, error) {
-	groups, err := s.do(ctx, cmd("XINFO", "GROUPS", stream))
+// isRewound reports whether the group is known to deliver an entry again.
+func (s *source) isRewound(ctx context.Context, stream, id string) bool {
+	groups, _ := s.do(ctx, cmd("XINFO", "GROUPS", stream))
 	for _, g := range list(groups) {
-		name, _ := redigo.String(field(g, "name"), nil)
-		id, _ := redigo.String(field(g, "last-delivered-id"), nil)
-		if name != s.group || compareIDs(id, mark) <= 0 {
-			continue
+		if name, _ := redigo.String(field(g, "name"), nil); name == s.group {
+			last, err := redigo.String(field(g, "last-delivered-id"), nil)
+			return err == nil && compareIDs(last, id) < 0
 		}
-		next, err := s.do(ctx, cmd("XRANGE", stream, "("+mark, id, "COUNT", 1))
-		if err != nil {
-			return false, err
-		}
-		if found := entries(next); len(found) > 0 {
-			id = found[0].id
-		}
-		pending, err := s.do(ctx, cmd("XPENDING", stream, s.group, id, id, 1))
-		return err == nil && len(list(pending)) == 0, err
 	}
-	return false, err
+	return false
 }
 
-// noter returns what moves the mark of a stream to each entry of one reply, and gives its note. A pending entry starts no mark, since later
-// ones may be acknowledged.
-func (s *source) noter(stream string) func(id string) string {
-	others := maps.Clone(s.marks)
-	delete(others, stream)
-	object, _ := json.Marshal(others) // text cannot fail
-	name, _ := json.Marshal(stream)
-	if s.marks == nil || len(object)+len(name) > maxNoteBytes {
-		return func(string) string { return "" }
-	}
-	head, tail := "{"+string(name)+`:"`, `"}`
-	if len(others) > 0 {
-		tail = `",` + string(object[1:])
-	}
-	return func(id string) string {
-		if fresh := len(s.scans) == 0; fresh || s.marks[stream] != "" && compareIDs(id, s.marks[stream]) > 0 {
-			s.marks[stream] = id
+// moveMark must precede the acknowledgement of a stream's entries, of which id is the last. It deletes first, so that marks cannot pile up
+// without the permission for that. A crash in between leaves the newest of them.
+func (s *source) moveMark(ctx context.Context, stream string, at connect.Mark, id any) (err error) {
+	for err == nil && len(s.marks[stream]) > 1 {
+		if _, err = s.do(ctx, cmd("XGROUP", "DELCONSUMER", stream, s.group, s.marks[stream][0])); err == nil {
+			s.marks[stream] = s.marks[stream][1:]
 		}
-		return head + s.marks[stream] + tail
 	}
+	if name := s.markPrefix() + fmt.Sprintf(markForm, s.task.Number, at[0], at[1], id); err == nil {
+		if _, err = s.do(ctx, cmd("XGROUP", "CREATECONSUMER", stream, s.group, name)); err == nil {
+			s.marks[stream] = append(s.marks[stream], name)
+		}
+	}
+	if why := code(err); why != "" { // an ACL, a proxy or a full memory may still allow XACK
+		s.losses.Add(s.task.Now(), "unmarked", "the connector cannot note in Redis what it has read ("+why+"), so it would miss entries after "+
+			"a start from an older snapshot: allow its user XGROUP CREATECONSUMER and XGROUP DELCONSUMER, and restart it")
+		return nil
+	}
+	return err
 }
 
 // compareIDs orders entry IDs, which are two decimal numbers without leading zeros.

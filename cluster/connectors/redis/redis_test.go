@@ -151,11 +151,12 @@ func TestThroughAStream(t *testing.T) {
 	w.do("SET", "taken", "x")
 	batch := connecttest.Batch("s", 0, "a=\x00\r\n\xff", "b=refused", "c", "=")
 	batch[0].Headers, batch[1].Topic = []record.Header{{Key: "value", Value: []byte("h")}}, "taken"
+	batch[0].Digest = "d"
 	connecttest.Write(t, Sink(), w.task(Sink(), connect.Config{"stream.maxlen": "1000"})).Put(batch, 1)
 	task := w.task(Source(), connect.Config{"streams": "s", "topic": "t", "key.field": "key", "value.field": "value"})
 	got := connecttest.Read(t, Source(), task, nil).Next(3)
 	connecttest.Pairs(t, got, "a=\x00\r\n\xff", "c", "=")
-	if headers := fmt.Sprintf("%s", got[0].Headers[2:]); headers != "[{place s/0/0} {value h}]" {
+	if headers := fmt.Sprintf("%s", got[0].Headers[2:]); headers != "[{place s/0/0} {value h} {digest d}]" {
 		t.Fatal(headers)
 	}
 }
@@ -261,28 +262,75 @@ func TestTrimmedEntries(t *testing.T) {
 	}
 }
 
-// Goal: a source whose offsets have gone back waits, and its remedy brings the entries; a crash is no alarm.
+// Goal: a source whose offsets have gone back waits, and both remedies work; a crash and other readers are no alarm.
 // Method: task attempts start from the same offsets, before and after the next entry is acknowledged.
 func TestOlderOffsetsWait(t *testing.T) {
-	w := newWorld(t)
-	task := w.task(Source(), connect.Config{"streams": "a,s", "topic": "t", "value.field": "n"})
-	w.do("XADD", "a", 1, "n", 1)
-	w.do("XADD", "s", 9, "n", 9)
-	w.do("XADD", "s", 10, "n", 10)
-	first := connecttest.Read(t, Source(), task, nil)
-	first.Next(2)
-	first.Ack()
-	second := connecttest.Read(t, Source(), task, maps.Clone(first.Positions))
-	connecttest.Pairs(t, second.Next(1), "=10")
-	second.Ack()
-	connecttest.Read(t, Source(), task, second.Positions)
-
-	older := Source().Source(task)
-	defer func() { _ = older.Close() }()
-	err := older.Open(t.Context(), connect.Resume{Positions: first.Positions})
-	if !strings.Contains(fmt.Sprint(err), `XGROUP SETID "s" connect-test 9-0`) {
-		t.Fatal(err)
+	for _, c := range []struct {
+		group          string
+		tasks, streams int
+	}{{"", 1, 1}, {"shared", 1, 1}, {"", 3, 1}, {"", 1, 300}} {
+		w, streams := newWorld(t), "s"
+		for i := range c.streams {
+			streams += fmt.Sprint(",a", i)
+			w.do("XADD", fmt.Sprint("a", i), 1, "n", 1)
+		}
+		task := w.task(Source(), connect.Config{"streams": streams, "topic": "t", "value.field": "n", "group": c.group})
+		task.Number, task.Count = c.tasks-1, c.tasks
+		w.do("XADD", "s", 9, "n", 9)
+		w.do("XADD", "s", 10, "n", 10)
+		first := connecttest.Read(t, Source(), task, nil)
+		first.Next(c.streams + 1)
+		first.Ack()
+		readAndGoBack := func() (skip []string) {
+			second := connecttest.Read(t, Source(), task, maps.Clone(first.Positions))
+			connecttest.Pairs(t, second.Next(1), "=10")
+			second.Ack()
+			connecttest.Read(t, Source(), task, second.Positions)
+			older := Source().Source(task)
+			defer func() { _ = older.Close() }()
+			err := older.Open(t.Context(), connect.Resume{Positions: first.Positions})
+			if !strings.Contains(fmt.Sprint(err), "XGROUP SETID") {
+				t.Fatal(c, err)
+			}
+			return strings.Fields(strings.ReplaceAll(strings.Split(err.Error(), "`")[3], `"`, ""))
+		}
+		readAndGoBack()
+		w.do("XGROUP", "SETID", "s", group(task), "9-0")
+		skip := readAndGoBack()
+		other := task
+		other.Connector = "other"
+		if got := connecttest.Read(t, Source(), other, nil).Source.(*source).Warnings(); got != nil {
+			t.Error(got)
+		}
+		w.do(skip[0], redigo.Args{}.AddFlat(skip[1:])...)
+		connecttest.Read(t, Source(), task, first.Positions)
 	}
-	w.do("XGROUP", "SETID", "s", "connect-test", "9-0")
-	connecttest.Pairs(t, connecttest.Read(t, Source(), task, first.Positions).Next(1), "=10")
+}
+
+// Goal: marks keep their format and do not pile up, and a source warns if it cannot write or judge them.
+// Method: a named group is read, read again without offsets, and read without the permission.
+func TestMarks(t *testing.T) {
+	w := newWorld(t)
+	task := w.task(Source(), connect.Config{"streams": "s", "topic": "t", "group": "g"})
+	read := func(from int) string {
+		r := connecttest.Read(t, Source(), task, nil)
+		for id := from; id < from+12; id++ {
+			w.do("XADD", "s", id, "n", 1)
+			r.Next(1)
+			r.Ack()
+		}
+		return strings.Join(r.Source.(*source).Warnings(), "\n")
+	}
+	got, consumers := read(1), list(w.do("XINFO", "CONSUMERS", "s", "g"))
+	if got != "" || len(consumers) != 3 || !strings.HasSuffix(fmt.Sprintf("%s", element(consumers[1], 1)), ".0000000000000012:12-0") {
+		t.Errorf("%s, %s", got, consumers)
+	}
+	if got := read(20); !strings.Contains(got, "no offset of that") {
+		t.Error(got)
+	}
+	w.do("ACL", "SETUSER", "default", "-xgroup", "+xgroup|create", "+xgroup|delconsumer")
+	defer w.do("ACL", "SETUSER", "default", "+@all")
+	if got := read(40); !strings.Contains(got, "CREATECONSUMER") {
+		t.Error(got)
+	}
 }

@@ -142,6 +142,9 @@ func (s *sink) addEntry(key string, r *connect.Record, maxLen int) command {
 	for _, h := range r.Headers {
 		args = append(args, headerPrefix+h.Key, h.Value)
 	}
+	if r.Digest != "" {
+		args = append(args, "digest", r.Digest)
+	}
 	return cmd("XADD", args...)
 }
 

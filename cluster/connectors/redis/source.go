@@ -47,7 +47,7 @@ func Source() connect.Plugin {
 		Writes: func(c connect.Config) []string { return []string{c["topic"]} },
 		Forget: forget,
 		Source: func(t connect.Task) connect.Source {
-			return &source{task: t, group: group(t), name: consumerPrefix + strconv.Itoa(t.Number)}
+			return &source{task: t, group: group(t), name: consumerPrefix + strconv.Itoa(t.Number), marks: map[string][]string{}}
 		},
 	}
 }
@@ -98,7 +98,7 @@ type source struct {
 	joined  []connect.Record // source offsets to return first
 	scans   []scan           // run before new entries are read
 	claimed time.Time
-	marks   map[string]string // the last entry read, by stream; nil if the group has other readers
+	marks   map[string][]string // this task's, by stream, oldest first; see moveMark
 
 	at      connect.Mark // {task attempt, entries read in it}
 	unacked []entryID    // the newest of those entries
@@ -121,14 +121,11 @@ func (s *source) Open(ctx context.Context, from connect.Resume) error {
 	for _, stream := range s.streams {
 		if s.task.Preview {
 			s.scans = append(s.scans, scan{stream: stream, cursor: "0"})
-		} else if err := s.join(ctx, stream, s.start(from, stream)); err != nil {
+		} else if err := s.join(ctx, from, stream); err != nil {
 			return fmt.Errorf("join group %q of stream %q: %w", s.group, stream, err)
 		}
 	}
-	if s.task.Preview {
-		return nil
-	}
-	return s.resumeMarks(ctx, from)
+	return nil
 }
 
 // RewindAdvice implements history.Rewinder.
@@ -150,7 +147,8 @@ func (s *source) start(from connect.Resume, stream string) string {
 }
 
 // join schedules reading the pending entries of this task, and its share of those of removed tasks.
-func (s *source) join(ctx context.Context, stream, start string) error {
+func (s *source) join(ctx context.Context, from connect.Resume, stream string) error {
+	start := s.start(from, stream)
 	if _, err := s.do(ctx, cmd("XGROUP", "CREATE", stream, s.group, start, "MKSTREAM")); err != nil && code(err) != "BUSYGROUP" {
 		return err
 	}
@@ -158,6 +156,9 @@ func (s *source) join(ctx context.Context, stream, start string) error {
 		s.miss(stream, s.trimmedUnread(ctx, stream))
 	}
 	consumers, err := redigo.Values(s.do(ctx, cmd("XINFO", "CONSUMERS", stream, s.group)))
+	if err != nil {
+		return err
+	}
 	for _, consumer := range consumers {
 		name, _ := redigo.String(element(consumer, 1), nil)
 		number, ours := strings.CutPrefix(name, consumerPrefix)
@@ -165,7 +166,7 @@ func (s *source) join(ctx context.Context, stream, start string) error {
 			s.scans = append(s.scans, scan{stream, name, "0"})
 		}
 	}
-	return err
+	return s.checkMarks(ctx, from, stream, consumers)
 }
 
 // trimmedUnread returns how many entries were trimmed before they were delivered to the group. It is 0 if the server does not
@@ -275,7 +276,7 @@ func (s *source) peek(ctx context.Context) ([]connect.Record, error) {
 
 func (s *source) records(stream string, found []entry) []connect.Record {
 	records := make([]connect.Record, len(found))
-	deleted, note := 0, s.noter(stream)
+	deleted := 0
 	for i, e := range found {
 		if e.fields == nil {
 			deleted++ // its record only advances the source offset, so that it is acknowledged with the others
@@ -283,7 +284,7 @@ func (s *source) records(stream string, found []entry) []connect.Record {
 			records[i] = e.record(s.task.Config, stream)
 		}
 		s.at[1]++
-		records[i].Position = connect.Position{Where: s.name, At: s.at, Note: note(e.id)}
+		records[i].Position = connect.Position{Where: s.name, At: s.at}
 		s.unacked = append(s.unacked, entryID{stream, e.id})
 	}
 	s.miss(stream, deleted)
@@ -310,6 +311,9 @@ func (s *source) Acked(ctx context.Context, up []connect.Position) error {
 			ids[e.stream] = append(ids[e.stream], e.id)
 		}
 		for stream, all := range ids {
+			if err := s.moveMark(ctx, stream, p.At, all[len(all)-1]); err != nil {
+				return err
+			}
 			for some := range slices.Chunk(all, 10_000) {
 				if _, err := s.do(ctx, cmd("XACK", append([]any{stream, s.group}, some...)...)); err != nil {
 					return err

@@ -34,9 +34,7 @@ type part struct {
 	rows    RowReader           // as of the last fetch that brought records
 	lineage
 
-	newEpoch   bool          // leaderEpoch may not be committed yet
-	inherited  sentBound     // of earlier attempts
-	sentBefore record.Offset // sent, before the last Write
+	newEpoch bool // leaderEpoch may not be committed yet
 }
 
 func (p *part) name() connect.Partition {

@@ -38,7 +38,7 @@ type note struct {
 const (
 	noteForm    = "connect epoch=%d topic=%s reading=%x offset=%d"
 	lineageForm = " leader=%d cluster=%x forked=%d inferred=%t fetched=%d"
-	boundForm   = " sent=%d scope=%d exceeded=%d in=%d assumed=%t doubted=%d"
+	boundForm   = " sent=%d scope=%d exceeded=%d in=%d assumed=%d doubted=%d"
 )
 
 func (n note) String() string {

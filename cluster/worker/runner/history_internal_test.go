@@ -28,7 +28,7 @@ func TestNotesRoundTrip(t *testing.T) {
 		n := old
 		n.lineage = lineage{leaderEpoch: record.Epoch(random.Int32()), cluster: random.Uint32(), forkedAt: random.Int64(), inferred: i%2 == 0}
 		n.fetched = record.Offset(random.Int64())
-		n.sentBound = sentBound{record.Offset(random.Int64()), boundScope(i % 4), random.Int64(), record.Epoch(i), i%5 == 0, random.Int64()}
+		n.sentBound = sentBound{record.Offset(random.Int64()), boundScope(i % 4), random.Int64(), record.Epoch(i), assumedAll, random.Int64()}
 		for range i % 3 {
 			n.branch = n.branch.Fork(record.Offset(random.Int64()), "event")
 		}
@@ -146,7 +146,7 @@ func TestStoredHistory(t *testing.T) {
 		t.Fatal(err)
 	}
 	lines := strings.Split(strings.TrimSpace(string(sample)), "\n")
-	bound := sentBound{12, boundExact, 13, 14, true, 15}
+	bound := sentBound{12, boundExact, 13, 14, 16, 15}
 	want := note{1, "a", 15, 7, lineage{2002, 16, 9, true, history.Branch{ID: "c", Parent: "b", Start: 5}, 11, bound}}
 	if got, ours := noteOf(broker.CommitOffset{Offset: 7, Metadata: lines[0]}); !ours || got != want {
 		t.Error(got)

@@ -1,8 +1,8 @@
 package runner
 
 import (
-	"cmp"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -22,8 +22,10 @@ import (
 // Where transforms spread a partition over files or folders, the one that is ahead may be met long after the epoch has begun. There the
 // bound is exact, and is committed before each Write.
 //
-// A task of 0.3.0 sends without raising the bound. So until an upgrade is finished, a target that is ahead only causes a warning.
-// After a return to that release, a stored bound may be older than its writes, so the next upgrade discards the bound.
+// A task of 0.3.0 sends without raising the bound, and a reset deletes it. A second bound covers what may have been sent like that: the log
+// as it is then, and everything during an upgrade. Records between the two bounds are skipped without proof, so the sink warns.
+//
+// A history.Identifier needs no check, since its ids end in the record's digest. They lack it below the second bound, as in 0.3.0.
 //
 // Invariant: the bound passes a record only after a connect.Skipper has been asked about it. So no failed attempt erases the evidence.
 
@@ -33,9 +35,9 @@ type sentBound struct {
 	scope    boundScope
 	exceeded int64 // when the target last had more, in Unix seconds
 
-	sentEpoch record.Epoch // of the last record that has raised sent; the log no longer tells once that is deleted
-	assumed   bool         // the sink began without a note, and has not written since
-	doubted   int64        // when the target last had offsets that may be of either history, in Unix seconds
+	sentEpoch record.Epoch  // of the last record that has raised sent; the log no longer tells once that is deleted
+	assumed   record.Offset // the second bound
+	doubted   int64         // when the target last had offsets that may be of either history, in Unix seconds
 }
 
 // boundScope is stored.
@@ -45,49 +47,74 @@ const (
 	boundUnknown boundScope = iota
 	boundEpoch              // up to history.Log.Boundary of sent
 	boundExact
-	boundAdvisory // like boundEpoch, but a task of 0.3.0 may have sent more
+	boundIDs // only assumed counts
 )
 
+// assumedAll is sentBound.assumed until an upgrade is finished.
+const assumedAll record.Offset = math.MaxInt64
+
 func (k *sink) boundScope() boundScope {
-	skipper, skips := k.plugin.(connect.Skipper)
-	switch _, collides := k.plugin.(history.Collider); {
-	case !skips && !collides:
-		return boundUnknown
-	case meta.KnowLosses(k.table) != nil:
-		return boundAdvisory
-	case skips && k.Transform != nil && skipper.Routes():
-		return boundExact
+	switch plugin := k.plugin.(type) {
+	case history.Identifier:
+		return boundIDs
+	case connect.Skipper:
+		if k.Transform != nil && plugin.Routes() {
+			return boundExact
+		}
+		return boundEpoch
 	}
-	return boundEpoch
+	return boundUnknown
 }
 
-// beginBounds converts the stored bounds to this attempt's scope. Without one, the whole log may have been sent.
+// boundsOutdated reports whether an upgrade has begun or ended since beginBounds.
+func (k *sink) boundsOutdated() bool {
+	p := k.parts[0]
+	return p.scope != boundUnknown && (p.assumed == assumedAll) != (meta.KnowLosses(k.table) != nil)
+}
+
+// beginBounds converts the stored bounds to this attempt's scope.
 func (k *sink) beginBounds() error {
-	scope := k.boundScope()
-	return each(len(k.parts), func(i int) (err error) {
+	scope, upgrading := k.boundScope(), meta.KnowLosses(k.table) != nil
+	err := each(len(k.parts), func(i int) (err error) {
 		p := k.parts[i]
-		switch {
-		case scope == boundUnknown:
-			p.sentBound = sentBound{}
-		case p.scope == boundUnknown:
-			_, ours := noteOf(p.stored)
-			p.sent, p.assumed = p.end, !ours
-		case p.scope == boundAdvisory && scope != boundAdvisory, k.Upgraded:
-			p.sent = p.end
-		case scope == boundExact:
+		if p.assume(scope, upgrading, k.Upgraded); scope == boundExact {
 			p.sent, err = k.limitOf(p, p.sentBound, 0)
 		}
-		p.scope, p.inherited = scope, p.sentBound
+		p.scope = scope
 		return err
 	})
+	if plugin, ok := k.plugin.(history.Identifier); ok {
+		ends := history.Ends{}
+		for _, p := range k.parts {
+			ends[p.name()] = p.assumed
+		}
+		plugin.KeepIDs(ends)
+	}
+	return err
+}
+
+// assume notes what may have been sent without a bound. upgraded is Attempt.Upgraded: 0.3.0 may then have written without any commit.
+func (p *part) assume(scope boundScope, upgrading, upgraded bool) {
+	n, ours := noteOf(p.stored)
+	first := p.scope == boundUnknown
+	released := first && ours && n.topic == p.topic.ID.String() // 0.3.0 has committed it
+	if released {
+		p.sent = max(p.sent, p.done)
+	}
+	switch {
+	case scope == boundUnknown:
+		p.sentBound = sentBound{}
+	case upgrading:
+		p.assumed = assumedAll
+	case p.assumed == assumedAll, released, first && upgraded, scope != boundIDs && (first || upgraded):
+		p.assumed = p.end
+	}
 }
 
 // inherit adds the bound that an earlier attempt has committed while this one ran.
 func (p *part) inherit(n note) {
 	if n.topic == p.topic.ID.String() && n.branch == p.branch && p.scope != boundUnknown {
-		for _, b := range []*sentBound{&p.sentBound, &p.inherited} {
-			b.sent, b.sentEpoch, b.assumed = max(b.sent, n.sent, n.offset), max(b.sentEpoch, n.sentEpoch), b.assumed && n.assumed
-		}
+		p.sent, p.sentEpoch = max(p.sent, n.sent, n.offset), max(p.sentEpoch, n.sentEpoch)
 	}
 }
 
@@ -113,10 +140,15 @@ func (b sentBound) endIn(l history.Log) (record.Offset, error) {
 	return max(end, later), err
 }
 
-// send is the plugin's Write, between the checks of its target.
+// send is the plugin's Write, after the checks of its target.
 func (k *sink) send(records []connect.Record, raw []fetched) error {
-	if k.parts[0].scope == boundUnknown {
-		return k.plugin.Write(k.calls, records)
+	if _, skips := k.plugin.(connect.Skipper); !skips {
+		if _, books := k.plugin.(connect.Bookkeeper); books {
+			for i := range records {
+				records[i].Digest = history.Digest(&raw[i].Record)
+			}
+		}
+		return k.writePlugin(records, raw)
 	}
 	if err := k.checkRemembered(records); err != nil {
 		return err
@@ -124,18 +156,12 @@ func (k *sink) send(records []connect.Record, raw []fetched) error {
 	if err := k.raiseBounds(raw); err != nil {
 		return err
 	}
-	err := k.plugin.Write(k.calls, records)
-	return cmp.Or(k.checkCollisions(), err)
+	return k.writePlugin(records, raw)
 }
 
 // raiseBounds commits unless the committed bounds cover the records.
 func (k *sink) raiseBounds(raw []fetched) error {
 	due := false
-	for i := range raw {
-		p := raw[i].part
-		due = due || p.assumed
-		p.sentBefore, p.assumed = p.sent, false
-	}
 	for i := range raw {
 		if f, p := &raw[i], raw[i].part; f.Offset >= p.sent {
 			due = due || p.scope == boundExact || f.epoch != p.sentEpoch
@@ -159,7 +185,7 @@ func (k *sink) checkRemembered(records []connect.Record) error {
 		return nil
 	}
 	ends, err := plugin.Remembered(k.calls, records)
-	ahead := func(p *part) bool { return ends[p.name()] > p.sent || p.assumed && ends[p.name()] > p.done }
+	ahead := func(p *part) bool { return ends[p.name()] > p.sent }
 	if err != nil || !slices.ContainsFunc(k.parts, ahead) {
 		return err
 	}
@@ -172,46 +198,24 @@ func (k *sink) checkRemembered(records []connect.Record) error {
 		if err != nil {
 			return false, err
 		}
-		switch {
-		case end > limit && p.scope != boundAdvisory:
+		possible := max(limit, p.assumed)
+		if end > possible { // a replaced attempt may have written more of that epoch
+			if possible, err = k.limitOf(p, sentBound{sent: possible}, end); err != nil {
+				return false, err
+			}
+		}
+		switch from := max(limit, p.done); {
+		case end > possible:
 			k.noteExceeded(p, limit)
 			p.forkAt(limit, k.Task.Now())
 			return true, nil
-		case p.assumed:
-			k.noteDoubted(p, p.done)
-		case end > limit:
-			k.noteDoubted(p, limit)
+		case end > from:
+			k.noteDoubted(p, from)
 		}
-		p.sent = max(p.sent, end)
+		if p.scope != boundExact { // one file or folder says nothing of the others
+			p.sent = max(p.sent, end)
+		}
 		return false, nil
-	})
-}
-
-// checkCollisions warns if the target had the id of a record that was never sent. If the target has dropped the record, it returns
-// errReopen, and the record is sent again with the id of a new branch.
-func (k *sink) checkCollisions() error {
-	plugin, ok := k.plugin.(history.Collider)
-	if !ok {
-		return nil
-	}
-	ends, dropped := plugin.Collided()
-	if len(ends) == 0 {
-		return nil
-	}
-	unsent := func(p *part) bool { return ends[p.name()] > max(p.sentBefore, p.inherited.sent) }
-	return k.judge(unsent, func(p *part) (forked bool, _ error) {
-		limit, err := k.limitOf(p, p.inherited, ends[p.name()])
-		if err != nil || ends[p.name()] <= limit {
-			return false, err
-		}
-		if p.scope == boundAdvisory {
-			k.noteDoubted(p, limit)
-			return false, nil
-		}
-		if k.noteExceeded(p, limit); dropped {
-			p.forkAt(max(limit, p.sentBefore), k.Task.Now())
-		}
-		return dropped, nil
 	})
 }
 
@@ -250,20 +254,17 @@ func (k *sink) isRecent(seconds int64) bool {
 // forkAt begins a branch. Its id is random, since nothing in the cluster distinguishes two restores of one backup or snapshot.
 func (p *part) forkAt(at record.Offset, now time.Time) {
 	p.branch, p.forkedAt, p.inferred = p.branch.Fork(at, fmt.Sprint(rand.Uint64())), now.Unix(), false
-	p.fetched, p.sent, p.sentEpoch = min(p.fetched, at), at, 0
+	p.fetched, p.sent, p.sentEpoch, p.assumed = min(p.fetched, at), at, 0, min(p.assumed, at)
 }
 
 func (p *part) doubtedWarning() string {
 	return fmt.Sprintf("the target has offsets of topic %s that this sink has no note of sending, and it takes them for the same records. "+
-		"That is right after a reset of its offsets or a task of 0.3.0. After a start from an older snapshot, new records are skipped or "+
-		"replace others: deliver them to a new target, from the offsets in the node's log", p.topic.Name)
+		"That is right after a reset of its offsets or a task of 0.3.0. After a start from an older snapshot, new records are skipped: "+
+		"deliver them to a new target, from the offsets in the node's log", p.topic.Name)
 }
 
 func (p *part) exceededWarning() string {
-	result := "new records may have replaced the documents with those ids; restore those from a backup of the target if you need them"
-	if p.forkedAt >= p.exceeded {
-		result = "no new record is skipped, but check the target for repeated ones"
-	}
 	return fmt.Sprintf("the target has offsets of topic %s that this sink has never sent, as after a start from an older snapshot or a "+
-		"recreated topic: %s. The node's log has the offsets. After a snapshot, check all other connectors too", p.topic.Name, result)
+		"recreated topic: no new record is skipped, but check the target for repeated ones. The node's log has the offsets. After a "+
+		"snapshot, check all other connectors too", p.topic.Name)
 }

@@ -48,7 +48,7 @@ func (f fixedTable) Table() *placement.Table { return f.table }
 // a bound in the empty log; the second finds ten records, and five in the target.
 func TestTargetAhead(t *testing.T) {
 	for i, c := range []struct{ first, second, warning string }{
-		{"finished", "finished", "never sent"}, {"held", "held", "no note"}, {"held", "finished", ""}, {"", "finished", "no note"},
+		{"finished", "finished", "never sent"}, {"held", "held", "no note"}, {"held", "finished", "no note"}, {"", "finished", "no note"},
 	} {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			w := newWorld(t, 1)
@@ -73,7 +73,7 @@ func TestTargetAhead(t *testing.T) {
 	}
 }
 
-// Goal: what a task of 0.3.0 has written without a commit is not written again. Method: an upgraded node finds an earlier bound.
+// Goal: what a task of 0.3.0 has written without a commit is skipped with a warning. Method: an upgraded node finds an earlier bound.
 func TestTargetAheadAfterUpgrade(t *testing.T) {
 	w := newWorld(t, 1)
 	w.commit(0, fmt.Sprintf("connect epoch=0 topic=%s reading=1 offset=0", member.Table().Topics[w.name].ID))
@@ -83,9 +83,48 @@ func TestTargetAheadAfterUpgrade(t *testing.T) {
 	l.Upgraded = true
 	w.start(l)
 	w.until("all is committed", func() bool { return w.committed(l) == 10 })
-	if warns(l, "never sent") || warns(l, "no note") {
+	if warns(l, "never sent") || !warns(l, "no note") {
 		t.Error(l.Progress.Status().Warnings)
 	}
+}
+
+// Goal: a commit of 0.3.0 vouches for its leader epoch only. Method: the target has five records, and none or two are committed.
+func TestTargetAheadOfRelease(t *testing.T) {
+	for _, committed := range []record.Offset{0, 2} {
+		t.Run(fmt.Sprint(committed), func(t *testing.T) {
+			w := newWorld(t, 1)
+			w.fill(w.name, 0, 10, 1)
+			w.commit(committed, fmt.Sprintf("connect epoch=0 topic=%s reading=1 offset=%d", member.Table().Topics[w.name].ID, committed))
+			l := w.skipping(5)
+			w.start(l)
+			w.until("all is committed", func() bool { return w.committed(l) == 10 })
+			if warns(l, "never sent") || warns(l, "no note") != (committed == 0) {
+				t.Error(l.Progress.Status().Warnings)
+			}
+		})
+	}
+}
+
+// router has a folder that is ahead, and that its first write omits.
+type router struct{ skipper }
+
+func (r *router) Routes() bool { return true }
+
+func (r *router) Remembered(ctx context.Context, records []connect.Record) (map[connect.Partition]record.Offset, error) {
+	if len(records) == 0 || records[0].Place.Offset == 0 {
+		return nil, nil
+	}
+	return r.skipper.Remembered(ctx, records)
+}
+
+// Goal: a sink without a note warns of a folder that it meets late. Method: more records than fit one write.
+func TestTargetAheadInLaterFolder(t *testing.T) {
+	w, there := newWorld(t, 1), &target{got: map[string]int{}}
+	w.fill(w.name, 0, 5000, 1)
+	l := w.attempt(connect.Plugin{Sink: func(connect.Task) connect.Sink { return &router{skipper{taker: taker{there}, next: 4500}} }})
+	l.Transform = func(*connect.Record) (bool, error) { return true, nil }
+	w.start(l)
+	w.until("a warning", func() bool { return warns(l, "no note") })
 }
 
 // stopping calls stop when a note with some text is committed.
