@@ -47,7 +47,7 @@ func noteStop(m *Member, synced bool) {
 	if m.losses == nil || !synced {
 		return
 	}
-	if err := m.losses.NoteClosed(m.store); err != nil {
+	if err := m.losses.NoteGrown(m.store); err != nil {
 		m.config.Logger.Warn(progressNotNoted, "err", err)
 	}
 }

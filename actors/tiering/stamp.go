@@ -6,21 +6,25 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 )
 
-// The anchor survives a copy that is written over the existing files. So at each start and stop, a node replaces a second file, the
-// stamp, whose content is its own identity. Say that a copy has stamp A, and the node has since written B:
+// The anchor survives a copy that is written over the existing files. So at each start and stop, and while it writes, a node replaces a
+// second file, the stamp, whose content is its own identity. Say that a copy has stamp A, and the node has since written B:
 //
 //	cp -a       writes "A" into file B
 //	rsync -a    writes "A" into a new file C
 //	a snapshot  has "A" in file A, and shows only if its volume has another id
+//	a copy without the stamp leaves B, whose progress is ahead of the log
 
 const stampFile = "stamp.json"
 
 // stamp is the content of stampFile. Its keys are a stored format.
 type stamp struct {
-	File   FileID `json:"file"`
-	Volume string `json:"volume,omitempty"`
+	File     FileID `json:"file"`
+	Volume   string `json:"volume,omitempty"` // ids with spaces
+	Progress uint64 `json:"progress,omitempty"`
 }
 
 // Same reports whether two ids are of one file, on a file system that keeps identities. A new owner or name does not matter.
@@ -32,29 +36,31 @@ func (id FileID) Same(other FileID) bool {
 }
 
 func (s stamp) fits(actual stamp) bool {
-	return s.File.Same(actual.File) && (s.Volume == actual.Volume || s.Volume == "" || actual.Volume == "")
+	known := strings.Fields(s.Volume) // one is enough, since an array may have got a new disk
+	shared := slices.ContainsFunc(strings.Fields(actual.Volume), func(id string) bool { return slices.Contains(known, id) })
+	return s.File.Same(actual.File) && s.Progress <= actual.Progress && (shared || s.Volume == "" || actual.Volume == "")
 }
 
 // StampCopied reports whether Ports.Dir has a stamp that was written elsewhere. That counts only if the anchor is the Same as before,
-// which shows that the file system keeps identities. It blocks on the disk.
-func StampCopied(dir string) bool {
+// which shows that the file system keeps identities. progress is a number that grows with the node's log. It blocks on the disk.
+func StampCopied(dir string, progress uint64) bool {
 	file, err := os.Open(filepath.Join(dir, stampFile))
 	if err != nil {
 		return false
 	}
 	var stored stamp
 	id, err := identify(file)
-	return cmp.Or(err, json.NewDecoder(file).Decode(&stored), file.Close()) == nil && !stored.fits(stamp{id, volumeOf(dir)})
+	return cmp.Or(err, json.NewDecoder(file).Decode(&stored), file.Close()) == nil && !stored.fits(stamp{id, volumeOf(dir), progress})
 }
 
 // RenewStamp replaces the stamp in Ports.Dir. After an error there is none, which exposes a copied one as well. It blocks on the disk.
-func RenewStamp(dir string) error {
+func RenewStamp(dir string, progress uint64) error {
 	path := filepath.Join(dir, stampFile)
-	err := writeStamp(path + ".partial")
+	err := writeStamp(path+".partial", progress)
 	if err == nil {
 		err = os.Rename(path+".partial", path)
 	}
-	if err == nil && StampCopied(dir) {
+	if err == nil && StampCopied(dir, progress) {
 		err = errors.New("the file system changes the identity of a renamed file")
 	}
 	if err != nil {
@@ -64,13 +70,13 @@ func RenewStamp(dir string) error {
 	return err
 }
 
-func writeStamp(path string) error {
+func writeStamp(path string, progress uint64) error {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o640)
 	if err != nil {
 		return err
 	}
 	id, err := identify(file)
-	return cmp.Or(err, json.NewEncoder(file).Encode(stamp{id, volumeOf(filepath.Dir(path))}), file.Sync(), file.Close())
+	return cmp.Or(err, json.NewEncoder(file).Encode(stamp{id, volumeOf(filepath.Dir(path)), progress}), file.Sync(), file.Close())
 }
 
 func syncFolders(paths ...string) {

@@ -12,12 +12,14 @@ import (
 // Goal: another file or volume is a copy, and a new owner, mount or driver is none. Method: a sample of the file.
 func TestStoredStamp(t *testing.T) {
 	var stored stamp
-	if err := json.Unmarshal([]byte(`{"file":{"inode":1,"changed_ns":2,"born_ns":3},"volume":"vol1"}`), &stored); err != nil {
+	err := json.Unmarshal([]byte(`{"file":{"inode":1,"changed_ns":2,"born_ns":3},"volume":"vol1","progress":5}`), &stored)
+	if err != nil {
 		t.Fatal(err)
 	}
 	for actual, want := range map[stamp]bool{
-		{FileID{1, 9, 3}, "vol1"}: true, {FileID{9, 2, 3}, "vol1"}: true, {FileID{1, 2, 0}, ""}: true,
-		{FileID{1, 9, 9}, "vol1"}: false, {FileID{9, 9, 0}, "vol1"}: false, {FileID{1, 2, 3}, "vol2"}: false,
+		{FileID{1, 9, 3}, "vol1", 5}: true, {FileID{9, 2, 3}, "vol1", 5}: true, {FileID{1, 2, 0}, "", 5}: true,
+		{FileID{1, 9, 9}, "vol1", 5}: false, {FileID{9, 9, 0}, "vol1", 5}: false, {FileID{1, 2, 3}, "vol2", 5}: false,
+		{FileID{1, 2, 3}, "vol0 vol1", 6}: true, {FileID{1, 2, 3}, "vol1", 4}: false,
 	} {
 		if stored.fits(actual) != want {
 			t.Errorf("%+v fits: %t", actual, !want)
@@ -25,17 +27,18 @@ func TestStoredStamp(t *testing.T) {
 	}
 }
 
-// Goal: only an EBS volume and its partitions have an id. Method: folders like those of sysfs.
+// Goal: only an EBS volume and the devices on it have an id. Method: folders like those of sysfs.
 func TestVolumeID(t *testing.T) {
 	dir := t.TempDir()
 	err := os.CopyFS(dir, fstest.MapFS{
 		"ebs/device/model": {Data: []byte("Amazon Elastic Block Store  \n")}, "ebs/device/serial": {Data: []byte("vol1 \n")},
-		"ebs/p1/partition": {}, "other/device/serial": {Data: []byte("slot-1")},
+		"ebs/p1/partition": {}, "other/device/serial": {Data: []byte("slot-1")}, "dm/slaves/md/slaves/other": {},
 	})
+	err = errors.Join(err, os.Symlink(filepath.Join(dir, "ebs/p1"), filepath.Join(dir, "dm/slaves/md/slaves/p1")))
 	if err = errors.Join(err, os.Symlink("ebs/p1", filepath.Join(dir, "259:1"))); err != nil {
 		t.Fatal(err)
 	}
-	for device, want := range map[string]string{"ebs": "vol1", "259:1": "vol1", "other": "", "missing": ""} {
+	for device, want := range map[string]string{"ebs": "vol1", "259:1": "vol1", "dm": "vol1", "other": "", "missing": ""} {
 		if got := volumeID(filepath.Join(dir, device)); got != want {
 			t.Errorf("%s has the id %q", device, got)
 		}

@@ -57,7 +57,7 @@ func (s *Service) openAnchor() {
 	known := s.c.Losses.notes.Load().Anchor
 	if anchor, err := tiering.OpenAnchor(s.c.AnchorDir); err != nil {
 		s.c.Logger.Warn("a copy of the data directory cannot be recognized", "err", err)
-	} else if s.anchor = anchor; anchor.Replaces(known) || anchor.Same(known) && tiering.StampCopied(s.c.AnchorDir) {
+	} else if s.anchor = anchor; anchor.Replaces(known) || anchor.Same(known) && tiering.StampCopied(s.c.AnchorDir, s.c.Losses.progress()) {
 		s.undecidedMs.Store(time.Now().UnixMilli())
 	}
 	s.c.Nodes.Offer(originReport, func(context.Context, []byte) ([]byte, error) {
@@ -77,6 +77,7 @@ func (s *Service) CopiedMs() (ms int64, decided bool) {
 
 // CheckCopy starts to find out whether the cluster is a copy. Call it once, with a current table. It blocks on the disk.
 func (s *Service) CheckCopy() {
+	_ = s.requests.Submit(s.followProgress) // fails only at the end
 	if s.undecidedMs.Load() == 0 {
 		if s.anchor != (tiering.FileID{}) && s.anchor != s.c.Losses.notes.Load().Anchor {
 			s.settleCopy(0)
@@ -133,8 +134,8 @@ func (s *Service) settleCopy(copiedMs int64) {
 }
 
 func (s *Service) renewStamp() {
-	s.stamped.Store(true)
-	if err := tiering.RenewStamp(s.c.AnchorDir); err != nil {
+	defer s.stamped.Store(true) // afterwards, so that followProgress does not write at the same time
+	if err := tiering.RenewStamp(s.c.AnchorDir, s.c.Losses.progress()); err != nil {
 		s.c.Logger.Warn("a copy that is taken now may not be recognized", "err", err)
 	}
 }

@@ -56,7 +56,7 @@ type Config struct {
 	Repaired func(record.ReplicaID)                  // tells a damaged replica that its log is intact
 }
 
-// Service repairs the replicas of a running node. It is safe for concurrent use, and has no timer while nothing is damaged.
+// Service repairs the replicas of a running node. It is safe for concurrent use.
 type Service struct {
 	c                        Config
 	ctx                      context.Context // ends with Stop
