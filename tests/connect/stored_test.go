@@ -4,6 +4,7 @@ package connect
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -68,13 +69,24 @@ func storedBy(t *testing.T, r harness.Release) {
 		await(t, func() bool { return strings.Contains(fmt.Sprint(w.trouble(appending)), "a new row for each change") }, "the warning")
 	}
 	for _, p := range pipelines {
-		p.awaitNoTrouble()
+		p.awaitUpgraded()
 		p.from.Exec(t, "ALTER TABLE t ADD n int DEFAULT 1")
 		p.awaitTrouble("added with a default")
 		w.node.Kill()
 		w.start()
 		p.awaitTrouble("added with a default")
 		p.snapshot(report.Snapshot{Table: "t", Dismiss: true})
-		p.awaitNoTrouble()
+		p.awaitUpgraded()
 	}
+}
+
+// awaitUpgraded allows one warning: a killed release may have written records for which it has committed no offset.
+func (p *pipeline) awaitUpgraded() {
+	p.t.Helper()
+	var said lazy
+	await(p.t, func() bool {
+		ofSink := slices.DeleteFunc(p.trouble(p.sink), func(text string) bool { return strings.Contains(text, "no note of sending") })
+		said.text = strings.Join(append(p.trouble(p.source), ofSink...), "\n")
+		return said.text == ""
+	}, "a clean status: %v", &said)
 }
