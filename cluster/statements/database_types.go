@@ -66,6 +66,13 @@ func (b *binder) gateWrittenTypes(s *sql.Source) error {
 // its values as it runs, so only a continuous query is warned of what depends on them.
 func (b *binder) warnOfInexact(p *rel.Plan, scope expr.Scope, continuous bool) ([]string, error) {
 	warnings, err := rel.Inexact(p, scope, continuous)
+	if err != nil {
+		return nil, err
+	}
+	literals, err := (&resolver{binder: b}).doubter().comparesLiterals(p, scope)
+	if literals {
+		warnings = append(warnings, rel.LiteralWarning)
+	}
 	b.warnOfTypes(warnings)
 	return warnings, err
 }

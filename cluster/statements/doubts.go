@@ -6,7 +6,7 @@ package statements
 //	SELECT code FROM t WHERE id = 1           no warning
 //	SELECT id FROM t WHERE lower(code) = 'nl' the equality of column code of table t may differ from the database's …
 //
-// Binding the SELECT of a materialized view or of CREATE … AS in that way tells which of its columns inherit a mark.
+// Binding the SELECT of a materialized view, of CREATE … AS or of INSERT in that way tells which of its columns inherit a mark.
 
 import (
 	"cmp"
@@ -21,6 +21,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/debezium"
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/rel"
+	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -32,6 +33,8 @@ type doubtCache struct {
 	of       *catalog
 	bySource sync.Map
 	unwarned sync.Map // see comparesUnwarned
+	origins  sync.Map // see databases
+	plans    sync.Map // see producers
 }
 
 // compareWith records how a declaration that is not in a catalog yet differs from its connector's description.
@@ -94,12 +97,17 @@ func (r *resolver) doubter() doubter {
 }
 
 func (d doubter) about(input sql.Source) doubts {
-	s := d.draft.sources[fold(input.Name)]
-	if s == nil || s.Topic != input.Topic {
+	s := d.declaration(input)
+	if s == nil && !isCaptured(input) {
+		return nil
+	} else if s == nil {
 		return d.find(d.compared(&source{Source: input, Inferred: true}))
 	}
 	if found, ok := d.bySource.Load(s); ok {
 		return found.(doubts)
+	}
+	if slices.Contains(d.readers, s) { // INSERT can close a cycle
+		return nil
 	}
 	found := d.find(s)
 	if d.sampler.ctx.Err() == nil {
@@ -109,16 +117,20 @@ func (d doubter) about(input sql.Source) doubts {
 }
 
 func (d doubter) find(s *source) doubts {
-	if s.Derived && !s.plainView() {
+	if !isCaptured(s.Source) {
 		return d.inherited(s)
 	}
-	if !isCaptured(s.Source) || s.Doubts != nil {
+	if s.Doubts != nil {
 		return s.Doubts
 	}
-	if s.listsColumns() {
-		return s.SchemaDoubts
-	}
 	all := undescribedText(s)
+	if listed := s.listsColumns(); listed && !s.MySQL {
+		return s.SchemaDoubts
+	} else if listed {
+		for name := range all {
+			all[name] = debezium.Doubt{Lacks: debezium.LacksCollation, Equality: true}
+		}
+	}
 	maps.Copy(all, s.SchemaDoubts)
 	return all
 }
@@ -133,27 +145,55 @@ func undescribedText(s *source) doubts {
 	return all
 }
 
-// inherited returns the doubts about the result of a query. A view that no longer binds is outdated, of which its readers are warned.
-func (d doubter) inherited(view *source) doubts {
-	producer := d.draft.producerOf(view.Name)
-	if producer == nil || slices.Contains(d.readers, view) {
-		return nil
-	}
-	d.readers = append(d.readers, view)
-	if !slices.ContainsFunc(producer.Inputs, func(s sql.Source) bool { return len(d.about(s)) > 0 }) {
-		return nil
-	}
-	p, _, err := d.bindMarked(view, producer)
-	if err != nil {
-		return nil
-	}
+// inherited returns the doubts about the results of the queries that write a source, or did so until they were terminated.
+func (d doubter) inherited(sink *source) doubts {
 	all := doubts{}
-	for i, c := range p.Root.Columns[:min(len(p.Root.Columns), len(view.Columns))] {
-		if doubt, ok := debezium.InheritedDoubt(c.Type); ok && (i < p.Visible || !view.materialized()) {
-			all[view.Columns[i].Name] = doubt
+	maps.Copy(all, sink.Doubts)
+	d.readers = append(d.readers, sink)
+	for _, q := range d.writers(sink) {
+		var marked []row.Type
+		for _, input := range q.Inputs {
+			for name, doubt := range d.about(input) {
+				c, _ := columnNamed(input, name)
+				marked = append(marked, doubt.Mark(c.Type, name))
+			}
+		}
+		if marked == nil {
+			continue
+		}
+		p, _, err := d.bindMarked(sink, q)
+		for i, c := range sink.Columns {
+			from := marked // if the statement no longer binds, any of them may reach the column
+			switch {
+			case c.Hidden || err == nil && i >= len(p.Root.Columns):
+				continue
+			case err == nil && q.makes(sink.Name):
+				from = []row.Type{p.Root.Columns[i].Type}
+			case err == nil: // INSERT has converted its values
+				from = rel.OriginTypes(p.Root, i)
+			}
+			for _, t := range from {
+				if doubt, ok := debezium.InheritedDoubt(t); ok && t.Kind == c.Type.Kind && !all[c.Name].Equality {
+					all[c.Name] = doubt
+				}
+			}
 		}
 	}
 	return all
+}
+
+// keepDoubts stores what the result of a query inherits, before the query is terminated. Its rows stay.
+func (b *binder) keepDoubts(q *query) {
+	d := (&resolver{binder: b, use: known, unchecked: true}).doubter()
+	if s := d.declaration(q.Sink); s != nil {
+		kept := *s
+		if all := d.about(s.Source); len(all) > 0 {
+			kept.Doubts = all
+		}
+		if kept.MySQL = d.databases(s.Source) == rel.MySQL; kept.MySQL || kept.Doubts != nil {
+			b.draft.sources[fold(s.Name)] = &kept
+		}
+	}
 }
 
 func (d doubter) bindMarked(view *source, producer *query) (*rel.Plan, expr.Scope, error) {
@@ -186,32 +226,50 @@ func (d doubter) bindMarkedStatement(text string) (*rel.Plan, expr.Scope, error)
 	return out.Plan, env.Scope, nil
 }
 
-// comparesUnwarned reports whether an input depends on a query that compares a doubted column, and whose creator was not warned: it is
-// from 0.3.0, or from a headless file.
-func (d doubter) comparesUnwarned(input sql.Source) (found bool) {
-	view := d.draft.sources[fold(input.Name)]
-	if view == nil || view.Topic != input.Topic || !view.Derived || slices.Contains(d.readers, view) {
-		return false
+// comparesUnwarned tells whether an input depends on a comparison of which the creator of its query may not have been warned. It returns
+// the end of the warning, or "".
+func (d doubter) comparesUnwarned(input sql.Source) (why string) {
+	sink := d.declaration(input)
+	if sink == nil || slices.Contains(d.readers, sink) {
+		return ""
 	}
-	if cached, ok := d.unwarned.Load(view); ok {
-		return cached.(bool)
+	if cached, ok := d.unwarned.Load(sink); ok {
+		return cached.(string)
 	}
-	q := d.draft.producerOf(view.Name)
-	if q == nil {
-		return false
-	}
-	d.readers = append(d.readers, view)
-	unseen := q.Times == expr.RoundedMillis || d.config.Headless != ""
-	if unseen && slices.ContainsFunc(q.Inputs, func(s sql.Source) bool { return len(d.about(s)) > 0 }) {
-		if p, scope, err := d.bindMarked(view, q); err == nil { // see inherited
-			warnings, _ := rel.Inexact(p, scope, false)
-			found = slices.ContainsFunc(warnings, func(w string) bool { return strings.Contains(w, doubtReason) })
+	d.readers = append(d.readers, sink)
+	for _, q := range d.writers(sink) {
+		why = cmp.Or(why, d.unwarnedDoubt(sink, q), d.unwarnedOrder(q))
+		for _, s := range q.Inputs {
+			why = cmp.Or(why, d.comparesUnwarned(s))
 		}
 	}
-	if found = found || slices.ContainsFunc(q.Inputs, d.comparesUnwarned); d.sampler.ctx.Err() == nil {
-		d.unwarned.Store(view, found)
+	if d.sampler.ctx.Err() == nil {
+		d.unwarned.Store(sink, why)
 	}
-	return found
+	return why
+}
+
+func (d doubter) unwarnedDoubt(sink *source, q *query) (why string) {
+	switch {
+	case !slices.ContainsFunc(q.Inputs, func(s sql.Source) bool { return len(d.about(s)) > 0 }):
+		return ""
+	case d.config.Headless != "":
+		why = "of a column that the node's file declares without its type; declare the captured table there under a new name, " +
+			"and list its columns with their types only if no connector describes it"
+	case q.Times == expr.RoundedMillis:
+		why = "that release 0.3.0 planned without the column's type; DROP the captured table and its views, and create them again"
+	case slices.ContainsFunc(d.roots(sink), func(s *source) bool { return s.SchemaDoubts != nil && s.listsColumns() }): // perhaps only since
+		why = `of a column that is listed without the type of its records; list it with that type, such as char(n), or write COLLATE "C"`
+	default:
+		return ""
+	}
+	if p, scope, err := d.bindMarked(sink, q); err == nil {
+		warnings, err := rel.Inexact(p, scope, false)
+		if err == nil && !slices.ContainsFunc(warnings, func(w string) bool { return strings.Contains(w, doubtReason) }) {
+			return ""
+		}
+	}
+	return why
 }
 
 // warnOfEarlierViews notes such inputs, and returns those warnings. They name nothing upstream, which may be hidden from the reader.
@@ -220,14 +278,9 @@ func (r *resolver) warnOfEarlierViews() (warnings []string) {
 		return nil
 	}
 	d := r.doubter()
-	why := "that release 0.3.0 planned without the column's type; DROP the captured table and its views, and create them again"
-	if r.config.Headless != "" {
-		why = "of a column that the node's file declares without its type; declare the captured table there under a new name, " +
-			"and list its columns with their types only if no connector describes it"
-	}
 	for _, s := range r.inputs {
-		if d.comparesUnwarned(s) {
-			warnings = append(warnings, "the result of "+r.draft.sources[fold(s.Name)].called()+doubtReason+"it depends on a comparison "+why)
+		if why := d.comparesUnwarned(s); why != "" {
+			warnings = append(warnings, "the result of "+d.declaration(s).called()+doubtReason+"it depends on a comparison "+why)
 		}
 	}
 	r.warnOfTypes(warnings)
@@ -263,6 +316,10 @@ func (d doubter) marked(s sql.Source, byKeys bool) sql.Source {
 			continue
 		case doubt.Lacks == debezium.LacksDescription:
 			why = `no connector has described it; list the table's columns with their types in CREATE TABLE, or write COLLATE "C"`
+		case doubt.Lacks == debezium.LacksPadding:
+			why = `its values are padded with spaces; list it as char(n) in CREATE TABLE, or write COLLATE "C"`
+		case doubt.Lacks == debezium.LacksCollation:
+			why = `MySQL usually ignores case; list it as citext in CREATE TABLE, or write COLLATE "C"`
 		default:
 			why = "it is declared without " + doubt.Lacks + "; DROP the captured table and its views, and declare it without a list of columns"
 		}

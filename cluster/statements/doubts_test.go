@@ -14,7 +14,7 @@ func TestUndescribedTextWarns(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		const topic, warning = "db.public.t", "no connector has described it"
 		w.topic(topic, 1)
-		w.produce(client.Record{Topic: topic, Key: []byte(`{"id":1}`), Value: []byte(`{"op":"r","after":{"id":1,"code":"NL "}}`)})
+		w.produce(client.Record{Topic: topic, Key: []byte(`{"id":1}`), Value: []byte(`{"op":"r","after":{"id":1,"code":"NL"}}`)})
 		w.warns("EXPLAIN SELECT id FROM t WHERE code = 'NL'", warning, true)
 		w.warns("CREATE MATERIALIZED VIEW v AS SELECT code FROM t WHERE id = 1", "warning", false)
 		w.warns("EXPLAIN SELECT max(code) FROM t", warning, true)

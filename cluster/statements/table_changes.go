@@ -79,7 +79,7 @@ func (e *Engine) followTables(ctx context.Context) error {
 // followTable gives a declaration the columns of its table, or stores why the two differ.
 func (b *binder) followTable(s *source, t CapturedTable, shape string) {
 	next := *s
-	changed := next.observe(t.Columns, describedType, s.Seen == nil)
+	changed := next.observe(t.Columns, describedType, s.Seen == nil || s.Doubts == nil) // records tell less than the first description
 	followed := withColumns(s.Source, t.Columns, changed)
 	next.Shape, next.Differs, next.Origin = shape, "", t.origin()
 	change := difference(s.Source, followed, func(name string) bool { return hasColumn(followed, name) })

@@ -66,6 +66,9 @@ func TestMixedPrecisionsWarn(t *testing.T) {
 		for from, want := range map[string]bool{
 			"c JOIN f ON at = z": true, "f JOIN c ON at = l": true, "c, f WHERE at = z OR c.id = f.id": true,
 			"c WHERE at IN (SELECT z FROM f)": true, "c JOIN f ON at = date_trunc('milliseconds', z)": false,
+			"c WHERE at = to_timestamp(id * 0.0001)": true, "c WHERE at = (id::text)::timestamptz + id * interval '1 microsecond'": true,
+			"c WHERE at = ANY (ARRAY[to_timestamp(id::float8 / 7)])": true, "c WHERE at = to_timestamp(id) + interval '1 day'": false,
+			"c WHERE at = to_timestamp(1.0001)": false, "c WHERE at = date_trunc('milliseconds', to_timestamp(id * 0.0001))": false,
 			"c, f WHERE at = '2026-01-01' AND z = l": false, "c JOIN f ON at::date = z::date": false,
 			"c JOIN f ON at = date_trunc('milliseconds', l)": false, "c JOIN f ON at = z + interval '1 day'": true,
 			"c, f WHERE at + interval '1 day' <> z": true, "c WHERE at = (SELECT max(z - interval '1 day') FROM f)": true,

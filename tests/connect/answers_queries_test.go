@@ -58,7 +58,7 @@ var queryShapes = []string{
 	"~SELECT min(id) AS id, count(*) AS n, $x AS $X FROM $A a GROUP BY $x",
 	"~SELECT max(id) AS id, sum(n) AS n, $x AS $X, $z AS $Z FROM $A a GROUP BY $x, $z",
 	"~SELECT count(*) AS id, n, min($x) AS $X FROM $A a GROUP BY n",
-	"~SELECT count(*) AS id, count($z) AS n, max($x) AS $X FROM $A a WHERE id = id + 0", // with an index, MariaDB has another max of an ENUM
+	"~SELECT count(*) AS id, count($z) AS n, max($x) AS $X FROM $A a",
 	"SELECT count(DISTINCT $x) AS id, n FROM $A a GROUP BY n",
 	"~SELECT DISTINCT 0 AS id, n, $x AS $X FROM $A a",
 	"SELECT a.id, b.id AS n, b.$y AS $X FROM $A a JOIN $B b ON a.$x = b.$y",

@@ -334,15 +334,16 @@ func TestDatabaseTypesOfMySQL(t *testing.T) {
 			c := newTypesClient(t, s, typedTable(columns)+";"+mysqlCharacters(collations)+`; CREATE TABLE k (name varchar(9) PRIMARY KEY);
 				CREATE TABLE w (id int PRIMARY KEY, s set('b', 'a'), bits bit(4), f float, j json, v text CHARACTER SET utf8mb4);
 				INSERT INTO w VALUES (1, 'a', 1, 0.1, 'null', 'ø'), (2, 'b', 2, 0.5, NULL, 'o')`, "topic.creation.default.partitions=3")
-			c.checkAll(`SELECT min(e), max(e), max(b) FROM t
+			c.checkAll(`SELECT min(lower(e)), max(b) FROM t
+				!SELECT min(e), max(e) FROM t
 				SELECT id FROM t WHERE e > 2 OR e IN (1, 7)
 				SELECT id FROM t WHERE v LIKE 'An_' OR b LIKE 'bob' OR concat(v, 'x') = 'ABX'
 				SELECT t.id, u.id FROM t JOIN t u ON t.v = u.b
 				SELECT id, f, f * f, v FROM w WHERE s = 'A' AND j IS NOT NULL AND f NOT IN (0.1, 0.2)
 				SELECT id FROM w WHERE f = 0.1 OR f = '0.5'
 				SELECT id FROM w ORDER BY CASE WHEN id = 1 THEN 'low' ELSE 'high' END, id
-				!SELECT id FROM w WHERE f = '0.1'
-				!SELECT id FROM w WHERE f IN ('0.1', '2')
+				SELECT id FROM w WHERE f = '0.1'
+				SELECT id FROM w WHERE f IN ('0.1', '2')
 				!SELECT CASE WHEN id = 1 THEN 'a' ELSE 'B' END AS k, count(*) FROM w GROUP BY k ORDER BY k
 				!SELECT max(CASE WHEN id = 1 THEN 'a' ELSE 'B' END) FROM w
 				!SELECT id FROM w ORDER BY s
@@ -359,6 +360,7 @@ func TestDatabaseTypesOfMySQL(t *testing.T) {
 			c.from.Exec(t, "INSERT INTO k VALUES ('søren')")
 			c.query("FLUSH")
 			c.checkAll("!SELECT * FROM k WHERE name = 'soren'\n!SELECT * FROM names WHERE name = 'soren'")
+			c.checkAll("!SELECT * FROM names2 WHERE name IN ('soren', 'x')\n!SELECT * FROM names2 WHERE name = 'SØREN'")
 		})
 	}
 }

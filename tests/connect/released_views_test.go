@@ -63,6 +63,9 @@ func TestReleasedViews(t *testing.T) {
 func newReleasedViews(t *testing.T, s system, release string) *releasedViews {
 	from := s.database(t)
 	r := &releasedViews{t: t, db: from.Session(t), types: comparedTypes(s, false)}
+	for i, k := range r.types { // the release cannot read these
+		r.types[i].values = slices.DeleteFunc(k.values, func(v string) bool { return strings.Contains(v, "infinity") })
+	}
 	r.db.Rows(t, s.typesSetup()+kindsTable(r.types))
 	r.insert(0)
 	// No view reads the table extremes, which also has the unreadable values.
@@ -111,9 +114,10 @@ func (r *releasedViews) writeScript(space, keys string) {
 	}
 	for _, f := range []string{"json", "avro"} {
 		for _, v := range [][2]string{
-			{"whole", "SELECT * FROM kinds"},
+			{"whole", "SELECT * FROM kinds WHERE public.kinds.id >= 0"},
 			{"joined", "SELECT d.* FROM declared d JOIN kinds k ON k.id = d.id"},
 			{"grouped", "SELECT id, " + keys + ", count(*) AS n FROM whole_" + f + " GROUP BY id, " + keys},
+			{"grouped_doc", fmt.Sprintf("SELECT id + 0 AS id, %s, %s FROM kinds GROUP BY 1, %[1]s, %[2]s", keys, r.columns("json"))},
 			{"nested", "SELECT id, " + r.columns("json") + " -> 'a' -> 0 AS part FROM kinds"},
 			{"visited", "SELECT code, at, max(share) AS share, min(opens) AS opens, count(*) AS n FROM visits GROUP BY code, at"},
 		} {

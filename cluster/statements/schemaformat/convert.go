@@ -46,7 +46,12 @@ func convert(from, to row.Type) (conversion, bool) {
 	case a == row.BigInt && b == row.Timestamp:
 		return unchanged, true
 	case a == row.Date && b == row.Timestamp:
-		return func(v row.Value) (row.Value, error) { return row.FromInt(v.Int() * dayMs), nil }, true
+		return func(v row.Value) (row.Value, error) {
+			if row.IsInfinite(a, v) {
+				return row.Infinity(b, v.Int()), nil
+			}
+			return row.FromInt(v.Int() * dayMs), nil
+		}, true
 	case isWhole(a) && isMoment(b):
 		return func(v row.Value) (row.Value, error) { return row.ParseCount(b, strconv.FormatInt(v.Int(), 10)) }, true
 	case a == row.Varchar && !to.Nested(), a == row.Decimal && isNumber(b):

@@ -162,6 +162,9 @@ func wellKnown(d protoreflect.MessageDescriptor, declared protoreflect.FieldDesc
 func readDate(c *cursor) row.Value {
 	f, _ := c.small()
 	date := time.Date(int(f[1]), time.Month(f[2]), int(f[3]), 0, 0, 0, 0, time.UTC)
+	if day := row.FromInt(date.UnixMilli() / dayMs); row.IsInfinite(row.Date, day) {
+		return day
+	}
 	if f[1] < 1 || f[1] > 9999 || int64(date.Month()) != f[2] || int64(date.Day()) != f[3] {
 		c.fail(errNoDay)
 	}

@@ -156,4 +156,8 @@ func (in *inputs) Missed(topic string, p record.Partition, from, to record.Offse
 }
 
 // Warn implements scan.Owner.
-func (in *inputs) Warn(text string) { in.tally.warn(text) }
+func (in *inputs) Warn(text string) {
+	if !slices.Contains(in.Inexact, text) {
+		in.tally.warn(text)
+	}
+}

@@ -192,6 +192,9 @@ func (q *query) rank(n *rel.Node, op *rel.Rank, at place) operator {
 }
 
 func saturatingAdd(a, b int64) int64 {
+	if row.IsInfinite(row.Timestamp, row.FromInt(a)) { // for the bounds of windows and joins
+		return a
+	}
 	switch sum := a + b; {
 	case b > 0 && sum < a:
 		return math.MaxInt64

@@ -18,7 +18,7 @@ func WindowStarts(w *rel.Window, ms int64) iter.Seq[int64] {
 			return
 		}
 		for age := sinceLast + (w.SizeMs-1-sinceLast)/advance*advance; age >= 0; age -= advance {
-			if !yield(saturatingAdd(ms, -age)) {
+			if !yield(saturatingAdd(ms, -age)) || row.IsInfinite(row.Timestamp, row.FromInt(ms)) {
 				return
 			}
 		}

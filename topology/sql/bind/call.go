@@ -70,6 +70,10 @@ func (b *binder) resolveCall(e *syntax.Call, s *scope, inner clause) *syntax.Cal
 	s.clause = inner
 	e = b.resolveOperands(e, s).(*syntax.Call)
 	e.Name.Text, e.Name.Quoted = strings.ToUpper(e.Name.Text), false
+	if e.OrderBy = b.withNulls(e.OrderBy, s.from); e.Over != nil {
+		e.Over = new(*e.Over)
+		e.Over.OrderBy = b.withNulls(e.Over.OrderBy, s.from)
+	}
 	return e
 }
 

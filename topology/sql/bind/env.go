@@ -21,6 +21,8 @@ type Env struct {
 	Relation func(schema, name syntax.Name) (Relation, error)
 	// Public lists the names that mean the same with and without the schema public, outside views.
 	Public []string
+	// Databases, if set, tells where the rows of a source come from.
+	Databases func(source.Source) rel.Databases
 }
 
 // Relation is what a name stands for: a Source, a View, or else constant Rows with their Columns.

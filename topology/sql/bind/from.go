@@ -61,6 +61,7 @@ func (b *binder) tableRef(ref *syntax.TableRef, s *scope) *from {
 	f := b.relationRef(found, ref)
 	if ref.Alias.Name.Text == "" {
 		f.relations[0].schema = cmp.Or(found.Schema, b.spelling(ref.Schema))
+		f.relations[0].bare = ref.Schema.Text == ""
 	}
 	return f
 }

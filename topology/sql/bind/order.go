@@ -12,13 +12,26 @@ func sortKey(column int, o syntax.Order) rel.SortKey {
 	return rel.SortKey{Column: column, Descending: o.Descending, NullsFirst: o.NullsFirst}
 }
 
+// withNulls returns a copy of an order in which NULL has its place. If only MySQL's tables are read, it is the least value, as there.
+func (b *binder) withNulls(order []syntax.Order, f *from) []syntax.Order {
+	least := len(order) > 0 && f != nil && !b.failed() && b.env.NoRules == nil && b.env.Databases != nil && b.spend(f.size) &&
+		rel.DatabasesOf(f.node, b.env.Databases) == rel.MySQL
+	order = slices.Clone(order)
+	for i, o := range order {
+		if order[i].NullsAsUsual = false; least && !o.NullsAsUsual {
+			order[i].NullsFirst = !o.Descending
+		}
+	}
+	return order
+}
+
 // orderBy returns the order as indexes of items.
 func (b *binder) orderBy(q *selection, order []syntax.Order) (keys []rel.SortKey) {
 	distinct := q.Distinct && len(q.DistinctOn) == 0
 	if distinct && q.visible == 0 {
 		b.refuse(syntaxError, q.Pos, "SELECT DISTINCT needs a column")
 	}
-	for _, o := range order {
+	for _, o := range b.withNulls(order, q.from) {
 		i := b.sortItem(q, o.Expr)
 		if i >= q.visible && distinct {
 			b.refuse(invalidColumnReference, o.Expr.Position(), "with DISTINCT, ORDER BY takes only what is selected; select this too")

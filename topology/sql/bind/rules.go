@@ -14,6 +14,7 @@ import (
 // ruledSource returns a source with the rules that the statement can follow. ksqlDB's continuous statements partition and join by
 // the bytes of record keys, so they compare bytes, and are warned where that matters.
 func (b *binder) ruledSource(s *source.Source) *source.Source {
+	b.ruled = b.ruled || b.env.Databases != nil && b.env.Databases(*s).Captured()
 	if !slices.ContainsFunc(s.Columns, func(c source.Column) bool { return expr.HasRules(c.Type) }) {
 		return s
 	}

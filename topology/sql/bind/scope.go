@@ -32,6 +32,7 @@ type relation struct {
 	name     syntax.Name
 	original string // the name that an alias hides
 	schema   string // "" with an alias, or if it is unknown
+	bare     bool   // FROM names it without a schema
 	fields   []field
 	key      []*column // the primary key, if it is a table
 	scalar   bool      // it is a function with one column, which its name also stands for
@@ -120,14 +121,22 @@ func (b *binder) fieldsNamed(n syntax.Name, fields []field) []field {
 	return nil
 }
 
-// relationNamed returns nil if there is none.
+// relationNamed returns nil if there is none. As in release 0.3.0, public.t also means what FROM calls t, whatever its schema.
 func (b *binder) relationNamed(schema, n syntax.Name, s *scope) (*relation, *scope) {
+	r, owner := b.relationAmong(n, s, func(r *relation) bool { return schema.Text == "" || r.schema == "" || schema.Matches(r.schema) })
+	if r == nil && schema.Matches("public") {
+		return b.relationAmong(n, s, func(r *relation) bool { return r.bare })
+	}
+	return r, owner
+}
+
+func (b *binder) relationAmong(n syntax.Name, s *scope, fits func(*relation) bool) (*relation, *scope) {
 	for ; s != nil; s = s.parent {
 		if s.from == nil {
 			continue
 		}
 		found := matching(b, n, s.from.relations, func(r *relation) string {
-			if schema.Text != "" && r.schema != "" && !schema.Matches(r.schema) {
+			if !fits(r) {
 				return ""
 			}
 			return r.name.Text

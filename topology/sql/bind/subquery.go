@@ -3,6 +3,7 @@ package bind
 import (
 	"slices"
 
+	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -73,6 +74,9 @@ func (b *binder) quantified(e *syntax.Quantified, sub *syntax.Subquery, s *scope
 	t := b.selected(r)
 	columns, values := slices.Clone(t.columns), variables(t.columns, e.Pos)
 	for i := range parts {
+		if b.untyped(parts[i]) && columns[i].typ.Rules.Is(dbtype.MySQLFloat) { // MySQL does not round it to a FLOAT
+			parts[i] = b.cast(parts[i], row.Of(row.Double))
+		}
 		pair := []syntax.Expr{parts[i], values[i]}
 		if common := b.unifyCompared(undefinedFunction, "a comparison with a subquery", pair); pair[1] != values[i] {
 			columns[i] = b.newColumn(r.names[i], common)

@@ -91,6 +91,7 @@ func (l *lowering) residual(op *rel.Join, leftWidth int) (matches func(row.Row) 
 		from, to := r[b.Left], r[leftWidth+b.Right]
 		ms := to.Int() - from.Int()
 		exact := (ms < 0) == (to.Int() < from.Int()) // no overflow
-		return from.Set && to.Set && exact && b.LowMs <= ms && ms <= b.HighMs && (rest == nil || rest(r))
+		within := exact && b.LowMs <= ms && ms <= b.HighMs || ms == 0 && row.IsInfinite(row.Timestamp, from)
+		return from.Set && to.Set && within && (rest == nil || rest(r))
 	}, nil
 }

@@ -29,7 +29,9 @@ func (l *lowering) window(n *rel.Node, w *rel.Window, f flow) (flow, error) {
 		}
 	}
 	f.stream = l.stateless(f, operator.FlatMap(func(r row.Row) (all []row.Row, _ error) {
-		if r[w.Time].Set {
+		if at := r[w.Time]; row.IsInfinite(row.Timestamp, at) {
+			all = append(all, append(slices.Clip(r), at, at))
+		} else if at.Set {
 			for start := range batch.WindowStarts(w, r[w.Time].Int()) {
 				all = append(all, append(slices.Clip(r), row.FromInt(start), row.FromInt(max(start, start+w.SizeMs))))
 			}

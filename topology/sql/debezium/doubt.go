@@ -18,6 +18,8 @@ type Doubt struct {
 const (
 	LacksMicros      = "microseconds"
 	LacksDescription = "a connector's description"
+	LacksPadding     = "the type char(n)"
+	LacksCollation   = "MySQL's collation"
 )
 
 func scalarOf(t row.Type) row.Type {

@@ -21,7 +21,8 @@ type Format struct {
 	auto connect.Format
 	json format.Format
 
-	missing func(topic, column string, seenMs int64) error // see OnMissing
+	missing  func(topic, column string, seenMs int64) error // see OnMissing
+	infinite func() error                                   // see OnInfinite
 
 	// A converter serves one goroutine at a time. A sync.Pool would drop the schemas that it has cached.
 	mu   sync.Mutex

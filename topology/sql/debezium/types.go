@@ -1,6 +1,8 @@
 package debezium
 
 import (
+	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/millstream-io/millstream/topology/connect/change"
@@ -20,7 +22,10 @@ func fieldType(s *data.Schema) row.Type {
 	switch { // an external Debezium
 	case s == nil:
 	case s.Type == data.TypeArray:
-		return row.ArrayOf(fieldType(s.Element))
+		if t = fieldType(s.Element); t.Kind == row.Varchar && IsPlainText(t) {
+			t = withSourceType(t, s.Parameters)
+		}
+		return row.ArrayOf(t)
 	case s.Type == data.TypeFloat32:
 		t.Postgres, t.Rules = "float4", &dbtype.Rules{Class: dbtype.Real}
 	case t.Kind == row.JSON:
@@ -29,9 +34,30 @@ func fieldType(s *data.Schema) row.Type {
 		t.Rules = &dbtype.Rules{Class: dbtype.Unordered, Name: s.Name}
 	case strings.HasPrefix(s.Name, "io.debezium.") && logicalKinds[s.Name] == row.Unknown && !t.Nested() && s.Name != "io.debezium.time.Year":
 		t.Rules = &dbtype.Rules{Class: dbtype.Opaque, Name: s.Name}
+	case IsPlainText(t):
+		return withSourceType(t, s.Parameters)
 	}
 	return t
 }
+
+// withSourceType marks text by the parameters of Debezium's column.propagate.source.type. They do not tell a collation.
+func withSourceType(t row.Type, parameters map[string]string) row.Type {
+	name := strings.ToLower(parameters["__debezium.source.column.type"])
+	name = strings.Trim(name[strings.LastIndexByte(name, '.')+1:], `"_`) // without its schema, and the mark of an array
+	if _, known := postgresClasses[name]; name == "" || name == "varchar" || name == "money" || !known && textTypes.MatchString(name) {
+		return t
+	}
+	length, _ := strconv.Atoi(parameters["__debezium.source.column.length"]) // 0 if it is missing
+	if length > maxCharLength {
+		length = 0
+	}
+	return withPostgresRules(t, change.ColumnType{Name: name, Length: length, Collation: "that Debezium does not tell"})
+}
+
+// maxCharLength is PostgreSQL's. Debezium gives a larger number for no limit.
+const maxCharLength = 10 << 20
+
+var textTypes = regexp.MustCompile(`\b(n?(var)?char(acter|2)?|(tiny|medium|long|n)?text)\b`)
 
 // withRules marks the type that a record's schema gives to a scalar.
 func withRules(t row.Type, c change.ColumnType) row.Type {

@@ -171,7 +171,7 @@ func (b *binder) timeArithmetic(e *syntax.Binary, x, y operand) Compiled {
 	isSpan := y.Type.Kind == row.BigInt || y.Type.Kind == row.Unknown || y.Type.Kind == row.Int && x.Type.Kind == row.Timestamp
 	switch {
 	case e.Op == "-" && x.Type.Kind == row.Date && y.Type.Kind == row.Date:
-		return b.pair(typeInt, x, y, wholeOperation(e.Op, row.Int, fail))
+		return b.pair(typeInt, b.finiteDay(x), b.finiteDay(y), wholeOperation(e.Op, row.Int, fail))
 	case e.Op == "-" && isDay(y.Type) && isInstant(x.Type):
 		return b.pair(typeBigInt, b.instant(x), b.instant(y), onMs)
 	case isDay(x.Type) && isSpan && (e.Op == "+" || e.Op == "-"):
@@ -186,7 +186,7 @@ func isInstant(t row.Type) bool { return isDay(t) || isWhole(t) || t.Kind == row
 
 // instant converts x to milliseconds.
 func (b *binder) instant(x operand) operand {
-	if x.Type.Kind == row.Date {
+	if x = b.finiteDay(x); x.Type.Kind == row.Date {
 		return b.widen(x, typeTimestamp)
 	}
 	return x

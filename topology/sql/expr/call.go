@@ -172,6 +172,7 @@ type values [4]row.Value
 // strict applies f to the arguments. The result is NULL if any argument is.
 func (c *call) strict(t row.Type, f func(values) row.Value) Compiled {
 	args := c.args
+	f = c.keepingInfinity(f)
 	return c.fold(t, func(r row.Row) row.Value {
 		var a values
 		bytes := 0

@@ -74,7 +74,7 @@ func (c converter) step(from, to row.Type) (s step, ok bool) {
 	case isNumber(from) && isNumber(to):
 		return c.number(from, to)
 	case from.Kind == row.Date && to.Kind == row.Timestamp:
-		return func(v row.Value) row.Value { return row.FromInt(v.Int() * dayMs) }, true
+		return c.fail.unlessInfinite(from, to, func(v row.Value) row.Value { return row.FromInt(v.Int() * dayMs) }), true
 	case from.Kind == row.Struct && to.Kind == row.Struct:
 		return c.fields(from.Fields, to.Fields)
 	case from.Nested() && from.Kind == to.Kind:
@@ -109,13 +109,14 @@ func (c converter) explicit(from, to row.Type) (s step, ok bool) {
 			return c.fail.bounded(string(row.AppendText(room[:0], from, v)))
 		}, true
 	case from.Kind == row.Timestamp && to.Kind == row.BigInt:
-		return wholeMillis, true
+		return c.fail.unlessInfinite(from, to, wholeMillis), true
 	case from.Kind == row.Boolean && isWhole(to):
 		return nil, true
 	case from.Kind == row.Timestamp && to.Kind == row.Date:
-		return func(v row.Value) row.Value { return row.FromInt((v.Int() - floorMod(v.Int(), dayMs)) / dayMs) }, true
+		day := func(v row.Value) row.Value { return row.FromInt((v.Int() - floorMod(v.Int(), dayMs)) / dayMs) }
+		return c.fail.unlessInfinite(from, to, day), true
 	case from.Kind == row.Timestamp && to.Kind == row.Time:
-		return timeOfDay, true
+		return c.fail.unlessInfinite(from, to, timeOfDay), true
 	case isWhole(from) && to.Kind == row.Boolean:
 		return func(v row.Value) row.Value { return row.FromBool(v.Num != 0) }, true
 	}

@@ -209,6 +209,7 @@ func (c *call) choose(overloads []overload, types []row.Type, below int) (best *
 		}
 	}
 	c.result = concrete(best.result)
+	c.guardInfinity(best)
 	return best
 }
 

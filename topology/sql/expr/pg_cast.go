@@ -312,7 +312,7 @@ func (c pgConverter) moment(from, to row.Type) step {
 	if from.Kind == to.Kind && fromZone == toZone {
 		return nil
 	}
-	return func(v row.Value) row.Value {
+	return c.fail.unlessInfinite(from, to, func(v row.Value) row.Value {
 		local := calendar.ToLocal(v.Int(), fromZone)
 		switch days, clock := calendar.Split(local); {
 		case toDate:
@@ -323,7 +323,7 @@ func (c pgConverter) moment(from, to row.Type) step {
 			local *= dayMs
 		}
 		return c.fail.timestamp(calendar.FromLocal(local, toZone)).AddMicros(v.SubMillis())
-	}
+	})
 }
 
 func (c pgConverter) fields(from, to row.Type) (step, bool) {

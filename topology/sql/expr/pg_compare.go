@@ -31,10 +31,10 @@ func (b *binder) pgMatch(at syntax.Expr, x, y operand) (match, bool) {
 	}
 	left, _ := pgConverter{b, b.failure(at)}.step(xType, t)
 	if xType.Kind == row.Unknown || x.Constant && micros.Any(yType, micros.Coarse) {
-		typed := b.pgCoerce(b.comparedWith(b.adopt(x, yType), yType), t)
+		typed := b.pgCoerce(b.comparedWith(b.adopt(x, comparand(yType)), yType), t)
 		left = func(row.Value) row.Value { return typed.Eval(nil) }
 	}
-	return match{left, b.pgCoerce(b.adopt(y, xType), t), pgOrder(t)}, true
+	return match{left, b.pgCoerce(b.adopt(y, comparand(xType)), t), pgOrder(t)}, true
 }
 
 // pgComparedAs returns the type in which x and y are compared.
@@ -43,7 +43,7 @@ func (b *binder) pgComparedAs(at syntax.Expr, x, y operand) (row.Type, bool) {
 	if !ok {
 		b.refuseAs(codeUndefined, at, "%s cannot be compared with %s%s", pgtext.TypeName(x.Type), pgtext.TypeName(y.Type), comparisonHint(x, y))
 	}
-	if t = compared(t); t.Postgres == "bpchar" && !t.Rules.Is(dbtype.Char) { // its padding does not count
+	if t = comparand(compared(t)); t.Postgres == "bpchar" && !t.Rules.Is(dbtype.Char) { // its padding does not count
 		t = collated(typeVarchar, collationOf(t))
 	}
 	return pgUnlimited(pgOperandType(x, y, t)), ok
@@ -59,7 +59,7 @@ func (b *binder) pgUnifyIn(x operand, list []operand) operand {
 	if !ok {
 		return x
 	}
-	t = pgUnlimited(t)
+	t = pgUnlimited(comparand(t))
 	for i := range list {
 		list[i] = b.comparedWith(b.pgCoerce(list[i], t), x.Type)
 	}
@@ -69,7 +69,7 @@ func (b *binder) pgUnifyIn(x operand, list []operand) operand {
 // pgNullIf returns its first argument as the comparison has converted it.
 func pgNullIf(c *call) Compiled {
 	x, y := c.args[0], c.args[1]
-	x = c.adopt(x, y.known())
+	x = c.adopt(x, comparand(y.known()))
 	if t, ok := pgCommon(x.Type, y.known()); ok && pgIsNumber(t) && !isWhole(t) && x.Type.Kind != row.Double {
 		x = c.pgCoerce(x, pgOperandType(x, y, t))
 	}
@@ -83,13 +83,13 @@ func (b *binder) quantified(e *syntax.Quantified) Compiled {
 	if anyBad(x, array) {
 		return Compiled{}
 	}
-	if array = b.adopt(array, row.ArrayOf(x.known())); array.Type.Kind != row.Array {
+	if array = b.adopt(array, row.ArrayOf(comparand(x.known()))); array.Type.Kind != row.Array {
 		return b.refuseAs(codeWrongObject, e.Array, "ANY and ALL take an array or a subquery, not %s", pgtext.TypeName(array.Type))
 	}
 	if x.Type.Kind != row.Array {
 		array = b.flatten(array)
 	}
-	x = b.adopt(x, *array.Type.Element)
+	x = b.adopt(x, comparand(*array.Type.Element))
 	x, array = b.comparedWith(x, *array.Type.Element), b.comparedWith(array, row.ArrayOf(x.Type))
 	element := operand{Column(1, *array.Type.Element), e.Array}
 	test := b.elementTest(e, operand{Column(0, x.Type), e.X}, element)

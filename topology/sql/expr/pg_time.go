@@ -38,6 +38,8 @@ var pgTimeFunctions = []*builtin{
 		overloads: pgBuilt("timestamp|timestamptz: T T? -> interval", pgAge)},
 	{names: "TIMEZONE", forms: "(zone, time) → TIMESTAMP", about: "The same as time AT TIME ZONE zone.",
 		overloads: pgBuilt("text|interval: T timestamptz -> timestamp; text|interval: T timestamp -> timestamptz", pgAtZone)},
+	{names: "ISFINITE", forms: "(time) → BOOLEAN", about: "Whether it is neither infinity nor -infinity.",
+		overloads: pgStrict("date|timestamp|timestamptz|interval: T -> bool", pgIsFinite)},
 	{names: "MAKE_DATE", forms: "(year, month, day) → DATE", about: "A date from its fields.",
 		overloads: pgLax("int int int -> date", pgMakeTime)},
 	{names: "MAKE_TIME", forms: "(hour, minute, seconds) → TIME", about: "A time of day from its fields.",

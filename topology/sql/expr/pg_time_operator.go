@@ -60,9 +60,8 @@ func pgTimeShifts(sign int64) []overload {
 		}),
 		pgBuilt("timestamp|timestamptz: T interval -> T; date interval -> timestamp", func(c *call) Compiled {
 			zone := c.zoneOf(c.result)
-			return c.pair(c.result, c.pgCoerce(c.args[0], c.result), c.args[1], func(u, v row.Value) row.Value {
-				return c.fail.instant(shifted(u, by(v), zone))
-			})
+			c.args[0] = c.pgCoerce(c.args[0], c.result)
+			return c.strict(c.result, func(a values) row.Value { return c.fail.instant(shifted(a[0], by(a[1]), zone)) })
 		}),
 		pgStrict("time interval -> time", func(_ *call, a values) row.Value { return timeOfDay(a[0].AddMicros(by(a[1]).Micros())) }),
 		pgStrict("interval interval -> interval", func(c *call, a values) row.Value { return c.fail.interval(intervalOf(a[0]).Add(by(a[1]))) }))

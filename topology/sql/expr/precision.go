@@ -54,9 +54,9 @@ func (p Precision) parsedAs(t row.Type) row.Type {
 	return micros.Mark(t, func(t *row.Type) { t.Millis = !t.Micros })
 }
 
-// parsed is Fit for the result of package pgtext.
+// parsed is Fit for the result of package pgtext. Plans in milliseconds have no infinity, since release 0.3.0 may run them.
 func (p Precision) parsed(t row.Type, v row.Value, err error) (row.Value, error) {
-	if v = p.Fit(t, v); err == nil && roundedOut(t, v) {
+	if v = p.Fit(t, v); err == nil && (roundedOut(t, v) || p != Micros && micros.HasInfinity(&t, v)) {
 		return null, syntax.Codef("22008", syntax.Pos{}, "%s", Message(whyTimeField))
 	}
 	return v, err
@@ -64,7 +64,7 @@ func (p Precision) parsed(t row.Type, v row.Value, err error) (row.Value, error)
 
 // roundedOut reports whether rounding has taken a time to the end of its range.
 func roundedOut(t row.Type, v row.Value) bool {
-	return t.Kind == row.Time && v.Int() >= dayMs || t.Kind == row.Timestamp && v.Int() >= endMs
+	return t.Kind == row.Time && v.Int() >= dayMs || t.Kind == row.Timestamp && v.Int() >= endMs && !row.IsInfinite(t.Kind, v)
 }
 
 // RoundedLiteral is the warning for a comparison with RoundedMillis whose literal is rounded up.
@@ -128,6 +128,9 @@ func (b *binder) rounded(x operand, fail failure) operand {
 		return x
 	}
 	round := func(t row.Type, v row.Value) row.Value {
+		if row.IsInfinite(t.Kind, v) {
+			return v
+		}
 		origin := int64(0)
 		if t.Kind == row.Timestamp {
 			origin = postgresEpochUs

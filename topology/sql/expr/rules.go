@@ -176,3 +176,11 @@ func ruledCanonical(t row.Type) step {
 }
 
 func nearestReal(v row.Value) row.Value { return row.FromFloat(float64(float32(v.Float()))) }
+
+// comparand returns the type of a quoted literal or a parameter that is compared with t. MySQL does not round it to a FLOAT.
+func comparand(t row.Type) row.Type {
+	if t.Rules.Is(dbtype.MySQLFloat) {
+		return typeDouble
+	}
+	return t
+}

@@ -207,6 +207,9 @@ func (c *call) applyRules() *overload {
 	return nil
 }
 
+const enumExtreme = "min and max of an ENUM may differ from the database's, which compares positions if it uses an index, and else text; " +
+	"cast the column to text, or write ORDER BY with LIMIT 1"
+
 func (c *call) ruledArgument(i int, x operand) operand {
 	among, rules := func(names []string) bool { return slices.Contains(names, c.name) }, x.Type.Rules
 	searches := among(searchingCalls) || strings.HasPrefix(c.name, "REGEXP_")
@@ -215,6 +218,9 @@ func (c *call) ruledArgument(i int, x operand) operand {
 	}
 	switch {
 	case among(orderingCalls), among(orderingByCalls) && i == 1:
+		if (c.name == "MIN" || c.name == "MAX") && c.scope.Inexact != nil && rules.HasTwoOrders() {
+			c.scope.Inexact(enumExtreme, true)
+		}
 		x.Type = compared(x.Type)
 		return c.using(x, x.Type, dbtype.Order)
 	case among(equatingCalls):

@@ -246,7 +246,8 @@ func (s *shape) convert(raw string) (row.Value, error) {
 	case first > '9' || kind == row.Bytes || kind == row.Interval || s.t.Nested():
 		return row.Value{}, errors.New("it is " + kindOf(raw))
 	case kind == row.Timestamp || kind == row.Date || kind == row.Time:
-		return row.ParseCount(kind, raw)
+		v, err := row.ParseCount(kind, raw)
+		return orInfinite(kind, raw, v, err)
 	}
 	return row.ParseText(s.t, raw)
 }
@@ -263,7 +264,8 @@ func fromText(t *row.Type, text string) (row.Value, error) {
 	case t.Nested():
 		return row.Value{}, errText
 	}
-	return row.ParseText(*t, text)
+	v, err := row.ParseText(*t, text)
+	return orInfinite(t.Kind, text, v, err)
 }
 
 func kindOf(raw string) string {

@@ -31,6 +31,13 @@ var (
 const maxTimeBytes = 128
 
 func parseTime(t row.Type, s string, zone *time.Location) (row.Value, error) {
+	switch {
+	case t.Kind == row.Time:
+	case strings.EqualFold(s, "infinity"):
+		return row.Infinity(t.Kind, 1), nil
+	case strings.EqualFold(s, "-infinity"):
+		return row.Infinity(t.Kind, -1), nil
+	}
 	us, stated, err := parseLocal(t.Kind, s, t.Millis)
 	v := row.FromMicros(us)
 	local := v.Int()
@@ -56,8 +63,6 @@ func parseLocal(k row.Kind, s string, truncate bool) (local int64, stated *time.
 		return 0, nil, errTime
 	case strings.EqualFold(s, "epoch") && k != row.Time:
 		return 0, time.UTC, nil
-	case strings.EqualFold(strings.TrimPrefix(s, "-"), "infinity") && k != row.Time:
-		return 0, nil, errTimeField
 	}
 	m := isoTime.FindStringSubmatch(s)
 	if m == nil { // names of months, AM and PM, and other orders of the fields

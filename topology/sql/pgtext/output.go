@@ -75,6 +75,9 @@ func isHalfway(text string, f float64, single bool) bool {
 }
 
 func appendTimestamp(dst []byte, t row.Type, v row.Value, zone *time.Location, iso bool) []byte {
+	if row.IsInfinite(t.Kind, v) {
+		return row.AppendText(dst, t, v)
+	}
 	at := time.UnixMilli(v.Int()).Add(time.Duration(v.SubMillis()) * time.Microsecond)
 	layout := "2006-01-02 15:04:05.999999"
 	if iso {

@@ -15,9 +15,6 @@ import (
 // possible it includes those that differ only for some values. Its error is that of scope.Interrupted.
 func Inexact(p *Plan, scope expr.Scope, possible bool) (warnings []string, err error) {
 	defer checkpoint.Recover(&err)
-	if sortsLiterals(p) {
-		warnings = append(warnings, literalOrder)
-	}
 	if scope.Times = p.Times; !mayBeInexact(p) {
 		return warnings, nil
 	}
@@ -42,7 +39,9 @@ func Inexact(p *Plan, scope expr.Scope, possible bool) (warnings []string, err e
 		for _, e := range Expressions(n) {
 			c.declareUses(n, e)
 		}
-		c.declareComparisons(n, coarse)
+		if coarse {
+			c.equateTimes(n)
+		}
 		return true
 	})
 	return warnings, nil
@@ -58,7 +57,7 @@ func mayBeInexact(p *Plan) bool {
 		}
 		return !ruled
 	})
-	return ruled || fine && coarse || p.Times == expr.RoundedMillis
+	return ruled || coarse && (fine || p.Times == expr.Micros) || p.Times == expr.RoundedMillis
 }
 
 // declareColumnUses reports columns that are inexact as soon as they are read, and join keys of two precisions.

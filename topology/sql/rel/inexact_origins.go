@@ -7,10 +7,11 @@ package rel
 //	ORDER BY CASE WHEN paid THEN 'a' ELSE 'B' END  the database sorts these by its default collation
 
 import (
+	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
+	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/internal/calendar"
 	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
 	"github.com/millstream-io/millstream/topology/sql/internal/micros"
@@ -18,15 +19,10 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-const (
-	literalOrder = `the order of text that consists of literals may differ from the database's; write COLLATE "C" to compare bytes`
-	quotedFloat  = "the comparison of a FLOAT with a quoted number may differ from the database's; write the number without quotes"
-)
-
-// origins visits the expressions that a value is computed from. A Ref is visited only if it cannot be followed, and a Case only by its
-// results. visit returns whether to go on to the operands.
+// origins visits the expressions that a value is computed from, each with its node. A Ref is visited only if it cannot be followed, and
+// is then an output column. A Case is visited only by its results. visit returns whether to go on to the operands.
 type origins struct {
-	visit func(syntax.Expr) bool
+	visit func(*Node, syntax.Expr) bool
 	seen  map[nodeColumn]bool
 }
 
@@ -35,7 +31,7 @@ type nodeColumn struct {
 	column int
 }
 
-func walkOrigins(n *Node, e syntax.Expr, visit func(syntax.Expr) bool) {
+func walkOrigins(n *Node, e syntax.Expr, visit func(*Node, syntax.Expr) bool) {
 	origins{visit, map[nodeColumn]bool{}}.expression(n, e)
 }
 
@@ -52,7 +48,7 @@ func (o origins) expression(n *Node, e syntax.Expr) {
 			}
 			o.expression(n, e.Else)
 		default:
-			return o.visit(e)
+			return o.visit(n, e)
 		}
 		return false
 	})
@@ -80,14 +76,30 @@ func (o origins) output(n *Node, column int) {
 		} else {
 			o.expression(n, op.Calls[column-len(op.GroupBy)])
 		}
-	case *Union:
+	case *Union, *Recursive:
 		for _, input := range n.Inputs {
 			o.output(input, column)
 		}
-	case *Filter, *Sort, *Join, *Rank:
+	case *Filter, *Sort, *Join, *Rank, *Limit, *Window:
 		o.input(n, column)
+	case *Over:
+		if o.input(n, column); column >= len(n.Inputs[0].Columns) {
+			o.expression(n, op.Calls[column-len(n.Inputs[0].Columns)])
+		}
+	case *Unnest:
+		o.input(n, column)
+		for i := 0; column >= len(n.Inputs[0].Columns) && i < len(op.Calls); i++ {
+			o.expression(n, op.Calls[i])
+		}
+	case *Values:
+		for _, r := range op.Exprs {
+			o.expression(n, r[column])
+		}
+		for _, r := range op.Rows {
+			o.visit(n, &syntax.Literal{Type: n.Columns[column].Type, Value: r[column]})
+		}
 	default:
-		o.visit(&Ref{Type: n.Columns[column].Type})
+		o.visit(n, &Ref{Column: column, Type: n.Columns[column].Type})
 	}
 }
 
@@ -104,26 +116,25 @@ func scansType(p *Plan, test func(row.Type) bool) (found bool) {
 	return found
 }
 
-// declareComparisons reports quoted numbers beside a FLOAT, and with coarse also equalities of computed times.
-func (c Compiler) declareComparisons(n *Node, coarse bool) {
-	if join, ok := n.Op.(*Join); ok && coarse {
-		left, right := n.Inputs[0].Columns, n.Inputs[1].Columns
+// walkComparisons visits the comparisons in the expressions and the join keys of a node.
+func walkComparisons(n *Node, visit func(x syntax.Expr, others []syntax.Expr, equality bool)) {
+	if join, ok := n.Op.(*Join); ok {
 		for _, k := range join.Keys {
-			c.equateOrigins(n, &Ref{Column: k.Left, Type: left[k.Left].Type}, &Ref{Column: len(left) + k.Right, Type: right[k.Right].Type})
+			visit(inputRef(n, k.Left), []syntax.Expr{inputRef(n, len(n.Inputs[0].Columns)+k.Right)}, true)
 		}
 	}
 	for _, e := range Expressions(n) {
 		syntax.Walk(e, func(e syntax.Expr) bool {
-			x, others, equality := comparedOperands(e)
-			if slices.ContainsFunc(others, isFinerThanFloat) && c.isFloat(x) || isFinerThanFloat(x) && slices.ContainsFunc(others, c.isFloat) {
-				c.Scope.Inexact(quotedFloat, true)
-			}
-			for i := 0; coarse && equality && i < len(others); i++ {
-				c.equateOrigins(n, x, others[i])
+			if x, others, equality := comparedOperands(e); x != nil {
+				visit(x, others, equality)
 			}
 			return true
 		})
 	}
+}
+
+func inputRef(n *Node, column int) *Ref {
+	return &Ref{Column: column, Type: InputColumns(n)[column].Type}
 }
 
 func comparedOperands(e syntax.Expr) (x syntax.Expr, others []syntax.Expr, equality bool) {
@@ -132,6 +143,8 @@ func comparedOperands(e syntax.Expr) (x syntax.Expr, others []syntax.Expr, equal
 		if i := slices.Index([]string{"=", "<>", "IS DISTINCT FROM", "<", "<=", ">", ">="}, e.Op); i >= 0 {
 			return e.X, []syntax.Expr{e.Y}, i < 3
 		}
+	case *syntax.Quantified:
+		return e.X, []syntax.Expr{e.Array}, e.Op == "=" || e.Op == "<>"
 	case *syntax.In:
 		return e.X, e.List, true
 	case *syntax.Between:
@@ -149,8 +162,9 @@ func comparedOperands(e syntax.Expr) (x syntax.Expr, others []syntax.Expr, equal
 	return nil, nil, false
 }
 
-func isCall(c *syntax.Call, name string, leastArgs int) bool {
-	return strings.EqualFold(c.Name.Text, name) && len(c.Args) >= leastArgs
+// isCall takes names that are separated by spaces.
+func isCall(c *syntax.Call, names string, leastArgs int) bool {
+	return slices.Contains(strings.Fields(names), strings.ToLower(c.Name.Text)) && len(c.Args) >= leastArgs
 }
 
 func literalText(e syntax.Expr) (string, bool) {
@@ -160,70 +174,98 @@ func literalText(e syntax.Expr) (string, bool) {
 	return "", false
 }
 
-// isFinerThanFloat reports whether e is a quoted number that no FLOAT equals. MySQL reads it as a DOUBLE, where SQL rounds it.
-func isFinerThanFloat(e syntax.Expr) bool {
-	text, ok := literalText(e)
-	if !ok {
-		return false
-	}
-	f, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
-	return err == nil && float64(float32(f)) != f
-}
-
-func (c Compiler) isFloat(e syntax.Expr) bool {
-	t, err := c.Type(e)
-	return err == nil && t.Rules.Is(dbtype.MySQLFloat)
-}
-
-func (c Compiler) equateOrigins(n *Node, x, y syntax.Expr) {
-	if b := finestOrigin(n, y); micros.IsTime(b) {
-		if t, err := c.Type(y); err == nil && micros.IsTime(t) {
-			c.Scope.Equates(finestOrigin(n, x), b)
+// equateTimes declares the equalities of computed times. A constant is left out, because it is truncated like the other operand.
+func (c Compiler) equateTimes(n *Node) {
+	walkComparisons(n, func(x syntax.Expr, others []syntax.Expr, equality bool) {
+		for _, y := range others {
+			if !equality || !readsRow(y) || !readsRow(x) {
+				continue
+			}
+			if t, err := c.Type(y); err == nil && micros.Any(t, micros.IsTime) {
+				c.Scope.Equates(c.finestOrigin(n, x), c.finestOrigin(n, y))
+			}
 		}
-	}
+	})
 }
 
-// finestOrigin returns the type of the finest column whose fraction of a second reaches e, or no type.
-func finestOrigin(n *Node, e syntax.Expr) (finest row.Type) {
-	walkOrigins(n, e, func(e syntax.Expr) bool {
+func readsRow(e syntax.Expr) (found bool) {
+	syntax.Walk(e, func(e syntax.Expr) bool {
+		_, reads := e.(syntax.Extension)
+		found = found || reads
+		return !found
+	})
+	return found
+}
+
+var subMillisText = regexp.MustCompile(`(?i)\.\d{3}0*[1-9]|\d *(us|micro)|\.\d+ *(ms|milli)`)
+
+// finestOrigin returns the type of the finest column whose fraction of a second reaches e, or no type. A time that is computed from text,
+// from a fraction or by a division counts as a column with microseconds.
+func (c Compiler) finestOrigin(n *Node, e syntax.Expr) (finest row.Type) {
+	computed, fractional := false, []row.Kind{row.Double, row.Decimal, row.Numeric}
+	read := func(t row.Type) {
+		if micros.Any(t, micros.IsTime) && !micros.Any(finest, micros.Fine) {
+			finest = t
+		}
+		computed = computed || t.Kind == row.Varchar || t.Kind == row.JSON || slices.Contains(fractional, t.Kind) ||
+			t.Nested() && !micros.Any(t, micros.IsTime)
+	}
+	walkOrigins(n, e, func(_ *Node, e syntax.Expr) bool {
 		switch e := e.(type) {
 		case *Ref:
-			if micros.IsTime(e.Type) && !finest.Micros {
-				finest = e.Type
-			}
+			read(e.Type)
+		case *Outer:
+			read(e.Type)
+		case *syntax.Parameter:
+			read(c.Parameters[e.Number-1])
+		case *syntax.Literal:
+			computed = computed || slices.Contains(fractional, e.Type.Kind) || micros.IsTime(e.Type) && e.Value.SubMillis() != 0 ||
+				subMillisText.MatchString(e.Value.Text)
+		case *syntax.Binary:
+			computed = computed || e.Op == "/"
 		case *syntax.Cast:
-			return micros.IsTime(e.Type) && e.Type.RoundTo < 1000
+			return !slices.Contains([]row.Kind{row.Date, row.Int, row.BigInt}, e.Type.Kind) && e.Type.RoundTo < 1000
 		case *syntax.Call:
-			if isCall(e, "date_trunc", 1) {
+			if computed = computed || isCall(e, "avg percentile_cont", 1); isCall(e, "date_trunc", 1) {
 				unit, _ := literalText(e.Args[0])
 				return calendar.Unit(strings.ToLower(unit)) == "microsecond"
 			}
-			return !isCall(e, "date_bin", 1) && !isCall(e, "date", 1)
+			return !isCall(e, "date_bin date to_date parse_timestamp from_unixtime", 1)
 		}
 		return true
 	})
+	if computed && c.Scope.Times == expr.Micros {
+		return row.Type{Kind: row.Timestamp, Micros: true}
+	}
 	return finest
 }
 
-// sortsLiterals reports whether the order of literals may depend on a database's default collation. That is not known, so the
-// collations of its tables' columns stand for it.
-func sortsLiterals(p *Plan) (found bool) {
-	collated := func(t row.Type) bool {
-		return t.Rules != nil && !t.Rules.Doubted() && (t.Rules.Collation.Order == dbtype.Never || t.Rules.Collation.Fold != dbtype.NoFold)
-	}
-	if !scansType(p, collated) {
-		return false
+// OriginTypes lists the types of the columns that an output column of n is computed from, without those under COLLATE.
+func OriginTypes(n *Node, column int) (all []row.Type) {
+	origins{func(_ *Node, e syntax.Expr) bool {
+		if ref, ok := e.(*Ref); ok {
+			all = append(all, ref.Type)
+		}
+		cast, ok := e.(*syntax.Cast)
+		return !ok || !cast.Type.Rules.Is(dbtype.Collate)
+	}, map[nodeColumn]bool{}}.output(n, column)
+	return all
+}
+
+// SortsNullsAsGreatest reports whether a plan has such an order for a value that may be NULL.
+func SortsNullsAsGreatest(p *Plan) (found bool) {
+	nullable := func(n *Node, e syntax.Expr) bool {
+		if ref, ok := e.(*Ref); ok {
+			column := scannedColumn(n, ref)
+			found = found || column >= 0 && !n.Op.(*Scan).Source.Columns[column].Key
+		}
+		call, ok := e.(*syntax.Call)
+		return !ok || !isCall(call, "count coalesce", 0)
 	}
 	Walk(p.Root, func(n *Node) bool {
-		_, sorted := comparedColumns(n)
-		for _, key := range sorted {
-			t := n.Inputs[0].Columns[key.Column].Type
-			found = found || isUncollated(t) && hasCollatedOrder(n, &Ref{Column: key.Column})
-		}
-		if op, ok := n.Op.(*Aggregate); ok {
-			for i, call := range op.Calls {
-				extreme := isCall(call, "min", 1) || isCall(call, "max", 1)
-				found = found || extreme && isUncollated(n.Columns[len(op.GroupBy)+i].Type) && hasCollatedOrder(n, call.Args[0])
+		for _, o := range ordersOf(n) {
+			if o.NullsFirst == o.Descending {
+				walkOrigins(n, o.Expr, nullable)
 			}
 		}
 		return !found
@@ -231,32 +273,24 @@ func sortsLiterals(p *Plan) (found bool) {
 	return found
 }
 
-func isUncollated(t row.Type) bool { return t.Kind == row.Varchar && t.Rules == nil }
+// scannedColumn returns the index of an origin among the columns of its source, or -1.
+func scannedColumn(n *Node, origin *Ref) int {
+	if scan, ok := n.Op.(*Scan); ok && scan.Fields[origin.Column] < len(scan.Source.Columns) {
+		return scan.Fields[origin.Column]
+	}
+	return -1
+}
 
-// hasCollatedOrder reports whether e chooses among literals of which two first differ in more than digits or letters of one case.
-func hasCollatedOrder(n *Node, e syntax.Expr) bool {
-	var texts []string
-	walkOrigins(n, e, func(e syntax.Expr) bool {
-		if text, ok := literalText(e); ok {
-			texts = append(texts, text)
-		}
-		switch e := e.(type) {
-		case *syntax.Cast:
-			return isUncollated(e.Type)
-		case *syntax.Call:
-			return isCall(e, "coalesce", 1)
-		}
-		return false
-	})
-	slices.Sort(texts)
-	for i := 1; i < len(texts); i++ {
-		a, b := texts[i-1], texts[i]
-		for a != "" && a[0] == b[0] {
-			a, b = a[1:], b[1:]
-		}
-		if a != "" && !slices.ContainsFunc([]string{"09", "AZ", "az"}, func(span string) bool { return span[0] <= a[0] && b[0] <= span[1] }) {
-			return true
+// ordersOf lists what an operator and its aggregates sort by.
+func ordersOf(n *Node) (all []syntax.Order) {
+	_, sorted := comparedColumns(n)
+	for _, k := range sorted {
+		all = append(all, syntax.Order{Expr: inputRef(n, k.Column), Descending: k.Descending, NullsFirst: k.NullsFirst})
+	}
+	for _, e := range Expressions(n) {
+		if call, ok := e.(*syntax.Call); ok {
+			all = append(all, call.OrderBy...)
 		}
 	}
-	return false
+	return all
 }

@@ -58,7 +58,8 @@ func fieldsOf(v any) fields {
 	case *syntax.When:
 		return fields{"if": &v.If, "then": &v.Then}
 	case *syntax.Order:
-		return fields{"x": &v.Expr, "descending": &v.Descending, "nulls_first": &v.NullsFirst}
+		return fields{"x": &v.Expr, "descending": &v.Descending, "nulls_first": &v.NullsFirst,
+			"nulls_as_usual": &v.NullsAsUsual} // the binder clears it, so no plan has it
 	case *syntax.Over:
 		return fields{"partition_by": &v.PartitionBy, "order_by": &v.OrderBy, "frame": &v.Frame}
 	case *syntax.Frame:

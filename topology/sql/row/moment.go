@@ -29,6 +29,10 @@ var (
 func appendMoment(dst []byte, k Kind, v Value) []byte {
 	n := v.Int()
 	switch us := v.SubMillis(); {
+	case IsInfinite(k, v) && n < 0:
+		return append(dst, "-infinity"...)
+	case IsInfinite(k, v):
+		return append(dst, "infinity"...)
 	case us != 0 && k == Timestamp:
 		return time.UnixMicro(v.Micros()).UTC().AppendFormat(dst, "2006-01-02T15:04:05.000000")
 	case us != 0:

@@ -29,7 +29,9 @@ func (d *Decoder) Approximated(headers []records.Header) string {
 		return ""
 	}
 	exact, _ := change.ExactOf(headers) // a header that no connector has written has no notes
-	isLost := func(note string) bool { return note != "" && note != change.JSONNull && note != change.JSONString }
+	isLost := func(note string) bool {
+		return !slices.Contains([]string{"", change.JSONNull, change.JSONString, "infinity", "-infinity"}, note)
+	}
 	for _, name := range d.approximable {
 		switch note, noted := exact.After[name]; {
 		case !noted:

@@ -4,6 +4,9 @@ package source
 // Protobuf, whose consumers have always read it so. The header change.HeaderExact tells the two apart:
 //
 //	{"after":{"doc":{"text":"json:null"},"docs":{"elements":{"0":"json:null"}}}}
+//
+// A table's key must tell them apart in its bytes. It does so as for microseconds (see fineKey), with a 1 for each JSON null and a 0 for
+// each other value.
 
 import (
 	"slices"
@@ -25,7 +28,7 @@ type documents []document
 
 var jsonNull = row.FromText("null")
 
-// newDocuments takes the slot of each column, or -1. A view's key must tell the two apart in its bytes.
+// newDocuments takes the slot of each column, or -1.
 func newDocuments(s Source, slots []int) (all documents) {
 	for i, c := range s.Columns {
 		t := c.Type
@@ -33,12 +36,36 @@ func newDocuments(s Source, slots []int) (all documents) {
 			t = *t.Element
 		}
 		nullable := s.ValueFormat == "AVRO" || s.ValueFormat == "PROTOBUF" && c.Type.Kind != row.Array
-		inHeader := nullable && !s.Unwrapped && !c.Key
+		inHeader := nullable && !s.Unwrapped && !c.OnlyInKey
 		if t.Kind == row.JSON && t.Rules != nil && slots[i] >= 0 && (s.ValueFormat == DebeziumFormat || inHeader) {
 			all = append(all, document{c.Name, slots[i], c.Type.Kind == row.Array})
 		}
 	}
 	return all
+}
+
+// keyDocuments returns those of a row of the key columns.
+func keyDocuments(s Source) documents {
+	spec := s.KeySpec()
+	key := Source{ValueFormat: s.KeyFormat, Unwrapped: s.KeyFormat == "AVRO" && spec.Lone()}
+	for i := 0; s.Table && s.KeyFormat != DebeziumFormat && i < len(spec.Columns); i++ {
+		key.Columns = append(key.Columns, Column{Column: spec.Columns[i]})
+	}
+	return newDocuments(key, format.AllSlots(len(key.Columns)))
+}
+
+// replace converts the value of a column, or each of its elements.
+func (d document) replace(v row.Value, convert func(row.Value) row.Value) row.Value {
+	if !d.array {
+		return convert(v)
+	} else if !v.Set {
+		return v
+	}
+	elements := v.Parts()
+	for i := range elements {
+		elements[i] = convert(elements[i])
+	}
+	return row.Pack(elements...)
 }
 
 // restore completes a decoded row.

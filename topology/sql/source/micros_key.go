@@ -35,18 +35,20 @@ type fineKey struct {
 	format.Spec
 	tag      string // precedes each number of a suffix
 	hasField bool
+	nulls    documents
 }
 
 func newFineKey(s Source) fineKey {
-	k := fineKey{Spec: s.KeySpec()}
+	k := fineKey{Spec: s.KeySpec(), nulls: keyDocuments(s)}
 	if k.hasField = s.KeyFormat == "AVRO" && !k.Lone() && k.has(micros.Fine); s.KeyFormat == "PROTOBUF" {
 		k.tag = protobufTag
 	}
 	return k
 }
 
+// has reports whether the key may have an excess: it has JSON, or a time that passes a test.
 func (k fineKey) has(test func(row.Type) bool) bool {
-	return slices.ContainsFunc(k.Columns, func(c row.Column) bool { return micros.Any(c.Type, test) })
+	return k.nulls != nil || slices.ContainsFunc(k.Columns, func(c row.Column) bool { return micros.Any(c.Type, test) })
 }
 
 func (k fineKey) withField() format.Spec {
@@ -68,11 +70,12 @@ func KeyWriter(s Source, formats format.Formats) (format.Writer, error) {
 	}
 	return func(dst []byte, r row.Row) ([]byte, error) {
 		whole, excess := k.split(r)
+		r, _ = k.nulls.split(r)
 		key, err := write(dst, r)
 		if err != nil || excess == nil {
 			return key, err
 		}
-		if len(excess) == 1 {
+		if len(excess) == 1 && k.nulls == nil {
 			if truncated, err := plain(nil, whole); err != nil || !bytes.Equal(truncated, key[len(dst):]) {
 				return key, err // the field has the microseconds
 			}
@@ -92,6 +95,14 @@ func (k fineKey) split(r row.Row) (whole, excess row.Row) {
 			return micros.Truncate(t, v)
 		}))
 	}
+	for _, d := range k.nulls {
+		whole[d.slot] = d.replace(whole[d.slot], func(v row.Value) row.Value {
+			if excess = append(excess, row.FromBool(v == jsonNull)); v == jsonNull {
+				return row.Value{}
+			}
+			return v
+		})
+	}
 	if !slices.ContainsFunc(excess, row.Value.True) {
 		return whole, nil
 	}
@@ -106,6 +117,15 @@ func (k fineKey) join(dst row.Row, slots []int, excess row.Row) {
 				v, excess = micros.Truncate(t, v).AddMicros(excess[0].Int()%1000), excess[1:]
 			}
 			return micros.ForColumn(t, v)
+		})
+	}
+	for _, d := range k.nulls {
+		dst[slots[d.slot]] = d.replace(dst[slots[d.slot]], func(v row.Value) row.Value {
+			if len(excess) > 0 && excess[0].True() {
+				v = jsonNull
+			}
+			excess = excess[min(1, len(excess)):]
+			return v
 		})
 	}
 }

@@ -140,7 +140,7 @@ func (s Source) Clock() (c Column, read func(row.Value) (ms int64, ok bool), err
 	case s.TimestampFormat != "":
 		return c, nil, fmt.Errorf("TIMESTAMP_FORMAT is for a VARCHAR, and %s is %s; leave it out", syntax.QuoteName(c.Name), c.Type)
 	case c.Type.Kind == row.BigInt, c.Type.Kind == row.Timestamp:
-		return c, func(v row.Value) (int64, bool) { return v.Int(), v.Set }, nil
+		return c, func(v row.Value) (int64, bool) { return v.Int(), v.Set && !row.IsInfinite(row.Timestamp, v) }, nil
 	}
 	return c, nil, fmt.Errorf("TIMESTAMP takes a BIGINT, a TIMESTAMP or a VARCHAR, and %s is %s", syntax.QuoteName(c.Name), c.Type)
 }

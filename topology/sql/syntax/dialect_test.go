@@ -38,7 +38,7 @@ var postgresExpressions = map[string]string{
 	"a::array<array<real>> >> 1":                                "a::float(24)[][] >> 1",
 	"f(a, x => g(x.f, (y, z) => y))":                            "f(a, (x) => g(x->f, (y, z) => y))",
 
-	"f(ALL a ORDER BY b DESC) OVER (ROWS 1 PRECEDING)": "f(a ORDER BY b USING > NULLS FIRST) OVER (ROWS BETWEEN 1 PRECEDING AND CURRENT ROW)",
+	"f(ALL a ORDER BY b DESC) OVER (ROWS 1 PRECEDING)": "f(a ORDER BY b USING >) OVER (ROWS BETWEEN 1 PRECEDING AND CURRENT ROW)",
 }
 
 // postgresStatements maps a statement to another spelling of the same tree.

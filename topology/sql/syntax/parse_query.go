@@ -323,6 +323,7 @@ func (p *parser) orders(expression func() Expr) (all []Order) {
 		o.NullsFirst = o.Descending
 		if p.accept("NULLS") {
 			o.NullsFirst = p.expect("FIRST", "LAST") == "FIRST"
+			o.NullsAsUsual = o.NullsFirst == o.Descending
 		}
 		all = append(all, o)
 	})

@@ -69,6 +69,10 @@ type SetOperation struct {
 type Order struct {
 	Expr                   Expr
 	Descending, NullsFirst bool
+	// NullsAsUsual means that NULLS FIRST or LAST is written, although NullsFirst equals Descending.
+	//
+	// Unstable: it is for the binder.
+	NullsAsUsual bool
 }
 
 // FromItem is a *TableRef, a *DerivedTable, a *TableFunction, a *WindowTable or a *JoinedTable.

@@ -48,9 +48,9 @@ func (w *writer) orders(before string, orders []Order) {
 		if o.Descending {
 			w.put(" DESC")
 		}
-		if o.NullsFirst && !o.Descending {
+		if written := o.NullsAsUsual || o.NullsFirst != o.Descending; written && o.NullsFirst {
 			w.put(" NULLS FIRST")
-		} else if !o.NullsFirst && o.Descending {
+		} else if written {
 			w.put(" NULLS LAST")
 		}
 	}

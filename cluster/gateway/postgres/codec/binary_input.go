@@ -42,10 +42,16 @@ func (c Codec) decodeBinary(t row.Type, b []byte) (row.Value, error) {
 	case pgtype.ByteaOID:
 		return row.FromText(string(b)), nil
 	case pgtype.DateOID:
+		if v := row.FromInt(signed(b)); row.IsInfinite(row.Date, v) {
+			return v, nil
+		}
 		return timeValue(t, row.FromInt(signed(b)+epochDays))
 	case pgtype.TimeOID:
 		return timeValue(t, row.FromMicros(signed(b)))
 	case pgtype.TimestampOID, pgtype.TimestamptzOID:
+		if n := signed(b); n == math.MaxInt64 || n == math.MinInt64 {
+			return row.Infinity(row.Timestamp, n), nil
+		}
 		return timeValue(t, row.FromInt(epochMs).AddMicros(signed(b)))
 	case pgtype.IntervalOID:
 		return intervalValue(signed(b[12:]), signed(b[8:12]), signed(b[:8]))

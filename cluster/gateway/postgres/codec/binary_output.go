@@ -34,10 +34,16 @@ func (c Codec) appendBinary(dst []byte, t row.Type, v row.Value) []byte {
 	case pgtype.NumericOID:
 		return appendNumeric(dst, v.Text)
 	case pgtype.DateOID:
+		if row.IsInfinite(row.Date, v) {
+			return appendInteger(dst, v.Int(), 4)
+		}
 		return appendInteger(dst, v.Int()-epochDays, 4)
 	case pgtype.TimeOID:
 		return appendInteger(dst, v.Micros(), 8)
 	case pgtype.TimestampOID, pgtype.TimestamptzOID:
+		if row.IsInfinite(row.Timestamp, v) {
+			return appendInteger(dst, math.MaxInt64^(v.Int()>>63), 8) // the greatest or the least number
+		}
 		return appendInteger(dst, v.Micros()-epochMs*1000, 8)
 	case pgtype.IntervalOID:
 		months, days, _ := v.Interval()

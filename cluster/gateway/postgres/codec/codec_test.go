@@ -112,8 +112,8 @@ func TestRefusedParameters(t *testing.T) {
 	}{
 		{pgtype.Int4OID, "\x00\x01", "22P03"},
 		{pgtype.TextOID, "\xff", "22021"},
-		{pgtype.DateOID, "\x7f\xff\xff\xff", "22008"},                                      // infinity
-		{pgtype.TimestamptzOID, "\x80\x00\x00\x00\x00\x00\x00\x00", "22008"},               // -infinity
+		{pgtype.DateOID, "\x7f\xff\xff\xfe", "22008"},
+		{pgtype.TimestamptzOID, "\x80\x00\x00\x00\x00\x00\x00\x01", "22008"},
 		{pgtype.NumericOID, "\x00\x00\x00\x00\xc0\x00\x00\x00", "22003"},                   // NaN
 		{pgtype.NumericOID, "\x00\x01\x7f\xff\x00\x00\x00\x00\x00\x01", "22003"},           // 1e131068
 		{pgtype.Int4ArrayOID, "\x00\x00\x00\x02\x00\x00\x00\x00\x00\x00\x00\x17", "0A000"}, // two dimensions

@@ -17,6 +17,7 @@ type Tail struct {
 	Who     broker.Who
 	Memory  *querymemory.Lease
 	Offsets record.Offset // how many of each partition
+	Oldest  bool          // it reads the first records instead, as many as Offsets
 	Timeout time.Duration // how long a partition may be unavailable
 }
 
@@ -32,12 +33,15 @@ func (t Tail) Read(ctx context.Context, topic broker.Topic, visit func(record.Re
 	cursors := s.cursors(topic.Name, fetchBytes)
 	defer closeAll(cursors)
 	for _, c := range cursors {
-		for c.from = max(c.from, c.end-t.Offsets); c.next(ctx); {
+		if !t.Oldest {
+			c.from = max(c.from, c.end-t.Offsets)
+		}
+		for n := t.Offsets; n > 0 && c.next(ctx); n-- {
 			if err := visit(c.Record); err != nil {
 				return err
 			}
 		}
-		if c.err != nil {
+		if c.close(); c.err != nil {
 			return c.err
 		}
 	}

@@ -168,6 +168,12 @@ func (r *Rules) Number(label string) (number int, known bool) {
 	return i + 1, i >= 0 || label == ""
 }
 
+// HasTwoOrders reports whether the labels of a MySQLEnum are not in the order of their text.
+func (r *Rules) HasTwoOrders() bool {
+	byText := func(a, b string) int { return strings.Compare(r.Collation.key(a), r.Collation.key(b)) }
+	return r.Is(MySQLEnum) && !slices.IsSortedFunc(r.Labels, byText)
+}
+
 var errLabel = sqlstate.Define("22P02", "it is no label of the enum")
 
 // Parse checks a literal or a parameter, and returns its usual spelling.

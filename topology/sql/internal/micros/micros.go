@@ -58,6 +58,14 @@ func Map(t row.Type, v row.Value, change func(row.Type, row.Value) row.Value) ro
 	return row.FromText(string(packed))
 }
 
+// HasInfinity reports whether a value is an infinite date or timestamp, or an array with one.
+func HasInfinity(t *row.Type, v row.Value) bool {
+	if t.Kind == row.Array && (t.Element.Kind == row.Date || t.Element.Kind == row.Timestamp) {
+		return slices.ContainsFunc(v.Parts(), func(v row.Value) bool { return row.IsInfinite(t.Element.Kind, v) })
+	}
+	return row.IsInfinite(t.Kind, v)
+}
+
 // Excess returns the microseconds that Truncate removes from a time. They are negative for a negative interval.
 func Excess(t row.Type, v row.Value) int64 {
 	if t.Rules != nil { // a captured interval, whose text has always had all digits

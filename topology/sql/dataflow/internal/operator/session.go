@@ -27,7 +27,7 @@ func SessionBounds(w *rel.Window) func([]row.Row) ([]row.Row, error) {
 
 // SessionEnd returns the end of a session, given the time of its last row.
 func SessionEnd(w *rel.Window, lastMs int64) row.Value {
-	if w.EndsAtLastRow {
+	if w.EndsAtLastRow || row.IsInfinite(row.Timestamp, row.FromInt(lastMs)) {
 		return row.FromInt(lastMs)
 	}
 	return row.FromInt(max(lastMs, lastMs+w.SizeMs))

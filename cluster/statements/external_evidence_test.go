@@ -1,0 +1,125 @@
+//go:build node || integration
+
+package statements_test
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/cluster/statements/schemaformat"
+	"github.com/millstream-io/millstream/state/schema/languages"
+)
+
+const mayDiffer = "may differ from the database's"
+
+func listedTable(name, columns string) string {
+	return postgres + fmt.Sprintf("CREATE OR REPLACE TABLE %s (id int PRIMARY KEY, %s) WITH (KAFKA_TOPIC = 'db.public.%[1]s', "+
+		"FORMAT = 'DEBEZIUM');", name, columns)
+}
+
+// typedEvent writes a row with a schema, in which the string c has more properties.
+func (w world) typedEvent(topic, properties string, id int, value string) {
+	w.topic(topic, 1)
+	w.produce(client.Record{Topic: topic, Key: fmt.Appendf(nil, `{"id":%d}`, id), Value: fmt.Appendf(nil, `{"schema":{"type":"struct","fields":
+		[{"field":"id","type":"int32"},{"field":"c","type":"string","optional":true,%s}]},"payload":{"id":%d,"c":%s}}`, properties, id, value)})
+}
+
+// Goal: text that is listed for another type warns, until it is listed with that. Method: each kind of evidence, and plain text.
+func TestEvidenceOfTypes(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.typedEvent("db.public.named", `"parameters":{"__debezium.source.column.type":"CITEXT"}`, 1, `"nl"`)
+		w.event("db.public.mysql", `"id":1`, `"c":"nl"`, `"file":"binlog.000001"`)
+		w.event("db.public.padded", `"id":1`, `"c":"NL "`, "")
+		for name, right := range map[string]string{"named": "citext", "mysql": "citext", "padded": "char(3)"} {
+			query := "SELECT id FROM " + name + " WHERE c = 'NL'"
+			w.do(listedTable(name, "c text"))
+			w.warns("EXPLAIN "+query, mayDiffer, true)
+			w.do(listedTable(name, "c "+right))
+			w.flushed(postgres+query, "[1]")
+		}
+		w.event("db.public.late", `"id":1`, `"c":"USA"`, "")
+		w.do(listedTable("late", "c text") + "CREATE MATERIALIZED VIEW v AS SELECT id FROM late WHERE c <> 'NL'")
+		w.flushed("SELECT id FROM v", "[1]")
+		for _, text := range []string{"NL ", "longer"} {
+			w.event("db.public.late", `"id":2`, `"c":"`+text+`"`, "")
+			w.do("FLUSH")
+			w.warns("EXPLAIN SELECT id FROM v", mayDiffer, text == "NL ")
+		}
+	})
+}
+
+// Goal: a topic with two units of time or two keys warns, also if it is declared afterwards. Method: more new rows than a sample has.
+func TestEvidenceOfChanges(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.event("db.public.unit", `"id":0`, `"at":1767225600000`, "")
+		w.event("db.public.rekeyed", `"id":0,"at":1`, `"n":1`, "")
+		w.do(listedTable("unit", "at bigint"))
+		w.flushed("SELECT id FROM unit", "[0]")
+		for i := range 101 {
+			w.event("db.public.unit", `"id":1`, `"at":1767225600000000`, "")
+			w.event("db.public.rekeyed", `"id":1`, `"at":1`, "")
+			w.event("db.public.sizes", `"id":1`, fmt.Sprint(`"at":`, int64(1)<<(i%62)), "")
+		}
+		for name, want := range map[string]string{"unit": "milliseconds and microseconds", "rekeyed": "the keys (at, id) and (id)"} {
+			w.do(listedTable(name, "at numeric"))
+			w.has(w.rows("SELECT count(*) FROM "+name, "[2]").header.Notes, want, "new topic")
+		}
+		w.do(listedTable("sizes", "at bigint"))
+		w.equal(w.rows("SELECT id FROM sizes", "[1]").header.Notes, "[]")
+	})
+}
+
+// Goal: a doubt follows a column through INSERT, and outlasts its query. Method: a stream that looks the column up.
+func TestDoubtsFollowInserts(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.event("db.public.t", `"id":1`, `"c":"NL "`, "")
+		w.do(listedTable("t", "c text"))
+		w.do(`CREATE STREAM clicks (item INT, own STRING) WITH (PARTITIONS = 1); CREATE TABLE copy AS SELECT id, c, 'x' AS own FROM t;
+			CREATE STREAM target (item INT KEY, own STRING, c STRING) WITH (PARTITIONS = 1);
+			INSERT INTO target SELECT item, own, c FROM clicks JOIN t ON item = id`)
+		for range 2 {
+			for _, name := range []string{"target", "copy"} {
+				w.warns("EXPLAIN SELECT 1 FROM "+name+" WHERE c = 'NL'", mayDiffer, true)
+				w.warns("EXPLAIN SELECT c FROM "+name+" WHERE own = 'NL'", mayDiffer, false)
+			}
+			w.do("TERMINATE ALL")
+		}
+	})
+}
+
+// Goal: public.t.c means the table that FROM calls t, as in release 0.3.0. Method: a table of another schema, with and without it.
+func TestPublicColumnReference(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.event("db.eu.sales", `"id":1`, `"n":1`, "")
+		w.rows(postgres+"SELECT public.sales.id FROM sales", "[1]")
+		_, err := w.ask(postgres + "SELECT public.sales.id FROM eu.sales")
+		w.has(err, "public")
+	})
+}
+
+// Goal: JSON's null in a view's key is a null field, as in release 0.3.0, and stays apart from NULL. Method: both, then only NULL.
+func TestJSONNullInKey(t *testing.T) {
+	withMember(t, cluster.Config{Schemas: languages.All(), SQL: &statements.Config{Formats: schemaformat.All}}, func(w world) {
+		const topic, json = "db.public.t", `"name":"io.debezium.data.Json"`
+		w.typedEvent(topic, json, 1, "null")
+		w.do(postgres + "CREATE TABLE t WITH (KAFKA_TOPIC = 'db.public.t', FORMAT = 'DEBEZIUM')")
+		for _, name := range []string{"avro", "protobuf"} {
+			w.typedEvent(topic, json, 2, `"null"`)
+			w.do(postgres + fmt.Sprintf("CREATE MATERIALIZED VIEW %s WITH (FORMAT = '%[1]s') AS SELECT c, min(id) AS id FROM t GROUP BY c;"+
+				"CREATE MATERIALIZED VIEW of_%[1]s AS SELECT count(*) AS n, count(c) AS c FROM %[1]s", name))
+			w.flushed("SELECT * FROM of_"+name, "[2,1]")
+			w.flushed(postgres+"SELECT id FROM "+name+" WHERE c = 'null'", "[2]")
+			w.typedEvent(topic, json, 2, "null")
+			w.flushed("SELECT * FROM of_"+name, "[1,0]")
+			for _, r := range w.records(name) {
+				if bytes.Contains(r.Key, []byte("null")) || bytes.Contains(r.Value, []byte("null")) {
+					t.Errorf("%s has the string: %q, %q", name, r.Key, r.Value)
+				}
+			}
+		}
+	})
+}
