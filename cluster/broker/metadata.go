@@ -58,7 +58,8 @@ type Topic struct {
 	Internal   bool                  // only the cluster itself writes it
 	Partitions []placement.Partition // by number
 	Config     *config.Topic
-	GrownFrom  []int32 // see placement.Topic
+	GrownFrom  []int32 // as far as it was recorded; see placement.EarlierCounts
+	NodesEver  int     // of the cluster
 }
 
 // Catalog serves the requests that need only the metadata table. It is safe for concurrent use.
@@ -92,7 +93,7 @@ func (c Catalog) Topics(Who) []Topic {
 	all := c.Table().TopicsByName()
 	out := make([]Topic, len(all))
 	for i, t := range all {
-		out[i] = topicOf(t)
+		out[i] = c.topicOf(t)
 	}
 	return out
 }
@@ -106,11 +107,14 @@ func (c Catalog) Topic(_ Who, ref TopicRef) (Topic, error) {
 	if err != nil {
 		return Topic{}, err
 	}
-	return topicOf(t), nil
+	return c.topicOf(t), nil
 }
 
-func topicOf(t *placement.Topic) Topic {
-	return Topic{Name: t.Name, ID: t.ID, Internal: t.Internal, Partitions: t.Partitions, Config: &t.Config, GrownFrom: t.GrownFrom}
+func (c Catalog) topicOf(t *placement.Topic) Topic {
+	return Topic{
+		Name: t.Name, ID: t.ID, Internal: t.Internal, Partitions: t.Partitions, Config: &t.Config,
+		GrownFrom: t.GrownFrom, NodesEver: c.Table().NodesEver(),
+	}
 }
 
 // topic finds a topic by id where one is given, else by name.

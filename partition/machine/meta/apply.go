@@ -100,7 +100,7 @@ func (m *Machine) createTopic(c *diskv1.CreateTopic) error {
 		return err
 	}
 	topic := &placement.Topic{
-		Name: c.Name, ID: m.takeTopicID(), Internal: c.Internal, Config: settings,
+		Name: c.Name, ID: m.takeTopicID(), Internal: c.Internal, Config: settings, GrownFrom: c.GrownFrom,
 		Partitions: m.placed(nil, c.Partitions, c.Pinned), DefaultReplicas: c.DefaultReplicas, Restoring: c.Restoring,
 	}
 	m.putTopic(topic)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
 )
@@ -27,5 +28,19 @@ func TestGrowthIsRecorded(t *testing.T) {
 		if !slices.Equal(got, want) || bytes.Contains(m.Snapshot(), []byte{9<<3 | 2, 2, 1, 2}) != (want != nil) {
 			t.Errorf("node %d: %v in %x", node, got, m.Snapshot())
 		}
+	}
+}
+
+// Goal: the command that restores a topic keeps its earlier partition counts, in fixed bytes. Method: plan, encode and apply it.
+func TestRestoredTopicKeepsGrowth(t *testing.T) {
+	m, _ := replay([]state.Entry{entry(1, initCluster("c", 1)), entry(2, registerMember(1, "", ""))})
+	planned, err := Policy{}.CreateTopic(m.Table(), NewTopic{
+		Name: "t", Wanted: placement.Wanted{Partitions: 3, Replicas: 1}, Restoring: true, GrownFrom: []int32{1, 2},
+	})
+	must(err == nil, "plan: %v", err)
+	e := entry(3, planned.Command)
+	must(m.Apply(e) == nil, "the topic was refused")
+	if got := m.Table().Topics["t"].GrownFrom; !slices.Equal(got, []int32{1, 2}) || !bytes.Contains(e.Payload(), []byte{8<<3 | 2, 2, 1, 2}) {
+		t.Errorf("%v from %x", got, e.Payload())
 	}
 }

@@ -31,7 +31,8 @@ type NewTopic struct {
 	Wanted   placement.Wanted
 	Settings map[string]*string
 
-	Restoring bool `json:",omitempty"` // see placement.Topic
+	Restoring bool    `json:",omitempty"` // see placement.Topic
+	GrownFrom []int32 `json:",omitempty"` // of the topic that is restored
 }
 
 // PlannedTopic is a topic as it will be once its command was applied.
@@ -92,6 +93,9 @@ func (p Policy) CreateTopic(t *placement.Table, n NewTopic) (PlannedTopic, error
 	}
 	if n.Restoring {
 		c.stored.GetCreateTopic().Restoring, c.stored.Version = true, versionOfObjectStorage
+	}
+	if len(n.GrownFrom) > 0 && KnowDatabaseTypes(t) == nil {
+		c.stored.GetCreateTopic().GrownFrom, c.stored.Version = n.GrownFrom, versionOfProtection
 	}
 	return PlannedTopic{c, topic, int32(len(plan)), int16(len(plan[0]))}, nil
 }

@@ -60,6 +60,9 @@ func (m *Machine) Refound(r Refounding) error {
 		}
 		is := *topic
 		is.Restoring = withheld
+		if withinHold(t, versionOfProtection) == nil { // the new replica ids show no growth
+			is.GrownFrom = placement.EarlierCounts(topic.GrownFrom, topic.Partitions, was.NodesEver())
+		}
 		is.Config, is.DefaultReplicas = t.Config.Topic(is.Name, settings), topic.DefaultReplicas || !was.Joinable()
 		if err := m.placeAnew(&is); err != nil {
 			return fmt.Errorf("place topic %s: %w", is.Name, err)

@@ -1149,7 +1149,9 @@ type CreateTopic struct {
 	// Version 14: somebody named the members, so the balancer leaves the partitions alone.
 	Pinned bool `protobuf:"varint,6,opt,name=pinned,proto3" json:"pinned,omitempty"`
 	// Version 17: its replicas do not start until a restore has written their logs.
-	Restoring     bool `protobuf:"varint,7,opt,name=restoring,proto3" json:"restoring,omitempty"`
+	Restoring bool `protobuf:"varint,7,opt,name=restoring,proto3" json:"restoring,omitempty"`
+	// Version 20: the earlier partition counts of the topic that is restored, ascending.
+	GrownFrom     []int32 `protobuf:"varint,8,rep,packed,name=grown_from,json=grownFrom,proto3" json:"grown_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1231,6 +1233,13 @@ func (x *CreateTopic) GetRestoring() bool {
 		return x.Restoring
 	}
 	return false
+}
+
+func (x *CreateTopic) GetGrownFrom() []int32 {
+	if x != nil {
+		return x.GrownFrom
+	}
+	return nil
 }
 
 // DeleteTopic removes one life of a topic.
@@ -3229,7 +3238,7 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\",\n" +
 	"\x10PartitionMembers\x12\x18\n" +
-	"\amembers\x18\x01 \x03(\x04R\amembers\"\x9d\x02\n" +
+	"\amembers\x18\x01 \x03(\x04R\amembers\"\xbc\x02\n" +
 	"\vCreateTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\binternal\x18\x02 \x01(\bR\binternal\x127\n" +
@@ -3239,7 +3248,9 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"partitions\x12)\n" +
 	"\x10default_replicas\x18\x05 \x01(\bR\x0fdefaultReplicas\x12\x16\n" +
 	"\x06pinned\x18\x06 \x01(\bR\x06pinned\x12\x1c\n" +
-	"\trestoring\x18\a \x01(\bR\trestoring\"(\n" +
+	"\trestoring\x18\a \x01(\bR\trestoring\x12\x1d\n" +
+	"\n" +
+	"grown_from\x18\b \x03(\x05R\tgrownFrom\"(\n" +
 	"\vDeleteTopic\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\"\x95\x01\n" +
 	"\x10CreatePartitions\x12\x19\n" +
