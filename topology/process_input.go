@@ -5,6 +5,7 @@ import "github.com/millstream-io/millstream/proto/record"
 // inputRuntime is the part of a task's plan.Runtime that concerns its inputs.
 type inputRuntime interface {
 	Input() *record.Record
+	InputHasAppendTime() bool
 	Continue(next func() (more bool, err error))
 	Barrier() (passed func() bool)
 }
@@ -13,6 +14,13 @@ type inputRuntime interface {
 //
 // Unstable: it is for SQL.
 func (c *ProcessorContext[K, V]) Input() *record.Record { return c.in.rt.(inputRuntime).Input() }
+
+// InputHasAppendTime reports whether the broker has set the timestamp of Input, under message.timestamp.type=LogAppendTime.
+//
+// Unstable: it is for SQL.
+func (c *ProcessorContext[K, V]) InputHasAppendTime() bool {
+	return c.in.rt.(inputRuntime).InputHasAppendTime()
+}
 
 // Continue is for a record whose work does not fit into memory. After Process, the task calls next until that has no more to do, and
 // may commit in between. Only then does it pass the record's offset, so after a restart the record is processed again, on top of the

@@ -59,6 +59,10 @@ type source struct {
 	SchemaDoubts doubts `json:"schema_doubts,omitempty"`
 	// Absent has the listed columns that the table lacks: true if it had them at an earlier comparison.
 	Absent map[string]bool `json:"absent,omitempty"`
+	// Sparse means that a user has accepted that its unwrapped rows omit null fields.
+	Sparse bool `json:"sparse,omitempty"`
+	// Terminated is for a source that was computed from captured tables.
+	Terminated terminated `json:"terminated,omitzero"`
 
 	owner definition.Owner
 }
@@ -107,6 +111,9 @@ type query struct {
 	Replayed bool      `json:"replayed,omitempty"` // it has looked rows up during a takeover upstream
 
 	TruncatedMs int64 `json:"truncated_ms,omitempty"` // the last truncation of an input that needs no rebuild; see superseded.go
+
+	CreatedMs    int64            `json:"created_ms,omitempty"`    // see missed_deletes.go
+	TombstonesMs map[string]int64 `json:"tombstones_ms,omitempty"` // the delete.retention.ms of its tables at that time, by topic
 
 	// Ended marks a terminated query whose state is still to be deleted. It has only ID, App and Superseded.
 	Ended      bool `json:"ended,omitempty"`

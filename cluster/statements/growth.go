@@ -98,7 +98,7 @@ func (r *resolver) placeKeys(s *sql.Source, q *query) {
 // leaves the key's older row in another one. A SELECT finds recorded growth by itself.
 func (r *resolver) warnOfMovedKeys(s sql.Source, declared int) {
 	t, _ := r.ports.Port.Topic(engineCaller, broker.TopicRef{Name: s.Topic})
-	if grown := declared > 0 && s.Partitions > declared || r.use == lasting && len(t.GrownFrom) > 0; !grown {
+	if grown := declared > 0 && s.Partitions > declared || r.use == lasting && len(scan.PlacementOf(t).GrownFrom) > 0; !grown {
 		return
 	}
 	if q := r.draft.producerOf(s.Name); (q == nil || q.SinkPartitions == 0) && scan.PlacementOf(t).DropsTombstones() {

@@ -117,9 +117,6 @@ func (e *Engine) runOnce(ctx context.Context, q *query, h *hosted) error {
 	if err := e.skipSuperseded(ctx, q, h); err != nil && ctx.Err() == nil {
 		e.ports.Logger.Info("query may read records from before a truncation", "query", q.ID, "app", q.App, "err", err)
 	}
-	if err := e.warnOfMissedDeletes(ctx, q, h); err != nil {
-		return fmt.Errorf("look for expired tombstones: %w", err)
-	}
 	end, err := e.admit(ctx, h)
 	if err != nil {
 		return err
@@ -128,7 +125,7 @@ func (e *Engine) runOnce(ctx context.Context, q *query, h *hosted) error {
 	h.running.Store(true)
 	h.forgetReport()
 	defer h.running.Store(false)
-	if err := e.ports.Run(e.fenceable(ctx, q.App), h.plan.Topology); err != nil {
+	if err := e.ports.Run(e.watchDeletes(e.fenceable(ctx, q), h), h.plan.Topology); err != nil {
 		return err
 	}
 	return errors.New("its tasks have stopped")

@@ -34,3 +34,31 @@ func TestPausedViewMissesTombstone(t *testing.T) {
 		}
 	})
 }
+
+// Goal: a view that falls behind without a restart warns, and a new one does not. Method: its application is paused while the topic's last
+// record, a tombstone, expires. Tombstones are not kept at all, and the table takes several fetches.
+func TestLaggingViewMissesTombstone(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		_, err := w.m.Client().EnsureTopic(w.ctx, client.NewTopic{Name: "t", Partitions: 1, Configs: map[string]string{
+			"cleanup.policy": "compact", "delete.retention.ms": "0", "max.compaction.lag.ms": "1000",
+		}})
+		w.ok(err)
+		const create = "CREATE MATERIALIZED VIEW v AS SELECT sum(n) FROM t; FLUSH"
+		w.do("CREATE TABLE t (k VARCHAR PRIMARY KEY, n INT); INSERT INTO t VALUES ('a', 1);" + create)
+		app := w.do("SHOW QUERIES").Queries[0].App
+		w.ok(w.m.Client().PauseApp(w.ctx, app))
+		for key := range 20 {
+			w.produce(client.Record{Topic: "t", Key: fmt.Append(nil, key), Value: fmt.Appendf(nil, `{"n":%300000d}`, key)})
+		}
+		w.produce(client.Record{Topic: "t", Key: []byte("a")})
+		w.becomes(func() any {
+			<-time.After(10 * time.Second) // the clock is fake
+			return len(w.records("t"))
+		}, "20")
+		w.ok(w.m.Client().ResumeApp(w.ctx, app))
+		for _, text := range []string{"FLUSH", "DROP MATERIALIZED VIEW v;" + create} {
+			w.do(text)
+			w.equal(strings.Contains(fmt.Sprint(w.do("SHOW QUERIES").Queries), "removed tombstones"), fmt.Sprint(text == "FLUSH"))
+		}
+	})
+}

@@ -68,7 +68,7 @@ func (q *query) writeTo(topic string) { q.Topic, q.Sink.Topic = topic, topic }
 func (q *query) follow(old *query) {
 	q.ID, q.App, q.Filling, q.TopicIDs = old.ID, old.App, old.Filling, old.TopicIDs
 	q.Failed, q.TruncatedMs = old.Failed, old.TruncatedMs
-	q.SinkPartitions = old.SinkPartitions
+	q.SinkPartitions, q.CreatedMs, q.TombstonesMs = old.SinkPartitions, old.CreatedMs, old.TombstonesMs
 	q.Takeover, q.Trails, q.Replayed = old.Takeover, old.Trails, old.Replayed
 	q.writeTo(old.Sink.Topic)
 }
@@ -142,7 +142,9 @@ func (b *binder) derive(st syntax.Statement, c *syntax.Create, was *source) erro
 		return err
 	}
 	b.register(n.Sink)
-	b.leaveTopic(n, was)
+	if err := b.leaveTopic(n, was); err != nil {
+		return err
+	}
 	b.leaveDeadLetters(n, old)
 	switch {
 	case n.Beside:
@@ -170,7 +172,7 @@ func (b *binder) replace(n *candidate, c *syntax.Create, was *source) (*query, e
 		}
 		if q.Beside {
 			b.draft.endFor(q, b.rebuilds != nil)
-			b.remark("query %s had not caught up, and is terminated; its topic %s stays", q.ID, q.Sink.Topic)
+			b.remark("query %s had not caught up, and is terminated; its topic %s stays, and its consumers get nothing more", q.ID, q.Sink.Topic)
 		}
 	}
 	old := b.draft.producerOf(was.Name)
@@ -277,6 +279,7 @@ func (b *binder) enter(n *candidate) error {
 	}
 	if !b.draft.gave(n.App) {
 		b.draft.given++
+		b.engine.noteCreation(&n.query)
 		n.TruncatedMs = b.engine.truncatedMs(b.sampler.ctx, &n.query)
 	}
 	if b.dialect == syntax.Postgres && !n.Materialized {

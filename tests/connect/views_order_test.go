@@ -44,14 +44,16 @@ func (r *statusReader) resume(read string) {
 }
 
 // Goal: a table that is declared after its topic grew is right or warns, and the remedies end the warnings. Method: rows that are two
-// days old are written again with the same, an earlier and a later timestamp.
+// days old are written again with the same, an earlier and a later timestamp. One topic is restored from a backup in between.
 func TestCapturedOrderOfDeclaredTable(t *testing.T) {
 	p, then := newSQLNode(t), time.Now().Add(-48*time.Hour)
 	for topic, second := range map[string]time.Time{"equal": then, "earlier": then.Add(-time.Second)} {
 		_, err := p.admin.CreateTopic(t.Context(), 3, 1, map[string]*string{"cleanup.policy": new("compact")}, topic)
 		succeed(t, err)
 		p.setRows(topic, 1, then)
-		p.growTopic(topic, 4)
+		if p.growTopic(topic, 4); topic == "equal" {
+			restoreTopic.save(p.world, topic)()
+		}
 		p.node.Stop()
 		p.start()
 		r, table, view := newStatusReader(p), "SELECT sum(n) FROM "+topic, "SELECT * FROM sum_"+topic
@@ -73,6 +75,32 @@ func TestCapturedOrderOfDeclaredTable(t *testing.T) {
 		r.gets(table, "[40]")
 		r.gets(view, "[40]")
 	}
+}
+
+// Goal: a key that two partitioners have placed is warned of, until the whole remedy is applied. Method: the older write has the later
+// timestamp, and is where Java's partitioner puts it.
+func TestCapturedOrderOfMixedPartitioners(t *testing.T) {
+	p := newSQLNode(t)
+	const table, view = "SELECT sum(n) FROM t", "SELECT * FROM v"
+	p.run("CREATE TABLE t (k text PRIMARY KEY, n int) WITH (KEY_FORMAT = 'KAFKA', PARTITIONS = 2)")
+	p.keepTombstones("t")
+	p.run("CREATE MATERIALIZED VIEW v AS " + table)
+	p.setRows("t", 1, time.Now())
+	for partition := range int32(2) {
+		later := &kgo.Record{Topic: "t", Partition: partition, Key: []byte("k0"), Value: []byte(`{"n":5}`), Timestamp: time.UnixMilli(1)}
+		succeed(t, p.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(t.Context(), later).FirstErr())
+	}
+	_, err := p.admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "message.timestamp.type", Value: new("LogAppendTime")}}, "t")
+	succeed(t, err)
+	p.run("FLUSH")
+	r := newStatusReader(p)
+	r.isTold(table, "WARNING", "guess")
+	r.isTold(view, "WARNING", "guess")
+	r.resume(view)
+	p.setRows("t", 2, time.Now())
+	p.run("FLUSH")
+	r.gets(table, "[40]")
+	r.gets(view, "[40]")
 }
 
 // Goal: growth orders the table of a ksql query, whose timestamps are event times. Method: they go back after its topic has grown.

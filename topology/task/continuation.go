@@ -12,6 +12,12 @@ type continuation = func() (more bool, err error)
 // Input returns the record that is being processed.
 func (r runtimeOf) Input() *record.Record { return r.c.raw }
 
+// InputHasAppendTime reports whether the broker has set the timestamp of Input.
+func (r runtimeOf) InputHasAppendTime() bool {
+	in := r.c.current
+	return in != nil && in.batch != nil && in.batch.LogAppendTime()
+}
+
 // Continue keeps the current input at its record until next has no more to do.
 func (r runtimeOf) Continue(next continuation) {
 	in := r.c.current

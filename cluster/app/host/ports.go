@@ -149,7 +149,7 @@ func (p *taskPorts) Fetch(_ task.ID, f task.Fetch, done func(task.Fetched)) {
 			got.Derived = len(writers(f.Topic)) > 0
 		}
 		if !f.Changelog {
-			p.checkTruncation(f, got, done)
+			p.checkGap(f, got, done)
 			return
 		}
 		if a.Err != nil || gapless(f.From, a) {

@@ -141,3 +141,38 @@ func TestScanOfCompactedTable(t *testing.T) {
 		w.ask("SELECT n FROM t").ends("5")
 	})
 }
+
+// Goal: a push query warns if a tombstone expires while its client does not read. Method: the client blocks on the first row. A fetch that
+// is under way gets the second.
+func TestSlowPushQueryMissesTombstone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := start(t, cluster.Config{})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		w.ctx = ctx
+		w.execute("CREATE TABLE t (k VARCHAR PRIMARY KEY, n INT) WITH (KAFKA_TOPIC = 't', PARTITIONS = 1)")
+		w.must(w.Client().AlterConfigs(ctx, client.ConfigChange{Topic: "t", Set: map[string]string{
+			"max.compaction.lag.ms": "1000", "delete.retention.ms": "1000",
+		}}))
+		const query = "SELECT n FROM t EMIT CHANGES LIMIT 3"
+		now, expired := int((time.Now().UnixMilli()-minute)/1000), make(chan struct{})
+		slow, quick := w.askWith(query, func() error { <-expired; return nil }), w.ask(query)
+		for _, r := range [][2]string{{"a", `{"n":1}`}, {"b", `{"n":2}`}, {"a", ""}, {"c", `{"n":3}`}} {
+			w.write("t", now, r[0], r[1])
+			synctest.Wait()
+		}
+		for range time.Tick(30 * time.Second) {
+			a := w.ask("PRINT t FROM BEGINNING LIMIT 2")
+			<-a.over
+			if w.must(a.err); strings.Contains(a.seen()[1], `{"n":3}`) {
+				break
+			}
+		}
+		close(expired)
+		for _, a := range []*asking{slow, quick} {
+			if <-a.over; a.err != nil || strings.Contains(fmt.Sprint(a.ending.Notes), "missed deletes") != (a == slow) {
+				t.Errorf("slow %t: %q, %v", a == slow, a.ending.Notes, a.err)
+			}
+		}
+	})
+}

@@ -41,11 +41,12 @@ func (p *processor) movedKeys() string {
 		return ""
 	}
 	old := v.checkedAt.UnixMilli()-r.TimestampMs >= v.placement.DeleteRetentionMs
-	if old && !in.Hashed {
-		v.scatter.Add(r, p.task.Partition, v.placement.Partitions)
+	if old && !in.Hashed && r.Key != nil {
+		v.scatter.Add(&v.placement, source.HashKey(r.Key), p.task.Partition, r.TimestampMs)
 	}
 	grown := len(v.placement.GrownFrom) > 0 || !in.Hashed && in.Partitions > 0 && v.placement.Partitions > in.Partitions
-	switch moved := grown || old && v.scatter.Found(); {
+	mixed := byArrival && !grown && !in.Hashed && v.mixture.Add(&v.placement, r.Key, p.task.Partition)
+	switch moved := grown || mixed || old && v.scatter.Found(); {
 	case !moved:
 	case byArrival:
 		return "keys of topic " + in.Topic + " may have moved between partitions, which this query cannot order, so it may use an older row; " +

@@ -115,3 +115,50 @@ func TestTruncationFromAnotherClock(t *testing.T) {
 		}
 	}
 }
+
+// Goal: growth orders the keys of each known partitioner without a warning, and a change of partitioner is reported. Method: 200 keys are
+// written for 3 partitions and then, later or at the same time, for 4.
+func TestPartitionerIsLearned(t *testing.T) {
+	for _, by := range [][2]int{{0, 0}, {1, 1}, {2, 2}, {1, 0}} {
+		for laterMs := range 2 {
+			s := newShop(t, 4)
+			said := newLaggingLog(s, 1).watched(source.Placement{Partitions: 4, GrownFrom: []int32{3}})
+			s.run(asView("SELECT count(*) FROM orders WHERE note = '1'"))
+			for round, partitioner := range by {
+				for id := range int64(200) {
+					r := s.record("orders", shopRow(id, 1, 1, fmt.Sprint(round)))
+					r.TimestampMs = int64(1 + round*laterMs)
+					topologytest.SendRawTo(s.driver, "orders", int(source.HashKey(r.Key)[partitioner]%uint32(3+round)), r)
+				}
+			}
+			if s.driver.Advance(time.Second); by[0] == by[1] {
+				s.expect("200")
+			}
+			if (*said == "") != (by[0] == by[1]) {
+				t.Errorf("partitioners %v, %d ms later: %q", by, laterMs, *said)
+			}
+		}
+	}
+}
+
+// Goal: a query that cannot order partitions warns of mixed partitioners, but not of a single or a custom one. Method: recent records.
+func TestMixedPartitionersWarn(t *testing.T) {
+	for name, hash := range map[string]func(source.KeyHashes, int64) uint32{
+		"mixed":      func(key source.KeyHashes, id int64) uint32 { return key[id%2] },
+		"librdkafka": func(key source.KeyHashes, _ int64) uint32 { return key[1] },
+		"custom":     func(_ source.KeyHashes, id int64) uint32 { return uint32(id) },
+	} {
+		s := newShop(t, 3)
+		said := newLaggingLog(s, 1).watched(source.Placement{Partitions: 3, DeleteRetentionMs: 1 << 60})
+		s.check(s.compileStatement("CREATE STREAM out AS SELECT page, note FROM visits JOIN orders ON page = id",
+			dataflow.Options{Cluster: s.cluster}))
+		s.start()
+		for id := range int64(200) {
+			r := s.record("orders", shopRow(id, 1, 1, ""))
+			topologytest.SendRawTo(s.driver, "orders", int(hash(source.HashKey(r.Key), id)%3), r)
+		}
+		if s.driver.Advance(2 * time.Second); strings.Contains(*said, "cannot order") != (name == "mixed") {
+			t.Errorf("%s: %q", name, *said)
+		}
+	}
+}

@@ -47,6 +47,7 @@ type tableRecords struct {
 	placement       source.Placement
 	version         source.Version
 	scatter         source.Scatter
+	mixture         source.Mixture
 	misplaced       bool      // the current record; see input.misplaces
 	misplacedAt     time.Time // when the first one came
 }
@@ -123,7 +124,7 @@ func (p *processor) readSourceVersion(r *record) error {
 		return errGrown
 	case v.upgraded && (v.versions || t.Truncates):
 		v.version, t.Version = v.in.decoder.Version(t.Partition, p.ctx.Input()), &v.version
-		t.Hashes = source.HashKey(p.ctx.Input().Key)
+		t.Hashes, v.version.AppendTime = source.HashKey(p.ctx.Input().Key), p.ctx.InputHasAppendTime()
 	case v.versions && t.Truncates:
 		return stopped{errNotUpgraded}
 	}

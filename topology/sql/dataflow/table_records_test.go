@@ -303,11 +303,34 @@ func TestStoredVersions(t *testing.T) {
 	l.write("orders", s.record("orders", row.Row{row.FromInt(2)}))
 	l.deliver(true)
 	s.expect("x")
+	s.expectStored(t, "sql-versions-1.txt")
+}
+
+// Goal: a truncation with ends and a forgotten deletion keep their stored bytes. Method: the changelog an hour after one of each.
+func TestStoredEndsAndForgottenDeletion(t *testing.T) {
+	s := newShop(t, 1)
+	l := newLaggingLog(s, 1, "orders")
+	l.watched(source.Placement{Partitions: 2, GrownFrom: []int32{1}})
+	text := asView("SELECT note FROM orders")
+	s.run(text)
+	l.grow("orders", 1, func() error { return s.compile(text) })
+	topologytest.SendRawTo(s.driver, "orders", 0, record.Record{TimestampMs: 1, Value: []byte(`{"op":"t","source":{}}`),
+		Headers: []record.Header{origin.SnapshotHeader(1, 0), {Key: origin.Header, Value: []byte("db:")}, {Key: "ms-ends", Value: []byte("0,0")}},
+	})
+	l.position = 80
+	l.write("orders", s.record("orders", row.Row{row.FromInt(2)}))
+	l.deliver(true)
+	s.driver.Advance(time.Hour)
+	s.expectStored(t, "sql-forgotten-1.txt")
+}
+
+func (s *shop) expectStored(t *testing.T, file string) {
+	t.Helper()
 	var got []string
 	for _, r := range s.replay("app-table-1-changelog") {
 		got = append(got, fmt.Sprintf("%x %x", r.Key, r.Value))
 	}
-	sample, err := os.ReadFile("../../../tests/stored/testdata/sql-versions-1.txt")
+	sample, err := os.ReadFile("../../../tests/stored/testdata/" + file)
 	s.check(err)
 	if slices.Sort(got); strings.Join(got, "\n")+"\n" != string(sample) {
 		t.Errorf("%q", got)

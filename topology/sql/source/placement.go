@@ -6,6 +6,8 @@ package source
 //
 // Example: a topic grows from 3 to 4 partitions, and a key with the hash 8 moves from partition 2 to 0. Its record in 0 wins with a later
 // or an equal timestamp. With an earlier one it loses, and readers are warned. If one query writes the topic, it always wins.
+//
+// Which way a key has moved depends on the partitioner. It is taken to be the first that explains all records that a reader has seen.
 
 import (
 	"cmp"
@@ -24,11 +26,12 @@ const LastingTombstonesMs int64 = 1e12
 // Placement is what the metadata says about where the keys of a table's topic can be.
 type Placement struct {
 	Partitions        int
-	GrownFrom         []int32 // the earlier counts, ascending, as far as they were recorded
+	GrownFrom         []int32 // the earlier counts, ascending, as far as they are known
 	OneWriter         bool    // a query writes it, so a key never goes back to an earlier count
 	AppendTime        bool    // the cluster sets the timestamps
 	Compacted         bool
 	DeleteRetentionMs int64
+	Keys              Scatter // what the reader has seen of the topic
 }
 
 // DropsTombstones reports whether compaction can remove a tombstone, and so uncover the key's older row in another partition.
@@ -47,8 +50,11 @@ func HashKey(key []byte) KeyHashes {
 	return KeyHashes{uint32(records.PartitionFor(key, math.MaxInt32)), crc32.ChecksumIEEE(key), uint32(max(signed, -signed))}
 }
 
-// IsHome reports whether Java's partitioner now chooses this partition.
-func (p Placement) IsHome(key KeyHashes, partition int32) bool { return p.chooses(key[0], partition) }
+// IsHome reports whether the topic's partitioner now chooses this partition.
+func (p Placement) IsHome(key KeyHashes, partition int32) bool {
+	i := slices.Index(p.Keys.ruledOut[:], false)
+	return i >= 0 && p.chooses(key[i], partition)
+}
 
 func (p Placement) chooses(hash uint32, partition int32) bool {
 	return hash%uint32(max(p.Partitions, 1)) == uint32(partition)
@@ -56,10 +62,13 @@ func (p Placement) chooses(hash uint32, partition int32) bool {
 
 // counts returns the first and the last partition count under which a hash leads to a partition, or zeros.
 func (p Placement) counts(hash uint32, partition int32) (first, last int32) {
-	for _, n := range append(slices.Clip(p.GrownFrom), int32(p.Partitions)) {
+	for _, n := range p.GrownFrom {
 		if n > 0 && hash%uint32(n) == uint32(partition) {
 			first, last = cmp.Or(first, n), n
 		}
+	}
+	if n := int32(p.Partitions); p.chooses(hash, partition) {
+		first, last = cmp.Or(first, n), n
 	}
 	return first, last
 }
@@ -74,46 +83,79 @@ func (p Placement) Later(key KeyHashes, v, w Version) (later, trusted bool) {
 		return later, later == (byLog > 0)
 	}
 	tie := v.TimeMs == w.TimeMs
-	if p.AppendTime && !tie {
+	byBroker := later && v.AppendTime || !later && w.AppendTime // the setting says nothing about records that are older than it
+	if byBroker && !tie && (p.AppendTime || v.AppendTime == w.AppendTime) {
 		return later, true
 	}
-	for _, hash := range key {
+	for i, hash := range key {
 		vFirst, vLast := p.counts(hash, v.Partition)
 		wFirst, wLast := p.counts(hash, w.Partition)
 		switch apart := vFirst > wLast || wFirst > vLast; { // otherwise the key has returned to a partition
-		case vLast == 0 || wLast == 0:
+		case vLast == 0 || wLast == 0 || p.Keys.ruledOut[i]:
 		case apart && (tie || p.OneWriter):
 			return vLast > wLast, true
 		default:
 			return later, apart && later == (vLast > wLast)
 		}
 	}
-	// Growth does not explain the two, or this node has yet to learn of it. So it is never trusted that v loses.
-	return later, later && !tie && p.IsHome(key, v.Partition)
+	return later, false
 }
 
-// Scatter finds keys that have moved although no growth is recorded: no partitioner explains where all of them are.
+// Scatter rules out the partitioners that do not explain where a topic's keys are, under any of its known partition counts.
 type Scatter struct {
 	ruledOut [len(KeyHashes{})]bool
-	OldestMs int64 // the timestamp of the oldest record that is not where Java's partitioner would put it
+	OldestMs int64 // the timestamp of the oldest record that is not where Java's partitioner would have put it
 }
 
-// Add takes a record of a table with so many partitions.
-func (s *Scatter) Add(r *records.Record, partition int32, partitions int) {
-	if r.Key == nil || partitions <= max(1, int(partition)) {
+// Add takes a record with a key.
+func (s *Scatter) Add(p *Placement, key KeyHashes, partition int32, timeMs int64) {
+	if p.Partitions <= max(1, int(partition)) {
 		return
 	}
-	p, key := Placement{Partitions: partitions}, HashKey(r.Key)
-	if !p.IsHome(key, partition) && (!s.ruledOut[0] || r.TimestampMs < s.OldestMs) {
-		s.OldestMs = r.TimestampMs
-	}
 	for i, hash := range key {
-		s.ruledOut[i] = s.ruledOut[i] || !p.chooses(hash, partition)
+		if i > 0 && s.ruledOut[i] {
+			continue
+		}
+		if _, last := p.counts(hash, partition); last == 0 {
+			if i == 0 && (!s.ruledOut[0] || timeMs < s.OldestMs) {
+				s.OldestMs = timeMs
+			}
+			s.ruledOut[i] = true
+		}
 	}
 }
 
-// Found reports whether keys may be in several partitions.
+// Found reports whether no partitioner is left, so that any key may be in several partitions.
 func (s *Scatter) Found() bool { return !slices.Contains(s.ruledOut[:], false) }
+
+// Mixture finds, within one partition, that producers use several of the common partitioners: each key is where one of them puts it, and
+// none explains all. The keys of a custom partitioner are there only by chance.
+type Mixture struct {
+	scatter Scatter
+	seen    [256]bool // by a part of a key's hash
+	keys    int       // how many of those
+	custom  bool
+}
+
+// maxChance bounds the probability that a custom partitioner is taken for a mixture.
+const maxChance = 1e-4
+
+// Add takes a record's key, and reports whether a mixture was found.
+func (m *Mixture) Add(p *Placement, recordKey []byte, partition int32) bool {
+	if m.custom || recordKey == nil {
+		return false
+	}
+	key := HashKey(recordKey)
+	m.custom = !slices.ContainsFunc(key[:], func(hash uint32) bool { return p.chooses(hash, partition) })
+	if seen := &m.seen[byte(key[0]>>16)]; !*seen {
+		*seen, m.keys = true, m.keys+1
+	}
+	if m.scatter.Add(p, key, partition, 0); m.custom || !m.scatter.Found() {
+		return false
+	}
+	chance := 1 - math.Pow(1-1/float64(p.Partitions), float64(len(key)))
+	return math.Pow(chance, float64(m.keys)) < maxChance
+}
 
 // The warnings have no colons or quotes, at which a query's stored warning is cut.
 

@@ -34,6 +34,7 @@ var ErrTruncated = fmt.Errorf("the captured table was truncated: %w", serde.ErrU
 type Version struct {
 	Partition      int32
 	Offset, TimeMs int64
+	AppendTime     bool // the broker has set TimeMs
 
 	history uint64    // see origin.History; 0: log only breaks ties
 	log     [3]uint64 // zero if unknown
@@ -145,13 +146,22 @@ func (v Version) Replace(stored Version) (kept Version, wins bool) {
 	if v.history == 0 && (v.log == [3]uint64{} || v.compare(stored) < 0) { // a tombstone has the position of its delete event
 		v.log = stored.log
 	}
-	v.TimeMs = max(v.TimeMs, stored.TimeMs)
+	if stored.TimeMs > v.TimeMs {
+		v.TimeMs, v.AppendTime = stored.TimeMs, v.AppendTime && stored.AppendTime
+	}
 	return v, true
 }
 
+// appendTimeBit is stored with the partition.
+const appendTimeBit = 1 << 32
+
 // Append appends the stored form of v.
 func (v Version) Append(dst []byte) []byte {
-	for _, n := range [...]uint64{uint64(v.Partition), uint64(v.Offset), uint64(v.TimeMs), v.history, v.log[0], v.log[1], v.log[2]} {
+	first := uint64(uint32(v.Partition))
+	if v.AppendTime {
+		first |= appendTimeBit
+	}
+	for _, n := range [...]uint64{first, uint64(v.Offset), uint64(v.TimeMs), v.history, v.log[0], v.log[1], v.log[2]} {
 		dst = binary.AppendUvarint(dst, n)
 	}
 	return append(dst, v.ends...)
@@ -167,5 +177,5 @@ func ParseVersion(b []byte) (_ Version, ok bool) {
 		}
 		b = b[size:]
 	}
-	return Version{int32(n[0]), int64(n[1]), int64(n[2]), n[3], [3]uint64(n[4:]), string(b)}, true
+	return Version{int32(n[0]), int64(n[1]), int64(n[2]), n[0]&appendTimeBit != 0, n[3], [3]uint64(n[4:]), string(b)}, true
 }

@@ -37,6 +37,7 @@ type cursor struct {
 
 	compactionEnd record.Offset   // the highest of its fetches
 	removals      broker.Removals // of its last fetch
+	createTimeEnd record.Offset   // the records that it has opened from here on have the broker's timestamps
 
 	reader  record.Reader
 	first   record.Offset // the reader's records before it are skipped
@@ -124,6 +125,9 @@ func (c *cursor) advance(ctx context.Context) error {
 	c.rest, c.first, c.from = rest, c.from, max(c.from, b.LastOffset()+1)
 	if b.Control() || b.Count() == 0 {
 		return nil
+	}
+	if !b.LogAppendTime() {
+		c.createTimeEnd = c.from
 	}
 	if err := c.of.Owner.Check(); err != nil {
 		return err

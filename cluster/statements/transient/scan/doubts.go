@@ -8,6 +8,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/cluster/internal/querymemory"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect/origin"
 	"github.com/millstream-io/millstream/topology/sql/source"
@@ -15,11 +16,22 @@ import (
 
 // PlacementOf describes a topic that any producer may write.
 func PlacementOf(t broker.Topic) source.Placement {
-	p := source.Placement{Partitions: len(t.Partitions), GrownFrom: t.GrownFrom}
+	p := source.Placement{Partitions: len(t.Partitions), GrownFrom: placement.EarlierCounts(t.GrownFrom, t.Partitions, t.NodesEver)}
 	if c := t.Config; c != nil {
 		p.AppendTime, p.Compacted, p.DeleteRetentionMs = c.LogAppendTime, c.Compact, c.DeleteRetentionMs
 	}
 	return p
+}
+
+// notePartition learns the topic's partitioner from the cursor's record.
+func (x *classifier) notePartition(c *cursor, into *summary) {
+	if c.Key == nil || len(into.keyless) < 2 {
+		return
+	}
+	if x.placement.Partitions != len(into.keyless) {
+		x.placement = PlacementOf(c.of.Topics[c.topic])
+	}
+	into.scatter.Add(&x.placement, source.HashKey(c.Key), int32(c.number), c.TimestampMs)
 }
 
 // checkOrder takes each record of a partition in turn.
@@ -96,7 +108,12 @@ func (t *table) reportDoubts() {
 		describe = x.Placement
 	}
 	t.placement = describe(t.of.Topics[t.Source.Topic])
-	scattered := t.scatter.Found() && !t.Source.Hashed && time.Now().UnixMilli()-t.scatter.OldestMs >= t.placement.DeleteRetentionMs
+	t.placement.Keys = t.scatter
+	t.expired = slices.ContainsFunc(t.of.located[t.Source.Topic].ends, func(end broker.OffsetAnswer) bool {
+		return !end.Removals.Known || end.Removals.Tombstones > 0
+	})
+	scattered := t.expired && t.scatter.Found() && !t.Source.Hashed &&
+		time.Now().UnixMilli()-t.scatter.OldestMs >= t.placement.DeleteRetentionMs
 	if t.watchesKeys = t.placement.DropsTombstones(); t.watchesKeys && (scattered || len(t.placement.GrownFrom) > 0) {
 		t.warnOfMovedKeys()
 	}
@@ -133,7 +150,7 @@ func (t *table) checkPlacement(e entry, newest *change) {
 	if !t.watchesKeys {
 		return
 	}
-	misplaced := t.Source.ValueFormat == source.DebeziumFormat && !newest.deletes &&
+	misplaced := t.expired && t.Source.ValueFormat == source.DebeziumFormat && !newest.deletes &&
 		record.PartitionFor(newest.Key, len(t.of.extents[t.Source.Topic])) != newest.partition
 	if misplaced || e[0].partition != e[len(e)-1].partition {
 		t.warnOfMovedKeys()

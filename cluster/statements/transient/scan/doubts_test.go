@@ -38,8 +38,15 @@ func TestDoubtsAboutRows(t *testing.T) {
 		},
 		"is a guess": func(l *tableLog, harm int) {
 			home := int(record.PartitionFor([]byte(`{"k":"a"}`), 2))
-			l.write(home^harm^1, "u", "a", 1, 1)
-			l.write(home^harm, "d", "a", 0, 0)
+			l.write(home^harm, "u", "a", 1, 1)
+			l.write(home, "d", "a", 0, 0)
+		},
+		"may have moved": func(l *tableLog, harm int) { // a custom partitioner is harmless while all tombstones are there
+			for _, key := range "abcdefghijklmnop" {
+				l.write(0, "u", string(key), 1, 1)
+			}
+			l.write(0, "d", "a", 0, 0)
+			l.partitions[0].compact(harm == 1)
 		},
 		"a guess from": func(l *tableLog, harm int) {
 			l.write(1, "u", "a", 1, 1)

@@ -141,6 +141,8 @@ type classifier struct {
 	table   source.Source
 	probes  []*layout // one for each column, and one without any; made for the first unreadable record
 	current change
+
+	placement source.Placement // see notePartition
 }
 
 func (s *Scanner) newClassifier(src source.Source) (*classifier, error) {
@@ -154,6 +156,7 @@ func (s *Scanner) newClassifier(src source.Source) (*classifier, error) {
 // classify sets current and id from the cursor's record. One without a usable key goes into the summary instead.
 func (x *classifier) classify(ctx context.Context, c *cursor, into *summary) (keyed bool, err error) {
 	version := x.decoder.Version(int32(c.number), &c.Record)
+	version.AppendTime = c.Offset >= c.createTimeEnd
 	into.checkOrder(x.decoder, version, &c.Record)
 	deletes, cause := x.read(ctx, c.of, c.number, &c.Record)
 	x.current = change{Record: c.Record, partition: c.number, version: version.Append(x.current.version[:0]), deletes: deletes}
@@ -161,7 +164,7 @@ func (x *classifier) classify(ctx context.Context, c *cursor, into *summary) (ke
 		x.current.Record = record.Record{Offset: c.Offset}
 	}
 	if cause == nil {
-		into.scatter.Add(&c.Record, int32(c.number), len(into.keyless))
+		x.notePartition(c, into)
 		into.keys.Add(&x.table, c.Key)
 		for i, v := range x.key {
 			into.keys.AddValue(&x.keyTypes[i], v)

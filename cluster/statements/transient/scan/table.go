@@ -38,6 +38,7 @@ type table struct {
 
 	placement   source.Placement
 	watchesKeys bool // see checkPlacement
+	expired     bool // compaction may have removed tombstones
 	guessed     bool // see warnOfOrder
 }
 

@@ -36,6 +36,11 @@ type feed struct {
 	failing time.Time // since when fetches fail; zero: they do not
 	retryAt time.Time
 
+	askedAt time.Time     // of the latest fetch
+	goal    record.Offset // the partition's end at goalAt
+	goalAt  time.Time
+	levelAt time.Time // it has fetched all that was written before; zero before the first response
+
 	decompressed int // the expected size of a batch, in bytes
 }
 
@@ -104,7 +109,7 @@ func (r *run) ask(f *feed, now time.Time) {
 	}}
 	q := broker.Fetch{Who: r.Who, Partitions: part, MinBytes: 1, MaxBytes: fetchBytes, Deadline: now.Add(fetchWait), ReadCommitted: true}
 	r.fetches++
-	f.ahead, f.turn = f.behind(), r.fetches
+	f.ahead, f.turn, f.askedAt = f.behind(), r.fetches, now
 	f.cancel = r.Port.Fetch(q, func(a broker.Fetched) { r.inbox.put(fetchResponse{f, a}) })
 }
 
@@ -145,6 +150,7 @@ func (a fetchResponse) deliver() error {
 		return f.failed(got.Err)
 	default:
 		f.End = max(f.End, got.LastStable)
+		f.measureLag(got)
 	}
 	f.asked, f.failing = false, time.Time{}
 	writers := f.of.run.Upstream.Writers
@@ -152,6 +158,20 @@ func (a fetchResponse) deliver() error {
 		Topic: f.Topic, Batches: got.Batches, End: f.End, Stable: got.LastStable, Release: a.Release, Err: got.Err,
 		Derived: writers != nil && len(writers(f.Topic)) > 0,
 	})
+}
+
+// measureLag calls Config.Fetched. Under load a feed is never at the end, so it aims at the end of a moment ago.
+func (f *feed) measureLag(got broker.FetchedPartition) {
+	if f.levelAt.IsZero() {
+		f.levelAt, f.goal, f.goalAt = f.askedAt, f.End, f.askedAt
+		return
+	}
+	if f.from >= f.goal {
+		f.levelAt, f.goal, f.goalAt = f.goalAt, f.End, f.askedAt
+	}
+	if fetched := f.of.run.Fetched; fetched != nil {
+		fetched(f.Topic, f.from, got, time.Since(f.levelAt))
+	}
 }
 
 // failed returns the error if it is not retryable, or has lasted too long.

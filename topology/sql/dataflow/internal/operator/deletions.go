@@ -48,7 +48,7 @@ func (d *deletions) lastForgotten(t *Task) (v source.Version) {
 // precedesForgotten reports whether the current record might have lost against a deletion that is forgotten.
 func (o *Table) precedesForgotten(t *Task) bool {
 	last := o.deletions.lastForgotten(t).TimeMs
-	return last > 0 && t.Version.TimeMs <= last && !o.Placement().IsHome(t.Hashes, t.Version.Partition)
+	return last > 0 && t.Version.TimeMs <= last && !o.placement.IsHome(t.Hashes, t.Version.Partition)
 }
 
 // ForgetDeletions does a bounded amount of work, and reports whether more is due.

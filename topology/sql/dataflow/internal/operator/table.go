@@ -45,6 +45,8 @@ type Table struct {
 	truncated *source.Version // the latest truncation, if loaded
 	loaded    bool
 	deletions deletions
+	placement source.Placement // as of placedMs
+	placedMs  int64
 }
 
 // tableEntry is what a Table has stored for a key.
@@ -93,6 +95,11 @@ func (o *Table) Apply(t *Task, c Change) {
 		o.truncate(t)
 		return
 	}
+	if t.Version != nil {
+		if o.renewPlacement(t); len(o.placement.GrownFrom) > 0 { // a record is judged by the partitioner of those before it
+			defer o.placement.Keys.Add(&o.placement, t.Hashes, t.Version.Partition, t.Version.TimeMs)
+		}
+	}
 	o.key = TableKey(o.key, t.Key)
 	old := o.get(t, o.key)
 	switch {
@@ -110,6 +117,18 @@ func (o *Table) Apply(t *Task, c Change) {
 		c.Old = old.row
 	}
 	o.emit(t, c)
+}
+
+// renewPlacement forgets the topic's partitioner after growth, since moved keys may have come before the metadata.
+func (o *Table) renewPlacement(t *Task) {
+	p := &o.placement
+	if o.placedMs != t.NowMs || int(t.Version.Partition) >= p.Partitions {
+		now := o.Placement()
+		if now.Partitions == p.Partitions {
+			now.Keys = p.Keys
+		}
+		*p, o.placedMs = now, t.NowMs
+	}
 }
 
 // wins reports whether the current record replaces an entry, and leaves the version to store in t. A row with neither a version nor an
@@ -132,7 +151,7 @@ func (o *Table) wins(t *Task, c Change, old *tableEntry) (wins bool) {
 	if !old.versioned {
 		current.TimeMs, old.version = t.TimeMs, source.Version{Partition: int32(old.row[o.Origin].Int()), TimeMs: old.timeMs}
 	}
-	wins, trusted := o.Placement().Later(t.Hashes, current, old.version)
+	wins, trusted := o.placement.Later(t.Hashes, current, old.version)
 	if !trusted && (c.New != nil || old.row != nil) {
 		o.Doubt()
 	}

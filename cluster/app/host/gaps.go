@@ -1,0 +1,83 @@
+package host
+
+import (
+	"context"
+	"slices"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/task"
+)
+
+// GapWatch lets an application find out whether compaction has removed tombstones of its inputs before it read them.
+type GapWatch struct {
+	Topics []string
+	// Check must not block. The task gets the fetched records after done, and fetches them again after a retryable error.
+	Check func(g Gap, done func(error))
+}
+
+// Gap describes a fetch that lacks records, or begins at offset 0.
+type Gap struct {
+	Partition
+	From       record.Offset // of the fetch
+	At         record.Offset // no record is missing from From up to here; -1: none at all
+	Tombstones record.Offset // below it, compaction may have removed tombstones
+}
+
+type gapWatchKey struct{}
+
+// WithGapWatch returns a context for Run.
+func WithGapWatch(ctx context.Context, w GapWatch) context.Context {
+	return context.WithValue(ctx, gapWatchKey{}, w)
+}
+
+func gapWatchOf(ctx context.Context) GapWatch {
+	w, _ := ctx.Value(gapWatchKey{}).(GapWatch)
+	return w
+}
+
+// checkGap passes the response to a fetch on to checkTruncation, after the GapWatch has seen it.
+func (p *taskPorts) checkGap(f task.Fetch, got task.Fetched, done func(task.Fetched)) {
+	w, g := gapWatchOf(p.life), Gap{Partition: Partition{f.Topic, f.Partition}, From: f.From}
+	watched := got.Err == nil && len(got.Batches) > 0 && slices.Contains(w.Topics, f.Topic)
+	if watched {
+		g.At = FirstGap(f.From, got.Batches)
+	}
+	if !watched || g.At < 0 && f.From > 0 {
+		p.checkTruncation(f, got, done)
+		return
+	}
+	p.reportGap(w, g, func(err error) {
+		checked := got
+		checked.Err = err
+		p.checkTruncation(f, checked, done)
+	})
+}
+
+func (p *taskPorts) reportGap(w GapWatch, g Gap, done func(error)) {
+	p.port.Fence(p.who, Fence{Partition: g.Partition, OnlyLook: true}, p.deadline(), func(is Fenced) {
+		if is.Err != nil && g.At >= 0 {
+			done(is.Err)
+		} else if g.Tombstones = is.Tombstones; is.Err != nil || is.Tombstones <= is.Start {
+			done(nil)
+		} else {
+			w.Check(g, done)
+		}
+	})
+}
+
+// FirstGap returns Gap.At. An aborted batch also comes without records, but compaction leaves no committed batch transactional.
+func FirstGap(from record.Offset, chunks [][]byte) record.Offset {
+	for _, chunk := range chunks {
+		for len(chunk) > 0 {
+			b, rest, err := record.Next(chunk)
+			if err != nil { // the task reports it
+				return -1
+			}
+			if b.BaseOffset() > from || b.LastOffset() >= from && !b.Transactional() && b.Count() <= b.LastOffsetDelta() {
+				return from
+			}
+			chunk, from = rest, max(from, b.LastOffset()+1)
+		}
+	}
+	return -1
+}
