@@ -58,7 +58,7 @@ func TestHistoryOutlastsUpgrade(t *testing.T) {
 			s.leaveUncommitted()
 			s.binary = binary
 			s.restart()
-			for _, name := range []string{"file", "s3", "mongodb"} {
+			for _, name := range []string{"file", "s3", "mongodb", "nats", "http"} {
 				if said := s.trouble(settings{"name": name}); said != nil {
 					t.Error(said)
 				}
@@ -66,16 +66,12 @@ func TestHistoryOutlastsUpgrade(t *testing.T) {
 		}
 		succeed(t, exec.Command(harness.Binary(t), "cluster", "upgrade", "hold", "--data", s.data()).Run())
 		change(harness.Binary(t))
-		s.awaitSaying("nats", "ids of 0.3.0")
 		change(release)
 		change(harness.Binary(t))
 		s.leaveUncommitted()
 		s.command("cluster", "upgrade", "finish", "--addr", s.node.GRPC())
 		s.restart()
 		change(harness.Binary(t))
-		if said := s.trouble(settings{"name": "nats"}); said != nil {
-			t.Errorf("the ids still lack digests: %v", said)
-		}
 	})
 }
 
@@ -119,6 +115,7 @@ func TestHistoryOfPowerCut(t *testing.T) {
 // sinks have not read. The targets get 30 more. Back at the snapshot, the log grows by 60, and one target is down until a restart.
 func TestHistoryOfDiskSnapshot(t *testing.T) {
 	s := newSinks(t, harness.Binary(t))
+	s.replace(s.all["http"].config.with("include.digest=true"))
 	for range 3 {
 		s.send(30)
 		s.restart()
@@ -147,12 +144,14 @@ func TestHistoryOfDiskSnapshot(t *testing.T) {
 	s.start()
 	s.each("resume")
 	s.awaitSaying("mongodb", "both are kept")
+	s.awaitSaying("nats", "longer ids")
+	s.all["nats"].repeats = true
 	s.all["s3"].remedy()
 	s.all["keyed"].remedy()
 	s.check()
 	s.restart()
 	for name := range s.all {
-		if !slices.Contains([]string{"mongodb", "nats", "http"}, name) { // their ids have digests
+		if !slices.Contains([]string{"mongodb", "nats", "http"}, name) { // they go by digests
 			s.awaitSaying(name, "never sent")
 		}
 	}
@@ -423,12 +422,16 @@ func (w *world) s3Sink() *checkedSink {
 	s.remedy = func() {
 		w.awaitSaying("s3", "--replace")
 		s.config["topics.dir"], s.repeats = s.config["topics.dir"]+"a", true
-		file := filepath.Join(t.TempDir(), "s3.json")
-		text, _ := json.Marshal(map[string]any{"name": "s3", "config": s.config})
-		succeed(t, os.WriteFile(file, text, 0o600))
-		w.connect("create", file, "--replace")
+		w.replace(s.config)
 	}
 	return s
+}
+
+func (w *world) replace(config settings) {
+	file := filepath.Join(w.t.TempDir(), "connector.json")
+	text, _ := json.Marshal(map[string]any{"name": config["name"], "config": config})
+	succeed(w.t, os.WriteFile(file, text, 0o600))
+	w.connect("create", file, "--replace")
 }
 
 func natsSink(t *testing.T) *checkedSink {

@@ -120,6 +120,27 @@ func TestOpenSearch(t *testing.T) {
 	}
 	newestValueWins(t, base, ask)
 	offsetsAreUsedAgain(t, base, ask)
+	topicIsWrittenAgain(t, base, ask)
+}
+
+// topicIsWrittenAgain writes one record in three forms, which leaves as many documents as in 0.3.0.
+func topicIsWrittenAgain(t *testing.T, base string, ask func(method, path, body string) string) {
+	type ends = map[connect.Partition]record.Offset
+	for method, want := range map[string]int{"versioned": 2, "index": 1, "upsert": 1} {
+		index, config := "again"+method, connect.Config{"connection.url": base, "write.method": method}
+		for i, form := range []string{`{"n":1}`, `{"n":1}`, `{"n":2}`, `{"n":3}`} {
+			s := connecttest.Write(t, opensearch.Sink(), connecttest.Task(t, opensearch.Sink(), config))
+			s.Sink.(interface{ SentBefore(ends) }).SentBefore(ends{{Topic: index}: 1})
+			s.Put(documents(index, 0, ``, form))
+			if got := s.Sink.(connect.Warner).Warnings(); (got != nil) != (i > 1) {
+				t.Errorf("%s, write %d: %v", index, i, got)
+			}
+		}
+		ask("POST", "/"+index+"/_refresh", "")
+		if got := ask("GET", "/"+index+"/_search", ""); strings.Count(got, `"n"`) != want || !strings.Contains(got, `"n":3`) {
+			t.Errorf("%s has %s", index, got)
+		}
+	}
 }
 
 // offsetsAreUsedAgain writes four records with one offset, each twice, to an alias that is never refreshed. They are equal as floats.

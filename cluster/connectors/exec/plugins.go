@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"slices"
 
+	"github.com/millstream-io/millstream/cluster/connectors/messages"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -17,6 +18,7 @@ func keys(own ...connect.Key) []connect.Key {
 }
 
 var (
+	digestKey  = messages.DigestKey("each input line")
 	topicKey   = connect.Key{Name: "topic", Required: true, Doc: "the topic for records that name none"}
 	timeoutKey = connect.Key{
 		Name: "timeout.ms", Type: connect.Duration, Default: "60000", Min: 1, Doc: "restart a program that does not respond for this long",
@@ -38,7 +40,7 @@ func Source() connect.Plugin {
 // Sink returns the plugin exec-sink, which passes records to a program.
 func Sink() connect.Plugin {
 	return connect.Plugin{
-		Name: "exec-sink", Doc: "Passes records to a program.", Keys: keys(timeoutKey), Check: check,
+		Name: "exec-sink", Doc: "Passes records to a program.", Keys: keys(timeoutKey, digestKey), Check: check,
 		Sink: func(t connect.Task) connect.Sink { return &sink{task: t} },
 	}
 }
@@ -46,7 +48,8 @@ func Sink() connect.Plugin {
 // Task returns the plugin exec-task, which passes records to a program and writes its responses to a topic.
 func Task() connect.Plugin {
 	return connect.Plugin{
-		Name: "exec-task", Doc: "Runs a program between two topics.", Keys: keys(topicKey, timeoutKey), Check: check, Writes: writes,
+		Name: "exec-task", Doc: "Runs a program between two topics.", Keys: keys(topicKey, timeoutKey, digestKey),
+		Check: check, Writes: writes,
 		Validate: func(c connect.Config) []connect.Problem {
 			if slices.Contains(c.List("topics"), c["topic"]) {
 				return connect.Problemf("topic", "is one of the input topics, so the responses would loop forever: name another")

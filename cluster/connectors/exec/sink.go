@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/connectors/messages"
 	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/topology/connect"
 )
@@ -93,7 +94,9 @@ func (s *sink) exchange(ctx context.Context, records []connect.Record, from int,
 	p, timeout := s.process, s.task.Config.Duration("timeout.ms")
 	var text []byte
 	for i := from; i < len(records); i++ {
-		text = appendRecord(text, &records[i], s.Suffix(records[i].Place))
+		r := records[i]
+		r.Digest = messages.IncludedDigest(s.task.Config, &r)
+		text = appendRecord(text, &r, s.Suffix(r.Place))
 	}
 	p.work.Go(func() { _, _ = p.in.Write(text) }) // a write error shows in the responses
 	var wait time.Duration

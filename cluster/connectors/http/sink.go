@@ -52,6 +52,7 @@ func Sink() connect.Plugin {
 				Doc: "how often a request is retried after 408, 429 or 5xx before the task restarts"},
 			{Name: "conflict.wait.ms", Type: connect.Duration, Default: "300000", Max: 24 * 3_600_000,
 				Doc: "how long the server may still process an earlier attempt of a request, and so respond to a retry with 409"},
+			messages.DigestKey("the Idempotency-Key"),
 		}, web.Keys()...),
 		Validate: validateSink, Check: checkSink,
 		Sink: func(t connect.Task) connect.Sink { return &sink{task: t} },
@@ -86,7 +87,7 @@ func checkSink(ctx context.Context, t connect.Task) []connect.Problem {
 }
 
 type sink struct {
-	history.IDs
+	history.Branches
 	task   connect.Task
 	client *web.Client
 	to     template
@@ -102,6 +103,7 @@ type item struct {
 	body        []byte
 	place       connect.Place
 	topicID     string
+	digest      string
 }
 
 // lane holds records that are sent in sequential requests, and those of them that were rejected.
@@ -186,7 +188,10 @@ func (s *sink) spread(records []connect.Record) (lanes []lane, refused connect.R
 
 func (s *sink) item(r *connect.Record) (it item, err error) {
 	c := s.task.Config
-	it.method, it.place, it.topicID = strings.ToUpper(c["method"]), r.Place, s.topicID(r.Place.Topic)+s.IDSuffix(r)
+	it.method, it.place, it.topicID = strings.ToUpper(c["method"]), r.Place, s.topicID(r.Place.Topic)+s.Suffix(r.Place)
+	if it.digest = r.Digest; messages.IncludedDigest(c, r) != "" {
+		it.topicID += "~" + r.Digest
+	}
 	switch {
 	case r.Value.Tree == nil && c["behavior.on.null.values"] == "fail":
 		return it, errors.New("it is a tombstone, and behavior.on.null.values is fail")
@@ -231,7 +236,11 @@ func (s *sink) deliver(ctx context.Context, l *lane, items []item) error {
 	case a.Status/100 != 4 || slices.Contains(notOfData, a.Status):
 		return statusError(a)
 	case len(items) == 1:
-		l.refused = append(l.refused, connect.Refusal{Index: items[0].index, Err: statusError(a)})
+		if err = statusError(a); a.Status == nethttp.StatusUnprocessableEntity {
+			err = fmt.Errorf("%w: if it knows the Idempotency-Key from another record, as after a start from an older snapshot, "+
+				"set include.digest, and set the offset back to this record", err)
+		}
+		l.refused = append(l.refused, connect.Refusal{Index: items[0].index, Err: err})
 		return nil
 	}
 	if err := s.deliver(ctx, l, items[:len(items)/2]); err != nil {
@@ -250,7 +259,7 @@ var (
 // it against a rate limit.
 func (s *sink) send(ctx context.Context, items []item) (web.Response, error) {
 	c := s.task.Config
-	header := nethttp.Header{"Idempotency-Key": {idempotencyKey(items)}}
+	header := nethttp.Header{"Idempotency-Key": {idempotencyKey(items)}, messages.DigestHeader: {digestOf(items)}}
 	var body []byte
 	if items[0].method != nethttp.MethodDelete {
 		body = joined(items, c["format"], c.Int("batch.size") > 1)
@@ -313,6 +322,18 @@ func idempotencyKey(items []item) string {
 	}
 	sum := sha256.Sum256(all)
 	return fmt.Sprintf("%s+%x", place(items[0]), sum[:12])
+}
+
+// digestOf returns the digest of one record, or a digest of those of several.
+func digestOf(items []item) string {
+	if len(items) == 1 {
+		return items[0].digest
+	}
+	var all []byte
+	for _, it := range items {
+		all = append(all, it.digest...)
+	}
+	return fmt.Sprintf("%.8x", sha256.Sum256(all))
 }
 
 // Close implements connect.Sink.

@@ -246,3 +246,20 @@ func TestOffsetInURLHasHistory(t *testing.T) {
 		t.Error(got, err)
 	}
 }
+
+// Goal: the key has a digest only on request, and a reused key is rejected with the remedy. Method: the server knows the plain key.
+func TestDigestInKey(t *testing.T) {
+	records := batch(t, "a=1")
+	records[0].Digest = "d"
+	for include, want := range map[string]string{"false": "set include.digest", "true": "<nil>"} {
+		_, err := write(t, connect.Config{"include.digest": include}, func(r *nethttp.Request, _ string) int {
+			if !strings.Contains(r.Header.Get("Idempotency-Key"), "~d") && r.Header.Get("Millstream-Digest") == "d" {
+				return nethttp.StatusUnprocessableEntity
+			}
+			return nethttp.StatusOK
+		}, records)
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: %v", include, err)
+		}
+	}
+}

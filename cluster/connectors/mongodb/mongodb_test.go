@@ -19,6 +19,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
 	"github.com/millstream-io/millstream/cluster/connectors/mongodb"
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/tests/servers"
 	"github.com/millstream-io/millstream/tests/servers/mongoserver"
@@ -250,6 +251,7 @@ func TestSinkWritesByID(t *testing.T) {
 }
 
 // Goal: a record replaces no other record's document unless that is set, and a retry adds none. Method: three records have offset 0.
+// Two are then written again in another form.
 func TestSinkKeepsOtherDocuments(t *testing.T) {
 	d := newDatabase(t)
 	for _, n := range strings.Fields("1 1 2 2 3") {
@@ -260,6 +262,15 @@ func TestSinkKeepsOtherDocuments(t *testing.T) {
 	}
 	equal(t, d.documents("t", false), `{"_id":"t-0-0","n":1}{"_id":"t-0-0~2","n":2}{"_id":"t-0-0~3","n":3}`)
 	equal(t, d.documents("u", false), `{"_id":"t-0-0","n":3}`)
+
+	again := connecttest.Write(t, sink, d.task(sink, nil))
+	for _, n := range strings.Fields("1 2") {
+		r := parse(t, `null {"m":`+n+`}`)
+		r[0].Digest = n
+		again.Sink.(history.Rewriter).SentBefore(history.Ends{r[0].Place.Partition: 1})
+		again.Put(r)
+	}
+	equal(t, d.documents("t", false), `{"_id":"t-0-0","m":1}{"_id":"t-0-0~2","m":2}{"_id":"t-0-0~3","n":3}`)
 }
 
 // Goal: a document that is rejected costs only itself, and the error does not show it.

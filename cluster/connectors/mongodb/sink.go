@@ -52,6 +52,7 @@ func Sink() connect.Plugin {
 
 type sink struct {
 	history.Branches
+	messages.Rewrites
 	task   connect.Task
 	db     connection
 	losses messages.Losses
@@ -68,6 +69,7 @@ func (s *sink) Warnings() []string { return s.losses.Warnings(s.task.Now()) }
 // bulk holds the writes of a batch for one collection.
 type bulk struct {
 	collection string
+	hidden     bool // the user may not read the documents with the ids of offsets
 	models     []mongo.WriteModel
 	indexes    []int // of their records
 }
@@ -125,8 +127,11 @@ var documentErrors = map[int]string{
 func (s *sink) send(ctx context.Context, b *bulk) (refused connect.Refused, err error) {
 	for from := 0; from < len(b.models); {
 		bounded, cancel := context.WithTimeout(ctx, s.db.timeout)
-		_, err := s.db.Collection(b.collection).BulkWrite(bounded, b.models[from:])
+		result, err := s.db.Collection(b.collection).BulkWrite(bounded, b.models[from:])
 		cancel()
+		if b.hidden && result != nil && result.ModifiedCount > 0 {
+			s.losses.AddReplaced(s.task, b.target())
+		}
 		e, ok := errors.AsType[mongo.BulkWriteException](err)
 		if !ok || len(e.WriteErrors) == 0 {
 			return refused, err

@@ -51,7 +51,7 @@ func Sink() connect.Plugin {
 		Check: func(ctx context.Context, t connect.Task) []connect.Problem {
 			return check(ctx, t, func(c *connection) error { return checkJetStream(ctx, c, t.Config) })
 		},
-		Sink: func(t connect.Task) connect.Sink { return &sink{task: t, dropped: history.Ends{}} },
+		Sink: func(t connect.Task) connect.Sink { return &sink{task: t} },
 	}
 }
 
@@ -83,7 +83,6 @@ func isControlHeader(header string) bool { return strings.HasPrefix(strings.ToLo
 
 type sink struct {
 	connection
-	history.IDs
 	task    connect.Task
 	subject messages.Template
 	js      jetstream.JetStream // nil for core NATS
@@ -92,11 +91,12 @@ type sink struct {
 
 	readings map[connect.Partition]string // without their branches
 	losses   messages.Losses
-	dropped  history.Ends // the first offsets of noteDropped
+	branches history.Branches
+	duplicates
 }
 
 func (s *sink) Readings(names map[connect.Partition]string) {
-	s.IDs.Readings(names)
+	s.branches.Readings(names)
 	s.readings = map[connect.Partition]string{}
 	for p, name := range names {
 		s.readings[p], _ = history.Split(name)
@@ -107,17 +107,18 @@ func (s *sink) Readings(names map[connect.Partition]string) {
 // records that another connector or a recreated or restored topic has at the same offsets.
 func (s *sink) id(r *connect.Record) string {
 	if reading := s.readings[r.Place.Partition]; reading != "" {
-		return messages.Place(r) + "/" + reading + s.IDSuffix(r)
+		return messages.Place(r) + "/" + reading + s.branches.Suffix(r.Place)
 	}
 	return messages.Place(r)
 }
 
 func (s *sink) Open(ctx context.Context, _ []connect.Partition) (err error) {
 	s.connCtx, s.end = context.WithCancelCause(ctx)
+	s.duplicates = newDuplicates(s.connCtx)
 	if s.subject, err = template(s.task.Config); err != nil {
 		return connect.Fatal(err)
 	}
-	if err = s.open(ctx, s.task, s.end); err == nil && s.task.Config.Bool("jetstream") {
+	if err = s.open(ctx, s.task, s.failed); err == nil && s.task.Config.Bool("jetstream") {
 		s.js, err = jetstream.New(s.client, jetstream.WithPublishAsyncTimeout(messages.Timeout))
 	}
 	return err
@@ -125,8 +126,9 @@ func (s *sink) Open(ctx context.Context, _ []connect.Partition) (err error) {
 
 type inFlight struct {
 	index  int
-	place  connect.Place
+	record *connect.Record
 	answer jetstream.PubAckFuture
+	ack    *jetstream.PubAck // nil until await, and for a rejected message
 }
 
 func (s *sink) Write(ctx context.Context, records []connect.Record) error {
@@ -152,16 +154,16 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 		case err != nil:
 			return fmt.Errorf("publish: %w", err)
 		case answer != nil:
-			window, size = append(window, inFlight{i, records[i].Place, answer}), size+len(m.Data)
+			window, size = append(window, inFlight{index: i, record: &records[i], answer: answer}), size+len(m.Data)
 		}
 		if len(window) >= windowMessages || size >= windowBytes {
-			if err := s.await(window, &refused); err != nil {
+			if err := s.settle(window, &refused); err != nil {
 				return err
 			}
 			window, size = window[:0], 0
 		}
 	}
-	if err := s.await(window, &refused); err != nil {
+	if err := s.settle(window, &refused); err != nil {
 		return err
 	}
 	if s.js == nil {
@@ -173,12 +175,9 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 }
 
 func (s *sink) await(window []inFlight, refused *connect.Refused) error {
-	for _, m := range window {
+	for i, m := range window {
 		select {
-		case ack := <-m.answer.Ok():
-			if ack.Duplicate && s.Kept(m.place) {
-				s.noteDropped(m.place)
-			}
+		case window[i].ack = <-m.answer.Ok():
 		case <-s.connCtx.Done():
 			return fmt.Errorf("publish: %w", context.Cause(s.connCtx))
 		case err := <-m.answer.Err():
@@ -194,17 +193,6 @@ func (s *sink) await(window []inFlight, refused *connect.Refused) error {
 		}
 	}
 	return nil
-}
-
-// noteDropped warns of a duplicate whose id does not prove that it is the same record.
-func (s *sink) noteDropped(at connect.Place) {
-	if _, known := s.dropped[at.Partition]; !known {
-		s.dropped[at.Partition] = at.Offset
-		s.task.Logger.Warn("stream has dropped a message from before an upgrade", "topic", at.Topic, "partition", at.Number, "offset", at.Offset)
-	}
-	s.losses.Add(s.task.Now(), at.Topic, fmt.Sprintf("the stream has dropped records of topic %s as duplicates, by the ids of 0.3.0. That is "+
-		"right after a crash. After a start from an older snapshot they are new: set the connector's offsets to those in the node's log",
-		at.Topic))
 }
 
 func (s *sink) Warnings() []string { return s.losses.Warnings(s.task.Now()) }
@@ -225,6 +213,9 @@ func (s *sink) message(r *connect.Record) (*natsgo.Msg, error) {
 	}
 	if name := s.task.Config["key.header"]; name != "" && r.Key.Tree != nil {
 		m.Header.Set(headerName(name), headerValue(messages.Bytes(r.Key)))
+	}
+	if s.js != nil && r.Digest != "" {
+		m.Header.Set(messages.DigestHeader, r.Digest)
 	}
 	return m, nil
 }

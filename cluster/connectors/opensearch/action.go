@@ -49,7 +49,7 @@ type action struct {
 type actions struct {
 	format, method, onNull          string
 	ignoreKeys, unwrap, timeNumbers bool
-	keepConflicts                   bool
+	checkConflicts                  bool
 	keyless                         []string // topics
 
 	topic, index string // the last lookup
@@ -60,7 +60,7 @@ func newActions(c connect.Config) actions {
 	a := actions{
 		format: c["index.name.format"], method: c["write.method"], onNull: c["behavior.on.null.values"], ignoreKeys: c.Bool("key.ignore"),
 		unwrap: c.Bool("unwrap"), timeNumbers: c.Bool("schema.ignore"), keyless: c.List("topic.key.ignore"),
-		keepConflicts: messages.KeepsConflicts(c),
+		checkConflicts: messages.ChecksConflicts(c),
 	}
 	if a.method == "insert" {
 		a.method = "versioned"
@@ -93,7 +93,7 @@ func (a *actions) of(r *connect.Record, suffix string) (action, error) {
 		id = r.Place.Topic + "+" + strconv.Itoa(int(r.Place.Number)) + "+" + strconv.FormatInt(int64(r.Place.Offset), 10) + suffix
 	}
 	out.target = (target{a.index, shortened(id, maxIDBytes)})
-	if out.byPlace = out.byPlace && (a.keepConflicts || a.method == "create"); a.method == "versioned" {
+	if out.byPlace = out.byPlace && (a.checkConflicts || a.method == "create"); a.method == "versioned" {
 		out.version = int64(r.Place.Offset)
 	} else if out.byPlace {
 		out.verb = "create"

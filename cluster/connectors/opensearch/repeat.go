@@ -13,10 +13,10 @@ import (
 )
 
 // searchIDs is far below the hits that a server gives at once.
-const searchIDs = 1000
+const searchIDs = 500
 
 // notRepeats checks actions whose IDs, made of topic, partition and offset, already exist. It returns those for which the server
-// has a different document, as after the topic was recreated, with longer IDs.
+// has a different document, as after the topic was recreated, with longer IDs, and those that replace their document.
 func (s *sink) notRepeats(ctx context.Context, taken []action) (others []action, err error) {
 	byIndex := map[string][]action{}
 	for _, a := range taken {
@@ -24,19 +24,51 @@ func (s *sink) notRepeats(ctx context.Context, taken []action) (others []action,
 	}
 	for _, index := range slices.Sorted(maps.Keys(byIndex)) {
 		for some := range slices.Chunk(byIndex[index], searchIDs) {
-			found, err := s.find(ctx, index, some)
+			more, err := s.resolve(ctx, index, some)
 			if err != nil {
 				return nil, err
 			}
-			for _, a := range some {
-				if !s.isRepeat(a, found[a.id]) {
-					s.losses.AddConflict(s.task, "index "+index)
-					others = append(others, s.renamed(a))
-				}
-			}
+			others = append(others, more...)
 		}
 	}
 	return others, nil
+}
+
+// resolve is notRepeats for one search. A record that once got a longer ID leaves the document with the shorter one alone.
+func (s *sink) resolve(ctx context.Context, index string, taken []action) (others []action, err error) {
+	asked := slices.Clone(taken)
+	for _, a := range taken {
+		if s.rewrites(a) {
+			asked = append(asked, s.renamed(a))
+		}
+	}
+	found, err := s.find(ctx, index, asked)
+	if err != nil {
+		return nil, err
+	}
+	for _, a := range taken {
+		if longer := s.renamed(a); s.rewrites(a) && found[longer.id] == nil {
+			if !hasSame(found[a.id], parseDocument(a.document)) {
+				s.losses.AddReplaced(s.task, "index "+index)
+			}
+			a.verb, a.byPlace = verbs[s.actions.method], false // also an equal one, since the mapping may be new
+			others = append(others, a)
+		} else if !s.isRepeat(a, found[a.id]) {
+			s.losses.AddConflict(s.task, "index "+index)
+			others = append(others, longer)
+		}
+	}
+	return others, nil
+}
+
+// rewrites reports whether an action may replace the document with its ID. The method versioned promises to keep the documents of an
+// earlier topic with the same name, so there the ID must have the topic's ID.
+func (s *sink) rewrites(a action) bool {
+	return s.MayReplace(s.task.Config, a.place) && s.actions.method != "create" && (s.actions.method != "versioned" || a.renamed)
+}
+
+func hasSame(stored []map[string]any, sent map[string]any) bool {
+	return slices.ContainsFunc(stored, func(d map[string]any) bool { return sameValue(d, sent) })
 }
 
 // renamed adds the topic's ID to an action's ID, and the second time the record's digest, which no other record has.
@@ -57,7 +89,7 @@ func (s *sink) isRepeat(a action, stored []map[string]any) bool {
 		s.losses.Add(s.task.Now(), "hidden "+a.index, fmt.Sprintf("index %s has the ids of some records already and does not show their "+
 			"documents, so they are left out as repeats, which is wrong after a start from an older snapshot or if the topic was recreated: "+
 			"let the user read _source, and reset the offsets", a.index))
-	case slices.ContainsFunc(stored, func(d map[string]any) bool { return sameValue(d, sent) }):
+	case hasSame(stored, sent):
 	case slices.ContainsFunc(stored, func(d map[string]any) bool { return holds(d, sent) }):
 		s.losses.Add(s.task.Now(), "extended "+a.index, fmt.Sprintf("index %s has some records already with more fields, so they are left "+
 			"out as repeats. That is right if an ingest pipeline adds fields. Otherwise write the topic to a new index", a.index))

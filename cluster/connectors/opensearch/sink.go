@@ -94,6 +94,7 @@ func check(ctx context.Context, t connect.Task) []connect.Problem {
 
 type sink struct {
 	history.Branches
+	messages.Rewrites
 	task    connect.Task
 	client  *web.Client
 	server  string // its URL, without a slash at the end
@@ -213,8 +214,7 @@ func (s *sink) send(ctx context.Context, actions []action) (refused connect.Refu
 		a, conflict := &actions[i], it.Error.Type == "version_conflict_engine_exception" &&
 			(s.actions.method != "upsert" || actions[i].verb == "create")
 		if a.byPlace && it.Status == http.StatusOK { // a new document has status 201
-			s.losses.Add(s.task.Now(), "replaced "+a.index, fmt.Sprintf("records have replaced documents of index %s that had the ids of their "+
-				"offsets, and were written with another write.method: if those were other records, restore them from a backup", a.index))
+			s.losses.AddReplaced(s.task, "index "+a.index) // another write.method gave it a lower version
 		}
 		switch deletes := a.verb == "delete"; {
 		case it.Status/100 == 2, it.Status == http.StatusNotFound && deletes:

@@ -152,7 +152,7 @@ func TestThroughAStream(t *testing.T) {
 	batch := connecttest.Batch("s", 0, "a=\x00\r\n\xff", "b=refused", "c", "=")
 	batch[0].Headers, batch[1].Topic = []record.Header{{Key: "value", Value: []byte("h")}}, "taken"
 	batch[0].Digest = "d"
-	connecttest.Write(t, Sink(), w.task(Sink(), connect.Config{"stream.maxlen": "1000"})).Put(batch, 1)
+	connecttest.Write(t, Sink(), w.task(Sink(), connect.Config{"stream.maxlen": "1000", "include.digest": "true"})).Put(batch, 1)
 	task := w.task(Source(), connect.Config{"streams": "s", "topic": "t", "key.field": "key", "value.field": "value"})
 	got := connecttest.Read(t, Source(), task, nil).Next(3)
 	connecttest.Pairs(t, got, "a=\x00\r\n\xff", "c", "=")

@@ -26,6 +26,7 @@ func Sink() connect.Plugin {
 			connect.Key{Name: "redis.key", Doc: "the key in Redis; ${topic} for a stream, else ${topic}:${key}. " + messages.Placeholders},
 			connect.Key{Name: "stream.maxlen", Type: connect.Int, Min: 1, Doc: "trim a stream to about this many entries"},
 			connect.Key{Name: "ttl.ms", Type: connect.Duration, Min: 1, Doc: "a key expires this long after its last write"},
+			messages.DigestKey("each entry of a stream"),
 		),
 		Validate: func(c connect.Config) []connect.Problem {
 			_, problems := server(c)
@@ -142,8 +143,8 @@ func (s *sink) addEntry(key string, r *connect.Record, maxLen int) command {
 	for _, h := range r.Headers {
 		args = append(args, headerPrefix+h.Key, h.Value)
 	}
-	if r.Digest != "" {
-		args = append(args, "digest", r.Digest)
+	if digest := messages.IncludedDigest(s.task.Config, r); digest != "" {
+		args = append(args, "digest", digest)
 	}
 	return cmd("XADD", args...)
 }

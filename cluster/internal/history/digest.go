@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/topology/connect"
 )
 
 // Digest returns connect.Record.Digest. Targets store it, so it must never change.
@@ -30,30 +29,4 @@ func Digest(r *record.Record) string {
 		field(header.Value)
 	}
 	return hex.EncodeToString(h.Sum(buffer[:0])[:8])
-}
-
-// Identifier is a connect.Bookkeeper whose target drops a record if it knows the record's id.
-type Identifier interface {
-	// KeepIDs is called before Open with the ends of the records that may have been sent with the ids of 0.3.0.
-	KeepIDs(Ends)
-}
-
-// IDs makes the sink that embeds it an Identifier.
-type IDs struct {
-	Branches
-	kept Ends
-}
-
-// KeepIDs implements Identifier.
-func (s *IDs) KeepIDs(ends Ends) { s.kept = ends }
-
-// Kept reports whether a record's id has no digest, so that another record may have had it.
-func (s *IDs) Kept(at connect.Place) bool { return at.Offset < s.kept[at.Partition] }
-
-// IDSuffix returns what distinguishes a record's id from that of any other record at its offset.
-func (s *IDs) IDSuffix(r *connect.Record) string {
-	if r.Digest == "" || s.Kept(r.Place) {
-		return s.Suffix(r.Place)
-	}
-	return s.Suffix(r.Place) + "~" + r.Digest
 }

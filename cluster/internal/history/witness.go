@@ -10,6 +10,12 @@ import (
 // Ends has, for each partition, the offset after the last record of some kind.
 type Ends = map[connect.Partition]record.Offset
 
+// Rewriter is a connect.Bookkeeper that replaces what it has written for an offset, but not what another record has left there.
+type Rewriter interface {
+	// SentBefore is called before Open with the ends of the records that it, or a connector that it succeeds, may have sent.
+	SentBefore(Ends)
+}
+
 // Boundary returns the first offset, from the given one on, at which a leader epoch or the log ends.
 func (l Log) Boundary(from record.Offset) (at record.Offset, err error) {
 	at = max(from, l.End)

@@ -25,7 +25,7 @@ import (
 // A task of 0.3.0 sends without raising the bound, and a reset deletes it. A second bound covers what may have been sent like that: the log
 // as it is then, and everything during an upgrade. Records between the two bounds are skipped without proof, so the sink warns.
 //
-// A history.Identifier needs no check, since its ids end in the record's digest. They lack it below the second bound, as in 0.3.0.
+// A history.Rewriter compares records with its target by itself, and only gets the higher of the two bounds.
 //
 // Invariant: the bound passes a record only after a connect.Skipper has been asked about it. So no failed attempt erases the evidence.
 
@@ -47,7 +47,6 @@ const (
 	boundUnknown boundScope = iota
 	boundEpoch              // up to history.Log.Boundary of sent
 	boundExact
-	boundIDs // only assumed counts
 )
 
 // assumedAll is sentBound.assumed until an upgrade is finished.
@@ -55,8 +54,8 @@ const assumedAll record.Offset = math.MaxInt64
 
 func (k *sink) boundScope() boundScope {
 	switch plugin := k.plugin.(type) {
-	case history.Identifier:
-		return boundIDs
+	case history.Rewriter:
+		return boundEpoch
 	case connect.Skipper:
 		if k.Transform != nil && plugin.Routes() {
 			return boundExact
@@ -83,13 +82,24 @@ func (k *sink) beginBounds() error {
 		p.scope = scope
 		return err
 	})
-	if plugin, ok := k.plugin.(history.Identifier); ok {
-		ends := history.Ends{}
-		for _, p := range k.parts {
-			ends[p.name()] = p.assumed
-		}
-		plugin.KeepIDs(ends)
+	if plugin, ok := k.plugin.(history.Rewriter); ok && err == nil {
+		return k.publishBounds(plugin)
 	}
+	return err
+}
+
+func (k *sink) publishBounds(plugin history.Rewriter) error {
+	limits, ends := make([]record.Offset, len(k.parts)), history.Ends{}
+	err := each(len(k.parts), func(i int) (err error) {
+		if p := k.parts[i]; p.done < p.end {
+			limits[i], err = k.limitOf(p, p.sentBound, 0)
+		}
+		return err
+	})
+	for i, p := range k.parts {
+		ends[p.name()] = max(limits[i], p.assumed)
+	}
+	plugin.SentBefore(ends)
 	return err
 }
 
@@ -97,8 +107,7 @@ func (k *sink) beginBounds() error {
 func (p *part) assume(scope boundScope, upgrading, upgraded bool) {
 	n, ours := noteOf(p.stored)
 	first := p.scope == boundUnknown
-	released := first && ours && n.topic == p.topic.ID.String() // 0.3.0 has committed it
-	if released {
+	if first && ours && n.topic == p.topic.ID.String() { // 0.3.0 has committed it
 		p.sent = max(p.sent, p.done)
 	}
 	switch {
@@ -106,7 +115,7 @@ func (p *part) assume(scope boundScope, upgrading, upgraded bool) {
 		p.sentBound = sentBound{}
 	case upgrading:
 		p.assumed = assumedAll
-	case p.assumed == assumedAll, released, first && upgraded, scope != boundIDs && (first || upgraded):
+	case p.assumed == assumedAll, first, upgraded:
 		p.assumed = p.end
 	}
 }
@@ -142,12 +151,13 @@ func (b sentBound) endIn(l history.Log) (record.Offset, error) {
 
 // send is the plugin's Write, after the checks of its target.
 func (k *sink) send(records []connect.Record, raw []fetched) error {
-	if _, skips := k.plugin.(connect.Skipper); !skips {
-		if _, books := k.plugin.(connect.Bookkeeper); books {
-			for i := range records {
-				records[i].Digest = history.Digest(&raw[i].Record)
-			}
+	_, skips := k.plugin.(connect.Skipper)
+	if _, books := k.plugin.(connect.Bookkeeper); books && !skips {
+		for i := range records {
+			records[i].Digest = history.Digest(&raw[i].Record)
 		}
+	}
+	if k.parts[0].scope == boundUnknown {
 		return k.writePlugin(records, raw)
 	}
 	if err := k.checkRemembered(records); err != nil {
