@@ -88,7 +88,7 @@ func (m *Member) judgeDamage() error {
 		if !m.config.AcceptLoss && d.Class == state.ClassMeta {
 			faults = append(faults, fault.New(fault.CorruptRecord, "the metadata log in %s has lost writes, so the member "+
 				"does not know for sure which topics it has: %w", m.dir, d.Err()).
-				WithHint("%s", hint))
+				WithHint("%s; if the whole cluster was copied while it ran, use millstream recover --older-copy", hint))
 			continue
 		}
 		if !m.config.AcceptLoss {

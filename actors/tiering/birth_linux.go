@@ -14,3 +14,10 @@ func bornNs(file *os.File) int64 {
 	}
 	return s.Btime.Sec*1e9 + int64(s.Btime.Nsec)
 }
+
+// inodeGeneration returns the number that `lsattr -v` shows, or 0 if the file system has none.
+func inodeGeneration(file *os.File) int64 {
+	const getVersion = unix.FS_IOC_GETFLAGS&^0xff00 | uint('v')<<8 // FS_IOC_GETVERSION, which package unix lacks
+	n, _ := unix.IoctlGetInt(int(file.Fd()), getVersion)
+	return int64(n)
+}

@@ -11,5 +11,9 @@ import (
 func identify(file *os.File) (FileID, error) {
 	var s unix.Stat_t
 	err := unix.Fstat(int(file.Fd()), &s)
-	return FileID{Inode: s.Ino, ChangedNs: s.Ctim.Nano(), BornNs: bornNs(file)}, err
+	id := FileID{Inode: s.Ino, ChangedNs: s.Ctim.Nano(), BornNs: bornNs(file)}
+	if id.BornNs == 0 {
+		id.Generation = inodeGeneration(file)
+	}
+	return id, err
 }

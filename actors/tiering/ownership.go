@@ -72,12 +72,17 @@ type FileID struct {
 	Inode     uint64 `json:"inode"`
 	ChangedNs int64  `json:"changed_ns"`
 	BornNs    int64  `json:"born_ns,omitempty"` // 0 if unknown
+	// Generation tells the uses of one inode apart where BornNs is unknown. It may be 0 too.
+	Generation int64 `json:"generation,omitempty"`
 }
+
+// differ compares two numbers for which 0 means unknown.
+func differ(a, b int64) bool { return a != 0 && b != 0 && a != b }
 
 // Replaces reports whether id is another file than the known one. A new owner changes only ChangedNs, and a file system without stable
 // inodes only Inode. A copy that is put back may get the inode of the deleted original.
 func (id FileID) Replaces(known FileID) bool {
-	reborn := id.BornNs != 0 && known.BornNs != 0 && id.BornNs != known.BornNs
+	reborn := differ(id.BornNs, known.BornNs) || differ(id.Generation, known.Generation)
 	return known != FileID{} && id.ChangedNs != known.ChangedNs && (id.Inode != known.Inode || reborn)
 }
 

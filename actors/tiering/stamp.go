@@ -32,7 +32,7 @@ func (id FileID) Same(other FileID) bool {
 	if id.BornNs != 0 && other.BornNs != 0 {
 		return id.BornNs == other.BornNs
 	}
-	return id.Inode == other.Inode
+	return id.Inode == other.Inode && !differ(id.Generation, other.Generation)
 }
 
 func (s stamp) fits(actual stamp) bool {

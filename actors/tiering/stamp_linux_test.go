@@ -12,14 +12,15 @@ import (
 // Goal: another file or volume is a copy, and a new owner, mount or driver is none. Method: a sample of the file.
 func TestStoredStamp(t *testing.T) {
 	var stored stamp
-	err := json.Unmarshal([]byte(`{"file":{"inode":1,"changed_ns":2,"born_ns":3},"volume":"vol1","progress":5}`), &stored)
+	err := json.Unmarshal([]byte(`{"file":{"inode":1,"changed_ns":2,"born_ns":3,"generation":4},"volume":"vol1","progress":5}`), &stored)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for actual, want := range map[stamp]bool{
-		{FileID{1, 9, 3}, "vol1", 5}: true, {FileID{9, 2, 3}, "vol1", 5}: true, {FileID{1, 2, 0}, "", 5}: true,
-		{FileID{1, 9, 9}, "vol1", 5}: false, {FileID{9, 9, 0}, "vol1", 5}: false, {FileID{1, 2, 3}, "vol2", 5}: false,
-		{FileID{1, 2, 3}, "vol0 vol1", 6}: true, {FileID{1, 2, 3}, "vol1", 4}: false,
+		{FileID{1, 9, 3, 0}, "vol1", 5}: true, {FileID{9, 2, 3, 0}, "vol1", 5}: true, {FileID{1, 2, 0, 0}, "", 5}: true,
+		{FileID{1, 9, 9, 0}, "vol1", 5}: false, {FileID{9, 9, 0, 0}, "vol1", 5}: false, {FileID{1, 2, 3, 0}, "vol2", 5}: false,
+		{FileID{1, 2, 3, 0}, "vol0 vol1", 6}: true, {FileID{1, 2, 3, 0}, "vol1", 4}: false,
+		{FileID{1, 9, 0, 4}, "vol1", 5}: true, {FileID{1, 9, 0, 9}, "vol1", 5}: false,
 	} {
 		if stored.fits(actual) != want {
 			t.Errorf("%+v fits: %t", actual, !want)
