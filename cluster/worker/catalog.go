@@ -57,6 +57,11 @@ type stored struct {
 
 	// Restored is when a source or a webhook was resumed after a restore of the cluster, in Unix seconds, or notResumed. 0.3.0 ignores it.
 	Restored int64 `json:"restored,omitempty"`
+
+	Routes routes `json:"routes,omitempty"` // release 0.3.0 ignores them
+
+	// Copied has the topicDigest of each topic that a sink has copied. Package statements reads it too, and 0.3.0 ignores it.
+	Copied map[string]uint32 `json:"copied,omitempty"`
 }
 
 // defined is a connector as it is stored in the metadata. It is immutable.

@@ -136,7 +136,7 @@ func (a requester) draft(name string, given connect.Config, was *defined) (*defi
 			return nil, err
 		}
 		d.version, d.ID, d.Target, d.Snapshots, d.Skips = was.version, was.ID, was.Target, was.Snapshots, was.Skips
-		d.Restored = was.Restored
+		d.Restored, d.Routes, d.Copied = was.Restored, was.Routes, was.Copied
 	}
 	if why := nameProblem(name); why != "" {
 		return nil, invalid(connect.Problemf(keyName, "%s", why))

@@ -2,7 +2,7 @@ package worker
 
 // A source that describes no tables has the topics that its settings name, that its offsets topic names, and that its tasks have written
 // since. Each gets the connector's state. It also gets the snapshots and warnings of the tables that a capturestate.Mirror reports for it.
-// Where that relation is unknown, as after transforms, it gets all of them.
+// After transforms it gets all of them, since any table may begin to feed it. See also routes.go.
 
 import (
 	"cmp"
@@ -33,20 +33,28 @@ type writtenTopics struct {
 func (w *Worker) listWritten(d *defined, s *sourceState) {
 	metadata := w.ports.Port.Table()
 	heard := w.gatherPlaced(metadata, d, connector.Report{Topics: true})
-	if d.Way == wayWebhook && d.Target != report.Running && d.Config["transforms"] != "" { // it has neither tasks nor offsets
+	if d.Way == wayWebhook && d.Target != report.Running && d.Config["transforms"] != "" { // a node of 0.3.0 stores no routes
 		heard = w.gather([]*defined{d}, true)
 	}
 	s.written, s.unanswered, s.tables = w.storedTopics(metadata, d, s.written), unanswered(metadata, d, heard), nil
 	for _, topic := range activeTopics(heard, d.name) {
 		s.written.names[topic] = true
 	}
+	for topic := range d.Routes {
+		s.written.names[topic] = true
+	}
 	whole, tables := w.wholeState(metadata, d, heard)
 	topics, routed := maps.Clone(s.written.names), d.Config["transforms"] != ""
 	deadLetters := cmp.Or(d.Config[keyDeadLetters], runner.DeadLetterTopic(d.name))
 	if topics[deadLetters] && metadata.Topics[deadLetters] != nil && d.Way != wayWebhook {
-		whole.Warnings = append(whole.Warnings, "it has skipped records: they are in topic "+deadLetters+"; deleting that ends this warning")
+		whole.Warnings = append(whole.Warnings, "it has skipped records: they are in topic "+deadLetters+"; repair them at their source, so "+
+			"that they are read again; `millstream topic delete "+deadLetters+" --yes` ends this warning, and accepts what is still missing")
 	}
 	delete(topics, deadLetters)
+	if prefix := d.discoveryPrefix(); prefix != "" && whole.State == capturestate.Starting && !s.unanswered {
+		// Its first rows may arrive while this state is cached.
+		tables = append(tables, capturestate.SourceTable{Topics: []string{prefix + "*"}, Snapshot: true})
+	}
 	for _, t := range tables {
 		if !routed {
 			addTopics(topics, metadata, t)
@@ -54,11 +62,22 @@ func (w *Worker) listWritten(d *defined, s *sourceState) {
 	}
 	for topic, certain := range topics {
 		t, covered := withTables(whole, tables, topic, routed)
-		t.Dropped = !covered && !routed && capturestate.Flushes(d.Plugin) && t.State == capturestate.Running && !t.Outdated
+		if routed {
+			covered = d.feeds(topic, tables)
+		}
+		t.Dropped = !covered && capturestate.Flushes(d.Plugin) && t.State == capturestate.Running && !t.Outdated
 		if (certain || !t.Dropped) && (s.written.names[topic] || w.mayWrite(d, topic)) {
 			s.tables = append(s.tables, t)
 		}
 	}
+}
+
+// discoveryPrefix begins the topics of a capturestate.Mirror whose settings do not name its tables. Otherwise it is "".
+func (d *defined) discoveryPrefix() string {
+	if d.Plugin == "sql-source" && d.Config["table.include.list"] != "" || d.Plugin == "mongodb-source" && d.Config["collection"] == "" {
+		return cmp.Or(d.Config["topic.prefix"], d.Config["database"])
+	}
+	return ""
 }
 
 // mayWrite keeps a connector from disturbing the readers of another user's topic. A topic that it has written needs no such check: its

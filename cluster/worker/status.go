@@ -131,6 +131,8 @@ func (w *Worker) status(d *defined, heard map[record.MemberID]told) report.Statu
 		s.Tasks, s.Degraded = append(s.Tasks, task), s.Degraded.Plus(task.Degraded)
 	}
 	warnOfCopy(t, &s)
+	d.warnOfRoutes(t, &s)
+	w.warnOfCopies(t, d, &s)
 	d.warnOfRestore(t, w.ports.Now(), &s)
 	if len(s.Tasks) > 0 {
 		s.Connector.WorkerID = cmp.Or(s.Tasks[0].WorkerID, s.Connector.WorkerID)

@@ -2,6 +2,7 @@ package worker
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/actors/connector"
@@ -34,6 +35,8 @@ type slot struct {
 	id        uint64 // of its connector
 	progress  runner.Progress
 	receivers sync.Pool // of a webhook
+
+	routeRetryMs atomic.Int64 // see routeBackoff
 
 	mu      sync.Mutex
 	began   time.Time     // when the running attempt began; zero: none runs

@@ -24,6 +24,7 @@ type receiver struct {
 	*aclCheck
 	generation uint64
 	made       time.Time
+	routed     func(ctx context.Context, from, to string)
 }
 
 // Receive implements API. An unauthenticated caller learns only that it is rejected, and the connector's state.
@@ -38,7 +39,7 @@ func (w *Worker) Receive(ctx context.Context, name string, r connect.Request) (i
 	slot, now := w.statusBoard.slot(d, 0), w.ports.Now()
 	to, _ := slot.receivers.Get().(*receiver)
 	if to == nil || to.generation != d.Generation || now.Sub(to.made) > freshTime {
-		to = &receiver{aclCheck: w.newACLCheck(d.owner, nil), generation: d.Generation, made: now}
+		to = &receiver{aclCheck: w.newACLCheck(d.owner, nil), generation: d.Generation, made: now, routed: w.routeRecorder(d, slot)}
 		to.prepare(d)
 		slot.begin(now)
 	}
@@ -46,7 +47,7 @@ func (w *Worker) Receive(ctx context.Context, name string, r connect.Request) (i
 	defer cancel()
 	var n int
 	err := guarded(func() (err error) {
-		n, err = w.deliver(ctx, to.aclCheck, slot, r)
+		n, err = w.deliver(ctx, to, slot, r)
 		slot.receivers.Put(to)
 		return err
 	})
@@ -63,13 +64,13 @@ func notReceiving(name string) error {
 }
 
 // deliver returns a *fault.Error for an error that the sender should see, and any other error for the status.
-func (w *Worker) deliver(ctx context.Context, p *aclCheck, slot *slot, r connect.Request) (int, error) {
+func (w *Worker) deliver(ctx context.Context, p *receiver, slot *slot, r connect.Request) (int, error) {
 	s := p.setup
 	if len(s.problems) > 0 {
 		return 0, errors.New(invalid(s.problems).Error())
 	}
 	life := s.life(w.ports.Port, w.task(s, 0, 1))
-	life.Allow, life.Progress = p.allow, &slot.progress
+	life.Allow, life.Progress, life.Routed = p.allow, &slot.progress, p.routed
 	records, err := s.plugin.Receive(life.Task, r)
 	switch {
 	case errors.Is(err, connect.ErrNotLetIn):

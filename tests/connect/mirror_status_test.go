@@ -96,3 +96,35 @@ func TestCapturedCollections(t *testing.T) {
 		r.gets("SELECT count(*) > 0 FROM s", "[t]")
 	})
 }
+
+// Goal: readers learn that a table no longer feeds the topic that transforms chose. Method: one of two merged tables is dropped and
+// accepted; then the transforms change.
+func TestCapturedByPollingWithRoutes(t *testing.T) {
+	const (
+		create  = "CREATE TABLE %s (id serial PRIMARY KEY); INSERT INTO %[1]s DEFAULT VALUES;"
+		declare = "CREATE OR REPLACE STREAM %s (id int) WITH (KAFKA_TOPIC = 'all-%[1]s', PARTITIONS = 1)"
+	)
+	p, r := newMirrorReader(t)
+	for _, table := range []string{"a1", "a2", "b1"} {
+		p.from.Exec(t, fmt.Sprintf(create, table))
+		p.run(fmt.Sprintf(declare, table[:1]))
+	}
+	source := settings{"name": "mirror", "connector.class": "sql-source", "connection.url": p.from.URL()}.with(
+		`topic.prefix=db. table.include.list=[ab]. mode=incrementing transforms=r transforms.r.type=RegexRouter transforms.r.regex=db.(.).`)
+	p.create(t, source.with("transforms.r.replacement=all-$1"))
+	r.getsFlushed("SELECT count(*) FROM a", "[2]")
+	p.node.Stop()
+	p.from.Exec(t, "DROP TABLE a2")
+	p.start()
+	r = newStatusReader(p)
+	r.getsFlushed("SELECT count(*) FROM b", "[1]")
+	r.isTold("SELECT count(*) FROM a", "WARNING", "no longer reads the table")
+	p.run(fmt.Sprintf(declare, "a"))
+	r.gets("SELECT count(*) FROM a", "[2]")
+
+	p.call("PUT", "/connectors/mirror/config", source.with("transforms.r.replacement=new-$1"))
+	await(t, func() bool {
+		p.from.Exec(t, "INSERT INTO b1 DEFAULT VALUES")
+		return strings.Contains(r.ask("SELECT count(*) FROM b"), "no longer reads the table")
+	}, "a warning about the former topic")
+}

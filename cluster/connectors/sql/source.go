@@ -136,7 +136,7 @@ func (s *source) read() (records []connect.Record, err error) {
 			return nil, fmt.Errorf("ask %s for rows: %w", f.where, err)
 		} else if s.page == nil {
 			if f.ceiling == nil { // the table is empty
-				f.endPass()
+				f.endPass(s.task.Now())
 			}
 			return nil, nil
 		}
@@ -150,7 +150,7 @@ func (s *source) read() (records []connect.Record, err error) {
 		p.rows.Close()
 		s.page = nil
 		if p.last {
-			p.endPass()
+			p.endPass(s.task.Now())
 			p.due, p.ceiling = s.task.Now().Add(s.pause), nil
 		}
 	}

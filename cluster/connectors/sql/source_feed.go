@@ -31,6 +31,7 @@ type feed struct {
 	future bool
 
 	began, covered time.Time // the starts of the running pass and of the last finished one; zero: there is none
+	ended          time.Time // of the last pass
 }
 
 // step is one value that rows are ordered by.

@@ -13,6 +13,9 @@ import (
 // timestampRounding is how far a column of whole seconds may round a row's time up.
 const timestampRounding = 500 * time.Millisecond
 
+// minFlushPause is between a pass and one that a flush starts early, so that readers cannot keep the database busy.
+const minFlushPause = time.Second
+
 // flushState serves one request at a time, so that later ones cannot prolong the wait.
 type flushState struct {
 	request, flushed uint64
@@ -60,8 +63,12 @@ func (s *source) advanceFlush(now time.Time, requested uint64) {
 		if !f.covered.Before(at.from) || f.order == nil && idle && !f.loading() {
 			continue
 		}
-		if done = false; idle && f.due.After(at.from) {
-			f.due = at.from
+		early := f.ended.Add(minFlushPause)
+		if early.Before(at.from) {
+			early = at.from
+		}
+		if done = false; idle && f.due.After(early) {
+			f.due = early
 		}
 	}
 	if done {
@@ -69,7 +76,7 @@ func (s *source) advanceFlush(now time.Time, requested uint64) {
 	}
 }
 
-func (f *feed) endPass() { f.covered, f.began = f.began, time.Time{} }
+func (f *feed) endPass(now time.Time) { f.covered, f.began, f.ended = f.began, time.Time{}, now }
 
 func (s *source) caveatOf(f *feed) string {
 	switch {

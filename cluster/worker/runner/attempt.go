@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"context"
 	"errors"
 	"regexp"
 	"time"
@@ -40,6 +41,8 @@ type Attempt struct {
 
 	// Epoch is that of the placement. It is higher for each later attempt of any task of the connector.
 	Epoch uint64
+	// Left returns the connectors that have left topics behind, by topic. It may be nil.
+	Left func() map[string]string
 	// Upgraded means that the node's previous run was with an earlier release.
 	Upgraded bool
 	// Producer is that of the placement. Its epoch serves one call of Run: a source that has returned has to be placed again.
@@ -50,6 +53,12 @@ type Attempt struct {
 	// Retired are the last producers of tasks that the connector no longer has. A producer that is missing here is still fenced
 	// if it has ever written an offset row.
 	Retired []host.Producer
+
+	// Routed gets the topics of each record before and after Transform, before it is written. It may block, or be nil.
+	Routed func(ctx context.Context, from, to string)
+	// Copied gets the topics that are compacted or have change events, before a sink sends their first records, and again until it
+	// returns true. It may block, or be nil.
+	Copied func(context.Context, []*placement.Topic) bool
 
 	// Allow is called before the first use of a topic or a group, except the offsets topic. nil allows all. Its error ends the
 	// attempt, but a topic that only matches Pattern is skipped instead.

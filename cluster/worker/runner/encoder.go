@@ -129,6 +129,9 @@ func (e *encoder) put(ctx context.Context, in *connect.Record) error {
 	if err == nil && f.err != nil {
 		return e.deadLetterRead(ctx, r, &in.Position, f) // in its current form, so that masked fields stay masked
 	}
+	if err == nil && e.step != nil && e.Routed != nil {
+		e.Routed(ctx, in.Topic, r.Topic)
+	}
 	return err
 }
 
