@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -42,10 +43,12 @@ func (p stallingPorts) Send(id task.ID, s task.Send, done func(task.Sent)) {
 func TestSQLFencesStalledQuery(t *testing.T) {
 	integration.Only(t)
 	const view, filter = "CREATE MATERIALIZED VIEW kept AS SELECT * FROM chosen;", "CREATE OR REPLACE VIEW chosen AS SELECT * FROM items"
-	for name, c := range map[string]struct{ guarantee, change string }{
-		"exactly once":  {"exactly_once", filter + " WHERE id = 1"},
-		"at least once": {"at_least_once", filter + " WHERE id = 1"},
-		"dropped":       {"exactly_once", "DROP MATERIALIZED VIEW IF EXISTS kept;" + view},
+	const table = "SET dialect = 'ksql'; CREATE TABLE kept WITH (KAFKA_TOPIC = 'kept') AS SELECT * FROM items;"
+	for name, c := range map[string]struct{ guarantee, create, change string }{
+		"exactly once":  {"exactly_once", view, filter + " WHERE id = 1"},
+		"at least once": {"at_least_once", view, filter + " WHERE id = 1"},
+		"dropped":       {"exactly_once", view, "DROP MATERIALIZED VIEW IF EXISTS kept;" + view},
+		"ksql":          {"at_least_once", table, "TERMINATE ALL; DROP TABLE IF EXISTS kept DELETE TOPIC;" + table},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -59,7 +62,7 @@ func TestSQLFencesStalledQuery(t *testing.T) {
 				defer w.close()
 				w.until("the vote of all", func() bool { return w.voters() == 3 })
 				w.do(1, "SET 'processing.guarantee' = '"+c.guarantee+"'; SET dialect = 'postgres';"+
-					"CREATE TABLE items (id int PRIMARY KEY, n int) WITH (PARTITIONS = 1);"+filter+";"+view+"FLUSH")
+					"CREATE TABLE items (id int PRIMARY KEY, n int) WITH (PARTITIONS = 1);"+filter+";"+c.create+"FLUSH")
 				stalls.Store(true)
 				w.do(1, "INSERT INTO items VALUES (1, 1), (2, 2)")
 				w.until("a write", func() bool { return len(stalled) > 0 })
@@ -75,7 +78,11 @@ func TestSQLFencesStalledQuery(t *testing.T) {
 				w.do(late.node, "FLUSH")
 				sent := make(chan error, 1)
 				late.send(func(s task.Sent) { sent <- s.Err })
-				if err := <-sent; fault.CodeOf(err) != fault.ProducerFenced && fault.CodeOf(err) != fault.InvalidProducerEpoch {
+				fenced := []fault.Code{fault.ProducerFenced, fault.InvalidProducerEpoch}
+				if c.create == table {
+					fenced = []fault.Code{fault.UnknownTopicID}
+				}
+				if err := <-sent; !slices.Contains(fenced, fault.CodeOf(err)) {
 					t.Errorf("the late write has ended with %v", err)
 				}
 			})

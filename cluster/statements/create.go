@@ -147,7 +147,7 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 		b.remark("warning: a sink of topic %s merges inserted rows whose keys differ only by microseconds; let it read a materialized view",
 			s.Topic)
 	}
-	b.draft.sources[fold(s.Name)] = b.compared(&source{Source: s, Statement: c.Text, OwnsTopic: owns, owner: b.owner})
+	b.draft.sources[fold(s.Name)] = b.inheritAbsent(b.compared(&source{Source: s, Statement: c.Text, OwnsTopic: owns, owner: b.owner}), old)
 	b.step.change.detail = "topic " + s.Topic
 	b.acceptUncaptured(s.Topic)
 	b.acceptLeft(s.Topic)

@@ -1,12 +1,14 @@
 package statements
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
@@ -23,7 +25,7 @@ const uncapturedKind = "sql-uncaptured"
 // topicsPerDefinition keeps a list within definition.MaxBytes.
 const topicsPerDefinition = 100
 
-// uncapturedTopic is a topic whose connector was deleted. Its JSON is stored.
+// uncapturedTopic is a topic whose connector was deleted, or has started over. Its JSON is stored.
 type uncapturedTopic struct {
 	Topic     string         `json:"topic"`
 	ID        record.TopicID `json:"id"`
@@ -67,7 +69,7 @@ func (e *Engine) stillExists(t uncapturedTopic) bool {
 	return err == nil && now.ID == t.ID
 }
 
-// accepted reports whether a user has accepted a topic whose connector still exists, and no longer reads its table.
+// accepted reports whether a user has accepted a topic that has lost its connector.
 func (e *Engine) accepted(topic string) bool {
 	t, ok := e.uncapturedTopics().byTopic[topic]
 	return ok && t.Connector == "" && e.stillExists(t)
@@ -97,16 +99,46 @@ func (b *binder) acceptUncaptured(topic string) {
 	if b.before != nil || !b.may(access.Write, topicNamed(topic)) {
 		return
 	}
-	dropped := slices.ContainsFunc(b.engine.otherStates(b.sampler.ctx, topic)[topic], func(t capturestate.Table) bool { return t.Dropped })
-	if b.engine.deletedConnector(topic) == "" && !dropped {
+	e, ctx := b.engine, b.sampler.ctx
+	others, captured := e.otherStates(ctx, topic)[topic], e.captureStates(ctx, topic)[topic]
+	dropped := slices.ContainsFunc(others, func(t capturestate.Table) bool { return t.Dropped }) ||
+		len(others)+len(captured) == 0 && e.lastConnector(ctx, topic) != ""
+	if len(captured) > 0 || e.deletedConnector(topic) == "" && !dropped {
 		return
 	}
 	b.remark("readers of topic %s are no longer warned that it has lost its connector", topic)
 	b.later(Done, func(ctx context.Context, _ *Result) error {
-		if dropped {
+		if dropped || len(others) == 0 {
 			return RecordDeletion(ctx, b.engine, "", []string{topic})
 		}
 		return b.engine.changeUncaptured(ctx, func(all map[string]uncapturedTopic) { delete(all, topic) })
+	})
+}
+
+// expireAcceptances runs until Stop. It forgets that a topic was accepted once its table is read again, so that the next loss warns too.
+// It waits for externalInterval, because this node's state of the connector may be older than the acceptance.
+func (e *Engine) expireAcceptances() {
+	var readSince map[string]time.Time
+	isRead := func(t capturestate.Table) bool { return t.State == capturestate.Running && !t.Dropped && !t.Outdated }
+	e.watch(func() (again bool, err error) {
+		before := readSince
+		readSince = map[string]time.Time{}
+		for topic, t := range e.uncapturedTopics().byTopic {
+			if !e.accepted(topic) {
+				continue
+			}
+			if again = true; !slices.ContainsFunc(e.otherStates(e.life, topic)[topic], isRead) {
+				continue
+			}
+			if readSince[topic] = cmp.Or(before[topic], time.Now()); time.Since(readSince[topic]) >= externalInterval {
+				err = errors.Join(err, e.changeUncaptured(e.life, func(all map[string]uncapturedTopic) {
+					if all[topic] == t {
+						delete(all, topic)
+					}
+				}))
+			}
+		}
+		return again, err
 	})
 }
 

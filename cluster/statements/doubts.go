@@ -62,6 +62,9 @@ func (b *binder) compared(s *source) *source {
 	if isCaptured(s.Source) && b.before == nil {
 		all, _ := b.capturedTables(0)
 		if i := slices.IndexFunc(all, func(t CapturedTable) bool { return t.Topic == s.Topic }); i >= 0 {
+			if absent := s.absentColumns(all[i]); len(absent) > 0 {
+				s.Absent = absent
+			}
 			s.compareWith(all[i])
 			s.observe(all[i].Columns, describedType, true)
 		} else if s.Statement != "" { // it will be stored
@@ -148,7 +151,7 @@ func undescribedText(s *source) doubts {
 // inherited returns the doubts about the results of the queries that write a source, or did so until they were terminated.
 func (d doubter) inherited(sink *source) doubts {
 	all := doubts{}
-	maps.Copy(all, sink.Doubts)
+	maps.Copy(all, sink.Terminated.Doubts)
 	d.readers = append(d.readers, sink)
 	for _, q := range d.writers(sink) {
 		var marked []row.Type
@@ -182,18 +185,29 @@ func (d doubter) inherited(sink *source) doubts {
 	return all
 }
 
-// keepDoubts stores what the result of a query inherits, before the query is terminated. Its rows stay.
-func (b *binder) keepDoubts(q *query) {
+// terminated is what the rows of a source have inherited from queries that no longer write it.
+type terminated struct {
+	From     rel.Databases `json:"from,omitempty"`
+	Doubts   doubts        `json:"doubts,omitempty"`
+	Samples  rel.Samples   `json:"samples,omitempty"`
+	Unwarned string        `json:"unwarned,omitempty"` // see comparesUnwarned
+}
+
+// keepDoubts stores that for the result of a query, before the query is terminated.
+func (b *binder) keepDoubts(q *query) error {
 	d := (&resolver{binder: b, use: known, unchecked: true}).doubter()
-	if s := d.declaration(q.Sink); s != nil {
-		kept := *s
-		if all := d.about(s.Source); len(all) > 0 {
-			kept.Doubts = all
-		}
-		if kept.MySQL = d.databases(s.Source) == rel.MySQL; kept.MySQL || kept.Doubts != nil {
-			b.draft.sources[fold(s.Name)] = &kept
-		}
+	s := d.declaration(q.Sink)
+	if s == nil || !d.databases(s.Source).Captured() {
+		return nil
 	}
+	samples, err := rel.SamplesOf(s.Source, d.bindEnv().Scope, d.producers)
+	if err != nil {
+		return err
+	}
+	kept := *s
+	kept.Terminated = terminated{d.databases(s.Source), d.about(s.Source), samples, d.comparesUnwarned(s.Source)}
+	b.draft.sources[fold(s.Name)] = &kept
+	return nil
 }
 
 func (d doubter) bindMarked(view *source, producer *query) (*rel.Plan, expr.Scope, error) {
@@ -236,7 +250,7 @@ func (d doubter) comparesUnwarned(input sql.Source) (why string) {
 	if cached, ok := d.unwarned.Load(sink); ok {
 		return cached.(string)
 	}
-	d.readers = append(d.readers, sink)
+	d.readers, why = append(d.readers, sink), sink.Terminated.Unwarned
 	for _, q := range d.writers(sink) {
 		why = cmp.Or(why, d.unwarnedDoubt(sink, q), d.unwarnedOrder(q))
 		for _, s := range q.Inputs {

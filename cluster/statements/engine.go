@@ -47,6 +47,7 @@ type Engine struct {
 	lineages     atomic.Pointer[lineage]
 	captureIndex atomic.Pointer[captureIndex]
 	uncaptured   atomic.Pointer[uncaptured]
+	lastWriters  sync.Map // lastWriter, by topic
 	readers      atomic.Pointer[topicReaders]
 	cancels      sync.Map // the context.CancelFunc of each run, by *hosted
 	columnChecks sync.Map // columnCheck, by topicColumn
@@ -87,6 +88,7 @@ func (e *Engine) Start(ctx context.Context) error {
 	}
 	e.runs.Go(e.maintain)
 	e.runs.Go(e.followChanges)
+	e.runs.Go(e.expireAcceptances)
 	e.runs.Go(func() { e.watch(e.stopEnded) })
 	e.runs.Go(func() { e.watch((&takeovers{engine: e}).advance) })
 	e.runs.Go(func() { e.indexes.Maintain(e.life) })

@@ -7,6 +7,8 @@ package statements
 //	a task:      gets an epoch, then reads the newest catalog
 //
 // So a task either sees the end, or has an epoch that is bumped. A successor waits until that is done: see takeover.go.
+//
+// Other queries may write without transactions. They name their topic by its id, and so cannot reach one that was created after their end.
 
 import (
 	"cmp"
@@ -14,6 +16,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -29,17 +32,39 @@ const fenceBatch = 64
 func (e *Engine) alone() bool { return len(e.ports.Port.Cluster(engineCaller).Members) == 1 }
 
 // fenceable returns the context in which a query runs.
-func (e *Engine) fenceable(ctx context.Context, app string) context.Context {
-	return host.WithConfirm(ctx, func(done func(error)) {
+func (e *Engine) fenceable(ctx context.Context, q *query) context.Context {
+	return host.WithConfirm(host.WithTopicIDs(ctx, e.sinkID(q)), func(done func(error)) {
 		switch {
 		case e.life.Err() != nil:
 			done(errClosed)
 		case e.alone():
 			done(nil)
 		default:
-			e.runs.Go(func() { done(e.confirmLive(app)) })
+			e.runs.Go(func() { done(e.confirmLive(q.App)) })
 		}
 	})
+}
+
+// sinkID follows a query's topic to a new id only while the query is live. The catalog is read after the id, so it is not older.
+func (e *Engine) sinkID(q *query) host.TopicIDs {
+	var last atomic.Value
+	last.Store(record.TopicID{0: 1}) // of no topic
+	ids := func(topic string) record.TopicID {
+		if topic != q.Sink.Topic {
+			return record.TopicID{}
+		}
+		if t, err := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: topic}); err != nil || t.ID != last.Load() {
+			if c, _ := e.catalog(); !c.ended(q.App) {
+				if err != nil { // so that the error names the topic
+					return record.TopicID{}
+				}
+				last.Store(t.ID)
+			}
+		}
+		return last.Load().(record.TopicID)
+	}
+	ids(q.Sink.Topic)
+	return ids
 }
 
 // confirmLive returns retryable errors, so that a task waits until stopEnded stops it.

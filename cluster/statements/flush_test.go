@@ -154,29 +154,3 @@ func TestGoneColumnWithoutConnector(t *testing.T) {
 		w.do("FLUSH c")
 	})
 }
-
-// Goal: the same for unwrapped rows, also for one that passes on a recent check, and FLUSH says that it does not wait for their database.
-// Method: a column is added, and then goes at once or after a second.
-func TestGoneColumnOfUnwrappedRows(t *testing.T) {
-	for _, pause := range []time.Duration{0, time.Second} {
-		t.Run(pause.String(), func(t *testing.T) {
-			withMember(t, cluster.Config{}, func(w world) {
-				w.topic("db.public.t", 1)
-				write := func(id int, fields string) {
-					w.produce(client.Record{
-						Topic: "db.public.t", Key: fmt.Appendf(nil, `{"id":%d}`, id), Value: fmt.Appendf(nil, `{"id":%d%s}`, id, fields),
-					})
-				}
-				w.do(`CREATE TABLE t (id INT PRIMARY KEY, n INT) WITH (KAFKA_TOPIC = 'db.public.t', FORMAT = 'DEBEZIUM');
-					CREATE MATERIALIZED VIEW v AS SELECT sum(n) FROM t; CREATE MATERIALIZED VIEW c AS SELECT count(*) FROM t`)
-				write(1, "")
-				write(2, `,"n":5`)
-				w.has(w.do("FLUSH").Notes, "does not wait for its database")
-				<-time.After(pause)
-				write(2, `,"m":6`)
-				w.rejects("FLUSH", "55000", "view v", "column n has gone")
-				w.do("FLUSH c")
-			})
-		})
-	}
-}

@@ -6,10 +6,14 @@ package statements
 //
 // An unwrapped row has no time, and may pass on a check that is just too old. So readers are also warned, and FLUSH fails, as soon as the
 // connector reports the table without the column, or without a connector as soon as the newest row of the topic lacks it.
+//
+// Without a connector and a schema, an unwrapped row may also just omit its nulls. That stops nothing, and warns until a user accepts it.
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -35,14 +39,21 @@ const stoppedPrefix = "stopped: "
 type topicColumn struct{ topic, column string }
 
 // goneError stops a query, and fails a SELECT.
-type goneError topicColumn
+type goneError struct {
+	topicColumn
+	table *source // nil if it is not declared
+}
 
 func (goneError) Unwrap() error { return serde.ErrUnusable }
 
 func (e goneError) Error() string {
-	return fmt.Sprintf("column %s has gone from the table in topic %s; declare the table again with CREATE OR REPLACE TABLE … WITH "+
-		"(KAFKA_TOPIC = %s, FORMAT = 'DEBEZIUM'), replace the views that use the column, and after a rename run millstream connect snapshot",
-		syntax.QuoteName(e.column), e.topic, syntax.QuoteString(e.topic))
+	name := e.topic
+	if e.table != nil {
+		name = e.table.Name
+	}
+	return fmt.Sprintf("column %s has gone from the table in topic %s; declare the table again with CREATE OR REPLACE TABLE %s WITH "+
+		"(KAFKA_TOPIC = %s, FORMAT = 'DEBEZIUM'), replace the views that use the column, and after a rename take a new snapshot, "+
+		"as the connector's warning says", syntax.QuoteName(e.column), e.topic, syntax.QuoteName(name), syntax.QuoteString(e.topic))
 }
 
 // columnCheck is a finding that a table has a column.
@@ -82,7 +93,8 @@ func (e *Engine) missingColumn(topic, column string, seenMs int64) error {
 
 // checkColumn asks the topic's connector, and without one looks at the newest rows.
 func (e *Engine) checkColumn(ctx context.Context, c topicColumn, isEvent bool) error {
-	if e.schemaless(ctx, c.topic) {
+	s := e.lineage(nil).sources[c.topic]
+	if e.schemaless(ctx, c.topic) || !isEvent && s != nil && s.Sparse && len(e.captureStates(ctx, c.topic)[c.topic]) == 0 {
 		return nil
 	}
 	tables, complete := e.ports.Captured(ctx, 0)
@@ -96,20 +108,20 @@ func (e *Engine) checkColumn(ctx context.Context, c topicColumn, isEvent bool) e
 		}
 	}
 	if described {
-		return goneError(c)
+		return goneError{c, s}
 	}
 	if states := e.captureStates(ctx, c.topic); len(states) > 0 && len(states[c.topic]) == 0 {
 		complete = true // the database that does not respond has other tables
 	}
 	records, err := e.sampler(ctx).newest(c.topic, fitTime)
-	s := e.lineage(nil).sources[c.topic]
 	has, had, sampled := e.findColumn(c, records)
 	switch {
 	case err == nil && has:
 	case err != nil || !complete:
 		return uncheckedError(c)
+	case !isEvent && e.mayOmitNulls(c.topic, records): // see warnOfOmitted
 	case (had || s != nil && (s.Inferred || s.Absent[c.column])) && (isEvent || sampled):
-		return goneError(c)
+		return goneError{c, s}
 	}
 	return nil
 }
@@ -150,6 +162,54 @@ func (b *binder) absentFromRows(s *source, records []sql.Record) (all map[string
 	return all
 }
 
+func (e *Engine) mayOmitNulls(topic string, records []sql.Record) bool {
+	return len(records) > 0 && e.formats[sqlsource.DebeziumFormat].(*debezium.Format).MayOmitNulls(topic, records[len(records)-1].Value)
+}
+
+func omittedWarning(column string) string {
+	return "has column " + syntax.QuoteName(column) + ", which newer rows lack; declare it again: without the column if that has gone, " +
+		"or with it if the rows omit null fields"
+}
+
+// warnOfOmitted turns the columns that seem to have gone into a warning, unless the declaration is Sparse.
+func (s *source) warnOfOmitted() {
+	s.Absent = maps.Clone(s.Absent)
+	for _, c := range s.Columns {
+		if s.Absent[c.Name] && !s.Sparse {
+			s.Differs = cmp.Or(s.Differs, omittedWarning(c.Name))
+		}
+	}
+	if maps.DeleteFunc(s.Absent, func(_ string, gone bool) bool { return gone || s.Sparse }); len(s.Absent) == 0 {
+		s.Absent = nil // as it is read back
+	}
+}
+
+// inheritAbsent follows compared for the declaration of a statement. old may be nil. Declaring a table again accepts omitted nulls, but
+// not a column that has gone under a query, which may have read NULL for it.
+func (b *binder) inheritAbsent(s, old *source) *source {
+	if b.before != nil {
+		old = b.before.sources[fold(s.Name)]
+	}
+	if old == nil || old.Topic != s.Topic {
+		old = &source{}
+	}
+	if s.Sparse = old.Sparse; b.before != nil && old.Statement == s.Statement { // only a restart
+		s.Absent = old.Absent
+		return s
+	}
+	for _, c := range s.Columns {
+		if warning := omittedWarning(c.Name); s.Differs == warning || old.Differs == warning {
+			s.Sparse, s.Differs = true, strings.TrimPrefix(s.Differs, warning)
+			b.remark("rows of topic %s omit fields, which are read as NULL; a dropped or renamed column will not be noticed", s.Topic)
+		}
+		gone, known := old.Absent[c.Name]
+		if _, absent := s.Absent[c.Name]; absent && (gone || !known && old.Doubts != nil) {
+			s.Absent[c.Name] = gone || len(b.draft.live(func(q *query) bool { return q.reads(s.Name) && q.columnUses()(s.Name, c.Name) })) > 0
+		}
+	}
+	return s
+}
+
 // absentColumns returns the next value of Absent. A column that was never described may come from a transform.
 func (s *source) absentColumns(t CapturedTable) map[string]bool {
 	if t.Err != nil {
@@ -159,7 +219,7 @@ func (s *source) absentColumns(t CapturedTable) map[string]bool {
 	for _, c := range s.Columns {
 		if !c.Key && !slices.ContainsFunc(t.Columns, func(has sql.Column) bool { return strings.EqualFold(has.Name, c.Name) }) {
 			gone, absent := s.Absent[c.Name]
-			all[c.Name] = gone || !absent && s.Shape != ""
+			all[c.Name] = gone || !absent && s.Doubts != nil
 		}
 	}
 	return all
@@ -175,7 +235,7 @@ func (l *lineage) goneColumn(q *query) (why string) {
 		if s := l.of.sources[fold(name)]; s != nil {
 			for column, gone := range s.Absent {
 				if gone && uses(s.Name, column) {
-					why = max(why, goneError{s.Topic, column}.Error())
+					why = max(why, goneError{topicColumn{s.Topic, column}, s}.Error())
 				}
 			}
 		}

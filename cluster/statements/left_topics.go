@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/definition"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -45,26 +46,39 @@ func (c *catalog) forgetLeft(test func(leftTopic) bool) {
 }
 
 // leaveTopic records the topic of the result that a candidate replaces, unless it keeps that. was may be nil.
-func (b *binder) leaveTopic(n *candidate, was *source) {
+func (b *binder) leaveTopic(n *candidate, was *source) error {
 	if b.before != nil {
 		was = b.before.sources[fold(n.Sink.Name)]
 	}
 	b.draft.forgetLeft(func(t leftTopic) bool { return t.Name == n.Sink.Topic || !b.engine.exists(t) })
 	if was == nil || !was.Derived || was.plainView() || was.Topic == n.Sink.Topic {
-		return
+		return nil
 	}
 	topic, _ := b.ports.Port.Topic(engineCaller, broker.TopicRef{Name: was.Topic}) // a missing topic differs from any later one
 	left := leftTopic{was.Topic, topic.ID, n.Sink.Name, b.rebuilds != nil}
 	b.draft.forgetLeft(func(t leftTopic) bool { return t.Name == left.Name })
 	b.draft.left, b.step.left = append(b.draft.left, left), append(b.step.left, left)
-	for len(encode(&body{Left: b.draft.left})) > maxLeftBytes {
-		readers := b.engine.topicReaders(b.sampler.ctx, readersAge)
-		i := max(0, slices.IndexFunc(b.draft.left, func(t leftTopic) bool { return t != left && len(readers.byTopic[t.Name]) == 0 }))
-		if len(readers.byTopic[b.draft.left[i].Name]) > 0 {
-			b.remark("warning: too many former topics to report them all; delete those that millstream cluster health names")
+	fits := func() bool { return len(encode(&body{Left: b.draft.left})) <= maxLeftBytes }
+	if fits() {
+		return nil
+	}
+	readers := b.engine.topicReaders(b.sampler.ctx, 0)
+	for !fits() {
+		i := b.draft.unreadLeft(readers)
+		if i < 0 {
+			return fault.New(fault.PolicyViolation, "too many topics of replaced queries may still have readers").
+				WithHint("delete those that millstream cluster health names")
 		}
 		b.draft.left = slices.Delete(b.draft.left, i, i+1)
 	}
+	return nil
+}
+
+// unreadLeft returns the index of the oldest left topic that is reported to nobody, except the newest, or -1.
+func (c *catalog) unreadLeft(readers *topicReaders) int {
+	return slices.IndexFunc(c.left[:len(c.left)-1], func(t leftTopic) bool {
+		return !t.Rebuilt && !readers.partial && len(readers.byTopic[t.Name]) == 0 && c.over(t.Name) == nil
+	})
 }
 
 // leaveDeadLetters names the dead letters that a statement keeps. old may be nil.
@@ -123,10 +137,10 @@ func (a requester) leftWarning(c *catalog, t leftTopic, readers *topicReaders) s
 	case t.Name:
 		state, to = "will no longer be written", "the new topic of "+syntax.QuoteName(t.Of)
 	}
-	return fmt.Sprintf("topic %s %s: move its consumers%s to %s, and delete it", t.Name, state, names, to)
+	return fmt.Sprintf("topic %s %s: move its consumers%s to %s, and delete it; first empty any copy that they keep", t.Name, state, names, to)
 }
 
-// leftNotes returns the warnings of a statement, which are only about topics with readers.
+// leftNotes returns the notes of a statement. Only those about topics with known readers are warnings.
 func (e *Engine) leftNotes(ctx context.Context, a requester, topics []leftTopic) (notes []string) {
 	if topics = slices.DeleteFunc(topics, func(t leftTopic) bool { return !e.exists(t) }); len(topics) == 0 {
 		return nil
@@ -136,6 +150,10 @@ func (e *Engine) leftNotes(ctx context.Context, a requester, topics []leftTopic)
 		t.Rebuilt = false
 		if text := a.leftWarning(e.lineage(nil).of, t, readers); text != "" {
 			notes = append(notes, warningPrefix+text)
+		}
+		if a.may(access.Describe, topicNamed(t.Name)) {
+			notes = append(notes, fmt.Sprintf("consumers of topic %s get nothing more, and no error, once %s has left it; those without a "+
+				"group cannot be listed", t.Name, syntax.QuoteName(t.Of)))
 		}
 	}
 	return notes

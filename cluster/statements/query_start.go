@@ -17,6 +17,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/record"
@@ -142,7 +143,7 @@ func (e *Engine) startOf(ctx context.Context, table sql.Source, flushed bool) ([
 		return !isRow
 	})
 	switch {
-	case err != nil || misfits == 0 && (rows > 0 || flushed || e.ports.Capture == nil): // a table may stay empty
+	case err != nil || misfits == 0 && (rows > 0 || flushed || !e.delivers(ctx, table.Topic)):
 		return starts, err
 	case flushed:
 		return s.Superseded(ctx, table, math.MaxInt64, math.MaxInt64)
@@ -150,10 +151,17 @@ func (e *Engine) startOf(ctx context.Context, table sql.Source, flushed bool) ([
 	return nil, fmt.Errorf("topic %s does not begin with rows that have the table's key yet, so %w", table.Topic, errConnectorLag)
 }
 
+// delivers reports whether an empty topic is worth waiting for. A query that meets old keys after all warns of them.
+func (e *Engine) delivers(ctx context.Context, topic string) bool {
+	return slices.ContainsFunc(e.captureStates(ctx, topic)[topic], func(t capturestate.Table) bool {
+		return !t.Behind && (t.State == capturestate.Running || t.State == capturestate.Starting)
+	})
+}
+
 // reportedStart searches backwards from the time at which a connector has last truncated a table.
 func (e *Engine) reportedStart(ctx context.Context, s *scan.Scanner, table sql.Source) ([]record.Offset, error) {
 	var ms int64
-	for _, t := range e.captureStates(ctx)[table.Topic] {
+	for _, t := range e.captureStates(ctx, table.Topic)[table.Topic] {
 		ms = max(ms, t.TruncatedMs)
 	}
 	if ms == 0 {

@@ -108,3 +108,15 @@ func TestSweepLease(t *testing.T) {
 		}
 	}
 }
+
+// Goal: a full list forgets no topic that may have readers. Method: one of each kind, with a complete and a partial listing.
+func TestUnreadLeftTopic(t *testing.T) {
+	c := readCatalog(nil)
+	c.sources["S"] = &source{Source: sql.Source{Name: "s", Topic: "declared"}}
+	c.left = []leftTopic{{Name: "read"}, {Name: "automatic", Rebuilt: true}, {Name: "declared"}, {Name: "unread"}, {Name: "newest"}}
+	for partial, want := range map[bool]int{false: 3, true: -1} {
+		if got := c.unreadLeft(&topicReaders{byTopic: map[string][]topicReader{"read": {{}}}, partial: partial}); got != want {
+			t.Errorf("partial %t: got %d", partial, got)
+		}
+	}
+}

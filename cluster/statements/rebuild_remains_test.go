@@ -31,7 +31,9 @@ func (w world) leftTopics() any { return statements.LeftTopics(w.ctx, w.m.SQL())
 func TestLeftTopicReaders(t *testing.T) {
 	withMember(t, withLogins, func(w world) {
 		w.do(shop + shopRows + replaceBig + "id FROM orders")
-		w.equal(strings.Contains(fmt.Sprint(w.do(replaceBig+"id, amount FROM orders").Notes), "warning"), "false")
+		notes := fmt.Sprint(w.do(replaceBig + "id, amount FROM orders").Notes)
+		w.has(notes, "consumers of topic big get nothing more")
+		w.equal(strings.Contains(notes, "warning"), "false")
 		w.equal(w.states("VIEW_BIG_2 RUNNING")[0].Why, "")
 		w.equal(w.leftTopics(), "[]")
 

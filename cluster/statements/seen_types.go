@@ -121,7 +121,9 @@ func (b *binder) compareWithRecords(s *source) error {
 	if err != nil {
 		return err
 	}
-	s.Absent = b.absentFromRows(s, records)
+	if s.Absent = b.absentFromRows(s, records); b.engine.mayOmitNulls(s.Topic, records) {
+		defer s.warnOfOmitted() // another difference comes first
+	}
 	s.MySQL = s.MySQL || b.isOfMySQL(s.Topic)
 	for i, r := range slices.Backward(records) {
 		table, guessed, err := f.Infer(s.Topic, records[i:i+1])
@@ -134,19 +136,24 @@ func (b *binder) compareWithRecords(s *source) error {
 		if err != nil {
 			return err
 		}
-		name, before := describedType, s.SchemaDoubts
-		if s.SchemaDoubts = s.doubtsBeside(table); guessed {
-			name, s.SchemaDoubts = jsonType, doubts{}
-			clearUntyped(table, r.Value)
-		}
-		changed := s.observe(table, name, s.Seen == nil && s.listsColumns())
-		s.Differs = cmp.Or(s.misfit(table, changed, newTopicRemedy), s.weigh(evidence, before, guessed))
-		if len(s.SchemaDoubts) == 0 {
-			s.SchemaDoubts = nil // as it is read back
-		}
+		s.compareWithRow(table, guessed, r.Value, evidence)
 		break
 	}
 	return nil
+}
+
+// compareWithRow takes the columns that were inferred from the value of a record.
+func (s *source) compareWithRow(table []sql.Column, guessed bool, value []byte, evidence debezium.Evidence) {
+	name, before := describedType, s.SchemaDoubts
+	if s.SchemaDoubts = s.doubtsBeside(table); guessed {
+		name, s.SchemaDoubts = jsonType, doubts{}
+		clearUntyped(table, value)
+	}
+	changed := s.observe(table, name, s.Seen == nil && s.listsColumns())
+	s.Differs = cmp.Or(s.misfit(table, changed, newTopicRemedy), s.weigh(evidence, before, guessed))
+	if len(s.SchemaDoubts) == 0 {
+		s.SchemaDoubts = nil // as it is read back
+	}
 }
 
 // clearUntyped clears the guessed type of each column whose value in plain JSON does not tell it.
@@ -189,7 +196,8 @@ func (e *Engine) compareIfGrown(ctx context.Context, l *lineage, s *source) erro
 		return ctx.Err()
 	}
 	err = e.change(ctx, func(draft *catalog) error {
-		if now := draft.sources[fold(s.Name)]; now != nil && now.Differs == "" && now.Shape == "" && reflect.DeepEqual(now.Source, s.Source) {
+		now := draft.sources[fold(s.Name)]
+		if now != nil && now.Differs == "" && now.Shape == "" && now.Sparse == s.Sparse && reflect.DeepEqual(now.Source, s.Source) {
 			updated := *now
 			updated.Absent = next.Absent
 			updated.Seen, updated.Differs, updated.MySQL, updated.SchemaDoubts = next.Seen, next.Differs, next.MySQL, next.SchemaDoubts

@@ -142,12 +142,8 @@ func (e *Engine) connectorProblems(ctx context.Context, topics []string) (all []
 				all = append(all, tableProblems(t)...)
 			}
 		}
-		if written {
-			continue
-		}
-		if name := e.deletedConnector(topic); name != "" {
-			all = append(all, problem{topic: topic, connector: name, what: "was deleted", stopped: true,
-				detail: "create it again, or " + acceptAdvice})
+		if !written {
+			all = append(all, e.formerConnector(ctx, topic)...)
 		}
 	}
 	return all
@@ -165,7 +161,7 @@ func tableProblems(t capturestate.Table) (all []problem) {
 	case t.Outdated:
 		add("runs on a node of an earlier release, so its state is unknown", "upgrade that node", false)
 	case t.Dropped && t.Name == "":
-		add("no longer reads the table", "have it do so again, or "+acceptAdvice, false)
+		add("no longer reads the table into this topic", "have it do so again, or "+acceptAdvice, false)
 	case t.Dropped:
 		add("no longer captures the table", "", false)
 	case t.Snapshot:
@@ -212,7 +208,7 @@ func (a requester) writerOf(p problem) string {
 		}
 	}
 	if text += " " + p.what; visible && p.detail != "" {
-		text += " (" + p.detail + ")"
+		text += " (" + a.hideConnectors(p.detail) + ")"
 	}
 	return text
 }

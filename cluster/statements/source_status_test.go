@@ -99,6 +99,8 @@ func withFeed(t *testing.T, kind string, do func(world, *feed)) {
 	switch kind {
 	case "tables":
 		p.Source = func(connect.Task) connect.Source { return &capturingFeed{feed: f} }
+	case "mirror":
+		p.Name, p.Source = "sql-source", func(connect.Task) connect.Source { return mirroringFeed{f} }
 	case "lossy":
 		p.Guarantee = connect.AtMostOnce
 	case "settings":
@@ -271,5 +273,63 @@ func TestSourceStatusWithoutSQL(t *testing.T) {
 		w.config.SQL = &statements.Config{}
 		w.ok(w.start())
 		w.notesOfV("connector secret was deleted")
+	})
+}
+
+// Goal: a view of an empty table does not wait for a paused connector. Method: the topic is emptied first.
+func TestViewStartsBehindPausedConnector(t *testing.T) {
+	withFeed(t, "tables", func(w world, _ *feed) {
+		w.ok(w.m.Connect().Pause(w.ctx, w.who, "secret"))
+		w.do("DROP MATERIALIZED VIEW v; DROP STREAM s DELETE TOPIC")
+		w.do(`CREATE TABLE t (id INT PRIMARY KEY, n INT) WITH (KAFKA_TOPIC = 'db.t', FORMAT = 'DEBEZIUM', PARTITIONS = 1);
+			CREATE MATERIALIZED VIEW v AS SELECT count(*) + 1 FROM t`)
+		w.notesOfV("is paused")
+	})
+}
+
+// Goal: a paused webhook warns the readers of the topics that its transforms have chosen. Method: restarts before and after the pause.
+func TestRoutedWebhookWarns(t *testing.T) {
+	hook := connect.Plugin{Name: "hook", Guarantee: connect.AtLeastOnce, ValueConverter: "string"}
+	hook.Receive = func(connect.Task, connect.Request) ([]connect.Record, error) {
+		return []connect.Record{{Topic: "in", Value: data.Value{Tree: `{"n":1}`}}}, nil
+	}
+	withMember(t, cluster.Config{Connect: &worker.Config{Plugins: []connect.Plugin{hook}}}, func(w world) {
+		w.do("CREATE STREAM v (n INT) WITH (KAFKA_TOPIC = 'out', PARTITIONS = 1)")
+		_, err := w.m.Connect().Create(w.ctx, w.who, report.Create{Name: "h", Config: map[string]string{"connector.class": hook.Name,
+			"transforms": "r", "transforms.r.type": "RegexRouter", "transforms.r.regex": "in", "transforms.r.replacement": "out"}})
+		w.ok(err)
+		_, err = w.m.Connect().Receive(w.ctx, "h", connect.Request{})
+		w.ok(err)
+		w.ok(w.start())
+		w.equal(w.notesOfV(""), "[]")
+		w.ok(w.m.Connect().Pause(w.ctx, w.who, "h"))
+		w.ok(w.start())
+		w.notesOfV("connector h is paused")
+	})
+}
+
+// mirroringFeed reads its table unless it hangs.
+type mirroringFeed struct{ *feed }
+
+func (f mirroringFeed) Mirrored(requested uint64) *capturestate.Checkpoint {
+	c := &capturestate.Checkpoint{CompleteAt: time.Now(), Flushed: requested}
+	if !f.hangs.Load() {
+		c.Tables = []capturestate.SourceTable{{Topics: []string{"db.t"}}}
+	}
+	return c
+}
+
+// Goal: accepting a table that is no longer read does not hide its next loss. Method: two rounds.
+func TestAcceptanceExpires(t *testing.T) {
+	withFeed(t, "mirror", func(w world, f *feed) {
+		for range 2 {
+			f.hangs.Store(true)
+			w.notesOfV("no longer reads the table")
+			w.do("CREATE OR REPLACE STREAM s (n INT) WITH (KAFKA_TOPIC = 'db.t')")
+			<-time.After(time.Minute)
+			w.equal(w.notesOfV(""), "[]")
+			f.hangs.Store(false)
+			<-time.After(time.Minute)
+		}
 	})
 }

@@ -47,7 +47,7 @@ func RepeatColumn(ctx context.Context, e *Engine, name string) error {
 func StartOf(ctx context.Context, e *Engine, table string, truncatedMs int64, flushed bool) ([]record.Offset, error) {
 	s := e.lineage(nil).of.sources[fold(table)]
 	own := &Engine{ports: e.ports, formats: e.formats}
-	tables := []capturestate.Table{{Topic: s.Topic}}
+	tables := []capturestate.Table{{Topic: s.Topic, State: capturestate.Running}}
 	tables[0].TruncatedMs, own.ports.Capture = truncatedMs, fixedTables{tables: tables}
 	return own.startOf(ctx, s.Source, flushed)
 }

@@ -177,5 +177,7 @@ func TestCapturedStatusOfUnwrappedRows(t *testing.T) {
 	p.from.Exec(t, "ALTER TABLE t DROP n")
 	r.isTold("FLUSH summed", "ERROR", "column n has gone")
 	r.isTold("SELECT * FROM summed", "WARNING", "column n has gone", "[10]")
+	p.run("CREATE OR REPLACE TABLE t (id int PRIMARY KEY, n int) WITH (KAFKA_TOPIC = '" + p.to.Name + ".public.t', FORMAT = 'DEBEZIUM')")
 	r.gets("FLUSH counted", "")
+	r.isTold("SELECT * FROM summed", "WARNING", "column n has gone")
 }

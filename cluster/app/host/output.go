@@ -87,6 +87,8 @@ func (t *sending) try() {
 	batch := Produce{Partition: t.to, Frame: append([]byte(nil), t.s.Frame...)}
 	if t.within != nil {
 		batch.TransactionalID = t.within.ID
+	} else if ids := topicIDsOf(t.p.life); ids != nil {
+		batch.TopicID = ids(t.to.Topic)
 	}
 	t.p.port.Produce(t.p.who, batch, t.p.deadline(), func(a Produced) {
 		switch {

@@ -106,6 +106,8 @@ type Produce struct {
 	Partition
 	Frame           []byte
 	TransactionalID string // of a batch that belongs to a transaction
+
+	TopicID record.TopicID // see TopicIDs; only the port of a node checks it
 }
 
 // Produced is the response to Produce, with the offset of the batch's first record.

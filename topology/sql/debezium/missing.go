@@ -28,6 +28,14 @@ func (f *Format) HasColumn(topic string, value []byte, column string) (has, ok b
 	return rawField(string(after), column) != "", err == nil && after != nil
 }
 
+// MayOmitNulls reports whether a value is an unwrapped row without a schema. Its writer may leave out the fields that are null.
+//
+// Unstable: it is for the engine.
+func (f *Format) MayOmitNulls(topic string, value []byte) bool {
+	v, err := f.decode(topic, value)
+	return err == nil && v.Schema == nil && split(value).op == ""
+}
+
 // checkPresent looks at the NULLs and infinities that were read from object, which is event or a part of it.
 func (f *Format) checkPresent(s format.Spec, slots []int, r row.Row, event, object []byte) error {
 	var names []string

@@ -77,6 +77,7 @@ type Decoder struct {
 	approximable []string // see approximableColumns
 
 	positions logPositioner // nil unless the table is captured
+	keyFields fieldFinder   // likewise
 }
 
 // NewDecoder returns a Decoder that puts field i of Source.Fields into slots[i] of rows with width values, or skips it if that is -1.
@@ -88,6 +89,7 @@ func NewDecoder(s Source, formats format.Formats, slots []int, width int) (*Deco
 	}
 	d := &Decoder{keyReader: in, Width: width}
 	d.positions, _ = formats[s.ValueFormat].(logPositioner)
+	d.keyFields, _ = formats[s.KeyFormat].(fieldFinder)
 	slots = append(slices.Clone(slots), -1, -1) // for a source without windows
 	if c, clock, _ := s.Clock(); clock != nil {
 		d.clock, d.timeColumn = clock, slices.Index(s.ColumnNames(), c.Name)
@@ -106,7 +108,7 @@ func NewDecoder(s Source, formats format.Formats, slots []int, width int) (*Deco
 		}
 	}
 	d.fine = newFineColumns(s, slots)
-	d.documents, d.approximable = newDocuments(s, slots), s.approximableColumns(slots)
+	d.documents, d.approximable = notedDocuments(s, slots), s.approximableColumns(slots)
 	pseudo := slots[len(s.Columns):]
 	d.time, d.partition, d.offset, d.whole, d.start, d.end = pseudo[0], pseudo[1], pseudo[2], pseudo[3], pseudo[4], pseudo[5]
 	d.needsKey = slices.Max(append([]int{d.whole, d.start, d.end}, d.keySlots...)) >= 0
@@ -176,7 +178,7 @@ func (d *Decoder) eventTime(r row.Row) (int64, error) {
 // fill adds the key columns, the pseudocolumns and the microseconds to a decoded value.
 func (d *Decoder) fill(k Key, at Position, dst row.Row) error {
 	defer d.fine.restore(at.Headers, dst) // last, since the key replaces columns of the value
-	d.documents.restore(at.Headers, dst)
+	defer d.documents.restore(at.Headers, dst)
 	put(dst, d.time, row.FromInt(at.TimeMs))
 	put(dst, d.partition, row.FromInt(int64(at.Partition)))
 	put(dst, d.offset, row.FromInt(at.Offset))

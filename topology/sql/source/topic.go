@@ -20,7 +20,7 @@ type OpenOptions struct {
 	RawKeys bool // keys such as {"id":1} keep their bytes, as in release 0.2.0
 	// Truncations gives a truncation a row with one value too many. Otherwise it stops the task.
 	Truncations bool
-	// Failed gets the results of Decoder.Approximated, without a position. It may be nil.
+	// Failed gets the results of Decoder.Approximated and Decoder.WarnOfOldKeys, without a position. It may be nil.
 	//
 	// Unstable: it is for the planners.
 	Failed func(at syntax.Pos, why string)
@@ -32,6 +32,9 @@ func Open(b *topology.Builder, d *Decoder, o OpenOptions) topology.Stream[Key, r
 	topic := topology.NewTopic[Key, row.Row](d.Topic, Keys, values)
 	if d.unwrap != nil && !o.RawKeys {
 		topic.Key = unwrappingKeys{unwrapper: d.unwrap}
+	}
+	if o.Failed != nil {
+		d.WarnOfOldKeys(func(why string) { o.Failed(syntax.Pos{}, why) })
 	}
 	timeInKey := d.clock != nil && d.Columns[d.timeColumn].Key
 	if d.clock != nil {

@@ -113,7 +113,7 @@ func (p *Port) Fetch(who caller.Who, f host.Fetch, deadline time.Time, done func
 // Produce implements host.Port.
 func (p *Port) Produce(who caller.Who, b host.Produce, deadline time.Time, done func(host.Produced)) {
 	p.Cluster.Produce(broker.Produce{
-		Who: who, Topic: b.Topic, Partition: b.Number, Acks: -1, Frame: b.Frame, Deadline: deadline,
+		Who: who, Topic: b.Topic, TopicID: b.TopicID, Partition: b.Number, Acks: -1, Frame: b.Frame, Deadline: deadline,
 		TransactionalID: b.TransactionalID, Enlist: b.TransactionalID != "",
 	}, func(a broker.Produced) { done(host.Produced{Base: a.Base, Err: a.Err}) })
 }

@@ -37,6 +37,9 @@ type Scanner struct {
 	Indexes    *Indexes           // nil: tables are replayed
 	Inputs     []source.Source    // of the query, as they are declared
 
+	// SnapshotCommand returns the command that replaces the rows of a captured table, or "". It may be nil.
+	SnapshotCommand func(topic string) string
+
 	extents  map[string][]extent         // by topic and partition
 	reported map[partition]record.Offset // unreadable records before it have been reported
 	timeout  time.Duration               // 0: retryTimeout
@@ -173,6 +176,7 @@ func (s *Scanner) stream(ctx context.Context, r batch.Request, emit func(row.Row
 		}
 	}
 	values := make(row.Row, d.Width)
+	d.WarnOfOldKeys(s.Owner.Warn)
 	var keys source.KeySurvey
 	defer s.warnOfKeys(&keys, r)
 	for _, c := range cursors {
