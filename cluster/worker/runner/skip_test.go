@@ -4,6 +4,7 @@ package runner_test
 
 import (
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 
@@ -15,8 +16,8 @@ import (
 // second of three changes; another topic is filled when the status says so.
 func TestSkipOfARejectedChange(t *testing.T) { skipChange(t, connect.Unfit(errBad), 0) }
 
-// Goal: the same after an error that blames no record. Method: the same, after an attempt that fails.
-func TestSkipOfAFailingChange(t *testing.T) { skipChange(t, errBad, 1) }
+// Goal: the same after an error that blames no record. Method: the same, after attempts that fail.
+func TestSkipOfAFailingChange(t *testing.T) { skipChange(t, errBad, 3) }
 
 func skipChange(t *testing.T, rejection error, failures int) {
 	w := newWorld(t, 1)
@@ -61,7 +62,7 @@ func skipChange(t *testing.T, rejection error, failures int) {
 	}
 }
 
-// Goal: an error that blames no record comes to name the one that causes it. Method: four attempts on 600 records, and then the skip.
+// Goal: an error that blames no record comes to name the one that causes it. Method: six attempts on 600 records, and then the skip.
 func TestSkipAfterRetriableErrors(t *testing.T) {
 	w := newWorld(t, 1)
 	w.fill(w.name, 0, 600, 1)
@@ -72,7 +73,7 @@ func TestSkipAfterRetriableErrors(t *testing.T) {
 		return nil
 	}}
 	l := w.attempt(there.plugin())
-	for range 3 {
+	for range 5 {
 		w.ends(l, errBad)
 	}
 	if err := w.run(l); !strings.Contains(fmt.Sprint(err), w.name+" 0 411`") || w.committed(l) != 411 {
@@ -85,5 +86,24 @@ func TestSkipAfterRetriableErrors(t *testing.T) {
 	w.until("all is committed", func() bool { return w.committed(l) == 600 })
 	if w.must(attempt.stop()); len(w.deadLetters()) != 1 || len(there.got) != 599 {
 		t.Errorf("the target has %d records", len(there.got))
+	}
+}
+
+// Goal: an outage leaves a batch whole, and so keeps its idempotency key. Method: two errors of any kind, and many failures to connect.
+func TestOutageSplitsNoBatch(t *testing.T) {
+	w := newWorld(t, 1)
+	w.fill(w.name, 0, 10, 1)
+	failure := errBad
+	there := &target{refuse: func(records []connect.Record) error {
+		if len(records) != 10 {
+			t.Errorf("a batch of %d", len(records))
+		}
+		return failure
+	}}
+	l := w.attempt(there.plugin())
+	for i := range 6 {
+		if w.ends(l, errBad); i > 0 {
+			failure = &net.OpError{Op: "dial", Err: errBad}
+		}
 	}
 }

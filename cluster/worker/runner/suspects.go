@@ -1,19 +1,26 @@
 package runner
 
-// An error such as HTTP 500 does not say whether the target or one record is at fault, and it ends the attempt. So the next attempt
-// writes the failed batch in smaller parts: 4096 records, then 256, 16 and 1. The error then names the record, which a user can skip.
-// After an outage, only the last failed part is split.
+// An error such as HTTP 500 does not say whether the target or one record is at fault, and it ends the attempt. A batch that keeps failing
+// is written in smaller parts: 4096 records, then 256, 16 and 1. The error then names the record, which a user can skip.
+//
+// Splitting has a price: parts have other idempotency keys, and some changes satisfy a constraint only together. So the first retries are
+// whole, a failure to connect does not count, and splitting ends when the target says that a change needs others.
 
 import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-const suspectParts = 16
+const (
+	suspectParts = 16
+	// wholeFailures is how often a batch fails before it is split.
+	wholeFailures = 3
+)
 
 // suspects has the records of each partition's last failed Write. It is immutable.
 type suspects map[connect.Partition]suspectRange
@@ -21,6 +28,7 @@ type suspects map[connect.Partition]suspectRange
 type suspectRange struct {
 	from, to     record.Offset
 	batchRecords int // for the retry
+	failures     int
 }
 
 func (p *Progress) loadSuspects() suspects {
@@ -30,9 +38,22 @@ func (p *Progress) loadSuspects() suspects {
 	return nil
 }
 
-func (s suspects) has(f *fetched) bool {
-	r := s[f.part.name()]
-	return r.from <= f.Offset && f.Offset < r.to
+func (s suspects) failures(f *fetched) int {
+	if r := s[f.part.name()]; r.from <= f.Offset && f.Offset < r.to {
+		return r.failures
+	}
+	return 0
+}
+
+func (s suspects) has(f *fetched) bool { return s.failures(f) >= wholeFailures }
+
+// without removes the partitions of a batch.
+func (s suspects) without(raw []fetched) suspects {
+	s = maps.Clone(s)
+	for i := range raw {
+		delete(s, raw[i].part.name())
+	}
+	return s
 }
 
 // with adds a batch that has failed.
@@ -44,6 +65,7 @@ func (s suspects) with(raw []fetched) suspects {
 		if r.to = f.Offset + 1; !seen {
 			r.from, r.batchRecords = f.Offset, max(1, len(raw)/suspectParts)
 		}
+		r.failures = max(r.failures, s.failures(f)+1)
 		failed[f.part.name()] = r
 	}
 	maps.Copy(all, s)
@@ -65,6 +87,13 @@ func (s suspects) together(raw []fetched) int {
 // writePlugin calls Write, and notes an error that blames no record.
 func (k *sink) writePlugin(records []connect.Record, raw []fetched) error {
 	err := k.plugin.Write(k.calls, records)
+	if _, early := errors.AsType[connect.Early](err); early {
+		k.Progress.suspects.Store(new(k.Progress.loadSuspects().without(raw)))
+		return err
+	}
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
+		return err
+	}
 	if _, refused := errors.AsType[connect.Refused](err); err == nil || refused || errors.Is(err, connect.ErrUnfit) || k.calls.Err() != nil {
 		return err
 	}
