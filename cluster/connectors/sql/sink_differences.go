@@ -11,20 +11,34 @@ package sql
 //	next_offset      1, or 0 once it has ended; the sink needs no privilege to delete there
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/change"
 )
 
 // difference is a stored warning.
 type difference struct{ table, text string }
 
-const lacksValue = "table %q has a new row without a large (TOAST) value that its source has not sent: read the table again with " +
-	"millstream connect snapshot"
+const lacksValue = "table %q has a new row without a large (TOAST) value that its source has not sent: read the table again with %s"
+
+// snapshotCommand has placeholders for what the record does not tell.
+func (e *edit) snapshotCommand() string {
+	c, _ := change.Of(e.record.Value)
+	field := func(name string) string {
+		v, _ := c.Source.Field(name)
+		text, _ := v.Tree.(string)
+		return text
+	}
+	table := cmp.Or(field("schema"), field("db"), "SCHEMA") + "." + cmp.Or(field("table"), "TABLE")
+	return capturestate.SnapshotCommand(cmp.Or(string(e.sequence.Source), "CONNECTOR"), table)
+}
 
 func (s *sink) differenceID(e *edit, subject string) string {
 	return fmt.Sprintf("%.16x", sha256.Sum256(fmt.Appendf(nil, "%q %q %q", s.task.Connector, e.target.name, subject)))
@@ -85,9 +99,9 @@ func (s *sink) transact(records []connect.Record, edits []*edit, apply func([]*e
 func (s *sink) storeDifferences(e *edit) (err error) {
 	switch {
 	case e.incomplete && len(s.differences) < maxTables:
-		e.differs(e.rowName(), lacksValue, e.target.name)
+		e.differs(e.rowName(), lacksValue, e.target.name, e.snapshotCommand())
 	case e.incomplete:
-		e.differs("many rows", lacksValue+" --truncate", e.target.name)
+		e.differs("many rows", lacksValue+" --truncate", e.target.name, e.snapshotCommand())
 	case e.verb == truncate:
 		err = s.endDifferences(s.differenceID(e, ""))
 	case len(s.differences) > 0 && (e.deleted || !e.partial):
@@ -123,7 +137,7 @@ func (s *sink) endDifferences(of string) error {
 	return nil
 }
 
-// findOldRows checks the rows without an envelope that were written by more columns than their record's key. If one of the others has
+// findOldRows checks the rows that were written by more columns than their record's key. If one of the others has
 // changed, the old row remains. Deleting it could lose data: that column may tell the rows of several sources apart.
 func (s *sink) findOldRows(edits []*edit) error {
 	const subject = "old rows"
@@ -149,8 +163,8 @@ func (s *sink) findOldRows(edits []*edit) error {
 			if rest = rest[n:]; err != nil {
 				return err
 			} else if len(rows) > 0 {
-				last.differs(subject, "table %q has several rows for one key of its records: delete the outdated ones and set pk.fields=%s, "+
-					"or keep them with pk.fields=%s", g.to.name, strings.Join(last.columns[:last.ownKeys], ","), strings.Join(g.to.table.key, ","))
+				last.differs(subject, "table %q has several rows for one key of its records: delete the outdated ones and "+oldRowsRemedy,
+					g.to.name, strings.Join(last.columns[:last.ownKeys], ","))
 			}
 		}
 	}

@@ -1,6 +1,7 @@
 package sql_test
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -39,11 +40,53 @@ func TestSinkKeepsDifferences(t *testing.T) {
 		}
 		step("wide", `{"id":1} {"id":1,"n":1}`, "")
 		step("wide", `{"id":1} {"id":1,"n":1}`, "")
-		said := step("wide", `{"id":1} {"id":1,"n":2}`, "pk.fields=id,")
+		said := step("wide", `{"id":1} {"id":1,"n":2}`, "pk.fields=id ")
 		d.query(said[strings.Index(said, "UPDATE"):strings.LastIndex(said, "`")] + "; DELETE FROM wide WHERE n = 1")
 		c["pk.fields"] = "id"
 		step("t", `{"id":2} null`, "")
 		step("wide", `{"id":1} {"id":1,"n":3}`, "")
 		d.has("SELECT * FROM wide", "1,3")
+	})
+}
+
+// Goal: a pk.fields beyond the record's key warns of old rows, except in a history. Method: a row whose other column stays, and changes.
+func TestSinkWithWiderKeyFields(t *testing.T) {
+	onEach(t, func(t *testing.T, d *database) {
+		for _, c := range []struct{ table, key, deletes, form, same, changed string }{
+			{"a", "id, n", "true", "@", "", "several rows"},
+			{"b", "id, n", "true", `{"op":"u","after":@}`, "", "several rows"},
+			{"c", "n, id", "true", "@", "old row", "old row"},
+			{"d", "id, n", "false", "@", "", ""},
+		} {
+			d.query("CREATE TABLE " + c.table + " (id int, n int, PRIMARY KEY (" + c.key + "))")
+			w := d.writer("", connect.Config{"pk.fields": "n,id", "delete.enabled": c.deletes, "offsets.table": "offsets_" + c.table})
+			for _, step := range [][2]string{{"5", c.same}, {"5", c.same}, {"6", c.changed}} {
+				r := w.parse(c.table, `{"id":1} `+strings.Replace(c.form, "@", `{"id":1,"n":`+step[0]+"}", 1))[0]
+				r.Headers = []record.Header{{Key: origin.Header, Value: []byte("in:log@1.1.1")}}
+				err := w.try(r)
+				got := strings.Join(w.Sink.(connect.Warner).Warnings(), "")
+				if err != nil || !strings.Contains(got, step[1]) || step[1] == "" && got != "" {
+					t.Errorf("%s, n=%s: %q, %v", c.table, step[0], got, err)
+				}
+			}
+		}
+	})
+}
+
+// Goal: stored warnings stay readable, and keep the ids by which their remedies end them. Method: a sample of their rows.
+func TestStoredDifferences(t *testing.T) {
+	sample, err := os.ReadFile("../../../tests/stored/testdata/sql-sink-warnings-1.sql")
+	if err != nil {
+		t.Fatal(err)
+	}
+	onEach(t, func(t *testing.T, d *database) {
+		d.query("CREATE TABLE t (id int PRIMARY KEY, v text);" + strings.TrimSpace(string(sample)))
+		w := d.writer("", connect.Config{"truncate.enabled": "true"})
+		for i, line := range []string{`{"id":2} {"v":"a"}`, `{"id":1} {"v":"a"}`, `null {"op":"t","source":{},"before":null,"after":null}`} {
+			err := w.try(w.parse("t", line)[0])
+			if got := w.Sink.(connect.Warner).Warnings(); err != nil || len(got) != 2-i {
+				t.Errorf("after %s: %q, %v", line, got, err)
+			}
+		}
 	})
 }

@@ -61,7 +61,7 @@ type edit struct {
 
 	otherKey   bool // the record's key is not the table's
 	incomplete bool // it has inserted a partial row
-	ownKeys    int  // of a row without an envelope: how many of keys are the record's, if the table has another key
+	ownKeys    int  // how many of keys are the record's, if the others may have changed
 
 	differences map[string]string // warnings to store, by subject
 }
@@ -234,7 +234,7 @@ func (s *sink) decideTruncation(e *edit, t *table) error {
 	}
 	if topic := s.topic(e); topic.Partitions > 1 && (s.task.Count > 1 || e.sequence.At == connect.Mark{}) {
 		e.differs("order", "table %q was emptied in no order with the other partitions of its topic, so it may differ from its "+
-			"source: set tasks.max=1, and read it again with millstream connect snapshot --truncate", e.target.name)
+			"source: set tasks.max=1, and read it again with %s --truncate", e.target.name, e.snapshotCommand())
 	}
 	e.verb = truncate
 	return nil

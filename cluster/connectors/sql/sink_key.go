@@ -35,18 +35,41 @@ func (s *sink) guardKey(e *edit, t *table, key []field) []field {
 	case len(own) == len(key) && s.hasAll(own, key):
 		e.otherKey = len(t.key) > 0 && !s.isPrimary(own, t)
 		return key
-	case s.keyFields != nil || slices.ContainsFunc(own, func(f field) bool { return !s.isWritten(e, t, f) }):
+	}
+	if written := !slices.ContainsFunc(own, func(f field) bool { return !s.isWritten(e, t, f) }); s.keyFields != nil || !written {
 		if s.hasAll(own, key) || t.recordKey != nil && !s.hasAll(t.recordKey, own) && !s.hasAll(key, own) {
 			s.warn(e.target.name.String(), "table %q is written by %s, and its records have the key %s, so different rows may replace each "+
 				"other: give it that key, and check pk.fields", e.target.name, keyText(namesOf(key)), keyText(namesOf(own)))
+		} else if written && (e.op == "" || e.op == change.OpUpdate && !s.hasAll(s.bothKeys(e, key, own), key)) {
+			return s.watchOldRows(e, t, key, own)
 		}
 		return key
 	}
 	if e.otherKey = true; e.op == "" {
-		e.ownKeys = len(own)
+		return s.watchOldRows(e, t, s.bothKeys(e, key, own), own)
 	}
 	return s.bothKeys(e, key, own)
 }
+
+// watchOldRows is for an edit that may have changed a column of key, and so miss its old row. It returns key in the order that findOldRows
+// needs. Where that would scan the table for each batch, it warns at once. A table without deletes is a history, which keeps old rows.
+func (s *sink) watchOldRows(e *edit, t *table, key, own []field) []field {
+	if e.deleted || s.hasAll(own, key) || !s.task.Config.Bool("delete.enabled") {
+		return key
+	}
+	first, _ := s.gather(namesOf(own), [][]field{key})
+	if first == nil || len(t.key) == 0 || !s.hasAll(own, []field{{name: t.key[0]}}) {
+		if subject := "old rows " + e.target.name.String(); s.warnings[subject] == "" {
+			s.warn(subject, "table %q is written by %s, and keeps a record's old row if one of these columns changes: "+oldRowsRemedy,
+				e.target.name, keyText(namesOf(key)), strings.Join(namesOf(own), ","))
+		}
+		return key
+	}
+	e.ownKeys = len(first)
+	return append(first, slices.DeleteFunc(key, func(f field) bool { return s.hasAll(own, []field{f}) })...)
+}
+
+const oldRowsRemedy = "set pk.fields=%s and index that, or declare the table a history with delete.enabled=false"
 
 // bothKeys leaves out the columns of the table's key that an update may have changed. If the rest matches several rows, they would all
 // get the same primary key, which the database rejects.
