@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster/worker/report"
+	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/servers"
 )
@@ -39,8 +40,12 @@ func storedBy(t *testing.T, r harness.Release) {
 		appending["insert.mode"] = "insert"
 	}
 	w.create(t, appending)
-	session := db.Session(t)
+	session, uncommitted := db.Session(t), map[*pipeline]bool{}
 	for i, binary := range []string{release, harness.Binary(t), release, harness.Binary(t)} {
+		if i%2 == 1 { // the release is about to be killed
+			await(t, pipelines[0].hasCommitted, "the commit of one sink")
+			uncommitted[pipelines[1]] = uncommitted[pipelines[1]] || !pipelines[1].hasCommitted()
+		}
 		if i > 0 {
 			w.node.Kill()
 			w.binary = binary
@@ -69,23 +74,37 @@ func storedBy(t *testing.T, r harness.Release) {
 		await(t, func() bool { return strings.Contains(fmt.Sprint(w.trouble(appending)), "a new row for each change") }, "the warning")
 	}
 	for _, p := range pipelines {
-		p.awaitUpgraded()
+		p.awaitUpgraded(uncommitted[p])
 		p.from.Exec(t, "ALTER TABLE t ADD n int DEFAULT 1")
 		p.awaitTrouble("added with a default")
 		w.node.Kill()
 		w.start()
 		p.awaitTrouble("added with a default")
 		p.snapshot(report.Snapshot{Table: "t", Dismiss: true})
-		p.awaitUpgraded()
+		p.awaitUpgraded(uncommitted[p])
 	}
 }
 
-// awaitUpgraded allows one warning: a killed release may have written records for which it has committed no offset.
-func (p *pipeline) awaitUpgraded() {
+// hasCommitted reports whether the sink has committed all records of table t.
+func (p *pipeline) hasCommitted() bool {
+	topic := p.to.Name + "." + p.space + ".t"
+	offsets, _ := p.admin.FetchOffsets(p.t.Context(), runner.Group(p.sink["name"]))
+	committed := 0
+	for _, o := range offsets[topic] {
+		committed += int(max(0, o.At))
+	}
+	return committed == p.count(topic)
+}
+
+// awaitUpgraded allows one warning, if a release was killed before its sink's commit. Without a commit in the records' leader epoch, the
+// node looks exactly like an older snapshot that the release has started and written to.
+func (p *pipeline) awaitUpgraded(uncommitted bool) {
 	p.t.Helper()
 	var said lazy
 	await(p.t, func() bool {
-		ofSink := slices.DeleteFunc(p.trouble(p.sink), func(text string) bool { return strings.Contains(text, "no note of sending") })
+		ofSink := slices.DeleteFunc(p.trouble(p.sink), func(text string) bool {
+			return uncommitted && strings.Contains(text, "no note of sending")
+		})
 		said.text = strings.Join(append(p.trouble(p.source), ofSink...), "\n")
 		return said.text == ""
 	}, "a clean status: %v", &said)
