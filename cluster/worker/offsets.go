@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -72,7 +73,12 @@ func (w *Worker) AlterOffsets(ctx context.Context, who caller.Who, name string, 
 		if err != nil {
 			return "", fault.New(fault.InvalidRequest, "%w", err).WithHint("write them as they are shown")
 		}
-		return "The offsets for this connector have been altered successfully", runner.AlterPositions(ctx, w.bare(d), to)
+		if err := runner.AlterPositions(ctx, w.bare(d), to); err != nil {
+			return "", err
+		}
+		return "The offsets for this connector have been altered successfully", w.forgetCopies(ctx, d, func(topic string) bool {
+			return d.recreated(w.ports.Port.Table(), topic) && slices.ContainsFunc(to.Sink, func(p connect.Place) bool { return p.Topic == topic })
+		})
 	})
 }
 
@@ -80,11 +86,17 @@ func (w *Worker) AlterOffsets(ctx context.Context, who caller.Who, name string, 
 // instead of start over.
 func (w *Worker) ResetOffsets(ctx context.Context, who caller.Who, name string) (string, error) {
 	return w.whileStopped(ctx, who, name, "reset connector offsets", func(ctx context.Context, d *defined) (string, error) {
+		if err := w.recordReset(ctx, d); err != nil {
+			return "", err
+		}
 		message := "The offsets for this connector have been reset successfully"
 		if err := w.forget(ctx, d); err != nil {
 			message = "The offsets for this connector have been reset, but " + err.Error()
 		}
-		return message, w.deletePositions(ctx, d)
+		if err := w.deletePositions(ctx, d); err != nil {
+			return "", err
+		}
+		return message, w.forgetCopies(ctx, d, func(string) bool { return true })
 	})
 }
 

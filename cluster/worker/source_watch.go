@@ -229,6 +229,7 @@ func (c *captureCache) join(watches []sourceWatch) *captureListing {
 			l.others[t.Topic] = append(l.others[t.Topic], t)
 		}
 	}
+	l.tables = withoutRecaptured(l.tables)
 	capturestate.WarnOfSharedTopics(l.tables)
 	c.listing.Store(l)
 	return l

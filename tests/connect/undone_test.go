@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/tests/harness"
 )
@@ -92,6 +94,9 @@ func TestCapturedRoutedByContent(t *testing.T) {
 	r.gets("SELECT id FROM b", "[2]")
 	p.connect("stop", p.source["name"])
 	p.from.Exec(t, "DELETE FROM t WHERE id = 2")
+	for _, topic := range []string{"a", "b"} { // another producer has the last record
+		succeed(t, p.client(t).ProduceSync(t.Context(), &kgo.Record{Topic: topic, Key: []byte(`{"id":9}`)}).FirstErr())
+	}
 	p.startOver(p.source["name"])
 	p.run("FLUSH")
 	r.isTold("SELECT id FROM b", "WARNING", "started over")
@@ -104,6 +109,7 @@ func TestCapturedRoutedByContent(t *testing.T) {
 		p.run("FLUSH")
 	}
 	r.gets("SELECT id FROM a", "[1]")
+	r.gets("SELECT id FROM b", "[2]")
 }
 
 // Goal: only virtual columns that depend on more than their row warn. Method: a table for each expression.
@@ -167,10 +173,91 @@ func TestStoredByReleaseIsVerified(t *testing.T) {
 	}
 }
 
-// Goal: an XA transaction that spans the snapshot warns. Method: its changes are logged before the connector begins.
+// Goal: an XA transaction that spans the snapshot warns, and one that spans only a restart does not. Method: a restart before each commit.
 func TestCapturedPreparedBeforeSnapshot(t *testing.T) {
-	p := newViewsPipeline(t, mariadb, plainTable+"; XA START 'span'; "+twoRows+"; XA END 'span'; XA PREPARE 'span'", "")
-	p.run("FLUSH")
-	p.from.Exec(t, "XA COMMIT 'span'")
+	const prepare = "XA START 'span','b',7; %s; XA END 'span','b',7; XA PREPARE 'span','b',7"
+	p := newViewsPipeline(t, mariadb, plainTable+";"+fmt.Sprintf(prepare, twoRows), "")
+	commit := func() {
+		p.run("FLUSH")
+		p.setState("pause", report.Paused)
+		p.from.Exec(t, "XA COMMIT 'span','b',7")
+		p.setState("resume", report.Running)
+		p.run("FLUSH")
+	}
+	commit()
 	p.repair("t", "XA", report.Snapshot{})
+	await(t, func() bool {
+		_, offsets := p.call("GET", "/connectors/"+p.source["name"]+"/offsets", nil)
+		return !strings.Contains(string(offsets), "view_at")
+	}, "the end of the older transactions")
+	p.from.Exec(t, fmt.Sprintf(prepare, "DELETE FROM t WHERE id = 1"))
+	commit()
+	p.checkTable("t")
+}
+
+// Goal: MySQL's snapshot waits for a prepared XA transaction. Method: it commits once the lock is requested.
+func TestCapturedPreparedOnMySQL(t *testing.T) {
+	p := newViewsPipeline(t, mysql, plainTable+"; XA START 'span'; "+twoRows+"; XA END 'span'; XA PREPARE 'span'", "")
+	session := p.from.Session(t)
+	await(t, func() bool {
+		rows, _ := session.Try("SELECT 1 FROM information_schema.processlist WHERE info LIKE 'LOCK TABLES%' AND state LIKE 'Waiting%'")
+		return len(rows) > 0
+	}, "the lock to wait")
+	p.from.Exec(t, "XA COMMIT 'span'")
+	p.run("FLUSH")
+	p.checkTable("t")
+}
+
+// Goal: an upgrade is quiet for large values and a busy table, needs no lock, and warns of the topic of an earlier prefix. Method: a
+// table with that history. On MySQL a transaction stays open on it.
+func TestStoredByReleaseWithNewPrefix(t *testing.T) {
+	release := *releasedBinary
+	if release == "" {
+		release = harness.EarlierProgram(t, "6a023fc3", "./cmd/millstream-full")
+	}
+	for _, s := range []system{postgres, mysql} {
+		t.Run(s.name, func(t *testing.T) {
+			address := harness.FreeAddress(t)
+			p := viewsPipeline{newWorldOf(t, release, "--postgres-listen", address).newPipeline(t, s, s.database(t)), address}
+			p.from.Exec(t, "CREATE TABLE t (id int PRIMARY KEY, n int, v text)")
+			if s.name == postgres.name {
+				p.from.Exec(t, "ALTER TABLE t ALTER v SET STORAGE EXTERNAL")
+			}
+			p.from.Exec(t, "INSERT INTO t VALUES (1, 1, repeat('x', 9000)), (2, 2, '')")
+			old := "old." + p.space + ".t"
+			p.create(t, p.source.with("topic.prefix=old"))
+			await(t, func() bool { return p.count(old) == 2 }, "the snapshot")
+			p.connect("stop", p.source["name"])
+			p.call("PUT", "/connectors/"+p.source["name"]+"/config", p.source)
+			p.startOver(p.source["name"])
+			await(t, func() bool { return p.count(p.to.Name+"."+p.space+".t") == 2 }, "the second snapshot")
+			p.from.Exec(t, "UPDATE t SET n = 0")
+			await(t, func() bool { return p.count(p.to.Name+"."+p.space+".t") == 4 }, "the updates")
+			p.node.Stop()
+			open, busy := p.from.Session(t), p.from.Session(t)
+			if s.name == mysql.name {
+				_, err := open.Try("BEGIN; INSERT INTO t VALUES (3, 3, '')")
+				succeed(t, err)
+			}
+			p.binary = harness.Binary(t)
+			p.start()
+			await(t, func() bool {
+				_, err := busy.Try("UPDATE t SET n = n + 1 WHERE id = 2")
+				_, offsets := p.call("GET", "/connectors/"+p.source["name"]+"/offsets", nil)
+				return err == nil && strings.Contains(string(offsets), "shaping") && !strings.Contains(string(offsets), "unverified")
+			}, "the comparison")
+			p.run("FLUSH")
+			r := newStatusReader(p)
+			r.gets(`SELECT id FROM "`+p.to.Name+"."+p.space+`.t" WHERE id = 1`, "[1]")
+			forwarded := p.records(t, old, 2)[0]
+			forwarded.Topic, forwarded.Value = "forwarded", []byte(`{"total":1}`) // as a program writes it
+			_, err := p.admin.CreateTopic(t.Context(), 1, -1, nil, forwarded.Topic)
+			succeed(t, err)
+			succeed(t, p.client(t).ProduceSync(t.Context(), forwarded).FirstErr())
+			r.gets("SELECT count(*) FROM forwarded", "[1]")
+			r.isTold(`SELECT count(*) FROM "`+old+`"`, "WARNING", "no longer captures")
+			p.run("CREATE TABLE kept (id int PRIMARY KEY) WITH (KAFKA_TOPIC = '" + old + "', FORMAT = 'DEBEZIUM')")
+			r.gets("SELECT id FROM kept WHERE id = 1", "[1]")
+		})
+	}
 }

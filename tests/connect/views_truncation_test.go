@@ -48,6 +48,7 @@ func TestCapturedTruncation(t *testing.T) {
 				func() { p.snapshot(report.Snapshot{Table: "orders"}) },
 				func() { p.snapshot(report.Snapshot{Table: "orders", Truncate: true}) },
 				func() {
+					p.run("FLUSH") // or that snapshot may read the new table, and end the warning
 					p.from.Exec(t, "DROP TABLE orders; CREATE TABLE orders (id int PRIMARY KEY, customer int, total decimal(10, 2), placed date)")
 					if name == "mariadb" { // its tables have no identity, so the connector only warns
 						p.awaitSaying(p.source["name"], "dropped")

@@ -23,12 +23,15 @@ type Catalog struct {
 	At          uint64
 	Tables      map[Name]Facts
 	Definitions map[Name]*Definition
+	// Evidence may prove a later change of the facts harmless; Database.Compare gets it among the earlier facts. Its own changes mean
+	// nothing. It is stored when its keys change, so an older value must stay true.
+	Evidence map[Name]Facts
 }
 
 // Gap is a change of a table's rows that its topic lacks. The zero value is no gap.
 type Gap struct {
 	Why     string `json:"why,omitempty"`     // a clause, such as "a partition was attached"
-	Removed bool   `json:"removed,omitempty"` // rows may have been deleted, which a snapshot alone does not show
+	Removed bool   `json:"removed,omitempty"` // a snapshot needs a truncation, as after rows were deleted or got other keys
 }
 
 // Plus merges two gaps. It keeps the reason that needs more repair, or else the first.
@@ -64,8 +67,10 @@ type syncState struct {
 	capturestate.Milestones
 	Shaping    *shaping          `json:"shaping,omitempty"`    // nil: an earlier release has stored the state
 	Unverified bool              `json:"unverified,omitempty"` // see verify
-	Former     map[string]string `json:"former,omitempty"`     // the IDs of former topics, by name
+	Former     map[string]string `json:"former,omitempty"`     // the IDs of former topics, by name; see dismissedID
 	Spread     bool              `json:"spread,omitempty"`     // the warning spread was dismissed
+	ViewAt     uint64            `json:"view_at,omitempty"`    // see PreparedLogger
+	Evidence   Facts             `json:"evidence,omitempty"`   // see Catalog
 
 	version uint64
 }
@@ -146,6 +151,9 @@ func (s *source) freeze(ctx context.Context, names []Name) (View, *Catalog, erro
 		}
 		after, err := s.db.Inspect(ctx, names)
 		if err == nil && (n == inspections || before.equal(after)) {
+			if before.Evidence = nil; before.equal(after) {
+				before.Evidence = after.Evidence // no log refutes what was true only before the view
+			}
 			return view, before, nil
 		}
 		if view.Close(); err != nil {
@@ -160,25 +168,24 @@ func (s *source) compareCatalog(ctx context.Context) error {
 	s.catalog, s.changed = nil, true
 	for _, n := range Sorted(s.tables) {
 		p, facts := s.tables[n], catalog.Tables[n]
-		p.shape = catalog.shapeOf(n)
+		p.shape, p.unlogged = catalog.shapeOf(n), s.unloggedColumns(n, catalog)
 		if d := catalog.Definitions[n]; p.done && facts != nil && d != nil {
 			if err := s.compareDefinition(ctx, n, d); err != nil {
 				return err
 			}
 		}
-		if !p.done || maps.Equal(p.Facts, facts) {
+		if !p.done {
 			continue
 		}
-		var g Gap
-		if facts == nil {
-			g = Gap{Why: "it was dropped or renamed, or is no longer captured", Removed: true}
-		} else if p.Facts != nil {
-			var err error
-			if g, err = s.db.Compare(ctx, n, p.Facts, facts); err != nil {
-				return fmt.Errorf("inspect what has changed in %q: %w", n, err)
-			}
+		if facts == nil && p.Facts != nil {
+			p.Gap = p.Plus(Gap{Why: "it was dropped or renamed, or is no longer captured", Removed: true})
+		} else if err := s.compareFacts(ctx, n, facts); err != nil {
+			return err
 		}
-		p.Facts, p.Gap = facts, p.Plus(g)
+		same := maps.Equal(p.Facts, facts) && maps.EqualFunc(p.Evidence, catalog.Evidence[n], func(_, _ string) bool { return true })
+		if p.Facts, p.Evidence = facts, catalog.Evidence[n]; same {
+			continue
+		}
 		if err := s.save(ctx, n); err != nil {
 			return err
 		}
@@ -199,7 +206,8 @@ func (s *source) dismiss(ctx context.Context) error {
 		p := s.tables[n]
 		if r := s.task.Snapshots[n.String()]; r.Dismiss && r.ID != p.Request {
 			p.Gap, p.Stale, p.Request, p.Accepted = Gap{}, false, r.ID, p.Partial
-			p.Former, p.Unverified = nil, false
+			p.dismissFormer()
+			p.Unverified = false
 			p.NewKey, p.Unread, p.Omitted, p.ReadMs = false, false, "", s.task.Now().UnixMilli()
 			if err := s.save(ctx, n); err != nil {
 				return err
@@ -223,10 +231,7 @@ func (s *source) truncates() bool {
 }
 
 func (s *source) command(table string) string {
-	if strings.ContainsFunc(table, func(r rune) bool { return change.Topic(string(r)) != string(r) }) {
-		table = "'" + strings.ReplaceAll(table, "'", `'\''`) + "'"
-	}
-	return "millstream connect snapshot " + s.task.Connector + " " + table
+	return capturestate.SnapshotCommand(s.task.Connector, table)
 }
 
 func (s *source) publishWarning(n Name) { s.warnings.Set(n.String(), s.gapWarning(n, s.tables[n])) }
@@ -243,6 +248,8 @@ func (s *source) gapWarning(n Name, p *progress) string {
 		remedy = "empty the topic and its copies, give those the new key, and then " + remedy
 	case (p.Removed || p.Stale) && !s.truncates():
 		remedy = "empty its copies, and then " + remedy
+	case p.Removed || p.Stale:
+		remedy += " to empty and refill its views and copies"
 	}
 	if why == "" {
 		why = "it was read again, and rows that were gone by then are still in the topic"

@@ -50,6 +50,7 @@ func (s *source) findUsedTopics(ctx context.Context) error {
 	}
 	if names := Sorted(s.tables); slices.ContainsFunc(names, begun) {
 		if !slices.ContainsFunc(names, func(n Name) bool { return s.tables[n].Unverified }) {
+			s.findLeftTopics()
 			return nil
 		}
 		return s.findRoutedTopics(ctx, names)

@@ -2,6 +2,7 @@ package capture
 
 import (
 	"encoding/binary"
+	"strings"
 
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -19,9 +20,30 @@ type replayed struct {
 }
 
 type replayedRow struct {
-	hash      uint64 // 0: deleted
+	hashedRow
 	at        connect.Mark
 	partition record.Partition
+	snapshot  bool
+}
+
+type hashedRow struct {
+	hash  uint64        // of the key and the row; 0: deleted
+	large []hashedField // that a later update may leave out
+}
+
+type hashedField struct {
+	name string
+	hash uint64
+}
+
+// largeBytes is well below the size at which PostgreSQL usually stores a value out of line.
+const largeBytes = 128
+
+// remainder is what a topic has beyond the rows that were read from its tables.
+type remainder struct {
+	sum    uint64
+	recent map[uint64]bool // keys that are not compared
+	err    error
 }
 
 func (t *replayed) apply(r *connect.Record) error {
@@ -32,45 +54,66 @@ func (t *replayed) apply(r *connect.Record) error {
 		t.keyless, t.truncated = 0, sequence.At
 	case r.Place.Number > 0 && sequence.At.Compare(t.truncated) < 0:
 	case r.Key.Tree == nil:
-		t.keyless += rowHash(r) - rowHash(&connect.Record{Value: c.Before})
+		t.keyless += hashRow(r, nil).hash - hashRow(&connect.Record{Value: c.Before}, nil).hash
 	case len(t.byKey) > maxVerifiedRows:
 		return errTooManyRows
 	default:
 		key := valueHash(r.Key)
 		if was := t.byKey[key]; was.partition == r.Place.Number || was.at.Compare(sequence.At) <= 0 {
-			t.byKey[key] = replayedRow{rowHash(r), sequence.At, r.Place.Number}
+			t.byKey[key] = replayedRow{hashRow(r, was.large), sequence.At, r.Place.Number, sequence.Snapshot}
 		}
 	}
 	return nil
 }
 
-func (t *replayed) sum() uint64 {
-	sum := t.keyless
-	for _, r := range t.byKey {
-		sum += r.hash
+// before sums the rows that the log has not changed since a position.
+func (t *replayed) before(since uint64) *remainder {
+	rest := &remainder{sum: t.keyless, recent: map[uint64]bool{}}
+	for key, r := range t.byKey {
+		if !r.snapshot && r.at[0] >= since {
+			rest.recent[key] = true
+		} else {
+			rest.sum += r.hash
+		}
 	}
-	return sum
+	return rest
 }
 
-// rowHash covers a record's key and row. It is 0 for a delete.
-func rowHash(r *connect.Record) uint64 {
-	row, deleted := change.Row(r.Value)
+// hashRow takes the unchanged TOAST values, which an update lacks, from the key's earlier row.
+func hashRow(r *connect.Record, earlier []hashedField) (h hashedRow) {
+	whole, deleted := change.Row(r.Value)
 	if deleted {
-		return 0
+		return h
 	}
-	both := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, valueHash(r.Key)), valueHash(row))
-	return hashOf(Row{both})[0]
+	row, _ := change.Available(whole)
+	exact, _ := change.ExactOf(r.Headers) // without it, the rows differ
+	sum := sumFields(row, func(f hashedField) { h.large = append(h.large, f) })
+	for _, f := range earlier {
+		_, listed := whole.Field(f.name)
+		if _, sent := row.Field(f.name); listed && !sent || exact.After[f.name].Text == change.Unavailable {
+			sum, h.large = sum+f.hash, append(h.large, f)
+		}
+	}
+	h.hash = hashOf(Row{binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, valueHash(r.Key)), sum)})[0]
+	return h
 }
 
-// valueHash ignores the order of fields, and nulls, since earlier records lack a column that was added later.
-func valueHash(v data.Value) (sum uint64) {
+func valueHash(v data.Value) uint64 { return sumFields(v, func(hashedField) {}) }
+
+// sumFields ignores the order of fields, and nulls, since earlier records lack a column that was added later.
+func sumFields(v data.Value, large func(hashedField)) (sum uint64) {
 	members, isObject := v.Tree.(data.Object)
 	if !isObject {
 		return hashOf(Row{data.AppendJSON(nil, v)})[0]
 	}
 	for i, m := range members {
-		if m.Value != nil {
-			sum += hashOf(Row{[]byte(m.Name), data.AppendJSON(nil, v.Member(i))})[0]
+		if m.Value == nil {
+			continue
+		}
+		text := data.AppendJSON(nil, v.Member(i))
+		hash := hashOf(Row{[]byte(m.Name), text})[0]
+		if sum += hash; len(text) >= largeBytes {
+			large(hashedField{strings.Clone(m.Name), hash})
 		}
 	}
 	return sum

@@ -70,6 +70,29 @@ func (s *source) addFormer(p *progress, topics ...string) {
 	}
 }
 
+// dismissedID precedes the ID of a former topic that a user has accepted.
+const dismissedID = "dismissed "
+
+func (p *progress) dismissFormer() {
+	for topic, id := range p.Former {
+		p.Former[topic] = dismissedID + strings.TrimPrefix(id, dismissedID)
+	}
+}
+
+// findLeftTopics is findRoutedTopics for later attempts, whose records may be the first to reach a topic that another connector has left.
+func (s *source) findLeftTopics() {
+	if s.reader == nil || !s.settings.mayRouteByContent() {
+		return
+	}
+	s.observer.writers = s.reader.LeftTopics()
+	maps.DeleteFunc(s.observer.writers, func(_, writer string) bool { return writer == s.task.Connector })
+	for _, p := range s.tables {
+		for _, topic := range p.Topics {
+			delete(s.observer.writers, topic)
+		}
+	}
+}
+
 // dropFormer leaves out the topics that a truncation of these tables reaches.
 func (s *source) dropFormer(names []Name) {
 	for _, p := range s.tables {
@@ -82,7 +105,10 @@ func (s *source) dropFormer(names []Name) {
 // formerStates returns entries without a table's name.
 func (s *source) formerStates(n Name, p *progress) (all []capturestate.SourceTable) {
 	for _, topic := range slices.Sorted(maps.Keys(p.Former)) {
-		if s.topicID(topic) == p.Former[topic] {
+		switch id := s.topicID(topic); p.Former[topic] {
+		case dismissedID + id: // otherwise its readers would be told that it has lost its connector
+			all = append(all, capturestate.SourceTable{Topics: []string{topic}})
+		case id:
 			all = append(all, capturestate.SourceTable{Topics: []string{topic}, Warnings: []string{fmt.Sprintf("topic %s may have outdated "+
 				"rows from before the connector started over, was upgraded or got other settings: delete the topic, and take a snapshot of "+
 				"the tables that still lead to it, or accept that with %s --dismiss", topic, s.command(n.String()))}})

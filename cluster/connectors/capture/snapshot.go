@@ -212,6 +212,9 @@ func (s *source) catchUp(ctx context.Context, view View, names []Name, catalog *
 	}
 	nowMs := s.task.Now().UnixMilli() // the same for all tables, since all truncations precede all rows
 	for _, n := range names {
+		if err := s.compareBeforeSnapshot(ctx, n, catalog); err != nil {
+			return err
+		}
 		newKey := s.keyDiffers(s.tables[n])
 		truncate, changed := s.begin(n, anew[n] || newKey, catalog)
 		if changed {
@@ -224,6 +227,9 @@ func (s *source) catchUp(ctx context.Context, view View, names []Name, catalog *
 			s.tables[n].TruncatedMs = nowMs
 		}
 		if err := s.beginPass(ctx, view, n, truncate, changed, newKey); err != nil {
+			return err
+		}
+		if err := s.noteView(ctx, n, point.At); err != nil {
 			return err
 		}
 	}
@@ -251,9 +257,11 @@ func (s *source) begin(n Name, anew bool, catalog *Catalog) (truncate, changed b
 		}
 		p.Again = true
 	}
-	if p.shape = catalog.shapeOf(n); p.begun {
+	if p.shape, p.unlogged = catalog.shapeOf(n), s.unloggedColumns(n, catalog); p.begun {
 		return false, false
 	}
+	anew = anew || p.Again && p.Removed // an earlier attempt has ended before its first row
+	p.Evidence = catalog.Evidence[n]
 	s.beginHistory(p)
 	// A user who requests a snapshot has been told to empty the copies.
 	p.Stale = !asked && (p.Stale || anew) && !s.truncates()

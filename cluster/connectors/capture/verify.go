@@ -3,7 +3,7 @@ package capture
 // Release 0.3.0 did not notice a new key, a replaced column, changed settings, a start-over, or a truncation in a shared topic. So the
 // topics that it wrote are compared with their tables, once:
 //
-//	open a view → follow the log up to it → sum the hashes of its rows, by topic → replay each topic → compare the sums
+//	open a view → follow the log up to it → replay each topic → subtract the hashes of the view's rows from its sum
 //
 // No changes arrive meanwhile, so the work is bounded. A table that is not proven equal, for whatever reason, gets a warning.
 
@@ -11,6 +11,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"time"
 
@@ -20,7 +21,7 @@ import (
 )
 
 const (
-	verifyTime      = 20 * time.Second // for each of: opening the view, reading all tables, and reading all topics
+	verifyTime      = 20 * time.Second // for opening the view; reading all tables and topics gets twice that
 	maxVerifiedRows = 1_000_000
 )
 
@@ -32,6 +33,20 @@ var (
 	errTooManyRows = errors.New("it has too many rows")
 	errOtherRows   = errors.New("the topic has other rows")
 )
+
+// LooseViewer is a Database whose View may block writers, which nobody expects of an upgrade.
+type LooseViewer interface {
+	// LooseView blocks none. It may have any of the transactions from since up to its Point, so their rows are not compared.
+	LooseView(ctx context.Context) (_ View, since uint64, _ error)
+}
+
+func (s *source) viewToCompare(ctx context.Context, names []Name) (_ View, since uint64, _ error) {
+	if db, ok := s.db.(LooseViewer); ok {
+		return db.LooseView(ctx)
+	}
+	view, err := s.db.View(ctx, names)
+	return view, math.MaxUint64, err
+}
 
 // AttachReader implements capturestate.Verifier.
 func (s *source) AttachReader(r capturestate.TopicReader) { s.reader = r }
@@ -54,7 +69,7 @@ func (s *source) verify(ctx context.Context) (err error) {
 		if p.Unverified = false; !slices.Contains(proven, n) {
 			p.Omitted = cmp.Or(p.Omitted, unproven)
 		}
-		if err := s.save(ctx, n); err != nil {
+		if err := cmp.Or(s.noteView(ctx, n, unknownView), s.save(ctx, n)); err != nil {
 			return err
 		}
 	}
@@ -66,7 +81,7 @@ func (s *source) compareTopics(ctx context.Context, names []Name) (proven []Name
 	defer cancel()
 	limit := time.AfterFunc(verifyTime, cancel)
 	defer limit.Stop()
-	view, err := s.db.View(bounded, names)
+	view, since, err := s.viewToCompare(bounded, names)
 	if limit.Stop(); err != nil {
 		s.task.Logger.Warn("tables cannot be compared with their topics", "err", err)
 		return nil, ctx.Err()
@@ -83,11 +98,11 @@ func (s *source) compareTopics(ctx context.Context, names []Name) (proven []Name
 	if err := s.settle(ctx); err != nil {
 		return nil, err
 	}
-	limit.Reset(verifyTime)
-	c := comparison{source: s, sums: map[string]uint64{}, topics: map[Name][]string{}, failed: map[Name]error{}}
-	c.readTopics(ctx, c.readTables(bounded, view, names))
+	limit.Reset(2 * verifyTime)
+	c := comparison{source: s, since: since, rests: map[string]*remainder{}, topics: map[Name][]string{}, failed: map[Name]error{}}
+	c.readTables(bounded, view, names)
 	for _, n := range names {
-		if err := c.failed[n]; err != nil {
+		if err := c.result(n); err != nil {
 			s.task.Logger.Warn("table is not proven equal to its topic", "topic", s.settings.Topic(n), "err", err)
 		} else {
 			proven = append(proven, n)
@@ -99,13 +114,15 @@ func (s *source) compareTopics(ctx context.Context, names []Name) (proven []Name
 // comparison is the state of compareTopics.
 type comparison struct {
 	*source
-	sums   map[string]uint64 // of the tables' rows, by topic
+	since  uint64
+	rests  map[string]*remainder // by topic
 	topics map[Name][]string
 	failed map[Name]error
 }
 
 // readTables begins with the smallest, so that a large table does not use up their time.
-func (c *comparison) readTables(ctx context.Context, view View, names []Name) (tables []*Table) {
+func (c *comparison) readTables(ctx context.Context, view View, names []Name) {
+	var tables []*Table
 	for _, n := range names {
 		if t, err := view.Table(ctx, n); err != nil || t.EstimatedRows > maxVerifiedRows {
 			c.failed[n] = cmp.Or(err, errTooManyRows)
@@ -119,35 +136,46 @@ func (c *comparison) readTables(ctx context.Context, view View, names []Name) (t
 		if c.failed[n] = ctx.Err(); c.failed[n] != nil { // the view is unusable
 			continue
 		}
-		c.topics[n] = []string{c.observer.predict(n, c.settings.Topic(n))}
+		if c.rest(ctx, n, c.observer.predict(n, c.settings.Topic(n))).err != nil {
+			continue
+		}
 		err := view.Scan(ctx, t, nil, func(row Row) error {
 			e.After = row
 			r, err := c.reader.RoundTrip(t.appendRecords(nil, c.settings, e, e.Time)[0])
 			if err != nil || r == nil {
 				c.failed[n] = cmp.Or(err, errOtherRows)
-			} else if c.sums[r.Topic] += rowHash(r); !slices.Contains(c.topics[n], r.Topic) {
-				c.topics[n] = append(c.topics[n], r.Topic)
+				return ctx.Err()
+			}
+			key, hash := valueHash(r.Key), hashRow(r, nil).hash
+			if rest := c.rest(ctx, n, r.Topic); !rest.recent[key] {
+				rest.sum -= hash
 			}
 			return ctx.Err()
 		})
 		c.failed[n] = cmp.Or(err, c.failed[n])
 	}
-	return tables
 }
 
-func (c *comparison) readTopics(ctx context.Context, tables []*Table) {
-	ctx, cancel := context.WithTimeout(ctx, verifyTime)
-	defer cancel()
-	results := map[string]error{}
-	for _, t := range tables {
-		for _, topic := range c.topics[t.Name] {
-			if _, known := results[topic]; !known && c.failed[t.Name] == nil {
-				rows := replayed{byKey: map[uint64]replayedRow{}}
-				if results[topic] = c.reader.Replay(ctx, topic, rows.apply); rows.sum() != c.sums[topic] {
-					results[topic] = cmp.Or(results[topic], errOtherRows)
-				}
-			}
-			c.failed[t.Name] = cmp.Or(c.failed[t.Name], results[topic])
+// rest replays a topic when the first table leads to it.
+func (c *comparison) rest(ctx context.Context, n Name, topic string) *remainder {
+	if !slices.Contains(c.topics[n], topic) {
+		c.topics[n] = append(c.topics[n], topic)
+	}
+	if c.rests[topic] == nil {
+		rows := replayed{byKey: map[uint64]replayedRow{}}
+		err := c.reader.Replay(ctx, topic, rows.apply)
+		c.rests[topic] = rows.before(c.since)
+		c.rests[topic].err = err
+	}
+	return c.rests[topic]
+}
+
+func (c *comparison) result(n Name) error {
+	err := c.failed[n]
+	for _, topic := range c.topics[n] {
+		if err = cmp.Or(err, c.rests[topic].err); c.rests[topic].sum != 0 {
+			err = cmp.Or(err, errOtherRows)
 		}
 	}
+	return err
 }

@@ -32,8 +32,9 @@ type database struct {
 	charsets  map[uint64]string // by the number of a collation
 	told      map[connect.Problem]bool
 
-	keys   []foreignKey          // as of the last call of Tables
-	viewed map[capture.Name]bool // the tables that this attempt has read
+	keys     []foreignKey        // as of the last call of Tables
+	prepared map[string]prepared // the XA transactions that had not ended at followed
+	followed uint64              // where the last Follow ended
 
 	leftOut, unread, lag atomic.Int64
 	warnings             atomic.Pointer[[]string]
@@ -41,7 +42,6 @@ type database struct {
 
 func newDatabase(t connect.Task) *database {
 	d := &database{task: t, variables: map[string]string{}, charsets: map[uint64]string{}, told: map[connect.Problem]bool{}}
-	d.viewed = map[capture.Name]bool{}
 	d.settings, _ = capture.ReadSettings(t.Config, "database") // Validate has reported the problems
 	return d
 }

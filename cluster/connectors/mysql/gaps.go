@@ -3,7 +3,6 @@ package mysql
 import (
 	"context"
 	"fmt"
-	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -14,9 +13,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/capture"
 	"github.com/millstream-io/millstream/topology/connect/change"
 )
-
-// maxPrepared bounds the XA transactions that are remembered.
-const maxPrepared = 10_000
 
 // named returns a table's name as it appears in the log's row events.
 func (s *stream) named(n capture.Name) capture.Name {
@@ -41,8 +37,8 @@ func (s *stream) definition(ctx context.Context, h *replication.EventHeader, e *
 	}
 	for _, effect := range effectsOf(string(e.Query), string(e.Schema)) {
 		n := s.named(effect.table)
-		if effect.column != "" && !s.d.settings.TakesColumn(n, effect.column) {
-			continue
+		if effect.column != "" {
+			effect.Gap = s.d.settings.Recorded(n).Gap(effect.column, effect.Gap)
 		}
 		if err := s.gapWhere(ctx, effect.Gap, func(o capture.Name) bool { return o == n || n.Table == "" && o.Space == n.Space }); err != nil {
 			return err
@@ -77,29 +73,6 @@ func (s *stream) unread(ctx context.Context, sql string) error {
 func (s *stream) rolledBack(ctx context.Context, tables map[capture.Name]bool) error {
 	g := capture.Gap{Why: "the log has changes of it that were rolled back", Removed: true}
 	return s.gapWhere(ctx, g, func(n capture.Name) bool { return tables == nil || tables[n] })
-}
-
-// xa tracks XA transactions, whose changes are logged when they are prepared.
-func (s *stream) xa(ctx context.Context, verb, sql string) error {
-	all := tokens(sql)
-	id := strings.Join(all[min(2, len(all)):], "")
-	tables := s.prepared[id]
-	switch verb {
-	case "END":
-		if len(s.prepared) < maxPrepared {
-			s.prepared[id] = maps.Clone(s.taken)
-		}
-	case "COMMIT":
-		_, seen := s.prepared[id]
-		if delete(s.prepared, id); !seen && !strings.HasSuffix(id, "PHASE") {
-			g := capture.Gap{Why: "its snapshot may lack an XA transaction that was prepared before it", Removed: true}
-			return s.gapWhere(ctx, g, func(n capture.Name) bool { return s.d.viewed[n] })
-		}
-	case "ROLLBACK":
-		delete(s.prepared, id)
-		return s.rolledBack(ctx, tables)
-	}
-	return nil
 }
 
 // noForeignKeyChecks is the flag of rows whose session has turned the checks, and so the cascades, off.

@@ -39,8 +39,8 @@ type stream struct {
 	within bool // inside a transaction
 	open   bool // the transaction ends with a commit, not with its only statement
 
-	taken    map[capture.Name]bool            // the selected tables that it has changed
-	prepared map[string]map[capture.Name]bool // the same of XA transactions that have not ended
+	taken map[capture.Name]bool // the selected tables that it has changed
+	watch preparedWatch
 }
 
 // Follow reads the log as a replica does, event by event.
@@ -56,7 +56,9 @@ func (d *database) Follow(ctx context.Context, from capture.Point, to *capture.L
 	events, stop := readAhead(c)
 	defer stop()
 	s, parser := &stream{d: d, log: to, tables: map[capture.Name]*table{}, next: at, point: from}, d.parser()
-	s.taken, s.prepared = map[capture.Name]bool{}, map[string]map[capture.Name]bool{}
+	s.taken = map[capture.Name]bool{}
+	s.beginXA()
+	defer func() { d.followed = s.point.At }()
 	for {
 		var next rawEvent
 		select {
@@ -227,6 +229,9 @@ func (s *stream) pass(ctx context.Context) error {
 		return capture.Lost("the GTID after %.200q does not count up: each writer needs a domain of its own", s.point.Note)
 	}
 	s.point, s.within = point, false
+	if err := s.watchPrepared(ctx); err != nil {
+		return err
+	}
 	return s.log.Passed(ctx, point)
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/connectors/capture"
+	"github.com/millstream-io/millstream/proto/backoff"
 )
 
 const beginView = "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY"
@@ -22,6 +23,34 @@ type view struct {
 
 // View takes no lock on MariaDB, which reports the log position of a transaction.
 func (d *database) View(ctx context.Context, tables []capture.Name) (capture.View, error) {
+	if d.mariadb {
+		return d.openView(ctx, (*view).freeze)
+	}
+	return d.openView(ctx, func(v *view) error { return v.freezeLocked(ctx, tables) })
+}
+
+// LooseView implements capture.LooseViewer. It reads the end of the log well before and after the transaction begins.
+func (d *database) LooseView(ctx context.Context) (_ capture.View, since uint64, _ error) {
+	opened, err := d.openView(ctx, func(v *view) (err error) {
+		if since, err = d.End(ctx, true); err != nil {
+			return err
+		}
+		if err := backoff.Sleep(ctx, commitLag/2); err != nil {
+			return err
+		}
+		if _, err := v.conn.ask(beginView); err != nil {
+			return err
+		}
+		if err := backoff.Sleep(ctx, commitLag/2); err != nil {
+			return err
+		}
+		v.point, err = d.Start(ctx)
+		return err
+	})
+	return opened, since, err
+}
+
+func (d *database) openView(ctx context.Context, freeze func(*view) error) (capture.View, error) {
 	conn, err := d.connect(ctx)
 	if err != nil {
 		return nil, err
@@ -32,12 +61,8 @@ func (d *database) View(ctx context.Context, tables []capture.Name) (capture.Vie
 		unlimited = "SET max_statement_time = 0"
 	}
 	_, err = conn.ask(unlimited, "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")
-	switch {
-	case err != nil, d.task.Preview:
-	case d.mariadb:
-		err = v.freeze()
-	default:
-		err = v.freezeLocked(ctx, tables)
+	if err == nil && !d.task.Preview {
+		err = freeze(v)
 	}
 	if err != nil {
 		v.Close()
@@ -118,7 +143,7 @@ func (v *view) Table(_ context.Context, name capture.Name) (*capture.Table, erro
 	for _, i := range order {
 		t.Collation += columns[i].sorted() + columns[i].literal(nil)
 	}
-	v.tables[name], v.d.viewed[name] = t, true
+	v.tables[name] = t
 	return &t.Table, nil
 }
 

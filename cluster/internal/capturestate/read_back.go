@@ -19,6 +19,8 @@ type TopicReader interface {
 	RoundTrip(r connect.Record) (*connect.Record, error)
 	// Replay visits a topic's records, partition by partition. A missing topic has none. see must not retain the record.
 	Replay(ctx context.Context, topic string, see func(*connect.Record) error) error
-	// LastWriters returns the connector of each topic that has a partition which ends with a change event.
+	// LeftTopics returns the connector of each topic that was captured until a deletion or a reset of the offsets.
+	LeftTopics() map[string]string
+	// LastWriters adds those of the topics that have a partition which ends with a change event.
 	LastWriters(ctx context.Context) (map[string]string, error)
 }

@@ -45,8 +45,21 @@ func (s topicReader) Replay(ctx context.Context, topic string, see func(*connect
 	})
 }
 
+func (s topicReader) LeftTopics() map[string]string {
+	left := map[string]string{}
+	if s.Left == nil {
+		return left
+	}
+	for topic, connector := range s.Left() {
+		if _, own := s.ownTopic(topic); own {
+			left[topic] = connector
+		}
+	}
+	return left
+}
+
 func (s topicReader) LastWriters(ctx context.Context) (map[string]string, error) {
-	writers := map[string]string{}
+	writers := s.LeftTopics()
 	for _, listed := range s.Port.Topics(s.who) {
 		t, exists := s.ownTopic(listed.Name)
 		if !exists || s.badName(t.Name) != nil {
