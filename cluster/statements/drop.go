@@ -126,6 +126,7 @@ func (b *binder) deleteTopic(topic string) error {
 		return fault.New(fault.PolicyViolation, "topic %s is that of %s too", topic, other.called()).
 			WithHint("DROP that first, or leave DELETE TOPIC out")
 	}
+	b.warnOfSinks(topic)
 	b.step.deletes = append(b.step.deletes, topic)
 	return nil
 }

@@ -114,11 +114,5 @@ func failureOf(q *query, h *hosted) string {
 	if h != nil {
 		text = *cmp.Or(h.failures.unsaved.Load(), &q.Failed)
 	}
-	if text == "" {
-		return ""
-	}
-	if text += "; once the rows are repaired, RESUME " + q.ID + " ends this warning"; q.readsCapturedTables() {
-		text += ", and so does millstream connect snapshot --truncate"
-	}
 	return text
 }

@@ -141,6 +141,7 @@ func (b *binder) session(p *planned) (transient.Query, error) {
 	if p.Push != nil {
 		q.Options, q.Scope.Now = b.trialOptions(), nil
 	}
+	q.SnapshotCommand = func(topic string) string { return b.hideConnectors(e.snapshotCommand(topic)) }
 	q.Allowed = func() (<-chan struct{}, error) {
 		_, changed := e.ports.Definitions("") // the kind is irrelevant: only the channel is used
 		return changed, b.checkCredentials()

@@ -176,7 +176,7 @@ func (b *binder) queryReports(ctx context.Context, queries []*query, extended bo
 		}
 		h := b.engine.hosting(q)
 		r.State, r.Why = stateOf(q, h, apps[q.App])
-		r.State, r.Why = b.engine.withRebuild(q, r.State, cmp.Or(r.Why, b.engine.lastingWarning(q, h)))
+		r.State, r.Why = b.engine.withRebuild(q, r.State, cmp.Or(r.Why, b.hideConnectors(b.engine.lastingWarning(q, h))))
 		if topic := b.engine.lostTopic(q); topic != "" {
 			r.State, r.Why = Failing, "topic "+topic+" was deleted, so the view has wrong rows; create the view again"
 		}

@@ -63,14 +63,6 @@ func (q *query) readsCapturedTables() bool {
 		!slices.ContainsFunc(q.Inputs, func(s sql.Source) bool { return !s.Table })
 }
 
-// supersedeAdvice is the remedy for the skipped records of a view, or "".
-func supersedeAdvice(q *query) string {
-	if !q.readsCapturedTables() {
-		return ""
-	}
-	return "once the table is repaired, millstream connect snapshot --truncate builds the view again"
-}
-
 // rebuildSuperseded builds those of some queries again whose warnings a truncation may have outdated, once for each truncation.
 func (e *Engine) rebuildSuperseded(ctx context.Context, queries []*query) (err error) {
 	l := e.lineage(nil)

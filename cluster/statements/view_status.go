@@ -118,19 +118,18 @@ func (e *Engine) checkDeadLetters(h *hosted) {
 	}
 }
 
-func deadLetterAdvice(q *query) string {
-	return "they are in topic " + q.App + "-dead-letter; deleting that ends this warning"
-}
-
 // lastingWarning describes a query's failed expression or its dead letters, or returns "". h may be nil.
 func (e *Engine) lastingWarning(q *query, h *hosted) string {
-	if text := failureOf(q, h); text != "" || h == nil {
-		return text
+	if text := failureOf(q, h); text != "" {
+		return text + "; " + e.failureRemedy(q)
+	}
+	if h == nil {
+		return ""
 	}
 	if e.checkDeadLetters(h); !h.deadLetters.Load() || e.recent(h).Degraded.Any() { // that is reported by itself
 		return ""
 	}
-	return "it has skipped records: " + deadLetterAdvice(q)
+	return "it has skipped records: " + e.deadLetterRemedy(q)
 }
 
 // forgetReport also discards a report that is being requested.
@@ -158,11 +157,14 @@ func (e *Engine) queryProblem(q *query, h *hosted, r app.Report) problem {
 	case state == Starting:
 		p.what = "is starting, or moving between nodes"
 	case r.Degraded.Any():
-		p.what, p.detail = fmt.Sprintf("is degraded (%s)", r.Degraded.Public()), cmp.Or(why, supersedeAdvice(q))
+		p.what, p.detail = fmt.Sprintf("is degraded (%s)", r.Degraded.Public()), cmp.Or(why, e.rebuildRemedy(q))
+		if p.detail == "" && h.deadLetters.Load() {
+			p.detail = e.deadLetterRemedy(q)
+		}
 	case h.deadLetters.Load():
-		p.what, p.detail = "has skipped records", deadLetterAdvice(q)
+		p.what, p.detail = "has skipped records", e.deadLetterRemedy(q)
 	case failureOf(q, h) != "":
-		p.what, p.detail = "has written NULL for an expression that failed", failureOf(q, h)
+		p.what, p.detail = "has written NULL for an expression that failed", failureOf(q, h)+"; "+e.failureRemedy(q)
 		if !strings.HasPrefix(p.detail, "the expression at") { // see onFailure
 			p.what = "may have misread a record"
 		}

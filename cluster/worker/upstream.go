@@ -59,7 +59,9 @@ func (w *Worker) sinkTopics(d *defined) (topics []string) {
 // Unstable: it is for the node's health.
 func StaleSinks(ctx context.Context, w *Worker) (names []string) {
 	for _, d := range w.catalog().sorted() {
-		if d.Target == report.Running && len(statements.TopicWarnings(ctx, w.sqlEngine(), internalCaller, w.sinkTopics(d))) > 0 {
+		var own report.Status
+		w.warnOfCopies(w.ports.Port.Table(), d, &own)
+		if d.Target == report.Running && len(w.withUpstream(ctx, internalCaller, d, own).Warnings) > 0 {
 			names = append(names, d.name)
 		}
 	}

@@ -189,7 +189,7 @@ func (s *sink) removeOne(table string, e *edit) error {
 		_, err = s.db.exec(s.db.deletion(table, []*edit{e}))
 	default:
 		e.differs("unmatched", "table %q has no key, and no row with the values that a change names, so it differs from its source: "+
-			"give both a primary key, or read it again with millstream connect snapshot", e.target.name)
+			"give both a primary key, or read it again with %s --truncate", e.target.name, e.snapshotCommand())
 	}
 	return err
 }

@@ -22,7 +22,7 @@ func WarnOfSharedTopics(tables []Table) {
 		cleared := func(by *Table) bool { return by != t && by.TruncatedMs > t.ReadMs && by.TruncatedMs >= t.TruncatedMs }
 		if !t.Dropped && t.Name != "" && slices.ContainsFunc(truncated[t.Topic], cleared) {
 			t.Warnings = append(slices.Clip(t.Warnings), fmt.Sprintf("table %q shares its topic with a table whose truncation has deleted the "+
-				"rows of both: run millstream connect snapshot %s %[1]q (--dismiss only clears this warning)", t.Schema+"."+t.Name, t.Connector))
+				"rows of both: run %s (--dismiss only clears this warning)", t.Schema+"."+t.Name, SnapshotCommand(t.Connector, t.Schema+"."+t.Name)))
 		}
 	}
 }

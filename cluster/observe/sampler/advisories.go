@@ -124,7 +124,8 @@ func (l *Sampler) Advisories(ctx context.Context, losses []broker.Loss) (checks 
 	}
 	if l.c.Connect != nil {
 		for _, name := range worker.StaleSinks(ctx, l.c.Connect) {
-			say("connector", "connector "+name+" reads a topic that may be stale or wrong", "millstream connect describe "+name)
+			say("connector", "connector "+name+" reads a topic that may be stale or wrong, or was created again",
+				"millstream connect describe "+name)
 		}
 	}
 	for _, text := range statements.LeftTopics(ctx, l.c.SQL) {

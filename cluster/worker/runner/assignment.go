@@ -35,6 +35,8 @@ type part struct {
 	lineage
 
 	newEpoch bool // leaderEpoch may not be committed yet
+
+	copyState copyState
 }
 
 func (p *part) name() connect.Partition {

@@ -191,6 +191,7 @@ func (k *sink) settle() error {
 		k.advance(p, to)
 		lag += int64(max(0, p.end-p.done))
 	}
+	k.reportCopies(nil)
 	warnings := k.forkWarnings()
 	if k.merger != nil {
 		warnings = append(warnings, k.merger.warnings()...)
@@ -303,6 +304,7 @@ func (k *sink) write(records []connect.Record, raw []fetched, postpone func(*fet
 	if n := k.Progress.loadSuspects().together(raw); n < len(raw) {
 		return k.writeSplit(n, records, raw, postpone)
 	}
+	k.reportCopies(raw)
 	err := k.send(slices.Clip(records), raw)
 	rejected, isRefused := errors.AsType[connect.Refused](err)
 	early, _ := errors.AsType[connect.Early](err)

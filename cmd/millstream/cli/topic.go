@@ -8,7 +8,7 @@ import (
 
 func (s *shell) topicCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "topic", Usage: "create, list, describe, alter, grow, trim, recover and delete topics",
+		Name: "topic", Usage: "create, list, describe, alter, trim, recover and delete topics, and add partitions",
 		Subcommands: []*urfave.Command{
 			s.topicCreateCommand(), s.topicListCommand(), s.topicDescribeCommand(), s.topicDeleteCommand(),
 			s.topicAddPartitionsCommand(), s.topicAlterCommand(), s.topicTrimCommand(), s.topicRecoverCommand(),

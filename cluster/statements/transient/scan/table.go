@@ -54,8 +54,12 @@ func (s *Scanner) warnOfLostRows(src source.Source) {
 	}
 	remedy := "a table's topic needs cleanup.policy=compact"
 	if src.ValueFormat == source.DebeziumFormat {
-		remedy = "it may also have rows whose truncation was lost; set retention.ms=-1 on the topic; a new snapshot (millstream connect " +
-			"snapshot) brings missing rows back, and with --truncate it repairs both and ends this warning"
+		remedy = "it may also have rows whose truncation was lost; set retention.ms=-1 on the topic, and "
+		if s.SnapshotCommand != nil && s.SnapshotCommand(src.Topic) != "" {
+			remedy += "run " + s.SnapshotCommand(src.Topic)
+		} else {
+			remedy += "snapshot the table into a new topic with that setting"
+		}
 	}
 	s.Owner.Warn(fmt.Sprintf("topic %s has lost its oldest records, so table %s lacks the rows that have not changed since; %s",
 		src.Topic, syntax.QuoteName(src.Name), remedy))
