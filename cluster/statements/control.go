@@ -15,7 +15,9 @@ func (b *binder) terminate(q *query) error {
 	if err := b.needToEnd(q); err != nil {
 		return err
 	}
-	b.keepDoubts(q)
+	if err := b.keepDoubts(q); err != nil {
+		return err
+	}
 	b.draft.end(q)
 	b.recallLeft(q.Sink.Name)
 	b.step.stopped = append(b.step.stopped, q.App)

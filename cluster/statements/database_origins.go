@@ -57,6 +57,8 @@ func (d doubter) databases(input sql.Source) (all rel.Databases) {
 
 func (s *source) database() rel.Databases {
 	switch {
+	case s.Terminated.From != 0:
+		return s.Terminated.From
 	case s.MySQL:
 		return rel.MySQL
 	case isCaptured(s.Source):
@@ -65,14 +67,14 @@ func (s *source) database() rel.Databases {
 	return rel.NoDatabase
 }
 
-// producers returns the plans that write a source. A query of the planner of 0.2.0 has none, and reads no captured table.
-func (d doubter) producers(input sql.Source) (all []*rel.Plan) {
+// producers implements rel.Producers. A query of the planner of 0.2.0 has no plan, and reads no captured table.
+func (d doubter) producers(input sql.Source) (all []*rel.Plan, _ rel.Samples) {
 	s := d.declaration(input)
 	if s == nil {
-		return nil
+		return nil, nil
 	}
 	if cached, ok := d.plans.Load(s); ok {
-		return cached.([]*rel.Plan)
+		return cached.([]*rel.Plan), s.Terminated.Samples
 	}
 	for _, q := range d.writers(s) {
 		if stored, err := q.inflated(); err == nil {
@@ -80,7 +82,7 @@ func (d doubter) producers(input sql.Source) (all []*rel.Plan) {
 		}
 	}
 	d.plans.Store(s, all)
-	return all
+	return all, s.Terminated.Samples
 }
 
 func (d doubter) comparesLiterals(p *rel.Plan, scope expr.Scope) (bool, error) {

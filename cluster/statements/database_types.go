@@ -77,6 +77,23 @@ func (b *binder) warnOfInexact(p *rel.Plan, scope expr.Scope, continuous bool) (
 	return warnings, err
 }
 
+// noteMySQLMeanings is for a plan that MySQL could run too, and returns its notes. They are no warnings, since the result is right in the
+// statement's dialect.
+func (r *resolver) noteMySQLMeanings(statement string, p *rel.Plan, scope expr.Scope) ([]string, error) {
+	if rel.DatabasesOf(p.Root, r.doubter().databases) != rel.MySQL {
+		return nil, nil
+	}
+	notes, err := rel.MySQLMeanings(statement, p, scope)
+	r.remarkAll(notes)
+	return notes, err
+}
+
+func (b *binder) remarkAll(notes []string) {
+	for _, note := range notes {
+		b.remark("%s", note)
+	}
+}
+
 func (b *binder) warnOfTypes(warnings []string) {
 	for _, w := range warnings {
 		b.remark("warning: %s", w)

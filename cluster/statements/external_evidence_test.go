@@ -5,6 +5,7 @@ package statements_test
 import (
 	"bytes"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster"
@@ -121,5 +122,75 @@ func TestJSONNullInKey(t *testing.T) {
 				}
 			}
 		}
+	})
+}
+
+// Goal: the key of a stream has JSON's null as release 0.3.0 wrote it, and SQL reads it back. A single Avro key of a table leaves its row
+// out, as that release did, and says so. Method: each format, with one and two columns.
+func TestJSONNullInKeyOfStatement(t *testing.T) {
+	withMember(t, cluster.Config{Schemas: languages.All(), SQL: &statements.Config{Formats: schemaformat.All}}, func(w world) {
+		for id, value := range []string{`"null"`, `"7"`} {
+			w.typedEvent("db.public.t", `"name":"io.debezium.data.Json"`, id, value)
+		}
+		w.do(postgres + "CREATE TABLE t WITH (KAFKA_TOPIC = 'db.public.t', FORMAT = 'DEBEZIUM')")
+		w.do("CREATE STREAM clicks (item INT) WITH (PARTITIONS = 1); INSERT INTO clicks VALUES (0), (1);" +
+			"CREATE STREAM found AS SELECT item, c, 1 AS n FROM clicks JOIN t ON item = id")
+		for i, key := range [][2]string{{"AVRO", "c"}, {"AVRO", "c, n"}, {"PROTOBUF", "c"}, {"PROTOBUF", "c, n"}, {"JSON", "c"}} {
+			name := fmt.Sprint("s", i)
+			w.do(fmt.Sprintf("CREATE STREAM %s WITH (FORMAT = '%s') AS SELECT c, n, item FROM found PARTITION BY %s", name, key[0], key[1]))
+			w.do(fmt.Sprintf("CREATE MATERIALIZED VIEW of_%s AS SELECT count(c) AS n FROM %[1]s", name))
+			w.flushed("SELECT n FROM of_"+name, "[2]")
+			w.flushed(postgres+"SELECT item FROM "+name+" WHERE c = 'null'", "[0]")
+			if r := w.records(name)[0]; bytes.Contains(r.Key, []byte("null")) || (r.Key == nil) != (key[1] == "c") {
+				t.Errorf("%v has the key %q", key, r.Key)
+			}
+		}
+		w.do("CREATE TABLE counts WITH (FORMAT = 'AVRO') AS SELECT c, count(*) AS n FROM t GROUP BY c; FLUSH")
+		w.equal(len(w.records("counts")), "1")
+		w.has(w.do("SHOW QUERIES EXTENDED"), "cannot tell JSON's null")
+	})
+}
+
+// Goal: the order of text from numbers and literals warns, also behind a view, and after its end. Method: columns of each kind.
+func TestOrderOfPrintedText(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.event("db.public.t", `"id":1`, `"z":"2026-01-01T00:00:00Z"`, "")
+		w.do(listedTable("t", "z timestamptz"))
+		warned := []string{"id::text", "'n' || id", "concat(id, '-')", "z::text", "to_char(z, 'FMMM/DD')", "to_char(id, '999')",
+			"CASE id WHEN 1 THEN 'a' ELSE 'B' END", "CASE id WHEN 1 THEN 'a' ELSE '" + strings.Repeat("B", 3000) + "' END"}
+		all := append(warned, `id::text COLLATE "C"`, "z::date::text", "to_char(z, 'YYYY-MM')", "md5(id::text)", "(id > 0)::text",
+			"extract(year FROM z) || 'Q' || extract(quarter FROM z)", "CASE id WHEN 1 THEN 'a' ELSE 'b' END")
+		view := "CREATE MATERIALIZED VIEW v AS SELECT id"
+		for i, e := range all {
+			w.warns("EXPLAIN SELECT 1 FROM t ORDER BY "+e, mayDiffer, i < len(warned))
+			w.warns("EXPLAIN SELECT 1 FROM t GROUP BY "+e, mayDiffer, false)
+			view += fmt.Sprintf(", %s AS c%d", e, i)
+		}
+		for _, statement := range []string{view + " FROM t", "TERMINATE v"} {
+			w.do(postgres + statement)
+			for i := range all {
+				w.warns(fmt.Sprintf("EXPLAIN SELECT max(c%d) FROM v", i), mayDiffer, i < len(warned))
+			}
+		}
+	})
+}
+
+// Goal: equal infinities are within the bounds of a join unless those are strict, and no record has an infinite time. Method: both
+// precisions of a plan.
+func TestInfiniteBounds(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		for _, name := range []string{"a", "b"} {
+			w.do(postgres + fmt.Sprintf("CREATE TABLE %s (id int PRIMARY KEY, z timestamptz); INSERT INTO %[1]s VALUES (1, 'infinity')", name))
+		}
+		for i, create := range []string{"CREATE TABLE", "CREATE MATERIALIZED VIEW"} {
+			for want, op := range []string{"<", "<="} {
+				name := fmt.Sprintf("j%d%d", i, want)
+				w.do(fmt.Sprintf("%s %s AS SELECT a.id AS id, 1 AS n FROM a JOIN b ON a.id = b.id AND a.z %s b.z "+
+					"AND b.z <= a.z + INTERVAL '1 day'", create, name, op))
+				w.flushed(postgres+"SELECT count(*) FROM "+name, fmt.Sprintf("[%d]", want))
+			}
+		}
+		_, err := w.m.SQL().Execute(w.ctx, statements.Request{Text: postgres + "INSERT INTO a (id, rowtime) VALUES (2, 'infinity')"})
+		w.has(err, "ROWTIME cannot be infinite")
 	})
 }

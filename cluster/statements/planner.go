@@ -138,8 +138,12 @@ func (r *resolver) continuous(st syntax.Statement) (*dataflow.Query, error) {
 	}
 	if err == nil {
 		r.warnOfEarlierViews()
+		r.warnOfUnloggedColumns()
 		r.warnOfDoubts(st, q.Plan, q.Statement != nil)
 		_, err = r.warnOfInexact(q.Plan, r.bindEnv().Scope, true)
+	}
+	if err == nil {
+		_, err = r.noteMySQLMeanings(st.Span().Text, q.Plan, r.bindEnv().Scope)
 	}
 	return q, err
 }

@@ -103,6 +103,7 @@ func (p *Prepared) planFor(b *binder, q *syntax.Query, u use) (*planned, error) 
 			b.warnOfNamesakes(use)
 		}
 		b.warnOfTypes(kept.Inexact)
+		b.remarkAll(kept.meanings)
 		return kept, nil
 	}
 	fresh, err := b.planSelect(q, u)

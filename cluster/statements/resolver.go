@@ -34,6 +34,8 @@ type resolver struct {
 	views  []*source // the plain ones
 	tables []tableUse
 
+	expanded []sql.Source // see watchExpansion
+
 	adHoc       bool // the statement is not stored, so it may use the session, parameters and PostgreSQL's catalog
 	readsSystem bool
 	asStored    bool // see planAsStored
@@ -64,7 +66,7 @@ func (r *resolver) bindEnv() bind.Env {
 	env.Relation = func(schema, n syntax.Name) (bind.Relation, error) {
 		left := deadline.Sub(r.ports.Now()) // waiting for a topic or a schema does not count
 		defer func() { deadline = r.ports.Now().Add(left) }()
-		return r.relation(schema, n)
+		return r.watchExpansion(r.relation(schema, n))
 	}
 	env.Scope.Interrupted = func() error {
 		if r.ports.Now().After(deadline) {
@@ -141,6 +143,7 @@ func (r *resolver) env() sql.Env {
 		Source: r.resolve, Formats: r.formats, Functions: r.config.Functions, Failed: func(syntax.Pos, string) {},
 		Interrupted: r.sampler.ctx.Err,
 		Hold:        planningHold(r.sampler.ctx),
+		Infinite:    r.ports.KnowDatabaseTypes,
 		Stored:      r.before != nil, // a headless file is planned again at each start
 	}
 }

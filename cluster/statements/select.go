@@ -25,6 +25,7 @@ type planned struct {
 	trial      *program    // of a push query, for its description
 	calls      bool        // it may call a function of PostgreSQL's catalog
 	bytes      int64       // see planBytes
+	meanings   []string    // see noteMySQLMeanings
 
 	// A reusable plan stays valid while these do.
 	reusable bool
@@ -32,6 +33,8 @@ type planned struct {
 	zone     *time.Location
 	reads    []*source
 	tables   []tableUse
+
+	expanded []sql.Source // see watchExpansion
 }
 
 func (b *binder) planSelect(q *syntax.Query, u use) (*planned, error) {
@@ -75,9 +78,12 @@ func (r *resolver) planBatch(q *syntax.Query, p *planned) error {
 	if p.Inexact, err = r.warnOfInexact(p.Plan, env.Scope, false); err != nil {
 		return err
 	}
+	if p.meanings, err = r.noteMySQLMeanings(q.Text, p.Plan, env.Scope); err != nil {
+		return err
+	}
 	p.Inexact = append(p.Inexact, r.warnOfDoubts(q, p.Plan, false)...)
 	p.Inexact = append(p.Inexact, r.warnOfEarlierViews()...)
-	p.bytes = planBytes(p.Plan)
+	p.bytes, p.expanded = planBytes(p.Plan), r.expanded
 	p.Repeated, p.calls = repeatedScans(p.Plan), r.readsSystem || mayCall(p.Plan)
 	if _, plain := q.Limit.(*syntax.Literal); plain && r.dialect == syntax.KSQL { // for the message "Limit reached"
 		p.limit = q.Limit

@@ -19,6 +19,7 @@ type typesClient struct {
 	viewsPipeline
 	conn     *pgconn.PgConn
 	warnings []string
+	meanings []string // the notes about MySQL's functions
 }
 
 func newTypesClient(t *testing.T, s system, setup, more string) *typesClient {
@@ -30,6 +31,8 @@ func newTypesClient(t *testing.T, s system, setup, more string) *typesClient {
 	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
 		if strings.Contains(n.Message, "may differ from the database's") || strings.Contains(n.Message, "keys") {
 			c.warnings = append(c.warnings, n.Message)
+		} else if strings.HasPrefix(n.Message, "in MySQL") {
+			c.meanings = append(c.meanings, n.Message)
 		}
 	}
 	if c.conn, err = pgconn.ConnectConfig(t.Context(), config); err != nil {
@@ -42,7 +45,7 @@ func newTypesClient(t *testing.T, s system, setup, more string) *typesClient {
 
 func (c *typesClient) query(text string, parameters ...[]byte) (rows [][]string) {
 	c.t.Helper()
-	c.warnings = nil
+	c.warnings, c.meanings = nil, nil
 	result := c.conn.ExecParams(c.t.Context(), text, parameters, nil, nil, nil).Read()
 	if result.Err != nil {
 		c.t.Errorf("%s: %v", text, result.Err)

@@ -72,6 +72,9 @@ func joinedKeys(kind rel.JoinKind, sides [2]flow, keys [2][]int) (by, unique col
 	return by, unique
 }
 
+// whyInfiniteBounds is for a plan that does not tell whether the bounds of its join were strict.
+const whyInfiniteBounds = "a join that release 0.3.0 planned cannot compare two infinite times; DROP its view, and create it again"
+
 // residual compiles what a pair must satisfy beyond equal keys, or returns nil.
 func (l *lowering) residual(op *rel.Join, leftWidth int) (matches func(row.Row) bool, err error) {
 	if op.Condition != nil {
@@ -87,11 +90,16 @@ func (l *lowering) residual(op *rel.Join, leftWidth int) (matches func(row.Row) 
 	if b == nil {
 		return rest, nil
 	}
+	rounded, failed, pos := l.query.Plan.Times == expr.RoundedMillis, l.env.Failed, l.query.Plan.Root.Pos
 	return func(r row.Row) bool {
 		from, to := r[b.Left], r[leftWidth+b.Right]
 		ms := to.Int() - from.Int()
 		exact := (ms < 0) == (to.Int() < from.Int()) // no overflow
-		within := exact && b.LowMs <= ms && ms <= b.HighMs || ms == 0 && row.IsInfinite(row.Timestamp, from)
-		return from.Set && to.Set && within && (rest == nil || rest(r))
+		infinite := ms == 0 && row.IsInfinite(row.Timestamp, from)
+		found := from.Set && to.Set && (infinite || exact && b.LowMs <= ms && ms <= b.HighMs) && (rest == nil || rest(r))
+		if found && infinite && rounded && failed != nil {
+			failed(pos, whyInfiniteBounds)
+		}
+		return found && (!infinite || !rounded)
 	}, nil
 }

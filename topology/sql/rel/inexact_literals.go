@@ -6,6 +6,7 @@ package rel
 //	CASE WHEN paid THEN 'low' ELSE 'high' END  low, high  they first differ in letters of one case
 //	CASE WHEN paid THEN 'a' ELSE 'B' END || n  a0, B0     the order warns
 //	CASE WHEN paid THEN 'a' END = 'A'          a; A       the equality warns for MySQL
+//	n::text                                    -1, 1      the order warns, because collations place or ignore a sign
 
 import (
 	"slices"
@@ -21,12 +22,13 @@ import (
 )
 
 // LiteralWarning is the warning for a plan that ComparesLiterals.
-const LiteralWarning = `the comparison of text that consists of literals may differ from the database's; write COLLATE "C" to compare bytes`
+const LiteralWarning = "the comparison of text that consists of literals, numbers or times may differ from the database's; " +
+	`write COLLATE "C" to compare bytes`
 
 // Databases is the set of the systems that rows come from.
 type Databases uint8
 
-// The members of Databases.
+// The members of Databases. Their numbers are stored.
 const (
 	NoDatabase Databases = 1 << iota // a topic that is no captured table
 	MySQL
@@ -57,22 +59,21 @@ const (
 type literalCheck struct {
 	compiler  Compiler
 	folds     bool // equality depends on the collation too
-	producers func(source.Source) []*Plan
+	sorts     bool // an order is being sampled
+	producers Producers
 	open      map[*Plan]bool // the producers that are being sampled
 	steps     int
 	found     bool
 }
 
-// ComparesLiterals reports whether the result of a plan may depend on the default collation of its databases. producers returns the plans
-// that write a source. Its error is that of scope.Interrupted.
-func ComparesLiterals(p *Plan, scope expr.Scope, from Databases, producers func(source.Source) []*Plan) (_ bool, err error) {
+// ComparesLiterals reports whether the result of a plan may depend on the default collation of its databases. Its error is that of
+// scope.Interrupted.
+func ComparesLiterals(p *Plan, scope expr.Scope, from Databases, producers Producers) (_ bool, err error) {
 	defer checkpoint.Recover(&err)
 	if !from.Captured() {
 		return false, nil
 	}
-	scope.Dialect, scope.Times, scope.Resolve, scope.Inexact = p.Dialect, p.Times, nil, nil
-	c := &literalCheck{folds: from&MySQL != 0, producers: producers, open: map[*Plan]bool{}}
-	c.compiler = Compiler{Scope: scope, Parameters: p.Parameters}
+	c := &literalCheck{compiler: quietCompiler(p, scope), folds: from&MySQL != 0, producers: producers, open: map[*Plan]bool{}}
 	Walk(p.Root, func(n *Node) bool {
 		c.node(n)
 		return !c.found
@@ -80,10 +81,15 @@ func ComparesLiterals(p *Plan, scope expr.Scope, from Databases, producers func(
 	return c.found, nil
 }
 
+func quietCompiler(p *Plan, scope expr.Scope) Compiler {
+	scope.Dialect, scope.Times, scope.Resolve, scope.Inexact = p.Dialect, p.Times, nil, nil
+	return Compiler{Scope: scope, Parameters: p.Parameters}
+}
+
 func (c *literalCheck) node(n *Node) {
 	among := func(equality bool, all ...syntax.Expr) {
 		for _, e := range all {
-			c.compare(n, e, all, c.test(equality))
+			c.comparison(n, e, all, equality)
 		}
 	}
 	for _, o := range ordersOf(n) {
@@ -95,7 +101,7 @@ func (c *literalCheck) node(n *Node) {
 			among(true, inputRef(n, column))
 		}
 	}
-	walkComparisons(n, func(x syntax.Expr, others []syntax.Expr, equality bool) { c.compare(n, x, others, c.test(equality)) })
+	walkComparisons(n, func(x syntax.Expr, others []syntax.Expr, equality bool) { c.comparison(n, x, others, equality) })
 	for _, e := range Expressions(n) {
 		syntax.Walk(e, func(e syntax.Expr) bool {
 			if like, ok := e.(*syntax.Like); ok && c.folds && !like.AnyCase {
@@ -115,23 +121,22 @@ func (c *literalCheck) node(n *Node) {
 	}
 }
 
-// test returns the function that tells whether a collation may decide the comparison of two samples, or nil if it never does.
-func (c *literalCheck) test(equality bool) func(a, b string) bool {
-	switch {
-	case !equality:
-		return func(a, b string) bool { return maySwap(a, b) || c.folds && mayEqual(a, b) }
-	case c.folds:
-		return mayEqual
+func (c *literalCheck) comparison(n *Node, x syntax.Expr, others []syntax.Expr, equality bool) {
+	if c.sorts = !equality; c.sorts {
+		c.compare(n, x, others, func(a, b string) bool { return maySwap(a, b) || c.folds && mayEqual(a, b) })
+	} else if c.folds {
+		c.compare(n, x, others, mayEqual)
 	}
-	return nil
+	c.sorts = false
 }
 
+// compare takes the function that tells whether a collation may decide the comparison of two samples.
 func (c *literalCheck) compare(n *Node, x syntax.Expr, others []syntax.Expr, depends func(a, b string) bool) {
 	isTyped := func(e syntax.Expr) bool {
 		t, _ := c.compiler.Type(e) // the binder has reported its errors
 		return t.Kind != row.Unknown && !isUncollated(t)
 	}
-	if depends == nil || c.found || isTyped(x) {
+	if c.found || isTyped(x) {
 		return
 	}
 	left := c.samples(n, x)
@@ -182,7 +187,10 @@ func (c *literalCheck) samples(n *Node, e syntax.Expr) (all []string) {
 		case *Ref:
 			all = append(all, c.stored(n, e)...)
 		case *syntax.Cast:
-			return isUncollated(e.Type)
+			if isUncollated(e.Type) {
+				all = append(all, c.printed(n, e.X)...)
+				return true
+			}
 		case *syntax.Binary:
 			if e.Op == "||" {
 				all = append(all, c.concatenated(n, e.X, e.Y)...)
@@ -207,7 +215,10 @@ func (c *literalCheck) stored(n *Node, origin *Ref) (all []string) {
 	if column < 0 || !isUncollated(origin.Type) {
 		return nil
 	}
-	for _, p := range c.producers(n.Op.(*Scan).Source) {
+	s := n.Op.(*Scan).Source
+	plans, earlier := c.producers(s)
+	all = earlier.of(s.Columns[column].Name)
+	for _, p := range plans {
 		if !c.open[p] {
 			c.open[p] = true
 			all = append(all, c.samples(&Node{Inputs: []*Node{p.Root}}, &Ref{Column: column})...)
@@ -220,8 +231,10 @@ func (c *literalCheck) stored(n *Node, origin *Ref) (all []string) {
 // results samples a call. Most functions return a part of their first argument.
 func (c *literalCheck) results(n *Node, e *syntax.Call) []string {
 	switch {
-	case len(e.Args) == 0, isCall(e, "extract date_part date_trunc timezone", 1):
+	case len(e.Args) == 0, isCall(e, "extract date_part date_trunc timezone md5", 1):
 		return nil
+	case isCall(e, "to_char", 2):
+		return c.formatted(n, e)
 	case isCall(e, "concat", 1):
 		return c.concatenated(n, e.Args...)
 	case isCall(e, "concat_ws", 2):
@@ -238,7 +251,7 @@ func (c *literalCheck) results(n *Node, e *syntax.Call) []string {
 func (c *literalCheck) concatenated(n *Node, parts ...syntax.Expr) []string {
 	all := []string{""}
 	for _, part := range parts {
-		heads, tails := all, c.samples(n, part)
+		heads, tails := all, append(c.samples(n, part), c.printed(n, part)...)
 		if all = nil; len(tails) == 0 {
 			tails = []string{"0"}
 		}

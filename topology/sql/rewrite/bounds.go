@@ -71,7 +71,8 @@ func (r *rewriter) timeBounds(conditions []syntax.Expr, middle int) (found *rel.
 }
 
 // pairBounds returns the bounds of a difference in milliseconds, and the conditions that they do not imply. Joins apply bounds to whole
-// milliseconds, so those of times with microseconds are rounded outwards, and imply nothing.
+// milliseconds, so those of times with microseconds are rounded outwards, and imply nothing. Two equal infinities are within any
+// bounds, so a strict condition stays too, unless the plan must be that of release 0.3.0.
 func (r *rewriter) pairBounds(conditions []syntax.Expr, pair timePair) (bounds interval, rest []syntax.Expr) {
 	bounds = interval{math.MinInt64, math.MaxInt64}
 	fine := pair.kind == row.Timestamp && (r.plan.Times == expr.Micros || pair.micros)
@@ -82,12 +83,21 @@ func (r *rewriter) pairBounds(conditions []syntax.Expr, pair timePair) (bounds i
 				return -d.ms*1000 - d.us, ok && d.columns() == pair
 			}
 			return -d.ms, ok && d.us == 0 && d.columns() == pair
-		}) && !fine
+		}) && !fine && (pair.kind != row.Timestamp || r.plan.Times == expr.RoundedMillis || !isStrict(e))
 	})
 	if fine && bounds.low != math.MinInt64 && bounds.high != math.MaxInt64 {
 		bounds = interval{row.FromMicros(bounds.low).Int(), row.FromMicros(bounds.high + 999).Int()}
 	}
 	return bounds, rest
+}
+
+func isStrict(e syntax.Expr) bool {
+	for _, b := range comparisons(e) {
+		if b.Op == "<" || b.Op == ">" {
+			return true
+		}
+	}
+	return false
 }
 
 // timePair stands for the difference of two columns.

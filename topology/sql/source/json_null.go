@@ -6,9 +6,11 @@ package source
 //	{"after":{"doc":{"text":"json:null"},"docs":{"elements":{"0":"json:null"}}}}
 //
 // A table's key must tell them apart in its bytes. It does so as for microseconds (see fineKey), with a 1 for each JSON null and a 0 for
-// each other value.
+// each other value. A single Avro value has no room for that, so its row is rejected; release 0.3.0 skipped it. A stream's key is written
+// as for NULL, and is in the header.
 
 import (
+	"errors"
 	"slices"
 
 	records "github.com/millstream-io/millstream/proto/record"
@@ -52,6 +54,27 @@ func keyDocuments(s Source) documents {
 		key.Columns = append(key.Columns, Column{Column: spec.Columns[i]})
 	}
 	return newDocuments(key, format.AllSlots(len(key.Columns)))
+}
+
+var errNullKey = errors.New("a table's key that is a single Avro value cannot tell JSON's null from NULL; write KEY_FORMAT = 'JSON'")
+
+// nulledKeyDocuments returns the key columns whose bytes cannot tell the two apart. It takes the slot of each column, or -1.
+func nulledKeyDocuments(s Source, slots []int) (all documents) {
+	lone, avro := s.KeySpec().Lone(), s.KeyFormat == "AVRO"
+	if s.Table && (!lone || !avro) || s.KeyFormat == DebeziumFormat {
+		return nil
+	}
+	for _, i := range s.KeyColumns() {
+		if c := s.Columns[i]; avro || c.Type.Kind != row.Array && (lone || s.KeyFormat == "PROTOBUF") {
+			all = append(all, newDocuments(Source{ValueFormat: "AVRO", Columns: []Column{{Column: c.Column}}}, slots[i:])...)
+		}
+	}
+	return all
+}
+
+// notedDocuments returns all that are in the header.
+func notedDocuments(s Source, slots []int) documents {
+	return append(newDocuments(s, slots), nulledKeyDocuments(s, slots)...)
 }
 
 // replace converts the value of a column, or each of its elements.

@@ -28,7 +28,7 @@ func NewRecordReader(s Source, formats format.Formats) (r *RecordReader, err err
 		return nil, err
 	}
 	r = &RecordReader{Columns: slices.Clone(s.Columns), start: -1, fine: newFineColumns(s, format.AllSlots(len(s.Columns)))}
-	r.documents = newDocuments(s, format.AllSlots(len(s.Columns)))
+	r.documents = notedDocuments(s, format.AllSlots(len(s.Columns)))
 	var keySlots, valueSlots []int
 	for i, c := range s.Columns {
 		if c.Key {

@@ -64,6 +64,7 @@ type Encoder struct {
 	fine   fineColumns
 
 	documents documents
+	nulled    documents // of a row of the key columns; see nulledKeyDocuments
 }
 
 // NewEncoder returns the encoder of a source. Its errors are those of Source.Check.
@@ -90,8 +91,8 @@ func NewEncoder(s Source, formats format.Formats) (*Encoder, error) {
 	if len(values) < len(s.Columns) {
 		e.value.write = func(dst []byte, r row.Row) ([]byte, error) { return write(dst, Pick(r, values)) }
 	}
-	e.documents = newDocuments(s, format.AllSlots(len(s.Columns)))
-	e.value.write = e.documents.writer(e.value.write)
+	e.documents, e.nulled = notedDocuments(s, format.AllSlots(len(s.Columns))), nulledKeyDocuments(s, s.Slots(e.Keys))
+	e.value.write = newDocuments(s, format.AllSlots(len(s.Columns))).writer(e.value.write)
 	if len(values) == 1 && (s.Unwrapped || s.ValueFormat == KafkaFormat) {
 		e.value.lone = values[0]
 	}
@@ -103,7 +104,10 @@ func NewEncoder(s Source, formats format.Formats) (*Encoder, error) {
 
 // KeyOf encodes the values of the key columns. A key that is a single NULL, or has no columns, is null.
 func (e *Encoder) KeyOf(values row.Row) (Key, error) {
+	values, nulls := e.nulled.split(values)
 	switch {
+	case nulls.After != nil && e.source.Table:
+		return Key{}, errNullKey
 	case len(values) == 0, len(values) == 1 && !values[0].Set:
 		return Key{}, nil
 	case e.source.KeyFormat == KafkaFormat && e.source.Columns[e.Keys[0]].Type.Kind == row.Varchar:

@@ -192,4 +192,8 @@ type Env struct {
 	//
 	// Unstable: it is for the engine.
 	Stored bool
+	// Infinite is asked before INSERT … VALUES writes an infinite date or timestamp. Its error refuses that. It may be nil.
+	//
+	// Unstable: it is for the engine.
+	Infinite func() error
 }

@@ -2,6 +2,7 @@ package source
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -58,6 +59,9 @@ func ValuesIn(i *syntax.Insert, env Env, scope expr.Scope, built func(Record) er
 		if scope.Dialect == syntax.Postgres && into.Table && slices.ContainsFunc(e.Keys, func(at int) bool { return !r[at].Set }) {
 			return into, nil, syntax.Codef("23502", values[0].Position(), "a column of a table's PRIMARY KEY cannot be NULL")
 		}
+		if err := env.checkInfinite(into, r); err != nil {
+			return into, nil, syntax.Codef("22008", values[0].Position(), "%v", err)
+		}
 		rec, err := e.record(r[:len(into.Columns)])
 		if err != nil {
 			return into, nil, syntax.Errorf(values[0].Position(), "%v", err)
@@ -71,6 +75,21 @@ func ValuesIn(i *syntax.Insert, env Env, scope expr.Scope, built func(Record) er
 		records = append(records, rec)
 	}
 	return into, records, nil
+}
+
+// checkInfinite takes a row that ends with its ROWTIME. An infinite one would close all windows, and its record would never expire.
+func (env Env) checkInfinite(into Source, r row.Row) error {
+	if row.IsInfinite(row.Timestamp, r[len(into.Columns)]) {
+		return errors.New("ROWTIME cannot be infinite; leave it out for the current time")
+	}
+	for i, c := range into.Columns {
+		if env.Infinite != nil && micros.HasInfinity(&c.Type, r[i]) {
+			if err := env.Infinite(); err != nil {
+				return fmt.Errorf("column %s cannot be infinite yet: %w", syntax.QuoteName(c.Name), err)
+			}
+		}
+	}
+	return nil
 }
 
 // PlacesOf finds the columns that an INSERT names.

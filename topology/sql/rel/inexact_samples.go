@@ -1,0 +1,98 @@
+package rel
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/source"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// Samples has, by column, the texts without a collation that queries have written. An empty list stands for any text. It is stored.
+type Samples map[string][]string
+
+// Producers returns the plans that write a source, and the Samples of those that have ended.
+type Producers func(source.Source) ([]*Plan, Samples)
+
+// maxSampleBytes bounds the Samples of a source.
+const maxSampleBytes = 2 << 10
+
+// SamplesOf returns what ComparesLiterals needs to know of a source without its producers. Its error is that of scope.Interrupted.
+func SamplesOf(s source.Source, scope expr.Scope, producers Producers) (all Samples, err error) {
+	defer checkpoint.Recover(&err)
+	c := &literalCheck{sorts: true, producers: producers, open: map[*Plan]bool{}}
+	c.compiler = quietCompiler(&Plan{Dialect: syntax.Postgres, Times: expr.Micros}, scope)
+	all, bytes := Samples{}, 0
+	for i, column := range s.Columns {
+		texts := c.stored(&Node{Op: &Scan{Source: s, Fields: []int{i}}}, &Ref{Type: column.Type})
+		texts = slices.Compact(slices.Sorted(slices.Values(texts)))
+		size := len(strings.Join(texts, `","`))
+		if c.found && isUncollated(column.Type) || bytes+size > maxSampleBytes || strings.Contains(strings.Join(texts, ""), anyText) {
+			all[column.Name] = []string{}
+		} else if len(texts) > 0 {
+			all[column.Name], bytes = texts, bytes+size
+		}
+	}
+	return all, nil
+}
+
+func (s Samples) of(column string) []string {
+	if texts, ok := s[column]; !ok || len(texts) > 0 {
+		return slices.Clone(texts)
+	}
+	return []string{"a", anyText}
+}
+
+// printed samples the text of a value of another type, for an order. There is none if all values have their punctuation in the same places,
+// as dates do. The zone of a timestamp follows its seconds or their fraction.
+func (c *literalCheck) printed(n *Node, e syntax.Expr) []string {
+	if !c.sorts || !readsRow(e) {
+		return nil
+	}
+	switch t, _ := c.compiler.Type(e); { // after an error, it may be any type
+	case slices.Contains([]row.Kind{row.Varchar, row.Bytes, row.Boolean, row.Date, row.Time}, t.Kind), t.Postgres == "timestamp":
+		return nil
+	case t.Kind == row.Timestamp:
+		return []string{"0+00", "0.1+00"}
+	case isNatural(n, e):
+		return nil
+	}
+	return []string{"-1", "1"}
+}
+
+// isNatural reports whether e is known to print only digits.
+func isNatural(n *Node, e syntax.Expr) bool {
+	natural := true
+	walkOrigins(n, e, func(_ *Node, e syntax.Expr) bool {
+		if cast, ok := e.(*syntax.Cast); ok && (cast.Type.Kind == row.Int || cast.Type.Kind == row.BigInt) {
+			return true
+		}
+		call, ok := e.(*syntax.Call)
+		natural = natural && ok && (isCall(call, "count length char_length row_number rank dense_rank", 0) ||
+			isCall(call, "extract date_part", 2) && hasUnit(call, "year quarter month week day hour minute dow doy"))
+		return false
+	})
+	return natural
+}
+
+// unpadded matches a template with a number of varying width before its end.
+var unpadded = regexp.MustCompile(`(?i)FM(MM|DD|HH|MI|SS|WW|IW)\w*\W`)
+
+// formatted is printed for a call of to_char.
+func (c *literalCheck) formatted(n *Node, e *syntax.Call) []string {
+	if t, _ := c.compiler.Type(e.Args[0]); !isMoment(t) {
+		return c.printed(n, e.Args[0])
+	}
+	if template, ok := literalText(e.Args[1]); c.sorts && (!ok || unpadded.MatchString(template)) {
+		return []string{"1-", "10"}
+	}
+	return nil
+}
+
+func isMoment(t row.Type) bool {
+	return t.Kind == row.Date || t.Kind == row.Time || t.Kind == row.Timestamp
+}
