@@ -32,10 +32,12 @@ type readPolicy struct {
 	at      syntax.Pos
 	strict  bool
 	push    bool
+
+	expanded []sql.Source
 }
 
 func (b *binder) readPolicy(p *planned) readPolicy {
-	return readPolicy{b.requester, b.engine, p.Sources, p.statement.Span().Pos, b.properties[onWarning] == "error", p.Push != nil}
+	return readPolicy{b.requester, b.engine, p.Sources, p.statement.Span().Pos, b.properties[onWarning] == "error", p.Push != nil, p.expanded}
 }
 
 // run runs the query's session. recent is as for Engine.lineage.
@@ -60,6 +62,7 @@ func (r readPolicy) run(ctx context.Context, recent *catalog, q transient.Query,
 // check returns the warnings about the query's sources.
 func (r readPolicy) check(ctx context.Context, recent *catalog) ([]string, error) {
 	notes := r.engine.sourceWarnings(ctx, r.requester, r.engine.lineage(recent), r.sources)
+	notes = append(notes, r.engine.unloggedColumns(ctx, r.expanded)...)
 	return notes, r.reject(notes)
 }
 

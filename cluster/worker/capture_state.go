@@ -109,7 +109,7 @@ func (w *Worker) listCaptured(d *defined, s *sourceState) {
 
 func topicStates(d *defined, task captureTask, t capturestate.SourceTable) (all []capturestate.Table) {
 	one := capturestate.Table{
-		Connector: d.name, Schema: t.Schema, Name: t.Name, State: task.state, Reason: task.reason, Snapshot: t.Snapshot,
+		Connector: d.name, Schema: t.Schema, Name: t.Name, State: task.state, Reason: task.reason, Snapshot: t.Snapshot, Unlogged: t.Unlogged,
 		Warnings: t.Warnings, Dropped: t.Dropped, Milestones: t.Milestones, Behind: task.behind(), Outdated: task.outdated,
 	}
 	if t.Shape != "" {

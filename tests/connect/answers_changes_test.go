@@ -74,7 +74,11 @@ func (w *randomWorld) define(text string) bool {
 }
 
 func (w *randomWorld) insertion(r *relation) string {
-	text := fmt.Sprintf("INSERT INTO %s VALUES (%d, %d", r.name, w.IntN(randomIDs), w.IntN(4))
+	names := "id, n"
+	for _, c := range r.columns {
+		names += ", " + c.name
+	}
+	text := fmt.Sprintf("INSERT INTO %s (%s) VALUES (%d, %d", r.name, names, w.IntN(randomIDs), w.IntN(4))
 	for i, c := range r.columns {
 		if i > 0 && w.IntN(6) == 0 {
 			text += ", NULL"
@@ -145,7 +149,7 @@ func (w *randomWorld) kill() {
 // alterations may cause a warning. Each gets a table and one of its columns, and reports whether it was possible.
 var alterations = []func(*randomWorld, *relation, int) bool{
 	(*randomWorld).addColumn, (*randomWorld).dropColumn, (*randomWorld).renameColumn, (*randomWorld).changeType, (*randomWorld).changeLabels,
-	(*randomWorld).changeKey,
+	(*randomWorld).changeKey, (*randomWorld).migrateKey, (*randomWorld).swapKey,
 }
 
 // alter prefers a column that a view uses. It then writes a row, because a view notices a missing column in a record.
@@ -157,7 +161,7 @@ func (w *randomWorld) alter(how func(*randomWorld, *relation, int) bool) {
 		if (used || try > 250) && how(w, r, i) {
 			r.altered = true
 			if _, err := w.db.Try(w.insertion(r)); err != nil {
-				w.db.Rows(w.t, "UPDATE "+r.name+" SET n = n + 10 WHERE id % 2 = 0; UPDATE "+r.name+" SET n = n - 10 WHERE n >= 10")
+				w.db.Rows(w.t, "UPDATE "+r.name+" SET n = n + 1000 WHERE id % 2 = 0; UPDATE "+r.name+" SET n = n - 1000 WHERE n >= 1000")
 			}
 			return
 		}

@@ -17,13 +17,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/servers"
 )
 
 var (
-	answerRounds = flag.Int("rounds", 12, "of TestRandomAnswers; 12 have each kind of DDL once")
+	answerRounds = flag.Int("rounds", 16, "of TestRandomAnswers; 16 have each kind of DDL once")
 	answerDDL    = flag.Bool("ddl", true, "whether TestRandomAnswers alters tables")
 )
 
@@ -255,11 +254,9 @@ func (w *randomWorld) applyRemedies(told map[*relation]string) bool {
 		if r.altered && strings.Contains(said, "CREATE OR REPLACE TABLE") {
 			w.run(fmt.Sprintf("CREATE OR REPLACE TABLE %s WITH (KAFKA_TOPIC = '%s', FORMAT = 'DEBEZIUM')", r.name, w.topicOf(r)))
 		}
-		if strings.Contains(said, fmt.Sprintf("connect snapshot %s %s.%s", w.source["name"], w.space, r.name)) {
-			w.snapshot(report.Snapshot{Table: r.name})
-		}
 		r.altered = false
 	}
+	w.runRemedies(said)
 	for _, v := range slices.Clone(w.views) {
 		if slices.Contains(w.views, v) && strings.Contains(strings.ToLower(told[v]), "replace") && !w.createView("CREATE OR REPLACE", v) {
 			w.dropView(v)

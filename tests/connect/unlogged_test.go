@@ -136,6 +136,10 @@ func TestCapturedUnloggedRows(t *testing.T) {
 		p.run("FLUSH")
 	}
 	p.run("FLUSH")
+	r.gets("SELECT id, count(*) FROM computed GROUP BY id", "[1 1]")
+	for _, text := range []string{"TABLE computed", "SELECT c.* FROM computed c", "CREATE MATERIALIZED VIEW v AS SELECT * FROM computed"} {
+		r.isTold(text, "WARNING", "generated", "(g)")
+	}
 	change(`CREATE TABLE child () INHERITS (parent); INSERT INTO child VALUES (1); INSERT INTO parted VALUES (1);
 		ALTER TABLE computed ALTER g DROP EXPRESSION`)
 	for table, says := range map[string]string{"parent": "inherit", "filtered": "row filter", "parted": "unlogged", "computed": `"g"`} {

@@ -39,10 +39,18 @@ func (s *source) nextColumns(n Name, d *Definition) (_ columnState, returned []s
 	return s.tables[n].next(d, func(column string) bool { return s.settings.TakesColumn(n, column) })
 }
 
+func (s *source) unloggedColumns(n Name, c *Catalog) []string {
+	if d := c.Definitions[n]; d != nil {
+		return slices.DeleteFunc(slices.Clone(d.Unlogged), func(column string) bool { return !s.settings.TakesColumn(n, column) })
+	}
+	return nil
+}
+
 func (s *source) compareColumns(ctx context.Context, n Name, d *Definition) error {
 	next, returned := s.nextColumns(n, d)
-	if p := s.tables[n]; len(returned) > 0 {
-		p.Gap = p.Plus(Gap{Why: fmt.Sprintf("column %q was dropped or not captured, so earlier records lack its current values", returned[0])})
+	for _, column := range returned {
+		p, why := s.tables[n], fmt.Sprintf("column %q was dropped or not captured, so earlier records lack its current values", column)
+		p.Gap = p.Plus(Gap{Why: why, Removed: s.recorded(n).InKey(column)})
 	}
 	return s.setColumns(ctx, n, next)
 }

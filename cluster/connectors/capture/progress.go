@@ -50,10 +50,11 @@ type progress struct {
 	table     *Table    // in the current view
 	passBegan time.Time // its rows must not be older than its truncation, even if the clock is set back
 
-	unsaved bool     // Open has changed the sync state
-	shape   string   // as of the last catalog that the log has reached
-	readKey []string // of this attempt's last snapshot
-	futile  int      // consecutive snapshots for a new key that have found readKey again
+	unsaved  bool     // Open has changed the sync state
+	shape    string   // as of the last catalog that the log has reached
+	unlogged []string // likewise; see capturestate.Table
+	readKey  []string // of this attempt's last snapshot
+	futile   int      // consecutive snapshots for a new key that have found readKey again
 }
 
 func (n Name) where() string {

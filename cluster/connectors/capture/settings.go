@@ -55,6 +55,8 @@ type Settings struct {
 	masks                   []mask
 	keys                    []keyRule
 	plain                   bool // values are written as JSON without a schema
+
+	recorded func(Name) Recorded // of the source that has these settings
 }
 
 // filter accepts names that include matches, or all names if it is nil, unless exclude matches.

@@ -70,6 +70,7 @@ func NewSource(task connect.Task, settings *Settings, db Database) connect.Sourc
 
 // Open connects. Slow steps, such as waiting for open transactions, run in the background afterwards.
 func (s *source) Open(ctx context.Context, from connect.Resume) (err error) {
+	s.settings.recorded = s.recorded
 	defer func() { err = withRemedy(err, s.task.Connector) }()
 	ctx, s.cancel = context.WithCancel(ctx)
 	if s.task.Preview {

@@ -11,7 +11,7 @@ import (
 // Goal: the remedy for a lost log can be pasted. Method: offsets that lack the log's.
 func TestRemedyNamesConnector(t *testing.T) {
 	from := connect.Resume{Positions: map[string]connect.Position{"other": {}}}
-	err := NewSource(connect.Task{Connector: "orders-in"}, nil, nil).Open(t.Context(), from)
+	err := NewSource(connect.Task{Connector: "orders-in"}, &Settings{}, nil).Open(t.Context(), from)
 	if !errors.Is(err, connect.ErrFatal) || !strings.Contains(err.Error(), "connect offsets orders-in --reset") {
 		t.Error(err)
 	}

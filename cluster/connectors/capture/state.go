@@ -58,7 +58,7 @@ func (s *source) tableStates() (all []capturestate.SourceTable) {
 		}
 		t := capturestate.SourceTable{Schema: n.Space, Name: n.Table, Dropped: !there, Warnings: s.tableWarnings(n, p), Milestones: p.Milestones}
 		if there {
-			t.Snapshot, t.Shape = s.isPending(n), p.shape
+			t.Snapshot, t.Shape, t.Unlogged = s.isPending(n), p.shape, p.unlogged
 		}
 		if p.Routing == s.routing {
 			t.Topics = p.Topics

@@ -91,7 +91,7 @@ func (s *stream) alterColumns(ctx context.Context, e *replication.QueryEvent) er
 	a := alteredColumnsOf(string(e.Query), string(e.Schema))
 	n := s.named(a.table)
 	for _, c := range a.modified {
-		a.converts = a.converts || s.d.settings.TakesColumn(n, c.name)
+		a.converts = a.converts || s.d.settings.Recorded(n).Has(c.name)
 		if err := s.log.Note(ctx, n, strings.ToLower(c.name)+factModified+c.kind); err != nil {
 			return err
 		}

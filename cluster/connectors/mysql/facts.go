@@ -46,6 +46,9 @@ func (d *database) Inspect(ctx context.Context, tables []capture.Name) (*capture
 	if err == nil && d.task.Config["message.key.columns"] != "" {
 		err = d.addUniqueKeys(c, selected)
 	}
+	if err == nil && d.mariadb {
+		err = d.addJSONChecks(c, selected)
+	}
 	if err == nil {
 		err = d.checkLogFilters(c)
 	}
@@ -69,12 +72,13 @@ func (d *database) addUniqueKeys(c *capture.Catalog, selected string) error {
 
 // Compare finds the changes of a type that round or convert values.
 func (d *database) Compare(_ context.Context, n capture.Name, was, is capture.Facts) (g capture.Gap, _ error) {
+	r := d.settings.Recorded(n)
 	if was[factFiltered] != "" && is[factFiltered] == "" {
 		g = capture.Gap{Why: "the log has left out its database for a while", Removed: true}
 	}
 	for _, column := range slices.Sorted(maps.Keys(is)) {
-		if !strings.HasSuffix(column, factComputed) && d.settings.TakesColumn(n, column) {
-			g = g.Plus(columnGap(column, was, is))
+		if !strings.HasSuffix(column, factComputed) {
+			g = g.Plus(r.Gap(column, columnGap(column, was, is).Plus(encodingGap(r, column, was, is))))
 		}
 	}
 	return g, nil

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/millstream-io/millstream/cluster/connectors/capture"
 )
@@ -50,9 +52,6 @@ UNION ALL SELECT c.nspname, c.relname, '` + factLeaf + `' || l.oid, l.relfilenod
 	AND l.oid = ANY (` + withPartitions + `)
 UNION ALL SELECT t.nspname, t.relname, '` + factColumn + `' || a.attnum, a.xmin::text || ' ' || a.attname FROM t
 	JOIN pg_attribute a ON a.attrelid = t.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = ''
-UNION ALL SELECT t.nspname, t.relname, '` + factLabel + `' || e.oid, e.enumlabel::text FROM t
-	JOIN pg_attribute a ON a.attrelid = t.oid AND NOT a.attisdropped JOIN pg_type y ON y.oid = a.atttypid
-	JOIN pg_enum e ON e.enumtypid IN (y.oid, y.typelem, y.typbasetype)
 UNION ALL SELECT t.nspname, t.relname, '` + rowPublished + `', a.attname::text FROM t JOIN pg_attribute a ON a.attrelid = t.oid
 	AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = '' AND coalesce(t.columns ? a.attname::text, true)
 UNION ALL SELECT l.nspname, l.relname, '` + rowKey + `', a.attname::text FROM t l JOIN pg_index i ON ` + keyIndex + `
@@ -70,8 +69,9 @@ func (d *database) Inspect(ctx context.Context, tables []capture.Name) (*capture
 		return nil, fmt.Errorf("read the catalog: %w", err)
 	}
 	c := &capture.Catalog{Tables: map[capture.Name]capture.Facts{}, Definitions: map[capture.Name]*capture.Definition{}}
+	c.Evidence = map[capture.Name]capture.Facts{}
 	for _, n := range tables {
-		c.Tables[n], c.Definitions[n] = capture.Facts{}, &capture.Definition{}
+		c.Tables[n], c.Definitions[n], c.Evidence[n] = capture.Facts{}, &capture.Definition{}, capture.Facts{}
 	}
 	for i := range a {
 		n, key, value := capture.Name{Space: a.text(i, 0), Table: a.text(i, 1)}, a.text(i, 2), a.text(i, 3)
@@ -79,6 +79,10 @@ func (d *database) Inspect(ctx context.Context, tables []capture.Name) (*capture
 		case key == "":
 			c.At, err = parseLSN(value)
 		case definition == nil:
+		case key == evidenceHorizon, strings.HasPrefix(key, evidenceEmpty):
+			if value != "" {
+				c.Evidence[n][key] = value
+			}
 		case key == rowPublished:
 			definition.Columns = append(definition.Columns, value)
 		case key == rowUnlogged:
@@ -122,22 +126,21 @@ func (d *database) Compare(ctx context.Context, n capture.Name, was, is capture.
 		case strings.HasPrefix(key, factUnpublished) && is[key] == "" && !d.settings.Skips(was[key]):
 			g = g.Plus(capture.Gap{Why: "its publication has left out some operations for a while", Removed: true})
 		case strings.HasPrefix(key, factLabel) && is[key] != "" && is[key] != was[key]:
-			g = g.Plus(capture.Gap{Why: "a label of an enum was renamed"})
+			g = g.Plus(capture.Gap{Why: "a label of an enum was renamed", Removed: true})
 		}
 	}
-	ofColumns, err := d.compareColumns(ctx, n, was, is, leaves, changed > 0 && kept == 0)
-	if err == nil && ofColumns.Why == "" {
-		ofColumns, err = d.compareFile(ctx, was, is)
-	}
-	if err != nil {
-		return g, err
-	}
-	ofLeaves, err := d.compareLeaves(ctx, was, is, leaves)
-	return g.Plus(ofColumns).Plus(ofLeaves).Plus(compareVersions(was, is)), err
+	r, rewritten := d.settings.Recorded(n), changed > 0 && kept == 0
+	ofColumns, errColumns := d.compareColumns(ctx, r, was, is, leaves, rewritten)
+	ofTypes, errTypes := d.compareTypes(ctx, r, was, is, rewritten)
+	ofFile, errFile := d.compareFile(ctx, was, is)
+	ofLeaves, errLeaves := d.compareLeaves(ctx, was, is, leaves)
+	g = g.Plus(ofColumns).Plus(ofTypes).Plus(ofFile).Plus(ofLeaves).Plus(compareVersions(was, is))
+	return g, cmp.Or(errColumns, errTypes, errFile, errLeaves)
 }
 
-func (d *database) compareColumns(ctx context.Context, n capture.Name, was, is capture.Facts, leaves []string, rewritten bool) (
-	capture.Gap, error) {
+func (d *database) compareColumns(ctx context.Context, r capture.Recorded, was, is capture.Facts, leaves []string, rewritten bool) (
+	g capture.Gap, _ error) {
+	vacuumed := sync.OnceValue(func() bool { return d.keptRows(ctx, was, leaves...) }) // that alters a column with an added default
 	names := map[string]bool{}
 	for key, fact := range was {
 		_, name, _ := strings.Cut(fact, " ")
@@ -148,12 +151,12 @@ func (d *database) compareColumns(ctx context.Context, n capture.Name, was, is c
 		_, former, _ := strings.Cut(was[key], " ")
 		why := ""
 		switch {
-		case !strings.HasPrefix(key, factColumn), is[key] == was[key], !d.settings.TakesColumn(n, name):
+		case !strings.HasPrefix(key, factColumn), is[key] == was[key], !r.Has(name):
 		case was[key] == "" && names[name]:
 			why = "column %q was replaced by another of its name"
 		case was[key] != "" && former != name:
 			why = "column %q had another name"
-		case was[key] != "" && rewritten:
+		case was[key] != "" && rewritten && !vacuumed():
 			why = "column %q was rewritten by ALTER TABLE, which may have changed its values"
 		case was[key] == "" && !rewritten && followsUnseenColumn(was, is, key):
 			why = "column %q may have replaced another of its name"
@@ -167,10 +170,10 @@ func (d *database) compareColumns(ctx context.Context, n capture.Name, was, is c
 			}
 		}
 		if why != "" {
-			return capture.Gap{Why: fmt.Sprintf(why, name)}, nil
+			g = g.Plus(r.Gap(name, capture.Gap{Why: fmt.Sprintf(why, name)}))
 		}
 	}
-	return capture.Gap{}, nil
+	return g, nil
 }
 
 // leafFacts selects a partition's name, the transaction that last changed its file or another property, the transaction and
@@ -186,7 +189,7 @@ func (d *database) compareLeaves(ctx context.Context, was, is capture.Facts, lea
 	}
 	for _, oid := range leaves {
 		before, now := was[factLeaf+oid], is[factLeaf+oid]
-		if before == now || oid == is[factTable] || together {
+		if before == now || oid == is[factTable] || together || before != "" && d.keptRows(ctx, was, oid) {
 			continue
 		}
 		a, err := d.query(ctx, leafFacts, oid)
@@ -203,7 +206,8 @@ func (d *database) compareLeaves(ctx context.Context, was, is capture.Facts, lea
 		}
 		// A new table's file has the table's number. VACUUM FULL makes another file too, but keeps the older rows.
 		older := "age(xmin) > age('" + strconv.FormatInt(a.number(0, 1), 10) + "'::xid)"
-		if (before != "" || now != oid) && (!a.yes(0, 4) || !d.hasRow(ctx, name, older, false)) {
+		_, truncated := was[factTruncated]
+		if before != "" && !truncated || (before != "" || now != oid) && (!a.yes(0, 4) || !d.hasRow(ctx, name, older, false)) {
 			g = g.Plus(capture.Gap{Why: fmt.Sprintf("partition %s was truncated or rewritten", name), Removed: true})
 		}
 	}

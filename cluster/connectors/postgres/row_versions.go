@@ -34,10 +34,8 @@ UNION ALL SELECT nspname, relname, '` + factPublication + `', concat(p.oid, ' ',
 UNION ALL SELECT nspname, relname, '` + factMember + `' || r.oid, 'table' FROM t JOIN pg_publication_rel r
 	ON r.prrelid = ANY (t.ancestors) JOIN pg_publication p ON p.oid = r.prpubid AND p.pubname = $1
 UNION ALL SELECT nspname, relname, '` + factAttached + `' || i.inhrelid, i.xmin::text FROM t c JOIN pg_inherits i
-	ON i.inhrelid = ANY (c.ancestors || ` + withPartitions + `) WHERE c.relkind = 'p' OR cardinality(c.ancestors) > 1
-UNION ALL SELECT t.nspname, t.relname, '` + factEnum + `' || e.oid, e.xmin::text FROM t
-	JOIN pg_attribute a ON a.attrelid = t.oid AND NOT a.attisdropped JOIN pg_type y ON y.oid = a.atttypid
-	JOIN pg_enum e ON e.enumtypid IN (y.oid, y.typelem, y.typbasetype)`
+	ON i.inhrelid = ANY (c.ancestors || ` + withPartitions + `) WHERE c.relkind = 'p' OR cardinality(c.ancestors) > 1` +
+	typeFacts + evidenceRows
 
 // schemaFacts reads pg_depend, whose row changes only when a table moves to another schema.
 const schemaFacts = `
@@ -64,7 +62,9 @@ func compareVersions(was, is capture.Facts) (g capture.Gap) {
 		case strings.HasPrefix(key, factAttached):
 			g = g.Plus(capture.Gap{Why: "a partition was detached and attached again", Removed: true})
 		case strings.HasPrefix(key, factEnum):
-			g = g.Plus(capture.Gap{Why: "a label of an enum may have been renamed for a while"})
+			g = g.Plus(capture.Gap{Why: "a label of an enum may have been renamed for a while", Removed: true})
+		case strings.HasPrefix(key, factAttributes):
+			g = g.Plus(capture.Gap{Why: "a composite type has other attributes", Removed: true})
 		}
 	}
 	if listed && !stayed {
@@ -87,11 +87,18 @@ func (s *stream) checkColumnOrder(ctx context.Context, r relation) error {
 			}
 		}
 	}
-	for _, c := range r.columns {
-		if number := numbers[c.name]; number > 0 && number < last && s.d.settings.TakesColumn(r.name, c.name) {
-			return s.log.Gap(ctx, r.name, capture.Gap{Why: fmt.Sprintf("column %q was replaced by another of its name", c.name)})
+	var g capture.Gap
+	for i, c := range r.columns {
+		number := numbers[c.name]
+		if number > 0 && number < last {
+			replaced := capture.Gap{Why: fmt.Sprintf("column %q was replaced by another of its name", c.name)}
+			for _, other := range r.columns[:i+1] {
+				if numbers[other.name] >= number { // either of the two may have moved
+					g = g.Plus(s.d.settings.Recorded(r.name).Gap(other.name, replaced))
+				}
+			}
 		}
-		last = max(last, numbers[c.name])
+		last = max(last, number)
 	}
-	return nil
+	return s.log.Gap(ctx, r.name, g)
 }

@@ -221,7 +221,7 @@ func (s *stream) learn(ctx context.Context, r relation) (err error) {
 		if err := s.log.NoteColumns(ctx, r.name, names, nil); err != nil {
 			return err
 		}
-		if err := s.checkColumnOrder(ctx, r); err != nil {
+		if err := cmp.Or(s.checkColumnOrder(ctx, r), s.noteTypes(ctx, r)); err != nil {
 			return err
 		}
 	}
@@ -270,6 +270,12 @@ func (s *stream) change(ctx context.Context, w *wire, op string) error {
 func (s *stream) noteFacts(ctx context.Context, oid uint32, t *table, op string) error {
 	leaf := s.leaf
 	s.leaf = 0
+	if t != nil && op != change.OpTruncate && (leaf != 0 || !t.written) {
+		t.written = true
+		if err := s.log.Refute(ctx, t.Name, evidenceEmpty+formatOID(cmp.Or(leaf, oid))); err != nil {
+			return err
+		}
+	}
 	switch n, renamed := s.renamed[oid]; {
 	case renamed:
 		return s.log.Gap(ctx, n, capture.Gap{Why: "it was written under another name", Removed: op != change.OpCreate})

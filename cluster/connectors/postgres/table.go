@@ -33,7 +33,8 @@ type table struct {
 	capture.Table
 
 	types      []*pgType
-	db, schema any // for origin, made into trees once
+	db, schema any  // for origin, made into trees once
+	written    bool // the log has had a row since this description
 }
 
 // describe builds a table from the log's or the catalog's description. Its key consists of the columns that are marked as key.

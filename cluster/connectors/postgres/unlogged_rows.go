@@ -44,8 +44,7 @@ func (d *database) compareFile(ctx context.Context, was, is capture.Facts) (capt
 	}
 	a, err := d.query(ctx, `SELECT c.oid::regclass, c.xmin, c.relfilenode FROM pg_class c WHERE c.oid = $1
 		AND NOT EXISTS (SELECT FROM pg_publication_rel WHERE prrelid = c.oid)`, is[factTable])
-	if _, logged := was[factTruncated+a.text(0, 1)]; err != nil || len(a) == 0 || logged ||
-		d.hasRow(ctx, a.text(0, 0), fmt.Sprintf("age(xmin) > age('%d'::xid)", a.number(0, 1)), false) {
+	if _, logged := was[factTruncated+a.text(0, 1)]; err != nil || len(a) == 0 || logged || d.keptRows(ctx, was, is[factTable]) {
 		return capture.Gap{}, err
 	}
 	// After a truncation, having no older row is normal.

@@ -47,6 +47,7 @@ type SourceTable struct {
 	Shape    string   `json:"shape,omitempty"`
 	Dropped  bool     `json:"dropped,omitempty"`
 	Caveat   string   `json:"caveat,omitempty"`
+	Unlogged []string `json:"unlogged,omitempty"`
 	Milestones
 }
 

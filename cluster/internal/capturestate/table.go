@@ -37,6 +37,8 @@ type Table struct {
 	Behind bool
 	// Shape changes with the table's columns, types, enum labels and key, and with the connector's settings. "": unknown or dropped.
 	Shape string
+	// Unlogged lists the columns that the settings select, and that the log leaves out.
+	Unlogged []string
 	// Dropped means that the table was captured, and is gone from the database or from the connector's selection.
 	Dropped bool
 	Milestones

@@ -34,6 +34,9 @@ type Relation struct {
 
 	Columns []row.Column
 	Rows    []row.Row
+
+	// Expanded, if set, is called when * or a whole row stands for the relation's columns.
+	Expanded func()
 }
 
 // View is a stored query. Its dialect is always syntax.Postgres, and it keeps that meaning within a query of the other dialect.

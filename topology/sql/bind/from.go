@@ -59,6 +59,9 @@ func (b *binder) tableRef(ref *syntax.TableRef, s *scope) *from {
 		return b.fromItem(nil, nil, nil)
 	}
 	f := b.relationRef(found, ref)
+	if found.Expanded != nil {
+		f.relations[0].expanded = found.Expanded
+	}
 	if ref.Alias.Name.Text == "" {
 		f.relations[0].schema = cmp.Or(found.Schema, b.spelling(ref.Schema))
 		f.relations[0].bare = ref.Schema.Text == ""

@@ -37,6 +37,7 @@ type relation struct {
 	key      []*column // the primary key, if it is a table
 	scalar   bool      // it is a function with one column, which its name also stands for
 	nullable bool      // an outer join may pad it
+	expanded func()    // see Relation
 }
 
 // field is a name of a column.
@@ -54,6 +55,9 @@ func (f field) at(pos syntax.Pos, s *scope) *variable {
 // star returns the fields that * stands for.
 func star(fields []field, pos syntax.Pos, s *scope) (all []syntax.Expr) {
 	for _, f := range fields {
+		if f.of != nil && f.of.expanded != nil {
+			f.of.expanded()
+		}
 		if !f.pseudo {
 			all = append(all, f.at(pos, s))
 		}

@@ -1,0 +1,178 @@
+//go:build integration
+
+package connect
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster/worker/report"
+)
+
+var snapshotRemedy = regexp.MustCompile(`millstream connect (snapshot [\w-]+ \w+\.\w+(?: --truncate)?)`)
+
+// runRemedies runs the snapshot commands in some warnings exactly as they are written.
+func (p viewsPipeline) runRemedies(said string) {
+	var done []string
+	for _, m := range snapshotRemedy.FindAllStringSubmatch(said, -1) {
+		if !slices.Contains(done, m[1]) {
+			p.t.Log(m[0])
+			p.connect(strings.Fields(m[1])...)
+			done = append(done, m[1])
+		}
+	}
+}
+
+// migrateKey gives a key column other values or another encoding, under the same name.
+func (w *randomWorld) migrateKey(r *relation, _ int) bool {
+	first, c := strings.Split(r.key, ", ")[0], r.columns[0]
+	switch choice := w.IntN(3); {
+	case choice == 0 && strings.Contains(r.key, c.name):
+		return w.changeType(r, 0) || w.changeLabels(r, 0)
+	case first == c.name:
+		return w.postgres && slices.Contains([]string{"text", "citext", "char(4)"}, c.kind.name) &&
+			w.define(fmt.Sprintf("ALTER TABLE %s ALTER %s TYPE %s USING upper(%[2]s)", r.name, c.name, c.kind.name))
+	case !w.postgres: // the queries need an integer in the end
+		w.define("ALTER TABLE " + r.name + " MODIFY " + first + " decimal(12,2) NOT NULL")
+		w.changeRows(10)
+		return w.define("ALTER TABLE " + r.name + " MODIFY " + first + " int NOT NULL")
+	}
+	return w.define(fmt.Sprintf("ALTER TABLE %s ALTER %s TYPE int USING %[2]s + 1", r.name, first))
+}
+
+// swapKey replaces the column id of a key by one with other values.
+func (w *randomWorld) swapKey(r *relation, _ int) bool {
+	if !strings.Contains(r.key, "id") {
+		return false
+	}
+	// PostgreSQL cannot move a column, so id and n exchange their names.
+	text := w.either("UPDATE @ SET n = id + 1; ALTER TABLE @ RENAME id TO u; ALTER TABLE @ RENAME n TO id; ALTER TABLE @ RENAME u TO n; ",
+		"ALTER TABLE @ ADD u int; UPDATE @ SET u = id + 1; ") + w.dropKey("@") + w.either("", ", DROP id, CHANGE u id int NOT NULL FIRST")
+	return w.define(strings.ReplaceAll(text, "@", r.name) + ", ADD PRIMARY KEY (" + r.key + ")")
+}
+
+// migration alters the table @ (id, v, n), whose first two columns have one type, and the same two values.
+type migration struct {
+	kind, values, change string
+	quiet                bool
+}
+
+const (
+	twoDays  = "'2026-01-01'|'2026-01-02'"
+	newFiles = "VACUUM FULL @|CLUSTER @ USING @_pkey"
+)
+
+var migrationsInPostgres = []migration{
+	{"timestamp", twoDays, "ALTER TABLE @ ALTER id TYPE timestamptz", false},
+	{"timestamp", twoDays, "ALTER TABLE @ ALTER v TYPE timestamptz", false},
+	{"timestamp", twoDays, "ALTER TABLE @ ALTER id TYPE timestamptz; UPDATE @ SET n = n; ALTER TABLE @ ALTER id TYPE timestamp", false},
+	{"date", twoDays, "ALTER TABLE @ ALTER id TYPE timestamp", false},
+	{"cidr", "'10.0.0.1'|'10.0.0.2'", "ALTER TABLE @ ALTER id TYPE inet", false},
+	{"int", "1|2", "ALTER TABLE @ ALTER id TYPE uuid USING md5(id::text)::uuid", false},
+	{"int", "1|2", "ALTER TABLE @ ALTER id TYPE int USING id + 5|ALTER TABLE @ ALTER id SET DEFAULT 1|" + newFiles, false},
+	{"int", "1|2", "ALTER TABLE @ ADD u uuid DEFAULT gen_random_uuid(), DROP id; ALTER TABLE @ RENAME u TO id; " +
+		"ALTER TABLE @ ADD PRIMARY KEY (id)", false},
+	{"text", "'A'|'B'", "ALTER TABLE @ ALTER id TYPE varchar(99) USING lower(id)", false},
+	{"@_enum", "'a'|'b'", "ALTER TYPE @_enum RENAME VALUE 'a' TO 'c'", false},
+	{"@_pair", "'(1,a)'|'(2,b)'", "ALTER TYPE @_enum RENAME VALUE 'a' TO 'c'", false},
+	{"@_pair", "'(1,a)'|'(2,b)'", "ALTER TYPE @_pair ADD ATTRIBUTE z int", false},
+	{"varchar(5)", "'A'|'B'", "ALTER TABLE @ ALTER id TYPE text, ALTER v TYPE varchar(9)|" + newFiles, true},
+	{"numeric(5,2)", "1|2", "ALTER TABLE @ ALTER id TYPE numeric(9,2)", true},
+}
+
+var migrationsInMariaDB = []migration{
+	{"datetime", twoDays, "ALTER TABLE @ MODIFY id timestamp NOT NULL DEFAULT 0", false},
+	{"datetime", twoDays, "ALTER TABLE @ MODIFY v timestamp NULL", false},
+	{"decimal(5,2)", "1.25|2.25", "ALTER TABLE @ MODIFY id decimal(5,1)", false},
+	{"int", "1|2", "ALTER TABLE @ MODIFY id decimal(12,2)", false},
+	{"int", "1|2", "ALTER TABLE @ ADD u int; UPDATE @ SET u = id + 5; ALTER TABLE @ DROP PRIMARY KEY, DROP id, " +
+		"CHANGE u id int PRIMARY KEY", false},
+	{"int", "5|6", "ALTER TABLE @ DROP PRIMARY KEY, DROP id, ADD id int AUTO_INCREMENT PRIMARY KEY", false},
+	{"varchar(9)", `'"a"'|'[1]'`, "ALTER TABLE @ MODIFY v json", false},
+	{"enum('a','b')", "'a'|'b'", "ALTER TABLE @ MODIFY id enum('A','B')", false},
+	{"int", "1|2", "ALTER TABLE @ MODIFY id bigint, MODIFY v bigint", true},
+	{"varchar(5)", "'A'|'B'", "ALTER TABLE @ MODIFY id varchar(9)|ALTER TABLE @ FORCE", true},
+}
+
+// Goal: a migration of keys or encodings warns, and the command in the warning makes table and view exact; a harmless one is quiet.
+// Method: a table for each, altered during a pause. In a second run, the snapshots are requested before the connector can warn.
+func TestAnswersAfterMigrations(t *testing.T) {
+	for s, cases := range map[*system][]migration{&postgres: migrationsInPostgres, &mariadb: migrationsInMariaDB} {
+		for _, early := range []bool{false, true} {
+			t.Run(fmt.Sprint(s.name, "/early=", early), func(t *testing.T) {
+				newViewsPipeline(t, *s, plainTable, `column.exclude.list=.*\.id`).migrate(cases, early) // a key stays all the same
+			})
+		}
+	}
+}
+
+func (p viewsPipeline) migrate(cases []migration, early bool) {
+	const totals = "SELECT count(*) AS c, sum(n) AS s FROM "
+	db := p.from.Session(p.t)
+	db.Rows(p.t, p.typesSetup())
+	each := func(step func(table string, c migration)) {
+		for i, c := range cases {
+			step(fmt.Sprint("t", i), c)
+		}
+	}
+	each(func(table string, c migration) {
+		a, b, _ := strings.Cut(c.values, "|")
+		text := p.either("CREATE TYPE @_enum AS ENUM ('a', 'b'); CREATE TYPE @_pair AS (x int, y @_enum);", "") +
+			fmt.Sprintf("CREATE TABLE @ (id %s PRIMARY KEY, v %[1]s, n int); INSERT INTO @ VALUES (%s, %[2]s, 1), (%s, %[3]s, 2)", c.kind, a, b)
+		db.Rows(p.t, strings.ReplaceAll(text, "@", table))
+	})
+	succeed(p.t, p.flush())
+	each(func(table string, _ migration) {
+		p.run("CREATE MATERIALIZED VIEW of_" + table + " AS " + totals + table)
+	})
+	p.setState("pause", report.Paused)
+	each(func(table string, c migration) {
+		for text := range strings.SplitSeq(c.change+"|UPDATE @ SET n = 7 WHERE n = 2", "|") {
+			db.Rows(p.t, strings.ReplaceAll(text, "@", table))
+		}
+		if early {
+			p.snapshot(report.Snapshot{Table: table})
+		}
+	})
+	p.setState("resume", report.Running)
+	p.t.Log(p.flush()) // it fails while a view cannot follow
+	said := ""
+	each(func(table string, c migration) {
+		told := fmt.Sprint(p.ask("SELECT * FROM of_" + table).problems)
+		if said += told; snapshotRemedy.MatchString(told) == (c.quiet || early) {
+			p.t.Errorf("%v: the reader gets %s", c, told)
+		}
+	})
+	p.runRemedies(said)
+	succeed(p.t, p.flush())
+	each(func(table string, _ migration) {
+		p.answersExactly("SELECT * FROM of_"+table, totals+table)
+		p.answersExactly("SELECT id, v, n FROM "+table, "SELECT id, v, n FROM "+table)
+	})
+}
+
+// Goal: VACUUM FULL is quiet, and hides no truncation. Method: an added default, and a full and an empty partition; then each partition
+// loses a row.
+func TestAnswersAfterVacuum(t *testing.T) {
+	p := newViewsPipeline(t, postgres, ranges+`; CREATE TABLE c PARTITION OF t DEFAULT; CREATE TABLE z (id int PRIMARY KEY);
+		INSERT INTO z VALUES (1); ALTER TABLE z ADD b int DEFAULT 1`, "")
+	paused := func(statements ...string) {
+		p.run("FLUSH")
+		p.setState("pause", report.Paused)
+		for _, text := range statements {
+			p.from.Exec(t, text)
+		}
+		p.setState("resume", report.Running)
+		p.run("FLUSH")
+	}
+	paused("VACUUM FULL t, z")
+	p.checkTable("t")
+	p.checkTable("z")
+	for _, loss := range []string{"INSERT INTO t VALUES (21); TRUNCATE c", "TRUNCATE a; INSERT INTO t VALUES (2)"} {
+		paused(loss, "VACUUM FULL t")
+		p.repair("t", "truncated", report.Snapshot{})
+	}
+}
