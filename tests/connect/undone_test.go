@@ -151,6 +151,7 @@ func TestStoredByReleaseIsVerified(t *testing.T) {
 			p.create(t, p.source.with(`topic.creation.default.partitions=3 heartbeat.interval.ms=10 transforms=r transforms.r.type=RegexRouter `+
 				`transforms.r.regex=(.*share)\d transforms.r.replacement=$1`))
 			written(3)
+			p.setState("pause", report.Paused) // stop returns while the task may still read the log
 			p.connect("stop", p.source["name"])
 			p.from.Exec(t, "DELETE FROM restarted WHERE id = 1")
 			p.startOver(p.source["name"])
