@@ -63,6 +63,9 @@ type migration struct {
 const (
 	twoDays  = "'2026-01-01'|'2026-01-02'"
 	newFiles = "VACUUM FULL @|CLUSTER @ USING @_pkey"
+	latin1   = "varchar(9) CHARACTER SET latin1"
+	misread  = "x'c3a9'|x'c3bc'"
+	toUTF8   = "ALTER TABLE @ MODIFY id varchar(9) CHARACTER SET utf8mb4, MODIFY v varchar(9) CHARACTER SET utf8mb4"
 )
 
 var migrationsInPostgres = []migration{
@@ -93,6 +96,11 @@ var migrationsInMariaDB = []migration{
 	{"int", "5|6", "ALTER TABLE @ DROP PRIMARY KEY, DROP id, ADD id int AUTO_INCREMENT PRIMARY KEY", false},
 	{"varchar(9)", `'"a"'|'[1]'`, "ALTER TABLE @ MODIFY v json", false},
 	{"enum('a','b')", "'a'|'b'", "ALTER TABLE @ MODIFY id enum('A','B')", false},
+	{latin1, misread, "ALTER TABLE @ MODIFY id varchar(9) CHARACTER SET binary|" + toUTF8, false},
+	{latin1, misread, "ALTER TABLE @ MODIFY id varchar(9) COLLATE 'binary'|" + toUTF8, false},
+	{latin1, misread, "ALTER TABLE @ CHARSET = binary|ALTER TABLE @ MODIFY id varchar(9)|" + toUTF8, false},
+	{latin1, misread, "ALTER TABLE @ CONVERT TO CHARACTER SET binary|" + toUTF8, false},
+	{latin1, misread, "ALTER TABLE @ CONVERT TO CHARACTER SET utf8mb4|" + toUTF8, true},
 	{"int", "1|2", "ALTER TABLE @ MODIFY id bigint, MODIFY v bigint", true},
 	{"varchar(5)", "'A'|'B'", "ALTER TABLE @ MODIFY id varchar(9)|ALTER TABLE @ FORCE", true},
 }
@@ -174,5 +182,56 @@ func TestAnswersAfterVacuum(t *testing.T) {
 	for _, loss := range []string{"INSERT INTO t VALUES (21); TRUNCATE c", "TRUNCATE a; INSERT INTO t VALUES (2)"} {
 		paused(loss, "VACUUM FULL t")
 		p.repair("t", "truncated", report.Snapshot{})
+	}
+	const reload = "TRUNCATE t; INSERT INTO t VALUES (1), (11), (21)"
+	paused(reload, reload)
+	p.checkTable("t")
+	for _, steps := range [][]string{
+		{reload, "TRUNCATE a", "INSERT INTO t VALUES (2)", "VACUUM FULL t"},
+		{reload, "TRUNCATE a, b, c"},
+		{"CREATE TABLE d PARTITION OF t FOR VALUES FROM (30) TO (40)", "INSERT INTO t VALUES (31)", "TRUNCATE d",
+			"INSERT INTO t VALUES (32)", "VACUUM FULL d"},
+	} {
+		paused(steps...)
+		p.repair("t", "truncated", report.Snapshot{})
+	}
+}
+
+// Goal: a table's default hides no conversion through binary. Method: no statement names it.
+func TestAnswersAfterBinaryDefault(t *testing.T) {
+	p := newViewsPipeline(t, mariadb, "CREATE TABLE t (id "+latin1+" PRIMARY KEY) CHARSET binary; INSERT INTO t VALUES (x'c3a9')", "")
+	p.run("FLUSH")
+	p.setState("pause", report.Paused)
+	p.from.Exec(t, "ALTER TABLE t MODIFY id varchar(9); ALTER TABLE t MODIFY id varchar(9) CHARACTER SET utf8mb4")
+	p.setState("resume", report.Running)
+	p.repair("t", "binary", report.Snapshot{})
+}
+
+// Goal: only --truncate removes rows that a snapshot does not restore. Method: row 9 is another table's, or its delete was skipped. The
+// keys change; an automatic, a plain and a truncating snapshot follow.
+func TestAnswersKeepOtherRows(t *testing.T) {
+	for table, settings := range map[string]string{
+		"t":  "skipped.operations=d",
+		"t2": "transforms=r transforms.r.type=RegexRouter transforms.r.regex=(.*)2 transforms.r.replacement=$1",
+	} {
+		t.Run(table, func(t *testing.T) {
+			p := newViewsPipeline(t, postgres, `CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE t2 (id int PRIMARY KEY);
+				INSERT INTO t VALUES (1); INSERT INTO `+table+" VALUES (9)", "snapshot.mode=when_needed "+settings)
+			query := `SELECT id FROM "` + p.to.Name + "." + p.space + `.t"`
+			check := func(rows string, warns bool) {
+				p.run("FLUSH")
+				p.awaitEqual(query, "VALUES "+rows)
+				if said := fmt.Sprint(p.ask(query).problems); strings.Contains(said, "--truncate to empty") != warns {
+					t.Errorf("with %s, the reader gets %s", rows, said)
+				}
+			}
+			check("(1), (9)", false)
+			p.from.Exec(t, "DELETE FROM t WHERE id = 9; ALTER TABLE t ALTER id TYPE int USING id + 1")
+			check("(1), (2), (9)", true)
+			p.snapshot(report.Snapshot{Table: "t"})
+			check("(1), (2), (9)", true)
+			p.snapshot(report.Snapshot{Table: "t", Truncate: true})
+			check("(2)", false)
+		})
 	}
 }

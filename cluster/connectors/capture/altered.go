@@ -79,14 +79,20 @@ func (s *source) compareFacts(ctx context.Context, n Name, is Facts) error {
 
 // compareBeforeSnapshot finds the gaps since the last read of the catalog, which may need a truncation too.
 func (s *source) compareBeforeSnapshot(ctx context.Context, n Name, catalog *Catalog) error {
-	d := catalog.Definitions[n]
-	if !s.tables[n].covers() || d == nil {
+	p, d := s.tables[n], catalog.Definitions[n]
+	if !p.covers() || d == nil {
 		return nil
+	}
+	if p.Key == nil { // release 0.3.0 has stored none, so every column would count as part of it
+		p.Key = s.settings.keyNames(p.table)
 	}
 	if err := s.compareColumns(ctx, n, d); err != nil {
 		return err
 	}
-	return s.compareFacts(ctx, n, catalog.Tables[n])
+	if err := s.compareFacts(ctx, n, catalog.Tables[n]); err != nil || !p.Removed {
+		return err
+	}
+	return s.save(ctx, n) // after a crash in beginPass, the table is not compared again
 }
 
 // Refute clears a value of a table's Catalog.Evidence, which the current transaction makes untrue.

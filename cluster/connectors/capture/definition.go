@@ -121,19 +121,26 @@ func keyText(key []string) string {
 	return "(" + strings.Join(key, ", ") + ")"
 }
 
-// followsKey reports whether a table with a new key is read again without a request. A compacted topic and some transforms fail at a
-// truncation, and a transform may route other tables to the same topic, which the truncation would empty too. Without deletes,
-// the copies are an archive that no snapshot restores.
+// followsKey reports whether a table with a new key is read again without a request.
 func (s *source) followsKey(n Name, p *progress) bool {
-	mirrors := s.truncates() && !s.settings.Skips(change.OpDelete) && len(s.settings.List("transforms")) == 0
-	if !mirrors || !s.settings.Snapshots() || p.futile >= maxFutileSnapshots {
-		return false
+	return s.truncates() && s.truncationRisk(n) == "" && s.settings.Snapshots() && p.futile < maxFutileSnapshots
+}
+
+// truncationRisk returns the harm of a truncation that no snapshot of the table repairs, as a clause, or "".
+func (s *source) truncationRisk(n Name) string {
+	var risks []string
+	if s.settings.Skips(change.OpDelete) {
+		risks = append(risks, "also removes the rows whose deletes were skipped")
 	}
-	if s.task.Topic == nil {
-		return true
+	if len(s.settings.List("transforms")) > 0 { // the other tables may be another connector's
+		risks = append(risks, "also empties any table that transforms route to the same topic, until its next snapshot")
 	}
-	topic, _ := s.task.Topic(s.settings.Topic(n))
-	return !topic.Compacted
+	if s.task.Topic != nil {
+		if topic, _ := s.task.Topic(s.settings.Topic(n)); topic.Compacted {
+			risks = append(risks, "needs cleanup.policy=delete on the topic first")
+		}
+	}
+	return strings.Join(risks, ", and ")
 }
 
 // keyDiffers reports whether the topic has records with another key than the table has in the current view.

@@ -1,6 +1,7 @@
 package capture
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -57,6 +58,7 @@ type syncState struct {
 	Rekeyed  bool      `json:"rekeyed,omitempty"` // NewKey was ever set
 	Cascades []Cascade `json:"cascades,omitempty"`
 	Unread   bool      `json:"unread,omitempty"`   // the table has had no snapshot
+	Adopted  bool      `json:"adopted,omitempty"`  // it began without a snapshot; see Adopter
 	Omitted  string    `json:"omitted,omitempty"`  // how the settings have kept changes from the topic, as a clause
 	Topics   []string  `json:"topics,omitempty"`   // that the transforms have chosen
 	Routing  string    `json:"routing,omitempty"`  // the source.routing of Topics
@@ -234,7 +236,9 @@ func (s *source) command(table string) string {
 	return capturestate.SnapshotCommand(s.task.Connector, table)
 }
 
-func (s *source) publishWarning(n Name) { s.warnings.Set(n.String(), s.gapWarning(n, s.tables[n])) }
+func (s *source) publishWarning(n Name) {
+	s.warnings.Set(n.String(), cmp.Or(s.gapWarning(n, s.tables[n]), s.adoptionWarning(n, s.tables[n])))
+}
 
 func (s *source) gapWarning(n Name, p *progress) string {
 	command := s.command(n.String())
@@ -248,6 +252,8 @@ func (s *source) gapWarning(n Name, p *progress) string {
 		remedy = "empty the topic and its copies, give those the new key, and then " + remedy
 	case (p.Removed || p.Stale) && !s.truncates():
 		remedy = "empty its copies, and then " + remedy
+	case (p.Removed || p.Stale) && s.truncationRisk(n) != "":
+		remedy += " --truncate to empty and refill its views and copies, which " + s.truncationRisk(n)
 	case p.Removed || p.Stale:
 		remedy += " to empty and refill its views and copies"
 	}

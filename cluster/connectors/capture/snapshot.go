@@ -216,7 +216,7 @@ func (s *source) catchUp(ctx context.Context, view View, names []Name, catalog *
 			return err
 		}
 		newKey := s.keyDiffers(s.tables[n])
-		truncate, changed := s.begin(n, anew[n] || newKey, catalog)
+		truncate, changed := s.begin(n, anew[n], catalog)
 		if changed {
 			s.tables[n].ReadMs = nowMs
 			if err := s.noteRemainingRows(ctx, n, truncate); err != nil {
@@ -246,13 +246,13 @@ func (p *progress) restart(n Name) {
 	}
 }
 
-// begin sets the sync state of a table that is about to be read, and reports whether the topic may have deleted rows.
+// begin sets the sync state of a table that is about to be read, and reports whether it needs a truncation. anew means that its
+// rows cannot replace the earlier ones, as without a key. Otherwise a risky truncation needs a request, and the warning stays.
 func (s *source) begin(n Name, anew bool, catalog *Catalog) (truncate, changed bool) {
 	p, r := s.tables[n], s.task.Snapshots[n.String()]
 	asked := r.ID != p.Request && r.ID != 0 && !r.Dismiss
 	if p.done || asked && p.begun || !s.settings.Snapshots() {
 		if !p.Again || asked {
-			anew = anew || p.Removed || p.Stale || asked && r.Truncate
 			p.restart(n)
 		}
 		p.Again = true
@@ -260,16 +260,20 @@ func (s *source) begin(n Name, anew bool, catalog *Catalog) (truncate, changed b
 	if p.shape, p.unlogged = catalog.shapeOf(n), s.unloggedColumns(n, catalog); p.begun {
 		return false, false
 	}
-	anew = anew || p.Again && p.Removed // an earlier attempt has ended before its first row
+	newKey := s.keyDiffers(p)
+	needed := newKey || p.Removed || p.Stale
+	anew = anew || asked && r.Truncate && (p.Again || needed) || needed && (!s.truncates() || s.truncationRisk(n) == "")
+	withheld := needed && !anew
 	p.Evidence = catalog.Evidence[n]
 	s.beginHistory(p)
 	// A user who requests a snapshot has been told to empty the copies.
-	p.Stale = !asked && (p.Stale || anew) && !s.truncates()
+	p.Stale = withheld || !asked && anew && !s.truncates()
 	p.Gap, p.Facts, p.Request, p.Unread = Gap{}, catalog.Tables[n], r.ID, false
 	if anew && s.truncates() {
 		p.Omitted = ""
 	}
 	s.takeDefinition(p, catalog.Definitions[n])
+	p.NewKey = p.NewKey || withheld && newKey // for the header of the later truncation
 	return anew, true
 }
 

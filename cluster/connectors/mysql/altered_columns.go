@@ -35,6 +35,7 @@ type alteredColumns struct {
 	dropped  []string
 	modified []modifiedColumn
 	converts bool // any column may get another character set, or become NOT NULL
+	binary   bool // see factBinary
 }
 
 type modifiedColumn struct{ name, kind string }
@@ -52,6 +53,7 @@ func alteredColumnsOf(sql, database string) (a alteredColumns) {
 	if w.skip("NOWAIT"); w.skip("WAIT") {
 		w.next()
 	}
+	a.binary = namesBinary.MatchString(strings.Join(w, " "))
 	for _, part := range w.split() {
 		switch verb := strings.ToUpper(part.next()); {
 		case verb == "DROP" && !part.is("INDEX", "KEY", "CONSTRAINT", "PRIMARY", "FOREIGN", "CHECK", "PARTITION"):
@@ -90,6 +92,11 @@ func isStrict(status []byte) bool {
 func (s *stream) alterColumns(ctx context.Context, e *replication.QueryEvent) error {
 	a := alteredColumnsOf(string(e.Query), string(e.Schema))
 	n := s.named(a.table)
+	if a.binary {
+		if err := s.log.Note(ctx, n, factBinary); err != nil {
+			return err
+		}
+	}
 	for _, c := range a.modified {
 		a.converts = a.converts || s.d.settings.Recorded(n).Has(c.name)
 		if err := s.log.Note(ctx, n, strings.ToLower(c.name)+factModified+c.kind); err != nil {
@@ -111,9 +118,12 @@ func columnGap(column string, was, is capture.Facts) capture.Gap {
 			types++
 		}
 	}
+	_, viaBinary := was[factBinary]
 	switch from, computed := was[column], is[column+factComputed]; {
 	case types > 1, from != "" && from != is[column] && !keepsValues(from, is[column]):
 		return capture.Gap{Why: fmt.Sprintf("column %q has another type, which may have changed its values", column)}
+	case viaBinary && types > 0 && hasCharset.MatchString(is[column]):
+		return capture.Gap{Why: fmt.Sprintf("column %q may have got other values through the character set binary", column)}
 	case from == "" && types > 0:
 		return capture.Gap{Why: fmt.Sprintf("column %q was added and then altered, which may have changed its values", column)}
 	case from != "" && was[factComputed] != "" && computed != "" && computed != was[column+factComputed]:

@@ -50,6 +50,9 @@ func (d *database) Inspect(ctx context.Context, tables []capture.Name) (*capture
 		err = d.addJSONChecks(c, selected)
 	}
 	if err == nil {
+		err = d.addBinaryDefaults(c, selected)
+	}
+	if err == nil {
 		err = d.checkLogFilters(c)
 	}
 	if err == nil {

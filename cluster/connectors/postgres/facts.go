@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 
@@ -23,6 +22,7 @@ const (
 	factTruncated = "truncated" // the log has had a truncation since; also with its transaction ID appended
 
 	factLastColumn  = "last"         // the highest number of a column, including dropped ones
+	factAlteredBy   = "altered "     // plus the OID of a partition: the transaction that last changed its file or another property
 	factUnpublished = "unpublished " // plus an operation that the publication leaves out: that operation
 )
 
@@ -50,6 +50,8 @@ SELECT nspname, relname, '` + factTable + `', oid::text FROM t` + unloggedFacts 
 UNION ALL SELECT nspname, relname, '` + factLastColumn + `', relnatts::text FROM t
 UNION ALL SELECT c.nspname, c.relname, '` + factLeaf + `' || l.oid, l.relfilenode::text FROM t c JOIN pg_class l ON l.relkind = 'r'
 	AND l.oid = ANY (` + withPartitions + `)
+UNION ALL SELECT c.nspname, c.relname, '` + factAlteredBy + `' || l.oid, l.xmin::text FROM t c JOIN pg_class l ON l.relkind = 'r'
+	AND l.oid = ANY (` + withPartitions + `) WHERE c.relkind = 'p'
 UNION ALL SELECT t.nspname, t.relname, '` + factColumn + `' || a.attnum, a.xmin::text || ' ' || a.attname FROM t
 	JOIN pg_attribute a ON a.attrelid = t.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = ''
 UNION ALL SELECT t.nspname, t.relname, '` + rowPublished + `', a.attname::text FROM t JOIN pg_attribute a ON a.attrelid = t.oid
@@ -176,20 +178,15 @@ func (d *database) compareColumns(ctx context.Context, r capture.Recorded, was, 
 	return g, nil
 }
 
-// leafFacts selects a partition's name, the transaction that last changed its file or another property, the transaction and
-// command that attached it, and whether the user may read it.
-const leafFacts = `SELECT c.oid::regclass, c.xmin, i.xmin, i.cmin, has_table_privilege(c.oid, 'SELECT')
+// leafFacts selects a partition's name, the transaction and command that attached it, and whether the user may read it.
+const leafFacts = `SELECT c.oid::regclass, i.xmin, i.cmin, has_table_privilege(c.oid, 'SELECT')
 	AND has_schema_privilege(c.relnamespace, 'USAGE') FROM pg_class c JOIN pg_inherits i ON i.inhrelid = c.oid WHERE c.oid = $1`
 
 // compareLeaves finds partitions that were attached with rows, and partitions that were truncated individually.
 func (d *database) compareLeaves(ctx context.Context, was, is capture.Facts, leaves []string) (g capture.Gap, err error) {
-	together, err := d.truncatedTogether(ctx, was, leaves)
-	if err != nil {
-		return g, err
-	}
 	for _, oid := range leaves {
 		before, now := was[factLeaf+oid], is[factLeaf+oid]
-		if before == now || oid == is[factTable] || together || before != "" && d.keptRows(ctx, was, oid) {
+		if before == now || oid == is[factTable] || before != "" && d.keptRows(ctx, was, oid) {
 			continue
 		}
 		a, err := d.query(ctx, leafFacts, oid)
@@ -198,30 +195,18 @@ func (d *database) compareLeaves(ctx context.Context, was, is capture.Facts, lea
 		}
 		name := a.text(0, 0)
 		if before == "" {
-			older := fmt.Sprintf("age(xmin) > age('%d'::xid) OR xmin = '%[1]d'::xid AND cmin::text::int8 < %d", a.number(0, 2), a.number(0, 3))
-			if !a.yes(0, 4) || d.hasRow(ctx, name, older, true) {
+			older := fmt.Sprintf("age(xmin) > age('%d'::xid) OR xmin = '%[1]d'::xid AND cmin::text::int8 < %d", a.number(0, 1), a.number(0, 2))
+			if !a.yes(0, 3) || d.hasRow(ctx, name, older, true) {
 				g = g.Plus(capture.Gap{Why: fmt.Sprintf("partition %s was attached, perhaps with rows", name)})
 				continue
 			}
 		}
-		// A new table's file has the table's number. VACUUM FULL makes another file too, but keeps the older rows.
-		older := "age(xmin) > age('" + strconv.FormatInt(a.number(0, 1), 10) + "'::xid)"
-		_, truncated := was[factTruncated]
-		if before != "" && !truncated || (before != "" || now != oid) && (!a.yes(0, 4) || !d.hasRow(ctx, name, older, false)) {
+		// A new table's file has the table's number. Any other must be from a truncation of the whole table, which the log has had.
+		if _, logged := was[factTruncated+is[factAlteredBy+oid]]; !logged && (before != "" || now != oid) {
 			g = g.Plus(capture.Gap{Why: fmt.Sprintf("partition %s was truncated or rewritten", name), Removed: true})
 		}
 	}
 	return g, nil
-}
-
-// truncatedTogether reports whether the files of all partitions come from one truncation of the whole table, which the log has
-// reported.
-func (d *database) truncatedTogether(ctx context.Context, was capture.Facts, leaves []string) (bool, error) {
-	if _, told := was[factTruncated]; !told {
-		return false, nil
-	}
-	a, err := d.query(ctx, "SELECT count(DISTINCT xmin::text) = 1 FROM pg_class WHERE oid = ANY ($1::oid[])", array(leaves))
-	return a.yes(0, 0), err
 }
 
 func array(oids []string) string { return "{" + strings.Join(oids, ",") + "}" }
