@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -115,6 +116,9 @@ func describeLoss(t *placement.Table, l meta.Loss) Loss {
 	return d
 }
 
+// queryTopic matches the internal topics of an application for which statements.IsQueryApp holds. It cannot be stopped for a reset.
+var queryTopic = regexp.MustCompile(`^(sql-[a-z0-9_]*-[0-9]+)-`)
+
 // consequenceOf says what may be wrong after a loss, by the kind of its topic.
 func consequenceOf(t *placement.Table, l meta.Loss) string {
 	switch name, topic := cmp.Or(l.In, l.Name), t.ByID[l.Topic]; {
@@ -129,14 +133,18 @@ func consequenceOf(t *placement.Table, l meta.Loss) string {
 	case name == config.TransactionsTopic:
 		return "transactions may stay open or be incomplete: restart their producers"
 	case strings.HasSuffix(name, "-changelog") || strings.HasSuffix(name, "-repartition"):
+		if query := queryTopic.FindStringSubmatch(name); query != nil {
+			return fmt.Sprintf("the state of SQL query %s may be wrong or empty: drop its view, table or stream, and create it again", query[1])
+		}
 		owner, argument := "its application", "NAME"
 		if app := applicationOf(t, name); app != "" {
 			owner, argument = "application "+app, app
 		}
-		return fmt.Sprintf("the state of %s may be wrong or empty: stop it and run `millstream app reset %s`, "+
-			"or drop and create its SQL query", owner, argument)
+		return fmt.Sprintf("the state of %s may be wrong or empty: stop it and run `millstream app reset %s`", owner, argument)
+	case strings.HasPrefix(name, "connect-") && strings.HasSuffix(name, "-positions"):
+		return "its source connector may repeat or skip records: do what `millstream connect describe` says, if anything"
 	case topic != nil && topic.Config.Compact:
-		return "keys may be missing, and old values or deleted keys may be back: write them again"
+		return "keys may be missing, and old values or deleted keys may be back: write them again, or drop and create the view that does"
 	}
 	return "its consumers and queues miss these records"
 }

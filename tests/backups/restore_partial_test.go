@@ -307,7 +307,7 @@ func TestRestoreWithholdsState(t *testing.T) {
 	check(t, m.Client().DeleteTopic(ctx, changelog))
 	await(t, "the name of the query in its loss", func() bool {
 		losses, err := m.Client().ReviewLosses(ctx)
-		return err == nil && strings.Contains(fmt.Sprint(losses), "app reset sql-totals")
+		return err == nil && strings.Contains(fmt.Sprint(losses), "SQL query sql-totals")
 	})
 	t.Log(cli("sql", "-e", "DROP TABLE totals DELETE TOPIC;"+table))
 	await(t, "the sum and good health", func() bool {

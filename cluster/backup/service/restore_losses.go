@@ -29,7 +29,8 @@ func (r *topicRestore) recordLosses(ctx context.Context, topic *placement.Topic)
 		}
 		if r.withheld.Withheld && len(r.applications()) > 0 {
 			l := r.plan.LossOf(topic.ID, meta.AllPartitions)
-			l.In, l.Detail = config.OffsetsTopic, "the withheld topic was replaced: run `millstream app reset` for each application that reads it"
+			l.In, l.Detail = config.OffsetsTopic, "the withheld topic was replaced: run `millstream app reset` for each application that reads it, "+
+				"and drop and create each such SQL query"
 			losses = append(losses, l)
 		}
 	}

@@ -231,7 +231,7 @@ func (s *shell) reconcile(ctx context.Context, cl *client.Client, p client.Topic
 		return fail(exitPartial, "the partition is recovered, but these are ahead of its end: "+strings.Join(ahead, ", ")).
 			because("the offsets of a group with consumers, and those of an application, cannot be moved").
 			hint("stop a group, then `millstream group reset` to offset %d; an application continues there by itself, and keeps "+
-				"the lost records in its state until `millstream app reset`", end)
+				"the lost records in its state until `millstream app reset`, or until you drop and create its SQL query", end)
 	}
 	if err != nil {
 		return unfinished("its open transactions were not looked at", err)
