@@ -73,10 +73,14 @@ func (w *Worker) AlterOffsets(ctx context.Context, who caller.Who, name string, 
 		if err != nil {
 			return "", fault.New(fault.InvalidRequest, "%w", err).WithHint("write them as they are shown")
 		}
+		remark, err := w.checkEdits(ctx, d, to.Source)
+		if err != nil {
+			return "", err
+		}
 		if err := runner.AlterPositions(ctx, w.bare(d), to); err != nil {
 			return "", err
 		}
-		return "The offsets for this connector have been altered successfully", w.forgetCopies(ctx, d, func(topic string) bool {
+		return "The offsets for this connector have been altered successfully" + remark, w.forgetCopies(ctx, d, func(topic string) bool {
 			return d.recreated(w.ports.Port.Table(), topic) && slices.ContainsFunc(to.Sink, func(p connect.Place) bool { return p.Topic == topic })
 		})
 	})

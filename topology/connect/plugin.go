@@ -54,6 +54,9 @@ type Plugin struct {
 	// Forget removes what a source has created in the external system. It is called when the source offsets are deleted. It may
 	// be nil.
 	Forget func(context.Context, Task) error
+	// CheckOffset rejects a source offset that a user has changed or added, if the source would not continue there. Its error says
+	// what to do instead. was is zero for a new source partition. It does no I/O. It may be nil.
+	CheckOffset func(given Config, was, to Position) error
 
 	Source func(Task) Source
 	// Receive converts a request to the connector's webhook into records, on whichever node gets the request. It authenticates

@@ -23,6 +23,7 @@ func (s *source) beginWithoutSnapshot(ctx context.Context) error {
 	}
 	for _, n := range Sorted(s.ids) {
 		s.beginHistory(s.tables.of(n))
+		s.tables[n].Adopted = s.adopted()
 		if err := s.save(ctx, n); err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -33,6 +34,9 @@ func Source() connect.Plugin {
 			Name: "format", Default: "records", Choices: []string{"records", "lines"}, Doc: "lines uses each line unchanged as a value",
 		}),
 		Check: check, Writes: writes,
+		CheckOffset: func(_ connect.Config, was, to connect.Position) error {
+			return history.CheckCounted(was, to, "set the note to the position that the program should get")
+		},
 		Source: func(t connect.Task) connect.Source { return &source{task: t} },
 	}
 }

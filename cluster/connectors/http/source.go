@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/connectors/web"
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -40,6 +41,15 @@ func Source() connect.Plugin {
 			{Name: "skip.unchanged", Type: connect.Bool, Default: "false", Doc: "without a cursor, skip records that the previous response had"},
 		}, web.Keys()),
 		Validate: validateSource, Check: checkSource, Writes: writesTopic,
+		CheckOffset: func(given connect.Config, was, to connect.Position) error {
+			switch {
+			case cmp.Or(given["cursor.mode"], noCursor) != noCursor:
+				return history.CheckCounted(was, to, "set the note to the cursor that the next request should have")
+			case was.Where != "" || to.Note != "":
+				return history.ErrNoOffsets
+			}
+			return nil
+		},
 		Source: func(t connect.Task) connect.Source { return &source{poller: poller{task: t}} },
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo"
 
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
@@ -60,7 +61,8 @@ func Source() connect.Plugin {
 			}
 			return topics
 		},
-		Source: func(t connect.Task) connect.Source { return &source{task: t} },
+		CheckOffset: checkOffset,
+		Source:      func(t connect.Task) connect.Source { return &source{task: t} },
 	}
 }
 
@@ -75,6 +77,20 @@ func topicOf(c connect.Config, collection string) string {
 type note struct {
 	progress
 	Books collectionState `json:"books"`
+}
+
+func (n *note) parse(text string) bool {
+	return json.Unmarshal([]byte(text), n) == nil && bson.Raw(n.Token).Validate() == nil &&
+		(n.Last == nil || bson.Raw(n.Last).Validate() == nil)
+}
+
+func checkOffset(_ connect.Config, was, to connect.Position) error {
+	const instead = "set offsets that you saved earlier; or set them unchanged, resume the connector, and copy each collection again with " +
+		"`millstream connect snapshot NAME DATABASE.COLLECTION --truncate`"
+	if !new(note).parse(to.Note) {
+		return errors.New(`"note" has no resume token: ` + instead)
+	}
+	return history.CheckCounted(was, to, instead)
 }
 
 // progress is how far the copy and the stream have got.
@@ -115,8 +131,7 @@ func (s *source) Open(ctx context.Context, from connect.Resume) error {
 		if err := s.begin(ctx); err != nil {
 			return err
 		}
-	} else if json.Unmarshal([]byte(p.Note), &n) != nil || bson.Raw(n.Token).Validate() != nil ||
-		n.Last != nil && bson.Raw(n.Last).Validate() != nil {
+	} else if !n.parse(p.Note) {
 		return connect.Fatal(errors.New("the source offset does not belong to mongodb-source: delete the connector's offsets to start over"))
 	} else {
 		s.count, s.at, s.collectionState = p.At[0], n.progress, n.Books

@@ -66,6 +66,13 @@ func TestSessionLasts(t *testing.T) {
 	second := connecttest.Read(t, Source(), task, first.Positions)
 	connecttest.Pairs(t, withoutKeys(second.Next(300)), numbered(300, 600)...)
 	_ = second.Close()
+	restored := connecttest.Read(t, Source(), task, nil)
+	_ = restored.Close()
+	for i, s := range []connect.Source{first.Source, second.Source, restored.Source} {
+		if got := s.(connect.Warner).Warnings(); (got != nil) != (s == restored.Source) {
+			t.Errorf("attempt %d: %v", i, got)
+		}
+	}
 
 	if err := Source().Forget(t.Context(), task); err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"github.com/eclipse/paho.golang/paho"
 
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -47,6 +48,9 @@ func Source() connect.Plugin {
 		Tasks:    func(_ connect.Config, limit int) int { return min(limit, maxSessions) },
 		Writes:   func(c connect.Config) []string { return []string{c["topic"]} },
 		Forget:   forget,
+		CheckOffset: func(_ connect.Config, was, _ connect.Position) error {
+			return history.CheckRemote(was, "publish lost messages again")
+		},
 		Source: func(t connect.Task) connect.Source {
 			inbox := messages.NewInbox[arrival](t.Config.Int("receive.maximum"))
 			return &source{task: t, inbox: inbox, sessions: map[string]*session{}}
@@ -196,6 +200,11 @@ func (s *source) join(ctx context.Context, hello paho.Connect, at connect.Positi
 		s.task.Logger.Warn("the broker has not kept the session: messages since its end are lost", "session", hello.ClientID)
 		s.losses.Add(s.task.Now(), at.Where, fmt.Sprintf("the broker has not kept the session %q, so messages since its end are lost: "+
 			"turn on the broker's persistence, or raise session.expiry.ms", hello.ClientID))
+	}
+	if before == "" && one.connack.SessionPresent {
+		s.task.Logger.Warn("the broker has a session of which the connector has no offset", "session", hello.ClientID)
+		s.losses.Add(s.task.Now(), at.Where, fmt.Sprintf("the broker already has the session %q, but the connector has no offset of it, "+
+			"as after a restore: publish the messages again that the topic lacks", hello.ClientID))
 	}
 	for _, filter := range filters {
 		// Retained messages come with a new subscription only.

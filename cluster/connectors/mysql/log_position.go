@@ -60,6 +60,15 @@ func parseLogPosition(point capture.Point) (*logPosition, error) {
 	return p, nil
 }
 
+// checkPoint rejects a point whose parts disagree: the server sends the log from Note, and changes up to At are skipped.
+func checkPoint(to capture.Point) error {
+	p, err := parseLogPosition(to)
+	if err == nil && p.point().At != to.At {
+		err = fmt.Errorf(`"note" has the position in the binlog, and "at" must agree, which is %d for this note: change both`, p.point().At)
+	}
+	return err
+}
+
 // String returns the server's notation.
 func (p *logPosition) String() string {
 	switch p.kind {

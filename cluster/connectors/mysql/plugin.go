@@ -32,6 +32,7 @@ func Source() connect.Plugin {
 		},
 		Foreign: append(capture.Foreign("database"), foreign...), Adapt: capture.Adapt, Warn: capture.Warn, Changes: true, Snapshots: true,
 		Check: check, Advise: advise,
+		CheckOffset: capture.CheckOffset(checkPoint),
 		Source: func(t connect.Task) connect.Source {
 			d := newDatabase(t)
 			return capture.NewSource(t, d.settings, d)

@@ -11,6 +11,7 @@ import (
 	natsgo "github.com/nats-io/nats.go"
 
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -52,6 +53,12 @@ func Source() connect.Plugin {
 			return limit
 		},
 		Writes: func(c connect.Config) []string { return []string{c["topic"]} },
+		CheckOffset: func(given connect.Config, _, _ connect.Position) error {
+			if given["stream"] == "" {
+				return history.ErrNoOffsets
+			}
+			return nil
+		},
 		Source: func(t connect.Task) connect.Source {
 			if t.Config["stream"] != "" {
 				return &streamSource{task: t, inbox: messages.NewInbox[stored](inboxMessages)}

@@ -3,6 +3,7 @@ package postgres
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -27,6 +28,7 @@ type database struct {
 	slot, publication string
 	system            string // the identifier of the server's cluster: the Note of every point
 	begun             bool   // a source offset exists, so the publication cannot be recreated
+	adopted           bool   // Start has found the slot
 	version           int64  // server_version_num
 	types             map[int64]*pgType
 	told              map[connect.Problem]bool
@@ -155,6 +157,7 @@ func (d *database) Start(ctx context.Context) (capture.Point, error) {
 		return capture.Point{}, err
 	}
 	if slot != nil && slot.confirmed > 0 {
+		d.adopted = true
 		return capture.Point{At: slot.confirmed, Note: d.system}, nil
 	}
 	conn, err := d.connect(ctx, true)
@@ -164,6 +167,17 @@ func (d *database) Start(ctx context.Context) (capture.Point, error) {
 	defer disconnect(conn)
 	point, _, err := d.makeSlot(ctx, conn, quote(d.slot)+" LOGICAL pgoutput NOEXPORT_SNAPSHOT")
 	return point, err
+}
+
+// Adopted implements capture.Adopter.
+func (d *database) Adopted() bool { return d.adopted }
+
+// checkPoint leaves it to Connect to compare the point with the slot.
+func checkPoint(to capture.Point) error {
+	if to.Note == "" {
+		return errors.New(`"note" needs the server's system identifier`)
+	}
+	return nil
 }
 
 // makeSlot creates the slot, which waits for open write transactions to end.

@@ -43,6 +43,7 @@ func Source() connect.Plugin {
 		}...),
 		Foreign: slices.Concat(capture.Foreign("schema"), foreign), Adapt: capture.Adapt, Warn: warn, Changes: true, Snapshots: true,
 		Validate: validate, Check: check, Forget: forget,
+		CheckOffset: capture.CheckOffset(checkPoint),
 		Source: func(t connect.Task) connect.Source {
 			d := newDatabase(t)
 			return capture.NewSource(t, d.settings, d)

@@ -23,19 +23,20 @@ import (
 // Redis lists a task's marks oldest first.
 const markForm = "%d:%010d.%016d:%s"
 
+const anyMark = "acknowledged:"
+
 // markPrefix differs between the connectors that share a group.
 func (s *source) markPrefix() string {
-	return fmt.Sprintf("acknowledged:%.6x:", sha256.Sum256([]byte(s.task.ClusterID+" "+s.task.Connector)))
+	return fmt.Sprintf(anyMark+"%.6x:", sha256.Sum256([]byte(s.task.ClusterID+" "+s.task.Connector)))
 }
 
 // checkMarks fails if this task, or a removed one in its share, has acknowledged entries that the cluster does not have.
-func (s *source) checkMarks(ctx context.Context, from connect.Resume, stream string, consumers []any) error {
+func (s *source) checkMarks(ctx context.Context, from connect.Resume, stream string, consumers []string) error {
 	var skips []string
-	for _, consumer := range consumers {
+	for _, name := range consumers {
 		var task int
 		var at connect.Mark
 		var id string
-		name, _ := redigo.String(element(consumer, 1), nil)
 		if _, err := fmt.Sscanf(name, s.markPrefix()+markForm, &task, &at[0], &at[1], &id); err != nil {
 			continue
 		}
@@ -70,14 +71,20 @@ func (s *source) checkMarks(ctx context.Context, from connect.Resume, stream str
 
 // isRewound reports whether the group is known to deliver an entry again.
 func (s *source) isRewound(ctx context.Context, stream, id string) bool {
+	last := s.lastDelivered(ctx, stream)
+	return last != "" && compareIDs(last, id) < 0
+}
+
+// lastDelivered returns the group's position, or "" if the server does not report it.
+func (s *source) lastDelivered(ctx context.Context, stream string) string {
 	groups, _ := s.do(ctx, cmd("XINFO", "GROUPS", stream))
 	for _, g := range list(groups) {
 		if name, _ := redigo.String(field(g, "name"), nil); name == s.group {
-			last, err := redigo.String(field(g, "last-delivered-id"), nil)
-			return err == nil && compareIDs(last, id) < 0
+			last, _ := redigo.String(field(g, "last-delivered-id"), nil)
+			return last
 		}
 	}
-	return false
+	return ""
 }
 
 // moveMark must precede the acknowledgement of a stream's entries, of which id is the last. It deletes first, so that marks cannot pile up

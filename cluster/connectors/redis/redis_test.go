@@ -262,7 +262,7 @@ func TestTrimmedEntries(t *testing.T) {
 	}
 }
 
-// Goal: a source whose offsets have gone back waits, and both remedies work; a crash and other readers are no alarm.
+// Goal: a source whose offsets have gone back waits, and both remedies work; a crash is no alarm, and a new reader only warns.
 // Method: task attempts start from the same offsets, before and after the next entry is acknowledged.
 func TestOlderOffsetsWait(t *testing.T) {
 	for _, c := range []struct {
@@ -299,8 +299,8 @@ func TestOlderOffsetsWait(t *testing.T) {
 		skip := readAndGoBack()
 		other := task
 		other.Connector = "other"
-		if got := connecttest.Read(t, Source(), other, nil).Source.(*source).Warnings(); got != nil {
-			t.Error(got)
+		if got := connecttest.Read(t, Source(), other, nil).Source.(*source).Warnings(); (got != nil) != (c.group != "") {
+			t.Error(c, got)
 		}
 		w.do(skip[0], redigo.Args{}.AddFlat(skip[1:])...)
 		connecttest.Read(t, Source(), task, first.Positions)

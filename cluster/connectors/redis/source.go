@@ -11,6 +11,7 @@ import (
 	redigo "github.com/gomodule/redigo/redis"
 
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -46,6 +47,9 @@ func Source() connect.Plugin {
 		Tasks:  func(_ connect.Config, limit int) int { return limit },
 		Writes: func(c connect.Config) []string { return []string{c["topic"]} },
 		Forget: forget,
+		CheckOffset: func(_ connect.Config, was, _ connect.Position) error {
+			return history.CheckRemote(was, "run `XGROUP SETID STREAM GROUP ID` in Redis, with the redis.id header of the last record to keep")
+		},
 		Source: func(t connect.Task) connect.Source {
 			return &source{task: t, group: group(t), name: consumerPrefix + strconv.Itoa(t.Number), marks: map[string][]string{}}
 		},
@@ -99,6 +103,8 @@ type source struct {
 	scans   []scan           // run before new entries are read
 	claimed time.Time
 	marks   map[string][]string // this task's, by stream, oldest first; see moveMark
+	tail    history.Tail        // nil once it is read
+	newest  map[string]string   // see newestStored
 
 	at      connect.Mark // {task attempt, entries read in it}
 	unacked []entryID    // the newest of those entries
@@ -155,18 +161,29 @@ func (s *source) join(ctx context.Context, from connect.Resume, stream string) e
 	if s.task.Number == 0 {
 		s.miss(stream, s.trimmedUnread(ctx, stream))
 	}
-	consumers, err := redigo.Values(s.do(ctx, cmd("XINFO", "CONSUMERS", stream, s.group)))
+	if err := s.checkGroup(ctx, from, stream); err != nil {
+		return err
+	}
+	consumers, err := s.consumers(ctx, stream)
 	if err != nil {
 		return err
 	}
-	for _, consumer := range consumers {
-		name, _ := redigo.String(element(consumer, 1), nil)
+	for _, name := range consumers {
 		number, ours := strings.CutPrefix(name, consumerPrefix)
 		if n, err := strconv.Atoi(number); ours && err == nil && n%s.task.Count == s.task.Number {
 			s.scans = append(s.scans, scan{stream, name, "0"})
 		}
 	}
 	return s.checkMarks(ctx, from, stream, consumers)
+}
+
+func (s *source) consumers(ctx context.Context, stream string) (names []string, _ error) {
+	all, err := redigo.Values(s.do(ctx, cmd("XINFO", "CONSUMERS", stream, s.group)))
+	for _, consumer := range all {
+		name, _ := redigo.String(element(consumer, 1), nil)
+		names = append(names, name)
+	}
+	return names, err
 }
 
 // trimmedUnread returns how many entries were trimmed before they were delivered to the group. It is 0 if the server does not

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/proto/pattern"
 	"github.com/millstream-io/millstream/topology/connect"
 )
@@ -49,6 +50,12 @@ func Source(dialects ...Dialect) connect.Plugin {
 				topics = append(topics, topicOf(c, parseTableName(name).name))
 			}
 			return topics
+		},
+		CheckOffset: func(given connect.Config, was, to connect.Position) error {
+			if given["mode"] == "bulk" {
+				return history.ErrNoOffsets
+			}
+			return history.CheckCounted(was, to, "set the columns in the note to the values of the last row to keep")
 		},
 		Source: func(t connect.Task) connect.Source { return &source{dialects: dialects, task: t} },
 	}

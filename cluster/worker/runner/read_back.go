@@ -37,7 +37,7 @@ func (s topicReader) Replay(ctx context.Context, topic string, see func(*connect
 		return nil
 	}
 	var r connect.Record
-	return s.visit(ctx, t, false, func(f *fetched) error {
+	return s.visit(ctx, t, 0, func(f *fetched) error {
 		if bad := s.decode(f, &r); bad.err != nil {
 			return bad.err
 		}
@@ -65,7 +65,7 @@ func (s topicReader) LastWriters(ctx context.Context) (map[string]string, error)
 		if !exists || s.badName(t.Name) != nil {
 			continue
 		}
-		if err := s.visit(ctx, t, true, func(f *fetched) error {
+		if err := s.visit(ctx, t, 1, func(f *fetched) error {
 			if by, captured := origin.Captured(f.Headers); captured && lastRefuser(f.Headers) == "" && writers[t.Name] != s.name {
 				writers[t.Name] = string(by.Source)
 			}
@@ -77,20 +77,20 @@ func (s topicReader) LastWriters(ctx context.Context) (map[string]string, error)
 	return writers, nil
 }
 
-// visit reads each partition up to its present end, or only its last batch.
-func (s topicReader) visit(ctx context.Context, t *placement.Topic, onlyLast bool, see func(*fetched) error) error {
+// visit reads each partition up to its present end. If last is not 0, it reads only the batches of that many offsets.
+func (s topicReader) visit(ctx context.Context, t *placement.Topic, last record.Offset, see func(*fetched) error) error {
 	ends, err := s.topicEnds(ctx, t)
 	for p := 0; err == nil && p < len(ends); p++ {
 		f, from := fetched{part: &part{topic: t, number: p}}, record.Offset(0)
-		if onlyLast {
-			from = max(0, ends[p]-1)
+		if last > 0 {
+			from = max(0, ends[p]-last)
 		}
 		_, err = s.scan(ctx, t, p, from, func(record.Offset) record.Offset { return ends[p] }, func(b record.Batch) error {
 			if b.Control() || b.Count() == 0 {
 				return nil
 			}
 			for r, err := range b.Records(0) {
-				if err != nil && onlyLast { // no connector has written it
+				if err != nil && last > 0 { // no connector has written it
 					return nil
 				}
 				f.Record = r

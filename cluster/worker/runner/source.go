@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/origin"
@@ -42,6 +43,9 @@ func runSource(s *taskEnv, t times) error {
 	r.rewoundAt, r.gapWarnings = w.rewoundAt, &w.gapWarnings
 	if err := r.awaitRewind(); err != nil {
 		return err
+	}
+	if plugin, ok := r.plugin.(history.TailReader); ok {
+		plugin.SetTail(w.readTail)
 	}
 	r.encoder.capture, _ = s.attach(r.plugin)
 	end, err := t.open(s, func(ctx context.Context) error { return r.plugin.Open(ctx, from) })

@@ -368,10 +368,15 @@ func (r *source) awaitRewind() error {
 	return nil
 }
 
-// rewindWarnings has none for change data capture, which fails if the database's log does not continue at its offset.
+// rewindWarnings has none for the capture of tables, which fails if the database's log does not continue at its offset.
 func (r *source) rewindWarnings() []string {
-	if r.rewoundAt == 0 || r.Plugin.Changes || r.Task.Now().Sub(time.Unix(r.rewoundAt, 0)) >= forkWarningTime {
+	_, tables := r.plugin.(connect.Describer)
+	if r.rewoundAt == 0 || tables || r.Task.Now().Sub(time.Unix(r.rewoundAt, 0)) >= forkWarningTime {
 		return nil
+	}
+	if r.Plugin.Changes {
+		return []string{"the source's offsets were restored or recovered: it reads the later changes again, so check targets without " +
+			"keys for duplicates"}
 	}
 	return []string{"the source's offsets were restored or recovered: the topics lack what it had read after them, unless the external " +
 		"system still offers that; send acknowledged messages again, and put back deleted or rotated files, objects and rows"}
