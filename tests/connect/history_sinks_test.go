@@ -259,6 +259,14 @@ type checkedSink struct {
 }
 
 func newSinks(t *testing.T, binary string) *sinks {
+	s := plannedSinks(t, binary)
+	s.topic(t, "numbers")
+	s.createAll()
+	return s
+}
+
+// plannedSinks creates neither the sinks nor their topic.
+func plannedSinks(t *testing.T, binary string) *sinks {
 	w := newBackedUpWorld(t, binary)
 	s := &sinks{world: w, all: map[string]*checkedSink{
 		"file": w.fileSink(), "s3": w.s3Sink(), "keyed": w.keyedSink(), "nats": natsSink(t), "mongodb": mongoSink(t), "http": httpSink(t),
@@ -269,12 +277,14 @@ func newSinks(t *testing.T, binary string) *sinks {
 			arrived: func() []int { return to.numbers("SELECT n FROM numbers") },
 		}
 	}
-	w.topic(t, "numbers")
+	return s
+}
+
+func (s *sinks) createAll() {
 	for name, sink := range s.all {
 		sink.config["name"], sink.config["topics"] = name, "numbers"
-		w.create(t, sink.config)
+		s.create(s.t, sink.config)
 	}
-	return s
 }
 
 func (s *sinks) survive(b setback, times int) {

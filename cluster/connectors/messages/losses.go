@@ -14,7 +14,10 @@ const (
 )
 
 // Losses holds warnings about past events, for a connect.Warner. The zero value is empty. It is not safe for concurrent use.
-type Losses struct{ bySubject map[string]loss }
+type Losses struct {
+	Keep      func(subject, warning string) // of a history.Reporter; may be nil
+	bySubject map[string]loss
+}
 
 type loss struct {
 	warning string
@@ -28,6 +31,9 @@ func (l *Losses) Add(now time.Time, subject, warning string) {
 	}
 	if _, known := l.bySubject[subject]; known || len(l.bySubject) < maxLosses {
 		l.bySubject[subject] = loss{warning, now}
+		if l.Keep != nil {
+			l.Keep(subject, warning)
+		}
 	}
 }
 

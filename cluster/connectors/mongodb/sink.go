@@ -66,6 +66,9 @@ func (s *sink) Close() error { return s.db.close() }
 
 func (s *sink) Warnings() []string { return s.losses.Warnings(s.task.Now()) }
 
+// ReportTo implements history.Reporter.
+func (s *sink) ReportTo(keep func(subject, warning string)) { s.losses.Keep = keep }
+
 // bulk holds the writes of a batch for one collection.
 type bulk struct {
 	collection string

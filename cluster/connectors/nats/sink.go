@@ -197,6 +197,9 @@ func (s *sink) await(window []inFlight, refused *connect.Refused) error {
 
 func (s *sink) Warnings() []string { return s.losses.Warnings(s.task.Now()) }
 
+// ReportTo implements history.Reporter.
+func (s *sink) ReportTo(keep func(subject, warning string)) { s.losses.Keep = keep }
+
 func (s *sink) message(r *connect.Record) (*natsgo.Msg, error) {
 	subject, err := s.subject.Fill(r)
 	if err != nil {

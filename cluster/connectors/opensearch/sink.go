@@ -247,6 +247,9 @@ func (s *sink) Figures() map[string]int64 {
 
 func (s *sink) Warnings() []string { return s.losses.Warnings(s.task.Now()) }
 
+// ReportTo implements history.Reporter.
+func (s *sink) ReportTo(keep func(subject, warning string)) { s.losses.Keep = keep }
+
 func (s *sink) Close() error {
 	s.client.Close()
 	return nil

@@ -94,7 +94,9 @@ type sink struct {
 
 	superseded  map[connect.Place]bool // changes that are left out if the database rejects them
 	waiting     map[connect.Place]waiting
-	differences map[string]difference // by id
+	differences map[string]difference   // by id
+	copies      map[string]*copiedTopic // by name
+	recreated   map[string]bool         // by topic; see findRecreated
 }
 
 // warn sets a warning for the rest of the task attempt.
@@ -128,6 +130,12 @@ func (s *sink) Open(ctx context.Context, parts []connect.Partition) error {
 	s.offsetStore.db, s.offsetStore.name = &s.db, parseTableName(s.task.Config["offsets.table"])
 	return s.db.bounded(ctx, func() error {
 		if err := s.offsetStore.open(s.task.Connector, parts); err != nil {
+			return err
+		}
+		if err := s.findRecreated(parts); err != nil {
+			return err
+		}
+		if err := s.findOldCopies(parts); err != nil {
 			return err
 		}
 		return s.loadDifferences()

@@ -24,7 +24,7 @@ import (
 )
 
 // difference is a stored warning.
-type difference struct{ table, text string }
+type difference struct{ table, text, reading string }
 
 const lacksValue = "table %q has a new row without a large (TOAST) value that its source has not sent: read the table again with %s"
 
@@ -59,7 +59,7 @@ func (s *sink) loadDifferences() error {
 	own := slices.Collect(maps.Values(s.offsetStore.ids))
 	for _, row := range rows {
 		if slices.Contains(own, cellText(row[3])) {
-			s.differences[cellText(row[0])] = difference{cellText(row[1]), cellText(row[2])}
+			s.differences[cellText(row[0])] = difference{cellText(row[1]), cellText(row[2]), cellText(row[1])}
 		}
 	}
 	return err
@@ -68,7 +68,7 @@ func (s *sink) loadDifferences() error {
 func (s *sink) differenceWarnings() (all []string) {
 	for _, d := range s.differences {
 		all = append(all, fmt.Sprintf("%s (to clear this warning, run `UPDATE %s SET next_offset = 0 WHERE reading = '%s'` and restart the "+
-			"sink's tasks)", d.text, s.db.table(s.offsetStore.name), d.table))
+			"sink's tasks)", d.text, s.db.table(s.offsetStore.name), d.reading))
 	}
 	slices.Sort(all)
 	return slices.Compact(all)
@@ -76,8 +76,14 @@ func (s *sink) differenceWarnings() (all []string) {
 
 // transact applies edits, and stores their offsets and warnings, in one transaction.
 func (s *sink) transact(records []connect.Record, edits []*edit, apply func([]*edit) error) error {
+	if err := s.noteCopies(edits); err != nil {
+		return err
+	}
 	before := maps.Clone(s.differences)
 	err := s.offsetStore.write(records, func() error {
+		if err := s.checkPlaces(edits); err != nil {
+			return err
+		}
 		if err := apply(edits); err != nil {
 			return err
 		}
@@ -110,7 +116,7 @@ func (s *sink) storeDifferences(e *edit) (err error) {
 		}
 	}
 	for subject, text := range e.differences {
-		id, d := s.differenceID(e, subject), difference{s.differenceID(e, ""), text}
+		id, d := s.differenceID(e, subject), difference{s.differenceID(e, ""), text, s.differenceID(e, "")}
 		if _, known := s.differences[id]; known || err != nil {
 			continue
 		}

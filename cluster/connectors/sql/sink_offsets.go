@@ -127,8 +127,8 @@ func (b *offsetStore) checkKeys(p connect.Partition, stored string, next record.
 	_, then := history.Split(stored)
 	_, now := history.Split(b.readings[p])
 	if shared := now.Shared(then, next); b.keyed && shared < next {
-		return fmt.Errorf("%s/%d was restored or recovered, and with pk.mode=kafka new records would replace its rows from offset %d on: "+
-			"move those rows away, then run `UPDATE %s SET next_offset = %d WHERE id = '%s'`",
+		return fmt.Errorf("%s/%d was recreated, restored or recovered, and with pk.mode=kafka new records would replace its rows "+
+			"from offset %d on: move those rows away, then run `UPDATE %s SET next_offset = %d WHERE id = '%s'`",
 			p.Topic, p.Number, shared, b.db.table(b.name), shared, b.ids[p])
 	}
 	return nil

@@ -12,6 +12,10 @@ const (
 	// MinGap is how many missing epochs count as a fork. It is well below Gap, because a recovery counts from the epoch of a survivor,
 	// which may have missed elections.
 	MinGap = Gap / 4
+	// ReplicaGap is how many replica ids a restore or a recovery of a cluster skips.
+	ReplicaGap record.ReplicaID = 1_000_000
+	// ProducerGap is how many producer ids it skips.
+	ProducerGap record.ProducerID = 1_000_000_000
 )
 
 // Log is a partition as its leader describes it.

@@ -16,6 +16,12 @@ type Rewriter interface {
 	SentBefore(Ends)
 }
 
+// Reporter is a connect.Bookkeeper whose warnings of past events outlast its task attempt.
+type Reporter interface {
+	// ReportTo is called before Open. keep blocks, and may be called only during a call of the sink's methods, and not concurrently.
+	ReportTo(keep func(subject, warning string))
+}
+
 // Boundary returns the first offset, from the given one on, at which a leader epoch or the log ends.
 func (l Log) Boundary(from record.Offset) (at record.Offset, err error) {
 	at = max(from, l.End)

@@ -37,6 +37,7 @@ type part struct {
 	newEpoch bool // leaderEpoch may not be committed yet
 
 	copyState copyState
+	ancestry  ancestry // known only if the sink had no lineage
 }
 
 func (p *part) name() connect.Partition {

@@ -39,12 +39,16 @@ const (
 	noteForm    = "connect epoch=%d topic=%s reading=%x offset=%d"
 	lineageForm = " leader=%d cluster=%x forked=%d inferred=%t fetched=%d"
 	boundForm   = " sent=%d scope=%d exceeded=%d in=%d assumed=%d doubted=%d"
+	incidentKey = " incidents="
 )
 
 func (n note) String() string {
-	return fmt.Sprintf(noteForm+lineageForm+boundForm+"%s",
+	if n.incidents != "" {
+		n.incidents = incidentKey + n.incidents
+	}
+	return fmt.Sprintf(noteForm+lineageForm+boundForm+"%s%s",
 		n.epoch, n.topic, n.reading, n.offset, n.leaderEpoch, n.cluster, n.forkedAt, n.inferred, n.fetched,
-		n.sent, n.scope, n.exceeded, n.sentEpoch, n.assumed, n.doubted, n.branch)
+		n.sent, n.scope, n.exceeded, n.sentEpoch, n.assumed, n.doubted, n.incidents, n.branch)
 }
 
 // noteOf parses the metadata of a committed offset. ours is false if no sink has committed that offset.
@@ -52,6 +56,7 @@ func noteOf(o broker.CommitOffset) (n note, ours bool) {
 	_, err := fmt.Sscanf(o.Metadata, noteForm, &n.epoch, &n.topic, &n.reading, &n.offset)
 	if text, branch := history.Split(o.Metadata); err == nil && strings.Contains(text, " leader=") {
 		n.branch = branch
+		_, n.incidents, _ = strings.Cut(text, incidentKey)
 		_, err = fmt.Sscanf(text[strings.Index(text, " leader="):], lineageForm,
 			&n.leaderEpoch, &n.cluster, &n.forkedAt, &n.inferred, &n.fetched)
 		if i := strings.Index(text, " sent="); i >= 0 && err == nil {
@@ -140,6 +145,9 @@ func (k *sink) resumePart(ctx context.Context, p *part) error {
 		n.leaderEpoch, n.fetched = 0, 0
 	}
 	l, err := k.logSince(ctx, p.topic, p.number, n.leaderEpoch, max(p.stored.Offset, n.fetched))
+	if err == nil && n.leaderEpoch == 0 {
+		p.ancestry, err = k.ancestryOf(ctx, p)
+	}
 	if err == nil {
 		err = p.locate(l, k.table.ClusterID, k.Task.Now())
 	}

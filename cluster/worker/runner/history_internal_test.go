@@ -27,7 +27,7 @@ func TestNotesRoundTrip(t *testing.T) {
 		old := note{epoch: random.Uint64(), topic: "a-_B", reading: random.Uint64(), offset: record.Offset(random.Int64())}
 		n := old
 		n.lineage = lineage{leaderEpoch: record.Epoch(random.Int32()), cluster: random.Uint32(), forkedAt: random.Int64(), inferred: i%2 == 0}
-		n.fetched = record.Offset(random.Int64())
+		n.fetched, n.incidents = record.Offset(random.Int64()), strings.Repeat("e-_", i%5)
 		n.sentBound = sentBound{record.Offset(random.Int64()), boundScope(i % 4), random.Int64(), record.Epoch(i), assumedAll, random.Int64()}
 		for range i % 3 {
 			n.branch = n.branch.Fork(record.Offset(random.Int64()), "event")
@@ -139,6 +139,30 @@ func TestLocate(t *testing.T) {
 	}
 }
 
+// Goal: the first record has a suffix only if its log is younger than a restore, and 0.3.0 has not read it. Method: a table.
+func TestInferLineage(t *testing.T) {
+	fresh, restored := logWithEpochs(0, 2, 0), logWithEpochs(0, 2, 0, 1002, 50)
+	for name, c := range map[string]struct {
+		ancestry                ancestry
+		log                     history.Log
+		upgraded, suffix, warns bool
+	}{
+		"never restored":   {ancestry{}, fresh, false, false, false},
+		"created later":    {ancestry{restores: 1}, fresh, false, true, true},
+		"read by 0.3.0":    {ancestry{restores: 1}, fresh, true, false, true},
+		"signs expired":    {ancestry{possible: true}, fresh, false, false, true},
+		"in the backup":    {ancestry{restores: 1}, restored, false, false, true},
+		"between restores": {ancestry{restores: 2}, restored, false, true, true},
+		"restored empty":   {ancestry{}, logWithEpochs(0, 1002, 0), false, true, true},
+	} {
+		p := &part{topic: &placement.Topic{}, ancestry: c.ancestry}
+		err := p.inferLineage(c.log, "c", c.upgraded, time.Unix(1, 0))
+		if err != nil || (p.branch.Suffix(0) != "") != c.suffix || p.inferred != c.warns {
+			t.Errorf("%s: %+v, %v", name, p.lineage, err)
+		}
+	}
+}
+
 // Goal: stored lineages and rows stay readable. Method: the sample of their first format.
 func TestStoredHistory(t *testing.T) {
 	sample, err := os.ReadFile("../../../tests/stored/testdata/connector-history-1.txt")
@@ -147,7 +171,7 @@ func TestStoredHistory(t *testing.T) {
 	}
 	lines := strings.Split(strings.TrimSpace(string(sample)), "\n")
 	bound := sentBound{12, boundExact, 13, 14, 16, 15}
-	want := note{1, "a", 15, 7, lineage{2002, 16, 9, true, history.Branch{ID: "c", Parent: "b", Start: 5}, 11, bound}}
+	want := note{1, "a", 15, 7, lineage{2002, 16, 9, true, history.Branch{ID: "c", Parent: "b", Start: 5}, 11, bound, "e30"}}
 	if got, ours := noteOf(broker.CommitOffset{Offset: 7, Metadata: lines[0]}); !ours || got != want {
 		t.Error(got)
 	}

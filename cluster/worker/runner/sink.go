@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/record"
@@ -39,6 +40,8 @@ type sink struct {
 	heldTopics heldTopics // of the whole attempt
 
 	fetchedAt time.Time // when commitPaced last committed
+
+	reported map[uint32]time.Time // when keepIncident last stored each subject
 
 	// The next Write.
 	records []connect.Record
@@ -80,6 +83,10 @@ func (k *sink) run() error {
 		names[i] = p.name()
 	}
 	k.plugin = k.Plugin.Sink(k.Task)
+	if plugin, ok := k.plugin.(history.Reporter); ok {
+		k.reported = map[uint32]time.Time{}
+		plugin.ReportTo(k.keepIncident)
+	}
 	if err := k.beginBounds(); err != nil {
 		return err
 	}

@@ -44,6 +44,7 @@ type lineage struct {
 	branch      history.Branch
 	fetched     record.Offset // how far the target may have records that a power cut can take; see commitFetched
 	sentBound
+	incidents string // see keepIncident
 }
 
 // lastNote returns the note of p.stored, with the copy of the lineage if it has none. ours is as in noteOf.
@@ -78,25 +79,12 @@ func (p *part) locate(l history.Log, clusterID string, now time.Time) error {
 		p.forkAt(fork, now)
 		p.next = min(p.next, max(fork, l.Start))
 	} else if n.leaderEpoch == 0 {
-		err = p.inferLineage(l, ours, now)
+		err = p.inferLineage(l, clusterID, ours, now)
 	}
 	if p.next < 0 || p.next > l.End {
 		p.next = l.Start
 	}
 	p.done, p.durable = p.next, p.next
-	return err
-}
-
-// inferLineage is for a sink that has no lineage. It also warns if a fork may have expired. After an upgrade, the ids of 0.3.0 stay.
-func (p *part) inferLineage(l history.Log, upgraded bool, now time.Time) error {
-	if _, possible, err := l.FirstFork(0, 0); !possible {
-		return err
-	}
-	p.forkedAt, p.inferred = now.Unix(), true
-	fork, forked, err := l.FirstGap()
-	if forked && !upgraded {
-		p.branch = p.branch.Fork(fork, fmt.Sprint(rand.Uint64()))
-	}
 	return err
 }
 
@@ -133,8 +121,8 @@ func (k *sink) copyLineages(ctx context.Context) error {
 	for _, p := range k.parts {
 		_, there := k.Port.Table().TopicByID(p.topic.ID)
 		n := p.lineageNote()
-		n.fetched, n.sentBound = 0, sentBound{} // they would double the commits
-		if there && n != p.copied && (p.leaderEpoch >= history.Gap || p.branch.ID != "") {
+		n.fetched, n.sentBound, n.incidents = 0, sentBound{}, "" // they would double the commits
+		if there && n != p.copied && (p.leaderEpoch >= history.Gap || p.branch.ID != "" || p.inferred) {
 			o := offsetOf(p.name(), -1)
 			o.Metadata = n.String()
 			offsets, due[p] = append(offsets, o), n
@@ -192,9 +180,10 @@ func (s *taskEnv) followEpoch(ctx context.Context, p *part, epoch record.Epoch) 
 // maxForksNamed limits the partitions in one warning. The node's log has all.
 const maxForksNamed = 10
 
-// forkWarnings has a warning for each topic that has recently forked, and one for each that probably has.
+// forkWarnings has a warning for each topic that has recently forked, one for each that probably has, and earlier incidents.
 func (k *sink) forkWarnings() (warnings []string) {
 	forks := map[string][]string{}
+	warnings = k.earlierIncidents()
 	for _, p := range k.parts {
 		if k.isRecent(p.exceeded) {
 			warnings = append(warnings, p.exceededWarning())
@@ -205,8 +194,8 @@ func (k *sink) forkWarnings() (warnings []string) {
 		switch name := p.topic.Name; {
 		case !k.isRecent(p.forkedAt):
 		case p.inferred:
-			warnings = append(warnings, fmt.Sprintf("topic %s was probably once restored or recovered, and may use offsets again, but the "+
-				"sink has no record of that: unless the target is new, check it for missing and repeated records", name))
+			warnings = append(warnings, fmt.Sprintf("topic %s or its cluster was probably once restored or recovered, so it may use offsets "+
+				"again, but the sink has no record of that: unless the target is new, check it for lost, missing and repeated records", name))
 		default:
 			forks[name] = append(forks[name], fmt.Sprintf("partition %d from %d on", p.number, p.branch.Start))
 		}

@@ -1,0 +1,66 @@
+package runner
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"hash/crc32"
+	"maps"
+	"time"
+)
+
+// The warnings of a history.Reporter tell of events that the next task attempt cannot find again, such as a replaced document. So they
+// are committed with the offset of the task's first partition.
+
+const (
+	// maxIncidentBytes keeps a note below the 4096 bytes of an offset's metadata. Further warnings end with their attempt.
+	maxIncidentBytes = 3000
+	// incidentInterval is the least time between the commits for one subject.
+	incidentInterval = time.Minute
+)
+
+// incident is stored under the checksum of its subject.
+type incident struct {
+	Warning string `json:"warning"`
+	At      int64  `json:"at"` // in Unix seconds
+}
+
+// recentIncidents decodes lineage.incidents.
+func (k *sink) recentIncidents(p *part) (all map[uint32]incident) {
+	if text, err := base64.RawURLEncoding.DecodeString(p.incidents); err != nil || len(text) == 0 || json.Unmarshal(text, &all) != nil {
+		return nil
+	}
+	maps.DeleteFunc(all, func(_ uint32, i incident) bool { return !k.isRecent(i.At) })
+	return all
+}
+
+// keepIncident commits at once, since the plugin may be about to overwrite the evidence.
+func (k *sink) keepIncident(subject, warning string) {
+	id, now, p := crc32.ChecksumIEEE([]byte(subject)), k.Task.Now(), k.parts[0]
+	if now.Sub(k.reported[id]) < incidentInterval {
+		return
+	}
+	all := map[uint32]incident{}
+	maps.Copy(all, k.recentIncidents(p))
+	k.reported[id], all[id] = now, incident{k.shown([]string{warning})[0], now.Unix()}
+	text, _ := json.Marshal(all) // these types cannot fail
+	if encoded := base64.RawURLEncoding.EncodeToString(text); len(encoded) <= maxIncidentBytes {
+		p.incidents = encoded
+		_ = k.commit(k.calls, false) // the next commit repeats it, and reports a lasting error
+	}
+}
+
+// earlierIncidents returns the warnings that this plugin does not have itself, and drops the expired ones.
+func (k *sink) earlierIncidents() (warnings []string) {
+	for _, p := range k.parts {
+		all := k.recentIncidents(p)
+		if len(all) == 0 {
+			p.incidents = ""
+		}
+		for id, i := range all {
+			if k.reported[id].IsZero() {
+				warnings = append(warnings, i.Warning)
+			}
+		}
+	}
+	return warnings
+}
