@@ -151,6 +151,30 @@ func TestJSONNullInKeyOfStatement(t *testing.T) {
 	})
 }
 
+// Goal: a single Avro value has a null for JSON's null, and an array as a key still tells it from NULL. Method: both, then only NULL.
+func TestJSONNullInSingleValue(t *testing.T) {
+	withMember(t, cluster.Config{Schemas: languages.All(), SQL: &statements.Config{Formats: schemaformat.All}}, func(w world) {
+		const topic, json, with = "db.public.t", `"name":"io.debezium.data.Json"`, " WITH (FORMAT = 'AVRO', WRAP_SINGLE_VALUE = false) AS "
+		w.typedEvent(topic, json, 1, `"null"`)
+		w.typedEvent(topic, json, 2, "null")
+		w.do(postgres + "CREATE TABLE t WITH (KAFKA_TOPIC = 'db.public.t', FORMAT = 'DEBEZIUM')")
+		w.warns("CREATE TABLE lone"+with+"SELECT id, c FROM t", "readers lack its row", true)
+		w.do(postgres + "CREATE TABLE lists" + with + "SELECT id, ARRAY[c, coalesce(nullif(c, c), '7'), c] AS a FROM t")
+		w.do("CREATE TABLE keyed" + with + "SELECT a, count(*) AS n FROM lists GROUP BY a")
+		w.do(postgres + "CREATE MATERIALIZED VIEW v AS SELECT count(*) AS n, count(a[3]) AS c FROM keyed")
+		w.flushed("SELECT * FROM v", "[2,1]")
+		w.typedEvent(topic, json, 1, "null")
+		w.flushed("SELECT * FROM v", "[1,0]")
+		for _, name := range []string{"lone", "lists", "keyed"} {
+			for _, r := range w.records(name) {
+				if bytes.Contains(r.Key, []byte("null")) || bytes.Contains(r.Value, []byte("null")) || name == "lone" && r.Value != nil {
+					t.Errorf("%s has %q, %q", name, r.Key, r.Value)
+				}
+			}
+		}
+	})
+}
+
 // Goal: the order of text from numbers and literals warns, also behind a view, and after its end. Method: columns of each kind.
 func TestOrderOfPrintedText(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {

@@ -137,6 +137,7 @@ func (r *resolver) continuous(st syntax.Statement) (*dataflow.Query, error) {
 		q, err = r.bindInMillis(st)
 	}
 	if err == nil {
+		r.warnOfUnwrappedJSON(q.Sink)
 		r.warnOfEarlierViews()
 		r.warnOfUnloggedColumns()
 		r.warnOfDoubts(st, q.Plan, q.Statement != nil)

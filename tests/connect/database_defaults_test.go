@@ -73,6 +73,9 @@ func TestDatabaseTypesMeaningsInMySQL(t *testing.T) {
 		c + interval '2' hour; extract(week FROM d); extract(second FROM a); extract(year FROM d); unix_timestamp(a); from_unixtime(id);
 		localtime; CASE WHEN d = '2024-01-31 10:00:00' THEN 1 END; CASE WHEN d = '2024-01-31 00:00:00' THEN 1 END;
 		ascii(right(s, 4)); md5(s); md5(l); octet_length(l); regexp_substr(s, 'l'); cast(m AS decimal); cast(m AS decimal(5, 1));
+		'a\nb'; 'a\_b'; 1 /* '\n' */; lpad(s, 9, ''); rpad(s, 9, ''); rpad(s, 9, 'x'); lpad(s, 9, nullif('', '')); round(avg(id), 4);
+		round(avg(id), 12); round(m / 3, 6); concat_ws('', d + interval '1' day); date(d + interval '1' day);
+		CASE WHEN a < d + interval '1' day THEN 1 END;
 		id FROM t INTERSECT ALL SELECT id; least(t.id, u.id) FROM t LEFT JOIN t u ON u.id = t.n UNION SELECT 1`, ";") {
 		query := "SELECT " + e + " FROM t"
 		if why := rowsDiffer(c.from.Rows(t, query), c.query(query)); (why != "") != (c.meanings != nil) {
@@ -84,6 +87,7 @@ func TestDatabaseTypesMeaningsInMySQL(t *testing.T) {
 		notes int
 	}{
 		{"SELECT div(n, 2), n::numeric / 2, n::bigint | 1, date_part('week', d), regexp_replace(s, 'l', '', ''), s ~ 'a' FROM t", 0},
+		{"SELECT d + interval '1' day FROM t", 1}, {`SELECT E'\n', d::timestamp + interval '1' day, round(m::numeric / 3, 9) FROM t`, 0},
 		{"SELECT bit_or(n::bigint) FROM t", 0}, {"SELECT 7 / 2", 0},
 		{"CREATE MATERIALIZED VIEW v AS SELECT id, n / 2 AS half FROM t", 1}, {"SELECT * FROM v", 0}, {"SELECT half / 2 FROM v", 1},
 	} {

@@ -65,13 +65,12 @@ func TestCapturedOrderOfDeclaredTable(t *testing.T) {
 		p.keepTombstones(topic)
 		r.resume(view)
 		p.setRows(topic, 2, second)
-		if p.run("FLUSH"); topic == "earlier" {
-			r.isTold(table, "WARNING", "guess")
-			r.isTold(view, "WARNING", "guess")
-			p.setRows(topic, 2, time.Now())
-			p.run("FLUSH")
-			r.resume(view)
-		}
+		p.run("FLUSH")
+		r.isTold(table, "WARNING", "guess")
+		r.isTold(view, "WARNING", "guess")
+		p.setRows(topic, 2, time.Now())
+		p.run("FLUSH")
+		r.resume(view)
 		r.gets(table, "[40]")
 		r.gets(view, "[40]")
 	}

@@ -45,21 +45,26 @@ func TestMovedKeyAwaitsMetadata(t *testing.T) {
 	}
 }
 
-// Goal: a row that comes after its deletion was forgotten is reported. Method: an hour's delay and a restart, to the old partition or,
-// as a control, to the present one.
+// Goal: a row that comes after its deletion was forgotten is reported. Method: an hour's delay and a restart, to another partition or,
+// as a control, to the present one. That is reported too while the partitioner is not learned again.
 func TestRowAfterForgottenDeletion(t *testing.T) {
-	for harm := range 2 {
-		s := newShop(t, 2)
+	for i := range 4 {
+		harm, learned := i%2, i >= 2
+		s := newShop(t, 4)
 		l := newLaggingLog(s, 1)
-		said := l.watched(source.Placement{Partitions: 2, GrownFrom: []int32{1}})
+		said := l.watched(source.Placement{Partitions: 4, GrownFrom: []int32{3}})
 		older := s.run(asView("SELECT count(*) FROM orders")).record("orders", shopRow(1, 1, 1, ""))
-		home := int(record.PartitionFor(older.Key, 2))
+		home := int(record.PartitionFor(older.Key, 4))
 		topologytest.SendRawTo(s.driver, "orders", home, s.record("orders", row.Row{row.FromInt(1)}))
 		s.driver.Advance(time.Hour)
 		s.driver.Restart()
+		for id := int64(2); learned && id < 200; id++ {
+			r := s.record("orders", row.Row{row.FromInt(id)})
+			topologytest.SendRawTo(s.driver, "orders", int(record.PartitionFor(r.Key, 4)), r)
+		}
 		topologytest.SendRawTo(s.driver, "orders", home^harm, older)
-		if s.expect("1"); strings.Contains(*said, "guess") != (harm == 1) {
-			t.Errorf("harm %d: %q", harm, *said)
+		if s.expect("1"); strings.Contains(*said, "guess") != (harm == 1 || !learned) {
+			t.Errorf("harm %d, learned %t: %q", harm, learned, *said)
 		}
 	}
 }
@@ -116,8 +121,8 @@ func TestTruncationFromAnotherClock(t *testing.T) {
 	}
 }
 
-// Goal: growth orders the keys of each known partitioner without a warning, and a change of partitioner is reported. Method: 200 keys are
-// written for 3 partitions and then, later or at the same time, for 4.
+// Goal: growth orders the keys of each known partitioner without a warning, and a tie or a change of partitioner is reported.
+// Method: 200 keys are written for 3 partitions and then, later or at the same time, for 4.
 func TestPartitionerIsLearned(t *testing.T) {
 	for _, by := range [][2]int{{0, 0}, {1, 1}, {2, 2}, {1, 0}} {
 		for laterMs := range 2 {
@@ -134,10 +139,33 @@ func TestPartitionerIsLearned(t *testing.T) {
 			if s.driver.Advance(time.Second); by[0] == by[1] {
 				s.expect("200")
 			}
-			if (*said == "") != (by[0] == by[1]) {
+			if (*said == "") != (by[0] == by[1] && laterMs > 0) {
 				t.Errorf("partitioners %v, %d ms later: %q", by, laterMs, *said)
 			}
 		}
+	}
+}
+
+// Goal: an order is reported once its partitioner is ruled out. Method: a key that moves as with a known one, then keys that do not.
+func TestPartitionerThatFitsByChance(t *testing.T) {
+	s := newShop(t, 2)
+	said := newLaggingLog(s, 1).watched(source.Placement{Partitions: 2, GrownFrom: []int32{1}})
+	s.run(asView("SELECT count(*) FROM orders"))
+	send := func(id int64, partition int) {
+		r := s.record("orders", shopRow(id, 1, 1, ""))
+		r.TimestampMs = int64(1 + partition)
+		topologytest.SendRawTo(s.driver, "orders", partition, r)
+		s.driver.Advance(time.Second)
+	}
+	send(1, 0)
+	if send(1, 1); *said != "" {
+		t.Fatal(*said)
+	}
+	for id := range int64(100) {
+		send(2+id, 1)
+	}
+	if !strings.Contains(*said, "guess") {
+		t.Errorf("%q", *said)
 	}
 }
 

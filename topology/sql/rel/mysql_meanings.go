@@ -5,6 +5,7 @@ package rel
 
 import (
 	"cmp"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -28,7 +29,8 @@ var mysqlMeanings = []struct {
 		"prints times and booleans in its own way; use to_char or CASE"},
 	{" || ", nil, "means OR; write concat_ws('', a, b)"},
 	{" / ", operation.isWhole, "keeps the fraction of two integers; write div(a, b), or cast one to numeric"},
-	{" / avg stddev_pop stddev_samp var_pop var_samp ", operation.showsDigits, "adds only four decimals; use round"},
+	{" / avg stddev_pop stddev_samp var_pop var_samp ", operation.showsDigits,
+		"adds only four decimals; round to no more, or cast to numeric"},
 	{" stddev variance ", nil, "is that of the population; write stddev_pop, stddev_samp, var_pop or var_samp"},
 	{" log ", func(o operation) bool { return len(o.args) == 1 }, "is the natural logarithm; write ln or log10"},
 	{" round ", func(o operation) bool { return o.has(row.Double) && (len(o.args) == 2 || o.dialect == syntax.KSQL) },
@@ -42,6 +44,9 @@ var mysqlMeanings = []struct {
 		"is empty from 0, and counts a negative start from the end; write greatest(coalesce(start, 1), 1), or right"},
 	{" left right lpad rpad ", func(o operation) bool { return o.mayBeBelow(0) },
 		"is empty or NULL for a negative length; write greatest(coalesce(length, 0), 0)"},
+	{" lpad rpad ", operation.mayLackPad, "is empty or NULL for an empty pad; write nullif(pad, '')"},
+	{` \ `, nil, "in a string begins an escape; write E'…'"},
+	{" + - ", operation.showsMidnight, "of a date and days, months or years is a date; cast the result to date, or the date to timestamp"},
 	{" btrim ltrim rtrim ", operation.trimsSeveral, "removes a whole string, not each of its characters; use regexp_replace"},
 	{" regexp_replace ", func(o operation) bool { return len(o.args) == 3 && o.dialect == syntax.Postgres },
 		"replaces all matches; add the flags 'g' or ''"},
@@ -66,22 +71,36 @@ type operation struct {
 	e        syntax.Expr
 	name     string
 	args     []syntax.Expr
-	rounded  bool // its result is rounded
+	rounded  bool  // its result is rounded
+	digits   int64 // to at most so many decimals
+	compared bool  // only the instant of its result matters, not the type
 }
 
 // bareDecimal matches a cast that a plan does not tell from one to numeric, which MySQL does not have.
 var bareDecimal = regexp.MustCompile(`(?i)\bAS\s+DEC(IMAL)?\s*\)`)
 
+// quoted matches strings, and what may contain a quote without beginning one.
+var quoted = regexp.MustCompile(`(?s)--[^\n]*|/\*.*?\*/|"[^"]*"|\x60[^\x60]*\x60|\$\$.*?\$\$|\b[eE]'(\\.|''|[^'\\])*'|'[^']*'`)
+
+// keptEscapes removes those that MySQL leaves as they are, for LIKE.
+var keptEscapes = strings.NewReplacer(`\%`, "", `\_`, "")
+
+func hasEscape(statement string) bool {
+	return strings.Contains(statement, `\`) && slices.ContainsFunc(quoted.FindAllString(statement, -1), func(text string) bool {
+		return text[0] == '\'' && strings.Contains(keptEscapes.Replace(text), `\`)
+	})
+}
+
 // MySQLMeanings returns a note for each function or operator of a plan that may have another result in MySQL. Its error is that of
 // scope.Interrupted.
 func MySQLMeanings(statement string, p *Plan, scope expr.Scope) (notes []string, err error) {
 	defer checkpoint.Recover(&err)
-	compiler, rounded := quietCompiler(p, scope), map[syntax.Expr]bool{}
-	rounding := origins{func(_ *Node, e syntax.Expr) bool {
-		rounded[e] = true
-		return true
-	}, map[nodeColumn]bool{}}
+	compiler, digits, compared := quietCompiler(p, scope), map[syntax.Expr]int64{}, map[syntax.Expr]bool{}
+	seen := map[int64]map[nodeColumn]bool{}
 	var all []operation
+	if hasEscape(statement) {
+		all = append(all, operation{name: `\`})
+	}
 	if bareDecimal.MatchString(statement) {
 		all = append(all, operation{name: "decimal"})
 	}
@@ -90,7 +109,18 @@ func MySQLMeanings(statement string, p *Plan, scope expr.Scope) (notes []string,
 			syntax.Walk(e, func(e syntax.Expr) bool {
 				o := operationOf(&compiler, n, e)
 				if o.name == "round" {
-					rounding.expression(n, e)
+					to := o.roundsTo()
+					if seen[to] == nil {
+						seen[to] = map[nodeColumn]bool{}
+					}
+					origins{func(_ *Node, e syntax.Expr) bool {
+						digits[e] = max(digits[e], to)
+						return true
+					}, seen[to]}.expression(n, e)
+				}
+				o.compared = compared[e]
+				for _, operand := range o.instants() {
+					compared[operand] = true
 				}
 				if o.name != "" {
 					all = append(all, o)
@@ -101,7 +131,7 @@ func MySQLMeanings(statement string, p *Plan, scope expr.Scope) (notes []string,
 		return true
 	})
 	for _, o := range all {
-		o.rounded = rounded[o.e]
+		o.digits, o.rounded = digits[o.e]
 		for _, m := range mysqlMeanings {
 			if !strings.Contains(m.names, " "+o.name+" ") {
 				continue
@@ -158,7 +188,49 @@ func (o operation) isWhole() bool {
 }
 
 func (o operation) showsDigits() bool {
-	return !o.rounded && !o.isCast() && !o.has(row.Double, row.Interval) && (o.name != "/" || !o.isWhole())
+	t, _ := o.compiler.Type(o.args[0]) // see has
+	hidden := o.rounded && o.digits <= int64(t.Scale)+4
+	return !hidden && !o.isCast() && !o.has(row.Double, row.Interval) && (o.name != "/" || !o.isWhole())
+}
+
+// roundsTo returns the most decimals that a call of round leaves.
+func (o operation) roundsTo() int64 {
+	if len(o.args) < 2 {
+		return 0
+	}
+	if l, ok := o.args[1].(*syntax.Literal); ok {
+		return l.Value.Int()
+	}
+	return math.MaxInt64
+}
+
+func (o operation) mayLackPad() bool {
+	if len(o.args) < 3 || o.text(2) != "" {
+		return false
+	}
+	if call, ok := o.args[2].(*syntax.Call); ok && isCall(call, "nullif", 2) {
+		text, literal := literalText(call.Args[1])
+		return !literal || text != ""
+	}
+	return true
+}
+
+func (o operation) showsMidnight() bool { return !o.compared && o.has(row.Date) && o.has(row.Interval) }
+
+// instants returns the operands for which a date and its midnight give the same result.
+func (o operation) instants() []syntax.Expr {
+	switch e := o.e.(type) {
+	case *syntax.Between:
+		return []syntax.Expr{e.X, e.Low, e.High}
+	case *syntax.Cast:
+		if e.Type.Kind == row.Date || e.Type.Kind == row.Timestamp {
+			return []syntax.Expr{e.X}
+		}
+	}
+	if strings.Contains(" = <> < <= > >= date extract date_part to_char ", " "+o.name+" ") || o.compared && (o.name == "+" || o.name == "-") {
+		return o.args
+	}
+	return nil
 }
 
 func (o operation) showsSign() bool {

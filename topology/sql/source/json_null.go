@@ -6,8 +6,8 @@ package source
 //	{"after":{"doc":{"text":"json:null"},"docs":{"elements":{"0":"json:null"}}}}
 //
 // A table's key must tell them apart in its bytes. It does so as for microseconds (see fineKey), with a 1 for each JSON null and a 0 for
-// each other value. A single Avro value has no room for that, so its row is rejected; release 0.3.0 skipped it. A stream's key is written
-// as for NULL, and is in the header.
+// each other value. A single Avro value has no room for that, so its row is rejected, as release 0.3.0 skipped it; for an array, see
+// hasBlockKey. A stream's key is written as for NULL, and is in the header. An unwrapped Avro value is null for both.
 
 import (
 	"errors"
@@ -38,7 +38,7 @@ func newDocuments(s Source, slots []int) (all documents) {
 			t = *t.Element
 		}
 		nullable := s.ValueFormat == "AVRO" || s.ValueFormat == "PROTOBUF" && c.Type.Kind != row.Array
-		inHeader := nullable && !s.Unwrapped && !c.OnlyInKey
+		inHeader := nullable && !c.OnlyInKey
 		if t.Kind == row.JSON && t.Rules != nil && slots[i] >= 0 && (s.ValueFormat == DebeziumFormat || inHeader) {
 			all = append(all, document{c.Name, slots[i], c.Type.Kind == row.Array})
 		}
@@ -49,7 +49,10 @@ func newDocuments(s Source, slots []int) (all documents) {
 // keyDocuments returns those of a row of the key columns.
 func keyDocuments(s Source) documents {
 	spec := s.KeySpec()
-	key := Source{ValueFormat: s.KeyFormat, Unwrapped: s.KeyFormat == "AVRO" && spec.Lone()}
+	if s.KeyFormat == "AVRO" && spec.Lone() {
+		return nil
+	}
+	key := Source{ValueFormat: s.KeyFormat}
 	for i := 0; s.Table && s.KeyFormat != DebeziumFormat && i < len(spec.Columns); i++ {
 		key.Columns = append(key.Columns, Column{Column: spec.Columns[i]})
 	}
@@ -61,7 +64,7 @@ var errNullKey = errors.New("a table's key that is a single Avro value cannot te
 // nulledKeyDocuments returns the key columns whose bytes cannot tell the two apart. It takes the slot of each column, or -1.
 func nulledKeyDocuments(s Source, slots []int) (all documents) {
 	lone, avro := s.KeySpec().Lone(), s.KeyFormat == "AVRO"
-	if s.Table && (!lone || !avro) || s.KeyFormat == DebeziumFormat {
+	if s.Table && (!lone || !avro) || hasBlockKey(s) || s.KeyFormat == DebeziumFormat {
 		return nil
 	}
 	for _, i := range s.KeyColumns() {

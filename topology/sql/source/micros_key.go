@@ -61,6 +61,9 @@ func KeyWriter(s Source, formats format.Formats) (format.Writer, error) {
 	k := newFineKey(s)
 	plain, err := formats[s.KeyFormat].Writer(k.Spec)
 	write := changingTimes(plain, k.Columns, inField)
+	if hasBlockKey(s) {
+		return blockKeyWriter(write), err
+	}
 	if err != nil || !s.Table || !k.has(micros.Fine) {
 		return write, err
 	}
@@ -169,6 +172,8 @@ func fineKeyReader(s Source, formats format.Formats, slots []int) (format.Reader
 	k := newFineKey(s)
 	read, err := formats[s.KeyFormat].Reader(k.Spec, slots)
 	switch {
+	case hasBlockKey(s):
+		return blockKeyReader(read, slots[0]), err
 	case err != nil || !k.has(micros.IsTime):
 		return read, err
 	case k.hasField:

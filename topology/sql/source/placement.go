@@ -5,9 +5,9 @@ package source
 // agree, and reported otherwise.
 //
 // Example: a topic grows from 3 to 4 partitions, and a key with the hash 8 moves from partition 2 to 0. Its record in 0 wins with a later
-// or an equal timestamp. With an earlier one it loses, and readers are warned. If one query writes the topic, it always wins.
+// timestamp. With an equal one it wins and with an earlier one it loses, and readers are warned. If one query writes the topic, it wins.
 //
-// Which way a key has moved depends on the partitioner. It is taken to be the first that explains all records that a reader has seen.
+// Which way a key has moved depends on the partitioner. All those that explain the records that a reader has seen must agree.
 
 import (
 	"cmp"
@@ -50,10 +50,21 @@ func HashKey(key []byte) KeyHashes {
 	return KeyHashes{uint32(records.PartitionFor(key, math.MaxInt32)), crc32.ChecksumIEEE(key), uint32(max(signed, -signed))}
 }
 
-// IsHome reports whether the topic's partitioner now chooses this partition.
-func (p Placement) IsHome(key KeyHashes, partition int32) bool {
-	i := slices.Index(p.Keys.ruledOut[:], false)
-	return i >= 0 && p.chooses(key[i], partition)
+// IsHome reports whether each partitioner that the topic may have now chooses this partition.
+func (p Placement) IsHome(key KeyHashes, partition int32) (home bool) {
+	for i, hash := range key {
+		if p.mayUse(i) {
+			if home = p.chooses(hash, partition); !home {
+				break
+			}
+		}
+	}
+	return home
+}
+
+// mayUse takes an index of KeyHashes. A query has Java's partitioner.
+func (p Placement) mayUse(partitioner int) bool {
+	return !p.Keys.ruledOut[partitioner] && (partitioner == 0 || !p.OneWriter)
 }
 
 func (p Placement) chooses(hash uint32, partition int32) bool {
@@ -87,18 +98,22 @@ func (p Placement) Later(key KeyHashes, v, w Version) (later, trusted bool) {
 	if byBroker && !tie && (p.AppendTime || v.AppendTime == w.AppendTime) {
 		return later, true
 	}
+	explained := false
 	for i, hash := range key {
 		vFirst, vLast := p.counts(hash, v.Partition)
 		wFirst, wLast := p.counts(hash, w.Partition)
-		switch apart := vFirst > wLast || wFirst > vLast; { // otherwise the key has returned to a partition
-		case vLast == 0 || wLast == 0 || p.Keys.ruledOut[i]:
-		case apart && (tie || p.OneWriter):
-			return vLast > wLast, true
-		default:
-			return later, apart && later == (vLast > wLast)
+		if vLast == 0 || wLast == 0 || !p.mayUse(i) {
+			continue
+		}
+		apart := vFirst > wLast || wFirst > vLast // otherwise the key has returned to a partition
+		if apart && (tie || p.OneWriter) {
+			return vLast > wLast, p.OneWriter
+		}
+		if explained = apart && later == (vLast > wLast); !explained {
+			break
 		}
 	}
-	return later, false
+	return later, explained
 }
 
 // Scatter rules out the partitioners that do not explain where a topic's keys are, under any of its known partition counts.

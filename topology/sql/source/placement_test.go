@@ -6,6 +6,8 @@ import "testing"
 // to 0, where the second record is.
 func TestOrderOfMovedKey(t *testing.T) {
 	java, grown := KeyHashes{8, 1, 1}, Placement{Partitions: 4, GrownFrom: []int32{3}}
+	learned := grown
+	learned.Keys.Add(&learned, java, 0, 0)
 	for name, c := range map[string]struct {
 		key            KeyHashes
 		topic          Placement
@@ -13,9 +15,11 @@ func TestOrderOfMovedKey(t *testing.T) {
 		later, trusted bool
 	}{
 		"later":           {java, grown, Version{TimeMs: 6}, true, true},
-		"equal":           {java, grown, Version{TimeMs: 5}, true, true},
+		"equal":           {java, grown, Version{TimeMs: 5}, true, false},
+		"not learned":     {KeyHashes{8, 6, 1}, grown, Version{TimeMs: 6}, true, false},
+		"learned":         {KeyHashes{8, 6, 1}, learned, Version{TimeMs: 6}, true, true},
 		"earlier":         {java, grown, Version{TimeMs: 4}, false, false},
-		"librdkafka":      {KeyHashes{1, 8, 1}, grown, Version{TimeMs: 5}, true, true},
+		"librdkafka":      {KeyHashes{1, 8, 1}, grown, Version{TimeMs: 6}, true, true},
 		"own partitioner": {KeyHashes{1, 1, 1}, grown, Version{TimeMs: 6}, true, false},
 		"append time":     {KeyHashes{1, 1, 1}, Placement{Partitions: 4, AppendTime: true}, Version{TimeMs: 6, AppendTime: true}, true, true},
 		"set afterwards":  {KeyHashes{1, 1, 1}, Placement{Partitions: 4, AppendTime: true}, Version{TimeMs: 6}, true, false},

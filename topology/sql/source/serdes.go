@@ -2,6 +2,7 @@ package source
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology/sql/format"
@@ -35,13 +36,17 @@ type formatted struct {
 	write format.Writer
 	lone  int // the index of the unwrapped value, whose NULL makes the record's value null; -1: none
 
-	truncations bool // see OpenOptions
+	loneDocument bool // JSON's null at lone counts as NULL
+	truncations  bool // see OpenOptions
 }
 
 func (f *formatted) Append(dst []byte, _ serde.Info, r row.Row) ([]byte, error) {
 	return f.write(dst, r)
 }
-func (f *formatted) IsNull(r row.Row) bool { return r == nil || f.lone >= 0 && !r[f.lone].Set }
+
+func (f *formatted) IsNull(r row.Row) bool {
+	return r == nil || f.lone >= 0 && (!r[f.lone].Set || f.loneDocument && r[f.lone] == jsonNull)
+}
 
 func (f *formatted) Decode(b []byte, _ serde.Info) (row.Row, error) {
 	r := make(row.Row, f.width)
@@ -95,6 +100,8 @@ func NewEncoder(s Source, formats format.Formats) (*Encoder, error) {
 	e.value.write = newDocuments(s, format.AllSlots(len(s.Columns))).writer(e.value.write)
 	if len(values) == 1 && (s.Unwrapped || s.ValueFormat == KafkaFormat) {
 		e.value.lone = values[0]
+		e.value.loneDocument = s.ValueFormat == "AVRO" &&
+			slices.ContainsFunc(e.documents, func(d document) bool { return d.slot == values[0] && !d.array })
 	}
 	if len(e.Keys) > 0 {
 		e.key, err = KeyWriter(s, formats)

@@ -47,6 +47,7 @@ type Table struct {
 	deletions deletions
 	placement source.Placement // as of placedMs
 	placedMs  int64
+	relied    bool // an order was trusted because of a partitioner
 }
 
 // tableEntry is what a Table has stored for a key.
@@ -97,7 +98,7 @@ func (o *Table) Apply(t *Task, c Change) {
 	}
 	if t.Version != nil {
 		if o.renewPlacement(t); len(o.placement.GrownFrom) > 0 { // a record is judged by the partitioner of those before it
-			defer o.placement.Keys.Add(&o.placement, t.Hashes, t.Version.Partition, t.Version.TimeMs)
+			defer o.learn(t.Hashes, *t.Version)
 		}
 	}
 	o.key = TableKey(o.key, t.Key)
@@ -117,6 +118,14 @@ func (o *Table) Apply(t *Task, c Change) {
 		c.Old = old.row
 	}
 	o.emit(t, c)
+}
+
+// learn also reports earlier orders, once their partitioner turns out to have fitted by chance.
+func (o *Table) learn(key source.KeyHashes, v source.Version) {
+	if o.placement.Keys.Add(&o.placement, key, v.Partition, v.TimeMs); o.relied && o.placement.Keys.Found() {
+		o.relied = false
+		o.Doubt()
+	}
 }
 
 // renewPlacement forgets the topic's partitioner after growth, since moved keys may have come before the metadata.
@@ -154,6 +163,9 @@ func (o *Table) wins(t *Task, c Change, old *tableEntry) (wins bool) {
 	wins, trusted := o.placement.Later(t.Hashes, current, old.version)
 	if !trusted && (c.New != nil || old.row != nil) {
 		o.Doubt()
+	} else if trusted && !o.relied && !o.placement.OneWriter {
+		_, proven := source.Placement{AppendTime: o.placement.AppendTime}.Later(t.Hashes, current, old.version)
+		o.relied = !proven
 	}
 	return wins
 }
