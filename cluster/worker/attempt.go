@@ -86,7 +86,7 @@ func (w *Worker) run(ctx context.Context, l connector.Attempt, p *aclCheck, slot
 	life.Rows, life.Memory, life.Upgraded = w.rowsFor(s), w.ports.Memory, w.ports.Upgraded
 	life.Epoch, life.Producer, life.Peers, life.Retired = l.Epoch, host.Producer(l.Producer), producers(l.Peers), producers(l.Retired)
 	life.Allow, life.Progress, life.Committed = p.allow, &slot.progress, attempt.End
-	life.MayWrite, life.Routed = p.mayWrite, w.routeRecorder(d, slot)
+	life.MayWrite, life.Routed = p.mayWrite, w.routeRecorder(d)
 	life.Left, life.Copied = w.leftTopics, w.copyRecorder(d, slot)
 	life.Task.Logger.Debug("task begins", "epoch", l.Epoch)
 	return runner.Run(ctx, life)

@@ -98,7 +98,7 @@ func (w *Worker) listCaptured(d *defined, s *sourceState) {
 		w.captureTask(d, 0, true) // it need not wait for table.poll.interval.ms
 	}
 	s.tables, s.unanswered = nil, task.unanswered
-	for _, t := range slices.Concat(c.Tables, unlisted) {
+	for _, t := range slices.Concat(c.Tables, unlisted, w.furtherTopics(d, s)) {
 		s.tables = append(s.tables, topicStates(d, task, t)...)
 	}
 	if denied := func(t capturestate.Table) bool { return !w.mayWrite(d, t.Topic) }; slices.ContainsFunc(s.tables, denied) {

@@ -59,9 +59,13 @@ type stored struct {
 	Restored int64 `json:"restored,omitempty"`
 
 	Routes routes `json:"routes,omitempty"` // release 0.3.0 ignores them
+	// Unrouted has prefixes of the topics for whose routes there was no room. Release 0.3.0 ignores it.
+	Unrouted []string `json:"unrouted,omitempty"`
 
 	// Copied has the topicDigest of each topic that a sink has copied. Package statements reads it too, and 0.3.0 ignores it.
 	Copied map[string]uint32 `json:"copied,omitempty"`
+	// Tracked means that Copied is complete; see adoptSinks.
+	Tracked bool `json:"tracked,omitempty"`
 }
 
 // defined is a connector as it is stored in the metadata. It is immutable.

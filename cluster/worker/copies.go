@@ -4,15 +4,19 @@ package worker
 // keeps 1 for good. The sink's offsets go with the topic, so its definition remembers which topic it has copied under each name.
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"hash/crc32"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/worker/report"
+	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/access"
 )
 
 // appendingSinks delete nothing in their targets. Any other sink may keep a copy by key.
@@ -64,6 +68,83 @@ func (c *catalog) withCopies(of *defined, topics []*placement.Topic) *defined {
 	return &next
 }
 
+// subscribed returns, sorted, those of some topics that a sink's settings select. They need not exist. It changes topics.
+func (w *Worker) subscribed(d *defined, topics []string) []string {
+	plugin, linked := w.plugin(d.Plugin)
+	if len(topics) == 0 || !linked {
+		return nil
+	}
+	s := w.prepare(plugin, d.Config, w.formats)
+	slices.Sort(topics)
+	return slices.DeleteFunc(topics, func(t string) bool {
+		return !slices.Contains(s.topics, t) && (s.pattern == nil || !s.pattern.MatchString(t))
+	})
+}
+
+// adoptSinks runs in Worker.follow. Release 0.3.0 has not noted what its sinks have copied, so all their present topics count.
+func (w *Worker) adoptSinks() {
+	var sinks []*defined
+	for _, d := range w.catalog().byName {
+		if d.Way != waySink || d.Tracked || d.changeable() != nil || slices.Contains(appendingSinks, d.Plugin) {
+			continue
+		}
+		if _, linked := w.plugin(d.Plugin); linked {
+			sinks = append(sinks, d)
+		}
+	}
+	if len(sinks) == 0 || w.adopting.Swap(true) {
+		return
+	}
+	metadata := w.ports.Port.Table()
+	w.follower.Go(func() {
+		defer w.adopting.Store(false)
+		for _, d := range sinks {
+			if err := w.adoptSink(metadata, d); err != nil && w.life.Err() == nil {
+				w.ports.Logger.Warn("topics of a sink are not stored; it tries again", "connector", d.name, "err", err)
+				select { // a rejected change may itself bring a new table
+				case <-time.After(routeBackoff):
+				case <-w.life.Done():
+				}
+			}
+		}
+	})
+}
+
+func (w *Worker) adoptSink(metadata *placement.Table, d *defined) error {
+	var topics []*placement.Topic
+	deadLetters := cmp.Or(d.Config[keyDeadLetters], runner.DeadLetterTopic(d.name))
+	for _, name := range w.subscribed(d, slices.Collect(maps.Keys(metadata.Topics))) {
+		if t := metadata.Topics[name]; !t.Internal && name != deadLetters && w.ports.Allows(d.owner, access.Read, topicNamed(name)) == nil {
+			topics = append(topics, t)
+		}
+	}
+	return w.store(w.life, func(c *catalog) (*defined, error) {
+		was := c.byName[d.name]
+		if was == nil || was.ID != d.ID || was.Tracked || was.Deleting {
+			return nil, nil
+		}
+		next := *cmp.Or(c.withCopies(d, topics), was)
+		next.Tracked = true
+		return &next, nil
+	})
+}
+
+// forgetTopics ends the warnings about a sink's deleted topics, and about the routes that a source had no room for.
+func (w *Worker) forgetTopics(ctx context.Context, of *defined) error {
+	if len(of.Unrouted) == 0 {
+		return w.forgetCopies(ctx, of, func(topic string) bool { return w.ports.Port.Table().Topics[topic] == nil })
+	}
+	return w.store(ctx, func(c *catalog) (*defined, error) {
+		was := c.byName[of.name]
+		if was == nil || was.ID != of.ID {
+			return nil, nil
+		}
+		next := *was
+		next.Unrouted = nil
+		return &next, nil
+	})
+}
+
 // forgetCopies ends the warnings about the topics that pass a test.
 func (w *Worker) forgetCopies(ctx context.Context, of *defined, test func(topic string) bool) error {
 	if len(of.Copied) == 0 {
@@ -92,11 +173,19 @@ func (w *Worker) warnOfCopies(metadata *placement.Table, d *defined, s *report.S
 	if len(d.Copied) > 0 && !d.hasRoomForRoutes() {
 		warn("it has copied too many topics to notice if further ones are created again: divide them among new connectors")
 	}
-	intact := func(topic string) bool { return !d.recreated(metadata, topic) }
-	if len(slices.DeleteFunc(slices.Collect(maps.Keys(d.Copied)), intact)) == 0 { // sinkTopics parses the settings
-		return
+	var topics, deleted []string
+	for topic := range d.Copied {
+		if metadata.Topics[topic] == nil {
+			deleted = append(deleted, topic)
+		} else if d.recreated(metadata, topic) {
+			topics = append(topics, topic)
+		}
 	}
-	if topics := slices.DeleteFunc(w.sinkTopics(d), intact); len(topics) > 0 {
+	if deleted = w.subscribed(d, deleted); len(deleted) > 0 {
+		warn(fmt.Sprintf("topic %s was deleted, and the target keeps its rows: empty that copy or accept them, and then remove the topic from "+
+			"the sink's settings, or send PUT /connectors/%s/topics/reset", strings.Join(deleted, ", "), d.name))
+	}
+	if topics = w.subscribed(d, topics); len(topics) > 0 {
 		warn(fmt.Sprintf("topic %s was created again or restored, so the target may keep rows that nothing will delete: run `millstream "+
 			"connect stop %s`, empty that copy, and run `millstream connect offsets %[2]s --reset --yes` and `millstream connect resume %[2]s`. "+
 			"The sink then delivers all its topics again. A reset without emptying, or setting an offset of that topic, accepts those rows",

@@ -17,8 +17,23 @@ func TestStoredCopies(t *testing.T) {
 	}
 	d := readDefinition(definition.Definition{Body: sample})
 	for id, want := range map[record.TopicID]bool{{}: false, {1}: true} {
-		if d.recreated(&placement.Table{Topics: map[string]*placement.Topic{"t": {ID: id}}}, "t") != want {
+		if !d.Tracked || d.recreated(&placement.Table{Topics: map[string]*placement.Topic{"t": {ID: id}}}, "t") != want {
 			t.Errorf("id %s: want %t", id, want)
+		}
+	}
+}
+
+// Goal: stored prefixes come to cover further topics, and few others. Method: a sample, a similar name and a different one.
+func TestStoredUnrouted(t *testing.T) {
+	sample, err := os.ReadFile("../../tests/stored/testdata/connector-unrouted-1.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := readDefinition(definition.Definition{Body: sample})
+	d.Unrouted = withPrefixOf(withPrefixOf(d.Unrouted, "shop-2"), "mail")
+	for topic, want := range map[string]bool{"shop-17": true, "shop-2": true, "mail": true, "sales": false} {
+		if d.isUnrouted(topic) != want {
+			t.Errorf("%s is in %q: want %t", topic, d.Unrouted, want)
 		}
 	}
 }

@@ -136,7 +136,7 @@ func (a requester) draft(name string, given connect.Config, was *defined) (*defi
 			return nil, err
 		}
 		d.version, d.ID, d.Target, d.Snapshots, d.Skips = was.version, was.ID, was.Target, was.Snapshots, was.Skips
-		d.Restored, d.Routes, d.Copied = was.Restored, was.Routes, was.Copied
+		d.Restored, d.Routes, d.Unrouted, d.Copied = was.Restored, was.Routes, was.Unrouted, was.Copied
 	}
 	if why := nameProblem(name); why != "" {
 		return nil, invalid(connect.Problemf(keyName, "%s", why))
@@ -166,6 +166,7 @@ func (a requester) draft(name string, given connect.Config, was *defined) (*defi
 	d.Form, d.Generation, d.Plugin, d.Way, d.Guarantee = bodyVersion, rand.Uint64()|1, p.Name, wayOf(&p), s.guarantee.String()
 	d.Tasks, d.Config, d.Secret = s.tasks, config, s.secretKeys(config)
 	d.Rules, d.notes = currentRules, s.notes(config)
+	d.Tracked = d.Way == waySink && (was == nil || was.Tracked)
 	return d, a.need(s.permissions()...)
 }
 

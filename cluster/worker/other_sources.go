@@ -50,6 +50,13 @@ func (w *Worker) listWritten(d *defined, s *sourceState) {
 		whole.Warnings = append(whole.Warnings, "it has skipped records: they are in topic "+deadLetters+"; repair them at their source, so "+
 			"that they are read again; `millstream topic delete "+deadLetters+" --yes` ends this warning, and accepts what is still missing")
 	}
+	if len(d.Unrouted) > 0 {
+		for name, t := range metadata.Topics {
+			if !t.Internal && d.isUnrouted(name) {
+				topics[name] = true
+			}
+		}
+	}
 	delete(topics, deadLetters)
 	if prefix := d.discoveryPrefix(); prefix != "" && whole.State == capturestate.Starting && !s.unanswered {
 		// Its first rows may arrive while this state is cached.
@@ -64,6 +71,9 @@ func (w *Worker) listWritten(d *defined, s *sourceState) {
 		t, covered := withTables(whole, tables, topic, routed)
 		if routed {
 			covered = d.feeds(topic, tables)
+		}
+		if d.isUnrouted(topic) {
+			t.Warnings = append(slices.Clip(t.Warnings), d.unroutedWarning())
 		}
 		t.Dropped = !covered && capturestate.Flushes(d.Plugin) && t.State == capturestate.Running && !t.Outdated
 		if (certain || !t.Dropped) && (s.written.names[topic] || w.mayWrite(d, topic)) {

@@ -18,8 +18,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millstream-io/millstream/actors/connector"
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/cluster/worker/report"
+	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/definition"
 )
@@ -27,7 +29,9 @@ import (
 const (
 	// maxRoutedBytes is the size from which a definition gets no more routes. The rest is for new settings.
 	maxRoutedBytes = definition.MaxBytes * 3 / 4
-	// routeBackoff follows a route that could not be stored. Records do not wait for it.
+	// maxPrefixBytes bounds each of stored.Unrouted.
+	maxPrefixBytes = 64
+	// routeBackoff follows a sink's topics that could not be stored. Records do not wait for them.
 	routeBackoff = 10 * time.Second
 	// formerRoute replaces the digest of a route whose records now take another.
 	formerRoute = 0
@@ -47,14 +51,28 @@ func (r routes) existing(metadata *placement.Table) routes {
 	return next
 }
 
-// add changes a result of existing.
-func (r routes) add(from, to string, digest uint32) {
+// outdated reports whether retire would change anything.
+func (r routes) outdated(from string, digest uint32) bool {
+	for _, origins := range r {
+		if was := origins[from]; was != formerRoute && was != digest {
+			return true
+		}
+	}
+	return false
+}
+
+// retire marks the routes that earlier transforms gave a topic. It changes a result of existing.
+func (r routes) retire(from string, digest uint32) {
 	for _, origins := range r {
 		if was, ok := origins[from]; ok && was != digest {
 			origins[from] = formerRoute
 		}
 	}
-	if r[to] == nil {
+}
+
+// add changes a result of existing.
+func (r routes) add(from, to string, digest uint32) {
+	if r.retire(from, digest); r[to] == nil {
 		r[to] = map[string]uint32{}
 	}
 	r[to][from] = digest
@@ -87,17 +105,70 @@ func (s stored) hasRoomForRoutes() bool {
 	return len(body) < maxRoutedBytes
 }
 
-func (d *defined) warnOfRoutes(metadata *placement.Table, s *report.Status) {
-	pruned := d.stored
-	if pruned.Routes = d.Routes.existing(metadata); len(pruned.Routes) > 0 && !pruned.hasRoomForRoutes() {
+// isUnrouted reports whether a topic may have a route that is not stored.
+func (d *defined) isUnrouted(topic string) bool {
+	return slices.ContainsFunc(d.Unrouted, func(prefix string) bool { return strings.HasPrefix(topic, prefix) })
+}
+
+// withPrefixOf returns prefixes that also cover a topic. There is one for each first letter, so their size is bounded.
+func withPrefixOf(prefixes []string, topic string) []string {
+	i := slices.IndexFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(prefix, topic[:1]) })
+	if prefixes = slices.Clone(prefixes); i < 0 {
+		return append(prefixes, topic[:min(len(topic), maxPrefixBytes)])
+	}
+	for !strings.HasPrefix(topic, prefixes[i]) {
+		prefixes[i] = prefixes[i][:len(prefixes[i])-1]
+	}
+	return prefixes
+}
+
+func (d *defined) unroutedWarning() string {
+	return fmt.Sprintf("its transforms have chosen too many topics to remember, so topics %s* may no longer be written: delete those that "+
+		"are not needed, or divide the work among new connectors; then send PUT /connectors/%s/topics/reset",
+		strings.Join(d.Unrouted, "*, "), d.name)
+}
+
+func (d *defined) warnOfRoutes(s *report.Status) {
+	if len(d.Unrouted) > 0 {
 		s.Degraded.Warnings++
-		s.Warnings = append(s.Warnings, "its transforms have chosen too many topics to remember, so readers of further ones may miss "+
-			"warnings: delete those that are not needed, or divide the work among new connectors")
+		s.Warnings = append(s.Warnings, d.unroutedWarning())
 	}
 }
 
+// furtherTopics returns entries for the topics that a captured table may feed beyond those that it lists.
+func (w *Worker) furtherTopics(d *defined, s *sourceState) []capturestate.SourceTable {
+	var full []string
+	var ofFull capturestate.SourceTable
+	listed := map[string]bool{cmp.Or(d.Config[keyDeadLetters], runner.DeadLetterTopic(d.name)): true}
+	for _, t := range s.capture.Tables {
+		if len(t.Topics) < capturestate.MaxRoutes {
+			continue
+		}
+		if full = append(full, t.Schema+"."+t.Name); len(full) == 1 {
+			ofFull = t
+		} else { // only a topic that all of them list has all its warnings
+			ofFull.Topics = slices.DeleteFunc(slices.Clone(ofFull.Topics), func(topic string) bool { return !slices.Contains(t.Topics, topic) })
+		}
+	}
+	if full == nil {
+		return nil
+	}
+	for _, topic := range ofFull.Topics {
+		listed[topic] = true
+	}
+	metadata := w.ports.Port.Table()
+	s.written = w.storedTopics(metadata, d, s.written)
+	for _, topic := range activeTopics(w.gatherPlaced(metadata, d, connector.Report{Topics: true}), d.name) {
+		s.written.names[topic] = true
+	}
+	topics := slices.Sorted(maps.Keys(s.written.names))
+	topics = slices.DeleteFunc(topics, func(t string) bool { return listed[t] || metadata.Topics[t] == nil })
+	return []capturestate.SourceTable{{Topics: topics, Warnings: []string{fmt.Sprintf("transforms route table %s to %d topics or more, so "+
+		"this one may have its rows without its warnings: route it to fewer topics", strings.Join(full, ", "), capturestate.MaxRoutes)}}}
+}
+
 // routeRecorder returns runner.Attempt.Routed. Change data capture has its routes in its offsets, and other sources need only their topics.
-func (w *Worker) routeRecorder(d *defined, slot *slot) func(ctx context.Context, from, to string) {
+func (w *Worker) routeRecorder(d *defined) func(ctx context.Context, from, to string) error {
 	if d.Config["transforms"] == "" || d.Way != wayWebhook && (!capturestate.Flushes(d.Plugin) || strings.HasSuffix(d.Plugin, "-cdc")) {
 		return nil
 	}
@@ -106,16 +177,19 @@ func (w *Worker) routeRecorder(d *defined, slot *slot) func(ctx context.Context,
 		return !strings.HasPrefix(key, "transforms") && !strings.HasPrefix(key, "predicates")
 	})
 	digest := crc32.ChecksumIEEE(fmt.Append(nil, settings)) | 1
-	return func(ctx context.Context, from, to string) {
+	return func(ctx context.Context, from, to string) error {
 		lacks := func(now *defined) bool {
-			return now != nil && now.ID == d.ID && now.Generation == d.Generation && now.Routes[to][from] != digest
+			if now == nil || now.ID != d.ID || now.Generation != d.Generation {
+				return false
+			}
+			was, known := now.Routes[to][from]
+			return was != digest && (known || !now.isUnrouted(to) || now.Routes.outdated(from, digest))
 		}
-		if !lacks(w.catalog().byName[d.name]) || w.ports.Now().UnixMilli() < slot.routeRetryMs.Load() {
-			return
+		if !lacks(w.catalog().byName[d.name]) {
+			return nil
 		}
 		ctx, cancel := w.request(ctx, briefTimeout)
 		defer cancel()
-		full := false
 		err := w.store(ctx, func(c *catalog) (*defined, error) {
 			if !lacks(c.byName[d.name]) {
 				return nil, nil
@@ -123,17 +197,17 @@ func (w *Worker) routeRecorder(d *defined, slot *slot) func(ctx context.Context,
 			next := *c.byName[d.name]
 			next.Routes = next.Routes.existing(w.ports.Port.Table())
 			_, known := next.Routes[to][from]
-			if full = !known && !next.hasRoomForRoutes(); full {
-				return nil, nil
+			if full := !known && !next.hasRoomForRoutes(); full {
+				next.Unrouted = withPrefixOf(next.Unrouted, to)
+				next.Routes.retire(from, digest)
+			} else {
+				next.Routes.add(from, to, digest)
 			}
-			next.Routes.add(from, to, digest)
 			return &next, nil
 		})
 		if err != nil {
-			w.ports.Logger.Warn("route of a connector is not stored; a later record tries again", "connector", d.name, "topic", to, "err", err)
+			return fmt.Errorf("store that the transforms lead to topic %s: %v", to, err) // %v: no record is at fault
 		}
-		if err != nil || full {
-			slot.routeRetryMs.Store(w.ports.Now().Add(routeBackoff).UnixMilli())
-		}
+		return nil
 	}
 }

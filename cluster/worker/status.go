@@ -131,7 +131,7 @@ func (w *Worker) status(d *defined, heard map[record.MemberID]told) report.Statu
 		s.Tasks, s.Degraded = append(s.Tasks, task), s.Degraded.Plus(task.Degraded)
 	}
 	warnOfCopy(t, &s)
-	d.warnOfRoutes(t, &s)
+	d.warnOfRoutes(&s)
 	w.warnOfCopies(t, d, &s)
 	d.warnOfRestore(t, w.ports.Now(), &s)
 	if len(s.Tasks) > 0 {
@@ -269,9 +269,12 @@ func activeTopics(heard map[record.MemberID]told, name string) []string {
 
 // ResetTopics implements API.
 func (w *Worker) ResetTopics(ctx context.Context, who caller.Who, name string) error {
-	a, _, err := w.look(ctx, who, name)
+	a, d, err := w.look(ctx, who, name)
 	if err != nil {
 		return err
+	}
+	if err := w.forgetTopics(ctx, d); err != nil {
+		return w.clientError(err)
 	}
 	w.askNodes(w.present(), briefTimeout, connector.ForgetTopics{Connector: name}) // a node that does not respond lists no topics either
 	a.note("reset connector topics", name, "", nil)

@@ -24,7 +24,7 @@ type receiver struct {
 	*aclCheck
 	generation uint64
 	made       time.Time
-	routed     func(ctx context.Context, from, to string)
+	routed     func(ctx context.Context, from, to string) error
 }
 
 // Receive implements API. An unauthenticated caller learns only that it is rejected, and the connector's state.
@@ -39,7 +39,7 @@ func (w *Worker) Receive(ctx context.Context, name string, r connect.Request) (i
 	slot, now := w.statusBoard.slot(d, 0), w.ports.Now()
 	to, _ := slot.receivers.Get().(*receiver)
 	if to == nil || to.generation != d.Generation || now.Sub(to.made) > freshTime {
-		to = &receiver{aclCheck: w.newACLCheck(d.owner, nil), generation: d.Generation, made: now, routed: w.routeRecorder(d, slot)}
+		to = &receiver{aclCheck: w.newACLCheck(d.owner, nil), generation: d.Generation, made: now, routed: w.routeRecorder(d)}
 		to.prepare(d)
 		slot.begin(now)
 	}

@@ -110,6 +110,7 @@ type Worker struct {
 	closed chan struct{} // closed when the host actor has given up all tasks
 
 	follower sync.WaitGroup
+	adopting atomic.Bool // see adoptSinks
 }
 
 var _ API = (*Worker)(nil)
@@ -159,18 +160,21 @@ func (w *Worker) Close() (wait func()) {
 func (w *Worker) follow(next <-chan struct{}) {
 	tick := time.NewTicker(sampleTime)
 	defer tick.Stop()
+	w.adoptSinks()
 	for sources := w.sourceWatches(); ; {
 		select {
 		case <-next:
 			next = w.ports.NextTable()
 			w.host.Tell(connector.Changed{})
 			sources = w.noticeDeletions(sources)
+			w.adoptSinks()
 		case run := <-w.captures.renewals:
 			w.follower.Go(run)
 		case <-tick.C:
 			w.statusBoard.sample(w.ports.Now(), w.catalog)
 			w.levels.keep(w.catalog)
 			w.learnTopics()
+			w.adoptSinks()
 		case <-w.closed:
 			return
 		}

@@ -112,6 +112,25 @@ func TestCapturedRoutedByContent(t *testing.T) {
 	r.gets("SELECT id FROM b", "[2]")
 }
 
+// Goal: a topic beyond those that a table remembers is warned of, also after a restart and under new settings. Method: 65 values.
+func TestCapturedRoutedToManyTopics(t *testing.T) {
+	p := newViewsPipeline(t, postgres, plainTable+"; INSERT INTO t SELECT n, 'r' || n FROM generate_series(1, 65) n",
+		"transforms=e transforms.e.type=Expr transforms.e.topic=value?.after?.v")
+	p.run("FLUSH")
+	for _, name := range []string{"r1", "r65"} {
+		p.run(fmt.Sprintf("CREATE TABLE %s (id int PRIMARY KEY) WITH (KAFKA_TOPIC = '%[1]s', FORMAT = 'DEBEZIUM')", name))
+	}
+	newStatusReader(p).isTold("SELECT id FROM r65", "WARNING", "64 topics")
+	p.node.Stop()
+	p.start()
+	r := newStatusReader(p)
+	r.getsFlushed("SELECT id FROM r1", "[1]")
+	r.isTold("SELECT id FROM r65", "WARNING", "64 topics")
+	p.replace(p.source.with("transforms=e transforms.e.type=Expr transforms.e.topic='one'"))
+	p.run("FLUSH")
+	r.isTold("SELECT id FROM r65", "WARNING", "other settings")
+}
+
 // Goal: only virtual columns that depend on more than their row warn. Method: a table for each expression.
 func TestCapturedVirtualColumns(t *testing.T) {
 	for s, expressions := range map[*system][]string{&mysql: {"hour(at)"}, &mariadb: {"hour(at)", "current_date", "current_user"}} {

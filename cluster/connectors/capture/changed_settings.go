@@ -73,8 +73,7 @@ func (s *source) compareSettings() {
 			if p.Topics == nil {
 				p.Topics = []string{was.Topic}
 			}
-			s.addFormer(p, p.Topics...)
-			p.Topics = nil
+			s.leaveTopics(p)
 		}
 	}
 	s.dropFormer(Sorted(s.tables))
@@ -82,6 +81,9 @@ func (s *source) compareSettings() {
 
 // saveOpened makes what Open has found durable, before any record is written with the new settings.
 func (s *source) saveOpened(ctx context.Context) error {
+	if err := s.findFurtherTopics(ctx); err != nil {
+		return err
+	}
 	names := slices.DeleteFunc(Sorted(s.tables), func(n Name) bool { return !s.tables[n].unsaved })
 	if len(names) == 0 {
 		return nil

@@ -18,9 +18,6 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// maxRoutes bounds the topics that are remembered for one table, since transforms may derive them from its rows.
-const maxRoutes = 64
-
 // outcome is what has become of a table's records.
 type outcome struct {
 	topics  []string
@@ -35,6 +32,7 @@ type observer struct {
 	outcomes      map[string]outcome
 	writers       map[string]string // other connectors that had written before this one began, by the final topic
 	deleteDropped bool              // the last record was a delete event, so its tombstone is needed
+	overflowed    *progress         // a table whose earlier settings had more topics than it remembers
 
 	marker  uint64             // the number of this attempt's markers
 	markers []connect.Position // that the runner has not taken
@@ -49,7 +47,7 @@ func (s *source) Observe(r, out *connect.Record) {
 	_, deletes := change.Row(r.Value)
 	kept := out != nil
 	if kept {
-		if o := s.observer.outcomes[r.Topic]; len(o.topics) < maxRoutes && !slices.Contains(o.topics, out.Topic) {
+		if o := s.observer.outcomes[r.Topic]; len(o.topics) < capturestate.MaxRoutes && !slices.Contains(o.topics, out.Topic) {
 			o.topics = append(slices.Clip(o.topics), out.Topic)
 			s.setOutcome(r.Topic, o)
 		}
@@ -160,7 +158,7 @@ func (s *source) saveOutcomes(ctx context.Context) error {
 		if p.Routing != s.routing {
 			p.Topics = nil
 		}
-		if topics := union(p.Topics, o.topics); len(topics) > len(p.Topics) && len(p.Topics) < maxRoutes {
+		if topics := union(p.Topics, o.topics); len(topics) > len(p.Topics) && len(p.Topics) < capturestate.MaxRoutes {
 			p.Topics, p.Routing = topics, s.routing
 			if err := s.save(ctx, n); err != nil {
 				return err

@@ -70,6 +70,32 @@ func (s *source) addFormer(p *progress, topics ...string) {
 	}
 }
 
+// leaveTopics makes a table's topics former ones.
+func (s *source) leaveTopics(p *progress) {
+	if s.addFormer(p, p.Topics...); len(p.Topics) >= capturestate.MaxRoutes {
+		s.observer.overflowed = p
+	}
+	p.Topics = nil
+}
+
+// findFurtherTopics completes leaveTopics with the topics that a table had no room for.
+func (s *source) findFurtherTopics(ctx context.Context) error {
+	if s.reader == nil || s.observer.overflowed == nil {
+		return nil
+	}
+	writers, err := s.reader.LastWriters(ctx)
+	if err != nil {
+		return fmt.Errorf("find the topics of earlier settings: %w", err)
+	}
+	for topic, writer := range writers {
+		if writer == s.task.Connector {
+			s.addFormer(s.observer.overflowed, topic)
+		}
+	}
+	s.dropFormer(Sorted(s.tables))
+	return nil
+}
+
 // dismissedID precedes the ID of a former topic that a user has accepted.
 const dismissedID = "dismissed "
 

@@ -37,6 +37,9 @@ type Checkpoint struct {
 	Flushed    uint64        `json:"flushed,omitempty"`    // the last request of the Barrier that is fulfilled
 }
 
+// MaxRoutes bounds the topics that are remembered for one table, since transforms may derive them from its rows.
+const MaxRoutes = 64
+
 // SourceTable is what a source knows of a Table.
 type SourceTable struct {
 	Schema   string   `json:"schema"`

@@ -55,7 +55,8 @@ type Attempt struct {
 	Retired []host.Producer
 
 	// Routed gets the topics of each record before and after Transform, before it is written. It may block, or be nil.
-	Routed func(ctx context.Context, from, to string)
+	// Its error ends the attempt.
+	Routed func(ctx context.Context, from, to string) error
 	// Copied gets the topics that are compacted or have change events, before a sink sends their first records, and again until it
 	// returns true. It may block, or be nil.
 	Copied func(context.Context, []*placement.Topic) bool

@@ -125,22 +125,24 @@ func (e *encoder) put(ctx context.Context, in *connect.Record) error {
 			e.capture.Observe(in, r)
 		}
 	}
-	f, err := e.place(ctx, r, &in.Position)
+	f, err := e.place(ctx, in.Topic, r, &in.Position)
 	if err == nil && f.err != nil {
 		return e.deadLetterRead(ctx, r, &in.Position, f) // in its current form, so that masked fields stay masked
-	}
-	if err == nil && e.step != nil && e.Routed != nil {
-		e.Routed(ctx, in.Topic, r.Topic)
 	}
 	return err
 }
 
-// place adds a record that has passed the transforms.
-func (e *encoder) place(ctx context.Context, r *connect.Record, at *connect.Position) (recordError, error) {
+// place adds a record that has passed the transforms. from is its topic before them.
+func (e *encoder) place(ctx context.Context, from string, r *connect.Record, at *connect.Position) (recordError, error) {
 	if e.last.topic == nil || r.Topic != e.last.name {
 		var err error
 		if e.last, err = e.target(ctx, r.Topic, e.Creation); err != nil || e.last.rejection != nil {
 			return recordError{stageProduce, e.last.rejection}, err
+		}
+	}
+	if e.step != nil && e.Routed != nil {
+		if err := e.Routed(ctx, from, r.Topic); err != nil {
+			return recordError{}, err
 		}
 	}
 	t := e.last.topic

@@ -1,0 +1,53 @@
+//go:build node || integration
+
+package worker_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/worker"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// Goal: a stopped sink of release 0.3.0 warns of topics that are deleted or created again. Method: both, and a new sink as a control.
+func TestCopiesOfReleasedSink(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.produce("t1")
+		w.produce("t2")
+		w.create("old", "class=list topics.regex=t.")
+		w.create("new", "class=list topics.regex=t.")
+		w.ok(w.api().Stop(w.ctx, w.who, "old"))
+		w.ok(worker.Untrack(w.ctx, w.api(), "old"))
+		<-time.After(time.Second)
+		w.ok(w.m.Client().DeleteTopic(w.ctx, "t1"))
+		w.ok(w.m.Client().DeleteTopic(w.ctx, "t2"))
+		w.produce("t2")
+		w.has(w.status("old").Warnings, "t1 was deleted", "t2 was created again")
+		w.equal(w.status("new").Warnings, "[]")
+		w.ok(w.api().ResetTopics(w.ctx, w.who, "old"))
+		w.equal(len(w.status("old").Warnings), "1")
+	})
+}
+
+// Goal: no record takes a route that is not stored, unless its readers are warned. Method: a definition without room, and with little.
+func TestRoutesWithoutRoom(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.create("h", "class=hook topic=t password=sesame value.converter=string "+
+			"transforms=r transforms.r.type=RegexRouter transforms.r.regex=t transforms.r.replacement=u")
+		post := func(free int) error {
+			w.ok(worker.LeaveRoom(w.ctx, w.api(), "h", free))
+			return failed(w.api().Receive(w.ctx, "h", connect.Request{Query: map[string][]string{"password": {"sesame"}}, Body: []byte("a")}))
+		}
+		warnings := func() []string { return worker.CaptureState(w.api).Others(w.ctx, "u")["u"][0].Warnings }
+		w.has(post(1), "takes no records")
+		w.holds("u", "")
+		w.ok(post(1000))
+		w.start()
+		w.has(warnings(), "too many topics")
+		w.ok(w.api().ResetTopics(w.ctx, w.who, "h"))
+		w.ok(post(60_000))
+		w.equal(warnings(), "[]")
+	})
+}
