@@ -23,8 +23,8 @@ const (
 	factEnum        = "enum "     // plus the OID of a label
 )
 
-// schemasVersion is the first with pg_publication_namespace.
-const schemasVersion = 150000
+// firstWithSchemas is the first with pg_publication_namespace.
+const firstWithSchemas = 150000
 
 // withAncestors selects the OIDs of the table c and of those that it is a partition of.
 const withAncestors = `ARRAY(SELECT c.oid UNION SELECT relid::oid FROM pg_partition_ancestors(c.oid))`
@@ -44,7 +44,7 @@ UNION ALL SELECT nspname, relname, concat('` + factMember + `', s.oid, ' ', d.ob
 	JOIN pg_publication_namespace s ON s.pnnspid = d.refobjid JOIN pg_publication p ON p.oid = s.pnpubid AND p.pubname = $1`
 
 func (d *database) factsQuery() string {
-	if d.version < schemasVersion {
+	if d.version < firstWithSchemas {
 		return allFacts + versionFacts + " ORDER BY 4"
 	}
 	return allFacts + versionFacts + schemaFacts + " ORDER BY 4"

@@ -42,7 +42,7 @@ func (c *call) keepsInfinity() bool { return isDay(c.result) && slices.Contains(
 func (c *call) guardInfinity(o *overload) {
 	for i, x := range c.args {
 		if isDay(o.param(i)) && !c.keepsInfinity() && c.name != "ISFINITE" {
-			c.args[i] = c.binder.finiteDay(x)
+			c.args[i] = c.finiteDay(x)
 		}
 	}
 }
