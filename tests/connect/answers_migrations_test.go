@@ -162,29 +162,31 @@ func (p viewsPipeline) migrate(cases []migration, early bool) {
 	})
 }
 
+// inOnePoll runs each text as a transaction while the connector is paused, and lets it catch up.
+func (p viewsPipeline) inOnePoll(texts ...string) {
+	p.run("FLUSH")
+	p.setState("pause", report.Paused)
+	for _, text := range texts {
+		p.from.Exec(p.t, text)
+	}
+	p.setState("resume", report.Running)
+	p.run("FLUSH")
+}
+
 // Goal: VACUUM FULL is quiet, and hides no truncation. Method: an added default, and a full and an empty partition; then each partition
 // loses a row.
 func TestAnswersAfterVacuum(t *testing.T) {
 	p := newViewsPipeline(t, postgres, ranges+`; CREATE TABLE c PARTITION OF t DEFAULT; CREATE TABLE z (id int PRIMARY KEY);
 		INSERT INTO z VALUES (1); ALTER TABLE z ADD b int DEFAULT 1`, "")
-	paused := func(statements ...string) {
-		p.run("FLUSH")
-		p.setState("pause", report.Paused)
-		for _, text := range statements {
-			p.from.Exec(t, text)
-		}
-		p.setState("resume", report.Running)
-		p.run("FLUSH")
-	}
-	paused("VACUUM FULL t, z")
+	p.inOnePoll("VACUUM FULL t, z")
 	p.checkTable("t")
 	p.checkTable("z")
 	for _, loss := range []string{"INSERT INTO t VALUES (21); TRUNCATE c", "TRUNCATE a; INSERT INTO t VALUES (2)"} {
-		paused(loss, "VACUUM FULL t")
+		p.inOnePoll(loss, "VACUUM FULL t")
 		p.repair("t", "truncated", report.Snapshot{})
 	}
 	const reload = "TRUNCATE t; INSERT INTO t VALUES (1), (11), (21)"
-	paused(reload, reload)
+	p.inOnePoll(reload, reload)
 	p.checkTable("t")
 	for _, steps := range [][]string{
 		{reload, "TRUNCATE a", "INSERT INTO t VALUES (2)", "VACUUM FULL t"},
@@ -192,8 +194,38 @@ func TestAnswersAfterVacuum(t *testing.T) {
 		{"CREATE TABLE d PARTITION OF t FOR VALUES FROM (30) TO (40)", "INSERT INTO t VALUES (31)", "TRUNCATE d",
 			"INSERT INTO t VALUES (32)", "VACUUM FULL d"},
 	} {
-		paused(steps...)
+		p.inOnePoll(steps...)
 		p.repair("t", "truncated", report.Snapshot{})
+	}
+}
+
+// Goal: a logged truncation hides no unlogged writes after it, and reloads are quiet. Method: a publication of all tables, which allows
+// SET UNLOGGED; in the end no row has the transaction ID of the table's catalog entry.
+func TestAnswersAfterUnloggedReload(t *testing.T) {
+	p := newViewsPipeline(t, postgres, "CREATE TABLE t (id int PRIMARY KEY); CREATE PUBLICATION whole FOR ALL TABLES",
+		"publication.name=whole")
+	const load, reload = "INSERT INTO t VALUES (1), (2)", "TRUNCATE t; INSERT INTO t VALUES (3), (4)"
+	for _, steps := range [][]string{{reload, reload}, {"TRUNCATE t", load, "TRUNCATE t", load, "VACUUM ANALYZE t"}} {
+		p.inOnePoll(steps...)
+		p.checkTable("t")
+	}
+	for range 5 {
+		p.from.Exec(t, reload)
+		p.run("FLUSH")
+		p.checkTable("t")
+	}
+	for _, c := range []struct{ write, then string }{
+		{load, "VACUUM FULL t"},
+		{load, "GRANT SELECT ON t TO PUBLIC"},
+		{"DELETE FROM t", "ANALYZE t"},
+		{load, "CREATE PUBLICATION other FOR TABLE t"},
+	} {
+		p.inOnePoll(reload, "ALTER TABLE t SET UNLOGGED", c.write, "ALTER TABLE t SET LOGGED", c.then)
+		if p.tableWarnings("t") == "" {
+			t.Errorf("%v: the reader gets no warning", c)
+			continue
+		}
+		p.repair("t", "unlogged", report.Snapshot{})
 	}
 }
 

@@ -19,10 +19,10 @@ const (
 	factLeaf      = "leaf "     // plus the OID of a partition, or of an unpartitioned table: its file
 	factColumn    = "column "   // plus its number: the transaction that last altered it, and its name
 	factLabel     = "label "    // plus the OID of an enum label: the label
-	factTruncated = "truncated" // the log has had a truncation since; also with its transaction ID appended
+	factTruncated = "truncated" // plus the transaction ID of a truncation that the log has had since; release 0.3.0 reads it without one
 
 	factLastColumn  = "last"         // the highest number of a column, including dropped ones
-	factAlteredBy   = "altered "     // plus the OID of a partition: the transaction that last changed its file or another property
+	factAlteredBy   = "altered "     // plus the OID of a leaf: the transaction that last changed its file or another property
 	factUnpublished = "unpublished " // plus an operation that the publication leaves out: that operation
 )
 
@@ -51,7 +51,7 @@ UNION ALL SELECT nspname, relname, '` + factLastColumn + `', relnatts::text FROM
 UNION ALL SELECT c.nspname, c.relname, '` + factLeaf + `' || l.oid, l.relfilenode::text FROM t c JOIN pg_class l ON l.relkind = 'r'
 	AND l.oid = ANY (` + withPartitions + `)
 UNION ALL SELECT c.nspname, c.relname, '` + factAlteredBy + `' || l.oid, l.xmin::text FROM t c JOIN pg_class l ON l.relkind = 'r'
-	AND l.oid = ANY (` + withPartitions + `) WHERE c.relkind = 'p'
+	AND l.oid = ANY (` + withPartitions + `)
 UNION ALL SELECT t.nspname, t.relname, '` + factColumn + `' || a.attnum, a.xmin::text || ' ' || a.attname FROM t
 	JOIN pg_attribute a ON a.attrelid = t.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = ''
 UNION ALL SELECT t.nspname, t.relname, '` + rowPublished + `', a.attname::text FROM t JOIN pg_attribute a ON a.attrelid = t.oid
@@ -202,7 +202,7 @@ func (d *database) compareLeaves(ctx context.Context, was, is capture.Facts, lea
 			}
 		}
 		// A new table's file has the table's number. Any other must be from a truncation of the whole table, which the log has had.
-		if _, logged := was[factTruncated+is[factAlteredBy+oid]]; !logged && (before != "" || now != oid) {
+		if !truncatedInLog(was, is, oid) && (before != "" || now != oid) {
 			g = g.Plus(capture.Gap{Why: fmt.Sprintf("partition %s was truncated or rewritten", name), Removed: true})
 		}
 	}

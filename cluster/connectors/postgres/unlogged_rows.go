@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"context"
-	"fmt"
 	"strconv"
 	"strings"
 
@@ -36,21 +35,22 @@ func followsUnseenColumn(was, is capture.Facts, key string) bool {
 }
 
 // compareFile finds an unpartitioned table that was unlogged between two reads of the catalog. The server allows that unless a
-// publication lists the table by name. SET LOGGED writes all rows again, while VACUUM FULL keeps their transaction IDs.
+// publication lists the table by name. So a new file is a gap unless it is from a logged truncation, or is proven harmless.
 func (d *database) compareFile(ctx context.Context, was, is capture.Facts) (capture.Gap, error) {
-	file := factLeaf + is[factTable]
-	if was[file] == is[file] {
+	oid := is[factTable]
+	if was[factLeaf+oid] == is[factLeaf+oid] || truncatedInLog(was, is, oid) {
 		return capture.Gap{}, nil
 	}
-	a, err := d.query(ctx, `SELECT c.oid::regclass, c.xmin, c.relfilenode FROM pg_class c WHERE c.oid = $1
-		AND NOT EXISTS (SELECT FROM pg_publication_rel WHERE prrelid = c.oid)`, is[factTable])
-	if _, logged := was[factTruncated+a.text(0, 1)]; err != nil || len(a) == 0 || logged || d.keptRows(ctx, was, is[factTable]) {
+	a, err := d.query(ctx, `SELECT FROM pg_class c WHERE c.oid = $1 AND NOT EXISTS (SELECT FROM pg_publication_rel r
+		JOIN pg_publication p ON p.oid = r.prpubid WHERE r.prrelid = c.oid AND p.pubname = $2)`, oid, d.publication)
+	if err != nil || len(a) == 0 || d.keptRows(ctx, was, oid) {
 		return capture.Gap{}, err
 	}
-	// After a truncation, having no older row is normal.
-	if _, truncated := was[factTruncated]; truncated &&
-		(a.text(0, 2) != is[file] || !d.hasRow(ctx, a.text(0, 0), fmt.Sprintf("xmin = '%d'::xid", a.number(0, 1)), false)) {
-		return capture.Gap{}, nil
-	}
 	return capture.Gap{Why: "it was rewritten, and may have been unlogged", Removed: true}, nil
+}
+
+// truncatedInLog reports whether the log has had a truncation by the transaction that last altered a leaf.
+func truncatedInLog(was, is capture.Facts, oid string) bool {
+	_, logged := was[factTruncated+is[factAlteredBy+oid]]
+	return logged
 }
