@@ -70,6 +70,34 @@ func TestHistoryOfLatePartitions(t *testing.T) {
 	}
 }
 
+// Goal: growth that a held upgrade has not recorded takes no ids of lost records. Method: the sink resumes after the finish.
+func TestHistoryOfUnrecordedGrowth(t *testing.T) {
+	harness.SinceRelease(t, "0.3.0", func(t *testing.T, r harness.Release) {
+		s := &sinks{world: newBackedUpWorld(t, harness.EarlierBinary(t, r.Commit)), all: map[string]*checkedSink{"redis": redisSink(t)}}
+		_, err := s.admin.CreateTopic(t.Context(), 1, -1, nil, "numbers")
+		succeed(t, err)
+		s.node.Stop()
+		s.binary = harness.Binary(t)
+		s.command("cluster", "upgrade", "hold", "--data", s.data())
+		s.start()
+		grow := func() {
+			s.command("topic", "add-partitions", "numbers", "2", "--yes", "--addr", s.node.GRPC())
+			s.admin = kadm.NewClient(s.client(t))
+			s.send(30)
+		}
+		goBack := restoreTopic.save(s.world, "numbers")
+		grow()
+		s.createAll()
+		s.check()
+		s.each("stop")
+		goBack()
+		grow()
+		s.command("cluster", "upgrade", "finish", "--addr", s.node.GRPC())
+		s.each("resume")
+		s.check()
+	})
+}
+
 // Goal: a recreated topic replaces no row or document in silence, a kill ends no such warning, and ids get no suffix.
 // Method: each database has a sink with pk.mode=kafka. It writes the same records again, meets other ones, and is succeeded by a new sink.
 func TestHistoryOfRecreatedTopic(t *testing.T) {

@@ -146,7 +146,7 @@ func (k *sink) resumePart(ctx context.Context, p *part) error {
 	}
 	l, err := k.logSince(ctx, p.topic, p.number, n.leaderEpoch, max(p.stored.Offset, n.fetched))
 	if err == nil && n.leaderEpoch == 0 {
-		p.ancestry, err = k.ancestryOf(ctx, p)
+		p.ancestry, err = k.ancestryOf(ctx, p, l)
 	}
 	if err == nil {
 		err = p.locate(l, k.table.ClusterID, k.Task.Now())

@@ -163,6 +163,16 @@ func TestInferLineage(t *testing.T) {
 	}
 }
 
+// Goal: a recovery of the first partition changes no ids of the others, and hides no restore. Method: lists of losses.
+func TestOnlyRecovered(t *testing.T) {
+	losses := []meta.Loss{{Cause: meta.LostByTopicRecover, Partition: 1}, {Cause: meta.LostByTopicRecover}, {Cause: meta.LostByRestore}}
+	for n, want := range []bool{false, false, true, false} {
+		if isOnlyRecovered(losses[:n]) != want {
+			t.Error(losses[:n])
+		}
+	}
+}
+
 // Goal: stored lineages and rows stay readable. Method: the sample of their first format.
 func TestStoredHistory(t *testing.T) {
 	sample, err := os.ReadFile("../../../tests/stored/testdata/connector-history-1.txt")

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
@@ -24,14 +25,18 @@ type ancestry struct {
 	possible bool // retention may have removed the signs of one
 }
 
-// ancestryOf asks the first partition of a topic that has grown, since only its logs show `restore --topic`.
-func (k *sink) ancestryOf(ctx context.Context, p *part) (ancestry, error) {
+// ancestryOf asks the first partition of a topic that may have grown, since only its logs show `restore --topic`.
+func (k *sink) ancestryOf(ctx context.Context, p *part, own history.Log) (ancestry, error) {
 	a := ancestry{restores: k.clusterRestores(p)}
 	counts := placement.EarlierCounts(p.topic.GrownFrom, p.topic.Partitions, k.table.NodesEver())
 	if p.stored.Offset < 0 && meta.KnowLosses(k.table) != nil { // growth is not recorded during an upgrade
 		counts = []int32{1}
 	}
-	if len(counts) == 0 || p.number < int(counts[0]) {
+	added := len(counts) > 0 && p.number >= int(counts[0])
+	if !added && (p.number == 0 || own.Epoch >= history.Gap || !k.seemsRestored(ctx, p.topic)) {
+		return a, nil
+	}
+	if isOnlyRecovered(meta.LossesOf(k.table, p.topic.ID)) {
 		return a, nil
 	}
 	first, err := k.logOf(ctx, p.topic, 0)
@@ -46,6 +51,25 @@ func (k *sink) ancestryOf(ctx context.Context, p *part) (ancestry, error) {
 		a.restores = max(a.restores, int(first.Epoch/history.Gap))
 	}
 	return a, err
+}
+
+// isOnlyRecovered reports whether `topic recover` explains a fork of the first partition. That loses no other one, so their ids must stay.
+func isOnlyRecovered(losses []meta.Loss) bool {
+	return slices.ContainsFunc(losses, func(l meta.Loss) bool { return l.Partition == 0 && l.Cause == meta.LostByTopicRecover }) &&
+		!slices.ContainsFunc(losses, func(l meta.Loss) bool { return l.Cause == meta.LostByRestore })
+}
+
+// seemsRestored also knows a restore without a recorded loss: under another name, by 0.3.0, or in an upgrade that has just finished. It
+// only probes for that, so that an ordinary topic does not wait for its first partition.
+func (k *sink) seemsRestored(ctx context.Context, t *placement.Topic) bool {
+	recovered := recoveredIn(t, 0) > 0
+	for _, l := range meta.LossesOf(k.table, t.ID) {
+		if l.Cause == meta.LostByRestore {
+			return true
+		}
+		recovered = recovered || l.Partition == 0 && l.Term >= meta.TermGap
+	}
+	return !recovered && k.probeLeaders(ctx, []broker.OffsetQuery{latestOf(t, 0)}, probeTimeout)[0] >= history.Gap
 }
 
 // clusterRestores counts the cluster's restores and recoveries by the ids that they skip, also in 0.3.0. It is 0 for a partition whose
