@@ -285,6 +285,9 @@ func TestPluginGone(t *testing.T) {
 		w.is("in", "RUNNING UNASSIGNED")
 		w.becomes(func() any { return w.status("in").Tasks[0].Reason }, "it waits for a node that has the plugin numbers")
 		w.has(w.json(w.api().Get(w.ctx, w.who, "in")), `"password":"[hidden]"`, `"type":"source"`)
+		w.ok(w.api().Stop(w.ctx, w.who, "in"))
+		edit := []report.Offset{{Partition: map[string]any{"where": "n"}, Offset: map[string]any{"at": "7"}}}
+		w.has(w.json(w.api().AlterOffsets(w.ctx, w.who, "in", report.Offsets{Offsets: edit})), "may not move the source")
 		w.has(w.remove("in", false), "does not have the plugin")
 		w.equal(slices.Contains(w.topics(), "connect-in-positions"), "false")
 	})

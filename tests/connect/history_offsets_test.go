@@ -196,6 +196,17 @@ func TestHistoryOfAdvancedGroup(t *testing.T) {
 	})
 }
 
+// Goal: a first offset is accepted, and the response says that it moves nothing. Method: a redis-source that has read nothing.
+func TestHistoryOfFirstRemoteOffset(t *testing.T) {
+	s := newRedisStream(t, harness.Binary(t))
+	s.create(t, s.source)
+	s.connect("stop", "in")
+	status, said := s.call("PATCH", "/connectors/in/offsets", offsetOf("task-0", "1.5", ""))
+	if status != http.StatusOK || !bytes.Contains(said, []byte("does not move the source")) {
+		t.Errorf("%d %s", status, said)
+	}
+}
+
 type redisStream struct {
 	*world
 	redis  redigo.Conn

@@ -3,6 +3,7 @@ package history
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -10,6 +11,9 @@ import (
 
 // ErrNoOffsets is the result of connect.Plugin.CheckOffset for settings with which a source ignores its offsets.
 var ErrNoOffsets = errors.New("with these settings the source has no position to go back to: leave its offsets as they are")
+
+// ErrOnlyStored is wrapped by a result of connect.Plugin.CheckOffset that accepts the offset. Its text goes into the response.
+var ErrOnlyStored = errors.New("that does not move the source, since the external system keeps the position")
 
 // CheckCounted is connect.Plugin.CheckOffset for a source that resumes from Note, and whose At only counts.
 func CheckCounted(was, to connect.Position, instead string) error {
@@ -23,7 +27,7 @@ func CheckCounted(was, to connect.Position, instead string) error {
 // connector.
 func CheckRemote(was connect.Position, instead string) error {
 	if was.Where == "" {
-		return nil
+		return fmt.Errorf("%w: to go back, %s", ErrOnlyStored, instead)
 	}
 	return errors.New("the external system keeps the position: leave the offset as it is, and " + instead)
 }
