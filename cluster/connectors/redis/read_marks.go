@@ -77,14 +77,19 @@ func (s *source) isRewound(ctx context.Context, stream, id string) bool {
 
 // lastDelivered returns the group's position, or "" if the server does not report it.
 func (s *source) lastDelivered(ctx context.Context, stream string) string {
+	last, _ := redigo.String(s.groupField(ctx, stream, "last-delivered-id"), nil)
+	return last
+}
+
+// groupField returns a field of XINFO GROUPS, or nil.
+func (s *source) groupField(ctx context.Context, stream, key string) any {
 	groups, _ := s.do(ctx, cmd("XINFO", "GROUPS", stream))
 	for _, g := range list(groups) {
 		if name, _ := redigo.String(field(g, "name"), nil); name == s.group {
-			last, _ := redigo.String(field(g, "last-delivered-id"), nil)
-			return last
+			return field(g, key)
 		}
 	}
-	return ""
+	return nil
 }
 
 // moveMark must precede the acknowledgement of a stream's entries, of which id is the last. It deletes first, so that marks cannot pile up

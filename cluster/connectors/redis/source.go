@@ -104,7 +104,7 @@ type source struct {
 	claimed time.Time
 	marks   map[string][]string // this task's, by stream, oldest first; see moveMark
 	tail    history.Tail        // nil once it is read
-	newest  map[string]string   // see newestStored
+	stored  *storedEntries      // see readTail
 
 	at      connect.Mark // {task attempt, entries read in it}
 	unacked []entryID    // the newest of those entries

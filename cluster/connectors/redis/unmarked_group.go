@@ -21,6 +21,10 @@ import (
 const (
 	beforeAll   = "0-0"
 	tailTimeout = 10 * time.Second
+	// defaultRetention is how old an entry must be to count as expired if the topic shows no record.
+	defaultRetention = 7 * 24 * time.Hour
+	// maxHoles limits the entries that are fetched to count them.
+	maxHoles = 500
 	// skippedWhere has a task and a stream. skippedNote has the newest stored entry, the group's position, and the time of the warning
 	// in Unix seconds, or 0 after a rewind. They are a stored format.
 	skippedWhere = "skipped:%d:%s"
@@ -40,7 +44,10 @@ func (s *source) checkGroup(ctx context.Context, from connect.Resume, stream str
 	stored := from.Positions[where].Note
 	_, _ = fmt.Sscanf(stored, skippedNote, &after, &upTo, &since) // there usually is none
 	switch {
-	case last == "", last == upTo:
+	case last == "":
+		s.losses.Add(s.task.Now(), "unchecked", "the connector cannot check whether its group has passed entries that the topic lacks, "+
+			"as after a restore: allow its user XINFO GROUPS, and restart it")
+	case last == upTo:
 	case upTo != "" && compareIDs(last, upTo) < 0:
 		upTo, since = last, 0
 	case last != beforeAll:
@@ -56,7 +63,8 @@ func (s *source) checkGroup(ctx context.Context, from connect.Resume, stream str
 	}
 	if since != 0 {
 		s.losses.Add(time.Unix(since, 0), where, fmt.Sprintf("the group had passed entries up to %s of which the connector has no record, "+
-			"as after a restore or a start from an older copy: unless they were for another reader, stop the connector, run "+
+			"as after a restore or a start from an older copy: unless they were filtered out, have expired or were for another reader, "+
+			"stop the connector, run "+
 			"`XGROUP SETID %q %q %s` in Redis, and resume it", upTo, stream, s.group, after))
 	}
 	return nil
@@ -72,15 +80,16 @@ func (s *source) skippedAfter(ctx context.Context, from connect.Resume, stream, 
 		return "", err
 	}
 	tasks := taskOffsets(from)
-	after := s.newestStored(ctx, tasks)[stream]
+	after, stored, latest := beforeAll, s.readTail(ctx, tasks), s.task.Config["start"] == "latest"
+	foreign := has(anyMark) && (len(tasks) == 0 || s.task.Config["group"] == "")
 	switch {
-	case after != "":
-	case len(tasks) == 0 && s.task.Config["start"] != "latest", has(anyMark) && (len(tasks) == 0 || s.task.Config["group"] == ""):
-		after = beforeAll
-	default:
+	case stored != nil && stored.newest[stream] != "":
+		after = stored.newest[stream]
+	case foreign, len(tasks) == 0 && !latest:
+	case stored == nil && len(tasks) > 0, !has(consumerPrefix), latest && !s.hasAdvanced(ctx, from, stream, last):
 		return "", nil
 	}
-	if compareIDs(last, after) <= 0 || s.arePending(ctx, stream, after, last) {
+	if compareIDs(last, after) <= 0 || s.arePending(ctx, stream, after, last) || !foreign && s.isExplained(ctx, stream, after, last) {
 		return "", nil
 	}
 	if consumers, err = s.consumers(ctx, stream); err != nil || has(s.markPrefix()) { // another task has acknowledged them just now
@@ -109,19 +118,26 @@ func taskOffsets(from connect.Resume) (tasks []connect.Position) {
 	return tasks
 }
 
-// newestStored returns the newest entry of each stream for which the topic's last records prove it. They do if they reach without a hole
-// from each task's offset back to an entry of the stream, or to the task's very first record. A hole may be a filtered or expired record.
-func (s *source) newestStored(ctx context.Context, tasks []connect.Position) map[string]string {
+// storedEntries is what the topic's last records show. A hole among them may be a filtered or expired record.
+type storedEntries struct {
+	newest   map[string]string // by stream
+	unproven map[string]bool   // streams that some task does not reach from its offset without a hole
+	trailing int               // the holes after the tasks' last records
+	horizon  string            // entries before it may be in records that are too old to be seen
+}
+
+// readTail returns nil if the task has no offsets, or cannot read the topic.
+func (s *source) readTail(ctx context.Context, tasks []connect.Position) *storedEntries {
 	if s.tail == nil || len(tasks) == 0 {
-		return s.newest
+		return s.stored
 	}
 	ctx, cancel := context.WithTimeout(ctx, tailTimeout)
 	defer cancel()
-	newest, streamAt := map[string]string{}, map[connect.Position]string{}
+	stored, seen := &storedEntries{newest: map[string]string{}, unproven: map[string]bool{}}, map[connect.Position]entryID{}
 	err := s.tail(ctx, func(p connect.Position, headers []record.Header) {
-		stream, id := header(headers, "redis.stream"), header(headers, "redis.id")
-		if streamAt[p] = stream; compareIDs(id, newest[stream]) > 0 {
-			newest[stream] = id
+		e := entryID{header(headers, "redis.stream"), header(headers, "redis.id")}
+		if seen[p] = e; compareIDs(e.id, stored.newest[e.stream]) > 0 {
+			stored.newest[e.stream] = e.id
 		}
 	})
 	if s.tail = nil; err != nil {
@@ -130,18 +146,54 @@ func (s *source) newestStored(ctx context.Context, tasks []connect.Position) map
 		return nil
 	}
 	for _, p := range tasks {
-		reached := map[string]bool{}
-		for ; streamAt[p] != ""; p.At[1]-- {
-			reached[streamAt[p]] = true
-		}
-		for stream := range newest {
-			if !reached[stream] && p.At != (connect.Mark{1}) {
-				delete(newest, stream)
-			}
+		stored.walkBack(p, seen, s.streams)
+	}
+	if stored.horizon == "" {
+		stored.horizon = fmt.Sprint(s.task.Now().Add(-defaultRetention).UnixMilli(), "-0")
+	}
+	s.stored = stored
+	return stored
+}
+
+// walkBack follows a task's last run from its offset, over the trailing holes, to the next hole.
+func (e *storedEntries) walkBack(p connect.Position, seen map[connect.Position]entryID, streams []string) {
+	holes, oldest, reached := 0, "", map[string]bool{}
+	for ; p.At[1] > 0 && seen[p].id == "" && holes < maxHoles; p.At[1]-- {
+		holes++
+	}
+	for ; seen[p].id != ""; p.At[1]-- {
+		oldest, reached[seen[p].stream] = seen[p].id, true
+	}
+	if e.trailing += holes; compareIDs(oldest, e.horizon) > 0 {
+		e.horizon = oldest
+	}
+	for _, stream := range streams {
+		if holes > 0 || !reached[stream] && p.At != (connect.Mark{1}) {
+			e.unproven[stream] = true
 		}
 	}
-	s.newest = newest
-	return newest
+}
+
+// isExplained reports whether the entries in (after, last] are too old to be seen, or exactly fill the trailing holes.
+func (s *source) isExplained(ctx context.Context, stream, after, last string) bool {
+	if s.stored == nil || !s.stored.unproven[stream] {
+		return false
+	}
+	if compareIDs(last, s.stored.horizon) <= 0 {
+		return true
+	}
+	passed, _ := s.do(ctx, cmd("XRANGE", stream, "("+after, last, "COUNT", min(s.stored.trailing, maxHoles)+1))
+	return s.stored.trailing > 0 && len(list(passed)) == s.stored.trailing
+}
+
+// hasAdvanced reports whether a group that began at its stream's end has delivered entries, unless to another task just now.
+func (s *source) hasAdvanced(ctx context.Context, from connect.Resume, stream, last string) bool {
+	pending, _ := s.do(ctx, cmd("XPENDING", stream, s.group, last, last, 1))
+	if idleMs, ok := element(element(pending, 0), 2).(int64); ok && s.task.Count > 1 && idleMs < tailTimeout.Milliseconds() {
+		return false
+	}
+	read, _ := s.groupField(ctx, stream, "entries-read").(int64) // since Redis 7
+	return read > 0 || s.task.Count == 1 && from.Positions["joined:"+stream].Note != s.group && len(taskOffsets(from)) == 0
 }
 
 func header(all []record.Header, key string) string {
