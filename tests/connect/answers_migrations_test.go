@@ -229,6 +229,37 @@ func TestAnswersAfterUnloggedReload(t *testing.T) {
 	}
 }
 
+// Goal: a logged truncation hides nothing else that its transaction does. Method: loads in several statements are the control.
+func TestAnswersAfterReloadInOneTransaction(t *testing.T) {
+	p := newViewsPipeline(t, postgres, ranges+"; CREATE TABLE u (id int PRIMARY KEY); CREATE PUBLICATION whole FOR ALL TABLES "+
+		"WITH (publish_via_partition_root)", "publication.name=whole")
+	const reload = "TRUNCATE t, u; INSERT INTO t VALUES (1), (11); INSERT INTO u VALUES (1); "
+	p.run("FLUSH")
+	for _, rest := range []string{
+		"INSERT INTO t VALUES (2), (12); UPDATE t SET id = 3 WHERE id = 2; ANALYZE t, u", "DELETE FROM t; DELETE FROM u",
+		"TRUNCATE t, u; INSERT INTO t VALUES (2)", "CREATE INDEX ON u (id)",
+	} {
+		p.from.Exec(t, reload+rest)
+		p.run("FLUSH")
+		p.checkTable("t")
+		p.checkTable("u")
+	}
+	for _, c := range []struct{ table, rest string }{
+		{"t", "TRUNCATE a"},
+		{"t", "TRUNCATE a; INSERT INTO t VALUES (2)"},
+		{"t", "ALTER TABLE a SET UNLOGGED; INSERT INTO t VALUES (2); ALTER TABLE a SET LOGGED"},
+		{"u", "ALTER TABLE u SET UNLOGGED; UPDATE u SET id = 2; ALTER TABLE u SET LOGGED"},
+		{"u", "ALTER TABLE u SET UNLOGGED; DELETE FROM u; ALTER TABLE u SET LOGGED"},
+	} {
+		p.from.Exec(t, reload+c.rest)
+		if p.run("FLUSH"); p.tableWarnings(c.table) == "" {
+			t.Errorf("%s: the reader gets no warning", c.rest)
+			continue
+		}
+		p.repair(c.table, "unlogged", report.Snapshot{})
+	}
+}
+
 // Goal: a table's default hides no conversion through binary. Method: no statement names it.
 func TestAnswersAfterBinaryDefault(t *testing.T) {
 	p := newViewsPipeline(t, mariadb, "CREATE TABLE t (id "+latin1+" PRIMARY KEY) CHARSET binary; INSERT INTO t VALUES (x'c3a9')", "")

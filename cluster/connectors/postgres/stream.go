@@ -58,6 +58,8 @@ type stream struct {
 	renamed map[uint32]capture.Name // captured tables that the log has under another name
 	leaf    uint32                  // the last relation described; a partition comes after its table and before its first change
 
+	reloads map[uint32]*reload // by table
+
 	within bool // inside a transaction
 	xid    uint32
 	time   time.Time
@@ -83,6 +85,7 @@ func (d *database) Follow(ctx context.Context, from capture.Point, to *capture.L
 			return err
 		}
 		s := &stream{d: d, log: to, tables: map[uint32]*table{}, renamed: map[uint32]capture.Name{}, columns: map[uint32][]attribute{}}
+		s.reloads = map[uint32]*reload{}
 		return s.read(ctx, deadlineConn{taken.Conn}, from.At)
 	})
 }
@@ -174,6 +177,9 @@ func (s *stream) handle(ctx context.Context, w *wire) error {
 		_, _, end := w.byte(), w.uint64(), w.uint64()
 		s.within = false
 		if !w.broken {
+			if err := s.checkReloads(ctx); err != nil {
+				return err
+			}
 			return s.log.Passed(ctx, capture.Point{At: end, Note: s.d.system})
 		}
 	case 'R':
@@ -270,6 +276,9 @@ func (s *stream) change(ctx context.Context, w *wire, op string) error {
 func (s *stream) noteFacts(ctx context.Context, oid uint32, t *table, op string) error {
 	leaf := s.leaf
 	s.leaf = 0
+	if t != nil {
+		s.noteReload(t.Name, oid, leaf, op)
+	}
 	if t != nil && op != change.OpTruncate && (leaf != 0 || !t.written) {
 		t.written = true
 		if err := s.log.Refute(ctx, t.Name, evidenceEmpty+formatOID(cmp.Or(leaf, oid))); err != nil {
