@@ -13,10 +13,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/topology/connect/change"
 )
 
 // appendingSinks delete nothing in their targets. Any other sink may keep a copy by key.
@@ -81,7 +83,7 @@ func (w *Worker) subscribed(d *defined, topics []string) []string {
 	})
 }
 
-// adoptSinks runs in Worker.follow. Release 0.3.0 has not noted what its sinks have copied, so all their present topics count.
+// adoptSinks runs in Worker.follow. Release 0.3.0 has not noted what its sinks have copied, so mayHaveDeletes decides.
 func (w *Worker) adoptSinks() {
 	var sinks []*defined
 	for _, d := range w.catalog().byName {
@@ -114,7 +116,8 @@ func (w *Worker) adoptSink(metadata *placement.Table, d *defined) error {
 	var topics []*placement.Topic
 	deadLetters := cmp.Or(d.Config[keyDeadLetters], runner.DeadLetterTopic(d.name))
 	for _, name := range w.subscribed(d, slices.Collect(maps.Keys(metadata.Topics))) {
-		if t := metadata.Topics[name]; !t.Internal && name != deadLetters && w.ports.Allows(d.owner, access.Read, topicNamed(name)) == nil {
+		t := metadata.Topics[name]
+		if !t.Internal && name != deadLetters && w.mayHaveDeletes(t) && w.ports.Allows(d.owner, access.Read, topicNamed(name)) == nil {
 			topics = append(topics, t)
 		}
 	}
@@ -127,6 +130,26 @@ func (w *Worker) adoptSink(metadata *placement.Table, d *defined) error {
 		next.Tracked = true
 		return &next, nil
 	})
+}
+
+// mayHaveDeletes reports whether a topic is compacted, or may get a connector's change events. Transforms may choose any topic.
+func (w *Worker) mayHaveDeletes(t *placement.Topic) bool {
+	for _, d := range w.catalog().byName {
+		captures := w.capturesChanges(d) || capturestate.Flushes(d.Plugin) && d.Plugin != "sql-source" // this node may lack the plugin
+		if captures && (d.Config["transforms"] != "" || d.namesTopic(t.Name)) {
+			return true
+		}
+	}
+	return t.Config.Compact
+}
+
+// namesTopic reports whether the settings of change data capture allow for a topic, before any transforms.
+func (d *defined) namesTopic(topic string) bool {
+	prefix := cmp.Or(d.Config["topic.prefix"], d.Config["database.server.name"], d.Config["database"])
+	if prefix == "" || strings.Contains(prefix, "${") {
+		return capturestate.MayWrite(d.Plugin, d.Config, topic)
+	}
+	return strings.HasPrefix(topic, change.Topic(prefix)+".")
 }
 
 // forgetTopics ends the warnings about a sink's deleted topics, and about the routes that a source had no room for.

@@ -37,3 +37,13 @@ func TestStoredUnrouted(t *testing.T) {
 		}
 	}
 }
+
+// Goal: a prefix covers only its own topics. Method: each setting that gives one, and a similar name.
+func TestCopiesByPrefix(t *testing.T) {
+	for _, key := range []string{"topic.prefix", "database.server.name", "database"} {
+		d := defined{stored: stored{Config: map[string]string{key: "shop"}}}
+		if !d.namesTopic("shop.public.t") || d.namesTopic("shop-logs") {
+			t.Errorf("%s=shop selects the wrong topics", key)
+		}
+	}
+}

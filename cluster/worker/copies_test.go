@@ -7,20 +7,30 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// Goal: a stopped sink of release 0.3.0 warns of topics that are deleted or created again. Method: both, and a new sink as a control.
+// Goal: a stopped sink of release 0.3.0 warns of topics that are deleted or created again. Method: a compacted and a captured topic.
+// A new sink and a topic of plain events are the controls.
 func TestCopiesOfReleasedSink(t *testing.T) {
-	withMember(t, cluster.Config{}, func(w world) {
-		w.produce("t1")
+	changes := new(far).plugins()[0]
+	changes.Name, changes.Aliases, changes.Changes = "changes", nil, true
+	withMember(t, cluster.Config{Connect: &worker.Config{Plugins: []connect.Plugin{changes}}}, func(w world) {
+		compacted := client.NewTopic{Name: "t1", Partitions: 1, Configs: map[string]string{"cleanup.policy": "compact"}}
+		w.ok(failed(w.m.Client().EnsureTopic(w.ctx, compacted)))
 		w.produce("t2")
+		w.produce("t3")
+		w.create("captured", "class=changes topic=t2")
+		w.create("events", "class=numbers topic=t3")
 		w.create("old", "class=list topics.regex=t.")
 		w.create("new", "class=list topics.regex=t.")
 		w.ok(w.api().Stop(w.ctx, w.who, "old"))
 		w.ok(worker.Untrack(w.ctx, w.api(), "old"))
 		<-time.After(time.Second)
+		w.ok(w.m.Client().DeleteTopic(w.ctx, "t3"))
+		w.equal(w.status("old").Warnings, "[]")
 		w.ok(w.m.Client().DeleteTopic(w.ctx, "t1"))
 		w.ok(w.m.Client().DeleteTopic(w.ctx, "t2"))
 		w.produce("t2")
