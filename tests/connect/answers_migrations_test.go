@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster/worker/report"
+	"github.com/millstream-io/millstream/tests/servers"
 )
 
 var snapshotRemedy = regexp.MustCompile(`millstream connect (snapshot [\w-]+ \w+\.\w+(?: --truncate)?)`)
@@ -238,6 +239,7 @@ func TestAnswersAfterReloadInOneTransaction(t *testing.T) {
 	for _, rest := range []string{
 		"INSERT INTO t VALUES (2), (12); UPDATE t SET id = 3 WHERE id = 2; ANALYZE t, u", "DELETE FROM t; DELETE FROM u",
 		"TRUNCATE t, u; INSERT INTO t VALUES (2)", "CREATE INDEX ON u (id)",
+		"ANALYZE t, u; INSERT INTO t VALUES (2), (3); DELETE FROM t WHERE id = 1; UPDATE t SET id = 12 WHERE id = 2",
 	} {
 		p.from.Exec(t, reload+rest)
 		p.run("FLUSH")
@@ -246,6 +248,7 @@ func TestAnswersAfterReloadInOneTransaction(t *testing.T) {
 	}
 	for _, c := range []struct{ table, rest string }{
 		{"t", "TRUNCATE a"},
+		{"t", "ALTER TABLE a SET UNLOGGED; UPDATE a SET id = 2; ALTER TABLE a SET LOGGED; INSERT INTO t VALUES (3)"},
 		{"t", "TRUNCATE a; INSERT INTO t VALUES (2)"},
 		{"t", "ALTER TABLE a SET UNLOGGED; INSERT INTO t VALUES (2); ALTER TABLE a SET LOGGED"},
 		{"u", "ALTER TABLE u SET UNLOGGED; UPDATE u SET id = 2; ALTER TABLE u SET LOGGED"},
@@ -258,6 +261,57 @@ func TestAnswersAfterReloadInOneTransaction(t *testing.T) {
 		}
 		p.repair(c.table, "unlogged", report.Snapshot{})
 	}
+}
+
+// Goal: a reload that cannot be checked warns, and the grant in the warning suffices. Method: column grants; then a filtered row
+// in place of a lost one.
+func TestAnswersAfterUncheckedReload(t *testing.T) {
+	p := newViewsPipeline(t, postgres, ranges+"; CREATE ROLE reloads LOGIN REPLICATION PASSWORD '"+servers.DatabasePassword+
+		"'; GRANT SELECT (id, v) ON t TO reloads; CREATE PUBLICATION part FOR TABLE t WHERE (id <> 5) WITH (publish_via_partition_root)",
+		"publication.name=part publication.autocreate.mode=disabled database.user=reloads")
+	const reload, grant = "TRUNCATE t; INSERT INTO t VALUES (1), (11)", "GRANT SELECT (tableoid, xmin, xmax, cmin) ON "
+	p.repair("t", "row filter", report.Snapshot{Dismiss: true})
+	p.inOnePoll(reload)
+	p.repair("t", grant, report.Snapshot{})
+	p.inOnePoll(grant + "t TO reloads")
+	p.inOnePoll(reload)
+	p.checkTable("t")
+	p.inOnePoll(reload + "; TRUNCATE a; INSERT INTO t VALUES (2), (5)")
+	if said := p.tableWarnings("t"); !strings.Contains(said, "unlogged") {
+		t.Errorf("a filtered row hides a lost one: %s", said)
+	}
+}
+
+// Goal: a reload's check outlasts a short lock and a lost connection quietly, and warns of a long lock. Method: only the scan needs an
+// index that is being rebuilt.
+func TestAnswersAfterLockedReload(t *testing.T) {
+	p := newViewsPipeline(t, postgres, ranges+"; CREATE INDEX by_v ON a (v)", "")
+	locker, watcher := p.from.Session(t), p.from.Session(t)
+	const waiting = " FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock' AND query LIKE '%cmin%'"
+	block := func() {
+		p.run("FLUSH")
+		p.setState("pause", report.Paused)
+		p.from.Exec(t, "TRUNCATE t; INSERT INTO t VALUES (1), (11)")
+		locker.Rows(t, "BEGIN; REINDEX INDEX by_v")
+		p.setState("resume", report.Running)
+	}
+	block()
+	await(t, func() bool { return len(watcher.Rows(t, "SELECT pg_terminate_backend(pid)"+waiting)) > 0 }, "the scan")
+	scans := map[string]bool{}
+	await(t, func() bool {
+		for _, r := range watcher.Rows(t, "SELECT query_start::text"+waiting) {
+			scans[fmt.Sprint(r)] = true
+		}
+		return len(scans) > 2
+	}, "retries of the scan")
+	locker.Rows(t, "ROLLBACK")
+	p.run("FLUSH")
+	p.checkTable("t")
+
+	block()
+	p.awaitSaying(p.source["name"], "unlogged")
+	locker.Rows(t, "ROLLBACK")
+	p.repair("t", "unlogged", report.Snapshot{})
 }
 
 // Goal: a table's default hides no conversion through binary. Method: no statement names it.

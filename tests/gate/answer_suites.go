@@ -13,7 +13,7 @@ func answerSuites(z *sizes) []step {
 	return []step{
 		suite("answers/postgres", 90, folders, []string{"postgres"}, random("postgres")),
 		suite("answers/mariadb", 90, folders, []string{"mariadbd"}, random("mariadb")),
-		suite("answers/cases", 60, folders, databases, goTest{packages: "./tests/connect", run: names("Answers")}),
+		suite("answers/cases", 85, folders, databases, goTest{packages: "./tests/connect", run: names("Answers")}),
 		suite("released/views", 90, folders, append([]string{"commit/" + release3}, databases...),
 			goTest{packages: "./tests/connect", run: names("ReleasedViews")}),
 	}

@@ -98,11 +98,14 @@ func (a resultSet) number(row, column int) int64 {
 func ask(ctx context.Context, conn *pgconn.PgConn, sql string, args ...string) (resultSet, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	var values [][]byte
+	return gather(conn.ExecParams(ctx, sql, parameters(args), nil, nil, nil))
+}
+
+func parameters(args []string) (values [][]byte) {
 	for _, arg := range args {
 		values = append(values, []byte(arg))
 	}
-	return gather(conn.ExecParams(ctx, sql, values, nil, nil, nil))
+	return values
 }
 
 // command runs statements by the simple protocol, the only one of a replication connection, and returns the rows of the last.
