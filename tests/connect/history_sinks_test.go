@@ -53,26 +53,33 @@ func TestHistoryOfSinks(t *testing.T) {
 func TestHistoryOutlastsUpgrade(t *testing.T) {
 	harness.SinceRelease(t, "0.3.0", func(t *testing.T, r harness.Release) {
 		release := harness.EarlierBinary(t, r.Commit)
-		s := newSinks(t, release)
-		change := func(binary string) {
+		t.Run("default", func(t *testing.T) {
+			newSinks(t, release).changeBuilds(harness.Binary(t), release, harness.Binary(t))
+		})
+		t.Run("held", func(t *testing.T) {
+			s := newSinks(t, release)
+			succeed(t, exec.Command(harness.Binary(t), "cluster", "upgrade", "hold", "--data", s.data()).Run())
+			s.changeBuilds(harness.Binary(t), release, harness.Binary(t))
 			s.leaveUncommitted()
-			s.binary = binary
+			s.command("cluster", "upgrade", "finish", "--addr", s.node.GRPC())
 			s.restart()
-			for _, name := range []string{"file", "s3", "mongodb", "nats", "http"} {
-				if said := s.trouble(settings{"name": name}); said != nil {
-					t.Error(said)
-				}
+			s.changeBuilds(harness.Binary(t))
+		})
+	})
+}
+
+// changeBuilds restarts the node with each binary and uncommitted records, and expects no warning.
+func (s *sinks) changeBuilds(binaries ...string) {
+	for _, binary := range binaries {
+		s.leaveUncommitted()
+		s.binary = binary
+		s.restart()
+		for _, name := range []string{"file", "s3", "mongodb", "nats", "http"} {
+			if said := s.trouble(settings{"name": name}); said != nil {
+				s.t.Error(said)
 			}
 		}
-		succeed(t, exec.Command(harness.Binary(t), "cluster", "upgrade", "hold", "--data", s.data()).Run())
-		change(harness.Binary(t))
-		change(release)
-		change(harness.Binary(t))
-		s.leaveUncommitted()
-		s.command("cluster", "upgrade", "finish", "--addr", s.node.GRPC())
-		s.restart()
-		change(harness.Binary(t))
-	})
+	}
 }
 
 // Goal: no sink skips new records after a power cut that takes only what it has written but not committed, and a crash raises no alarm.

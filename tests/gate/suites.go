@@ -361,7 +361,7 @@ func connectorSuites(z *sizes) (suites []step) {
 			goTest{packages: "./tests/connect",
 				skip: names("DatabaseTypes", "Copies", "RandomCopy", "StoredBy", "Captured", "History",
 					"TPCH", "Answers", "RandomAnswers", "ReleasedViews"), args: kills}),
-		suite("connectors/history", 260, connectAPI+pipelines+"cluster/connectors/... cluster/internal/history cluster/backup/...",
+		suite("connectors/history", 320, connectAPI+pipelines+"cluster/connectors/... cluster/internal/history cluster/backup/...",
 			append([]string{"commit/" + release3, "weed", "mongod", "redis-server"}, databases...),
 			goTest{packages: "./tests/connect", run: names("History")}),
 		suite("connectors/views", 40, "topology/sql/debezium cluster/statements cluster/connectors/capture tests/connect "+
