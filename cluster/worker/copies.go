@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -140,8 +141,11 @@ func (w *Worker) mayHaveDeletes(t *placement.Topic) bool {
 			return true
 		}
 	}
-	return t.Config.Compact
+	return t.Config.Compact || debeziumTopic.MatchString(t.Name)
 }
+
+// debeziumTopic matches PREFIX.SCHEMA.TABLE, but not logs.2026.12.
+var debeziumTopic = regexp.MustCompile(`.(\.[A-Za-z_][^.]*){2}$`)
 
 // namesTopic reports whether the settings of change data capture allow for a topic, before any transforms.
 func (d *defined) namesTopic(topic string) bool {

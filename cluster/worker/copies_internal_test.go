@@ -46,4 +46,7 @@ func TestCopiesByPrefix(t *testing.T) {
 			t.Errorf("%s=shop selects the wrong topics", key)
 		}
 	}
+	if !debeziumTopic.MatchString("shop.public.t") || debeziumTopic.MatchString("logs.2026.12") || debeziumTopic.MatchString("app.logs") {
+		t.Error("the wrong topics count as those of an external Debezium")
+	}
 }
