@@ -189,7 +189,8 @@ func (s *source) catchUp(ctx context.Context, view View, names []Name, catalog *
 			return fmt.Errorf("snapshot of %q: %w", n, err)
 		}
 		layout := layoutOf(p.table, s.ids[n])
-		if p.done && p.id == s.ids[n] { // a snapshot was requested; the table stays covered up to the view
+		requested, endedBeforeFirstRow := p.done && p.id == s.ids[n], p.Again && !p.begun
+		if requested || endedBeforeFirstRow { // the table stays covered up to the view, so the log writes rows that the view has too
 			anew[n] = len(p.table.Order) == 0
 		} else if p.begun &&
 			(p.done || p.layout != layout || len(p.table.Order) == 0 || p.cursor != nil && len(p.cursor) != len(p.table.Order)) {
