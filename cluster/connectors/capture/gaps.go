@@ -27,6 +27,8 @@ type Catalog struct {
 	// Evidence may prove a later change of the facts harmless; Database.Compare gets it among the earlier facts. Its own changes mean
 	// nothing. It is stored when its keys change, so an older value must stay true.
 	Evidence map[Name]Facts
+	// Incidental selects the facts that say nothing about columns, so that declarations need not follow them. It may be nil.
+	Incidental func(key string) bool
 }
 
 // Gap is a change of a table's rows that its topic lacks. The zero value is no gap.

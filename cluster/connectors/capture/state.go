@@ -119,7 +119,9 @@ func (s *source) omissionWarning(n Name, why string) string {
 // shapeOf returns a capturestate.Table.Shape.
 func (c *Catalog) shapeOf(n Name) string {
 	d := cmp.Or(c.Definitions[n], &Definition{})
-	return digest(fmt.Sprintf("%q %q %q %q", c.Tables[n], d.Columns, d.Key, d.Collations))
+	facts := maps.Clone(c.Tables[n])
+	maps.DeleteFunc(facts, func(key, _ string) bool { return c.Incidental != nil && c.Incidental(key) })
+	return digest(fmt.Sprintf("%q %q %q %q", facts, d.Columns, d.Key, d.Collations))
 }
 
 func digest(text string) string { return strconv.FormatUint(hashOf(Row{[]byte(text)})[0], 36) }

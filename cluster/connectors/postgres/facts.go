@@ -72,6 +72,7 @@ func (d *database) Inspect(ctx context.Context, tables []capture.Name) (*capture
 	}
 	c := &capture.Catalog{Tables: map[capture.Name]capture.Facts{}, Definitions: map[capture.Name]*capture.Definition{}}
 	c.Evidence = map[capture.Name]capture.Facts{}
+	c.Incidental = func(key string) bool { return strings.HasPrefix(key, factAlteredBy) } // even a GRANT changes it
 	for _, n := range tables {
 		c.Tables[n], c.Definitions[n], c.Evidence[n] = capture.Facts{}, &capture.Definition{}, capture.Facts{}
 	}
