@@ -12,12 +12,21 @@ import (
 // successor is the suitable voter that was heard of lately and has most of the log, or 0.
 func (r *Replica) successor(suits func(record.ReplicaID) bool) record.ReplicaID {
 	best, match, progress := uint64(0), uint64(0), r.node.Status().Progress
-	for _, id := range r.conf.Voters { // in order, so that equals are not a matter of luck
+	for _, id := range r.eligibleSuccessors() { // in order, so that equals are not a matter of luck
 		if p := progress[id]; id != uint64(r.cfg.ID) && r.answers(id) && p.Match > match && suits(record.ReplicaID(id)) {
 			best, match = id, p.Match
 		}
 	}
 	return record.ReplicaID(best)
+}
+
+// eligibleSuccessors returns the voters that may take over the leadership. Outgoing voters come last, and only for a damaged
+// leader: it may be unable to read what the incoming voters lack. An outgoing voter sends them that, and then transfers in turn.
+func (r *Replica) eligibleSuccessors() []uint64 {
+	if r.damage == nil {
+		return r.conf.Voters
+	}
+	return slices.Concat(r.conf.Voters, r.conf.VotersOutgoing)
 }
 
 // fit reports whether a replica would take the leadership. Raft takes no proposals while it waits for one that does not.
@@ -47,8 +56,10 @@ func (r *Replica) spoil(err error) {
 
 // aside reports whether this replica leaves leading to others.
 func (r *Replica) aside() bool {
-	return r.damage != nil && slices.ContainsFunc(r.conf.Voters, func(id uint64) bool { return id != uint64(r.cfg.ID) })
+	return r.damage != nil && slices.ContainsFunc(r.conf.Voters, r.isOther)
 }
+
+func (r *Replica) isOther(id uint64) bool { return id != uint64(r.cfg.ID) }
 
 // stallAt is when the oldest write that the disk owes is late; zero for never.
 func (r *Replica) stallAt() time.Time {
@@ -80,7 +91,7 @@ func (r *Replica) abstains() bool {
 // stepAside hands on the leadership of a damaged replica, or of one whose disk is full or hangs; again at each tick, because it may
 // fail.
 func (r *Replica) stepAside() {
-	if !r.leading || len(r.conf.Voters) < 2 || r.transfers() {
+	if !r.leading || !slices.ContainsFunc(r.conf.Voters, r.isOther) || r.transfers() {
 		return
 	}
 	switch {

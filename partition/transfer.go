@@ -76,7 +76,7 @@ func (r *Replica) handOn() {
 }
 
 func (r *Replica) maySucceed(id record.ReplicaID) bool {
-	return id != r.cfg.ID && slices.Contains(r.conf.Voters, uint64(id))
+	return id != r.cfg.ID && slices.Contains(r.eligibleSuccessors(), uint64(id))
 }
 
 // transfers reports whether a transfer is running. Nothing leaves the intake then.

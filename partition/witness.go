@@ -2,6 +2,7 @@ package partition
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state"
@@ -14,7 +15,7 @@ import (
 
 // replayPast continues the replay after an entry that it could not process, and reports whether that is possible.
 func (r *Replica) replayPast(err error) bool {
-	if !r.cfg.Witness || !errors.Is(err, fault.CorruptRecord) || len(r.conf.Voters) < 2 {
+	if !r.cfg.Witness || !errors.Is(err, fault.CorruptRecord) || !slices.ContainsFunc(r.conf.Voters, r.isOther) {
 		return false
 	}
 	if !r.witness {

@@ -199,3 +199,31 @@ func TestLearners(t *testing.T) {
 		t.Error(f)
 	}
 }
+
+// Goal: a move to one replica ends, with all records, although the leader cannot read an entry that this replica lacks. Method:
+// the replica that stays is cut off while records are written, one of them is damaged on the leader, and the move begins.
+func TestDamagedLeaderLeavesThroughOutgoingVoter(t *testing.T) {
+	const records = 20
+	for s := range uint64(10) {
+		c := scripted(t, Options{Seed: s})
+		l := c.leader()
+		stays := c.hosts[int(l.id)%3]
+		c.net.isolated[stays.id] = true
+		c.fill(t, 0, records)
+		if l.sick = l.store.Disk().Damage([]byte("3....")) > 0; !l.sick {
+			t.Fatal("nothing was damaged")
+		}
+		l.ask(func(req partition.ReqID) partition.Input {
+			return partition.ChangeMembers{Req: req, Voters: []record.ReplicaID{stays.id}, Deadline: c.now.Add(time.Second)}
+		}, func(partition.Reply) {})
+		c.await(t, "the joint configuration", func() bool {
+			_, outgoing, _ := l.replica.Members()
+			return len(outgoing) > 0
+		})
+		c.net.isolated[stays.id] = false
+		c.change(t, stays.id)
+		if got := len(stays.readAll()); got != records {
+			t.Errorf("seed %d: the remaining replica holds %d records, want %d", s, got, records)
+		}
+	}
+}
