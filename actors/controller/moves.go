@@ -118,10 +118,24 @@ func (s *shell) moveReplicas(c actors.Context, t *placement.Table) {
 		if p.Cancelled {
 			want = partition.ChangeMembers{Cancel: true}
 		}
+		if d.keepsOnlyDamaged(p) {
+			continue
+		}
 		if !d.replicaRequests[m.Partition].waits(c.Now(), want) {
 			s.ask(c, m.Partition, want)
 		}
 	}
+}
+
+// keepsOnlyDamaged reports whether a move would delete replicas, and keep only those that are known to be damaged. It has to wait until
+// they are repaired from the others.
+func (d *tending) keepsOnlyDamaged(p placement.Partition) bool {
+	whole := func(r placement.Replica) bool {
+		_, lost := d.lost[r.ID]
+		report := d.states[r.Member].Report
+		return !lost && (report == nil || !slices.Contains(report.Damaged, r.ID))
+	}
+	return !p.Cancelled && len(p.Next) < len(p.Replicas) && !slices.ContainsFunc(p.Next, whole)
 }
 
 func (s *shell) leaderOf(tp record.TopicPartition) record.MemberID {
@@ -195,6 +209,8 @@ func (s *shell) underWay(now time.Time, t *placement.Table) (all []MoveState) {
 			m.Waits = "the partition has no leader"
 		case p.Cancelled:
 			m.Waits = "it is being cancelled"
+		case d.keepsOnlyDamaged(p):
+			m.Waits, m.Stalled = "the remaining replicas are damaged, and have to be repaired first", true
 		case away >= 0:
 			m.Waits = fmt.Sprintf("node %d is away", p.Incoming()[away].Member)
 			m.Stalled = d.leases.Absent(now, t.Members[p.Incoming()[away].Member]) >= StalledAfter
