@@ -44,7 +44,7 @@ func Source() connect.Plugin {
 // Sink returns the plugin exec-sink, which passes records to a program.
 func Sink() connect.Plugin {
 	return connect.Plugin{
-		Name: "exec-sink", Doc: "Passes records to a program.", Keys: keys(timeoutKey, digestKey), Check: check,
+		Name: "exec-sink", Doc: "Passes records to a program.", Keys: keys(timeoutKey, digestKey), Check: check, Warn: warn,
 		Sink: func(t connect.Task) connect.Sink { return &sink{task: t} },
 	}
 }
@@ -53,7 +53,7 @@ func Sink() connect.Plugin {
 func Task() connect.Plugin {
 	return connect.Plugin{
 		Name: "exec-task", Doc: "Runs a program between two topics.", Keys: keys(topicKey, timeoutKey, digestKey),
-		Check: check, Writes: writes,
+		Check: check, Writes: writes, Warn: warn,
 		Validate: func(c connect.Config) []connect.Problem {
 			if slices.Contains(c.List("topics"), c["topic"]) {
 				return connect.Problemf("topic", "is one of the input topics, so the responses would loop forever: name another")
@@ -63,6 +63,8 @@ func Task() connect.Plugin {
 		Sink: func(t connect.Task) connect.Sink { return &sink{task: t, topic: t.Config["topic"]} },
 	}
 }
+
+func warn(given connect.Config) []connect.Problem { return messages.WarnWithoutDigest(given, "offset") }
 
 func writes(c connect.Config) []string { return []string{c["topic"]} }
 

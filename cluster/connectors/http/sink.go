@@ -54,7 +54,7 @@ func Sink() connect.Plugin {
 				Doc: "how long the server may still process an earlier attempt of a request, and so respond to a retry with 409"},
 			messages.DigestKey("the Idempotency-Key"),
 		}, web.Keys()...),
-		Validate: validateSink, Check: checkSink,
+		Validate: validateSink, Warn: warnSink, Check: checkSink,
 		Sink: func(t connect.Task) connect.Sink { return &sink{task: t} },
 	}
 }
@@ -67,6 +67,14 @@ func validateSink(c connect.Config) []connect.Problem {
 		})
 	}
 	return append(problems, web.Validate(c)...)
+}
+
+func warnSink(given connect.Config) []connect.Problem {
+	url := given["url"]
+	if messages.WantsDigest(given) && strings.Contains(url, "${offset}") && !strings.Contains(url, "${digest}") {
+		return connect.Problemf("url", "has ${offset}, and include.digest does not change it: add ${digest}")
+	}
+	return messages.WarnWithoutDigest(given, "the Idempotency-Key or by offset")
 }
 
 // checkSink only connects: any request might change something.

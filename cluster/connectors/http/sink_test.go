@@ -263,3 +263,19 @@ func TestDigestInKey(t *testing.T) {
 		}
 	}
 }
+
+// Goal: a sink warns until its user has decided on digests, and of a URL that the decision does not cover. Method: a table.
+func TestSinkWarnsWithoutDigest(t *testing.T) {
+	for _, c := range []struct{ url, digest, warnsOf string }{
+		{"http://a/", "", "include.digest"}, {"http://a/", "true", ""}, {"http://a/${offset}", "false", ""},
+		{"http://a/${offset}", "true", "url"}, {"http://a/${offset}-${digest}", "true", ""},
+	} {
+		var got string
+		for _, p := range Sink().Warn(connect.Config{"url": c.url, "include.digest": c.digest}) {
+			got += p.Key
+		}
+		if got != c.warnsOf {
+			t.Errorf("%+v: warns of %q", c, got)
+		}
+	}
+}

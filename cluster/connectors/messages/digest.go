@@ -15,9 +15,22 @@ func DigestKey(to string) connect.Key {
 	}
 }
 
+// WarnWithoutDigest is a connect.Plugin.Warn for a sink whose receiver may deduplicate by id, which consists of offsets. Neither the
+// sink nor the node can notice that such a receiver drops a new record, so the warning stays until the user sets DigestKey either way.
+func WarnWithoutDigest(given connect.Config, id string) []connect.Problem {
+	if given[keyDigest] != "" {
+		return nil
+	}
+	return connect.Problemf(keyDigest, "is not set: a receiver that deduplicates by %s would drop new records if the cluster were started "+
+		"from a disk snapshot without `recover --older-copy`. Set it to true, or to false if the receiver does not", id)
+}
+
+// WantsDigest reports whether the setting of DigestKey is true.
+func WantsDigest(c connect.Config) bool { return c.Bool(keyDigest) }
+
 // IncludedDigest returns a record's digest if the setting of DigestKey asks for it, and else "".
 func IncludedDigest(c connect.Config, r *connect.Record) string {
-	if !c.Bool(keyDigest) {
+	if !WantsDigest(c) {
 		return ""
 	}
 	return r.Digest

@@ -334,3 +334,12 @@ func TestMarks(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// Goal: only a sink whose entries have a place warns of a missing digest. Method: each type.
+func TestSinkWarnsWithoutDigest(t *testing.T) {
+	for kind, warns := range map[string]bool{"": true, "stream": true, "hash": false, "string": false} {
+		if got := Sink().Warn(connect.Config{"redis.type": kind}); (got != nil) != warns {
+			t.Errorf("redis.type %q: %v", kind, got)
+		}
+	}
+}

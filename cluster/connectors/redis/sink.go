@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"strings"
 
 	redigo "github.com/gomodule/redigo/redis"
 
@@ -37,6 +38,12 @@ func Sink() connect.Plugin {
 				problems = append(problems, connect.Problem{Key: "stream.maxlen", Message: "is for redis.type stream only"})
 			}
 			return problems
+		},
+		Warn: func(given connect.Config) []connect.Problem {
+			if t := given["redis.type"]; t != "" && !strings.EqualFold(t, "stream") { // only entries have a place
+				return nil
+			}
+			return messages.WarnWithoutDigest(given, "the field place")
 		},
 		Check: func(ctx context.Context, t connect.Task) []connect.Problem {
 			return check(ctx, t, func(*connection) []connect.Problem { return nil })
