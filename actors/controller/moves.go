@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/backoff"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -118,24 +119,10 @@ func (s *shell) moveReplicas(c actors.Context, t *placement.Table) {
 		if p.Cancelled {
 			want = partition.ChangeMembers{Cancel: true}
 		}
-		if d.keepsOnlyDamaged(p) {
-			continue
-		}
 		if !d.replicaRequests[m.Partition].waits(c.Now(), want) {
 			s.ask(c, m.Partition, want)
 		}
 	}
-}
-
-// keepsOnlyDamaged reports whether a move would delete replicas, and keep only those that are known to be damaged. It has to wait until
-// they are repaired from the others.
-func (d *tending) keepsOnlyDamaged(p placement.Partition) bool {
-	whole := func(r placement.Replica) bool {
-		_, lost := d.lost[r.ID]
-		report := d.states[r.Member].Report
-		return !lost && (report == nil || !slices.Contains(report.Damaged, r.ID))
-	}
-	return !p.Cancelled && len(p.Next) < len(p.Replicas) && !slices.ContainsFunc(p.Next, whole)
 }
 
 func (s *shell) leaderOf(tp record.TopicPartition) record.MemberID {
@@ -209,13 +196,13 @@ func (s *shell) underWay(now time.Time, t *placement.Table) (all []MoveState) {
 			m.Waits = "the partition has no leader"
 		case p.Cancelled:
 			m.Waits = "it is being cancelled"
-		case d.keepsOnlyDamaged(p):
-			m.Waits, m.Stalled = "the remaining replicas are damaged, and have to be repaired first", true
 		case away >= 0:
 			m.Waits = fmt.Sprintf("node %d is away", p.Incoming()[away].Member)
 			m.Stalled = d.leases.Absent(now, t.Members[p.Incoming()[away].Member]) >= StalledAfter
 		case a == nil:
 			m.Waits = "other moves go first"
+		case m.Stalled && fault.CodeOf(a.err) == fault.CorruptRecord: // see repair.Service.Guard
+			m.Waits = "no replica that would stay is reachable, intact and caught up"
 		case m.Stalled:
 			m.Waits = "its new replicas do not take the log"
 		}

@@ -2,7 +2,6 @@ package controller
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/millstream-io/millstream/partition/machine/meta"
@@ -181,37 +180,6 @@ func TestAlterReplicas(t *testing.T) {
 		is := w.table().Topics["t"].Partitions[0]
 		if anew := is.Replicas[1]; anew.Member != lost.Member || anew.ID == lost.ID || !anew.Joins || len(is.Next) != 0 {
 			t.Errorf("%+v", is)
-		}
-	})
-}
-
-// Goal: whole replicas are not deleted in favor of a damaged one. Method: the replica that is to remain is reported as damaged, and
-// later as repaired.
-func TestShrinkingWaitsForRepair(t *testing.T) {
-	inFour(t, func(w *world) {
-		topic := w.create("t", 1, 3)
-		tp, stays := record.TopicPartition{Topic: topic.ID}, topic.Partitions[0].Replicas[1]
-		report := func(damaged ...record.ReplicaID) {
-			beat := w.members[stays.Member]
-			beat.Report = &placement.Report{Damaged: damaged}
-			w.members[stays.Member] = beat
-		}
-		w.hold(false, fault.New(fault.NotLeader, "not now"))
-		if err := w.alter(meta.ReplicaChange{Topic: "t", Assignment: assignment{0: {stays.Member}}}); err != nil {
-			t.Fatal(err)
-		}
-		report(stays.ID)
-		w.pass(1)
-		w.hold(false, nil)
-		w.pass(10)
-		moving := get[BalancerDescribed](t, w.ref, DescribeBalancer{}).Moving
-		if len(moving) != 1 || moving[0].Partition != tp || !moving[0].Stalled || !strings.Contains(moving[0].Waits, "damaged") {
-			t.Fatalf("with a damaged replica: %+v", moving)
-		}
-		report()
-		w.pass(10)
-		if is := w.table().Topics["t"].Partitions[0]; !slices.Equal(is.Replicas, []placement.Replica{stays}) {
-			t.Errorf("after the repair: %+v", is)
 		}
 	})
 }
