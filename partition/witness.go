@@ -2,7 +2,6 @@ package partition
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state"
@@ -15,7 +14,8 @@ import (
 
 // replayPast continues the replay after an entry that it could not process, and reports whether that is possible.
 func (r *Replica) replayPast(err error) bool {
-	if !r.cfg.Witness || !errors.Is(err, fault.CorruptRecord) || !slices.ContainsFunc(r.conf.Voters, r.isOther) {
+	severalVoters := len(r.conf.Voters) > 1 || len(r.conf.VotersOutgoing) > 1
+	if !r.cfg.Witness || !errors.Is(err, fault.CorruptRecord) || !severalVoters {
 		return false
 	}
 	if !r.witness {
