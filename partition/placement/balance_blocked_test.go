@@ -55,3 +55,19 @@ func TestBalancerNamesLackOfRoom(t *testing.T) {
 		}
 	}
 }
+
+// Goal: a stuck move is cancelled, unless its new replica may have what the damaged old one has lost. Method: the only replica moves
+// to a node that goes away.
+func TestStuckMoveKeepsLastWholeCopy(t *testing.T) {
+	w := newBalanced(3)
+	p := &w.topic(1, ids{1}).Partitions[0]
+	p.Next = []Replica{{ID: 9, Member: 2, Joins: true}}
+	w.lose(2, Steady)
+	if moves := PlanBalance(w.Table, w.seen).Moves; len(moves) != 1 || !moves[0].Cancel {
+		t.Errorf("with a whole replica: %+v", moves)
+	}
+	w.damage(p.Replicas[0])
+	if moves := PlanBalance(w.Table, w.seen).Moves; len(moves) > 0 {
+		t.Errorf("with a damaged replica: %+v", moves)
+	}
+}

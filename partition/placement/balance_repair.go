@@ -54,13 +54,14 @@ func (b *balance) unrenewable(p *part, r Replica) string {
 }
 
 // cancelStuck cancels a move of the balancer whose new replica is on a node that cannot take it soon. A manual move, or one that
-// changes the replication factor, waits for its node.
+// changes the replication factor, waits for its node. So does one whose new replica may have the last whole copy of an entry.
 func (b *balance) cancelStuck() {
 	for _, p := range b.parts {
 		if p.Cancelled || p.Pin == Pinned || len(p.Next) != len(p.Replicas) || p.leader == 0 || p.move.Reason != "" {
 			continue
 		}
-		if slices.ContainsFunc(p.Incoming(), func(r Replica) bool {
+		keepsWholeReplica := slices.ContainsFunc(p.Replicas, func(r Replica) bool { return !b.o.Nodes.Damaged(r) })
+		if keepsWholeReplica && slices.ContainsFunc(p.Incoming(), func(r Replica) bool {
 			n := b.o.Nodes[r.Member]
 			return b.o.Absent[r.Member] >= Steady || n.Reported && (n.Broken != "" || n.FreeBytes < RoomToLead)
 		}) {
