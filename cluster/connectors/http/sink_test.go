@@ -268,7 +268,7 @@ func TestDigestInKey(t *testing.T) {
 func TestSinkWarnsWithoutDigest(t *testing.T) {
 	for _, c := range []struct{ url, digest, warnsOf string }{
 		{"http://a/", "", "include.digest"}, {"http://a/", "true", ""}, {"http://a/${offset}", "false", ""},
-		{"http://a/${offset}", "true", "url"}, {"http://a/${offset}-${digest}", "true", ""},
+		{"http://a/${offset}", "TRUE", "url"}, {"http://a/${offset}-${digest}", "true", ""},
 	} {
 		var got string
 		for _, p := range Sink().Warn(connect.Config{"url": c.url, "include.digest": c.digest}) {

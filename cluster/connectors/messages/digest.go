@@ -1,6 +1,10 @@
 package messages
 
-import "github.com/millstream-io/millstream/topology/connect"
+import (
+	"strings"
+
+	"github.com/millstream-io/millstream/topology/connect"
+)
 
 // DigestHeader carries connect.Record.Digest in protocols that have headers.
 const DigestHeader = "Millstream-Digest"
@@ -25,12 +29,14 @@ func WarnWithoutDigest(given connect.Config, id string) []connect.Problem {
 		"from a disk snapshot without `recover --older-copy`. Set it to true, or to false if the receiver does not", id)
 }
 
-// WantsDigest reports whether the setting of DigestKey is true.
-func WantsDigest(c connect.Config) bool { return c.Bool(keyDigest) }
+// WantsDigest reports whether the setting of DigestKey is true, in settings as the user gave them.
+func WantsDigest(given connect.Config) bool {
+	return strings.EqualFold(strings.TrimSpace(given[keyDigest]), "true")
+}
 
 // IncludedDigest returns a record's digest if the setting of DigestKey asks for it, and else "".
 func IncludedDigest(c connect.Config, r *connect.Record) string {
-	if !WantsDigest(c) {
+	if !c.Bool(keyDigest) {
 		return ""
 	}
 	return r.Digest
