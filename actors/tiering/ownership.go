@@ -26,7 +26,7 @@ import (
 //	its start token is used    Each start uses up a random token, by writing starts/TOKEN, and stores the next one. If the original
 //	                           and the copy both have token A, the one that starts second finds starts/A. The first token
 //	                           is not random, so that two copies from an earlier build have the same.
-//	its files were copied      This stops a copy that starts first. A snapshot of the whole volume does not show it.
+//	its files were copied      This stops a copy that starts first. A snapshot of the whole volume shows it only at another site.
 //	an object is unexplained   See offload.Unexplained. This finds an original that has not restarted, or has an earlier build.
 //	another has taken over     takeovers/TIME is later than the last takeover that this cluster knows.
 //
@@ -49,6 +49,7 @@ type ownership struct {
 	Cluster   string            `json:"cluster"`
 	Store     string            `json:"store"` // the URL at the last start
 	Anchor    FileID            `json:"anchor"`
+	Site      site              `json:"site,omitzero"`
 	Token     string            `json:"token"`
 	Used      string            `json:"used"` // the token before it, whose marker a crash may have prevented
 	TakenOver int64             `json:"taken_over"`
@@ -272,6 +273,7 @@ func (o *owner) load(f ownerFacts) error {
 		return nil
 	}
 	anchor, anchorErr := OpenAnchor(o.dir)
+	here := siteOf(o.dir)
 	var stored ownership
 	switch content, err := os.ReadFile(filepath.Join(o.dir, ownershipFile)); {
 	case errors.Is(err, fs.ErrNotExist): // on a full disk, the anchor waits for the next start
@@ -287,6 +289,8 @@ func (o *owner) load(f ownerFacts) error {
 	case stored.Anchor == (FileID{}):
 	case anchor.Replaces(stored.Anchor):
 		stored.raise(conflict{Why: "the data directory is a copy", At: anchor.ChangedNs / 1e9, Copied: true}, f.now)
+	case here.replaces(stored.Site):
+		stored.raise(conflict{Why: "the data directory is on another volume or machine", At: f.now, Copied: true}, f.now)
 	default:
 		o.inPlace = true
 	}
@@ -295,7 +299,7 @@ func (o *owner) load(f ownerFacts) error {
 			stored.Conflicts[i].Store = fresh.Store
 		}
 	}
-	stored.Anchor, stored.Store = anchor, fresh.Store
+	stored.Anchor, stored.Site, stored.Store = anchor, here, fresh.Store
 	o.ownership = stored
 	return nil
 }

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 )
 
 // The anchor survives a copy that is written over the existing files. So at each start and stop, and while it writes, a node replaces a
@@ -15,15 +13,15 @@ import (
 //
 //	cp -a       writes "A" into file B
 //	rsync -a    writes "A" into a new file C
-//	a snapshot  has "A" in file A, and shows only if its volume has another id
+//	a snapshot  has "A" in file A, and shows only at another site
 //	a copy without the stamp leaves B, whose progress is ahead of the log
 
 const stampFile = "stamp.json"
 
 // stamp is the content of stampFile. Its keys are a stored format.
 type stamp struct {
-	File     FileID `json:"file"`
-	Volume   string `json:"volume,omitempty"` // ids with spaces
+	File FileID `json:"file"`
+	site
 	Progress uint64 `json:"progress,omitempty"`
 }
 
@@ -36,9 +34,7 @@ func (id FileID) Same(other FileID) bool {
 }
 
 func (s stamp) fits(actual stamp) bool {
-	known := strings.Fields(s.Volume) // one is enough, since an array may have got a new disk
-	shared := slices.ContainsFunc(strings.Fields(actual.Volume), func(id string) bool { return slices.Contains(known, id) })
-	return s.File.Same(actual.File) && s.Progress <= actual.Progress && (shared || s.Volume == "" || actual.Volume == "")
+	return s.File.Same(actual.File) && s.Progress <= actual.Progress && !actual.replaces(s.site)
 }
 
 // StampCopied reports whether Ports.Dir has a stamp that was written elsewhere. That counts only if the anchor is the Same as before,
@@ -50,7 +46,7 @@ func StampCopied(dir string, progress uint64) bool {
 	}
 	var stored stamp
 	id, err := identify(file)
-	return cmp.Or(err, json.NewDecoder(file).Decode(&stored), file.Close()) == nil && !stored.fits(stamp{id, volumeOf(dir), progress})
+	return cmp.Or(err, json.NewDecoder(file).Decode(&stored), file.Close()) == nil && !stored.fits(stamp{id, siteOf(dir), progress})
 }
 
 // RenewStamp replaces the stamp in Ports.Dir. After an error there is none, which exposes a copied one as well. It blocks on the disk.
@@ -76,7 +72,7 @@ func writeStamp(path string, progress uint64) error {
 		return err
 	}
 	id, err := identify(file)
-	return cmp.Or(err, json.NewEncoder(file).Encode(stamp{id, volumeOf(filepath.Dir(path)), progress}), file.Sync(), file.Close())
+	return cmp.Or(err, json.NewEncoder(file).Encode(stamp{id, siteOf(filepath.Dir(path)), progress}), file.Sync(), file.Close())
 }
 
 func syncFolders(paths ...string) {

@@ -17,10 +17,16 @@ func TestStoredStamp(t *testing.T) {
 		t.Fatal(err)
 	}
 	for actual, want := range map[stamp]bool{
-		{FileID{1, 9, 3, 0}, "vol1", 5}: true, {FileID{9, 2, 3, 0}, "vol1", 5}: true, {FileID{1, 2, 0, 0}, "", 5}: true,
-		{FileID{1, 9, 9, 0}, "vol1", 5}: false, {FileID{9, 9, 0, 0}, "vol1", 5}: false, {FileID{1, 2, 3, 0}, "vol2", 5}: false,
-		{FileID{1, 2, 3, 0}, "vol0 vol1", 6}: true, {FileID{1, 2, 3, 0}, "vol1", 4}: false,
-		{FileID{1, 9, 0, 4}, "vol1", 5}: true, {FileID{1, 9, 0, 9}, "vol1", 5}: false,
+		{FileID{1, 9, 3, 0}, site{Volume: "vol1"}, 5}:      true,
+		{FileID{9, 2, 3, 0}, site{Volume: "vol1"}, 5}:      true,
+		{FileID{1, 2, 0, 0}, site{Volume: ""}, 5}:          true,
+		{FileID{1, 9, 9, 0}, site{Volume: "vol1"}, 5}:      false,
+		{FileID{9, 9, 0, 0}, site{Volume: "vol1"}, 5}:      false,
+		{FileID{1, 2, 3, 0}, site{Volume: "vol2"}, 5}:      false,
+		{FileID{1, 2, 3, 0}, site{Volume: "vol0 vol1"}, 6}: true,
+		{FileID{1, 2, 3, 0}, site{Volume: "vol1"}, 4}:      false,
+		{FileID{1, 9, 0, 4}, site{Volume: "vol1"}, 5}:      true,
+		{FileID{1, 9, 0, 9}, site{Volume: "vol1"}, 5}:      false,
 	} {
 		if stored.fits(actual) != want {
 			t.Errorf("%+v fits: %t", actual, !want)
