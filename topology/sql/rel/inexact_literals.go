@@ -3,10 +3,11 @@ package rel
 // Text that has no collated column in it is compared by its bytes here, and by a default collation in a database. That collation is not
 // known, so the texts that an operand can have are sampled, and a comparison is accepted only if all usual collations agree on them:
 //
-//	CASE WHEN paid THEN 'low' ELSE 'high' END  low, high  they first differ in letters of one case
-//	CASE WHEN paid THEN 'a' ELSE 'B' END || n  a0, B0     the order warns
-//	CASE WHEN paid THEN 'a' END = 'A'          a; A       the equality warns for MySQL
-//	n::text                                    -1, 1      the order warns, because collations place or ignore a sign
+//	CASE WHEN paid THEN 'low' ELSE 'high' END  low, high    they first differ in letters of one case
+//	CASE WHEN paid THEN 'a' ELSE 'B' END || n  a0, B0       the order warns
+//	CASE WHEN paid THEN 'a' END = 'A'          a; A         the equality warns for MySQL
+//	to_char(day, 'Mon') = 'jan'                Jan, …; jan  so does this one
+//	n::text                                    -1, 1        the order warns, because collations place or ignore a sign
 
 import (
 	"slices"
@@ -54,6 +55,8 @@ const (
 	maxLiteralSteps = 1 << 20
 	// anyText is the sample of a parameter.
 	anyText = "\xff"
+	// lowerHex is the sample of a hexadecimal number.
+	lowerHex = "0123456789abcdef"
 )
 
 type literalCheck struct {
@@ -231,18 +234,20 @@ func (c *literalCheck) stored(n *Node, origin *Ref) (all []string) {
 // results samples a call. Most functions return a part of their first argument.
 func (c *literalCheck) results(n *Node, e *syntax.Call) []string {
 	switch {
-	case len(e.Args) == 0, isCall(e, "extract date_part date_trunc timezone md5", 1):
+	case len(e.Args) == 0, isCall(e, "extract date_part date_trunc timezone", 1):
 		return nil
+	case isCall(e, "md5 to_hex", 1):
+		return []string{lowerHex}
 	case isCall(e, "to_char", 2):
-		return c.formatted(n, e)
+		return append(c.formatted(n, e), c.spelledOut(n, e)...)
+	case isCall(e, "format_timestamp format_date format_time datetostring timestamptostring", 2):
+		return c.spelledOut(n, e)
 	case isCall(e, "concat", 1):
 		return c.concatenated(n, e.Args...)
 	case isCall(e, "concat_ws", 2):
 		return c.concatenated(n, e.Args[1:]...)
-	case isCall(e, "lower lcase", 1):
-		return mapped(c.samples(n, e.Args[0]), strings.ToLower)
-	case isCall(e, "upper ucase", 1):
-		return mapped(c.samples(n, e.Args[0]), strings.ToUpper)
+	case isCall(e, "lower lcase upper ucase initcap trim btrim ltrim rtrim left right substr substring", 1):
+		return c.edited(n, e)
 	}
 	return c.samples(n, e.Args[0])
 }
@@ -286,6 +291,9 @@ var (
 
 // mayEqual reports whether two texts differ only in what MySQL's default collations may ignore. Digits may stand for any number.
 func mayEqual(a, b string) bool {
+	if mayEqualAsHex(a, b) || mayEqualAsHex(b, a) {
+		return true
+	}
 	if a, b = noDigits.Replace(a), noDigits.Replace(b); a == b {
 		return false
 	}
@@ -293,10 +301,16 @@ func mayEqual(a, b string) bool {
 	return b == "" || a != "" && b[0] >= utf8.RuneSelf
 }
 
+// mayEqualAsHex reports whether a is the sample of a hexadecimal number, and b is one with letters of the other case.
+func mayEqualAsHex(a, b string) bool {
+	return strings.EqualFold(a, lowerHex) && strings.Trim(strings.ToLower(b), lowerHex) == "" && strings.Trim(b, a) != ""
+}
+
 // mayMatch reports whether a part of a pattern occurs more often in a text once case is ignored.
 func mayMatch(text, pattern string) bool {
 	fold := loosest.Collation.FoldLetters
 	return slices.ContainsFunc(strings.FieldsFunc(pattern, func(r rune) bool { return r == '%' || r == '_' }), func(part string) bool {
-		return strings.Contains(part, anyText) || strings.Count(text, part) != strings.Count(fold(text), fold(part))
+		return strings.Contains(part, anyText) || mayEqualAsHex(text, part) ||
+			strings.Count(text, part) != strings.Count(fold(text), fold(part))
 	})
 }

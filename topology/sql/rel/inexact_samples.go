@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
+	"unicode"
 
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
@@ -91,6 +93,73 @@ func (c *literalCheck) formatted(n *Node, e *syntax.Call) []string {
 		return []string{"1-", "10"}
 	}
 	return nil
+}
+
+// spelledOut samples a formatted time that has letters, such as the name of a month. Each month meets each day of the week, before and
+// after noon. Of the texts that differ only in their digits, one is kept.
+func (c *literalCheck) spelledOut(n *Node, e *syntax.Call) (all []string) {
+	if !c.sorts && !c.folds {
+		return nil
+	}
+	moment := &Ref{Type: row.Of(row.Timestamp)}
+	if t, _ := c.compiler.Type(e.Args[0]); !isMoment(t) && isCall(e, "to_char", 2) {
+		return nil
+	} else if !isCall(e, "to_char", 2) {
+		e = &syntax.Call{Name: syntax.Name{Text: "format_timestamp"}, Args: e.Args, Dialect: e.Dialect}
+	}
+	seen := map[string]bool{}
+	for _, template := range c.samples(n, e.Args[1]) {
+		format := c.withArguments(e, moment, &syntax.Literal{Type: row.Of(row.Varchar), Value: row.FromText(template)})
+		if format == nil || strings.Contains(template, anyText) {
+			return []string{"a", anyText}
+		}
+		for i := 0; i < 12*7*2 && c.spend(len(template)); i++ {
+			at := time.Date(2021, time.Month(1+i%12), 1+i/12%7, 10+12*(i/84), 0, 0, 0, time.UTC)
+			text := format(row.Row{row.FromInt(at.UnixMilli())}).Text
+			if shape := noDigits.Replace(text); !seen[shape] && strings.ContainsFunc(shape, hasCase) {
+				seen[shape], all = true, append(all, text)
+			}
+		}
+	}
+	return all
+}
+
+func hasCase(r rune) bool { return unicode.IsLower(r) || unicode.IsUpper(r) }
+
+// edited samples a function that changes the case of its first argument, or cuts it.
+func (c *literalCheck) edited(n *Node, e *syntax.Call) (all []string) {
+	texts := c.samples(n, e.Args[0])
+	isVariable := func(e syntax.Expr) bool { return readsRow(e) || isParameter(e) }
+	if len(texts) == 0 || slices.ContainsFunc(e.Args[1:], isVariable) {
+		return texts
+	}
+	edit := c.withArguments(e, append([]syntax.Expr{&Ref{Type: row.Of(row.Varchar)}}, e.Args[1:]...)...)
+	if edit == nil {
+		return texts
+	}
+	for _, text := range texts {
+		// A digit stands for a number of any width, so a position after it may be anywhere.
+		unknownWidth := isCall(e, "left right substr substring", 1) && noDigits.Replace(text) != text
+		if unknownWidth || strings.Contains(text, anyText) {
+			all = append(all, text)
+		}
+		if v := edit(row.Row{row.FromText(text)}); v.Set && !strings.Contains(text, anyText) {
+			all = append(all, v.Text)
+		}
+	}
+	return all
+}
+
+// withArguments compiles a call with other arguments. It returns nil if they do not fit.
+func (c *literalCheck) withArguments(e *syntax.Call, args ...syntax.Expr) func(row.Row) row.Value {
+	call, compiler := *e, c.compiler
+	call.Args = args
+	compiler.Scope.Failed, compiler.Scope.Builds, compiler.Scope.Memory = nil, nil, compiler.Scope.Memory.Scratch()
+	compiled, err := compiler.Expr(&call)
+	if err != nil {
+		return nil
+	}
+	return compiled.Eval
 }
 
 func isMoment(t row.Type) bool {
