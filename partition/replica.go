@@ -433,8 +433,8 @@ func (r *Replica) publish() {
 		r.view = segment.New(segment.View{
 			Replica: r.cfg.ID, Leader: r.leading, Ready: r.ready, Epoch: record.Epoch(r.term),
 			LeaderReplica: record.ReplicaID(r.lead), Voters: r.voters, InSync: r.follow.inSync, LogStart: start,
-			VotersSettled: r.votersSettled(), Tombstones: r.clean.marks.Tombstones, Aborts: r.producers.Aborts(),
-			Remote: r.remote, Committed: r.committed, CompactionEnd: r.clean.end, LastErasure: r.erase.through,
+			VotersSettled: r.votersSettled(), Tombstones: r.clean.marks.Tombstones, Cleaned: r.clean.marks.Newest.Cleaned,
+			Aborts: r.producers.Aborts(), Remote: r.remote, Committed: r.committed, CompactionEnd: r.clean.end, LastErasure: r.erase.through,
 			HighWatermark: highWatermark, LastStable: r.lastStable(), LogEnd: end, Epochs: r.epochs, Open: r.producers.OpenTransactions(),
 			Erasures: len(r.erase.waiting), Damaged: r.damage != nil, Witness: r.witness, Copied: r.members.pace.copied,
 			LastLeader: record.ReplicaID(r.lastLead), Incarnation: r.cfg.Incarnation, Pinned: r.cut != nil,

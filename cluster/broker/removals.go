@@ -8,6 +8,7 @@ type Removals struct {
 	Erasing     bool   `json:",omitempty"` // an erased record can still be read
 	LastErasure uint64 `json:",omitempty"` // it rises with each erasure
 	Tombstones  uint64 `json:",omitempty"` // it rises before compaction removes further tombstones
+	Cleaned     uint64 `json:",omitempty"` // what Tombstones may rise to without removing the tombstone of a row that can still be read
 }
 
 func removalsOf(v *segment.View) Removals {
@@ -15,5 +16,5 @@ func removalsOf(v *segment.View) Removals {
 		return Removals{}
 	}
 	erasing := v.Erasures > 0 || v.Remote != nil && len(v.Remote.Erasures) > 0
-	return Removals{Known: true, Erasing: erasing, LastErasure: v.LastErasure, Tombstones: v.Tombstones}
+	return Removals{Known: true, Erasing: erasing, LastErasure: v.LastErasure, Tombstones: v.Tombstones, Cleaned: v.Cleaned}
 }

@@ -35,8 +35,10 @@ type body struct {
 	Given   uint64      `json:"given,omitempty"`
 	File    string      `json:"file,omitempty"`
 	Left    []leftTopic `json:"left,omitempty"` // 0.3.0 ignores it
-	Source  *source     `json:"source,omitempty"`
-	Query   *query      `json:"query,omitempty"`
+	// LeftKnown means that Left is complete. Release 0.3.0 drops both whenever it changes the catalog.
+	LeftKnown bool    `json:"left_known,omitempty"`
+	Source    *source `json:"source,omitempty"`
+	Query     *query  `json:"query,omitempty"`
 }
 
 // source is a stream, a table or a view of the catalog. It is immutable.
@@ -112,8 +114,8 @@ type query struct {
 
 	TruncatedMs int64 `json:"truncated_ms,omitempty"` // the last truncation of an input that needs no rebuild; see superseded.go
 
-	CreatedMs    int64            `json:"created_ms,omitempty"`    // see missed_deletes.go
-	TombstonesMs map[string]int64 `json:"tombstones_ms,omitempty"` // the delete.retention.ms of its tables at that time, by topic
+	// Cleaned has broker.Removals.Cleaned of its tables at its creation, by topic and partition; see missed_deletes.go.
+	Cleaned map[string][]uint64 `json:"cleaned,omitempty"`
 
 	// Ended marks a terminated query whose state is still to be deleted. It has only ID, App and Superseded.
 	Ended      bool `json:"ended,omitempty"`
@@ -124,11 +126,12 @@ type query struct {
 
 // catalog is all streams, tables and queries. A catalog that was read is immutable: a statement changes a draft.
 type catalog struct {
-	given   uint64             // the highest query number assigned
-	file    string             // hash of the headless file that changed the catalog last
-	left    []leftTopic        // the oldest first; drafts share it
-	sources map[string]*source // by folded name
-	queries map[string]*query  // by application
+	given     uint64             // the highest query number assigned
+	file      string             // hash of the headless file that changed the catalog last
+	left      []leftTopic        // the oldest first; drafts share it
+	leftKnown bool               // see findLeft
+	sources   map[string]*source // by folded name
+	queries   map[string]*query  // by application
 
 	stored  map[string]definition.Definition // the definitions that it was read from, by name
 	foreign []string                         // names of those that this build cannot read
@@ -137,7 +140,7 @@ type catalog struct {
 
 func readCatalog(all []definition.Definition) *catalog {
 	c := &catalog{sources: map[string]*source{}, queries: map[string]*query{}, stored: map[string]definition.Definition{}}
-	c.feeds = map[string][]string{}
+	c.feeds, c.leftKnown = map[string][]string{}, true // unless there is a head
 	for _, d := range all {
 		c.stored[d.Name] = d
 		var b body
@@ -152,7 +155,7 @@ func readCatalog(all []definition.Definition) *catalog {
 			c.queries[b.Query.App] = b.Query
 			c.feeds[b.Query.Sink.Topic] = append(c.feeds[b.Query.Sink.Topic], b.Query.inputNames()...)
 		default:
-			c.given, c.file, c.left = b.Given, b.File, b.Left
+			c.given, c.file, c.left, c.leftKnown = b.Given, b.File, b.Left, b.LeftKnown
 		}
 	}
 	return c
@@ -210,7 +213,7 @@ func (c *catalog) changes(from *catalog) ([]definition.Change, error) {
 				len(change.Body), definition.MaxBytes).WithHint("split it, or declare only the columns that are needed")
 		}
 	}
-	put(headName, &body{Given: c.given, File: c.file, Left: c.left}, definition.Owner{})
+	put(headName, &body{Given: c.given, File: c.file, Left: c.left, LeftKnown: c.leftKnown}, definition.Owner{})
 	return all, c.unreadable()
 }
 

@@ -92,6 +92,7 @@ func (e *Engine) Start(ctx context.Context) error {
 	e.runs.Go(func() { e.watch(e.stopEnded) })
 	e.runs.Go(func() { e.watch((&takeovers{engine: e}).advance) })
 	e.runs.Go(func() { e.indexes.Maintain(e.life) })
+	e.runs.Go(e.recordEarlierLeft)
 	e.runs.Go(e.renewReports)
 	e.runs.Go(e.listCaptured)
 	return nil
@@ -132,6 +133,7 @@ func (e *Engine) change(ctx context.Context, decide func(draft *catalog) error) 
 		if err := decide(draft); err != nil {
 			return err
 		}
+		e.findLeft(ctx, draft)
 		changes, err := draft.changes(c)
 		if err != nil || len(changes) == 0 {
 			return err

@@ -58,20 +58,28 @@ func (b *binder) leaveTopic(n *candidate, was *source) error {
 	left := leftTopic{was.Topic, topic.ID, n.Sink.Name, b.rebuilds != nil}
 	b.draft.forgetLeft(func(t leftTopic) bool { return t.Name == left.Name })
 	b.draft.left, b.step.left = append(b.draft.left, left), append(b.step.left, left)
-	fits := func() bool { return len(encode(&body{Left: b.draft.left})) <= maxLeftBytes }
-	if fits() {
-		return nil
-	}
-	readers := b.engine.topicReaders(b.sampler.ctx, 0)
-	for !fits() {
-		i := b.draft.unreadLeft(readers)
-		if i < 0 {
-			return fault.New(fault.PolicyViolation, "too many topics of replaced queries may still have readers").
-				WithHint("delete those that millstream cluster health names")
-		}
-		b.draft.left = slices.Delete(b.draft.left, i, i+1)
+	if !b.engine.fitLeft(b.sampler.ctx, b.draft) {
+		return fault.New(fault.PolicyViolation, "too many topics of replaced queries may still have readers").
+			WithHint("delete those that millstream cluster health names")
 	}
 	return nil
+}
+
+// fitLeft makes room for the newest left topic of a draft, which owns the list, and reports whether that was possible.
+func (e *Engine) fitLeft(ctx context.Context, draft *catalog) bool {
+	fits := func() bool { return len(encode(&body{Left: draft.left})) <= maxLeftBytes }
+	if fits() {
+		return true
+	}
+	readers := e.topicReaders(ctx, 0)
+	for !fits() {
+		i := draft.unreadLeft(readers)
+		if i < 0 {
+			return false
+		}
+		draft.left = slices.Delete(draft.left, i, i+1)
+	}
+	return true
 }
 
 // unreadLeft returns the index of the oldest left topic that is reported to nobody, except the newest, or -1.

@@ -5,23 +5,34 @@ package statements
 // gone before the query could read them, which is known in two cases:
 //
 //   - The tombstones had already expired when this run read the partition's first offset.
-//   - The query is younger than delete.retention.ms, which is how long a tombstone outlasts the rows that it deletes.
+//   - Compaction had already removed their rows when the query was created. The query stores how far each partition was compacted then.
+//
+// Neither depends on delete.retention.ms, which may have been lower at any time in between.
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/millstream-io/millstream/cluster/app/host"
+	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// noteCreation sets CreatedMs and TombstonesMs of a new query.
-func (e *Engine) noteCreation(q *query) {
-	q.CreatedMs, q.TombstonesMs = e.ports.Now().UnixMilli(), map[string]int64{}
+// noteCreation sets Cleaned of a new query. A partition that does not respond counts as never compacted.
+func (e *Engine) noteCreation(ctx context.Context, q *query) {
+	q.Cleaned = map[string][]uint64{}
 	for _, in := range q.Inputs {
-		if in.Table && q.reads(in.Name) {
-			q.TombstonesMs[in.Topic] = e.placementOf(in.Topic).DeleteRetentionMs
+		if !in.Table || !q.reads(in.Name) || !e.placementOf(in.Topic).Compacted {
+			continue
+		}
+		var cleaned []uint64
+		for _, end := range scan.StableEnds(ctx, e.ports.Port, engineCaller, in.Topic, 0, e.partitionsOf(in.Topic)) {
+			cleaned = append(cleaned, end.Removals.Cleaned)
+		}
+		if slices.ContainsFunc(cleaned, func(index uint64) bool { return index > 0 }) {
+			q.Cleaned[in.Topic] = cleaned
 		}
 	}
 }
@@ -43,22 +54,30 @@ func (e *Engine) watchDeletes(ctx context.Context, h *hosted) context.Context {
 		stored, _ := expiredBefore.Load(g.Partition)
 		harmless, _ := stored.(record.Offset)
 		switch {
-		case q == nil || g.Tombstones <= harmless || !q.mayMissDeletes(g, e.ports.Now().UnixMilli(), p.DeleteRetentionMs):
+		case q == nil || g.Tombstones <= harmless || g.At < 0 || g.At >= g.Tombstones:
 			done(nil)
 		case e.life.Err() != nil:
 			done(errClosed)
 		default:
-			e.runs.Go(func() { done(e.warnOfMissedDeletes(h.App, g.Topic)) })
+			e.runs.Go(func() { done(e.checkGap(q, g)) })
 		}
 	}
 	return host.WithGapWatch(ctx, w)
 }
 
-// mayMissDeletes takes the present delete.retention.ms, which may have been raised too late. A view that has caught up has passed all
-// the gaps that are older than itself.
-func (q *query) mayMissDeletes(g host.Gap, nowMs, retentionMs int64) bool {
-	young := nowMs-q.CreatedMs < min(q.TombstonesMs[g.Topic], retentionMs)
-	return g.At >= 0 && g.At < g.Tombstones && (!young || q.Materialized && !q.catchingUp())
+// checkGap is for a gap in which tombstones may have been removed.
+func (e *Engine) checkGap(q *query, g host.Gap) error {
+	p, then := int(g.Number), q.Cleaned[g.Topic]
+	if p < len(then) && then[p] > 0 {
+		now := scan.StableEnds(e.life, e.ports.Port, engineCaller, g.Topic, p, p+1)[0]
+		if now.Err != nil {
+			return fault.New(fault.LeaderNotAvailable, "ask for expired tombstones: %v", now.Err)
+		}
+		if now.Removals.Known && now.Removals.Tombstones <= then[p] {
+			return nil
+		}
+	}
+	return e.warnOfMissedDeletes(q.App, g.Topic)
 }
 
 // warnOfMissedDeletes replaces an earlier failure, whose remedy would not be enough.

@@ -24,10 +24,10 @@ func TestStoredRebuild(t *testing.T) {
 		Source: &source{Origin: tableName{"shop", "sales"}, Shape: "5f", Differs: "is older than the table's key", MySQL: true, Sparse: true,
 			Seen: seenTypes{keyEntry: "rowkey", "code": describedType(citextType(t))}, View: &view{Broken: true},
 			Absent: map[string]bool{"old": true}, SchemaDoubts: doubts{"code": {Lacks: "the type citext", Equality: true}}},
-		Query: &query{recipe: recipe{SinkPartitions: 2}, Superseded: true, CreatedMs: 3, TombstonesMs: map[string]int64{"t": 4},
+		Query: &query{recipe: recipe{SinkPartitions: 2}, Superseded: true, Cleaned: map[string][]uint64{"t": {4, 0}},
 			Trails: true, Rebuilt: true, Stuck: "it uses column n", Caveat: "a join has no key", Replayed: true, TruncatedMs: 7,
 			Takeover: &takeover{[]string{"sql-big-1"}, []record.Offset{3, 0}, true, true, 2, 5, "the disk is full"}},
-		Left: []leftTopic{{"big-2", record.TopicID{0: 1, 15: 2}, "big", true}},
+		Left: []leftTopic{{"big-2", record.TopicID{0: 1, 15: 2}, "big", true}}, LeftKnown: true,
 	}
 	if err := json.Unmarshal(text, &got); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %s, %v, want %s", encode(&got), err, encode(&want))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
+	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
@@ -29,6 +30,13 @@ func RewriteStored(ctx context.Context, e *Engine, old, text string) error {
 		}
 		return nil
 	})
+}
+
+// StoreEarlierHead stores the head as release 0.3.0 does, without the left topics.
+func StoreEarlierHead(ctx context.Context, e *Engine) error {
+	c, _ := e.catalog()
+	head := definition.Definition{Kind: definitionKind, Name: headName, Body: encode(&body{Version: bodyVersion, Given: c.given})}
+	return e.ports.Define(ctx, []definition.Change{{Definition: head, Expect: c.stored[headName].Version}})
 }
 
 // RepeatColumn gives a stored source its last column again, with another type. No plan is up to date with that, as after a bug.

@@ -33,6 +33,7 @@ type View struct {
 	LogEnd        record.Offset
 	Epochs        []EpochStart    // ascending; immutable
 	Tombstones    uint64          // the index through which compaction may have taken them
+	Cleaned       uint64          // the index through which a leader has compacted away the records that they delete
 	Aborts        producer.Aborts // all that begin below LastStable and have records in the log, and perhaps more
 	Open          int             // how many transactions are open
 	Erasures      int             // how many records wait to be erased from the files of this replica

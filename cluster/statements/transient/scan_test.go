@@ -143,7 +143,7 @@ func TestScanOfCompactedTable(t *testing.T) {
 }
 
 // Goal: a push query warns if a tombstone expires while its client does not read. Method: the client blocks on the first row. A fetch that
-// is under way gets the second.
+// is under way gets the second. delete.retention.ms is low only in the meantime.
 func TestSlowPushQueryMissesTombstone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := start(t, cluster.Config{})
@@ -151,9 +151,10 @@ func TestSlowPushQueryMissesTombstone(t *testing.T) {
 		defer cancel()
 		w.ctx = ctx
 		w.execute("CREATE TABLE t (k VARCHAR PRIMARY KEY, n INT) WITH (KAFKA_TOPIC = 't', PARTITIONS = 1)")
-		w.must(w.Client().AlterConfigs(ctx, client.ConfigChange{Topic: "t", Set: map[string]string{
-			"max.compaction.lag.ms": "1000", "delete.retention.ms": "1000",
-		}}))
+		set := func(key, value string) {
+			w.must(w.Client().AlterConfigs(ctx, client.ConfigChange{Topic: "t", Set: map[string]string{key: value}}))
+		}
+		set("max.compaction.lag.ms", "1000")
 		const query = "SELECT n FROM t EMIT CHANGES LIMIT 3"
 		now, expired := int((time.Now().UnixMilli()-minute)/1000), make(chan struct{})
 		slow, quick := w.askWith(query, func() error { <-expired; return nil }), w.ask(query)
@@ -161,6 +162,7 @@ func TestSlowPushQueryMissesTombstone(t *testing.T) {
 			w.write("t", now, r[0], r[1])
 			synctest.Wait()
 		}
+		set("delete.retention.ms", "1000")
 		for range time.Tick(30 * time.Second) {
 			a := w.ask("PRINT t FROM BEGINNING LIMIT 2")
 			<-a.over
@@ -168,6 +170,7 @@ func TestSlowPushQueryMissesTombstone(t *testing.T) {
 				break
 			}
 		}
+		set("delete.retention.ms", "86400000")
 		close(expired)
 		for _, a := range []*asking{slow, quick} {
 			if <-a.over; a.err != nil || strings.Contains(fmt.Sprint(a.ending.Notes), "missed deletes") != (a == slow) {

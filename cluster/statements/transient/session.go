@@ -114,7 +114,7 @@ func (s *session) follow(t *topology.Topology) error {
 	run := func() error {
 		return solo.Run(s.ctx, solo.Config{
 			Graph: g, Port: port, Who: s.Who, Topics: s.watch.topics, Observer: &s.tally, Owner: s, Upstream: s.Upstream, Memory: s.buffers,
-			Fetched: s.checkLag,
+			Fetched: s.watchDeletes(),
 		})
 	}
 	if g.Interruptible == nil { // PRINT computes nothing

@@ -4,11 +4,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/millstream-io/millstream/cluster/app/host"
-	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/topology/sql"
 )
 
 // statusInterval is how often a push query asks for the status of its sources.
@@ -49,17 +44,4 @@ func (s *session) watchStatus(now time.Time) error {
 	}
 	s.status = statusWatch{current, time.Now().Add(statusInterval)}
 	return nil
-}
-
-// checkLag is solo.Config.Fetched. A tombstone outlasts its row by delete.retention.ms, so only a longer lag can miss it.
-func (s *session) checkLag(topic string, from record.Offset, got broker.FetchedPartition, lag time.Duration) {
-	c := s.watch.topics[topic].Config
-	if c == nil || !c.Compact || lag.Milliseconds() <= c.DeleteRetentionMs || got.Removals.Known && got.Removals.Tombstones == 0 {
-		return
-	}
-	if slices.ContainsFunc(s.Sources, func(in sql.Source) bool { return in.Table && in.Topic == topic }) &&
-		host.FirstGap(from, got.Batches) >= 0 {
-		s.tally.warn("the query was behind in topic " + topic + " for longer than its delete.retention.ms, so it may have missed deletes; " +
-			"raise that setting, and run the query again")
-	}
 }

@@ -13,6 +13,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/record"
@@ -72,7 +73,9 @@ func (s *Scanner) readTable(ctx context.Context, topic string, visit func(*curso
 			c.gap, c.compactionEnd = false, 0
 		}
 	}
-	s.warnOfTombstones(topic, cursors)
+	if err := s.warnOfTombstones(ctx, topic, cursors); err != nil {
+		return err
+	}
 	if !repeated {
 		first.records = records
 		for _, c := range cursors {
@@ -112,14 +115,51 @@ func (c *cursor) mayLackRow(first, latest broker.OffsetAnswer) bool {
 	return latest.CompactionEnd == nil || latest.Epoch != first.Epoch || max(*latest.CompactionEnd, c.compactionEnd) > c.end
 }
 
-// warnOfTombstones warns if a pass took so long that compaction may have removed the tombstone of a row that it had read.
-func (s *Scanner) warnOfTombstones(topic string, cursors []*cursor) {
-	config := s.Topics[topic].Config
-	if config == nil || !config.Compact {
-		return
+// warnOfTombstones warns if compaction may have removed the tombstone of a row that a pass had read.
+func (s *Scanner) warnOfTombstones(ctx context.Context, topic string, cursors []*cursor) error {
+	config, hasLateGap := s.Topics[topic].Config, func(c *cursor) bool { return c.gapAge > 0 }
+	if config == nil || !config.Compact || !slices.ContainsFunc(cursors, hasLateGap) {
+		return nil
 	}
-	if slices.ContainsFunc(cursors, func(c *cursor) bool { return c.gapAge > 0 && c.gapAge.Milliseconds() >= config.DeleteRetentionMs }) {
+	ends, err := s.offsets(ctx, topic, broker.TimestampLatest)
+	if err != nil {
+		return err
+	}
+	first := s.located[topic].ends
+	if slices.ContainsFunc(cursors, func(c *cursor) bool {
+		return hasLateGap(c) && MayMissDeletes(first[c.number].Removals, ends[c.number].Removals, c.gapAge, config.DeleteRetentionMs)
+	}) {
 		s.Owner.Warn(fmt.Sprintf("reading topic %s took longer than its delete.retention.ms, so the result may have deleted rows; "+
 			"raise that setting", topic))
 	}
+	return nil
+}
+
+// MayMissDeletes reports whether compaction may have removed the tombstone of a row that could still be read at an earlier time, which
+// was elapsed ago. The setting decides only if a leader has not told, since it may have been lower in between.
+func MayMissDeletes(then, now broker.Removals, elapsed time.Duration, deleteRetentionMs int64) bool {
+	if then.Known && now.Known {
+		return now.Tombstones > then.Cleaned
+	}
+	return elapsed.Milliseconds() >= deleteRetentionMs && (!now.Known || now.Tombstones > 0)
+}
+
+// stableEndsWait is short, since StableEnds only saves needless warnings or is repeated.
+const stableEndsWait = 2 * time.Second
+
+// StableEnds asks the leaders of the partitions [from, to) once for their last stable offsets, which come with their Removals.
+func StableEnds(ctx context.Context, port Port, who broker.Who, topic string, from, to int) []broker.OffsetAnswer {
+	var ask []broker.OffsetQuery
+	for p := from; p < to; p++ {
+		ask = append(ask, broker.OffsetQuery{
+			Topic: topic, Partition: record.Partition(p), TimestampMs: broker.TimestampLatest, Epoch: record.NoEpoch, ReadCommitted: true,
+		})
+	}
+	ends, err := broker.Await(ctx, func(done func([]broker.OffsetAnswer)) {
+		port.ListOffsets(who, ask, time.Now().Add(stableEndsWait), done)
+	})
+	if err != nil {
+		return slices.Repeat([]broker.OffsetAnswer{{Err: err}}, len(ask))
+	}
+	return ends
 }

@@ -170,7 +170,7 @@ func (f *feed) measureLag(got broker.FetchedPartition) {
 		f.levelAt, f.goal, f.goalAt = f.goalAt, f.End, f.askedAt
 	}
 	if fetched := f.of.run.Fetched; fetched != nil {
-		fetched(f.Topic, f.from, got, time.Since(f.levelAt))
+		fetched(f.Topic, f.of.id.Partition, f.from, got, time.Since(f.levelAt))
 	}
 }
 

@@ -29,7 +29,7 @@ type Config struct {
 	Memory   *querymemory.Lease // for decompressed batches
 
 	// Fetched sees the responses after a partition's first, with the time since the run was last at its end, or began. It may be nil.
-	Fetched func(topic string, from record.Offset, got broker.FetchedPartition, lag time.Duration)
+	Fetched func(topic string, p record.Partition, from record.Offset, got broker.FetchedPartition, lag time.Duration)
 }
 
 // Port is the part of broker.Port that a run uses.
