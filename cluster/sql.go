@@ -32,7 +32,7 @@ func (m *Member) openSQL(ctx context.Context) error {
 
 		KnowDatabaseTypes: func() error { return meta.KnowDatabaseTypes(m.table.Load()) },
 
-		Run: m.Run, Backlog: m.backlog, CrashLoop: m.crashLoop, Report: m.relay.PromptApp(m.broker),
+		Run: m.Run, Backlog: m.backlog, CrashLoop: m.crashLoop, Report: m.relay.PromptApp(m.broker), AppPauses: m.apps.Pauses,
 		AppsWithRows: func() ([]string, error) { return appsWithRows(m.states) },
 		Captured:     m.capturedTables, Connect: m.sqlConnect, Memory: m.memory.Queries, TaskRoom: taskRoom(m), Capture: captureState(m),
 		DefaultPartitions: m.config.DefaultPartitions, OnlyKnownTopics: m.config.OnlyKnownTopics, Logger: m.config.Logger, Now: m.config.Now,

@@ -124,6 +124,10 @@ type Ports struct {
 	//
 	// Unstable: it is for the node.
 	Report func(who caller.Who, name string) (app.Report, error)
+	// AppPauses counts the requests to pause or resume an application that have ended on this node. It does not block.
+	//
+	// Unstable: it is for the node.
+	AppPauses func() uint64
 	// Backlog reports whether an application has records to process, and gives its committed offsets as text.
 	Backlog   func(context.Context, *plan.Graph) (waiting bool, offsets string, err error)
 	CrashLoop *crashloop.Guard

@@ -60,6 +60,9 @@ type Engine struct {
 // New returns an engine that runs nothing until Start. The caller must call Stop.
 func New(c Config, p Ports) *Engine {
 	c.Limits = c.Limits.withDefaults()
+	if p.AppPauses == nil {
+		p.AppPauses = func() uint64 { return 0 }
+	}
 	e := &Engine{config: c, ports: p, formats: format.BuiltIn(), sessions: transient.New(c.Limits.Limits)}
 	if c.Formats != nil {
 		maps.Copy(e.formats, c.Formats(p.Registry))
@@ -89,10 +92,10 @@ func (e *Engine) Start(ctx context.Context) error {
 	e.runs.Go(e.maintain)
 	e.runs.Go(e.followChanges)
 	e.runs.Go(e.expireAcceptances)
+	e.runs.Go(e.recordEarlierLeft)
 	e.runs.Go(func() { e.watch(e.stopEnded) })
 	e.runs.Go(func() { e.watch((&takeovers{engine: e}).advance) })
 	e.runs.Go(func() { e.indexes.Maintain(e.life) })
-	e.runs.Go(e.recordEarlierLeft)
 	e.runs.Go(e.renewReports)
 	e.runs.Go(e.listCaptured)
 	return nil
@@ -130,10 +133,10 @@ func (e *Engine) change(ctx context.Context, decide func(draft *catalog) error) 
 	for {
 		c, _ := e.catalog()
 		draft := c.draft()
+		e.findLeft(ctx, draft)
 		if err := decide(draft); err != nil {
 			return err
 		}
-		e.findLeft(ctx, draft)
 		changes, err := draft.changes(c)
 		if err != nil || len(changes) == 0 {
 			return err

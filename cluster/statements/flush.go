@@ -26,7 +26,8 @@ const maxFlushScopes = 1024
 // flushScope is what a flush waits for, together with all that feeds it.
 type flushScope struct {
 	sources       []sql.Source
-	allConnectors bool // also for tables that no connector has reported yet
+	allConnectors bool   // also for tables that no connector has reported yet
+	reloads       string // see Engine.reloads; a flush serves only those with the same
 }
 
 func (s flushScope) key() string {
@@ -35,7 +36,7 @@ func (s flushScope) key() string {
 		topics = append(topics, source.Topic)
 	}
 	slices.Sort(topics)
-	return fmt.Sprint(s.allConnectors, topics)
+	return fmt.Sprint(s.allConnectors, topics, s.reloads)
 }
 
 // topics follows the names of views and other results, which get another topic when they are built again.

@@ -29,6 +29,7 @@ type hosted struct {
 	waits           atomic.Pointer[string] // why it does not start yet
 	running         atomic.Bool            // Run has been called, and has not returned
 	report          atomic.Pointer[recentReport]
+	reports         atomic.Uint64             // counts the requests for one
 	failingSince    atomic.Pointer[time.Time] // see keepsFailing
 	deadLetters     atomic.Bool               // see checkDeadLetters
 }

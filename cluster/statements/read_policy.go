@@ -1,11 +1,18 @@
 package statements
 
+// The status of connectors and tasks is cached, which suits a warning. But within the age of that cache, a query may skip a record or a
+// snapshot may empty a table, and the result is then wrong, not only late. So the two settings that promise more ask anew:
+//
+//   - read.on.warning=error does so before and after the rows are read;
+//   - read.max.staleness relies on an earlier flush only while no snapshot or truncation has begun since.
+
 import (
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/statements/transient"
@@ -31,25 +38,42 @@ type readPolicy struct {
 	sources []sql.Source
 	at      syntax.Pos
 	strict  bool
+	bounded bool // by read.max.staleness
 	push    bool
 
 	expanded []sql.Source
 }
 
 func (b *binder) readPolicy(p *planned) readPolicy {
-	return readPolicy{b.requester, b.engine, p.Sources, p.statement.Span().Pos, b.properties[onWarning] == "error", p.Push != nil, p.expanded}
+	return readPolicy{
+		requester: b.requester, engine: b.engine, sources: p.Sources, at: p.statement.Span().Pos,
+		strict: b.properties[onWarning] == "error", bounded: b.boundsStaleness(), push: p.Push != nil, expanded: p.expanded,
+	}
+}
+
+func (b *binder) boundsStaleness() bool {
+	return b.properties[maxStaleness] != "" && b.properties[maxStaleness] != unlimited
 }
 
 // run runs the query's session. recent is as for Engine.lineage.
 func (r readPolicy) run(ctx context.Context, recent *catalog, q transient.Query, out Rows) (Ending, error) {
+	if r.strict {
+		if err := r.needRead(r.sources); err != nil { // before it causes requests to other nodes
+			return Ending{}, err
+		}
+		r.renew(ctx)
+		recent = nil
+	}
 	warnings, err := r.check(ctx, recent)
 	if err != nil {
 		return Ending{}, err
 	}
 	q.Notes, q.Status = slices.Concat(q.Notes, warnings), func() ([]string, error) { return r.check(ctx, nil) }
-	began := time.Now()
+	began, before := time.Now(), r.engine.read.Load()
 	ending, err := r.engine.sessions.Run(ctx, q, out)
-	if err == nil && !r.push && len(warnings) == 0 && time.Since(began) >= longRead {
+	mayHaveChanged := r.strict || r.bounded || time.Since(began) >= longRead || r.engine.read.Load() != before
+	if err == nil && !r.push && len(warnings) == 0 && mayHaveChanged {
+		r.renew(ctx)
 		warnings, err = r.check(ctx, nil)
 		ending.Notes = append(ending.Notes, warnings...)
 	}
@@ -57,6 +81,52 @@ func (r readPolicy) run(ctx context.Context, recent *catalog, q transient.Query,
 		err = r.reject(ending.Notes)
 	}
 	return ending, err
+}
+
+// renew renews as much of the status upstream as the session's settings need.
+func (r readPolicy) renew(ctx context.Context) {
+	e := r.engine
+	if !r.strict && !r.bounded {
+		return
+	}
+	l := e.lineage(nil)
+	topics := upstream(flushScope{sources: r.sources}.topics(l.of), l.currentWriters)
+	if e.ports.Capture != nil {
+		e.ports.Capture.Renew(ctx, topics)
+	}
+	if !r.strict {
+		return
+	}
+	var asking sync.WaitGroup
+	for _, topic := range topics {
+		for _, q := range l.writers[topic] {
+			if h := e.hosting(q); h != nil {
+				asking.Go(func() { e.renewReport(h) })
+			}
+		}
+	}
+	if slices.ContainsFunc(topics, func(topic string) bool { return len(l.writers[topic]) > 0 }) {
+		e.tryCatchUp(ctx) // for the failed expressions that other nodes have stored
+	}
+	asking.Wait()
+}
+
+// reloads describes the snapshots and truncations of the tables that feed some sources. It changes when one begins or ends.
+func (e *Engine) reloads(ctx context.Context, sources []sql.Source) (text string) {
+	if e.ports.Capture == nil {
+		return ""
+	}
+	l := e.lineage(nil)
+	topics := upstream(flushScope{sources: sources}.topics(l.of), l.currentWriters)
+	e.ports.Capture.Renew(ctx, topics)
+	slices.Sort(topics)
+	captured, others := e.captureStates(ctx, topics...), e.otherStates(ctx, topics...)
+	for _, topic := range topics {
+		for _, t := range slices.Concat(captured[topic], others[topic]) {
+			text += fmt.Sprintln(t.Snapshot, t.Milestones)
+		}
+	}
+	return text
 }
 
 // check returns the warnings about the query's sources.
@@ -95,7 +165,7 @@ func (a requester) needRead(sources []sql.Source) error {
 // bindFresh is bindQuery, and applies read.max.staleness: the sources are flushed, unless a flush of them began within that time.
 func (e *Engine) bindFresh(ctx context.Context, r Request) (*binder, *planned, error) {
 	b, p, err := e.bindQuery(ctx, r, asking)
-	if err != nil || b.properties[maxStaleness] == "" || b.properties[maxStaleness] == unlimited || len(p.Sources) == 0 {
+	if err != nil || !b.boundsStaleness() || len(p.Sources) == 0 {
 		return b, p, err
 	}
 	if err := b.needRead(p.Sources); err != nil {
@@ -104,7 +174,11 @@ func (e *Engine) bindFresh(ctx context.Context, r Request) (*binder, *planned, e
 	bound, _ := syntax.ParseDuration(b.properties[maxStaleness])
 	limited, cancel := context.WithTimeout(ctx, transitionTimeout)
 	defer cancel()
-	if err = e.flush(limited, b.requester, flushScope{sources: p.Sources}, bound); ctx.Err() != nil {
+	scope := flushScope{sources: p.Sources}
+	if bound > 0 {
+		scope.reloads = e.reloads(limited, p.Sources)
+	}
+	if err = e.flush(limited, b.requester, scope, bound); ctx.Err() != nil {
 		return nil, nil, context.Cause(ctx)
 	} else if err != nil {
 		if errors.Is(limited.Err(), context.DeadlineExceeded) {
@@ -112,7 +186,7 @@ func (e *Engine) bindFresh(ctx context.Context, r Request) (*binder, *planned, e
 		}
 		return nil, nil, marked(r.Text, notCurrentAt(p.statement.Span().Pos, fmt.Errorf("the query cannot meet %s: %w", maxStaleness, err)))
 	}
-	for _, note := range e.flushCaveats(ctx, b.requester, flushScope{sources: p.Sources}) {
+	for _, note := range e.flushCaveats(ctx, b.requester, scope) {
 		b.remark("%s", note)
 	}
 	if c, _ := e.catalog(); c == b.draft {

@@ -81,6 +81,9 @@ func (f *capturingFeed) Checkpoint() *capturestate.Checkpoint {
 		return nil
 	}
 	tables, _ := f.Stored(connect.Resume{})
+	if tables[0].Snapshot = f.loads.Load(); tables[0].Snapshot {
+		return &capturestate.Checkpoint{Tables: tables}
+	}
 	return &capturestate.Checkpoint{Tables: tables, CompleteAt: time.Now(), Flushed: f.barrier.Requested()}
 }
 

@@ -52,6 +52,8 @@ const (
 
 type recentReport struct {
 	app.Report
+	number uint64 // of hosted.reports, when it was requested
+	pauses uint64 // Ports.AppPauses at that time
 	at     time.Time
 	maxAge time.Duration
 }
@@ -62,7 +64,7 @@ func (e *Engine) recent(h *hosted) app.Report {
 		return app.Report{}
 	}
 	last := h.report.Load()
-	if last == nil || e.ports.Now().Sub(last.at).Abs() >= last.maxAge {
+	if last == nil || e.ports.Now().Sub(last.at).Abs() >= last.maxAge || last.pauses != e.ports.AppPauses() {
 		return e.renewReport(h)
 	}
 	if e.ports.Now().Sub(last.at) >= reportAge {
@@ -87,16 +89,26 @@ func (e *Engine) renewReports() {
 }
 
 func (e *Engine) renewReport(h *hosted) app.Report {
-	last, began := h.report.Load(), e.ports.Now()
+	number, pauses, began := h.reports.Add(1), e.ports.AppPauses(), e.ports.Now()
 	r, _ := e.ports.Report(engineCaller, h.App) // after an error it has no tasks
-	next := &recentReport{r, e.ports.Now(), maxReportAge}
+	next := &recentReport{r, number, pauses, e.ports.Now(), maxReportAge}
 	unsettled := len(r.Tasks) == 0 || slices.ContainsFunc(r.Tasks, func(t app.Task) bool { return t.State != app.TaskRunning })
 	if h.runs() && unsettled && next.at.Sub(began) < reportAge { // readers who are warned need not wait for a frozen node again
 		next.maxAge = unsettledReportAge
 	}
 	e.checkDeadLetters(h)
-	h.report.CompareAndSwap(last, next)
+	h.keepReport(next)
 	return r
+}
+
+// keepReport stores a report, unless one that was requested later has overtaken it.
+func (h *hosted) keepReport(r *recentReport) {
+	for {
+		last := h.report.Load()
+		if last != nil && last.number > r.number || h.report.CompareAndSwap(last, r) {
+			return
+		}
+	}
 }
 
 // checkDeadLetters finds what outlasts app.Degraded, which ends after an hour and with a restart while the rows are still missing.
@@ -112,9 +124,10 @@ func (e *Engine) checkDeadLetters(h *hosted) {
 	}
 	ctx, cancel := context.WithTimeout(e.life, reportAge)
 	defer cancel()
+	had := h.deadLetters.Load()
 	if ends, err := e.ports.Client.Offsets(ctx, ask...); err == nil {
-		had := h.deadLetters.Load()
-		h.deadLetters.Store(slices.ContainsFunc(ends, func(end client.OffsetAnswer) bool { return end.Offset > 0 || end.Err != nil && had }))
+		has := slices.ContainsFunc(ends, func(end client.OffsetAnswer) bool { return end.Offset > 0 || end.Err != nil && had })
+		h.deadLetters.CompareAndSwap(had, has) // a slow response must not undo a later one
 	}
 }
 
@@ -133,7 +146,7 @@ func (e *Engine) lastingWarning(q *query, h *hosted) string {
 }
 
 // forgetReport also discards a report that is being requested.
-func (h *hosted) forgetReport() { h.report.Store(&recentReport{}) }
+func (h *hosted) forgetReport() { h.keepReport(&recentReport{number: h.reports.Add(1)}) }
 
 const hasFailed = "has failed"
 
@@ -161,7 +174,7 @@ func (e *Engine) queryProblem(q *query, h *hosted, r app.Report) problem {
 		if p.detail == "" && h.deadLetters.Load() {
 			p.detail = e.deadLetterRemedy(q)
 		}
-	case h.deadLetters.Load():
+	case h.deadLetters.Load() && e.partitionsOf(q.App+"-dead-letter") > 0:
 		p.what, p.detail = "has skipped records", e.deadLetterRemedy(q)
 	case failureOf(q, h) != "":
 		p.what, p.detail = "has written NULL for an expression that failed", failureOf(q, h)+"; "+e.failureRemedy(q)

@@ -31,6 +31,7 @@ type captureCache struct {
 	renewals  chan func() // Worker.follow starts them
 	listing   atomic.Pointer[captureListing]
 	version   atomic.Uint64 // rises when the states must no longer be used
+	states    atomic.Uint64 // numbers them
 	described atomic.Pointer[map[string]description]
 }
 
@@ -53,6 +54,7 @@ type renewal struct {
 
 // sourceState is the state of one connector at one time. It is immutable.
 type sourceState struct {
+	number            uint64 // it was begun after those with lower ones
 	version, metadata uint64
 	at, expires       time.Time
 	unanswered        bool // a node with one of its tasks has not responded
@@ -87,6 +89,34 @@ func (worker CaptureState) Others(ctx context.Context, topics ...string) map[str
 		return w.captureListing(ctx, topics, func(*defined) bool { return true }).others
 	}
 	return nil
+}
+
+// Renew implements capturestate.Port.
+func (worker CaptureState) Renew(ctx context.Context, topics []string) {
+	w := worker()
+	if w == nil || len(topics) == 0 {
+		return
+	}
+	for begun := w.captures.states.Load(); ; {
+		var running *renewal
+		for _, s := range w.sourceWatches() {
+			state := s.state.Load()
+			warned := state.unanswered && time.Since(state.at) < unansweredAge
+			if state.number <= begun && !warned && s.concerns(topics) {
+				running = w.renew(s)
+			}
+		}
+		if running == nil {
+			return
+		}
+		select {
+		case <-running.done:
+		case <-ctx.Done():
+			return
+		case <-w.life.Done():
+			return
+		}
+	}
 }
 
 func (w *Worker) sourceWatches() []sourceWatch {
@@ -191,7 +221,7 @@ func (w *Worker) claimRenewal(s sourceWatch) (r *renewal, run func()) {
 
 func (w *Worker) nextState(of *defined, s sourceState) *sourceState {
 	began := time.Now()
-	s.version, s.metadata = w.captures.version.Load(), w.ports.Port.Table().Version
+	s.number, s.version, s.metadata = w.captures.states.Add(1), w.captures.version.Load(), w.ports.Port.Table().Version
 	if d := w.catalog().byName[of.name]; d != nil && d.ID == of.ID && !d.Deleting {
 		if s.capture.silent = !w.capturesChanges(d) || s.capture.silent && s.capture.generation == d.Generation; !s.capture.silent {
 			w.listCaptured(d, &s)

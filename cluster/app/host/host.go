@@ -118,6 +118,7 @@ type Host struct {
 	closed chan struct{} // closed when every Run must end
 
 	activations atomic.Uint64 // numbers the actors of global tables and surveys
+	pauses      atomic.Uint64 // see Pauses
 	sizes       atomic.Pointer[sizes]
 	sizing      *pool.Pool // refreshes sizes in the background
 }

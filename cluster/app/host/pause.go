@@ -18,6 +18,7 @@ func (h *Host) PauseApp(ctx context.Context, who caller.Who, name string, paused
 	if err != nil {
 		return err
 	}
+	defer h.pauses.Add(1)
 	if v.shared {
 		if err := wait(ctx, func(done func(error)) { h.c.Port.Pause(who, name, paused, h.by(ctx), done) }); err != nil {
 			return err
@@ -30,6 +31,9 @@ func (h *Host) PauseApp(ctx context.Context, who caller.Who, name string, paused
 	return fault.New(fault.RequestTimedOut, "tasks %v of %q have not answered yet; they do when their record is done: %w",
 		v.unsettled(paused), name, err)
 }
+
+// Pauses counts the calls of PauseApp that have ended, so that a cache of reports can tell that it is outdated.
+func (h *Host) Pauses() uint64 { return h.pauses.Load() }
 
 // unsettled lists the running tasks that have not paused or resumed yet.
 func (v *view) unsettled(paused bool) (names []string) {

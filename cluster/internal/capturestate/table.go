@@ -60,6 +60,8 @@ type Port interface {
 	Tables(ctx context.Context, topics ...string) []Table
 	// Others is Tables for the source connectors that describe no tables, by topic. Schema, Name and Shape are not set.
 	Others(ctx context.Context, topics ...string) map[string][]Table
+	// Renew makes Tables and Others newer than the call for the connectors of some topics. It blocks as they do.
+	Renew(ctx context.Context, topics []string)
 	// Flush waits until all that the databases have committed before the call is readable in topics, or is a warning in Tables. It
 	// concerns the connectors that write any of the topics, or all connectors for nil. Its error names the connector. For nil, a
 	// connector that a user has paused or stopped is left out.

@@ -1,0 +1,86 @@
+//go:build node || integration
+
+package statements_test
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+const strictly = "SET 'read.on.warning' = 'error';"
+
+// Goal: a strict reader never gets a result that lacks a skipped record. Method: read until the record after it has arrived.
+func TestStrictReadOfSkippedRecord(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do("CREATE STREAM s (n INT) WITH (PARTITIONS = 1); CREATE MATERIALIZED VIEW v AS SELECT count(n) FROM s; FLUSH")
+		w.rows(strictly+"SELECT * FROM v", "[0]")
+		w.topic("s", 1, "{", `{"n":1}`)
+		w.gives("SELECT * FROM v", "[1]")
+		_, err := w.ask(strictly + "SELECT * FROM v")
+		w.hasState(err, "55000")
+	})
+}
+
+// Goal: a strict read fails if its connector does so during it, however short it is. Method: the feed notices within 100 ms, so a second
+// reader renews the cache just before that.
+func TestStrictReadOfFailedConnector(t *testing.T) {
+	withFeed(t, "tables", func(w world, f *feed) {
+		_, err := w.m.SQL().Query(w.ctx, statements.Request{Text: strictly + "SELECT * FROM v"}, slowRows(func() {
+			f.fail(connect.Fatal(errors.New("the log is gone")))
+			w.becomes(func() any {
+				w.rows("SELECT * FROM v", "[1]")
+				s, err := w.m.Connect().Status(w.ctx, w.who, "secret")
+				w.ok(err)
+				return s.Tasks[0].State
+			}, "FAILED")
+		}))
+		w.has(err, "has failed")
+	})
+}
+
+// Goal: a snapshot, which may have emptied a table, ends the trust in an earlier flush. Method: one that does not end.
+func TestStalenessDuringSnapshot(t *testing.T) {
+	withFeed(t, "tables", func(w world, f *feed) {
+		const query = "SET 'read.max.staleness' = '1h'; SELECT * FROM v"
+		w.rows(query, "[1]")
+		f.hangs.Store(true)
+		w.rows(query, "[1]") // a flush would not end
+		f.loads.Store(true)
+		f.hangs.Store(false)
+		w.notesOfV("snapshot")
+		_, err := w.ask(query)
+		w.has(err, "cannot meet read.max.staleness")
+		f.loads.Store(false)
+		w.rows(query, "[1]")
+	})
+}
+
+// Goal: the next read sees what a command has done. Method: each command, directly after a read has filled the caches.
+func TestReadsSeeCommands(t *testing.T) {
+	withFeed(t, "tables", func(w world, _ *feed) {
+		app, connectors := w.do("SHOW QUERIES").Queries[0].App, w.m.Connect()
+		after := func(err error, want string) {
+			t.Helper()
+			w.ok(err)
+			w.has(w.rows("SELECT * FROM v", "[1]").header.Notes, want)
+		}
+		run := func(text string) error {
+			_, err := w.try(text)
+			return err
+		}
+		after(nil, "[]")
+		after(w.m.Client().PauseApp(w.ctx, app), "query is paused")
+		after(w.m.Client().ResumeApp(w.ctx, app), "[]")
+		after(run("PAUSE v"), "query is paused")
+		after(run("RESUME v"), "[]")
+		after(connectors.Pause(w.ctx, w.who, "secret"), "secret is paused")
+		after(connectors.Stop(w.ctx, w.who, "secret"), "secret is stopped")
+		_, err := connectors.Delete(w.ctx, w.who, "secret", false)
+		after(err, "secret was deleted")
+		after(run("TERMINATE v"), "was terminated")
+	})
+}
