@@ -210,6 +210,9 @@ func (b *binder) inferCaptured(topic string, mayGuess bool) ([]sql.Column, error
 		return nil, notYet{errors.New("its newest records have no row to take the columns from; declare them")}
 	case guessed && !mayGuess:
 		return nil, notYet{errors.New("a connector that may know its types cannot reach its database; try again, or declare the columns")}
+	case guessed:
+		b.remark("the records of topic %s have no schema, so its types are guessed: a date or a time may be a number in any unit, and a "+
+			"decimal may be base64 text; list the columns with their types in CREATE TABLE, or %s", topic, schemaRemedy)
 	}
 	return columns, nil
 }

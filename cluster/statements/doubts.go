@@ -68,11 +68,8 @@ func (b *binder) compared(s *source) *source {
 			s.compareWith(all[i])
 			s.observe(all[i].Columns, describedType, true)
 		} else if s.Statement != "" { // it will be stored
-			_ = b.compareWithRecords(s) // compareExternal tries again
-			if s.Seen != nil && s.listsColumns() && len(undescribedText(s)) > 0 {
-				b.remark("no connector describes %s, so the columns that it lists as text are compared by their bytes; "+
-					"list them as char(n), citext or uuid if the database has that type", s.called())
-			}
+			hasSchema, _ := b.compareWithRecords(s) // compareExternal tries again
+			b.noteAssumptions(s, hasSchema)
 		}
 	} else if b.before != nil {
 		if was := b.before.sources[fold(s.Name)]; was != nil && was.Statement == s.Statement && s.listsColumns() {
@@ -87,6 +84,7 @@ type doubter struct {
 	*resolver
 	*doubtCache
 	readers []*source // those through which the search has come
+	assumes bool      // it marks the columns of assumedText instead
 }
 
 func (r *resolver) doubter() doubter {
@@ -123,6 +121,9 @@ func (d doubter) find(s *source) doubts {
 	if !isCaptured(s.Source) {
 		return d.inherited(s)
 	}
+	if d.assumes {
+		return assumedText(s)
+	}
 	if s.Doubts != nil {
 		return s.Doubts
 	}
@@ -151,7 +152,9 @@ func undescribedText(s *source) doubts {
 // inherited returns the doubts about the results of the queries that write a source, or did so until they were terminated.
 func (d doubter) inherited(sink *source) doubts {
 	all := doubts{}
-	maps.Copy(all, sink.Terminated.Doubts)
+	if !d.assumes {
+		maps.Copy(all, sink.Terminated.Doubts)
+	}
 	d.readers = append(d.readers, sink)
 	for _, q := range d.writers(sink) {
 		var marked []row.Type
@@ -322,6 +325,10 @@ func (d doubter) marked(s sql.Source, byKeys bool) sql.Source {
 	s.Columns = slices.Clone(s.Columns)
 	for i, c := range s.Columns {
 		doubt, doubted := all[c.Name]
+		if d.assumes && doubted {
+			s.Columns[i].Type = doubt.Mark(c.Type, fmt.Sprintf("column %s of %s%s", syntax.QuoteName(c.Name), called(s), assumedBytes))
+			continue
+		}
 		var why string
 		switch {
 		case byKeys && c.Type.Rules.IsReal():
@@ -368,24 +375,27 @@ func (r *resolver) warnOfDoubts(st syntax.Statement, p *rel.Plan, byKeys bool) [
 	if r.rebuilds != nil || r.before != nil || !d.scansDoubted(p, byKeys) {
 		return nil
 	}
+	warnings, err := d.markedUses(st, byKeys, doubtReason)
+	if err != nil {
+		warnings = []string{"the result" + doubtReason + "a column is declared without its type there, and its uses could not be checked"}
+	}
+	r.warnOfTypes(warnings)
+	return warnings
+}
+
+// markedUses binds a statement with marks, and returns the warnings about them, which contain reason.
+func (d doubter) markedUses(st syntax.Statement, byKeys bool, reason string) (warnings []string, err error) {
 	if v, ok := st.(*syntax.CreateView); ok {
 		st = v.Query
 	}
 	env, out := d.markingEnv(byKeys), &bind.Output{}
-	var err error
 	if byKeys {
 		out, err = bind.Continuous(st, env)
 	} else {
 		out.Plan, err = bind.Query(st.(*syntax.Query), env)
 	}
-	var warnings []string
 	if err == nil {
 		warnings, err = rel.Inexact(out.Plan, env.Scope, false)
 	}
-	if err != nil {
-		warnings = []string{"the result" + doubtReason + "a column is declared without its type there, and its uses could not be checked"}
-	}
-	warnings = slices.DeleteFunc(warnings, func(w string) bool { return !strings.Contains(w, doubtReason) })
-	r.warnOfTypes(warnings)
-	return warnings
+	return slices.DeleteFunc(warnings, func(w string) bool { return !strings.Contains(w, reason) }), err
 }

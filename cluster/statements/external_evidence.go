@@ -2,6 +2,7 @@ package statements
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology/connect/origin"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/debezium"
@@ -43,8 +45,6 @@ func (s *source) weigh(e debezium.Evidence, before doubts, schemaless bool) (dif
 		if s.Seen[unitEntry+c.Name] = units[0]; len(units) > 1 {
 			differs = fmt.Sprintf("reads column %s in one unit, and its numbers look like times in %s; %s",
 				syntax.QuoteName(c.Name), strings.Join(units, " and "), newTopicRemedy)
-		} else if c.Type.Kind == row.Timestamp && units[0] == "days" {
-			differs = "reads column " + syntax.QuoteName(c.Name) + " as milliseconds, and its numbers look like days; declare it as DATE"
 		}
 	}
 	if len(e.Keys) > 1 {
@@ -66,10 +66,7 @@ func (s *sampler) evidence(f *debezium.Format, topic string, newest []sql.Record
 	defer func() { lease.Give(size) }()
 	head := scan.Tail{Port: s.port, Who: engineCaller, Memory: lease, Offsets: oldestRecords, Oldest: true, Timeout: fitTime}
 	err = head.Read(s.ctx, t, func(r record.Record) error {
-		for _, h := range r.Headers {
-			own = own || h.Key == origin.Header || h.Key == origin.HeaderSnapshot
-		}
-		if r.Value == nil || size > sampleBytes {
+		if own = own || isOwnChange(r); r.Value == nil || size > sampleBytes {
 			return nil
 		}
 		n := int64(len(r.Key) + len(r.Value))
@@ -83,4 +80,55 @@ func (s *sampler) evidence(f *debezium.Format, topic string, newest []sql.Record
 		return debezium.Evidence{}, err
 	}
 	return f.Evidence(topic, append(oldest, newest...)), nil
+}
+
+func isOwnChange(r record.Record) bool {
+	return slices.ContainsFunc(r.Headers, func(h record.Header) bool { return h.Key == origin.Header || h.Key == origin.HeaderSnapshot })
+}
+
+// takesFinding reports whether a declaration has a column, and neither a connector's description nor a warning.
+func (s *source) takesFinding(c topicColumn) bool {
+	return isCaptured(s.Source) && s.Topic == c.topic && s.Shape == "" && s.Doubts == nil && s.Differs == "" && hasColumn(s.Source, c.column)
+}
+
+// awaitsFinding reports whether a topic has no connector, and readers of a column who have no warning yet.
+func (e *Engine) awaitsFinding(c topicColumn) bool {
+	l := e.lineage(nil)
+	declared := l.captured[c.topic]
+	unwarned := len(declared) == 0 || slices.ContainsFunc(declared, func(s *source) bool { return s.takesFinding(c) })
+	return unwarned && l.of.unreadable() == nil && len(e.captureStates(e.life, c.topic)[c.topic]) == 0
+}
+
+// storeFinding sets the Differs of the declarations of a column, for what a reader has found in one record. The reader waits for that, so
+// the warning comes before any result that has the record.
+func (e *Engine) storeFinding(c topicColumn, differs string, concerns func(*source) bool) error {
+	ctx, cancel := context.WithTimeout(e.life, requestTime)
+	defer cancel()
+	err := e.change(ctx, func(draft *catalog) error {
+		for key, s := range draft.sources {
+			if s.takesFinding(c) && concerns(s) {
+				updated := *s
+				updated.Differs, draft.sources[key] = differs, &updated
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("%w: store a warning about column %s of topic %s: %v", serde.ErrUnavailable, syntax.QuoteName(c.column), c.topic, err)
+	}
+	e.catalog() // so that readPolicy.run notices the change
+	return nil
+}
+
+func (e *Engine) warnOfDays(topic, column string) error {
+	c := topicColumn{topic, column}
+	asTimestamp := func(s *source) bool {
+		declared, _ := columnNamed(s.Source, column)
+		return declared.Type.Kind == row.Timestamp
+	}
+	if !e.awaitsFinding(c) {
+		return nil
+	}
+	return e.storeFinding(c, "reads column "+syntax.QuoteName(column)+" as milliseconds, and has a number that looks like days; "+
+		"declare it as DATE, or if its type has changed, "+newTopicRemedy, asTimestamp)
 }

@@ -218,3 +218,106 @@ func TestInfiniteBounds(t *testing.T) {
 		w.has(err, "ROWTIME cannot be infinite")
 	})
 }
+
+// Goal: computed text with letters warns where MySQL would ignore their case, and only there. Method: conditions over a table of each
+// database, and over a view.
+func TestCaseOfComputedText(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.event("db.public.my", `"id":1`, `"z":"2026-01-01T00:00:00Z"`, `"file":"binlog.000001"`)
+		w.event("db.public.pg", `"id":1`, `"z":"2026-01-01T00:00:00Z"`, "")
+		w.do(listedTable("my", "z timestamptz") + listedTable("pg", "z timestamptz"))
+		for condition, want := range map[string]bool{
+			"to_char(z, 'Mon') = 'jan'": true, "to_char(z, 'Mon') = 'Jan'": false, "to_char(z, 'Mon') COLLATE \"C\" = 'jan'": false,
+			"to_char(z, 'FMDay') IN ('SUNDAY')": true, "to_char(z, 'Dy DD Mon') = 'Sat 05 dec'": true, "to_char(z, 'HH PM') = '01 pm'": true,
+			"to_char(z, 'Month') LIKE 'ju%'": true, "to_char(z, 'Month') LIKE 'Ju%'": false, "to_char(z, 'Month') = 'May'": true,
+			"trim(to_char(z, 'Month')) = 'May'": false, "left(to_char(z, 'Month'), 3) = 'JAN'": true,
+			"lower(to_char(z, 'Mon')) = 'jan'": false, "initcap(to_char(z, 'mon')) = 'Jan'": false,
+			"to_char(z, 'Mon') = to_char(z, 'MON')": true, "to_char(z, 'YYYY-MM') = '2026-01'": false,
+			"format_timestamp(z, 'MMM') = 'jan'": true, "format_timestamp(z, 'MMM') = 'Jan'": false,
+			"md5(id::text) = 'C4CA'": true, "md5(id::text) = 'c4ca'": false,
+		} {
+			w.warns("EXPLAIN SELECT id FROM my WHERE "+condition, mayDiffer, want)
+			w.warns("EXPLAIN SELECT id FROM pg WHERE "+condition, mayDiffer, false)
+		}
+		w.warns("EXPLAIN SELECT 1 FROM pg WHERE to_char(z, 'Mon') < 'b'", mayDiffer, true)
+		w.warns("CREATE MATERIALIZED VIEW v AS SELECT to_char(z, 'Mon YYYY') AS m, count(*) FROM my GROUP BY 1", mayDiffer, false)
+		w.warns("EXPLAIN SELECT 1 FROM v WHERE m = 'Jan 2026' ORDER BY m", mayDiffer, false)
+		w.warns("EXPLAIN SELECT 1 FROM v WHERE m = 'JAN 2026'", mayDiffer, true)
+	})
+}
+
+// Goal: what no record proves is told at the declaration, and at the CREATE that depends on it. Method: tables without records, without a
+// schema and with one.
+func TestAssumptionsAreTold(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const bytes, unit = "their bytes", "at as milliseconds"
+		w.topic("db.public.empty", 1)
+		w.has(w.do(listedTable("empty", "c text, at timestamp, day date")).Notes, bytes, unit, "day as days")
+		w.event("db.public.t", `"id":1`, `"c":"a","at":1767225600000,"z":"2026-01-01T00:00:00Z"`, "")
+		w.has(w.do(postgres+"CREATE TABLE guessed WITH (KAFKA_TOPIC = 'db.public.t', FORMAT = 'DEBEZIUM')").Notes, "types are guessed")
+		w.warns(listedTable("t", "c citext, z timestamptz"), "reads", false)
+		w.warns(listedTable("t", "c text, at timestamp"), unit, true)
+		w.typedEvent("db.public.typed", `"name":"io.debezium.time.ZonedTimestamp"`, 1, "null")
+		w.warns(listedTable("typed", "c timestamptz"), "unit", false)
+		for i, c := range []struct {
+			query string
+			told  bool
+		}{
+			{"id, c FROM t", false}, {"id FROM t WHERE c = 'A'", true}, {"max(c) FROM v0", true}, {`id FROM t WHERE c COLLATE "C" = 'A'`, false},
+		} {
+			w.warns(fmt.Sprintf("CREATE MATERIALIZED VIEW v%d AS SELECT %s", i, c.query), "list it as citext", c.told)
+		}
+		w.flushed("SELECT id FROM t WHERE c = 'a'", "[1]")
+	})
+}
+
+// Goal: one record that has days for a timestamp warns, whatever its year and its neighbors. Method: it is older than a sample.
+func TestDaysForTimestamp(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.event("db.public.t", `"id":0`, `"at":1000`, "")
+		w.do(listedTable("t", "at timestamp") + "CREATE MATERIALIZED VIEW v AS SELECT count(at) FROM t")
+		w.flushed("SELECT * FROM v", "[1]")
+		w.event("db.public.t", `"id":1`, `"at":-3653`, "")
+		for range 101 {
+			w.event("db.public.t", `"id":2`, `"at":null`, "")
+		}
+		w.do("FLUSH")
+		w.has(w.rows("SELECT * FROM v", "[2]").header.Notes, "looks like days")
+		w.do("DROP MATERIALIZED VIEW v;" + listedTable("t", "at date"))
+		w.flushed("SELECT count(at) FROM t", "[2]")
+	})
+}
+
+// Goal: a column that goes and comes back between two samples warns, and one that is only added does not. Method: the rows have it (+) or
+// lack it (-) in some order, with and without the database's times, while a view is paused or without one.
+func TestColumnComesBack(t *testing.T) {
+	for _, c := range []struct {
+		rows        string
+		timed, want bool
+	}{{"+-+", false, true}, {"-+-+", true, true}, {"--++", true, false}, {"--++", false, false}} {
+		t.Run(fmt.Sprint(c), func(t *testing.T) {
+			withMember(t, cluster.Config{}, func(w world) {
+				for _, name := range []string{"viewed", "selected"} {
+					w.topic("db.public."+name, 1)
+					w.do(listedTable(name, "n int"))
+				}
+				w.do("CREATE MATERIALIZED VIEW v AS SELECT count(n) FROM viewed; PAUSE ALL")
+				for i, sign := range c.rows {
+					fields, source := map[rune]string{'+': `"n":1`, '-': `"m":1`}[sign], ""
+					if c.timed {
+						source = fmt.Sprint(`"ts_ms":`, i+1)
+					}
+					w.event("db.public.viewed", fmt.Sprint(`"id":`, i), fields, source)
+					w.event("db.public.selected", fmt.Sprint(`"id":`, i), fields, source)
+				}
+				w.do("RESUME ALL; FLUSH")
+				for _, query := range []string{"SELECT * FROM v", "SELECT count(n) FROM selected"} {
+					a := &answer{begun: make(chan struct{})}
+					ending, err := w.m.SQL().Query(w.ctx, statements.Request{Text: query}, a)
+					w.ok(err)
+					w.equal(strings.Contains(fmt.Sprint(a.header.Notes, ending.Notes), "lacked for a while"), fmt.Sprint(c.want))
+				}
+			})
+		})
+	}
+}

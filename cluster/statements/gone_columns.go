@@ -7,6 +7,10 @@ package statements
 // An unwrapped row has no time, and may pass on a check that is just too old. So readers are also warned, and FLUSH fails, as soon as the
 // connector reports the table without the column, or without a connector as soon as the newest row of the topic lacks it.
 //
+// A column may also go and come back between two such looks. A record that lacks it then comes after one that has it, which shows in the
+// database's times, or in the first record of each partition. Rows from before then keep values that the table has lost, so readers
+// are warned.
+//
 // Without a connector and a schema, an unwrapped row may also just omit its nulls. That stops nothing, and warns until a user accepts it.
 
 import (
@@ -18,7 +22,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
+	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/debezium"
@@ -66,14 +74,16 @@ type columnCheck struct {
 func (e *Engine) watchColumns() {
 	if f, ok := e.formats[sqlsource.DebeziumFormat].(*debezium.Format); ok {
 		f.OnMissing(e.missingColumn)
+		f.OnDays(e.warnOfDays)
 		f.OnInfinite(e.ports.KnowDatabaseTypes)
 	}
 }
 
 // missingColumn decides about a record that lacks a column. Like the look-up of a schema, it seldom blocks.
-func (e *Engine) missingColumn(topic, column string, seenMs int64) error {
-	key := topicColumn{topic, column}
-	if last, ok := e.columnChecks.Load(key); ok {
+func (e *Engine) missingColumn(m debezium.Missing) error {
+	topic, seenMs, key := m.Topic, m.SeenMs, topicColumn{m.Topic, m.Column}
+	m.Had = m.Had && e.awaitsFinding(key)
+	if last, ok := e.columnChecks.Load(key); ok && !m.Had {
 		c, sameShape := last.(columnCheck), func(a, b capturestate.Table) bool { return a.Shape == b.Shape }
 		if seenMs > 0 && seenMs <= c.coversMs ||
 			seenMs <= 0 && time.Since(c.at) < untimedTrust && slices.EqualFunc(c.tables, e.captureStates(e.life, topic)[topic], sameShape) {
@@ -84,7 +94,7 @@ func (e *Engine) missingColumn(topic, column string, seenMs int64) error {
 	defer cancel()
 	coversMs := max(seenMs, e.ports.Now().Add(-connectorSkew).UnixMilli())
 	tables := e.captureStates(ctx, topic)[topic]
-	err := e.checkColumn(ctx, key, seenMs > 0)
+	err := e.checkColumn(ctx, m)
 	if err == nil {
 		e.columnChecks.Store(key, columnCheck{time.Now(), tables, coversMs})
 	}
@@ -92,7 +102,8 @@ func (e *Engine) missingColumn(topic, column string, seenMs int64) error {
 }
 
 // checkColumn asks the topic's connector, and without one looks at the newest rows.
-func (e *Engine) checkColumn(ctx context.Context, c topicColumn, isEvent bool) error {
+func (e *Engine) checkColumn(ctx context.Context, m debezium.Missing) error {
+	c, isEvent := topicColumn{m.Topic, m.Column}, m.SeenMs > 0 || m.Had
 	s := e.lineage(nil).sources[c.topic]
 	if e.schemaless(ctx, c.topic) || !isEvent && s != nil && s.Sparse && len(e.captureStates(ctx, c.topic)[c.topic]) == 0 {
 		return nil
@@ -120,10 +131,53 @@ func (e *Engine) checkColumn(ctx context.Context, c topicColumn, isEvent bool) e
 	case err != nil || !complete:
 		return uncheckedError(c)
 	case !isEvent && e.mayOmitNulls(c.topic, records): // see warnOfOmitted
-	case (had || s != nil && (s.Inferred || s.Absent[c.column])) && (isEvent || sampled):
+	case (had || m.Had || s != nil && (s.Inferred || s.Absent[c.column])) && (isEvent || sampled):
 		return goneError{c, s}
 	}
-	return nil
+	if m.InKey || !e.awaitsFinding(c) {
+		return nil
+	}
+	wasThere := m.Had
+	if !wasThere {
+		if wasThere, err = e.beginsWithColumn(ctx, c); err != nil {
+			return uncheckedError(c)
+		}
+	}
+	switch {
+	case !wasThere:
+		return nil
+	case !isEvent && e.mayOmitNulls(c.topic, records):
+		return e.storeFinding(c, omittedWarning(c.column), func(s *source) bool { return !s.Sparse })
+	case has:
+		return e.warnOfReturn(c)
+	}
+	return goneError{c, s}
+}
+
+// warnOfReturn is for a column that has gone and come back. Without a declaration that could keep the warning, it fails the SELECT.
+func (e *Engine) warnOfReturn(c topicColumn) error {
+	differs := "has column " + syntax.QuoteName(c.column) + ", which its table has lacked for a while, so older rows may keep values that " +
+		"were dropped; " + newTopicRemedy
+	if len(e.lineage(nil).captured[c.topic]) == 0 {
+		return fmt.Errorf("%w: topic %s %s", serde.ErrUnusable, c.topic, differs)
+	}
+	return e.storeFinding(c, differs, func(*source) bool { return true })
+}
+
+// beginsWithColumn reports whether the first record of each partition has a column, so that no record is older than the column.
+func (e *Engine) beginsWithColumn(ctx context.Context, c topicColumn) (bool, error) {
+	t, err := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: c.topic})
+	if err != nil {
+		return false, err
+	}
+	all, some := true, false
+	head := scan.Tail{Port: e.ports.Port, Who: engineCaller, Memory: querymemory.FromContext(ctx), Offsets: 1, Oldest: true, Timeout: fitTime}
+	err = head.Read(ctx, t, func(r record.Record) error {
+		has, _, _ := e.findColumn(c, []sql.Record{{Value: r.Value}})
+		all, some = all && has && !isOwnChange(r), true
+		return nil
+	})
+	return all && some, err
 }
 
 func (e *Engine) schemaless(ctx context.Context, topic string) bool {

@@ -141,6 +141,9 @@ func (r *resolver) continuous(st syntax.Statement) (*dataflow.Query, error) {
 		r.warnOfEarlierViews()
 		r.warnOfUnloggedColumns()
 		r.warnOfDoubts(st, q.Plan, q.Statement != nil)
+		if q.Sink != nil {
+			r.noteAssumedText(st, q.Plan, q.Statement != nil)
+		}
 		_, err = r.warnOfInexact(q.Plan, r.bindEnv().Scope, true)
 	}
 	if err == nil {

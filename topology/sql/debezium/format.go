@@ -21,8 +21,9 @@ type Format struct {
 	auto connect.Format
 	json format.Format
 
-	missing  func(topic, column string, seenMs int64) error // see OnMissing
-	infinite func() error                                   // see OnInfinite
+	missing  func(Missing) error              // see OnMissing
+	days     func(topic, column string) error // see OnDays
+	infinite func() error                     // see OnInfinite
 
 	// A converter serves one goroutine at a time. A sync.Pool would drop the schemas that it has cached.
 	mu   sync.Mutex
@@ -46,13 +47,14 @@ func (f *Format) Reader(s format.Spec, slots []int) (format.Reader, error) {
 		return f.keyReader(s, slots)
 	}
 	read, err := f.json.Reader(s, slots)
+	history := make([]presence, len(slots))
 	return func(b []byte, dst row.Row) error {
 		b, err := f.plain(s.Topic, b, s.Columns...)
 		if err != nil {
 			return err
 		}
-		event := b
-		switch e := split(b); {
+		event, e := b, split(b)
+		switch {
 		case e.op == change.OpDelete:
 			return source.ErrDeleted
 		case e.op == change.OpTruncate:
@@ -63,7 +65,7 @@ func (f *Format) Reader(s format.Spec, slots []int) (format.Reader, error) {
 		if err := read(b, dst); err != nil {
 			return err
 		}
-		if err := f.checkPresent(s, slots, dst, event, b); err != nil {
+		if err := f.checkRow(s, slots, dst, rowText{event, b, e.source}, history); err != nil {
 			return err
 		}
 		return checkAvailable(s.Columns, slots, dst)
@@ -85,7 +87,7 @@ func (f *Format) keyReader(s format.Spec, slots []int) (format.Reader, error) {
 			if err := fields(b, dst); err != nil {
 				return err
 			}
-			return f.checkPresent(s, slots, dst, b, b)
+			return f.checkRow(s, slots, dst, rowText{event: b, object: b}, nil)
 		}
 		return whole(b, dst)
 	}, errors.Join(err1, err2)
