@@ -114,6 +114,8 @@ type query struct {
 
 	TruncatedMs int64 `json:"truncated_ms,omitempty"` // the last truncation of an input that needs no rebuild; see superseded.go
 
+	// TableIDs identifies the topics of its tables when it first read them; see recreated_tables.go.
+	TableIDs map[string]record.TopicID `json:"table_ids,omitempty"`
 	// Cleaned has broker.Removals.Cleaned of its tables at its creation, by topic and partition; see missed_deletes.go.
 	Cleaned map[string][]uint64 `json:"cleaned,omitempty"`
 

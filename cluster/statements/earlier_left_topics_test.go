@@ -52,3 +52,28 @@ func TestTopicsLeftByEarlierRelease(t *testing.T) {
 		w.equal(warned(), fmt.Sprint(want))
 	})
 }
+
+// Goal: a query that is no view warns after its table's topic was created again, until RESUME. Method: the query has the topic's id from
+// its statement, or only from its first run, as one of release 0.3.0.
+func TestQueryOfRecreatedTable(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do("CREATE TABLE t (k VARCHAR PRIMARY KEY, n INT) WITH (PARTITIONS = 1); INSERT INTO t VALUES ('a', 1)")
+		w.do("CREATE TABLE fresh AS SELECT k, n FROM t; CREATE TABLE earlier AS SELECT k, n FROM t; FLUSH")
+		w.ok(statements.ForgetTables(w.ctx, w.m.SQL(), "earlier"))
+		w.ok(w.start())
+		w.becomes(func() any { return statements.KnowsTables(w.m.SQL(), "earlier") }, "true")
+		w.flushed("SELECT n FROM earlier", "[1]")
+		w.ok(w.m.Client().DeleteTopic(w.ctx, "t"))
+		w.topic("t", 1)
+		w.do("INSERT INTO t VALUES ('b', 2), ('c', 4)")
+		for _, name := range []string{"fresh", "earlier"} {
+			query := "SELECT n FROM " + name + " WHERE k <> 'b' ORDER BY n"
+			w.gives(query, "[1 4]")
+			w.do("FLUSH")
+			w.has(w.rows(query, "[1 4]").header.Notes, "earlier topic", "RESUME")
+			w.has(w.do("SHOW QUERIES").Queries, "earlier topic")
+			w.do("RESUME " + name)
+			w.flushed(query, "[1 4]")
+		}
+	})
+}

@@ -115,6 +115,9 @@ func (e *Engine) runOnce(ctx context.Context, q *query, h *hosted) error {
 		}
 	}
 	h.lastError.Store(nil)
+	e.runs.Go(func() { // a query must start while the metadata has no leader
+		_ = backoff.Retry(ctx, queryBackoff, func() (bool, error) { return e.noteTables(ctx, q.App) != nil, nil })
+	})
 	if err := e.skipSuperseded(ctx, q, h); err != nil && ctx.Err() == nil {
 		e.ports.Logger.Info("query may read records from before a truncation", "query", q.ID, "app", q.App, "err", err)
 	}

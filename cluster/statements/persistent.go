@@ -68,7 +68,7 @@ func (q *query) writeTo(topic string) { q.Topic, q.Sink.Topic = topic, topic }
 func (q *query) follow(old *query) {
 	q.ID, q.App, q.Filling, q.TopicIDs = old.ID, old.App, old.Filling, old.TopicIDs
 	q.Failed, q.TruncatedMs = old.Failed, old.TruncatedMs
-	q.SinkPartitions, q.Cleaned = old.SinkPartitions, old.Cleaned
+	q.SinkPartitions, q.Cleaned, q.TableIDs = old.SinkPartitions, old.Cleaned, old.TableIDs
 	q.Takeover, q.Trails, q.Replayed = old.Takeover, old.Trails, old.Replayed
 	q.writeTo(old.Sink.Topic)
 }
@@ -280,6 +280,7 @@ func (b *binder) enter(n *candidate) error {
 	if !b.draft.gave(n.App) {
 		b.draft.given++
 		b.engine.noteCreation(b.sampler.ctx, &n.query)
+		n.TableIDs = b.engine.tableIDs(&n.query)
 		n.TruncatedMs = b.engine.truncatedMs(b.sampler.ctx, &n.query)
 	}
 	if b.dialect == syntax.Postgres && !n.Materialized {

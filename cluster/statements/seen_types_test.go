@@ -25,7 +25,8 @@ func TestStoredRebuild(t *testing.T) {
 			Seen: seenTypes{keyEntry: "rowkey", "code": describedType(citextType(t))}, View: &view{Broken: true},
 			Absent: map[string]bool{"old": true}, SchemaDoubts: doubts{"code": {Lacks: "the type citext", Equality: true}}},
 		Query: &query{recipe: recipe{SinkPartitions: 2}, Superseded: true, Cleaned: map[string][]uint64{"t": {4, 0}},
-			Trails: true, Rebuilt: true, Stuck: "it uses column n", Caveat: "a join has no key", Replayed: true, TruncatedMs: 7,
+			TableIDs: map[string]record.TopicID{"t": {0: 3}},
+			Trails:   true, Rebuilt: true, Stuck: "it uses column n", Caveat: "a join has no key", Replayed: true, TruncatedMs: 7,
 			Takeover: &takeover{[]string{"sql-big-1"}, []record.Offset{3, 0}, true, true, 2, 5, "the disk is full"}},
 		Left: []leftTopic{{"big-2", record.TopicID{0: 1, 15: 2}, "big", true}}, LeftKnown: true,
 	}

@@ -39,6 +39,19 @@ func StoreEarlierHead(ctx context.Context, e *Engine) error {
 	return e.ports.Define(ctx, []definition.Change{{Definition: head, Expect: c.stored[headName].Version}})
 }
 
+// ForgetTables stores the query of a result without its TableIDs, as release 0.3.0 does.
+func ForgetTables(ctx context.Context, e *Engine, name string) error {
+	return e.change(ctx, func(draft *catalog) error {
+		draft.update(draft.producerOf(name), func(q *query) { q.TableIDs = nil })
+		return nil
+	})
+}
+
+// KnowsTables reports whether the query of a result has TableIDs.
+func KnowsTables(e *Engine, name string) bool {
+	return len(e.lineage(nil).of.producerOf(name).TableIDs) > 0
+}
+
 // RepeatColumn gives a stored source its last column again, with another type. No plan is up to date with that, as after a bug.
 func RepeatColumn(ctx context.Context, e *Engine, name string) error {
 	return e.change(ctx, func(draft *catalog) error {

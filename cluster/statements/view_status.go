@@ -136,6 +136,9 @@ func (e *Engine) lastingWarning(q *query, h *hosted) string {
 	if text := failureOf(q, h); text != "" {
 		return text + "; " + e.failureRemedy(q)
 	}
+	if why := e.recreatedTable(q); why != "" {
+		return "it " + keepsDeletedRows + ": " + why
+	}
 	if h == nil {
 		return ""
 	}
@@ -181,6 +184,8 @@ func (e *Engine) queryProblem(q *query, h *hosted, r app.Report) problem {
 		if !strings.HasPrefix(p.detail, "the expression at") { // see onFailure
 			p.what = "may have misread a record"
 		}
+	case e.recreatedTable(q) != "":
+		p.what, p.detail = keepsDeletedRows, e.recreatedTable(q)
 	case e.unorderedTopic(q) != "":
 		p.what = "cannot order the keys that added partitions have moved in topic " + e.unorderedTopic(q) + "; drop it, and create it again"
 	case q.Replayed:
