@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/actors/connector"
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/proto/definition"
@@ -54,6 +55,8 @@ type stored struct {
 	Snapshots map[string]connect.Snapshot `json:"snapshots,omitempty"`
 
 	Skips []runner.Skip `json:"skips,omitempty"` // release 0.3.0 ignores them, and stops at their records
+
+	Compares capturestate.ComparisonRequests `json:"compares,omitempty"` // release 0.3.0 ignores them
 
 	// Restored is when a source or a webhook was resumed after a restore of the cluster, in Unix seconds, or notResumed. 0.3.0 ignores it.
 	Restored int64 `json:"restored,omitempty"`

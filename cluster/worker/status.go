@@ -182,7 +182,9 @@ func (w *Worker) Status(ctx context.Context, who caller.Who, name string) (repor
 	if err != nil {
 		return report.Status{}, err
 	}
-	return w.withUpstream(ctx, who, d, w.status(d, w.gather([]*defined{d}, false))), nil
+	s := w.withUpstream(ctx, who, d, w.status(d, w.gather([]*defined{d}, false)))
+	s.Comparisons = w.lastComparisons(ctx, d)
+	return s, nil
 }
 
 // TaskStatus implements API.

@@ -17,6 +17,7 @@ import (
 	"github.com/millstream-io/millstream/actors/connector"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
@@ -103,6 +104,7 @@ type Worker struct {
 	// descriptions holds one map, by connector. Whoever has taken it may contact the databases.
 	descriptions chan map[string]description
 	captures     captureCache
+	compareTurn  *capturestate.Turn
 	observer     *statements.Engine // see sqlEngine
 
 	life   context.Context
@@ -124,6 +126,7 @@ func Start(c Config, p Ports) (*Worker, error) {
 	}
 	w.descriptions = make(chan map[string]description, 1)
 	w.descriptions <- nil
+	w.compareTurn = capturestate.NewTurn()
 	w.captures.renewals, w.observer = make(chan func()), w.newObserver()
 	w.captures.watches.Store(&sourceWatches{})
 	w.formats = w.formatsOver(p.Registry(definition.Owner{}))

@@ -24,6 +24,7 @@ import (
 var (
 	answerRounds = flag.Int("rounds", 16, "of TestRandomAnswers; 16 have each kind of DDL once")
 	answerDDL    = flag.Bool("ddl", true, "whether TestRandomAnswers alters tables")
+	answerSource = flag.String("source", "", "further settings of TestRandomAnswers' source, such as compare.interval.ms=1")
 )
 
 const (
@@ -92,7 +93,7 @@ func newRandomWorld(t *testing.T, s system) *randomWorld {
 	w.createTables(randomTables)
 	w.changeRows(150)
 	delete(p.source, "table.poll.interval.ms")
-	p.create(t, p.source)
+	p.create(t, p.source.with(*answerSource))
 	succeed(t, w.flush())
 	return w
 }

@@ -367,6 +367,8 @@ func connectorSuites(z *sizes) (suites []step) {
 		suite("connectors/views", 40, "topology/sql/debezium cluster/statements cluster/connectors/capture tests/connect "+
 			"cluster/worker cluster/connectors/sql cluster/connectors/mongodb", append([]string{"mongod"}, databases...),
 			goTest{packages: "./tests/connect", run: names("Captured")}),
+		suite("connectors/comparisons", 90, "tests/connect cluster/worker/... cluster/internal/capturestate "+copying, databases,
+			goTest{packages: "./tests/connect", run: names("Compared")}),
 		suite("sql/types", 60, "topology/sql/... cluster/connectors/capture cluster/connectors/postgres cluster/connectors/mysql",
 			append([]string{"postgres-newest", "mysql-server"}, databases...),
 			goTest{packages: "./tests/connect", run: names("DatabaseTypes")}),

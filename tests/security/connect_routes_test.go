@@ -52,6 +52,7 @@ var connectRouteTable = []connectRouteRow{
 	{"POST /connectors/{name}/tasks/{task}/restart", "", "", toOwn},
 	{"POST /connectors/{name}/restart", "", "", toOwn},
 	{"POST /connectors/{name}/snapshot", "", `{"table":"shop.items"}`, toOwn},
+	{"POST /connectors/{name}/compare", "", "{}", toOwn},
 	{"POST /connectors/{name}/skip", "there-out", `{"topic":"cskipped","partition":0,"offset":0}`, toOwn},
 	{"GET /connectors/{name}/dead-letters", "", "", toOwn},
 	{"POST /connectors/{name}/dead-letters/resend", "", "{}", toOwn},

@@ -96,6 +96,11 @@ func (c *Client) Snapshot(ctx context.Context, name string, r report.Snapshot) e
 	return err
 }
 
+// Compare makes a source compare tables with their topics. It returns their names when the request is stored; Status has the results.
+func (c *Client) Compare(ctx context.Context, name string, r report.Compare) (report.Compare, error) {
+	return call[report.Compare](ctx, c, http.MethodPost, connector(name)+"/compare", r)
+}
+
 // Skip makes a sink dead-letter one record instead of writing it. It returns when the request is stored.
 func (c *Client) Skip(ctx context.Context, name string, r report.Skip) error {
 	_, err := call[struct{}](ctx, c, http.MethodPost, connector(name)+"/skip", r)

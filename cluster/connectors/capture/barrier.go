@@ -58,6 +58,9 @@ func (l *Log) poll(ctx context.Context, at uint64) (err error) {
 	if err := s.saveOutcomes(ctx); err != nil {
 		return err
 	}
+	if err := s.serveCall(ctx); err != nil {
+		return err
+	}
 	if s.changed && len(s.pending()) > 0 {
 		if s.probed.request > s.reached.request {
 			s.probed = s.reached // a snapshot discards the facts, so the round begins again after it

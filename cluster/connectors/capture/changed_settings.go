@@ -55,7 +55,9 @@ func (s *source) compareSettings() {
 		if s.reader == nil || !p.covers() || !s.settings.Takes(n) {
 			continue
 		} else if was == nil {
-			p.Unverified, p.unsaved = true, true
+			if p.Unverified, p.unsaved = s.comparer != nil, true; s.viewsMissPrepared() {
+				p.ViewAt = max(p.ViewAt, unknownView)
+			}
 			continue
 		}
 		for _, column := range p.Present {

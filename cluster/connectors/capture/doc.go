@@ -21,5 +21,7 @@
 //     every task attempt that reads the same part of the log has the same covered keys, and produces the same records.
 //   - A pass is deleted only when the cursor has passed all its rows.
 //
+// In the background, each table is compared with its topic; see comparison.go.
+//
 // The package must not depend on a particular database.
 package capture

@@ -70,11 +70,12 @@ type syncState struct {
 	columnState
 	capturestate.Milestones
 	Shaping    *shaping          `json:"shaping,omitempty"`    // nil: an earlier release has stored the state
-	Unverified bool              `json:"unverified,omitempty"` // see verify
+	Unverified bool              `json:"unverified,omitempty"` // it awaits its comparison after an upgrade
 	Former     map[string]string `json:"former,omitempty"`     // the IDs of former topics, by name; see dismissedID
 	Spread     bool              `json:"spread,omitempty"`     // the warning spread was dismissed
 	ViewAt     uint64            `json:"view_at,omitempty"`    // see PreparedLogger
 	Evidence   Facts             `json:"evidence,omitempty"`   // see Catalog
+	comparisonState
 
 	version uint64
 }
@@ -209,6 +210,8 @@ func (s *source) dismiss(ctx context.Context) error {
 	for _, n := range Sorted(s.tables) {
 		p := s.tables[n]
 		if r := s.task.Snapshots[n.String()]; r.Dismiss && r.ID != p.Request {
+			p.Tolerated = p.Tolerated || p.Why != "" || p.Stale || p.Unread || p.Omitted != "" || p.Unverified
+			p.Comparing = partialComparison{}
 			p.Gap, p.Stale, p.Request, p.Accepted = Gap{}, false, r.ID, p.Partial
 			p.dismissFormer()
 			p.Unverified = false

@@ -15,8 +15,13 @@ type PreparedLogger interface {
 // unknownView is the syncState.ViewAt of an earlier release's snapshot.
 const unknownView = 1
 
+func (s *source) viewsMissPrepared() bool {
+	db, ok := s.db.(PreparedLogger)
+	return ok && db.ViewsMissPrepared()
+}
+
 func (s *source) noteView(ctx context.Context, n Name, at uint64) error {
-	if db, ok := s.db.(PreparedLogger); !ok || !db.ViewsMissPrepared() || at <= s.tables[n].ViewAt {
+	if !s.viewsMissPrepared() || at <= s.tables[n].ViewAt {
 		return nil
 	}
 	s.tables[n].ViewAt = at

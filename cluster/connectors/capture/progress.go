@@ -55,6 +55,9 @@ type progress struct {
 	unlogged []string // likewise; see capturestate.Table
 	readKey  []string // of this attempt's last snapshot
 	futile   int      // consecutive snapshots for a new key that have found readKey again
+
+	large    bool // its urgent comparisons follow those of other tables
+	failures int  // of the current pass of its comparison
 }
 
 func (n Name) where() string {

@@ -270,8 +270,9 @@ func (s *source) begin(n Name, anew bool, catalog *Catalog) (truncate, changed b
 	// A user who requests a snapshot has been told to empty the copies.
 	p.Stale = withheld || !asked && anew && !s.truncates()
 	p.Gap, p.Facts, p.Request, p.Unread = Gap{}, catalog.Tables[n], r.ID, false
+	p.Comparing, p.Tolerated = partialComparison{}, false
 	if anew && s.truncates() {
-		p.Omitted = ""
+		p.Omitted, p.Unverified = "", false
 	}
 	s.takeDefinition(p, catalog.Definitions[n])
 	p.NewKey = p.NewKey || withheld && newKey // for the header of the later truncation

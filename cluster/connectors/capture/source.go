@@ -38,7 +38,9 @@ type source struct {
 
 	recordsDigest string
 	reader        capturestate.TopicReader // nil without AttachReader
-	verifying     atomic.Bool              // reader is in use, so Read must return no heartbeat
+	comparer      *capturestate.Comparer   // nil: tables are not compared
+	calls         chan call                // see betweenTransactions
+	durable       atomic.Uint64            // the log position before which the topics have all changes
 
 	topicUsed capturestate.TopicUsed // nil without Attach
 	reused    []Name                 // see findUsedTopics
@@ -52,6 +54,7 @@ type source struct {
 
 	probed, reached probe     // equal unless the log has yet to reach probed
 	listedAt        time.Time // of ids
+	upgradeDeadline time.Time // see upgradeFlushTime
 	states          []capturestate.SourceTable
 	changed         bool                        // states is outdated
 	cascades        map[Name]map[Name][]Cascade // by parent and child; nil: outdated
@@ -61,6 +64,7 @@ type source struct {
 func NewSource(task connect.Task, settings *Settings, db Database) connect.Source {
 	return &source{
 		task: task, settings: settings, db: db, queue: newQueue(), cancel: func() {}, barrier: capturestate.NewBarrier(),
+		calls:    make(chan call),
 		observer: observer{predicted: map[string]string{}, outcomes: map[string]outcome{}},
 		routing:  digest(fmt.Sprint(task.Config["topic.prefix"], task.Config.List("transforms"), task.Config.Below("transforms."))),
 
@@ -95,6 +99,11 @@ func (s *source) Open(ctx context.Context, from connect.Resume) (err error) {
 		return err
 	}
 	s.db.Durable(s.at.At[0])
+	s.durable.Store(s.at.At[0])
+	if s.comparer != nil && !s.task.Preview {
+		s.upgradeDeadline = s.task.Now().Add(upgradeFlushTime)
+		s.running.Go(func() { s.compareTables(ctx) })
+	}
 	s.running.Go(func() {
 		defer func() {
 			if r := recover(); r != nil { // libraries trust what the server sends
@@ -117,7 +126,7 @@ func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
 		s.observer.last, s.observer.due = checkpoint, true
 	}
 	every, now := s.settings.Duration("heartbeat.interval.ms"), s.task.Now()
-	if err != nil || every <= 0 || s.task.Preview || now.Sub(s.beat) < every || s.verifying.Load() {
+	if err != nil || every <= 0 || s.task.Preview || now.Sub(s.beat) < every {
 		return records, err
 	}
 	s.beat = now
@@ -145,6 +154,7 @@ func (s *source) Acked(_ context.Context, up []connect.Position) error {
 	for _, p := range up {
 		if p.Where == whereLog {
 			s.db.Durable(p.At[0])
+			s.durable.Store(p.At[0])
 			s.queue.acknowledge(p.At)
 		}
 	}
@@ -154,7 +164,7 @@ func (s *source) Acked(_ context.Context, up []connect.Position) error {
 // Figures returns the database's metrics.
 func (s *source) Figures() map[string]int64 { return s.db.Figures() }
 
-// Close waits for the goroutine.
+// Close waits for the goroutines.
 func (s *source) Close() error {
 	s.cancel()
 	s.running.Wait()
@@ -195,9 +205,6 @@ func (s *source) run(ctx context.Context) (err error) {
 	}
 	for {
 		if err := s.snapshot(ctx); err != nil {
-			return err
-		}
-		if err := s.verify(ctx); err != nil {
 			return err
 		}
 		if err := s.follow(ctx, nil); err != nil {

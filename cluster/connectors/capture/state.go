@@ -40,7 +40,7 @@ func (s *source) publish() {
 		s.states, s.changed = s.tableStates(), false
 	}
 	s.queue.putCheckpoint(&capturestate.Checkpoint{
-		Tables: s.states, ListedAt: s.listedAt, CompleteAt: s.reached.at, Flushed: s.reached.request,
+		Tables: s.states, ListedAt: s.listedAt, CompleteAt: s.reached.at, Flushed: s.flushed(),
 	})
 }
 
@@ -59,6 +59,7 @@ func (s *source) tableStates() (all []capturestate.SourceTable) {
 		t := capturestate.SourceTable{Schema: n.Space, Name: n.Table, Dropped: !there, Warnings: s.tableWarnings(n, p), Milestones: p.Milestones}
 		if there {
 			t.Snapshot, t.Shape, t.Unlogged = s.isPending(n), p.shape, p.unlogged
+			t.Compared = new(p.Compared)
 		}
 		if p.Routing == s.routing {
 			t.Topics = p.Topics
@@ -85,12 +86,17 @@ func (s *source) tableWarnings(n Name, p *progress) (all []string) {
 		}
 	}
 	if _, there := s.ids[n]; there && p.Unverified {
-		all = append(all, fmt.Sprintf("table %q is being compared with its topic after an upgrade: FLUSH waits for that", n))
+		all = append(all, fmt.Sprintf("table %q is being compared with its topic after an upgrade: wait for that, or accept it "+
+			"with %s --dismiss", n, s.command(n.String())))
 	}
 	if p.Unread {
 		all = append(all, fmt.Sprintf("table %q was captured without a snapshot (snapshot.mode), so its topic lacks the earlier rows: run %s "+
 			"(--dismiss only clears this warning)", n, s.command(n.String())))
 	}
+	return append(all, s.databaseWarnings(n)...)
+}
+
+func (s *source) databaseWarnings(n Name) (all []string) {
 	for _, text := range s.db.Warnings() {
 		if !strings.HasPrefix(text, `"`) {
 			all = append(all, fmt.Sprintf("table %q: %s", n, text))

@@ -22,6 +22,8 @@ type Table struct {
 	Order []int
 	// Collation identifies anything else that determines the order of keys.
 	Collation string
+	// Unindexed means that the order is not that of an index, so that each scan sorts the whole table. A View sets it.
+	Unindexed bool
 	// Connector and Origin describe "source" in the envelope: the kind of database, and its specific fields.
 	Connector string
 	Origin    []data.Field

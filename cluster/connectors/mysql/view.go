@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/connectors/capture"
-	"github.com/millstream-io/millstream/proto/backoff"
 )
 
 const beginView = "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY"
@@ -27,27 +26,6 @@ func (d *database) View(ctx context.Context, tables []capture.Name) (capture.Vie
 		return d.openView(ctx, (*view).freeze)
 	}
 	return d.openView(ctx, func(v *view) error { return v.freezeLocked(ctx, tables) })
-}
-
-// LooseView implements capture.LooseViewer. It reads the end of the log well before and after the transaction begins.
-func (d *database) LooseView(ctx context.Context) (_ capture.View, since uint64, _ error) {
-	opened, err := d.openView(ctx, func(v *view) (err error) {
-		if since, err = d.End(ctx, true); err != nil {
-			return err
-		}
-		if err := backoff.Sleep(ctx, commitLag/2); err != nil {
-			return err
-		}
-		if _, err := v.conn.ask(beginView); err != nil {
-			return err
-		}
-		if err := backoff.Sleep(ctx, commitLag/2); err != nil {
-			return err
-		}
-		v.point, err = d.Start(ctx)
-		return err
-	})
-	return opened, since, err
 }
 
 func (d *database) openView(ctx context.Context, freeze func(*view) error) (capture.View, error) {
@@ -142,6 +120,7 @@ func (v *view) Table(_ context.Context, name capture.Name) (*capture.Table, erro
 	t.EstimatedRows = int64(statistics.number(0, 0))
 	for _, i := range order {
 		t.Collation += columns[i].sorted() + columns[i].literal(nil)
+		t.Unindexed = t.Unindexed || columns[i].sorted() != quote(columns[i].name)
 	}
 	v.tables[name] = t
 	return &t.Table, nil
@@ -203,7 +182,16 @@ func (c column) whole() bool {
 
 // Scan runs one statement and streams its rows.
 func (v *view) Scan(_ context.Context, t *capture.Table, after capture.Row, each func(capture.Row) error) error {
-	columns := v.tables[t.Name].columns
+	all := capture.Chunk{After: after}
+	if v.d.task.Preview {
+		all.Order = capture.Unordered
+	}
+	v.conn.within(0)
+	return v.conn.each(v.selectChunk(t, all), each)
+}
+
+func (v *view) selectChunk(t *capture.Table, chunk capture.Chunk) string {
+	columns, after := v.tables[t.Name].columns, chunk.After
 	var selected, sorted, behind []string
 	for i, c := range columns {
 		if selected = append(selected, c.selected()); !v.d.settings.Needs(t, i) {
@@ -221,11 +209,7 @@ func (v *view) Scan(_ context.Context, t *capture.Table, after capture.Row, each
 	if behind != nil {
 		sql += " WHERE " + strings.Join(behind, " OR ")
 	}
-	if sorted != nil && !v.d.task.Preview {
-		sql += " ORDER BY " + strings.Join(sorted, ", ")
-	}
-	v.conn.within(0)
-	return v.conn.each(sql, each)
+	return sql + chunk.Clauses(sorted)
 }
 
 // Within queries the server, which alone knows its collations, unless integers decide the order.

@@ -124,7 +124,7 @@ func (v *view) Table(ctx context.Context, name capture.Name) (*capture.Table, er
 		if collation := columns.text(i, 3); s.types[i].space != "pg_catalog" {
 			// The operators of an extension's type may not be found, or may differ from those of its index. Its text can always
 			// be sorted.
-			column, cast = "concat("+column+")", `::text COLLATE "C"`
+			column, cast, s.Unindexed = "concat("+column+")", `::text COLLATE "C"`, true
 		} else if collation != "" {
 			cast += " COLLATE " + collation
 		}
@@ -145,10 +145,19 @@ func (s *scan) parameters(others int) string {
 
 // Scan runs one statement and streams its rows.
 func (v *view) Scan(ctx context.Context, t *capture.Table, after capture.Row, each func(capture.Row) error) error {
-	s := v.tables[t.Name]
-	if err := lock(ctx, v.conn, s.from); err != nil {
+	if err := lock(ctx, v.conn, v.tables[t.Name].from); err != nil {
 		return err
 	}
+	all := capture.Chunk{After: after}
+	if v.d.task.Preview {
+		all.Order = capture.Unordered
+	}
+	return v.ScanChunk(ctx, t, all, each)
+}
+
+// ScanChunk is Scan for some of the rows.
+func (v *view) ScanChunk(ctx context.Context, t *capture.Table, chunk capture.Chunk, each func(capture.Row) error) error {
+	s := v.tables[t.Name]
 	var names []string
 	for i, c := range t.Columns {
 		if names = append(names, quote(c.Name)); !v.d.settings.Needs(t, i) {
@@ -159,13 +168,10 @@ func (v *view) Scan(ctx context.Context, t *capture.Table, after capture.Row, ea
 	if s.filter != "" {
 		sql += " AND (" + s.filter + ")"
 	}
-	if after != nil {
+	if chunk.After != nil {
 		sql += " AND (" + order + ") > " + s.parameters(0)
 	}
-	if order != "" && !v.d.task.Preview {
-		sql += " ORDER BY " + order
-	}
-	rows := v.conn.ExecParams(ctx, sql, after, nil, nil, nil)
+	rows := v.conn.ExecParams(ctx, sql+chunk.Clauses(s.order), chunk.After, nil, nil, nil)
 	for rows.NextRow() {
 		if err := each(rows.Values()); err != nil {
 			return err

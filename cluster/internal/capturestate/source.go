@@ -51,6 +51,8 @@ type SourceTable struct {
 	Dropped  bool     `json:"dropped,omitempty"`
 	Caveat   string   `json:"caveat,omitempty"`
 	Unlogged []string `json:"unlogged,omitempty"`
+
+	Compared *Comparison `json:"compared,omitempty"` // nil: the source does not compare it
 	Milestones
 }
 

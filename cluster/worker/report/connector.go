@@ -85,6 +85,8 @@ type Status struct {
 
 	Degraded app.Degraded `json:"degraded,omitzero"`  // of all tasks
 	Warnings []string     `json:"warnings,omitempty"` // about the settings, which do not make it degraded, or a copied cluster
+
+	Comparisons []Comparison `json:"comparisons,omitempty"` // of each captured table; not in a listing
 }
 
 // ConnectorState is the state of a connector as a whole.
@@ -128,6 +130,21 @@ type Snapshot struct {
 	Table    string `json:"table"`              // SCHEMA.TABLE
 	Truncate bool   `json:"truncate,omitempty"` // emit a truncation first, even if no row is known to be deleted
 	Dismiss  bool   `json:"dismiss,omitempty"`  // nothing is read: only the table's warning is cleared
+}
+
+// Compare asks a source to compare tables with their topics.
+type Compare struct {
+	Tables []string `json:"tables,omitempty"` // each as SCHEMA.TABLE; none stands for all
+}
+
+// Comparison is the last comparison of a captured table with its topic.
+type Comparison struct {
+	Table  string    `json:"table"`
+	Result string    `json:"result,omitempty"` // "equal", "differs" or "cannot be compared"; "" if there was none
+	Detail string    `json:"detail,omitempty"`
+	Time   time.Time `json:"time,omitzero"` // when it ended
+	// Pending means that a request for another one has not been answered yet.
+	Pending bool `json:"pending,omitempty"`
 }
 
 // Skip names a record that a sink is to dead-letter instead of writing it.

@@ -61,6 +61,9 @@ type Attempt struct {
 	// returns true. It may block, or be nil.
 	Copied func(context.Context, []*placement.Topic) bool
 
+	// Comparisons may be nil.
+	Comparisons *Comparisons
+
 	// Allow is called before the first use of a topic or a group, except the offsets topic. nil allows all. Its error ends the
 	// attempt, but a topic that only matches Pattern is skipped instead.
 	Allow func(use Use, name string) error

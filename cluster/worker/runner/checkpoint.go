@@ -14,17 +14,20 @@ import (
 func (s *taskEnv) attach(plugin connect.Source) (capturestate.Source, bool) {
 	c, ok := plugin.(capturestate.Source)
 	if ok {
-		c.Attach(s.Progress.Barrier(), func(r connect.Record) string {
-			if v := (&preview{taskEnv: s}).transform(r, nil); v.Err == nil && !v.Filtered {
-				return v.After.Topic
-			}
-			return ""
-		}, s.topicUsed)
+		c.Attach(s.Progress.Barrier(), s.route, s.topicUsed)
 	}
 	if v, verifies := plugin.(capturestate.Verifier); verifies {
-		v.AttachReader(topicReader{s})
+		v.AttachReader(topicReader{s}, s.comparer())
 	}
 	return c, ok
+}
+
+// route returns the topic that the transforms give a record, or "" if they drop it.
+func (s *taskEnv) route(r connect.Record) string {
+	if v := (&preview{taskEnv: s}).transform(r, nil); v.Err == nil && !v.Filtered {
+		return v.After.Topic
+	}
+	return ""
 }
 
 // Barrier takes the flush requests for a capturestate.Source.

@@ -26,14 +26,13 @@ func (w *writer) readTail(ctx context.Context, see func(connect.Position, []reco
 		if !exists {
 			continue
 		}
-		if err := (topicReader{w.taskEnv}).visit(ctx, t, tailRecords, func(f *fetched) error {
+		if err := (topicReader{w.taskEnv}).visitLast(ctx, t, tailRecords, func(f *fetched) {
 			for _, h := range f.Headers {
 				if h.Key == origin.Header && bytes.HasPrefix(h.Value, own) {
 					p, _ := origin.Parse(h.Value)
 					see(p, f.Headers)
 				}
 			}
-			return nil
 		}); err != nil {
 			return err
 		}

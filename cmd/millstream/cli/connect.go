@@ -53,6 +53,9 @@ func (s *shell) connectCommand() *urfave.Command {
 				"TABLE is SCHEMA.TABLE. Its rows are emitted again.",
 				s.connectSnapshot, on("truncate", "emit a truncation first, even if no row is known to be deleted"),
 				on("dismiss", "read nothing: only clear the warning about the table")),
+			command("compare", "NAME [TABLE...]", "compare captured tables with their topics, and wait for the results",
+				"TABLE is SCHEMA.TABLE; without one, all tables are compared.\n"+
+					"The exit code is 1 if a table differs, and otherwise 7 if one cannot be compared.", s.connectCompare, outputFlag()),
 			command("skip", "NAME TOPIC PARTITION OFFSET", "make a sink dead-letter one record that it cannot write",
 				"The sink's status names the record.", s.connectSkip),
 			command("delete", "NAME...", "delete connectors and their offsets; their topics stay", "", s.connectDelete,

@@ -200,7 +200,11 @@ func (s *shell) printConnector(d describedConnector) error {
 	for _, key := range slices.Sorted(maps.Keys(d.Config)) {
 		config.rows = append(config.rows, []string{key, d.Config[key]})
 	}
-	for _, l := range []listing{tasks, config} {
+	listings := []listing{tasks, config}
+	if len(st.Comparisons) > 0 {
+		listings = []listing{tasks, comparisonListing(st.Comparisons), config}
+	}
+	for _, l := range listings {
 		fmt.Fprintln(s.Stdout)
 		if err := s.show("table", l); err != nil {
 			return err

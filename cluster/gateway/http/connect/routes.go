@@ -15,7 +15,7 @@ import (
 // dialect is the Kafka Connect version whose API this is. Clients use it to decide which requests they may send.
 const dialect = "4.0.0"
 
-// routes are Kafka Connect's, except preview, snapshot, skip and dead-letters.
+// routes are Kafka Connect's, except preview, snapshot, compare, skip and dead-letters.
 var routes = map[string]func(*call) (any, error){
 	"GET /{$}": func(c *call) (any, error) {
 		return map[string]string{"version": dialect, "commit": "millstream", "kafka_cluster_id": c.clusterID}, nil
@@ -37,6 +37,7 @@ var routes = map[string]func(*call) (any, error){
 	"PUT /connectors/{name}/stop":      func(c *call) (any, error) { return done, c.api.Stop(c.Context(), c.Who, c.name()) },
 	"POST /connectors/{name}/restart":  (*call).restart,
 	"POST /connectors/{name}/snapshot": (*call).snapshot,
+	"POST /connectors/{name}/compare":  (*call).compare,
 	"POST /connectors/{name}/skip":     (*call).skip,
 
 	"GET /connectors/{name}/dead-letters":         (*call).deadLetters,
@@ -166,6 +167,19 @@ func (c *call) snapshot() (any, error) {
 		return nil, fault.New(fault.InvalidRequest, "this node takes no requests for snapshots")
 	}
 	return accepted, s.Snapshot(c.Context(), c.Who, c.name(), asked)
+}
+
+func (c *call) compare() (any, error) {
+	var asked report.Compare
+	if err := c.ReadJSON(&asked, `{"tables":["public.orders"]}`); err != nil {
+		return nil, err
+	}
+	w, ok := c.api.(*worker.Worker)
+	if !ok {
+		return nil, fault.New(fault.InvalidRequest, "this node takes no requests for comparisons")
+	}
+	stored, err := w.Compare(c.Context(), c.Who, c.name(), asked)
+	return reply{http.StatusAccepted, stored}, err
 }
 
 func (c *call) skip() (any, error) {
