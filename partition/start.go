@@ -351,6 +351,7 @@ func (r *Replica) onReceived(m raftpb.Message) {
 		return
 	}
 	signed := r.hearSign(&m)
+	r.waiveTail(&m)
 	r.noteElection(&m)
 	r.keepPermit()
 	for i := range m.Entries {

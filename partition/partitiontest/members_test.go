@@ -227,3 +227,40 @@ func TestDamagedLeaderLeavesThroughOutgoingVoter(t *testing.T) {
 		}
 	}
 }
+
+// Goal: the only remaining replica leads again after a crash, although those that have left hold entries that it has lost. Method: the
+// disks are slow, records arrive during the move, and it crashes as soon as the others know that they have left.
+func TestFormerVotersElectShorterLog(t *testing.T) {
+	for s := range uint64(40) {
+		c := scripted(t, Options{Seed: s})
+		l := c.leader()
+		for _, h := range c.hosts {
+			h.slow = true
+		}
+		c.mover.wanted = []record.ReplicaID{l.id}
+		l.ask(func(req partition.ReqID) partition.Input {
+			return partition.ChangeMembers{Req: req, Voters: c.mover.wanted, Deadline: c.now.Add(time.Minute)}
+		}, func(partition.Reply) {})
+		crashed := false
+		var write func()
+		write = func() {
+			if !crashed {
+				c.produce(t, l, -1, "v", time.Minute)
+				c.after(5*time.Millisecond, write)
+			}
+		}
+		write()
+		c.await(t, "the end of the joint configuration", func() bool {
+			return !slices.ContainsFunc(c.hosts, func(h *host) bool {
+				if h.replica == nil { // it was dismissed
+					return false
+				}
+				voters, outgoing, _ := h.replica.Members()
+				return len(voters)+len(outgoing) > 1
+			})
+		})
+		crashed, l.slow = true, false
+		l.crash()
+		c.await(t, "a leader", func() bool { return c.leader() == l })
+	}
+}
