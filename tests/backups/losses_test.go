@@ -127,3 +127,35 @@ func TestLossOfRestoredTopic(t *testing.T) {
 	backUp(t, m)
 	restore("later", "hooks/0", "later/0: offsets from 2 on")
 }
+
+// Goal: no prune deletes the last backup with records that were given up, until their loss is acknowledged. Method: a topic goes back to
+// an earlier backup, and new backups follow.
+func TestPruneKeepsBackupBeforeLoss(t *testing.T) {
+	t.Parallel()
+	ctx, l := within(t), newLocation()
+	m := start(t, l.config(), 1)[0]
+	createTopic(t, m.KafkaAddr(), "log", 1)
+	produce(t, m.KafkaAddr(), "log", 0, "a=kept")
+	early := backUp(t, m)
+	produce(t, m.KafkaAddr(), "log", 0, "b=given up")
+	whole := backUp(t, m)
+	check(t, m.Client().DeleteTopic(ctx, "log"))
+	_, err := m.RestoreTopic(ctx, backup.TopicOptions{Source: backup.Source{ID: early.ID}, Topic: "log"})
+	check(t, err)
+	backUpAndPrune := func() {
+		backUp(t, m)
+		_, err := l.backups.Prune(ctx, backup.PruneOptions{Retention: backup.Retention{Keep: 1}})
+		check(t, err)
+	}
+	backUpAndPrune()
+	if backUpAndPrune(); !l.hasBackup(whole.ID) || l.hasBackup(early.ID) {
+		t.Fatalf("before the acknowledgement, the location has %q", l.Keys())
+	}
+	losses, err := m.Client().ReviewLosses(ctx)
+	check(t, err)
+	_, err = m.Client().ReviewLosses(ctx, losses[0].Number)
+	check(t, err)
+	if backUpAndPrune(); l.hasBackup(whole.ID) {
+		t.Error("the backup outlasts the acknowledgement")
+	}
+}

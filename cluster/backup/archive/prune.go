@@ -152,6 +152,7 @@ func (p *pruning) read(ctx context.Context) (err error) {
 			p.expect(m.Earlier)
 			p.lineages[id] = lineageOf(m.Table)
 			_, p.sources[id] = m.withheld()
+			p.sources[id] = append(p.sources[id], beforeLosses(p.all, m)...)
 			for _, ref := range m.Refs() {
 				p.named[ref.Key] = id
 			}

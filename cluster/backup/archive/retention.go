@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/backup"
+	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -71,8 +72,36 @@ func (k keptBackups) replace(s backup.Summary) bool {
 	return k.lacking != nil && maps.EqualFunc(k.lacking, k.lackingWith(s), slices.Equal) && (k.complete || s.Partial != nil)
 }
 
+// beforeLosses returns the backups that may have what m's cluster has given up, and not yet acknowledged. A backup after a loss counts
+// as complete without those records, so they are the last one before each loss, and the last complete one. all is sorted by age.
+func beforeLosses(all []backup.Summary, m *Manifest) (ids []string) {
+	for _, loss := range meta.Losses(m.Table) {
+		if loss.Acknowledged {
+			continue
+		}
+		first := true
+		for _, s := range slices.Backward(all) {
+			if s.Cluster != m.Table.ClusterID || s.Time.UnixMilli() >= loss.TimeMs || !restorable(s) {
+				continue
+			}
+			complete := s.Partial == nil
+			if (first || complete) && !slices.Contains(ids, s.ID) {
+				ids = append(ids, s.ID)
+			}
+			if first = false; complete {
+				break
+			}
+		}
+	}
+	return ids
+}
+
+func restorable(s backup.Summary) bool {
+	return s.Unrestorable == "" && s.NeedsKey == "" && s.Damage == ""
+}
+
 // outdated returns the ids to delete of backups that are sorted by age, oldest first. sources has, by id, the backups with the records
-// of its withheld topics; they stay as long as it does.
+// of its withheld topics and of its losses; they stay as long as it does.
 func outdated(all []backup.Summary, sources map[string][]string, o backup.PruneOptions, now time.Time) []string {
 	ids, clusters, needed := []string{}, map[string]keptBackups{}, map[string]bool{}
 	for _, s := range slices.Backward(all) {
@@ -83,7 +112,7 @@ func outdated(all []backup.Summary, sources map[string][]string, o backup.PruneO
 			ids = append(ids, s.ID)
 			continue
 		}
-		if s.Unrestorable == "" && s.NeedsKey == "" && s.Damage == "" {
+		if restorable(s) {
 			kept.count++
 			kept.complete, kept.lacking = kept.complete || s.Partial == nil, kept.lackingWith(s)
 		}

@@ -117,12 +117,25 @@ func (s *Service) prune(made backup.Summary) error {
 		if err := s.checkNotOriginals(ctx, store, made.Cluster); err != nil {
 			return err
 		}
+		if s.hasPendingLosses() {
+			return errors.New("nothing is pruned until the cluster has recorded its losses, since earlier backups may have those records")
+		}
 		p, err := archive.Prune(ctx, store, backup.PruneOptions{Retention: s.Config.Retention, Cluster: made.Cluster}, s.Now(), made.ID)
 		if err == nil && p.Unexplained > 0 {
 			return fmt.Errorf("kept %d objects %s", p.Unexplained, archive.WhyUnexplained)
 		}
 		return err
 	})
+}
+
+// hasPendingLosses reports whether a node keeps a loss that no backup lists, as during an upgrade.
+func (s *Service) hasPendingLosses() bool {
+	for _, n := range s.Reports() {
+		if n.PendingLosses > 0 {
+			return true
+		}
+	}
+	return len(s.OwnLosses()) > 0
 }
 
 // awaitOwnership gives a node that has just started the time to find out whether the cluster is a copy. It fails without a verdict.
