@@ -305,7 +305,8 @@ func (m *Member) advised(err error) error {
 
 // replaceItself is the way out of damage that a member of a cluster cannot heal in place. With a copy of its directory, or with less
 // than it has acknowledged, it would vote against that.
-const replaceItself = "start this node with an empty data directory at the same address: it replaces itself from the other nodes"
+const replaceItself = "if the other nodes are healthy, move this one's data aside, and start it with an empty data directory at the same " +
+	"address: it replaces itself from them. Otherwise it may have the last copy of records: ask millstream doctor"
 
 // awaitReplica waits until a replica has a leader that answers: it asks for no bytes, which is answered at
 // once then.

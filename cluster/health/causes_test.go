@@ -231,6 +231,16 @@ func TestBrokenDisksWithoutController(t *testing.T) {
 	}
 }
 
+// Goal: a node is told to replace itself only while the others are whole. Method: one, two and three nodes have lost writes.
+func TestOnlyOneBrokenNodeIsEmptied(t *testing.T) {
+	for _, broken := range []ids{{1}, {1, 2}, {1, 2, 3}} {
+		found := failed(changed(3, []change{reporting(placement.Report{Broken: "lost writes"}, broken...)}))
+		if emptied := slices.ContainsFunc(found, func(c Check) bool { return strings.Contains(c.Remedy, "empty") }); emptied != (len(broken) == 1) {
+			t.Errorf("nodes %v: %+v", broken, found)
+		}
+	}
+}
+
 // Goal: backups that go elsewhere keep their own error and remedy in an outage of the store. Method: both fail on one node.
 func TestSeparateBackupLocation(t *testing.T) {
 	found := failed(changed(3, []change{reporting(placement.Report{Tiering: uploadsWait, Backup: backupsFail}, 1)}))

@@ -123,12 +123,26 @@ func (j *checker) present(m *broker.Member, is broker.MemberState) {
 	}
 }
 
+// othersWhole reports whether all other nodes that have replicas respond, and know of no damage.
+func (j *checker) othersWhole(id record.MemberID) bool {
+	for i, m := range j.Members {
+		is := j.States[i]
+		damaged := is.Report != nil && (is.Report.Broken != "" || len(is.Report.Damaged) > 0)
+		if m.ID != id && (damaged || !j.responds(i) && is.Replicas > 0) {
+			return false
+		}
+	}
+	return true
+}
+
 func (j *checker) disk(m *broker.Member, r placement.Report) {
-	level, remedy := Warning, "start it with an empty data directory at the same address, and it replaces itself"
+	level, remedy := Warning, "move its data directory aside, and start it with an empty one at the same address: it replaces itself"
 	if len(j.Members) < 2 {
 		level, remedy = Bad, "ask millstream doctor"
 	} else if !j.led() {
 		remedy = "ask millstream doctor" // an empty node cannot join now, and this one's data may be needed for a majority
+	} else if !j.othersWhole(m.ID) {
+		remedy = "ask millstream doctor, and keep its data directory: other nodes are damaged or absent, so it may have the last copy of records"
 	}
 	if r.Broken != "" {
 		j.explains(j.say(level, "disk", "look at its disk, and restart it; or else "+remedy, "node %d: %s", m.ID, r.Broken), m.ID)

@@ -299,11 +299,12 @@ func (e *examination) relaxed(says string) {
 // damaged names each damaged range; writable says whether its partition takes writes all the same.
 func (e *examination) damaged(all []cluster.DamagedRange, writable func(cluster.DamagedRange) bool) {
 	for _, d := range all {
-		mend := e.restore()
+		mend := "if the partition has other replicas, start all their nodes, which repairs it; otherwise " + e.restore()
 		switch {
 		case strings.HasPrefix(d.Topic, "__") || strings.HasPrefix(d.Topic, "replica "):
 		case d.First > 0 && d.To >= 0 && writable(d):
-			mend += fmt.Sprintf("; or give it up: millstream topic trim %s --partition %d --to %d", d.Topic, d.Partition, d.To+1)
+			mend += fmt.Sprintf("; or give it up: millstream topic recover %s/%d, or with all earlier records: "+
+				"millstream topic trim %[1]s --partition %[2]d --to %d", d.Topic, d.Partition, d.To+1)
 		case d.First > 0:
 			mend += fmt.Sprintf("; or give it up: millstream topic recover %s/%d, or topic delete %[1]s", d.Topic, d.Partition)
 		default:
