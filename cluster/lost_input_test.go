@@ -143,21 +143,29 @@ func TestHealthNamesConnectorsAndQueries(t *testing.T) {
 		}
 		put("slow", "lanes", "now")
 		put("bad", "broken", "")
+		put("uneasy", "warning", "")
 		if err := w.member(1).Client().DeleteTopic(w.ctx, "s"); err != nil {
 			w.t.Fatal(err)
 		}
 		for n := 1; n <= 3; n++ {
 			w.awaitHealth(n, 0, "connector bad has a failed task")
 			w.awaitHealth(n, 0, "connector slow has a task that waits")
+			w.awaitHealth(n, 0, "connector uneasy has a task that warns")
 			w.awaitHealth(n, 0, "query VIEW_V_1 is in the state ERROR")
 		}
 	}, func(_ int, c *Config) {
 		c.SQL, c.Connect = &statements.Config{}, lanesUpTo(new(atomic.Uint64))
 		p := c.Connect.Plugins[0]
 		p.Name, p.Source = "broken", func(connect.Task) connect.Source { return &brokenSource{} }
-		c.Connect.Plugins = append(c.Connect.Plugins, p)
+		warning := c.Connect.Plugins[0]
+		warning.Name, warning.Source = "warning", func(t connect.Task) connect.Source { return warningSource{c.Connect.Plugins[0].Source(t)} }
+		c.Connect.Plugins = append(c.Connect.Plugins, p, warning)
 	})
 }
+
+type warningSource struct{ connect.Source }
+
+func (warningSource) Warnings() []string { return []string{"a table waits"} }
 
 type brokenSource struct{ lanes }
 

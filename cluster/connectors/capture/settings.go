@@ -232,5 +232,6 @@ func withRemedy(err error, connector string) error {
 	return fmt.Errorf("%w: to begin again with a snapshot, stop the connector, delete its offsets "+
 		"(`millstream connect offsets %s --reset`), empty its topics (`millstream topic trim TOPIC --partition P --to end` for each "+
 		"partition), and run `millstream connect resume %s`; after that snapshot, `millstream connect snapshot %[3]s TABLE "+
-		"--truncate` removes the rows that were deleted meanwhile from views and copies", err, connector, connector)
+		"--truncate` removes the rows that were deleted meanwhile from views and copies (a sql-sink needs truncate.enabled)",
+		err, connector, connector)
 }

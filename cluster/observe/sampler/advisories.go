@@ -26,6 +26,7 @@ const maxReaders = 20
 type advisories struct {
 	Failed  []string            `json:"failed,omitempty"`  // connectors
 	Waiting []string            `json:"waiting,omitempty"` // connectors
+	Warned  []string            `json:"warned,omitempty"`  // connectors that run, and have a task with warnings
 	Queries []string            `json:"queries,omitempty"`
 	Readers map[uint64][]string `json:"readers,omitempty"` // groups that have reached a lost end, by the number of the loss
 }
@@ -45,6 +46,8 @@ func (l *Sampler) advisoriesHere(ctx context.Context) advisories {
 					a.Failed = append(a.Failed, c.Name)
 				case t.State == report.Paused && t.Reason != "", !t.FailingSince.IsZero():
 					a.Waiting = append(a.Waiting, c.Name)
+				case len(t.Warnings) > 0: // such as a sink in which one table waits
+					a.Warned = append(a.Warned, c.Name)
 				}
 			}
 		}
@@ -90,7 +93,7 @@ func (l *Sampler) Advisories(ctx context.Context, losses []broker.Loss) (checks 
 	for _, response := range l.c.Fanout.Ask(ctx, l.presentPeers(), advisoriesReport, nil) {
 		if a := new(advisories); readReport(response, a) == nil {
 			all.Failed, all.Waiting = append(all.Failed, a.Failed...), append(all.Waiting, a.Waiting...)
-			all.Queries = append(all.Queries, a.Queries...)
+			all.Warned, all.Queries = append(all.Warned, a.Warned...), append(all.Queries, a.Queries...)
 			for number, names := range a.Readers {
 				all.Readers[number] = append(all.Readers[number], names...)
 			}
@@ -107,7 +110,8 @@ func (l *Sampler) Advisories(ctx context.Context, losses []broker.Loss) (checks 
 		if len(names) > 0 {
 			say("readers", fmt.Sprintf("loss %d of topic %s may affect these groups, applications and queries: %s",
 				loss.Number, loss.Topic, strings.Join(names, ", ")), "reset a group as the loss says; applications and queries keep lost "+
-				"records in their state, until `millstream app reset`, or until you drop and create the query")
+				"records in their state, until `millstream app reset`, or until you drop and create the query. Then acknowledge the loss, "+
+				"since those that began after it are listed too")
 		}
 	}
 	for _, name := range distinct(all.Failed) {
@@ -115,6 +119,9 @@ func (l *Sampler) Advisories(ctx context.Context, losses []broker.Loss) (checks 
 	}
 	for _, name := range distinct(all.Waiting) {
 		say("connector", "connector "+name+" has a task that waits or retries", "millstream connect describe "+name)
+	}
+	for _, name := range distinct(all.Warned) {
+		say("connector", "connector "+name+" has a task that warns", "millstream connect describe "+name)
 	}
 	for _, id := range distinct(all.Queries) {
 		say("query", "query "+id+" is in the state ERROR", "millstream sql -e 'SHOW QUERIES'")
