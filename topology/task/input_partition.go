@@ -18,6 +18,8 @@ type inputPartition struct {
 	source *plan.Node
 	chain  plan.Chain
 
+	topicID record.TopicID // of the topic that position refers to; zero: not known
+
 	there     bool          // the topic has this partition
 	position  record.Offset // the first record that is not processed
 	committed record.Offset // as acknowledged; NotCommitted where nothing has been
@@ -170,7 +172,7 @@ func (c *Core) inputOf(topic string) int {
 // rows are further than the commit, as the mark beside them says, that counts, unless the topic is another one
 // now: everything before it is acknowledged.
 func (in *inputPartition) begin(p Position, m mark) {
-	in.there, in.end, in.siblings = true, p.End, p.Partitions
+	in.there, in.end, in.siblings, in.topicID = true, p.End, p.Partitions, p.TopicID
 	in.committed = p.Committed
 	in.finished = Finished(p.Note, p.Committed)
 	in.noted = encodeTimes(decodeTimes(p.Note)) + encodeOpen(decodeSkips(p.Note), in.finished, p.Committed)
@@ -182,6 +184,9 @@ func (in *inputPartition) begin(p Position, m mark) {
 	switch {
 	case marked && at > p.Committed && at >= p.Start && at <= p.End:
 		in.position, in.dirty = at, true
+		if id := m.ids[p.Topic]; len(id) == len(in.topicID) { // the first fetch finds out if the topic has been created again
+			in.topicID = record.TopicID(id)
+		}
 	case p.Committed != NotCommitted:
 		in.position = p.Committed
 	case in.source.Start == plan.StartLatest:
@@ -222,7 +227,7 @@ func (c *Core) fetch() {
 		in.asked, in.fetchBytes = true, c.buffers.fetchBytes
 		in.pause.until = time.Time{}
 		c.effects.Fetch = append(c.effects.Fetch, Fetch{
-			Topic: in.source.Topic, Partition: c.cfg.ID.Partition,
+			Topic: in.source.Topic, TopicID: in.topicID, Partition: c.cfg.ID.Partition,
 			From: in.position, MaxBytes: in.fetchBytes,
 		})
 	}
@@ -248,6 +253,9 @@ func (c *Core) takeFetched(a Fetched) error {
 	if c.phase != phaseRunning {
 		in.drop()
 		return nil
+	}
+	if !a.TopicID.IsZero() {
+		in.topicID = a.TopicID
 	}
 	if a.Err != nil {
 		in.drop()

@@ -18,7 +18,7 @@ type mark struct {
 	streamTime time.Time                // zero: no record yet
 	inputs     map[string]record.Offset // by topic, the first offset that is not in the rows
 	changelogs []record.Offset          // by Number of the store, the same of its changelog
-	ids        map[string][]byte        // of the changelogs, by topic
+	ids        map[string][]byte        // of the changelogs and the inputs, by topic
 }
 
 // encodeMark writes what the rows of the database will be at after the next Apply.
@@ -31,6 +31,11 @@ func (c *Core) encodeMark(streamTime time.Time, position func(input int) (record
 		for i, in := range c.inputs {
 			if next, ok := position(i); ok && in.source.Topic == topic {
 				m.Inputs = append(m.Inputs, &diskv1.TaskPosition{Topic: topic, Next: int64(next)})
+				if !in.topicID.IsZero() {
+					m.ChangelogIds[topic] = in.topicID[:]
+				} else if id := c.loaded.ids[topic]; id != nil { // the input has not begun
+					m.ChangelogIds[topic] = id
+				}
 			}
 		}
 	}

@@ -115,6 +115,8 @@ type Fetch struct {
 	From      record.Offset
 	MaxBytes  int
 	Changelog bool // it is one: see Fetched.Tombstones
+
+	TopicID record.TopicID // of the input in which From was reached; zero: not known
 }
 
 // Send is one batch for one output partition. The port owns Frame.
@@ -184,7 +186,8 @@ type Position struct {
 	End       record.Offset // the offset behind the newest record
 	Pending   record.Offset // how many offsets before End cannot be read yet, because a transaction is open
 
-	Partitions int // of the topic; 0: not known
+	Partitions int            // of the topic; 0: not known
+	TopicID    record.TopicID // zero: not known
 }
 
 // NotCommitted is the committed offset of a partition that has none.
@@ -212,6 +215,8 @@ type Fetched struct {
 	Derived bool
 	// Tombstones is as in Fenced, where compaction has left gaps in what was read of a changelog; else 0.
 	Tombstones record.Offset
+	// TopicID, unless it is zero, replaces Fetch.TopicID: the input is another topic of the same name from this response on.
+	TopicID record.TopicID
 }
 
 // Sent answers Send.

@@ -95,6 +95,7 @@ func (p *taskPorts) Locate(id task.ID, l task.Locate, done func(task.Located)) {
 				a := located(c.Positions, b)
 				for i := range a.Positions {
 					a.Positions[i].Partitions = p.h.partitions(a.Positions[i].Topic)
+					a.Positions[i].TopicID = p.inputID(a.Positions[i].Topic)
 				}
 				p.begun.CompareAndSwap(false, a.Err == nil)
 				done(a)
@@ -149,7 +150,7 @@ func (p *taskPorts) Fetch(_ task.ID, f task.Fetch, done func(task.Fetched)) {
 			got.Derived = len(writers(f.Topic)) > 0
 		}
 		if !f.Changelog {
-			p.checkGap(f, got, done)
+			p.checkRecreation(f, got, done)
 			return
 		}
 		if a.Err != nil || gapless(f.From, a) {

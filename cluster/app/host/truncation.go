@@ -140,7 +140,7 @@ func (p *taskPorts) findEpochEnd(at Partition, next record.Offset, known epochBo
 	})
 }
 
-// findFork looks for a gap in the leader epochs. A topic that was created again has none, and is read from its start.
+// findFork looks for a gap in the leader epochs. A topic that was created again has none: see recreation.go.
 func (p *taskPorts) findFork(at Partition, next record.Offset, known record.Epoch, b Bounds, done func(error)) {
 	p.port.(Epochs).EpochEnd(p.who, at, known+history.MinGap, p.deadline(), func(end record.Offset, err error) {
 		switch {

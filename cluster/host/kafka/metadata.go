@@ -93,6 +93,14 @@ func (p *Port) Topic(_ caller.Who, name string) (host.Topic, bool) {
 	return host.Topic{Partitions: len(t.leaders), RetentionMs: t.set().retentionMs}, true
 }
 
+// TopicID returns the id of a topic at the last refresh, or zero if there is none. It does not block.
+func (p *Port) TopicID(name string) (id record.TopicID) {
+	if t, _ := p.topics.watch(name); t != nil {
+		id = t.id
+	}
+	return id
+}
+
 func (t *topic) set() settings {
 	if t.settings == nil {
 		return assumed

@@ -34,6 +34,14 @@ func (p *Port) EpochEnd(who caller.Who, part host.Partition, epoch record.Epoch,
 	})
 }
 
+// TopicID returns the id of a topic, or zero if there is none. It does not block.
+func (p *Port) TopicID(name string) (id record.TopicID) {
+	if t := p.Broker.Table().Topics[name]; t != nil {
+		id = t.ID
+	}
+	return id
+}
+
 // CheckWritable fails for a damaged partition that is served read-only. That refuses a fence as a write, while any other partition
 // refuses this one for naming no producer.
 func (p *Port) CheckWritable(who caller.Who, part host.Partition, deadline time.Time, done func(error)) {

@@ -1,0 +1,68 @@
+package host
+
+// A topic that is deleted and created again may grow past a task's position before the next fetch, so no offset is out of range. Only
+// the topic's id shows it. A task at offset 100 then goes back to the start, instead of skipping the new topic's first 100 records.
+//
+// A restored topic has a new id too, but keeps its offsets. It has a gap in its leader epochs, and is left to truncation.go.
+
+import (
+	"github.com/millstream-io/millstream/cluster/internal/history"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/task"
+)
+
+// identifyingPort is a Port that knows the ids of topics.
+type identifyingPort interface {
+	Epochs
+	TopicID(name string) record.TopicID
+}
+
+// inputID returns zero if the id is not known.
+func (p *taskPorts) inputID(topic string) (id record.TopicID) {
+	if port, ok := p.port.(identifyingPort); ok {
+		id = port.TopicID(topic)
+	}
+	return id
+}
+
+// checkRecreation passes the response to a fetch on to checkGap, unless the position belongs to an earlier topic of that name.
+func (p *taskPorts) checkRecreation(f task.Fetch, got task.Fetched, done func(task.Fetched)) {
+	id, at := p.inputID(f.Topic), Partition{f.Topic, f.Partition}
+	if id.IsZero() || id == f.TopicID {
+		p.checkGap(f, got, done)
+		return
+	}
+	keepPosition := func() {
+		got.TopicID = id
+		p.checkGap(f, got, done)
+	}
+	if f.TopicID.IsZero() || f.From == 0 {
+		keepPosition()
+		return
+	}
+	p.port.(Epochs).EpochEnd(p.who, at, history.MinGap, p.deadline(), func(end record.Offset, err error) {
+		switch restored := end >= 0; {
+		case err != nil:
+			got.Err = err
+			done(got)
+		case restored:
+			keepPosition()
+		default:
+			p.startOver(at, id, got, done)
+		}
+	})
+}
+
+// startOver responds with a truncation at the start of the topic with this id.
+func (p *taskPorts) startOver(at Partition, id record.TopicID, got task.Fetched, done func(task.Fetched)) {
+	p.port.Bounds(p.who, []Partition{at}, p.deadline(), func(all []Bounds) {
+		b := all[0]
+		if got.Err = b.Err; b.Err == nil {
+			got.TopicID, got.Err = id, &task.TruncationError{At: b.Start, End: b.End}
+			if in, _ := p.inputAt(at); in != nil {
+				in.last.Store(&epochBound{epoch: record.NoEpoch})
+			}
+		}
+		done(got)
+	})
+}
