@@ -101,7 +101,7 @@ func (s *shell) createPartitions(c actors.Context, m CreatePartitions) {
 			continue
 		}
 		command, err := s.p.Policy.CreatePartitions(table, r)
-		if err == nil {
+		if err == nil && !r.OnlyEnds {
 			steps[i].topic, steps[i].replicas = r.Topic, command.NewReplicas()
 			if err = roomForTasks(r.Topic, int(r.Count)); err == nil {
 				err = room.take(r.Topic, steps[i].replicas)

@@ -239,6 +239,8 @@ type MorePartitions struct {
 	Topic      string
 	Count      int32
 	Assignment [][]record.MemberID
+
+	OnlyEnds bool // record where its partitions end, as a growth does, and add none; see placement.Ends
 }
 
 // TopicResult answers one topic of CreatePartitions.

@@ -60,6 +60,7 @@ type Topic struct {
 	Config     *config.Topic
 	GrownFrom  []int32 // as far as it was recorded; see placement.EarlierCounts
 	NodesEver  int     // of the cluster
+	Ends       []placement.Ends
 }
 
 // Catalog serves the requests that need only the metadata table. It is safe for concurrent use.
@@ -113,7 +114,7 @@ func (c Catalog) Topic(_ Who, ref TopicRef) (Topic, error) {
 func (c Catalog) topicOf(t *placement.Topic) Topic {
 	return Topic{
 		Name: t.Name, ID: t.ID, Internal: t.Internal, Partitions: t.Partitions, Config: &t.Config,
-		GrownFrom: t.GrownFrom, NodesEver: c.Table().NodesEver(),
+		GrownFrom: t.GrownFrom, NodesEver: c.Table().NodesEver(), Ends: t.Ends,
 	}
 }
 

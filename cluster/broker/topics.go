@@ -106,9 +106,9 @@ func (b *Broker) CreatePartitions(_ Who, t []MorePartitions, validateOnly bool, 
 	done func([]TopicResult)) {
 	m := controller.CreatePartitions{ValidateOnly: validateOnly, Deadline: deadline}
 	for _, r := range t {
-		m.Topics = append(m.Topics, meta.MorePartitions{Topic: r.Topic, Count: r.Count, Assignment: r.Assignment})
+		m.Topics = append(m.Topics, meta.MorePartitions{Topic: r.Topic, Count: r.Count, Assignment: r.Assignment, OnlyEnds: r.OnlyEnds})
 	}
-	ask(b, deadline, m, func(a controller.PartitionsCreated, err error) {
+	answer := func(a controller.PartitionsCreated, err error) {
 		out := make([]TopicResult, len(t))
 		var grown []string
 		for i := range out {
@@ -116,12 +116,17 @@ func (b *Broker) CreatePartitions(_ Who, t []MorePartitions, validateOnly bool, 
 			if err == nil {
 				out[i].Err = a.Errs[i]
 			}
-			if out[i].Err == nil && !validateOnly {
+			if out[i].Err == nil && !validateOnly && !t[i].OnlyEnds {
 				grown = append(grown, out[i].Topic)
 			}
 		}
 		b.awaitLeaders(grown, deadline, func() { done(out) })
-	})
+	}
+	if validateOnly || meta.KnowEnds(b.Table()) != nil {
+		ask(b, deadline, m, answer)
+		return
+	}
+	b.takeEnds(m.Topics, deadline, func() { ask(b, deadline, m, answer) })
 }
 
 // InitProducer implements Port. Whoever asks with a producer id and no transactional one gets a new one: nothing hangs on

@@ -70,6 +70,7 @@ type Topic struct {
 	Restoring       bool // its logs are being written from a backup, and its replicas do not run yet
 
 	GrownFrom []int32 // its earlier partition counts, ascending; release 0.3.0 recorded none
+	Ends      []Ends  // at each growth, and when SQL could not order two records; the oldest first
 }
 
 // Partition lists the replicas of one partition; the first is the preferred leader. Next, where it is not empty, are those

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -40,6 +41,15 @@ func (p *Plan) LaterLosses(topic string, id record.TopicID) (losses []meta.Loss)
 		losses = append(losses, l)
 	}
 	return losses
+}
+
+// EndsOf returns the recorded ends of a topic of the backup. New records take the offsets after its logs, even if those are below an end.
+func (p *Plan) EndsOf(topic *placement.Topic) []placement.Ends {
+	ends := topic.Ends
+	for n, log := range p.Manifest.Topics[topic.Name] {
+		ends = placement.WithReusedOffsets(ends, n, log.End)
+	}
+	return ends
 }
 
 // OfApplication reports whether a topic is named like one that holds an application's state, or records on their way there.

@@ -71,7 +71,7 @@ func TopicStateOf(t *placement.Table, topic *placement.Topic) (s TopicState) {
 // Refounding returns what the plan changes in the metadata, and notes the withheld topics.
 func (p *Plan) Refounding() (meta.Refounding, error) {
 	r := meta.Refounding{ClusterID: p.ClusterID, Encrypts: p.Encrypts, Withheld: map[string]definition.Definition{}}
-	r.Losses = p.clusterLosses()
+	r.Losses, r.Ends = p.clusterLosses(), p.EndsOf
 	r.Settings = func(topic *placement.Topic) (map[string]string, error) {
 		if _, withheld := p.Withheld[topic.Name]; !withheld {
 			return p.Of(topic)

@@ -220,6 +220,7 @@ func (r *topicRestore) create(ctx context.Context, overrides map[string]string) 
 	}
 	n := meta.NewTopic{Name: r.options.As, Restoring: true, Settings: map[string]*string{}, Wanted: r.placement()}
 	n.GrownFrom = placement.EarlierCounts(r.original.GrownFrom, r.original.Partitions, r.plan.Manifest.Table.NodesEver())
+	n.Ends = r.plan.EndsOf(r.original)
 	for _, settings := range []map[string]string{r.original.Config.Inherited, overrides} {
 		for key, value := range settings {
 			n.Settings[key] = &value

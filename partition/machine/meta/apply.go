@@ -100,7 +100,7 @@ func (m *Machine) createTopic(c *diskv1.CreateTopic) error {
 		return err
 	}
 	topic := &placement.Topic{
-		Name: c.Name, ID: m.takeTopicID(), Internal: c.Internal, Config: settings, GrownFrom: c.GrownFrom,
+		Name: c.Name, ID: m.takeTopicID(), Internal: c.Internal, Config: settings, GrownFrom: c.GrownFrom, Ends: endsOfTopic(c.Ends),
 		Partitions: m.placed(nil, c.Partitions, c.Pinned), DefaultReplicas: c.DefaultReplicas, Restoring: c.Restoring,
 	}
 	m.putTopic(topic)
@@ -136,8 +136,11 @@ func (m *Machine) createPartitions(c *diskv1.CreatePartitions) error {
 	}
 	grown := *topic
 	grown.Partitions = m.placed(topic.Partitions, c.Added, c.Pinned)
-	if KnowDatabaseTypes(m.table) == nil {
+	if len(c.Added) > 0 && KnowDatabaseTypes(m.table) == nil {
 		grown.GrownFrom = append(append([]int32(nil), topic.GrownFrom...), c.From)
+	}
+	if c.Ends != nil {
+		grown.Ends = placement.WithEnds(topic.Ends, endsOf(c.Ends))
 	}
 	m.putTopic(&grown)
 	return nil

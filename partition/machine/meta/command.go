@@ -213,12 +213,11 @@ func wellFormed(c *diskv1.MetadataCommand) bool {
 	case *diskv1.MetadataCommand_RegisterMember:
 		return wellFormedMember(c.RegisterMember)
 	case *diskv1.MetadataCommand_CreateTopic:
-		return c.CreateTopic.GetName() != "" && wellFormedPlan(c.CreateTopic.GetPartitions())
+		return c.CreateTopic.GetName() != "" && wellFormedPlan(c.CreateTopic.GetPartitions()) && wellFormedEnds(c.CreateTopic.GetEnds()...)
 	case *diskv1.MetadataCommand_DeleteTopic:
 		return len(c.DeleteTopic.GetTopicId()) == len(record.TopicID{})
 	case *diskv1.MetadataCommand_CreatePartitions:
-		return len(c.CreatePartitions.GetTopicId()) == len(record.TopicID{}) &&
-			c.CreatePartitions.GetFrom() > 0 && wellFormedPlan(c.CreatePartitions.GetAdded())
+		return wellFormedGrowth(c.CreatePartitions, version)
 	case *diskv1.MetadataCommand_AlterTopic:
 		return len(c.AlterTopic.GetTopicId()) == len(record.TopicID{}) && wellFormedChange(c.AlterTopic)
 	case *diskv1.MetadataCommand_AllocateProducerIds:

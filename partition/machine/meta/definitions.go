@@ -138,9 +138,10 @@ func (m *Machine) changeDefinitions(s *diskv1.ChangeDefinitions) error {
 			delete(kinds, kind)
 		}
 	}
-	t := m.edit()
+	last, t := lastLoss(m.table), m.edit()
 	t.Definitions = kinds
 	t.HeldAt = heldAt(t)
+	m.noteReusedOffsets(s, last)
 	m.requests = append(m.requests[max(0, len(m.requests)+1-keptRequests):], s.Request)
 	return nil
 }

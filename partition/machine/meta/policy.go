@@ -31,8 +31,9 @@ type NewTopic struct {
 	Wanted   placement.Wanted
 	Settings map[string]*string
 
-	Restoring bool    `json:",omitempty"` // see placement.Topic
-	GrownFrom []int32 `json:",omitempty"` // of the topic that is restored
+	Restoring bool             `json:",omitempty"` // see placement.Topic
+	GrownFrom []int32          `json:",omitempty"` // of the topic that is restored
+	Ends      []placement.Ends `json:",omitempty"` // likewise
 }
 
 // PlannedTopic is a topic as it will be once its command was applied.
@@ -57,6 +58,10 @@ type MorePartitions struct {
 	Topic      string
 	Count      int32
 	Assignment [][]record.MemberID
+
+	Ends     placement.Ends `json:",omitzero"`  // taken before this request
+	EndsOf   record.TopicID `json:",omitzero"`  // zero: none were taken
+	OnlyEnds bool           `json:",omitempty"` // record Ends, and add no partitions
 }
 
 // CreateTopic plans a topic. The table must be the newest. Errors: fault.InvalidTopic (no name, a reserved
@@ -97,6 +102,9 @@ func (p Policy) CreateTopic(t *placement.Table, n NewTopic) (PlannedTopic, error
 	if len(n.GrownFrom) > 0 && KnowDatabaseTypes(t) == nil {
 		c.stored.GetCreateTopic().GrownFrom, c.stored.Version = n.GrownFrom, versionOfProtection
 	}
+	if len(n.Ends) > 0 && KnowEnds(t) == nil {
+		c.stored.GetCreateTopic().Ends, c.stored.Version = storedEndsOfTopic(n.Ends), versionOfProtection
+	}
 	return PlannedTopic{c, topic, int32(len(plan)), int16(len(plan[0]))}, nil
 }
 
@@ -126,6 +134,12 @@ func (p Policy) CreatePartitions(t *placement.Table, r MorePartitions) (Command,
 	if topic.Internal {
 		return Command{}, internalTopic(topic.Name, "changes")
 	}
+	if r.OnlyEnds {
+		if r.EndsOf != topic.ID {
+			return Command{}, unknownTopic(r.Topic)
+		}
+		return withEnds(createPartitions(topic.ID, len(topic.Partitions), nil), topic, r), KnowEnds(t)
+	}
 	if err := checkStreamPartitions(topic.Name, int(r.Count), topic.Config.Stream); err != nil {
 		return Command{}, err
 	}
@@ -136,6 +150,9 @@ func (p Policy) CreatePartitions(t *placement.Table, r MorePartitions) (Command,
 	c := createPartitions(topic.ID, len(topic.Partitions), plan)
 	if r.Assignment != nil && canPin(t) {
 		c.stored.GetCreatePartitions().Pinned, c.stored.Version = true, versionOfOperations
+	}
+	if KnowEnds(t) == nil {
+		c = withEnds(c, topic, r)
 	}
 	return c, nil
 }

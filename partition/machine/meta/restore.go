@@ -20,6 +20,8 @@ type Refounding struct {
 	Links []string
 	// Settings returns the overrides that a topic has in the new cluster.
 	Settings func(*placement.Topic) (map[string]string, error)
+	// Ends returns the recorded ends that are true of a topic's restored logs. Nil keeps none.
+	Ends func(*placement.Topic) []placement.Ends
 	// Body returns the body that a definition has in the new cluster.
 	Body func(definition.Definition) ([]byte, error)
 	// Withheld has the topics that get no logs and are marked as restoring, each with a definition to store for it.
@@ -59,7 +61,10 @@ func (m *Machine) Refound(r Refounding) error {
 			return err
 		}
 		is := *topic
-		is.Restoring = withheld
+		is.Restoring, is.Ends = withheld, nil
+		if r.Ends != nil && !withheld { // a withheld topic may be filled from another backup
+			is.Ends = r.Ends(topic)
+		}
 		if withinHold(t, versionOfProtection) == nil { // the new replica ids show no growth
 			is.GrownFrom = placement.EarlierCounts(topic.GrownFrom, topic.Partitions, was.NodesEver())
 		}

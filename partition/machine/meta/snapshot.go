@@ -181,7 +181,10 @@ func (m *Machine) restoreTopic(s *diskv1.StoredTopic) error {
 	topic := &placement.Topic{
 		Name: s.GetName(), ID: record.TopicID(s.GetTopicId()), Internal: s.GetInternal(),
 		Config: m.table.Config.Topic(s.GetName(), settingsOf(s.GetSettings())), DefaultReplicas: s.GetDefaultReplicas(),
-		RestoreReplicas: int(s.GetRestoreReplicas()), Restoring: s.GetRestoring(), GrownFrom: s.GetGrownFrom(),
+		RestoreReplicas: int(s.GetRestoreReplicas()), Restoring: s.GetRestoring(), GrownFrom: s.GetGrownFrom(), Ends: endsOfTopic(s.GetEnds()),
+	}
+	if !wellFormedEnds(s.GetEnds()...) {
+		return damaged("topic %s has incomplete ends", topic.Name)
 	}
 	if _, ok := m.table.ByID[topic.ID]; ok || len(s.GetPartitions()) == 0 {
 		return damaged("topic %s shares its id or has no partition", topic.Name)
@@ -262,7 +265,7 @@ func storedTopic(t *placement.Topic) *diskv1.StoredTopic {
 	s := &diskv1.StoredTopic{
 		Name: t.Name, TopicId: t.ID[:], Internal: t.Internal, Settings: storedSettings(t.Config.Overrides),
 		Partitions: make([]*diskv1.StoredPartition, len(t.Partitions)), DefaultReplicas: t.DefaultReplicas,
-		RestoreReplicas: int32(t.RestoreReplicas), Restoring: t.Restoring, GrownFrom: t.GrownFrom,
+		RestoreReplicas: int32(t.RestoreReplicas), Restoring: t.Restoring, GrownFrom: t.GrownFrom, Ends: storedEndsOfTopic(t.Ends),
 	}
 	for p, partition := range t.Partitions {
 		s.Partitions[p] = &diskv1.StoredPartition{

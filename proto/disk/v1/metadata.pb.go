@@ -1151,7 +1151,9 @@ type CreateTopic struct {
 	// Version 17: its replicas do not start until a restore has written their logs.
 	Restoring bool `protobuf:"varint,7,opt,name=restoring,proto3" json:"restoring,omitempty"`
 	// Version 20: the earlier partition counts of the topic that is restored, ascending.
-	GrownFrom     []int32 `protobuf:"varint,8,rep,packed,name=grown_from,json=grownFrom,proto3" json:"grown_from,omitempty"`
+	GrownFrom []int32 `protobuf:"varint,8,rep,packed,name=grown_from,json=grownFrom,proto3" json:"grown_from,omitempty"`
+	// Version 20: the recorded ends of the topic that is restored, the oldest first.
+	Ends          []*PartitionEnds `protobuf:"bytes,9,rep,name=ends,proto3" json:"ends,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1242,6 +1244,13 @@ func (x *CreateTopic) GetGrownFrom() []int32 {
 	return nil
 }
 
+func (x *CreateTopic) GetEnds() []*PartitionEnds {
+	if x != nil {
+		return x.Ends
+	}
+	return nil
+}
+
 // DeleteTopic removes one life of a topic.
 type DeleteTopic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1298,7 +1307,9 @@ type CreatePartitions struct {
 	// The new partitions, by number from `from` on.
 	Added []*PartitionMembers `protobuf:"bytes,3,rep,name=added,proto3" json:"added,omitempty"`
 	// As in CreateTopic.
-	Pinned        bool `protobuf:"varint,4,opt,name=pinned,proto3" json:"pinned,omitempty"`
+	Pinned bool `protobuf:"varint,4,opt,name=pinned,proto3" json:"pinned,omitempty"`
+	// Version 20: where the `from` partitions ended before this command was proposed. With it, `added` may be empty.
+	Ends          *PartitionEnds `protobuf:"bytes,5,opt,name=ends,proto3" json:"ends,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1361,6 +1372,68 @@ func (x *CreatePartitions) GetPinned() bool {
 	return false
 }
 
+func (x *CreatePartitions) GetEnds() *PartitionEnds {
+	if x != nil {
+		return x.Ends
+	}
+	return nil
+}
+
+// PartitionEnds is where a topic's partitions ended at one moment, by partition number.
+type PartitionEnds struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Lower offsets were written before the moment.
+	Before []int64 `protobuf:"varint,1,rep,packed,name=before,proto3" json:"before,omitempty"`
+	// This offset and higher ones were written after it.
+	After         []int64 `protobuf:"varint,2,rep,packed,name=after,proto3" json:"after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PartitionEnds) Reset() {
+	*x = PartitionEnds{}
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PartitionEnds) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PartitionEnds) ProtoMessage() {}
+
+func (x *PartitionEnds) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PartitionEnds.ProtoReflect.Descriptor instead.
+func (*PartitionEnds) Descriptor() ([]byte, []int) {
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *PartitionEnds) GetBefore() []int64 {
+	if x != nil {
+		return x.Before
+	}
+	return nil
+}
+
+func (x *PartitionEnds) GetAfter() []int64 {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
 // MoveReplicas says on which members partitions of a topic are to have their replicas. Replicas that stay keep their ids.
 type MoveReplicas struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1376,7 +1449,7 @@ type MoveReplicas struct {
 
 func (x *MoveReplicas) Reset() {
 	*x = MoveReplicas{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[13]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1388,7 +1461,7 @@ func (x *MoveReplicas) String() string {
 func (*MoveReplicas) ProtoMessage() {}
 
 func (x *MoveReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[13]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1401,7 +1474,7 @@ func (x *MoveReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveReplicas.ProtoReflect.Descriptor instead.
 func (*MoveReplicas) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{13}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *MoveReplicas) GetTopicId() []byte {
@@ -1447,7 +1520,7 @@ type PartitionMove struct {
 
 func (x *PartitionMove) Reset() {
 	*x = PartitionMove{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[14]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1459,7 +1532,7 @@ func (x *PartitionMove) String() string {
 func (*PartitionMove) ProtoMessage() {}
 
 func (x *PartitionMove) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[14]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1472,7 +1545,7 @@ func (x *PartitionMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionMove.ProtoReflect.Descriptor instead.
 func (*PartitionMove) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{14}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PartitionMove) GetPartition() int32 {
@@ -1540,7 +1613,7 @@ type ReplicasMoved struct {
 
 func (x *ReplicasMoved) Reset() {
 	*x = ReplicasMoved{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[15]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1552,7 +1625,7 @@ func (x *ReplicasMoved) String() string {
 func (*ReplicasMoved) ProtoMessage() {}
 
 func (x *ReplicasMoved) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[15]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1565,7 +1638,7 @@ func (x *ReplicasMoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicasMoved.ProtoReflect.Descriptor instead.
 func (*ReplicasMoved) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{15}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReplicasMoved) GetTopicId() []byte {
@@ -1615,7 +1688,7 @@ type AlterTopic struct {
 
 func (x *AlterTopic) Reset() {
 	*x = AlterTopic{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[16]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1627,7 +1700,7 @@ func (x *AlterTopic) String() string {
 func (*AlterTopic) ProtoMessage() {}
 
 func (x *AlterTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[16]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1640,7 +1713,7 @@ func (x *AlterTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterTopic.ProtoReflect.Descriptor instead.
 func (*AlterTopic) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{16}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AlterTopic) GetTopicId() []byte {
@@ -1694,7 +1767,7 @@ type AlterSettings struct {
 
 func (x *AlterSettings) Reset() {
 	*x = AlterSettings{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[17]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1706,7 +1779,7 @@ func (x *AlterSettings) String() string {
 func (*AlterSettings) ProtoMessage() {}
 
 func (x *AlterSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[17]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1719,7 +1792,7 @@ func (x *AlterSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterSettings.ProtoReflect.Descriptor instead.
 func (*AlterSettings) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{17}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AlterSettings) GetGroup() string {
@@ -1769,7 +1842,7 @@ type AllocateProducerIds struct {
 
 func (x *AllocateProducerIds) Reset() {
 	*x = AllocateProducerIds{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[18]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1781,7 +1854,7 @@ func (x *AllocateProducerIds) String() string {
 func (*AllocateProducerIds) ProtoMessage() {}
 
 func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[18]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1794,7 +1867,7 @@ func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateProducerIds.ProtoReflect.Descriptor instead.
 func (*AllocateProducerIds) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{18}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AllocateProducerIds) GetFrom() int64 {
@@ -1823,7 +1896,7 @@ type TaskOn struct {
 
 func (x *TaskOn) Reset() {
 	*x = TaskOn{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[19]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1835,7 +1908,7 @@ func (x *TaskOn) String() string {
 func (*TaskOn) ProtoMessage() {}
 
 func (x *TaskOn) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[19]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1848,7 +1921,7 @@ func (x *TaskOn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskOn.ProtoReflect.Descriptor instead.
 func (*TaskOn) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{19}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *TaskOn) GetTask() string {
@@ -1878,7 +1951,7 @@ type PlaceTasks struct {
 
 func (x *PlaceTasks) Reset() {
 	*x = PlaceTasks{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[20]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1890,7 +1963,7 @@ func (x *PlaceTasks) String() string {
 func (*PlaceTasks) ProtoMessage() {}
 
 func (x *PlaceTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[20]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1903,7 +1976,7 @@ func (x *PlaceTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceTasks.ProtoReflect.Descriptor instead.
 func (*PlaceTasks) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{20}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PlaceTasks) GetApp() string {
@@ -1932,7 +2005,7 @@ type RemoveTasks struct {
 
 func (x *RemoveTasks) Reset() {
 	*x = RemoveTasks{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[21]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1944,7 +2017,7 @@ func (x *RemoveTasks) String() string {
 func (*RemoveTasks) ProtoMessage() {}
 
 func (x *RemoveTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[21]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1957,7 +2030,7 @@ func (x *RemoveTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveTasks.ProtoReflect.Descriptor instead.
 func (*RemoveTasks) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{21}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RemoveTasks) GetApp() string {
@@ -1990,7 +2063,7 @@ type ChangeApp struct {
 
 func (x *ChangeApp) Reset() {
 	*x = ChangeApp{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[22]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2002,7 +2075,7 @@ func (x *ChangeApp) String() string {
 func (*ChangeApp) ProtoMessage() {}
 
 func (x *ChangeApp) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[22]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2015,7 +2088,7 @@ func (x *ChangeApp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeApp.ProtoReflect.Descriptor instead.
 func (*ChangeApp) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{22}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ChangeApp) GetApp() string {
@@ -2057,7 +2130,7 @@ type PauseApp struct {
 
 func (x *PauseApp) Reset() {
 	*x = PauseApp{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[23]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2069,7 +2142,7 @@ func (x *PauseApp) String() string {
 func (*PauseApp) ProtoMessage() {}
 
 func (x *PauseApp) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[23]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2082,7 +2155,7 @@ func (x *PauseApp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseApp.ProtoReflect.Descriptor instead.
 func (*PauseApp) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{23}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *PauseApp) GetApp() string {
@@ -2113,7 +2186,7 @@ type AppHosting struct {
 
 func (x *AppHosting) Reset() {
 	*x = AppHosting{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[24]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2125,7 +2198,7 @@ func (x *AppHosting) String() string {
 func (*AppHosting) ProtoMessage() {}
 
 func (x *AppHosting) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[24]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2138,7 +2211,7 @@ func (x *AppHosting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppHosting.ProtoReflect.Descriptor instead.
 func (*AppHosting) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{24}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AppHosting) GetHosts() []*AppHost {
@@ -2180,7 +2253,7 @@ type AppHost struct {
 
 func (x *AppHost) Reset() {
 	*x = AppHost{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[25]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2192,7 +2265,7 @@ func (x *AppHost) String() string {
 func (*AppHost) ProtoMessage() {}
 
 func (x *AppHost) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[25]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2205,7 +2278,7 @@ func (x *AppHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppHost.ProtoReflect.Descriptor instead.
 func (*AppHost) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{25}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *AppHost) GetMemberId() uint64 {
@@ -2264,7 +2337,7 @@ type AppSub struct {
 
 func (x *AppSub) Reset() {
 	*x = AppSub{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[26]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2276,7 +2349,7 @@ func (x *AppSub) String() string {
 func (*AppSub) ProtoMessage() {}
 
 func (x *AppSub) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[26]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2289,7 +2362,7 @@ func (x *AppSub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppSub.ProtoReflect.Descriptor instead.
 func (*AppSub) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{26}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *AppSub) GetTasks() int32 {
@@ -2329,7 +2402,7 @@ type AppStore struct {
 
 func (x *AppStore) Reset() {
 	*x = AppStore{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[27]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2341,7 +2414,7 @@ func (x *AppStore) String() string {
 func (*AppStore) ProtoMessage() {}
 
 func (x *AppStore) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[27]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2354,7 +2427,7 @@ func (x *AppStore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppStore.ProtoReflect.Descriptor instead.
 func (*AppStore) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{27}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *AppStore) GetName() string {
@@ -2427,7 +2500,7 @@ type MetadataSnapshot struct {
 
 func (x *MetadataSnapshot) Reset() {
 	*x = MetadataSnapshot{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[28]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2439,7 +2512,7 @@ func (x *MetadataSnapshot) String() string {
 func (*MetadataSnapshot) ProtoMessage() {}
 
 func (x *MetadataSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[28]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2452,7 +2525,7 @@ func (x *MetadataSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetadataSnapshot.ProtoReflect.Descriptor instead.
 func (*MetadataSnapshot) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{28}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *MetadataSnapshot) GetVersion() uint32 {
@@ -2579,7 +2652,7 @@ type GroupSettings struct {
 
 func (x *GroupSettings) Reset() {
 	*x = GroupSettings{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[29]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2591,7 +2664,7 @@ func (x *GroupSettings) String() string {
 func (*GroupSettings) ProtoMessage() {}
 
 func (x *GroupSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[29]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2604,7 +2677,7 @@ func (x *GroupSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSettings.ProtoReflect.Descriptor instead.
 func (*GroupSettings) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{29}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GroupSettings) GetGroup() string {
@@ -2639,14 +2712,16 @@ type StoredTopic struct {
 	// As in CreateTopic.
 	Restoring bool `protobuf:"varint,8,opt,name=restoring,proto3" json:"restoring,omitempty"`
 	// The partition counts that it had before, ascending.
-	GrownFrom     []int32 `protobuf:"varint,9,rep,packed,name=grown_from,json=grownFrom,proto3" json:"grown_from,omitempty"`
+	GrownFrom []int32 `protobuf:"varint,9,rep,packed,name=grown_from,json=grownFrom,proto3" json:"grown_from,omitempty"`
+	// The oldest first.
+	Ends          []*PartitionEnds `protobuf:"bytes,10,rep,name=ends,proto3" json:"ends,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StoredTopic) Reset() {
 	*x = StoredTopic{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[30]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2658,7 +2733,7 @@ func (x *StoredTopic) String() string {
 func (*StoredTopic) ProtoMessage() {}
 
 func (x *StoredTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[30]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2671,7 +2746,7 @@ func (x *StoredTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredTopic.ProtoReflect.Descriptor instead.
 func (*StoredTopic) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{30}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *StoredTopic) GetName() string {
@@ -2737,6 +2812,13 @@ func (x *StoredTopic) GetGrownFrom() []int32 {
 	return nil
 }
 
+func (x *StoredTopic) GetEnds() []*PartitionEnds {
+	if x != nil {
+		return x.Ends
+	}
+	return nil
+}
+
 // StoredPartition lists the replicas of one partition, preferred leader first.
 type StoredPartition struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -2752,7 +2834,7 @@ type StoredPartition struct {
 
 func (x *StoredPartition) Reset() {
 	*x = StoredPartition{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[31]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2764,7 +2846,7 @@ func (x *StoredPartition) String() string {
 func (*StoredPartition) ProtoMessage() {}
 
 func (x *StoredPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[31]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2777,7 +2859,7 @@ func (x *StoredPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPartition.ProtoReflect.Descriptor instead.
 func (*StoredPartition) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{31}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *StoredPartition) GetReplicas() []*StoredReplica {
@@ -2823,7 +2905,7 @@ type StoredReplica struct {
 
 func (x *StoredReplica) Reset() {
 	*x = StoredReplica{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[32]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2835,7 +2917,7 @@ func (x *StoredReplica) String() string {
 func (*StoredReplica) ProtoMessage() {}
 
 func (x *StoredReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[32]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2848,7 +2930,7 @@ func (x *StoredReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredReplica.ProtoReflect.Descriptor instead.
 func (*StoredReplica) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{32}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *StoredReplica) GetReplicaId() uint64 {
@@ -2897,7 +2979,7 @@ type StoredApp struct {
 
 func (x *StoredApp) Reset() {
 	*x = StoredApp{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[33]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2909,7 +2991,7 @@ func (x *StoredApp) String() string {
 func (*StoredApp) ProtoMessage() {}
 
 func (x *StoredApp) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[33]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2922,7 +3004,7 @@ func (x *StoredApp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredApp.ProtoReflect.Descriptor instead.
 func (*StoredApp) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{33}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *StoredApp) GetName() string {
@@ -2975,7 +3057,7 @@ type StoredProducer struct {
 
 func (x *StoredProducer) Reset() {
 	*x = StoredProducer{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[34]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2987,7 +3069,7 @@ func (x *StoredProducer) String() string {
 func (*StoredProducer) ProtoMessage() {}
 
 func (x *StoredProducer) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[34]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3000,7 +3082,7 @@ func (x *StoredProducer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredProducer.ProtoReflect.Descriptor instead.
 func (*StoredProducer) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{34}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *StoredProducer) GetTask() string {
@@ -3054,7 +3136,7 @@ type StoredTask struct {
 
 func (x *StoredTask) Reset() {
 	*x = StoredTask{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[35]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3066,7 +3148,7 @@ func (x *StoredTask) String() string {
 func (*StoredTask) ProtoMessage() {}
 
 func (x *StoredTask) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[35]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3079,7 +3161,7 @@ func (x *StoredTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredTask.ProtoReflect.Descriptor instead.
 func (*StoredTask) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{35}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *StoredTask) GetName() string {
@@ -3238,7 +3320,7 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\",\n" +
 	"\x10PartitionMembers\x12\x18\n" +
-	"\amembers\x18\x01 \x03(\x04R\amembers\"\xbc\x02\n" +
+	"\amembers\x18\x01 \x03(\x04R\amembers\"\xf3\x02\n" +
 	"\vCreateTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\binternal\x18\x02 \x01(\bR\binternal\x127\n" +
@@ -3250,14 +3332,19 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\x06pinned\x18\x06 \x01(\bR\x06pinned\x12\x1c\n" +
 	"\trestoring\x18\a \x01(\bR\trestoring\x12\x1d\n" +
 	"\n" +
-	"grown_from\x18\b \x03(\x05R\tgrownFrom\"(\n" +
+	"grown_from\x18\b \x03(\x05R\tgrownFrom\x125\n" +
+	"\x04ends\x18\t \x03(\v2!.millstream.disk.v1.PartitionEndsR\x04ends\"(\n" +
 	"\vDeleteTopic\x12\x19\n" +
-	"\btopic_id\x18\x01 \x01(\fR\atopicId\"\x95\x01\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\"\xcc\x01\n" +
 	"\x10CreatePartitions\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x05R\x04from\x12:\n" +
 	"\x05added\x18\x03 \x03(\v2$.millstream.disk.v1.PartitionMembersR\x05added\x12\x16\n" +
-	"\x06pinned\x18\x04 \x01(\bR\x06pinned\"x\n" +
+	"\x06pinned\x18\x04 \x01(\bR\x06pinned\x125\n" +
+	"\x04ends\x18\x05 \x01(\v2!.millstream.disk.v1.PartitionEndsR\x04ends\"=\n" +
+	"\rPartitionEnds\x12\x16\n" +
+	"\x06before\x18\x01 \x03(\x03R\x06before\x12\x14\n" +
+	"\x05after\x18\x02 \x03(\x03R\x05after\"x\n" +
 	"\fMoveReplicas\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x127\n" +
 	"\x05moves\x18\x02 \x03(\v2!.millstream.disk.v1.PartitionMoveR\x05moves\x12\x14\n" +
@@ -3353,7 +3440,7 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\x06groups\x18\x10 \x03(\v2!.millstream.disk.v1.GroupSettingsR\x06groups\"^\n" +
 	"\rGroupSettings\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x127\n" +
-	"\bsettings\x18\x02 \x03(\v2\x1b.millstream.disk.v1.SettingR\bsettings\"\xe9\x02\n" +
+	"\bsettings\x18\x02 \x03(\v2\x1b.millstream.disk.v1.SettingR\bsettings\"\xa0\x03\n" +
 	"\vStoredTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12\x1a\n" +
@@ -3366,7 +3453,9 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\x10restore_replicas\x18\a \x01(\x05R\x0frestoreReplicas\x12\x1c\n" +
 	"\trestoring\x18\b \x01(\bR\trestoring\x12\x1d\n" +
 	"\n" +
-	"grown_from\x18\t \x03(\x05R\tgrownFrom\"\xb7\x01\n" +
+	"grown_from\x18\t \x03(\x05R\tgrownFrom\x125\n" +
+	"\x04ends\x18\n" +
+	" \x03(\v2!.millstream.disk.v1.PartitionEndsR\x04ends\"\xb7\x01\n" +
 	"\x0fStoredPartition\x12=\n" +
 	"\breplicas\x18\x01 \x03(\v2!.millstream.disk.v1.StoredReplicaR\breplicas\x125\n" +
 	"\x04next\x18\x02 \x03(\v2!.millstream.disk.v1.StoredReplicaR\x04next\x12\x10\n" +
@@ -3414,7 +3503,7 @@ func file_proto_disk_v1_metadata_proto_rawDescGZIP() []byte {
 	return file_proto_disk_v1_metadata_proto_rawDescData
 }
 
-var file_proto_disk_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_proto_disk_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_proto_disk_v1_metadata_proto_goTypes = []any{
 	(*MetadataCommand)(nil),     // 0: millstream.disk.v1.MetadataCommand
 	(*InitCluster)(nil),         // 1: millstream.disk.v1.InitCluster
@@ -3429,32 +3518,33 @@ var file_proto_disk_v1_metadata_proto_goTypes = []any{
 	(*CreateTopic)(nil),         // 10: millstream.disk.v1.CreateTopic
 	(*DeleteTopic)(nil),         // 11: millstream.disk.v1.DeleteTopic
 	(*CreatePartitions)(nil),    // 12: millstream.disk.v1.CreatePartitions
-	(*MoveReplicas)(nil),        // 13: millstream.disk.v1.MoveReplicas
-	(*PartitionMove)(nil),       // 14: millstream.disk.v1.PartitionMove
-	(*ReplicasMoved)(nil),       // 15: millstream.disk.v1.ReplicasMoved
-	(*AlterTopic)(nil),          // 16: millstream.disk.v1.AlterTopic
-	(*AlterSettings)(nil),       // 17: millstream.disk.v1.AlterSettings
-	(*AllocateProducerIds)(nil), // 18: millstream.disk.v1.AllocateProducerIds
-	(*TaskOn)(nil),              // 19: millstream.disk.v1.TaskOn
-	(*PlaceTasks)(nil),          // 20: millstream.disk.v1.PlaceTasks
-	(*RemoveTasks)(nil),         // 21: millstream.disk.v1.RemoveTasks
-	(*ChangeApp)(nil),           // 22: millstream.disk.v1.ChangeApp
-	(*PauseApp)(nil),            // 23: millstream.disk.v1.PauseApp
-	(*AppHosting)(nil),          // 24: millstream.disk.v1.AppHosting
-	(*AppHost)(nil),             // 25: millstream.disk.v1.AppHost
-	(*AppSub)(nil),              // 26: millstream.disk.v1.AppSub
-	(*AppStore)(nil),            // 27: millstream.disk.v1.AppStore
-	(*MetadataSnapshot)(nil),    // 28: millstream.disk.v1.MetadataSnapshot
-	(*GroupSettings)(nil),       // 29: millstream.disk.v1.GroupSettings
-	(*StoredTopic)(nil),         // 30: millstream.disk.v1.StoredTopic
-	(*StoredPartition)(nil),     // 31: millstream.disk.v1.StoredPartition
-	(*StoredReplica)(nil),       // 32: millstream.disk.v1.StoredReplica
-	(*StoredApp)(nil),           // 33: millstream.disk.v1.StoredApp
-	(*StoredProducer)(nil),      // 34: millstream.disk.v1.StoredProducer
-	(*StoredTask)(nil),          // 35: millstream.disk.v1.StoredTask
-	(*StoredAccess)(nil),        // 36: millstream.disk.v1.StoredAccess
-	(*ChangeDefinitions)(nil),   // 37: millstream.disk.v1.ChangeDefinitions
-	(*StoredDefinitions)(nil),   // 38: millstream.disk.v1.StoredDefinitions
+	(*PartitionEnds)(nil),       // 13: millstream.disk.v1.PartitionEnds
+	(*MoveReplicas)(nil),        // 14: millstream.disk.v1.MoveReplicas
+	(*PartitionMove)(nil),       // 15: millstream.disk.v1.PartitionMove
+	(*ReplicasMoved)(nil),       // 16: millstream.disk.v1.ReplicasMoved
+	(*AlterTopic)(nil),          // 17: millstream.disk.v1.AlterTopic
+	(*AlterSettings)(nil),       // 18: millstream.disk.v1.AlterSettings
+	(*AllocateProducerIds)(nil), // 19: millstream.disk.v1.AllocateProducerIds
+	(*TaskOn)(nil),              // 20: millstream.disk.v1.TaskOn
+	(*PlaceTasks)(nil),          // 21: millstream.disk.v1.PlaceTasks
+	(*RemoveTasks)(nil),         // 22: millstream.disk.v1.RemoveTasks
+	(*ChangeApp)(nil),           // 23: millstream.disk.v1.ChangeApp
+	(*PauseApp)(nil),            // 24: millstream.disk.v1.PauseApp
+	(*AppHosting)(nil),          // 25: millstream.disk.v1.AppHosting
+	(*AppHost)(nil),             // 26: millstream.disk.v1.AppHost
+	(*AppSub)(nil),              // 27: millstream.disk.v1.AppSub
+	(*AppStore)(nil),            // 28: millstream.disk.v1.AppStore
+	(*MetadataSnapshot)(nil),    // 29: millstream.disk.v1.MetadataSnapshot
+	(*GroupSettings)(nil),       // 30: millstream.disk.v1.GroupSettings
+	(*StoredTopic)(nil),         // 31: millstream.disk.v1.StoredTopic
+	(*StoredPartition)(nil),     // 32: millstream.disk.v1.StoredPartition
+	(*StoredReplica)(nil),       // 33: millstream.disk.v1.StoredReplica
+	(*StoredApp)(nil),           // 34: millstream.disk.v1.StoredApp
+	(*StoredProducer)(nil),      // 35: millstream.disk.v1.StoredProducer
+	(*StoredTask)(nil),          // 36: millstream.disk.v1.StoredTask
+	(*StoredAccess)(nil),        // 37: millstream.disk.v1.StoredAccess
+	(*ChangeDefinitions)(nil),   // 38: millstream.disk.v1.ChangeDefinitions
+	(*StoredDefinitions)(nil),   // 39: millstream.disk.v1.StoredDefinitions
 }
 var file_proto_disk_v1_metadata_proto_depIdxs = []int32{
 	1,  // 0: millstream.disk.v1.MetadataCommand.init_cluster:type_name -> millstream.disk.v1.InitCluster
@@ -3462,56 +3552,59 @@ var file_proto_disk_v1_metadata_proto_depIdxs = []int32{
 	10, // 2: millstream.disk.v1.MetadataCommand.create_topic:type_name -> millstream.disk.v1.CreateTopic
 	11, // 3: millstream.disk.v1.MetadataCommand.delete_topic:type_name -> millstream.disk.v1.DeleteTopic
 	12, // 4: millstream.disk.v1.MetadataCommand.create_partitions:type_name -> millstream.disk.v1.CreatePartitions
-	18, // 5: millstream.disk.v1.MetadataCommand.allocate_producer_ids:type_name -> millstream.disk.v1.AllocateProducerIds
-	20, // 6: millstream.disk.v1.MetadataCommand.place_tasks:type_name -> millstream.disk.v1.PlaceTasks
-	21, // 7: millstream.disk.v1.MetadataCommand.remove_tasks:type_name -> millstream.disk.v1.RemoveTasks
-	16, // 8: millstream.disk.v1.MetadataCommand.alter_topic:type_name -> millstream.disk.v1.AlterTopic
+	19, // 5: millstream.disk.v1.MetadataCommand.allocate_producer_ids:type_name -> millstream.disk.v1.AllocateProducerIds
+	21, // 6: millstream.disk.v1.MetadataCommand.place_tasks:type_name -> millstream.disk.v1.PlaceTasks
+	22, // 7: millstream.disk.v1.MetadataCommand.remove_tasks:type_name -> millstream.disk.v1.RemoveTasks
+	17, // 8: millstream.disk.v1.MetadataCommand.alter_topic:type_name -> millstream.disk.v1.AlterTopic
 	3,  // 9: millstream.disk.v1.MetadataCommand.join_member:type_name -> millstream.disk.v1.JoinMember
 	4,  // 10: millstream.disk.v1.MetadataCommand.mark_member:type_name -> millstream.disk.v1.MarkMember
-	13, // 11: millstream.disk.v1.MetadataCommand.move_replicas:type_name -> millstream.disk.v1.MoveReplicas
-	15, // 12: millstream.disk.v1.MetadataCommand.replicas_moved:type_name -> millstream.disk.v1.ReplicasMoved
-	22, // 13: millstream.disk.v1.MetadataCommand.change_app:type_name -> millstream.disk.v1.ChangeApp
-	23, // 14: millstream.disk.v1.MetadataCommand.pause_app:type_name -> millstream.disk.v1.PauseApp
-	36, // 15: millstream.disk.v1.MetadataCommand.change_access:type_name -> millstream.disk.v1.StoredAccess
-	37, // 16: millstream.disk.v1.MetadataCommand.change_definitions:type_name -> millstream.disk.v1.ChangeDefinitions
+	14, // 11: millstream.disk.v1.MetadataCommand.move_replicas:type_name -> millstream.disk.v1.MoveReplicas
+	16, // 12: millstream.disk.v1.MetadataCommand.replicas_moved:type_name -> millstream.disk.v1.ReplicasMoved
+	23, // 13: millstream.disk.v1.MetadataCommand.change_app:type_name -> millstream.disk.v1.ChangeApp
+	24, // 14: millstream.disk.v1.MetadataCommand.pause_app:type_name -> millstream.disk.v1.PauseApp
+	37, // 15: millstream.disk.v1.MetadataCommand.change_access:type_name -> millstream.disk.v1.StoredAccess
+	38, // 16: millstream.disk.v1.MetadataCommand.change_definitions:type_name -> millstream.disk.v1.ChangeDefinitions
 	5,  // 17: millstream.disk.v1.MetadataCommand.set_member_state:type_name -> millstream.disk.v1.SetMemberState
 	6,  // 18: millstream.disk.v1.MetadataCommand.set_balancer:type_name -> millstream.disk.v1.SetBalancer
 	7,  // 19: millstream.disk.v1.MetadataCommand.recover_partition:type_name -> millstream.disk.v1.RecoverPartition
-	17, // 20: millstream.disk.v1.MetadataCommand.alter_settings:type_name -> millstream.disk.v1.AlterSettings
+	18, // 20: millstream.disk.v1.MetadataCommand.alter_settings:type_name -> millstream.disk.v1.AlterSettings
 	8,  // 21: millstream.disk.v1.CreateTopic.settings:type_name -> millstream.disk.v1.Setting
 	9,  // 22: millstream.disk.v1.CreateTopic.partitions:type_name -> millstream.disk.v1.PartitionMembers
-	9,  // 23: millstream.disk.v1.CreatePartitions.added:type_name -> millstream.disk.v1.PartitionMembers
-	14, // 24: millstream.disk.v1.MoveReplicas.moves:type_name -> millstream.disk.v1.PartitionMove
-	8,  // 25: millstream.disk.v1.AlterTopic.set:type_name -> millstream.disk.v1.Setting
-	8,  // 26: millstream.disk.v1.AlterSettings.set:type_name -> millstream.disk.v1.Setting
-	19, // 27: millstream.disk.v1.PlaceTasks.tasks:type_name -> millstream.disk.v1.TaskOn
-	24, // 28: millstream.disk.v1.ChangeApp.hosting:type_name -> millstream.disk.v1.AppHosting
-	35, // 29: millstream.disk.v1.ChangeApp.tasks:type_name -> millstream.disk.v1.StoredTask
-	25, // 30: millstream.disk.v1.AppHosting.hosts:type_name -> millstream.disk.v1.AppHost
-	26, // 31: millstream.disk.v1.AppHosting.subs:type_name -> millstream.disk.v1.AppSub
-	27, // 32: millstream.disk.v1.AppSub.stores:type_name -> millstream.disk.v1.AppStore
-	2,  // 33: millstream.disk.v1.MetadataSnapshot.members:type_name -> millstream.disk.v1.RegisterMember
-	30, // 34: millstream.disk.v1.MetadataSnapshot.topics:type_name -> millstream.disk.v1.StoredTopic
-	33, // 35: millstream.disk.v1.MetadataSnapshot.apps:type_name -> millstream.disk.v1.StoredApp
-	36, // 36: millstream.disk.v1.MetadataSnapshot.access:type_name -> millstream.disk.v1.StoredAccess
-	38, // 37: millstream.disk.v1.MetadataSnapshot.definitions:type_name -> millstream.disk.v1.StoredDefinitions
-	6,  // 38: millstream.disk.v1.MetadataSnapshot.balancer:type_name -> millstream.disk.v1.SetBalancer
-	2,  // 39: millstream.disk.v1.MetadataSnapshot.removed:type_name -> millstream.disk.v1.RegisterMember
-	8,  // 40: millstream.disk.v1.MetadataSnapshot.defaults:type_name -> millstream.disk.v1.Setting
-	29, // 41: millstream.disk.v1.MetadataSnapshot.groups:type_name -> millstream.disk.v1.GroupSettings
-	8,  // 42: millstream.disk.v1.GroupSettings.settings:type_name -> millstream.disk.v1.Setting
-	8,  // 43: millstream.disk.v1.StoredTopic.settings:type_name -> millstream.disk.v1.Setting
-	31, // 44: millstream.disk.v1.StoredTopic.partitions:type_name -> millstream.disk.v1.StoredPartition
-	32, // 45: millstream.disk.v1.StoredPartition.replicas:type_name -> millstream.disk.v1.StoredReplica
-	32, // 46: millstream.disk.v1.StoredPartition.next:type_name -> millstream.disk.v1.StoredReplica
-	35, // 47: millstream.disk.v1.StoredApp.tasks:type_name -> millstream.disk.v1.StoredTask
-	34, // 48: millstream.disk.v1.StoredApp.producers:type_name -> millstream.disk.v1.StoredProducer
-	24, // 49: millstream.disk.v1.StoredApp.hosting:type_name -> millstream.disk.v1.AppHosting
-	50, // [50:50] is the sub-list for method output_type
-	50, // [50:50] is the sub-list for method input_type
-	50, // [50:50] is the sub-list for extension type_name
-	50, // [50:50] is the sub-list for extension extendee
-	0,  // [0:50] is the sub-list for field type_name
+	13, // 23: millstream.disk.v1.CreateTopic.ends:type_name -> millstream.disk.v1.PartitionEnds
+	9,  // 24: millstream.disk.v1.CreatePartitions.added:type_name -> millstream.disk.v1.PartitionMembers
+	13, // 25: millstream.disk.v1.CreatePartitions.ends:type_name -> millstream.disk.v1.PartitionEnds
+	15, // 26: millstream.disk.v1.MoveReplicas.moves:type_name -> millstream.disk.v1.PartitionMove
+	8,  // 27: millstream.disk.v1.AlterTopic.set:type_name -> millstream.disk.v1.Setting
+	8,  // 28: millstream.disk.v1.AlterSettings.set:type_name -> millstream.disk.v1.Setting
+	20, // 29: millstream.disk.v1.PlaceTasks.tasks:type_name -> millstream.disk.v1.TaskOn
+	25, // 30: millstream.disk.v1.ChangeApp.hosting:type_name -> millstream.disk.v1.AppHosting
+	36, // 31: millstream.disk.v1.ChangeApp.tasks:type_name -> millstream.disk.v1.StoredTask
+	26, // 32: millstream.disk.v1.AppHosting.hosts:type_name -> millstream.disk.v1.AppHost
+	27, // 33: millstream.disk.v1.AppHosting.subs:type_name -> millstream.disk.v1.AppSub
+	28, // 34: millstream.disk.v1.AppSub.stores:type_name -> millstream.disk.v1.AppStore
+	2,  // 35: millstream.disk.v1.MetadataSnapshot.members:type_name -> millstream.disk.v1.RegisterMember
+	31, // 36: millstream.disk.v1.MetadataSnapshot.topics:type_name -> millstream.disk.v1.StoredTopic
+	34, // 37: millstream.disk.v1.MetadataSnapshot.apps:type_name -> millstream.disk.v1.StoredApp
+	37, // 38: millstream.disk.v1.MetadataSnapshot.access:type_name -> millstream.disk.v1.StoredAccess
+	39, // 39: millstream.disk.v1.MetadataSnapshot.definitions:type_name -> millstream.disk.v1.StoredDefinitions
+	6,  // 40: millstream.disk.v1.MetadataSnapshot.balancer:type_name -> millstream.disk.v1.SetBalancer
+	2,  // 41: millstream.disk.v1.MetadataSnapshot.removed:type_name -> millstream.disk.v1.RegisterMember
+	8,  // 42: millstream.disk.v1.MetadataSnapshot.defaults:type_name -> millstream.disk.v1.Setting
+	30, // 43: millstream.disk.v1.MetadataSnapshot.groups:type_name -> millstream.disk.v1.GroupSettings
+	8,  // 44: millstream.disk.v1.GroupSettings.settings:type_name -> millstream.disk.v1.Setting
+	8,  // 45: millstream.disk.v1.StoredTopic.settings:type_name -> millstream.disk.v1.Setting
+	32, // 46: millstream.disk.v1.StoredTopic.partitions:type_name -> millstream.disk.v1.StoredPartition
+	13, // 47: millstream.disk.v1.StoredTopic.ends:type_name -> millstream.disk.v1.PartitionEnds
+	33, // 48: millstream.disk.v1.StoredPartition.replicas:type_name -> millstream.disk.v1.StoredReplica
+	33, // 49: millstream.disk.v1.StoredPartition.next:type_name -> millstream.disk.v1.StoredReplica
+	36, // 50: millstream.disk.v1.StoredApp.tasks:type_name -> millstream.disk.v1.StoredTask
+	35, // 51: millstream.disk.v1.StoredApp.producers:type_name -> millstream.disk.v1.StoredProducer
+	25, // 52: millstream.disk.v1.StoredApp.hosting:type_name -> millstream.disk.v1.AppHosting
+	53, // [53:53] is the sub-list for method output_type
+	53, // [53:53] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_proto_disk_v1_metadata_proto_init() }
@@ -3550,7 +3643,7 @@ func file_proto_disk_v1_metadata_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_proto_disk_v1_metadata_proto_rawDesc), len(file_proto_disk_v1_metadata_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   36,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
