@@ -5,11 +5,17 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/tests/integration"
 )
 
@@ -96,5 +102,56 @@ func TestSQLViewFollowsPartitionsAfterUpgrade(t *testing.T) {
 		w.sums(3, 40)
 		set(100)
 		w.sums(1, 400)
+	})
+}
+
+// Goal: a growth records the ends on all leaders, and succeeds without those that it cannot get. A growth under release 0.3.0 records
+// none, so its moved keys are warned of until they are written again. Method: each partition is on another node, and timestamps fall.
+func TestSQLOrdersKeysAcrossNodes(t *testing.T) {
+	withSQL(t, func(w *sqlTrio) {
+		w.spread(w.ctx, "totals", []record.MemberID{2})
+		w.do(1, "CREATE TABLE totals (k VARCHAR PRIMARY KEY, total INT)")
+		grow := func(on record.MemberID) {
+			count := len(w.member(1).table.Load().Topics["totals"].Partitions) + 1
+			more := []broker.MorePartitions{{Topic: "totals", Count: int32(count), Assignment: [][]record.MemberID{{on}}}}
+			results, err := broker.Await(w.ctx, func(done func([]broker.TopicResult)) {
+				w.member(1).port().CreatePartitions(localWho, more, false, time.Now().Add(20*time.Second), done)
+			})
+			w.succeeds(err)
+			w.succeeds(results[0].Err)
+		}
+		write := func(p record.Partition, total int64) {
+			r := client.Record{Topic: "totals", Key: []byte("k"), Value: fmt.Appendf(nil, `{"total":%d}`, total), TimestampMs: 100 - total}
+			_, err := w.member(1).Client().Produce(w.ctx, r.At(p))
+			w.succeeds(err)
+		}
+		expect := func(total int64, warned bool) {
+			var got firstColumn
+			end, err := w.member(1).SQL().Query(w.ctx, statements.Request{Text: "SELECT total FROM totals"}, &got)
+			if w.succeeds(err); got.sum != total || strings.Contains(fmt.Sprint(end.Notes), "is a guess") != warned {
+				w.t.Errorf("want %d, got %d with %q", total, got.sum, end.Notes)
+			}
+		}
+		write(0, 1)
+		w.runsBuild(w.ctx, meta.BeforeHolds)
+		grow(3)
+		w.runsBuild(w.ctx, meta.Newest)
+		write(1, 2)
+		expect(1, true)
+		write(1, 3)
+		expect(3, false)
+		grow(1)
+		write(2, 4)
+		expect(4, false)
+		w.stop(2)
+		w.soon("a controller", func() bool {
+			_, err := w.try(1, "CREATE STREAM IF NOT EXISTS s (n INT) WITH (PARTITIONS = 1)")
+			return err == nil
+		})
+		grow(1)
+		ends := w.member(1).table.Load().Topics["totals"].Ends
+		if got := fmt.Sprint(ends[len(ends)-1]); got != fmt.Sprintf("{[0 2 1] [%d 2 1]}", int64(math.MaxInt64)) {
+			w.t.Errorf("the last ends are %s", got)
+		}
 	})
 }

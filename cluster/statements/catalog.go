@@ -15,6 +15,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/expr"
+	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -118,6 +119,8 @@ type query struct {
 	TableIDs map[string]record.TopicID `json:"table_ids,omitempty"`
 	// Cleaned has broker.Removals.Cleaned of its tables at its creation, by topic and partition; see missed_deletes.go.
 	Cleaned map[string][]uint64 `json:"cleaned,omitempty"`
+
+	Misfits map[string]sqlsource.Misfits `json:"misfits,omitempty"` // by topic; see shareMisfits
 
 	// Ended marks a terminated query whose state is still to be deleted. It has only ID, App and Superseded.
 	Ended      bool `json:"ended,omitempty"`

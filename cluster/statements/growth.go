@@ -6,13 +6,13 @@ import (
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/dataflow"
 	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
-	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 // cluster returns what lets persistent queries follow truncations and added partitions.
-func (e *Engine) cluster() dataflow.Cluster {
+func (e *Engine) cluster(app string) dataflow.Cluster {
 	return dataflow.Cluster{
 		Upgraded: func() bool { return e.ports.KnowDatabaseTypes() == nil }, Partitions: e.partitionsOf, Placement: e.placementOf,
+		ShareMisfits: func(topic string, seen sqlsource.Misfits) { e.shareMisfits(app, topic, seen) },
 	}
 }
 
@@ -23,7 +23,8 @@ func (e *Engine) placementOf(topic string) sqlsource.Placement {
 
 // placement adds what the catalog knows about the writer of a topic that has grown. It does not block.
 func (e *Engine) placement(t broker.Topic) sqlsource.Placement {
-	p := scan.PlacementOf(t)
+	p, name := scan.PlacementOf(t), t.Name
+	p.RecordEnds = func() { e.recordEnds(name) }
 	if len(p.GrownFrom) == 0 {
 		return p
 	}
@@ -109,13 +110,8 @@ func (r *resolver) warnOfMovedKeys(s sql.Source, declared int) {
 
 // orderLookups lets the joins of a new query follow truncations, unless that would cost a replaced query its state.
 func (r *resolver) orderLookups(q *dataflow.Query, n *candidate) (err error) {
-	if !n.program.canOrderLookups || r.ports.KnowDatabaseTypes() != nil {
+	if !n.program.canOrderLookups || r.ports.KnowDatabaseTypes() != nil || r.hasStateOfPredecessor(q, n) {
 		return nil
-	}
-	for _, old := range r.predecessors(syntax.Name{Text: q.Sink.Name}, r.into, relationalPlanner) {
-		if old.State == n.program.State {
-			return nil
-		}
 	}
 	q.OrdersLookups = true
 	n.program, err = compileDataflow(q, n.env, dataflowOptions(n.options()))

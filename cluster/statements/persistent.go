@@ -67,7 +67,7 @@ func (q *query) writeTo(topic string) { q.Topic, q.Sink.Topic = topic, topic }
 // follow makes a candidate continue an existing query, with its application and its topic.
 func (q *query) follow(old *query) {
 	q.ID, q.App, q.Filling, q.TopicIDs = old.ID, old.App, old.Filling, old.TopicIDs
-	q.Failed, q.TruncatedMs = old.Failed, old.TruncatedMs
+	q.Failed, q.TruncatedMs, q.Misfits = old.Failed, old.TruncatedMs, old.Misfits
 	q.SinkPartitions, q.Cleaned, q.TableIDs = old.SinkPartitions, old.Cleaned, old.TableIDs
 	q.Takeover, q.Trails, q.Replayed = old.Takeover, old.Trails, old.Replayed
 	q.writeTo(old.Sink.Topic)
@@ -250,7 +250,7 @@ func sameSources(a, b []sql.Source) bool {
 // enter adds a candidate to the draft, if it may run.
 func (b *binder) enter(n *candidate) error {
 	b.pinView(n)
-	p, err := n.compile((&resolver{binder: b}).env(), b.engine.cluster())
+	p, err := n.compile((&resolver{binder: b}).env(), b.engine.cluster(n.App))
 	if err != nil {
 		return fmt.Errorf("the query cannot be compiled from what would be stored: %v", err)
 	}

@@ -120,6 +120,9 @@ func (r *resolver) planRelational(st syntax.Statement, n *candidate) error {
 	if err := r.orderLookups(q, n); err != nil {
 		return err
 	}
+	if err := r.orderMovedKeys(q, n); err != nil {
+		return err
+	}
 	r.adopt(n)
 	r.warnOfKeylessJoins(q.Plan)
 	if n.Times = q.Plan.Times; n.Materialized {

@@ -88,7 +88,7 @@ func (e *Engine) compileOne(q *query, f *failures) (_ *program, err error) {
 		}
 	}()
 	env := sql.Env{Formats: e.formats, Functions: e.config.Functions, Failed: e.onFailure(q.App, f), Interrupted: e.life.Err}
-	return q.compile(env, e.cluster())
+	return q.compile(env, e.cluster(q.App))
 }
 
 // permitted reports whether a query's owner has all required permissions, and records the one that is missing.

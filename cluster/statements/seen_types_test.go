@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/row"
+	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
 )
 
 // Goal: the stored fields of rebuilds keep their meaning. Method: read a sample that has all, and compare its types with a table.
@@ -27,6 +28,7 @@ func TestStoredRebuild(t *testing.T) {
 		Query: &query{recipe: recipe{SinkPartitions: 2}, Superseded: true, Cleaned: map[string][]uint64{"t": {4, 0}},
 			TableIDs: map[string]record.TopicID{"t": {0: 3}},
 			Trails:   true, Rebuilt: true, Stuck: "it uses column n", Caveat: "a join has no key", Replayed: true, TruncatedMs: 7,
+			Misfits:  map[string]sqlsource.Misfits{"t": 6},
 			Takeover: &takeover{[]string{"sql-big-1"}, []record.Offset{3, 0}, true, true, 2, 5, "the disk is full"}},
 		Left: []leftTopic{{"big-2", record.TopicID{0: 1, 15: 2}, "big", true}}, LeftKnown: true,
 	}

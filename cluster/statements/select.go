@@ -143,6 +143,7 @@ func (r *resolver) planPush(q *syntax.Query, p *planned) (err error) {
 	if err != nil {
 		return err
 	}
+	flow.OrdersMovedKeys = r.readsGrownTable()
 	p.bytes = 2 * planBytes(flow.Plan) // and the operators of its topology
 	p.calls, p.parameters = true, withLimitParameters(flow.Plan.Parameters, p.limit)
 	compile := func(s expr.Scope, parameters row.Row, o sql.Options) (*program, error) {

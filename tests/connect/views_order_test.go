@@ -43,8 +43,8 @@ func (r *statusReader) resume(read string) {
 	r.gets("RESUME "+id, "")
 }
 
-// Goal: a table that is declared after its topic grew is right or warns, and the remedies end the warnings. Method: rows that are two
-// days old are written again with the same, an earlier and a later timestamp. One topic is restored from a backup in between.
+// Goal: a table that is declared after its topic grew is in the order of writing, and the remedy ends the warning about tombstones.
+// Method: rows that are two days old are written again with the same or an earlier timestamp. One topic is restored from a backup.
 func TestCapturedOrderOfDeclaredTable(t *testing.T) {
 	p, then := newSQLNode(t), time.Now().Add(-48*time.Hour)
 	for topic, second := range map[string]time.Time{"equal": then, "earlier": then.Add(-time.Second)} {
@@ -66,17 +66,12 @@ func TestCapturedOrderOfDeclaredTable(t *testing.T) {
 		r.resume(view)
 		p.setRows(topic, 2, second)
 		p.run("FLUSH")
-		r.isTold(table, "WARNING", "guess")
-		r.isTold(view, "WARNING", "guess")
-		p.setRows(topic, 2, time.Now())
-		p.run("FLUSH")
-		r.resume(view)
 		r.gets(table, "[40]")
 		r.gets(view, "[40]")
 	}
 }
 
-// Goal: a key that two partitioners have placed is warned of, until the whole remedy is applied. Method: the older write has the later
+// Goal: a key that two partitioners have placed is warned of, until it is written again. Method: the older write has the later
 // timestamp, and is where Java's partitioner puts it.
 func TestCapturedOrderOfMixedPartitioners(t *testing.T) {
 	p := newSQLNode(t)
@@ -121,14 +116,12 @@ func TestCapturedOrderOfQueryTable(t *testing.T) {
 	p.setRows("t", 2, time.Now().Add(-time.Hour))
 	p.run("CREATE MATERIALIZED VIEW late AS SELECT sum(n) FROM c")
 	ksql(`CREATE TABLE raw (k VARCHAR PRIMARY KEY, n INT) WITH (KAFKA_TOPIC = 'c');
-		CREATE TABLE direct AS SELECT n, count(*) AS keys FROM c GROUP BY n;
-		CREATE MATERIALIZED VIEW copied AS SELECT * FROM c; CREATE TABLE advised AS SELECT n, count(*) AS keys FROM copied GROUP BY n;`)
+		CREATE TABLE direct AS SELECT n, count(*) AS keys FROM c GROUP BY n;`)
 	p.run("FLUSH")
 	r := newStatusReader(p)
-	for _, read := range []string{"* FROM early", "* FROM late", "sum(n) FROM raw", "sum(n * keys) FROM advised"} {
+	for _, read := range []string{"* FROM early", "* FROM late", "sum(n) FROM raw", "sum(n * keys) FROM direct"} {
 		r.gets("SELECT "+read, "[40]")
 	}
-	r.isTold("SELECT * FROM direct", "WARNING", "cannot order")
 }
 
 // Goal: an index forgets the rows that a restore takes back, also if their offsets are used again. Method: read before and after each.

@@ -54,8 +54,8 @@ func TestLargeTable(t *testing.T) {
 		}
 	}
 	a, note := w.ask("SELECT * FROM customers").ends(all...), fmt.Sprint(len(unreadable), " records could not be read")
-	if !slices.IsSorted(a.seen()) || len(a.ending.Notes) != 3 || !strings.HasPrefix(a.ending.Notes[0], note) ||
-		!strings.Contains(a.ending.Notes[1], "have moved") || !strings.Contains(a.ending.Notes[2], "guess") { // some keys move back
+	if !slices.IsSorted(a.seen()) || len(a.ending.Notes) != 2 || !strings.HasPrefix(a.ending.Notes[0], note) ||
+		!strings.Contains(a.ending.Notes[1], "have moved") {
 		t.Errorf("sorted: %t, notes %q", slices.IsSorted(a.seen()), a.ending.Notes)
 	}
 	w.ask("SELECT count(name) FROM customers").ends(fmt.Sprint(len(all)))

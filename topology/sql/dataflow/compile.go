@@ -79,7 +79,7 @@ func (s Store) String() string {
 
 // Compile builds the topology of a query. It does not use env.Source. Errors are *syntax.Error, or that of env.Interrupted.
 func Compile(q *Query, env source.Env, o Options) (*Plan, error) {
-	if q.Sink == nil || q.OrdersLookups { // no earlier release runs it
+	if q.Sink == nil || q.OrdersLookups || q.OrdersMovedKeys { // no earlier release runs it
 		o.Cluster.Upgraded = func() bool { return true }
 	}
 	p, err := compile(q, env, o, nil)

@@ -22,7 +22,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/source"
 )
 
-// Cluster is what a persistent query needs to know while it runs. Its functions must not block, and may be nil.
+// Cluster is what a persistent query needs to know while it runs. Its functions may be nil, and do not block unless they say so.
 type Cluster struct {
 	// Upgraded reports whether no node can run release 0.3.0 any more. Until then, a query has the topology and the bytes of that release.
 	Upgraded func() bool
@@ -30,6 +30,9 @@ type Cluster struct {
 	Partitions func(topic string) int
 	// Placement describes the topic of a table. Without it, a query does not warn of moved keys.
 	Placement func(topic string) source.Placement
+	// ShareMisfits passes on what a query that cannot order partitions has seen of a table on this node. Together with other nodes and
+	// earlier runs, that may call for source.ArrivalWarning. It may block briefly, and is called a few times for each task.
+	ShareMisfits func(topic string, seen source.Misfits)
 }
 
 func (c Cluster) upgraded() bool { return c.Upgraded != nil && c.Upgraded() }

@@ -32,25 +32,26 @@ func (p *processor) awaitsMetadata() bool {
 	return v.misplaced && v.checkedAt.Sub(v.misplacedAt) < metadataWait
 }
 
+// ordersMovedKeys reports whether a table is repartitioned only so that the records of a key meet.
+func (l *lowering) ordersMovedKeys(in *input) bool {
+	return l.query.OrdersMovedKeys && !in.Hashed && in.Partitions != 1
+}
+
 // movedKeys returns a warning if the key of the source's current record may have others that the query misses or cannot order. A recent
 // record cannot have outlived its tombstone, so a query that keeps up is not warned of that.
 func (p *processor) movedKeys() string {
-	v, in, r := &p.table, p.table.in, p.ctx.Input()
-	byArrival, upgrading := !v.versions && (in.stays || in.unordered) && !in.latest, v.versions && !v.upgraded
+	v, in := &p.table, p.table.in
+	byArrival, upgrading := !v.versions && (in.stays || in.unordered), v.versions && !v.upgraded
 	if v.placement.Partitions < 2 || !byArrival && !upgrading && !v.placement.DropsTombstones() {
 		return ""
 	}
-	old := v.checkedAt.UnixMilli()-r.TimestampMs >= v.placement.DeleteRetentionMs
-	if old && !in.Hashed && r.Key != nil {
-		v.scatter.Add(&v.placement, source.HashKey(r.Key), p.task.Partition, r.TimestampMs)
-	}
+	old := v.checkedAt.UnixMilli()-p.ctx.Input().TimestampMs >= v.placement.DeleteRetentionMs
 	grown := len(v.placement.GrownFrom) > 0 || !in.Hashed && in.Partitions > 0 && v.placement.Partitions > in.Partitions
-	mixed := byArrival && !grown && !in.Hashed && v.mixture.Add(&v.placement, r.Key, p.task.Partition)
-	switch moved := grown || mixed || old && v.scatter.Found(); {
-	case !moved:
-	case byArrival:
-		return "keys of topic " + in.Topic + " may have moved between partitions, which this query cannot order, so it may use an older row; " +
-			"run CREATE MATERIALIZED VIEW … AS SELECT * on the table, and let the query read that view instead"
+	scattered := !in.Hashed && (byArrival || old) && p.noteMisfits(byArrival).All()
+	switch {
+	case byArrival && (scattered || grown && !in.latest):
+		return source.ArrivalWarning(in.Topic)
+	case !grown && !scattered:
 	case upgrading:
 		return "keys of topic " + in.Topic + " may have moved between partitions, so a deleted row can return during the upgrade; " +
 			"finish that, and create the query again"
@@ -58,4 +59,23 @@ func (p *processor) movedKeys() string {
 		return source.TombstoneWarning(in.Topic)
 	}
 	return ""
+}
+
+// noteMisfits adds the source's current record to those that the query's tasks on this node have noted, and returns the result.
+func (p *processor) noteMisfits(share bool) source.Misfits {
+	v, in := &p.table, p.table.in
+	partitions := v.placement.Partitions
+	if in.Partitions > 0 {
+		partitions = min(partitions, in.Partitions) // the proof needs one count for all records
+	}
+	was := source.Misfits(in.misfits.Load())
+	is := was.With(p.ctx.Input().Key, p.task.Partition, partitions)
+	if is != was {
+		is |= source.Misfits(in.misfits.Or(uint32(is)))
+	}
+	if share && is != v.shared && v.upgraded && in.cluster.ShareMisfits != nil {
+		in.cluster.ShareMisfits(in.Topic, is)
+		v.shared = is
+	}
+	return is
 }

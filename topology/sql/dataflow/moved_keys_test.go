@@ -2,6 +2,7 @@ package dataflow_test
 
 import (
 	"fmt"
+	"hash/crc32"
 	"strings"
 	"testing"
 	"time"
@@ -45,27 +46,17 @@ func TestMovedKeyAwaitsMetadata(t *testing.T) {
 	}
 }
 
-// Goal: a row that comes after its deletion was forgotten is reported. Method: an hour's delay and a restart, to another partition or,
-// as a control, to the present one. That is reported too while the partitioner is not learned again.
-func TestRowAfterForgottenDeletion(t *testing.T) {
-	for i := range 4 {
-		harm, learned := i%2, i >= 2
-		s := newShop(t, 4)
-		l := newLaggingLog(s, 1)
-		said := l.watched(source.Placement{Partitions: 4, GrownFrom: []int32{3}})
-		older := s.run(asView("SELECT count(*) FROM orders")).record("orders", shopRow(1, 1, 1, ""))
-		home := int(record.PartitionFor(older.Key, 4))
-		topologytest.SendRawTo(s.driver, "orders", home, s.record("orders", row.Row{row.FromInt(1)}))
-		s.driver.Advance(time.Hour)
-		s.driver.Restart()
-		for id := int64(2); learned && id < 200; id++ {
-			r := s.record("orders", row.Row{row.FromInt(id)})
-			topologytest.SendRawTo(s.driver, "orders", int(record.PartitionFor(r.Key, 4)), r)
-		}
-		topologytest.SendRawTo(s.driver, "orders", home^harm, older)
-		if s.expect("1"); strings.Contains(*said, "guess") != (harm == 1 || !learned) {
-			t.Errorf("harm %d, learned %t: %q", harm, learned, *said)
-		}
+// Goal: a deletion that loses by a guess is reported, since it may be later than a row. Method: the other partition's deletion comes first.
+func TestGuessBetweenDeletionsWarns(t *testing.T) {
+	s := newShop(t, 2)
+	said := newLaggingLog(s, 1).watched(source.Placement{Partitions: 2})
+	s.run(asView("SELECT count(*) FROM orders"))
+	deletion := s.record("orders", row.Row{row.FromInt(1)})
+	topologytest.SendRawTo(s.driver, "orders", 1, deletion)
+	topologytest.SendRawTo(s.driver, "orders", 0, deletion)
+	topologytest.SendRawTo(s.driver, "orders", 1, s.record("orders", shopRow(1, 1, 1, "")))
+	if s.expect("1"); !strings.Contains(*said, "guess") {
+		t.Errorf("%q", *said)
 	}
 }
 
@@ -121,71 +112,23 @@ func TestTruncationFromAnotherClock(t *testing.T) {
 	}
 }
 
-// Goal: growth orders the keys of each known partitioner without a warning, and a tie or a change of partitioner is reported.
-// Method: 200 keys are written for 3 partitions and then, later or at the same time, for 4.
-func TestPartitionerIsLearned(t *testing.T) {
-	for _, by := range [][2]int{{0, 0}, {1, 1}, {2, 2}, {1, 0}} {
-		for laterMs := range 2 {
-			s := newShop(t, 4)
-			said := newLaggingLog(s, 1).watched(source.Placement{Partitions: 4, GrownFrom: []int32{3}})
-			s.run(asView("SELECT count(*) FROM orders WHERE note = '1'"))
-			for round, partitioner := range by {
-				for id := range int64(200) {
-					r := s.record("orders", shopRow(id, 1, 1, fmt.Sprint(round)))
-					r.TimestampMs = int64(1 + round*laterMs)
-					topologytest.SendRawTo(s.driver, "orders", int(source.HashKey(r.Key)[partitioner]%uint32(3+round)), r)
-				}
-			}
-			if s.driver.Advance(time.Second); by[0] == by[1] {
-				s.expect("200")
-			}
-			if (*said == "") != (by[0] == by[1] && laterMs > 0) {
-				t.Errorf("partitioners %v, %d ms later: %q", by, laterMs, *said)
-			}
-		}
-	}
-}
-
-// Goal: an order is reported once its partitioner is ruled out. Method: a key that moves as with a known one, then keys that do not.
-func TestPartitionerThatFitsByChance(t *testing.T) {
-	s := newShop(t, 2)
-	said := newLaggingLog(s, 1).watched(source.Placement{Partitions: 2, GrownFrom: []int32{1}})
-	s.run(asView("SELECT count(*) FROM orders"))
-	send := func(id int64, partition int) {
-		r := s.record("orders", shopRow(id, 1, 1, ""))
-		r.TimestampMs = int64(1 + partition)
-		topologytest.SendRawTo(s.driver, "orders", partition, r)
-		s.driver.Advance(time.Second)
-	}
-	send(1, 0)
-	if send(1, 1); *said != "" {
-		t.Fatal(*said)
-	}
-	for id := range int64(100) {
-		send(2+id, 1)
-	}
-	if !strings.Contains(*said, "guess") {
-		t.Errorf("%q", *said)
-	}
-}
-
-// Goal: a query that cannot order partitions warns of mixed partitioners, but not of a single or a custom one. Method: recent records.
+// Goal: a join that takes records as they arrive warns unless one common partitioner explains them all. Method: recent records.
 func TestMixedPartitionersWarn(t *testing.T) {
-	for name, hash := range map[string]func(source.KeyHashes, int64) uint32{
-		"mixed":      func(key source.KeyHashes, id int64) uint32 { return key[id%2] },
-		"librdkafka": func(key source.KeyHashes, _ int64) uint32 { return key[1] },
-		"custom":     func(_ source.KeyHashes, id int64) uint32 { return uint32(id) },
+	for name, hash := range map[string]func(key []byte, id int64) uint32{
+		"mixed":      func(key []byte, id int64) uint32 { return []uint32{source.HashKey(key), crc32.ChecksumIEEE(key)}[id%2] },
+		"librdkafka": func(key []byte, _ int64) uint32 { return crc32.ChecksumIEEE(key) },
+		"custom":     func(_ []byte, id int64) uint32 { return uint32(id) },
 	} {
 		s := newShop(t, 3)
 		said := newLaggingLog(s, 1).watched(source.Placement{Partitions: 3, DeleteRetentionMs: 1 << 60})
 		s.check(s.compileStatement("CREATE STREAM out AS SELECT page, note FROM visits JOIN orders ON page = id",
 			dataflow.Options{Cluster: s.cluster}))
 		s.start()
-		for id := range int64(200) {
+		for id := range int64(20) {
 			r := s.record("orders", shopRow(id, 1, 1, ""))
-			topologytest.SendRawTo(s.driver, "orders", int(hash(source.HashKey(r.Key), id)%3), r)
+			topologytest.SendRawTo(s.driver, "orders", int(hash(r.Key, id)%3), r)
 		}
-		if s.driver.Advance(2 * time.Second); strings.Contains(*said, "cannot order") != (name == "mixed") {
+		if s.driver.Advance(2 * time.Second); strings.Contains(*said, "cannot order") == (name == "librdkafka") {
 			t.Errorf("%s: %q", name, *said)
 		}
 	}

@@ -30,6 +30,8 @@ type Query struct {
 	// OrdersLookups adds a store for each captured table of a lookup join or a temporal join, with which that follows truncations.
 	// Release 0.3.0 would ignore it.
 	OrdersLookups bool `json:"orders_lookups,omitempty"`
+	// OrdersMovedKeys repartitions and orders the tables that the query would otherwise take as they arrive. Release 0.3.0 would ignore it.
+	OrdersMovedKeys bool `json:"orders_moved_keys,omitempty"`
 }
 
 // NewPush prepares a push query from a bound plan. Errors are *syntax.Error.

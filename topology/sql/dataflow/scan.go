@@ -3,6 +3,7 @@ package dataflow
 import (
 	"reflect"
 	"slices"
+	"sync/atomic"
 
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/sql/dataflow/internal/operator"
@@ -24,8 +25,9 @@ type input struct {
 
 	failed    func(at syntax.Pos, why string) // source.Env.Failed
 	cluster   Cluster
-	gathered  bool // see growth.go
-	unordered bool // a join stores its records as they arrive
+	gathered  bool          // see growth.go
+	unordered bool          // a join stores its records as they arrive
+	misfits   atomic.Uint32 // a source.Misfits; see noteMisfits
 
 	// These are for a table that one of ksqlDB's statements reads alone.
 	stays      bool      // its records are not repartitioned

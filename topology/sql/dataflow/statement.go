@@ -106,7 +106,8 @@ func (l *lowering) prepareTables() {
 	base, maps := selected(root)
 	if scans := scansOf(root); len(scans) == 1 && scans[0].Source.Table {
 		in := l.inputs[scans[0].Source.Topic]
-		in.stays, in.skipsNulls = in.KeyFormat == source.KafkaFormat && in.KeyTypes().Plain() != row.Unknown, !in.Hashed
+		plain := in.KeyFormat == source.KafkaFormat && in.KeyTypes().Plain() != row.Unknown
+		in.stays, in.skipsNulls = plain && !l.ordersMovedKeys(in), !in.Hashed
 		if _, copies := base.Op.(*rel.Scan); copies {
 			in.copied, in.latest = base, l.options.Latest
 			in.tombstones = len(maps) == 0 || len(maps) == 1 && isProject(root)

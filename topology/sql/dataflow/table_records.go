@@ -22,11 +22,11 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// versionHeader has 't' for a truncation or 'r', and then perhaps source.KeyHashes and a source.Version. It never leaves the query.
+// versionHeader has 't' for a truncation or 'r', and then perhaps the key's hash and a source.Version. It never leaves the query.
 const versionHeader = "ms-version"
 
 // versionAt is where the version begins in that header.
-const versionAt = 1 + 4*len(source.KeyHashes{})
+const versionAt = 1 + 4
 
 // forgetInterval is how often a Table looks for deletions that it can forget.
 const forgetInterval = time.Minute
@@ -46,10 +46,9 @@ type tableRecords struct {
 	upgraded, grown bool
 	placement       source.Placement
 	version         source.Version
-	scatter         source.Scatter
-	mixture         source.Mixture
-	misplaced       bool      // the current record; see input.misplaces
-	misplacedAt     time.Time // when the first one came
+	shared          source.Misfits // see noteMisfits
+	misplaced       bool           // the current record; see input.misplaces
+	misplacedAt     time.Time      // when the first one came
 }
 
 func (p *processor) initTable() {
@@ -87,10 +86,7 @@ func (p *processor) readVersion(r *record) error {
 	} else if len(header) > 0 {
 		var ok bool
 		if v.version, ok = source.ParseVersion(header[min(versionAt, len(header)):]); ok {
-			t.Version = &v.version
-			for i := range t.Hashes {
-				t.Hashes[i] = binary.BigEndian.Uint32(header[1+4*i:])
-			}
+			t.Version, t.KeyHash = &v.version, binary.BigEndian.Uint32(header[1:])
 		}
 		t.Truncates = header[0] == 't'
 	}
@@ -99,10 +95,7 @@ func (p *processor) readVersion(r *record) error {
 			header[0] = 't'
 		}
 		if t.Version != nil {
-			for _, hash := range t.Hashes {
-				header = binary.BigEndian.AppendUint32(header, hash)
-			}
-			header = t.Version.Append(header)
+			header = t.Version.Append(binary.BigEndian.AppendUint32(header, t.KeyHash))
 		}
 		r.Headers = append(slices.Clip(r.Headers), records.Header{Key: versionHeader, Value: header})
 	}
@@ -124,7 +117,7 @@ func (p *processor) readSourceVersion(r *record) error {
 		return errGrown
 	case v.upgraded && (v.versions || t.Truncates):
 		v.version, t.Version = v.in.decoder.Version(t.Partition, p.ctx.Input()), &v.version
-		t.Hashes, v.version.AppendTime = source.HashKey(p.ctx.Input().Key), p.ctx.InputHasAppendTime()
+		t.KeyHash, v.version.AppendTime = source.HashKey(p.ctx.Input().Key), p.ctx.InputHasAppendTime()
 	case v.versions && t.Truncates:
 		return stopped{errNotUpgraded}
 	}
@@ -199,7 +192,7 @@ func (l *lowering) storeRecords(in *input, f flow, moves bool, s store, table op
 func (l *lowering) lookedUp(in *input, f flow, history bool, p processor, rekey operator.Func) flow {
 	p.table = tableRecords{in: in, first: !in.gathered}
 	orderable := in.ValueFormat == source.DebeziumFormat && (!history || in.Partitions == 1)
-	if orderable && (l.query.OrdersLookups || l.transient) {
+	if orderable && (l.query.OrdersLookups || l.transient) || !history && l.ordersMovedKeys(in) {
 		f, p.table.first = l.orderedRecords(in, f, history), false
 	} else {
 		in.unordered, l.plan.CanOrderLookups = in.unordered || !history, l.plan.CanOrderLookups || orderable

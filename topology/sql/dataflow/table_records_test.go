@@ -306,7 +306,7 @@ func TestStoredVersions(t *testing.T) {
 	s.expectStored(t, "sql-versions-1.txt")
 }
 
-// Goal: a truncation with ends and a forgotten deletion keep their stored bytes. Method: the changelog an hour after one of each.
+// Goal: a truncation with ends keeps its stored bytes, and a forgotten deletion leaves none. Method: the changelog an hour later.
 func TestStoredEndsAndForgottenDeletion(t *testing.T) {
 	s := newShop(t, 1)
 	l := newLaggingLog(s, 1, "orders")

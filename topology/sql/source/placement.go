@@ -1,19 +1,23 @@
 package source
 
-// Between two partitions, timestamps only suggest which record of a key is the later one: they may be event times, or come from two
-// clocks. The topic's growth only suggests it too, since a producer may use the old count for minutes. So an order is trusted if both
-// agree, and reported otherwise.
+// Which of two records of a key is the later one, if they are in different partitions? Their timestamps do not say: they may be event
+// times, or come from two clocks. Nor do their partitions: a producer may use a topic's old count for minutes after it has grown. The
+// order is known from the first of these that applies:
 //
-// Example: a topic grows from 3 to 4 partitions, and a key with the hash 8 moves from partition 2 to 0. Its record in 0 wins with a later
-// timestamp. With an equal one it wins and with an earlier one it loses, and readers are warned. If one query writes the topic, it wins.
+//  1. One connector of this project has written both, with their positions in the database's log.
+//  2. The cluster has recorded the ends of the partitions between the two. It does so just before a topic grows.
+//  3. Their envelopes have log positions, which agree with the timestamps.
+//  4. The cluster has set the timestamp of the later one.
+//  5. One query writes the topic. Its partitioner is known, and it never goes back to an earlier count.
 //
-// Which way a key has moved depends on the partitioner. All those that explain the records that a reader has seen must agree.
+// Otherwise the later timestamp wins, and readers are warned. The ends are then recorded again, so that a new write settles it.
+//
+// Example: partition 0 ends at 10 when its topic grows to two partitions. Every record of partition 1 is later than offset 9 of partition
+// 0. Its order with offset 10 is unknown, until the ends 11 and 5 are recorded: from its offset 5 on, it is later than that one too.
 
 import (
 	"cmp"
 	"fmt"
-	"hash/crc32"
-	"hash/fnv"
 	"math"
 	"slices"
 
@@ -27,11 +31,32 @@ const LastingTombstonesMs int64 = 1e12
 type Placement struct {
 	Partitions        int
 	GrownFrom         []int32 // the earlier counts, ascending, as far as they are known
-	OneWriter         bool    // a query writes it, so a key never goes back to an earlier count
+	Ends              []Ends  // the oldest first
+	OneWriter         bool    // a query writes it
 	AppendTime        bool    // the cluster sets the timestamps
 	Compacted         bool
 	DeleteRetentionMs int64
-	Keys              Scatter // what the reader has seen of the topic
+
+	RecordEnds func() // adds to Ends, now or within seconds. It may block briefly, and may be nil.
+}
+
+// Ends is where the partitions of a topic ended at one moment, by number. A partition beyond them was added after it.
+type Ends struct {
+	Before []records.Offset // lower offsets were written before the moment
+	After  []records.Offset // this offset and higher ones were written after it
+}
+
+func (e Ends) follow(v Version) bool {
+	return int(v.Partition) < len(e.Before) && v.Offset < int64(e.Before[v.Partition])
+}
+
+func (e Ends) precede(v Version) bool {
+	return int(v.Partition) >= len(e.After) || v.Offset >= int64(e.After[v.Partition])
+}
+
+// separates reports whether ends were recorded after one record and before another.
+func (p *Placement) separates(earlier, later Version) bool {
+	return slices.ContainsFunc(p.Ends, func(e Ends) bool { return e.follow(earlier) && e.precede(later) })
 }
 
 // DropsTombstones reports whether compaction can remove a tombstone, and so uncover the key's older row in another partition.
@@ -39,137 +64,54 @@ func (p Placement) DropsTombstones() bool {
 	return p.Partitions > 1 && p.Compacted && p.DeleteRetentionMs < LastingTombstonesMs
 }
 
-// KeyHashes has a key's hash for each common partitioner: that of Java and Millstream, of librdkafka, and of Sarama.
-type KeyHashes [3]uint32
+// HashKey returns the hash by which a query, like Java's producer, chooses the partition of a record's key.
+func HashKey(key []byte) uint32 { return uint32(records.PartitionFor(key, math.MaxInt32)) }
 
-// HashKey takes the key of a record.
-func HashKey(key []byte) KeyHashes {
-	h := fnv.New32a()
-	_, _ = h.Write(key) // it cannot fail
-	signed := int32(h.Sum32())
-	return KeyHashes{uint32(records.PartitionFor(key, math.MaxInt32)), crc32.ChecksumIEEE(key), uint32(max(signed, -signed))}
-}
-
-// IsHome reports whether each partitioner that the topic may have now chooses this partition.
-func (p Placement) IsHome(key KeyHashes, partition int32) (home bool) {
-	for i, hash := range key {
-		if p.mayUse(i) {
-			if home = p.chooses(hash, partition); !home {
-				break
-			}
-		}
-	}
-	return home
-}
-
-// mayUse takes an index of KeyHashes. A query has Java's partitioner.
-func (p Placement) mayUse(partitioner int) bool {
-	return !p.Keys.ruledOut[partitioner] && (partitioner == 0 || !p.OneWriter)
-}
-
-func (p Placement) chooses(hash uint32, partition int32) bool {
-	return hash%uint32(max(p.Partitions, 1)) == uint32(partition)
-}
-
-// counts returns the first and the last partition count under which a hash leads to a partition, or zeros.
-func (p Placement) counts(hash uint32, partition int32) (first, last int32) {
-	for _, n := range p.GrownFrom {
-		if n > 0 && hash%uint32(n) == uint32(partition) {
-			first, last = cmp.Or(first, n), n
-		}
-	}
-	if n := int32(p.Partitions); p.chooses(hash, partition) {
-		first, last = cmp.Or(first, n), n
-	}
-	return first, last
-}
-
-// Later reports whether v replaces w, a record of the same key in another partition, and whether that is more than a guess.
-func (p Placement) Later(key KeyHashes, v, w Version) (later, trusted bool) {
+// Later reports whether v replaces w, a record of the same key in another partition, and whether that is more than a guess. hash is the
+// key's HashKey.
+func (p *Placement) Later(hash uint32, v, w Version) (later, known bool) {
 	later = w.Before(v)
-	if v.history != 0 && v.history == w.history {
+	switch {
+	case v.history != 0 && v.history == w.history:
 		return later, true
+	case p.separates(w, v):
+		return true, true
+	case p.separates(v, w):
+		return false, true
 	}
 	if byLog := v.compareLogs(w); byLog != 0 && v.history == 0 {
 		return later, later == (byLog > 0)
 	}
-	tie := v.TimeMs == w.TimeMs
 	byBroker := later && v.AppendTime || !later && w.AppendTime // the setting says nothing about records that are older than it
-	if byBroker && !tie && (p.AppendTime || v.AppendTime == w.AppendTime) {
+	if byBroker && v.TimeMs != w.TimeMs && (p.AppendTime || v.AppendTime == w.AppendTime) {
 		return later, true
 	}
-	explained := false
-	for i, hash := range key {
+	if p.OneWriter {
 		vFirst, vLast := p.counts(hash, v.Partition)
 		wFirst, wLast := p.counts(hash, w.Partition)
-		if vLast == 0 || wLast == 0 || !p.mayUse(i) {
-			continue
-		}
 		apart := vFirst > wLast || wFirst > vLast // otherwise the key has returned to a partition
-		if apart && (tie || p.OneWriter) {
-			return vLast > wLast, p.OneWriter
-		}
-		if explained = apart && later == (vLast > wLast); !explained {
-			break
+		if vLast > 0 && wLast > 0 && apart {
+			return vLast > wLast, true
 		}
 	}
-	return later, explained
+	return later, false
 }
 
-// Scatter rules out the partitioners that do not explain where a topic's keys are, under any of its known partition counts.
-type Scatter struct {
-	ruledOut [len(KeyHashes{})]bool
-	OldestMs int64 // the timestamp of the oldest record that is not where Java's partitioner would have put it
-}
-
-// Add takes a record with a key.
-func (s *Scatter) Add(p *Placement, key KeyHashes, partition int32, timeMs int64) {
-	if p.Partitions <= max(1, int(partition)) {
-		return
-	}
-	for i, hash := range key {
-		if i > 0 && s.ruledOut[i] {
-			continue
-		}
-		if _, last := p.counts(hash, partition); last == 0 {
-			if i == 0 && (!s.ruledOut[0] || timeMs < s.OldestMs) {
-				s.OldestMs = timeMs
-			}
-			s.ruledOut[i] = true
+// counts returns the first and the last partition count under which a hash leads to a partition, or zeros.
+func (p *Placement) counts(hash uint32, partition int32) (first, last int32) {
+	for _, n := range append(slices.Clip(p.GrownFrom), int32(p.Partitions)) {
+		if n > 0 && hash%uint32(n) == uint32(partition) {
+			first, last = cmp.Or(first, n), n
 		}
 	}
+	return first, last
 }
 
-// Found reports whether no partitioner is left, so that any key may be in several partitions.
-func (s *Scatter) Found() bool { return !slices.Contains(s.ruledOut[:], false) }
-
-// Mixture finds, within one partition, that producers use several of the common partitioners: each key is where one of them puts it, and
-// none explains all. The keys of a custom partitioner are there only by chance.
-type Mixture struct {
-	scatter Scatter
-	seen    [256]bool // by a part of a key's hash
-	keys    int       // how many of those
-	custom  bool
-}
-
-// maxChance bounds the probability that a custom partitioner is taken for a mixture.
-const maxChance = 1e-4
-
-// Add takes a record's key, and reports whether a mixture was found.
-func (m *Mixture) Add(p *Placement, recordKey []byte, partition int32) bool {
-	if m.custom || recordKey == nil {
-		return false
+// Supersede makes sure that records which are written from now on are known to be later than v. It may block briefly.
+func (p *Placement) Supersede(v Version) {
+	if p.RecordEnds != nil && (len(p.Ends) == 0 || !p.Ends[len(p.Ends)-1].follow(v)) {
+		p.RecordEnds()
 	}
-	key := HashKey(recordKey)
-	m.custom = !slices.ContainsFunc(key[:], func(hash uint32) bool { return p.chooses(hash, partition) })
-	if seen := &m.seen[byte(key[0]>>16)]; !*seen {
-		*seen, m.keys = true, m.keys+1
-	}
-	if m.scatter.Add(p, key, partition, 0); m.custom || !m.scatter.Found() {
-		return false
-	}
-	chance := 1 - math.Pow(1-1/float64(p.Partitions), float64(len(key)))
-	return math.Pow(chance, float64(m.keys)) < maxChance
 }
 
 // The warnings have no colons or quotes, at which a query's stored warning is cut.
@@ -180,8 +122,14 @@ func TombstoneWarning(topic string) string {
 		"tombstone; set delete.retention.ms to %d on the topic, and delete such rows again", topic, LastingTombstonesMs)
 }
 
-// OrderWarning is for an order that is not trusted.
+// OrderWarning is for an order that is not known.
 func OrderWarning(topic string) string {
-	return "the order of a change of topic " + topic + " is a guess from timestamps in two partitions; write or delete the rows again " +
-		"with a later timestamp, if need be under message.timestamp.type=LogAppendTime, or take a snapshot with a truncation"
+	return "the order of a change of topic " + topic + " is a guess from timestamps in two partitions; when producers agree, " +
+		"wait ten seconds and write or delete the rows again, or take a snapshot with a truncation"
+}
+
+// ArrivalWarning is for a query that takes a table's records as they arrive, when a key may be in two partitions.
+func ArrivalWarning(topic string) string {
+	return "keys of topic " + topic + " may have moved between partitions, which this query cannot order, so it may use an older row; " +
+		"run CREATE MATERIALIZED VIEW … AS SELECT * on the table, and let the query read that view instead"
 }

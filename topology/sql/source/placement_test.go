@@ -1,38 +1,51 @@
 package source
 
-import "testing"
+import (
+	"testing"
 
-// Goal: growth decides or confirms the order of a moved key, and anything else is a guess. Method: a key that moves from partition 2
-// to 0, where the second record is.
+	records "github.com/millstream-io/millstream/proto/record"
+)
+
+// Goal: an order is known only from the rules of placement.go. Method: a key with the hash 8 moves from offset 10 of partition 2 to
+// offset 10 of partition 0, or to another.
 func TestOrderOfMovedKey(t *testing.T) {
-	java, grown := KeyHashes{8, 1, 1}, Placement{Partitions: 4, GrownFrom: []int32{3}}
-	learned := grown
-	learned.Keys.Add(&learned, java, 0, 0)
+	endedAt := func(before, after []records.Offset) Placement {
+		return Placement{Partitions: 4, Ends: []Ends{{before, after}}}
+	}
+	between, busy := []records.Offset{10, 0, 11}, []records.Offset{9, 0, 11}
 	for name, c := range map[string]struct {
-		key            KeyHashes
-		topic          Placement
-		second         Version
-		later, trusted bool
+		topic        Placement
+		second       Version
+		later, known bool
 	}{
-		"later":           {java, grown, Version{TimeMs: 6}, true, true},
-		"equal":           {java, grown, Version{TimeMs: 5}, true, false},
-		"not learned":     {KeyHashes{8, 6, 1}, grown, Version{TimeMs: 6}, true, false},
-		"learned":         {KeyHashes{8, 6, 1}, learned, Version{TimeMs: 6}, true, true},
-		"earlier":         {java, grown, Version{TimeMs: 4}, false, false},
-		"librdkafka":      {KeyHashes{1, 8, 1}, grown, Version{TimeMs: 6}, true, true},
-		"own partitioner": {KeyHashes{1, 1, 1}, grown, Version{TimeMs: 6}, true, false},
-		"append time":     {KeyHashes{1, 1, 1}, Placement{Partitions: 4, AppendTime: true}, Version{TimeMs: 6, AppendTime: true}, true, true},
-		"set afterwards":  {KeyHashes{1, 1, 1}, Placement{Partitions: 4, AppendTime: true}, Version{TimeMs: 6}, true, false},
-		"a query":         {java, Placement{Partitions: 4, GrownFrom: []int32{3}, OneWriter: true}, Version{TimeMs: 4}, true, true},
-		"returned":        {java, Placement{Partitions: 4, GrownFrom: []int32{2, 3}}, Version{TimeMs: 6}, true, false},
-		"stale metadata":  {java, Placement{Partitions: 3}, Version{TimeMs: 4}, false, false},
-		"not recorded":    {java, Placement{Partitions: 4}, Version{TimeMs: 6}, true, false},
-		"against the log": {java, grown, Version{TimeMs: 6, log: [3]uint64{0, 1}}, true, false},
-		"two connectors":  {java, grown, Version{TimeMs: 4, history: 1, log: [3]uint64{1}}, false, false},
+		"ends between":      {endedAt(between, between), Version{TimeMs: 4}, true, true},
+		"the other way":     {endedAt([]records.Offset{11, 0, 10}, []records.Offset{11, 0, 10}), Version{TimeMs: 6}, false, true},
+		"added partition":   {endedAt(between, between), Version{Partition: 3, TimeMs: 4}, true, true},
+		"while ends taken":  {endedAt(busy, []records.Offset{11, 0, 11}), Version{TimeMs: 4}, false, false},
+		"old count":         {endedAt([]records.Offset{10, 0, 10}, []records.Offset{10, 0, 10}), Version{TimeMs: 6}, true, false},
+		"no ends":           {Placement{Partitions: 4, GrownFrom: []int32{3}}, Version{TimeMs: 6}, true, false},
+		"append time":       {Placement{Partitions: 4, AppendTime: true}, Version{TimeMs: 6, AppendTime: true}, true, true},
+		"set afterwards":    {Placement{Partitions: 4, AppendTime: true}, Version{TimeMs: 6}, true, false},
+		"a query":           {Placement{Partitions: 4, GrownFrom: []int32{3}, OneWriter: true}, Version{TimeMs: 4}, true, true},
+		"a query, returned": {Placement{Partitions: 4, GrownFrom: []int32{2, 3}, OneWriter: true}, Version{TimeMs: 6}, true, false},
+		"with the log":      {Placement{Partitions: 4}, Version{TimeMs: 6, log: [3]uint64{0, 3}}, true, true},
+		"against the log":   {Placement{Partitions: 4}, Version{TimeMs: 6, log: [3]uint64{0, 1}}, true, false},
+		"two connectors":    {Placement{Partitions: 4}, Version{TimeMs: 4, history: 1, log: [3]uint64{1}}, false, false},
 	} {
-		first := Version{Partition: 2, TimeMs: 5, log: [3]uint64{0, 2}}
-		if later, trusted := c.topic.Later(c.key, c.second, first); later != c.later || trusted != c.trusted {
-			t.Errorf("%s: later %t, trusted %t", name, later, trusted)
+		first := Version{Partition: 2, Offset: 10, TimeMs: 5, log: [3]uint64{0, 2}}
+		c.second.Offset = 10
+		if later, known := c.topic.Later(8, c.second, first); later != c.later || known != c.known {
+			t.Errorf("%s: later %t, known %t", name, later, known)
+		}
+	}
+}
+
+// Goal: the bits of Misfits keep their partitioners. Method: the partitions of the key "a" among 1,000, from their published hashes.
+func TestStoredMisfits(t *testing.T) {
+	java := int32(records.PartitionFor([]byte("a"), 1000))
+	for partition, want := range map[int32]Misfits{java: 0b110, 0xe8b7be43 % 1000: 0b101, (1<<32 - 0xe40c292c) % 1000: 0b011, 0: 0b111} {
+		if got := Misfits(0).With([]byte("a"), partition, 1000); got != want || got.All() != (partition == 0) {
+			t.Errorf("partition %d: %b", partition, got)
 		}
 	}
 }

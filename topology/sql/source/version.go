@@ -8,7 +8,7 @@ package source
 //     has one for all its changes, and a snapshot has those of another clock;
 //  3. if one is the truncation before a snapshot, as its header ms-ends says;
 //  4. otherwise the one with the later timestamp, then the one whose envelope has the later log position, then the one in the higher
-//     partition. That is a guess, which Placement.Later and Version.Disputes check.
+//     partition. That is a guess, which Placement.Later corrects and Version.Disputes checks.
 //
 // For example, INSERT 1; TRUNCATE; INSERT 2 in one transaction has the log positions 70.1, 70.2 and 70.3. Whichever a reader gets first,
 // row 1 is before the truncation, and row 2 is not.

@@ -17,21 +17,32 @@ import (
 // PlacementOf describes a topic that any producer may write.
 func PlacementOf(t broker.Topic) source.Placement {
 	p := source.Placement{Partitions: len(t.Partitions), GrownFrom: placement.EarlierCounts(t.GrownFrom, t.Partitions, t.NodesEver)}
+	for _, e := range t.Ends {
+		p.Ends = append(p.Ends, source.Ends(e))
+	}
 	if c := t.Config; c != nil {
 		p.AppendTime, p.Compacted, p.DeleteRetentionMs = c.LogAppendTime, c.Compact, c.DeleteRetentionMs
 	}
 	return p
 }
 
-// notePartition learns the topic's partitioner from the cursor's record.
-func (x *classifier) notePartition(c *cursor, into *summary) {
-	if c.Key == nil || len(into.keyless) < 2 {
+// scatter is what the partitions of a table's records say about its keys.
+type scatter struct {
+	misfits  source.Misfits
+	foreign  bool  // a record is not where Java's partitioner would have put it
+	oldestMs int64 // the timestamp of the oldest of those
+}
+
+// notePartition takes the cursor's record, which has a key.
+func (s *summary) notePartition(c *cursor) {
+	partitions, x := len(s.keyless), &s.scatter
+	if partitions < 2 {
 		return
 	}
-	if x.placement.Partitions != len(into.keyless) {
-		x.placement = PlacementOf(c.of.Topics[c.topic])
+	x.misfits = x.misfits.With(c.Key, int32(c.number), partitions)
+	if (!x.foreign || c.TimestampMs < x.oldestMs) && record.PartitionFor(c.Key, partitions) != c.number {
+		x.foreign, x.oldestMs = true, c.TimestampMs
 	}
-	into.scatter.Add(&x.placement, source.HashKey(c.Key), int32(c.number), c.TimestampMs)
 }
 
 // checkOrder takes each record of a partition in turn.
@@ -108,12 +119,11 @@ func (t *table) reportDoubts() {
 		describe = x.Placement
 	}
 	t.placement = describe(t.of.Topics[t.Source.Topic])
-	t.placement.Keys = t.scatter
 	t.expired = slices.ContainsFunc(t.of.located[t.Source.Topic].ends, func(end broker.OffsetAnswer) bool {
 		return !end.Removals.Known || end.Removals.Tombstones > 0
 	})
-	scattered := t.expired && t.scatter.Found() && !t.Source.Hashed &&
-		time.Now().UnixMilli()-t.scatter.OldestMs >= t.placement.DeleteRetentionMs
+	scattered := t.expired && t.scatter.misfits.All() && !t.Source.Hashed && !t.placement.OneWriter &&
+		time.Now().UnixMilli()-t.scatter.oldestMs >= t.placement.DeleteRetentionMs
 	if t.watchesKeys = t.placement.DropsTombstones(); t.watchesKeys && (scattered || len(t.placement.GrownFrom) > 0) {
 		t.warnOfMovedKeys()
 	}

@@ -70,7 +70,7 @@ func (e entry) newest(p *source.Placement) (at int, guessed bool) {
 	if at = len(e) - 1; e[0].partition == e[at].partition {
 		return at, false
 	}
-	var key source.KeyHashes
+	var key uint32
 	var lasts []int // of each partition
 	for i := range e {
 		if !e[i].deletes { // a deletion is stored without its key
@@ -89,8 +89,8 @@ func (e entry) newest(p *source.Placement) (at int, guessed bool) {
 		key = source.HashKey(e[at].Key)
 	}
 	return at, slices.ContainsFunc(lasts, func(i int) bool {
-		later, trusted := p.Later(key, e[at].order(), e[i].order())
-		return i != at && (!later || !trusted) && (!e[i].deletes || !e[at].deletes)
+		later, known := p.Later(key, e[at].order(), e[i].order())
+		return i != at && (!later || !known) && (!e[i].deletes || !e[at].deletes)
 	})
 }
 
@@ -177,7 +177,7 @@ type summary struct {
 	truncation *landmark // the latest
 	keyless    []keyless // by partition
 	keys       source.KeySurvey
-	scatter    source.Scatter
+	scatter    scatter
 	latest     []source.Version // by partition; it may be too short
 	rewind     *landmark        // the last record before the log positions went back
 }

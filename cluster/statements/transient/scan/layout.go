@@ -141,8 +141,6 @@ type classifier struct {
 	table   source.Source
 	probes  []*layout // one for each column, and one without any; made for the first unreadable record
 	current change
-
-	placement source.Placement // see notePartition
 }
 
 func (s *Scanner) newClassifier(src source.Source) (*classifier, error) {
@@ -164,7 +162,7 @@ func (x *classifier) classify(ctx context.Context, c *cursor, into *summary) (ke
 		x.current.Record = record.Record{Offset: c.Offset}
 	}
 	if cause == nil {
-		x.notePartition(c, into)
+		into.notePartition(c)
 		into.keys.Add(&x.table, c.Key)
 		for i, v := range x.key {
 			into.keys.AddValue(&x.keyTypes[i], v)

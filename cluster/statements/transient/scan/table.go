@@ -173,6 +173,9 @@ func (t *table) resolve(ctx context.Context, encoded []byte) error {
 	for e = t.untruncated(e); len(e) > 0; {
 		at, guessed := e.newest(&t.placement)
 		if guessed {
+			for i := range e {
+				t.placement.Supersede(e[i].order())
+			}
 			t.warnOfOrder()
 		}
 		c := &e[at]

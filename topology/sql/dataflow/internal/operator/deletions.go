@@ -3,21 +3,18 @@ package operator
 import (
 	"encoding/binary"
 	"math"
-
-	"github.com/millstream-io/millstream/topology/sql/source"
 )
 
 // deletionHoldMs is how long after a deletion an older record of its key may still be written, by a producer that retries.
 const deletionHoldMs = 15 * 60_000
 
 // deletions is the queue of the deletions that a Table remembers. One is forgotten when no older record can arrive any more: after
-// deletionHoldMs, and once the task has received all that the source's partitions had by then.
+// deletionHoldMs, and once the task has received all that the source's partitions had by then. Any record that
+// arrives afterwards was written later than the deletion.
 type deletions struct {
 	oldestMs int64       // no entry is older
 	beforeMs int64       // older entries wait for passed
 	passed   func() bool // see Task.Barrier; nil: no entry waits
-
-	forgotten *source.Version // see lastForgotten
 }
 
 func deletionsAt(ms int64) []byte {
@@ -33,24 +30,6 @@ func (d *deletions) add(t *Task, key []byte) {
 	d.oldestMs = min(d.oldestMs, t.NowMs)
 }
 
-// lastForgotten returns the value of forgottenKey, or zero.
-func (d *deletions) lastForgotten(t *Task) (v source.Version) {
-	if d.forgotten != nil {
-		return *d.forgotten
-	}
-	if stored, _, _ := t.Get([]byte{forgottenKey}); t.Err == nil {
-		v, _ = source.ParseVersion(stored)
-		d.forgotten = new(v)
-	}
-	return v
-}
-
-// precedesForgotten reports whether the current record might have lost against a deletion that is forgotten.
-func (o *Table) precedesForgotten(t *Task) bool {
-	last := o.deletions.lastForgotten(t).TimeMs
-	return last > 0 && t.Version.TimeMs <= last && !o.placement.IsHome(t.Hashes, t.Version.Partition)
-}
-
 // ForgetDeletions does a bounded amount of work, and reports whether more is due.
 func (o *Table) ForgetDeletions(t *Task) (more bool) {
 	d := &o.deletions
@@ -61,7 +40,6 @@ func (o *Table) ForgetDeletions(t *Task) (more bool) {
 		return false
 	}
 	entries, next := t.pageOfKeys(deletionsAt(d.oldestMs), []byte{deletionKey + 1})
-	grown := len(o.Placement().GrownFrom) > 0
 	for _, entry := range entries {
 		ms, key := parseDeletion(entry)
 		if ms >= d.beforeMs {
@@ -70,10 +48,6 @@ func (o *Table) ForgetDeletions(t *Task) (more bool) {
 		}
 		if e := o.get(t, key); e.row == nil && e.timeMs == ms {
 			t.Delete(key)
-			if grown && e.version.TimeMs >= d.lastForgotten(t).TimeMs {
-				t.Put([]byte{forgottenKey}, e.version.Append(nil))
-				d.forgotten = nil // the write may be rolled back
-			}
 		}
 		t.Delete(entry)
 	}

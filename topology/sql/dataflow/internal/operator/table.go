@@ -9,7 +9,6 @@ package operator
 //	TableKey                          → NULLs, a version, the time   (a deletion)
 //	truncationKey                     → the version of the latest truncation
 //	deletionKey, the time, a TableKey → nothing                      (the queue of deletions to forget)
-//	forgottenKey                      → the version of the latest deletion that was forgotten, once the topic has grown
 
 import (
 	"slices"
@@ -21,7 +20,6 @@ import (
 const (
 	truncationKey = hashedKey + 1 + iota
 	deletionKey
-	forgottenKey
 )
 
 // Table turns the records of a table's topic into changes, by storing the row of each Task.Key. A change without New deletes.
@@ -36,7 +34,7 @@ type Table struct {
 	// KeysOnly is for a reader with its own store. The last column has the record's original key, and only that is stored. The output
 	// is records with that key: a New without the column, or nothing for a deletion.
 	KeysOnly bool
-	// Placement describes the topic, and Doubt reports that the order of two records was guessed. Only versions need them.
+	// Placement describes the topic of a table with versions, and Doubt reports that the order of two records was guessed.
 	Placement func() source.Placement
 	Doubt     func()
 
@@ -47,7 +45,6 @@ type Table struct {
 	deletions deletions
 	placement source.Placement // as of placedMs
 	placedMs  int64
-	relied    bool // an order was trusted because of a partitioner
 }
 
 // tableEntry is what a Table has stored for a key.
@@ -96,11 +93,6 @@ func (o *Table) Apply(t *Task, c Change) {
 		o.truncate(t)
 		return
 	}
-	if t.Version != nil {
-		if o.renewPlacement(t); len(o.placement.GrownFrom) > 0 { // a record is judged by the partitioner of those before it
-			defer o.learn(t.Hashes, *t.Version)
-		}
-	}
 	o.key = TableKey(o.key, t.Key)
 	old := o.get(t, o.key)
 	switch {
@@ -120,52 +112,35 @@ func (o *Table) Apply(t *Task, c Change) {
 	o.emit(t, c)
 }
 
-// learn also reports earlier orders, once their partitioner turns out to have fitted by chance.
-func (o *Table) learn(key source.KeyHashes, v source.Version) {
-	if o.placement.Keys.Add(&o.placement, key, v.Partition, v.TimeMs); o.relied && o.placement.Keys.Found() {
-		o.relied = false
-		o.Doubt()
-	}
-}
-
-// renewPlacement forgets the topic's partitioner after growth, since moved keys may have come before the metadata.
-func (o *Table) renewPlacement(t *Task) {
-	p := &o.placement
-	if o.placedMs != t.NowMs || int(t.Version.Partition) >= p.Partitions {
-		now := o.Placement()
-		if now.Partitions == p.Partitions {
-			now.Keys = p.Keys
-		}
-		*p, o.placedMs = now, t.NowMs
-	}
-}
-
 // wins reports whether the current record replaces an entry, and leaves the version to store in t. A row with neither a version nor an
 // origin was stored before the topic gained partitions, so it always loses.
 func (o *Table) wins(t *Task, c Change, old *tableEntry) (wins bool) {
 	moved := o.Origin >= 0 && old.row != nil && old.row[o.Origin] != c.Row()[o.Origin]
 	switch {
 	case t.Version == nil:
+		if moved {
+			o.Doubt()
+		}
 		return !moved || t.TimeMs >= old.timeMs
 	case old.versioned && old.version.Partition == t.Version.Partition:
 		*t.Version, wins = t.Version.Replace(old.version)
 		return wins
 	case !old.versioned && !moved:
-		if old.row == nil && c.New != nil && o.precedesForgotten(t) {
-			o.Doubt()
-		}
 		return true
 	}
 	current := *t.Version
 	if !old.versioned {
-		current.TimeMs, old.version = t.TimeMs, source.Version{Partition: int32(old.row[o.Origin].Int()), TimeMs: old.timeMs}
+		origin := int32(old.row[o.Origin].Int())
+		current.TimeMs, old.version = t.TimeMs, source.Version{Partition: origin, Offset: -1, TimeMs: old.timeMs} // before all recorded ends
 	}
-	wins, trusted := o.placement.Later(t.Hashes, current, old.version)
-	if !trusted && (c.New != nil || old.row != nil) {
+	if o.placedMs != t.NowMs || int(current.Partition) >= o.placement.Partitions {
+		o.placement, o.placedMs = o.Placement(), t.NowMs
+	}
+	wins, known := o.placement.Later(t.KeyHash, current, old.version)
+	if !known { // also of two deletions: the one that is dropped may be later than a row that is still to arrive
+		o.placement.Supersede(current)
+		o.placement.Supersede(old.version)
 		o.Doubt()
-	} else if trusted && !o.relied && !o.placement.OneWriter {
-		_, proven := source.Placement{AppendTime: o.placement.AppendTime}.Later(t.Hashes, current, old.version)
-		o.relied = !proven
 	}
 	return wins
 }

@@ -75,7 +75,7 @@ type Task struct {
 
 	// These are for the operators that get the records of a table.
 	Version   *source.Version                    // of the record; nil: the order of arrival counts
-	Hashes    source.KeyHashes                   // of the record's original key, if it has a Version
+	KeyHash   uint32                             // source.HashKey of the record's original key, if it has a Version
 	Truncates bool                               // the record is a truncation
 	Continue  func(step func(*Task) (more bool)) // see topology.ProcessorContext
 	Barrier   func() (passed func() bool)        // likewise

@@ -1,0 +1,181 @@
+//go:build node || integration
+
+package statements_test
+
+import (
+	"fmt"
+	"hash/crc32"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+type partitioner func(key []byte, partitions int) record.Partition
+
+var partitioners = map[string]partitioner{
+	"java":       record.PartitionFor,
+	"librdkafka": func(key []byte, n int) record.Partition { return record.Partition(crc32.ChecksumIEEE(key) % uint32(n)) },
+	"custom":     func(key []byte, n int) record.Partition { return record.Partition(int(key[0]) % n) },
+}
+
+// writtenTable is the table t, whose truth is the order of writing.
+type writtenTable struct {
+	world
+	random  *rand.Rand
+	rows    map[string]int
+	written int
+}
+
+const tableKeys = "abcdefghijkl"
+
+func newWrittenTable(w world, partitions int) *writtenTable {
+	w.topic("t", partitions)
+	w.do("CREATE TABLE t (k VARCHAR PRIMARY KEY, n INT)")
+	return &writtenTable{world: w, random: rand.New(rand.NewPCG(1, 2)), rows: map[string]int{}}
+}
+
+// write updates or deletes each key with a random timestamp.
+func (t *writtenTable) write(choose partitioner, partitions int) {
+	for key := range strings.SplitSeq(tableKeys, "") {
+		r := client.Record{Topic: "t", Key: []byte(key), TimestampMs: time.Now().UnixMilli() - t.random.Int64N(4)*1000}
+		if delete(t.rows, key); t.random.IntN(4) > 0 {
+			t.written++
+			t.rows[key], r.Value = t.written, fmt.Appendf(nil, `{"n":%d}`, t.written)
+		}
+		t.produce(r.At(choose(r.Key, partitions)))
+	}
+}
+
+// writeAgain applies the remedy for an unknown order.
+func (t *writtenTable) writeAgain(choose partitioner, partitions int) {
+	<-time.After(11 * time.Second) // the clock is fake
+	t.write(choose, partitions)
+	t.do("FLUSH")
+	for _, q := range t.do("SHOW QUERIES").Queries {
+		t.do("RESUME " + q.ID)
+	}
+}
+
+func (t *writtenTable) grow(partitions int) { t.ok(t.m.Client().AddPartitions(t.ctx, "t", partitions)) }
+
+// read compares a query of k and n with the rows that were written last.
+func (t *writtenTable) read(query string) (right bool, warnings string) {
+	t.t.Helper()
+	got, want := &answer{begun: make(chan struct{})}, []string{}
+	end, err := t.m.SQL().Query(t.ctx, statements.Request{Text: query}, got)
+	t.ok(err)
+	for key, n := range t.rows {
+		want = append(want, fmt.Sprintf("%q,%d", key, n))
+	}
+	slices.Sort(want)
+	slices.Sort(got.rows)
+	return slices.Equal(got.rows, want), strings.Join(slices.Concat(got.header.Notes, end.Notes), "; ")
+}
+
+// readers returns a scan, a look-up, and the reads of some views and queries.
+func readers(names ...string) []string {
+	all := []string{"SELECT k, n FROM t", "SELECT k, n FROM t WHERE k IN ('" + strings.Join(strings.Split(tableKeys, ""), "', '") + "')"}
+	for _, name := range names {
+		all = append(all, "SELECT k, n FROM "+name)
+	}
+	return all
+}
+
+func (t *writtenTable) isRight(queries ...string) {
+	t.t.Helper()
+	t.do("FLUSH")
+	for _, query := range queries {
+		if right, warnings := t.read(query); !right || warnings != "" {
+			t.t.Errorf("%s: right %t, warnings %q", query, right, warnings)
+		}
+	}
+}
+
+// warns returns whether a query was wrong too.
+func (t *writtenTable) warns(warning string, queries ...string) (wrong bool) {
+	t.t.Helper()
+	t.do("FLUSH")
+	for _, query := range queries {
+		right, warnings := t.read(query)
+		if wrong = wrong || !right; !strings.Contains(warnings, warning) {
+			t.t.Errorf("%s: right %t, warnings %q", query, right, warnings)
+		}
+	}
+	return wrong
+}
+
+// laterReaders are created after the growth: a view, and ksqlDB's copy, aggregate and join.
+const laterReaders = `CREATE MATERIALIZED VIEW late AS SELECT k, n FROM t; CREATE TABLE copied AS SELECT k, n FROM t;
+	CREATE TABLE grouped AS SELECT k, sum(n) AS n FROM t GROUP BY k HAVING count(*) > 0;
+	CREATE TABLE joined AS SELECT t.k AS k, t.n AS n FROM t JOIN late ON t.k = late.k`
+
+// Goal: producers that follow each growth are read in the order of writing, without a warning. Method: each kind of partitioner, with
+// random timestamps and a restart. Some keys return to an earlier partition.
+func TestGrowthOrdersMovedKeys(t *testing.T) {
+	for name, choose := range partitioners {
+		t.Run(name, func(t *testing.T) {
+			withMember(t, cluster.Config{}, func(w world) {
+				table := newWrittenTable(w, 2)
+				w.do("CREATE MATERIALIZED VIEW early AS SELECT k, n FROM t")
+				table.write(choose, 2)
+				for partitions := 3; partitions <= 4; partitions++ {
+					table.grow(partitions)
+					table.write(choose, partitions)
+					table.isRight(readers("early")...)
+				}
+				w.ok(w.start())
+				w.do(laterReaders)
+				table.isRight(readers("early", "late", "copied", "grouped", "joined")...)
+			})
+		})
+	}
+}
+
+// Goal: readers are warned of a producer that still has the old count, and writing the rows again ends that. Method: it writes last, with
+// timestamps from before the growth. The control is that the answers are wrong.
+func TestProducerWithOldCountWarns(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		table, all := newWrittenTable(w, 1), readers("early", "late", "copied", "grouped", "joined")
+		w.do("CREATE MATERIALIZED VIEW early AS SELECT k, n FROM t")
+		table.grow(4)
+		table.write(record.PartitionFor, 4)
+		w.produce(client.Record{Topic: "t", Key: []byte("a"), TimestampMs: 1}.At(0))
+		w.produce(client.Record{Topic: "t", Key: []byte("c"), Value: []byte(`{"n":0}`), TimestampMs: 1}.At(0))
+		delete(table.rows, "a")
+		table.rows["c"] = 0
+		if w.do(laterReaders); !table.warns("is a guess", all...) {
+			t.Error("all answers are right")
+		}
+		table.writeAgain(record.PartitionFor, 4)
+		table.isRight(all...)
+	})
+}
+
+// Goal: a key that is in two partitions without growth is warned of by all readers, and the remedies work. Method: the second partitioner
+// is a custom one, or a common one that comes after a restart. The control is the first one alone.
+func TestChangedPartitionerWarns(t *testing.T) {
+	for _, second := range []string{"custom", "java"} {
+		t.Run(second, func(t *testing.T) {
+			withMember(t, cluster.Config{}, func(w world) {
+				table := newWrittenTable(w, 3)
+				w.do("CREATE MATERIALIZED VIEW v AS SELECT k, n FROM t; CREATE TABLE copied AS SELECT k, n FROM t")
+				table.write(partitioners["librdkafka"], 3)
+				table.isRight(readers("v", "copied")...)
+				w.ok(w.start())
+				table.write(partitioners[second], 3)
+				table.warns("is a guess", readers("v")...)
+				table.warns("cannot order", "SELECT k, n FROM copied")
+				table.writeAgain(partitioners[second], 3)
+				w.do("CREATE TABLE advised AS SELECT k, n FROM v")
+				table.isRight(readers("v", "advised")...)
+			})
+		})
+	}
+}
