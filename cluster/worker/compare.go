@@ -19,12 +19,16 @@ import (
 // Compare has a source compare tables with their topics, and returns their names when the request is stored. The task goes on running,
 // and the status has the results.
 func (w *Worker) Compare(ctx context.Context, who caller.Who, name string, r report.Compare) (_ report.Compare, err error) {
-	a, d, err := w.look(ctx, who, name)
+	a, err := w.requester(who)
 	if err != nil {
 		return r, err
 	}
 	named := strings.Join(r.Tables, ", ")
 	defer func() { a.note("compare connector tables", name, named, err) }()
+	_, d, err := w.look(ctx, who, name)
+	if err != nil {
+		return r, err
+	}
 	if p, _ := w.plugin(d.Plugin); !p.Snapshots {
 		return r, fault.New(fault.InvalidRequest, "%s compares no tables", d.Plugin).WithHint("postgres-cdc and mysql-cdc do")
 	}

@@ -3,6 +3,7 @@
 package worker_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -117,6 +118,12 @@ func TestWhoseAConnectorIs(t *testing.T) {
 		} {
 			eve.refused(err, fault.ResourceNotFound)
 		}
+		eve.refused(failed(w.m.Connect().Compare(w.ctx, eve.who, "in", report.Compare{})), fault.ResourceNotFound)
+		w.becomes(func() any {
+			return slices.ContainsFunc(w.records(audit.Topic), func(r client.Record) bool {
+				return strings.Contains(string(r.Value), "compare connector tables")
+			})
+		}, "true")
 		eve.refused(eve.put("in", settings("class=numbers topic=n")), fault.TopicAlreadyExists)
 		eve.refused(failed(eve.api().SetLevel(w.ctx, eve.who, "root", "OFF")), fault.ClusterDenied)
 		w.has(w.json(eve.api().Validate(w.ctx, eve.who, "numbers", settings("name=in topic=n password=[hidden]"))), "give it again")
