@@ -117,6 +117,11 @@ func (v *view) Table(_ context.Context, name capture.Name) (*capture.Table, erro
 		return nil, err
 	}
 	t := newTable(name, columns, order)
+	indexed, err := v.hasSortedIndex(t)
+	if err != nil {
+		return nil, err
+	}
+	t.Unindexed = !indexed
 	t.EstimatedRows = int64(statistics.number(0, 0))
 	for _, i := range order {
 		t.Collation += columns[i].sorted() + columns[i].literal(nil)
@@ -124,6 +129,34 @@ func (v *view) Table(_ context.Context, name capture.Name) (*capture.Table, erro
 	}
 	v.tables[name] = t
 	return &t.Table, nil
+}
+
+// hasSortedIndex reports whether a unique index yields the rows in the order of the table's key. It does not if it has only a prefix of
+// a column, mixes ASC and DESC, is a hash, or has the columns in another order, as one that stands in for a primary key may.
+func (v *view) hasSortedIndex(t *table) (bool, error) {
+	a, err := v.conn.ask(fmt.Sprintf(`SELECT table_schema, table_name, index_name, column_name, collation,
+		sub_part IS NULL AND index_type = 'BTREE' FROM information_schema.statistics
+		WHERE table_schema = %s AND table_name = %s AND non_unique = 0 ORDER BY seq_in_index`,
+		literal("utf8", []byte(t.Name.Space)), literal("utf8", []byte(t.Name.Table))))
+	type part struct {
+		column, direction string
+		sorted            bool
+	}
+	indexes := map[string][]part{}
+	for i := range a {
+		if a.text(i, 0) == t.Name.Space && a.text(i, 1) == t.Name.Table { // the catalog may take names without regard to case
+			indexes[a.text(i, 2)] = append(indexes[a.text(i, 2)], part{a.text(i, 3), a.text(i, 4), a.text(i, 5) == "1"})
+		}
+	}
+	for _, parts := range indexes {
+		matches := func(p part, i int) bool {
+			return p.sorted && p.direction == parts[0].direction && strings.EqualFold(p.column, t.columns[i].name)
+		}
+		if len(parts) >= len(t.Order) && slices.EqualFunc(parts[:len(t.Order)], t.Order, matches) {
+			return true, err
+		}
+	}
+	return false, err
 }
 
 // selected returns the SQL expression that gives a value the format of the log.
