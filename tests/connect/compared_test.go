@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os/exec"
 	"slices"
@@ -142,6 +143,12 @@ func TestComparedFindsUnloggedChanges(t *testing.T) {
 			p.snapshot(report.Snapshot{Table: "keyless"})
 			p.compares(1, map[string]string{"inserted": "equal", "deleted": "equal", "keyless": "equal", "updated": "differs*--dismiss"})
 			p.awaitNoTrouble()
+			p.unlogged("UPDATE updated SET n = 2 - id WHERE id <= 2") // one difference in place of the dismissed one
+			p.compares(1, map[string]string{"updated": "differs*1 different"})
+			p.awaitTrouble("updated", says)
+			p.from.Exec(t, "UPDATE updated SET n = 5")
+			p.compares(0, map[string]string{"updated": "equal"})
+			p.awaitNoTrouble()
 		})
 	}
 }
@@ -257,22 +264,24 @@ func TestComparedTrimmedAndShared(t *testing.T) {
 	p.compares(1, map[string]string{"t": "differs*1 different", "share2": "differs*1 surplus"})
 }
 
-// Goal: a transaction that is in the log and not visible causes no warning. Method: an XA transaction stays prepared until the
-// comparison has looked for such transactions twice.
+// Goal: a transaction that is in the log and not visible causes no warning, and hides no difference in another table. Method: an XA
+// transaction stays prepared until the comparison has looked for such transactions twice.
 func TestComparedWhilePrepared(t *testing.T) {
-	p := newViewsPipeline(t, mariadb, "CREATE TABLE t (id int PRIMARY KEY, n int);"+numberedRows("t", 3), "")
+	p := newViewsPipeline(t, mariadb, "CREATE TABLE t (id int PRIMARY KEY, n int); CREATE TABLE u LIKE t;"+numberedRows("t", 3), "")
 	p.run("FLUSH")
 	await(t, func() bool {
 		_, offsets := p.call("GET", "/connectors/"+p.source["name"]+"/offsets", nil)
 		return !strings.Contains(string(offsets), "view_at")
 	}, "the end of the older transactions")
 	p.from.Exec(t, "XA START 'open'; UPDATE t SET n = 1 WHERE id = 1; XA END 'open'; XA PREPARE 'open'")
+	p.unlogged(numberedRows("u", 1))
+	p.compares(1, map[string]string{"u": "differs*1 missing"})
 	looks := func() (n int) {
 		_, _ = fmt.Sscan(p.from.Rows(t, "SHOW GLOBAL STATUS LIKE 'Com_xa_recover'")[0][1], &n)
 		return n
 	}
 	before := looks()
-	p.call("POST", "/connectors/"+p.source["name"]+"/compare", report.Compare{})
+	p.call("POST", "/connectors/"+p.source["name"]+"/compare", report.Compare{Tables: []string{p.space + ".t"}})
 	await(t, func() bool { return looks() >= before+2 }, "the comparison to wait")
 	p.from.Exec(t, "XA COMMIT 'open'")
 	var last report.Comparison
@@ -283,4 +292,89 @@ func TestComparedWhilePrepared(t *testing.T) {
 	if last.Result != "equal" {
 		t.Error(last)
 	}
+}
+
+// Goal: only a table whose index yields the order of its key is read in chunks. Method: the statements in the server's log.
+func TestComparedInChunksOnlyByIndex(t *testing.T) {
+	chunked := map[string]bool{
+		"PRIMARY KEY (b, a)": true, "PRIMARY KEY (a DESC, b DESC)": true, "UNIQUE (a, b)": true,
+		"PRIMARY KEY (a, b(3))": false, "PRIMARY KEY (a, b DESC)": false, "UNIQUE (b, a)": false,
+	}
+	keys, setup := slices.Sorted(maps.Keys(chunked)), ""
+	for i, key := range keys {
+		setup += fmt.Sprintf("CREATE TABLE t%d (a int NOT NULL, b varchar(9) NOT NULL, %s); INSERT INTO t%[1]d VALUES (1, 'x');", i, key)
+	}
+	for _, s := range []system{mariadb, mysql} {
+		t.Run(s.name, func(t *testing.T) {
+			p := newViewsPipeline(t, s, setup, "")
+			p.run("FLUSH")
+			p.from.Exec(t, "SET GLOBAL log_output = 'TABLE'; SET GLOBAL general_log = 1")
+			defer p.from.Exec(t, "SET GLOBAL general_log = 0; TRUNCATE mysql.general_log") // the server is shared
+			if code, results := p.compare(); code != 0 {
+				t.Fatal(results)
+			}
+			for i, key := range keys {
+				sorted := p.from.Rows(t, fmt.Sprintf("SELECT 1 FROM mysql.general_log WHERE argument LIKE 'SELECT `a`%%`t%d` ORDER BY%%'", i))
+				if len(sorted) > 0 != chunked[key] {
+					t.Errorf("%s: %d sorted chunks", key, len(sorted))
+				}
+			}
+		})
+	}
+}
+
+// Goal: with a synchronous standby, a commit that waits for it causes no warning, and other tables' writers and a large table's pass hide
+// no difference. Method: the standby is missing, and a pass would take an hour.
+func TestComparedBesideOthers(t *testing.T) {
+	p := newViewsPipeline(t, postgres, `CREATE TABLE t (id int PRIMARY KEY, n int) PARTITION BY LIST (id);
+		CREATE TABLE leaf PARTITION OF t DEFAULT; CREATE TABLE u (id int PRIMARY KEY, n int);
+		CREATE TABLE large (id int PRIMARY KEY, n int) WITH (autovacuum_enabled = off);
+		INSERT INTO large SELECT generate_series(1, 36000), 0; UPDATE pg_class SET reltuples = 1e6 WHERE relname = 'large';`+
+		numberedRows("t", 3)+numberedRows("u", 3), "compare.rows.per.second=10")
+	p.unlogged("UPDATE u SET n = 1 WHERE id = 1")
+	p.run("FLUSH")
+	configure := func(changes ...string) {
+		for _, change := range changes {
+			p.from.Exec(t, "ALTER SYSTEM "+change)
+		}
+		p.from.Exec(t, "SELECT pg_reload_conf()")
+	}
+	configure("SET synchronous_commit = local", "SET synchronous_standby_names = missing")
+	defer configure("RESET synchronous_commit", "RESET synchronous_standby_names") // the server is shared
+	request := func(table string) {
+		p.call("POST", "/connectors/"+p.source["name"]+"/compare", report.Compare{Tables: []string{p.space + "." + table}})
+	}
+	backends := func(where string) [][]string {
+		return p.from.Rows(t, "SELECT query_start FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND "+where)
+	}
+	request("large")
+	await(t, func() bool { return len(backends(`query LIKE '%"large"%LIMIT 10'`)) > 0 }, "the large table's pass")
+	session := p.from.Session(t)
+	var writer sync.WaitGroup
+	writing, stop := context.WithCancel(t.Context())
+	writer.Go(func() {
+		for err := error(nil); err == nil && writing.Err() == nil; { // until the server has reloaded its settings
+			_, err = session.Try("SET synchronous_commit = on; UPDATE leaf SET n = n + 1 WHERE id = 1")
+		}
+	})
+	release := sync.OnceFunc(func() {
+		stop()
+		configure("RESET synchronous_standby_names")
+		writer.Wait()
+	})
+	defer release()
+	await(t, func() bool { return len(backends("wait_event = 'SyncRep'")) > 0 }, "the commit to wait")
+	p.compares(1, map[string]string{"u": "differs*1 different"})
+
+	looks := map[string]bool{}
+	since := p.from.Rows(t, "SELECT now()")[0][0]
+	request("t")
+	await(t, func() bool {
+		for _, row := range backends("query LIKE '%FROM pg_locks%' AND query_start > '" + since + "'") {
+			looks[row[0]] = true
+		}
+		return len(looks) >= 2
+	}, "the comparison to wait")
+	release()
+	p.compares(0, map[string]string{"t": "equal"})
 }

@@ -58,7 +58,7 @@ func (l *Log) poll(ctx context.Context, at uint64) (err error) {
 	if err := s.saveOutcomes(ctx); err != nil {
 		return err
 	}
-	if err := s.serveCall(ctx); err != nil {
+	if err := s.serveCalls(ctx); err != nil {
 		return err
 	}
 	if s.changed && len(s.pending()) > 0 {

@@ -5,7 +5,6 @@ package capture
 // message.key.columns, skipped.operations and the lists of tables show in their effects instead.
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -55,6 +54,7 @@ func (s *source) compareSettings() {
 		if s.reader == nil || !p.covers() || !s.settings.Takes(n) {
 			continue
 		} else if was == nil {
+			s.upgradeDeadline = s.task.Now().Add(upgradeFlushTime)
 			if p.Unverified, p.unsaved = s.comparer != nil, true; s.viewsMissPrepared() {
 				p.ViewAt = max(p.ViewAt, unknownView)
 			}
@@ -65,14 +65,14 @@ func (s *source) compareSettings() {
 				continue
 			}
 			if p.unsaved = true; slices.Contains(p.Key, column) {
-				p.Omitted = cmp.Or(p.Omitted, reshaped)
+				p.addOmission(reshaped)
 			} else {
 				p.Gap = p.Plus(Gap{Why: fmt.Sprintf("the settings that mask or exclude column %q have changed", column)})
 			}
 		}
 		if was.Topic != is.Topic || was.Records != is.Records {
-			p.Omitted, p.unsaved = cmp.Or(p.Omitted, reshaped), true
-			if p.Topics == nil {
+			p.addOmission(reshaped)
+			if p.unsaved = true; p.Topics == nil {
 				p.Topics = []string{was.Topic}
 			}
 			s.leaveTopics(p)

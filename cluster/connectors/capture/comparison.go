@@ -12,7 +12,7 @@ package capture
 //   - a transaction that is in the log before it is visible. So the pass waits for those, and looks at the suspect keys a second time;
 //   - DDL, a truncation or a snapshot. So the catalog is read afterwards, and the pass is void if the table's sync state has changed.
 //
-// comparison_schedule.go decides which table is next, and stores the results.
+// comparison_schedule.go decides which table is next, and comparison_result.go what follows from a pass.
 
 import (
 	"context"
@@ -32,7 +32,9 @@ import (
 
 const (
 	chunkRows = 1000
-	largeRows = 200_000
+	// largeRows and shortPassTime bound a pass in the short lane.
+	largeRows     = 200_000
+	shortPassTime = time.Minute
 	// maxUnorderedRows bounds the one statement that reads a table which cannot be read in chunks.
 	maxUnorderedRows = 200_000
 	// ChunkTimeout bounds the statement that reads a chunk, and so the time for which it keeps DDL waiting.
@@ -54,8 +56,9 @@ const keyReselect = "reselect.unavailable.values"
 type Comparable interface {
 	// OpenChunks opens a connection of its own. It may be called at any time after Connect.
 	OpenChunks(ctx context.Context) (ChunkReader, error)
-	// Undecided names the transactions that may be in the log although their changes are not visible. It is called from within Follow.
-	Undecided(ctx context.Context) ([]string, error)
+	// Undecided names the transactions that may be in the log although their changes of a table are not visible. It is called from
+	// within Follow.
+	Undecided(ctx context.Context, n Name) ([]string, error)
 }
 
 // ChunkReader reads tables as they are now, with one transaction for each statement. Its other methods are those of View and Database.
@@ -108,8 +111,8 @@ type incomparable string
 func (e incomparable) Error() string { return string(e) }
 
 var (
-	errAltered  = errors.New("it was altered, truncated or read again during the comparison")
-	errDeferred = errors.New("a more urgent comparison comes first")
+	errAltered = errors.New("it was altered, truncated or read again during the comparison")
+	errLarge   = errors.New("it takes too long for the short lane")
 )
 
 // pass is one comparison of one slice.
@@ -133,7 +136,18 @@ type passResult struct {
 	rows int64
 }
 
+// comparePass may return unconfirmed findings with an error.
 func (s *source) comparePass(ctx context.Context, job comparisonJob) (r passResult, err error) {
+	if job.lane == capturestate.ShortLane {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, shortPassTime)
+		defer func() {
+			if err != nil && ctx.Err() != nil {
+				err = errLarge
+			}
+			cancel()
+		}()
+	}
 	defer func() {
 		if reason := recover(); reason != nil { // libraries trust what the server sends
 			err = fmt.Errorf("what the database has sent cannot be read: %v", reason)
@@ -150,7 +164,7 @@ func (s *source) comparePass(ctx context.Context, job comparisonJob) (r passResu
 	if err := p.prepare(ctx); err != nil {
 		return r, err
 	}
-	topicID, keys := s.topicID(p.topic), newSlice(job.first, s.settings.Int(keyComparePass))
+	topicID, keys := s.topicID(p.topic), newSlice(job.before.Next, s.settings.Int(keyComparePass))
 	r, suspects, err := p.look(ctx, keys)
 	if err != nil || len(suspects) == 0 {
 		return r, err
@@ -160,8 +174,12 @@ func (s *source) comparePass(ctx context.Context, job comparisonJob) (r passResu
 	}
 	keys.rows, keys.only = map[uint64]comparedRow{}, suspects
 	second, _, err := p.look(ctx, keys)
-	if r.findings, r.last = second.findings, second.last; err != nil || !r.differs() {
+	if err != nil {
 		return r, err
+	}
+	second.Incomplete = second.Incomplete || r.Incomplete
+	if r.findings, r.last = second.findings, second.last; !r.differs() {
+		return r, nil
 	}
 	if topicID != s.topicID(p.topic) {
 		return r, errors.New("its topic was created or deleted during the comparison")
@@ -177,8 +195,8 @@ func (p *pass) prepare(ctx context.Context) (err error) {
 	if p.table, err = p.db.Table(ctx, p.name); err != nil {
 		return err
 	}
-	if p.urgency == capturestate.Urgent && p.table.EstimatedRows > largeRows {
-		return errDeferred // smaller tables come first
+	if p.outgrowsLane(p.table.EstimatedRows) {
+		return errLarge
 	}
 	sample := Chunk{Limit: 1, Order: Unordered}
 	if err := p.db.ScanChunk(ctx, p.table, sample, p.routeRow); err != nil {
@@ -266,7 +284,7 @@ func (p *pass) look(ctx context.Context, keys *slice) (r passResult, suspects ma
 	trimmed, err := p.replayer.Replay(ctx, p.topic, func(r *capturestate.Replayed) error {
 		topic.apply(r)
 		if records++; records%(chunkRows*recordsPerRow) == 0 {
-			return p.pause(ctx, chunkRows, 0)
+			return p.pause(ctx, keys, chunkRows, 0)
 		}
 		return nil
 	})
@@ -340,7 +358,7 @@ func (p *pass) readChunk(ctx context.Context, keys *slice, c Chunk) (rows int, l
 	}); err != nil {
 		return rows, nil, err
 	}
-	return rows, last, p.pause(ctx, weight, time.Since(began)) // so that a slow database is idle at least half of the time
+	return rows, last, p.pause(ctx, keys, weight, time.Since(began)) // so that a slow database is idle at least half of the time
 }
 
 // noteFields learns which columns the table has. Those that were dropped are still in earlier records.
@@ -367,9 +385,9 @@ func cloneRow(row Row) (c Row) {
 }
 
 // pause keeps to the rate after some rows.
-func (p *pass) pause(ctx context.Context, rows int, atLeast time.Duration) error {
-	if p.outranked() {
-		return errDeferred
+func (p *pass) pause(ctx context.Context, keys *slice, rows int, atLeast time.Duration) error {
+	if p.outgrowsLane(int64(len(keys.rows) + keys.largeFields)) { // the estimate may be missing
+		return errLarge
 	}
 	allowed := time.Duration(rows) * time.Second / time.Duration(p.settings.Int(keyCompareRate))
 	err := backoff.Sleep(ctx, max(atLeast, allowed-time.Since(p.paced)))
@@ -377,10 +395,8 @@ func (p *pass) pause(ctx context.Context, rows int, atLeast time.Duration) error
 	return err
 }
 
-// outranked reports whether the pass has to make way.
-func (p *pass) outranked() bool {
-	requested := latestRequest(p.comparer.Requests()) != p.latestRequest
-	return p.comparer.Turn.Outranks(p.urgency) || requested && p.urgency < capturestate.Urgent
+func (p *pass) outgrowsLane(rows int64) bool {
+	return p.lane == capturestate.ShortLane && rows > largeRows
 }
 
 // catchUp waits until the topics have all that the database has committed so far.
@@ -406,7 +422,7 @@ func (p *pass) awaitVisible(ctx context.Context) error {
 		var now []string
 		var failed error
 		if err := p.betweenTransactions(ctx, true, func(ctx context.Context) error {
-			now, failed = p.source.db.(Comparable).Undecided(ctx)
+			now, failed = p.source.db.(Comparable).Undecided(ctx, p.name)
 			return nil
 		}); err != nil {
 			return false, err
@@ -451,8 +467,6 @@ func (p *pass) await(ctx context.Context, limit time.Duration, late string, hold
 			return errors.New(late)
 		case err != nil:
 			return err
-		case p.outranked():
-			return errDeferred
 		}
 		_ = policy.Wait(bounded, attempt) // the next round notices the end of the context
 	}

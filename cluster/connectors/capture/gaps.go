@@ -37,9 +37,15 @@ type Gap struct {
 	Removed bool   `json:"removed,omitempty"` // a snapshot needs a truncation, as after rows were deleted or got other keys
 }
 
-// Plus merges two gaps. It keeps the reason that needs more repair, or else the first.
+// Plus merges two gaps. It keeps the reason that needs more repair, or else the first. foundDifferent gives way to any other reason,
+// since a later comparison may clear it.
 func (g Gap) Plus(other Gap) Gap {
-	if g.Why == "" || other.Removed && !g.Removed {
+	switch removed := g.Removed || other.Removed; {
+	case g.Why == foundDifferent && other.Why != "":
+		return Gap{other.Why, removed}
+	case other.Why == foundDifferent && g.Why != "":
+		return Gap{g.Why, removed}
+	case g.Why == "", other.Removed && !g.Removed:
 		return other
 	}
 	return g
@@ -210,11 +216,9 @@ func (s *source) dismiss(ctx context.Context) error {
 	for _, n := range Sorted(s.tables) {
 		p := s.tables[n]
 		if r := s.task.Snapshots[n.String()]; r.Dismiss && r.ID != p.Request {
-			p.Tolerated = p.Tolerated || p.Why != "" || p.Stale || p.Unread || p.Omitted != "" || p.Unverified
-			p.Comparing = partialComparison{}
+			p.acceptDifferences()
 			p.Gap, p.Stale, p.Request, p.Accepted = Gap{}, false, r.ID, p.Partial
 			p.dismissFormer()
-			p.Unverified = false
 			p.NewKey, p.Unread, p.Omitted, p.ReadMs = false, false, "", s.task.Now().UnixMilli()
 			if err := s.save(ctx, n); err != nil {
 				return err

@@ -90,7 +90,8 @@ func (s *source) loadTables(from connect.Resume) (progresses, error) {
 		if n.Space == "" {
 			p.Marker = p.version
 		} else if m := tables[Name{Table: s.settings.Topic(n)}]; m != nil && m.version > p.Marker {
-			p.Omitted, p.Marker = cmp.Or(p.Omitted, m.Omitted), m.version
+			p.addOmission(m.Omitted)
+			p.Marker = m.version
 		}
 		s.observer.marker = max(s.observer.marker, p.Marker+1)
 	}
@@ -174,9 +175,17 @@ func (s *source) saveOutcomes(ctx context.Context) error {
 // omit records that the settings have kept a change of a table from its topic.
 func (s *source) omit(ctx context.Context, n Name, why string) error {
 	p := s.tables[n]
-	if p == nil || p.Omitted != "" || why == "" {
+	if p == nil || !p.addOmission(why) {
 		return nil
 	}
-	p.Omitted = why
 	return s.save(ctx, n)
+}
+
+// addOmission keeps the first reason, and reports whether that is why. unproven gives way, since a comparison may clear it.
+func (p *progress) addOmission(why string) bool {
+	first := why != "" && (p.Omitted == "" || p.Omitted == unproven)
+	if first {
+		p.Omitted = why
+	}
+	return first
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/origin"
 )
@@ -56,8 +57,9 @@ type progress struct {
 	readKey  []string // of this attempt's last snapshot
 	futile   int      // consecutive snapshots for a new key that have found readKey again
 
-	large    bool // its urgent comparisons follow those of other tables
-	failures int  // of the current pass of its comparison
+	lane            capturestate.Lane // of its comparison
+	failures        int               // of the current pass of its comparison
+	unsettledRounds int               // consecutive comparisons that have left it unsettled
 }
 
 func (n Name) where() string {

@@ -1,9 +1,6 @@
 package capture
 
-import (
-	"cmp"
-	"context"
-)
+import "context"
 
 // rowsRemain is a syncState.Omitted.
 const rowsRemain = "its snapshot began without a truncation, so SQL still finds the rows that were gone by then"
@@ -23,7 +20,9 @@ func (s *source) noteRemainingRows(ctx context.Context, n Name, removed bool) er
 		if used, err := s.topicUsed(ctx, topic); err != nil {
 			return err
 		} else if used {
-			p.Omitted = cmp.Or(p.Omitted, rowsRemain)
+			if removed || p.Omitted != unproven { // else a comparison may still find that no row remains
+				p.addOmission(rowsRemain)
+			}
 			return nil
 		}
 	}

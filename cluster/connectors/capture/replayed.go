@@ -15,6 +15,7 @@ package capture
 import (
 	"maps"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
@@ -269,15 +270,24 @@ func (p *replay) replace(key uint64, r *capturestate.Replayed, o recordOrigin, r
 	p.put(key, c)
 }
 
+// lacks reports whether a partition has lost records that are later than the last truncation.
+func (p *replay) lacks(trimmed []bool, n int) bool {
+	return n < len(trimmed) && trimmed[n] && !p.whole[record.Partition(n)]
+}
+
+func (p *replay) anyLacks(trimmed []bool) bool {
+	for n := range trimmed {
+		if p.lacks(trimmed, n) {
+			return true
+		}
+	}
+	return false
+}
+
 // doubt returns why the two sides of a key may disagree although capture has missed nothing, or "".
 func (p *replay) doubt(c comparedRow, trimmed []bool) string {
-	lacks := func(n int) bool { return n < len(trimmed) && trimmed[n] && !p.whole[record.Partition(n)] }
-	anyLacks := false
-	for n := range trimmed {
-		anyLacks = anyLacks || lacks(n)
-	}
 	// The deleted records may have had a row, a later record of a key that has moved, or a truncation.
-	mayBeDeleted := !c.is(rowRecorded) || c.is(rowDisplaced|rowMoved) || c.partition > 0 && c.table == 0 && lacks(0)
+	mayBeDeleted := !c.is(rowRecorded) || c.is(rowDisplaced|rowMoved) || c.partition > 0 && c.table == 0 && p.lacks(trimmed, 0)
 	truncatedByOther := p.truncation != nil && p.truncation.flags != 0 && !c.is(rowRecorded)
 	switch {
 	case c.is(rowRepeated):
@@ -286,7 +296,7 @@ func (p *replay) doubt(c comparedRow, trimmed []bool) string {
 		return "it shares its topic with another table or writer"
 	case p.illegible:
 		return "the converters cannot read some records of its topic"
-	case anyLacks && mayBeDeleted:
+	case p.anyLacks(trimmed) && mayBeDeleted:
 		return "retention or a trim has deleted records of its topic"
 	case c.is(rowUnknown), c.is(rowPartial) && c.is(rowMoved):
 		return "its topic lacks large values that an update has left out, or the order of a key's records"
@@ -300,16 +310,50 @@ type findings struct {
 	Surplus   int64  `json:"surplus,omitempty"`
 	Different int64  `json:"different,omitempty"`
 	Doubt     string `json:"doubt,omitempty"` // why other keys cannot be compared
+	// Sample has the lowest fingerprints of the differences, ascending.
+	Sample []uint32 `json:"sample,omitempty"`
+	// Incomplete means that an earlier difference may be out of sight: views keep the rows of deleted records, and a recent record need
+	// not replace a whole row.
+	Incomplete bool `json:"incomplete,omitempty"`
 }
+
+// maxSample bounds findings.Sample.
+const maxSample = 100
 
 func (f findings) differs() bool { return f.Missing+f.Surplus+f.Different > 0 }
 
+// plus adds the findings for other keys.
+func (f findings) plus(g findings) findings {
+	return findings{
+		Missing: f.Missing + g.Missing, Surplus: f.Surplus + g.Surplus, Different: f.Different + g.Different, Doubt: max(f.Doubt, g.Doubt),
+		Sample: lowest(slices.Concat(f.Sample, g.Sample)), Incomplete: f.Incomplete || g.Incomplete,
+	}
+}
+
+func lowest(fingerprints []uint32) []uint32 {
+	slices.Sort(fingerprints)
+	return slices.Clone(fingerprints[:min(len(fingerprints), maxSample)])
+}
+
+// exceeds reports whether f has a difference that known lacks. Beyond a full sample, only the counts tell.
+func (f findings) exceeds(known findings) bool {
+	unknown := func(fingerprint uint32) bool {
+		place, found := slices.BinarySearch(known.Sample, fingerprint)
+		return !found && place < maxSample
+	}
+	return f.Missing > known.Missing || f.Surplus > known.Surplus || f.Different > known.Different || slices.ContainsFunc(f.Sample, unknown)
+}
+
 // judge returns the findings, and the keys that are not equal.
 func (p *replay) judge(trimmed []bool) (f findings, suspects map[uint64]bool) {
-	suspects = map[uint64]bool{}
+	suspects, f.Incomplete = map[uint64]bool{}, p.anyLacks(trimmed)
 	for key, c := range p.rows {
 		equal, unrelated := c.table == c.topic && !c.is(rowRepeated), c.table == 0 && c.is(rowOfOther)
-		if equal || unrelated || c.is(rowChanged) {
+		if equal || unrelated {
+			continue
+		}
+		if c.is(rowChanged) {
+			f.Incomplete = f.Incomplete || c.is(rowCounted|rowPartial|rowUnknown)
 			continue
 		}
 		suspects[key] = true
@@ -317,6 +361,7 @@ func (p *replay) judge(trimmed []bool) (f findings, suspects map[uint64]bool) {
 		switch doubt := p.doubt(c, trimmed); {
 		case doubt != "":
 			f.Doubt = max(f.Doubt, doubt) // independent of the map's order
+			continue
 		case c.is(rowCounted):
 			f.Missing, f.Surplus = f.Missing+max(0, -surplus), f.Surplus+max(0, surplus)
 		case c.topic == 0:
@@ -326,7 +371,10 @@ func (p *replay) judge(trimmed []bool) (f findings, suspects map[uint64]bool) {
 		default:
 			f.Different++
 		}
+		// The hash of a row is a sum over its fields, so those on which both sides agree cancel out.
+		f.Sample = append(f.Sample, uint32((key+c.topic-c.table)>>32))
 	}
+	f.Sample = lowest(f.Sample)
 	return f, suspects
 }
 

@@ -79,6 +79,10 @@ func (s *source) snapshot(ctx context.Context) error {
 	s.catalog = nil       // it is older than the initial facts of these tables
 	s.publishScans(names) // the view may have to wait for open transactions
 	s.publish()
+	// Readers are told of the snapshot before its truncations are written, provided that Read returns those after the checkpoint.
+	if err := s.queue.await(ctx, func() bool { return s.queue.checkpoint == nil }); err != nil {
+		return err
+	}
 	view, catalog, err := s.freeze(ctx, names)
 	if err != nil {
 		return err
@@ -270,9 +274,9 @@ func (s *source) begin(n Name, anew bool, catalog *Catalog) (truncate, changed b
 	// A user who requests a snapshot has been told to empty the copies.
 	p.Stale = withheld || !asked && anew && !s.truncates()
 	p.Gap, p.Facts, p.Request, p.Unread = Gap{}, catalog.Tables[n], r.ID, false
-	p.Comparing, p.Tolerated = partialComparison{}, false
+	p.Comparing, p.Known, p.Tolerated = partialComparison{}, findings{}, false
 	if anew && s.truncates() {
-		p.Omitted, p.Unverified = "", false
+		p.Omitted, p.Unverified, p.Suspected = "", false, false
 	}
 	s.takeDefinition(p, catalog.Definitions[n])
 	p.NewKey = p.NewKey || withheld && newKey // for the header of the later truncation

@@ -101,8 +101,9 @@ func (s *source) Open(ctx context.Context, from connect.Resume) (err error) {
 	s.db.Durable(s.at.At[0])
 	s.durable.Store(s.at.At[0])
 	if s.comparer != nil && !s.task.Preview {
-		s.upgradeDeadline = s.task.Now().Add(upgradeFlushTime)
-		s.running.Go(func() { s.compareTables(ctx) })
+		for lane := range capturestate.Lanes {
+			s.running.Go(func() { s.compareTables(ctx, lane) })
+		}
 	}
 	s.running.Go(func() {
 		defer func() {

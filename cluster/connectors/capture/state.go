@@ -85,9 +85,8 @@ func (s *source) tableWarnings(n Name, p *progress) (all []string) {
 				n, why, s.command(n.String())))
 		}
 	}
-	if _, there := s.ids[n]; there && p.Unverified {
-		all = append(all, fmt.Sprintf("table %q is being compared with its topic after an upgrade: wait for that, or accept it "+
-			"with %s --dismiss", n, s.command(n.String())))
+	if _, there := s.ids[n]; there && p.unsettled() {
+		all = append(all, s.unsettledWarning(n, p))
 	}
 	if p.Unread {
 		all = append(all, fmt.Sprintf("table %q was captured without a snapshot (snapshot.mode), so its topic lacks the earlier rows: run %s "+

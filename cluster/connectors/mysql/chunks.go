@@ -43,14 +43,12 @@ func (r chunkReader) End(context.Context, bool) (uint64, error) {
 	return end.point().At, nil
 }
 
-// Undecided implements capture.Comparable with the prepared XA transactions.
-func (d *database) Undecided(context.Context) (ids []string, _ error) {
-	a, err := d.control.ask("XA RECOVER")
+// Undecided implements capture.Comparable with the prepared XA transactions. One that this attempt has not read may have changed any
+// table.
+func (d *database) Undecided(_ context.Context, n capture.Name) ([]string, error) {
+	ids, err := d.recoverXA()
 	if code(err) != 0 { // MySQL asks for a privilege; those that this attempt has read remain
-		return slices.Collect(maps.Keys(d.prepared)), nil
+		ids, err = slices.Collect(maps.Keys(d.prepared)), nil
 	}
-	for _, row := range a {
-		ids = append(ids, fmt.Sprintf("%q", row))
-	}
-	return ids, err
+	return slices.DeleteFunc(ids, func(id string) bool { return !d.prepared[id].mayChange(n) }), err
 }

@@ -27,6 +27,8 @@ type prepared struct {
 	tables map[capture.Name]bool
 }
 
+func (p prepared) mayChange(n capture.Name) bool { return p.tables == nil || p.tables[n] }
+
 // preparedWatch waits for the XA transactions that may span a snapshot.
 type preparedWatch struct {
 	due  time.Time       // when to ask for them; zero: there are none
@@ -63,7 +65,18 @@ func (s *stream) xa(ctx context.Context, verb, sql string) error {
 		return s.rolledBack(ctx, p.tables)
 	}
 	g := capture.Gap{Why: "its snapshot may lack an XA transaction that was prepared before it", Removed: true}
-	return s.gapWhere(ctx, g, func(n capture.Name) bool { return p.at < s.log.ViewAt(n) && (p.tables == nil || p.tables[n]) })
+	return s.gapWhere(ctx, g, func(n capture.Name) bool { return p.at < s.log.ViewAt(n) && p.mayChange(n) })
+}
+
+// recoverXA lists the prepared transactions of the whole server, by the IDs that they have in the log.
+func (d *database) recoverXA() (ids []string, _ error) {
+	a, err := d.control.ask("XA RECOVER")
+	for i := range a {
+		id := a.text(i, 3)
+		global := min(len(id), max(0, int(a.number(i, 1))))
+		ids = append(ids, fmt.Sprintf("x'%x',x'%x',%s", id[:global], id[global:], a.text(i, 0)))
+	}
+	return ids, err
 }
 
 // watchPrepared runs between transactions.
@@ -73,7 +86,7 @@ func (s *stream) watchPrepared(ctx context.Context) error {
 		return nil
 	}
 	if w.open == nil {
-		a, err := s.d.control.ask("XA RECOVER")
+		ids, err := s.d.recoverXA()
 		if code(err) != 0 { // the server refuses it, so each unknown commit stays a gap
 			w.due = time.Time{}
 			return nil
@@ -81,10 +94,8 @@ func (s *stream) watchPrepared(ctx context.Context) error {
 			return fmt.Errorf("list the prepared XA transactions: %w", err)
 		}
 		w.open = map[string]bool{}
-		for i := range a {
-			id := a.text(i, 3)
-			global := min(len(id), max(0, int(a.number(i, 1))))
-			w.open[fmt.Sprintf("x'%x',x'%x',%s", id[:global], id[global:], a.text(i, 0))] = true
+		for _, id := range ids {
+			w.open[id] = true
 		}
 		if w.end, err = s.d.End(ctx, true); err != nil {
 			return err

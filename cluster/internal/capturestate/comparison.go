@@ -1,9 +1,6 @@
 package capturestate
 
-import (
-	"context"
-	"sync/atomic"
-)
+import "context"
 
 // The results of a comparison of a table with its topic.
 const (
@@ -23,31 +20,28 @@ type Comparison struct {
 // ComparisonRequests holds the number of the latest request for a comparison, by SCHEMA.TABLE. Numbers rise. It is immutable.
 type ComparisonRequests map[string]uint64
 
-// Urgency says which comparison makes way for which.
-type Urgency int
+// Lane separates the passes of comparisons by their length, so that a small table never waits for a large one.
+type Lane int
 
-// The urgencies, ascending.
+// The lanes, and their number.
 const (
-	Periodic    Urgency = iota
-	UrgentLarge         // somebody waits for it, but it takes long anyway
-	Urgent
+	ShortLane Lane = iota
+	LongLane
+	Lanes
 )
 
-// Turn lets one comparison at a time run on a node, which bounds their memory. It is safe for concurrent use.
-type Turn struct {
-	taken   chan struct{}
-	waiting [Urgent + 1]atomic.Int64
-}
+// Turn lets one pass at a time run in each lane of a node, which bounds their memory. It is safe for concurrent use.
+type Turn struct{ taken [Lanes]chan struct{} }
 
 // NewTurn returns a turn that nobody has.
-func NewTurn() *Turn { return &Turn{taken: make(chan struct{}, 1)} }
+func NewTurn() *Turn {
+	return &Turn{[Lanes]chan struct{}{make(chan struct{}, 1), make(chan struct{}, 1)}}
+}
 
-// Take blocks until the caller has the turn, or ctx ends.
-func (t *Turn) Take(ctx context.Context, u Urgency) error {
-	t.waiting[u].Add(1)
-	defer t.waiting[u].Add(-1)
+// Take blocks until the caller has the turn, or ctx ends. Callers get it in the order of their calls.
+func (t *Turn) Take(ctx context.Context, l Lane) error {
 	select {
-	case t.taken <- struct{}{}:
+	case t.taken[l] <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
@@ -55,14 +49,4 @@ func (t *Turn) Take(ctx context.Context, u Urgency) error {
 }
 
 // Release follows a successful Take.
-func (t *Turn) Release() { <-t.taken }
-
-// Outranks reports whether a more urgent comparison waits.
-func (t *Turn) Outranks(u Urgency) bool {
-	for u++; u <= Urgent; u++ {
-		if t.waiting[u].Load() > 0 {
-			return true
-		}
-	}
-	return false
-}
+func (t *Turn) Release(l Lane) { <-t.taken[l] }

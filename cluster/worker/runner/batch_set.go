@@ -80,7 +80,9 @@ type followed struct {
 	index    int
 }
 
-func (l *batchSet) empty() bool { return len(l.byPartition) == 0 && l.moves.Len() == 0 }
+func (l *batchSet) empty() bool {
+	return len(l.byPartition) == 0 && l.moves.Len() == 0 && l.checkpoint == nil
+}
 
 func (l *batchSet) full() bool {
 	return l.bytes+moveBytes*l.moves.Len() >= cmp.Or(l.limit, batchSetBytes)

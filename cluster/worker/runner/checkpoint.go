@@ -51,7 +51,12 @@ func (r *source) handOverCheckpoint() {
 		c.Tables[i].Warnings = r.shown(slices.Concat(c.Tables[i].Warnings, ofAll))
 	}
 	r.handoff.enter().checkpoint = c
-	r.handoff.leave()
+	defer r.handoff.leave()
+	// Readers must learn of a snapshot before its truncation is written, so later records go into another batchSet.
+	inSnapshot := func(t capturestate.SourceTable) bool { return t.Snapshot }
+	if r.encoder.capture != nil && slices.ContainsFunc(c.Tables, inSnapshot) {
+		_, _ = r.handoff.awaitEmpty() // acknowledge returns the writer's error
+	}
 }
 
 // checkpoint returns nil if none is due. For a plugin without tables, it only shows that neither Read nor the writer hangs.

@@ -1,0 +1,184 @@
+package capture
+
+// What a comparison means for the readers of a table:
+//
+//	it has found                            readers are told           until
+//	a new difference, at two looks          it differs                 a snapshot, --dismiss, or a comparison that finds it equal
+//	a new difference, and then failed       it may differ              a comparison ends, which is tried with backoff
+//	no proof of equality after an upgrade   it may differ (unproven)   as for a difference
+//	only failures after an upgrade          it is being compared       as for a failure
+//
+// A difference is new unless it is among comparisonState.Known. So --dismiss accepts the differences of that time, and no later ones.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
+)
+
+// maxPassFailures is how often a pass may fail before its comparison ends.
+const maxPassFailures = 3
+
+// unproven is a syncState.Omitted. Release 0.3.0 did not notice a new key, a replaced column, changed settings, a start-over, or a
+// truncation in a shared topic.
+const unproven = "an earlier release captured it, which missed some changes of keys, columns and settings, and a comparison at the " +
+	"upgrade could not prove them equal"
+
+// foundDifferent is a Gap.Why.
+const foundDifferent = "a comparison has found missing, surplus or different rows, as after a change that the database did not log"
+
+// convertingTransform matches the types of transforms, beside those of staticTransform, that treat all records of a row alike.
+var convertingTransform = regexp.MustCompile(`(Cast|TimestampConverter|Flatten)(\$Key|\$Value)?$`)
+
+// excuse returns why a table may differ from its topic although capture has missed nothing, or "".
+func (s *source) excuse(p *progress) string {
+	unpredictable := func(alias string) bool {
+		c := s.settings.Below("transforms." + alias + ".")
+		kind := strings.TrimSpace(c["type"])
+		return c["predicate"] != "" || !staticTransform.MatchString(kind) && !convertingTransform.MatchString(kind)
+	}
+	switch {
+	case slices.ContainsFunc(s.settings.List("transforms"), unpredictable):
+		return "a transform or a predicate may treat a change differently from the row that it leaves"
+	case len(p.Partial) > 0:
+		return p.Partial[0]
+	}
+	return ""
+}
+
+// endPass stores the outcome of a pass.
+func (s *source) endPass(ctx context.Context, job comparisonJob, r passResult, failure error) error {
+	n, p := job.name, s.tables[job.name]
+	if _, there := s.ids[n]; !there || s.isPending(n) || p.Comparing.Starts == 0 { // a snapshot ends a comparison
+		return nil
+	}
+	if r.differs() && failure == nil && p.version != job.version {
+		failure = errAltered
+	}
+	if errors.Is(failure, errLarge) {
+		p.lane, p.Comparing = capturestate.LongLane, job.before
+		return nil
+	}
+	found, excuse := p.Comparing.plus(r.findings), s.excuse(p)
+	isNew := r.differs() && excuse == "" && !s.expectsDifference(n, p) && found.exceeds(p.Known)
+	if failure != nil {
+		why, permanent := errors.AsType[incomparable](failure)
+		if p.failures++; !permanent && p.failures < maxPassFailures {
+			return nil
+		}
+		p.Suspected, p.Comparing.Request = p.Suspected || isNew, job.request
+		return s.conclude(ctx, n, ending{stopped: s.comparer.Scrub(cmp.Or(string(why), failure.Error())), transient: !permanent})
+	}
+	if r.differs() && excuse != "" {
+		return s.conclude(ctx, n, ending{stopped: excuse})
+	}
+	if p.Comparing.findings = found; isNew {
+		s.task.Logger.Warn("table differs from its topic", "topic", s.settings.Topic(n))
+		p.Gap = p.Plus(Gap{Why: foundDifferent, Removed: found.Surplus > 0})
+	}
+	if r.last == math.MaxUint64 {
+		return s.conclude(ctx, n, ending{rows: r.rows})
+	}
+	p.Comparing.Next, p.Comparing.Starts, p.failures = r.last+1, 0, 0
+	return s.save(ctx, n)
+}
+
+// expectsDifference reports whether a table's readers have another warning that explains a difference, or a user has just dismissed one.
+func (s *source) expectsDifference(n Name, p *progress) bool {
+	return p.Tolerated || p.Unverified || p.Unread || p.Omitted != "" && p.Omitted != unproven || len(s.databaseWarnings(n)) > 0
+}
+
+// ending is how a comparison has ended.
+type ending struct {
+	rows      int64
+	stopped   string // why it has not covered all keys, or ""
+	transient bool   // another try may cover them
+}
+
+func (e ending) describe(f findings) (result, detail string) {
+	switch doubt := cmp.Or(e.stopped, f.Doubt); {
+	case f.differs():
+		detail = fmt.Sprintf("rows in the topic: %d missing, %d surplus, %d different", f.Missing, f.Surplus, f.Different)
+		if doubt != "" {
+			detail += "; others cannot be compared: " + doubt
+		}
+		return capturestate.Differs, detail
+	case doubt != "":
+		return capturestate.Incomparable, doubt
+	case e.rows == 1:
+		return capturestate.Equal, "1 row"
+	}
+	return capturestate.Equal, fmt.Sprintf("%d rows", e.rows)
+}
+
+// conclude ends a comparison.
+func (s *source) conclude(ctx context.Context, n Name, e ending) error {
+	p := s.tables[n]
+	c := p.Comparing
+	result, detail := e.describe(c.findings)
+	if dismissed := p.Why == "" && p.Omitted == "" && (p.Tolerated || !c.exceeds(p.Known)); dismissed && c.differs() {
+		detail += "; readers are not warned, because of --dismiss"
+	}
+	s.task.Logger.Info("table was compared with its topic", "topic", s.settings.Topic(n), "result", result, "detail", detail)
+	p.Compared = capturestate.Comparison{Result: result, Detail: detail, EndedMs: s.task.Now().UnixMilli(), Request: c.Request}
+	// A warning of the database ends by itself, and the differences that it has explained are new then.
+	if e.stopped == "" && (p.Tolerated || !c.differs() || len(s.databaseWarnings(n)) == 0) {
+		p.Known, p.Tolerated = c.findings, false
+	}
+	p.Suspected = p.Suspected && e.stopped != ""
+	p.Comparing, p.lane, p.failures = partialComparison{}, capturestate.ShortLane, 0
+	switch {
+	case result == capturestate.Equal:
+		if p.Unverified = false; !c.Incomplete {
+			p.clearRefuted()
+		}
+	case p.Unverified && e.transient && !c.differs():
+		p.Comparing, p.Comparing.Starts = c, 0 // the next try keeps the finished passes
+	case p.Unverified:
+		p.Omitted, p.Unverified = cmp.Or(p.Omitted, unproven), false
+	}
+	if p.unsettledRounds++; !p.unsettled() {
+		p.unsettledRounds = 0
+	}
+	return s.save(ctx, n)
+}
+
+// clearRefuted ends the warnings of earlier comparisons.
+func (p *progress) clearRefuted() {
+	if p.Why == foundDifferent {
+		p.Gap = Gap{}
+	}
+	if p.Omitted == unproven {
+		p.Omitted = ""
+	}
+}
+
+// acceptDifferences belongs to --dismiss, before that clears the other warnings.
+func (p *progress) acceptDifferences() {
+	ofComparison := p.Why == foundDifferent || p.Omitted == unproven
+	ofOtherCause := p.Why != "" && p.Why != foundDifferent || p.Omitted != "" && p.Omitted != unproven || p.Stale || p.Unread
+	counted := p.Known.differs() && !p.Comparing.exceeds(p.Known)
+	p.Tolerated = p.Tolerated || ofOtherCause || p.unsettled() || ofComparison && !counted
+	p.Comparing, p.Unverified, p.Suspected = partialComparison{}, false, false
+}
+
+// unsettled reports whether a table's readers are warned until a comparison has ended without a failure.
+func (p *progress) unsettled() bool { return p.Unverified || p.Suspected }
+
+func (s *source) unsettledWarning(n Name, p *progress) string {
+	state := "is being compared with its topic after an upgrade"
+	if p.Suspected {
+		state = "may differ from its topic: a comparison could not confirm a difference, and is repeated"
+	}
+	if p.Compared.Result != "" {
+		state += " (the last try: " + p.Compared.Detail + ")"
+	}
+	return fmt.Sprintf("table %q %s: wait for that, or accept it with %s --dismiss", n, state, s.command(n.String()))
+}

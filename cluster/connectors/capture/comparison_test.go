@@ -1,0 +1,209 @@
+package capture
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// schedule is a source whose passes are not run: a test says how each one ends, and what time it is. tests/connect has the real ones.
+type schedule struct {
+	*source
+	t        *testing.T
+	now      time.Time
+	requests capturestate.ComparisonRequests
+	last     [capturestate.Lanes]dueness
+}
+
+type silentDatabase struct{ Database }
+
+func (silentDatabase) Warnings() []string { return nil }
+
+func newSchedule(t *testing.T, tables ...string) *schedule {
+	s := &schedule{t: t, now: time.Unix(1e9, 0), requests: capturestate.ComparisonRequests{}}
+	config, _ := connect.Settle(Keys("1"), connect.Config{"database.hostname": "a"})
+	settings, _ := ReadSettings(config, "schema")
+	task := connect.Task{Config: config, Now: func() time.Time { return s.now }, Logger: slog.New(slog.DiscardHandler)}
+	s.source = NewSource(task, settings, silentDatabase{}).(*source)
+	s.comparer = &capturestate.Comparer{Requests: func() capturestate.ComparisonRequests { return s.requests }, Scrub: strings.Clone}
+	s.tables, s.ids, s.reached = progresses{}, map[Name]string{}, probe{at: s.now, request: 1}
+	for _, table := range tables {
+		p := s.table(table)
+		p.done, p.ReadMs, s.ids[Name{"s", table}] = true, s.now.UnixMilli(), ""
+	}
+	return s
+}
+
+func (s *schedule) table(name string) *progress { return s.tables.of(Name{"s", name}) }
+
+func (s *schedule) request(table string) { s.requests["s."+table] = uint64(s.now.UnixMilli()) }
+
+// pass ends the lane's next pass, and returns its table, or "" if none is due.
+func (s *schedule) pass(lane capturestate.Lane, r passResult, failure error) string {
+	s.t.Helper()
+	s.now = s.now.Add(time.Second)
+	n, why := s.nextComparison(lane, s.last[lane])
+	if why == notDue {
+		return ""
+	}
+	s.last[lane] = why
+	job, _, err := s.beginComparison(s.t.Context(), n)
+	if err := errors.Join(err, s.endPass(s.t.Context(), job, r, failure)); err != nil {
+		s.t.Fatal(err)
+	}
+	return n.Table
+}
+
+// compare requests a comparison of the table t, which has one pass.
+func (s *schedule) compare(f findings, failure error) {
+	s.request("t")
+	for s.pass(capturestate.ShortLane, passResult{findings: f, last: math.MaxUint64}, failure) != "" {
+	}
+}
+
+// warns requires a warning about the table t, or none for "".
+func (s *schedule) warns(want string) {
+	s.t.Helper()
+	if got := strings.Join(s.tableWarnings(Name{"s", "t"}, s.table("t")), "\n"); !strings.Contains(got, want) || want == "" && got != "" {
+		s.t.Fatalf("got %q, want %q", got, want)
+	}
+}
+
+func (s *schedule) dismissWarnings() {
+	s.now = s.now.Add(time.Second)
+	s.task.Snapshots = map[string]connect.Snapshot{"s.t": {ID: uint64(s.now.Unix()), Dismiss: true}}
+	if err := s.dismiss(s.t.Context()); err != nil {
+		s.t.Fatal(err)
+	}
+	s.warns("")
+}
+
+func differing(fingerprints ...uint32) findings {
+	return findings{Different: int64(len(fingerprints)), Sample: lowest(fingerprints)}
+}
+
+var (
+	errTrouble = errors.New("trouble")
+	equalPass  = passResult{last: math.MaxUint64}
+)
+
+// Goal: failures warn only while they last, and hide no difference. Method: after an upgrade, and with unconfirmed findings.
+func TestFailedComparisonIsRepeated(t *testing.T) {
+	for _, upgrade := range []bool{true, false} {
+		s := newSchedule(t, "t")
+		want := "after an upgrade (the last try: trouble)"
+		if !upgrade {
+			s.compare(findings{}, errTrouble)
+			s.warns("")
+			want = "may differ"
+		}
+		s.table("t").Unverified = upgrade
+		s.compare(differing(1), errTrouble)
+		s.warns(want)
+		s.now = s.now.Add(firstRetryDelay)
+		for range maxPassFailures {
+			s.pass(capturestate.ShortLane, passResult{}, errTrouble)
+		}
+		s.now = s.now.Add(firstRetryDelay)
+		s.pass(capturestate.ShortLane, equalPass, nil) // not yet due
+		s.warns(want)
+		s.now = s.now.Add(firstRetryDelay)
+		s.pass(capturestate.ShortLane, equalPass, nil)
+		s.warns("")
+	}
+}
+
+// Goal: equality ends the warnings of comparisons, and no others. Method: each warning alone, and followed by another cause.
+func TestEqualEndsWarnings(t *testing.T) {
+	for _, upgrade := range []bool{true, false} {
+		s, n := newSchedule(t, "t"), Name{"s", "t"}
+		differ := func() {
+			s.table("t").Unverified = upgrade
+			s.compare(findings{Surplus: 1}, nil)
+		}
+		differ()
+		s.compare(findings{Incomplete: true}, nil)
+		s.warns("a comparison")
+		s.compare(findings{}, nil)
+		s.warns("")
+		differ()
+		if err := errors.Join(s.addGap(t.Context(), n, Gap{Why: "a gap"}), s.omit(t.Context(), n, "an omission")); err != nil {
+			t.Fatal(err)
+		}
+		s.compare(findings{}, nil)
+		s.warns("a gap")
+		s.warns("an omission")
+	}
+}
+
+// Goal: --dismiss accepts the differences of its time, and no later ones. Method: they heal, are replaced, and exceed the sample.
+func TestDismissAcceptsKnownDifferences(t *testing.T) {
+	s := newSchedule(t, "t")
+	s.table("t").Gap = Gap{Why: "a gap"}
+	s.dismissWarnings()
+	if s.pass(capturestate.ShortLane, passResult{findings: differing(1, 2), last: math.MaxUint64}, nil) == "" {
+		t.Fatal("the accepted differences are not counted at once")
+	}
+	s.compare(differing(2), nil)
+	s.warns("")
+	s.compare(differing(3), nil)
+	s.warns(foundDifferent)
+	var many []uint32
+	for i := range uint32(2 * maxSample) {
+		many = append(many, i)
+	}
+	s.compare(differing(many...), nil)
+	s.dismissWarnings()
+	s.compare(differing(many[1:]...), nil)
+	s.warns("")
+	s.compare(differing(append(many[1:], 999)...), nil)
+	s.warns(foundDifferent)
+}
+
+// Goal: no comparison starves, and a flush waits for no long one. Method: a large table is upgraded, and requested before each pass,
+// while another one is due.
+func TestComparisonsTakeTurns(t *testing.T) {
+	s := newSchedule(t, "t", "daily")
+	s.now = s.now.Add(25 * time.Hour)
+	s.table("t").Unverified, s.upgradeDeadline = true, s.now.Add(time.Hour)
+	before := s.flushed()
+	for range 2 {
+		s.pass(capturestate.ShortLane, passResult{}, errLarge)
+	}
+	if before != 0 || s.flushed() != 1 {
+		t.Errorf("flushed %d, then %d", before, s.flushed())
+	}
+	var order []string
+	s.last[capturestate.LongLane] = periodic
+	for i := range uint64(4) {
+		s.request("t")
+		order = append(order, s.pass(capturestate.LongLane, passResult{last: i}, nil))
+	}
+	if next := s.table("t").Comparing.Next; fmt.Sprint(order) != "[t daily t daily]" || next != 3 {
+		t.Errorf("%v, and t goes on at %d", order, next)
+	}
+	first := s.table("t").Comparing.Request
+	s.pass(capturestate.LongLane, equalPass, nil)
+	if got := s.table("t").Compared.Request; got != first || s.dueness(Name{"s", "t"}, s.requests) != awaited {
+		t.Errorf("the comparison has answered the request %d, which is later than its first pass", got)
+	}
+}
+
+// Goal: a pass leaves the short lane by the rows that it has, even without an estimate. Method: a slice beyond the bound.
+func TestPassOutgrowsShortLane(t *testing.T) {
+	keys := newSlice(0, math.MaxInt)
+	keys.largeFields = largeRows + 1
+	for lane, want := range map[capturestate.Lane]error{capturestate.ShortLane: errLarge, capturestate.LongLane: nil} {
+		p := &pass{source: newSchedule(t).source, comparisonJob: comparisonJob{lane: lane}}
+		if err := p.pause(t.Context(), keys, 0, 0); !errors.Is(err, want) {
+			t.Errorf("lane %d: %v", lane, err)
+		}
+	}
+}
