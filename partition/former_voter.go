@@ -22,10 +22,13 @@ func (r *Replica) waiveTail(m *raftpb.Message) {
 	if !solicits(*m) || !r.tailIsNonVoting() {
 		return
 	}
-	term, err := r.log.Term(r.applied)
-	hasApplied := err == nil && (m.LogTerm > term || m.LogTerm == term && m.Index >= r.applied)
-	if end := r.log.End(); hasApplied {
-		m.LogTerm, m.Index = end.Term, end.Index
+	// The candidate has the applied entry if its log ends in a term that this log has from there on (the log matching property).
+	end := r.log.End()
+	for i := r.applied; i <= min(m.Index, end.Index); i++ {
+		if term, err := r.log.Term(i); err == nil && term == m.LogTerm {
+			m.LogTerm, m.Index = end.Term, end.Index
+			return
+		}
 	}
 }
 
