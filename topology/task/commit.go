@@ -28,7 +28,8 @@ type committer struct {
 // snapshot is the positions at one moment. Outputs that were written before it have a round up to its own.
 type snapshot struct {
 	round     uint64
-	positions []record.Offset // by input
+	positions []record.Offset  // by input
+	topicIDs  []record.TopicID // to which the positions refer
 	clock     plan.Clock
 	times     []string // by input, what its note says of event time beside the clock
 	last      bool     // nothing waits in the task any more: see Finish
@@ -101,7 +102,7 @@ func (c *Core) snapshot() (taken bool, err error) {
 		s.endBy, k.endBy = c.endBy(), time.Time{}
 	}
 	for _, in := range c.inputs {
-		s.positions = append(s.positions, in.position)
+		s.positions, s.topicIDs = append(s.positions, in.position), append(s.topicIDs, in.topicID)
 		in.dirty = false
 	}
 	k.waiting, k.last, k.due, k.prompt = s, c.now, c.now.Add(c.cfg.CommitInterval), false
@@ -177,7 +178,9 @@ func (c *Core) apply(s *snapshot) (applied bool, err error) {
 	}
 	var m []byte
 	if c.stores.disk != nil {
-		m = c.encodeMark(s.clock.StreamTime, func(i int) (record.Offset, bool) { return s.positions[i], c.inputs[i].there })
+		m = c.encodeMark(s.clock.StreamTime, func(i int) (record.Offset, []byte, bool) {
+			return s.positions[i], s.topicIDs[i][:], c.inputs[i].there
+		})
 	}
 	s.applied, err = c.wroteRows(c.stores.apply(m))
 	return s.applied, err

@@ -184,15 +184,15 @@ func (in *inputPartition) begin(p Position, m mark) {
 	switch {
 	case marked && at > p.Committed && at >= p.Start && at <= p.End:
 		in.position, in.dirty = at, true
-		if id := m.ids[p.Topic]; len(id) == len(in.topicID) { // the first fetch finds out if the topic has been created again
-			in.topicID = record.TopicID(id)
-		}
 	case p.Committed != NotCommitted:
 		in.position = p.Committed
 	case in.source.Start == plan.StartLatest:
 		in.position, in.dirty = p.End-p.Pending, true
 	default:
 		in.position = p.Start
+	}
+	if id := m.ids[p.Topic]; marked && at == in.position && len(id) == len(in.topicID) {
+		in.topicID = record.TopicID(id) // the first fetch finds out if the topic has been created again
 	}
 }
 

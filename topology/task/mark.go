@@ -22,18 +22,16 @@ type mark struct {
 }
 
 // encodeMark writes what the rows of the database will be at after the next Apply.
-func (c *Core) encodeMark(streamTime time.Time, position func(input int) (record.Offset, bool)) []byte {
+func (c *Core) encodeMark(streamTime time.Time, position func(input int) (_ record.Offset, topicID []byte, ok bool)) []byte {
 	m := &diskv1.TaskMark{Version: diskv1.TaskMarkVersion, Epoch: int64(c.cfg.Epoch), ChangelogIds: c.changelogs.ids()}
 	if !streamTime.IsZero() {
 		m.StreamTimeMs = proto.Int64(streamTime.UnixMilli())
 	}
 	for _, topic := range c.sub.SourceTopics() {
 		for i, in := range c.inputs {
-			if next, ok := position(i); ok && in.source.Topic == topic {
+			if next, id, ok := position(i); ok && in.source.Topic == topic {
 				m.Inputs = append(m.Inputs, &diskv1.TaskPosition{Topic: topic, Next: int64(next)})
-				if !in.topicID.IsZero() {
-					m.ChangelogIds[topic] = in.topicID[:]
-				} else if id := c.loaded.ids[topic]; id != nil { // the input has not begun
+				if len(id) == len(record.TopicID{}) && !record.TopicID(id).IsZero() {
 					m.ChangelogIds[topic] = id
 				}
 			}

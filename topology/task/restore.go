@@ -371,9 +371,10 @@ func (c *Core) applyRestored(l *changelog, rows []state.StateRow) error {
 }
 
 func (c *Core) restoredMark() []byte {
-	return c.encodeMark(c.restoredTime(), func(i int) (record.Offset, bool) {
-		next, ok := c.loaded.inputs[c.inputs[i].source.Topic]
-		return next, ok
+	return c.encodeMark(c.restoredTime(), func(i int) (record.Offset, []byte, bool) {
+		topic := c.inputs[i].source.Topic
+		next, ok := c.loaded.inputs[topic]
+		return next, c.loaded.ids[topic], ok
 	})
 }
 

@@ -140,6 +140,7 @@ func (p *taskPorts) Describe(_ task.ID, d task.Describe, done func(task.Describe
 
 // Fetch implements task.Ports.
 func (p *taskPorts) Fetch(_ task.ID, f task.Fetch, done func(task.Fetched)) {
+	id := p.inputID(f.Topic)
 	p.port.Fetch(p.who, Fetch{
 		Partition: Partition{f.Topic, f.Partition}, From: f.From, MaxBytes: f.MaxBytes, Committed: true, Changelog: f.Changelog,
 	}, p.h.c.Now().Add(taskFetchWait), func(a Fetched) {
@@ -150,7 +151,7 @@ func (p *taskPorts) Fetch(_ task.ID, f task.Fetch, done func(task.Fetched)) {
 			got.Derived = len(writers(f.Topic)) > 0
 		}
 		if !f.Changelog {
-			p.checkRecreation(f, got, done)
+			p.checkRecreation(f, id, got, done)
 			return
 		}
 		if a.Err != nil || gapless(f.From, a) {

@@ -7,6 +7,7 @@ package host
 
 import (
 	"github.com/millstream-io/millstream/cluster/internal/history"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/task"
 )
@@ -25,11 +26,17 @@ func (p *taskPorts) inputID(topic string) (id record.TopicID) {
 	return id
 }
 
-// checkRecreation passes the response to a fetch on to checkGap, unless the position belongs to an earlier topic of that name.
-func (p *taskPorts) checkRecreation(f task.Fetch, got task.Fetched, done func(task.Fetched)) {
+// checkRecreation passes the response to a fetch on to checkGap, unless the position belongs to an earlier topic of that name. before is
+// the topic's id when the fetch began.
+func (p *taskPorts) checkRecreation(f task.Fetch, before record.TopicID, got task.Fetched, done func(task.Fetched)) {
 	id, at := p.inputID(f.Topic), Partition{f.Topic, f.Partition}
 	if id.IsZero() || id == f.TopicID {
 		p.checkGap(f, got, done)
+		return
+	}
+	if id != before { // the batches may be of either topic
+		got.Err = fault.New(fault.NotLeader, "topic %s was created again during a fetch", f.Topic)
+		done(got)
 		return
 	}
 	keepPosition := func() {

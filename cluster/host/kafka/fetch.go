@@ -9,6 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -32,6 +33,9 @@ func (p *Port) Fetch(who caller.Who, f host.Fetch, deadline time.Time, done func
 				return w.got.Err
 			})
 		})
+		if fault.CodeOf(err) == fault.OffsetOutOfRange { // the topic may have been created again, which TopicID must show first
+			_ = p.refresh(ctx, false) // the next refresh shows it otherwise
+		}
 		if err != nil {
 			w.got = host.Fetched{Err: err}
 		} else if f.Changelog && f.From <= w.start {
