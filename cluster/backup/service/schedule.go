@@ -85,6 +85,7 @@ func (s *Service) schedule() {
 			delay = 0
 			continue
 		}
+		lastLoss := s.lastLoss()
 		made, err := s.Create(s.life, backup.Options{AllowPartial: s.Config.AllowPartial && meta.KnowPartialBackups(s.Cluster.Table()) == nil})
 		s.noteScheduled(err)
 		if err != nil || s.Config.Interval > s.Now().Sub(made.Time) && s.due() { // also if its time was not recorded
@@ -92,7 +93,7 @@ func (s *Service) schedule() {
 			continue
 		}
 		delay = 0
-		s.notePruned(s.prune(made))
+		s.notePruned(s.prune(made, lastLoss))
 	}
 }
 
@@ -105,8 +106,9 @@ func (s *Service) due() bool {
 	return !running && s.IsController() && s.Now().Sub(h.Configured).Abs() >= s.Config.Interval
 }
 
-// prune spares other clusters' backups: a new, empty cluster with the old settings must not displace them.
-func (s *Service) prune(made backup.Summary) error {
+// prune spares other clusters' backups: a new, empty cluster with the old settings must not displace them. lastLoss is from
+// before the backup.
+func (s *Service) prune(made backup.Summary, lastLoss uint64) error {
 	if s.Config.Retention == (backup.Retention{}) {
 		return nil
 	}
@@ -120,12 +122,23 @@ func (s *Service) prune(made backup.Summary) error {
 		if s.hasPendingLosses() {
 			return errors.New("nothing is pruned until the cluster has recorded its losses, since earlier backups may have those records")
 		}
+		if s.lastLoss() > lastLoss { // only the next backup is sure to list it, and thus to keep the earlier ones
+			return nil
+		}
 		p, err := archive.Prune(ctx, store, backup.PruneOptions{Retention: s.Config.Retention, Cluster: made.Cluster}, s.Now(), made.ID)
 		if err == nil && p.Unexplained > 0 {
 			return fmt.Errorf("kept %d objects %s", p.Unexplained, archive.WhyUnexplained)
 		}
 		return err
 	})
+}
+
+// lastLoss returns the number of the newest recorded loss, or 0.
+func (s *Service) lastLoss() uint64 {
+	if all := meta.Losses(s.Cluster.Table()); len(all) > 0 {
+		return all[len(all)-1].Number
+	}
+	return 0
 }
 
 // hasPendingLosses reports whether a node keeps a loss that no backup lists, as during an upgrade.
