@@ -235,7 +235,8 @@ func TestBrokenDisksWithoutController(t *testing.T) {
 func TestOnlyOneBrokenNodeIsEmptied(t *testing.T) {
 	for _, broken := range []ids{{1}, {1, 2}, {1, 2, 3}} {
 		found := failed(changed(3, []change{reporting(placement.Report{Broken: "lost writes"}, broken...)}))
-		if emptied := slices.ContainsFunc(found, func(c Check) bool { return strings.Contains(c.Remedy, "empty") }); emptied != (len(broken) == 1) {
+		emptied := slices.ContainsFunc(found, func(c Check) bool { return strings.Contains(c.Remedy, "empty") })
+		if emptied != (len(broken) == 1) {
 			t.Errorf("nodes %v: %+v", broken, found)
 		}
 	}

@@ -141,8 +141,8 @@ func (j *checker) disk(m *broker.Member, r placement.Report) {
 		level, remedy = Bad, "ask millstream doctor"
 	} else if !j.led() {
 		remedy = "ask millstream doctor" // an empty node cannot join now, and this one's data may be needed for a majority
-	} else if !j.othersWhole(m.ID) {
-		remedy = "ask millstream doctor, and keep its data directory: other nodes are damaged or absent, so it may have the last copy of records"
+	} else if !j.othersWhole(m.ID) || j.Fragile.Total > 0 {
+		remedy = "ask millstream doctor, and keep its data directory, which may have the last copy of some records"
 	}
 	if r.Broken != "" {
 		j.explains(j.say(level, "disk", "look at its disk, and restart it; or else "+remedy, "node %d: %s", m.ID, r.Broken), m.ID)
