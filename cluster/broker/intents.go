@@ -199,6 +199,8 @@ type OffsetAnswer struct {
 	Removals Removals `json:",omitzero"`
 	// EndUnknown is segment.View.EndUnknown, for TimestampLatest: Offset is only how far the log can be read.
 	EndUnknown bool `json:",omitempty"`
+	// Uncommitted counts the leader's records from Offset on, for TimestampLatest without ReadCommitted. A node of 0.3.0 leaves it 0.
+	Uncommitted int64 `json:",omitempty"`
 }
 
 // NewTopic asks for a topic. Partitions and Replicas may be -1 for the member's default. Assignment, where

@@ -74,7 +74,7 @@ func logEnd(v *segment.View, q OffsetQuery) OffsetAnswer {
 	case q.ReadCommitted:
 		a.Offset, a.CompactionEnd, a.Removals = v.LastStable, new(v.CompactionEnd), removalsOf(v)
 	default:
-		a.Offset, a.CompactionEnd = v.HighWatermark, new(v.CompactionEnd)
+		a.Offset, a.CompactionEnd, a.Uncommitted = v.HighWatermark, new(v.CompactionEnd), int64(max(v.LogEnd-v.HighWatermark, 0))
 	}
 	return a
 }

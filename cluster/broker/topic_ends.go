@@ -27,9 +27,11 @@ func (b *Broker) takeEnds(topics []meta.MorePartitions, deadline time.Time, done
 			queries = append(queries, OffsetQuery{Topic: r.Topic, Partition: p, Epoch: record.NoEpoch, TimestampMs: TimestampLatest})
 		}
 	}
-	before := func(q OffsetQuery, end record.Offset) { ends[q.Topic].Before[q.Partition] = end }
-	after := func(q OffsetQuery, end record.Offset) {
-		ends[q.Topic].After[q.Partition] = max(end, ends[q.Topic].Before[q.Partition]) // a deposed leader may have responded
+	// Before is the high watermark, since a new leader may reuse higher offsets. After is the log end, since acks=1 precedes the commit.
+	before := func(q OffsetQuery, a OffsetAnswer) { ends[q.Topic].Before[q.Partition] = a.Offset }
+	after := func(q OffsetQuery, a OffsetAnswer) {
+		logEnd := a.Offset + record.Offset(a.Uncommitted)
+		ends[q.Topic].After[q.Partition] = max(logEnd, ends[q.Topic].Before[q.Partition]) // a deposed leader may have responded
 	}
 	b.askForEnds(queries, deadline, before, func(answered []OffsetQuery) {
 		b.askForEnds(answered, deadline, after, func([]OffsetQuery) { done() })
@@ -37,7 +39,7 @@ func (b *Broker) takeEnds(topics []meta.MorePartitions, deadline time.Time, done
 }
 
 // askForEnds calls found for each known end, and then done with those queries. It leaves most of the time to the growth itself.
-func (b *Broker) askForEnds(queries []OffsetQuery, deadline time.Time, found func(OffsetQuery, record.Offset), done func([]OffsetQuery)) {
+func (b *Broker) askForEnds(queries []OffsetQuery, deadline time.Time, found func(OffsetQuery, OffsetAnswer), done func([]OffsetQuery)) {
 	if len(queries) == 0 {
 		done(nil)
 		return
@@ -50,7 +52,7 @@ func (b *Broker) askForEnds(queries []OffsetQuery, deadline time.Time, found fun
 		var answered []OffsetQuery
 		for i, a := range answers {
 			if a.Err == nil && !a.EndUnknown {
-				found(queries[i], a.Offset)
+				found(queries[i], a)
 				answered = append(answered, queries[i])
 			}
 		}
