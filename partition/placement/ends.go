@@ -23,8 +23,13 @@ type Ends struct {
 	After  []record.Offset // this offset and higher ones were written after it
 }
 
-// maxEnds is how many moments a topic keeps. Forgetting one makes some orders unknown, and none wrong.
-const maxEnds = 32
+// A topic keeps the ends of maxEnds moments, or fewer if they would cover more than maxEndPartitions partitions in all. That bounds them
+// to 256 KiB up to 4,096 partitions. Forgetting a moment makes some orders unknown, and none wrong.
+const (
+	minEnds          = 4
+	maxEnds          = 32
+	maxEndPartitions = 16 << 10
+)
 
 // Padded returns a copy for a number of partitions, which says nothing about those that e lacks.
 func (e Ends) Padded(partitions int) Ends {
@@ -34,18 +39,36 @@ func (e Ends) Padded(partitions int) Ends {
 	return padded
 }
 
-// WithEnds returns a copy of Topic.Ends with one more. Beyond maxEnds it drops the oldest, and spares those of a growth while it can.
+// WithEnds returns a copy of Topic.Ends with one more, and without those that exceed the limits.
 func WithEnds(all []Ends, latest Ends) []Ends {
 	all = append(slices.Clone(all), latest)
-	if len(all) <= maxEnds {
-		return all
+	limit := min(max(maxEndPartitions/max(len(latest.Before), 1), minEnds), maxEnds)
+	for len(all) > limit {
+		i := leastUseful(all)
+		all = slices.Delete(all, i, i+1)
 	}
-	for i := range len(all) - 1 {
-		if grew := len(all[i].Before) < len(all[i+1].Before); !grew {
-			return slices.Delete(all, i, i+1)
+	return all
+}
+
+// leastUseful returns the index of the ends that the fewest records separate from the next ones, because only those records lose an
+// order. It spares the oldest and the newest, and those of a growth while there are others.
+func leastUseful(all []Ends) int {
+	least, fewest := 1, int64(math.MaxInt64)
+	for i := 1; i < len(all)-1; i++ {
+		grew := len(all[i].Before) < len(all[i+1].Before)
+		if n := all[i].recordsUntil(all[i+1]); !grew && n <= fewest {
+			least, fewest = i, n
 		}
 	}
-	return all[1:]
+	return least
+}
+
+// recordsUntil counts the records that are known to be written between two moments.
+func (e Ends) recordsUntil(next Ends) (n int64) {
+	for p := range min(len(e.After), len(next.Before)) {
+		n += int64(max(next.Before[p]-e.After[p], 0))
+	}
+	return n
 }
 
 // WithReusedOffsets returns Topic.Ends for a partition that has lost its end, so that new records may take the offsets from one on.

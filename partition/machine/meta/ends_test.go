@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -79,14 +80,35 @@ func TestLossLowersEnds(t *testing.T) {
 	}
 }
 
-// Goal: a topic keeps a bounded number of ends, among them those of its growth. Method: many later ones.
+// Goal: a topic keeps a bounded number of ends, among them the oldest, the newest, those of a growth, and those after which many rows were
+// written again. Method: many later ones, one record apart.
 func TestEndsAreBounded(t *testing.T) {
 	m, apply := topicWithEnds(t)
-	apply(MorePartitions{Count: 2, Ends: endsAt(1, 1)})
-	for end := range record.Offset(100) {
+	apply(MorePartitions{OnlyEnds: true, Ends: endsAt(1, 1)})
+	apply(MorePartitions{Count: 2, Ends: endsAt(2, 2)})
+	apply(MorePartitions{OnlyEnds: true, Ends: endsAt(3, 3)})
+	apply(MorePartitions{OnlyEnds: true, Ends: endsAt(4, 4)})
+	for end := record.Offset(1000); end < 1100; end++ {
 		apply(MorePartitions{OnlyEnds: true, Ends: endsAt(end, end)})
 	}
-	if ends := m.Table().Topics["t"].Ends; len(ends) != 32 || len(ends[0].Before) != 1 || ends[31].Before[0] != 99 {
-		t.Error(ends)
+	var kept []record.Offset
+	for _, e := range m.Table().Topics["t"].Ends {
+		kept = append(kept, e.Before[0])
+	}
+	if len(kept) != 32 || kept[0] != 1 || kept[1] != 2 || !slices.Contains(kept, 4) || kept[31] != 1099 {
+		t.Error(kept)
+	}
+}
+
+// Goal: a topic with many partitions keeps fewer ends. Method: count them after 40 moments.
+func TestEndsOfManyPartitions(t *testing.T) {
+	for partitions, want := range map[int]int{512: 32, 2048: 8, 10_000: 4} {
+		var all []placement.Ends
+		for range 40 {
+			all = placement.WithEnds(all, placement.Ends{}.Padded(partitions))
+		}
+		if len(all) != want {
+			t.Errorf("%d partitions: %d ends, want %d", partitions, len(all), want)
+		}
 	}
 }
