@@ -3,7 +3,7 @@ package statements
 // The status of connectors and tasks is cached, which suits a warning. But within the age of that cache, a query may skip a record or a
 // snapshot may empty a table, and the result is then wrong, not only late. So the two settings that promise more ask anew:
 //
-//   - read.on.warning=error does so before and after the rows are read;
+//   - read.on.warning=error does so before and after the rows are read, and compares the two;
 //   - read.max.staleness relies on an earlier flush only while no snapshot or truncation has begun since.
 
 import (
@@ -57,12 +57,13 @@ func (b *binder) boundsStaleness() bool {
 
 // run runs the query's session. recent is as for Engine.lineage.
 func (r readPolicy) run(ctx context.Context, recent *catalog, q transient.Query, out Rows) (Ending, error) {
+	var reloads string
 	if r.strict {
 		if err := r.needRead(r.sources); err != nil { // before it causes requests to other nodes
 			return Ending{}, err
 		}
 		r.renew(ctx)
-		recent = nil
+		recent, reloads = nil, r.engine.reloads(ctx, r.sources)
 	}
 	warnings, err := r.check(ctx, recent)
 	if err != nil {
@@ -76,6 +77,9 @@ func (r readPolicy) run(ctx context.Context, recent *catalog, q transient.Query,
 		r.renew(ctx)
 		warnings, err = r.check(ctx, nil)
 		ending.Notes = append(ending.Notes, warnings...)
+		if r.strict && len(warnings) == 0 && r.engine.reloads(ctx, r.sources) != reloads {
+			ending.Notes = append(ending.Notes, warningPrefix+"a snapshot or a truncation has changed a source during the query; run it again")
+		}
 	}
 	if err == nil {
 		err = r.reject(ending.Notes)
@@ -89,14 +93,11 @@ func (r readPolicy) renew(ctx context.Context) {
 	if !r.strict && !r.bounded {
 		return
 	}
-	l := e.lineage(nil)
-	topics := upstream(flushScope{sources: r.sources}.topics(l.of), l.currentWriters)
-	if e.ports.Capture != nil {
-		e.ports.Capture.Renew(ctx, topics)
-	}
-	if !r.strict {
+	if e.renewCaptures(ctx, r.sources); !r.strict {
 		return
 	}
+	l := e.lineage(nil)
+	topics := l.topicsFeeding(r.sources)
 	var asking sync.WaitGroup
 	for _, topic := range topics {
 		for _, q := range l.writers[topic] {
@@ -111,14 +112,23 @@ func (r readPolicy) renew(ctx context.Context) {
 	asking.Wait()
 }
 
-// reloads describes the snapshots and truncations of the tables that feed some sources. It changes when one begins or ends.
+func (l *lineage) topicsFeeding(sources []sql.Source) []string {
+	return upstream(flushScope{sources: sources}.topics(l.of), l.currentWriters)
+}
+
+func (e *Engine) renewCaptures(ctx context.Context, sources []sql.Source) {
+	if e.ports.Capture != nil {
+		e.ports.Capture.Renew(ctx, e.lineage(nil).topicsFeeding(sources))
+	}
+}
+
+// reloads describes the snapshots and truncations of the tables that feed some sources, as of renewCaptures. It changes when one begins
+// or ends.
 func (e *Engine) reloads(ctx context.Context, sources []sql.Source) (text string) {
 	if e.ports.Capture == nil {
 		return ""
 	}
-	l := e.lineage(nil)
-	topics := upstream(flushScope{sources: sources}.topics(l.of), l.currentWriters)
-	e.ports.Capture.Renew(ctx, topics)
+	topics := e.lineage(nil).topicsFeeding(sources)
 	slices.Sort(topics)
 	captured, others := e.captureStates(ctx, topics...), e.otherStates(ctx, topics...)
 	for _, topic := range topics {
@@ -176,6 +186,7 @@ func (e *Engine) bindFresh(ctx context.Context, r Request) (*binder, *planned, e
 	defer cancel()
 	scope := flushScope{sources: p.Sources}
 	if bound > 0 {
+		e.renewCaptures(limited, p.Sources)
 		scope.reloads = e.reloads(limited, p.Sources)
 	}
 	if err = e.flush(limited, b.requester, scope, bound); ctx.Err() != nil {

@@ -5,6 +5,7 @@ package statements_test
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/statements"
@@ -39,6 +40,23 @@ func TestStrictReadOfFailedConnector(t *testing.T) {
 			}, "FAILED")
 		}))
 		w.has(err, "has failed")
+	})
+}
+
+// Goal: a strict read fails if a snapshot begins and ends during it. Method: only the time of the last snapshot changes. The control is
+// an equally slow read without one.
+func TestStrictReadDuringShortSnapshot(t *testing.T) {
+	withFeed(t, "tables", func(w world, f *feed) {
+		read := func(snapshotMs int64) error {
+			_, err := w.m.SQL().Query(w.ctx, statements.Request{Text: strictly + "SELECT * FROM v"}, slowRows(func() {
+				f.snapshotMs.Store(snapshotMs)
+				<-time.After(5 * time.Second) // the clock is fake
+			}))
+			return err
+		}
+		w.ok(read(0))
+		w.has(read(1), "during the query")
+		w.ok(read(1))
 	})
 }
 

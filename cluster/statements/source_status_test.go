@@ -30,6 +30,7 @@ type feed struct {
 	hangs, sent atomic.Bool
 
 	blocks, warns, loads atomic.Bool
+	snapshotMs           atomic.Int64
 }
 
 func (f *feed) Open(context.Context, connect.Resume) error    { return *f.err.Load() }
@@ -81,6 +82,7 @@ func (f *capturingFeed) Checkpoint() *capturestate.Checkpoint {
 		return nil
 	}
 	tables, _ := f.Stored(connect.Resume{})
+	tables[0].ReadMs = f.snapshotMs.Load()
 	if tables[0].Snapshot = f.loads.Load(); tables[0].Snapshot {
 		return &capturestate.Checkpoint{Tables: tables}
 	}
