@@ -94,14 +94,23 @@ func (s *source) takesFinding(c topicColumn) bool {
 // awaitsFinding reports whether a topic has no connector, and readers of a column who have no warning yet.
 func (e *Engine) awaitsFinding(c topicColumn) bool {
 	l := e.lineage(nil)
-	declared := l.captured[c.topic]
-	unwarned := len(declared) == 0 || slices.ContainsFunc(declared, func(s *source) bool { return s.takesFinding(c) })
+	unwarned := len(l.captured[c.topic]) == 0 || l.lacksFinding(c, anySource)
 	return unwarned && l.of.unreadable() == nil && len(e.captureStates(e.life, c.topic)[c.topic]) == 0
 }
+
+// lacksFinding reports whether storeFinding would change a declaration.
+func (l *lineage) lacksFinding(c topicColumn, concerns func(*source) bool) bool {
+	return slices.ContainsFunc(l.captured[c.topic], func(s *source) bool { return s.takesFinding(c) && concerns(s) })
+}
+
+func anySource(*source) bool { return true }
 
 // storeFinding sets the Differs of the declarations of a column, for what a reader has found in one record. The reader waits for that, so
 // the warning comes before any result that has the record.
 func (e *Engine) storeFinding(c topicColumn, differs string, concerns func(*source) bool) error {
+	if !e.lineage(nil).lacksFinding(c, concerns) { // as for each further record
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(e.life, requestTime)
 	defer cancel()
 	err := e.change(ctx, func(draft *catalog) error {
@@ -126,7 +135,7 @@ func (e *Engine) warnOfDays(topic, column string) error {
 		declared, _ := columnNamed(s.Source, column)
 		return declared.Type.Kind == row.Timestamp
 	}
-	if !e.awaitsFinding(c) {
+	if !e.lineage(nil).lacksFinding(c, asTimestamp) || !e.awaitsFinding(c) {
 		return nil
 	}
 	return e.storeFinding(c, "reads column "+syntax.QuoteName(column)+" as milliseconds, and has a number that looks like days; "+

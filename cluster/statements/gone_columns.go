@@ -161,7 +161,7 @@ func (e *Engine) warnOfReturn(c topicColumn) error {
 	if len(e.lineage(nil).captured[c.topic]) == 0 {
 		return fmt.Errorf("%w: topic %s %s", serde.ErrUnusable, c.topic, differs)
 	}
-	return e.storeFinding(c, differs, func(*source) bool { return true })
+	return e.storeFinding(c, differs, anySource)
 }
 
 // beginsWithColumn reports whether the first record of each partition has a column, so that no record is older than the column.
