@@ -53,6 +53,24 @@ func TestTopicsLeftByEarlierRelease(t *testing.T) {
 	})
 }
 
+// Goal: a topic that is only named like one that a query has left is reported as a guess, until it is declared. Method: two such topics,
+// of which one is declared from the start.
+func TestTopicNamedLikeLeftOne(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.topic("totals-0", 1)
+		w.topic("totals-1", 1)
+		w.do(sales + "CREATE " + totals + "CREATE STREAM declared (n INT) WITH (KAFKA_TOPIC = 'totals-0'); FLUSH")
+		w.do("CREATE OR REPLACE TABLE totals AS SELECT amount, count(*) AS n FROM sales GROUP BY amount; FLUSH")
+		warnings := func(topic string) []string { return statements.TopicWarnings(w.ctx, w.m.SQL(), w.who, []string{topic}) }
+		w.becomes(func() any { return statements.StoreEarlierHead(w.ctx, w.m.SQL()) }, "<nil>")
+		w.becomes(func() any { return len(warnings("totals-1")) }, "1")
+		w.has(warnings("totals-1"), "may have been replaced", "declare a stream")
+		w.equal(warnings("totals-0"), "[]")
+		w.do("CREATE STREAM unrelated (n INT) WITH (KAFKA_TOPIC = 'totals-1')")
+		w.equal(warnings("totals-1"), "[]")
+	})
+}
+
 // Goal: a query that is no view warns after its table's topic was created again, until RESUME. Method: the query has the topic's id from
 // its statement, or only from its first run, as one of release 0.3.0.
 func TestQueryOfRecreatedTable(t *testing.T) {
@@ -73,7 +91,10 @@ func TestQueryOfRecreatedTable(t *testing.T) {
 			w.has(w.rows(query, "[1 4]").header.Notes, "earlier topic", "RESUME")
 			w.has(w.do("SHOW QUERIES").Queries, "earlier topic")
 			w.do("RESUME " + name)
-			w.flushed(query, "[1 4]")
+		}
+		w.ok(w.start()) // which clears the counts of degraded tasks
+		for _, name := range []string{"fresh", "earlier"} {
+			w.flushed("SELECT n FROM "+name+" WHERE k <> 'b' ORDER BY n", "[1 4]")
 		}
 	})
 }

@@ -21,12 +21,15 @@ import (
 // maxLeftBytes leaves room for the other fields of the head.
 const maxLeftBytes = definition.MaxBytes - 1<<10
 
+const guessRemedy = "if the topic has another purpose, declare a stream on it"
+
 // leftTopic is a topic that a result had before it was replaced.
 type leftTopic struct {
 	Name    string         `json:"name"`
 	ID      record.TopicID `json:"id"`
 	Of      string         `json:"of"`                // the name of the result
 	Rebuilt bool           `json:"rebuilt,omitempty"` // no statement has replaced that
+	Guessed bool           `json:"guessed,omitempty"` // from its name; see earlier_left_topics.go
 }
 
 func (e *Engine) exists(t leftTopic) bool {
@@ -55,7 +58,7 @@ func (b *binder) leaveTopic(n *candidate, was *source) error {
 		return nil
 	}
 	topic, _ := b.ports.Port.Topic(engineCaller, broker.TopicRef{Name: was.Topic}) // a missing topic differs from any later one
-	left := leftTopic{was.Topic, topic.ID, n.Sink.Name, b.rebuilds != nil}
+	left := leftTopic{Name: was.Topic, ID: topic.ID, Of: n.Sink.Name, Rebuilt: b.rebuilds != nil}
 	b.draft.forgetLeft(func(t leftTopic) bool { return t.Name == left.Name })
 	b.draft.left, b.step.left = append(b.draft.left, left), append(b.step.left, left)
 	if !b.engine.fitLeft(b.sampler.ctx, b.draft) {
@@ -110,18 +113,22 @@ func (b *binder) recallLeft(name string) {
 	}
 }
 
-// acceptLeft forgets a topic of a dropped result, when a principal who may write the topic declares it.
+// acceptLeft forgets a guessed topic, or one of a dropped result, when a principal who may write the topic declares it.
 func (b *binder) acceptLeft(topic string) {
 	b.draft.forgetLeft(func(t leftTopic) bool {
 		dropped := b.draft.topicOf(t.Of) == "" && (b.before == nil || b.before.topicOf(t.Of) == "")
-		return t.Name == topic && dropped && b.may(access.Write, topicNamed(topic))
+		return t.Name == topic && (dropped || t.Guessed) && b.may(access.Write, topicNamed(topic))
 	})
 }
 
 // abandonedProblem returns one without a text unless a topic's query was replaced by one with another topic.
 func (e *Engine) abandonedProblem(l *lineage, topic string) problem {
-	if t, ok := l.left[topic]; !ok || !e.exists(t) {
+	t, ok := l.left[topic]
+	if !ok || !e.exists(t) {
 		return problem{}
+	}
+	if t.Guessed {
+		return problem{topic: topic, what: "may have been replaced, to judge by the topic's name; " + guessRemedy}
 	}
 	if q := l.successors[topic]; q != nil {
 		return problem{topic: topic, query: q, what: "was replaced, and writes another topic", detail: "read topic " + q.Sink.Topic}
@@ -137,6 +144,10 @@ func (a requester) leftWarning(c *catalog, t leftTopic, readers *topicReaders) s
 	}
 	if names != "" {
 		names = " (" + names + ")"
+	}
+	if t.Guessed {
+		return fmt.Sprintf("topic %s is named like an earlier topic of %s: if it is one, move its consumers%s; %s",
+			t.Name, syntax.QuoteName(t.Of), names, guessRemedy)
 	}
 	state, to := "is no longer written", "topic "+c.topicOf(t.Of)
 	switch c.topicOf(t.Of) {

@@ -30,7 +30,7 @@ func TestStoredRebuild(t *testing.T) {
 			Trails:   true, Rebuilt: true, Stuck: "it uses column n", Caveat: "a join has no key", Replayed: true, TruncatedMs: 7,
 			Misfits:  map[string]sqlsource.Misfits{"t": 6},
 			Takeover: &takeover{[]string{"sql-big-1"}, []record.Offset{3, 0}, true, true, 2, 5, "the disk is full"}},
-		Left: []leftTopic{{"big-2", record.TopicID{0: 1, 15: 2}, "big", true}}, LeftKnown: true,
+		Left: []leftTopic{{"big-2", record.TopicID{0: 1, 15: 2}, "big", true, false}}, LeftKnown: true,
 	}
 	if err := json.Unmarshal(text, &got); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %s, %v, want %s", encode(&got), err, encode(&want))

@@ -172,6 +172,8 @@ func (e *Engine) queryProblem(q *query, h *hosted, r app.Report) problem {
 		p.what = "is still reading the records that were there before it"
 	case state == Starting:
 		p.what = "is starting, or moving between nodes"
+	case e.recreatedTable(q) != "" && failureOf(q, h) == "": // its tasks are degraded too, which names no remedy
+		p.what, p.detail = keepsDeletedRows, e.recreatedTable(q)
 	case r.Degraded.Any():
 		p.what, p.detail = fmt.Sprintf("is degraded (%s)", r.Degraded.Public()), cmp.Or(why, e.rebuildRemedy(q))
 		if p.detail == "" && h.deadLetters.Load() {
@@ -184,8 +186,6 @@ func (e *Engine) queryProblem(q *query, h *hosted, r app.Report) problem {
 		if !strings.HasPrefix(p.detail, "the expression at") { // see onFailure
 			p.what = "may have misread a record"
 		}
-	case e.recreatedTable(q) != "":
-		p.what, p.detail = keepsDeletedRows, e.recreatedTable(q)
 	case e.unorderedTopic(q) != "":
 		p.what = "cannot order the keys that added partitions have moved in topic " + e.unorderedTopic(q) + "; drop it, and create it again"
 	case q.Replayed:
