@@ -57,7 +57,10 @@ func (b *binder) control(c *syntax.Control) error {
 	for _, q := range queries {
 		err = cmp.Or(err, b.steer(c.Verb, q))
 		if c.Verb == "RESUME" && !c.All && q.Paused == "" {
-			b.draft.update(b.draft.queries[q.App], func(q *query) { q.Failed, q.Replayed, q.TableIDs = "", false, b.engine.tableIDs(q) })
+			b.draft.update(b.draft.queries[q.App], func(q *query) {
+				b.engine.dismissFailure(q)
+				q.Replayed, q.TableIDs = false, b.engine.tableIDs(q)
+			})
 		}
 	}
 	ids, verb := strings.Join(b.ids(queries), ", "), strings.ToLower(c.Verb)

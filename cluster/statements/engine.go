@@ -51,7 +51,7 @@ type Engine struct {
 	readers      atomic.Pointer[topicReaders]
 	cancels      sync.Map // the context.CancelFunc of each run, by *hosted
 	columnChecks sync.Map // columnCheck, by topicColumn
-	wantedEnds   sync.Map // *atomic.Bool, by topic; see recordEnds
+	wantedEnds   sync.Map // by topic, whether another request is due; see recordEnds
 
 	life context.Context
 	end  context.CancelFunc

@@ -12,7 +12,8 @@ import (
 func (e *Engine) cluster(app string) dataflow.Cluster {
 	return dataflow.Cluster{
 		Upgraded: func() bool { return e.ports.KnowDatabaseTypes() == nil }, Partitions: e.partitionsOf, Placement: e.placementOf,
-		ShareMisfits: func(topic string, seen sqlsource.Misfits) { e.shareMisfits(app, topic, seen) },
+		ShareMisfits:       func(topic string, seen sqlsource.Misfits) { e.shareMisfits(app, topic, seen) },
+		AcceptsPartitioner: func(topic string) bool { return e.acceptsPartitioner(app, topic) },
 	}
 }
 
@@ -24,7 +25,7 @@ func (e *Engine) placementOf(topic string) sqlsource.Placement {
 // placement adds what the catalog knows about the writer of a topic that has grown. It does not block.
 func (e *Engine) placement(t broker.Topic) sqlsource.Placement {
 	p, name := scan.PlacementOf(t), t.Name
-	p.RecordEnds = func() { e.recordEnds(name) }
+	p.RecordEnds, p.Upgrading = func() { e.recordEnds(name) }, e.ports.KnowDatabaseTypes() != nil
 	if len(p.GrownFrom) == 0 {
 		return p
 	}

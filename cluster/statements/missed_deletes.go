@@ -18,9 +18,11 @@ import (
 	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
 )
 
-// noteCreation sets Cleaned of a new query. A partition that does not respond counts as never compacted.
+// noteCreation sets Cleaned of a new query, and Failed if deleted rows may have returned in a table. A partition that does not respond
+// counts as never compacted.
 func (e *Engine) noteCreation(ctx context.Context, q *query) {
 	q.Cleaned = map[string][]uint64{}
 	for _, in := range q.Inputs {
@@ -28,8 +30,12 @@ func (e *Engine) noteCreation(ctx context.Context, q *query) {
 			continue
 		}
 		var cleaned []uint64
-		for _, end := range scan.StableEnds(ctx, e.ports.Port, engineCaller, in.Topic, 0, e.partitionsOf(in.Topic)) {
+		ends := scan.StableEnds(ctx, e.ports.Port, engineCaller, in.Topic, 0, e.partitionsOf(in.Topic))
+		for _, end := range ends {
 			cleaned = append(cleaned, end.Removals.Cleaned)
+		}
+		if scan.UncoveredBelow(e.placementOf(in.Topic), ends) > 0 {
+			q.Failed = clip(sqlsource.ExpiredWarning(in.Topic))
 		}
 		if slices.ContainsFunc(cleaned, func(index uint64) bool { return index > 0 }) {
 			q.Cleaned[in.Topic] = cleaned

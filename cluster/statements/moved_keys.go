@@ -6,7 +6,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -17,31 +16,31 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// endsInterval is the least time between two requests of a node to record the ends of a topic.
-const endsInterval = 10 * time.Second
+// endsBackoff is the time between two requests of a node to record the ends of a topic. It grows while the doubts continue.
+var endsBackoff = backoff.Policy{Min: 10 * time.Second, Max: time.Minute}
 
 // recordEnds blocks until the metadata has the present ends of a topic, so that a reader who is warned next can apply the remedy at once.
-// Within endsInterval of the last request, it returns at once, and the request follows at the end of that time.
+// Within endsBackoff of the last request, it returns at once, and the request follows at the end of that time.
 func (e *Engine) recordEnds(topic string) {
-	entry, recent := e.wantedEnds.LoadOrStore(topic, new(atomic.Bool))
-	wanted := entry.(*atomic.Bool)
-	if recent || e.life.Err() != nil {
-		wanted.Store(true)
+	if _, recent := e.wantedEnds.Swap(topic, true); recent || e.life.Err() != nil {
 		return
 	}
-	e.requestEnds(topic)
+	request := func() {
+		e.wantedEnds.Store(topic, false)
+		e.requestEnds(topic)
+	}
+	request()
 	e.runs.Go(func() {
-		defer e.wantedEnds.Delete(topic)
-		for {
+		for wait := endsBackoff.Min; ; wait = endsBackoff.Next(wait) {
 			select {
 			case <-e.life.Done():
 				return
-			case <-time.After(endsInterval):
+			case <-time.After(wait):
 			}
-			if !wanted.Swap(false) {
+			if e.wantedEnds.CompareAndDelete(topic, false) {
 				return
 			}
-			e.requestEnds(topic)
+			request()
 		}
 	})
 }
@@ -65,43 +64,66 @@ func (e *Engine) requestEnds(topic string) {
 	}
 }
 
-// shareMisfits joins what a query's tasks on this node have seen of a topic with what those on other nodes and in earlier runs have. Like
-// onFailure, it lets the task wait for the first attempt.
+// shareMisfits joins what a query's tasks on this node have seen of a topic with what those on other nodes and in earlier runs have. Only
+// if that calls for a warning does it let the task wait for the first attempt, like onFailure.
 func (e *Engine) shareMisfits(app, topic string, seen sqlsource.Misfits) {
 	needsChange := func(q *query) bool {
-		if q == nil || q.Ended {
-			return false
-		}
-		all := q.Misfits[topic] | seen
-		return all != q.Misfits[topic] || all.All() && q.Failed == ""
+		return q != nil && !q.Ended && !q.Misfits[topic].Accepted() && q.Misfits[topic]|seen != q.Misfits[topic]
 	}
 	save := func() (again bool, _ error) {
 		ctx, cancel := context.WithTimeout(e.life, failureWait)
 		defer cancel()
 		err := e.change(ctx, func(draft *catalog) error {
-			if needsChange(draft.queries[app]) {
-				draft.addMisfits(app, topic, seen)
+			if q := draft.queries[app]; needsChange(q) {
+				draft.update(q, func(q *query) {
+					q.setMisfits(topic, q.Misfits[topic]|seen)
+					q.warnOfPartitioners()
+				})
 			}
 			return nil
 		})
 		return err != nil, err
 	}
-	if !needsChange(e.read.Load().queries[app]) {
-		return
+	q := e.read.Load().queries[app]
+	unsaved := needsChange(q)
+	if unsaved && (q.Misfits[topic] | seen).All() {
+		unsaved, _ = save()
 	}
-	if again, _ := save(); again && e.life.Err() == nil {
+	if unsaved && e.life.Err() == nil {
 		e.runs.Go(func() { _ = backoff.Retry(e.life, queryBackoff, save) }) // it only fails when the node closes
 	}
 }
 
-func (c *catalog) addMisfits(app, topic string, seen sqlsource.Misfits) {
-	q := *c.queries[app]
+func (e *Engine) acceptsPartitioner(app, topic string) bool {
+	q := e.read.Load().queries[app]
+	return q != nil && q.Misfits[topic].Accepted()
+}
+
+// setMisfits leaves the map as it is, since other catalogs share it.
+func (q *query) setMisfits(topic string, m sqlsource.Misfits) {
 	all := map[string]sqlsource.Misfits{}
 	maps.Copy(all, q.Misfits)
-	if all[topic] |= seen; all[topic].All() && q.Failed == "" {
-		q.Failed = sqlsource.ArrivalWarning(topic)
+	all[topic], q.Misfits = m, all
+}
+
+// warnOfPartitioners sets Failed, unless the query has another warning.
+func (q *query) warnOfPartitioners() {
+	for _, topic := range q.topics() {
+		if q.Failed == "" && q.Misfits[topic].All() {
+			q.Failed = clip(sqlsource.PartitionerWarning(topic))
+		}
 	}
-	q.Misfits, c.queries[app] = all, &q
+}
+
+// dismissFailure clears Failed for a RESUME. That accepts a partitioner only if the user was warned of it, and shows the next such warning.
+func (e *Engine) dismissFailure(q *query) {
+	for _, topic := range q.topics() {
+		if q.Failed == clip(sqlsource.PartitionerWarning(topic)) && e.ports.KnowDatabaseTypes() == nil {
+			q.setMisfits(topic, sqlsource.AcceptedPartitioner)
+		}
+	}
+	q.Failed = ""
+	q.warnOfPartitioners()
 }
 
 // readsGrownTable reports whether a table of the statement is known to have gained partitions.

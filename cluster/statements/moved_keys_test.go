@@ -55,7 +55,7 @@ func (t *writtenTable) write(choose partitioner, partitions int) {
 
 // writeAgain applies the remedy for an unknown order.
 func (t *writtenTable) writeAgain(choose partitioner, partitions int) {
-	<-time.After(11 * time.Second) // the clock is fake
+	<-time.After(61 * time.Second) // the clock is fake
 	t.write(choose, partitions)
 	t.do("FLUSH")
 	for _, q := range t.do("SHOW QUERIES").Queries {
@@ -178,4 +178,91 @@ func TestChangedPartitionerWarns(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Goal: RESUME accepts a custom partitioner for good. Method: write with it again, also after a restart.
+func TestResumeAcceptsPartitioner(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const query = "SELECT k, n FROM copied"
+		table, custom := newWrittenTable(w, 3), partitioners["custom"]
+		w.do("CREATE TABLE copied AS SELECT k, n FROM t")
+		table.write(custom, 3)
+		table.warns("RESUME accepts", query)
+		w.do("RESUME copied")
+		for range 2 {
+			table.write(custom, 3)
+			table.isRight(query)
+			w.ok(w.start())
+		}
+	})
+}
+
+// Goal: raising delete.retention.ms too late does not end the warning, and deleting the row again does. Method: its tombstone expires in
+// an added partition.
+func TestTombstoneExpiresAfterGrowth(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		table := newWrittenTable(w, 1)
+		retain := func(ms string) {
+			w.ok(w.m.Client().AlterConfigs(w.ctx, client.ConfigChange{Topic: "t", Set: map[string]string{
+				"cleanup.policy": "compact", "max.compaction.lag.ms": "1000", "delete.retention.ms": ms,
+			}}))
+		}
+		retain("1000")
+		w.do("INSERT INTO t VALUES ('a', 1)")
+		table.grow(2)
+		deletion := client.Record{Topic: "t", Key: []byte("a")}.At(1)
+		w.produce(deletion)
+		w.becomes(func() any {
+			<-time.After(10 * time.Second) // the clock is fake
+			return len(w.records("t"))
+		}, "1")
+		retain("1000000000000")
+		w.do("CREATE MATERIALIZED VIEW v AS SELECT k, n FROM t")
+		if !table.warns("may have returned", readers("v")...) {
+			t.Error("the row has not returned")
+		}
+		w.produce(deletion)
+		table.rows["b"] = 2
+		w.do("INSERT INTO t VALUES ('b', 2); RESUME v")
+		table.isRight(readers("v")...)
+	})
+}
+
+// Goal: a truncation without a log position is ordered by recorded ends, or warned of until the rows are written again. Method: its
+// timestamp is behind that of a row in another partition, with and without a growth between the two.
+func TestTruncationWithoutPosition(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const topic = "db.public.t"
+		now := time.Now().UnixMilli()
+		insert := func(p record.Partition) {
+			value := `{"op":"c","after":{"id":1,"n":1},"source":{}}`
+			w.produce(client.Record{Topic: topic, Key: []byte(`{"id":1}`), Value: []byte(value), TimestampMs: now}.At(p))
+		}
+		truncate := func() {
+			w.produce(client.Record{Topic: topic, Value: []byte(`{"op":"t","source":{}}`), TimestampMs: now - 1000}.At(0))
+		}
+		expect := func(rows string, warned bool) {
+			w.t.Helper()
+			w.do("FLUSH")
+			for _, name := range []string{"t", "v"} {
+				got := &answer{begun: make(chan struct{})}
+				end, err := w.m.SQL().Query(w.ctx, statements.Request{Text: "SELECT n FROM " + name}, got)
+				w.ok(err)
+				w.equal(fmt.Sprint(got.rows, strings.Contains(fmt.Sprint(got.header.Notes, end.Notes), "is a guess")), fmt.Sprint(rows, " ", warned))
+			}
+		}
+		w.topic(topic, 2)
+		insert(1)
+		w.do(listedTable("t", "n int") + "CREATE MATERIALIZED VIEW v AS SELECT id, n FROM t; FLUSH")
+		w.ok(w.m.Client().AddPartitions(w.ctx, topic, 3))
+		truncate()
+		expect("[]", false)
+		insert(1)
+		truncate()
+		expect("[1]", true)
+		<-time.After(61 * time.Second) // the clock is fake
+		insert(1)
+		w.do("FLUSH; RESUME v")
+		expect("[1]", false)
+	})
 }

@@ -36,7 +36,7 @@ import (
 var storingFeatures = map[string]func(*featureUse) (round func()){
 	"view": useView, "query": useQuery, "sink": useSink, "tiered": useTieredTopic, "consumer": useConsumerGroup, "share": useShareGroup,
 	"stream": useStream, "actors": useActors, "schemas": useSchemas, "quota": useQuota, "source": useSource, "timers": useTimers,
-	"user": useUser, "types": useTypes,
+	"user": useUser, "types": useTypes, "growth": useGrowth,
 }
 
 // featureSite is where features run: a cluster or a standalone node.
@@ -261,6 +261,15 @@ func useConsumerGroup(u *featureUse) func() {
 	}
 	return func() {
 		u.poll(u.produce(u.name), commit, kgo.ConsumerGroup(u.name), kgo.ServerSideBalancer(), kgo.DisableAutoCommit())
+	}
+}
+
+// useGrowth adds a partition in each round, for which the new build would record the ends of the others.
+func useGrowth(u *featureUse) func() {
+	consume := useConsumerGroup(u)
+	return func() {
+		u.user().do("", "topic", "add-partitions", u.name, "1")
+		consume()
 	}
 }
 

@@ -31,8 +31,10 @@ type Cluster struct {
 	// Placement describes the topic of a table. Without it, a query does not warn of moved keys.
 	Placement func(topic string) source.Placement
 	// ShareMisfits passes on what a query that cannot order partitions has seen of a table on this node. Together with other nodes and
-	// earlier runs, that may call for source.ArrivalWarning. It may block briefly, and is called a few times for each task.
+	// earlier runs, that may call for source.PartitionerWarning, and then it blocks briefly. It is called a few times for each task.
 	ShareMisfits func(topic string, seen source.Misfits)
+	// AcceptsPartitioner reports whether a user has dismissed that warning.
+	AcceptsPartitioner func(topic string) bool
 }
 
 func (c Cluster) upgraded() bool { return c.Upgraded != nil && c.Upgraded() }

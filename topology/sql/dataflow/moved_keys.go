@@ -17,9 +17,13 @@ func (in *input) placement() source.Placement {
 	return in.cluster.Placement(in.Topic)
 }
 
+func (in *input) acceptsPartitioner() bool {
+	return in.cluster.AcceptsPartitioner != nil && in.cluster.AcceptsPartitioner(in.Topic)
+}
+
 func (in *input) doubtOrder() {
 	if in.failed != nil && in.cluster.Placement != nil {
-		in.failed(syntax.Pos{}, source.OrderWarning(in.Topic))
+		in.failed(syntax.Pos{}, in.placement().OrderWarning(in.Topic))
 	}
 }
 
@@ -47,10 +51,13 @@ func (p *processor) movedKeys() string {
 	}
 	old := v.checkedAt.UnixMilli()-p.ctx.Input().TimestampMs >= v.placement.DeleteRetentionMs
 	grown := len(v.placement.GrownFrom) > 0 || !in.Hashed && in.Partitions > 0 && v.placement.Partitions > in.Partitions
-	scattered := !in.Hashed && (byArrival || old) && p.noteMisfits(byArrival).All()
+	scattered := !in.Hashed && (byArrival || old) && p.noteMisfits(byArrival && !grown).All()
 	switch {
-	case byArrival && (scattered || grown && !in.latest):
+	case byArrival && grown && (scattered || !in.latest):
 		return source.ArrivalWarning(in.Topic)
+	case byArrival && scattered && in.acceptsPartitioner(): // so no key has moved
+	case byArrival && scattered:
+		return source.PartitionerWarning(in.Topic)
 	case !grown && !scattered:
 	case upgrading:
 		return "keys of topic " + in.Topic + " may have moved between partitions, so a deleted row can return during the upgrade; " +

@@ -32,3 +32,9 @@ func (m Misfits) With(key []byte, partition int32, partitions int) Misfits {
 
 // All reports whether no partitioner is left, so that any key may be in several partitions.
 func (m Misfits) All() bool { return m == 1<<len(partitioners)-1 }
+
+// AcceptedPartitioner replaces the set once a user has stated that a custom partitioner keeps each key in one partition.
+const AcceptedPartitioner Misfits = 1 << 7
+
+// Accepted reports whether m is AcceptedPartitioner.
+func (m Misfits) Accepted() bool { return m == AcceptedPartitioner }

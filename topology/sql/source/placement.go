@@ -36,8 +36,9 @@ type Placement struct {
 	AppendTime        bool    // the cluster sets the timestamps
 	Compacted         bool
 	DeleteRetentionMs int64
+	Upgrading         bool // no ends can be recorded yet
 
-	RecordEnds func() // adds to Ends, now or within seconds. It may block briefly, and may be nil.
+	RecordEnds func() // adds to Ends, now or within a minute. It may block briefly, and may be nil.
 }
 
 // Ends is where the partitions of a topic ended at one moment, by number. A partition beyond them was added after it.
@@ -82,8 +83,7 @@ func (p *Placement) Later(hash uint32, v, w Version) (later, known bool) {
 	if byLog := v.compareLogs(w); byLog != 0 && v.history == 0 {
 		return later, later == (byLog > 0)
 	}
-	byBroker := later && v.AppendTime || !later && w.AppendTime // the setting says nothing about records that are older than it
-	if byBroker && v.TimeMs != w.TimeMs && (p.AppendTime || v.AppendTime == w.AppendTime) {
+	if p.brokerOrders(v, w) {
 		return later, true
 	}
 	if p.OneWriter {
@@ -97,6 +97,32 @@ func (p *Placement) Later(hash uint32, v, w Version) (later, known bool) {
 	return later, false
 }
 
+// brokerOrders reports whether the cluster has set the later timestamp. The setting says nothing about records that are older than it.
+func (p *Placement) brokerOrders(v, w Version) bool {
+	byBroker := v.TimeMs > w.TimeMs && v.AppendTime || w.TimeMs > v.TimeMs && w.AppendTime
+	return byBroker && (p.AppendTime || v.AppendTime == w.AppendTime)
+}
+
+// Truncates reports whether a truncation covers v, and whether that is more than a guess.
+func (p *Placement) Truncates(truncation, v Version) (covers, known bool) {
+	switch {
+	case !v.Disputes(truncation):
+		return v.Before(truncation), true
+	case p.separates(v, truncation):
+		return true, true
+	case p.separates(truncation, v):
+		return false, true
+	case v.compareLogs(truncation) == 0 && p.brokerOrders(v, truncation):
+		return v.Before(truncation), true
+	}
+	return v.Before(truncation), false
+}
+
+// FollowsGrowth reports whether v is known to be written after the topic got more than a number of partitions.
+func (p *Placement) FollowsGrowth(from int, v Version) bool {
+	return int(v.Partition) >= from || slices.ContainsFunc(p.Ends, func(e Ends) bool { return len(e.After) >= from && e.precede(v) })
+}
+
 // counts returns the first and the last partition count under which a hash leads to a partition, or zeros.
 func (p *Placement) counts(hash uint32, partition int32) (first, last int32) {
 	for _, n := range append(slices.Clip(p.GrownFrom), int32(p.Partitions)) {
@@ -107,8 +133,8 @@ func (p *Placement) counts(hash uint32, partition int32) (first, last int32) {
 	return first, last
 }
 
-// Supersede makes sure that records which are written from now on are known to be later than v. It may block briefly.
-func (p *Placement) Supersede(v Version) {
+// RecordEndsAfter asks for new ends unless the last ones follow v, so that future records are known to be later. It may block briefly.
+func (p *Placement) RecordEndsAfter(v Version) {
 	if p.RecordEnds != nil && (len(p.Ends) == 0 || !p.Ends[len(p.Ends)-1].follow(v)) {
 		p.RecordEnds()
 	}
@@ -122,13 +148,28 @@ func TombstoneWarning(topic string) string {
 		"tombstone; set delete.retention.ms to %d on the topic, and delete such rows again", topic, LastingTombstonesMs)
 }
 
-// OrderWarning is for an order that is not known.
-func OrderWarning(topic string) string {
-	return "the order of a change of topic " + topic + " is a guess from timestamps in two partitions; when producers agree, " +
-		"wait ten seconds and write or delete the rows again, or take a snapshot with a truncation"
+// ExpiredWarning is for a topic that has lost tombstones after a growth, and keeps them now.
+func ExpiredWarning(topic string) string {
+	return "compaction has removed tombstones of topic " + topic + " after it gained partitions, so deleted rows may have returned; " +
+		"write or delete again all rows that are older than the growth"
 }
 
-// ArrivalWarning is for a query that takes a table's records as they arrive, when a key may be in two partitions.
+// OrderWarning is for an order that is not known.
+func (p Placement) OrderWarning(topic string) string {
+	guess := "the order of a change of topic " + topic + " is a guess from timestamps in two partitions; "
+	if p.Upgrading {
+		return guess + "finish the upgrade, and then follow the warning of a SELECT of that table"
+	}
+	return guess + "when producers agree, wait a minute and write or delete the rows again, or take a snapshot with a truncation"
+}
+
+// PartitionerWarning is for a query that takes a table's records as they arrive, when its Misfits has all partitioners.
+func PartitionerWarning(topic string) string {
+	return "no common partitioner explains the keys of topic " + topic + ", and this query cannot order partitions; if each key stays " +
+		"in one partition, RESUME accepts that for good, and otherwise let the query read a materialized view of the table"
+}
+
+// ArrivalWarning is for a query that takes a table's records as they arrive, when its topic has grown.
 func ArrivalWarning(topic string) string {
 	return "keys of topic " + topic + " may have moved between partitions, which this query cannot order, so it may use an older row; " +
 		"run CREATE MATERIALIZED VIEW … AS SELECT * on the table, and let the query read that view instead"

@@ -48,6 +48,9 @@ func TestStoredMisfits(t *testing.T) {
 			t.Errorf("partition %d: %b", partition, got)
 		}
 	}
+	if m := Misfits(128); !m.Accepted() || m.All() {
+		t.Error("128 is not an accepted partitioner")
+	}
 }
 
 // Goal: AppendTime keeps its stored bit. Method: fixed bytes, both ways.

@@ -127,6 +127,32 @@ func (t *table) reportDoubts() {
 	if t.watchesKeys = t.placement.DropsTombstones(); t.watchesKeys && (scattered || len(t.placement.GrownFrom) > 0) {
 		t.warnOfMovedKeys()
 	}
+	t.uncovered = UncoveredBelow(t.placement, t.of.located[t.Source.Topic].ends)
+}
+
+// UncoveredBelow is for a topic whose delete.retention.ms was raised too late. It returns the highest earlier count of partitions such that
+// a partition added to those has lost tombstones, or 0. Rows from before that growth may have been deleted. The marks of an original
+// partition do not count, since they may be older than the growth. ends are by partition.
+func UncoveredBelow(p source.Placement, ends []broker.OffsetAnswer) (count int) {
+	if p.DropsTombstones() { // which has its own warning
+		return 0
+	}
+	lostTombstones := func(end broker.OffsetAnswer) bool { return end.Removals.Tombstones > 0 }
+	for _, from := range p.GrownFrom {
+		if slices.ContainsFunc(ends[min(int(from), len(ends)):], lostTombstones) {
+			count = int(from)
+		}
+	}
+	return count
+}
+
+// checkUncovered warns of a row whose tombstone may have been in an added partition.
+func (t *table) checkUncovered(newest *change) {
+	if t.uncovered > 0 && !t.placement.FollowsGrowth(t.uncovered, newest.order()) {
+		t.uncovered = 0
+		t.placement.RecordEndsAfter(newest.order())
+		t.of.Owner.Warn(source.ExpiredWarning(t.Source.Topic))
+	}
 }
 
 func (t *table) warnOfMovedKeys() {
@@ -137,7 +163,7 @@ func (t *table) warnOfMovedKeys() {
 func (t *table) warnOfOrder() {
 	if !t.guessed {
 		t.guessed = true
-		t.of.Owner.Warn(source.OrderWarning(t.Source.Topic))
+		t.of.Owner.Warn(t.placement.OrderWarning(t.Source.Topic))
 	}
 }
 
@@ -147,11 +173,13 @@ func (t *table) untruncated(e entry) entry {
 		return e
 	}
 	return slices.DeleteFunc(e, func(c change) bool {
-		v := c.order()
-		if !c.deletes && v.Disputes(t.truncation.version) {
+		covers, known := t.placement.Truncates(t.truncation.version, c.order())
+		if !known && !c.deletes {
+			t.placement.RecordEndsAfter(t.truncation.version)
+			t.placement.RecordEndsAfter(c.order())
 			t.warnOfOrder()
 		}
-		return t.truncates(v)
+		return covers
 	})
 }
 

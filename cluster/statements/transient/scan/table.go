@@ -39,6 +39,7 @@ type table struct {
 	placement   source.Placement
 	watchesKeys bool // see checkPlacement
 	expired     bool // compaction may have removed tombstones
+	uncovered   int  // see UncoveredBelow; 0 after the warning
 	guessed     bool // see warnOfOrder
 }
 
@@ -174,7 +175,7 @@ func (t *table) resolve(ctx context.Context, encoded []byte) error {
 		at, guessed := e.newest(&t.placement)
 		if guessed {
 			for i := range e {
-				t.placement.Supersede(e[i].order())
+				t.placement.RecordEndsAfter(e[i].order())
 			}
 			t.warnOfOrder()
 		}
@@ -187,6 +188,7 @@ func (t *table) resolve(ctx context.Context, encoded []byte) error {
 		case cause == nil && deleted:
 			return nil
 		case cause == nil:
+			t.checkUncovered(c)
 			return t.emit(t.values[:len(t.Fields)])
 		}
 		if err := t.of.fatal(partition{t.Source.Topic, c.partition}, c.Offset, cause); err != nil {

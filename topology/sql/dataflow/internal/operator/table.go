@@ -133,16 +133,26 @@ func (o *Table) wins(t *Task, c Change, old *tableEntry) (wins bool) {
 		origin := int32(old.row[o.Origin].Int())
 		current.TimeMs, old.version = t.TimeMs, source.Version{Partition: origin, Offset: -1, TimeMs: old.timeMs} // before all recorded ends
 	}
-	if o.placedMs != t.NowMs || int(current.Partition) >= o.placement.Partitions {
-		o.placement, o.placedMs = o.Placement(), t.NowMs
-	}
-	wins, known := o.placement.Later(t.KeyHash, current, old.version)
+	wins, known := o.placementWith(t, current).Later(t.KeyHash, current, old.version)
 	if !known { // also of two deletions: the one that is dropped may be later than a row that is still to arrive
-		o.placement.Supersede(current)
-		o.placement.Supersede(old.version)
-		o.Doubt()
+		o.guessed(current, old.version)
 	}
 	return wins
+}
+
+// placementWith returns a recent description of the topic, which has the partition of v if the node knows that.
+func (o *Table) placementWith(t *Task, v source.Version) *source.Placement {
+	if o.placedMs != t.NowMs || int(v.Partition) >= o.placement.Partitions {
+		o.placement, o.placedMs = o.Placement(), t.NowMs
+	}
+	return &o.placement
+}
+
+// guessed reports the unknown order of two records. It follows placementWith.
+func (o *Table) guessed(v, w source.Version) {
+	o.placement.RecordEndsAfter(v)
+	o.placement.RecordEndsAfter(w)
+	o.Doubt()
 }
 
 // put stores a row under the current key, or a deletion if r is nil.

@@ -30,10 +30,19 @@ func (o *Table) lastTruncation(t *Task) *source.Version {
 // isTruncated reports whether a truncation has overtaken the current record, which one in its own partition cannot.
 func (o *Table) isTruncated(t *Task) bool {
 	last := o.lastTruncation(t)
-	if last != nil && t.Version.Disputes(*last) {
-		o.Doubt()
+	return last != nil && last.Partition != t.Version.Partition && o.truncates(t, *last, *t.Version)
+}
+
+// truncates reports whether a truncation covers a record of another partition, and reports a guess.
+func (o *Table) truncates(t *Task, truncation, v source.Version) bool {
+	if !v.Disputes(truncation) {
+		return v.Before(truncation)
 	}
-	return last != nil && last.Partition != t.Version.Partition && t.Version.Before(*last)
+	covers, known := o.placementWith(t, v).Truncates(truncation, v)
+	if !known {
+		o.guessed(truncation, v)
+	}
+	return covers
 }
 
 // truncate deletes the rows before the current record, each as a change of its own. Doing so again has no effect.
@@ -77,11 +86,10 @@ func (s *truncation) step(t *Task) (more bool) {
 
 func (s *truncation) covers(t *Task, e *tableEntry) bool {
 	switch v := s.version; {
+	case v != nil && e.versioned && e.row == nil: // a disputed deletion stays, and is forgotten like any other
+		return e.version.Partition == v.Partition || e.version.Before(*v) && !e.version.Disputes(*v)
 	case v != nil && e.versioned:
-		if e.row != nil && e.version.Disputes(*v) {
-			s.Doubt()
-		}
-		return e.version.Partition == v.Partition || e.version.Before(*v)
+		return e.version.Partition == v.Partition || s.truncates(t, *v, e.version)
 	case v == nil, e.row == nil, s.Origin < 0, e.row[s.Origin].Int() == int64(v.Partition), e.timeMs < v.TimeMs:
 		return true
 	case e.timeMs == v.TimeMs || s.Retimed:
