@@ -169,6 +169,8 @@ func (r *Replica) onPersisted(in Persisted) {
 		// Entries of an older term may have been replaced since: only this term's count for acks 1.
 		if w.term == r.term {
 			r.stable = max(r.stable, w.Write.Tail.Last)
+			// acks=1 precedes the commit, and View.LogEnd must cover what it acknowledges: see placement.Ends.
+			r.viewStale = r.viewStale || len(r.waits[onDurable]) > 0
 			r.release(onDurable, r.stable)
 		}
 		if r.node != nil {
