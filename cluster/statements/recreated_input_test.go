@@ -8,8 +8,8 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 )
 
-// Goal: a query reads all of an input that was created again, although that has grown past its old offset, and says so. Method: the
-// topic is replaced by a longer one while the query runs, and while it is paused.
+// Goal: a running query reads all of an input that was created again, although that has grown past its old offset, and says so.
+// Method: the topic is replaced by a longer one between two fetches.
 func TestQueryReadsRecreatedInputFromItsStart(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		w.topic("s", 1, `{"n":1}`)
@@ -20,10 +20,5 @@ func TestQueryReadsRecreatedInputFromItsStart(t *testing.T) {
 		w.topic("s", 1, `{"n":10}`, `{"n":20}`)
 		w.gives("SELECT n FROM total", "[31]")
 		w.has(w.do("SHOW QUERIES").Queries, "input lost after it was read")
-		w.do("PAUSE total")
-		w.ok(w.m.Client().DeleteTopic(w.ctx, "s"))
-		w.topic("s", 1, `{"n":100}`, `{"n":200}`, `{"n":400}`)
-		w.do("RESUME total")
-		w.gives("SELECT n FROM total", "[731]")
 	})
 }

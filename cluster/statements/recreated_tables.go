@@ -1,7 +1,7 @@
 package statements
 
-// Deleting a topic writes no tombstones, so a query keeps the rows of a table whose topic was deleted and created again.
-// A view that has caught up stops then: see lostTopic. Any other query goes on, as in
+// Deleting a topic writes no tombstones, so a query keeps the rows of a table whose topic was deleted and created again. If it is stopped
+// meanwhile, it may also go on at its old offsets. A view that has caught up stops then: see lostTopic. Any other query goes on, as in
 // release 0.3.0, and its readers are warned until RESUME accepts that.
 
 import (
@@ -61,4 +61,4 @@ func (e *Engine) recreatedTable(q *query) string {
 	return ""
 }
 
-const keepsDeletedRows = "may keep the rows of a table's earlier topic"
+const keepsDeletedRows = "may keep the rows of a table's earlier topic, and lack some of the new one"

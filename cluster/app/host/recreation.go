@@ -4,6 +4,8 @@ package host
 // the topic's id shows it. A task at offset 100 then goes back to the start, instead of skipping the new topic's first 100 records.
 //
 // A restored topic has a new id too, but keeps its offsets. It has a gap in its leader epochs, and is left to truncation.go.
+//
+// A committed offset outlasts its topic and has no id, so an attempt that begins at one takes it for an offset of the present topic.
 
 import (
 	"github.com/millstream-io/millstream/cluster/internal/history"
