@@ -17,7 +17,9 @@ func TestEndsCoverUncommittedRecords(t *testing.T) {
 		view.Store(&ahead)
 	}
 	more := []broker.MorePartitions{{Topic: "t", OnlyEnds: true}}
-	results := <-once(t, func(done func([]broker.TopicResult)) { m.broker.CreatePartitions(broker.Who{}, more, false, soon(), done) })
+	results := <-once(t, func(done func([]broker.TopicResult)) {
+		m.broker.CreatePartitions(broker.Who{}, more, false, soon(), done)
+	})
 	if got := fmt.Sprint(m.broker.Table().Topics["t"].Ends); results[0].Err != nil || got != "[{[1] [3]}]" {
 		t.Error(got, results[0].Err)
 	}
