@@ -53,6 +53,27 @@ func TestBoundedRunWithGlobalTable(t *testing.T) {
 	s.endedBefore(0)
 }
 
+// Goal: a job that was stopped while its input was created again reads all of the new one. Method: both topics have the same length, so
+// the old offsets would end the second run at once; it has a new directory, so only the committed offsets can tell.
+func TestInputRecreatedBetweenRuns(t *testing.T) {
+	s := newScene(t)
+	run := func() {
+		s.send(50)
+		s.must(s.open(Config{}).Run(s.ctx, s.wordCount(topology.Between(topology.AtStart(), topology.AtEnd()), topology.ExactlyOnce())))
+		s.endedBefore(0)
+	}
+	run()
+	admin := kadm.NewClient(s.client)
+	_, err := admin.DeleteTopic(s.ctx, s.lines.Name)
+	s.must(err)
+	s.await(func() error {
+		_, err := admin.CreateTopic(s.ctx, partitions, -1, nil, s.lines.Name)
+		return err
+	})
+	s.connect()
+	run()
+}
+
 // endedBefore is saidOnce for an application that has left so many lines unread.
 func (s *scene) endedBefore(lines int64) {
 	s.Helper()

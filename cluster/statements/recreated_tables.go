@@ -1,8 +1,8 @@
 package statements
 
-// Deleting a topic writes no tombstones, so a query keeps the rows of a table whose topic was deleted and created again. If it is stopped
-// meanwhile, it may also go on at its old offsets. A view that has caught up stops then: see lostTopic. Any other query goes on, as in
-// release 0.3.0, and its readers are warned until RESUME accepts that.
+// Deleting a topic writes no tombstones, so a query keeps the rows of a table whose topic was deleted and created again. With offsets
+// of release 0.3.0, it may also skip records of the new one. A view that has caught up stops then: see lostTopic. Any other query goes
+// on, as in that release, and its readers are warned until RESUME accepts that.
 
 import (
 	"context"

@@ -29,7 +29,7 @@ func (c *Core) Clock() plan.Clock {
 func (c *Core) resumeTime(positions []Position) {
 	c.inst.SetStreamTime(c.restoredTime())
 	for _, p := range positions {
-		if p.Committed == NotCommitted || p.Committed > p.End {
+		if p.Committed == NotCommitted || p.Committed > p.End || p.Recreated {
 			continue // it was another topic
 		}
 		at, offset, known := decodeNote(p.Note)
@@ -52,13 +52,13 @@ func (c *Core) observeClock(at plan.Clock) {
 }
 
 // noteFor returns the commit metadata for a topic: the stream time, and the record that advanced it if that is from this topic.
-// If times follow, it always has an @, because 0.2.0 reads the stream time up to that.
-func noteFor(at plan.Clock, topic string, timesFollow bool) string {
+// If fields follow, it always has an @, because 0.2.0 reads the stream time up to that.
+func noteFor(at plan.Clock, topic string, fieldsFollow bool) string {
 	if at.MovedBy.Topic == topic {
 		return encodeNote(at.StreamTime, at.MovedBy.Offset)
 	}
 	note := encodeNote(at.StreamTime, NotCommitted)
-	if timesFollow && note != "" {
+	if fieldsFollow && note != "" {
 		note += "@"
 	}
 	return note

@@ -159,11 +159,12 @@ func (c *Core) commitOf(s *snapshot) *Commit {
 	commit := &Commit{Epoch: c.cfg.Epoch}
 	for i, in := range c.inputs {
 		next := s.positions[i]
-		in.noting = c.noteRun(s, in) + s.times[i] + encodeOpen(in.skips, s.finished(i), next)
+		fields := encodeTopic(in.clusterID, s.topicIDs[i]) + s.times[i]
+		in.noting = c.noteRun(s, in) + fields + encodeOpen(in.skips, s.finished(i), next)
 		if in.there && (in.committed != next || in.noted != in.noting || s.proof != "" || s.begunEarly) {
 			commit.Offsets = append(commit.Offsets, Committable{
 				Topic: in.source.Topic, Partition: c.cfg.ID.Partition, Next: next,
-				Note: noteFor(s.clock, in.source.Topic, s.times[i] != "") + s.proof + in.noting,
+				Note: noteFor(s.clock, in.source.Topic, fields != "") + s.proof + in.noting,
 			})
 		}
 	}

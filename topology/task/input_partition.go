@@ -18,7 +18,8 @@ type inputPartition struct {
 	source *plan.Node
 	chain  plan.Chain
 
-	topicID record.TopicID // of the topic that position refers to; zero: not known
+	topicID   record.TopicID // of the topic that position refers to; zero: not known
+	clusterID string
 
 	there     bool          // the topic has this partition
 	position  record.Offset // the first record that is not processed
@@ -116,7 +117,7 @@ func (c *Core) takeLocated(a Located) error {
 			continue
 		}
 		if c.phase == phaseLocating {
-			c.inputs[i].begin(p, c.loaded)
+			c.beginInput(c.inputs[i], p)
 			c.bound(c.inputs[i], p)
 			c.watchKeys(c.inputs[i], p.Partitions)
 		} else if c.inputs[i].reset {
@@ -254,9 +255,7 @@ func (c *Core) takeFetched(a Fetched) error {
 		in.drop()
 		return nil
 	}
-	if !a.TopicID.IsZero() {
-		in.topicID = a.TopicID
-	}
+	in.followTopic(a)
 	if a.Err != nil {
 		in.drop()
 		return c.fetchFailed(in, a.Err)

@@ -188,6 +188,8 @@ type Position struct {
 
 	Partitions int            // of the topic; 0: not known
 	TopicID    record.TopicID // zero: not known
+	ClusterID  string
+	Recreated  bool // Committed refers to an earlier topic of this name, whose records are gone
 }
 
 // NotCommitted is the committed offset of a partition that has none.

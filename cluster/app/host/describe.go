@@ -221,7 +221,8 @@ func (h *Host) taskDetails(ctx context.Context, who caller.Who, v *view, tasks [
 	return out, nil
 }
 
-// positions returns an application's committed offsets, and the start and end offsets of the partitions, in the order of parts.
+// positions returns an application's committed offsets, and the start and end offsets of the partitions, in the order of parts. An
+// offset of an earlier topic counts as 0, since its task is going to start over.
 func (h *Host) positions(ctx context.Context, who caller.Who, name string, parts []Partition) ([]Position, []Bounds, error) {
 	if len(parts) == 0 {
 		return nil, nil, nil
@@ -231,7 +232,27 @@ func (h *Host) positions(ctx context.Context, who caller.Who, name string, parts
 		return nil, nil, err
 	}
 	b, err := caller.Await(ctx, func(done func([]Bounds)) { h.c.Port.Bounds(who, parts, h.by(ctx), done) })
-	return at, b, err
+	if err != nil {
+		return nil, nil, err
+	}
+	type identified struct {
+		ids []identity
+		err error
+	}
+	is, err := caller.Await(ctx, func(done func(identified)) {
+		identify(h.c.Port, who, at, h.by(ctx), func(ids []identity, err error) { done(identified{ids, err}) })
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	for i := range at {
+		if is.err != nil {
+			b[i].Err = is.err
+		} else if is.ids[i].recreated {
+			at[i].Offset, at[i].Note = 0, ""
+		}
+	}
+	return at, b, nil
 }
 
 // coordinatorBackoff is the wait before a request to a starting or moving coordinator is retried.

@@ -91,15 +91,29 @@ func (p *taskPorts) Locate(id task.ID, l task.Locate, done func(task.Located)) {
 				done(task.Located{Err: err})
 				return
 			}
-			p.port.Bounds(p.who, parts, p.deadline(), func(b []Bounds) {
-				a := located(c.Positions, b)
-				for i := range a.Positions {
-					a.Positions[i].Partitions = p.h.partitions(a.Positions[i].Topic)
-					a.Positions[i].TopicID = p.inputID(a.Positions[i].Topic)
+			p.locateAt(parts, c.Positions, done)
+		})
+	})
+}
+
+// locateAt adds what the logs and the metadata say to committed offsets.
+func (p *taskPorts) locateAt(parts []Partition, committed []Position, done func(task.Located)) {
+	identify(p.port, p.who, committed, p.deadline(), func(ids []identity, err error) {
+		if err != nil {
+			done(task.Located{Err: err})
+			return
+		}
+		p.port.Bounds(p.who, parts, p.deadline(), func(b []Bounds) {
+			a := located(committed, b)
+			for i := range a.Positions {
+				at, is := &a.Positions[i], ids[i]
+				at.Partitions, at.TopicID, at.ClusterID, at.Recreated = p.h.partitions(at.Topic), is.topicID, is.clusterID, is.recreated
+				if in, _ := p.inputAt(parts[i]); in != nil && is.recreated && !p.begun.Load() {
+					in.forget()
 				}
-				p.begun.CompareAndSwap(false, a.Err == nil)
-				done(a)
-			})
+			}
+			p.begun.CompareAndSwap(false, a.Err == nil)
+			done(a)
 		})
 	})
 }

@@ -5,9 +5,13 @@ package host
 //
 // A restored topic has a new id too, but keeps its offsets. It has a gap in its leader epochs, and is left to truncation.go.
 //
-// A committed offset outlasts its topic and has no id, so an attempt that begins at one takes it for an offset of the present topic.
+// A committed offset outlasts its topic, so its metadata has the id too (task.OfOtherTopic). That covers a task that was stopped
+// meanwhile, and those who compute lag from committed offsets.
 
 import (
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -18,6 +22,50 @@ import (
 type identifyingPort interface {
 	Epochs
 	TopicID(name string) record.TopicID
+	ClusterID() string
+}
+
+// identity says to which topic a committed offset refers.
+type identity struct {
+	clusterID string
+	topicID   record.TopicID // of the present topic; zero: not known
+	recreated bool           // the offset refers to an earlier topic, and the present one was not restored from it
+}
+
+// identify responds with the identity of each position. It sends requests only for those whose topic has another id by now.
+func identify(port Port, who caller.Who, committed []Position, deadline time.Time, done func([]identity, error)) {
+	all := make([]identity, len(committed))
+	ids, ok := port.(identifyingPort)
+	if !ok {
+		done(all, nil)
+		return
+	}
+	var identifyFrom func(first int)
+	identifyFrom = func(first int) {
+		for i := first; i < len(committed); i++ {
+			at, is := committed[i], &all[i]
+			is.topicID, is.clusterID = ids.TopicID(at.Topic), ids.ClusterID()
+			if !task.OfOtherTopic(at.Note, is.clusterID, is.topicID) {
+				continue
+			}
+			wasRestored(ids, who, at.Partition, deadline, func(restored bool, err error) {
+				if err != nil {
+					done(nil, err)
+					return
+				}
+				is.recreated = !restored
+				identifyFrom(i + 1)
+			})
+			return
+		}
+		done(all, nil)
+	}
+	identifyFrom(0)
+}
+
+// wasRestored looks for the gap that a restore leaves in the leader epochs.
+func wasRestored(port Epochs, who caller.Who, at Partition, deadline time.Time, done func(bool, error)) {
+	port.EpochEnd(who, at, history.MinGap, deadline, func(end record.Offset, err error) { done(end >= 0, err) })
 }
 
 // inputID returns zero if the id is not known.
@@ -49,8 +97,8 @@ func (p *taskPorts) checkRecreation(f task.Fetch, before record.TopicID, got tas
 		keepPosition()
 		return
 	}
-	p.port.(Epochs).EpochEnd(p.who, at, history.MinGap, p.deadline(), func(end record.Offset, err error) {
-		switch restored := end >= 0; {
+	wasRestored(p.port.(Epochs), p.who, at, p.deadline(), func(restored bool, err error) {
+		switch {
 		case err != nil:
 			got.Err = err
 			done(got)
@@ -69,7 +117,7 @@ func (p *taskPorts) startOver(at Partition, id record.TopicID, got task.Fetched,
 		if got.Err = b.Err; b.Err == nil {
 			got.TopicID, got.Err = id, &task.TruncationError{At: b.Start, End: b.End}
 			if in, _ := p.inputAt(at); in != nil {
-				in.last.Store(&epochBound{epoch: record.NoEpoch})
+				in.forget()
 			}
 		}
 		done(got)

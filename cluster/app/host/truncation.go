@@ -40,6 +40,9 @@ type inputEpoch struct {
 	checked atomic.Bool // since the last error
 }
 
+// forget is for an input that is another topic now.
+func (in *inputEpoch) forget() { in.last.Store(&epochBound{epoch: record.NoEpoch}) }
+
 // epochBound says that no record before next has a later leader epoch.
 type epochBound struct {
 	epoch record.Epoch // negative if unknown

@@ -52,6 +52,7 @@ type metadata struct {
 	wake   chan struct{}
 
 	mu      sync.Mutex
+	cluster string // its id
 	known   map[string]*topic
 	watched map[string]error // the topic's error in the last response, or nil
 	asked   time.Time        // when the last successful refresh began
@@ -99,6 +100,13 @@ func (p *Port) TopicID(name string) (id record.TopicID) {
 		id = t.id
 	}
 	return id
+}
+
+// ClusterID returns the id of the cluster at the last refresh. It does not block.
+func (p *Port) ClusterID() string {
+	p.topics.mu.Lock()
+	defer p.topics.mu.Unlock()
+	return p.topics.cluster
 }
 
 func (t *topic) set() settings {
@@ -210,6 +218,9 @@ func (p *Port) refresh(ctx context.Context, all bool) error {
 func (m *metadata) learn(resp *kmsg.MetadataResponse, all bool, now time.Time) (changed bool, unset []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if resp.ClusterID != nil {
+		m.cluster = *resp.ClusterID
+	}
 	listed := map[string]bool{}
 	for _, said := range resp.Topics {
 		if said.Topic == nil {

@@ -42,6 +42,9 @@ func (p *Port) TopicID(name string) (id record.TopicID) {
 	return id
 }
 
+// ClusterID does not block.
+func (p *Port) ClusterID() string { return p.Broker.Table().ClusterID }
+
 // CheckWritable fails for a damaged partition that is served read-only. That refuses a fence as a write, while any other partition
 // refuses this one for naming no producer.
 func (p *Port) CheckWritable(who caller.Who, part host.Partition, deadline time.Time, done func(error)) {
