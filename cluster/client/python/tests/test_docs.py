@@ -54,6 +54,8 @@ def test_manual_on_a_node(processes: Processes, node: Node) -> None:
     assert node.read("alerts", 1) == [("4242", {"card": "4242"})]
     caller = processes.python("pay.py")
     assert (caller.wait(PATIENCE), caller.log) == (0, "{'allowed': True}\nCard(attempts=1)\n")
+    caller = processes.python("pay_many.py")
+    assert (caller.wait(PATIENCE), caller.log) == (0, "[{'allowed': True}, {'allowed': True}]\n")
 
     # An edit is a new version, and so is undoing it.
     file = processes.folder / "fraud.py"

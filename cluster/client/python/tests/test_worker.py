@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from processes import PATIENCE, Node, Process, Processes, until
 
-from millstream import App, Client, Context, Security, ServerError
+from millstream import App, AsyncClient, Client, Context, RefusedError, Security, ServerError, UsageError
 
 pytestmark = pytest.mark.node
 
@@ -64,6 +64,17 @@ def test_second_signal_does_not_wait(computing: Process) -> None:
     assert computing.wait(PATIENCE) == -signal.SIGINT
 
 
+def test_forked_children_do_not_inherit_signal_handlers(processes: Processes, node: Node) -> None:
+    for form in ("run", "run_async", "own_handler"):
+        worker = processes.python(COUNTER.with_name("forking.py"), form, MILLSTREAM_ADDR=node.address)
+        worker.await_line("is connected")
+        with node.client("forking") as client:
+            assert [client.call("fork", "a", 0) for _ in range(2)] == [-signal.SIGTERM] * 2
+        assert "stopping" not in worker.log
+        worker.terminate()
+        assert worker.wait(PATIENCE) == 0
+
+
 @pytest.mark.usefixtures("computing")
 def test_reports_while_a_handler_computes(node: Node) -> None:
     def report() -> dict[str, float]:
@@ -91,8 +102,9 @@ def test_replacement_and_rollback(processes: Processes, node: Node, client: Clie
 
 
 def test_traceback_is_shown_and_a_new_version_continues(processes: Processes, node: Node, client: Client) -> None:
-    start(processes, node.address, "1")
+    worker = start(processes, node.address, "1")
     client.send("count", "a", "bug")
+    worker.await_line("count 'a' failed")
     until(lambda: "ctx.state //= 0" in node.cli("app", "describe", "counter"))
     start(processes, node.address, "2")
     assert until(lambda: client.state("count", "a")) == 1
@@ -129,6 +141,12 @@ def test_tls_and_password(processes: Processes, monkeypatch: pytest.MonkeyPatch)
     start(processes, node.address, "1")
     with node.client("counter") as client:
         assert client.call("count", "a", "") == ["1", 1]
+
+    async def call() -> object:
+        async with AsyncClient("counter", node.address, timeout=PATIENCE) as client:
+            return await client.call("count", "a", "")
+
+    assert asyncio.run(call()) == ["1", 2]
     anonymous = Security(tls_ca=node.data / "security/ca.pem")
     with Client("counter", node.address, security=anonymous) as client, pytest.raises(ServerError, match="AUTHENTICATION_FAILED"):
         client.state("count", "a")
@@ -218,3 +236,44 @@ def test_run_async_uses_the_callers_loop(node: Node) -> None:
 
     with node.client("loop") as client:
         asyncio.run(main(client))
+
+
+def test_async_client(node: Node, refusing: str) -> None:
+    """The handler runs on the client's event loop, so a client that blocks it would get no reply."""
+    app = App("bank")
+
+    @app.actor
+    async def account(ctx: Context[int], amount: int) -> None:
+        if amount < 0:
+            raise RefusedError("no funds")
+        ctx.state += amount
+        ctx.timer("interest", after=3600)
+        ctx.reply([ctx.state])
+
+    account.on_timer(lambda ctx: None)
+    client = AsyncClient("bank", [refusing, node.address], timeout=PATIENCE)
+
+    async def main() -> None:
+        serving = asyncio.create_task(app.run_async(node.address))
+        with node.client("bank") as blocking:
+            await asyncio.to_thread(until, lambda: blocking.state(account, "a") is None)
+        async with client:
+            replies = await asyncio.gather(*(client.call(account, "a", 1, reply=tuple[int]) for _ in range(50)))
+            assert sorted(replies) == [(n + 1,) for n in range(50)]
+            for _ in range(2):
+                await client.send(account, "a", 100, request_id="sent")
+                assert await client.call("account", "a", 1, request_id="called") == [151]
+            assert (await client.state(account, "a"), await client.state("account", "b", int)) == (151, None)
+            assert list(await client.timers(account, "a")) == ["interest"]
+            with pytest.raises(ServerError, match=r"ACTOR_FAILED.*no funds"):
+                await client.call(account, "a", -1)
+            with pytest.raises(UsageError, match="another event loop"):
+                await asyncio.to_thread(asyncio.run, client.state(account, "a"))
+        app.stop()
+        await serving
+        async with AsyncClient("bank", refusing, timeout=0.2) as lost:
+            with pytest.raises(ServerError, match="REQUEST_TIMED_OUT") as raised:
+                await lost.call(account, "a", 1)
+        assert raised.value.request_id
+
+    asyncio.run(main())

@@ -1,11 +1,11 @@
 """Virtual actors on Millstream: a handler for each key, with durable state, timers and exactly-once messages.
 
-`App` declares and runs handlers, `Client` calls actors, and `millstream.testing.Driver` runs them without a server.
+`App` declares and runs handlers, `Client` and `AsyncClient` call actors, and `millstream.testing.Driver` runs them without a server.
 """
 
 from .actor import Actor, ActorOptions, Reply
 from .app import App
-from .client import Client
+from .client import AsyncClient, Client
 from .context import Address, Context, Source
 from .errors import EncodingError, InvalidMessageError, LimitError, MillstreamError, PermanentError, RefusedError, ServerError, UsageError
 from .security import Security
@@ -15,6 +15,7 @@ __all__ = [
     "ActorOptions",
     "Address",
     "App",
+    "AsyncClient",
     "Client",
     "Context",
     "EncodingError",

@@ -83,6 +83,10 @@ class Batch:
             stops=[self._failures.get(index) or pb.WorkStop(message=index) for index in unhandled],
         )
 
+    def id_of(self, message: int) -> bytes:
+        """Returns the id of the actor that a message is for."""
+        return next(activation.id for activation in self._activations if message < activation.end)
+
     def timer_handler(self, name: str) -> Handler:
         handlers = self.actor.timer_handlers
         if not handlers:

@@ -116,5 +116,7 @@ class Session:
         self._requests.put(pb.WorkRequest(result=result))
         if batch.errors and time.monotonic() >= self._next_failure_log:
             self._next_failure_log = time.monotonic() + 1
-            first = next(stop.traceback for stop in result.stops if stop.error)
-            log.error("%s failed; `millstream app describe %s` shows the record\n%s", batch.actor.name, self._register.app, first.rstrip())
+            first = next(stop for stop in result.stops if stop.error)
+            # The id and the traceback may quote the record. This line stays in the worker, which has read that record anyway.
+            actor = f"{batch.actor.name} {batch.id_of(first.message).decode(errors='replace')!r}"
+            log.error("%s failed; `millstream app describe %s` shows the record\n%s", actor, self._register.app, first.traceback.rstrip())

@@ -5,8 +5,10 @@ import os
 import random
 import re
 from collections.abc import Iterable, Iterator, Sequence
+from typing import Any, cast
 
 import grpc
+import grpc.aio
 from google.rpc import error_details_pb2, status_pb2
 
 from .errors import ServerError, UsageError
@@ -53,11 +55,15 @@ class Nodes:
         credentials = self.security._channel_credentials()
         return grpc.secure_channel(address, credentials, _OPTIONS) if credentials else grpc.insecure_channel(address, _OPTIONS)
 
+    def async_channel(self, address: str) -> grpc.aio.Channel:
+        credentials = self.security._channel_credentials()
+        return grpc.aio.secure_channel(address, credentials, _OPTIONS) if credentials else grpc.aio.insecure_channel(address, _OPTIONS)
+
 
 def server_error(error: grpc.RpcError, address: str) -> ServerError:
     """Translates the status of a failed call, as error.proto describes it."""
     message, info = error.details() or "", error_details_pb2.ErrorInfo()
-    trailers = {trailer.key: trailer.value for trailer in error.trailing_metadata() or ()}
+    trailers = dict(iter(cast(Iterable[tuple[str, Any]], error.trailing_metadata() or ())))
     expired = "login-over" in trailers  # the credentials were valid when the call began, and the next call may have new ones
     for detail in status_pb2.Status.FromString(trailers.get("grpc-status-details-bin", b"")).details:
         if detail.Unpack(info) and info.domain == "millstream.io":

@@ -6,7 +6,6 @@ import logging
 import math
 import os
 import platform
-import signal
 import socket
 import threading
 from collections.abc import Callable, Iterator, Sequence
@@ -14,6 +13,7 @@ from typing import TYPE_CHECKING, overload
 
 from ._batch import log
 from ._proto import workers_pb2 as pb
+from ._signals import on_first_signal
 from ._transport import Nodes
 from ._version import source_version
 from ._worker import Worker
@@ -127,7 +127,7 @@ class App:
         _log_to_stderr_by_default()
         self._worker = Worker(Nodes(address, security), self._registration(rollback), self.types, self.log)
         try:
-            with _on_first_signal(self.stop):
+            with on_first_signal(self.stop):
                 yield self._worker
         finally:
             self._worker = None
@@ -139,36 +139,6 @@ def _log_to_stderr_by_default() -> None:
         handler.setFormatter(logging.Formatter("%(asctime)s %(levelname)s %(name)s: %(message)s"))
         log.addHandler(handler)
         log.setLevel(log.level or logging.INFO)
-
-
-@contextlib.contextmanager
-def _on_first_signal(stop: Callable[[], None]) -> Iterator[None]:
-    """Calls `stop` at the first SIGINT or SIGTERM, unless the program handles it. A second signal has its usual effect."""
-    numbers = (signal.SIGINT, signal.SIGTERM) if threading.current_thread() is threading.main_thread() else ()
-    usual = (signal.SIG_DFL, signal.SIG_IGN, signal.default_int_handler)
-    previous = {number: handler for number in numbers if (handler := signal.getsignal(number)) in usual}
-
-    def restore() -> None:
-        for number, handler in previous.items():
-            signal.signal(number, handler)
-
-    def handle(*_: object) -> None:
-        restore()
-        for each in list(_stops):
-            each()
-
-    _stops.append(stop)
-    for number in previous:
-        signal.signal(number, handle)
-    try:
-        yield
-    finally:
-        _stops.remove(stop)
-        restore()
-
-
-# A signal is meant for all applications of the process.
-_stops: list[Callable[[], None]] = []
 
 
 @contextlib.contextmanager

@@ -1,14 +1,16 @@
 """Calls actors and reads their state."""
 
+import asyncio
 import functools
 import threading
 import time
 import uuid
 from collections.abc import Callable, Sequence
 from datetime import datetime, timedelta
-from typing import Any, TypeVar, overload
+from typing import Any, Generic, TypeVar, overload
 
 import grpc
+import grpc.aio
 from google.protobuf.message import Message
 
 from ._codec import decoder, encode
@@ -30,7 +32,85 @@ _NOT_DELIVERED = ("APPLICATION_IS_NOT_RUNNING", "TOO_MANY_CALLS", "THROTTLING_QU
 _decoder: Callable[[Any, str], Callable[[bytes | None], Any]] = functools.lru_cache(256)(decoder)
 
 
-class Client:
+class _BaseClient:
+    """What both clients do before a request and after its response."""
+
+    def __init__(self, app: str, address: str | Sequence[str] | None, security: Security | None, timeout: timedelta | float) -> None:
+        if not isinstance(app, str) or ":" in app:
+            raise UsageError(f'the name of the application comes first, as in {type(self).__name__}("bank", "localhost:7070")')
+        self._app = app
+        self._nodes = Nodes(address, security)
+        self._timeout = duration_ms(timeout, "timeout") / 1000
+
+    def _call(self, actor: Actor | str, id: str, message: object, reply: Any, request_id: str | None) -> "_Request[Any]":
+        decode = _decoder(reply, "the reply")
+
+        def result(response: pb.CallActorResponse) -> Any:
+            return response.reply if reply is bytes else decode(response.reply or None)
+
+        request = pb.CallActorRequest(actor=self._address(actor, id), message=encode(message), request_id=request_id or uuid.uuid4().hex)
+        return _Request(self, "CallActor", request, pb.CallActorResponse, result)
+
+    def _send(self, actor: Actor | str, id: str, message: object, request_id: str | None) -> "_Request[None]":
+        request = pb.SendToActorRequest(actor=self._address(actor, id), message=encode(message), request_id=request_id or uuid.uuid4().hex)
+        return _Request(self, "SendToActor", request, pb.SendToActorResponse, lambda _: None)
+
+    def _state(self, actor: Actor | str, id: str, as_type: Any) -> "_Request[Any]":
+        decode = actor.state.decode if as_type is Any and isinstance(actor, Actor) and actor.state else _decoder(as_type, "the state")
+        return self._snapshot(actor, id, lambda snapshot: decode(snapshot.state) if snapshot.HasField("state") else None)
+
+    def _timers(self, actor: Actor | str, id: str) -> "_Request[dict[str, datetime]]":
+        return self._snapshot(actor, id, lambda snapshot: {timer.name: from_ms(timer.due_ms) for timer in snapshot.timers})
+
+    def _snapshot(self, actor: Actor | str, id: str, result: Callable[[pb.ActorSnapshot], T]) -> "_Request[T]":
+        request = pb.GetActorStateRequest(actor=self._address(actor, id))
+        return _Request(self, "GetActorState", request, pb.GetActorStateResponse, lambda response: result(response.actor))
+
+    def _address(self, actor: Actor | str, id: str) -> pb.ActorAddress:
+        if not isinstance(id, str):
+            raise UsageError(f"an actor's id must be a str, not {type(id).__name__}")
+        return pb.ActorAddress(app=self._app, type=actor.name if isinstance(actor, Actor) else actor, id=id)
+
+
+class _Request(Generic[T]):
+    """One request and its attempts. It decides when to retry, and leaves the waiting to its client."""
+
+    def __init__(self, client: _BaseClient, method: str, message: Message, response: type[M], result: Callable[[M], T]) -> None:
+        self.result: Callable[[Any], T] = result
+        self._nodes = client._nodes
+        self._path = "/millstream.api.v1.Actors/" + method
+        self._message = message
+        self._parse = response.FromString
+        self._deadline = time.monotonic() + client._timeout
+        self._delays = backoff(1)
+        self._maybe_delivered = False
+
+    def attempt(self, channel: grpc.Channel | grpc.aio.Channel) -> Any:
+        """Returns the response, or with a channel of asyncio an awaitable of it."""
+        invoke = channel.unary_unary(self._path, type(self._message).SerializeToString, self._parse)
+        timeout = min(self._deadline - time.monotonic(), _ATTEMPT_SECONDS)
+        return invoke(self._message, timeout=timeout, metadata=self._nodes.security._metadata())
+
+    def delay_after(self, status: grpc.RpcError, address: str) -> float:
+        """Returns the seconds until the next attempt, or raises ServerError if there is none."""
+        error = server_error(status, address)
+        if error.code in _FROM_THE_ACTOR:
+            self._maybe_delivered = False
+        elif error.retryable and error.code not in _NOT_DELIVERED:
+            self._maybe_delivered = True
+        retry = self._maybe_delivered if error.code == "APPLICATION_IS_NOT_RUNNING" else error.retryable
+        if retry:
+            self._nodes.failed(address)
+            delay = next(self._delays)
+            if time.monotonic() + delay < self._deadline:
+                return delay
+        if self._maybe_delivered:
+            error = ServerError("REQUEST_TIMED_OUT", f"the outcome is unknown: {error}", retryable=True)
+        error.request_id = getattr(self._message, "request_id", None)
+        raise error from None
+
+
+class Client(_BaseClient):
     """A client for the actors of one application, in any language. It is safe for use by many threads.
 
     `address` and `security` are those of `App.run`. Requests are retried until `timeout`, and then raise ServerError.
@@ -39,11 +119,7 @@ class Client:
     def __init__(
         self, app: str, address: str | Sequence[str] | None = None, *, security: Security | None = None, timeout: timedelta | float = 30
     ) -> None:
-        if not isinstance(app, str) or ":" in app:
-            raise UsageError('the name of the application comes first, as in Client("bank", "localhost:7070")')
-        self._app = app
-        self._nodes = Nodes(address, security)
-        self._timeout = duration_ms(timeout, "timeout") / 1000
+        super().__init__(app, address, security, timeout)
         self._channels: dict[str, grpc.Channel] = {}
         self._lock = threading.Lock()
 
@@ -56,15 +132,11 @@ class Client:
 
         Repeating a call with the same `request_id` has no second effect, and returns the same reply.
         """
-        decode = _decoder(reply, "the reply")
-        request = pb.CallActorRequest(actor=self._address(actor, id), message=encode(message), request_id=request_id or uuid.uuid4().hex)
-        data = self._request("CallActor", request, pb.CallActorResponse).reply
-        return data if reply is bytes else decode(data or None)
+        return self._run(self._call(actor, id, message, reply, request_id))
 
     def send(self, actor: Actor | str, id: str, message: object, *, request_id: str | None = None) -> None:
         """Delivers a message once. It returns when the message is durable, and does not wait for the handler."""
-        request = pb.SendToActorRequest(actor=self._address(actor, id), message=encode(message), request_id=request_id or uuid.uuid4().hex)
-        self._request("SendToActor", request, pb.SendToActorResponse)
+        self._run(self._send(actor, id, message, request_id))
 
     @overload
     def state(self, actor: Actor | str, id: str, as_type: type[T]) -> T | None: ...
@@ -72,13 +144,11 @@ class Client:
     def state(self, actor: Actor | str, id: str, as_type: Any = ...) -> Any: ...
     def state(self, actor: Actor | str, id: str, as_type: Any = Any) -> Any:
         """Returns the committed state, or None. Its type is `as_type`, or else that of an Actor's state, or else plain JSON."""
-        decode = actor.state.decode if as_type is Any and isinstance(actor, Actor) and actor.state else _decoder(as_type, "the state")
-        snapshot = self._snapshot(actor, id)
-        return decode(snapshot.state) if snapshot.HasField("state") else None
+        return self._run(self._state(actor, id, as_type))
 
     def timers(self, actor: Actor | str, id: str) -> dict[str, datetime]:
         """Returns when each pending timer of an actor is due."""
-        return {timer.name: from_ms(timer.due_ms) for timer in self._snapshot(actor, id).timers}
+        return self._run(self._timers(actor, id))
 
     def close(self) -> None:
         """Closes the connections."""
@@ -92,44 +162,81 @@ class Client:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _address(self, actor: Actor | str, id: str) -> pb.ActorAddress:
-        if not isinstance(id, str):
-            raise UsageError(f"an actor's id must be a str, not {type(id).__name__}")
-        return pb.ActorAddress(app=self._app, type=actor.name if isinstance(actor, Actor) else actor, id=id)
-
-    def _snapshot(self, actor: Actor | str, id: str) -> pb.ActorSnapshot:
-        return self._request("GetActorState", pb.GetActorStateRequest(actor=self._address(actor, id)), pb.GetActorStateResponse).actor
-
     def _channel(self, address: str) -> grpc.Channel:
         with self._lock:
             if address not in self._channels:
                 self._channels[address] = self._nodes.channel(address)
             return self._channels[address]
 
-    def _request(self, method: str, request: Message, response: type[M]) -> M:
-        deadline, delays, maybe_delivered = time.monotonic() + self._timeout, backoff(1), False
+    def _run(self, request: _Request[T]) -> T:
         while True:
             address = self._nodes.current
-            invoke = self._channel(address).unary_unary(
-                "/millstream.api.v1.Actors/" + method, type(request).SerializeToString, response.FromString
-            )
             try:
-                return invoke(
-                    request, timeout=min(deadline - time.monotonic(), _ATTEMPT_SECONDS), metadata=self._nodes.security._metadata()
-                )
+                return request.result(request.attempt(self._channel(address)))
             except grpc.RpcError as status:
-                error = server_error(status, address)
-            if error.code in _FROM_THE_ACTOR:
-                maybe_delivered = False
-            elif error.retryable and error.code not in _NOT_DELIVERED:
-                maybe_delivered = True
-            retry, delay = maybe_delivered if error.code == "APPLICATION_IS_NOT_RUNNING" else error.retryable, next(delays)
-            if retry:
-                self._nodes.failed(address)
-            if not retry or time.monotonic() + delay >= deadline:
-                break
-            time.sleep(delay)
-        if maybe_delivered:
-            error = ServerError("REQUEST_TIMED_OUT", f"the outcome is unknown: {error}", retryable=True)
-        error.request_id = getattr(request, "request_id", None)
-        raise error
+                time.sleep(request.delay_after(status, address))
+
+
+class AsyncClient(_BaseClient):
+    """Is `Client` for asyncio. The tasks of one event loop may share it.
+
+    A cancelled `call` or `send` may still take effect. To repeat it safely, give it a `request_id`.
+    """
+
+    def __init__(
+        self, app: str, address: str | Sequence[str] | None = None, *, security: Security | None = None, timeout: timedelta | float = 30
+    ) -> None:
+        super().__init__(app, address, security, timeout)
+        self._channels: dict[str, grpc.aio.Channel] = {}
+        self._loop: asyncio.AbstractEventLoop | None = None  # of the channels
+
+    @overload
+    async def call(self, actor: Actor | str, id: str, message: object, *, reply: type[T], request_id: str | None = None) -> T: ...
+    @overload
+    async def call(self, actor: Actor | str, id: str, message: object, *, reply: Any = ..., request_id: str | None = None) -> Any: ...
+    async def call(self, actor: Actor | str, id: str, message: object, *, reply: Any = Any, request_id: str | None = None) -> Any:
+        """Is `Client.call`."""
+        return await self._run(self._call(actor, id, message, reply, request_id))
+
+    async def send(self, actor: Actor | str, id: str, message: object, *, request_id: str | None = None) -> None:
+        """Is `Client.send`."""
+        await self._run(self._send(actor, id, message, request_id))
+
+    @overload
+    async def state(self, actor: Actor | str, id: str, as_type: type[T]) -> T | None: ...
+    @overload
+    async def state(self, actor: Actor | str, id: str, as_type: Any = ...) -> Any: ...
+    async def state(self, actor: Actor | str, id: str, as_type: Any = Any) -> Any:
+        """Is `Client.state`."""
+        return await self._run(self._state(actor, id, as_type))
+
+    async def timers(self, actor: Actor | str, id: str) -> dict[str, datetime]:
+        """Is `Client.timers`."""
+        return await self._run(self._timers(actor, id))
+
+    async def close(self) -> None:
+        """Closes the connections, and cancels the requests that use them."""
+        while self._channels:
+            await self._channels.popitem()[1].close(None)
+
+    async def __aenter__(self) -> "AsyncClient":
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    def _channel(self, address: str) -> grpc.aio.Channel:
+        loop = asyncio.get_running_loop()
+        if self._channels and loop is not self._loop:
+            raise UsageError("this AsyncClient is connected in another event loop; close it there, or create one for each loop")
+        if address not in self._channels:
+            self._loop, self._channels[address] = loop, self._nodes.async_channel(address)
+        return self._channels[address]
+
+    async def _run(self, request: _Request[T]) -> T:
+        while True:
+            address = self._nodes.current
+            try:
+                return request.result(await request.attempt(self._channel(address)))
+            except grpc.RpcError as status:
+                await asyncio.sleep(request.delay_after(status, address))
