@@ -18,7 +18,7 @@ func samplerConfig(m *Member) sampler.Config {
 		Table: m.table.Load, Spans: m.store.Spans, Replicas: m.directory.localReplicas, Directory: m.directory,
 		Broker: m.broker, Caller: localWho, System: m.system, Fanout: m.fanout, Metrics: m.metrics, Traffic: m.traffic,
 		Cluster: m.cluster, Apps: m.apps.Reports, Jobs: m.jobService.Sample, Connect: m.connect, Warnings: m.warnings, SQL: m.sql,
-		FailingQueries: func() []string { return statements.FailingQueries(m.sql, m.apps.Reports()) },
+		FailingQueries: func() []string { return statements.FailingQueries(m.sql, m.apps.Reports()) }, FailedWrites: m.repairs.FailedWrites,
 		Status: func() *live.Part {
 			d := m.Damage()
 			return &live.Part{

@@ -56,6 +56,7 @@ func copyVerdict(nodes []origin) (copiedMs int64) {
 func (s *Service) openAnchor() {
 	known := s.c.Losses.notes.Load().Anchor
 	if anchor, err := tiering.OpenAnchor(s.c.AnchorDir); err != nil {
+		s.anchorOpened.note(err)
 		s.c.Logger.Warn("a copy of the data directory cannot be recognized", "err", err)
 	} else if s.anchor = anchor; anchor.Replaces(known) || anchor.Same(known) && tiering.StampCopied(s.c.AnchorDir, s.c.Losses.progress()) {
 		s.undecidedMs.Store(time.Now().UnixMilli())
@@ -135,7 +136,7 @@ func (s *Service) settleCopy(copiedMs int64) {
 
 func (s *Service) renewStamp() {
 	defer s.stamped.Store(true) // afterwards, so that followProgress does not write at the same time
-	if err := tiering.RenewStamp(s.c.AnchorDir, s.c.Losses.progress()); err != nil {
+	if err := tiering.RenewStamp(s.c.AnchorDir, s.c.Losses.progress()); s.stampWritten.note(err) {
 		s.c.Logger.Warn("a copy that is taken now may not be recognized", "err", err)
 	}
 }

@@ -34,9 +34,10 @@ type LossFile struct {
 	dataDir string
 	writing sync.Mutex
 	notes   atomic.Pointer[lossNotes]
-	unsaved atomic.Bool // the last change is not in the file, so a clean stop tries again
+	saved   lastWrite // after a failure, NoteGrown tries again
 
-	ownsMarker bool // only for NoteStart and NoteStop, which never overlap
+	marked     lastWrite
+	ownsMarker bool // from NoteStart to NoteStop; writing guards it once the node runs
 }
 
 // lossNotes is the content of a LossFile. It is immutable, and its keys are a stored format.
@@ -106,7 +107,7 @@ func (f *LossFile) change(edit func(*lossNotes)) error {
 	edit(&n)
 	f.notes.Store(&n)
 	err := n.save(f.dataDir)
-	f.unsaved.Store(err != nil)
+	f.saved.note(err)
 	return err
 }
 

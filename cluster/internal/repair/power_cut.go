@@ -39,7 +39,7 @@ type powerCut struct {
 // NoteStart notes a power cut since the last start, and writes the marker. Call it before the store's first write. It blocks on the disk.
 func (f *LossFile) NoteStart(store *engine.Store, now time.Time) error {
 	folder := filepath.Join(f.dataDir, notesName)
-	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // empty where it is unknown
+	boot := bootID()
 	was, err := os.ReadFile(filepath.Join(folder, runningName))
 	sameBoot := len(boot) > 0 && slices.Equal(was, boot)
 	if !sameBoot && !errors.Is(err, fs.ErrNotExist) {
@@ -51,10 +51,32 @@ func (f *LossFile) NoteStart(store *engine.Store, now time.Time) error {
 	if sameBoot {
 		return nil
 	}
-	if saveFrom(folder, runningName, func(w io.Writer) error { _, err := w.Write(boot); return err }) != nil {
-		return markWithoutSpace(folder)
+	return f.mark()
+}
+
+// bootID is empty where it is unknown.
+func bootID() []byte {
+	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	return boot
+}
+
+func (f *LossFile) mark() error {
+	folder := filepath.Join(f.dataDir, notesName)
+	err := saveFrom(folder, runningName, func(w io.Writer) error { _, err := w.Write(bootID()); return err })
+	if err != nil {
+		err = markWithoutSpace(folder)
 	}
-	return nil
+	f.marked.note(err)
+	return err
+}
+
+// retryMarker writes the marker if that has failed so far, but never after NoteStop.
+func (f *LossFile) retryMarker() {
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	if f.ownsMarker && f.marked.err() != nil {
+		_ = f.mark() // FailedWrites reports it
+	}
 }
 
 // markWithoutSpace brings the last marker back, or creates an empty one. Unless that has the present boot id, a kill counts as a power cut.
@@ -91,9 +113,15 @@ func (f *LossFile) notePowerCut(store *engine.Store, now time.Time) error {
 // NoteStop removes the marker once the store is closed, or empties it if the store has failed to sync. It accepts a nil LossFile, needs
 // no free space, and blocks on the disk.
 func (f *LossFile) NoteStop(synced bool) {
-	if f == nil || !f.ownsMarker {
+	if f == nil {
 		return
 	}
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	if !f.ownsMarker {
+		return
+	}
+	f.ownsMarker = false
 	path := filepath.Join(f.dataDir, notesName, runningName)
 	if !synced {
 		_ = os.Truncate(path, 0) // otherwise only a reboot shows the loss

@@ -43,7 +43,7 @@ func (f *LossFile) NoteGrown(store *engine.Store) error {
 }
 
 func (f *LossFile) noteReached(p engine.Progress) error {
-	if maps.Equal(p, f.notes.Load().Reached) && !f.unsaved.Load() {
+	if maps.Equal(p, f.notes.Load().Reached) && f.saved.err() == nil {
 		return nil
 	}
 	return f.change(func(n *lossNotes) {
@@ -62,7 +62,8 @@ func (f *LossFile) progress() (sum uint64) {
 	return sum
 }
 
-// followProgress saves the progress and renews the stamp until Stop, since a crash does neither. An idle node writes nothing.
+// followProgress saves the progress and renews the stamp until Stop, since a crash does neither. An idle node only repeats the writes
+// that have failed.
 func (s *Service) followProgress() {
 	stamped, failed := s.c.Losses.progress(), false
 	for backoff.Sleep(s.ctx, progressInterval) == nil {
@@ -70,10 +71,12 @@ func (s *Service) followProgress() {
 		if err != nil && !failed {
 			s.c.Logger.Warn("progress not noted: an older copy may go unnoticed after a crash", "err", err)
 		}
-		if now := s.c.Losses.progress(); now != stamped && s.stamped.Load() && (err == nil || !failed) {
+		failed = err != nil
+		now := s.c.Losses.progress()
+		if outdated := now != stamped || s.stampWritten.err() != nil; outdated && s.stamped.Load() {
 			stamped = now
 			s.renewStamp()
 		}
-		failed = err != nil
+		s.c.Losses.retryMarker()
 	}
 }

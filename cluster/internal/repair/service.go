@@ -72,6 +72,8 @@ type Service struct {
 	undecidedMs atomic.Int64 // when the files were found copied, until CheckCopy has a verdict
 	stamped     atomic.Bool  // the stamp is of this run, so renewing it hides no copy
 
+	anchorOpened, stampWritten lastWrite
+
 	mu   sync.Mutex
 	jobs map[record.ReplicaID]*job // the latest of each replica
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/health"
+	"github.com/millstream-io/millstream/cluster/internal/repair"
 	"github.com/millstream-io/millstream/cluster/observe/live"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker"
@@ -21,18 +22,23 @@ const advisoriesReport = "advisories"
 // maxReaders is how many readers of one loss are named.
 const maxReaders = 20
 
-// advisories names what needs an operator although the cluster works. It has no errors, which only their owners may see. Its keys are
-// wire format.
+// advisories names what needs an operator although the cluster works. It has no errors of connectors and queries, which only
+// their owners may see. Its keys are wire format.
 type advisories struct {
 	Failed  []string            `json:"failed,omitempty"`  // connectors
 	Waiting []string            `json:"waiting,omitempty"` // connectors
 	Warned  []string            `json:"warned,omitempty"`  // connectors that run, and have a task with warnings
 	Queries []string            `json:"queries,omitempty"`
 	Readers map[uint64][]string `json:"readers,omitempty"` // groups that have reached a lost end, by the number of the loss
+
+	Writes []repair.FailedWrite `json:"writes,omitempty"`
 }
 
 func (l *Sampler) advisoriesHere(ctx context.Context) advisories {
 	a, sinks := advisories{}, map[string]bool{}
+	if l.c.FailedWrites != nil {
+		a.Writes = l.c.FailedWrites()
+	}
 	if l.c.FailingQueries != nil {
 		a.Queries = l.c.FailingQueries()
 	}
@@ -94,6 +100,7 @@ func (l *Sampler) Advisories(ctx context.Context, losses []broker.Loss) (checks 
 		if a := new(advisories); readReport(response, a) == nil {
 			all.Failed, all.Waiting = append(all.Failed, a.Failed...), append(all.Waiting, a.Waiting...)
 			all.Warned, all.Queries = append(all.Warned, a.Warned...), append(all.Queries, a.Queries...)
+			all.Writes = append(all.Writes, a.Writes...)
 			for number, names := range a.Readers {
 				all.Readers[number] = append(all.Readers[number], names...)
 			}
@@ -101,6 +108,9 @@ func (l *Sampler) Advisories(ctx context.Context, losses []broker.Loss) (checks 
 	}
 	say := func(name, says, remedy string) {
 		checks = append(checks, health.Check{Name: name, Says: says, Remedy: remedy})
+	}
+	for _, w := range all.Writes {
+		say("files", w.Says, w.Remedy)
 	}
 	for _, loss := range losses {
 		names := distinct(all.Readers[loss.Number])

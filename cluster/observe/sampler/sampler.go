@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/repair"
 	"github.com/millstream-io/millstream/cluster/jobs"
 	"github.com/millstream-io/millstream/cluster/observe"
 	"github.com/millstream-io/millstream/cluster/statements"
@@ -69,6 +70,8 @@ type Config struct {
 
 	FailingQueries func() []string    // their ids; it may be nil
 	SQL            *statements.Engine // it may be nil
+
+	FailedWrites func() []repair.FailedWrite // it may be nil
 
 	ReplicaKinds []string // the actor kinds that are named after a replica's id
 	HideErrors   bool     // clients authenticate, so a connector's errors are for its owner only

@@ -45,8 +45,8 @@ func healthOf(s client.ClusterState) []check {
 	for _, k := range withHealthChecks(s).Checks {
 		level := health.Level(min(max(k.Level, int(health.Well)), int(health.Bad)))
 		found := check{Check: printable(k.Name), State: level.String(), Says: printable(k.Says), Mend: printable(k.Remedy)}
-		// An application's problem: its level is that of the cluster, which decides the exit code.
-		if slices.Contains([]string{"workers", "connector", "query", "readers"}, k.Name) {
+		// It does not affect the cluster's service: its level is that of the cluster, which decides the exit code.
+		if slices.Contains([]string{"workers", "connector", "query", "readers", "files"}, k.Name) {
 			found.State, found.advisory = checkWarn, true
 		}
 		e.checks = append(e.checks, found)
