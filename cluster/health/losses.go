@@ -32,7 +32,8 @@ func (j *checker) losses() {
 			where += fmt.Sprint("/", l.Partition)
 		}
 		fate := "were given up"
-		if l.Cause == string(meta.LostByPowerCut) {
+		// Neither knows whether the partition had records in the lost writes, and other replicas repair an accepted loss if they can.
+		if l.Cause == string(meta.LostByPowerCut) || l.Cause == string(meta.LostByAcceptLoss) {
 			fate = "may be lost"
 		}
 		j.say(Warning, "loss", fmt.Sprint("when that is dealt with: millstream cluster losses --acknowledge ", l.Number),

@@ -147,7 +147,7 @@ func (s *Service) lossesOf(a *acceptance) (losses []meta.Loss, term uint64) {
 			l.Ranges[0].From = min(l.Ranges[0].From, tail.LogStart)
 		}
 		if len(h.Peers) > 1 {
-			l.Detail += "; other replicas may have the records"
+			l.Detail += "; nothing is lost if another replica had them and has repaired this one: consume from that offset to check"
 		}
 		if a.Ends[h.Replica] > 0 {
 			l.Detail += "; " + broker.LostMarkers
