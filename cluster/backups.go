@@ -31,8 +31,8 @@ func (m *Member) startBackups() {
 		Broker: m.broker, Cluster: m.cluster, Directory: m.directory, Nodes: m.fanout, Replicas: m.directory.localReplicas,
 		Define: m.define, KeepLosses: m.repairs.Keep, Deadline: m.by, Memory: m.memory.Backups,
 		Tiering: m.tiering.Report, CopiedAt: m.tiering.CopiedAt, ScrubNext: m.tiering.ScrubNext, CopiedMs: m.repairs.CopiedMs,
-		OwnLosses: m.repairs.Pending, Reports: m.tieringNodes,
-		Now: func() time.Time { return m.clocks.middle(m.config.Now()) },
+		OwnLosses: m.repairs.Unrecorded,
+		Now:       func() time.Time { return m.clocks.middle(m.config.Now()) },
 		IsController: func() bool {
 			_, here := m.system.Lookup(controller.KindName, controllerName)
 			return here

@@ -100,4 +100,6 @@ type Pruned struct {
 	Locked int `json:"locked,omitempty"`
 	// Unexplained counts the objects that were kept although no listed backup needs them: an interrupted or an unlisted one may.
 	Unexplained int `json:"unexplained,omitempty"`
+	// BeforeLosses has the ids of the backups that were kept only because they may have records that the cluster has lost since.
+	BeforeLosses []string `json:"before_losses,omitempty"`
 }

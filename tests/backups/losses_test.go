@@ -140,6 +140,7 @@ func TestPruneKeepsBackupBeforeLoss(t *testing.T) {
 	produce(t, m.KafkaAddr(), "log", 0, "b=given up")
 	whole := backUp(t, m)
 	check(t, m.Client().DeleteTopic(ctx, "log"))
+	backUp(t, m) // the last one before the loss, but without the topic
 	_, err := m.RestoreTopic(ctx, backup.TopicOptions{Source: backup.Source{ID: early.ID}, Topic: "log"})
 	check(t, err)
 	backUpAndPrune := func() {

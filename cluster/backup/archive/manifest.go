@@ -43,6 +43,10 @@ type Manifest struct {
 	Earlier []string `json:"earlier,omitempty"`
 	// KeyID names the key that encrypts the manifest itself.
 	KeyID string `json:"key,omitempty"`
+	// PendingLosses has the losses that nodes kept in their own files at the cut, and Absent the nodes that could not be asked.
+	// Both only make a prune keep more, so they need no new format: 0.3.0 ignores them.
+	PendingLosses []OpenLoss        `json:"pending_losses,omitempty"`
+	Absent        []record.MemberID `json:"absent,omitempty"`
 
 	Table *placement.Table `json:"-"` // Metadata, decoded
 

@@ -43,6 +43,9 @@ type pruning struct {
 	named     map[string]string // the segments of all backups, each with the id of its newest one
 	newest    time.Time         // of the manifests, by the store's clock
 	result    backup.Pruned
+
+	coverage      map[string]coverage
+	keptForLosses map[string][]string // further sources; see beforeLosses
 }
 
 // Prune deletes manifests, and then the objects that no remaining backup needs. It may be interrupted at any point. own has the
@@ -53,6 +56,7 @@ func Prune(ctx context.Context, store objectstore.Store, o backup.PruneOptions, 
 	}
 	p := &pruning{store: store, options: o, expected: map[string]bool{}, receipts: map[string]time.Time{}, named: map[string]string{}}
 	p.result.Backups, p.sources, p.lineages, p.own = []string{}, map[string][]string{}, lineages{}, own
+	p.coverage, p.keptForLosses = map[string]coverage{}, map[string][]string{}
 	p.expect(own)
 	if o.DryRun {
 		err := p.run(ctx, now)
@@ -87,7 +91,7 @@ func (p *pruning) run(ctx context.Context, now time.Time) error {
 	if err := cmp.Or(p.readRuns(ctx, p.store), p.readReleases(ctx, p.store)); err != nil {
 		return err
 	}
-	ids := p.outdated(now)
+	ids := p.outdatedDespiteLosses(now)
 	if !p.result.Deferred { // a running backup may add its manifest between the listings
 		if err := p.proveComplete(ctx, ids); err != nil {
 			return err
@@ -152,7 +156,7 @@ func (p *pruning) read(ctx context.Context) (err error) {
 			p.expect(m.Earlier)
 			p.lineages[id] = lineageOf(m.Table)
 			_, p.sources[id] = m.withheld()
-			p.sources[id] = append(p.sources[id], beforeLosses(p.all, m)...)
+			p.coverage[id], p.keptForLosses[id] = coverageOf(m), p.beforeLosses(s, m)
 			for _, ref := range m.Refs() {
 				p.named[ref.Key] = id
 			}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/backup"
-	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -70,30 +69,6 @@ func (k keptBackups) lackingWith(s backup.Summary) lacking {
 
 func (k keptBackups) replace(s backup.Summary) bool {
 	return k.lacking != nil && maps.EqualFunc(k.lacking, k.lackingWith(s), slices.Equal) && (k.complete || s.Partial != nil)
-}
-
-// beforeLosses returns the backups that may have what m's cluster has given up, and not yet acknowledged. A backup after a loss counts
-// as complete without those records, so they are the last one before each loss, and the last complete one. all is sorted by age.
-func beforeLosses(all []backup.Summary, m *Manifest) (ids []string) {
-	for _, loss := range meta.Losses(m.Table) {
-		if loss.Acknowledged {
-			continue
-		}
-		first := true
-		for _, s := range slices.Backward(all) {
-			if s.Cluster != m.Table.ClusterID || s.Time.UnixMilli() >= loss.TimeMs || !restorable(s) {
-				continue
-			}
-			complete := s.Partial == nil
-			if (first || complete) && !slices.Contains(ids, s.ID) {
-				ids = append(ids, s.ID)
-			}
-			if first = false; complete {
-				break
-			}
-		}
-	}
-	return ids
 }
 
 func restorable(s backup.Summary) bool {

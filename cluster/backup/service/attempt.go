@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/backup"
+	"github.com/millstream-io/millstream/cluster/backup/archive"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -29,6 +30,8 @@ type attempt struct {
 	id       uint64
 	nodes    []record.MemberID
 	progress backup.Progress
+
+	pendingLosses []archive.OpenLoss // of all nodes, at the cut
 }
 
 // begin opens a session on each node that responds. It goes by ascending id, so one of two coordinators wins.

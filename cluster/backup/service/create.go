@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/backup"
@@ -112,6 +113,7 @@ func (c *creation) try(ctx context.Context, lease *archive.Lease) error {
 		return err
 	}
 	addUncut(m, uncut)
+	a.noteLosses(m)
 	m.ExcludeWithheld(c.Exclude)
 	m.ID, m.Time, m.Uploaded = archive.NewID(at), at.UTC().Truncate(time.Millisecond), c.bytes
 	if err := archive.Commit(ctx, c.store, lease, m); err != nil {
@@ -157,14 +159,28 @@ func (c *creation) findOtherWriter(ctx context.Context, m *archive.Manifest) {
 
 // cut has all logs cut at one instant, and lists those of the metadata at that instant that the backup goes without.
 func (a *attempt) cut(ctx context.Context, exclude []string, skipUnavailable bool) ([]backup.Missing, error) {
-	if _, err := a.askNodes(ctx, a.nodes, partition.MaxCutHold, request{Step: stepHold}); err != nil {
+	held, err := a.askNodes(ctx, a.nodes, partition.MaxCutHold, request{Step: stepHold})
+	if err != nil {
 		return nil, err
+	}
+	for _, r := range held {
+		a.pendingLosses = append(a.pendingLosses, r.PendingLosses...)
 	}
 	responses, err := a.askNodes(ctx, a.nodes, stepTimeout, request{Step: stepTake})
 	if err != nil {
 		return nil, err
 	}
 	return missingFromCut(responses, exclude, skipUnavailable)
+}
+
+// noteLosses tells later prunes of the losses that the metadata may lack.
+func (a *attempt) noteLosses(m *archive.Manifest) {
+	m.PendingLosses = a.pendingLosses
+	for _, node := range m.Table.MembersByID() {
+		if !slices.Contains(a.nodes, node.ID) {
+			m.Absent = append(m.Absent, node.ID)
+		}
+	}
 }
 
 // collect reads and deletes the parts of all nodes.

@@ -59,6 +59,8 @@ type response struct {
 	Cut    []record.TopicPartition `json:",omitempty"` // of stepTake: the logs that the node has cut
 	Topics []topicAtCut            `json:",omitempty"` // of stepTake, if the metadata log is among them
 
+	PendingLosses []archive.OpenLoss `json:",omitempty"` // of stepHold
+
 	Progress backup.Progress
 	Done     bool
 }

@@ -85,7 +85,6 @@ func (s *Service) schedule() {
 			delay = 0
 			continue
 		}
-		lastLoss := s.lastLoss()
 		made, err := s.Create(s.life, backup.Options{AllowPartial: s.Config.AllowPartial && meta.KnowPartialBackups(s.Cluster.Table()) == nil})
 		s.noteScheduled(err)
 		if err != nil || s.Config.Interval > s.Now().Sub(made.Time) && s.due() { // also if its time was not recorded
@@ -93,7 +92,7 @@ func (s *Service) schedule() {
 			continue
 		}
 		delay = 0
-		s.notePruned(s.prune(made, lastLoss))
+		s.notePruned(s.prune(made))
 	}
 }
 
@@ -106,9 +105,8 @@ func (s *Service) due() bool {
 	return !running && s.IsController() && s.Now().Sub(h.Configured).Abs() >= s.Config.Interval
 }
 
-// prune spares other clusters' backups: a new, empty cluster with the old settings must not displace them. lastLoss is from
-// before the backup.
-func (s *Service) prune(made backup.Summary, lastLoss uint64) error {
+// prune spares other clusters' backups: a new, empty cluster with the old settings must not displace them.
+func (s *Service) prune(made backup.Summary) error {
 	if s.Config.Retention == (backup.Retention{}) {
 		return nil
 	}
@@ -119,36 +117,15 @@ func (s *Service) prune(made backup.Summary, lastLoss uint64) error {
 		if err := s.checkNotOriginals(ctx, store, made.Cluster); err != nil {
 			return err
 		}
-		if s.hasPendingLosses() {
-			return errors.New("nothing is pruned until the cluster has recorded its losses, since earlier backups may have those records")
-		}
-		if s.lastLoss() > lastLoss { // only the next backup is sure to list it, and thus to keep the earlier ones
-			return nil
-		}
 		p, err := archive.Prune(ctx, store, backup.PruneOptions{Retention: s.Config.Retention, Cluster: made.Cluster}, s.Now(), made.ID)
+		if len(p.BeforeLosses) > 0 {
+			s.Logger.Info("backups from before a loss were kept", "backups", p.BeforeLosses, "remedy", archive.ToReleaseBeforeLosses)
+		}
 		if err == nil && p.Unexplained > 0 {
 			return fmt.Errorf("kept %d objects %s", p.Unexplained, archive.WhyUnexplained)
 		}
 		return err
 	})
-}
-
-// lastLoss returns the number of the newest recorded loss, or 0.
-func (s *Service) lastLoss() uint64 {
-	if all := meta.Losses(s.Cluster.Table()); len(all) > 0 {
-		return all[len(all)-1].Number
-	}
-	return 0
-}
-
-// hasPendingLosses reports whether a node keeps a loss that no backup lists, as during an upgrade.
-func (s *Service) hasPendingLosses() bool {
-	for _, n := range s.Reports() {
-		if n.PendingLosses > 0 {
-			return true
-		}
-	}
-	return len(s.OwnLosses()) > 0
 }
 
 // awaitOwnership gives a node that has just started the time to find out whether the cluster is a copy. It fails without a verdict.

@@ -47,7 +47,6 @@ type Ports struct {
 	Define       func(context.Context, []definition.Change) error
 	KeepLosses   func([]meta.Loss) error         // on this node, until the metadata can record them
 	OwnLosses    func() []meta.Loss              // those that this node keeps
-	Reports      func() placement.Nodes          // the last ones of the other nodes
 	Deadline     func(context.Context) time.Time // of a request to an actor, by this node's clock
 }
 

@@ -104,6 +104,7 @@ func (s *session) handle(ctx context.Context, q request) (r response, err error)
 	case stepBegin:
 	case stepHold:
 		s.hold(ctx)
+		r.PendingLosses = archive.OpenLosses(s.OwnLosses()) // one that has left the file by now is in the cut of the metadata
 	case stepTake:
 		return s.take(ctx)
 	case stepUpload:

@@ -78,6 +78,17 @@ func (s *Service) Pending() []meta.Loss {
 	return slices.DeleteFunc(s.c.Losses.pending(), func(l meta.Loss) bool { return !l.Counts(t) })
 }
 
+// Unrecorded is Pending, with a loss without a topic for each note that the start has yet to turn into losses. It does not block.
+func (s *Service) Unrecorded() (losses []meta.Loss) {
+	n := s.c.Losses.notes.Load() // before Pending, or a note that turns in between would be in neither
+	for _, ms := range []int64{n.Accepted.TimeMs, n.PowerCut.TimeMs} {
+		if ms != 0 {
+			losses = append(losses, meta.Loss{TimeMs: ms})
+		}
+	}
+	return append(losses, s.Pending()...)
+}
+
 // RecordPending starts to record the losses in the LossFile, if the metadata allows. Call it with every table. It does not block.
 func (s *Service) RecordPending() {
 	if s.recordable() && s.recording.CompareAndSwap(false, true) {

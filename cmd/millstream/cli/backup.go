@@ -41,8 +41,8 @@ func (s *shell) backupCommand() *urfave.Command {
 			Flags: append([]urfave.Flag{backupIDFlag()}, locationFlags()...),
 		}, s.backupRestoreCommand(), {
 			Name: "prune", ArgsUsage: "URL", Usage: "delete old backups, and the objects that no backup needs", Action: s.backupPrune,
-			Description: "--keep and --keep-for apply to each cluster in the location, and always keep its newest backup\n" +
-				"and its newest complete one.",
+			Description: "--keep and --keep-for apply to each cluster in the location, and always keep its newest backup,\n" +
+				"its newest complete one, and the last ones before a loss that is not acknowledged.",
 			Flags: append([]urfave.Flag{
 				&urfave.IntFlag{Name: "keep", Usage: "keep the newest `N` backups"},
 				&urfave.DurationFlag{Name: "keep-for", Usage: "keep the backups that are younger than `DURATION`"},
@@ -238,6 +238,12 @@ func (s *shell) backupPrune(c *urfave.Context) error {
 	}
 	for _, id := range p.Backups {
 		fmt.Fprintf(s.Stdout, "%s backup %s\n", verb, id)
+	}
+	for _, id := range p.BeforeLosses {
+		fmt.Fprintf(s.Stdout, "kept backup %s: it may have the only copy of lost records\n", id)
+	}
+	if len(p.BeforeLosses) > 0 {
+		fmt.Fprintf(s.Stdout, "to release such a backup, %s\n", archive.ToReleaseBeforeLosses)
 	}
 	if p.Deferred {
 		fmt.Fprintln(s.Stdout, "a backup is running, or was killed in the last five minutes: the next prune deletes the unused objects")

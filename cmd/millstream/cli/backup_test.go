@@ -33,6 +33,10 @@ func TestBackupCommands(t *testing.T) {
 		do(exitUsage, "restore", "--topic", "none", option, "--http", m.HTTPAddr()).says(t, "their own keys")
 	}
 	do(exitUsage, "restore", dir).says(t, "--data", "--topic")
+	printed = do(exitOK, "prune", "../../../tests/stored/testdata/backups/losses", "--keep", "1", "--dry-run").stdout
+	if !regexp.MustCompile(`(?s)would delete backup.*kept backup .* lost records.*acknowledge.*take a backup`).MatchString(printed) {
+		t.Error(printed)
+	}
 
 	if _, err := m.Client().CreateTopic(t.Context(), client.NewTopic{Name: "logs-1", Partitions: 1}); err != nil {
 		t.Fatal(err)
