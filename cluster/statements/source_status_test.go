@@ -19,6 +19,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -70,6 +71,8 @@ func (f *capturingFeed) Attach(b *capturestate.Barrier, _ func(connect.Record) s
 }
 func (*capturingFeed) Observe(_, _ *connect.Record) {}
 func (*capturingFeed) DeadLettered(*connect.Record) {}
+
+func (*capturingFeed) Placed(_, _ string, _ record.TopicID) {}
 
 func (*capturingFeed) TakeOmissions() []connect.Position { return nil }
 

@@ -99,7 +99,7 @@ func (w *Worker) listCaptured(d *defined, s *sourceState) {
 	}
 	s.tables, s.unanswered = nil, task.unanswered
 	for _, t := range slices.Concat(c.Tables, unlisted, w.furtherTopics(d, s)) {
-		s.tables = append(s.tables, topicStates(d, task, t)...)
+		s.tables = append(s.tables, w.topicStates(d, task, t)...)
 	}
 	if denied := func(t capturestate.Table) bool { return !w.mayWrite(d, t.Topic) }; slices.ContainsFunc(s.tables, denied) {
 		s.written = w.storedTopics(w.ports.Port.Table(), d, s.written)
@@ -107,7 +107,7 @@ func (w *Worker) listCaptured(d *defined, s *sourceState) {
 	}
 }
 
-func topicStates(d *defined, task captureTask, t capturestate.SourceTable) (all []capturestate.Table) {
+func (w *Worker) topicStates(d *defined, task captureTask, t capturestate.SourceTable) (all []capturestate.Table) {
 	one := capturestate.Table{
 		Connector: d.name, Schema: t.Schema, Name: t.Name, State: task.state, Reason: task.reason, Snapshot: t.Snapshot, Unlogged: t.Unlogged,
 		Warnings: t.Warnings, Dropped: t.Dropped, Milestones: t.Milestones, Behind: task.behind(), Outdated: task.outdated,
@@ -116,9 +116,19 @@ func topicStates(d *defined, task captureTask, t capturestate.SourceTable) (all 
 		one.Shape = fmt.Sprintf("%s-%x", t.Shape, d.Generation)
 	}
 	for _, one.Topic = range t.Topics {
+		one.Warnings = t.Warnings
+		if id := t.TopicIDs[one.Topic]; id != "" && !w.hasTopic(one.Topic, id) {
+			one.Warnings = append(slices.Clip(t.Warnings), fmt.Sprintf("topic %s was deleted or restored, and may lack rows of table %q: "+
+				"if this warning stays, run %s", one.Topic, t.Schema+"."+t.Name, capturestate.SnapshotCommand(d.name, t.Schema+"."+t.Name)))
+		}
 		all = append(all, one)
 	}
 	return all
+}
+
+func (w *Worker) hasTopic(name, id string) bool {
+	t, exists := w.ports.Port.Table().Topic(name)
+	return exists && t.ID.String() == id
 }
 
 // readStoredTables keeps the tables of c if it fails.

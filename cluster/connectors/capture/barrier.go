@@ -49,6 +49,9 @@ func (l *Log) poll(ctx context.Context, at uint64) (err error) {
 			return err
 		}
 		s.probed = next
+		if err := s.checkTopics(ctx, flush); err != nil {
+			return err
+		}
 	}
 	if s.catalog != nil && at >= s.catalog.At {
 		if err := s.compareCatalog(ctx); err != nil {

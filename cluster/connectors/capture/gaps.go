@@ -81,6 +81,7 @@ type syncState struct {
 	Spread     bool              `json:"spread,omitempty"`     // the warning spread was dismissed
 	ViewAt     uint64            `json:"view_at,omitempty"`    // see PreparedLogger
 	Evidence   Facts             `json:"evidence,omitempty"`   // see Catalog
+	TopicIDs   map[string]string `json:"topic_ids,omitempty"`  // by name; see deleted_topics.go
 	comparisonState
 
 	version uint64
@@ -207,8 +208,11 @@ func (s *source) compareCatalog(ctx context.Context) error {
 // wanted reports whether a table that was read must be read again.
 func (s *source) wanted(n Name, p *progress) bool {
 	r, asked := s.task.Snapshots[n.String()]
-	return asked && r.ID != p.Request && !r.Dismiss || p.Why != "" && s.settings.Config["snapshot.mode"] == "when_needed" &&
-		p.futile < maxFutileSnapshots || p.NewKey && s.followsKey(n, p)
+	repairsGap := p.Why != "" && s.settings.Config["snapshot.mode"] == "when_needed" && p.futile < maxFutileSnapshots
+	if p.Why == topicDeleted {
+		repairsGap = s.refillsTopic(n, p)
+	}
+	return asked && r.ID != p.Request && !r.Dismiss || repairsGap || p.NewKey && s.followsKey(n, p)
 }
 
 // dismiss carries out the requests that only clear a warning, and publishes the remaining warnings.
@@ -219,6 +223,7 @@ func (s *source) dismiss(ctx context.Context) error {
 			p.acceptDifferences()
 			p.Gap, p.Stale, p.Request, p.Accepted = Gap{}, false, r.ID, p.Partial
 			p.dismissFormer()
+			s.acceptTopics(p)
 			p.NewKey, p.Unread, p.Omitted, p.ReadMs = false, false, "", s.task.Now().UnixMilli()
 			if err := s.save(ctx, n); err != nil {
 				return err

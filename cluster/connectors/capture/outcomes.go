@@ -30,9 +30,10 @@ type observer struct {
 	route         func(connect.Record) string
 	predicted     map[string]string
 	outcomes      map[string]outcome
-	writers       map[string]string // other connectors that had written before this one began, by the final topic
-	deleteDropped bool              // the last record was a delete event, so its tombstone is needed
-	overflowed    *progress         // a table whose earlier settings had more topics than it remembers
+	writers       map[string]string  // other connectors that had written before this one began, by the final topic
+	deleteDropped bool               // the last record was a delete event, so its tombstone is needed
+	overflowed    *progress          // a table whose earlier settings had more topics than it remembers
+	placed        map[placement]bool // that the queue has got
 
 	marker  uint64             // the number of this attempt's markers
 	markers []connect.Position // that the runner has not taken
@@ -150,6 +151,9 @@ func union(a, b []string) []string {
 
 // saveOutcomes stores what the runner has reported since the last call.
 func (s *source) saveOutcomes(ctx context.Context) error {
+	if err := s.savePlacements(ctx); err != nil {
+		return err
+	}
 	outcomes := s.queue.takeOutcomes()
 	if outcomes == nil {
 		return nil

@@ -57,6 +57,8 @@ type progress struct {
 	readKey  []string // of this attempt's last snapshot
 	futile   int      // consecutive snapshots for a new key that have found readKey again
 
+	missingSince time.Time // see missingTopicTime
+
 	lane            capturestate.Lane // of its comparison
 	failures        int               // of the current pass of its comparison
 	unsettledRounds int               // consecutive comparisons that have left it unsettled

@@ -26,6 +26,7 @@ type queue struct {
 
 	checkpoint *capturestate.Checkpoint // holds after some or all of records
 	outcomes   map[string]outcome       // passed in the other direction
+	placements map[string][]placement   // likewise, by the topic before the transforms
 }
 
 func newQueue() *queue { return &queue{filled: make(chan struct{}, 1), moved: make(chan struct{}, 1)} }

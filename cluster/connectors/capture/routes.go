@@ -75,7 +75,7 @@ func (s *source) leaveTopics(p *progress) {
 	if s.addFormer(p, p.Topics...); len(p.Topics) >= capturestate.MaxRoutes {
 		s.observer.overflowed = p
 	}
-	p.Topics = nil
+	p.Topics, p.TopicIDs = nil, nil
 }
 
 // findFurtherTopics completes leaveTopics with the topics that a table had no room for.

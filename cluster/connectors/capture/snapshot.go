@@ -271,6 +271,7 @@ func (s *source) begin(n Name, anew bool, catalog *Catalog) (truncate, changed b
 	withheld := needed && !anew
 	p.Evidence = catalog.Evidence[n]
 	s.beginHistory(p)
+	s.acceptTopics(p)
 	// A user who requests a snapshot has been told to empty the copies.
 	p.Stale = withheld || !asked && anew && !s.truncates()
 	p.Gap, p.Facts, p.Request, p.Unread = Gap{}, catalog.Tables[n], r.ID, false

@@ -95,6 +95,7 @@ func (s *source) Open(ctx context.Context, from connect.Resume) (err error) {
 	}
 	s.compareSettings()
 	s.loadRoutes()
+	s.adoptTopics()
 	if err := s.findUsedTopics(ctx); err != nil {
 		return err
 	}

@@ -59,7 +59,7 @@ func (s *source) tableStates() (all []capturestate.SourceTable) {
 		t := capturestate.SourceTable{Schema: n.Space, Name: n.Table, Dropped: !there, Warnings: s.tableWarnings(n, p), Milestones: p.Milestones}
 		if there {
 			t.Snapshot, t.Shape, t.Unlogged = s.isPending(n), p.shape, p.unlogged
-			t.Compared = new(p.Compared)
+			t.Compared, t.TopicIDs = new(p.Compared), p.TopicIDs
 		}
 		if p.Routing == s.routing {
 			t.Topics = p.Topics

@@ -11,7 +11,7 @@ import (
 
 // Goal: no stored field of a table's sync state is lost or renamed. Method: read a sample, and write it again.
 func TestStoredSyncState(t *testing.T) {
-	for _, sample := range []string{"capture-state-1.json", "capture-compared-1.json", "capture-compared-2.json"} {
+	for _, sample := range []string{"capture-state-1.json", "capture-state-2.json", "capture-compared-1.json", "capture-compared-2.json"} {
 		want, err := os.ReadFile("../../../tests/stored/testdata/" + sample)
 		if err != nil {
 			t.Fatal(err)

@@ -19,6 +19,8 @@ type TopicReader interface {
 	LeftTopics() map[string]string
 	// LastWriters adds those of the topics that have a partition which ends with a change event.
 	LastWriters(ctx context.Context) (map[string]string, error)
+	// Restored reports whether a topic comes from a backup. It fails until the restore has ended.
+	Restored(ctx context.Context, topic string) (bool, error)
 }
 
 // Comparer is what a source needs from its node to compare tables with their topics.

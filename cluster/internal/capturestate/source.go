@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -15,6 +16,8 @@ type Source interface {
 	Attach(b *Barrier, route func(connect.Record) string, used TopicUsed)
 	// Observe reports what the transforms have made of a record: nil if they have dropped it.
 	Observe(r, out *connect.Record)
+	// Placed reports that a record for one topic will be written to another or the same, which has this ID. It may omit repetitions.
+	Placed(from, to string, id record.TopicID)
 	// DeadLettered reports that a record has become a dead letter.
 	DeadLettered(r *connect.Record)
 	// TakeOmissions returns source offsets that must be durable before the records that have been reported since the last call.
@@ -51,6 +54,9 @@ type SourceTable struct {
 	Dropped  bool     `json:"dropped,omitempty"`
 	Caveat   string   `json:"caveat,omitempty"`
 	Unlogged []string `json:"unlogged,omitempty"`
+
+	// TopicIDs identifies the topics that have got the table's rows, by name. A topic with another ID, or none, may lack them.
+	TopicIDs map[string]string `json:"topic_ids,omitempty"`
 
 	Compared *Comparison `json:"compared,omitempty"` // nil: the source does not compare it
 	Milestones

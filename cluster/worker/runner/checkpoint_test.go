@@ -10,6 +10,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
@@ -23,9 +24,10 @@ type rereading struct {
 
 func (*rereading) Attach(*capturestate.Barrier, func(connect.Record) string, capturestate.TopicUsed) {
 }
-func (*rereading) Observe(_, _ *connect.Record)      {}
-func (*rereading) DeadLettered(*connect.Record)      {}
-func (*rereading) TakeOmissions() []connect.Position { return nil }
+func (*rereading) Observe(_, _ *connect.Record)         {}
+func (*rereading) Placed(_, _ string, _ record.TopicID) {}
+func (*rereading) DeadLettered(*connect.Record)         {}
+func (*rereading) TakeOmissions() []connect.Position    { return nil }
 
 func (*rereading) Stored(connect.Resume) ([]capturestate.SourceTable, error) { return nil, nil }
 

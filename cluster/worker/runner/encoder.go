@@ -45,6 +45,9 @@ type encoder struct {
 	headers         []record.Header
 	where           []byte
 	stickyPartition stickyPartition
+
+	placedFrom string // with placedIn, the last call of capture.Placed
+	placedIn   *placement.Topic
 }
 
 // target is a topic that the owner may write to, or the reason why no topic can have that name.
@@ -128,6 +131,10 @@ func (e *encoder) put(ctx context.Context, in *connect.Record) error {
 	f, err := e.place(ctx, in.Topic, r, &in.Position)
 	if err == nil && f.err != nil {
 		return e.deadLetterRead(ctx, r, &in.Position, f) // in its current form, so that masked fields stay masked
+	}
+	if err == nil && e.capture != nil && (in.Topic != e.placedFrom || e.last.topic != e.placedIn) {
+		e.placedFrom, e.placedIn = in.Topic, e.last.topic
+		e.capture.Placed(in.Topic, e.last.name, e.last.topic.ID)
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package runner
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
@@ -46,6 +47,19 @@ func (s topicReader) LastWriters(ctx context.Context) (map[string]string, error)
 		}
 	}
 	return writers, nil
+}
+
+func (s topicReader) Restored(ctx context.Context, topic string) (bool, error) {
+	t, exists := s.Port.Table().Topic(topic)
+	if !exists || t.Restoring {
+		return false, fmt.Errorf("topic %s is missing, or being restored", topic)
+	}
+	l, err := s.logOf(ctx, t, 0)
+	if err != nil {
+		return false, err
+	}
+	_, restored, err := l.FirstFork(0, 0)
+	return restored, err
 }
 
 // visitLast reads the batches with the last offsets of each partition.
