@@ -115,6 +115,10 @@ type query struct {
 
 	TruncatedMs int64 `json:"truncated_ms,omitempty"` // the last truncation of an input that needs no rebuild; see superseded.go
 
+	// Trimmed lists the topics of a view's tables that have lost records before it read them; see trimmed_tables.go.
+	Trimmed   []string `json:"trimmed,omitempty"`
+	TrimmedMs int64    `json:"trimmed_ms,omitempty"` // up to when the skips of its tasks are judged or accepted
+
 	// TableIDs identifies the topics of its tables when it first read them; see recreated_tables.go.
 	TableIDs map[string]record.TopicID `json:"table_ids,omitempty"`
 	// Cleaned has broker.Removals.Cleaned of its tables at its creation, by topic and partition; see missed_deletes.go.

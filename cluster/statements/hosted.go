@@ -126,6 +126,9 @@ func (e *Engine) runOnce(ctx context.Context, q *query, h *hosted) error {
 		return err
 	}
 	defer end()
+	if err := e.checkStarts(ctx, q.App); err != nil && ctx.Err() == nil {
+		e.ports.Logger.Info("query starts without a check for deleted records", "query", q.ID, "app", q.App, "err", err)
+	}
 	h.running.Store(true)
 	h.forgetReport()
 	defer h.running.Store(false)

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
@@ -15,6 +16,7 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -43,7 +45,7 @@ func (b *binder) startView(n *candidate, c *syntax.Create) error {
 		if !s.Table || s.WindowMs > 0 || b.before != nil {
 			continue
 		}
-		if lost, _ := b.truncated(s.Topic, true); lost { // an unavailable topic shows in the query's status
+		if lost, _ := b.truncated(s, true); lost { // an unavailable topic shows in the query's status
 			b.remark("warning: topic %s has lost its oldest records, so %s lacks the rows that no change or snapshot has written since",
 				s.Topic, called(s))
 		}
@@ -103,7 +105,8 @@ func (b *binder) needHistory(n *candidate, why string) error {
 		onlyTables = onlyTables && s.Table
 	}
 	for _, topic := range n.topics() {
-		if lost, err := b.truncated(topic, onlyTables); err != nil {
+		input := n.Inputs[slices.IndexFunc(n.Inputs, func(s sql.Source) bool { return s.Topic == topic })]
+		if lost, err := b.truncated(input, onlyTables); err != nil {
 			return err
 		} else if lost && b.dialect == syntax.KSQL {
 			b.remark("warning: topic %s has lost its oldest records, and the new query's results will lack them", topic)
@@ -115,14 +118,33 @@ func (b *binder) needHistory(n *candidate, why string) error {
 	return nil
 }
 
-// truncated reports whether a topic has lost records; with currentRows, only those that its table still needs.
-func (b *binder) truncated(topic string, currentRows bool) (bool, error) {
-	t, starts, err := b.offsets(topic, client.TimestampEarliest)
+// repairSearch bounds the search for a truncation that a statement waits for.
+const repairSearch = 2 * time.Second
+
+// truncated reports whether a source has lost records; with currentRows, only those that its table still needs.
+func (b *binder) truncated(s sql.Source, currentRows bool) (bool, error) {
+	t, starts, err := b.offsets(s.Topic, client.TimestampEarliest)
 	lost := slices.ContainsFunc(starts, func(start record.Offset) bool { return scan.Truncated(t, start) })
-	if lost && currentRows {
-		lost = !scan.Repaired(b.sampler.ctx, b.sampler.port, engineCaller, t)
+	if !lost || !currentRows {
+		return lost, err
 	}
-	return lost, err
+	ctx := b.sampler.ctx
+	if b.rebuilds == nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, repairSearch)
+		defer cancel()
+	}
+	repaired, _ := b.repaired(ctx, s, t, starts) // after an error, the records count as lost
+	return !repaired, err
+}
+
+// repaired reports whether a truncation covers the records of a table before some offsets.
+func (b *binder) repaired(ctx context.Context, table sql.Source, t broker.Topic, starts []record.Offset) (bool, error) {
+	if !isCaptured(table) {
+		return false, nil
+	}
+	s := &scan.Scanner{Port: b.sampler.port, Who: engineCaller, Formats: b.formats, Topics: map[string]broker.Topic{t.Name: t}}
+	return s.Repaired(ctx, table, starts)
 }
 
 // writable rejects writing to the topic of a materialized view, other than the named one.

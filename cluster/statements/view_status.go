@@ -139,6 +139,9 @@ func (e *Engine) lastingWarning(q *query, h *hosted) string {
 	if why := e.recreatedTable(q); why != "" {
 		return "it " + keepsDeletedRows + ": " + why
 	}
+	if q.Trimmed != nil {
+		return "it " + lacksRecords + ": " + e.trimRemedy(q)
+	}
 	if h == nil {
 		return ""
 	}
@@ -174,6 +177,8 @@ func (e *Engine) queryProblem(q *query, h *hosted, r app.Report) problem {
 		p.what = "is starting, or moving between nodes"
 	case e.recreatedTable(q) != "" && failureOf(q, h) == "": // its tasks are degraded too, which names no remedy
 		p.what, p.detail = keepsDeletedRows, e.recreatedTable(q)
+	case q.Trimmed != nil:
+		p.what, p.detail = lacksRecords, e.trimRemedy(q)
 	case r.Degraded.Any():
 		p.what, p.detail = fmt.Sprintf("is degraded (%s)", r.Degraded.Public()), cmp.Or(why, e.rebuildRemedy(q))
 		if p.detail == "" && h.deadLetters.Load() {

@@ -122,7 +122,24 @@ func TestCapturedTruncationWarnings(t *testing.T) {
 	const replace = "CREATE OR REPLACE MATERIALIZED VIEW late AS SELECT sum(id) AS n FROM u"
 	r.isTold("CREATE MATERIALIZED VIEW late AS SELECT count(*) AS n FROM u", "lost its oldest")
 	r.isTold(replace, "ERROR", "lost its oldest")
-	repair("SELECT count(*) FROM u", "lost its oldest", report.Snapshot{Table: "u1", Truncate: true}, "[8]")
+	r.isTold("SELECT count(*) FROM u", "WARNING", "lost its oldest")
+	repair("SELECT * FROM late", "public.u1 --truncate`, which builds the view again", report.Snapshot{Table: "u1", Truncate: true}, "[8]")
+	r.gets("SELECT count(*) FROM u", "[8]")
 	r.gets(replace, "")
 	p.awaitEqual("SELECT * FROM late", "SELECT sum(id) FROM u1")
+}
+
+// Goal: a trim of records that a truncation covers gives no warning. Method: a new view after TRUNCATE and a trim of the earlier rows.
+func TestCapturedTrimBeforeTruncation(t *testing.T) {
+	p := newViewsPipeline(t, postgres, threeRows, "topic.creation.default.partitions=1")
+	r, topic := newStatusReader(p), p.source["topic.prefix"]+".public.t"
+	p.run("FLUSH")
+	ends, err := p.admin.ListEndOffsets(t.Context(), topic)
+	succeed(t, err)
+	p.from.Exec(t, "TRUNCATE t; INSERT INTO t VALUES (4)")
+	p.run("FLUSH")
+	_, err = p.admin.DeleteRecords(t.Context(), ends.Offsets())
+	succeed(t, err)
+	r.gets("CREATE MATERIALIZED VIEW v AS SELECT sum(id) FROM t", "")
+	r.getsFlushed("SELECT * FROM v", "[4]")
 }

@@ -2,6 +2,7 @@ package scan
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -10,7 +11,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/topology/connect/origin"
 	"github.com/millstream-io/millstream/topology/sql/source"
 )
 
@@ -77,29 +77,29 @@ func (s *summary) truncatesLosses(extents []extent) bool {
 	return true
 }
 
-// repairSearch bounds Repaired, since a statement waits for it.
-const repairSearch = 2 * time.Second
-
-// Repaired reports whether a snapshot with a truncation has certainly replaced all that a captured table's topic has lost. It blocks.
-func Repaired(ctx context.Context, port Port, who broker.Who, topic broker.Topic) bool {
-	ctx, cancel := context.WithTimeout(ctx, repairSearch)
-	defer cancel()
-	s := &Scanner{Port: port, Who: who, Topics: map[string]broker.Topic{topic.Name: topic}, Owner: noOwner{}}
-	if s.Memory = querymemory.FromContext(ctx); len(topic.Partitions) == 0 || s.Locate(ctx, topic.Name) != nil {
-		return false
+// Repaired reports whether a truncation in a captured table's topic certainly covers all records before starts, which are by partition.
+// s needs no Owner, and serves no other scan.
+func (s *Scanner) Repaired(ctx context.Context, table source.Source, starts []record.Offset) (bool, error) {
+	s.Owner, s.Memory = noOwner{}, querymemory.FromContext(ctx)
+	truncates, err := TruncationTest(table, s.Formats)
+	if err = errors.Join(err, s.Locate(ctx, table.Topic)); err != nil {
+		return false, err
 	}
-	c := s.cursors(topic.Name, fetchBytes)[0] // it has the truncations
+	lost := make([]extent, len(starts))
+	for p, start := range starts {
+		lost[p].start = start
+	}
+	c := s.cursors(table.Topic, fetchBytes)[0] // it has the truncations
 	defer c.close()
 	for c.next(ctx) && ctx.Err() == nil {
-		if c.Key != nil {
+		if !truncates(c.Key, c.Value) {
 			continue
 		}
-		found := summary{truncation: &landmark{offset: c.Offset, ends: capturestate.Ends(c.Headers)}}
-		if at, _ := origin.Captured(c.Headers); at.Snapshot && at.At[0] != 0 && at.At[2] == 0 && found.truncatesLosses(s.extents[topic.Name]) {
-			return true
+		if found := (summary{truncation: &landmark{offset: c.Offset, ends: capturestate.Ends(c.Headers)}}); found.truncatesLosses(lost) {
+			return true, nil
 		}
 	}
-	return false
+	return false, errors.Join(c.err, ctx.Err())
 }
 
 // reportDoubts runs when the summary is complete, before the rows.
