@@ -5,6 +5,8 @@ package statements
 //
 //   - read.on.warning=error does so before and after the rows are read, and compares the two;
 //   - read.max.staleness relies on an earlier flush only while no snapshot or truncation has begun since.
+//
+// Any other read of a captured table notices a snapshot that the cache lacks by its truncation, at no cost: see settledMs.
 
 import (
 	"context"
@@ -15,6 +17,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -70,6 +73,9 @@ func (r readPolicy) run(ctx context.Context, recent *catalog, q transient.Query,
 		return Ending{}, err
 	}
 	q.Notes, q.Status = slices.Concat(q.Notes, warnings), func() ([]string, error) { return r.check(ctx, nil) }
+	if len(warnings) == 0 && !r.push {
+		q.SettledMs = r.engine.settledMs(ctx, r.sources)
+	}
 	began, before := time.Now(), r.engine.read.Load()
 	ending, err := r.engine.sessions.Run(ctx, q, out)
 	mayHaveChanged := r.strict || r.bounded || time.Since(began) >= longRead || r.engine.read.Load() != before
@@ -137,6 +143,30 @@ func (e *Engine) reloads(ctx context.Context, sources []sql.Source) (text string
 		}
 	}
 	return text
+}
+
+// settledMs returns scan.Scanner.SettledMs, from the cached status. A connector reports a snapshot before it writes the truncation.
+func (e *Engine) settledMs(ctx context.Context, sources []sql.Source) (byTopic map[string]int64) {
+	for _, s := range sources {
+		if !isCaptured(s) {
+			continue
+		}
+		tables := e.captureStates(ctx, s.Topic)[s.Topic]
+		if len(tables) == 0 {
+			continue
+		}
+		if byTopic == nil {
+			byTopic = map[string]int64{}
+		}
+		var ms int64
+		if !slices.ContainsFunc(tables, func(t capturestate.Table) bool { return t.Snapshot }) { // the status may be newer than check's
+			for _, t := range tables {
+				ms = max(ms, t.TruncatedMs, t.CheckedMs)
+			}
+		}
+		byTopic[s.Topic] = ms
+	}
+	return byTopic
 }
 
 // check returns the warnings about the query's sources.

@@ -215,7 +215,7 @@ func (s *source) catchUp(ctx context.Context, view View, names []Name, catalog *
 	if err := s.queue.move(ctx, s.at); err != nil {
 		return err
 	}
-	nowMs := s.task.Now().UnixMilli() // the same for all tables, since all truncations precede all rows
+	now := s.task.Now() // the same for all tables, since all truncations precede all rows
 	for _, n := range names {
 		if err := s.compareBeforeSnapshot(ctx, n, catalog); err != nil {
 			return err
@@ -223,14 +223,15 @@ func (s *source) catchUp(ctx context.Context, view View, names []Name, catalog *
 		newKey := s.keyDiffers(s.tables[n])
 		truncate, changed := s.begin(n, anew[n], catalog)
 		if changed {
-			s.tables[n].ReadMs = nowMs
+			s.tables[n].ReadMs = now.UnixMilli()
 			if err := s.noteRemainingRows(ctx, n, truncate); err != nil {
 				return err
 			}
 		}
 		if truncate && s.truncates() {
-			s.tables[n].TruncatedMs = nowMs
+			s.tables[n].TruncatedMs = now.UnixMilli()
 		}
+		s.tables[n].passBegan = now // SQL compares the truncation's timestamp with TruncatedMs
 		if err := s.beginPass(ctx, view, n, truncate, changed, newKey); err != nil {
 			return err
 		}
@@ -288,7 +289,6 @@ func (s *source) begin(n Name, anew bool, catalog *Catalog) (truncate, changed b
 func (s *source) beginPass(ctx context.Context, view View, n Name, truncate, changed, newKey bool) error {
 	p := s.tables[n]
 	p.pass++
-	p.passBegan = s.task.Now()
 	at := connect.Position{Where: n.wherePass(p.pass), Note: cursorNote(p.layout, p.cursor)}
 	if truncate {
 		s.task.Logger.Warn("table is read again from its beginning", "topic", s.settings.Topic(n))

@@ -42,6 +42,8 @@ type Table struct {
 	// Dropped means that the table was captured, and is gone from the database or from the connector's selection.
 	Dropped bool
 	Milestones
+	// CheckedMs is a time, by the connector's clock, before any snapshot that this state does not reflect.
+	CheckedMs int64
 
 	// Outdated means that the connector's node is of a release that reports too little to vouch for the table.
 	Outdated bool

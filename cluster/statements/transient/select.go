@@ -71,7 +71,7 @@ func (s *session) evaluate() error {
 	in := &inputs{session: s, headerBy: time.Now().Add(headerDelay)}
 	in.topics = scan.Scanner{
 		Port: s.Port, Who: s.Who, Topics: s.watch.topics, Formats: s.Formats, Owner: in, TableBytes: limits.SessionBytes / tableShare,
-		Memory: s.buffers, Indexes: s.Indexes, Inputs: s.Sources, SnapshotCommand: s.SnapshotCommand,
+		Memory: s.buffers, Indexes: s.Indexes, Inputs: s.Sources, SnapshotCommand: s.SnapshotCommand, SettledMs: s.SettledMs,
 	}
 	defer in.topics.Close()
 	if err := in.align(); err != nil {

@@ -64,8 +64,9 @@ type Query struct {
 	Querier topology.Querier
 	// Indexes serve the tables without such a store.
 	Indexes *scan.Indexes
-	// SnapshotCommand is that of scan.Scanner.
+	// SnapshotCommand and SettledMs are those of scan.Scanner.
 	SnapshotCommand func(topic string) string
+	SettledMs       map[string]int64
 	// Upstream describes the persistent queries that write the input topics. It may be the zero value.
 	Upstream solo.Upstream
 	// Allowed returns an error if Who's credentials are no longer valid. When changed is closed, it and the ACLs are checked

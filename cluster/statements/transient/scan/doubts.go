@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/sql/source"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 // PlacementOf describes a topic that any producer may write.
@@ -110,6 +111,9 @@ func (t *table) reportDoubts() {
 	}
 	if t.truncation != nil && t.truncation.doubt != "" {
 		t.of.Owner.Warn(t.truncation.doubt)
+	}
+	if settledMs, known := t.of.SettledMs[t.Source.Topic]; known && t.truncation != nil && t.truncation.snapshotMs > settledMs {
+		t.of.Owner.Warn("a snapshot of table " + syntax.QuoteName(t.Source.Name) + " has just begun, so rows may be missing; run the query again")
 	}
 	if r := t.rewind; r != nil && len(extents) > 1 && r.offset >= extents[r.partition].start {
 		t.of.Owner.Warn(r.doubt)

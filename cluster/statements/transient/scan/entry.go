@@ -189,6 +189,8 @@ type landmark struct {
 	version   source.Version
 	doubt     string          // a warning for readers
 	ends      []record.Offset // of a truncation: see capturestate.Ends
+
+	snapshotMs int64 // the timestamp of a truncation with which a snapshot begins
 }
 
 // keyless counts the records of a partition whose key is unreadable.

@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/topology/connect/origin"
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -177,6 +178,9 @@ func (x *classifier) classify(ctx context.Context, c *cursor, into *summary) (ke
 	at := landmark{partition: c.number, offset: c.Offset, version: version}
 	if errors.Is(cause, source.ErrTruncated) {
 		at.doubt, at.ends = x.decoder.TruncationDoubt(&c.Record), capturestate.Ends(c.Headers)
+		if from, _ := origin.Captured(c.Headers); from.Snapshot {
+			at.snapshotMs = c.TimestampMs
+		}
 	} else if err := c.of.fatal(c.partition, c.Offset, cause); err != nil {
 		return false, err
 	}

@@ -39,6 +39,8 @@ type Scanner struct {
 
 	// SnapshotCommand returns the command that replaces the rows of a captured table, or "". It may be nil.
 	SnapshotCommand func(topic string) string
+	// SettledMs has, by topic, a time up to which all snapshots with a truncation were complete before the query began.
+	SettledMs map[string]int64
 
 	extents  map[string][]extent         // by topic and partition
 	reported map[partition]record.Offset // unreadable records before it have been reported
