@@ -99,7 +99,7 @@ func (e *Engine) flushCaveats(ctx context.Context, a requester, scope flushScope
 	}
 	others, captured := e.otherStates(ctx, topics...), e.captureStates(ctx, topics...)
 	for _, topic := range topics {
-		for _, t := range others[topic] {
+		for _, t := range slices.Concat(others[topic], captured[topic]) {
 			if p := (problem{topic: topic, connector: t.Connector, what: t.Caveat}); p.what != "" {
 				note(p, "its "+a.writerOf(p))
 			}

@@ -111,6 +111,7 @@ func (w *Worker) topicStates(d *defined, task captureTask, t capturestate.Source
 	one := capturestate.Table{
 		Connector: d.name, Schema: t.Schema, Name: t.Name, State: task.state, Reason: task.reason, Snapshot: t.Snapshot, Unlogged: t.Unlogged,
 		Warnings: t.Warnings, Dropped: t.Dropped, Milestones: t.Milestones, Behind: task.behind(), Outdated: task.outdated,
+		Caveat: t.Caveat,
 	}
 	if c := task.Checkpoint; c != nil {
 		one.CheckedMs = max(c.ListedAt.UnixMilli(), c.CompleteAt.UnixMilli())

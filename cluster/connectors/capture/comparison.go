@@ -18,10 +18,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/record"
@@ -43,6 +45,11 @@ const (
 	// For the rate, a row counts once more for each rowBytes, and recordsPerRow records of the topic count as one row.
 	rowBytes      = 4096
 	recordsPerRow = 10
+
+	// keyBytes is what a key of a slice takes, with the free slots of its map.
+	keyBytes = 80
+	// memoryHolder is the name under which a node reports the memory of its passes.
+	memoryHolder = "(comparisons)"
 
 	catchUpTime     = 10 * time.Minute
 	secondLookDelay = time.Second // for the commits that Undecided does not know
@@ -121,6 +128,7 @@ type pass struct {
 	comparisonJob
 	db       ChunkReader
 	replayer capturestate.Replayer
+	memory   *budget.Account
 
 	table  *Table
 	topic  string
@@ -153,7 +161,8 @@ func (s *source) comparePass(ctx context.Context, job comparisonJob) (r passResu
 			err = fmt.Errorf("what the database has sent cannot be read: %v", reason)
 		}
 	}()
-	p := &pass{source: s, comparisonJob: job}
+	p := &pass{source: s, comparisonJob: job, memory: s.comparer.Memory.Account(memoryHolder)}
+	defer p.memory.Release()
 	if p.replayer, err = s.comparer.Replayer(); err != nil {
 		return r, err
 	}
@@ -164,7 +173,7 @@ func (s *source) comparePass(ctx context.Context, job comparisonJob) (r passResu
 	if err := p.prepare(ctx); err != nil {
 		return r, err
 	}
-	topicID, keys := s.topicID(p.topic), newSlice(job.before.Next, s.settings.Int(keyComparePass))
+	topicID, keys := s.topicID(p.topic), newSlice(job.before.Next, min(s.settings.Int(keyComparePass), p.affordableKeys()))
 	r, suspects, err := p.look(ctx, keys)
 	if err != nil || len(suspects) == 0 {
 		return r, err
@@ -386,7 +395,9 @@ func cloneRow(row Row) (c Row) {
 
 // pause keeps to the rate after some rows.
 func (p *pass) pause(ctx context.Context, keys *slice, rows int, atLeast time.Duration) error {
-	if p.outgrowsLane(int64(len(keys.rows) + keys.largeFields)) { // the estimate may be missing
+	held := int64(len(keys.rows) + keys.largeFields)
+	p.memory.Hold(held * keyBytes)
+	if p.outgrowsLane(held) { // the estimate may be missing
 		return errLarge
 	}
 	allowed := time.Duration(rows) * time.Second / time.Duration(p.settings.Int(keyCompareRate))
@@ -395,8 +406,21 @@ func (p *pass) pause(ctx context.Context, keys *slice, rows int, atLeast time.Du
 	return err
 }
 
+// affordableKeys divides what one client may hold of the connectors' memory between the node's two lanes.
+func (p *pass) affordableKeys() int {
+	if p.comparer.Memory == nil {
+		return math.MaxInt
+	}
+	keys := int(p.comparer.Memory.ClientLimit() / keyBytes)
+	if p.lane == capturestate.ShortLane {
+		return keys / 4
+	}
+	return keys - keys/4
+}
+
+// outgrowsLane is also true for a slice of the short lane that is nearly full, since a full one drops keys.
 func (p *pass) outgrowsLane(rows int64) bool {
-	return p.lane == capturestate.ShortLane && rows > largeRows
+	return p.lane == capturestate.ShortLane && rows > int64(min(largeRows, p.affordableKeys()/8*7))
 }
 
 // catchUp waits until the topics have all that the database has committed so far.

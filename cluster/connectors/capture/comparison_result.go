@@ -125,6 +125,9 @@ func (s *source) conclude(ctx context.Context, n Name, e ending) error {
 	result, detail := e.describe(c.findings)
 	if dismissed := p.Why == "" && p.Omitted == "" && (p.Tolerated || !c.exceeds(p.Known)); dismissed && c.differs() {
 		detail += "; readers are not warned, because of --dismiss"
+		if c.hidesDifferences() {
+			detail += fmt.Sprintf("; among over %d, a new difference may stay unnoticed until %s --truncate", maxSample, s.command(n.String()))
+		}
 	}
 	s.task.Logger.Info("table was compared with its topic", "topic", s.settings.Topic(n), "result", result, "detail", detail)
 	p.Compared = capturestate.Comparison{Result: result, Detail: detail, EndedMs: s.task.Now().UnixMilli(), Request: c.Request}
@@ -181,4 +184,25 @@ func (s *source) unsettledWarning(n Name, p *progress) string {
 		state += " (the last try: " + p.Compared.Detail + ")"
 	}
 	return fmt.Sprintf("table %q %s: wait for that, or accept it with %s --dismiss", n, state, s.command(n.String()))
+}
+
+// hidesDifferences reports whether a new difference may pass for an accepted one: see findings.exceeds.
+func (f findings) hidesDifferences() bool {
+	return len(f.Sample) == maxSample && f.Missing+f.Surplus+f.Different > maxSample
+}
+
+// comparisonCaveat returns a capturestate.Table.Caveat if the periodic comparison may miss an unlogged change. That is no warning, since
+// nothing is known to be wrong. It names no connector, because any reader gets it.
+func (s *source) comparisonCaveat(p *progress) string {
+	const unnoticed = ", so a change that the database has not logged may stay unnoticed; "
+	switch {
+	case s.settings.Duration(keyCompareInterval) == 0 || p.Why != "":
+	case p.Known.hidesDifferences():
+		return fmt.Sprintf("has over %d dismissed differences in the table%srun %s --truncate", maxSample, unnoticed,
+			capturestate.SnapshotCommand("CONNECTOR", "TABLE"))
+	case p.Compared.Result == capturestate.Incomparable:
+		return "cannot compare the table with its topic" + unnoticed + "`millstream connect describe` says why, and " +
+			keyCompareInterval + "=0 accepts that"
+	}
+	return ""
 }

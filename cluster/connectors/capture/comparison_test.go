@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/topology/connect"
 )
@@ -76,6 +77,14 @@ func (s *schedule) warns(want string) {
 	}
 }
 
+// notes is warns for the caveat.
+func (s *schedule) notes(want string) {
+	s.t.Helper()
+	if got := s.comparisonCaveat(s.table("t")); !strings.Contains(got, want) || want == "" && got != "" {
+		s.t.Fatalf("got %q, want %q", got, want)
+	}
+}
+
 func (s *schedule) dismissWarnings() {
 	s.now = s.now.Add(time.Second)
 	s.task.Snapshots = map[string]connect.Snapshot{"s.t": {ID: uint64(s.now.Unix()), Dismiss: true}}
@@ -106,6 +115,7 @@ func TestFailedComparisonIsRepeated(t *testing.T) {
 		}
 		s.table("t").Unverified = upgrade
 		s.compare(differing(1), errTrouble)
+		s.notes("cannot compare")
 		s.warns(want)
 		s.now = s.now.Add(firstRetryDelay)
 		for range maxPassFailures {
@@ -153,6 +163,7 @@ func TestDismissAcceptsKnownDifferences(t *testing.T) {
 	}
 	s.compare(differing(2), nil)
 	s.warns("")
+	s.notes("")
 	s.compare(differing(3), nil)
 	s.warns(foundDifferent)
 	var many []uint32
@@ -163,6 +174,7 @@ func TestDismissAcceptsKnownDifferences(t *testing.T) {
 	s.dismissWarnings()
 	s.compare(differing(many[1:]...), nil)
 	s.warns("")
+	s.notes("dismissed differences")
 	s.compare(differing(append(many[1:], 999)...), nil)
 	s.warns(foundDifferent)
 }
@@ -205,5 +217,22 @@ func TestPassOutgrowsShortLane(t *testing.T) {
 		if err := p.pause(t.Context(), keys, 0, 0); !errors.Is(err, want) {
 			t.Errorf("lane %d: %v", lane, err)
 		}
+	}
+}
+
+// Goal: the passes of both lanes fit into the connectors' memory, and are charged to it. Method: fill a slice of each beyond its capacity.
+func TestPassesKeepToMemory(t *testing.T) {
+	s, pool := newSchedule(t), budget.NewPool(1<<20)
+	s.comparer.Memory = pool
+	for lane := range capturestate.Lanes {
+		p := &pass{source: s.source, comparisonJob: comparisonJob{lane: lane}, memory: pool.Account(memoryHolder)}
+		keys := newSlice(0, p.affordableKeys())
+		for key := range uint64(50_000) {
+			keys.put(key*0x9e3779b97f4a7c15, comparedRow{})
+		}
+		_ = p.pause(t.Context(), keys, 0, 0) // the short lane may give up
+	}
+	if used := pool.Usage(0).Used; used < pool.Limit()/2 || used > pool.ClientLimit() {
+		t.Errorf("the passes hold %d bytes", used)
 	}
 }

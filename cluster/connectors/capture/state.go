@@ -60,6 +60,7 @@ func (s *source) tableStates() (all []capturestate.SourceTable) {
 		if there {
 			t.Snapshot, t.Shape, t.Unlogged = s.isPending(n), p.shape, p.unlogged
 			t.Compared, t.TopicIDs = new(p.Compared), p.TopicIDs
+			t.Caveat = s.comparisonCaveat(p)
 		}
 		if p.Routing == s.routing {
 			t.Topics = p.Topics

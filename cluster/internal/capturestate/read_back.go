@@ -3,6 +3,7 @@ package capturestate
 import (
 	"context"
 
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 )
@@ -26,6 +27,8 @@ type TopicReader interface {
 // Comparer is what a source needs from its node to compare tables with their topics.
 type Comparer struct {
 	Turn *Turn
+	// Memory is the share of all connectors, in which a pass holds its keys. It may be nil.
+	Memory *budget.Pool
 	// Requests does not block, and is safe for concurrent use.
 	Requests func() ComparisonRequests
 	// Replayer may block.

@@ -25,7 +25,8 @@ func (s *taskEnv) comparer() *capturestate.Comparer {
 		return nil
 	}
 	return &capturestate.Comparer{
-		Turn: c.Turn, Requests: c.Requests, Scrub: func(text string) string { return s.shown([]string{text})[0] },
+		Turn: c.Turn, Memory: s.Memory, Requests: c.Requests,
+		Scrub: func(text string) string { return s.shown([]string{text})[0] },
 		Replayer: func() (_ capturestate.Replayer, err error) {
 			own := *s
 			own.Transform, own.Key, own.Value, err = c.Codec()
