@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster/worker/report"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 const threeRows = "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2), (3)"
@@ -33,7 +34,8 @@ func TestCapturedTopicIsDeleted(t *testing.T) {
 				topic = name
 			}
 			const read, view = "SELECT count(*) FROM t", "CREATE OR REPLACE MATERIALIZED VIEW v AS SELECT count(*) FROM t"
-			p.run(view)
+			p.run(view) // which declares the table
+			p.run("DROP MATERIALIZED VIEW v")
 			r.getsFlushed(read, "[3]")
 			for _, then := range []func(){
 				func() { p.from.Exec(t, "UPDATE t SET id = id WHERE id = 1") },
@@ -45,9 +47,10 @@ func TestCapturedTopicIsDeleted(t *testing.T) {
 				if got := r.ask(read); got != "[3]" && !strings.Contains(got, "WARNING") && !strings.Contains(got, "ERROR") {
 					t.Fatal(got)
 				}
-				r.gets("FLUSH t", "")
-				r.gets(read, "[3]")
+				r.getsFlushed(read, "[3]")
 			}
+			p.run(view)
+			p.run("FLUSH")
 			p.connect("stop", connector)
 			await(t, func() bool { return p.status(connector).Connector.State == report.Stopped }, "the stop")
 			p.deleteTopic(topic)
@@ -78,4 +81,20 @@ func TestCapturedTopicIsDeletedWithoutSnapshots(t *testing.T) {
 	r.isTold(read, "WARNING", "was deleted", "millstream connect snapshot", "[1]")
 	p.snapshot(report.Snapshot{Table: "t"})
 	r.getsFlushed(read, "[4]")
+}
+
+// Goal: a restored topic gets neither a snapshot nor a warning. Method: restore it with all its records, and count those.
+func TestCapturedTopicIsRestored(t *testing.T) {
+	address := harness.FreeAddress(t)
+	w := newWorld(t, "--postgres-listen", address, "--backup-url", "file://"+t.TempDir(), "--link-listen", harness.FreeAddress(t))
+	p := viewsPipeline{w.newPipeline(t, postgres, postgres.database(t)), address}
+	p.from.Exec(t, threeRows)
+	p.create(t, p.source)
+	p.run("FLUSH")
+	topic := p.source["topic.prefix"] + ".public.t"
+	restoreTopic.save(w, topic)()
+	newStatusReader(p).getsFlushed("SELECT count(*) FROM t", "[3]")
+	if n := p.count(topic); n != 3 {
+		t.Errorf("%d records", n)
+	}
 }

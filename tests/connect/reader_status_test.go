@@ -164,15 +164,16 @@ func TestCapturedStatusDuringSnapshot(t *testing.T) {
 	r.isTold("FLUSH", "57014")
 }
 
-// Goal: no reader takes a part of a short snapshot for the table. Method: count as fast as possible while it is read again and again.
+// Goal: no reader takes a part of a short snapshot for the table. Method: count as fast as possible while the table is replaced.
 func TestCapturedStatusOfShortSnapshots(t *testing.T) {
-	p := newViewsPipeline(t, postgres, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 3000)", "")
+	const table = "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 3000)"
+	p := newViewsPipeline(t, postgres, table, "table.poll.interval.ms=100")
 	r, topic := newStatusReader(p), p.source["topic.prefix"]+".public.t"
 	const read = "SELECT count(*) FROM t"
 	r.getsFlushed(read, "[3000]")
 	for range 10 {
 		before := p.count(topic)
-		p.snapshot(report.Snapshot{Table: "t", Truncate: true})
+		p.from.Exec(t, "BEGIN; DROP TABLE t;"+table+"; COMMIT") // a request would renew the cached status
 		for deadline := time.Now().Add(timeLimit); p.count(topic) <= before+3000 && time.Now().Before(deadline); {
 			if got := r.ask(read); got != "[3000]" && !strings.Contains(got, "WARNING") {
 				t.Fatal(got)

@@ -228,7 +228,9 @@ func TestPassesKeepToMemory(t *testing.T) {
 		p := &pass{source: s.source, comparisonJob: comparisonJob{lane: lane}, memory: pool.Account(memoryHolder)}
 		keys := newSlice(0, p.affordableKeys())
 		for key := range uint64(50_000) {
-			keys.put(key*0x9e3779b97f4a7c15, comparedRow{})
+			if key *= 0x9e3779b97f4a7c15; keys.takes(key) {
+				keys.put(key, comparedRow{})
+			}
 		}
 		_ = p.pause(t.Context(), keys, 0, 0) // the short lane may give up
 	}
