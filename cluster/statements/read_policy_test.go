@@ -8,8 +8,11 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
 const strictly = "SET 'read.on.warning' = 'error';"
@@ -57,6 +60,23 @@ func TestStrictReadDuringShortSnapshot(t *testing.T) {
 		w.ok(read(0))
 		w.has(read(1), "during the query")
 		w.ok(read(1))
+	})
+}
+
+// Goal: any read warns of a snapshot that the connector's status does not have yet. Method: its truncation is written while the status
+// stands still, which then catches up.
+func TestReadOfUnreportedSnapshot(t *testing.T) {
+	withFeed(t, "tables", func(w world, f *feed) {
+		w.do("DROP MATERIALIZED VIEW v; DROP STREAM s; CREATE TABLE t (id INT PRIMARY KEY) WITH (KAFKA_TOPIC = 'db.t', FORMAT = 'DEBEZIUM')")
+		f.hangs.Store(true)
+		<-time.After(time.Second) // the clock is fake
+		w.produce(client.Record{Topic: "db.t", Value: []byte(`{"op":"t","source":{"table":"t"}}`), Headers: []record.Header{
+			origin.SnapshotHeader(7, 0), {Key: origin.Header, Value: (&origin.Stamper{Connector: "secret"}).Stamp(&connect.Position{})},
+		}})
+		w.has(w.rows("SELECT * FROM t", "[]").ending.Notes, "has just begun")
+		f.hangs.Store(false)
+		w.do("FLUSH")
+		w.equal(w.rows("SELECT * FROM t", "[]").ending.Notes, "[]")
 	})
 }
 

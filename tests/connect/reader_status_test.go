@@ -164,25 +164,6 @@ func TestCapturedStatusDuringSnapshot(t *testing.T) {
 	r.isTold("FLUSH", "57014")
 }
 
-// Goal: no reader takes a part of a short snapshot for the table. Method: count as fast as possible while the table is replaced.
-func TestCapturedStatusOfShortSnapshots(t *testing.T) {
-	const table = "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 3000)"
-	p := newViewsPipeline(t, postgres, table, "table.poll.interval.ms=100")
-	r, topic := newStatusReader(p), p.source["topic.prefix"]+".public.t"
-	const read = "SELECT count(*) FROM t"
-	r.getsFlushed(read, "[3000]")
-	for range 10 {
-		before := p.count(topic)
-		p.from.Exec(t, "BEGIN; DROP TABLE t;"+table+"; COMMIT") // a request would renew the cached status
-		for deadline := time.Now().Add(timeLimit); p.count(topic) <= before+3000 && time.Now().Before(deadline); {
-			if got := r.ask(read); got != "[3000]" && !strings.Contains(got, "WARNING") {
-				t.Fatal(got)
-			}
-		}
-		r.getsFlushed(read, "[3000]")
-	}
-}
-
 // Goal: a listed column that has gone is reported without the help of a record, since an unwrapped row may pass unchecked. Method: a
 // column is dropped under two views, of which one uses it.
 func TestCapturedStatusOfUnwrappedRows(t *testing.T) {
