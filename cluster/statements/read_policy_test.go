@@ -73,10 +73,16 @@ func TestReadOfUnreportedSnapshot(t *testing.T) {
 		w.produce(client.Record{Topic: "db.t", Value: []byte(`{"op":"t","source":{"table":"t"}}`), Headers: []record.Header{
 			origin.SnapshotHeader(7, 0), {Key: origin.Header, Value: (&origin.Stamper{Connector: "secret"}).Stamp(&connect.Position{})},
 		}})
-		w.has(w.rows("SELECT * FROM t", "[]").ending.Notes, "has just begun")
+		notes := func() []string {
+			a := &answer{begun: make(chan struct{})}
+			ending, err := w.m.SQL().Query(w.ctx, statements.Request{Who: w.who, Text: "SELECT * FROM t"}, a)
+			w.ok(err)
+			return append(a.header.Notes, ending.Notes...)
+		}
+		w.has(notes(), "has just begun")
 		f.hangs.Store(false)
 		w.do("FLUSH")
-		w.equal(w.rows("SELECT * FROM t", "[]").ending.Notes, "[]")
+		w.equal(notes(), "[]")
 	})
 }
 
