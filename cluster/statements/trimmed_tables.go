@@ -135,7 +135,8 @@ func (e *Engine) trimRemedy(q *query) string {
 	accept := "RESUME " + q.ID + " only accepts the result as it is"
 	switch command := e.snapshotCommand(q.Trimmed...); {
 	case command == "":
-		return text + "once the missing rows and deletes are written again, RESUME " + q.ID + " ends this warning, and accepts the result as it is"
+		return text + "once the missing rows and deletes are written again, RESUME " + q.ID +
+			" ends this warning, and accepts the result as it is"
 	case e.rebuildRemedy(q) == "":
 		return text + "set retention.ms=-1 there, run " + command + ", drop the view and create it again; " + accept
 	default:
