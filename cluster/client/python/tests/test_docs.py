@@ -30,6 +30,12 @@ def test_manual_without_a_node(processes: Processes) -> None:
     driver.publish_all("readings", [("a", 21), ("b", 90)])
     assert (driver.emitted("anomalies"), driver.state("sensor", "b")) == ([("b", {"celsius": 90})], 27)
 
+    driver = Driver(runpy.run_path(processes.folder / "fraud.py")["app"])
+    driver.publish("payments", "a", {"amount": 1})
+    driver.app = runpy.run_path(processes.folder / "fraud_v2.py")["app"]
+    driver.publish("payments", "a", {"amount": 1})
+    assert driver.state("card", "a", dict) == {"payments": 2}
+
 
 def test_manual_names_everything() -> None:
     assert [name for name in ActorOptions.__annotations__ if f"`{name}`" not in MANUAL] == []

@@ -177,7 +177,6 @@ def test_non_finite_numbers_do_not_become_null(value: object) -> None:
         (dict, lambda s: s.update({1: 2}), "keys of state"),
         (dict, lambda s: s.update(a=AT), "datetime is read back as a different str"),
         (dict, lambda s: s.update(a={1}), "set is read back"),
-        (dict, lambda s: s.update(a=np.zeros(2)), "ndarray is read back"),
         (dict, lambda s: s.update(a=object()), "object is not supported"),
     ],
 )

@@ -1,7 +1,6 @@
 """Goal: handlers have the documented semantics. Method: small applications on the driver."""
 
 import asyncio
-from collections import deque
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Any
@@ -171,7 +170,7 @@ def noop(ctx: Context, message: object) -> None:
         (lambda app: app.actor(noop, on_error="ignore"), "one of fail"),
         (lambda app: app.actor(noop, state=NoDefault), "every field a default"),
         (lambda app: app.actor(noop, state={}), "not a value"),
-        (lambda app: app.actor(noop, state=deque[int]), "deque has no JSON form"),
+        (lambda app: app.actor(noop, state=list[complex]), "complex has no JSON form"),
         (lambda app: app.actor(noop) and app.actor(noop), "already has"),
         (lambda app: app.batch_actor()(noop), "two lists"),
         (lambda app: Client("a", "http://localhost:7070"), "without a scheme"),

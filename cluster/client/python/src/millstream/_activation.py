@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from ._state import StateCodec, Unknown, with_unknown
+from ._state import Kept, StateCodec
 from .errors import LimitError, UsageError
 
 _NOT_LOADED: Any = object()
@@ -25,7 +25,7 @@ class Activation:
         self.stopped = False
         self._codec = codec
         self._state = _NOT_LOADED
-        self._unknown: Unknown | None = None
+        self._unknown: Kept | None = None
         self._used = self._deleted = False
 
     def get(self) -> Any:
@@ -33,9 +33,9 @@ class Activation:
             if self._codec is None:
                 raise UsageError("this actor type has no state; declare one, as in @app.actor(state=dict)")
             if self.stored and not self._deleted:
-                self._state, self._unknown = self._codec.load(self.stored)
+                self._state, self._unknown = self._codec.load(self.stored, self.id)
             else:
-                self._state, self._unknown = self._codec.new(), None
+                self._state, self._unknown = self._codec.new(self.id), None
         self._used = True
         return self._state
 
@@ -53,9 +53,12 @@ class Activation:
         """Returns the next value of `stored`. The caller assigns it, or calls `roll_back`."""
         data = b"" if self._deleted else self.stored
         if self._used and self._codec:
-            data, self._state = self._codec.snapshot(self._state)
+            state = self._state
+            data, self._state = self._codec.snapshot(state, self.id)
+            if len(data) > limit:
+                data, self._state = self._codec.snapshot(state, self.id, lean=True)
             if self._unknown:
-                data = with_unknown(data, self._unknown)
+                data = self._unknown.added_to(data)
                 self._state = _NOT_LOADED  # the handler may have removed objects that had unknown fields
             if not data:
                 self._state = _NOT_LOADED  # empty bytes are no state

@@ -6,7 +6,6 @@ and then exactly one of `commit` and `fail`.
 
 import functools
 import itertools
-import logging
 import threading
 import traceback
 from collections.abc import Iterator, Mapping
@@ -15,11 +14,10 @@ from typing import Any
 
 from ._activation import Activation
 from ._proto import workers_pb2 as pb
+from ._state import log
 from .actor import Actor, Handler, Reply
 from .context import Context
 from .errors import EncodingError, InvalidMessageError, LimitError, PermanentError, RefusedError, UsageError
-
-log = logging.getLogger("millstream")
 
 _FRAMING_BYTES = 16  # at least what tags, lengths and an empty WorkStop add to an entry of the result
 _TRACEBACK_BYTES = 16 << 10

@@ -1,19 +1,28 @@
 """Converts between Python values and record values: bytes stay as they are, everything else is JSON."""
 
 import dataclasses
+import json
 import math
 import types
 import typing
+from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable
 from decimal import Decimal
-from typing import Any, Literal
+from typing import Any, Literal, NamedTuple
 
 import msgspec
 
-from ._shapes import fields_of, has_attributes, irregular_dataclasses, is_pydantic, types_in
+from ._shapes import COLLECTIONS, classes_in, fields_of, has_attributes, irregular_dataclasses, is_array_type, is_pydantic, types_in
 from .errors import EncodingError, UsageError
 
-Decode = Callable[[bytes], Any]
+Decode = Callable[[Any], Any]
+
+
+class Reader(NamedTuple):
+    """Two ways to get a validated value of one type."""
+
+    decode: Decode  # from JSON
+    convert: Decode  # from parsed JSON, which may also have arrays and non-finite floats
 
 
 def encode(value: object) -> bytes:
@@ -30,11 +39,29 @@ def encode(value: object) -> bytes:
     return data
 
 
+def encode_unchecked(value: object) -> bytes:
+    """Returns a value's JSON, with null for NaN and the infinities."""
+    try:
+        return _encoder.encode(value)
+    except (TypeError, ValueError, RecursionError, msgspec.EncodeError) as error:
+        raise EncodingError(f"cannot encode {type(value).__name__} as JSON: {error}") from None
+
+
 def decoder(annotation: Any, what: str, raises: type[EncodingError] = EncodingError) -> Callable[[bytes | None], Any]:
     """Returns a function that decodes and validates values of a type. `what` names the value in errors."""
     if annotation == bytes | None:
         return lambda data: data
-    decode = bytes if annotation is bytes else _json_decoder(annotation, what)
+    decode = bytes if annotation is bytes else _reader(annotation, what, for_state=False).decode
+    return _with_advice(decode, annotation, what, raises)
+
+
+def state_reader(annotation: Any) -> Reader:
+    """Is `decoder` for states, which may also declare arrays and the containers of `collections`."""
+    decode, convert = _reader(annotation, "the state", for_state=True)
+    return Reader(*(_with_advice(each, annotation, "the state", EncodingError) for each in (decode, convert)))
+
+
+def _with_advice(decode: Decode, annotation: Any, what: str, raises: type[EncodingError]) -> Callable[[bytes | None], Any]:
     name = annotation.__name__ if isinstance(annotation, type) else str(annotation)
 
     def checked(data: bytes | None) -> Any:
@@ -52,16 +79,18 @@ def decoder(annotation: Any, what: str, raises: type[EncodingError] = EncodingEr
     return checked
 
 
-def _encode_other(value: Any) -> Any:
+def encode_other(value: Any) -> Any:
     if is_pydantic(value):
         return msgspec.Raw(value.model_dump_json(by_alias=True, round_trip=True))
+    if isinstance(value, deque):
+        return list(value)
     # NumPy converts its nanosecond times to bare integers.
     if hasattr(value, "tolist") and getattr(getattr(value, "dtype", None), "kind", "") not in ("m", "M"):
         return value.tolist()
     raise TypeError(f"{type(value).__name__} is not supported; use a dataclass, a pydantic model, plain JSON values or bytes")
 
 
-_encoder = msgspec.json.Encoder(enc_hook=_encode_other)
+_encoder = msgspec.json.Encoder(enc_hook=encode_other)
 
 
 def _reject_non_finite(value: Any, path: str) -> None:
@@ -76,20 +105,43 @@ def _reject_non_finite(value: Any, path: str) -> None:
             _reject_non_finite(part, f"{path}.{key}")
 
 
-def _json_decoder(annotation: Any, what: str) -> Decode:
+def _reader(annotation: Any, what: str, *, for_state: bool) -> Reader:
     try:
         used = list(types_in(annotation, set()))
         if any(is_pydantic(each) for each in used):
-            return _pydantic_decoder(annotation, has_decimals=Decimal in used)
+            return _pydantic_reader(annotation, has_decimals=Decimal in used, has_arrays=for_state and any(map(is_array_type, used)))
         members = typing.get_args(annotation) if typing.get_origin(annotation) in (typing.Union, types.UnionType) else ()
         if len(members) > 1 and all(dataclasses.is_dataclass(member) for member in members):
-            return _union_decoder(members, what)
+            return _union_reader(members, what, for_state=for_state)
         for each in used:
-            if each is not object and isinstance(msgspec.inspect.type_info(each), msgspec.inspect.CustomType):
+            supported = each is object or (for_state and (each in COLLECTIONS or is_array_type(each)))
+            if not supported and isinstance(msgspec.inspect.type_info(each), msgspec.inspect.CustomType):
                 raise TypeError(f"{each.__name__} has no JSON form; use a @dataclass, a pydantic model, a list or a dict")
-        return _with_defaults(msgspec.json.Decoder(annotation).decode, annotation, used)
+        decode = msgspec.json.Decoder(annotation, dec_hook=_decode_other if for_state else None).decode
+        used = classes_in(annotation) if for_state else used
+        return Reader(_with_defaults(decode, annotation, used), _with_defaults(lambda plain: _convert(plain, annotation), annotation, used))
     except (TypeError, NameError) as error:
         raise UsageError(f"{what} has a type that is not supported: {error}") from None
+
+
+def _convert(plain: Any, annotation: Any) -> Any:
+    return msgspec.convert(plain, annotation, str_keys=True, dec_hook=_decode_other)
+
+
+def _decode_other(annotation: Any, plain: Any) -> Any:
+    kind, arguments = getattr(annotation, "__origin__", annotation), getattr(annotation, "__args__", ())
+    if kind is deque:
+        return deque(_convert(plain, types.GenericAlias(list, arguments or Any)))
+    if kind is Counter:
+        return Counter(_convert(plain, types.GenericAlias(dict, (*(arguments or (Any,)), int | float))))
+    if kind in (defaultdict, OrderedDict):
+        items = _convert(plain, types.GenericAlias(dict, arguments or (Any, Any)))
+        return defaultdict(None, items) if kind is defaultdict else OrderedDict(items)
+    if is_array_type(kind):
+        import numpy  # an optional dependency
+
+        return numpy.asarray(plain)
+    return plain  # msgspec rejects it, unless it is of that type
 
 
 def _with_defaults(decode: Decode, annotation: Any, used: list[type]) -> Decode:
@@ -101,7 +153,7 @@ def _with_defaults(decode: Decode, annotation: Any, used: list[type]) -> Decode:
         return decode
     flat_fields = annotation.__dataclass_fields__.keys() if affected == [annotation] else None
 
-    def complete(data: bytes) -> Any:
+    def complete(data: Any) -> Any:
         value = decode(data)
         if flat_fields is None or value.__dict__.keys() != flat_fields:
             for each in irregular_dataclasses(value):
@@ -112,12 +164,21 @@ def _with_defaults(decode: Decode, annotation: Any, used: list[type]) -> Decode:
     return complete
 
 
-def _pydantic_decoder(annotation: Any, *, has_decimals: bool) -> Decode:
+def _pydantic_reader(annotation: Any, *, has_decimals: bool, has_arrays: bool) -> Reader:
     from pydantic import TypeAdapter  # an optional dependency
 
-    adapter = TypeAdapter(annotation)
+    # A dataclass that has arrays needs a config, which pydantic accepts only for a type around it.
+    adapter = TypeAdapter(annotation | None, config={"arbitrary_types_allowed": True}) if has_arrays else TypeAdapter(annotation)
+
+    def convert(plain: Any) -> Any:
+        try:
+            text = json.dumps(plain)  # with Infinity and NaN, which pydantic reads
+        except TypeError:  # it has an array
+            return adapter.validate_python(plain, strict=False)
+        return adapter.validate_json(text)
+
     if not has_decimals:
-        return adapter.validate_json
+        return Reader(adapter.validate_json, convert)
 
     # pydantic parses JSON numbers as floats, which would round a long Decimal.
     def parse_number(text: str) -> float | Decimal:
@@ -129,10 +190,10 @@ def _pydantic_decoder(annotation: Any, *, has_decimals: bool) -> Decode:
         value, parsed = adapter.validate_json(data), exact.decode(data)
         return value if parsed == msgspec.json.decode(data) else adapter.validate_python(parsed, strict=False)
 
-    return decode
+    return Reader(decode, convert)
 
 
-def _union_decoder(members: tuple[type, ...], what: str) -> Decode:
+def _union_reader(members: tuple[type, ...], what: str, *, for_state: bool) -> Reader:
     """Decodes one of several dataclasses, chosen by a Literal field that they all have."""
     hints = {member: typing.get_type_hints(member) for member in members}
     for field in hints[members[0]]:
@@ -142,6 +203,10 @@ def _union_decoder(members: tuple[type, ...], what: str) -> Decode:
                 break
     else:
         raise TypeError('the dataclasses of a union need a field that tells them apart, such as `kind: Literal["a"] = "a"`')
-    decoders = {tag: _json_decoder(member, what) for tag, member in tags}
-    tagged = msgspec.json.Decoder(msgspec.defstruct("Tagged", [(field, typing.cast(Any, Literal)[tuple(decoders)])]))
-    return lambda data: decoders[getattr(tagged.decode(data), field)](data)
+    readers = {tag: _reader(member, what, for_state=for_state) for tag, member in tags}
+    tagged = msgspec.defstruct("Tagged", [(field, typing.cast(Any, Literal)[tuple(readers)])])
+    decode_tag = msgspec.json.Decoder(tagged).decode
+    return Reader(
+        lambda data: readers[getattr(decode_tag(data), field)].decode(data),
+        lambda plain: readers[getattr(msgspec.convert(plain, tagged), field)].convert(plain),
+    )

@@ -9,9 +9,10 @@ from collections.abc import Iterator, Mapping
 import grpc
 import psutil
 
-from ._batch import Batch, Limits, log
+from ._batch import Batch, Limits
 from ._executor import AsyncExecutor, ThreadExecutor, Work
 from ._proto import workers_pb2 as pb
+from ._state import log
 from ._transport import Nodes, server_error
 from .actor import Actor
 from .errors import ServerError
@@ -37,6 +38,8 @@ class Session:
         self._types = types
         self._executors = executors
         self._limits = Limits()
+        # With authentication on, the readers of `app logs` may not be allowed to read the records, whose keys are the ids.
+        self._hides_ids = bool(nodes.security.user or nodes.security.token or nodes.security.tls_cert)
         self._received_at: dict[Batch, float] = {}
         self._draining = False
         self._next_heartbeat = self._next_failure_log = 0.0
@@ -58,6 +61,8 @@ class Session:
             self._next_heartbeat = now + self.registered.heartbeat_interval_ms / 1000
             heartbeat = pb.WorkerHeartbeat(cpu_seconds=time.process_time(), resident_bytes=psutil.Process().memory_info().rss)
             self._requests.put(pb.WorkRequest(heartbeat=heartbeat))
+        if self.registered:
+            self._send_warnings()
         self._silent_ticks += 1
         timeout = self.registered.session_timeout_ms / 1000 if self.registered else 30
         if self._silent_ticks * TICK_SECONDS > timeout:
@@ -82,6 +87,12 @@ class Session:
         self._receiver.join()
         for batch in self._received_at.copy():
             batch.closed = True
+
+    def _send_warnings(self) -> None:
+        for actor in self._types.values():
+            while actor.state and actor.state.unreported:
+                text = actor.state.unreported.popleft().line(with_id=not self._hides_ids)
+                self.send_log(pb.WorkerLog(level="warn", text=text[:4096]))
 
     def _end(self, error: Exception | None) -> None:
         if not self.ended.is_set():

@@ -1,13 +1,18 @@
 """Looks into the user's types and values."""
 
+import contextlib
 import dataclasses
 import typing
+from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Iterator
 from datetime import datetime
 from decimal import Decimal
 from typing import Any
 
 import msgspec
+
+# The containers that a state may declare beyond those of msgspec.
+COLLECTIONS = (deque, Counter, defaultdict, OrderedDict)
 
 _SCALARS = {str, int, float, bool, bytes, type(None), datetime, Decimal}
 
@@ -16,7 +21,7 @@ def fields_of(value: Any) -> dict[Any, Any] | None:
     """Returns the parts of a container or a model by their key, index or name, and None for a scalar."""
     if isinstance(value, dict):
         return value
-    if isinstance(value, (list, tuple, set, frozenset)):
+    if isinstance(value, (list, tuple, set, frozenset, deque)):
         return dict(enumerate(value))
     if dataclasses.is_dataclass(value):
         return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
@@ -25,7 +30,9 @@ def fields_of(value: Any) -> dict[Any, Any] | None:
     if hasattr(value, "__attrs_attrs__"):
         return {field.name: getattr(value, field.name) for field in value.__attrs_attrs__}
     if is_pydantic(value):
-        return dict(value)
+        # Not dict(value): a RootModel often has an __iter__ of its own.
+        fields = {name: part for name, part in value.__dict__.items() if name in type(value).model_fields}
+        return fields | (value.__pydantic_extra__ or {})
     return None
 
 
@@ -33,9 +40,21 @@ def is_pydantic(value: object) -> bool:
     return hasattr(value, "__pydantic_validator__")
 
 
+def is_array(value: object) -> bool:
+    return is_array_type(type(value))
+
+
+def is_array_type(kind: object) -> bool:
+    """Reports whether a class is NumPy's ndarray or a subclass, without importing NumPy."""
+    return isinstance(kind, type) and hasattr(kind, "__array_finalize__")
+
+
 def types_in(annotation: Any, seen: set[type]) -> Iterator[type]:
     """Yields the classes that an annotation refers to, directly or through fields, once for each reference."""
     origin = typing.get_origin(annotation) or annotation
+    if is_array_type(origin):
+        yield origin  # its arguments are a shape and a dtype
+        return
     if isinstance(origin, type) and origin in seen:
         yield origin
     elif isinstance(origin, type) and origin.__module__ not in ("typing", "types"):
@@ -68,4 +87,16 @@ def irregular_dataclasses(value: Any) -> list[Any]:
             if has_attributes(type(each)):
                 found.append(each)
         pending += [part for part in parts.values() if type(part) not in _SCALARS]
+    return found
+
+
+def classes_in(annotation: Any) -> list[type]:
+    """Is `types_in`, but also looks into msgspec's structs, TypedDicts and named tuples, and returns each class once."""
+    seen: set[type] = set()
+    found = list(dict.fromkeys(types_in(annotation, seen)))
+    for kind in found:
+        if issubclass(kind, (msgspec.Struct, tuple, dict)):
+            with contextlib.suppress(NameError):
+                below = [each for hint in typing.get_type_hints(kind).values() for each in types_in(hint, seen)]
+                found += [each for each in dict.fromkeys(below) if each not in found]
     return found

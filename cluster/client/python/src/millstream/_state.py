@@ -1,116 +1,121 @@
 """Loads and stores the state of an actor, so that the next message sees exactly what the last one left."""
 
-import functools
+import logging
+from collections import deque
 from collections.abc import Callable
-from typing import Any
+from typing import Any, NamedTuple
 
-import msgspec
-
-from ._codec import decoder, encode
-from ._shapes import fields_of, has_attributes, irregular_dataclasses, types_in
+from ._codec import encode
+from ._format import StateFormat
+from ._migration import Mismatch, Unknown, changed_again, migrate, notes_of_unknown, run_hook, with_unknown
+from ._notes import Notes, join, merge, split
 from .errors import EncodingError, UsageError
 
-# The stored fields that the state's type does not declare: their JSON by name, or another such dict for a nested object.
-Unknown = dict[str, Any]
+log = logging.getLogger("millstream")
 
-_object = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
-_array = msgspec.json.Decoder(list[msgspec.Raw]).decode
+_MAX_WARNINGS = 100  # for one actor type
+
+
+class Kept(NamedTuple):
+    """What a stored state has beyond its type."""
+
+    fields: Unknown
+    notes: Notes
+
+    def added_to(self, stored: bytes) -> bytes:
+        data, notes = split(stored)
+        return join(with_unknown(data, self.fields), merge(notes, self.notes))
+
+
+class StateWarning(NamedTuple):
+    actor_type: str
+    id: bytes  # empty for the state of a new actor, at the start
+    text: str
+
+    def line(self, *, with_id: bool = True) -> str:
+        actor = f" {self.id.decode(errors='replace')!r}" if with_id and self.id else ""
+        return f"{self.actor_type}{actor}: {self.text}"
 
 
 class StateCodec:
     """The encoding of one actor type's state."""
 
-    def __init__(self, annotation: Any, initial: Callable[[], Any] | None, *, keep_unknown: bool) -> None:
-        self.decode = decoder(annotation, "the state")
+    def __init__(
+        self, name: str, annotation: Any, initial: Callable[[], Any] | None, *, keep_unknown: bool, keeps_fields_set: Callable[[], bool]
+    ) -> None:
+        self.migration: Callable[[Any], Any] | None = None
+        self.unreported: deque[StateWarning] = deque()
+        """Warnings that are in the worker's log, and still have to be sent to the cluster."""
+        self._name = name
         self._initial = initial or annotation
-        self._keep_unknown = keep_unknown and annotation is not bytes
-        # Dataclasses without slots accept misspelled attributes, which their == ignores.
-        self._check_nested = list(filter(has_attributes, types_in(annotation, set()))) not in ([], [annotation])
+        self._keep_unknown = keep_unknown
+        self._warned: set[str] = set()
+        self._is_bytes = annotation in (bytes, bytes | None)
         try:
             state = self._initial()
         except (TypeError, ValueError) as error:
+            StateFormat(annotation)  # a type that is not supported is the better advice
             raise UsageError(
                 f"cannot create the state of a new actor: {error}. Give every field a default, or pass initial=lambda: ..."
             ) from None
-        self.snapshot(state)
+        self._format = StateFormat(annotation, state, keeps_fields_set)
+        self.snapshot(state, b"")
 
-    def load(self, stored: bytes) -> tuple[Any, Unknown | None]:
-        """Returns a stored state, and the fields that its type leaves out."""
-        state = self.decode(stored)
-        if self._keep_unknown and (known := encode(state)) != stored:
-            return state, _unknown_fields(stored, known, "$")
-        return state, None
+    def decode(self, stored: bytes) -> Any:
+        """Returns a stored state as a handler would see it."""
+        if self._is_bytes:
+            return self._migrated_bytes(stored)
+        data, notes = self._migrated(stored)
+        return self._format.restore(self._format.parse(data, notes), notes)
 
-    def new(self) -> Any:
-        """Returns the state of a new actor. It is a copy, in case `initial` returns a shared object."""
-        return self.decode(encode(self._initial()))
-
-    def snapshot(self, state: Any) -> tuple[bytes, Any]:
-        """Returns a state's encoding, and a copy decoded from it. Raises EncodingError if the copy differs."""
-        data = encode(state)
-        copy = self.decode(data)
-        try:
-            # __dict__ also has the attributes that are not fields.
-            same = type(copy) is type(state) and getattr(copy, "__dict__", copy) == getattr(state, "__dict__", state)
-        except ValueError:  # NumPy arrays have no truth value
-            same = False
-        if not same or (self._check_nested and irregular_dataclasses(state)):
-            _reject_difference(state, copy, "state")
-        return data, copy
-
-
-def with_unknown(data: bytes, unknown: Unknown) -> bytes:
-    """Puts unknown fields back into the objects that they came from, where those still exist."""
-    if not data.startswith(b"{"):
-        return data
-    fields = _object(data)
-    for name, kept in unknown.items():
-        if not isinstance(kept, dict):
-            fields.setdefault(name, kept)
-        elif name in fields:
-            fields[name] = msgspec.Raw(with_unknown(bytes(fields[name]), kept))
-    return msgspec.json.encode(fields)
-
-
-def _unknown_fields(stored: bytes, known: bytes, path: str) -> Unknown:
-    unknown: Unknown = {}
-    if stored == known:
-        return unknown
-    kinds = stored.lstrip()[:1] + known[:1]
-    if kinds == b"{{":
-        declared = _object(known)
-        for name, value in _object(stored).items():
-            if name not in declared:
-                unknown[name] = value
-            elif nested := _unknown_fields(bytes(value), bytes(declared[name]), f"{path}.{name}"):
-                unknown[name] = nested
-    elif kinds == b"[[":
-        # A handler may reorder a list, so there is no telling which item would get the fields back.
-        for item, declared_item in zip(_array(stored), _array(known), strict=False):
-            if nested := _unknown_fields(bytes(item), bytes(declared_item), f"{path}[]"):
-                raise EncodingError(
-                    f"the items of {path} in the stored state have fields that this version would lose: {', '.join(nested)}. "
-                    'Declare them, or pass unknown_fields="drop"'
+    def load(self, stored: bytes, id: bytes) -> tuple[Any, Kept | None]:
+        """Returns a stored state, and what its type leaves out."""
+        if self._is_bytes:
+            return self._migrated_bytes(stored), None
+        data, notes = self._migrated(stored)
+        state, kept = self._format.parse(data, notes), None
+        if (known := self._format.json_of(state)) != data:
+            mismatch = Mismatch(data, known, keep_unknown=self._keep_unknown)
+            for unknown, missing in mismatch.renamed:
+                self._warn(
+                    id,
+                    f"the stored state has {', '.join(unknown)}, which its class lacks, and lacks {', '.join(missing)}, which gets its "
+                    f"default. After a rename, move the value in a function with @{self._name}.migrate; otherwise remove it there",
                 )
-    return unknown
+            if self._keep_unknown and mismatch.unknown:
+                kept = Kept(mismatch.unknown, notes_of_unknown(notes, mismatch.unknown))
+        return self._format.restore(state, notes), kept
 
+    def new(self, id: bytes) -> Any:
+        """Returns the state of a new actor. It is a copy, in case `initial` returns a shared object."""
+        return self.snapshot(self._initial(), id)[1]
 
-def _reject_difference(value: Any, copy: Any, path: str) -> None:
-    parts, copied = fields_of(value), fields_of(copy)
-    if parts is None or copied is None or isinstance(value, (set, frozenset)):
-        if (parts is None) == (copied is None) and (value == copy or repr(value) == repr(copy)):  # Decimal("NaN") equals nothing
-            return
-    elif isinstance(value, type(copy)):
-        attributes = getattr(value, "__dict__", {}).keys() - getattr(copy, "__dict__", {}).keys()
-        for name in attributes:
-            if not isinstance(getattr(type(value), name, None), functools.cached_property):
-                raise EncodingError(f"{path}.{name} would be lost: declare it as a field of {type(copy).__name__}, with a type")
-        if parts.keys() != copied.keys():
-            raise EncodingError(f"the keys of {path} would change when it is stored: declare their type, as in dict[int, str]")
-        for key, part in parts.items():
-            _reject_difference(part, copied[key], f"{path}.{key}")
-        return
-    raise EncodingError(
-        f"{path} would change when it is stored: this {type(value).__name__} is read back as a different {type(copy).__name__}. "
-        "Convert it, or declare its type in the state's class"
-    )
+    def snapshot(self, state: Any, id: bytes, *, lean: bool = False) -> tuple[bytes, Any]:
+        """Returns a state's stored form, and a copy read from it. Raises EncodingError, or warns, if the copy differs."""
+        if self._is_bytes:
+            if not isinstance(state, (bytes, bytearray, memoryview)):
+                raise EncodingError(f"state would change when it is stored: this {type(state).__name__} is read back as bytes. Convert it")
+            return bytes(state), bytes(state)
+        stored, copy, warnings = self._format.store(state, lean=lean)
+        for warning in warnings:
+            self._warn(id, warning)
+        return stored, copy
+
+    def _migrated(self, stored: bytes) -> tuple[bytes, Notes]:
+        return migrate(self.migration, *split(stored)) if self.migration else split(stored)
+
+    def _migrated_bytes(self, stored: bytes) -> bytes:
+        if not self.migration:
+            return stored
+        migrated = encode(run_hook(self.migration, stored))
+        if migrated != stored and run_hook(self.migration, migrated) != migrated:
+            raise changed_again(self.migration)
+        return migrated
+
+    def _warn(self, id: bytes, text: str) -> None:
+        """Logs each text once, with the first actor that it applies to."""
+        if text not in self._warned and len(self._warned) < _MAX_WARNINGS:
+            self._warned.add(text)
+            warning = StateWarning(self._name, id, text)
+            log.warning("%s", warning.line())
+            self.unreported.append(warning)

@@ -5,10 +5,10 @@ import logging
 import time
 from collections.abc import Mapping
 
-from ._batch import log
 from ._executor import AsyncExecutor, ThreadExecutor
 from ._proto import workers_pb2 as pb
 from ._session import TICK_SECONDS, Session
+from ._state import log
 from ._transport import Nodes, backoff
 from .actor import Actor
 from .errors import ServerError

@@ -1,5 +1,6 @@
 """Actor types: their options, and what the signatures of their handlers declare."""
 
+import functools
 import inspect
 import typing
 from collections.abc import Awaitable, Callable, Sequence
@@ -11,10 +12,12 @@ from ._codec import decoder
 from ._proto import workers_pb2 as pb
 from ._state import StateCodec
 from ._times import duration_ms
+from ._version import reads_fields_set
 from .errors import InvalidMessageError, UsageError
 
 Function = Callable[..., Awaitable[None] | None]
 F = TypeVar("F", bound=Function)
+M = TypeVar("M", bound=Callable[[Any], Any])
 T = TypeVar("T")
 
 _POLICIES = {
@@ -96,8 +99,13 @@ class Actor:
         state = options.get("state", next(iter(typing.get_args(context)), None))
         self.state: StateCodec | None = None
         if state not in (None, type(None), Any) or "initial" in options:
-            keep = options.get("unknown_fields") != "drop"
-            self.state = StateCodec(type(options["initial"]()) if state is None else state, options.get("initial"), keep_unknown=keep)
+            self.state = StateCodec(
+                self.name,
+                type(options["initial"]()) if state is None else state,
+                options.get("initial"),
+                keep_unknown=options.get("unknown_fields") != "drop",
+                keeps_fields_set=functools.partial(reads_fields_set, inspect.unwrap(function).__code__.co_filename),
+            )
         self.definition = pb.WorkerActorType(
             name=self.name,
             inputs=options.get("topics"),
@@ -147,6 +155,21 @@ class Actor:
             return function
 
         return register
+
+    def migrate(self, function: M, /) -> M:
+        """Decorates a function that gets each stored state as plain JSON, and returns it in the form of this version.
+
+        It runs whenever a state is loaded, so it must leave a state of the new form as it is.
+        """
+        if self.state is None:
+            raise UsageError(f"{self.name} has no state to migrate")
+        if self.state.migration:
+            raise UsageError(f"{self.name} already migrates with {self.state.migration.__name__}; put all steps into that function")
+        _annotations(function, (1,), "(stored)")
+        if inspect.iscoroutinefunction(function):
+            raise UsageError(f"{function.__name__} cannot be `async def`")
+        self.state.migration = function
+        return function
 
     def _check_async(self, function: Function) -> None:
         if inspect.iscoroutinefunction(function) and not self.is_async:

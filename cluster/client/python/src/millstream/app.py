@@ -11,9 +11,9 @@ import threading
 from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, overload
 
-from ._batch import log
 from ._proto import workers_pb2 as pb
 from ._signals import on_first_signal
+from ._state import log
 from ._transport import Nodes
 from ._version import source_version
 from ._worker import Worker

@@ -14,6 +14,7 @@ import grpc.aio
 from google.protobuf.message import Message
 
 from ._codec import decoder, encode
+from ._format import state_decoder
 from ._proto import actors_pb2 as pb
 from ._times import duration_ms, from_ms
 from ._transport import Nodes, backoff, server_error
@@ -56,7 +57,7 @@ class _BaseClient:
         return _Request(self, "SendToActor", request, pb.SendToActorResponse, lambda _: None)
 
     def _state(self, actor: Actor | str, id: str, as_type: Any) -> "_Request[Any]":
-        decode = actor.state.decode if as_type is Any and isinstance(actor, Actor) and actor.state else _decoder(as_type, "the state")
+        decode = actor.state.decode if as_type is Any and isinstance(actor, Actor) and actor.state else state_decoder(as_type)
         return self._snapshot(actor, id, lambda snapshot: decode(snapshot.state) if snapshot.HasField("state") else None)
 
     def _timers(self, actor: Actor | str, id: str) -> "_Request[dict[str, datetime]]":

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 
 from ._batch import Batch, Limits
 from ._codec import decoder, encode
+from ._format import state_decoder
 from ._proto import workers_pb2 as pb
 from ._times import duration_ms, from_ms, time_ms
 from .actor import Actor
@@ -144,7 +145,7 @@ class Driver:
         """Returns a copy of an actor's state, or None. Its type is `as_type`, or else the declared one."""
         address = self._address(actor, id)
         codec, stored = self.app.types[address.type].state, self._states.get(address)
-        decode = codec.decode if codec and as_type is None else decoder(as_type or Any, "the state")
+        decode = codec.decode if codec and as_type is None else state_decoder(as_type or Any)
         return decode(stored) if stored else None
 
     def timers(self, actor: Actor | str, id: str) -> dict[str, datetime]:
