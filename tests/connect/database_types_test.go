@@ -368,6 +368,40 @@ func TestDatabaseTypesOfMySQL(t *testing.T) {
 	}
 }
 
+// Goal: a comparison of a YEAR has the database's result, or warns of a constant that the database may convert. Method: conditions on the
+// table, on a view of it, and on a declaration with int.
+func TestDatabaseTypesOfYears(t *testing.T) {
+	c := newTypesClient(t, mariadb, `CREATE TABLE t (id int PRIMARY KEY, y year, n int); CREATE VIEW v AS SELECT * FROM t;
+		INSERT INTO t VALUES (1, 0, 0), (2, 1999, 99), (3, 2000, 2000), (4, 2020, 20), (5, NULL, 1)`, "")
+	check := func() {
+		c.query("CREATE MATERIALIZED VIEW v AS SELECT * FROM t")
+		c.query("FLUSH")
+		for condition := range strings.SplitSeq("y = 2020; y = '1999'; y > 0; y = '0000'; y BETWEEN 100 AND 2000; y IN (0, 2020); y = n; "+
+			"2026 - y < 10; y % 100 = 20; CAST(y AS integer) = 20; y IN (SELECT n FROM t); y IN (SELECT max(y) FROM t); "+
+			"!y = 20; !y = '99'; !y = '0'; !y < 20; !70 <= y; !y IN (20, 99); !y IN ('00', '1999'); !y BETWEEN 70 AND 20; !y = 10 + 10; "+
+			"!y = 20.0; !y = 2020.4; !nullif(y, 20) IS NULL; !20 IN (SELECT y FROM t); !y = ANY ('{20}'); !y = (SELECT 20)", "; ") {
+			rest, _ := strings.CutPrefix(condition, "!")
+			for _, name := range []string{"t", "v"} {
+				c.checkAll(strings.TrimSuffix(condition, rest) + "SELECT id FROM " + name + " WHERE " + rest)
+			}
+		}
+		c.checkAll("!EXPLAIN CREATE MATERIALIZED VIEW w AS SELECT id FROM v WHERE y = 20\nSELECT count(*) FROM t HAVING sum(y) > 20")
+		if c.query("SELECT id FROM t WHERE y = $1", []byte("20")); len(c.warnings) != 1 {
+			t.Errorf("a parameter: %q", c.warnings)
+		}
+	}
+	check()
+	c.agrees("SELECT id FROM t WHERE y = $1", "SELECT id FROM t WHERE y = 2020", []byte("2020"))
+	c.query("SET dialect = 'ksql'")
+	c.checkAll("SELECT id FROM t WHERE 2026 - y < 10 OR y = 1999\n!SELECT id FROM t WHERE y IN (20, 99)")
+	c.query("SET dialect = 'postgres'")
+	c.query("DROP MATERIALIZED VIEW v")
+	c.query("DROP TABLE t")
+	topic := c.to.Name + "." + c.from.Name + ".t"
+	c.query("CREATE TABLE t (id int PRIMARY KEY, y int, n int) WITH (FORMAT = 'DEBEZIUM', KAFKA_TOPIC = '" + topic + "')")
+	check()
+}
+
 func (c *typesClient) checkCollation(name string) {
 	c.checkAll("SELECT min(id), count(*) FROM chars WHERE id < 128 GROUP BY " + name)
 	if !strings.Contains(name, "unicode") {

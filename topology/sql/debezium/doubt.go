@@ -20,6 +20,7 @@ const (
 	LacksDescription = "a connector's description"
 	LacksPadding     = "the type char(n)"
 	LacksCollation   = "MySQL's collation"
+	lacksYear        = "the type year"
 )
 
 func scalarOf(t row.Type) row.Type {
@@ -38,6 +39,8 @@ func DoubtOf(declared, described row.Type) (_ Doubt, doubted bool) {
 		return Doubt{LacksMicros, true}, true
 	case described.Postgres == "uuid" && declared.Kind == row.Varchar && declared.Postgres != "uuid":
 		return Doubt{"the type uuid", true}, true
+	case r.Is(dbtype.MySQLYear):
+		return Doubt{Lacks: lacksYear}, declared.Rules == nil && (declared.Kind == row.Int || declared.Kind == row.BigInt)
 	case r == nil, r.Equal(declared.Rules), declared.Kind != row.Varchar && (declared.Kind != row.Double || declared.Rules != nil):
 		return Doubt{}, false
 	}
@@ -66,9 +69,12 @@ func (d Doubt) Mark(t row.Type, warning string) row.Type {
 		if d.Equality {
 			c.Equality = dbtype.Never
 		}
-		if t.Kind == row.Varchar {
+		switch {
+		case t.Kind == row.Varchar:
 			c.Name = "unknown" // with a name, computed text inherits it
-		} else {
+		case d.Lacks == lacksYear:
+			t.Rules.Class = dbtype.MySQLYear
+		default:
 			t.Rules.Class = dbtype.Incomparable
 		}
 		t.Rules.Collation = c
@@ -82,6 +88,8 @@ func InheritedDoubt(t row.Type) (_ Doubt, doubted bool) {
 	d := Doubt{LacksMicros, t.Rules.Exactness(dbtype.Equality) != dbtype.Always}
 	if t.Kind == row.Varchar || t.Kind == row.Double {
 		d.Lacks = "its type or collation"
+	} else if t.Rules.Is(dbtype.MySQLYear) {
+		d.Lacks = lacksYear
 	}
 	return d, t.Rules.Doubted()
 }

@@ -30,9 +30,11 @@ func fieldType(s *data.Schema) row.Type {
 		t.Postgres, t.Rules = "float4", &dbtype.Rules{Class: dbtype.Real}
 	case t.Kind == row.JSON:
 		t.Rules = &dbtype.Rules{Class: dbtype.JSON}
+	case s.Name == "io.debezium.time.Year":
+		t.Rules = &dbtype.Rules{Class: dbtype.MySQLYear}
 	case strings.HasPrefix(s.Name, "io.debezium.data.Enum"):
 		t.Rules = &dbtype.Rules{Class: dbtype.Unordered, Name: s.Name}
-	case strings.HasPrefix(s.Name, "io.debezium.") && logicalKinds[s.Name] == row.Unknown && !t.Nested() && s.Name != "io.debezium.time.Year":
+	case strings.HasPrefix(s.Name, "io.debezium.") && logicalKinds[s.Name] == row.Unknown && !t.Nested():
 		t.Rules = &dbtype.Rules{Class: dbtype.Opaque, Name: s.Name}
 	case IsPlainText(t):
 		return withSourceType(t, s.Parameters)
@@ -115,6 +117,8 @@ func withMySQLRules(t row.Type, c change.ColumnType) row.Type {
 	switch {
 	case t.Kind == row.Double && c.Name == "float":
 		t.Postgres, rules = "float4", &dbtype.Rules{Class: dbtype.MySQLFloat}
+	case t.Kind == row.Int && c.Name == "year":
+		rules = &dbtype.Rules{Class: dbtype.MySQLYear}
 	case t.Kind == row.JSON && c.Name == "text": // MariaDB compares the text, which SQL has normalized
 		rules.Class, rules.Name = dbtype.Incomparable, "json"
 	case t.Kind == row.JSON:

@@ -52,6 +52,7 @@ func (b *binder) pgComparedAs(at syntax.Expr, x, y operand) (row.Type, bool) {
 // pgUnifyIn gives the operands of IN one type if they have one. Otherwise each pair is compared on its own.
 func (b *binder) pgUnifyIn(x operand, list []operand) operand {
 	b.usesDoubted(dbtype.Equality, x)
+	b.usesYear(x.Type, list...)
 	t, ok := x.known(), len(list) > 1
 	for i := 0; ok && i < len(list); i++ {
 		t, ok = pgCommon(t, list[i].known())
@@ -89,6 +90,8 @@ func (b *binder) quantified(e *syntax.Quantified) Compiled {
 	if x.Type.Kind != row.Array {
 		array = b.flatten(array)
 	}
+	b.usesYear(x.Type, array)
+	b.usesYear(*array.Type.Element, x)
 	x = b.adopt(x, comparand(*array.Type.Element))
 	x, array = b.comparedWith(x, *array.Type.Element), b.comparedWith(array, row.ArrayOf(x.Type))
 	element := operand{Column(1, *array.Type.Element), e.Array}

@@ -29,7 +29,7 @@ func Respells(t row.Type) bool { return anyRules(t, (*dbtype.Rules).Respells) }
 // DiffersFromBytes reports whether values of t may compare differently without its rules.
 func DiffersFromBytes(t row.Type) bool {
 	return anyRules(t, func(r *dbtype.Rules) bool {
-		return r.Class != dbtype.Text || r.Keyed() || r.Exactness(dbtype.Order) != dbtype.Always
+		return !r.Is(dbtype.Text, dbtype.MySQLYear) || r.Keyed() || r.Exactness(dbtype.Order) != dbtype.Always
 	})
 }
 

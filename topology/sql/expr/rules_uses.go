@@ -1,7 +1,9 @@
 package expr
 
 import (
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
@@ -94,6 +96,8 @@ func useOf(ordered bool) dbtype.Use {
 // ruledMatch is match for operands of which at least one has rules.
 func (b *binder) ruledMatch(at syntax.Expr, x, y operand, ordered bool) (match, bool) {
 	b.usesDoubted(useOf(ordered), x, y)
+	b.usesYear(x.Type, y)
+	b.usesYear(y.Type, x)
 	switch {
 	case x.Type.Rules.Is(dbtype.MySQLEnum) && isWhole(y.Type):
 		return match{b.labelNumber(x), y, orderWhole}, true
@@ -122,6 +126,40 @@ func (b *binder) usesDoubted(use dbtype.Use, operands ...operand) {
 			b.scope.Uses(syntax.Pos{}, x.Type, use)
 		}
 	}
+}
+
+// usesYear declares the comparison of a type with other operands, or with their elements. MySQL converts a constant to the YEAR that it
+// is compared with, but only in some conditions and query plans, so that cannot be imitated.
+func (b *binder) usesYear(t row.Type, others ...operand) {
+	if !t.Rules.Is(dbtype.MySQLYear) || b.scope.Inexact == nil {
+		return
+	}
+	for _, x := range others {
+		_, isParameter := x.e.(*syntax.Parameter)
+		unchecked := isParameter && t.Rules.Doubted() // only a plan that never runs has such a mark
+		if unchecked || x.Constant && isShortYear(x.Type, x.Eval(nil)) {
+			b.scope.Inexact(t.Rules.Warning(dbtype.ShortYear), true)
+		}
+	}
+}
+
+// isShortYear reports whether a value changes when it is converted to a YEAR. The number 0 does not, but the texts '0' and '00' are 2000.
+func isShortYear(t row.Type, v row.Value) bool {
+	if !v.Set {
+		return false
+	}
+	if t.Kind == row.Array {
+		for _, element := range parts(v.Text) {
+			if isShortYear(*t.Element, element) {
+				return true
+			}
+		}
+		return false
+	}
+	text := strings.TrimSpace(string(row.AppendText(nil, t, v)))
+	n, err := strconv.ParseFloat(text, 64)
+	isShortZero := n == 0 && t.Kind == row.Varchar && text != "0000"
+	return err == nil && (0 < n && n < 100 || n != math.Trunc(n) || isShortZero)
 }
 
 func (b *binder) labelNumber(x operand) step {

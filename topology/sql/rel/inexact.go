@@ -26,6 +26,7 @@ func Inexact(p *Plan, scope expr.Scope, possible bool) (warnings []string, err e
 	}
 	c := Compiler{Scope: scope, Parameters: p.Parameters, typesOnly: true}
 	coarse := scansType(p, func(t row.Type) bool { return micros.Any(t, micros.Coarse) })
+	years := scansType(p, func(t row.Type) bool { return t.Rules.Is(dbtype.MySQLYear) })
 	Walk(p.Root, func(n *Node) bool {
 		declareColumnUses(n, scope)
 		columns := InputColumns(n)
@@ -41,6 +42,9 @@ func Inexact(p *Plan, scope expr.Scope, possible bool) (warnings []string, err e
 		}
 		if coarse {
 			c.equateTimes(n)
+		}
+		if years {
+			c.compareYears(n)
 		}
 		return true
 	})

@@ -188,6 +188,30 @@ func (c Compiler) equateTimes(n *Node) {
 	})
 }
 
+// compareYears declares the comparisons of a YEAR with the constants that reach it through subqueries and joins.
+func (c Compiler) compareYears(n *Node) {
+	compare := func(year, other syntax.Expr) {
+		t, _ := c.Type(year) // the binder has reported its errors
+		if !t.Rules.Is(dbtype.MySQLYear) {
+			return
+		}
+		walkOrigins(n, other, func(_ *Node, e syntax.Expr) bool {
+			if readsRow(e) {
+				_, isCast := e.(*syntax.Cast)
+				return isCast
+			}
+			_, _ = c.Type(&syntax.Binary{Op: "=", X: &Ref{Type: t}, Y: e}) // only for its call of Scope.Inexact
+			return false
+		})
+	}
+	walkComparisons(n, func(x syntax.Expr, others []syntax.Expr, _ bool) {
+		for _, y := range others {
+			compare(x, y)
+			compare(y, x)
+		}
+	})
+}
+
 func readsRow(e syntax.Expr) (found bool) {
 	syntax.Walk(e, func(e syntax.Expr) bool {
 		_, reads := e.(syntax.Extension)

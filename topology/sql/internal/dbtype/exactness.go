@@ -23,6 +23,8 @@ type Use string
 const (
 	Equality Use = "the equality"
 	Order    Use = "the order"
+	// ShortYear is the comparison of a MySQLYear with a constant that its database may convert first.
+	ShortYear Use = "a comparison"
 )
 
 // Exactness returns how exact a use of the type is.
@@ -59,6 +61,10 @@ func (r *Rules) Covers(use Use, s string) bool {
 func (r *Rules) Warning(use Use) string {
 	if r = r.Copy(); r.Doubted() {
 		return fmt.Sprintf("%s of %s", use, r.Collation.Doubt)
+	}
+	if use == ShortYear {
+		return "a comparison of a YEAR may differ from the database's, which often reads 20 as 2020 and rounds fractions; " +
+			"write the year with four digits, or cast the column to int"
 	}
 	const toBytes = `write COLLATE "C" to compare bytes`
 	subject, detail := "the type "+cmp.Or(r.Name, string(r.Class)), "; it is treated as its record holds it: cast it to a type that fits"

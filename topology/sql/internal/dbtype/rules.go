@@ -25,6 +25,7 @@ const (
 	UUID       Class = "uuid"        // in any spelling
 	Real       Class = "real"        // a DOUBLE that stands for the nearest float32
 	MySQLFloat Class = "mysql_float" // a Real with the arithmetic of a DOUBLE
+	MySQLYear  Class = "mysql_year"  // an INT whose database reads the constant 20 as 2020
 	Interval   Class = "interval"    // an INTERVAL that records hold in ISO 8601
 	JSON       Class = "json"        // a JSON whose null is null in records too
 
