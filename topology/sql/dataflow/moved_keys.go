@@ -36,6 +36,12 @@ func (p *processor) awaitsMetadata() bool {
 	return v.misplaced && v.checkedAt.Sub(v.misplacedAt) < metadataWait
 }
 
+// mayGrow reports whether a table with one partition is stored with versions. A task can read records from after a growth before its node
+// knows of that, and nothing in them shows it. Without their versions, they would lose to all records of the added partitions.
+func (l *lowering) mayGrow(in *input) bool {
+	return in.Partitions == 1 && !in.Hashed && !l.transient && in.cluster.Partitions != nil
+}
+
 // ordersMovedKeys reports whether a table is repartitioned only so that the records of a key meet.
 func (l *lowering) ordersMovedKeys(in *input) bool {
 	return l.query.OrdersMovedKeys && !in.Hashed && in.Partitions != 1

@@ -133,3 +133,38 @@ func TestMixedPartitionersWarn(t *testing.T) {
 		}
 	}
 }
+
+// Goal: a view of one partition orders the records that it has read before its node knew of a growth. Method: the rows 0 to 7 are written
+// to the added partition, and then two of them are changed in the old one, which the view reads first.
+func TestLateKnowledgeOfGrowth(t *testing.T) {
+	s, text := newShop(t, 1), asView("SELECT count(*), sum(customer) FROM orders")
+	l := newLaggingLog(s, 1)
+	said := l.watched(source.Placement{Partitions: 2, GrownFrom: []int32{1}})
+	s.run(text)
+	send := func(partition int, timeMs int64, values row.Row) {
+		r := s.record("orders", values)
+		r.TimestampMs = timeMs
+		topologytest.SendRawTo(s.driver, "orders", partition, r)
+	}
+	send(0, 2, row.Row{row.FromInt(1)})
+	send(0, 2, shopRow(2, 11, 1, ""))
+	l.grow("orders", 1, func() error { return s.compile(text) })
+	for id := range int64(8) {
+		send(1, 1, shopRow(id, 1, 1, ""))
+	}
+	if s.expect("7|17"); !strings.Contains(*said, "guess") {
+		t.Errorf("%q", *said)
+	}
+}
+
+// Goal: a table with one partition forgets its deletions too. Method: its changelog after an hour.
+func TestOnePartitionForgetsDeletions(t *testing.T) {
+	s := newShop(t, 1)
+	newLaggingLog(s, 1)
+	s.run(asView("SELECT count(*) FROM orders"))
+	topologytest.SendRawTo(s.driver, "orders", 0, s.record("orders", shopRow(1, 1, 1, "")), s.record("orders", row.Row{row.FromInt(1)}))
+	s.driver.Advance(time.Hour)
+	if left := s.replay("app-table-1-changelog"); len(left) > 0 {
+		t.Errorf("the store has %v", left)
+	}
+}

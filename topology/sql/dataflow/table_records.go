@@ -1,8 +1,8 @@
 package dataflow
 
 // How the records of a table reach the operator.Table that orders them. The first processor after the source reads a record's version,
-// and whether it is a truncation. Both travel in a header, which each later processor removes or passes on. A table whose keys each
-// come from one partition needs no versions, so only its truncations have the header.
+// and whether it is a truncation. Both travel in a header, which each later processor removes or passes on. A table that a query
+// writes has each key in one partition and needs no versions, so only its truncations have the header.
 //
 //	source → [input-N topic, once the source has grown] → keyRecords → [table-N topic, a truncation to every partition] → Table
 
@@ -40,6 +40,7 @@ type tableRecords struct {
 	first    bool   // it follows the source
 	passes   bool   // it passes the header on
 	versions bool   // the records of several partitions meet
+	mayGrow  bool   // it has versions although they do not meet yet; see lowering.mayGrow
 	inPlace  bool   // the table is stored in this task, as long as its topic has not grown
 
 	checkedAt       time.Time // the step in which the next three were read
@@ -55,7 +56,7 @@ func (p *processor) initTable() {
 	if t, ok := p.op.(*operator.Table); ok {
 		p.task.Continue, p.task.Barrier = p.continueWith, p.ctx.Barrier
 		t.Placement, t.Doubt = p.table.in.placement, p.table.in.doubtOrder
-		if p.ticks = p.table.versions; p.ticks {
+		if p.ticks = p.table.versions || p.table.mayGrow; p.ticks {
 			p.repeat(forgetInterval, forgetInterval, t.ForgetDeletions)
 		}
 	}
@@ -115,7 +116,7 @@ func (p *processor) readSourceVersion(r *record) error {
 	switch {
 	case v.grown, p.awaitsMetadata():
 		return errGrown
-	case v.upgraded && (v.versions || t.Truncates):
+	case v.upgraded && (v.versions || v.mayGrow || t.Truncates):
 		v.version, t.Version = v.in.decoder.Version(t.Partition, p.ctx.Input()), &v.version
 		t.KeyHash, v.version.AppendTime = source.HashKey(p.ctx.Input().Key), p.ctx.InputHasAppendTime()
 	case v.versions && t.Truncates:
@@ -154,6 +155,7 @@ func (l *lowering) keyedRecords(in *input, f flow, moves bool, width int, rekey 
 		keys = keyPerPartition(f.partitions)
 	}
 	p := processor{rekeys: true, table: tableRecords{in: in, first: !in.gathered, passes: true, versions: moves, inPlace: !moves}}
+	p.table.mayGrow = l.mayGrow(in)
 	return l.process(f, p, func() operator.Operator {
 		return operator.Func(func(t *operator.Task, c operator.Change) {
 			if !t.Truncates {
@@ -182,7 +184,8 @@ func keyPerPartition(partitions int) []string {
 // storeRecords adds the Table after keyedRecords.
 func (l *lowering) storeRecords(in *input, f flow, moves bool, s store, table operator.Table) stream {
 	p := f.processorWith(s)
-	p.rekeys, p.upserts, p.table = table.KeysOnly, table.KeysOnly, tableRecords{in: in, versions: moves || in.gathered}
+	p.rekeys, p.upserts = table.KeysOnly, table.KeysOnly
+	p.table = tableRecords{in: in, versions: moves || in.gathered, mayGrow: l.mayGrow(in)}
 	return l.process(f, p, func() operator.Operator { return new(table) }, topology.Named(s.handle.Name()), s.using())
 }
 
