@@ -33,8 +33,8 @@ func (m *Member) openSQL(ctx context.Context) error {
 		KnowDatabaseTypes: func() error { return meta.KnowDatabaseTypes(m.table.Load()) },
 
 		Run: m.Run, Backlog: m.backlog, CrashLoop: m.crashLoop, Report: m.relay.PromptApp(m.broker), AppPauses: m.apps.Pauses,
-		AppsWithRows: func() ([]string, error) { return appsWithRows(m.states) },
-		Captured:     m.capturedTables, Connect: m.sqlConnect, Memory: m.memory.Queries, TaskRoom: taskRoom(m), Capture: captureState(m),
+		AppsWithRows: func() ([]string, error) { return appsWithRows(m.states) }, Fence: m.cluster.Fence,
+		Captured: m.capturedTables, Connect: m.sqlConnect, Memory: m.memory.Queries, TaskRoom: taskRoom(m), Capture: captureState(m),
 		DefaultPartitions: m.config.DefaultPartitions, OnlyKnownTopics: m.config.OnlyKnownTopics, Logger: m.config.Logger, Now: m.config.Now,
 	})
 	if err := m.sql.Start(ctx); err != nil {

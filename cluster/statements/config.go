@@ -124,6 +124,10 @@ type Ports struct {
 	//
 	// Unstable: it is for the node.
 	Report func(who caller.Who, name string) (app.Report, error)
+	// Fence is broker.Inner.Fence, for the leader on any node.
+	//
+	// Unstable: it is for the node.
+	Fence func(broker.Fence, func(broker.Fenced))
 	// AppPauses counts the requests to pause or resume an application that have ended on this node. It does not block.
 	//
 	// Unstable: it is for the node.

@@ -18,6 +18,6 @@ func (e *Engine) newIndexes() *scan.Indexes {
 	}
 	return &scan.Indexes{
 		States: e.ports.States, Port: e.ports.Port, Who: engineCaller, Tables: tables,
-		MaxBytes: e.config.Limits.StateBytes, Logger: e.ports.Logger, Placement: e.placement,
+		MaxBytes: e.config.Limits.StateBytes, Logger: e.ports.Logger, Placement: e.placement, Fence: e.ports.Fence,
 	}
 }

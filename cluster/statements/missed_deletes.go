@@ -34,7 +34,7 @@ func (e *Engine) noteCreation(ctx context.Context, q *query) {
 		for _, end := range ends {
 			cleaned = append(cleaned, end.Removals.Cleaned)
 		}
-		if scan.UncoveredBelow(e.placementOf(in.Topic), ends) > 0 {
+		if e.indexes.UncoveredBelow(ctx, in.Topic, ends) > 0 {
 			q.Failed = clip(sqlsource.ExpiredWarning(in.Topic))
 		}
 		if slices.ContainsFunc(cleaned, func(index uint64) bool { return index > 0 }) {

@@ -3,12 +3,16 @@ package statements
 // What the engine does for the readers of a table whose keys may be in several partitions; see sqlsource.Placement.
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
+	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/dataflow"
@@ -126,22 +130,83 @@ func (e *Engine) dismissFailure(q *query) {
 	q.warnOfPartitioners()
 }
 
-// readsGrownTable reports whether a table of the statement is known to have gained partitions.
-func (r *resolver) readsGrownTable() bool {
-	return slices.ContainsFunc(r.inputs, func(s sql.Source) bool { return s.Table && len(r.engine.placementOf(s.Topic).GrownFrom) > 0 })
+// watchPartitioners runs until Stop. A query whose partitioner was accepted cannot notice that it has changed, so the engine reads the
+// topic beside it.
+func (e *Engine) watchPartitioners() {
+	var watches map[string]*scan.KeyWatch // by topic
+	e.watch(func() (again bool, failed error) {
+		before := watches
+		watches = map[string]*scan.KeyWatch{}
+		for _, q := range e.read.Load().live(func(q *query) bool { return len(q.Misfits) > 0 }) {
+			for topic, misfits := range q.Misfits {
+				if misfits.Accepted() {
+					watches[topic] = cmp.Or(watches[topic], before[topic], &scan.KeyWatch{})
+					failed = errors.Join(failed, e.checkPartitioner(q, topic, watches[topic]))
+				}
+			}
+		}
+		return len(watches) > 0, failed
+	})
 }
 
-// orderMovedKeys makes a new query order the records of a grown table, unless it does so anyway, or a replaced query would lose its state.
+// checkPartitioner sets Failed if a key has moved, unless the query has another warning.
+func (e *Engine) checkPartitioner(q *query, topic string, w *scan.KeyWatch) error {
+	t, err := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: topic})
+	if err != nil {
+		return err
+	}
+	if moved, err := w.Moved(e.life, e.ports.Port, engineCaller, t); !moved || q.Failed != "" {
+		return err
+	}
+	return e.change(e.life, func(draft *catalog) error {
+		if !draft.ended(q.App) && draft.queries[q.App].Failed == "" {
+			draft.setFailed(q.App, clip(sqlsource.ArrivalWarning(topic)))
+		}
+		return nil
+	})
+}
+
+// mayScatterKeys reports whether a source is a table in which sqlsource.Misfits cannot prove that each key has one partition.
+func (r *resolver) mayScatterKeys(s sql.Source) bool {
+	switch {
+	case !s.Table:
+		return false
+	case len(r.engine.placementOf(s.Topic).GrownFrom) > 0:
+		return true
+	case s.Hashed || s.Partitions < 2 || isCaptured(s): // orderLookups is for a captured table
+		return false
+	case s.KeyFormat != sqlsource.KafkaFormat: // equal keys can differ in their bytes, by white space or by the id of a schema
+		return true
+	}
+	t, err := r.ports.Port.Topic(engineCaller, broker.TopicRef{Name: s.Topic})
+	if err != nil { // the statement's script creates it
+		return false
+	}
+	ctx := r.sampler.ctx
+	tail := scan.Tail{Port: r.ports.Port, Who: engineCaller, Memory: querymemory.FromContext(ctx), Offsets: sampleRecords, Timeout: fitTime}
+	misfits, _ := tail.Misfits(ctx, t) // the query warns of what the sample has missed
+	return misfits.All()
+}
+
+// orderMovedKeys makes a new query order the records of such tables, unless it does so anyway. A replacement keeps the layout with which
+// it can keep the state of its predecessor.
 func (r *resolver) orderMovedKeys(q *dataflow.Query, n *candidate) error {
-	if r.ports.KnowDatabaseTypes() != nil || !r.readsGrownTable() || r.hasStateOfPredecessor(q, n) {
+	if r.ports.KnowDatabaseTypes() != nil || r.hasStateOfPredecessor(q, n) {
+		return nil
+	}
+	needed, plain := slices.ContainsFunc(r.inputs, r.mayScatterKeys), n.program
+	if !needed && len(r.predecessors(syntax.Name{Text: q.Sink.Name}, r.into, relationalPlanner)) == 0 {
 		return nil
 	}
 	q.OrdersMovedKeys = true
 	ordered, err := compileDataflow(q, n.env, dataflowOptions(n.options()))
-	if err != nil {
+	if err != nil && needed {
 		return err
 	}
-	n.program, q.OrdersMovedKeys = ordered, ordered.State != n.program.State
+	n.program = ordered
+	if err != nil || ordered.State == plain.State || !needed && !r.hasStateOfPredecessor(q, n) {
+		n.program, q.OrdersMovedKeys = plain, false
+	}
 	return nil
 }
 

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/backup"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/proto/record"
@@ -180,7 +182,7 @@ func TestChangedPartitionerWarns(t *testing.T) {
 	}
 }
 
-// Goal: RESUME accepts a custom partitioner for good. Method: write with it again, also after a restart.
+// Goal: RESUME accepts a custom partitioner until a key moves. Method: write with it again, also after a restart, and then with another.
 func TestResumeAcceptsPartitioner(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		const query = "SELECT k, n FROM copied"
@@ -191,10 +193,126 @@ func TestResumeAcceptsPartitioner(t *testing.T) {
 		w.do("RESUME copied")
 		for range 2 {
 			table.write(custom, 3)
+			<-time.After(time.Minute) // the clock is fake
 			table.isRight(query)
 			w.ok(w.start())
 		}
+		table.write(func(key []byte, n int) record.Partition { return (custom(key, n) + 1) % 3 }, 3)
+		w.becomes(func() any {
+			_, warnings := table.read(query)
+			return strings.Contains(warnings, "may have moved")
+		}, "true")
 	})
+}
+
+// Goal: a query that is created over the records of a custom partitioner needs no RESUME, and notices another one. Method: both write.
+func TestCustomPartitionerBeforeCreation(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const query = "SELECT k, n FROM copied"
+		table := newWrittenTable(w, 3)
+		table.write(partitioners["custom"], 3)
+		w.do("CREATE TABLE copied AS SELECT k, n FROM t")
+		table.write(partitioners["custom"], 3)
+		table.isRight(query)
+		table.write(record.PartitionFor, 3)
+		table.warns("is a guess", query)
+	})
+}
+
+// Goal: a look-up finds a JSON key in any spelling, and is warned if its spellings are in two partitions. Method: the table and the stream
+// spell it differently; then the table gets a newer row in a spelling for another partition.
+func TestLookupOfRespelledKey(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const with = " WITH (KEY_FORMAT = 'JSON', KEY_IN_VALUE = false, PARTITIONS = 3);"
+		write := func(topic, key, value string) {
+			w.produce(client.Record{Topic: topic, Key: []byte(key), Value: []byte(value)}.At(record.PartitionFor([]byte(key), 3)))
+		}
+		w.do("CREATE TABLE t (k STRUCT<a INT, b DOUBLE> PRIMARY KEY, n INT)" + with + "CREATE STREAM s (k STRUCT<a INT, b DOUBLE> KEY, i INT)" +
+			with + "CREATE STREAM found AS SELECT s.k, i, n FROM s JOIN t ON s.k = t.k")
+		first, second := `{"a":1,"b":2}`, `{"b": 2.0, "a": 1}`
+		for record.PartitionFor([]byte(first), 3) == record.PartitionFor([]byte(second), 3) {
+			second += " "
+		}
+		write("t", first, `{"n":1}`)
+		w.do("FLUSH")
+		write("s", second, `{"i":1}`)
+		w.flushed("SELECT i, n FROM found", "[1,1]")
+		<-time.After(time.Second) // the clock is fake
+		write("t", second, `{"n":2}`)
+		w.do("FLUSH")
+		write("s", first, `{"i":2}`)
+		w.do("FLUSH")
+		w.has(w.rows("SELECT n FROM found WHERE i = 2", "[2]").header.Notes, "is a guess")
+	})
+}
+
+func (t *writtenTable) retainTombstones(ms string) {
+	t.ok(t.m.Client().AlterConfigs(t.ctx, client.ConfigChange{Topic: "t", Set: map[string]string{
+		"cleanup.policy": "compact", "max.compaction.lag.ms": "1000", "delete.retention.ms": ms,
+	}}))
+}
+
+// expire writes a tombstone, and waits until one record is left in the topic.
+func (t *writtenTable) expire(key string, p record.Partition) {
+	t.retainTombstones("1000")
+	t.produce(client.Record{Topic: "t", Key: []byte(key)}.At(p))
+	t.becomes(func() any {
+		<-time.After(10 * time.Second) // the clock is fake
+		return len(t.records("t"))
+	}, "1")
+	t.retainTombstones("1000000000000")
+}
+
+// restore goes on with a backup of the node.
+func (w world) restore() {
+	url := "file://" + filepath.ToSlash(w.t.TempDir())
+	_, err := w.m.Backup(w.ctx, backup.Options{URL: url})
+	w.ok(err)
+	w.config.DataDir = w.t.TempDir()
+	_, err = cluster.BackupStore{URL: url}.Restore(w.ctx, backup.RestoreOptions{DataDir: w.config.DataDir})
+	w.ok(err)
+	w.ok(w.start())
+}
+
+// Goal: a tombstone that has expired after a growth is warned of in any partition, and after a restore. Method: steps around a row of
+// partition 0. In the controls, only an unrelated tombstone expires, before the growth.
+func TestExpiredTombstoneIsRemembered(t *testing.T) {
+	for steps, returns := range map[string]bool{
+		"grow delete1": true, "grow delete1 restore": true, "grow delete2 restore": true,
+		"unrelated grow write": false, "unrelated grow write restore": false, "restore unrelated grow write": false,
+	} {
+		t.Run(steps, func(t *testing.T) {
+			withMember(t, cluster.Config{}, func(w world) {
+				table := newWrittenTable(w, 2)
+				write := func(key string, p record.Partition) {
+					w.produce(client.Record{Topic: "t", Key: []byte(key), Value: []byte(`{"n":1}`)}.At(p))
+					table.rows[key] = 1
+				}
+				write("a", 0)
+				for step := range strings.FieldsSeq(steps) {
+					switch step {
+					case "grow":
+						table.grow(3)
+					case "write":
+						write("b", 1)
+						write("c", 2)
+					case "restore":
+						w.restore()
+					case "unrelated":
+						table.expire("x", 1)
+					default:
+						table.expire("a", record.Partition(step[len(step)-1]-'0'))
+						delete(table.rows, "a")
+					}
+				}
+				if w.do("CREATE MATERIALIZED VIEW v AS SELECT k, n FROM t"); !returns {
+					table.isRight(readers("v")...)
+				} else if !table.warns("may have returned", readers("v")...) {
+					t.Error("the row has not returned")
+				}
+			})
+		})
+	}
 }
 
 // Goal: raising delete.retention.ms too late does not end the warning, and deleting the row again does. Method: its tombstone expires in
@@ -202,26 +320,14 @@ func TestResumeAcceptsPartitioner(t *testing.T) {
 func TestTombstoneExpiresAfterGrowth(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		table := newWrittenTable(w, 1)
-		retain := func(ms string) {
-			w.ok(w.m.Client().AlterConfigs(w.ctx, client.ConfigChange{Topic: "t", Set: map[string]string{
-				"cleanup.policy": "compact", "max.compaction.lag.ms": "1000", "delete.retention.ms": ms,
-			}}))
-		}
-		retain("1000")
 		w.do("INSERT INTO t VALUES ('a', 1)")
 		table.grow(2)
-		deletion := client.Record{Topic: "t", Key: []byte("a")}.At(1)
-		w.produce(deletion)
-		w.becomes(func() any {
-			<-time.After(10 * time.Second) // the clock is fake
-			return len(w.records("t"))
-		}, "1")
-		retain("1000000000000")
+		table.expire("a", 1)
 		w.do("CREATE MATERIALIZED VIEW v AS SELECT k, n FROM t")
 		if !table.warns("may have returned", readers("v")...) {
 			t.Error("the row has not returned")
 		}
-		w.produce(deletion)
+		w.produce(client.Record{Topic: "t", Key: []byte("a")}.At(1))
 		table.rows["b"] = 2
 		w.do("INSERT INTO t VALUES ('b', 2); RESUME v")
 		table.isRight(readers("v")...)

@@ -82,7 +82,7 @@ func (r *resolver) planBatch(q *syntax.Query, p *planned) error {
 		return err
 	}
 	p.Inexact = append(p.Inexact, r.warnOfDoubts(q, p.Plan, false)...)
-	p.Inexact = append(p.Inexact, r.warnOfEarlierViews()...)
+	p.Inexact = slices.Concat(p.Inexact, r.warnOfEarlierViews())
 	p.bytes, p.expanded = planBytes(p.Plan), r.expanded
 	p.Repeated, p.calls = repeatedScans(p.Plan), r.readsSystem || mayCall(p.Plan)
 	if _, plain := q.Limit.(*syntax.Literal); plain && r.dialect == syntax.KSQL { // for the message "Limit reached"
@@ -143,7 +143,7 @@ func (r *resolver) planPush(q *syntax.Query, p *planned) (err error) {
 	if err != nil {
 		return err
 	}
-	flow.OrdersMovedKeys = r.readsGrownTable()
+	flow.OrdersMovedKeys = slices.ContainsFunc(r.inputs, r.mayScatterKeys)
 	p.bytes = 2 * planBytes(flow.Plan) // and the operators of its topology
 	p.calls, p.parameters = true, withLimitParameters(flow.Plan.Parameters, p.limit)
 	compile := func(s expr.Scope, parameters row.Row, o sql.Options) (*program, error) {

@@ -148,9 +148,9 @@ func TombstoneWarning(topic string) string {
 		"tombstone; set delete.retention.ms to %d on the topic, and delete such rows again", topic, LastingTombstonesMs)
 }
 
-// ExpiredWarning is for a topic that has lost tombstones after a growth, and keeps them now.
+// ExpiredWarning is for a topic that may have lost tombstones after a growth, and keeps them now.
 func ExpiredWarning(topic string) string {
-	return "compaction has removed tombstones of topic " + topic + " after it gained partitions, so deleted rows may have returned; " +
+	return "tombstones of topic " + topic + " may have expired after it gained partitions, so deleted rows may have returned; " +
 		"write or delete again all rows that are older than the growth"
 }
 
@@ -166,10 +166,10 @@ func (p Placement) OrderWarning(topic string) string {
 // PartitionerWarning is for a query that takes a table's records as they arrive, when its Misfits has all partitioners.
 func PartitionerWarning(topic string) string {
 	return "no common partitioner explains the keys of topic " + topic + ", and this query cannot order partitions; if each key stays " +
-		"in one partition, RESUME accepts that for good, and otherwise let the query read a materialized view of the table"
+		"in one partition, RESUME accepts that, and otherwise let the query read a materialized view of the table"
 }
 
-// ArrivalWarning is for a query that takes a table's records as they arrive, when its topic has grown.
+// ArrivalWarning is for a query that takes a table's records as they arrive, when its topic has grown or a key has moved.
 func ArrivalWarning(topic string) string {
 	return "keys of topic " + topic + " may have moved between partitions, which this query cannot order, so it may use an older row; " +
 		"run CREATE MATERIALIZED VIEW … AS SELECT * on the table, and let the query read that view instead"

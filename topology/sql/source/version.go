@@ -111,16 +111,13 @@ func (v Version) endOf(partition int32) (end int64) {
 	return end
 }
 
-// maxSkewMs is how far two clocks are taken to differ at most. Beyond it, log positions that disagree are those of two databases.
-const maxSkewMs = 24 * 60 * 60_000
-
 // Disputes reports whether timestamps order v and a truncation, and either their log positions say the opposite or the truncation has
 // none. Placement.Truncates decides then.
 func (v Version) Disputes(truncation Version) bool {
-	w, apartMs := truncation, v.TimeMs-truncation.TimeMs
+	w := truncation
 	byTimestamps := v.Partition != w.Partition && (v.history == 0 || v.history != w.history) && w.ends == ""
-	unconfirmed := w.log == [3]uint64{} || v.compareLogs(w)*cmp.Compare(apartMs, 0) < 0
-	return byTimestamps && unconfirmed && max(apartMs, -apartMs) < maxSkewMs
+	unconfirmed := w.log == [3]uint64{} || v.compareLogs(w)*cmp.Compare(v.TimeMs, w.TimeMs) < 0
+	return byTimestamps && unconfirmed
 }
 
 // compareLogs returns 0 unless both have a log position of the same kind.

@@ -27,6 +27,14 @@ func PlacementOf(t broker.Topic) source.Placement {
 	return p
 }
 
+// placement adds what the engine knows.
+func (s *Scanner) placement(topic string) source.Placement {
+	if x := s.Indexes; x != nil && x.Placement != nil {
+		return x.Placement(s.Topics[topic])
+	}
+	return PlacementOf(s.Topics[topic])
+}
+
 // scatter is what the partitions of a table's records say about its keys.
 type scatter struct {
 	misfits  source.Misfits
@@ -118,39 +126,17 @@ func (t *table) reportDoubts() {
 	if r := t.rewind; r != nil && len(extents) > 1 && r.offset >= extents[r.partition].start {
 		t.of.Owner.Warn(r.doubt)
 	}
-	describe := PlacementOf
-	if x := t.of.Indexes; x != nil && x.Placement != nil {
-		describe = x.Placement
-	}
-	t.placement = describe(t.of.Topics[t.Source.Topic])
 	t.expired = slices.ContainsFunc(t.of.located[t.Source.Topic].ends, func(end broker.OffsetAnswer) bool {
-		return !end.Removals.Known || end.Removals.Tombstones > 0
+		return !end.Removals.Known || end.Removals.Tombstones > 0 || mayBeRestored(end)
 	})
 	scattered := t.expired && t.scatter.misfits.All() && !t.Source.Hashed && !t.placement.OneWriter &&
 		time.Now().UnixMilli()-t.scatter.oldestMs >= t.placement.DeleteRetentionMs
 	if t.watchesKeys = t.placement.DropsTombstones(); t.watchesKeys && (scattered || len(t.placement.GrownFrom) > 0) {
 		t.warnOfMovedKeys()
 	}
-	t.uncovered = UncoveredBelow(t.placement, t.of.located[t.Source.Topic].ends)
 }
 
-// UncoveredBelow is for a topic whose delete.retention.ms was raised too late. It returns the highest earlier count of partitions such that
-// a partition added to those has lost tombstones, or 0. Rows from before that growth may have been deleted. The marks of an original
-// partition do not count, since they may be older than the growth. ends are by partition.
-func UncoveredBelow(p source.Placement, ends []broker.OffsetAnswer) (count int) {
-	if p.DropsTombstones() { // which has its own warning
-		return 0
-	}
-	lostTombstones := func(end broker.OffsetAnswer) bool { return end.Removals.Tombstones > 0 }
-	for _, from := range p.GrownFrom {
-		if slices.ContainsFunc(ends[min(int(from), len(ends)):], lostTombstones) {
-			count = int(from)
-		}
-	}
-	return count
-}
-
-// checkUncovered warns of a row whose tombstone may have been in an added partition.
+// checkUncovered warns of a row whose tombstone may have been in another partition.
 func (t *table) checkUncovered(newest *change) {
 	if t.uncovered > 0 && !t.placement.FollowsGrowth(t.uncovered, newest.order()) {
 		t.uncovered = 0

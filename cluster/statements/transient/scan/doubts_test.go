@@ -2,10 +2,15 @@ package scan
 
 import (
 	"fmt"
+	"hash/maphash"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/sql/batch"
+	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
 type warnedOwner struct {
@@ -79,6 +84,39 @@ func TestDoubtsAboutRows(t *testing.T) {
 				}
 				s.Close()
 			}
+		}
+	}
+}
+
+// Goal: the history of a table, like its current rows, warns of a truncation that only timestamps order, however far apart they are.
+// Method: a row from two days earlier in another partition, and as a control in the same one.
+func TestTruncationByTimestampsWarns(t *testing.T) {
+	for partition := range 2 {
+		for _, history := range []bool{false, true} {
+			l := newTableLog(t, 2)
+			l.write(partition, "u", "a", 1, 1)
+			l.clockMs += 2 * 24 * time.Hour.Milliseconds()
+			l.write(0, "t", "", 0, 0)
+			s, owner := l.node().scanner(), &warnedOwner{}
+			s.Owner = owner
+			r := batch.Request{Source: l.table, Fields: []int{0}, History: history}
+			l.must(scanWithMemory(t.Context(), s, r, func(row.Row) error { return nil }))
+			if s.Close(); strings.Contains(owner.said, "is a guess") != (partition == 1) {
+				t.Errorf("partition %d, history %t: %q", partition, history, owner.said)
+			}
+		}
+	}
+}
+
+// Goal: a KeyWatch stays bounded, and finds a change of the partitioner. Method: more keys than it holds, of which a hundredth move.
+func TestKeyWatchSamples(t *testing.T) {
+	w := KeyWatch{partitions: map[uint64]record.Partition{}, seed: maphash.MakeSeed()}
+	for p, keys := range []int{2 * maxWatchedKeys, maxWatchedKeys / 50} {
+		for i := 0; i < keys && !w.moved; i++ {
+			w.add(strconv.AppendInt(nil, int64(i), 10), record.Partition(p))
+		}
+		if w.moved != (p == 1) || len(w.partitions) > maxWatchedKeys {
+			t.Errorf("partition %d: moved %t, %d keys", p, w.moved, len(w.partitions))
 		}
 	}
 }

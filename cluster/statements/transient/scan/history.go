@@ -16,11 +16,12 @@ const liveKeyBytes = 192
 type historyScan struct {
 	batch.Request
 	identifier
-	summary
-	emit        func(row.Row) error
-	out         row.Row
-	live        map[string]liveKey // by id; nil for a format without truncations
-	truncatedMs int64
+	of         *Scanner
+	placement  source.Placement
+	truncation *source.Version // the latest
+	emit       func(row.Row) error
+	out        row.Row
+	live       map[string]liveKey // by id; nil for a format without truncations
 }
 
 type liveKey struct {
@@ -31,14 +32,15 @@ type liveKey struct {
 
 func (s *Scanner) history(ctx context.Context, r batch.Request, emit func(row.Row) error) error {
 	s.warnOfLostRows(r.Source)
-	if p := PlacementOf(s.Topics[r.Source.Topic]); p.DropsTombstones() && len(p.GrownFrom) > 0 && !r.Source.Hashed {
+	p := s.placement(r.Source.Topic)
+	if p.DropsTombstones() && len(p.GrownFrom) > 0 && !r.Source.Hashed {
 		s.Owner.Warn(source.TombstoneWarning(r.Source.Topic))
 	}
 	l, err := s.newLayout(r.Source, r.Fields, true)
 	if err != nil {
 		return err
 	}
-	h := &historyScan{Request: r, identifier: l.identifier(), emit: emit}
+	h := &historyScan{Request: r, identifier: l.identifier(), of: s, placement: p, emit: emit}
 	if r.Source.ValueFormat == source.DebeziumFormat {
 		h.live = map[string]liveKey{}
 	}
@@ -69,8 +71,8 @@ func (h *historyScan) track(c *cursor, deleted bool) error {
 		return nil
 	}
 	k := liveKey{row.Pack(h.key...).Text, h.values[h.timeSlot].Int(), h.decoder.Version(int32(c.number), &c.Record)}
-	if h.truncates(k.version) {
-		return h.sendDeletion(k)
+	if h.truncation != nil && h.truncates(*h.truncation, k.version) {
+		return h.sendDeletion(k, h.truncation.TimeMs)
 	}
 	h.live[id] = k
 	return h.Memory.Grow(int64(liveKeyBytes + 2*len(id)))
@@ -84,11 +86,14 @@ func (h *historyScan) drop(id string) {
 }
 
 func (h *historyScan) truncate(c *cursor) error {
-	h.truncation, h.truncatedMs = &landmark{version: h.decoder.Version(int32(c.number), &c.Record)}, c.TimestampMs
+	v := h.decoder.Version(int32(c.number), &c.Record)
+	if h.truncation == nil || h.truncation.Before(v) {
+		h.truncation = &v
+	}
 	for id, k := range h.live {
-		if h.truncates(k.version) {
+		if h.truncates(v, k.version) {
 			h.drop(id)
-			if err := h.sendDeletion(k); err != nil {
+			if err := h.sendDeletion(k, v.TimeMs); err != nil {
 				return err
 			}
 		}
@@ -96,12 +101,23 @@ func (h *historyScan) truncate(c *cursor) error {
 	return nil
 }
 
-func (h *historyScan) sendDeletion(k liveKey) error {
+// truncates reports whether a truncation covers a row, and warns of a guess.
+func (h *historyScan) truncates(truncation, v source.Version) bool {
+	covers, known := h.placement.Truncates(truncation, v)
+	if !known {
+		h.placement.RecordEndsAfter(truncation)
+		h.placement.RecordEndsAfter(v)
+		h.of.Owner.Warn(h.placement.OrderWarning(h.Source.Topic))
+	}
+	return covers
+}
+
+func (h *historyScan) sendDeletion(k liveKey, truncatedMs int64) error {
 	clear(h.values)
 	key, _ := row.Unpack(h.key[:0], k.packed) // track has packed it
 	for i, slot := range h.keySlots {
 		h.values[slot] = key[i]
 	}
-	h.values[h.timeSlot] = row.FromInt(max(k.timeMs, h.truncatedMs))
+	h.values[h.timeSlot] = row.FromInt(max(k.timeMs, truncatedMs))
 	return h.send(true)
 }

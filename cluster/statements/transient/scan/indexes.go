@@ -44,12 +44,15 @@ type Indexes struct {
 	MaxBytes int64                  // of all entries
 	Logger   *slog.Logger
 
-	Placement func(broker.Topic) source.Placement // nil: PlacementOf
+	Placement func(broker.Topic) source.Placement     // nil: PlacementOf
+	Fence     func(broker.Fence, func(broker.Fenced)) // only to look where tombstones have expired
 
 	mu      sync.Mutex
 	byTable map[tableID][]*index // one for each declaration that was read lately
 	current *database            // takes new contents; nil: none yet
 	closed  bool
+
+	expiries sync.Map // expiry, by expiryRange
 
 	leftovers sync.Once
 	numbers   atomic.Uint64 // of databases and contents

@@ -39,7 +39,7 @@ type table struct {
 	placement   source.Placement
 	watchesKeys bool // see checkPlacement
 	expired     bool // compaction may have removed tombstones
-	uncovered   int  // see UncoveredBelow; 0 after the warning
+	uncovered   int  // see Indexes.UncoveredBelow; 0 after the warning
 	guessed     bool // see warnOfOrder
 }
 
@@ -71,7 +71,8 @@ func (s *Scanner) current(ctx context.Context, r batch.Request, emit func(row.Ro
 	if err := s.Pin(ctx, r.Source); err != nil {
 		return err
 	}
-	t, from := &table{Request: r, of: s, emit: emit}, s.snapshots[r.Source.Name]
+	t, from := &table{Request: r, of: s, emit: emit, placement: s.placement(r.Source.Topic)}, s.snapshots[r.Source.Name]
+	t.uncovered = s.uncoveredBelow(ctx, r.Source.Topic, t.placement, s.located[r.Source.Topic].ends)
 	if from != nil {
 		t.layout, err = from.index.layoutOf(s, r)
 	} else {

@@ -23,6 +23,19 @@ type Tail struct {
 
 // Read passes each record to visit, during which it is valid. It blocks.
 func (t Tail) Read(ctx context.Context, topic broker.Topic, visit func(record.Record) error) error {
+	return t.read(ctx, topic, func(c *cursor) error { return visit(c.Record) })
+}
+
+// Misfits returns the partitioners that do not explain those records. It blocks.
+func (t Tail) Misfits(ctx context.Context, topic broker.Topic) (m source.Misfits, _ error) {
+	err := t.read(ctx, topic, func(c *cursor) error {
+		m = m.With(c.Key, int32(c.number), len(topic.Partitions))
+		return nil
+	})
+	return m, err
+}
+
+func (t Tail) read(ctx context.Context, topic broker.Topic, visit func(*cursor) error) error {
 	s := &Scanner{
 		Port: t.Port, Who: t.Who, Topics: map[string]broker.Topic{topic.Name: topic}, Owner: noOwner{}, Memory: t.Memory,
 		timeout: t.Timeout, uncommitted: true,
@@ -37,7 +50,7 @@ func (t Tail) Read(ctx context.Context, topic broker.Topic, visit func(record.Re
 			c.from = max(c.from, c.end-t.Offsets)
 		}
 		for n := t.Offsets; n > 0 && c.next(ctx); n-- {
-			if err := visit(c.Record); err != nil {
+			if err := visit(c); err != nil {
 				return err
 			}
 		}
