@@ -296,6 +296,9 @@ func unlike(old, next sql.Source) string {
 	}
 	for _, c := range old.Columns {
 		for _, n := range next.Columns {
+			if n.Name == c.Name && !sameUnit(old, next, c.Name) {
+				return "gets another unit for its column " + syntax.QuoteName(c.Name)
+			}
 			if n.Name == c.Name && !n.Type.Equal(c.Type) {
 				return fmt.Sprintf("gets %s for its column %s, which is %s", n.Type, syntax.QuoteName(c.Name), c.Type)
 			}

@@ -52,6 +52,8 @@ func (b *binder) gateWrittenTypes(s *sql.Source) error {
 	unknown := b.ports.KnowDatabaseTypes()
 	for i, c := range s.Columns {
 		switch earlier, exists := expr.WithoutRules(c.Type); {
+		case unknown != nil && cmp.Or(c.TimeUnit, defaultUnit) != defaultUnit:
+			return notYet{withState(notSupported, unknown)}
 		case !expr.HasRules(c.Type):
 		case !exists && unknown != nil:
 			return notYet{withState(notSupported, unknown)}

@@ -68,8 +68,8 @@ func (b *binder) compared(s *source) *source {
 			s.compareWith(all[i])
 			s.observe(all[i].Columns, describedType, true)
 		} else if s.Statement != "" { // it will be stored
-			hasSchema, _ := b.compareWithRecords(s) // compareExternal tries again
-			b.noteAssumptions(s, hasSchema)
+			_ = b.compareWithRecords(s) // compareExternal tries again
+			b.noteAssumptions(s)
 		}
 	} else if b.before != nil {
 		if was := b.before.sources[fold(s.Name)]; was != nil && was.Statement == s.Statement && s.listsColumns() {

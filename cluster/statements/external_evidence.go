@@ -23,6 +23,8 @@ const (
 	newTopicRemedy = "have Debezium snapshot the table into a new topic, and declare that"
 	// unitEntry and the name of a column are the entry of seenTypes for its unit of time.
 	unitEntry = "unit of "
+	// schemaEntry is there if the newest row has a schema, which tells all units.
+	schemaEntry = unitEntry
 	// oldestRecords is how many records of each partition show what a table was before its declaration.
 	oldestRecords = 10
 )
@@ -30,6 +32,9 @@ const (
 // weigh updates the Seen and SchemaDoubts of s, which are its own copies, and returns its Differs. before are its earlier SchemaDoubts.
 func (s *source) weigh(e debezium.Evidence, before doubts, schemaless bool) (differs string) {
 	listed := s.listsColumns()
+	if delete(s.Seen, schemaEntry); !schemaless && slices.ContainsFunc(s.Columns, isClockTime) {
+		s.Seen[schemaEntry] = "schema"
+	}
 	for _, c := range s.Columns {
 		if c.Type.Kind == row.Varchar && c.Type.Rules == nil && s.SchemaDoubts[c.Name].Lacks == "" && listed &&
 			e.Padded(c.Name, before[c.Name].Lacks == debezium.LacksPadding) {

@@ -250,13 +250,13 @@ func TestCaseOfComputedText(t *testing.T) {
 // schema and with one.
 func TestAssumptionsAreTold(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
-		const bytes, unit = "their bytes", "at as milliseconds"
+		const bytes, unit = "their bytes", "TIME_UNITS"
 		w.topic("db.public.empty", 1)
-		w.has(w.do(listedTable("empty", "c text, at timestamp, day date")).Notes, bytes, unit, "day as days")
+		w.has(w.do(listedTable("empty", "c text, at timestamp, day date")).Notes, bytes, "warning: column at")
 		w.event("db.public.t", `"id":1`, `"c":"a","at":1767225600000,"z":"2026-01-01T00:00:00Z"`, "")
 		w.has(w.do(postgres+"CREATE TABLE guessed WITH (KAFKA_TOPIC = 'db.public.t', FORMAT = 'DEBEZIUM')").Notes, "types are guessed")
 		w.warns(listedTable("t", "c citext, z timestamptz"), "reads", false)
-		w.warns(listedTable("t", "c text, at timestamp"), unit, true)
+		w.warns(listedTable("t", "c text, at timestamp"), unit, false) // its number is a recent time
 		w.typedEvent("db.public.typed", `"name":"io.debezium.time.ZonedTimestamp"`, 1, "null")
 		w.warns(listedTable("typed", "c timestamptz"), "unit", false)
 		for i, c := range []struct {
@@ -268,6 +268,34 @@ func TestAssumptionsAreTold(t *testing.T) {
 			w.warns(fmt.Sprintf("CREATE MATERIALIZED VIEW v%d AS SELECT %s", i, c.query), "list it as citext", c.told)
 		}
 		w.flushed("SELECT id FROM t WHERE c = 'a'", "[1]")
+	})
+}
+
+// Goal: a number whose unit nothing tells warns those who read it, and TIME_UNITS settles that, also for an existing view. Method:
+// microseconds of 1975, which are milliseconds of a valid year too.
+func TestTimeUnits(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const warning = "TIME_UNITS = 'at microseconds'"
+		declare := func(units string) string {
+			return strings.Replace(listedTable("t", "at timestamp, clock time, more timestamp[]"), "WITH (", "WITH (TIME_UNITS = '"+units+"', ", 1)
+		}
+		w.event("db.public.t", `"id":1`, `"at":157766400000001,"clock":1000002000,"more":[-1,9223372036825200000,"2026-01-01"]`, "")
+		w.warns(listedTable("t", "at timestamp"), warning, true)
+		w.warns("CREATE MATERIALIZED VIEW v AS SELECT id, at::text FROM t", warning, true)
+		w.has(w.rows(postgres+"SELECT extract(year FROM at)::int FROM t", "[6969]").header.Notes, "warning: column at", warning)
+		w.flushed("SELECT id FROM t", "[1]")
+		w.warns(declare("AT microseconds, clock nanoseconds,more microseconds"), "TIME_UNITS", false)
+		w.flushed(postgres+"SELECT at FROM v", `["1975-01-01 00:00:00.000001"]`)
+		w.flushed(postgres+"SELECT clock::text, more[1]::text, more[2]::text, more[3]::text FROM t",
+			`["00:00:01.000002","1969-12-31 23:59:59.999999","infinity","2026-01-01 00:00:00"]`)
+		w.warns(declare("at milliseconds"), warning, false)
+		for units, want := range map[string]string{"at": "followed by", "at days": "followed by", "x microseconds": "no column x",
+			"id microseconds": "no TIMESTAMP"} {
+			_, err := w.try(declare(units))
+			w.has(err, want)
+		}
+		_, err := w.try("CREATE STREAM s (at TIMESTAMP) WITH (TIME_UNITS = 'at microseconds', PARTITIONS = 1)")
+		w.has(err, "only for FORMAT")
 	})
 }
 

@@ -61,7 +61,7 @@ func difference(was, now sql.Source, used func(column string) bool) string {
 	}
 	for _, c := range was.Columns {
 		switch next, ok := columnNamed(now, c.Name); {
-		case ok && sameType(c.Type, next.Type), !c.Key && !used(c.Name):
+		case ok && sameType(c.Type, next.Type) && sameUnit(was, now, c.Name), !c.Key && !used(c.Name):
 		case ok:
 			return "has another type for column " + syntax.QuoteName(c.Name)
 		default:

@@ -143,6 +143,7 @@ func (r *resolver) continuous(st syntax.Statement) (*dataflow.Query, error) {
 		r.warnOfUnwrappedJSON(q.Sink)
 		r.warnOfEarlierViews()
 		r.warnOfUnloggedColumns()
+		r.warnOfUnits(q.Plan)
 		r.warnOfDoubts(st, q.Plan, q.Statement != nil)
 		if q.Sink != nil {
 			r.noteAssumedText(st, q.Plan, q.Statement != nil)

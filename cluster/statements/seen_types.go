@@ -111,15 +111,15 @@ func (s *source) misfit(table []sql.Column, changed []string, keyRemedy string) 
 	return "does not have the table's new type of column " + syntax.QuoteName(changed[0]) + "; declare it again, with that type"
 }
 
-// compareWithRecords compares a declaration that is not in a catalog yet with the newest row of its topic. hasSchema is that row's.
-func (b *binder) compareWithRecords(s *source) (hasSchema bool, _ error) {
+// compareWithRecords compares a declaration that is not in a catalog yet with the newest row of its topic.
+func (b *binder) compareWithRecords(s *source) error {
 	f, ok := b.formats[sqlsource.DebeziumFormat].(*debezium.Format)
 	if !ok || !b.may(access.Read, topicNamed(s.Topic)) {
-		return false, nil
+		return nil
 	}
 	records, err := b.sampler.newest(s.Topic, fitTime)
 	if err != nil {
-		return false, err
+		return err
 	}
 	if s.Absent = b.absentFromRows(s, records); b.engine.mayOmitNulls(s.Topic, records) {
 		defer s.warnOfOmitted() // another difference comes first
@@ -128,18 +128,18 @@ func (b *binder) compareWithRecords(s *source) (hasSchema bool, _ error) {
 	for i, r := range slices.Backward(records) {
 		table, guessed, err := f.Infer(s.Topic, records[i:i+1])
 		if err != nil {
-			return false, err
+			return err
 		} else if len(table) == 0 { // a delete
 			continue
 		}
 		evidence, err := b.sampler.evidence(f, s.Topic, records)
 		if err != nil {
-			return false, err
+			return err
 		}
 		s.compareWithRow(table, guessed, r.Value, evidence)
-		return !guessed, nil
+		return nil
 	}
-	return false, nil
+	return nil
 }
 
 // compareWithRow takes the columns that were inferred from the value of a record.
@@ -195,7 +195,7 @@ func (e *Engine) compareIfGrown(ctx context.Context, l *lineage, s *source) erro
 	if was, ok := l.sampled.Load(s); err != nil || ok && slices.Equal(was.([]record.Offset), ends) {
 		return ctx.Err()
 	}
-	if _, err := b.compareWithRecords(&next); err != nil {
+	if err := b.compareWithRecords(&next); err != nil {
 		return ctx.Err()
 	}
 	err = e.change(ctx, func(draft *catalog) error {

@@ -82,7 +82,7 @@ func (r *resolver) planBatch(q *syntax.Query, p *planned) error {
 		return err
 	}
 	p.Inexact = append(p.Inexact, r.warnOfDoubts(q, p.Plan, false)...)
-	p.Inexact = slices.Concat(p.Inexact, r.warnOfEarlierViews())
+	p.Inexact = slices.Concat(p.Inexact, r.warnOfEarlierViews(), r.warnOfUnits(p.Plan))
 	p.bytes, p.expanded = planBytes(p.Plan), r.expanded
 	p.Repeated, p.calls = repeatedScans(p.Plan), r.readsSystem || mayCall(p.Plan)
 	if _, plain := q.Limit.(*syntax.Literal); plain && r.dialect == syntax.KSQL { // for the message "Limit reached"

@@ -42,3 +42,25 @@ func TestStoredDatabaseTypes(t *testing.T) {
 		t.Errorf("the record is read as %v", values)
 	}
 }
+
+// Goal: a YEAR and a declared unit of time keep their meaning. Method: a record is read with the sample's declaration.
+func TestStoredTimeUnit(t *testing.T) {
+	text, err := os.ReadFile("../../tests/stored/testdata/sql-units-1.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var table body
+	if err := json.Unmarshal(text, &table); err != nil {
+		t.Fatal(err)
+	}
+	formats := format.BuiltIn()
+	addDebezium(formats)
+	reader, err := sql.NewRecordReader(table.Source.Source, formats)
+	if err != nil {
+		t.Fatal(err)
+	}
+	values, err := reader.ReadWithHeaders([]byte(`{"y":2020}`), []byte(`{"y":2020,"at":1000007}`), nil)
+	if err != nil || values[1].Micros() != 1_000_007 || table.Source.Columns[0].Type.Rules.Class != "mysql_year" {
+		t.Errorf("the record is read as %v, %v", values, err)
+	}
+}

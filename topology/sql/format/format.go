@@ -13,6 +13,10 @@ type Spec struct {
 	Columns   []row.Column
 	Unwrapped bool // the single column is the whole value, not a field of an object
 	Delimiter rune // of DELIMITED; 0: a comma
+	// UnitsPerMs has the columns whose times are finer than milliseconds if they are numbers in JSON. It is only for reading.
+	//
+	// Unstable: it is for the format DEBEZIUM.
+	UnitsPerMs map[string]int64
 }
 
 // Reader decodes a key or a value that is not null into dst, whose values must be NULL. It does not retain b, and is safe for

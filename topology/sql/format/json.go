@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/millstream-io/millstream/proto/jsonscan"
@@ -39,9 +40,12 @@ func hasCapturedJSON(c row.Column) bool {
 
 func (jsonFormat) reader(s Spec, slots []int) (Reader, error) {
 	if s.Lone() {
-		return loneReader(s.Columns[0], slots[0]), nil
+		return loneReader(s.Columns[0], slots[0], s.UnitsPerMs[s.Columns[0].Name]), nil
 	}
 	columns := newObject(s.Columns, slots, "")
+	for _, f := range columns.wanted {
+		f.setUnit(s.UnitsPerMs[f.name])
+	}
 	return func(b []byte, dst row.Row) error {
 		text, err := textOf(b)
 		if err != nil {
@@ -78,8 +82,9 @@ func noObject(p *jsonscan.Scanner) error {
 	return fmt.Errorf("it is %s, not a JSON object; one column alone is read with WRAP_SINGLE_VALUE = false", kindOf(raw))
 }
 
-func loneReader(c row.Column, slot int) Reader {
+func loneReader(c row.Column, slot int, unitsPerMs int64) Reader {
 	alone := newShape(c.Type)
+	alone.setUnit(unitsPerMs)
 	return func(b []byte, dst row.Row) error {
 		text, err := textOf(b)
 		if err != nil {
@@ -208,6 +213,14 @@ type shape struct {
 	t       row.Type
 	element *shape
 	fields  *object
+
+	unitsPerMs int64 // see Spec; 0: milliseconds
+}
+
+func (s *shape) setUnit(unitsPerMs int64) {
+	for ; s != nil; s = s.element {
+		s.unitsPerMs = unitsPerMs
+	}
 }
 
 func newShape(t row.Type) shape {
@@ -245,11 +258,36 @@ func (s *shape) convert(raw string) (row.Value, error) {
 		return row.FromBool(first == 't'), nil
 	case first > '9' || kind == row.Bytes || kind == row.Interval || s.t.Nested():
 		return row.Value{}, errors.New("it is " + kindOf(raw))
+	case s.unitsPerMs > 0:
+		return s.convertFineTime(raw)
 	case kind == row.Timestamp || kind == row.Date || kind == row.Time:
 		v, err := row.ParseCount(kind, raw)
 		return orInfinite(kind, raw, v, err)
 	}
 	return row.ParseText(s.t, raw)
+}
+
+var errFineTime = errors.New("as a number in the unit of TIME_UNITS it is not whole, or not within a day or the years 1 to 9999")
+
+// convertFineTime rounds down to the precision of the type.
+func (s *shape) convertFineTime(raw string) (row.Value, error) {
+	n, err := strconv.ParseInt(raw, 10, 64)
+	if err != nil {
+		return row.Value{}, errFineTime
+	}
+	ms, rest := n/s.unitsPerMs, n%s.unitsPerMs
+	if rest < 0 {
+		ms, rest = ms-1, rest+s.unitsPerMs
+	}
+	count := strconv.FormatInt(ms, 10)
+	v, err := row.ParseCount(s.t.Kind, count)
+	if err != nil {
+		return orInfinite(s.t.Kind, count, v, errFineTime)
+	}
+	if s.t.Micros {
+		v = v.AddMicros(rest * 1000 / s.unitsPerMs)
+	}
+	return v, nil
 }
 
 var errText = errors.New("it is text")

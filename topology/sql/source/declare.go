@@ -36,6 +36,11 @@ func Declare(c *syntax.Create, env Env) (Source, error) {
 		s.Columns = append(s.Columns, Column{Column: row.Column{Name: d.Name.Text, Type: d.Type}, Key: d.Key, OnlyInKey: d.Key && !inValue})
 		whole = whole || !d.Key
 	}
+	if p := w.timeUnits; p != nil {
+		if err := s.setTimeUnits(p.Value); err != nil {
+			errs = append(errs, syntax.Errorf(p.ValuePos, "TIME_UNITS: %v", err))
+		}
+	}
 	if s.Table && len(s.Columns) == 0 && s.KeyFormat == KafkaFormat {
 		s.Columns = []Column{{Column: row.Column{Name: RowKey, Type: row.Of(row.Varchar)}, Key: true, OnlyInKey: true}}
 	}
@@ -66,6 +71,7 @@ func FitsKafka(key []row.Column) bool { return len(key) == 0 || len(key) == 1 &&
 type With struct {
 	Source
 	keyInValue *bool
+	timeUnits  *syntax.Property
 }
 
 // InValue reports whether key columns are also written into the value.
@@ -78,7 +84,7 @@ func (w With) InValue(otherwise bool) bool {
 
 var propertyNames = []string{
 	"KAFKA_TOPIC", "PARTITIONS", "REPLICAS", "FORMAT", "KEY_FORMAT", "VALUE_FORMAT", "VALUE_DELIMITER", "TIMESTAMP", "TIMESTAMP_FORMAT",
-	"WRAP_SINGLE_VALUE", "KEY_IN_VALUE",
+	"WRAP_SINGLE_VALUE", "KEY_IN_VALUE", "TIME_UNITS",
 }
 
 // ReadWith reads the properties of a CREATE. Errors are *syntax.Error, joined.
@@ -99,6 +105,8 @@ func ReadWith(c *syntax.Create) (With, error) {
 			errs = append(errs, syntax.Errorf(p.Name.Pos, "%s is given twice", name))
 		case name == "FORMAT":
 			both, seen = strings.ToUpper(p.Value), append(seen, name)
+		case name == "TIME_UNITS":
+			w.timeUnits, seen = &p, append(seen, name)
 		default:
 			if seen = append(seen, name); !w.set(name, p.Value) {
 				errs = append(errs, syntax.Errorf(p.ValuePos, "%s takes %s", name, takes(name)))
@@ -108,6 +116,9 @@ func ReadWith(c *syntax.Create) (With, error) {
 	w.KeyFormat, w.ValueFormat = cmp.Or(w.KeyFormat, both), cmp.Or(w.ValueFormat, both, JSONFormat)
 	if w.TimestampFormat != "" && w.Timestamp == "" {
 		errs = append(errs, syntax.Errorf(c.Name.Pos, "TIMESTAMP_FORMAT needs TIMESTAMP = 'column' beside it"))
+	}
+	if w.timeUnits != nil && w.ValueFormat != DebeziumFormat {
+		errs = append(errs, syntax.Errorf(w.timeUnits.Name.Pos, "TIME_UNITS is only for FORMAT = 'DEBEZIUM'"))
 	}
 	return w, errors.Join(errs...)
 }

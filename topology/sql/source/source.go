@@ -46,6 +46,10 @@ type Column struct {
 	Key       bool `json:"key,omitempty"`
 	OnlyInKey bool `json:"only_in_key,omitempty"` // otherwise a key column is also written into the value
 	Hidden    bool `json:"hidden,omitempty"`      // it only identifies the rows of a materialized view, and * omits it
+	// TimeUnit is that of a time which the records have as a number: one of TIME_UNITS, or "" if it is not declared.
+	//
+	// Unstable: it is for the engine.
+	TimeUnit string `json:"time_unit,omitempty"`
 }
 
 // The formats that the planner has to know.
@@ -62,7 +66,7 @@ var ErrDeleted = errors.New("the record deletes its row")
 
 // KeySpec describes the keys of the topic, without the window start at their end.
 func (s Source) KeySpec() format.Spec {
-	spec := format.Spec{Topic: s.Topic, IsKey: true, Delimiter: s.Delimiter}
+	spec := format.Spec{Topic: s.Topic, IsKey: true, Delimiter: s.Delimiter, UnitsPerMs: s.unitsPerMs()}
 	for _, c := range s.Columns {
 		if c.Key {
 			spec.Columns = append(spec.Columns, c.Column)
@@ -74,7 +78,7 @@ func (s Source) KeySpec() format.Spec {
 
 // ValueSpec describes the values of the topic.
 func (s Source) ValueSpec() format.Spec {
-	spec := format.Spec{Topic: s.Topic, Unwrapped: s.Unwrapped, Delimiter: s.Delimiter}
+	spec := format.Spec{Topic: s.Topic, Unwrapped: s.Unwrapped, Delimiter: s.Delimiter, UnitsPerMs: s.unitsPerMs()}
 	for _, c := range s.Columns {
 		if !c.OnlyInKey {
 			spec.Columns = append(spec.Columns, c.Column)
