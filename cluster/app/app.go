@@ -77,6 +77,10 @@ type Task struct {
 	Unmatched int64 `json:"unmatched,omitempty"`
 	Misplaced int64 `json:"misplaced,omitempty"`
 
+	// Actors that are blocked by a failed message, and the messages that wait in the store for them or for actors that are catching up.
+	BlockedActors   int64 `json:"blocked_actors,omitempty"`
+	WaitingMessages int64 `json:"waiting_messages,omitempty"`
+
 	Load       Load        `json:"load,omitzero"`
 	LastErrors []TaskError `json:"last_errors,omitempty"` // on its current host, newest first
 
@@ -150,6 +154,8 @@ type Listing struct {
 	Running int    `json:"running"` // tasks that are running or paused
 	Failed  int    `json:"failed"`
 	Usage   Usage  `json:"usage"`
+
+	BlockedActors int64 `json:"blocked_actors,omitempty"` // State is Failed then, unless it is Paused
 
 	Degraded Degraded `json:"degraded,omitzero"`
 	Job      *Job     `json:"job,omitempty"`

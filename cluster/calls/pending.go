@@ -84,8 +84,11 @@ func (p *Pending) Wait(ctx context.Context) ([]byte, error) {
 	case mailbox.Conflict:
 		return nil, fault.New(fault.RequestIDReused, "the request id %s was used with another message", p.message.RequestID).
 			WithHint("retry with the same bytes, or use a new id for a new request")
+	case mailbox.Retrying:
+		return nil, p.unknown(call.Blocked(p.to, string(text)))
 	case mailbox.Stopped:
-		return nil, p.unknown(fmt.Errorf("%s has failed and stopped the application, whose next run gets the message again: %s", p.to, text))
+		return nil, p.unknown(fmt.Errorf("%s has failed and stopped the application, whose next run gets the message again: %s "+
+			"(with the option actor.FailCalls, only the call would have failed)", p.to, text))
 	default:
 		return nil, fault.New(fault.ActorFailed, "%s has failed: %s", p.to, text)
 	}

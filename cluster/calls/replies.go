@@ -122,8 +122,8 @@ func (l *lane) receive(reply mailbox.Reply) {
 	if p == nil { // another node's call, or an abandoned one
 		return
 	}
-	p.reply = mailbox.Reply{Status: reply.Status, Payload: bytes.Clone(reply.Payload), Timers: reply.Timers}
-	if reply.Status != mailbox.Retrying {
+	p.reply = mailbox.Reply{Status: reply.Status, Payload: bytes.Clone(reply.Payload), Timers: reply.Timers, Note: reply.Note}
+	if reply.Status != mailbox.Retrying || reply.Note == mailbox.NoteBlocked {
 		p.finish(nil)
 	}
 }

@@ -83,6 +83,7 @@ type actorType struct {
 	StateFormat   string   `json:"state_format"`
 	ExpireAfterMs int64    `json:"expire_after_ms,omitempty"`
 	OnError       string   `json:"on_error"`
+	FailCalls     bool     `json:"fail_calls,omitempty"`
 	Attempts      int      `json:"attempts"`
 	TimeoutMs     int64    `json:"timeout_ms"`
 	MaxBatch      int      `json:"max_batch"`
@@ -144,6 +145,7 @@ func parseType(from *apiv1.WorkerActorType) (actorType, error) {
 		Name: from.Name, Inputs: sortedSet(from.Inputs), Outputs: sortedSet(from.Outputs), StateFormat: cmp.Or(from.StateFormat, "json"),
 		ExpireAfterMs: from.ExpireAfterMs, OnError: policies[from.OnError], Attempts: int(cmp.Or(from.Attempts, 3)),
 		TimeoutMs: cmp.Or(from.TimeoutMs, 30_000), MaxBatch: int(cmp.Or(from.MaxBatch, 1000)), Partitions: int(from.Partitions),
+		FailCalls: from.FailCalls,
 	}
 	for _, f := range []struct {
 		name               string

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/actor/batch"
 	"github.com/millstream-io/millstream/topology/actor/mailbox"
@@ -23,12 +23,8 @@ const (
 	undeliverableType = "Undeliverable"
 )
 
-// How much of a failure is kept.
-const (
-	maxErrorBytes     = 2 << 10
-	maxTracebackBytes = 16 << 10
-	maxValueBytes     = 2 << 10
-)
+// maxErrorBytes is how much of an error's text is kept.
+const maxErrorBytes = 2 << 10
 
 // retryDelay is the wait of the error policy "retry".
 const retryDelay = 5 * time.Second
@@ -48,6 +44,11 @@ func (e *messageError) Error() string {
 	return e.kind + ": " + e.text
 }
 
+// Describe implements batch.Described.
+func (e *messageError) Describe(f *mailbox.Failure) {
+	f.Version, f.Type, f.Text, f.Traceback = e.version, e.kind, e.text, e.traceback
+}
+
 func (r *revision) newError(kind, text string) *messageError {
 	return &messageError{round: r.round(), version: r.Version, kind: clip(kind, maxTextBytes), text: clip(text, maxErrorBytes)}
 }
@@ -55,7 +56,7 @@ func (r *revision) newError(kind, text string) *messageError {
 // exception is the error of a handler.
 func (r *revision) exception(stop *apiv1.WorkStop, m *batch.Message) error {
 	e := r.newError(cmp.Or(stop.ErrorType, "Error"), strings.TrimPrefix(stop.Error, stop.ErrorType+": "))
-	e.traceback, e.private = clip(stop.Traceback, maxTracebackBytes), r.app.s.ports.Authenticates
+	e.traceback, e.private = clip(stop.Traceback, batch.MaxTracebackBytes), r.app.s.ports.Authenticates
 	switch {
 	case stop.Undecodable:
 		e.private = e.private && m.Kind != mailbox.Call // only its caller gets that error
@@ -83,45 +84,86 @@ func (h *handler) onError(_ context.Context, failed *plan.RecordError) plan.Deci
 		return topology.RetryAfter(recheckDelay)
 	}
 	undeliverable := !fromHandler && (failed.Stage == plan.StageEncode || failed.Stage == plan.StageDecode)
+	var m mailbox.Message
+	if isMessage := failed.Stage != plan.StageProduce || failed.Node.Kind == plan.KindActor; isMessage && failed.Record != nil {
+		_ = m.Decode(failed.Record) // a damaged envelope leaves fields out of the status
+	}
 	if undeliverable {
 		e = r.newError(undeliverableType, failed.Err.Error())
 	} else if !fromHandler {
 		e = r.newError(effectRefusedType, failed.Err.Error())
 	}
-	var m mailbox.Message
-	if failed.Record != nil && failed.Stage != plan.StageProduce {
-		_ = m.Decode(failed.Record) // a damaged envelope leaves fields out of the status
-	}
-	f := h.failure(e, mailbox.Position{Topic: failed.Topic, Partition: failed.Partition, Offset: failed.Offset}, &m)
-	var repeated bool
-	a.withLedger(func(l *ledger) { repeated = l.note(f) })
-	if !e.private && !repeated && e.traceback != "" {
-		a.s.ports.Logger.Error("handler failed", "app", a.name, "type", h.of.Name, "record", f.Place(), "err", e, "stack", e.traceback)
-	}
+	h.note(e, mailbox.Position{Topic: failed.Topic, Partition: failed.Partition, Offset: failed.Offset}, &m)
 	switch policy := h.of.OnError; {
 	case policy == policySkip:
 		return topology.Skip
 	case policy == policyDeadLetter || undeliverable: // no version of the handler would ever get it
 		return topology.DeadLetter
-	case failed.Stage == plan.StageProduce: // only a new task attempt takes the message's other effects back
-		return topology.Fail
-	case policy == policyRetry:
+	case policy == policyRetry && failed.Node.Kind == plan.KindActor:
 		return topology.RetryAfter(retryDelay)
 	}
-	// Only the actor stops, because a stopped application could be neither queried nor described.
-	a.withLedger(func(l *ledger) { l.block(time.Now(), e.round, f) })
-	return topology.RetryAfter(recheckDelay)
+	return topology.Fail // it blocks the actor; a record that its mailbox rejects stops the tasks
+}
+
+// callFailed implements batch.Config.CallFailed.
+func (h *handler) callFailed(at mailbox.Position, m *mailbox.Message, cause error) {
+	e, fromHandler := errors.AsType[*messageError](cause)
+	if !fromHandler {
+		e = &messageError{version: h.version(), kind: effectRefusedType, text: clip(cause.Error(), maxErrorBytes)}
+	}
+	h.note(e, at, m)
+}
+
+// note keeps a failure for the status, and logs its traceback unless a recent one has the same.
+func (h *handler) note(e *messageError, at mailbox.Position, m *mailbox.Message) {
+	a, f := h.program.app, h.failure(e, at, m)
+	var repeated bool
+	a.withLedger(func(l *ledger) { repeated = l.note(f) })
+	if !e.private && !repeated && e.traceback != "" {
+		a.s.ports.Logger.Error("handler failed", "app", a.name, "type", h.of.Name, "record", f.Place(), "err", e, "stack", e.traceback)
+	}
+}
+
+// watchBlocked implements batch.Config.Watch.
+func (h *handler) watchBlocked() func(batch.Blocked) {
+	a, ofTask := h.program.app, new(blockedActors)
+	return func(b batch.Blocked) {
+		is := blockedActors{count: int(b.Actors)}
+		for _, why := range b.Oldest {
+			if why.Type == "" { // the task has found the fault, and not the worker
+				why.Type, why.Version = effectRefusedType, h.version()
+			}
+			f := h.shown(&why, mailbox.Topic(a.name, h.of.Name), b.Partition)
+			f.Blocking = true
+			is.oldest = append(is.oldest, f)
+		}
+		a.withLedger(func(l *ledger) { l.setBlocked(ofTask, is) })
+	}
+}
+
+func (h *handler) version() string {
+	if r := h.program.app.s.revision(h.program.app.name); r != nil {
+		return r.Version
+	}
+	return ""
 }
 
 func (h *handler) failure(e *messageError, at mailbox.Position, m *mailbox.Message) app.WorkerFailure {
+	why := mailbox.Failure{ID: m.ID, Offset: at.Offset, SinceMs: h.program.app.s.ports.Now().UnixMilli(), Message: m.Excerpt(at.Offset)}
+	e.Describe(&why)
+	return h.shown(&why, at.Topic, at.Partition)
+}
+
+// shown returns a failure as the status has it.
+func (h *handler) shown(why *mailbox.Failure, topic string, p record.Partition) app.WorkerFailure {
+	m := &why.Message
 	f := app.WorkerFailure{
-		ActorType: h.of.Name, Version: e.version, ErrorType: e.kind, AtMs: h.program.app.s.ports.Now().UnixMilli(),
-		Topic: at.Topic, Partition: at.Partition, Offset: at.Offset,
-		ActorID: clip(m.ID, mailbox.MaxIDBytes), Timer: clip(m.Timer, mailbox.MaxNameBytes), Value: clip(string(m.Payload), maxValueBytes),
-		Error: e.text, Traceback: e.traceback,
+		ActorType: h.of.Name, Version: why.Version, ErrorType: why.Type, AtMs: why.SinceMs, Topic: topic, Partition: p, Offset: why.Offset,
+		ActorID: clip(why.ID, mailbox.MaxIDBytes), Timer: clip(m.Timer, mailbox.MaxNameBytes), Source: validText(m.Source),
+		Value: validText(string(m.Payload)), Error: why.Text, Traceback: why.Traceback,
 	}
-	if from := m.Source; from.Topic != "" {
-		f.Source = fmt.Sprintf("%s/%d@%d", validText(from.Topic), from.Partition, from.Offset)
+	if m.Bytes > len(m.Payload) {
+		f.Value += "…"
 	}
 	return f
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/millstream-io/millstream/cluster/workerapps/dispatch"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
@@ -30,14 +29,7 @@ func (h *handler) handle(ctx context.Context, b *batch.Batch) ([]batch.Result, e
 		return results, nil
 	}
 	var s selection
-	a.withLedger(func(l *ledger) { s = l.start(time.Now(), b) })
-	defer a.withLedger(func(l *ledger) { l.end(time.Now(), b, s) })
-	for _, i := range s.blocked {
-		results[i].Wait = recheckDelay
-	}
-	if s.messages == 0 {
-		return results, nil
-	}
+	a.withLedger(func(l *ledger) { s = l.choose(b) })
 	request := dispatch.Request{Generation: r.Generation, Timeout: h.of.timeout(), Alone: s.alone, Batch: encodeBatch(b, s)}
 	switch response := a.s.dispatcher.Run(ctx, r.stale, request); {
 	case response.Lost != "":

@@ -2,7 +2,6 @@ package workerapps
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -17,12 +16,9 @@ const (
 	failAfter    = 4
 	maxSuspects  = 1 << 17
 
-	// A task offers a blocked message every recheckDelay. One that it has not offered for blockedLife was skipped, or has moved.
-	recheckDelay = time.Second
-	blockedLife  = 3 * time.Second
+	recheckDelay = time.Second // before a task offers a message again that could not go to a worker
 
-	maxReported   = 10  // failures in a status
-	maxTracebacks = 100 // blocked messages that keep their traceback and value
+	maxReported = batch.MaxOldestBlocked // failures in a status
 
 	batchGrowth = 8
 )
@@ -39,15 +35,15 @@ type ledger struct {
 	round   round
 	limits  map[string]int // messages in the next batch, by actor type
 	losses  map[mailbox.Position]int
-	blocked map[mailbox.Position]*blockedMessage
-	running map[*batch.Batch]time.Time
-	recent  []app.WorkerFailure // oldest first
+	blocked map[*blockedActors]bool // of the tasks that have any
+	recent  []app.WorkerFailure     // oldest first
 	failed  int64
 }
 
-type blockedMessage struct {
-	failure app.WorkerFailure
-	offered time.Time
+// blockedActors is what a task attempt has last reported.
+type blockedActors struct {
+	count  int
+	oldest []app.WorkerFailure
 }
 
 // selection is the part of a batch that goes to a worker.
@@ -55,18 +51,17 @@ type selection struct {
 	picks    []pick
 	messages int
 	alone    bool
-	blocked  []int // actors that must wait
 }
 
 // pick is the first messages of an actor.
 type pick struct{ actor, messages int }
 
-func newLedger() ledger { return ledger{running: map[*batch.Batch]time.Time{}} }
+func newLedger() ledger { return ledger{blocked: map[*blockedActors]bool{}} }
 
 // begin forgets the verdicts of an earlier round.
 func (l *ledger) begin(r round) {
 	if l.limits == nil || l.round != r {
-		l.round, l.limits, l.losses, l.blocked = r, map[string]int{}, map[mailbox.Position]int{}, map[mailbox.Position]*blockedMessage{}
+		l.round, l.limits, l.losses = r, map[string]int{}, map[mailbox.Position]int{}
 	}
 }
 
@@ -74,16 +69,13 @@ func positionOf(b *batch.Batch, m *batch.Message) mailbox.Position {
 	return mailbox.Position{Topic: b.Topic, Partition: b.Partition, Offset: m.Offset}
 }
 
-// start selects the messages of a batch. The caller must call end.
-func (l *ledger) start(now time.Time, b *batch.Batch) (s selection) {
-	l.running[b] = now
+// choose selects at least one message of a batch.
+func (l *ledger) choose(b *batch.Batch) (s selection) {
 	limit := max(1, l.limits[b.Type])
 	suspect := func(m *batch.Message) bool { return len(l.losses) > 0 && l.losses[positionOf(b, m)] >= isolateAfter }
 	s.picks = make([]pick, 0, min(limit, len(b.Actors)))
 	for i, a := range b.Actors {
-		switch blocked := l.blocked[positionOf(b, a.Messages[0])]; {
-		case blocked != nil:
-			blocked.offered, s.blocked = now, append(s.blocked, i)
+		switch {
 		case s.alone:
 		case suspect(a.Messages[0]):
 			s.picks, s.messages, s.alone = []pick{{i, 1}}, 1, true
@@ -96,15 +88,6 @@ func (l *ledger) start(now time.Time, b *batch.Batch) (s selection) {
 		}
 	}
 	return s
-}
-
-func (l *ledger) end(now time.Time, b *batch.Batch, s selection) {
-	delete(l.running, b)
-	for _, i := range s.blocked {
-		if blocked := l.blocked[positionOf(b, b.Actors[i].Messages[0])]; blocked != nil {
-			blocked.offered = now
-		}
-	}
 }
 
 // succeeded clears the messages of suspicion, and sizes the next batch to take at most a third of the timeout.
@@ -157,36 +140,24 @@ func (l *ledger) note(f app.WorkerFailure) (repeated bool) {
 	return repeated
 }
 
-// block keeps a message from the workers for the rest of the round in which it has failed.
-func (l *ledger) block(now time.Time, in round, f app.WorkerFailure) {
-	if in != l.round {
-		return
+// setBlocked replaces the report of a task attempt.
+func (l *ledger) setBlocked(of *blockedActors, is blockedActors) {
+	if *of, l.blocked[of] = is, true; is.count == 0 {
+		delete(l.blocked, of)
 	}
-	if f.Blocking = true; len(l.blocked) >= maxTracebacks {
-		f.Traceback, f.Value, f.Error = "", "", clip(f.Error, maxTextBytes)
-	}
-	l.blocked[failedAt(f)] = &blockedMessage{f, now}
 }
 
-// countBlocked first drops the messages that are no longer offered. A task offers none while all its batches are running.
-func (l *ledger) countBlocked(now time.Time) int {
-	for _, began := range l.running {
-		if began.Before(now) {
-			now = began
-		}
+func (l *ledger) countBlocked() (actors int) {
+	for b := range l.blocked {
+		actors += b.count
 	}
-	maps.DeleteFunc(l.blocked, func(_ mailbox.Position, m *blockedMessage) bool { return now.Sub(m.offered) > blockedLife })
-	return len(l.blocked)
+	return actors
 }
 
-func (l *ledger) failures() (all []app.WorkerFailure) {
-	for _, m := range l.blocked {
-		all = append(all, m.failure)
-	}
-	for _, f := range l.recent {
-		if l.blocked[failedAt(f)] == nil {
-			all = append(all, f)
-		}
+func (l *ledger) failures() []app.WorkerFailure {
+	all := slices.Clone(l.recent)
+	for b := range l.blocked {
+		all = append(all, b.oldest...)
 	}
 	return firstFailures(all)
 }

@@ -28,7 +28,7 @@ func TestBatchSize(t *testing.T) {
 		l.begin(round{})
 		var sizes []int
 		for range 5 {
-			s := l.start(time.Time{}, b)
+			s := l.choose(b)
 			l.succeeded(b, s, time.Duration(s.messages)*each, 30*time.Second)
 			sizes = append(sizes, s.messages)
 		}
@@ -38,18 +38,14 @@ func TestBatchSize(t *testing.T) {
 	}
 }
 
-// Goal: a message stays blocked while its task offers it or is too busy to, and a failure of an earlier round blocks nothing. Method: a
-// batch that runs for a minute.
-func TestBlockedMessages(t *testing.T) {
-	l, b, now := newLedger(), batchOf(2), time.Unix(0, 0)
-	l.begin(round{generation: 2})
-	l.block(now, round{generation: 2}, app.WorkerFailure{Offset: 0})
-	l.block(now, round{generation: 1}, app.WorkerFailure{Offset: 1})
-	s := l.start(now, b)
-	now = now.Add(time.Minute)
-	during := l.countBlocked(now)
-	l.end(now, b, s)
-	if got := fmt.Sprint(s.blocked, s.picks, during, l.countBlocked(now), l.countBlocked(now.Add(time.Minute))); got != "[0] [{1 1}] 1 1 0" {
+// Goal: the blocked actors of all tasks add up, and those of an ended attempt do not count. Method: three reports.
+func TestBlockedActorsAddUp(t *testing.T) {
+	l, first, second := newLedger(), new(blockedActors), new(blockedActors)
+	l.setBlocked(first, blockedActors{40, []app.WorkerFailure{{Offset: 1, Blocking: true}}})
+	l.setBlocked(second, blockedActors{2, []app.WorkerFailure{{Offset: 2, Blocking: true}}})
+	both := l.countBlocked()
+	l.setBlocked(first, blockedActors{})
+	if got := fmt.Sprint(both, l.countBlocked(), len(l.failures())); got != "42 2 1" {
 		t.Fatal(got)
 	}
 }

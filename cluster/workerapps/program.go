@@ -43,6 +43,8 @@ func compile(a *application, types []actorType) (*program, error) {
 			Asks: names, Emits: t.Outputs, EmitsAny: true, ExpireAfter: time.Duration(t.ExpireAfterMs) * time.Millisecond,
 			InFlight: batchesPerTask(t), BatchMessages: t.MaxBatch, BatchBytes: min(bytesPerTask/batchesPerTask(t), bytesPerBatch),
 			Attempts: t.Attempts, Timeout: batch.NoTimeout,
+			// Only an actor stops, because a stopped application could be neither queried nor described.
+			Block: true, Round: a.round, Watch: h.watchBlocked, FailCalls: t.FailCalls, CallFailed: h.callFailed,
 		})
 		for _, topic := range t.Inputs {
 			if _, read := inputs[topic]; !read {

@@ -99,6 +99,14 @@ func (s *Service) revise(before *revision, d definition.Definition) *revision {
 
 func (r *revision) round() round { return round{r.Generation, r.Resumes} }
 
+// round returns the round of the current revision.
+func (a *application) round() any {
+	if r := a.s.revision(a.name); r != nil {
+		return r.round()
+	}
+	return round{}
+}
+
 // supersede wakes the tasks that wait under r, and drains its workers if next, which may be nil, has another version.
 func (r *revision) supersede(next *revision) {
 	close(r.stale)

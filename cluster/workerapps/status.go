@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/caller"
@@ -35,7 +34,7 @@ func (s *Service) local(only string) (parts []app.NodeWorkers) {
 			p.Error = clip((*err).Error(), maxErrorBytes)
 		}
 		r.app.withLedger(func(l *ledger) {
-			if p.Blocked, p.Failed = l.countBlocked(time.Now()), l.failed; only != "" {
+			if p.Blocked, p.Failed = l.countBlocked(), l.failed; only != "" {
 				p.Failures = l.failures()
 			}
 		})

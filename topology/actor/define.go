@@ -24,6 +24,8 @@ type Definition[S, M, R any] struct {
 	handle  Handler[S, M, R]
 	replies map[string]func(*Context[S, M, R]) error // by the type that was asked
 	asks    map[string]bool                          // the keys of replies
+
+	failsCalls, blocks bool
 }
 
 // Define adds an actor type to a topology, which then runs with topology.ExactlyOnce. Its actors get messages from Feed, from other
@@ -34,14 +36,16 @@ func Define[S, M, R any](b *topology.Builder, t Type[S, M, R], handle Handler[S,
 	for _, o := range opts {
 		o.apply(&s)
 	}
-	if handle != nil {
+	d.failsCalls, d.blocks = s.FailCalls, s.Block
+	switch {
+	case handle == nil: // Build reports it
+	case s.InFlight == 0:
+		s.Inline = func() batch.InlineHandler { return d.newContext().run }
+	default:
 		s.Handle = d.handleBatch
 	}
-	if s.InFlight == 0 {
-		s.Inline = func() batch.InlineHandler { return d.newContext().run }
-		if s.needConcurrent != "" {
-			s.faults = append(s.faults, fmt.Errorf("the option %s needs Concurrent", s.needConcurrent))
-		}
+	if s.InFlight == 0 && s.needConcurrent != "" {
+		s.faults = append(s.faults, fmt.Errorf("the option %s needs Concurrent", s.needConcurrent))
 	}
 	d.mailbox = batch.Define(b, s.Config)
 	d.infos = infosOf(d.mailbox.App(), t.Name)

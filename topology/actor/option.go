@@ -63,6 +63,14 @@ func KeepRequests(d time.Duration) Option {
 // OnError sets the error policy of the type, instead of the builder's.
 func OnError(f topology.ErrorPolicy) Option { return option(func(s *settings) { s.OnError = f }) }
 
+// FailCalls keeps the failure of a client's call to that call. If its handler returns an error or panics, the call has no effect, its
+// caller gets the error at once, and the actor takes its next message. No attempt follows, and the error policy does not apply.
+func FailCalls() Option { return option(func(s *settings) { s.FailCalls = true }) }
+
+// BlockOnError stops only one actor where the error policy would stop the application, and treats a panic as an error. The actor's
+// messages wait in the store, in order, until the failed one is retried or skipped. Each start of its task retries it.
+func BlockOnError() Option { return option(func(s *settings) { s.Block = true }) }
+
 // Concurrent is for handlers that wait, typically for another service. Each task runs up to n of them at once, on separate goroutines
 // and for different actors. A handler must return when its context ends. Errors are retried before the policy applies, unless they are
 // topology.Permanent, and a retry delays only its own actor.

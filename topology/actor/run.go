@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"runtime/debug"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/fault"
@@ -20,8 +21,11 @@ func (d *Definition[S, M, R]) newContext() *Context[S, M, R] {
 }
 
 // run implements batch.InlineHandler. It decodes the state for each message, so a failed handler leaves no change behind.
-func (c *Context[S, M, R]) run(ctx context.Context, now time.Time, a *batch.Actor) batch.Result {
+func (c *Context[S, M, R]) run(ctx context.Context, now time.Time, a *batch.Actor) (result batch.Result) {
 	d := c.definition
+	if containsPanics := d.blocks || d.failsCalls && a.Messages[0].Kind == mailbox.Call; containsPanics {
+		defer recoverInto(&result)
+	}
 	if c.Context == nil { // a task has only one, which a goroutine of an earlier handler may still watch
 		c.Context = ctx
 	}
@@ -45,6 +49,26 @@ func (c *Context[S, M, R]) run(ctx context.Context, now time.Time, a *batch.Acto
 		return batch.Result{Err: topology.Permanent(c.err)}
 	}
 	return batch.Result{Steps: c.step[:], State: state, Changed: (state == nil) != (a.State == nil) || !bytes.Equal(state, a.State)}
+}
+
+// recoverInto makes a panic the error of a message. It must be deferred.
+func recoverInto(result *batch.Result) {
+	if reason := recover(); reason != nil {
+		*result = batch.Result{Err: topology.Permanent(&panicError{fmt.Sprint(reason), string(debug.Stack())})}
+	}
+}
+
+// panicError is a panic of a handler.
+type panicError struct{ reason, stack string }
+
+func (e *panicError) Error() string { return "panic: " + e.reason }
+
+// Stack is for the log.
+func (e *panicError) Stack() string { return e.stack }
+
+// Describe implements batch.Described.
+func (e *panicError) Describe(f *mailbox.Failure) {
+	f.Type, f.Traceback = "panic", e.stack[:min(len(e.stack), batch.MaxTracebackBytes)]
 }
 
 // dispatch decodes the message, and calls its handler.

@@ -10,6 +10,7 @@ const MinMailboxPartitions = 4
 const (
 	WhyRefused        = "refused by the actor"
 	WhyCancelledTimer = "cancelled timer"
+	WhyFailedCall     = "failed call" // its caller has got the error
 )
 
 // Mailbox is an actor type. It is a sub-topology of its own: Source → Node → sinks. Its topic is also among Graph.Repartitions, but

@@ -34,5 +34,5 @@ const (
 
 // SkipsByDesign reports whether skipping records for this reason is intended.
 func SkipsByDesign(why string) bool {
-	return why == WhyDuplicate || why == WhyStale || why == WhyRefused || why == WhyCancelledTimer
+	return why == WhyDuplicate || why == WhyStale || why == WhyRefused || why == WhyCancelledTimer || why == WhyFailedCall
 }

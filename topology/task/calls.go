@@ -123,6 +123,9 @@ func (c *Core) keepCalls(s *snapshot) error {
 	for _, in := range c.inputs {
 		s.unfinished = append(s.unfinished, c.calls.Oldest(in.source.Topic, in.position))
 	}
+	if c.mailbox != nil {
+		s.inMailbox = c.mailbox.OldestInMailbox(c.inputs[0].position)
+	}
 	if err := c.calls.Keep(); err != nil {
 		return fmt.Errorf("task %s: %w", c.cfg.ID, err)
 	}
@@ -136,6 +139,9 @@ func (s *snapshot) finished(i int) record.Offset {
 	}
 	return s.unfinished[i]
 }
+
+// needed is the offset before which input i may be trimmed. One blocked actor must not keep the messages of all others on the disk.
+func (s *snapshot) needed(i int) record.Offset { return max(s.finished(i), s.inMailbox) }
 
 // wakeForCalls adds the times at which unfinished records need a Step.
 func (c *Core) wakeForCalls(w *time.Time) {

@@ -36,6 +36,7 @@ type snapshot struct {
 	applied   bool     // its rows are in the database
 
 	unfinished []record.Offset // by input, the oldest record that waits for a call, or the position; nil without calls
+	inMailbox  record.Offset   // the same without parked messages; 0 unless the task runs actors
 
 	endBy  time.Time // when its transaction is overdue
 	ending *Commit   // that ends its transaction; nil until its rows are staged
@@ -134,7 +135,7 @@ func (c *Core) emitBuffered() error {
 // later of both.
 func (c *Core) commit() error {
 	k := &c.commits
-	if k.waiting == nil || k.flying || c.now.Before(k.retry) || c.out.oldestRound() <= k.waiting.round {
+	if c.rejections.first != nil || k.waiting == nil || k.flying || c.now.Before(k.retry) || c.out.oldestRound() <= k.waiting.round {
 		return nil
 	}
 	if c.transacts {
@@ -217,11 +218,12 @@ func (c *Core) takeCommitted(a Committed) error {
 	for i, in := range c.inputs {
 		if in.there {
 			in.committed, in.noted = k.waiting.positions[i], in.noting
-			in.finished = k.waiting.finished(i)
+			in.finished, in.needed = k.waiting.finished(i), k.waiting.needed(i)
 			in.skips = openSpans(in.skips, in.finished)
 		}
 	}
 	k.retry, c.tracer.committed = time.Time{}, true
+	c.rejections.committed(k.waiting.round)
 	c.trim()
 	if c.transacts {
 		return c.endTransaction(k.waiting)
@@ -238,10 +240,10 @@ func (c *Core) trim() {
 	}
 	c.trimDue = c.now.Add(c.cfg.TrimInterval)
 	for _, in := range c.inputs {
-		if in.there && in.source.Internal && in.finished > in.trimmed {
-			in.trimmed = in.finished
+		if in.there && in.source.Internal && in.needed > in.trimmed {
+			in.trimmed = in.needed
 			c.effects.Trim = append(c.effects.Trim, Trim{
-				Topic: in.source.Topic, Partition: c.cfg.ID.Partition, Before: in.finished,
+				Topic: in.source.Topic, Partition: c.cfg.ID.Partition, Before: in.needed,
 			})
 		}
 	}

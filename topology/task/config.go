@@ -80,6 +80,10 @@ type Common struct {
 	Globals GlobalCopies // of the global tables that the topology reads
 	Run     *Run         // the bounded run; nil unless Graph.Bounded
 	Memory  Memory       // nil: only Config limits the buffers
+
+	// For one task with actors.
+	Actors   ActorHost // nil: nobody looks, and messages may wait in the store
+	Handover *Handover // from the RejectedError of the attempt before; else nil
 }
 
 // Into returns a Config whose task has this.

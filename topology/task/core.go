@@ -38,10 +38,11 @@ type Core struct {
 	openBy     time.Time        // when that is given up
 	trimDue    time.Time
 
-	calls   plan.Calls      // nil where no operator makes any
-	mailbox mailboxInstance // nil unless the task runs actors
-	callsBy time.Time       // until when a graceful stop waits for them
-	resumed record.Record   // the input record of a result: scratch
+	calls      plan.Calls      // nil where no operator makes any
+	mailbox    mailboxInstance // nil unless the task runs actors
+	rejections rejections
+	callsBy    time.Time     // until when a graceful stop waits for them
+	resumed    record.Record // the input record of a result: scratch
 
 	phase   phase
 	standby bool // it never gets beyond restoring, and has no operators
@@ -88,6 +89,7 @@ func New(cfg Config) (*Core, error) {
 	c.out, c.stores = newOutbox(c.cfg), newStores(c.sub, c.cfg.MaxDirtyBytes)
 	c.changelogs, c.surveys = newChangelogs(c.stores), surveys{pace: busySurvey, approachedMs: watermark.None}
 	c.joins, _ = c.cfg.Observer.(JoinObserver)
+	c.rejections = newRejections(c.cfg.common.Handover)
 	inst, err := c.sub.Open(runtimeOf{c})
 	if err != nil {
 		return nil, fmt.Errorf("open task %s: %w", cfg.ID, err)
@@ -279,7 +281,7 @@ func (c *Core) work() error {
 		return err
 	}
 	c.retryLocate()
-	for again := true; again; {
+	for again := c.rejections.first == nil; again; {
 		if err := c.progress(); err != nil {
 			return err
 		}
@@ -292,6 +294,9 @@ func (c *Core) work() error {
 	}
 	if err := c.out.flush(c); err != nil {
 		return err
+	}
+	if c.rejections.first != nil {
+		return c.restartAfterRejection()
 	}
 	if c.phase == phaseDraining && (c.drained() || c.outOfTime()) {
 		return c.stop()

@@ -25,6 +25,7 @@ type inputPartition struct {
 	position  record.Offset // the first record that is not processed
 	committed record.Offset // as acknowledged; NotCommitted where nothing has been
 	finished  record.Offset // committed, or a record before it that waited for a call then
+	needed    record.Offset // the same without messages that wait in a store; 0 until a commit
 	dirty     bool          // position is worth a commit
 	trimmed   record.Offset // asked to be trimmed before
 	skips     []Span        // records that are passed

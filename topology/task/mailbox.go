@@ -17,6 +17,46 @@ type mailboxInstance interface {
 	Skipped(r *record.Record) error
 	// Hops is watermark.Times.Hops.
 	Hops() int
+	// OldestInMailbox is plan.Calls.Oldest without the messages of parked actors.
+	OldestInMailbox(next record.Offset) record.Offset
+}
+
+// ActorHost is the host of a task with actors. Calls come from within a Step, and must not block.
+type ActorHost interface {
+	// MayStoreWaiting reports whether all nodes know the rows of messages that wait for a blocked actor.
+	MayStoreWaiting() bool
+	// Contained tells of a failure that the task goes on after. e is valid during the call.
+	Contained(outcome string, e *plan.RecordError)
+	// Blocked tells how many actors are blocked, and how many messages wait for them and for those that are catching up.
+	Blocked(actors, messages int64)
+}
+
+// The outcomes of contained failures.
+const (
+	CallFailed   = "call failed"
+	ActorBlocked = "actor blocked"
+)
+
+// MayStoreWaiting is ActorHost.MayStoreWaiting.
+func (r runtimeOf) MayStoreWaiting() bool {
+	host := r.c.cfg.common.Actors
+	return host == nil || host.MayStoreWaiting()
+}
+
+// Contained reports the failure of the current message.
+func (r runtimeOf) Contained(n *plan.Node, outcome string, why error) {
+	if c := r.c; c.cfg.common.Actors != nil {
+		e := c.recordError(c.current, c.raw.Offset, why)
+		e.Stage, e.Node = plan.StageProcess, n
+		c.cfg.common.Actors.Contained(outcome, e)
+	}
+}
+
+// ReportBlocked is ActorHost.Blocked.
+func (r runtimeOf) ReportBlocked(actors, messages int64) {
+	if host := r.c.cfg.common.Actors; host != nil {
+		host.Blocked(actors, messages)
+	}
 }
 
 // awaitsHandlers postpones a snapshot once, unless somebody waits for it.

@@ -253,7 +253,7 @@ func (o *outbox) refused(c *Core, p *outPartition, b *outBatch, cause error) err
 			return fmt.Errorf("task %s: read back a refused batch: %w", c.cfg.ID, err)
 		}
 		err = o.inRound(b.round, func() error {
-			return c.refuse(plan.StageProduce, b.origins.at(0), &rec, cause)
+			return c.refuseOutput(p.topic, b.origins.at(0), &rec, cause)
 		})
 		if retry, ok := err.(*plan.RetryError); ok {
 			o.again(p, b, c.now.Add(retry.After))

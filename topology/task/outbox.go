@@ -301,7 +301,7 @@ func (o *outbox) takeDescribed(c *Core, d Described) error {
 		return nil
 	}
 	t.pause = pause{} // missing stays: the next records need not wait as long again
-	return o.unhold(t, func(h heldRecord) error { return c.refuse(plan.StageProduce, h.from, &h.rec, err) })
+	return o.unhold(t, func(h heldRecord) error { return c.refuseOutput(t.name, h.from, &h.rec, err) })
 }
 
 // mayCome reports whether to ask again after an error. A cluster that cannot answer is not the records'

@@ -38,9 +38,18 @@ func (r runtimeOf) Send(n *plan.Node, topic string, rec *record.Record) error {
 		return err
 	}
 	if err := c.out.add(topic, rec, from); err != nil {
-		return c.refuse(plan.StageProduce, *from, rec, err)
+		return c.refuseOutput(topic, *from, rec, err)
 	}
 	return nil
+}
+
+// refuseOutput takes a record that a topic does not accept.
+func (c *Core) refuseOutput(topic string, from origin, rec *record.Record, err error) error {
+	if c.isEmit(from) && c.cfg.Context.Err() == nil {
+		c.reject(from.offset, topic, rec, err)
+		return nil
+	}
+	return c.refuse(plan.StageProduce, from, rec, err)
 }
 
 // Refuse implements plan.Runtime.

@@ -79,12 +79,17 @@ func (c ActorCall[R]) Done() bool {
 
 // Wait returns the reply, and advances the clock until there is one. Errors: fault.ActorFailed if the handler has failed, or with an
 // *actor.Refusal in its chain; fault.InvalidRecord for a message that the actor cannot take; fault.RequestIDReused; fault.AppNotRunning
-// if the call has stopped its task; fault.RequestTimedOut after five minutes. After the last two, Wait may be called again.
+// if the call has stopped its task; fault.RequestTimedOut after five minutes, or at once if the actor is blocked. After the last two, Wait
+// may be called again.
 func (c ActorCall[R]) Wait() (reply R, err error) {
 	d := c.d
 	d.t.Helper()
 	r, ok := c.reply()
 	for start := d.now; !ok || r.Status == mailbox.Retrying; r, ok = c.reply() {
+		if r.Note == mailbox.NoteBlocked {
+			delete(d.actors.replies, c.token)
+			return reply, fault.New(fault.RequestTimedOut, "the actor is blocked by a failed message: %s", r.Payload)
+		}
 		waited := d.now.Sub(start)
 		if waited >= actorCallTimeout {
 			return reply, errors.Join(fault.New(fault.RequestTimedOut, "no reply after %s: %s", actorCallTimeout, r.Payload), d.failure)

@@ -53,6 +53,7 @@ type running struct {
 	feeds     bool // other tasks wait for its commits
 	flushed   bool // it was told to commit, and has taken no other input since
 	survey    surveyRequest
+	handover  *task.Handover // for its next attempt
 }
 
 // maxEvents bounds what one call of the driver may set off, so that a topology that feeds itself fails its
@@ -213,7 +214,7 @@ func (d *Driver) start() {
 // live begins a life of a task.
 func (d *Driver) live(r *running) {
 	d.t.Helper()
-	cfg := task.Common{Globals: d.copies, Run: d.run}.Into(task.Config{
+	cfg := task.Common{Globals: d.copies, Run: d.run, Handover: r.handover}.Into(task.Config{
 		ID: r.id, Graph: d.topo.Graph(), Epoch: d.epoch, Context: d.t.Context(), States: d.states,
 	})
 	if d.options.tune != nil {
@@ -224,7 +225,7 @@ func (d *Driver) live(r *running) {
 	if err != nil {
 		d.t.Fatalf("topologytest: %v", err)
 	}
-	r.core, r.life, r.over, r.survey = core, d.epoch, false, surveyRequest{seen: -1}
+	r.core, r.life, r.over, r.survey, r.handover = core, d.epoch, false, surveyRequest{seen: -1}, nil
 	d.deliver(r, task.Open{})
 }
 
@@ -284,6 +285,9 @@ func (d *Driver) step(r *running, in task.Input) {
 	e, err := r.core.Step(d.now, in)
 	r.wake = e.Wake
 	if again := (*task.RestartError)(nil); errors.As(err, &again) {
+		if rejected, ok := errors.AsType[*task.RejectedError](err); ok {
+			r.handover = rejected.Handover
+		}
 		d.epoch++
 		d.live(r)
 		return
@@ -293,7 +297,12 @@ func (d *Driver) step(r *running, in task.Input) {
 		return
 	}
 	d.beginCalls(r, e.Call)
-	task.Carry(ports{d, r}, r.id, e, func(a task.Input) { d.deliver(r, a) })
+	life := r.life
+	task.Carry(ports{d, r}, r.id, e, func(a task.Input) {
+		if r.life == life { // a fetch may outlast the attempt that has asked
+			d.deliver(r, a)
+		}
+	})
 }
 
 // nextWake returns the task that is due first.

@@ -73,7 +73,11 @@ func mailboxesOf(r *Request, senders []*source) mailboxes {
 	for _, s := range senders {
 		for p, end := range r.Ends[s.ends:][:s.partitions] {
 			at := s.group.Partitions[s.first+p]
-			m.next, m.ends, m.partitions = append(m.next, max(at.Next, end.Start)), append(m.ends, end.End), append(m.partitions, end.Partition)
+			next := at.Next // it may lie before the start: a mailbox is trimmed past the messages that wait for a blocked actor
+			if next < 0 {
+				next = end.Start
+			}
+			m.next, m.ends, m.partitions = append(m.next, next), append(m.ends, end.End), append(m.partitions, end.Partition)
 			m.hops, m.newestMs, m.unknown = max(m.hops, at.Hops), max(m.newestMs, at.NewestMs), m.unknown || !end.Known
 		}
 	}

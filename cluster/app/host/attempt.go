@@ -17,13 +17,16 @@ import (
 // life is a task attempt: one run of a task under one epoch. Only its Steps change the values behind the pointers.
 type life struct {
 	Placed
-	paused bool       // at its start
-	warm   *task.Warm // handed over by the preceding standby
-	ctx    context.Context
-	end    context.CancelFunc
+	paused   bool           // at its start
+	warm     *task.Warm     // handed over by the preceding standby
+	handover *task.Handover // left by the preceding attempt; mostly nil
+	ctx      context.Context
+	end      context.CancelFunc
 
 	rows     atomic.Pointer[task.View]   // the committed state; nil until it runs
 	reported atomic.Pointer[clockReport] // nil until a record has come
+
+	blockedActors, waitingMessages atomic.Int64
 
 	memoryBytes atomic.Int64
 	load        diagnosis.Meter
@@ -55,7 +58,7 @@ func (h *Host) Open(id actors.Identity) taskactor.Ports {
 	if v.shared {
 		leave = h.shelf.Put
 	}
-	common := task.Common{Globals: v.globals, Run: v.run.Load(), Memory: h.c.memoryOf(tid.App)}
+	common := task.Common{Globals: v.globals, Run: v.run.Load(), Memory: h.c.memoryOf(tid.App), Actors: o, Handover: l.handover}
 	w := &watcher{view: v, life: l}
 	p := taskactor.Ports{
 		Ports: h.c.tasks(h.Ports(l.ctx, l.Placed)), Stopwatch: w,

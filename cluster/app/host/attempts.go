@@ -25,6 +25,8 @@ type hostedTask struct {
 	again   time.Time // earliest next attempt
 	stopped error     // it has crashed too often, and gets no further attempt
 
+	handover *task.Handover // for the next attempt
+
 	reads int       // its input partitions when the attempt began
 	limit time.Time // the deadline of a graceful stop
 	cut   bool      // its attempt is being aborted
@@ -99,6 +101,7 @@ func (a *application) begin(name string, at placement.Task) {
 	a.releaseAttempt(t)
 	t.life = newAttempt(a.view, p, a.tasksPaused)
 	t.life.warm, t.life.errors = a.standbys[name].warm, t.errors
+	t.life.handover, t.handover = t.handover, nil
 	delete(a.standbys, name)
 	t.epoch, t.alive, t.paused, t.state = p.Epoch, true, false, app.TaskStarting
 	t.clock.Ahead, t.stopped, t.restored = 0, nil, nil
@@ -133,8 +136,13 @@ func (a *application) endAttempt(e ended) {
 	}
 	t.alive = false
 	a.releaseAttempt(t)
-	a.handleEnd(e.task, t, e.err)
-	t.logEnd(a.now, e.err)
+	if rejected, ok := errors.AsType[*task.RejectedError](e.err); ok && !t.cut { // no crash: the next attempt fails one message
+		t.state, t.again, t.handover = app.TaskRestarting, a.now, rejected.Handover
+		a.log.Info("task restarts to take back a message", "task", a.full(e.task), "err", rejected)
+	} else {
+		a.handleEnd(e.task, t, e.err)
+		t.logEnd(a.now, e.err)
+	}
 	t.show()
 	a.look()
 }

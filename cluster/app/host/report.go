@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/actor/mailbox"
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
@@ -63,12 +64,16 @@ func Listings(reports []app.Report) []app.Listing {
 			l.Job, l.State = r.Job, r.Job.State
 		}
 		for _, t := range r.Tasks {
+			l.BlockedActors += t.BlockedActors
 			switch t.State {
 			case app.TaskRunning, app.TaskPaused:
 				l.Running++
 			case app.TaskFailed:
 				l.Failed++
 			}
+		}
+		if l.BlockedActors > 0 && l.State == app.Running {
+			l.State = app.Failed
 		}
 		out = append(out, l)
 	}
@@ -102,6 +107,7 @@ func (t *shown) report(of, name string) app.Task {
 	r := app.Task{Task: name, State: t.state, Epoch: t.epoch, Restarts: t.restarts, LastErrors: t.errors.Last()}
 	if t.life != nil {
 		r.Load = t.life.load.Load(time.Now())
+		r.BlockedActors, r.WaitingMessages = t.life.blockedActors.Load(), t.life.waitingMessages.Load()
 	}
 	if t.state == app.TaskRunning && t.paused {
 		r.State = app.TaskPaused
@@ -140,6 +146,9 @@ func (v *view) withSkipHint(err error) error {
 	topic, p, at := FailedAt(err)
 	if topic == "" {
 		return err
+	}
+	if _, _, isMailbox := mailbox.ParseTopic(topic); isMailbox {
+		err = fmt.Errorf("%w; with the options actor.FailCalls and actor.BlockOnError, only that call or actor would have failed", err)
 	}
 	if v.job {
 		return fmt.Errorf("%w; to go on after the record: `millstream app skip %s %s/%d@%d` (on Apache Kafka: stop all instances and "+

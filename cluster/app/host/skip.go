@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/actor/mailbox"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
 )
@@ -149,6 +150,10 @@ func (k *skipper) look(ctx context.Context) error {
 			s.To = to
 		}
 		return nil
+	}
+	_, _, isMailbox := mailbox.ParseTopic(s.Topic)
+	if isMailbox && s.From < s.Committed && fault.CodeOf(got.Err) == fault.OffsetOutOfRange {
+		return nil // a mailbox is trimmed past the messages that wait for a blocked actor
 	}
 	if got.Err != nil {
 		return got.Err

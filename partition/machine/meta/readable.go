@@ -130,6 +130,12 @@ func KnowPartialBackups(t *placement.Table) error {
 	return know(t, versionOfProtection, "partial backups and restores work when every node has a build that knows them")
 }
 
+// KnowWaitingMessages rejects storing the messages of a blocked actor while a node has a build that would refuse its task's store.
+// Error: fault.UnsupportedVersion.
+func KnowWaitingMessages(t *placement.Table) error {
+	return know(t, versionOfProtection, "the messages of blocked actors wait in the store when every node has a build that knows them")
+}
+
 func know(t *placement.Table, version uint32, when string) error {
 	if err, ok := errors.AsType[*fault.Error](readByNodes(t, Command{&diskv1.MetadataCommand{Version: version}})); ok {
 		return fault.New(fault.UnsupportedVersion, "%s: %s", when, err.Message).

@@ -529,7 +529,10 @@ type WorkerActorType struct {
 	// Messages in a batch. 0: 1,000; at most 10,000.
 	MaxBatch uint32 `protobuf:"varint,9,opt,name=max_batch,json=maxBatch,proto3" json:"max_batch,omitempty"`
 	// Partitions of the mailbox, when it is created. 0: the default.
-	Partitions    uint32 `protobuf:"varint,10,opt,name=partitions,proto3" json:"partitions,omitempty"`
+	Partitions uint32 `protobuf:"varint,10,opt,name=partitions,proto3" json:"partitions,omitempty"`
+	// A client's call that fails is its caller's error, at the first attempt; on_error is then for the other messages. A node of release
+	// 0.3.0 ignores it.
+	FailCalls     bool `protobuf:"varint,11,opt,name=fail_calls,json=failCalls,proto3" json:"fail_calls,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -632,6 +635,13 @@ func (x *WorkerActorType) GetPartitions() uint32 {
 		return x.Partitions
 	}
 	return 0
+}
+
+func (x *WorkerActorType) GetFailCalls() bool {
+	if x != nil {
+		return x.FailCalls
+	}
+	return false
 }
 
 type WorkerRegistered struct {
@@ -1612,7 +1622,7 @@ const file_proto_api_v1_workers_proto_rawDesc = "" +
 	"\rmax_in_flight\x18\x06 \x01(\rR\vmaxInFlight\x12\x1c\n" +
 	"\treconnect\x18\a \x01(\bR\treconnect\x12\x1a\n" +
 	"\brollback\x18\b \x01(\bR\brollback\x12#\n" +
-	"\rdropped_types\x18\t \x03(\tR\fdroppedTypes\"\xdb\x02\n" +
+	"\rdropped_types\x18\t \x03(\tR\fdroppedTypes\"\xfa\x02\n" +
 	"\x0fWorkerActorType\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06inputs\x18\x02 \x03(\tR\x06inputs\x12\x18\n" +
@@ -1627,7 +1637,9 @@ const file_proto_api_v1_workers_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\n" +
 	" \x01(\rR\n" +
-	"partitions\"\xe4\x01\n" +
+	"partitions\x12\x1d\n" +
+	"\n" +
+	"fail_calls\x18\v \x01(\bR\tfailCalls\"\xe4\x01\n" +
 	"\x10WorkerRegistered\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x122\n" +

@@ -78,7 +78,7 @@ func (o *operator) applyStep(m *Message, s *Step, timers *timerList) error {
 		}
 	}
 	for _, e := range s.Emits {
-		sink := cmp.Or(o.plan.Emits[e.Topic], o.plan.EmitsAny)
+		sink := o.sinkOf(e)
 		o.raise(&o.emittedMs, m.TimeMs)
 		o.emitted = record.Record{TimestampMs: m.TimeMs, Key: e.Key, Value: e.Value, Headers: e.Headers}
 		if err := o.write(sink, cmp.Or(sink.Topic, e.Topic), &o.emitted); err != nil {
@@ -92,6 +92,8 @@ func (o *operator) applyStep(m *Message, s *Step, timers *timerList) error {
 	}
 	return o.respond(m, mailbox.OK, s.Reply)
 }
+
+func (o *operator) sinkOf(e Emit) *plan.Node { return cmp.Or(o.plan.Emits[e.Topic], o.plan.EmitsAny) }
 
 // respond gives the outcome of a message to whoever waits for it, and keeps it for a repeated request.
 func (o *operator) respond(m *Message, s mailbox.Status, payload []byte) error {

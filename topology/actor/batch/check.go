@@ -2,9 +2,11 @@ package batch
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/actor/mailbox"
 	"github.com/millstream-io/millstream/topology/plan"
 )
@@ -22,7 +24,7 @@ func (o *operator) check(a *Actor, r *Result, timers timerList) error {
 				WithHint("run the earlier topology until its mailboxes are empty, or skip the message")
 		}
 		if step := &r.Steps[i]; !step.Refused {
-			if err := o.checkStep(step); err != nil {
+			if err := o.checkStep(a.Messages[i], step); err != nil {
 				return err
 			}
 			changes += len(step.Timers)
@@ -34,7 +36,7 @@ func (o *operator) check(a *Actor, r *Result, timers timerList) error {
 	return nil
 }
 
-func (o *operator) checkStep(s *Step) error {
+func (o *operator) checkStep(m *Message, s *Step) error {
 	bytes := 0
 	for _, send := range s.Sends {
 		if err := o.checkSend(send); err != nil {
@@ -47,6 +49,9 @@ func (o *operator) checkStep(s *Step) error {
 		if err := cmp.Or(o.checkTopic(e.Topic), mailbox.CheckSize("an emitted record", size)); err != nil {
 			return err
 		}
+		if err := o.checkRejection(m, e); err != nil {
+			return err
+		}
 		bytes += size
 	}
 	for _, t := range s.Timers {
@@ -56,6 +61,20 @@ func (o *operator) checkStep(s *Step) error {
 		bytes += len(t.Payload)
 	}
 	return cmp.Or(CheckFanOut(s, bytes), mailbox.CheckSize("a reply", len(s.Reply)))
+}
+
+// rejectedError is the failure of a message whose emitted record a topic has rejected.
+type rejectedError struct{ error }
+
+func (e rejectedError) Unwrap() error { return e.error }
+
+// checkRejection fails an emit that its topic is known to reject. The task has learned that by trying: see task/rejection.go.
+func (o *operator) checkRejection(m *Message, e Emit) error {
+	o.emitted = record.Record{Key: e.Key, Value: e.Value, Headers: e.Headers}
+	if err := o.rt.Rejection(m.Offset, cmp.Or(o.sinkOf(e).Topic, e.Topic), &o.emitted); err != nil {
+		return rejectedError{fmt.Errorf("emit to topic %q: %w", e.Topic, err)}
+	}
+	return nil
 }
 
 // CheckFanOut limits the number of a step's effects, and their bytes. Error: fault.PolicyViolation.

@@ -18,7 +18,7 @@ type Config struct {
 	Partitions  int    // of the mailbox; default: see plan.Partitions
 
 	Handle Handler
-	// Inline, if set, is called once for each task. Handle then only gets the messages that an earlier version has left unfinished.
+	// Inline, if set, is called once for each task, and its result gets the messages instead of Handle.
 	Inline func() InlineHandler
 
 	SendsTo  []string // the other types that it sends to
@@ -29,6 +29,14 @@ type Config struct {
 	ExpireAfter  time.Duration        // deletes the state of an actor without messages and timers; default: never
 	KeepRequests time.Duration        // how long request ids are remembered; default: DefaultKeepRequests
 	OnError      topology.ErrorPolicy // default: the builder's
+
+	FailCalls bool // a client's call that fails is its caller's error, at the first attempt and without the policy
+	Block     bool // where the policy decides Fail, only the message's actor stops
+
+	// These are optional, are called within a task's step, and must not block.
+	CallFailed func(at mailbox.Position, m *mailbox.Message, cause error) // for FailCalls
+	Round      func() any                                                 // whenever its result changes, blocked actors are retried
+	Watch      func() func(Blocked)                                       // once for each task; the result hears of every change
 
 	InFlight      int            // batches for each task; default 1
 	BatchMessages int            // default 1
@@ -67,7 +75,7 @@ func (c Config) validate() error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	need(c.Handle != nil, "it has no handler")
+	need(c.Handle != nil || c.Inline != nil, "it has no handler")
 	need(c.Partitions >= 0, "Partitions is %d", c.Partitions)
 	need(c.ExpireAfter == 0 || c.ExpireAfter >= time.Second, "ExpireAfter is %s, and must be at least a second", c.ExpireAfter)
 	need(c.KeepRequests >= time.Second, "KeepRequests is %s, and must be at least a second", c.KeepRequests)

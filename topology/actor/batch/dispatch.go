@@ -19,6 +19,11 @@ var unavailableBackoff = backoff.Policy{Min: 10 * time.Millisecond, Max: time.Se
 
 // Start implements plan.Calls.
 func (b *backlog) Start(now time.Time, calls []plan.Call) []plan.Call {
+	b.checkRound()
+	b.sweepDue = len(b.sweeps) > 0
+	if b.broken == nil {
+		b.broken = b.loadPages()
+	}
 	if now.Before(b.resume) {
 		return calls
 	}
@@ -163,15 +168,22 @@ func (b *backlog) Ended(now time.Time, id uint64, result any, err error) {
 }
 
 // Finishable implements plan.Calls.
-func (b *backlog) Finishable(time.Time) bool { return len(b.done) > 0 || b.broken != nil }
+func (b *backlog) Finishable(time.Time) bool { return len(b.done) > 0 || b.sweepDue || b.broken != nil }
 
 // Finish implements plan.Calls. The steps of a result and its error take a call each, because the task rolls back a call that fails.
 func (b *backlog) Finish(now time.Time) error {
 	if b.broken != nil {
 		return b.broken
 	}
+	if b.sweepDue {
+		b.sweepDue = false
+		return b.sweep()
+	}
 	q := pop(&b.done)
 	b.enter(q.messages[0])
+	if err := b.runInline(q); err != nil {
+		return err
+	}
 	switch r := q.result; {
 	case r == nil || q.messages[0].skipped:
 		return b.finishWithoutHandler(q)
@@ -184,6 +196,18 @@ func (b *backlog) Finish(now time.Time) error {
 		return b.finishError(now, q)
 	}
 	b.offer(q)
+	return nil
+}
+
+// runInline sets the result of a queue whose first message needs an inline handler.
+func (b *backlog) runInline(q *queue) error {
+	if b.o.inline == nil || q.result != nil || q.messages[0].skipped {
+		return nil
+	}
+	if err := b.activate(q, &room{messages: 1}); err != nil || len(q.actor.Messages) == 0 {
+		return err
+	}
+	q.result = new(b.o.inline(b.o.rt.Context(), b.o.rt.Now(), &q.actor))
 	return nil
 }
 
@@ -200,7 +224,7 @@ func (b *backlog) finishWithoutHandler(q *queue) error {
 	}
 	if err == nil && shortcut != nil {
 		if err = shortcut(o, &p.Message); err == nil {
-			b.remove(q, 1)
+			err = b.remove(q, 1)
 		}
 	}
 	b.offer(q)
@@ -218,7 +242,9 @@ func (b *backlog) finishSteps(q *queue) error {
 	case err != nil:
 		return err
 	case violation == nil:
-		b.remove(q, n)
+		if err := b.remove(q, n); err != nil {
+			return err
+		}
 	case n == 1:
 		r.Err, r.Wait = topology.Permanent(violation), 0
 	default:
@@ -242,19 +268,22 @@ func (b *backlog) finishWait(now time.Time, q *queue) {
 }
 
 func (b *backlog) finishError(now time.Time, q *queue) error {
-	o, cause := b.o, q.result.Err
-	if q.failures++; q.failures < o.Attempts && !isPermanent(cause) {
+	o, m, cause := b.o, &q.messages[0].Message, q.result.Err
+	q.failures++
+	if hasAttempts := o.inline == nil && q.failures < o.Attempts; hasAttempts && !isPermanent(cause) && !o.failsCall(m, cause) {
 		o.rt.CountRetried(o.plan.Node, cause)
 		b.backOff(q, now.Add(o.Backoff.Delay(q.failures-1)))
 		return nil
 	}
-	err := o.fail(&q.messages[0].Message, cause)
+	err := o.fail(m, cause)
 	if retry, ok := errors.AsType[*plan.RetryError](err); ok {
-		b.backOff(q, now.Add(retry.After))
-		return nil
+		return b.retryLater(q, now.Add(retry.After))
 	}
-	if err == nil {
-		b.remove(q, 1)
+	switch {
+	case errors.Is(err, errBlocks):
+		return b.block(q, cause)
+	case err == nil:
+		err = b.remove(q, 1)
 	}
 	b.offer(q)
 	return err

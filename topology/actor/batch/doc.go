@@ -10,7 +10,7 @@
 //   - An actor is in at most one batch, and joins the next only when its result is in the stores.
 //   - A result is checked as a whole before any of it is applied, so a failed message has no effect under any policy.
 //   - A message before the offset of a snapshot is finished, or in the snapshot's rows.
-//   - Only actors with unfinished messages take memory.
+//   - Only actors with unfinished messages take memory, and a blocked one takes none: its messages wait in the store.
 //
 // It must not do I/O, read a clock or start a goroutine.
 package batch

@@ -9,13 +9,21 @@ import (
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology/actor/mailbox"
 	"github.com/millstream-io/millstream/topology/plan"
+	"github.com/millstream-io/millstream/topology/task"
 )
 
-var errSkipped = errors.New("the message was skipped on request")
+var (
+	errSkipped = errors.New("the message was skipped on request")
+	errBlocks  = errors.New("the message blocks its actor")
+)
 
-// fail passes a message to the error policy, and tells its sender. Its result is that of plan.Runtime.Refuse.
+// fail passes a message to the error policy, and tells its sender. Its result is that of plan.Runtime.Refuse, or errBlocks.
 func (o *operator) fail(m *Message, cause error) error {
 	stage := plan.StageProcess
+	if _, rejected := errors.AsType[rejectedError](cause); rejected {
+		stage = plan.StageProduce
+		o.rt.UseRejection(m.Offset)
+	}
 	if isUndecodable(cause) {
 		switch stage = plan.StageDecode; m.Kind {
 		case mailbox.Call, mailbox.Read:
@@ -25,16 +33,36 @@ func (o *operator) fail(m *Message, cause error) error {
 			return o.rt.DeadLetter(stage, o.plan.Node, cause)
 		}
 	}
-	err := o.rt.Refuse(stage, o.plan.Node, withOrigin(m, cause))
-	if err == nil {
-		return o.abandon(m, cause)
+	if o.failsCall(m, cause) {
+		return o.failCall(m, cause)
 	}
-	if _, retries := errors.AsType[*plan.RetryError](err); retries && !m.noticed {
+	err := o.rt.Refuse(stage, o.plan.Node, withOrigin(m, cause))
+	switch _, retries := errors.AsType[*plan.RetryError](err); {
+	case err == nil:
+		return o.abandon(m, cause)
+	case retries && !m.noticed:
 		o.notice(m, mailbox.Retrying, cause)
-	} else if !retries && o.rt.Context().Err() == nil {
+	case retries, o.rt.Context().Err() != nil:
+	case o.Block:
+		return errBlocks
+	default:
 		o.notice(m, mailbox.Stopped, cause)
 	}
 	return err
+}
+
+// failsCall reports whether an error only goes to a caller. An outage of a schema registry or the end of the task is not the call's fault.
+func (o *operator) failsCall(m *Message, cause error) bool {
+	return o.FailCalls && m.Kind == mailbox.Call && !errors.Is(cause, serde.ErrUnavailable) && o.rt.Context().Err() == nil
+}
+
+func (o *operator) failCall(m *Message, cause error) error {
+	o.rt.CountSkipped(o.plan.Node, plan.WhyFailedCall)
+	o.rt.Contained(o.plan.Node, task.CallFailed, cause)
+	if o.CallFailed != nil {
+		o.CallFailed(mailbox.Position{Topic: o.plan.Source.Topic, Partition: o.rt.Partition(), Offset: m.Offset}, &m.Message, cause)
+	}
+	return o.abandon(m, cause)
 }
 
 // isUndecodable reports whether the payload is to blame for an error, and not a schema registry.
@@ -64,8 +92,14 @@ func withOrigin(m *Message, err error) error {
 
 // notice tells a caller why its reply is delayed.
 func (o *operator) notice(m *Message, s mailbox.Status, cause error) {
-	if m.noticed = true; m.Kind == mailbox.Call {
-		o.notices = append(o.notices, mailbox.Reply{Status: s, Token: m.Token, Payload: errorText(cause.Error())}.Record(m.ID, o.nowMs()))
+	m.noticed = true
+	o.tellCaller(&m.Message, mailbox.Reply{Status: s, Payload: errorText(cause.Error())})
+}
+
+// tellCaller writes a reply that is not final with the next commit, if somebody waits for the message.
+func (o *operator) tellCaller(m *mailbox.Message, reply mailbox.Reply) {
+	if reply.Token = m.Token; m.Kind == mailbox.Call {
+		o.notices = append(o.notices, reply.Record(m.ID, o.nowMs()))
 		o.rt.CommitEarly(0)
 	}
 }
@@ -91,8 +125,10 @@ func (o *operator) Skipped(rec *record.Record) error {
 	if m.Decode(rec) != nil || o.checkAddress(m, rec) != nil {
 		return nil // nobody can be told
 	}
-	if m.RequestID != "" && o.backlog.hasRequest(mailbox.RequestKey(&m.Message)) {
-		return nil // an unfinished message has the same request id, and decides the outcome
+	if m.RequestID != "" {
+		if waits, err := o.backlog.mayHaveRequest(mailbox.RequestKey(&m.Message)); err != nil || waits {
+			return err // an unfinished message with the same request id decides the outcome
+		}
 	}
 	return o.skipped(m)
 }

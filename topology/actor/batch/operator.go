@@ -18,6 +18,15 @@ type taskRuntime interface {
 	CommitEarly(interval time.Duration)
 	MailboxPartitions() int
 	DeadLetter(s plan.Stage, n *plan.Node, why error) error
+
+	MayStoreWaiting() bool
+	Contained(n *plan.Node, outcome string, why error)
+	ReportBlocked(actors, messages int64)
+
+	Rejection(at record.Offset, topic string, r *record.Record) error
+	UseRejection(at record.Offset)
+	ForgetSizeLimits()
+	Memo() *any
 }
 
 // operator is an actor type as one task runs it.
@@ -30,7 +39,7 @@ type operator struct {
 	plan           *plan.Mailbox
 	states, system plan.Rows
 
-	inline   InlineHandler // nil: all messages go through the backlog
+	inline   InlineHandler // nil: all messages go through the backlog, and not only those that have to wait
 	backlog  *backlog
 	timers   timerScan
 	expiry   expiryScan
@@ -89,7 +98,10 @@ func (o *operator) Init() error {
 			o.plan.Source.Topic, is, o.info.Partitions).WithHint("reset the application, or restore it from a backup")
 	}
 	o.timers, o.expiry = newTimerScan(), newExpiryScan(o.nowMs(), o.ExpireAfter)
-	return o.backlog.load()
+	if err := o.backlog.load(); err != nil {
+		return err
+	}
+	return o.backlog.loadParked()
 }
 
 // Chains implements plan.Instance.
@@ -146,7 +158,11 @@ func (o *operator) BeforeCommit() error {
 			return err
 		}
 	}
-	if o.notices = nil; o.info == o.storedInfo {
+	o.notices = nil
+	if err := o.backlog.keepTally(); err != nil {
+		return err
+	}
+	if o.info.HasWaiting = o.backlog.tally.Stored > 0; o.info == o.storedInfo {
 		return nil
 	}
 	o.storedInfo = o.info
@@ -154,7 +170,15 @@ func (o *operator) BeforeCommit() error {
 }
 
 // Close implements plan.Instance.
-func (o *operator) Close() error { return nil }
+func (o *operator) Close() error {
+	o.backlog.watch(Blocked{})
+	return nil
+}
+
+// OldestInMailbox is the lowest offset of a message that is neither finished nor parked, or next if that is lower.
+func (o *operator) OldestInMailbox(next record.Offset) record.Offset {
+	return o.backlog.oldestInMemory(next)
+}
 
 func (o *operator) nowMs() int64 { return o.rt.Now().UnixMilli() }
 

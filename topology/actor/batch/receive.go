@@ -24,24 +24,43 @@ func (o *operator) Process(rec *record.Record) error {
 	}
 	o.count(o.plan.Source, o.plan.Node)
 	if err := mailbox.CheckSize("a message", mailbox.Size(m.Payload, m.Headers)); err != nil {
-		return o.fail(m, Undecodable(err))
+		return o.failOversized(m, Undecodable(err))
 	}
 	o.raise(&o.streamMs, m.TimeMs)
 	if m.RequestID != "" {
 		o.requests.saw(min(m.TimeMs, o.nowMs()), o.KeepRequests)
 	}
-	// Whether a timer or an expiry still applies depends on the actor's unfinished messages.
-	if m.Kind.FromClient() || !o.backlog.has(m.ID) {
+	return o.route(m, rec)
+}
+
+// route finishes a valid message, or has it wait behind the others of its actor.
+func (o *operator) route(m *Message, rec *record.Record) error {
+	parked, err := o.backlog.parked(m.ID)
+	if err != nil {
+		return err
+	}
+	isParked := parked.Waiting > 0
+	waits := isParked || o.backlog.has(m.ID)
+	if m.Kind.FromClient() || !waits { // whether a timer or an expiry still applies depends on the messages before it
 		if shortcut, err := o.shortcutFor(m); err != nil {
 			return err
 		} else if shortcut != nil {
 			return shortcut(o, m)
 		}
 	}
-	if o.inline == nil {
-		return o.backlog.add(rec.Offset, mailbox.AppendUnfinished(make([]byte, 0, record.RecordSize(rec)+8), rec), nil)
+	switch {
+	case isParked && m.Kind == mailbox.Expire: // each search for expired states would add one
+		return nil
+	case isParked:
+		return o.backlog.park(m, rowOf(rec), parked)
+	case waits || o.inline == nil:
+		return o.backlog.add(rec.Offset, rowOf(rec), nil)
 	}
-	return o.handleInline(m)
+	return o.handleInline(m, rec)
+}
+
+func rowOf(rec *record.Record) []byte {
+	return mailbox.AppendUnfinished(make([]byte, 0, record.RecordSize(rec)+8), rec)
 }
 
 // checkAddress rejects a message whose actor does not live in this task.
@@ -100,7 +119,7 @@ func (o *operator) read(m *Message) error {
 // maxReadBytes leaves room for the key and the token in a batch of Kafka's default size.
 const maxReadBytes = 1000 << 10
 
-func (o *operator) handleInline(m *Message) (err error) {
+func (o *operator) handleInline(m *Message, rec *record.Record) (err error) {
 	a := &o.actor
 	a.ID, a.Attempt = m.ID, a.Attempt+1
 	if _, a.State, err = o.state(m.ID); err != nil {
@@ -112,5 +131,23 @@ func (o *operator) handleInline(m *Message) (err error) {
 			return err
 		}
 	}
-	return o.fail(m, r.Err)
+	if err := o.fail(m, r.Err); !errors.Is(err, errBlocks) {
+		return err
+	}
+	q, err := o.backlog.enqueue(rec.Offset, rowOf(rec), nil)
+	if err != nil {
+		return err
+	}
+	return o.backlog.block(q, r.Err)
+}
+
+// failOversized fails a message that exceeds the limit. It blocks nobody: it fits into no row, and no handler would ever get it.
+func (o *operator) failOversized(m *Message, cause error) error {
+	if err := o.fail(m, cause); !errors.Is(err, errBlocks) {
+		return err
+	}
+	if err := o.rt.DeadLetter(plan.StageDecode, o.plan.Node, cause); err != nil {
+		return err
+	}
+	return o.abandon(m, cause)
 }

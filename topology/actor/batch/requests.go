@@ -71,10 +71,13 @@ func (o *operator) purgeRequests() (err error) {
 	}
 	s.from, err = scan(o.system, s.from, mailbox.OrderedKey(mailbox.RequestAgePrefix, s.expiredMs), func(key, _ []byte) error {
 		_, request, err := mailbox.SplitOrderedKey(key)
-		switch {
+		if err != nil {
+			return err
+		}
+		switch waits, err := o.backlog.mayHaveRequest(request); {
 		case err != nil:
 			return err
-		case o.backlog.hasRequest(request): // a retry still waits for its turn
+		case waits: // a retry may still wait for its turn
 			return cmp.Or(o.startRetention(request), o.system.Delete(key))
 		}
 		return cmp.Or(o.system.Delete(request), o.system.Delete(key))

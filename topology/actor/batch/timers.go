@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 	"time"
@@ -11,7 +12,7 @@ import (
 )
 
 // timerList is the pending timers of an actor. A timer stays in it until its message is handled, and that message counts only if name
-// and due time are still there. A replacement always has a later due time than a timer that has fired.
+// and due time are still there. A replacement never has the due time of a timer that has fired.
 type timerList []mailbox.PendingTimer
 
 // indexOf returns the timer that a message belongs to, or -1.
@@ -44,7 +45,13 @@ func (o *operator) putTimers(id string, timers timerList) error {
 
 // changeTimer updates the list and the rows that are ordered by due time.
 func (o *operator) changeTimer(id string, timers *timerList, t Timer) error {
-	if i := slices.IndexFunc(*timers, func(p mailbox.PendingTimer) bool { return p.Name == t.Name }); i >= 0 {
+	p := mailbox.PendingTimer{Name: t.Name, DueMs: max(t.Due.Add(time.Millisecond-1).UnixMilli(), o.nowMs()+1)}
+	if i := slices.IndexFunc(*timers, func(old mailbox.PendingTimer) bool { return old.Name == t.Name }); i >= 0 {
+		if hasFired, err := o.hasFired(id, (*timers)[i], p); err != nil {
+			return err
+		} else if hasFired {
+			p.DueMs++
+		}
 		if err := o.system.Delete(mailbox.DueKey(id, (*timers)[i])); err != nil {
 			return err
 		}
@@ -53,10 +60,21 @@ func (o *operator) changeTimer(id string, timers *timerList, t Timer) error {
 	if t.Cancel {
 		return nil
 	}
-	p := mailbox.PendingTimer{Name: t.Name, DueMs: max(t.Due.Add(time.Millisecond-1).UnixMilli(), o.nowMs()+1)}
-	*timers, o.timers.nextMs = append(*timers, p), min(o.timers.nextMs, p.DueMs)
+	key := mailbox.DueKey(id, p)
+	*timers = append(*timers, p)
+	o.timers.expect(p.DueMs, key)
 	o.row = mailbox.AppendDue(o.row[:0], t.Payload)
-	return o.system.Put(mailbox.DueKey(id, p), o.row)
+	return o.system.Put(key, o.row)
+}
+
+// hasFired reports whether the message of a timer is on its way, and would count for its replacement. Only a clock that has stepped back
+// gives both the same due time then.
+func (o *operator) hasFired(id string, old, replacement mailbox.PendingTimer) (bool, error) {
+	if old != replacement {
+		return false, nil
+	}
+	_, isDue, err := o.system.Get(mailbox.DueKey(id, old))
+	return !isDue, err
 }
 
 func (o *operator) dropTimer(*Message) error {
@@ -79,6 +97,13 @@ const (
 )
 
 func newTimerScan() timerScan { return timerScan{aheadMs: maxTimerAheadMs} }
+
+// expect notes a new timer. After the clock has stepped back, it may be due before the point that a search has reached.
+func (s *timerScan) expect(dueMs int64, key []byte) {
+	if s.nextMs = min(s.nextMs, dueMs); s.from != nil && bytes.Compare(key, s.from) < 0 {
+		s.from = key
+	}
+}
 
 // fireTimers sends the messages of due timers to the mailbox.
 func (o *operator) fireTimers(nowMs int64) (err error) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
@@ -26,6 +27,20 @@ func (e *UnknownOutcomeError) Error() string { return e.Unwrap().Error() }
 func (e *UnknownOutcomeError) Unwrap() error {
 	return fault.New(fault.RequestTimedOut, unknownPrefix+"%w", e.Cause).
 		WithHint("retry with the request id %s, which cannot take effect twice", e.RequestID)
+}
+
+const blockedPrefix = "the message waits, because a failed message blocks "
+
+// Blocked returns the Cause of an UnknownOutcomeError for a call to a blocked actor. It is for implementations of Caller.
+//
+// Unstable: it may move to an internal package.
+func Blocked(to Address, reason string) error { return fmt.Errorf(blockedPrefix+"%s: %s", to, reason) }
+
+// IsBlocked reports whether a call has ended at once because its actor is blocked. The message waits for the actor, so the outcome is
+// unknown.
+func IsBlocked(err error) bool {
+	cause := causeOf(err)
+	return cause != nil && strings.HasPrefix(cause.Error(), blockedPrefix)
 }
 
 var retryBackoff = backoff.Policy{Min: 10 * time.Millisecond, Max: 500 * time.Millisecond, Jitter: 0.2}
@@ -131,6 +146,9 @@ func (d *delivery) retryAfter(err error) bool {
 	case code == fault.AppNotRunning:
 		d.stopped++
 		return d.doubt != nil && d.stopped < stoppedAttempts
+	case IsBlocked(err):
+		d.doubt = causeOf(err)
+		return false
 	case code == fault.TooManyCalls, code == fault.ThrottlingQuotaExceeded:
 		return true
 	case code.Retryable(), code == fault.Unknown:

@@ -6,7 +6,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Version is the version of the envelopes and of the system store that this build writes.
+// Version is the version of the envelopes and of the system store that this build writes; but see waitingVersion.
 const Version = 1
 
 // timeBytes is the size of a time in a row's key, and of the time with which every row's value begins.
@@ -86,13 +86,14 @@ func (r *reader) textLike(likely string) string {
 }
 
 // version reads the version of what.
-func (r *reader) version(what string) error {
+func (r *reader) version(what string, newest int64) (int64, error) {
 	v := r.number()
-	if v > Version {
-		return fault.New(fault.UnsupportedVersion, "%s has version %d, and this build knows %d", what, v, Version).WithHint("run a newer build")
+	if v > newest {
+		return 0, fault.New(fault.UnsupportedVersion, "%s has version %d, and this build knows %d", what, v, newest).
+			WithHint("run a newer build")
 	}
 	r.broken = r.broken || v < 1
-	return nil
+	return v, nil
 }
 
 // end returns an error unless all bytes of what were read, and were valid.

@@ -1,6 +1,7 @@
 package mailbox
 
 import (
+	"fmt"
 	"math"
 
 	"github.com/millstream-io/millstream/proto/record"
@@ -37,6 +38,14 @@ type Position struct {
 	Topic     string
 	Partition record.Partition
 	Offset    record.Offset
+}
+
+// String is "topic/partition@offset", or empty without a topic.
+func (p Position) String() string {
+	if p.Topic == "" {
+		return ""
+	}
+	return fmt.Sprintf("%s/%d@%d", p.Topic, p.Partition, p.Offset)
 }
 
 // Message is a record of a mailbox. Its envelope has the version, the kind, and then the fields of that kind in the order below.
@@ -114,7 +123,7 @@ func (m *Message) Decode(rec *record.Record) error {
 		return nil
 	}
 	r := reader{rest: envelope, broken: len(envelope) > maxEnvelopeBytes}
-	if err := r.version(what); err != nil {
+	if _, err := r.version(what, Version); err != nil {
 		return err
 	}
 	m.Kind, m.Headers = Kind(r.upTo(int64(Expire))), rec.Headers[:len(rec.Headers)-1]

@@ -28,12 +28,27 @@ type Reply struct {
 	Token   []byte
 	Payload []byte         // with OK, the handler's reply (nil: none) or the state; otherwise the text of an error
 	Timers  []PendingTimer // for a Read
+	Note    Note
 }
+
+// Note adds to a Status. It has its own header before the envelope, because callers of release 0.3.0 fail on an unknown status.
+type Note string
+
+const noteHeader = "ms-actor-note"
+
+// The notes.
+const (
+	NoteBlocked Note = "blocked" // with Retrying: nothing is tried until somebody acts, so the caller need not wait
+)
 
 // Record encodes the reply of an actor, and shares its payload.
 func (p Reply) Record(id string, timeMs int64) record.Record {
 	envelope := appendTimers(appendBytes(appendNumber(appendNumber(nil, Version), p.Status), p.Token), p.Timers)
-	return record.Record{TimestampMs: timeMs, Key: []byte(id), Value: p.Payload, Headers: []record.Header{{Key: Header, Value: envelope}}}
+	headers := []record.Header{{Key: Header, Value: envelope}}
+	if p.Note != "" {
+		headers = []record.Header{{Key: noteHeader, Value: []byte(p.Note)}, headers[0]}
+	}
+	return record.Record{TimestampMs: timeMs, Key: []byte(id), Value: p.Payload, Headers: headers}
 }
 
 // DecodeReply returns the reply in a record, whose bytes it shares. Errors: fault.CorruptRecord, fault.UnsupportedVersion.
@@ -41,9 +56,12 @@ func DecodeReply(rec *record.Record) (Reply, error) {
 	const what = "the envelope of an actor's reply"
 	envelope, _ := envelopeOf(rec)
 	r := reader{rest: envelope}
-	if err := r.version(what); err != nil {
+	if _, err := r.version(what, Version); err != nil {
 		return Reply{}, err
 	}
 	p := Reply{Status: r.status(), Token: r.bytes(), Payload: rec.Value, Timers: r.timers()}
+	if len(rec.Headers) > 1 && rec.Headers[0].Key == noteHeader {
+		p.Note = Note(rec.Headers[0].Value)
+	}
 	return p, r.end(what)
 }

@@ -121,6 +121,13 @@ func RequestKey(m *Message) []byte {
 	return appendText(appendText(appendText(append(make([]byte, 0, 64), requestPrefix), m.ID), m.User), m.RequestID)
 }
 
+// ActorOfRequest returns the actor's id in a RequestKey.
+func ActorOfRequest(key []byte) string {
+	r := reader{rest: key}
+	r.take(1)
+	return r.text()
+}
+
 // Append appends the row of a RequestKey.
 func (q Request) Append(b []byte) []byte {
 	return appendBytes(appendNumber(append(appendTime(b, q.TimeMs), q.Digest[:]...), q.Status), q.Reply)
@@ -184,6 +191,8 @@ func (r *reader) unfinished() record.Record {
 type Info struct {
 	Partitions int // of the mailbox, when the rows were written
 	Hops       int // the highest Message.Hops that the task has ever sent
+
+	HasWaiting bool // there are rows with a WaitingKey
 }
 
 // InfoKey is the key of the Info.
@@ -191,7 +200,11 @@ func InfoKey() []byte { return []byte{infoPrefix} }
 
 // Append appends the row of the InfoKey.
 func (i Info) Append(b []byte) []byte {
-	return appendNumber(appendNumber(appendNumber(appendTime(b, 0), Version), i.Partitions), i.Hops)
+	version := Version
+	if i.HasWaiting {
+		version = waitingVersion
+	}
+	return appendNumber(appendNumber(appendNumber(appendTime(b, 0), version), i.Partitions), i.Hops)
 }
 
 // DecodeInfo is the inverse of Info.Append. Errors: fault.CorruptRecord, fault.UnsupportedVersion.
@@ -199,9 +212,10 @@ func DecodeInfo(row []byte) (Info, error) {
 	const what = "the system store of an actor type"
 	r := reader{rest: row}
 	r.time()
-	if err := r.version(what); err != nil {
+	version, err := r.version(what, waitingVersion)
+	if err != nil {
 		return Info{}, err
 	}
-	i := Info{Partitions: int(r.upTo(math.MaxInt32)), Hops: int(r.upTo(math.MaxInt16))}
+	i := Info{Partitions: int(r.upTo(math.MaxInt32)), Hops: int(r.upTo(math.MaxInt16)), HasWaiting: version == waitingVersion}
 	return i, r.end(what)
 }

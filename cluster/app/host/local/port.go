@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/machine/txn"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
@@ -35,6 +36,9 @@ func (p *Port) Topic(_ caller.Who, name string) (host.Topic, bool) {
 	}
 	return host.Topic{Partitions: len(t.Partitions), RetentionMs: t.Config.RetentionMs}, true
 }
+
+// KnowsWaitingMessages reports whether tasks may store the messages of blocked actors. It does not block.
+func (p *Port) KnowsWaitingMessages() bool { return meta.KnowWaitingMessages(p.Broker.Table()) == nil }
 
 // TopicNames implements host.Port.
 func (p *Port) TopicNames(caller.Who) []string {

@@ -1,0 +1,51 @@
+package host
+
+import (
+	"errors"
+
+	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/topology/plan"
+	"github.com/millstream-io/millstream/topology/task"
+)
+
+// upgradingPort is a Port of a cluster in which some nodes may have an earlier build.
+type upgradingPort interface {
+	KnowsWaitingMessages() bool
+}
+
+var _ task.ActorHost = taskObserver{}
+
+// MayStoreWaiting implements task.ActorHost. An instance of a job that has an earlier build refuses such a store.
+func (o taskObserver) MayStoreWaiting() bool {
+	port, ok := o.h.c.Port.(upgradingPort)
+	return !ok || port.KnowsWaitingMessages()
+}
+
+// Contained implements task.ActorHost.
+func (o taskObserver) Contained(outcome string, e *plan.RecordError) {
+	o.life.errors.Add(app.TaskError{
+		AtMs: o.h.c.Now().UnixMilli(), Outcome: outcome, Operator: e.Node.Title(), Message: e.Err.Error(),
+		Topic: e.Topic, Partition: e.Partition, Offset: e.Offset,
+	})
+	attrs := []any{"task", e.Task, "topic", e.Topic, "partition", e.Partition, "offset", e.Offset, "err", e.Err}
+	if panicked, ok := errors.AsType[stackError](e.Err); ok {
+		attrs = append(attrs, "stack", panicked.Stack())
+	}
+	if outcome == task.ActorBlocked {
+		o.h.c.Logger.Error("actor is blocked", attrs...)
+	} else {
+		o.h.c.Logger.Warn("call of an actor failed", attrs...)
+	}
+}
+
+// stackError is a panic that a handler's error stands for.
+type stackError interface {
+	error
+	Stack() string
+}
+
+// Blocked implements task.ActorHost.
+func (o taskObserver) Blocked(actors, messages int64) {
+	o.life.blockedActors.Store(actors)
+	o.life.waitingMessages.Store(messages)
+}
