@@ -94,4 +94,6 @@ type DegradedEntry struct {
 	Name     string   `json:"name"`
 	Degraded Degraded `json:"degraded"`
 	Failed   bool     `json:"failed,omitempty"` // it is a job that has failed, or has failed tasks
+
+	BlockedActors int64 `json:"blocked_actors,omitempty"` // of an application
 }

@@ -58,6 +58,9 @@ const (
 	OutcomeRetried    = "retried"
 	OutcomeRestarted  = "restarted" // the task has crashed, and gets another attempt
 	OutcomeFailed     = "failed"    // the task has stopped
+
+	OutcomeCallFailed   = "call failed"   // its caller has got the error
+	OutcomeActorBlocked = "actor blocked" // the task goes on with the other actors
 )
 
 // Record names the input record as `millstream app skip` takes it, or is empty.

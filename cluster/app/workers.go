@@ -109,13 +109,21 @@ func (n NodeWorkers) Problem() string {
 	if n.Error != "" {
 		all = append(all, "its tasks cannot run")
 	}
-	if n.Blocked == 1 {
-		all = append(all, "1 actor is blocked by a failed message")
-	} else if n.Blocked > 1 {
-		all = append(all, fmt.Sprintf("%d actors are blocked by failed messages", n.Blocked))
+	if n.Blocked > 0 {
+		all = append(all, BlockedText(int64(n.Blocked)))
 	}
 	if !n.Served {
 		all = append(all, "no worker is connected")
 	}
 	return strings.Join(all, "; ")
+}
+
+// BlockedText says how many actors are blocked, as every status does.
+//
+// Unstable: it may move to an internal package.
+func BlockedText(actors int64) string {
+	if actors == 1 {
+		return "1 actor is blocked by a failed message"
+	}
+	return fmt.Sprintf("%d actors are blocked by failed messages", actors)
 }

@@ -92,7 +92,10 @@ func (s *Service) describe(ctx context.Context, j *job, e entry, c jobreport.Com
 	for _, t := range d.Tasks {
 		d.LagRecords += t.LagRecords
 	}
-	d.Name, d.State, d.Subs, d.Stores = j.name, r.Job.State, orEmpty(d.Subs), orEmpty(d.Stores)
+	if hasBlockedActors := d.State == app.Failed; !hasBlockedActors || r.Job.State != app.Running {
+		d.State = r.Job.State
+	}
+	d.Name, d.Subs, d.Stores = j.name, orEmpty(d.Subs), orEmpty(d.Stores)
 	return d, nil
 }
 

@@ -55,7 +55,11 @@ type node struct {
 
 func start(t *testing.T) node {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	return startFor(t, limit)
+}
+
+func startFor(t *testing.T, longest time.Duration) node {
+	ctx, cancel := context.WithTimeout(t.Context(), longest)
 	t.Cleanup(cancel)
 	m, err := cluster.Start(ctx, cluster.Config{DataDir: t.TempDir()})
 	n := node{m, t, ctx}

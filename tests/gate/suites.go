@@ -242,7 +242,8 @@ func actorCallSuites(z *sizes) []step {
 	return []step{
 		suite("actors/calls", 50, folders+gateways+"tests/calls tests/counter", java,
 			goTest{packages: "./tests/calls"}, goTest{packages: "./tests/security", run: names("ActorCalls")}),
-		suite("actors/operations", 20, folders+tasks+"tests/actorops", nil, goTest{packages: "./tests/actorops"}),
+		suite("actors/operations", 45, folders+tasks+"tests/actorops", nil,
+			goTest{packages: "./tests/actorops", args: []string{"-waiting=" + z.count("WAITING", 50_000, 1_000_000)}}),
 		suite("actors/workers", 45, folders+"cluster/workerapps/... cluster/internal/reconcile tests/workers/...", nil,
 			goTest{packages: "./tests/workers", skip: names("Released", "PublicNames"), flags: []string{"-parallel=4"}}),
 		suite("actors/bank-nodes", 50, folders+tasks+"tests/bank", nil, bank("Nodes|Checker")),

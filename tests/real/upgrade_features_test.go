@@ -383,10 +383,12 @@ func (u *featureUse) withWorker(handle func(*apiv1.WorkBatch) *apiv1.WorkResult,
 	})
 }
 
+// useActors also has an actor that stays blocked, with more messages in each round. The release would refuse a store that has them.
 func useActors(u *featureUse) func() {
 	u.user().do("", "topic", "create", u.name+".in", "--partitions", "3")
 	return func() {
-		u.withWorker(rawworker.Count, func(await func(least, most int)) {
+		u.withWorker(rawworker.CountOrRaise, func(await func(least, most int)) {
+			u.user().do("raise it\n", "produce", u.name+".in", "--key", "blocked")
 			u.produce(u.name + ".in")
 			await(len(u.written)/saleKeys, len(u.written)/saleKeys)
 		})

@@ -28,13 +28,15 @@ var failures = map[string]func(*textContext) error{"broken": broken, "panic: nil
 type actorHost struct {
 	isUpgrading      bool
 	blocked, waiting int64
-	outcomes         []string
+	blocks           int
 }
 
 func (h *actorHost) MayStoreWaiting() bool { return !h.isUpgrading }
 
-func (h *actorHost) Contained(outcome string, _ *plan.RecordError) {
-	h.outcomes = append(h.outcomes, outcome)
+func (h *actorHost) Contained(blocks bool, _ *plan.RecordError) {
+	if blocks {
+		h.blocks++
+	}
 }
 
 func (h *actorHost) Blocked(actors, messages int64) { h.blocked, h.waiting = actors, messages }
@@ -93,7 +95,7 @@ func TestBlockOnError(t *testing.T) {
 				wantState(t, d, "a", "1")
 				host.want(t, 1, 2)
 				equal(t, "dead letters", len(d.DeadLetters()), 1)
-				equal(t, "outcomes", host.outcomes, []string{task.ActorBlocked, task.ActorBlocked})
+				equal(t, "blocks", host.blocks, 2)
 
 				handle = appendText
 				d.LoseState()
@@ -183,7 +185,7 @@ func TestRandomBlocksKeepOrder(t *testing.T) {
 			d.Advance(time.Duration(rng.IntN(200)) * time.Millisecond)
 			host.isUpgrading = host.isUpgrading && i < 30
 		}
-		equal(t, "some actor was blocked", len(host.outcomes) > 0, true)
+		equal(t, "some actor was blocked", host.blocks > 0, true)
 		version += 2
 		d.Crash()
 		d.Advance(time.Minute)

@@ -37,7 +37,7 @@ func shop(ctx *actor.Context[Cart, Command, int], c Command) error {
 
 func build() (*topology.Topology, error) {
 	b := topology.NewBuilder("shop")
-	actor.Define(b, Carts, shop, actor.Emits(Abandoned)).Feed(topology.From(b, Clicks))
+	actor.Define(b, Carts, shop, actor.Emits(Abandoned), actor.FailCalls(), actor.BlockOnError()).Feed(topology.From(b, Clicks))
 	return b.Build()
 }
 

@@ -25,17 +25,11 @@ type mailboxInstance interface {
 type ActorHost interface {
 	// MayStoreWaiting reports whether all nodes know the rows of messages that wait for a blocked actor.
 	MayStoreWaiting() bool
-	// Contained tells of a failure that the task goes on after. e is valid during the call.
-	Contained(outcome string, e *plan.RecordError)
+	// Contained tells of a message that has blocked its actor, or else of a failed call. e is valid during the call.
+	Contained(blocks bool, e *plan.RecordError)
 	// Blocked tells how many actors are blocked, and how many messages wait for them and for those that are catching up.
 	Blocked(actors, messages int64)
 }
-
-// The outcomes of contained failures.
-const (
-	CallFailed   = "call failed"
-	ActorBlocked = "actor blocked"
-)
 
 // MayStoreWaiting is ActorHost.MayStoreWaiting.
 func (r runtimeOf) MayStoreWaiting() bool {
@@ -43,12 +37,12 @@ func (r runtimeOf) MayStoreWaiting() bool {
 	return host == nil || host.MayStoreWaiting()
 }
 
-// Contained reports the failure of the current message.
-func (r runtimeOf) Contained(n *plan.Node, outcome string, why error) {
+// Contained is ActorHost.Contained for the current message.
+func (r runtimeOf) Contained(n *plan.Node, blocks bool, why error) {
 	if c := r.c; c.cfg.common.Actors != nil {
 		e := c.recordError(c.current, c.raw.Offset, why)
 		e.Stage, e.Node = plan.StageProcess, n
-		c.cfg.common.Actors.Contained(outcome, e)
+		c.cfg.common.Actors.Contained(blocks, e)
 	}
 }
 

@@ -22,7 +22,11 @@ func (o taskObserver) MayStoreWaiting() bool {
 }
 
 // Contained implements task.ActorHost.
-func (o taskObserver) Contained(outcome string, e *plan.RecordError) {
+func (o taskObserver) Contained(blocks bool, e *plan.RecordError) {
+	outcome := app.OutcomeCallFailed
+	if blocks {
+		outcome = app.OutcomeActorBlocked
+	}
 	o.life.errors.Add(app.TaskError{
 		AtMs: o.h.c.Now().UnixMilli(), Outcome: outcome, Operator: e.Node.Title(), Message: e.Err.Error(),
 		Topic: e.Topic, Partition: e.Partition, Offset: e.Offset,
@@ -31,7 +35,7 @@ func (o taskObserver) Contained(outcome string, e *plan.RecordError) {
 	if panicked, ok := errors.AsType[stackError](e.Err); ok {
 		attrs = append(attrs, "stack", panicked.Stack())
 	}
-	if outcome == task.ActorBlocked {
+	if blocks {
 		o.h.c.Logger.Error("actor is blocked", attrs...)
 	} else {
 		o.h.c.Logger.Warn("call of an actor failed", attrs...)
@@ -48,4 +52,20 @@ type stackError interface {
 func (o taskObserver) Blocked(actors, messages int64) {
 	o.life.blockedActors.Store(actors)
 	o.life.waitingMessages.Store(messages)
+}
+
+// BlockedActors sums the blocked actors of tasks.
+func BlockedActors(tasks []app.Task) (actors int64) {
+	for _, t := range tasks {
+		actors += t.BlockedActors
+	}
+	return actors
+}
+
+// withBlocked returns the state of an application with so many blocked actors.
+func withBlocked(state string, actors int64) string {
+	if actors > 0 && state == app.Running {
+		return app.Failed
+	}
+	return state
 }

@@ -58,8 +58,8 @@ func (h *Host) DescribeApp(ctx context.Context, who caller.Who, name string, cou
 	}
 	r := v.report()
 	d := app.Description{
-		Name: name, State: stateOf(r.Paused), Subs: []app.Sub{}, Stores: []app.Store{}, Tasks: []app.TaskDetail{},
-		RowsCounted: countRows, Degraded: v.degraded.Load().AsOf(h.c.Now()),
+		Name: name, State: withBlocked(stateOf(r.Paused), BlockedActors(r.Tasks)), Subs: []app.Sub{}, Stores: []app.Store{},
+		Tasks: []app.TaskDetail{}, RowsCounted: countRows, Degraded: v.degraded.Load().AsOf(h.c.Now()),
 	}
 	if v.shared {
 		d.Hosts = []app.Host{{Member: v.self, CaughtUp: slices.Clone(*v.caughtUp.Load())}}
@@ -106,6 +106,9 @@ func AddDescription(d *app.Description, part app.Description) (caughtUp []string
 			d.Stores[i].Rows += part.Stores[i].Rows
 			d.Stores[i].Bytes += part.Stores[i].Bytes
 		}
+	}
+	if part.State == app.Failed && d.State == app.Running { // that host has blocked actors
+		d.State = app.Failed
 	}
 	d.Degraded = d.Degraded.Plus(part.Degraded)
 	for _, h := range part.Hosts {

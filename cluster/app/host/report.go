@@ -64,7 +64,6 @@ func Listings(reports []app.Report) []app.Listing {
 			l.Job, l.State = r.Job, r.Job.State
 		}
 		for _, t := range r.Tasks {
-			l.BlockedActors += t.BlockedActors
 			switch t.State {
 			case app.TaskRunning, app.TaskPaused:
 				l.Running++
@@ -72,9 +71,8 @@ func Listings(reports []app.Report) []app.Listing {
 				l.Failed++
 			}
 		}
-		if l.BlockedActors > 0 && l.State == app.Running {
-			l.State = app.Failed
-		}
+		l.BlockedActors = BlockedActors(r.Tasks)
+		l.State = withBlocked(l.State, l.BlockedActors)
 		out = append(out, l)
 	}
 	return out

@@ -21,7 +21,7 @@ func (t *transport) ListApps(ctx context.Context) ([]app.Listing, error) {
 		return app.Listing{
 			Name: l.Name, State: l.State, Tasks: int(l.Tasks), Running: int(l.Running), Failed: int(l.Failed),
 			Usage:    app.Usage{CPUSeconds: l.CpuSeconds, MemoryBytes: l.MemoryBytes, DiskBytes: l.DiskBytes},
-			Degraded: degraded(l.Degraded), Workers: appWorkers(l.Workers), Job: jobOf(l.State, l.Job),
+			Degraded: degraded(l.Degraded), Workers: appWorkers(l.Workers), Job: jobOf(l.State, l.Job), BlockedActors: l.BlockedActors,
 		}
 	}), nil
 }
@@ -72,6 +72,7 @@ func taskDetail(t *apiv1.AppTask) app.TaskDetail {
 			Topic: t.Topic, Partition: record.Partition(t.Partition), Offset: record.Offset(t.Offset),
 			Late: t.Late, Skipped: t.Skipped, Clock: clockOf(t.Clock), Unmatched: t.Unmatched, Misplaced: t.Misplaced,
 			Member: record.MemberID(t.MemberId), MovesTo: record.MemberID(t.MovesTo), Load: loadOf(t.Load),
+			BlockedActors: t.BlockedActors, WaitingMessages: t.WaitingMessages,
 		},
 		LagRecords: t.LagRecords, StateBytes: t.StateBytes, Skew: t.Skew,
 		Inputs: convert(t.Inputs, func(in *apiv1.AppInput) app.Input {

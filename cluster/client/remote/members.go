@@ -35,7 +35,9 @@ func (t *transport) ClusterState(ctx context.Context) (client.ClusterState, erro
 
 func degradedEntries(from []*apiv1.DegradedEntry) (all []app.DegradedEntry) {
 	for _, e := range from {
-		all = append(all, app.DegradedEntry{Kind: e.Kind, Name: e.Name, Degraded: degraded(e.Degraded), Failed: e.Failed})
+		all = append(all, app.DegradedEntry{
+			Kind: e.Kind, Name: e.Name, Degraded: degraded(e.Degraded), Failed: e.Failed, BlockedActors: e.BlockedActors,
+		})
 	}
 	return all
 }

@@ -31,8 +31,7 @@ func (s *apps) ListApps(ctx context.Context, _ *apiv1.ListAppsRequest) (*apiv1.L
 		out.Apps = append(out.Apps, &apiv1.ListedApp{
 			Name: a.Name, State: a.State, Tasks: int32(a.Tasks), Running: int32(a.Running), Failed: int32(a.Failed),
 			CpuSeconds: a.Usage.CPUSeconds, MemoryBytes: a.Usage.MemoryBytes, DiskBytes: a.Usage.DiskBytes, Degraded: degraded(a.Degraded),
-			Workers: appWorkers(a.Workers),
-			Job:     appJob(a.Job),
+			Workers: appWorkers(a.Workers), Job: appJob(a.Job), BlockedActors: a.BlockedActors,
 		})
 	}
 	return out, nil
@@ -84,7 +83,7 @@ func appTask(t app.TaskDetail) *apiv1.AppTask {
 		Topic: t.Topic, Partition: int32(t.Partition), Offset: int64(t.Offset), LagRecords: t.LagRecords,
 		StateBytes: t.StateBytes, Late: t.Late, Skipped: t.Skipped, Clock: appClock(t.Clock),
 		MemberId: uint64(t.Member), MovesTo: uint64(t.MovesTo), Unmatched: t.Unmatched, Misplaced: t.Misplaced,
-		Load: appLoad(t.Load), Skew: t.Skew,
+		Load: appLoad(t.Load), Skew: t.Skew, BlockedActors: t.BlockedActors, WaitingMessages: t.WaitingMessages,
 	}
 	for _, e := range t.LastErrors {
 		out.LastErrors = append(out.LastErrors, &apiv1.AppTaskError{

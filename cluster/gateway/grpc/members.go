@@ -61,7 +61,9 @@ func (s *members) DescribeState(ctx context.Context, _ *apiv1.DescribeStateReque
 	if s.d.o.Degraded != nil {
 		waits(ctx)
 		for _, e := range s.d.o.Degraded(ctx) {
-			out.Degraded = append(out.Degraded, &apiv1.DegradedEntry{Kind: e.Kind, Name: e.Name, Degraded: degraded(e.Degraded), Failed: e.Failed})
+			out.Degraded = append(out.Degraded, &apiv1.DegradedEntry{
+				Kind: e.Kind, Name: e.Name, Degraded: degraded(e.Degraded), Failed: e.Failed, BlockedActors: e.BlockedActors,
+			})
 		}
 	}
 	out.Checks = append(out.Checks, s.d.workerChecks(ctx)...)

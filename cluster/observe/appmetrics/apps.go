@@ -35,10 +35,15 @@ var (
 	taskBackpressure = describe("millstream_task_backpressure_ratio",
 		"Share of the last half minute in which a task could take no record, with the main cause; omitted if 0.", "app", "task", "cause")
 
+	taskBlocked = describe("millstream_task_blocked_actors", "Actors that wait at a failed message; omitted while no message waits.",
+		"app", "task")
+	taskWaiting = describe("millstream_task_waiting_messages",
+		"Messages that wait in the store for actors that are blocked or catching up; omitted if 0.", "app", "task")
+
 	// Collected lists the metrics of CollectApps and CollectStates.
 	Collected = []*prometheus.Desc{
 		appCPU, appMemory, appDisk, appInput, appOutput, appNodeIn, appNodeOut, appDegraded, taskWatermark, taskHeld,
-		taskBusy, taskBackpressure, stateMemory, stateOpen, stateIdle,
+		taskBusy, taskBackpressure, taskBlocked, taskWaiting, stateMemory, stateOpen, stateIdle,
 	}
 )
 
@@ -125,6 +130,10 @@ func loads(s series.Sink, reports []app.Report) {
 			s.Gauge(taskBusy, t.Load.Busy, r.Name, t.Task)
 			if t.Load.Backpressure > 0 {
 				s.Gauge(taskBackpressure, t.Load.Backpressure, r.Name, t.Task, t.Load.Cause)
+			}
+			if t.WaitingMessages > 0 {
+				s.Gauge(taskBlocked, float64(t.BlockedActors), r.Name, t.Task)
+				s.Gauge(taskWaiting, float64(t.WaitingMessages), r.Name, t.Task)
 			}
 		}
 	}

@@ -80,7 +80,7 @@ func (c *Core) Step(s Sample) *State {
 	c.addMembers(is, s, leads)
 	groups := c.addGroups(is, leaving, reporting)
 	c.addApps(is, s.Apps, reporting, groups)
-	addWorkers(is, reporting)
+	addBlockedActors(is, reporting, addWorkers(is, reporting))
 	addConnectors(is, reporting)
 	c.addDelays(is, groups)
 	addClients(is, reporting)

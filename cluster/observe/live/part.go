@@ -69,6 +69,8 @@ type AppPart struct {
 	Operators   []OperatorPart `json:"operators,omitempty"`
 	Job         *JobPart       `json:"job,omitempty"`
 	Degraded    app.Degraded   `json:"degraded,omitzero"`
+
+	BlockedActors int64 `json:"blocked_actors,omitempty"`
 }
 
 // TopicPart is how many records tasks have read from a topic, or written to it.

@@ -7,8 +7,9 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 )
 
-// addWorkers adds the state, CPU and memory of workers to their applications, and their problems to the health notes.
-func addWorkers(is *State, reporting []*rates) {
+// addWorkers adds the state, CPU and memory of workers to their applications, and their problems to the health notes. It
+// returns those applications.
+func addWorkers(is *State, reporting []*rates) map[string]app.NodeWorkers {
 	sums := map[string]app.NodeWorkers{}
 	for _, r := range reporting {
 		for _, part := range r.part.Workers {
@@ -30,5 +31,25 @@ func addWorkers(is *State, reporting []*rates) {
 		if problem := sum.Problem(); problem != "" {
 			is.Health.Notes = append(is.Health.Notes, "application "+name+": "+problem)
 		}
+	}
+	return sums
+}
+
+// addBlockedActors does the same for the blocked actors of all other applications.
+func addBlockedActors(is *State, reporting []*rates, ofWorkers map[string]app.NodeWorkers) {
+	sums := map[string]int64{}
+	for _, r := range reporting {
+		for _, part := range r.part.Apps {
+			if _, reported := ofWorkers[part.Name]; part.BlockedActors > 0 && !reported {
+				sums[part.Name] += part.BlockedActors
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(sums)) {
+		if a := is.Apps[name]; a.State == appRunning {
+			a.State = app.Failed
+			is.Apps[name] = a
+		}
+		is.Health.Notes = append(is.Health.Notes, "application "+name+": "+app.BlockedText(sums[name]))
 	}
 }

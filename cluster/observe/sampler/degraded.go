@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -15,11 +16,15 @@ const degradedReport = "degraded"
 // degradedHere lists the applications and the tasks of connectors that have lately dropped records on this node, and failed jobs.
 func (l *Sampler) degradedHere() (all []app.DegradedEntry) {
 	for _, r := range l.c.Apps() {
-		all = append(all, app.DegradedEntry{Kind: app.KindApplication, Name: r.Name, Degraded: r.Degraded.Public()})
+		all = append(all, app.DegradedEntry{
+			Kind: app.KindApplication, Name: r.Name, Degraded: r.Degraded.Public(), BlockedActors: host.BlockedActors(r.Tasks),
+		})
 	}
 	for _, j := range l.c.Jobs() {
 		failed := j.Job.State == app.Failed || slices.ContainsFunc(j.Tasks, func(t app.Task) bool { return t.State == app.TaskFailed })
-		all = append(all, app.DegradedEntry{Kind: app.KindApplication, Name: j.Name, Degraded: j.Degraded.Public(), Failed: failed})
+		all = append(all, app.DegradedEntry{
+			Kind: app.KindApplication, Name: j.Name, Degraded: j.Degraded.Public(), Failed: failed, BlockedActors: host.BlockedActors(j.Tasks),
+		})
 	}
 	if l.c.Connect != nil {
 		for _, c := range l.c.Connect.Here() {
@@ -28,7 +33,7 @@ func (l *Sampler) degradedHere() (all []app.DegradedEntry) {
 			}
 		}
 	}
-	return slices.DeleteFunc(all, func(e app.DegradedEntry) bool { return !e.Degraded.Any() && !e.Failed })
+	return slices.DeleteFunc(all, func(e app.DegradedEntry) bool { return !e.Degraded.Any() && !e.Failed && e.BlockedActors == 0 })
 }
 
 // Degraded sums what the responding nodes have dropped lately, by kind and name. It returns nil before Start.
@@ -51,6 +56,7 @@ func (l *Sampler) Degraded(ctx context.Context) (sums []app.DegradedEntry) {
 	for _, e := range all {
 		if n := len(sums); n > 0 && byName(sums[n-1], e) == 0 {
 			sums[n-1].Degraded = sums[n-1].Degraded.Plus(e.Degraded)
+			sums[n-1].BlockedActors += e.BlockedActors
 		} else {
 			sums = append(sums, e)
 		}

@@ -120,7 +120,7 @@ func (l *Sampler) appPart(r app.Report) live.AppPart {
 		if r.Job == nil && t.Member != 0 && t.Member != l.c.Self {
 			continue
 		}
-		a.Tasks++
+		a.Tasks, a.BlockedActors = a.Tasks+1, a.BlockedActors+t.BlockedActors
 		switch t.State {
 		case app.TaskRunning, app.TaskPaused:
 			a.Running++

@@ -62,8 +62,9 @@ var (
 // Transfers is the topology.
 func Transfers() (*topology.Topology, error) {
 	b := topology.NewBuilder(app)
-	actor.Define(b, Account, book, actor.Partitions(partitions))
-	transfers := actor.Define(b, Transfer, command, actor.Partitions(partitions), actor.SendsTo(Account), actor.Emits(Statuses))
+	actor.Define(b, Account, book, actor.Partitions(partitions), actor.FailCalls(), actor.BlockOnError())
+	transfers := actor.Define(b, Transfer, command, actor.Partitions(partitions), actor.FailCalls(), actor.BlockOnError(),
+		actor.SendsTo(Account), actor.Emits(Statuses))
 	actor.OnReply(transfers, Account, withdrawn)
 	return b.Build()
 }

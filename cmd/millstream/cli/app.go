@@ -57,6 +57,9 @@ func (s *shell) appList(c *urfave.Context) error {
 				fmt.Sprintf("%.2fs", a.Usage.CPUSeconds), smallVolume(a.Usage.MemoryBytes), smallVolume(a.Usage.DiskBytes),
 				orDash(a.Degraded.Public().String()), runsOn(a.Job, a.Workers),
 			})
+			if a.BlockedActors > 0 {
+				s.notef("%s: %s: millstream app describe %[1]s", printable(a.Name), app.BlockedText(a.BlockedActors))
+			}
 		}
 		return s.show(c.String("output"), l)
 	})

@@ -70,7 +70,7 @@ func (s *shell) showApp(d app.Description, g plan.GraphJSON) error {
 	for _, t := range d.Tasks {
 		late, skipped, unmatched, misplaced = late+t.Late, skipped+t.Skipped, unmatched+t.Unmatched, misplaced+t.Misplaced
 	}
-	more := jobLines(d.Job) + workersSummary(d.Workers)
+	more := jobLines(d.Job) + workersSummary(d.Workers) + blockedLines(d)
 	if unmatched > 0 {
 		more += fmt.Sprintf("unmatched   %s found no row in a join\n", count(unmatched, "record"))
 	}
@@ -108,6 +108,23 @@ func (s *shell) showApp(d app.Description, g plan.GraphJSON) error {
 		_, err = fmt.Fprint(s.Stdout, workerFailures(d))
 	}
 	return err
+}
+
+// blockedLines is what blocked actors add to the head of a description. An application of workers has counted them as its problem.
+func blockedLines(d app.Description) string {
+	var actors, messages int64
+	for _, t := range d.Tasks {
+		actors, messages = actors+t.BlockedActors, messages+t.WaitingMessages
+	}
+	var lines [][2]string
+	if actors > 0 && d.Workers == nil {
+		lines = append(lines, [2]string{"problem", app.BlockedText(actors)},
+			[2]string{"try", "start a fixed version, or: millstream app skip " + d.Name + " RECORD --execute"})
+	}
+	if messages > 0 {
+		lines = append(lines, [2]string{"waiting", count(messages, "message") + " for actors that are blocked or catching up"})
+	}
+	return labelledLines(lines)
 }
 
 // timesListing shows the watermarks, which record has moved each there and which input holds it back, and what operators have let pass.

@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	urfave "github.com/urfave/cli/v2"
 
+	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/health"
@@ -56,6 +58,14 @@ func healthOf(s client.ClusterState) []check {
 			e.add(check{
 				Check: "job", State: checkWarn, Says: "job " + name + " has failed, or has failed tasks", Mend: "millstream app describe " + name,
 				advisory: true,
+			})
+		}
+		subject := "application " + printable(d.Name) + ": "
+		isNamed := slices.ContainsFunc(e.checks, func(c check) bool { return c.Check == "workers" && strings.HasPrefix(c.Says, subject) })
+		if d.BlockedActors > 0 && !isNamed {
+			e.add(check{
+				Check: "actors", State: checkWarn, Says: subject + app.BlockedText(d.BlockedActors), advisory: true,
+				Mend: "millstream app describe " + printable(d.Name),
 			})
 		}
 		if !d.Degraded.Any() {

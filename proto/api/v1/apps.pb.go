@@ -120,7 +120,9 @@ type ListedApp struct {
 	// Only for an application of workers, whose state may also be waiting or failed.
 	Workers *AppWorkers `protobuf:"bytes,20,opt,name=workers,proto3" json:"workers,omitempty"`
 	// Absent if it runs on the nodes.
-	Job           *AppJob `protobuf:"bytes,21,opt,name=job,proto3" json:"job,omitempty"`
+	Job *AppJob `protobuf:"bytes,21,opt,name=job,proto3" json:"job,omitempty"`
+	// Actors that are blocked by a failed message. The state is failed then, unless it is paused.
+	BlockedActors int64 `protobuf:"varint,22,opt,name=blocked_actors,json=blockedActors,proto3" json:"blocked_actors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -230,6 +232,13 @@ func (x *ListedApp) GetJob() *AppJob {
 		return x.Job
 	}
 	return nil
+}
+
+func (x *ListedApp) GetBlockedActors() int64 {
+	if x != nil {
+		return x.BlockedActors
+	}
+	return 0
 }
 
 // Degraded says that records were dropped, skipped or written as dead letters within the last hour. It is absent where none was.
@@ -867,9 +876,13 @@ type AppTask struct {
 	// Its recent records plus its lag, divided by the mean of its sub-topology's tasks.
 	Skew float64 `protobuf:"fixed64,23,opt,name=skew,proto3" json:"skew,omitempty"`
 	// On its current host, newest first.
-	LastErrors    []*AppTaskError `protobuf:"bytes,24,rep,name=last_errors,json=lastErrors,proto3" json:"last_errors,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	LastErrors []*AppTaskError `protobuf:"bytes,24,rep,name=last_errors,json=lastErrors,proto3" json:"last_errors,omitempty"`
+	// Actors that are blocked by a failed message.
+	BlockedActors int64 `protobuf:"varint,25,opt,name=blocked_actors,json=blockedActors,proto3" json:"blocked_actors,omitempty"`
+	// Messages that wait in the store for them, or for actors that are catching up.
+	WaitingMessages int64 `protobuf:"varint,26,opt,name=waiting_messages,json=waitingMessages,proto3" json:"waiting_messages,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *AppTask) Reset() {
@@ -1068,6 +1081,20 @@ func (x *AppTask) GetLastErrors() []*AppTaskError {
 		return x.LastErrors
 	}
 	return nil
+}
+
+func (x *AppTask) GetBlockedActors() int64 {
+	if x != nil {
+		return x.BlockedActors
+	}
+	return 0
+}
+
+func (x *AppTask) GetWaitingMessages() int64 {
+	if x != nil {
+		return x.WaitingMessages
+	}
+	return 0
 }
 
 // AppJob describes an application that runs in processes of its own. The member ids of its tasks and hosts are ids of instances.
@@ -3285,7 +3312,7 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\x17proto/api/v1/apps.proto\x12\x11millstream.api.v1\"\x11\n" +
 	"\x0fListAppsRequest\"D\n" +
 	"\x10ListAppsResponse\x120\n" +
-	"\x04apps\x18\x01 \x03(\v2\x1c.millstream.api.v1.ListedAppR\x04apps\"\xff\x02\n" +
+	"\x04apps\x18\x01 \x03(\v2\x1c.millstream.api.v1.ListedAppR\x04apps\"\xa6\x03\n" +
 	"\tListedApp\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
@@ -3299,7 +3326,8 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"disk_bytes\x18\b \x01(\x03R\tdiskBytes\x127\n" +
 	"\bdegraded\x18\t \x01(\v2\x1b.millstream.api.v1.DegradedR\bdegraded\x127\n" +
 	"\aworkers\x18\x14 \x01(\v2\x1d.millstream.api.v1.AppWorkersR\aworkers\x12+\n" +
-	"\x03job\x18\x15 \x01(\v2\x19.millstream.api.v1.AppJobR\x03job\"\x85\x01\n" +
+	"\x03job\x18\x15 \x01(\v2\x19.millstream.api.v1.AppJobR\x03job\x12%\n" +
+	"\x0eblocked_actors\x18\x16 \x01(\x03R\rblockedActors\"\x85\x01\n" +
 	"\bDegraded\x12\x18\n" +
 	"\arecords\x18\x01 \x01(\x03R\arecords\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x16\n" +
@@ -3353,7 +3381,7 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\x05bytes\x18\v \x01(\x03R\x05bytes\x12\x1a\n" +
 	"\bcalendar\x18\f \x01(\tR\bcalendar\x12\x18\n" +
 	"\asliding\x18\r \x01(\bR\asliding\x12\x15\n" +
-	"\x06gap_ms\x18\x0e \x01(\x03R\x05gapMs\"\xaa\x06\n" +
+	"\x06gap_ms\x18\x0e \x01(\x03R\x05gapMs\"\xfc\x06\n" +
 	"\aAppTask\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
@@ -3382,7 +3410,9 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\x04load\x18\x16 \x01(\v2\x1a.millstream.api.v1.AppLoadR\x04load\x12\x12\n" +
 	"\x04skew\x18\x17 \x01(\x01R\x04skew\x12@\n" +
 	"\vlast_errors\x18\x18 \x03(\v2\x1f.millstream.api.v1.AppTaskErrorR\n" +
-	"lastErrors\"Y\n" +
+	"lastErrors\x12%\n" +
+	"\x0eblocked_actors\x18\x19 \x01(\x03R\rblockedActors\x12)\n" +
+	"\x10waiting_messages\x18\x1a \x01(\x03R\x0fwaitingMessages\"Y\n" +
 	"\x06AppJob\x12\x1c\n" +
 	"\tinstances\x18\x01 \x01(\x05R\tinstances\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1b\n" +

@@ -626,7 +626,9 @@ type DegradedEntry struct {
 	Name     string    `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Degraded *Degraded `protobuf:"bytes,3,opt,name=degraded,proto3" json:"degraded,omitempty"`
 	// It is a job that has failed, or has failed tasks.
-	Failed        bool `protobuf:"varint,4,opt,name=failed,proto3" json:"failed,omitempty"`
+	Failed bool `protobuf:"varint,4,opt,name=failed,proto3" json:"failed,omitempty"`
+	// Actors of the application that are blocked by a failed message.
+	BlockedActors int64 `protobuf:"varint,5,opt,name=blocked_actors,json=blockedActors,proto3" json:"blocked_actors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -687,6 +689,13 @@ func (x *DegradedEntry) GetFailed() bool {
 		return x.Failed
 	}
 	return false
+}
+
+func (x *DegradedEntry) GetBlockedActors() int64 {
+	if x != nil {
+		return x.BlockedActors
+	}
+	return 0
 }
 
 type MemberState struct {
@@ -2056,12 +2065,13 @@ const file_proto_api_v1_members_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05level\x18\x02 \x01(\x05R\x05level\x12\x12\n" +
 	"\x04says\x18\x03 \x01(\tR\x04says\x12\x16\n" +
-	"\x06remedy\x18\x04 \x01(\tR\x06remedy\"\x88\x01\n" +
+	"\x06remedy\x18\x04 \x01(\tR\x06remedy\"\xaf\x01\n" +
 	"\rDegradedEntry\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x127\n" +
 	"\bdegraded\x18\x03 \x01(\v2\x1b.millstream.api.v1.DegradedR\bdegraded\x12\x16\n" +
-	"\x06failed\x18\x04 \x01(\bR\x06failed\"\xdf\x03\n" +
+	"\x06failed\x18\x04 \x01(\bR\x06failed\x12%\n" +
+	"\x0eblocked_actors\x18\x05 \x01(\x03R\rblockedActors\"\xdf\x03\n" +
 	"\vMemberState\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\x04R\bmemberId\x12#\n" +
 	"\rkafka_address\x18\x02 \x01(\tR\fkafkaAddress\x12!\n" +

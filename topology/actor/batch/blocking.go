@@ -12,7 +12,6 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/actor/call"
 	"github.com/millstream-io/millstream/topology/actor/mailbox"
-	"github.com/millstream-io/millstream/topology/task"
 )
 
 const (
@@ -51,7 +50,7 @@ func (b *backlog) block(q *queue, cause error) error {
 		return err
 	}
 	why := b.failureOf(&q.messages[0].Message, cause)
-	b.o.rt.Contained(b.o.plan.Node, task.ActorBlocked, withOrigin(&q.messages[0].Message, cause))
+	b.o.rt.Contained(b.o.plan.Node, true, withOrigin(&q.messages[0].Message, cause))
 	if err := b.tellWaitingCallers(q, why); err != nil {
 		return err
 	}

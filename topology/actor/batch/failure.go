@@ -9,7 +9,6 @@ import (
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology/actor/mailbox"
 	"github.com/millstream-io/millstream/topology/plan"
-	"github.com/millstream-io/millstream/topology/task"
 )
 
 var (
@@ -58,7 +57,7 @@ func (o *operator) failsCall(m *Message, cause error) bool {
 
 func (o *operator) failCall(m *Message, cause error) error {
 	o.rt.CountSkipped(o.plan.Node, plan.WhyFailedCall)
-	o.rt.Contained(o.plan.Node, task.CallFailed, cause)
+	o.rt.Contained(o.plan.Node, false, cause)
 	if o.CallFailed != nil {
 		o.CallFailed(mailbox.Position{Topic: o.plan.Source.Topic, Partition: o.rt.Partition(), Offset: m.Offset}, &m.Message, cause)
 	}

@@ -20,7 +20,7 @@ type taskRuntime interface {
 	DeadLetter(s plan.Stage, n *plan.Node, why error) error
 
 	MayStoreWaiting() bool
-	Contained(n *plan.Node, outcome string, why error)
+	Contained(n *plan.Node, blocks bool, why error)
 	ReportBlocked(actors, messages int64)
 
 	Rejection(at record.Offset, topic string, r *record.Record) error

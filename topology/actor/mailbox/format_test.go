@@ -3,6 +3,7 @@ package mailbox
 import (
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"reflect"
 	"strings"
@@ -35,7 +36,11 @@ func codecOf[T any](decode func([]byte) (T, error), encode func(T, []byte) []byt
 
 var someTimers = []PendingTimer{{"t", 3}}
 
-// samples are the bytes of version 1. They must never change.
+const storedFailure = `{"id":"i","offset":7,"number":1,"since_ms":3,"summary":"s","version":"v","type":"t","text":"x","traceback":"b",` +
+	`"message":{"offset":7,"kind":3,"time_ms":2,"payload":"cA==","bytes":1,"user":"u","source":"t/0@1","from_type":"f","from_id":"g",` +
+	`"timer":"n"}}`
+
+// samples are the bytes of versions 1 and 2. They must never change.
 var samples = []struct {
 	hex   string
 	value any
@@ -61,6 +66,15 @@ var samples = []struct {
 		record.Record{TimestampMs: 3, Key: []byte("i"), Headers: []record.Header{{Key: "h", Value: []byte{}}}},
 		codecOf(DecodeUnfinished, func(r record.Record, b []byte) []byte { return AppendUnfinished(b, &r) })},
 	{"0000000000000000 02 08 06", Info{Partitions: 4, Hops: 3}, codecOf(DecodeInfo, Info.Append)},
+	{"0000000000000000 04 08 06", Info{Partitions: 4, Hops: 3, HasWaiting: true}, codecOf(DecodeInfo, Info.Append)},
+	{"0000000000000000 0e 04 06", Parked{From: 7, Waiting: 2, Blocked: true, Stored: true}, codecOf(DecodeParked, Parked.Append)},
+	{"0000000000000000 0e 04 0c", Parked{From: 7, Waiting: 2, Stored: true, Skip: true}, codecOf(DecodeParked, Parked.Append)},
+	{"0000000000000000 02 04 06 08 0a", Tally{Blocked: 1, Resumed: 2, Stored: 3, Waiting: 4, Blocks: 5}, codecOf(DecodeTally, Tally.Append)},
+	{"0000000000000000" + hex.EncodeToString([]byte(storedFailure)), Failure{
+		ID: "i", Offset: 7, Number: 1, SinceMs: 3, Summary: "s", Version: "v", Type: "t", Text: "x", Traceback: "b", Message: Excerpt{
+			Offset: 7, Kind: Input, TimeMs: 2, Payload: []byte("p"), Bytes: 1, User: "u", Source: "t/0@1", FromType: "f", FromID: "g", Timer: "n",
+		},
+	}, codecOf(DecodeFailure, func(f Failure, b []byte) []byte { return f.Append(b) })},
 }
 
 func fromHex(t testing.TB, text string) []byte {
@@ -89,6 +103,11 @@ func TestFormatsStay(t *testing.T) {
 	}
 	if keys := string(TimersKey("i")) + string(RequestKey(&Message{ID: "i", User: "u", RequestID: "r"})); keys != "air\x02i\x02u\x02r" {
 		t.Errorf("keys are %q", keys)
+	}
+	keys := fmt.Sprintf("%x %x %x %x %x", ParkedKey("i"), Parked{From: 7}.IndexKey("i"), Parked{From: 7, Blocked: true}.IndexKey("i"),
+		TallyKey(), WaitingKey("i", 7))
+	if keys != "6269 64000000000000000769 66000000000000000769 73 7702690000000000000007" {
+		t.Errorf("the keys of parked actors are %s", keys)
 	}
 }
 

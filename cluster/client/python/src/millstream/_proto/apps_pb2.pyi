@@ -16,7 +16,7 @@ class ListAppsResponse(_message.Message):
     def __init__(self, apps: _Optional[_Iterable[_Union[ListedApp, _Mapping]]] = ...) -> None: ...
 
 class ListedApp(_message.Message):
-    __slots__ = ("name", "state", "tasks", "running", "failed", "cpu_seconds", "memory_bytes", "disk_bytes", "degraded", "workers", "job")
+    __slots__ = ("name", "state", "tasks", "running", "failed", "cpu_seconds", "memory_bytes", "disk_bytes", "degraded", "workers", "job", "blocked_actors")
     NAME_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
     TASKS_FIELD_NUMBER: _ClassVar[int]
@@ -28,6 +28,7 @@ class ListedApp(_message.Message):
     DEGRADED_FIELD_NUMBER: _ClassVar[int]
     WORKERS_FIELD_NUMBER: _ClassVar[int]
     JOB_FIELD_NUMBER: _ClassVar[int]
+    BLOCKED_ACTORS_FIELD_NUMBER: _ClassVar[int]
     name: str
     state: str
     tasks: int
@@ -39,7 +40,8 @@ class ListedApp(_message.Message):
     degraded: Degraded
     workers: AppWorkers
     job: AppJob
-    def __init__(self, name: _Optional[str] = ..., state: _Optional[str] = ..., tasks: _Optional[int] = ..., running: _Optional[int] = ..., failed: _Optional[int] = ..., cpu_seconds: _Optional[float] = ..., memory_bytes: _Optional[int] = ..., disk_bytes: _Optional[int] = ..., degraded: _Optional[_Union[Degraded, _Mapping]] = ..., workers: _Optional[_Union[AppWorkers, _Mapping]] = ..., job: _Optional[_Union[AppJob, _Mapping]] = ...) -> None: ...
+    blocked_actors: int
+    def __init__(self, name: _Optional[str] = ..., state: _Optional[str] = ..., tasks: _Optional[int] = ..., running: _Optional[int] = ..., failed: _Optional[int] = ..., cpu_seconds: _Optional[float] = ..., memory_bytes: _Optional[int] = ..., disk_bytes: _Optional[int] = ..., degraded: _Optional[_Union[Degraded, _Mapping]] = ..., workers: _Optional[_Union[AppWorkers, _Mapping]] = ..., job: _Optional[_Union[AppJob, _Mapping]] = ..., blocked_actors: _Optional[int] = ...) -> None: ...
 
 class Degraded(_message.Message):
     __slots__ = ("records", "reason", "detail", "at_ms", "warnings")
@@ -154,7 +156,7 @@ class AppStore(_message.Message):
     def __init__(self, name: _Optional[str] = ..., kind: _Optional[str] = ..., subtopology: _Optional[int] = ..., key_format: _Optional[str] = ..., value_format: _Optional[str] = ..., in_memory: bool = ..., changelog: _Optional[str] = ..., window_ms: _Optional[int] = ..., retention_ms: _Optional[int] = ..., rows: _Optional[int] = ..., bytes: _Optional[int] = ..., calendar: _Optional[str] = ..., sliding: bool = ..., gap_ms: _Optional[int] = ...) -> None: ...
 
 class AppTask(_message.Message):
-    __slots__ = ("task", "state", "epoch", "restarts", "restoring", "error", "topic", "partition", "offset", "lag_records", "state_bytes", "inputs", "late", "skipped", "passed", "clock", "member_id", "moves_to", "standbys", "unmatched", "misplaced", "load", "skew", "last_errors")
+    __slots__ = ("task", "state", "epoch", "restarts", "restoring", "error", "topic", "partition", "offset", "lag_records", "state_bytes", "inputs", "late", "skipped", "passed", "clock", "member_id", "moves_to", "standbys", "unmatched", "misplaced", "load", "skew", "last_errors", "blocked_actors", "waiting_messages")
     TASK_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
     EPOCH_FIELD_NUMBER: _ClassVar[int]
@@ -179,6 +181,8 @@ class AppTask(_message.Message):
     LOAD_FIELD_NUMBER: _ClassVar[int]
     SKEW_FIELD_NUMBER: _ClassVar[int]
     LAST_ERRORS_FIELD_NUMBER: _ClassVar[int]
+    BLOCKED_ACTORS_FIELD_NUMBER: _ClassVar[int]
+    WAITING_MESSAGES_FIELD_NUMBER: _ClassVar[int]
     task: str
     state: str
     epoch: int
@@ -203,7 +207,9 @@ class AppTask(_message.Message):
     load: AppLoad
     skew: float
     last_errors: _containers.RepeatedCompositeFieldContainer[AppTaskError]
-    def __init__(self, task: _Optional[str] = ..., state: _Optional[str] = ..., epoch: _Optional[int] = ..., restarts: _Optional[int] = ..., restoring: _Optional[_Iterable[_Union[AppRestoring, _Mapping]]] = ..., error: _Optional[str] = ..., topic: _Optional[str] = ..., partition: _Optional[int] = ..., offset: _Optional[int] = ..., lag_records: _Optional[int] = ..., state_bytes: _Optional[int] = ..., inputs: _Optional[_Iterable[_Union[AppInput, _Mapping]]] = ..., late: _Optional[int] = ..., skipped: _Optional[int] = ..., passed: _Optional[_Iterable[_Union[AppPassed, _Mapping]]] = ..., clock: _Optional[_Union[AppClock, _Mapping]] = ..., member_id: _Optional[int] = ..., moves_to: _Optional[int] = ..., standbys: _Optional[_Iterable[int]] = ..., unmatched: _Optional[int] = ..., misplaced: _Optional[int] = ..., load: _Optional[_Union[AppLoad, _Mapping]] = ..., skew: _Optional[float] = ..., last_errors: _Optional[_Iterable[_Union[AppTaskError, _Mapping]]] = ...) -> None: ...
+    blocked_actors: int
+    waiting_messages: int
+    def __init__(self, task: _Optional[str] = ..., state: _Optional[str] = ..., epoch: _Optional[int] = ..., restarts: _Optional[int] = ..., restoring: _Optional[_Iterable[_Union[AppRestoring, _Mapping]]] = ..., error: _Optional[str] = ..., topic: _Optional[str] = ..., partition: _Optional[int] = ..., offset: _Optional[int] = ..., lag_records: _Optional[int] = ..., state_bytes: _Optional[int] = ..., inputs: _Optional[_Iterable[_Union[AppInput, _Mapping]]] = ..., late: _Optional[int] = ..., skipped: _Optional[int] = ..., passed: _Optional[_Iterable[_Union[AppPassed, _Mapping]]] = ..., clock: _Optional[_Union[AppClock, _Mapping]] = ..., member_id: _Optional[int] = ..., moves_to: _Optional[int] = ..., standbys: _Optional[_Iterable[int]] = ..., unmatched: _Optional[int] = ..., misplaced: _Optional[int] = ..., load: _Optional[_Union[AppLoad, _Mapping]] = ..., skew: _Optional[float] = ..., last_errors: _Optional[_Iterable[_Union[AppTaskError, _Mapping]]] = ..., blocked_actors: _Optional[int] = ..., waiting_messages: _Optional[int] = ...) -> None: ...
 
 class AppJob(_message.Message):
     __slots__ = ("instances", "error", "failed_ms")

@@ -90,7 +90,7 @@ class WorkerRegister(_message.Message):
     def __init__(self, app: _Optional[str] = ..., version: _Optional[str] = ..., types: _Optional[_Iterable[_Union[WorkerActorType, _Mapping]]] = ..., worker_name: _Optional[str] = ..., runtime: _Optional[str] = ..., max_in_flight: _Optional[int] = ..., reconnect: bool = ..., rollback: bool = ..., dropped_types: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class WorkerActorType(_message.Message):
-    __slots__ = ("name", "inputs", "outputs", "state_format", "expire_after_ms", "on_error", "attempts", "timeout_ms", "max_batch", "partitions")
+    __slots__ = ("name", "inputs", "outputs", "state_format", "expire_after_ms", "on_error", "attempts", "timeout_ms", "max_batch", "partitions", "fail_calls")
     NAME_FIELD_NUMBER: _ClassVar[int]
     INPUTS_FIELD_NUMBER: _ClassVar[int]
     OUTPUTS_FIELD_NUMBER: _ClassVar[int]
@@ -101,6 +101,7 @@ class WorkerActorType(_message.Message):
     TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
     MAX_BATCH_FIELD_NUMBER: _ClassVar[int]
     PARTITIONS_FIELD_NUMBER: _ClassVar[int]
+    FAIL_CALLS_FIELD_NUMBER: _ClassVar[int]
     name: str
     inputs: _containers.RepeatedScalarFieldContainer[str]
     outputs: _containers.RepeatedScalarFieldContainer[str]
@@ -111,7 +112,8 @@ class WorkerActorType(_message.Message):
     timeout_ms: int
     max_batch: int
     partitions: int
-    def __init__(self, name: _Optional[str] = ..., inputs: _Optional[_Iterable[str]] = ..., outputs: _Optional[_Iterable[str]] = ..., state_format: _Optional[str] = ..., expire_after_ms: _Optional[int] = ..., on_error: _Optional[_Union[WorkerErrorPolicy, str]] = ..., attempts: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., max_batch: _Optional[int] = ..., partitions: _Optional[int] = ...) -> None: ...
+    fail_calls: bool
+    def __init__(self, name: _Optional[str] = ..., inputs: _Optional[_Iterable[str]] = ..., outputs: _Optional[_Iterable[str]] = ..., state_format: _Optional[str] = ..., expire_after_ms: _Optional[int] = ..., on_error: _Optional[_Union[WorkerErrorPolicy, str]] = ..., attempts: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., max_batch: _Optional[int] = ..., partitions: _Optional[int] = ..., fail_calls: bool = ...) -> None: ...
 
 class WorkerRegistered(_message.Message):
     __slots__ = ("node_id", "addresses", "heartbeat_interval_ms", "session_timeout_ms", "limits")
