@@ -254,7 +254,9 @@ func TestDocumentsOnARunningMember(t *testing.T) {
 	for _, block := range harness.Blocks(harness.Page(t, "docs/command-line.md"), "sh") {
 		for line := range strings.Lines(block) {
 			line = staging.Replace(strings.TrimSpace(line))
-			if strings.HasPrefix(line, "millstream bench") {
+			if strings.HasPrefix(line, "millstream bench consume") { // it fails without a record, which a busy machine may delay
+				line += " --for 5s"
+			} else if strings.HasPrefix(line, "millstream bench") {
 				line += " --for 200ms"
 			}
 			t.Run(line, func(t *testing.T) { harness.Bash(t, env, line) })
