@@ -61,10 +61,7 @@ func (p *pruning) beforeLosses(of backup.Summary, m *Manifest) (ids []string) {
 	earlier := slices.DeleteFunc(slices.Clone(p.all), func(s backup.Summary) bool { return s.ID == of.ID || !p.lineages.descends(of, s) })
 	recorded := meta.Losses(m.Table)
 	for _, l := range slices.Concat(OpenLosses(recorded), m.PendingLosses) {
-		name := unique.Make(l.Topic)
-		ids = append(ids, lastBefore(earlier, l.TimeMs, nil)...)
-		// A topic is deleted before it is restored, and a backup in between lacks it.
-		ids = append(ids, lastBefore(earlier, l.TimeMs, func(id string) bool { return slices.Contains(p.coverage[id].topics, name) })...)
+		ids = slices.Concat(ids, lastBefore(earlier, l.TimeMs), p.withTopicBefore(earlier, l))
 	}
 	for _, l := range recorded {
 		for _, s := range earlier {
@@ -77,7 +74,7 @@ func (p *pruning) beforeLosses(of backup.Summary, m *Manifest) (ids []string) {
 		for _, s := range slices.Backward(earlier) {
 			if c := p.coverage[s.ID]; !slices.Contains(c.absent, node) {
 				if c.lossesMayWait { // s stays even if it cannot be restored, since it names the node's losses
-					ids = append(append(ids, s.ID), lastBefore(earlier, s.Time.UnixMilli()+1, nil)...)
+					ids = append(append(ids, s.ID), lastBefore(earlier, s.Time.UnixMilli()+1)...)
 				}
 				break
 			}
@@ -87,16 +84,38 @@ func (p *pruning) beforeLosses(of backup.Summary, m *Manifest) (ids []string) {
 	return slices.Clone(slices.Compact(ids))
 }
 
-// lastBefore returns the last restorable backup before a time, and the last complete one. all is sorted by age. counts may be nil.
-func lastBefore(all []backup.Summary, timeMs int64, counts func(id string) bool) (ids []string) {
+// lastBefore returns the last restorable backup before a time, and the last complete one. all is sorted by age.
+func lastBefore(all []backup.Summary, timeMs int64) (ids []string) {
 	for _, s := range slices.Backward(all) {
-		if s.Time.UnixMilli() >= timeMs || !restorable(s) || counts != nil && !counts(s.ID) {
+		if s.Time.UnixMilli() >= timeMs || !restorable(s) {
 			continue
 		}
 		if s.Partial == nil {
 			return append(ids, s.ID)
 		}
 		if len(ids) == 0 {
+			ids = append(ids, s.ID)
+		}
+	}
+	return ids
+}
+
+// withTopicBefore returns the backups before a loss that have records of its topic, back to the last one that has all of them. The last
+// complete backup is not enough: a topic is deleted before it is restored, and with a standing exclusion no backup is complete.
+func (p *pruning) withTopicBefore(all []backup.Summary, l OpenLoss) (ids []string) {
+	name := unique.Make(l.Topic)
+	for _, s := range slices.Backward(all) {
+		if s.Time.UnixMilli() >= l.TimeMs || !restorable(s) || !slices.Contains(p.coverage[s.ID].topics, name) {
+			continue
+		}
+		i := -1
+		if s.Partial != nil {
+			i = slices.IndexFunc(s.Partial.Missing, func(m backup.Missing) bool { return m.Topic == l.Topic })
+		}
+		if i < 0 {
+			return append(ids, s.ID)
+		}
+		if s.Partial.Missing[i].Reason != backup.Excluded {
 			ids = append(ids, s.ID)
 		}
 	}

@@ -37,3 +37,17 @@ func TestBeforeLosses(t *testing.T) {
 		}
 	}
 }
+
+// Goal: where every backup leaves out some topic, a loss still keeps the last one that has all of its own. Method: c lacks a partition
+// of it, and d has left it out.
+func TestBeforeLossesWithExclusions(t *testing.T) {
+	p, ofOther := pruning{coverage: map[string]coverage{}}, backup.Missing{Topic: "other", Reason: backup.Excluded}
+	for i, missing := range []backup.Missing{ofOther, ofOther, {Topic: "t", Reason: backup.Unavailable}, {Topic: "t", Reason: backup.Excluded}} {
+		id := "abcd"[i : i+1]
+		p.all = append(p.all, backup.Summary{ID: id, Time: time.UnixMilli(int64(i)), Partial: &backup.Partial{Missing: []backup.Missing{missing}}})
+		p.coverage[id] = coverage{topics: []unique.Handle[string]{unique.Make("t")}}
+	}
+	if got := strings.Join(p.withTopicBefore(p.all, OpenLoss{Topic: "t", TimeMs: 9}), ""); got != "cb" {
+		t.Errorf("it keeps %q", got)
+	}
+}
