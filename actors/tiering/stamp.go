@@ -49,6 +49,9 @@ func StampCopied(dir string, progress uint64) bool {
 	return cmp.Or(err, json.NewDecoder(file).Decode(&stored), file.Close()) == nil && !stored.fits(stamp{id, siteOf(dir), progress})
 }
 
+// ErrNoStamps is the error of RenewStamp on a file system where no attempt can succeed.
+var ErrNoStamps = errors.New("the file system changes the identity of a renamed file")
+
 // RenewStamp replaces the stamp in Ports.Dir. After an error there is none, which exposes a copied one as well. It blocks on the disk.
 func RenewStamp(dir string, progress uint64) error {
 	path := filepath.Join(dir, stampFile)
@@ -57,7 +60,7 @@ func RenewStamp(dir string, progress uint64) error {
 		err = os.Rename(path+".partial", path)
 	}
 	if err == nil && StampCopied(dir, progress) {
-		err = errors.New("the file system changes the identity of a renamed file")
+		err = ErrNoStamps
 	}
 	if err != nil {
 		_ = os.Remove(path) // there may be none

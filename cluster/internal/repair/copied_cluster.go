@@ -127,6 +127,7 @@ func (s *Service) settleCopy(copiedMs int64) {
 	})
 	if err != nil {
 		s.c.Logger.Warn("the identity of the data directory was not saved", "err", err)
+		s.owesStamp.Store(copiedMs != 0)
 	} else if copiedMs != 0 {
 		s.renewStamp()
 	}

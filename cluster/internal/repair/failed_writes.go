@@ -4,9 +4,12 @@ package repair
 // such file, and followProgress tries it again until that succeeds.
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"sync/atomic"
+
+	"github.com/millstream-io/millstream/actors/tiering"
 )
 
 // lastWrite is the result of the last attempt to write a file. It is safe for concurrent use.
@@ -21,8 +24,9 @@ func (w *lastWrite) note(err error) (began bool) {
 	return w.failure.Swap(&err) == nil
 }
 
+// err leaves out a limit of the file system, which neither a retry nor the operator can change. The log has it.
 func (w *lastWrite) err() error {
-	if err := w.failure.Load(); err != nil {
+	if err := w.failure.Load(); err != nil && !errors.Is(*err, tiering.ErrNoStamps) {
 		return *err
 	}
 	return nil

@@ -73,7 +73,8 @@ func (s *Service) followProgress() {
 		}
 		failed = err != nil
 		now := s.c.Losses.progress()
-		if outdated := now != stamped || s.stampWritten.err() != nil; outdated && s.stamped.Load() {
+		isCopySaved := s.c.Losses.saved.err() == nil && s.owesStamp.Swap(false)
+		if outdated := now != stamped || s.stampWritten.err() != nil; isCopySaved || outdated && s.stamped.Load() {
 			stamped = now
 			s.renewStamp()
 		}

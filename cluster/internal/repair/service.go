@@ -70,6 +70,7 @@ type Service struct {
 
 	anchor      tiering.FileID
 	undecidedMs atomic.Int64 // when the files were found copied, until CheckCopy has a verdict
+	owesStamp   atomic.Bool  // a copy was found, but not saved, so its stamp is still there
 	stamped     atomic.Bool  // the stamp is of this run, so renewing it hides no copy
 
 	anchorOpened, stampWritten lastWrite
