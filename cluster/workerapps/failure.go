@@ -46,7 +46,7 @@ func (e *messageError) Error() string {
 
 // Describe implements batch.Described.
 func (e *messageError) Describe(f *mailbox.Failure) {
-	f.Version, f.Type, f.Text, f.Traceback = e.version, e.kind, e.text, e.traceback
+	f.Summary, f.Version, f.Type, f.Text, f.Traceback = e.Error(), e.version, e.kind, e.text, e.traceback
 }
 
 func (r *revision) newError(kind, text string) *messageError {

@@ -14,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/actor"
+	"github.com/millstream-io/millstream/topology/actor/mailbox"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
 	tt "github.com/millstream-io/millstream/topology/topologytest"
@@ -250,4 +251,43 @@ func TestRejectedEmitBlocksItsActor(t *testing.T) {
 		wantReply(t, callNotes(d, "c", "x"), "x")
 		tt.Expect(d, output, tt.P("c", "x"))
 	})
+}
+
+// Goal: actors that are retried after rejected emits restart their task a few times, and not once for each combination of them. Method:
+// twelve actors whose records differ each time, for a topic that is missing.
+func TestRetriedRejectionsShareRestarts(t *testing.T) {
+	runs, attempts := 0, 0
+	topo := notesTopology(t, func(ctx *textContext, m string) error {
+		if runs++; m == "emit" {
+			actor.Emit(ctx, output, ctx.ID(), strconv.Itoa(runs))
+		}
+		return appendText(ctx, m)
+	}, actor.Concurrent(4), actor.BlockOnError(), actor.OnError(topology.RetryAfter(time.Second).Always))
+	d := tt.New(t, topo, tt.Partitions(1), tt.TopicPartitions(output.Name, 0), tt.Tune(func(*task.Config) { attempts++ }))
+	for id := range 12 {
+		tt.SendActor(d, notes, strconv.Itoa(id), "emit")
+	}
+	d.Advance(time.Minute)
+	attempts = 0
+	d.Advance(time.Minute)
+	if attempts == 0 || attempts > 18 {
+		t.Errorf("%d restarts in a minute", attempts)
+	}
+	began := d.Now()
+	wantReply(t, callNotes(d, "other", "x"), "x")
+	equal(t, "a neighbour is served at once", d.Now().Sub(began) < time.Second, true)
+}
+
+// Goal: the error of one user's message is not told to another user. Method: both call an actor that the first has blocked.
+func TestBlockedCallersGetOnlyTheirOwnErrors(t *testing.T) {
+	d := tt.New(t, notesTopology(t, failing(broken), actor.BlockOnError()), tt.Partitions(1))
+	for _, user := range []string{"ada", "bob"} {
+		m := mailbox.Message{Kind: mailbox.Call, ID: "a", User: user, Payload: []byte("bad")}
+		tt.SendRaw(d, notesMailbox, m.Record())
+	}
+	var told []bool
+	for _, r := range tt.Read(d, topology.Topic[string, string]{Name: notesReplies}) {
+		told = append(told, strings.Contains(r.Value, errBroken.Error()))
+	}
+	equal(t, "who has got the text", told, []bool{true, false})
 }

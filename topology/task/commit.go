@@ -223,7 +223,6 @@ func (c *Core) takeCommitted(a Committed) error {
 		}
 	}
 	k.retry, c.tracer.committed = time.Time{}, true
-	c.rejections.committed(k.waiting.round)
 	c.trim()
 	if c.transacts {
 		return c.endTransaction(k.waiting)

@@ -89,7 +89,7 @@ func New(cfg Config) (*Core, error) {
 	c.out, c.stores = newOutbox(c.cfg), newStores(c.sub, c.cfg.MaxDirtyBytes)
 	c.changelogs, c.surveys = newChangelogs(c.stores), surveys{pace: busySurvey, approachedMs: watermark.None}
 	c.joins, _ = c.cfg.Observer.(JoinObserver)
-	c.rejections = newRejections(c.cfg.common.Handover)
+	c.takeHandover(c.cfg.common.Handover)
 	inst, err := c.sub.Open(runtimeOf{c})
 	if err != nil {
 		return nil, fmt.Errorf("open task %s: %w", cfg.ID, err)

@@ -33,7 +33,7 @@ func (h *Host) Backlog(ctx context.Context, who caller.Who, g *plan.Graph) (wait
 		if at.Offset > 0 { // a first commit of offset 0 is not progress
 			fmt.Fprintf(&text, "%s/%d@%d ", parts[i].Topic, parts[i].Number, at.Offset)
 		}
-		if b.Err == nil && (at.Offset >= 0 || !latest[i]) && b.End > max(task.Finished(at.Note, at.Offset), b.Start) {
+		if b.Err == nil && (at.Offset >= 0 || !latest[i]) && lagOf(at.Note, at.Offset, b) > 0 {
 			waiting = true
 		}
 	}
@@ -55,8 +55,17 @@ func (h *Host) Lag(ctx context.Context, who caller.Who, name string, topics []st
 	}
 	for i, at := range committed {
 		if b := bounds[i]; b.Err == nil {
-			records += int64(max(0, b.End-max(task.Finished(at.Note, at.Offset), b.Start)))
+			records += lagOf(at.Note, at.Offset, b)
 		}
 	}
 	return records, nil
+}
+
+// lagOf counts the offsets from a task's oldest unfinished record on. That one is in a store, so it counts even if its topic is trimmed.
+func lagOf(note string, committed record.Offset, b Bounds) int64 {
+	from := task.Finished(note, committed)
+	if from == committed {
+		from = max(from, b.Start)
+	}
+	return int64(max(0, b.End-from))
 }

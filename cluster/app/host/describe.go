@@ -215,7 +215,7 @@ func (h *Host) taskDetails(ctx context.Context, who caller.Who, v *view, tasks [
 			}
 			if b.Err == nil {
 				in.End = b.End
-				in.LagRecords = int64(max(0, b.End-max(task.Finished(committed[n].Note, in.Committed), b.Start)))
+				in.LagRecords = lagOf(committed[n].Note, in.Committed, b)
 			}
 			out[i].LagRecords += in.LagRecords
 			n++
@@ -238,20 +238,12 @@ func (h *Host) positions(ctx context.Context, who caller.Who, name string, parts
 	if err != nil {
 		return nil, nil, err
 	}
-	type identified struct {
-		ids []identity
-		err error
-	}
-	is, err := caller.Await(ctx, func(done func(identified)) {
-		identify(h.c.Port, who, at, h.by(ctx), func(ids []identity, err error) { done(identified{ids, err}) })
-	})
+	ids, err := h.identities(ctx, who, at)
 	if err != nil {
 		return nil, nil, err
 	}
-	for i := range at {
-		if is.err != nil {
-			b[i].Err = is.err
-		} else if is.ids[i].recreated {
+	for i, is := range ids {
+		if b[i].Err = first(b[i].Err, is.err); is.recreated {
 			at[i].Offset, at[i].Note = 0, ""
 		}
 	}

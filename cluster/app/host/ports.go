@@ -98,9 +98,9 @@ func (p *taskPorts) Locate(id task.ID, l task.Locate, done func(task.Located)) {
 
 // locateAt adds what the logs and the metadata say to committed offsets.
 func (p *taskPorts) locateAt(parts []Partition, committed []Position, done func(task.Located)) {
-	identify(p.port, p.who, committed, p.deadline(), func(ids []identity, err error) {
-		if err != nil {
-			done(task.Located{Err: err})
+	identify(p.port, p.who, committed, p.deadline(), func(ids []identity) {
+		if i := slices.IndexFunc(ids, func(is identity) bool { return is.err != nil }); i >= 0 {
+			done(task.Located{Err: ids[i].err})
 			return
 		}
 		p.port.Bounds(p.who, parts, p.deadline(), func(b []Bounds) {

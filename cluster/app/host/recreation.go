@@ -9,6 +9,7 @@ package host
 // meanwhile, and those who compute lag from committed offsets.
 
 import (
+	"context"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
@@ -30,14 +31,15 @@ type identity struct {
 	clusterID string
 	topicID   record.TopicID // of the present topic; zero: not known
 	recreated bool           // the offset refers to an earlier topic, and the present one was not restored from it
+	err       error          // why that is not known
 }
 
 // identify responds with the identity of each position. It sends requests only for those whose topic has another id by now.
-func identify(port Port, who caller.Who, committed []Position, deadline time.Time, done func([]identity, error)) {
+func identify(port Port, who caller.Who, committed []Position, deadline time.Time, done func([]identity)) {
 	all := make([]identity, len(committed))
 	ids, ok := port.(identifyingPort)
 	if !ok {
-		done(all, nil)
+		done(all)
 		return
 	}
 	var identifyFrom func(first int)
@@ -49,18 +51,19 @@ func identify(port Port, who caller.Who, committed []Position, deadline time.Tim
 				continue
 			}
 			wasRestored(ids, who, at.Partition, deadline, func(restored bool, err error) {
-				if err != nil {
-					done(nil, err)
-					return
-				}
-				is.recreated = !restored
+				is.recreated, is.err = !restored && err == nil, err
 				identifyFrom(i + 1)
 			})
 			return
 		}
-		done(all, nil)
+		done(all)
 	}
 	identifyFrom(0)
+}
+
+// identities is identify, and blocks.
+func (h *Host) identities(ctx context.Context, who caller.Who, committed []Position) ([]identity, error) {
+	return caller.Await(ctx, func(done func([]identity)) { identify(h.c.Port, who, committed, h.by(ctx), done) })
 }
 
 // wasRestored looks for the gap that a restore leaves in the leader epochs.

@@ -78,6 +78,12 @@ func (k *skipper) plan(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if ids, err := k.h.identities(ctx, k.who, []Position{stands}); err != nil {
+		return err
+	} else if ids[0].recreated {
+		return fault.New(fault.InvalidRequest, "its offset is from before topic %q was created again", s.Topic).
+			WithHint("run the application, which starts over there, and then ask again")
+	}
 	s.Committed = max(stands.Offset, -1)
 	if task.Finished(stands.Note, s.Committed) > s.From {
 		return fault.New(fault.InvalidRequest, "it has passed that record already, it stands at offset %d", s.Committed).
@@ -228,6 +234,9 @@ func (k *skipper) note(ctx context.Context) error {
 			return nil
 		case life.alive && noted && stands.Guarded && told == life: // a job's group does not say which attempt has committed
 			return nil
+		case life.alive && !noted && len(task.Skips(stands.Note)) >= task.MaxSkips:
+			return fault.New(fault.PolicyViolation, "%d other skips of the partition are kept until its older records are finished", task.MaxSkips).
+				WithHint("first resolve the oldest failed record")
 		case life.alive:
 			k.held = time.Time{}
 			if ref, ok := k.h.c.System.Lookup(taskactor.KindName, s.App+"/"+k.task); ok {

@@ -36,10 +36,10 @@ type Blocked struct {
 	Oldest    []mailbox.Failure
 }
 
-// Described is an error that knows more than its text. Its Error is what callers get.
+// Described is an error that knows more than its text.
 type Described interface {
 	error
-	// Describe sets Version, Type, Text and Traceback.
+	// Describe may set Summary, Version, Type, Text and Traceback.
 	Describe(*mailbox.Failure)
 }
 
@@ -59,6 +59,7 @@ func (b *backlog) block(q *queue, cause error) error {
 		is, err = b.moveToStore(q, was)
 		b.offer(q)
 	} else {
+		b.awaitsUpgrade = true
 		b.backOff(q, b.o.rt.Now().Add(NoTimeout))
 	}
 	if err != nil {
@@ -72,7 +73,8 @@ func (b *backlog) failureOf(m *Message, cause error) *mailbox.Failure {
 	b.tally.Blocks++
 	text := string(errorText(cause.Error()))
 	f := &mailbox.Failure{
-		ID: m.ID, Offset: m.Offset, Number: b.tally.Blocks, SinceMs: b.o.nowMs(), Summary: text, Text: text, Message: m.Excerpt(m.Offset),
+		ID: m.ID, Offset: m.Offset, Number: b.tally.Blocks, SinceMs: b.o.nowMs(), Message: m.Excerpt(m.Offset), Error: text, Text: text,
+		Summary: "the error of another user's message, or of a record, which `millstream app describe` shows",
 	}
 	if described, ok := errors.AsType[Described](cause); ok {
 		described.Describe(f)
@@ -107,6 +109,9 @@ func (b *backlog) tellBlocked(m *mailbox.Message, why *mailbox.Failure) {
 		return
 	}
 	text := why.Summary
+	if mayReadMessage := m.User == "" || m.User == why.Message.User; mayReadMessage {
+		text = why.Error
+	}
 	if why.Message.Kind == mailbox.Call && !b.o.FailCalls {
 		text += " (a call blocks no actor with actor.FailCalls in Go, or fail_calls=True in Python)"
 	}
@@ -188,14 +193,28 @@ func (b *backlog) retryAtStart() {
 		*memo = &retries{round: b.round(), upTo: b.tally.Blocks}
 	}
 	r := (*memo).(*retries)
-	r.upTo = min(r.upTo, b.tally.Blocks)
+	if r.upTo = min(r.upTo, b.tally.Blocks); b.blocksInMemory() { // their queues are loaded as ready ones
+		r.upTo = b.tally.Blocks
+	}
 	b.beginSweep(sweepRetry, r.upTo)
+}
+
+// blocksInMemory reports whether any blocked actor has kept its queue.
+func (b *backlog) blocksInMemory() bool { return b.tally.Blocked+b.tally.Resumed > b.tally.Stored }
+
+// followUpgrade retries such actors once the store may take their messages, to which a second failure moves them.
+func (b *backlog) followUpgrade() {
+	if b.awaitsUpgrade && b.o.rt.MayStoreWaiting() {
+		if b.awaitsUpgrade = false; b.blocksInMemory() {
+			b.retryAll()
+		}
+	}
 }
 
 // retryAll retries the actors that are blocked now.
 func (b *backlog) retryAll() {
 	(*b.o.rt.Memo()).(*retries).upTo = b.tally.Blocks
-	b.o.rt.ForgetSizeLimits()
+	b.o.rt.ForgetRejections()
 	b.beginSweep(sweepRetry, b.tally.Blocks)
 }
 

@@ -71,7 +71,7 @@ func (e rejectedError) Unwrap() error { return e.error }
 // checkRejection fails an emit that its topic is known to reject. The task has learned that by trying: see task/rejection.go.
 func (o *operator) checkRejection(m *Message, e Emit) error {
 	o.emitted = record.Record{Key: e.Key, Value: e.Value, Headers: e.Headers}
-	if err := o.rt.Rejection(m.Offset, cmp.Or(o.sinkOf(e).Topic, e.Topic), &o.emitted); err != nil {
+	if err := o.rt.Rejection(m.ID, m.Offset, cmp.Or(o.sinkOf(e).Topic, e.Topic), &o.emitted); err != nil {
 		return rejectedError{fmt.Errorf("emit to topic %q: %w", e.Topic, err)}
 	}
 	return nil

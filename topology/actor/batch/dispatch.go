@@ -20,6 +20,7 @@ var unavailableBackoff = backoff.Policy{Min: 10 * time.Millisecond, Max: time.Se
 // Start implements plan.Calls.
 func (b *backlog) Start(now time.Time, calls []plan.Call) []plan.Call {
 	b.checkRound()
+	b.followUpgrade()
 	b.sweepDue = len(b.sweeps) > 0
 	if b.broken == nil {
 		b.broken = b.loadPages()

@@ -21,7 +21,7 @@ func (o *operator) fail(m *Message, cause error) error {
 	stage := plan.StageProcess
 	if _, rejected := errors.AsType[rejectedError](cause); rejected {
 		stage = plan.StageProduce
-		o.rt.UseRejection(m.Offset)
+		o.rt.UseRejection(m.ID, m.Offset)
 	}
 	if isUndecodable(cause) {
 		switch stage = plan.StageDecode; m.Kind {

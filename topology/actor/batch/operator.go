@@ -23,9 +23,9 @@ type taskRuntime interface {
 	Contained(n *plan.Node, blocks bool, why error)
 	ReportBlocked(actors, messages int64)
 
-	Rejection(at record.Offset, topic string, r *record.Record) error
-	UseRejection(at record.Offset)
-	ForgetSizeLimits()
+	Rejection(actor string, at record.Offset, topic string, r *record.Record) error
+	UseRejection(actor string, at record.Offset)
+	ForgetRejections()
 	Memo() *any
 }
 

@@ -48,6 +48,8 @@ type parking struct {
 	sweepDue    bool
 	roundSeenAt time.Time
 	watch       func(Blocked)
+
+	awaitsUpgrade bool // an actor was blocked while the store could not take its messages
 }
 
 func newParking(c Config) parking {
@@ -197,14 +199,22 @@ func (b *backlog) roomForPages() (all, each room) {
 	all = room{limit.messages - b.pages.messages, limit.bytes - b.pages.bytes}
 	for _, q := range b.backingOff { // these may never drain, so only the backlog's own limits bound them
 		if q.paged {
-			all.messages += len(q.messages)
+			all = room{all.messages + len(q.messages), all.bytes + bytesOf(q.messages)}
 		}
 	}
-	if all.messages = min(all.messages, o.Backlog-b.pages.messages); 2*all.messages < limit.messages {
+	all = room{min(all.messages, o.Backlog-b.pages.messages), min(all.bytes, maxBacklogBytes-b.pages.bytes)}
+	if 2*all.messages < limit.messages {
 		return room{}, room{}
 	}
 	sharers := int(min(b.tally.Resumed, int64(limit.messages)))
 	return all, room{limit.messages / sharers, max(1, limit.bytes/sharers)}
+}
+
+func bytesOf(messages []*pending) (sum int) {
+	for _, p := range messages {
+		sum += len(p.row)
+	}
+	return sum
 }
 
 // loadPages gives queues to resumed actors, those with the oldest messages first.

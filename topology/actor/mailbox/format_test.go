@@ -36,9 +36,9 @@ func codecOf[T any](decode func([]byte) (T, error), encode func(T, []byte) []byt
 
 var someTimers = []PendingTimer{{"t", 3}}
 
-const storedFailure = `{"id":"i","offset":7,"number":1,"since_ms":3,"summary":"s","version":"v","type":"t","text":"x","traceback":"b",` +
-	`"message":{"offset":7,"kind":3,"time_ms":2,"payload":"cA==","bytes":1,"user":"u","source":"t/0@1","from_type":"f","from_id":"g",` +
-	`"timer":"n"}}`
+const storedFailure = `{"id":"i","offset":7,"number":1,"since_ms":3,"summary":"s","error":"e","version":"v","type":"t","text":"x",` +
+	`"traceback":"b","message":{"offset":7,"kind":3,"time_ms":2,"payload":"cA==","bytes":1,"user":"u","source":"t/0@1",` +
+	`"from_type":"f","from_id":"g","timer":"n"}}`
 
 // samples are the bytes of versions 1 and 2. They must never change.
 var samples = []struct {
@@ -71,7 +71,8 @@ var samples = []struct {
 	{"0000000000000000 0e 04 0c", Parked{From: 7, Waiting: 2, Stored: true, Skip: true}, codecOf(DecodeParked, Parked.Append)},
 	{"0000000000000000 02 04 06 08 0a", Tally{Blocked: 1, Resumed: 2, Stored: 3, Waiting: 4, Blocks: 5}, codecOf(DecodeTally, Tally.Append)},
 	{"0000000000000000" + hex.EncodeToString([]byte(storedFailure)), Failure{
-		ID: "i", Offset: 7, Number: 1, SinceMs: 3, Summary: "s", Version: "v", Type: "t", Text: "x", Traceback: "b", Message: Excerpt{
+		ID: "i", Offset: 7, Number: 1, SinceMs: 3, Summary: "s", Error: "e", Version: "v", Type: "t", Text: "x", Traceback: "b",
+		Message: Excerpt{
 			Offset: 7, Kind: Input, TimeMs: 2, Payload: []byte("p"), Bytes: 1, User: "u", Source: "t/0@1", FromType: "f", FromID: "g", Timer: "n",
 		},
 	}, codecOf(DecodeFailure, func(f Failure, b []byte) []byte { return f.Append(b) })},

@@ -142,9 +142,10 @@ type Failure struct {
 	Offset  record.Offset `json:"offset"` // in the mailbox
 	Number  int64         `json:"number"` // see Tally.Blocks
 	SinceMs int64         `json:"since_ms"`
-	Summary string        `json:"summary"` // for the actor's callers
+	Summary string        `json:"summary"` // for any caller of the actor
 
 	// These may quote the message.
+	Error     string  `json:"error"`             // for the caller who has sent it
 	Version   string  `json:"version,omitempty"` // of the worker
 	Type      string  `json:"type,omitempty"`
 	Text      string  `json:"text"`
