@@ -219,7 +219,8 @@ func smallTopics() []tt.Option {
 // the second message emits too much only if the first has had an effect.
 func TestRejectedEmitFailsItsMessage(t *testing.T) {
 	bothModes(t, func(t *testing.T, mode ...actor.Option) {
-		d := tt.New(t, notesTopology(t, emitting(), append(mode, actor.FailCalls(), actor.OnError(topology.DeadLetter.Always))...), smallTopics()...)
+		mode = append(mode, actor.FailCalls(), actor.OnError(topology.DeadLetter.Always))
+		d := tt.New(t, notesTopology(t, emitting(), mode...), smallTopics()...)
 		wantFailure(t, callNotes(d, "a", "!"), fault.ActorFailed, `emit to topic "out"`)
 		var records []record.Record
 		for _, m := range []string{"a1", "a!", "a2", "b!", "b3"} {

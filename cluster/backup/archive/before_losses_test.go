@@ -42,9 +42,10 @@ func TestBeforeLosses(t *testing.T) {
 // of it, and d has left it out.
 func TestBeforeLossesWithExclusions(t *testing.T) {
 	p, ofOther := pruning{coverage: map[string]coverage{}}, backup.Missing{Topic: "other", Reason: backup.Excluded}
-	for i, missing := range []backup.Missing{ofOther, ofOther, {Topic: "t", Reason: backup.Unavailable}, {Topic: "t", Reason: backup.Excluded}} {
+	all := []backup.Missing{ofOther, ofOther, {Topic: "t", Reason: backup.Unavailable}, {Topic: "t", Reason: backup.Excluded}}
+	for i := range all {
 		id := "abcd"[i : i+1]
-		p.all = append(p.all, backup.Summary{ID: id, Time: time.UnixMilli(int64(i)), Partial: &backup.Partial{Missing: []backup.Missing{missing}}})
+		p.all = append(p.all, backup.Summary{ID: id, Time: time.UnixMilli(int64(i)), Partial: &backup.Partial{Missing: all[i : i+1]}})
 		p.coverage[id] = coverage{topics: []unique.Handle[string]{unique.Make("t")}}
 	}
 	if got := strings.Join(p.withTopicBefore(p.all, OpenLoss{Topic: "t", TimeMs: 9}), ""); got != "cb" {

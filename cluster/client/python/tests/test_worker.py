@@ -13,6 +13,7 @@ import pytest
 from processes import PATIENCE, Node, Process, Processes, until
 
 from millstream import App, AsyncClient, Client, Context, RefusedError, Security, ServerError, UsageError
+from millstream.testing import Driver
 
 pytestmark = pytest.mark.node
 
@@ -218,6 +219,26 @@ def test_hanging_handler_fails_only_its_message(node: Node, caplog: pytest.LogCa
             release.set()
             assert client.state(actor, "a") == [False]
             assert line in caplog.text
+
+
+def test_failed_call_fails_its_caller_or_blocks_its_actor(node: Node) -> None:
+    app = App("failing")
+
+    def divide(ctx: Context[int], n: int) -> None:
+        ctx.state += 1
+        ctx.reply(ctx.state // n)
+
+    fails, blocks = app.actor(name="fails", fail_calls=True)(divide), app.actor(name="blocks")(divide)
+    driver = Driver(app)
+    with node.serving(app) as client:
+        for caller in (client, driver):
+            with pytest.raises(ServerError, match=r"ACTOR_FAILED.*ZeroDivisionError"):
+                caller.call(fails, "a", 0)
+            assert caller.call(fails, "a", 1) == 1
+        for n in (0, 1):
+            with pytest.raises(ServerError, match=r"ZeroDivisionError.*fail_calls") as raised:
+                client.call(blocks, "a", n, request_id=f"r{n}")
+            assert (raised.value.blocked, raised.value.request_id) == (True, f"r{n}")
 
 
 def test_run_async_uses_the_callers_loop(node: Node) -> None:

@@ -47,6 +47,8 @@ class ActorOptions(TypedDict, total=False):
     """Deletes the state of an actor that has no timers, and has had no message for this long. Default: never."""
     on_error: Literal["fail", "skip", "dead_letter", "retry"]
     """What happens to a message after its last attempt. Default: fail."""
+    fail_calls: bool
+    """A client's call that raises is only its caller's error, at once; `on_error` is for the other messages. Default: False."""
     attempts: int
     """Attempts for a message before `on_error` applies. Default: 3."""
     timeout: timedelta | float
@@ -113,6 +115,7 @@ class Actor:
             state_format="bytes" if state is bytes else "json",
             expire_after_ms=duration_ms(options.get("expire_after", 0), "expire_after"),
             on_error=_POLICIES[options.get("on_error", "fail")],
+            fail_calls=options.get("fail_calls", False),
             attempts=options.get("attempts", 3),
             # A slow message delays the results of its batch, and a task has more batches in flight if they are small.
             max_batch=options.get("max_batch", 1000 if batch else max(32, 1000 // self.concurrency)),
@@ -217,6 +220,8 @@ def _validate(options: ActorOptions) -> None:
             raise UsageError(f"{name} must be a list: {name}=[{value!r}]")
         if name in ("attempts", "concurrency", "max_batch", "partitions") and (not isinstance(value, int) or value < 1):
             raise UsageError(f"{name} must be a positive integer, not {value!r}")
+        if name == "fail_calls" and not isinstance(value, bool):
+            raise UsageError(f"fail_calls must be True or False, not {value!r}")
         if name == "timeout" and duration_ms(value, name) <= 0:
             raise UsageError("timeout must be positive")
         if name == "expire_after" and duration_ms(value, name) < 1000:

@@ -95,6 +95,9 @@ class _Request(Generic[T]):
     def delay_after(self, status: grpc.RpcError, address: str) -> float:
         """Returns the seconds until the next attempt, or raises ServerError if there is none."""
         error = server_error(status, address)
+        if error.blocked:
+            error.request_id = getattr(self._message, "request_id", None)
+            raise error from None
         if error.code in _FROM_THE_ACTOR:
             self._maybe_delivered = False
         elif error.retryable and error.code not in _NOT_DELIVERED:

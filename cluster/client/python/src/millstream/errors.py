@@ -21,6 +21,9 @@ class LimitError(MillstreamError):
     """A state, a message or the number of effects exceeds the application's limit."""
 
 
+_BLOCKED = "the outcome is unknown: the message waits, because a failed message blocks "  # as topology/actor/call has it
+
+
 class ServerError(MillstreamError):
     """The cluster rejected a request, or could not be reached.
 
@@ -35,6 +38,11 @@ class ServerError(MillstreamError):
         self.retryable = retryable
         self.request_id: str | None = None
         """Set by `Client.call`. Repeating the call with this id has no second effect."""
+
+    @property
+    def blocked(self) -> bool:
+        """A call has ended at once because its actor is blocked. The message waits for the actor, so the outcome is unknown."""
+        return self.code == "REQUEST_TIMED_OUT" and self.message.startswith(_BLOCKED)
 
     def __str__(self) -> str:
         return f"{self.code}: {self.message}" + (f" ({self.hint})" if self.hint else "")

@@ -259,6 +259,10 @@ class Driver:
 
     def _apply_failure(self, stop: pb.WorkStop, message: _Message, error: BaseException) -> None:
         definition = self.app.types[message.to.type].definition
+        if definition.fail_calls and message.from_client and message.detail.call and not stop.undecodable:
+            message.reply = ServerError("ACTOR_FAILED", stop.error)
+            self._finish(message)
+            return
         message.attempts += 1
         if message.attempts < definition.attempts and not stop.permanent:
             return
