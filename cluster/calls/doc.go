@@ -4,6 +4,7 @@
 //	                       Pending.Wait ← lane: token ← replies partition, read_committed ←┘
 //
 // A node reads the state of its own applications from their stores. Any other state is requested through the mailbox.
+// Operators inspect actors in the same two ways, and their commands are messages that get a reply.
 //
 // Invariants:
 //   - The service writes the envelope, so a client chooses only the payload and the request id: never the kind or the user.

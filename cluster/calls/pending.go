@@ -107,7 +107,8 @@ func (p *Pending) abandon(cause error) {
 
 // unknown is the error of a request whose response is missing.
 func (p *Pending) unknown(cause error) error {
-	if p.message.Kind == mailbox.Read {
+	verb := p.message.Command().Verb
+	if onlyReads := verb == "" || verb == mailbox.Inspect || verb == mailbox.ListBlocked; p.message.Kind == mailbox.Read && onlyReads {
 		return fault.New(fault.RequestTimedOut, "the state was not read: %w", cause)
 	}
 	return &call.UnknownOutcomeError{RequestID: p.message.RequestID, Cause: cause}

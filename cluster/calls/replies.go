@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/app/host"
-	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/actor/mailbox"
 )
@@ -22,31 +20,20 @@ const (
 
 // startReader begins to read replies at the last stable offset. Only the lane's writer calls it.
 func (l *lane) startReader() error {
-	bounds, err := caller.Await(l.s.open, func(done func([]host.Bounds)) {
-		l.s.c.Log.Bounds(self, []host.Partition{l.replies}, l.s.c.Now().Add(requestTime), done)
-	})
+	bounds, err := l.s.bounds(l.s.open, l.replies)
 	if err != nil {
 		return err
-	}
-	if bounds[0].Err != nil {
-		return bounds[0].Err
 	}
 	l.s.mu.Lock()
 	defer l.s.mu.Unlock()
 	l.reading = true
-	l.s.running.Go(func() { l.read(bounds[0].Stable) })
+	l.s.running.Go(func() { l.read(bounds.Stable) })
 	return nil
 }
 
 func (l *lane) read(next record.Offset) {
 	for failures := 0; ; {
-		got, err := caller.Await(l.s.open, func(done func(fetchedReplies)) {
-			fetch := host.Fetch{Partition: l.replies, From: next, MaxBytes: fetchBytes, Committed: true}
-			l.s.c.Log.Fetch(self, fetch, l.s.c.Now().Add(fetchTime), func(f host.Fetched) {
-				defer f.Release() // here, because nobody may wait any more
-				done(fetchedReplies{bytes.Join(f.Batches, nil), f.Err})
-			})
-		})
+		got, err := l.s.fetch(l.s.open, l.replies, next, fetchBytes)
 		switch {
 		case err != nil:
 		case got.err == nil:
@@ -62,11 +49,6 @@ func (l *lane) read(next record.Offset) {
 			return
 		}
 	}
-}
-
-type fetchedReplies struct {
-	batches []byte
-	err     error
 }
 
 // keepReading decides whether the reader continues. An error fails all calls, whose retries then start a new reader.

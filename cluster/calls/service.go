@@ -7,6 +7,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/actor/call"
@@ -29,6 +30,7 @@ var errClosed = fault.New(fault.Closing, "the node or job is shutting down").Wit
 type Log interface {
 	host.Topics
 	host.Records
+	Committed(who caller.Who, group string, parts []host.Partition, deadline time.Time, done func(host.Committed))
 }
 
 // Config is what a Service needs.
@@ -41,6 +43,9 @@ type Config struct {
 	// and reports whether they fit. Both are zero in a job, which has only the fixed limits.
 	MemoryBytes int64
 	Charge      func(who caller.Who, bytes int64) (release func(), ok bool)
+
+	// Audit takes an event for each command of an operator. It does not block, and is nil in a job.
+	Audit func(audit.Event)
 
 	// RefreshTopics updates the topics of a Log that caches them. It is nil on a node.
 	RefreshTopics func(context.Context) error

@@ -8,6 +8,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/internal/memory"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/actor/mailbox"
 )
 
 // Goal: waiting messages are charged to their user, one application gets a quarter of the share and all get half, and all is given back.
@@ -35,5 +36,20 @@ func TestWaitingMessagesAreCharged(t *testing.T) {
 	}
 	if u := pool.Usage(1); u.Used != 0 {
 		t.Errorf("%+v", u)
+	}
+}
+
+// Goal: the reply of release 0.3.0, which takes a command for a read, never counts as success. Method: each status that it can have; the
+// control has the note.
+func TestEarlierBuildIsRecognized(t *testing.T) {
+	s := New(Config{})
+	defer s.Close()
+	for _, reply := range []mailbox.Reply{{}, {Status: mailbox.NoState}, {Status: mailbox.BadMessage}, {Note: mailbox.NoteCommand}} {
+		reply.Payload = []byte(`{"actors":1}`)
+		p := &Pending{lane: &lane{s: s}, reply: reply, release: func() {}, done: make(chan struct{})}
+		close(p.done)
+		if _, err := p.result(t.Context()); errors.Is(err, fault.UnsupportedVersion) != (reply.Note == "") {
+			t.Errorf("%+v: %v", reply, err)
+		}
 	}
 }

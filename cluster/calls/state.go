@@ -23,13 +23,13 @@ func (c Session) ActorState(ctx context.Context, a call.Address) (call.Snapshot,
 	if err != nil {
 		return call.Snapshot{}, err
 	}
-	is := c.s.status(ctx, a.App)
-	if is.queryable || is.status == call.Paused { // a job that a node has paused also serves its queries
+	readsStores, err := c.s.readsStores(ctx, a.App)
+	if err != nil {
+		return call.Snapshot{}, err
+	}
+	if readsStores {
 		snapshot, err := c.s.queryState(ctx, t, a.ID)
 		return snapshot, queryError(t, err)
-	}
-	if err := checkRunning(a.App, is.status); err != nil {
-		return call.Snapshot{}, err
 	}
 	return c.s.requestState(ctx, c.who, t, a.ID)
 }

@@ -33,6 +33,7 @@ func (c Session) ActorTypes(ctx context.Context, app string) ([]call.Type, error
 		is := c.s.status(ctx, t.App)
 		types[i].Status, types[i].Job = is.status, is.job
 	}
+	c.s.countBlocked(ctx, types)
 	return types, nil
 }
 

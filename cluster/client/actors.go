@@ -60,6 +60,17 @@ func (c *Client) ListActors(ctx context.Context, s call.Scan) (call.Page, error)
 	return actors.ListActors(ctx, s)
 }
 
+// ActorOperator returns the requests that inspect and repair actors. They are retried like those of call.Caller.
+//
+// Unstable: see call.Operator.
+func (c *Client) ActorOperator() call.Operator {
+	var attempt call.Caller
+	if t, ok := c.t.(ActorTransport); ok {
+		attempt = t.Actors()
+	}
+	return call.WithRetries(c.stopped, attempt).(call.Operator)
+}
+
 func (c *Client) actors() (call.Caller, error) {
 	t, ok := c.t.(ActorTransport)
 	if !ok {

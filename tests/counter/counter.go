@@ -33,6 +33,7 @@ type Change struct {
 	Silent bool   `json:"silent,omitempty"` // no reply
 	Refuse string `json:"refuse,omitempty"`
 	Fail   string `json:"fail,omitempty"`
+	Needs  int64  `json:"needs,omitempty"` // fails while the count is lower
 	Block  bool   `json:"block,omitempty"` // waits for App.Unblock
 }
 
@@ -54,6 +55,12 @@ type App struct {
 // Run runs the application on some hosts, and returns when each of them reaches all tasks.
 func Run(t testing.TB, name string, hosts ...Host) App {
 	t.Helper()
+	return RunWith(t, name, nil, hosts...)
+}
+
+// RunWith is Run with more options for the actor type.
+func RunWith(t testing.TB, name string, options []actor.Option, hosts ...Host) App {
+	t.Helper()
 	unblocked, unblock := context.WithCancel(context.Background())
 	b := topology.NewBuilder(name)
 	actor.Define(b, Type, func(ctx *actor.Context[Count, Change, Count], c Change) error {
@@ -61,7 +68,7 @@ func Run(t testing.TB, name string, hosts ...Host) App {
 			<-unblocked.Done()
 		}
 		return handle(ctx, c)
-	}, actor.Partitions(Partitions), actor.Concurrent(4))
+	}, append(options, actor.Partitions(Partitions), actor.Concurrent(4))...)
 	topo, err := b.Build()
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -97,6 +104,9 @@ func awaitTasks(ctx context.Context, app string, h Host) error {
 }
 
 func handle(ctx *actor.Context[Count, Change, Count], c Change) error {
+	if c.Needs > 0 && ctx.State.N < c.Needs {
+		return topology.Permanent(errors.New("the count is too low"))
+	}
 	ctx.State = Count{N: ctx.State.N + c.Add, Note: c.Note + strings.Repeat("x", c.Pad)}
 	switch {
 	case c.Refuse != "":

@@ -52,6 +52,7 @@ const (
 	rpcTx     = `"transactor":{"transactionalId":"x@","producerId":"987654"}`
 
 	rpcWorker = "read topic t@, read group q@"
+	rpcRepair = "alter topic v@-, write topic v@-counter-changelog"
 	rpcRows   = "read topic a@-s-changelog"
 )
 
@@ -164,6 +165,16 @@ var rpcTable = []rpcRow{
 	{method: "Actors/SendToActor", request: rpcActor + `,"message":"e30="}`, needs: "write topic v@-calls.counter"},
 	{method: "Actors/GetActorState", request: rpcActor + `}`, needs: "read topic v@-counter-changelog"},
 	{method: "Actors/ListActors", request: `{"app":"v@","type":"counter"}`, needs: "read topic v@-counter-changelog"},
+	{method: "Actors/DescribeActor", request: rpcActor + `}`, needs: "read topic v@-counter-changelog"},
+	{method: "Actors/ListBlockedActors", request: `{"app":"v@","type":"counter"}`, needs: "read topic v@-counter-changelog"},
+	{method: "Actors/ControlActors", request: rpcActor + `,"command":"retry"}`, needs: "alter topic v@-", fails: fault.ConditionFailed},
+	{
+		method: "Actors/ControlActors", request: rpcActor + `,"command":"skip"}`, fails: fault.ConditionFailed,
+		needs: "alter topic v@-, read topic v@-mailbox.counter-repartition",
+	},
+	{method: "Actors/ControlActors", request: rpcActor + `,"command":"delete"}`, needs: rpcRepair},
+	{method: "Actors/ControlActors", request: rpcActor + `,"command":"edit","state":"e30="}`, needs: rpcRepair},
+	{method: "Actors/ResendDeadLetters", request: rpcActor + `,"topic":"t@"}`, needs: "alter topic v@-, read topic t@"},
 
 	{method: "Apps/ListApps", needs: "describe topic a@-", lists: true},
 	{method: "Apps/DescribeApp", request: `{"name":"a@"}`, needs: "describe topic a@-"},

@@ -126,7 +126,10 @@ func TestBlockedActorStopsNobody(t *testing.T) {
 			if equal(t, "served", callNotes(d, "b", "x").Done(), !isUpgrading); isUpgrading {
 				continue
 			}
-			tt.ExpectNone(d, topology.Topic[string, string]{Name: notesMailbox})
+			sendMany(d, "b", mailbox.RecentOffsets)
+			d.Advance(time.Minute)
+			tt.SendActor(d, notes, "b", "x")
+			equal(t, "the oldest message in the mailbox", tt.Read(d, topology.Topic[string, string]{Name: notesMailbox})[0].Key, "b")
 			d.Skip(notesMailbox, 0, 0)
 			wantState(t, d, "a", strings.Repeat("x", 10*backlog))
 			host.want(t, 0, 0)

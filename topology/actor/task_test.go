@@ -8,6 +8,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/actor"
+	"github.com/millstream-io/millstream/topology/actor/mailbox"
 	"github.com/millstream-io/millstream/topology/task"
 	tt "github.com/millstream-io/millstream/topology/topologytest"
 )
@@ -48,14 +49,19 @@ func TestTraceFollowsSends(t *testing.T) {
 	})
 }
 
-// Goal: a mailbox is purged up to its oldest unfinished message. Method: one message takes longer than the trim interval.
+// Goal: a mailbox is purged up to the recent messages before its oldest unfinished one. Method: one message takes longer than the trim
+// interval.
 func TestMailboxIsPurged(t *testing.T) {
 	d := tt.New(t, notesTopology(t, appendText, actor.Concurrent(2), actor.Timeout(time.Hour)), tt.CallTime(func(c tt.Call) time.Duration {
 		return map[string]time.Duration{"slow": time.Hour}[c.Key]
-	}))
-	for _, id := range []string{"first", "slow", "last"} {
-		tt.SendActor(d, notes, id, "x")
+	}), tt.Partitions(1))
+	tt.SendActor(d, notes, "first", "x")
+	sendMany(d, "recent", mailbox.RecentOffsets)
+	for _, id := range []string{"slow", "last"} {
 		d.Advance(time.Minute)
+		tt.SendActor(d, notes, id, "x")
 	}
-	tt.Expect(d, topology.Topic[string, string]{Name: notesMailbox}, tt.P("slow", "x"), tt.P("last", "x"))
+	d.Advance(time.Minute)
+	kept := tt.Read(d, topology.Topic[string, string]{Name: notesMailbox})
+	equal(t, "kept", []any{len(kept), kept[0].Key}, []any{mailbox.RecentOffsets + 2, "recent"})
 }

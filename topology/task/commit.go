@@ -6,6 +6,7 @@ import (
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/actor/mailbox"
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
@@ -219,6 +220,9 @@ func (c *Core) takeCommitted(a Committed) error {
 		if in.there {
 			in.committed, in.noted = k.waiting.positions[i], in.noting
 			in.finished, in.needed = k.waiting.finished(i), k.waiting.needed(i)
+			if c.mailbox != nil {
+				in.needed -= mailbox.RecentOffsets
+			}
 			in.skips = openSpans(in.skips, in.finished)
 		}
 	}

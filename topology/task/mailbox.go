@@ -15,6 +15,8 @@ const handlerGrace = 10 * time.Millisecond
 type mailboxInstance interface {
 	// Skipped receives a record that went to the dead-letter topic on request, so that its sender learns of it.
 	Skipped(r *record.Record) error
+	// DeadLettered receives every record of the mailbox that goes to the dead-letter topic, so that it can be sent again.
+	DeadLettered(r *record.Record) error
 	// Hops is watermark.Times.Hops.
 	Hops() int
 	// OldestInMailbox is plan.Calls.Oldest without the messages of parked actors.
@@ -84,6 +86,16 @@ func (r runtimeOf) DeadLetter(s plan.Stage, n *plan.Node, why error) error {
 	c.cfg.Observer.Refused(e, plan.DeadLetter)
 	from := origin{node: n, input: c.current, offset: c.raw.Offset, dead: true, trace: c.tracer.present}
 	from.trace.note(n, FateDeadLetter, why.Error())
+	return c.writeDeadLetter(e, from)
+}
+
+// writeDeadLetter writes the record of an error to the dead-letter topic.
+func (c *Core) writeDeadLetter(e *plan.RecordError, from origin) error {
+	if isMessage := c.mailbox != nil && from.input != nil && e.Record == c.raw; isMessage {
+		if err := c.mailbox.DeadLettered(e.Record); err != nil {
+			return err
+		}
+	}
 	return c.sendLetter(deadLetter(e), from)
 }
 

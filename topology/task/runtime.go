@@ -116,7 +116,7 @@ func (c *Core) refuse(s plan.Stage, from origin, raw *record.Record, err error) 
 	case plan.Retry:
 		return &plan.RetryError{After: decision.Wait(), Err: e}
 	case plan.DeadLetter:
-		return c.sendLetter(deadLetter(e), from)
+		return c.writeDeadLetter(e, from)
 	}
 	return e
 }

@@ -2,6 +2,7 @@ package remote
 
 import (
 	"context"
+	"encoding/json"
 
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/topology/actor/call"
@@ -36,7 +37,9 @@ func (t *transport) ActorTypes(ctx context.Context, app string) ([]call.Type, er
 		return nil, t.refusal(ctx, err)
 	}
 	return convert(a.Types, func(l *apiv1.ListedActorType) call.Type {
-		return call.Type{App: l.App, Name: l.Type, Partitions: int(l.Partitions), Status: call.Status(l.Status), Job: l.Job}
+		return call.Type{
+			App: l.App, Name: l.Type, Partitions: int(l.Partitions), Status: call.Status(l.Status), Job: l.Job, Blocked: int(l.Blocked),
+		}
 	}), nil
 }
 
@@ -61,4 +64,45 @@ func actorSnapshot(a *apiv1.ActorSnapshot) call.Snapshot {
 		s.Timers = append(s.Timers, call.Timer{Name: t.Name, DueMs: t.DueMs})
 	}
 	return s
+}
+
+var _ call.Operator = (*transport)(nil)
+
+// DescribeActor implements call.Operator.
+func (t *transport) DescribeActor(ctx context.Context, of call.Address, brief bool) (call.Description, error) {
+	a, err := t.actors.DescribeActor(t.with(ctx), &apiv1.DescribeActorRequest{Actor: actorAddress(of), Brief: brief})
+	return fromJSON[call.Description](a.GetJson(), t.refusal(ctx, err))
+}
+
+// ListBlockedActors implements call.Operator.
+func (t *transport) ListBlockedActors(ctx context.Context, s call.Scan) (call.BlockedActors, error) {
+	a, err := t.actors.ListBlockedActors(t.with(ctx), &apiv1.ListBlockedActorsRequest{
+		App: s.App, Type: s.Type, Cursor: s.Cursor, Limit: int32(min(s.Limit, call.MaxLimit)),
+	})
+	return fromJSON[call.BlockedActors](a.GetJson(), t.refusal(ctx, err))
+}
+
+// ControlActors implements call.Operator.
+func (t *transport) ControlActors(ctx context.Context, c call.Command) (call.Outcome, error) {
+	a, err := t.actors.ControlActors(t.with(ctx), &apiv1.ControlActorsRequest{
+		Actor: actorAddress(c.To), Command: c.Verb, All: c.All, State: c.State, RequestId: c.RequestID,
+		IfStateVersion: c.IfStateVersion, IfOffset: c.IfOffset,
+	})
+	return call.Outcome{Actors: a.GetActors(), Blocked: a.GetBlocked(), RequestID: c.RequestID}, t.refusal(ctx, err)
+}
+
+// ResendDeadLetters implements call.Operator.
+func (t *transport) ResendDeadLetters(ctx context.Context, r call.Resend) (call.Resent, error) {
+	a, err := t.actors.ResendDeadLetters(t.with(ctx), &apiv1.ResendDeadLettersRequest{
+		Actor: actorAddress(call.Address{App: r.App, Type: r.Type, ID: r.ID}), Topic: r.Topic, Partition: int32(r.Partition), Offset: r.Offset,
+		Calls: r.Calls, Cursor: r.Cursor,
+	})
+	return fromJSON[call.Resent](a.GetJson(), t.refusal(ctx, err))
+}
+
+func fromJSON[R any](text []byte, err error) (response R, _ error) {
+	if err == nil {
+		err = json.Unmarshal(text, &response)
+	}
+	return response, err
 }

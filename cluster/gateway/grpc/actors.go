@@ -88,7 +88,7 @@ func (s *actorCalls) ListActorTypes(ctx context.Context, r *apiv1.ListActorTypes
 	out := &apiv1.ListActorTypesResponse{}
 	for _, t := range types {
 		out.Types = append(out.Types, &apiv1.ListedActorType{
-			App: t.App, Type: t.Name, Partitions: int32(t.Partitions), Status: string(t.Status), Job: t.Job,
+			App: t.App, Type: t.Name, Partitions: int32(t.Partitions), Status: string(t.Status), Job: t.Job, Blocked: int64(t.Blocked),
 		})
 	}
 	return out, nil

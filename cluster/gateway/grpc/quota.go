@@ -60,9 +60,10 @@ func (d *door) meter(ctx context.Context, method string, req any, call func(cont
 	}
 	who, least := whoOf(ctx), aCall
 	switch req.(type) { // Read is charged by its reader
-	case *apiv1.PublishRequest, *apiv1.CallActorRequest, *apiv1.SendToActorRequest:
+	case *apiv1.PublishRequest, *apiv1.CallActorRequest, *apiv1.SendToActorRequest, *apiv1.ControlActorsRequest:
 		least = aWrite
-	case *apiv1.TakeRequest, *apiv1.GetRowRequest, *apiv1.ScanRowsRequest, *apiv1.GetActorStateRequest, *apiv1.ListActorsRequest:
+	case *apiv1.TakeRequest, *apiv1.GetRowRequest, *apiv1.ScanRowsRequest, *apiv1.GetActorStateRequest, *apiv1.ListActorsRequest,
+		*apiv1.DescribeActorRequest, *apiv1.ListBlockedActorsRequest:
 		least = aRead
 	}
 	if err := d.payUp(ctx, who, least); err != nil {

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io"
 	"strconv"
-	"strings"
-	"time"
 
 	urfave "github.com/urfave/cli/v2"
 
@@ -19,7 +17,7 @@ import (
 func (s *shell) actorCommand() *urfave.Command {
 	reading := func(more ...urfave.Flag) []urfave.Flag { return append(more, outputFlag(), addrFlag(), timeoutFlag()) }
 	return &urfave.Command{
-		Name: "actor", Usage: "call virtual actors, and read their state",
+		Name: "actor", Usage: "call, inspect and repair virtual actors",
 		Subcommands: []*urfave.Command{
 			{Name: "types", Usage: "list actor types", ArgsUsage: "[APP]", Flags: reading(), Action: s.actorTypes},
 			{
@@ -29,9 +27,20 @@ func (s *shell) actorCommand() *urfave.Command {
 					&urfave.IntFlag{Name: "limit", Value: call.DefaultLimit, Usage: "at most `N` actors"}),
 			},
 			{Name: "state", Usage: "show an actor's state and timers", ArgsUsage: "APP TYPE ID", Flags: reading(), Action: s.actorState},
+			{
+				Name: "describe", Usage: "show an actor's state, why it is blocked, and its waiting and recent messages", ArgsUsage: "APP TYPE ID",
+				Flags: reading(), Action: s.actorDescribe,
+			},
+			{
+				Name: "blocked", Usage: "list the blocked actors of a type, oldest first", ArgsUsage: "APP TYPE", Action: s.actorBlocked,
+				Flags: reading(&urfave.IntFlag{Name: "limit", Value: call.DefaultLimit, Usage: "at most `N` actors"}),
+			},
 			s.actorMessageCommand("call", "deliver a message, and print the actor's reply", s.actorCall),
 			s.actorMessageCommand("send", "put a message into an actor's mailbox, without waiting for the actor",
 				func(ctx context.Context, cl *client.Client, r call.Request) error { return cl.SendToActor(ctx, r) }),
+			s.actorUnblockCommand("retry", "try the failed message of a blocked actor again", "actors retried"),
+			s.actorUnblockCommand("skip", "make the failed message of a blocked actor a dead letter, and let the actor go on", "messages skipped"),
+			s.actorEditCommand(), s.actorDeleteCommand(), s.actorResendCommand(),
 		},
 		Action: func(c *urfave.Context) error { return urfave.ShowSubcommandHelp(c) },
 	}
@@ -48,6 +57,9 @@ func (s *shell) actorTypes(c *urfave.Context) error {
 			status := string(t.Status)
 			if t.Job {
 				status += " (job)"
+			}
+			if t.Blocked > 0 {
+				status += fmt.Sprintf(" (%d blocked)", t.Blocked)
 			}
 			l.names = append(l.names, t.App+" "+t.Name)
 			l.rows = append(l.rows, []string{t.App, t.Name, strconv.Itoa(t.Partitions), status})
@@ -85,6 +97,9 @@ func (s *shell) actorState(c *urfave.Context) error {
 	}
 	return s.showActors(c, "the state could not be read", func(ctx context.Context, cl *client.Client) (listing, error) {
 		snapshot, err := cl.ActorState(ctx, actorAddress(c))
+		if err == nil {
+			s.warnIfBlocked(ctx, cl, actorAddress(c))
+		}
 		return actorListing(snapshot, snapshot), err
 	})
 }
@@ -105,12 +120,8 @@ func (s *shell) showActors(c *urfave.Context, what string, read func(context.Con
 func actorListing(value any, actors ...call.Snapshot) listing {
 	l := listing{columns: []string{"id", "state", "timers"}, value: value}
 	for _, a := range actors {
-		var timers []string
-		for _, t := range a.Timers {
-			timers = append(timers, t.Name+" at "+time.UnixMilli(t.DueMs).UTC().Format(time.RFC3339))
-		}
 		l.names = append(l.names, a.ID)
-		l.rows = append(l.rows, []string{a.ID, orDash(string(a.State)), orDash(strings.Join(timers, ", "))})
+		l.rows = append(l.rows, []string{a.ID, orDash(string(a.State)), orDash(timersText(a.Timers))})
 	}
 	return l
 }
@@ -119,10 +130,7 @@ func (s *shell) actorMessageCommand(name, text string, do func(context.Context, 
 	return &urfave.Command{
 		Name: name, Usage: text, ArgsUsage: "APP TYPE ID MESSAGE",
 		Description: "MESSAGE is in the encoding of the actor type, usually JSON; - reads it from the standard input.",
-		Flags: []urfave.Flag{
-			&urfave.StringFlag{Name: "request-id", Usage: "repeating the command with this `ID` has no second effect"},
-			addrFlag(), timeoutFlag(),
-		},
+		Flags:       []urfave.Flag{requestIDFlag(), addrFlag(), timeoutFlag()},
 		Action: func(c *urfave.Context) (err error) {
 			if c.NArg() != 4 {
 				return usage("actor %s takes an APP, a TYPE, an ID and a MESSAGE", name).

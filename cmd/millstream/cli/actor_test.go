@@ -3,16 +3,18 @@
 package cli
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/tests/counter"
+	"github.com/millstream-io/millstream/topology/actor"
 	"github.com/millstream-io/millstream/topology/actor/call"
 )
 
-// Goal: the actor commands print what scripts rely on, and their errors have exit codes and hints. Method: a node with counters.
-func TestActor(t *testing.T) {
+// actorShell starts a node with counters, and returns a function that runs an actor command there.
+func actorShell(t *testing.T, options ...actor.Option) func(line string) outcome {
 	m, err := cluster.Start(t.Context(), cluster.Config{GRPC: "127.0.0.1:0"})
 	if err != nil {
 		t.Fatal(err)
@@ -22,10 +24,15 @@ func TestActor(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	counter.Run(t, "shop", m)
-	cmd := func(line string) outcome {
+	counter.RunWith(t, "shop", options, m)
+	return func(line string) outcome {
 		return commandLine(t, `{"add":10}`, []string{"MILLSTREAM_ADDR=" + m.GRPCAddr()}, strings.Fields("actor "+line)...)
 	}
+}
+
+// Goal: the actor commands print what scripts rely on, and their errors have exit codes and hints. Method: a node with counters.
+func TestActor(t *testing.T) {
+	cmd := actorShell(t)
 	var out strings.Builder
 	for _, line := range []string{
 		"types", "types shop --output json", "send shop counter ada -", `call shop counter ada {"add":1} --request-id r`,
@@ -46,4 +53,32 @@ func TestActor(t *testing.T) {
 	if f.code != exitUnreachable || !strings.Contains(f.try, "--request-id r7") {
 		t.Errorf("after a time-out: %v", f)
 	}
+}
+
+// Goal: the same for the commands that inspect and repair. Method: an actor that a call blocks. Times and offsets vary,
+// and are replaced.
+func TestActorRepair(t *testing.T) {
+	cmd := actorShell(t, actor.BlockOnError())
+	cmd(`call shop counter ada {"add":1}`).must(t, 0)
+	cmd(`call shop counter ada {"needs":5}`).must(t, exitUnreachable).says(t, "too low")
+	cmd("state shop counter ada").must(t, 0).says(t, "the actor is blocked")
+	cmd("describe shop counter ada").must(t, 0).says(t, "actor retry")
+	var out strings.Builder
+	run := func(code int, lines ...string) {
+		for _, line := range lines {
+			out.WriteString("$ " + line + "\n" + cmd(line).must(t, code).stdout)
+		}
+	}
+	run(0, "types", "blocked shop counter --output json", "describe shop counter ada --output json", "skip shop counter --all",
+		`call shop counter ada {"add":1}`, `edit shop counter ada {"n":5}`)
+	run(exitPartial, "resend shop --output json")
+	run(0, "resend shop counter ada --calls", "delete shop counter ada --yes")
+	varying := regexp.MustCompile(`("(?:offset|time_ms|since_ms)": )\d+`)
+	golden(t, "actor_repair.txt", varying.ReplaceAllString(out.String(), "${1}0"))
+	cmd("retry shop counter bob").must(t, exitConflict).says(t, "not blocked")
+	cmd("edit shop counter bob {} --if-state-version 1").must(t, exitConflict).says(t, "has changed")
+	cmd("edit shop counter bob []").must(t, exitFailure).says(t, "cannot take the state")
+	cmd("skip shop counter").must(t, exitUsage).says(t, "--all")
+	cmd("skip shop counter ada --all").must(t, exitUsage).says(t, "--all")
+	cmd("delete shop counter ada").must(t, exitUsage).says(t, "--yes")
 }

@@ -242,6 +242,7 @@ func TestEveryJSONIsGolden(t *testing.T) {
 		"connect compare": "connect_compare.txt",
 		"group config":    "dynamic_config.txt", "cluster config": "dynamic_config.txt",
 		"actor types": "actor.txt", "actor ls": "actor.txt", "actor state": "actor.txt",
+		"actor describe": "actor_repair.txt", "actor blocked": "actor_repair.txt", "actor resend": "actor_repair.txt",
 		"app logs": "app_logs.txt", "txn ls": "txn.txt", "txn describe": "txn.txt",
 		"schema ls": "schema_life.txt", "schema get": "schema_life.txt", "schema register": "schema_life.txt", "sql": "sql.json",
 		"user ls": "access.txt", "user whoami": "access.txt", "acl ls": "access.txt", "acl why": "access.txt", "quota ls": "access.txt",

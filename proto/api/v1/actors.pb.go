@@ -603,7 +603,9 @@ type ListedActorType struct {
 	// Of the application: running, paused, waiting (for a worker) or stopped.
 	Status string `protobuf:"bytes,4,opt,name=status,proto3" json:"status,omitempty"`
 	// The application runs as a standalone job.
-	Job           bool `protobuf:"varint,5,opt,name=job,proto3" json:"job,omitempty"`
+	Job bool `protobuf:"varint,5,opt,name=job,proto3" json:"job,omitempty"`
+	// How many actors are known to be blocked. Those of a job, and of tasks that are starting, are not counted.
+	Blocked       int64 `protobuf:"varint,6,opt,name=blocked,proto3" json:"blocked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -671,6 +673,13 @@ func (x *ListedActorType) GetJob() bool {
 		return x.Job
 	}
 	return false
+}
+
+func (x *ListedActorType) GetBlocked() int64 {
+	if x != nil {
+		return x.Blocked
+	}
+	return 0
 }
 
 type ListActorsRequest struct {
@@ -806,6 +815,514 @@ func (x *ListActorsResponse) GetNext() string {
 	return ""
 }
 
+type DescribeActorRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Actor *ActorAddress          `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
+	// Leaves the waiting and the recent messages out.
+	Brief         bool `protobuf:"varint,2,opt,name=brief,proto3" json:"brief,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeActorRequest) Reset() {
+	*x = DescribeActorRequest{}
+	mi := &file_proto_api_v1_actors_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeActorRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeActorRequest) ProtoMessage() {}
+
+func (x *DescribeActorRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_actors_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeActorRequest.ProtoReflect.Descriptor instead.
+func (*DescribeActorRequest) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_actors_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *DescribeActorRequest) GetActor() *ActorAddress {
+	if x != nil {
+		return x.Actor
+	}
+	return nil
+}
+
+func (x *DescribeActorRequest) GetBrief() bool {
+	if x != nil {
+		return x.Brief
+	}
+	return false
+}
+
+type DescribeActorResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The schema ActorDescription of the HTTP API.
+	Json          []byte `protobuf:"bytes,1,opt,name=json,proto3" json:"json,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeActorResponse) Reset() {
+	*x = DescribeActorResponse{}
+	mi := &file_proto_api_v1_actors_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeActorResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeActorResponse) ProtoMessage() {}
+
+func (x *DescribeActorResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_actors_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeActorResponse.ProtoReflect.Descriptor instead.
+func (*DescribeActorResponse) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_actors_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *DescribeActorResponse) GetJson() []byte {
+	if x != nil {
+		return x.Json
+	}
+	return nil
+}
+
+type ListBlockedActorsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	App   string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
+	Type  string                 `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
+	// The cursor of the previous page; empty for the first.
+	Cursor string `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// 0: 100. At most 1,000.
+	Limit         int32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListBlockedActorsRequest) Reset() {
+	*x = ListBlockedActorsRequest{}
+	mi := &file_proto_api_v1_actors_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListBlockedActorsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListBlockedActorsRequest) ProtoMessage() {}
+
+func (x *ListBlockedActorsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_actors_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListBlockedActorsRequest.ProtoReflect.Descriptor instead.
+func (*ListBlockedActorsRequest) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_actors_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *ListBlockedActorsRequest) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *ListBlockedActorsRequest) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
+func (x *ListBlockedActorsRequest) GetCursor() string {
+	if x != nil {
+		return x.Cursor
+	}
+	return ""
+}
+
+func (x *ListBlockedActorsRequest) GetLimit() int32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+type ListBlockedActorsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The schema BlockedActors of the HTTP API.
+	Json          []byte `protobuf:"bytes,1,opt,name=json,proto3" json:"json,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListBlockedActorsResponse) Reset() {
+	*x = ListBlockedActorsResponse{}
+	mi := &file_proto_api_v1_actors_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListBlockedActorsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListBlockedActorsResponse) ProtoMessage() {}
+
+func (x *ListBlockedActorsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_actors_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListBlockedActorsResponse.ProtoReflect.Descriptor instead.
+func (*ListBlockedActorsResponse) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_actors_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *ListBlockedActorsResponse) GetJson() []byte {
+	if x != nil {
+		return x.Json
+	}
+	return nil
+}
+
+type ControlActorsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its id is empty with `all`.
+	Actor *ActorAddress `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
+	// One of retry, skip, edit and delete.
+	Command string `protobuf:"bytes,2,opt,name=command,proto3" json:"command,omitempty"`
+	// For retry and skip: all actors of the type that are blocked now.
+	All bool `protobuf:"varint,3,opt,name=all,proto3" json:"all,omitempty"`
+	// For edit: the new state.
+	State []byte `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
+	// For edit and delete: only if the actor's description still has this state_version.
+	IfStateVersion string `protobuf:"bytes,5,opt,name=if_state_version,json=ifStateVersion,proto3" json:"if_state_version,omitempty"`
+	// For retry and skip of one actor: only if its failed message has this offset in the mailbox.
+	IfOffset *int64 `protobuf:"varint,6,opt,name=if_offset,json=ifOffset,proto3,oneof" json:"if_offset,omitempty"`
+	// As in CallActorRequest.
+	RequestId     string `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ControlActorsRequest) Reset() {
+	*x = ControlActorsRequest{}
+	mi := &file_proto_api_v1_actors_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ControlActorsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ControlActorsRequest) ProtoMessage() {}
+
+func (x *ControlActorsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_actors_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ControlActorsRequest.ProtoReflect.Descriptor instead.
+func (*ControlActorsRequest) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_actors_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *ControlActorsRequest) GetActor() *ActorAddress {
+	if x != nil {
+		return x.Actor
+	}
+	return nil
+}
+
+func (x *ControlActorsRequest) GetCommand() string {
+	if x != nil {
+		return x.Command
+	}
+	return ""
+}
+
+func (x *ControlActorsRequest) GetAll() bool {
+	if x != nil {
+		return x.All
+	}
+	return false
+}
+
+func (x *ControlActorsRequest) GetState() []byte {
+	if x != nil {
+		return x.State
+	}
+	return nil
+}
+
+func (x *ControlActorsRequest) GetIfStateVersion() string {
+	if x != nil {
+		return x.IfStateVersion
+	}
+	return ""
+}
+
+func (x *ControlActorsRequest) GetIfOffset() int64 {
+	if x != nil && x.IfOffset != nil {
+		return *x.IfOffset
+	}
+	return 0
+}
+
+func (x *ControlActorsRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+type ControlActorsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// How many the command has applied to.
+	Actors int64 `protobuf:"varint,1,opt,name=actors,proto3" json:"actors,omitempty"`
+	// After edit and delete: the actor was blocked, and stays so until a retry or a skip.
+	Blocked       bool   `protobuf:"varint,2,opt,name=blocked,proto3" json:"blocked,omitempty"`
+	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ControlActorsResponse) Reset() {
+	*x = ControlActorsResponse{}
+	mi := &file_proto_api_v1_actors_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ControlActorsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ControlActorsResponse) ProtoMessage() {}
+
+func (x *ControlActorsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_actors_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ControlActorsResponse.ProtoReflect.Descriptor instead.
+func (*ControlActorsResponse) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_actors_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *ControlActorsResponse) GetActors() int64 {
+	if x != nil {
+		return x.Actors
+	}
+	return 0
+}
+
+func (x *ControlActorsResponse) GetBlocked() bool {
+	if x != nil {
+		return x.Blocked
+	}
+	return false
+}
+
+func (x *ControlActorsResponse) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+type ResendDeadLettersRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its type and id are optional, and select dead letters.
+	Actor *ActorAddress `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
+	// Empty: APP-dead-letter.
+	Topic string `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`
+	// If there is an offset: only the dead letter at this place in that topic.
+	Partition int32  `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
+	Offset    *int64 `protobuf:"varint,4,opt,name=offset,proto3,oneof" json:"offset,omitempty"`
+	// Also calls and asks, although their senders were told that they have failed.
+	Calls bool `protobuf:"varint,5,opt,name=calls,proto3" json:"calls,omitempty"`
+	// The cursor of the previous page; empty for the first.
+	Cursor        string `protobuf:"bytes,6,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResendDeadLettersRequest) Reset() {
+	*x = ResendDeadLettersRequest{}
+	mi := &file_proto_api_v1_actors_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResendDeadLettersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResendDeadLettersRequest) ProtoMessage() {}
+
+func (x *ResendDeadLettersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_actors_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResendDeadLettersRequest.ProtoReflect.Descriptor instead.
+func (*ResendDeadLettersRequest) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_actors_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *ResendDeadLettersRequest) GetActor() *ActorAddress {
+	if x != nil {
+		return x.Actor
+	}
+	return nil
+}
+
+func (x *ResendDeadLettersRequest) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *ResendDeadLettersRequest) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *ResendDeadLettersRequest) GetOffset() int64 {
+	if x != nil && x.Offset != nil {
+		return *x.Offset
+	}
+	return 0
+}
+
+func (x *ResendDeadLettersRequest) GetCalls() bool {
+	if x != nil {
+		return x.Calls
+	}
+	return false
+}
+
+func (x *ResendDeadLettersRequest) GetCursor() string {
+	if x != nil {
+		return x.Cursor
+	}
+	return ""
+}
+
+type ResendDeadLettersResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The schema ResentDeadLetters of the HTTP API.
+	Json          []byte `protobuf:"bytes,1,opt,name=json,proto3" json:"json,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResendDeadLettersResponse) Reset() {
+	*x = ResendDeadLettersResponse{}
+	mi := &file_proto_api_v1_actors_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResendDeadLettersResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResendDeadLettersResponse) ProtoMessage() {}
+
+func (x *ResendDeadLettersResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_actors_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResendDeadLettersResponse.ProtoReflect.Descriptor instead.
+func (*ResendDeadLettersResponse) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_actors_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *ResendDeadLettersResponse) GetJson() []byte {
+	if x != nil {
+		return x.Json
+	}
+	return nil
+}
+
 var File_proto_api_v1_actors_proto protoreflect.FileDescriptor
 
 const file_proto_api_v1_actors_proto_rawDesc = "" +
@@ -847,7 +1364,7 @@ const file_proto_api_v1_actors_proto_rawDesc = "" +
 	"\x15ListActorTypesRequest\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\"R\n" +
 	"\x16ListActorTypesResponse\x128\n" +
-	"\x05types\x18\x01 \x03(\v2\".millstream.api.v1.ListedActorTypeR\x05types\"\x81\x01\n" +
+	"\x05types\x18\x01 \x03(\v2\".millstream.api.v1.ListedActorTypeR\x05types\"\x9b\x01\n" +
 	"\x0fListedActorType\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x1e\n" +
@@ -855,7 +1372,8 @@ const file_proto_api_v1_actors_proto_rawDesc = "" +
 	"partitions\x18\x03 \x01(\x05R\n" +
 	"partitions\x12\x16\n" +
 	"\x06status\x18\x04 \x01(\tR\x06status\x12\x10\n" +
-	"\x03job\x18\x05 \x01(\bR\x03job\"\x7f\n" +
+	"\x03job\x18\x05 \x01(\bR\x03job\x12\x18\n" +
+	"\ablocked\x18\x06 \x01(\x03R\ablocked\"\x7f\n" +
 	"\x11ListActorsRequest\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x16\n" +
@@ -864,14 +1382,56 @@ const file_proto_api_v1_actors_proto_rawDesc = "" +
 	"\x05limit\x18\x05 \x01(\x05R\x05limit\"b\n" +
 	"\x12ListActorsResponse\x128\n" +
 	"\x06actors\x18\x01 \x03(\v2 .millstream.api.v1.ActorSnapshotR\x06actors\x12\x12\n" +
-	"\x04next\x18\x02 \x01(\tR\x04next2\xe4\x03\n" +
+	"\x04next\x18\x02 \x01(\tR\x04next\"c\n" +
+	"\x14DescribeActorRequest\x125\n" +
+	"\x05actor\x18\x01 \x01(\v2\x1f.millstream.api.v1.ActorAddressR\x05actor\x12\x14\n" +
+	"\x05brief\x18\x02 \x01(\bR\x05brief\"+\n" +
+	"\x15DescribeActorResponse\x12\x12\n" +
+	"\x04json\x18\x01 \x01(\fR\x04json\"n\n" +
+	"\x18ListBlockedActorsRequest\x12\x10\n" +
+	"\x03app\x18\x01 \x01(\tR\x03app\x12\x12\n" +
+	"\x04type\x18\x02 \x01(\tR\x04type\x12\x16\n" +
+	"\x06cursor\x18\x03 \x01(\tR\x06cursor\x12\x14\n" +
+	"\x05limit\x18\x04 \x01(\x05R\x05limit\"/\n" +
+	"\x19ListBlockedActorsResponse\x12\x12\n" +
+	"\x04json\x18\x01 \x01(\fR\x04json\"\x88\x02\n" +
+	"\x14ControlActorsRequest\x125\n" +
+	"\x05actor\x18\x01 \x01(\v2\x1f.millstream.api.v1.ActorAddressR\x05actor\x12\x18\n" +
+	"\acommand\x18\x02 \x01(\tR\acommand\x12\x10\n" +
+	"\x03all\x18\x03 \x01(\bR\x03all\x12\x14\n" +
+	"\x05state\x18\x04 \x01(\fR\x05state\x12(\n" +
+	"\x10if_state_version\x18\x05 \x01(\tR\x0eifStateVersion\x12 \n" +
+	"\tif_offset\x18\x06 \x01(\x03H\x00R\bifOffset\x88\x01\x01\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\a \x01(\tR\trequestIdB\f\n" +
+	"\n" +
+	"_if_offset\"h\n" +
+	"\x15ControlActorsResponse\x12\x16\n" +
+	"\x06actors\x18\x01 \x01(\x03R\x06actors\x12\x18\n" +
+	"\ablocked\x18\x02 \x01(\bR\ablocked\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\"\xdb\x01\n" +
+	"\x18ResendDeadLettersRequest\x125\n" +
+	"\x05actor\x18\x01 \x01(\v2\x1f.millstream.api.v1.ActorAddressR\x05actor\x12\x14\n" +
+	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\x03 \x01(\x05R\tpartition\x12\x1b\n" +
+	"\x06offset\x18\x04 \x01(\x03H\x00R\x06offset\x88\x01\x01\x12\x14\n" +
+	"\x05calls\x18\x05 \x01(\bR\x05calls\x12\x16\n" +
+	"\x06cursor\x18\x06 \x01(\tR\x06cursorB\t\n" +
+	"\a_offset\"/\n" +
+	"\x19ResendDeadLettersResponse\x12\x12\n" +
+	"\x04json\x18\x01 \x01(\fR\x04json2\x8c\a\n" +
 	"\x06Actors\x12V\n" +
 	"\tCallActor\x12#.millstream.api.v1.CallActorRequest\x1a$.millstream.api.v1.CallActorResponse\x12\\\n" +
 	"\vSendToActor\x12%.millstream.api.v1.SendToActorRequest\x1a&.millstream.api.v1.SendToActorResponse\x12b\n" +
 	"\rGetActorState\x12'.millstream.api.v1.GetActorStateRequest\x1a(.millstream.api.v1.GetActorStateResponse\x12e\n" +
 	"\x0eListActorTypes\x12(.millstream.api.v1.ListActorTypesRequest\x1a).millstream.api.v1.ListActorTypesResponse\x12Y\n" +
 	"\n" +
-	"ListActors\x12$.millstream.api.v1.ListActorsRequest\x1a%.millstream.api.v1.ListActorsResponseB8Z6github.com/millstream-io/millstream/proto/api/v1;apiv1b\x06proto3"
+	"ListActors\x12$.millstream.api.v1.ListActorsRequest\x1a%.millstream.api.v1.ListActorsResponse\x12b\n" +
+	"\rDescribeActor\x12'.millstream.api.v1.DescribeActorRequest\x1a(.millstream.api.v1.DescribeActorResponse\x12n\n" +
+	"\x11ListBlockedActors\x12+.millstream.api.v1.ListBlockedActorsRequest\x1a,.millstream.api.v1.ListBlockedActorsResponse\x12b\n" +
+	"\rControlActors\x12'.millstream.api.v1.ControlActorsRequest\x1a(.millstream.api.v1.ControlActorsResponse\x12n\n" +
+	"\x11ResendDeadLetters\x12+.millstream.api.v1.ResendDeadLettersRequest\x1a,.millstream.api.v1.ResendDeadLettersResponseB8Z6github.com/millstream-io/millstream/proto/api/v1;apiv1b\x06proto3"
 
 var (
 	file_proto_api_v1_actors_proto_rawDescOnce sync.Once
@@ -885,22 +1445,30 @@ func file_proto_api_v1_actors_proto_rawDescGZIP() []byte {
 	return file_proto_api_v1_actors_proto_rawDescData
 }
 
-var file_proto_api_v1_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_proto_api_v1_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_proto_api_v1_actors_proto_goTypes = []any{
-	(*ActorAddress)(nil),           // 0: millstream.api.v1.ActorAddress
-	(*CallActorRequest)(nil),       // 1: millstream.api.v1.CallActorRequest
-	(*CallActorResponse)(nil),      // 2: millstream.api.v1.CallActorResponse
-	(*SendToActorRequest)(nil),     // 3: millstream.api.v1.SendToActorRequest
-	(*SendToActorResponse)(nil),    // 4: millstream.api.v1.SendToActorResponse
-	(*GetActorStateRequest)(nil),   // 5: millstream.api.v1.GetActorStateRequest
-	(*GetActorStateResponse)(nil),  // 6: millstream.api.v1.GetActorStateResponse
-	(*ActorSnapshot)(nil),          // 7: millstream.api.v1.ActorSnapshot
-	(*PendingActorTimer)(nil),      // 8: millstream.api.v1.PendingActorTimer
-	(*ListActorTypesRequest)(nil),  // 9: millstream.api.v1.ListActorTypesRequest
-	(*ListActorTypesResponse)(nil), // 10: millstream.api.v1.ListActorTypesResponse
-	(*ListedActorType)(nil),        // 11: millstream.api.v1.ListedActorType
-	(*ListActorsRequest)(nil),      // 12: millstream.api.v1.ListActorsRequest
-	(*ListActorsResponse)(nil),     // 13: millstream.api.v1.ListActorsResponse
+	(*ActorAddress)(nil),              // 0: millstream.api.v1.ActorAddress
+	(*CallActorRequest)(nil),          // 1: millstream.api.v1.CallActorRequest
+	(*CallActorResponse)(nil),         // 2: millstream.api.v1.CallActorResponse
+	(*SendToActorRequest)(nil),        // 3: millstream.api.v1.SendToActorRequest
+	(*SendToActorResponse)(nil),       // 4: millstream.api.v1.SendToActorResponse
+	(*GetActorStateRequest)(nil),      // 5: millstream.api.v1.GetActorStateRequest
+	(*GetActorStateResponse)(nil),     // 6: millstream.api.v1.GetActorStateResponse
+	(*ActorSnapshot)(nil),             // 7: millstream.api.v1.ActorSnapshot
+	(*PendingActorTimer)(nil),         // 8: millstream.api.v1.PendingActorTimer
+	(*ListActorTypesRequest)(nil),     // 9: millstream.api.v1.ListActorTypesRequest
+	(*ListActorTypesResponse)(nil),    // 10: millstream.api.v1.ListActorTypesResponse
+	(*ListedActorType)(nil),           // 11: millstream.api.v1.ListedActorType
+	(*ListActorsRequest)(nil),         // 12: millstream.api.v1.ListActorsRequest
+	(*ListActorsResponse)(nil),        // 13: millstream.api.v1.ListActorsResponse
+	(*DescribeActorRequest)(nil),      // 14: millstream.api.v1.DescribeActorRequest
+	(*DescribeActorResponse)(nil),     // 15: millstream.api.v1.DescribeActorResponse
+	(*ListBlockedActorsRequest)(nil),  // 16: millstream.api.v1.ListBlockedActorsRequest
+	(*ListBlockedActorsResponse)(nil), // 17: millstream.api.v1.ListBlockedActorsResponse
+	(*ControlActorsRequest)(nil),      // 18: millstream.api.v1.ControlActorsRequest
+	(*ControlActorsResponse)(nil),     // 19: millstream.api.v1.ControlActorsResponse
+	(*ResendDeadLettersRequest)(nil),  // 20: millstream.api.v1.ResendDeadLettersRequest
+	(*ResendDeadLettersResponse)(nil), // 21: millstream.api.v1.ResendDeadLettersResponse
 }
 var file_proto_api_v1_actors_proto_depIdxs = []int32{
 	0,  // 0: millstream.api.v1.CallActorRequest.actor:type_name -> millstream.api.v1.ActorAddress
@@ -910,21 +1478,32 @@ var file_proto_api_v1_actors_proto_depIdxs = []int32{
 	8,  // 4: millstream.api.v1.ActorSnapshot.timers:type_name -> millstream.api.v1.PendingActorTimer
 	11, // 5: millstream.api.v1.ListActorTypesResponse.types:type_name -> millstream.api.v1.ListedActorType
 	7,  // 6: millstream.api.v1.ListActorsResponse.actors:type_name -> millstream.api.v1.ActorSnapshot
-	1,  // 7: millstream.api.v1.Actors.CallActor:input_type -> millstream.api.v1.CallActorRequest
-	3,  // 8: millstream.api.v1.Actors.SendToActor:input_type -> millstream.api.v1.SendToActorRequest
-	5,  // 9: millstream.api.v1.Actors.GetActorState:input_type -> millstream.api.v1.GetActorStateRequest
-	9,  // 10: millstream.api.v1.Actors.ListActorTypes:input_type -> millstream.api.v1.ListActorTypesRequest
-	12, // 11: millstream.api.v1.Actors.ListActors:input_type -> millstream.api.v1.ListActorsRequest
-	2,  // 12: millstream.api.v1.Actors.CallActor:output_type -> millstream.api.v1.CallActorResponse
-	4,  // 13: millstream.api.v1.Actors.SendToActor:output_type -> millstream.api.v1.SendToActorResponse
-	6,  // 14: millstream.api.v1.Actors.GetActorState:output_type -> millstream.api.v1.GetActorStateResponse
-	10, // 15: millstream.api.v1.Actors.ListActorTypes:output_type -> millstream.api.v1.ListActorTypesResponse
-	13, // 16: millstream.api.v1.Actors.ListActors:output_type -> millstream.api.v1.ListActorsResponse
-	12, // [12:17] is the sub-list for method output_type
-	7,  // [7:12] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	0,  // 7: millstream.api.v1.DescribeActorRequest.actor:type_name -> millstream.api.v1.ActorAddress
+	0,  // 8: millstream.api.v1.ControlActorsRequest.actor:type_name -> millstream.api.v1.ActorAddress
+	0,  // 9: millstream.api.v1.ResendDeadLettersRequest.actor:type_name -> millstream.api.v1.ActorAddress
+	1,  // 10: millstream.api.v1.Actors.CallActor:input_type -> millstream.api.v1.CallActorRequest
+	3,  // 11: millstream.api.v1.Actors.SendToActor:input_type -> millstream.api.v1.SendToActorRequest
+	5,  // 12: millstream.api.v1.Actors.GetActorState:input_type -> millstream.api.v1.GetActorStateRequest
+	9,  // 13: millstream.api.v1.Actors.ListActorTypes:input_type -> millstream.api.v1.ListActorTypesRequest
+	12, // 14: millstream.api.v1.Actors.ListActors:input_type -> millstream.api.v1.ListActorsRequest
+	14, // 15: millstream.api.v1.Actors.DescribeActor:input_type -> millstream.api.v1.DescribeActorRequest
+	16, // 16: millstream.api.v1.Actors.ListBlockedActors:input_type -> millstream.api.v1.ListBlockedActorsRequest
+	18, // 17: millstream.api.v1.Actors.ControlActors:input_type -> millstream.api.v1.ControlActorsRequest
+	20, // 18: millstream.api.v1.Actors.ResendDeadLetters:input_type -> millstream.api.v1.ResendDeadLettersRequest
+	2,  // 19: millstream.api.v1.Actors.CallActor:output_type -> millstream.api.v1.CallActorResponse
+	4,  // 20: millstream.api.v1.Actors.SendToActor:output_type -> millstream.api.v1.SendToActorResponse
+	6,  // 21: millstream.api.v1.Actors.GetActorState:output_type -> millstream.api.v1.GetActorStateResponse
+	10, // 22: millstream.api.v1.Actors.ListActorTypes:output_type -> millstream.api.v1.ListActorTypesResponse
+	13, // 23: millstream.api.v1.Actors.ListActors:output_type -> millstream.api.v1.ListActorsResponse
+	15, // 24: millstream.api.v1.Actors.DescribeActor:output_type -> millstream.api.v1.DescribeActorResponse
+	17, // 25: millstream.api.v1.Actors.ListBlockedActors:output_type -> millstream.api.v1.ListBlockedActorsResponse
+	19, // 26: millstream.api.v1.Actors.ControlActors:output_type -> millstream.api.v1.ControlActorsResponse
+	21, // 27: millstream.api.v1.Actors.ResendDeadLetters:output_type -> millstream.api.v1.ResendDeadLettersResponse
+	19, // [19:28] is the sub-list for method output_type
+	10, // [10:19] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_proto_api_v1_actors_proto_init() }
@@ -933,13 +1512,15 @@ func file_proto_api_v1_actors_proto_init() {
 		return
 	}
 	file_proto_api_v1_actors_proto_msgTypes[7].OneofWrappers = []any{}
+	file_proto_api_v1_actors_proto_msgTypes[18].OneofWrappers = []any{}
+	file_proto_api_v1_actors_proto_msgTypes[20].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_proto_api_v1_actors_proto_rawDesc), len(file_proto_api_v1_actors_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -25,7 +25,8 @@ type backlog struct {
 	memory   memory
 	outdated []*chunk
 	queues   map[string]*queue
-	requests map[string]int // how many messages have a mailbox.RequestKey
+	requests map[string]int         // how many messages have a mailbox.RequestKey
+	skips    map[record.Offset]bool // the rows with mailbox.SkipPrefix
 
 	ready      []*queue
 	weight     int      // of the ready queues
@@ -66,7 +67,7 @@ type queue struct {
 
 func newBacklog(o *operator) *backlog {
 	return &backlog{
-		o: o, parking: newParking(o.Config), memory: unlimitedMemory(),
+		o: o, parking: newParking(o.Config), memory: unlimitedMemory(), skips: map[record.Offset]bool{},
 		queues: map[string]*queue{}, requests: map[string]int{}, running: map[uint64][]*queue{},
 	}
 }
@@ -112,7 +113,7 @@ func (b *backlog) enqueue(offset record.Offset, row []byte, in *chunk) (*queue, 
 
 // decode returns a message that keeps its row.
 func (b *backlog) decode(offset record.Offset, row []byte) (_ *pending, err error) {
-	p := &pending{Message: Message{Offset: offset}, row: row}
+	p := &pending{Message: Message{Offset: offset}, row: row, skipped: b.skips[offset]}
 	p.Source.Topic = b.o.message.Source.Topic // saves Decode an allocation
 	if p.rec, err = mailbox.DecodeUnfinished(row); err != nil {
 		return nil, err

@@ -49,6 +49,9 @@ func (b *backlog) block(q *queue, cause error) error {
 	if err != nil {
 		return err
 	}
+	if err := b.o.commandsAhead(q.id, q.messages[0].Offset); err != nil {
+		return err
+	}
 	why := b.failureOf(&q.messages[0].Message, cause)
 	b.o.rt.Contained(b.o.plan.Node, true, withOrigin(&q.messages[0].Message, cause))
 	if err := b.tellWaitingCallers(q, why); err != nil {

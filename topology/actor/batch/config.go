@@ -34,6 +34,7 @@ type Config struct {
 	Block     bool // where the policy decides Fail, only the message's actor stops
 
 	// These are optional, are called within a task's step, and must not block.
+	CheckState func(state []byte) error                                   // for an operator's edit; default: by StateFormat
 	CallFailed func(at mailbox.Position, m *mailbox.Message, cause error) // for FailCalls
 	Round      func() any                                                 // whenever its result changes, blocked actors are retried
 	Watch      func() func(Blocked)                                       // once for each task; the result hears of every change

@@ -225,6 +225,9 @@ func (b *backlog) finishWithoutHandler(q *queue) error {
 	}
 	if err == nil && shortcut != nil {
 		if err = shortcut(o, &p.Message); err == nil {
+			err = b.forgetSkip(p.Offset)
+		}
+		if err == nil {
 			err = b.remove(q, 1)
 		}
 	}

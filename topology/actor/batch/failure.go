@@ -134,6 +134,9 @@ func (o *operator) Skipped(rec *record.Record) error {
 
 // skipped abandons a message, unless it repeats a request whose outcome is known.
 func (o *operator) skipped(m *Message) error {
+	if m.IsCommand() {
+		return o.skipCommand(m)
+	}
 	if m.Kind.FromClient() {
 		if shortcut, err := o.shortcutFor(m); err != nil {
 			return err

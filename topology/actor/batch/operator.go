@@ -44,6 +44,7 @@ type operator struct {
 	timers   timerScan
 	expiry   expiryScan
 	requests requestScan
+	letters  letterScan
 	ending   bool // the input of a bounded run is over
 
 	info, storedInfo mailbox.Info
@@ -98,6 +99,9 @@ func (o *operator) Init() error {
 			o.plan.Source.Topic, is, o.info.Partitions).WithHint("reset the application, or restore it from a backup")
 	}
 	o.timers, o.expiry = newTimerScan(), newExpiryScan(o.nowMs(), o.ExpireAfter)
+	if err := o.backlog.loadSkips(); err != nil {
+		return err
+	}
 	if err := o.backlog.load(); err != nil {
 		return err
 	}

@@ -62,11 +62,8 @@ func newParking(c Config) parking {
 
 // loadParked reads what an earlier task attempt has left.
 func (b *backlog) loadParked() error {
-	row, ok, err := b.o.system.Get(mailbox.TallyKey())
-	if ok {
-		b.tally, err = mailbox.DecodeTally(row)
-	}
-	if err != nil {
+	var err error
+	if b.tally, err = mailbox.ReadTally(b.o.system); err != nil {
 		return err
 	}
 	b.storedTally, b.lacksPage, b.blockedChanged = b.tally, true, true
@@ -257,7 +254,7 @@ func (b *backlog) loadPage(id string, free room) error {
 		if err != nil {
 			return false, err
 		}
-		p.skipped = b.isSkipped(p.Offset) || parked.Skip && p.Offset == parked.From
+		p.skipped = p.skipped || b.isSkipped(p.Offset) || parked.Skip && p.Offset == parked.From
 		b.hold(q, p)
 		free = room{free.messages - 1, free.bytes - len(row)}
 		return free.left(), nil

@@ -23,7 +23,7 @@ func (o *operator) Process(rec *record.Record) error {
 		return o.rt.Refuse(plan.StageDecode, o.plan.Source, err)
 	}
 	o.count(o.plan.Source, o.plan.Node)
-	if err := mailbox.CheckSize("a message", mailbox.Size(m.Payload, m.Headers)); err != nil {
+	if err := mailbox.CheckSize("a message", mailbox.Size(m.Payload, m.Headers)); err != nil && !m.IsCommand() {
 		return o.failOversized(m, Undecodable(err))
 	}
 	o.raise(&o.streamMs, m.TimeMs)
@@ -38,6 +38,9 @@ func (o *operator) route(m *Message, rec *record.Record) error {
 	parked, err := o.backlog.parked(m.ID)
 	if err != nil {
 		return err
+	}
+	if m.IsCommand() {
+		return o.routeCommand(m, rec, parked)
 	}
 	isParked := parked.Waiting > 0
 	waits := isParked || o.backlog.has(m.ID)
@@ -81,6 +84,8 @@ type shortcut func(*operator, *Message) error
 // shortcutFor returns nil if a message needs the handler. It changes nothing.
 func (o *operator) shortcutFor(m *Message) (shortcut, error) {
 	switch {
+	case m.IsCommand():
+		return (*operator).commandInTurn, nil
 	case m.Kind == mailbox.Read:
 		return (*operator).read, nil
 	case m.Kind == mailbox.Expire:

@@ -11,8 +11,11 @@ import (
 
 // keepRequest stores the outcome of a message with a request id.
 func (o *operator) keepRequest(m *Message, s mailbox.Status, reply []byte) error {
-	key := mailbox.RequestKey(&m.Message)
-	o.row = mailbox.Request{TimeMs: o.nowMs(), Digest: mailbox.DigestOf(m.Payload), Status: s, Reply: reply}.Append(o.row[:0])
+	key, digest := mailbox.RequestKey(&m.Message), mailbox.DigestOf(m.Payload)
+	if m.IsCommand() {
+		digest = m.CommandDigest()
+	}
+	o.row = mailbox.Request{TimeMs: o.nowMs(), Digest: digest, Status: s, Reply: reply}.Append(o.row[:0])
 	return cmp.Or(o.system.Put(key, o.row), o.startRetention(key))
 }
 

@@ -116,13 +116,17 @@ func (c retrying) deliver(ctx context.Context, r Request, attempt func(context.C
 	if err := r.Check(); err != nil {
 		return err
 	}
+	return c.untilKnown(ctx, r.RequestID, func(ctx context.Context) error { return attempt(ctx, r) })
+}
+
+func (c retrying) untilKnown(ctx context.Context, requestID string, attempt func(context.Context) error) error {
 	var progress delivery
 	err := c.retry(ctx, func(ctx context.Context) (bool, error) {
-		err := attempt(ctx, r)
+		err := attempt(ctx)
 		return progress.retryAfter(err), err
 	})
 	if progress.doubt != nil {
-		return &UnknownOutcomeError{RequestID: r.RequestID, Cause: progress.doubt}
+		return &UnknownOutcomeError{RequestID: requestID, Cause: progress.doubt}
 	}
 	return err
 }
@@ -140,7 +144,7 @@ type delivery struct {
 
 func (d *delivery) retryAfter(err error) bool {
 	switch code := fault.CodeOf(err); {
-	case err == nil, code == fault.ActorFailed, code == fault.InvalidRecord, code == fault.RequestIDReused:
+	case err == nil, code == fault.ActorFailed, code == fault.InvalidRecord, code == fault.RequestIDReused, code == fault.ConditionFailed:
 		d.doubt = nil
 		return false
 	case code == fault.AppNotRunning:

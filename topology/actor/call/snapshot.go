@@ -57,6 +57,9 @@ type Type struct {
 	Partitions int    `json:"partitions"`
 	Status     Status `json:"status"`
 	Job        bool   `json:"job"` // the application runs as a standalone job
+
+	// Blocked is how many actors are known to be blocked. Those of a job, and of tasks that are starting, are not counted.
+	Blocked int `json:"blocked,omitempty"`
 }
 
 // The number of actors in a Page.

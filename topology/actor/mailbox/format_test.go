@@ -76,6 +76,7 @@ var samples = []struct {
 			Offset: 7, Kind: Input, TimeMs: 2, Payload: []byte("p"), Bytes: 1, User: "u", Source: "t/0@1", FromType: "f", FromID: "g", Timer: "n",
 		},
 	}, codecOf(DecodeFailure, func(f Failure, b []byte) []byte { return f.Append(b) })},
+	{"0000000000000003 04 07000000000000000000000000000000 02", Letter{3, 2, LetterDigest{7}, true}, codecOf(DecodeLetter, Letter.Append)},
 }
 
 func fromHex(t testing.TB, text string) []byte {

@@ -185,6 +185,7 @@ type Excerpt struct {
 	FromType string `json:"from_type,omitempty"`
 	FromID   string `json:"from_id,omitempty"`
 	Timer    string `json:"timer,omitempty"`
+	Verb     Verb   `json:"verb,omitempty"` // of a Command
 }
 
 // Excerpt shares no bytes with the message.
@@ -192,5 +193,6 @@ func (m *Message) Excerpt(offset record.Offset) Excerpt {
 	return Excerpt{
 		Offset: offset, Kind: m.Kind, TimeMs: m.TimeMs, Payload: bytes.Clone(m.Payload[:min(len(m.Payload), ExcerptBytes)]),
 		Bytes: len(m.Payload), User: m.User, Source: m.Source.String(), FromType: m.From.Type, FromID: m.From.ID, Timer: m.Timer,
+		Verb: m.Command().Verb,
 	}
 }

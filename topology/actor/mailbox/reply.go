@@ -39,6 +39,7 @@ const noteHeader = "ms-actor-note"
 // The notes.
 const (
 	NoteBlocked Note = "blocked" // with Retrying: nothing is tried until somebody acts, so the caller need not wait
+	NoteCommand Note = "command" // the task has understood a Command; with OK, the payload is a Result
 )
 
 // Record encodes the reply of an actor, and shares its payload.

@@ -1,4 +1,4 @@
-// Package actorapi serves the HTTP routes that call virtual actors and read their state.
+// Package actorapi serves the HTTP routes that call, inspect and repair virtual actors.
 //
 // Invariant: a reply is sent as JSON or as opaque bytes, so a browser never renders it.
 //

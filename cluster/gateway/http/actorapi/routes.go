@@ -49,6 +49,17 @@ func Mount(r *router.Router, service func() *calls.Service) {
 		"GET /api/v1/virtual-actors/{app}/{type}/{id}":       route(request.readState, router.Fetch),
 		"POST /api/v1/virtual-actors/{app}/{type}/{id}/call": route(request.call, router.Work, router.Fetch, router.Produce),
 		"POST /api/v1/virtual-actors/{app}/{type}/{id}/send": route(request.send, router.Work, router.Produce),
+
+		"GET /api/v1/virtual-actors/{app}/{type}/{id}/description": route(request.describe, router.Fetch),
+		"POST /api/v1/virtual-actors/{app}/{type}/{id}/retry":      route(control("retry"), router.Work),
+		"POST /api/v1/virtual-actors/{app}/{type}/{id}/skip":       route(control("skip"), router.Work),
+		"POST /api/v1/virtual-actors/{app}/{type}/{id}/edit":       route(control("edit"), router.Work, router.Produce),
+		"POST /api/v1/virtual-actors/{app}/{type}/{id}/delete":     route(control("delete"), router.Work),
+		"POST /api/v1/actor-dead-letters/{app}/resend":             route(request.resend, router.Work),
+
+		"GET /api/v1/blocked-actors/{app}/{type}":        route(request.listBlocked, router.Fetch),
+		"POST /api/v1/blocked-actors/{app}/{type}/retry": route(control("retry"), router.Work),
+		"POST /api/v1/blocked-actors/{app}/{type}/skip":  route(control("skip"), router.Work),
 	}})
 }
 
@@ -67,18 +78,27 @@ func (r request) listTypes() error {
 	return r.JSON(http.StatusOK, map[string]any{"types": types})
 }
 
-func (r request) listActors() error {
+// scan reads the request for a page, and takes the memory for it.
+func (r request) scan() (call.Scan, error) {
 	query := r.URL.Query()
 	limit, err := strconv.Atoi(cmp.Or(query.Get("limit"), "0"))
 	if err != nil {
-		return fault.New(fault.InvalidRequest, "limit=%.40q is not a number", query.Get("limit"))
+		return call.Scan{}, fault.New(fault.InvalidRequest, "limit=%.40q is not a number", query.Get("limit"))
 	}
 	if !r.Memory().Take(r.Context().Done(), calls.PageBytes) {
-		return r.Context().Err()
+		return call.Scan{}, r.Context().Err()
 	}
-	page, err := r.actors.ListActors(r.Context(), call.Scan{
+	return call.Scan{
 		App: r.PathValue("app"), Type: r.PathValue("type"), Prefix: query.Get("prefix"), Cursor: query.Get("cursor"), Limit: limit,
-	})
+	}, nil
+}
+
+func (r request) listActors() error {
+	scan, err := r.scan()
+	if err != nil {
+		return err
+	}
+	page, err := r.actors.ListActors(r.Context(), scan)
 	if err != nil {
 		return err
 	}

@@ -92,18 +92,20 @@ class ListActorTypesResponse(_message.Message):
     def __init__(self, types: _Optional[_Iterable[_Union[ListedActorType, _Mapping]]] = ...) -> None: ...
 
 class ListedActorType(_message.Message):
-    __slots__ = ("app", "type", "partitions", "status", "job")
+    __slots__ = ("app", "type", "partitions", "status", "job", "blocked")
     APP_FIELD_NUMBER: _ClassVar[int]
     TYPE_FIELD_NUMBER: _ClassVar[int]
     PARTITIONS_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
     JOB_FIELD_NUMBER: _ClassVar[int]
+    BLOCKED_FIELD_NUMBER: _ClassVar[int]
     app: str
     type: str
     partitions: int
     status: str
     job: bool
-    def __init__(self, app: _Optional[str] = ..., type: _Optional[str] = ..., partitions: _Optional[int] = ..., status: _Optional[str] = ..., job: bool = ...) -> None: ...
+    blocked: int
+    def __init__(self, app: _Optional[str] = ..., type: _Optional[str] = ..., partitions: _Optional[int] = ..., status: _Optional[str] = ..., job: bool = ..., blocked: _Optional[int] = ...) -> None: ...
 
 class ListActorsRequest(_message.Message):
     __slots__ = ("app", "type", "prefix", "cursor", "limit")
@@ -126,3 +128,85 @@ class ListActorsResponse(_message.Message):
     actors: _containers.RepeatedCompositeFieldContainer[ActorSnapshot]
     next: str
     def __init__(self, actors: _Optional[_Iterable[_Union[ActorSnapshot, _Mapping]]] = ..., next: _Optional[str] = ...) -> None: ...
+
+class DescribeActorRequest(_message.Message):
+    __slots__ = ("actor", "brief")
+    ACTOR_FIELD_NUMBER: _ClassVar[int]
+    BRIEF_FIELD_NUMBER: _ClassVar[int]
+    actor: ActorAddress
+    brief: bool
+    def __init__(self, actor: _Optional[_Union[ActorAddress, _Mapping]] = ..., brief: bool = ...) -> None: ...
+
+class DescribeActorResponse(_message.Message):
+    __slots__ = ("json",)
+    JSON_FIELD_NUMBER: _ClassVar[int]
+    json: bytes
+    def __init__(self, json: _Optional[bytes] = ...) -> None: ...
+
+class ListBlockedActorsRequest(_message.Message):
+    __slots__ = ("app", "type", "cursor", "limit")
+    APP_FIELD_NUMBER: _ClassVar[int]
+    TYPE_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    app: str
+    type: str
+    cursor: str
+    limit: int
+    def __init__(self, app: _Optional[str] = ..., type: _Optional[str] = ..., cursor: _Optional[str] = ..., limit: _Optional[int] = ...) -> None: ...
+
+class ListBlockedActorsResponse(_message.Message):
+    __slots__ = ("json",)
+    JSON_FIELD_NUMBER: _ClassVar[int]
+    json: bytes
+    def __init__(self, json: _Optional[bytes] = ...) -> None: ...
+
+class ControlActorsRequest(_message.Message):
+    __slots__ = ("actor", "command", "all", "state", "if_state_version", "if_offset", "request_id")
+    ACTOR_FIELD_NUMBER: _ClassVar[int]
+    COMMAND_FIELD_NUMBER: _ClassVar[int]
+    ALL_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    IF_STATE_VERSION_FIELD_NUMBER: _ClassVar[int]
+    IF_OFFSET_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    actor: ActorAddress
+    command: str
+    all: bool
+    state: bytes
+    if_state_version: str
+    if_offset: int
+    request_id: str
+    def __init__(self, actor: _Optional[_Union[ActorAddress, _Mapping]] = ..., command: _Optional[str] = ..., all: bool = ..., state: _Optional[bytes] = ..., if_state_version: _Optional[str] = ..., if_offset: _Optional[int] = ..., request_id: _Optional[str] = ...) -> None: ...
+
+class ControlActorsResponse(_message.Message):
+    __slots__ = ("actors", "blocked", "request_id")
+    ACTORS_FIELD_NUMBER: _ClassVar[int]
+    BLOCKED_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    actors: int
+    blocked: bool
+    request_id: str
+    def __init__(self, actors: _Optional[int] = ..., blocked: bool = ..., request_id: _Optional[str] = ...) -> None: ...
+
+class ResendDeadLettersRequest(_message.Message):
+    __slots__ = ("actor", "topic", "partition", "offset", "calls", "cursor")
+    ACTOR_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
+    PARTITION_FIELD_NUMBER: _ClassVar[int]
+    OFFSET_FIELD_NUMBER: _ClassVar[int]
+    CALLS_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    actor: ActorAddress
+    topic: str
+    partition: int
+    offset: int
+    calls: bool
+    cursor: str
+    def __init__(self, actor: _Optional[_Union[ActorAddress, _Mapping]] = ..., topic: _Optional[str] = ..., partition: _Optional[int] = ..., offset: _Optional[int] = ..., calls: bool = ..., cursor: _Optional[str] = ...) -> None: ...
+
+class ResendDeadLettersResponse(_message.Message):
+    __slots__ = ("json",)
+    JSON_FIELD_NUMBER: _ClassVar[int]
+    json: bytes
+    def __init__(self, json: _Optional[bytes] = ...) -> None: ...

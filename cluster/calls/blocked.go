@@ -1,0 +1,141 @@
+package calls
+
+// Each partition has its blocked actors in the order of their failed messages. A page merges the next ones of all partitions by the
+// times of those messages, and its cursor has an offset for each partition.
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/binary"
+	"math"
+
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/actor/call"
+	"github.com/millstream-io/millstream/topology/actor/mailbox"
+)
+
+// ListBlockedActors implements call.Operator.
+func (c Session) ListBlockedActors(ctx context.Context, scan call.Scan) (call.BlockedActors, error) {
+	t, err := c.resolve(ctx, scan.App, scan.Type, access.Read)
+	if err != nil {
+		return call.BlockedActors{}, err
+	}
+	if scan.Limit < 0 {
+		return call.BlockedActors{}, fault.New(fault.InvalidRequest, "the limit %d is negative", scan.Limit)
+	}
+	from, err := parseOffsets(scan.Cursor, t.Partitions)
+	if err != nil {
+		return call.BlockedActors{}, err
+	}
+	limit := min(cmp.Or(scan.Limit, call.DefaultLimit), call.MaxLimit)
+	list, pages := call.BlockedActors{Actors: []call.Failure{}}, make([]mailbox.BlockedPage, t.Partitions)
+	share := min(limit, max(1, maxMergedActors/t.Partitions))
+	for p := range pages {
+		if pages[p], err = c.blockedIn(ctx, t, record.Partition(p), from[p], share); err != nil {
+			return call.BlockedActors{}, err
+		}
+		list.Total += pages[p].Total
+	}
+	for bytes := 0; ; {
+		p, more := oldestOf(pages)
+		if p < 0 || len(list.Actors) == limit || bytes >= PageBytes/2 {
+			if more {
+				list.Cursor = formatOffsets(from)
+			}
+			return list, nil
+		}
+		f := &pages[p].Failures[0]
+		shown := c.failure(t, record.Partition(p), f)
+		list.Actors, from[p], pages[p].Failures = append(list.Actors, shown), f.Offset+1, pages[p].Failures[1:]
+		bytes += len(f.ID) + len(f.Text) + len(f.Message.FromID)
+	}
+}
+
+// maxMergedActors bounds what is read for one page, from all partitions together.
+const maxMergedActors = 4000
+
+// oldestOf returns the partition whose next failure is the oldest, or -1 if none is left or that cannot be told without reading on.
+func oldestOf(pages []mailbox.BlockedPage) (oldest int, more bool) {
+	oldest = -1
+	for p, page := range pages {
+		switch {
+		case len(page.Failures) == 0 && page.More:
+			return -1, true
+		case len(page.Failures) == 0:
+		case oldest < 0 || page.Failures[0].Message.TimeMs < pages[oldest].Failures[0].Message.TimeMs:
+			oldest = p
+		}
+	}
+	return oldest, oldest >= 0
+}
+
+func (c Session) blockedIn(
+	ctx context.Context, t call.Type, p record.Partition, from record.Offset, limit int,
+) (mailbox.BlockedPage, error) {
+	readsStores, err := c.s.readsStores(ctx, t.App)
+	if err != nil {
+		return mailbox.BlockedPage{}, err
+	}
+	if readsStores {
+		rows := c.s.systemRows(ctx, t, p)
+		tally, err := mailbox.ReadTally(rows)
+		if err != nil {
+			return mailbox.BlockedPage{}, queryError(t, err)
+		}
+		page, err := mailbox.ReadBlocked(rows, tally.Blocked, from, limit)
+		return page, queryError(t, err)
+	}
+	order := mailbox.Command{Verb: mailbox.ListBlocked, Limit: limit, At: mailbox.Progress{From: from}}
+	result, err := c.command(ctx, t, order.Message(mailbox.IDIn(p, t.Partitions), c.user, "", nil))
+	if err != nil || result.Blocked == nil {
+		return mailbox.BlockedPage{}, missing(result, err)
+	}
+	return *result.Blocked, nil
+}
+
+// countBlocked counts the blocked actors that the stores tell of soon. It writes to no mailbox, because pages poll the types.
+func (s *Service) countBlocked(ctx context.Context, types []call.Type) {
+	ctx, cancel := context.WithTimeout(ctx, statusTime)
+	defer cancel()
+	for i, t := range types {
+		if t.Job || t.Status == call.Stopped {
+			continue
+		}
+		for p := range record.Partition(t.Partitions) {
+			tally, err := mailbox.ReadTally(s.systemRows(ctx, t, p))
+			if err != nil {
+				break
+			}
+			types[i].Blocked += int(tally.Blocked)
+		}
+	}
+}
+
+func formatOffsets(offsets []record.Offset) string {
+	var b []byte
+	for _, offset := range offsets {
+		b = binary.AppendUvarint(b, uint64(offset))
+	}
+	return base64.RawURLEncoding.EncodeToString(b)
+}
+
+// parseOffsets is the inverse of formatOffsets. An empty cursor has only zeros.
+func parseOffsets(cursor string, count int) ([]record.Offset, error) {
+	offsets := make([]record.Offset, count)
+	if cursor == "" {
+		return offsets, nil
+	}
+	b, err := base64.RawURLEncoding.DecodeString(cursor)
+	isValid := err == nil
+	for i := 0; i < count && isValid; i++ {
+		offset, n := binary.Uvarint(b)
+		offsets[i], b, isValid = record.Offset(offset), b[max(n, 0):], n > 0 && offset <= math.MaxInt64
+	}
+	if !isValid || len(b) > 0 {
+		return nil, fault.New(fault.InvalidRequest, "the cursor %.60q is invalid", cursor).WithHint("use that of the previous page")
+	}
+	return offsets, nil
+}

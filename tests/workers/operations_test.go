@@ -1,0 +1,50 @@
+//go:build integration
+
+package workers
+
+import (
+	"sync/atomic"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster/app"
+	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
+	"github.com/millstream-io/millstream/tests/workers/rawworker"
+)
+
+// Goal: the commands find and repair the actors of a worker, and show them without one. Method: the binary, and two actors that fail
+// until the test says otherwise.
+func TestActorCommands(t *testing.T) {
+	w := newWorld(t)
+	var repaired atomic.Bool
+	handle := func(b *apiv1.WorkBatch) *apiv1.WorkResult {
+		if repaired.Load() {
+			return rawworker.Count(b)
+		}
+		return rawworker.CountOrRaise(b)
+	}
+	worker := w.start("a", "v1", handle)
+	w.produce("a.in", "x=first", "x=raise it", "x=last", "y=raise too")
+	w.eventually(func() string { return w.run("actor types") }, "running (2 blocked)")
+	worker.Kill()
+	w.eventually(func() string { return w.run("actor types") }, "waiting")
+	w.has(w.run("actor describe a counter x"), "ValueError: it", "Traceback", "waiting        2", "a.in/", "first", "last", "exit: <nil>")
+	w.has(w.run("actor state a counter x"), "the actor is blocked", "exit: <nil>")
+	w.has(w.run("actor skip a counter x"), "has no worker")
+
+	w.start("a", "v1", handle)
+	w.eventually(func() string { return w.run("actor types") }, "running")
+	w.eventually(func() string { return w.run("actor blocked a counter") }, "ValueError: it", "ValueError: too")
+	w.has(w.run("actor edit a counter x {"), "it is not JSON")
+	w.has(w.run("actor edit a counter x 10"), "exit: <nil>")
+	w.eventually(func() string { return w.run("actor skip a counter x") }, "messages skipped: 1")
+	w.counts("a", "x=11")
+	repaired.Store(true)
+	w.has(w.run("actor retry a counter --all"), "exit: <nil>")
+	w.has(w.run("actor resend a"), "sent: 1, sent before: 0, not sent: 0", "exit: <nil>")
+	w.has(w.run("actor resend a counter x"), "sent: 0, sent before: 1")
+	w.counts("a", "x=12 y=1")
+	w.has(w.run("actor delete a counter y"), "--yes")
+	w.has(w.run("actor delete a counter y --yes"), "are deleted")
+	w.counts("a", "x=12")
+	w.state("a", app.Running)
+}

@@ -1,0 +1,130 @@
+package batch
+
+// Sending dead letters again. The task keeps a row for each message that it writes to the dead-letter topic, with its digest. A message
+// that comes back in a command goes to the end of the mailbox only if it has that digest, and the same step notes that in the row. So it
+// comes back once, and a record that somebody else has written to the dead-letter topic cannot forge a timer, a sender or a user.
+
+import (
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/actor/mailbox"
+)
+
+const (
+	keepLetterDays = 30
+	keepLetters    = keepLetterDays * 24 * time.Hour
+	// purgedPerLetter is how many old rows a new one removes, at most. More than one lets their number shrink.
+	purgedPerLetter = 4
+)
+
+// letterScan is the progress of the deletion of old rows.
+type letterScan struct {
+	nextMs int64         // none is old before
+	from   record.Offset // of the oldest that is known
+}
+
+func letterKey(offset record.Offset) []byte {
+	return mailbox.OrderedKey(mailbox.LetterPrefix, int64(offset))
+}
+
+// DeadLettered notes a record of the mailbox that the task writes to the dead-letter topic.
+func (o *operator) DeadLettered(rec *record.Record) error {
+	l := mailbox.Letter{WrittenMs: o.nowMs(), TimeMs: rec.TimestampMs, Digest: mailbox.LetterDigestOf(rec)}
+	if err := o.system.Put(letterKey(rec.Offset), l.Append(nil)); err != nil {
+		return err
+	}
+	o.letters.from = min(o.letters.from, rec.Offset)
+	return o.purgeLetters()
+}
+
+func (o *operator) purgeLetters() error {
+	s, purged := &o.letters, 0
+	if o.nowMs() < s.nextMs {
+		return nil
+	}
+	var failed error
+	err := o.system.Range(letterKey(s.from), []byte{mailbox.LetterPrefix + 1}, false, func(key, row []byte) bool {
+		var l mailbox.Letter
+		if l, failed = mailbox.DecodeLetter(row); failed != nil {
+			return false
+		}
+		offset, _, _ := mailbox.SplitOrderedKey(key) // a short key would be before the range
+		if s.from, s.nextMs = record.Offset(offset), l.WrittenMs+keepLetters.Milliseconds(); o.nowMs() < s.nextMs {
+			return false
+		}
+		failed, purged = o.system.Delete(key), purged+1
+		return failed == nil && purged < purgedPerLetter
+	})
+	if err != nil {
+		return err
+	}
+	return failed
+}
+
+func (o *operator) resend(command *Message, c mailbox.Command) (outcome, error) {
+	unknown := refuse("the application has no note of it: it is older than %d days, from before a reset or an upgrade, or was written "+
+		"by somebody else", keepLetterDays)
+	rec, err := mailbox.DecodeUnfinished(command.Payload)
+	if err != nil || c.Offset == nil {
+		return unknown, nil
+	}
+	row, found, err := o.system.Get(letterKey(*c.Offset))
+	if err != nil || !found {
+		return unknown, err
+	}
+	l, err := mailbox.DecodeLetter(row)
+	if err != nil || l.Digest != mailbox.LetterDigestOf(&rec) {
+		return unknown, err
+	}
+	if l.Resent {
+		return outcome{Result: mailbox.Result{SentBefore: true}}, nil
+	}
+	var m mailbox.Message
+	if m.Decode(&rec) != nil || m.ID != command.ID || m.Kind == mailbox.Read || m.Kind == mailbox.Expire {
+		return refuse("it is no message for a handler"), nil
+	}
+	if refusal, err := o.revive(&m); err != nil || refusal != "" {
+		return refuse("%s", refusal), err
+	}
+	m.TimeMs, l.Resent = l.TimeMs, true
+	if err := o.system.Put(letterKey(*c.Offset), l.Append(nil)); err != nil {
+		return outcome{}, err
+	}
+	return outcome{Result: mailbox.Result{Actors: 1}}, o.post(o.Type, &m)
+}
+
+// revive undoes what the failure of a message has left behind. Its sender has had the response, and gets no second one.
+func (o *operator) revive(m *mailbox.Message) (refusal string, _ error) {
+	switch m.Kind {
+	case mailbox.Timer:
+		return o.reviveTimer(m)
+	case mailbox.Ask:
+		m.Kind, m.Tag = mailbox.Tell, ""
+	case mailbox.Call:
+		m.Kind, m.Token = mailbox.Send, nil
+	}
+	switch first, seen, err := o.rememberedRequest(m); {
+	case err != nil || !seen:
+		return "", err
+	case first.Digest != mailbox.DigestOf(m.Payload):
+		return "its request id was used with another message", nil
+	case first.Status != mailbox.Failed:
+		return "the actor has handled a message with its request id", nil
+	}
+	return "", o.system.Delete(mailbox.RequestKey(m))
+}
+
+func (o *operator) reviveTimer(m *mailbox.Message) (refusal string, _ error) {
+	switch timers, err := o.timersOf(m.ID); {
+	case err != nil:
+		return "", err
+	case slices.ContainsFunc(timers, func(t mailbox.PendingTimer) bool { return t.Name == m.Timer }):
+		return "the actor has set that timer anew", nil
+	case len(timers) >= mailbox.MaxTimers:
+		return "the actor has no room for another timer", nil
+	default:
+		return "", o.putTimers(m.ID, append(timers, mailbox.PendingTimer{Name: m.Timer, DueMs: m.DueMs}))
+	}
+}
