@@ -45,6 +45,8 @@ func (g Gap) Plus(other Gap) Gap {
 		return Gap{other.Why, removed}
 	case other.Why == foundDifferent && g.Why != "":
 		return Gap{g.Why, removed}
+	case strings.Contains(g.Why, topicDeleted) && other.Removed && !g.Removed: // see noteDeletion
+		return Gap{other.Why + ", and " + topicDeleted, true}
 	case g.Why == "", other.Removed && !g.Removed:
 		return other
 	}
