@@ -52,7 +52,7 @@ func (b *binder) gateWrittenTypes(s *sql.Source) error {
 	unknown := b.ports.KnowDatabaseTypes()
 	for i, c := range s.Columns {
 		switch earlier, exists := expr.WithoutRules(c.Type); {
-		case unknown != nil && cmp.Or(c.TimeUnit, defaultUnit) != defaultUnit:
+		case unknown != nil && c.TimeUnit != "":
 			return notYet{withState(notSupported, unknown)}
 		case !expr.HasRules(c.Type):
 		case !exists && unknown != nil:

@@ -50,6 +50,9 @@ func (s *source) weigh(e debezium.Evidence, before doubts, schemaless bool) (dif
 		if s.Seen[unitEntry+c.Name] = units[0]; len(units) > 1 {
 			differs = fmt.Sprintf("reads column %s in one unit, and its numbers look like times in %s; %s",
 				syntax.QuoteName(c.Name), strings.Join(units, " and "), newTopicRemedy)
+		} else if declaresUnit := c.TimeUnit != "" && c.Type.Kind == row.Timestamp; declaresUnit && c.TimeUnit != units[0] {
+			differs = fmt.Sprintf("reads column %s as %s, and its numbers look like times in %s; declare it again, with that unit",
+				syntax.QuoteName(c.Name), c.TimeUnit, units[0])
 		}
 	}
 	if len(e.Keys) > 1 {

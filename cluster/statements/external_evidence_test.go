@@ -299,6 +299,18 @@ func TestTimeUnits(t *testing.T) {
 	})
 }
 
+// Goal: a declared unit that the records contradict warns. Method: recent milliseconds, declared as microseconds and then rightly.
+func TestContradictedTimeUnit(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.event("db.public.t", `"id":1`, `"at":1767225600000`, "")
+		for _, unit := range []string{"microseconds", "milliseconds"} {
+			w.do(strings.Replace(listedTable("t", "at timestamp"), "WITH (", "WITH (TIME_UNITS = 'at "+unit+"', ", 1))
+			notes := fmt.Sprint(w.rows("SELECT id FROM t", "[1]").header.Notes)
+			w.equal(strings.Contains(notes, "look like times in milliseconds"), fmt.Sprint(unit == "microseconds"))
+		}
+	})
+}
+
 // Goal: one record that has days for a timestamp warns, whatever its year and its neighbors. Method: it is older than a sample.
 func TestDaysForTimestamp(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
