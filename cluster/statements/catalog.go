@@ -116,8 +116,9 @@ type query struct {
 	TruncatedMs int64 `json:"truncated_ms,omitempty"` // the last truncation of an input that needs no rebuild; see superseded.go
 
 	// Trimmed lists the topics of a view's tables that have lost records before it read them; see trimmed_tables.go.
-	Trimmed   []string `json:"trimmed,omitempty"`
-	TrimmedMs int64    `json:"trimmed_ms,omitempty"` // up to when the skips of its tasks are judged or accepted
+	Trimmed []string `json:"trimmed,omitempty"`
+	// Starts has, by topic and partition, the start offsets that were last judged.
+	Starts map[string][]record.Offset `json:"starts,omitempty"`
 
 	// TableIDs identifies the topics of its tables when it first read them; see recreated_tables.go.
 	TableIDs map[string]record.TopicID `json:"table_ids,omitempty"`

@@ -59,10 +59,7 @@ func (b *binder) control(c *syntax.Control) error {
 		if c.Verb == "RESUME" && !c.All && q.Paused == "" {
 			b.draft.update(b.draft.queries[q.App], func(q *query) {
 				b.engine.dismissFailure(q)
-				if q.Trimmed != nil {
-					q.Trimmed, q.TrimmedMs = nil, b.ports.Now().UnixMilli()
-				}
-				q.Replayed, q.TableIDs = false, b.engine.tableIDs(q)
+				q.Trimmed, q.Replayed, q.TableIDs = nil, false, b.engine.tableIDs(q)
 			})
 		}
 	}

@@ -57,7 +57,6 @@ func (e *Engine) maintain() {
 		}
 		if now := e.ports.Now(); now.Sub(checkedAt).Abs() >= time.Duration(len(c.queries))*stateCheckInterval {
 			e.enforceStateLimit(c)
-			e.checkSkips(c)
 			checkedAt = now
 		}
 		round = backoff.Policy{Min: firstRound, Max: longest}.Next(round)

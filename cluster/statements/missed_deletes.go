@@ -68,6 +68,13 @@ func (e *Engine) watchDeletes(ctx context.Context, h *hosted) context.Context {
 			e.runs.Go(func() { done(e.checkGap(q, g)) })
 		}
 	}
+	w.Trimmed = func(p host.Partition, done func(error)) {
+		if e.life.Err() != nil {
+			done(errClosed)
+			return
+		}
+		e.runs.Go(func() { done(e.checkTrim(h.App, p)) })
+	}
 	return host.WithGapWatch(ctx, w)
 }
 

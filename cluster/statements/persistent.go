@@ -69,7 +69,7 @@ func (q *query) follow(old *query) {
 	q.ID, q.App, q.Filling, q.TopicIDs = old.ID, old.App, old.Filling, old.TopicIDs
 	q.Failed, q.TruncatedMs, q.Misfits = old.Failed, old.TruncatedMs, old.Misfits
 	q.SinkPartitions, q.Cleaned, q.TableIDs = old.SinkPartitions, old.Cleaned, old.TableIDs
-	q.Trimmed, q.TrimmedMs = old.Trimmed, old.TrimmedMs
+	q.Trimmed, q.Starts = old.Trimmed, old.Starts
 	q.Takeover, q.Trails, q.Replayed = old.Takeover, old.Trails, old.Replayed
 	q.writeTo(old.Sink.Topic)
 }

@@ -28,7 +28,7 @@ func TestStoredRebuild(t *testing.T) {
 		Query: &query{recipe: recipe{SinkPartitions: 2}, Superseded: true, Cleaned: map[string][]uint64{"t": {4, 0}},
 			TableIDs: map[string]record.TopicID{"t": {0: 3}},
 			Trails:   true, Rebuilt: true, Stuck: "it uses column n", Caveat: "a join has no key", Replayed: true, TruncatedMs: 7,
-			Misfits: map[string]sqlsource.Misfits{"t": 6}, Trimmed: []string{"t"}, TrimmedMs: 8,
+			Misfits: map[string]sqlsource.Misfits{"t": 6}, Trimmed: []string{"t"}, Starts: map[string][]record.Offset{"t": {8}},
 			Takeover: &takeover{[]string{"sql-big-1"}, []record.Offset{3, 0}, true, true, 2, 5, "the disk is full"}},
 		Left: []leftTopic{{"big-2", record.TopicID{0: 1, 15: 2}, "big", true, false}}, LeftKnown: true,
 	}

@@ -2,129 +2,143 @@ package statements
 
 // A view is wrong if retention or a trim has deleted records of a table before the view read them, unless a truncation in the remaining
 // records covers those. The view stores such topics, and its readers are warned until it is built again or RESUME accepts its rows.
-// There are two ways to find out:
+// There are two ways to find out, and both store the warning before a task goes on:
 //
-//   - before each run, the view's offsets are compared with the starts of its tables. A new view is at 0;
-//   - a running task that is passed skips to the start. It is degraded for an hour, in which the maintenance loop notices that.
+//   - before each run, the view's offsets are compared with the starts of its tables. Where it has none, it is at 0;
+//   - a running task finds its position before the start.
+//
+// The view also stores the starts that were judged, so that a loss which RESUME has accepted does not warn again.
 
 import (
 	"context"
+	"errors"
+	"maps"
+	"math"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
 	"github.com/millstream-io/millstream/proto/backoff"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/sql"
 )
 
 const (
 	lacksRecords = "has missed records that retention or a trim has deleted"
-	// skippedInput is the app.Degraded.Reason of a task that has skipped to the start of an input.
-	skippedInput = "input deleted before it was read"
+	// coverSearchTime bounds the search for a truncation that covers the lost records. One that is not found by then does not count.
+	coverSearchTime = 20 * time.Second
 )
 
 // wholeTables lists the inputs of a view of which it needs all records.
 func (q *query) wholeTables() []sql.Source {
 	return slices.DeleteFunc(slices.Clone(q.Inputs), func(s sql.Source) bool {
-		return !q.Materialized || !s.Table || s.WindowMs > 0 || !q.reads(s.Name) || slices.Contains(q.Trimmed, s.Topic)
+		return !q.Materialized || !s.Table || s.WindowMs > 0 || !q.reads(s.Name)
 	})
 }
 
 // checkStarts precedes a run of a query. Only a new view waits for it, since a partition without a leader would hold up all tasks.
 func (e *Engine) checkStarts(ctx context.Context, app string) error {
-	return backoff.Retry(ctx, startBackoff, func() (again bool, _ error) {
+	return backoff.Retry(ctx, startBackoff, func() (again bool, err error) {
 		q := e.lineage(nil).of.queries[app]
-		if q == nil || len(q.wholeTables()) == 0 {
+		if q == nil {
 			return false, nil
 		}
-		ctx := ctx
-		if !q.Filling {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, truncationWait)
-			defer cancel()
-		}
-		lost, err := e.lostTables(ctx, q, true)
-		if err == nil && len(lost) > 0 {
-			err = e.storeTrimmed(ctx, app, lost)
+		for _, table := range q.wholeTables() {
+			err = errors.Join(err, e.judgeStarts(ctx, q, table, func(ctx context.Context) ([]client.GroupOffset, error) {
+				return e.ports.Client.GroupOffsets(ctx, q.App)
+			}))
 		}
 		return err != nil && q.Filling && mayPass(ctx, err), err
 	})
 }
 
-// checkSkips stores the losses of the views whose tasks have skipped records since the last check.
-func (e *Engine) checkSkips(c *catalog) {
-	for _, q := range c.live(func(q *query) bool { return len(q.wholeTables()) > 0 }) {
-		if d := e.recent(e.hosting(q)).Degraded; d.Reason != skippedInput || d.AtMs <= q.TrimmedMs {
-			continue
-		}
-		lost, err := e.lostTables(e.life, q, false)
-		if err == nil {
-			err = e.storeTrimmed(e.life, q.App, lost)
-		}
-		if err != nil && e.life.Err() == nil {
-			e.ports.Logger.Debug("skipped records of a query are checked again", "query", q.ID, "app", q.App, "err", err)
-		}
+// checkTrim is for a running task whose position lies before the start of a partition. Its errors are retryable.
+func (e *Engine) checkTrim(app string, at host.Partition) error {
+	q := e.lineage(nil).of.queries[app]
+	if q == nil {
+		return nil
 	}
-}
-
-// lostTables returns the topics of a view's tables that have lost records which no truncation covers. With byOffsets, it leaves out the
-// partitions in which the view has passed those.
-func (e *Engine) lostTables(ctx context.Context, q *query, byOffsets bool) (topics []string, _ error) {
-	b := e.binder(e.requester(engineCaller), e.sampler(ctx), nil, Request{})
 	for _, table := range q.wholeTables() {
-		t, starts, err := b.offsets(table.Topic, client.TimestampEarliest)
-		hasLost := func() bool {
-			return slices.ContainsFunc(starts, func(start record.Offset) bool { return scan.Truncated(t, start) })
-		}
-		if err == nil && hasLost() && byOffsets {
-			err = e.clearPassed(ctx, q, table.Topic, starts)
-		}
-		if err != nil {
-			return nil, err
-		}
-		if !hasLost() {
+		if table.Topic != at.Topic {
 			continue
 		}
-		if repaired, err := b.repaired(ctx, table, t, starts); err != nil {
-			return nil, err
-		} else if !repaired {
-			topics = append(topics, table.Topic)
-		}
-	}
-	return topics, nil
-}
-
-// clearPassed sets the starts that a view has reached to 0. A view that has caught up has no offset where it has found no records, and
-// was judged when it was new.
-func (e *Engine) clearPassed(ctx context.Context, q *query, topic string, starts []record.Offset) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTime)
-	defer cancel()
-	committed, err := e.ports.Client.GroupOffsets(ctx, q.App)
-	if err != nil {
-		return err
-	}
-	for p, start := range starts {
-		at := client.TopicPartition{Topic: topic, Partition: record.Partition(p)}
-		i := slices.IndexFunc(committed, func(o client.GroupOffset) bool { return o.TopicPartition == at && o.Offset >= 0 })
-		if i >= 0 && committed[i].Offset >= start || i < 0 && !q.Filling {
-			starts[p] = 0
+		// The task's position may be ahead of its commit, so only this partition is known to be behind.
+		err := e.judgeStarts(e.life, q, table, func(context.Context) (passed []client.GroupOffset, _ error) {
+			for p := range record.Partition(e.partitionsOf(at.Topic)) {
+				if other := (client.TopicPartition{Topic: at.Topic, Partition: p}); p != at.Number {
+					passed = append(passed, client.GroupOffset{TopicPartition: other, Offset: math.MaxInt64})
+				}
+			}
+			return passed, nil
+		})
+		if err != nil {
+			return fault.New(fault.LeaderNotAvailable, "store the warning about deleted records: %v", err)
 		}
 	}
 	return nil
 }
 
-func (e *Engine) storeTrimmed(ctx context.Context, app string, topics []string) error {
+// judgeStarts stores whether a table has lost records that the view has not read, and that no truncation covers.
+func (e *Engine) judgeStarts(
+	ctx context.Context, q *query, table sql.Source, positions func(context.Context) ([]client.GroupOffset, error),
+) error {
+	asking := ctx
+	if !q.Filling {
+		var cancel context.CancelFunc
+		asking, cancel = context.WithTimeout(ctx, truncationWait)
+		defer cancel()
+	}
+	b := e.binder(e.requester(engineCaller), e.sampler(asking), nil, Request{})
+	t, starts, err := b.offsets(table.Topic, client.TimestampEarliest)
+	judged := q.Starts[table.Topic]
+	for p := range min(len(starts), len(judged)) {
+		if starts[p] <= judged[p] {
+			starts[p] = 0
+		}
+	}
+	isLost := func(start record.Offset) bool { return scan.Truncated(t, start) }
+	if err != nil || !slices.ContainsFunc(starts, isLost) {
+		return err
+	}
+	reached, err := positions(asking)
+	for _, o := range reached {
+		if o.Topic == table.Topic && int(o.Partition) < len(starts) && o.Offset >= starts[o.Partition] {
+			starts[o.Partition] = 0
+		}
+	}
+	if err != nil || !slices.ContainsFunc(starts, isLost) {
+		return err
+	}
+	searching, cancel := context.WithTimeout(ctx, coverSearchTime)
+	defer cancel()
+	covered, err := b.repaired(searching, table, t, starts)
+	if err != nil && searching.Err() == nil {
+		return err
+	}
+	return e.storeStarts(ctx, q.App, table.Topic, starts, !covered)
+}
+
+func (e *Engine) storeStarts(ctx context.Context, app, topic string, starts []record.Offset, lost bool) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
 	return e.change(ctx, func(draft *catalog) error {
-		if !draft.ended(app) {
-			draft.update(draft.queries[app], func(q *query) {
-				q.Trimmed = slices.Compact(slices.Sorted(slices.Values(slices.Concat(q.Trimmed, topics))))
-				q.TrimmedMs = e.ports.Now().UnixMilli()
-			})
+		if draft.ended(app) {
+			return nil
 		}
+		draft.update(draft.queries[app], func(q *query) {
+			highest, all := slices.Clone(starts), map[string][]record.Offset{}
+			for p, was := range q.Starts[topic][:min(len(starts), len(q.Starts[topic]))] {
+				highest[p] = max(highest[p], was)
+			}
+			maps.Copy(all, q.Starts)
+			if all[topic], q.Starts = highest, all; lost {
+				q.Trimmed = slices.Compact(slices.Sorted(slices.Values(append([]string{topic}, q.Trimmed...))))
+			}
+		})
 		return nil
 	})
 }

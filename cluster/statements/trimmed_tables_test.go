@@ -31,7 +31,7 @@ func TestViewOfTrimmedTable(t *testing.T) {
 	})
 }
 
-// Goal: a running view that a trim passes still warns when it is no longer degraded. Method: pause its application, which is no restart.
+// Goal: a running view that a trim passes still warns after a restart right afterwards. Method: pause its application, which ends no run.
 func TestTrimPassesRunningView(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		w.topic("t", 1)
@@ -45,9 +45,26 @@ func TestTrimPassesRunningView(t *testing.T) {
 		_, err := w.m.Client().DeleteRecords(w.ctx, "t", 0, 4)
 		w.ok(err)
 		w.ok(w.m.Client().ResumeApp(w.ctx, "sql-v-1"))
-		<-time.After(time.Minute)
+		w.do("FLUSH")
+		w.ok(w.start())
+		w.do("FLUSH")
 		got, err := w.ask("SELECT * FROM v")
 		w.ok(err)
 		w.has(got.header.Notes, "has missed records")
+	})
+}
+
+// Goal: a view warns of a trim in a partition for which it has no offset yet, once. Method: it is paused while its table is empty.
+func TestTrimBeforeFirstOffset(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.topic("t", 1)
+		w.do(`CREATE TABLE t (id int PRIMARY KEY, n int) WITH (KAFKA_TOPIC = 't', FORMAT = 'JSON');
+			CREATE MATERIALIZED VIEW v AS SELECT count(*) FROM t; FLUSH; PAUSE v; INSERT INTO t VALUES (1, 0)`)
+		_, err := w.m.Client().DeleteRecords(w.ctx, "t", 0, 1)
+		w.ok(err)
+		w.do("RESUME v; FLUSH")
+		w.has(w.rows("SELECT * FROM v", "[0]").header.Notes, "has missed records")
+		w.do("RESUME v; PAUSE v; RESUME v")
+		w.flushed("SELECT * FROM v", "[0]")
 	})
 }

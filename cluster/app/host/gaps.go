@@ -4,15 +4,18 @@ import (
 	"context"
 	"slices"
 
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// GapWatch lets an application find out whether compaction has removed tombstones of its inputs before it read them.
+// GapWatch lets an application find out whether compaction, retention or a trim has removed records of its inputs before it read them.
 type GapWatch struct {
 	Topics []string
 	// Check must not block. The task gets the fetched records after done, and fetches them again after a retryable error.
 	Check func(g Gap, done func(error))
+	// Trimmed is the same for a partition that starts after the task's position. The task skips to that start after done. It may be nil.
+	Trimmed func(p Partition, done func(error))
 }
 
 // Gap describes a fetch that lacks records, or begins at offset 0.
@@ -38,6 +41,13 @@ func gapWatchOf(ctx context.Context) GapWatch {
 // checkGap passes the response to a fetch on to checkTruncation, after the GapWatch has seen it.
 func (p *taskPorts) checkGap(f task.Fetch, got task.Fetched, done func(task.Fetched)) {
 	w, g := gapWatchOf(p.life), Gap{Partition: Partition{f.Topic, f.Partition}, From: f.From}
+	if w.Trimmed != nil && fault.CodeOf(got.Err) == fault.OffsetOutOfRange && slices.Contains(w.Topics, f.Topic) {
+		p.reportTrim(w, g, func(err error) {
+			got.Err = first(err, got.Err)
+			p.checkTruncation(f, got, done)
+		})
+		return
+	}
 	watched := got.Err == nil && len(got.Batches) > 0 && slices.Contains(w.Topics, f.Topic)
 	if watched {
 		g.At = FirstGap(f.From, got.Batches)
@@ -50,6 +60,16 @@ func (p *taskPorts) checkGap(f task.Fetch, got task.Fetched, done func(task.Fetc
 		checked := got
 		checked.Err = err
 		p.checkTruncation(f, checked, done)
+	})
+}
+
+func (p *taskPorts) reportTrim(w GapWatch, g Gap, done func(error)) {
+	p.port.Bounds(p.who, []Partition{g.Partition}, p.deadline(), func(all []Bounds) {
+		if b := all[0]; b.Err != nil || g.From >= b.Start {
+			done(b.Err)
+		} else {
+			w.Trimmed(g.Partition, done)
+		}
 	})
 }
 
