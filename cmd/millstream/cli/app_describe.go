@@ -119,7 +119,7 @@ func blockedLines(d app.Description) string {
 	var lines [][2]string
 	if actors > 0 && d.Workers == nil {
 		lines = append(lines, [2]string{"problem", app.BlockedText(actors)},
-			[2]string{"try", "start a fixed version, or: millstream app skip " + d.Name + " RECORD --execute"})
+			[2]string{"try", "start a fixed version, or see: millstream actor blocked " + d.Name + " TYPE"})
 	}
 	if messages > 0 {
 		lines = append(lines, [2]string{"waiting", count(messages, "message") + " for actors that are blocked or catching up"})
