@@ -17,9 +17,14 @@ func (e *Engine) snapshotCommand(topics ...string) string {
 	for _, topic := range topics {
 		flag := " --truncate"
 		for _, t := range states[topic] {
-			if t.Name != "" && !t.Dropped { // a second truncation of a shared topic would delete the first table's rows
-				all, flag = append(all, capturestate.SnapshotCommand(t.Connector, t.Schema+"."+t.Name)+flag), ""
+			if t.Name == "" || t.Dropped {
+				continue
 			}
+			if flag != "" && e.placementOf(topic).Compacted { // it would reject the truncation, which has no key
+				all = append(all, "millstream topic alter "+topic+" --config cleanup.policy=delete")
+			}
+			// A second truncation of a shared topic would delete the first table's rows.
+			all, flag = append(all, capturestate.SnapshotCommand(t.Connector, t.Schema+"."+t.Name)+flag), ""
 		}
 	}
 	if len(all) == 0 {

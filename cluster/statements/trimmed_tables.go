@@ -33,10 +33,12 @@ const (
 	coverSearchTime = 20 * time.Second
 )
 
-// wholeTables lists the inputs of a view of which it needs all records.
+// wholeTables lists the inputs of which a query needs all records. For one that is no view, those are only captured tables: in ksqlDB it
+// is usual to declare a table over whatever a topic still has.
 func (q *query) wholeTables() []sql.Source {
 	return slices.DeleteFunc(slices.Clone(q.Inputs), func(s sql.Source) bool {
-		return !q.Materialized || !s.Table || s.WindowMs > 0 || !q.reads(s.Name)
+		needsAll := q.Materialized || isCaptured(s) && !q.Latest
+		return !needsAll || !s.Table || s.WindowMs > 0 || !q.reads(s.Name)
 	})
 }
 
@@ -152,7 +154,7 @@ func (e *Engine) trimRemedy(q *query) string {
 		return text + "once the missing rows and deletes are written again, RESUME " + q.ID +
 			" ends this warning, and accepts the result as it is"
 	case e.rebuildRemedy(q) == "":
-		return text + "set retention.ms=-1 there, run " + command + ", drop the view and create it again; " + accept
+		return text + "set retention.ms=-1 there, run " + command + ", drop the result and create it again; " + accept
 	default:
 		return text + "set retention.ms=-1 there, and run " + command + ", which builds the view again; " + accept
 	}

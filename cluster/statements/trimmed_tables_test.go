@@ -68,3 +68,17 @@ func TestTrimBeforeFirstOffset(t *testing.T) {
 		w.flushed("SELECT * FROM v", "[0]")
 	})
 }
+
+// Goal: a query that is no view warns of a captured table that was trimmed before it began, and so do views of its result. Method: a count.
+func TestQueryOfTrimmedCapturedTable(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.event("db.public.t", `"id":1`, `"n":1`, "")
+		w.event("db.public.t", `"id":2`, `"n":1`, "")
+		_, err := w.m.Client().DeleteRecords(w.ctx, "db.public.t", 0, 1)
+		w.ok(err)
+		w.do(listedTable("t", "n int"))
+		w.do("CREATE TABLE copied AS SELECT id, n FROM t EMIT CHANGES; CREATE MATERIALIZED VIEW v AS SELECT count(*) FROM copied; FLUSH")
+		w.has(w.rows("SELECT count(*) FROM copied", "[1]").header.Notes, "has missed records")
+		w.has(w.rows("SELECT * FROM v", "[1]").header.Notes, "has missed records")
+	})
+}

@@ -246,7 +246,8 @@ func (e *encoder) rejection(t *placement.Topic, p record.Partition, r *record.Re
 	case record.HeaderSize+size > c.MaxMessageBytes:
 		return tooLarge(t, record.HeaderSize+size)
 	case c.Compact && r.Key == nil && e.Plugin.Changes:
-		return fmt.Errorf("the change has no key, and topic %s is compacted: set skipped.operations=t, or give its table a key", t.Name)
+		return fmt.Errorf("the change has no key, and topic %s is compacted: set cleanup.policy=delete on it, or for a truncation "+
+			"skipped.operations=t, or give its table a key", t.Name)
 	case c.Compact && r.Key == nil:
 		return fmt.Errorf("the record has no key, and topic %s is compacted: give it one, with the transform ValueToKey for example", t.Name)
 	case c.LogAppendTime || r.TimestampMs == record.NoTimestamp:
