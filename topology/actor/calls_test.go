@@ -37,7 +37,7 @@ func TestRequestIDs(t *testing.T) {
 
 		wantReply(t, tt.StartCall(d, notes, "a", "z", "later"), "xbz")
 		d.Advance(time.Second)
-		equal(t, "rows of the info and one request", systemRows(d), 3)
+		equal(t, "rows of the info, the position and one request", systemRows(d), 4)
 		wantReply(t, retry(), "xbzx")
 	})
 }
@@ -92,7 +92,7 @@ func TestConcurrentAcrossActors(t *testing.T) {
 	}
 	equal(t, "rounds", rounds, []string{"ab", "ca", "a"})
 	wantState(t, d, "a", "012")
-	equal(t, "rows besides the info", systemRows(d)-1, 0)
+	equal(t, "rows besides the info and the position", systemRows(d)-2, 0)
 }
 
 // Goal: attempts, backoff and timeout apply before the policy. Method: the start times of a handler that never ends in time.
@@ -131,5 +131,5 @@ func TestBacklogSharesRows(t *testing.T) {
 	for id, state := range want {
 		wantState(t, d, id, state)
 	}
-	equal(t, "rows besides the info", systemRows(d)-1, 0)
+	equal(t, "rows besides the info and the position", systemRows(d)-2, 0)
 }

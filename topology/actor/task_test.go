@@ -65,3 +65,15 @@ func TestMailboxIsPurged(t *testing.T) {
 	kept := tt.Read(d, topology.Topic[string, string]{Name: notesMailbox})
 	equal(t, "kept", []any{len(kept), kept[0].Key}, []any{mailbox.RecentOffsets + 2, "recent"})
 }
+
+// Goal: the handled messages of a quiet mailbox are gone after two hours, also across a restart. Method: one message.
+func TestQuietMailboxIsPurged(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		d := tt.New(t, notesTopology(t, appendText), tt.Partitions(1))
+		if tt.SendActor(d, notes, "a", "x"); restarts {
+			d.Crash()
+		}
+		d.Advance(2 * time.Hour)
+		tt.ExpectNone(d, topology.Topic[string, string]{Name: notesMailbox})
+	}
+}

@@ -125,6 +125,9 @@ func (c *Core) keepCalls(s *snapshot) error {
 	}
 	if c.mailbox != nil {
 		s.inMailbox = c.mailbox.OldestInMailbox(c.inputs[0].position)
+		if err := c.mailbox.KeepPosition(c.inputs[0].position); err != nil {
+			return fmt.Errorf("task %s: %w", c.cfg.ID, err)
+		}
 	}
 	if err := c.calls.Keep(); err != nil {
 		return fmt.Errorf("task %s: %w", c.cfg.ID, err)
@@ -153,6 +156,7 @@ func (c *Core) wakeForCalls(w *time.Time) {
 		return
 	default:
 		soonest(w, c.calls.Wake(finishing))
+		soonest(w, c.tail.nextAt)
 	}
 	if finishing && c.calls.Finishable(c.now) {
 		soonest(w, c.now)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/topology/actor/mailbox"
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
@@ -220,13 +219,11 @@ func (c *Core) takeCommitted(a Committed) error {
 		if in.there {
 			in.committed, in.noted = k.waiting.positions[i], in.noting
 			in.finished, in.needed = k.waiting.finished(i), k.waiting.needed(i)
-			if c.mailbox != nil {
-				in.needed -= mailbox.RecentOffsets
-			}
 			in.skips = openSpans(in.skips, in.finished)
 		}
 	}
 	k.retry, c.tracer.committed = time.Time{}, true
+	c.trimTail()
 	c.trim()
 	if c.transacts {
 		return c.endTransaction(k.waiting)
@@ -238,15 +235,15 @@ func (c *Core) takeCommitted(a Committed) error {
 
 // trim gives up what is committed of the repartition topics: the task is their only reader.
 func (c *Core) trim() {
-	if c.now.Before(c.trimDue) {
-		return
+	isDue := !c.now.Before(c.trimDue)
+	if isDue {
+		c.trimDue = c.now.Add(c.cfg.TrimInterval)
 	}
-	c.trimDue = c.now.Add(c.cfg.TrimInterval)
 	for _, in := range c.inputs {
-		if in.there && in.source.Internal && in.needed > in.trimmed {
-			in.trimmed = in.needed
+		if before := c.trimBefore(in); isDue && in.there && in.source.Internal && before > in.trimmed {
+			in.trimmed = before
 			c.effects.Trim = append(c.effects.Trim, Trim{
-				Topic: in.source.Topic, Partition: c.cfg.ID.Partition, Before: in.needed,
+				Topic: in.source.Topic, Partition: c.cfg.ID.Partition, Before: before,
 			})
 		}
 	}

@@ -37,6 +37,7 @@ type Core struct {
 	opening    pause            // before the rows are opened again
 	openBy     time.Time        // when that is given up
 	trimDue    time.Time
+	tail       mailboxTail
 
 	calls      plan.Calls      // nil where no operator makes any
 	mailbox    mailboxInstance // nil unless the task runs actors
@@ -302,6 +303,7 @@ func (c *Core) work() error {
 		return c.stop()
 	}
 	if c.phase == phaseRunning && !c.paused {
+		c.trimTail()
 		c.fetch()
 		if c.calls != nil {
 			c.effects.Call = c.calls.Start(c.now, nil)

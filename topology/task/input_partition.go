@@ -25,7 +25,7 @@ type inputPartition struct {
 	position  record.Offset // the first record that is not processed
 	committed record.Offset // as acknowledged; NotCommitted where nothing has been
 	finished  record.Offset // committed, or a record before it that waited for a call then
-	needed    record.Offset // the same without messages that wait in a store; 0 until a commit
+	needed    record.Offset // the same without messages that wait in a store
 	dirty     bool          // position is worth a commit
 	trimmed   record.Offset // asked to be trimmed before
 	skips     []Span        // records that are passed
@@ -143,7 +143,9 @@ func (c *Core) takeLocated(a Located) error {
 	if err := c.inst.Init(); err != nil {
 		return err
 	}
-	c.initCalls()
+	if c.initCalls(); c.mailbox != nil {
+		c.beginMailbox()
+	}
 	if err := cmp.Or(c.notePending(), c.stores.lost); err != nil {
 		return c.loseStores(err)
 	}

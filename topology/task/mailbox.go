@@ -21,6 +21,9 @@ type mailboxInstance interface {
 	Hops() int
 	// OldestInMailbox is plan.Calls.Oldest without the messages of parked actors.
 	OldestInMailbox(next record.Offset) record.Offset
+	// KeepPosition stores the position of a snapshot. Position returns what Init has found of that, or 0.
+	KeepPosition(next record.Offset) error
+	Position() record.Offset
 }
 
 // ActorHost is the host of a task with actors. Calls come from within a Step, and must not block.

@@ -10,13 +10,12 @@ import (
 
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/actor/mailbox"
+	"github.com/millstream-io/millstream/topology/watermark"
 )
 
 const (
 	keepLetterDays = 30
 	keepLetters    = keepLetterDays * 24 * time.Hour
-	// purgedPerLetter is how many old rows a new one removes, at most. More than one lets their number shrink.
-	purgedPerLetter = 4
 )
 
 // letterScan is the progress of the deletion of old rows.
@@ -32,19 +31,20 @@ func letterKey(offset record.Offset) []byte {
 // DeadLettered notes a record of the mailbox that the task writes to the dead-letter topic.
 func (o *operator) DeadLettered(rec *record.Record) error {
 	l := mailbox.Letter{WrittenMs: o.nowMs(), TimeMs: rec.TimestampMs, Digest: mailbox.LetterDigestOf(rec)}
-	if err := o.system.Put(letterKey(rec.Offset), l.Append(nil)); err != nil {
-		return err
-	}
-	o.letters.from = min(o.letters.from, rec.Offset)
-	return o.purgeLetters()
+	s := &o.letters
+	s.from, s.nextMs = min(s.from, rec.Offset), min(s.nextMs, l.WrittenMs+keepLetters.Milliseconds())
+	o.position.outdated = true // a skipped record has not passed Process
+	return o.system.Put(letterKey(rec.Offset), l.Append(nil))
 }
 
+// purgeLetters deletes a portion of the old rows.
 func (o *operator) purgeLetters() error {
 	s, purged := &o.letters, 0
 	if o.nowMs() < s.nextMs {
 		return nil
 	}
 	var failed error
+	s.nextMs = watermark.Never
 	err := o.system.Range(letterKey(s.from), []byte{mailbox.LetterPrefix + 1}, false, func(key, row []byte) bool {
 		var l mailbox.Letter
 		if l, failed = mailbox.DecodeLetter(row); failed != nil {
@@ -55,7 +55,7 @@ func (o *operator) purgeLetters() error {
 			return false
 		}
 		failed, purged = o.system.Delete(key), purged+1
-		return failed == nil && purged < purgedPerLetter
+		return failed == nil && purged < scanRows
 	})
 	if err != nil {
 		return err

@@ -41,6 +41,7 @@ type operator struct {
 
 	inline   InlineHandler // nil: all messages go through the backlog, and not only those that have to wait
 	backlog  *backlog
+	position storedPosition
 	timers   timerScan
 	expiry   expiryScan
 	requests requestScan
@@ -102,7 +103,7 @@ func (o *operator) Init() error {
 	if err := o.backlog.loadSkips(); err != nil {
 		return err
 	}
-	if err := o.backlog.load(); err != nil {
+	if err := errors.Join(o.loadPosition(), o.backlog.load()); err != nil {
 		return err
 	}
 	return o.backlog.loadParked()
@@ -122,7 +123,7 @@ func (o *operator) Hops() int { return o.info.Hops }
 
 // NextPunctuation implements plan.Instance.
 func (o *operator) NextPunctuation() time.Time {
-	ms := min(o.timers.nextMs, o.expiry.nextMs)
+	ms := min(o.timers.nextMs, o.expiry.nextMs, o.letters.nextMs)
 	switch {
 	case o.requests.due():
 		return o.rt.Now()
@@ -135,6 +136,9 @@ func (o *operator) NextPunctuation() time.Time {
 // Punctuate implements plan.Instance. Each scan does a limited part of its work, so messages are handled in between.
 func (o *operator) Punctuate(now time.Time) error {
 	if err := o.purgeRequests(); err != nil || o.ending {
+		return err
+	}
+	if err := o.purgeLetters(); err != nil {
 		return err
 	}
 	if err := o.fireTimers(now.UnixMilli()); err != nil {

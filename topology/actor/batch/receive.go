@@ -13,6 +13,7 @@ import (
 // Process implements plan.Chain.
 func (o *operator) Process(rec *record.Record) error {
 	m := &o.message
+	o.position.outdated = true
 	if m.Offset != rec.Offset {
 		m.Offset, m.noticed, o.actor.Attempt = rec.Offset, false, 0
 	}

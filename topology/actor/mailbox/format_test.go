@@ -67,6 +67,7 @@ var samples = []struct {
 		codecOf(DecodeUnfinished, func(r record.Record, b []byte) []byte { return AppendUnfinished(b, &r) })},
 	{"0000000000000000 02 08 06", Info{Partitions: 4, Hops: 3}, codecOf(DecodeInfo, Info.Append)},
 	{"0000000000000000 04 08 06", Info{Partitions: 4, Hops: 3, HasWaiting: true}, codecOf(DecodeInfo, Info.Append)},
+	{"0000000000000000 0e", record.Offset(7), codecOf(DecodePosition, func(o record.Offset, b []byte) []byte { return AppendPosition(b, o) })},
 	{"0000000000000000 0e 04 06", Parked{From: 7, Waiting: 2, Blocked: true, Stored: true}, codecOf(DecodeParked, Parked.Append)},
 	{"0000000000000000 0e 04 0c", Parked{From: 7, Waiting: 2, Stored: true, Skip: true}, codecOf(DecodeParked, Parked.Append)},
 	{"0000000000000000 02 04 06 08 0a", Tally{Blocked: 1, Resumed: 2, Stored: 3, Waiting: 4, Blocks: 5}, codecOf(DecodeTally, Tally.Append)},

@@ -11,6 +11,7 @@ import (
 const (
 	timersPrefix     = 'a' // id → the actor's pending timers
 	UnfinishedPrefix = 'm' // offset of the first → messages that are before the committed offset and not handled yet
+	positionPrefix   = 'p' // → the offset before which all messages are finished or in the store
 	RequestAgePrefix = 'q' // time, the key of a request → nothing
 	requestPrefix    = 'r' // id, user, request id → Request
 	DuePrefix        = 't' // due time, id, name → the timer's payload
@@ -185,6 +186,20 @@ func (r *reader) unfinished() record.Record {
 		rec.Headers = append(rec.Headers, record.Header{Key: r.textLike(Header), Value: r.bytes()})
 	}
 	return rec
+}
+
+// PositionKey is the key of the task's position in its mailbox. Release 0.3.0 ignores that row, which then stays behind.
+func PositionKey() []byte { return []byte{positionPrefix} }
+
+// AppendPosition appends the row of the PositionKey.
+func AppendPosition(b []byte, next record.Offset) []byte { return appendNumber(appendTime(b, 0), next) }
+
+// DecodePosition is the inverse of AppendPosition. Error: fault.CorruptRecord.
+func DecodePosition(row []byte) (record.Offset, error) {
+	r := reader{rest: row}
+	r.time()
+	next := record.Offset(r.upTo(math.MaxInt64))
+	return next, r.end("the position in a mailbox")
 }
 
 // Info describes a task's stores. Its row also has their Version.
