@@ -73,7 +73,7 @@ SURVIVING = [
         lambda _: np.array(["é", ""], "U5"),
     ),
 ]
-SURVIVING_IN_MODELS = [leaf(pydantic.SecretStr, *map(pydantic.SecretStr, ["", "tok-123", "**********"]))]
+SURVIVING_IN_MODELS = [leaf(pydantic.SecretStr, *map(pydantic.SecretStr, ["", "tok-123"]))]
 
 # Each of these may be refused, or get a warning.
 DOUBTFUL = [

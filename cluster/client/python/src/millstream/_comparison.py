@@ -23,7 +23,7 @@ import msgspec
 
 from ._defaults import Path, place_of
 from ._notes import Notes
-from ._shapes import is_array
+from ._shapes import is_array, step_of
 
 if TYPE_CHECKING:
     from ._format import StateFormat
@@ -54,7 +54,10 @@ class Difference(NamedTuple):
 
 def steps_of(path: Path) -> list[str]:
     """Returns the keys that lead to a path in the notes."""
-    return [*steps_of(path[0]), f".{path[2]}"] if path else []
+    if path is None:
+        return []
+    step = step_of(path[1], path[2])
+    return [*steps_of(path[0]), step] if step else steps_of(path[0])
 
 
 class Comparison:
@@ -198,7 +201,8 @@ class Comparison:
     def _deque(self, value: deque[Any], copy: Any, path: Path) -> None:
         if type(copy) is list or value.maxlen != copy.maxlen:
             self.essential = True
-            self._differ(path, "{} would lose its maxlen. Declare it as a deque", Severity.ERROR_UNLESS_EQUAL, maxlen=value.maxlen)
+            notes = {"maxlen": value.maxlen} | ({"deque": True} if type(copy) is list else {})
+            self._differ(path, "{} would lose its maxlen. Declare it as a deque", Severity.ERROR_UNLESS_EQUAL, **notes)
         elif value.maxlen is None and (maxlen := self._format.defaults.maxlens.get(place_of(path))) is not None:
             # The package of 0.3.0 did not store maxlen. Applying the default's could drop items that the program needs.
             self._differ(path, f"{{}} has no maxlen, unlike its default, and grows without end. Assign it deque(..., maxlen={maxlen})")

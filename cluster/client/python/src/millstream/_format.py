@@ -11,6 +11,7 @@ import contextlib
 import dataclasses
 import functools
 import marshal
+import re
 import typing
 from collections.abc import Callable
 from typing import Any
@@ -20,8 +21,9 @@ import msgspec
 from ._codec import encode_unchecked, state_reader
 from ._comparison import Comparison, Difference, Severity, steps_of
 from ._defaults import Defaults, place_of
-from ._notes import Notes, encode_with_numbers, has_numbers, join, merge, split, with_numbers
-from ._restore import Restoration
+from ._notes import STARS, Notes, encode_with_numbers, has_numbers, join, merge, split, with_numbers
+from ._placeholders import Warn, find, reconcile, with_secrets
+from ._restore import Restoration, warn_of_stars
 from ._shapes import COLLECTIONS, classes_in, fields_of, is_array_type, is_pydantic
 from .errors import EncodingError, UsageError
 
@@ -39,29 +41,37 @@ class StateFormat:
         self._attributes: dict[tuple[type, str], StateFormat] = {}
         used = classes_in(annotation)
         self._has_arrays = any(map(is_array_type, used))
+        self.has_models = any(map(is_pydantic, used))
+        self.private_names = {name for kind in used for name in getattr(kind, "__private_attributes__", ())}
         self._is_flat = _is_flat(annotation)
         self._is_model = hasattr(annotation, "__pydantic_fields_set__")
-        self._is_new_type = self._has_arrays or (not any(map(is_pydantic, used)) and any(kind in COLLECTIONS for kind in used))
+        self._is_new_type = self._has_arrays or (not self.has_models and any(kind in COLLECTIONS for kind in used))
         """Whether the package of 0.3.0 refuses the type."""
 
-    def decode(self, stored: bytes) -> Any:
+    def decode(self, stored: bytes, warn: Warn = lambda _: None) -> Any:
         """Returns a stored value."""
-        data, notes = split(stored)
-        return self.restore(self.parse(data, notes), notes)
+        return self.read(*split(stored), warn)[0]
+
+    def read(self, data: bytes, notes: Notes, warn: Warn) -> tuple[Any, bytes]:
+        """Returns the value of JSON with notes, and the JSON that it was read from, with its placeholders."""
+        data = revealed = reconcile(data, notes, warn) if notes else data
+        if secrets := list(find(notes, "secret")):
+            revealed = msgspec.json.encode(with_secrets(msgspec.json.decode(data), notes))
+        try:
+            value = self.parse(revealed, notes)
+        except EncodingError as error:
+            raise EncodingError(_without_secrets(str(error), secrets)) if secrets else error from None
+        if notes:
+            value = Restoration(self, warn).restore(value, notes)
+        if self.has_models and STARS.encode() in revealed:
+            warn_of_stars(value, warn)
+        return value, data
 
     def parse(self, data: bytes, notes: Notes) -> Any:
-        """Is the first half of `decode`: it validates the JSON."""
+        """Validates JSON, with the arrays and the non-finite floats of its notes."""
         if not (notes and has_numbers(notes)):
             return self._reader.decode(data)
-        try:
-            plain = with_numbers(msgspec.json.decode(data), notes)
-        except (TypeError, ValueError, OverflowError) as error:
-            raise EncodingError(f"an array of the state does not fit its stored dtype: {error}") from None
-        return self._reader.convert(plain)
-
-    def restore(self, value: Any, notes: Notes) -> Any:
-        """Is the second half of `decode`."""
-        return Restoration(self).restore(value, notes) if notes else value
+        return self._reader.convert(with_numbers(msgspec.json.decode(data), notes))
 
     def store(self, state: Any, *, lean: bool = False) -> tuple[bytes, Any, list[str]]:
         """Returns the stored form, a copy read from it, and warnings. `lean` leaves out what 0.3.0 did not count towards the limit."""
@@ -73,7 +83,7 @@ class StateFormat:
                 return join(data, notes), copy, []
             needs_notes = bool(notes) or found.essential or self._is_new_type
             if found.notes and (needs_notes or (_ignores_unknown_fields(copy) and not lean)):
-                copy = self.restore(copy, found.notes)
+                copy = Restoration(self, lambda _: None).restore(copy, found.notes)
                 left = Comparison(self, state, copy, lean=lean).differences
                 return join(data, merge(found.notes, notes)), copy, _judge(left, state, copy) if left else []
         except RecursionError:
@@ -143,6 +153,14 @@ def state_decoder(annotation: Any) -> Callable[[bytes], Any]:
         return bytes
     format = StateFormat(annotation)
     return (lambda stored: format.parse(split(stored)[0], {})) if annotation is Any else format.decode
+
+
+def _without_secrets(error: str, secrets: list[str]) -> str:
+    """Removes the secrets from an error of validation. pydantic quotes its input, and may shorten it."""
+    error = re.sub(r"input_value=.*, (?=input_type=)", "", error)
+    for secret in filter(None, secrets):
+        error = error.replace(secret, STARS)
+    return error
 
 
 def _is_flat(annotation: Any) -> bool:

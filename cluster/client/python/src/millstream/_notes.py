@@ -2,12 +2,11 @@
 
     {"last": [3, 4, 5], "low": "Infinity", "$millstream": {".last": {"maxlen": 3}, ".low": {"float": true}}}
 
-The notes are a tree like the state. A key with a dot leads to a field, an item or a value of a dict; any other key is a note. A state
+The notes are a tree like the JSON. A key with a dot leads to a field, an item or a value of a dict; any other key is a note. A state
 that is no object is wrapped: {"$value": [3, 4, 5], "$millstream": {"maxlen": 3}}. Most states need no notes, and are stored as in 0.3.0.
 
 This file has the notes that are needed before decoding: `float` for NaN and the infinities, `dtype` and `shape` for NumPy's arrays.
-_restore.py has those that are applied to the decoded object. A note that does not fit its value is ignored, because an operator or the
-package of 0.3.0 may have changed the JSON alone.
+_placeholders.py has the secrets, and _restore.py the notes that are applied to the decoded object.
 """
 
 import contextlib
@@ -23,6 +22,8 @@ from ._shapes import is_array, is_pydantic
 from .errors import EncodingError
 
 Notes = dict[str, Any]
+
+STARS = "**********"  # what pydantic writes for a secret
 
 _NOTES, _VALUE = "$millstream", "$value"
 _NOTES_KEY = b'"$millstream"'
@@ -116,16 +117,28 @@ def with_numbers(plain: Any, notes: Notes) -> Any:
     """Puts the arrays and the non-finite floats back into parsed JSON."""
     if "float" in notes and plain in _NON_FINITE.values():
         return float(plain)
-    if "dtype" in notes and isinstance(plain, list):
-        import numpy  # an optional dependency
-
-        array = numpy.array(plain, dtype=notes["dtype"])  # parses "Infinity" and "NaN"
-        return array if array.size else array.reshape(notes.get("shape", array.shape))
+    if "dtype" in notes and isinstance(plain, list) and (array := array_of(plain, notes)) is not None:
+        return array
     if isinstance(plain, (dict, list)):
         for key in plain if isinstance(plain, dict) else range(len(plain)):
             if below := notes.get(f".{key}"):
                 plain[key] = with_numbers(plain[key], below)
     return plain
+
+
+def array_of(items: list[Any], notes: Notes) -> Any:
+    """Returns the array with these items and notes, or None if its dtype would change an item by more than a float's rounding."""
+    import numpy  # an optional dependency
+
+    try:
+        with numpy.errstate(over="raise"):
+            array = numpy.array(items, dtype=notes["dtype"])  # parses "Infinity" and "NaN"
+        kind = array.dtype.kind
+        if kind != "f" and (array.astype("int64") if kind in "mM" else array).tolist() != items:
+            return None
+        return array if array.size else array.reshape(notes.get("shape", array.shape))
+    except (TypeError, ValueError, ArithmeticError):
+        return None
 
 
 def _array_items(array: Any, notes: Notes) -> Any:

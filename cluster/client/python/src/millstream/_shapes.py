@@ -7,7 +7,7 @@ from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Iterator
 from datetime import datetime
 from decimal import Decimal
-from typing import Any
+from typing import Any, cast
 
 import msgspec
 
@@ -100,3 +100,22 @@ def classes_in(annotation: Any) -> list[type]:
                 below = [each for hint in typing.get_type_hints(kind).values() for each in types_in(hint, seen)]
                 found += [each for each in dict.fromkeys(below) if each not in found]
     return found
+
+
+def step_of(owner: Any, key: Any) -> str | None:
+    """Returns the key in the notes that leads to a part. It follows the JSON, which has aliases, and no key for a RootModel's root."""
+    if isinstance(owner, dict):
+        if isinstance(key, bool):
+            key = str(key).lower()
+        elif type(key) not in (str, int):
+            with contextlib.suppress(TypeError):
+                [key] = msgspec.to_builtins({key: None}, str_keys=True)
+    elif isinstance(owner, msgspec.Struct) and key in owner.__struct_fields__:
+        index, config = owner.__struct_fields__.index(key), owner.__struct_config__
+        key = index + (config.tag is not None) if config.array_like else cast(Any, owner).__struct_encode_fields__[index]
+    elif is_pydantic(owner):
+        if key == "root" and getattr(owner, "__pydantic_root_model__", False):
+            return None
+        fields = getattr(type(owner), "model_fields", None) or getattr(owner, "__pydantic_fields__", {})
+        key = getattr(fields.get(key), "serialization_alias", None) or key
+    return f".{key}"

@@ -1,5 +1,6 @@
 """Loads and stores the state of an actor, so that the next message sees exactly what the last one left."""
 
+import functools
 import logging
 from collections import deque
 from collections.abc import Callable
@@ -9,6 +10,7 @@ from ._codec import encode
 from ._format import StateFormat
 from ._migration import Mismatch, Unknown, changed_again, migrate, notes_of_unknown, run_hook, with_unknown
 from ._notes import Notes, join, merge, split
+from ._placeholders import Warn
 from .errors import EncodingError, UsageError
 
 log = logging.getLogger("millstream")
@@ -65,15 +67,15 @@ class StateCodec:
         """Returns a stored state as a handler would see it."""
         if self._is_bytes:
             return self._migrated_bytes(stored)
-        data, notes = self._migrated(stored)
-        return self._format.restore(self._format.parse(data, notes), notes)
+        return self._format.read(*self._migrated(stored, lambda _: None), lambda _: None)[0]
 
     def load(self, stored: bytes, id: bytes) -> tuple[Any, Kept | None]:
         """Returns a stored state, and what its type leaves out."""
         if self._is_bytes:
             return self._migrated_bytes(stored), None
-        data, notes = self._migrated(stored)
-        state, kept = self._format.parse(data, notes), None
+        warn, kept = functools.partial(self._warn, id), None
+        data, notes = self._migrated(stored, warn)
+        state, data = self._format.read(data, notes, warn)
         if (known := self._format.json_of(state)) != data:
             mismatch = Mismatch(data, known, keep_unknown=self._keep_unknown)
             for unknown, missing in mismatch.renamed:
@@ -84,7 +86,7 @@ class StateCodec:
                 )
             if self._keep_unknown and mismatch.unknown:
                 kept = Kept(mismatch.unknown, notes_of_unknown(notes, mismatch.unknown))
-        return self._format.restore(state, notes), kept
+        return state, kept
 
     def new(self, id: bytes) -> Any:
         """Returns the state of a new actor. It is a copy, in case `initial` returns a shared object."""
@@ -101,8 +103,8 @@ class StateCodec:
             self._warn(id, warning)
         return stored, copy
 
-    def _migrated(self, stored: bytes) -> tuple[bytes, Notes]:
-        return migrate(self.migration, *split(stored)) if self.migration else split(stored)
+    def _migrated(self, stored: bytes, warn: Warn) -> tuple[bytes, Notes]:
+        return migrate(self.migration, self._format, *split(stored), warn) if self.migration else split(stored)
 
     def _migrated_bytes(self, stored: bytes) -> bytes:
         if not self.migration:

@@ -162,6 +162,7 @@ class Actor:
     def migrate(self, function: M, /) -> M:
         """Decorates a function that gets each stored state as plain JSON, and returns it in the form of this version.
 
+        Secrets, non-finite floats and arrays have their real values, and private attributes are keys.
         It runs whenever a state is loaded, so it must leave a state of the new form as it is.
         """
         if self.state is None:
