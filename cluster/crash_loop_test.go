@@ -177,7 +177,7 @@ func TestDegradedAndLagAreVisible(t *testing.T) {
 		n.write("{private")
 		<-time.After(time.Second)
 		expect("listed 1 record: decode error, dead-letter (s/0@0: ", "status 1 record: dead letter (",
-			"state [{application sql-copy-1 1 record: decode error, dead-letter false} {connector out 1 record: dead letter false}]",
+			"state [{application sql-copy-1 1 record: decode error, dead-letter false 0} {connector out 1 record: dead letter false 0}]",
 			`millstream_app_degraded_records{app="sql-copy-1",reason="decode error, dead-letter"} 1`,
 			`millstream_connect_degraded_records{connector="out",reason="dead letter",task="0"} 1`)
 		if reasons := n.unready(n.t.Context()); len(reasons)+len(n.notes()) > 0 {
