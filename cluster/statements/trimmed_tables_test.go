@@ -69,7 +69,8 @@ func TestTrimBeforeFirstOffset(t *testing.T) {
 	})
 }
 
-// Goal: a query that is no view warns of a captured table that was trimmed before it began, and so do views of its result. Method: a count.
+// Goal: a query that is no view warns of a captured table that was trimmed before it began, and so do views of its result and a push
+// query. Method: a count.
 func TestQueryOfTrimmedCapturedTable(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		w.event("db.public.t", `"id":1`, `"n":1`, "")
@@ -80,5 +81,7 @@ func TestQueryOfTrimmedCapturedTable(t *testing.T) {
 		w.do("CREATE TABLE copied AS SELECT id, n FROM t EMIT CHANGES; CREATE MATERIALIZED VIEW v AS SELECT count(*) FROM copied; FLUSH")
 		w.has(w.rows("SELECT count(*) FROM copied", "[1]").header.Notes, "has missed records")
 		w.has(w.rows("SELECT * FROM v", "[1]").header.Notes, "has missed records")
+		const push = "SET 'auto.offset.reset' = 'earliest'; SELECT id FROM t EMIT CHANGES LIMIT 1"
+		w.has(w.rows(push, "[2]").header.Notes, "has lost its oldest records")
 	})
 }

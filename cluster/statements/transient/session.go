@@ -110,6 +110,9 @@ func (s *session) follow(t *topology.Topology) error {
 	if err := s.chargeTasks(g); err != nil {
 		return err
 	}
+	if err := s.noteLostRows(g); err != nil {
+		return err
+	}
 	port := chargedPort{s.Port, s.buffers.Sibling()} // a response may outlast the session, and releases itself
 	run := func() error {
 		return solo.Run(s.ctx, solo.Config{

@@ -111,6 +111,29 @@ func (s *Scanner) Repaired(ctx context.Context, table source.Source, starts []re
 	return false, errors.Join(c.err, ctx.Err())
 }
 
+// LostRows returns the warning that a scan of a captured table would give of deleted records, or "". A covering truncation counts only if
+// it is found in time. s is as for Repaired.
+func (s *Scanner) LostRows(ctx context.Context, table source.Source, search time.Duration) (string, error) {
+	s.Owner = noOwner{}
+	if err := s.Locate(ctx, table.Topic); err != nil {
+		return "", err
+	}
+	warning := s.lostRows(table)
+	if warning == "" {
+		return "", nil
+	}
+	var starts []record.Offset
+	for _, e := range s.extents[table.Topic] {
+		starts = append(starts, e.start)
+	}
+	searching, cancel := context.WithTimeout(ctx, search)
+	defer cancel()
+	if covered, _ := s.Repaired(searching, table, starts); covered { // the reader itself meets an error of the topic
+		return "", nil
+	}
+	return warning, ctx.Err()
+}
+
 // reportDoubts runs when the summary is complete, before the rows.
 func (t *table) reportDoubts() {
 	extents := t.of.extents[t.Source.Topic]

@@ -50,8 +50,15 @@ func Truncated(t broker.Topic, start record.Offset) bool {
 }
 
 func (s *Scanner) warnOfLostRows(src source.Source) {
+	if text := s.lostRows(src); text != "" {
+		s.Owner.Warn(text)
+	}
+}
+
+// lostRows returns the warning for a located table whose topic has lost its oldest records, or "".
+func (s *Scanner) lostRows(src source.Source) string {
 	if src.WindowMs > 0 || !slices.ContainsFunc(s.extents[src.Topic], func(e extent) bool { return Truncated(s.Topics[src.Topic], e.start) }) {
-		return
+		return ""
 	}
 	remedy := "a table's topic needs cleanup.policy=compact"
 	if src.ValueFormat == source.DebeziumFormat {
@@ -62,8 +69,8 @@ func (s *Scanner) warnOfLostRows(src source.Source) {
 			remedy += "snapshot the table into a new topic with that setting"
 		}
 	}
-	s.Owner.Warn(fmt.Sprintf("topic %s has lost its oldest records, so table %s lacks the rows that have not changed since; %s",
-		src.Topic, syntax.QuoteName(src.Name), remedy))
+	return fmt.Sprintf("topic %s has lost its oldest records, so table %s lacks the rows that have not changed since; %s",
+		src.Topic, syntax.QuoteName(src.Name), remedy)
 }
 
 // current emits the newest row of each key, in the order of the ids. If the index fails, a replay goes on from the same id.
