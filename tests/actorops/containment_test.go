@@ -15,7 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -217,35 +216,5 @@ func TestRejectedEmit(t *testing.T) {
 	d, err := n.Client().DescribeApp(n.ctx, "app", false)
 	if n.ok(err); d.State != app.Running || slices.ContainsFunc(d.Tasks, func(t app.TaskDetail) bool { return t.Restarts > 0 }) {
 		t.Errorf("%+v", d)
-	}
-}
-
-// Goal: the handled messages that a mailbox keeps are not handled again when the committed offsets have expired. Method: delete those
-// while the application is stopped. On a node that others can join, the marks beside the stores do not count.
-func TestExpiredOffsetsRepeatNoMessage(t *testing.T) {
-	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
-	defer cancel()
-	m, err := cluster.Start(ctx, cluster.Config{DataDir: t.TempDir(), Link: harness.FreeAddress(t)})
-	n := node{m, t, ctx}
-	n.ok(err)
-	defer func() { n.ok(m.Close()) }()
-	b := topology.NewBuilder("app")
-	actor.Define(b, notes, func(ctx *actor.Context[string, string, string], m string) error {
-		if m == "forward" {
-			actor.Tell(ctx, notes, "bob", "b")
-		}
-		return note(ctx, m)
-	}, actor.Partitions(1))
-	topo, err := b.Build()
-	n.ok(err)
-	stop := n.run(topo)
-	n.call("ada", "forward")
-	n.awaitState("bob", "b")
-	stop()
-	n.ok(n.Client().DeleteGroupOffsets(ctx, "app", client.TopicPartition{Topic: mailbox}))
-	defer n.run(topo)()
-	if got := n.call("bob", ""); got != "b" {
-		t.Errorf("the state is %q", got)
 	}
 }

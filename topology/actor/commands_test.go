@@ -56,7 +56,7 @@ func (c *console) start(id string, command mailbox.Command, requestID string, pa
 
 func (c *console) reply(token string) (mailbox.Reply, bool) {
 	for _, r := range tt.Read(c.d, topology.NewTopic(notesReplies, serde.String, serde.Bytes)) {
-		reply, err := mailbox.DecodeReply(&record.Record{Value: r.Value, Headers: r.Meta.Headers})
+		reply, err := mailbox.DecodeReply(&record.Record{Value: r.Value, Headers: r.Headers})
 		equal(c.T, "error", err, nil)
 		_, twice := c.replies[string(reply.Token)]
 		equal(c.T, "a second reply to a command", twice && reply.Note == mailbox.NoteCommand, false)
