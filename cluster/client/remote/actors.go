@@ -70,13 +70,13 @@ var _ call.Operator = (*transport)(nil)
 
 // DescribeActor implements call.Operator.
 func (t *transport) DescribeActor(ctx context.Context, of call.Address, brief bool) (call.Description, error) {
-	a, err := t.actors.DescribeActor(t.with(ctx), &apiv1.DescribeActorRequest{Actor: actorAddress(of), Brief: brief})
+	a, err := t.repairs.DescribeActor(t.with(ctx), &apiv1.DescribeActorRequest{Actor: actorAddress(of), Brief: brief})
 	return fromJSON[call.Description](a.GetJson(), t.refusal(ctx, err))
 }
 
 // ListBlockedActors implements call.Operator.
 func (t *transport) ListBlockedActors(ctx context.Context, s call.Scan) (call.BlockedActors, error) {
-	a, err := t.actors.ListBlockedActors(t.with(ctx), &apiv1.ListBlockedActorsRequest{
+	a, err := t.repairs.ListBlockedActors(t.with(ctx), &apiv1.ListBlockedActorsRequest{
 		App: s.App, Type: s.Type, Cursor: s.Cursor, Limit: int32(min(s.Limit, call.MaxLimit)),
 	})
 	return fromJSON[call.BlockedActors](a.GetJson(), t.refusal(ctx, err))
@@ -84,7 +84,7 @@ func (t *transport) ListBlockedActors(ctx context.Context, s call.Scan) (call.Bl
 
 // ControlActors implements call.Operator.
 func (t *transport) ControlActors(ctx context.Context, c call.Command) (call.Outcome, error) {
-	a, err := t.actors.ControlActors(t.with(ctx), &apiv1.ControlActorsRequest{
+	a, err := t.repairs.ControlActors(t.with(ctx), &apiv1.ControlActorsRequest{
 		Actor: actorAddress(c.To), Command: c.Verb, All: c.All, State: c.State, RequestId: c.RequestID,
 		IfStateVersion: c.IfStateVersion, IfOffset: c.IfOffset,
 	})
@@ -93,7 +93,7 @@ func (t *transport) ControlActors(ctx context.Context, c call.Command) (call.Out
 
 // ResendDeadLetters implements call.Operator.
 func (t *transport) ResendDeadLetters(ctx context.Context, r call.Resend) (call.Resent, error) {
-	a, err := t.actors.ResendDeadLetters(t.with(ctx), &apiv1.ResendDeadLettersRequest{
+	a, err := t.repairs.ResendDeadLetters(t.with(ctx), &apiv1.ResendDeadLettersRequest{
 		Actor: actorAddress(call.Address{App: r.App, Type: r.Type, ID: r.ID}), Topic: r.Topic, Partition: int32(r.Partition), Offset: r.Offset,
 		Calls: r.Calls, Cursor: r.Cursor,
 	})

@@ -128,7 +128,7 @@ func open(addr string, o options) (*transport, error) {
 	t.apps, t.members, t.operations = apiv1.NewAppsClient(conn), apiv1.NewMembersClient(conn), apiv1.NewOperationsClient(conn)
 	t.upgrades, t.losses = apiv1.NewUpgradesClient(conn), apiv1.NewLossesClient(conn)
 	t.txns, t.queues = apiv1.NewTransactionsClient(conn), apiv1.NewQueueClient(conn)
-	t.access, t.actors = apiv1.NewAccessClient(conn), apiv1.NewActorsClient(conn)
+	t.access, t.actors, t.repairs = apiv1.NewAccessClient(conn), apiv1.NewActorsClient(conn), apiv1.NewActorOperationsClient(conn)
 	t.life, t.end = context.WithCancel(context.Background())
 	t.out, t.rows = newProducing(t), newRowCalls(t)
 	return t, nil

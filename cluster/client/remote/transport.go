@@ -42,6 +42,7 @@ type transport struct {
 	settings   apiv1.SettingsClient
 	shares     apiv1.ShareGroupsClient
 	actors     apiv1.ActorsClient
+	repairs    apiv1.ActorOperationsClient
 
 	failure atomic.Pointer[error] // the last of a handshake
 

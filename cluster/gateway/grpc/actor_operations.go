@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/topology/actor/call"
 )
 
-// DescribeActor implements apiv1.ActorsServer.
+// DescribeActor implements apiv1.ActorOperationsServer.
 func (s *actorCalls) DescribeActor(ctx context.Context, r *apiv1.DescribeActorRequest) (*apiv1.DescribeActorResponse, error) {
 	if err := awaitPage(ctx, calls.PageBytes); err != nil {
 		return nil, err
@@ -22,7 +22,7 @@ func (s *actorCalls) DescribeActor(ctx context.Context, r *apiv1.DescribeActorRe
 	return &apiv1.DescribeActorResponse{Json: text}, nil
 }
 
-// ListBlockedActors implements apiv1.ActorsServer.
+// ListBlockedActors implements apiv1.ActorOperationsServer.
 func (s *actorCalls) ListBlockedActors(ctx context.Context, r *apiv1.ListBlockedActorsRequest) (*apiv1.ListBlockedActorsResponse, error) {
 	if err := awaitPage(ctx, calls.PageBytes); err != nil {
 		return nil, err
@@ -35,7 +35,7 @@ func (s *actorCalls) ListBlockedActors(ctx context.Context, r *apiv1.ListBlocked
 	return &apiv1.ListBlockedActorsResponse{Json: text}, nil
 }
 
-// ControlActors implements apiv1.ActorsServer.
+// ControlActors implements apiv1.ActorOperationsServer.
 func (s *actorCalls) ControlActors(ctx context.Context, r *apiv1.ControlActorsRequest) (*apiv1.ControlActorsResponse, error) {
 	defer waits(ctx)()
 	ctx, cancel := withDeadlineMargin(ctx)
@@ -50,7 +50,7 @@ func (s *actorCalls) ControlActors(ctx context.Context, r *apiv1.ControlActorsRe
 	return &apiv1.ControlActorsResponse{Actors: outcome.Actors, Blocked: outcome.Blocked, RequestId: outcome.RequestID}, nil
 }
 
-// ResendDeadLetters implements apiv1.ActorsServer.
+// ResendDeadLetters implements apiv1.ActorOperationsServer.
 func (s *actorCalls) ResendDeadLetters(ctx context.Context, r *apiv1.ResendDeadLettersRequest) (*apiv1.ResendDeadLettersResponse, error) {
 	defer waits(ctx)()
 	ctx, cancel := withDeadlineMargin(ctx)

@@ -15,9 +15,10 @@ import (
 // id rather than its own time-out.
 const deadlineMargin = 20 * time.Millisecond
 
-// actorCalls serves apiv1.Actors.
+// actorCalls serves apiv1.Actors and apiv1.ActorOperations.
 type actorCalls struct {
 	apiv1.UnsafeActorsServer
+	apiv1.UnsafeActorOperationsServer
 	d *door
 }
 

@@ -125,6 +125,7 @@ func (d *door) server() (*rpc.Server, *health) {
 	apiv1.RegisterRowsServer(s, &rows{d: d})
 	if d.o.Actors != nil {
 		apiv1.RegisterActorsServer(s, &actorCalls{d: d})
+		apiv1.RegisterActorOperationsServer(s, &actorCalls{d: d})
 	}
 	apiv1.RegisterTransactionsServer(s, &transactions{d: d})
 	apiv1.RegisterMembersServer(s, &members{d: d})

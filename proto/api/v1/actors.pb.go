@@ -1420,14 +1420,15 @@ const file_proto_api_v1_actors_proto_rawDesc = "" +
 	"\x06cursor\x18\x06 \x01(\tR\x06cursorB\t\n" +
 	"\a_offset\"/\n" +
 	"\x19ResendDeadLettersResponse\x12\x12\n" +
-	"\x04json\x18\x01 \x01(\fR\x04json2\x8c\a\n" +
+	"\x04json\x18\x01 \x01(\fR\x04json2\xe4\x03\n" +
 	"\x06Actors\x12V\n" +
 	"\tCallActor\x12#.millstream.api.v1.CallActorRequest\x1a$.millstream.api.v1.CallActorResponse\x12\\\n" +
 	"\vSendToActor\x12%.millstream.api.v1.SendToActorRequest\x1a&.millstream.api.v1.SendToActorResponse\x12b\n" +
 	"\rGetActorState\x12'.millstream.api.v1.GetActorStateRequest\x1a(.millstream.api.v1.GetActorStateResponse\x12e\n" +
 	"\x0eListActorTypes\x12(.millstream.api.v1.ListActorTypesRequest\x1a).millstream.api.v1.ListActorTypesResponse\x12Y\n" +
 	"\n" +
-	"ListActors\x12$.millstream.api.v1.ListActorsRequest\x1a%.millstream.api.v1.ListActorsResponse\x12b\n" +
+	"ListActors\x12$.millstream.api.v1.ListActorsRequest\x1a%.millstream.api.v1.ListActorsResponse2\xb9\x03\n" +
+	"\x0fActorOperations\x12b\n" +
 	"\rDescribeActor\x12'.millstream.api.v1.DescribeActorRequest\x1a(.millstream.api.v1.DescribeActorResponse\x12n\n" +
 	"\x11ListBlockedActors\x12+.millstream.api.v1.ListBlockedActorsRequest\x1a,.millstream.api.v1.ListBlockedActorsResponse\x12b\n" +
 	"\rControlActors\x12'.millstream.api.v1.ControlActorsRequest\x1a(.millstream.api.v1.ControlActorsResponse\x12n\n" +
@@ -1486,19 +1487,19 @@ var file_proto_api_v1_actors_proto_depIdxs = []int32{
 	5,  // 12: millstream.api.v1.Actors.GetActorState:input_type -> millstream.api.v1.GetActorStateRequest
 	9,  // 13: millstream.api.v1.Actors.ListActorTypes:input_type -> millstream.api.v1.ListActorTypesRequest
 	12, // 14: millstream.api.v1.Actors.ListActors:input_type -> millstream.api.v1.ListActorsRequest
-	14, // 15: millstream.api.v1.Actors.DescribeActor:input_type -> millstream.api.v1.DescribeActorRequest
-	16, // 16: millstream.api.v1.Actors.ListBlockedActors:input_type -> millstream.api.v1.ListBlockedActorsRequest
-	18, // 17: millstream.api.v1.Actors.ControlActors:input_type -> millstream.api.v1.ControlActorsRequest
-	20, // 18: millstream.api.v1.Actors.ResendDeadLetters:input_type -> millstream.api.v1.ResendDeadLettersRequest
+	14, // 15: millstream.api.v1.ActorOperations.DescribeActor:input_type -> millstream.api.v1.DescribeActorRequest
+	16, // 16: millstream.api.v1.ActorOperations.ListBlockedActors:input_type -> millstream.api.v1.ListBlockedActorsRequest
+	18, // 17: millstream.api.v1.ActorOperations.ControlActors:input_type -> millstream.api.v1.ControlActorsRequest
+	20, // 18: millstream.api.v1.ActorOperations.ResendDeadLetters:input_type -> millstream.api.v1.ResendDeadLettersRequest
 	2,  // 19: millstream.api.v1.Actors.CallActor:output_type -> millstream.api.v1.CallActorResponse
 	4,  // 20: millstream.api.v1.Actors.SendToActor:output_type -> millstream.api.v1.SendToActorResponse
 	6,  // 21: millstream.api.v1.Actors.GetActorState:output_type -> millstream.api.v1.GetActorStateResponse
 	10, // 22: millstream.api.v1.Actors.ListActorTypes:output_type -> millstream.api.v1.ListActorTypesResponse
 	13, // 23: millstream.api.v1.Actors.ListActors:output_type -> millstream.api.v1.ListActorsResponse
-	15, // 24: millstream.api.v1.Actors.DescribeActor:output_type -> millstream.api.v1.DescribeActorResponse
-	17, // 25: millstream.api.v1.Actors.ListBlockedActors:output_type -> millstream.api.v1.ListBlockedActorsResponse
-	19, // 26: millstream.api.v1.Actors.ControlActors:output_type -> millstream.api.v1.ControlActorsResponse
-	21, // 27: millstream.api.v1.Actors.ResendDeadLetters:output_type -> millstream.api.v1.ResendDeadLettersResponse
+	15, // 24: millstream.api.v1.ActorOperations.DescribeActor:output_type -> millstream.api.v1.DescribeActorResponse
+	17, // 25: millstream.api.v1.ActorOperations.ListBlockedActors:output_type -> millstream.api.v1.ListBlockedActorsResponse
+	19, // 26: millstream.api.v1.ActorOperations.ControlActors:output_type -> millstream.api.v1.ControlActorsResponse
+	21, // 27: millstream.api.v1.ActorOperations.ResendDeadLetters:output_type -> millstream.api.v1.ResendDeadLettersResponse
 	19, // [19:28] is the sub-list for method output_type
 	10, // [10:19] is the sub-list for method input_type
 	10, // [10:10] is the sub-list for extension type_name
@@ -1522,7 +1523,7 @@ func file_proto_api_v1_actors_proto_init() {
 			NumEnums:      0,
 			NumMessages:   22,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_proto_api_v1_actors_proto_goTypes,
 		DependencyIndexes: file_proto_api_v1_actors_proto_depIdxs,

@@ -19,15 +19,11 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Actors_CallActor_FullMethodName         = "/millstream.api.v1.Actors/CallActor"
-	Actors_SendToActor_FullMethodName       = "/millstream.api.v1.Actors/SendToActor"
-	Actors_GetActorState_FullMethodName     = "/millstream.api.v1.Actors/GetActorState"
-	Actors_ListActorTypes_FullMethodName    = "/millstream.api.v1.Actors/ListActorTypes"
-	Actors_ListActors_FullMethodName        = "/millstream.api.v1.Actors/ListActors"
-	Actors_DescribeActor_FullMethodName     = "/millstream.api.v1.Actors/DescribeActor"
-	Actors_ListBlockedActors_FullMethodName = "/millstream.api.v1.Actors/ListBlockedActors"
-	Actors_ControlActors_FullMethodName     = "/millstream.api.v1.Actors/ControlActors"
-	Actors_ResendDeadLetters_FullMethodName = "/millstream.api.v1.Actors/ResendDeadLetters"
+	Actors_CallActor_FullMethodName      = "/millstream.api.v1.Actors/CallActor"
+	Actors_SendToActor_FullMethodName    = "/millstream.api.v1.Actors/SendToActor"
+	Actors_GetActorState_FullMethodName  = "/millstream.api.v1.Actors/GetActorState"
+	Actors_ListActorTypes_FullMethodName = "/millstream.api.v1.Actors/ListActorTypes"
+	Actors_ListActors_FullMethodName     = "/millstream.api.v1.Actors/ListActors"
 )
 
 // ActorsClient is the client API for Actors service.
@@ -53,15 +49,6 @@ type ActorsClient interface {
 	ListActorTypes(ctx context.Context, in *ListActorTypesRequest, opts ...grpc.CallOption) (*ListActorTypesResponse, error)
 	// ListActors reads one page of the actors of a type that have state.
 	ListActors(ctx context.Context, in *ListActorsRequest, opts ...grpc.CallOption) (*ListActorsResponse, error)
-	// DescribeActor reads an actor's state and timers, why it is blocked, and its waiting and recent messages.
-	DescribeActor(ctx context.Context, in *DescribeActorRequest, opts ...grpc.CallOption) (*DescribeActorResponse, error)
-	// ListBlockedActors reads one page of the blocked actors of a type, those with the oldest failed messages first.
-	ListBlockedActors(ctx context.Context, in *ListBlockedActorsRequest, opts ...grpc.CallOption) (*ListBlockedActorsResponse, error)
-	// ControlActors retries, skips, edits or deletes, and returns once that is committed. CONDITION_FAILED is final: the actor is not
-	// blocked, or not as the request expects.
-	ControlActors(ctx context.Context, in *ControlActorsRequest, opts ...grpc.CallOption) (*ControlActorsResponse, error)
-	// ResendDeadLetters delivers one page of dead letters to their actors again. Each is delivered at most once.
-	ResendDeadLetters(ctx context.Context, in *ResendDeadLettersRequest, opts ...grpc.CallOption) (*ResendDeadLettersResponse, error)
 }
 
 type actorsClient struct {
@@ -122,46 +109,6 @@ func (c *actorsClient) ListActors(ctx context.Context, in *ListActorsRequest, op
 	return out, nil
 }
 
-func (c *actorsClient) DescribeActor(ctx context.Context, in *DescribeActorRequest, opts ...grpc.CallOption) (*DescribeActorResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(DescribeActorResponse)
-	err := c.cc.Invoke(ctx, Actors_DescribeActor_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *actorsClient) ListBlockedActors(ctx context.Context, in *ListBlockedActorsRequest, opts ...grpc.CallOption) (*ListBlockedActorsResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ListBlockedActorsResponse)
-	err := c.cc.Invoke(ctx, Actors_ListBlockedActors_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *actorsClient) ControlActors(ctx context.Context, in *ControlActorsRequest, opts ...grpc.CallOption) (*ControlActorsResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ControlActorsResponse)
-	err := c.cc.Invoke(ctx, Actors_ControlActors_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *actorsClient) ResendDeadLetters(ctx context.Context, in *ResendDeadLettersRequest, opts ...grpc.CallOption) (*ResendDeadLettersResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ResendDeadLettersResponse)
-	err := c.cc.Invoke(ctx, Actors_ResendDeadLetters_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 // ActorsServer is the server API for Actors service.
 // All implementations must embed UnimplementedActorsServer
 // for forward compatibility.
@@ -185,15 +132,6 @@ type ActorsServer interface {
 	ListActorTypes(context.Context, *ListActorTypesRequest) (*ListActorTypesResponse, error)
 	// ListActors reads one page of the actors of a type that have state.
 	ListActors(context.Context, *ListActorsRequest) (*ListActorsResponse, error)
-	// DescribeActor reads an actor's state and timers, why it is blocked, and its waiting and recent messages.
-	DescribeActor(context.Context, *DescribeActorRequest) (*DescribeActorResponse, error)
-	// ListBlockedActors reads one page of the blocked actors of a type, those with the oldest failed messages first.
-	ListBlockedActors(context.Context, *ListBlockedActorsRequest) (*ListBlockedActorsResponse, error)
-	// ControlActors retries, skips, edits or deletes, and returns once that is committed. CONDITION_FAILED is final: the actor is not
-	// blocked, or not as the request expects.
-	ControlActors(context.Context, *ControlActorsRequest) (*ControlActorsResponse, error)
-	// ResendDeadLetters delivers one page of dead letters to their actors again. Each is delivered at most once.
-	ResendDeadLetters(context.Context, *ResendDeadLettersRequest) (*ResendDeadLettersResponse, error)
 	mustEmbedUnimplementedActorsServer()
 }
 
@@ -218,18 +156,6 @@ func (UnimplementedActorsServer) ListActorTypes(context.Context, *ListActorTypes
 }
 func (UnimplementedActorsServer) ListActors(context.Context, *ListActorsRequest) (*ListActorsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListActors not implemented")
-}
-func (UnimplementedActorsServer) DescribeActor(context.Context, *DescribeActorRequest) (*DescribeActorResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method DescribeActor not implemented")
-}
-func (UnimplementedActorsServer) ListBlockedActors(context.Context, *ListBlockedActorsRequest) (*ListBlockedActorsResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ListBlockedActors not implemented")
-}
-func (UnimplementedActorsServer) ControlActors(context.Context, *ControlActorsRequest) (*ControlActorsResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ControlActors not implemented")
-}
-func (UnimplementedActorsServer) ResendDeadLetters(context.Context, *ResendDeadLettersRequest) (*ResendDeadLettersResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ResendDeadLetters not implemented")
 }
 func (UnimplementedActorsServer) mustEmbedUnimplementedActorsServer() {}
 func (UnimplementedActorsServer) testEmbeddedByValue()                {}
@@ -342,78 +268,6 @@ func _Actors_ListActors_Handler(srv interface{}, ctx context.Context, dec func(i
 	return interceptor(ctx, in, info, handler)
 }
 
-func _Actors_DescribeActor_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(DescribeActorRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(ActorsServer).DescribeActor(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Actors_DescribeActor_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(ActorsServer).DescribeActor(ctx, req.(*DescribeActorRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Actors_ListBlockedActors_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ListBlockedActorsRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(ActorsServer).ListBlockedActors(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Actors_ListBlockedActors_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(ActorsServer).ListBlockedActors(ctx, req.(*ListBlockedActorsRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Actors_ControlActors_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ControlActorsRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(ActorsServer).ControlActors(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Actors_ControlActors_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(ActorsServer).ControlActors(ctx, req.(*ControlActorsRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Actors_ResendDeadLetters_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ResendDeadLettersRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(ActorsServer).ResendDeadLetters(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Actors_ResendDeadLetters_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(ActorsServer).ResendDeadLetters(ctx, req.(*ResendDeadLettersRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 // Actors_ServiceDesc is the grpc.ServiceDesc for Actors service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -441,21 +295,235 @@ var Actors_ServiceDesc = grpc.ServiceDesc{
 			MethodName: "ListActors",
 			Handler:    _Actors_ListActors_Handler,
 		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "proto/api/v1/actors.proto",
+}
+
+const (
+	ActorOperations_DescribeActor_FullMethodName     = "/millstream.api.v1.ActorOperations/DescribeActor"
+	ActorOperations_ListBlockedActors_FullMethodName = "/millstream.api.v1.ActorOperations/ListBlockedActors"
+	ActorOperations_ControlActors_FullMethodName     = "/millstream.api.v1.ActorOperations/ControlActors"
+	ActorOperations_ResendDeadLetters_FullMethodName = "/millstream.api.v1.ActorOperations/ResendDeadLetters"
+)
+
+// ActorOperationsClient is the client API for ActorOperations service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// ActorOperations inspects and repairs virtual actors. Its errors are those of Actors.
+type ActorOperationsClient interface {
+	// DescribeActor reads an actor's state and timers, why it is blocked, and its waiting and recent messages.
+	DescribeActor(ctx context.Context, in *DescribeActorRequest, opts ...grpc.CallOption) (*DescribeActorResponse, error)
+	// ListBlockedActors reads one page of the blocked actors of a type, those with the oldest failed messages first.
+	ListBlockedActors(ctx context.Context, in *ListBlockedActorsRequest, opts ...grpc.CallOption) (*ListBlockedActorsResponse, error)
+	// ControlActors retries, skips, edits or deletes, and returns once that is committed. CONDITION_FAILED is final: the actor is not
+	// blocked, or not as the request expects.
+	ControlActors(ctx context.Context, in *ControlActorsRequest, opts ...grpc.CallOption) (*ControlActorsResponse, error)
+	// ResendDeadLetters delivers one page of dead letters to their actors again. Each is delivered at most once.
+	ResendDeadLetters(ctx context.Context, in *ResendDeadLettersRequest, opts ...grpc.CallOption) (*ResendDeadLettersResponse, error)
+}
+
+type actorOperationsClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewActorOperationsClient(cc grpc.ClientConnInterface) ActorOperationsClient {
+	return &actorOperationsClient{cc}
+}
+
+func (c *actorOperationsClient) DescribeActor(ctx context.Context, in *DescribeActorRequest, opts ...grpc.CallOption) (*DescribeActorResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeActorResponse)
+	err := c.cc.Invoke(ctx, ActorOperations_DescribeActor_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *actorOperationsClient) ListBlockedActors(ctx context.Context, in *ListBlockedActorsRequest, opts ...grpc.CallOption) (*ListBlockedActorsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListBlockedActorsResponse)
+	err := c.cc.Invoke(ctx, ActorOperations_ListBlockedActors_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *actorOperationsClient) ControlActors(ctx context.Context, in *ControlActorsRequest, opts ...grpc.CallOption) (*ControlActorsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ControlActorsResponse)
+	err := c.cc.Invoke(ctx, ActorOperations_ControlActors_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *actorOperationsClient) ResendDeadLetters(ctx context.Context, in *ResendDeadLettersRequest, opts ...grpc.CallOption) (*ResendDeadLettersResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ResendDeadLettersResponse)
+	err := c.cc.Invoke(ctx, ActorOperations_ResendDeadLetters_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// ActorOperationsServer is the server API for ActorOperations service.
+// All implementations must embed UnimplementedActorOperationsServer
+// for forward compatibility.
+//
+// ActorOperations inspects and repairs virtual actors. Its errors are those of Actors.
+type ActorOperationsServer interface {
+	// DescribeActor reads an actor's state and timers, why it is blocked, and its waiting and recent messages.
+	DescribeActor(context.Context, *DescribeActorRequest) (*DescribeActorResponse, error)
+	// ListBlockedActors reads one page of the blocked actors of a type, those with the oldest failed messages first.
+	ListBlockedActors(context.Context, *ListBlockedActorsRequest) (*ListBlockedActorsResponse, error)
+	// ControlActors retries, skips, edits or deletes, and returns once that is committed. CONDITION_FAILED is final: the actor is not
+	// blocked, or not as the request expects.
+	ControlActors(context.Context, *ControlActorsRequest) (*ControlActorsResponse, error)
+	// ResendDeadLetters delivers one page of dead letters to their actors again. Each is delivered at most once.
+	ResendDeadLetters(context.Context, *ResendDeadLettersRequest) (*ResendDeadLettersResponse, error)
+	mustEmbedUnimplementedActorOperationsServer()
+}
+
+// UnimplementedActorOperationsServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedActorOperationsServer struct{}
+
+func (UnimplementedActorOperationsServer) DescribeActor(context.Context, *DescribeActorRequest) (*DescribeActorResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeActor not implemented")
+}
+func (UnimplementedActorOperationsServer) ListBlockedActors(context.Context, *ListBlockedActorsRequest) (*ListBlockedActorsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListBlockedActors not implemented")
+}
+func (UnimplementedActorOperationsServer) ControlActors(context.Context, *ControlActorsRequest) (*ControlActorsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ControlActors not implemented")
+}
+func (UnimplementedActorOperationsServer) ResendDeadLetters(context.Context, *ResendDeadLettersRequest) (*ResendDeadLettersResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ResendDeadLetters not implemented")
+}
+func (UnimplementedActorOperationsServer) mustEmbedUnimplementedActorOperationsServer() {}
+func (UnimplementedActorOperationsServer) testEmbeddedByValue()                         {}
+
+// UnsafeActorOperationsServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to ActorOperationsServer will
+// result in compilation errors.
+type UnsafeActorOperationsServer interface {
+	mustEmbedUnimplementedActorOperationsServer()
+}
+
+func RegisterActorOperationsServer(s grpc.ServiceRegistrar, srv ActorOperationsServer) {
+	// If the following call panics, it indicates UnimplementedActorOperationsServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&ActorOperations_ServiceDesc, srv)
+}
+
+func _ActorOperations_DescribeActor_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeActorRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ActorOperationsServer).DescribeActor(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ActorOperations_DescribeActor_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ActorOperationsServer).DescribeActor(ctx, req.(*DescribeActorRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ActorOperations_ListBlockedActors_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListBlockedActorsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ActorOperationsServer).ListBlockedActors(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ActorOperations_ListBlockedActors_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ActorOperationsServer).ListBlockedActors(ctx, req.(*ListBlockedActorsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ActorOperations_ControlActors_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ControlActorsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ActorOperationsServer).ControlActors(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ActorOperations_ControlActors_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ActorOperationsServer).ControlActors(ctx, req.(*ControlActorsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ActorOperations_ResendDeadLetters_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ResendDeadLettersRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ActorOperationsServer).ResendDeadLetters(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ActorOperations_ResendDeadLetters_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ActorOperationsServer).ResendDeadLetters(ctx, req.(*ResendDeadLettersRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// ActorOperations_ServiceDesc is the grpc.ServiceDesc for ActorOperations service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var ActorOperations_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "millstream.api.v1.ActorOperations",
+	HandlerType: (*ActorOperationsServer)(nil),
+	Methods: []grpc.MethodDesc{
 		{
 			MethodName: "DescribeActor",
-			Handler:    _Actors_DescribeActor_Handler,
+			Handler:    _ActorOperations_DescribeActor_Handler,
 		},
 		{
 			MethodName: "ListBlockedActors",
-			Handler:    _Actors_ListBlockedActors_Handler,
+			Handler:    _ActorOperations_ListBlockedActors_Handler,
 		},
 		{
 			MethodName: "ControlActors",
-			Handler:    _Actors_ControlActors_Handler,
+			Handler:    _ActorOperations_ControlActors_Handler,
 		},
 		{
 			MethodName: "ResendDeadLetters",
-			Handler:    _Actors_ResendDeadLetters_Handler,
+			Handler:    _ActorOperations_ResendDeadLetters_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
