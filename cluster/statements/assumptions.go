@@ -16,6 +16,7 @@ import (
 
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/debezium"
+	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -101,6 +102,22 @@ func (r *resolver) warnOfUnits(p *rel.Plan) (warnings []string) {
 	warnings = slices.Compact(slices.Sorted(slices.Values(warnings)))
 	r.warnOfTypes(warnings)
 	return warnings
+}
+
+// unwarnedUnit is for a query that had no warning at its creation, since release 0.3.0 or a headless file has made it.
+func (d doubter) unwarnedUnit(q *query) string {
+	if q.Times != expr.RoundedMillis && d.config.Headless == "" {
+		return ""
+	}
+	uses := q.columnUses()
+	for _, input := range q.Inputs {
+		s := d.declaration(input)
+		if s != nil && slices.ContainsFunc(s.Columns, func(c sql.Column) bool { return s.guessesUnit(c) && uses(input.Name, c.Name) }) {
+			return "a time whose numbers are read as milliseconds, though no record tells their unit; " +
+				"declare the captured table again, WITH (TIME_UNITS = 'COLUMN microseconds') or with milliseconds"
+		}
+	}
+	return ""
 }
 
 // sameUnit reports whether two declarations read the numbers of a column alike.

@@ -100,10 +100,10 @@ func (d doubter) unwarnedOrder(q *query) string {
 		return ""
 	}
 	if from == rel.MySQL && rel.SortsNullsAsGreatest(stored.Plan) {
-		return "that release 0.3.0 planned with NULL as the greatest value, unlike MySQL; DROP the view, and create it again"
+		return "a comparison that release 0.3.0 planned with NULL as the greatest value, unlike MySQL; DROP the view, and create it again"
 	}
 	if found, err := d.comparesLiterals(stored.Plan, d.bindEnv().Scope); found || err != nil {
-		return "of literals that release 0.3.0 planned by their bytes; DROP the view, and create it again"
+		return "a comparison of literals that release 0.3.0 planned by their bytes; DROP the view, and create it again"
 	}
 	return ""
 }

@@ -243,8 +243,8 @@ func (d doubter) bindMarkedStatement(text string) (*rel.Plan, expr.Scope, error)
 	return out.Plan, env.Scope, nil
 }
 
-// comparesUnwarned tells whether an input depends on a comparison of which the creator of its query may not have been warned. It returns
-// the end of the warning, or "".
+// comparesUnwarned tells whether an input depends on a comparison or a guess of which the creator of its query may not have been warned.
+// It returns the end of the warning, or "".
 func (d doubter) comparesUnwarned(input sql.Source) (why string) {
 	sink := d.declaration(input)
 	if sink == nil || slices.Contains(d.readers, sink) {
@@ -255,7 +255,7 @@ func (d doubter) comparesUnwarned(input sql.Source) (why string) {
 	}
 	d.readers, why = append(d.readers, sink), sink.Terminated.Unwarned
 	for _, q := range d.writers(sink) {
-		why = cmp.Or(why, d.unwarnedDoubt(sink, q), d.unwarnedOrder(q))
+		why = cmp.Or(why, d.unwarnedDoubt(sink, q), d.unwarnedOrder(q), d.unwarnedUnit(q))
 		for _, s := range q.Inputs {
 			why = cmp.Or(why, d.comparesUnwarned(s))
 		}
@@ -271,12 +271,13 @@ func (d doubter) unwarnedDoubt(sink *source, q *query) (why string) {
 	case !slices.ContainsFunc(q.Inputs, func(s sql.Source) bool { return len(d.about(s)) > 0 }):
 		return ""
 	case d.config.Headless != "":
-		why = "of a column that the node's file declares without its type; declare the captured table there under a new name, " +
-			"and list its columns with their types only if no connector describes it"
+		why = "a comparison of a column that the node's file declares without its type; declare the captured table there under a new " +
+			"name, and list its columns with their types only if no connector describes it"
 	case q.Times == expr.RoundedMillis:
-		why = "that release 0.3.0 planned without the column's type; DROP the captured table and its views, and create them again"
+		why = "a comparison that release 0.3.0 planned without the column's type; DROP the captured table and its views, and create them again"
 	case slices.ContainsFunc(d.roots(sink), func(s *source) bool { return s.SchemaDoubts != nil && s.listsColumns() }): // perhaps only since
-		why = `of a column that is listed without the type of its records; list it with that type, such as char(n), or write COLLATE "C"`
+		why = "a comparison of a column that is listed without the type of its records; list it with that type, such as char(n), " +
+			`write COLLATE "C", or write a year with four digits`
 	default:
 		return ""
 	}
@@ -297,7 +298,7 @@ func (r *resolver) warnOfEarlierViews() (warnings []string) {
 	d := r.doubter()
 	for _, s := range r.inputs {
 		if why := d.comparesUnwarned(s); why != "" {
-			warnings = append(warnings, "the result of "+d.declaration(s).called()+doubtReason+"it depends on a comparison "+why)
+			warnings = append(warnings, "the result of "+d.declaration(s).called()+doubtReason+"it depends on "+why)
 		}
 	}
 	r.warnOfTypes(warnings)
@@ -339,6 +340,8 @@ func (d doubter) marked(s sql.Source, byKeys bool) sql.Source {
 			why = `no connector has described it; list the table's columns with their types in CREATE TABLE, or write COLLATE "C"`
 		case doubt.Lacks == debezium.LacksPadding:
 			why = `its values are padded with spaces; list it as char(n) in CREATE TABLE, or write COLLATE "C"`
+		case doubt.Lacks == debezium.LacksYear:
+			why = "it may be a YEAR, for which MySQL often reads 20 as 2020; write four digits, or cast the column to int"
 		case doubt.Lacks == debezium.LacksCollation:
 			why = `MySQL usually ignores case; list it as citext in CREATE TABLE, or write COLLATE "C"`
 		default:

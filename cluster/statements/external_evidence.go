@@ -40,6 +40,10 @@ func (s *source) weigh(e debezium.Evidence, before doubts, schemaless bool) (dif
 			e.Padded(c.Name, before[c.Name].Lacks == debezium.LacksPadding) {
 			s.SchemaDoubts[c.Name] = debezium.Doubt{Lacks: debezium.LacksPadding, Equality: true}
 		}
+		mayBeYear := schemaless && s.MySQL && (c.Type.Kind == row.Int || c.Type.Kind == row.BigInt)
+		if mayBeYear && e.Years(c.Name, before[c.Name].Lacks == debezium.LacksYear) {
+			s.SchemaDoubts[c.Name] = debezium.Doubt{Lacks: debezium.LacksYear}
+		}
 		units := e.Units(c.Name)
 		if !schemaless || len(units) == 0 {
 			continue

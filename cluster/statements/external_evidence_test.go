@@ -361,3 +361,39 @@ func TestColumnComesBack(t *testing.T) {
 		})
 	}
 }
+
+// Goal: without a schema, MySQL's numbers that may be a YEAR warn of a two-digit constant. Method: years, other numbers, and PostgreSQL.
+func TestEvidenceOfYears(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.event("db.public.my", `"id":1`, `"y":2020,"n":20`, `"file":"binlog.000001"`)
+		w.event("db.public.pg", `"id":1`, `"y":2020,"n":20`, "")
+		w.do(listedTable("my", "y int, n int") + listedTable("pg", "y int, n int") + "CREATE MATERIALIZED VIEW v AS SELECT * FROM my;" +
+			"CREATE TABLE guessed WITH (KAFKA_TOPIC = 'db.public.my', FORMAT = 'DEBEZIUM')")
+		for query, want := range map[string]bool{
+			"my WHERE y = 20": true, "v WHERE y < 20": true, "guessed WHERE y IN (20, 99)": true, "my WHERE y = 2020": false,
+			"my WHERE y::int = 20": false, "my WHERE n = 20": false, "my ORDER BY y": false, "pg WHERE y = 20": false,
+		} {
+			w.warns(postgres+"EXPLAIN SELECT id FROM "+query, "may be a YEAR", want)
+		}
+		w.event("db.public.my", `"id":2`, `"y":20,"n":20`, `"file":"binlog.000001"`)
+		w.do("FLUSH")
+		w.warns("EXPLAIN SELECT id FROM my WHERE y = 20", "may be a YEAR", false)
+	})
+}
+
+// Goal: the readers of a view whose creator got no warning of a guessed unit are warned, until TIME_UNITS declares it. Method: a headless
+// file, whose queries count like those of release 0.3.0.
+func TestGuessedUnitBehindView(t *testing.T) {
+	const views = "CREATE MATERIALIZED VIEW times AS SELECT id, at::text FROM t; CREATE MATERIALIZED VIEW ids AS SELECT id FROM t;" +
+		"CREATE MATERIALIZED VIEW behind AS SELECT at FROM times"
+	withMember(t, cluster.Config{}, func(w world) {
+		w.event("db.public.t", `"id":1`, `"at":157766400000001`, "")
+		w.ok(w.startWith(listedTable("t", "at timestamp") + views))
+		for name, want := range map[string]bool{"times": true, "behind": true, "ids": false} {
+			w.warns("EXPLAIN SELECT * FROM "+name, "TIME_UNITS", want)
+		}
+		w.ok(w.startWith(strings.Replace(listedTable("t", "at timestamp"), "WITH (", "WITH (TIME_UNITS = 'at microseconds', ", 1) + views))
+		w.flushed(postgres+"SELECT at FROM behind", `["1975-01-01 00:00:00.000001"]`)
+		w.warns("EXPLAIN SELECT * FROM behind", "TIME_UNITS", false)
+	})
+}

@@ -402,6 +402,18 @@ func TestDatabaseTypesOfYears(t *testing.T) {
 	check()
 }
 
+// Goal: MariaDB's YEAR(2) has the same century from a snapshot as from the log, and each read of it warns until the column is a YEAR.
+// Method: it is also the key, so another spelling would leave two rows.
+func TestDatabaseTypesOfTwoDigitYears(t *testing.T) {
+	c := newTypesClient(t, mariadb, `CREATE TABLE t (y year(2) PRIMARY KEY, n int); INSERT INTO t VALUES (20, 1), (1920, 2)`, "")
+	c.from.Exec(t, "UPDATE t SET n = n + 1")
+	c.query("FLUSH")
+	c.checkAll("SELECT count(*), sum(n) FROM t\n!SELECT y FROM t")
+	c.from.Exec(t, "ALTER TABLE t MODIFY y year")
+	c.query("FLUSH")
+	c.checkAll("SELECT y, n FROM t")
+}
+
 func (c *typesClient) checkCollation(name string) {
 	c.checkAll("SELECT min(id), count(*) FROM chars WHERE id < 128 GROUP BY " + name)
 	if !strings.Contains(name, "unicode") {

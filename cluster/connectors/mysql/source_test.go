@@ -98,7 +98,7 @@ type typeCase struct {
 // typesOf leaves out MariaDB's own where the program of that name is MySQL.
 func typesOf(t *testing.T, db *servers.Database) []typeCase {
 	if !strings.Contains(db.Rows(t, "SELECT version()")[0][0], "MariaDB") {
-		return slices.DeleteFunc(slices.Clone(typeCases), func(c typeCase) bool { return fixed[c.kind] > 0 })
+		return slices.DeleteFunc(slices.Clone(typeCases), func(c typeCase) bool { return fixed[c.kind] > 0 || c.kind == "year(2)" })
 	}
 	return typeCases
 }
@@ -122,6 +122,7 @@ var typeCases = []typeCase{
 	{"json", `'{"a":[1.5,"é"]}'`, `Json {"a":[1.5,"é"]}`, ""}, {"point", "NULL", "bytes <nil>", ""},
 	{"uuid", "'123e4567-e89b-12d3-a456-426655440000'", "Uuid 123e4567-e89b-12d3-a456-426655440000", "'f23e4567-e89b-12d3-a456-026655440000'"},
 	{"inet6", "'2001:db8::'", "string 2001:db8::", "'::1'"},
+	{"year(2)", "20", "int32 2020", "1920"}, {"year(2)", "'0000'", "int32 0", ""},
 }
 
 const lenient = "SET sql_mode = '', time_zone = '+02:00';"

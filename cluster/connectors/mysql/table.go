@@ -75,7 +75,7 @@ func (d *database) catalog(c *connection, n capture.Name) (columns []column, ord
 		col := column{
 			name: a.text(i, 0), kind: a.text(i, 1), unsigned: strings.Contains(a.text(i, 2), " unsigned"), precision: a.number(i, 3),
 			scale: a.number(i, 4), charset: a.text(i, 5), collation: a.text(i, 6), json: a.text(i, 9) == "1",
-			digits: a.number(i, 12), length: a.number(i, 13), labels: enumLabels(a.text(i, 2)),
+			digits: a.number(i, 12), length: a.number(i, 13), labels: enumLabels(a.text(i, 2)), twoDigits: a.text(i, 2) == "year(2)",
 		}
 		if strings.HasSuffix(col.kind, "char") || strings.HasSuffix(col.kind, "text") {
 			col.kind = "text"
@@ -121,7 +121,7 @@ func (d *database) describe(n capture.Name, e *replication.TableMapEvent) (*tabl
 			c.width = meta & 0xff
 		}
 		if j := slices.IndexFunc(now, func(o column) bool { return o.name == name }); j >= 0 {
-			c.json, c.length = now[j].json, now[j].length
+			c.json, c.length, c.twoDigits = now[j].json, now[j].length, c.kind == "year" && now[j].twoDigits
 			if c.width > 0 && c.width == fixed[now[j].kind] {
 				c.kind = now[j].kind
 			}

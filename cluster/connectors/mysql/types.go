@@ -34,6 +34,7 @@ type column struct {
 	digits, length     int // fractional digits of a second; length of text
 	charset, collation string
 	json               bool     // MariaDB's: text that is checked to be JSON
+	twoDigits          bool     // MariaDB's YEAR(2), which stores four digits and shows two
 	width              int      // in the log, which leaves out zeros at the end of fixed bytes
 	labels             []string // in the log, which has numbers for enum and set
 }
@@ -86,6 +87,9 @@ func (c column) captured() capture.Column {
 	captured.Name, captured.Digits, captured.Length = c.name, c.digits, c.length
 	captured.Numeric = c.kind == "decimal"
 	captured.Type = change.ColumnType{MySQL: true, Name: c.kind, Labels: c.labels, Collation: c.collation}
+	if c.twoDigits {
+		captured.Type.Name = "year(2)"
+	}
 	return captured
 }
 

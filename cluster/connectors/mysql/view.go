@@ -161,7 +161,11 @@ func (v *view) hasSortedIndex(t *table) (bool, error) {
 
 // selected returns the SQL expression that gives a value the format of the log.
 func (c column) selected() string {
-	switch name := quote(c.name); c.kind {
+	name := quote(c.name)
+	if c.twoDigits { // YEAR() gives 1900 for the year 0000
+		return fmt.Sprintf("IF(YEAR(%s) = 1900, 0, YEAR(%[1]s))", name)
+	}
+	switch c.kind {
 	case "decimal", "bit": // without the zeros of ZEROFILL, and as a number
 		return name + " + 0"
 	case "float", "double": // with all digits
@@ -178,10 +182,10 @@ func (c column) selected() string {
 // sorted returns the expression to sort rows by. It is the column itself, so that its index is used, whenever a literal compares
 // like the index.
 func (c column) sorted() string {
-	switch c.kind {
-	case "enum", "set", "time":
+	switch {
+	case c.kind == "enum", c.kind == "set", c.kind == "time":
 		return "CAST(" + c.selected() + " AS BINARY)"
-	case "bit":
+	case c.kind == "bit", c.twoDigits:
 		return c.selected()
 	}
 	return quote(c.name)

@@ -20,7 +20,7 @@ const (
 	LacksDescription = "a connector's description"
 	LacksPadding     = "the type char(n)"
 	LacksCollation   = "MySQL's collation"
-	lacksYear        = "the type year"
+	LacksYear        = "the type year"
 )
 
 func scalarOf(t row.Type) row.Type {
@@ -40,7 +40,9 @@ func DoubtOf(declared, described row.Type) (_ Doubt, doubted bool) {
 	case described.Postgres == "uuid" && declared.Kind == row.Varchar && declared.Postgres != "uuid":
 		return Doubt{"the type uuid", true}, true
 	case r.Is(dbtype.MySQLYear):
-		return Doubt{Lacks: lacksYear}, declared.Rules == nil && (declared.Kind == row.Int || declared.Kind == row.BigInt)
+		return Doubt{Lacks: LacksYear}, declared.Rules == nil && (declared.Kind == row.Int || declared.Kind == row.BigInt)
+	case r.Is(dbtype.Opaque) && r.Name == dbtype.TwoDigitYear:
+		return Doubt{"the type " + r.Name, true}, !r.Equal(declared.Rules)
 	case r == nil, r.Equal(declared.Rules), declared.Kind != row.Varchar && (declared.Kind != row.Double || declared.Rules != nil):
 		return Doubt{}, false
 	}
@@ -72,7 +74,7 @@ func (d Doubt) Mark(t row.Type, warning string) row.Type {
 		switch {
 		case t.Kind == row.Varchar:
 			c.Name = "unknown" // with a name, computed text inherits it
-		case d.Lacks == lacksYear:
+		case d.Lacks == LacksYear:
 			t.Rules.Class = dbtype.MySQLYear
 		default:
 			t.Rules.Class = dbtype.Incomparable
@@ -89,7 +91,7 @@ func InheritedDoubt(t row.Type) (_ Doubt, doubted bool) {
 	if t.Kind == row.Varchar || t.Kind == row.Double {
 		d.Lacks = "its type or collation"
 	} else if t.Rules.Is(dbtype.MySQLYear) {
-		d.Lacks = lacksYear
+		d.Lacks = LacksYear
 	}
 	return d, t.Rules.Doubted()
 }

@@ -1,7 +1,7 @@
 package debezium
 
 // An external Debezium does not describe its tables, but their values show some of what a description would: the padding of char(n), the
-// unit of a time that is a plain number, and the columns of the key.
+// unit of a time that is a plain number, integers that may be a YEAR, and the columns of the key.
 
 import (
 	"slices"
@@ -60,6 +60,20 @@ func (e Evidence) Padded(column string, before bool) bool {
 		padded, length = padded || strings.HasSuffix(text, " "), n
 	}
 	return padded
+}
+
+// Years reports whether MySQL's YEAR can hold all values of a column, and some are not zero or were not before.
+func (e Evidence) Years(column string, before bool) bool {
+	years := before
+	for _, raw := range e.values[strings.ToLower(column)] {
+		n, err := strconv.Atoi(raw)
+		isYear := 1901 <= n && n <= 2155
+		if err != nil || n != 0 && !isYear {
+			return false
+		}
+		years = years || isYear
+	}
+	return years
 }
 
 // timeUnits has the numbers for the years 2000 to 2050 in days, and for 1980 to 2100 in the other units. The names are stored.

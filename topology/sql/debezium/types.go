@@ -119,6 +119,8 @@ func withMySQLRules(t row.Type, c change.ColumnType) row.Type {
 		t.Postgres, rules = "float4", &dbtype.Rules{Class: dbtype.MySQLFloat}
 	case t.Kind == row.Int && c.Name == "year":
 		rules = &dbtype.Rules{Class: dbtype.MySQLYear}
+	case t.Kind == row.Int && c.Name == dbtype.TwoDigitYear:
+		rules = &dbtype.Rules{Class: dbtype.Opaque, Name: c.Name}
 	case t.Kind == row.JSON && c.Name == "text": // MariaDB compares the text, which SQL has normalized
 		rules.Class, rules.Name = dbtype.Incomparable, "json"
 	case t.Kind == row.JSON:

@@ -69,7 +69,7 @@ func declareColumnUses(n *Node, scope expr.Scope) {
 	switch op := n.Op.(type) {
 	case *Scan:
 		for _, c := range n.Columns {
-			if c.Type.Rules.Misscaled() || c.Type.Element != nil && c.Type.Element.Rules.Misscaled() {
+			if c.Type.Rules.Misread() || c.Type.Element != nil && c.Type.Element.Rules.Misread() {
 				scope.Uses(n.Pos, c.Type, "a value")
 			}
 		}

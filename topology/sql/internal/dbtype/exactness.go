@@ -72,7 +72,9 @@ func (r *Rules) Warning(use Use) string {
 		subject, detail = "text with the collation "+r.Collation.Name, "; "+toBytes
 	}
 	switch {
-	case r.Misscaled():
+	case r.Name == TwoDigitYear:
+		detail = "; it has all four digits here, and two there: change the column to YEAR in the database"
+	case r.Misread():
 		detail = "; it is text with two decimals, which its currency does not have: change the column to numeric in the database"
 	case r.NeedsASCII(use):
 		detail = " for characters outside ASCII; " + toBytes
@@ -85,9 +87,13 @@ func (r *Rules) Warning(use Use) string {
 // Doubted reports whether the rules only stand for a warning.
 func (r *Rules) Doubted() bool { return r != nil && r.Collation.Doubt != "" }
 
-// Misscaled reports whether the values are amounts whose decimal point is misplaced in records.
-func (r *Rules) Misscaled() bool {
-	return r.Is(Opaque) && strings.HasPrefix(r.Name, "money with lc_monetary")
+// TwoDigitYear is the Name of MariaDB's YEAR(2), which is Opaque.
+const TwoDigitYear = "year(2)"
+
+// Misread reports whether records have other values than the database shows: amounts whose decimal point is misplaced, or years with
+// their century.
+func (r *Rules) Misread() bool {
+	return r.Is(Opaque) && (strings.HasPrefix(r.Name, "money with lc_monetary") || r.Name == TwoDigitYear)
 }
 
 // Bytewise returns the rules for a statement that can only compare bytes. They have no keys, and admit what is lost.
