@@ -31,7 +31,7 @@ func (m *Member) openConnect() (err error) {
 		CatchUp: func(ctx context.Context) error { return m.patiently(ctx, func() error { return m.awaitTable(ctx) }) },
 		OwnerOf: definitionOwner, Allows: m.protection.allows, LetIn: m.protection.checkPrincipal, Note: m.protection.note,
 		Logger: m.config.Logger, Now: m.config.Now, CrashLoop: m.crashLoop, Result: m.sqlResult, SQL: m.SQL, Memory: m.memory.Connectors,
-		Upgraded: m.file.Upgraded(),
+		Upgraded: m.file.Upgraded(), DiskFree: m.store.Free,
 	})
 	return err
 }

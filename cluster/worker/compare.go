@@ -125,6 +125,7 @@ func (w *Worker) comparisons(d *defined, p *aclCheck) *runner.Comparisons {
 	plugin := p.setup.plugin
 	return &runner.Comparisons{
 		Turn: w.compareTurn,
+		Disk: w.compareDisk,
 		Requests: func() capturestate.ComparisonRequests {
 			if now := w.catalog().byName[d.name]; now != nil && now.ID == d.ID {
 				return now.Compares

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -59,6 +61,8 @@ type Ports struct {
 	// Offer sends a heartbeat to the controller.
 	Offer func(who caller.Who, o placement.Offer, deadline time.Time, done func(revision uint64, err error))
 
+	// DiskFree returns how many bytes may be written to DataDir until the node refuses writes.
+	DiskFree func() int64
 	// Upgraded means that the node's previous run was with an earlier release.
 	Upgraded bool
 	// NextTable returns a channel that is closed when the metadata table next changes.
@@ -105,6 +109,7 @@ type Worker struct {
 	descriptions chan map[string]description
 	captures     captureCache
 	compareTurn  *capturestate.Turn
+	compareDisk  capturestate.Disk
 	observer     *statements.Engine // see sqlEngine
 
 	life   context.Context
@@ -126,7 +131,10 @@ func Start(c Config, p Ports) (*Worker, error) {
 	}
 	w.descriptions = make(chan map[string]description, 1)
 	w.descriptions <- nil
-	w.compareTurn = capturestate.NewTurn()
+	w.compareTurn, w.compareDisk = capturestate.NewTurn(), capturestate.Disk{Dir: filepath.Join(p.DataDir, "comparisons"), Free: p.DiskFree}
+	if err := os.RemoveAll(w.compareDisk.Dir); err != nil { // a crash leaves them
+		p.Logger.Warn("temporary files of comparisons cannot be removed", "error", err)
+	}
 	w.captures.renewals, w.observer = make(chan func()), w.newObserver()
 	w.captures.watches.Store(&sourceWatches{})
 	w.formats = w.formatsOver(p.Registry(definition.Owner{}))

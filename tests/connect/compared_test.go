@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -82,6 +84,8 @@ func (p viewsPipeline) unlogged(sql string) {
 	p.connect("resume", name)
 }
 
+func (w *world) spillFolder() string { return filepath.Join(w.files, "..", "data", "comparisons") }
+
 // numberedRows inserts the rows 1 to n into a table (id, n).
 func numberedRows(table string, n int) string {
 	var rows []string
@@ -121,7 +125,12 @@ func TestComparedFindsUnloggedChanges(t *testing.T) {
 			})
 			before := p.status(p.source["name"]).Comparisons
 			p.node.Kill()
+			succeed(t, os.MkdirAll(p.spillFolder(), 0o700))
+			succeed(t, os.WriteFile(filepath.Join(p.spillFolder(), "of-a-killed-pass"), nil, 0o600))
 			p.start()
+			if left, _ := os.ReadDir(p.spillFolder()); len(left) > 0 {
+				t.Errorf("the start has left %v", left)
+			}
 			p.run("FLUSH")
 			if after := p.status(p.source["name"]).Comparisons; !slices.Equal(before, after) {
 				t.Errorf("before the kill %v, after it %v", before, after)
@@ -176,13 +185,13 @@ func (p viewsPipeline) write() (stop func()) {
 	return stop
 }
 
-// Goal: writes cause no warning, and hide no difference, when a table takes several passes and chunks. Method: periodic comparisons
+// Goal: writes cause no warning, and hide no difference, when a table takes several chunks. Method: periodic comparisons
 // follow each other while a writer runs. The negative control is three unlogged changes, which nobody asks about.
 func TestComparedUnderLoad(t *testing.T) {
 	for _, s := range []system{postgres, mariadb, mysql} {
 		t.Run(s.name, func(t *testing.T) {
 			p := newViewsPipeline(t, s, "CREATE TABLE t (id int PRIMARY KEY, n int);"+numberedRows("t", 1000),
-				"compare.interval.ms=1 compare.keys.per.pass=500 compare.rows.per.second=20000 topic.creation.default.partitions=2")
+				"compare.interval.ms=1 compare.rows.per.second=20000 topic.creation.default.partitions=2")
 			p.run("FLUSH")
 			stop := p.write()
 			var last report.Comparison

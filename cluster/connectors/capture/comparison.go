@@ -1,8 +1,7 @@
 package capture
 
 // Some changes never reach the log, such as those under MySQL's sql_log_bin = 0. So a second goroutine compares each table with its
-// topic, while capture goes on. One pass compares one slice of the key hashes (see slice), and holds no transaction for
-// longer than a chunk:
+// topic, while capture goes on. A pass is one try of a comparison. It holds no transaction for longer than a chunk:
 //
 //	let capture catch up → note the topic's ends → read the table in chunks → let capture catch up → replay the topic
 //
@@ -12,13 +11,13 @@ package capture
 //   - a transaction that is in the log before it is visible. So the pass waits for those, and looks at the suspect keys a second time;
 //   - DDL, a truncation or a snapshot. So the catalog is read afterwards, and the pass is void if the table's sync state has changed.
 //
-// comparison_schedule.go decides which table is next, and comparison_result.go what follows from a pass.
+// comparison_spill.go bounds the memory, comparison_schedule.go decides which table is next, and comparison_result.go what follows from
+// a pass.
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -48,6 +47,9 @@ const (
 
 	// keyBytes is what a key of a slice takes, with the free slots of its map.
 	keyBytes = 80
+	// The bounds of a slice's capacity. With fewer keys, spills would be tiny; more would only save a split.
+	minSliceKeys = 1000
+	maxSliceKeys = 200_000
 	// memoryHolder is the name under which a node reports the memory of its passes.
 	memoryHolder = "(comparisons)"
 
@@ -122,13 +124,14 @@ var (
 	errLarge   = errors.New("it takes too long for the short lane")
 )
 
-// pass is one comparison of one slice.
+// pass is one try of a comparison.
 type pass struct {
 	*source
 	comparisonJob
 	db       ChunkReader
 	replayer capturestate.Replayer
 	memory   *budget.Account
+	disk     spillSpace
 
 	table  *Table
 	topic  string
@@ -137,10 +140,9 @@ type pass struct {
 	paced  time.Time // when the last pause ended
 }
 
-// passResult is what a pass has found in the key hashes up to last.
+// passResult is what a pass has found.
 type passResult struct {
 	findings
-	last uint64
 	rows int64
 }
 
@@ -161,7 +163,7 @@ func (s *source) comparePass(ctx context.Context, job comparisonJob) (r passResu
 			err = fmt.Errorf("what the database has sent cannot be read: %v", reason)
 		}
 	}()
-	p := &pass{source: s, comparisonJob: job, memory: s.comparer.Memory.Account(memoryHolder)}
+	p := &pass{source: s, comparisonJob: job, memory: s.comparer.Memory.Account(memoryHolder), disk: spillSpace{Disk: s.comparer.Disk}}
 	defer p.memory.Release()
 	if p.replayer, err = s.comparer.Replayer(); err != nil {
 		return r, err
@@ -173,21 +175,21 @@ func (s *source) comparePass(ctx context.Context, job comparisonJob) (r passResu
 	if err := p.prepare(ctx); err != nil {
 		return r, err
 	}
-	topicID, keys := s.topicID(p.topic), newSlice(job.before.Next, min(s.settings.Int(keyComparePass), p.affordableKeys()))
-	r, suspects, err := p.look(ctx, keys)
-	if err != nil || len(suspects) == 0 {
+	topicID, suspects := s.topicID(p.topic), &spill{space: &p.disk}
+	defer suspects.remove()
+	r, err = p.firstLook(ctx, suspects)
+	if err != nil || suspects.entries == 0 {
 		return r, err
 	}
 	if err := p.awaitVisible(ctx); err != nil {
 		return r, err
 	}
-	keys.rows, keys.only = map[uint64]comparedRow{}, suspects
-	second, _, err := p.look(ctx, keys)
+	second, err := p.secondLook(ctx, suspects)
 	if err != nil {
 		return r, err
 	}
 	second.Incomplete = second.Incomplete || r.Incomplete
-	if r.findings, r.last = second.findings, second.last; !r.differs() {
+	if r.findings = second.findings; !r.differs() {
 		return r, nil
 	}
 	if topicID != s.topicID(p.topic) {
@@ -275,43 +277,70 @@ func (p *pass) roundTrip(e Event) (*connect.Record, error) {
 	}
 }
 
-// look fills a slice from both sides, and judges it.
-func (p *pass) look(ctx context.Context, keys *slice) (r passResult, suspects map[uint64]bool, err error) {
-	if p.settings.Config[keyReselect] != "" && !p.settings.Bool(keyReselect) {
-		keys.large, keys.largeFields = map[uint64][]hashedField{}, 0
-	}
+// firstLook judges all keys, and adds those that are not equal to suspects.
+func (p *pass) firstLook(ctx context.Context, suspects *spill) (passResult, error) {
+	return p.look(ctx, &spill{space: &p.disk}, func(key uint64) error { return suspects.add(entry{kind: suspectKey, key: key}) })
+}
+
+// secondLook judges the suspects again.
+func (p *pass) secondLook(ctx context.Context, suspects *spill) (passResult, error) {
+	return p.look(ctx, suspects, func(uint64) error { return nil })
+}
+
+// look adds both sides to a spill, judges it, and removes it. If the spill begins with suspects, other keys are ignored.
+func (p *pass) look(ctx context.Context, entries *spill, suspect func(key uint64) error) (r passResult, err error) {
+	defer entries.remove()
+	keys := &slice{capacity: p.affordableKeys(), onlySuspects: entries.entries > 0}
 	p.fields, p.paced = map[string]bool{}, time.Now()
-	if r.rows, err = p.readTable(ctx, keys); err != nil {
-		return r, nil, err
+	if r.rows, err = p.readTable(ctx, entries); err != nil {
+		return r, err
 	}
 	if err := p.catchUp(ctx); err != nil {
-		return r, nil, err
+		return r, err
 	}
-	topic := &replay{slice: keys, name: p.name, connector: p.task.Connector, history: p.history, shared: p.shared, began: p.began}
+	topic, trimmed, err := p.readTopic(ctx, entries)
+	if err != nil {
+		return r, err
+	}
+	keys.truncations = topic.truncations
+	p.memory.Hold(min(entries.entries, int64(keys.capacity))*keyBytes + splitBytes)
+	defer p.memory.Hold(0)
+	err = entries.consume(ctx, 0, func(part *spill) error {
+		keys.reset()
+		if err := part.each(ctx, keys.add); err != nil {
+			return err
+		}
+		found, err := topic.judge(keys, trimmed, suspect)
+		r.findings = r.plus(found)
+		return err
+	})
+	return r, err
+}
+
+func (p *pass) readTopic(ctx context.Context, entries *spill) (topic *replay, trimmed []bool, err error) {
+	topic = &replay{entries: entries, name: p.name, connector: p.task.Connector, history: p.history, shared: p.shared, began: p.began}
+	topic.partial = p.settings.Config[keyReselect] != "" && !p.settings.Bool(keyReselect)
 	topic.compared = func(field string) bool { return p.fields[field] || p.upgrade && !slices.Contains(p.absent, field) }
 	records := 0
-	trimmed, err := p.replayer.Replay(ctx, p.topic, func(r *capturestate.Replayed) error {
-		topic.apply(r)
+	trimmed, err = p.replayer.Replay(ctx, p.topic, func(r *capturestate.Replayed) error {
+		if err := topic.apply(r); err != nil {
+			return err
+		}
 		if records++; records%(chunkRows*recordsPerRow) == 0 {
-			return p.pause(ctx, keys, chunkRows, 0)
+			return p.pause(ctx, chunkRows, 0)
 		}
 		return nil
 	})
-	if err != nil {
-		return r, nil, err
+	if err == nil && topic.truncation != nil && topic.truncation.recent {
+		err = errAltered
 	}
-	if topic.truncation != nil && topic.truncation.recent {
-		return r, nil, errAltered
-	}
-	r.findings, suspects = topic.judge(trimmed)
-	r.last = keys.last
-	return r, suspects, nil
+	return topic, trimmed, err
 }
 
-func (p *pass) readTable(ctx context.Context, keys *slice) (rows int64, err error) {
+func (p *pass) readTable(ctx context.Context, entries *spill) (rows int64, err error) {
 	t, chunk := p.table, Chunk{Limit: min(chunkRows, p.settings.Int(keyCompareRate))}
 	if len(t.Order) == 0 || t.Unindexed {
-		return p.readUnordered(ctx, keys)
+		return p.readUnordered(ctx, entries)
 	}
 	var highest Row // so that inserts cannot keep the scan going
 	if err := p.db.ScanChunk(ctx, t, Chunk{Limit: 1, Order: Descending}, func(row Row) error {
@@ -321,9 +350,12 @@ func (p *pass) readTable(ctx context.Context, keys *slice) (rows int64, err erro
 		return 0, err
 	}
 	for more := highest != nil; more; {
-		n, last, err := p.readChunk(ctx, keys, chunk)
+		n, last, err := p.readChunk(ctx, entries, chunk)
 		if rows += int64(n); err != nil || n < chunk.Limit {
 			return rows, err
+		}
+		if p.outgrowsLane(rows) { // the estimate may be missing
+			return rows, errLarge
 		}
 		if hashOf(last) == hashOf(chunk.After) {
 			return rows, incomparable("the database does not return its rows in the order of their key")
@@ -336,12 +368,12 @@ func (p *pass) readTable(ctx context.Context, keys *slice) (rows int64, err erro
 	return rows, nil
 }
 
-func (p *pass) readUnordered(ctx context.Context, keys *slice) (int64, error) {
+func (p *pass) readUnordered(ctx context.Context, entries *spill) (int64, error) {
 	tooLarge := incomparable(fmt.Sprintf("it has more than %d rows, and no key by which it can be read in chunks", maxUnorderedRows))
 	if p.table.EstimatedRows > 2*maxUnorderedRows {
 		return 0, tooLarge
 	}
-	n, _, err := p.readChunk(ctx, keys, Chunk{Limit: maxUnorderedRows + 1, Order: Unordered})
+	n, _, err := p.readChunk(ctx, entries, Chunk{Limit: maxUnorderedRows + 1, Order: Unordered})
 	if err == nil && n > maxUnorderedRows {
 		err = tooLarge
 	}
@@ -349,7 +381,7 @@ func (p *pass) readUnordered(ctx context.Context, keys *slice) (int64, error) {
 }
 
 // readChunk runs one statement, and then pauses. It returns the last key of a full chunk.
-func (p *pass) readChunk(ctx context.Context, keys *slice, c Chunk) (rows int, last Row, err error) {
+func (p *pass) readChunk(ctx context.Context, entries *spill, c Chunk) (rows int, last Row, err error) {
 	e, weight, began := Event{Op: change.OpRead, Time: p.task.Now(), Origin: p.db.Origin(p.table)}, 0, time.Now()
 	if err := p.db.ScanChunk(ctx, p.table, c, func(row Row) error {
 		e.After = row
@@ -362,12 +394,11 @@ func (p *pass) readChunk(ctx context.Context, keys *slice, c Chunk) (rows int, l
 		}
 		weight += 1 + e.weight()/rowBytes
 		p.noteFields(r)
-		keys.addTableRow(r)
-		return nil
+		return entries.add(tableEntry(r))
 	}); err != nil {
 		return rows, nil, err
 	}
-	return rows, last, p.pause(ctx, keys, weight, time.Since(began)) // so that a slow database is idle at least half of the time
+	return rows, last, p.pause(ctx, weight, time.Since(began)) // so that a slow database is idle at least half of the time
 }
 
 // noteFields learns which columns the table has. Those that were dropped are still in earlier records.
@@ -394,33 +425,23 @@ func cloneRow(row Row) (c Row) {
 }
 
 // pause keeps to the rate after some rows.
-func (p *pass) pause(ctx context.Context, keys *slice, rows int, atLeast time.Duration) error {
-	held := int64(len(keys.rows) + keys.largeFields)
-	p.memory.Hold(held * keyBytes)
-	if p.outgrowsLane(held) { // the estimate may be missing
-		return errLarge
-	}
+func (p *pass) pause(ctx context.Context, rows int, atLeast time.Duration) error {
 	allowed := time.Duration(rows) * time.Second / time.Duration(p.settings.Int(keyCompareRate))
 	err := backoff.Sleep(ctx, max(atLeast, allowed-time.Since(p.paced)))
 	p.paced = time.Now()
 	return err
 }
 
-// affordableKeys divides what one client may hold of the connectors' memory between the node's two lanes.
+// affordableKeys gives each of the node's two lanes a quarter of what one client may hold of the connectors' memory.
 func (p *pass) affordableKeys() int {
 	if p.comparer.Memory == nil {
-		return math.MaxInt
+		return maxSliceKeys
 	}
-	keys := int(p.comparer.Memory.ClientLimit() / keyBytes)
-	if p.lane == capturestate.ShortLane {
-		return keys / 4
-	}
-	return keys - keys/4
+	return int(min(maxSliceKeys, max(minSliceKeys, (p.comparer.Memory.ClientLimit()/4-splitBytes)/keyBytes)))
 }
 
-// outgrowsLane is also true for a slice of the short lane that is nearly full, since a full one drops keys.
 func (p *pass) outgrowsLane(rows int64) bool {
-	return p.lane == capturestate.ShortLane && rows > int64(min(largeRows, p.affordableKeys()/8*7))
+	return p.lane == capturestate.ShortLane && rows > largeRows
 }
 
 // catchUp waits until the topics have all that the database has committed so far.

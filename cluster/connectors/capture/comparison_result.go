@@ -15,7 +15,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -66,28 +65,24 @@ func (s *source) endPass(ctx context.Context, job comparisonJob, r passResult, f
 		p.lane, p.Comparing = capturestate.LongLane, job.before
 		return nil
 	}
-	found, excuse := p.Comparing.plus(r.findings), s.excuse(p)
-	isNew := r.differs() && excuse == "" && !s.expectsDifference(n, p) && found.exceeds(p.Known)
+	excuse := s.excuse(p)
+	isNew := r.differs() && excuse == "" && !s.expectsDifference(n, p) && r.exceeds(p.Known)
 	if failure != nil {
 		why, permanent := errors.AsType[incomparable](failure)
 		if p.failures++; !permanent && p.failures < maxPassFailures {
 			return nil
 		}
-		p.Suspected, p.Comparing.Request = p.Suspected || isNew, job.request
+		p.Suspected = p.Suspected || isNew
 		return s.conclude(ctx, n, ending{stopped: s.comparer.Scrub(cmp.Or(string(why), failure.Error())), transient: !permanent})
 	}
 	if r.differs() && excuse != "" {
 		return s.conclude(ctx, n, ending{stopped: excuse})
 	}
-	if p.Comparing.findings = found; isNew {
+	if isNew {
 		s.task.Logger.Warn("table differs from its topic", "topic", s.settings.Topic(n))
-		p.Gap = p.Plus(Gap{Why: foundDifferent, Removed: found.Surplus > 0})
+		p.Gap = p.Plus(Gap{Why: foundDifferent, Removed: r.Surplus > 0})
 	}
-	if r.last == math.MaxUint64 {
-		return s.conclude(ctx, n, ending{rows: r.rows})
-	}
-	p.Comparing.Next, p.Comparing.Starts, p.failures = r.last+1, 0, 0
-	return s.save(ctx, n)
+	return s.conclude(ctx, n, ending{passResult: r})
 }
 
 // expectsDifference reports whether a table's readers have another warning that explains a difference, or a user has just dismissed one.
@@ -97,15 +92,15 @@ func (s *source) expectsDifference(n Name, p *progress) bool {
 
 // ending is how a comparison has ended.
 type ending struct {
-	rows      int64
-	stopped   string // why it has not covered all keys, or ""
-	transient bool   // another try may cover them
+	passResult        // empty if it has stopped
+	stopped    string // why it has no findings, or ""
+	transient  bool   // another try may have some
 }
 
-func (e ending) describe(f findings) (result, detail string) {
-	switch doubt := cmp.Or(e.stopped, f.Doubt); {
-	case f.differs():
-		detail = fmt.Sprintf("rows in the topic: %d missing, %d surplus, %d different", f.Missing, f.Surplus, f.Different)
+func (e ending) describe() (result, detail string) {
+	switch doubt := cmp.Or(e.stopped, e.Doubt); {
+	case e.differs():
+		detail = fmt.Sprintf("rows in the topic: %d missing, %d surplus, %d different", e.Missing, e.Surplus, e.Different)
 		if doubt != "" {
 			detail += "; others cannot be compared: " + doubt
 		}
@@ -121,30 +116,27 @@ func (e ending) describe(f findings) (result, detail string) {
 // conclude ends a comparison.
 func (s *source) conclude(ctx context.Context, n Name, e ending) error {
 	p := s.tables[n]
-	c := p.Comparing
-	result, detail := e.describe(c.findings)
-	if dismissed := p.Why == "" && p.Omitted == "" && (p.Tolerated || !c.exceeds(p.Known)); dismissed && c.differs() {
+	result, detail := e.describe()
+	if dismissed := p.Why == "" && p.Omitted == "" && (p.Tolerated || !e.exceeds(p.Known)); dismissed && e.differs() {
 		detail += "; readers are not warned, because of --dismiss"
-		if c.hidesDifferences() {
+		if e.hidesDifferences() {
 			detail += fmt.Sprintf("; among over %d, a new difference may stay unnoticed until %s --truncate", maxSample, s.command(n.String()))
 		}
 	}
 	s.task.Logger.Info("table was compared with its topic", "topic", s.settings.Topic(n), "result", result, "detail", detail)
-	p.Compared = capturestate.Comparison{Result: result, Detail: detail, EndedMs: s.task.Now().UnixMilli(), Request: c.Request}
+	p.Compared = capturestate.Comparison{Result: result, Detail: detail, EndedMs: s.task.Now().UnixMilli(), Request: p.Comparing.Request}
 	// A warning of the database ends by itself, and the differences that it has explained are new then.
-	if e.stopped == "" && (p.Tolerated || !c.differs() || len(s.databaseWarnings(n)) == 0) {
-		p.Known, p.Tolerated = c.findings, false
+	if e.stopped == "" && (p.Tolerated || !e.differs() || len(s.databaseWarnings(n)) == 0) {
+		p.Known, p.Tolerated = e.findings, false
 	}
 	p.Suspected = p.Suspected && e.stopped != ""
 	p.Comparing, p.lane, p.failures = partialComparison{}, capturestate.ShortLane, 0
 	switch {
 	case result == capturestate.Equal:
-		if p.Unverified = false; !c.Incomplete {
+		if p.Unverified = false; !e.Incomplete {
 			p.clearRefuted()
 		}
-	case p.Unverified && e.transient && !c.differs():
-		p.Comparing, p.Comparing.Starts = c, 0 // the next try keeps the finished passes
-	case p.Unverified:
+	case p.Unverified && !e.transient:
 		p.Omitted, p.Unverified = cmp.Or(p.Omitted, unproven), false
 	}
 	if p.unsettledRounds++; !p.unsettled() {
@@ -167,7 +159,7 @@ func (p *progress) clearRefuted() {
 func (p *progress) acceptDifferences() {
 	ofComparison := p.Why == foundDifferent || p.Omitted == unproven
 	ofOtherCause := p.Why != "" && p.Why != foundDifferent || p.Omitted != "" && p.Omitted != unproven || p.Stale || p.Unread
-	counted := p.Known.differs() && !p.Comparing.exceeds(p.Known)
+	counted := p.Known.differs()
 	p.Tolerated = p.Tolerated || ofOtherCause || p.unsettled() || ofComparison && !counted
 	p.Comparing, p.Unverified, p.Suspected = partialComparison{}, false, false
 }

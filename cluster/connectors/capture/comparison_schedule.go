@@ -1,7 +1,7 @@
 package capture
 
 // A table is compared with its topic on request, after an upgrade from release 0.3.0, and compare.interval.ms after its last comparison
-// or snapshot. The unit of work is a pass (see comparison.go). The sync state has the finished ones, so a restart repeats at most one.
+// or snapshot. Each try is a pass (see comparison.go). A restart repeats it.
 //
 // A node has two lanes, and a connector has a goroutine for each. Every comparison begins in the short lane, and moves to the long one if
 // a pass needs more than largeRows or shortPassTime. No other pass is ever interrupted. In each lane:
@@ -26,7 +26,6 @@ import (
 const (
 	keyCompareInterval = "compare.interval.ms"
 	keyCompareRate     = "compare.rows.per.second"
-	keyComparePass     = "compare.keys.per.pass"
 )
 
 const (
@@ -55,11 +54,9 @@ type comparisonState struct {
 
 // partialComparison is a comparison that has begun.
 type partialComparison struct {
-	Request uint64 `json:"request,omitempty"` // the latest one at its start
-	Next    uint64 `json:"next,omitempty"`    // the first key hash of its next pass
-	Starts  int    `json:"starts,omitempty"`  // of that pass
+	Request uint64 `json:"request,omitempty"` // the latest one at the start of its last pass
+	Starts  int    `json:"starts,omitempty"`  // of its passes
 	StartMs int64  `json:"start_ms,omitempty"`
-	findings
 }
 
 // comparisonJob is what a pass needs to know of a table's sync state.
@@ -68,7 +65,6 @@ type comparisonJob struct {
 	lane            capturestate.Lane
 	before          partialComparison // the state before the pass
 	version         uint64            // of the sync state
-	request         uint64            // the latest one
 	history         string
 	topics, absent  []string
 	shared, upgrade bool
@@ -201,7 +197,7 @@ func (s *source) dueness(n Name, requests capturestate.ComparisonRequests) duene
 	justDismissed := p.Tolerated && p.Compared.EndedMs < p.ReadMs // any difference until the next comparison is accepted too
 	if c.Starts > 0 {
 		dueMs = c.StartMs + min(interval, retryDelay(c.Starts-1)).Milliseconds()
-	} else if c.Next > 0 || justDismissed {
+	} else if justDismissed {
 		dueMs = 0
 	}
 	if interval == 0 || nowMs < dueMs {
@@ -233,18 +229,11 @@ func (p *progress) lastPassMs() int64 { return max(p.Compared.EndedMs, p.Compari
 // beginComparison stores the start of a pass, unless the table cannot be compared.
 func (s *source) beginComparison(ctx context.Context, n Name) (_ comparisonJob, begun bool, _ error) {
 	p := s.tables[n]
-	request := max(s.comparer.Requests()[n.String()], p.Compared.Request)
-	// Finished passes are older than a new request, which therefore waits for the next comparison. To begin anew for each request might
-	// never end.
-	if p.Comparing.Next == 0 {
-		p.Comparing.Request = request
-	}
+	p.Comparing.Request = max(s.comparer.Requests()[n.String()], p.Compared.Request)
 	if why := s.obstacle(); why != "" {
 		return comparisonJob{}, false, s.conclude(ctx, n, ending{stopped: why})
 	}
-	job := comparisonJob{
-		name: n, lane: p.lane, before: p.Comparing, request: request, history: p.History, absent: p.Absent, upgrade: p.Unverified,
-	}
+	job := comparisonJob{name: n, lane: p.lane, before: p.Comparing, history: p.History, absent: p.Absent, upgrade: p.Unverified}
 	p.Comparing.Starts++
 	p.Comparing.StartMs = s.task.Now().UnixMilli()
 	err := s.save(ctx, n)

@@ -4,12 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/topology/connect"
 )
@@ -62,10 +60,10 @@ func (s *schedule) pass(lane capturestate.Lane, r passResult, failure error) str
 	return n.Table
 }
 
-// compare requests a comparison of the table t, which has one pass.
+// compare requests a comparison of the table t.
 func (s *schedule) compare(f findings, failure error) {
 	s.request("t")
-	for s.pass(capturestate.ShortLane, passResult{findings: f, last: math.MaxUint64}, failure) != "" {
+	for s.pass(capturestate.ShortLane, passResult{findings: f}, failure) != "" {
 	}
 }
 
@@ -100,7 +98,7 @@ func differing(fingerprints ...uint32) findings {
 
 var (
 	errTrouble = errors.New("trouble")
-	equalPass  = passResult{last: math.MaxUint64}
+	equalPass  = passResult{}
 )
 
 // Goal: failures warn only while they last, and hide no difference. Method: after an upgrade, and with unconfirmed findings.
@@ -158,7 +156,7 @@ func TestDismissAcceptsKnownDifferences(t *testing.T) {
 	s := newSchedule(t, "t")
 	s.table("t").Gap = Gap{Why: "a gap"}
 	s.dismissWarnings()
-	if s.pass(capturestate.ShortLane, passResult{findings: differing(1, 2), last: math.MaxUint64}, nil) == "" {
+	if s.pass(capturestate.ShortLane, passResult{findings: differing(1, 2)}, nil) == "" {
 		t.Fatal("the accepted differences are not counted at once")
 	}
 	s.compare(differing(2), nil)
@@ -194,47 +192,24 @@ func TestComparisonsTakeTurns(t *testing.T) {
 	}
 	var order []string
 	s.last[capturestate.LongLane] = periodic
-	for i := range uint64(4) {
+	for range 3 {
 		s.request("t")
-		order = append(order, s.pass(capturestate.LongLane, passResult{last: i}, nil))
+		s.table("daily").Compared.EndedMs, s.table("daily").lane, s.table("t").lane = 0, capturestate.LongLane, capturestate.LongLane
+		order = append(order, s.pass(capturestate.LongLane, equalPass, nil))
 	}
-	if next := s.table("t").Comparing.Next; fmt.Sprint(order) != "[t daily t daily]" || next != 3 {
-		t.Errorf("%v, and t goes on at %d", order, next)
-	}
-	first := s.table("t").Comparing.Request
-	s.pass(capturestate.LongLane, equalPass, nil)
-	if got := s.table("t").Compared.Request; got != first || s.dueness(Name{"s", "t"}, s.requests) != awaited {
-		t.Errorf("the comparison has answered the request %d, which is later than its first pass", got)
+	if fmt.Sprint(order) != "[t daily t]" {
+		t.Error(order)
 	}
 }
 
-// Goal: a pass leaves the short lane by the rows that it has, even without an estimate. Method: a slice beyond the bound.
-func TestPassOutgrowsShortLane(t *testing.T) {
-	keys := newSlice(0, math.MaxInt)
-	keys.largeFields = largeRows + 1
-	for lane, want := range map[capturestate.Lane]error{capturestate.ShortLane: errLarge, capturestate.LongLane: nil} {
-		p := &pass{source: newSchedule(t).source, comparisonJob: comparisonJob{lane: lane}}
-		if err := p.pause(t.Context(), keys, 0, 0); !errors.Is(err, want) {
-			t.Errorf("lane %d: %v", lane, err)
-		}
-	}
-}
-
-// Goal: the passes of both lanes fit into the connectors' memory, and are charged to it. Method: fill a slice of each beyond its capacity.
-func TestPassesKeepToMemory(t *testing.T) {
-	s, pool := newSchedule(t), budget.NewPool(1<<20)
-	s.comparer.Memory = pool
-	for lane := range capturestate.Lanes {
-		p := &pass{source: s.source, comparisonJob: comparisonJob{lane: lane}, memory: pool.Account(memoryHolder)}
-		keys := newSlice(0, p.affordableKeys())
-		for key := range uint64(50_000) {
-			if key *= 0x9e3779b97f4a7c15; keys.takes(key) {
-				keys.put(key, comparedRow{})
-			}
-		}
-		_ = p.pause(t.Context(), keys, 0, 0) // the short lane may give up
-	}
-	if used := pool.Usage(0).Used; used < pool.Limit()/2 || used > pool.ClientLimit() {
-		t.Errorf("the passes hold %d bytes", used)
+// Goal: a comparison does not answer a request that is later than its start. Method: request another one during a pass.
+func TestRequestDuringComparison(t *testing.T) {
+	s, n := newSchedule(t, "t"), Name{"s", "t"}
+	s.request("t")
+	job, _, err := s.beginComparison(t.Context(), n)
+	s.now = s.now.Add(time.Second)
+	s.request("t")
+	if err := errors.Join(err, s.endPass(t.Context(), job, equalPass, nil)); err != nil || s.dueness(n, s.requests) != awaited {
+		t.Errorf("the later request is not due: %v", err)
 	}
 }

@@ -1,7 +1,7 @@
 package capture
 
-// A slice holds, for the keys whose hashes lie in one range, the hash of the table's row and the hash of the row that the topic's
-// records leave. When it is full it lowers the end of its range, and a later pass takes the rest.
+// A slice holds, for the keys of one spill (see comparison_spill.go), the hash of the table's row and the hash of the row that the
+// topic's records leave.
 //
 //	key   table  topic
 //	1     a7     a7     equal
@@ -13,10 +13,8 @@ package capture
 // A table without a key is a multiset: the hash of a row is its key, and the two sides count how often they have it.
 
 import (
-	"maps"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/proto/record"
@@ -26,14 +24,15 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
-// slice is a range of key hashes, from first up to and including last.
+// slice is as many keys as fit into memory.
 type slice struct {
-	first, last uint64
-	capacity    int
+	capacity     int
+	truncations  uint64 // in the whole topic
+	onlySuspects bool   // it takes no key but those of suspectKey entries, which come first
+
 	rows        map[uint64]comparedRow
-	large       map[uint64][]hashedField // by key; nil unless updates leave out unchanged values
+	large       map[uint64][]hashedField // by key
 	largeFields int                      // in large; each counts like a row
-	only        map[uint64]bool          // if not nil, the only keys that it takes
 }
 
 // comparedRow is what both sides have for one key.
@@ -51,85 +50,103 @@ const (
 	rowRepeated                       // several rows of the table have the key
 	rowMoved                          // it has records in several partitions
 	rowCounted                        // it has no key
+	rowIllegible                      // the value of one of its records cannot be decoded
 	rowRecorded                       // the topic has a record; the remaining flags describe the latest one
 	rowDisplaced                      // see capturestate.Replayed
+	rowDeleted                        // it deletes the row
 	rowPartial                        // it leaves out unchanged values
 	rowUnknown                        // the topic does not tell the whole row
 	rowOfOther                        // it was captured from another table
 	rowOfAnyone                       // it may have another writer
 
-	lastingFlags = rowChanged | rowRepeated | rowMoved | rowCounted
+	lastingFlags = rowChanged | rowRepeated | rowMoved | rowCounted | rowIllegible
 )
 
 func (r comparedRow) is(f rowFlags) bool { return r.flags&f != 0 }
 
-func newSlice(first uint64, capacity int) *slice {
-	return &slice{first: first, last: math.MaxUint64, capacity: capacity, rows: map[uint64]comparedRow{}}
+func (s *slice) size() int { return len(s.rows) + s.largeFields }
+
+func (s *slice) reset() {
+	s.rows, s.large, s.largeFields = map[uint64]comparedRow{}, map[uint64][]hashedField{}, 0
 }
 
-func (s *slice) takes(key uint64) bool {
-	return key >= s.first && key <= s.last && (s.only == nil || s.only[key])
-}
-
-// put stores a row whose key the slice takes.
-func (s *slice) put(key uint64, r comparedRow) {
-	s.rows[key] = r
-	for len(s.rows)+s.largeFields > s.capacity && len(s.rows) > 1 {
-		s.last -= max(1, (s.last-s.first)/8)
-		for key := range s.rows {
-			if key > s.last {
-				s.setLarge(key, nil)
-				delete(s.rows, key)
-			}
-		}
+// add takes the next entry of a key. Error: errSliceFull.
+func (s *slice) add(e entry) error {
+	c, known := s.rows[e.key]
+	if s.onlySuspects && !known && e.kind != suspectKey {
+		return nil
 	}
-}
-
-func (s *slice) setLarge(key uint64, fields []hashedField) {
-	if s.large == nil {
-		return
-	}
-	s.largeFields += len(fields) - len(s.large[key])
-	if s.large[key] = fields; fields == nil {
-		delete(s.large, key)
-	}
-}
-
-// addTableRow takes the record that a snapshot would write for a row.
-func (s *slice) addTableRow(r *connect.Record) {
-	row, _ := change.Row(r.Value)
-	keyless, key := r.Key.Tree == nil, hashValue(r.Key, nil)
-	if keyless {
-		key = hashValue(row, nil)
-	}
-	if !s.takes(key) {
-		return
-	}
-	c := s.rows[key]
 	switch {
-	case keyless:
+	case e.kind == suspectKey:
+	case e.kind == countedRow:
 		c.table++
 		c.flags |= rowCounted
-	case c.table != 0:
+	case e.kind == keyedRow && c.table != 0:
 		c.flags |= rowRepeated
+	case e.kind == keyedRow:
+		c.table = e.hash
+	case e.truncations < s.truncations: // a later truncation has removed the record's row
+		c.flags |= e.flags & rowChanged
+	case e.kind == illegibleRecord:
+		c.flags |= rowIllegible
+	case e.kind == countedRecord:
+		c.topic += e.hash
+		c.flags |= rowCounted | e.flags
 	default:
-		row, _ = change.Available(row) // as for the topic, in case a value reads like the placeholder
-		c.table = hashValue(row, nil) | 1
+		c = s.replace(c, e)
 	}
-	s.put(key, c)
+	if s.rows[e.key] = c; s.size() > s.capacity && len(s.rows) > 1 { // one key cannot be split
+		return errSliceFull
+	}
+	return nil
 }
 
-// replay adds a topic's records to a slice. It takes partition 0 first, which has the truncations and the rows without a key.
+// replace makes a record the latest of its key, unless another partition has a later one.
+func (s *slice) replace(c comparedRow, e entry) comparedRow {
+	c.flags |= e.flags & rowChanged
+	elsewhere := c.is(rowRecorded) && c.partition != e.partition
+	if elsewhere {
+		c.flags |= rowMoved
+	}
+	if elsewhere && c.order > e.order {
+		return c
+	}
+	row := e.completed(s.large[e.key])
+	c.flags = c.flags&lastingFlags | rowRecorded | row.flags
+	if elsewhere && c.order == e.order {
+		c.flags |= rowUnknown
+	}
+	c.topic, c.order, c.partition = row.hash, e.order, e.partition
+	s.largeFields += len(row.large) - len(s.large[e.key])
+	if s.large[e.key] = row.large; row.large == nil {
+		delete(s.large, e.key)
+	}
+	return c
+}
+
+// tableEntry takes the record that a snapshot would write for a row.
+func tableEntry(r *connect.Record) entry {
+	row, _ := change.Row(r.Value)
+	if r.Key.Tree == nil {
+		return entry{kind: countedRow, key: hashValue(row, nil)}
+	}
+	row, _ = change.Available(row) // as for the topic, in case a value reads like the placeholder
+	return entry{kind: keyedRow, key: hashValue(r.Key, nil), hashedRow: hashedRow{hash: hashValue(row, nil) | 1}}
+}
+
+// replay adds a topic's records to a spill. It takes partition 0 first, which has the truncations and the rows without a key.
 type replay struct {
-	*slice
+	entries            *spill
+	partial            bool // updates leave out unchanged large values
 	name               Name
 	connector, history string
 	shared             bool                    // other tables of the connector lead to the topic
 	compared           func(field string) bool // is false for a dropped column
 	began              []record.Offset         // the topic's ends before the table was read
 
-	truncation *truncation // the latest
-	illegible  bool        // a record after it cannot be decoded
+	truncation  *truncation // the latest
+	truncations uint64
+	illegible   bool // a record after the latest cannot be decoded, and has no key that can
 	// whole has the partitions that lack no record after it, even if they are trimmed.
 	whole map[record.Partition]bool
 }
@@ -192,82 +209,60 @@ func (t *truncation) removes(place connect.Place, o recordOrigin) bool {
 	return t.current && (o.earlier || o.current && o.At.Compare(t.At) < 0)
 }
 
-func (p *replay) apply(r *capturestate.Replayed) {
-	n, keyless, key := r.Place.Number, r.Key.Tree == nil, hashValue(r.Key, nil)
-	t := p.truncation
+func (p *replay) apply(r *capturestate.Replayed) error {
+	n, keyless, t := r.Place.Number, r.Key.Tree == nil, p.truncation
 	if t != nil && int(n) < len(t.ends) && r.Place.Offset <= t.ends[n] {
 		p.whole[n] = true
 	}
-	if !keyless && !p.takes(key) {
-		return
-	}
 	r.DecodeValue()
 	o, recent := p.originOf(&r.Record), int(n) >= len(p.began) || r.Place.Offset >= p.began[n]
+	e := entry{key: hashValue(r.Key, nil), order: o.order(), partition: n, truncations: p.truncations}
+	if e.flags = o.flags; recent {
+		e.flags |= rowChanged
+	}
 	switch c, _ := change.Of(r.Value); {
 	case n > 0 && t != nil && t.removes(r.Place, o):
 		p.whole[n] = true
-	case r.Bad != nil:
+	case r.Bad != nil && keyless:
 		p.illegible = true
+	case r.Bad != nil:
+		e.kind = illegibleRecord
+		return p.entries.add(e)
 	case c.Op == change.OpTruncate:
-		p.truncate(&truncation{o, capturestate.Ends(r.Headers), recent})
+		p.truncation, p.illegible, p.whole = &truncation{o, capturestate.Ends(r.Headers), recent}, false, map[record.Partition]bool{0: true}
+		p.truncations++
 	case !keyless:
-		p.replace(key, r, o, recent)
+		return p.addKeyed(e, r)
 	case o.flags != rowOfOther:
 		if row, deleted := change.Row(r.Value); !deleted {
-			p.count(row, 1, o, recent)
+			if err := p.count(e, row, 1); err != nil {
+				return err
+			}
 		}
-		p.count(c.Before, math.MaxUint64, o, recent) // which subtracts one
+		return p.count(e, c.Before, math.MaxUint64) // which subtracts one
 	}
-}
-
-func (p *replay) truncate(t *truncation) {
-	p.truncation, p.illegible, p.whole = t, false, map[record.Partition]bool{0: true}
-	for key, c := range p.rows {
-		p.setLarge(key, nil)
-		p.rows[key] = comparedRow{table: c.table, flags: c.flags & lastingFlags}
-	}
-	maps.DeleteFunc(p.rows, func(_ uint64, c comparedRow) bool { return c.table == 0 })
+	return nil
 }
 
 // count changes the number of equal rows without a key.
-func (p *replay) count(row data.Value, by uint64, o recordOrigin, recent bool) {
-	key := hashValue(row, p.compared)
-	if row.Tree == nil || !p.takes(key) {
-		return
+func (p *replay) count(e entry, row data.Value, by uint64) error {
+	if row.Tree == nil {
+		return nil
 	}
-	c := p.rows[key]
-	c.topic += by
-	if c.flags |= rowCounted | o.flags; recent {
-		c.flags |= rowChanged
-	}
-	p.put(key, c)
+	e.kind, e.key, e.hash = countedRecord, hashValue(row, p.compared), by
+	return p.entries.add(e)
 }
 
-// replace makes a record the latest of its key, unless another partition has a later one.
-func (p *replay) replace(key uint64, r *capturestate.Replayed, o recordOrigin, recent bool) {
-	c := p.rows[key]
-	if recent {
-		c.flags |= rowChanged
-	}
-	elsewhere := c.is(rowRecorded) && c.partition != r.Place.Number
-	if elsewhere {
-		c.flags |= rowMoved
-	}
-	if elsewhere && c.order > o.order() {
-		p.put(key, c)
-		return
-	}
-	row := hashRecord(&r.Record, p.compared, p.large[key])
-	c.flags = c.flags&lastingFlags | rowRecorded | o.flags | row.flags
-	if elsewhere && c.order == o.order() {
-		c.flags |= rowUnknown
+func (p *replay) addKeyed(e entry, r *capturestate.Replayed) error {
+	row := hashRecord(&r.Record, p.compared)
+	e.kind, e.hash, e.lacking, e.flags = keyedRecord, row.hash, row.lacking, e.flags|row.flags
+	if p.partial {
+		e.large = row.large
 	}
 	if r.Displaced {
-		c.flags |= rowDisplaced
+		e.flags |= rowDisplaced
 	}
-	c.topic, c.order, c.partition = row.hash, o.order(), r.Place.Number
-	p.setLarge(key, row.large)
-	p.put(key, c)
+	return p.entries.add(e)
 }
 
 // lacks reports whether a partition has lost records that are later than the last truncation.
@@ -294,7 +289,7 @@ func (p *replay) doubt(c comparedRow, trimmed []bool) string {
 		return "several of its rows have the same key in the topic"
 	case c.is(rowOfOther | rowOfAnyone), truncatedByOther:
 		return "it shares its topic with another table or writer"
-	case p.illegible:
+	case p.illegible, c.is(rowIllegible):
 		return "the converters cannot read some records of its topic"
 	case p.anyLacks(trimmed) && mayBeDeleted:
 		return "retention or a trim has deleted records of its topic"
@@ -344,10 +339,10 @@ func (f findings) exceeds(known findings) bool {
 	return f.Missing > known.Missing || f.Surplus > known.Surplus || f.Different > known.Different || slices.ContainsFunc(f.Sample, unknown)
 }
 
-// judge returns the findings, and the keys that are not equal.
-func (p *replay) judge(trimmed []bool) (f findings, suspects map[uint64]bool) {
-	suspects, f.Incomplete = map[uint64]bool{}, p.anyLacks(trimmed)
-	for key, c := range p.rows {
+// judge returns the findings for a slice, and passes on the keys that are not equal.
+func (p *replay) judge(keys *slice, trimmed []bool, suspect func(key uint64) error) (f findings, _ error) {
+	f.Incomplete = p.anyLacks(trimmed)
+	for key, c := range keys.rows {
 		equal, unrelated := c.table == c.topic && !c.is(rowRepeated), c.table == 0 && c.is(rowOfOther)
 		if equal || unrelated {
 			continue
@@ -356,7 +351,9 @@ func (p *replay) judge(trimmed []bool) (f findings, suspects map[uint64]bool) {
 			f.Incomplete = f.Incomplete || c.is(rowCounted|rowPartial|rowUnknown)
 			continue
 		}
-		suspects[key] = true
+		if err := suspect(key); err != nil {
+			return f, err
+		}
 		surplus := int64(c.topic - c.table) // of a table without a key
 		switch doubt := p.doubt(c, trimmed); {
 		case doubt != "":
@@ -375,57 +372,60 @@ func (p *replay) judge(trimmed []bool) (f findings, suspects map[uint64]bool) {
 		f.Sample = append(f.Sample, uint32((key+c.topic-c.table)>>32))
 	}
 	f.Sample = lowest(f.Sample)
-	return f, suspects
+	return f, nil
 }
 
 type hashedRow struct {
-	hash  uint64        // 0: deleted
-	large []hashedField // that a later update may leave out
-	flags rowFlags      // rowPartial and rowUnknown
+	hash    uint64        // the sum over its fields
+	large   []hashedField // that a later update may leave out
+	lacking []uint64      // the names of the fields that the record leaves out
+	flags   rowFlags
 }
 
-type hashedField struct {
-	name string
-	hash uint64
-}
+type hashedField struct{ name, hash uint64 }
+
+func hashName(name string) uint64 { return hashOf(Row{[]byte(name)})[0] }
 
 // largeBytes is well below the size at which PostgreSQL usually stores a value out of line.
 const largeBytes = 128
 
-// hashRecord takes the unchanged TOAST values, which an update lacks, from the key's earlier row.
-func hashRecord(r *connect.Record, compared func(string) bool, earlier []hashedField) (h hashedRow) {
+func hashRecord(r *connect.Record, compared func(string) bool) (h hashedRow) {
 	whole, deleted := change.Row(r.Value)
 	if deleted {
-		return h
+		return hashedRow{flags: rowDeleted}
 	}
 	row, _ := change.Available(whole)
 	exact, _ := change.ExactOf(r.Headers) // without it, a value that was left out counts as null
 	leftOut := func(name string) bool { return exact.After[name].Text == change.Unavailable }
-	sum := sumFields(row, func(name string) bool { return compared(name) && !leftOut(name) }, func(f hashedField) {
-		h.large = append(h.large, hashedField{strings.Clone(f.name), f.hash})
+	h.hash = sumFields(row, func(name string) bool { return compared(name) && !leftOut(name) }, func(f hashedField) {
+		h.large = append(h.large, f)
 	})
-	lacking := map[string]bool{}
 	members, _ := whole.Tree.(data.Object)
 	for _, m := range members {
-		if _, sent := row.Field(m.Name); !sent {
-			lacking[m.Name] = true
+		if _, sent := row.Field(m.Name); !sent && !leftOut(m.Name) {
+			h.lacking = append(h.lacking, hashName(m.Name))
 		}
 	}
 	for name := range exact.After {
 		if leftOut(name) {
-			lacking[name] = true
+			h.lacking = append(h.lacking, hashName(name))
 		}
 	}
-	for _, f := range earlier {
-		if lacking[f.name] {
-			delete(lacking, f.name)
-			sum, h.large, h.flags = sum+f.hash, append(h.large, f), h.flags|rowPartial
+	return h
+}
+
+// completed takes the unchanged TOAST values, which an update lacks, from the key's earlier row. Only a deleted row gets the hash 0.
+func (h hashedRow) completed(earlier []hashedField) hashedRow {
+	for _, name := range h.lacking {
+		if i := slices.IndexFunc(earlier, func(f hashedField) bool { return f.name == name }); i >= 0 {
+			h.hash, h.large, h.flags = h.hash+earlier[i].hash, append(h.large, earlier[i]), h.flags|rowPartial
+		} else {
+			h.flags |= rowUnknown
 		}
 	}
-	if len(lacking) > 0 {
-		h.flags |= rowUnknown
+	if h.flags&rowDeleted == 0 {
+		h.hash |= 1
 	}
-	h.hash = sum | 1
 	return h
 }
 
@@ -447,7 +447,7 @@ func sumFields(v data.Value, compared func(string) bool, large func(hashedField)
 		text = data.AppendJSON(text[:0], v.Member(i))
 		hash := hashOf(Row{[]byte(m.Name), text})[0]
 		if sum += hash; len(text) >= largeBytes {
-			large(hashedField{m.Name, hash})
+			large(hashedField{hashName(m.Name), hash})
 		}
 	}
 	return sum

@@ -36,8 +36,6 @@ func Keys(port string) []connect.Key {
 		{Name: keyCompareInterval, Type: connect.Duration, Default: "86400000",
 			Doc: "how often each table is compared with its topic; 0: only on request"},
 		{Name: keyCompareRate, Type: connect.Int, Default: "5000", Min: 1, Max: 100_000_000, Doc: "how fast a comparison reads a table"},
-		{Name: keyComparePass, Type: connect.Int, Default: "800000", Min: 100, Max: 800_000,
-			Doc: "the keys that a comparison holds in memory; a table with more is read several times"},
 		{Name: "decimal.handling.mode", Default: "precise", Choices: []string{"precise", "double", "string"}, Doc: "the type of decimals"},
 		{Name: "time.precision.mode", Choices: []string{"adaptive", "adaptive_time_microseconds", "connect"},
 			Doc: "the types of dates and times, as in Debezium; without it, microseconds"},

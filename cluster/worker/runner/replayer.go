@@ -13,6 +13,7 @@ import (
 // Comparisons lets a source compare its tables with their topics.
 type Comparisons struct {
 	Turn     *capturestate.Turn
+	Disk     capturestate.Disk
 	Requests func() capturestate.ComparisonRequests
 	// Codec returns further instances of the attempt's Transform, Key and Value. It may block.
 	Codec func() (transform connect.Step, key, value connect.Converter, err error)
@@ -25,7 +26,7 @@ func (s *taskEnv) comparer() *capturestate.Comparer {
 		return nil
 	}
 	return &capturestate.Comparer{
-		Turn: c.Turn, Memory: s.Memory, Requests: c.Requests,
+		Turn: c.Turn, Memory: s.Memory, Disk: c.Disk, Requests: c.Requests,
 		Scrub: func(text string) string { return s.shown([]string{text})[0] },
 		Replayer: func() (_ capturestate.Replayer, err error) {
 			own := *s
