@@ -59,6 +59,11 @@ func (f *flushRun) run(ctx context.Context) error {
 		if err := e.awaitStable(ctx, f.scope.topics(f.lineage.of)); err != nil {
 			return err
 		}
+		for _, q := range f.queries {
+			if _, err := e.checkKeys(ctx, q); err != nil {
+				return err
+			}
+		}
 		if err := e.catchUp(ctx); err != nil { // for the failed expressions that other nodes have stored
 			return err
 		}

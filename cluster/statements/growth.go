@@ -1,6 +1,8 @@
 package statements
 
 import (
+	"context"
+
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
 	"github.com/millstream-io/millstream/topology/sql"
@@ -12,9 +14,23 @@ import (
 func (e *Engine) cluster(app string) dataflow.Cluster {
 	return dataflow.Cluster{
 		Upgraded: func() bool { return e.ports.KnowDatabaseTypes() == nil }, Partitions: e.partitionsOf, Placement: e.placementOf,
-		ShareMisfits:       func(topic string, seen sqlsource.Misfits) { e.shareMisfits(app, topic, seen) },
-		AcceptsPartitioner: func(topic string) bool { return e.acceptsPartitioner(app, topic) },
+		WriterFollowsGrowth: e.writerFollowsGrowth,
+		ShareMisfits:        func(topic string, seen sqlsource.Misfits) { e.shareMisfits(app, topic, seen) },
+		AcceptsPartitioner:  func(topic string) bool { return e.acceptsPartitioner(app, topic) },
 	}
+}
+
+func (e *Engine) writerFollowsGrowth(topic string) bool {
+	pinned := func(q *query) bool { return q.Sink.Topic == topic && q.SinkPartitions > 0 }
+	return len(e.read.Load().live(pinned)) == 0
+}
+
+// latestPlacement is sqlsource.Placement.Latest.
+func (e *Engine) latestPlacement(topic string) (sqlsource.Placement, error) {
+	ctx, cancel := context.WithTimeout(e.life, failureWait)
+	defer cancel()
+	err := e.ports.CatchUp(ctx)
+	return e.placementOf(topic), err
 }
 
 func (e *Engine) placementOf(topic string) sqlsource.Placement {
@@ -29,6 +45,7 @@ func (e *Engine) placement(t broker.Topic) sqlsource.Placement {
 	if len(p.GrownFrom) == 0 {
 		return p
 	}
+	p.Latest = func() (sqlsource.Placement, error) { return e.latestPlacement(name) }
 	for _, q := range e.read.Load().queries {
 		if q.Sink.Topic != t.Name || !q.Sink.Table || q.Ended {
 			continue

@@ -6,6 +6,7 @@ package statements
 //
 //   - The tombstones had already expired when this run read the partition's first offset.
 //   - Compaction had already removed their rows when the query was created. The query stores how far each partition was compacted then.
+//     That does not count once the topic has grown, since the rows may be in another partition.
 //
 // Neither depends on delete.retention.ms, which may have been lower at any time in between.
 
@@ -18,7 +19,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
 )
 
 // noteCreation sets Cleaned of a new query, and Failed if deleted rows may have returned in a table. A partition that does not respond
@@ -26,16 +26,24 @@ import (
 func (e *Engine) noteCreation(ctx context.Context, q *query) {
 	q.Cleaned = map[string][]uint64{}
 	for _, in := range q.Inputs {
-		if !in.Table || !q.reads(in.Name) || !e.placementOf(in.Topic).Compacted {
+		if !in.Table || !q.reads(in.Name) {
+			continue
+		}
+		p := e.placementOf(in.Topic)
+		if !p.Compacted && p.Partitions < 2 { // one that is no longer compacted may still have lost the tombstones of moved keys
 			continue
 		}
 		var cleaned []uint64
 		ends := scan.StableEnds(ctx, e.ports.Port, engineCaller, in.Topic, 0, e.partitionsOf(in.Topic))
 		for _, end := range ends {
-			cleaned = append(cleaned, end.Removals.Cleaned)
+			if len(p.GrownFrom) > 0 { // only what has expired already, which is checked next
+				cleaned = append(cleaned, end.Removals.Tombstones)
+			} else {
+				cleaned = append(cleaned, end.Removals.Cleaned)
+			}
 		}
-		if e.indexes.UncoveredBelow(ctx, in.Topic, ends) > 0 {
-			q.Failed = clip(sqlsource.ExpiredWarning(in.Topic))
+		if warning := e.indexes.ExpiryWarning(ctx, in, ends); warning != "" {
+			q.Failed = clip(warning)
 		}
 		if slices.ContainsFunc(cleaned, func(index uint64) bool { return index > 0 }) {
 			q.Cleaned[in.Topic] = cleaned

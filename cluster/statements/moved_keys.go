@@ -3,9 +3,9 @@ package statements
 // What the engine does for the readers of a table whose keys may be in several partitions; see sqlsource.Placement.
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -130,40 +130,76 @@ func (e *Engine) dismissFailure(q *query) {
 	q.warnOfPartitioners()
 }
 
-// watchPartitioners runs until Stop. A query whose partitioner was accepted cannot notice that it has changed, so the engine reads the
-// topic beside it.
-func (e *Engine) watchPartitioners() {
-	var watches map[string]*scan.KeyWatch // by topic
+// keyWatchRest is how many times as long as its replays the watch of keys pauses, while a table has no index.
+const keyWatchRest = 10
+
+// watchKeys runs until Stop. A query that takes records as they arrive cannot notice a key in two partitions, so the engine keeps the
+// table's index current beside it.
+func (e *Engine) watchKeys() {
+	var restsUntil time.Time
 	e.watch(func() (again bool, failed error) {
-		before := watches
-		watches = map[string]*scan.KeyWatch{}
-		for _, q := range e.read.Load().live(func(q *query) bool { return len(q.Misfits) > 0 }) {
-			for topic, misfits := range q.Misfits {
-				if misfits.Accepted() {
-					watches[topic] = cmp.Or(watches[topic], before[topic], &scan.KeyWatch{})
-					failed = errors.Join(failed, e.checkPartitioner(q, topic, watches[topic]))
-				}
-			}
+		if time.Now().Before(restsUntil) {
+			return true, nil
 		}
-		return len(watches) > 0, failed
+		var replays time.Duration
+		for _, q := range e.read.Load().live(anyQuery) {
+			began := time.Now()
+			replayed, err := e.checkKeys(e.life, q)
+			if replayed {
+				replays += time.Since(began)
+			}
+			uncompiled := e.hosting(q) == nil
+			again, failed = again || uncompiled || len(e.watchedTables(q)) > 0, errors.Join(failed, err)
+		}
+		restsUntil = time.Now().Add(keyWatchRest * replays)
+		return again, failed
 	})
 }
 
-// checkPartitioner sets Failed if a key has moved, unless the query has another warning.
-func (e *Engine) checkPartitioner(q *query, topic string, w *scan.KeyWatch) error {
-	t, err := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: topic})
-	if err != nil {
-		return err
+// watchedTables returns the tables whose records a query takes as they arrive, without a proof by sqlsource.Misfits that each key has one
+// partition: the user has accepted a partitioner, equal keys can differ in their bytes, or the planner of 0.2.0 looks for no such proof.
+func (e *Engine) watchedTables(q *query) (tables []sql.Source) {
+	var unordered []string
+	if h := e.hosting(q); h != nil && h.plan != nil {
+		unordered = h.plan.unordered
 	}
-	if moved, err := w.Moved(e.life, e.ports.Port, engineCaller, t); !moved || q.Failed != "" {
-		return err
-	}
-	return e.change(e.life, func(draft *catalog) error {
-		if !draft.ended(q.App) && draft.queries[q.App].Failed == "" {
-			draft.setFailed(q.App, clip(sqlsource.ArrivalWarning(topic)))
+	for _, in := range q.Inputs {
+		respelled := slices.Contains(unordered, in.Topic) && in.KeyFormat != sqlsource.KafkaFormat
+		unproven := q.Misfits[in.Topic].Accepted() || respelled || q.Planner == 0
+		if unproven && in.Table && !in.Hashed && q.reads(in.Name) && e.partitionsOf(in.Topic) > 1 {
+			tables = append(tables, in)
 		}
-		return nil
-	})
+	}
+	return tables
+}
+
+// checkKeys sets Failed if a key of a watched table is in two partitions, unless the query has another warning. It covers all writes that
+// were acknowledged before it, and reports whether it had to replay a topic. It blocks.
+func (e *Engine) checkKeys(ctx context.Context, q *query) (replayed bool, _ error) {
+	if q.Failed != "" || e.unorderedTopic(q) != "" {
+		return false, nil
+	}
+	for _, in := range e.watchedTables(q) {
+		t, err := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: in.Topic})
+		if err != nil {
+			return replayed, err
+		}
+		if now := e.read.Load().sources[fold(in.Name)]; now != nil && now.Topic == in.Topic {
+			in = now.Source // so that the watch shares the index of a SELECT
+		}
+		topics := map[string]broker.Topic{t.Name: t}
+		s := scan.Scanner{Port: e.ports.Port, Who: engineCaller, Topics: topics, Formats: e.formats, Indexes: e.indexes}
+		moved, slow, err := s.HasMovedKey(ctx, in)
+		switch replayed = replayed || slow; {
+		case err != nil:
+			return replayed, fmt.Errorf("look for moved keys in topic %s: %w", in.Topic, err)
+		case moved && q.Misfits[in.Topic].Accepted():
+			return replayed, e.storeFailure(q.App, clip(sqlsource.ArrivalWarning(in.Topic)))
+		case moved:
+			return replayed, e.storeFailure(q.App, clip(sqlsource.MovedKeyWarning(in.Topic)))
+		}
+	}
+	return replayed, nil
 }
 
 // mayScatterKeys reports whether a source is a table in which sqlsource.Misfits cannot prove that each key has one partition.

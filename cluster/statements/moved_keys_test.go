@@ -198,10 +198,7 @@ func TestResumeAcceptsPartitioner(t *testing.T) {
 			w.ok(w.start())
 		}
 		table.write(func(key []byte, n int) record.Partition { return (custom(key, n) + 1) % 3 }, 3)
-		w.becomes(func() any {
-			_, warnings := table.read(query)
-			return strings.Contains(warnings, "may have moved")
-		}, "true")
+		table.warns("may have moved", query)
 	})
 }
 
@@ -243,6 +240,36 @@ func TestLookupOfRespelledKey(t *testing.T) {
 		write("s", first, `{"i":2}`)
 		w.do("FLUSH")
 		w.has(w.rows("SELECT n FROM found WHERE i = 2", "[2]").header.Notes, "is a guess")
+	})
+}
+
+// Goal: a look-up of release 0.3.0 warns by the end of a FLUSH of a key whose spellings are in two partitions, and a new one orders them.
+// Method: the control is two spellings in one partition.
+func TestEarlierLookupOfRespelledKey(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const with = " WITH (KEY_FORMAT = 'JSON', KEY_IN_VALUE = false, PARTITIONS = 3);"
+		const join = "CREATE STREAM found AS SELECT s.k, i, n FROM s JOIN t ON s.k = t.k"
+		key := `{"a":1}`
+		respell := func(samePartition bool) {
+			was := record.PartitionFor([]byte(key), 3)
+			for key += " "; (record.PartitionFor([]byte(key), 3) == was) != samePartition; {
+				key += " "
+			}
+			w.produce(client.Record{Topic: "t", Key: []byte(key), Value: []byte(`{"n":1}`)}.At(record.PartitionFor([]byte(key), 3)))
+		}
+		warns := func() bool {
+			w.do("FLUSH")
+			return strings.Contains(fmt.Sprint(w.do("SHOW QUERIES").Queries), "two spellings")
+		}
+		w.do("CREATE TABLE t (k STRUCT<a INT> PRIMARY KEY, n INT)" + with + "CREATE STREAM s (k STRUCT<a INT> KEY, i INT)" + with)
+		w.ok(statements.AsDuringUpgrade(w.ctx, w.m.SQL(), join))
+		respell(true)
+		respell(true)
+		w.equal(warns(), "false")
+		respell(false)
+		w.equal(warns(), "true")
+		w.do("DROP STREAM found DELETE TOPIC;" + join)
+		w.equal(warns(), "false")
 	})
 }
 

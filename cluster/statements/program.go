@@ -40,6 +40,7 @@ type program struct {
 	relational        string
 	stores, unbounded []string
 	outgrown          func() bool // see dataflow.Plan; it may be nil
+	unordered         []string    // see dataflow.Plan
 	canOrderLookups   bool
 	roundsLiteral     bool
 }
@@ -119,7 +120,7 @@ func compileDataflow(q *dataflow.Query, env sql.Env, o dataflow.Options) (*progr
 	}
 	compiled := &program{
 		Topology: p.Topology, Sources: p.Sources, Sink: p.Sink, Columns: p.Columns, Upsert: p.Upsert, State: p.State,
-		relational: rel.Explain(q.Plan), outgrown: p.Outgrown, canOrderLookups: p.CanOrderLookups,
+		relational: rel.Explain(q.Plan), outgrown: p.Outgrown, canOrderLookups: p.CanOrderLookups, unordered: p.Unordered,
 	}
 	for _, s := range p.Stores {
 		if compiled.stores = append(compiled.stores, s.String()); s.Bound == "" {

@@ -58,6 +58,8 @@ type Plan struct {
 	Windows  *WindowTable // in place of Table, if the sink has windows
 	// CanOrderLookups means that Query.OrdersLookups would make a difference.
 	CanOrderLookups bool
+	// Unordered has the topics of the tables whose records a join stores as they arrive.
+	Unordered []string
 
 	outgrown func() []string
 }

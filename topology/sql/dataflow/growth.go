@@ -30,6 +30,8 @@ type Cluster struct {
 	Partitions func(topic string) int
 	// Placement describes the topic of a table. Without it, a query does not warn of moved keys.
 	Placement func(topic string) source.Placement
+	// WriterFollowsGrowth reports whether the query that writes a topic would write to added partitions too.
+	WriterFollowsGrowth func(topic string) bool
 	// ShareMisfits passes on what a query that cannot order partitions has seen of a table on this node. Together with other nodes and
 	// earlier runs, that may call for source.PartitionerWarning, and then it blocks briefly. It is called a few times for each task.
 	ShareMisfits func(topic string, seen source.Misfits)

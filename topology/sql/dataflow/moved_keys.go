@@ -36,10 +36,17 @@ func (p *processor) awaitsMetadata() bool {
 	return v.misplaced && v.checkedAt.Sub(v.misplacedAt) < metadataWait
 }
 
-// mayGrow reports whether a table with one partition is stored with versions. A task can read records from after a growth before its node
-// knows of that, and nothing in them shows it. Without their versions, they would lose to all records of the added partitions.
+// mayGrow reports whether a table is stored with versions although each key has one partition so far. A task can read records from after a
+// growth before its node knows of that. Without their versions, they would lose to all records of the added partitions. Nothing in them
+// shows the growth if the table had one partition, or if a second growth has returned their key to its first partition.
 func (l *lowering) mayGrow(in *input) bool {
-	return in.Partitions == 1 && !in.Hashed && !l.transient && in.cluster.Partitions != nil
+	if l.transient || in.cluster.Partitions == nil {
+		return false
+	}
+	if in.Hashed {
+		return in.cluster.WriterFollowsGrowth != nil && in.cluster.WriterFollowsGrowth(in.Topic)
+	}
+	return in.Partitions == 1
 }
 
 // ordersMovedKeys reports whether a table is repartitioned only so that the records of a key meet.

@@ -1,6 +1,7 @@
 package dataflow_test
 
 import (
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"strings"
@@ -166,5 +167,44 @@ func TestOnePartitionForgetsDeletions(t *testing.T) {
 	s.driver.Advance(time.Hour)
 	if left := s.replay("app-table-1-changelog"); len(left) > 0 {
 		t.Errorf("the store has %v", left)
+	}
+}
+
+// Goal: a key that two growths have returned to its partition keeps its newest row, although the node learns of them late. Method: a
+// query's table grows from 2 to 3 to 4. The record from after both arrives first, and the node then knows both, or only the first. If it
+// cannot ask for the newest metadata, the order is a guess.
+func TestTwoGrowthsLearnedLate(t *testing.T) {
+	for _, knows := range []string{"both", "first", "first, and cannot ask"} {
+		s, text := newShop(t, 2), asView("SELECT count(*), sum(customer) FROM orders")
+		l := newLaggingLog(s, 1)
+		empty := func(partitions int) source.Ends {
+			return source.Ends{Before: make([]record.Offset, partitions), After: make([]record.Offset, partitions)}
+		}
+		first := source.Placement{Partitions: 3, GrownFrom: []int32{2}, Ends: []source.Ends{empty(2)}, OneWriter: true}
+		both := source.Placement{Partitions: 4, GrownFrom: []int32{2, 3}, Ends: []source.Ends{empty(2), empty(3)}, OneWriter: true}
+		both.Ends[1].Before[2], both.Ends[1].After[2] = 1, 1
+		known := both
+		if knows == "first" {
+			known, known.Latest = first, func() (source.Placement, error) { return both, nil }
+		} else if knows != "both" {
+			known, known.Latest = first, func() (source.Placement, error) { return first, errors.New("no leader") }
+		}
+		said := l.watched(known)
+		s.source("orders").Hashed, s.cluster.WriterFollowsGrowth = true, func(string) bool { return true }
+		s.run(text)
+		id := int64(0)
+		for source.HashKey(s.record("orders", row.Row{row.FromInt(id)}).Key)%12 != 8 { // partition 0, then 2, then 0
+			id++
+		}
+		topologytest.SendRawTo(s.driver, "orders", 0, s.record("orders", shopRow(id, 4, 1, "")))
+		l.grow("orders", 1, func() error { return s.compile(text) })
+		topologytest.SendRawTo(s.driver, "orders", 2, s.record("orders", shopRow(id, 3, 1, "")))
+		guesses := strings.Contains(knows, "cannot")
+		if s.driver.Advance(time.Second); !guesses {
+			s.expect("1|4")
+		}
+		if strings.Contains(*said, "guess") != guesses {
+			t.Errorf("%s: %q", knows, *said)
+		}
 	}
 }

@@ -199,6 +199,9 @@ func (l *lowering) lookedUp(in *input, f flow, history bool, p processor, rekey 
 		f, p.table.first = l.orderedRecords(in, f, history), false
 	} else {
 		in.unordered, l.plan.CanOrderLookups = in.unordered || !history, l.plan.CanOrderLookups || orderable
+		if !history {
+			l.plan.Unordered = append(l.plan.Unordered, in.Topic)
+		}
 	}
 	f.stream = l.process(f, p, func() operator.Operator { return in.refuseTruncations(rekey) })
 	return f

@@ -38,7 +38,8 @@ type Placement struct {
 	DeleteRetentionMs int64
 	Upgrading         bool // no ends can be recorded yet
 
-	RecordEnds func() // adds to Ends, now or within a minute. It may block briefly, and may be nil.
+	RecordEnds func()                    // adds to Ends, now or within a minute. It may block briefly, and may be nil.
+	Latest     func() (Placement, error) // waits for the newest metadata; see NeedsAllCounts. It may be nil.
 }
 
 // Ends is where the partitions of a topic ended at one moment, by number. A partition beyond them was added after it.
@@ -55,8 +56,8 @@ func (e Ends) precede(v Version) bool {
 	return int(v.Partition) >= len(e.After) || v.Offset >= int64(e.After[v.Partition])
 }
 
-// separates reports whether ends were recorded after one record and before another.
-func (p *Placement) separates(earlier, later Version) bool {
+// Separates reports whether ends were recorded after one record and before another.
+func (p *Placement) Separates(earlier, later Version) bool {
 	return slices.ContainsFunc(p.Ends, func(e Ends) bool { return e.follow(earlier) && e.precede(later) })
 }
 
@@ -75,9 +76,9 @@ func (p *Placement) Later(hash uint32, v, w Version) (later, known bool) {
 	switch {
 	case v.history != 0 && v.history == w.history:
 		return later, true
-	case p.separates(w, v):
+	case p.Separates(w, v):
 		return true, true
-	case p.separates(v, w):
+	case p.Separates(v, w):
 		return false, true
 	}
 	if byLog := v.compareLogs(w); byLog != 0 && v.history == 0 {
@@ -97,6 +98,12 @@ func (p *Placement) Later(hash uint32, v, w Version) (later, known bool) {
 	return later, false
 }
 
+// NeedsAllCounts reports whether Later may order two records by the partition counts. Its result is then wrong if the node has not yet
+// learned of a further growth, which has returned the key to an earlier partition.
+func (p *Placement) NeedsAllCounts(v, w Version) bool {
+	return p.OneWriter && !p.Separates(v, w) && !p.Separates(w, v)
+}
+
 // brokerOrders reports whether the cluster has set the later timestamp. The setting says nothing about records that are older than it.
 func (p *Placement) brokerOrders(v, w Version) bool {
 	byBroker := v.TimeMs > w.TimeMs && v.AppendTime || w.TimeMs > v.TimeMs && w.AppendTime
@@ -108,19 +115,14 @@ func (p *Placement) Truncates(truncation, v Version) (covers, known bool) {
 	switch {
 	case !v.Disputes(truncation):
 		return v.Before(truncation), true
-	case p.separates(v, truncation):
+	case p.Separates(v, truncation):
 		return true, true
-	case p.separates(truncation, v):
+	case p.Separates(truncation, v):
 		return false, true
 	case v.compareLogs(truncation) == 0 && p.brokerOrders(v, truncation):
 		return v.Before(truncation), true
 	}
 	return v.Before(truncation), false
-}
-
-// FollowsGrowth reports whether v is known to be written after the topic got more than a number of partitions.
-func (p *Placement) FollowsGrowth(from int, v Version) bool {
-	return int(v.Partition) >= from || slices.ContainsFunc(p.Ends, func(e Ends) bool { return len(e.After) >= from && e.precede(v) })
 }
 
 // counts returns the first and the last partition count under which a hash leads to a partition, or zeros.
@@ -148,10 +150,10 @@ func TombstoneWarning(topic string) string {
 		"tombstone; set delete.retention.ms to %d on the topic, and delete such rows again", topic, LastingTombstonesMs)
 }
 
-// ExpiredWarning is for a topic that may have lost tombstones after a growth, and keeps them now.
+// ExpiredWarning is for a topic that may have lost tombstones of moved keys, and keeps them now.
 func ExpiredWarning(topic string) string {
-	return "tombstones of topic " + topic + " may have expired after it gained partitions, so deleted rows may have returned; " +
-		"write or delete again all rows that are older than the growth"
+	return "tombstones of topic " + topic + " may have expired while keys were in several partitions, so deleted rows may have returned; " +
+		"wait a minute, and write or delete all rows again"
 }
 
 // OrderWarning is for an order that is not known.
@@ -173,4 +175,10 @@ func PartitionerWarning(topic string) string {
 func ArrivalWarning(topic string) string {
 	return "keys of topic " + topic + " may have moved between partitions, which this query cannot order, so it may use an older row; " +
 		"run CREATE MATERIALIZED VIEW … AS SELECT * on the table, and let the query read that view instead"
+}
+
+// MovedKeyWarning is for a query that takes a table's records as they arrive, where a new query would order them.
+func MovedKeyWarning(topic string) string {
+	return "a key of topic " + topic + " is in two partitions, perhaps in two spellings, which this query cannot order, so it may use an " +
+		"older row; once no upgrade is under way, drop the view or query, and create it again"
 }

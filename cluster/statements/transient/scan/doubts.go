@@ -40,6 +40,7 @@ type scatter struct {
 	misfits  source.Misfits
 	foreign  bool  // a record is not where Java's partitioner would have put it
 	oldestMs int64 // the timestamp of the oldest of those
+	moved    bool  // an entry of an index has had records in two partitions
 }
 
 // notePartition takes the cursor's record, which has a key.
@@ -135,7 +136,7 @@ func (s *Scanner) LostRows(ctx context.Context, table source.Source, search time
 }
 
 // reportDoubts runs when the summary is complete, before the rows.
-func (t *table) reportDoubts() {
+func (t *table) reportDoubts(ctx context.Context) {
 	extents := t.of.extents[t.Source.Topic]
 	if !t.truncatesLosses(extents) {
 		t.of.warnOfLostRows(t.Source)
@@ -149,28 +150,36 @@ func (t *table) reportDoubts() {
 	if r := t.rewind; r != nil && len(extents) > 1 && r.offset >= extents[r.partition].start {
 		t.of.Owner.Warn(r.doubt)
 	}
-	t.expired = slices.ContainsFunc(t.of.located[t.Source.Topic].ends, func(end broker.OffsetAnswer) bool {
-		return !end.Removals.Known || end.Removals.Tombstones > 0 || mayBeRestored(end)
-	})
+	ends := t.of.located[t.Source.Topic].ends
+	t.expired = slices.ContainsFunc(ends, mayHaveExpired)
 	scattered := t.expired && t.scatter.misfits.All() && !t.Source.Hashed && !t.placement.OneWriter &&
 		time.Now().UnixMilli()-t.scatter.oldestMs >= t.placement.DeleteRetentionMs
 	if t.watchesKeys = t.placement.DropsTombstones(); t.watchesKeys && (scattered || len(t.placement.GrownFrom) > 0) {
 		t.warnOfMovedKeys()
 	}
+	if keysMayMove := len(t.placement.GrownFrom) > 0 || t.scatter.misfits.All(); keysMayMove && t.returned == "" {
+		t.lost = t.of.losses(ctx, t.Source, t.placement, ends, func() source.Misfits { return t.scatter.misfits })
+	}
 }
 
-// checkUncovered warns of a row whose tombstone may have been in another partition.
+// checkUncovered warns of a row whose tombstone may have expired in another partition.
 func (t *table) checkUncovered(newest *change) {
-	if t.uncovered > 0 && !t.placement.FollowsGrowth(t.uncovered, newest.order()) {
-		t.uncovered = 0
-		t.placement.RecordEndsAfter(newest.order())
-		t.of.Owner.Warn(source.ExpiredWarning(t.Source.Topic))
+	if len(t.lost) == 0 || t.returned != "" {
+		return
+	}
+	v := newest.order()
+	mayDelete := func(last source.Version) bool {
+		return last.Partition != v.Partition && !t.placement.Separates(last, v)
+	}
+	if slices.ContainsFunc(t.lost, mayDelete) {
+		t.returned = expiryWarning(t.Source.Topic, t.placement, t.lost)
+		t.of.Owner.Warn(t.returned)
 	}
 }
 
 func (t *table) warnOfMovedKeys() {
-	t.watchesKeys = false
-	t.of.Owner.Warn(source.TombstoneWarning(t.Source.Topic))
+	t.watchesKeys, t.returned = false, source.TombstoneWarning(t.Source.Topic)
+	t.of.Owner.Warn(t.returned)
 }
 
 func (t *table) warnOfOrder() {
@@ -203,7 +212,7 @@ func (t *table) checkPlacement(e entry, newest *change) {
 	}
 	misplaced := t.expired && t.Source.ValueFormat == source.DebeziumFormat && !newest.deletes &&
 		record.PartitionFor(newest.Key, len(t.of.extents[t.Source.Topic])) != newest.partition
-	if misplaced || e[0].partition != e[len(e)-1].partition {
+	if misplaced || e.spansPartitions() {
 		t.warnOfMovedKeys()
 	}
 }

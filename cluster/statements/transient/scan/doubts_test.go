@@ -2,8 +2,6 @@ package scan
 
 import (
 	"fmt"
-	"hash/maphash"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -108,15 +106,19 @@ func TestTruncationByTimestampsWarns(t *testing.T) {
 	}
 }
 
-// Goal: a KeyWatch stays bounded, and finds a change of the partitioner. Method: more keys than it holds, of which a hundredth move.
-func TestKeyWatchSamples(t *testing.T) {
-	w := KeyWatch{partitions: map[uint64]record.Partition{}, seed: maphash.MakeSeed()}
-	for p, keys := range []int{2 * maxWatchedKeys, maxWatchedKeys / 50} {
-		for i := 0; i < keys && !w.moved; i++ {
-			w.add(strconv.AppendInt(nil, int64(i), 10), record.Partition(p))
+// Goal: one moved key among many is found. Method: with and without an index, before and after the key is deleted in another partition.
+func TestHasMovedKey(t *testing.T) {
+	l := newTableLog(t, 2)
+	l.fill(100, 1)
+	l.write(0, "u", "moves", 1, 1)
+	nodes := []*testNode{l.node(), {log: l}}
+	for _, want := range []bool{false, true} {
+		for _, n := range nodes {
+			moved, replayed, err := n.scanner().HasMovedKey(t.Context(), l.table)
+			if err != nil || moved != want || replayed != (n.Indexes == nil) {
+				t.Errorf("moved %t, want %t; replayed %t: %v", moved, want, replayed, err)
+			}
 		}
-		if w.moved != (p == 1) || len(w.partitions) > maxWatchedKeys {
-			t.Errorf("partition %d: moved %t, %d keys", p, w.moved, len(w.partitions))
-		}
+		l.write(1, "d", "moves", 0, 0)
 	}
 }

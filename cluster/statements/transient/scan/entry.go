@@ -94,6 +94,8 @@ func (e entry) newest(p *source.Placement) (at int, guessed bool) {
 	})
 }
 
+func (e entry) spansPartitions() bool { return len(e) > 0 && e[0].partition != e[len(e)-1].partition }
+
 func (e entry) onlyDeletes() bool {
 	return !slices.ContainsFunc(e, func(c change) bool { return !c.deletes })
 }

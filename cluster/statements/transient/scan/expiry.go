@@ -1,17 +1,21 @@
 package scan
 
-// Compaction works within a partition. If it removes a tombstone that was written after a growth, the key's older row in another partition
-// returns, and raising delete.retention.ms afterwards does not undo that. So each partition is asked whether it has lost tombstones from
-// the offset on at which it ended when the topic grew:
+// Compaction works within a partition. If it removes a tombstone, the key's older row in another partition returns, and raising
+// delete.retention.ms afterwards does not undo that. Keys can be in several partitions from a topic's first growth on, or from its start if
+// no common partitioner explains them. Each partition is asked up to where it may have lost tombstones since then:
 //
 //   - Its leader knows the offset below which tombstones have expired.
 //   - A backup does not keep that offset. Among restored records, each missing one may have been a tombstone.
 //
-// Example: partition 1 ends at 40 when its topic grows from 2 to 3. Tombstones that have expired below its offset 30 are harmless. Once
-// those below 50 have, all rows from before the growth are in doubt.
+// A row is in doubt unless recorded ends prove that it was written after the losses of all other partitions. To follow the growth is not
+// enough, since a producer with the old count may have written the row or its tombstone.
+//
+// Example: partition 1 ends at 40 when its topic grows. Tombstones that have expired below its offset 30 are harmless. Once those below
+// 50 have, the rows of the other partitions are in doubt. The warning records the ends, so a row that is written again no longer is.
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -21,6 +25,9 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/source"
 )
 
+// scatterSample is how many records at each end of a partition findMisfits reads of an ordinary compacted topic.
+const scatterSample = 1000
+
 // expiryRange is the records of a partition from an offset on.
 type expiryRange struct {
 	partition
@@ -28,40 +35,131 @@ type expiryRange struct {
 	since record.Offset
 }
 
-// expiry is whether those have lost tombstones. It holds while the partition has the same epoch and Removals.Tombstones.
+// expiry is the offset below which those may have lost tombstones, or 0. It holds while the partition has the same epoch and
+// Removals.Tombstones.
 type expiry struct {
 	epoch      record.Epoch
 	tombstones uint64
-	lost       bool
+	below      record.Offset
 }
 
-// UncoveredBelow is for a topic whose delete.retention.ms was raised too late. It returns the highest earlier count of partitions such that
-// tombstones from after that growth may be lost, or 0. Rows from before that growth may have been deleted. ends are by partition. It
-// blocks.
-func (x *Indexes) UncoveredBelow(ctx context.Context, topic string, ends []broker.OffsetAnswer) int {
-	t, _ := x.Port.Topic(x.Who, broker.TopicRef{Name: topic}) // a missing topic has not grown
+// ExpiryWarning returns a warning if deleted rows may have returned in a table, or "". It does not look whether the rows were written
+// again. ends are by partition. It blocks.
+func (x *Indexes) ExpiryWarning(ctx context.Context, table source.Source, ends []broker.OffsetAnswer) string {
+	t, _ := x.Port.Topic(x.Who, broker.TopicRef{Name: table.Topic}) // a missing topic has no rows
 	s := &Scanner{
-		Port: x.Port, Who: x.Who, Topics: map[string]broker.Topic{topic: t}, Owner: noOwner{}, Indexes: x, Memory: querymemory.FromContext(ctx),
+		Port: x.Port, Who: x.Who, Topics: map[string]broker.Topic{table.Topic: t}, Owner: noOwner{}, Indexes: x,
+		Memory: querymemory.FromContext(ctx), extents: map[string][]extent{table.Topic: make([]extent, len(ends))}, // for a cursor to update
 	}
-	s.extents = map[string][]extent{topic: make([]extent, len(ends))} // for a cursor to update
-	return s.uncoveredBelow(ctx, topic, s.placement(topic), ends)
+	lost := s.unreadLosses(ctx, table, ends)
+	if len(lost) == 0 {
+		return ""
+	}
+	return expiryWarning(table.Topic, s.placement(table.Topic), lost)
 }
 
-func (s *Scanner) uncoveredBelow(ctx context.Context, topic string, p source.Placement, ends []broker.OffsetAnswer) (count int) {
-	if p.DropsTombstones() { // which has its own warning
-		return 0
+// ReturnedRows returns the warning of expired tombstones that a scan of a table's current rows would give, or "". It is for readers of
+// the table's records, and scans only after a loss. It blocks.
+func (s *Scanner) ReturnedRows(ctx context.Context, table source.Source) (string, error) {
+	if len(s.Topics[table.Topic].Partitions) < 2 {
+		return "", nil
 	}
-	for _, from := range p.GrownFrom {
+	s = s.inspector()
+	defer s.Close()
+	if err := s.Locate(ctx, table.Topic); err != nil || len(s.unreadLosses(ctx, table, s.located[table.Topic].ends)) == 0 {
+		return "", err
+	}
+	t, err := s.inspect(ctx, table)
+	if err != nil {
+		return "", err
+	}
+	return t.returned, nil
+}
+
+// expiryWarning also has the ends recorded that its remedy needs.
+func expiryWarning(topic string, p source.Placement, lost []source.Version) string {
+	if p.DropsTombstones() {
+		return source.TombstoneWarning(topic)
+	}
+	for _, last := range lost {
+		p.RecordEndsAfter(last)
+	}
+	return source.ExpiredWarning(topic)
+}
+
+// unreadLosses is losses for a reader that has not seen the keys.
+func (s *Scanner) unreadLosses(ctx context.Context, table source.Source, ends []broker.OffsetAnswer) []source.Version {
+	p := s.placement(table.Topic)
+	return s.losses(ctx, table, p, ends, func() source.Misfits { return s.findMisfits(ctx, table.Topic, p) })
+}
+
+// findMisfits reads a whole topic only if that has stopped dropping tombstones, which is rare, and its reader is about to do the same.
+// Otherwise a sample will do, since queries warn by themselves of old records that no partitioner explains.
+func (s *Scanner) findMisfits(ctx context.Context, topic string, p source.Placement) source.Misfits {
+	tail := Tail{Port: s.Port, Who: s.Who, Memory: s.Memory, Offsets: scatterSample, Timeout: stableEndsWait}
+	newest, _ := tail.Misfits(ctx, s.Topics[topic]) // the reader itself meets an error of the topic
+	if tail.Oldest = true; !p.DropsTombstones() {
+		tail.Offsets = math.MaxInt64
+	}
+	oldest, _ := tail.Misfits(ctx, s.Topics[topic]) // likewise
+	return newest | oldest
+}
+
+// losses returns, for each partition that has one, the last record that may have been a tombstone of a row in another partition. It calls
+// misfits only for a topic that has not grown, and has lost tombstones.
+func (s *Scanner) losses(
+	ctx context.Context, table source.Source, p source.Placement, ends []broker.OffsetAnswer, misfits func() source.Misfits,
+) []source.Version {
+	since := func(start func(number int) record.Offset) (lost []source.Version) {
 		for number, end := range ends {
-			r := expiryRange{partition{topic, record.Partition(number)}, s.Topics[topic].ID, endAtGrowth(p, int(from), number)}
-			hadAllRows := from == 1 && number == 0 // so compaction has removed the older rows too
-			if !hadAllRows && s.mayHaveLostTombstones(ctx, r, end, p.Compacted) {
-				count = int(from)
-				break
+			r := expiryRange{partition{table.Topic, record.Partition(number)}, s.Topics[table.Topic].ID, start(number)}
+			if below := s.lostBelow(ctx, r, end, p.Compacted); below > r.since {
+				lost = append(lost, source.Version{Partition: int32(number), Offset: int64(below) - 1})
 			}
 		}
+		return lost
 	}
-	return count
+	grown := len(p.GrownFrom) > 0
+	if !grown && (p.Partitions < 2 || table.Hashed) {
+		return nil
+	}
+	ever := since(func(int) record.Offset { return 0 })
+	switch {
+	case len(ever) == 0, !grown && !misfits().All():
+		return nil
+	case !grown, !table.Hashed && s.scatteredBeforeGrowth(ctx, table.Topic, p):
+		return ever
+	}
+	return since(func(number int) record.Offset { return endAtGrowth(p, int(p.GrownFrom[0]), number) })
+}
+
+// scatteredBeforeGrowth reports whether no common partitioner explains the records from before a topic's first growth. It is also true if
+// they cannot be read.
+func (s *Scanner) scatteredBeforeGrowth(ctx context.Context, topic string, p source.Placement) bool {
+	from, id := int(p.GrownFrom[0]), s.Topics[topic].ID
+	if from == 1 || s.Indexes == nil {
+		return false
+	}
+	if was, ok := s.Indexes.scattered.Load(id); ok {
+		return was.(bool)
+	}
+	reader := s.inspector()
+	if reader.Locate(ctx, topic) != nil {
+		return true
+	}
+	cursors := reader.cursors(topic, fetchBytes)
+	defer closeAll(cursors)
+	var m source.Misfits
+	for number, c := range cursors {
+		for c.end = min(c.end, endAtGrowth(p, from, number)); !m.All() && c.next(ctx); {
+			m = m.With(c.Key, int32(number), from)
+		}
+		if c.err != nil {
+			return true
+		}
+	}
+	s.Indexes.scattered.Store(id, m.All())
+	return m.All()
 }
 
 // endAtGrowth returns an offset below which a partition was written before its topic got more than a number of partitions.
@@ -77,49 +175,57 @@ func endAtGrowth(p source.Placement, from, number int) (end record.Offset) {
 // mayBeRestored reports whether the leader epochs of a partition have the gap that a restore or a recovery leaves.
 func mayBeRestored(end broker.OffsetAnswer) bool { return end.Epoch >= history.Gap }
 
-// mayHaveLostTombstones is also true if the partition does not tell.
-func (s *Scanner) mayHaveLostTombstones(ctx context.Context, r expiryRange, end broker.OffsetAnswer, compacted bool) bool {
+func mayHaveExpired(end broker.OffsetAnswer) bool {
+	return !end.Removals.Known || end.Removals.Tombstones > 0 || mayBeRestored(end)
+}
+
+// lostBelow returns the offset below which a partition may have lost tombstones, or at most r.since. If the partition does not tell, that
+// is its end.
+func (s *Scanner) lostBelow(ctx context.Context, r expiryRange, end broker.OffsetAnswer, compacted bool) record.Offset {
 	switch {
-	case end.Err == nil && end.Offset <= r.since:
-		return false
-	case !end.Removals.Known:
-		return compacted
-	case end.Removals.Tombstones == 0 && (!compacted || !mayBeRestored(end)):
-		return false
-	case end.Removals.Tombstones > 0 && r.since == 0, s.Indexes == nil:
-		return true
+	case end.Err != nil && compacted:
+		return math.MaxInt64
+	case end.Offset <= r.since, end.Removals.Tombstones == 0 && (!compacted || !mayHaveExpired(end)):
+		return 0
+	case !end.Removals.Known, s.Indexes == nil, s.Indexes.Fence == nil:
+		return end.Offset
 	}
 	now := expiry{epoch: end.Epoch, tombstones: end.Removals.Tombstones}
 	if stored, ok := s.Indexes.expiries.Load(r); ok {
 		if was := stored.(expiry); was.epoch == now.epoch && was.tombstones == now.tombstones {
-			return was.lost
+			return was.below
 		}
 	}
 	err := s.retry(ctx, func() (err error) {
-		if now.lost, err = s.hasExpiredSince(ctx, r); err == nil && !now.lost && mayBeRestored(end) {
-			now.lost, err = s.hasRestoredGap(ctx, r, end)
+		if now.below, err = s.expiredBelow(ctx, r); err != nil || !mayBeRestored(end) {
+			return err
 		}
+		restored, err := s.restoredGapBelow(ctx, r, end)
+		now.below = max(now.below, restored)
 		return err
 	})
 	if err != nil {
-		return true
+		return end.Offset
 	}
 	s.Indexes.expiries.Store(r, now)
-	return now.lost
+	return now.below
 }
 
-func (s *Scanner) hasExpiredSince(ctx context.Context, r expiryRange) (bool, error) {
+func (s *Scanner) expiredBelow(ctx context.Context, r expiryRange) (record.Offset, error) {
 	look := broker.Fence{Who: s.Indexes.Who, Topic: r.topic, Partition: r.number, OnlyLook: true, Deadline: time.Now().Add(stableEndsWait)}
 	is, err := broker.Await(ctx, func(done func(broker.Fenced)) { s.Indexes.Fence(look, done) })
 	if err != nil {
-		return false, err
+		return 0, err
 	}
-	return is.Tombstones > max(r.since, is.Start), is.Err
+	if is.Tombstones <= is.Start { // a lost start has its own warning
+		return 0, is.Err
+	}
+	return is.Tombstones, is.Err
 }
 
-// hasRestoredGap reports whether records are missing before the last restore. A fetch with an epoch from before the restore is told where
-// that epoch ends (KIP-595).
-func (s *Scanner) hasRestoredGap(ctx context.Context, r expiryRange, end broker.OffsetAnswer) (bool, error) {
+// restoredGapBelow returns where the last restore ends if records are missing before that, or 0. A fetch with an epoch from before the
+// restore is told where that epoch ends (KIP-595).
+func (s *Scanner) restoredGapBelow(ctx context.Context, r expiryRange, end broker.OffsetAnswer) (record.Offset, error) {
 	f, err := awaitFetch(ctx, s.Port, broker.Fetch{
 		Who: s.Who, MaxBytes: 1, Deadline: time.Now().Add(stableEndsWait),
 		Partitions: []broker.FetchPartition{{
@@ -128,14 +234,14 @@ func (s *Scanner) hasRestoredGap(ctx context.Context, r expiryRange, end broker.
 		}},
 	})
 	if err != nil {
-		return false, err
+		return 0, err
 	}
 	if f.Release != nil {
 		defer f.Release()
 	}
 	got := f.Partitions[0]
 	if got.Err != nil {
-		return false, got.Err
+		return 0, got.Err
 	}
 	c := &cursor{partition: r.partition, of: s, from: max(r.since, got.LogStart), end: end.Offset, maxBytes: fetchBytes}
 	if got.Diverging != nil {
@@ -144,5 +250,8 @@ func (s *Scanner) hasRestoredGap(ctx context.Context, r expiryRange, end broker.
 	defer c.close()
 	for !c.gap && c.next(ctx) {
 	}
-	return c.gap, c.err
+	if !c.gap {
+		return 0, c.err
+	}
+	return c.end, c.err
 }

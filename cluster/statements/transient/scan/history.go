@@ -35,6 +35,10 @@ func (s *Scanner) history(ctx context.Context, r batch.Request, emit func(row.Ro
 	p := s.placement(r.Source.Topic)
 	if p.DropsTombstones() && len(p.GrownFrom) > 0 && !r.Source.Hashed {
 		s.Owner.Warn(source.TombstoneWarning(r.Source.Topic))
+	} else if warning, err := s.ReturnedRows(ctx, r.Source); err != nil {
+		return err
+	} else if warning != "" {
+		s.Owner.Warn(warning)
 	}
 	l, err := s.newLayout(r.Source, r.Fields, true)
 	if err != nil {

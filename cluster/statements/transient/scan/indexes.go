@@ -52,7 +52,8 @@ type Indexes struct {
 	current *database            // takes new contents; nil: none yet
 	closed  bool
 
-	expiries sync.Map // expiry, by expiryRange
+	expiries  sync.Map // expiry, by expiryRange
+	scattered sync.Map // the result of scatteredBeforeGrowth, by record.TopicID
 
 	leftovers sync.Once
 	numbers   atomic.Uint64 // of databases and contents

@@ -40,7 +40,7 @@ func (t *table) replay(ctx context.Context) error {
 		if err := t.of.readTable(ctx, t.Source.Topic, func(c *cursor) error { return p.add(ctx, c) }); err != nil {
 			return err
 		}
-		t.reportKeyless()
+		t.reportKeyless(ctx)
 		for _, id := range slices.Sorted(maps.Keys(p.entries)) {
 			if err := t.resolve(ctx, p.remove(id)); err != nil {
 				return err
@@ -68,7 +68,7 @@ func (p *pass) add(ctx context.Context, c *cursor) error {
 	p.encoded = e.with(&p.records.current).append(p.encoded[:0])
 	size := int64(entryBytes + len(id) + len(p.encoded))
 	p.entries[id], p.heldBytes = slices.Clone(p.encoded), p.heldBytes+size
-	full := p.Memory.Grow(size)
+	full := p.grow(size)
 	// With a small part of its share, the scan would need too many passes.
 	least := p.of.TableBytes / 4
 	if errors.Is(full, querymemory.ErrFull) {
@@ -79,6 +79,14 @@ func (p *pass) add(ctx context.Context, c *cursor) error {
 	}
 	p.narrow()
 	return nil
+}
+
+// grow charges the query. A scan for Scanner.inspect has none, and only TableBytes bounds it.
+func (p *pass) grow(bytes int64) error {
+	if p.Memory == nil {
+		return nil
+	}
+	return p.Memory.Grow(bytes)
 }
 
 // narrow lowers high, to drop about a quarter of the entries. The order of a map makes its first keys a random sample.
@@ -105,7 +113,7 @@ func (p *pass) remove(id string) []byte {
 		size := int64(entryBytes + len(id) + len(encoded))
 		delete(p.entries, id)
 		p.heldBytes -= size
-		_ = p.Memory.Grow(-size) // less memory is no new failure
+		_ = p.grow(-size) // less memory is no new failure
 	}
 	return encoded
 }

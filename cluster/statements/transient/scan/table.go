@@ -37,10 +37,12 @@ type table struct {
 	low    string   // the ids before it are done
 
 	placement   source.Placement
-	watchesKeys bool // see checkPlacement
-	expired     bool // compaction may have removed tombstones
-	uncovered   int  // see Indexes.UncoveredBelow; 0 after the warning
-	guessed     bool // see warnOfOrder
+	watchesKeys bool             // see checkPlacement
+	expired     bool             // compaction may have removed tombstones
+	lost        []source.Version // see Scanner.losses
+	returned    string           // the warning that deleted rows may have returned, once it was given
+	moved       bool             // a resolved entry had records in two partitions
+	guessed     bool             // see warnOfOrder
 }
 
 // Truncated reports whether a topic with this start offset has lost records other than by compaction. The start of a compacted NATS
@@ -74,12 +76,17 @@ func (s *Scanner) lostRows(src source.Source) string {
 }
 
 // current emits the newest row of each key, in the order of the ids. If the index fails, a replay goes on from the same id.
-func (s *Scanner) current(ctx context.Context, r batch.Request, emit func(row.Row) error) (err error) {
+func (s *Scanner) current(ctx context.Context, r batch.Request, emit func(row.Row) error) error {
+	return (&table{Request: r, of: s, emit: emit}).scan(ctx)
+}
+
+func (t *table) scan(ctx context.Context) (err error) {
+	s, r := t.of, t.Request
 	if err := s.Pin(ctx, r.Source); err != nil {
 		return err
 	}
-	t, from := &table{Request: r, of: s, emit: emit, placement: s.placement(r.Source.Topic)}, s.snapshots[r.Source.Name]
-	t.uncovered = s.uncoveredBelow(ctx, r.Source.Topic, t.placement, s.located[r.Source.Topic].ends)
+	t.placement = s.placement(r.Source.Topic)
+	from := s.snapshots[r.Source.Name]
 	if from != nil {
 		t.layout, err = from.index.layoutOf(s, r)
 	} else {
@@ -113,7 +120,7 @@ func (t *table) wants(id string) bool {
 
 func (t *table) readIndex(ctx context.Context, from *snapshot) error {
 	t.summary = from.summary
-	t.reportKeyless()
+	t.reportKeyless(ctx)
 	memory := t.of.Memory.Sibling()
 	defer memory.Release()
 	if t.wanted == nil {
@@ -179,6 +186,7 @@ func (t *table) resolve(ctx context.Context, encoded []byte) error {
 	if err != nil {
 		return err
 	}
+	t.moved = t.moved || e.spansPartitions()
 	for e = t.untruncated(e); len(e) > 0; {
 		at, guessed := e.newest(&t.placement)
 		if guessed {
@@ -209,8 +217,8 @@ func (t *table) resolve(ctx context.Context, encoded []byte) error {
 }
 
 // reportKeyless also serves a look-up, since any of those records might have been meant for its key.
-func (t *table) reportKeyless() {
-	t.reportDoubts()
+func (t *table) reportKeyless(ctx context.Context) {
+	t.reportDoubts(ctx)
 	if t.of.warnOfKeys(&t.keys, t.Request); t.wanted != nil && t.keys.LookUpWarning != "" {
 		t.of.Owner.Warn(t.keys.LookUpWarning)
 	}

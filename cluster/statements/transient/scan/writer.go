@@ -75,6 +75,7 @@ func (w *writer) add(id []byte, c *change) error {
 		return w.db.fail(err)
 	}
 	e = e.with(c)
+	w.scatter.moved = w.scatter.moved || e.spansPartitions()
 	if r.Key[prefixBytes-1] = liveEntries; e.onlyDeletes() {
 		r.Key[prefixBytes-1] = deletedEntries
 	}

@@ -45,6 +45,8 @@ type Table struct {
 	deletions deletions
 	placement source.Placement // as of placedMs
 	placedMs  int64
+	askedMs   int64 // see awaitLatestPlacement
+	outdated  bool  // that request has failed
 }
 
 // tableEntry is what a Table has stored for a key.
@@ -133,8 +135,9 @@ func (o *Table) wins(t *Task, c Change, old *tableEntry) (wins bool) {
 		origin := int32(old.row[o.Origin].Int())
 		current.TimeMs, old.version = t.TimeMs, source.Version{Partition: origin, Offset: -1, TimeMs: old.timeMs} // before all recorded ends
 	}
-	wins, known := o.placementWith(t, current).Later(t.KeyHash, current, old.version)
-	if !known { // also of two deletions: the one that is dropped may be later than a row that is still to arrive
+	complete := !o.placementWith(t, current).NeedsAllCounts(current, old.version) || o.awaitLatestPlacement(t)
+	wins, known := o.placement.Later(t.KeyHash, current, old.version)
+	if !known || !complete { // also of two deletions: the one that is dropped may be later than a row that is still to arrive
 		o.guessed(current, old.version)
 	}
 	return wins
@@ -146,6 +149,16 @@ func (o *Table) placementWith(t *Task, v source.Version) *source.Placement {
 		o.placement, o.placedMs = o.Placement(), t.NowMs
 	}
 	return &o.placement
+}
+
+// awaitLatestPlacement reports whether the placement has all growths that precede the current record. It asks once in a step, since the
+// step's records were fetched before that. It follows placementWith.
+func (o *Table) awaitLatestPlacement(t *Task) bool {
+	if o.placement.Latest != nil && o.askedMs != t.NowMs {
+		latest, err := o.placement.Latest()
+		o.placement, o.askedMs, o.outdated = latest, t.NowMs, err != nil
+	}
+	return !o.outdated
 }
 
 // guessed reports the unknown order of two records. It follows placementWith.

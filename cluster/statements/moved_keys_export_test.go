@@ -1,0 +1,19 @@
+package statements
+
+import (
+	"context"
+	"errors"
+)
+
+// AsDuringUpgrade runs statements on an engine that plans as release 0.3.0 does, and runs no queries itself.
+func AsDuringUpgrade(ctx context.Context, e *Engine, text string) error {
+	ports := e.ports
+	ports.KnowDatabaseTypes = func() error { return errors.New("an upgrade is under way") }
+	earlier := &Engine{
+		config: e.config, ports: ports, formats: e.formats, sessions: e.sessions, indexes: e.indexes, reconciler: e.reconciler, life: e.life,
+		listings: e.listings, staleReports: e.staleReports,
+	}
+	earlier.compiled.Store(e.compiled.Load())
+	_, err := earlier.Execute(ctx, Request{Text: text})
+	return err
+}
