@@ -15,17 +15,7 @@ func (e *Engine) snapshotCommand(topics ...string) string {
 	var all []string
 	states := e.captureStates(e.life, topics...)
 	for _, topic := range topics {
-		flag := " --truncate"
-		for _, t := range states[topic] {
-			if t.Name == "" || t.Dropped {
-				continue
-			}
-			if flag != "" && e.placementOf(topic).Compacted { // it would reject the truncation, which has no key
-				all = append(all, "millstream topic alter "+topic+" --config cleanup.policy=delete")
-			}
-			// A second truncation of a shared topic would delete the first table's rows.
-			all, flag = append(all, capturestate.SnapshotCommand(t.Connector, t.Schema+"."+t.Name)+flag), ""
-		}
+		all = append(all, capturestate.RefillCommands(topic, e.placementOf(topic).Compacted, states[topic])...)
 	}
 	if len(all) == 0 {
 		return ""

@@ -133,15 +133,36 @@ func (w *Worker) adoptSink(metadata *placement.Table, d *defined) error {
 	})
 }
 
-// mayHaveDeletes reports whether a topic is compacted, or may get a connector's change events. Transforms may choose any topic.
+// mayHaveDeletes reports whether a topic is compacted, or may get a connector's change events.
 func (w *Worker) mayHaveDeletes(t *placement.Topic) bool {
+	return w.mayBeCaptured(t.Name) || t.Config.Compact || debeziumTopic.MatchString(t.Name)
+}
+
+// mayBeCaptured goes by the settings of the cluster's connectors. Transforms may choose any topic.
+func (w *Worker) mayBeCaptured(topic string) bool {
 	for _, d := range w.catalog().byName {
 		captures := w.capturesChanges(d) || capturestate.Flushes(d.Plugin) && d.Plugin != "sql-source" // this node may lack the plugin
-		if captures && (d.Config["transforms"] != "" || d.namesTopic(t.Name)) {
+		if captures && (d.Config["transforms"] != "" || d.namesTopic(topic)) {
 			return true
 		}
 	}
-	return t.Config.Compact || debeziumTopic.MatchString(t.Name)
+	return false
+}
+
+// refillCommand implements runner.Attempt.Captured.
+func (w *Worker) refillCommand(ctx context.Context, t *placement.Topic) (command string, captured bool) {
+	if !w.mayBeCaptured(t.Name) {
+		return "", false
+	}
+	l := w.captureListing(ctx, []string{t.Name}, w.capturesChanges)
+	tables := slices.DeleteFunc(slices.Clone(l.tables), func(table capturestate.Table) bool { return table.Topic != t.Name })
+	for _, table := range l.others[t.Name] {
+		if d := w.catalog().byName[table.Connector]; d != nil && d.Plugin == "mongodb-source" {
+			table.Schema, table.Name, _ = strings.Cut(runner.CollectionOf(d.Config, t.Name), ".")
+			tables = append(tables, table)
+		}
+	}
+	return strings.Join(capturestate.RefillCommands(t.Name, t.Config.Compact, tables), " && "), len(tables) > 0
 }
 
 // debeziumTopic matches PREFIX.SCHEMA.TABLE, but not logs.2026.12.

@@ -75,11 +75,24 @@ func (w *Worker) listWritten(d *defined, s *sourceState) {
 		if d.isUnrouted(topic) {
 			t.Warnings = append(slices.Clip(t.Warnings), d.unroutedWarning())
 		}
+		if warning := w.deletionWarning(metadata, d, tables, topic); warning != "" && !slices.Contains(t.Warnings, warning) {
+			t.Warnings = append(slices.Clip(t.Warnings), warning)
+		}
 		t.Dropped = !covered && capturestate.Flushes(d.Plugin) && t.State == capturestate.Running && !t.Outdated
 		if (certain || !t.Dropped) && (s.written.names[topic] || w.mayWrite(d, topic)) {
 			s.tables = append(s.tables, t)
 		}
 	}
+}
+
+// deletionWarning returns "" unless a task has written rows to an earlier topic with a name.
+func (w *Worker) deletionWarning(metadata *placement.Table, d *defined, tables []capturestate.SourceTable, topic string) string {
+	for _, t := range tables {
+		if id := t.TopicIDs[topic]; id != "" && !w.hasTopic(topic, id) {
+			return runner.DeletionWarning(metadata, d.name, d.Plugin == "mongodb-source", d.Config, topic, id)
+		}
+	}
+	return ""
 }
 
 // discoveryPrefix begins the topics of a capturestate.Mirror whose settings do not name its tables. Otherwise it is "".

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/tests/harness"
+	"github.com/millstream-io/millstream/tests/servers/mongoserver"
 )
 
 const threeRows = "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2), (3)"
@@ -97,4 +98,82 @@ func TestCapturedTopicIsRestored(t *testing.T) {
 	if n := p.count(topic); n != 3 {
 		t.Errorf("%d records", n)
 	}
+}
+
+// checkMirroredDeletion deletes the topic of the table t, which the connector "mirror" reads along with u. Both have three rows at
+// first, and add adds one to t.
+func checkMirroredDeletion(p viewsPipeline, source settings, prefix string, add func()) {
+	const read, deleted = "SELECT count(*) FROM t", "was deleted or restored"
+	for _, table := range []string{"t", "u"} {
+		p.run("CREATE STREAM " + table + " (id int) WITH (KAFKA_TOPIC = '" + prefix + table + "', PARTITIONS = 3)")
+	}
+	p.create(p.t, source)
+	r := newStatusReader(p)
+	r.getsFlushed(read, "[3]")
+	p.deleteTopic(prefix + "t")
+	add()
+	await(p.t, func() bool { return p.count(prefix+"t") == 1 }, "the new topic")
+	r.isTold(read, "WARNING", deleted, "[1]")
+	r.gets("SELECT count(*) FROM u", "[3]")
+	p.node.Kill()
+	p.start()
+	r = newStatusReader(p)
+	p.run("FLUSH")
+	r.isTold(read, "WARNING", deleted)
+	p.typeRemedy(p.awaitSaying("mirror", deleted))
+	p.run("FLUSH")
+	if got := r.ask(read); strings.Contains(got, "WARNING") || p.count(prefix+"t") < 4 {
+		p.t.Fatalf("after the remedy: %s", got)
+	}
+
+	p.stopConnector("mirror")
+	p.deleteTopic(prefix + "t")
+	p.topic(p.t, prefix+"t")
+	r.isTold(read, "WARNING", "is stopped")
+	p.connect("resume", "mirror")
+	p.run("FLUSH")
+	r.isTold(read, "WARNING", deleted)
+	p.setOffsetsUnchanged("mirror")
+	r.getsFlushed(read, "[0]")
+}
+
+// Goal: the readers of a polled table whose topic was deleted are warned until the remedy or an acceptance, and other readers are not.
+// Method: delete the topic of a running source and kill the node; then delete that of a stopped one.
+func TestCapturedTopicOfPollingIsDeleted(t *testing.T) {
+	p, _ := newMirrorReader(t)
+	p.from.Exec(t, "CREATE TABLE t (id serial PRIMARY KEY); INSERT INTO t SELECT generate_series(-3, -1);"+
+		"CREATE TABLE u (LIKE t INCLUDING ALL); INSERT INTO u TABLE t")
+	source := settings{"name": "mirror", "connector.class": "sql-source", "connection.url": p.from.URL()}
+	checkMirroredDeletion(p, source.with("topic.prefix=db. table.whitelist=t,u mode=incrementing"), "db.", func() {
+		p.from.Exec(t, "INSERT INTO t DEFAULT VALUES")
+	})
+}
+
+// Goal and method: the same for a collection.
+func TestCapturedTopicOfCollectionIsDeleted(t *testing.T) {
+	db := mongoserver.New(t)
+	p, _ := newMirrorReader(t)
+	insert := func(collection string, n int) {
+		_, err := db.Collection(collection).InsertMany(t.Context(), make([]struct{ N int }, n))
+		succeed(t, err)
+	}
+	insert("t", 3)
+	insert("u", 3)
+	source := settings{"name": "mirror", "connector.class": "mongodb-source", "connection.uri": db.URI, "database": db.Name()}
+	checkMirroredDeletion(p, source, db.Name()+".", func() { insert("t", 1) })
+}
+
+// Goal: the restored topic of a polled table gets no lasting warning. Method: restore it with all its records.
+func TestCapturedTopicOfPollingIsRestored(t *testing.T) {
+	address := harness.FreeAddress(t)
+	w := newWorld(t, "--postgres-listen", address, "--backup-url", "file://"+t.TempDir(), "--link-listen", harness.FreeAddress(t))
+	p := viewsPipeline{w.newPipeline(t, postgres, postgres.database(t)), address}
+	p.from.Exec(t, threeRows)
+	p.run("CREATE STREAM t (id int) WITH (KAFKA_TOPIC = 'db.t', PARTITIONS = 3)")
+	p.create(t, settings{"name": "mirror", "connector.class": "sql-source", "connection.url": p.from.URL()}.with(
+		"topic.prefix=db. table.whitelist=t mode=incrementing"))
+	p.run("FLUSH")
+	restoreTopic.save(w, "db.t")()
+	r := newStatusReader(p)
+	await(t, func() bool { return r.ask("SELECT count(*) FROM t") == "[3]" }, "all rows without a warning")
 }

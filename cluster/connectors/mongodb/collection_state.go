@@ -135,8 +135,10 @@ func (s *source) takeRequests(answered bool) {
 		case answered:
 		case ours && request.Dismiss:
 			delete(s.collectionState.Stale, name)
+			s.requested = append(s.requested, name)
 		case ours && checkCollection(name) == nil && takes(s.collectionState.Named, name):
 			s.copyAgain(name, request.Truncate || s.collectionState.Stale[name] != "")
+			s.requested = append(s.requested, name)
 		default:
 			s.losses.Add(s.task.Now(), key, fmt.Sprintf("no snapshot is made of %q: name a collection of this connector as %s.COLLECTION",
 				key, s.db.Name()))

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -117,6 +118,7 @@ type source struct {
 	stream        *mongo.ChangeStream
 	cursor        *mongo.Cursor
 	waiting       []string // the collections that are still to be copied, the first by cursor
+	requested     []string // the collections whose snapshot requests Open has taken
 }
 
 func (s *source) Open(ctx context.Context, from connect.Resume) error {
@@ -139,7 +141,17 @@ func (s *source) Open(ctx context.Context, from connect.Resume) error {
 	if err := s.compareNames(ctx); err != nil {
 		return err
 	}
-	if s.takeRequests(!resumes && s.at.Copying); s.at.Copying {
+	if s.takeRequests(!resumes && s.at.Copying); len(s.requested) > 0 {
+		names, err := s.collections(ctx)
+		if err != nil {
+			return err
+		}
+		// A misspelled name may have the topic of a real collection, as a_b has that of "a b".
+		s.requested = slices.DeleteFunc(s.requested, func(name string) bool {
+			return !slices.Contains(names, name) && slices.ContainsFunc(names, func(n string) bool { return change.Topic(n) == change.Topic(name) })
+		})
+	}
+	if s.at.Copying {
 		return s.list(ctx)
 	}
 	return nil

@@ -56,7 +56,18 @@ func (c *catchUp) pass(token bson.Raw, idle bool) {
 	}
 }
 
-var _ capturestate.Mirror = (*source)(nil)
+var (
+	_ capturestate.Mirror   = (*source)(nil)
+	_ capturestate.Refiller = (*source)(nil)
+)
+
+// Refilled implements capturestate.Refiller.
+func (s *source) Refilled() (topics []string) {
+	for _, name := range s.requested {
+		topics = append(topics, topicOf(s.task.Config, name))
+	}
+	return topics
+}
 
 // Mirrored implements capturestate.Mirror. The first table stands for all collections.
 func (s *source) Mirrored(requested uint64) *capturestate.Checkpoint {

@@ -12,6 +12,12 @@ type Mirror interface {
 	Mirrored(requested uint64) *Checkpoint
 }
 
+// Refiller is a Mirror that takes snapshot requests.
+type Refiller interface {
+	// Refilled is called after Open. It returns the topics, before the transforms, of the tables whose requests Open has taken.
+	Refilled() []string
+}
+
 // Flushes reports whether a built-in plugin is a Source or a Mirror. It goes by the name, because a node may lack the plugin.
 func Flushes(plugin string) bool {
 	return plugin == "postgres-cdc" || plugin == "mysql-cdc" || plugin == "mongodb-source" || plugin == "sql-source"

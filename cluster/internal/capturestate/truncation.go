@@ -55,3 +55,31 @@ func Ends(headers []record.Header) (ends []record.Offset) {
 	}
 	return ends
 }
+
+// CoveredEnd returns the offset below which a truncation certainly covers the records of partition p. The truncation is at an offset of
+// the partition in, and has these Ends.
+func CoveredEnd(p, in int, offset record.Offset, ends []record.Offset) record.Offset {
+	switch {
+	case p == in:
+		return offset
+	case p < len(ends):
+		return ends[p]
+	}
+	return 0
+}
+
+// RefillCommands returns the shell commands that replace the rows of a topic with those of its tables.
+func RefillCommands(topic string, compacted bool, tables []Table) (all []string) {
+	flag := " --truncate"
+	for _, t := range tables {
+		if t.Name == "" || t.Dropped {
+			continue
+		}
+		if flag != "" && compacted { // it would reject the truncation, which has no key
+			all = append(all, "millstream topic alter "+topic+" --config cleanup.policy=delete")
+		}
+		// A second truncation of a shared topic would delete the first table's rows.
+		all, flag = append(all, SnapshotCommand(t.Connector, t.Schema+"."+t.Name)+flag), ""
+	}
+	return all
+}

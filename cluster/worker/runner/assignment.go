@@ -271,6 +271,7 @@ func (f *fetcher) rejected(p *part, a broker.FetchedPartition) error {
 			p.done = a.LogStart
 		}
 		p.next = a.LogStart
+		p.miss(a.LogStart)
 		return nil
 	}
 	if p.failing.IsZero() {

@@ -60,6 +60,9 @@ type Attempt struct {
 	// Copied gets the topics that are compacted or have change events, before a sink sends their first records, and again until it
 	// returns true. It may block, or be nil.
 	Copied func(context.Context, []*placement.Topic) bool
+	// Captured reports whether a connector of this cluster captures a table into a topic, and the command that replaces the topic's
+	// rows, if it is known. It may block, or be nil.
+	Captured func(context.Context, *placement.Topic) (command string, captured bool)
 
 	// Comparisons may be nil.
 	Comparisons *Comparisons

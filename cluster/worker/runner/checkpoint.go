@@ -96,6 +96,9 @@ func (w *writer) saveOmissions(ctx context.Context, l *batchSet) error {
 
 func (w *writer) publishCheckpoint(l *batchSet) {
 	if l.checkpoint != nil {
+		if w.mirrors { // an entry without topics stands for no table
+			l.checkpoint.Tables = append(l.checkpoint.Tables, capturestate.SourceTable{TopicIDs: w.publishTopicIDs()})
+		}
 		w.Progress.change(func(st *Status) { st.Checkpoint = l.checkpoint })
 		l.checkpoint = nil
 	}

@@ -27,6 +27,7 @@ type encoder struct {
 	written  *origin.Written // records that an earlier attempt wrote, to skip; may be nil
 	follow   bool
 	capture  capturestate.Source // may be nil
+	mirrors  bool                // the plugin is a capturestate.Mirror
 	// uncounted is set for records that a sink emits. A sink's output counter covers only the records that it writes to its
 	// target.
 	uncounted bool
@@ -166,7 +167,8 @@ func (e *encoder) place(ctx context.Context, from string, r *connect.Record, at 
 			e.headers = append(e.headers, h)
 		}
 	}
-	if e.capture != nil && r.Pinned && at.Where == "" && len(t.Partitions) > 1 { // the truncation before a snapshot
+	// A capturestate.Mirror pins no other records.
+	if truncatesForSnapshot := r.Pinned && (e.mirrors || e.capture != nil && at.Where == ""); truncatesForSnapshot && len(t.Partitions) > 1 {
 		ends, err := e.topicEnds(ctx, t)
 		if err != nil {
 			return recordError{}, err

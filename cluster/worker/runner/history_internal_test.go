@@ -181,7 +181,7 @@ func TestStoredHistory(t *testing.T) {
 	}
 	lines := strings.Split(strings.TrimSpace(string(sample)), "\n")
 	bound := sentBound{12, boundExact, 13, 14, 16, 15}
-	want := note{1, "a", 15, 7, lineage{2002, 16, 9, true, history.Branch{ID: "c", Parent: "b", Start: 5}, 11, bound, "e30"}}
+	want := note{1, "a", 15, 7, lineage{2002, 16, 9, true, history.Branch{ID: "c", Parent: "b", Start: 5}, 11, bound, "e30", 0}}
 	if got, ours := noteOf(broker.CommitOffset{Offset: 7, Metadata: lines[0]}); !ours || got != want {
 		t.Error(got)
 	}
@@ -195,6 +195,23 @@ func TestStoredHistory(t *testing.T) {
 	o := &output{Ends: map[uint]outputEnd{1: {"a", 3, 140, 120, true}}, Gone: 4, Loss: 5, Incomplete: true, Gaps: []string{"g"}, GapsAt: 6}
 	if !reflect.DeepEqual(h, sourceHistory{outputs: map[outputKey]*output{{2, "t"}: o}, rewoundAt: 8, acceptedLoss: 9}) {
 		t.Error(h)
+	}
+}
+
+// Goal: a sink's missed records and a source's topic ID stay readable. Method: the sample of their first format.
+func TestStoredGaps(t *testing.T) {
+	sample, err := os.ReadFile("../../../tests/stored/testdata/connector-gaps-1.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	metadata, row, _ := strings.Cut(string(sample), "\n")
+	if n, ours := noteOf(broker.CommitOffset{Offset: 7, Metadata: metadata}); !ours || n.missed != 6 || n.String() != metadata {
+		t.Error(n)
+	}
+	key, value, _ := strings.Cut(row, " ")
+	h := sourceHistory{outputs: map[outputKey]*output{}}
+	if err := h.apply(origin.Row{Key: []byte(key), Value: []byte(value)}); err != nil || h.outputs[outputKey{2, "t"}].TopicID != "b" {
+		t.Error(h, err)
 	}
 }
 
@@ -222,7 +239,8 @@ func TestOutputsExpire(t *testing.T) {
 	h := sourceHistory{outputs: map[outputKey]*output{{0, "gone"}: {}, {0, "back"}: {Gone: 1}}}
 	table := &placement.Table{Topics: map[string]*placement.Topic{"back": {}}}
 	for i, want := range []int{0, 0, 1} {
-		if rows := h.expireOutputs(table, time.Unix(1, 0).Add(time.Duration(i)*goneOutputTime)); len(rows) != want || len(h.outputs) != 2-want {
+		now := time.Unix(1, 0).Add(time.Duration(i) * goneOutputTime)
+		if rows := h.expireOutputs(table, now, false); len(rows) != want || len(h.outputs) != 2-want {
 			t.Errorf("step %d: %v", i, rows)
 		}
 	}

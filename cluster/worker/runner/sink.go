@@ -43,6 +43,9 @@ type sink struct {
 
 	reported map[uint32]time.Time // when keepIncident last stored each subject
 
+	gaps    map[string]*gappedTopic
+	gapsDue time.Time // of the next checkGaps
+
 	// The next Write.
 	records []connect.Record
 	raw     []fetched
@@ -133,9 +136,11 @@ func (k *sink) pump() error {
 	defer f.close()
 	var settled, committed time.Time
 	followed := time.Now()
+	k.gaps = map[string]*gappedTopic{}
 	for k.attemptCtx.Err() == nil {
 		if now := time.Now(); now.Sub(settled) >= tickInterval/2 {
 			settled = now
+			k.checkGaps()
 			if err := cmp.Or(k.settle(), k.reassigned(), k.retryHeld()); err != nil {
 				return err
 			}
@@ -199,7 +204,7 @@ func (k *sink) settle() error {
 		lag += int64(max(0, p.end-p.done))
 	}
 	k.reportCopies(nil)
-	warnings := k.forkWarnings()
+	warnings := append(k.forkWarnings(), k.gapWarnings()...)
 	if k.merger != nil {
 		warnings = append(warnings, k.merger.warnings()...)
 	}

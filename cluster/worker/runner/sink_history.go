@@ -44,7 +44,8 @@ type lineage struct {
 	branch      history.Branch
 	fetched     record.Offset // how far the target may have records that a power cut can take; see commitFetched
 	sentBound
-	incidents string // see keepIncident
+	incidents string        // see keepIncident
+	missed    record.Offset // earlier records were deleted before the sink read them; see checkGaps
 }
 
 // lastNote returns the note of p.stored, with the copy of the lineage if it has none. ours is as in noteOf.
@@ -83,6 +84,7 @@ func (p *part) locate(l history.Log, clusterID string, now time.Time) error {
 	}
 	if p.next < 0 || p.next > l.End {
 		p.next = l.Start
+		p.miss(l.Start)
 	}
 	p.done, p.durable = p.next, p.next
 	return err
@@ -137,9 +139,12 @@ func (k *sink) copyLineages(ctx context.Context) error {
 	return nil
 }
 
-// lineageNote returns a note that claims no offset, so an offset that is committed with it counts as a tool's.
+// lineageNote returns a note that claims no offset, so an offset that is committed with it counts as a tool's. Such an offset
+// accepts the records that the sink has missed.
 func (p *part) lineageNote() note {
-	return note{topic: p.topic.ID.String(), offset: -1, lineage: p.lineage}
+	n := note{topic: p.topic.ID.String(), offset: -1, lineage: p.lineage}
+	n.missed = 0
+	return n
 }
 
 // followIdle learns the leader epochs that no batch shows. Many elections without a record would otherwise look like a fork.

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -27,8 +28,9 @@ type source struct {
 
 	checkpointAt time.Time
 
-	rewoundAt   int64                     // see sourceHistory
-	gapWarnings *atomic.Pointer[[]string] // the writer's
+	rewoundAt   int64                              // see sourceHistory
+	gapWarnings *atomic.Pointer[[]string]          // the writer's
+	topicIDs    *atomic.Pointer[map[string]string] // the writer's
 }
 
 func runSource(s *taskEnv, t times) error {
@@ -40,7 +42,7 @@ func runSource(s *taskEnv, t times) error {
 		return err
 	}
 	r := &source{taskEnv: s, times: t, plugin: s.Plugin.Source(s.Task), encoder: newEncoder(s, s.Transform)}
-	r.rewoundAt, r.gapWarnings = w.rewoundAt, &w.gapWarnings
+	r.rewoundAt, r.gapWarnings, r.topicIDs = w.rewoundAt, &w.gapWarnings, &w.topicIDs
 	if err := r.awaitRewind(); err != nil {
 		return err
 	}
@@ -55,6 +57,9 @@ func runSource(s *taskEnv, t times) error {
 		return err
 	}
 	_, r.encoder.follow = r.plugin.(connect.Follower)
+	if _, r.encoder.mirrors = r.plugin.(capturestate.Mirror); r.encoder.mirrors {
+		w.beginTopicIDs(r.plugin, len(from.Positions) > 0)
+	}
 	r.encoder.written, r.handoff = written, newHandoffBuffer(r.encoder.batchSet)
 	w.handoff, w.memory = r.handoff, s.Memory.Account(s.name)
 	defer w.memory.Release()
@@ -110,7 +115,7 @@ func (r *source) read() error {
 	for r.attemptCtx.Err() == nil {
 		if now := time.Now(); now.Sub(measured) >= tickInterval {
 			measured = now
-			r.measure(r.plugin, -1, r.warnings()...)
+			r.measure(r.plugin, -1, append(r.warnings(), r.deletionWarnings()...)...)
 		}
 		if err := r.acknowledge(r.calls); err != nil {
 			return err

@@ -49,6 +49,8 @@ type output struct {
 	Ends map[uint]outputEnd `json:"ends"`           // by partition
 	Gone int64              `json:"gone,omitempty"` // since when the topic has been missing, in Unix seconds
 
+	TopicID string `json:"topic_id,omitempty"` // of the topic that has all its records; see source_topics.go
+
 	Loss       uint64   `json:"loss,omitempty"`       // the last meta.Loss of the topic that is dealt with
 	Incomplete bool     `json:"incomplete,omitempty"` // 0.3.0 may have written to partitions that Ends lacks
 	Gaps       []string `json:"gaps,omitempty"`       // that were recently accepted
@@ -265,6 +267,9 @@ func (w *writer) checkParts(ctx context.Context, parts []outputPart) error {
 		if err := w.foundGap(p.output, gaps[i], p.Ends[p.number].Accepted); err != nil {
 			return err
 		}
+		if restored := ends[i].Next > 0; restored && p.TopicID != "" && p.TopicID == p.Ends[p.number].TopicID {
+			p.TopicID = ends[i].TopicID
+		}
 		p.changed = p.changed || p.Ends[p.number] != ends[i]
 		if p.Ends[p.number] = ends[i]; p.number >= uint(len(p.topic.Partitions)) {
 			delete(p.Ends, p.number)
@@ -343,15 +348,16 @@ func (w *writer) expireChecks() {
 	}
 }
 
-// expireOutputs drops the outputs to topics that are long gone, and returns their tombstones.
-func (h *sourceHistory) expireOutputs(table *placement.Table, now time.Time) (rows []origin.Row) {
+// expireOutputs drops the outputs to topics that are long gone, and returns their tombstones. One with a TopicID stays, since its
+// table may change at any time, unless it is routed: transforms may choose any number of topics.
+func (h *sourceHistory) expireOutputs(table *placement.Table, now time.Time, routed bool) (rows []origin.Row) {
 	for key, o := range h.outputs {
 		switch {
 		case table.Topics[key.topic] != nil:
 			o.Gone, o.changed = 0, o.changed || o.Gone != 0
 		case o.Gone == 0:
 			o.Gone, o.changed = now.Unix(), true
-		case now.Sub(time.Unix(o.Gone, 0)) > goneOutputTime:
+		case now.Sub(time.Unix(o.Gone, 0)) > goneOutputTime && (o.TopicID == "" || routed):
 			delete(h.outputs, key)
 			rows = append(rows, origin.Row{Key: key.bytes()})
 		}

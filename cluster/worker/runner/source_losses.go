@@ -29,7 +29,10 @@ const maxGaps = 20
 
 // accept returns the rows that go with offsets that a user sets.
 func (h *sourceHistory) accept(table *placement.Table) []origin.Row {
-	for _, o := range h.outputs {
+	for key, o := range h.outputs {
+		if o.TopicID != "" {
+			o.acceptTopic(table, key.topic)
+		}
 		for p, end := range o.Ends {
 			end.Accepted = true
 			o.Ends[p], o.changed = end, true

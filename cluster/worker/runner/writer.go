@@ -26,12 +26,14 @@ type writer struct {
 	memory    *budget.Account
 	exact     bool // exactly once: it writes spans
 	replays   bool // at least once: it keeps outputs
+	mirrors   bool // its outputs have topic IDs
 
 	sourceHistory
 	checked *placement.Table // that the outputs were last compared with
 	probed  time.Time        // when checkAvailable last asked for leaders
 
 	gapWarnings atomic.Pointer[[]string]
+	topicIDs    atomic.Pointer[map[string]string]
 }
 
 // run returns after the last batchSet and the last row.
@@ -109,6 +111,7 @@ func (w *writer) write(ctx context.Context, l *batchSet) error {
 			}
 		}
 	}
+	w.noteTopicIDs(l)
 	w.ledger.Move(&l.moves)
 	w.handoff.report(places, nil)
 	w.publishCheckpoint(l)
@@ -135,7 +138,7 @@ func (w *writer) begin(ctx context.Context, topics []*placement.Topic) error {
 func (w *writer) rest(ctx context.Context) error {
 	w.expireChecks()
 	w.publishGaps()
-	if rows := w.expireOutputs(w.Port.Table(), w.Task.Now()); len(rows) > 0 {
+	if rows := w.expireOutputs(w.Port.Table(), w.Task.Now(), w.Transform != nil); len(rows) > 0 {
 		if err := w.sendRows(ctx, w.positions, rows); err != nil {
 			return err
 		}

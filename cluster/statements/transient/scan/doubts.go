@@ -74,13 +74,7 @@ func (s *summary) truncatesLosses(extents []extent) bool {
 		return false
 	}
 	for p, e := range extents {
-		var needed record.Offset
-		if p == int(last.partition) {
-			needed = last.offset
-		} else if p < len(last.ends) {
-			needed = last.ends[p]
-		}
-		if e.start > needed {
+		if e.start > capturestate.CoveredEnd(p, int(last.partition), last.offset, last.ends) {
 			return false
 		}
 	}

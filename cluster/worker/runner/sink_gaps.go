@@ -1,0 +1,174 @@
+package runner
+
+// A sink's copy of a captured table is wrong if retention or a trim has deleted records before the sink read them. So each partition
+// commits, with its offset, the end of the records that the sink has missed. A gap is a warning until one of these ends it:
+//
+//   - the topic turns out to have other records than a table's changes;
+//   - partition 0 has a truncation that covers the gap. Every task looks there, since another task may be the one that delivers it;
+//   - the user sets the partition's offset; see lineageNote.
+//
+// If a new sink finds partition 1 starting at 40, a truncation with the ends "70,55" covers that. One with "30,25" does not.
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/change"
+	"github.com/millstream-io/millstream/topology/connect/origin"
+)
+
+const (
+	// A check of the gaps holds up the sink for at most gapCheckTime, and the next one goes on where it has stopped. The pause between
+	// them is gapCheckPause times as long as the last one took, and at least gapCheckInterval.
+	gapCheckTime     = 2 * time.Second
+	gapCheckPause    = 10
+	gapCheckInterval = time.Second
+	// sampledOffsets is how many of a partition's last offsets show whether it has change events.
+	sampledOffsets = 10
+)
+
+// gappedTopic is what a sink has learned of a topic in which it has missed records.
+type gappedTopic struct {
+	captured bool
+	command  string          // takes a snapshot with a truncation; "" if its connector is unknown
+	searched record.Offset   // in partition 0
+	covered  []record.Offset // by partition: the truncations before searched cover all earlier records
+}
+
+// miss notes that the records before start are gone. The start of a compacted NATS stream only follows its oldest message.
+func (p *part) miss(start record.Offset) {
+	if c := &p.topic.Config; !c.Compact || c.Stream == nil {
+		p.missed = start
+	}
+}
+
+// checkGaps ends the gaps that do no harm. An error leaves a gap for the next check.
+func (k *sink) checkGaps() {
+	began := time.Now()
+	if began.Before(k.gapsDue) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(k.attemptCtx, gapCheckTime)
+	defer cancel()
+	byTopic := map[*placement.Topic][]*part{}
+	for _, p := range k.parts {
+		if p.missed > 0 {
+			byTopic[p.topic] = append(byTopic[p.topic], p)
+		}
+	}
+	for t, parts := range byTopic {
+		if k.gaps[t.Name] == nil {
+			k.gaps[t.Name] = &gappedTopic{}
+		}
+		if err := k.checkGap(ctx, k.gaps[t.Name], t, parts); err != nil {
+			k.log.Debug("missed records of a sink are not checked", "topic", t.Name, "err", err)
+		}
+	}
+	k.gapsDue = time.Now().Add(max(gapCheckInterval, gapCheckPause*time.Since(began)))
+}
+
+func (k *sink) checkGap(ctx context.Context, g *gappedTopic, t *placement.Topic, parts []*part) error {
+	if k.Captured != nil {
+		command, captured := k.Captured(ctx, t)
+		g.command, g.captured = cmp.Or(command, g.command), g.captured || captured
+	}
+	if !g.captured {
+		changes, others, err := k.sample(ctx, parts)
+		if g.captured = changes; !changes {
+			for _, p := range parts {
+				if others && err == nil {
+					p.missed = 0
+				}
+			}
+			return err
+		}
+	}
+	err := k.searchTruncations(ctx, g, t)
+	for _, p := range parts {
+		if p.number < len(g.covered) && p.missed <= g.covered[p.number] {
+			p.missed = 0
+		}
+	}
+	return err
+}
+
+// sample reports what the last records of some partitions are, for a topic that another cluster's or an external connector may write.
+func (k *sink) sample(ctx context.Context, parts []*part) (changes, others bool, err error) {
+	see := func(f *fetched, damage error) error {
+		if damage != nil || f.Value == nil { // both kinds have tombstones
+			return nil
+		}
+		_, captured := origin.Captured(f.Headers)
+		isChange := lastRefuser(f.Headers) == "" && (captured || k.operationOf(f) != "")
+		changes, others = changes || isChange, others || !isChange
+		return nil
+	}
+	for _, p := range parts {
+		if _, err = k.visit(ctx, p.topic, p.number, max(p.missed, p.end-sampledOffsets), p.end, see); err != nil || changes {
+			break
+		}
+	}
+	return changes, others, cmp.Or(err, ctx.Err())
+}
+
+// searchTruncations reads what partition 0 has got since the last call.
+func (k *sink) searchTruncations(ctx context.Context, g *gappedTopic, t *placement.Topic) error {
+	first, err := k.look(ctx, t, 0)
+	if err != nil {
+		return err
+	}
+	_, err = k.visit(ctx, t, 0, g.searched, first.End, func(f *fetched, damage error) error {
+		if damage != nil {
+			return nil
+		}
+		if g.searched = f.Offset + 1; len(f.Key) == 0 && k.operationOf(f) == change.OpTruncate {
+			ends := capturestate.Ends(f.Headers)
+			g.covered = append(g.covered, make([]record.Offset, len(t.Partitions)-len(g.covered))...)
+			for p := range g.covered {
+				g.covered[p] = max(g.covered[p], capturestate.CoveredEnd(p, 0, f.Offset, ends))
+			}
+		}
+		return ctx.Err()
+	})
+	return err
+}
+
+// operationOf returns "" for a record that is no envelope.
+func (k *sink) operationOf(f *fetched) string {
+	var r connect.Record
+	if k.decode(f, &r).err != nil {
+		return ""
+	}
+	c, _ := change.Of(r.Value)
+	return c.Op
+}
+
+func (k *sink) gapWarnings() (all []string) {
+	warned := map[string]bool{}
+	for _, p := range k.parts {
+		topic := p.topic.Name
+		if g := k.gaps[topic]; p.missed > 0 && g != nil && g.captured && !warned[topic] {
+			warned[topic] = true
+			all = append(all, fmt.Sprintf("retention or a trim has deleted records of topic %s before the sink read them, so the target may "+
+				"lack rows or keep deleted ones: set retention.ms=-1 there, and %s; the truncation ends this warning. If the topic or the "+
+				"target takes no truncations, empty the target before that snapshot, and then set the sink's offsets of the topic unchanged, "+
+				"which accepts the target as it is", topic, g.remedy()))
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+func (g *gappedTopic) remedy() string {
+	if g.command == "" {
+		return "have its source write a truncation and a snapshot of the table"
+	}
+	return "run `" + g.command + "`"
+}
