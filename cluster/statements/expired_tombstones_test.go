@@ -126,3 +126,40 @@ func TestTombstoneExpiresWhileFilling(t *testing.T) {
 		table.warns("removed tombstones", "SELECT k, n FROM v")
 	})
 }
+
+// Goal: one key of another partitioner is found among thousands, and a topic without it gives no warning. Method: the key is in the middle
+// of its partition, and its tombstone has expired in the right one.
+func TestOneScatteredKeyWarns(t *testing.T) {
+	for _, shift := range []record.Partition{0, 1} {
+		t.Run(fmt.Sprint(shift), func(t *testing.T) {
+			withMember(t, cluster.Config{}, func(w world) {
+				table := newWrittenTable(w, 2)
+				fill := func(prefix string) {
+					var all []client.Record
+					for i := range 2500 {
+						key := fmt.Sprint(prefix, i)
+						all, table.rows[key] = append(all, client.Record{Topic: "t", Key: []byte(key), Value: []byte(`{"n":1}`)}), 1
+					}
+					for _, r := range all {
+						w.produce(r)
+					}
+				}
+				home := record.PartitionFor([]byte("a"), 2)
+				fill("x")
+				table.writeAt("a", (home+shift)%2)
+				table.retainTombstones("1000")
+				w.produce(client.Record{Topic: "t", Key: []byte("a")}.At(home))
+				delete(table.rows, "a")
+				fill("y")
+				table.compactTo(len(table.rows) + int(shift))
+				table.retainTombstones("86400000")
+				w.do("CREATE MATERIALIZED VIEW v AS SELECT k, n FROM t")
+				if shift == 0 {
+					table.isRight("SELECT k, n FROM v")
+				} else if !table.warns("a deleted row returns", "SELECT k, n FROM v") {
+					t.Error("the row has not returned")
+				}
+			})
+		})
+	}
+}

@@ -31,6 +31,7 @@ type hosted struct {
 	report          atomic.Pointer[recentReport]
 	reports         atomic.Uint64             // counts the requests for one
 	failingSince    atomic.Pointer[time.Time] // see keepsFailing
+	keysCheckedAt   atomic.Pointer[time.Time] // see keysUnchecked
 	deadLetters     atomic.Bool               // see checkDeadLetters
 }
 

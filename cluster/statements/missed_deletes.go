@@ -8,7 +8,8 @@ package statements
 //   - Compaction had already removed their rows when the query was created. The query stores how far each partition was compacted then.
 //     That does not count once the topic has grown, since the rows may be in another partition.
 //
-// Neither depends on delete.retention.ms, which may have been lower at any time in between.
+// Neither depends on delete.retention.ms, which may have been lower at any time in between. Both need each key to have one partition, so
+// a run that meets such a gap first reads all keys once, to see that a common partitioner explains them.
 
 import (
 	"context"
@@ -19,6 +20,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/sql"
 )
 
 // noteCreation sets Cleaned of a new query, and Failed if deleted rows may have returned in a table. A partition that does not respond
@@ -60,6 +62,7 @@ func (e *Engine) watchDeletes(ctx context.Context, h *hosted) context.Context {
 		}
 	}
 	var expiredBefore sync.Map // by host.Partition
+	checkScatter := e.scatterCheck(h)
 	w.Check = func(g host.Gap, done func(error)) {
 		q, p := e.read.Load().queries[h.App], e.placementOf(g.Topic)
 		if g.From == 0 && len(p.GrownFrom) == 0 { // otherwise the rows may be in another partition
@@ -67,13 +70,23 @@ func (e *Engine) watchDeletes(ctx context.Context, h *hosted) context.Context {
 		}
 		stored, _ := expiredBefore.Load(g.Partition)
 		harmless, _ := stored.(record.Offset)
+		mayLackDeletes := g.Tombstones > harmless && 0 <= g.At && g.At < g.Tombstones
 		switch {
-		case q == nil || g.Tombstones <= harmless || g.At < 0 || g.At >= g.Tombstones:
+		case q == nil || !mayLackDeletes && g.From > 0:
 			done(nil)
 		case e.life.Err() != nil:
 			done(errClosed)
 		default:
-			e.runs.Go(func() { done(e.checkGap(q, g)) })
+			e.runs.Go(func() {
+				var err error
+				if mayLackDeletes {
+					err = e.checkGap(q, g)
+				}
+				if err == nil && len(p.GrownFrom) == 0 {
+					err = checkScatter(g.Topic)
+				}
+				done(err)
+			})
 		}
 	}
 	w.Trimmed = func(p host.Partition, done func(error)) {
@@ -84,6 +97,27 @@ func (e *Engine) watchDeletes(ctx context.Context, h *hosted) context.Context {
 		e.runs.Go(func() { done(e.checkTrim(h.App, p)) })
 	}
 	return host.WithGapWatch(ctx, w)
+}
+
+// scatterCheck returns a function that stores a warning if no common partitioner explains the keys of a topic. It reads each topic once,
+// also for concurrent calls. Its errors are retryable.
+func (e *Engine) scatterCheck(h *hosted) func(topic string) error {
+	var checks sync.Map // by topic
+	return func(topic string) error {
+		table := h.plan.Sources[slices.IndexFunc(h.plan.Sources, func(in sql.Source) bool { return in.Table && in.Topic == topic })]
+		check, _ := checks.LoadOrStore(topic, sync.OnceValue(func() error {
+			warning, err := e.indexes.ScatterWarning(e.life, table)
+			if warning != "" && !e.acceptsPartitioner(h.App, topic) {
+				err = e.storeFailure(h.App, clip(warning))
+			}
+			if err != nil {
+				checks.Delete(topic)
+				return fault.New(fault.LeaderNotAvailable, "look for keys in several partitions: %v", err)
+			}
+			return nil
+		}))
+		return check.(func() error)()
+	}
 }
 
 // checkGap is for a gap in which tombstones may have been removed.

@@ -130,19 +130,38 @@ func (e *Engine) dismissFailure(q *query) {
 	q.warnOfPartitioners()
 }
 
-// keyWatchRest is how many times as long as its replays the watch of keys pauses, while a table has no index.
-const keyWatchRest = 10
+const (
+	// keyWatchRest is how many times as long as its replays the watch of keys pauses, while a table has no index.
+	keyWatchRest = 10
+	// keyWatchLag is how far the watch may be behind before readers are warned.
+	keyWatchLag = 30 * time.Second
+)
+
+// keysUnchecked reports whether the watch of a query's keys is behind: it fails, rests, or is building an index. h may be nil.
+func (e *Engine) keysUnchecked(q *query, h *hosted) bool {
+	if h == nil {
+		return false
+	}
+	at := h.keysCheckedAt.Load()
+	return at != nil && time.Since(*at) > keyWatchLag && len(e.watchedTables(q)) > 0
+}
 
 // watchKeys runs until Stop. A query that takes records as they arrive cannot notice a key in two partitions, so the engine keeps the
 // table's index current beside it.
 func (e *Engine) watchKeys() {
 	var restsUntil time.Time
 	e.watch(func() (again bool, failed error) {
+		queries := e.read.Load().live(anyQuery)
+		for _, q := range queries {
+			if h := e.hosting(q); h != nil {
+				h.keysCheckedAt.CompareAndSwap(nil, new(time.Now())) // the first check has keyWatchLag too
+			}
+		}
 		if time.Now().Before(restsUntil) {
 			return true, nil
 		}
 		var replays time.Duration
-		for _, q := range e.read.Load().live(anyQuery) {
+		for _, q := range queries {
 			began := time.Now()
 			replayed, err := e.checkKeys(e.life, q)
 			if replayed {
@@ -176,10 +195,14 @@ func (e *Engine) watchedTables(q *query) (tables []sql.Source) {
 // checkKeys sets Failed if a key of a watched table is in two partitions, unless the query has another warning. It covers all writes that
 // were acknowledged before it, and reports whether it had to replay a topic. It blocks.
 func (e *Engine) checkKeys(ctx context.Context, q *query) (replayed bool, _ error) {
-	if q.Failed != "" || e.unorderedTopic(q) != "" {
+	h, began, tables := e.hosting(q), time.Now(), e.watchedTables(q)
+	if q.Failed != "" || e.unorderedTopic(q) != "" || len(tables) == 0 {
+		if h != nil {
+			h.keysCheckedAt.Store(nil)
+		}
 		return false, nil
 	}
-	for _, in := range e.watchedTables(q) {
+	for _, in := range tables {
 		t, err := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: in.Topic})
 		if err != nil {
 			return replayed, err
@@ -198,6 +221,9 @@ func (e *Engine) checkKeys(ctx context.Context, q *query) (replayed bool, _ erro
 		case moved:
 			return replayed, e.storeFailure(q.App, clip(sqlsource.MovedKeyWarning(in.Topic)))
 		}
+	}
+	if h != nil {
+		h.keysCheckedAt.Store(&began)
 	}
 	return replayed, nil
 }

@@ -3,6 +3,7 @@ package statements
 import (
 	"context"
 	"errors"
+	"time"
 )
 
 // AsDuringUpgrade runs statements on an engine that plans as release 0.3.0 does, and runs no queries itself.
@@ -16,4 +17,11 @@ func AsDuringUpgrade(ctx context.Context, e *Engine, text string) error {
 	earlier.compiled.Store(e.compiled.Load())
 	_, err := earlier.Execute(ctx, Request{Text: text})
 	return err
+}
+
+// DelayKeyWatch makes the last check for moved keys an hour old.
+func DelayKeyWatch(e *Engine) {
+	for _, h := range e.compiled.Load().hosted {
+		h.keysCheckedAt.Store(new(time.Now().Add(-time.Hour)))
+	}
 }

@@ -197,6 +197,13 @@ func TestResumeAcceptsPartitioner(t *testing.T) {
 			table.isRight(query)
 			w.ok(w.start())
 		}
+		table.isRight(query)
+		w.becomes(func() any { // the watch may catch up before the read
+			statements.DelayKeyWatch(w.m.SQL())
+			_, warnings := table.read(query)
+			return strings.Contains(warnings, "is behind; FLUSH waits")
+		}, "true")
+		table.isRight(query)
 		table.write(func(key []byte, n int) record.Partition { return (custom(key, n) + 1) % 3 }, 3)
 		table.warns("may have moved", query)
 	})

@@ -25,7 +25,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/source"
 )
 
-// scatterSample is how many records at each end of a partition findMisfits reads of an ordinary compacted topic.
+// scatterSample is how many records at each end of a partition sampleMisfits reads.
 const scatterSample = 1000
 
 // expiryRange is the records of a partition from an offset on.
@@ -44,18 +44,37 @@ type expiry struct {
 }
 
 // ExpiryWarning returns a warning if deleted rows may have returned in a table, or "". It does not look whether the rows were written
-// again. ends are by partition. It blocks.
+// again, and may only sample the keys; see ScatterWarning. ends are by partition. It blocks.
 func (x *Indexes) ExpiryWarning(ctx context.Context, table source.Source, ends []broker.OffsetAnswer) string {
 	t, _ := x.Port.Topic(x.Who, broker.TopicRef{Name: table.Topic}) // a missing topic has no rows
 	s := &Scanner{
 		Port: x.Port, Who: x.Who, Topics: map[string]broker.Topic{table.Topic: t}, Owner: noOwner{}, Indexes: x,
 		Memory: querymemory.FromContext(ctx), extents: map[string][]extent{table.Topic: make([]extent, len(ends))}, // for a cursor to update
 	}
-	lost := s.unreadLosses(ctx, table, ends)
+	p := s.placement(table.Topic)
+	lost := s.losses(ctx, table, p, ends, func() source.Misfits { return s.sampleMisfits(ctx, table.Topic) })
 	if len(lost) == 0 {
 		return ""
 	}
-	return expiryWarning(table.Topic, s.placement(table.Topic), lost)
+	return expiryWarning(table.Topic, p, lost)
+}
+
+// ScatterWarning is for a table that has not grown, and has lost tombstones. It reads all keys, and returns a warning unless a common
+// partitioner explains them. It blocks.
+func (x *Indexes) ScatterWarning(ctx context.Context, table source.Source) (string, error) {
+	t, err := x.Port.Topic(x.Who, broker.TopicRef{Name: table.Topic})
+	if err != nil || table.Hashed || len(t.Partitions) < 2 {
+		return "", err
+	}
+	s := &Scanner{Port: x.Port, Who: x.Who, Topics: map[string]broker.Topic{t.Name: t}, Indexes: x}
+	if m, err := s.allMisfits(ctx, t.Name); err != nil || !m.All() {
+		return "", err
+	}
+	var lost []source.Version
+	for number, end := range StableEnds(ctx, x.Port, x.Who, t.Name, 0, len(t.Partitions)) {
+		lost = append(lost, source.Version{Partition: int32(number), Offset: int64(end.Offset) - 1})
+	}
+	return expiryWarning(t.Name, s.placement(t.Name), lost), nil
 }
 
 // ReturnedRows returns the warning of expired tombstones that a scan of a table's current rows would give, or "". It is for readers of
@@ -66,7 +85,15 @@ func (s *Scanner) ReturnedRows(ctx context.Context, table source.Source) (string
 	}
 	s = s.inspector()
 	defer s.Close()
-	if err := s.Locate(ctx, table.Topic); err != nil || len(s.unreadLosses(ctx, table, s.located[table.Topic].ends)) == 0 {
+	err := s.Locate(ctx, table.Topic)
+	if err != nil {
+		return "", err
+	}
+	lost := s.losses(ctx, table, s.placement(table.Topic), s.located[table.Topic].ends, func() (m source.Misfits) {
+		m, err = s.allMisfits(ctx, table.Topic)
+		return m
+	})
+	if err != nil || len(lost) == 0 {
 		return "", err
 	}
 	t, err := s.inspect(ctx, table)
@@ -87,22 +114,17 @@ func expiryWarning(topic string, p source.Placement, lost []source.Version) stri
 	return source.ExpiredWarning(topic)
 }
 
-// unreadLosses is losses for a reader that has not seen the keys.
-func (s *Scanner) unreadLosses(ctx context.Context, table source.Source, ends []broker.OffsetAnswer) []source.Version {
-	p := s.placement(table.Topic)
-	return s.losses(ctx, table, p, ends, func() source.Misfits { return s.findMisfits(ctx, table.Topic, p) })
-}
-
-// findMisfits reads a whole topic only if that has stopped dropping tombstones, which is rare, and its reader is about to do the same.
-// Otherwise a sample will do, since queries warn by themselves of old records that no partitioner explains.
-func (s *Scanner) findMisfits(ctx context.Context, topic string, p source.Placement) source.Misfits {
+func (s *Scanner) sampleMisfits(ctx context.Context, topic string) source.Misfits {
 	tail := Tail{Port: s.Port, Who: s.Who, Memory: s.Memory, Offsets: scatterSample, Timeout: stableEndsWait}
 	newest, _ := tail.Misfits(ctx, s.Topics[topic]) // the reader itself meets an error of the topic
-	if tail.Oldest = true; !p.DropsTombstones() {
-		tail.Offsets = math.MaxInt64
-	}
+	tail.Oldest = true
 	oldest, _ := tail.Misfits(ctx, s.Topics[topic]) // likewise
 	return newest | oldest
+}
+
+func (s *Scanner) allMisfits(ctx context.Context, topic string) (source.Misfits, error) {
+	whole := Tail{Port: s.Port, Who: s.Who, Memory: s.Memory, Offsets: math.MaxInt64, Oldest: true, Timeout: stableEndsWait}
+	return whole.Misfits(ctx, s.Topics[topic])
 }
 
 // losses returns, for each partition that has one, the last record that may have been a tombstone of a row in another partition. It calls
