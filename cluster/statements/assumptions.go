@@ -77,7 +77,7 @@ func (s *source) unitWarnings(isRead func(column int) bool) (warnings []string) 
 	for i, c := range s.Columns {
 		if isRead(i) && s.guessesUnit(c) {
 			warnings = append(warnings, fmt.Sprintf("column %s of %s%sno record tells the unit of its numbers, which are read as milliseconds; "+
-				"Debezium writes microseconds for more than three decimals: declare the table WITH (TIME_UNITS = %s), or with milliseconds",
+				"Debezium writes microseconds for more than three decimals: declare the table WITH (TIME_UNITS = %s), or the right unit",
 				syntax.QuoteName(c.Name), s.called(), doubtReason, syntax.QuoteString(c.Name+" microseconds")))
 		}
 	}

@@ -15,7 +15,7 @@ func (e *Engine) snapshotCommand(topics ...string) string {
 	var all []string
 	states := e.captureStates(e.life, topics...)
 	for _, topic := range topics {
-		all = append(all, capturestate.RefillCommands(topic, e.placementOf(topic).Compacted, states[topic])...)
+		all = append(all, capturestate.RefillCommands(topic, e.placementOf(topic).Compacted, true, states[topic])...)
 	}
 	if len(all) == 0 {
 		return ""

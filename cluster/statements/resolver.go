@@ -197,8 +197,11 @@ func (r *resolver) find(n syntax.Name, op access.Operation) (sql.Source, error) 
 	r.warnOfShadows(declared)
 	s.Partitions = r.partitions(s.Topic)
 	if s.Partitions == 0 {
-		return s, fault.New(fault.UnknownTopicOrPartition, "the topic %s of %s was deleted", s.Topic, called(s)).
-			WithHint("make the topic again, or DROP the %s", kindOf(s.Table))
+		hint := "make the topic again, or DROP the " + kindOf(s.Table)
+		if isCaptured(s) {
+			hint += "; postgres-cdc and mysql-cdc make it within a minute"
+		}
+		return s, fault.New(fault.UnknownTopicOrPartition, "the topic %s of %s was deleted", s.Topic, called(s)).WithHint("%s", hint)
 	}
 	if op == access.Read && s.Table && s.Partitions > 1 {
 		r.warnOfMovedKeys(s, declared.Partitions)

@@ -88,7 +88,7 @@ func (w *Worker) run(ctx context.Context, l connector.Attempt, p *aclCheck, slot
 	life.Allow, life.Progress, life.Committed = p.allow, &slot.progress, attempt.End
 	life.MayWrite, life.Routed = p.mayWrite, w.routeRecorder(d)
 	life.Left, life.Copied = w.leftTopics, w.copyRecorder(d, slot)
-	life.Comparisons, life.Captured = w.comparisons(d, p), w.refillCommand
+	life.Comparisons, life.Refill = w.comparisons(d, p), w.refillOf(d)
 	life.Task.Logger.Debug("task begins", "epoch", l.Epoch)
 	return runner.Run(ctx, life)
 }

@@ -149,22 +149,6 @@ func (w *Worker) mayBeCaptured(topic string) bool {
 	return false
 }
 
-// refillCommand implements runner.Attempt.Captured.
-func (w *Worker) refillCommand(ctx context.Context, t *placement.Topic) (command string, captured bool) {
-	if !w.mayBeCaptured(t.Name) {
-		return "", false
-	}
-	l := w.captureListing(ctx, []string{t.Name}, w.capturesChanges)
-	tables := slices.DeleteFunc(slices.Clone(l.tables), func(table capturestate.Table) bool { return table.Topic != t.Name })
-	for _, table := range l.others[t.Name] {
-		if d := w.catalog().byName[table.Connector]; d != nil && d.Plugin == "mongodb-source" {
-			table.Schema, table.Name, _ = strings.Cut(runner.CollectionOf(d.Config, t.Name), ".")
-			tables = append(tables, table)
-		}
-	}
-	return strings.Join(capturestate.RefillCommands(t.Name, t.Config.Compact, tables), " && "), len(tables) > 0
-}
-
 // debeziumTopic matches PREFIX.SCHEMA.TABLE, but not logs.2026.12.
 var debeziumTopic = regexp.MustCompile(`.(\.[A-Za-z_][^.]*){2}$`)
 

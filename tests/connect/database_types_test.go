@@ -392,6 +392,9 @@ func TestDatabaseTypesOfYears(t *testing.T) {
 	}
 	check()
 	c.agrees("SELECT id FROM t WHERE y = $1", "SELECT id FROM t WHERE y = 2020", []byte("2020"))
+	if c.query("SELECT concat_ws('-', y, id) FROM t"); !strings.Contains(strings.Join(c.meanings, " "), "0000") {
+		t.Errorf("the year 0 as text: %q", c.meanings)
+	}
 	c.query("SET dialect = 'ksql'")
 	c.checkAll("SELECT id FROM t WHERE 2026 - y < 10 OR y = 1999\n!SELECT id FROM t WHERE y IN (20, 99)")
 	c.query("SET dialect = 'postgres'")

@@ -140,3 +140,89 @@ func TestCapturedSinkMissesDocuments(t *testing.T) {
 		return len(said) == 3 && strings.Count(strings.Join(said, " "), "topic external") == 3
 	}, "only the warnings about the external topic")
 }
+
+// Goal: a truncation does not end the warning of a sink that ignores it, and that warning's remedy works. Method: trim deletes past it.
+func TestCapturedSinkIgnoresTruncation(t *testing.T) {
+	p := newViewsPipeline(t, postgres, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 30)", "")
+	topic, name := p.source["topic.prefix"]+".public.t", p.sink["name"]
+	p.create(t, p.sink.with("truncate.enabled=false"))
+	p.pipeline.awaitEqual("t")
+	p.stopConnector(name)
+	p.from.Exec(t, "DELETE FROM t WHERE id < 20")
+	p.run("FLUSH")
+	p.trim(topic)
+	p.from.Exec(t, "INSERT INTO t VALUES (31)")
+	p.connect("snapshot", p.source["name"], "public.t", "--truncate")
+	p.run("FLUSH")
+	p.connect("resume", name)
+	await(t, func() bool { return len(p.to.Rows(t, "SELECT id FROM t")) == 31 }, "the snapshot in the target")
+	warning := p.awaitSaying(name, "empty the target, and run")
+	p.to.Exec(t, "DELETE FROM t")
+	p.typeRemedy(warning)
+	p.pipeline.awaitEqual("t")
+	p.awaitSaying(name, missedRecords)
+	p.setOffsetsUnchanged(name)
+	p.awaitQuietSink(name)
+}
+
+// Goal: the events of an outbox may expire before a new sink. Method: a captured table beside it, whose warning shows that the sink has
+// checked both.
+func TestCapturedSinkMissesOutboxEvents(t *testing.T) {
+	p := newViewsPipeline(t, postgres, `CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1);
+		CREATE TABLE outbox (id serial PRIMARY KEY, aggregatetype text, aggregateid text, payload text)`,
+		"transforms=o transforms.o.type=EventRouter transforms.o.predicate=p predicates=p predicates.p.type=TopicNameMatches "+
+			"predicates.p.pattern=.*outbox")
+	const events, insert = "outbox.event.order", "INSERT INTO outbox VALUES (DEFAULT, 'order', '1', 'paid')"
+	topic := p.source["topic.prefix"] + ".public.t"
+	p.run("FLUSH")
+	p.from.Exec(t, insert)
+	await(t, func() bool { return p.count(events) == 1 }, "the event")
+	p.trim(events)
+	p.trim(topic)
+	p.from.Exec(t, insert)
+	p.run("FLUSH")
+	p.create(t, settings{"name": "out", "connector.class": "file-sink", "topics": events + "," + topic}.with("file=${topic}.jsonl"))
+	p.awaitSaying("out", "records of topic "+topic)
+	if said := strings.Join(p.trouble(settings{"name": "out"}), " "); strings.Contains(said, events) {
+		t.Error(said)
+	}
+}
+
+// Goal: a new sink of a polled table's trimmed topic warns. Method: follow the remedy.
+func TestCapturedSinkMissesPolledRows(t *testing.T) {
+	p, _ := newMirrorReader(t)
+	p.from.Exec(t, threeRows)
+	p.create(t, settings{"name": "mirror", "connector.class": "sql-source", "connection.url": p.from.URL()}.with(
+		"topic.prefix=db. table.whitelist=t mode=incrementing"))
+	await(t, func() bool { return p.count("db.t") == 3 }, "the rows")
+	p.trim("db.t")
+	p.create(t, settings{"name": "out", "connector.class": "file-sink", "topics": "db.t", "file": "t.jsonl"})
+	p.awaitSaying("out", "reset the offsets of the topic's source")
+	p.stopConnector("mirror")
+	p.connect("offsets", "mirror", "--reset", "--yes")
+	p.connect("resume", "mirror")
+	await(t, func() bool { return p.count("db.t") == 6 }, "the rows")
+	p.setOffsetsUnchanged("out")
+	p.awaitQuietSink("out")
+}
+
+// Goal: the truncation of a collection has an order among partitions, so its readers get no warning. Method: a table and a view, with a
+// snapshot that covers a trim.
+func TestCapturedCollectionIsTruncated(t *testing.T) {
+	db := mongoserver.New(t)
+	p, r := newMirrorReader(t)
+	_, err := db.Collection("t").InsertMany(t.Context(), make([]struct{ N int }, 30))
+	succeed(t, err)
+	topic := db.Name() + ".t"
+	p.create(t, settings{"name": "mirror", "connector.class": "mongodb-source", "connection.uri": db.URI, "database": db.Name()}.with(
+		"topic.creation.default.partitions=3"))
+	await(t, func() bool { return p.count(topic) == 30 }, "the copy")
+	p.run("CREATE TABLE t WITH (FORMAT = 'DEBEZIUM', KAFKA_TOPIC = '" + topic + "')")
+	p.run("CREATE MATERIALIZED VIEW v AS SELECT count(*) FROM t")
+	r.getsFlushed("SELECT * FROM v", "[30]")
+	p.trim(topic)
+	p.connect("snapshot", "mirror", topic, "--truncate")
+	await(t, func() bool { return p.count(topic) >= 61 }, "the snapshot")
+	r.getsFlushed("SELECT * FROM v", "[30]")
+	r.gets("SELECT count(*) FROM t", "[30]")
+}

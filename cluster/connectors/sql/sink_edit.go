@@ -232,9 +232,13 @@ func (s *sink) decideTruncation(e *edit, t *table) error {
 		return unfit("it is read again from its source, and emptying it would cascade to other tables: drop the foreign keys that refer " +
 			"to it until it has caught up")
 	}
-	if topic := s.topic(e); topic.Partitions > 1 && (s.task.Count > 1 || e.sequence.At == connect.Mark{}) {
-		e.differs("order", "table %q was emptied in no order with the other partitions of its topic, so it may differ from its "+
-			"source: set tasks.max=1, and read it again with %s --truncate", e.target.name, e.snapshotCommand())
+	const unordered = "table %q was emptied in no order with the other partitions of its topic, so it may differ from its source: "
+	switch {
+	case s.topic(e).Partitions <= 1:
+	case e.sequence.At == connect.Mark{}: // another truncation would have no order either
+		e.differs("order", unordered+"empty it, have the source take a snapshot without a truncation, and clear this warning", e.target.name)
+	case s.task.Count > 1:
+		e.differs("order", unordered+"set tasks.max=1, and read it again with %s --truncate", e.target.name, e.snapshotCommand())
 	}
 	e.verb = truncate
 	return nil

@@ -68,9 +68,13 @@ func CoveredEnd(p, in int, offset record.Offset, ends []record.Offset) record.Of
 	return 0
 }
 
-// RefillCommands returns the shell commands that replace the rows of a topic with those of its tables.
-func RefillCommands(topic string, compacted bool, tables []Table) (all []string) {
-	flag := " --truncate"
+// RefillCommands returns the shell commands that replace the rows of a topic with those of its tables. Without truncate, they only
+// write all rows again.
+func RefillCommands(topic string, compacted, truncate bool, tables []Table) (all []string) {
+	flag := ""
+	if truncate {
+		flag = " --truncate"
+	}
 	for _, t := range tables {
 		if t.Name == "" || t.Dropped {
 			continue

@@ -60,9 +60,8 @@ type Attempt struct {
 	// Copied gets the topics that are compacted or have change events, before a sink sends their first records, and again until it
 	// returns true. It may block, or be nil.
 	Copied func(context.Context, []*placement.Topic) bool
-	// Captured reports whether a connector of this cluster captures a table into a topic, and the command that replaces the topic's
-	// rows, if it is known. It may block, or be nil.
-	Captured func(context.Context, *placement.Topic) (command string, captured bool)
+	// Refill describes a topic in which a sink has missed records. It may block, or be nil.
+	Refill func(context.Context, *placement.Topic) Refill
 
 	// Comparisons may be nil.
 	Comparisons *Comparisons

@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
 	"github.com/millstream-io/millstream/topology/connect/origin"
 )
@@ -167,8 +168,8 @@ func (e *encoder) place(ctx context.Context, from string, r *connect.Record, at 
 			e.headers = append(e.headers, h)
 		}
 	}
-	// A capturestate.Mirror pins no other records.
-	if truncatesForSnapshot := r.Pinned && (e.mirrors || e.capture != nil && at.Where == ""); truncatesForSnapshot && len(t.Partitions) > 1 {
+	truncatesForSnapshot := r.Pinned && (e.mirrors || e.capture != nil && at.Where == "") && isTruncation(r) // transforms pin records too
+	if truncatesForSnapshot && len(t.Partitions) > 1 {
 		ends, err := e.topicEnds(ctx, t)
 		if err != nil {
 			return recordError{}, err
@@ -324,4 +325,9 @@ func (e *encoder) flush(ctx context.Context) error {
 
 func onlyMoves(r *connect.Record) bool {
 	return r.Topic == "" && r.Position.Where != "" && r.Bad == nil
+}
+
+func isTruncation(r *connect.Record) bool {
+	c, _ := change.Of(r.Value)
+	return c.Op == change.OpTruncate
 }

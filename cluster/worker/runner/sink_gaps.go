@@ -4,7 +4,8 @@ package runner
 // commits, with its offset, the end of the records that the sink has missed. A gap is a warning until one of these ends it:
 //
 //   - the topic turns out to have other records than a table's changes;
-//   - partition 0 has a truncation that covers the gap. Every task looks there, since another task may be the one that delivers it;
+//   - partition 0 has a truncation that covers the gap, and the sink applies truncations. Every task looks there, since another task may
+//     be the one that delivers it;
 //   - the user sets the partition's offset; see lineageNote.
 //
 // If a new sink finds partition 1 starting at 40, a truncation with the ends "70,55" covers that. One with "30,25" does not.
@@ -34,10 +35,18 @@ const (
 	sampledOffsets = 10
 )
 
-// gappedTopic is what a sink has learned of a topic in which it has missed records.
+// Refill is what the cluster's connectors tell about a topic in which a sink has missed records.
+type Refill struct {
+	Captured  bool   // one of them captures a table into it
+	Polled    bool   // that is sql-source, which takes no snapshots
+	Events    bool   // that table is an outbox, so the records are events, and no rows
+	KeepsRows bool   // the sink may leave its target as it is at a truncation
+	Command   string // takes a snapshot, which begins with a truncation unless KeepsRows; "" if it is unknown
+}
+
+// gappedTopic is what a sink has learned of such a topic.
 type gappedTopic struct {
-	captured bool
-	command  string          // takes a snapshot with a truncation; "" if its connector is unknown
+	Refill
 	searched record.Offset   // in partition 0
 	covered  []record.Offset // by partition: the truncations before searched cover all earlier records
 }
@@ -75,20 +84,27 @@ func (k *sink) checkGaps() {
 }
 
 func (k *sink) checkGap(ctx context.Context, g *gappedTopic, t *placement.Topic, parts []*part) error {
-	if k.Captured != nil {
-		command, captured := k.Captured(ctx, t)
-		g.command, g.captured = cmp.Or(command, g.command), g.captured || captured
+	if k.Refill != nil {
+		was := g.Refill // a connector that does not respond tells less
+		g.Refill = k.Refill(ctx, t)
+		if was.Captured && !g.Captured {
+			g.Refill = was
+		}
 	}
-	if !g.captured {
+	if !g.Captured {
 		changes, others, err := k.sample(ctx, parts)
-		if g.captured = changes; !changes {
-			for _, p := range parts {
-				if others && err == nil {
-					p.missed = 0
-				}
-			}
+		if g.Captured = changes; !changes && (!others || err != nil) {
 			return err
 		}
+	}
+	if harmless := g.Events || !g.Captured; harmless {
+		for _, p := range parts {
+			p.missed = 0
+		}
+		return nil
+	}
+	if g.KeepsRows {
+		return nil
 	}
 	err := k.searchTruncations(ctx, g, t)
 	for _, p := range parts {
@@ -106,8 +122,9 @@ func (k *sink) sample(ctx context.Context, parts []*part) (changes, others bool,
 			return nil
 		}
 		_, captured := origin.Captured(f.Headers)
-		isChange := lastRefuser(f.Headers) == "" && (captured || k.operationOf(f) != "")
-		changes, others = changes || isChange, others || !isChange
+		operation, decoded := k.operationOf(f)
+		isChange := lastRefuser(f.Headers) == "" && (captured || operation != "")
+		changes, others = changes || isChange, others || !isChange && decoded // with a wrong converter, a change looks like anything
 		return nil
 	}
 	for _, p := range parts {
@@ -128,7 +145,10 @@ func (k *sink) searchTruncations(ctx context.Context, g *gappedTopic, t *placeme
 		if damage != nil {
 			return nil
 		}
-		if g.searched = f.Offset + 1; len(f.Key) == 0 && k.operationOf(f) == change.OpTruncate {
+		if g.searched = f.Offset + 1; len(f.Key) > 0 {
+			return ctx.Err()
+		}
+		if operation, _ := k.operationOf(f); operation == change.OpTruncate {
 			ends := capturestate.Ends(f.Headers)
 			g.covered = append(g.covered, make([]record.Offset, len(t.Partitions)-len(g.covered))...)
 			for p := range g.covered {
@@ -141,25 +161,23 @@ func (k *sink) searchTruncations(ctx context.Context, g *gappedTopic, t *placeme
 }
 
 // operationOf returns "" for a record that is no envelope.
-func (k *sink) operationOf(f *fetched) string {
+func (k *sink) operationOf(f *fetched) (_ string, decoded bool) {
 	var r connect.Record
 	if k.decode(f, &r).err != nil {
-		return ""
+		return "", false
 	}
 	c, _ := change.Of(r.Value)
-	return c.Op
+	return c.Op, true
 }
 
 func (k *sink) gapWarnings() (all []string) {
 	warned := map[string]bool{}
 	for _, p := range k.parts {
 		topic := p.topic.Name
-		if g := k.gaps[topic]; p.missed > 0 && g != nil && g.captured && !warned[topic] {
+		if g := k.gaps[topic]; p.missed > 0 && g != nil && g.Captured && !warned[topic] {
 			warned[topic] = true
 			all = append(all, fmt.Sprintf("retention or a trim has deleted records of topic %s before the sink read them, so the target may "+
-				"lack rows or keep deleted ones: set retention.ms=-1 there, and %s; the truncation ends this warning. If the topic or the "+
-				"target takes no truncations, empty the target before that snapshot, and then set the sink's offsets of the topic unchanged, "+
-				"which accepts the target as it is", topic, g.remedy()))
+				"lack rows or keep deleted ones: set retention.ms=-1 there, %s", topic, g.remedy()))
 		}
 	}
 	slices.Sort(all)
@@ -167,8 +185,18 @@ func (k *sink) gapWarnings() (all []string) {
 }
 
 func (g *gappedTopic) remedy() string {
-	if g.command == "" {
-		return "have its source write a truncation and a snapshot of the table"
+	const accept = "stop the sink, and set its offsets of the topic unchanged, which accepts the target as it is"
+	snapshot := "have its source take a snapshot of each table in the topic"
+	switch {
+	case g.Polled:
+		snapshot = "reset the offsets of the topic's source"
+	case g.Command != "":
+		snapshot = "run `" + g.Command + "`"
+	case !g.KeepsRows:
+		snapshot += ", the first one with a truncation"
 	}
-	return "run `" + g.command + "`"
+	if g.KeepsRows {
+		return "empty the target, and " + snapshot + ". Then " + accept
+	}
+	return "and " + snapshot + "; the truncation ends this warning. If the source writes none, empty the target before the snapshot, " + accept
 }

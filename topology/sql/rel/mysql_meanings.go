@@ -14,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/internal/calendar"
 	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
+	"github.com/millstream-io/millstream/topology/sql/internal/dbtype"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -27,6 +28,7 @@ var mysqlMeanings = []struct {
 	{" concat greatest least ", operation.hasNull, "is NULL if any argument is; use coalesce on the arguments"},
 	{" concat concat_ws ", func(o operation) bool { return o.has(row.Boolean, row.Time, row.Timestamp) },
 		"prints times and booleans in its own way; use to_char or CASE"},
+	{" concat concat_ws ", operation.hasYear, "prints the YEAR 0 as 0000; use lpad on its text"},
 	{" || ", nil, "means OR; write concat_ws('', a, b)"},
 	{" / ", operation.isWhole, "keeps the fraction of two integers; write div(a, b), or cast one to numeric"},
 	{" / avg stddev_pop stddev_samp var_pop var_samp ", operation.showsDigits,
@@ -162,6 +164,13 @@ func operationOf(c *Compiler, n *Node, e syntax.Expr) operation {
 }
 
 // has reports whether an operand has one of the kinds.
+func (o operation) hasYear() bool {
+	return slices.ContainsFunc(o.args, func(e syntax.Expr) bool {
+		t, _ := o.compiler.Type(e) // the binder has reported its errors
+		return t.Rules.Is(dbtype.MySQLYear)
+	})
+}
+
 func (o operation) has(kinds ...row.Kind) bool {
 	return slices.ContainsFunc(o.args, func(e syntax.Expr) bool {
 		t, _ := o.compiler.Type(e) // the binder has reported its errors

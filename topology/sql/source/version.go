@@ -55,17 +55,26 @@ func (d *Decoder) Version(partition int32, r *records.Record) Version {
 	}
 	s, _ := origin.Captured(r.Headers)
 	if v.log = s.At; v.log == [3]uint64{} {
-		v.log = d.positions.LogPosition(d.Topic, r.Value)
+		if v.log = d.positions.LogPosition(d.Topic, r.Value); len(r.Key) == 0 { // mongodb-source has ends, and no positions
+			v.ends = endsOf(r)
+		}
 		return v
 	}
 	v.history = origin.History(s.Source, r.Headers)
 	if s.Snapshot { // those of an idle database share a position; each one's truncation has rank 0
 		v.log[2] = uint64(r.TimestampMs)<<1 | min(s.At[2], 1)
-		if at := slices.IndexFunc(r.Headers, func(h records.Header) bool { return h.Key == "ms-ends" }); at >= 0 && s.At[2] == 0 {
-			v.ends = string(r.Headers[at].Value)
+		if s.At[2] == 0 {
+			v.ends = endsOf(r)
 		}
 	}
 	return v
+}
+
+func endsOf(r *records.Record) string {
+	if at := slices.IndexFunc(r.Headers, func(h records.Header) bool { return h.Key == "ms-ends" }); at >= 0 {
+		return string(r.Headers[at].Value)
+	}
+	return ""
 }
 
 // OrderDoubt returns a warning for a table with several partitions, if the record r with the version v shows that they cannot be
@@ -93,12 +102,12 @@ func (d *Decoder) TruncationDoubt(r *records.Record) string {
 
 // Before reports whether v is older than w.
 func (v Version) Before(w Version) bool {
-	switch {
+	switch oneLog := v.history != 0 && v.history == w.history; {
 	case v.Partition == w.Partition:
 		return v.Offset < w.Offset
-	case v.history != w.history && w.ends != "":
+	case !oneLog && w.ends != "":
 		return v.Offset < w.endOf(v.Partition)
-	case v.history != w.history && v.ends != "":
+	case !oneLog && v.ends != "":
 		return w.Offset >= v.endOf(w.Partition)
 	}
 	return cmp.Or(v.compare(w), cmp.Compare(v.Partition, w.Partition)) < 0

@@ -1,0 +1,68 @@
+package worker
+
+// What a sink that has missed records of a topic is told about it; see runner.Refill.
+
+import (
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
+	"github.com/millstream-io/millstream/cluster/worker/runner"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// refillOf returns runner.Attempt.Refill.
+func (w *Worker) refillOf(sink *defined) func(context.Context, *placement.Topic) runner.Refill {
+	return func(ctx context.Context, t *placement.Topic) runner.Refill {
+		refill := runner.Refill{KeepsRows: sink.mayKeepTruncatedRows()}
+		l := w.captureListing(ctx, []string{t.Name}, func(d *defined) bool { return w.capturesChanges(d) || capturestate.Flushes(d.Plugin) })
+		tables := slices.DeleteFunc(slices.Clone(l.tables), func(table capturestate.Table) bool { return table.Topic != t.Name })
+		allNamed, polled := true, false
+		for _, table := range l.others[t.Name] {
+			switch d := w.catalog().byName[table.Connector]; {
+			case d == nil:
+			case d.Plugin == "sql-source": // it writes no truncations, and in bulk mode all rows at each poll
+				polled = polled || d.Config["mode"] != "bulk"
+			case d.Plugin == "mongodb-source":
+				unordered := sink.Plugin == "sql-sink" && len(t.Partitions) > 1 // its truncations have no place in a log
+				refill.KeepsRows = refill.KeepsRows || unordered
+				table.Schema, table.Name, _ = strings.Cut(runner.CollectionOf(d.Config, t.Name), ".")
+				tables, allNamed = append(tables, table), allNamed && d.Config["transforms"] == "" // they may route any collection here
+			}
+		}
+		refill.Events = slices.ContainsFunc(slices.Concat(tables, l.others[t.Name]), func(table capturestate.Table) bool {
+			d := w.catalog().byName[table.Connector]
+			return d != nil && d.hasTransform(routesOutbox) && !d.namesTopic(t.Name)
+		})
+		refill.Captured, refill.Polled, refill.KeepsRows = len(tables) > 0 || polled, polled, refill.KeepsRows || polled
+		if allNamed {
+			refill.Command = strings.Join(capturestate.RefillCommands(t.Name, t.Config.Compact, !refill.KeepsRows, tables), " && ")
+		}
+		return refill
+	}
+}
+
+// mayKeepTruncatedRows reports whether a truncation in a sink's topic may neither empty its target nor be passed on as a record.
+func (d *defined) mayKeepTruncatedRows() bool {
+	switch {
+	case d.hasTransform(func(kind string) bool { return !passingTransform.MatchString(kind) }):
+		return true
+	case d.Plugin == "sql-sink":
+		return !strings.EqualFold(d.Config["truncate.enabled"], "true") || strings.EqualFold(d.Config["delete.enabled"], "false")
+	}
+	return slices.Contains([]string{"opensearch-sink", "mongodb-sink", "redis-sink"}, d.Plugin)
+}
+
+// passingTransform matches the types of transforms that are known to pass a truncation on.
+var passingTransform = regexp.MustCompile(`(RegexRouter|TimestampRouter|InsertHeader|DropHeaders)$`)
+
+func routesOutbox(kind string) bool { return strings.HasSuffix(kind, "EventRouter") }
+
+func (d *defined) hasTransform(test func(kind string) bool) bool {
+	return slices.ContainsFunc(connect.Config(d.Config).List("transforms"), func(alias string) bool {
+		return test(d.Config["transforms."+alias+".type"])
+	})
+}
