@@ -2,6 +2,7 @@ package topology
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -85,6 +86,22 @@ func (m *Mailbox) SendsTo(actorType string, asks bool) bool {
 	return !m.b.built
 }
 
+// AddMethod declares a method; "" stands for the messages without one. It reports false after Build.
+//
+// Unstable: it serves package actor.
+func (m *Mailbox) AddMethod(name string) bool {
+	m.Report(mailbox.CheckMethod(name))
+	switch at, isDeclared := slices.BinarySearch(m.plan.Methods, name); {
+	case m.b.built:
+		return false
+	case isDeclared:
+		m.Report(fmt.Errorf("the method %q is defined twice", name))
+	default:
+		m.plan.Methods = slices.Insert(m.plan.Methods, at, name)
+	}
+	return true
+}
+
 // Emits declares that the handler writes a topic.
 func (m *Mailbox) Emits(topic string) {
 	if m.Report(plan.CheckTopicName(topic)); m.plan.Emits[topic] == nil && !m.b.built {
@@ -110,6 +127,13 @@ func FromMailbox[K, V any](m *Mailbox, t Topic[K, V]) Stream[K, V] {
 
 // ToMailbox sends each record of a stream to the actor whose id is its key. Records without a key are skipped and counted.
 func ToMailbox[V any](s Stream[string, V], m *Mailbox, value serde.Serde[V]) {
+	ToMethod(s, m, value, "")
+}
+
+// ToMethod is ToMailbox for one method. With "", each record names its method in a header.
+//
+// Unstable: it serves package actor.
+func ToMethod[V any](s Stream[string, V], m *Mailbox, value serde.Serde[V], method string) {
 	must(s.stream != nil, "an actor type is fed by a Stream that no source made")
 	n := s.b.add(kindSink, nodeOptions{onError: m.spec.OnError}, 0)
 	n.Topic, n.Internal, n.Mailbox = m.plan.Source.Topic, true, true
@@ -117,7 +141,8 @@ func ToMailbox[V any](s Stream[string, V], m *Mailbox, value serde.Serde[V]) {
 		m.b.fault(n.at, "actor type %q is fed by a stream of another builder", m.spec.Type)
 	}
 	s.attach(n, func(in *instance) flow[string, V] {
-		w := &mailboxWriter[V]{in: in, node: n.Node, value: newEncoder(value)}
+		w := &mailboxWriter[V]{in: in, node: n.Node, method: method, info: serde.Info{Topic: mailbox.SerdeTopic(n.Topic, method)}}
+		w.value = newEncoder(value)
 		if n.retimed {
 			w.shift = in.newShift()
 		}
@@ -128,6 +153,8 @@ func ToMailbox[V any](s Stream[string, V], m *Mailbox, value serde.Serde[V]) {
 type mailboxWriter[V any] struct {
 	in      *instance
 	node    *plan.Node
+	method  string // "": that in the header
+	info    serde.Info
 	value   encoder[V]
 	encoder mailbox.Encoder
 	shift   *shift // nil: records keep their times on the way here
@@ -148,12 +175,13 @@ func (w *mailboxWriter[V]) write(r *Record[string, V]) error {
 }
 
 func (w *mailboxWriter[V]) encode(r *Record[string, V]) (*record.Record, error) {
-	payload, err := w.value.encode(serde.Info{Topic: w.node.Topic}, r.Value, r.NullValue)
+	payload, err := w.value.encode(w.info, r.Value, r.NullValue)
 	if err := cmp.Or(err, mailbox.CheckID(r.Key), mailbox.CheckSize("a message", mailbox.Size(payload, r.Headers))); err != nil {
 		return nil, err
 	}
+	method, headers := mailbox.CutMethod(r.Headers)
 	return w.encoder.Encode(&mailbox.Message{
-		Kind: mailbox.Input, ID: r.Key, Payload: payload, TimeMs: r.Time.UnixMilli(), Headers: r.Headers,
+		Kind: mailbox.Input, ID: r.Key, Payload: payload, TimeMs: r.Time.UnixMilli(), Headers: headers, Method: cmp.Or(w.method, method),
 		Source: mailbox.Position{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset},
 	}), nil
 }

@@ -250,7 +250,7 @@ func (c Session) excerpt(t call.Type, e *mailbox.Excerpt) call.Excerpt {
 	if shown.Redacted = !c.mayRead(t, e); shown.Redacted {
 		return shown
 	}
-	shown.User, shown.FromType, shown.FromID, shown.Timer = e.User, e.FromType, e.FromID, e.Timer
+	shown.User, shown.FromType, shown.FromID, shown.Timer, shown.Method = e.User, e.FromType, e.FromID, e.Timer, e.Method
 	text := e.Payload
 	shown.Truncated = len(text) < e.Bytes
 	for cut := 1; shown.Truncated && cut < utf8.UTFMax && !utf8.Valid(text); cut++ { // it may end within a character

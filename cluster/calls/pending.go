@@ -74,6 +74,10 @@ func (p *Pending) Wait(ctx context.Context) ([]byte, error) {
 	if p.err != nil {
 		return nil, p.err
 	}
+	if tookForRead := p.needsReply() && p.message.Method != "" && p.reply.Status.Final() && p.reply.Note != mailbox.NoteMethod; tookForRead {
+		return nil, fault.New(fault.UnsupportedVersion, "%s runs an earlier build, which has no methods, and has not handled the call", p.to).
+			WithHint("upgrade the application, or call it without a method")
+	}
 	switch text := p.reply.Payload; p.reply.Status {
 	case mailbox.OK, mailbox.NoState:
 		return p.reply.Payload, nil
@@ -82,7 +86,7 @@ func (p *Pending) Wait(ctx context.Context) ([]byte, error) {
 	case mailbox.BadMessage:
 		return nil, fault.New(fault.InvalidRecord, "%s cannot take the message: %s", p.to, text)
 	case mailbox.Conflict:
-		return nil, fault.New(fault.RequestIDReused, "the request id %s was used with another message", p.message.RequestID).
+		return nil, fault.New(fault.RequestIDReused, "the request id %s was used with another message or method", p.message.RequestID).
 			WithHint("retry with the same bytes, or use a new id for a new request")
 	case mailbox.Retrying:
 		return nil, p.unknown(call.Blocked(p.to, string(text)))

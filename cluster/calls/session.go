@@ -87,7 +87,9 @@ func (c Session) begin(ctx context.Context, kind mailbox.Kind, r call.Request) (
 	}
 	// The payload is never null, because some protocols cannot tell null from empty.
 	payload := append([]byte{}, r.Message...)
-	p, err := c.s.submit(c.who, t, mailbox.Message{Kind: kind, ID: r.To.ID, Payload: payload, User: c.user, RequestID: r.RequestID})
+	p, err := c.s.submit(c.who, t, mailbox.Message{
+		Kind: kind, ID: r.To.ID, Method: r.Method, Payload: payload, User: c.user, RequestID: r.RequestID,
+	})
 	if err == nil {
 		p.busy = busy + time.Since(began)
 	}

@@ -19,6 +19,7 @@ type Mailbox struct {
 	Type          string
 	Source, Node  *Node
 	State, System *Store
+	Methods       []string // see mailbox.Methods
 
 	Replies  *Node            // the sink of the replies to clients; its topic has as many partitions as the mailbox
 	Sends    map[string]*Node // the sinks of mailboxes, by actor type

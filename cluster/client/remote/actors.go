@@ -3,8 +3,11 @@ package remote
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"strings"
 
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/actor/call"
 )
 
@@ -13,15 +16,34 @@ func (t *transport) Actors() call.Caller { return t }
 
 // CallActor implements call.Caller.
 func (t *transport) CallActor(ctx context.Context, r call.Request) ([]byte, error) {
-	a, err := t.actors.CallActor(t.with(ctx), &apiv1.CallActorRequest{Actor: actorAddress(r.To), Message: r.Message, RequestId: r.RequestID})
-	return a.GetReply(), t.refusal(ctx, err)
+	request := &apiv1.CallActorRequest{Actor: receiverOf(r), Method: r.Method, Message: r.Message, RequestId: r.RequestID}
+	a, err := t.actors.CallActor(t.with(ctx), request)
+	return a.GetReply(), explainEarlierNode(r, t.refusal(ctx, err))
 }
 
 // SendToActor implements call.Caller.
 func (t *transport) SendToActor(ctx context.Context, r call.Request) error {
-	request := &apiv1.SendToActorRequest{Actor: actorAddress(r.To), Message: r.Message, RequestId: r.RequestID}
+	request := &apiv1.SendToActorRequest{Actor: receiverOf(r), Method: r.Method, Message: r.Message, RequestId: r.RequestID}
 	_, err := t.actors.SendToActor(t.with(ctx), request)
-	return t.refusal(ctx, err)
+	return explainEarlierNode(r, t.refusal(ctx, err))
+}
+
+// receiverOf adds the method to the type. A node of release 0.3.0 refuses that name, whereas it would ignore the field of the method.
+func receiverOf(r call.Request) *apiv1.ActorAddress {
+	to := actorAddress(r.To)
+	if r.Method != "" {
+		to.Type += "." + r.Method
+	}
+	return to
+}
+
+// explainEarlierNode rewords that refusal.
+func explainEarlierNode(r call.Request, err error) error {
+	if r.Method != "" && errors.Is(err, fault.InvalidRequest) && strings.Contains(err.Error(), "is not a valid name for an actor type") {
+		return fault.New(fault.UnsupportedVersion, "the node runs an earlier build, which has no methods, and has not taken the message").
+			WithHint("upgrade the node, or use another")
+	}
+	return err
 }
 
 // ActorState implements call.Caller.
@@ -39,6 +61,7 @@ func (t *transport) ActorTypes(ctx context.Context, app string) ([]call.Type, er
 	return convert(a.Types, func(l *apiv1.ListedActorType) call.Type {
 		return call.Type{
 			App: l.App, Name: l.Type, Partitions: int(l.Partitions), Status: call.Status(l.Status), Job: l.Job, Blocked: int(l.Blocked),
+			Methods: call.Methods(strings.Join(l.Methods, ",")),
 		}
 	}), nil
 }

@@ -3,6 +3,7 @@ package grpc
 import (
 	"cmp"
 	"context"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/calls"
@@ -32,7 +33,7 @@ func (s *actorCalls) CallActor(ctx context.Context, r *apiv1.CallActorRequest) (
 	ctx, cancel := withDeadlineMargin(ctx)
 	defer cancel()
 	id := cmp.Or(r.RequestId, call.NewRequestID())
-	pending, err := s.session(ctx).BeginCall(ctx, call.Request{To: actorAddress(r.Actor), Message: r.Message, RequestID: id})
+	pending, err := s.session(ctx).BeginCall(ctx, actorRequest(r.Actor, r.Method, r.Message, id))
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +52,7 @@ func (s *actorCalls) SendToActor(ctx context.Context, r *apiv1.SendToActorReques
 	ctx, cancel := withDeadlineMargin(ctx)
 	defer cancel()
 	id := cmp.Or(r.RequestId, call.NewRequestID())
-	pending, err := s.session(ctx).BeginSend(ctx, call.Request{To: actorAddress(r.Actor), Message: r.Message, RequestID: id})
+	pending, err := s.session(ctx).BeginSend(ctx, actorRequest(r.Actor, r.Method, r.Message, id))
 	if err != nil {
 		return nil, err
 	}
@@ -90,6 +91,7 @@ func (s *actorCalls) ListActorTypes(ctx context.Context, r *apiv1.ListActorTypes
 	for _, t := range types {
 		out.Types = append(out.Types, &apiv1.ListedActorType{
 			App: t.App, Type: t.Name, Partitions: int32(t.Partitions), Status: string(t.Status), Job: t.Job, Blocked: int64(t.Blocked),
+			Methods: t.Methods.Names(),
 		})
 	}
 	return out, nil
@@ -125,6 +127,15 @@ func withDeadlineMargin(ctx context.Context) (context.Context, context.CancelFun
 
 func actorAddress(a *apiv1.ActorAddress) call.Address {
 	return call.Address{App: a.GetApp(), Type: a.GetType(), ID: a.GetId()}
+}
+
+// actorRequest also takes the type as TYPE.METHOD, with which a client keeps a node of release 0.3.0 from ignoring the method.
+func actorRequest(a *apiv1.ActorAddress, method string, message []byte, requestID string) call.Request {
+	r := call.Request{To: actorAddress(a), Method: method, Message: message, RequestID: requestID}
+	if method != "" {
+		r.To.Type = strings.TrimSuffix(r.To.Type, "."+method)
+	}
+	return r
 }
 
 func actorSnapshot(s call.Snapshot) *apiv1.ActorSnapshot {

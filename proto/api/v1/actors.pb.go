@@ -88,7 +88,10 @@ type CallActorRequest struct {
 	Message []byte                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	// Up to 128 printable ASCII characters without spaces. A retry by the same user to the same actor has no second effect, and gets the
 	// same reply. Empty: the node chooses one.
-	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Empty for a type without methods. A node of release 0.3.0 ignores this field. So also write the type in `actor` as TYPE.METHOD, which
+	// such a node refuses with INVALID_REQUEST, and which later ones take for TYPE if METHOD is this method.
+	Method        string `protobuf:"bytes,4,opt,name=method,proto3" json:"method,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -140,6 +143,13 @@ func (x *CallActorRequest) GetMessage() []byte {
 func (x *CallActorRequest) GetRequestId() string {
 	if x != nil {
 		return x.RequestId
+	}
+	return ""
+}
+
+func (x *CallActorRequest) GetMethod() string {
+	if x != nil {
+		return x.Method
 	}
 	return ""
 }
@@ -202,7 +212,9 @@ type SendToActorRequest struct {
 	Actor   *ActorAddress          `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
 	Message []byte                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	// As in CallActorRequest.
-	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// As in CallActorRequest.
+	Method        string `protobuf:"bytes,4,opt,name=method,proto3" json:"method,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -254,6 +266,13 @@ func (x *SendToActorRequest) GetMessage() []byte {
 func (x *SendToActorRequest) GetRequestId() string {
 	if x != nil {
 		return x.RequestId
+	}
+	return ""
+}
+
+func (x *SendToActorRequest) GetMethod() string {
+	if x != nil {
+		return x.Method
 	}
 	return ""
 }
@@ -605,7 +624,9 @@ type ListedActorType struct {
 	// The application runs as a standalone job.
 	Job bool `protobuf:"varint,5,opt,name=job,proto3" json:"job,omitempty"`
 	// How many actors are known to be blocked. Those of a job, and of tasks that are starting, are not counted.
-	Blocked       int64 `protobuf:"varint,6,opt,name=blocked,proto3" json:"blocked,omitempty"`
+	Blocked int64 `protobuf:"varint,6,opt,name=blocked,proto3" json:"blocked,omitempty"`
+	// Sorted. Empty for a type without methods, and for one whose application has not told them.
+	Methods       []string `protobuf:"bytes,7,rep,name=methods,proto3" json:"methods,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -680,6 +701,13 @@ func (x *ListedActorType) GetBlocked() int64 {
 		return x.Blocked
 	}
 	return 0
+}
+
+func (x *ListedActorType) GetMethods() []string {
+	if x != nil {
+		return x.Methods
+	}
+	return nil
 }
 
 type ListActorsRequest struct {
@@ -1331,21 +1359,23 @@ const file_proto_api_v1_actors_proto_rawDesc = "" +
 	"\fActorAddress\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x0e\n" +
-	"\x02id\x18\x03 \x01(\tR\x02id\"\x82\x01\n" +
+	"\x02id\x18\x03 \x01(\tR\x02id\"\x9a\x01\n" +
 	"\x10CallActorRequest\x125\n" +
 	"\x05actor\x18\x01 \x01(\v2\x1f.millstream.api.v1.ActorAddressR\x05actor\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\fR\amessage\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tR\trequestId\"H\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\x12\x16\n" +
+	"\x06method\x18\x04 \x01(\tR\x06method\"H\n" +
 	"\x11CallActorResponse\x12\x14\n" +
 	"\x05reply\x18\x01 \x01(\fR\x05reply\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x02 \x01(\tR\trequestId\"\x84\x01\n" +
+	"request_id\x18\x02 \x01(\tR\trequestId\"\x9c\x01\n" +
 	"\x12SendToActorRequest\x125\n" +
 	"\x05actor\x18\x01 \x01(\v2\x1f.millstream.api.v1.ActorAddressR\x05actor\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\fR\amessage\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tR\trequestId\"4\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\x12\x16\n" +
+	"\x06method\x18\x04 \x01(\tR\x06method\"4\n" +
 	"\x13SendToActorResponse\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\"M\n" +
@@ -1364,7 +1394,7 @@ const file_proto_api_v1_actors_proto_rawDesc = "" +
 	"\x15ListActorTypesRequest\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\"R\n" +
 	"\x16ListActorTypesResponse\x128\n" +
-	"\x05types\x18\x01 \x03(\v2\".millstream.api.v1.ListedActorTypeR\x05types\"\x9b\x01\n" +
+	"\x05types\x18\x01 \x03(\v2\".millstream.api.v1.ListedActorTypeR\x05types\"\xb5\x01\n" +
 	"\x0fListedActorType\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x1e\n" +
@@ -1373,7 +1403,8 @@ const file_proto_api_v1_actors_proto_rawDesc = "" +
 	"partitions\x12\x16\n" +
 	"\x06status\x18\x04 \x01(\tR\x06status\x12\x10\n" +
 	"\x03job\x18\x05 \x01(\bR\x03job\x12\x18\n" +
-	"\ablocked\x18\x06 \x01(\x03R\ablocked\"\x7f\n" +
+	"\ablocked\x18\x06 \x01(\x03R\ablocked\x12\x18\n" +
+	"\amethods\x18\a \x03(\tR\amethods\"\x7f\n" +
 	"\x11ListActorsRequest\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x16\n" +

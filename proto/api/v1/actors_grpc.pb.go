@@ -35,8 +35,8 @@ const (
 //
 // These errors mean that this attempt delivered nothing: UNKNOWN_APPLICATION, UNKNOWN_ACTOR_TYPE, APPLICATION_IS_NOT_RUNNING,
 // TOO_MANY_CALLS, INVALID_REQUEST, RECORD_TOO_LARGE and authorization errors. These come from the actor, and are final: ACTOR_FAILED,
-// INVALID_RECORD (it cannot decode the message) and REQUEST_ID_REUSED. After REQUEST_TIMED_OUT, any other retryable error or a broken
-// connection the outcome is unknown: retry with the same request id, on any node.
+// INVALID_RECORD (it cannot decode the message, or lacks its method) and REQUEST_ID_REUSED. After REQUEST_TIMED_OUT, any other retryable
+// error or a broken connection the outcome is unknown: retry with the same request id, on any node.
 type ActorsClient interface {
 	// CallActor delivers a message, and returns the reply once the actor's step is committed. It waits until the deadline of the call,
 	// or for 30 seconds without one.
@@ -118,8 +118,8 @@ func (c *actorsClient) ListActors(ctx context.Context, in *ListActorsRequest, op
 //
 // These errors mean that this attempt delivered nothing: UNKNOWN_APPLICATION, UNKNOWN_ACTOR_TYPE, APPLICATION_IS_NOT_RUNNING,
 // TOO_MANY_CALLS, INVALID_REQUEST, RECORD_TOO_LARGE and authorization errors. These come from the actor, and are final: ACTOR_FAILED,
-// INVALID_RECORD (it cannot decode the message) and REQUEST_ID_REUSED. After REQUEST_TIMED_OUT, any other retryable error or a broken
-// connection the outcome is unknown: retry with the same request id, on any node.
+// INVALID_RECORD (it cannot decode the message, or lacks its method) and REQUEST_ID_REUSED. After REQUEST_TIMED_OUT, any other retryable
+// error or a broken connection the outcome is unknown: retry with the same request id, on any node.
 type ActorsServer interface {
 	// CallActor delivers a message, and returns the reply once the actor's step is committed. It waits until the deadline of the call,
 	// or for 30 seconds without one.

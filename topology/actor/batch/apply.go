@@ -69,7 +69,7 @@ func (o *operator) applyStep(m *Message, s *Step, timers *timerList) error {
 		return o.respond(m, mailbox.Refused, errorText(string(s.Reply)))
 	}
 	for _, send := range s.Sends {
-		next := mailbox.Message{Kind: mailbox.Tell, Payload: send.Payload, Tag: send.Tag}
+		next := mailbox.Message{Kind: mailbox.Tell, Method: send.Method, Payload: send.Payload, Tag: send.Tag}
 		if send.Ask {
 			next.Kind = mailbox.Ask
 		}
@@ -106,13 +106,16 @@ func (o *operator) respond(m *Message, s mailbox.Status, payload []byte) error {
 	case mailbox.Call:
 		return o.replyToClient(m, mailbox.Reply{Status: s, Payload: payload})
 	case mailbox.Ask:
-		return o.send(m, m.From, &mailbox.Message{Kind: mailbox.Response, Payload: payload, Tag: m.Tag, Status: s})
+		return o.send(m, m.From, &mailbox.Message{Kind: mailbox.Response, Method: m.Method, Payload: payload, Tag: m.Tag, Status: s})
 	}
 	return nil
 }
 
 func (o *operator) replyToClient(m *Message, reply mailbox.Reply) error {
 	reply.Token = m.Token
+	if m.Method != "" {
+		reply.Note = mailbox.NoteMethod
+	}
 	o.emitted = reply.Record(m.ID, o.nowMs())
 	o.rt.CommitEarly(0)
 	return o.write(o.plan.Replies, o.plan.Replies.Topic, &o.emitted)

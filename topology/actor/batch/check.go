@@ -58,6 +58,9 @@ func (o *operator) checkStep(m *Message, s *Step) error {
 		if err := cmp.Or(mailbox.CheckName("a timer name", t.Name), mailbox.CheckSize("a timer's message", len(t.Payload))); err != nil {
 			return err
 		}
+		if err := o.checkTimerMethod(t); err != nil {
+			return err
+		}
 		bytes += len(t.Payload)
 	}
 	return cmp.Or(CheckFanOut(s, bytes), mailbox.CheckSize("a reply", len(s.Reply)))
@@ -98,6 +101,9 @@ func (o *operator) checkSend(s Send) error {
 	replies := func(m *plan.Mailbox) bool { return m.Type == s.To.Type && m.Sends[o.Type] != nil }
 	if s.Ask && !slices.ContainsFunc(o.graph.Mailboxes, replies) {
 		return fault.New(fault.InvalidRequest, "actor type %q asks %q, and has not declared that it takes its replies", o.Type, s.To.Type)
+	}
+	if err := o.methodsOf(s.To.Type).Check(s.To.Type, s.Method); err != nil {
+		return err
 	}
 	if s.Tag != "" {
 		if err := mailbox.CheckName("a tag", s.Tag); err != nil {

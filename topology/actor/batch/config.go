@@ -17,6 +17,10 @@ type Config struct {
 	StateFormat string // as serde.Format names it, for queries
 	Partitions  int    // of the mailbox; default: see plan.Partitions
 
+	// Methods are the names of its methods. No handler gets a message with another one, or without one unless "" is among them.
+	// Empty: the type has no methods. The defaults of FailCalls and Block do not depend on it.
+	Methods []string
+
 	Handle Handler
 	// Inline, if set, is called once for each task, and its result gets the messages instead of Handle.
 	Inline func() InlineHandler

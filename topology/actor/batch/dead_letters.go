@@ -108,7 +108,7 @@ func (o *operator) revive(m *mailbox.Message) (refusal string, _ error) {
 	switch first, seen, err := o.rememberedRequest(m); {
 	case err != nil || !seen:
 		return "", err
-	case first.Digest != mailbox.DigestOf(m.Payload):
+	case first.Digest != m.Digest():
 		return "its request id was used with another message", nil
 	case first.Status != mailbox.Failed:
 		return "the actor has handled a message with its request id", nil

@@ -16,6 +16,9 @@ func Define(b *topology.Builder, c Config) *topology.Mailbox {
 		},
 	})
 	m.Report(c.validate())
+	for _, name := range c.Methods {
+		m.AddMethod(name)
+	}
 	for _, to := range c.SendsTo {
 		m.SendsTo(to, false)
 	}
@@ -28,7 +31,12 @@ func Define(b *topology.Builder, c Config) *topology.Mailbox {
 	return m
 }
 
-// Feed sends each record of a stream to the actor whose id is its key.
+// Feed sends each record of a stream to the actor whose id is its key. Its method is that in the header mailbox.MethodHeader.
 func Feed[V any](m *topology.Mailbox, s topology.Stream[string, V], value serde.Serde[V]) {
-	topology.ToMailbox(s, m, value)
+	FeedMethod(m, s, value, "")
+}
+
+// FeedMethod is Feed for one method, whatever the header says. "" leaves the choice to the header.
+func FeedMethod[V any](m *topology.Mailbox, s topology.Stream[string, V], value serde.Serde[V], method string) {
+	topology.ToMethod(s, m, value, method)
 }

@@ -67,7 +67,8 @@ func (b *backlog) nextBatch() (queues []*queue, err error) {
 	return queues, nil
 }
 
-// activate sets the actor of a queue, with the first messages that need the handler whatever those before them do.
+// activate sets the actor of a queue, with the first messages that need the handler whatever those before them do. If the
+// type does not take the first one's method, it sets the result instead.
 func (b *backlog) activate(q *queue, free *room) error {
 	_, state, err := b.o.state(q.id)
 	if err != nil {
@@ -81,6 +82,12 @@ func (b *backlog) activate(q *queue, free *room) error {
 		}
 		if shortcut, err := b.o.shortcutFor(&p.Message); err != nil || shortcut != nil {
 			return err
+		}
+		if err := b.o.checkMethod(&p.Message); err != nil {
+			if i == 0 {
+				q.result = &Result{Err: err}
+			}
+			break
 		}
 		q.actor.Messages = append(q.actor.Messages, &p.Message)
 		free.messages, free.bytes = free.messages-1, free.bytes-len(p.row)

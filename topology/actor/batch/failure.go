@@ -32,6 +32,10 @@ func (o *operator) fail(m *Message, cause error) error {
 			return o.rt.DeadLetter(stage, o.plan.Node, cause)
 		}
 	}
+	if _, isUnknown := errors.AsType[methodError](cause); isUnknown && m.Kind == mailbox.Ask && o.plan.Sends[m.From.Type] != nil {
+		o.rt.CountSkipped(o.plan.Node, plan.WhyRefused)
+		return o.abandon(m, cause)
+	}
 	if o.failsCall(m, cause) {
 		return o.failCall(m, cause)
 	}

@@ -39,7 +39,8 @@ type Actor struct {
 	Attempt  int        // of the first message, from 1
 }
 
-// Message is a message for a handler. Its kind is neither Read nor Expire.
+// Message is a message for a handler. Its kind is neither Read nor Expire. Its Method is one that the type takes, except that a
+// Response has the method that was asked.
 type Message struct {
 	mailbox.Message
 	Offset record.Offset // in the mailbox
@@ -77,6 +78,7 @@ type Step struct {
 // Send is a message to an actor of the same application.
 type Send struct {
 	To      mailbox.Address
+	Method  string // one that the receiver takes, or the sender's message fails
 	Payload []byte
 	Ask     bool   // the reply comes back as a mailbox.Response
 	Tag     string // is repeated in that
@@ -94,6 +96,7 @@ type Timer struct {
 	Name    string
 	Cancel  bool
 	Due     time.Time // is raised to a millisecond after the task's clock
+	Method  string    // as in Send
 	Payload []byte
 }
 

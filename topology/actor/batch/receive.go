@@ -52,6 +52,11 @@ func (o *operator) route(m *Message, rec *record.Record) error {
 			return shortcut(o, m)
 		}
 	}
+	if m.Kind.FromClient() { // a caller need not wait for a blocked actor to learn this
+		if err := o.checkMethod(m); err != nil {
+			return o.fail(m, err)
+		}
+	}
 	switch {
 	case isParked && m.Kind == mailbox.Expire: // each search for expired states would add one
 		return nil
@@ -131,7 +136,10 @@ func (o *operator) handleInline(m *Message, rec *record.Record) (err error) {
 	if _, a.State, err = o.state(m.ID); err != nil {
 		return err
 	}
-	r := o.inline(o.rt.Context(), o.rt.Now(), a)
+	r := Result{Err: o.checkMethod(m)}
+	if r.Err == nil {
+		r = o.inline(o.rt.Context(), o.rt.Now(), a)
+	}
 	if r.Err == nil {
 		if r.Err, err = o.apply(a, &r, nil); r.Err == nil {
 			return err

@@ -11,7 +11,7 @@ import (
 
 // keepRequest stores the outcome of a message with a request id.
 func (o *operator) keepRequest(m *Message, s mailbox.Status, reply []byte) error {
-	key, digest := mailbox.RequestKey(&m.Message), mailbox.DigestOf(m.Payload)
+	key, digest := mailbox.RequestKey(&m.Message), m.Digest()
 	if m.IsCommand() {
 		digest = m.CommandDigest()
 	}
@@ -34,8 +34,8 @@ func (o *operator) repeatReply(m *Message) error {
 	if err != nil {
 		return err
 	}
-	if first.Digest != mailbox.DigestOf(m.Payload) {
-		const conflict = "the request id was used before, with another message"
+	if first.Digest != m.Digest() {
+		const conflict = "the request id was used before, with another message or method"
 		if m.Kind != mailbox.Call {
 			return o.rt.DeadLetter(plan.StageDecode, o.plan.Node, fault.New(fault.RequestIDReused, conflict))
 		}

@@ -63,7 +63,7 @@ func (o *operator) changeTimer(id string, timers *timerList, t Timer) error {
 	key := mailbox.DueKey(id, p)
 	*timers = append(*timers, p)
 	o.timers.expect(p.DueMs, key)
-	o.row = mailbox.AppendDue(o.row[:0], t.Payload)
+	o.row = mailbox.AppendDue(o.row[:0], t.Payload, t.Method)
 	return o.system.Put(key, o.row)
 }
 

@@ -70,6 +70,7 @@ type Excerpt struct {
 	FromType  string `json:"from_type,omitempty"`
 	FromID    string `json:"from_id,omitempty"`
 	Timer     string `json:"timer,omitempty"`
+	Method    string `json:"method,omitempty"` // of a response: the one that was asked
 }
 
 // BlockedActors is a page of the blocked actors of a type, without tracebacks and payloads.

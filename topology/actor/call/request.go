@@ -25,8 +25,8 @@ const (
 // for concurrent use. Errors of all: fault.UnknownApp, fault.UnknownActorType, fault.InvalidRequest, fault.TopicDenied.
 type Caller interface {
 	// CallActor delivers a message, and returns the reply once the actor's step is committed. Errors: fault.AppNotRunning,
-	// fault.ActorFailed, fault.InvalidRecord if the actor cannot decode the message, fault.RecordTooLarge, fault.RequestIDReused,
-	// fault.TooManyCalls, *UnknownOutcomeError.
+	// fault.ActorFailed, fault.InvalidRecord if the actor cannot decode the message or lacks its method, fault.RecordTooLarge,
+	// fault.RequestIDReused, fault.TooManyCalls, *UnknownOutcomeError.
 	CallActor(ctx context.Context, r Request) (reply []byte, err error)
 	// SendToActor returns once a message is durable in the actor's mailbox. The application need not be running. Errors:
 	// fault.RecordTooLarge, fault.TooManyCalls, *UnknownOutcomeError.
@@ -55,6 +55,7 @@ func (a Address) Check() error { return cmp.Or(mailbox.CheckType(a.Type), mailbo
 type Request struct {
 	To      Address
 	Message []byte
+	Method  string // empty for a type without methods
 
 	// RequestID makes retries safe: a second request with it, by the same user to the same actor, has no effect and gets the first
 	// one's reply. Empty means a random one.
@@ -63,7 +64,7 @@ type Request struct {
 
 // Check validates the request. Errors: fault.InvalidRequest, fault.RecordTooLarge.
 func (r Request) Check() error {
-	return cmp.Or(r.To.Check(), CheckRequestID(r.RequestID), mailbox.CheckSize("the message", len(r.Message)))
+	return cmp.Or(r.To.Check(), mailbox.CheckMethod(r.Method), CheckRequestID(r.RequestID), mailbox.CheckSize("the message", len(r.Message)))
 }
 
 // NewRequestID returns a random request id.

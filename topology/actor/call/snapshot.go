@@ -2,6 +2,7 @@ package call
 
 import (
 	"encoding/json"
+	"strings"
 	"unicode/utf8"
 )
 
@@ -60,6 +61,28 @@ type Type struct {
 
 	// Blocked is how many actors are known to be blocked. Those of a job, and of tasks that are starting, are not counted.
 	Blocked int `json:"blocked,omitempty"`
+
+	// Methods is empty for a type without methods, and for one whose application has not told them.
+	Methods Methods `json:"methods,omitempty"`
+}
+
+// Methods is the sorted names of a type's methods, separated by commas, which keeps a Type comparable. In JSON it is an array.
+type Methods string
+
+// Names returns the names.
+func (m Methods) Names() []string {
+	return strings.FieldsFunc(string(m), func(r rune) bool { return r == ',' })
+}
+
+// MarshalJSON implements json.Marshaler.
+func (m Methods) MarshalJSON() ([]byte, error) { return json.Marshal(m.Names()) }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (m *Methods) UnmarshalJSON(text []byte) error {
+	var names []string
+	err := json.Unmarshal(text, &names)
+	*m = Methods(strings.Join(names, ","))
+	return err
 }
 
 // The number of actors in a Page.

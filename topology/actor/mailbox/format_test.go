@@ -56,11 +56,11 @@ var samples = []struct {
 		func(r Reply, _ []byte) []byte { return r.Record("", 0).Headers[0].Value })},
 	{"0000000000000000 02 0274 06", someTimers, codecOf(DecodeTimers, func(t []PendingTimer, b []byte) []byte { return AppendTimers(b, t) })},
 	{"74 0000000000000003 0269 0274", Message{Kind: Timer, ID: "i", Timer: "t", DueMs: 3}, codecOf(
-		func(b []byte) (Message, error) { return DecodeDue(b, AppendDue(nil, nil)) },
+		func(b []byte) (Message, error) { return DecodeDue(b, AppendDue(nil, nil, "")) },
 		func(m Message, _ []byte) []byte { return DueKey(m.ID, PendingTimer{m.Timer, m.DueMs}) })},
 	{"0000000000000000 0270", Message{Kind: Timer, Payload: []byte("p")}, codecOf(
 		func(b []byte) (Message, error) { return DecodeDue(DueKey("", PendingTimer{}), b) },
-		func(m Message, b []byte) []byte { return AppendDue(b, m.Payload) })},
+		func(m Message, b []byte) []byte { return AppendDue(b, m.Payload, m.Method) })},
 	{"0000000000000003 ba7816bf8f01cfea 04 01", Request{3, DigestOf([]byte("abc")), Failed, nil}, codecOf(DecodeRequest, Request.Append)},
 	{"0000000000000003 0269 01 02 0268 00",
 		record.Record{TimestampMs: 3, Key: []byte("i"), Headers: []record.Header{{Key: "h", Value: []byte{}}}},

@@ -145,7 +145,7 @@ func ReadBlocked(rows Rows, total int64, from record.Offset, limit int) (Blocked
 		m := &f.Message
 		f.Summary, f.Error, f.Traceback, m.Payload = "", "", "", nil
 		page.Failures = append(page.Failures, *f)
-		bytes += blockedRowBytes + len(f.ID+f.Text+f.Type+f.Version+m.User+m.Source+m.FromType+m.FromID+m.Timer)
+		bytes += blockedRowBytes + len(f.ID+f.Text+f.Type+f.Version+m.User+m.Source+m.FromType+m.FromID+m.Timer+m.Method)
 	})
 	page.More = page.More || next != nil
 	return page, err

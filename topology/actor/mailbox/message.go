@@ -54,7 +54,8 @@ type Message struct {
 	ID      string          // of the receiver
 	Payload []byte          // nil: null
 	TimeMs  int64           // the event time; clients set their wall clock, by which request ids expire
-	Headers []record.Header // without the envelope
+	Headers []record.Header // without the envelope and the method
+	Method  string          // "": none; a Response has that of its Ask
 
 	// Of Send, Call and Read. A repeated (ID, User, RequestID) has no second effect.
 	User      string
@@ -77,7 +78,11 @@ type Message struct {
 
 // AppendEnvelope appends the value of the message's Header.
 func (m *Message) AppendEnvelope(b []byte) []byte {
-	b = appendNumber(appendNumber(b, Version), m.Kind)
+	kind := m.Kind
+	if kind == Call && m.Method != "" { // see method.go
+		kind = Read
+	}
+	b = appendNumber(appendNumber(b, Version), kind)
 	switch m.Kind {
 	case Send, Call, Read:
 		b = appendBytes(appendText(appendText(b, m.User), m.RequestID), m.Token)
@@ -89,6 +94,9 @@ func (m *Message) AppendEnvelope(b []byte) []byte {
 	case Timer:
 		b = appendNumber(appendText(b, m.Timer), m.DueMs)
 	}
+	if m.Method != "" && kind != Read {
+		b = appendNumber(b, methodMark)
+	}
 	return b
 }
 
@@ -99,6 +107,7 @@ func (m *Message) Record() record.Record { return *new(Encoder).Encode(m) }
 type Encoder struct {
 	rec      record.Record
 	envelope []byte
+	method   []byte
 }
 
 // Encode is Message.Record. The result is valid until the next call.
@@ -106,7 +115,12 @@ func (e *Encoder) Encode(m *Message) *record.Record {
 	r := &e.rec
 	e.envelope = m.AppendEnvelope(e.envelope[:0])
 	r.TimestampMs, r.Key, r.Value = m.TimeMs, append(r.Key[:0], m.ID...), m.Payload
-	r.Headers = append(append(r.Headers[:0], m.Headers...), record.Header{Key: Header, Value: e.envelope})
+	r.Headers = append(r.Headers[:0], m.Headers...)
+	if m.Method != "" {
+		e.method = append(e.method[:0], m.Method...)
+		r.Headers = append(r.Headers, record.Header{Key: MethodHeader, Value: e.method})
+	}
+	r.Headers = append(r.Headers, record.Header{Key: Header, Value: e.envelope})
 	return r
 }
 
@@ -120,13 +134,15 @@ func (m *Message) Decode(rec *record.Record) error {
 	*m = Message{ID: string(rec.Key), Payload: rec.Value, TimeMs: rec.TimestampMs, Headers: rec.Headers}
 	envelope, ok := envelopeOf(rec)
 	if !ok {
+		m.Method, m.Headers = CutMethod(rec.Headers)
 		return nil
 	}
 	r := reader{rest: envelope, broken: len(envelope) > maxEnvelopeBytes}
 	if _, err := r.version(what, Version); err != nil {
 		return err
 	}
-	m.Kind, m.Headers = Kind(r.upTo(int64(Expire))), rec.Headers[:len(rec.Headers)-1]
+	m.Kind = Kind(r.upTo(int64(Expire)))
+	m.Method, m.Headers = CutMethod(rec.Headers[:len(rec.Headers)-1])
 	switch m.Kind {
 	case Send, Call, Read:
 		m.User, m.RequestID, m.Token = r.text(), r.text(), r.bytes()
@@ -137,6 +153,13 @@ func (m *Message) Decode(rec *record.Record) error {
 		m.Tag, m.Status = r.text(), r.status()
 	case Timer:
 		m.Timer, m.DueMs = r.text(), r.number()
+	}
+	switch {
+	case m.Method == "":
+	case m.Kind == Read:
+		m.Kind = Call
+	case len(r.rest) > 0: // release 0.3.0 passes the header of an input record on without the mark
+		r.broken = r.number() != methodMark || r.broken
 	}
 	return r.end(what)
 }

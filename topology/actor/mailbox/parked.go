@@ -186,6 +186,7 @@ type Excerpt struct {
 	FromID   string `json:"from_id,omitempty"`
 	Timer    string `json:"timer,omitempty"`
 	Verb     Verb   `json:"verb,omitempty"` // of a Command
+	Method   string `json:"method,omitempty"`
 }
 
 // Excerpt shares no bytes with the message.
@@ -193,6 +194,6 @@ func (m *Message) Excerpt(offset record.Offset) Excerpt {
 	return Excerpt{
 		Offset: offset, Kind: m.Kind, TimeMs: m.TimeMs, Payload: bytes.Clone(m.Payload[:min(len(m.Payload), ExcerptBytes)]),
 		Bytes: len(m.Payload), User: m.User, Source: m.Source.String(), FromType: m.From.Type, FromID: m.From.ID, Timer: m.Timer,
-		Verb: m.Command().Verb,
+		Verb: m.Command().Verb, Method: m.Method[:min(len(m.Method), MaxNameBytes)], // an input record may name anything
 	}
 }

@@ -40,6 +40,7 @@ const noteHeader = "ms-actor-note"
 const (
 	NoteBlocked Note = "blocked" // with Retrying: nothing is tried until somebody acts, so the caller need not wait
 	NoteCommand Note = "command" // the task has understood a Command; with OK, the payload is a Result
+	NoteMethod  Note = "method"  // the task has understood that a Call names a method
 )
 
 // Record encodes the reply of an actor, and shares its payload.

@@ -14,7 +14,7 @@ const (
 	positionPrefix   = 'p' // → the offset before which all messages are finished or in the store
 	RequestAgePrefix = 'q' // time, the key of a request → nothing
 	requestPrefix    = 'r' // id, user, request id → Request
-	DuePrefix        = 't' // due time, id, name → the timer's payload
+	DuePrefix        = 't' // due time, id, name → the timer's payload, and its method if it has one
 	infoPrefix       = 'v' // → Info
 )
 
@@ -87,8 +87,14 @@ func DueKey(id string, t PendingTimer) []byte {
 	return appendText(appendText(OrderedKey(DuePrefix, t.DueMs), id), t.Name)
 }
 
-// AppendDue appends the row of a DueKey.
-func AppendDue(b, payload []byte) []byte { return appendBytes(appendTime(b, 0), payload) }
+// AppendDue appends the row of a DueKey. Release 0.3.0 refuses one with a method.
+func AppendDue(b, payload []byte, method string) []byte {
+	b = appendBytes(appendTime(b, 0), payload)
+	if method != "" {
+		b = appendText(b, method)
+	}
+	return b
+}
 
 // DecodeDue returns the message of a timer, which shares the bytes of row. Error: fault.CorruptRecord.
 func DecodeDue(key, row []byte) (Message, error) {
@@ -96,6 +102,9 @@ func DecodeDue(key, row []byte) (Message, error) {
 	k.take(1)
 	r.time()
 	m := Message{Kind: Timer, DueMs: k.time(), ID: k.text(), Timer: k.text(), Payload: r.bytes()}
+	if len(r.rest) > 0 {
+		m.Method = r.text()
+	}
 	r.broken = r.broken || k.broken || len(k.rest) > 0
 	return m, r.end("the timer of an actor")
 }
