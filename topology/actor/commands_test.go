@@ -298,3 +298,43 @@ func TestRetryCommandAfterRejectedEmit(t *testing.T) {
 		wantState(t, c.d, "b", "okx")
 	})
 }
+
+// Goal: an edit cannot store a field that the type would drop. Method: a misspelled one, also in a nested value.
+func TestEditChecksFields(t *testing.T) {
+	type account struct{ Limits struct{ Daily int } }
+	b := topology.NewBuilder("app")
+	ignore := func(*actor.Context[account, string, string], string) error { return nil }
+	actor.Define(b, actor.NewType[account, string, string]("notes"), ignore)
+	c := newConsole(t, built(t, b), false)
+	equal(t, "nested", strings.Contains(c.do("a", mailbox.Edit, "1", `{"Limits":{"Dayly":1}}`).Refusal, `unknown field "Dayly"`), true)
+	equal(t, "right", c.do("a", mailbox.Edit, "2", `{"limits":{"daily":1}}`), one)
+}
+
+// Goal: a dead letter is not sent again if its sender has repeated it with success, however long ago. Method: two sends fail, and one is
+// repeated after its request id has been forgotten; that is then forgotten too.
+func TestResendAfterRepeat(t *testing.T) {
+	bothModes(t, func(t *testing.T, mode ...actor.Option) {
+		c := newConsole(t, notesTopology(t, picky, append(mode, actor.OnError(topology.DeadLetter.Always))...), false)
+		send := func(requestID, text string) {
+			m := mailbox.Message{Kind: mailbox.Send, ID: "a", Payload: []byte(text), RequestID: requestID, TimeMs: c.d.Now().UnixMilli()}
+			tt.SendRaw(c.d, notesMailbox, m.Record())
+		}
+		forget := func(requestID string) {
+			c.d.Advance(2 * time.Hour)
+			send(requestID, "")
+			c.d.Advance(time.Minute)
+		}
+		send("repeated", "?")
+		send("left", "?")
+		c.d.Advance(time.Minute)
+		c.do("a", mailbox.Edit, "e", "ok")
+		forget("1")
+		send("repeated", "?")
+		forget("2")
+		c.d.LoseState()
+		letters := c.d.DeadLetters()
+		equal(t, "the repeated one", c.resend(letters[0]).Refusal, "the actor has handled a message with its request id")
+		equal(t, "the other", c.resend(letters[1]), one)
+		wantState(t, c.d, "a", "ok??")
+	})
+}

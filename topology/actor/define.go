@@ -37,10 +37,7 @@ func Define[S, M, R any](b *topology.Builder, t Type[S, M, R], handle Handler[S,
 		o.apply(&s)
 	}
 	d.failsCalls, d.blocks = s.FailCalls, s.Block
-	s.CheckState = func(state []byte) error {
-		_, _, err := serde.Decode(t.State, state, d.infos.state)
-		return err
-	}
+	s.CheckState = func(state []byte) error { return checkEdit(t.State, state, d.infos.state) }
 	switch {
 	case handle == nil: // Build reports it
 	case s.InFlight == 0:

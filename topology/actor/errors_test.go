@@ -95,6 +95,9 @@ func TestRetryUntilSkipped(t *testing.T) {
 		bad, same, other := callNotes(d, "a", "bad"), callNotes(d, "a", ""), callNotes(d, "b", "")
 		wantFailure(t, bad, fault.RequestTimedOut, "broken")
 		equal(t, "done", []bool{same.Done(), other.Done()}, []bool{false, mode != nil})
+		if mode != nil {
+			wantFailure(t, callNotes(d, "a", ""), fault.RequestTimedOut, "an earlier message of the actor keeps failing")
+		}
 		d.Skip(notesMailbox, 0, 0)
 		wantFailure(t, bad, fault.ActorFailed, "skipped on request")
 		wantNoEffect(t, d)

@@ -59,6 +59,7 @@ type queue struct {
 	failures int  // of the first message
 	alone    int  // this many of the next messages get a batch each, to find the one that fails
 	until    time.Time
+	retried  error // why the first message waits for the policy's next attempt
 
 	actor       Actor   // as the handler got it
 	result      *Result // nil: the first message may need no handler
@@ -182,7 +183,7 @@ func (b *backlog) remove(q *queue, n int) error {
 		}
 	}
 	b.release(q, n)
-	q.failures, q.alone = 0, max(0, q.alone-n)
+	q.failures, q.retried, q.alone = 0, nil, max(0, q.alone-n)
 	return nil
 }
 

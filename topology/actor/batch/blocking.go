@@ -121,6 +121,19 @@ func (b *backlog) tellBlocked(m *mailbox.Message, why *mailbox.Failure) {
 	b.o.tellCaller(m, mailbox.Reply{Status: mailbox.Retrying, Note: mailbox.NoteBlocked, Payload: []byte(text)})
 }
 
+// tellRetried tells a caller if its actor is retrying an earlier message, so that its time-out has a reason.
+func (b *backlog) tellRetried(m *Message) {
+	q := b.queues[m.ID]
+	if m.Kind != mailbox.Call || q == nil || q.retried == nil || len(q.messages) == 0 {
+		return
+	}
+	text := "an earlier message of the actor keeps failing, with the error that `millstream app describe` shows"
+	if mayReadMessage := m.User == "" || m.User == q.messages[0].User; mayReadMessage {
+		text = "an earlier message of the actor keeps failing: " + q.retried.Error()
+	}
+	b.o.tellCaller(&m.Message, mailbox.Reply{Status: mailbox.Retrying, Payload: errorText(text)})
+}
+
 // resumeActor lets a blocked actor go on, at its failed message or after it.
 func (b *backlog) resumeActor(id string, was mailbox.Parked, skip bool) error {
 	if was.Stored {

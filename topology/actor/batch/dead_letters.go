@@ -3,6 +3,9 @@ package batch
 // Sending dead letters again. The task keeps a row for each message that it writes to the dead-letter topic, with its digest. A message
 // that comes back in a command goes to the end of the mailbox only if it has that digest, and the same step notes that in the row. So it
 // comes back once, and a record that somebody else has written to the dead-letter topic cannot forge a timer, a sender or a user.
+//
+// A dead letter outlives its request id, which its sender may then use again with success. So the id gets a second row that lasts as long
+// as the letter's, and notes such a success.
 
 import (
 	"slices"
@@ -34,7 +37,42 @@ func (o *operator) DeadLettered(rec *record.Record) error {
 	s := &o.letters
 	s.from, s.nextMs = min(s.from, rec.Offset), min(s.nextMs, l.WrittenMs+keepLetters.Milliseconds())
 	o.position.outdated = true // a skipped record has not passed Process
-	return o.system.Put(letterKey(rec.Offset), l.Append(nil))
+	if err := o.system.Put(letterKey(rec.Offset), l.Append(nil)); err != nil {
+		return err
+	}
+	var m mailbox.Message
+	if m.Decode(rec) != nil || m.RequestID == "" {
+		return nil
+	}
+	key := mailbox.LetterRequestKey(&m)
+	if _, exists, err := o.system.Get(key); err != nil || exists {
+		return err
+	}
+	if err := o.system.Put(key, mailbox.Request{TimeMs: l.WrittenMs, Status: mailbox.Failed}.Append(nil)); err != nil {
+		return err
+	}
+	return o.retainFrom(l.WrittenMs+keepLetters.Milliseconds(), key)
+}
+
+// supersedeLetters notes that the actor has handled a message, if a dead letter has the same request id.
+func (o *operator) supersedeLetters(m *mailbox.Message) error {
+	if hasLetters := o.letters.nextMs != watermark.Never; !hasLetters {
+		return nil
+	}
+	key := mailbox.LetterRequestKey(m)
+	if _, exists, err := o.system.Get(key); err != nil || !exists {
+		return err
+	}
+	return o.system.Put(key, mailbox.Request{TimeMs: o.nowMs(), Status: mailbox.OK}.Append(nil))
+}
+
+func (o *operator) isSuperseded(m *mailbox.Message) (bool, error) {
+	row, exists, err := o.system.Get(mailbox.LetterRequestKey(m))
+	if err != nil || !exists {
+		return false, err
+	}
+	last, err := mailbox.DecodeRequest(row)
+	return last.Status != mailbox.Failed, err
 }
 
 // purgeLetters deletes a portion of the old rows.
@@ -105,13 +143,17 @@ func (o *operator) revive(m *mailbox.Message) (refusal string, _ error) {
 	case mailbox.Call:
 		m.Kind, m.Token = mailbox.Send, nil
 	}
+	const handled = "the actor has handled a message with its request id"
+	if superseded, err := o.isSuperseded(m); err != nil || superseded {
+		return handled, err
+	}
 	switch first, seen, err := o.rememberedRequest(m); {
 	case err != nil || !seen:
 		return "", err
 	case first.Digest != m.Digest():
 		return "its request id was used with another message", nil
 	case first.Status != mailbox.Failed:
-		return "the actor has handled a message with its request id", nil
+		return handled, nil
 	}
 	return "", o.system.Delete(mailbox.RequestKey(m))
 }

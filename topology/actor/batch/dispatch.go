@@ -271,7 +271,7 @@ func (b *backlog) finishSteps(q *queue) error {
 
 func (b *backlog) finishWait(now time.Time, q *queue) {
 	if m, cause := &q.messages[0].Message, q.result.Err; cause != nil {
-		if q.failures++; !m.noticed {
+		if q.failures, q.retried = q.failures+1, cause; !m.noticed {
 			b.o.notice(m, mailbox.Retrying, cause)
 		}
 	}
@@ -288,6 +288,7 @@ func (b *backlog) finishError(now time.Time, q *queue) error {
 	}
 	err := o.fail(m, cause)
 	if retry, ok := errors.AsType[*plan.RetryError](err); ok {
+		q.retried = cause
 		return b.retryLater(q, now.Add(retry.After))
 	}
 	switch {

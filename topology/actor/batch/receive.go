@@ -57,6 +57,7 @@ func (o *operator) route(m *Message, rec *record.Record) error {
 			return o.fail(m, err)
 		}
 	}
+	o.backlog.tellRetried(m)
 	switch {
 	case isParked && m.Kind == mailbox.Expire: // each search for expired states would add one
 		return nil

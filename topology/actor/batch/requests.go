@@ -15,13 +15,23 @@ func (o *operator) keepRequest(m *Message, s mailbox.Status, reply []byte) error
 	if m.IsCommand() {
 		digest = m.CommandDigest()
 	}
+	if s != mailbox.Failed {
+		if err := o.supersedeLetters(&m.Message); err != nil {
+			return err
+		}
+	}
 	o.row = mailbox.Request{TimeMs: o.nowMs(), Digest: digest, Status: s, Reply: reply}.Append(o.row[:0])
 	return cmp.Or(o.system.Put(key, o.row), o.startRetention(key))
 }
 
 func (o *operator) startRetention(requestKey []byte) error {
+	return o.retainFrom(o.nowMs(), requestKey)
+}
+
+// retainFrom has a row deleted when Config.KeepRequests has passed since a time.
+func (o *operator) retainFrom(ms int64, requestKey []byte) error {
 	o.row = mailbox.AppendState(o.row[:0], 0, nil)
-	return o.system.Put(append(mailbox.OrderedKey(mailbox.RequestAgePrefix, o.nowMs()), requestKey...), o.row)
+	return o.system.Put(append(mailbox.OrderedKey(mailbox.RequestAgePrefix, ms), requestKey...), o.row)
 }
 
 // repeatReply finishes a message whose request id has been handled before.
