@@ -41,7 +41,7 @@ func (l local) Actors() call.Caller { return l.m.calls.As(l.who(), l.port()) }
 
 func (m *Member) openCalls() {
 	m.calls = calls.New(calls.Config{
-		Log: &hostlocal.Port{Broker: m.broker, Cluster: m.cluster}, Stores: m, Now: m.config.Now, Audit: m.protection.note,
+		Log: &hostlocal.Port{Broker: m.broker, Cluster: m.cluster}, Stores: m, Jobs: m.cluster, Now: m.config.Now, Audit: m.protection.note,
 		NodeStatus: m.nodeAppStatus, GroupStatus: m.jobStatus, MemoryBytes: m.memory.Plan.Workers, Charge: m.memory.ChargeCall,
 	})
 }

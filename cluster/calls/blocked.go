@@ -9,7 +9,13 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"math"
+	"slices"
+	"strconv"
+	"strings"
 
+	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/app/host"
+	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -96,11 +102,18 @@ func (c Session) blockedIn(
 	return *result.Blocked, nil
 }
 
-// countBlocked counts the blocked actors that the stores tell of soon. It writes to no mailbox, because pages poll the types.
+// countBlocked counts the blocked actors that the stores and jobs tell of soon. It writes to no mailbox, because pages poll the types.
 func (s *Service) countBlocked(ctx context.Context, types []call.Type) {
 	ctx, cancel := context.WithTimeout(ctx, statusTime)
 	defer cancel()
+	jobs := map[string]app.Description{}
 	for i, t := range types {
+		if t.Job && s.c.Jobs != nil {
+			if _, asked := jobs[t.App]; !asked {
+				jobs[t.App] = s.describeIfBlocked(ctx, t.App)
+			}
+			types[i].Blocked = blockedOfType(jobs[t.App], t)
+		}
 		if t.Job || t.Status == call.Stopped {
 			continue
 		}
@@ -112,6 +125,35 @@ func (s *Service) countBlocked(ctx context.Context, types []call.Type) {
 			types[i].Blocked += int(tally.Blocked)
 		}
 	}
+}
+
+// Jobs tells what the instances of jobs report.
+type Jobs interface {
+	App(who caller.Who, name string) (app.Report, error)
+	DescribeApp(ctx context.Context, who caller.Who, name string, countRows bool) (app.Description, error)
+}
+
+// describeIfBlocked asks the instances of a job only if they have reported blocked actors. Otherwise it returns the zero value.
+func (s *Service) describeIfBlocked(ctx context.Context, job string) (d app.Description) {
+	if report, err := s.c.Jobs.App(self, job); err == nil && host.BlockedActors(report.Tasks) > 0 {
+		d, _ = s.c.Jobs.DescribeApp(ctx, self, job, false) // `app ls` names a job that does not respond
+	}
+	return d
+}
+
+// blockedOfType sums the blocked actors of the tasks that read a type's mailbox.
+func blockedOfType(d app.Description, t call.Type) (blocked int) {
+	for _, sub := range d.Subs {
+		if !slices.Contains(sub.Inputs, mailbox.Topic(t.App, t.Name)) {
+			continue
+		}
+		for _, task := range d.Tasks {
+			if strings.HasPrefix(task.Task.Task, strconv.Itoa(sub.ID)+"_") {
+				blocked += int(task.BlockedActors)
+			}
+		}
+	}
+	return blocked
 }
 
 func formatOffsets(offsets []record.Offset) string {

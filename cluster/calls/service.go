@@ -53,6 +53,8 @@ type Config struct {
 	NodeStatus func(app string) call.Status
 	// GroupStatus asks the coordinator of an application's group whether it runs, and whether as a job.
 	GroupStatus func(ctx context.Context, app string) (status call.Status, job bool, err error)
+	// Jobs is nil in a job.
+	Jobs Jobs
 }
 
 // Service calls actors. It is safe for concurrent use, and has no goroutine while it is idle.

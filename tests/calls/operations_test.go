@@ -108,7 +108,9 @@ func TestOperationsOnJob(t *testing.T) {
 	integration.Only(t)
 	m := startNode(t)
 	counter.RunWith(t, app, []actor.Option{actor.BlockOnError()}, openHost(t, m.KafkaAddr()))
-	checkOperations(newConsole(t, m))
+	c := newConsole(t, m)
+	checkOperations(c)
+	c.await("virtual-actors", `"blocked":1`)
 }
 
 // checkOperations leaves the actor "stuck" blocked.

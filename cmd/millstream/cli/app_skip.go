@@ -59,6 +59,9 @@ func (s *shell) appSkip(c *urfave.Context) error {
 		if err := s.show(form, skipListing(k)); err != nil {
 			return err
 		}
+		if k.From < k.Committed {
+			s.notef("the application has read past that record: it is skipped only if it is still unfinished, and then becomes a dead letter")
+		}
 		switch {
 		case !k.Done:
 			s.notef("nothing was changed: --execute does it")
