@@ -7,8 +7,8 @@ package batch
 //	running ────────→ blocked ───────────────→ resumed ────────────────────→ running
 //	                     ↑────────── fails ───────┘
 //
-// A resumed actor gets a queue with a page of its messages. They stay in the store until they are finished. All pages together are about
-// what one round of batches takes, so the messages that the task reads meanwhile get their turns.
+// A resumed actor gets a queue with a page of its messages. They stay in the store until they are finished. Queues take turns, and all pages of
+// an inline handler together are short, so the messages that the task reads meanwhile do not wait long.
 //
 // Until every node knows those rows, a blocked actor keeps its queue instead, which then backs off without end.
 
@@ -26,6 +26,8 @@ const (
 	// inlinePageMessages is how many waiting messages an inline handler gets between two turns of the task's input.
 	inlinePageMessages = 256
 	leastPageMessages  = 64
+	// longPageMessages is the least page of an actor with a long backlog. Each page costs two searches of the store and moves the index.
+	longPageMessages = 64
 
 	noOffset = record.Offset(math.MaxInt64)
 )
@@ -188,7 +190,8 @@ func (b *backlog) deleteWaiting(q *queue, n int) error {
 // roomForPages returns what new pages may hold together, and one of them. It is nothing until half of that is free.
 func (b *backlog) roomForPages() (all, each room) {
 	o := b.o
-	limit := room{max(leastPageMessages, o.InFlight*o.BatchMessages), b.messageLimit() / 2}
+	usualPage := int(min(longPageMessages, max(1, b.tally.Waiting/(b.tally.Blocked+b.tally.Resumed))))
+	limit := room{max(leastPageMessages, o.InFlight*max(o.BatchMessages, 2*usualPage)), b.messageLimit() / 2}
 	if o.inline != nil {
 		limit.messages = inlinePageMessages
 	}
@@ -203,7 +206,7 @@ func (b *backlog) roomForPages() (all, each room) {
 	if 2*all.messages < limit.messages {
 		return room{}, room{}
 	}
-	sharers := int(min(b.tally.Resumed, int64(limit.messages)))
+	sharers := int(min(b.tally.Resumed, int64(max(1, limit.messages/usualPage))))
 	return all, room{limit.messages / sharers, max(1, limit.bytes/sharers)}
 }
 
