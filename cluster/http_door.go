@@ -219,7 +219,7 @@ func (m *Member) snapshot() observe.Snapshot {
 	s.Backups.Interval = m.config.Backup.Interval
 	s.Backups.Last, s.Backups.Failures = m.backups.Status()
 	s.Apps, s.Lags = m.apps.Apps(localWho), m.sampler.OwnLags()
-	s.Workers = m.workerApps.Local()
+	s.Workers, s.Calls = m.workerApps.Local(), m.calls.Stats()
 	s.Partitions = func(yield func(observe.Partition) bool) {
 		for _, p := range m.directory.here.Load().at {
 			o := p.observed()

@@ -63,6 +63,7 @@ type Service struct {
 	open    context.Context
 	stop    context.CancelFunc
 	running sync.WaitGroup
+	meters  meters
 
 	mu     sync.Mutex // also guards the lanes and their requests
 	lanes  map[host.Partition]*lane
@@ -78,7 +79,7 @@ func New(c Config) *Service {
 	if c.Charge == nil {
 		c.Charge = func(caller.Who, int64) (func(), bool) { return func() {}, true }
 	}
-	s := &Service{c: c, lanes: map[host.Partition]*lane{}, groups: map[string]cachedStatus{}, byApp: map[string]usage{}}
+	s := &Service{c: c, meters: newMeters(), lanes: map[host.Partition]*lane{}, groups: map[string]cachedStatus{}, byApp: map[string]usage{}}
 	s.open, s.stop = context.WithCancel(context.Background())
 	return s
 }

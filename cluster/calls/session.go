@@ -58,12 +58,12 @@ func (c Session) SendToActor(ctx context.Context, r call.Request) error {
 
 // BeginCall queues a copy of a call's message. Unless it fails, the caller must Wait.
 func (c Session) BeginCall(ctx context.Context, r call.Request) (*Pending, error) {
-	return c.begin(ctx, mailbox.Call, r)
+	return c.beginMetered(ctx, mailbox.Call, r)
 }
 
 // BeginSend is BeginCall for a message without a reply.
 func (c Session) BeginSend(ctx context.Context, r call.Request) (*Pending, error) {
-	return c.begin(ctx, mailbox.Send, r)
+	return c.beginMetered(ctx, mailbox.Send, r)
 }
 
 func (c Session) begin(ctx context.Context, kind mailbox.Kind, r call.Request) (*Pending, error) {

@@ -126,7 +126,7 @@ func (m *monitor) snapshot() (s appmetrics.JobSnapshot) {
 	if ctx.Err() != nil {
 		return s
 	}
-	s.Apps, s.Lags = m.h.apps.Apps(local), map[string]int64{}
+	s.Apps, s.Lags, s.Calls = m.h.apps.Apps(local), map[string]int64{}, m.h.calls.Stats()
 	for _, d := range m.h.states.InMemory() {
 		s.States = append(s.States, appmetrics.State{App: appOf(d.Task), Bytes: d.MemTable + d.CacheBytes, AtRest: d.AtRest})
 	}

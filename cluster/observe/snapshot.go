@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/calls"
 	"github.com/millstream-io/millstream/cluster/observe/appmetrics"
 	"github.com/millstream-io/millstream/cluster/observe/series"
 	"github.com/millstream-io/millstream/proto/record"
@@ -54,6 +55,8 @@ type Snapshot struct {
 	Apps []app.Report
 	// Workers are the applications of workers, with those connected here.
 	Workers []app.NodeWorkers
+	// Calls are the requests for actors that this node has taken.
+	Calls []calls.Stats
 
 	// Lags are those of the groups that are coordinated here. No two have the same name.
 	Lags []Lag
@@ -203,6 +206,7 @@ func (c *snapshotCollector) Collect(to chan<- prometheus.Metric) {
 	c.transactions.collect(out, s.NowMs)
 	c.apps.CollectApps(to, s.Apps)
 	out.workers(s.Workers)
+	appmetrics.CollectCalls(series.Sink(out), s.Calls)
 	out.lags(s.Lags)
 	for _, t := range s.Connectors {
 		out.connectorTask(t, s.NowMs)

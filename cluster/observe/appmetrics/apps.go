@@ -43,7 +43,7 @@ var (
 	// Collected lists the metrics of CollectApps and CollectStates.
 	Collected = []*prometheus.Desc{
 		appCPU, appMemory, appDisk, appInput, appOutput, appNodeIn, appNodeOut, appDegraded, taskWatermark, taskHeld,
-		taskBusy, taskBackpressure, taskBlocked, taskWaiting, stateMemory, stateOpen, stateIdle,
+		taskBusy, taskBackpressure, taskBlocked, taskWaiting, stateMemory, stateOpen, stateIdle, callRequests, callLatency, callsWaiting,
 	}
 )
 

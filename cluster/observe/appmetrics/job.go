@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/calls"
 	"github.com/millstream-io/millstream/cluster/observe/jobreport"
 	"github.com/millstream-io/millstream/cluster/observe/series"
 )
@@ -29,6 +30,7 @@ type JobSnapshot struct {
 	Apps   []app.Report
 	Lags   map[string]int64 // by application; missing while the cluster does not respond
 	States []State
+	Calls  []calls.Stats
 }
 
 // ForJob returns the metrics of a job's process, and the handler that serves them. Each scrape calls snapshot, which may block.
@@ -58,6 +60,7 @@ func (c jobCollector) Collect(to chan<- prometheus.Metric) {
 	s, out := c.snapshot(), series.Sink(to)
 	c.metrics.CollectApps(out, s.Apps)
 	c.metrics.CollectStates(out, slices.Values(s.States))
+	CollectCalls(out, s.Calls)
 	for name, lag := range s.Lags {
 		out.Gauge(Lag, float64(lag), name)
 	}
