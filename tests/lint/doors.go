@@ -20,7 +20,7 @@ var doors = map[string][]string{
 		"topology/connect", "topology/connect/data", // what a filter sees
 		"cluster/readable",                                    // decodes the records that the port returned
 		"cluster/observe/fanout", "cluster/observe/logbuffer", // the log lines of all nodes, which it filters by the port's ACLs
-		"cluster/observe/live", "cluster/app", "cluster/app/trace", "topology/plan", // the live feed, traces and graphs
+		"cluster/observe/live", "cluster/app", "cluster/app/drawing", "cluster/app/trace", "topology/plan", // the live feed, traces and graphs
 		"cluster/queues", "cluster/client", "partition/queue", "partition/stream", "proto/nats", // queues and streams, through the port
 		"partition/permit", // validates ACLs, and predicts whether a change locks its caller out
 	},

@@ -1,21 +1,19 @@
-package api
+package drawing
 
 import (
-	"encoding/json"
-	"fmt"
-	"net/http"
 	"slices"
 
-	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-type drawing struct {
-	Nodes []node `json:"nodes"`
-	Edges []edge `json:"edges"`
+// Drawing has every operator of a topology.
+type Drawing struct {
+	Nodes []Node `json:"nodes"`
+	Edges []Edge `json:"edges"`
 }
 
-type node struct {
+// Node is an operator or a global table.
+type Node struct {
 	Name     string   `json:"name"`
 	Label    string   `json:"label,omitempty"`
 	Kind     string   `json:"kind"`
@@ -27,56 +25,45 @@ type node struct {
 	Dynamic  bool     `json:"dynamic,omitempty"`
 }
 
-type edge struct {
+// Edge joins two nodes, which it names.
+type Edge struct {
 	From  string `json:"from"`
 	To    string `json:"to"`
 	Topic string `json:"topic,omitempty"` // the repartition topic that the edge goes through
 }
 
-func graph(c *router.Call) error {
-	name := c.PathValue("app")
-	text, err := c.Port.DrawApp(c.Who, name, "json")
-	if err != nil {
-		return err
-	}
-	var g plan.GraphJSON
-	if err := json.Unmarshal([]byte(text), &g); err != nil {
-		return fmt.Errorf("read the plan of application %s: %w", name, err)
-	}
-	return c.JSON(http.StatusOK, draw(g))
-}
-
-func draw(g plan.GraphJSON) drawing {
-	d, names := drawing{Nodes: []node{}, Edges: []edge{}}, map[int]string{}
+// Of draws a topology.
+func Of(g plan.GraphJSON) Drawing {
+	d, names := Drawing{Nodes: []Node{}, Edges: []Edge{}}, map[int]string{}
 	for _, sub := range g.Subs {
 		for _, n := range sub.Nodes {
 			names[n.ID] = n.Name
 		}
 	}
 	for _, t := range g.Globals {
-		d.Nodes = append(d.Nodes, node{
+		d.Nodes = append(d.Nodes, Node{
 			Name: globalNode(t.Store.Name), Kind: "globalTable", Sub: -1, Place: t.Place, Topics: []string{t.Topic}, Stores: []string{t.Store.Name},
 		})
 	}
 	for _, sub := range g.Subs {
 		for _, n := range sub.Nodes {
-			drawn := node{n.Name, n.Label, n.Kind, sub.ID, n.Place, []string{}, append([]string{}, n.Stores...), n.Internal, n.Dynamic}
+			drawn := Node{n.Name, n.Label, n.Kind, sub.ID, n.Place, []string{}, append([]string{}, n.Stores...), n.Internal, n.Dynamic}
 			if n.Topic != "" {
 				drawn.Topics = []string{n.Topic}
 			}
 			d.Nodes = append(d.Nodes, drawn)
 			for _, store := range n.Globals {
-				d.Edges = append(d.Edges, edge{From: globalNode(store), To: n.Name})
+				d.Edges = append(d.Edges, Edge{From: globalNode(store), To: n.Name})
 			}
 			for _, next := range slices.Compact(n.Next) { // a self-join feeds an operator twice
-				d.Edges = append(d.Edges, edge{From: n.Name, To: names[next]})
+				d.Edges = append(d.Edges, Edge{From: n.Name, To: names[next]})
 			}
 		}
 	}
 	for _, r := range g.Repartitions {
 		for _, n := range d.Nodes { // a mailbox has several sinks
 			if n.Kind == "sink" && slices.Contains(n.Topics, r.Topic) {
-				d.Edges = append(d.Edges, edge{n.Name, names[r.Source], r.Topic})
+				d.Edges = append(d.Edges, Edge{n.Name, names[r.Source], r.Topic})
 			}
 		}
 	}

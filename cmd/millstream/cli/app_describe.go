@@ -276,6 +276,7 @@ func (s *shell) appTopologyCommand() *urfave.Command {
 		Name: "topology", Usage: "draw an application's topology", ArgsUsage: "NAME",
 		Flags: []urfave.Flag{
 			&urfave.StringFlag{Name: "format", Value: "ascii", Usage: "`FORM` of the drawing: ascii, text, mermaid, dot or json"},
+			&urfave.BoolFlag{Name: "internal", Usage: "also draw the mailboxes, replies, repartition topics and stores of actors"},
 			addrFlag(), timeoutFlag(),
 		},
 		Action: func(c *urfave.Context) error {
@@ -290,6 +291,12 @@ func (s *shell) appTopologyCommand() *urfave.Command {
 				return usage("unknown form %q for --format", form).hint("ascii, text, mermaid, dot or json")
 			}
 			return s.member(c, func(ctx context.Context, cl *client.Client) error {
+				if !c.Bool("internal") {
+					if text := drawOverview(graphOf(ctx, cl, name), form); text != "" {
+						fmt.Fprint(s.Stdout, text)
+						return nil
+					}
+				}
 				text, err := cl.DrawApp(ctx, name, form)
 				if err != nil {
 					return refused(fmt.Sprintf("application %q could not be drawn", name), err)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/app/drawing"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/topology/plan"
 )
@@ -20,6 +21,20 @@ func graphOf(ctx context.Context, cl *client.Client, name string) (g plan.GraphJ
 		return plan.GraphJSON{}
 	}
 	return g
+}
+
+// drawOverview draws the actor types of an application and their topics. It returns "" without actors, and for the forms that list all.
+func drawOverview(g plan.GraphJSON, form string) string {
+	switch o := drawing.Of(g).Overview(); {
+	case o == nil:
+	case form == "ascii":
+		return o.ASCII(g.App)
+	case form == "mermaid":
+		return o.Mermaid()
+	case form == "dot":
+		return o.Dot(g.App)
+	}
+	return ""
 }
 
 // operatorsListing lists the operators that have labels, as those of SQL do. Consecutive operators of one clause share a row.
