@@ -74,7 +74,7 @@ func TestVirtualActors(t *testing.T) {
 	b.sees(".outcome pre", "9007199254740994")
 }
 
-// Goal: a user sees no state without the ACL for it, and cannot call without that for calls. Method: a user who may only describe the
+// Goal: a user sees no state without the ACL for it, and no form without that for calls. Method: a user who may only describe the
 // application.
 func TestVirtualActorsNeedACLs(t *testing.T) {
 	browser := startBrowser(t)
@@ -92,7 +92,6 @@ func TestVirtualActorsNeedACLs(t *testing.T) {
 	b.lacks("td")
 	b.fill("Actor id", "customer-1")
 	b.press("Open")
-	b.press("Send")
-	b.sees(".outcome .problem", "loyalty-calls.counter")
-	b.lacks("pre")
+	b.sees(".problem", "loyalty-counter-changelog")
+	b.lacks("pre, textarea")
 }

@@ -9,8 +9,9 @@ func browserSuites() []step {
 		feed    = "cluster/observe/live cluster/observe/sampler"
 		editors = "cluster/gateway/http/ksql cluster/gateway/http/connect cluster/worker docs/tutorial.md"
 
-		sql   = "SQL|QueryPage|ConnectorForm|TutorialInTheConsole|SnapshotProgress"
-		nodes = "DemoMoves|MemberGoesAndComes|AnotherMemberIsGone|ReadmeScreenshot|ManyTopics"
+		sql    = "SQL|QueryPage|ConnectorForm|TutorialInTheConsole|SnapshotProgress"
+		repair = "BlockedActor|ActorCommand|ActorButtons|ActorMethods"
+		nodes  = "DemoMoves|MemberGoesAndComes|AnotherMemberIsGone|ReadmeScreenshot|ManyTopics"
 	)
 	part := func(name string, seconds int, folders string, t goTest, needs ...string) step {
 		t.dir, t.packages = "tests/browser", "."
@@ -22,7 +23,8 @@ func browserSuites() []step {
 		return part(name, 80, "", goTest{run: "^TestLooks$/^" + initials, args: []string{axe}}, "npm", "clients/axe")
 	}
 	return []step{
-		part("pages", 80, feed, goTest{skip: names("Costs", "Looks", "Admin", "WhyItIsSlow", sql, nodes)}),
+		part("pages", 80, feed, goTest{skip: names("Costs", "Looks", "Admin", "WhyItIsSlow", sql, nodes, repair)}),
+		part("actors", 60, "cluster/calls cluster/app/drawing cluster/gateway/http/actorapi", goTest{run: names(repair)}),
 		part("sql", 80, editors, goTest{run: names(sql)}, "postgres"),
 		part("admin", 60, "", goTest{run: names("Admin")}),
 		part("nodes", 60, feed, goTest{run: names(nodes)}),

@@ -18,6 +18,9 @@ func (r request) describe() error {
 	if err != nil {
 		return err
 	}
+	if r.Flag("base64") && d.State != nil {
+		d.State, d.Base64 = nil, d.State
+	}
 	bytes := len(d.ID) + len(d.State) + len(d.Base64)
 	for _, m := range append(d.WaitingMessages, d.RecentMessages...) {
 		bytes += len(m.Text) + len(m.Base64)

@@ -75,7 +75,17 @@ func (r request) listTypes() error {
 	if err != nil {
 		return err
 	}
-	return r.JSON(http.StatusOK, map[string]any{"types": types})
+	type shownType struct {
+		call.Type
+		Allowed []string `json:"allowed,omitzero"`
+	}
+	shown := make([]shownType, len(types))
+	for i, t := range types {
+		if shown[i].Type = t; r.Flag("allowed") {
+			shown[i].Allowed = r.actors.Allowed(t)
+		}
+	}
+	return r.JSON(http.StatusOK, map[string]any{"types": shown})
 }
 
 // scan reads the request for a page, and takes the memory for it.

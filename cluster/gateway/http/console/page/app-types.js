@@ -6,7 +6,8 @@
  * @typedef {RecordPlace & {at_ms: number, outcome: string, operator?: string, message: string, count: number}} TaskError
  * @typedef {{app: string, topic: string, partition: number, reason: string}} Hold
  * @typedef {RecordPlace & {task: string, state: string, error?: string, member?: number, moves_to?: number, restarts: number,
- *   lag_records: number, skew?: number, load?: Load, last_errors?: TaskError[], clock?: {stream_time_ms: number, held_by?: Hold},
+ *   lag_records: number, blocked_actors?: number, skew?: number, load?: Load, last_errors?: TaskError[],
+ *   clock?: {stream_time_ms: number, held_by?: Hold},
  *   restoring?: {store: string, next: number, end: number}[], passed?: {node: string, why: string, records: number}[]}} Task
  * @typedef {{kind: string, tasks: string[], text: string, hint: string}} Finding
  * @typedef {{state: string, instances: number, error?: string, failed_ms?: number}} Job
@@ -18,7 +19,7 @@
  * @typedef {{version: string, owner?: string, problem?: string, error?: string, connected: ConnectedWorker[],
  *   failures: WorkerFailure[]}} Workers
  * @typedef {{name: string, state: string, lag_records: number, tasks: Task[], stores: Store[], hosts?: Host[], job?: Job,
- *   findings?: Finding[], workers?: Workers, degraded?: {detail?: string}}} Application
+ *   findings?: Finding[], workers?: Workers, subtopologies: {id: number, inputs: string[]}[], degraded?: {detail?: string}}} Application
  * @typedef {import('./api.js').Watched<Application>} WatchedApp
  * @typedef {(signal: AbortSignal, name: string, app: WatchedApp) => import('./dom.js').View} AppTab
  */

@@ -1,4 +1,5 @@
 // An application of workers: its workers, the messages that they could not handle, and its removal.
+import {blockedLinks} from './actor-types.js';
 import {path, query, send} from './api.js';
 import {placeOf, skipButton} from './app-actions.js';
 import {ask} from './dialog.js';
@@ -20,6 +21,7 @@ export function workersProblem(name, app, tab) {
   if (!workers?.problem) return null;
   const hasDetails = tab !== 'workers' && workers.failures.length > 0;
   return h('p.problem', `Version ${workers.version}: ${workers.problem}.`, workers.error && h('span.hint', workers.error),
+    blockedLinks(app.data),
     hasDetails && h('span.hint', h('a.failures-link', {href: address('app', name, 'workers')}, 'Show the failed messages')));
 }
 

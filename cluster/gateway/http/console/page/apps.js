@@ -1,4 +1,6 @@
 // Applications, on the nodes or as jobs: their list, and the frame of an application's page.
+import {actorDeadLettersView} from './actor-dead-letters.js';
+import {blockedByType, blockedLinks} from './actor-types.js';
 import {path, watch} from './api.js';
 import {appActions, skipButton} from './app-actions.js';
 import {findingsCard, instancesView, tasksView} from './app-tasks.js';
@@ -14,7 +16,7 @@ import {statementCard} from './query-statement.js';
 import {storesView} from './stores.js';
 
 /** @import {Watched} from './api.js' */
-/** @import {AppTab, Job, WatchedApp} from './app-types.js' */
+/** @import {Application, AppTab, Job, WatchedApp} from './app-types.js' */
 /** @import {App} from './live.js' */
 /** @import {Page} from './pages.js' */
 
@@ -61,10 +63,24 @@ function jobProblem(name, app) {
     at && h('div', skipButton(name, at, app)));
 }
 
+/**
+ * The problem of an application of workers has the same links.
+ * @param {Application | null} app
+ */
+function blockedProblem(app) {
+  const links = !app?.workers?.problem && blockedLinks(app);
+  return links && h('p.problem', 'Failed messages block some actors. All others go on.', links);
+}
+
+/** @param {Application | null} app */
+const tabsOf = app => [
+  'Topology', 'Tasks', app?.job && 'Instances', app?.workers && 'Workers', blockedByType(app).size > 0 && 'Dead letters', 'Stores', 'Logs',
+].filter(tab => typeof tab === 'string');
+
 /** @type {Map<string, AppTab>} */
 const views = new Map([
   ['tasks', tasksView], ['instances', instancesView], ['stores', storesView], ['logs', (signal, app) => logsView(signal, {app})],
-  ['workers', workersView],
+  ['workers', workersView], ['dead letters', actorDeadLettersView],
 ]);
 
 /** @type {Page} */
@@ -83,11 +99,11 @@ export function appPage(signal, name, tab = 'topology') {
         ],
       }),
       problem(app.error), jobProblem(name, app), dropped(now) && h('p.problem', dropped(now), h('span.hint', app.data?.degraded?.detail)),
-      workersProblem(name, app, tab),
+      workersProblem(name, app, tab), blockedProblem(app.data),
       metrics(['Read', rate(now?.rate)], ['Lag', lag(now ?? {lag: app.data?.lag_records})], ['Tasks', count(app.data?.tasks.length)],
         ['Busy', cores(now?.cpu)], ['Memory', bytes(now?.memory_bytes)], ['Disk', bytes(now?.disk_bytes)]),
       findingsCard(app.data), statement(),
-      tabs('app', name, tab, ['Topology', 'Tasks', ...job ? ['Instances'] : [], ...app.data?.workers ? ['Workers'] : [], 'Stores', 'Logs']),
+      tabs('app', name, tab, tabsOf(app.data)),
       h('div.page', {key: tab}, view()),
     ];
   };

@@ -50,7 +50,7 @@ export const sections = [
     detail: async () => (await import('./transactions.js')).transactionPage,
   },
   {
-    path: 'apps', title: 'Applications', group: 'Processing', styles: ['apps.css', 'app-workers.css', 'sql.css'],
+    path: 'apps', title: 'Applications', group: 'Processing', styles: ['apps.css', 'actors.css', 'app-workers.css', 'sql.css'],
     list: async () => (await import('./apps.js')).appsPage, detail: async () => (await import('./apps.js')).appPage,
   },
   {
