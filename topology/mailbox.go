@@ -19,6 +19,8 @@ type Mailbox struct {
 	node    *node
 	spec    MailboxSpec
 	sendsTo map[string]bool // by type, whether replies come back
+
+	needsMethods bool
 }
 
 // MailboxSpec describes an actor type to NewMailbox.
@@ -86,6 +88,11 @@ func (m *Mailbox) SendsTo(actorType string, asks bool) bool {
 	return !m.b.built
 }
 
+// NeedMethods makes Build fail without a call of AddMethod.
+//
+// Unstable: it serves package actor.
+func (m *Mailbox) NeedMethods() { m.needsMethods = true }
+
 // AddMethod declares a method; "" stands for the messages without one. It reports false after Build.
 //
 // Unstable: it serves package actor.
@@ -127,13 +134,23 @@ func FromMailbox[K, V any](m *Mailbox, t Topic[K, V]) Stream[K, V] {
 
 // ToMailbox sends each record of a stream to the actor whose id is its key. Records without a key are skipped and counted.
 func ToMailbox[V any](s Stream[string, V], m *Mailbox, value serde.Serde[V]) {
-	ToMethod(s, m, value, "")
+	toMailbox(s, m, value, inputMethod{isInHeader: true})
 }
 
-// ToMethod is ToMailbox for one method. With "", each record names its method in a header.
+// ToMethod is ToMailbox for one method. "" stands for no method. The records' headers have no say.
 //
 // Unstable: it serves package actor.
 func ToMethod[V any](s Stream[string, V], m *Mailbox, value serde.Serde[V], method string) {
+	toMailbox(s, m, value, inputMethod{name: method})
+}
+
+// inputMethod is the method of the records of a stream.
+type inputMethod struct {
+	name       string
+	isInHeader bool
+}
+
+func toMailbox[V any](s Stream[string, V], m *Mailbox, value serde.Serde[V], method inputMethod) {
 	must(s.stream != nil, "an actor type is fed by a Stream that no source made")
 	n := s.b.add(kindSink, nodeOptions{onError: m.spec.OnError}, 0)
 	n.Topic, n.Internal, n.Mailbox = m.plan.Source.Topic, true, true
@@ -141,7 +158,7 @@ func ToMethod[V any](s Stream[string, V], m *Mailbox, value serde.Serde[V], meth
 		m.b.fault(n.at, "actor type %q is fed by a stream of another builder", m.spec.Type)
 	}
 	s.attach(n, func(in *instance) flow[string, V] {
-		w := &mailboxWriter[V]{in: in, node: n.Node, method: method, info: serde.Info{Topic: mailbox.SerdeTopic(n.Topic, method)}}
+		w := &mailboxWriter[V]{in: in, node: n.Node, method: method, info: serde.Info{Topic: mailbox.SerdeTopic(n.Topic, method.name)}}
 		w.value = newEncoder(value)
 		if n.retimed {
 			w.shift = in.newShift()
@@ -153,7 +170,7 @@ func ToMethod[V any](s Stream[string, V], m *Mailbox, value serde.Serde[V], meth
 type mailboxWriter[V any] struct {
 	in      *instance
 	node    *plan.Node
-	method  string // "": that in the header
+	method  inputMethod
 	info    serde.Info
 	value   encoder[V]
 	encoder mailbox.Encoder
@@ -180,8 +197,11 @@ func (w *mailboxWriter[V]) encode(r *Record[string, V]) (*record.Record, error) 
 		return nil, err
 	}
 	method, headers := mailbox.CutMethod(r.Headers)
+	if !w.method.isInHeader {
+		method = w.method.name
+	}
 	return w.encoder.Encode(&mailbox.Message{
-		Kind: mailbox.Input, ID: r.Key, Payload: payload, TimeMs: r.Time.UnixMilli(), Headers: headers, Method: cmp.Or(w.method, method),
+		Kind: mailbox.Input, ID: r.Key, Payload: payload, TimeMs: r.Time.UnixMilli(), Headers: headers, Method: method,
 		Source: mailbox.Position{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset},
 	}), nil
 }
@@ -212,6 +232,9 @@ func (m *Mailbox) connect(to *Mailbox) {
 // settleMailboxes connects the actor types, which may be defined in any order.
 func (b *Builder) settleMailboxes() {
 	for _, m := range b.mailboxes {
+		if m.needsMethods && len(m.plan.Methods) == 0 {
+			b.fault(m.node.at, "actor type %q has no method; add one with actor.Handle", m.spec.Type)
+		}
 		for _, name := range slices.Sorted(maps.Keys(m.sendsTo)) {
 			at := slices.IndexFunc(b.mailboxes, func(to *Mailbox) bool { return to.spec.Type == name })
 			if at < 0 {

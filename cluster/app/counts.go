@@ -3,6 +3,8 @@ package app
 import (
 	"cmp"
 	"slices"
+
+	"github.com/millstream-io/millstream/topology/actor/call"
 )
 
 // Usage is the resources that an application uses on its nodes.
@@ -25,6 +27,11 @@ type Operator struct {
 	Node string `json:"node"`
 	In   int64  `json:"in"`
 	Out  int64  `json:"out"`
+
+	// Methods are those of the actor type that it runs, and after which it is named.
+	//
+	// Unstable: it serves the listing of actor types.
+	Methods call.Methods `json:"methods,omitempty"`
 }
 
 // Traffic counts the records that an application has read from a topic, or written to it.

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/security/audit"
@@ -46,6 +47,9 @@ type Config struct {
 
 	// Audit takes an event for each command of an operator. It does not block, and is nil in a job.
 	Audit func(audit.Event)
+
+	// Apps reports the applications, whose operators tell the methods of their actor types. It may block, and may be nil.
+	Apps func(caller.Who) []app.Report
 
 	// RefreshTopics updates the topics of a Log that caches them. It is nil on a node.
 	RefreshTopics func(context.Context) error

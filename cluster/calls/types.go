@@ -34,7 +34,26 @@ func (c Session) ActorTypes(ctx context.Context, app string) ([]call.Type, error
 		types[i].Status, types[i].Job = is.status, is.job
 	}
 	c.s.countBlocked(ctx, types)
+	c.s.addMethods(types)
 	return types, nil
+}
+
+// addMethods finds the methods in the reports of the applications. A job tells them only for its own.
+func (s *Service) addMethods(types []call.Type) {
+	if s.c.Apps == nil || !slices.ContainsFunc(types, func(t call.Type) bool { return t.Status != call.Stopped }) {
+		return
+	}
+	methods := map[call.Address]call.Methods{}
+	for _, r := range s.c.Apps(self) {
+		for _, o := range r.Operators {
+			if o.Methods != "" {
+				methods[call.Address{App: r.Name, Type: o.Node}] = o.Methods
+			}
+		}
+	}
+	for i, t := range types {
+		types[i].Methods = methods[call.Address{App: t.App, Type: t.Name}]
+	}
 }
 
 func (s *Service) refreshTopics(ctx context.Context) error {

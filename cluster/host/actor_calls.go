@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/calls"
 	"github.com/millstream-io/millstream/topology/actor/call"
 )
@@ -40,5 +42,8 @@ func (h *Host) actors() call.Caller {
 }
 
 func (h *Host) openCalls() {
-	h.calls = calls.New(calls.Config{Log: h.kafka, Stores: h, Now: time.Now, RefreshTopics: h.kafka.Survey, GroupStatus: h.kafka.GroupStatus})
+	h.calls = calls.New(calls.Config{
+		Log: h.kafka, Stores: h, Now: time.Now, RefreshTopics: h.kafka.Survey, GroupStatus: h.kafka.GroupStatus,
+		Apps: func(caller.Who) []app.Report { return h.apps.Reports() },
+	})
 }

@@ -69,6 +69,11 @@ func RunWith(t testing.TB, name string, options []actor.Option, hosts ...Host) A
 		}
 		return handle(ctx, c)
 	}, append(options, actor.Partitions(Partitions), actor.Concurrent(4))...)
+	return run(t, name, b, unblock, hosts)
+}
+
+func run(t testing.TB, name string, b *topology.Builder, unblock func(), hosts []Host) App {
+	t.Helper()
 	topo, err := b.Build()
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup

@@ -34,7 +34,7 @@ func WaitRunning() CallOption { return callOption(func(o *callOptions) { o.wait 
 
 // Call delivers a message to an actor, and returns its reply once that step is committed: the zero R if the handler gives none. It
 // retries until ctx ends, or for 30 seconds without a deadline. A handler uses Ask instead. Errors are those of Caller.CallActor;
-// that of a refused message wraps a *Refusal.
+// that of a refused message wraps a *Refusal. For a type with methods, t is the method.
 func Call[S, M, R any](ctx context.Context, c Caller, app string, t Type[S, M, R], id string, m M, opts ...CallOption) (reply R, _ error) {
 	o := callOptionsOf(opts)
 	r, err := t.request(app, id, m, o)
@@ -52,7 +52,7 @@ func Call[S, M, R any](ctx context.Context, c Caller, app string, t Type[S, M, R
 	if err != nil || len(encoded) == 0 {
 		return reply, err
 	}
-	if reply, err = t.Reply.Decode(encoded, infosOf(app, t.Name).reply); err != nil {
+	if reply, err = t.Reply.Decode(encoded, infosOf(app, t.Name, t.Method).reply); err != nil {
 		return reply, fmt.Errorf("%s has handled the call, but its reply cannot be decoded: %w", r.To, err)
 	}
 	return reply, nil
@@ -85,7 +85,7 @@ func State[S, M, R any](
 	if err != nil || snapshot.State == nil {
 		return state, false, err
 	}
-	if state, err = t.State.Decode(snapshot.State, infosOf(app, t.Name).state); err != nil {
+	if state, err = t.State.Decode(snapshot.State, infosOf(app, t.Name, t.Method).state); err != nil {
 		return state, false, fmt.Errorf("decode the state of %s: %w", of, err)
 	}
 	return state, true, nil
@@ -95,8 +95,8 @@ func (t Type[S, M, R]) request(app, id string, m M, o callOptions) (r call.Reque
 	if err := t.Check(); err != nil {
 		return r, err
 	}
-	r = call.Request{To: call.Address{App: app, Type: t.Name, ID: id}, RequestID: o.requestID}
-	if r.Message, err = t.Message.Append(nil, infosOf(app, t.Name).message, m); err != nil {
+	r = call.Request{To: call.Address{App: app, Type: t.Name, ID: id}, Method: t.Method, RequestID: o.requestID}
+	if r.Message, err = t.Message.Append(nil, infosOf(app, t.Name, t.Method).message, m); err != nil {
 		return r, fmt.Errorf("encode the message for %s: %w", r.To, err)
 	}
 	return r, nil

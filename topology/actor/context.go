@@ -55,15 +55,16 @@ func (c *Context[S, M, R]) Reply(reply R) {
 }
 
 // SetTimer delivers a message to this actor at Now plus after, and no sooner than in a millisecond. It replaces a timer of the
-// same name, even one that is already due.
+// same name, even one that is already due. In a method, the message goes to that method; the function SetTimer names another.
 func (c *Context[S, M, R]) SetTimer(name string, after time.Duration, message M) {
 	c.SetTimerAt(name, c.now.Add(after), message)
 }
 
 // SetTimerAt is SetTimer with a point in time.
 func (c *Context[S, M, R]) SetTimerAt(name string, due time.Time, message M) {
-	payload := encode(&c.effects, c.definition.typ.Message, c.definition.infos.message, message)
-	add(&c.effects, &c.step[0].Timers, batch.Timer{Name: name, Due: due, Payload: payload}, len(payload))
+	t := &c.definition.typ
+	payload := encode(&c.effects, t.Message, c.definition.infos.message, message)
+	add(&c.effects, &c.step[0].Timers, batch.Timer{Name: name, Due: due, Method: t.Method, Payload: payload}, len(payload))
 }
 
 // CancelTimer removes a timer, if there is one of that name. Its message is not delivered, even if it is already due.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/serde"
@@ -16,49 +17,88 @@ import (
 // to the sender, and any other error to the error policy. Tasks call it at the same time, for different actors.
 type Handler[S, M, R any] func(ctx *Context[S, M, R], message M) error
 
-// Definition is an actor type in a topology that is being built.
+// Definition is an actor type, or one of its methods, in a topology that is being built.
 type Definition[S, M, R any] struct {
-	typ     Type[S, M, R]
+	*sharedDefinition
+	typ      Type[S, M, R]
+	infos    infos
+	handle   Handler[S, M, R]
+	replies  map[methodKey]func(*Context[S, M, R]) error // by what was asked
+	isMethod bool                                        // it comes from Handle
+}
+
+// sharedDefinition is what the methods of a type have in common.
+type sharedDefinition struct {
 	mailbox *topology.Mailbox
-	infos   infos
-	handle  Handler[S, M, R]
-	replies map[string]func(*Context[S, M, R]) error // by the type that was asked
-	asks    map[string]bool                          // the keys of replies
+	methods map[string]handlerSource    // nil: the type has none
+	asks    map[methodKey]handlerSource // where the replies go
 
 	failsCalls, blocks bool
+}
+
+func newSharedDefinition() *sharedDefinition {
+	return &sharedDefinition{asks: map[methodKey]handlerSource{}}
+}
+
+func newDefinition[S, M, R any](shared *sharedDefinition, t Type[S, M, R], handle Handler[S, M, R]) *Definition[S, M, R] {
+	return &Definition[S, M, R]{sharedDefinition: shared, typ: t, handle: handle, replies: map[methodKey]func(*Context[S, M, R]) error{}}
 }
 
 // Define adds an actor type to a topology, which then runs with topology.ExactlyOnce. Its actors get messages from Feed, from other
 // actors, from their timers, and from clients.
 func Define[S, M, R any](b *topology.Builder, t Type[S, M, R], handle Handler[S, M, R], opts ...Option) *Definition[S, M, R] {
-	d := &Definition[S, M, R]{typ: t, handle: handle, replies: map[string]func(*Context[S, M, R]) error{}, asks: map[string]bool{}}
+	d := newDefinition(newSharedDefinition(), t, handle)
+	newHandler := d.newHandler
+	if handle == nil {
+		newHandler = nil // Build reports it
+	}
+	d.define(b, settingsOf(t, opts), newHandler)
+	return d
+}
+
+func settingsOf[S, M, R any](t Type[S, M, R], opts []Option) settings {
 	s := settings{Config: batch.Config{Type: t.Name, StateFormat: serde.Format(t.State)}, faults: []error{t.checkSerdes()}}
 	for _, o := range opts {
 		o.apply(&s)
 	}
-	d.failsCalls, d.blocks = s.FailCalls, s.Block
-	s.CheckState = func(state []byte) error { return checkEdit(t.State, state, d.infos.state) }
-	switch {
-	case handle == nil: // Build reports it
-	case s.InFlight == 0:
-		s.Inline = func() batch.InlineHandler { return d.newContext().run }
-	default:
-		s.Handle = d.handleBatch
-	}
 	if s.InFlight == 0 && s.needConcurrent != "" {
 		s.faults = append(s.faults, fmt.Errorf("the option %s needs Concurrent", s.needConcurrent))
 	}
+	if t.Method != "" {
+		s.faults = append(s.faults, fmt.Errorf("%q is a method: give its type to DefineMethods, and the method to Handle", t.Method))
+	}
+	return s
+}
+
+// define adds the type's mailbox.
+func (d *Definition[S, M, R]) define(b *topology.Builder, s settings, newHandler func() batch.InlineHandler) {
+	d.failsCalls, d.blocks = s.FailCalls, s.Block
+	s.CheckState = func(state []byte) error { return checkEdit(d.typ.State, state, d.infos.state) }
+	switch {
+	case newHandler == nil:
+	case s.InFlight == 0:
+		s.Inline = newHandler
+	default: // each batch has one message
+		s.Handle = func(ctx context.Context, b *batch.Batch) ([]batch.Result, error) {
+			return []batch.Result{newHandler()(ctx, b.Now, &b.Actors[0])}, nil
+		}
+	}
 	d.mailbox = batch.Define(b, s.Config)
-	d.infos = infosOf(d.mailbox.App(), t.Name)
+	d.infos = infosOf(d.mailbox.App(), d.typ.Name, "")
 	d.mailbox.Report(errors.Join(s.faults...))
-	return d
 }
 
 // Feed sends each record of the streams to the actor whose id is its key. The streams may be partitioned in any way. A record without
 // a key is skipped and counted; one without a value is delivered, see Context.Null.
+//
+// For a result of Handle, every record goes to that method. Otherwise the header "ms-method" names the method.
 func (d *Definition[S, M, R]) Feed(streams ...topology.Stream[string, M]) *Definition[S, M, R] {
 	for _, s := range streams {
-		batch.Feed(d.mailbox, s, d.typ.Message)
+		if d.isMethod {
+			topology.ToMethod(s, d.mailbox, d.typ.Message, d.typ.Method)
+		} else {
+			batch.Feed(d.mailbox, s, d.typ.Message)
+		}
 	}
 	return d
 }
@@ -79,17 +119,18 @@ type Response[R any] struct {
 }
 
 // OnReply lets the actors of d Ask and Tell those of a type, and sets the handler for their replies. It is like the Handler in every
-// other way.
+// other way. With methods, each one that is asked needs an OnReply, on any one Definition of the asking type.
 func OnReply[S, M, R, S2, M2, R2 any](
 	d *Definition[S, M, R], from Type[S2, M2, R2], handle func(ctx *Context[S, M, R], r Response[R2]) error,
 ) {
-	if !d.mailbox.SendsTo(from.Name, true) || handle == nil || d.asks[from.Name] {
-		d.mailbox.Report(fmt.Errorf("OnReply for %q must be called once, with a function, and before Build", from.Name))
+	if !d.mailbox.SendsTo(from.Name, true) || handle == nil || d.asks[from.key()] != nil {
+		asked := strings.TrimSuffix(from.Name+"."+from.Method, ".")
+		d.mailbox.Report(fmt.Errorf("OnReply for %q must be called once, with a function, and before Build", asked))
 		return
 	}
-	info := infosOf(d.mailbox.App(), from.Name).reply
-	d.asks[from.Name] = true
-	d.replies[from.Name] = func(c *Context[S, M, R]) (err error) {
+	info := infosOf(d.mailbox.App(), from.Name, from.Method).reply
+	d.asks[from.key()] = d
+	d.replies[from.key()] = func(c *Context[S, M, R]) (err error) {
 		m := c.message
 		r := Response[R2]{From: m.From.ID, Tag: m.Tag}
 		switch m.Status {
@@ -104,11 +145,6 @@ func OnReply[S, M, R, S2, M2, R2 any](
 		}
 		return handle(c, r)
 	}
-}
-
-// handleBatch implements batch.Handler, for batches of one message.
-func (d *Definition[S, M, R]) handleBatch(ctx context.Context, b *batch.Batch) ([]batch.Result, error) {
-	return []batch.Result{d.newContext().run(ctx, b.Now, &b.Actors[0])}, nil
 }
 
 func checkTopic[K, V any](t topology.Topic[K, V]) error {

@@ -17,14 +17,14 @@ type Scope interface{ scope() *effects }
 // effects collects what a handler does, until it has returned.
 type effects struct {
 	app  string
-	asks map[string]bool // the types whose replies have a handler
+	asks map[methodKey]handlerSource // the types and methods whose replies have a handler
 
 	step  [1]batch.Step
 	bytes int    // of its sends, emits and timers
 	arena []byte // has all encoded values
 	err   error  // the first; nothing is collected after it
 
-	receiver     string // the type of the last send
+	receiver     methodKey // of the last send
 	receiverInfo serde.Info
 }
 
@@ -64,28 +64,33 @@ func add[T any](e *effects, all *[]T, effect T, bytes int) {
 	}
 }
 
-// Tell sends a message to an actor, of the handler's own type or of one that is declared with SendsTo or OnReply.
+// Tell sends a message to an actor, of the handler's own type or of one that is declared with SendsTo or OnReply. For a type with
+// methods, to is the method.
 func Tell[S, M, R any](ctx Scope, to Type[S, M, R], id string, message M) {
-	post(ctx.scope(), batch.Send{To: mailbox.Address{Type: to.Name, ID: id}}, to.Message, message)
+	post(ctx.scope(), batch.Send{To: mailbox.Address{Type: to.Name, ID: id}, Method: to.Method}, to.Message, message)
 }
 
 // Ask is Tell with a reply, which arrives later at the handler given to OnReply. Other messages are handled meanwhile. tag comes back
 // with the reply, to tell several apart; it may be empty.
 func Ask[S, M, R any](ctx Scope, to Type[S, M, R], id string, message M, tag string) {
 	e := ctx.scope()
-	if !e.asks[to.Name] && e.err == nil {
-		e.err = fault.New(fault.InvalidRequest, "actor type %q is asked, and no handler takes its reply", to.Name).
+	if e.asks[to.key()] == nil && e.err == nil {
+		e.err = fault.New(fault.InvalidRequest, "%s is asked, and no handler takes its reply", to.key()).
 			WithHint("add one with actor.OnReply, or use actor.Tell")
 	}
-	post(e, batch.Send{To: mailbox.Address{Type: to.Name, ID: id}, Ask: true, Tag: tag}, to.Message, message)
+	post(e, batch.Send{To: mailbox.Address{Type: to.Name, ID: id}, Method: to.Method, Ask: true, Tag: tag}, to.Message, message)
 }
 
 func post[M any](e *effects, s batch.Send, codec serde.Serde[M], message M) {
-	if e.receiver != s.To.Type {
-		e.receiver, e.receiverInfo = s.To.Type, infosOf(e.app, s.To.Type).message
-	}
-	s.Payload = encode(e, codec, e.receiverInfo, message)
+	s.Payload = encode(e, codec, e.messageInfo(methodKey{s.To.Type, s.Method}), message)
 	add(e, &e.step[0].Sends, s, len(s.Payload))
+}
+
+func (e *effects) messageInfo(to methodKey) serde.Info {
+	if e.receiver != to {
+		e.receiver, e.receiverInfo = to, infosOf(e.app, to.actorType, to.method).message
+	}
+	return e.receiverInfo
 }
 
 // Emit writes a record with the message's event time to a topic that is declared with Emits or Output. A serde that the topic lacks is

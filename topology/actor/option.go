@@ -14,6 +14,7 @@ type Option interface{ apply(*settings) }
 type settings struct {
 	batch.Config
 	needConcurrent string // the name of an option that needs Concurrent
+	isUncontained  bool
 	faults         []error
 }
 
@@ -70,6 +71,10 @@ func FailCalls() Option { return option(func(s *settings) { s.FailCalls = true }
 // BlockOnError stops only one actor where the error policy would stop the application, and treats a panic as an error. The actor's
 // messages wait in the store, in order, until the failed one is retried or skipped. Each start of its task retries it.
 func BlockOnError() Option { return option(func(s *settings) { s.Block = true }) }
+
+// NoContainment takes FailCalls and BlockOnError away from the defaults of DefineMethods, so that the error policy alone decides. Each
+// of them still applies if it is given.
+func NoContainment() Option { return option(func(s *settings) { s.isUncontained = true }) }
 
 // Concurrent is for handlers that wait, typically for another service. Each task runs up to n of them at once, on separate goroutines
 // and for different actors. A handler must return when its context ends. Errors are retried before the policy applies, unless they are

@@ -16,8 +16,9 @@ import (
 	"github.com/millstream-io/millstream/topology/actor/mailbox"
 )
 
-func (d *Definition[S, M, R]) newContext() *Context[S, M, R] {
-	return &Context[S, M, R]{definition: d, effects: effects{app: d.mailbox.App(), asks: d.asks}}
+func (d *Definition[S, M, R]) newHandler() batch.InlineHandler {
+	c := &Context[S, M, R]{definition: d, effects: effects{app: d.mailbox.App(), asks: d.asks}}
+	return c.run
 }
 
 // run implements batch.InlineHandler. It decodes the state for each message, so a failed handler leaves no change behind.
@@ -81,7 +82,7 @@ func (c *Context[S, M, R]) dispatch() error {
 		}
 		return d.handle(c, message)
 	}
-	if handle := d.replies[m.From.Type]; handle != nil {
+	if handle := d.replies[methodKey{m.From.Type, m.Method}]; handle != nil {
 		return handle(c)
 	}
 	return topology.Permanent(fault.New(fault.InvalidRequest, "no handler takes its reply").WithHint("add one with actor.OnReply"))

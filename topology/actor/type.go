@@ -17,6 +17,7 @@ type Type[S, M, R any] struct {
 	State   serde.Serde[S]
 	Message serde.Serde[M]
 	Reply   serde.Serde[R]
+	Method  string // "": it is the type itself; see NewMethod
 }
 
 // None is the state of actors that have none, or the reply of those that give none.
@@ -48,7 +49,9 @@ func (t Type[S, M, R]) Store() topology.Store[string, S] {
 }
 
 // Check reports an invalid name or a missing serde. Error: fault.InvalidRequest.
-func (t Type[S, M, R]) Check() error { return errors.Join(mailbox.CheckType(t.Name), t.checkSerdes()) }
+func (t Type[S, M, R]) Check() error {
+	return errors.Join(mailbox.CheckType(t.Name), mailbox.CheckMethod(t.Method), t.checkSerdes())
+}
 
 func (t Type[S, M, R]) checkSerdes() error {
 	return errors.Join(needSerde(t.State, "state"), needSerde(t.Message, "message"), needSerde(t.Reply, "reply"))
@@ -57,11 +60,11 @@ func (t Type[S, M, R]) checkSerdes() error {
 // infos is what the serdes of a type are told in an application.
 type infos struct{ state, message, reply serde.Info }
 
-func infosOf(app, actorType string) infos {
+func infosOf(app, actorType, method string) infos {
 	return infos{
 		state:   serde.Info{Topic: app + "-" + mailbox.StateStore(actorType) + "-changelog"},
-		message: serde.Info{Topic: mailbox.Topic(app, actorType)},
-		reply:   serde.Info{Topic: mailbox.RepliesTopic(app, actorType)},
+		message: serde.Info{Topic: mailbox.SerdeTopic(mailbox.Topic(app, actorType), method)},
+		reply:   serde.Info{Topic: mailbox.SerdeTopic(mailbox.RepliesTopic(app, actorType), method)},
 	}
 }
 

@@ -33,10 +33,11 @@ type ActorCall[R any] struct {
 	d     *Driver
 	topic string
 	token string
+	info  serde.Info
 	serde serde.Serde[R]
 }
 
-// CallActor calls an actor as a client does, and waits for the reply; see ActorCall.Wait.
+// CallActor calls an actor as a client does, and waits for the reply; see ActorCall.Wait. t may be a method.
 func CallActor[S, M, R any](d *Driver, t actor.Type[S, M, R], id string, message M) (R, error) {
 	d.t.Helper()
 	return StartCall(d, t, id, message, "").Wait()
@@ -46,7 +47,8 @@ func CallActor[S, M, R any](d *Driver, t actor.Type[S, M, R], id string, message
 func StartCall[S, M, R any](d *Driver, t actor.Type[S, M, R], id string, message M, requestID string) ActorCall[R] {
 	d.t.Helper()
 	d.actors.started++
-	c := ActorCall[R]{d, mailbox.RepliesTopic(d.topo.App(), t.Name), strconv.Itoa(d.actors.started), t.Reply}
+	topic := mailbox.RepliesTopic(d.topo.App(), t.Name)
+	c := ActorCall[R]{d, topic, strconv.Itoa(d.actors.started), serde.Info{Topic: mailbox.SerdeTopic(topic, t.Method)}, t.Reply}
 	post(d, t, mailbox.Message{Kind: mailbox.Call, ID: id, RequestID: requestID, Token: []byte(c.token)}, message)
 	return c
 }
@@ -66,7 +68,8 @@ func post[S, M, R any](d *Driver, t actor.Type[S, M, R], m mailbox.Message, mess
 		d.t.Fatalf("topologytest: %v", err)
 	}
 	topic := mailbox.Topic(d.topo.App(), t.Name)
-	m.Payload, m.TimeMs = encode(d, topic, false, t.Message, message, false), d.now.UnixMilli()
+	m.Method, m.TimeMs = t.Method, d.now.UnixMilli()
+	m.Payload = encode(d, mailbox.SerdeTopic(topic, t.Method), false, t.Message, message, false)
 	SendRaw(d, topic, m.Record())
 }
 
@@ -98,7 +101,7 @@ func (c ActorCall[R]) Wait() (reply R, err error) {
 	}
 	switch r.Status {
 	case mailbox.OK:
-		reply, _, err = serde.Decode(c.serde, r.Payload, serde.Info{Topic: c.topic})
+		reply, _, err = serde.Decode(c.serde, r.Payload, c.info)
 		return reply, err
 	case mailbox.Refused:
 		return reply, fault.New(fault.ActorFailed, "%w", &actor.Refusal{Reason: string(r.Payload)})

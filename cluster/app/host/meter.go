@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/topology/actor/call"
+	"github.com/millstream-io/millstream/topology/actor/mailbox"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
 )
@@ -118,6 +121,9 @@ func (v *view) counted(s *sizes) app.Report {
 	r.Operators, r.Inputs, r.Outputs = make([]app.Operator, len(g.Nodes)), []app.Traffic{}, []app.Traffic{}
 	for i, n := range g.Nodes {
 		r.Operators[i] = app.Operator{Node: n.Name, In: m.nodes[i].in.Load(), Out: m.nodes[i].out.Load()}
+	}
+	for _, box := range g.Mailboxes {
+		r.Operators[box.Node.ID].Methods = call.Methods(strings.Join(mailbox.Methods(box.Methods).Named(), ","))
 	}
 	for _, sub := range g.Subs {
 		for _, n := range sub.Sources {

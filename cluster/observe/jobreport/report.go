@@ -79,6 +79,9 @@ func (f Figures) bounded() Figures {
 	}
 	topic := func(t app.Traffic) string { return t.Topic }
 	f.Tasks, f.Operators = tasks, first(f.Operators, maxOperators, func(o app.Operator) string { return o.Node })
+	for i := range f.Operators {
+		f.Operators[i].Methods = "" // no metric has them
+	}
 	f.Inputs, f.Outputs = first(f.Inputs, maxTopics, topic), first(f.Outputs, maxTopics, topic)
 	f.Degraded = f.Degraded.Public()
 	if len(f.Degraded.Reason) > maxNameBytes {

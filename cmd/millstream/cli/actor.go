@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 
 	urfave "github.com/urfave/cli/v2"
@@ -53,6 +54,10 @@ func (s *shell) actorTypes(c *urfave.Context) error {
 	return s.showActors(c, "the actor types could not be listed", func(ctx context.Context, cl *client.Client) (listing, error) {
 		types, err := cl.ActorTypes(ctx, c.Args().First())
 		l := listing{columns: []string{"app", "type", "partitions", "status"}, value: types}
+		hasMethods := slices.ContainsFunc(types, func(t call.Type) bool { return t.Methods != "" })
+		if hasMethods {
+			l.columns = append(l.columns, "methods")
+		}
 		for _, t := range types {
 			status := string(t.Status)
 			if t.Job {
@@ -62,7 +67,11 @@ func (s *shell) actorTypes(c *urfave.Context) error {
 				status += fmt.Sprintf(" (%d blocked)", t.Blocked)
 			}
 			l.names = append(l.names, t.App+" "+t.Name)
-			l.rows = append(l.rows, []string{t.App, t.Name, strconv.Itoa(t.Partitions), status})
+			row := []string{t.App, t.Name, strconv.Itoa(t.Partitions), status}
+			if hasMethods {
+				row = append(row, orDash(string(t.Methods)))
+			}
+			l.rows = append(l.rows, row)
 		}
 		return l, err
 	})
@@ -130,13 +139,16 @@ func (s *shell) actorMessageCommand(name, text string, do func(context.Context, 
 	return &urfave.Command{
 		Name: name, Usage: text, ArgsUsage: "APP TYPE ID MESSAGE",
 		Description: "MESSAGE is in the encoding of the actor type, usually JSON; - reads it from the standard input.",
-		Flags:       []urfave.Flag{requestIDFlag(), addrFlag(), timeoutFlag()},
+		Flags: []urfave.Flag{
+			&urfave.StringFlag{Name: "method", Usage: "the `NAME` of the method, for a type that has methods"},
+			requestIDFlag(), addrFlag(), timeoutFlag(),
+		},
 		Action: func(c *urfave.Context) (err error) {
 			if c.NArg() != 4 {
 				return usage("actor %s takes an APP, a TYPE, an ID and a MESSAGE", name).
 					hint(`millstream actor %s bank account ada '{"deposit":5}'`, name)
 			}
-			r := call.Request{To: actorAddress(c), Message: []byte(c.Args().Get(3)), RequestID: c.String("request-id")}
+			r := call.Request{To: actorAddress(c), Method: c.String("method"), Message: []byte(c.Args().Get(3)), RequestID: c.String("request-id")}
 			if string(r.Message) == "-" {
 				if r.Message, err = io.ReadAll(s.Stdin); err != nil {
 					return fmt.Errorf("read the message: %w", err)

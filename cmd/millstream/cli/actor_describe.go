@@ -133,7 +133,8 @@ func messageListing(messages []call.Excerpt) listing {
 			text = shortened("base64 "+base64.StdEncoding.EncodeToString(m.Base64), m.Truncated)
 		}
 		from := cmp.Or(m.Source, m.Timer, m.User, strings.TrimSpace(m.FromType+" "+m.FromID))
-		l.rows = append(l.rows, []string{strconv.FormatInt(m.Offset, 10), actorTime(m.TimeMs), m.Kind, orDash(from), orDash(text)})
+		kind := strings.TrimSpace(m.Kind + " " + m.Method)
+		l.rows = append(l.rows, []string{strconv.FormatInt(m.Offset, 10), actorTime(m.TimeMs), kind, orDash(from), orDash(text)})
 	}
 	return l
 }

@@ -15,6 +15,10 @@ import (
 
 // actorShell starts a node with counters, and returns a function that runs an actor command there.
 func actorShell(t *testing.T, options ...actor.Option) func(line string) outcome {
+	return actorShellOf(t, func(m *cluster.Member) { counter.RunWith(t, "shop", options, m) })
+}
+
+func actorShellOf(t *testing.T, run func(*cluster.Member)) func(line string) outcome {
 	m, err := cluster.Start(t.Context(), cluster.Config{GRPC: "127.0.0.1:0"})
 	if err != nil {
 		t.Fatal(err)
@@ -24,7 +28,7 @@ func actorShell(t *testing.T, options ...actor.Option) func(line string) outcome
 			t.Error(err)
 		}
 	})
-	counter.RunWith(t, "shop", options, m)
+	run(m)
 	return func(line string) outcome {
 		return commandLine(t, `{"add":10}`, []string{"MILLSTREAM_ADDR=" + m.GRPCAddr()}, strings.Fields("actor "+line)...)
 	}
@@ -53,6 +57,20 @@ func TestActor(t *testing.T) {
 	if f.code != exitUnreachable || !strings.Contains(f.try, "--request-id r7") {
 		t.Errorf("after a time-out: %v", f)
 	}
+}
+
+// Goal: the commands take and show methods. Method: counters with two.
+func TestActorMethods(t *testing.T) {
+	cmd := actorShellOf(t, func(m *cluster.Member) { counter.RunMethods(t, "shop", nil, m) })
+	for _, c := range [][2]string{
+		{"send shop counter ada 2 --method add", ""}, {"call shop counter ada 21 --method times", "42"}, {"types", "add,times"},
+		{"describe shop counter ada", "send add"},
+	} {
+		if out := cmd(c[0]).must(t, 0).stdout; !strings.Contains(out, c[1]) {
+			t.Errorf("actor %s: %q is not in %s", c[0], c[1], out)
+		}
+	}
+	cmd("call shop counter ada 1").must(t, exitFailure).says(t, "one of: add, times")
 }
 
 // Goal: the same for the commands that inspect and repair. Method: an actor that a call blocks. Times and offsets vary,

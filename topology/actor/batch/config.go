@@ -20,6 +20,8 @@ type Config struct {
 	// Methods are the names of its methods. No handler gets a message with another one, or without one unless "" is among them.
 	// Empty: the type has no methods. The defaults of FailCalls and Block do not depend on it.
 	Methods []string
+	// NeedsMethods makes Build fail unless there are some by then; see topology.Mailbox.AddMethod.
+	NeedsMethods bool
 
 	Handle Handler
 	// Inline, if set, is called once for each task, and its result gets the messages instead of Handle.

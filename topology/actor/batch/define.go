@@ -16,6 +16,9 @@ func Define(b *topology.Builder, c Config) *topology.Mailbox {
 		},
 	})
 	m.Report(c.validate())
+	if c.NeedsMethods {
+		m.NeedMethods()
+	}
 	for _, name := range c.Methods {
 		m.AddMethod(name)
 	}
@@ -33,10 +36,14 @@ func Define(b *topology.Builder, c Config) *topology.Mailbox {
 
 // Feed sends each record of a stream to the actor whose id is its key. Its method is that in the header mailbox.MethodHeader.
 func Feed[V any](m *topology.Mailbox, s topology.Stream[string, V], value serde.Serde[V]) {
-	FeedMethod(m, s, value, "")
+	topology.ToMailbox(s, m, value)
 }
 
 // FeedMethod is Feed for one method, whatever the header says. "" leaves the choice to the header.
 func FeedMethod[V any](m *topology.Mailbox, s topology.Stream[string, V], value serde.Serde[V], method string) {
+	if method == "" {
+		Feed(m, s, value)
+		return
+	}
 	topology.ToMethod(s, m, value, method)
 }

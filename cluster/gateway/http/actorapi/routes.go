@@ -6,6 +6,7 @@ import (
 	_ "embed"
 	"encoding/json"
 	"net/http"
+	"slices"
 	"strconv"
 
 	"github.com/millstream-io/millstream/cluster/calls"
@@ -49,6 +50,9 @@ func Mount(r *router.Router, service func() *calls.Service) {
 		"GET /api/v1/virtual-actors/{app}/{type}/{id}":       route(request.readState, router.Fetch),
 		"POST /api/v1/virtual-actors/{app}/{type}/{id}/call": route(request.call, router.Work, router.Fetch, router.Produce),
 		"POST /api/v1/virtual-actors/{app}/{type}/{id}/send": route(request.send, router.Work, router.Produce),
+
+		"POST /api/v1/virtual-actors/{app}/{type}/{id}/call/{method}": route(request.call, router.Work, router.Fetch, router.Produce),
+		"POST /api/v1/virtual-actors/{app}/{type}/{id}/send/{method}": route(request.send, router.Work, router.Produce),
 
 		"GET /api/v1/virtual-actors/{app}/{type}/{id}/description": route(request.describe, router.Fetch),
 		"POST /api/v1/virtual-actors/{app}/{type}/{id}/retry":      route(control("retry"), router.Work),
@@ -188,6 +192,10 @@ func (r request) message() (call.Request, error) {
 		return call.Request{}, err
 	}
 	r.Writer.Header().Set(requestIDHeader, id)
+	method := cmp.Or(r.PathValue("method"), r.URL.Query().Get("method"))
+	if slices.ContainsFunc(r.URL.Query()["method"], func(other string) bool { return other != method }) {
+		return call.Request{}, fault.New(fault.InvalidRequest, "the request names more than one method")
+	}
 	r.ReleaseAll() // the service bounds what waits, so a slow actor does not take the memory budget of other routes
-	return call.Request{To: r.address(), Message: r.body, RequestID: id}, r.bodyErr
+	return call.Request{To: r.address(), Method: method, Message: r.body, RequestID: id}, r.bodyErr
 }

@@ -20,7 +20,10 @@ const (
 	verbTypes = "TYPES"
 )
 
-const headerTimeout = "Millstream-Timeout"
+const (
+	headerTimeout = "Millstream-Timeout"
+	headerMethod  = "Millstream-Method"
+)
 
 // request is a parsed message. Its Message is valid as long as the bytes of that message.
 type request struct {
@@ -44,6 +47,11 @@ func parseRequest(m *nats.Message) (r request, err error) {
 			r.RequestID = string(h.Value)
 		case strings.EqualFold(h.Key, headerTimeout):
 			timeout = string(h.Value)
+		case !strings.EqualFold(h.Key, headerMethod):
+		case r.Method != "" && r.Method != string(h.Value):
+			return request{}, fault.New(fault.InvalidRequest, "the request names more than one method")
+		default:
+			r.Method = string(h.Value)
 		}
 	}
 	if err := call.CheckRequestID(r.RequestID); err != nil {
