@@ -104,6 +104,26 @@ func TestUnreadable(t *testing.T) {
 	}
 }
 
+// Goal: a row of a state store is shown without its time, and no other value loses bytes. Method: states of each kind, and values that
+// begin alike.
+func TestRowsOfChangelogs(t *testing.T) {
+	registry[100_001] = registry[4]
+	defer delete(registry, 100_001)
+	d := newDecoder(t)
+	for b, want := range map[string]string{
+		long(noon) + `{"balance":1}`: `{"balance":1}`, long(noon) + long(-7): "-7", long(noon) + "ada": "ada", long(noon): "1769860800000",
+		long(noon) + framed(4, "\x54"): `{"id":42}`, framed(4, "\x80\x80\x80\x80\x01"): `{"id":134217728}`,
+		"\x00\x00\x01\x86\xa1" + "\x80\x80\x80\x80\x01": `{"id":134217728}`,
+	} {
+		if p := d.ValueIn([]byte(b), "bank-account-changelog"); p.Text != want || p.Error != "" {
+			t.Errorf("%q is %#v, want %s", b, p, want)
+		}
+	}
+	if p := d.ValueIn([]byte(long(noon)+"{}"), "other"); p.Format != readable.Hex {
+		t.Errorf("a value of another topic is %#v", p)
+	}
+}
+
 // Goal: a search finds a key by the whole or by one field, and never by a part of a value. Method: a table.
 func TestKeyQuery(t *testing.T) {
 	d := newDecoder(t)

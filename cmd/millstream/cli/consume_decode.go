@@ -48,7 +48,7 @@ func (s *shell) newRecordDecoder(c *urfave.Context) *recordDecoder {
 
 // append writes a record as JSON, or passes it to format with its key and value replaced by their text.
 func (d *recordDecoder) append(dst []byte, r client.Record, format func([]byte, *client.Record) []byte) ([]byte, error) {
-	key, value := d.decoder.Key(r.Key, r.Topic, r.TimestampMs), d.decoder.Value(r.Value)
+	key, value := d.decoder.Key(r.Key, r.Topic, r.TimestampMs), d.decoder.ValueIn(r.Value, r.Topic)
 	if d.err != nil {
 		return dst, d.err
 	}

@@ -76,7 +76,7 @@ func (s *search) matchDecoded(p record.Partition, r *record.Record) (*shownRecor
 	if s.key != nil && !bytes.Equal(r.Key, s.key) && !s.keyQuery.Matches(key) {
 		return nil, nil
 	}
-	value := s.decoder.Value(r.Value)
+	value := s.decoder.ValueIn(r.Value, s.name)
 	var wholeKey, plainKey, valueText []byte
 	if key != nil {
 		wholeKey, plainKey = []byte(key.String()), []byte(readable.Unquote(key.Text))
@@ -91,13 +91,13 @@ func (s *search) matchDecoded(p record.Partition, r *record.Record) (*shownRecor
 		return nil, err
 	}
 	shown := show(s.name, p, r)
-	shown.KeyDecoded, shown.ValueDecoded = unlessVerbatim(key), unlessVerbatim(value)
+	shown.KeyDecoded, shown.ValueDecoded = unlessVerbatim(key, r.Key), unlessVerbatim(value, r.Value)
 	return &shown, nil
 }
 
 // unlessVerbatim returns nil for a payload that only repeats the record's text.
-func unlessVerbatim(p *readable.Payload) *readable.Payload {
-	if p != nil && p.Window == nil && p.SchemaID == 0 && (p.Format == readable.Text || p.Format == readable.JSON) {
+func unlessVerbatim(p *readable.Payload, raw []byte) *readable.Payload {
+	if p != nil && p.Text == string(raw) && (p.Format == readable.Text || p.Format == readable.JSON) {
 		return nil
 	}
 	return p
