@@ -97,10 +97,33 @@ func (b *binder) capturedAs(n syntax.Name, topic string) (s sql.Source, from str
 	return s, "", ambiguousTable(n, candidates)
 }
 
-// capturedCandidate is a captured table that a name may mean.
+// capturedCandidate is a captured table, or an actor type, that a name may mean.
 type capturedCandidate struct {
 	name, topic string
 	origin      tableName
+	actors      bool
+}
+
+// source returns its table without what fillImplicit adds.
+func (t capturedCandidate) source(name string) sql.Source {
+	if t.actors {
+		return actorSource(name, t.topic)
+	}
+	return capturedSource(name, t.topic)
+}
+
+// declaration returns a statement that declares it under a name.
+func (t capturedCandidate) declaration(name string) string {
+	return fmt.Sprintf("CREATE TABLE %s WITH (KAFKA_TOPIC = %s, FORMAT = '%s')", syntax.QuoteName(name), syntax.QuoteString(t.topic),
+		t.source(name).ValueFormat)
+}
+
+// fillImplicit completes a captured table or one of actors, and returns where its columns come from.
+func (b *binder) fillImplicit(s *sql.Source) (from string, _ error) {
+	if sqlsource.HasActorStates(*s) {
+		return fromApplication, b.fillActors(s)
+	}
+	return b.fillCaptured(s)
 }
 
 // captureCandidates lists the topics that a name may refer to, each with the spelling of that name. Topics that an external
@@ -109,10 +132,10 @@ func (b *binder) captureCandidates(n syntax.Name, topic string) (found []capture
 	candidate := func(origin tableName, of string) (capturedCandidate, bool) {
 		for _, name := range []string{origin.Name, origin.String()} {
 			if topic == "" && origin.Name != "" && n.Matches(name) {
-				return capturedCandidate{name, of, origin}, true
+				return capturedCandidate{name: name, topic: of, origin: origin}, true
 			}
 		}
-		return capturedCandidate{of, of, origin}, of == cmp.Or(topic, n.Text)
+		return capturedCandidate{name: of, topic: of, origin: origin}, of == cmp.Or(topic, n.Text)
 	}
 	own, _ := b.capturedTables(0)
 	for _, table := range own {

@@ -66,6 +66,8 @@ type source struct {
 	Sparse bool `json:"sparse,omitempty"`
 	// Terminated is for a source that was computed from captured tables.
 	Terminated terminated `json:"terminated,omitzero"`
+	// ConfirmedFor is the changelog whose application has named the format of a table of actors' states, or zero.
+	ConfirmedFor record.TopicID `json:"confirmed_for,omitzero"`
 
 	owner definition.Owner
 }

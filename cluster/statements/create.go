@@ -91,8 +91,16 @@ func (b *binder) admit(c *syntax.Create, kind string, old *source) (done bool, _
 	return false, b.needSource(old)
 }
 
+// sourceOf returns the source that a CREATE without a query describes.
+func (b *binder) sourceOf(c *syntax.Create) (sql.Source, error) {
+	if b.declaresActors(c) {
+		return b.declaredActors(c)
+	}
+	return sql.Declare(c, sql.Env{Formats: b.formats, Functions: b.config.Functions})
+}
+
 func (b *binder) declare(c *syntax.Create, old *source) error {
-	s, err := sql.Declare(c, sql.Env{Formats: b.formats, Functions: b.config.Functions})
+	s, err := b.sourceOf(c)
 	if err != nil {
 		return err
 	}
@@ -147,7 +155,8 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 		b.remark("warning: a sink of topic %s merges inserted rows whose keys differ only by microseconds; let it read a materialized view",
 			s.Topic)
 	}
-	b.draft.sources[fold(s.Name)] = b.inheritAbsent(b.compared(&source{Source: s, Statement: c.Text, OwnsTopic: owns, owner: b.owner}), old)
+	next := b.confirmed(&source{Source: s, Statement: c.Text, OwnsTopic: owns, owner: b.owner})
+	b.draft.sources[fold(s.Name)] = b.inheritAbsent(b.compared(next), old)
 	b.step.change.detail = "topic " + s.Topic
 	b.acceptUncaptured(s.Topic)
 	b.acceptLeft(s.Topic)

@@ -122,6 +122,9 @@ func (b *binder) deleteTopic(topic string) error {
 	if err := b.need(access.Delete, topicNamed(topic)); err != nil {
 		return err
 	}
+	if err := b.keptByActors(topic, "deleted"); err != nil {
+		return err
+	}
 	if other := b.draft.over(topic); other != nil {
 		return fault.New(fault.PolicyViolation, "topic %s is that of %s too", topic, other.called()).
 			WithHint("DROP that first, or leave DELETE TOPIC out")

@@ -52,6 +52,7 @@ type Engine struct {
 	cancels      sync.Map // the context.CancelFunc of each run, by *hosted
 	columnChecks sync.Map // columnCheck, by topicColumn
 	wantedEnds   sync.Map // by topic, whether another request is due; see recordEnds
+	serdes       sync.Map // serdeReport, by changelog
 
 	life context.Context
 	end  context.CancelFunc
@@ -69,6 +70,7 @@ func New(c Config, p Ports) *Engine {
 		maps.Copy(e.formats, c.Formats(p.Registry))
 	}
 	addDebezium(e.formats)
+	addActorFormats(e.formats)
 	e.watchColumns()
 	e.staleReports = make(chan *hosted)
 	e.listings = make(chan *capturedListing, 1)

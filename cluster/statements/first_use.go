@@ -16,7 +16,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// firstUse implicitly declares a stream over the topic with that name, or a captured table.
+// firstUse implicitly declares a stream over the topic with that name, a captured table, or the table of an actor type.
 func (r *resolver) firstUse(n syntax.Name, op access.Operation) (sql.Source, error) {
 	key := fold(n.Text)
 	if r.refused[key] {
@@ -47,14 +47,27 @@ func (r *resolver) declareImplicitly(s sql.Source, from string) error {
 		return fault.New(fault.InvalidRequest, "topic %s cannot be declared under its own name, which is taken", topic).
 			WithHint("declare it under another one: CREATE STREAM other WITH (KAFKA_TOPIC = %s)", syntax.QuoteString(topic))
 	}
-	if taken || !r.stores(topic) || r.use == asking && needsPlans(s) && r.ports.KnowPlans() != nil {
-		r.remark("topic %s is not declared; from %s it is read as: %s;", topic, from, declaration(s))
+	var upgrading error
+	if from == fromApplication {
+		upgrading = r.knowActorTables()
+	} else if r.use == asking && needsPlans(s) {
+		upgrading = r.ports.KnowPlans()
+	}
+	if upgrading != nil && r.use == lasting {
+		return upgrading
+	}
+	if taken || !r.stores(topic) || upgrading != nil {
+		if from != fromApplication { // its columns are always the same
+			r.remark("topic %s is not declared; from %s it is read as: %s;", topic, from, declaration(s))
+		}
 		return nil
 	}
-	declared := r.compared(&source{Source: s, Statement: declaration(s), Inferred: true, owner: r.owner})
+	declared := r.confirmed(r.compared(&source{Source: s, Statement: declaration(s), Inferred: true, owner: r.owner}))
 	declared.Origin, r.draft.sources[key] = r.originOf(declared), declared
 	if from == fromConnector {
 		r.remark("topic %s was declared from %s, and follows its table: %s;", topic, from, declaration(s))
+	} else if from == fromApplication {
+		r.remark("topic %s was declared from %s: %s;", topic, from, declaration(s))
 	} else {
 		r.remark("topic %s was declared from %s, and stays so: %s;", topic, from, declaration(s))
 	}
@@ -66,6 +79,15 @@ func (r *resolver) undeclared(n syntax.Name, op access.Operation) (s sql.Source,
 	topic, noTopic := r.topicOf(n)
 	if err := r.needSuccessor(n, topic, op); err != nil {
 		return s, "", err
+	}
+	if s, found, err := r.actorsAs(n, topic); err != nil {
+		return s, "", err
+	} else if found {
+		if op == access.Write {
+			return s, "", r.writable(s.Topic, "")
+		}
+		from, err = r.fillImplicit(&s)
+		return s, from, err
 	}
 	if op == access.Read {
 		if s, from, err = r.capturedAs(n, topic); err != nil || from != "" {
@@ -127,7 +149,7 @@ func (b *binder) topicOf(n syntax.Name) (string, error) {
 	case len(matching) > 1:
 		return "", fmt.Errorf("%s may be any of the topics %s; write one of them in backquotes", n.Text, strings.Join(matching, ", "))
 	}
-	nearest := syntax.DidYouMean(n.Text, append(b.sourceNames(), known...))
+	nearest := cmp.Or(b.nearestActorType(n), syntax.DidYouMean(n.Text, append(b.sourceNames(), known...)))
 	if config.CheckName(n.Text) == nil && nearest == "" {
 		if err := b.need(access.Read, topicNamed(n.Text)); err != nil {
 			return "", err
@@ -191,6 +213,10 @@ func (b *binder) fillColumns(s *sql.Source, guess bool) (from string, _ error) {
 
 // fillValue adds the value columns to a source that has none. With guess, the format is that of the topic's schema, if any.
 func (b *binder) fillValue(s *sql.Source, guess bool) (from string, _ error) {
+	if _, ok := b.engine.actorTypeOf(s.Topic); ok {
+		return "", fault.New(fault.InvalidRequest, "topic %s has the states of actors, which are a table", s.Topic).
+			WithHint("write %s", capturedCandidate{topic: s.Topic, actors: true}.declaration(s.Name))
+	}
 	found, err := b.sampler.values(s.Topic, s.ValueFormat, guess)
 	switch {
 	case err != nil:

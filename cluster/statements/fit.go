@@ -71,6 +71,11 @@ func (b *binder) warnOfTextKeys(inputs []sql.Source) {
 
 // fitting searches for a declaration that reads all records, keeping the parts of s that work.
 func (b *binder) fitting(s sql.Source, m sql.Misfit, records []sql.Record) (sql.Source, bool) {
+	if _, ok := b.engine.actorTypeOf(s.Topic); ok {
+		whole := actorSource(s.Name, s.Topic)
+		err := b.fillActors(&whole)
+		return whole, err == nil
+	}
 	if has, _ := b.hasChangeEvents(s.Topic); has { // the sampler has the records already
 		captured := s
 		captured.KeyFormat, captured.ValueFormat = sqlsource.DebeziumFormat, sqlsource.DebeziumFormat

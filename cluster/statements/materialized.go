@@ -147,12 +147,12 @@ func (b *binder) repaired(ctx context.Context, table sql.Source, t broker.Topic,
 	return s.Repaired(ctx, table, starts)
 }
 
-// writable rejects writing to the topic of a materialized view, other than the named one.
+// writable rejects writing to the topic of a materialized view, other than the named one, and to the changelog of an actor type.
 func (b *binder) writable(topic, except string) error {
 	for _, s := range b.draft.sources {
 		if s.materialized() && s.Topic == topic && s.Name != except {
 			return withState(wrongKind, fmt.Errorf("%s is the result of its SELECT, and cannot be written", b.shown(s)))
 		}
 	}
-	return nil
+	return b.keptByActors(topic, "written")
 }

@@ -6,8 +6,14 @@ import (
 	"time"
 )
 
-// AsDuringUpgrade runs statements on an engine that plans as release 0.3.0 does, and runs no queries itself.
+// AsDuringUpgrade runs statements on DuringUpgrade(e).
 func AsDuringUpgrade(ctx context.Context, e *Engine, text string) error {
+	_, err := DuringUpgrade(e).Execute(ctx, Request{Text: text})
+	return err
+}
+
+// DuringUpgrade returns an engine that plans as release 0.3.0 does, and runs no queries itself.
+func DuringUpgrade(e *Engine) *Engine {
 	ports := e.ports
 	ports.KnowDatabaseTypes = func() error { return errors.New("an upgrade is under way") }
 	earlier := &Engine{
@@ -15,8 +21,7 @@ func AsDuringUpgrade(ctx context.Context, e *Engine, text string) error {
 		listings: e.listings, staleReports: e.staleReports,
 	}
 	earlier.compiled.Store(e.compiled.Load())
-	_, err := earlier.Execute(ctx, Request{Text: text})
-	return err
+	return earlier
 }
 
 // DelayKeyWatch makes the last check for moved keys an hour old.

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/millstream-io/millstream/topology/actor/mailbox"
 )
 
 const (
@@ -21,6 +23,9 @@ type nameIndex struct {
 	topics    map[string][]string
 	qualified map[string][]string // topics named PREFIX.SCHEMA.TABLE, by TABLE and by SCHEMA.TABLE
 	listing   atomic.Pointer[capturedListing]
+
+	actorTypes map[string]tableName // by changelog, which may not exist yet
+	changelogs map[string][]string  // of actor types, by APP.TYPE
 }
 
 // capturedListing is a request to listCaptured. done is closed when Engine.captured has its result.
@@ -37,7 +42,13 @@ func (e *Engine) topicNames() *nameIndex {
 		return known
 	}
 	index := &nameIndex{version: version, topics: map[string][]string{}, qualified: map[string][]string{}}
+	index.actorTypes, index.changelogs = map[string]tableName{}, map[string][]string{}
 	for _, t := range e.ports.Port.Topics(engineCaller) {
+		if app, name, ok := mailbox.ParseTopic(t.Name); ok {
+			actorType := tableName{app, name}
+			topic, key := statesTopic(actorType), fold(actorType.String())
+			index.actorTypes[topic], index.changelogs[key] = actorType, append(index.changelogs[key], topic)
+		}
 		index.topics[fold(t.Name)] = append(index.topics[fold(t.Name)], t.Name)
 		if table := fold(debeziumTable(t.Name).Name); table != "" {
 			index.qualified[table] = append(index.qualified[table], t.Name)

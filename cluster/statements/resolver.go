@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/bind"
 	"github.com/millstream-io/millstream/topology/sql/expr"
+	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -108,7 +109,7 @@ func (r *resolver) relation(schema, n syntax.Name) (bind.Relation, error) {
 		return bind.Relation{Source: &declared.Source}, nil
 	}
 	s, err := r.resolve(n)
-	if err == nil && isCaptured(s) {
+	if err == nil && hasOrigin(s) {
 		use.source = cmp.Or(r.declared(n), &source{Source: s, Inferred: true})
 		r.tables = append(r.tables, use)
 		r.warnOfNamesakes(use)
@@ -200,8 +201,13 @@ func (r *resolver) find(n syntax.Name, op access.Operation) (sql.Source, error) 
 		hint := "make the topic again, or DROP the " + kindOf(s.Table)
 		if isCaptured(s) {
 			hint += "; postgres-cdc and mysql-cdc make it within a minute"
+		} else if sqlsource.HasActorStates(s) {
+			hint = "start its application again, or DROP the table"
 		}
 		return s, fault.New(fault.UnknownTopicOrPartition, "the topic %s of %s was deleted", s.Topic, called(s)).WithHint("%s", hint)
+	}
+	if op == access.Read && sqlsource.HasActorStates(s) {
+		return r.currentActors(declared)
 	}
 	if op == access.Read && s.Table && s.Partitions > 1 {
 		r.warnOfMovedKeys(s, declared.Partitions)

@@ -7,7 +7,8 @@ package statements
 //	SELECT * FROM public.sales;  -- created since: it is declared as "public.sales"
 //	SELECT * FROM eu.sales;      -- the declaration sales
 //
-// A bare name keeps its first meaning, because views depend on it. Its readers are warned once they may mean another table.
+// A bare name keeps its first meaning, because views depend on it. Its readers are warned once they may mean another table. The table of
+// an actor type is in the schema of its application, and has no bare name.
 
 import (
 	"cmp"
@@ -50,12 +51,19 @@ func debeziumTable(topic string) tableName {
 
 func isCaptured(s sql.Source) bool { return s.ValueFormat == sqlsource.DebeziumFormat }
 
+// hasOrigin reports whether a source is a table that has a name outside the catalog.
+func hasOrigin(s sql.Source) bool { return isCaptured(s) || sqlsource.HasActorStates(s) }
+
 func exactName(text string, at syntax.Pos) syntax.Name {
 	return syntax.Name{Text: text, Quoted: true, Pos: at}
 }
 
 // originOf returns the table that a declaration reads, or zero. It asks no database.
 func (b *binder) originOf(s *source) tableName {
+	if sqlsource.HasActorStates(s.Source) && s.Origin == (tableName{}) {
+		actorType, _ := b.engine.actorTypeOf(s.Topic)
+		return actorType
+	}
 	if !isCaptured(s.Source) || s.Origin != (tableName{}) {
 		return s.Origin
 	}
@@ -117,8 +125,9 @@ func (r *resolver) unqualify(schema, n syntax.Name) (syntax.Name, error) {
 	topic, _ := r.topicOf(n)
 	plain := topic != "" && !slices.ContainsFunc(all, func(t capturedCandidate) bool { return t.topic == topic })
 	found := slices.DeleteFunc(slices.Clone(all), func(t capturedCandidate) bool { return !t.origin.is(schema, n) })
+	found = append(found, r.actorCandidates(func(t tableName) bool { return t.is(schema, n) })...)
 	switch {
-	case public && declared == nil && (plain || len(all) == 0):
+	case public && declared == nil && (plain || len(all)+len(found) == 0):
 		return n, nil
 	case len(found) == 1:
 		if s := r.declarationOf(r.draft, schema, n); s != nil {
@@ -130,11 +139,11 @@ func (r *resolver) unqualify(schema, n syntax.Name) (syntax.Name, error) {
 	case len(found) > 1:
 		return n, ambiguousTable(n, found)
 	}
-	remedy := "a name with a dot needs quotes, as " + syntax.QuoteName(schema.Text+"."+n.Text)
+	remedy := cmp.Or(r.nearestActorType(n), "; a name with a dot needs quotes, as "+syntax.QuoteName(schema.Text+"."+n.Text))
 	if len(all) > 0 {
-		remedy = "did you mean " + all[0].origin.String() + "?"
+		remedy = "; did you mean " + all[0].origin.String() + "?"
 	}
-	return n, notYet{withState(undefinedTable, fault.New(fault.InvalidRequest, "there is no table %s in schema %s here; %s",
+	return n, notYet{withState(undefinedTable, fault.New(fault.InvalidRequest, "there is no table %s in schema %s here%s",
 		syntax.QuoteName(n.Text), syntax.QuoteName(schema.Text), remedy))}
 }
 
@@ -158,13 +167,13 @@ func (r *resolver) declareQualified(t capturedCandidate, at syntax.Pos) (syntax.
 	if t.origin.Schema == publicSchema {
 		names = slices.Insert(names, 0, t.origin.Name)
 	}
-	s := capturedSource(t.topic, t.topic)
+	s := t.source(t.topic)
 	for _, name := range names {
 		_, used := named(r.inputs, syntax.Name{Text: name})
 		if used || r.draft.sources[fold(name)] != nil || name != t.topic && r.partitions(name) > 0 {
 			continue
 		}
-		shadowed, err := r.forbiddenShadow(&source{Source: capturedSource(name, t.topic)})
+		shadowed, err := r.forbiddenShadow(&source{Source: t.source(name)})
 		if err != nil && !errors.Is(err, errNameUnchecked) {
 			return syntax.Name{}, err
 		} else if shadowed == "" && err == nil {
@@ -175,9 +184,9 @@ func (r *resolver) declareQualified(t capturedCandidate, at syntax.Pos) (syntax.
 	n := exactName(s.Name, at)
 	if r.draft.sources[fold(s.Name)] != nil {
 		return n, fault.New(fault.InvalidRequest, "the names for table %s are taken", t.origin).
-			WithHint("declare it: CREATE TABLE other WITH (KAFKA_TOPIC = %s, FORMAT = 'DEBEZIUM')", syntax.QuoteString(t.topic))
+			WithHint("declare it: %s", t.declaration("other"))
 	}
-	from, err := r.fillCaptured(&s)
+	from, err := r.fillImplicit(&s)
 	if err == nil {
 		err = r.declareImplicitly(s, from)
 	}
@@ -187,13 +196,13 @@ func (r *resolver) declareQualified(t capturedCandidate, at syntax.Pos) (syntax.
 	return n, err
 }
 
-// addInput returns the first of two equal declarations of a captured table, since a query reads a topic in only one way.
+// addInput returns the first of two equal declarations of a captured table or an actor type, since a query reads a topic in only one way.
 func (r *resolver) addInput(s sql.Source) sql.Source {
 	for _, other := range r.inputs {
 		renamed := s
 		if renamed.Name = other.Name; other.Name == s.Name {
 			return s
-		} else if isCaptured(s) && reflect.DeepEqual(renamed, other) {
+		} else if hasOrigin(s) && reflect.DeepEqual(renamed, other) {
 			return other
 		}
 	}
@@ -210,9 +219,12 @@ func ambiguousTable(n syntax.Name, candidates []capturedCandidate) error {
 	if candidates[0].origin != candidates[1].origin {
 		choose = "write its schema, as in " + candidates[0].origin.String() + ", or declare one"
 	}
-	return fault.New(fault.InvalidRequest, "%s may be the captured table of any of the topics %s", n.Text, strings.Join(topics, ", ")).
-		WithHint("%s: CREATE TABLE %s WITH (KAFKA_TOPIC = %s, FORMAT = 'DEBEZIUM')", choose,
-			syntax.QuoteName(n.Text), syntax.QuoteString(topics[0]))
+	kind := "captured table"
+	if slices.ContainsFunc(candidates, func(t capturedCandidate) bool { return t.actors }) {
+		kind, choose = "table", "write the topic's name, or declare one"
+	}
+	return fault.New(fault.InvalidRequest, "%s may be the %s of any of the topics %s", n.Text, kind, strings.Join(topics, ", ")).
+		WithHint("%s: %s", choose, candidates[0].declaration(n.Text))
 }
 
 // tableUse is a name of a statement, and the captured table that it was resolved to.
@@ -251,7 +263,8 @@ func (b *binder) searches(schema string) bool {
 	})
 }
 
-// namesakes lists the captured tables with the name or the topic of a use. Every SELECT calls it, so it relies on cached listings.
+// namesakes lists the captured tables and actor types with the name or the topic of a use. Every SELECT calls it, so it relies on cached
+// listings.
 func (b *binder) namesakes(u tableUse) (all []capturestate.Table) {
 	e, ctx, key := b.engine, b.sampler.ctx, fold(u.name.Text)
 	if b.ports.Capture != nil {
@@ -262,9 +275,18 @@ func (b *binder) namesakes(u tableUse) (all []capturestate.Table) {
 		}
 	}
 	names := e.topicNames()
+	qualified := fold(u.schema.Text + "." + u.name.Text)
+	for _, topic := range names.changelogs[qualified] {
+		t := names.actorTypes[topic]
+		all = append(all, capturestate.Table{Schema: t.Schema, Name: t.Name, Topic: topic})
+	}
+	hasEvents := func(topic string) bool { // the listing has it under the name of the declaration, which is either
+		captured := e.capturedNames(ctx, names)
+		return slices.Contains(captured[key], topic) || slices.Contains(captured[qualified], topic)
+	}
 	for _, topic := range names.qualified[key] { // of an external Debezium
 		if t := debeziumTable(topic); topic != u.source.Topic && u.name.Matches(t.Name) &&
-			len(e.captureStates(ctx, u.source.Topic)[topic]) == 0 && slices.Contains(e.capturedNames(ctx, names)[key], topic) {
+			len(e.captureStates(ctx, u.source.Topic)[topic]) == 0 && hasEvents(topic) {
 			all = append(all, capturestate.Table{Schema: t.Schema, Name: t.Name, Topic: topic})
 		}
 	}

@@ -61,7 +61,8 @@ func (b *binder) planSelect(q *syntax.Query, u use) (*planned, error) {
 // validFor reports whether a kept plan may serve a request. The session checks the permission to read.
 func (p *planned) validFor(b *binder) bool {
 	return p.catalog == b.draft && p.zone == b.request.Session.Zone &&
-		!slices.ContainsFunc(p.reads, func(s *source) bool { return !b.seesSource(s) })
+		!slices.ContainsFunc(p.reads, func(s *source) bool { return !b.seesSource(s) }) &&
+		!slices.ContainsFunc(p.Sources, func(in sql.Source) bool { return !b.readsAsPlanned(in) })
 }
 
 func (r *resolver) planBatch(q *syntax.Query, p *planned) error {

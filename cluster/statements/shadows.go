@@ -53,6 +53,9 @@ func (b *binder) forbiddenShadow(s *source) (string, error) {
 	if s.Topic == s.Name && b.partitions(s.Topic) > 0 {
 		return "", nil // the name has meant this topic already, and no captured table
 	}
+	if i := slices.IndexFunc(names.changelogs[fold(s.Name)], forbidden); i >= 0 {
+		return names.changelogs[fold(s.Name)][i], nil
+	}
 	tables, _ := b.sampler.capturedTables(b.ports, 0) // those of a connector that is unavailable get a warning later
 	for _, t := range tables {
 		if slices.Contains([]string{fold(t.Name), fold(t.origin().String()), fold(t.Topic)}, fold(s.Name)) && forbidden(t.Topic) {
@@ -101,6 +104,9 @@ func (b *binder) shadowedBy(s *source) []string {
 	}
 	names, key := b.engine.topicNames(), fold(s.Name)
 	topics := slices.Concat(names.topics[key], b.engine.capturedNames(b.sampler.ctx, names)[key])
+	if s.Topic != s.Name { // otherwise the name means that topic anyway
+		topics = append(topics, names.changelogs[key]...)
+	}
 	return slices.DeleteFunc(topics, func(topic string) bool { return mayShadow(ownerMay, s, topic) })
 }
 

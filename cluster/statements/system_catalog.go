@@ -7,6 +7,7 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/pgcatalog"
+	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -67,7 +68,8 @@ func (b *binder) relations() (all []pgcatalog.Relation) {
 func (b *binder) relationOf(s *source) pgcatalog.Relation {
 	r := pgcatalog.Relation{
 		Name: s.Name, Kind: pgcatalog.Table, Owner: s.owner.Name,
-		Readable: s.plainView() || b.may(access.Read, s.resource()), Writable: s.View == nil && b.may(access.Write, s.resource()),
+		Readable: s.plainView() || b.may(access.Read, s.resource()),
+		Writable: s.View == nil && !sqlsource.HasActorStates(s.Source) && b.may(access.Write, s.resource()),
 	}
 	for i, c := range visibleColumns(s.Source) {
 		if r.Columns = append(r.Columns, c.Column); c.Key && s.Table {

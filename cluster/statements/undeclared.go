@@ -17,8 +17,8 @@ import (
 // listingAge is how long the catalog may show a connector's tables without asking its database again.
 const listingAge = 10 * time.Second
 
-// undeclaredSources lists the captured tables and the topics with a schema, as their first use would declare them. It leaves out
-// those whose columns are unavailable, and fails only for lack of memory.
+// undeclaredSources lists the captured tables, the actor types and the topics with a schema, as their first use would declare them.
+// It leaves out those whose columns are unavailable, and fails only for lack of memory.
 func (b *binder) undeclaredSources() (all []sql.Source, _ error) {
 	tables, _ := b.capturedTables(listingAge)
 	uses, listed := map[string]int{}, map[string]bool{}
@@ -42,6 +42,17 @@ func (b *binder) undeclaredSources() (all []sql.Source, _ error) {
 			all = append(all, s)
 		}
 		listed[t.Topic] = true
+	}
+	for _, t := range b.actorTypes() {
+		s := actorSource(t.String(), statesTopic(t))
+		if uses[fold(s.Name)] > 0 || b.draft.sources[fold(s.Name)] != nil {
+			s.Name = s.Topic
+		}
+		declared := slices.ContainsFunc(b.draft.allSources(), func(d *source) bool { return d.Inferred && d.Topic == s.Topic })
+		if !declared && b.draft.sources[fold(s.Name)] == nil && b.may(access.Read, topicNamed(s.Topic)) {
+			all = append(all, s)
+		}
+		listed[s.Topic] = true
 	}
 	for _, topic := range b.topicsWithSchema() {
 		if !free(topic, topic) {

@@ -22,7 +22,7 @@ func (b *body) oldestVersion() int {
 // needsPlans reports whether a build without the relational planner would misread a source.
 func needsPlans(s sql.Source) bool {
 	return s.GraceMs != nil || s.Session || s.KeyFormat == sqlsource.DebeziumFormat || s.ValueFormat == sqlsource.DebeziumFormat ||
-		slices.ContainsFunc(s.Columns, func(c sql.Column) bool { return c.Hidden || isNewType(c.Type) })
+		sqlsource.HasActorStates(s) || slices.ContainsFunc(s.Columns, func(c sql.Column) bool { return c.Hidden || isNewType(c.Type) })
 }
 
 func isNewType(t row.Type) bool {

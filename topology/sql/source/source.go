@@ -59,7 +59,14 @@ const (
 	NoFormat    = "NONE"
 	// DebeziumFormat is that of captured tables; see package debezium.
 	DebeziumFormat = "DEBEZIUM"
+	// ActorFormat is that of actors' states in a statement. A stored source has it with their serde, as in ACTOR_JSON.
+	ActorFormat = "ACTOR"
 )
+
+// HasActorStates reports whether a source is over the changelog of an actor type.
+func HasActorStates(s Source) bool {
+	return s.ValueFormat == ActorFormat || strings.HasPrefix(s.ValueFormat, ActorFormat+"_")
+}
 
 // ErrDeleted is returned by a format.Reader for a value that deletes its key's row, as a null value does.
 var ErrDeleted = errors.New("the record deletes its row")

@@ -19,6 +19,9 @@ type unwrapper struct {
 
 // newUnwrapper returns nil for a source whose keys cannot be wrapped.
 func newUnwrapper(s Source, formats format.Formats) *unwrapper {
+	if HasActorStates(s) { // the ids {"id":1} and 1 are two actors
+		return nil
+	}
 	spec := s.KeySpec()
 	if !spec.Unwrapped || spec.Columns[0].Type.Nested() || s.WindowMs > 0 || s.KeyFormat != KafkaFormat && s.KeyFormat != JSONFormat {
 		return nil

@@ -105,7 +105,11 @@ func (s *Scanner) Locate(ctx context.Context, topic string) error {
 	if s.extents[topic] != nil {
 		return nil
 	}
-	b, err := s.bounds(ctx, topic)
+	find := s.bounds
+	if s.hasActorStates(topic) {
+		find = s.boundsAfterCommits
+	}
+	b, err := find(ctx, topic)
 	if err != nil {
 		return err
 	}
@@ -127,7 +131,11 @@ func (s *Scanner) bounds(ctx context.Context, topic string) (bounds, error) {
 }
 
 // offsets lists the offsets of all partitions for each time in turn, with one request.
-func (s *Scanner) offsets(ctx context.Context, topic string, atMs ...int64) (all []broker.OffsetAnswer, err error) {
+func (s *Scanner) offsets(ctx context.Context, topic string, atMs ...int64) ([]broker.OffsetAnswer, error) {
+	return s.listOffsets(ctx, s.offsetQueries(topic, atMs...))
+}
+
+func (s *Scanner) offsetQueries(topic string, atMs ...int64) []broker.OffsetQuery {
 	n := len(s.Topics[topic].Partitions)
 	ask := make([]broker.OffsetQuery, n*len(atMs))
 	for i := range ask {
@@ -135,6 +143,10 @@ func (s *Scanner) offsets(ctx context.Context, topic string, atMs ...int64) (all
 			Topic: topic, Partition: record.Partition(i % n), Epoch: record.NoEpoch, TimestampMs: atMs[i/n], ReadCommitted: !s.uncommitted,
 		}
 	}
+	return ask
+}
+
+func (s *Scanner) listOffsets(ctx context.Context, ask []broker.OffsetQuery) (all []broker.OffsetAnswer, err error) {
 	err = s.retry(ctx, func() (err error) {
 		all, err = broker.Await(ctx, func(done func([]broker.OffsetAnswer)) {
 			s.Port.ListOffsets(s.Who, ask, time.Now().Add(cmp.Or(s.timeout, retryTimeout)), done)
