@@ -14,6 +14,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/host"
+	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/topology"
@@ -97,6 +98,7 @@ func runProgram(text string) error {
 	}
 	node, err := cluster.Start(ctx, cluster.Config{
 		DataDir: p.Dir, Kafka: p.Kafka, GRPC: p.GRPC, Link: p.Link, Join: p.Join, DefaultPartitions: Partitions, Logger: logger,
+		HTTP: "127.0.0.1:0", SQL: &statements.Config{},
 	})
 	if err != nil {
 		return err

@@ -22,6 +22,9 @@ type history struct {
 	ledger    map[string][]Entry   // by account, in order
 	accounts  map[string]Account   // at the end
 	timers    int                  // pending at the end
+
+	stateless map[string]bool               // the accounts that have never had a message
+	relations map[string]map[string]Account // the rows of tables and views at the end, by their names
 }
 
 type checker struct {
@@ -37,6 +40,9 @@ func check(h history) []string {
 	c.checkBalances()
 	for _, account := range slices.Sorted(maps.Keys(h.ledger)) {
 		c.replay(account)
+	}
+	for _, name := range slices.Sorted(maps.Keys(h.relations)) {
+		c.checkRelation(name)
 	}
 	return c.violations
 }
@@ -89,6 +95,21 @@ func (c *checker) checkBalances() {
 		a, want := c.accounts[id], OpeningBalance+change[id]
 		c.require(a.Balance == want, "account %s ends with %d, want %d", id, a.Balance, want)
 		c.require(len(a.Open) == 0, "account %s still has open transfers: %v", id, a.Open)
+	}
+}
+
+// checkRelation requires a row with the state of each actor, and no other.
+func (c *checker) checkRelation(name string) {
+	rows := c.relations[name]
+	for _, id := range slices.Sorted(maps.Keys(c.accounts)) {
+		row, has := rows[id]
+		state := c.accounts[id]
+		c.require(has || c.stateless[id], "%s lacks account %s", name, id)
+		c.require(!has || row.Balance == state.Balance && maps.Equal(row.Open, state.Open), "%s has %v for %s, want %v", name, row, id, state)
+	}
+	for _, id := range slices.Sorted(maps.Keys(rows)) {
+		_, exists := c.accounts[id]
+		c.require(exists && !c.stateless[id], "%s has account %s, which has no state", name, id)
 	}
 }
 

@@ -17,6 +17,8 @@ func TestCheckerFindsFaults(t *testing.T) {
 				"a": {{debited, "t1", 399}, {rejected, "t2", 399}, {released, "t1", 400}}, "b": {{credited, "t1", 1600}},
 			},
 			accounts: map[string]Account{"a": {Balance: 400}, "b": {Balance: 1600}},
+
+			relations: map[string]map[string]Account{view: {"a": {Balance: 400}, "b": {Balance: 1600}}},
 		}
 	}
 	if violations := check(correct()); violations != nil {
@@ -34,6 +36,10 @@ func TestCheckerFindsFaults(t *testing.T) {
 		"different replies":         func(h *history) { h.transfers["t1"].replies[1].Balance++ },
 		"t2 has the reply":          func(h *history) { h.transfers["t2"].amount = 5 },
 		"b has 1000 after":          func(h *history) { h.ledger["b"][0].Balance = 1000 },
+		"lacks account b":           func(h *history) { delete(h.relations[view], "b") },
+		"{399 map[]} for a":         func(h *history) { h.relations[view]["a"] = Account{Balance: 399} },
+		"map[t1:600]} for a":        func(h *history) { h.relations[view]["a"] = Account{400, map[string]int64{"t1": 600}} },
+		"c, which has no state":     func(h *history) { h.relations[view]["c"] = Account{} },
 		"nobody requested":          func(h *history) { delete(h.transfers, "t2") },
 	} {
 		h := correct()

@@ -15,5 +15,7 @@
 //
 // Each event is an Entry in the topic "ledger", keyed by its account. Handlers must not detect duplicates: that would hide them.
 //
+// On a cluster, a materialized view of bank.account runs through the crashes. At the end, it and the table must equal the states.
+//
 // It is for tests only.
 package bank

@@ -39,6 +39,7 @@ type driver struct {
 	fault   Fault
 	kafka   *kgo.Client
 	callers []call.Caller
+	http    func() string // the address of a node with SQL; nil: there is none
 
 	completed, timedOut atomic.Int64
 
@@ -50,6 +51,7 @@ type driver struct {
 func newDriver(t *testing.T, brokers string, f Fault) *driver {
 	d := &driver{t: t, fault: f}
 	d.history = history{transfers: map[string]*transfer{}, ledger: map[string][]Entry{}, accounts: map[string]Account{}}
+	d.stateless, d.relations = map[string]bool{}, map[string]map[string]Account{}
 	d.createLedger(brokers)
 	return d
 }
@@ -78,6 +80,9 @@ func (d *driver) run(callers []call.Caller, kinds ...func(*rand.Rand)) history {
 		})
 	}
 	d.awaitProgress()
+	if d.http != nil {
+		d.execute(createView)
+	}
 	r := rand.New(rand.NewPCG(*seed, concurrency))
 	for i := 0; i < *crashes && d.fault == NoFault; i++ {
 		kinds[i%len(kinds)](r)
@@ -90,6 +95,9 @@ func (d *driver) run(callers []call.Caller, kinds ...func(*rand.Rand)) history {
 	d.awaitSettlement()
 	d.inParallel(accounts, func(i int) { d.readAccount(ctx, accountID(i)) })
 	d.readLedger()
+	if d.http != nil {
+		d.readRelations()
+	}
 	d.t.Logf("-bank-seed=%d: %d transfers, %d attempts with an unknown outcome", *seed, len(ids), d.timedOut.Load())
 	return d.history
 }
@@ -165,7 +173,7 @@ func (d *driver) readAccount(ctx context.Context, id string) {
 	})
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.accounts[id] = account
+	d.accounts[id], d.stateless[id] = account, snapshot.State == nil
 	d.timers += len(snapshot.Timers)
 }
 

@@ -61,6 +61,7 @@ func Run(t *testing.T, s Scenario) []string {
 	}
 	c.Found()
 	d := newDriver(t, c.Brokers(), s.Fault)
+	d.http = func() string { return c.Servers[0].HTTP() }
 	var callers []call.Caller
 	for i := range c.GRPC {
 		client, err := remote.Dial(t.Context(), strings.Join(slices.Concat(c.GRPC[i:], c.GRPC[:i]), ","))
