@@ -7,8 +7,8 @@ package batch
 //	running ────────→ blocked ───────────────→ resumed ────────────────────→ running
 //	                     ↑────────── fails ───────┘
 //
-// A resumed actor gets a queue with a page of its messages. They stay in the store until they are finished. Queues take turns, and all pages of
-// an inline handler together are short, so the messages that the task reads meanwhile do not wait long.
+// A resumed actor gets a queue with a page of its messages. They stay in the store until they are finished. Queues take turns, and all
+// pages of an inline handler together are short, so the messages that the task reads meanwhile do not wait long.
 //
 // Until every node knows those rows, a blocked actor keeps its queue instead, which then backs off without end.
 
