@@ -3,11 +3,14 @@
 import copy
 from collections import Counter, deque
 from collections.abc import Callable
+from datetime import datetime, time
 from typing import Any
+from zoneinfo import ZoneInfo
 
 import msgspec
 
 from ._format import StateFormat
+from ._moves import Moves
 from ._notes import STARS, Notes, encode_with_numbers, join, merge, raw_fields
 from ._placeholders import Warn, children, find, real_values
 from ._shapes import is_pydantic, step_of
@@ -111,6 +114,7 @@ class _Run:
 
     def __init__(self, format: StateFormat, data: bytes, notes: Notes, warn: Warn) -> None:
         self._format, self._data, self._notes = format, data, copy.deepcopy(notes)
+        self._warn = warn
         self._plain = real_values(data, self._notes, warn)
         self._known: dict[int, tuple[Any, Notes]] = {}  # the reference keeps the id from being used again
         self._secrets: set[str | bytes] = set()
@@ -124,7 +128,10 @@ class _Run:
 
     def through(self, hook: Callable[[Any], Any]) -> tuple[bytes, Notes]:
         before = Counter(name for name in _DETAILS for _ in find(self._notes, name))
-        plain, notes = self._conceal(run_hook(hook, self._plain), self._notes)
+        moves = Moves(self._plain, self._notes)
+        result = run_hook(hook, self._plain)
+        plain, notes = self._conceal(result, self._notes)
+        moves.follow(result, notes, self._warn)
         data, numbers = encode_with_numbers(plain)
         merge(notes, numbers)
         # Whether a new list needs what has been lost depends on its declared type, so _restore.py warns.
@@ -157,6 +164,8 @@ class _Run:
         if isinstance(value, bytes) and self._format.has_models:  # pydantic would take the letters of base64 for the bytes
             return STARS, _secret_note(value) | {"public": True}
         notes = {key: note for key, note in old.items() if key[:1] != "." and key not in _FROM_VALUES}
+        if isinstance(value, (datetime, time)) and isinstance(value.tzinfo, ZoneInfo) and value.tzinfo.key:
+            notes |= {"zone": value.tzinfo.key, "fold": value.fold}
         if isinstance(value, deque):
             notes |= {"maxlen": value.maxlen, "deque": True}
         elif isinstance(value, list) and not is_known and "maxlen" not in notes:
