@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -87,6 +88,7 @@ func (s *shell) controlActors(c *urfave.Context, command call.Command, done func
 		return usage("--if-state-version is empty").hint("`millstream actor describe` shows it")
 	}
 	return s.member(c, func(ctx context.Context, cl *client.Client) error {
+		dropsNotes := dropsPythonNotes(ctx, cl, command)
 		outcome, err := cl.ActorOperator().ControlActors(ctx, command)
 		if err != nil {
 			f := actorFailure("the "+command.Verb+" failed", err)
@@ -96,11 +98,26 @@ func (s *shell) controlActors(c *urfave.Context, command call.Command, done func
 			return f
 		}
 		fmt.Fprintln(s.Stdout, done(outcome))
+		if dropsNotes {
+			s.sayf("warning: the old state had the key $millstream, and the new one lacks it. " +
+				"Python's private attributes, secrets, time zones and bounds were stored there, and are reset")
+		}
 		if outcome.Blocked {
 			s.sayf("the actor is still blocked: `millstream actor retry` or `actor skip` lets it go on")
 		}
 		return nil
 	})
+}
+
+// dropsPythonNotes reports whether an edit removes what the Python package keeps beside a state's fields. A worker cannot tell that
+// afterwards, because most states have no such key. It is false if the state cannot be read.
+func dropsPythonNotes(ctx context.Context, cl *client.Client, command call.Command) bool {
+	key := []byte(`"$millstream"`)
+	if command.Verb != "edit" || bytes.Contains(command.State, key) {
+		return false
+	}
+	before, err := cl.ActorOperator().DescribeActor(ctx, command.To, true)
+	return err == nil && bytes.Contains(before.State, key)
 }
 
 func (s *shell) actorResendCommand() *urfave.Command {
