@@ -6,16 +6,21 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/schemajson"
 	"github.com/millstream-io/millstream/cluster/workerapps"
 )
 
 // openWorkerApps creates the service for the applications of workers. It needs the relay.
 func (m *Member) openWorkerApps() (err error) {
+	codecs := schemajson.Codecs{Decoder: m.config.Decode}
+	if m.config.SQL != nil {
+		codecs.Formats = m.config.SQL.Formats
+	}
 	m.workerApps, err = workerapps.New(workerapps.Ports{
 		Self: m.id.member, System: m.system, Cluster: m.cluster, Guarded: m.protection.guard(m.cluster), Fanout: m.fanout, Run: m.Run,
 		NextTable: m.news.next, Define: m.define, Memory: m.memory.Workers, TaskRoom: taskRoom(m),
 		CatchUp: func(ctx context.Context) error { return m.patiently(ctx, func() error { return m.awaitTable(ctx) }) },
-		OwnerOf: definitionOwner, Allows: m.protection.allows, Audit: m.protection.note,
+		OwnerOf: definitionOwner, Allows: m.protection.allows, Audit: m.protection.note, Registry: m.registryOf, Codecs: codecs,
 		Authenticates: m.config.requiresAuthentication(), OnlyKnownTopics: m.config.OnlyKnownTopics, Logger: m.config.Logger, Now: m.config.Now,
 	})
 	m.clientPort = m.workerApps.Port(m.cluster)

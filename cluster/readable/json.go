@@ -13,6 +13,9 @@ const (
 	variableDecimalName = "io.debezium.data.VariableScaleDecimal"
 )
 
+// JSONOf returns a decoded value as a Decoder shows it.
+func JSONOf(v data.Value) []byte { return appendJSON(nil, v) }
+
 // appendJSON is data.AppendJSON with each such struct replaced by its value.
 func appendJSON(dst []byte, v data.Value) []byte {
 	if v.Schema == nil {

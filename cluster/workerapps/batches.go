@@ -36,8 +36,10 @@ func encodeBatch(b *batch.Batch, s selection) *apiv1.WorkBatch {
 				sources[source] = index
 				out.Sources = append(out.Sources, &apiv1.TopicPartition{Topic: validText(at.Topic), Partition: int32(at.Partition)})
 			}
-			if m.Kind != mailbox.Input && m.Kind != mailbox.Send || m.Payload == nil || len(m.Headers) > 0 {
-				out.Details = append(out.Details, encodeDetail(len(out.Values), m))
+			c, isConverted := s.json[m]
+			isOnlyValue := (m.Kind == mailbox.Input || m.Kind == mailbox.Send) && m.Payload != nil && len(m.Headers) == 0 && m.Method == ""
+			if !isOnlyValue || isConverted {
+				out.Details = append(out.Details, encodeDetail(len(out.Values), m, c))
 			}
 			out.Values, out.TimestampsMs = append(out.Values, m.Payload), append(out.TimestampsMs, m.TimeMs)
 			out.SourceIndexes, out.Offsets = append(out.SourceIndexes, index), append(out.Offsets, int64(at.Offset))
@@ -46,10 +48,10 @@ func encodeBatch(b *batch.Batch, s selection) *apiv1.WorkBatch {
 	return out
 }
 
-func encodeDetail(number int, m *batch.Message) *apiv1.WorkDetail {
+func encodeDetail(number int, m *batch.Message, c converted) *apiv1.WorkDetail {
 	d := &apiv1.WorkDetail{
 		Message: uint32(number), Timer: validText(m.Timer), Call: m.Kind == mailbox.Call || m.Kind == mailbox.Ask, Null: m.Payload == nil,
-		SenderType: validText(m.From.Type), SenderId: []byte(m.From.ID),
+		SenderType: validText(m.From.Type), SenderId: []byte(m.From.ID), Method: validText(m.Method), Json: c.json, JsonError: c.problem,
 	}
 	if m.Kind == mailbox.Response {
 		d.Response, d.Tag, d.Failed = true, validText(m.Tag), m.Status != mailbox.OK
@@ -63,6 +65,10 @@ func encodeDetail(number int, m *batch.Message) *apiv1.WorkDetail {
 // validText makes a string of a record fit for Protobuf, which would otherwise refuse the whole batch.
 func validText(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
 
+func receiverOf(e *apiv1.WorkEffect) mailbox.Address {
+	return mailbox.Address{Type: e.Name, ID: string(e.Key)}
+}
+
 // decodeSteps groups the effects of an actor by message. The task checks their names and sizes.
 func decodeSteps(part dispatch.ActorResult) []batch.Step {
 	steps := make([]batch.Step, part.Handled)
@@ -75,15 +81,15 @@ func decodeSteps(part dispatch.ActorResult) []batch.Step {
 			}
 			s.Emits = append(s.Emits, emit)
 		case apiv1.WorkEffectKind_WORK_EFFECT_KIND_SEND:
-			s.Sends = append(s.Sends, batch.Send{To: mailbox.Address{Type: e.Name, ID: string(e.Key)}, Payload: e.Value})
+			s.Sends = append(s.Sends, batch.Send{To: receiverOf(e), Method: e.Method, Payload: e.Value})
 		case apiv1.WorkEffectKind_WORK_EFFECT_KIND_ASK:
-			s.Sends = append(s.Sends, batch.Send{To: mailbox.Address{Type: e.Name, ID: string(e.Key)}, Payload: e.Value, Ask: true, Tag: e.Tag})
+			s.Sends = append(s.Sends, batch.Send{To: receiverOf(e), Method: e.Method, Payload: e.Value, Ask: true, Tag: e.Tag})
 		case apiv1.WorkEffectKind_WORK_EFFECT_KIND_REPLY:
 			s.Reply = e.Value
 		case apiv1.WorkEffectKind_WORK_EFFECT_KIND_REFUSE:
 			s.Refused, s.Reply = true, e.Value
 		case apiv1.WorkEffectKind_WORK_EFFECT_KIND_SET_TIMER:
-			s.Timers = append(s.Timers, batch.Timer{Name: e.Name, Due: time.UnixMilli(e.DueMs), Payload: e.Value})
+			s.Timers = append(s.Timers, batch.Timer{Name: e.Name, Due: time.UnixMilli(e.DueMs), Method: e.Method, Payload: e.Value})
 		case apiv1.WorkEffectKind_WORK_EFFECT_KIND_CANCEL_TIMER:
 			s.Timers = append(s.Timers, batch.Timer{Name: e.Name, Cancel: true})
 		}

@@ -23,6 +23,7 @@ import (
 const (
 	definitionKind = "workers"
 	formatVersion  = 1
+	optionsVersion = 2 // a type has methods, or options of its topics, which release 0.3.0 would ignore
 )
 
 // Defined reports whether workers have registered an application of this name, even if no node runs it now.
@@ -36,6 +37,7 @@ const (
 	maxApps       = 256
 	maxTypes      = 64
 	maxTopics     = 100 // inputs or outputs of a type
+	maxMethods    = 256
 	maxTextBytes  = 128
 	maxBatch      = 10_000
 	maxPartitions = 1024
@@ -71,6 +73,9 @@ type spec struct {
 	Paused     bool        `json:"paused,omitempty"`
 	Resumes    int         `json:"resumes,omitempty"` // each one retries the blocked actors
 
+	// FormerIDs has where the ids came from for the inputs that earlier versions had and this one lacks, by "TYPE TOPIC".
+	FormerIDs map[string]string `json:"former_ids,omitempty"`
+
 	// StoppedUntilMs keeps the tasks from running during a reset. It expires in case the resetting node dies.
 	StoppedUntilMs int64 `json:"stopped_until_ms,omitempty"`
 }
@@ -88,12 +93,16 @@ type actorType struct {
 	TimeoutMs     int64    `json:"timeout_ms"`
 	MaxBatch      int      `json:"max_batch"`
 	Partitions    int      `json:"partitions,omitempty"`
+
+	Methods       []string                 `json:"methods,omitempty"`        // sorted
+	InputOptions  map[string]inputOptions  `json:"input_options,omitempty"`  // by topic
+	OutputOptions map[string]outputOptions `json:"output_options,omitempty"` // by topic
 }
 
 func (t actorType) timeout() time.Duration { return time.Duration(t.TimeoutMs) * time.Millisecond }
 
 func decodeSpec(d definition.Definition) (s spec, err error) {
-	if err := json.Unmarshal(d.Body, &s); err != nil || s.Format != formatVersion {
+	if err := json.Unmarshal(d.Body, &s); err != nil || s.Format < formatVersion || s.Format > optionsVersion {
 		return spec{}, fault.New(fault.UnsupportedVersion, "this build cannot read the definition of application %q", d.Name).
 			WithHint("upgrade the node, or remove the application")
 	}
@@ -145,7 +154,7 @@ func parseType(from *apiv1.WorkerActorType) (actorType, error) {
 		Name: from.Name, Inputs: sortedSet(from.Inputs), Outputs: sortedSet(from.Outputs), StateFormat: cmp.Or(from.StateFormat, "json"),
 		ExpireAfterMs: from.ExpireAfterMs, OnError: policies[from.OnError], Attempts: int(cmp.Or(from.Attempts, 3)),
 		TimeoutMs: cmp.Or(from.TimeoutMs, 30_000), MaxBatch: int(cmp.Or(from.MaxBatch, 1000)), Partitions: int(from.Partitions),
-		FailCalls: from.FailCalls,
+		FailCalls: from.FailCalls, Methods: sortedSet(from.Methods),
 	}
 	for _, f := range []struct {
 		name               string
@@ -153,6 +162,7 @@ func parseType(from *apiv1.WorkerActorType) (actorType, error) {
 	}{
 		{"the number of inputs", int64(len(t.Inputs)), 0, maxTopics},
 		{"the number of outputs", int64(len(t.Outputs)), 0, maxTopics},
+		{"the number of methods", int64(len(t.Methods)), 0, maxMethods},
 		{"expire_after_ms", cmp.Or(t.ExpireAfterMs, 1000), 1000, maxExpiry.Milliseconds()},
 		{"attempts", int64(t.Attempts), 1, maxAttempts},
 		{"timeout_ms", t.TimeoutMs, 100, maxTimeout.Milliseconds()},
@@ -174,7 +184,8 @@ func parseType(from *apiv1.WorkerActorType) (actorType, error) {
 			return t, err
 		}
 	}
-	return t, nil
+	err := t.parseOptions(from)
+	return t, err
 }
 
 func sortedSet(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
@@ -192,7 +203,7 @@ func decide(current *spec, r *apiv1.WorkerRegister, types []actorType, generatio
 	case current == nil && r.Reconnect:
 		return nil, removed(r.App)
 	case current == nil:
-		return &spec{Format: formatVersion, Version: r.Version, Generation: generation, Types: types}, nil
+		return &spec{Format: formatOf(types), Version: r.Version, Generation: generation, Types: types}, nil
 	case current.Version == r.Version && reflect.DeepEqual(current.Types, types):
 		return current, nil
 	case current.Version == r.Version:
@@ -211,7 +222,12 @@ func decide(current *spec, r *apiv1.WorkerRegister, types []actorType, generatio
 				before.Name, before.StateFormat, after.StateFormat).WithHint("keep the format, or give the type a new name")
 		}
 	}
+	former, err := current.formerIDsAfter(types)
+	if err != nil {
+		return nil, err
+	}
 	next := *current
+	next.Format, next.FormerIDs = formatOf(types), former
 	earlier := append(slices.DeleteFunc(slices.Clone(current.Replaced), func(v string) bool { return v == r.Version }), current.Version)
 	next.Version, next.Generation, next.Types, next.Replaced = r.Version, generation, types, earlier[max(0, len(earlier)-maxReplaced):]
 	return &next, nil

@@ -60,7 +60,7 @@ func TestRegistrations(t *testing.T) {
 			t.Fatalf("%s: got %s, want %s", step[0], got, step[1])
 		}
 	}
-	if _, err := decodeSpec(definition.Definition{Body: []byte(`{"format":2}`)}); !errors.Is(err, fault.UnsupportedVersion) {
+	if _, err := decodeSpec(definition.Definition{Body: []byte(`{"format":3}`)}); !errors.Is(err, fault.UnsupportedVersion) {
 		t.Fatalf("a later format: %v", err)
 	}
 }

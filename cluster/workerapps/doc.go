@@ -4,6 +4,7 @@
 //	Work → validate, authorize → decide → store the definition → package dispatch serves the stream
 //	the metadata changes → refresh → a revision for each application → the reconciler runs its topology on every node
 //	a task's batch → ledger: which messages? → dispatch → check the topics → results, or the error policy → ledger
+//	an input with options → inputReader: the id, and a captured table's row → the mailbox
 //
 // decide and ledger are pure. Port adds these applications to the requests about all applications.
 //

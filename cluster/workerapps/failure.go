@@ -21,6 +21,7 @@ const (
 	workerLostType    = "WorkerLost"
 	effectRefusedType = "EffectRefused"
 	undeliverableType = "Undeliverable"
+	noSchemaType      = "SchemaUnavailable"
 )
 
 // maxErrorBytes is how much of an error's text is kept.
@@ -34,8 +35,11 @@ type messageError struct {
 	round                 round
 	version               string
 	kind, text, traceback string
-	private               bool // text and traceback may quote a record that readers of the log must not see
+	private               bool  // text and traceback may quote a record that readers of the log must not see
+	cause                 error // if the task must know it
 }
+
+func (e *messageError) Unwrap() error { return e.cause }
 
 func (e *messageError) Error() string {
 	if e.private {
@@ -83,7 +87,8 @@ func (h *handler) onError(_ context.Context, failed *plan.RecordError) plan.Deci
 	if r == nil || fromHandler && e.round != r.round() { // the new version gets its own attempt
 		return topology.RetryAfter(recheckDelay)
 	}
-	undeliverable := !fromHandler && (failed.Stage == plan.StageEncode || failed.Stage == plan.StageDecode)
+	_, isFromReader := errors.AsType[unreadableError](failed.Err)
+	undeliverable := !fromHandler && (failed.Stage == plan.StageEncode || failed.Stage == plan.StageDecode || isFromReader)
 	var m mailbox.Message
 	if isMessage := failed.Stage != plan.StageProduce || failed.Node.Kind == plan.KindActor; isMessage && failed.Record != nil {
 		_ = m.Decode(failed.Record) // a damaged envelope leaves fields out of the status

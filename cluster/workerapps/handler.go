@@ -3,11 +3,13 @@ package workerapps
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/millstream-io/millstream/cluster/workerapps/dispatch"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/actor/batch"
 )
@@ -30,6 +32,11 @@ func (h *handler) handle(ctx context.Context, b *batch.Batch) ([]batch.Result, e
 	}
 	var s selection
 	a.withLedger(func(l *ledger) { s = l.choose(b) })
+	if s.asJSON {
+		if s = r.withJSON(b, s, results); s.messages == 0 {
+			return results, nil
+		}
+	}
 	request := dispatch.Request{Generation: r.Generation, Timeout: h.of.timeout(), Alone: s.alone, Batch: encodeBatch(b, s)}
 	switch response := a.s.dispatcher.Run(ctx, r.stale, request); {
 	case response.Lost != "":
@@ -40,9 +47,13 @@ func (h *handler) handle(ctx context.Context, b *batch.Batch) ([]batch.Result, e
 		if err != nil {
 			return nil, err
 		}
-		outputs := map[string]error{}
+		out := newOutputs(r, h.of.OutputOptions)
 		for i, p := range s.picks {
-			results[p.actor] = r.actorResult(ctx, b, &b.Actors[p.actor], parts[i], outputs)
+			if asksForJSON(s, &b.Actors[p.actor], parts[i]) {
+				a.withLedger(func(l *ledger) { l.asJSON[b.Type] = true })
+				parts[i].Failure = nil
+			}
+			results[p.actor] = r.actorResult(ctx, b, &b.Actors[p.actor], parts[i], out)
 		}
 		results[len(results)-1].Release = response.Lease.Release // the task applies them in order
 	}
@@ -73,29 +84,25 @@ func (h *handler) workerLost(r *revision, b *batch.Batch, s selection, how strin
 	return err
 }
 
-// actorResult translates an actor's part of a result. outputs caches the checks of topics.
+// actorResult translates an actor's part of a result.
 func (r *revision) actorResult(
-	ctx context.Context, b *batch.Batch, a *batch.Actor, part dispatch.ActorResult, outputs map[string]error,
+	ctx context.Context, b *batch.Batch, a *batch.Actor, part dispatch.ActorResult, out *outputs,
 ) (result batch.Result) {
 	for _, e := range part.Effects {
 		if e.Kind != apiv1.WorkEffectKind_WORK_EFFECT_KIND_EMIT {
 			continue
 		}
-		err, checked := outputs[e.Name]
-		if !checked {
-			err = r.checkOutput(ctx, e.Name)
-			outputs[e.Name] = err
-		}
+		err := out.prepare(ctx, e)
 		switch index := int(e.Message) - part.First; {
 		case err == nil:
-		case ctx.Err() != nil || fault.CodeOf(err).Retryable():
+		case ctx.Err() != nil || fault.CodeOf(err).Retryable() || errors.Is(err, serde.ErrUnavailable):
 			r.app.s.ports.Logger.Warn("output topic is not ready", "app", r.app.name, "topic", e.Name, "err", err)
 			return batch.Result{Wait: recheckDelay}
 		case index > 0: // the state includes this message, so the earlier ones must run again without it
 			r.app.withLedger(func(l *ledger) { l.isolate(positionOf(b, a.Messages[index])) })
 			return batch.Result{}
 		default:
-			return batch.Result{Err: topology.Permanent(r.newError(effectRefusedType, err.Error()))}
+			return batch.Result{Err: r.emitError(err)}
 		}
 	}
 	result.Steps = decodeSteps(part)

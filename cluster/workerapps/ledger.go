@@ -33,7 +33,8 @@ type round struct {
 // anything in it only costs further attempts.
 type ledger struct {
 	round   round
-	limits  map[string]int // messages in the next batch, by actor type
+	limits  map[string]int  // messages in the next batch, by actor type
+	asJSON  map[string]bool // the actor types for which a worker has asked for JSON
 	losses  map[mailbox.Position]int
 	blocked map[*blockedActors]bool // of the tasks that have any
 	recent  []app.WorkerFailure     // oldest first
@@ -51,6 +52,8 @@ type selection struct {
 	picks    []pick
 	messages int
 	alone    bool
+	asJSON   bool // values with a schema id also go as JSON
+	json     map[*batch.Message]converted
 }
 
 // pick is the first messages of an actor.
@@ -61,7 +64,7 @@ func newLedger() ledger { return ledger{blocked: map[*blockedActors]bool{}} }
 // begin forgets the verdicts of an earlier round.
 func (l *ledger) begin(r round) {
 	if l.limits == nil || l.round != r {
-		l.round, l.limits, l.losses = r, map[string]int{}, map[mailbox.Position]int{}
+		l.round, l.limits, l.asJSON, l.losses = r, map[string]int{}, map[string]bool{}, map[mailbox.Position]int{}
 	}
 }
 
@@ -73,7 +76,7 @@ func positionOf(b *batch.Batch, m *batch.Message) mailbox.Position {
 func (l *ledger) choose(b *batch.Batch) (s selection) {
 	limit := max(1, l.limits[b.Type])
 	suspect := func(m *batch.Message) bool { return len(l.losses) > 0 && l.losses[positionOf(b, m)] >= isolateAfter }
-	s.picks = make([]pick, 0, min(limit, len(b.Actors)))
+	s.picks, s.asJSON = make([]pick, 0, min(limit, len(b.Actors))), l.asJSON[b.Type]
 	for i, a := range b.Actors {
 		switch {
 		case s.alone:

@@ -39,7 +39,7 @@ func compile(a *application, types []actorType) (*program, error) {
 		b.Place(t.Name, i+1)
 		h := &handler{p, t}
 		actors := batch.Define(b, batch.Config{
-			Type: t.Name, StateFormat: t.StateFormat, Partitions: t.Partitions, Handle: h.handle, OnError: h.onError,
+			Type: t.Name, StateFormat: t.StateFormat, Partitions: t.Partitions, Methods: t.Methods, Handle: h.handle, OnError: h.onError,
 			Asks: names, Emits: t.Outputs, EmitsAny: true, ExpireAfter: time.Duration(t.ExpireAfterMs) * time.Millisecond,
 			InFlight: batchesPerTask(t), BatchMessages: t.MaxBatch, BatchBytes: min(bytesPerTask/batchesPerTask(t), bytesPerBatch),
 			Attempts: t.Attempts, Timeout: batch.NoTimeout,
@@ -50,7 +50,7 @@ func compile(a *application, types []actorType) (*program, error) {
 			if _, read := inputs[topic]; !read {
 				inputs[topic] = topology.From(b, topology.NewTopic(topic, serde.String, serde.Bytes))
 			}
-			batch.Feed(actors, inputs[topic], serde.Bytes)
+			batch.FeedMethod(actors, h.messagesOf(inputs[topic], topic), serde.Bytes, t.InputOptions[topic].Method)
 		}
 		p.inputs, p.outputs = append(p.inputs, t.Inputs...), append(p.outputs, t.Outputs...)
 		p.internal = append(p.internal, mailbox.Topic(a.name, t.Name), mailbox.RepliesTopic(a.name, t.Name))

@@ -46,7 +46,7 @@ func (s *Service) Work(ctx context.Context, who caller.Who, stream dispatch.Stre
 		Generation: r.Generation, InFlight: int(cmp.Or(request.MaxInFlight, defaultInFlight)),
 		Retired: r.retired, Reason: func() error { return r.reason },
 		Response: &apiv1.WorkerRegistered{
-			NodeId: uint64(s.ports.Self), Addresses: s.addresses(ctx),
+			NodeId: uint64(s.ports.Self), Addresses: s.addresses(ctx), ConvertsToJson: true,
 			HeartbeatIntervalMs: dispatch.HeartbeatInterval.Milliseconds(), SessionTimeoutMs: dispatch.SessionTimeout.Milliseconds(),
 			Limits: &apiv1.WorkerLimits{
 				StateBytes: mailbox.MaxStateBytes, MessageBytes: mailbox.MaxMessageBytes, Effects: mailbox.MaxFanOut,
@@ -86,6 +86,9 @@ func (s *Service) register(ctx context.Context, who caller.Who, request *apiv1.W
 		return nil, fault.New(fault.RequestTimedOut, "this node cannot get the newest metadata: %v", err).WithHint("try another node")
 	}
 	if err := meta.KnowWorkers(s.ports.Cluster.Table()); err != nil {
+		return nil, err
+	}
+	if err := checkFormat(s.ports.Cluster.Table(), types); err != nil {
 		return nil, err
 	}
 	next, err := s.define(ctx, who, request, types, p)

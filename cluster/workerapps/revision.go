@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/internal/reconcile"
+	"github.com/millstream-io/millstream/cluster/internal/schemajson"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -39,6 +40,7 @@ type revision struct {
 	program *program      // nil: it does not compile
 	held    error         // why it must not run
 	stale   chan struct{} // closed when there is a later revision
+	schemas *schemajson.Converter
 }
 
 // generation lasts as long as a version is the current one.
@@ -75,6 +77,7 @@ func (s *Service) revise(before *revision, d definition.Definition) *revision {
 		before = &revision{app: &application{s: s, name: d.Name, ledger: newLedger()}}
 	}
 	r := &revision{app: before.app, stored: d, generation: before.generation, stale: make(chan struct{})}
+	r.schemas = schemajson.New(s.ports.Registry(d.Owner), s.ports.Codecs)
 	switch r.spec, r.held = decodeSpec(d); {
 	case r.held != nil:
 	case before.program != nil && reflect.DeepEqual(before.Types, r.Types):

@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/internal/reconcile"
+	"github.com/millstream-io/millstream/cluster/internal/schemajson"
 	"github.com/millstream-io/millstream/cluster/internal/taskroom"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/cluster/security/audit"
@@ -21,6 +22,7 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/serde/registered"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/plan"
 )
@@ -50,6 +52,9 @@ type Ports struct {
 	OwnerOf func(caller.Who) definition.Owner
 	Allows  func(definition.Owner, access.Operation, access.Resource) error
 	Audit   func(audit.Event)
+
+	Registry func(definition.Owner) registered.Registry // with the ACLs of an owner
+	Codecs   schemajson.Codecs
 
 	Authenticates   bool
 	OnlyKnownTopics bool

@@ -17,6 +17,7 @@ import (
 // format asks first. The upgrade suite (storingFeatures in tests/real) checks that it does ask.
 var formatGates = map[string]func(*placement.Table) error{
 	"cluster/backup/archive partialVersion 2":     meta.KnowPartialBackups,
+	"cluster/workerapps optionsVersion 2":         meta.KnowWaitingMessages,
 	"proto/disk/v1 MetadataCommandVersion 20":     meta.KnowEncryption,
 	"proto/disk/v1 MetadataSnapshotVersion 16":    meta.KnowEncryption,
 	"state/objectstore/encrypted formatVersion 1": meta.KnowEncryption,

@@ -55,10 +55,11 @@ func ReadRegistration(stream Stream) (*apiv1.WorkerRegister, error) {
 		return nil, violation(fmt.Errorf("the first message has %d bytes, and the limit is %d", len(first), maxRegistrationBytes))
 	}
 	m, err := decodeRequest(first)
-	if m.GetRegister() == nil {
+	r := cmp.Or(m.GetRegister(), m.GetRegisterWithOptions())
+	if r == nil {
 		return nil, violation(cmp.Or(err, errors.New("the first message is not a registration")))
 	}
-	return m.GetRegister(), nil
+	return r, nil
 }
 
 // take handles one message of the worker. It ignores kinds that a later protocol may add.
@@ -74,7 +75,7 @@ func (s *session) take(in message) error {
 	switch m := m.Kind.(type) {
 	case *apiv1.WorkRequest_Result:
 		return s.takeResult(m.Result, in)
-	case *apiv1.WorkRequest_Register:
+	case *apiv1.WorkRequest_Register, *apiv1.WorkRequest_RegisterWithOptions:
 		return violation(errors.New("the worker has registered twice"))
 	case *apiv1.WorkRequest_Heartbeat:
 		s.takeHeartbeat(m.Heartbeat)

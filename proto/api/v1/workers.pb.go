@@ -154,6 +154,7 @@ type WorkRequest struct {
 	//	*WorkRequest_Heartbeat
 	//	*WorkRequest_Drain
 	//	*WorkRequest_Log
+	//	*WorkRequest_RegisterWithOptions
 	Kind          isWorkRequest_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -241,6 +242,15 @@ func (x *WorkRequest) GetLog() *WorkerLog {
 	return nil
 }
 
+func (x *WorkRequest) GetRegisterWithOptions() *WorkerRegister {
+	if x != nil {
+		if x, ok := x.Kind.(*WorkRequest_RegisterWithOptions); ok {
+			return x.RegisterWithOptions
+		}
+	}
+	return nil
+}
+
 type isWorkRequest_Kind interface {
 	isWorkRequest_Kind()
 }
@@ -267,6 +277,12 @@ type WorkRequest_Log struct {
 	Log *WorkerLog `protobuf:"bytes,5,opt,name=log,proto3,oneof"`
 }
 
+type WorkRequest_RegisterWithOptions struct {
+	// In place of `register`, if a type has input_options, output_options or methods. A node of release 0.3.0 would ignore those fields,
+	// and refuses this message with INVALID_REQUEST.
+	RegisterWithOptions *WorkerRegister `protobuf:"bytes,6,opt,name=register_with_options,json=registerWithOptions,proto3,oneof"`
+}
+
 func (*WorkRequest_Register) isWorkRequest_Kind() {}
 
 func (*WorkRequest_Result) isWorkRequest_Kind() {}
@@ -276,6 +292,8 @@ func (*WorkRequest_Heartbeat) isWorkRequest_Kind() {}
 func (*WorkRequest_Drain) isWorkRequest_Kind() {}
 
 func (*WorkRequest_Log) isWorkRequest_Kind() {}
+
+func (*WorkRequest_RegisterWithOptions) isWorkRequest_Kind() {}
 
 type WorkResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -532,7 +550,12 @@ type WorkerActorType struct {
 	Partitions uint32 `protobuf:"varint,10,opt,name=partitions,proto3" json:"partitions,omitempty"`
 	// A client's call that fails is its caller's error, at the first attempt; on_error is then for the other messages. A node of release
 	// 0.3.0 ignores it.
-	FailCalls     bool `protobuf:"varint,11,opt,name=fail_calls,json=failCalls,proto3" json:"fail_calls,omitempty"`
+	FailCalls bool `protobuf:"varint,11,opt,name=fail_calls,json=failCalls,proto3" json:"fail_calls,omitempty"`
+	// For some of the inputs and outputs, at most one for each.
+	InputOptions  []*WorkerInput  `protobuf:"bytes,12,rep,name=input_options,json=inputOptions,proto3" json:"input_options,omitempty"`
+	OutputOptions []*WorkerOutput `protobuf:"bytes,13,rep,name=output_options,json=outputOptions,proto3" json:"output_options,omitempty"`
+	// Its methods. It then takes messages without a method only if "" is among them. The defaults of the other fields stay.
+	Methods       []string `protobuf:"bytes,14,rep,name=methods,proto3" json:"methods,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -644,6 +667,179 @@ func (x *WorkerActorType) GetFailCalls() bool {
 	return false
 }
 
+func (x *WorkerActorType) GetInputOptions() []*WorkerInput {
+	if x != nil {
+		return x.InputOptions
+	}
+	return nil
+}
+
+func (x *WorkerActorType) GetOutputOptions() []*WorkerOutput {
+	if x != nil {
+		return x.OutputOptions
+	}
+	return nil
+}
+
+func (x *WorkerActorType) GetMethods() []string {
+	if x != nil {
+		return x.Methods
+	}
+	return nil
+}
+
+// WorkerInput says how the records of an input become messages. A later version cannot change where the id comes from.
+type WorkerInput struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Topic string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	// The id is this field of the key, or of the value. At most one is set.
+	KeyField   string `protobuf:"bytes,2,opt,name=key_field,json=keyField,proto3" json:"key_field,omitempty"`
+	ValueField string `protobuf:"bytes,3,opt,name=value_field,json=valueField,proto3" json:"value_field,omitempty"`
+	// The topic is a captured table. A message is the row as JSON, or null for a delete, with the headers ms-operation and ms-old-row.
+	Rows bool `protobuf:"varint,4,opt,name=rows,proto3" json:"rows,omitempty"`
+	// The method of all its messages. Empty: that in each record's header ms-method.
+	Method string `protobuf:"bytes,5,opt,name=method,proto3" json:"method,omitempty"`
+	// Without key_field and value_field: the id is the decoded key, or its field if it has only one. `rows` implies it.
+	DecodeKey     bool `protobuf:"varint,6,opt,name=decode_key,json=decodeKey,proto3" json:"decode_key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkerInput) Reset() {
+	*x = WorkerInput{}
+	mi := &file_proto_api_v1_workers_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkerInput) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkerInput) ProtoMessage() {}
+
+func (x *WorkerInput) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_workers_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkerInput.ProtoReflect.Descriptor instead.
+func (*WorkerInput) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *WorkerInput) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *WorkerInput) GetKeyField() string {
+	if x != nil {
+		return x.KeyField
+	}
+	return ""
+}
+
+func (x *WorkerInput) GetValueField() string {
+	if x != nil {
+		return x.ValueField
+	}
+	return ""
+}
+
+func (x *WorkerInput) GetRows() bool {
+	if x != nil {
+		return x.Rows
+	}
+	return false
+}
+
+func (x *WorkerInput) GetMethod() string {
+	if x != nil {
+		return x.Method
+	}
+	return ""
+}
+
+func (x *WorkerInput) GetDecodeKey() bool {
+	if x != nil {
+		return x.DecodeKey
+	}
+	return false
+}
+
+// WorkerOutput has the node encode the records that are emitted to a topic. Their values are JSON.
+type WorkerOutput struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Topic string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	// Values get its latest schema. Empty: TOPIC-value.
+	Subject string `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
+	// Keys get its latest schema. Empty: TOPIC-key if that exists, and otherwise keys stay as they are.
+	KeySubject    string `protobuf:"bytes,3,opt,name=key_subject,json=keySubject,proto3" json:"key_subject,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkerOutput) Reset() {
+	*x = WorkerOutput{}
+	mi := &file_proto_api_v1_workers_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkerOutput) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkerOutput) ProtoMessage() {}
+
+func (x *WorkerOutput) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_workers_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkerOutput.ProtoReflect.Descriptor instead.
+func (*WorkerOutput) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *WorkerOutput) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *WorkerOutput) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *WorkerOutput) GetKeySubject() string {
+	if x != nil {
+		return x.KeySubject
+	}
+	return ""
+}
+
 type WorkerRegistered struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	NodeId uint64                 `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
@@ -653,13 +849,15 @@ type WorkerRegistered struct {
 	HeartbeatIntervalMs int64         `protobuf:"varint,3,opt,name=heartbeat_interval_ms,json=heartbeatIntervalMs,proto3" json:"heartbeat_interval_ms,omitempty"`
 	SessionTimeoutMs    int64         `protobuf:"varint,4,opt,name=session_timeout_ms,json=sessionTimeoutMs,proto3" json:"session_timeout_ms,omitempty"`
 	Limits              *WorkerLimits `protobuf:"bytes,5,opt,name=limits,proto3" json:"limits,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// The node knows WorkStop.needs_json.
+	ConvertsToJson bool `protobuf:"varint,6,opt,name=converts_to_json,json=convertsToJson,proto3" json:"converts_to_json,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *WorkerRegistered) Reset() {
 	*x = WorkerRegistered{}
-	mi := &file_proto_api_v1_workers_proto_msgTypes[4]
+	mi := &file_proto_api_v1_workers_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -671,7 +869,7 @@ func (x *WorkerRegistered) String() string {
 func (*WorkerRegistered) ProtoMessage() {}
 
 func (x *WorkerRegistered) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_workers_proto_msgTypes[4]
+	mi := &file_proto_api_v1_workers_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -684,7 +882,7 @@ func (x *WorkerRegistered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerRegistered.ProtoReflect.Descriptor instead.
 func (*WorkerRegistered) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{4}
+	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *WorkerRegistered) GetNodeId() uint64 {
@@ -722,6 +920,13 @@ func (x *WorkerRegistered) GetLimits() *WorkerLimits {
 	return nil
 }
 
+func (x *WorkerRegistered) GetConvertsToJson() bool {
+	if x != nil {
+		return x.ConvertsToJson
+	}
+	return false
+}
+
 // WorkerLimits bound a result. A message that exceeds one fails, as if its handler had.
 type WorkerLimits struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -740,7 +945,7 @@ type WorkerLimits struct {
 
 func (x *WorkerLimits) Reset() {
 	*x = WorkerLimits{}
-	mi := &file_proto_api_v1_workers_proto_msgTypes[5]
+	mi := &file_proto_api_v1_workers_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -752,7 +957,7 @@ func (x *WorkerLimits) String() string {
 func (*WorkerLimits) ProtoMessage() {}
 
 func (x *WorkerLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_workers_proto_msgTypes[5]
+	mi := &file_proto_api_v1_workers_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -765,7 +970,7 @@ func (x *WorkerLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerLimits.ProtoReflect.Descriptor instead.
 func (*WorkerLimits) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{5}
+	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *WorkerLimits) GetStateBytes() uint32 {
@@ -821,7 +1026,7 @@ type WorkerHeartbeat struct {
 
 func (x *WorkerHeartbeat) Reset() {
 	*x = WorkerHeartbeat{}
-	mi := &file_proto_api_v1_workers_proto_msgTypes[6]
+	mi := &file_proto_api_v1_workers_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -833,7 +1038,7 @@ func (x *WorkerHeartbeat) String() string {
 func (*WorkerHeartbeat) ProtoMessage() {}
 
 func (x *WorkerHeartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_workers_proto_msgTypes[6]
+	mi := &file_proto_api_v1_workers_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -846,7 +1051,7 @@ func (x *WorkerHeartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerHeartbeat.ProtoReflect.Descriptor instead.
 func (*WorkerHeartbeat) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{6}
+	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *WorkerHeartbeat) GetCpuSeconds() float64 {
@@ -873,7 +1078,7 @@ type WorkerDrain struct {
 
 func (x *WorkerDrain) Reset() {
 	*x = WorkerDrain{}
-	mi := &file_proto_api_v1_workers_proto_msgTypes[7]
+	mi := &file_proto_api_v1_workers_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -885,7 +1090,7 @@ func (x *WorkerDrain) String() string {
 func (*WorkerDrain) ProtoMessage() {}
 
 func (x *WorkerDrain) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_workers_proto_msgTypes[7]
+	mi := &file_proto_api_v1_workers_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -898,7 +1103,7 @@ func (x *WorkerDrain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerDrain.ProtoReflect.Descriptor instead.
 func (*WorkerDrain) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{7}
+	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *WorkerDrain) GetReason() *Error {
@@ -921,7 +1126,7 @@ type WorkerLog struct {
 
 func (x *WorkerLog) Reset() {
 	*x = WorkerLog{}
-	mi := &file_proto_api_v1_workers_proto_msgTypes[8]
+	mi := &file_proto_api_v1_workers_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -933,7 +1138,7 @@ func (x *WorkerLog) String() string {
 func (*WorkerLog) ProtoMessage() {}
 
 func (x *WorkerLog) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_workers_proto_msgTypes[8]
+	mi := &file_proto_api_v1_workers_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -946,7 +1151,7 @@ func (x *WorkerLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerLog.ProtoReflect.Descriptor instead.
 func (*WorkerLog) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{8}
+	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *WorkerLog) GetLevel() string {
@@ -992,7 +1197,7 @@ type WorkBatch struct {
 
 func (x *WorkBatch) Reset() {
 	*x = WorkBatch{}
-	mi := &file_proto_api_v1_workers_proto_msgTypes[9]
+	mi := &file_proto_api_v1_workers_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1004,7 +1209,7 @@ func (x *WorkBatch) String() string {
 func (*WorkBatch) ProtoMessage() {}
 
 func (x *WorkBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_workers_proto_msgTypes[9]
+	mi := &file_proto_api_v1_workers_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1017,7 +1222,7 @@ func (x *WorkBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkBatch.ProtoReflect.Descriptor instead.
 func (*WorkBatch) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{9}
+	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *WorkBatch) GetId() uint64 {
@@ -1118,16 +1323,21 @@ type WorkDetail struct {
 	SenderId   []byte    `protobuf:"bytes,6,opt,name=sender_id,json=senderId,proto3" json:"sender_id,omitempty"`
 	Headers    []*Header `protobuf:"bytes,7,rep,name=headers,proto3" json:"headers,omitempty"`
 	// The message is the sender's reply to an ASK with this tag. If `failed` is set, the value is the text of its error.
-	Response      bool   `protobuf:"varint,8,opt,name=response,proto3" json:"response,omitempty"`
-	Tag           string `protobuf:"bytes,9,opt,name=tag,proto3" json:"tag,omitempty"`
-	Failed        bool   `protobuf:"varint,10,opt,name=failed,proto3" json:"failed,omitempty"`
+	Response bool   `protobuf:"varint,8,opt,name=response,proto3" json:"response,omitempty"`
+	Tag      string `protobuf:"bytes,9,opt,name=tag,proto3" json:"tag,omitempty"`
+	Failed   bool   `protobuf:"varint,10,opt,name=failed,proto3" json:"failed,omitempty"`
+	// After WorkStop.needs_json, for an input record that begins with a schema id: its value as JSON, or why it has none.
+	Json      []byte `protobuf:"bytes,11,opt,name=json,proto3" json:"json,omitempty"`
+	JsonError string `protobuf:"bytes,12,opt,name=json_error,json=jsonError,proto3" json:"json_error,omitempty"`
+	// Of a message or a timer. For a response, the method that was asked.
+	Method        string `protobuf:"bytes,13,opt,name=method,proto3" json:"method,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WorkDetail) Reset() {
 	*x = WorkDetail{}
-	mi := &file_proto_api_v1_workers_proto_msgTypes[10]
+	mi := &file_proto_api_v1_workers_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1139,7 +1349,7 @@ func (x *WorkDetail) String() string {
 func (*WorkDetail) ProtoMessage() {}
 
 func (x *WorkDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_workers_proto_msgTypes[10]
+	mi := &file_proto_api_v1_workers_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1152,7 +1362,7 @@ func (x *WorkDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkDetail.ProtoReflect.Descriptor instead.
 func (*WorkDetail) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{10}
+	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WorkDetail) GetMessage() uint32 {
@@ -1225,6 +1435,27 @@ func (x *WorkDetail) GetFailed() bool {
 	return false
 }
 
+func (x *WorkDetail) GetJson() []byte {
+	if x != nil {
+		return x.Json
+	}
+	return nil
+}
+
+func (x *WorkDetail) GetJsonError() string {
+	if x != nil {
+		return x.JsonError
+	}
+	return ""
+}
+
+func (x *WorkDetail) GetMethod() string {
+	if x != nil {
+		return x.Method
+	}
+	return ""
+}
+
 // WorkResult is what the handlers did with one batch. Results may come in any order.
 type WorkResult struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -1241,7 +1472,7 @@ type WorkResult struct {
 
 func (x *WorkResult) Reset() {
 	*x = WorkResult{}
-	mi := &file_proto_api_v1_workers_proto_msgTypes[11]
+	mi := &file_proto_api_v1_workers_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1253,7 +1484,7 @@ func (x *WorkResult) String() string {
 func (*WorkResult) ProtoMessage() {}
 
 func (x *WorkResult) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_workers_proto_msgTypes[11]
+	mi := &file_proto_api_v1_workers_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1266,7 +1497,7 @@ func (x *WorkResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkResult.ProtoReflect.Descriptor instead.
 func (*WorkResult) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{11}
+	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *WorkResult) GetBatchId() uint64 {
@@ -1313,14 +1544,16 @@ type WorkEffect struct {
 	// EMIT only.
 	Headers []*Header `protobuf:"bytes,7,rep,name=headers,proto3" json:"headers,omitempty"`
 	// ASK only.
-	Tag           string `protobuf:"bytes,8,opt,name=tag,proto3" json:"tag,omitempty"`
+	Tag string `protobuf:"bytes,8,opt,name=tag,proto3" json:"tag,omitempty"`
+	// SEND and ASK: the receiver's method. SET_TIMER: the method that gets the payload.
+	Method        string `protobuf:"bytes,9,opt,name=method,proto3" json:"method,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WorkEffect) Reset() {
 	*x = WorkEffect{}
-	mi := &file_proto_api_v1_workers_proto_msgTypes[12]
+	mi := &file_proto_api_v1_workers_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1332,7 +1565,7 @@ func (x *WorkEffect) String() string {
 func (*WorkEffect) ProtoMessage() {}
 
 func (x *WorkEffect) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_workers_proto_msgTypes[12]
+	mi := &file_proto_api_v1_workers_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1345,7 +1578,7 @@ func (x *WorkEffect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkEffect.ProtoReflect.Descriptor instead.
 func (*WorkEffect) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{12}
+	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *WorkEffect) GetMessage() uint32 {
@@ -1404,6 +1637,13 @@ func (x *WorkEffect) GetTag() string {
 	return ""
 }
 
+func (x *WorkEffect) GetMethod() string {
+	if x != nil {
+		return x.Method
+	}
+	return ""
+}
+
 // WorkStop says that an actor has handled only the messages before this one. It and the later ones must have no effects.
 type WorkStop struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -1417,14 +1657,17 @@ type WorkStop struct {
 	// The class of the error, such as "KeyError". Unlike error and traceback, it is shown to users who may not read the record.
 	ErrorType string `protobuf:"bytes,5,opt,name=error_type,json=errorType,proto3" json:"error_type,omitempty"`
 	// The message cannot be decoded. If a client has sent it, that client gets the error, and the actor continues.
-	Undecodable   bool `protobuf:"varint,6,opt,name=undecodable,proto3" json:"undecodable,omitempty"`
+	Undecodable bool `protobuf:"varint,6,opt,name=undecodable,proto3" json:"undecodable,omitempty"`
+	// The value begins with a schema id, and its detail has neither json nor json_error. The node delivers it again with one of them, and
+	// then all such values of this type. Also set `error`, which applies if the node cannot, as one of release 0.3.0.
+	NeedsJson     bool `protobuf:"varint,7,opt,name=needs_json,json=needsJson,proto3" json:"needs_json,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WorkStop) Reset() {
 	*x = WorkStop{}
-	mi := &file_proto_api_v1_workers_proto_msgTypes[13]
+	mi := &file_proto_api_v1_workers_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1436,7 +1679,7 @@ func (x *WorkStop) String() string {
 func (*WorkStop) ProtoMessage() {}
 
 func (x *WorkStop) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_workers_proto_msgTypes[13]
+	mi := &file_proto_api_v1_workers_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1449,7 +1692,7 @@ func (x *WorkStop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkStop.ProtoReflect.Descriptor instead.
 func (*WorkStop) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{13}
+	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *WorkStop) GetMessage() uint32 {
@@ -1494,6 +1737,13 @@ func (x *WorkStop) GetUndecodable() bool {
 	return false
 }
 
+func (x *WorkStop) GetNeedsJson() bool {
+	if x != nil {
+		return x.NeedsJson
+	}
+	return false
+}
+
 type RemoveAppRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -1505,7 +1755,7 @@ type RemoveAppRequest struct {
 
 func (x *RemoveAppRequest) Reset() {
 	*x = RemoveAppRequest{}
-	mi := &file_proto_api_v1_workers_proto_msgTypes[14]
+	mi := &file_proto_api_v1_workers_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1517,7 +1767,7 @@ func (x *RemoveAppRequest) String() string {
 func (*RemoveAppRequest) ProtoMessage() {}
 
 func (x *RemoveAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_workers_proto_msgTypes[14]
+	mi := &file_proto_api_v1_workers_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1530,7 +1780,7 @@ func (x *RemoveAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAppRequest.ProtoReflect.Descriptor instead.
 func (*RemoveAppRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{14}
+	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RemoveAppRequest) GetName() string {
@@ -1557,7 +1807,7 @@ type RemoveAppResponse struct {
 
 func (x *RemoveAppResponse) Reset() {
 	*x = RemoveAppResponse{}
-	mi := &file_proto_api_v1_workers_proto_msgTypes[15]
+	mi := &file_proto_api_v1_workers_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1569,7 +1819,7 @@ func (x *RemoveAppResponse) String() string {
 func (*RemoveAppResponse) ProtoMessage() {}
 
 func (x *RemoveAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_workers_proto_msgTypes[15]
+	mi := &file_proto_api_v1_workers_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1582,7 +1832,7 @@ func (x *RemoveAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAppResponse.ProtoReflect.Descriptor instead.
 func (*RemoveAppResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{15}
+	return file_proto_api_v1_workers_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RemoveAppResponse) GetDeleted() *ResetAppResponse {
@@ -1596,13 +1846,14 @@ var File_proto_api_v1_workers_proto protoreflect.FileDescriptor
 
 const file_proto_api_v1_workers_proto_rawDesc = "" +
 	"\n" +
-	"\x1aproto/api/v1/workers.proto\x12\x11millstream.api.v1\x1a\x17proto/api/v1/apps.proto\x1a\x18proto/api/v1/error.proto\x1a\x19proto/api/v1/record.proto\"\xbd\x02\n" +
+	"\x1aproto/api/v1/workers.proto\x12\x11millstream.api.v1\x1a\x17proto/api/v1/apps.proto\x1a\x18proto/api/v1/error.proto\x1a\x19proto/api/v1/record.proto\"\x96\x03\n" +
 	"\vWorkRequest\x12?\n" +
 	"\bregister\x18\x01 \x01(\v2!.millstream.api.v1.WorkerRegisterH\x00R\bregister\x127\n" +
 	"\x06result\x18\x02 \x01(\v2\x1d.millstream.api.v1.WorkResultH\x00R\x06result\x12B\n" +
 	"\theartbeat\x18\x03 \x01(\v2\".millstream.api.v1.WorkerHeartbeatH\x00R\theartbeat\x126\n" +
 	"\x05drain\x18\x04 \x01(\v2\x1e.millstream.api.v1.WorkerDrainH\x00R\x05drain\x120\n" +
-	"\x03log\x18\x05 \x01(\v2\x1c.millstream.api.v1.WorkerLogH\x00R\x03logB\x06\n" +
+	"\x03log\x18\x05 \x01(\v2\x1c.millstream.api.v1.WorkerLogH\x00R\x03log\x12W\n" +
+	"\x15register_with_options\x18\x06 \x01(\v2!.millstream.api.v1.WorkerRegisterH\x00R\x13registerWithOptionsB\x06\n" +
 	"\x04kind\"\x8f\x02\n" +
 	"\fWorkResponse\x12E\n" +
 	"\n" +
@@ -1622,7 +1873,7 @@ const file_proto_api_v1_workers_proto_rawDesc = "" +
 	"\rmax_in_flight\x18\x06 \x01(\rR\vmaxInFlight\x12\x1c\n" +
 	"\treconnect\x18\a \x01(\bR\treconnect\x12\x1a\n" +
 	"\brollback\x18\b \x01(\bR\brollback\x12#\n" +
-	"\rdropped_types\x18\t \x03(\tR\fdroppedTypes\"\xfa\x02\n" +
+	"\rdropped_types\x18\t \x03(\tR\fdroppedTypes\"\xa1\x04\n" +
 	"\x0fWorkerActorType\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06inputs\x18\x02 \x03(\tR\x06inputs\x12\x18\n" +
@@ -1639,13 +1890,31 @@ const file_proto_api_v1_workers_proto_rawDesc = "" +
 	" \x01(\rR\n" +
 	"partitions\x12\x1d\n" +
 	"\n" +
-	"fail_calls\x18\v \x01(\bR\tfailCalls\"\xe4\x01\n" +
+	"fail_calls\x18\v \x01(\bR\tfailCalls\x12C\n" +
+	"\rinput_options\x18\f \x03(\v2\x1e.millstream.api.v1.WorkerInputR\finputOptions\x12F\n" +
+	"\x0eoutput_options\x18\r \x03(\v2\x1f.millstream.api.v1.WorkerOutputR\routputOptions\x12\x18\n" +
+	"\amethods\x18\x0e \x03(\tR\amethods\"\xac\x01\n" +
+	"\vWorkerInput\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1b\n" +
+	"\tkey_field\x18\x02 \x01(\tR\bkeyField\x12\x1f\n" +
+	"\vvalue_field\x18\x03 \x01(\tR\n" +
+	"valueField\x12\x12\n" +
+	"\x04rows\x18\x04 \x01(\bR\x04rows\x12\x16\n" +
+	"\x06method\x18\x05 \x01(\tR\x06method\x12\x1d\n" +
+	"\n" +
+	"decode_key\x18\x06 \x01(\bR\tdecodeKey\"_\n" +
+	"\fWorkerOutput\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x18\n" +
+	"\asubject\x18\x02 \x01(\tR\asubject\x12\x1f\n" +
+	"\vkey_subject\x18\x03 \x01(\tR\n" +
+	"keySubject\"\x8e\x02\n" +
 	"\x10WorkerRegistered\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x122\n" +
 	"\x15heartbeat_interval_ms\x18\x03 \x01(\x03R\x13heartbeatIntervalMs\x12,\n" +
 	"\x12session_timeout_ms\x18\x04 \x01(\x03R\x10sessionTimeoutMs\x127\n" +
-	"\x06limits\x18\x05 \x01(\v2\x1f.millstream.api.v1.WorkerLimitsR\x06limits\"\xd6\x01\n" +
+	"\x06limits\x18\x05 \x01(\v2\x1f.millstream.api.v1.WorkerLimitsR\x06limits\x12(\n" +
+	"\x10converts_to_json\x18\x06 \x01(\bR\x0econvertsToJson\"\xd6\x01\n" +
 	"\fWorkerLimits\x12\x1f\n" +
 	"\vstate_bytes\x18\x01 \x01(\rR\n" +
 	"stateBytes\x12#\n" +
@@ -1676,7 +1945,7 @@ const file_proto_api_v1_workers_proto_rawDesc = "" +
 	"\aoffsets\x18\n" +
 	" \x03(\x03R\aoffsets\x12;\n" +
 	"\asources\x18\v \x03(\v2!.millstream.api.v1.TopicPartitionR\asources\x127\n" +
-	"\adetails\x18\f \x03(\v2\x1d.millstream.api.v1.WorkDetailR\adetails\"\x9d\x02\n" +
+	"\adetails\x18\f \x03(\v2\x1d.millstream.api.v1.WorkDetailR\adetails\"\xe8\x02\n" +
 	"\n" +
 	"WorkDetail\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\rR\amessage\x12\x14\n" +
@@ -1690,13 +1959,17 @@ const file_proto_api_v1_workers_proto_rawDesc = "" +
 	"\bresponse\x18\b \x01(\bR\bresponse\x12\x10\n" +
 	"\x03tag\x18\t \x01(\tR\x03tag\x12\x16\n" +
 	"\x06failed\x18\n" +
-	" \x01(\bR\x06failed\"\xab\x01\n" +
+	" \x01(\bR\x06failed\x12\x12\n" +
+	"\x04json\x18\v \x01(\fR\x04json\x12\x1d\n" +
+	"\n" +
+	"json_error\x18\f \x01(\tR\tjsonError\x12\x16\n" +
+	"\x06method\x18\r \x01(\tR\x06method\"\xab\x01\n" +
 	"\n" +
 	"WorkResult\x12\x19\n" +
 	"\bbatch_id\x18\x01 \x01(\x04R\abatchId\x12\x16\n" +
 	"\x06states\x18\x02 \x03(\fR\x06states\x127\n" +
 	"\aeffects\x18\x03 \x03(\v2\x1d.millstream.api.v1.WorkEffectR\aeffects\x121\n" +
-	"\x05stops\x18\x04 \x03(\v2\x1b.millstream.api.v1.WorkStopR\x05stops\"\x93\x02\n" +
+	"\x05stops\x18\x04 \x03(\v2\x1b.millstream.api.v1.WorkStopR\x05stops\"\xab\x02\n" +
 	"\n" +
 	"WorkEffect\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\rR\amessage\x125\n" +
@@ -1706,9 +1979,10 @@ const file_proto_api_v1_workers_proto_rawDesc = "" +
 	"\x05value\x18\x05 \x01(\fH\x01R\x05value\x88\x01\x01\x12\x15\n" +
 	"\x06due_ms\x18\x06 \x01(\x03R\x05dueMs\x123\n" +
 	"\aheaders\x18\a \x03(\v2\x19.millstream.api.v1.HeaderR\aheaders\x12\x10\n" +
-	"\x03tag\x18\b \x01(\tR\x03tagB\x06\n" +
+	"\x03tag\x18\b \x01(\tR\x03tag\x12\x16\n" +
+	"\x06method\x18\t \x01(\tR\x06methodB\x06\n" +
 	"\x04_keyB\b\n" +
-	"\x06_value\"\xb7\x01\n" +
+	"\x06_value\"\xd6\x01\n" +
 	"\bWorkStop\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\rR\amessage\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1c\n" +
@@ -1716,7 +1990,9 @@ const file_proto_api_v1_workers_proto_rawDesc = "" +
 	"\tpermanent\x18\x04 \x01(\bR\tpermanent\x12\x1d\n" +
 	"\n" +
 	"error_type\x18\x05 \x01(\tR\terrorType\x12 \n" +
-	"\vundecodable\x18\x06 \x01(\bR\vundecodable\"I\n" +
+	"\vundecodable\x18\x06 \x01(\bR\vundecodable\x12\x1d\n" +
+	"\n" +
+	"needs_json\x18\a \x01(\bR\tneedsJson\"I\n" +
 	"\x10RemoveAppRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
 	"\fdelete_state\x18\x02 \x01(\bR\vdeleteState\"R\n" +
@@ -1754,7 +2030,7 @@ func file_proto_api_v1_workers_proto_rawDescGZIP() []byte {
 }
 
 var file_proto_api_v1_workers_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_proto_api_v1_workers_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_proto_api_v1_workers_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_proto_api_v1_workers_proto_goTypes = []any{
 	(WorkerErrorPolicy)(0),    // 0: millstream.api.v1.WorkerErrorPolicy
 	(WorkEffectKind)(0),       // 1: millstream.api.v1.WorkEffectKind
@@ -1762,54 +2038,59 @@ var file_proto_api_v1_workers_proto_goTypes = []any{
 	(*WorkResponse)(nil),      // 3: millstream.api.v1.WorkResponse
 	(*WorkerRegister)(nil),    // 4: millstream.api.v1.WorkerRegister
 	(*WorkerActorType)(nil),   // 5: millstream.api.v1.WorkerActorType
-	(*WorkerRegistered)(nil),  // 6: millstream.api.v1.WorkerRegistered
-	(*WorkerLimits)(nil),      // 7: millstream.api.v1.WorkerLimits
-	(*WorkerHeartbeat)(nil),   // 8: millstream.api.v1.WorkerHeartbeat
-	(*WorkerDrain)(nil),       // 9: millstream.api.v1.WorkerDrain
-	(*WorkerLog)(nil),         // 10: millstream.api.v1.WorkerLog
-	(*WorkBatch)(nil),         // 11: millstream.api.v1.WorkBatch
-	(*WorkDetail)(nil),        // 12: millstream.api.v1.WorkDetail
-	(*WorkResult)(nil),        // 13: millstream.api.v1.WorkResult
-	(*WorkEffect)(nil),        // 14: millstream.api.v1.WorkEffect
-	(*WorkStop)(nil),          // 15: millstream.api.v1.WorkStop
-	(*RemoveAppRequest)(nil),  // 16: millstream.api.v1.RemoveAppRequest
-	(*RemoveAppResponse)(nil), // 17: millstream.api.v1.RemoveAppResponse
-	(*Error)(nil),             // 18: millstream.api.v1.Error
-	(*TopicPartition)(nil),    // 19: millstream.api.v1.TopicPartition
-	(*Header)(nil),            // 20: millstream.api.v1.Header
-	(*ResetAppResponse)(nil),  // 21: millstream.api.v1.ResetAppResponse
+	(*WorkerInput)(nil),       // 6: millstream.api.v1.WorkerInput
+	(*WorkerOutput)(nil),      // 7: millstream.api.v1.WorkerOutput
+	(*WorkerRegistered)(nil),  // 8: millstream.api.v1.WorkerRegistered
+	(*WorkerLimits)(nil),      // 9: millstream.api.v1.WorkerLimits
+	(*WorkerHeartbeat)(nil),   // 10: millstream.api.v1.WorkerHeartbeat
+	(*WorkerDrain)(nil),       // 11: millstream.api.v1.WorkerDrain
+	(*WorkerLog)(nil),         // 12: millstream.api.v1.WorkerLog
+	(*WorkBatch)(nil),         // 13: millstream.api.v1.WorkBatch
+	(*WorkDetail)(nil),        // 14: millstream.api.v1.WorkDetail
+	(*WorkResult)(nil),        // 15: millstream.api.v1.WorkResult
+	(*WorkEffect)(nil),        // 16: millstream.api.v1.WorkEffect
+	(*WorkStop)(nil),          // 17: millstream.api.v1.WorkStop
+	(*RemoveAppRequest)(nil),  // 18: millstream.api.v1.RemoveAppRequest
+	(*RemoveAppResponse)(nil), // 19: millstream.api.v1.RemoveAppResponse
+	(*Error)(nil),             // 20: millstream.api.v1.Error
+	(*TopicPartition)(nil),    // 21: millstream.api.v1.TopicPartition
+	(*Header)(nil),            // 22: millstream.api.v1.Header
+	(*ResetAppResponse)(nil),  // 23: millstream.api.v1.ResetAppResponse
 }
 var file_proto_api_v1_workers_proto_depIdxs = []int32{
 	4,  // 0: millstream.api.v1.WorkRequest.register:type_name -> millstream.api.v1.WorkerRegister
-	13, // 1: millstream.api.v1.WorkRequest.result:type_name -> millstream.api.v1.WorkResult
-	8,  // 2: millstream.api.v1.WorkRequest.heartbeat:type_name -> millstream.api.v1.WorkerHeartbeat
-	9,  // 3: millstream.api.v1.WorkRequest.drain:type_name -> millstream.api.v1.WorkerDrain
-	10, // 4: millstream.api.v1.WorkRequest.log:type_name -> millstream.api.v1.WorkerLog
-	6,  // 5: millstream.api.v1.WorkResponse.registered:type_name -> millstream.api.v1.WorkerRegistered
-	11, // 6: millstream.api.v1.WorkResponse.batch:type_name -> millstream.api.v1.WorkBatch
-	8,  // 7: millstream.api.v1.WorkResponse.heartbeat:type_name -> millstream.api.v1.WorkerHeartbeat
-	9,  // 8: millstream.api.v1.WorkResponse.drain:type_name -> millstream.api.v1.WorkerDrain
-	5,  // 9: millstream.api.v1.WorkerRegister.types:type_name -> millstream.api.v1.WorkerActorType
-	0,  // 10: millstream.api.v1.WorkerActorType.on_error:type_name -> millstream.api.v1.WorkerErrorPolicy
-	7,  // 11: millstream.api.v1.WorkerRegistered.limits:type_name -> millstream.api.v1.WorkerLimits
-	18, // 12: millstream.api.v1.WorkerDrain.reason:type_name -> millstream.api.v1.Error
-	19, // 13: millstream.api.v1.WorkBatch.sources:type_name -> millstream.api.v1.TopicPartition
-	12, // 14: millstream.api.v1.WorkBatch.details:type_name -> millstream.api.v1.WorkDetail
-	20, // 15: millstream.api.v1.WorkDetail.headers:type_name -> millstream.api.v1.Header
-	14, // 16: millstream.api.v1.WorkResult.effects:type_name -> millstream.api.v1.WorkEffect
-	15, // 17: millstream.api.v1.WorkResult.stops:type_name -> millstream.api.v1.WorkStop
-	1,  // 18: millstream.api.v1.WorkEffect.kind:type_name -> millstream.api.v1.WorkEffectKind
-	20, // 19: millstream.api.v1.WorkEffect.headers:type_name -> millstream.api.v1.Header
-	21, // 20: millstream.api.v1.RemoveAppResponse.deleted:type_name -> millstream.api.v1.ResetAppResponse
-	2,  // 21: millstream.api.v1.Workers.Work:input_type -> millstream.api.v1.WorkRequest
-	16, // 22: millstream.api.v1.Workers.RemoveApp:input_type -> millstream.api.v1.RemoveAppRequest
-	3,  // 23: millstream.api.v1.Workers.Work:output_type -> millstream.api.v1.WorkResponse
-	17, // 24: millstream.api.v1.Workers.RemoveApp:output_type -> millstream.api.v1.RemoveAppResponse
-	23, // [23:25] is the sub-list for method output_type
-	21, // [21:23] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	15, // 1: millstream.api.v1.WorkRequest.result:type_name -> millstream.api.v1.WorkResult
+	10, // 2: millstream.api.v1.WorkRequest.heartbeat:type_name -> millstream.api.v1.WorkerHeartbeat
+	11, // 3: millstream.api.v1.WorkRequest.drain:type_name -> millstream.api.v1.WorkerDrain
+	12, // 4: millstream.api.v1.WorkRequest.log:type_name -> millstream.api.v1.WorkerLog
+	4,  // 5: millstream.api.v1.WorkRequest.register_with_options:type_name -> millstream.api.v1.WorkerRegister
+	8,  // 6: millstream.api.v1.WorkResponse.registered:type_name -> millstream.api.v1.WorkerRegistered
+	13, // 7: millstream.api.v1.WorkResponse.batch:type_name -> millstream.api.v1.WorkBatch
+	10, // 8: millstream.api.v1.WorkResponse.heartbeat:type_name -> millstream.api.v1.WorkerHeartbeat
+	11, // 9: millstream.api.v1.WorkResponse.drain:type_name -> millstream.api.v1.WorkerDrain
+	5,  // 10: millstream.api.v1.WorkerRegister.types:type_name -> millstream.api.v1.WorkerActorType
+	0,  // 11: millstream.api.v1.WorkerActorType.on_error:type_name -> millstream.api.v1.WorkerErrorPolicy
+	6,  // 12: millstream.api.v1.WorkerActorType.input_options:type_name -> millstream.api.v1.WorkerInput
+	7,  // 13: millstream.api.v1.WorkerActorType.output_options:type_name -> millstream.api.v1.WorkerOutput
+	9,  // 14: millstream.api.v1.WorkerRegistered.limits:type_name -> millstream.api.v1.WorkerLimits
+	20, // 15: millstream.api.v1.WorkerDrain.reason:type_name -> millstream.api.v1.Error
+	21, // 16: millstream.api.v1.WorkBatch.sources:type_name -> millstream.api.v1.TopicPartition
+	14, // 17: millstream.api.v1.WorkBatch.details:type_name -> millstream.api.v1.WorkDetail
+	22, // 18: millstream.api.v1.WorkDetail.headers:type_name -> millstream.api.v1.Header
+	16, // 19: millstream.api.v1.WorkResult.effects:type_name -> millstream.api.v1.WorkEffect
+	17, // 20: millstream.api.v1.WorkResult.stops:type_name -> millstream.api.v1.WorkStop
+	1,  // 21: millstream.api.v1.WorkEffect.kind:type_name -> millstream.api.v1.WorkEffectKind
+	22, // 22: millstream.api.v1.WorkEffect.headers:type_name -> millstream.api.v1.Header
+	23, // 23: millstream.api.v1.RemoveAppResponse.deleted:type_name -> millstream.api.v1.ResetAppResponse
+	2,  // 24: millstream.api.v1.Workers.Work:input_type -> millstream.api.v1.WorkRequest
+	18, // 25: millstream.api.v1.Workers.RemoveApp:input_type -> millstream.api.v1.RemoveAppRequest
+	3,  // 26: millstream.api.v1.Workers.Work:output_type -> millstream.api.v1.WorkResponse
+	19, // 27: millstream.api.v1.Workers.RemoveApp:output_type -> millstream.api.v1.RemoveAppResponse
+	26, // [26:28] is the sub-list for method output_type
+	24, // [24:26] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_proto_api_v1_workers_proto_init() }
@@ -1826,6 +2107,7 @@ func file_proto_api_v1_workers_proto_init() {
 		(*WorkRequest_Heartbeat)(nil),
 		(*WorkRequest_Drain)(nil),
 		(*WorkRequest_Log)(nil),
+		(*WorkRequest_RegisterWithOptions)(nil),
 	}
 	file_proto_api_v1_workers_proto_msgTypes[1].OneofWrappers = []any{
 		(*WorkResponse_Registered)(nil),
@@ -1833,14 +2115,14 @@ func file_proto_api_v1_workers_proto_init() {
 		(*WorkResponse_Heartbeat)(nil),
 		(*WorkResponse_Drain)(nil),
 	}
-	file_proto_api_v1_workers_proto_msgTypes[12].OneofWrappers = []any{}
+	file_proto_api_v1_workers_proto_msgTypes[14].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_proto_api_v1_workers_proto_rawDesc), len(file_proto_api_v1_workers_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   16,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -16,14 +16,16 @@ class ActorAddress(_message.Message):
     def __init__(self, app: _Optional[str] = ..., type: _Optional[str] = ..., id: _Optional[str] = ...) -> None: ...
 
 class CallActorRequest(_message.Message):
-    __slots__ = ("actor", "message", "request_id")
+    __slots__ = ("actor", "message", "request_id", "method")
     ACTOR_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    METHOD_FIELD_NUMBER: _ClassVar[int]
     actor: ActorAddress
     message: bytes
     request_id: str
-    def __init__(self, actor: _Optional[_Union[ActorAddress, _Mapping]] = ..., message: _Optional[bytes] = ..., request_id: _Optional[str] = ...) -> None: ...
+    method: str
+    def __init__(self, actor: _Optional[_Union[ActorAddress, _Mapping]] = ..., message: _Optional[bytes] = ..., request_id: _Optional[str] = ..., method: _Optional[str] = ...) -> None: ...
 
 class CallActorResponse(_message.Message):
     __slots__ = ("reply", "request_id")
@@ -34,14 +36,16 @@ class CallActorResponse(_message.Message):
     def __init__(self, reply: _Optional[bytes] = ..., request_id: _Optional[str] = ...) -> None: ...
 
 class SendToActorRequest(_message.Message):
-    __slots__ = ("actor", "message", "request_id")
+    __slots__ = ("actor", "message", "request_id", "method")
     ACTOR_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    METHOD_FIELD_NUMBER: _ClassVar[int]
     actor: ActorAddress
     message: bytes
     request_id: str
-    def __init__(self, actor: _Optional[_Union[ActorAddress, _Mapping]] = ..., message: _Optional[bytes] = ..., request_id: _Optional[str] = ...) -> None: ...
+    method: str
+    def __init__(self, actor: _Optional[_Union[ActorAddress, _Mapping]] = ..., message: _Optional[bytes] = ..., request_id: _Optional[str] = ..., method: _Optional[str] = ...) -> None: ...
 
 class SendToActorResponse(_message.Message):
     __slots__ = ("request_id",)
@@ -92,20 +96,22 @@ class ListActorTypesResponse(_message.Message):
     def __init__(self, types: _Optional[_Iterable[_Union[ListedActorType, _Mapping]]] = ...) -> None: ...
 
 class ListedActorType(_message.Message):
-    __slots__ = ("app", "type", "partitions", "status", "job", "blocked")
+    __slots__ = ("app", "type", "partitions", "status", "job", "blocked", "methods")
     APP_FIELD_NUMBER: _ClassVar[int]
     TYPE_FIELD_NUMBER: _ClassVar[int]
     PARTITIONS_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
     JOB_FIELD_NUMBER: _ClassVar[int]
     BLOCKED_FIELD_NUMBER: _ClassVar[int]
+    METHODS_FIELD_NUMBER: _ClassVar[int]
     app: str
     type: str
     partitions: int
     status: str
     job: bool
     blocked: int
-    def __init__(self, app: _Optional[str] = ..., type: _Optional[str] = ..., partitions: _Optional[int] = ..., status: _Optional[str] = ..., job: bool = ..., blocked: _Optional[int] = ...) -> None: ...
+    methods: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, app: _Optional[str] = ..., type: _Optional[str] = ..., partitions: _Optional[int] = ..., status: _Optional[str] = ..., job: bool = ..., blocked: _Optional[int] = ..., methods: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ListActorsRequest(_message.Message):
     __slots__ = ("app", "type", "prefix", "cursor", "limit")

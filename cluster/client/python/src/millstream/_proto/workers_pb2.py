@@ -27,7 +27,7 @@ from millstream._proto import error_pb2 as proto_dot_api_dot_v1_dot_error__pb2
 from millstream._proto import record_pb2 as proto_dot_api_dot_v1_dot_record__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1aproto/api/v1/workers.proto\x12\x11millstream.api.v1\x1a\x17proto/api/v1/apps.proto\x1a\x18proto/api/v1/error.proto\x1a\x19proto/api/v1/record.proto\"\x94\x02\n\x0bWorkRequest\x12\x35\n\x08register\x18\x01 \x01(\x0b\x32!.millstream.api.v1.WorkerRegisterH\x00\x12/\n\x06result\x18\x02 \x01(\x0b\x32\x1d.millstream.api.v1.WorkResultH\x00\x12\x37\n\theartbeat\x18\x03 \x01(\x0b\x32\".millstream.api.v1.WorkerHeartbeatH\x00\x12/\n\x05\x64rain\x18\x04 \x01(\x0b\x32\x1e.millstream.api.v1.WorkerDrainH\x00\x12+\n\x03log\x18\x05 \x01(\x0b\x32\x1c.millstream.api.v1.WorkerLogH\x00\x42\x06\n\x04kind\"\xea\x01\n\x0cWorkResponse\x12\x39\n\nregistered\x18\x01 \x01(\x0b\x32#.millstream.api.v1.WorkerRegisteredH\x00\x12-\n\x05\x62\x61tch\x18\x02 \x01(\x0b\x32\x1c.millstream.api.v1.WorkBatchH\x00\x12\x37\n\theartbeat\x18\x03 \x01(\x0b\x32\".millstream.api.v1.WorkerHeartbeatH\x00\x12/\n\x05\x64rain\x18\x04 \x01(\x0b\x32\x1e.millstream.api.v1.WorkerDrainH\x00\x42\x06\n\x04kind\"\xda\x01\n\x0eWorkerRegister\x12\x0b\n\x03\x61pp\x18\x01 \x01(\t\x12\x0f\n\x07version\x18\x02 \x01(\t\x12\x31\n\x05types\x18\x03 \x03(\x0b\x32\".millstream.api.v1.WorkerActorType\x12\x13\n\x0bworker_name\x18\x04 \x01(\t\x12\x0f\n\x07runtime\x18\x05 \x01(\t\x12\x15\n\rmax_in_flight\x18\x06 \x01(\r\x12\x11\n\treconnect\x18\x07 \x01(\x08\x12\x10\n\x08rollback\x18\x08 \x01(\x08\x12\x15\n\rdropped_types\x18\t \x03(\t\"\x88\x02\n\x0fWorkerActorType\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0e\n\x06inputs\x18\x02 \x03(\t\x12\x0f\n\x07outputs\x18\x03 \x03(\t\x12\x14\n\x0cstate_format\x18\x04 \x01(\t\x12\x17\n\x0f\x65xpire_after_ms\x18\x05 \x01(\x03\x12\x36\n\x08on_error\x18\x06 \x01(\x0e\x32$.millstream.api.v1.WorkerErrorPolicy\x12\x10\n\x08\x61ttempts\x18\x07 \x01(\r\x12\x12\n\ntimeout_ms\x18\x08 \x01(\x03\x12\x11\n\tmax_batch\x18\t \x01(\r\x12\x12\n\npartitions\x18\n \x01(\r\x12\x12\n\nfail_calls\x18\x0b \x01(\x08\"\xa2\x01\n\x10WorkerRegistered\x12\x0f\n\x07node_id\x18\x01 \x01(\x04\x12\x11\n\taddresses\x18\x02 \x03(\t\x12\x1d\n\x15heartbeat_interval_ms\x18\x03 \x01(\x03\x12\x1a\n\x12session_timeout_ms\x18\x04 \x01(\x03\x12/\n\x06limits\x18\x05 \x01(\x0b\x32\x1f.millstream.api.v1.WorkerLimits\"\x8d\x01\n\x0cWorkerLimits\x12\x13\n\x0bstate_bytes\x18\x01 \x01(\r\x12\x15\n\rmessage_bytes\x18\x02 \x01(\r\x12\x0f\n\x07\x65\x66\x66\x65\x63ts\x18\x03 \x01(\r\x12\x10\n\x08id_bytes\x18\x04 \x01(\r\x12\x18\n\x10timer_name_bytes\x18\x05 \x01(\r\x12\x14\n\x0cresult_bytes\x18\x06 \x01(\r\">\n\x0fWorkerHeartbeat\x12\x13\n\x0b\x63pu_seconds\x18\x01 \x01(\x01\x12\x16\n\x0eresident_bytes\x18\x02 \x01(\x03\"7\n\x0bWorkerDrain\x12(\n\x06reason\x18\x01 \x01(\x0b\x32\x18.millstream.api.v1.Error\"(\n\tWorkerLog\x12\r\n\x05level\x18\x01 \x01(\t\x12\x0c\n\x04text\x18\x02 \x01(\t\"\x96\x02\n\tWorkBatch\x12\n\n\x02id\x18\x01 \x01(\x04\x12\x0c\n\x04type\x18\x02 \x01(\t\x12\x0e\n\x06now_ms\x18\x03 \x01(\x03\x12\x0b\n\x03ids\x18\x04 \x03(\x0c\x12\x0e\n\x06states\x18\x05 \x03(\x0c\x12\x0e\n\x06\x63ounts\x18\x06 \x03(\r\x12\x0e\n\x06values\x18\x07 \x03(\x0c\x12\x15\n\rtimestamps_ms\x18\x08 \x03(\x03\x12\x16\n\x0esource_indexes\x18\t \x03(\r\x12\x0f\n\x07offsets\x18\n \x03(\x03\x12\x32\n\x07sources\x18\x0b \x03(\x0b\x32!.millstream.api.v1.TopicPartition\x12.\n\x07\x64\x65tails\x18\x0c \x03(\x0b\x32\x1d.millstream.api.v1.WorkDetail\"\xcb\x01\n\nWorkDetail\x12\x0f\n\x07message\x18\x01 \x01(\r\x12\r\n\x05timer\x18\x02 \x01(\t\x12\x0c\n\x04\x63\x61ll\x18\x03 \x01(\x08\x12\x0c\n\x04null\x18\x04 \x01(\x08\x12\x13\n\x0bsender_type\x18\x05 \x01(\t\x12\x11\n\tsender_id\x18\x06 \x01(\x0c\x12*\n\x07headers\x18\x07 \x03(\x0b\x32\x19.millstream.api.v1.Header\x12\x10\n\x08response\x18\x08 \x01(\x08\x12\x0b\n\x03tag\x18\t \x01(\t\x12\x0e\n\x06\x66\x61iled\x18\n \x01(\x08\"\x8a\x01\n\nWorkResult\x12\x10\n\x08\x62\x61tch_id\x18\x01 \x01(\x04\x12\x0e\n\x06states\x18\x02 \x03(\x0c\x12.\n\x07\x65\x66\x66\x65\x63ts\x18\x03 \x03(\x0b\x32\x1d.millstream.api.v1.WorkEffect\x12*\n\x05stops\x18\x04 \x03(\x0b\x32\x1b.millstream.api.v1.WorkStop\"\xdd\x01\n\nWorkEffect\x12\x0f\n\x07message\x18\x01 \x01(\r\x12/\n\x04kind\x18\x02 \x01(\x0e\x32!.millstream.api.v1.WorkEffectKind\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x10\n\x03key\x18\x04 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\x05value\x18\x05 \x01(\x0cH\x01\x88\x01\x01\x12\x0e\n\x06\x64ue_ms\x18\x06 \x01(\x03\x12*\n\x07headers\x18\x07 \x03(\x0b\x32\x19.millstream.api.v1.Header\x12\x0b\n\x03tag\x18\x08 \x01(\tB\x06\n\x04_keyB\x08\n\x06_value\"y\n\x08WorkStop\x12\x0f\n\x07message\x18\x01 \x01(\r\x12\r\n\x05\x65rror\x18\x02 \x01(\t\x12\x11\n\ttraceback\x18\x03 \x01(\t\x12\x11\n\tpermanent\x18\x04 \x01(\x08\x12\x12\n\nerror_type\x18\x05 \x01(\t\x12\x13\n\x0bundecodable\x18\x06 \x01(\x08\"6\n\x10RemoveAppRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x14\n\x0c\x64\x65lete_state\x18\x02 \x01(\x08\"I\n\x11RemoveAppResponse\x12\x34\n\x07\x64\x65leted\x18\x01 \x01(\x0b\x32#.millstream.api.v1.ResetAppResponse*\xb8\x01\n\x11WorkerErrorPolicy\x12#\n\x1fWORKER_ERROR_POLICY_UNSPECIFIED\x10\x00\x12\x1c\n\x18WORKER_ERROR_POLICY_FAIL\x10\x01\x12\x1c\n\x18WORKER_ERROR_POLICY_SKIP\x10\x02\x12#\n\x1fWORKER_ERROR_POLICY_DEAD_LETTER\x10\x03\x12\x1d\n\x19WORKER_ERROR_POLICY_RETRY\x10\x04*\xfe\x01\n\x0eWorkEffectKind\x12 \n\x1cWORK_EFFECT_KIND_UNSPECIFIED\x10\x00\x12\x19\n\x15WORK_EFFECT_KIND_EMIT\x10\x01\x12\x19\n\x15WORK_EFFECT_KIND_SEND\x10\x02\x12\x1a\n\x16WORK_EFFECT_KIND_REPLY\x10\x03\x12\x1e\n\x1aWORK_EFFECT_KIND_SET_TIMER\x10\x04\x12!\n\x1dWORK_EFFECT_KIND_CANCEL_TIMER\x10\x05\x12\x18\n\x14WORK_EFFECT_KIND_ASK\x10\x06\x12\x1b\n\x17WORK_EFFECT_KIND_REFUSE\x10\x07\x32\xae\x01\n\x07Workers\x12K\n\x04Work\x12\x1e.millstream.api.v1.WorkRequest\x1a\x1f.millstream.api.v1.WorkResponse(\x01\x30\x01\x12V\n\tRemoveApp\x12#.millstream.api.v1.RemoveAppRequest\x1a$.millstream.api.v1.RemoveAppResponseB8Z6github.com/millstream-io/millstream/proto/api/v1;apiv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1aproto/api/v1/workers.proto\x12\x11millstream.api.v1\x1a\x17proto/api/v1/apps.proto\x1a\x18proto/api/v1/error.proto\x1a\x19proto/api/v1/record.proto\"\xd8\x02\n\x0bWorkRequest\x12\x35\n\x08register\x18\x01 \x01(\x0b\x32!.millstream.api.v1.WorkerRegisterH\x00\x12/\n\x06result\x18\x02 \x01(\x0b\x32\x1d.millstream.api.v1.WorkResultH\x00\x12\x37\n\theartbeat\x18\x03 \x01(\x0b\x32\".millstream.api.v1.WorkerHeartbeatH\x00\x12/\n\x05\x64rain\x18\x04 \x01(\x0b\x32\x1e.millstream.api.v1.WorkerDrainH\x00\x12+\n\x03log\x18\x05 \x01(\x0b\x32\x1c.millstream.api.v1.WorkerLogH\x00\x12\x42\n\x15register_with_options\x18\x06 \x01(\x0b\x32!.millstream.api.v1.WorkerRegisterH\x00\x42\x06\n\x04kind\"\xea\x01\n\x0cWorkResponse\x12\x39\n\nregistered\x18\x01 \x01(\x0b\x32#.millstream.api.v1.WorkerRegisteredH\x00\x12-\n\x05\x62\x61tch\x18\x02 \x01(\x0b\x32\x1c.millstream.api.v1.WorkBatchH\x00\x12\x37\n\theartbeat\x18\x03 \x01(\x0b\x32\".millstream.api.v1.WorkerHeartbeatH\x00\x12/\n\x05\x64rain\x18\x04 \x01(\x0b\x32\x1e.millstream.api.v1.WorkerDrainH\x00\x42\x06\n\x04kind\"\xda\x01\n\x0eWorkerRegister\x12\x0b\n\x03\x61pp\x18\x01 \x01(\t\x12\x0f\n\x07version\x18\x02 \x01(\t\x12\x31\n\x05types\x18\x03 \x03(\x0b\x32\".millstream.api.v1.WorkerActorType\x12\x13\n\x0bworker_name\x18\x04 \x01(\t\x12\x0f\n\x07runtime\x18\x05 \x01(\t\x12\x15\n\rmax_in_flight\x18\x06 \x01(\r\x12\x11\n\treconnect\x18\x07 \x01(\x08\x12\x10\n\x08rollback\x18\x08 \x01(\x08\x12\x15\n\rdropped_types\x18\t \x03(\t\"\x89\x03\n\x0fWorkerActorType\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0e\n\x06inputs\x18\x02 \x03(\t\x12\x0f\n\x07outputs\x18\x03 \x03(\t\x12\x14\n\x0cstate_format\x18\x04 \x01(\t\x12\x17\n\x0f\x65xpire_after_ms\x18\x05 \x01(\x03\x12\x36\n\x08on_error\x18\x06 \x01(\x0e\x32$.millstream.api.v1.WorkerErrorPolicy\x12\x10\n\x08\x61ttempts\x18\x07 \x01(\r\x12\x12\n\ntimeout_ms\x18\x08 \x01(\x03\x12\x11\n\tmax_batch\x18\t \x01(\r\x12\x12\n\npartitions\x18\n \x01(\r\x12\x12\n\nfail_calls\x18\x0b \x01(\x08\x12\x35\n\rinput_options\x18\x0c \x03(\x0b\x32\x1e.millstream.api.v1.WorkerInput\x12\x37\n\x0eoutput_options\x18\r \x03(\x0b\x32\x1f.millstream.api.v1.WorkerOutput\x12\x0f\n\x07methods\x18\x0e \x03(\t\"v\n\x0bWorkerInput\x12\r\n\x05topic\x18\x01 \x01(\t\x12\x11\n\tkey_field\x18\x02 \x01(\t\x12\x13\n\x0bvalue_field\x18\x03 \x01(\t\x12\x0c\n\x04rows\x18\x04 \x01(\x08\x12\x0e\n\x06method\x18\x05 \x01(\t\x12\x12\n\ndecode_key\x18\x06 \x01(\x08\"C\n\x0cWorkerOutput\x12\r\n\x05topic\x18\x01 \x01(\t\x12\x0f\n\x07subject\x18\x02 \x01(\t\x12\x13\n\x0bkey_subject\x18\x03 \x01(\t\"\xbc\x01\n\x10WorkerRegistered\x12\x0f\n\x07node_id\x18\x01 \x01(\x04\x12\x11\n\taddresses\x18\x02 \x03(\t\x12\x1d\n\x15heartbeat_interval_ms\x18\x03 \x01(\x03\x12\x1a\n\x12session_timeout_ms\x18\x04 \x01(\x03\x12/\n\x06limits\x18\x05 \x01(\x0b\x32\x1f.millstream.api.v1.WorkerLimits\x12\x18\n\x10\x63onverts_to_json\x18\x06 \x01(\x08\"\x8d\x01\n\x0cWorkerLimits\x12\x13\n\x0bstate_bytes\x18\x01 \x01(\r\x12\x15\n\rmessage_bytes\x18\x02 \x01(\r\x12\x0f\n\x07\x65\x66\x66\x65\x63ts\x18\x03 \x01(\r\x12\x10\n\x08id_bytes\x18\x04 \x01(\r\x12\x18\n\x10timer_name_bytes\x18\x05 \x01(\r\x12\x14\n\x0cresult_bytes\x18\x06 \x01(\r\">\n\x0fWorkerHeartbeat\x12\x13\n\x0b\x63pu_seconds\x18\x01 \x01(\x01\x12\x16\n\x0eresident_bytes\x18\x02 \x01(\x03\"7\n\x0bWorkerDrain\x12(\n\x06reason\x18\x01 \x01(\x0b\x32\x18.millstream.api.v1.Error\"(\n\tWorkerLog\x12\r\n\x05level\x18\x01 \x01(\t\x12\x0c\n\x04text\x18\x02 \x01(\t\"\x96\x02\n\tWorkBatch\x12\n\n\x02id\x18\x01 \x01(\x04\x12\x0c\n\x04type\x18\x02 \x01(\t\x12\x0e\n\x06now_ms\x18\x03 \x01(\x03\x12\x0b\n\x03ids\x18\x04 \x03(\x0c\x12\x0e\n\x06states\x18\x05 \x03(\x0c\x12\x0e\n\x06\x63ounts\x18\x06 \x03(\r\x12\x0e\n\x06values\x18\x07 \x03(\x0c\x12\x15\n\rtimestamps_ms\x18\x08 \x03(\x03\x12\x16\n\x0esource_indexes\x18\t \x03(\r\x12\x0f\n\x07offsets\x18\n \x03(\x03\x12\x32\n\x07sources\x18\x0b \x03(\x0b\x32!.millstream.api.v1.TopicPartition\x12.\n\x07\x64\x65tails\x18\x0c \x03(\x0b\x32\x1d.millstream.api.v1.WorkDetail\"\xfd\x01\n\nWorkDetail\x12\x0f\n\x07message\x18\x01 \x01(\r\x12\r\n\x05timer\x18\x02 \x01(\t\x12\x0c\n\x04\x63\x61ll\x18\x03 \x01(\x08\x12\x0c\n\x04null\x18\x04 \x01(\x08\x12\x13\n\x0bsender_type\x18\x05 \x01(\t\x12\x11\n\tsender_id\x18\x06 \x01(\x0c\x12*\n\x07headers\x18\x07 \x03(\x0b\x32\x19.millstream.api.v1.Header\x12\x10\n\x08response\x18\x08 \x01(\x08\x12\x0b\n\x03tag\x18\t \x01(\t\x12\x0e\n\x06\x66\x61iled\x18\n \x01(\x08\x12\x0c\n\x04json\x18\x0b \x01(\x0c\x12\x12\n\njson_error\x18\x0c \x01(\t\x12\x0e\n\x06method\x18\r \x01(\t\"\x8a\x01\n\nWorkResult\x12\x10\n\x08\x62\x61tch_id\x18\x01 \x01(\x04\x12\x0e\n\x06states\x18\x02 \x03(\x0c\x12.\n\x07\x65\x66\x66\x65\x63ts\x18\x03 \x03(\x0b\x32\x1d.millstream.api.v1.WorkEffect\x12*\n\x05stops\x18\x04 \x03(\x0b\x32\x1b.millstream.api.v1.WorkStop\"\xed\x01\n\nWorkEffect\x12\x0f\n\x07message\x18\x01 \x01(\r\x12/\n\x04kind\x18\x02 \x01(\x0e\x32!.millstream.api.v1.WorkEffectKind\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x10\n\x03key\x18\x04 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\x05value\x18\x05 \x01(\x0cH\x01\x88\x01\x01\x12\x0e\n\x06\x64ue_ms\x18\x06 \x01(\x03\x12*\n\x07headers\x18\x07 \x03(\x0b\x32\x19.millstream.api.v1.Header\x12\x0b\n\x03tag\x18\x08 \x01(\t\x12\x0e\n\x06method\x18\t \x01(\tB\x06\n\x04_keyB\x08\n\x06_value\"\x8d\x01\n\x08WorkStop\x12\x0f\n\x07message\x18\x01 \x01(\r\x12\r\n\x05\x65rror\x18\x02 \x01(\t\x12\x11\n\ttraceback\x18\x03 \x01(\t\x12\x11\n\tpermanent\x18\x04 \x01(\x08\x12\x12\n\nerror_type\x18\x05 \x01(\t\x12\x13\n\x0bundecodable\x18\x06 \x01(\x08\x12\x12\n\nneeds_json\x18\x07 \x01(\x08\"6\n\x10RemoveAppRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x14\n\x0c\x64\x65lete_state\x18\x02 \x01(\x08\"I\n\x11RemoveAppResponse\x12\x34\n\x07\x64\x65leted\x18\x01 \x01(\x0b\x32#.millstream.api.v1.ResetAppResponse*\xb8\x01\n\x11WorkerErrorPolicy\x12#\n\x1fWORKER_ERROR_POLICY_UNSPECIFIED\x10\x00\x12\x1c\n\x18WORKER_ERROR_POLICY_FAIL\x10\x01\x12\x1c\n\x18WORKER_ERROR_POLICY_SKIP\x10\x02\x12#\n\x1fWORKER_ERROR_POLICY_DEAD_LETTER\x10\x03\x12\x1d\n\x19WORKER_ERROR_POLICY_RETRY\x10\x04*\xfe\x01\n\x0eWorkEffectKind\x12 \n\x1cWORK_EFFECT_KIND_UNSPECIFIED\x10\x00\x12\x19\n\x15WORK_EFFECT_KIND_EMIT\x10\x01\x12\x19\n\x15WORK_EFFECT_KIND_SEND\x10\x02\x12\x1a\n\x16WORK_EFFECT_KIND_REPLY\x10\x03\x12\x1e\n\x1aWORK_EFFECT_KIND_SET_TIMER\x10\x04\x12!\n\x1dWORK_EFFECT_KIND_CANCEL_TIMER\x10\x05\x12\x18\n\x14WORK_EFFECT_KIND_ASK\x10\x06\x12\x1b\n\x17WORK_EFFECT_KIND_REFUSE\x10\x07\x32\xae\x01\n\x07Workers\x12K\n\x04Work\x12\x1e.millstream.api.v1.WorkRequest\x1a\x1f.millstream.api.v1.WorkResponse(\x01\x30\x01\x12V\n\tRemoveApp\x12#.millstream.api.v1.RemoveAppRequest\x1a$.millstream.api.v1.RemoveAppResponseB8Z6github.com/millstream-io/millstream/proto/api/v1;apiv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -35,42 +35,46 @@ _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'millstream._proto.workers_p
 if not _descriptor._USE_C_DESCRIPTORS:
   _globals['DESCRIPTOR']._loaded_options = None
   _globals['DESCRIPTOR']._serialized_options = b'Z6github.com/millstream-io/millstream/proto/api/v1;apiv1'
-  _globals['_WORKERERRORPOLICY']._serialized_start=2710
-  _globals['_WORKERERRORPOLICY']._serialized_end=2894
-  _globals['_WORKEFFECTKIND']._serialized_start=2897
-  _globals['_WORKEFFECTKIND']._serialized_end=3151
+  _globals['_WORKERERRORPOLICY']._serialized_start=3209
+  _globals['_WORKERERRORPOLICY']._serialized_end=3393
+  _globals['_WORKEFFECTKIND']._serialized_start=3396
+  _globals['_WORKEFFECTKIND']._serialized_end=3650
   _globals['_WORKREQUEST']._serialized_start=128
-  _globals['_WORKREQUEST']._serialized_end=404
-  _globals['_WORKRESPONSE']._serialized_start=407
-  _globals['_WORKRESPONSE']._serialized_end=641
-  _globals['_WORKERREGISTER']._serialized_start=644
-  _globals['_WORKERREGISTER']._serialized_end=862
-  _globals['_WORKERACTORTYPE']._serialized_start=865
-  _globals['_WORKERACTORTYPE']._serialized_end=1129
-  _globals['_WORKERREGISTERED']._serialized_start=1132
-  _globals['_WORKERREGISTERED']._serialized_end=1294
-  _globals['_WORKERLIMITS']._serialized_start=1297
-  _globals['_WORKERLIMITS']._serialized_end=1438
-  _globals['_WORKERHEARTBEAT']._serialized_start=1440
-  _globals['_WORKERHEARTBEAT']._serialized_end=1502
-  _globals['_WORKERDRAIN']._serialized_start=1504
-  _globals['_WORKERDRAIN']._serialized_end=1559
-  _globals['_WORKERLOG']._serialized_start=1561
-  _globals['_WORKERLOG']._serialized_end=1601
-  _globals['_WORKBATCH']._serialized_start=1604
-  _globals['_WORKBATCH']._serialized_end=1882
-  _globals['_WORKDETAIL']._serialized_start=1885
-  _globals['_WORKDETAIL']._serialized_end=2088
-  _globals['_WORKRESULT']._serialized_start=2091
-  _globals['_WORKRESULT']._serialized_end=2229
-  _globals['_WORKEFFECT']._serialized_start=2232
-  _globals['_WORKEFFECT']._serialized_end=2453
-  _globals['_WORKSTOP']._serialized_start=2455
-  _globals['_WORKSTOP']._serialized_end=2576
-  _globals['_REMOVEAPPREQUEST']._serialized_start=2578
-  _globals['_REMOVEAPPREQUEST']._serialized_end=2632
-  _globals['_REMOVEAPPRESPONSE']._serialized_start=2634
-  _globals['_REMOVEAPPRESPONSE']._serialized_end=2707
-  _globals['_WORKERS']._serialized_start=3154
-  _globals['_WORKERS']._serialized_end=3328
+  _globals['_WORKREQUEST']._serialized_end=472
+  _globals['_WORKRESPONSE']._serialized_start=475
+  _globals['_WORKRESPONSE']._serialized_end=709
+  _globals['_WORKERREGISTER']._serialized_start=712
+  _globals['_WORKERREGISTER']._serialized_end=930
+  _globals['_WORKERACTORTYPE']._serialized_start=933
+  _globals['_WORKERACTORTYPE']._serialized_end=1326
+  _globals['_WORKERINPUT']._serialized_start=1328
+  _globals['_WORKERINPUT']._serialized_end=1446
+  _globals['_WORKEROUTPUT']._serialized_start=1448
+  _globals['_WORKEROUTPUT']._serialized_end=1515
+  _globals['_WORKERREGISTERED']._serialized_start=1518
+  _globals['_WORKERREGISTERED']._serialized_end=1706
+  _globals['_WORKERLIMITS']._serialized_start=1709
+  _globals['_WORKERLIMITS']._serialized_end=1850
+  _globals['_WORKERHEARTBEAT']._serialized_start=1852
+  _globals['_WORKERHEARTBEAT']._serialized_end=1914
+  _globals['_WORKERDRAIN']._serialized_start=1916
+  _globals['_WORKERDRAIN']._serialized_end=1971
+  _globals['_WORKERLOG']._serialized_start=1973
+  _globals['_WORKERLOG']._serialized_end=2013
+  _globals['_WORKBATCH']._serialized_start=2016
+  _globals['_WORKBATCH']._serialized_end=2294
+  _globals['_WORKDETAIL']._serialized_start=2297
+  _globals['_WORKDETAIL']._serialized_end=2550
+  _globals['_WORKRESULT']._serialized_start=2553
+  _globals['_WORKRESULT']._serialized_end=2691
+  _globals['_WORKEFFECT']._serialized_start=2694
+  _globals['_WORKEFFECT']._serialized_end=2931
+  _globals['_WORKSTOP']._serialized_start=2934
+  _globals['_WORKSTOP']._serialized_end=3075
+  _globals['_REMOVEAPPREQUEST']._serialized_start=3077
+  _globals['_REMOVEAPPREQUEST']._serialized_end=3131
+  _globals['_REMOVEAPPRESPONSE']._serialized_start=3133
+  _globals['_REMOVEAPPRESPONSE']._serialized_end=3206
+  _globals['_WORKERS']._serialized_start=3653
+  _globals['_WORKERS']._serialized_end=3827
 # @@protoc_insertion_point(module_scope)

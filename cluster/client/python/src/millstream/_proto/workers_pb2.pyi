@@ -42,18 +42,20 @@ WORK_EFFECT_KIND_ASK: WorkEffectKind
 WORK_EFFECT_KIND_REFUSE: WorkEffectKind
 
 class WorkRequest(_message.Message):
-    __slots__ = ("register", "result", "heartbeat", "drain", "log")
+    __slots__ = ("register", "result", "heartbeat", "drain", "log", "register_with_options")
     REGISTER_FIELD_NUMBER: _ClassVar[int]
     RESULT_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_FIELD_NUMBER: _ClassVar[int]
     DRAIN_FIELD_NUMBER: _ClassVar[int]
     LOG_FIELD_NUMBER: _ClassVar[int]
+    REGISTER_WITH_OPTIONS_FIELD_NUMBER: _ClassVar[int]
     register: WorkerRegister
     result: WorkResult
     heartbeat: WorkerHeartbeat
     drain: WorkerDrain
     log: WorkerLog
-    def __init__(self, register: _Optional[_Union[WorkerRegister, _Mapping]] = ..., result: _Optional[_Union[WorkResult, _Mapping]] = ..., heartbeat: _Optional[_Union[WorkerHeartbeat, _Mapping]] = ..., drain: _Optional[_Union[WorkerDrain, _Mapping]] = ..., log: _Optional[_Union[WorkerLog, _Mapping]] = ...) -> None: ...
+    register_with_options: WorkerRegister
+    def __init__(self, register: _Optional[_Union[WorkerRegister, _Mapping]] = ..., result: _Optional[_Union[WorkResult, _Mapping]] = ..., heartbeat: _Optional[_Union[WorkerHeartbeat, _Mapping]] = ..., drain: _Optional[_Union[WorkerDrain, _Mapping]] = ..., log: _Optional[_Union[WorkerLog, _Mapping]] = ..., register_with_options: _Optional[_Union[WorkerRegister, _Mapping]] = ...) -> None: ...
 
 class WorkResponse(_message.Message):
     __slots__ = ("registered", "batch", "heartbeat", "drain")
@@ -90,7 +92,7 @@ class WorkerRegister(_message.Message):
     def __init__(self, app: _Optional[str] = ..., version: _Optional[str] = ..., types: _Optional[_Iterable[_Union[WorkerActorType, _Mapping]]] = ..., worker_name: _Optional[str] = ..., runtime: _Optional[str] = ..., max_in_flight: _Optional[int] = ..., reconnect: bool = ..., rollback: bool = ..., dropped_types: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class WorkerActorType(_message.Message):
-    __slots__ = ("name", "inputs", "outputs", "state_format", "expire_after_ms", "on_error", "attempts", "timeout_ms", "max_batch", "partitions", "fail_calls")
+    __slots__ = ("name", "inputs", "outputs", "state_format", "expire_after_ms", "on_error", "attempts", "timeout_ms", "max_batch", "partitions", "fail_calls", "input_options", "output_options", "methods")
     NAME_FIELD_NUMBER: _ClassVar[int]
     INPUTS_FIELD_NUMBER: _ClassVar[int]
     OUTPUTS_FIELD_NUMBER: _ClassVar[int]
@@ -102,6 +104,9 @@ class WorkerActorType(_message.Message):
     MAX_BATCH_FIELD_NUMBER: _ClassVar[int]
     PARTITIONS_FIELD_NUMBER: _ClassVar[int]
     FAIL_CALLS_FIELD_NUMBER: _ClassVar[int]
+    INPUT_OPTIONS_FIELD_NUMBER: _ClassVar[int]
+    OUTPUT_OPTIONS_FIELD_NUMBER: _ClassVar[int]
+    METHODS_FIELD_NUMBER: _ClassVar[int]
     name: str
     inputs: _containers.RepeatedScalarFieldContainer[str]
     outputs: _containers.RepeatedScalarFieldContainer[str]
@@ -113,21 +118,52 @@ class WorkerActorType(_message.Message):
     max_batch: int
     partitions: int
     fail_calls: bool
-    def __init__(self, name: _Optional[str] = ..., inputs: _Optional[_Iterable[str]] = ..., outputs: _Optional[_Iterable[str]] = ..., state_format: _Optional[str] = ..., expire_after_ms: _Optional[int] = ..., on_error: _Optional[_Union[WorkerErrorPolicy, str]] = ..., attempts: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., max_batch: _Optional[int] = ..., partitions: _Optional[int] = ..., fail_calls: bool = ...) -> None: ...
+    input_options: _containers.RepeatedCompositeFieldContainer[WorkerInput]
+    output_options: _containers.RepeatedCompositeFieldContainer[WorkerOutput]
+    methods: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, name: _Optional[str] = ..., inputs: _Optional[_Iterable[str]] = ..., outputs: _Optional[_Iterable[str]] = ..., state_format: _Optional[str] = ..., expire_after_ms: _Optional[int] = ..., on_error: _Optional[_Union[WorkerErrorPolicy, str]] = ..., attempts: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., max_batch: _Optional[int] = ..., partitions: _Optional[int] = ..., fail_calls: bool = ..., input_options: _Optional[_Iterable[_Union[WorkerInput, _Mapping]]] = ..., output_options: _Optional[_Iterable[_Union[WorkerOutput, _Mapping]]] = ..., methods: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class WorkerInput(_message.Message):
+    __slots__ = ("topic", "key_field", "value_field", "rows", "method", "decode_key")
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_FIELD_NUMBER: _ClassVar[int]
+    ROWS_FIELD_NUMBER: _ClassVar[int]
+    METHOD_FIELD_NUMBER: _ClassVar[int]
+    DECODE_KEY_FIELD_NUMBER: _ClassVar[int]
+    topic: str
+    key_field: str
+    value_field: str
+    rows: bool
+    method: str
+    decode_key: bool
+    def __init__(self, topic: _Optional[str] = ..., key_field: _Optional[str] = ..., value_field: _Optional[str] = ..., rows: bool = ..., method: _Optional[str] = ..., decode_key: bool = ...) -> None: ...
+
+class WorkerOutput(_message.Message):
+    __slots__ = ("topic", "subject", "key_subject")
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
+    SUBJECT_FIELD_NUMBER: _ClassVar[int]
+    KEY_SUBJECT_FIELD_NUMBER: _ClassVar[int]
+    topic: str
+    subject: str
+    key_subject: str
+    def __init__(self, topic: _Optional[str] = ..., subject: _Optional[str] = ..., key_subject: _Optional[str] = ...) -> None: ...
 
 class WorkerRegistered(_message.Message):
-    __slots__ = ("node_id", "addresses", "heartbeat_interval_ms", "session_timeout_ms", "limits")
+    __slots__ = ("node_id", "addresses", "heartbeat_interval_ms", "session_timeout_ms", "limits", "converts_to_json")
     NODE_ID_FIELD_NUMBER: _ClassVar[int]
     ADDRESSES_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_INTERVAL_MS_FIELD_NUMBER: _ClassVar[int]
     SESSION_TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
     LIMITS_FIELD_NUMBER: _ClassVar[int]
+    CONVERTS_TO_JSON_FIELD_NUMBER: _ClassVar[int]
     node_id: int
     addresses: _containers.RepeatedScalarFieldContainer[str]
     heartbeat_interval_ms: int
     session_timeout_ms: int
     limits: WorkerLimits
-    def __init__(self, node_id: _Optional[int] = ..., addresses: _Optional[_Iterable[str]] = ..., heartbeat_interval_ms: _Optional[int] = ..., session_timeout_ms: _Optional[int] = ..., limits: _Optional[_Union[WorkerLimits, _Mapping]] = ...) -> None: ...
+    converts_to_json: bool
+    def __init__(self, node_id: _Optional[int] = ..., addresses: _Optional[_Iterable[str]] = ..., heartbeat_interval_ms: _Optional[int] = ..., session_timeout_ms: _Optional[int] = ..., limits: _Optional[_Union[WorkerLimits, _Mapping]] = ..., converts_to_json: bool = ...) -> None: ...
 
 class WorkerLimits(_message.Message):
     __slots__ = ("state_bytes", "message_bytes", "effects", "id_bytes", "timer_name_bytes", "result_bytes")
@@ -196,7 +232,7 @@ class WorkBatch(_message.Message):
     def __init__(self, id: _Optional[int] = ..., type: _Optional[str] = ..., now_ms: _Optional[int] = ..., ids: _Optional[_Iterable[bytes]] = ..., states: _Optional[_Iterable[bytes]] = ..., counts: _Optional[_Iterable[int]] = ..., values: _Optional[_Iterable[bytes]] = ..., timestamps_ms: _Optional[_Iterable[int]] = ..., source_indexes: _Optional[_Iterable[int]] = ..., offsets: _Optional[_Iterable[int]] = ..., sources: _Optional[_Iterable[_Union[_record_pb2.TopicPartition, _Mapping]]] = ..., details: _Optional[_Iterable[_Union[WorkDetail, _Mapping]]] = ...) -> None: ...
 
 class WorkDetail(_message.Message):
-    __slots__ = ("message", "timer", "call", "null", "sender_type", "sender_id", "headers", "response", "tag", "failed")
+    __slots__ = ("message", "timer", "call", "null", "sender_type", "sender_id", "headers", "response", "tag", "failed", "json", "json_error", "method")
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     TIMER_FIELD_NUMBER: _ClassVar[int]
     CALL_FIELD_NUMBER: _ClassVar[int]
@@ -207,6 +243,9 @@ class WorkDetail(_message.Message):
     RESPONSE_FIELD_NUMBER: _ClassVar[int]
     TAG_FIELD_NUMBER: _ClassVar[int]
     FAILED_FIELD_NUMBER: _ClassVar[int]
+    JSON_FIELD_NUMBER: _ClassVar[int]
+    JSON_ERROR_FIELD_NUMBER: _ClassVar[int]
+    METHOD_FIELD_NUMBER: _ClassVar[int]
     message: int
     timer: str
     call: bool
@@ -217,7 +256,10 @@ class WorkDetail(_message.Message):
     response: bool
     tag: str
     failed: bool
-    def __init__(self, message: _Optional[int] = ..., timer: _Optional[str] = ..., call: bool = ..., null: bool = ..., sender_type: _Optional[str] = ..., sender_id: _Optional[bytes] = ..., headers: _Optional[_Iterable[_Union[_record_pb2.Header, _Mapping]]] = ..., response: bool = ..., tag: _Optional[str] = ..., failed: bool = ...) -> None: ...
+    json: bytes
+    json_error: str
+    method: str
+    def __init__(self, message: _Optional[int] = ..., timer: _Optional[str] = ..., call: bool = ..., null: bool = ..., sender_type: _Optional[str] = ..., sender_id: _Optional[bytes] = ..., headers: _Optional[_Iterable[_Union[_record_pb2.Header, _Mapping]]] = ..., response: bool = ..., tag: _Optional[str] = ..., failed: bool = ..., json: _Optional[bytes] = ..., json_error: _Optional[str] = ..., method: _Optional[str] = ...) -> None: ...
 
 class WorkResult(_message.Message):
     __slots__ = ("batch_id", "states", "effects", "stops")
@@ -232,7 +274,7 @@ class WorkResult(_message.Message):
     def __init__(self, batch_id: _Optional[int] = ..., states: _Optional[_Iterable[bytes]] = ..., effects: _Optional[_Iterable[_Union[WorkEffect, _Mapping]]] = ..., stops: _Optional[_Iterable[_Union[WorkStop, _Mapping]]] = ...) -> None: ...
 
 class WorkEffect(_message.Message):
-    __slots__ = ("message", "kind", "name", "key", "value", "due_ms", "headers", "tag")
+    __slots__ = ("message", "kind", "name", "key", "value", "due_ms", "headers", "tag", "method")
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
@@ -241,6 +283,7 @@ class WorkEffect(_message.Message):
     DUE_MS_FIELD_NUMBER: _ClassVar[int]
     HEADERS_FIELD_NUMBER: _ClassVar[int]
     TAG_FIELD_NUMBER: _ClassVar[int]
+    METHOD_FIELD_NUMBER: _ClassVar[int]
     message: int
     kind: WorkEffectKind
     name: str
@@ -249,23 +292,26 @@ class WorkEffect(_message.Message):
     due_ms: int
     headers: _containers.RepeatedCompositeFieldContainer[_record_pb2.Header]
     tag: str
-    def __init__(self, message: _Optional[int] = ..., kind: _Optional[_Union[WorkEffectKind, str]] = ..., name: _Optional[str] = ..., key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., due_ms: _Optional[int] = ..., headers: _Optional[_Iterable[_Union[_record_pb2.Header, _Mapping]]] = ..., tag: _Optional[str] = ...) -> None: ...
+    method: str
+    def __init__(self, message: _Optional[int] = ..., kind: _Optional[_Union[WorkEffectKind, str]] = ..., name: _Optional[str] = ..., key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., due_ms: _Optional[int] = ..., headers: _Optional[_Iterable[_Union[_record_pb2.Header, _Mapping]]] = ..., tag: _Optional[str] = ..., method: _Optional[str] = ...) -> None: ...
 
 class WorkStop(_message.Message):
-    __slots__ = ("message", "error", "traceback", "permanent", "error_type", "undecodable")
+    __slots__ = ("message", "error", "traceback", "permanent", "error_type", "undecodable", "needs_json")
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
     TRACEBACK_FIELD_NUMBER: _ClassVar[int]
     PERMANENT_FIELD_NUMBER: _ClassVar[int]
     ERROR_TYPE_FIELD_NUMBER: _ClassVar[int]
     UNDECODABLE_FIELD_NUMBER: _ClassVar[int]
+    NEEDS_JSON_FIELD_NUMBER: _ClassVar[int]
     message: int
     error: str
     traceback: str
     permanent: bool
     error_type: str
     undecodable: bool
-    def __init__(self, message: _Optional[int] = ..., error: _Optional[str] = ..., traceback: _Optional[str] = ..., permanent: bool = ..., error_type: _Optional[str] = ..., undecodable: bool = ...) -> None: ...
+    needs_json: bool
+    def __init__(self, message: _Optional[int] = ..., error: _Optional[str] = ..., traceback: _Optional[str] = ..., permanent: bool = ..., error_type: _Optional[str] = ..., undecodable: bool = ..., needs_json: bool = ...) -> None: ...
 
 class RemoveAppRequest(_message.Message):
     __slots__ = ("name", "delete_state")

@@ -1,0 +1,123 @@
+package schemajson
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+// parse returns a tree whose numbers are json.Number.
+func parse(text []byte) (tree any, err error) {
+	if !json.Valid(text) {
+		return nil, errors.New("it is not JSON")
+	}
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.UseNumber()
+	err = d.Decode(&tree)
+	return tree, err
+}
+
+// compare reports the first part of a given value that a reader of its record would not get. SQL's writers ignore unknown fields, round
+// and convert, which suits a query. The reader may get more, such as the defaults of missing fields.
+func compare(path string, given, read any) error {
+	switch given := given.(type) {
+	case map[string]any:
+		if read, ok := read.(map[string]any); ok {
+			return compareObjects(path, given, read)
+		}
+	case []any:
+		if read, ok := read.([]any); ok && len(read) == len(given) {
+			for i := range given {
+				if err := compare(fmt.Sprintf("%s[%d]", path, i), given[i], read[i]); err != nil {
+					return err
+				}
+			}
+			return nil
+		}
+	default:
+		if sameScalar(given, read) {
+			return nil
+		}
+	}
+	text, _ := json.Marshal(read) // it was parsed from JSON
+	return fmt.Errorf("%.200s would be read back as %.100s; round or convert it", path, text)
+}
+
+func compareObjects(path string, given, read map[string]any) error {
+	for _, name := range slices.Sorted(maps.Keys(given)) {
+		part, found := read[name]
+		if !found { // as in SQL, a name in another case also matches
+			for other := range read {
+				if _, taken := given[other]; !taken && strings.EqualFold(other, name) {
+					part, found = read[other], true
+				}
+			}
+		}
+		if !found && given[name] != nil {
+			return fmt.Errorf("the schema has no field %.200s", path+"."+name)
+		}
+		if err := compare(path+"."+name, given[name], part); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sameScalar lets text stand for a number, as an exact decimal or an id does, and for a time in another notation.
+func sameScalar(given, read any) bool {
+	text, isText := given.(string)
+	switch read := read.(type) {
+	case json.Number:
+		if number, ok := given.(json.Number); ok {
+			return sameNumber(string(number), string(read)) || sameFloat32(number, read)
+		}
+		return isText && sameNumber(text, string(read))
+	case string:
+		return isText && (text == read || sameTime(text, read))
+	case bool, nil:
+		return given == read
+	}
+	return false
+}
+
+func sameNumber(a, b string) bool {
+	x, xOK := data.ParseDecimal(a)
+	y, yOK := data.ParseDecimal(b)
+	if !xOK || !yOK {
+		return false
+	}
+	x, exact := x.Rescaled(y.Scale)
+	return exact && x.Unscaled.Cmp(y.Unscaled) == 0
+}
+
+// sameFloat32 accepts the nearest float32 for a number with more digits than that type has. Few languages could give one otherwise.
+func sameFloat32(given, read json.Number) bool {
+	f, err := strconv.ParseFloat(string(given), 32)
+	return err == nil && strings.ContainsAny(string(given), ".eE") && sameNumber(strconv.FormatFloat(f, 'e', -1, 32), string(read))
+}
+
+// timeLayouts also parse fractions of a second. A time without a zone is in UTC.
+var timeLayouts = []string{time.RFC3339, "2006-01-02T15:04:05", time.DateOnly, "15:04:05Z07:00", time.TimeOnly}
+
+func sameTime(a, b string) bool {
+	x, xOK := parseTime(a)
+	y, yOK := parseTime(b)
+	return xOK && yOK && x.Equal(y)
+}
+
+func parseTime(text string) (time.Time, bool) {
+	for _, layout := range timeLayouts {
+		if t, err := time.Parse(layout, text); err == nil {
+			return t, true
+		}
+	}
+	return time.Time{}, false
+}

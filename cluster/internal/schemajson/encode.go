@@ -1,0 +1,158 @@
+package schemajson
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+	"unicode/utf8"
+
+	"github.com/millstream-io/millstream/state/schema"
+	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/state/serde/registered"
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+const registryTimeout = 15 * time.Second
+
+// ErrNoSubject says that a subject has no schema.
+var ErrNoSubject = errors.New("it has no schema; register one, or declare the topic in SQL")
+
+// MisfitError says that a value does not fit its schema. Its text may quote the value.
+type MisfitError struct {
+	subject string
+	cause   error
+}
+
+// Error implements error.
+func (e *MisfitError) Error() string {
+	return fmt.Sprintf("it does not fit the latest schema of %q: %v", e.subject, e.cause)
+}
+
+// jsonFormat is a format of package schemaformat.
+type jsonFormat interface {
+	JSONWriter(s schema.Schema, find finder, isKey bool) (write func(dst, text []byte) ([]byte, error), fields []string, err error)
+}
+
+var formatNames = map[schema.Type]string{schema.Avro: "AVRO", schema.Protobuf: "PROTOBUF", schema.JSON: "JSON_SR"}
+
+// Encoder writes keys or values with one schema. It is safe for concurrent use.
+type Encoder struct {
+	subject string
+	id      schema.ID
+	write   func(dst, text []byte) ([]byte, error)
+	fields  []string // nil: the schema is no record
+	decode  decoder
+}
+
+type encoderKey struct {
+	subject string
+	isKey   bool
+}
+
+// Latest returns the encoder for the latest schema of a subject. It always asks the registry, and blocks on it.
+func (c *Converter) Latest(ctx context.Context, subject string, isKey bool) (*Encoder, error) {
+	ctx, cancel := context.WithTimeout(ctx, registryTimeout)
+	defer cancel()
+	v, err := c.registry.Version(ctx, subject, schema.Latest, schema.NotDeleted)
+	if schema.CodeOf(err).Status() == http.StatusNotFound {
+		return nil, registered.Unusable(fmt.Errorf("subject %q: %w", subject, ErrNoSubject))
+	}
+	if err != nil {
+		return nil, classify(fmt.Errorf("subject %q: %w", subject, err))
+	}
+	key := encoderKey{subject, isKey}
+	if known, ok := c.encoders.Load(key); ok && known.(*Encoder).id == v.ID {
+		return known.(*Encoder), nil
+	}
+	e, err := c.newEncoder(key, v, func(ref schema.Reference) (schema.Schema, error) {
+		to, err := c.registry.Version(ctx, ref.Subject, ref.Number, schema.AlsoDeleted)
+		if err != nil {
+			return to.Schema, classify(err)
+		}
+		return to.Schema, nil
+	})
+	if err != nil {
+		if err = fmt.Errorf("the latest schema of %q: %w", subject, err); !IsOfRegistry(err) {
+			err = registered.Unusable(err)
+		}
+		return nil, err
+	}
+	c.encoders.Store(key, e)
+	return e, nil
+}
+
+// classify tells an outage of the registry from a refusal.
+func classify(err error) error {
+	if status := schema.CodeOf(err).Status(); status == 0 || status == http.StatusTooManyRequests || status >= http.StatusInternalServerError {
+		return fmt.Errorf("%w: %w", serde.ErrUnavailable, err)
+	}
+	return registered.Unusable(err)
+}
+
+func (c *Converter) newEncoder(key encoderKey, v schema.Version, find finder) (e *Encoder, err error) {
+	v.Type = cmp.Or(v.Type, schema.Avro)
+	var f jsonFormat
+	if c.codecs.Formats != nil {
+		f, _ = c.codecs.Formats(c.registry)[formatNames[v.Type]].(jsonFormat)
+	}
+	if f == nil {
+		return nil, fmt.Errorf("this node does not write %s; set Config.SQL.Formats to schemaformat.All", v.Type)
+	}
+	e = &Encoder{subject: key.subject, id: v.ID}
+	if e.write, e.fields, err = f.JSONWriter(v.Schema, find, key.isKey); err != nil {
+		return nil, err
+	}
+	e.decode, err = c.newDecoder(v.Schema, find)
+	return e, err
+}
+
+// Encode returns the schema id and the payload for a JSON value. Error: *MisfitError.
+func (e *Encoder) Encode(text []byte) ([]byte, error) {
+	b, err := e.encode(text)
+	if err != nil {
+		return nil, &MisfitError{e.subject, err}
+	}
+	return b, nil
+}
+
+// EncodeKey is Encode for the text of a key, such as an actor's id. If the schema is a record, that is a JSON object or the only field.
+func (e *Encoder) EncodeKey(key []byte) ([]byte, error) {
+	isObject := bytes.HasPrefix(key, []byte("{")) && json.Valid(key)
+	switch quoted := data.AppendQuoted(nil, string(key)); {
+	case !utf8.Valid(key):
+		return nil, &MisfitError{e.subject, errors.New("it is not text")}
+	case isObject && e.fields != nil:
+		return e.Encode(key)
+	case len(e.fields) == 1:
+		return e.Encode(fmt.Appendf(nil, "{%s:%s}", data.AppendQuoted(nil, e.fields[0]), quoted))
+	default:
+		return e.Encode(quoted)
+	}
+}
+
+func (e *Encoder) encode(text []byte) ([]byte, error) {
+	given, err := parse(text)
+	if err != nil {
+		return nil, errors.New("it is not JSON")
+	}
+	header := binary.BigEndian.AppendUint32([]byte{0}, uint32(e.id))
+	b, err := e.write(header, text)
+	if err != nil {
+		return nil, err
+	}
+	again, err := e.decode(b[len(header):])
+	if err != nil {
+		return nil, err
+	}
+	read, err := parse(again)
+	if err != nil {
+		return nil, err
+	}
+	return b, compare("$", given, read)
+}

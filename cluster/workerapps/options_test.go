@@ -1,0 +1,101 @@
+package workerapps
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster/internal/schemajson"
+	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/definition"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/schema"
+	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/state/serde/registered"
+	"github.com/millstream-io/millstream/topology/actor/batch"
+	"github.com/millstream-io/millstream/topology/actor/mailbox"
+)
+
+// Goal: no version changes where an input's ids come from, also after one without that input, and the definition stays readable.
+// Method: one history, whose end is the stored sample.
+func TestInputOptionsAcrossVersions(t *testing.T) {
+	var current *spec
+	for i, step := range [][2]string{
+		{`input_options {topic: "x"}`, "not among the inputs"},
+		{`inputs: "x" input_options {topic: "x" key_field: "a" value_field: "b"}`, "both"},
+		{`inputs: "x" input_options {topic: "x" method: "m"}`, "which the type lacks"},
+		{`inputs: "x"`, "format 1"},
+		{`inputs: "x" input_options {topic: "x" rows: true}`, "from the key as it is, not from the decoded key"},
+		{`inputs: "y" input_options {topic: "y" value_field: "a"}`, "format 2"},
+		{`inputs: "x" input_options {topic: "x" key_field: "a"}`, "from the key as it is, not from the field"},
+		{`inputs: "y"`, `from the field "a" of the value, not`},
+		{`inputs: "x"`, "format 1"},
+		{`inputs: ["k", "r", "y"] outputs: "o" methods: "m" output_options {topic: "o" subject: "v" key_subject: "k"}
+			input_options [{topic: "y" value_field: "a" method: "m"}, {topic: "k" key_field: "a"}, {topic: "r" rows: true}]`, "format 2"},
+	} {
+		r, next := registration(t, fmt.Sprintf(`version: "%d" types {name: "t" %s}`, i, step[0])), current
+		types, err := parseRegistration(r)
+		if err == nil {
+			next, err = decide(current, r, types, 1)
+		}
+		got := fmt.Sprint(err)
+		if err == nil {
+			current, got = next, fmt.Sprint("format ", next.Format)
+		}
+		if !strings.Contains(got, step[1]) {
+			t.Fatalf("step %d: got %s, want %s", i, got, step[1])
+		}
+	}
+	sample, err := os.ReadFile("../../tests/stored/testdata/worker-options-2.json")
+	stored, readErr := decodeSpec(definition.Definition{Body: sample})
+	written, _ := json.Marshal(current)
+	again, _ := json.Marshal(stored)
+	if want := strings.TrimSpace(string(sample)); errors.Join(err, readErr) != nil || string(written) != want || string(again) != want {
+		t.Errorf("this build stores\n%s\nand reads the sample as\n%s\n%v", written, again, errors.Join(err, readErr))
+	}
+	held := &placement.Table{Members: map[record.MemberID]*placement.Member{1: {ID: 1}}, HeldAt: meta.BeforeHolds}
+	if err := checkFormat(held, current.Types); !errors.Is(err, fault.UnsupportedVersion) || checkFormat(held, nil) != nil {
+		t.Errorf("during a held upgrade: %v", err)
+	}
+}
+
+type registryThatIsDown struct{ registered.Registry }
+
+var errDown = schema.Refuse(schema.LogFailed, "the log has no leader")
+
+func (registryThatIsDown) Schema(context.Context, schema.ID) (schema.Schema, error) {
+	return schema.Schema{}, errDown
+}
+
+func (registryThatIsDown) Version(context.Context, string, schema.Number, schema.Which) (schema.Version, error) {
+	return schema.Version{}, errDown
+}
+
+// Goal: an outage of the registry fails no message. Method: a value, an id and an output each need a registry that is down.
+func TestRegistryOutageOnlyDelays(t *testing.T) {
+	const withSchema = "\x00\x00\x00\x00\x01\x02"
+	r := &revision{
+		app:     &application{s: &Service{ports: Ports{Logger: slog.New(slog.DiscardHandler)}}},
+		schemas: schemajson.New(registryThatIsDown{}, schemajson.Codecs{}),
+	}
+	actor := func(value string) batch.Actor {
+		return batch.Actor{Messages: []*batch.Message{{Message: mailbox.Message{Kind: mailbox.Input, Payload: []byte(value)}}}}
+	}
+	b, results := &batch.Batch{Actors: []batch.Actor{actor("1"), actor(withSchema)}}, make([]batch.Result, 2)
+	s := r.withJSON(b, selection{picks: []pick{{0, 1}, {1, 1}}, messages: 2}, results)
+	if s.messages != 1 || results[1].Wait == 0 || results[1].Err != nil {
+		t.Errorf("%d messages go to a worker, and the other has %+v", s.messages, results[1])
+	}
+	_, idErr := (&inputReader{}).readRecord(r.schemas, inputRecord{Key: withSchema})
+	_, outputErr := r.schemas.Latest(t.Context(), "out-value", false)
+	if !errors.Is(idErr, serde.ErrUnavailable) || !errors.Is(outputErr, serde.ErrUnavailable) {
+		t.Errorf("the id has %v, and the output has %v", idErr, outputErr)
+	}
+}
