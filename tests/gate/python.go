@@ -48,7 +48,7 @@ func pythonSuites(z *sizes) []step {
 		}}
 	}
 	return []step{
-		withNodes("python/node", "newest", strings.Fields(folders+"docs/python.md")...),
+		withNodes("python/node", "newest", strings.Fields(folders+"docs/python.md docs/python-formats.md cluster/internal/schemajson")...),
 		withNodes("python/node-oldest", "oldest", pythonPackage+"/requirements"),
 		suite("python/bank", 70, folders+"tests/bank", pythonTools, goTest{
 			packages: "./tests/bank", run: names("Python"),

@@ -245,7 +245,9 @@ func actorCallSuites(z *sizes) []step {
 		suite("actors/operations", 45, folders+tasks+"tests/actorops", nil,
 			goTest{packages: "./tests/actorops", args: []string{"-waiting=" + z.count("WAITING", 50_000, 1_000_000)}}),
 		suite("actors/workers", 45, folders+"cluster/workerapps/... cluster/internal/reconcile tests/workers/...", nil,
-			goTest{packages: "./tests/workers", skip: names("Released", "PublicNames"), flags: []string{"-parallel=4"}}),
+			goTest{packages: "./tests/workers", skip: names("Released", "PublicNames", "Captured"), flags: []string{"-parallel=4"}}),
+		suite("actors/captured", 20, "cluster/workerapps cluster/internal/schemajson", []string{"postgres", "python-venv", "python/newest"},
+			goTest{packages: "./tests/workers", run: names("Captured")}),
 		suite("actors/bank-nodes", 50, folders+tasks+"tests/bank", nil, bank("Nodes|Checker")),
 		suite("actors/bank-jobs", 90, folders+tasks+"tests/bank", java, bank("JobOn")),
 	}

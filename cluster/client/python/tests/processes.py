@@ -83,8 +83,11 @@ class Node:
         self.address, self.http = ready["grpc"], ready["http"]
 
     def cli(self, *arguments: str, input: str = "") -> str:
-        environment = os.environ | {"MILLSTREAM_ADDR": self.address}
+        environment = os.environ | {"MILLSTREAM_ADDR": self.address, "MILLSTREAM_HTTP_LISTEN": self.http}
         return subprocess.check_output([self._binary, *arguments], input=input, text=True, env=environment, timeout=PATIENCE)
+
+    def start_cli(self, *arguments: str) -> Process:
+        return self._processes.start(self._binary, *arguments, MILLSTREAM_ADDR=self.address, MILLSTREAM_HTTP_LISTEN=self.http)
 
     def create(self, *topics: str) -> None:
         for topic in topics:

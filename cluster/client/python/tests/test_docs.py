@@ -6,12 +6,13 @@ import shlex
 from pathlib import Path
 
 import pytest
-from processes import PACKAGE, PATIENCE, Node, Processes
+from processes import PACKAGE, PATIENCE, Node, Processes, until
 
 from millstream import ActorOptions, Context
 from millstream.testing import Driver
 
-MANUAL = (PACKAGE.parents[2] / "docs/python.md").read_text()
+ROOT = PACKAGE.parents[2]
+MANUAL = "".join((ROOT / f"docs/{page}.md").read_text() for page in ("python", "python-formats"))
 
 
 def blocks(text: str) -> list[str]:
@@ -25,7 +26,7 @@ def write_files(folder: Path, address: str) -> None:
 
 def test_manual_without_a_node(processes: Processes) -> None:
     write_files(processes.folder, "unused")
-    assert processes.python("-m", "pytest", "test_fraud.py").wait(PATIENCE) == 0
+    assert processes.python("-m", "pytest", "test_fraud.py", "test_orders.py").wait(PATIENCE) == 0
     driver = Driver(runpy.run_path(processes.folder / "sensors.py")["app"])
     driver.publish_all("readings", [("a", 21), ("b", 90)])
     assert (driver.emitted("anomalies"), driver.state("sensor", "b")) == ([("b", {"celsius": 90})], 27)
@@ -35,6 +36,15 @@ def test_manual_without_a_node(processes: Processes) -> None:
     driver.app = runpy.run_path(processes.folder / "fraud_v2.py")["app"]
     driver.publish("payments", "a", {"amount": 1})
     assert driver.state("card", "a", dict) == {"payments": 2}
+
+
+def test_methods_of_the_manual(processes: Processes) -> None:
+    write_files(processes.folder, "unused")
+    names = runpy.run_path(processes.folder / "bank.py")
+    driver = Driver(names["app"])
+    driver.publish("deposits", "ada", 5)
+    assert driver.call(names["account"], "ada", None, method="balance") == 5
+    Driver(runpy.run_path(processes.folder / "billing.py")["app"])
 
 
 def test_manual_names_everything() -> None:
@@ -48,6 +58,20 @@ def test_readme() -> None:
     driver = Driver(names["app"])
     driver.publish("clicks", "ada", {})
     assert driver.emitted("totals") == [("ada", {"clicks": 1})]
+
+
+@pytest.mark.node
+def test_readme_of_the_project(processes: Processes, node: Node) -> None:
+    text = (ROOT / "README.md").read_text()
+    (processes.folder / "visits.py").write_text(blocks(text)[0].replace("localhost:7070", node.address))
+    processes.python("visits.py").await_line("is connected")
+    value, produce, call = re.search(r"echo '(.*)' \| millstream (produce clicks .*)\nmillstream (.*)", text).groups()
+    node.cli(*shlex.split(produce), input=f"{value}\n")
+    with node.client("visits") as client:
+        until(lambda: client.state("visitor", "ada") == 1)
+    assert node.cli(*shlex.split(call)).strip() == "2"
+    node.cli(*shlex.split(produce), input="/home\n")
+    until(lambda: "write text in double quotes" in node.cli("app", "describe", "visits"))
 
 
 @pytest.mark.node

@@ -4,12 +4,14 @@ import copy
 import json
 import math
 from collections import deque
+from datetime import datetime
 from typing import Annotated, Any
+from zoneinfo import ZoneInfo
 
 import numpy as np
 import pydantic
 import pytest
-from processes import Node
+from processes import PATIENCE, Node
 from pydantic import Field, RootModel, SecretBytes, SecretStr
 from test_state import Card, Session
 
@@ -18,6 +20,7 @@ from millstream import App, Context, EncodingError
 pytestmark = pytest.mark.filterwarnings("ignore:Pydantic serializer warnings")
 
 SECRET = SecretStr("AAA")
+BERLIN = ZoneInfo("Europe/Berlin")
 TIMES = np.array(["2024-01-01"], "datetime64[ns]")
 
 
@@ -196,8 +199,46 @@ def test_migration_on_a_node(node: Node) -> None:
     app.actor(assign, name="card", state=model(a=SecretStr, b=SecretStr), partitions=1)
     with node.serving(app) as client:
         client.call("card", "a", 0)
+        client.call("card", "edited", 0)
+        for warns in (True, False):
+            edit = node.start_cli("actor", "edit", "secrets", "card", "edited", '{"a": "new"}')
+            assert (edit.wait(PATIENCE), "private attributes" in edit.log) == (0, warns)
     app = App("secrets", version="2")
     card = app.actor(read, name="card", state=model(x=SecretStr, b=SecretStr), partitions=1)
     card.migrate(lambda state: {"x": "Bearer " + state["a"], "b": state["b"]} if "a" in state else state)
     with node.serving(app) as client:
         assert [client.call("card", "a", 0) for _ in range(2)] == [["Bearer AAA", "AAA"]] * 2
+
+
+@pytest.mark.parametrize(
+    ("change", "is_shared", "warning"),
+    [
+        (lambda a, b: {"x": a, "y": b}, True, ""),
+        (lambda a, b: {"x": b, "y": a}, True, ""),
+        (lambda a, b: {"x": a}, False, ""),
+        (lambda a, b: {"x": a.append(2) or a, "y": b}, False, "were one object"),
+        (lambda a, b: {"x": list(a), "y": list(b)}, False, "were one object"),
+    ],
+)
+def test_hook_moves_a_shared_object(change: Any, is_shared: bool, warning: str, caplog: pytest.LogCaptureFixture) -> None:
+    shared = [1]
+    card = Card(model(x=list[int], y=list[int]), stored(model(a=list[int], b=list[int]), a=shared, b=shared))
+    card.actor.migrate(lambda state: change(state["a"], state["b"]) if "a" in state else state)
+    assert [(state := card.do()).x is state.y for _ in range(2)] == [is_shared] * 2
+    assert [warning in line for line in caplog.messages] == [True] * bool(warning)
+
+
+@pytest.mark.parametrize(
+    ("change", "zone", "warning"),
+    [
+        (lambda a: a, BERLIN, ""),
+        (lambda a: datetime.fromisoformat(a).astimezone(BERLIN), BERLIN, ""),
+        (lambda a: datetime.fromisoformat(a), None, "has no time zone"),
+        (lambda a: a.replace("2024", "2025"), None, "has no time zone"),
+    ],
+)
+def test_hook_moves_a_zoned_time(change: Any, zone: ZoneInfo | None, warning: str, caplog: pytest.LogCaptureFixture) -> None:
+    card = Card(model(x=datetime), stored(model(a=datetime), a=datetime(2024, 7, 1, tzinfo=BERLIN)))
+    card.actor.migrate(lambda state: {"x": change(state["a"])} if "a" in state else state)
+    assert [getattr(card.do().x.tzinfo, "key", None) for _ in range(2)] == [zone and zone.key] * 2
+    assert [warning in line for line in caplog.messages] == [True] * bool(warning)

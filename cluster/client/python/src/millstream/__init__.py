@@ -9,6 +9,7 @@ from .client import AsyncClient, Client
 from .context import Address, Context, Source
 from .errors import EncodingError, InvalidMessageError, LimitError, MillstreamError, PermanentError, RefusedError, ServerError, UsageError
 from .security import Security
+from .topics import Input, Output
 
 __all__ = [
     "Actor",
@@ -19,9 +20,11 @@ __all__ = [
     "Client",
     "Context",
     "EncodingError",
+    "Input",
     "InvalidMessageError",
     "LimitError",
     "MillstreamError",
+    "Output",
     "PermanentError",
     "RefusedError",
     "Reply",

@@ -5,6 +5,7 @@ and then exactly one of `commit` and `fail`.
 """
 
 import functools
+import inspect
 import itertools
 import threading
 import traceback
@@ -13,15 +14,18 @@ from dataclasses import dataclass
 from typing import Any
 
 from ._activation import Activation
+from ._codec import converted_decoder
 from ._proto import workers_pb2 as pb
 from ._state import log
 from .actor import Actor, Handler, Reply
 from .context import Context
 from .errors import EncodingError, InvalidMessageError, LimitError, PermanentError, RefusedError, UsageError
+from .topics import OPERATION_HEADER
 
 _FRAMING_BYTES = 16  # at least what tags, lengths and an empty WorkStop add to an entry of the result
 _TRACEBACK_BYTES = 16 << 10
 _ERROR_BYTES = 2 << 10
+_SCHEMA_ID_BYTES = 5  # with the zero before it
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,9 +50,11 @@ class Batch:
         self.actor = types[request.type]
         self.details = {detail.message: detail for detail in request.details}
         self.timers_and_replies = {index for index, detail in self.details.items() if detail.timer or detail.response}
+        self.converted = {index for index, detail in self.details.items() if _is_converted(detail)}
+        """The messages whose JSON the node has made."""
         self.values: list[bytes | None] = list(request.values)
         for index, detail in self.details.items():
-            if detail.null:
+            if detail.null or (detail.timer and not self.values[index]):
                 self.values[index] = None
         states, bounds = list(request.states), [0, *itertools.accumulate(request.counts)]
         self._activations = list(map(Activation, itertools.repeat(self.actor.state), request.ids, states, bounds, bounds[1:]))
@@ -85,16 +91,36 @@ class Batch:
         """Returns the id of the actor that a message is for."""
         return next(activation.id for activation in self._activations if message < activation.end)
 
+    def message(self, handler: Handler, index: int) -> Any:
+        """Returns a message as its handler takes it."""
+        value = self.values[index]
+        if index in self.converted and handler.annotation not in (bytes, bytes | None):
+            detail = self.details[index]
+            if detail.json_error:
+                raise InvalidMessageError(f"the message has a schema id, and cannot be decoded: {detail.json_error}")
+            return converted_decoder(handler.annotation, "the message")(detail.json or value)
+        try:
+            return handler.decode(value)
+        except InvalidMessageError:
+            if value and len(value) >= _SCHEMA_ID_BYTES and value[0] == 0:
+                raise _NeedsJsonError(
+                    "the message is not JSON, and may begin with a schema id. Nodes after 0.3.0 decode such records of input topics; "
+                    "to get it unparsed, declare it as `bytes`"
+                ) from None
+            raise
+
     def timer_handler(self, name: str) -> Handler:
         handlers = self.actor.timer_handlers
+        if not handlers and not self.actor._takes_plain_messages:
+            raise UsageError(f"the timer {name!r} has no handler; pass method=, or add one with @{self.actor.name}.on_timer({name!r})")
         if not handlers:
             return Handler(lambda *_: _warn_of_unhandled_timers(self.actor), lambda payload: payload)
         if handler := handlers.get(name) or handlers.get(None):
             return handler
         raise UsageError(f"the timer {name!r} has no handler; add one with @{self.actor.name}.on_timer({name!r})")
 
-    def reply_handler(self, asked: str) -> Handler:
-        if handler := self.actor.reply_handlers.get(asked):
+    def reply_handler(self, asked: str, method: str) -> Handler:
+        if handler := self.actor.reply_handlers.get(f"{asked}.{method}") or self.actor.reply_handlers.get(asked):
             return handler
         raise UsageError(f"replies from {asked} have no handler; add one with @{self.actor.name}.on_reply({asked!r})")
 
@@ -163,22 +189,27 @@ class Batch:
 class MessageStep:
     """A handler call for an actor's next message, timer or reply."""
 
-    __slots__ = ("_context",)
+    __slots__ = ("_context", "_is_method")
 
     def __init__(self, batch: Batch, activation: Activation) -> None:
         self._context: Context[Any] = Context(batch, activation, activation.next)
+        self._is_method = False
 
     def call(self) -> Any:
         context = self._context
         batch, index = context._batch, context._index
-        handler, value = batch.actor.handler, batch.values[index]
-        if index not in batch.timers_and_replies:
-            return handler.function(context, handler.decode(value))
-        detail = batch.details[index]
+        if index not in batch.details and batch.actor._takes_plain_messages:  # the usual case
+            return batch.actor.handler.function(context, batch.message(batch.actor.handler, index))
+        detail = context._detail
+        if not detail.response and (detail.method or not detail.timer):
+            handler = batch.actor._handler_of(detail.method)
+            self._is_method = handler.is_method
+            return handler.function(context, batch.message(handler, index)) if handler.takes_value else handler.function(context)
+        value = batch.values[index]
         if detail.timer:
             handler = batch.timer_handler(detail.timer)
-            return handler.function(context, handler.decode(value or None)) if handler.takes_value else handler.function(context)
-        handler = batch.reply_handler(detail.sender_type)
+            return handler.function(context, handler.decode(value)) if handler.takes_value else handler.function(context)
+        handler = batch.reply_handler(detail.sender_type, detail.method)
         if detail.failed:
             return handler.function(context, Reply(detail.tag, None, (value or b"").decode(errors="replace")))
         return handler.function(context, Reply(detail.tag, handler.decode(value) if value else None, None))
@@ -186,10 +217,12 @@ class MessageStep:
     def commit(self, returned: object) -> None:
         context = self._context
         batch, activation, effects = context._batch, context._activation, context._effects
-        context._open = False
         try:
             if returned is not None:
-                raise _returned_value(returned)
+                if not self._is_method or inspect.isawaitable(returned):
+                    raise _returned_value(returned)
+                context.reply(returned)
+            context._open = False
             state = activation.prepare(batch.limits.state_bytes)
             batch.reserve(len(state) - len(activation.stored) + (_size(effects) if effects else 0))
         except Exception as error:
@@ -215,8 +248,11 @@ class GroupStep:
         self._last = dict(messages)
 
     def call(self) -> Any:
-        handler, values = self._batch.actor.handler, self._batch.values
-        return handler.function(list(self._contexts), [handler.decode(values[context._index]) for context in self._contexts])
+        handler, message = self._batch.actor.handler, self._batch.message
+        if self._batch.details:
+            for context in self._contexts:
+                self._batch.actor._handler_of(context.method)  # a node has checked that, but the test driver has not
+        return handler.function(list(self._contexts), [message(handler, context._index) for context in self._contexts])
 
     def commit(self, returned: object) -> None:
         self._close()
@@ -254,6 +290,14 @@ class _ResultFullError(LimitError):
     pass
 
 
+class _NeedsJsonError(InvalidMessageError):
+    pass
+
+
+def _is_converted(detail: pb.WorkDetail) -> bool:
+    return bool(detail.json or detail.json_error) or any(header.key == OPERATION_HEADER for header in detail.headers)
+
+
 def _size(effects: list[pb.WorkEffect]) -> int:
     return sum(map(pb.WorkEffect.ByteSize, effects)) + _FRAMING_BYTES * len(effects)
 
@@ -267,10 +311,13 @@ def _failure(index: int, error: BaseException) -> pb.WorkStop:
     while frames and frames.tb_frame.f_globals.get("__package__") == __package__:
         frames = frames.tb_next  # begin at the user's code
     report = traceback.TracebackException(type(error), error, frames)
+    needs_json = isinstance(error, _NeedsJsonError)
+    kind = (InvalidMessageError if needs_json else type(error)).__name__
     return pb.WorkStop(
         message=index,
-        error=_clip(f"{type(error).__name__}: {report}", _ERROR_BYTES),
-        error_type=type(error).__name__,
+        error=_clip(f"{kind}: {report}", _ERROR_BYTES),
+        error_type=kind,
+        needs_json=needs_json,
         traceback=_clip("".join(report.format()), _TRACEBACK_BYTES),
         permanent=isinstance(error, (PermanentError, EncodingError, LimitError, UsageError)),
         undecodable=isinstance(error, InvalidMessageError),

@@ -1,8 +1,10 @@
 """Converts between Python values and record values: bytes stay as they are, everything else is JSON."""
 
 import dataclasses
+import functools
 import json
 import math
+import re
 import types
 import typing
 from collections import Counter, OrderedDict, defaultdict, deque
@@ -13,9 +15,11 @@ from typing import Any, Literal, NamedTuple
 import msgspec
 
 from ._shapes import COLLECTIONS, classes_in, fields_of, has_attributes, irregular_dataclasses, is_array_type, is_pydantic, types_in
-from .errors import EncodingError, UsageError
+from .errors import EncodingError, InvalidMessageError, UsageError
 
 Decode = Callable[[Any], Any]
+
+_UNAVAILABLE = re.compile(b"__debezium_unavailable_value|X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ")  # as text, and as base64
 
 
 class Reader(NamedTuple):
@@ -47,12 +51,42 @@ def encode_unchecked(value: object) -> bytes:
         raise EncodingError(f"cannot encode {type(value).__name__} as JSON: {error}") from None
 
 
-def decoder(annotation: Any, what: str, raises: type[EncodingError] = EncodingError) -> Callable[[bytes | None], Any]:
-    """Returns a function that decodes and validates values of a type. `what` names the value in errors."""
+def decoder(annotation: Any, what: str, raises: type[EncodingError] = EncodingError, *, exact: bool = False) -> Decode:
+    """Returns a function that decodes and validates values of a type. `what` names the value in errors.
+
+    With `exact`, a number without a declared type becomes a Decimal if a float would round it.
+    """
     if annotation == bytes | None:
         return lambda data: data
-    decode = bytes if annotation is bytes else _reader(annotation, what, for_state=False).decode
+    decode = bytes if annotation is bytes else _reader(annotation, what, for_state=False, exact=exact).decode
     return _with_advice(decode, annotation, what, raises)
+
+
+@functools.lru_cache(256)
+def converted_decoder(annotation: Any, what: str) -> Decode:
+    """Is `decoder` for the JSON that a node has made of a value with a schema, or of a captured table's row."""
+    decode = decoder(annotation, what, InvalidMessageError, exact=True)
+    _reject_unread_base64(annotation)
+
+    def available(data: bytes | None) -> Any:
+        value = decode(data)
+        # Only a column that the handler gets matters.
+        if data and _UNAVAILABLE.search(data) and _UNAVAILABLE.search(data if isinstance(value, bytes) else encode_unchecked(value)):
+            raise InvalidMessageError(
+                f"{what} has a placeholder for a large value that the database did not send; "
+                "set REPLICA IDENTITY FULL on the table, or leave that column out of the type"
+            )
+        return value
+
+    return available
+
+
+def _reject_unread_base64(annotation: Any) -> None:
+    for kind in filter(is_pydantic, types_in(annotation, set())):
+        for name, field in getattr(kind, "model_fields", {}).items():
+            is_plain_bytes = field.annotation in (bytes, bytes | None) and not field.metadata
+            if is_plain_bytes and getattr(kind, "model_config", {}).get("val_json_bytes") != "base64":
+                raise UsageError(f"{kind.__name__}.{name} would get the letters of base64; declare it as pydantic.Base64Bytes")
 
 
 def state_reader(annotation: Any) -> Reader:
@@ -73,7 +107,8 @@ def _with_advice(decode: Decode, annotation: Any, what: str, raises: type[Encodi
             if data is None:
                 raise raises(f"{what} is null; to accept that, declare it as `{name} | None`") from None
             if type(error) is msgspec.DecodeError:
-                raise raises(f"{what} is not JSON ({error}); to get it unparsed, declare it as `bytes`") from None
+                quotes = "write text in double quotes, as in '\"text\"', or " if annotation in (str, str | None) else "write JSON, or "
+                raise raises(f"{what} is not JSON ({error}); {quotes}declare it as `bytes` to get it unparsed") from None
             raise raises(f"{what} does not fit the type {name}: {error}") from None
 
     return checked
@@ -105,7 +140,11 @@ def _reject_non_finite(value: Any, path: str) -> None:
             _reject_non_finite(part, f"{path}.{key}")
 
 
-def _reader(annotation: Any, what: str, *, for_state: bool) -> Reader:
+def _parse_number(text: str) -> float | Decimal:
+    return float(text) if Decimal(repr(float(text))) == Decimal(text) else Decimal(text)
+
+
+def _reader(annotation: Any, what: str, *, for_state: bool, exact: bool = False) -> Reader:
     try:
         used = list(types_in(annotation, set()))
         if any(is_pydantic(each) for each in used):
@@ -117,7 +156,8 @@ def _reader(annotation: Any, what: str, *, for_state: bool) -> Reader:
             supported = each is object or (for_state and (each in COLLECTIONS or is_array_type(each)))
             if not supported and isinstance(msgspec.inspect.type_info(each), msgspec.inspect.CustomType):
                 raise TypeError(f"{each.__name__} has no JSON form; use a @dataclass, a pydantic model, a list or a dict")
-        decode = msgspec.json.Decoder(annotation, dec_hook=_decode_other if for_state else None).decode
+        float_hook = _parse_number if exact else None
+        decode = msgspec.json.Decoder(annotation, dec_hook=_decode_other if for_state else None, float_hook=float_hook).decode
         used = classes_in(annotation) if for_state else used
         return Reader(_with_defaults(decode, annotation, used), _with_defaults(lambda plain: _convert(plain, annotation), annotation, used))
     except (TypeError, NameError) as error:
@@ -181,10 +221,7 @@ def _pydantic_reader(annotation: Any, *, has_decimals: bool, has_arrays: bool) -
         return Reader(adapter.validate_json, convert)
 
     # pydantic parses JSON numbers as floats, which would round a long Decimal.
-    def parse_number(text: str) -> float | Decimal:
-        return float(text) if Decimal(repr(float(text))) == Decimal(text) else Decimal(text)
-
-    exact = msgspec.json.Decoder(float_hook=parse_number)
+    exact = msgspec.json.Decoder(float_hook=_parse_number)
 
     def decode(data: bytes) -> Any:
         value, parsed = adapter.validate_json(data), exact.decode(data)

@@ -45,7 +45,8 @@ class Session:
         self._next_heartbeat = self._next_failure_log = 0.0
         self._silent_ticks = 0  # ticks, not time: a handler that holds the GIL also keeps this process from receiving
         self._requests: queue.SimpleQueue[pb.WorkRequest | None] = queue.SimpleQueue()
-        self._requests.put(pb.WorkRequest(register=register))
+        self._has_options = any(each.input_options or each.output_options or each.methods for each in register.types)
+        self._requests.put(pb.WorkRequest(register_with_options=register) if self._has_options else pb.WorkRequest(register=register))
         metadata = nodes.security._metadata()
         self._channel = nodes.channel(self.address)
         work = self._channel.stream_stream("/millstream.api.v1.Workers/Work", pb.WorkRequest.SerializeToString, pb.WorkResponse.FromString)
@@ -106,7 +107,12 @@ class Session:
                 self._handle(response)
             self._end(None)
         except Exception as error:
-            self._end(server_error(error, self.address) if isinstance(error, grpc.RpcError) else error)
+            self._end(self._explained(server_error(error, self.address)) if isinstance(error, grpc.RpcError) else error)
+
+    def _explained(self, error: ServerError) -> ServerError:
+        if self._has_options and "the first message is not a registration" in error.message:  # as a node of 0.3.0 has it
+            return ServerError("UNSUPPORTED_VERSION", f"{self.address} is too old for methods, Input and Output", "upgrade the nodes first")
+        return error
 
     def _handle(self, response: pb.WorkResponse) -> None:
         match response.WhichOneof("kind"):
@@ -125,9 +131,10 @@ class Session:
         del self._received_at[batch]
         result = batch.result()
         self._requests.put(pb.WorkRequest(result=result))
-        if batch.errors and time.monotonic() >= self._next_failure_log:
+        converts = self.registered and self.registered.converts_to_json
+        first = next((stop for stop in result.stops if stop.error and not (stop.needs_json and converts)), None)
+        if first and time.monotonic() >= self._next_failure_log:
             self._next_failure_log = time.monotonic() + 1
-            first = next(stop for stop in result.stops if stop.error)
             # The id and the traceback may quote the record. This line stays in the worker, which has read that record anyway.
             actor = f"{batch.actor.name} {batch.id_of(first.message).decode(errors='replace')!r}"
             log.error("%s failed; `millstream app describe %s` shows the record\n%s", actor, self._register.app, first.traceback.rstrip())

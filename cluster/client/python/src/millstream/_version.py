@@ -20,8 +20,8 @@ def source_version(actors: Iterable["Actor"], register: pb.WorkerRegister) -> st
     """Hashes the actor types' options, their handlers' files, and the imported modules in or below the folders of those files."""
     parts, files = {each.SerializeToString(deterministic=True) for each in register.types}, set[Path]()
     for actor in actors:
-        for handler in (actor.handler, *actor.timer_handlers.values(), *actor.reply_handlers.values()):
-            code = inspect.unwrap(handler.function).__code__
+        for function in actor._functions():
+            code = inspect.unwrap(function).__code__
             if Path(code.co_filename).is_file():
                 files.add(Path(code.co_filename).absolute())
             else:  # a notebook or an interactive session

@@ -1,7 +1,7 @@
 """Actor types: their options, and what the signatures of their handlers declare."""
 
-import functools
 import inspect
+import re
 import typing
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
@@ -14,10 +14,12 @@ from ._state import StateCodec
 from ._times import duration_ms
 from ._version import reads_fields_set
 from .errors import InvalidMessageError, UsageError
+from .topics import Input, Output, topic_of
 
 Function = Callable[..., Awaitable[None] | None]
 F = TypeVar("F", bound=Function)
 M = TypeVar("M", bound=Callable[[Any], Any])
+A = TypeVar("A", bound=Callable[..., Any])
 T = TypeVar("T")
 
 _POLICIES = {
@@ -29,13 +31,13 @@ _POLICIES = {
 
 
 class ActorOptions(TypedDict, total=False):
-    """The keyword arguments of `App.actor` and `App.batch_actor`. A duration is a timedelta or seconds."""
+    """The keyword arguments of `App.actor`, `App.batch_actor` and `App.actor_type`. A duration is a timedelta or seconds."""
 
     name: str
     """The actor type, under which state is stored. Default: the function's name."""
-    topics: Sequence[str]
-    """Topics whose records are messages. A record's key is the actor's id."""
-    outputs: Sequence[str]
+    topics: Sequence[str | Input]
+    """Topics whose records are messages. A record's key is the actor's id, unless an `Input` says otherwise."""
+    outputs: Sequence[str | Output]
     """Topics that the handler emits to. Others are checked and created at their first use."""
     state: Any
     """The type of `ctx.state`. Default: the S of the annotation `Context[S]`, or no state."""
@@ -48,7 +50,10 @@ class ActorOptions(TypedDict, total=False):
     on_error: Literal["fail", "skip", "dead_letter", "retry"]
     """What happens to a message after its last attempt. Default: fail."""
     fail_calls: bool
-    """A client's call that raises is only its caller's error, at once; `on_error` is for the other messages. Default: False."""
+    """A client's call that raises is only its caller's error, at once; `on_error` is for the other messages.
+
+    Default: True for a type with methods, and otherwise False.
+    """
     attempts: int
     """Attempts for a message before `on_error` applies. Default: 3."""
     timeout: timedelta | float
@@ -79,21 +84,30 @@ class Handler:
     function: Function
     decode: Callable[[bytes | None], Any]
     takes_value: bool = True
+    annotation: Any = Any
+    """Of a message."""
+    is_method: bool = False
+    """What it returns is its reply."""
+    reply: Any = Any
 
 
 class Actor:
-    """An actor type, as returned by `App.actor`. Pass it to `Context.send`, and add timer handlers with `on_timer`."""
+    """An actor type, as returned by `App.actor`. Pass it to `Context.send`, and add handlers with `method` and `on_timer`."""
 
-    def __init__(self, function: Function, options: ActorOptions, *, batch: bool = False, distinct: bool = True) -> None:
-        annotations = _annotations(function, (2,), "(contexts, messages)" if batch else "(ctx, message)")
+    def __init__(self, function: Function | None, options: ActorOptions, *, batch: bool = False, distinct: bool = True) -> None:
+        annotations = _annotations(function, (2,), "(contexts, messages)" if batch else "(ctx, message)") if function else [Any, Any]
         context, message = map(_item_type, annotations) if batch else annotations
         _validate(options)
-        self.name = options.get("name") or function.__name__
+        self.name = options.get("name") or (function.__name__ if function else "")
         self.batch = batch
         self.distinct = distinct
         self.is_async = inspect.iscoroutinefunction(function)
-        self.concurrency = options.get("concurrency", 64 if self.is_async else 1)
-        self.handler = Handler(function, decoder(message, "the message", InvalidMessageError))
+        self.concurrency = 1
+        self.handler = Handler(function or self._no_method, decoder(message, "the message", InvalidMessageError), annotation=message)
+        self._options = options
+        self._takes_plain_messages = function is not None
+        self._methods: dict[str, Handler] = {}
+        self._files = [_file_of(function)] if function else []
         self.timer_handlers: dict[str | None, Handler] = {}
         self.reply_handlers: dict[str, Handler] = {}
         self.timeout_ms = duration_ms(options.get("timeout", 30), "timeout")
@@ -106,21 +120,53 @@ class Actor:
                 type(options["initial"]()) if state is None else state,
                 options.get("initial"),
                 keep_unknown=options.get("unknown_fields") != "drop",
-                keeps_fields_set=functools.partial(reads_fields_set, inspect.unwrap(function).__code__.co_filename),
+                keeps_fields_set=lambda: any(map(reads_fields_set, self._files)),
             )
         self.definition = pb.WorkerActorType(
             name=self.name,
-            inputs=options.get("topics"),
-            outputs=options.get("outputs"),
+            inputs=map(topic_of, options.get("topics") or ()),
+            outputs=map(topic_of, options.get("outputs") or ()),
+            input_options=[each._definition() for each in options.get("topics") or () if isinstance(each, Input)],
+            output_options=[each._definition() for each in options.get("outputs") or () if isinstance(each, Output)],
             state_format="bytes" if state is bytes else "json",
             expire_after_ms=duration_ms(options.get("expire_after", 0), "expire_after"),
             on_error=_POLICIES[options.get("on_error", "fail")],
-            fail_calls=options.get("fail_calls", False),
             attempts=options.get("attempts", 3),
-            # A slow message delays the results of its batch, and a task has more batches in flight if they are small.
-            max_batch=options.get("max_batch", 1000 if batch else max(32, 1000 // self.concurrency)),
             partitions=options.get("partitions"),
         )
+        self._follow_handlers()
+
+    @overload
+    def method(self, name: str, /) -> Callable[[A], A]: ...
+    @overload
+    def method(self, function: A, /) -> A: ...
+    def method(self, name: str | Callable[..., Any], /) -> Any:
+        """Decorates a method, which takes (ctx) or (ctx, message) and returns its reply. Its name defaults to the function's."""
+        if callable(name):
+            return self.method(name.__name__)(name)
+
+        def register(function: A) -> A:
+            annotations = _annotations(function, (1, 2), "(ctx) or (ctx, message)")
+            if not re.fullmatch(r"[A-Za-z0-9_-]{1,64}", name):
+                raise UsageError(f"the name of a method has 1 to 64 letters, digits, '_' and '-', unlike {name!r}")
+            if name in self._methods:
+                raise UsageError(f"{self.name} already has a method {name}")
+            if self.batch:
+                raise UsageError(f"{self.name} has a batch handler, and so cannot have methods")
+            if not self._takes_plain_messages and not self._methods:
+                self.is_async = inspect.iscoroutinefunction(function)
+            self._check_async(function)
+            message = annotations[1] if len(annotations) == 2 else Any
+            reply = typing.get_type_hints(function, include_extras=True).get("return", Any)
+            reply = Any if reply is type(None) else reply  # it may still call ctx.reply
+            decoder(reply, f"the reply of {name}")
+            decode = decoder(message, "the message", InvalidMessageError)
+            self._methods[name] = Handler(function, decode, len(annotations) == 2, message, True, reply)
+            self._files.append(_file_of(function))
+            self._follow_handlers()
+            return function
+
+        return register
 
     @overload
     def on_timer(self, name: str | None = None, /) -> Callable[[F], F]: ...
@@ -139,13 +185,15 @@ class Actor:
             takes_payload = len(annotations) == 2
             decode = decoder(annotations[1] if takes_payload else Any, "the timer's payload")
             self.timer_handlers[name] = Handler(function, decode, takes_payload)
+            self._follow_handlers()
             return function
 
         return register
 
-    def on_reply(self, asked: "Actor | str", /) -> Callable[[F], F]:
-        """Decorates the handler of replies from an actor type to `Context.ask`. It takes (ctx, reply: Reply[T])."""
+    def on_reply(self, asked: "Actor | str", /, *, method: str = "") -> Callable[[F], F]:
+        """Decorates the handler of replies from an actor type, or from one of its methods. It takes (ctx, reply: Reply[T])."""
         name = asked.name if isinstance(asked, Actor) else asked
+        name = f"{name}.{method}" if method else name
         if not isinstance(name, str) or name in self.reply_handlers:
             raise UsageError(f'declare one handler for each actor type that replies, as in @{self.name}.on_reply("stock")')
 
@@ -177,7 +225,52 @@ class Actor:
 
     def _check_async(self, function: Function) -> None:
         if inspect.iscoroutinefunction(function) and not self.is_async:
-            raise UsageError(f"{function.__name__} can be `async def` only if {self.name} is")
+            first = self.name if self._takes_plain_messages else f"the first method of {self.name}"
+            raise UsageError(f"{function.__name__} can be `async def` only if {first} is")
+
+    def _follow_handlers(self) -> None:
+        """Sets what depends on the handlers that are declared so far."""
+        options, definition = self._options, self.definition
+        self.concurrency = options.get("concurrency", 64 if self.is_async else 1)
+        # A slow message delays the results of its batch, and a task has more batches in flight if they are small.
+        definition.max_batch = options.get("max_batch", 1000 if self.batch else max(32, 1000 // self.concurrency))
+        definition.fail_calls = options.get("fail_calls", bool(self._methods))
+        # For the node, a timer of `on_timer` is a message without a method.
+        plain = [""] if self._methods and (self._takes_plain_messages or self.timer_handlers) else []
+        definition.methods[:] = [*plain, *sorted(self._methods)]
+
+    def _check_complete(self) -> None:
+        if not self._takes_plain_messages and not self._methods:
+            raise UsageError(f"{self.name} has no methods; decorate one with @{self.name}.method")
+        for each in self.definition.input_options:
+            if each.method and (problem := self._method_problem(each.method)):
+                raise UsageError(f"the input {each.topic}: {problem}")
+
+    def _method_problem(self, method: str) -> str | None:
+        """Says why the type takes no message with this method, in the words of a node."""
+        names = ", ".join(sorted(self._methods))
+        if method in self._methods or (not method and self._takes_plain_messages):
+            return None
+        if not method:
+            return f'the message names no method, and actor type "{self.name}" needs one of: {names}'
+        if not names:
+            return f'the message names the method "{method}", and actor type "{self.name}" has no methods'
+        return f'actor type "{self.name}" has no method "{method}", only: {names}'
+
+    def _no_method(self, _context: object, _message: object) -> None:
+        raise InvalidMessageError(self._method_problem(""))
+
+    def _handler_of(self, method: str) -> Handler:
+        if problem := self._method_problem(method):
+            raise InvalidMessageError(problem)
+        return self._methods[method] if method else self.handler
+
+    def _reply_type(self, method: str) -> Any:
+        return self._methods[method].reply if method in self._methods else Any
+
+    def _functions(self) -> list[Function]:
+        plain = [self.handler] if self._takes_plain_messages else []
+        return [each.function for each in (*plain, *self._methods.values(), *self.timer_handlers.values(), *self.reply_handlers.values())]
 
     def __repr__(self) -> str:
         return f"<actor type {self.name}>"
@@ -202,6 +295,10 @@ def _annotations(function: Function, counts: tuple[int, ...], expected: str) -> 
     return [hints.get(name, Any) for name in names]
 
 
+def _file_of(function: Function) -> str:
+    return str(inspect.unwrap(function).__code__.co_filename)
+
+
 def _item_type(annotation: Any) -> Any:
     if annotation in (Any, list):
         return Any
@@ -217,8 +314,10 @@ def _validate(options: ActorOptions) -> None:
             raise UsageError(f"there is no option {name}; the options are {', '.join(ActorOptions.__annotations__)}")
         if name in choices and value not in choices[name]:
             raise UsageError(f"{name} must be one of {', '.join(choices[name])}, not {value!r}")
-        if name in ("topics", "outputs") and isinstance(value, str):
+        if name in ("topics", "outputs") and isinstance(value, (str, Input, Output)):
             raise UsageError(f"{name} must be a list: {name}=[{value!r}]")
+        if name in ("topics", "outputs") and any(isinstance(each, Output if name == "topics" else Input) for each in value or ()):
+            raise UsageError("an Input belongs into topics, and an Output into outputs")
         if name in ("attempts", "concurrency", "max_batch", "partitions") and (not isinstance(value, int) or value < 1):
             raise UsageError(f"{name} must be a positive integer, not {value!r}")
         if name == "fail_calls" and not isinstance(value, bool):

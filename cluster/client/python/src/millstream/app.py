@@ -55,6 +55,12 @@ class App:
             return lambda function: self._add(Actor(function, options))
         return self._add(Actor(function, options))
 
+    def actor_type(self, name: str, /, **options: "Unpack[ActorOptions]") -> Actor:
+        """Declares a type whose handlers are all methods, which `Actor.method` adds. Give its state's type as `state`."""
+        if not isinstance(name, str):
+            raise UsageError('actor_type is no decorator: write account = app.actor_type("account", state=Account)')
+        return self._add(Actor(None, {**options, "name": name}))
+
     def batch_actor(self, *, distinct: bool = True, **options: "Unpack[ActorOptions]") -> Callable[[Function], Actor]:
         """Decorates a handler `(contexts, messages)`, which gets two lists of equal length.
 
@@ -101,6 +107,8 @@ class App:
         return actor
 
     def _registration(self, rollback: bool) -> pb.WorkerRegister:
+        for actor in self.types.values():
+            actor._check_complete()
         register = pb.WorkerRegister(
             app=self.name,
             types=[actor.definition for actor in self.types.values()],

@@ -43,17 +43,20 @@ class _BaseClient:
         self._nodes = Nodes(address, security)
         self._timeout = duration_ms(timeout, "timeout") / 1000
 
-    def _call(self, actor: Actor | str, id: str, message: object, reply: Any, request_id: str | None) -> "_Request[Any]":
+    def _call(self, actor: Actor | str, id: str, message: object, reply: Any, request_id: str | None, method: str) -> "_Request[Any]":
+        reply = actor._reply_type(method) if reply is Any and isinstance(actor, Actor) else reply
         decode = _decoder(reply, "the reply")
 
         def result(response: pb.CallActorResponse) -> Any:
             return response.reply if reply is bytes else decode(response.reply or None)
 
-        request = pb.CallActorRequest(actor=self._address(actor, id), message=encode(message), request_id=request_id or uuid.uuid4().hex)
+        to = self._address(actor, id, method)
+        request = pb.CallActorRequest(actor=to, message=encode(message), request_id=request_id or uuid.uuid4().hex, method=method)
         return _Request(self, "CallActor", request, pb.CallActorResponse, result)
 
-    def _send(self, actor: Actor | str, id: str, message: object, request_id: str | None) -> "_Request[None]":
-        request = pb.SendToActorRequest(actor=self._address(actor, id), message=encode(message), request_id=request_id or uuid.uuid4().hex)
+    def _send(self, actor: Actor | str, id: str, message: object, request_id: str | None, method: str) -> "_Request[None]":
+        to = self._address(actor, id, method)
+        request = pb.SendToActorRequest(actor=to, message=encode(message), request_id=request_id or uuid.uuid4().hex, method=method)
         return _Request(self, "SendToActor", request, pb.SendToActorResponse, lambda _: None)
 
     def _state(self, actor: Actor | str, id: str, as_type: Any) -> "_Request[Any]":
@@ -67,10 +70,12 @@ class _BaseClient:
         request = pb.GetActorStateRequest(actor=self._address(actor, id))
         return _Request(self, "GetActorState", request, pb.GetActorStateResponse, lambda response: result(response.actor))
 
-    def _address(self, actor: Actor | str, id: str) -> pb.ActorAddress:
+    def _address(self, actor: Actor | str, id: str, method: str = "") -> pb.ActorAddress:
         if not isinstance(id, str):
             raise UsageError(f"an actor's id must be a str, not {type(id).__name__}")
-        return pb.ActorAddress(app=self._app, type=actor.name if isinstance(actor, Actor) else actor, id=id)
+        name = actor.name if isinstance(actor, Actor) else actor
+        # A node of 0.3.0 would ignore the request's method, and refuses TYPE.METHOD.
+        return pb.ActorAddress(app=self._app, type=f"{name}.{method}" if method else name, id=id)
 
 
 class _Request(Generic[T]):
@@ -128,19 +133,25 @@ class Client(_BaseClient):
         self._lock = threading.Lock()
 
     @overload
-    def call(self, actor: Actor | str, id: str, message: object, *, reply: type[T], request_id: str | None = None) -> T: ...
+    def call(
+        self, actor: Actor | str, id: str, message: object, *, reply: type[T], request_id: str | None = None, method: str = ""
+    ) -> T: ...
     @overload
-    def call(self, actor: Actor | str, id: str, message: object, *, reply: Any = ..., request_id: str | None = None) -> Any: ...
-    def call(self, actor: Actor | str, id: str, message: object, *, reply: Any = Any, request_id: str | None = None) -> Any:
-        """Delivers a message once, and returns the committed reply: as the type `reply`, or else as plain JSON or None.
+    def call(
+        self, actor: Actor | str, id: str, message: object, *, reply: Any = ..., request_id: str | None = None, method: str = ""
+    ) -> Any: ...
+    def call(
+        self, actor: Actor | str, id: str, message: object, *, reply: Any = Any, request_id: str | None = None, method: str = ""
+    ) -> Any:
+        """Delivers a message once, and returns the committed reply: as the type `reply`, or that of an Actor's method, or plain JSON.
 
         Repeating a call with the same `request_id` has no second effect, and returns the same reply.
         """
-        return self._run(self._call(actor, id, message, reply, request_id))
+        return self._run(self._call(actor, id, message, reply, request_id, method))
 
-    def send(self, actor: Actor | str, id: str, message: object, *, request_id: str | None = None) -> None:
+    def send(self, actor: Actor | str, id: str, message: object, *, request_id: str | None = None, method: str = "") -> None:
         """Delivers a message once. It returns when the message is durable, and does not wait for the handler."""
-        self._run(self._send(actor, id, message, request_id))
+        self._run(self._send(actor, id, message, request_id, method))
 
     @overload
     def state(self, actor: Actor | str, id: str, as_type: type[T]) -> T | None: ...
@@ -195,16 +206,22 @@ class AsyncClient(_BaseClient):
         self._loop: asyncio.AbstractEventLoop | None = None  # of the channels
 
     @overload
-    async def call(self, actor: Actor | str, id: str, message: object, *, reply: type[T], request_id: str | None = None) -> T: ...
+    async def call(
+        self, actor: Actor | str, id: str, message: object, *, reply: type[T], request_id: str | None = None, method: str = ""
+    ) -> T: ...
     @overload
-    async def call(self, actor: Actor | str, id: str, message: object, *, reply: Any = ..., request_id: str | None = None) -> Any: ...
-    async def call(self, actor: Actor | str, id: str, message: object, *, reply: Any = Any, request_id: str | None = None) -> Any:
+    async def call(
+        self, actor: Actor | str, id: str, message: object, *, reply: Any = ..., request_id: str | None = None, method: str = ""
+    ) -> Any: ...
+    async def call(
+        self, actor: Actor | str, id: str, message: object, *, reply: Any = Any, request_id: str | None = None, method: str = ""
+    ) -> Any:
         """Is `Client.call`."""
-        return await self._run(self._call(actor, id, message, reply, request_id))
+        return await self._run(self._call(actor, id, message, reply, request_id, method))
 
-    async def send(self, actor: Actor | str, id: str, message: object, *, request_id: str | None = None) -> None:
+    async def send(self, actor: Actor | str, id: str, message: object, *, request_id: str | None = None, method: str = "") -> None:
         """Is `Client.send`."""
-        await self._run(self._send(actor, id, message, request_id))
+        await self._run(self._send(actor, id, message, request_id, method))
 
     @overload
     async def state(self, actor: Actor | str, id: str, as_type: type[T]) -> T | None: ...

@@ -3,20 +3,22 @@
 from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
 from types import EllipsisType
-from typing import TYPE_CHECKING, Generic, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar, cast
 
-from ._codec import encode
+from ._codec import converted_decoder, encode
 from ._proto import workers_pb2 as pb
 from ._proto.record_pb2 import Header
 from ._times import duration_ms, from_ms, time_ms
 from .actor import Actor
 from .errors import LimitError, UsageError
+from .topics import OLD_ROW_HEADER, OPERATION_HEADER, Operation
 
 if TYPE_CHECKING:
     from ._activation import Activation
     from ._batch import Batch
 
 S = TypeVar("S")
+Key = str | bytes | dict[str, Any]
 Headers = Mapping[str, str | bytes | None] | Sequence[tuple[str, str | bytes | None]]
 
 _NO_DETAIL = pb.WorkDetail()
@@ -118,24 +120,48 @@ class Context(Generic[S]):
         """The name of the timer that is due; empty for a message."""
         return self._detail.timer
 
-    def emit(self, topic: str, value: object, *, key: str | bytes | EllipsisType | None = ..., headers: Headers = ()) -> None:
-        """Writes a record to a topic. The key defaults to the actor's id. A value of None is a tombstone."""
+    @property
+    def method(self) -> str:
+        """The method of the message, or for a reply the one that was asked; empty if there is none."""
+        return self._detail.method
+
+    @property
+    def operation(self) -> Operation | None:
+        """What has happened to the row of an `Input` with `rows`. "upsert" is a row whose connector does not say."""
+        operation = dict(self.headers).get(OPERATION_HEADER)
+        return cast(Operation, operation.decode()) if operation else None
+
+    def old_row(self, as_type: Any = Any) -> Any:
+        """Returns the row before an update or a delete, as far as the database has logged it, or None."""
+        row = dict(self.headers).get(OLD_ROW_HEADER)
+        return converted_decoder(as_type, "the old row")(row) if row else None
+
+    def emit(self, topic: str, value: object, *, key: Key | EllipsisType | None = ..., headers: Headers = ()) -> None:
+        """Writes a record to a topic. The key defaults to the actor's id. A value of None is a tombstone.
+
+        For an `Output`, the key may also be a dict with the fields of its schema.
+        """
         if not isinstance(topic, str) or not topic:
             raise UsageError('emit takes the name of a topic first, as in ctx.emit("alerts", value)')
+        if isinstance(key, dict):
+            if not any(output.topic == topic for output in self._batch.actor.definition.output_options):
+                raise UsageError(f"a dict as a key needs a schema; declare outputs=[Output({topic!r})], or convert it with str()")
+            key = encode(key)
         raw_key = self._activation.id if key is ... else None if key is None else key_bytes(key)
         self._add(pb.WORK_EFFECT_KIND_EMIT, topic, raw_key, value, header_messages(headers) if headers else None)
 
-    def send(self, to: Actor | str, id: str, message: object) -> None:
+    def send(self, to: Actor | str, id: str, message: object, *, method: str = "") -> None:
         """Sends a message to an actor of this application, and does not wait for it."""
-        self._add(pb.WORK_EFFECT_KIND_SEND, *self._recipient(to, id), message)
+        self._add(pb.WORK_EFFECT_KIND_SEND, *self._recipient(to, id, method), message).method = method
 
-    def ask(self, to: Actor | str, id: str, message: object, *, tag: str = "") -> None:
+    def ask(self, to: Actor | str, id: str, message: object, *, tag: str = "", method: str = "") -> None:
         """Is `send`, but the outcome comes back with the tag, to the handler that `Actor.on_reply` declares."""
-        name, raw_id = self._recipient(to, id)
-        self._batch.reply_handler(name)
+        name, raw_id = self._recipient(to, id, method)
+        self._batch.reply_handler(name, method)
         if tag != "":
             self._check_name(tag, "a tag")
-        self._add(pb.WORK_EFFECT_KIND_ASK, name, raw_id, message).tag = tag
+        effect = self._add(pb.WORK_EFFECT_KIND_ASK, name, raw_id, message)
+        effect.tag, effect.method = tag, method
 
     def reply(self, value: object) -> None:
         """Sets the reply, which the caller gets after the commit. Without a caller it does nothing."""
@@ -144,8 +170,13 @@ class Context(Generic[S]):
                 raise UsageError("a handler can reply only once")
             self._add(pb.WORK_EFFECT_KIND_REPLY, "", None, value)
 
-    def timer(self, name: str, *, after: timedelta | float | None = None, at: datetime | None = None, payload: object = None) -> None:
-        """Sets a durable timer, replacing this actor's timer of the same name. `Actor.on_timer` declares its handler."""
+    def timer(
+        self, name: str, *, after: timedelta | float | None = None, at: datetime | None = None, payload: object = None, method: str = ""
+    ) -> None:
+        """Sets a durable timer, replacing this actor's timer of the same name.
+
+        Its handler is `method`, which gets the payload as its message, or else the one that `Actor.on_timer` declares.
+        """
         if after is not None and at is None:
             due_ms = self._batch.request.now_ms + duration_ms(after, "after")
         elif at is not None and after is None:
@@ -153,8 +184,13 @@ class Context(Generic[S]):
         else:
             raise UsageError("a timer needs either after= or at=")
         self._check_name(name, "a timer's name")
-        self._batch.timer_handler(name)  # a misspelled name fails now, not when the timer is due
-        self._add(pb.WORK_EFFECT_KIND_SET_TIMER, name, None, payload).due_ms = due_ms
+        # A misspelled name fails now, not when the timer is due.
+        if not method:
+            self._batch.timer_handler(name)
+        elif problem := self._batch.actor._method_problem(method):
+            raise UsageError(problem)
+        effect = self._add(pb.WORK_EFFECT_KIND_SET_TIMER, name, None, payload)
+        effect.due_ms, effect.method = due_ms, method
 
     def cancel_timer(self, name: str) -> None:
         """Cancels a timer, if it is set."""
@@ -165,10 +201,12 @@ class Context(Generic[S]):
     def _detail(self) -> pb.WorkDetail:
         return self._batch.details.get(self._index, _NO_DETAIL)
 
-    def _recipient(self, to: Actor | str, id: str) -> tuple[str, bytes]:
+    def _recipient(self, to: Actor | str, id: str, method: str) -> tuple[str, bytes]:
         name = to.name if isinstance(to, Actor) else to
         if name not in self._batch.types:
             raise UsageError(f"there is no actor type {name!r}; this application has {', '.join(self._batch.types)}")
+        if problem := self._batch.types[name]._method_problem(method):
+            raise UsageError(problem)
         raw_id = key_bytes(id)
         if not 0 < len(raw_id) <= self._batch.limits.id_bytes:
             raise LimitError(f"an actor's id must have 1 to {self._batch.limits.id_bytes} bytes, not {len(raw_id)}")

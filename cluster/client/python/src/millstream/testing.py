@@ -15,12 +15,13 @@ from typing import Any, NamedTuple
 from ._batch import Batch, Limits
 from ._codec import decoder, encode
 from ._format import state_decoder
+from ._inputs import InputReader
 from ._proto import workers_pb2 as pb
 from ._times import duration_ms, from_ms, time_ms
 from .actor import Actor
 from .app import App
-from .context import Address, Headers, header_messages, header_pairs, key_bytes
-from .errors import LimitError, MillstreamError, ServerError, UsageError
+from .context import Address, Headers, Key, header_messages, header_pairs, key_bytes
+from .errors import InvalidMessageError, LimitError, MillstreamError, ServerError, UsageError
 
 __all__ = ["Driver", "Failure", "Record"]
 
@@ -28,6 +29,7 @@ _START = datetime(2025, 1, 1, tzinfo=timezone.utc)
 _EXPIRY = ""  # in place of a timer's name
 _MAX_TIMERS = 1000  # pending for one actor, as on a node
 _MAX_HOPS = 10_000
+_METHOD_HEADER = "ms-method"
 
 
 class Record(NamedTuple):
@@ -69,6 +71,8 @@ class Driver:
     """
 
     def __init__(self, app: App, *, start: datetime = _START) -> None:
+        for actor in app.types.values():
+            actor._check_complete()
         self.app = app
         """Assign another version of the application to continue with the same states and timers."""
         self.skipped: list[Failure] = []
@@ -77,10 +81,11 @@ class Driver:
         self._states: dict[Address, bytes] = {}
         self._mailboxes: dict[Address, deque[_Message]] = {}
         self._retrying: set[Address] = set()
-        self._timers: defaultdict[Address, dict[str, tuple[int, bytes]]] = defaultdict(dict)
+        self._timers: defaultdict[Address, dict[str, tuple[int, bytes, str]]] = defaultdict(dict)
         self._schedule: list[tuple[int, Address, str]] = []  # a heap, which also has timers that were replaced or cancelled
         self._outputs: defaultdict[str, list[Record]] = defaultdict(list)
         self._offsets: Counter[str] = Counter()
+        self._readers: defaultdict[tuple[str, str], InputReader] = defaultdict(InputReader)
         self._loop: asyncio.AbstractEventLoop | None = None
 
     @property
@@ -88,12 +93,12 @@ class Driver:
         """The fake time."""
         return from_ms(self._now_ms)
 
-    def publish(self, topic: str, key: str, value: object, *, headers: Headers = (), timestamp: datetime | None = None) -> None:
-        """Writes a record to an input topic."""
+    def publish(self, topic: str, key: Key | None, value: object, *, headers: Headers = (), timestamp: datetime | None = None) -> None:
+        """Writes a record to an input topic. Give a key or value with a schema as what it decodes to, and a row as its change event."""
         self.publish_all(topic, [(key, value)], headers=headers, timestamp=timestamp)
 
     def publish_all(
-        self, topic: str, records: Iterable[tuple[str, object]], *, headers: Headers = (), timestamp: datetime | None = None
+        self, topic: str, records: Iterable[tuple[Key | None, object]], *, headers: Headers = (), timestamp: datetime | None = None
     ) -> None:
         """Writes (key, value) pairs to an input topic, so that a batch handler gets them together."""
         inputs = sorted({name for actor in self.app.types.values() for name in actor.definition.inputs})
@@ -102,17 +107,19 @@ class Driver:
         timestamp_ms = time_ms(timestamp, "timestamp") if timestamp else self._now_ms
         pairs = header_pairs(header_messages(headers))
         for key, value in records:
-            self._route(topic, Record(_id(key).encode(), None if value is None else encode(value), pairs), timestamp_ms, 0)
+            raw_key = None if key is None else encode(key) if isinstance(key, dict) else _id(key).encode()
+            self._route(topic, Record(raw_key, None if value is None else encode(value), pairs), timestamp_ms, 0)
         self._settle()
 
-    def send(self, actor: Actor | str, id: str, message: object) -> None:
+    def send(self, actor: Actor | str, id: str, message: object, *, method: str = "") -> None:
         """Is `Client.send`."""
-        self._enqueue(_Message(self._address(actor, id), encode(message), self._now_ms, from_client=True))
+        self._enqueue(_Message(self._address(actor, id), encode(message), self._now_ms, pb.WorkDetail(method=method), from_client=True))
         self._settle()
 
-    def call(self, actor: Actor | str, id: str, message: object, *, reply: Any = Any) -> Any:
+    def call(self, actor: Actor | str, id: str, message: object, *, reply: Any = Any, method: str = "") -> Any:
         """Is `Client.call`."""
-        call = _Message(self._address(actor, id), encode(message), self._now_ms, pb.WorkDetail(call=True), from_client=True)
+        reply = actor._reply_type(method) if reply is Any and isinstance(actor, Actor) else reply
+        call = _Message(self._address(actor, id), encode(message), self._now_ms, pb.WorkDetail(call=True, method=method), from_client=True)
         self._enqueue(call)
         self._settle()
         if not call.done:
@@ -133,9 +140,9 @@ class Driver:
             timers = self._timers[address]
             if name not in timers or timers[name][0] != self._now_ms:
                 continue
-            payload = timers.pop(name)[1]
+            _, payload, method = timers.pop(name)
             if name != _EXPIRY:
-                self._enqueue(_Message(address, payload, self._now_ms, pb.WorkDetail(timer=name)))
+                self._enqueue(_Message(address, payload, self._now_ms, pb.WorkDetail(timer=name, method=method)))
                 self._settle()
             elif not timers and address not in self._mailboxes:
                 self._states.pop(address, None)
@@ -150,7 +157,7 @@ class Driver:
 
     def timers(self, actor: Actor | str, id: str) -> dict[str, datetime]:
         """Is `Client.timers`."""
-        return {name: from_ms(due_ms) for name, (due_ms, _) in self._timers[self._address(actor, id)].items() if name != _EXPIRY}
+        return {name: from_ms(due_ms) for name, (due_ms, *_) in self._timers[self._address(actor, id)].items() if name != _EXPIRY}
 
     def records(self, topic: str) -> list[Record]:
         """Returns all records emitted to a topic so far."""
@@ -169,10 +176,23 @@ class Driver:
 
     def _route(self, topic: str, record: Record, timestamp_ms: int, hops: int) -> None:
         for actor in self.app.types.values():
-            if topic in actor.definition.inputs and record.key:
-                to, detail = Address(actor.name, record.key.decode()), pb.WorkDetail(headers=header_messages(record.headers))
-                self._enqueue(_Message(to, record.value, timestamp_ms, detail, topic, self._offsets[topic], hops=hops))
+            if topic in actor.definition.inputs:
+                self._deliver(actor, topic, record, timestamp_ms, hops)
         self._offsets[topic] += 1
+
+    def _deliver(self, actor: Actor, topic: str, record: Record, timestamp_ms: int, hops: int) -> None:
+        options = next((each for each in actor.definition.input_options if each.topic == topic), pb.WorkerInput())
+        try:
+            deliveries = self._readers[actor.name, topic].read(options, record.key, record.value)
+        except InvalidMessageError as error:  # there is no actor to block
+            failures = self.skipped if actor.definition.on_error == pb.WORKER_ERROR_POLICY_SKIP else self.dead_letters
+            failures.append(Failure(Address(actor.name, ""), record.value, error))
+            return
+        method = options.method or (dict(record.headers).get(_METHOD_HEADER) or b"").decode()
+        headers = [header for header in record.headers if header[0] != _METHOD_HEADER]
+        for id, value, added in deliveries:
+            detail = pb.WorkDetail(headers=header_messages(headers + added), method=method)
+            self._enqueue(_Message(Address(actor.name, id), value, timestamp_ms, detail, topic, self._offsets[topic], hops=hops))
 
     def _enqueue(self, message: _Message) -> None:
         if message.hops > _MAX_HOPS:
@@ -246,14 +266,14 @@ class Driver:
                 self._outputs[effect.name].append(record)
                 self._route(effect.name, record, cause.timestamp_ms, cause.hops + 1)
             case pb.WORK_EFFECT_KIND_SEND | pb.WORK_EFFECT_KIND_ASK:
-                detail = pb.WorkDetail(call=effect.kind == pb.WORK_EFFECT_KIND_ASK, tag=effect.tag)
+                detail = pb.WorkDetail(call=effect.kind == pb.WORK_EFFECT_KIND_ASK, tag=effect.tag, method=effect.method)
                 self._forward(cause, Address(effect.name, effect.key.decode()), value, detail)
             case pb.WORK_EFFECT_KIND_REPLY:
                 cause.reply = effect.value
             case pb.WORK_EFFECT_KIND_REFUSE:
                 cause.reply = ServerError("ACTOR_FAILED", "refused: " + effect.value.decode())
             case pb.WORK_EFFECT_KIND_SET_TIMER:
-                self._set_timer(cause.to, effect.name, max(effect.due_ms, self._now_ms + 1), effect.value)
+                self._set_timer(cause.to, effect.name, max(effect.due_ms, self._now_ms + 1), effect.value, effect.method)
             case pb.WORK_EFFECT_KIND_CANCEL_TIMER:
                 self._timers[cause.to].pop(effect.name, None)
 
@@ -290,7 +310,9 @@ class Driver:
             self._set_timer(message.to, _EXPIRY, self._now_ms + expire_after_ms, b"")
         if message.detail.call and not message.from_client:
             asker, reply = Address(message.detail.sender_type, message.detail.sender_id.decode()), message.reply
-            detail = pb.WorkDetail(response=True, tag=message.detail.tag, failed=isinstance(reply, ServerError))
+            detail = pb.WorkDetail(
+                response=True, tag=message.detail.tag, method=message.detail.method, failed=isinstance(reply, ServerError)
+            )
             self._forward(
                 message, asker, reply.message.removeprefix("refused: ").encode() if isinstance(reply, ServerError) else reply, detail
             )
@@ -299,15 +321,15 @@ class Driver:
         detail.sender_type, detail.sender_id = cause.to.type, cause.to.id.encode()
         self._enqueue(_Message(to, value, cause.timestamp_ms, detail, hops=cause.hops + 1))
 
-    def _set_timer(self, address: Address, name: str, due_ms: int, payload: bytes) -> None:
+    def _set_timer(self, address: Address, name: str, due_ms: int, payload: bytes, method: str = "") -> None:
         timers = self._timers[address]
-        timers[name] = (due_ms, payload)
+        timers[name] = (due_ms, payload, method)
         heapq.heappush(self._schedule, (due_ms, address, name))
         if len(timers) - (_EXPIRY in timers) > _MAX_TIMERS:
             raise LimitError(f"an actor may have {_MAX_TIMERS} pending timers")
 
 
-def _id(id: str) -> str:
+def _id(id: str | bytes) -> str:
     raw = key_bytes(id)
     if not 0 < len(raw) <= Limits().id_bytes:
         raise LimitError(f"an actor's id must have 1 to {Limits().id_bytes} bytes, not {len(raw)}")

@@ -1,0 +1,243 @@
+"""Goal: values with a schema arrive and leave exactly, or fail one message. Method: SQL writes the inputs, and reads the outputs."""
+
+import json
+import urllib.request
+from dataclasses import dataclass
+from datetime import date, datetime, timezone
+from decimal import Decimal
+from typing import Any
+
+import pydantic
+import pytest
+from processes import Node, until
+
+from millstream import App, Context, Input, InvalidMessageError, Output, ServerError, UsageError
+from millstream.testing import Driver
+
+COLUMNS = "total DECIMAL(24,2), n BIGINT, paid TIMESTAMP, due DATE, raw BYTES, note VARCHAR"
+VALUES = "1234567890123456789012.50, 9007199254740993, '2024-03-01T12:30:00.123', '2024-04-01', TO_BYTES('/wA=', 'base64'), NULL"
+
+
+@dataclass
+class Bill:
+    total: Decimal
+    n: int
+    paid: datetime
+    due: date
+    raw: bytes
+    note: str | None
+
+
+BILL = Bill(
+    Decimal("1234567890123456789012.50"),
+    2**53 + 1,
+    datetime(2024, 3, 1, 12, 30, 0, 123000, timezone.utc),
+    date(2024, 4, 1),
+    b"\xff\0",
+    None,
+)
+
+
+def rows(node: Node, stream: str) -> list[str]:
+    return node.cli("sql", "-e", f"SELECT * FROM {stream};").splitlines()
+
+
+def register(node: Node, subject: str, kind: str, schema: Any) -> None:
+    body = json.dumps({"schemaType": kind, "schema": schema if isinstance(schema, str) else json.dumps(schema)}).encode()
+    request = urllib.request.Request(f"http://{node.http}/subjects/{subject}/versions", body, {"Content-Type": "application/json"})
+    urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request).close()
+
+
+def decoded(node: Node, topic: str, count: int) -> list[str]:
+    return node.cli("consume", topic, "--read-committed", "--decode", "-f", r"%k %v\n", f"--number={count}").splitlines()
+
+
+@pytest.mark.node
+@pytest.mark.parametrize("format", ["AVRO", "PROTOBUF", "JSON_SR"])
+def test_round_trip(node: Node, format: str) -> None:
+    create = "".join(
+        f"CREATE STREAM {name} (k BIGINT KEY, {COLUMNS}) WITH (FORMAT='{format}', PARTITIONS=2);" for name in ("bills", "copies")
+    )
+    node.cli("sql", "-e", f"{create} INSERT INTO bills VALUES (7, {VALUES});")
+    app, seen = App("billing", version="1"), {}
+
+    @app.actor(topics=[Input("bills", id_from_key=True)], outputs=[Output("copies")], partitions=1)
+    def typed(ctx: Context[None], bill: Bill) -> None:
+        seen["typed"] = (ctx.id, bill, str(bill.total))
+        ctx.emit("copies", bill)
+
+    @app.actor(topics=[Input("bills", id_from_value="n")], partitions=1)
+    def plain(ctx: Context[None], bill: dict) -> None:
+        seen["plain"] = (ctx.id, bill["total"])
+
+    @app.actor(topics=[Input("bills", id_from_key=True)], partitions=1)
+    def raw(ctx: Context[None], bill: bytes) -> None:
+        seen["raw"] = bill[:4]
+
+    with node.serving(app):
+        until(lambda: len(seen) == 3)
+        assert seen == {"typed": ("7", BILL, str(BILL.total)), "plain": (str(BILL.n), BILL.total), "raw": bytes(4)}
+        assert decoded(node, "copies", 1) == decoded(node, "bills", 1)
+        assert rows(node, "copies") == rows(node, "bills")
+
+
+@pytest.mark.node
+def test_bad_records_fail_alone(node: Node, caplog: pytest.LogCaptureFixture) -> None:
+    node.cli("sql", "-e", "CREATE STREAM bills (k VARCHAR KEY, total DECIMAL(9,2)) WITH (VALUE_FORMAT='AVRO', PARTITIONS=1);")
+    node.cli("sql", "-e", "INSERT INTO bills VALUES ('a', 12.50);")
+    app = App("billing", version="1")
+
+    @app.actor(topics=["bills"], initial=list, partitions=1, on_error="dead_letter")
+    def bill(ctx: Context[Any], message: dict) -> None:
+        ctx.state.append(message)
+
+    app.actor(lambda ctx, _: None, name="customer", topics=[Input("bills", id_from_value="total")], partitions=1)
+    with node.serving(app) as client:
+        until(lambda: client.state("bill", "a") == [{"total": 12.5}])
+        assert "failed" not in caplog.text
+        node.cli("produce", "bills", "-k", "a", input='\0\0\0\0\x7fgarbage\n{"other": 1}\n')
+        until(lambda: client.state("bill", "a") == [{"total": 12.5}, {"other": 1}])
+        reasons = ("has a schema id, and cannot be decoded", "schema 127", 'the value has no field "total"')
+        until(lambda: all(reason in node.cli("app", "describe", "billing") for reason in reasons))
+        assert "bill 'a' failed" in caplog.text
+
+    app = App("billing", version="2", dropped_types=["customer"])
+    app.actor(lambda ctx, _: None, name="bill", topics=[Input("bills", id_from_value="total")], partitions=1)
+    with pytest.raises(ServerError, match="have their ids from the key as it is"):
+        app.run(node.address)
+
+
+@pytest.mark.node
+def test_emits_fit_the_schemas_of_other_producers(node: Node) -> None:
+    fields = {
+        "at": {"type": "long", "logicalType": "timestamp-micros"},
+        "total": {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2},
+        "kind": {"type": "enum", "name": "Kind", "symbols": ["A", "B"]},
+        "ratio": "float",
+    }
+    register(node, "avro-value", "AVRO", {"type": "record", "name": "R", "fields": [{"name": k, "type": v} for k, v in fields.items()]})
+    register(node, "avro-key", "AVRO", {"type": "record", "name": "K", "fields": [{"name": "id", "type": "long"}]})
+    register(node, "proto-value", "PROTOBUF", 'syntax = "proto3"; message M { uint64 n = 1; repeated string tags = 2; }')
+    register(node, "shared", "JSON", {"type": "object", "properties": {"n": {"type": "integer", "minimum": 0}}, "required": ["n"]})
+    app = App("emits", version="1")
+    outputs = [Output("avro"), Output("proto"), Output("json", subject="shared"), Output("missing")]
+
+    @app.actor(outputs=outputs, state=int, fail_calls=True, partitions=1)
+    def writer(ctx: Context[int], order: tuple[str, Any]) -> None:
+        ctx.state += 1
+        ctx.emit(*order)
+
+    good = {"at": "2024-03-01T13:30:00.123456+01:00", "total": "1.5", "kind": "B", "ratio": 1 / 3}
+    with node.serving(app) as client:
+        for topic, value, reason in [
+            ("avro", good | {"total": "1.505"}, r"\$.total would be read back as 1.5"),
+            ("avro", good | {"totl": 1}, r"the schema has no field \$.totl"),
+            ("avro", good | {"kind": "C"}, "kind"),
+            ("avro", good | {"at": None}, "NULL"),
+            ("proto", {"n": -1}, "does not fit the latest schema"),
+            ("json", {"n": -1}, "minimum"),
+            ("missing", {}, 'subject "missing-value": it has no schema'),
+        ]:
+            with pytest.raises(ServerError, match=reason):
+                client.call(writer, "1", [topic, value])
+        with pytest.raises(ServerError, match='the key for topic "avro"'):
+            client.call(writer, "one", ["avro", good])
+        for order in [("avro", good), ("proto", {"n": 2**64 - 1, "tags": ["x"]}), ("json", {"n": 1, "more": [1]})]:
+            client.call(writer, "1", order)
+        assert client.state(writer, "1") == 3
+    assert [decoded(node, topic, 1)[0] for topic in ("avro", "proto", "json")] == [
+        '{"id":1} {"at":"2024-03-01T12:30:00.123456Z","total":1.50,"kind":"B","ratio":0.33333334}',
+        '1 {"n":18446744073709551615,"tags":["x"]}',
+        '1 {"n":1,"more":[1]}',
+    ]
+
+
+def event(op: str, before: Any = None, after: Any = None) -> dict[str, Any]:
+    return {"op": op, "before": before, "after": after, "source": {}}
+
+
+@pytest.mark.parametrize("on_node", [False, pytest.param(True, marks=pytest.mark.node)])
+def test_rows(on_node: bool, request: pytest.FixtureRequest) -> None:
+    """The driver and a node agree. tests/workers has a real table."""
+    app = App("rows", version="1")
+
+    def note(ctx: Context[Any], row: dict | None) -> None:
+        ctx.state.append([ctx.operation, ctx.old_row(), row])
+
+    app.actor(note, name="order", topics=[Input("orders", rows=True)], initial=list, partitions=1)
+    app.actor(note, name="customer", topics=[Input("orders", rows=True, id_from_value="of")], initial=list, partitions=1)
+    ada, bob = {"id": 1, "of": "ada"}, {"id": 1, "of": "bob"}
+    values = [event("c", None, ada), event("u", ada, bob), event("d", bob), None, event("t"), ada, None]
+    nobody = {"id": 1, "of": None}
+    values += [event("u", nobody, bob), event("u", bob, nobody)]
+    expected = [
+        [["create", None, ada], ["update", ada, bob], ["delete", bob, None], ["upsert", None, ada], ["delete", None, None]],
+        [["create", None, ada], ["delete", ada, None], ["upsert", None, ada]],
+        [["create", None, bob], ["delete", bob, None]],
+    ]
+    expected[0] += [["update", nobody, bob], ["update", bob, nobody]]
+    expected[2] *= 2
+    actors = [("order", "1"), ("customer", "ada"), ("customer", "bob")]
+    if not on_node:
+        driver = Driver(app)
+        driver.publish_all("orders", [({"id": 1}, value) for value in values])
+        assert [driver.state(*actor) for actor in actors] == expected
+        assert ["truncated" in str(letter.error) for letter in driver.dead_letters] == [True, True, False]
+        return
+    node = request.getfixturevalue("node")
+    with node.serving(app) as client:
+        lines = "".join(json.dumps({"key": '{"id":1}', "value": value and json.dumps(value)}) + "\n" for value in values)
+        node.cli("produce", "orders", "--input", "json", input=lines)
+        until(lambda: [client.state(*actor) for actor in actors] == expected)
+        until(lambda: all(reason in node.cli("app", "describe", "rows") for reason in ("was truncated", "REPLICA IDENTITY FULL")))
+
+
+def test_rows_that_would_be_misread() -> None:
+    @dataclass
+    class Small:
+        id: int
+
+    class Model(pydantic.BaseModel):
+        text: bytes
+
+    def run(annotation: Any) -> None:
+        def handler(ctx: Context[None], row: annotation) -> None: ...
+
+        app = App("rows")
+        app.actor(handler, topics=[Input("t", rows=True)])
+        Driver(app).publish("t", {"id": 1}, event("u", None, {"id": 1, "text": "__debezium_unavailable_value"}))
+
+    run(Small)
+    with pytest.raises(InvalidMessageError, match="REPLICA IDENTITY FULL"):
+        run(dict)
+    with pytest.raises(UsageError, match="Base64Bytes"):
+        run(Model)
+
+
+@pytest.mark.node
+def test_many_records_with_misfits_and_a_kill(node: Node) -> None:
+    for name, format in (("numbers", "AVRO"), ("copies", "PROTOBUF")):
+        node.cli("sql", "-e", f"CREATE STREAM {name} (k VARCHAR KEY, n INT) WITH (VALUE_FORMAT='{format}', PARTITIONS=2);")
+    app, numbers = App("many", version="1"), range(2000)
+
+    @app.actor(outputs=[Output("numbers")], partitions=1, fail_calls=True)
+    def source(ctx: Context[None], _: None) -> None:
+        for n in numbers:
+            ctx.emit("numbers", {"n": n}, key=str(n % 7))
+
+    @app.batch_actor(topics=["numbers"], outputs=[Output("copies")], state=int, partitions=2, on_error="dead_letter", distinct=False)
+    def total(contexts: list[Context[int]], values: list[dict]) -> None:
+        for ctx, value in zip(contexts, values, strict=True):
+            ctx.state += value["n"]
+            ctx.emit("copies", value if value["n"] % 200 else {"n": 0.5})
+
+    good = [n for n in numbers if n % 200]
+    with node.serving(app) as client:
+        client.call(source, "a", None)
+        until(lambda: client.state(total, "1"))
+        node.process.kill()
+        node.process.wait()
+        node.start()
+        until(lambda: sum(client.state(total, str(id)) or 0 for id in range(7)) == sum(good))
+        assert sorted(decoded(node, "copies", len(good))) == sorted(f'{n % 7} {{"n":{n}}}' for n in good)
+        assert len(decoded(node, "many-dead-letter", 10)) == 10

@@ -1,0 +1,131 @@
+//go:build integration
+
+package workers
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/client/schemas"
+	"github.com/millstream-io/millstream/proto/access"
+	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/state/schema"
+	"github.com/millstream-io/millstream/tests/harness"
+	"github.com/millstream-io/millstream/tests/servers"
+	"github.com/millstream-io/millstream/tests/workers/rawworker"
+	"github.com/millstream-io/millstream/topology/actor/call"
+)
+
+func (w world) awaitState(to call.Address, want string) {
+	w.Helper()
+	w.eventually(func() string {
+		snapshot, err := w.client.ActorState(w.ctx, to)
+		return fmt.Sprintf("<%s> %v", snapshot.State, err)
+	}, "<"+want+">")
+}
+
+// Goal: each change of a table reaches its actor once and exactly, and a truncation is reported. Method: postgres-cdc writes JSON and
+// Avro to three partitions, and testdata/orders.py follows the rows by their key and by a column.
+func TestCapturedRows(t *testing.T) {
+	for _, converter := range []string{"json", "avro"} {
+		t.Run(converter, func(t *testing.T) {
+			w, db := newWorld(t), servers.Postgres(t)
+			db.Exec(t, `CREATE TABLE orders (id bigint PRIMARY KEY, customer text, total numeric(24,2),
+					placed timestamptz DEFAULT '2024-03-01 12:30:00.123456Z', tag bytea DEFAULT '\xff00');
+				ALTER TABLE orders REPLICA IDENTITY FULL;
+				INSERT INTO orders VALUES (9007199254740993, 'ada', 1234567890123456789012.50)`)
+			w.createTopics("shop.public.orders")
+			w.capture(db, converter)
+			harness.LaunchProgram(t, harness.CurrentPython().Command(t, "testdata/orders.py", w.node.GRPC(), "shop.public.orders"))
+			state := func(actorType, id, want string) {
+				w.awaitState(call.Address{App: "orders", Type: actorType, ID: id}, want)
+			}
+			const rest = " 2024-03-01T12:30:00.123456+00:00 ff00"
+			state("order", "9007199254740993", `["read 1234567890123456789012.50`+rest+`"]`)
+
+			db.Exec(t, `INSERT INTO orders SELECT n, 'ada', 1.10 FROM generate_series(1, 30) n;
+				UPDATE orders SET customer = 'bob', total = 2.20 WHERE id <= 20;
+				DELETE FROM orders WHERE id <= 10;
+				INSERT INTO orders VALUES (1, 'eve', 3)`)
+			state("order", "1", `["create 1.10`+rest+`","update 2.20`+rest+`","delete","create 3.00`+rest+`"]`)
+			state("customer", "ada", `"1234567890123456789023.50"`)
+			state("customer", "bob", `"22.00"`)
+			if failures := w.state("orders", app.Running).Workers.Failures; len(failures) > 0 {
+				t.Fatalf("%+v", failures)
+			}
+			db.Exec(t, "TRUNCATE orders")
+			w.state("orders", app.Running, "Undeliverable", "the table was truncated")
+			w.records("orders-dead-letter", 1)
+		})
+	}
+}
+
+func (w world) capture(db *servers.Database, converter string) {
+	host, port, err := net.SplitHostPort(db.Address)
+	w.ok(err)
+	text, err := json.Marshal(map[string]any{"name": db.Name, "config": map[string]string{
+		"connector.class": "postgres-cdc", "database.hostname": host, "database.port": port, "database.dbname": db.Name,
+		"database.user": db.User, "database.password": servers.DatabasePassword, "topic.prefix": "shop",
+		"key.converter": converter, "value.converter": converter,
+	}})
+	w.ok(err)
+	file := filepath.Join(w.TempDir(), "connector.json")
+	w.ok(os.WriteFile(file, text, 0o600))
+	w.has(w.run("connect create "+file), "exit: <nil>")
+}
+
+// Goal: an application reads only the schemas that its owner may, and a missing ACL drops no message. Method: a record has the schema of
+// another topic, and its type skips failed messages.
+func TestSchemasNeedACLs(t *testing.T) {
+	t.Parallel()
+	const password = "a long enough password"
+	keys := harness.NewKeys(t)
+	node := harness.StartServer(t, t.TempDir(), keys.Options()...)
+	admin := as(t, node, keys, "admin", keys.Admin)
+	admin.createTopics("a.in")
+	admin.ok(admin.client.SetPassword(admin.ctx, "ann", password))
+	admin.allow("ann", access.Topic, "a", access.Read, access.Write, access.Alter)
+	admin.allow("ann", access.Group, "a", access.Read)
+	registry := schemas.New(node.HTTP(), schemas.Options{TLS: keys.TLS(), User: "admin", Password: keys.Admin})
+	defer registry.Close()
+	v, err := registry.Register(admin.ctx, "other-value", schema.Schema{Type: schema.Avro, Text: `"long"`})
+	admin.ok(err)
+
+	ann, r := as(t, node, keys, "ann", password), rawworker.Registration("a", "v1")
+	r.Types[0].OnError = apiv1.WorkerErrorPolicy_WORKER_ERROR_POLICY_SKIP
+	ann.connect(r).Serve(func(b *apiv1.WorkBatch) *apiv1.WorkResult {
+		if len(b.Details) == 0 {
+			return &apiv1.WorkResult{BatchId: b.Id, States: b.States, Stops: []*apiv1.WorkStop{{Error: "not JSON", NeedsJson: true}}}
+		}
+		return &apiv1.WorkResult{BatchId: b.Id, States: [][]byte{b.Details[0].Json}}
+	})
+	const fortyTwo = 42 << 1
+	admin.produce("a.in", "x="+string([]byte{0, 0, 0, 0, byte(v.ID), fortyTwo}))
+	ann.state("a", app.Failed, "SchemaUnavailable", "may not describe")
+	admin.allow("ann", access.Topic, "other", access.Describe)
+	ann.ok(ann.client.ResumeApp(ann.ctx, "a"))
+	ann.counts("a", "x=42")
+}
+
+// Goal: a node that would ignore the options of an input refuses them, and defines nothing. Method: the binary of 0.3.0.
+func TestReleasedNodeRefusesOptions(t *testing.T) {
+	t.Parallel()
+	const anyPort = "127.0.0.1:0"
+	node, err := harness.TryProgram(t, exec.Command(harness.EarlierBinary(t, "6a023fc3"), "server", "--data", t.TempDir(),
+		"--kafka-listen", anyPort, "--grpc-listen", anyPort, "--nats-listen", anyPort, "--http-listen", anyPort))
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := at(t, node)
+	out, _ := harness.CurrentPython().Command(t, "testdata/orders.py", w.node.GRPC(), "orders").CombinedOutput() // it exits with an error
+	w.has(string(out), "is too old for methods, Input and Output")
+	_, err = w.client.DescribeApp(w.ctx, "orders", false)
+	w.fails(err, fault.UnknownApp)
+}
