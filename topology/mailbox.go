@@ -160,6 +160,9 @@ func toMailbox[V any](s Stream[string, V], m *Mailbox, value serde.Serde[V], met
 	s.attach(n, func(in *instance) flow[string, V] {
 		w := &mailboxWriter[V]{in: in, node: n.Node, method: method, info: serde.Info{Topic: mailbox.SerdeTopic(n.Topic, method.name)}}
 		w.value = newEncoder(value)
+		if len(m.plan.Methods) == 0 { // the header may be meant for another reader of the topic
+			w.method.isInHeader = false
+		}
 		if n.retimed {
 			w.shift = in.newShift()
 		}

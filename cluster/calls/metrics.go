@@ -115,7 +115,7 @@ func (m *meter) observe(took time.Duration) {
 func (p *Pending) outcome() outcome {
 	if _, isUnknown := errors.AsType[*call.UnknownOutcomeError](p.err); isUnknown {
 		return outcomeTimedOut
-	} else if p.err != nil {
+	} else if p.err != nil || p.wasTakenForRead() {
 		return outcomeRejected
 	}
 	switch p.reply.Status {

@@ -74,7 +74,7 @@ func (p *Pending) Wait(ctx context.Context) ([]byte, error) {
 	if p.err != nil {
 		return nil, p.err
 	}
-	if tookForRead := p.needsReply() && p.message.Method != "" && p.reply.Status.Final() && p.reply.Note != mailbox.NoteMethod; tookForRead {
+	if p.wasTakenForRead() {
 		return nil, fault.New(fault.UnsupportedVersion, "%s runs an earlier build, which has no methods, and has not handled the call", p.to).
 			WithHint("upgrade the application, or call it without a method")
 	}
@@ -125,4 +125,9 @@ func (p *Pending) finish(err error) {
 		delete(p.lane.waiting, p.token)
 		close(p.done)
 	}
+}
+
+// wasTakenForRead reports whether the reply to a call with a method is from a build without methods, which has only read the state.
+func (p *Pending) wasTakenForRead() bool {
+	return p.needsReply() && p.message.Method != "" && p.reply.Status.Final() && p.reply.Note != mailbox.NoteMethod
 }

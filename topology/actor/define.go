@@ -91,7 +91,7 @@ func (d *Definition[S, M, R]) define(b *topology.Builder, s settings, newHandler
 // Feed sends each record of the streams to the actor whose id is its key. The streams may be partitioned in any way. A record without
 // a key is skipped and counted; one without a value is delivered, see Context.Null.
 //
-// For a result of Handle, every record goes to that method. Otherwise the header "ms-method" names the method.
+// For a result of Handle, every record goes to that method. Otherwise the header "ms-method" names the method, if the type has any.
 func (d *Definition[S, M, R]) Feed(streams ...topology.Stream[string, M]) *Definition[S, M, R] {
 	for _, s := range streams {
 		if d.isMethod {

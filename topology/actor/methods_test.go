@@ -142,7 +142,7 @@ func TestWrongMethods(t *testing.T) {
 		wantFailure(t, tt.StartCall(d, add, "a", "x", ""), fault.InvalidRecord, "has no methods")
 		sendNamed(d, input.Name, "a", "x", "add")
 		d.Advance(time.Second)
-		equal(t, "an input goes to the policy", strings.Contains(fmt.Sprint(d.Failed()), "has no methods"), true)
+		wantState(t, d, "a", "x") // it ignores the header
 
 		d = tt.New(t, withMethods(t, append(mode, actor.NoContainment())...))
 		wantFailure(t, tt.StartCall(d, relay, "a", "tell", ""), fault.AppNotRunning, list)

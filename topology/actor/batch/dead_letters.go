@@ -45,13 +45,23 @@ func (o *operator) DeadLettered(rec *record.Record) error {
 		return nil
 	}
 	key := mailbox.LetterRequestKey(&m)
-	if _, exists, err := o.system.Get(key); err != nil || exists {
+	q, _, err := o.letterRequest(key)
+	if err != nil {
 		return err
 	}
-	if err := o.system.Put(key, mailbox.Request{TimeMs: l.WrittenMs, Status: mailbox.Failed}.Append(nil)); err != nil {
+	q.WrittenMs = l.WrittenMs
+	if err := o.system.Put(key, q.Append(nil)); err != nil {
 		return err
 	}
 	return o.retainFrom(l.WrittenMs+keepLetters.Milliseconds(), key)
+}
+
+func (o *operator) letterRequest(key []byte) (q mailbox.LetterRequest, exists bool, _ error) {
+	row, exists, err := o.system.Get(key)
+	if err == nil && exists {
+		q, err = mailbox.DecodeLetterRequest(row)
+	}
+	return q, exists, err
 }
 
 // supersedeLetters notes that the actor has handled a message, if a dead letter has the same request id.
@@ -60,19 +70,21 @@ func (o *operator) supersedeLetters(m *mailbox.Message) error {
 		return nil
 	}
 	key := mailbox.LetterRequestKey(m)
-	if _, exists, err := o.system.Get(key); err != nil || !exists {
+	q, exists, err := o.letterRequest(key)
+	if err != nil || !exists {
 		return err
 	}
-	return o.system.Put(key, mailbox.Request{TimeMs: o.nowMs(), Status: mailbox.OK}.Append(nil))
+	q.HandledMs = o.nowMs()
+	return o.system.Put(key, q.Append(nil))
 }
 
-func (o *operator) isSuperseded(m *mailbox.Message) (bool, error) {
-	row, exists, err := o.system.Get(mailbox.LetterRequestKey(m))
-	if err != nil || !exists {
-		return false, err
+// hasNewerLetter reports whether a row that was to be retained from a time is that of a request id with a later dead letter.
+func (o *operator) hasNewerLetter(key []byte, fromMs int64) (bool, error) {
+	if !mailbox.IsLetterRequestKey(key) {
+		return false, nil
 	}
-	last, err := mailbox.DecodeRequest(row)
-	return last.Status != mailbox.Failed, err
+	q, _, err := o.letterRequest(key)
+	return q.WrittenMs+keepLetters.Milliseconds() > fromMs, err
 }
 
 // purgeLetters deletes a portion of the old rows.
@@ -123,7 +135,7 @@ func (o *operator) resend(command *Message, c mailbox.Command) (outcome, error) 
 	if m.Decode(&rec) != nil || m.ID != command.ID || m.Kind == mailbox.Read || m.Kind == mailbox.Expire {
 		return refuse("it is no message for a handler"), nil
 	}
-	if refusal, err := o.revive(&m); err != nil || refusal != "" {
+	if refusal, err := o.revive(&m, l); err != nil || refusal != "" {
 		return refuse("%s", refusal), err
 	}
 	m.TimeMs, l.Resent = l.TimeMs, true
@@ -134,7 +146,7 @@ func (o *operator) resend(command *Message, c mailbox.Command) (outcome, error) 
 }
 
 // revive undoes what the failure of a message has left behind. Its sender has had the response, and gets no second one.
-func (o *operator) revive(m *mailbox.Message) (refusal string, _ error) {
+func (o *operator) revive(m *mailbox.Message, l mailbox.Letter) (refusal string, _ error) {
 	switch m.Kind {
 	case mailbox.Timer:
 		return o.reviveTimer(m)
@@ -144,7 +156,7 @@ func (o *operator) revive(m *mailbox.Message) (refusal string, _ error) {
 		m.Kind, m.Token = mailbox.Send, nil
 	}
 	const handled = "the actor has handled a message with its request id"
-	if superseded, err := o.isSuperseded(m); err != nil || superseded {
+	if q, exists, err := o.letterRequest(mailbox.LetterRequestKey(m)); err != nil || exists && q.HandledMs >= l.WrittenMs {
 		return handled, err
 	}
 	switch first, seen, err := o.rememberedRequest(m); {

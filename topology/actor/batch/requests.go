@@ -83,9 +83,14 @@ func (o *operator) purgeRequests() (err error) {
 		s.from = mailbox.OrderedKey(mailbox.RequestAgePrefix, s.purgedMs)
 	}
 	s.from, err = scan(o.system, s.from, mailbox.OrderedKey(mailbox.RequestAgePrefix, s.expiredMs), func(key, _ []byte) error {
-		_, request, err := mailbox.SplitOrderedKey(key)
+		fromMs, request, err := mailbox.SplitOrderedKey(key)
 		if err != nil {
 			return err
+		}
+		if stays, err := o.hasNewerLetter(request, fromMs); err != nil {
+			return err
+		} else if stays {
+			return o.system.Delete(key)
 		}
 		switch waits, err := o.backlog.mayHaveRequest(request); {
 		case err != nil:

@@ -166,3 +166,34 @@ func DecodeLetter(row []byte) (Letter, error) {
 	l.Resent = r.upTo(1) == 1
 	return l, r.end("the row of a dead letter")
 }
+
+// LetterRequest is what a task remembers of a request id for as long as a dead letter has it.
+type LetterRequest struct {
+	WrittenMs int64 // of the newest such letter
+	HandledMs int64 // when the actor last handled a message with the id; 0: not since the first letter
+}
+
+// LetterRequestKey is the key of a message's LetterRequest. It expires like a RequestKey.
+func LetterRequestKey(m *Message) []byte { return append(RequestKey(m), 'L') }
+
+// IsLetterRequestKey tells a LetterRequestKey from a RequestKey.
+func IsLetterRequestKey(key []byte) bool {
+	r := reader{rest: key}
+	r.take(1)
+	for range 3 { // actor, user and request id
+		r.bytes()
+	}
+	return len(r.rest) > 0
+}
+
+// Append appends the row of a LetterRequestKey.
+func (q LetterRequest) Append(b []byte) []byte {
+	return appendNumber(appendTime(b, q.WrittenMs), q.HandledMs)
+}
+
+// DecodeLetterRequest is the inverse of LetterRequest.Append. Error: fault.CorruptRecord.
+func DecodeLetterRequest(row []byte) (LetterRequest, error) {
+	r := reader{rest: row}
+	q := LetterRequest{WrittenMs: r.time(), HandledMs: r.number()}
+	return q, r.end("the request id of a dead letter")
+}

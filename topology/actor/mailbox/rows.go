@@ -131,9 +131,6 @@ func RequestKey(m *Message) []byte {
 	return appendText(appendText(appendText(append(make([]byte, 0, 64), requestPrefix), m.ID), m.User), m.RequestID)
 }
 
-// LetterRequestKey is the key of the Request that outlasts the one of a RequestKey, because its message is a dead letter.
-func LetterRequestKey(m *Message) []byte { return append(RequestKey(m), 'L') }
-
 // ActorOfRequest returns the actor's id in a RequestKey.
 func ActorOfRequest(key []byte) string {
 	r := reader{rest: key}

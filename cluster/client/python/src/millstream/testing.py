@@ -188,7 +188,8 @@ class Driver:
             failures = self.skipped if actor.definition.on_error == pb.WORKER_ERROR_POLICY_SKIP else self.dead_letters
             failures.append(Failure(Address(actor.name, ""), record.value, error))
             return
-        method = options.method or (dict(record.headers).get(_METHOD_HEADER) or b"").decode()
+        named = dict(record.headers).get(_METHOD_HEADER) if actor.definition.methods else None
+        method = options.method or (named or b"").decode()
         headers = [header for header in record.headers if header[0] != _METHOD_HEADER]
         for id, value, added in deliveries:
             detail = pb.WorkDetail(headers=header_messages(headers + added), method=method)
