@@ -1,7 +1,7 @@
 package workerapps
 
 // Values with a schema. The mailbox has an input record as it was written. A worker that wants JSON for one says so in its result, and
-// from then on this node sends the JSON beside the bytes, until the next version. So nothing about it is stored, and a type whose handler
+// from then on this node sends the JSON beside the bytes, until the next version. So nothing about it is stored, and a handler that
 // takes bytes never depends on the registry. Emitted JSON is encoded between the worker's result and the task.
 
 import (
@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/millstream-io/millstream/cluster/internal/schemajson"
 	"github.com/millstream-io/millstream/cluster/workerapps/dispatch"
@@ -35,13 +36,23 @@ func isConvertible(m *batch.Message) bool {
 }
 
 func asksForJSON(s selection, a *batch.Actor, part dispatch.ActorResult) bool {
-	return part.Failure.GetNeedsJson() && !s.asJSON && isConvertible(a.Messages[part.Handled])
+	if !part.Failure.GetNeedsJson() {
+		return false
+	}
+	m := a.Messages[part.Handled]
+	return isConvertible(m) && !slices.Contains(s.asJSON, m.Method)
+}
+
+func (l *ledger) wantJSON(actorType, method string) {
+	if !slices.Contains(l.asJSON[actorType], method) {
+		l.asJSON[actorType] = append(slices.Clip(l.asJSON[actorType]), method)
+	}
 }
 
 // withJSON returns a selection with the JSON of its values. It leaves out an actor's messages from the first whose schema cannot be had
 // now, and sets the actor's result if none remains. It also leaves out what no longer fits into a batch.
 func (r *revision) withJSON(b *batch.Batch, s selection, results []batch.Result) selection {
-	out := selection{alone: s.alone, asJSON: true, json: map[*batch.Message]converted{}}
+	out := selection{alone: s.alone, asJSON: s.asJSON, json: map[*batch.Message]converted{}}
 	bytes := 0
 	for _, p := range s.picks {
 		taken, err := 0, error(nil)
@@ -49,7 +60,7 @@ func (r *revision) withJSON(b *batch.Batch, s selection, results []batch.Result)
 			if bytes >= bytesPerBatch {
 				break
 			}
-			if isConvertible(m) {
+			if isConvertible(m) && slices.Contains(s.asJSON, m.Method) {
 				if out.json[m], err = r.toJSON(m.Payload); err != nil {
 					break
 				}

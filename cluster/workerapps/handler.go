@@ -24,7 +24,7 @@ type handler struct {
 func (h *handler) handle(ctx context.Context, b *batch.Batch) ([]batch.Result, error) {
 	a, results := h.program.app, make([]batch.Result, len(b.Actors))
 	r := a.s.revision(a.name)
-	if r == nil || r.program != h.program || r.held != nil || r.Paused {
+	if !h.mayRun(r) {
 		for i := range results {
 			results[i].Wait = recheckDelay
 		}
@@ -32,7 +32,7 @@ func (h *handler) handle(ctx context.Context, b *batch.Batch) ([]batch.Result, e
 	}
 	var s selection
 	a.withLedger(func(l *ledger) { s = l.choose(b) })
-	if s.asJSON {
+	if s.asJSON != nil {
 		if s = r.withJSON(b, s, results); s.messages == 0 {
 			return results, nil
 		}
@@ -50,7 +50,7 @@ func (h *handler) handle(ctx context.Context, b *batch.Batch) ([]batch.Result, e
 		out := newOutputs(r, h.of.OutputOptions)
 		for i, p := range s.picks {
 			if asksForJSON(s, &b.Actors[p.actor], parts[i]) {
-				a.withLedger(func(l *ledger) { l.asJSON[b.Type] = true })
+				a.withLedger(func(l *ledger) { l.wantJSON(b.Type, b.Actors[p.actor].Messages[parts[i].Handled].Method) })
 				parts[i].Failure = nil
 			}
 			results[p.actor] = r.actorResult(ctx, b, &b.Actors[p.actor], parts[i], out)
@@ -58,6 +58,17 @@ func (h *handler) handle(ctx context.Context, b *batch.Batch) ([]batch.Result, e
 		results[len(results)-1].Release = response.Lease.Release // the task applies them in order
 	}
 	return results, nil
+}
+
+// serves reports whether handle would give a batch to a worker now.
+func (h *handler) serves() bool {
+	s := h.program.app.s
+	r := s.revision(h.program.app.name)
+	return h.mayRun(r) && s.dispatcher.Served(r.Generation)
+}
+
+func (h *handler) mayRun(r *revision) bool {
+	return r != nil && r.program == h.program && r.held == nil && !r.Paused
 }
 
 func (a *application) withLedger(use func(*ledger)) {

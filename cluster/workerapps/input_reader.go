@@ -17,10 +17,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/millstream-io/millstream/cluster/internal/schemajson"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/connect/change"
@@ -74,6 +76,7 @@ type inputReader struct {
 	store         topology.Store[string, []byte]
 	deletes       *topology.KeyValue[string, []byte] // only with Rows
 	warnedOfMoves bool
+	warnedOfNotes bool
 }
 
 // Init implements topology.Processor.
@@ -106,10 +109,15 @@ func (in *inputReader) Process(ctx *inputContext, r inputRecord) error {
 
 // unreadable marks the error of a record. That of the registry stays as it is, so that the task waits or stops.
 func unreadable(err error) error {
-	if schemajson.IsOfRegistry(err) {
+	if isOfRegistry(err) {
 		return err
 	}
 	return unreadableError{err}
+}
+
+// isOfRegistry blames a denial on the record: the owner reads the input, so the record has the schema of another topic.
+func isOfRegistry(err error) bool {
+	return schemajson.IsOfRegistry(err) && schema.CodeOf(err) != schema.Denied
 }
 
 // readRecord leaves the value as it is.
@@ -141,8 +149,9 @@ func (in *inputReader) readChange(schemas *schemajson.Converter, r inputRecord) 
 			return nil, unreadable(err)
 		}
 	}
+	in.warnOfNotes(r)
 	messages, err := in.route(schemas, r, c)
-	if schemajson.IsOfRegistry(err) { // the record comes again, and must then find the store unchanged
+	if isOfRegistry(err) { // the record comes again, and must then find the store unchanged
 		return nil, err
 	}
 	if repeats, err := in.repeatsDelete(r, c); err != nil || repeats {
@@ -182,7 +191,7 @@ func (in *inputReader) route(schemas *schemajson.Converter, r inputRecord, c row
 	id, err := in.idOf(schemas, r, c.after)
 	before := fieldsOf(c.before)[in.ValueField]
 	mayMove := in.ValueField != "" && (c.op == opUpdate || c.op == opUpsert)
-	if mayMove && before == nil {
+	if mayMove && before == nil && err == nil {
 		in.warnOfMoves(schemas, r)
 	}
 	if !mayMove || before == nil {
@@ -200,6 +209,22 @@ func (in *inputReader) route(schemas *schemajson.Converter, r inputRecord, c row
 		messages = append(messages, rowChange{op: opCreate, after: c.after}.message(r, id))
 	}
 	return messages, nil
+}
+
+// warnOfNotes is for a row with a value that its field cannot hold. JSON's null is None for a handler, with or without a note.
+func (in *inputReader) warnOfNotes(r inputRecord) {
+	if in.warnedOfNotes {
+		return
+	}
+	notes, _ := change.ExactOf(r.Headers) // the handler gets an invalid header as it is
+	for _, column := range slices.Sorted(maps.Keys(notes.After)) {
+		if text := notes.After[column].Text; text != change.JSONNull && text != change.JSONString {
+			in.warnedOfNotes = true
+			in.app.s.ports.Logger.Warn("a row has a value that its field cannot hold, such as NaN, a zero date or an array's dimensions; "+
+				"the header ms-exact of the message has it", "app", in.app.name, "topic", r.Topic, "column", column)
+			return
+		}
+	}
 }
 
 // warnOfMoves is for a row whose earlier id is unknown. If the key has the field, the connector has split such an update by itself.

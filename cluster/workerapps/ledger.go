@@ -33,8 +33,8 @@ type round struct {
 // anything in it only costs further attempts.
 type ledger struct {
 	round   round
-	limits  map[string]int  // messages in the next batch, by actor type
-	asJSON  map[string]bool // the actor types for which a worker has asked for JSON
+	limits  map[string]int      // messages in the next batch, by actor type
+	asJSON  map[string][]string // by actor type, the methods for which a worker has asked for JSON; each list is immutable
 	losses  map[mailbox.Position]int
 	blocked map[*blockedActors]bool // of the tasks that have any
 	recent  []app.WorkerFailure     // oldest first
@@ -52,7 +52,7 @@ type selection struct {
 	picks    []pick
 	messages int
 	alone    bool
-	asJSON   bool // values with a schema id also go as JSON
+	asJSON   []string // the methods whose values with a schema id also go as JSON
 	json     map[*batch.Message]converted
 }
 
@@ -64,7 +64,7 @@ func newLedger() ledger { return ledger{blocked: map[*blockedActors]bool{}} }
 // begin forgets the verdicts of an earlier round.
 func (l *ledger) begin(r round) {
 	if l.limits == nil || l.round != r {
-		l.round, l.limits, l.asJSON, l.losses = r, map[string]int{}, map[string]bool{}, map[mailbox.Position]int{}
+		l.round, l.limits, l.asJSON, l.losses = r, map[string]int{}, map[string][]string{}, map[mailbox.Position]int{}
 	}
 }
 

@@ -89,13 +89,31 @@ func TestRegistryOutageOnlyDelays(t *testing.T) {
 		return batch.Actor{Messages: []*batch.Message{{Message: mailbox.Message{Kind: mailbox.Input, Payload: []byte(value)}}}}
 	}
 	b, results := &batch.Batch{Actors: []batch.Actor{actor("1"), actor(withSchema)}}, make([]batch.Result, 2)
-	s := r.withJSON(b, selection{picks: []pick{{0, 1}, {1, 1}}, messages: 2}, results)
+	s := r.withJSON(b, selection{picks: []pick{{0, 1}, {1, 1}}, messages: 2, asJSON: []string{""}}, results)
 	if s.messages != 1 || results[1].Wait == 0 || results[1].Err != nil {
 		t.Errorf("%d messages go to a worker, and the other has %+v", s.messages, results[1])
+	}
+	if s = r.withJSON(b, selection{picks: []pick{{0, 1}, {1, 1}}, messages: 2, asJSON: []string{"other"}}, results); s.messages != 2 {
+		t.Error("a method that takes bytes waits for the registry")
 	}
 	_, idErr := (&inputReader{}).readRecord(r.schemas, inputRecord{Key: withSchema})
 	_, outputErr := r.schemas.Latest(t.Context(), "out-value", false)
 	if !errors.Is(idErr, serde.ErrUnavailable) || !errors.Is(outputErr, serde.ErrUnavailable) {
 		t.Errorf("the id has %v, and the output has %v", idErr, outputErr)
+	}
+}
+
+type registryThatDenies struct{ registered.Registry }
+
+func (registryThatDenies) Schema(context.Context, schema.ID) (schema.Schema, error) {
+	return schema.Schema{}, schema.Refuse(schema.Denied, "ann may not describe the topic")
+}
+
+// Goal: a producer cannot stop an input with the schema of another topic. Method: a key whose schema the registry denies.
+func TestDeniedSchemaCostsOneRecord(t *testing.T) {
+	schemas := schemajson.New(registryThatDenies{}, schemajson.Codecs{})
+	_, err := (&inputReader{}).readRecord(schemas, inputRecord{Key: "\x00\x00\x00\x00\x01\x02"})
+	if _, ofRecord := errors.AsType[unreadableError](err); !ofRecord || errors.Is(err, serde.ErrUnusable) {
+		t.Errorf("%T: %v", err, err)
 	}
 }

@@ -44,7 +44,7 @@ func compile(a *application, types []actorType) (*program, error) {
 			InFlight: batchesPerTask(t), BatchMessages: t.MaxBatch, BatchBytes: min(bytesPerTask/batchesPerTask(t), bytesPerBatch),
 			Attempts: t.Attempts, Timeout: batch.NoTimeout,
 			// Only an actor stops, because a stopped application could be neither queried nor described.
-			Block: true, Round: a.round, Watch: h.watchBlocked, FailCalls: t.FailCalls, CallFailed: h.callFailed,
+			Block: true, Round: a.round, Serves: h.serves, Watch: h.watchBlocked, FailCalls: t.FailCalls, CallFailed: h.callFailed,
 		})
 		for _, topic := range t.Inputs {
 			if _, read := inputs[topic]; !read {

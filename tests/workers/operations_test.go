@@ -8,6 +8,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
+	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/workers/rawworker"
 )
 
@@ -47,4 +48,24 @@ func TestActorCommands(t *testing.T) {
 	w.has(w.run("actor delete a counter y --yes"), "are deleted")
 	w.counts("a", "x=12")
 	w.state("a", app.Running)
+}
+
+// Goal: a blocked actor keeps its error after a restart of the node, until a worker can retry it. Method: kill both, and start the node
+// alone; then a worker that no longer fails.
+func TestBlockedWithoutWorker(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	w := at(t, harness.StartServer(t, dir))
+	worker := w.start("a", "v1", rawworker.CountOrRaise)
+	w.produce("a.in", "x=raise it")
+	w.eventually(func() string { return w.run("actor types") }, "running (1 blocked)")
+	worker.Kill()
+	w.node.Kill()
+	w = at(t, harness.StartServer(t, dir))
+	w.state("a", app.Waiting)
+	w.produce("a.in", "x=later")
+	w.eventually(func() string { return w.run("actor describe a counter x") }, "ValueError: it", "waiting        2")
+	w.has(w.run("actor blocked a counter"), "ValueError: it")
+	w.start("a", "v1", rawworker.Count)
+	w.counts("a", "x=2")
 }

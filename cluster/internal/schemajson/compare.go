@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
 // parse returns a tree whose numbers are json.Number.
@@ -26,24 +27,25 @@ func parse(text []byte) (tree any, err error) {
 }
 
 // compare reports the first part of a given value that a reader of its record would not get. SQL's writers ignore unknown fields, round
-// and convert, which suits a query. The reader may get more, such as the defaults of missing fields.
-func compare(path string, given, read any) error {
+// and convert, which suits a query. The reader may get more, such as the defaults of missing fields. t is the type that the value was
+// written as, or zero.
+func compare(path string, t row.Type, given, read any) error {
 	switch given := given.(type) {
 	case map[string]any:
 		if read, ok := read.(map[string]any); ok {
-			return compareObjects(path, given, read)
+			return compareObjects(path, t, given, read)
 		}
 	case []any:
 		if read, ok := read.([]any); ok && len(read) == len(given) {
 			for i := range given {
-				if err := compare(fmt.Sprintf("%s[%d]", path, i), given[i], read[i]); err != nil {
+				if err := compare(fmt.Sprintf("%s[%d]", path, i), partType(t, ""), given[i], read[i]); err != nil {
 					return err
 				}
 			}
 			return nil
 		}
 	default:
-		if sameScalar(given, read) {
+		if sameScalar(given, read) || t.Kind == row.Double && sameFloat32(given, read) {
 			return nil
 		}
 	}
@@ -51,7 +53,22 @@ func compare(path string, given, read any) error {
 	return fmt.Errorf("%.200s would be read back as %.100s; round or convert it", path, text)
 }
 
-func compareObjects(path string, given, read map[string]any) error {
+// partType returns the type of a field or of the elements, or zero.
+func partType(t row.Type, field string) row.Type {
+	if t.Element != nil {
+		return *t.Element
+	}
+	at := slices.IndexFunc(t.Fields, func(c row.Column) bool { return c.Name == field })
+	if at < 0 {
+		at = slices.IndexFunc(t.Fields, func(c row.Column) bool { return strings.EqualFold(c.Name, field) })
+	}
+	if at < 0 {
+		return row.Type{}
+	}
+	return t.Fields[at].Type
+}
+
+func compareObjects(path string, t row.Type, given, read map[string]any) error {
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		part, found := read[name]
 		if !found { // as in SQL, a name in another case also matches
@@ -64,7 +81,7 @@ func compareObjects(path string, given, read map[string]any) error {
 		if !found && given[name] != nil {
 			return fmt.Errorf("the schema has no field %.200s", path+"."+name)
 		}
-		if err := compare(path+"."+name, given[name], part); err != nil {
+		if err := compare(path+"."+name, partType(t, name), given[name], part); err != nil {
 			return err
 		}
 	}
@@ -77,7 +94,7 @@ func sameScalar(given, read any) bool {
 	switch read := read.(type) {
 	case json.Number:
 		if number, ok := given.(json.Number); ok {
-			return sameNumber(string(number), string(read)) || sameFloat32(number, read)
+			return sameNumber(string(number), string(read))
 		}
 		return isText && sameNumber(text, string(read))
 	case string:
@@ -99,9 +116,11 @@ func sameNumber(a, b string) bool {
 }
 
 // sameFloat32 accepts the nearest float32 for a number with more digits than that type has. Few languages could give one otherwise.
-func sameFloat32(given, read json.Number) bool {
-	f, err := strconv.ParseFloat(string(given), 32)
-	return err == nil && strings.ContainsAny(string(given), ".eE") && sameNumber(strconv.FormatFloat(f, 'e', -1, 32), string(read))
+func sameFloat32(given, read any) bool {
+	number, _ := given.(json.Number)
+	rounded, _ := read.(json.Number)
+	f, err := strconv.ParseFloat(string(number), 32)
+	return err == nil && strings.ContainsAny(string(number), ".eE") && sameNumber(strconv.FormatFloat(f, 'e', -1, 32), string(rounded))
 }
 
 // timeLayouts also parse fractions of a second. A time without a zone is in UTC.

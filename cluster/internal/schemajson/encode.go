@@ -16,6 +16,7 @@ import (
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/state/serde/registered"
 	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
 const registryTimeout = 15 * time.Second
@@ -36,7 +37,7 @@ func (e *MisfitError) Error() string {
 
 // jsonFormat is a format of package schemaformat.
 type jsonFormat interface {
-	JSONWriter(s schema.Schema, find finder, isKey bool) (write func(dst, text []byte) ([]byte, error), fields []string, err error)
+	JSONWriter(s schema.Schema, find finder, isKey bool) (write func(dst, text []byte) ([]byte, error), t row.Type, err error)
 }
 
 var formatNames = map[schema.Type]string{schema.Avro: "AVRO", schema.Protobuf: "PROTOBUF", schema.JSON: "JSON_SR"}
@@ -46,7 +47,7 @@ type Encoder struct {
 	subject string
 	id      schema.ID
 	write   func(dst, text []byte) ([]byte, error)
-	fields  []string // nil: the schema is no record
+	root    row.Type // it has Fields if the schema is a record
 	decode  decoder
 }
 
@@ -105,7 +106,7 @@ func (c *Converter) newEncoder(key encoderKey, v schema.Version, find finder) (e
 		return nil, fmt.Errorf("this node does not write %s; set Config.SQL.Formats to schemaformat.All", v.Type)
 	}
 	e = &Encoder{subject: key.subject, id: v.ID}
-	if e.write, e.fields, err = f.JSONWriter(v.Schema, find, key.isKey); err != nil {
+	if e.write, e.root, err = f.JSONWriter(v.Schema, find, key.isKey); err != nil {
 		return nil, err
 	}
 	e.decode, err = c.newDecoder(v.Schema, find)
@@ -127,10 +128,10 @@ func (e *Encoder) EncodeKey(key []byte) ([]byte, error) {
 	switch quoted := data.AppendQuoted(nil, string(key)); {
 	case !utf8.Valid(key):
 		return nil, &MisfitError{e.subject, errors.New("it is not text")}
-	case isObject && e.fields != nil:
+	case isObject && len(e.root.Fields) > 0:
 		return e.Encode(key)
-	case len(e.fields) == 1:
-		return e.Encode(fmt.Appendf(nil, "{%s:%s}", data.AppendQuoted(nil, e.fields[0]), quoted))
+	case len(e.root.Fields) == 1:
+		return e.Encode(fmt.Appendf(nil, "{%s:%s}", data.AppendQuoted(nil, e.root.Fields[0].Name), quoted))
 	default:
 		return e.Encode(quoted)
 	}
@@ -154,5 +155,5 @@ func (e *Encoder) encode(text []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return b, compare("$", given, read)
+	return b, compare("$", e.root, given, read)
 }

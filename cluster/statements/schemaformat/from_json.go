@@ -8,27 +8,24 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// JSONWriter returns a function that appends the payload of a JSON value for a registered schema, and the names of the schema's fields if
-// it is a record. It serves the emits of workers. The value is read as the format JSON reads a row, so the function ignores unknown
+// JSONWriter returns a function that appends the payload of a JSON value for a registered schema, and the schema's type if it has
+// one. It serves the emits of workers. The value is read as the format JSON reads a row, so the function ignores unknown
 // fields, and rounds. It is safe for concurrent use.
 func (f withRegistry) JSONWriter(
 	s schema.Schema, find finder, isKey bool,
-) (_ func(dst, text []byte) ([]byte, error), fields []string, err error) {
+) (_ func(dst, text []byte) ([]byte, error), t row.Type, err error) {
 	l, err := f.parse(s, find)
 	if err != nil {
-		return nil, nil, err
+		return nil, t, err
 	}
-	t, err := l.root().natural()
-	for _, c := range t.Fields {
-		fields = append(fields, c.Name)
-	}
+	t, err = l.root().natural()
 	var viaRow func(dst, text []byte) ([]byte, error)
 	if err == nil {
 		viaRow, err = rowWriter(l, withMicros(t), isKey)
 	}
 	foreign, isJSON := l.(*jsonLayout)
 	if !isJSON || l.derived() {
-		return viaRow, fields, err
+		return viaRow, t, err
 	}
 	// Another producer's JSON Schema may allow what no row holds, such as further properties.
 	return func(dst, text []byte) ([]byte, error) {
@@ -40,7 +37,7 @@ func (f withRegistry) JSONWriter(
 			return dst, invalid
 		}
 		return viaRow(dst, text)
-	}, fields, nil
+	}, t, nil
 }
 
 func rowWriter(l layout, t row.Type, isKey bool) (func(dst, text []byte) ([]byte, error), error) {

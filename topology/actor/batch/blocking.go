@@ -171,12 +171,23 @@ func (b *backlog) beginSweep(kind sweepKind, upTo int64) {
 	if b.tally.Blocked > 0 && upTo > 0 {
 		b.sweeps = append(b.sweeps, sweep{kind, upTo, mailbox.OrderedKey(mailbox.BlockedPrefix, int64(b.firstBlocked))})
 	}
-	b.sweepDue = len(b.sweeps) > 0
+	b.sweepDue = b.nextSweep() >= 0
 }
 
-// sweep does a portion of the first sweep.
+// nextSweep returns the index of the first sweep that can go on, or -1.
+func (b *backlog) nextSweep() int {
+	return slices.IndexFunc(b.sweeps, func(s sweep) bool {
+		return s.kind != sweepRetry || b.o.Serves == nil || b.blocksInMemory() || b.o.Serves()
+	})
+}
+
+// sweep does a portion of that sweep.
 func (b *backlog) sweep() error {
-	s := &b.sweeps[0]
+	at := b.nextSweep()
+	if at < 0 {
+		return nil
+	}
+	s := &b.sweeps[at]
 	var found []string
 	next, err := mailbox.VisitBlocked(b.o.system, s.from, sweepRows, func(f *mailbox.Failure) {
 		if f.Number <= s.upTo && (s.kind != sweepSkipped || b.isSkipped(f.Offset)) {
@@ -190,7 +201,7 @@ func (b *backlog) sweep() error {
 		}
 	}
 	if s.from = next; next == nil {
-		b.sweeps = b.sweeps[1:]
+		b.sweeps = slices.Delete(b.sweeps, at, at+1)
 	}
 	return err
 }

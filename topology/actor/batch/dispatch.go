@@ -21,7 +21,7 @@ var unavailableBackoff = backoff.Policy{Min: 10 * time.Millisecond, Max: time.Se
 func (b *backlog) Start(now time.Time, calls []plan.Call) []plan.Call {
 	b.checkRound()
 	b.followUpgrade()
-	b.sweepDue = len(b.sweeps) > 0
+	b.sweepDue = b.nextSweep() >= 0
 	if b.broken == nil {
 		b.broken = b.loadPages()
 	}

@@ -131,6 +131,7 @@ def test_emits_fit_the_schemas_of_other_producers(node: Node) -> None:
     with node.serving(app) as client:
         for topic, value, reason in [
             ("avro", good | {"total": "1.505"}, r"\$.total would be read back as 1.5"),
+            ("avro", good | {"total": 123456.784}, r"\$.total would be read back as 123456.78"),
             ("avro", good | {"totl": 1}, r"the schema has no field \$.totl"),
             ("avro", good | {"kind": "C"}, "kind"),
             ("avro", good | {"at": None}, "NULL"),
@@ -241,3 +242,18 @@ def test_many_records_with_misfits_and_a_kill(node: Node) -> None:
         until(lambda: sum(client.state(total, str(id)) or 0 for id in range(7)) == sum(good))
         assert sorted(decoded(node, "copies", len(good))) == sorted(f'{n % 7} {{"n":{n}}}' for n in good)
         assert len(decoded(node, "many-dead-letter", 10)) == 10
+
+
+def test_pydantic_bytes_for_a_schema_are_refused() -> None:
+    class Model(pydantic.BaseModel):
+        raw: bytes
+
+    app = App("bytes")
+
+    @app.actor(topics=["t"], outputs=[Output("avro")])
+    def writer(ctx: Context[None], topic: str) -> None:
+        ctx.emit(topic, {"nested": Model(raw=b"abcd")})
+
+    Driver(app).publish("t", "1", "plain")
+    with pytest.raises(UsageError, match="Base64Bytes"):
+        Driver(app).publish("t", "1", "avro")

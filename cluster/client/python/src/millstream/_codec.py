@@ -66,7 +66,8 @@ def decoder(annotation: Any, what: str, raises: type[EncodingError] = EncodingEr
 def converted_decoder(annotation: Any, what: str) -> Decode:
     """Is `decoder` for the JSON that a node has made of a value with a schema, or of a captured table's row."""
     decode = decoder(annotation, what, InvalidMessageError, exact=True)
-    _reject_unread_base64(annotation)
+    if field := _plain_bytes_field(annotation, "val_json_bytes"):
+        raise UsageError(f"{field} would get the letters of base64; declare it as pydantic.Base64Bytes")
 
     def available(data: bytes | None) -> Any:
         value = decode(data)
@@ -81,12 +82,24 @@ def converted_decoder(annotation: Any, what: str) -> Decode:
     return available
 
 
-def _reject_unread_base64(annotation: Any) -> None:
+@functools.lru_cache(256)
+def _plain_bytes_field(annotation: Any, setting: str) -> str | None:
+    """Names a field of a pydantic model whose bytes are text in JSON, and not base64. `setting` is the model's way to change that."""
     for kind in filter(is_pydantic, types_in(annotation, set())):
         for name, field in getattr(kind, "model_fields", {}).items():
             is_plain_bytes = field.annotation in (bytes, bytes | None) and not field.metadata
-            if is_plain_bytes and getattr(kind, "model_config", {}).get("val_json_bytes") != "base64":
-                raise UsageError(f"{kind.__name__}.{name} would get the letters of base64; declare it as pydantic.Base64Bytes")
+            if is_plain_bytes and getattr(kind, "model_config", {}).get(setting) != "base64":
+                return f"{kind.__name__}.{name}"
+    return None
+
+
+def reject_plain_bytes(value: object) -> None:
+    """Raises UsageError if a value for a schema has a pydantic model whose bytes a node would take for base64."""
+    if isinstance(value, (dict, list, tuple)):
+        for part in value.values() if isinstance(value, dict) else value:
+            reject_plain_bytes(part)
+    elif is_pydantic(value) and (field := _plain_bytes_field(typing.cast(Any, type(value)), "ser_json_bytes")):
+        raise UsageError(f"{field} would be written as text, and read as base64; declare it as pydantic.Base64Bytes")
 
 
 def state_reader(annotation: Any) -> Reader:

@@ -5,12 +5,12 @@ from datetime import datetime, timedelta
 from types import EllipsisType
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar, cast
 
-from ._codec import converted_decoder, encode
+from ._codec import converted_decoder, encode, reject_plain_bytes
 from ._proto import workers_pb2 as pb
 from ._proto.record_pb2 import Header
 from ._times import duration_ms, from_ms, time_ms
 from .actor import Actor
-from .errors import LimitError, UsageError
+from .errors import InvalidMessageError, LimitError, UsageError
 from .topics import OLD_ROW_HEADER, OPERATION_HEADER, Operation
 
 if TYPE_CHECKING:
@@ -134,7 +134,10 @@ class Context(Generic[S]):
     def old_row(self, as_type: Any = Any) -> Any:
         """Returns the row before an update or a delete, as far as the database has logged it, or None."""
         row = dict(self.headers).get(OLD_ROW_HEADER)
-        return converted_decoder(as_type, "the old row")(row) if row else None
+        try:
+            return converted_decoder(as_type, "the old row")(row) if row else None
+        except InvalidMessageError as error:
+            raise InvalidMessageError(f"{error}; PostgreSQL logs more than a deleted row's key only with REPLICA IDENTITY FULL") from None
 
     def emit(self, topic: str, value: object, *, key: Key | EllipsisType | None = ..., headers: Headers = ()) -> None:
         """Writes a record to a topic. The key defaults to the actor's id. A value of None is a tombstone.
@@ -143,8 +146,11 @@ class Context(Generic[S]):
         """
         if not isinstance(topic, str) or not topic:
             raise UsageError('emit takes the name of a topic first, as in ctx.emit("alerts", value)')
+        outputs = self._batch.actor.definition.output_options
+        if has_schema := bool(outputs) and any(output.topic == topic for output in outputs):
+            reject_plain_bytes(value)
         if isinstance(key, dict):
-            if not any(output.topic == topic for output in self._batch.actor.definition.output_options):
+            if not has_schema:
                 raise UsageError(f"a dict as a key needs a schema; declare outputs=[Output({topic!r})], or convert it with str()")
             key = encode(key)
         raw_key = self._activation.id if key is ... else None if key is None else key_bytes(key)
