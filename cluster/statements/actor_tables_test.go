@@ -273,6 +273,29 @@ func TestActorTableAfterReset(t *testing.T) {
 	})
 }
 
+// Goal: accepting a reset does not accept another serde. Method: a persistent query, whose int64 come back as float64.
+func TestActorQueryWithOtherSerde(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		stop := w.runApp("app", func(b *topology.Builder) { keep(b, keeper[int64]("n")) })
+		set(w, "app", keeper[int64]("n"), "old", 1)
+		w.do("CREATE TABLE listed (id VARCHAR PRIMARY KEY, n BIGINT) WITH (KAFKA_TOPIC = 'app-n-changelog');" +
+			"CREATE TABLE copied AS SELECT id, n FROM listed; FLUSH")
+		w.strictly("SELECT * FROM copied", `["old",1]`)
+		stop()
+		_, err := w.m.ResetApp(w.ctx, "app", true)
+		w.ok(err)
+		w.runApp("app", func(b *topology.Builder) { keep(b, keeper[float64]("n")) })
+		set(w, "app", keeper[float64]("n"), "new", 0.5)
+		w.becomes(func() any {
+			w.do("RESUME copied")
+			<-time.After(time.Second) // the clock is fake
+			got := &answer{begun: make(chan struct{})}
+			_, err := w.m.SQL().Query(w.ctx, statements.Request{Text: "SELECT * FROM copied"}, got)
+			return err == nil && strings.Contains(fmt.Sprint(got.header.Notes), "ACTOR_FLOAT64, not ACTOR_INT64")
+		}, "true")
+	})
+}
+
 // Goal: SQL neither writes nor deletes a changelog. Method: every statement that could.
 func TestActorTableIsReadOnly(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {

@@ -96,6 +96,7 @@ func (e *Engine) Start(ctx context.Context) error {
 	e.runs.Go(e.followChanges)
 	e.runs.Go(e.expireAcceptances)
 	e.runs.Go(e.watchKeys)
+	e.runs.Go(e.watchSerdes)
 	e.runs.Go(e.recordEarlierLeft)
 	e.runs.Go(func() { e.watch(e.stopEnded) })
 	e.runs.Go(func() { e.watch((&takeovers{engine: e}).advance) })

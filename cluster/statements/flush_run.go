@@ -60,6 +60,7 @@ func (f *flushRun) run(ctx context.Context) error {
 			return err
 		}
 		for _, q := range f.queries {
+			e.renewSerdes(ctx, q)
 			if _, err := e.checkKeys(ctx, q); err != nil {
 				return err
 			}

@@ -177,6 +177,8 @@ func (e *Engine) queryProblem(q *query, h *hosted, r app.Report) problem {
 		p.what = "is starting, or moving between nodes"
 	case e.recreatedTable(q) != "" && failureOf(q, h) == "": // its tasks are degraded too, which names no remedy
 		p.what, p.detail = keepsDeletedRows, e.recreatedTable(q)
+	case e.misreadStates(q) != "":
+		p.what, p.detail = "misreads the states of actors", e.misreadStates(q)
 	case q.Trimmed != nil:
 		p.what, p.detail = lacksRecords, e.trimRemedy(q)
 	case r.Degraded.Any():
