@@ -64,11 +64,12 @@ func (r *resolver) declareImplicitly(s sql.Source, from string) error {
 	}
 	declared := r.confirmed(r.compared(&source{Source: s, Statement: declaration(s), Inferred: true, owner: r.owner}))
 	declared.Origin, r.draft.sources[key] = r.originOf(declared), declared
-	if from == fromConnector {
+	switch from {
+	case fromConnector:
 		r.remark("topic %s was declared from %s, and follows its table: %s;", topic, from, declaration(s))
-	} else if from == fromApplication {
+	case fromApplication:
 		r.remark("topic %s was declared from %s: %s;", topic, from, declaration(s))
-	} else {
+	default:
 		r.remark("topic %s was declared from %s, and stays so: %s;", topic, from, declaration(s))
 	}
 	return nil
