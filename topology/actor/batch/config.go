@@ -43,7 +43,7 @@ type Config struct {
 	CheckState func(state []byte) error                                   // for an operator's edit; default: by StateFormat
 	CallFailed func(at mailbox.Position, m *mailbox.Message, cause error) // for FailCalls
 	Round      func() any                                                 // whenever its result changes, blocked actors are retried
-	Serves     func() bool                                                // with Round: while it is false, that retry waits, so they keep their errors
+	Serves     func() bool                                                // with Round: while false, that retry waits and errors stay
 	Watch      func() func(Blocked)                                       // once for each task; the result hears of every change
 
 	InFlight      int            // batches for each task; default 1
