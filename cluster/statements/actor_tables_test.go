@@ -185,7 +185,7 @@ func TestActorTableAwaitsCommits(t *testing.T) {
 type ownSerde struct{ serde.Serde[account] }
 
 // Goal: each built-in serde is read as its value, and another one only if a declaration names its format. Method: a type for each, in
-// an application with a dash; JSON with the notes of Python is written as a string.
+// an application with a dash; the test writes states with the notes of Python to a changelog.
 func TestActorSerdes(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		own := keeper[account]("own").WithSerdes(ownSerde{serde.JSON[account]()}, nil, nil)
@@ -209,13 +209,16 @@ func TestActorSerdes(t *testing.T) {
 		set(w, "my-app", keeper[string]("word"), "b", "")
 		set(w, "my-app", keeper[[]byte]("raw"), "a", []byte{0, 255})
 		set(w, "my-app", own, "a", account{5})
-		notes := map[string]any{".pin": map[string]any{"secret": "1234"}}
-		set(w, "my-app", documents, "a", map[string]any{"pin": "**********", "$millstream": notes})
-		set(w, "my-app", documents, "b", map[string]any{"$value": []int{3}, "$millstream": notes})
+		for id, fields := range map[string]string{"a": `"pin":"**********"`, "b": `"$value":[3]`} {
+			state := mailbox.AppendState(nil, 1, []byte(`{`+fields+`,"$millstream":{".pin":{"secret":"1234"}}}`))
+			_, err := w.m.Client().Produce(w.ctx, client.Record{Topic: "my-app-py-doc-changelog", Key: []byte(id), Value: state})
+			w.ok(err)
+		}
 		set(w, "my-app", documents, "c", map[string]any{"$value": 1, "text": "$millstream"})
+		set(w, "my-app", documents, "d", map[string]any{"$millstream": map[string]any{".pin": 1}})
 		for name, want := range map[string]string{
 			"long": "[-9223372036854775808]", "ratio": `[0.1 "-Infinity"]`, "flag": "[true]", "word": `["42" ""]`, "raw": `["AP8="]`,
-			`"py-doc"`: `[{"pin": "**********"} [3] {"text": "$millstream", "$value": 1}]`,
+			`"py-doc"`: `[{"pin": "**********"} [3] {"text": "$millstream", "$value": 1} {"$millstream": {".pin": 1}}]`,
 		} {
 			w.strictly(`SELECT state FROM "my-app".`+name+" ORDER BY id", want)
 		}

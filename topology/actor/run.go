@@ -44,12 +44,22 @@ func (c *Context[S, M, R]) run(ctx context.Context, now time.Time, a *batch.Acto
 	}
 	var state []byte
 	if c.exists || !reflect.ValueOf(&c.State).Elem().IsZero() {
-		state = encode(&c.effects, d.typ.State, d.infos.state, c.State)
+		state = withoutNotesKey(d.typ.State, encode(&c.effects, d.typ.State, d.infos.state, c.State))
 	}
 	if c.err != nil {
 		return batch.Result{Err: topology.Permanent(c.err)}
 	}
 	return batch.Result{Steps: c.step[:], State: state, Changed: (state == nil) != (a.State == nil) || !bytes.Equal(state, a.State)}
+}
+
+// withoutNotesKey spells the key "$millstream" of a JSON state in another way, which means the same. As it is, it would be taken for the
+// notes of a Python state, which SQL leaves out. A map may have any key of its messages.
+func withoutNotesKey[S any](s serde.Serde[S], state []byte) []byte {
+	const key, escaped = `"$millstream"`, `"\u0024millstream"`
+	if !bytes.Contains(state, []byte(key)) || serde.Format(s) != "json" {
+		return state
+	}
+	return bytes.ReplaceAll(state, []byte(key), []byte(escaped))
 }
 
 // recoverInto makes a panic the error of a message. It must be deferred.
