@@ -36,7 +36,7 @@ import (
 var storingFeatures = map[string]func(*featureUse) (round func()){
 	"view": useView, "query": useQuery, "sink": useSink, "tiered": useTieredTopic, "consumer": useConsumerGroup, "share": useShareGroup,
 	"stream": useStream, "actors": useActors, "schemas": useSchemas, "quota": useQuota, "source": useSource, "timers": useTimers,
-	"user": useUser, "types": useTypes, "growth": useGrowth,
+	"user": useUser, "types": useTypes, "growth": useGrowth, "tables": useActorTables,
 }
 
 // featureSite is where features run: a cluster or a standalone node.
