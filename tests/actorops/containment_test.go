@@ -104,20 +104,33 @@ func (l *load) call(n node, caller int, fails bool) {
 	l.latencies = append(l.latencies, time.Since(began))
 }
 
-// p99 waits for more calls, and returns their 99th percentile.
-func (l *load) p99(n node) time.Duration {
-	const calls = 1000
+// take returns the sorted latencies since it was last called.
+func (l *load) take() []time.Duration {
 	l.mu.Lock()
+	defer l.mu.Unlock()
+	seen := l.latencies
 	l.latencies = nil
-	l.mu.Unlock()
-	var seen []time.Duration
+	slices.Sort(seen)
+	return seen
+}
+
+// measure waits for more calls, and summarizes them.
+func (l *load) measure(n node) string {
+	calls := max(1000, *waiting/100)
+	l.take()
 	harness.Await(n.t, limit, func() bool {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		seen = slices.Sorted(slices.Values(l.latencies))
-		return len(seen) >= calls || n.t.Failed()
+		return len(l.latencies) >= calls || n.t.Failed()
 	}, "%d calls", calls)
-	return seen[len(seen)*99/100]
+	return summary(l.take())
+}
+
+func summary(sorted []time.Duration) string {
+	if len(sorted) == 0 {
+		return "no calls"
+	}
+	return fmt.Sprintf("p99 %s and at most %s of %d calls", sorted[len(sorted)*99/100], sorted[len(sorted)-1], len(sorted))
 }
 
 func (n node) awaitWaiting(actors, messages int) {
@@ -150,7 +163,7 @@ func TestBlockedActorsUnderLoad(t *testing.T) {
 			n := startFor(t, 10*limit)
 			stop := n.run(n.sequenceTopology(false, opts...))
 			l, each := n.startLoad(), *waiting/blockedActors
-			t.Logf("no blocked actor: p99 %s, heap %d MiB", l.p99(n), heapMiB())
+			t.Logf("no blocked actor: %s, heap %d MiB", l.measure(n), heapMiB())
 			for number := range each {
 				for id := range blockedActors {
 					r := client.Record{Topic: "in", Key: fmt.Append(nil, "device", id), Value: strconv.AppendInt(nil, int64(number), 10)}
@@ -158,7 +171,8 @@ func TestBlockedActorsUnderLoad(t *testing.T) {
 				}
 				if sent := number + 1; sent == each/2 || sent == each {
 					n.awaitWaiting(blockedActors, sent*blockedActors)
-					t.Logf("%d waiting: p99 %s, heap %d MiB", sent*blockedActors, l.p99(n), heapMiB())
+					t.Logf("while they arrive: %s", summary(l.take()))
+					t.Logf("%d waiting: %s, heap %d MiB", sent*blockedActors, l.measure(n), heapMiB())
 				}
 			}
 			_, err := actor.Call(n.ctx, n, "app", sequences, "device0", strconv.Itoa(each))
@@ -170,7 +184,7 @@ func TestBlockedActorsUnderLoad(t *testing.T) {
 			began := time.Now()
 			n.run(n.sequenceTopology(true, opts...))
 			n.awaitWaiting(0, 0)
-			t.Logf("caught up in %s", time.Since(began))
+			t.Logf("caught up in %s: %s", time.Since(began), summary(l.take()))
 			l.stop()
 			n.wantSequence("device0", each+1)
 			for id := 1; id < blockedActors; id++ {
