@@ -53,8 +53,8 @@ func checkMethods(t *testing.T, m *cluster.Member, h counter.Host, all []protoco
 	}
 	c := newConsole(t, m)
 	c.await("ACTORS/fed/description", `"state":{"n":9}`, `"blocked":{`, `"method":"minus"`, `"method":"times"`, "only: add, times")
-	c.post("ACTORS/a/call/add?method=times", "1", "400", "more than one method")
-	c.post("ACTORS/a/call?method=a.b", "1", "400", "not a valid name for a method")
+	c.post("ACTORS/a/call?method=times", "1", "400", "end of the path")
+	c.post("ACTORS/a/call/a.b", "1", "400", "not a valid name for a method")
 }
 
 func checkMethodCalls(t *testing.T, p protocol) {

@@ -90,10 +90,8 @@ func overHTTP(client *http.Client, base string) exchange {
 		} else if verb != "state" {
 			method, path = http.MethodPost, path+"/"+verb
 		}
-		if inPath := r.RequestID != "" && r.Method != ""; inPath { // so both forms are used
+		if r.Method != "" {
 			path += "/" + r.Method
-		} else if r.Method != "" {
-			query.Set("method", r.Method)
 		}
 		q, err := http.NewRequest(method, base+"/api/v1/virtual-actors"+path+"?"+query.Encode(), bytes.NewReader(r.Message))
 		if err != nil {
@@ -118,12 +116,9 @@ func overNATS(conn *nats.Conn) exchange {
 	return func(verb string, r call.Request, timeout time.Duration) ([]byte, error) {
 		m := nats.NewMsg("$ACTOR." + strings.ToUpper(verb) + token(r.To.App))
 		if verb != "types" {
-			m.Subject += token(r.To.Type) + token(r.To.ID)
+			m.Subject += token(strings.TrimSuffix(r.To.Type+":"+r.Method, ":")) + token(r.To.ID)
 		}
 		m.Data, m.Header = r.Message, nats.Header{nats.MsgIdHdr: {r.RequestID}, "Millstream-Timeout": {timeout.String()}}
-		if r.Method != "" {
-			m.Header.Set("Millstream-Method", r.Method)
-		}
 		response, err := conn.RequestMsg(m, timeout+patience)
 		if err != nil {
 			return nil, err

@@ -16,19 +16,19 @@ func (t *transport) Actors() call.Caller { return t }
 
 // CallActor implements call.Caller.
 func (t *transport) CallActor(ctx context.Context, r call.Request) ([]byte, error) {
-	request := &apiv1.CallActorRequest{Actor: receiverOf(r), Method: r.Method, Message: r.Message, RequestId: r.RequestID}
+	request := &apiv1.CallActorRequest{Actor: receiverOf(r), Message: r.Message, RequestId: r.RequestID}
 	a, err := t.actors.CallActor(t.with(ctx), request)
 	return a.GetReply(), explainEarlierNode(r, t.refusal(ctx, err))
 }
 
 // SendToActor implements call.Caller.
 func (t *transport) SendToActor(ctx context.Context, r call.Request) error {
-	request := &apiv1.SendToActorRequest{Actor: receiverOf(r), Method: r.Method, Message: r.Message, RequestId: r.RequestID}
+	request := &apiv1.SendToActorRequest{Actor: receiverOf(r), Message: r.Message, RequestId: r.RequestID}
 	_, err := t.actors.SendToActor(t.with(ctx), request)
 	return explainEarlierNode(r, t.refusal(ctx, err))
 }
 
-// receiverOf adds the method to the type. A node of release 0.3.0 refuses that name, whereas it would ignore the field of the method.
+// receiverOf adds the method to the type. A node of release 0.3.0 refuses that name.
 func receiverOf(r call.Request) *apiv1.ActorAddress {
 	to := actorAddress(r.To)
 	if r.Method != "" {

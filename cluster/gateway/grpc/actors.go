@@ -33,7 +33,7 @@ func (s *actorCalls) CallActor(ctx context.Context, r *apiv1.CallActorRequest) (
 	ctx, cancel := withDeadlineMargin(ctx)
 	defer cancel()
 	id := cmp.Or(r.RequestId, call.NewRequestID())
-	pending, err := s.session(ctx).BeginCall(ctx, actorRequest(r.Actor, r.Method, r.Message, id))
+	pending, err := s.session(ctx).BeginCall(ctx, actorRequest(r.Actor, r.Message, id))
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func (s *actorCalls) SendToActor(ctx context.Context, r *apiv1.SendToActorReques
 	ctx, cancel := withDeadlineMargin(ctx)
 	defer cancel()
 	id := cmp.Or(r.RequestId, call.NewRequestID())
-	pending, err := s.session(ctx).BeginSend(ctx, actorRequest(r.Actor, r.Method, r.Message, id))
+	pending, err := s.session(ctx).BeginSend(ctx, actorRequest(r.Actor, r.Message, id))
 	if err != nil {
 		return nil, err
 	}
@@ -129,11 +129,11 @@ func actorAddress(a *apiv1.ActorAddress) call.Address {
 	return call.Address{App: a.GetApp(), Type: a.GetType(), ID: a.GetId()}
 }
 
-// actorRequest also takes the type as TYPE.METHOD, with which a client keeps a node of release 0.3.0 from ignoring the method.
-func actorRequest(a *apiv1.ActorAddress, method string, message []byte, requestID string) call.Request {
-	r := call.Request{To: actorAddress(a), Method: method, Message: message, RequestID: requestID}
-	if method != "" {
-		r.To.Type = strings.TrimSuffix(r.To.Type, "."+method)
+// actorRequest takes the method from TYPE.METHOD. It has no field of its own, because a node of release 0.3.0 would ignore that.
+func actorRequest(a *apiv1.ActorAddress, message []byte, requestID string) call.Request {
+	r := call.Request{To: actorAddress(a), Message: message, RequestID: requestID}
+	if actorType, method, _ := strings.Cut(r.To.Type, "."); method != "" {
+		r.To.Type, r.Method = actorType, method
 	}
 	return r
 }

@@ -83,15 +83,13 @@ func (x *ActorAddress) GetId() string {
 }
 
 type CallActorRequest struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	Actor   *ActorAddress          `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
-	Message []byte                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// For a method, the type is written as TYPE.METHOD.
+	Actor   *ActorAddress `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
+	Message []byte        `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	// Up to 128 printable ASCII characters without spaces. A retry by the same user to the same actor has no second effect, and gets the
 	// same reply. Empty: the node chooses one.
-	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Empty for a type without methods. A node of release 0.3.0 ignores this field. So also write the type in `actor` as TYPE.METHOD, which
-	// such a node refuses with INVALID_REQUEST, and which later ones take for TYPE if METHOD is this method.
-	Method        string `protobuf:"bytes,4,opt,name=method,proto3" json:"method,omitempty"`
+	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -143,13 +141,6 @@ func (x *CallActorRequest) GetMessage() []byte {
 func (x *CallActorRequest) GetRequestId() string {
 	if x != nil {
 		return x.RequestId
-	}
-	return ""
-}
-
-func (x *CallActorRequest) GetMethod() string {
-	if x != nil {
-		return x.Method
 	}
 	return ""
 }
@@ -208,13 +199,12 @@ func (x *CallActorResponse) GetRequestId() string {
 }
 
 type SendToActorRequest struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	Actor   *ActorAddress          `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
-	Message []byte                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
 	// As in CallActorRequest.
-	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Actor   *ActorAddress `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
+	Message []byte        `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	// As in CallActorRequest.
-	Method        string `protobuf:"bytes,4,opt,name=method,proto3" json:"method,omitempty"`
+	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -266,13 +256,6 @@ func (x *SendToActorRequest) GetMessage() []byte {
 func (x *SendToActorRequest) GetRequestId() string {
 	if x != nil {
 		return x.RequestId
-	}
-	return ""
-}
-
-func (x *SendToActorRequest) GetMethod() string {
-	if x != nil {
-		return x.Method
 	}
 	return ""
 }
@@ -1359,23 +1342,21 @@ const file_proto_api_v1_actors_proto_rawDesc = "" +
 	"\fActorAddress\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x0e\n" +
-	"\x02id\x18\x03 \x01(\tR\x02id\"\x9a\x01\n" +
+	"\x02id\x18\x03 \x01(\tR\x02id\"\x82\x01\n" +
 	"\x10CallActorRequest\x125\n" +
 	"\x05actor\x18\x01 \x01(\v2\x1f.millstream.api.v1.ActorAddressR\x05actor\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\fR\amessage\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tR\trequestId\x12\x16\n" +
-	"\x06method\x18\x04 \x01(\tR\x06method\"H\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\"H\n" +
 	"\x11CallActorResponse\x12\x14\n" +
 	"\x05reply\x18\x01 \x01(\fR\x05reply\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x02 \x01(\tR\trequestId\"\x9c\x01\n" +
+	"request_id\x18\x02 \x01(\tR\trequestId\"\x84\x01\n" +
 	"\x12SendToActorRequest\x125\n" +
 	"\x05actor\x18\x01 \x01(\v2\x1f.millstream.api.v1.ActorAddressR\x05actor\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\fR\amessage\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tR\trequestId\x12\x16\n" +
-	"\x06method\x18\x04 \x01(\tR\x06method\"4\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\"4\n" +
 	"\x13SendToActorResponse\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\"M\n" +

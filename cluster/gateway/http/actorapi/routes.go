@@ -6,7 +6,6 @@ import (
 	_ "embed"
 	"encoding/json"
 	"net/http"
-	"slices"
 	"strconv"
 
 	"github.com/millstream-io/millstream/cluster/calls"
@@ -192,10 +191,10 @@ func (r request) message() (call.Request, error) {
 		return call.Request{}, err
 	}
 	r.Writer.Header().Set(requestIDHeader, id)
-	method := cmp.Or(r.PathValue("method"), r.URL.Query().Get("method"))
-	if slices.ContainsFunc(r.URL.Query()["method"], func(other string) bool { return other != method }) {
-		return call.Request{}, fault.New(fault.InvalidRequest, "the request names more than one method")
+	if r.URL.Query().Has("method") { // a node of release 0.3.0 would ignore it
+		return call.Request{}, fault.New(fault.InvalidRequest, "a method is not named in the query").
+			WithHint("put it at the end of the path, as in …/call/deposit")
 	}
 	r.ReleaseAll() // the service bounds what waits, so a slow actor does not take the memory budget of other routes
-	return call.Request{To: r.address(), Method: method, Message: r.body, RequestID: id}, r.bodyErr
+	return call.Request{To: r.address(), Method: r.PathValue("method"), Message: r.body, RequestID: id}, r.bodyErr
 }

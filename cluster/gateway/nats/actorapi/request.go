@@ -20,10 +20,7 @@ const (
 	verbTypes = "TYPES"
 )
 
-const (
-	headerTimeout = "Millstream-Timeout"
-	headerMethod  = "Millstream-Method"
-)
+const headerTimeout = "Millstream-Timeout"
 
 // request is a parsed message. Its Message is valid as long as the bytes of that message.
 type request struct {
@@ -36,6 +33,11 @@ func parseRequest(m *nats.Message) (r request, err error) {
 	if r.verb, r.To, err = parseSubject(string(m.Subject)); err != nil {
 		return request{}, err
 	}
+	hasMessage := r.verb == verbCall || r.verb == verbSend
+	// The method is in the subject, because a node of release 0.3.0 would ignore a header.
+	if actorType, method, _ := strings.Cut(r.To.Type, ":"); hasMessage && method != "" {
+		r.To.Type, r.Method = actorType, method
+	}
 	headers, ok := nats.ParseHeader(m.Header, nil)
 	if !ok && len(m.Header) > 0 {
 		return request{}, fault.New(fault.InvalidRequest, "the headers are malformed")
@@ -47,17 +49,12 @@ func parseRequest(m *nats.Message) (r request, err error) {
 			r.RequestID = string(h.Value)
 		case strings.EqualFold(h.Key, headerTimeout):
 			timeout = string(h.Value)
-		case !strings.EqualFold(h.Key, headerMethod):
-		case r.Method != "" && r.Method != string(h.Value):
-			return request{}, fault.New(fault.InvalidRequest, "the request names more than one method")
-		default:
-			r.Method = string(h.Value)
 		}
 	}
 	if err := call.CheckRequestID(r.RequestID); err != nil {
 		return request{}, err
 	}
-	if r.RequestID == "" && (r.verb == verbCall || r.verb == verbSend) {
+	if r.RequestID == "" && hasMessage {
 		r.RequestID = call.NewRequestID()
 	}
 	r.Message = m.Payload

@@ -51,12 +51,12 @@ class _BaseClient:
             return response.reply if reply is bytes else decode(response.reply or None)
 
         to = self._address(actor, id, method)
-        request = pb.CallActorRequest(actor=to, message=encode(message), request_id=request_id or uuid.uuid4().hex, method=method)
+        request = pb.CallActorRequest(actor=to, message=encode(message), request_id=request_id or uuid.uuid4().hex)
         return _Request(self, "CallActor", request, pb.CallActorResponse, result)
 
     def _send(self, actor: Actor | str, id: str, message: object, request_id: str | None, method: str) -> "_Request[None]":
         to = self._address(actor, id, method)
-        request = pb.SendToActorRequest(actor=to, message=encode(message), request_id=request_id or uuid.uuid4().hex, method=method)
+        request = pb.SendToActorRequest(actor=to, message=encode(message), request_id=request_id or uuid.uuid4().hex)
         return _Request(self, "SendToActor", request, pb.SendToActorResponse, lambda _: None)
 
     def _state(self, actor: Actor | str, id: str, as_type: Any) -> "_Request[Any]":
@@ -74,7 +74,6 @@ class _BaseClient:
         if not isinstance(id, str):
             raise UsageError(f"an actor's id must be a str, not {type(id).__name__}")
         name = actor.name if isinstance(actor, Actor) else actor
-        # A node of 0.3.0 would ignore the request's method, and refuses TYPE.METHOD.
         return pb.ActorAddress(app=self._app, type=f"{name}.{method}" if method else name, id=id)
 
 

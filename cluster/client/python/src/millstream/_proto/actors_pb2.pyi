@@ -16,16 +16,14 @@ class ActorAddress(_message.Message):
     def __init__(self, app: _Optional[str] = ..., type: _Optional[str] = ..., id: _Optional[str] = ...) -> None: ...
 
 class CallActorRequest(_message.Message):
-    __slots__ = ("actor", "message", "request_id", "method")
+    __slots__ = ("actor", "message", "request_id")
     ACTOR_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
-    METHOD_FIELD_NUMBER: _ClassVar[int]
     actor: ActorAddress
     message: bytes
     request_id: str
-    method: str
-    def __init__(self, actor: _Optional[_Union[ActorAddress, _Mapping]] = ..., message: _Optional[bytes] = ..., request_id: _Optional[str] = ..., method: _Optional[str] = ...) -> None: ...
+    def __init__(self, actor: _Optional[_Union[ActorAddress, _Mapping]] = ..., message: _Optional[bytes] = ..., request_id: _Optional[str] = ...) -> None: ...
 
 class CallActorResponse(_message.Message):
     __slots__ = ("reply", "request_id")
@@ -36,16 +34,14 @@ class CallActorResponse(_message.Message):
     def __init__(self, reply: _Optional[bytes] = ..., request_id: _Optional[str] = ...) -> None: ...
 
 class SendToActorRequest(_message.Message):
-    __slots__ = ("actor", "message", "request_id", "method")
+    __slots__ = ("actor", "message", "request_id")
     ACTOR_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
-    METHOD_FIELD_NUMBER: _ClassVar[int]
     actor: ActorAddress
     message: bytes
     request_id: str
-    method: str
-    def __init__(self, actor: _Optional[_Union[ActorAddress, _Mapping]] = ..., message: _Optional[bytes] = ..., request_id: _Optional[str] = ..., method: _Optional[str] = ...) -> None: ...
+    def __init__(self, actor: _Optional[_Union[ActorAddress, _Mapping]] = ..., message: _Optional[bytes] = ..., request_id: _Optional[str] = ...) -> None: ...
 
 class SendToActorResponse(_message.Message):
     __slots__ = ("request_id",)
