@@ -80,9 +80,9 @@ func (c *Core) Step(s Sample) *State {
 	c.addMembers(is, s, leads)
 	groups := c.addGroups(is, leaving, reporting)
 	c.addApps(is, s.Apps, reporting, groups)
-	addBlockedActors(is, reporting, addWorkers(is, reporting))
+	onlyBlocked := addBlockedActors(is, reporting, addWorkers(is, reporting))
 	addConnectors(is, reporting)
-	c.addDelays(is, groups)
+	c.addDelays(is, groups, onlyBlocked)
 	addClients(is, reporting)
 	dropJobTraffic(is, reporting)
 	return is

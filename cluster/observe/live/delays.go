@@ -5,11 +5,14 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/millstream-io/millstream/topology/actor/mailbox"
 )
 
 // The values of Delay.LagState. A consumer that keeps up has none.
 const (
 	LagBehind   = "behind"   // a record has waited for behindMs
+	LagBlocked  = "blocked"  // it is behind or stalled in a mailbox because actors are blocked, and serves the others
 	LagInactive = "inactive" // it is stalled because it is paused or has no members
 	LagStalled  = "stalled"  // records wait in a partition whose committed offset has not moved for stalledMs
 )
@@ -23,7 +26,7 @@ const (
 	keepWaitsMs = 120_000
 )
 
-var severity = []string{"", LagBehind, LagInactive, LagStalled}
+var severity = []string{"", LagBehind, LagBlocked, LagInactive, LagStalled}
 
 // Delay is a lag as a time, and what it means.
 type Delay struct {
@@ -68,8 +71,9 @@ func (c *Core) Fork() Core {
 	return fork
 }
 
-// addDelays adds the delay to each lag of the state. groups has the committed offsets.
-func (c *Core) addDelays(is *State, groups map[string][]Positions) {
+// addDelays adds the delay to each lag of the state. groups has the committed offsets. onlyBlocked has the applications whose only
+// problem is blocked actors: the lag of a mailbox counts from the oldest message that waits for one of those.
+func (c *Core) addDelays(is *State, groups map[string][]Positions, onlyBlocked map[string]bool) {
 	if c.waits == nil {
 		c.waits = map[reader]waits{}
 	}
@@ -80,6 +84,9 @@ func (c *Core) addDelays(is *State, groups map[string][]Positions) {
 			in := a.Inputs[topic]
 			t, _ := find(&committed, topic, func(p Positions) string { return p.Topic })
 			in.Delay = c.delay(is.AtMs, reader{name, topic}, c.logs.topics[topic].fromStart(t.At), a.State == appPaused)
+			if _, _, isMailbox := mailbox.ParseTopic(topic); isMailbox && onlyBlocked[name] && in.LagState != "" {
+				in.LagState = LagBlocked
+			}
 			a.Inputs[topic], a.Delay = in, a.worst(in.Delay)
 		}
 		is.Apps[name] = a

@@ -2,6 +2,8 @@ package live
 
 import (
 	"testing"
+
+	"github.com/millstream-io/millstream/cluster/app"
 )
 
 // consuming is a node whose two partitions of "t" end at end, with a group "g" at the offsets.
@@ -62,6 +64,36 @@ func TestDelayOfAppsAndSinks(t *testing.T) {
 		a, c, want := is.Apps["a"], is.Connectors["c"], Delay{w.nowMs - 70_000, state}
 		if a.Delay != want || a.Inputs["t"].Delay != want || c.Delay != want || c.Topics["t"].Delay != want || *c.Lag != 20 {
 			t.Errorf("%s: %s", wish, is.JSON())
+		}
+	}
+}
+
+// Goal: blocked actors do not make their application look stalled, and hide no other stall. Method: a topic whose offset stands still.
+func TestDelayOfBlockedActors(t *testing.T) {
+	const mailbox = "a-mailbox.cart-repartition"
+	for name, c := range map[string]struct {
+		topic   string
+		part    AppPart
+		workers []app.NodeWorkers
+		state   string
+	}{
+		"blocked":           {mailbox, AppPart{BlockedActors: 1}, nil, LagBlocked},
+		"of a worker":       {mailbox, AppPart{BlockedActors: 1}, []app.NodeWorkers{{App: "a", Blocked: 1, Served: true}}, LagBlocked},
+		"without a worker":  {mailbox, AppPart{BlockedActors: 1}, []app.NodeWorkers{{App: "a", Blocked: 1}}, LagStalled},
+		"none is blocked":   {mailbox, AppPart{}, nil, LagStalled},
+		"a task has failed": {mailbox, AppPart{BlockedActors: 1, Failed: 1}, nil, LagStalled},
+		"paused":            {mailbox, AppPart{BlockedActors: 1, Paused: true}, nil, LagInactive},
+		"another input":     {"t", AppPart{BlockedActors: 1}, nil, LagStalled},
+	} {
+		w, a := newWorld(), App{}
+		w.topics[0].Name, c.part.Name, c.part.Inputs = c.topic, "a", []TopicPart{{Topic: c.topic}}
+		for range 71 {
+			s := leading(1, 10, 10)
+			s.Part.Logs[0].Topic, s.Part.Apps, s.Part.Workers = c.topic, []AppPart{c.part}, c.workers
+			a = w.step(s).Apps["a"]
+		}
+		if a.LagState != c.state || a.Inputs[c.topic].LagState != c.state || a.BlockedActors != c.part.BlockedActors {
+			t.Errorf("%s: %+v", name, a)
 		}
 	}
 }

@@ -102,6 +102,7 @@ func (a App) diff(b App) (o object) {
 	optional(&o, "degraded_reason", a.DegradedReason, b.DegradedReason)
 	optional(&o, "job", a.Job, b.Job)
 	optional(&o, "instances", a.Instances, b.Instances)
+	optional(&o, "blocked_actors", a.BlockedActors, b.BlockedActors)
 	return o
 }
 

@@ -99,6 +99,8 @@ type App struct {
 	Job       bool  `json:"job,omitempty"` // it runs in processes of its own, and its State may also be failed or unknown
 	Instances int64 `json:"instances,omitempty"`
 
+	BlockedActors int64 `json:"blocked_actors,omitempty"` // its State is failed then, unless it is paused
+
 	// The records that it has lately dropped, and the reason for the last one.
 	Degraded       int64  `json:"degraded,omitempty"`
 	DegradedReason string `json:"degraded_reason,omitempty"`

@@ -35,21 +35,31 @@ func addWorkers(is *State, reporting []*rates) map[string]app.NodeWorkers {
 	return sums
 }
 
-// addBlockedActors does the same for the blocked actors of all other applications.
-func addBlockedActors(is *State, reporting []*rates, ofWorkers map[string]app.NodeWorkers) {
+// addBlockedActors counts the blocked actors of all applications, and adds the state and the note of those without workers. It returns
+// the applications that have blocked actors, and serve their others.
+func addBlockedActors(is *State, reporting []*rates, ofWorkers map[string]app.NodeWorkers) (onlyBlocked map[string]bool) {
 	sums := map[string]int64{}
 	for _, r := range reporting {
 		for _, part := range r.part.Apps {
-			if _, reported := ofWorkers[part.Name]; part.BlockedActors > 0 && !reported {
+			if part.BlockedActors > 0 {
 				sums[part.Name] += part.BlockedActors
 			}
 		}
 	}
+	onlyBlocked = map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(sums)) {
-		if a := is.Apps[name]; a.State == appRunning {
-			a.State = app.Failed
-			is.Apps[name] = a
+		a := is.Apps[name]
+		a.BlockedActors = sums[name]
+		if workers, hasWorkers := ofWorkers[name]; hasWorkers {
+			onlyBlocked[name] = a.Failed == 0 && workers.Served && !workers.Paused && workers.Error == ""
+		} else {
+			onlyBlocked[name] = a.Failed == 0 && a.State == appRunning
+			if a.State == appRunning {
+				a.State = app.Failed
+			}
+			is.Health.Notes = append(is.Health.Notes, "application "+name+": "+app.BlockedText(a.BlockedActors))
 		}
-		is.Health.Notes = append(is.Health.Notes, "application "+name+": "+app.BlockedText(sums[name]))
+		is.Apps[name] = a
 	}
+	return onlyBlocked
 }

@@ -57,12 +57,30 @@ func (s *shell) appList(c *urfave.Context) error {
 				fmt.Sprintf("%.2fs", a.Usage.CPUSeconds), smallVolume(a.Usage.MemoryBytes), smallVolume(a.Usage.DiskBytes),
 				orDash(a.Degraded.Public().String()), runsOn(a.Job, a.Workers),
 			})
-			if a.BlockedActors > 0 {
-				s.notef("%s: %s: millstream app describe %[1]s", printable(a.Name), app.BlockedText(a.BlockedActors))
+		}
+		if err := s.show(c.String("output"), l); err != nil {
+			return err
+		}
+		for _, a := range apps {
+			if problem := appProblem(a); problem != "" {
+				s.notef("%s: %s: millstream app describe %[1]s", printable(a.Name), printable(problem))
 			}
 		}
-		return s.show(c.String("output"), l)
+		return nil
 	})
+}
+
+// appProblem says what the count of failed tasks does not explain, or is empty.
+func appProblem(a app.Listing) string {
+	switch {
+	case a.State == app.Failed && a.Workers != nil && a.Workers.Problem != "":
+		return a.Workers.Problem
+	case a.State == app.Failed && a.Job != nil && a.Job.Error != "":
+		return a.Job.Error
+	case a.BlockedActors > 0:
+		return app.BlockedText(a.BlockedActors)
+	}
+	return ""
 }
 
 // smallVolume is volume for what may be little.

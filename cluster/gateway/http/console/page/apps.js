@@ -27,7 +27,10 @@ import {storesView} from './stores.js';
 const stateBadge = state => badge(state, state === 'unknown' ? 'warn' : undefined);
 
 /** @param {Row} a */
-const stateOf = a => [stateBadge(a.failed ? 'failed' : a.state), dropped(a) && [' ', badge('degraded'), h('div.faint', dropped(a))]];
+const stateOf = a => [
+  stateBadge(a.failed ? 'failed' : a.state), dropped(a) && [' ', badge('degraded'), h('div.faint', dropped(a))],
+  a.blocked_actors ? h('div.faint', many(a.blocked_actors, 'blocked actor')) : null,
+];
 
 /** @type {(a: Listed) => Row} */
 const rowOf = a => ({...a, job: Boolean(a.job), instances: a.job?.instances});

@@ -12,8 +12,9 @@ const stalled = (kind, consumers) => consumers.filter(one => one.lag_state === '
  * Says what is wrong with an application, if anything.
  * @param {import('./live.js').App} app
  */
-export function appFailure({failed, state}) {
+export function appFailure({failed, state, blocked_actors: blocked}) {
   if (failed) return `${many(failed, 'task')} failed`;
+  if (blocked && state === 'failed') return many(blocked, 'blocked actor');
   return state === 'unknown' ? 'no instance responds' : state === 'failed' && 'failed';
 }
 

@@ -111,7 +111,7 @@ export function flowPage(signal) {
     if (!flow.nodes.length) return empty('Nothing flows yet. ', h('a', {href: '#/topics'}, 'Create a topic'), ' and write to it.');
     return [
       chosen.length ? draw(chosen, flow.edges) : empty('No name matches.'),
-      h('footer', legend(['accent', 'keeps up'], ['warn', 'behind or inactive'], ['bad', 'stalled']),
+      h('footer', legend(['accent', 'keeps up'], ['warn', 'behind, blocked or inactive'], ['bad', 'stalled']),
         h('span', left > 0 ? `${count(left)} more are not drawn: search for them` : 'Thicker edges carry more records')),
     ];
   };

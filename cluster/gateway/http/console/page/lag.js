@@ -8,6 +8,7 @@ import {live} from './live.js';
 
 const verdicts = {
   behind: {tone: 'warn', title: 'Records have waited for more than half a minute'},
+  blocked: {tone: 'warn', title: 'Messages wait for blocked actors, and the lag counts from the oldest of them'},
   stalled: {tone: 'bad', title: 'Records wait in a partition in which it has made no progress for more than a minute'},
   inactive: {tone: 'warn', title: 'Records wait because it is paused or has no members'},
 };

@@ -4,7 +4,7 @@ import {redraw} from './dom.js';
 
 /**
  * The state, as docs/live-feed.md describes it.
- * @typedef {{lag?: number, lag_since_ms?: number, lag_state?: 'behind' | 'stalled' | 'inactive'}} Lagging
+ * @typedef {{lag?: number, lag_since_ms?: number, lag_state?: 'behind' | 'blocked' | 'stalled' | 'inactive'}} Lagging
  * @typedef {{degraded?: number, degraded_reason?: string}} Degraded
  * @typedef {Lagging & {rate: number, internal?: boolean}} Edge
  * @typedef {{ok: boolean, reasons: string[], warnings: string[], notes: string[], damaged: number, troubled: number}} Health
@@ -15,7 +15,8 @@ import {redraw} from './dom.js';
  * @typedef {Lagging & {kind: string, state: string, members: number, rate: number, owner?: string, topics: Record<string, Edge>}} Group
  * @typedef {Lagging & Degraded & {state: string, tasks: number, running: number, failed: number, rate: number, cpu: number,
  *   memory_bytes: number, disk_bytes: number, inputs: Record<string, Edge>, outputs: Record<string, Edge>,
- *   operators: Record<string, {in: number, out: number, records: number}>, job?: boolean, instances?: number}} App
+ *   operators: Record<string, {in: number, out: number, records: number}>, job?: boolean, instances?: number,
+ *   blocked_actors?: number}} App
  * @typedef {Lagging & Degraded & {type: string, class: string, state: string, tasks: number, failed: number, error?: string, rate: number,
  *   topics: Record<string, Edge>, warnings?: number}} Connector
  * @typedef {Record<string, {rate: number, bytes_rate: number}>} Transfers
