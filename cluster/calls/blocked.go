@@ -1,7 +1,8 @@
 package calls
 
 // Each partition has its blocked actors in the order of their failed messages. A page merges the next ones of all partitions by the
-// times of those messages, and its cursor has an offset for each partition.
+// times of those messages, and its cursor has an offset for each partition. Tasks number their failures, and a page's as_of has the
+// last number of each.
 
 import (
 	"cmp"
@@ -38,13 +39,14 @@ func (c Session) ListBlockedActors(ctx context.Context, scan call.Scan) (call.Bl
 	}
 	limit := min(cmp.Or(scan.Limit, call.DefaultLimit), call.MaxLimit)
 	list, pages := call.BlockedActors{Actors: []call.Failure{}}, make([]mailbox.BlockedPage, t.Partitions)
-	share := min(limit, max(1, maxMergedActors/t.Partitions))
+	share, blocks := min(limit, max(1, maxMergedActors/t.Partitions)), make([]record.Offset, t.Partitions)
 	for p := range pages {
 		if pages[p], err = c.blockedIn(ctx, t, record.Partition(p), from[p], share); err != nil {
 			return call.BlockedActors{}, err
 		}
-		list.Total += pages[p].Total
+		list.Total, blocks[p] = list.Total+pages[p].Total, record.Offset(pages[p].Blocks)
 	}
+	list.AsOf = formatOffsets(blocks)
 	for bytes := 0; ; {
 		p, more := oldestOf(pages)
 		if p < 0 || len(list.Actors) == limit || bytes >= PageBytes/2 {
@@ -92,6 +94,7 @@ func (c Session) blockedIn(
 			return mailbox.BlockedPage{}, queryError(t, err)
 		}
 		page, err := mailbox.ReadBlocked(rows, tally.Blocked, from, limit)
+		page.Blocks = tally.Blocks
 		return page, queryError(t, err)
 	}
 	order := mailbox.Command{Verb: mailbox.ListBlocked, Limit: limit, At: mailbox.Progress{From: from}}

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/proto/access"
@@ -113,8 +114,12 @@ func (c Session) controlAll(ctx context.Context, t call.Type, command call.Comma
 	if mailbox.Verb(command.Verb) == mailbox.Skip {
 		order.Verb = mailbox.SkipAll
 	}
+	starts, err := firstPortions(command.AsOf, t.Partitions)
+	if err != nil {
+		return outcome, err
+	}
 	for p := range record.Partition(t.Partitions) {
-		for at, portion := new(mailbox.Progress), 0; at != nil; portion++ {
+		for at, portion := starts[p], 0; at != nil; portion++ {
 			order.At = *at
 			requestID := fmt.Sprintf("%s %d", command.RequestID, portion)
 			result, err := c.command(ctx, t, order.Message(mailbox.IDIn(p, t.Partitions), c.user, requestID, nil))
@@ -131,6 +136,24 @@ func (c Session) controlAll(ctx context.Context, t call.Type, command call.Comma
 		}
 	}
 	return outcome, nil
+}
+
+// firstPortions returns where the pass of each partition begins, or nil for one that had not had a failure when it was listed.
+func firstPortions(asOf string, partitions int) ([]*mailbox.Progress, error) {
+	if asOf == "" || asOf == "now" {
+		return slices.Repeat([]*mailbox.Progress{{}}, partitions), nil
+	}
+	blocks, err := parseOffsets(asOf, partitions)
+	if err != nil {
+		return nil, fault.New(fault.InvalidRequest, "as_of %.60q is invalid", asOf).WithHint("use that of a list of the type's blocked actors")
+	}
+	starts := make([]*mailbox.Progress, partitions)
+	for p, last := range blocks {
+		if last > 0 {
+			starts[p] = &mailbox.Progress{UpTo: int64(last)}
+		}
+	}
+	return starts, nil
 }
 
 func causeOf(err error) error {

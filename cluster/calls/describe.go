@@ -53,15 +53,21 @@ func (c Session) DescribeActor(ctx context.Context, a call.Address, brief bool) 
 	if brief {
 		q.First = nil
 	} else {
+		hasReadMessages := q.Waiting > 0
 		search := mailboxSearch{s: c.s, app: t.App, id: a.ID, box: host.Partition{Topic: mailbox.Topic(t.App, t.Name), Number: p}, queue: &q}
 		if err := search.run(ctx); err != nil {
 			search.notes = append(search.notes, fmt.Sprintf("recent and unread messages are missing: %v", err))
 		}
 		recent, d.Notes = search.recent, append(d.Notes, search.notes...)
+		if err := c.findRetried(ctx, t, a.ID, &q, hasReadMessages); err != nil {
+			d.Notes = append(d.Notes, fmt.Sprintf("whether a waiting message keeps failing is not known: %v", err))
+		}
 	}
 	d.Waiting, d.WaitingMessages, d.RecentMessages = q.Waiting, c.excerpts(t, q.First), c.excerpts(t, recent)
 	if q.Failure != nil {
 		d.Blocked = new(c.failure(t, p, q.Failure))
+	} else if q.Retrying != nil {
+		d.Retrying = new(c.failure(t, p, q.Retrying))
 	}
 	return d, nil
 }
@@ -81,11 +87,7 @@ func (c Session) queue(ctx context.Context, t call.Type, id string, brief bool) 
 		return q, err
 	}
 	if !readsStores {
-		result, err := c.command(ctx, t, mailbox.Command{Verb: mailbox.Inspect}.Message(id, c.user, "", nil))
-		if err != nil || result.Queue == nil {
-			return q, missing(result, err)
-		}
-		return *result.Queue, nil
+		return c.inspect(ctx, t, id)
 	}
 	rows := c.s.systemRows(ctx, t, record.PartitionFor([]byte(id), t.Partitions))
 	var unfinished mailbox.Unfinished
@@ -98,6 +100,15 @@ func (c Session) queue(ctx context.Context, t call.Type, id string, brief bool) 
 		}
 	}
 	return q, queryError(t, err)
+}
+
+// inspect asks an actor's task for its queue.
+func (c Session) inspect(ctx context.Context, t call.Type, id string) (mailbox.Queue, error) {
+	result, err := c.command(ctx, t, mailbox.Command{Verb: mailbox.Inspect}.Message(id, c.user, "", nil))
+	if err != nil || result.Queue == nil {
+		return mailbox.Queue{}, missing(result, err)
+	}
+	return *result.Queue, nil
 }
 
 // missing is the error of a command that has not returned what it should read.

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/proto/access"
@@ -28,6 +29,9 @@ const (
 	resendLetters = 256
 	resendBytes   = 1 << 20
 )
+
+// tableTruncated is in the error that package workerapps gives to the truncation of a captured table.
+const tableTruncated = "the table was truncated"
 
 // ResendDeadLetters implements call.Operator.
 func (c Session) ResendDeadLetters(ctx context.Context, r call.Resend) (call.Resent, error) {
@@ -144,8 +148,12 @@ func (p *resendPage) take(rec *record.Record) error {
 	switch {
 	case l.topic == "":
 		p.leave(rec.Offset, "it does not say where it came from")
+	case !isOfMailbox && strings.Contains(l.cause, tableTruncated):
+		p.leave(rec.Offset, fmt.Sprintf("it is the TRUNCATE of the table in topic %.250q, which is a message for no actor; "+
+			"remove the states of its rows with `millstream actor delete`, or tell their actors with `actor send`", l.topic))
 	case !isOfMailbox || app != p.r.App:
-		p.leave(rec.Offset, fmt.Sprintf("it never reached a mailbox of the application; write it to topic %.250q again", l.topic))
+		p.leave(rec.Offset, fmt.Sprintf("it never reached a mailbox of the application (%.200q); fix that, and write it to topic %.250q again",
+			l.cause, l.topic))
 	case !exists:
 		p.leave(rec.Offset, "its actor type no longer exists")
 	case l.isTruncated:
@@ -199,6 +207,7 @@ func (p *resendPage) wait(ctx context.Context) (failed error) {
 type letter struct {
 	message     record.Record // as it was in its topic
 	topic       string        // empty if it does not say
+	cause       string        // the text of its error
 	offset      record.Offset
 	isTruncated bool
 }
@@ -216,7 +225,7 @@ func parseLetter(rec *record.Record) letter {
 		case plan.HeaderSize:
 			l.isTruncated = true
 		case plan.HeaderError:
-			l.message.Headers = rec.Headers[:i]
+			l.message.Headers, l.cause = rec.Headers[:i], string(h.Value)
 			return l
 		}
 	}

@@ -15,9 +15,11 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/actor"
+	"github.com/millstream-io/millstream/topology/actor/call"
 )
 
 const (
@@ -229,4 +231,44 @@ func TestMisplacedMessageIsDeadLetter(t *testing.T) {
 		r, err := n.AppReport("app")
 		return err == nil && strings.Contains(r.Degraded.Detail, "not in the partition of its actor")
 	}, "the report of the dead letter")
+}
+
+// Goal: the description of an actor has the error that its policy retries, until the message is skipped. Method: an inline handler, whose
+// task stands still; and concurrent ones, of which two actors in one task fail alike.
+func TestRetriedMessageIsDescribed(t *testing.T) {
+	retry := actor.OnError(func(context.Context, *topology.RecordError) topology.Decision { return topology.RetryAfter(time.Hour) })
+	for name, c := range map[string]struct {
+		ids  []string
+		opts []actor.Option
+	}{
+		"inline":     {[]string{"a"}, nil},
+		"concurrent": {[]string{"a", "b"}, []actor.Option{actor.Concurrent(2)}},
+		"blocking":   {[]string{"a", "b"}, []actor.Option{actor.Concurrent(2), actor.BlockOnError()}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := start(t)
+			n.run(n.topology(nil, append(c.opts, retry, actor.Partitions(1))...))
+			n.call("healthy", "x")
+			awaitRetrying := func(id string, want bool) (d call.Description) {
+				harness.Await(t, limit, func() bool {
+					var err error
+					d, err = n.Client().ActorOperator().DescribeActor(n.ctx, call.Address{App: "app", Type: "notes", ID: id}, false)
+					return err == nil && (d.Retrying != nil) == want
+				}, "retrying of %s: %t", id, want)
+				return d
+			}
+			for _, id := range c.ids {
+				n.ok(actor.Send(n.ctx, n, "app", notes, id, "fail"))
+				awaitRetrying(id, true)
+			}
+			awaitRetrying("healthy", false)
+			f := awaitRetrying("a", true).Retrying
+			if f.Error != "broken" || !strings.Contains(f.Message.Text, "fail") {
+				t.Errorf("%+v", f)
+			}
+			_, err := n.SkipRecord(n.ctx, "app", mailbox, 0, record.Offset(f.Message.Offset), true)
+			n.ok(err)
+			awaitRetrying("a", false)
+		})
+	}
 }

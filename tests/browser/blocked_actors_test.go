@@ -1,9 +1,11 @@
 package browser
 
 import (
+	"context"
 	"fmt"
 	"net/url"
 	"testing"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/proto/access"
@@ -11,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/tests/counter"
 	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/workers/rawworker"
+	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/actor"
 	"github.com/millstream-io/millstream/topology/actor/call"
 )
@@ -163,6 +166,10 @@ func TestBlockedActorsOfType(t *testing.T) {
 	s.blockCounters(22)
 	repair := func(id string) { s.control(call.Command{To: loyal(id), Verb: "edit", State: []byte(`{"n":1}`)}) }
 	b := openTab(browser, t, s.HTTPAddr())
+	b.visit("apps")
+	b.sees("td", "22 blocked actors")
+	b.visit("health")
+	b.sees("li.bad", "loyalty: 22 blocked actors")
 	b.visit("actors")
 	b.sees("td .badge.bad", "22 blocked")
 	b.lacks("td .badge.good")
@@ -201,6 +208,35 @@ func TestBlockedActorsOfType(t *testing.T) {
 	b.sees(".problem", "does not say where it came from")
 	b.sees(".problem", "Show 19 blocked actors of counter")
 	s.hasState(loyal("c2"), `{"n":11}`)
+}
+
+// Goal: "Skip all" takes no message that the page has not listed. Method: while its dialog is open, an earlier skip takes effect, as one
+// from before a reload would, and the actor fails again.
+func TestSkipAllSparesLaterFailures(t *testing.T) {
+	browser, s := startBrowser(t), openMember(t)
+	s.blockCounters(1)
+	check(t, actor.Send(t.Context(), s.Member, "loyalty", counter.Type, "c0", counter.Change{Fail: "the second"}))
+	b := openTab(browser, t, s.HTTPAddr())
+	b.visit("actors/loyalty/counter")
+	b.press("Skip all")
+	s.control(call.Command{To: loyal(""), Verb: "skip", All: true, AsOf: "now"})
+	b.sees("td", "the second")
+	b.press("Skip their messages")
+	b.sees(".report", "0 actors")
+	s.awaitFailure(loyal("c0"), "the second")
+}
+
+// Goal: an actor whose message is retried does not look healthy. Method: a policy that waits for an hour.
+func TestRetriedActor(t *testing.T) {
+	browser, s := startBrowser(t), openMember(t)
+	retry := actor.OnError(func(context.Context, *topology.RecordError) topology.Decision { return topology.RetryAfter(time.Hour) })
+	counter.RunWith(t, "loyalty", []actor.Option{retry}, s.Member)
+	check(t, actor.Send(t.Context(), s.Member, "loyalty", counter.Type, "a", counter.Change{Fail: "no database"}))
+	b := openTab(browser, t, s.HTTPAddr())
+	b.visit("actors/loyalty/counter/a")
+	b.sees(".title .badge", "retrying")
+	b.sees(".problem", "no database")
+	b.sees("code", "millstream app skip loyalty loyalty-mailbox.counter-repartition/")
 }
 
 // Goal: a command that is repeated after a time-out has its first request id. Method: an edit waits behind a handler, and takes effect

@@ -163,14 +163,19 @@ func checkBlockedList(c console) {
 	if !slices.Equal(got, want) {
 		c.Fatalf("blocked are %v, want %v", got, want)
 	}
+	listed, err := c.ListBlockedActors(c.Context(), call.Scan{App: app, Type: counter.Type.Name, Limit: 1})
+	check(c, err)
+	skip := call.Command{To: request(app, "", "", "").To, Verb: "skip", All: true, AsOf: listed.AsOf, RequestID: "once"}
 	for range 2 {
-		outcome, err := c.ControlActors(c.Context(), call.Command{To: request(app, "", "", "").To, Verb: "skip", All: true, RequestID: "once"})
+		outcome, err := c.ControlActors(c.Context(), skip)
 		if err != nil || outcome.Actors != blockedActors {
 			c.Fatal(outcome, err)
 		}
 		c.await("BLOCKED", `"total":1`, `"id":"b0"`)
 	}
-	c.post("BLOCKED/skip", "", `"actors":1`)
+	c.post("BLOCKED/skip?as_of="+listed.AsOf, "", `"actors":0`) // the request id is lost, and b0 has failed again since the list
+	c.post("BLOCKED/skip?as_of=x", "", "400 ")
+	c.post("BLOCKED/skip?as_of=now", "", `"actors":1`)
 	c.await("ACTORS/b0/description", `"waiting":0`)
 	c.post("BLOCKED/retry", "", `"actors":0`)
 }

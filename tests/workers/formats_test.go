@@ -63,6 +63,7 @@ func TestCapturedRows(t *testing.T) {
 			db.Exec(t, "TRUNCATE orders")
 			w.state("orders", app.Running, "Undeliverable", "the table was truncated")
 			w.records("orders-dead-letter", 1)
+			w.has(w.run("actor resend orders"), "it is the TRUNCATE", "actor delete")
 		})
 	}
 }

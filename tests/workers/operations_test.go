@@ -26,6 +26,9 @@ func TestActorCommands(t *testing.T) {
 	worker := w.start("a", "v1", handle)
 	w.produce("a.in", "x=first", "x=raise it", "x=last", "y=raise too")
 	w.eventually(func() string { return w.run("actor types") }, "running (2 blocked)")
+	const blocked = "a: 2 actors are blocked by failed messages"
+	w.eventually(func() string { return w.run("app ls") }, "failed", blocked)
+	w.eventually(func() string { return w.run("cluster health") }, blocked)
 	worker.Kill()
 	w.eventually(func() string { return w.run("actor types") }, "waiting")
 	w.has(w.run("actor describe a counter x"), "ValueError: it", "Traceback", "waiting        2", "a.in/", "first", "last", "exit: <nil>")
@@ -36,6 +39,12 @@ func TestActorCommands(t *testing.T) {
 	w.eventually(func() string { return w.run("actor types") }, "running")
 	w.eventually(func() string { return w.run("actor blocked a counter") }, "ValueError: it", "ValueError: too")
 	w.has(w.run("actor edit a counter x {"), "it is not JSON")
+	w.has(w.run(`actor edit a counter x {"pin":"***","$millstream":{".pin":{"secret":"1"}}}`), "exit: <nil>")
+	for _, state := range []string{`10`, `{"pin":"***"}`, `{"$millstream":null}`, `{"a":{"$millstream":{}}}`, `{"$Millstream":{}}`} {
+		w.has(w.run("actor edit a counter x "+state), `write "$millstream": {} to drop them`)
+	}
+	w.has(w.run("actor state a counter x"), "secret")
+	w.has(w.run(`actor edit a counter x {"pin":"2","$millstream":{}}`), "exit: <nil>")
 	w.has(w.run("actor edit a counter x 10"), "exit: <nil>")
 	w.eventually(func() string { return w.run("actor skip a counter x") }, "messages skipped: 1")
 	w.counts("a", "x=11")

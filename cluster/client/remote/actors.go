@@ -109,7 +109,7 @@ func (t *transport) ListBlockedActors(ctx context.Context, s call.Scan) (call.Bl
 func (t *transport) ControlActors(ctx context.Context, c call.Command) (call.Outcome, error) {
 	a, err := t.repairs.ControlActors(t.with(ctx), &apiv1.ControlActorsRequest{
 		Actor: actorAddress(c.To), Command: c.Verb, All: c.All, State: c.State, RequestId: c.RequestID,
-		IfStateVersion: c.IfStateVersion, IfOffset: c.IfOffset,
+		IfStateVersion: c.IfStateVersion, IfOffset: c.IfOffset, AsOf: c.AsOf,
 	})
 	return call.Outcome{Actors: a.GetActors(), Blocked: a.GetBlocked(), RequestID: c.RequestID}, t.refusal(ctx, err)
 }

@@ -42,7 +42,7 @@ func (s *actorCalls) ControlActors(ctx context.Context, r *apiv1.ControlActorsRe
 	defer cancel()
 	outcome, err := s.session(ctx).ControlActors(ctx, call.Command{
 		To: actorAddress(r.Actor), Verb: r.Command, All: r.All, State: r.State, RequestID: r.RequestId,
-		IfStateVersion: r.IfStateVersion, IfOffset: r.IfOffset,
+		IfStateVersion: r.IfStateVersion, IfOffset: r.IfOffset, AsOf: r.AsOf,
 	})
 	if err != nil {
 		return nil, err

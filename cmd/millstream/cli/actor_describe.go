@@ -13,6 +13,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/topology/actor/call"
+	"github.com/millstream-io/millstream/topology/actor/mailbox"
 )
 
 const (
@@ -38,11 +39,11 @@ func (s *shell) actorDescribe(c *urfave.Context) error {
 		case form != "table":
 			return s.show(form, listing{names: []string{d.ID}, value: d})
 		}
-		return s.showActor(d)
+		return s.showActor(actorAddress(c), d)
 	})
 }
 
-func (s *shell) showActor(d call.Description) error {
+func (s *shell) showActor(a call.Address, d call.Description) error {
 	line := func(name, format string, args ...any) {
 		fmt.Fprintf(s.Stdout, "%-14s %s\n", name, printable(fmt.Sprintf(format, args...)))
 	}
@@ -52,10 +53,15 @@ func (s *shell) showActor(d call.Description) error {
 	line("state version", "%s", d.StateVersion)
 	line("timers", "%s", orDash(timersText(d.Timers)))
 	line("waiting", "%d", d.Waiting)
-	if f := d.Blocked; f == nil {
+	switch {
+	case d.Blocked != nil:
+		line("blocked", "since %s, by the message at offset %d", actorTime(d.Blocked.SinceMs), d.Blocked.Message.Offset)
+	case d.Retrying != nil:
+		line("retrying", "the message at offset %d has failed, and its error policy tries it again", d.Retrying.Message.Offset)
+	default:
 		line("blocked", "no")
-	} else {
-		line("blocked", "since %s, by the message at offset %d", actorTime(f.SinceMs), f.Message.Offset)
+	}
+	if f := cmp.Or(d.Blocked, d.Retrying); f != nil {
 		line("error", "%s", failureText(*f))
 		if f.Version != "" {
 			line("worker version", "%s", f.Version)
@@ -81,6 +87,9 @@ func (s *shell) showActor(d call.Description) error {
 	}
 	if d.Blocked != nil {
 		s.notef("`millstream actor retry` tries the message again, `actor skip` makes it a dead letter, and `actor edit` replaces the state")
+	} else if f := d.Retrying; f != nil {
+		s.notef("`millstream app skip %s %s/%d@%d --execute` makes the message a dead letter",
+			a.App, mailbox.Topic(a.App, a.Type), f.Partition, f.Message.Offset)
 	}
 	return nil
 }
@@ -146,7 +155,7 @@ func (s *shell) actorBlocked(c *urfave.Context) error {
 	}
 	scan := call.Scan{App: c.Args().Get(0), Type: c.Args().Get(1)}
 	return s.showActors(c, "the blocked actors could not be listed", func(ctx context.Context, cl *client.Client) (listing, error) {
-		actors, total := []call.Failure{}, int64(0)
+		actors, total, asOf := []call.Failure{}, int64(0), ""
 		for more := true; more && len(actors) < limit; more = scan.Cursor != "" {
 			scan.Limit = limit - len(actors)
 			page, err := cl.ActorOperator().ListBlockedActors(ctx, scan)
@@ -154,9 +163,13 @@ func (s *shell) actorBlocked(c *urfave.Context) error {
 				return listing{}, err
 			}
 			actors, total, scan.Cursor = append(actors, page.Actors...), page.Total, page.Cursor
+			asOf = cmp.Or(asOf, page.AsOf) // a failure that has come since the first page may be on none
 		}
 		if scan.Cursor != "" {
 			s.notef("%d actors are blocked: raise --limit to see more", total)
+		}
+		if total > 0 {
+			s.notef("to skip the failed message of each, and no later one: millstream actor skip %s %s --all --as-of %s", scan.App, scan.Type, asOf)
 		}
 		l := listing{columns: []string{"id", "since", "partition", "offset", "error"}, value: actors}
 		for _, f := range actors {

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -20,17 +19,23 @@ func requestIDFlag() urfave.Flag {
 }
 
 func (s *shell) actorUnblockCommand(verb, text, done string) *urfave.Command {
+	flags := []urfave.Flag{
+		&urfave.BoolFlag{Name: "all", Usage: "all blocked actors of the type, instead of an ID"},
+		&urfave.Int64Flag{Name: "if-offset", Usage: "only if the failed message has this `OFFSET`", DefaultText: "any"},
+	}
+	if verb == "skip" {
+		flags = append(flags, &urfave.StringFlag{Name: "as-of", Usage: "required with --all: the `LIST` that actor blocked has named, or now"})
+	}
 	return &urfave.Command{
-		Name: verb, Usage: text, ArgsUsage: "APP TYPE [ID]",
-		Flags: []urfave.Flag{
-			&urfave.BoolFlag{Name: "all", Usage: "all actors of the type that are blocked now, instead of an ID"},
-			&urfave.Int64Flag{Name: "if-offset", Usage: "only if the failed message has this `OFFSET`", DefaultText: "any"},
-			requestIDFlag(), addrFlag(), timeoutFlag(),
-		},
+		Name: verb, Usage: text, ArgsUsage: "APP TYPE [ID]", Flags: append(flags, requestIDFlag(), addrFlag(), timeoutFlag()),
 		Action: func(c *urfave.Context) error {
-			command := call.Command{Verb: verb, All: c.Bool("all")}
+			command := call.Command{Verb: verb, All: c.Bool("all"), AsOf: c.String("as-of")}
 			if hasID := c.NArg() == 3; hasID == command.All || c.NArg() < 2 || c.NArg() > 3 {
 				return usage("actor %s takes an APP, a TYPE, and an ID or --all", verb).hint("millstream actor %s bank account ada", verb)
+			}
+			if verb == "skip" && command.All != (command.AsOf != "") {
+				return usage("actor skip takes --all and --as-of together").because("a repeated command must not skip later failures").
+					hint("`millstream actor blocked` lists the failures, and prints the command for them; --as-of now skips any")
 			}
 			if c.IsSet("if-offset") {
 				command.IfOffset = new(c.Int64("if-offset"))
@@ -88,7 +93,6 @@ func (s *shell) controlActors(c *urfave.Context, command call.Command, done func
 		return usage("--if-state-version is empty").hint("`millstream actor describe` shows it")
 	}
 	return s.member(c, func(ctx context.Context, cl *client.Client) error {
-		dropsNotes := dropsPythonNotes(ctx, cl, command)
 		outcome, err := cl.ActorOperator().ControlActors(ctx, command)
 		if err != nil {
 			f := actorFailure("the "+command.Verb+" failed", err)
@@ -98,26 +102,14 @@ func (s *shell) controlActors(c *urfave.Context, command call.Command, done func
 			return f
 		}
 		fmt.Fprintln(s.Stdout, done(outcome))
-		if dropsNotes {
-			s.sayf("warning: the old state had the key $millstream, and the new one lacks it. " +
-				"Python's private attributes, secrets, time zones and bounds were stored there, and are reset")
+		if command.AsOf != "" && outcome.Actors == 0 {
+			s.sayf("none of those failures is left: `millstream actor blocked` lists any later ones")
 		}
 		if outcome.Blocked {
 			s.sayf("the actor is still blocked: `millstream actor retry` or `actor skip` lets it go on")
 		}
 		return nil
 	})
-}
-
-// dropsPythonNotes reports whether an edit removes what the Python package keeps beside a state's fields. A worker cannot tell that
-// afterwards, because most states have no such key. It is false if the state cannot be read.
-func dropsPythonNotes(ctx context.Context, cl *client.Client, command call.Command) bool {
-	key := []byte(`"$millstream"`)
-	if command.Verb != "edit" || bytes.Contains(command.State, key) {
-		return false
-	}
-	before, err := cl.ActorOperator().DescribeActor(ctx, command.To, true)
-	return err == nil && bytes.Contains(before.State, key)
 }
 
 func (s *shell) actorResendCommand() *urfave.Command {

@@ -3,12 +3,16 @@
 package cli
 
 import (
+	"context"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/tests/counter"
+	"github.com/millstream-io/millstream/tests/harness"
+	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/actor"
 	"github.com/millstream-io/millstream/topology/actor/call"
 )
@@ -81,13 +85,15 @@ func TestActorRepair(t *testing.T) {
 	cmd(`call shop counter ada {"needs":5}`).must(t, exitUnreachable).says(t, "too low")
 	cmd("state shop counter ada").must(t, 0).says(t, "the actor is blocked")
 	cmd("describe shop counter ada").must(t, 0).says(t, "actor retry")
+	cmd("skip shop counter --all").must(t, exitUsage).says(t, "actor blocked")
+	cmd("blocked shop counter").must(t, 0).says(t, "millstream actor skip shop counter --all --as-of ")
 	var out strings.Builder
 	run := func(code int, lines ...string) {
 		for _, line := range lines {
 			out.WriteString("$ " + line + "\n" + cmd(line).must(t, code).stdout)
 		}
 	}
-	run(0, "types", "blocked shop counter --output json", "describe shop counter ada --output json", "skip shop counter --all",
+	run(0, "types", "blocked shop counter --output json", "describe shop counter ada --output json", "skip shop counter --all --as-of now",
 		`call shop counter ada {"add":1}`, `edit shop counter ada {"n":5}`)
 	run(exitPartial, "resend shop --output json")
 	run(0, "resend shop counter ada --calls", "delete shop counter ada --yes")
@@ -99,4 +105,13 @@ func TestActorRepair(t *testing.T) {
 	cmd("skip shop counter").must(t, exitUsage).says(t, "--all")
 	cmd("skip shop counter ada --all").must(t, exitUsage).says(t, "--all")
 	cmd("delete shop counter ada").must(t, exitUsage).says(t, "--yes")
+}
+
+// Goal: describe shows the error of a message that is retried, and how to end that. Method: a policy that waits for an hour.
+func TestActorRetrying(t *testing.T) {
+	retry := func(context.Context, *topology.RecordError) topology.Decision { return topology.RetryAfter(time.Hour) }
+	cmd := actorShell(t, actor.OnError(retry))
+	cmd(`send shop counter ada {"needs":5}`).must(t, 0)
+	harness.Await(t, time.Minute, func() bool { return strings.Contains(cmd("describe shop counter ada").stdout, "too low") }, "the error")
+	cmd("describe shop counter ada").must(t, 0).says(t, "millstream app skip shop shop-mailbox.counter-repartition/1@0 --execute")
 }

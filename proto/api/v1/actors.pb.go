@@ -1045,7 +1045,7 @@ type ControlActorsRequest struct {
 	Actor *ActorAddress `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
 	// One of retry, skip, edit and delete.
 	Command string `protobuf:"bytes,2,opt,name=command,proto3" json:"command,omitempty"`
-	// For retry and skip: all actors of the type that are blocked now.
+	// For retry and skip: all blocked actors of the type.
 	All bool `protobuf:"varint,3,opt,name=all,proto3" json:"all,omitempty"`
 	// For edit: the new state.
 	State []byte `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
@@ -1054,7 +1054,9 @@ type ControlActorsRequest struct {
 	// For retry and skip of one actor: only if its failed message has this offset in the mailbox.
 	IfOffset *int64 `protobuf:"varint,6,opt,name=if_offset,json=ifOffset,proto3,oneof" json:"if_offset,omitempty"`
 	// As in CallActorRequest.
-	RequestId     string `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Required for skip with `all`: the as_of of a list of blocked actors, which spares later failures; or "now", which spares none.
+	AsOf          string `protobuf:"bytes,8,opt,name=as_of,json=asOf,proto3" json:"as_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1134,6 +1136,13 @@ func (x *ControlActorsRequest) GetIfOffset() int64 {
 func (x *ControlActorsRequest) GetRequestId() string {
 	if x != nil {
 		return x.RequestId
+	}
+	return ""
+}
+
+func (x *ControlActorsRequest) GetAsOf() string {
+	if x != nil {
+		return x.AsOf
 	}
 	return ""
 }
@@ -1406,7 +1415,7 @@ const file_proto_api_v1_actors_proto_rawDesc = "" +
 	"\x06cursor\x18\x03 \x01(\tR\x06cursor\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\x05R\x05limit\"/\n" +
 	"\x19ListBlockedActorsResponse\x12\x12\n" +
-	"\x04json\x18\x01 \x01(\fR\x04json\"\x88\x02\n" +
+	"\x04json\x18\x01 \x01(\fR\x04json\"\x9d\x02\n" +
 	"\x14ControlActorsRequest\x125\n" +
 	"\x05actor\x18\x01 \x01(\v2\x1f.millstream.api.v1.ActorAddressR\x05actor\x12\x18\n" +
 	"\acommand\x18\x02 \x01(\tR\acommand\x12\x10\n" +
@@ -1415,7 +1424,8 @@ const file_proto_api_v1_actors_proto_rawDesc = "" +
 	"\x10if_state_version\x18\x05 \x01(\tR\x0eifStateVersion\x12 \n" +
 	"\tif_offset\x18\x06 \x01(\x03H\x00R\bifOffset\x88\x01\x01\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\a \x01(\tR\trequestIdB\f\n" +
+	"request_id\x18\a \x01(\tR\trequestId\x12\x13\n" +
+	"\x05as_of\x18\b \x01(\tR\x04asOfB\f\n" +
 	"\n" +
 	"_if_offset\"h\n" +
 	"\x15ControlActorsResponse\x12\x16\n" +

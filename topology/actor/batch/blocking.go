@@ -74,9 +74,15 @@ func (b *backlog) block(q *queue, cause error) error {
 
 func (b *backlog) failureOf(m *Message, cause error) *mailbox.Failure {
 	b.tally.Blocks++
+	f := describeFailure(m, cause)
+	f.Number, f.SinceMs = b.tally.Blocks, b.o.nowMs()
+	return f
+}
+
+func describeFailure(m *Message, cause error) *mailbox.Failure {
 	text := string(errorText(cause.Error()))
 	f := &mailbox.Failure{
-		ID: m.ID, Offset: m.Offset, Number: b.tally.Blocks, SinceMs: b.o.nowMs(), Message: m.Excerpt(m.Offset), Error: text, Text: text,
+		ID: m.ID, Offset: m.Offset, Message: m.Excerpt(m.Offset), Error: text, Text: text,
 		Summary: "the error of another user's message, or of a record, which `millstream app describe` shows",
 	}
 	if described, ok := errors.AsType[Described](cause); ok {

@@ -147,11 +147,13 @@ func (o *operator) carryOut(m *Message) (is outcome, err error) {
 	switch c := m.Command(); c.Verb {
 	case mailbox.Inspect:
 		q, err := mailbox.ReadQueue(o.system, m.ID, o.backlog.unfinishedOf(m.ID))
-		is.Queue = &q
+		if is.Queue = &q; q.Failure == nil {
+			q.Retrying = o.backlog.retriedFailure(m.ID)
+		}
 		return is, err
 	case mailbox.ListBlocked:
 		page, err := mailbox.ReadBlocked(o.system, o.backlog.tally.Blocked, max(0, c.At.From), c.Limit)
-		is.Blocked = &page
+		is.Blocked, page.Blocks = &page, o.backlog.tally.Blocks
 		return is, err
 	case mailbox.Retry, mailbox.Skip:
 		return o.unblock(m.ID, c)
@@ -180,6 +182,15 @@ func (b *backlog) unfinishedOf(id string) mailbox.Unfinished {
 	}
 }
 
+// retriedFailure returns nil unless an actor's first message has failed, and its policy tries it again.
+func (b *backlog) retriedFailure(id string) *mailbox.Failure {
+	q := b.queues[id]
+	if q == nil || q.retried == nil || len(q.messages) == 0 {
+		return nil
+	}
+	return describeFailure(&q.messages[0].Message, q.retried)
+}
+
 func (o *operator) unblock(id string, c mailbox.Command) (outcome, error) {
 	switch parked, err := o.backlog.parked(id); {
 	case err != nil:
@@ -192,14 +203,15 @@ func (o *operator) unblock(id string, c mailbox.Command) (outcome, error) {
 	return outcome{mailbox.Result{Actors: 1}, []string{id}, c.Verb == mailbox.Skip}, nil
 }
 
-// unblockPortion covers only the failures that existed when the pass began, so no actor loses two messages to one pass.
+// unblockPortion covers only the failures that its sender has listed, or else those that existed when the pass began. So no actor loses
+// two messages to one pass.
 func (o *operator) unblockPortion(c mailbox.Command) (outcome, error) {
 	b, at, is := o.backlog, c.At, outcome{skip: c.Verb == mailbox.SkipAll}
 	if at.UpTo == 0 {
-		at = mailbox.Progress{From: b.firstBlocked, UpTo: b.tally.Blocks}
+		at.UpTo = b.tally.Blocks
 	}
 	var found []string
-	first := mailbox.OrderedKey(mailbox.BlockedPrefix, int64(at.From))
+	first := mailbox.OrderedKey(mailbox.BlockedPrefix, int64(max(at.From, b.firstBlocked)))
 	next, err := mailbox.VisitBlocked(o.system, first, sweepRows, func(f *mailbox.Failure) {
 		if f.Number <= at.UpTo {
 			found = append(found, f.ID)
@@ -281,7 +293,7 @@ func (o *operator) replaceState(m *Message, c mailbox.Command) (outcome, error) 
 	if c.Verb == mailbox.Delete {
 		return done, o.deleteActor(m.ID)
 	}
-	if err := o.checkState(m.Payload); err != nil {
+	if err := o.checkState(state, m.Payload); err != nil {
 		is := refuse("%v", err)
 		is.BadState = true
 		return is, nil
@@ -289,7 +301,7 @@ func (o *operator) replaceState(m *Message, c mailbox.Command) (outcome, error) 
 	return done, o.states.Put(o.keyOf(m.ID), mailbox.AppendState(nil, o.nowMs(), m.Payload))
 }
 
-func (o *operator) checkState(state []byte) (err error) {
+func (o *operator) checkState(stored, state []byte) (err error) {
 	defer func() { // a panic of the type's serde would restart the task at this command for ever
 		if reason := recover(); reason != nil {
 			err = fmt.Errorf("panic: %v", reason)
@@ -302,8 +314,28 @@ func (o *operator) checkState(state []byte) (err error) {
 		return o.CheckState(append([]byte{}, state...))
 	case o.StateFormat == "json" && !json.Valid(state):
 		return errors.New("it is not JSON")
+	case o.StateFormat == "json" && dropsPythonNotes(stored, state):
+		return errDropsPythonNotes
 	}
 	return nil
+}
+
+var errDropsPythonNotes = errors.New(`it lacks the object "$millstream", in which the stored state has Python's secrets, private ` +
+	`attributes, time zones or bounds. Copy that from the stored state, or write "$millstream": {} to drop them`)
+
+// dropsPythonNotes reports whether an edit omits what the Python package keeps beside a state's fields: see its _notes.py. A worker
+// cannot tell that afterwards, because most states have no notes.
+func dropsPythonNotes(stored, edited []byte) bool {
+	return len(pythonNotes(stored)) > 0 && pythonNotes(edited) == nil
+}
+
+// pythonNotes returns nil unless a state has an object for them.
+func pythonNotes(state []byte) map[string]json.RawMessage {
+	var fields, notes map[string]json.RawMessage
+	if json.Unmarshal(state, &fields) != nil || json.Unmarshal(fields["$millstream"], &notes) != nil {
+		return nil
+	}
+	return notes
 }
 
 // deleteActor removes the state and the timers. The message of a timer that has fired then counts as cancelled.

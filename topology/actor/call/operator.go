@@ -32,13 +32,16 @@ type Description struct {
 	Partition    int      `json:"partition"`         // of the mailbox
 	Blocked      *Failure `json:"blocked,omitempty"` // nil: it is not
 
+	// Retrying is the last failure of a message that the error policy tries again. It has no SinceMs, and a brief description may lack it.
+	Retrying *Failure `json:"retrying,omitempty"`
+
 	Waiting         int64     `json:"waiting"`          // including a failed message
 	WaitingMessages []Excerpt `json:"waiting_messages"` // the first ones
 	RecentMessages  []Excerpt `json:"recent_messages"`  // oldest first
 	Notes           []string  `json:"notes"`            // what is missing here, and why
 }
 
-// Failure says why an actor is blocked. Error and Traceback are empty if Message is redacted.
+// Failure says why an actor is blocked, or retried. Error and Traceback are empty if Message is redacted.
 //
 // Unstable: see Operator.
 type Failure struct {
@@ -80,6 +83,7 @@ type BlockedActors struct {
 	Total  int64     `json:"total"`
 	Actors []Failure `json:"actors"`
 	Cursor string    `json:"cursor"` // empty after the last page
+	AsOf   string    `json:"as_of"`  // stands for the failures that all pages together have now; see Command.AsOf
 }
 
 // Command repairs an actor, or all blocked actors of a type.
@@ -94,12 +98,16 @@ type Command struct {
 
 	IfStateVersion string // for edit and delete
 	IfOffset       *int64 // of the failed message, for retry and skip
+
+	// AsOf is required for a skip of All. That of a list spares all later failures, so a second skip takes no message that nobody has
+	// seen, even with another request id. "now" spares none.
+	AsOf string
 }
 
 // Check validates the command. Errors: fault.InvalidRequest, fault.RecordTooLarge.
 func (c Command) Check() error {
 	verb := mailbox.Verb(c.Verb)
-	unblocks := verb == mailbox.Retry || verb == mailbox.Skip
+	unblocks, skipsAll := verb == mailbox.Retry || verb == mailbox.Skip, verb == mailbox.Skip && c.All
 	switch {
 	case !unblocks && verb != mailbox.Edit && verb != mailbox.Delete:
 		return fault.New(fault.InvalidRequest, "the command %.40q is not retry, skip, edit or delete", c.Verb)
@@ -107,6 +115,11 @@ func (c Command) Check() error {
 		return fault.New(fault.InvalidRequest, "only retry and skip apply to all blocked actors, and then take no id and no offset")
 	case unblocks && c.IfStateVersion != "", !unblocks && c.IfOffset != nil:
 		return fault.New(fault.InvalidRequest, "the condition of retry and skip is an offset, and that of edit and delete a state version")
+	case skipsAll && c.AsOf == "":
+		return fault.New(fault.InvalidRequest, "a skip for all blocked actors must say which failures it means").
+			WithHint(`pass the as_of of their list, or "now" for any`)
+	case !skipsAll && c.AsOf != "":
+		return fault.New(fault.InvalidRequest, "only a skip for all blocked actors takes as_of")
 	case len(c.IfStateVersion) > mailbox.MaxNameBytes:
 		return fault.New(fault.InvalidRequest, "the state version %.40q is invalid", c.IfStateVersion)
 	case verb != mailbox.Edit && len(c.State) > 0:

@@ -26,6 +26,8 @@ type Queue struct {
 	Failure *Failure  `json:"failure,omitempty"` // nil: the actor is not blocked
 	Waiting int64     `json:"waiting"`           // including a failed one
 	First   []Excerpt `json:"first,omitempty"`
+
+	Retrying *Failure `json:"retrying,omitempty"` // of a first message that its policy tries again; no row has it, so only the task tells
 }
 
 // Unfinished passes those waiting messages of an actor that have no WaitingKey, in order.
@@ -127,6 +129,7 @@ type BlockedPage struct {
 	Total    int64     `json:"total"`              // in the partition
 	Failures []Failure `json:"failures,omitempty"` // without tracebacks and payloads, and with the beginning of their texts
 	More     bool      `json:"more,omitempty"`
+	Blocks   int64     `json:"blocks,omitempty"` // Tally.Blocks; ReadBlocked leaves it to its caller
 }
 
 // ReadBlocked returns up to limit failures from an offset on. total is the partition's Tally.Blocked.

@@ -54,6 +54,7 @@ func control(verb string) func(request) error {
 		query := r.URL.Query()
 		c := call.Command{
 			To: message.To, Verb: verb, All: r.PathValue("id") == "", RequestID: message.RequestID, IfStateVersion: query.Get("if_state_version"),
+			AsOf: query.Get("as_of"),
 		}
 		if verb == "edit" {
 			c.State = message.Message

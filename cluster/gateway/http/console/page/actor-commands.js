@@ -6,7 +6,7 @@ import {h} from './dom.js';
 import {hex, many, octets} from './format.js';
 import {field} from './parts.js';
 
-/** @import {Described, Failure} from './actor-types.js' */
+/** @import {BlockedPage, Described, Failure} from './actor-types.js' */
 /** @typedef {{actors: number, blocked: boolean}} Outcome */
 /** @typedef {(report: string) => unknown} Done is told what has happened, or "" after an error */
 
@@ -133,18 +133,19 @@ export const actorCommands = (base, id, done) => ({
  * @param {Done} done
  */
 export function typeCommands(app, type, done) {
-  /** @type {(verb: string, past: string) => () => Promise<void>} */
-  const run = (verb, past) => () =>
-    finish(command(path`blocked-actors/${app}/${type}/${verb}`, {}), o => `${past} the message of ${many(o.actors, 'actor')}.`, done);
+  /** @type {(verb: string, past: string, parameters?: Record<string, unknown>) => () => Promise<void>} */
+  const run = (verb, past, parameters = {}) => () => finish(command(path`blocked-actors/${app}/${type}/${verb}`, parameters),
+    o => `${past} the message of ${many(o.actors, 'actor')}.`, done);
   return {
     retry: () => ask({
       title: 'Retry all blocked actors', action: 'Retry their messages', run: run('retry', 'Retried'),
       body: h('p', 'Each blocked actor of ', h('code', type), ' gets its failed message again. One that fails again stays blocked.'),
     }),
-    skip: () => ask({
-      title: 'Skip for all blocked actors', action: 'Skip their messages', danger: true, run: run('skip', 'Skipped'),
-      body: h('p', 'The failed message of each blocked actor of ', h('code', type), ' becomes a dead letter. That includes actors which ',
-        'were blocked after this page was drawn. Each loses one message at most.'),
+    /** @param {BlockedPage} listed what the page shows */
+    skip: ({total, as_of}) => ask({
+      title: 'Skip for all blocked actors', action: 'Skip their messages', danger: true, run: run('skip', 'Skipped', {as_of}),
+      body: h('p', `The failed message of ${many(total, 'blocked actor')} of `, h('code', type), ' becomes a dead letter. ',
+        'A message that fails after you have opened this dialog is not skipped.'),
     }),
   };
 }

@@ -49,21 +49,22 @@ const messagesTable = (label, app, messages, failed) => plainTable(label, [
   ['From', m => senderOf(app, m) || '–', 'wrap minor'], ['Message', contentOf, 'wrap content'],
 ], messages, m => m.offset);
 
-/** @type {(app: string, f: Failure, actions: Child) => Child} */
-const failureCard = (app, f, actions) => card('Blocked by a failed message', h('div.actions', actions), h('div.fields.actor-part.blocked',
+/** @type {(title: string, app: string, f: Failure, actions: Child) => Child} */
+const failureCard = (title, app, f, actions) => card(title, h('div.actions', actions), h('div.fields.actor-part.blocked',
   failureText(f) && h('p.problem', visible(failureText(f))),
-  h('dl.actor-facts', fact('Blocked since', `${timeOf(f.since_ms)} (${ago(f.since_ms)})`), fact('Kind', f.message.kind),
-    fact('Method', f.message.method), fact('From', senderOf(app, f.message)), fact('Offset', String(f.message.offset)),
-    fact('Version', f.version)),
+  h('dl.actor-facts', fact('Blocked since', f.since_ms > 0 && `${timeOf(f.since_ms)} (${ago(f.since_ms)})`),
+    fact('Kind', f.message.kind), fact('Method', f.message.method), fact('From', senderOf(app, f.message)),
+    fact('Offset', String(f.message.offset)), fact('Version', f.version)),
   f.message.redacted ? h('p.faint', 'The message, the error and the traceback are shown to users who may read the message.') :
     whole(f.message.truncated ? `The beginning of the message of ${bytes(f.message.bytes)}` : 'Message', payloadOf(f.message)),
   f.traceback && h('div.payload', h('h3', 'Traceback'), h('pre.traceback', {tabindex: 0}, visible(f.traceback)))));
 
 /** @type {(app: string, a: Described) => Child} */
-function waitingCard(app, {waiting, waiting_messages: first, blocked}) {
+function waitingCard(app, {waiting, waiting_messages: first, blocked, retrying}) {
   const total = waiting > first.length ? `The first ${first.length} of ${count(waiting)}` : count(waiting);
   return card('Waiting messages', waiting > 0 && h('span.faint', total),
-    first.length ? messagesTable('Waiting messages', app, first, blocked?.message.offset) : !waiting && empty('No message waits.'));
+    first.length ? messagesTable('Waiting messages', app, first, (blocked ?? retrying)?.message.offset) :
+      !waiting && empty('No message waits.'));
 }
 
 /** @type {Page} */
@@ -91,14 +92,19 @@ export function actorPage(signal, app, type, id) {
     return [
       heading(preview({text: id}), {
         within: [`${app} / ${type}`, address('actors', app, type)],
-        beside: [f && badge('blocked', 'bad'), t && t.status !== 'running' && typeStatus(t)],
+        beside: [f && badge('blocked', 'bad'), a?.retrying && badge('retrying', 'bad'), t && t.status !== 'running' && typeStatus(t)],
       }),
       h('p.report', {role: 'status'}, report), !known.error && problem(types.error), t && notRunning(t),
       a?.notes.map(note => h('p.faint', `Note: ${note}.`)),
-      f && failureCard(app, f, [
+      f && failureCard('Blocked by a failed message', app, f, [
         may('retry') && button('Retry', () => commands.retry(f), {class: 'primary'}),
         may('skip') && button('Skip', () => commands.skip(f), {class: 'danger'}),
       ]),
+      a?.retrying && [
+        failureCard('Retrying a failed message', app, a.retrying, null),
+        h('p.faint', 'Its error policy tries it again. To make it a dead letter, run ',
+          h('code', `millstream app skip ${app} ${app}-mailbox.${type}-repartition/${a.partition}@${a.retrying.message.offset} --execute`)),
+      ],
       h('div.columns',
         card('State', stateActions,
           loaded(known, it => it.found ? h('div.actor-part', whole('Value', stateOf(it))) : empty('This actor has no state.'))),

@@ -16,8 +16,9 @@ import {address, badge} from './parts.js';
  *   message: Excerpt}} Failure
  * @typedef {{name: string, due_ms: number}} Timer
  * @typedef {{id: string, found: boolean, state_base64?: string, timers: Timer[]}} Actor
- * @typedef {Actor & {state_version: string, blocked?: Failure, waiting: number, waiting_messages: Excerpt[], recent_messages: Excerpt[],
- *   notes: string[]}} Described
+ * @typedef {Actor & {state_version: string, partition: number, blocked?: Failure, retrying?: Failure, waiting: number,
+ *   waiting_messages: Excerpt[], recent_messages: Excerpt[], notes: string[]}} Described
+ * @typedef {{total: number, actors: Failure[], cursor: string, as_of: string}} BlockedPage
  */
 
 /** @type {(signal: AbortSignal, app?: string) => Watched<{types: ActorType[]}>} */

@@ -12,7 +12,7 @@ import {address, button, card, field, form, heading, input, link, loaded, metric
 import {preview, visible} from './payload.js';
 import {params, setParams} from './url.js';
 
-/** @import {Actor, ActorType, Failure} from './actor-types.js' */
+/** @import {Actor, ActorType, BlockedPage, Failure} from './actor-types.js' */
 /** @import {Watched} from './api.js' */
 /** @import {Page} from './pages.js' */
 
@@ -111,8 +111,6 @@ class Pages {
   }
 }
 
-/** @typedef {{total: number, actors: Failure[], cursor: string}} BlockedPage */
-
 /**
  * @param {ActorType} t
  * @param {Pages<BlockedPage>} blocked
@@ -125,7 +123,7 @@ function blockedCard(t, blocked, commands) {
   /** @param {Failure} f */
   const errorOf = f => [visible(cut(failureText(f), 300)), f.message.redacted && h('div.null', 'you may not read the message')];
   return card('Blocked actors', h('div.actions', may('retry') && button('Retry all', commands.retry, {class: 'primary'}),
-    may('skip') && button('Skip all', commands.skip, {class: 'danger'})),
+    may('skip') && data && button('Skip all', () => commands.skip(data), {class: 'danger'})),
   h('div', loaded(blocked.page, page => plainTable('Blocked actors', [
     ['Id', f => h('a.name', {href: address('actors', t.app, t.type, f.id)}, preview({text: f.id}))],
     ['Blocked since', f => h('span', {title: timeOf(f.since_ms)}, ago(f.since_ms)), 'minor'],

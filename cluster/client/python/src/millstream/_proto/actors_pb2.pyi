@@ -164,7 +164,7 @@ class ListBlockedActorsResponse(_message.Message):
     def __init__(self, json: _Optional[bytes] = ...) -> None: ...
 
 class ControlActorsRequest(_message.Message):
-    __slots__ = ("actor", "command", "all", "state", "if_state_version", "if_offset", "request_id")
+    __slots__ = ("actor", "command", "all", "state", "if_state_version", "if_offset", "request_id", "as_of")
     ACTOR_FIELD_NUMBER: _ClassVar[int]
     COMMAND_FIELD_NUMBER: _ClassVar[int]
     ALL_FIELD_NUMBER: _ClassVar[int]
@@ -172,6 +172,7 @@ class ControlActorsRequest(_message.Message):
     IF_STATE_VERSION_FIELD_NUMBER: _ClassVar[int]
     IF_OFFSET_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    AS_OF_FIELD_NUMBER: _ClassVar[int]
     actor: ActorAddress
     command: str
     all: bool
@@ -179,7 +180,8 @@ class ControlActorsRequest(_message.Message):
     if_state_version: str
     if_offset: int
     request_id: str
-    def __init__(self, actor: _Optional[_Union[ActorAddress, _Mapping]] = ..., command: _Optional[str] = ..., all: bool = ..., state: _Optional[bytes] = ..., if_state_version: _Optional[str] = ..., if_offset: _Optional[int] = ..., request_id: _Optional[str] = ...) -> None: ...
+    as_of: str
+    def __init__(self, actor: _Optional[_Union[ActorAddress, _Mapping]] = ..., command: _Optional[str] = ..., all: bool = ..., state: _Optional[bytes] = ..., if_state_version: _Optional[str] = ..., if_offset: _Optional[int] = ..., request_id: _Optional[str] = ..., as_of: _Optional[str] = ...) -> None: ...
 
 class ControlActorsResponse(_message.Message):
     __slots__ = ("actors", "blocked", "request_id")
