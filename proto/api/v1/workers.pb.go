@@ -688,7 +688,8 @@ func (x *WorkerActorType) GetMethods() []string {
 	return nil
 }
 
-// WorkerInput says how the records of an input become messages. A later version cannot change where the id comes from.
+// WorkerInput says how the records of an input become messages. Only with same_ids_as can a later version take the id from
+// elsewhere.
 type WorkerInput struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Topic string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
@@ -700,7 +701,9 @@ type WorkerInput struct {
 	// The method of all its messages. Empty: that in each record's header ms-method.
 	Method string `protobuf:"bytes,5,opt,name=method,proto3" json:"method,omitempty"`
 	// Without key_field and value_field: the id is the decoded key, or its field if it has only one. `rows` implies it.
-	DecodeKey     bool `protobuf:"varint,6,opt,name=decode_key,json=decodeKey,proto3" json:"decode_key,omitempty"`
+	DecodeKey bool `protobuf:"varint,6,opt,name=decode_key,json=decodeKey,proto3" json:"decode_key,omitempty"`
+	// The input as an earlier version had it. It declares that both give each entity the same id, as after the renaming of a field.
+	SameIdsAs     *WorkerInput `protobuf:"bytes,7,opt,name=same_ids_as,json=sameIdsAs,proto3" json:"same_ids_as,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -775,6 +778,13 @@ func (x *WorkerInput) GetDecodeKey() bool {
 		return x.DecodeKey
 	}
 	return false
+}
+
+func (x *WorkerInput) GetSameIdsAs() *WorkerInput {
+	if x != nil {
+		return x.SameIdsAs
+	}
+	return nil
 }
 
 // WorkerOutput has the node encode the records that are emitted to a topic. Their values are JSON.
@@ -1330,7 +1340,11 @@ type WorkDetail struct {
 	Json      []byte `protobuf:"bytes,11,opt,name=json,proto3" json:"json,omitempty"`
 	JsonError string `protobuf:"bytes,12,opt,name=json_error,json=jsonError,proto3" json:"json_error,omitempty"`
 	// Of a message or a timer. For a response, the method that was asked.
-	Method        string `protobuf:"bytes,13,opt,name=method,proto3" json:"method,omitempty"`
+	Method string `protobuf:"bytes,13,opt,name=method,proto3" json:"method,omitempty"`
+	// The JSON of the message, or of a row, was made with a schema. Otherwise bytes_at is empty, because nothing tells bytes from text.
+	HasSchema bool `protobuf:"varint,14,opt,name=has_schema,json=hasSchema,proto3" json:"has_schema,omitempty"`
+	// The JSON strings that are the base64 of bytes, as JSON Pointers (RFC 6901) that begin with /value or /old_row.
+	BytesAt       []string `protobuf:"bytes,15,rep,name=bytes_at,json=bytesAt,proto3" json:"bytes_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1456,6 +1470,20 @@ func (x *WorkDetail) GetMethod() string {
 	return ""
 }
 
+func (x *WorkDetail) GetHasSchema() bool {
+	if x != nil {
+		return x.HasSchema
+	}
+	return false
+}
+
+func (x *WorkDetail) GetBytesAt() []string {
+	if x != nil {
+		return x.BytesAt
+	}
+	return nil
+}
+
 // WorkResult is what the handlers did with one batch. Results may come in any order.
 type WorkResult struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -1546,7 +1574,10 @@ type WorkEffect struct {
 	// ASK only.
 	Tag string `protobuf:"bytes,8,opt,name=tag,proto3" json:"tag,omitempty"`
 	// SEND and ASK: the receiver's method. SET_TIMER: the method that gets the payload.
-	Method        string `protobuf:"bytes,9,opt,name=method,proto3" json:"method,omitempty"`
+	Method string `protobuf:"bytes,9,opt,name=method,proto3" json:"method,omitempty"`
+	// EMIT to a WorkerOutput: the JSON strings that are the base64 of bytes, as JSON Pointers (RFC 6901) that begin with /key or /value.
+	// Only those fit a field of bytes, and they fit no other. "/key" alone says that a key is bytes, and neither JSON nor text.
+	BytesAt       []string `protobuf:"bytes,10,rep,name=bytes_at,json=bytesAt,proto3" json:"bytes_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1642,6 +1673,13 @@ func (x *WorkEffect) GetMethod() string {
 		return x.Method
 	}
 	return ""
+}
+
+func (x *WorkEffect) GetBytesAt() []string {
+	if x != nil {
+		return x.BytesAt
+	}
+	return nil
 }
 
 // WorkStop says that an actor has handled only the messages before this one. It and the later ones must have no effects.
@@ -1893,7 +1931,7 @@ const file_proto_api_v1_workers_proto_rawDesc = "" +
 	"fail_calls\x18\v \x01(\bR\tfailCalls\x12C\n" +
 	"\rinput_options\x18\f \x03(\v2\x1e.millstream.api.v1.WorkerInputR\finputOptions\x12F\n" +
 	"\x0eoutput_options\x18\r \x03(\v2\x1f.millstream.api.v1.WorkerOutputR\routputOptions\x12\x18\n" +
-	"\amethods\x18\x0e \x03(\tR\amethods\"\xac\x01\n" +
+	"\amethods\x18\x0e \x03(\tR\amethods\"\xec\x01\n" +
 	"\vWorkerInput\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1b\n" +
 	"\tkey_field\x18\x02 \x01(\tR\bkeyField\x12\x1f\n" +
@@ -1902,7 +1940,8 @@ const file_proto_api_v1_workers_proto_rawDesc = "" +
 	"\x04rows\x18\x04 \x01(\bR\x04rows\x12\x16\n" +
 	"\x06method\x18\x05 \x01(\tR\x06method\x12\x1d\n" +
 	"\n" +
-	"decode_key\x18\x06 \x01(\bR\tdecodeKey\"_\n" +
+	"decode_key\x18\x06 \x01(\bR\tdecodeKey\x12>\n" +
+	"\vsame_ids_as\x18\a \x01(\v2\x1e.millstream.api.v1.WorkerInputR\tsameIdsAs\"_\n" +
 	"\fWorkerOutput\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x1f\n" +
@@ -1945,7 +1984,7 @@ const file_proto_api_v1_workers_proto_rawDesc = "" +
 	"\aoffsets\x18\n" +
 	" \x03(\x03R\aoffsets\x12;\n" +
 	"\asources\x18\v \x03(\v2!.millstream.api.v1.TopicPartitionR\asources\x127\n" +
-	"\adetails\x18\f \x03(\v2\x1d.millstream.api.v1.WorkDetailR\adetails\"\xe8\x02\n" +
+	"\adetails\x18\f \x03(\v2\x1d.millstream.api.v1.WorkDetailR\adetails\"\xa2\x03\n" +
 	"\n" +
 	"WorkDetail\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\rR\amessage\x12\x14\n" +
@@ -1963,13 +2002,16 @@ const file_proto_api_v1_workers_proto_rawDesc = "" +
 	"\x04json\x18\v \x01(\fR\x04json\x12\x1d\n" +
 	"\n" +
 	"json_error\x18\f \x01(\tR\tjsonError\x12\x16\n" +
-	"\x06method\x18\r \x01(\tR\x06method\"\xab\x01\n" +
+	"\x06method\x18\r \x01(\tR\x06method\x12\x1d\n" +
+	"\n" +
+	"has_schema\x18\x0e \x01(\bR\thasSchema\x12\x19\n" +
+	"\bbytes_at\x18\x0f \x03(\tR\abytesAt\"\xab\x01\n" +
 	"\n" +
 	"WorkResult\x12\x19\n" +
 	"\bbatch_id\x18\x01 \x01(\x04R\abatchId\x12\x16\n" +
 	"\x06states\x18\x02 \x03(\fR\x06states\x127\n" +
 	"\aeffects\x18\x03 \x03(\v2\x1d.millstream.api.v1.WorkEffectR\aeffects\x121\n" +
-	"\x05stops\x18\x04 \x03(\v2\x1b.millstream.api.v1.WorkStopR\x05stops\"\xab\x02\n" +
+	"\x05stops\x18\x04 \x03(\v2\x1b.millstream.api.v1.WorkStopR\x05stops\"\xc6\x02\n" +
 	"\n" +
 	"WorkEffect\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\rR\amessage\x125\n" +
@@ -1980,7 +2022,9 @@ const file_proto_api_v1_workers_proto_rawDesc = "" +
 	"\x06due_ms\x18\x06 \x01(\x03R\x05dueMs\x123\n" +
 	"\aheaders\x18\a \x03(\v2\x19.millstream.api.v1.HeaderR\aheaders\x12\x10\n" +
 	"\x03tag\x18\b \x01(\tR\x03tag\x12\x16\n" +
-	"\x06method\x18\t \x01(\tR\x06methodB\x06\n" +
+	"\x06method\x18\t \x01(\tR\x06method\x12\x19\n" +
+	"\bbytes_at\x18\n" +
+	" \x03(\tR\abytesAtB\x06\n" +
 	"\x04_keyB\b\n" +
 	"\x06_value\"\xd6\x01\n" +
 	"\bWorkStop\x12\x18\n" +
@@ -2072,25 +2116,26 @@ var file_proto_api_v1_workers_proto_depIdxs = []int32{
 	0,  // 11: millstream.api.v1.WorkerActorType.on_error:type_name -> millstream.api.v1.WorkerErrorPolicy
 	6,  // 12: millstream.api.v1.WorkerActorType.input_options:type_name -> millstream.api.v1.WorkerInput
 	7,  // 13: millstream.api.v1.WorkerActorType.output_options:type_name -> millstream.api.v1.WorkerOutput
-	9,  // 14: millstream.api.v1.WorkerRegistered.limits:type_name -> millstream.api.v1.WorkerLimits
-	20, // 15: millstream.api.v1.WorkerDrain.reason:type_name -> millstream.api.v1.Error
-	21, // 16: millstream.api.v1.WorkBatch.sources:type_name -> millstream.api.v1.TopicPartition
-	14, // 17: millstream.api.v1.WorkBatch.details:type_name -> millstream.api.v1.WorkDetail
-	22, // 18: millstream.api.v1.WorkDetail.headers:type_name -> millstream.api.v1.Header
-	16, // 19: millstream.api.v1.WorkResult.effects:type_name -> millstream.api.v1.WorkEffect
-	17, // 20: millstream.api.v1.WorkResult.stops:type_name -> millstream.api.v1.WorkStop
-	1,  // 21: millstream.api.v1.WorkEffect.kind:type_name -> millstream.api.v1.WorkEffectKind
-	22, // 22: millstream.api.v1.WorkEffect.headers:type_name -> millstream.api.v1.Header
-	23, // 23: millstream.api.v1.RemoveAppResponse.deleted:type_name -> millstream.api.v1.ResetAppResponse
-	2,  // 24: millstream.api.v1.Workers.Work:input_type -> millstream.api.v1.WorkRequest
-	18, // 25: millstream.api.v1.Workers.RemoveApp:input_type -> millstream.api.v1.RemoveAppRequest
-	3,  // 26: millstream.api.v1.Workers.Work:output_type -> millstream.api.v1.WorkResponse
-	19, // 27: millstream.api.v1.Workers.RemoveApp:output_type -> millstream.api.v1.RemoveAppResponse
-	26, // [26:28] is the sub-list for method output_type
-	24, // [24:26] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	6,  // 14: millstream.api.v1.WorkerInput.same_ids_as:type_name -> millstream.api.v1.WorkerInput
+	9,  // 15: millstream.api.v1.WorkerRegistered.limits:type_name -> millstream.api.v1.WorkerLimits
+	20, // 16: millstream.api.v1.WorkerDrain.reason:type_name -> millstream.api.v1.Error
+	21, // 17: millstream.api.v1.WorkBatch.sources:type_name -> millstream.api.v1.TopicPartition
+	14, // 18: millstream.api.v1.WorkBatch.details:type_name -> millstream.api.v1.WorkDetail
+	22, // 19: millstream.api.v1.WorkDetail.headers:type_name -> millstream.api.v1.Header
+	16, // 20: millstream.api.v1.WorkResult.effects:type_name -> millstream.api.v1.WorkEffect
+	17, // 21: millstream.api.v1.WorkResult.stops:type_name -> millstream.api.v1.WorkStop
+	1,  // 22: millstream.api.v1.WorkEffect.kind:type_name -> millstream.api.v1.WorkEffectKind
+	22, // 23: millstream.api.v1.WorkEffect.headers:type_name -> millstream.api.v1.Header
+	23, // 24: millstream.api.v1.RemoveAppResponse.deleted:type_name -> millstream.api.v1.ResetAppResponse
+	2,  // 25: millstream.api.v1.Workers.Work:input_type -> millstream.api.v1.WorkRequest
+	18, // 26: millstream.api.v1.Workers.RemoveApp:input_type -> millstream.api.v1.RemoveAppRequest
+	3,  // 27: millstream.api.v1.Workers.Work:output_type -> millstream.api.v1.WorkResponse
+	19, // 28: millstream.api.v1.Workers.RemoveApp:output_type -> millstream.api.v1.RemoveAppResponse
+	27, // [27:29] is the sub-list for method output_type
+	25, // [25:27] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_proto_api_v1_workers_proto_init() }

@@ -124,20 +124,22 @@ class WorkerActorType(_message.Message):
     def __init__(self, name: _Optional[str] = ..., inputs: _Optional[_Iterable[str]] = ..., outputs: _Optional[_Iterable[str]] = ..., state_format: _Optional[str] = ..., expire_after_ms: _Optional[int] = ..., on_error: _Optional[_Union[WorkerErrorPolicy, str]] = ..., attempts: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., max_batch: _Optional[int] = ..., partitions: _Optional[int] = ..., fail_calls: bool = ..., input_options: _Optional[_Iterable[_Union[WorkerInput, _Mapping]]] = ..., output_options: _Optional[_Iterable[_Union[WorkerOutput, _Mapping]]] = ..., methods: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class WorkerInput(_message.Message):
-    __slots__ = ("topic", "key_field", "value_field", "rows", "method", "decode_key")
+    __slots__ = ("topic", "key_field", "value_field", "rows", "method", "decode_key", "same_ids_as")
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_FIELD_NUMBER: _ClassVar[int]
     ROWS_FIELD_NUMBER: _ClassVar[int]
     METHOD_FIELD_NUMBER: _ClassVar[int]
     DECODE_KEY_FIELD_NUMBER: _ClassVar[int]
+    SAME_IDS_AS_FIELD_NUMBER: _ClassVar[int]
     topic: str
     key_field: str
     value_field: str
     rows: bool
     method: str
     decode_key: bool
-    def __init__(self, topic: _Optional[str] = ..., key_field: _Optional[str] = ..., value_field: _Optional[str] = ..., rows: bool = ..., method: _Optional[str] = ..., decode_key: bool = ...) -> None: ...
+    same_ids_as: WorkerInput
+    def __init__(self, topic: _Optional[str] = ..., key_field: _Optional[str] = ..., value_field: _Optional[str] = ..., rows: bool = ..., method: _Optional[str] = ..., decode_key: bool = ..., same_ids_as: _Optional[_Union[WorkerInput, _Mapping]] = ...) -> None: ...
 
 class WorkerOutput(_message.Message):
     __slots__ = ("topic", "subject", "key_subject")
@@ -232,7 +234,7 @@ class WorkBatch(_message.Message):
     def __init__(self, id: _Optional[int] = ..., type: _Optional[str] = ..., now_ms: _Optional[int] = ..., ids: _Optional[_Iterable[bytes]] = ..., states: _Optional[_Iterable[bytes]] = ..., counts: _Optional[_Iterable[int]] = ..., values: _Optional[_Iterable[bytes]] = ..., timestamps_ms: _Optional[_Iterable[int]] = ..., source_indexes: _Optional[_Iterable[int]] = ..., offsets: _Optional[_Iterable[int]] = ..., sources: _Optional[_Iterable[_Union[_record_pb2.TopicPartition, _Mapping]]] = ..., details: _Optional[_Iterable[_Union[WorkDetail, _Mapping]]] = ...) -> None: ...
 
 class WorkDetail(_message.Message):
-    __slots__ = ("message", "timer", "call", "null", "sender_type", "sender_id", "headers", "response", "tag", "failed", "json", "json_error", "method")
+    __slots__ = ("message", "timer", "call", "null", "sender_type", "sender_id", "headers", "response", "tag", "failed", "json", "json_error", "method", "has_schema", "bytes_at")
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     TIMER_FIELD_NUMBER: _ClassVar[int]
     CALL_FIELD_NUMBER: _ClassVar[int]
@@ -246,6 +248,8 @@ class WorkDetail(_message.Message):
     JSON_FIELD_NUMBER: _ClassVar[int]
     JSON_ERROR_FIELD_NUMBER: _ClassVar[int]
     METHOD_FIELD_NUMBER: _ClassVar[int]
+    HAS_SCHEMA_FIELD_NUMBER: _ClassVar[int]
+    BYTES_AT_FIELD_NUMBER: _ClassVar[int]
     message: int
     timer: str
     call: bool
@@ -259,7 +263,9 @@ class WorkDetail(_message.Message):
     json: bytes
     json_error: str
     method: str
-    def __init__(self, message: _Optional[int] = ..., timer: _Optional[str] = ..., call: bool = ..., null: bool = ..., sender_type: _Optional[str] = ..., sender_id: _Optional[bytes] = ..., headers: _Optional[_Iterable[_Union[_record_pb2.Header, _Mapping]]] = ..., response: bool = ..., tag: _Optional[str] = ..., failed: bool = ..., json: _Optional[bytes] = ..., json_error: _Optional[str] = ..., method: _Optional[str] = ...) -> None: ...
+    has_schema: bool
+    bytes_at: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, message: _Optional[int] = ..., timer: _Optional[str] = ..., call: bool = ..., null: bool = ..., sender_type: _Optional[str] = ..., sender_id: _Optional[bytes] = ..., headers: _Optional[_Iterable[_Union[_record_pb2.Header, _Mapping]]] = ..., response: bool = ..., tag: _Optional[str] = ..., failed: bool = ..., json: _Optional[bytes] = ..., json_error: _Optional[str] = ..., method: _Optional[str] = ..., has_schema: bool = ..., bytes_at: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class WorkResult(_message.Message):
     __slots__ = ("batch_id", "states", "effects", "stops")
@@ -274,7 +280,7 @@ class WorkResult(_message.Message):
     def __init__(self, batch_id: _Optional[int] = ..., states: _Optional[_Iterable[bytes]] = ..., effects: _Optional[_Iterable[_Union[WorkEffect, _Mapping]]] = ..., stops: _Optional[_Iterable[_Union[WorkStop, _Mapping]]] = ...) -> None: ...
 
 class WorkEffect(_message.Message):
-    __slots__ = ("message", "kind", "name", "key", "value", "due_ms", "headers", "tag", "method")
+    __slots__ = ("message", "kind", "name", "key", "value", "due_ms", "headers", "tag", "method", "bytes_at")
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
@@ -284,6 +290,7 @@ class WorkEffect(_message.Message):
     HEADERS_FIELD_NUMBER: _ClassVar[int]
     TAG_FIELD_NUMBER: _ClassVar[int]
     METHOD_FIELD_NUMBER: _ClassVar[int]
+    BYTES_AT_FIELD_NUMBER: _ClassVar[int]
     message: int
     kind: WorkEffectKind
     name: str
@@ -293,7 +300,8 @@ class WorkEffect(_message.Message):
     headers: _containers.RepeatedCompositeFieldContainer[_record_pb2.Header]
     tag: str
     method: str
-    def __init__(self, message: _Optional[int] = ..., kind: _Optional[_Union[WorkEffectKind, str]] = ..., name: _Optional[str] = ..., key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., due_ms: _Optional[int] = ..., headers: _Optional[_Iterable[_Union[_record_pb2.Header, _Mapping]]] = ..., tag: _Optional[str] = ..., method: _Optional[str] = ...) -> None: ...
+    bytes_at: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, message: _Optional[int] = ..., kind: _Optional[_Union[WorkEffectKind, str]] = ..., name: _Optional[str] = ..., key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., due_ms: _Optional[int] = ..., headers: _Optional[_Iterable[_Union[_record_pb2.Header, _Mapping]]] = ..., tag: _Optional[str] = ..., method: _Optional[str] = ..., bytes_at: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class WorkStop(_message.Message):
     __slots__ = ("message", "error", "traceback", "permanent", "error_type", "undecodable", "needs_json")
