@@ -9,8 +9,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Waiting is the state of an application of workers while no worker of its version is connected, or its tasks have not started. It is
-// Failed while an actor is blocked at a message, or its tasks cannot run.
+// Waiting is the state of an application of workers while no worker of its version is connected, its tasks have not started, or
+// messages wait for the schema registry. It is Failed while an actor is blocked at a message, or its tasks cannot run.
 const Waiting = "waiting"
 
 // Workers is the status of an application whose handlers run in workers: processes that connect to the cluster.
@@ -79,6 +79,11 @@ type NodeWorkers struct {
 	Failed    int64           `json:"failed,omitempty"`  // messages, since the node started
 	Error     string          `json:"error,omitempty"`   // why this node cannot run its tasks
 	Failures  []WorkerFailure `json:"failures,omitempty"`
+
+	// WaitsForRegistry says that messages wait, because the schema registry is unavailable.
+	//
+	// Unstable: only the engine sets and reads it.
+	WaitsForRegistry bool `json:"waits_for_registry,omitempty"`
 }
 
 // Plus adds the report of another node.
@@ -87,6 +92,7 @@ func (n NodeWorkers) Plus(other NodeWorkers) NodeWorkers {
 		App: other.App, Connected: slices.Concat(n.Connected, other.Connected), Served: n.Served || other.Served,
 		Paused: n.Paused || other.Paused, Blocked: n.Blocked + other.Blocked, Failed: n.Failed + other.Failed,
 		Error: cmp.Or(n.Error, other.Error), Failures: slices.Concat(n.Failures, other.Failures),
+		WaitsForRegistry: n.WaitsForRegistry || other.WaitsForRegistry,
 	}
 }
 
@@ -97,7 +103,7 @@ func (n NodeWorkers) State(ofTasks string) string {
 		return Failed
 	case n.Paused || ofTasks == Paused:
 		return Paused
-	case !n.Served || ofTasks == "":
+	case !n.Served || n.WaitsForRegistry || ofTasks == "":
 		return Waiting
 	}
 	return ofTasks
@@ -114,6 +120,9 @@ func (n NodeWorkers) Problem() string {
 	}
 	if !n.Served {
 		all = append(all, "no worker is connected")
+	}
+	if n.WaitsForRegistry {
+		all = append(all, "messages wait for the schema registry, which is unavailable")
 	}
 	return strings.Join(all, "; ")
 }

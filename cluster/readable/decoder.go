@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/convert"
+	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
 // Format is the encoding that a key or value was taken for.
@@ -105,13 +106,20 @@ func (d *Decoder) text(b []byte) *Payload {
 	if !json.Valid(b) {
 		return &Payload{Text: string(b), Format: Text}
 	}
-	if bytes.Contains(b, []byte(`"schema"`)) && bytes.Contains(b, []byte(`"payload"`)) {
-		// The converter returns other JSON without a schema, or as text if it is nested too deeply.
-		if v, err := d.envelopes.Decode("", b); err == nil && v.Schema != nil && v.Tree != any(string(b)) {
-			return &Payload{Text: string(appendJSON(nil, v)), Format: Envelope}
-		}
+	if v, ok := d.InEnvelope(b); ok {
+		return &Payload{Text: string(appendJSON(nil, v)), Format: Envelope}
 	}
 	return &Payload{Text: string(b), Format: JSON}
+}
+
+// InEnvelope returns the value of JSON that has the format Envelope.
+func (d *Decoder) InEnvelope(b []byte) (data.Value, bool) {
+	if !bytes.Contains(b, []byte(`"schema"`)) || !bytes.Contains(b, []byte(`"payload"`)) {
+		return data.Value{}, false
+	}
+	// The converter returns other JSON without a schema, or as text if it is nested too deeply.
+	v, err := d.envelopes.Decode("", b)
+	return v, err == nil && v.Schema != nil && v.Tree != any(string(b))
 }
 
 // integer recognizes big-endian integers by their first byte, which is only the sign. Floats and hashes hardly ever start so.

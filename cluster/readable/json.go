@@ -16,6 +16,16 @@ const (
 // JSONOf returns a decoded value as a Decoder shows it.
 func JSONOf(v data.Value) []byte { return appendJSON(nil, v) }
 
+// Unwrapped returns the value that such a struct stands for, and any other value as it is.
+func Unwrapped(v data.Value) data.Value {
+	if fields, isStruct := v.Tree.(data.Object); isStruct && v.Schema != nil {
+		if single, ok := unwrap(v, fields); ok {
+			return Unwrapped(single)
+		}
+	}
+	return v
+}
+
 // appendJSON is data.AppendJSON with each such struct replaced by its value.
 func appendJSON(dst []byte, v data.Value) []byte {
 	if v.Schema == nil {

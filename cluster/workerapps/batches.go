@@ -1,9 +1,12 @@
 package workerapps
 
 import (
+	"encoding/json"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/schemajson"
 	"github.com/millstream-io/millstream/cluster/workerapps/dispatch"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/record"
@@ -51,12 +54,18 @@ func encodeBatch(b *batch.Batch, s selection) *apiv1.WorkBatch {
 func encodeDetail(number int, m *batch.Message, c converted) *apiv1.WorkDetail {
 	d := &apiv1.WorkDetail{
 		Message: uint32(number), Timer: validText(m.Timer), Call: m.Kind == mailbox.Call || m.Kind == mailbox.Ask, Null: m.Payload == nil,
-		SenderType: validText(m.From.Type), SenderId: []byte(m.From.ID), Method: validText(m.Method), Json: c.json, JsonError: c.problem,
+		SenderType: validText(m.From.Type), SenderId: []byte(m.From.ID), Method: validText(m.Method), Json: c.JSON, JsonError: c.problem,
+		HasSchema: c.HasSchema, BytesAt: schemajson.Rebase(c.BytesAt, "", "/value"),
 	}
 	if m.Kind == mailbox.Response {
 		d.Response, d.Tag, d.Failed = true, validText(m.Tag), m.Status != mailbox.OK
 	}
+	isRow := slices.ContainsFunc(m.Headers, func(h record.Header) bool { return h.Key == operationHeader })
 	for _, h := range m.Headers {
+		if isRow && h.Key == bytesHeader && json.Unmarshal(h.Value, &d.BytesAt) == nil {
+			d.HasSchema = true
+			continue
+		}
 		d.Headers = append(d.Headers, &apiv1.Header{Key: validText(h.Key), Value: h.Value})
 	}
 	return d

@@ -26,7 +26,7 @@ const maxJSONBytes = 4 << 20
 
 // converted is the JSON of a value, or why it has none.
 type converted struct {
-	json    []byte
+	schemajson.Value
 	problem string
 }
 
@@ -64,7 +64,7 @@ func (r *revision) withJSON(b *batch.Batch, s selection, results []batch.Result)
 				if out.json[m], err = r.toJSON(m.Payload); err != nil {
 					break
 				}
-				bytes += len(out.json[m].json)
+				bytes += out.json[m].Size()
 			}
 			taken++
 		}
@@ -87,16 +87,16 @@ func (r *revision) withJSON(b *batch.Batch, s selection, results []batch.Result)
 
 // toJSON returns an error only if the value is not to blame.
 func (r *revision) toJSON(value []byte) (converted, error) {
-	text, err := r.schemas.Decode(value)
+	v, err := r.schemas.Decode(value)
 	switch {
 	case schemajson.IsOfRegistry(err):
 		return converted{}, err
 	case err != nil:
 		return converted{problem: clip(err.Error(), maxErrorBytes)}, nil
-	case len(text) > maxJSONBytes:
-		return converted{problem: fmt.Sprintf("its JSON has %d bytes, and the limit is %d", len(text), maxJSONBytes)}, nil
+	case v.Size() > maxJSONBytes:
+		return converted{problem: fmt.Sprintf("its JSON has %d bytes, and the limit is %d", v.Size(), maxJSONBytes)}, nil
 	}
-	return converted{json: text}, nil
+	return converted{Value: v}, nil
 }
 
 // noSchema is the failure of a message for a missing ACL or subject. Its cause keeps it from the error policy, which might drop every
@@ -145,12 +145,12 @@ func (o *outputs) prepare(ctx context.Context, e *apiv1.WorkEffect) (err error) 
 		return out.err
 	}
 	if out.key != nil && e.Key != nil {
-		if e.Key, err = out.key.EncodeKey(e.Key); err != nil {
+		if e.Key, err = out.key.EncodeKey(e.Key, schemajson.Rebase(e.BytesAt, "/key", "")); err != nil {
 			return fmt.Errorf("the key for topic %q: %w", e.Name, err)
 		}
 	}
 	if out.value != nil && e.Value != nil {
-		if e.Value, err = out.value.Encode(e.Value); err != nil {
+		if e.Value, err = out.value.Encode(e.Value, schemajson.Rebase(e.BytesAt, "/value", "")); err != nil {
 			return fmt.Errorf("the value for topic %q: %w", e.Name, err)
 		}
 	}

@@ -222,7 +222,7 @@ func decide(current *spec, r *apiv1.WorkerRegister, types []actorType, generatio
 				before.Name, before.StateFormat, after.StateFormat).WithHint("keep the format, or give the type a new name")
 		}
 	}
-	former, err := current.formerIDsAfter(types)
+	former, err := current.formerIDsAfter(r, types)
 	if err != nil {
 		return nil, err
 	}

@@ -32,6 +32,7 @@ import (
 const (
 	operationHeader = "ms-operation"
 	oldRowHeader    = "ms-old-row"
+	bytesHeader     = "ms-bytes" // of a row with a schema: WorkDetail.bytes_at as JSON. A worker gets that field in its place
 )
 
 // The values of operationHeader.
@@ -44,6 +45,9 @@ const (
 )
 
 const pendingDelete = "key"
+
+// maxNotedColumns bounds the warnings of warnOfNotes in a task attempt.
+const maxNotedColumns = 100
 
 type (
 	inputRecord  = topology.Record[string, []byte]
@@ -65,7 +69,7 @@ func (h *handler) messagesOf(records topology.Stream[string, []byte], topic stri
 		options = append(options, topology.Using(deletes))
 	}
 	return topology.Process(records, func() topology.Processor[string, []byte, string, []byte] {
-		return &inputReader{inputOptions: o, app: h.program.app, store: deletes}
+		return &inputReader{inputOptions: o, app: h.program.app, store: deletes, notedColumns: map[string]bool{}}
 	}, options...)
 }
 
@@ -76,7 +80,7 @@ type inputReader struct {
 	store         topology.Store[string, []byte]
 	deletes       *topology.KeyValue[string, []byte] // only with Rows
 	warnedOfMoves bool
-	warnedOfNotes bool
+	notedColumns  map[string]bool
 }
 
 // Init implements topology.Processor.
@@ -122,13 +126,13 @@ func isOfRegistry(err error) bool {
 
 // readRecord leaves the value as it is.
 func (in *inputReader) readRecord(schemas *schemajson.Converter, r inputRecord) (_ []inputRecord, err error) {
-	var value []byte
+	var value schemajson.Value
 	if in.ValueField != "" && !r.NullValue {
 		if value, err = schemas.Document(r.Value); err != nil {
 			return nil, unreadable(fmt.Errorf("the value: %w", err))
 		}
 	}
-	if r.Key, err = in.idOf(schemas, r, value); err != nil {
+	if r.Key, err = in.idOf(schemas, r, value.JSON); err != nil {
 		return nil, unreadable(err)
 	}
 	r.NullKey = false
@@ -203,26 +207,27 @@ func (in *inputReader) route(schemas *schemajson.Converter, r inputRecord, c row
 	}
 	var messages []inputRecord
 	if oldErr == nil {
-		messages = append(messages, rowChange{op: opDelete, before: c.before}.message(r, oldID))
+		messages = append(messages, rowChange{op: opDelete, before: c.before, bytesAt: c.bytesAt}.message(r, oldID))
 	}
 	if err == nil {
-		messages = append(messages, rowChange{op: opCreate, after: c.after}.message(r, id))
+		messages = append(messages, rowChange{op: opCreate, after: c.after, bytesAt: c.bytesAt}.message(r, id))
 	}
 	return messages, nil
 }
 
-// warnOfNotes is for a row with a value that its field cannot hold. JSON's null is None for a handler, with or without a note.
+// warnOfNotes warns once for each column that has a value which its field cannot hold.
 func (in *inputReader) warnOfNotes(r inputRecord) {
-	if in.warnedOfNotes {
-		return
-	}
 	notes, _ := change.ExactOf(r.Headers) // the handler gets an invalid header as it is
-	for _, column := range slices.Sorted(maps.Keys(notes.After)) {
-		if text := notes.After[column].Text; text != change.JSONNull && text != change.JSONString {
-			in.warnedOfNotes = true
+	for _, row := range []map[string]change.Note{notes.After, notes.Before} {
+		for _, column := range slices.Sorted(maps.Keys(row)) {
+			// JSON's null is None for a handler, with or without a note.
+			isHarmless := row[column].Text == change.JSONNull || row[column].Text == change.JSONString
+			if isHarmless || in.notedColumns[column] || len(in.notedColumns) >= maxNotedColumns {
+				continue
+			}
+			in.notedColumns[column] = true
 			in.app.s.ports.Logger.Warn("a row has a value that its field cannot hold, such as NaN, a zero date or an array's dimensions; "+
 				"the header ms-exact of the message has it", "app", in.app.name, "topic", r.Topic, "column", column)
-			return
 		}
 	}
 }
@@ -233,7 +238,7 @@ func (in *inputReader) warnOfMoves(schemas *schemajson.Converter, r inputRecord)
 		return
 	}
 	in.warnedOfMoves = true
-	if key, err := schemas.Document([]byte(r.Key)); err != nil || fieldsOf(key)[in.ValueField] == nil {
+	if key, err := schemas.Document([]byte(r.Key)); err != nil || fieldsOf(key.JSON)[in.ValueField] == nil {
 		in.app.s.ports.Logger.Warn("updates lack the old row, so an actor is not told when a row gets another id; "+
 			"set REPLICA IDENTITY FULL, and do not unwrap", "app", in.app.name, "topic", r.Topic, "field", in.ValueField)
 	}
@@ -247,10 +252,11 @@ func (in *inputReader) idOf(schemas *schemajson.Converter, r inputRecord, value 
 	if r.NullKey {
 		return "", errors.New("the record has no key; take the id from a field of the value")
 	}
-	key, err := schemas.Document([]byte(r.Key))
+	decoded, err := schemas.Document([]byte(r.Key))
 	if err != nil {
 		return "", fmt.Errorf("the key: %w", err)
 	}
+	key := decoded.JSON
 	if in.KeyField != "" {
 		return idIn(key, in.KeyField, "key")
 	}
@@ -298,11 +304,12 @@ func fieldsOf(object []byte) (fields map[string]json.RawMessage) {
 type rowChange struct {
 	op            string
 	before, after []byte
+	bytesAt       []byte // for bytesHeader; nil without a schema
 }
 
 // parseChange applies the rules of change.Of to JSON text. Any other object is a row without an envelope.
-func parseChange(value []byte) (rowChange, error) {
-	fields := fieldsOf(value)
+func parseChange(value schemajson.Value) (rowChange, error) {
+	fields := fieldsOf(value.JSON)
 	if fields == nil {
 		return rowChange{}, errors.New("the value is neither a change event nor a row")
 	}
@@ -316,20 +323,35 @@ func parseChange(value []byte) (rowChange, error) {
 	withRow := map[string]string{change.OpRead: opRead, change.OpCreate: opCreate, change.OpUpdate: opUpdate}
 	switch {
 	case withRow[op] != "" && after != nil:
-		return rowChange{withRow[op], before, after}, nil
+		return rowChange{withRow[op], before, after, bytesOfRows(value, "/after")}, nil
 	case op == change.OpDelete && (before != nil || hasSource):
-		return rowChange{op: opDelete, before: before}, nil
+		return rowChange{op: opDelete, before: before, bytesAt: bytesOfRows(value, "/after")}, nil
 	case op == change.OpTruncate && hasSource:
 		return rowChange{}, errTruncated
 	}
-	return rowChange{op: opUpsert, after: value}, nil
+	return rowChange{op: opUpsert, after: value.JSON, bytesAt: bytesOfRows(value, "")}, nil
+}
+
+// bytesOfRows returns rowChange.bytesAt. row is the pointer to the new row.
+func bytesOfRows(value schemajson.Value, row string) []byte {
+	if !value.HasSchema {
+		return nil
+	}
+	pointers := append(schemajson.Rebase(value.BytesAt, row, "/value"), schemajson.Rebase(value.BytesAt, "/before", "/old_row")...)
+	text, _ := json.Marshal(append([]string{}, pointers...)) // strings have JSON
+	return text
 }
 
 func (c rowChange) message(r inputRecord, id string) inputRecord {
-	isOwn := func(h record.Header) bool { return h.Key == operationHeader || h.Key == oldRowHeader }
+	isOwn := func(h record.Header) bool {
+		return h.Key == operationHeader || h.Key == oldRowHeader || h.Key == bytesHeader
+	}
 	r.Headers = append(slices.DeleteFunc(slices.Clone(r.Headers), isOwn), record.Header{Key: operationHeader, Value: []byte(c.op)})
 	if c.before != nil {
 		r.Headers = append(r.Headers, record.Header{Key: oldRowHeader, Value: c.before})
+	}
+	if c.bytesAt != nil {
+		r.Headers = append(r.Headers, record.Header{Key: bytesHeader, Value: c.bytesAt})
 	}
 	r.Key, r.NullKey, r.Value, r.NullValue = id, false, c.after, c.after == nil
 	return r

@@ -3,7 +3,6 @@ package workerapps
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/millstream-io/millstream/partition/machine/meta"
@@ -27,20 +26,9 @@ type outputOptions struct {
 	KeySubject string `json:"key_subject,omitempty"`
 }
 
-// The texts of idSource are stored.
-const rawKey = "the key as it is"
-
-// idSource says where the ids come from. Two inputs of one topic give the same ids if it is equal.
-func (o inputOptions) idSource() string {
-	switch {
-	case o.KeyField != "":
-		return fmt.Sprintf("the field %q of the key", o.KeyField)
-	case o.ValueField != "":
-		return fmt.Sprintf("the field %q of the value", o.ValueField)
-	case o.DecodeKey:
-		return "the decoded key"
-	}
-	return rawKey
+func inputOptionsOf(in *apiv1.WorkerInput) inputOptions {
+	hasField := in.KeyField != "" || in.ValueField != ""
+	return inputOptions{(in.DecodeKey || in.Rows) && !hasField, in.KeyField, in.ValueField, in.Rows, in.Method}
 }
 
 // parseOptions adds the options of its topics to a type that has all else.
@@ -55,8 +43,7 @@ func (t *actorType) parseOptions(from *apiv1.WorkerActorType) error {
 		case in.Method != "" && !slices.Contains(t.Methods, in.Method):
 			return fmt.Errorf("the input %s names the method %.80q, which the type lacks", in.Topic, in.Method)
 		}
-		hasField := in.KeyField != "" || in.ValueField != ""
-		inputs[in.Topic] = inputOptions{(in.DecodeKey || in.Rows) && !hasField, in.KeyField, in.ValueField, in.Rows, in.Method}
+		inputs[in.Topic] = inputOptionsOf(in)
 	}
 	for _, out := range from.OutputOptions {
 		if _, twice := outputs[out.Topic]; twice || !slices.Contains(t.Outputs, out.Topic) {
@@ -89,34 +76,4 @@ func checkFormat(t *placement.Table, types []actorType) error {
 			WithHint("%s", err.Hint)
 	}
 	return nil
-}
-
-// idSources returns the idSource of each input, by "TYPE TOPIC".
-func idSources(types []actorType) map[string]string {
-	all := map[string]string{}
-	for _, t := range types {
-		for _, topic := range t.Inputs {
-			all[t.Name+" "+topic] = t.InputOptions[topic].idSource()
-		}
-	}
-	return all
-}
-
-// formerIDsAfter returns FormerIDs for a version with these types. It refuses one that takes the ids of an input from elsewhere than any
-// earlier version, because one entity would then have two actors.
-func (s *spec) formerIDsAfter(types []actorType) (map[string]string, error) {
-	former, next := idSources(s.Types), idSources(types)
-	maps.Copy(former, s.FormerIDs)
-	for _, input := range slices.Sorted(maps.Keys(next)) {
-		if before, had := former[input]; had && before != next[input] {
-			return nil, fault.New(fault.PolicyViolation, "the stored actors of the type and input %q have their ids from %s, not from %s",
-				input, before, next[input]).
-				WithHint("keep that, or start over with millstream app remove --delete-state; --keep-state if all ids stay the same")
-		}
-		delete(former, input)
-	}
-	if len(former) == 0 {
-		return nil, nil
-	}
-	return former, nil
 }

@@ -9,8 +9,11 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/internal/schemajson"
+	"github.com/millstream-io/millstream/cluster/workerapps/dispatch"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/definition"
@@ -100,6 +103,66 @@ func TestRegistryOutageOnlyDelays(t *testing.T) {
 	_, outputErr := r.schemas.Latest(t.Context(), "out-value", false)
 	if !errors.Is(idErr, serde.ErrUnavailable) || !errors.Is(outputErr, serde.ErrUnavailable) {
 		t.Errorf("the id has %v, and the output has %v", idErr, outputErr)
+	}
+}
+
+// Goal: the status says that messages wait for the registry, for as long as they do. Method: the registry of an application goes down
+// and responds again; then it goes down, and nothing asks it any more.
+func TestRegistryOutageIsInTheStatus(t *testing.T) {
+	now, registry := time.Unix(1, 0), &struct{ registered.Registry }{}
+	s := &Service{dispatcher: &dispatch.Dispatcher{}, ports: Ports{
+		Logger: slog.New(slog.DiscardHandler), Now: func() time.Time { return now },
+		Registry: func(definition.Owner) registered.Registry { return registry },
+	}}
+	r := s.revise(nil, definition.Definition{Name: "a"})
+	s.revisions.Store(&map[string]*revision{"a": r})
+	check := func(when string, waits bool) {
+		sum := app.NodeWorkers{Served: true}.Plus(s.Local()[0])
+		sum.Error = "" // the definition is empty
+		if says := strings.Contains(r.status(sum).Problem, "schema registry"); says != waits || (sum.State(app.Running) == app.Waiting) != waits {
+			t.Errorf("%s: %s, %q", when, sum.State(app.Running), sum.Problem())
+		}
+	}
+	for name, ask := range map[string]func(){
+		"an input":  func() { _, _ = r.toJSON([]byte("\x00\x00\x00\x00\x01\x02")) },
+		"an output": func() { _, _ = r.schemas.Latest(t.Context(), "out-value", false) },
+	} {
+		registry.Registry = registryThatIsDown{}
+		ask()
+		check(name+" in an outage", true)
+		registry.Registry = registered.InMemory(nil)
+		ask()
+		check(name+" after it", false)
+		registry.Registry = registryThatIsDown{}
+		ask()
+		now = now.Add(outageExpiry)
+		check(name+" that has moved away", false)
+	}
+}
+
+// Goal: the sources of ids that a removal leaves stay readable, count only with their states, and wait for the end of an upgrade.
+// Method: the stored sample, with the mailbox of one of its two types.
+func TestKeptIDSources(t *testing.T) {
+	sample, err := os.ReadFile("../../tests/stored/testdata/worker-kept-2.json")
+	table := &placement.Table{
+		Members: map[record.MemberID]*placement.Member{1: {ID: 1}}, Topics: map[string]*placement.Topic{mailbox.Topic("a", "t"): {}},
+	}
+	byField := []actorType{{Name: "t", Inputs: []string{"x"}, InputOptions: map[string]inputOptions{"x": {KeyField: "id"}}}}
+	if got := unknownIDSources(table, "a", byField); len(got) != 1 {
+		t.Errorf("with a state that nothing describes: %q", got)
+	}
+	sources := map[string]string{"t x": rawKey, "deleted x": rawKey}
+	d := keepIDs(table, "a", sources)[0].Definition
+	if err != nil || string(d.Body) != strings.TrimSpace(string(sample)) {
+		t.Errorf("this build stores %s; %v", d.Body, err)
+	}
+	if table.HeldAt = meta.BeforeHolds; keepIDs(table, "a", sources) != nil {
+		t.Error("it is stored during a held upgrade")
+	}
+	table.Definitions = map[string][]definition.Definition{keptKind: {d}}
+	kept, err := keptSpec(table, "a")
+	if err != nil || len(kept.FormerIDs) != 1 || kept.FormerIDs["t x"] != rawKey || unknownIDSources(table, "a", byField) != nil {
+		t.Errorf("it is read as %v; %v", kept.FormerIDs, err)
 	}
 }
 

@@ -139,6 +139,12 @@ func (s *Service) define(ctx context.Context, who caller.Who, request *apiv1.Wor
 	if err != nil || request.Reconnect {
 		return next, err
 	}
+	var others []definition.Change
+	if current == nil {
+		if next.FormerIDs, others, err = s.adoptState(request, types); err != nil {
+			return nil, err
+		}
+	}
 	if next != current {
 		select {
 		case s.defining <- struct{}{}:
@@ -160,10 +166,26 @@ func (s *Service) define(ctx context.Context, who caller.Who, request *apiv1.Wor
 		}
 	}
 	if next != current {
-		err = s.store(ctx, d, next)
+		err = s.store(ctx, d, next, others...)
 		s.audit(who, "define application", d.Name, request.Version, err)
 	}
 	return next, err
+}
+
+// adoptState checks a new application against the state that a removed one has left. It returns FormerIDs, and the changes that go with
+// the definition.
+func (s *Service) adoptState(request *apiv1.WorkerRegister, types []actorType) (map[string]string, []definition.Change, error) {
+	t := s.ports.Cluster.Table()
+	kept, err := keptSpec(t, request.App)
+	if err != nil {
+		return nil, nil, err
+	}
+	if inputs := unknownIDSources(t, request.App, types); len(inputs) > 0 && !Defined(t, request.App) {
+		s.ports.Logger.Warn("the application continues with states whose ids may have another source; an entity would then have two actors",
+			"app", request.App, "inputs", inputs)
+	}
+	former, err := kept.formerIDsAfter(request, types)
+	return former, keepIDs(t, request.App, nil), err
 }
 
 // checkName refuses an application that would share its name or an internal topic with another.

@@ -20,7 +20,7 @@ const pollInterval = 50 * time.Millisecond
 
 // Remove deletes the definition of an application, which ends the streams of its workers, and waits until its tasks have stopped. With
 // deleteState it first resets the application, and returns what that has deleted. It needs Alter and Delete on the application, and
-// for deleteState what a reset needs. Error: fault.UnknownApp.
+// for deleteState what a reset needs. deleteState also works for the state that an earlier removal has kept. Error: fault.UnknownApp.
 func (s *Service) Remove(ctx context.Context, who caller.Who, name string, deleteState bool) (deleted app.Reset, err error) {
 	if err := s.authorize(who, permission{access.Alter, appResource(name)}, permission{access.Delete, appResource(name)}); err != nil {
 		return deleted, err
@@ -30,7 +30,8 @@ func (s *Service) Remove(ctx context.Context, who caller.Who, name string, delet
 	if err := s.ports.CatchUp(ctx); err != nil {
 		return deleted, err
 	}
-	if s.refresh()[name] == nil {
+	_, hasKeptState := s.ports.Cluster.Table().Definition(keptKind, name)
+	if s.refresh()[name] == nil && (!hasKeptState || !deleteState) {
 		return deleted, unknown(name)
 	}
 	defer func() { s.audit(who, "remove application", name, fmt.Sprintf("delete state: %t", deleteState), err) }()
@@ -46,16 +47,36 @@ func (s *Service) Remove(ctx context.Context, who caller.Who, name string, delet
 			return app.Reset{}, errors.Join(err, s.restart(ctx, name))
 		}
 	}
-	for r := s.refresh()[name]; r != nil; r = s.refresh()[name] {
-		drop := definition.Change{Definition: definition.Definition{Kind: definitionKind, Name: name}, Drop: true, Expect: r.stored.Version}
-		if err := s.ports.Define(ctx, []definition.Change{drop}); err == nil {
-			break
-		} else if !errors.Is(err, fault.ConditionFailed) {
-			return app.Reset{}, err
-		}
+	err = s.drop(ctx, name, deleteState)
+	for errors.Is(err, fault.ConditionFailed) {
+		err = s.drop(ctx, name, deleteState)
+	}
+	if err != nil {
+		return app.Reset{}, err
 	}
 	s.ports.Logger.Info("application removed", "app", name, "state_deleted", deleteState)
 	return deleted, s.awaitStop(ctx, name)
+}
+
+// drop deletes a definition, and leaves the sources of its ids with a state that is kept. Error after a concurrent change:
+// fault.ConditionFailed.
+func (s *Service) drop(ctx context.Context, name string, deleteState bool) error {
+	r, t := s.refresh()[name], s.ports.Cluster.Table()
+	var changes []definition.Change
+	if deleteState {
+		changes = keepIDs(t, name, nil)
+	} else if r != nil {
+		changes = keepIDs(t, name, r.idSources())
+	}
+	if r != nil {
+		d := definition.Definition{Kind: definitionKind, Name: name}
+		changes = append(changes, definition.Change{Definition: d, Drop: true, Expect: r.stored.Version})
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	defer s.refresh()
+	return s.ports.Define(ctx, changes)
 }
 
 func unknown(name string) error {
@@ -77,7 +98,7 @@ func (s *Service) stopAndReset(ctx context.Context, port broker.Port, who caller
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
 	until := s.ports.Now().Add(2 * requestTime).UnixMilli()
-	if err := s.update(ctx, name, func(s *spec) { s.StoppedUntilMs = until }); err != nil {
+	if err := s.update(ctx, name, func(s *spec) { s.StoppedUntilMs = until }); err != nil && !errors.Is(err, fault.UnknownApp) {
 		return app.Reset{}, err
 	}
 	if err := s.awaitStop(ctx, name); err != nil {
@@ -88,6 +109,9 @@ func (s *Service) stopAndReset(ctx context.Context, port broker.Port, who caller
 
 // restart undoes the stop of stopAndReset, even if the request has been cancelled.
 func (s *Service) restart(ctx context.Context, name string) error {
+	if s.revision(name) == nil {
+		return nil
+	}
 	return s.update(context.WithoutCancel(ctx), name, func(s *spec) { s.StoppedUntilMs, s.Resumes = 0, s.Resumes+1 })
 }
 

@@ -26,6 +26,7 @@ type application struct {
 
 	runError      atomic.Pointer[error]
 	createdTopics atomic.Int64
+	outage        registryOutage
 
 	mu     sync.Mutex
 	ledger ledger
@@ -77,7 +78,7 @@ func (s *Service) revise(before *revision, d definition.Definition) *revision {
 		before = &revision{app: &application{s: s, name: d.Name, ledger: newLedger()}}
 	}
 	r := &revision{app: before.app, stored: d, generation: before.generation, stale: make(chan struct{})}
-	r.schemas = schemajson.New(s.ports.Registry(d.Owner), s.ports.Codecs)
+	r.schemas = schemajson.New(watchedRegistry{s.ports.Registry(d.Owner), &r.app.outage, s.ports.Now}, s.ports.Codecs)
 	switch r.spec, r.held = decodeSpec(d); {
 	case r.held != nil:
 	case before.program != nil && reflect.DeepEqual(before.Types, r.Types):

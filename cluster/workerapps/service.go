@@ -147,10 +147,10 @@ func (s *Service) peers() (others []record.MemberID) {
 }
 
 // store replaces the body of a definition, unless it has changed since d was read. Error then: fault.ConditionFailed.
-func (s *Service) store(ctx context.Context, d definition.Definition, body *spec) (err error) {
+func (s *Service) store(ctx context.Context, d definition.Definition, body *spec, others ...definition.Change) (err error) {
 	if d.Body, err = json.Marshal(body); err != nil {
 		return err
 	}
 	defer s.refresh()
-	return s.ports.Define(ctx, []definition.Change{{Definition: d, Expect: d.Version}})
+	return s.ports.Define(ctx, append(others, definition.Change{Definition: d, Expect: d.Version}))
 }

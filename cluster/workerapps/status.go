@@ -28,6 +28,7 @@ func (s *Service) local(only string) (parts []app.NodeWorkers) {
 		}
 		r := all[name]
 		p := app.NodeWorkers{App: name, Connected: s.dispatcher.Workers(name), Served: s.dispatcher.Served(r.Generation), Paused: r.Paused}
+		p.WaitsForRegistry = r.app.outage.lasts(s.ports.Now())
 		if err := r.app.runError.Load(); r.held != nil {
 			p.Error = clip(r.held.Error(), maxErrorBytes)
 		} else if err != nil {

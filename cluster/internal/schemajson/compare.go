@@ -15,14 +15,17 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// parse returns a tree whose numbers are json.Number.
-func parse(text []byte) (tree any, err error) {
-	if !json.Valid(text) {
+// parse returns a tree whose numbers are json.Number, and whose bytes are []byte.
+func parse(v Value) (tree any, err error) {
+	if !json.Valid(v.JSON) {
 		return nil, errors.New("it is not JSON")
 	}
-	d := json.NewDecoder(bytes.NewReader(text))
+	d := json.NewDecoder(bytes.NewReader(v.JSON))
 	d.UseNumber()
 	err = d.Decode(&tree)
+	for _, pointer := range v.BytesAt {
+		tree = withBytes(tree, pointer)
+	}
 	return tree, err
 }
 
@@ -44,7 +47,18 @@ func compare(path string, t row.Type, given, read any) error {
 			}
 			return nil
 		}
+	case []byte:
+		read, isBytes := read.([]byte)
+		if !isBytes {
+			return fmt.Errorf("%.200s is bytes, and its field is not; decode them, or give their base64 or hex as text", path)
+		}
+		if bytes.Equal(given, read) {
+			return nil
+		}
 	default:
+		if _, isBytes := read.([]byte); isBytes && given != nil {
+			return fmt.Errorf("%.200s is a field of bytes, and its value is not bytes; encode it", path)
+		}
 		if sameScalar(given, read) || t.Kind == row.Double && sameFloat32(given, read) {
 			return nil
 		}
@@ -88,7 +102,8 @@ func compareObjects(path string, t row.Type, given, read map[string]any) error {
 	return nil
 }
 
-// sameScalar lets text stand for a number, as an exact decimal or an id does, and for a time in another notation.
+// sameScalar lets text stand for a number, as an exact decimal or an id does, and for a time in another notation. "007" is
+// no number, because it would become the same key as "7".
 func sameScalar(given, read any) bool {
 	text, isText := given.(string)
 	switch read := read.(type) {
@@ -96,7 +111,7 @@ func sameScalar(given, read any) bool {
 		if number, ok := given.(json.Number); ok {
 			return sameNumber(string(number), string(read))
 		}
-		return isText && sameNumber(text, string(read))
+		return isText && json.Valid([]byte(text)) && sameNumber(text, string(read))
 	case string:
 		return isText && (text == read || sameTime(text, read))
 	case bool, nil:

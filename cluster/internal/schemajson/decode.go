@@ -1,6 +1,7 @@
 package schemajson
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"sync"
@@ -29,7 +30,7 @@ type Converter struct {
 }
 
 type (
-	decoder func(payload []byte) ([]byte, error)
+	decoder func(payload []byte) (Value, error)
 	finder  = func(schema.Reference) (schema.Schema, error)
 )
 
@@ -46,30 +47,34 @@ func IsOfRegistry(err error) bool {
 }
 
 // Decode returns the JSON of bytes that begin with a schema id. It blocks on the registry for an id that is new. The result may alias b.
-func (c *Converter) Decode(b []byte) ([]byte, error) {
+func (c *Converter) Decode(b []byte) (Value, error) {
 	decode, payload, err := c.decoders.Open(b)
 	if err != nil {
-		return nil, err
+		return Value{}, err
 	}
 	return decode(payload)
 }
 
 // Document returns the JSON of any key or value that has one: with a schema id, in an envelope of Kafka Connect, or plain. Other text
 // becomes a JSON string.
-func (c *Converter) Document(b []byte) ([]byte, error) {
+func (c *Converter) Document(b []byte) (Value, error) {
 	if convert.HasSchemaID(b) {
 		return c.Decode(b)
 	}
 	if len(b) == 0 {
-		return nil, errors.New("it is empty")
+		return Value{}, errors.New("it is empty")
 	}
-	switch p := readable.NewDecoder(nil).Value(b); p.Format {
-	case readable.JSON, readable.Envelope:
-		return []byte(p.Text), nil
+	d := readable.NewDecoder(nil)
+	if v, ok := d.InEnvelope(b); ok && json.Valid(b) {
+		return valueOf(v)
+	}
+	switch p := d.Value(b); p.Format {
+	case readable.JSON:
+		return Value{JSON: []byte(p.Text)}, nil
 	case readable.Text:
-		return data.AppendQuoted(nil, p.Text), nil
+		return Value{JSON: data.AppendQuoted(nil, p.Text)}, nil
 	}
-	return nil, errors.New("it is binary, and has no schema id") // package readable only guesses that such bytes are a number
+	return Value{}, errors.New("it is binary, and has no schema id") // package readable only guesses that such bytes are a number
 }
 
 func (c *Converter) newDecoder(s schema.Schema, find finder) (decoder, error) {
@@ -84,13 +89,13 @@ func (c *Converter) newDecoder(s schema.Schema, find finder) (decoder, error) {
 		return nil, err
 	}
 	var mu sync.Mutex // decode serves one goroutine at a time
-	return func(payload []byte) ([]byte, error) {
+	return func(payload []byte) (Value, error) {
 		mu.Lock()
 		defer mu.Unlock()
 		v, err := decode(payload)
 		if err != nil {
-			return nil, fmt.Errorf("decode it with its schema: %w", err)
+			return Value{}, fmt.Errorf("decode it with its schema: %w", err)
 		}
-		return readable.JSONOf(v), nil
+		return valueOf(v)
 	}, nil
 }

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -88,9 +90,14 @@ func (c *Converter) Latest(ctx context.Context, subject string, isKey bool) (*En
 	return e, nil
 }
 
-// classify tells an outage of the registry from a refusal.
+// IsOutage tells an outage from a refusal, for an error that a registry has returned.
+func IsOutage(err error) bool {
+	status := schema.CodeOf(err).Status()
+	return status == 0 || status == http.StatusTooManyRequests || status >= http.StatusInternalServerError
+}
+
 func classify(err error) error {
-	if status := schema.CodeOf(err).Status(); status == 0 || status == http.StatusTooManyRequests || status >= http.StatusInternalServerError {
+	if IsOutage(err) {
 		return fmt.Errorf("%w: %w", serde.ErrUnavailable, err)
 	}
 	return registered.Unusable(err)
@@ -113,37 +120,48 @@ func (c *Converter) newEncoder(key encoderKey, v schema.Version, find finder) (e
 	return e, err
 }
 
-// Encode returns the schema id and the payload for a JSON value. Error: *MisfitError.
-func (e *Encoder) Encode(text []byte) ([]byte, error) {
-	b, err := e.encode(text)
+// Encode returns the schema id and the payload for a JSON value. bytesAt is as in Value. Error: *MisfitError.
+func (e *Encoder) Encode(text []byte, bytesAt []string) ([]byte, error) {
+	b, err := e.encode(Value{JSON: text, BytesAt: bytesAt})
 	if err != nil {
 		return nil, &MisfitError{e.subject, err}
 	}
 	return b, nil
 }
 
-// EncodeKey is Encode for the text of a key, such as an actor's id. If the schema is a record, that is a JSON object or the only field.
-func (e *Encoder) EncodeKey(key []byte) ([]byte, error) {
-	isObject := bytes.HasPrefix(key, []byte("{")) && json.Valid(key)
-	switch quoted := data.AppendQuoted(nil, string(key)); {
+// EncodeKey is Encode for a key, such as an actor's id. If the schema is a record, that is a JSON object or the only field. The pointer ""
+// says that the key is bytes. They also fit any other type if they are its text.
+func (e *Encoder) EncodeKey(key []byte, bytesAt []string) ([]byte, error) {
+	t, pointer := e.root, ""
+	if len(t.Fields) == 1 {
+		t, pointer = t.Fields[0].Type, "/"+escapeStep.Replace(t.Fields[0].Name)
+	}
+	isBytes, isObject := slices.Contains(bytesAt, ""), bytes.HasPrefix(key, []byte("{")) && json.Valid(key)
+	text := string(key)
+	switch {
+	case isBytes && t.Kind == row.Bytes:
+		text, bytesAt = base64.StdEncoding.EncodeToString(key), []string{pointer}
 	case !utf8.Valid(key):
 		return nil, &MisfitError{e.subject, errors.New("it is not text")}
 	case isObject && len(e.root.Fields) > 0:
-		return e.Encode(key)
-	case len(e.root.Fields) == 1:
-		return e.Encode(fmt.Appendf(nil, "{%s:%s}", data.AppendQuoted(nil, e.root.Fields[0].Name), quoted))
+		return e.Encode(key, bytesAt)
 	default:
-		return e.Encode(quoted)
+		bytesAt = nil
 	}
+	quoted := data.AppendQuoted(nil, text)
+	if len(e.root.Fields) == 1 {
+		quoted = fmt.Appendf(nil, "{%s:%s}", data.AppendQuoted(nil, e.root.Fields[0].Name), quoted)
+	}
+	return e.Encode(quoted, bytesAt)
 }
 
-func (e *Encoder) encode(text []byte) ([]byte, error) {
-	given, err := parse(text)
+func (e *Encoder) encode(v Value) ([]byte, error) {
+	given, err := parse(v)
 	if err != nil {
 		return nil, errors.New("it is not JSON")
 	}
 	header := binary.BigEndian.AppendUint32([]byte{0}, uint32(e.id))
-	b, err := e.write(header, text)
+	b, err := e.write(header, v.JSON)
 	if err != nil {
 		return nil, err
 	}

@@ -1,7 +1,7 @@
 package schemajson
 
 // The payload of a JSON Schema is passed on as it was written, so that its numbers keep their digits. Only dates and times change: SQL,
-// Kafka Connect and Debezium write them as integers, and say so in the schema.
+// Kafka Connect and Debezium write them as integers, and say so in the schema. It also says which strings are bytes.
 //
 //	{"properties": {"due": {"type": "integer", "title": "org.apache.kafka.connect.data.Date"}}}    {"due":19814} → {"due":"2024-04-01"}
 
@@ -16,48 +16,56 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// times is the part of a schema that leads to dates and times. nil has none.
-type times struct {
+// conversions is the part of a schema that leads to dates, times and bytes. nil has none.
+type conversions struct {
+	isBytes bool
 	schema  *data.Schema // of a date or time
-	fields  map[string]*times
-	element *times // of an array, or of the other members of an object
+	fields  map[string]*conversions
+	element *conversions // of an array, or of the other members of an object
 }
 
 func newJSONDecoder(schemaText string) decoder {
-	tree, _ := data.ParseJSON([]byte(schemaText)) // one that is too deep has no times
-	t := timesOf(tree)
-	return func(payload []byte) ([]byte, error) {
+	tree, _ := data.ParseJSON([]byte(schemaText)) // one that is too deep has no conversions
+	t := conversionsOf(tree)
+	return func(payload []byte) (Value, error) {
 		if !json.Valid(payload) {
-			return nil, errors.New("its schema is a JSON Schema, and it is not JSON")
+			return Value{}, errors.New("its schema is a JSON Schema, and it is not JSON")
 		}
-		return t.toText(bytes.TrimSpace(payload)), nil
+		var f bytesFinder
+		text := t.toText(bytes.TrimSpace(payload), &f)
+		return f.value(text)
 	}
 }
 
-// timesOf follows no $ref, and of several alternatives takes the first that has times.
-func timesOf(tree any) *times {
+// conversionsOf follows no $ref, and of several alternatives takes the first that has any.
+func conversionsOf(tree any) *conversions {
 	o, _ := tree.(data.Object)
 	if o == nil {
 		return nil
 	}
 	if s := timeSchema(typed.Get[string](o, "title")); s != nil {
-		return &times{schema: s}
+		return &conversions{schema: s}
+	}
+	// These are the marks of SQL, of Kafka Connect and of JSON Schema itself.
+	if typed.Get[string](o, "$comment") == "BYTES" || typed.Get[string](o, "connect.type") == "bytes" ||
+		typed.Get[string](o, "contentEncoding") == "base64" {
+		return &conversions{isBytes: true}
 	}
 	for _, choice := range append(typed.Get[[]any](o, "oneOf"), typed.Get[[]any](o, "anyOf")...) {
-		if t := timesOf(choice); t != nil {
+		if t := conversionsOf(choice); t != nil {
 			return t
 		}
 	}
-	t := &times{fields: map[string]*times{}, element: timesOf(typed.Get[any](o, "items"))}
+	t := &conversions{fields: map[string]*conversions{}, element: conversionsOf(typed.Get[any](o, "items"))}
 	if t.element == nil {
-		t.element = timesOf(typed.Get[any](o, "additionalProperties"))
+		t.element = conversionsOf(typed.Get[any](o, "additionalProperties"))
 	}
-	hasTimes := t.element != nil
+	hasAny := t.element != nil
 	for _, m := range typed.Get[data.Object](o, "properties") {
-		t.fields[m.Name] = timesOf(m.Value)
-		hasTimes = hasTimes || t.fields[m.Name] != nil
+		t.fields[m.Name] = conversionsOf(m.Value)
+		hasAny = hasAny || t.fields[m.Name] != nil
 	}
-	if !hasTimes {
+	if !hasAny {
 		return nil
 	}
 	return t
@@ -73,12 +81,16 @@ func timeSchema(name string) *data.Schema {
 	return nil
 }
 
-// toText returns valid JSON with ISO text for its dates and times. It leaves what does not fit the schema as it is.
-func (t *times) toText(written []byte) []byte {
+// toText returns valid JSON with ISO text for its dates and times, and finds its bytes. It leaves what does not fit the schema as it is.
+func (t *conversions) toText(written []byte, f *bytesFinder) []byte {
 	var fields map[string]json.RawMessage
 	var items []json.RawMessage
 	switch {
 	case t == nil:
+	case t.isBytes:
+		if written[0] == '"' { // Kafka Connect also marks decimals so, which are numbers
+			f.addCurrent()
+		}
 	case t.schema != nil:
 		if n, err := strconv.ParseInt(string(written), 10, 64); err == nil {
 			if tree, err := typed.FromWhole(t.schema, n); err == nil {
@@ -91,12 +103,12 @@ func (t *times) toText(written []byte) []byte {
 			if !isNamed {
 				inner = t.element
 			}
-			fields[name] = inner.toText(part)
+			f.below(name, func() { fields[name] = inner.toText(part, f) })
 		}
 		written, _ = json.Marshal(fields) // its parts are valid JSON
 	case written[0] == '[' && json.Unmarshal(written, &items) == nil:
 		for i := range items {
-			items[i] = t.element.toText(items[i])
+			f.below(strconv.Itoa(i), func() { items[i] = t.element.toText(items[i], f) })
 		}
 		written, _ = json.Marshal(items)
 	}

@@ -1,0 +1,120 @@
+package workerapps
+
+// If two versions take an input's ids from different places, one entity gets two actors. So the source of each input's ids is remembered
+// for as long as the states exist: in the definition, and after a removal that keeps the state in a definition of keptKind. Only a worker
+// that declares the ids to be the same, with WorkerInput.same_ids_as, changes it.
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/partition/placement"
+	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
+	"github.com/millstream-io/millstream/proto/definition"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/actor/mailbox"
+)
+
+// keptKind is the kind of what a removed application leaves with its state. The body is a spec that has only FormerIDs.
+const keptKind = "workers-kept"
+
+// The texts of idSource are stored.
+const rawKey = "the key as it is"
+
+// idSource says where the ids come from. Two inputs of one topic give the same ids if it is equal.
+func (o inputOptions) idSource() string {
+	switch {
+	case o.KeyField != "":
+		return fmt.Sprintf("the field %q of the key", o.KeyField)
+	case o.ValueField != "":
+		return fmt.Sprintf("the field %q of the value", o.ValueField)
+	case o.DecodeKey:
+		return "the decoded key"
+	}
+	return rawKey
+}
+
+// idSources returns the idSource of each input that this or an earlier version has, by "TYPE TOPIC".
+func (s *spec) idSources() map[string]string {
+	all := map[string]string{}
+	maps.Copy(all, s.FormerIDs)
+	for _, t := range s.Types {
+		for _, topic := range t.Inputs {
+			all[t.Name+" "+topic] = t.InputOptions[topic].idSource()
+		}
+	}
+	return all
+}
+
+// formerIDsAfter returns FormerIDs for a registration with these types. It refuses one that changes the source of an input's ids.
+func (s *spec) formerIDsAfter(r *apiv1.WorkerRegister, types []actorType) (map[string]string, error) {
+	sameAs := map[string]string{}
+	for _, t := range r.Types {
+		for _, in := range t.InputOptions {
+			if in.SameIdsAs != nil {
+				sameAs[t.Name+" "+in.Topic] = inputOptionsOf(in.SameIdsAs).idSource()
+			}
+		}
+	}
+	former, next := s.idSources(), (&spec{Types: types}).idSources()
+	for _, input := range slices.Sorted(maps.Keys(next)) {
+		if before, had := former[input]; had && before != next[input] && before != sameAs[input] {
+			return nil, fault.New(fault.PolicyViolation, "the stored actors of the type and input %q have their ids from %s, not from %s",
+				input, before, next[input]).
+				WithHint("if all ids stay the same, give the earlier input as same_ids_as; "+
+					"or start over with millstream app remove %s --delete-state", r.App)
+		}
+		delete(former, input)
+	}
+	if len(former) == 0 {
+		return nil, nil
+	}
+	return former, nil
+}
+
+// keptSpec returns what a removed application has left. It leaves out the types whose state has been deleted since, as by a reset.
+func keptSpec(t *placement.Table, app string) (kept spec, err error) {
+	if d, found := t.Definition(keptKind, app); found {
+		kept, err = decodeSpec(d)
+	}
+	maps.DeleteFunc(kept.FormerIDs, func(input, _ string) bool {
+		actorType, _, _ := strings.Cut(input, " ")
+		return t.Topics[mailbox.Topic(app, actorType)] == nil
+	})
+	return kept, err
+}
+
+// keepIDs returns the changes that replace what a removed application has left. Without sources it leaves nothing.
+func keepIDs(t *placement.Table, app string, sources map[string]string) []definition.Change {
+	was, found := t.Definition(keptKind, app)
+	change := definition.Change{Definition: definition.Definition{Kind: keptKind, Name: app}, Expect: was.Version}
+	switch {
+	case len(sources) > 0 && meta.KnowWaitingMessages(t) == nil: // the gate of optionsVersion
+		change.Body, _ = json.Marshal(spec{Format: optionsVersion, FormerIDs: sources}) // it has only strings and numbers
+	case found:
+		change.Drop = true
+	default:
+		return nil
+	}
+	return []definition.Change{change}
+}
+
+// unknownIDSources lists the inputs that take their ids from a field, and whose type has states from an unknown source: those that a Go
+// program has left, or a removal before the end of the upgrade from 0.3.0.
+func unknownIDSources(t *placement.Table, app string, types []actorType) (inputs []string) {
+	if _, found := t.Definition(keptKind, app); found {
+		return nil
+	}
+	for _, each := range types {
+		for _, topic := range each.Inputs {
+			if each.InputOptions[topic].idSource() != rawKey && t.Topics[mailbox.Topic(app, each.Name)] != nil {
+				inputs = append(inputs, each.Name+" "+topic)
+			}
+		}
+	}
+	return inputs
+}
