@@ -8,9 +8,10 @@ import enum
 import math
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable
-from datetime import datetime, timedelta, timezone
+from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from typing import Annotated, Any, NamedTuple
+from uuid import UUID
 from zoneinfo import ZoneInfo
 
 import msgspec
@@ -56,6 +57,12 @@ SURVIVING = [
     leaf(str, "", "Infinity", "null", '"$millstream"'),
     leaf(Decimal, Decimal(0), Decimal("1.10")),
     leaf(Color, *Color),
+    leaf(bytes, b"abcd", b"", b"null"),
+    leaf(bytes | None, None, b"", b"abcd"),
+    leaf(UUID, UUID(int=0), UUID(int=2**127)),
+    leaf(timedelta, timedelta(0), timedelta(days=-1, microseconds=1)),
+    leaf(date, date.min, date.max),
+    leaf(frozenset[int], frozenset(), frozenset([1])),
     leaf(Any, None, 1, 1.0, True, "NaN", -math.inf),
     leaf(datetime, datetime(2024, 1, 1), AMBIGUOUS, AMBIGUOUS.replace(fold=1), datetime(2024, 1, 1, tzinfo=timezone(timedelta(0), "GMT"))),
     changed(set[int], set, lambda s: done(s.add(len(s)), s)),
@@ -78,6 +85,8 @@ SURVIVING_IN_MODELS = [leaf(pydantic.SecretStr, *map(pydantic.SecretStr, ["", "t
 # Each of these may be refused, or get a warning.
 DOUBTFUL = [
     leaf(Any, None, (1, 2), AMBIGUOUS, Color.RED, frozenset([1])),
+    leaf(bytes, b"", b"\xff", "abcd"),
+    leaf(Any, None, b"abcd", Decimal(1)),
     leaf(int, 0, True, 2.0, 2.5),
     leaf(str, "", Color.RED),
     leaf(list[int], (), (1,)),
@@ -173,7 +182,7 @@ def describe(value: Any, seen: list[Any]) -> Any:
         return [value.isoformat(), value.fold, value.tzname(), getattr(value.tzinfo, "key", None)]
     if isinstance(value, pydantic.SecretStr):
         return ["secret", value.get_secret_value()]
-    if value is None or isinstance(value, (int, float, str, Decimal, frozenset)):
+    if value is None or isinstance(value, (int, float, str, bytes, Decimal, UUID, date, timedelta, frozenset)):
         return repr(value)
     if not isinstance(value, tuple):
         for index, earlier in enumerate(seen):

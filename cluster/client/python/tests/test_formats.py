@@ -1,8 +1,9 @@
 """Goal: values with a schema arrive and leave exactly, or fail one message. Method: SQL writes the inputs, and reads the outputs."""
 
+import contextlib
 import json
 import urllib.request
-from dataclasses import dataclass
+from dataclasses import dataclass, make_dataclass
 from datetime import date, datetime, timezone
 from decimal import Decimal
 from typing import Any
@@ -11,7 +12,7 @@ import pydantic
 import pytest
 from processes import Node, until
 
-from millstream import App, Context, Input, InvalidMessageError, Output, ServerError, UsageError
+from millstream import App, Context, EncodingError, Input, InvalidMessageError, Output, ServerError, UsageError
 from millstream.testing import Driver
 
 COLUMNS = "total DECIMAL(24,2), n BIGINT, paid TIMESTAMP, due DATE, raw BYTES, note VARCHAR"
@@ -68,7 +69,7 @@ def test_round_trip(node: Node, format: str) -> None:
 
     @app.actor(topics=[Input("bills", id_from_value="n")], partitions=1)
     def plain(ctx: Context[None], bill: dict) -> None:
-        seen["plain"] = (ctx.id, bill["total"])
+        seen["plain"] = (ctx.id, bill["total"], bill["raw"])
 
     @app.actor(topics=[Input("bills", id_from_key=True)], partitions=1)
     def raw(ctx: Context[None], bill: bytes) -> None:
@@ -76,7 +77,7 @@ def test_round_trip(node: Node, format: str) -> None:
 
     with node.serving(app):
         until(lambda: len(seen) == 3)
-        assert seen == {"typed": ("7", BILL, str(BILL.total)), "plain": (str(BILL.n), BILL.total), "raw": bytes(4)}
+        assert seen == {"typed": ("7", BILL, str(BILL.total)), "plain": (str(BILL.n), BILL.total, BILL.raw), "raw": bytes(4)}
         assert decoded(node, "copies", 1) == decoded(node, "bills", 1)
         assert rows(node, "copies") == rows(node, "bills")
 
@@ -105,6 +106,35 @@ def test_bad_records_fail_alone(node: Node, caplog: pytest.LogCaptureFixture) ->
     app.actor(lambda ctx, _: None, name="bill", topics=[Input("bills", id_from_value="total")], partitions=1)
     with pytest.raises(ServerError, match="have their ids from the key as it is"):
         app.run(node.address)
+
+
+@pytest.mark.node
+def test_source_of_ids_stays_with_the_state(node: Node) -> None:
+    def version(name: str, input: Input | str) -> App:
+        app = App("ids", version=name)
+        app.actor(lambda ctx, _: setattr(ctx, "state", ctx.state + 1), name="count", topics=[input], state=int, partitions=1)
+        return app
+
+    def counts(app: App, record: dict[str, str], total: int) -> None:
+        with node.serving(app) as client:
+            node.publish("in", [("key", record)])
+            until(lambda: client.state("count", "ada") == total)
+
+    def is_refused(app: App, source: str) -> None:
+        with pytest.raises(ServerError, match=f'have their ids from the field "{source}" of the value'):
+            app.run(node.address)
+
+    first = Input("in", id_from_value="customer")
+    counts(version("1", first), {"customer": "ada"}, 1)
+    node.cli("app", "remove", "ids", "--keep-state")
+    is_refused(version("2", "in"), "customer")
+    is_refused(version("2", Input("in", id_from_value="client", same_ids_as="in")), "customer")
+    counts(version("2", Input("in", id_from_value="client", same_ids_as=first)), {"client": "ada"}, 2)
+    is_refused(version("3", first), "client")
+    for start_over, field in [(["remove", "ids", "--delete-state"], "a"), (["reset", "ids", "--execute"], "b")]:
+        node.cli("app", "remove", "ids", "--keep-state")
+        node.cli("app", *start_over)
+        counts(version("3", Input("in", id_from_value=field)), {field: "ada"}, 1)
 
 
 @pytest.mark.node
@@ -141,8 +171,9 @@ def test_emits_fit_the_schemas_of_other_producers(node: Node) -> None:
         ]:
             with pytest.raises(ServerError, match=reason):
                 client.call(writer, "1", [topic, value])
-        with pytest.raises(ServerError, match='the key for topic "avro"'):
-            client.call(writer, "one", ["avro", good])
+        for id in ("one", "01"):
+            with pytest.raises(ServerError, match='the key for topic "avro"'):
+                client.call(writer, id, ["avro", good])
         for order in [("avro", good), ("proto", {"n": 2**64 - 1, "tags": ["x"]}), ("json", {"n": 1, "more": [1]})]:
             client.call(writer, "1", order)
         assert client.state(writer, "1") == 3
@@ -198,21 +229,22 @@ def test_rows_that_would_be_misread() -> None:
     class Small:
         id: int
 
-    class Model(pydantic.BaseModel):
-        text: bytes
-
-    def run(annotation: Any) -> None:
+    def run(annotation: Any, text: Any = "__debezium_unavailable_value", **headers: str) -> None:
         def handler(ctx: Context[None], row: annotation) -> None: ...
 
         app = App("rows")
         app.actor(handler, topics=[Input("t", rows=True)])
-        Driver(app).publish("t", {"id": 1}, event("u", None, {"id": 1, "text": "__debezium_unavailable_value"}))
+        Driver(app).publish("t", {"id": 1}, event("u", None, {"id": 1, "text": text}), headers=headers)
 
     run(Small)
     with pytest.raises(InvalidMessageError, match="REPLICA IDENTITY FULL"):
         run(dict)
+    notes = {"ms-exact": '{"after":{"text":{"text":"__debezium_unavailable_value"}}}'}
+    run(Small, [95, 95], **notes)
+    with pytest.raises(InvalidMessageError, match="the column text has a placeholder"):
+        run(dict, [95, 95], **notes)
     with pytest.raises(UsageError, match="Base64Bytes"):
-        run(Model)
+        run(TextAsBytes, "abcd")
 
 
 @pytest.mark.node
@@ -244,16 +276,132 @@ def test_many_records_with_misfits_and_a_kill(node: Node) -> None:
         assert len(decoded(node, "many-dead-letter", 10)) == 10
 
 
-def test_pydantic_bytes_for_a_schema_are_refused() -> None:
-    class Model(pydantic.BaseModel):
-        raw: bytes
+@dataclass
+class Wrapper:
+    nested: Any
 
+
+class PlainBytes(pydantic.BaseModel):
+    raw: bytes
+
+
+class Listed(pydantic.BaseModel):
+    raw: list[bytes]
+
+
+class Secret(pydantic.BaseModel):
+    text: pydantic.SecretStr
+
+
+@pytest.mark.parametrize(
+    ("value", "advice"),
+    [
+        ({"nested": PlainBytes(raw=b"abcd")}, "Base64Bytes"),
+        (Wrapper(Listed(raw=[b"abcd"])), "Base64Bytes"),
+        (Secret(text="tok"), "get_secret_value"),
+        ({b"abcd": 1}, "declare them as str"),
+    ],
+)
+def test_values_that_json_would_change_are_refused_for_a_schema(value: Any, advice: str) -> None:
     app = App("bytes")
 
     @app.actor(topics=["t"], outputs=[Output("avro")])
     def writer(ctx: Context[None], topic: str) -> None:
-        ctx.emit(topic, {"nested": Model(raw=b"abcd")})
+        ctx.emit(topic, value)
 
     Driver(app).publish("t", "1", "plain")
-    with pytest.raises(UsageError, match="Base64Bytes"):
+    with pytest.raises((UsageError, EncodingError), match=advice):
         Driver(app).publish("t", "1", "avro")
+
+
+RAW = b"i\xb7\x1d"  # its base64 is "abcd"
+
+
+class Model(pydantic.BaseModel):
+    text: str
+    data: pydantic.Base64Bytes = pydantic.Field(alias="raw")
+    parts: list[pydantic.Base64Bytes]
+
+
+class TextAsBytes(pydantic.BaseModel):
+    text: bytes
+
+
+class BytesAsText(pydantic.BaseModel):
+    data: str = pydantic.Field(validation_alias="raw")
+
+
+def class_with(**fields: Any) -> type:
+    return make_dataclass("Fields", fields.items(), namespace={"__module__": __name__})
+
+
+@pytest.mark.node
+@pytest.mark.parametrize("format", ["AVRO", "PROTOBUF", "JSON_SR"])
+def test_bytes_and_text_stay_apart(node: Node, format: str) -> None:
+    """Every string in the JSON is "abcd", which is both text and base64."""
+    columns = "k BYTES KEY, text VARCHAR, raw BYTES, parts ARRAY<BYTES>"
+    node.cli("sql", "-e", f"CREATE STREAM mixed ({columns}) WITH (FORMAT='{format}', PARTITIONS=1);")
+    good, model = {"text": "abcd", "raw": RAW, "parts": [RAW]}, Model(text="abcd", raw=b"abcd", parts=[b"abcd"])
+    emits = [
+        (good | {"text": RAW}, RAW, r"\$.text is bytes, and its field is not"),
+        (good | {"raw": "abcd"}, RAW, r"\$.raw is a field of bytes"),
+        (good | {"parts": [RAW, Decimal(1234)]}, RAW, r"\$.parts\[1\] is a field of bytes"),
+        (json.dumps({"text": "abcd"}).encode(), RAW, "does not fit"),
+        (good, "abcd", "the key for topic .* is a field of bytes"),
+        (model, RAW, None),
+    ]
+    app, seen = App("mixed", version="1"), {}
+
+    @app.actor(outputs=[Output("mixed")], fail_calls=True, partitions=1)
+    def writer(ctx: Context[None], index: int) -> None:
+        ctx.emit("mixed", emits[index][0], key=emits[index][1])
+
+    def read(name: str, annotation: Any, rows: bool = False) -> None:
+        def reader(ctx: Context[None], message: annotation) -> None:
+            seen[name] = message
+
+        app.actor(reader, name=name, topics=[Input("mixed", id_from_value="text", rows=rows)], partitions=1)
+
+    for name, annotation in {"dict": dict, "model": Model, "utf8": TextAsBytes}.items():
+        read(name, annotation)
+    read("row", dict[str, Any], rows=True)
+    refusals = {
+        "/value/text is text in its schema": class_with(text=bytes),
+        "/value/parts/0 is bytes in its schema": class_with(parts=list[str]),
+        "/value/raw is bytes in its schema": BytesAsText,
+        "/value/raw would get the letters": PlainBytes,
+    }
+    for index, annotation in enumerate(refusals.values()):
+        read(f"wrong{index}", annotation, rows=index == 0)
+    with node.serving(app) as client:
+        for index, (_, _, reason) in enumerate(emits):
+            with pytest.raises(ServerError, match=reason) if reason else contextlib.nullcontext():
+                client.call(writer, "1", index)
+        until(lambda: len(seen) == 4 and all(reason in node.cli("app", "describe", "mixed") for reason in refusals))
+    assert seen == {"dict": good, "row": good, "model": model, "utf8": TextAsBytes(text=b"abcd")}
+
+
+@pytest.mark.node
+def test_bytes_of_rows_in_envelopes(node: Node) -> None:
+    row = {"type": "struct", "optional": True, "fields": [{"field": "a/b", "type": "bytes"}, {"field": "text", "type": "string"}]}
+    schema = {"type": "struct", "fields": [{"field": "op", "type": "string"}, row | {"field": "before"}, row | {"field": "after"}]}
+    written = {"a/b": "abcd", "text": "abcd"}
+    app, seen = App("envelopes", version="1"), []
+
+    @app.actor(topics=[Input("t", rows=True)], partitions=1)
+    def reader(ctx: Context[None], row: dict) -> None:
+        seen.append((ctx.old_row(), row, [name for name, _ in ctx.headers]))
+
+    with node.serving(app):
+        node.publish("t", [("1", {"schema": schema, "payload": {"op": "u", "before": written, "after": written}})])
+        until(lambda: seen)
+    assert seen[0] == (written | {"a/b": RAW}, written | {"a/b": RAW}, ["ms-operation", "ms-old-row"])
+
+
+def test_advice_for_an_old_row() -> None:
+    app = App("rows")
+    app.actor(lambda ctx, _: ctx.old_row(class_with(id=int, n=int)), name="row", topics=[Input("t", rows=True)])
+    for old, is_incomplete in [({"id": 1}, True), ({"id": 1, "n": "one"}, False)]:
+        with pytest.raises(InvalidMessageError) as error:
+            Driver(app).publish("t", {"id": 1}, event("d", old))
+        assert ("REPLICA IDENTITY" in str(error.value)) == is_incomplete

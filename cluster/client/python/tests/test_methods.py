@@ -1,10 +1,14 @@
 """Goal: the methods of a type share one state, and have their own types. Method: one program on the driver and on a node."""
 
 import asyncio
+from collections import deque
 from dataclasses import dataclass
+from datetime import datetime, timedelta, timezone
 from decimal import Decimal
 from typing import Any
+from zoneinfo import ZoneInfo
 
+import pydantic
 import pytest
 from processes import Node, until
 
@@ -138,3 +142,63 @@ def test_mistakes() -> None:
         Driver(app)
     with pytest.raises(UsageError, match="already has a method"):
         empty.method("get")(lambda ctx: None)
+
+
+@dataclass
+class Savings(Account):
+    rate: int = 0
+
+
+class Login(pydantic.BaseModel):
+    token: pydantic.SecretStr
+
+
+def reply_of(annotation: Any, value: Any, *, with_context: bool) -> Any:
+    app = App("a")
+    actor = app.actor_type("t")
+
+    @actor.method
+    def get(ctx: Context[None]) -> annotation:
+        return ctx.reply(value) if with_context else value
+
+    return Driver(app).call(actor, "a", None, method="get")
+
+
+@pytest.mark.parametrize("with_context", [False, True])
+def test_replies_fit_their_return_types(with_context: bool) -> None:
+    ambiguous = datetime(2024, 10, 27, 2, 30, tzinfo=ZoneInfo("Europe/Berlin"))
+    for annotation, value, expected in [
+        (float, 1, 1.0),
+        (int | None, None, None),
+        (bytes, b"", b""),
+        (list[int], deque([1]), [1]),
+        (set[str], {"a", "b", "c"}, {"a", "b", "c"}),
+        (dict, {"a": (1, 2)}, {"a": [1, 2]}),
+        (Account, {"euros": Decimal(1)}, Account(Decimal(1))),
+        (datetime, ambiguous, ambiguous.replace(tzinfo=timezone(timedelta(hours=2)))),
+    ]:
+        assert reply_of(annotation, value, with_context=with_context) == expected
+    for annotation, value, error in [
+        (int, "1", "does not fit the type int"),
+        (int, None, "is null"),
+        (int, b"1", "the bytes in reply"),
+        (bytes, "text", "the str in reply"),
+        (bytes, None, "the NoneType in reply"),
+        (bytes | None, b"", "the bytes in reply"),
+        (str, Decimal(1), "the Decimal in reply"),
+        (float, 2**53 + 1, "the int in reply"),
+        (list[bytes], ["abcd"], "the str in reply.0"),
+        (dict, {"at": ambiguous}, "the datetime in reply.at"),
+        (dict, {1: 2}, "reply.1 is lost"),
+        (set[int], [1, 1], "a different set"),
+        (Account, Savings(), "reply.rate is lost"),
+        (Login, Login(token="tok"), "the SecretStr in reply.token"),
+    ]:
+        with pytest.raises(ServerError, match=error):
+            reply_of(annotation, value, with_context=with_context)
+
+
+def test_method_that_returns_none_may_only_reply_with_its_context() -> None:
+    assert reply_of(None, 1, with_context=True) == 1
+    with pytest.raises(ServerError, match="its return type is None"):
+        reply_of(None, 1, with_context=False)

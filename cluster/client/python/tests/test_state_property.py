@@ -14,7 +14,7 @@ import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 from processes import Node
-from shapes import Change, Shape, describe, shapes
+from shapes import Change, Shape, describe, leaf, shapes
 
 from millstream import App, Context, EncodingError, UsageError
 from millstream.testing import Driver
@@ -100,6 +100,11 @@ def test_supported_states_survive(case: Case, batch_size: int) -> None:
 @given(cases(doubtful=True), st.integers(1, 3))
 def test_any_state_survives_or_gets_advice(case: Case, batch_size: int) -> None:
     check(case, batch_size, may_advise=True)
+
+
+def test_empty_bytes_get_advice_if_they_do_not_survive() -> None:
+    for initial in (b"", b"new"):
+        check(Case(leaf(bytes, initial), [lambda _: b"", lambda state: state]), 1, may_advise=bool(initial))
 
 
 def test_property_finds_a_lost_note(monkeypatch: pytest.MonkeyPatch) -> None:

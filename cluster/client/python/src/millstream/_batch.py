@@ -14,7 +14,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from ._activation import Activation
-from ._codec import converted_decoder
+from ._bytes import decode_with_bytes
+from ._codec import converted_decoder, reject_unsent_columns
 from ._proto import workers_pb2 as pb
 from ._state import log
 from .actor import Actor, Handler, Reply
@@ -25,6 +26,7 @@ from .topics import OPERATION_HEADER
 _FRAMING_BYTES = 16  # at least what tags, lengths and an empty WorkStop add to an entry of the result
 _TRACEBACK_BYTES = 16 << 10
 _ERROR_BYTES = 2 << 10
+_EXACT_HEADER = "ms-exact"
 _SCHEMA_ID_BYTES = 5  # with the zero before it
 
 
@@ -98,7 +100,12 @@ class Batch:
             detail = self.details[index]
             if detail.json_error:
                 raise InvalidMessageError(f"the message has a schema id, and cannot be decoded: {detail.json_error}")
-            return converted_decoder(handler.annotation, "the message")(detail.json or value)
+            decode = converted_decoder(handler.annotation, "the message")
+            message = decode_with_bytes(decode, detail.json or value, "/value", detail.bytes_at if detail.has_schema else None)
+            for header in detail.headers:
+                if header.key == _EXACT_HEADER:
+                    reject_unsent_columns(message, header.value)
+            return message
         try:
             return handler.decode(value)
         except InvalidMessageError:
@@ -189,11 +196,10 @@ class Batch:
 class MessageStep:
     """A handler call for an actor's next message, timer or reply."""
 
-    __slots__ = ("_context", "_is_method")
+    __slots__ = ("_context",)
 
     def __init__(self, batch: Batch, activation: Activation) -> None:
         self._context: Context[Any] = Context(batch, activation, activation.next)
-        self._is_method = False
 
     def call(self) -> Any:
         context = self._context
@@ -203,7 +209,7 @@ class MessageStep:
         detail = context._detail
         if not detail.response and (detail.method or not detail.timer):
             handler = batch.actor._handler_of(detail.method)
-            self._is_method = handler.is_method
+            context._method = handler.method
             return handler.function(context, batch.message(handler, index)) if handler.takes_value else handler.function(context)
         value = batch.values[index]
         if detail.timer:
@@ -218,10 +224,15 @@ class MessageStep:
         context = self._context
         batch, activation, effects = context._batch, context._activation, context._effects
         try:
+            method = context._method
             if returned is not None:
-                if not self._is_method or inspect.isawaitable(returned):
+                if not method or inspect.isawaitable(returned):
                     raise _returned_value(returned)
+                if method.returns_none:
+                    raise UsageError(f"{method.name} has returned a value, and its return type is None; declare the type of its reply")
                 context.reply(returned)
+            elif method and method.check and context.is_call and not context._has_replied():
+                method.check(None)
             context._open = False
             state = activation.prepare(batch.limits.state_bytes)
             batch.reserve(len(state) - len(activation.stored) + (_size(effects) if effects else 0))

@@ -14,7 +14,17 @@ from typing import Any, Literal, NamedTuple
 
 import msgspec
 
-from ._shapes import COLLECTIONS, classes_in, fields_of, has_attributes, irregular_dataclasses, is_array_type, is_pydantic, types_in
+from ._shapes import (
+    COLLECTIONS,
+    classes_in,
+    fields_of,
+    has_attributes,
+    irregular_dataclasses,
+    is_array_type,
+    is_pydantic,
+    step_of,
+    types_in,
+)
 from .errors import EncodingError, InvalidMessageError, UsageError
 
 Decode = Callable[[Any], Any]
@@ -66,40 +76,32 @@ def decoder(annotation: Any, what: str, raises: type[EncodingError] = EncodingEr
 def converted_decoder(annotation: Any, what: str) -> Decode:
     """Is `decoder` for the JSON that a node has made of a value with a schema, or of a captured table's row."""
     decode = decoder(annotation, what, InvalidMessageError, exact=True)
-    if field := _plain_bytes_field(annotation, "val_json_bytes"):
-        raise UsageError(f"{field} would get the letters of base64; declare it as pydantic.Base64Bytes")
 
     def available(data: bytes | None) -> Any:
         value = decode(data)
         # Only a column that the handler gets matters.
         if data and _UNAVAILABLE.search(data) and _UNAVAILABLE.search(data if isinstance(value, bytes) else encode_unchecked(value)):
-            raise InvalidMessageError(
-                f"{what} has a placeholder for a large value that the database did not send; "
-                "set REPLICA IDENTITY FULL on the table, or leave that column out of the type"
-            )
+            raise _not_sent(what)
         return value
 
     return available
 
 
-@functools.lru_cache(256)
-def _plain_bytes_field(annotation: Any, setting: str) -> str | None:
-    """Names a field of a pydantic model whose bytes are text in JSON, and not base64. `setting` is the model's way to change that."""
-    for kind in filter(is_pydantic, types_in(annotation, set())):
-        for name, field in getattr(kind, "model_fields", {}).items():
-            is_plain_bytes = field.annotation in (bytes, bytes | None) and not field.metadata
-            if is_plain_bytes and getattr(kind, "model_config", {}).get(setting) != "base64":
-                return f"{kind.__name__}.{name}"
-    return None
+def reject_unsent_columns(row: Any, notes: bytes) -> None:
+    """Is for the columns whose type cannot hold the placeholder, such as an array of numbers. `notes` is the header ms-exact."""
+    if not _UNAVAILABLE.search(notes):
+        return
+    received = {step_of(row, name) for name in fields_of(row) or ()}
+    for column, note in json.loads(notes).get("after", {}).items():
+        if f".{column}" in received and _UNAVAILABLE.search(note.get("text", "").encode()):
+            raise _not_sent(f"the column {column}")
 
 
-def reject_plain_bytes(value: object) -> None:
-    """Raises UsageError if a value for a schema has a pydantic model whose bytes a node would take for base64."""
-    if isinstance(value, (dict, list, tuple)):
-        for part in value.values() if isinstance(value, dict) else value:
-            reject_plain_bytes(part)
-    elif is_pydantic(value) and (field := _plain_bytes_field(typing.cast(Any, type(value)), "ser_json_bytes")):
-        raise UsageError(f"{field} would be written as text, and read as base64; declare it as pydantic.Base64Bytes")
+def _not_sent(what: str) -> InvalidMessageError:
+    return InvalidMessageError(
+        f"{what} has a placeholder for a large value that the database did not send; "
+        "set REPLICA IDENTITY FULL on the table, or leave that column out of the type"
+    )
 
 
 def state_reader(annotation: Any) -> Reader:
@@ -164,7 +166,7 @@ def _reader(annotation: Any, what: str, *, for_state: bool, exact: bool = False)
             return _pydantic_reader(annotation, has_decimals=Decimal in used, has_arrays=for_state and any(map(is_array_type, used)))
         members = typing.get_args(annotation) if typing.get_origin(annotation) in (typing.Union, types.UnionType) else ()
         if len(members) > 1 and all(dataclasses.is_dataclass(member) for member in members):
-            return _union_reader(members, what, for_state=for_state)
+            return _union_reader(members, what, for_state=for_state, exact=exact)
         for each in used:
             supported = each is object or (for_state and (each in COLLECTIONS or is_array_type(each)))
             if not supported and isinstance(msgspec.inspect.type_info(each), msgspec.inspect.CustomType):
@@ -243,7 +245,7 @@ def _pydantic_reader(annotation: Any, *, has_decimals: bool, has_arrays: bool) -
     return Reader(decode, convert)
 
 
-def _union_reader(members: tuple[type, ...], what: str, *, for_state: bool) -> Reader:
+def _union_reader(members: tuple[type, ...], what: str, *, for_state: bool, exact: bool) -> Reader:
     """Decodes one of several dataclasses, chosen by a Literal field that they all have."""
     hints = {member: typing.get_type_hints(member) for member in members}
     for field in hints[members[0]]:
@@ -253,7 +255,7 @@ def _union_reader(members: tuple[type, ...], what: str, *, for_state: bool) -> R
                 break
     else:
         raise TypeError('the dataclasses of a union need a field that tells them apart, such as `kind: Literal["a"] = "a"`')
-    readers = {tag: _reader(member, what, for_state=for_state) for tag, member in tags}
+    readers = {tag: _reader(member, what, for_state=for_state, exact=exact) for tag, member in tags}
     tagged = msgspec.defstruct("Tagged", [(field, typing.cast(Any, Literal)[tuple(readers)])])
     decode_tag = msgspec.json.Decoder(tagged).decode
     return Reader(

@@ -61,6 +61,7 @@ class StateCodec:
                 f"cannot create the state of a new actor: {error}. Give every field a default, or pass initial=lambda: ..."
             ) from None
         self._format = StateFormat(annotation, state, keeps_fields_set)
+        self._starts_with_bytes = self._is_bytes and bool(state)
         self.snapshot(state, b"")
 
     def decode(self, stored: bytes) -> Any:
@@ -97,6 +98,8 @@ class StateCodec:
         if self._is_bytes:
             if not isinstance(state, (bytes, bytearray, memoryview)):
                 raise EncodingError(f"state would change when it is stored: this {type(state).__name__} is read back as bytes. Convert it")
+            if not state and self._starts_with_bytes:
+                self._warn(id, "empty bytes are no state, so the next message gets the initial one. Use a dataclass with a field of bytes")
             return bytes(state), bytes(state)
         stored, copy, warnings = self._format.store(state, lean=lean)
         for warning in warnings:

@@ -10,6 +10,7 @@ from typing import Any, Generic, Literal, TypedDict, TypeVar, overload
 
 from ._codec import decoder
 from ._proto import workers_pb2 as pb
+from ._replies import reply_check
 from ._state import StateCodec
 from ._times import duration_ms
 from ._version import reads_fields_set
@@ -78,6 +79,17 @@ class Reply(Generic[T]):
 
 
 @dataclass(frozen=True, slots=True)
+class _Method:
+    """What a method declares of its reply, which is what it returns."""
+
+    name: str
+    reply: Any
+    returns_none: bool
+    check: Callable[[object], None] | None
+    """None without a declared type: the caller then gets plain JSON, or chooses a type."""
+
+
+@dataclass(frozen=True, slots=True)
 class Handler:
     """A user's function, and the decoder of its second argument."""
 
@@ -86,9 +98,7 @@ class Handler:
     takes_value: bool = True
     annotation: Any = Any
     """Of a message."""
-    is_method: bool = False
-    """What it returns is its reply."""
-    reply: Any = Any
+    method: _Method | None = None
 
 
 class Actor:
@@ -158,10 +168,11 @@ class Actor:
             self._check_async(function)
             message = annotations[1] if len(annotations) == 2 else Any
             reply = typing.get_type_hints(function, include_extras=True).get("return", Any)
-            reply = Any if reply is type(None) else reply  # it may still call ctx.reply
-            decoder(reply, f"the reply of {name}")
+            returns_none = reply is type(None)
+            reply = Any if returns_none else reply  # it may still call ctx.reply
+            method = _Method(name, reply, returns_none, None if reply is Any else reply_check(name, reply))
             decode = decoder(message, "the message", InvalidMessageError)
-            self._methods[name] = Handler(function, decode, len(annotations) == 2, message, True, reply)
+            self._methods[name] = Handler(function, decode, len(annotations) == 2, message, method)
             self._files.append(_file_of(function))
             self._follow_handlers()
             return function
@@ -266,7 +277,8 @@ class Actor:
         return self._methods[method] if method else self.handler
 
     def _reply_type(self, method: str) -> Any:
-        return self._methods[method].reply if method in self._methods else Any
+        declared = self._methods[method].method if method in self._methods else None
+        return declared.reply if declared else Any
 
     def _functions(self) -> list[Function]:
         plain = [self.handler] if self._takes_plain_messages else []

@@ -13,9 +13,10 @@ import grpc
 import grpc.aio
 from google.protobuf.message import Message
 
-from ._codec import decoder, encode
+from ._codec import encode
 from ._format import state_decoder
 from ._proto import actors_pb2 as pb
+from ._replies import reply_decoder
 from ._times import duration_ms, from_ms
 from ._transport import Nodes, backoff, server_error
 from .actor import Actor
@@ -30,7 +31,7 @@ _ATTEMPT_SECONDS = 10.0
 _FROM_THE_ACTOR = ("ACTOR_FAILED", "INVALID_RECORD", "REQUEST_ID_REUSED")
 _NOT_DELIVERED = ("APPLICATION_IS_NOT_RUNNING", "TOO_MANY_CALLS", "THROTTLING_QUOTA_EXCEEDED")
 
-_decoder: Callable[[Any, str], Callable[[bytes | None], Any]] = functools.lru_cache(256)(decoder)
+_decoder: Callable[[Any], Callable[[bytes], Any]] = functools.lru_cache(256)(reply_decoder)
 
 
 class _BaseClient:
@@ -45,10 +46,10 @@ class _BaseClient:
 
     def _call(self, actor: Actor | str, id: str, message: object, reply: Any, request_id: str | None, method: str) -> "_Request[Any]":
         reply = actor._reply_type(method) if reply is Any and isinstance(actor, Actor) else reply
-        decode = _decoder(reply, "the reply")
+        decode = _decoder(reply)
 
         def result(response: pb.CallActorResponse) -> Any:
-            return response.reply if reply is bytes else decode(response.reply or None)
+            return decode(response.reply)
 
         to = self._address(actor, id, method)
         request = pb.CallActorRequest(actor=to, message=encode(message), request_id=request_id or uuid.uuid4().hex)

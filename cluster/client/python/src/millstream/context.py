@@ -1,15 +1,17 @@
 """What a handler can read and do."""
 
+import re
 from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
 from types import EllipsisType
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar, cast
 
-from ._codec import converted_decoder, encode, reject_plain_bytes
+from ._bytes import decode_with_bytes, encode_for_schema
+from ._codec import converted_decoder, encode
 from ._proto import workers_pb2 as pb
 from ._proto.record_pb2 import Header
 from ._times import duration_ms, from_ms, time_ms
-from .actor import Actor
+from .actor import Actor, _Method
 from .errors import InvalidMessageError, LimitError, UsageError
 from .topics import OLD_ROW_HEADER, OPERATION_HEADER, Operation
 
@@ -43,7 +45,7 @@ class Source(NamedTuple):
 class Context(Generic[S]):
     """One actor handling one message. The state change and all effects are committed together, or not at all if the handler raises."""
 
-    __slots__ = ("_activation", "_batch", "_effects", "_index", "_open")
+    __slots__ = ("_activation", "_batch", "_effects", "_index", "_method", "_open")
 
     def __init__(self, batch: "Batch", activation: "Activation", index: int) -> None:
         self._batch = batch
@@ -51,6 +53,7 @@ class Context(Generic[S]):
         self._index = index
         self._effects: list[pb.WorkEffect] = []
         self._open = True
+        self._method: _Method | None = None
 
     @property
     def id(self) -> str:
@@ -133,11 +136,16 @@ class Context(Generic[S]):
 
     def old_row(self, as_type: Any = Any) -> Any:
         """Returns the row before an update or a delete, as far as the database has logged it, or None."""
-        row = dict(self.headers).get(OLD_ROW_HEADER)
+        row, detail = dict(self.headers).get(OLD_ROW_HEADER), self._detail
+        if not row:
+            return None
+        decode = converted_decoder(as_type, "the old row")
         try:
-            return converted_decoder(as_type, "the old row")(row) if row else None
+            return decode_with_bytes(decode, row, "/old_row", detail.bytes_at if detail.has_schema else None)
         except InvalidMessageError as error:
-            raise InvalidMessageError(f"{error}; PostgreSQL logs more than a deleted row's key only with REPLICA IDENTITY FULL") from None
+            if not re.search("missing required field|Field required|got `null`|input_value=None", str(error)):
+                raise
+            raise InvalidMessageError(f"{error}; PostgreSQL logs more than an old row's key only with REPLICA IDENTITY FULL") from None
 
     def emit(self, topic: str, value: object, *, key: Key | EllipsisType | None = ..., headers: Headers = ()) -> None:
         """Writes a record to a topic. The key defaults to the actor's id. A value of None is a tombstone.
@@ -147,14 +155,19 @@ class Context(Generic[S]):
         if not isinstance(topic, str) or not topic:
             raise UsageError('emit takes the name of a topic first, as in ctx.emit("alerts", value)')
         outputs = self._batch.actor.definition.output_options
-        if has_schema := bool(outputs) and any(output.topic == topic for output in outputs):
-            reject_plain_bytes(value)
+        has_schema = bool(outputs) and any(output.topic == topic for output in outputs)
+        bytes_at = ["/key"] if has_schema and isinstance(key, bytes) else []
         if isinstance(key, dict):
             if not has_schema:
                 raise UsageError(f"a dict as a key needs a schema; declare outputs=[Output({topic!r})], or convert it with str()")
-            key = encode(key)
+            key, bytes_at = encode_for_schema(key, "/key")
+        if has_schema and value is not None:
+            value, in_value = encode_for_schema(value, "/value")
+            bytes_at += in_value
         raw_key = self._activation.id if key is ... else None if key is None else key_bytes(key)
-        self._add(pb.WORK_EFFECT_KIND_EMIT, topic, raw_key, value, header_messages(headers) if headers else None)
+        effect = self._add(pb.WORK_EFFECT_KIND_EMIT, topic, raw_key, value, header_messages(headers) if headers else None)
+        if bytes_at:
+            effect.bytes_at.extend(bytes_at)
 
     def send(self, to: Actor | str, id: str, message: object, *, method: str = "") -> None:
         """Sends a message to an actor of this application, and does not wait for it."""
@@ -172,8 +185,10 @@ class Context(Generic[S]):
     def reply(self, value: object) -> None:
         """Sets the reply, which the caller gets after the commit. Without a caller it does nothing."""
         if self.is_call:
-            if any(effect.kind == pb.WORK_EFFECT_KIND_REPLY for effect in self._effects):
+            if self._has_replied():
                 raise UsageError("a handler can reply only once")
+            if self._method and self._method.check:
+                self._method.check(value)
             self._add(pb.WORK_EFFECT_KIND_REPLY, "", None, value)
 
     def timer(
@@ -206,6 +221,9 @@ class Context(Generic[S]):
     @property
     def _detail(self) -> pb.WorkDetail:
         return self._batch.details.get(self._index, _NO_DETAIL)
+
+    def _has_replied(self) -> bool:
+        return any(effect.kind == pb.WORK_EFFECT_KIND_REPLY for effect in self._effects)
 
     def _recipient(self, to: Actor | str, id: str, method: str) -> tuple[str, bytes]:
         name = to.name if isinstance(to, Actor) else to

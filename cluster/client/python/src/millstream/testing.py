@@ -17,6 +17,7 @@ from ._codec import decoder, encode
 from ._format import state_decoder
 from ._inputs import InputReader
 from ._proto import workers_pb2 as pb
+from ._replies import reply_decoder
 from ._times import duration_ms, from_ms, time_ms
 from .actor import Actor
 from .app import App
@@ -126,7 +127,7 @@ class Driver:
             raise ServerError("REQUEST_TIMED_OUT", "the actor is retrying a message; advance() makes the next attempt", retryable=True)
         if isinstance(call.reply, ServerError):
             raise call.reply
-        return call.reply if reply is bytes else decoder(reply, "the reply")(call.reply or None)
+        return reply_decoder(reply)(call.reply)
 
     def advance(self, duration: timedelta | float) -> None:
         """Moves the time forward. Timers fire and actors expire, each at its own time; on_error="retry" makes another attempt."""

@@ -13,7 +13,7 @@ OPERATION_HEADER, OLD_ROW_HEADER = "ms-operation", "ms-old-row"
 
 @dataclass(frozen=True)
 class Input:
-    """An entry of `topics` with options. A later version cannot change where the ids come from."""
+    """An entry of `topics` with options. Only with `same_ids_as` can a later version take the ids from elsewhere."""
 
     topic: str
     _: KW_ONLY
@@ -25,14 +25,19 @@ class Input:
     """The topic is a captured table: a message is the row, or None for a delete. The id then defaults to `id_from_key=True`."""
     method: str = ""
     """The method that gets the records. Default: the one in each record's header ms-method."""
+    same_ids_as: "Input | str | None" = None
+    """The entry of `topics` in an earlier version. It declares that both give the same ids, as after the renaming of a field."""
 
     def __post_init__(self) -> None:
         if self.id_from_key and self.id_from_value:
             raise UsageError(f"the input {self.topic} takes its ids either from the key or from the value")
         if not isinstance(self.id_from_key, (str, bool)) or not isinstance(self.id_from_value, str) or not isinstance(self.method, str):
             raise UsageError('id_from_key, id_from_value and method are names, as in Input("orders", id_from_value="customer")')
+        if self.same_ids_as is not None and getattr(self.same_ids_as, "topic", self.same_ids_as) != self.topic:
+            raise UsageError(f'same_ids_as is the earlier entry of topics, as in Input({self.topic!r}, id_from_value="customer")')
 
     def _definition(self) -> pb.WorkerInput:
+        earlier = Input(self.same_ids_as) if isinstance(self.same_ids_as, str) else self.same_ids_as
         return pb.WorkerInput(
             topic=self.topic,
             decode_key=self.id_from_key is True,
@@ -40,6 +45,7 @@ class Input:
             value_field=self.id_from_value,
             rows=self.rows,
             method=self.method,
+            same_ids_as=earlier._definition() if earlier else None,
         )
 
 
