@@ -160,9 +160,7 @@ func toMailbox[V any](s Stream[string, V], m *Mailbox, value serde.Serde[V], met
 	s.attach(n, func(in *instance) flow[string, V] {
 		w := &mailboxWriter[V]{in: in, node: n.Node, method: method, info: serde.Info{Topic: mailbox.SerdeTopic(n.Topic, method.name)}}
 		w.value = newEncoder(value)
-		if len(m.plan.Methods) == 0 { // the header may be meant for another reader of the topic
-			w.method.isInHeader = false
-		}
+		w.hasMethods = len(m.plan.Methods) > 0
 		if n.retimed {
 			w.shift = in.newShift()
 		}
@@ -178,6 +176,8 @@ type mailboxWriter[V any] struct {
 	value   encoder[V]
 	encoder mailbox.Encoder
 	shift   *shift // nil: records keep their times on the way here
+
+	hasMethods bool // otherwise the header of a method is one like any other, and may be meant for another reader
 }
 
 func (w *mailboxWriter[V]) write(r *Record[string, V]) error {
@@ -199,7 +199,10 @@ func (w *mailboxWriter[V]) encode(r *Record[string, V]) (*record.Record, error) 
 	if err := cmp.Or(err, mailbox.CheckID(r.Key), mailbox.CheckSize("a message", mailbox.Size(payload, r.Headers))); err != nil {
 		return nil, err
 	}
-	method, headers := mailbox.CutMethod(r.Headers)
+	method, headers := "", r.Headers
+	if w.hasMethods {
+		method, headers = mailbox.CutMethod(r.Headers)
+	}
 	if !w.method.isInHeader {
 		method = w.method.name
 	}

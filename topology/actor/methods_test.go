@@ -138,11 +138,13 @@ func TestWrongMethods(t *testing.T) {
 		host.isUpgrading = true
 		wantFailure(t, tt.StartCall(d, relay, "a", "all", ""), fault.ActorFailed, "0.3.0")
 
-		d = tt.New(t, notesTopology(t, appendText, mode...))
+		d = tt.New(t, notesTopology(t, func(ctx *actor.Context[string, string, string], m string) error {
+			return appendText(ctx, m+string(ctx.Meta().Headers[0].Value))
+		}, mode...))
 		wantFailure(t, tt.StartCall(d, add, "a", "x", ""), fault.InvalidRecord, "has no methods")
 		sendNamed(d, input.Name, "a", "x", "add")
 		d.Advance(time.Second)
-		wantState(t, d, "a", "x") // it ignores the header
+		wantState(t, d, "a", "xadd") // the header is one like any other
 
 		d = tt.New(t, withMethods(t, append(mode, actor.NoContainment())...))
 		wantFailure(t, tt.StartCall(d, relay, "a", "tell", ""), fault.AppNotRunning, list)

@@ -142,7 +142,7 @@ func (m *Message) Decode(rec *record.Record) error {
 		return err
 	}
 	m.Kind = Kind(r.upTo(int64(Expire)))
-	m.Method, m.Headers = CutMethod(rec.Headers[:len(rec.Headers)-1])
+	m.Headers = rec.Headers[:len(rec.Headers)-1]
 	switch m.Kind {
 	case Send, Call, Read:
 		m.User, m.RequestID, m.Token = r.text(), r.text(), r.bytes()
@@ -154,12 +154,13 @@ func (m *Message) Decode(rec *record.Record) error {
 	case Timer:
 		m.Timer, m.DueMs = r.text(), r.number()
 	}
-	switch {
-	case m.Method == "":
+	// Without the mark, the header is one of an input record for a type without methods.
+	switch method, others := CutMethod(m.Headers); {
+	case method == "":
 	case m.Kind == Read:
-		m.Kind = Call
-	case len(r.rest) > 0: // release 0.3.0 passes the header of an input record on without the mark
-		r.broken = r.number() != methodMark || r.broken
+		m.Kind, m.Method, m.Headers = Call, method, others
+	case len(r.rest) > 0:
+		m.Method, m.Headers, r.broken = method, others, r.number() != methodMark || r.broken
 	}
 	return r.end(what)
 }

@@ -191,7 +191,7 @@ class Driver:
             return
         named = dict(record.headers).get(_METHOD_HEADER) if actor.definition.methods else None
         method = options.method or (named or b"").decode()
-        headers = [header for header in record.headers if header[0] != _METHOD_HEADER]
+        headers = [header for header in record.headers if header[0] != _METHOD_HEADER or not actor.definition.methods]
         for id, value, added in deliveries:
             detail = pb.WorkDetail(headers=header_messages(headers + added), method=method)
             self._enqueue(_Message(Address(actor.name, id), value, timestamp_ms, detail, topic, self._offsets[topic], hops=hops))
