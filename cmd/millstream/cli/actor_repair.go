@@ -19,9 +19,13 @@ func requestIDFlag() urfave.Flag {
 }
 
 func (s *shell) actorUnblockCommand(verb, text, done string) *urfave.Command {
+	defaultOffset := "any"
+	if verb == "skip" {
+		defaultOffset = "the current one, or any with --request-id"
+	}
 	flags := []urfave.Flag{
 		&urfave.BoolFlag{Name: "all", Usage: "all blocked actors of the type, instead of an ID"},
-		&urfave.Int64Flag{Name: "if-offset", Usage: "only if the failed message has this `OFFSET`", DefaultText: "any"},
+		&urfave.Int64Flag{Name: "if-offset", Usage: "only if the failed message has this `OFFSET`", DefaultText: defaultOffset},
 	}
 	if verb == "skip" {
 		flags = append(flags, &urfave.StringFlag{Name: "as-of", Usage: "required with --all: the `LIST` that actor blocked has named, or now"})
@@ -93,13 +97,17 @@ func (s *shell) controlActors(c *urfave.Context, command call.Command, done func
 		return usage("--if-state-version is empty").hint("`millstream actor describe` shows it")
 	}
 	return s.member(c, func(ctx context.Context, cl *client.Client) error {
+		// A request id is safe to repeat, but only with the same condition.
+		if isBareSkip := command.Verb == "skip" && !command.All && command.IfOffset == nil && command.RequestID == ""; isBareSkip {
+			offset, err := failedOffset(ctx, cl, command.To)
+			if err != nil {
+				return err
+			}
+			command.IfOffset = &offset
+		}
 		outcome, err := cl.ActorOperator().ControlActors(ctx, command)
 		if err != nil {
-			f := actorFailure("the "+command.Verb+" failed", err)
-			if fault.CodeOf(err) == fault.ConditionFailed {
-				f.code = exitConflict
-			}
-			return f
+			return controlFailure(command, err)
 		}
 		fmt.Fprintln(s.Stdout, done(outcome))
 		if command.AsOf != "" && outcome.Actors == 0 {
@@ -110,6 +118,32 @@ func (s *shell) controlActors(c *urfave.Context, command call.Command, done func
 		}
 		return nil
 	})
+}
+
+// failedOffset returns the condition that keeps a skip, which may wait long in the mailbox, from taking a later failure.
+func failedOffset(ctx context.Context, cl *client.Client, a call.Address) (int64, error) {
+	d, err := cl.ActorOperator().DescribeActor(ctx, a, true)
+	if err != nil {
+		return 0, refused("nothing was skipped, because the offset of the failed message could not be read; --if-offset gives it", err)
+	}
+	if d.Blocked == nil {
+		return 0, fail(exitConflict, "the skip failed").because("%s is not blocked", printable(a.String())).
+			hint("`millstream actor describe` shows what it does")
+	}
+	return d.Blocked.Message.Offset, nil
+}
+
+func controlFailure(command call.Command, err error) *failure {
+	f := actorFailure("the "+command.Verb+" failed", err)
+	if fault.CodeOf(err) == fault.ConditionFailed {
+		f.code = exitConflict
+	}
+	unknown, isUnknown := errors.AsType[*call.UnknownOutcomeError](err)
+	if isUnknown && command.IfOffset != nil {
+		return f.hint("repeat it in this form, which spares any later failure: millstream actor %s %s %s %s --if-offset %d --request-id %s",
+			command.Verb, command.To.App, command.To.Type, shellWord(command.To.ID), *command.IfOffset, shellWord(unknown.RequestID))
+	}
+	return f
 }
 
 func (s *shell) actorResendCommand() *urfave.Command {

@@ -107,6 +107,25 @@ func TestActorRepair(t *testing.T) {
 	cmd("delete shop counter ada").must(t, exitUsage).says(t, "--yes")
 }
 
+// Goal: a skip takes only the failure that it has read, and its time-out says how to repeat it. Method: two messages that fail.
+func TestActorSkipNamesItsFailure(t *testing.T) {
+	cmd := actorShell(t, actor.BlockOnError())
+	cmd("skip shop counter ada").must(t, exitConflict).says(t, "not blocked")
+	cmd(`call shop counter ada {"needs":5}`).must(t, exitUnreachable)
+	offset := regexp.MustCompile(`at offset (\d+)`).FindStringSubmatch(cmd("describe shop counter ada").stdout)[1]
+	cmd("skip shop counter ada --request-id once").must(t, 0)
+	cmd(`call shop counter ada {"needs":6}`).must(t, exitUnreachable)
+	cmd("skip shop counter ada --request-id once").must(t, 0)
+	cmd("skip shop counter ada --if-offset "+offset).must(t, exitConflict)
+	cmd("skip shop counter ada").must(t, 0)
+
+	skip := call.Command{To: call.Address{App: "shop", Type: "counter", ID: "a'b c"}, Verb: "skip", IfOffset: new(int64(3))}
+	f := controlFailure(skip, &call.UnknownOutcomeError{RequestID: "r7"})
+	if !strings.HasSuffix(f.try, `millstream actor skip shop counter 'a'\''b c' --if-offset 3 --request-id r7`) {
+		t.Errorf("after a time-out: %s", f.try)
+	}
+}
+
 // Goal: describe shows the error of a message that is retried, and how to end that. Method: a policy that waits for an hour.
 func TestActorRetrying(t *testing.T) {
 	retry := func(context.Context, *topology.RecordError) topology.Decision { return topology.RetryAfter(time.Hour) }
