@@ -66,7 +66,13 @@ func encodeDetail(number int, m *batch.Message, c converted) *apiv1.WorkDetail {
 			d.HasSchema = true
 			continue
 		}
+		if c.HasSchema && h.Key == notFiniteHeader { // a handler has forwarded that of another value
+			continue
+		}
 		d.Headers = append(d.Headers, &apiv1.Header{Key: validText(h.Key), Value: h.Value})
+	}
+	if len(c.NotFiniteAt) > 0 {
+		d.Headers = append(d.Headers, &apiv1.Header{Key: notFiniteHeader, Value: pointersJSON(schemajson.Rebase(c.NotFiniteAt, "", "/value"))})
 	}
 	return d
 }

@@ -50,8 +50,8 @@ func (s *spec) idSources() map[string]string {
 	return all
 }
 
-// formerIDsAfter returns FormerIDs for a registration with these types. It refuses one that changes the source of an input's ids.
-func (s *spec) formerIDsAfter(r *apiv1.WorkerRegister, types []actorType) (map[string]string, error) {
+// declaredSources returns the idSource of each same_ids_as, by "TYPE TOPIC".
+func declaredSources(r *apiv1.WorkerRegister) map[string]string {
 	sameAs := map[string]string{}
 	for _, t := range r.Types {
 		for _, in := range t.InputOptions {
@@ -60,7 +60,12 @@ func (s *spec) formerIDsAfter(r *apiv1.WorkerRegister, types []actorType) (map[s
 			}
 		}
 	}
-	former, next := s.idSources(), (&spec{Types: types}).idSources()
+	return sameAs
+}
+
+// formerIDsAfter returns FormerIDs for a registration with these types. It refuses one that changes the source of an input's ids.
+func (s *spec) formerIDsAfter(r *apiv1.WorkerRegister, types []actorType) (map[string]string, error) {
+	former, next, sameAs := s.idSources(), (&spec{Types: types}).idSources(), declaredSources(r)
 	for _, input := range slices.Sorted(maps.Keys(next)) {
 		if before, had := former[input]; had && before != next[input] && before != sameAs[input] {
 			return nil, fault.New(fault.PolicyViolation, "the stored actors of the type and input %q have their ids from %s, not from %s",
@@ -103,18 +108,34 @@ func keepIDs(t *placement.Table, app string, sources map[string]string) []defini
 	return []definition.Change{change}
 }
 
-// unknownIDSources lists the inputs that take their ids from a field, and whose type has states from an unknown source: those that a Go
-// program has left, or a removal before the end of the upgrade from 0.3.0.
-func unknownIDSources(t *placement.Table, app string, types []actorType) (inputs []string) {
-	if _, found := t.Definition(keptKind, app); found {
-		return nil
+// knowsType reports whether this or an earlier version has recorded where the ids of a type come from.
+func (s *spec) knowsType(name string) bool {
+	for input := range s.FormerIDs {
+		if strings.HasPrefix(input, name+" ") {
+			return true
+		}
 	}
+	_, found := findType(s.Types, name)
+	return found
+}
+
+// checkUnrecordedIDs is for the types that have states, and that s does not know: a Go program has left them, or a removal before the
+// end of the upgrade from 0.3.0. Their ids count as the keys of the records.
+func (s *spec) checkUnrecordedIDs(t *placement.Table, r *apiv1.WorkerRegister, types []actorType) error {
+	sameAs := declaredSources(r)
 	for _, each := range types {
+		if s.knowsType(each.Name) || t.Topics[mailbox.Topic(r.App, each.Name)] == nil {
+			continue
+		}
 		for _, topic := range each.Inputs {
-			if each.InputOptions[topic].idSource() != rawKey && t.Topics[mailbox.Topic(app, each.Name)] != nil {
-				inputs = append(inputs, each.Name+" "+topic)
+			if source := each.InputOptions[topic].idSource(); source != rawKey && sameAs[each.Name+" "+topic] != rawKey {
+				return fault.New(fault.PolicyViolation,
+					"an earlier program has left actors of the type %s, whose ids count as the keys of %s, not as %s",
+					each.Name, topic, source).
+					WithHint("if all ids stay the same, give the input without options as same_ids_as; "+
+						"or start over with millstream app reset %s --execute", r.App)
 			}
 		}
 	}
-	return inputs
+	return nil
 }

@@ -17,7 +17,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/millstream-io/millstream/cluster/internal/schemajson"
@@ -33,6 +32,9 @@ const (
 	operationHeader = "ms-operation"
 	oldRowHeader    = "ms-old-row"
 	bytesHeader     = "ms-bytes" // of a row with a schema: WorkDetail.bytes_at as JSON. A worker gets that field in its place
+
+	// notFiniteHeader lists, like bytesHeader, the strings that are floats. Any value with a schema has it, if there are such.
+	notFiniteHeader = "ms-not-finite"
 )
 
 // The values of operationHeader.
@@ -45,9 +47,6 @@ const (
 )
 
 const pendingDelete = "key"
-
-// maxNotedColumns bounds the warnings of warnOfNotes in a task attempt.
-const maxNotedColumns = 100
 
 type (
 	inputRecord  = topology.Record[string, []byte]
@@ -69,7 +68,7 @@ func (h *handler) messagesOf(records topology.Stream[string, []byte], topic stri
 		options = append(options, topology.Using(deletes))
 	}
 	return topology.Process(records, func() topology.Processor[string, []byte, string, []byte] {
-		return &inputReader{inputOptions: o, app: h.program.app, store: deletes, notedColumns: map[string]bool{}}
+		return &inputReader{inputOptions: o, app: h.program.app, store: deletes}
 	}, options...)
 }
 
@@ -80,7 +79,6 @@ type inputReader struct {
 	store         topology.Store[string, []byte]
 	deletes       *topology.KeyValue[string, []byte] // only with Rows
 	warnedOfMoves bool
-	notedColumns  map[string]bool
 }
 
 // Init implements topology.Processor.
@@ -153,7 +151,6 @@ func (in *inputReader) readChange(schemas *schemajson.Converter, r inputRecord) 
 			return nil, unreadable(err)
 		}
 	}
-	in.warnOfNotes(r)
 	messages, err := in.route(schemas, r, c)
 	if isOfRegistry(err) { // the record comes again, and must then find the store unchanged
 		return nil, err
@@ -207,29 +204,12 @@ func (in *inputReader) route(schemas *schemajson.Converter, r inputRecord, c row
 	}
 	var messages []inputRecord
 	if oldErr == nil {
-		messages = append(messages, rowChange{op: opDelete, before: c.before, bytesAt: c.bytesAt}.message(r, oldID))
+		messages = append(messages, rowChange{op: opDelete, before: c.before, pointers: c.pointers}.message(r, oldID))
 	}
 	if err == nil {
-		messages = append(messages, rowChange{op: opCreate, after: c.after, bytesAt: c.bytesAt}.message(r, id))
+		messages = append(messages, rowChange{op: opCreate, after: c.after, pointers: c.pointers}.message(r, id))
 	}
 	return messages, nil
-}
-
-// warnOfNotes warns once for each column that has a value which its field cannot hold.
-func (in *inputReader) warnOfNotes(r inputRecord) {
-	notes, _ := change.ExactOf(r.Headers) // the handler gets an invalid header as it is
-	for _, row := range []map[string]change.Note{notes.After, notes.Before} {
-		for _, column := range slices.Sorted(maps.Keys(row)) {
-			// JSON's null is None for a handler, with or without a note.
-			isHarmless := row[column].Text == change.JSONNull || row[column].Text == change.JSONString
-			if isHarmless || in.notedColumns[column] || len(in.notedColumns) >= maxNotedColumns {
-				continue
-			}
-			in.notedColumns[column] = true
-			in.app.s.ports.Logger.Warn("a row has a value that its field cannot hold, such as NaN, a zero date or an array's dimensions; "+
-				"the header ms-exact of the message has it", "app", in.app.name, "topic", r.Topic, "column", column)
-		}
-	}
 }
 
 // warnOfMoves is for a row whose earlier id is unknown. If the key has the field, the connector has split such an update by itself.
@@ -304,7 +284,7 @@ func fieldsOf(object []byte) (fields map[string]json.RawMessage) {
 type rowChange struct {
 	op            string
 	before, after []byte
-	bytesAt       []byte // for bytesHeader; nil without a schema
+	pointers      []record.Header // bytesHeader and notFiniteHeader; none without a schema
 }
 
 // parseChange applies the rules of change.Of to JSON text. Any other object is a row without an envelope.
@@ -323,36 +303,44 @@ func parseChange(value schemajson.Value) (rowChange, error) {
 	withRow := map[string]string{change.OpRead: opRead, change.OpCreate: opCreate, change.OpUpdate: opUpdate}
 	switch {
 	case withRow[op] != "" && after != nil:
-		return rowChange{withRow[op], before, after, bytesOfRows(value, "/after")}, nil
+		return rowChange{withRow[op], before, after, pointersOfRows(value, "/after")}, nil
 	case op == change.OpDelete && (before != nil || hasSource):
-		return rowChange{op: opDelete, before: before, bytesAt: bytesOfRows(value, "/after")}, nil
+		return rowChange{op: opDelete, before: before, pointers: pointersOfRows(value, "/after")}, nil
 	case op == change.OpTruncate && hasSource:
 		return rowChange{}, errTruncated
 	}
-	return rowChange{op: opUpsert, after: value.JSON, bytesAt: bytesOfRows(value, "")}, nil
+	return rowChange{op: opUpsert, after: value.JSON, pointers: pointersOfRows(value, "")}, nil
 }
 
-// bytesOfRows returns rowChange.bytesAt. row is the pointer to the new row.
-func bytesOfRows(value schemajson.Value, row string) []byte {
+// pointersOfRows returns rowChange.pointers. row is the pointer to the new row.
+func pointersOfRows(value schemajson.Value, row string) []record.Header {
 	if !value.HasSchema {
 		return nil
 	}
-	pointers := append(schemajson.Rebase(value.BytesAt, row, "/value"), schemajson.Rebase(value.BytesAt, "/before", "/old_row")...)
+	inRows := func(pointers []string) []string {
+		return append(schemajson.Rebase(pointers, row, "/value"), schemajson.Rebase(pointers, "/before", "/old_row")...)
+	}
+	headers := []record.Header{{Key: bytesHeader, Value: pointersJSON(inRows(value.BytesAt))}}
+	if floats := inRows(value.NotFiniteAt); len(floats) > 0 {
+		headers = append(headers, record.Header{Key: notFiniteHeader, Value: pointersJSON(floats)})
+	}
+	return headers
+}
+
+func pointersJSON(pointers []string) []byte {
 	text, _ := json.Marshal(append([]string{}, pointers...)) // strings have JSON
 	return text
 }
 
 func (c rowChange) message(r inputRecord, id string) inputRecord {
 	isOwn := func(h record.Header) bool {
-		return h.Key == operationHeader || h.Key == oldRowHeader || h.Key == bytesHeader
+		return h.Key == operationHeader || h.Key == oldRowHeader || h.Key == bytesHeader || h.Key == notFiniteHeader
 	}
 	r.Headers = append(slices.DeleteFunc(slices.Clone(r.Headers), isOwn), record.Header{Key: operationHeader, Value: []byte(c.op)})
 	if c.before != nil {
 		r.Headers = append(r.Headers, record.Header{Key: oldRowHeader, Value: c.before})
 	}
-	if c.bytesAt != nil {
-		r.Headers = append(r.Headers, record.Header{Key: bytesHeader, Value: c.bytesAt})
-	}
+	r.Headers = append(r.Headers, c.pointers...)
 	r.Key, r.NullKey, r.Value, r.NullValue = id, false, c.after, c.after == nil
 	return r
 }

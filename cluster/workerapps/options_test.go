@@ -147,9 +147,17 @@ func TestKeptIDSources(t *testing.T) {
 	table := &placement.Table{
 		Members: map[record.MemberID]*placement.Member{1: {ID: 1}}, Topics: map[string]*placement.Topic{mailbox.Topic("a", "t"): {}},
 	}
-	byField := []actorType{{Name: "t", Inputs: []string{"x"}, InputOptions: map[string]inputOptions{"x": {KeyField: "id"}}}}
-	if got := unknownIDSources(table, "a", byField); len(got) != 1 {
-		t.Errorf("with a state that nothing describes: %q", got)
+	check := func(known spec, sameIDs string) error {
+		r := registration(t, `version: "1" types {name: "t" inputs: "x" input_options {topic: "x" key_field: "id" `+sameIDs+`}}`)
+		types, err := parseRegistration(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return known.checkUnrecordedIDs(table, r, types)
+	}
+	without, with := check(spec{}, ""), check(spec{}, `same_ids_as {topic: "x"}`)
+	if !errors.Is(without, fault.PolicyViolation) || with != nil {
+		t.Errorf("a state that nothing describes: %v; with same_ids_as: %v", without, with)
 	}
 	sources := map[string]string{"t x": rawKey, "deleted x": rawKey}
 	d := keepIDs(table, "a", sources)[0].Definition
@@ -161,7 +169,7 @@ func TestKeptIDSources(t *testing.T) {
 	}
 	table.Definitions = map[string][]definition.Definition{keptKind: {d}}
 	kept, err := keptSpec(table, "a")
-	if err != nil || len(kept.FormerIDs) != 1 || kept.FormerIDs["t x"] != rawKey || unknownIDSources(table, "a", byField) != nil {
+	if err != nil || len(kept.FormerIDs) != 1 || kept.FormerIDs["t x"] != rawKey || check(kept, "") != nil {
 		t.Errorf("it is read as %v; %v", kept.FormerIDs, err)
 	}
 }

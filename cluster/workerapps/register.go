@@ -140,12 +140,10 @@ func (s *Service) define(ctx context.Context, who caller.Who, request *apiv1.Wor
 		return next, err
 	}
 	var others []definition.Change
-	if current == nil {
-		if next.FormerIDs, others, err = s.adoptState(request, types); err != nil {
+	if next != current {
+		if others, err = s.adoptState(request, d, current, next); err != nil {
 			return nil, err
 		}
-	}
-	if next != current {
 		select {
 		case s.defining <- struct{}{}:
 			defer func() { <-s.defining }()
@@ -172,20 +170,25 @@ func (s *Service) define(ctx context.Context, who caller.Who, request *apiv1.Wor
 	return next, err
 }
 
-// adoptState checks a new application against the state that a removed one has left. It returns FormerIDs, and the changes that go with
-// the definition.
-func (s *Service) adoptState(request *apiv1.WorkerRegister, types []actorType) (map[string]string, []definition.Change, error) {
+// adoptState checks a new version against the states that exist already. For a new application, whose current is nil, it sets
+// next.FormerIDs, and returns the changes that go with the definition.
+func (s *Service) adoptState(request *apiv1.WorkerRegister, d definition.Definition, current, next *spec) ([]definition.Change, error) {
 	t := s.ports.Cluster.Table()
+	if stored, _ := t.Definition(definitionKind, d.Name); stored.Version != d.Version { // the states may then be those of this version
+		return nil, fault.New(fault.ConditionFailed, "another worker has defined application %q", d.Name)
+	}
+	if current != nil {
+		return nil, current.checkUnrecordedIDs(t, request, next.Types)
+	}
 	kept, err := keptSpec(t, request.App)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	if inputs := unknownIDSources(t, request.App, types); len(inputs) > 0 && !Defined(t, request.App) {
-		s.ports.Logger.Warn("the application continues with states whose ids may have another source; an entity would then have two actors",
-			"app", request.App, "inputs", inputs)
+	if err := kept.checkUnrecordedIDs(t, request, next.Types); err != nil {
+		return nil, err
 	}
-	former, err := kept.formerIDsAfter(request, types)
-	return former, keepIDs(t, request.App, nil), err
+	next.FormerIDs, err = kept.formerIDsAfter(request, next.Types)
+	return keepIDs(t, request.App, nil), err
 }
 
 // checkName refuses an application that would share its name or an internal topic with another.

@@ -3,10 +3,14 @@ package schemajson
 // JSON has no bytes, so the base64 of bytes looks like any other string. A list of JSON Pointers (RFC 6901) tells the two apart:
 //
 //	{"name":"abcd","parts":[{"raw":"abcd"}]} with ["/parts/0/raw"]: name is four letters, and raw is three bytes
+//
+// A second list does the same for NaN and the infinities, which are the strings "NaN", "Infinity" and "-Infinity".
 
 import (
 	"encoding/base64"
 	"fmt"
+	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -19,15 +23,16 @@ const maxPointerBytes = 1 << 20
 
 // Value is the JSON of a key or a value.
 type Value struct {
-	JSON      []byte
-	HasSchema bool     // without one, BytesAt is unknown
-	BytesAt   []string // JSON Pointers to the strings that are base64
+	JSON        []byte
+	HasSchema   bool     // without one, BytesAt is unknown
+	BytesAt     []string // JSON Pointers to the strings that are base64
+	NotFiniteAt []string // and to those that are floats
 }
 
 // Size returns the bytes of the JSON and of the pointers.
 func (v Value) Size() int {
 	size := len(v.JSON)
-	for _, pointer := range v.BytesAt {
+	for _, pointer := range slices.Concat(v.BytesAt, v.NotFiniteAt) {
 		size += len(pointer)
 	}
 	return size
@@ -48,20 +53,21 @@ var (
 	unescapeStep = strings.NewReplacer("~0", "~", "~1", "/")
 )
 
-// bytesFinder collects pointers during a walk. steps is the path to the current part.
-type bytesFinder struct {
-	steps []string
-	found []string
-	size  int
+// pointerFinder collects pointers during a walk. steps is the path to the current part.
+type pointerFinder struct {
+	steps     []string
+	bytes     []string
+	notFinite []string
+	size      int
 }
 
-func (f *bytesFinder) below(step string, visit func()) {
+func (f *pointerFinder) below(step string, visit func()) {
 	f.steps = append(f.steps, step)
 	visit()
 	f.steps = f.steps[:len(f.steps)-1]
 }
 
-func (f *bytesFinder) addCurrent() {
+func (f *pointerFinder) addCurrent(to *[]string) {
 	if f.size > maxPointerBytes {
 		return
 	}
@@ -69,22 +75,28 @@ func (f *bytesFinder) addCurrent() {
 	for _, step := range f.steps {
 		pointer.WriteString("/" + escapeStep.Replace(step))
 	}
-	f.found, f.size = append(f.found, pointer.String()), f.size+pointer.Len()
+	*to, f.size = append(*to, pointer.String()), f.size+pointer.Len()
 }
 
-func (f *bytesFinder) value(text []byte) (Value, error) {
+func (f *pointerFinder) value(text []byte) (Value, error) {
 	if f.size > maxPointerBytes {
-		return Value{}, fmt.Errorf("it has so many fields of bytes that their paths exceed %d bytes", maxPointerBytes)
+		return Value{}, fmt.Errorf("it has so many fields of bytes or NaN that their paths exceed %d bytes", maxPointerBytes)
 	}
-	return Value{text, true, f.found}, nil
+	return Value{text, true, f.bytes, f.notFinite}, nil
 }
 
 // walk follows the JSON that readable.JSONOf writes.
-func (f *bytesFinder) walk(v data.Value) {
+func (f *pointerFinder) walk(v data.Value) {
 	v = readable.Unwrapped(v)
 	switch tree := v.Tree.(type) {
 	case []byte:
-		f.addCurrent()
+		f.addCurrent(&f.bytes)
+	case float32:
+		f.walk(data.Value{Tree: float64(tree)})
+	case float64:
+		if math.IsNaN(tree) || math.IsInf(tree, 0) {
+			f.addCurrent(&f.notFinite)
+		}
 	case data.Object:
 		for i, m := range tree {
 			f.below(m.Name, func() { f.walk(v.Member(i)) })
@@ -102,7 +114,7 @@ func (f *bytesFinder) walk(v data.Value) {
 
 // valueOf converts a value that was decoded with its schema.
 func valueOf(v data.Value) (Value, error) {
-	var f bytesFinder
+	var f pointerFinder
 	f.walk(v)
 	return f.value(readable.JSONOf(v))
 }

@@ -31,7 +31,7 @@ func newJSONDecoder(schemaText string) decoder {
 		if !json.Valid(payload) {
 			return Value{}, errors.New("its schema is a JSON Schema, and it is not JSON")
 		}
-		var f bytesFinder
+		var f pointerFinder
 		text := t.toText(bytes.TrimSpace(payload), &f)
 		return f.value(text)
 	}
@@ -82,14 +82,14 @@ func timeSchema(name string) *data.Schema {
 }
 
 // toText returns valid JSON with ISO text for its dates and times, and finds its bytes. It leaves what does not fit the schema as it is.
-func (t *conversions) toText(written []byte, f *bytesFinder) []byte {
+func (t *conversions) toText(written []byte, f *pointerFinder) []byte {
 	var fields map[string]json.RawMessage
 	var items []json.RawMessage
 	switch {
 	case t == nil:
 	case t.isBytes:
 		if written[0] == '"' { // Kafka Connect also marks decimals so, which are numbers
-			f.addCurrent()
+			f.addCurrent(&f.bytes)
 		}
 	case t.schema != nil:
 		if n, err := strconv.ParseInt(string(written), 10, 64); err == nil {
