@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import struct
 import urllib.request
 from dataclasses import dataclass, make_dataclass
 from datetime import date, datetime, timezone
@@ -135,6 +136,32 @@ def test_source_of_ids_stays_with_the_state(node: Node) -> None:
         node.cli("app", "remove", "ids", "--keep-state")
         node.cli("app", *start_over)
         counts(version("3", Input("in", id_from_value=field)), {field: "ada"}, 1)
+
+
+@pytest.mark.node
+def test_unrecorded_ids_count_as_keys(node: Node) -> None:
+    """A removal records nothing for a type without inputs, so its state is like that of a Go program."""
+
+    def version(*topics: Input) -> App:
+        app = App("ids", version="1")
+        app.actor(lambda ctx, _: None, name="count", topics=topics, state=int, partitions=1)
+        return app
+
+    def leave_state() -> None:
+        with node.serving(version()) as client:
+            client.call("count", "ada", None)
+        node.cli("app", "remove", "ids", "--keep-state")
+
+    leave_state()
+    with pytest.raises(ServerError, match="whose ids count as the keys of in"):
+        version(Input("in", id_from_value="customer")).run(node.address)
+    node.cli("app", "reset", "ids", "--execute")
+    with node.serving(version(Input("in", id_from_value="customer"))):
+        pass
+    node.cli("app", "remove", "ids", "--delete-state")
+    leave_state()
+    with node.serving(version(Input("in", id_from_value="customer", same_ids_as="in"))):
+        pass
 
 
 @pytest.mark.node
@@ -331,6 +358,10 @@ class BytesAsText(pydantic.BaseModel):
     data: str = pydantic.Field(validation_alias="raw")
 
 
+class BytesByPath(pydantic.BaseModel):
+    data: str = pydantic.Field(validation_alias=pydantic.AliasChoices("absent", pydantic.AliasPath("parts", -1)))
+
+
 def class_with(**fields: Any) -> type:
     return make_dataclass("Fields", fields.items(), namespace={"__module__": __name__})
 
@@ -369,6 +400,7 @@ def test_bytes_and_text_stay_apart(node: Node, format: str) -> None:
         "/value/text is text in its schema": class_with(text=bytes),
         "/value/parts/0 is bytes in its schema": class_with(parts=list[str]),
         "/value/raw is bytes in its schema": BytesAsText,
+        "/value/parts/0 is bytes in its schema, and": BytesByPath,
         "/value/raw would get the letters": PlainBytes,
     }
     for index, annotation in enumerate(refusals.values()):
@@ -377,6 +409,7 @@ def test_bytes_and_text_stay_apart(node: Node, format: str) -> None:
         for index, (_, _, reason) in enumerate(emits):
             with pytest.raises(ServerError, match=reason) if reason else contextlib.nullcontext():
                 client.call(writer, "1", index)
+        until(lambda: node.cli("app", "describe", "mixed").count("UsageError: /value/parts/0 is bytes") >= 2)
         until(lambda: len(seen) == 4 and all(reason in node.cli("app", "describe", "mixed") for reason in refusals))
     assert seen == {"dict": good, "row": good, "model": model, "utf8": TextAsBytes(text=b"abcd")}
 
@@ -405,3 +438,64 @@ def test_advice_for_an_old_row() -> None:
         with pytest.raises(InvalidMessageError) as error:
             Driver(app).publish("t", {"id": 1}, event("d", old))
         assert ("REPLICA IDENTITY" in str(error.value)) == is_incomplete
+
+
+def test_values_that_their_fields_cannot_hold() -> None:
+    def read(annotation: Any) -> str:
+        def handler(ctx: Context[None], row: annotation) -> None:
+            seen.extend([ctx.old_row(annotation), row])
+
+        app, seen = App("rows"), list[Any]()
+        app.actor(handler, topics=[Input("t", rows=True)])
+        row = {"total": None, "due": None, "parts": [1.5, None, None]}
+        notes = {"total": {"text": "NaN"}, "due": {"text": "0000-00-00"}, "parts": {"elements": {"2": "NaN"}}}
+        Driver(app).publish("t", {"id": 1}, event("u", row, row), headers={"ms-exact": json.dumps({"before": notes, "after": notes})})
+        assert repr(seen[0]) == repr(seen[1])
+        return repr(seen[1])
+
+    assert read(dict) == "{'total': nan, 'due': '0000-00-00', 'parts': [1.5, None, nan]}"
+    assert read(class_with(total=Decimal | None, due=str)) == "Fields(total=Decimal('NaN'), due='0000-00-00')"
+    assert read(class_with(total=float)) == "Fields(total=nan)"
+    with pytest.raises(InvalidMessageError, match=r"/value/due is 0000-00-00.*a date as str"):
+        read(class_with(due=date | None))
+
+
+def test_flattened_array_is_refused() -> None:
+    app, notes = App("rows"), {"ms-exact": '{"after":{"grid":{"bounds":[[1,2],[1,1]]}}}'}
+    app.actor(lambda ctx, _: None, name="row", topics=[Input("t", rows=True)])
+    Driver(app).publish("t", {"id": 1}, event("c", None, {"grid": [[1], [2]]}), headers=notes)
+    with pytest.raises(InvalidMessageError, match="has flattened"):
+        Driver(app).publish("t", {"id": 1}, event("c", None, {"grid": [1, 2]}), headers=notes)
+
+
+class Timed(pydantic.BaseModel):
+    at: datetime
+
+
+@pytest.mark.node
+def test_nan_and_nanoseconds(node: Node) -> None:
+    fields = {"x": "double", "y": "float", "text": "string", "at": {"type": "long", "logicalType": "timestamp-nanos"}}
+    register(node, "odd-value", "AVRO", {"type": "record", "name": "R", "fields": [{"name": k, "type": v} for k, v in fields.items()]})
+    value = b"\0\0\0\0\1" + struct.pack("<df", float("nan"), float("-inf")) + b"\6NaN" + b"\2"
+    app, seen = App("odd", version="1"), {}
+
+    def read(name: str, annotation: Any, rows: bool = False) -> None:
+        def reader(ctx: Context[None], message: annotation) -> None:
+            seen[name] = repr(message)
+
+        app.actor(reader, name=name, topics=[Input("odd", id_from_value="text", rows=rows)], partitions=1)
+
+    read("row", dict, rows=True)
+    for name, annotation in {
+        "dict": dict,
+        "typed": class_with(x=float, y=float),
+        "struct": class_with(at=datetime),
+        "model": Timed,
+    }.items():
+        read(name, annotation)
+    app.actor(lambda ctx, _: ctx.emit("odd", value), name="writer", partitions=1)
+    with node.serving(app) as client:
+        client.call("writer", "1", None)
+        until(lambda: len(seen) == 3 and node.cli("app", "describe", "odd").count("UsageError: /value/at has nanoseconds") >= 2)
+    plain = "{'x': nan, 'y': -inf, 'text': 'NaN', 'at': '1970-01-01T00:00:00.000000001Z'}"
+    assert seen == {"dict": plain, "row": plain, "typed": "Fields(x=nan, y=-inf)"}

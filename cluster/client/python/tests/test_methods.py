@@ -169,6 +169,7 @@ def test_replies_fit_their_return_types(with_context: bool) -> None:
     ambiguous = datetime(2024, 10, 27, 2, 30, tzinfo=ZoneInfo("Europe/Berlin"))
     for annotation, value, expected in [
         (float, 1, 1.0),
+        (Any, {b"a": Decimal(1)}, {"YQ==": "1"}),
         (int | None, None, None),
         (bytes, b"", b""),
         (list[int], deque([1]), [1]),
@@ -193,6 +194,7 @@ def test_replies_fit_their_return_types(with_context: bool) -> None:
         (set[int], [1, 1], "a different set"),
         (Account, Savings(), "reply.rate is lost"),
         (Login, Login(token="tok"), "the SecretStr in reply.token"),
+        (Any, [Login(token="tok")], "reply/0/token is a secret"),
     ]:
         with pytest.raises(ServerError, match=error):
             reply_of(annotation, value, with_context=with_context)

@@ -14,8 +14,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ._activation import Activation
-from ._bytes import decode_with_bytes
-from ._codec import converted_decoder, reject_unsent_columns
+from ._converted import decode_converted
 from ._proto import workers_pb2 as pb
 from ._state import log
 from .actor import Actor, Handler, Reply
@@ -26,7 +25,6 @@ from .topics import OPERATION_HEADER
 _FRAMING_BYTES = 16  # at least what tags, lengths and an empty WorkStop add to an entry of the result
 _TRACEBACK_BYTES = 16 << 10
 _ERROR_BYTES = 2 << 10
-_EXACT_HEADER = "ms-exact"
 _SCHEMA_ID_BYTES = 5  # with the zero before it
 
 
@@ -100,12 +98,7 @@ class Batch:
             detail = self.details[index]
             if detail.json_error:
                 raise InvalidMessageError(f"the message has a schema id, and cannot be decoded: {detail.json_error}")
-            decode = converted_decoder(handler.annotation, "the message")
-            message = decode_with_bytes(decode, detail.json or value, "/value", detail.bytes_at if detail.has_schema else None)
-            for header in detail.headers:
-                if header.key == _EXACT_HEADER:
-                    reject_unsent_columns(message, header.value)
-            return message
+            return decode_converted(handler.annotation, detail.json or value, detail)
         try:
             return handler.decode(value)
         except InvalidMessageError:
@@ -231,7 +224,7 @@ class MessageStep:
                 if method.returns_none:
                     raise UsageError(f"{method.name} has returned a value, and its return type is None; declare the type of its reply")
                 context.reply(returned)
-            elif method and method.check and context.is_call and not context._has_replied():
+            elif method and context.is_call and not context._has_replied():
                 method.check(None)
             context._open = False
             state = activation.prepare(batch.limits.state_bytes)

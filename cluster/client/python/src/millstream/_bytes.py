@@ -5,12 +5,15 @@ In JSON, b"i\\xb7\\x1d" and "abcd" are the same string. So the places of bytes t
     {"name": "abcd", "raw": b"i\\xb7\\x1d"}  <->  {"name":"abcd","raw":"abcd"} and ["/value/raw"]
 
 For an emit they are taken from the value, and the node checks them against the schema. For an input the node takes them from the schema,
-and they are checked against the value that the handler's type has made of the JSON.
+and they are checked against the value that the handler's type has made of the JSON. So are the places of NaN and the infinities,
+which are strings too, and the digits of times.
 """
 
 import base64
-from collections.abc import Collection, Iterator
-from datetime import date, datetime
+import functools
+import re
+from collections.abc import Callable, Collection, Iterator
+from datetime import date, datetime, time
 from typing import Any, NamedTuple
 
 import msgspec
@@ -21,6 +24,9 @@ from .errors import EncodingError, UsageError
 
 _BYTES = (bytes, bytearray, memoryview)
 _NEVER_BASE64 = frozenset({int, float, bool, type(None), date, datetime})
+_NEVER_BYTES = _NEVER_BASE64 | {str}
+_NOT_FINITE = ("NaN", "Infinity", "-Infinity")
+_BEYOND_MICROSECONDS = re.compile(rb":\d\d\.\d{6}0*[1-9]")
 _NO_TYPE_FITS: Any = [{"": []}, 0, ""]  # except Any
 
 
@@ -31,11 +37,17 @@ class _Leaf(NamedTuple):
     value: Any
 
 
+class _Walk(NamedTuple):
+    skipped: Collection[object]  # types
+    source: Callable[[], Any] | None = None  # returns the parsed JSON that the value was read from; None if it is being written
+    has_schema: bool = True
+
+
 def encode_for_schema(value: object, root: str) -> tuple[bytes, list[str]]:
     """Returns the JSON of a key or a value for an Output, and the pointers to its bytes. `root` is "/key" or "/value"."""
     data = encode_unchecked(value) if isinstance(value, _BYTES) else encode(value)
     pointers, plain = [], None
-    for leaf in _leaves([value], 0, value, "", reading=False, with_text=False):
+    for leaf in _leaves([value], 0, value, "", _Walk(_NEVER_BYTES)):
         is_secret = hasattr(leaf.value, "get_secret_value")
         if not is_secret and not isinstance(leaf.value, _BYTES):
             continue
@@ -43,8 +55,7 @@ def encode_for_schema(value: object, root: str) -> tuple[bytes, list[str]]:
         if (text := _text_at(plain, leaf.pointer)) is None:  # a model excludes it
             continue
         if is_secret:
-            if set(text) == {"*"}:
-                raise EncodingError(f"{root}{leaf.pointer} is a secret, and would be written as stars; emit its get_secret_value()")
+            _reject_stars(text, root + leaf.pointer)
         elif _from_base64(text) == leaf.value:
             pointers.append(root + leaf.pointer)
         else:
@@ -52,19 +63,36 @@ def encode_for_schema(value: object, root: str) -> tuple[bytes, list[str]]:
     return data, pointers
 
 
-def decode_with_bytes(decode: Decode, data: bytes | None, root: str, bytes_at: Collection[str] | None) -> Any:
-    """Decodes JSON that a node has made. Bytes without a declared type become bytes. `bytes_at` is None if there was no schema."""
+def reject_secrets(value: object, root: str) -> None:
+    """Raises if the JSON of a value would have stars for one of pydantic's secrets."""
+    for leaf in _leaves([value], 0, value, "", _Walk(_NEVER_BYTES, has_schema=False)):
+        if hasattr(leaf.value, "get_secret_value"):
+            _reject_stars(_text_at(msgspec.json.decode(encode(value)), leaf.pointer) or "", root + leaf.pointer)
+
+
+def _reject_stars(text: str, where: str) -> None:
+    if set(text) == {"*"}:
+        raise EncodingError(f"{where} is a secret, and would be written as stars; give its get_secret_value()")
+
+
+def decode_with_pointers(decode: Decode, data: bytes | None, root: str, bytes_at: Collection[str] | None, floats_at: list[str]) -> Any:
+    """Decodes JSON that a node has made. Bytes and floats without a declared type get theirs. `bytes_at` is None without a schema."""
     holder = [decode(data)]
     if not data:
         return holder[0]
-    marked = {pointer.removeprefix(root) for pointer in bytes_at or () if pointer.startswith(root)}
-    plain, undeclared = None, []
-    for leaf in _leaves(holder, 0, holder[0], "", reading=True, with_text=bool(marked)):
+    marked, floats = ({pointer.removeprefix(root) for pointer in each if pointer.startswith(root)} for each in (bytes_at or (), floats_at))
+    source = functools.cache(lambda: msgspec.json.decode(data))
+    if _BEYOND_MICROSECONDS.search(data):
+        _reject_rounded_times(holder[0], source, root)
+    undeclared = []
+    for leaf in _leaves(holder, 0, holder[0], "", _Walk(_NEVER_BASE64 if marked or floats else _NEVER_BYTES, source)):
+        if leaf.pointer in floats and isinstance(leaf.value, str) and leaf.value in _NOT_FINITE:
+            undeclared.append(leaf)
+            continue
         is_bytes = isinstance(leaf.value, _BYTES)
         if not is_bytes and leaf.pointer not in marked:
             continue
-        plain = msgspec.json.decode(data) if plain is None else plain
-        if (text := _text_at(plain, leaf.pointer)) is None:  # it has its default
+        if (text := _text_at(source(), leaf.pointer)) is None:  # it has its default
             continue
         is_text = bytes_at is not None and leaf.pointer not in marked
         if not is_bytes:
@@ -76,11 +104,21 @@ def decode_with_bytes(decode: Decode, data: bytes | None, root: str, bytes_at: C
             raise UsageError(f"{root}{leaf.pointer} would get the letters of base64; declare it as pydantic.Base64Bytes")
     all_fit = not undeclared or _takes_anything(decode, data, undeclared)
     for leaf in undeclared:
+        is_float = leaf.pointer in floats
         fits = all_fit or _takes_anything(decode, data, [leaf])
-        if not fits or not isinstance(leaf.owner, (dict, list)):
+        if fits and isinstance(leaf.owner, (dict, list)):
+            leaf.owner[leaf.key] = float(leaf.value) if is_float else _from_base64(leaf.value)
+        elif is_float:
+            raise UsageError(f"{root}{leaf.pointer} is {leaf.value}, and would arrive as text; declare it as float or Decimal")
+        else:
             raise UsageError(f"{root}{leaf.pointer} is bytes in its schema, and would arrive as base64; declare it as bytes")
-        leaf.owner[leaf.key] = _from_base64(leaf.value)
     return holder[0]
+
+
+def _reject_rounded_times(value: Any, source: Callable[[], Any], root: str) -> None:
+    for leaf in _leaves([value], 0, value, "", _Walk({int, float, str}, source)):
+        if type(leaf.value) in (datetime, time) and _BEYOND_MICROSECONDS.search((_text_at(source(), leaf.pointer) or "").encode()):
+            raise UsageError(f"{root}{leaf.pointer} has nanoseconds, which a {type(leaf.value).__name__} would lose; declare it as str")
 
 
 def _has_letters(value: Any, text: str) -> bool:
@@ -103,8 +141,8 @@ def _takes_anything(decode: Decode, data: bytes, leaves: list[_Leaf]) -> bool:
     return True
 
 
-def _leaves(owner: Any, key: Any, value: Any, pointer: str, *, reading: bool, with_text: bool) -> Iterator[_Leaf]:
-    """Yields the scalars in a value that could be a JSON string with base64."""
+def _leaves(owner: Any, key: Any, value: Any, pointer: str, walk: _Walk) -> Iterator[_Leaf]:
+    """Yields the scalars in a value."""
     if hasattr(value, "tolist") and not isinstance(value, memoryview):
         value = value.tolist()
     parts = fields_of(value)
@@ -112,22 +150,43 @@ def _leaves(owner: Any, key: Any, value: Any, pointer: str, *, reading: bool, wi
         yield _Leaf(pointer, owner, key, value)
         return
     for name, part in parts.items():
-        if isinstance(name, bytes):
+        if isinstance(name, bytes) and walk.has_schema:
             raise UsageError("the keys of a map in a schema are no bytes; declare them as str")
-        if type(part) not in _NEVER_BASE64 and (with_text or type(part) is not str):
-            yield from _leaves(value, name, part, pointer + _step(value, name, reading), reading=reading, with_text=with_text)
+        if type(part) not in walk.skipped:
+            yield from _leaves(value, name, part, _pointer_to(value, name, pointer, walk), walk)
 
 
-def _step(owner: Any, key: Any, reading: bool) -> str:
+def pointer_step(name: str) -> str:
+    return "/" + name.replace("~", "~0").replace("/", "~1")
+
+
+def _pointer_to(owner: Any, key: Any, base: str, walk: _Walk) -> str:
+    """Returns the pointer to a part of the owner at `base`. pydantic reads a field from the first of its aliases that the JSON has."""
     step = step_of(owner, key)
     if step is None:
-        return ""
-    name = step[1:]
-    if reading and is_pydantic(owner):
-        fields = getattr(type(owner), "model_fields", None) or getattr(owner, "__pydantic_fields__", {})
-        alias = getattr(fields.get(key), "validation_alias", None)
-        name = alias if isinstance(alias, str) else key
-    return "/" + name.replace("~", "~0").replace("/", "~1")
+        return base
+    if not walk.source or not is_pydantic(owner):
+        return base + pointer_step(step[1:])
+    fields = getattr(type(owner), "model_fields", None) or getattr(owner, "__pydantic_fields__", {})
+    if alias := getattr(fields.get(key), "validation_alias", None):
+        for choice in getattr(alias, "choices", [alias]):
+            if pointer := _follow(walk.source(), base, getattr(choice, "path", [choice])):
+                return pointer
+    return base + pointer_step(key)
+
+
+def _follow(plain: Any, pointer: str, path: list[str | int]) -> str | None:
+    """Returns a pointer with the steps of an AliasPath added, or None if the JSON has nothing there."""
+    try:
+        owner, key = _place([plain], "/0" + pointer)
+        part = owner[key]
+        for step in path:
+            if isinstance(part, str):
+                return None
+            part, pointer = part[step], pointer + pointer_step(step if isinstance(step, str) else str(step % len(part)))
+    except (LookupError, TypeError, ValueError, ZeroDivisionError):
+        return None
+    return pointer
 
 
 def _place(plain: Any, pointer: str) -> tuple[Any, Any]:

@@ -22,14 +22,13 @@ from ._shapes import (
     irregular_dataclasses,
     is_array_type,
     is_pydantic,
-    step_of,
     types_in,
 )
 from .errors import EncodingError, InvalidMessageError, UsageError
 
 Decode = Callable[[Any], Any]
 
-_UNAVAILABLE = re.compile(b"__debezium_unavailable_value|X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ")  # as text, and as base64
+UNAVAILABLE = re.compile(b"__debezium_unavailable_value|X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ")  # as text, and as base64
 
 
 class Reader(NamedTuple):
@@ -61,43 +60,33 @@ def encode_unchecked(value: object) -> bytes:
         raise EncodingError(f"cannot encode {type(value).__name__} as JSON: {error}") from None
 
 
-def decoder(annotation: Any, what: str, raises: type[EncodingError] = EncodingError, *, exact: bool = False) -> Decode:
+def decoder(annotation: Any, what: str, raises: type[EncodingError] = EncodingError, *, exact: bool = False, strict: bool = True) -> Decode:
     """Returns a function that decodes and validates values of a type. `what` names the value in errors.
 
-    With `exact`, a number without a declared type becomes a Decimal if a float would round it.
+    With `exact`, a number without a declared type becomes a Decimal if a float would round it. `strict` is the option of msgspec.
     """
     if annotation == bytes | None:
         return lambda data: data
-    decode = bytes if annotation is bytes else _reader(annotation, what, for_state=False, exact=exact).decode
+    decode = bytes if annotation is bytes else _reader(annotation, what, for_state=False, exact=exact, strict=strict).decode
     return _with_advice(decode, annotation, what, raises)
 
 
 @functools.lru_cache(256)
-def converted_decoder(annotation: Any, what: str) -> Decode:
+def converted_decoder(annotation: Any, what: str, *, strict: bool) -> Decode:
     """Is `decoder` for the JSON that a node has made of a value with a schema, or of a captured table's row."""
-    decode = decoder(annotation, what, InvalidMessageError, exact=True)
+    decode = decoder(annotation, what, InvalidMessageError, exact=True, strict=strict)
 
     def available(data: bytes | None) -> Any:
         value = decode(data)
         # Only a column that the handler gets matters.
-        if data and _UNAVAILABLE.search(data) and _UNAVAILABLE.search(data if isinstance(value, bytes) else encode_unchecked(value)):
-            raise _not_sent(what)
+        if data and UNAVAILABLE.search(data) and UNAVAILABLE.search(data if isinstance(value, bytes) else encode_unchecked(value)):
+            raise not_sent(what)
         return value
 
     return available
 
 
-def reject_unsent_columns(row: Any, notes: bytes) -> None:
-    """Is for the columns whose type cannot hold the placeholder, such as an array of numbers. `notes` is the header ms-exact."""
-    if not _UNAVAILABLE.search(notes):
-        return
-    received = {step_of(row, name) for name in fields_of(row) or ()}
-    for column, note in json.loads(notes).get("after", {}).items():
-        if f".{column}" in received and _UNAVAILABLE.search(note.get("text", "").encode()):
-            raise _not_sent(f"the column {column}")
-
-
-def _not_sent(what: str) -> InvalidMessageError:
+def not_sent(what: str) -> InvalidMessageError:
     return InvalidMessageError(
         f"{what} has a placeholder for a large value that the database did not send; "
         "set REPLICA IDENTITY FULL on the table, or leave that column out of the type"
@@ -159,20 +148,22 @@ def _parse_number(text: str) -> float | Decimal:
     return float(text) if Decimal(repr(float(text))) == Decimal(text) else Decimal(text)
 
 
-def _reader(annotation: Any, what: str, *, for_state: bool, exact: bool = False) -> Reader:
+def _reader(annotation: Any, what: str, *, for_state: bool, exact: bool = False, strict: bool = True) -> Reader:
     try:
         used = list(types_in(annotation, set()))
         if any(is_pydantic(each) for each in used):
             return _pydantic_reader(annotation, has_decimals=Decimal in used, has_arrays=for_state and any(map(is_array_type, used)))
         members = typing.get_args(annotation) if typing.get_origin(annotation) in (typing.Union, types.UnionType) else ()
         if len(members) > 1 and all(dataclasses.is_dataclass(member) for member in members):
-            return _union_reader(members, what, for_state=for_state, exact=exact)
+            return _union_reader(members, what, for_state=for_state, exact=exact, strict=strict)
         for each in used:
             supported = each is object or (for_state and (each in COLLECTIONS or is_array_type(each)))
             if not supported and isinstance(msgspec.inspect.type_info(each), msgspec.inspect.CustomType):
                 raise TypeError(f"{each.__name__} has no JSON form; use a @dataclass, a pydantic model, a list or a dict")
         float_hook = _parse_number if exact else None
-        decode = msgspec.json.Decoder(annotation, dec_hook=_decode_other if for_state else None, float_hook=float_hook).decode
+        decode = msgspec.json.Decoder(
+            annotation, dec_hook=_decode_other if for_state else None, float_hook=float_hook, strict=strict
+        ).decode
         used = classes_in(annotation) if for_state else used
         return Reader(_with_defaults(decode, annotation, used), _with_defaults(lambda plain: _convert(plain, annotation), annotation, used))
     except (TypeError, NameError) as error:
@@ -245,7 +236,7 @@ def _pydantic_reader(annotation: Any, *, has_decimals: bool, has_arrays: bool) -
     return Reader(decode, convert)
 
 
-def _union_reader(members: tuple[type, ...], what: str, *, for_state: bool, exact: bool) -> Reader:
+def _union_reader(members: tuple[type, ...], what: str, *, for_state: bool, exact: bool, strict: bool) -> Reader:
     """Decodes one of several dataclasses, chosen by a Literal field that they all have."""
     hints = {member: typing.get_type_hints(member) for member in members}
     for field in hints[members[0]]:
@@ -255,7 +246,7 @@ def _union_reader(members: tuple[type, ...], what: str, *, for_state: bool, exac
                 break
     else:
         raise TypeError('the dataclasses of a union need a field that tells them apart, such as `kind: Literal["a"] = "a"`')
-    readers = {tag: _reader(member, what, for_state=for_state, exact=exact) for tag, member in tags}
+    readers = {tag: _reader(member, what, for_state=for_state, exact=exact, strict=strict) for tag, member in tags}
     tagged = msgspec.defstruct("Tagged", [(field, typing.cast(Any, Literal)[tuple(readers)])])
     decode_tag = msgspec.json.Decoder(tagged).decode
     return Reader(

@@ -5,6 +5,7 @@ from datetime import datetime, time
 from decimal import Decimal
 from typing import Any
 
+from ._bytes import reject_secrets
 from ._codec import decoder, encode
 from ._shapes import fields_of
 from .errors import EncodingError
@@ -18,6 +19,8 @@ def reply_decoder(annotation: Any, what: str = "the reply") -> Callable[[bytes],
 
 def reply_check(method: str, annotation: Any) -> Callable[[object], None]:
     """Returns a function that raises if a caller would get something else than the reply that it is given."""
+    if annotation is Any:  # the caller gets plain JSON, or chooses a type
+        return lambda reply: reject_secrets(reply, "reply")
     decode = reply_decoder(annotation, f"the reply of {method}")
 
     def check(reply: object) -> None:

@@ -85,8 +85,7 @@ class _Method:
     name: str
     reply: Any
     returns_none: bool
-    check: Callable[[object], None] | None
-    """None without a declared type: the caller then gets plain JSON, or chooses a type."""
+    check: Callable[[object], None]
 
 
 @dataclass(frozen=True, slots=True)
@@ -170,7 +169,7 @@ class Actor:
             reply = typing.get_type_hints(function, include_extras=True).get("return", Any)
             returns_none = reply is type(None)
             reply = Any if returns_none else reply  # it may still call ctx.reply
-            method = _Method(name, reply, returns_none, None if reply is Any else reply_check(name, reply))
+            method = _Method(name, reply, returns_none, reply_check(name, reply))
             decode = decoder(message, "the message", InvalidMessageError)
             self._methods[name] = Handler(function, decode, len(annotations) == 2, message, method)
             self._files.append(_file_of(function))

@@ -6,8 +6,9 @@ from datetime import datetime, timedelta
 from types import EllipsisType
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar, cast
 
-from ._bytes import decode_with_bytes, encode_for_schema
-from ._codec import converted_decoder, encode
+from ._bytes import encode_for_schema
+from ._codec import encode
+from ._converted import decode_converted
 from ._proto import workers_pb2 as pb
 from ._proto.record_pb2 import Header
 from ._times import duration_ms, from_ms, time_ms
@@ -139,9 +140,8 @@ class Context(Generic[S]):
         row, detail = dict(self.headers).get(OLD_ROW_HEADER), self._detail
         if not row:
             return None
-        decode = converted_decoder(as_type, "the old row")
         try:
-            return decode_with_bytes(decode, row, "/old_row", detail.bytes_at if detail.has_schema else None)
+            return decode_converted(as_type, row, detail, is_old_row=True)
         except InvalidMessageError as error:
             if not re.search("missing required field|Field required|got `null`|input_value=None", str(error)):
                 raise
@@ -187,7 +187,7 @@ class Context(Generic[S]):
         if self.is_call:
             if self._has_replied():
                 raise UsageError("a handler can reply only once")
-            if self._method and self._method.check:
+            if self._method:
                 self._method.check(value)
             self._add(pb.WORK_EFFECT_KIND_REPLY, "", None, value)
 

@@ -1,0 +1,105 @@
+"""Decodes the JSON that a node has made of a value with a schema, or of a captured table's row.
+
+Two headers have what that JSON cannot say. ms-exact has the values that their fields cannot hold, and they are put back before the
+handler's type sees the JSON. ms-not-finite lists the strings that are floats.
+
+    {"total":null,"due":null} with {"after":{"total":{"text":"NaN"},"due":{"text":"0000-00-00"}}}  ->  {"total":"NaN","due":"0000-00-00"}
+"""
+
+import json
+from collections.abc import Iterator
+from typing import Any
+
+import msgspec
+
+from ._bytes import decode_with_pointers, pointer_step
+from ._codec import UNAVAILABLE, converted_decoder, not_sent
+from ._notes import raw_fields
+from ._proto import workers_pb2 as pb
+from ._shapes import fields_of, step_of
+from .errors import InvalidMessageError
+from .topics import OPERATION_HEADER
+
+_EXACT_HEADER = "ms-exact"
+_NOT_FINITE_HEADER = "ms-not-finite"
+
+_Notes = dict[str, dict[str, Any]]  # by column
+
+
+def decode_converted(annotation: Any, data: bytes | None, detail: pb.WorkDetail, *, is_old_row: bool = False) -> Any:
+    """Returns a message, or its old row, as the type that a handler declares."""
+    what, root, side = ("the old row", "/old_row", "before") if is_old_row else ("the message", "/value", "after")
+    headers = {header.key: header.value for header in detail.headers if header.value}
+    exact: dict[str, _Notes] = json.loads(headers[_EXACT_HEADER]) if _EXACT_HEADER in headers else {}
+    floats: list[str] = json.loads(headers[_NOT_FINITE_HEADER]) if _NOT_FINITE_HEADER in headers else []
+    notes, restored = exact.get(side, {}), dict[str, str]()
+    if exact and data and data.lstrip().startswith(b"{"):
+        fields = raw_fields(data)
+        if OPERATION_HEADER not in headers and fields.keys() >= {"op", "before", "after"}:  # a change event, without rows=True
+            notes = {}
+            for name in exact.keys() & {"before", "after"}:
+                fields[name] = msgspec.Raw(_restore(bytes(fields[name]), exact[name], f"{root}/{name}", restored))
+            data = msgspec.json.encode(fields)
+        else:
+            data = _restore(data, notes, root, restored)
+    floats += [pointer for pointer, text in restored.items() if text == "NaN"]
+    decode = converted_decoder(annotation, what, strict=not floats)  # a strict msgspec takes no "NaN" for a float
+    try:
+        value = decode_with_pointers(decode, data, root, detail.bytes_at if detail.has_schema else None, floats)
+    except InvalidMessageError as error:
+        if not restored:
+            raise
+        listed = ", ".join(f"{pointer} is {text}" for pointer, text in restored.items())
+        raise InvalidMessageError(
+            f"{error}. In the table, {listed}; declare a number as float and a date as str, or leave it out"
+        ) from None
+    if data and notes and not isinstance(value, bytes):
+        _reject_incomplete_columns(value, data, notes)
+    return value
+
+
+def _restore(row: bytes, notes: _Notes, root: str, restored: dict[str, str]) -> bytes:
+    """Returns a row with the values of its notes in place of their nulls, and adds them to `restored` by pointer."""
+    if not row.lstrip().startswith(b"{"):
+        return row
+    fields = raw_fields(row)
+    for column in notes.keys() & fields.keys():
+        note, pointer, written = notes[column], root + pointer_step(column), bytes(fields[column])
+        if _is_value(text := note.get("text", "")) and json.loads(written) in (None, text):  # a transform may have replaced it
+            fields[column], restored[pointer] = msgspec.Raw(msgspec.json.encode(text)), text
+        texts = {int(index): text for index, text in note.get("elements", {}).items() if _is_value(text)}
+        if texts and written.startswith(b"["):
+            fields[column] = _restore_elements(fields[column], pointer, (texts.get(i) for i in range(len(written))), restored)
+    return msgspec.json.encode(fields)
+
+
+def _restore_elements(part: msgspec.Raw, pointer: str, texts: Iterator[str | None], restored: dict[str, str]) -> msgspec.Raw:
+    """`texts` has an item for each element of the flattened array."""
+    if bytes(part).startswith(b"["):
+        items = enumerate(msgspec.json.decode(part, type=list[msgspec.Raw]))
+        return msgspec.Raw(msgspec.json.encode([_restore_elements(item, f"{pointer}/{i}", texts, restored) for i, item in items]))
+    if (text := next(texts)) and json.loads(bytes(part)) in (None, text):
+        restored[pointer] = text
+        return msgspec.Raw(msgspec.json.encode(text))
+    return part
+
+
+def _is_value(text: str) -> bool:
+    """The other notes are about embedded JSON, which a handler gets as it is, or about a value that was not sent."""
+    return bool(text) and not text.startswith("json:") and not UNAVAILABLE.search(text.encode())
+
+
+def _reject_incomplete_columns(row: Any, data: bytes, notes: _Notes) -> None:
+    received = {step_of(row, name) for name in fields_of(row) or ()}
+    for column, note in notes.items():
+        if f".{column}" not in received:
+            continue
+        if UNAVAILABLE.search(note.get("text", "").encode()):  # its type cannot hold the placeholder, as an array of numbers cannot
+            raise not_sent(f"the column {column}")
+        if len(note.get("bounds", ())) > 1:
+            items = json.loads(data).get(column)
+            if isinstance(items, list) and not all(isinstance(item, list) for item in items):
+                raise InvalidMessageError(
+                    f"the column {column} is an array of several dimensions, which the connector has flattened; "
+                    "leave it out of the type, or capture the table as JSON without schemas"
+                )
