@@ -8,7 +8,6 @@ package statements
 //	ACTOR_STRING 42                                                   →  "42"
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -79,29 +78,6 @@ func floatJSON(state []byte) ([]byte, error) {
 		return nil, err
 	}
 	return row.AppendJSON(nil, row.Of(row.Double), row.Value{Num: math.Float64bits(f), Set: true}), nil
-}
-
-// withoutPythonNotes removes what the Python package adds to a state: see split in its _notes.py. The notes have the secrets in plain
-// text, which must not reach a view's topic, since that has other ACLs.
-func withoutPythonNotes(state []byte) ([]byte, error) {
-	const notes, wrapped = "$millstream", "$value"
-	if !bytes.Contains(state, []byte(`"`+notes+`"`)) {
-		return state, nil
-	}
-	var fields map[string]json.RawMessage
-	isObject := json.Unmarshal(state, &fields) == nil
-	if !isObject || !bytes.HasPrefix(fields[notes], []byte("{")) {
-		return state, nil
-	}
-	delete(fields, notes)
-	if value, ok := fields[wrapped]; ok && len(fields) == 1 {
-		return value, nil
-	}
-	var text bytes.Buffer
-	encoder := json.NewEncoder(&text)
-	encoder.SetEscapeHTML(false) // a VARCHAR column shows the JSON of a field as it is
-	err := encoder.Encode(fields)
-	return text.Bytes(), err
 }
 
 // isWholeState reports whether a column of the value is the state itself, and not one of its fields.
