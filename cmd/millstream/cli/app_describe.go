@@ -12,6 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
@@ -57,7 +58,11 @@ func (s *shell) describeApp(c *urfave.Context, rows bool, show showDescription) 
 	return s.member(c, func(ctx context.Context, cl *client.Client) error {
 		d, err := cl.DescribeApp(ctx, name, rows)
 		if err != nil {
-			return refused(fmt.Sprintf("application %q could not be described", name), err)
+			f := refused(fmt.Sprintf("application %q could not be described", name), err)
+			if fault.CodeOf(err) == fault.UnknownApp {
+				return f.hint("start it or a worker of it, if it was stopped or removed with --keep-state; `millstream app ls` lists the others")
+			}
+			return f
 		}
 		return show(form, d, func() plan.GraphJSON { return graphOf(ctx, cl, name) })
 	})

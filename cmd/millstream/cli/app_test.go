@@ -129,7 +129,7 @@ func TestAppCommands(t *testing.T) {
 		"app query shop per-hour p0", "app query shop per-hour p1 --since 2023-11-14T23:00:00Z --output json",
 		"app query shop per-hour --until 2023-11-14T23:00:00Z -f %p:%k:%w:%W:%v\\n",
 		"app pause shop", "app ls", "app resume shop")
-	cmd("app describe none").must(t, exitNotFound).says(t, `"none" does not run`, "app ls")
+	cmd("app describe none").must(t, exitNotFound).says(t, `"none" does not run`, "app ls", "--keep-state")
 	cmd("app query none x").must(t, exitNotFound).says(t, "app ls")
 	cmd("app query shop x").must(t, exitNotFound).says(t, "last-visit, per-hour")
 	cmd("app query shop last-visit 99").must(t, exitNotFound).says(t, "no row of that key")

@@ -217,6 +217,8 @@ func taskNote(t report.TaskState) string {
 	var notes []string
 	if why := cmp.Or(taskTrouble(t), t.Reason); why != "" {
 		notes = append(notes, oneLine(why))
+	} else if t.LastError != "" && t.LastErrorAt.IsZero() { // a dead letter has no time
+		notes = append(notes, "last error: "+oneLine(t.LastError))
 	} else if t.LastError != "" {
 		notes = append(notes, fmt.Sprintf("last error at %s: %s", t.LastErrorAt.Format(time.RFC3339), oneLine(t.LastError)))
 	}
