@@ -6,6 +6,7 @@ import (
 	hostlocal "github.com/millstream-io/millstream/cluster/app/host/local"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/calls"
+	"github.com/millstream-io/millstream/cluster/internal/schemajson"
 	"github.com/millstream-io/millstream/topology/actor/call"
 )
 
@@ -40,10 +41,17 @@ func (m *Member) ListActors(ctx context.Context, s call.Scan) (call.Page, error)
 func (l local) Actors() call.Caller { return l.m.calls.As(l.who(), l.port()) }
 
 func (m *Member) openCalls() {
+	decoder := func(ctx context.Context, who broker.Who, acls calls.Authorizer) func([]byte) ([]byte, error) {
+		port, ok := acls.(broker.Port) // the client's own, which for a local client checks no ACLs
+		if !ok {
+			port = m.protection.guard(m.port())
+		}
+		return schemajson.ForDisplay(ctx, m.schemasAs(who, port), m.config.Decode)
+	}
 	m.calls = calls.New(calls.Config{
 		Log: &hostlocal.Port{Broker: m.broker, Cluster: m.cluster}, Stores: m, Jobs: m.cluster, Now: m.config.Now, Audit: m.protection.note,
 		NodeStatus: m.nodeAppStatus, GroupStatus: m.jobStatus, MemoryBytes: m.memory.Plan.Workers, Charge: m.memory.ChargeCall,
-		Apps: m.cluster.Apps,
+		Apps: m.cluster.Apps, Decoder: decoder,
 	})
 }
 

@@ -1,8 +1,7 @@
 package calls
 
 // Each partition has its blocked actors in the order of their failed messages. A page merges the next ones of all partitions by the
-// times of those messages, and its cursor has an offset for each partition. Tasks number their failures, and a page's as_of has the
-// last number of each.
+// times of those messages, and its cursor has an offset for each partition. as_of.go explains its as_of.
 
 import (
 	"cmp"
@@ -38,6 +37,10 @@ func (c Session) ListBlockedActors(ctx context.Context, scan call.Scan) (call.Bl
 		return call.BlockedActors{}, err
 	}
 	limit := min(cmp.Or(scan.Limit, call.DefaultLimit), call.MaxLimit)
+	incarnation, err := c.s.incarnation(ctx, t) // before the tasks are read, so that a reset between the two makes as_of invalid
+	if err != nil {
+		return call.BlockedActors{}, err
+	}
 	list, pages := call.BlockedActors{Actors: []call.Failure{}}, make([]mailbox.BlockedPage, t.Partitions)
 	share, blocks := min(limit, max(1, maxMergedActors/t.Partitions)), make([]record.Offset, t.Partitions)
 	for p := range pages {
@@ -46,7 +49,7 @@ func (c Session) ListBlockedActors(ctx context.Context, scan call.Scan) (call.Bl
 		}
 		list.Total, blocks[p] = list.Total+pages[p].Total, record.Offset(pages[p].Blocks)
 	}
-	list.AsOf = formatOffsets(blocks)
+	list.AsOf = incarnation + "." + formatOffsets(blocks)
 	for bytes := 0; ; {
 		p, more := oldestOf(pages)
 		if p < 0 || len(list.Actors) == limit || bytes >= PageBytes/2 {

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/proto/access"
@@ -114,7 +113,7 @@ func (c Session) controlAll(ctx context.Context, t call.Type, command call.Comma
 	if mailbox.Verb(command.Verb) == mailbox.Skip {
 		order.Verb = mailbox.SkipAll
 	}
-	starts, err := firstPortions(command.AsOf, t.Partitions)
+	starts, err := c.firstPortions(ctx, t, command.AsOf)
 	if err != nil {
 		return outcome, err
 	}
@@ -136,24 +135,6 @@ func (c Session) controlAll(ctx context.Context, t call.Type, command call.Comma
 		}
 	}
 	return outcome, nil
-}
-
-// firstPortions returns where the pass of each partition begins, or nil for one that had not had a failure when it was listed.
-func firstPortions(asOf string, partitions int) ([]*mailbox.Progress, error) {
-	if asOf == "" || asOf == "now" {
-		return slices.Repeat([]*mailbox.Progress{{}}, partitions), nil
-	}
-	blocks, err := parseOffsets(asOf, partitions)
-	if err != nil {
-		return nil, fault.New(fault.InvalidRequest, "as_of %.60q is invalid", asOf).WithHint("use that of a list of the type's blocked actors")
-	}
-	starts := make([]*mailbox.Progress, partitions)
-	for p, last := range blocks {
-		if last > 0 {
-			starts[p] = &mailbox.Progress{UpTo: int64(last)}
-		}
-	}
-	return starts, nil
 }
 
 func causeOf(err error) error {

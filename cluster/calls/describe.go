@@ -69,6 +69,9 @@ func (c Session) DescribeActor(ctx context.Context, a call.Address, brief bool) 
 	} else if q.Retrying != nil {
 		d.Retrying = new(c.failure(t, p, q.Retrying))
 	}
+	if !brief {
+		c.decodeMessages(ctx, &d)
+	}
 	return d, nil
 }
 

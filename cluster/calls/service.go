@@ -10,6 +10,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/actor/call"
 )
@@ -31,6 +32,8 @@ var errClosed = fault.New(fault.Closing, "the node or job is shutting down").Wit
 type Log interface {
 	host.Topics
 	host.Records
+	TopicID(name string) record.TopicID
+	ClusterID() string
 	Committed(who caller.Who, group string, parts []host.Partition, deadline time.Time, done func(host.Committed))
 }
 
@@ -50,6 +53,10 @@ type Config struct {
 
 	// Apps reports the applications, whose operators tell the methods of their actor types. It may block, and may be nil.
 	Apps func(caller.Who) []app.Report
+
+	// Decoder returns a function that converts payloads with a schema id to JSON, as far as the client may read the schemas. That
+	// function blocks on the registry until the context ends. Decoder is nil in a job.
+	Decoder func(context.Context, caller.Who, Authorizer) func(payload []byte) ([]byte, error)
 
 	// RefreshTopics updates the topics of a Log that caches them. It is nil on a node.
 	RefreshTopics func(context.Context) error

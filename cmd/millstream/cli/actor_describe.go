@@ -138,7 +138,7 @@ func messageListing(messages []call.Excerpt) listing {
 		switch {
 		case m.Redacted:
 			text = redactedMessage
-		case m.Base64 != nil:
+		case m.Base64 != nil && m.Text == "":
 			text = shortened("base64 "+base64.StdEncoding.EncodeToString(m.Base64), m.Truncated)
 		}
 		from := cmp.Or(m.Source, m.Timer, m.User, strings.TrimSpace(m.FromType+" "+m.FromID))

@@ -4,12 +4,16 @@ package cli
 
 import (
 	"context"
+	"encoding/base64"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/worker/schemaconvert"
+	"github.com/millstream-io/millstream/state/schema"
+	"github.com/millstream-io/millstream/state/schema/languages"
 	"github.com/millstream-io/millstream/tests/counter"
 	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/topology"
@@ -23,7 +27,7 @@ func actorShell(t *testing.T, options ...actor.Option) func(line string) outcome
 }
 
 func actorShellOf(t *testing.T, run func(*cluster.Member)) func(line string) outcome {
-	m, err := cluster.Start(t.Context(), cluster.Config{GRPC: "127.0.0.1:0"})
+	m, err := cluster.Start(t.Context(), cluster.Config{GRPC: "127.0.0.1:0", Schemas: languages.All(), Decode: schemaconvert.Decoder})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,4 +137,60 @@ func TestActorRetrying(t *testing.T) {
 	cmd(`send shop counter ada {"needs":5}`).must(t, 0)
 	harness.Await(t, time.Minute, func() bool { return strings.Contains(cmd("describe shop counter ada").stdout, "too low") }, "the error")
 	cmd("describe shop counter ada").must(t, 0).says(t, "millstream app skip shop shop-mailbox.counter-repartition/1@0 --execute")
+}
+
+// Goal: an --as-of never skips a failure that came after its list. Method: one from before a reset, and one with too high numbers.
+func TestActorOutdatedAsOf(t *testing.T) {
+	var m *cluster.Member
+	cmd := actorShellOf(t, func(node *cluster.Member) { m = node })
+	block := func() (counter.App, string) {
+		running := counter.RunWith(t, "shop", []actor.Option{actor.BlockOnError()}, m)
+		cmd(`call shop counter ada {"needs":5}`).must(t, exitUnreachable)
+		return running, regexp.MustCompile(`--as-of (\S+)`).FindStringSubmatch(cmd("blocked shop counter").must(t, 0).stderr)[1]
+	}
+	running, old := block()
+	if err := running.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := m.ResetApp(t.Context(), "shop", true); err != nil {
+		t.Fatal(err)
+	}
+	_, fresh := block()
+	const skip = "skip shop counter --all --as-of "
+	cmd(skip+old).must(t, exitConflict).says(t, "state was deleted", "actor blocked shop counter")
+	incarnation, _, _ := strings.Cut(fresh, ".")
+	tooHigh := base64.RawURLEncoding.EncodeToString([]byte(strings.Repeat("\x02", counter.Partitions)))
+	cmd(skip+incarnation+"."+tooHigh).must(t, exitConflict).says(t, "restore")
+	cmd("state shop counter ada").must(t, 0).says(t, "the actor is blocked")
+	cmd(skip+fresh).must(t, 0)
+	if out := cmd("blocked shop counter --output name").must(t, 0).stdout; out != "" {
+		t.Errorf("still blocked: %s", out)
+	}
+}
+
+// Goal: describe decodes messages that have a registered schema, and says why it cannot. Method: Avro behind a blocked message.
+func TestActorDescribeDecodes(t *testing.T) {
+	var m *cluster.Member
+	cmd := actorShellOf(t, func(node *cluster.Member) { m = node })
+	counter.RunWith(t, "shop", []actor.Option{actor.BlockOnError()}, m)
+	order := schema.Schema{Type: schema.Avro, Text: `{"type":"record","name":"Order","fields":[{"name":"id","type":"long"}]}`}
+	if _, err := m.Schemas().Register(t.Context(), "orders-value", order); err != nil {
+		t.Fatal(err)
+	}
+	cmd(`call shop counter ada {"needs":5}`).must(t, exitUnreachable)
+	for _, payload := range []string{"\x00\x00\x00\x00\x01\x54", "\x00\x00\x00\x00\x01\x80\x01", "\x00\x00\x00\x00\x09\x54"} {
+		r := call.Request{To: call.Address{App: "shop", Type: "counter", ID: "ada"}, Message: []byte(payload)}
+		if err := m.SendToActor(t.Context(), r); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var o outcome
+	harness.Await(t, time.Minute, func() bool {
+		o = cmd("describe shop counter ada").must(t, 0)
+		return strings.Contains(o.stdout, "base64 AAAAAAlU")
+	}, "the last message")
+	o.says(t, "is not decoded")
+	if !strings.Contains(o.stdout, `{"id":42}`) || !strings.Contains(o.stdout, `{"id":64}`) {
+		t.Errorf("not decoded: %s", o.stdout)
+	}
 }

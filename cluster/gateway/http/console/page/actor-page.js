@@ -21,8 +21,14 @@ import {preview, visible, whole} from './payload.js';
  */
 export const stateOf = actor => bytesPayload(octets(actor.state_base64 ?? '', 'base64'));
 
-/** @param {Excerpt} m */
-const payloadOf = m => m.base64 ? {text: m.base64, encoding: 'base64'} : {text: m.text ?? ''};
+/**
+ * A message with a registered schema has both its bytes and its JSON.
+ * @param {Excerpt} m
+ */
+function payloadOf(m) {
+  if (!m.base64) return {text: m.text ?? ''};
+  return {text: m.base64, encoding: 'base64', decoded: m.text ? {text: m.text, format: 'decoded'} : undefined};
+}
 
 /** @type {(label: string, value: Child) => Child} */
 const fact = (label, value) => value ? h('div', h('dt', label), h('dd', value)) : null;
@@ -38,7 +44,7 @@ function senderOf(app, m) {
 /** @param {Excerpt} m */
 function contentOf(m) {
   if (m.redacted) return h('span.null', 'you may not read it');
-  const text = m.base64 ? preview(payloadOf(m)) : visible(m.text ?? ''), isCut = m.truncated || m.base64;
+  const isRaw = m.base64 && !m.text, text = isRaw ? preview(payloadOf(m)) : visible(m.text ?? ''), isCut = m.truncated || isRaw;
   return [m.bytes > 0 ? h('code', text) : h('span.null', 'empty'), isCut && h('span.faint', ` (${bytes(m.bytes)} in all)`)];
 }
 
