@@ -50,6 +50,12 @@ func EarlierProgram(t testing.TB, commit, pkg string) string {
 	return buildEarlier(t, commit, pkg, "build")
 }
 
+// EarlierSources returns a folder with the files of a commit, by the rules of EarlierTests.
+func EarlierSources(t testing.TB, commit string) string {
+	t.Helper()
+	return unpackEarlier(t, commit)
+}
+
 func buildEarlier(t testing.TB, commit, pkg string, verb ...string) string {
 	t.Helper()
 	dir := unpackEarlier(t, commit)

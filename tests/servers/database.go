@@ -85,6 +85,9 @@ func (d *Database) Session(t testing.TB) *Session {
 	return s
 }
 
+// Connect is Session for any goroutine. The caller closes the result.
+func (d *Database) Connect() (*Session, error) { return d.connect(d.Name) }
+
 // Exec runs statements, separated by semicolons, on a connection of their own.
 func (d *Database) Exec(t testing.TB, sql string) {
 	t.Helper()

@@ -1,0 +1,20 @@
+//go:build integration && linux
+
+package matrix
+
+import "github.com/millstream-io/millstream/tests/harness"
+
+var _ = addEvent(event{
+	name: "freeze", title: "A node freezes, and wakes up", group: failures, isTrouble: true, needsAll: true,
+	effect: "The others take over, and `cluster health` names the node. Its own clients wait for their timeouts.",
+	begin: func(w *world) func() {
+		n := w.pick()
+		w.end((*harness.Server).Pause, n)
+		w.awaitHealth(`node \d+.* is away`)
+		w.awaitLoad(20)
+		return func() {
+			n.Resume()
+			w.change(func() { n.isDown = false })
+		}
+	},
+})

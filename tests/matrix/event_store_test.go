@@ -1,0 +1,15 @@
+//go:build integration && linux
+
+package matrix
+
+var _ = addEvent(event{
+	name: "store-outage", title: "The object store is out", group: failures, isTrouble: true,
+	effect: "Tiered topics keep their new records on the nodes, and `cluster health` names the store.",
+	remedy: "Repair it; uploads go on by themselves.",
+	begin: func(w *world) func() {
+		w.store.SetDown(true)
+		w.awaitLoad(20)
+		w.awaitReactions()
+		return func() { w.store.SetDown(false) }
+	},
+})

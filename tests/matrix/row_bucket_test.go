@@ -1,0 +1,58 @@
+//go:build integration && linux
+
+package matrix
+
+import (
+	"context"
+	"errors"
+
+	"github.com/nats-io/nats.go/jetstream"
+)
+
+var _ = addRow(row{
+	name: "bucket", title: "Key-value buckets", group: overNATS, isStorage: true,
+	new:       func(p *place) feature { return &bucket{natsClient{place: p}} },
+	reactions: []reaction{onePartition},
+})
+
+// bucket has each sum under a key.
+type bucket struct{ natsClient }
+
+func (b *bucket) inputs() []string { return []string{"KV_" + b.name} }
+
+func (b *bucket) createInputs() error {
+	return b.createOverNATS(func(ctx context.Context, js jetstream.JetStream) error {
+		_, err := js.CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: b.name})
+		return err
+	})
+}
+
+func (b *bucket) send(ctx context.Context, i item) error {
+	kv, err := b.js.KeyValue(ctx, b.name)
+	if err == nil {
+		_, err = kv.Put(ctx, i.key(), b.sum(i))
+	}
+	return err
+}
+
+func (b *bucket) read(ctx context.Context) (tally, error) {
+	t := tally{}
+	return t, b.asAdmin(func(js jetstream.JetStream) error {
+		kv, err := js.KeyValue(ctx, b.name)
+		if err != nil {
+			return err
+		}
+		keys, err := kv.Keys(ctx)
+		if err != nil && !errors.Is(err, jetstream.ErrNoKeysFound) {
+			return err
+		}
+		for _, key := range keys {
+			entry, err := kv.Get(ctx, key)
+			if err != nil {
+				return err
+			}
+			t.addSumText(entry.Value())
+		}
+		return nil
+	})
+}

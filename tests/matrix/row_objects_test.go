@@ -1,0 +1,59 @@
+//go:build integration && linux
+
+package matrix
+
+import (
+	"bytes"
+	"context"
+	"errors"
+
+	"github.com/nats-io/nats.go/jetstream"
+)
+
+var _ = addRow(row{
+	name: "objects", title: "Object stores", group: overNATS, isStorage: true,
+	new:       func(p *place) feature { return &objects{natsClient{place: p}} },
+	reactions: []reaction{onePartition},
+})
+
+// objects has each sum in an object of several chunks, whose digest the client verifies.
+type objects struct{ natsClient }
+
+func (o *objects) inputs() []string { return []string{"OBJ_" + o.name} }
+
+func (o *objects) createInputs() error {
+	return o.createOverNATS(func(ctx context.Context, js jetstream.JetStream) error {
+		_, err := js.CreateObjectStore(ctx, jetstream.ObjectStoreConfig{Bucket: o.name})
+		return err
+	})
+}
+
+func (o *objects) send(ctx context.Context, i item) error {
+	store, err := o.js.ObjectStore(ctx, o.name)
+	if err == nil {
+		_, err = store.Put(ctx, jetstream.ObjectMeta{Name: i.key(), Opts: &jetstream.ObjectMetaOptions{ChunkSize: 16}}, bytes.NewReader(o.sum(i)))
+	}
+	return err
+}
+
+func (o *objects) read(ctx context.Context) (tally, error) {
+	t := tally{}
+	return t, o.asAdmin(func(js jetstream.JetStream) error {
+		store, err := js.ObjectStore(ctx, o.name)
+		if err != nil {
+			return err
+		}
+		listed, err := store.List(ctx)
+		if err != nil && !errors.Is(err, jetstream.ErrNoObjectsFound) {
+			return err
+		}
+		for _, object := range listed {
+			content, err := store.GetBytes(ctx, object.Name)
+			if err != nil {
+				return err
+			}
+			t.addSumText(content)
+		}
+		return nil
+	})
+}

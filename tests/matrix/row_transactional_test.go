@@ -1,0 +1,58 @@
+//go:build integration && linux
+
+package matrix
+
+import (
+	"context"
+	"fmt"
+	"maps"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+var _ = addRow(row{
+	name: "transactional", title: "Transactions", group: topics, isStorage: true,
+	new: func(p *place) feature { return transactions{p} },
+})
+
+// transactions writes each item to two partitions in one transaction. Some follow an aborted one.
+type transactions struct{ *place }
+
+func (p transactions) send(ctx context.Context, i item) error {
+	if i.ID%4 == 0 {
+		if err := p.transact(ctx, i, []byte("aborted"), kgo.TryAbort); err != nil {
+			return err
+		}
+	}
+	return p.transact(ctx, i, jsonOf(i), kgo.TryCommit)
+}
+
+func (p transactions) transact(ctx context.Context, i item, value []byte, end kgo.TransactionEndTry) (err error) {
+	if p.producer == nil {
+		if p.producer, err = p.kafka(kgo.TransactionalID(p.name), kgo.RecordPartitioner(kgo.ManualPartitioner())); err != nil {
+			return err
+		}
+	}
+	stop := context.AfterFunc(ctx, p.producer.Close) // BeginTransaction has no context
+	err = inOrder(p.producer.BeginTransaction, func() error {
+		return p.producer.ProduceSync(ctx,
+			&kgo.Record{Topic: p.name, Partition: int32(i.ID % 3), Key: []byte("debit"), Value: value},
+			&kgo.Record{Topic: p.name, Partition: int32((i.ID + 1) % 3), Key: []byte("credit"), Value: value}).FirstErr()
+	}, func() error { return p.producer.EndTransaction(ctx, end) })
+	if isClosed := !stop(); isClosed || err != nil {
+		p.closeProducer()
+	}
+	return err
+}
+
+func (p transactions) read(ctx context.Context) (tally, error) {
+	records, err := p.admin.records(ctx, p.name)
+	halves := map[string]tally{"debit": {}, "credit": {}}
+	for _, r := range records {
+		halves[string(r.Key)].addItem(r.Value)
+	}
+	if err == nil && !maps.Equal(halves["debit"], halves["credit"]) {
+		err = fmt.Errorf("transactions are torn: of the other half, %w", compareExactly(halves["debit"], halves["credit"]))
+	}
+	return halves["debit"], err
+}
