@@ -200,9 +200,9 @@ def test_migration_on_a_node(node: Node) -> None:
     with node.serving(app) as client:
         client.call("card", "a", 0)
         client.call("card", "edited", 0)
-        for warns in (True, False):
-            edit = node.start_cli("actor", "edit", "secrets", "card", "edited", '{"a": "new"}')
-            assert (edit.wait(PATIENCE), "private attributes" in edit.log) == (0, warns)
+        for state, is_refused in (('{"a": "new"}', True), ('{"a": "new", "$millstream": {}}', False)):
+            edit = node.start_cli("actor", "edit", "secrets", "card", "edited", state)
+            assert (edit.wait(PATIENCE) != 0, "private attributes" in edit.log) == (is_refused, is_refused)
     app = App("secrets", version="2")
     card = app.actor(read, name="card", state=model(x=SecretStr, b=SecretStr), partitions=1)
     card.migrate(lambda state: {"x": "Bearer " + state["a"], "b": state["b"]} if "a" in state else state)
