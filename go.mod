@@ -146,6 +146,7 @@ ignore (
 	./tests/bank
 	./tests/counter
 	./tests/jobs
+	./tests/matrix/programs
 	./tests/real
 	./tests/stateful
 	./tests/stored

@@ -50,7 +50,8 @@ func names(words ...string) string { return "^Test(" + strings.Join(words, "|") 
 func allSuites(z *sizes) []step {
 	return slices.Concat(simulationSuites(z), slowSuites(), faultSuites(z), oddStoreSuites(z),
 		protocolSuites(z), groupSuites(), actorCallSuites(z), answerSuites(z),
-		connectorSuites(z), programSuites(z), browserSuites(), pythonSuites(z), releasedClientSuites(z), overloadSuites(), handoverSuites())
+		connectorSuites(z), programSuites(z), browserSuites(), pythonSuites(z), releasedClientSuites(z), overloadSuites(), handoverSuites(),
+		matrixSuites(z))
 }
 
 // inFakeTime runs tests of whole clusters in one process. No power is cut there, and their many fsyncs take most of the time on some

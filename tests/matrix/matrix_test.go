@@ -24,7 +24,7 @@ func TestEvents(t *testing.T) {
 	chosen := slices.Clone(events)
 	if *sample > 0 {
 		rand.New(rand.NewPCG(*seed, 0)).Shuffle(len(chosen), func(i, j int) { chosen[i], chosen[j] = chosen[j], chosen[i] })
-		chosen = chosen[:*sample]
+		chosen = chosen[:min(*sample, len(chosen))]
 	}
 	for _, e := range chosen {
 		t.Run(e.name, func(t *testing.T) {
