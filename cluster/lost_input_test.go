@@ -92,15 +92,17 @@ func loseInput(w *sqlTrio, meanwhile int64, powerCut bool) {
 	w.start(1)
 	sell(meanwhile, 100)
 	w.do(1, "RESUME "+id)
-	w.within(time.Minute, "the degraded state", func() (any, bool) {
+	hasLostFive := func() (any, bool) {
 		d := w.state(1).Degraded
 		return d, len(d) == 1 && d[0].Degraded.Records == 5
-	})
+	}
+	w.within(time.Minute, "the degraded state", hasLostFive)
 	sums(10 + 100*meanwhile)
 	w.stop(1)
 	w.start(1)
 	sell(1, 1000)
 	sums(1010 + 100*meanwhile)
+	w.within(time.Minute, "the same count after a restart", hasLostFive)
 	w.awaitHealth(1, 1, "group reset NAME --topic sales:0 --to-offset 5 --execute")
 	w.awaitHealth(1, 1, "queries: ahead, sql-totals-1 ")
 }

@@ -14,7 +14,7 @@ const maxDetailBytes = 500
 
 // Degraded says that records were recently dropped, skipped or written as dead letters. The zero value says that none was.
 type Degraded struct {
-	Records int64  `json:"records"`          // since the last period of DegradedFor without any
+	Records int64  `json:"records"`          // since each task's last period of DegradedFor without any
 	Reason  string `json:"reason"`           // of the last one: "late", "dead letter", … It never quotes a record.
 	Detail  string `json:"detail,omitempty"` // where that happened, and the error
 	AtMs    int64  `json:"at_ms"`            // when, in milliseconds since 1970

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/app"
-
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/connector"
 	"github.com/millstream-io/millstream/cluster/caller"
@@ -155,9 +153,10 @@ func (w *Worker) taskState(t *placement.Table, d *defined, n int, heard map[reco
 	}
 	is := heard[on][d.name][n]
 	s := is.TaskState
-	s.Degraded = app.Degraded{}
-	for _, t := range heard { // including its earlier nodes
-		s.Degraded = s.Degraded.Plus(t[d.name][n].Degraded)
+	for _, t := range heard { // a task takes its count along, so that of its last node includes those of the earlier ones
+		if other := t[d.name][n].Degraded; !placed && other.AtMs > s.Degraded.AtMs {
+			s.Degraded = other
+		}
 	}
 	s.Degraded.Warnings = int64(len(s.Warnings))
 	switch {

@@ -32,6 +32,7 @@ type snapshot struct {
 	topicIDs  []record.TopicID // to which the positions refer
 	clock     plan.Clock
 	times     []string // by input, what its note says of event time beside the clock
+	drops     Drops    // of the records before the positions
 	last      bool     // nothing waits in the task any more: see Finish
 	applied   bool     // its rows are in the database
 
@@ -66,7 +67,7 @@ func (c *Core) dirty() bool {
 			return true
 		}
 	}
-	if c.calls != nil && c.calls.Unkept() || c.earlyTransactionDue() {
+	if c.calls != nil && c.calls.Unkept() || c.earlyTransactionDue() || c.drops.fresh > 0 {
 		return true
 	}
 	return c.stores.changed() || c.out.wrote // nobody would read what a punctuation has written
@@ -85,6 +86,7 @@ func (c *Core) snapshot() (taken bool, err error) {
 	}
 	s := &snapshot{clock: c.Clock(), last: c.finished(), begunEarly: !k.earlyUntil.IsZero()}
 	c.observeClock(s.clock)
+	c.keepDrops(s)
 	if err := c.keepCalls(s); err != nil {
 		return false, err
 	}
@@ -157,10 +159,13 @@ func (c *Core) commit() error {
 
 // commitOf names the positions of a snapshot that are not committed yet.
 func (c *Core) commitOf(s *snapshot) *Commit {
-	commit := &Commit{Epoch: c.cfg.Epoch}
+	commit, drops := &Commit{Epoch: c.cfg.Epoch}, s.drops.Note()
 	for i, in := range c.inputs {
 		next := s.positions[i]
-		fields := encodeTopic(in.clusterID, s.topicIDs[i]) + s.times[i]
+		fields := encodeTopic(in.clusterID, s.topicIDs[i]) + drops + s.times[i]
+		if in.there {
+			drops = "" // one input has the count of the whole task
+		}
 		in.noting = c.noteRun(s, in) + fields + encodeOpen(in.skips, s.finished(i), next)
 		if in.there && (in.committed != next || in.noted != in.noting || s.proof != "" || s.begunEarly) {
 			commit.Offsets = append(commit.Offsets, Committable{

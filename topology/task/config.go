@@ -80,6 +80,7 @@ type Common struct {
 	Globals GlobalCopies // of the global tables that the topology reads
 	Run     *Run         // the bounded run; nil unless Graph.Bounded
 	Memory  Memory       // nil: only Config limits the buffers
+	Drops   DropObserver // nil: nobody looks
 
 	// For one task with actors.
 	Actors   ActorHost // nil: nobody looks, and messages may wait in the store

@@ -21,6 +21,7 @@ type Core struct {
 	out     *outbox
 	commits committer
 	tally   tally
+	drops   dropCounter
 	tracer  tracer
 	buffers buffers
 
@@ -411,6 +412,7 @@ func (c *Core) cannotWrite() bool {
 func (c *Core) begin() {
 	c.out.mark()
 	c.stores.begin()
+	c.drops.before = c.drops.fresh
 }
 
 // undone takes back what was written and changed since begin, where that ended with an error, and returns the
@@ -426,6 +428,7 @@ func (c *Core) undone(err error) error {
 		return nil
 	}
 	c.stores.rollback()
+	c.drops.fresh = c.drops.before
 	if undoErr := c.out.rollback(); undoErr != nil {
 		return errors.Join(err, undoErr)
 	}

@@ -44,7 +44,7 @@ func (c *Core) bound(in *inputPartition, p Position) {
 		return
 	}
 	if in.position > p.End { // the topic was recreated, or has lost its end
-		c.cfg.Observer.Reset(c.cfg.ID, p.Topic, in.position, p.Start)
+		c.reportReset(p.Topic, in.position, p.Start)
 		in.position, in.dirty = p.Start, true
 	}
 	if same {

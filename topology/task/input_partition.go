@@ -163,6 +163,7 @@ func (c *Core) resume(committed []Position) error {
 		}
 	}
 	c.resumeTime(committed)
+	c.resumeDrops(committed)
 	return nil
 }
 

@@ -44,5 +44,9 @@ func (c *Core) checkKey(in *inputPartition) {
 		in.partitions = 0 // for a stream, one finding is enough
 		return
 	}
-	c.joins.Misplaced(c.cfg.ID, in.source, !slices.ContainsFunc(c.inputs, func(in *inputPartition) bool { return !in.misplaced }))
+	harmless := !slices.ContainsFunc(c.inputs, func(in *inputPartition) bool { return !in.misplaced })
+	c.joins.Misplaced(c.cfg.ID, in.source, harmless)
+	if !harmless {
+		c.drop(in.source, whyMisplaced, nil)
+	}
 }

@@ -86,7 +86,7 @@ func (r runtimeOf) DeadLetter(s plan.Stage, n *plan.Node, why error) error {
 	c := r.c
 	e := c.recordError(c.current, c.raw.Offset, why)
 	e.Stage, e.Node, e.Record = s, n, c.raw
-	c.cfg.Observer.Refused(e, plan.DeadLetter)
+	c.reportRefused(e, plan.DeadLetter)
 	from := origin{node: n, input: c.current, offset: c.raw.Offset, dead: true, trace: c.tracer.present}
 	from.trace.note(n, FateDeadLetter, why.Error())
 	return c.writeDeadLetter(e, from)

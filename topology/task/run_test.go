@@ -62,7 +62,7 @@ func TestBoundWithoutRecord(t *testing.T) {
 			}
 			e := h.after(time.Second, task.Finish{})
 			if wantCommit(t, e, c.want); len(e.Fetch) > 0 || !strings.HasPrefix(e.Commit.Offsets[0].Note, " run=1:") ||
-				!strings.HasSuffix(e.Commit.Offsets[0].Note, ":true") {
+				!strings.HasSuffix(strings.Fields(e.Commit.Offsets[0].Note)[0], ":true") {
 				t.Errorf("%+v, %+v", e.Fetch, e.Commit)
 			}
 		})

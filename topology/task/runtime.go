@@ -73,12 +73,14 @@ func (r runtimeOf) Rows(s *plan.Store) (plan.Rows, error) {
 // CountLate implements plan.Runtime.
 func (r runtimeOf) CountLate(n *plan.Node) {
 	r.c.cfg.Observer.Late(r.c.cfg.ID, n)
+	r.c.drop(n, string(FateLate), nil)
 	r.c.tracer.present.note(n, FateLate, "")
 }
 
 // CountSkipped implements plan.Runtime.
 func (r runtimeOf) CountSkipped(n *plan.Node, why string) {
 	r.c.cfg.Observer.Skipped(r.c.cfg.ID, n, why)
+	r.c.drop(n, why, nil)
 	r.c.tracer.present.note(n, FateSkipped, why)
 }
 
@@ -108,7 +110,7 @@ func (c *Core) refuse(s plan.Stage, from origin, raw *record.Record, err error) 
 	if raw == nil && (decision == plan.DeadLetter || decision.Kind() == plan.Retry) {
 		decision = plan.Fail
 	}
-	c.cfg.Observer.Refused(e, decision)
+	c.reportRefused(e, decision)
 	from.trace.refused(from.node, s, decision)
 	switch decision.Kind() {
 	case plan.Skip:

@@ -50,7 +50,7 @@ func OfOtherTopic(note, clusterID string, id record.TopicID) bool {
 // beginInput takes the first position of an input, and has the topic's id committed with it if that is missing.
 func (c *Core) beginInput(in *inputPartition, p Position) {
 	in.begin(p, c.loaded)
-	in.clusterID, in.noted = p.ClusterID, topicField(p.Note)+in.noted
+	in.clusterID, in.noted = p.ClusterID, topicField(p.Note)+ReadDrops(p.Note).Note()+in.noted
 	if p.Recreated {
 		in.topicID, in.skips = p.TopicID, nil
 		if in.position > 0 {

@@ -23,7 +23,7 @@ func (c *Core) moveTo(in *inputPartition, to, end record.Offset) {
 	in.position, in.end, in.dirty = to, end, true
 	in.gate.cleared, in.gate.waiting = 0, nil
 	in.within(end)
-	c.cfg.Observer.Reset(c.cfg.ID, in.source.Topic, from, to)
+	c.reportReset(in.source.Topic, from, to)
 }
 
 // rewinding reports whether an input waits for the commit of its offset after a truncation. The ports commit the leader epoch of

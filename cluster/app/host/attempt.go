@@ -25,6 +25,7 @@ type life struct {
 
 	rows     atomic.Pointer[task.View]   // the committed state; nil until it runs
 	reported atomic.Pointer[clockReport] // nil until a record has come
+	drops    atomic.Pointer[task.Drops]  // nil until it has read its offsets
 
 	blockedActors, waitingMessages atomic.Int64
 
@@ -58,7 +59,7 @@ func (h *Host) Open(id actors.Identity) taskactor.Ports {
 	if v.shared {
 		leave = h.shelf.Put
 	}
-	common := task.Common{Globals: v.globals, Run: v.run.Load(), Memory: h.c.memoryOf(tid.App), Actors: o, Handover: l.handover}
+	common := task.Common{Globals: v.globals, Run: v.run.Load(), Memory: h.c.memoryOf(tid.App), Drops: o, Actors: o, Handover: l.handover}
 	w := &watcher{view: v, life: l}
 	p := taskactor.Ports{
 		Ports: h.c.tasks(h.Ports(l.ctx, l.Placed)), Stopwatch: w,

@@ -37,11 +37,6 @@ type passedNow struct {
 	late    warning
 	ahead   warning
 
-	// The records that make the application degraded, and the last of them.
-	dropped int64
-	last    passedBy
-	cause   *plan.RecordError
-
 	retries   int // of requests to the cluster, in a row
 	retriedAt time.Time
 }
@@ -70,7 +65,6 @@ func (o taskObserver) Clocked(id task.ID, c plan.Clock) {
 	if len(o.passed.records) > 0 {
 		after.passed = sum(before.passed, maps.Clone(o.passed.records))
 	}
-	o.reportDropped()
 	o.life.reported.Store(&after)
 	o.passed.joins = joinCounts{}
 	for by, n := range o.passed.records {

@@ -1,7 +1,6 @@
 package host
 
 import (
-	"fmt"
 	"log/slog"
 
 	"github.com/millstream-io/millstream/cluster/app"
@@ -26,16 +25,16 @@ func (o taskObserver) tell(what any) { o.h.tell(o.view, taskEvent{o.task, o.epoc
 func (taskObserver) Stepped(task.ID, int, int) {}
 
 // Late implements task.Observer.
-func (o taskObserver) Late(_ task.ID, n *plan.Node) { o.count(n, app.Late, nil) }
+func (o taskObserver) Late(_ task.ID, n *plan.Node) { o.count(n, app.Late) }
 
 // Skipped implements task.Observer.
-func (o taskObserver) Skipped(_ task.ID, n *plan.Node, why string) { o.count(n, why, nil) }
+func (o taskObserver) Skipped(_ task.ID, n *plan.Node, why string) { o.count(n, why) }
 
 // Refused implements task.Observer.
 func (o taskObserver) Refused(e *plan.RecordError, d plan.Decision) {
 	o.logRefused(e, d)
 	if why := e.Passed(d); why != "" {
-		o.count(e.Node, why, e)
+		o.count(e.Node, why)
 	}
 	o.h.c.Logger.Warn("record refused", "task", e.Task, "topic", e.Topic, "partition", e.Partition, "offset", e.Offset,
 		"decision", d.String(), "err", e.Err)
@@ -44,12 +43,6 @@ func (o taskObserver) Refused(e *plan.RecordError, d plan.Decision) {
 // Reset implements task.Observer.
 func (o taskObserver) Reset(id task.ID, topic string, from, to record.Offset) {
 	o.h.c.Logger.Warn("input offset out of range", "task", id.String(), "topic", topic, "offset", from, "resumes", to)
-	if to > from {
-		o.degrade(int64(to-from), whyDeleted, fmt.Sprintf("offsets %d to %d of %s/%d", from, to-1, topic, id.Partition))
-	} else {
-		o.degrade(int64(from-to), whyLost, fmt.Sprintf("the task went back from offset %d to %d of %s/%d, and kept its state",
-			from, to, topic, id.Partition))
-	}
 }
 
 // Retried implements task.Observer.

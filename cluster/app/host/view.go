@@ -46,7 +46,6 @@ type view struct {
 	lease    atomic.Pointer[time.Time] // the lease's expiry, if shared
 	caughtUp atomic.Pointer[[]string]  // the standbys that have caught up
 	paused   atomic.Bool
-	degraded atomic.Pointer[app.Degraded] // the Steps of its tasks add to it
 	tasks    atomic.Pointer[map[string]*atomic.Pointer[shown]]
 }
 
@@ -64,6 +63,7 @@ type shown struct {
 
 	passed    map[passedBy]int64 // records dropped by earlier attempts
 	joins     joinCounts         // of earlier attempts
+	drops     task.Drops         // of the last earlier attempt
 	clock     plan.Clock         // of the last earlier attempt
 	partition record.Partition   // of its inputs, once clock is known
 }
@@ -75,7 +75,6 @@ func newView(who caller.Who, g *plan.Graph) *view {
 	v.tasks.Store(&map[string]*atomic.Pointer[shown]{})
 	v.table.Store(&placement.App{})
 	v.lease.Store(&time.Time{})
-	v.degraded.Store(&app.Degraded{})
 	v.caughtUp.Store(new([]string))
 	return v
 }
@@ -134,6 +133,7 @@ func (a *application) releaseAttempt(t *hostedTask) {
 		return
 	}
 	t.life.end()
+	t.drops = t.dropped()
 	if reported := t.life.reported.Load(); reported != nil {
 		t.passed, t.joins = sum(t.passed, reported.passed), t.joins.plus(reported.joins)
 		t.clock, t.partition = reported.clock, reported.partition

@@ -19,6 +19,9 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
+// unlistedSubject precedes a topic's name in the subject of a warning.
+const unlistedSubject = "unlisted "
+
 const (
 	// allowedAfter is how long an idle topic must be fetched without an authorization error before its warning ends.
 	allowedAfter = 5 * time.Second
@@ -80,7 +83,7 @@ func (s *source) warnOfUnlisted(found kadm.TopicDetails) {
 		name, number, _ := strings.Cut(where, "/")
 		if n, err := strconv.ParseInt(number, 10, 32); err == nil && s.chosen.hasTopic(name) && s.owns(name, int32(n)) {
 			if _, listed := found[name]; !listed {
-				s.losses.Add(s.task.Now(), "unlisted "+name, fmt.Sprintf("topic %s was mirrored, and the other cluster lists it no more: "+
+				s.losses.Add(s.task.Now(), unlistedSubject+name, fmt.Sprintf("topic %s was mirrored, and the other cluster lists it no more: "+
 					"grant the user an ACL to describe it, or add it to source.topics.exclude if it is deleted", name))
 			}
 		}
@@ -103,6 +106,15 @@ func (s *source) retryDenied() {
 			s.client.ResumeFetchTopics(name)
 		} else if s.task.Now().Sub(since) >= allowedAfter {
 			delete(s.denied, name)
+		}
+	}
+}
+
+// ReportTo implements history.Reporter. Each attempt finds the unlisted topics anew, so that excluding one ends its warning.
+func (s *source) ReportTo(keep func(subject, warning string)) {
+	s.losses.Keep = func(subject, warning string) {
+		if !strings.HasPrefix(subject, unlistedSubject) {
+			keep(subject, warning)
 		}
 	}
 }

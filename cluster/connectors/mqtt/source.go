@@ -337,6 +337,9 @@ func (s *source) Figures() map[string]int64 {
 	return map[string]int64{"unacknowledged_records": int64(s.unacknowledged()), "lost_sessions": s.lost}
 }
 
+// ReportTo implements history.Reporter.
+func (s *source) ReportTo(keep func(subject, warning string)) { s.losses.Keep = keep }
+
 func (s *source) Warnings() []string { return s.losses.Warnings(s.task.Now()) }
 
 func (s *source) Close() error {

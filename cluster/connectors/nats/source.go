@@ -153,6 +153,9 @@ func (s *coreSource) Acked(context.Context, []connect.Position) error { return n
 
 func (s *coreSource) Figures() map[string]int64 { return map[string]int64{"missed_records": s.dropped} }
 
+// ReportTo implements history.Reporter.
+func (s *coreSource) ReportTo(keep func(subject, warning string)) { s.losses.Keep = keep }
+
 func (s *coreSource) Warnings() []string { return s.losses.Warnings(s.task.Now()) }
 
 func (s *coreSource) Close() error {

@@ -196,6 +196,9 @@ func (s *streamSource) Figures() map[string]int64 {
 	return map[string]int64{"lag_records": s.lag, "missed_records": s.missed}
 }
 
+// ReportTo implements history.Reporter.
+func (s *streamSource) ReportTo(keep func(subject, warning string)) { s.losses.Keep = keep }
+
 func (s *streamSource) Warnings() []string { return s.losses.Warnings(s.task.Now()) }
 
 // Close deletes the consumer, since a stream may allow only a few. It does not wait long, because the consumer also expires.

@@ -109,7 +109,8 @@ type source struct {
 	at      connect.Mark // {task attempt, entries read in it}
 	unacked []entryID    // the newest of those entries
 	missed  int64
-	losses  messages.Losses
+	losses  messages.Losses // that a remedy ends, or that the next attempt finds again
+	deleted messages.Losses // of entries that are gone
 }
 
 // scan iterates over old entries: those pending for a consumer, the idle entries of all consumers (no consumer), or all entries
@@ -312,7 +313,7 @@ func (s *source) miss(stream string, entries int) {
 	if entries > 0 {
 		s.missed += int64(entries)
 		s.task.Logger.Warn("entries were deleted before they were acknowledged", "stream", stream, "records", entries)
-		s.losses.Add(s.task.Now(), stream, fmt.Sprintf("entries of stream %q were deleted before they were stored here "+
+		s.deleted.Add(s.task.Now(), stream, fmt.Sprintf("entries of stream %q were deleted before they were stored here "+
 			"(missed_records counts them): let the stream keep more", stream))
 	}
 }
@@ -346,4 +347,9 @@ func (s *source) Figures() map[string]int64 {
 	return map[string]int64{"unacknowledged_records": int64(len(s.unacked)), "missed_records": s.missed}
 }
 
-func (s *source) Warnings() []string { return s.losses.Warnings(s.task.Now()) }
+// ReportTo implements history.Reporter.
+func (s *source) ReportTo(keep func(subject, warning string)) { s.deleted.Keep = keep }
+
+func (s *source) Warnings() []string {
+	return append(s.losses.Warnings(s.task.Now()), s.deleted.Warnings(s.task.Now())...)
+}

@@ -67,6 +67,9 @@ func (s *source) forgetBlocked(listed map[string]bool) {
 	})
 }
 
+// ReportTo implements history.Reporter.
+func (s *source) ReportTo(keep func(subject, warning string)) { s.losses.Keep = keep }
+
 func (s *source) Warnings() []string {
 	warnings := s.losses.Warnings(s.task.Now())
 	for _, st := range s.blocked {

@@ -16,9 +16,9 @@ type Rewriter interface {
 	SentBefore(Ends)
 }
 
-// Reporter is a connect.Bookkeeper whose warnings of past events outlast its task attempt.
+// Reporter is a connect.Bookkeeper or a connect.Source whose warnings of past events outlast its task attempt.
 type Reporter interface {
-	// ReportTo is called before Open. keep blocks, and may be called only during a call of the sink's methods, and not concurrently.
+	// ReportTo is called before Open. keep may block. It may be called only during a call of the plugin's methods, and not concurrently.
 	ReportTo(keep func(subject, warning string))
 }
 

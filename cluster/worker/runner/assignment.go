@@ -16,6 +16,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/origin"
+	"github.com/millstream-io/millstream/topology/task"
 )
 
 // part is a partition that a sink reads. durable ≤ done ≤ next.
@@ -33,6 +34,8 @@ type part struct {
 	failing time.Time           // since when fetches have failed
 	rows    RowReader           // as of the last fetch that brought records
 	lineage
+
+	pendingDrops []pendingDrop // that the durable offset has not passed
 
 	newEpoch bool // leaderEpoch may not be committed yet
 
@@ -263,9 +266,10 @@ func (f *fetcher) rejected(p *part, a broker.FetchedPartition) error {
 	if fault.CodeOf(a.Err) == fault.OffsetOutOfRange && a.LogStart > p.next {
 		f.log.Warn("records were deleted before the sink read them",
 			"topic", p.topic.Name, "partition", p.number, "offset", p.next, "records", a.LogStart-p.next)
+		now, records, where := f.Task.Now(), int64(a.LogStart-p.next), fmt.Sprintf("%s/%d", p.topic.Name, p.number)
+		p.drop(a.LogStart, task.Drops{Records: records, AtMs: now.UnixMilli(), Reason: task.WhyDeleted, Place: where})
 		f.Progress.change(func(st *Status) {
-			now, where := f.Task.Now(), fmt.Sprintf("%s/%d", p.topic.Name, p.number)
-			st.Degraded = st.Degraded.AsOf(now).Plus(app.NewDegraded(now, int64(a.LogStart-p.next), "input deleted before it was read", where))
+			st.Degraded = st.Degraded.AsOf(now).Plus(app.NewDegraded(now, records, task.WhyDeleted, where))
 		})
 		if p.done == p.next { // otherwise earlier records are still to be written
 			p.done = a.LogStart

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -30,6 +31,8 @@ type cluster struct {
 	*taskEnv
 	mu      sync.Mutex
 	emitter *encoder
+
+	deadLetters atomic.Int64 // of Emit, until the sink takes them
 }
 
 // Emit uses the attempt's converters, so a sink may call it only from within one of its own methods.
@@ -40,7 +43,12 @@ func (c *cluster) Emit(ctx context.Context, records []connect.Record) error {
 		c.emitter = newEncoder(c.taskEnv, nil)
 		c.emitter.uncounted = true
 	}
-	return c.emitter.deliver(ctx, records)
+	before := c.emitter.deadLetters
+	err := c.emitter.deliver(ctx, records)
+	if err == nil {
+		c.deadLetters.Add(c.emitter.deadLetters - before)
+	}
+	return err
 }
 
 // Shape implements connect.Cluster. A setting value that this cluster does not accept is treated like an unknown setting.

@@ -15,6 +15,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/task"
 )
 
 const (
@@ -51,16 +52,16 @@ func (n note) String() string {
 	if n.missed > 0 {
 		missed = fmt.Sprintf("%s%d", missedKey, n.missed)
 	}
-	return fmt.Sprintf(noteForm+lineageForm+boundForm+"%s%s%s",
+	return fmt.Sprintf(noteForm+lineageForm+boundForm+"%s%s%s%s",
 		n.epoch, n.topic, n.reading, n.offset, n.leaderEpoch, n.cluster, n.forkedAt, n.inferred, n.fetched,
-		n.sent, n.scope, n.exceeded, n.sentEpoch, n.assumed, n.doubted, missed, n.incidents, n.branch)
+		n.sent, n.scope, n.exceeded, n.sentEpoch, n.assumed, n.doubted, n.drops.Note(), missed, n.incidents, n.branch)
 }
 
 // noteOf parses the metadata of a committed offset. ours is false if no sink has committed that offset.
 func noteOf(o broker.CommitOffset) (n note, ours bool) {
 	_, err := fmt.Sscanf(o.Metadata, noteForm, &n.epoch, &n.topic, &n.reading, &n.offset)
 	if text, branch := history.Split(o.Metadata); err == nil && strings.Contains(text, " leader=") {
-		n.branch = branch
+		n.branch, n.drops = branch, task.ReadDrops(text)
 		_, n.incidents, _ = strings.Cut(text, incidentKey)
 		_, err = fmt.Sscanf(text[strings.Index(text, " leader="):], lineageForm,
 			&n.leaderEpoch, &n.cluster, &n.forkedAt, &n.inferred, &n.fetched)

@@ -122,10 +122,14 @@ func (e *encoder) deadLetterFetched(ctx context.Context, r *fetched, f recordErr
 		}
 		letter.Headers = append(slices.Clip(letter.Headers), textHeader(HeaderRefusedBy, last))
 	}
-	return e.addDeadLetter(ctx, letter, f, name+"/"+strconv.Itoa(p), false, []record.Header{
+	err := e.addDeadLetter(ctx, letter, f, name+"/"+strconv.Itoa(p), false, []record.Header{
 		textHeader(errorHeaders+"topic", name), textHeader(errorHeaders+"partition", strconv.Itoa(p)),
 		textHeader(errorHeaders+"offset", strconv.FormatInt(int64(r.Offset), 10)),
 	})
+	if err == nil {
+		r.part.dropDeadLetter(e.Task.Now(), r.Offset)
+	}
+	return err
 }
 
 // lastRefuser is the connector whose dead letter a record is; "" for any other record.
@@ -171,6 +175,7 @@ func (e *encoder) addDeadLetter(
 	if _, err := e.batchSet.add(t, e.partition(r.Key, where, len(t.Partitions)), &r, record.RecordSize(&r)); err != nil {
 		return err
 	}
+	e.deadLetters++
 	e.batchSet.counts.dead++
 	e.batchSet.counts.lastDead = reason
 	return nil

@@ -31,8 +31,9 @@ type encoder struct {
 	mirrors  bool                // the plugin is a capturestate.Mirror
 	// uncounted is set for records that a sink emits. A sink's output counter covers only the records that it writes to its
 	// target.
-	uncounted bool
-	counts    counts
+	uncounted   bool
+	counts      counts
+	deadLetters int64 // that it has ever added
 
 	nowMs int64
 	any   int // chooses the partition of records that have neither key nor source offset

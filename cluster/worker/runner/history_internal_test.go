@@ -17,6 +17,7 @@ import (
 	"github.com/millstream-io/millstream/partition/segment"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect/origin"
+	"github.com/millstream-io/millstream/topology/task"
 )
 
 // Goal: this build and 0.3.0 read each other's offset metadata. Method: random notes, also through that release's format.
@@ -28,6 +29,9 @@ func TestNotesRoundTrip(t *testing.T) {
 		n := old
 		n.lineage = lineage{leaderEpoch: record.Epoch(random.Int32()), cluster: random.Uint32(), forkedAt: random.Int64(), inferred: i%2 == 0}
 		n.fetched, n.incidents = record.Offset(random.Int64()), strings.Repeat("e-_", i%5)
+		if i%3 == 0 {
+			n.drops = task.Drops{Records: 1 + random.Int64N(9), AtMs: random.Int64(), Reason: whyDeadLetter, Place: "t/0@7"}
+		}
 		n.sentBound = sentBound{record.Offset(random.Int64()), boundScope(i % 4), random.Int64(), record.Epoch(i), assumedAll, random.Int64()}
 		for range i % 3 {
 			n.branch = n.branch.Fork(record.Offset(random.Int64()), "event")
@@ -45,9 +49,11 @@ func TestNotesRoundTrip(t *testing.T) {
 // Goal: no stored text panics, and an accepted row survives being written again. Method: fuzzing.
 func FuzzHistoryRows(f *testing.F) {
 	f.Add([]byte("output/0/t"), []byte(`{"ends":{"0":{"id":"a","epoch":3,"next":140}}}`))
+	f.Add([]byte("degraded/0"), []byte(`{"note":" dropped=1,2,a,b","incidents":{"7":{"warning":"w","at":1}}}`))
 	f.Add([]byte("rewound"), []byte("connect epoch=1 topic=a reading=1 offset=0 leader=2 cluster=f forked=0 inferred=false fetched=3~a~~1"))
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		noteOf(broker.CommitOffset{Metadata: string(value)})
+		_ = degradedRows{}.apply(origin.Row{Key: key, Value: value})
 		first, second := sourceHistory{outputs: map[outputKey]*output{}}, sourceHistory{outputs: map[outputKey]*output{}}
 		_ = first.apply(origin.Row{Key: key, Value: value})
 		for _, o := range first.outputs {
@@ -173,6 +179,25 @@ func TestOnlyRecovered(t *testing.T) {
 	}
 }
 
+// Goal: stored counts of dropped records stay readable. Method: the sample of their first format, of a task, a sink and a source.
+func TestStoredDrops(t *testing.T) {
+	sample, err := os.ReadFile("../../../tests/stored/testdata/dropped-records-1.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines, rows := strings.Split(string(sample), "\n"), degradedRows{}
+	n, _ := noteOf(broker.CommitOffset{Offset: 7, Metadata: lines[1]})
+	key, value, _ := strings.Cut(lines[2], " ")
+	if err := rows.apply(origin.Row{Key: []byte(key), Value: []byte(value)}); err != nil || rows[2].Incidents[7] != (incident{"w", 4}) {
+		t.Error(rows, err)
+	}
+	for _, got := range []task.Drops{task.ReadDrops(lines[0]), n.drops, task.ReadDrops(rows[2].Note)} {
+		if got != (task.Drops{Records: 3, AtMs: 5000, Reason: whyDeadLetter, Place: "t/0@6"}) {
+			t.Error(got)
+		}
+	}
+}
+
 // Goal: stored lineages and rows stay readable. Method: the sample of their first format.
 func TestStoredHistory(t *testing.T) {
 	sample, err := os.ReadFile("../../../tests/stored/testdata/connector-history-1.txt")
@@ -181,7 +206,8 @@ func TestStoredHistory(t *testing.T) {
 	}
 	lines := strings.Split(strings.TrimSpace(string(sample)), "\n")
 	bound := sentBound{12, boundExact, 13, 14, 16, 15}
-	want := note{1, "a", 15, 7, lineage{2002, 16, 9, true, history.Branch{ID: "c", Parent: "b", Start: 5}, 11, bound, "e30", 0}}
+	branch := history.Branch{ID: "c", Parent: "b", Start: 5}
+	want := note{1, "a", 15, 7, lineage{2002, 16, 9, true, branch, 11, bound, "e30", 0, task.Drops{}}}
 	if got, ours := noteOf(broker.CommitOffset{Offset: 7, Metadata: lines[0]}); !ours || got != want {
 		t.Error(got)
 	}

@@ -195,7 +195,7 @@ func (s *taskEnv) publish(t *counts) {
 			st.LastRecord = now
 		}
 		if t.dead > 0 {
-			st.Degraded = st.Degraded.AsOf(now).Plus(app.NewDegraded(now, t.dead, "dead letter", t.lastDead))
+			st.Degraded = st.Degraded.AsOf(now).Plus(app.NewDegraded(now, t.dead, whyDeadLetter, t.lastDead))
 		}
 	})
 	if t.settled > 0 && s.Committed != nil {

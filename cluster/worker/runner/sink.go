@@ -38,8 +38,10 @@ type sink struct {
 	merger  *merger // of a plugin that keeps tables
 
 	heldTopics heldTopics // of the whole attempt
+	dropped    droppedByPartition
 
-	fetchedAt time.Time // when commitPaced last committed
+	fetchedAt  time.Time // when commitPaced last committed
+	rejectedAt time.Time // when keepRejected did
 
 	reported map[uint32]time.Time // when keepIncident last stored each subject
 
@@ -57,13 +59,15 @@ func runSink(s *taskEnv, t times) error {
 	if err := s.Allow(ReadGroup, Group(s.name)); err != nil {
 		return err
 	}
-	for held := (heldTopics{}); t.attemptCtx.Err() == nil; {
+	for held, dropped := (heldTopics{}), (droppedByPartition{}); t.attemptCtx.Err() == nil; {
 		k := &sink{taskEnv: s, times: t, table: s.Port.Table(), letters: newEncoder(s, nil), passed: map[*part]record.Offset{}}
+		k.dropped = dropped
 		var err error
 		if k.parts, err = s.assign(k.table); err != nil {
 			return err
 		}
 		if k.parts, k.heldTopics = held.without(k.parts), held; len(k.parts) == 0 {
+			k.resumeDrops()
 			s.measure(nil, 0)
 			for s.Port.Table() == k.table {
 				if backoff.Sleep(t.attemptCtx, tickInterval/2) != nil {
@@ -81,6 +85,7 @@ func (k *sink) run() error {
 	if err := k.resume(k.attemptCtx); err != nil {
 		return err
 	}
+	k.resumeDrops()
 	names := make([]connect.Partition, len(k.parts))
 	for i, p := range k.parts {
 		names[i] = p.name()
@@ -217,6 +222,7 @@ func (k *sink) advance(p *part, to record.Offset) {
 	if to > p.durable {
 		k.publish(&counts{settled: int64(to - p.durable)})
 		p.durable = to
+		k.keepDrops(p, func(next record.Offset) bool { return next <= to })
 	}
 }
 
@@ -318,6 +324,7 @@ func (k *sink) write(records []connect.Record, raw []fetched, postpone func(*fet
 	}
 	k.reportCopies(raw)
 	err := k.send(slices.Clip(records), raw)
+	k.dropEmitted(&raw[len(raw)-1])
 	rejected, isRefused := errors.AsType[connect.Refused](err)
 	early, _ := errors.AsType[connect.Early](err)
 	for _, r := range slices.Concat(rejected, []connect.Refusal(early)) {
@@ -359,7 +366,11 @@ func (k *sink) deadLetterRejected(rejected connect.Refused, raw []fetched) error
 	}
 	k.counts.out += int64(len(raw) - len(rejected))
 	if _, books := k.plugin.(connect.Bookkeeper); books && len(rejected) > 0 {
-		return k.letters.flush(k.calls) // after writing later records, the sink would not reject these again
+		// After writing later records, the sink would not reject these again.
+		if err := k.letters.flush(k.calls); err != nil {
+			return err
+		}
+		k.keepRejected(rejected, raw)
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/task"
 )
 
 // A sink commits, with each offset, the leader epoch up to which it has followed the log. When it opens, it looks for a fork after that
@@ -46,6 +47,7 @@ type lineage struct {
 	sentBound
 	incidents string        // see keepIncident
 	missed    record.Offset // earlier records were deleted before the sink read them; see checkGaps
+	drops     task.Drops    // before the offset, without a cause; see keepDrops
 }
 
 // lastNote returns the note of p.stored, with the copy of the lineage if it has none. ours is as in noteOf.
@@ -69,7 +71,7 @@ func (p *part) locate(l history.Log, clusterID string, now time.Time) error {
 		if ours { // the topic was recreated
 			p.next = -1
 		}
-		n, ours = note{}, false
+		n, ours = note{lineage: lineage{drops: n.drops}}, false
 	}
 	if !ours {
 		n.reading = rand.Uint64()
@@ -123,7 +125,7 @@ func (k *sink) copyLineages(ctx context.Context) error {
 	for _, p := range k.parts {
 		_, there := k.Port.Table().TopicByID(p.topic.ID)
 		n := p.lineageNote()
-		n.fetched, n.sentBound, n.incidents = 0, sentBound{}, "" // they would double the commits
+		n.fetched, n.sentBound, n.incidents, n.drops = 0, sentBound{}, "", task.Drops{} // they would double the commits
 		if there && n != p.copied && (p.leaderEpoch >= history.Gap || p.branch.ID != "" || p.inferred) {
 			o := offsetOf(p.name(), -1)
 			o.Metadata = n.String()

@@ -257,8 +257,8 @@ func (k *sink) noteDoubted(p *part, from record.Offset) {
 	p.doubted = k.Task.Now().Unix()
 }
 
-func (k *sink) isRecent(seconds int64) bool {
-	return seconds != 0 && k.Task.Now().Sub(time.Unix(seconds, 0)) < forkWarningTime
+func (s *taskEnv) isRecent(seconds int64) bool {
+	return seconds != 0 && s.Task.Now().Sub(time.Unix(seconds, 0)) < forkWarningTime
 }
 
 // forkAt begins a branch. Its id is random, since nothing in the cluster distinguishes two restores of one backup or snapshot.

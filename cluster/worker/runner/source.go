@@ -28,9 +28,11 @@ type source struct {
 
 	checkpointAt time.Time
 
-	rewoundAt   int64                              // see sourceHistory
-	gapWarnings *atomic.Pointer[[]string]          // the writer's
-	topicIDs    *atomic.Pointer[map[string]string] // the writer's
+	rewoundAt   int64                                // see sourceHistory
+	gapWarnings *atomic.Pointer[[]string]            // the writer's
+	topicIDs    *atomic.Pointer[map[string]string]   // the writer's
+	incidents   *atomic.Pointer[map[uint32]incident] // the writer's
+	reported    map[uint32]time.Time                 // when keepIncident last stored each subject
 }
 
 func runSource(s *taskEnv, t times) error {
@@ -43,6 +45,10 @@ func runSource(s *taskEnv, t times) error {
 	}
 	r := &source{taskEnv: s, times: t, plugin: s.Plugin.Source(s.Task), encoder: newEncoder(s, s.Transform)}
 	r.rewoundAt, r.gapWarnings, r.topicIDs = w.rewoundAt, &w.gapWarnings, &w.topicIDs
+	r.incidents, r.reported = &w.dropped.incidents, map[uint32]time.Time{}
+	if plugin, ok := r.plugin.(history.Reporter); ok {
+		plugin.ReportTo(r.keepIncident)
+	}
 	if err := r.awaitRewind(); err != nil {
 		return err
 	}
@@ -104,6 +110,7 @@ func beginWriter(ctx context.Context, s *taskEnv) (*writer, connect.Resume, *ori
 	}
 	w.exact, w.replays, w.sourceHistory = guarantee == connect.ExactlyOnce, guarantee != connect.AtMostOnce, t.sourceHistory
 	w.adoptOutputs(t)
+	rows = append(w.adoptDrops(t.degraded), rows...)
 	if err := w.beginHistory(ctx); err != nil {
 		return nil, connect.Resume{}, nil, err
 	}

@@ -189,7 +189,9 @@ func (w *writer) publishGaps() {
 	w.gapWarnings.Store(&warnings)
 }
 
-func (r *source) warnings() []string { return slices.Concat(r.rewindWarnings(), *r.gapWarnings.Load()) }
+func (r *source) warnings() []string {
+	return slices.Concat(r.rewindWarnings(), *r.gapWarnings.Load(), r.earlierIncidents())
+}
 
 // confirmEpochs learns the leader epoch of recent writes that a power cut could take, since no produce response has it.
 func (w *writer) confirmEpochs(ctx context.Context) {

@@ -106,7 +106,8 @@ func TestCrashesRepeatNothing(t *testing.T) {
 			}
 			left := map[string]bool{}
 			for _, row := range w.read(runner.PositionsTopic(w.name)) {
-				if left[string(row.Key)] = true; row.Value == nil || strings.HasPrefix(string(row.Key), "output/") {
+				stays := strings.HasPrefix(string(row.Key), "output/") || strings.HasPrefix(string(row.Key), "degraded/")
+				if left[string(row.Key)] = true; row.Value == nil || stays {
 					delete(left, string(row.Key))
 				}
 			}

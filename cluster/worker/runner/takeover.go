@@ -28,13 +28,14 @@ type takeover struct {
 	next   record.Offset    // in the offsets topic
 	unread map[string]error // by key: rows that cannot be decoded
 	sourceHistory
+	degraded  degradedRows
 	trailEnds map[connect.Partition]outputEnd // of the batches after the last rows
 }
 
 func newTakeover(s *taskEnv, positions *placement.Topic, self *host.Producer) *takeover {
 	return &takeover{
 		taskEnv: s, positions: positions, self: self, floors: map[record.ProducerID]record.ProducerEpoch{}, book: origin.NewBook(),
-		unread: map[string]error{}, sourceHistory: sourceHistory{outputs: map[outputKey]*output{}},
+		unread: map[string]error{}, sourceHistory: sourceHistory{outputs: map[outputKey]*output{}}, degraded: degradedRows{},
 		trailEnds: map[connect.Partition]outputEnd{},
 	}
 }
@@ -138,7 +139,7 @@ func (t *takeover) readRows(ctx context.Context, end record.Offset) (map[record.
 // apply takes a row, and records it if it cannot be decoded. A later row with the same key repairs that.
 func (t *takeover) apply(r record.Record) {
 	row := origin.Row{Key: r.Key, Value: r.Value}
-	if err := cmp.Or(t.book.Apply(row), t.sourceHistory.apply(row)); err != nil {
+	if err := cmp.Or(t.book.Apply(row), t.sourceHistory.apply(row), t.degraded.apply(row)); err != nil {
 		t.unread[string(r.Key)] = fmt.Errorf("the row at offset %d of %s cannot be read: %w", r.Offset, t.positions.Name, err)
 	} else if len(t.unread) > 0 {
 		delete(t.unread, string(r.Key))

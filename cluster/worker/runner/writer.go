@@ -32,6 +32,7 @@ type writer struct {
 	checked *placement.Table // that the outputs were last compared with
 	probed  time.Time        // when checkAvailable last asked for leaders
 
+	dropped     sourceDrops
 	gapWarnings atomic.Pointer[[]string]
 	topicIDs    atomic.Pointer[map[string]string]
 }
@@ -89,9 +90,11 @@ func (w *writer) write(ctx context.Context, l *batchSet) error {
 		return err
 	}
 	l.counts.settled = l.counts.out + l.counts.dead + l.counts.filtered
+	dead := l.counts.dead // send empties the counts
 	if err := w.send(ctx, l); err != nil {
 		return err
 	}
+	w.countDeadLetters(dead)
 	if err := w.checkWritten(ctx, l); err != nil { // the write may have waited for a recovery
 		return err
 	}
@@ -159,7 +162,7 @@ func (w *writer) save(ctx context.Context) error {
 		return err
 	}
 	rows, acked := w.ledger.Rows()
-	if rows = append(w.changedRows(), rows...); len(rows) > 0 {
+	if rows = slices.Concat(w.changedRows(), w.changedDrops(), rows); len(rows) > 0 {
 		if err := w.sendRows(ctx, w.positions, rows); err != nil {
 			return err
 		}
