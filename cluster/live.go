@@ -29,6 +29,6 @@ func samplerConfig(m *Member) sampler.Config {
 		ReplicaKinds: []string{
 			replica.KindName, readOnlyKind, streamactor.KindName, streams.WakerKind, groupactor.WakerKind, txnactor.WakerKind,
 		},
-		HideErrors: m.config.requiresAuthentication(), KeepHistory: m.http != nil, Now: m.config.Now,
+		HideErrors: m.config.requiresAuthentication(), KeepHistory: m.http != nil, Now: m.config.Now, Missed: m.directory.streams.Missed,
 	}
 }

@@ -66,6 +66,8 @@ type Ports struct {
 	// Cache opens the index's state database; with wipe, it replaces it with an empty one. It runs on the pool and may block. The
 	// incarnation closes the database, possibly after the next one has started. Nil keeps the index in memory.
 	Cache func(wipe bool) (index.Cache, error)
+	// Missed receives the new count of a queue's missed records, in Receive. May be nil.
+	Missed func(stream.MissedBy)
 	// Count receives metrics, in Receive. However an incarnation ends, its Queues deltas sum to 0. May be nil.
 	Count func(stream.Counts)
 	// Dropped is told of lost records, in Receive. May be nil.

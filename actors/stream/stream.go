@@ -155,6 +155,9 @@ func (s *shell) apply(c actors.Context, e stream.Effects, err error) {
 	for i := 0; s.p.Dropped != nil && i < len(e.Drops); i++ {
 		s.p.Dropped(e.Drops[i])
 	}
+	for i := 0; s.p.Missed != nil && i < len(e.Missed); i++ {
+		s.p.Missed(e.Missed[i])
+	}
 	if e.Stop == nil {
 		s.act(e, c.Now())
 	}

@@ -35,6 +35,8 @@ type Report struct {
 	Paused bool   `json:"paused"`
 	Tasks  []Task `json:"tasks"` // by name; never null
 
+	PauseReason string `json:"pause_reason,omitempty"` // see Listing
+
 	Degraded Degraded `json:"degraded,omitzero"`
 	Job      *Job     `json:"job,omitempty"` // nil: it runs on the nodes
 
@@ -156,6 +158,9 @@ type Listing struct {
 	Usage   Usage  `json:"usage"`
 
 	BlockedActors int64 `json:"blocked_actors,omitempty"` // State is Failed then, unless it is Paused
+
+	// PauseReason says why it has paused by itself. It is empty for a pause that a user has requested.
+	PauseReason string `json:"pause_reason,omitempty"`
 
 	Degraded Degraded `json:"degraded,omitzero"`
 	Job      *Job     `json:"job,omitempty"`

@@ -363,11 +363,17 @@ func (b *Broker) DeleteGroups(_ Who, names []string, deadline time.Time, done fu
 }
 
 // DeleteGroupOffsets implements Port.
-func (b *Broker) DeleteGroupOffsets(_ Who, name string, p []group.TopicPartition, deadline time.Time,
+func (b *Broker) DeleteGroupOffsets(who Who, name string, p []group.TopicPartition, deadline time.Time,
 	done func([]error, error)) {
-	b.each([]string{name}, deadline, group.DeleteOffsets{Partitions: p}, func(replies []group.Reply) {
-		a, _ := replies[0].Answer.(group.OffsetsDeleted)
-		done(a.Errs, replies[0].Err)
+	b.checkNoState(who, name, deadline, func(err error) {
+		if err != nil {
+			done(nil, err)
+			return
+		}
+		b.each([]string{name}, deadline, group.DeleteOffsets{Partitions: p}, func(replies []group.Reply) {
+			a, _ := replies[0].Answer.(group.OffsetsDeleted)
+			done(a.Errs, replies[0].Err)
+		})
 	})
 }
 

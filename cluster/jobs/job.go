@@ -210,7 +210,9 @@ func (j *job) report(now time.Time, e entry, smooth bool) app.Report {
 		if smooth {
 			part = in.smooth.apply(now, part)
 		}
-		r.Paused = r.Paused || part.Paused && in.responsive(now)
+		if part.Paused && in.responsive(now) {
+			r.Paused, r.PauseReason = true, max(r.PauseReason, part.PauseReason)
+		}
 		parts = append(parts, part)
 	}
 	sumCounts(&r, parts)

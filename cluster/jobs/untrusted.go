@@ -135,7 +135,7 @@ func decodeStatus(text []byte, may func(access.Operation, string) bool) (s jobre
 		s.DeadLetter = ""
 	}
 	s.Report = app.Report{
-		Paused: in.Paused, Tasks: in.Tasks, Degraded: in.Degraded, Usage: in.Usage, Operators: in.Operators,
+		Paused: in.Paused, PauseReason: in.PauseReason, Tasks: in.Tasks, Degraded: in.Degraded, Usage: in.Usage, Operators: in.Operators,
 		Inputs: slices.DeleteFunc(in.Inputs, func(t app.Traffic) bool { return denied(access.Read, t.Topic) }),
 		Outputs: slices.DeleteFunc(in.Outputs, func(t app.Traffic) bool {
 			return t.Topic != app.OtherTopics && denied(access.Write, t.Topic)

@@ -85,7 +85,7 @@ func (r *Relay) apps(who broker.Who, needed func(record.MemberID) bool) []app.Re
 			if !ok { // the application has only just started
 				is = emptyReport(part.Name, false, []app.Task{})
 			}
-			is.Paused = is.Paused || part.Paused
+			is.Paused, is.PauseReason = is.Paused || part.Paused, max(is.PauseReason, part.PauseReason)
 			is.AddCounts(part)
 			for _, task := range part.Tasks {
 				if i, ok := owned(is.Tasks, task.Task, m); ok {

@@ -81,7 +81,7 @@ func (b *binder) steer(verb string, q *query) error {
 	case "TERMINATE":
 		return b.terminate(q)
 	case "PAUSE":
-		b.draft.pause(q, strings.TrimSuffix("by PAUSE of "+b.owner.Name, " of "))
+		b.draft.pause(q, strings.TrimSuffix(pausedByUser+" of "+b.owner.Name, " of "))
 		b.step.stopped = append(b.step.stopped, q.App)
 	default:
 		b.draft.pause(q, "")

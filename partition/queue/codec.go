@@ -19,6 +19,9 @@ const rowVersion = 1
 // rows that earlier builds read.
 const shareRowVersion = 2
 
+// missedRowVersion marks a row of positions that ends with Losses, Missed and the backlog. See Queue.SetStoresMissed.
+const missedRowVersion = 3
+
 const nanosPerMs = int64(time.Millisecond)
 
 func appendNumbers(b []byte, numbers ...int64) []byte {
@@ -100,6 +103,10 @@ func (q *Queue) decodeConfig(r *reader) {
 func (p positions) encode() []byte {
 	b := appendNumbers([]byte{rowVersion},
 		int64(p.cursor), int64(p.delivered), int64(p.floor), int64(p.sequence), int64(p.floorSequence), p.givenUp)
+	if m := p.missed; m != (Missed{}) || p.backlog > 0 {
+		b[0] = missedRowVersion
+		return appendNumbers(b, p.losses.Dropped, p.losses.Removed, m.Records, m.AtMs, bit(m.UpperBound), int64(p.backlog))
+	}
 	if p.losses == (Losses{}) {
 		return b
 	}
@@ -112,8 +119,12 @@ func (q *Queue) decodePositions(r *reader) {
 	q.delivered.Next = record.Offset(r.upTo(int64(q.cursor)))
 	q.floor.Next = record.Offset(r.upTo(int64(q.cursor)))
 	q.delivered.Sequence, q.floor.Sequence, q.givenUp = uint64(r.number()), uint64(r.number()), r.number()
-	if r.version == shareRowVersion {
+	if r.version >= shareRowVersion {
 		q.losses = Losses{Dropped: r.number(), Removed: r.number()}
+	}
+	if r.version == missedRowVersion {
+		q.missed = Missed{Records: r.upTo(math.MaxInt64), AtMs: r.number(), UpperBound: r.upTo(1) == 1}
+		q.backlog, q.storesMissed = r.offset(), true
 	}
 	q.unsaved.positions, q.reported = q.positions(), q.losses
 }
@@ -188,7 +199,9 @@ func (q *Queue) decodeRow(row state.StateRow) error {
 		return corrupt("its row %q is empty", row.Key)
 	}
 	version := row.Value[0]
-	if version != rowVersion && (version != shareRowVersion || len(row.Key) > 1) {
+	isKnown := version == rowVersion || version == shareRowVersion && len(row.Key) <= 1 ||
+		version == missedRowVersion && string(row.Key) == string(keyPosition)
+	if !isKnown {
 		return fault.New(fault.UnsupportedVersion, "a row of the queue has version %d, which this build does not read", version).
 			WithHint("start a build that is not older than the data directory")
 	}

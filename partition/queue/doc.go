@@ -18,6 +18,7 @@
 //     done since, but never skips a record.
 //   - A record that is given up is done only when its dead letter is written, if the queue has a topic for them.
 //   - A share group's record that is neither acknowledged, rejected nor dead-lettered is counted in Losses.
+//   - A record that retention or a trim deletes before a stored queue is done with it is counted in Missed.
 //   - All time-driven changes happen at NextTick.
 //   - Taking and settling a record cost O(log n) in the number of records that are out. New, Restore, Update, Resync, Reset and
 //     Cut visit all of them.

@@ -83,7 +83,7 @@ type Description struct {
 	GivenUp     int64 // since the queue was made
 	Waiting     int   // takes
 	Bound       bool  // one of them stands for a subscriber of a push consumer
-	Losses            // of a share group
+	Losses
 
 	End record.Offset `json:",omitempty"` // up to which Pending counts; only for a share group
 	// MemberBusy is the response to stream.DescribeShare's Isolate.

@@ -54,6 +54,7 @@ type Queue struct {
 	givenUp          int64
 	losses, reported Losses          // reported: by NewLosses, or by an earlier incarnation
 	dropped          []record.Offset // for NewlyDropped
+	missedState
 
 	pageTable                   pageTable
 	plain, delayed, dying, kept ledger // every note is in one of these

@@ -36,10 +36,22 @@ type positions struct {
 	sequence, floorSequence  uint64
 	givenUp                  int64
 	losses                   Losses
+	missed                   Missed
+	backlog                  record.Offset
 }
 
 func (q *Queue) positions() positions {
-	return positions{q.cursor, q.delivered.Next, q.floor.Next, q.delivered.Sequence, q.floor.Sequence, q.givenUp, q.losses}
+	p := positions{
+		cursor: q.cursor, delivered: q.delivered.Next, floor: q.floor.Next, sequence: q.delivered.Sequence, floorSequence: q.floor.Sequence,
+		givenUp: q.givenUp,
+	}
+	if q.storesMissed || q.Shared() {
+		p.losses = q.losses
+	}
+	if q.storesMissed {
+		p.missed, p.backlog = q.missed, q.backlog
+	}
+	return p
 }
 
 // Dirty reports whether Changes may return rows.
@@ -125,6 +137,7 @@ func Restore(now time.Time, rows []state.StateRow, source func(Config) Source) (
 		return nil, err
 	}
 	q.src, q.inherited = source(q.cfg), true
+	q.CountUnobserved(now)
 	q.Resync(now)
 	if q.Unindexed() {
 		q.unlockAll(now)

@@ -62,7 +62,7 @@ func TestRowsArePinned(t *testing.T) {
 		t.Fatalf("restored as\n%+v, was\n%+v", after, before)
 	}
 	equal(t, "dirty", r.Dirty(), false)
-	r.disk["s"] = []byte{shareRowVersion + 1}
+	r.disk["s"] = []byte{missedRowVersion + 1}
 	_, err := r.disk.restore(t0, r.src)
 	equal(t, "a newer row", fault.CodeOf(err), fault.UnsupportedVersion)
 	r.disk.save(r.Erase())

@@ -86,7 +86,8 @@ func (q *Queue) Unindexed() bool { return q.cfg.Share.Unindexed }
 // ReadsCommitted reports whether the queue omits the records of open and aborted transactions.
 func (q *Queue) ReadsCommitted() bool { return !q.Unindexed() || q.cfg.Share.Settings.ReadCommitted }
 
-// Losses counts the records of a share group that were neither acknowledged, rejected nor dead-lettered.
+// Losses counts the records of a share group that were neither acknowledged, rejected nor dead-lettered. Another queue counts only its
+// Missed records, as Removed.
 type Losses struct {
 	Dropped int64 `json:",omitempty"` // at the delivery limit, without a dead-letter topic
 	Removed int64 `json:",omitempty"` // from the partition before they were done; without the index, offsets count as records
@@ -118,6 +119,9 @@ func (q *Queue) Trim(now time.Time, start record.Offset) {
 	if start > q.cursor && len(q.cfg.Filters) == 0 { // with filters, it is unknown how many of the records were the queue's
 		q.losses.Removed += int64(start - q.cursor)
 	}
+	if q.Unindexed() {
+		q.MissUnseen(now, 0, start)
+	}
 	q.SkipTo(now, start)
 }
 
@@ -139,6 +143,9 @@ func (q *Queue) lose(now time.Time, n *note) {
 	}
 	if q.Shared() && n.state != kept {
 		q.losses.Removed++
+	}
+	if q.Unindexed() && n.state != kept && n.offset >= q.purged {
+		q.Miss(now, 1, false)
 	}
 	q.forget(now, n)
 }

@@ -18,6 +18,7 @@ func (q *Queue) Added(offset record.Offset) {
 		q.fresh++
 		if q.fresh == 1 {
 			q.ahead = offset
+			q.NoteBacklog()
 		}
 	}
 }

@@ -19,6 +19,7 @@ type Effects struct {
 	Trim    record.Offset // delete the records before it; 0: none
 	Buries  []Bury
 	Drops   []Drop
+	Missed  []MissedBy
 	Counts  Counts
 
 	Wake time.Time // when the core wants a Tick; zero: never

@@ -81,6 +81,8 @@ func (c *Core) reindex() {
 				c.giveUp(s.takers[0])
 			}
 		}
+		c.trackBounds()
+		c.countEvicted()
 		c.gatherIndex()
 	}
 	if c.index.Err() != nil {
@@ -99,6 +101,7 @@ func (c *Core) follow() {
 	if c.index == nil {
 		return
 	}
+	c.missUnseen()
 	c.index.Trim(c.view.LogStart)
 	for n := 0; !c.serving && !c.fetching && c.index.End() < c.goal && c.index.Load(c.now); n++ {
 		if n == blocksAtOnce {
@@ -121,10 +124,9 @@ func (c *Core) follow() {
 
 // open ends the building of the index.
 func (c *Core) open() {
-	c.index.SetLimits(c.settings.Limits)
-	c.index.Expire(c.now)
 	for _, name := range c.names { // unindexed ones, and all after reindex
 		s := c.queues[name]
+		s.q.CountUnobserved(c.now)
 		if !s.dormant {
 			s.q.Resync(c.now)
 			c.trimToIndex(s.q)
@@ -139,6 +141,8 @@ func (c *Core) open() {
 		return
 	}
 	c.index.Observe(observer{c})
+	c.index.SetLimits(c.settings.Limits) // after Observe, so that the queues count what expired while no incarnation ran
+	c.index.Expire(c.now)
 	c.serving = true
 	c.beginRetention()
 }

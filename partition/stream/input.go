@@ -23,6 +23,8 @@ type Settings struct {
 	// stream remembers ShortageIDs of them.
 	Shortage    error
 	ShortageIDs int
+
+	StoresMissed bool // every node reads rows with a queue.Missed
 }
 
 // How many subjects the index counts, at about 200 bytes each. A topic without bound subjects gets fewer: its keys may all

@@ -199,6 +199,9 @@ func (c *Core) describeQueues(req ReqID, q DescribeQueues) error {
 
 func (c *Core) describeQueue(s *slot, oldest int) queue.Description {
 	c.serveTakers(s)
+	if s.evicted > 0 {
+		c.countEvicted()
+	}
 	d := s.q.Describe(c.now, oldest)
 	d.Name, d.Waiting, d.Hold = s.name, len(s.takers), c.holdOf(s, d.Hold)
 	d.Bound = slices.ContainsFunc(s.takers, func(k *taker) bool { return k.Push })

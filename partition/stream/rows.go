@@ -140,6 +140,7 @@ func (c *Core) gatherIndex() {
 }
 
 func (c *Core) gatherQueues() {
+	c.countEvicted()
 	for _, s := range c.saver.queues {
 		if s.gone {
 			continue
@@ -159,6 +160,7 @@ func (c *Core) saved() bool { return c.saver.inFlight == nil && c.saver.at.IsZer
 // save starts a save when one is due.
 func (c *Core) save() {
 	s := &c.saver
+	c.trackBounds()
 	switch {
 	case len(s.waiting) > 0 || s.purged && c.serving:
 		s.at = c.now

@@ -124,6 +124,9 @@ func (c *Core) handle(w *waiter) error {
 	case Flush:
 		c.flush(w.Req)
 		return nil
+	case CheckMissed:
+		c.checkMissed(w.Req)
+		return nil
 	case Describe:
 		return c.describe(w.Req, r)
 	case Find:

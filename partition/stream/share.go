@@ -234,6 +234,9 @@ func (c *Core) acknowledge(req ReqID, a Acknowledge) error {
 // countLosses reports the records that a share group has lost since the last call.
 func (c *Core) countLosses(s *slot) {
 	lost := s.q.NewLosses()
+	if !s.q.Shared() {
+		return
+	}
 	c.out.Counts.Dropped += int(lost.Dropped)
 	c.out.Counts.Removed += int(lost.Removed)
 	if offsets := s.q.NewlyDropped(); len(offsets) > 0 {

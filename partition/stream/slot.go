@@ -32,6 +32,9 @@ type slot struct {
 	looked time.Time // by any request
 	news   int       // records that it was notified of since then
 
+	evicted  int64        // records that its queue has not counted yet
+	reported queue.Missed // in Effects
+
 	dormant  bool // it is not in Core.live
 	touched  bool // it is in Core.touched
 	unsaved  bool // it is in saver.queues
@@ -70,6 +73,7 @@ func (c *Core) drop(s *slot) {
 	i, _ := slices.BinarySearch(c.names, s.name)
 	c.names, s.gone = slices.Delete(c.names, i, i+1), true
 	delete(c.queues, s.name)
+	c.reportMissed(s)
 	c.timers.stop(&s.timer)
 	c.unroute(s)
 	c.weight -= weightOf(s.name, s.q.Config())
@@ -152,9 +156,9 @@ func (c *Core) tend() {
 		s.touched = false
 		c.release(s.q.Done())
 		c.timers.set(&s.timer, earlier(earlier(s.q.NextTick(c.now), s.idleAt()), s.reservationEnd(c.now)))
-		if !s.unsaved && (s.unlisted || s.q.Dirty()) {
-			s.unsaved, c.saver.queues = true, append(c.saver.queues, s)
-		}
+		s.q.NoteBacklog()
+		c.reportMissed(s)
+		c.scheduleSave(s)
 	}
 	clear(c.touched)
 	c.touched = c.touched[:0]
@@ -165,6 +169,13 @@ func (c *Core) tend() {
 		}
 	}
 	c.toMakeDormant = nil
+}
+
+func (c *Core) scheduleSave(s *slot) {
+	s.q.SetStoresMissed(c.settings.StoresMissed)
+	if !s.unsaved && (s.unlisted || s.q.Dirty()) {
+		s.unsaved, c.saver.queues = true, append(c.saver.queues, s)
+	}
 }
 
 func (c *Core) bury(s *slot) {

@@ -50,6 +50,7 @@ type Core struct {
 	all, live     routes   // to all queues, and to those that are not dormant
 	touched       []*slot  // to tend
 	toMakeDormant []*slot  // to make dormant
+	evictedFrom   []*slot  // for countEvicted
 	transient     int
 	weight        int // of all queues
 	lastMade      time.Time

@@ -51,6 +51,9 @@ func (c *Core) trim() {
 	}
 	if t.to > 0 && t.inFlight == 0 && c.due(t.at) && c.due(t.again.at) {
 		c.out.Trim, t.inFlight, t.to = t.to, t.to, 0
+		for _, s := range c.unindexed.queues {
+			s.q.Purged(t.inFlight)
+		}
 	}
 }
 

@@ -95,6 +95,8 @@ func (c *Core) needsIndex(request any) bool {
 		return c.queueNeedsIndex(r.Name)
 	case ResetQueue:
 		return c.queueNeedsIndex(r.Name)
+	case CheckMissed:
+		return c.wantsIndex()
 	case Flush:
 		return c.serving || c.wantsIndex() && !c.unindexed.used
 	}

@@ -15,6 +15,11 @@ var missedInput = reaction{
 	effect: "They go on without those records, and are degraded for an hour, with their number. Raise the retention.",
 }
 
+var missedByQueue = reaction{
+	to: at("trim"), says: `health: queue: .* has missed`, counts: `(\d+) records? of topic`, loses: true, lasts: true,
+	effect: "They go on without those records, and health names them for an hour, with their number. Raise the retention.",
+}
+
 var inputRecreated = reaction{
 	to: at("recreate"), says: `input lost after it was read`, lasts: true,
 	effect: "They read the new topic from its start and keep their state. They are degraded for an hour.",
@@ -33,6 +38,7 @@ var onePartition = reaction{
 type program interface {
 	pausable
 	typeCommand(beginning string, more ...string) error
+	resetApp() error
 }
 
 var endsAtRecord = reaction{
@@ -43,11 +49,13 @@ var endsAtRecord = reaction{
 }
 
 var pausesAtGrowth = reaction{
-	to: at("partitions"), says: `described: .*millstream app reset`,
-	effect: "They pause, because their state is spread by the old partitions. `app describe` says so.",
+	to: at("partitions"), says: `health: application: .* has paused by itself: .* partitions`,
+	effect: "They pause, because their state is spread by the old partitions. Health and `app ls` say so.",
 	remedy: "Stop the program, run `millstream app reset NAME --execute`, and start it again.",
-	fix:    fixOf(func(p program) error { return whileStopped(p, "app reset", "--execute") }),
+	fix:    fixOf(func(p program) error { return inOrder(p.pause, p.resetApp, p.resume) }),
 }
+
+func (p *place) resetApp() error { return p.admin.insist("app", "reset", p.name, "--execute") }
 
 func whileStopped(p program, command string, more ...string) error {
 	return inOrder(p.pause, func() error { return p.typeCommand(command, more...) }, p.resume)

@@ -10,7 +10,8 @@ import (
 
 var _ = addRow(row{
 	name: "share", title: "Share groups", group: groups, atLeastOnce: true,
-	new: func(p *place) feature { return &shareGroup{place: p} },
+	new:       func(p *place) feature { return &shareGroup{place: p} },
+	reactions: []reaction{missedByQueue},
 })
 
 type shareGroup struct {

@@ -16,7 +16,7 @@ import (
 var _ = addRow(row{
 	name: "stream", title: "Streams and their consumers", group: overNATS, atLeastOnce: true,
 	new:       func(p *place) feature { return &stream{natsClient: natsClient{place: p}} },
-	reactions: []reaction{onePartition},
+	reactions: []reaction{onePartition, missedByQueue},
 })
 
 // stream has a durable pull consumer.

@@ -18,6 +18,7 @@ import (
 var formatGates = map[string]func(*placement.Table) error{
 	"cluster/backup/archive partialVersion 2":     meta.KnowPartialBackups,
 	"cluster/workerapps optionsVersion 2":         meta.KnowWaitingMessages,
+	"partition/queue missedRowVersion 3":          meta.KnowLosses,
 	"proto/disk/v1 MetadataCommandVersion 20":     meta.KnowEncryption,
 	"proto/disk/v1 MetadataSnapshotVersion 16":    meta.KnowEncryption,
 	"state/objectstore/encrypted formatVersion 1": meta.KnowEncryption,

@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -27,6 +28,9 @@ func Explain(d *app.Description) {
 	d.Findings = nil
 	if d.State == app.Paused {
 		d.Findings = []app.Finding{{Kind: "paused", Tasks: []string{}, Text: "the application is paused", Hint: "resume it"}}
+		if slices.ContainsFunc(d.Tasks, func(t app.TaskDetail) bool { return t.State == app.TaskPaused && t.Error != "" }) {
+			d.Findings[0].Hint = "resume it; if its inputs have grown, stop it and run: millstream app reset " + d.Name + " --execute"
+		}
 	}
 	for _, check := range []func(app.TaskDetail) app.Finding{notRunning, backpressure, saturated, skewed, heldBack} {
 		at := map[string]int{}

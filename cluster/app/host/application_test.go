@@ -254,8 +254,14 @@ func TestPauses(t *testing.T) {
 	if err := <-answers; !errors.Is(err, changed) {
 		t.Errorf("a blocked application resumes: %v", err)
 	}
+	if why := Listings([]app.Report{d.a.view.report()})[0].PauseReason; why != changed.Error() {
+		t.Errorf("it is listed with the reason %q", why)
+	}
 	d.step(refresh{})
 	d.settle()
+	if why := d.a.view.report().PauseReason; why != "" {
+		t.Errorf("the reason %q stays", why)
+	}
 	if last := d.sent[len(d.sent)-1]; last.what != any(task.Pause{Paused: false}) || d.a.tasks["0_0"].last != nil {
 		t.Errorf("when the inputs fit again %+v is told", last)
 	}

@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"strings"
 
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/caller"
@@ -112,15 +113,16 @@ func changedInputs(err error) bool { return fault.CodeOf(err) == fault.InvalidRe
 // results would be wrong. Neither Run nor the program ends, the state stores stay readable, and the application resumes by itself
 // if the inputs match again.
 func (a *application) block(why error) {
-	first := a.blocked == nil
-	if first {
+	isNew := a.blocked == nil || a.blocked.Error() != why.Error() // the inputs of a join grow one after the other
+	if isNew {
 		a.blocked = why
+		a.view.blocked.Store(new(strings.ReplaceAll(why.Error(), "\n", "; ")))
 	}
 	for _, t := range a.tasks {
 		t.last = a.blocked
 		t.show()
 	}
-	if first {
+	if isNew {
 		a.log.Error("application paused: the partitions of its inputs have been changed", "app", a.view.graph.App,
 			"err", why, "hint", "stop it and reset it, or run it under another id")
 	}
@@ -133,6 +135,7 @@ func (a *application) unblock() {
 		return
 	}
 	a.blocked = nil
+	a.view.blocked.Store(nil)
 	for _, t := range a.tasks {
 		if t.last == was {
 			t.last = nil

@@ -71,7 +71,7 @@ func Listings(reports []app.Report) []app.Listing {
 				l.Failed++
 			}
 		}
-		l.BlockedActors = BlockedActors(r.Tasks)
+		l.BlockedActors, l.PauseReason = BlockedActors(r.Tasks), r.PauseReason
 		l.State = withBlocked(l.State, l.BlockedActors)
 		out = append(out, l)
 	}
@@ -87,6 +87,9 @@ func stateOf(paused bool) string {
 
 func (v *view) report() app.Report {
 	r := app.Report{Name: v.graph.App, Paused: v.paused.Load(), Tasks: []app.Task{}}
+	if why := v.blocked.Load(); why != nil {
+		r.PauseReason = *why
+	}
 	for name, t := range v.each {
 		r.Tasks = append(r.Tasks, Located(t.report(v.graph.App, name), v.table.Load()))
 	}

@@ -46,6 +46,7 @@ type view struct {
 	lease    atomic.Pointer[time.Time] // the lease's expiry, if shared
 	caughtUp atomic.Pointer[[]string]  // the standbys that have caught up
 	paused   atomic.Bool
+	blocked  atomic.Pointer[string] // why it has paused by itself; nil: it has not
 	tasks    atomic.Pointer[map[string]*atomic.Pointer[shown]]
 }
 

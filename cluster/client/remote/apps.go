@@ -22,6 +22,7 @@ func (t *transport) ListApps(ctx context.Context) ([]app.Listing, error) {
 			Name: l.Name, State: l.State, Tasks: int(l.Tasks), Running: int(l.Running), Failed: int(l.Failed),
 			Usage:    app.Usage{CPUSeconds: l.CpuSeconds, MemoryBytes: l.MemoryBytes, DiskBytes: l.DiskBytes},
 			Degraded: degraded(l.Degraded), Workers: appWorkers(l.Workers), Job: jobOf(l.State, l.Job), BlockedActors: l.BlockedActors,
+			PauseReason: l.PauseReason,
 		}
 	}), nil
 }

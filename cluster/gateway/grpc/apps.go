@@ -31,7 +31,7 @@ func (s *apps) ListApps(ctx context.Context, _ *apiv1.ListAppsRequest) (*apiv1.L
 		out.Apps = append(out.Apps, &apiv1.ListedApp{
 			Name: a.Name, State: a.State, Tasks: int32(a.Tasks), Running: int32(a.Running), Failed: int32(a.Failed),
 			CpuSeconds: a.Usage.CPUSeconds, MemoryBytes: a.Usage.MemoryBytes, DiskBytes: a.Usage.DiskBytes, Degraded: degraded(a.Degraded),
-			Workers: appWorkers(a.Workers), Job: appJob(a.Job), BlockedActors: a.BlockedActors,
+			Workers: appWorkers(a.Workers), Job: appJob(a.Job), BlockedActors: a.BlockedActors, PauseReason: a.PauseReason,
 		})
 	}
 	return out, nil

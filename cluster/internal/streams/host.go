@@ -64,6 +64,7 @@ type Host struct {
 	c            Config
 	incarnations atomic.Uint64 // the last number given to an incarnation: the newest gets the cache
 	caches       caches
+	missed       missedBoard
 }
 
 // New registers the actor kinds.

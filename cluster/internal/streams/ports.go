@@ -8,6 +8,7 @@ import (
 	streamactor "github.com/millstream-io/millstream/actors/stream"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition"
+	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/partition/stream/index"
@@ -35,8 +36,9 @@ func (h *Host) ports(id actors.Identity) streamactor.Ports {
 		Bury: func(b stream.Bury, deadline time.Time, done func(error)) {
 			(&deadLetterWriter{c: &h.c, from: p, bury: b, deadline: deadline, done: done}).begin()
 		},
-		Cache: func(wipe bool) (index.Cache, error) { return h.caches.open(id.Name, incarnation, wipe) },
-		Count: h.c.Count,
+		Cache:  func(wipe bool) (index.Cache, error) { return h.caches.open(id.Name, incarnation, wipe) },
+		Count:  h.c.Count,
+		Missed: func(m stream.MissedBy) { h.missed.note(leaderTerm{p.ID(), term}, m) },
 		Dropped: func(d stream.Drop) {
 			h.c.Logger.Warn("share group dropped records at its delivery limit", "group", d.Group, "topic", p.Topic().Name,
 				"partition", p.Partition().Partition, "records", len(d.Offsets), "offsets", d.Offsets[:min(len(d.Offsets), maxLoggedOffsets)])
@@ -47,9 +49,13 @@ func (h *Host) ports(id actors.Identity) streamactor.Ports {
 // settings returns a reader of the topic's current settings, for one incarnation. A deleted topic keeps its last settings.
 func (h *Host) settings(p broker.LocalReplica) func() stream.Settings {
 	topic, settings := p.Topic(), h.settingsOf(p.Topic())
+	var table *placement.Table
 	return func() stream.Settings {
-		if t := h.c.Table().ByID[p.Partition().Topic]; t != nil && t != topic {
-			topic, settings = t, h.settingsOf(t)
+		if current := h.c.Table(); current != table {
+			if t := current.ByID[p.Partition().Topic]; t != nil && t != topic {
+				topic, settings = t, h.settingsOf(t)
+			}
+			table, settings.StoresMissed = current, meta.KnowLosses(current) == nil
 		}
 		settings.Shortage = h.c.Shortage()
 		return settings

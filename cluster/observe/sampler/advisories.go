@@ -3,12 +3,14 @@ package sampler
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/health"
 	"github.com/millstream-io/millstream/cluster/internal/repair"
+	"github.com/millstream-io/millstream/cluster/internal/streams"
 	"github.com/millstream-io/millstream/cluster/observe/live"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker"
@@ -32,6 +34,10 @@ type advisories struct {
 	Readers map[uint64][]string `json:"readers,omitempty"` // groups that have reached a lost end, by the number of the loss
 
 	Writes []repair.FailedWrite `json:"writes,omitempty"`
+	Missed []streams.Missed     `json:"missed,omitempty"`
+
+	Paused        map[string]string `json:"paused,omitempty"` // why, by application
+	PausedQueries []string          `json:"paused_queries,omitempty"`
 }
 
 func (l *Sampler) advisoriesHere(ctx context.Context) advisories {
@@ -58,7 +64,14 @@ func (l *Sampler) advisoriesHere(ctx context.Context) advisories {
 			}
 		}
 	}
+	apps := l.c.Apps()
+	a.Paused, a.PausedQueries = l.pausedHere(apps), statements.PausedQueries(l.c.SQL, apps)
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout/2)
+	defer cancel()
 	a.Readers = l.readersOfLosses(ctx, sinks)
+	if l.c.Missed != nil {
+		a.Missed = l.c.Missed(ctx)
+	}
 	return a
 }
 
@@ -69,8 +82,6 @@ func (l *Sampler) readersOfLosses(ctx context.Context, sinks map[string]bool) ma
 	if len(losses) == 0 {
 		return readers
 	}
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout/2)
-	defer cancel()
 	groups, _ := l.storedGroups(ctx)
 	for _, loss := range losses {
 		from, reused := broker.ReusedFrom(t, loss)
@@ -87,8 +98,9 @@ func (l *Sampler) readersOfLosses(ctx context.Context, sinks map[string]bool) ma
 	return readers
 }
 
-// Advisories names the connectors and queries that do not work on the responding nodes, and the readers of the given losses. Their
-// level is health.Well, because they do not make the cluster unhealthy. It returns nil before Start.
+// Advisories names the applications, connectors and queries that do not work on the responding nodes, the queues that have missed
+// records, and the readers of the given losses. Their level is health.Well, because they do not make the cluster unhealthy.
+// It returns nil before Start.
 func (l *Sampler) Advisories(ctx context.Context, losses []broker.Loss) (checks []health.Check) {
 	if !l.started.Load() {
 		return nil
@@ -100,12 +112,15 @@ func (l *Sampler) Advisories(ctx context.Context, losses []broker.Loss) (checks 
 		if a := new(advisories); readReport(response, a) == nil {
 			all.Failed, all.Waiting = append(all.Failed, a.Failed...), append(all.Waiting, a.Waiting...)
 			all.Warned, all.Queries = append(all.Warned, a.Warned...), append(all.Queries, a.Queries...)
-			all.Writes = append(all.Writes, a.Writes...)
+			all.Writes, all.Missed = append(all.Writes, a.Writes...), append(all.Missed, a.Missed...)
+			maps.Copy(all.Paused, a.Paused)
+			all.PausedQueries = append(all.PausedQueries, a.PausedQueries...)
 			for number, names := range a.Readers {
 				all.Readers[number] = append(all.Readers[number], names...)
 			}
 		}
 	}
+	checks = append(pauseChecks(all.Paused), missedChecks(all.Missed)...)
 	say := func(name, says, remedy string) {
 		checks = append(checks, health.Check{Name: name, Says: says, Remedy: remedy})
 	}
@@ -135,6 +150,9 @@ func (l *Sampler) Advisories(ctx context.Context, losses []broker.Loss) (checks 
 	}
 	for _, id := range distinct(all.Queries) {
 		say("query", "query "+id+" is in the state ERROR", "millstream sql -e 'SHOW QUERIES'")
+	}
+	for _, id := range distinct(all.PausedQueries) {
+		say("query", "query "+id+" has paused by itself", "millstream sql -e 'SHOW QUERIES'")
 	}
 	for _, id := range statements.StaleQueries(ctx, l.c.SQL) {
 		say("query", "query "+id+" may have stale or wrong results", "millstream sql -e 'SHOW QUERIES'")

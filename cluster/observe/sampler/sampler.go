@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/internal/repair"
+	"github.com/millstream-io/millstream/cluster/internal/streams"
 	"github.com/millstream-io/millstream/cluster/jobs"
 	"github.com/millstream-io/millstream/cluster/observe"
 	"github.com/millstream-io/millstream/cluster/statements"
@@ -70,6 +71,8 @@ type Config struct {
 
 	FailingQueries func() []string    // their ids; it may be nil
 	SQL            *statements.Engine // it may be nil
+
+	Missed func(context.Context) []streams.Missed // it may be nil
 
 	FailedWrites func() []repair.FailedWrite // it may be nil
 

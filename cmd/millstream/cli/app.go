@@ -77,6 +77,8 @@ func appProblem(a app.Listing) string {
 		return a.Workers.Problem
 	case a.State == app.Failed && a.Job != nil && a.Job.Error != "":
 		return a.Job.Error
+	case a.PauseReason != "":
+		return a.PauseReason
 	case a.BlockedActors > 0:
 		return app.BlockedText(a.BlockedActors)
 	}

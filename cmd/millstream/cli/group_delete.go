@@ -99,12 +99,15 @@ func (s *shell) deletionOf(ctx context.Context, c *urfave.Context, cl *client.Cl
 	}, err
 }
 
-// contentsOf says what is deleted with a group.
+// contentsOf says what is deleted with a group, or why its offsets must stay.
 func contentsOf(ctx context.Context, cl *client.Client, g client.GroupDescription) (string, error) {
 	if g.Kind == client.GroupShare {
 		return shareContents(ctx, cl, g)
 	}
 	committed, err := committedOf(ctx, cl, g.Name, g.Kind)
+	if err == nil {
+		err = checkNoState(ctx, cl, g.Name, "deleted", committed)
+	}
 	return count(int64(len(committed)), "committed offset"), err
 }
 

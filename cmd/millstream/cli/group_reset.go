@@ -185,11 +185,11 @@ func resetRows(ctx context.Context, cl *client.Client, name, kind string, to see
 	}
 	for _, o := range committed {
 		if o.OfTask {
-			return nil, fail(exitConflict, fmt.Sprintf("group %q was not reset", name)).
-				because("it has the positions of an application, which belong with what its stores keep").
-				hint("`millstream app skip %s %s/%d@OFFSET` passes a record, `millstream app reset %s` begins anew",
-					name, o.Topic, o.Partition, name)
+			return nil, offsetsOfState(name, "reset", committed)
 		}
+	}
+	if err := checkNoState(ctx, cl, name, "reset", committed); err != nil {
+		return nil, err
 	}
 	names := slices.Collect(maps.Keys(only))
 	if len(only) == 0 {
@@ -209,6 +209,34 @@ func resetRows(ctx context.Context, cl *client.Client, name, kind string, to see
 		err = fail(exitNotFound, fmt.Sprintf("group %q has no offsets to move", name)).hint("name the topics: --topic orders")
 	}
 	return rows, err
+}
+
+// checkNoState refuses to change the offsets of an application or a job with changelogs, which would then count records twice or never.
+func checkNoState(ctx context.Context, cl *client.Client, name, done string, committed map[client.TopicPartition]client.GroupOffset) error {
+	ofTask := func(o client.GroupOffset) bool { return seek.CommittedByTask(o.Metadata) }
+	if !slices.ContainsFunc(slices.Collect(maps.Values(committed)), ofTask) {
+		return nil
+	}
+	topics, err := cl.Topics(ctx)
+	if err != nil {
+		return refused("the topics could not be listed", err)
+	}
+	if slices.ContainsFunc(topics, func(t client.TopicMetadata) bool { return seek.IsChangelogOf(t.Name, name) }) {
+		return offsetsOfState(name, done, committed)
+	}
+	return nil
+}
+
+func offsetsOfState(name, done string, committed map[client.TopicPartition]client.GroupOffset) error {
+	example := ""
+	for p := range committed {
+		input := fmt.Sprintf("%s/%d", p.Topic, p.Partition)
+		if !strings.HasSuffix(p.Topic, "-repartition") && (example == "" || input < example) {
+			example = input
+		}
+	}
+	return fail(exitConflict, fmt.Sprintf("group %q was not %s", name, done)).
+		because("it has the positions of an application, which belong with what its stores keep").hint("%s", seek.ResetAdvice(name, example))
 }
 
 // planReset turns the target into new offsets. Without topics that are named, only what was committed moves.

@@ -21,7 +21,9 @@ type checkpoint struct {
 	dirty   map[int64]struct{}
 	touched int64 // one key of dirty plus 1, to save map lookups
 	unsaved bool
-	tighten bool // limits have changed, and were not applied to the existing records
+	first   record.Offset // of the newest checkpoint
+	hasGaps bool          // offsets without records were passed since then
+	tighten bool          // limits have changed, and were not applied to the existing records
 }
 
 // Unsaved reports whether a removal or a change of limits might be lost in a rebuild without Changes. A request that caused it
@@ -55,7 +57,7 @@ func (x *Index) Changes() []state.StateRow {
 	}
 	slices.SortFunc(rows[deletes:], func(a, b state.StateRow) int { return slices.Compare(a.Key, b.Key) })
 	clear(c.dirty)
-	c.touched, c.unsaved = 0, false
+	c.touched, c.unsaved, c.first, c.hasGaps = 0, false, x.first, false
 	return rows
 }
 
@@ -114,6 +116,7 @@ func (x *Index) restore(rows []state.StateRow) error {
 		}
 	}
 	x.blockCache.begin = x.end
+	x.beginEvictions()
 	x.resume()
 	return nil
 }
@@ -169,6 +172,7 @@ func (c *checkpoint) passed(from, to record.Offset) {
 		k := c.chunk(int64(base / chunkOffsets))
 		if k == nil || end > c.through || k.next(int(from-base), false) < int(end-base) {
 			c.touch(from)
+			c.hasGaps = true
 		}
 		from = end
 	}

@@ -15,7 +15,7 @@ func (x *Index) Expire(now time.Time) {
 	}
 	x.expireLives(nowMs)
 	for ; x.endOfAge() <= nowMs; x.aged++ {
-		x.retire(x.find(x.aged))
+		x.evict(func() { x.retire(x.find(x.aged)) })
 	}
 	x.ids.forget(nowMs-x.limits.DuplicateWindow.Milliseconds(), x.options.MaxIDs)
 }

@@ -63,6 +63,7 @@ type Index struct {
 	aged  record.Offset // records before it are spared by MaxAge, lapsed, or gone
 	dueMs int64         // no time to live ends earlier
 
+	evictions  evictions
 	lapses     lapses
 	subjects   subjects
 	ids        ids
@@ -93,7 +94,7 @@ func New(o Options, rows []state.StateRow) (*Index, error) {
 }
 
 // Observe sets the observer of later changes; nil for none.
-func (x *Index) Observe(o Observer) { x.observer = o }
+func (x *Index) Observe(o Observer) { x.observer, x.evictions.chunks = o, nil }
 
 // Err is not nil once the index has lost facts to a damaged cache (which it has wiped then), or has no room for more. Its results
 // since the last nil may be wrong, and it gives no more Changes. Close it and make a new one.
@@ -167,7 +168,8 @@ func (x *Index) Advance(to record.Offset) {
 
 // Trim says that the log start has moved to an offset: the records before it are removed.
 func (x *Index) Trim(start record.Offset) {
-	x.removeBefore(start)
+	x.evict(func() { x.removeBefore(start) })
+	x.evictions.end = max(x.evictions.end, start)
 	x.Advance(start)
 	if len(x.blockCache.dead) > 0 && x.blockCache.cache != nil {
 		_ = x.write() // only to free space: the next block retries, and handles the error

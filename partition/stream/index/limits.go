@@ -124,7 +124,8 @@ func (x *Index) enforceTotals() {
 		if x.lapses.count > 0 && x.Remove(x.firstLapsed()) {
 			continue // an expired record displaces no other
 		}
-		if !x.removeAt(x.first) {
+		var removed bool
+		if x.evict(func() { removed = x.removeAt(x.first) }); !removed {
 			return
 		}
 		// Where the log is compacted, a rebuild may not find the records that have pushed this one out.
@@ -202,6 +203,9 @@ func (x *Index) remove(b *block, h held, name string, s *subject) {
 		x.first = x.liveFrom(h.offset + 1)
 	} else {
 		x.saved.touch(h.offset)
+	}
+	if x.evictions.active {
+		x.noteEviction(h.offset, name)
 	}
 	if x.observer != nil {
 		x.observer.Removed(h.offset, name)

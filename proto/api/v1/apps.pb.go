@@ -123,6 +123,8 @@ type ListedApp struct {
 	Job *AppJob `protobuf:"bytes,21,opt,name=job,proto3" json:"job,omitempty"`
 	// Actors that are blocked by a failed message. The state is failed then, unless it is paused.
 	BlockedActors int64 `protobuf:"varint,22,opt,name=blocked_actors,json=blockedActors,proto3" json:"blocked_actors,omitempty"`
+	// Why it has paused by itself, with the remedy. It is empty for a pause that a user has requested.
+	PauseReason   string `protobuf:"bytes,23,opt,name=pause_reason,json=pauseReason,proto3" json:"pause_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -239,6 +241,13 @@ func (x *ListedApp) GetBlockedActors() int64 {
 		return x.BlockedActors
 	}
 	return 0
+}
+
+func (x *ListedApp) GetPauseReason() string {
+	if x != nil {
+		return x.PauseReason
+	}
+	return ""
 }
 
 // Degraded says that records were dropped, skipped or written as dead letters within the last hour. It is absent where none was.
@@ -3312,7 +3321,7 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\x17proto/api/v1/apps.proto\x12\x11millstream.api.v1\"\x11\n" +
 	"\x0fListAppsRequest\"D\n" +
 	"\x10ListAppsResponse\x120\n" +
-	"\x04apps\x18\x01 \x03(\v2\x1c.millstream.api.v1.ListedAppR\x04apps\"\xa6\x03\n" +
+	"\x04apps\x18\x01 \x03(\v2\x1c.millstream.api.v1.ListedAppR\x04apps\"\xc9\x03\n" +
 	"\tListedApp\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
@@ -3327,7 +3336,8 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\bdegraded\x18\t \x01(\v2\x1b.millstream.api.v1.DegradedR\bdegraded\x127\n" +
 	"\aworkers\x18\x14 \x01(\v2\x1d.millstream.api.v1.AppWorkersR\aworkers\x12+\n" +
 	"\x03job\x18\x15 \x01(\v2\x19.millstream.api.v1.AppJobR\x03job\x12%\n" +
-	"\x0eblocked_actors\x18\x16 \x01(\x03R\rblockedActors\"\x85\x01\n" +
+	"\x0eblocked_actors\x18\x16 \x01(\x03R\rblockedActors\x12!\n" +
+	"\fpause_reason\x18\x17 \x01(\tR\vpauseReason\"\x85\x01\n" +
 	"\bDegraded\x12\x18\n" +
 	"\arecords\x18\x01 \x01(\x03R\arecords\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x16\n" +

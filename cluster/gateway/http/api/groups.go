@@ -131,6 +131,9 @@ func (c call) showGroup() error {
 }
 
 func (c call) deleteGroup() error {
+	if err := c.checkNoState(c.PathValue("group")); err != nil {
+		return err
+	}
 	err := only(c.Context(), func(done func([]error)) {
 		c.Port.DeleteGroups(c.Who, []string{c.PathValue("group")}, c.by(), done)
 	}, func(err error) error { return err })

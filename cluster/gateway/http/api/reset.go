@@ -115,12 +115,27 @@ func (c call) resettable(name string, mayBeNew bool) (map[broker.PartitionName]b
 	committed, err := c.committed(name)
 	for _, o := range committed {
 		if o.Generation > 0 {
-			return nil, nil, fault.New(fault.NonEmptyGroup,
-				"group %q has the offsets of an application, which must match its state stores", name).
-				WithHint("reset the application, or skip a record with `millstream app skip`")
+			return nil, nil, broker.OffsetsOfState(name)
 		}
 	}
+	if err == nil {
+		err = c.checkNoState(name)
+	}
 	return committed, c.commit, err
+}
+
+// checkNoState refuses to change the offsets of an application or a job with changelogs.
+func (c call) checkNoState(name string) error {
+	if !slices.ContainsFunc(c.Port.Topics(c.Who), func(t broker.Topic) bool { return seek.IsChangelogOf(t.Name, name) }) {
+		return nil
+	}
+	committed, err := c.committed(name)
+	for _, o := range committed {
+		if seek.CommittedByTask(o.Metadata) {
+			return broker.OffsetsOfState(name)
+		}
+	}
+	return err
 }
 
 // toReset returns the partitions of the named topic, or else those with a committed offset.

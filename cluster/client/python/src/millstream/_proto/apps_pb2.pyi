@@ -16,7 +16,7 @@ class ListAppsResponse(_message.Message):
     def __init__(self, apps: _Optional[_Iterable[_Union[ListedApp, _Mapping]]] = ...) -> None: ...
 
 class ListedApp(_message.Message):
-    __slots__ = ("name", "state", "tasks", "running", "failed", "cpu_seconds", "memory_bytes", "disk_bytes", "degraded", "workers", "job", "blocked_actors")
+    __slots__ = ("name", "state", "tasks", "running", "failed", "cpu_seconds", "memory_bytes", "disk_bytes", "degraded", "workers", "job", "blocked_actors", "pause_reason")
     NAME_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
     TASKS_FIELD_NUMBER: _ClassVar[int]
@@ -29,6 +29,7 @@ class ListedApp(_message.Message):
     WORKERS_FIELD_NUMBER: _ClassVar[int]
     JOB_FIELD_NUMBER: _ClassVar[int]
     BLOCKED_ACTORS_FIELD_NUMBER: _ClassVar[int]
+    PAUSE_REASON_FIELD_NUMBER: _ClassVar[int]
     name: str
     state: str
     tasks: int
@@ -41,7 +42,8 @@ class ListedApp(_message.Message):
     workers: AppWorkers
     job: AppJob
     blocked_actors: int
-    def __init__(self, name: _Optional[str] = ..., state: _Optional[str] = ..., tasks: _Optional[int] = ..., running: _Optional[int] = ..., failed: _Optional[int] = ..., cpu_seconds: _Optional[float] = ..., memory_bytes: _Optional[int] = ..., disk_bytes: _Optional[int] = ..., degraded: _Optional[_Union[Degraded, _Mapping]] = ..., workers: _Optional[_Union[AppWorkers, _Mapping]] = ..., job: _Optional[_Union[AppJob, _Mapping]] = ..., blocked_actors: _Optional[int] = ...) -> None: ...
+    pause_reason: str
+    def __init__(self, name: _Optional[str] = ..., state: _Optional[str] = ..., tasks: _Optional[int] = ..., running: _Optional[int] = ..., failed: _Optional[int] = ..., cpu_seconds: _Optional[float] = ..., memory_bytes: _Optional[int] = ..., disk_bytes: _Optional[int] = ..., degraded: _Optional[_Union[Degraded, _Mapping]] = ..., workers: _Optional[_Union[AppWorkers, _Mapping]] = ..., job: _Optional[_Union[AppJob, _Mapping]] = ..., blocked_actors: _Optional[int] = ..., pause_reason: _Optional[str] = ...) -> None: ...
 
 class Degraded(_message.Message):
     __slots__ = ("records", "reason", "detail", "at_ms", "warnings")
