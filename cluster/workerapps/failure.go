@@ -87,7 +87,7 @@ func (h *handler) onError(_ context.Context, failed *plan.RecordError) plan.Deci
 	if r == nil || fromHandler && e.round != r.round() { // the new version gets its own attempt
 		return topology.RetryAfter(recheckDelay)
 	}
-	_, isFromReader := errors.AsType[unreadableError](failed.Err)
+	ofReader, isFromReader := errors.AsType[unreadableError](failed.Err)
 	undeliverable := !fromHandler && (failed.Stage == plan.StageEncode || failed.Stage == plan.StageDecode || isFromReader)
 	var m mailbox.Message
 	if isMessage := failed.Stage != plan.StageProduce || failed.Node.Kind == plan.KindActor; isMessage && failed.Record != nil {
@@ -100,6 +100,8 @@ func (h *handler) onError(_ context.Context, failed *plan.RecordError) plan.Deci
 	}
 	h.note(e, mailbox.Position{Topic: failed.Topic, Partition: failed.Partition, Offset: failed.Offset}, &m)
 	switch policy := h.of.OnError; {
+	case isFromReader && ofReader.lacksACL(): // to skip would drop every record with that schema
+		return topology.DeadLetter
 	case policy == policySkip:
 		return topology.Skip
 	case policy == policyDeadLetter || undeliverable: // no version of the handler would ever get it

@@ -56,6 +56,9 @@ type (
 // unreadableError says why a record of an input is no message for any actor.
 type unreadableError struct{ error }
 
+// lacksACL reports whether the record may be valid, and only its schema is denied.
+func (e unreadableError) lacksACL() bool { return schema.CodeOf(e.error) == schema.Denied }
+
 // messagesOf returns the records of an input with the ids of their actors as keys.
 func (h *handler) messagesOf(records topology.Stream[string, []byte], topic string) topology.Stream[string, []byte] {
 	o := h.of.InputOptions[topic]
@@ -114,6 +117,9 @@ func unreadable(err error) error {
 	if isOfRegistry(err) {
 		return err
 	}
+	if schema.CodeOf(err) == schema.Denied {
+		err = fmt.Errorf("%w; allow the application's owner to describe it, and produce the dead letter again", err)
+	}
 	return unreadableError{err}
 }
 
@@ -124,13 +130,13 @@ func isOfRegistry(err error) bool {
 
 // readRecord leaves the value as it is.
 func (in *inputReader) readRecord(schemas *schemajson.Converter, r inputRecord) (_ []inputRecord, err error) {
-	var value schemajson.Value
+	var value []byte
 	if in.ValueField != "" && !r.NullValue {
-		if value, err = schemas.Document(r.Value); err != nil {
+		if value, err = schemajson.OnlyJSON(schemas.Document(r.Value)); err != nil {
 			return nil, unreadable(fmt.Errorf("the value: %w", err))
 		}
 	}
-	if r.Key, err = in.idOf(schemas, r, value.JSON); err != nil {
+	if r.Key, err = in.idOf(schemas, r, value); err != nil {
 		return nil, unreadable(err)
 	}
 	r.NullKey = false
@@ -232,11 +238,10 @@ func (in *inputReader) idOf(schemas *schemajson.Converter, r inputRecord, value 
 	if r.NullKey {
 		return "", errors.New("the record has no key; take the id from a field of the value")
 	}
-	decoded, err := schemas.Document([]byte(r.Key))
+	key, err := schemajson.OnlyJSON(schemas.Document([]byte(r.Key)))
 	if err != nil {
 		return "", fmt.Errorf("the key: %w", err)
 	}
-	key := decoded.JSON
 	if in.KeyField != "" {
 		return idIn(key, in.KeyField, "key")
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/millstream-io/millstream/state/serde/registered"
 	"github.com/millstream-io/millstream/topology/actor/batch"
 	"github.com/millstream-io/millstream/topology/actor/mailbox"
+	"github.com/millstream-io/millstream/topology/plan"
 )
 
 // Goal: no version changes where an input's ids come from, also after one without that input, and the definition stays readable.
@@ -186,5 +187,11 @@ func TestDeniedSchemaCostsOneRecord(t *testing.T) {
 	_, err := (&inputReader{}).readRecord(schemas, inputRecord{Key: "\x00\x00\x00\x00\x01\x02"})
 	if _, ofRecord := errors.AsType[unreadableError](err); !ofRecord || errors.Is(err, serde.ErrUnusable) {
 		t.Errorf("%T: %v", err, err)
+	}
+	a := &application{s: &Service{}}
+	a.s.revisions.Store(&map[string]*revision{"": {app: a}})
+	h := &handler{program: &program{app: a}, of: actorType{OnError: policySkip}}
+	if decision := h.onError(t.Context(), &plan.RecordError{Err: err}); decision != plan.DeadLetter {
+		t.Errorf("under the policy skip, the record is not kept: %v", decision)
 	}
 }

@@ -8,6 +8,7 @@ package schemajson
 
 import (
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -73,16 +74,26 @@ func (f *pointerFinder) addCurrent(to *[]string) {
 	}
 	var pointer strings.Builder
 	for _, step := range f.steps {
-		pointer.WriteString("/" + escapeStep.Replace(step))
+		pointer.WriteString("/" + escapeStep.Replace(string([]rune(step)))) // as in the JSON, U+FFFD stands for each byte that is no UTF-8
 	}
 	*to, f.size = append(*to, pointer.String()), f.size+pointer.Len()
 }
 
 func (f *pointerFinder) value(text []byte) (Value, error) {
 	if f.size > maxPointerBytes {
-		return Value{}, fmt.Errorf("it has so many fields of bytes or NaN that their paths exceed %d bytes", maxPointerBytes)
+		return Value{JSON: text}, errTooManyPointers
 	}
 	return Value{text, true, f.bytes, f.notFinite}, nil
+}
+
+var errTooManyPointers = fmt.Errorf("it has so many fields of bytes or NaN that their paths exceed %d bytes", maxPointerBytes)
+
+// OnlyJSON takes the results of Decode or Document for a caller that needs no pointers, and so is not bound by their limit.
+func OnlyJSON(v Value, err error) ([]byte, error) {
+	if errors.Is(err, errTooManyPointers) {
+		err = nil
+	}
+	return v.JSON, err
 }
 
 // walk follows the JSON that readable.JSONOf writes.

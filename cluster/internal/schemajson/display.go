@@ -11,10 +11,7 @@ import (
 // ForDisplay returns Converter.Decode for one request that only shows the JSON. It waits for the registry no longer than ctx allows.
 func ForDisplay(ctx context.Context, r registered.Registry, compile readable.Compiler) func([]byte) ([]byte, error) {
 	c := New(requestRegistry{r, ctx}, Codecs{Decoder: compile})
-	return func(b []byte) ([]byte, error) {
-		v, err := c.Decode(b)
-		return v.JSON, err
-	}
+	return func(b []byte) ([]byte, error) { return OnlyJSON(c.Decode(b)) }
 }
 
 // requestRegistry reads with the context of a request, since a registered.Reader takes none.
