@@ -32,7 +32,8 @@ func (l local) ClusterState(ctx context.Context) (client.ClusterState, error) {
 			Format: broker.FormatOf(m),
 		})
 	}
-	for _, c := range append(health.Judge(o), l.m.sampler.Advisories(ctx, o.Losses)...) {
+	topics := func() []broker.Topic { return l.m.broker.Topics(localWho) }
+	for _, c := range append(health.Judge(o), l.m.sampler.Advisories(ctx, o.Losses, topics)...) {
 		s.Checks = append(s.Checks, client.HealthCheck{Name: c.Name, Level: int(c.Level), Says: c.Says, Remedy: c.Remedy})
 	}
 	for _, p := range o.Troubled {

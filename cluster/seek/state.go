@@ -3,6 +3,7 @@ package seek
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -13,10 +14,12 @@ const taskMetadata = "stream-time="
 // nothing else tells its offsets from those of a consumer.
 func CommittedByTask(metadata string) bool { return strings.HasPrefix(metadata, taskMetadata) }
 
-// IsChangelogOf reports whether a topic is named like a changelog of the application that a group is named after.
-func IsChangelogOf(topic, group string) bool {
+// IsChangelogOf reports whether a topic is named like a changelog of the application that a group is named after. If other groups fit
+// too, the longest name has it: shop-eu-totals-changelog belongs to shop-eu, and not to shop.
+func IsChangelogOf(topic, group string, others ...string) bool {
 	rest, ok := strings.CutPrefix(topic, group+"-")
-	return ok && strings.HasSuffix(rest, "-changelog")
+	fitsBetter := func(other string) bool { return len(other) > len(group) && IsChangelogOf(topic, other) }
+	return ok && strings.HasSuffix(rest, "-changelog") && !slices.ContainsFunc(others, fitsBetter)
 }
 
 // ResetAdvice says what to do in place of moving or deleting the offsets of an application, a job or a SQL query. input is

@@ -188,7 +188,7 @@ func TestDeniedSchemaCostsOneRecord(t *testing.T) {
 	if _, ofRecord := errors.AsType[unreadableError](err); !ofRecord || errors.Is(err, serde.ErrUnusable) {
 		t.Errorf("%T: %v", err, err)
 	}
-	a := &application{s: &Service{}}
+	a := &application{s: &Service{ports: Ports{Now: time.Now}}}
 	a.s.revisions.Store(&map[string]*revision{"": {app: a}})
 	h := &handler{program: &program{app: a}, of: actorType{OnError: policySkip}}
 	if decision := h.onError(t.Context(), &plan.RecordError{Err: err}); decision != plan.DeadLetter {

@@ -57,14 +57,28 @@ func (q *Queue) Awaits(offset record.Offset) bool {
 	return n != nil && n.state != kept && n.state != dying
 }
 
+// FirstAwaited returns an offset before which Awaits is false.
+func (q *Queue) FirstAwaited() record.Offset {
+	first := max(q.cursor, q.backlog-1)
+	for _, n := range q.delayed.appendFirst(q.plain.appendFirst(nil, 1), 1) {
+		first = min(first, n.offset)
+	}
+	return first
+}
+
+// ForgetOldMisses ends a count that is not recent, so that the rows go back to their earlier version.
+func (q *Queue) ForgetOldMisses(now time.Time) {
+	if !q.missed.IsRecent(now) {
+		q.missed = Missed{}
+	}
+}
+
 // Miss counts records for which Awaits was true when retention or a trim deleted them.
 func (q *Queue) Miss(now time.Time, records int64, upperBound bool) {
 	if records <= 0 || q.cfg.Transient {
 		return
 	}
-	if !q.missed.IsRecent(now) {
-		q.missed = Missed{}
-	}
+	q.ForgetOldMisses(now)
 	q.missed = Missed{Records: q.missed.Records + records, AtMs: now.UnixMilli(), UpperBound: q.missed.UpperBound || upperBound}
 	if !q.Shared() { // a share group counts every removal, whatever its cause
 		q.losses.Removed += records

@@ -124,6 +124,8 @@ func (c *Core) follow() {
 
 // open ends the building of the index.
 func (c *Core) open() {
+	c.index.SetLimits(c.settings.Limits)
+	c.index.Expire(c.now)
 	for _, name := range c.names { // unindexed ones, and all after reindex
 		s := c.queues[name]
 		s.q.CountUnobserved(c.now)
@@ -141,8 +143,6 @@ func (c *Core) open() {
 		return
 	}
 	c.index.Observe(observer{c})
-	c.index.SetLimits(c.settings.Limits) // after Observe, so that the queues count what expired while no incarnation ran
-	c.index.Expire(c.now)
 	c.serving = true
 	c.beginRetention()
 }

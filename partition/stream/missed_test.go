@@ -68,6 +68,28 @@ func TestMissedRecords(t *testing.T) {
 	}
 }
 
+// Goal: a dormant queue counts too, and its first miss is stored at once. Method: two trims, the second of which passes a queue's first
+// record, and then a restart.
+func TestDormantQueuesMissRecords(t *testing.T) {
+	w := missedWorld(t, nil)
+	w.produce("b", false)
+	w.run(2*dormantAfter, nil)
+	for range 2 * dormantNews {
+		w.produce("b", false)
+	}
+	w.run(time.Second, nil)
+	same(t, "dormant", w.life.queues["all"].dormant && w.life.queues["b"].dormant, true)
+	w.start = 4
+	w.produce("c", false)
+	w.run(2*time.Second, nil)
+	same(t, "b before its records", w.life.queues["b"].reported.Records, int64(0))
+	w.start = 12
+	w.produce("c", false)
+	w.run(2*time.Second, nil)
+	same(t, "b without a check", w.life.queues["b"].reported.Records, int64(2))
+	staysMissed(t, w, map[string]int64{"all": 12, "a": 10, "b": 2})
+}
+
 // Goal: transaction markers and aborted records are not missed. Method: they are all that a trim takes while no incarnation runs.
 func TestMarkersAreNotMissed(t *testing.T) {
 	w := missedWorld(t, nil)
@@ -91,6 +113,7 @@ func TestShareMissesRecords(t *testing.T) {
 	staysMissed(t, w, map[string]int64{"workers": 3})
 	got[Removed](t, w, Purge{})
 	w.run(3*time.Second, nil)
+	w.restart()
 	got[Done](t, w, CheckMissed{})
 	same(t, "after a purge", w.life.queues["workers"].reported.Records, int64(3))
 }

@@ -33,6 +33,7 @@ type slot struct {
 	news   int       // records that it was notified of since then
 
 	evicted  int64        // records that its queue has not counted yet
+	counted  evictions    // while it is dormant: those that its queue has counted, or does not await
 	reported queue.Missed // in Effects
 
 	dormant  bool // it is not in Core.live
@@ -100,6 +101,7 @@ func (c *Core) touch(s *slot) {
 	s.looked, s.news = c.now, 0
 	if s.dormant {
 		s.dormant = false
+		c.countDormant(s)
 		s.q.Resync(c.now)
 		c.live.add(s)
 	}
@@ -157,6 +159,7 @@ func (c *Core) tend() {
 		c.release(s.q.Done())
 		c.timers.set(&s.timer, earlier(earlier(s.q.NextTick(c.now), s.idleAt()), s.reservationEnd(c.now)))
 		s.q.NoteBacklog()
+		s.q.ForgetOldMisses(c.now)
 		c.reportMissed(s)
 		c.scheduleSave(s)
 	}
@@ -166,6 +169,7 @@ func (c *Core) tend() {
 		if !s.gone && !s.dormant && s.news > 0 {
 			s.dormant = true
 			c.live.remove(s)
+			c.beginDormancy(s)
 		}
 	}
 	c.toMakeDormant = nil

@@ -51,6 +51,8 @@ type Core struct {
 	touched       []*slot  // to tend
 	toMakeDormant []*slot  // to make dormant
 	evictedFrom   []*slot  // for countEvicted
+	evicted       evictions
+	dormant       dormantWatch
 	transient     int
 	weight        int // of all queues
 	lastMade      time.Time

@@ -17,6 +17,7 @@ type trimmer struct {
 	at       time.Time     // and when
 	inFlight record.Offset
 	done     record.Offset
+	purged   record.Offset // a client has asked for the trim up to here
 	again    retry
 }
 
@@ -25,7 +26,7 @@ func (t *trimmer) busy() bool { return t.to > 0 || t.inFlight > 0 }
 func (t *trimmer) saved(keep record.Offset, purged bool) {
 	t.keep = keep
 	if purged {
-		t.to, t.at = keep, time.Time{}
+		t.to, t.at, t.purged = keep, time.Time{}, keep
 	}
 }
 
@@ -52,7 +53,7 @@ func (c *Core) trim() {
 	if t.to > 0 && t.inFlight == 0 && c.due(t.at) && c.due(t.again.at) {
 		c.out.Trim, t.inFlight, t.to = t.to, t.to, 0
 		for _, s := range c.unindexed.queues {
-			s.q.Purged(t.inFlight)
+			s.q.Purged(t.purged)
 		}
 	}
 }
@@ -61,6 +62,10 @@ func (c *Core) onTrimmed(err error) {
 	t := &c.trimmer
 	if err == nil {
 		t.done, t.again = max(t.done, t.inFlight), retry{}
+		for _, s := range c.unindexed.queues { // the next incarnation would not know of the purge
+			s.q.Trim(c.now, t.inFlight)
+			c.touch(s)
+		}
 	} else {
 		t.to = max(t.to, t.inFlight)
 		t.again.failed(c.now)

@@ -49,7 +49,7 @@ var endsAtRecord = reaction{
 }
 
 var pausesAtGrowth = reaction{
-	to: at("partitions"), says: `health: application: .* has paused by itself: .* partitions`,
+	to: at("partitions"), says: `health: application: .* has paused by itself`,
 	effect: "They pause, because their state is spread by the old partitions. Health and `app ls` say so.",
 	remedy: "Stop the program, run `millstream app reset NAME --execute`, and start it again.",
 	fix:    fixOf(func(p program) error { return inOrder(p.pause, p.resetApp, p.resume) }),

@@ -47,7 +47,8 @@ func (s *members) DescribeState(ctx context.Context, _ *apiv1.DescribeStateReque
 	checks := verdict.Judge(o)
 	if s.d.o.Advisories != nil {
 		waits(ctx)
-		checks = append(checks, s.d.o.Advisories(ctx, o.Losses)...)
+		visible := func() []broker.Topic { return s.d.port.Topics(whoOf(ctx)) }
+		checks = append(checks, s.d.o.Advisories(ctx, o.Losses, visible)...)
 	}
 	for _, c := range checks {
 		out.Checks = append(out.Checks, &apiv1.HealthCheck{Name: c.Name, Level: int32(c.Level), Says: c.Says, Remedy: c.Remedy})

@@ -53,7 +53,7 @@ type Options struct {
 	// Degraded lists the applications and connectors that have lately dropped records; nil means none. It may block until ctx ends.
 	Degraded func(ctx context.Context) []app.DegradedEntry
 	// Advisories adds health checks of connectors, queries and the readers of losses; nil means none. It may block until ctx ends.
-	Advisories func(ctx context.Context, losses []broker.Loss) []verdict.Check
+	Advisories func(ctx context.Context, losses []broker.Loss, visible func() []broker.Topic) []verdict.Check
 	// Requests and Responses are the node's memory for requests in progress and for unsent responses; nil means no limit but the
 	// streams' own.
 	Requests, Responses *budget.Pool

@@ -16,6 +16,8 @@ import (
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 // advisoriesReport is the fan-out report of a node's advisories.
@@ -98,31 +100,47 @@ func (l *Sampler) readersOfLosses(ctx context.Context, sinks map[string]bool) ma
 	return readers
 }
 
+// gatherAdvisories also returns the nodes that have not responded in time.
+func (l *Sampler) gatherAdvisories(ctx context.Context) (all advisories, late []record.MemberID) {
+	all = l.advisoriesHere(ctx)
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	for _, response := range l.c.Fanout.Ask(ctx, l.presentPeers(), advisoriesReport, nil) {
+		var a advisories
+		if err := readReport(response, &a); err != nil {
+			if fault.CodeOf(err) == fault.RequestTimedOut {
+				late = append(late, response.Member)
+			}
+			continue
+		}
+		all.Failed, all.Waiting = append(all.Failed, a.Failed...), append(all.Waiting, a.Waiting...)
+		all.Warned, all.Queries = append(all.Warned, a.Warned...), append(all.Queries, a.Queries...)
+		all.Writes, all.Missed = append(all.Writes, a.Writes...), append(all.Missed, a.Missed...)
+		maps.Copy(all.Paused, a.Paused)
+		all.PausedQueries = append(all.PausedQueries, a.PausedQueries...)
+		for number, names := range a.Readers {
+			all.Readers[number] = append(all.Readers[number], names...)
+		}
+	}
+	return all, late
+}
+
 // Advisories names the applications, connectors and queries that do not work on the responding nodes, the queues that have missed
 // records, and the readers of the given losses. Their level is health.Well, because they do not make the cluster unhealthy.
-// It returns nil before Start.
-func (l *Sampler) Advisories(ctx context.Context, losses []broker.Loss) (checks []health.Check) {
+// visible lists the topics that the caller may describe. It returns nil before Start.
+func (l *Sampler) Advisories(ctx context.Context, losses []broker.Loss, visible func() []broker.Topic) (checks []health.Check) {
 	if !l.started.Load() {
 		return nil
 	}
+	all, late := l.gatherAdvisories(ctx)
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	all := l.advisoriesHere(ctx)
-	for _, response := range l.c.Fanout.Ask(ctx, l.presentPeers(), advisoriesReport, nil) {
-		if a := new(advisories); readReport(response, a) == nil {
-			all.Failed, all.Waiting = append(all.Failed, a.Failed...), append(all.Waiting, a.Waiting...)
-			all.Warned, all.Queries = append(all.Warned, a.Warned...), append(all.Queries, a.Queries...)
-			all.Writes, all.Missed = append(all.Writes, a.Writes...), append(all.Missed, a.Missed...)
-			maps.Copy(all.Paused, a.Paused)
-			all.PausedQueries = append(all.PausedQueries, a.PausedQueries...)
-			for number, names := range a.Readers {
-				all.Readers[number] = append(all.Readers[number], names...)
-			}
-		}
-	}
-	checks = append(pauseChecks(all.Paused), missedChecks(all.Missed)...)
+	checks = append(pauseChecks(all.Paused, l.c.HideErrors), missedChecks(all.Missed, visible)...)
 	say := func(name, says, remedy string) {
 		checks = append(checks, health.Check{Name: name, Says: says, Remedy: remedy})
+	}
+	for _, id := range late {
+		say("status", fmt.Sprintf("node %d did not say in time how its applications, connectors, queries and queues are", id), "try again")
 	}
 	for _, w := range all.Writes {
 		say("files", w.Says, w.Remedy)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/health"
 	"github.com/millstream-io/millstream/cluster/internal/streams"
 )
@@ -26,18 +27,30 @@ func (l *Sampler) pausedHere(apps []app.Report) map[string]string {
 	return reasons
 }
 
-func pauseChecks(reasons map[string]string) (checks []health.Check) {
+// pauseChecks can hide the reasons, which name topics.
+func pauseChecks(reasons map[string]string, hides bool) (checks []health.Check) {
 	for _, name := range slices.Sorted(maps.Keys(reasons)) {
+		reason := reasons[name]
+		if hides {
+			reason = "`millstream app ls` says why"
+		}
 		checks = append(checks, health.Check{
-			Name: "application", Says: "application " + name + " has paused by itself: " + reasons[name],
+			Name: "application", Says: "application " + name + " has paused by itself: " + reason,
 			Remedy: "if its state no longer fits its inputs, stop it, run `millstream app reset " + name + " --execute`, and start it again",
 		})
 	}
 	return checks
 }
 
-// missedChecks sums the partitions of each queue. It names the maxReaders queues that have missed the most.
-func missedChecks(partitions []streams.Missed) (checks []health.Check) {
+// missedChecks sums the partitions of each queue. It names the maxReaders queues of visible topics that have missed the most.
+func missedChecks(partitions []streams.Missed, visible func() []broker.Topic) (checks []health.Check) {
+	if len(partitions) == 0 {
+		return nil
+	}
+	sees := map[string]bool{}
+	for _, t := range visible() {
+		sees[t.Name] = true
+	}
 	sums := map[[2]string]streams.Missed{}
 	for _, m := range partitions {
 		key := [2]string{m.Topic, m.Queue}
@@ -48,6 +61,7 @@ func missedChecks(partitions []streams.Missed) (checks []health.Check) {
 	queues := slices.SortedFunc(maps.Values(sums), func(a, b streams.Missed) int {
 		return cmp.Or(cmp.Compare(b.Records, a.Records), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Queue, b.Queue))
 	})
+	queues = slices.DeleteFunc(queues, func(m streams.Missed) bool { return !sees[m.Topic] })
 	for _, m := range queues[:min(len(queues), maxReaders)] {
 		reader, records := "queue "+m.Queue, fmt.Sprintf("%d records", m.Records)
 		if m.Group != "" {
@@ -66,9 +80,9 @@ func missedChecks(partitions []streams.Missed) (checks []health.Check) {
 				"with `millstream group delete`",
 		})
 	}
-	if more := len(queues) - maxReaders; more > 0 {
+	if more := len(sums) - len(checks); more > 0 {
 		checks = append(checks, health.Check{
-			Name: "queue", Says: fmt.Sprintf("%d more queues have missed records", more),
+			Name: "queue", Says: fmt.Sprintf("queues that have missed records and are not listed: %d", more),
 			Remedy: "`millstream group describe` counts them as removed",
 		})
 	}

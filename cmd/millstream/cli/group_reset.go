@@ -221,7 +221,12 @@ func checkNoState(ctx context.Context, cl *client.Client, name, done string, com
 	if err != nil {
 		return refused("the topics could not be listed", err)
 	}
-	if slices.ContainsFunc(topics, func(t client.TopicMetadata) bool { return seek.IsChangelogOf(t.Name, name) }) {
+	groups, _ := cl.Groups(ctx) // without them, more topics count as its own
+	var others []string
+	for _, g := range groups {
+		others = append(others, g.Name)
+	}
+	if slices.ContainsFunc(topics, func(t client.TopicMetadata) bool { return seek.IsChangelogOf(t.Name, name, others...) }) {
 		return offsetsOfState(name, done, committed)
 	}
 	return nil

@@ -57,6 +57,9 @@ func (x *Index) retire(b *block, facts *facts, f *fact) {
 			b.lapsed.set(int(f.at))
 			s.lapsed, s.last = true, o
 			x.lapses = lapses{x.lapses.count + 1, min(x.lapses.from, o)}
+			if x.evictions.active { // its marker will remove it, which is no eviction
+				x.noteEviction(o, facts.names[f.slot])
+			}
 			return
 		}
 	}

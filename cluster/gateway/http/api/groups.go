@@ -39,7 +39,7 @@ type shownOffset struct {
 	*shareCounts
 }
 
-func (c call) listGroups() error {
+func (c call) groups() ([]broker.ListedGroup, error) {
 	type answer struct {
 		groups []broker.ListedGroup
 		err    error
@@ -47,11 +47,16 @@ func (c call) listGroups() error {
 	a, err := broker.Await(c.Context(), func(done func(answer)) {
 		c.Port.ListGroups(c.Who, c.Now().Add(lookupTimeout), func(g []broker.ListedGroup, err error) { done(answer{g, err}) })
 	})
-	if err = cmp.Or(err, a.err); err != nil {
+	return a.groups, cmp.Or(err, a.err)
+}
+
+func (c call) listGroups() error {
+	listed, err := c.groups()
+	if err != nil {
 		return err
 	}
 	groups := []listedGroup{}
-	for _, g := range a.groups {
+	for _, g := range listed {
 		groups = append(groups, listedGroup{g.Name, g.State.String(), g.ProtocolType, g.Members, g.Kind.String()})
 	}
 	return c.JSON(http.StatusOK, map[string]any{"groups": groups})

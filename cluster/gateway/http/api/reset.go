@@ -126,7 +126,16 @@ func (c call) resettable(name string, mayBeNew bool) (map[broker.PartitionName]b
 
 // checkNoState refuses to change the offsets of an application or a job with changelogs.
 func (c call) checkNoState(name string) error {
-	if !slices.ContainsFunc(c.Port.Topics(c.Who), func(t broker.Topic) bool { return seek.IsChangelogOf(t.Name, name) }) {
+	changelogs := slices.DeleteFunc(slices.Clone(c.Port.Topics(c.Who)), func(t broker.Topic) bool { return !seek.IsChangelogOf(t.Name, name) })
+	if len(changelogs) == 0 {
+		return nil
+	}
+	groups, _ := c.groups() // without them, more topics count as its own
+	var others []string
+	for _, g := range groups {
+		others = append(others, g.Name)
+	}
+	if !slices.ContainsFunc(changelogs, func(t broker.Topic) bool { return seek.IsChangelogOf(t.Name, name, others...) }) {
 		return nil
 	}
 	committed, err := c.committed(name)
