@@ -39,6 +39,16 @@ func (e Ends) Padded(partitions int) Ends {
 	return padded
 }
 
+// GrownAt returns the offset below which a partition's records were written when its topic had fewer partitions, or 0.
+func GrownAt(all []Ends, partition record.Partition, partitions int) record.Offset {
+	for _, e := range slices.Backward(all) {
+		if partition >= 0 && int(partition) < len(e.Before) && len(e.Before) < partitions && e.Before[partition] > 0 {
+			return e.Before[partition]
+		}
+	}
+	return 0
+}
+
 // WithEnds returns a copy of Topic.Ends with one more, and without those that exceed the limits.
 func WithEnds(all []Ends, latest Ends) []Ends {
 	all = append(slices.Clone(all), latest)

@@ -42,9 +42,9 @@ type program interface {
 }
 
 var endsAtRecord = reaction{
-	to: at("incompatible-schema"), says: "ended: .*`millstream app skip",
+	to: at("incompatible-schema"), says: "ended: .*`millstream app skip", also: `dead-letter`, lasts: true,
 	effect: "`Run` returns an error with the record, unless an error policy handles it.",
-	remedy: "Run the error's `millstream app skip … --execute`, and start the program again.",
+	remedy: "Run the error's `millstream app skip … --execute`, and start the program again. The record becomes a dead letter.",
 	fix:    fixOf(func(p program) error { return whileStopped(p, "app skip", "--execute") }),
 }
 
@@ -53,6 +53,16 @@ var pausesAtGrowth = reaction{
 	effect: "They pause, because their state is spread by the old partitions. Health and `app ls` say so.",
 	remedy: "Stop the program, run `millstream app reset NAME --execute`, and start it again.",
 	fix:    fixOf(func(p program) error { return inOrder(p.pause, p.resetApp, p.resume) }),
+}
+
+var splitByGrowth = reaction{
+	to: at("partitions"), says: `key moved by added partitions.*add Repartition`,
+	effect: "After that reset they are degraded, because earlier records of a key are in another partition than later ones.",
+	remedy: "Add `Repartition` after each source, and reset again.",
+	fix: fixOf(func(p program) error {
+		p.(interface{ addRepartition() }).addRepartition()
+		return inOrder(p.pause, p.resetApp, p.resume)
+	}),
 }
 
 func (p *place) resetApp() error { return p.admin.insist("app", "reset", p.name, "--execute") }

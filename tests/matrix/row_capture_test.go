@@ -134,7 +134,17 @@ func (c capturedTable) startOver() error {
 
 // misleadChecker changes the table while its connector is stopped.
 func (c capturedTable) misleadChecker() error {
-	return inOrder(func() error { return retry(c.ctx, c.beforeTrim) }, c.pause, func() error { return c.send(c.ctx, c.item(c.next())) })
+	return inOrder(func() error { return retry(c.ctx, c.beforeTrim) }, c.pause, func() error {
+		return retry(c.ctx, c.checkSlotIsIdle)
+	}, func() error { return c.send(c.ctx, c.item(c.next())) })
+}
+
+func (c capturedTable) checkSlotIsIdle() error {
+	active, err := query(c.source, "SELECT slot_name FROM pg_replication_slots WHERE active AND slot_name LIKE '%%%s%%'", c.name)
+	if len(active) > 0 {
+		return fmt.Errorf("the connector still reads from %v", active)
+	}
+	return err
 }
 
 type changeEvent struct {

@@ -12,7 +12,7 @@ import (
 var _ = addRow(row{
 	name: "job", title: "Jobs", group: applications,
 	new: func(p *place) feature { return &job{windowedSums: windowedSums{p}} },
-	reactions: []reaction{missedInput, inputRecreated, resetRefused, endsAtRecord, pausesAtGrowth, {
+	reactions: []reaction{missedInput, inputRecreated, resetRefused, endsAtRecord, pausesAtGrowth, splitByGrowth, {
 		to: at("revoked-acl"), says: `ended: .*(authoriz|allow)`, fix: fixOf((*job).resume),
 		effect: "`Run` returns an error with the resource.", remedy: "Start the program again.",
 	}},
@@ -23,12 +23,15 @@ type job struct {
 	windowedSums
 	process
 	built string
+	kind  string
 }
 
 func (j *job) create() error {
-	j.built = j.binary
+	j.built, j.kind = j.binary, programs.Windows
 	return j.createTopic(j.name + ".sums")
 }
+
+func (j *job) addRepartition() { j.kind = programs.RepartitionedWindows }
 
 func (j *job) startClients() error { return j.resume() }
 
@@ -45,7 +48,7 @@ func (j *job) pause() error {
 func (j *job) resume() error {
 	cmd := exec.Command(j.built)
 	cmd.Env = []string{programs.JobVariable + "=" + string(jsonOf(programs.Job{
-		Name: j.name, Password: j.secret(), Brokers: j.addresses((*node).name, kafkaPort), Dir: filepath.Join(j.dir, j.name),
+		Name: j.name, Kind: j.kind, Password: j.secret(), Brokers: j.addresses((*node).name, kafkaPort), Dir: filepath.Join(j.dir, j.name),
 	}))}
 	j.launch(j.place, cmd)
 	return nil

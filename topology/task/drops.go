@@ -26,6 +26,7 @@ const (
 	WhyDeleted   = "input deleted before it was read"
 	whyLost      = "input lost after it was read"
 	whyMisplaced = "table key in the wrong partition"
+	whyMoved     = "key moved by added partitions"
 )
 
 const (
@@ -166,6 +167,9 @@ func (c *Core) describeDrops(records int64, last dropSite) Drops {
 		d.Place, d.Cause = fmt.Sprintf("%s/%d@%d", e.Topic, e.Partition, e.Offset), fmt.Sprint(e.Err)
 	case last.why == whyMisplaced:
 		d.Place = fmt.Sprintf("the producer of topic %s has another partitioner than the join: repartition the table", last.node.Topic)
+	case last.why == whyMoved:
+		d.Place = fmt.Sprintf("two tasks have state of the same key, since topic %s has records from before it grew: add Repartition after "+
+			"its source, or read a copy of it, and reset the application", last.node.Topic)
 	default:
 		d.Place = fmt.Sprintf("task %d_%d at %s", c.cfg.ID.Sub, c.cfg.ID.Partition, last.node.Place())
 	}

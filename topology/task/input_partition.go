@@ -45,6 +45,8 @@ type inputPartition struct {
 	partitions int  // of the topic, where keys are checked; else 0
 	misplaced  bool // a key was in another partition than that of its hash
 
+	grownAt record.Offset // keys before it are checked; see watchGrowth
+
 	asked   bool // a Fetch is on its way
 	pause   pause
 	reset   bool     // a fetch was out of range: look again where the log begins
@@ -121,6 +123,7 @@ func (c *Core) takeLocated(a Located) error {
 			c.beginInput(c.inputs[i], p)
 			c.bound(c.inputs[i], p)
 			c.watchKeys(c.inputs[i], p.Partitions)
+			c.watchGrowth(c.inputs[i], p)
 		} else if c.inputs[i].reset {
 			c.resetPosition(c.inputs[i], p)
 		} else {
@@ -526,7 +529,9 @@ func (c *Core) run(in *inputPartition, until int64) error {
 			in.dirty = true
 			return nil
 		}
-		if c.taken++; in.partitions > 0 {
+		if c.taken++; in.head.Offset < in.grownAt {
+			c.checkMovedKey(in)
+		} else if in.partitions > 0 {
 			c.checkKey(in)
 		}
 		in.passed(in.head.Offset + 1)

@@ -187,6 +187,7 @@ type Position struct {
 	Pending   record.Offset // how many offsets before End cannot be read yet, because a transaction is open
 
 	Partitions int            // of the topic; 0: not known
+	GrownAt    record.Offset  // lower offsets were written when it had fewer
 	TopicID    record.TopicID // zero: not known
 	ClusterID  string
 	Recreated  bool // Committed refers to an earlier topic of this name, whose records are gone

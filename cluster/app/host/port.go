@@ -136,6 +136,7 @@ type Fenced struct {
 type Bounds struct {
 	Start, End record.Offset
 	Stable     record.Offset // the last stable offset
+	GrownAt    record.Offset // see placement.GrownAt; Apache Kafka does not say
 	Err        error
 }
 

@@ -10,9 +10,13 @@ package kafka
 // refused the second time: a search by timestamp is dear.
 
 import (
+	"encoding/binary"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/observe/jobreport"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -58,7 +62,7 @@ func (c *conn) listOffsets(k *call, body []byte) error {
 		}
 	}
 	var answers []broker.OffsetAnswer
-	k.answer = func(o *output) { o.message(listedOffsets(k, req, slots, answers)) }
+	k.answer = func(o *output) { o.message(c.withGrowth(k, req, listedOffsets(k, req, slots, answers))) }
 	if len(queries) == 0 {
 		return nil
 	}
@@ -75,6 +79,25 @@ func (c *conn) listOffsets(k *call, body []byte) error {
 		k.done()
 	})
 	return nil
+}
+
+// withGrowth tells a job that asks for it which records are from before their topic got more partitions.
+func (c *conn) withGrowth(k *call, req *kmsg.ListOffsetsRequest, r *kmsg.ListOffsetsResponse) kmsg.Response {
+	isAsked := false
+	req.UnknownTags.Each(func(tag uint32, _ []byte) { isAsked = isAsked || tag == jobreport.GrowthTag })
+	if !isAsked {
+		return r
+	}
+	for _, listed := range r.Topics {
+		t, _ := c.s.port.Topic(k.who, broker.TopicRef{Name: listed.Topic}) // its partitions have the error
+		for i := range listed.Partitions {
+			p := &listed.Partitions[i]
+			if at := placement.GrownAt(t.Ends, record.Partition(p.Partition), len(t.Partitions)); at > 0 {
+				p.UnknownTags.Set(jobreport.GrowthTag, binary.BigEndian.AppendUint64(nil, uint64(at)))
+			}
+		}
+	}
+	return r
 }
 
 // offsetPartition names a partition of a request.
@@ -117,7 +140,7 @@ func appendQueries(queries []broker.OffsetQuery, req *kmsg.ListOffsetsRequest, t
 // listedOffsets makes the answer.
 func listedOffsets(k *call, req *kmsg.ListOffsetsRequest, slots [][]offsetSlot,
 	answers []broker.OffsetAnswer,
-) kmsg.Response {
+) *kmsg.ListOffsetsResponse {
 	r := kmsg.NewPtrListOffsetsResponse()
 	for i, t := range req.Topics {
 		rt := kmsg.NewListOffsetsResponseTopic()

@@ -3,6 +3,7 @@ package kafka
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"slices"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/observe/jobreport"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -31,7 +33,10 @@ func (p *Port) bounds(ctx context.Context, parts []host.Partition) []host.Bounds
 	end, noEnd := p.offsets(ctx, parts, latest, 0)
 	out := make([]host.Bounds, len(parts))
 	for i := range out {
-		out[i] = host.Bounds{Start: start[i], Stable: stable[i], End: end[i], Err: cmp.Or(noStart[i], noStable[i], noEnd[i])}
+		out[i] = host.Bounds{
+			Start: start[i].offset, Stable: stable[i].offset, End: end[i].offset, GrownAt: end[i].grownAt,
+			Err: cmp.Or(noStart[i], noStable[i], noEnd[i]),
+		}
 	}
 	return out
 }
@@ -42,7 +47,7 @@ func (p *Port) OffsetsAt(_ caller.Who, parts []host.Partition, t, deadline time.
 		found, errs := p.offsets(ctx, parts, t.UnixMilli(), 0)
 		out := make([]host.OffsetAt, len(parts))
 		for i := range out {
-			out[i] = host.OffsetAt{Offset: found[i], Err: errs[i]}
+			out[i] = host.OffsetAt{Offset: found[i].offset, Err: errs[i]}
 		}
 		done(out)
 	})
@@ -50,9 +55,21 @@ func (p *Port) OffsetsAt(_ caller.Who, parts []host.Partition, t, deadline time.
 
 var _ host.Times = (*Port)(nil)
 
+type listedOffset struct{ offset, grownAt record.Offset }
+
+func offsetOf(a kmsg.ListOffsetsResponseTopicPartition) listedOffset {
+	listed := listedOffset{offset: record.Offset(a.Offset)}
+	a.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == jobreport.GrowthTag && len(value) == 8 {
+			listed.grownAt = record.Offset(binary.BigEndian.Uint64(value))
+		}
+	})
+	return listed
+}
+
 // offsets looks up a timestamp in partitions, with one request per leader.
-func (p *Port) offsets(ctx context.Context, parts []host.Partition, timeMs int64, isolation int8) ([]record.Offset, []error) {
-	found := make([]record.Offset, len(parts))
+func (p *Port) offsets(ctx context.Context, parts []host.Partition, timeMs int64, isolation int8) ([]listedOffset, []error) {
+	found := make([]listedOffset, len(parts))
 	return found, eachOf(ctx, len(parts), func(open []int, errs []error) error {
 		led := map[int32]map[host.Partition][]int{}
 		for _, i := range open {
@@ -74,7 +91,7 @@ func (p *Port) offsets(ctx context.Context, parts []host.Partition, timeMs int64
 			for _, t := range resp.Topics {
 				for _, a := range t.Partitions {
 					for _, i := range asked[host.Partition{Topic: t.Topic, Number: record.Partition(a.Partition)}] {
-						found[i] = record.Offset(a.Offset)
+						found[i] = offsetOf(a)
 						errs[i] = p.rerouted(ctx, brokerError(a.ErrorCode, nil, "look up the offsets of %s/%d", t.Topic, a.Partition))
 					}
 				}
@@ -87,6 +104,7 @@ func (p *Port) offsets(ctx context.Context, parts []host.Partition, timeMs int64
 func offsetsRequest(asked map[host.Partition][]int, timeMs int64, isolation int8) *kmsg.ListOffsetsRequest {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.IsolationLevel = isolation
+	req.UnknownTags.Set(jobreport.GrowthTag, nil)
 	for at := range asked {
 		i := slices.IndexFunc(req.Topics, func(t kmsg.ListOffsetsRequestTopic) bool { return t.Topic == at.Topic })
 		if i < 0 {

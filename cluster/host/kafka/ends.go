@@ -153,7 +153,7 @@ func (p *Port) noteEnds(ctx context.Context) {
 	stable, errs := p.offsets(ctx, parts, latest, readCommitted)
 	for i, f := range all {
 		if errs[i] == nil {
-			p.noted(f, endSample{asked, stable[i]})
+			p.noted(f, endSample{asked, stable[i].offset})
 		}
 	}
 	p.ends.save()

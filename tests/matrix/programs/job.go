@@ -14,8 +14,8 @@ import (
 // JobVariable has a Job as JSON, and makes the binary that job instead of the command line.
 const JobVariable = "TEST_MATRIX_JOB"
 
-// Job runs the topology Windows. Its user has the application's name.
-type Job struct{ Name, Password, Brokers, Dir string }
+// Job runs a kind of topology. Its user has the application's name.
+type Job struct{ Name, Kind, Password, Brokers, Dir string }
 
 // RunJob does not return if the process is a job.
 func RunJob() {
@@ -25,7 +25,7 @@ func RunJob() {
 	}
 	var job Job
 	exitOn(json.Unmarshal([]byte(settings), &job))
-	t, err := windows(job.Name)
+	t, err := build(job.Kind, job.Name)
 	exitOn(err)
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	err = host.Run(ctx, host.Config{

@@ -28,15 +28,16 @@ var Ledgers = actor.NewType[Sum, Item, actor.None]("ledger")
 
 // The kinds of topologies.
 const (
-	Windows = "windows"
-	Actors  = "actors"
+	Windows              = "windows"
+	RepartitionedWindows = "repartitioned windows"
+	Actors               = "actors"
 )
 
 func build(kind, name string) (*topology.Topology, error) {
 	if kind == Actors {
 		return actors(name)
 	}
-	return windows(name)
+	return windows(name, kind == RepartitionedWindows)
 }
 
 func items(b *topology.Builder, topic string) topology.Stream[string, Item] {
@@ -44,9 +45,13 @@ func items(b *topology.Builder, topic string) topology.Stream[string, Item] {
 }
 
 // windows joins the items of the topics NAME and NAME.paid, and writes their sums by bucket and window to NAME.sums.
-func windows(name string) (*topology.Topology, error) {
+func windows(name string, repartitions bool) (*topology.Topology, error) {
 	b := topology.NewBuilder(name, topology.ExactlyOnce())
-	pairs := topology.JoinStream(items(b, name), items(b, name+".paid"), topology.Within(time.Minute).Grace(10*time.Minute), "pairs",
+	orders, payments := items(b, name), items(b, name+".paid")
+	if repartitions {
+		orders, payments = orders.Repartition("orders"), payments.Repartition("payments")
+	}
+	pairs := topology.JoinStream(orders, payments, topology.Within(time.Minute).Grace(10*time.Minute), "pairs",
 		func(ordered, paid Item) Item {
 			if ordered.ID != paid.ID {
 				ordered.Weight = 0
