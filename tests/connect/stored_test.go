@@ -65,7 +65,7 @@ func storedBy(t *testing.T, r harness.Release) {
 			if binary != release || !legacy { // it has stored what 0.2.0 does not know
 				await(t, func() bool {
 					_, offsets := w.call("GET", "/connectors/"+p.source["name"]+"/offsets", nil)
-					return strings.Contains(string(offsets), `"table//`)
+					return strings.Contains(string(offsets), `"table//`+p.space)
 				}, "the standing of the table")
 			}
 		}

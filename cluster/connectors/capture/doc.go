@@ -7,12 +7,13 @@
 //
 //	take a view → follow the log up to it, for covered keys only → read the other keys from the view → follow the log
 //
-// There are four kinds of source partition (Where):
+// There are five kinds of source partition (Where):
 //
 //	log                     (log position of the transaction, number of the change, number of the record)
 //	table/SPACE/NAME        the table is completely read
 //	table/SPACE/NAME/PASS   (number of the row, hash of its key), with the cursor in the Note; each view begins a new pass
 //	table//SPACE%2FNAME     the table's sync state: changes that bypassed the log, and the catalog facts that would reveal more
+//	table//%2F~last-read    the last transaction before the offset of the log, which reveals a database that went back; see LastRead
 //
 // Invariants:
 //   - For a covered key, the topics are correct as of the log's source offset. They hold nothing about other keys. While a table

@@ -124,7 +124,7 @@ func (ps progresses) of(n Name) *progress {
 func readProgress(from connect.Resume) (progresses, error) {
 	ps := progresses{}
 	for where, at := range from.Positions {
-		if where == whereLog {
+		if where == whereLog || where == whereLastRead {
 			continue
 		}
 		n, pass, known := parseWhere(where)

@@ -24,6 +24,8 @@ type queue struct {
 	err     error
 	acked   connect.Mark // of the log
 
+	lastRead lastReadWriter
+
 	checkpoint *capturestate.Checkpoint // holds after some or all of records
 	outcomes   map[string]outcome       // passed in the other direction
 	placements map[string][]placement   // likewise, by the topic before the transforms
@@ -50,6 +52,9 @@ func (q *queue) put(ctx context.Context, bytes int, records ...connect.Record) e
 		q.records = q.records[:n-1] // the later source offset supersedes it
 	}
 	q.records, q.bytes = append(q.records, records...), q.bytes+bytes
+	if records[len(records)-1].Position.Where == whereLog {
+		q.lastRead.queued = q.lastRead.current
+	}
 	full := q.bytes >= queueBytes
 	q.Unlock()
 	if !full {
@@ -122,7 +127,7 @@ func (q *queue) take(ctx context.Context) ([]connect.Record, *capturestate.Check
 	defer timer.Stop()
 	for {
 		q.Lock()
-		records, checkpoint, err := q.records, q.checkpoint, q.err
+		records, checkpoint, err := q.lastRead.addTo(q.records), q.checkpoint, q.err
 		q.records, q.bytes, q.checkpoint = make([]connect.Record, 0, len(records)), 0, nil
 		q.Unlock()
 		if len(records) > 0 || checkpoint != nil {

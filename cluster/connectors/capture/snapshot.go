@@ -210,7 +210,7 @@ func (s *source) catchUp(ctx context.Context, view View, names []Name, catalog *
 				return err
 			}
 		}
-		s.at.At, s.at.Note = connect.Mark{point.At}, point.Note
+		s.skipTo(point)
 	}
 	if err := s.queue.move(ctx, s.at); err != nil {
 		return err

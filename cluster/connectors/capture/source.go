@@ -93,6 +93,7 @@ func (s *source) Open(ctx context.Context, from connect.Resume) (err error) {
 	if err := s.db.Connect(ctx, point); err != nil {
 		return err
 	}
+	s.loadLastRead(from)
 	s.compareSettings()
 	s.loadRoutes()
 	s.adoptTopics()
@@ -195,6 +196,9 @@ func (s *source) run(ctx context.Context) (err error) {
 		if err := s.beginWithoutSnapshot(ctx); err != nil {
 			return err
 		}
+	}
+	if err := s.verifyLog(ctx); err != nil {
+		return err
 	}
 	if err := s.dismiss(ctx); err != nil {
 		return err
