@@ -124,7 +124,7 @@ func TestTablesComeAndGo(t *testing.T) {
 	k.Task.Config["unwrap"], k.Task.Config["table.include.list"] = "false", `public\.ORDERS`
 	db.Exec(t, "DROP TABLE orders;"+orders)
 	k.Expect("orders null t null", firstOrder)
-	k.Must(func() bool { return len(k.Positions) == 4 }) // the log's, the table's two, and the note that the other table is excluded
+	k.Must(func() bool { return len(k.Positions) == 5 }) // the log's two, the table's two, and the note that the other table is excluded
 	if got := db.Rows(t, "SELECT tablename FROM pg_publication_tables"); len(got) != 1 {
 		t.Errorf("published are %v", got)
 	}

@@ -61,6 +61,7 @@ type stream struct {
 	reloads map[uint32]*reload // by table
 
 	within bool // inside a transaction
+	empty  bool // it has had no change yet
 	xid    uint32
 	time   time.Time
 	room   [2]capture.Row
@@ -69,6 +70,21 @@ type stream struct {
 
 // Follow reads the slot. The server assembles each transaction, on disk if necessary, and sends it change by change.
 func (d *database) Follow(ctx context.Context, from capture.Point, to *capture.Log) error {
+	s := &stream{d: d, log: to, tables: map[uint32]*table{}, renamed: map[uint32]capture.Name{}, columns: map[uint32][]attribute{}}
+	s.reloads = map[uint32]*reload{}
+	return d.replicate(ctx, from.At, reader{handle: s.handle, confirmed: d.durable.Load, woken: to.Woken()})
+}
+
+// reader is what reads the slot.
+type reader struct {
+	handle    func(context.Context, *wire) error
+	confirmed func() uint64   // the position to confirm; 0: none
+	woken     <-chan struct{} // asks for a keep-alive; may be nil
+}
+
+// replicate passes the slot's messages to a reader until there is an error. The server starts at from, or at the slot's confirmed
+// position if that is later.
+func (d *database) replicate(ctx context.Context, from uint64, r reader) error {
 	return whenFree(ctx, func() error {
 		conn, err := d.connect(ctx, true)
 		if err != nil {
@@ -84,13 +100,11 @@ func (d *database) Follow(ctx context.Context, from capture.Point, to *capture.L
 			disconnect(conn)
 			return err
 		}
-		s := &stream{d: d, log: to, tables: map[uint32]*table{}, renamed: map[uint32]capture.Name{}, columns: map[uint32][]attribute{}}
-		s.reloads = map[uint32]*reload{}
-		return s.read(ctx, deadlineConn{taken.Conn}, from.At)
+		return d.read(ctx, deadlineConn{taken.Conn}, from, r)
 	})
 }
 
-func (s *stream) read(ctx context.Context, conn deadlineConn, from uint64) error {
+func (d *database) read(ctx context.Context, conn deadlineConn, from uint64, r reader) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var helpers sync.WaitGroup
 	defer helpers.Wait()
@@ -100,21 +114,21 @@ func (s *stream) read(ctx context.Context, conn deadlineConn, from uint64) error
 		_ = conn.Close() // interrupts a blocked read or write
 	})
 	err := conn.send(&pgproto3.Query{String: fmt.Sprintf("START_REPLICATION SLOT %s LOGICAL %s (proto_version '1', publication_names %s)",
-		quote(s.d.slot), formatLSN(from), capture.Quote(quote(s.d.publication), "'"))})
+		quote(d.slot), formatLSN(from), capture.Quote(quote(d.publication), "'"))})
 	in := pgproto3.NewFrontend(buffered(conn), io.Discard)
 	in.SetMaxBodyLen(maxMessageBytes)
 	for reporting := false; err == nil; {
 		var m pgproto3.BackendMessage
 		if m, err = in.Receive(); err != nil {
-			return fmt.Errorf("read the slot %s: %w", s.d.slot, err)
+			return fmt.Errorf("read the slot %s: %w", d.slot, err)
 		}
 		switch m := m.(type) {
 		case *pgproto3.CopyData:
-			err = s.handle(ctx, &wire{rest: m.Data})
+			err = r.handle(ctx, &wire{rest: m.Data})
 		case *pgproto3.CopyBothResponse:
 			if !reporting {
 				reporting = true
-				helpers.Go(func() { s.d.sendStatuses(ctx, conn, s.log.Woken()) })
+				helpers.Go(func() { d.sendStatuses(ctx, conn, r) })
 			}
 		case *pgproto3.ErrorResponse:
 			err = pgconn.ErrorResponseToPgError(m)
@@ -126,11 +140,11 @@ func (s *stream) read(ctx context.Context, conn deadlineConn, from uint64) error
 }
 
 // sendStatuses keeps running while backpressure blocks the reader. Otherwise the server would close the connection.
-func (d *database) sendStatuses(ctx context.Context, conn deadlineConn, woken <-chan struct{}) {
+func (d *database) sendStatuses(ctx context.Context, conn deadlineConn, r reader) {
 	tick := time.NewTicker(min(statusEvery, d.task.Config.Duration("table.poll.interval.ms")))
 	defer tick.Stop()
 	for wantsReply := true; ; {
-		if conn.send(&pgproto3.CopyData{Data: standbyStatus(d.durable.Load(), d.task.Now(), wantsReply)}) != nil {
+		if conn.send(&pgproto3.CopyData{Data: standbyStatus(r.confirmed(), d.task.Now(), wantsReply)}) != nil {
 			return // the reader learns of it too
 		}
 		select {
@@ -138,7 +152,7 @@ func (d *database) sendStatuses(ctx context.Context, conn deadlineConn, woken <-
 			return
 		case <-tick.C:
 			wantsReply = true
-		case <-woken:
+		case <-r.woken:
 			wantsReply = true
 		case <-d.report:
 			wantsReply = false
@@ -168,7 +182,7 @@ func (s *stream) handle(ctx context.Context, w *wire) error {
 	switch kind := w.byte(); kind {
 	case 'B':
 		commit := w.uint64()
-		s.time, s.xid, s.within = w.time(), w.uint32(), true
+		s.time, s.xid, s.within, s.empty = w.time(), w.uint32(), true, true
 		if !w.broken {
 			s.origin[2] = int64(s.xid)
 			return s.log.Begin(capture.Point{At: commit, Note: s.d.system})
@@ -249,6 +263,10 @@ func (s *stream) change(ctx context.Context, w *wire, op string) error {
 	t, known := s.tables[oid]
 	if !known || w.broken || !s.within {
 		return errBroken
+	}
+	if s.empty {
+		s.empty = false
+		s.log.Identify(transactionID(s.xid, s.time))
 	}
 	if err := s.noteFacts(ctx, oid, t, op); err != nil {
 		return err
