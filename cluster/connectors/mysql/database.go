@@ -94,7 +94,7 @@ func (d *database) Connect(ctx context.Context, from *capture.Point) (err error)
 
 func (d *database) learnServer() error {
 	a, err := d.control.ask("SHOW GLOBAL VARIABLES WHERE Variable_name LIKE 'binlog%' OR Variable_name IN " +
-		"('version', 'log_bin', 'gtid_mode', 'server_uuid', 'lower_case_table_names', 'innodb_native_foreign_keys')")
+		"('version', 'log_bin', 'gtid_mode', 'server_id', 'server_uuid', 'lower_case_table_names', 'innodb_native_foreign_keys')")
 	if err != nil {
 		return err
 	}

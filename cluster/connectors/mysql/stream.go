@@ -72,7 +72,7 @@ func (d *database) Follow(ctx context.Context, from capture.Point, to *capture.L
 			continue
 		}
 		raw, err := next.bytes, next.err
-		if code(err) == protocol.ER_MASTER_FATAL_ERROR_READING_BINLOG && !strings.Contains(err.Error(), "same server") {
+		if isUnavailable(err) {
 			return capture.Lost("the server has not the log after %.200q, most likely since it is purged (%v)", s.point.Note, err)
 		} else if err != nil {
 			return fmt.Errorf("read the log: %w", err)
@@ -158,7 +158,8 @@ func (s *stream) handle(ctx context.Context, event *replication.BinlogEvent, che
 	case *replication.HeartbeatEvent:
 		s.d.lag.Store(0)
 	case *replication.MariadbGTIDEvent:
-		return s.begin(ctx, event.Header, e.GTID.String(), !e.IsStandalone(), func() error {
+		gtid := e.GTID.String()
+		return s.begin(ctx, event.Header, gtid, transactionID(gtid, event.Header, 0), !e.IsStandalone(), func() error {
 			s.next.domains[e.GTID.DomainID] = e.GTID
 			return nil
 		})
@@ -193,12 +194,12 @@ func (s *stream) handle(ctx context.Context, event *replication.BinlogEvent, che
 }
 
 func (s *stream) beginMySQL(ctx context.Context, h *replication.EventHeader, e *replication.GTIDEvent) error {
-	one, err := e.GTIDNext()
-	if e.GNO == 0 || err != nil {
-		return s.begin(ctx, h, nil, false, func() error { return nil })
+	gtid := gtidOf(e)
+	id := transactionID(gtid, h, e.OriginalCommitTimestamp)
+	if gtid == "" {
+		return s.begin(ctx, h, nil, id, false, func() error { return nil })
 	}
-	gtid := one.String()
-	return s.begin(ctx, h, gtid, false, func() error {
+	return s.begin(ctx, h, gtid, id, false, func() error {
 		if s.next.kind != bySet {
 			return nil
 		}
@@ -207,19 +208,24 @@ func (s *stream) beginMySQL(ctx context.Context, h *replication.EventHeader, e *
 }
 
 // begin starts a transaction. count adds it to the following log position.
-func (s *stream) begin(ctx context.Context, h *replication.EventHeader, gtid any, open bool, count func() error) error {
+func (s *stream) begin(ctx context.Context, h *replication.EventHeader, gtid any, id string, open bool, count func() error) error {
 	if s.within && s.next.kind != byFile { // the previous transaction ended in an unknown way
 		if err := s.pass(ctx); err != nil {
 			return err
 		}
 	}
+	findable := !s.within && (gtid != nil || s.next.kind == byFile) // by Verify, from s.point
 	s.gtid, s.within, s.open = gtid, true, open
 	clear(s.taken)
 	s.d.lag.Store(max(0, s.d.task.Now().Unix()-int64(h.Timestamp)))
 	if err := count(); err != nil {
 		return err
 	}
-	return s.log.Begin(s.point)
+	err := s.log.Begin(s.point)
+	if err == nil && findable {
+		s.log.Identify(id)
+	}
+	return err
 }
 
 // pass is called between transactions.
