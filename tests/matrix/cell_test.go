@@ -28,7 +28,8 @@ const (
 	judgeEvery   = time.Second
 )
 
-var patience = flag.Duration("patience", limit, "how long a cell may take to pass")
+// A group of KIP-848 waits 45 seconds for its dead members, and again if its coordinator moves.
+var patience = flag.Duration("patience", 2*time.Minute, "how long a cell may take to pass")
 
 // cell is a row in a world.
 type cell struct {

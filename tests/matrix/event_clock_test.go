@@ -2,17 +2,36 @@
 
 package matrix
 
-import "time"
+import (
+	"time"
+
+	"github.com/millstream-io/millstream/tests/harness"
+)
+
+const medianClock = "Retention, expiry and timers follow the median of the cluster's clocks."
+
+var _ = addEvent(event{
+	name: "clock-at-start", title: "A node starts with a clock that is an hour ahead", group: failures, isTrouble: true, needsAll: true,
+	effect: medianClock, remedy: "Correct the clock.",
+	begin: func(w *world) func() {
+		n := w.pick()
+		w.end((*harness.Server).Kill, w.all()...) // so that it leads from the first moment
+		w.change(func() { n.clockSeconds = int64(time.Hour.Seconds()) })
+		w.start(w.all()...)
+		w.awaitLoad(20)
+		return func() { w.change(func() { n.clockSeconds = 0 }) }
+	},
+})
 
 var _ = addEvent(event{
 	name: "clock-ahead", title: "A node's clock jumps an hour ahead, and back again", group: failures, isTrouble: true,
-	effect: "The node uses the median of the cluster's clocks.", remedy: "Correct the clock.",
+	effect: medianClock, remedy: "Correct the clock.",
 	begin: func(w *world) func() { return w.shiftClock(time.Hour) },
 })
 
 var _ = addEvent(event{
 	name: "clock-back", title: "A node's clock jumps an hour back, and ahead again", group: failures, isTrouble: true,
-	effect: "The node uses the median of the cluster's clocks.", remedy: "Correct the clock.",
+	effect: medianClock, remedy: "Correct the clock.",
 	begin: func(w *world) func() { return w.shiftClock(-time.Hour) },
 })
 

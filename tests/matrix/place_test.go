@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -19,7 +20,10 @@ import (
 	"github.com/millstream-io/millstream/tests/matrix/programs"
 )
 
-const partitions = "3"
+const (
+	partitions = "3"
+	retention  = 50 * time.Minute // longer than any run, and shorter than the error of a wrong clock
+)
 
 // item is a unit of input.
 type item struct {
@@ -84,7 +88,7 @@ func (p *place) startClients() error { return nil }
 func (p *place) stopClients()        { p.closeProducer() }
 
 func (p *place) createTopic(name string, configs ...string) error {
-	words := []string{"topic", "create", name, "--partitions", partitions}
+	words := []string{"topic", "create", name, "--partitions", partitions, "--config", fmt.Sprint("retention.ms=", retention.Milliseconds())}
 	for _, c := range configs {
 		words = append(words, "--config", c)
 	}

@@ -22,7 +22,7 @@ func (b *bucket) inputs() []string { return []string{"KV_" + b.name} }
 
 func (b *bucket) createInputs() error {
 	return b.createOverNATS(func(ctx context.Context, js jetstream.JetStream) error {
-		_, err := js.CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: b.name})
+		_, err := js.CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: b.name, TTL: retention})
 		return err
 	})
 }

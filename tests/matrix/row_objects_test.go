@@ -23,7 +23,7 @@ func (o *objects) inputs() []string { return []string{"OBJ_" + o.name} }
 
 func (o *objects) createInputs() error {
 	return o.createOverNATS(func(ctx context.Context, js jetstream.JetStream) error {
-		_, err := js.CreateObjectStore(ctx, jetstream.ObjectStoreConfig{Bucket: o.name})
+		_, err := js.CreateObjectStore(ctx, jetstream.ObjectStoreConfig{Bucket: o.name, TTL: retention})
 		return err
 	})
 }

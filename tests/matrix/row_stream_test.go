@@ -28,7 +28,7 @@ type stream struct {
 
 func (s *stream) createInputs() error {
 	return s.createOverNATS(func(ctx context.Context, js jetstream.JetStream) error {
-		_, err := js.CreateStream(ctx, jetstream.StreamConfig{Name: s.name, Subjects: []string{s.name + ".>"}})
+		_, err := js.CreateStream(ctx, jetstream.StreamConfig{Name: s.name, Subjects: []string{s.name + ".>"}, MaxAge: retention})
 		if err == nil {
 			_, err = js.CreateConsumer(ctx, s.name, jetstream.ConsumerConfig{Durable: s.name})
 		}

@@ -25,7 +25,7 @@ app = App(sys.argv[1])
 @app.actor(topics=[sys.argv[1]])
 def clerk(ctx: Context[int], item: Item) -> None:
     ctx.state += 1  # a repeated item must not replace its own timer
-    ctx.timer(str(ctx.state), after=1, payload=item)
+    ctx.timer(str(ctx.state), after=3, payload=item)
     if ctx.is_call:
         ctx.reply(item)
 

@@ -77,7 +77,7 @@ func actors(name string) (*topology.Topology, error) {
 			actor.Tell(ctx, Ledgers, ctx.ID(), i)
 			return nil
 		}
-		ctx.SetTimer(strconv.FormatInt(ctx.Sequence(), 10), time.Second, i) // a repeated item must not replace its own timer
+		ctx.SetTimer(strconv.FormatInt(ctx.Sequence(), 10), 3*time.Second, i) // a repeated item must not replace its own timer
 		ctx.Reply(i)
 		return nil
 	}, actor.SendsTo(Ledgers)).Feed(items(b, name))
