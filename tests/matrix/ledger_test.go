@@ -126,6 +126,15 @@ func (l *ledger) excuse() {
 	})
 }
 
+func (l *ledger) giveUpLosses() {
+	l.revise(func(_ int64, was fate) fate {
+		if was == taken || was == excused {
+			return givenUp
+		}
+		return was
+	})
+}
+
 // compareLoss checks the number of records that a status calls lost. An item has up to so many records, of which it needs all.
 func (l *ledger) compareLoss(result tally, reported, recordsPerItem int) error {
 	l.mu.Lock()

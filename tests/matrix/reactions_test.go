@@ -49,8 +49,8 @@ var endsAtRecord = reaction{
 }
 
 var pausesAtGrowth = reaction{
-	to: at("partitions"), says: `health: application: .* has paused by itself`,
-	effect: "They pause, because their state is spread by the old partitions. Health and `app ls` say so.",
+	to: at("partitions"), says: `health: application: .* has paused by itself|ended: .*have been changed; reset the application`,
+	effect: "They pause, because their state is spread by the old partitions. Health says so, and a start fails.",
 	remedy: "Stop the program, run `millstream app reset NAME --execute`, and start it again.",
 	fix:    fixOf(func(p program) error { return inOrder(p.pause, p.resetApp, p.resume) }),
 }
@@ -65,7 +65,11 @@ var splitByGrowth = reaction{
 	}),
 }
 
-func (p *place) resetApp() error { return p.admin.insist("app", "reset", p.name, "--execute") }
+// resetApp begins anew with what the inputs have.
+func (p *place) resetApp() error {
+	p.giveUpLosses()
+	return p.admin.insist("app", "reset", p.name, "--execute")
+}
 
 func whileStopped(p program, command string, more ...string) error {
 	return inOrder(p.pause, func() error { return p.typeCommand(command, more...) }, p.resume)
