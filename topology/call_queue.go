@@ -37,6 +37,8 @@ type callQueue struct {
 	typed     typedCalls
 	holds     bool // its records hold stream time back
 
+	rankedFrom time.Time // the ranks of backingOff are durations from here, which no step of the wall clock changes
+
 	fresh      []*pendingCall // added by processing that is not settled yet
 	freshBytes int
 
@@ -141,7 +143,7 @@ func (q *callQueue) passTurn(p *pendingCall) *pendingCall {
 
 // start appends calls for the free slots, oldest records first.
 func (q *callQueue) start(now time.Time, calls []plan.Call) []plan.Call {
-	for len(q.backingOff) > 0 && q.backingOff[0].rank <= now.UnixNano() {
+	for len(q.backingOff) > 0 && q.backingOff[0].rank <= int64(now.Sub(q.rankedFrom)) {
 		q.offer(q.backingOff.pop())
 	}
 	for q.running < q.slots && len(q.ready) > 0 {
@@ -179,7 +181,10 @@ func (q *callQueue) ended(now time.Time, p *pendingCall, result any, err error) 
 const maxRetryDelay = 100 * 365 * 24 * time.Hour
 
 func (q *callQueue) rest(p *pendingCall, now time.Time, wait time.Duration) {
-	q.backingOff.push(p, &p.turn, now.Add(min(wait, maxRetryDelay)).UnixNano())
+	if len(q.backingOff) == 0 {
+		q.rankedFrom = now
+	}
+	q.backingOff.push(p, &p.turn, int64(now.Sub(q.rankedFrom)+min(wait, maxRetryDelay)))
 }
 
 // backoff is the delay after the given number of attempts.

@@ -154,7 +154,7 @@ func (s *callSet) Wake(finishing bool) (first time.Time) {
 	}
 	for _, q := range s.queues {
 		if len(q.backingOff) > 0 {
-			note(time.Unix(0, q.backingOff[0].rank))
+			note(q.rankedFrom.Add(time.Duration(q.backingOff[0].rank)))
 		}
 		if finishing && !q.again.IsZero() && q.finishable() != nil {
 			note(q.again)
