@@ -51,7 +51,7 @@ func (m *Member) openCalls() {
 	m.calls = calls.New(calls.Config{
 		Log: &hostlocal.Port{Broker: m.broker, Cluster: m.cluster}, Stores: m, Jobs: m.cluster, Now: m.config.Now, Audit: m.protection.note,
 		NodeStatus: m.nodeAppStatus, GroupStatus: m.jobStatus, MemoryBytes: m.memory.Plan.Workers, Charge: m.memory.ChargeCall,
-		Apps: m.cluster.Apps, Decoder: decoder,
+		Apps: m.cluster.Apps, Decoder: decoder, Ahead: m.clocks.ahead,
 	})
 }
 

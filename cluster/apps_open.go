@@ -11,7 +11,7 @@ import (
 // newApps creates the host of this node's applications. The broker of port is set later.
 func (m *Member) newApps(port *hostlocal.Port) *host.Host {
 	return host.New(host.Config{
-		Port: port, System: m.system, States: m.states, Now: m.config.Now, Logger: m.config.Logger,
+		Port: port, System: m.system, States: m.states, Now: m.config.Now, Ahead: m.clocks.ahead, Logger: m.config.Logger,
 		CommitInterval: m.config.CommitInterval, RequestTime: localTimeout, OnlyKnownTopics: m.config.OnlyKnownTopics,
 		Self: m.id.member, Shared: port.Shared, Workers: m.config.TaskWorkers, CleanupDelay: m.config.StateCleanupDelay,
 		TaskPorts: m.config.taskPorts, MaxTransactionTimeout: m.config.MaxTransactionTimeout,

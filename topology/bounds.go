@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/internal/nodeclock"
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
@@ -131,7 +132,7 @@ func (in *instance) Finish(lastTurns bool) (did bool, err error) {
 	}
 	if at := in.NextPunctuation(); !at.IsZero() {
 		in.within = true
-		err := in.Punctuate(in.rt.Now())
+		err := in.Punctuate(nodeclock.Now(in.rt))
 		in.within = err != nil
 		return true, err
 	}
@@ -150,7 +151,7 @@ func (in *instance) planFinalPunctuations() {
 	for _, s := range in.schedules {
 		switch s.last = true; {
 		case s.by == WallClockTime:
-			s.due = in.rt.Now()
+			s.due = nodeclock.Now(in.rt)
 		case s.due.IsZero() && !in.streamTime.IsZero(): // no record has arrived in this task attempt
 			s.due = in.streamTime.Add(s.every)
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/millstream-io/millstream/topology/internal/nodeclock"
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
@@ -74,7 +75,7 @@ func (c *ProcessorContext[K, V]) Schedule(
 ) (cancel func()) {
 	s := &schedule{node: c.node, every: max(every, minSchedule), by: by, call: f}
 	if by == WallClockTime {
-		s.due = c.in.rt.Now().Add(s.every)
+		s.due = nodeclock.Now(c.in.rt).Add(s.every)
 	}
 	c.in.schedules = append(c.in.schedules, s)
 	return func() { s.cancelled = true }

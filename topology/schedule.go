@@ -3,6 +3,7 @@ package topology
 import (
 	"time"
 
+	"github.com/millstream-io/millstream/topology/internal/nodeclock"
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
@@ -11,7 +12,7 @@ type TimeKind uint8
 
 // The clocks.
 const (
-	// WallClockTime is the time of the machine, or of the driver in tests.
+	// WallClockTime is the time of the cluster, of a job's machine, or of the driver in tests.
 	WallClockTime TimeKind = iota
 	// StreamTime is the watermark of the task.
 	StreamTime
@@ -24,7 +25,7 @@ type schedule struct {
 	node      *plan.Node
 	every     time.Duration
 	by        TimeKind
-	due       time.Time // zero: by stream time, and no record has come yet
+	due       time.Time // by the node's own clock, or by stream time; zero: by stream time, and no record has come yet
 	call      func(time.Time) error
 	cancelled bool
 	last      bool // its next turn is: the input is over
@@ -76,6 +77,9 @@ func (s *schedule) turn(in *instance, now time.Time) error {
 	}
 	due, missed := s.due, now.Sub(s.due)/s.every
 	s.due = s.due.Add(s.every * (missed + 1))
+	if s.by == WallClockTime {
+		now = nodeclock.Median(in.rt, now)
+	}
 	err := s.call(now)
 	if in.failed != nil {
 		err = in.failed

@@ -27,6 +27,9 @@ type Ports struct {
 	// Abandoned hears, on any goroutine, how many calls have not returned a second after the end of the life. May be nil.
 	Abandoned func(calls int)
 
+	// Ahead is how far this node's clock is ahead of the median clock when it reads now. May be nil.
+	Ahead func(now time.Time) time.Duration
+
 	// Stopwatch runs while Steps do. May be nil.
 	Stopwatch Stopwatch
 }
@@ -230,6 +233,9 @@ func (s *shell) step(now time.Time, inputs []task.Input, effects *[]task.Effects
 		if s.core, err = task.New(s.p.Config); err != nil {
 			return err
 		}
+	}
+	if s.p.Ahead != nil {
+		s.core.SetClock(s.p.Ahead(now))
 	}
 	for len(inputs) > 0 {
 		in := inputs[0]

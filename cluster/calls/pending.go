@@ -41,7 +41,8 @@ func (s *Service) submit(who caller.Who, t call.Type, m mailbox.Message) (*Pendi
 		return nil, err
 	}
 	p := &Pending{to: call.Address{App: t.App, Type: t.Name}, message: m, release: release, done: make(chan struct{})}
-	p.message.TimeMs = s.c.Now().UnixMilli()
+	now := s.c.Now()
+	p.message.TimeMs = now.Add(-s.c.Ahead(now)).UnixMilli() // request ids expire by it
 	if p.needsReply() {
 		p.message.Token = p.token[:]
 		_, _ = rand.Read(p.token[:]) // it never fails

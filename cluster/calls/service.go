@@ -43,6 +43,9 @@ type Config struct {
 	Stores topology.Querier
 	Now    func() time.Time
 
+	// Ahead is how far this node's clock is ahead of the median clock, which gives messages their time. It is nil in a job.
+	Ahead func(now time.Time) time.Duration
+
 	// MemoryBytes is the node's share of memory for workers and calls. Charge takes bytes of it for a client's message without waiting,
 	// and reports whether they fit. Both are zero in a job, which has only the fixed limits.
 	MemoryBytes int64
@@ -87,6 +90,9 @@ type usage struct{ requests, bytes int }
 
 // New returns a service, which must be closed.
 func New(c Config) *Service {
+	if c.Ahead == nil {
+		c.Ahead = func(time.Time) time.Duration { return 0 }
+	}
 	if c.Charge == nil {
 		c.Charge = func(caller.Who, int64) (func(), bool) { return func() {}, true }
 	}

@@ -1,8 +1,22 @@
 package task
 
 import (
+	"time"
+
 	"github.com/millstream-io/millstream/topology/plan"
 )
+
+// SetClock tells the core how far the times of the following Steps are ahead of the median clock of the cluster.
+func (c *Core) SetClock(ahead time.Duration) { c.ahead = ahead }
+
+// wall is the time of the Step on the median clock, for what is stored, shown to user code, or compared with a record's timestamp.
+// No deadline may be made from it: it drops the monotonic reading, which Add would shift too.
+func (c *Core) wall() time.Time {
+	if c.ahead == 0 {
+		return c.now
+	}
+	return c.now.Round(0).Add(-c.ahead)
+}
 
 // ClockObserver is an Observer that also receives stream time.
 type ClockObserver interface {

@@ -120,7 +120,7 @@ func (c *Core) emitBuffered() error {
 	if !ok {
 		return nil
 	}
-	c.resumed = record.Record{TimestampMs: c.now.UnixMilli()}
+	c.resumed = record.Record{TimestampMs: c.wall().UnixMilli()}
 	c.raw = &c.resumed
 	err := inst.BeforeCommit()
 	if c.raw = nil; err != nil && c.stores.lost != nil {

@@ -47,11 +47,12 @@ type Core struct {
 	resumed    record.Record // the input record of a result: scratch
 
 	phase   phase
-	standby bool // it never gets beyond restoring, and has no operators
-	paused  bool // no record is taken and none is asked for
-	now     time.Time
-	step    bool  // a Step runs, or one panicked
-	failure error // what the task stops for, once it is drained
+	standby bool          // it never gets beyond restoring, and has no operators
+	paused  bool          // no record is taken and none is asked for
+	now     time.Time     // by the node's own clock; see wall
+	ahead   time.Duration // see SetClock
+	step    bool          // a Step runs, or one panicked
+	failure error         // what the task stops for, once it is drained
 	drainBy time.Time
 	effects Effects
 
@@ -126,7 +127,7 @@ func (c *Core) Step(now time.Time, in Input) (Effects, error) {
 		return Effects{Stopped: c.phase == phaseStopped && c.failure == nil}, c.over()
 	}
 	c.step = true
-	if now.After(c.now) {
+	if !now.Before(c.now) {
 		c.now = now
 	}
 	c.effects, c.taken, c.out.written, c.cut = Effects{}, 0, 0, false

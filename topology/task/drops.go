@@ -130,7 +130,7 @@ func (c *Core) drop(n *plan.Node, why string, cause *plan.RecordError) {
 	// A topic may reject an output after its snapshot. If the snapshot's offsets were sent early, the next one has the count.
 	if belongsToSnapshot := s != nil && s.ending == nil && c.out.round <= s.round; belongsToSnapshot {
 		one := c.describeDrops(1, site)
-		s.drops = s.drops.Plus(c.now, one)
+		s.drops = s.drops.Plus(c.wall(), one)
 		c.addDrops(one)
 		return
 	}
@@ -149,7 +149,7 @@ func (c *Core) reportRefused(e *plan.RecordError, d plan.Decision) {
 // reportReset tells the observer that the position of an input jumps, and counts the offsets in between.
 func (c *Core) reportReset(topic string, from, to record.Offset) {
 	c.cfg.Observer.Reset(c.cfg.ID, topic, from, to)
-	d, partition := Drops{AtMs: c.now.UnixMilli()}, c.cfg.ID.Partition
+	d, partition := Drops{AtMs: c.wall().UnixMilli()}, c.cfg.ID.Partition
 	if to > from {
 		d.Records, d.Reason = int64(to-from), WhyDeleted
 		d.Place = fmt.Sprintf("offsets %d to %d of %s/%d", from, to-1, topic, partition)
@@ -161,7 +161,7 @@ func (c *Core) reportReset(topic string, from, to record.Offset) {
 }
 
 func (c *Core) describeDrops(records int64, last dropSite) Drops {
-	d := Drops{Records: records, AtMs: c.now.UnixMilli(), Reason: last.why}
+	d := Drops{Records: records, AtMs: c.wall().UnixMilli(), Reason: last.why}
 	switch e := last.cause; {
 	case e != nil:
 		d.Place, d.Cause = fmt.Sprintf("%s/%d@%d", e.Topic, e.Partition, e.Offset), fmt.Sprint(e.Err)
@@ -177,7 +177,7 @@ func (c *Core) describeDrops(records int64, last dropSite) Drops {
 }
 
 func (c *Core) addDrops(more Drops) {
-	c.drops.total = c.drops.total.Plus(c.now, more)
+	c.drops.total = c.drops.total.Plus(c.wall(), more)
 	if o := c.cfg.common.Drops; o != nil {
 		o.Dropped(c.cfg.ID, c.drops.total)
 	}
@@ -187,7 +187,7 @@ func (c *Core) addDrops(more Drops) {
 func (c *Core) resumeDrops(committed []Position) {
 	var sum Drops
 	for _, p := range committed {
-		sum = sum.Plus(c.now, ReadDrops(p.Note))
+		sum = sum.Plus(c.wall(), ReadDrops(p.Note))
 	}
 	c.addDrops(sum)
 }
@@ -198,5 +198,5 @@ func (c *Core) keepDrops(s *snapshot) {
 		c.addDrops(c.describeDrops(d.fresh, d.last))
 		d.fresh, d.before, d.last = 0, 0, dropSite{}
 	}
-	s.drops = c.drops.total.AsOf(c.now)
+	s.drops = c.drops.total.AsOf(c.wall())
 }

@@ -91,7 +91,7 @@ func (t *inputTime) timeOf(newestMs int64) int64 {
 // timeAhead is the time of an input including its next record.
 func (c *Core) timeAhead(in *inputPartition) int64 {
 	newest, most := c.newestOf(in), c.cfg.Graph.MaxAhead
-	if in.hasHead && c.inOrder && (most == 0 || in.headMs <= c.now.Add(most).UnixMilli()) {
+	if in.hasHead && c.inOrder && (most == 0 || in.headMs <= c.wall().Add(most).UnixMilli()) {
 		newest = max(newest, in.headMs)
 	}
 	return in.time.timeOf(newest)
@@ -190,7 +190,7 @@ func (c *Core) streamMs() int64 { return c.inst.StreamTime().UnixMilli() }
 // get an empty one.
 func (c *Core) moveTime(move func() error) error {
 	c.begin()
-	c.resumed = record.Record{TimestampMs: c.now.UnixMilli()}
+	c.resumed = record.Record{TimestampMs: c.wall().UnixMilli()}
 	c.raw, c.time.again = &c.resumed, time.Time{}
 	err := c.undone(move())
 	c.raw = nil

@@ -24,7 +24,10 @@ func (r runtimeOf) Task() string { return r.c.cfg.ID.String() }
 func (r runtimeOf) Partition() record.Partition { return r.c.cfg.ID.Partition }
 
 // Now implements plan.Runtime.
-func (r runtimeOf) Now() time.Time { return r.c.now }
+func (r runtimeOf) Now() time.Time { return r.c.wall() }
+
+// OwnNow implements nodeclock.Own.
+func (r runtimeOf) OwnNow() time.Time { return r.c.now }
 
 // Send implements plan.Runtime.
 func (r runtimeOf) Send(n *plan.Node, topic string, rec *record.Record) error {
@@ -90,7 +93,7 @@ const registryPause = time.Second
 // refuse applies the policy of the node where a record failed. raw is nil where there is no record to keep.
 func (c *Core) refuse(s plan.Stage, from origin, raw *record.Record, err error) error {
 	if from.dead && raw != nil {
-		if again := acceptable(raw, err, c.now); again != nil {
+		if again := acceptable(raw, err, c.wall()); again != nil {
 			return c.sendLetter(again, from)
 		}
 	}

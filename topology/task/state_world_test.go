@@ -312,7 +312,7 @@ func (w *stateWorld) advance(d time.Duration) {
 // pass moves the clock on to t.
 func (w *stateWorld) pass(t time.Time) {
 	if t.After(w.now) {
-		w.now = t
+		w.now = w.now.Add(t.Sub(w.now)) // keeps a step of the wall clock
 	}
 }
 

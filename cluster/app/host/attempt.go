@@ -62,7 +62,7 @@ func (h *Host) Open(id actors.Identity) taskactor.Ports {
 	common := task.Common{Globals: v.globals, Run: v.run.Load(), Memory: h.c.memoryOf(tid.App), Drops: o, Actors: o, Handover: l.handover}
 	w := &watcher{view: v, life: l}
 	p := taskactor.Ports{
-		Ports: h.c.tasks(h.Ports(l.ctx, l.Placed)), Stopwatch: w,
+		Ports: h.c.tasks(h.Ports(l.ctx, l.Placed)), Stopwatch: w, Ahead: h.c.Ahead,
 		Abandoned: func(calls int) {
 			h.c.Logger.Error("calls outlive their task: they do not return when their context ends", "task", id.Name, "calls", calls)
 		},

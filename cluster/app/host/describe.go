@@ -59,7 +59,7 @@ func (h *Host) DescribeApp(ctx context.Context, who caller.Who, name string, cou
 	r := v.report()
 	d := app.Description{
 		Name: name, State: withBlocked(stateOf(r.Paused), BlockedActors(r.Tasks)), Subs: []app.Sub{}, Stores: []app.Store{},
-		Tasks: []app.TaskDetail{}, RowsCounted: countRows, Degraded: v.degraded(h.c.Now()),
+		Tasks: []app.TaskDetail{}, RowsCounted: countRows, Degraded: v.degraded(h.c.wall()),
 	}
 	if v.shared {
 		d.Hosts = []app.Host{{Member: v.self, CaughtUp: slices.Clone(*v.caughtUp.Load())}}

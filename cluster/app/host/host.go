@@ -50,6 +50,9 @@ type Config struct {
 
 	MaxTransactionTimeout time.Duration // that the cluster allows; 0: any
 
+	// Ahead is how far this node's clock is ahead of the median clock when it reads now. It is nil in a job.
+	Ahead func(now time.Time) time.Duration
+
 	// Writers lists the applications that write a topic, as far as the cluster knows them. It must not block, and may be nil.
 	Writers func(topic string) []*plan.Graph
 
@@ -62,6 +65,15 @@ func (c Config) tasks(p task.Ports) task.Ports {
 		return c.TaskPorts(p)
 	}
 	return p
+}
+
+// wall is the time of the median clock, which tasks store. It is not for deadlines.
+func (c Config) wall() time.Time {
+	now := c.Now()
+	if c.Ahead == nil {
+		return now
+	}
+	return now.Round(0).Add(-c.Ahead(now))
 }
 
 func (c Config) memoryOf(app string) task.Memory {

@@ -48,7 +48,7 @@ func (h *Host) reportOf(name string, find func() *sizes) (app.Report, error) {
 
 func (h *Host) whole(v *view, s *sizes) app.Report {
 	r := v.counted(s)
-	r.Degraded = v.degraded(h.c.Now())
+	r.Degraded = v.degraded(h.c.wall())
 	return r
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/actor/call"
 	"github.com/millstream-io/millstream/topology/actor/mailbox"
+	"github.com/millstream-io/millstream/topology/internal/nodeclock"
 )
 
 const (
@@ -63,7 +64,7 @@ func (b *backlog) block(q *queue, cause error) error {
 		b.offer(q)
 	} else {
 		b.awaitsUpgrade = true
-		b.backOff(q, b.o.rt.Now().Add(NoTimeout))
+		b.backOff(q, nodeclock.Now(b.o.rt).Add(NoTimeout))
 	}
 	if err != nil {
 		return err
@@ -262,7 +263,7 @@ func (b *backlog) checkRound() {
 	if b.o.Round == nil {
 		return
 	}
-	b.roundSeenAt = b.o.rt.Now()
+	b.roundSeenAt = nodeclock.Now(b.o.rt)
 	if r, round := (*b.o.rt.Memo()).(*retries), b.round(); round != r.round {
 		r.round = round
 		b.retryAll()

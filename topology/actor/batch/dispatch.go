@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/actor/mailbox"
+	"github.com/millstream-io/millstream/topology/internal/nodeclock"
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
@@ -35,7 +36,7 @@ func (b *backlog) Start(now time.Time, calls []plan.Call) []plan.Call {
 	for len(b.running) < b.o.InFlight && len(b.ready) > 0 && b.broken == nil && b.hasRoomForBatch() {
 		var queues []*queue
 		if queues, b.broken = b.nextBatch(); len(queues) > 0 {
-			calls = append(calls, b.call(now, queues))
+			calls = append(calls, b.call(nodeclock.Median(b.o.rt, now), queues))
 		}
 	}
 	return calls

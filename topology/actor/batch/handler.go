@@ -27,7 +27,7 @@ type Batch struct {
 	Type      string
 	Topic     string // the mailbox
 	Partition record.Partition
-	Now       time.Time // the task's clock
+	Now       time.Time // by the median clock of the cluster
 	Actors    []Actor
 }
 

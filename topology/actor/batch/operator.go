@@ -8,6 +8,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/actor/mailbox"
+	"github.com/millstream-io/millstream/topology/internal/nodeclock"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/watermark"
 )
@@ -126,11 +127,11 @@ func (o *operator) NextPunctuation() time.Time {
 	ms := min(o.timers.nextMs, o.expiry.nextMs, o.letters.nextMs)
 	switch {
 	case o.requests.due():
-		return o.rt.Now()
+		return nodeclock.Now(o.rt)
 	case o.ending || ms == watermark.Never:
 		return time.Time{}
 	}
-	return time.UnixMilli(ms)
+	return nodeclock.At(o.rt, time.UnixMilli(ms))
 }
 
 // Punctuate implements plan.Instance. Each scan does a limited part of its work, so messages are handled in between.
@@ -141,10 +142,11 @@ func (o *operator) Punctuate(now time.Time) error {
 	if err := o.purgeLetters(); err != nil {
 		return err
 	}
-	if err := o.fireTimers(now.UnixMilli()); err != nil {
+	nowMs := nodeclock.Median(o.rt, now).UnixMilli()
+	if err := o.fireTimers(nowMs); err != nil {
 		return err
 	}
-	return o.findExpired(now.UnixMilli())
+	return o.findExpired(nowMs)
 }
 
 // Finish implements plan.Finishing. Timers that are not due yet stay for a later run. A run may be too short for any other search for
