@@ -34,6 +34,9 @@ func (c *clocks) ahead(now time.Time) time.Duration {
 	return 0
 }
 
+// known reports whether ahead can be trusted on a node of a cluster: it has heard another clock, or a controller has registered it.
+func (c *clocks) known() bool { return c.now.Load() != nil }
+
 // middle is the time of the median clock when ours reads now.
 func (c *clocks) middle(now time.Time) time.Time { return now.Add(-c.ahead(now)) }
 

@@ -333,7 +333,7 @@ func (p *peers) ports(to *replica.Ports, r *placed) {
 		}
 		p.leads.Tell(leaders.Local{Lead: l})
 	}
-	to.Ahead = p.m.clocks.ahead
+	to.Ahead, to.KnowsClock = p.m.clocks.ahead, p.m.clocks.known
 	to.Dismiss = func(id record.ReplicaID) {
 		if on, ok := p.on(tp, id); ok {
 			p.m.system.On(on, replica.KindName, replica.Name(id), actors.AnyEpoch).Tell(partition.Dismissed{})

@@ -41,6 +41,7 @@ func (m *Member) startPresence(kafka string) error {
 	if m.peers == nil {
 		return nil
 	}
+	m.clocks.heard(m.config.Now(), nil) // it is registered: if it has heard no other clock, it is a quorum by itself
 	m.system.Register(controller.Presence(func(actors.Identity) controller.PresencePorts {
 		p := &presence{m: m, kafka: kafka, claims: map[record.MemberID]int{}}
 		return controller.PresencePorts{Refused: m.expel, Here: p.beat, Probe: m.probed}

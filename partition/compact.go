@@ -202,7 +202,7 @@ func (k Compact) Builder(limitBytes int) *compaction.Builder {
 // logNowMs is the time by which the age of entries is told: the clock of a leader, and what a follower knows
 // of it.
 func (r *Replica) logNowMs() int64 {
-	if r.ready {
+	if r.ready && !r.doubtsClock {
 		return max(r.wallMs(), r.log.End().AppendTimeMs)
 	}
 	e, ok := r.log.At(r.applied)

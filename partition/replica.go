@@ -45,26 +45,27 @@ type Replica struct {
 	remote    *tiered.List // nil if the log was never tiered
 	committed int64        // see segment.View
 
-	peers    []*peer
-	rely     reliance
-	election election
-	permit   permit
-	transfer transfer
-	follow   follow
-	quiet    quiet
-	aheadMs  int64              // see SetClock
-	voters   []record.ReplicaID // of conf, for views
-	members  members
-	trim     trimming
-	clean    cleaning
-	erase    erasing
-	cut      *cutting // nil: no backup has pinned the log
-	durable  lasting
-	damage   error     // not nil: an entry can't be read, so this replica does not want to lead
-	witness  bool      // and it is one that the replay needed
-	ledAt    time.Time // when somebody was last known to lead
-	lastLead uint64    // and who
-	snaps    []snapshotSent
+	peers       []*peer
+	rely        reliance
+	election    election
+	permit      permit
+	transfer    transfer
+	follow      follow
+	quiet       quiet
+	aheadMs     int64              // see SetClock
+	doubtsClock bool               // see DoubtClock
+	voters      []record.ReplicaID // of conf, for views
+	members     members
+	trim        trimming
+	clean       cleaning
+	erase       erasing
+	cut         *cutting // nil: no backup has pinned the log
+	durable     lasting
+	damage      error     // not nil: an entry can't be read, so this replica does not want to lead
+	witness     bool      // and it is one that the replay needed
+	ledAt       time.Time // when somebody was last known to lead
+	lastLead    uint64    // and who
+	snaps       []snapshotSent
 
 	gather  gather
 	intake  intake
@@ -333,6 +334,10 @@ func earlier(a, b time.Time) time.Time {
 // SetClock says how far the time of the next Steps is ahead of what most members say. Records get their append time and
 // their age by that: one wrong clock must not let retention take what is young.
 func (r *Replica) SetClock(ahead time.Duration) { r.aheadMs = ahead.Milliseconds() }
+
+// DoubtClock says whether the node has yet to compare its clock with another. Until it has, the replica deletes nothing by that
+// clock. Only a partition's sole replica can lead so early.
+func (r *Replica) DoubtClock(doubts bool) { r.doubtsClock = doubts }
 
 // CachePeak is the most bytes that the tail cache has held since the last DropCache.
 func (r *Replica) CachePeak() int { return r.log.CachePeak() }

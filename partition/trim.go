@@ -202,7 +202,7 @@ func (r *Replica) onMeasured(in Measured) {
 		return
 	}
 	var idle time.Duration
-	if r.trim.spans = in.Spans; r.ready {
+	if r.trim.spans = in.Spans; r.ready && !r.doubtsClock {
 		idle = r.retain(in.Spans)
 	}
 	r.planCompaction(in)

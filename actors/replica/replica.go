@@ -80,6 +80,8 @@ type Ports struct {
 
 	// Ahead is how far the clock of this member is ahead of what most members say, when it says now. nil: not at all.
 	Ahead func(now time.Time) time.Duration
+	// KnowsClock reports whether Ahead can be trusted yet. Nil: always.
+	KnowsClock func() bool
 
 	// Keys lends memory for the keys of a pass of log compaction, in bytes, or refuses: then the pass comes
 	// later. release is called once, on any goroutine. nil: all replicas of the Kind share Limits.KeyBytes.
@@ -341,6 +343,7 @@ func (s *shell) step(c actors.Context, in partition.Input) {
 	now := c.Now()
 	if s.p.Ahead != nil {
 		s.core.SetClock(s.p.Ahead(now))
+		s.core.DoubtClock(s.p.KnowsClock != nil && !s.p.KnowsClock())
 	}
 	e := effectsPool.Get().(*partition.Effects)
 	*e = s.core.StepInto(now, in, *e)
