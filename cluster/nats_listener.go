@@ -79,7 +79,7 @@ func (m *Member) openNATS() error {
 	}
 	port := m.protection.guard(m.port())
 	streams := jetstream.Options{Logger: m.config.Logger, Now: m.config.Now, Unstored: m.metrics.Unstored, Quotas: o.Security.Quotas}
-	streams.Requests, streams.Responses = o.Requests, o.Responses
+	streams.Requests, streams.Responses, streams.Ahead = o.Requests, o.Responses, m.clocks.ahead
 	if o.Security.Authenticator != nil {
 		o.Rules, streams.Unguarded = port, m.port()
 	}

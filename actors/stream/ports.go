@@ -41,6 +41,9 @@ type Ports struct {
 	Name  string // for errors: "orders/0"
 	Topic record.TopicID
 
+	// Ahead is how far this node's clock is ahead of the median clock when it reads now. It is called in a Step, and may be nil.
+	Ahead func(now time.Time) time.Duration
+
 	// Settings is called for each request, so it must be cheap.
 	Settings func() stream.Settings
 	// View includes everything acknowledged before the call. It may be called on any goroutine.

@@ -137,6 +137,9 @@ func (s *shell) configure() {
 }
 
 func (s *shell) step(now time.Time, inputs []stream.Input, e *stream.Effects) error {
+	if s.p.Ahead != nil {
+		s.core.SetClock(s.p.Ahead(now))
+	}
 	*e = s.core.Step(now, inputs...)
 	return nil
 }

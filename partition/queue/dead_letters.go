@@ -43,7 +43,7 @@ type deadLetterWrites struct {
 // called. Call it after every method that takes a time. The records count as unacknowledged until they are copied, so a queue
 // whose dead letters cannot be written stops at MaxOut.
 func (q *Queue) DeadLetters(now time.Time, limit int) (due []DeadLetter) {
-	if q.dying.count == 0 || q.letters.inFlight || now.Before(q.letters.retryAt) {
+	if q.dying.count == 0 || q.letters.inFlight || q.letters.backsOff(now) {
 		return nil
 	}
 	for _, n := range q.dying.appendFirst(nil, limit) {
@@ -115,4 +115,9 @@ func (q *Queue) keep(now time.Time, n *note) {
 	q.forget(now, n)
 	q.enter(&q.kept, n)
 	q.schedule(n, kept, 0)
+}
+
+// backsOff reports whether the next attempt must wait. A clock that has gone back ends the wait, which it would otherwise prolong.
+func (w *deadLetterWrites) backsOff(now time.Time) bool {
+	return now.Before(w.retryAt) && w.retryAt.Sub(now) <= w.delay
 }

@@ -137,6 +137,15 @@ func (q *Queue) Update(now time.Time, cfg Config, src Source) {
 	}
 }
 
+// Rewind tells the queue that the clock has gone back. The waits of delivered records keep their length.
+func (q *Queue) Rewind(by time.Duration) {
+	for _, n := range q.plain.notes() {
+		if n.state == held || n.state == waiting && n.count > 0 {
+			q.schedule(n, n.state, max(n.due-int64(by), 0))
+		}
+	}
+}
+
 // Pause stops deliveries until a time; zero ends the pause. Ack waits keep running.
 func (q *Queue) Pause(until time.Time) {
 	q.cfg.PausedUntil, q.unsaved.config = until, true

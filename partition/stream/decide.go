@@ -40,7 +40,7 @@ type proposed struct {
 func (c *Core) decide(d *draft, p *publishing) bool {
 	r := proposed{Proposal: &p.proposals[p.next]}
 	if r.Record.TimestampMs <= 0 {
-		r.Record.TimestampMs = c.now.UnixMilli()
+		r.Record.TimestampMs = c.wall.UnixMilli()
 	}
 	c.raiseTTL(&r.Record)
 	if c.settings.Limits.DuplicateWindow > 0 {
@@ -151,8 +151,8 @@ func (c *Core) subjectSequence(d *draft, r *proposed, filter *index.Filter) (las
 // is committed.
 func (c *Core) duplicate(d *draft, p *publishing, id []byte) bool {
 	first, ok := c.pub.ids[string(id)]
-	if !ok || first.timeMs <= c.now.Add(-c.settings.Limits.DuplicateWindow).UnixMilli() {
-		offset, ok := c.index.Duplicate(c.now, id)
+	if !ok || first.timeMs <= c.wall.Add(-c.settings.Limits.DuplicateWindow).UnixMilli() {
+		offset, ok := c.index.Duplicate(c.wall, id)
 		if ok {
 			c.attach(d, p, Receipt{Verdict: Duplicate, Sequence: sequence(offset)}, -1)
 		}

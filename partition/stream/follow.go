@@ -103,7 +103,7 @@ func (c *Core) follow() {
 	}
 	c.missUnseen()
 	c.index.Trim(c.view.LogStart)
-	for n := 0; !c.serving && !c.fetching && c.index.End() < c.goal && c.index.Load(c.now); n++ {
+	for n := 0; !c.serving && !c.fetching && c.index.End() < c.goal && c.index.Load(c.wall); n++ {
 		if n == blocksAtOnce {
 			c.wakeAt(c.now)
 			return
@@ -125,12 +125,12 @@ func (c *Core) follow() {
 // open ends the building of the index.
 func (c *Core) open() {
 	c.index.SetLimits(c.settings.Limits)
-	c.index.Expire(c.now)
+	c.index.Expire(c.wall)
 	for _, name := range c.names { // unindexed ones, and all after reindex
 		s := c.queues[name]
-		s.q.CountUnobserved(c.now)
+		s.q.CountUnobserved(c.wall)
 		if !s.dormant {
-			s.q.Resync(c.now)
+			s.q.Resync(c.wall)
 			c.trimToIndex(s.q)
 		}
 		if c.settings.Stream != nil {
@@ -150,14 +150,14 @@ func (c *Core) open() {
 // expire removes expired records. It runs before every request, so only a stream that frees space or writes markers needs a timer
 // for it.
 func (c *Core) expire() {
-	c.index.Expire(c.now)
+	c.index.Expire(c.wall)
 	held := c.ownsLog() && c.index.Keep() < c.index.First() // by message ids
 	if at, ok := c.index.NextExpiry(); ok && (held || c.settings.Stream.Tended()) {
 		soonest := c.now.Add(trimEvery)
 		if c.settings.Limits.Markers {
 			soonest = c.now.Add(markEvery)
 		}
-		if at.Before(soonest) {
+		if at = c.own(at); at.Before(soonest) {
 			at = soonest
 		}
 		c.wakeAt(at)
@@ -205,7 +205,7 @@ func (c *Core) add(batches [][]byte) error {
 			if !b.Control() && b.Count() > 0 {
 				if err = reader.Open(b, 0); err == nil {
 					for reader.Next(&r) {
-						c.index.Add(c.now, &r)
+						c.index.Add(c.wall, &r)
 					}
 					err = reader.Err()
 				}

@@ -80,7 +80,7 @@ func (c *Core) decideMarker(d *draft, p *publishing, r *proposed) {
 		c.attach(d, p, Receipt{Verdict: TooManyBytes}, -1)
 		return
 	}
-	r.Record.TimestampMs = c.now.UnixMilli() // its time to live starts with this attempt
+	r.Record.TimestampMs = c.wall.UnixMilli() // its time to live starts with this attempt
 	c.store(d, p, r)
 }
 

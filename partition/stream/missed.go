@@ -68,7 +68,7 @@ func (c *Core) missUnseen() {
 	}
 	for _, name := range c.names {
 		if s := c.queues[name]; !s.q.Unindexed() {
-			s.q.MissUnseen(c.now, c.index.End(), c.view.LogStart)
+			s.q.MissUnseen(c.wall, c.index.End(), c.view.LogStart)
 			c.evictedFrom = append(c.evictedFrom, s)
 		}
 	}
@@ -84,7 +84,7 @@ func (c *Core) countDormant(s *slot) {
 	missed := min(c.evicted.records-s.counted.records, int64(c.evicted.end-s.counted.end))
 	s.counted = evictions{c.evicted.records, max(s.counted.end, c.evicted.end)}
 	if missed > 0 {
-		s.q.Miss(c.now, missed, true)
+		s.q.Miss(c.wall, missed, true)
 		c.evictedFrom = append(c.evictedFrom, s)
 	}
 }
@@ -104,10 +104,10 @@ func (c *Core) countAllDormant() {
 		if !s.dormant || s.q.Config().Transient {
 			continue
 		}
-		if isDue || !s.q.Missed().IsRecent(c.now) {
+		if isDue || !s.q.Missed().IsRecent(c.wall) {
 			c.countDormant(s)
 		}
-		if !s.q.Missed().IsRecent(c.now) {
+		if !s.q.Missed().IsRecent(c.wall) {
 			w.unwarnedFrom = min(w.unwarnedFrom, s.counted.end)
 		}
 	}
@@ -117,7 +117,7 @@ func (c *Core) countAllDormant() {
 func (c *Core) countEvicted() {
 	c.countAllDormant()
 	for _, s := range c.evictedFrom {
-		s.q.Miss(c.now, s.evicted, false)
+		s.q.Miss(c.wall, s.evicted, false)
 		if s.evicted = 0; !s.gone {
 			c.reportMissed(s)
 			c.scheduleSave(s)

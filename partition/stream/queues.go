@@ -113,8 +113,8 @@ func overlap(a, b []string) bool {
 func (c *Core) makeQueue(name string, cfg queue.Config, begin queue.Begin) *slot {
 	// The creation time distinguishes it from an earlier queue of the same name, even within one Step.
 	c.lastMade = c.lastMade.Add(time.Nanosecond)
-	if c.lastMade.Before(c.now) {
-		c.lastMade = c.now
+	if c.lastMade.Before(c.wall) {
+		c.lastMade = c.wall
 	}
 	return c.enter(name, queue.New(c.lastMade, cfg, c.source(cfg), begin))
 }
@@ -125,13 +125,13 @@ func (c *Core) updateQueue(s *slot, cfg queue.Config) {
 	}
 	c.unroute(s)
 	c.weight += weightOf(s.name, cfg) - weightOf(s.name, s.q.Config())
-	s.q.Update(c.now, cfg, c.source(cfg))
+	s.q.Update(c.wall, cfg, c.source(cfg))
 	c.route(s)
 }
 
 // versionOf depends on only the settings and the creation time, so it is the same in the next incarnation.
 func (c *Core) versionOf(s *slot) uint64 {
-	d, h := s.q.Describe(c.now, 0), fnv.New64a()
+	d, h := s.q.Describe(c.wall, 0), fnv.New64a()
 	paused := d.Config.PausedUntil.UnixMilli()
 	d.Config.StartTime, d.Config.PausedUntil = time.Time{}, time.Time{}
 	_, _ = fmt.Fprint(h, d.Created.UnixNano(), paused, d.Config) // writing to a hash never fails
@@ -169,7 +169,7 @@ func (c *Core) resetQueue(req ReqID, r ResetQueue) error {
 		return err
 	}
 	if s.q.Shared() { // it has not lost the records that were gone before the reset
-		s.q.SkipTo(c.now, c.view.LogStart)
+		s.q.SkipTo(c.wall, c.view.LogStart)
 	}
 	c.sweepFrom(from)
 	c.replyOf(s, req, c.describeQueue(s, 0))
@@ -202,7 +202,7 @@ func (c *Core) describeQueue(s *slot, oldest int) queue.Description {
 	if s.evicted > 0 {
 		c.countEvicted()
 	}
-	d := s.q.Describe(c.now, oldest)
+	d := s.q.Describe(c.wall, oldest)
 	d.Name, d.Waiting, d.Hold = s.name, len(s.takers), c.holdOf(s, d.Hold)
 	d.Bound = slices.ContainsFunc(s.takers, func(k *taker) bool { return k.Push })
 	return d

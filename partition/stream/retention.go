@@ -58,7 +58,7 @@ func (c *Core) dropUnwanted() {
 
 // firstNeeded is an offset before which a queue needs nothing. What ran out of deliveries lies below the floor.
 func (c *Core) firstNeeded(s *slot) record.Offset {
-	if s.q.Describe(c.now, 0).GivenUp > 0 {
+	if s.q.Describe(c.wall, 0).GivenUp > 0 {
 		return 0
 	}
 	return s.q.Floor().Next

@@ -86,11 +86,11 @@ func (c *Core) restoreQueues(wanted func([]state.StateRow) bool) error {
 		if !wanted(c.saver.loaded[name]) {
 			continue
 		}
-		q, err := queue.Restore(c.now, c.saver.loaded[name], c.source)
+		q, err := queue.Restore(c.wall, c.saver.loaded[name], c.source)
 		if err != nil {
 			return fmt.Errorf("restore queue %q of %s: %w", name, c.name, err)
 		}
-		q.Cut(c.now, c.view.End)
+		q.Cut(c.wall, c.view.End)
 		c.trimToIndex(q)
 		s := c.enter(name, q)
 		s.version = c.versionOf(s)

@@ -121,7 +121,7 @@ func (c *Core) grant(k *taker) bool {
 		return false
 	}
 	s.reservation, s.reservedUntil = s.reservation+1, c.now.Add(reservationTime)
-	from, cursor := s.q.Upcoming(c.now)
+	from, cursor := s.q.Upcoming(c.wall)
 	offsets := min(k.Records, maxTakeRecords)
 	if from < cursor && cursor-from <= maxReadAround {
 		offsets += int(cursor - from)
@@ -151,7 +151,7 @@ func (c *Core) acquire(req ReqID, a Acquire) error {
 		s.reservedUntil = time.Time{}
 	}
 	s.measure(a)
-	lastIsNext := s.q.LastAttemptIsNext(c.now)
+	lastIsNext := s.q.LastAttemptIsNext(c.wall)
 	got := Acquired{LockDuration: s.q.Config().AckWait, Deferral: s.deferral(c.now, a, lastIsNext)}
 	sameLevel := a.Reserved.Committed == s.q.ReadsCommitted() // else the isolation level has changed during the read
 	if sameLevel && got.Deferral == NotDeferred {
@@ -159,7 +159,7 @@ func (c *Core) acquire(req ReqID, a Acquire) error {
 			c.removeGaps(a.Acquisition)
 		}
 		a.NoLastAttempt = !lastIsNext // one may follow a gap
-		got.Ranges = s.q.Acquire(c.now, a.Acquisition)
+		got.Ranges = s.q.Acquire(c.wall, a.Acquisition)
 		got.Last = lastIsNext && len(got.Ranges) > 0
 	}
 	for _, r := range got.Ranges {
@@ -213,9 +213,9 @@ func (c *Core) acknowledge(req ReqID, a Acknowledge) error {
 	if a.Release {
 		s.noteLeaving(c.now, a.Holder)
 	}
-	err = s.q.Acknowledge(c.now, a.Holder, a.Ranges)
+	err = s.q.Acknowledge(c.wall, a.Holder, a.Ranges)
 	if a.Release {
-		s.q.Release(c.now, a.Holder)
+		s.q.Release(c.wall, a.Holder)
 	}
 	if err != nil {
 		return err

@@ -102,7 +102,7 @@ func (c *Core) touch(s *slot) {
 	if s.dormant {
 		s.dormant = false
 		c.countDormant(s)
-		s.q.Resync(c.now)
+		s.q.Resync(c.wall)
 		c.live.add(s)
 	}
 	c.followBounds(s)
@@ -125,19 +125,19 @@ func (c *Core) fire(s *slot) {
 		return // open touches all queues
 	}
 	c.touch(s)
-	if at := s.idleAt(); !at.IsZero() && !at.After(c.now) {
+	if at := c.idleAt(s); !at.IsZero() && !at.After(c.now) {
 		c.drop(s)
 	}
 }
 
 // idleAt is when the queue is deleted, unless it is used; zero: never. A pause does not count.
-func (s *slot) idleAt() time.Time {
+func (c *Core) idleAt(s *slot) time.Time {
 	cfg := s.q.Config()
-	switch {
-	case cfg.Idle == 0 || len(s.takers) > 0:
+	if cfg.Idle == 0 || len(s.takers) > 0 {
 		return time.Time{}
-	case cfg.PausedUntil.After(s.used):
-		return cfg.PausedUntil.Add(cfg.Idle)
+	}
+	if resumes := c.own(cfg.PausedUntil); resumes.After(s.used) {
+		return resumes.Add(cfg.Idle)
 	}
 	return s.used.Add(cfg.Idle)
 }
@@ -151,15 +151,15 @@ func (c *Core) tend() {
 			continue
 		}
 		c.followBounds(s)
-		s.q.Tick(c.now)
+		s.q.Tick(c.wall)
 		c.serveTakers(s)
 		c.bury(s)
 		c.countLosses(s)
 		s.touched = false
 		c.release(s.q.Done())
-		c.timers.set(&s.timer, earlier(earlier(s.q.NextTick(c.now), s.idleAt()), s.reservationEnd(c.now)))
+		c.timers.set(&s.timer, earlier(earlier(c.own(s.q.NextTick(c.wall)), c.idleAt(s)), s.reservationEnd(c.now)))
 		s.q.NoteBacklog()
-		s.q.ForgetOldMisses(c.now)
+		s.q.ForgetOldMisses(c.wall)
 		c.reportMissed(s)
 		c.scheduleSave(s)
 	}
@@ -183,7 +183,7 @@ func (c *Core) scheduleSave(s *slot) {
 }
 
 func (c *Core) bury(s *slot) {
-	due := s.q.DeadLetters(c.now, deadLettersAtOnce)
+	due := s.q.DeadLetters(c.wall, deadLettersAtOnce)
 	if len(due) == 0 {
 		return
 	}
@@ -207,6 +207,6 @@ func (c *Core) onBuried(in Buried) {
 	c.out.Counts.DeadLetters += len(b.offsets)
 	if !b.of.gone {
 		c.touch(b.of)
-		b.of.q.Copied(c.now, b.offsets, in.Err)
+		b.of.q.Copied(c.wall, b.offsets, in.Err)
 	}
 }

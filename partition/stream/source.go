@@ -89,7 +89,7 @@ func (o observer) Added(offset record.Offset, subject string) {
 // Removed implements index.Observer.
 func (o observer) Removed(offset record.Offset, subject string) {
 	o.c.live.visit(subject, func(s *slot) bool {
-		s.q.Removed(o.c.now, offset)
+		s.q.Removed(o.c.wall, offset)
 		o.c.notified(s)
 		return true
 	})

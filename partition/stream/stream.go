@@ -24,7 +24,9 @@ type Core struct {
 	cache    func(wipe bool) (index.Cache, error)
 	settings Settings
 
-	now     time.Time
+	now     time.Time     // by the node's own clock: for deadlines, backoffs and timers
+	wall    time.Time     // by the median clock: for the index, the queues, and timestamps
+	ahead   time.Duration // see SetClock
 	out     Effects
 	stopped error
 	paused  bool // see Pause
@@ -77,7 +79,8 @@ func (c *Core) Step(now time.Time, inputs ...Input) Effects {
 	if c.stopped != nil && !c.awaitsAppends() {
 		return Effects{Stop: c.stopped}
 	}
-	c.now, c.out = now, Effects{}
+	c.out = Effects{}
+	c.setTime(now)
 	for _, in := range inputs {
 		c.accept(in)
 	}

@@ -53,7 +53,7 @@ func (c *Core) await(w *waiter, k *taker, maxWaiting int) {
 
 // serveTakers delivers the available records, in turn. Each gets a share, so that one worker does not take all while others idle.
 func (c *Core) serveTakers(s *slot) {
-	for len(s.takers) > 0 && s.q.Ready(c.now) {
+	for len(s.takers) > 0 && s.q.Ready(c.wall) {
 		k, taken := s.takers[0], Taken{}
 		if k.reserves {
 			if !c.grant(k) {
@@ -74,7 +74,7 @@ func (c *Core) serveTakers(s *slot) {
 				c.out.Counts.Redelivered++
 			}
 		}
-		taken.Ready = s.q.Ready(c.now)
+		taken.Ready = s.q.Ready(c.wall)
 		c.answer(k, taken)
 	}
 }
@@ -85,13 +85,13 @@ func (c *Core) handOut(q *queue.Queue, t Take, records int) (deliveries []queue.
 	if t.Bytes <= 0 || t.Bytes > maxTakeBytes {
 		capped := ask
 		capped.Bytes, capped.Strict = maxTakeBytes, true
-		deliveries, _ = q.Take(c.now, capped)
+		deliveries, _ = q.Take(c.wall, capped)
 		if len(deliveries) > 0 {
 			return deliveries, false
 		}
 		ask.Records = 1
 	}
-	return q.Take(c.now, ask)
+	return q.Take(c.wall, ask)
 }
 
 // giveUp ends a wait with an empty response.
@@ -100,7 +100,7 @@ func (c *Core) giveUp(k *taker) {
 		c.dismiss(k, Reserved{})
 		return
 	}
-	hold := c.holdOf(k.at, k.at.q.Hold(c.now))
+	hold := c.holdOf(k.at, k.at.q.Hold(c.wall))
 	c.answer(k, Taken{Hold: hold, Ready: hold == queue.NotHeld})
 }
 
@@ -163,7 +163,7 @@ func (c *Core) settle(req ReqID, r Settle) error {
 	c.moveToIndex(s)
 	s.used = c.now
 	c.out.Counts.Settled += len(r.Settlements)
-	if err := s.q.Settle(c.now, r.Settlements); err != nil {
+	if err := s.q.Settle(c.wall, r.Settlements); err != nil {
 		return err
 	}
 	if r.Durable && (!s.q.Config().Transient || c.retaining()) {

@@ -19,7 +19,7 @@ type timers []*timer
 
 // set moves a timer to a time; zero takes it out.
 func (h *timers) set(t *timer, at time.Time) {
-	if t.place > 0 && at.Equal(t.at) {
+	if t.place > 0 && at.Sub(t.at).Abs() < time.Microsecond { // Core.own varies by nanoseconds from Step to Step
 		return
 	}
 	t.at = at

@@ -63,7 +63,7 @@ func (c *Core) onTrimmed(err error) {
 	if err == nil {
 		t.done, t.again = max(t.done, t.inFlight), retry{}
 		for _, s := range c.unindexed.queues { // the next incarnation would not know of the purge
-			s.q.Trim(c.now, t.inFlight)
+			s.q.Trim(c.wall, t.inFlight)
 			c.touch(s)
 		}
 	} else {

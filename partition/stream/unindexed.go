@@ -126,16 +126,16 @@ func (c *Core) serves(s *slot) bool { return c.serving || s.q.Unindexed() }
 func (c *Core) followBounds(s *slot) {
 	switch {
 	case s.q.Unindexed():
-		s.q.Trim(c.now, c.view.LogStart)
+		s.q.Trim(c.wall, c.view.LogStart)
 	case s.q.Shared() && c.serving: // the observer has reported each record
-		s.q.SkipTo(c.now, c.index.First())
+		s.q.SkipTo(c.wall, c.index.First())
 	}
 }
 
 // trimToIndex accounts for the records that left the index while a share group's queue did not observe it.
 func (c *Core) trimToIndex(q *queue.Queue) {
 	if q.Shared() && !q.Unindexed() {
-		q.Trim(c.now, c.index.First())
+		q.Trim(c.wall, c.index.First())
 	}
 }
 

@@ -107,7 +107,7 @@ func (w *world) run(d time.Duration, done func() bool) {
 		}
 		e := w.events[0]
 		if w.events = w.events[1:]; e.at.After(w.now) {
-			w.now = e.at
+			w.now = w.now.Add(e.at.Sub(w.now)) // keeps a step of the wall clock
 		}
 		e.do()
 	}

@@ -128,7 +128,7 @@ func (b *deadLetterWriter) letter(to *placement.Topic, l stream.Letter, r record
 		b.c.Logger.Warn("dead letter without its record", "topic", b.from.Topic().Name, "partition", b.from.Partition().Partition,
 			"offset", l.Offset, "queue", b.bury.Queue, "err", leftOut)
 	}
-	out := record.Record{TimestampMs: b.c.Now().UnixMilli(), Key: r.Key, Value: r.Value}
+	out := record.Record{TimestampMs: b.c.wall().UnixMilli(), Key: r.Key, Value: r.Value}
 	if out.Key == nil && to.Config.Compact {
 		out.Key = fmt.Appendf(nil, "%s/%d", b.from.Name(), l.Offset)
 		if out.Value == nil && b.bury.ShareGroup != "" {

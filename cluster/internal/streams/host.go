@@ -57,6 +57,15 @@ type Config struct {
 	Count  func(stream.Counts)
 	Logger *slog.Logger
 	Now    func() time.Time
+
+	Ahead      func(now time.Time) time.Duration // how far this node's clock is ahead of the median clock when it reads now
+	KnowsClock func() bool                       // Ahead can be trusted: the node is alone, or has heard from its cluster
+}
+
+// wall is the time of the median clock, for what is stored. It is not for deadlines.
+func (c *Config) wall() time.Time {
+	now := c.Now()
+	return now.Round(0).Add(-c.Ahead(now))
 }
 
 // Host runs the actors of the streams whose partitions this node leads. It is safe for concurrent use.

@@ -62,7 +62,7 @@ func (h *Host) Missed(ctx context.Context) (all []Missed) {
 	h.checkTrimmed(ctx)
 	h.missed.counts.Range(func(key, value any) bool {
 		m, p := value.(stream.MissedBy), h.leaderIn(key.(queueInTerm).leaderTerm)
-		if p != nil && m.IsRecent(h.c.Now()) {
+		if p != nil && m.IsRecent(h.c.wall()) {
 			all = append(all, Missed{Topic: p.Topic().Name, Queue: m.Queue, Group: m.Group, Records: m.Records, UpperBound: m.UpperBound})
 		} else {
 			h.missed.counts.Delete(key)

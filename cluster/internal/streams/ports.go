@@ -12,7 +12,9 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/partition/stream/index"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state"
 )
 
 // maxLoggedOffsets bounds a log line about dropped records.
@@ -30,9 +32,16 @@ func (h *Host) ports(id actors.Identity) streamactor.Ports {
 	incarnation, term := h.incarnations.Add(1), record.Epoch(id.Epoch)
 	log, rows := partitionLog{h.c.Broker, p, *p.Ref(), term}, &rowStore{c: &h.c, p: p, term: term}
 	return streamactor.Ports{
-		Name: p.Name(), Topic: p.Partition().Topic, Settings: h.settings(p),
+		Name: p.Name(), Topic: p.Partition().Topic, Settings: h.settings(p), Ahead: h.c.Ahead,
 		View: log.view, Fetch: log.fetch, Append: log.append, Trim: log.trim,
-		Load: rows.load, Save: rows.save,
+		Load: func(deadline time.Time, done func([]state.StateRow, error)) {
+			if !h.c.KnowsClock() { // without its rows, a stream expires nothing
+				done(nil, fault.New(fault.LeaderNotAvailable, "the leader of %s has heard no other node's clock yet", p.Name()))
+				return
+			}
+			rows.load(deadline, done)
+		},
+		Save: rows.save,
 		Bury: func(b stream.Bury, deadline time.Time, done func(error)) {
 			(&deadLetterWriter{c: &h.c, from: p, bury: b, deadline: deadline, done: done}).begin()
 		},

@@ -176,7 +176,7 @@ func (h *Host) drop(all []orphan, deadline time.Time, done func()) {
 		h.drop(rest, deadline, done)
 	}
 	o := all[0]
-	broker.QueryMachine(o.leader, queuestate.Drop{Stream: o.stream, NowMs: h.c.Now().UnixMilli()}, deadline,
+	broker.QueryMachine(o.leader, queuestate.Drop{Stream: o.stream, NowMs: h.c.wall().UnixMilli()}, deadline,
 		func(step queuestate.Dropping, err error) {
 			if step.Frame == nil {
 				next(all[1:], err)

@@ -76,7 +76,7 @@ func (cs *consumers) describe(r *request, st *streamView, name string) (any, err
 // info returns a consumer's description as clients see it. A client that has it may subscribe on this node, so the node also
 // registers the consumer.
 func (cs *consumers) info(r *request, st *streamView, d *queue.Description) *js.ConsumerInfo {
-	c, now := consumerOf(st, d), cs.s.now()
+	c, now := consumerOf(st, d), cs.s.wall()
 	cs.learn(c.note(), false)
 	position := func(p queue.Position) js.SequenceInfo {
 		return js.SequenceInfo{Consumer: p.Sequence, Stream: uint64(p.Next), Last: utcOrNil(p.At)}
@@ -141,7 +141,7 @@ func (cs *consumers) pause(r *request, st *streamView, name string) (any, error)
 	if _, err := call(r, st, cs.s.port.PauseQueue, stream.PauseQueue{Name: name, Until: q.Until.UTC()}); err != nil {
 		return nil, err
 	}
-	remaining := max(q.Until.Sub(cs.s.now()), 0)
+	remaining := max(q.Until.Sub(cs.s.wall()), 0)
 	return pauseState{Paused: remaining > 0, Until: q.Until.UTC(), Remaining: remaining}, nil
 }
 

@@ -109,7 +109,7 @@ func (p *publisher) publish(m *nats.Message) bool {
 		p.flush()
 	}
 	if p.openBytes == 0 {
-		p.nowMs = p.s.now().UnixMilli()
+		p.nowMs = p.s.wall().UnixMilli()
 	}
 	p.next.Record.TimestampMs = p.nowMs
 	p.batchFor(st, size).add(&p.next, inbox, size)

@@ -27,6 +27,9 @@ type Options struct {
 	Logger *slog.Logger     // nil: nothing is logged
 	Now    func() time.Time // nil: time.Now
 
+	// Ahead is how far this node's clock is ahead of the median clock, which gives messages their time. It may be nil.
+	Ahead func(now time.Time) time.Duration
+
 	// Unguarded is the port without the authorizer, if there is one; every client is then authenticated. It is used for the
 	// subject index, for pumps, and for statistics of which a client sees only its own part. Nil means no authorization.
 	Unguarded Port
@@ -70,6 +73,7 @@ type Service struct {
 	sender router.Sender
 	log    *slog.Logger
 	now    func() time.Time
+	ahead  func(now time.Time) time.Duration
 
 	guarded   bool // port checks ACLs
 	unguarded Port // the same as port if that checks no ACLs
@@ -101,7 +105,7 @@ var _ router.Service = (*Service)(nil)
 // New creates the service of a node. It starts discovering push consumers, and must be closed.
 func New(port Port, sender router.Sender, o Options) *Service {
 	s := &Service{
-		port: port, sender: sender, log: o.Logger, now: o.Now, unstored: o.Unstored,
+		port: port, sender: sender, log: o.Logger, now: o.Now, ahead: o.Ahead, unstored: o.Unstored,
 		guarded: o.Unguarded != nil, unguarded: o.Unguarded, quotas: o.Quotas,
 		bytes: budget.New(maxBytesInFlight), requests: budget.New(maxRequests), closing: make(chan struct{}),
 		publishes: o.Requests, responses: o.Responses,
@@ -173,6 +177,15 @@ func (s *Service) spawn(f func()) bool {
 
 // deadline returns the deadline for a broker request made now.
 func (s *Service) deadline() time.Time { return s.now().Add(brokerTimeout) }
+
+// wall is the time of the median clock, for what is stored or shown. It is not for deadlines.
+func (s *Service) wall() time.Time {
+	now := s.now()
+	if s.ahead == nil {
+		return now
+	}
+	return now.Round(0).Add(-s.ahead(now))
+}
 
 // await turns an asynchronous broker request into a blocking call. It ends early when the service closes.
 func await[A any](s *Service, ask func(done func(A, error))) (A, error) { return launch(s, ask)() }

@@ -79,7 +79,7 @@ func (s *Service) createTopic(r *request, w *wanted) error {
 	if err := s.checkReplicas(r, w); err != nil {
 		return err
 	}
-	o := origin{prefix: nats.Prefix(w.Subjects), created: s.now().UTC(), ownTopic: true}
+	o := origin{prefix: nats.Prefix(w.Subjects), created: s.wall().UTC(), ownTopic: true}
 	topic := broker.NewTopic{Name: w.Name, Partitions: 1, Replicas: -1, Configs: w.topicSettings(o, nil)}
 	if w.Replicas > 1 { // clients send 1 by default, and that must not reduce a cluster's replication
 		topic.Replicas = int16(w.Replicas)
@@ -136,7 +136,7 @@ func (w *wanted) settleFor(st *streamView) error {
 func (s *Service) change(r *request, w *wanted, st *streamView) (*js.StreamInfo, error) {
 	o := st.origin()
 	if !st.bound() {
-		o = origin{prefix: nats.Prefix(w.Subjects), created: s.now().UTC()}
+		o = origin{prefix: nats.Prefix(w.Subjects), created: s.wall().UTC()}
 	}
 	if err := s.checkChange(r, w, st); err != nil {
 		return nil, err
