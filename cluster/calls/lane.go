@@ -138,8 +138,12 @@ func (l *lane) produce(batch []*Pending) error {
 			return err
 		}
 	}
+	frame := builder.Frame()
+	if cap(frame) > 2*len(frame) { // the leader's tail cache keeps the whole buffer, and counts only the frame
+		frame = slices.Clone(frame)
+	}
 	produced, err := caller.Await(l.s.open, func(done func(host.Produced)) {
-		l.s.c.Log.Produce(self, host.Produce{Partition: l.mailbox, Frame: builder.Frame()}, l.s.c.Now().Add(requestTime), done)
+		l.s.c.Log.Produce(self, host.Produce{Partition: l.mailbox, Frame: frame}, l.s.c.Now().Add(requestTime), done)
 	})
 	return cmp.Or(err, produced.Err)
 }

@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"go.etcd.io/raft/v3"
@@ -32,5 +33,16 @@ func TestDropCache(t *testing.T) {
 	_, err := l.Entries(3, 5, 1<<20)
 	if lo, hi, _ := l.Wanted(); !errors.Is(err, raft.ErrCompacted) || lo != 3 || hi != 4 {
 		t.Errorf("a follower gets %v, and [%d, %d) is read", err, lo, hi)
+	}
+}
+
+// Goal: the budget bounds the memory of small entries. Method: a hundred whose frames alone would fit.
+func TestBudgetCountsOverhead(t *testing.T) {
+	const entries = 100
+	budget := entries * (state.FrameRoom + 100)
+	l := newLog(budget, slices.Repeat([]uint64{2}, entries)...)
+	l.SetApplied(entries + 1)
+	if held := l.Bytes() + len(l.entries)*entryOverhead; held > budget || held < budget/2 {
+		t.Errorf("%d entries take %d bytes of %d", len(l.entries), held, budget)
 	}
 }

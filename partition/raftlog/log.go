@@ -292,9 +292,9 @@ func (l *Log) truncate(last uint64) {
 
 // trim lets go of entries below the applied one while the budget is exceeded.
 func (l *Log) trim() {
-	n, left := 0, l.bytes
+	n, left := 0, l.bytes+len(l.entries)*entryOverhead // small entries take several times their frames
 	for n < len(l.entries) && left > l.budget && l.entries[n].Index < l.applied {
-		left -= len(l.entries[n].Frame)
+		left -= len(l.entries[n].Frame) + entryOverhead
 		n++
 	}
 	l.release(n)
@@ -307,7 +307,7 @@ func (l *Log) release(n int) {
 	}
 	for _, e := range l.entries[:n] {
 		l.bytes -= len(e.Frame)
-		l.dead += len(e.Frame)
+		l.dead += len(e.Frame) + entryOverhead
 	}
 	l.entries = l.entries[n:]
 	l.raftEnt = l.raftEnt[n:]

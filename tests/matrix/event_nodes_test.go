@@ -10,7 +10,8 @@ var _ = addEvent(event{
 	begin: func(w *world) func() {
 		n := w.addNode()
 		w.start(n)
-		w.awaitShare(w.idOf(n))
+		id := w.idOf(n)
+		w.awaitMoves(func() error { return w.checkShare(id) })
 		return nil
 	},
 })
@@ -25,24 +26,25 @@ var _ = addEvent(event{
 		check(w.t, w.admin.insist("cluster", "drain", id, "--wait"))
 		w.awaitLoad(4)
 		w.change(func() { old.isDown = true }) // so that the next command does not go through it
-		check(w.t, w.admin.insist("cluster", "remove", id, "--wait"))
+		w.awaitMoves(func() error { return w.admin.do("cluster", "remove", id, "--wait") })
 		old.End()
 		w.forget(old)
 		return nil
 	},
 })
 
-// awaitShare waits until a node leads half as many partitions as the average.
-func (w *world) awaitShare(id string) {
+// awaitMoves has more patience than retry, for hundreds of replicas.
+func (w *world) awaitMoves(attempt func() error) {
 	var err error
 	for range 3 {
-		if err = retry(w.ctx, func() error { return w.checkShare(id) }); err == nil {
+		if err = retry(w.ctx, attempt); err == nil {
 			return
 		}
 	}
 	w.t.Fatal(err)
 }
 
+// checkShare returns an error until a node leads half as many partitions as the average.
 func (w *world) checkShare(id string) error {
 	var listed []struct{ ID, Leads int }
 	if err := w.admin.parse(&listed, "cluster", "ls"); err != nil {

@@ -103,12 +103,16 @@ func (w *world) anyUp() string {
 	return n.address()
 }
 
+// nodeOptions are for a test that cannot use the default settings.
+var nodeOptions []string
+
 func (w *world) serverCommand(n *node) *exec.Cmd {
 	cmd := exec.Command(n.binary, "server", "--data", n.data(), "--join", w.addresses((*node).name, linkPort),
 		"--link-listen", n.named+linkPort, "--link-advertise", n.name()+linkPort, "--link-secret", "of the nodes of this test",
 		"--kafka-listen", n.named+kafkaPort, "--kafka-advertise", n.name()+kafkaPort,
 		"--grpc-listen", n.address()+grpcPort, "--http-listen", n.address()+httpPort, "--nats-listen", n.address()+natsPort,
 		"--connect-files", w.files(), "--object-store-url", w.tieredURL, "--backup-url", w.backupURL)
+	cmd.Args = append(cmd.Args, nodeOptions...)
 	cmd.Env = append(w.store.Environ(), "MILLSTREAM_SECURITY_ADMIN="+adminPassword, programs.NodeVariable+"="+n.folder)
 	cmd.SysProcAttr = asUser(n.user())
 	return cmd

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -29,8 +30,8 @@ type gauge struct {
 
 var gauges = []gauge{
 	{"goroutines", 20, 0, metric("go_goroutines")},
-	{"open files", 20, 0, metric("process_open_fds")},
-	{"heap", 16 << 20, 0, metric("go_memstats_heap_alloc_bytes")},
+	{"open files", 20, 0, openFiles},
+	{"heap", 16 << 20, 0, heapWithoutBuffers},
 	{"disk", 64 << 20, 4 << 10, func(w *world, n *node) (float64, error) { return float64(usedBytes(w.t, n.volume())), nil }},
 }
 
@@ -40,7 +41,9 @@ func TestNothingGrows(t *testing.T) {
 	if *soakTime == 0 {
 		t.Skip("only with -soak")
 	}
-	const interval = 5 * time.Second
+	const interval = 20 * time.Second
+	nodeOptions = []string{"--storage-tail-cache-bytes", "4194304"} // the default would still be filling at the end
+	defer func() { nodeOptions = nil }()
 	w := startWorld(t, *seed, "")
 	w.saveProfiles("cpu", "/debug/pprof/profile?seconds=20")
 	w.saveProfiles("heap-before", "/debug/pprof/heap")
@@ -92,6 +95,38 @@ func TestGrowthIsFound(t *testing.T) {
 			t.Errorf("with the slope %d it grows by %f", slope, growth)
 		}
 	}
+}
+
+// openFiles leaves out Badger's tables, which are data.
+func openFiles(_ *world, n *node) (count float64, _ error) {
+	descriptors, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", n.Pid()))
+	for _, descriptor := range descriptors {
+		if file, err := os.Readlink(descriptor); err == nil && filepath.Ext(file) != ".sst" {
+			count++
+		}
+	}
+	return count, err
+}
+
+var (
+	heapInUse = regexp.MustCompile(`# HeapAlloc = (\d+)`)
+	// These come and go in steps of tens of megabytes. A store that is never closed shows in the open files.
+	storeBuffers = regexp.MustCompile(`(?m)^\d+: (\d+) .*\n(?:#.*\n){0,4}?#.*(skl\.newArena|z\.Calloc|blockPlaces)`)
+)
+
+// heapWithoutBuffers is the live heap without the memtables and the block cache. The profile has every allocation of their size.
+func heapWithoutBuffers(w *world, n *node) (float64, error) {
+	text, err := w.admin.get(n, "/debug/pprof/heap?gc=1&debug=1")
+	found := heapInUse.FindSubmatch(text)
+	if found == nil {
+		return 0, fmt.Errorf("node %d has no heap profile: %v", n.number, err)
+	}
+	heap, err := strconv.ParseFloat(string(found[1]), 64)
+	for _, buffers := range storeBuffers.FindAllSubmatch(text, -1) {
+		bytes, _ := strconv.ParseFloat(string(buffers[1]), 64) // the group has only digits
+		heap -= bytes
+	}
+	return heap, err
 }
 
 func metric(name string) func(*world, *node) (float64, error) {
