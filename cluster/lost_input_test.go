@@ -17,6 +17,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -75,10 +76,7 @@ func loseInput(w *sqlTrio, meanwhile int64, powerCut bool) {
 	}
 	sell(5, 1)
 	sums(10)
-	for group, o := range map[string]client.GroupOffset{"ahead": {Offset: 10}, "behind": {Offset: 2}} {
-		o.Topic = "sales"
-		check(w.member(1).Client().SetGroupOffsets(w.ctx, group, o))
-	}
+	check(errors.Join(w.commitSales("ahead", 10), w.commitSales("behind", 2)))
 	if powerCut {
 		w.do(1, "PAUSE "+id)
 	}
@@ -105,6 +103,11 @@ func loseInput(w *sqlTrio, meanwhile int64, powerCut bool) {
 	w.within(time.Minute, "the same count after a restart", hasLostFive)
 	w.awaitHealth(1, 1, "group reset NAME --topic sales:0 --to-offset 5 --execute")
 	w.awaitHealth(1, 1, "queries: ahead, sql-totals-1 ")
+}
+
+func (w *sqlTrio) commitSales(group string, at record.Offset) error {
+	o := client.GroupOffset{TopicPartition: client.TopicPartition{Topic: "sales"}, Offset: at}
+	return w.member(1).Client().SetGroupOffsets(w.ctx, group, o)
 }
 
 // undoCleanStop makes the notes of node 1 show a power cut, which saves no progress.

@@ -14,8 +14,8 @@ const taskMetadata = "stream-time="
 // nothing else tells its offsets from those of a consumer.
 func CommittedByTask(metadata string) bool { return strings.HasPrefix(metadata, taskMetadata) }
 
-// IsChangelogOf reports whether a topic is named like a changelog of the application that a group is named after. If other groups fit
-// too, the longest name has it: shop-eu-totals-changelog belongs to shop-eu, and not to shop.
+// IsChangelogOf reports whether a topic is named like a changelog of the application that a group is named after. If other
+// applications fit too, the longest name has it: shop-eu-totals-changelog belongs to shop-eu, and not to shop.
 func IsChangelogOf(topic, group string, others ...string) bool {
 	rest, ok := strings.CutPrefix(topic, group+"-")
 	fitsBetter := func(other string) bool { return len(other) > len(group) && IsChangelogOf(topic, other) }

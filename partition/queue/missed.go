@@ -57,6 +57,11 @@ func (q *Queue) Awaits(offset record.Offset) bool {
 	return n != nil && n.state != kept && n.state != dying
 }
 
+// CanCountByRange is false for a queue with filters that has caught up: the records after its cursor may all be of other subjects.
+func (q *Queue) CanCountByRange() bool {
+	return len(q.cfg.Filters) == 0 || q.cfg.Transient || q.backlog > 0
+}
+
 // FirstAwaited returns an offset before which Awaits is false.
 func (q *Queue) FirstAwaited() record.Offset {
 	first := max(q.cursor, q.backlog-1)

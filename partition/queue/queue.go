@@ -137,7 +137,7 @@ func (q *Queue) Update(now time.Time, cfg Config, src Source) {
 	}
 }
 
-// Rewind tells the queue that the clock has gone back. The waits of delivered records keep their length.
+// Rewind tells the queue that the clock has gone back, or ahead if by is negative. The waits of delivered records keep their length.
 func (q *Queue) Rewind(by time.Duration) {
 	for _, n := range q.plain.notes() {
 		if n.state == held || n.state == waiting && n.count > 0 {

@@ -2,7 +2,7 @@ package stream
 
 import "time"
 
-// minRewind is the smallest step back of the median clock that the queues are told of.
+// minRewind is the smallest step of the median clock that the queues are told of.
 const minRewind = 5 * time.Second
 
 // SetClock tells the core how far the times of the following Steps are ahead of the median clock of the cluster.
@@ -16,11 +16,11 @@ func (c *Core) own(t time.Time) time.Time {
 	return c.now.Add(t.Sub(c.wall))
 }
 
-// setTime begins a Step. If the median clock has gone back, as when all clocks are set, ack waits must not grow by as much.
+// setTime begins a Step. If the median clock has stepped, as when all clocks are set, ack waits must keep their length.
 func (c *Core) setTime(now time.Time) {
 	wall := now.Round(0).Add(-c.ahead)
-	back := c.wall.Add(now.Sub(c.now)).Sub(wall) // negative in the first Step
-	if c.now, c.wall = now, wall; back < minRewind {
+	back, isFirst := c.wall.Add(now.Sub(c.now)).Sub(wall), c.wall.IsZero()
+	if c.now, c.wall = now, wall; isFirst || back.Abs() < minRewind {
 		return
 	}
 	for _, name := range c.names {

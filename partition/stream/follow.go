@@ -122,10 +122,20 @@ func (c *Core) follow() {
 	}
 }
 
-// open ends the building of the index.
-func (c *Core) open() {
+// maxExactQueues bounds the queues that are told of each record that has expired while no incarnation ran, since that takes one Step.
+// More queues count those records by range.
+const maxExactQueues = 100
+
+func (c *Core) applyLimits() {
 	c.index.SetLimits(c.settings.Limits)
 	c.index.Expire(c.wall)
+}
+
+// open ends the building of the index.
+func (c *Core) open() {
+	if len(c.names)+len(c.saver.loaded) > maxExactQueues {
+		c.applyLimits()
+	}
 	for _, name := range c.names { // unindexed ones, and all after reindex
 		s := c.queues[name]
 		s.q.CountUnobserved(c.wall)
@@ -143,6 +153,7 @@ func (c *Core) open() {
 		return
 	}
 	c.index.Observe(observer{c})
+	c.applyLimits() // so that the queues count what has expired while no incarnation ran
 	c.serving = true
 	c.beginRetention()
 }

@@ -166,7 +166,7 @@ func (c *Core) tend() {
 	clear(c.touched)
 	c.touched = c.touched[:0]
 	for _, s := range c.toMakeDormant {
-		if !s.gone && !s.dormant && s.news > 0 {
+		if !s.gone && !s.dormant && s.news > 0 && s.q.CanCountByRange() {
 			s.dormant = true
 			c.live.remove(s)
 			c.beginDormancy(s)

@@ -5,14 +5,18 @@ package matrix
 import (
 	"os"
 	"path/filepath"
+	"slices"
 )
 
 var _ = addEvent(event{
 	name: "source-restart", title: "The source database crashes and restarts", group: failures,
-	effect: "Its connectors retry meanwhile, and the readers of its tables are warned.",
+	effect: "Its connectors retry meanwhile, and `cluster health` names them.",
 	begin: func(w *world) func() {
 		w.source.Stop()
 		w.awaitLoad(10)
+		if slices.ContainsFunc(w.cells, (*cell).isUndisturbedMirror) {
+			w.awaitHealth(`connector: .* waits or retries`)
+		}
 		w.source.Again(w.t)
 		return nil
 	},
@@ -29,6 +33,9 @@ var _ = addEvent(event{
 	effect: "It has earlier rows, and its replication slots as they were then.",
 	begin:  func(w *world) func() { return w.takeSourceBack(true) },
 })
+
+// isUndisturbedMirror is false if an earlier event may have stopped the connector.
+func (c *cell) isUndisturbedMirror() bool { return c.isMirror() && len(c.expected) == 0 }
 
 func (w *world) takeSourceBack(keepsSlots bool) func() {
 	data := filepath.Join(w.source.Dir, "data")

@@ -9,7 +9,7 @@ var _ = addEvent(event{
 	begin: func(w *world) func() {
 		w.store.SetDown(true)
 		w.awaitLoad(20)
-		w.awaitReactions()
+		w.awaitHealth(`the object store fails`)
 		return func() { w.store.SetDown(false) }
 	},
 })

@@ -16,7 +16,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/observe/jobreport"
-	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -92,7 +91,7 @@ func (c *conn) withGrowth(k *call, req *kmsg.ListOffsetsRequest, r *kmsg.ListOff
 		t, _ := c.s.port.Topic(k.who, broker.TopicRef{Name: listed.Topic}) // its partitions have the error
 		for i := range listed.Partitions {
 			p := &listed.Partitions[i]
-			if at := placement.GrownAt(t.Ends, record.Partition(p.Partition), len(t.Partitions)); at > 0 {
+			if at := t.GrownAt(record.Partition(p.Partition)); at > 0 {
 				p.UnknownTags.Set(jobreport.GrowthTag, binary.BigEndian.AppendUint64(nil, uint64(at)))
 			}
 		}

@@ -224,7 +224,11 @@ func checkNoState(ctx context.Context, cl *client.Client, name, done string, com
 	groups, _ := cl.Groups(ctx) // without them, more topics count as its own
 	var others []string
 	for _, g := range groups {
-		others = append(others, g.Name)
+		if strings.HasPrefix(g.Name, name+"-") {
+			if offsets, _ := cl.GroupOffsets(ctx, g.Name); slices.ContainsFunc(offsets, ofTask) {
+				others = append(others, g.Name)
+			}
+		}
 	}
 	if slices.ContainsFunc(topics, func(t client.TopicMetadata) bool { return seek.IsChangelogOf(t.Name, name, others...) }) {
 		return offsetsOfState(name, done, committed)

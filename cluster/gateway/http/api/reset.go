@@ -133,18 +133,31 @@ func (c call) checkNoState(name string) error {
 	groups, _ := c.groups() // without them, more topics count as its own
 	var others []string
 	for _, g := range groups {
-		others = append(others, g.Name)
+		if strings.HasPrefix(g.Name, name+"-") {
+			if ofTasks, _ := c.isOfTasks(g.Name); ofTasks {
+				others = append(others, g.Name)
+			}
+		}
 	}
 	if !slices.ContainsFunc(changelogs, func(t broker.Topic) bool { return seek.IsChangelogOf(t.Name, name, others...) }) {
 		return nil
 	}
-	committed, err := c.committed(name)
-	for _, o := range committed {
-		if seek.CommittedByTask(o.Metadata) {
-			return broker.OffsetsOfState(name)
-		}
+	ofTasks, err := c.isOfTasks(name)
+	if ofTasks {
+		return broker.OffsetsOfState(name)
 	}
 	return err
+}
+
+// isOfTasks reports whether stream tasks have committed offsets of a group.
+func (c call) isOfTasks(group string) (bool, error) {
+	committed, err := c.committed(group)
+	for _, o := range committed {
+		if seek.CommittedByTask(o.Metadata) {
+			return true, nil
+		}
+	}
+	return false, err
 }
 
 // toReset returns the partitions of the named topic, or else those with a committed offset.
