@@ -3,6 +3,9 @@
 package matrix
 
 import (
+	"errors"
+	"strings"
+
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
@@ -34,9 +37,49 @@ var _ = addEvent(event{
 			w.start(w.addNode())
 		}
 		w.awaitHealth(`los[st]`)
+		w.each(func(c *cell) error { return c.hearLosses(safe[c]) })
 		w.noteLosses(safe, givenUp)
 		w.each((*cell).start)
 		w.awaitLoad(4)
 		return func() { check(w.t, w.admin.insist("cluster", "losses", "--acknowledge", "all")) }
 	},
 })
+
+// The survivor's replicas end at different moments, so a transaction may be there in part.
+var stateInDoubt = reaction{
+	to: at("recover"), says: `^loss: `,
+	effect: "`cluster losses` says that their state may be wrong.",
+	remedy: "Stop the program, run `millstream app reset NAME --execute`, and start it again. Actors lose what calls have brought.",
+	fix:    fixOf(rebuildAfterLoss),
+}
+
+var resultInDoubt = reaction{
+	to: stateInDoubt.to, says: stateInDoubt.says, fix: stateInDoubt.fix,
+	effect: stateInDoubt.effect, remedy: "Drop them, and create them again.",
+}
+
+// rebuildable is a feature that can compute its result anew from its inputs.
+type rebuildable interface {
+	rebuild() error
+	tell(source string, err error)
+}
+
+func rebuildAfterLoss(r rebuildable) error {
+	r.tell("loss", nil)
+	return r.rebuild()
+}
+
+// hearLosses passes on what `cluster losses` says of a row's state, and of its transactions that are not safe.
+func (c *cell) hearLosses(safe tally) error {
+	out, err := c.place.admin.run("", "cluster", "losses")
+	for line := range strings.Lines(out.results) {
+		if c.isNamedIn(line) && strings.Contains(line, "may be wrong or empty") {
+			c.place.tell("loss", errors.New(line))
+		}
+	}
+	if t, ok := c.feature.(*transactions); ok && strings.Contains(out.results, "may be incomplete") {
+		sent, _ := c.place.counts()
+		t.mayBeTorn = func(id int64) bool { return id < sent && safe[id] == 0 }
+	}
+	return err
+}

@@ -52,7 +52,7 @@ var pausesAtGrowth = reaction{
 	to: at("partitions"), says: `health: application: .* has paused by itself|ended: .*have been changed; reset the application`,
 	effect: "They pause, because their state is spread by the old partitions. Health says so, and a start fails.",
 	remedy: "Stop the program, run `millstream app reset NAME --execute`, and start it again.",
-	fix:    fixOf(func(p program) error { return inOrder(p.pause, p.resetApp, p.resume) }),
+	fix:    fixOf(resetProgram),
 }
 
 var splitByGrowth = reaction{
@@ -61,9 +61,11 @@ var splitByGrowth = reaction{
 	remedy: "Add `Repartition` after each source, and reset again.",
 	fix: fixOf(func(p program) error {
 		p.(interface{ addRepartition() }).addRepartition()
-		return inOrder(p.pause, p.resetApp, p.resume)
+		return resetProgram(p)
 	}),
 }
+
+func resetProgram(p program) error { return inOrder(p.pause, p.resetApp, p.resume) }
 
 // resetApp begins anew with what the inputs have.
 func (p *place) resetApp() error {

@@ -17,7 +17,7 @@ import (
 var _ = addRow(row{
 	name: "application", title: "Go applications on nodes", group: applications,
 	new:       func(p *place) feature { return &application{windowedSums{p}, onNodes{p, programs.Windows}} },
-	reactions: []reaction{missedInput, inputRecreated, resetRefused, endsAtRecord, pausesAtGrowth, splitByGrowth},
+	reactions: []reaction{missedInput, inputRecreated, resetRefused, endsAtRecord, pausesAtGrowth, splitByGrowth, stateInDoubt},
 })
 
 type application struct {
@@ -29,6 +29,7 @@ func (a *application) create() error        { return a.program.run() }
 func (a *application) complaints() []string { return a.program.complaints() }
 func (a *application) pause() error         { return a.program.halt() }
 func (a *application) resume() error        { return a.program.run() }
+func (a *application) rebuild() error       { return resetProgram(a) }
 func (a *application) addRepartition()      { a.program.kind = programs.RepartitionedWindows }
 
 // windowedSums is the input and the output of programs.Windows.

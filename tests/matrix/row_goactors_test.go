@@ -18,7 +18,7 @@ import (
 var _ = addRow(row{
 	name: "goactors", title: "Actors in Go", group: actors,
 	new:       func(p *place) feature { return &goActors{clerks{place: p}, onNodes{p, programs.Actors}} },
-	reactions: []reaction{missedInput, inputRecreated, resetRefused, endsAtRecord},
+	reactions: []reaction{missedInput, inputRecreated, resetRefused, endsAtRecord, stateInDoubt},
 })
 
 type goActors struct {
@@ -30,6 +30,7 @@ func (a *goActors) create() error        { return a.program.run() }
 func (a *goActors) complaints() []string { return a.program.complaints() }
 func (a *goActors) pause() error         { return a.program.halt() }
 func (a *goActors) resume() error        { return a.program.run() }
+func (a *goActors) rebuild() error       { return inOrder(a.pause, a.resetActors, a.resume) }
 
 // clerks is the input and the states of programs.Actors. Every other item is a call.
 type clerks struct {
@@ -79,6 +80,11 @@ func (c *clerks) read(ctx context.Context) (tally, error) {
 		t.addSum(row.Value.Bucket, row.Value.Total)
 	}
 	return t, nil
+}
+
+func (c *clerks) resetActors() error {
+	c.lose(givenUp, c.bypassesInputs)
+	return c.resetApp()
 }
 
 func (c *clerks) resetOffsets() error {

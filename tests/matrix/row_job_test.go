@@ -12,7 +12,7 @@ import (
 var _ = addRow(row{
 	name: "job", title: "Jobs", group: applications,
 	new: func(p *place) feature { return &job{windowedSums: windowedSums{p}} },
-	reactions: []reaction{missedInput, inputRecreated, resetRefused, endsAtRecord, pausesAtGrowth, splitByGrowth, {
+	reactions: []reaction{missedInput, inputRecreated, resetRefused, endsAtRecord, pausesAtGrowth, splitByGrowth, stateInDoubt, {
 		to: at("revoked-acl"), says: `ended: .*(authoriz|allow)`, fix: fixOf((*job).resume),
 		effect: "`Run` returns an error with the resource.", remedy: "Start the program again.",
 	}},
@@ -31,6 +31,7 @@ func (j *job) create() error {
 	return j.createTopic(j.name + ".sums")
 }
 
+func (j *job) rebuild() error  { return resetProgram(j) }
 func (j *job) addRepartition() { j.kind = programs.RepartitionedWindows }
 
 func (j *job) startClients() error { return j.resume() }

@@ -18,7 +18,7 @@ var _ = addRow(row{
 		harness.Python(p.t) // only the test's own goroutine may skip
 		return a
 	},
-	reactions: []reaction{missedInput, inputRecreated, resetRefused, {
+	reactions: []reaction{missedInput, inputRecreated, resetRefused, stateInDoubt, {
 		to: at("incompatible-schema"), says: `described: .*millstream app skip`, also: `dead-letter`, lasts: true,
 		effect: "That record's actor is blocked, and all others go on.",
 		remedy: "Start a fixed version, or run the `millstream app skip … --execute` of `app describe`.",
@@ -44,6 +44,11 @@ func (a *pythonActors) startClients() error {
 func (a *pythonActors) stopClients() {
 	a.clerks.stopClients()
 	a.terminate()
+}
+
+func (a *pythonActors) rebuild() error {
+	a.stopClients()
+	return inOrder(a.resetActors, a.startClients)
 }
 
 func (a *pythonActors) complaints() []string { return append(a.place.complaints(), a.lastWords()...) }

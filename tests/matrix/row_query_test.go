@@ -11,7 +11,7 @@ import (
 var _ = addRow(row{
 	name: "query", title: "Persistent queries", group: queries,
 	new: func(p *place) feature { return ksqlQuery{p} },
-	reactions: []reaction{missedInput, inputRecreated, resetRefused, {
+	reactions: []reaction{missedInput, inputRecreated, resetRefused, resultInDoubt, {
 		to: at("incompatible-schema"), says: `decode error, dead-letter`, lasts: true,
 		effect: "The record becomes a dead letter, and readers are warned until you delete that topic.",
 	}},
@@ -22,6 +22,11 @@ type ksqlQuery struct{ *place }
 func (q ksqlQuery) create() error {
 	return q.sql(`CREATE STREAM IF NOT EXISTS %[1]s (id BIGINT, bucket BIGINT, weight BIGINT);
 		CREATE TABLE IF NOT EXISTS %[1]s_sums AS SELECT bucket, sum(weight) AS total FROM %[1]s GROUP BY bucket`, q.name)
+}
+
+func (q ksqlQuery) rebuild() error {
+	q.giveUpLosses()
+	return inOrder(func() error { return q.sql("DROP TABLE IF EXISTS %s_sums DELETE TOPIC", q.name) }, q.create)
 }
 
 func (q ksqlQuery) read(context.Context) (tally, error) { return q.selectSums(q.name + "_sums") }

@@ -12,13 +12,20 @@ import (
 
 var _ = addRow(row{
 	name: "transactional", title: "Transactions", group: topics, isStorage: true,
-	new: func(p *place) feature { return transactions{p} },
+	new: func(p *place) feature { return &transactions{place: p} },
+	reactions: []reaction{{
+		to: at("recover"), sometimes: true,
+		effect: "`cluster losses` says that the last ones may be incomplete. Check them against their source.",
+	}},
 })
 
 // transactions writes each item to two partitions in one transaction. Some follow an aborted one.
-type transactions struct{ *place }
+type transactions struct {
+	*place
+	mayBeTorn func(id int64) bool // a status has said so; it may be nil
+}
 
-func (p transactions) send(ctx context.Context, i item) error {
+func (p *transactions) send(ctx context.Context, i item) error {
 	if i.ID%4 == 0 {
 		if err := p.transact(ctx, i, []byte("aborted"), kgo.TryAbort); err != nil {
 			return err
@@ -27,7 +34,7 @@ func (p transactions) send(ctx context.Context, i item) error {
 	return p.transact(ctx, i, jsonOf(i), kgo.TryCommit)
 }
 
-func (p transactions) transact(ctx context.Context, i item, value []byte, end kgo.TransactionEndTry) (err error) {
+func (p *transactions) transact(ctx context.Context, i item, value []byte, end kgo.TransactionEndTry) (err error) {
 	if p.producer == nil {
 		if p.producer, err = p.kafka(kgo.TransactionalID(p.name), kgo.RecordPartitioner(kgo.ManualPartitioner())); err != nil {
 			return err
@@ -45,11 +52,16 @@ func (p transactions) transact(ctx context.Context, i item, value []byte, end kg
 	return err
 }
 
-func (p transactions) read(ctx context.Context) (tally, error) {
+func (p *transactions) read(ctx context.Context) (tally, error) {
 	records, err := p.admin.records(ctx, p.name)
 	halves := map[string]tally{"debit": {}, "credit": {}}
 	for _, r := range records {
 		halves[string(r.Key)].addItem(r.Value)
+	}
+	if p.mayBeTorn != nil {
+		for _, half := range halves {
+			maps.DeleteFunc(half, func(id int64, _ int) bool { return p.mayBeTorn(id) && halves["debit"][id] != halves["credit"][id] })
+		}
 	}
 	if err == nil && !maps.Equal(halves["debit"], halves["credit"]) {
 		err = fmt.Errorf("transactions are torn: of the other half, %w", compareExactly(halves["debit"], halves["credit"]))

@@ -10,12 +10,12 @@ import (
 var _ = addRow(row{
 	name: "view", title: "Materialized views of captured tables", group: queries,
 	new: func(p *place) feature { return views{capturedTable{connector{p}}} },
-	reactions: append([]reaction{resetRefused, {
+	reactions: append([]reaction{resetRefused, resultInDoubt, {
 		to: at("trim"), says: `query: .*has missed records`, also: `input deleted before it was read`, lasts: true,
 		effect: "They and their readers get a warning.", remedy: "`millstream connect snapshot NAME TABLE --truncate` builds them again.",
 		fix: fixOf(func(v views) error { return v.typeCommand("connect snapshot") }),
 	}, {
-		to: at("recreate"), says: `query: .*create the view again`, fix: fixOf(views.createAgain),
+		to: at("recreate"), says: `query: .*create the view again`, fix: fixOf(views.rebuild),
 		effect: "The connector reads the table again. The views have the state `ERROR`, and their readers are warned.",
 		remedy: "Drop the views, and create them again.",
 	}}, captureReactions...),
@@ -32,7 +32,7 @@ func (v views) createViews() error {
 		CREATE MATERIALIZED VIEW IF NOT EXISTS %[1]s_sums AS SELECT bucket, sum(total) AS total FROM %[1]s_parts GROUP BY 1`, v.name)
 }
 
-func (v views) createAgain() error {
+func (v views) rebuild() error {
 	return inOrder(func() error { return v.sql("DROP MATERIALIZED VIEW IF EXISTS %s_parts CASCADE", v.name) }, v.createViews)
 }
 
