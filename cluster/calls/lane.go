@@ -139,7 +139,7 @@ func (l *lane) produce(batch []*Pending) error {
 		}
 	}
 	frame := builder.Frame()
-	if cap(frame) > 2*len(frame) { // the leader's tail cache keeps the whole buffer, and counts only the frame
+	if cap(frame) > 4*len(frame) { // the leader's tail cache keeps the whole buffer, and counts only the frame
 		frame = slices.Clone(frame)
 	}
 	produced, err := caller.Await(l.s.open, func(done func(host.Produced)) {

@@ -143,6 +143,9 @@ func (c *Core) send(d *draft) {
 	d.token = c.pub.token
 	c.pub.flights = append(c.pub.flights, d.flight)
 	a := Append{Token: d.token, Frame: d.batch.Frame()}
+	if cap(a.Frame) > 4*len(a.Frame) { // the leader's tail cache keeps the whole buffer, and counts only the frame
+		a.Frame = slices.Clone(a.Frame)
+	}
 	if d.guarded {
 		end := d.base
 		a.ExpectEnd = &end

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/millstream-io/millstream/proto/backoff"
 )
 
@@ -22,17 +24,16 @@ var soakTime = flag.Duration("soak", 0, "how long TestNothingGrows runs; a verdi
 
 // gauge is something of which a node must not need more and more.
 type gauge struct {
-	name    string
-	slack   float64 // what it may gain in any case
-	perItem float64 // and for each item of any row, since all topics keep their records
-	read    func(*world, *node) (float64, error)
+	name  string
+	slack float64 // what it may gain
+	read  func(*world, *node) (float64, error)
 }
 
 var gauges = []gauge{
-	{"goroutines", 20, 0, metric("go_goroutines")},
-	{"open files", 20, 0, openFiles},
-	{"heap", 16 << 20, 0, heapWithoutBuffers},
-	{"disk", 64 << 20, 4 << 10, func(w *world, n *node) (float64, error) { return float64(usedBytes(w.t, n.volume())), nil }},
+	{"goroutines", 20, metric("go_goroutines")},
+	{"open files", 20, openFiles},
+	{"heap", 16 << 20, heapWithoutBuffers},
+	{"disk beyond the data", 64 << 20, diskBeyondData},
 }
 
 // Goal: under a steady load, no node's heap, goroutines, open files or disk grow beyond what it keeps. Method: samples of each; see
@@ -46,33 +47,60 @@ func TestNothingGrows(t *testing.T) {
 	defer func() { nodeOptions = nil }()
 	w := startWorld(t, *seed, "")
 	w.saveProfiles("cpu", "/debug/pprof/profile?seconds=20")
-	w.saveProfiles("heap-before", "/debug/pprof/heap")
+	w.saveMemoryProfiles("before")
 	samples := map[string][]float64{}
 	for end := time.Now().Add(*soakTime); time.Now().Before(end) && backoff.Sleep(w.ctx, interval) == nil; {
-		for _, n := range w.all() {
-			for _, g := range gauges {
+		for _, g := range gauges {
+			var sum float64 // since the balancer moves tasks and leaders
+			for _, n := range w.all() {
 				value, err := g.read(w, n)
 				check(t, err)
-				samples[n.name()+g.name] = append(samples[n.name()+g.name], value)
+				sum += value
 			}
+			samples[g.name] = append(samples[g.name], sum/float64(len(w.all())))
 		}
 	}
-	w.saveProfiles("heap-after", "/debug/pprof/heap")
-	var items int64
-	for _, c := range w.cells {
-		sent, _ := c.place.counts()
-		items += sent
-	}
-	for _, n := range w.all() {
-		for _, g := range gauges {
-			floors, growth := growthOf(samples[n.name()+g.name])
-			t.Logf("%s of node %d, in each quarter: %.0f", g.name, n.number, floors)
-			if allowed := g.slack + g.perItem*float64(items)/2; growth > allowed {
-				t.Errorf("%s of node %d grows by %.0f, more than %.0f for %d items", g.name, n.number, growth, allowed, items/2)
-			}
+	w.saveMemoryProfiles("after")
+	for _, g := range gauges {
+		floors, growth := growthOf(samples[g.name])
+		t.Logf("%s of a node, in each quarter: %.0f", g.name, floors)
+		if growth > g.slack {
+			t.Errorf("%s: it grows by %.0f, more than %.0f", g.name, growth, g.slack)
 		}
 	}
+	sizes, err := w.topicSizes(w.all()[0])
+	check(t, err)
+	t.Log("the topics have", sizes)
 	w.judgeAll()
+}
+
+func (w *world) saveMemoryProfiles(when string) {
+	w.saveProfiles("heap-"+when, "/debug/pprof/heap?gc=1")
+	w.saveProfiles("goroutines-"+when, "/debug/pprof/goroutine")
+}
+
+// topicSizes returns the bytes of each topic's batches on a node.
+func (w *world) topicSizes(n *node) (map[string]int64, error) {
+	kafka, err := w.admin.kafka()
+	if err != nil {
+		return nil, err
+	}
+	defer kafka.Close()
+	id, _ := strconv.Atoi(w.idOf(n)) // it is a number
+	dirs, err := kadm.NewClient(kafka).DescribeBrokerLogDirs(w.ctx, int32(id), nil)
+	sizes := map[string]int64{}
+	dirs.EachPartition(func(p kadm.DescribedLogDirPartition) { sizes[p.Topic] += p.Size })
+	return sizes, err
+}
+
+// diskBeyondData allows each batch its size again, for its entry's header and its rows in the index: the batches here are small.
+func diskBeyondData(w *world, n *node) (float64, error) {
+	sizes, err := w.topicSizes(n)
+	used := usedBytes(w.t, n.volume())
+	for _, size := range sizes {
+		used -= 2 * size
+	}
+	return float64(used), err
 }
 
 // growthOf compares the lowest values of the second and the last quarter. In the first, caches fill; and the lowest values leave out
