@@ -92,7 +92,7 @@ func TestQueryOfRecreatedTable(t *testing.T) {
 			w.has(w.do("SHOW QUERIES").Queries, "earlier topic")
 			w.do("RESUME " + name)
 		}
-		w.ok(w.start()) // which clears the counts of degraded tasks
+		w.outlastDegraded()
 		for _, name := range []string{"fresh", "earlier"} {
 			w.flushed("SELECT n FROM "+name+" WHERE k <> 'b' ORDER BY n", "[1 4]")
 		}

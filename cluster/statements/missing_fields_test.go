@@ -73,7 +73,7 @@ func TestOldKeysWarn(t *testing.T) {
 				w.equal(notes(), "[]")
 				w.event("t", `"n":2`, `"id":2`, "")
 				w.do("FLUSH")
-				w.ok(w.start()) // a query is no longer degraded then
+				w.outlastDegraded()
 				w.has(notes(), "lacks column id, which is read as NULL")
 			})
 		})

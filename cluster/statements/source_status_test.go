@@ -236,7 +236,7 @@ func TestDeadLettersOfAQueryWarn(t *testing.T) {
 		w.do("CREATE STREAM s (n INT) WITH (PARTITIONS = 1); CREATE STREAM v AS SELECT n FROM s; INSERT INTO s VALUES (1)")
 		w.produce(client.Record{Topic: "s", Value: []byte("{")})
 		w.do("FLUSH")
-		w.ok(w.start())
+		w.outlastDegraded()
 		w.notesOfV("has skipped records")
 		q := w.do("SHOW QUERIES").Queries[0]
 		w.has(q.Why, "has skipped records")

@@ -65,6 +65,7 @@ func TestTrimBeforeFirstOffset(t *testing.T) {
 		w.do("RESUME v; FLUSH")
 		w.has(w.rows("SELECT * FROM v", "[0]").header.Notes, "has missed records")
 		w.do("RESUME v; PAUSE v; RESUME v")
+		w.outlastDegraded()
 		w.flushed("SELECT * FROM v", "[0]")
 	})
 }

@@ -93,7 +93,7 @@ func TestViewStatus(t *testing.T) {
 			return strings.Contains(fmt.Sprint(w.rows("SELECT id FROM ratios", `["a"]`).header.Notes), "degraded")
 		}, "true")
 		w.do("FLUSH")
-		w.ok(w.start())
+		w.outlastDegraded()
 		w.do("FLUSH")
 		w.has(w.rows("SELECT id FROM ratios", `["a"]`).header.Notes, "has skipped records")
 	})

@@ -62,7 +62,7 @@ func (s *sharedText) has(part string) bool {
 func withMember(t *testing.T, c cluster.Config, f func(w world)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
+		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Hour)
 		defer cancel()
 		w := world{t: t, ctx: ctx, running: &running{config: c}}
 		w.config.DataDir, w.config.Logger = t.TempDir(), slog.New(slog.NewTextHandler(&w.log, nil))
@@ -85,6 +85,14 @@ func (w world) start() error {
 		w.m = m
 	}
 	return err
+}
+
+// outlastDegraded starts the node again after the hour for which a query is degraded.
+func (w world) outlastDegraded() {
+	w.ok(w.m.Close())
+	<-time.After(time.Hour)
+	w.m = nil
+	w.ok(w.start())
 }
 
 func (w world) ok(err error) {
