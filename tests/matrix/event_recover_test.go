@@ -72,7 +72,7 @@ func rebuildAfterLoss(r rebuildable) error {
 // hearLosses passes on what `cluster losses` says of a row's state, and of its transactions that are not safe.
 func (c *cell) hearLosses(safe tally) error {
 	out, err := c.place.admin.run("", "cluster", "losses")
-	for line := range strings.Lines(out.results) {
+	for line := range strings.Lines(strings.ReplaceAll(out.results, "\n ", " ")) { // a loss goes on in indented lines
 		if c.isNamedIn(line) && strings.Contains(line, "may be wrong or empty") {
 			c.place.tell("loss", errors.New(line))
 		}
