@@ -121,10 +121,12 @@ func (w world) has(text any, parts ...string) {
 // becomes waits until something prints as wanted.
 func (w world) becomes(get func() any, want string) {
 	w.t.Helper()
-	for d := time.Millisecond; d < time.Minute && fmt.Sprint(get()) != want; d += d / 2 {
+	got := get()
+	for d := time.Millisecond; d < time.Minute && fmt.Sprint(got) != want; d += d / 2 {
 		<-time.After(d)
+		got = get()
 	}
-	w.equal(get(), want)
+	w.equal(got, want)
 }
 
 func (w world) try(text string) ([]statements.Result, error) {
