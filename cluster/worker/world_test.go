@@ -123,10 +123,12 @@ func failed[A any](_ A, err error) error { return err }
 // becomes waits until something prints as wanted.
 func (w world) becomes(get func() any, want string) {
 	w.t.Helper()
-	for d := time.Millisecond; d < time.Minute && fmt.Sprint(get()) != want; d += d / 2 {
+	got := get()
+	for d := time.Millisecond; d < time.Minute && fmt.Sprint(got) != want; d += d / 2 {
 		<-time.After(d)
+		got = get()
 	}
-	w.equal(get(), want)
+	w.equal(got, want)
 }
 
 // settings reads "key=value key=value".
