@@ -242,3 +242,15 @@ def test_hook_moves_a_zoned_time(change: Any, zone: ZoneInfo | None, warning: st
     card.actor.migrate(lambda state: {"x": change(state["a"])} if "a" in state else state)
     assert [getattr(card.do().x.tzinfo, "key", None) for _ in range(2)] == [zone and zone.key] * 2
     assert [warning in line for line in caplog.messages] == [True] * bool(warning)
+
+
+@pytest.mark.parametrize(
+    ("edited", "warning"),
+    [
+        (b'{"a":["AAA"]}', "SQL has shown it"),
+        (b'{"a":["AAA"],"$millstream":{".a":{".0":{"secret":"old"}}}}', ""),
+        (b'{"a":["**********"],"$millstream":{".a":{".0":{"secret":"AAA"}}}}', ""),
+    ],
+)
+def test_edit_adds_a_secret(edited: bytes, warning: str, caplog: pytest.LogCaptureFixture) -> None:
+    check(Card(model(a=list[SecretStr]), edited), "a", [SECRET], warning, caplog)

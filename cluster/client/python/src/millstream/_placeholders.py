@@ -88,6 +88,16 @@ def real_values(data: bytes, notes: Notes, warn: Warn) -> Any:
     return plain
 
 
+def has_exposed_secret(stored: Any, notes: Notes, written: Any) -> bool:
+    """Reports whether stored JSON has text where its type writes stars, and no note that makes SQL hide it. Both are parsed."""
+    if not notes.keys().isdisjoint((*_SECRETS, "same")):
+        return False
+    if written == STARS:
+        return isinstance(stored, str) and stored not in (STARS, "")
+    parts = dict(children(stored))
+    return any(has_exposed_secret(parts[key], notes.get(f".{key}", {}), part) for key, part in children(written) if key in parts)
+
+
 def _has_stars(plain: Any) -> bool:
     return plain == STARS if isinstance(plain, str) else any(_has_stars(part) for _, part in children(plain))
 

@@ -1,6 +1,7 @@
 """Loads and stores the state of an actor, so that the next message sees exactly what the last one left."""
 
 import functools
+import json
 import logging
 from collections import deque
 from collections.abc import Callable
@@ -9,8 +10,8 @@ from typing import Any, NamedTuple
 from ._codec import encode
 from ._format import StateFormat
 from ._migration import Mismatch, Unknown, changed_again, migrate, notes_of_unknown, run_hook, with_unknown
-from ._notes import Notes, join, merge, split
-from ._placeholders import Warn
+from ._notes import STARS, Notes, join, merge, split
+from ._placeholders import Warn, has_exposed_secret
 from .errors import EncodingError, UsageError
 
 log = logging.getLogger("millstream")
@@ -78,6 +79,8 @@ class StateCodec:
         data, notes = self._migrated(stored, warn)
         state, data = self._format.read(data, notes, warn)
         if (known := self._format.json_of(state)) != data:
+            if STARS.encode() in known:
+                _warn_of_exposed_secret(stored, known, warn)
             mismatch = Mismatch(data, known, keep_unknown=self._keep_unknown)
             for unknown, missing in mismatch.renamed:
                 self._warn(
@@ -124,3 +127,12 @@ class StateCodec:
             warning = StateWarning(self._name, id, text)
             log.warning("%s", warning.line())
             self.unreported.append(warning)
+
+
+def _warn_of_exposed_secret(stored: bytes, written: bytes, warn: Warn) -> None:
+    data, notes = split(stored)
+    if has_exposed_secret(json.loads(data), notes, json.loads(written)):
+        warn(
+            "an edit or an earlier version has stored a secret as ordinary text, so SQL has shown it, and the topics of views may keep it. "
+            "If their readers must not know it, replace it: after this message, `millstream actor edit` can write one over its stars"
+        )
