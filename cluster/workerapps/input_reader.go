@@ -242,6 +242,9 @@ func (in *inputReader) idOf(schemas *schemajson.Converter, r inputRecord, value 
 	if err != nil {
 		return "", fmt.Errorf("the key: %w", err)
 	}
+	if in.Rows {
+		key = schemajson.KeyWithInfinities(key, value)
+	}
 	if in.KeyField != "" {
 		return idIn(key, in.KeyField, "key")
 	}

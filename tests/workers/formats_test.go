@@ -5,6 +5,7 @@ package workers
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"os/exec"
@@ -42,7 +43,7 @@ func TestCapturedRows(t *testing.T) {
 				ALTER TABLE orders REPLICA IDENTITY FULL;
 				INSERT INTO orders VALUES (9007199254740993, 'ada', 1234567890123456789012.50)`)
 			w.createTopics("shop.public.orders")
-			w.capture(db, converter)
+			w.capture(db, map[string]string{"key.converter": converter, "value.converter": converter})
 			harness.LaunchProgram(t, harness.CurrentPython().Command(t, "testdata/orders.py", w.node.GRPC(), "shop.public.orders"))
 			state := func(actorType, id, want string) {
 				w.awaitState(call.Address{App: "orders", Type: actorType, ID: id}, want)
@@ -62,20 +63,21 @@ func TestCapturedRows(t *testing.T) {
 			}
 			db.Exec(t, "TRUNCATE orders")
 			w.state("orders", app.Running, "Undeliverable", "the table was truncated")
+			w.eventually(func() string { return w.run("topic ls") }, "orders-dead-letter")
 			w.records("orders-dead-letter", 1)
 			w.has(w.run("actor resend orders"), "it is the TRUNCATE", "actor delete")
 		})
 	}
 }
 
-func (w world) capture(db *servers.Database, converter string) {
+func (w world) capture(db *servers.Database, config map[string]string) {
 	host, port, err := net.SplitHostPort(db.Address)
 	w.ok(err)
-	text, err := json.Marshal(map[string]any{"name": db.Name, "config": map[string]string{
+	maps.Copy(config, map[string]string{
 		"connector.class": "postgres-cdc", "database.hostname": host, "database.port": port, "database.dbname": db.Name,
 		"database.user": db.User, "database.password": servers.DatabasePassword, "topic.prefix": "shop",
-		"key.converter": converter, "value.converter": converter,
-	}})
+	})
+	text, err := json.Marshal(map[string]any{"name": db.Name, "config": config})
 	w.ok(err)
 	file := filepath.Join(w.TempDir(), "connector.json")
 	w.ok(os.WriteFile(file, text, 0o600))

@@ -126,6 +126,7 @@ func (f *pointerFinder) walk(v data.Value) {
 // valueOf converts a value that was decoded with its schema.
 func valueOf(v data.Value) (Value, error) {
 	var f pointerFinder
+	v.Tree = withInfinities(v)
 	f.walk(v)
 	return f.value(readable.JSONOf(v))
 }

@@ -94,6 +94,7 @@ func (t *conversions) toText(written []byte, f *pointerFinder) []byte {
 	case t.schema != nil:
 		if n, err := strconv.ParseInt(string(written), 10, 64); err == nil {
 			if tree, err := typed.FromWhole(t.schema, n); err == nil {
+				tree = withInfinities(data.Value{Schema: t.schema, Tree: tree})
 				return data.AppendJSON(nil, data.Value{Schema: t.schema, Tree: tree})
 			}
 		}

@@ -460,6 +460,16 @@ def test_values_that_their_fields_cannot_hold() -> None:
         read(class_with(due=date | None))
 
 
+def test_declared_float_without_a_schema() -> None:
+    def handler(ctx: Context[None], row: class_with(x=float | None, xs=list[float], word=str)) -> None:
+        seen.append(repr(row))
+
+    app, seen = App("rows"), list[str]()
+    app.actor(handler, topics=[Input("t", rows=True)])
+    Driver(app).publish("t", {"id": 1}, event("c", None, {"x": "NaN", "xs": [1, "-Infinity"], "word": "NaN"}))
+    assert seen == ["Fields(x=nan, xs=[1.0, -inf], word='NaN')"]
+
+
 def test_flattened_array_is_refused() -> None:
     app, notes = App("rows"), {"ms-exact": '{"after":{"grid":{"bounds":[[1,2],[1,1]]}}}'}
     app.actor(lambda ctx, _: None, name="row", topics=[Input("t", rows=True)])

@@ -6,7 +6,9 @@ handler's type sees the JSON. ms-not-finite lists the strings that are floats.
     {"total":null,"due":null} with {"after":{"total":{"text":"NaN"},"due":{"text":"0000-00-00"}}}  ->  {"total":"NaN","due":"0000-00-00"}
 """
 
+import functools
 import json
+import re
 from collections.abc import Iterator
 from typing import Any
 
@@ -22,6 +24,10 @@ from .topics import OPERATION_HEADER
 
 _EXACT_HEADER = "ms-exact"
 _NOT_FINITE_HEADER = "ms-not-finite"
+_NOT_FINITE = re.compile(rb'"(NaN|-?Infinity)"')
+_TEXT_FOR_FLOAT = re.compile(r"Expected `[^`]*float[^`]*`, got `str`")
+_TIME_BEYOND_PYTHON = re.compile(rb'"(-?infinity"|(-\d{4,}|\+?\d{5,}|0000)-\d\d-\d\d|(-\d+|2[4-9]|[3-9]\d|\d{3}):\d\d:\d\d)')
+_INVALID_TIME = re.compile(r"RFC3339|epoch timestamp|valid (date|time)|out of range")  # as msgspec and pydantic say it
 
 _Notes = dict[str, dict[str, Any]]  # by column
 
@@ -44,9 +50,16 @@ def decode_converted(annotation: Any, data: bytes | None, detail: pb.WorkDetail,
             data = _restore(data, notes, root, restored)
     floats += [pointer for pointer, text in restored.items() if text == "NaN"]
     decode = converted_decoder(annotation, what, strict=not floats)  # a strict msgspec takes no "NaN" for a float
+    if not floats and not detail.has_schema and data and _NOT_FINITE.search(data):
+        decode = functools.partial(_decode_declared_floats, annotation, what)
     try:
         value = decode_with_pointers(decode, data, root, detail.bytes_at if detail.has_schema else None, floats)
     except InvalidMessageError as error:
+        if not restored and _INVALID_TIME.search(str(error)) and _TIME_BEYOND_PYTHON.search(data or b""):
+            raise InvalidMessageError(
+                f"{error}. Python has no infinite date, no year outside 1 to 9999 and no time outside a day; "
+                "declare such a column as str, or leave it out"
+            ) from None
         if not restored:
             raise
         listed = ", ".join(f"{pointer} is {text}" for pointer, text in restored.items())
@@ -56,6 +69,16 @@ def decode_converted(annotation: Any, data: bytes | None, detail: pb.WorkDetail,
     if data and notes and not isinstance(value, bytes):
         _reject_incomplete_columns(value, data, notes)
     return value
+
+
+def _decode_declared_floats(annotation: Any, what: str, data: bytes) -> Any:
+    """Decodes JSON in which only the declared type can tell NaN from text."""
+    try:
+        return converted_decoder(annotation, what, strict=True)(data)
+    except InvalidMessageError as error:
+        if not _TEXT_FOR_FLOAT.search(str(error)):
+            raise
+    return converted_decoder(annotation, what, strict=False)(data)
 
 
 def _restore(row: bytes, notes: _Notes, root: str, restored: dict[str, str]) -> bytes:
