@@ -54,7 +54,7 @@ func (s *source) compareSettings() {
 		if s.reader == nil || !p.covers() || !s.settings.Takes(n) {
 			continue
 		} else if was == nil {
-			s.upgradeDeadline = s.task.Now().Add(upgradeFlushTime)
+			s.flushDeadline = s.task.Now().Add(flushPatience)
 			if p.Unverified, p.unsaved = s.comparer != nil, true; s.viewsMissPrepared() {
 				p.ViewAt = max(p.ViewAt, unknownView)
 			}

@@ -7,6 +7,7 @@ package capture
 //	a new difference, and then failed       it may differ              a comparison ends, which is tried with backoff
 //	no proof of equality after an upgrade   it may differ (unproven)   as for a difference
 //	only failures after an upgrade          it is being compared       as for a failure
+//	nothing yet, see continuity.go          it is not yet verified     as for a failure
 //
 // A difference is new unless it is among comparisonState.Known. So --dismiss accepts the differences of that time, and no later ones.
 
@@ -139,6 +140,9 @@ func (s *source) conclude(ctx context.Context, n Name, e ending) error {
 	case p.Unverified && !e.transient:
 		p.Omitted, p.Unverified = cmp.Or(p.Omitted, unproven), false
 	}
+	if !e.transient {
+		p.endDoubt(result != capturestate.Incomparable)
+	}
 	if p.unsettledRounds++; !p.unsettled() {
 		p.unsettledRounds = 0
 	}
@@ -161,18 +165,25 @@ func (p *progress) acceptDifferences() {
 	ofOtherCause := p.Why != "" && p.Why != foundDifferent || p.Omitted != "" && p.Omitted != unproven || p.Stale || p.Unread
 	counted := p.Known.differs()
 	p.Tolerated = p.Tolerated || ofOtherCause || p.unsettled() || ofComparison && !counted
-	p.Comparing, p.Unverified, p.Suspected = partialComparison{}, false, false
+	p.Comparing = partialComparison{}
+	p.clearDoubts()
+}
+
+func (p *progress) clearDoubts() {
+	p.Unverified, p.Suspected, p.Doubted, p.UncheckedMs = false, false, false, 0
 }
 
 // unsettled reports whether a table's readers are warned until a comparison has ended without a failure.
-func (p *progress) unsettled() bool { return p.Unverified || p.Suspected }
+func (p *progress) unsettled() bool { return p.Unverified || p.Suspected || p.Doubted }
 
 func (s *source) unsettledWarning(n Name, p *progress) string {
 	state := "is being compared with its topic after an upgrade"
 	if p.Suspected {
 		state = "may differ from its topic: a comparison could not confirm a difference, and is repeated"
+	} else if p.Doubted {
+		state = "is not yet verified, and is being compared with its topic, since " + mayHaveGoneBack
 	}
-	if p.Compared.Result != "" {
+	if p.Compared.Result != "" && !p.newlyDoubted() {
 		state += " (the last try: " + p.Compared.Detail + ")"
 	}
 	return fmt.Sprintf("table %q %s: wait for that, or accept it with %s --dismiss", n, state, s.command(n.String()))

@@ -1,7 +1,7 @@
 package capture
 
-// A table is compared with its topic on request, after an upgrade from release 0.3.0, and compare.interval.ms after its last comparison
-// or snapshot. Each try is a pass (see comparison.go). A restart repeats it.
+// A table is compared with its topic on request, after an upgrade from release 0.3.0, when the database may have gone back, and
+// compare.interval.ms after its last comparison or snapshot. Each try is a pass (see comparison.go). A restart repeats it.
 //
 // A node has two lanes, and a connector has a goroutine for each. Every comparison begins in the short lane, and moves to the long one if
 // a pass needs more than largeRows or shortPassTime. No other pass is ever interrupted. In each lane:
@@ -35,9 +35,9 @@ const (
 	maxRetryDelay   = 24 * time.Hour
 	// turnPatience is how long a connector may hold the turn before its pass begins, so that its snapshot does not hold up the others.
 	turnPatience = 10 * time.Second
-	// upgradeFlushTime is how long a flush waits for the comparisons in the first attempt after an upgrade, so that small tables never show
-	// their warning.
-	upgradeFlushTime = time.Minute
+	// flushPatience is how long a flush waits for the comparisons after an upgrade or a restart of the database, so that small
+	// tables never show their warning.
+	flushPatience = time.Minute
 )
 
 // comparisonState is the part of a syncState that concerns comparisons.
@@ -50,6 +50,10 @@ type comparisonState struct {
 	Known findings `json:"known,omitzero"`
 	// Suspected means that a comparison has seen new differences, and failed before it could confirm them.
 	Suspected bool `json:"suspected,omitempty"`
+	// Doubted means that the database may have gone back since the last comparison; see continuity.go.
+	Doubted bool `json:"doubted,omitempty"`
+	// UncheckedMs is when such a doubt ended because the table cannot be compared.
+	UncheckedMs int64 `json:"unchecked_ms,omitempty"`
 }
 
 // partialComparison is a comparison that has begun.
@@ -187,7 +191,7 @@ func (s *source) dueness(n Name, requests capturestate.ComparisonRequests) duene
 		return awaited
 	}
 	if p.unsettled() {
-		if nowMs < p.Compared.EndedMs+retryDelay(max(0, p.unsettledRounds-1)).Milliseconds() {
+		if !p.newlyDoubted() && nowMs < p.Compared.EndedMs+retryDelay(max(0, p.unsettledRounds-1)).Milliseconds() {
 			return notDue
 		}
 		return awaited
@@ -262,16 +266,16 @@ func (s *source) obstacle() string {
 
 // flushed returns the last flush request that counts as fulfilled.
 func (s *source) flushed() uint64 {
-	if s.upgradeDeadline.IsZero() {
+	if s.flushDeadline.IsZero() {
 		return s.reached.request
 	}
 	for n := range s.ids {
 		p := s.tables[n]
-		endsSoon := p != nil && p.Unverified && p.lane == capturestate.ShortLane && p.unsettledRounds == 0
-		if endsSoon && s.task.Now().Before(s.upgradeDeadline) {
+		endsSoon := p != nil && (p.Unverified || p.Doubted) && p.lane == capturestate.ShortLane && p.unsettledRounds == 0
+		if endsSoon && s.task.Now().Before(s.flushDeadline) {
 			return 0
 		}
 	}
-	s.upgradeDeadline = time.Time{}
+	s.flushDeadline = time.Time{}
 	return s.reached.request
 }

@@ -182,7 +182,7 @@ func TestDismissAcceptsKnownDifferences(t *testing.T) {
 func TestComparisonsTakeTurns(t *testing.T) {
 	s := newSchedule(t, "t", "daily")
 	s.now = s.now.Add(25 * time.Hour)
-	s.table("t").Unverified, s.upgradeDeadline = true, s.now.Add(time.Hour)
+	s.table("t").Unverified, s.flushDeadline = true, s.now.Add(time.Hour)
 	before := s.flushed()
 	for range 2 {
 		s.pass(capturestate.ShortLane, passResult{}, errLarge)
@@ -211,5 +211,27 @@ func TestRequestDuringComparison(t *testing.T) {
 	s.request("t")
 	if err := errors.Join(err, s.endPass(t.Context(), job, equalPass, nil)); err != nil || s.dueness(n, s.requests) != awaited {
 		t.Errorf("the later request is not due: %v", err)
+	}
+}
+
+// Goal: a doubt makes a comparison due at once and outlasts failures, but is no lasting warning where none is possible.
+// Method: the table was just compared; its next comparison fails, and the one after that cannot be made.
+func TestDoubtedTable(t *testing.T) {
+	s := newSchedule(t, "t")
+	s.compare(findings{}, nil)
+	s.doubtTables()
+	for range maxPassFailures {
+		if s.pass(capturestate.ShortLane, passResult{}, errAltered) == "" {
+			t.Fatal("it is not due")
+		}
+	}
+	s.warns("not yet verified")
+	s.compare(findings{}, errSeveralTopics)
+	s.warns("")
+	if got := fmt.Sprint(s.Warnings()); !strings.Contains(got, "if it was restored") {
+		t.Error(got)
+	}
+	if s.now = s.now.Add(uncheckedWarningTime); s.Warnings() != nil {
+		t.Error(s.Warnings())
 	}
 }

@@ -253,7 +253,12 @@ func (s *source) command(table string) string {
 }
 
 func (s *source) publishWarning(n Name) {
-	s.warnings.Set(n.String(), cmp.Or(s.gapWarning(n, s.tables[n]), s.adoptionWarning(n, s.tables[n])))
+	p := s.tables[n]
+	text, until := cmp.Or(s.gapWarning(n, p), s.adoptionWarning(n, p)), time.Time{}
+	if text == "" {
+		text, until = s.doubtWarning(n, p)
+	}
+	s.warnings.SetUntil(n.String(), text, until)
 }
 
 func (s *source) gapWarning(n Name, p *progress) string {

@@ -4,6 +4,7 @@ package capture
 // the one that was read. The source therefore stores the last transaction beside the offset, and the next task attempt reads it again.
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -24,13 +25,19 @@ type LastRead struct {
 	Since uint64 `json:"since"`
 }
 
+// IsNewest reports whether nothing was read after the transaction, not even from a view.
+func (r LastRead) IsNewest() bool { return r.ID != "" && r.Since == r.At }
+
 // Verifier is a Database that can tell whether its log is still the one that was read.
 type Verifier interface {
 	// Scope returns a text that changes if the same log may show other transactions, or other IDs. It is called after Connect.
 	Scope() string
+	// Incarnation returns a text that changes when the server restarts, or is another one. It is called before Verify.
+	Incarnation(ctx context.Context) (string, error)
 	// Verify returns an error of Lost if the log contradicts last, which was stored with the source offset at. It blocks while it reads
-	// the log, and must not let the server discard any of it: the next task attempt has to find the same.
-	Verify(ctx context.Context, last LastRead, at uint64) error
+	// the log, and must not let the server discard any of it: the next task attempt has to find the same. proven means that the
+	// server has kept all that was read up to at, from the log or from a view.
+	Verify(ctx context.Context, last LastRead, at uint64) (proven bool, _ error)
 }
 
 // storedLastRead is the Note of whereLastRead. It applies only to the offset of the log that it was written with. That offset may move
@@ -39,6 +46,15 @@ type storedLastRead struct {
 	LastRead
 	Offset uint64 `json:"offset"`
 	Digest string `json:"digest"` // of the Verifier's scope and the offset's Note
+	// Incarnation is that of the server. It applies to any offset.
+	Incarnation string `json:"incarnation,omitempty"`
+}
+
+// earlierReads is what earlier task attempts have read.
+type earlierReads struct {
+	last        *LastRead // nil: none applies to the offset of the log
+	incarnation string
+	beyond      bool // the topics have records of transactions after last
 }
 
 // lastReadWriter adds the LastRead to each batch that moves the offset of the log.
@@ -46,24 +62,28 @@ type lastReadWriter struct {
 	current *LastRead // belongs to the goroutine that reads the database; nil: none is stored
 
 	// The lock of the queue guards the remaining fields.
-	queued  *LastRead // current as of the last queued offset of the log
-	scope   string
-	version uint64
+	queued      *LastRead // current as of the last queued offset of the log
+	scope       string
+	incarnation string
+	version     uint64
 }
 
 func (w *lastReadWriter) digestOf(log connect.Position) string {
 	return digest(w.scope + " " + log.Note)
 }
 
-// load returns the stored LastRead, if it applies to the stored offset of the log.
-func (w *lastReadWriter) load(positions map[string]connect.Position, scope string) *LastRead {
-	row, log := positions[whereLastRead], positions[whereLog]
+func (w *lastReadWriter) load(from connect.Resume, scope string) (e earlierReads) {
+	row, log := from.Positions[whereLastRead], from.Positions[whereLog]
 	w.scope, w.version = scope, row.At[0]
 	var stored storedLastRead
-	if json.Unmarshal([]byte(row.Note), &stored) != nil || stored.Offset != log.At[0] || stored.Digest != w.digestOf(log) {
-		return nil
+	if json.Unmarshal([]byte(row.Note), &stored) != nil {
+		return e
 	}
-	return &stored.LastRead
+	if e.incarnation = stored.Incarnation; stored.Offset == log.At[0] && stored.Digest == w.digestOf(log) {
+		e.last = &stored.LastRead
+	}
+	e.beyond = slices.ContainsFunc(from.Written, func(p connect.Position) bool { return p.Where == whereLog && p.At[0] > stored.At })
+	return e
 }
 
 // addTo inserts the LastRead before the batch's last offset of the log.
@@ -73,7 +93,7 @@ func (w *lastReadWriter) addTo(batch []connect.Record) []connect.Record {
 	for i := len(batch) - 1; i >= 0 && last != nil; i-- {
 		if log := batch[i].Position; log.Where == whereLog {
 			w.version++
-			note, _ := json.Marshal(storedLastRead{*last, log.At[0], w.digestOf(log)}) // numbers and text cannot fail
+			note, _ := json.Marshal(storedLastRead{*last, log.At[0], w.digestOf(log), w.incarnation}) // numbers and text cannot fail
 			row := connect.Position{Where: whereLastRead, At: connect.Mark{w.version}, Note: string(note)}
 			return slices.Insert(batch, i, connect.Record{Position: row})
 		}
@@ -84,19 +104,23 @@ func (w *lastReadWriter) addTo(batch []connect.Record) []connect.Record {
 // loadLastRead belongs to Open, after Connect.
 func (s *source) loadLastRead(from connect.Resume) {
 	if db, ok := s.db.(Verifier); ok {
-		s.queue.lastRead.current = s.queue.lastRead.load(from.Positions, db.Scope())
+		s.earlier = s.queue.lastRead.load(from, db.Scope())
 	}
 }
 
-// verifyLog checks the stored LastRead, or begins one. The offset of the log must be durable, since no other may be stored without it.
-func (s *source) verifyLog(ctx context.Context) error {
-	db, ok := s.db.(Verifier)
-	if w := &s.queue.lastRead; ok && w.current != nil {
-		return db.Verify(ctx, *w.current, s.at.At[0])
-	} else if ok {
-		w.current = &LastRead{Since: s.at.At[0]}
+// beginLastRead continues the stored LastRead, or begins one. The offset of the log must be durable, since no other may be stored
+// without it.
+func (s *source) beginLastRead(ctx context.Context, incarnation string) error {
+	if _, ok := s.db.(Verifier); !ok {
+		return nil
 	}
-	return nil
+	s.queue.Lock()
+	s.queue.lastRead.current, s.queue.lastRead.incarnation = cmp.Or(s.earlier.last, &LastRead{Since: s.at.At[0]}), incarnation
+	s.queue.Unlock()
+	if incarnation == s.earlier.incarnation {
+		return nil
+	}
+	return s.queue.move(ctx, s.at) // an idle log would not store the incarnation
 }
 
 // skipTo moves the offset of the log to a view, possibly past transactions that were not read.

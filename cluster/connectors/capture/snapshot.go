@@ -278,7 +278,8 @@ func (s *source) begin(n Name, anew bool, catalog *Catalog) (truncate, changed b
 	p.Gap, p.Facts, p.Request, p.Unread = Gap{}, catalog.Tables[n], r.ID, false
 	p.Comparing, p.Known, p.Tolerated = partialComparison{}, findings{}, false
 	if anew && s.truncates() {
-		p.Omitted, p.Unverified, p.Suspected = "", false, false
+		p.Omitted = ""
+		p.clearDoubts()
 	}
 	s.takeDefinition(p, catalog.Definitions[n])
 	p.NewKey = p.NewKey || withheld && newKey // for the header of the later truncation

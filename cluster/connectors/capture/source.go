@@ -46,6 +46,7 @@ type source struct {
 	reused    []Name                 // see findUsedTopics
 
 	// The remaining fields belong to that goroutine.
+	earlier earlierReads
 	tables  progresses
 	ids     map[Name]string
 	catalog *Catalog         // that the log has not reached yet
@@ -54,7 +55,7 @@ type source struct {
 
 	probed, reached probe     // equal unless the log has yet to reach probed
 	listedAt        time.Time // of ids
-	upgradeDeadline time.Time // see upgradeFlushTime
+	flushDeadline   time.Time // see flushPatience
 	states          []capturestate.SourceTable
 	changed         bool                        // states is outdated
 	cascades        map[Name]map[Name][]Cascade // by parent and child; nil: outdated
@@ -150,7 +151,7 @@ var (
 )
 
 // Warnings implements connect.Warner.
-func (s *source) Warnings() []string { return append(s.warnings.All(), s.db.Warnings()...) }
+func (s *source) Warnings() []string { return append(s.warnings.All(s.task.Now()), s.db.Warnings()...) }
 
 // Acked lets the database discard its log.
 func (s *source) Acked(_ context.Context, up []connect.Position) error {
@@ -197,7 +198,8 @@ func (s *source) run(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if err := s.verifyLog(ctx); err != nil {
+	incarnation, err := s.verifyLog(ctx)
+	if err != nil {
 		return err
 	}
 	if err := s.dismiss(ctx); err != nil {
@@ -207,6 +209,9 @@ func (s *source) run(ctx context.Context) (err error) {
 		return err
 	}
 	if err := s.saveOpened(ctx); err != nil {
+		return err
+	}
+	if err := s.beginLastRead(ctx, incarnation); err != nil {
 		return err
 	}
 	for {

@@ -17,6 +17,7 @@ func TestStoredSyncState(t *testing.T) {
 		`"comparing":{"different":1,"sample":[4294967295],"incomplete":true},`, "")
 	for _, sample := range []string{
 		"capture-state-1.json", "capture-state-2.json", "capture-compared-1.json", "capture-compared-2.json", "capture-compared-3.json",
+		"capture-compared-4.json",
 	} {
 		want, err := os.ReadFile("../../../tests/stored/testdata/" + sample)
 		if err != nil {

@@ -28,6 +28,7 @@ type database struct {
 
 	variables map[string]string // the server's
 	mariadb   bool
+	started   int               // in Unix seconds; see Incarnation
 	kind      string            // of this connector's log positions
 	charsets  map[uint64]string // by the number of a collation
 	told      map[connect.Problem]bool

@@ -4,6 +4,7 @@ package mysql
 // transaction that was read must still have its time.
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -39,29 +40,50 @@ func gtidOf(e *replication.GTIDEvent) string {
 // its own have other GTIDs, which Connect or Follow notices.
 func (d *database) Scope() string { return d.variables["server_id"] + " " + d.variables["server_uuid"] }
 
-// Verify implements capture.Verifier. It accepts a log from which the transaction was purged.
-func (d *database) Verify(ctx context.Context, last capture.LastRead, _ uint64) error {
-	if last.ID == "" {
-		return nil
+// uptimeTries bounds the tries to read the server's clock and its uptime within one second. A wrong start only costs a comparison.
+const uptimeTries = 5
+
+// Incarnation implements capture.Verifier.
+func (d *database) Incarnation(context.Context) (string, error) {
+	for range uptimeTries {
+		before, errBefore := d.control.ask("SELECT UNIX_TIMESTAMP()")
+		uptime, errUptime := d.control.ask("SHOW GLOBAL STATUS LIKE 'Uptime'")
+		after, errAfter := d.control.ask("SELECT UNIX_TIMESTAMP()")
+		if err := cmp.Or(errBefore, errUptime, errAfter); err != nil {
+			return "", err
+		}
+		if d.started = before.number(0, 0) - uptime.number(0, 1); before.number(0, 0) == after.number(0, 0) {
+			break
+		}
 	}
-	gtid, _, _ := strings.Cut(last.ID, " ")
+	return fmt.Sprint(d.Scope(), " ", d.started), nil
+}
+
+// Verify implements capture.Verifier. A log from which the transaction was purged proves nothing.
+func (d *database) Verify(ctx context.Context, last capture.LastRead, _ uint64) (proven bool, _ error) {
+	if last.ID == "" {
+		return false, nil
+	}
+	gtid, committed, _ := strings.Cut(last.ID, " ")
 	before, err := parseLogPosition(capture.Point{At: last.At, Note: last.Note})
 	if err != nil {
-		return fmt.Errorf("read the position of the last transaction: %w", err)
+		return false, fmt.Errorf("read the position of the last transaction: %w", err)
 	}
 	id, err := d.findTransaction(ctx, before, gtid)
 	if isUnavailable(err) {
 		if purged, err := d.mayBePurged(before); purged || err != nil {
-			return err
+			return false, err
 		}
 	} else if err != nil {
-		return fmt.Errorf("read the last transaction again: %w", err)
+		return false, fmt.Errorf("read the last transaction again: %w", err)
 	}
 	if id != last.ID {
-		return capture.Lost("the log no longer has the transaction that was read after %.200q: "+
+		return false, capture.Lost("the log no longer has the transaction that was read after %.200q: "+
 			"the database went back to an earlier state, as after a restore", last.Note)
 	}
-	return nil
+	second, _ := strconv.Atoi(committed) // transactionID has written it
+	mayBeReplacement := d.mariadb && second >= d.started
+	return last.IsNewest() && !mayBeReplacement, nil
 }
 
 // isUnavailable reports whether the server cannot send its log from the requested position.

@@ -26,9 +26,22 @@ func transactionID(xid uint32, committed time.Time) string {
 // transaction with the catalog of its time.
 func (d *database) Scope() string { return d.slot + " " + d.publication }
 
-// Verify implements capture.Verifier. It reads the slot on a connection of its own, and confirms nothing.
-func (d *database) Verify(ctx context.Context, last capture.LastRead, at uint64) error {
+// Incarnation implements capture.Verifier.
+func (d *database) Incarnation(ctx context.Context) (string, error) {
+	a, err := d.query(ctx, "SELECT extract(epoch FROM pg_postmaster_start_time())")
+	return a.text(0, 0), err
+}
+
+// Verify implements capture.Verifier. A view is proven by a later transaction, or by a slot that was saved after it.
+func (d *database) Verify(ctx context.Context, last capture.LastRead, at uint64) (proven bool, _ error) {
 	r := &reread{last: last, offset: at, awaited: last.ID != ""}
+	err := r.run(ctx, d)
+	return last.IsNewest() || r.confirmed >= last.Since, err
+}
+
+// run reads the slot on a connection of its own, and confirms nothing.
+func (r *reread) run(ctx context.Context, d *database) error {
+	last := r.last
 	if needed, err := r.limitToSlot(ctx, d); !needed || err != nil {
 		return err
 	}
@@ -61,9 +74,10 @@ func (d *database) Verify(ctx context.Context, last capture.LastRead, at uint64)
 
 // reread is the state of one Verify.
 type reread struct {
-	last    capture.LastRead
-	offset  uint64
-	awaited bool // the transaction of last is still to come
+	last      capture.LastRead
+	offset    uint64
+	confirmed uint64 // by the slot
+	awaited   bool   // the transaction of last is still to come
 
 	commit uint64 // of the current transaction
 	id     string // of that transaction, until its first change
@@ -78,7 +92,7 @@ func (r *reread) limitToSlot(ctx context.Context, d *database) (needed bool, err
 	} else if slot == nil {
 		return false, capture.Lost("the slot %s is gone, as after a failover", d.slot)
 	}
-	r.awaited = r.awaited && slot.confirmed <= r.last.At
+	r.confirmed, r.awaited = slot.confirmed, r.awaited && slot.confirmed <= r.last.At
 	return r.awaited || max(slot.confirmed, r.last.Since) < r.offset, nil
 }
 
