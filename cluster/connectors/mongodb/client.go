@@ -165,6 +165,12 @@ func (c *connection) close() error {
 	return client.Disconnect(ctx)
 }
 
+func isDenied(err error) bool {
+	const unauthorized = 13
+	e, ok := errors.AsType[mongo.CommandError](err)
+	return ok && (e.Code == unauthorized || e.Name == "AtlasError")
+}
+
 func checkCollection(name string) error {
 	if name == "" || len(name) > 190 || strings.ContainsAny(name, "$\x00") || strings.HasPrefix(name, "system.") || name[0] == '.' {
 		return fmt.Errorf("%.80q cannot be the name of a collection: it has 1 to 190 bytes, no $, and no . or system. at its beginning", name)

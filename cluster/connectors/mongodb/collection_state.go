@@ -100,6 +100,10 @@ func (s *source) compareNames(ctx context.Context) error {
 	}
 	if before == everything || slices.ContainsFunc(strings.Split(before, ","), func(name string) bool { return !takes(now, name) }) {
 		s.collectionState.ByTime = s.at.Token
+		if last := s.lastRead; last.Event.After(last.Write) { // the stream may no longer show that event
+			s.lastRead.Write = last.Event
+		}
+		s.lastRead.Event = bson.Timestamp{}
 	}
 	all, err := s.collections(ctx)
 	for _, name := range all {

@@ -87,7 +87,14 @@ func (s *source) copy(ctx context.Context) (records []connect.Record, err error)
 		}
 	}
 	for size := 0; size < batchBytes; size += len(s.cursor.Current) {
-		if !s.cursor.Next(ctx) {
+		fetches := size == 0 || s.cursor.RemainingBatchLength() == 0
+		more := s.cursor.Next(ctx)
+		if fetches {
+			if err := s.noteWrite(ctx); err != nil {
+				return nil, err
+			}
+		}
+		if !more {
 			if err := s.cursor.Err(); err != nil {
 				return nil, err
 			}

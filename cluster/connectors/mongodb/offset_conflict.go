@@ -3,13 +3,11 @@ package mongodb
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
-	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 	"go.mongodb.org/mongo-driver/v2/mongo/readpref"
 
@@ -61,7 +59,6 @@ func (b *bulk) target() string { return fmt.Sprintf("collection %q", b.collectio
 
 // find visits the documents with some ids, or sets b.hidden.
 func (s *sink) find(ctx context.Context, b *bulk, ids map[string]int, visit func(id string, stored bson.Raw)) error {
-	const unauthorized = 13
 	if len(ids) == 0 {
 		return nil
 	}
@@ -69,7 +66,7 @@ func (s *sink) find(ctx context.Context, b *bulk, ids map[string]int, visit func
 	defer cancel()
 	cursor, err := s.db.Collection(b.collection, options.Collection().SetReadPreference(readpref.Primary())).
 		Find(ctx, bson.M{"_id": bson.M{"$in": slices.Collect(maps.Keys(ids))}})
-	if e, ok := errors.AsType[mongo.CommandError](err); ok && (e.Code == unauthorized || e.Name == "AtlasError") {
+	if isDenied(err) {
 		b.hidden = true
 		return nil
 	} else if err != nil {

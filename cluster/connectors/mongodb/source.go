@@ -78,6 +78,7 @@ func topicOf(c connect.Config, collection string) string {
 type note struct {
 	progress
 	Books collectionState `json:"books"`
+	Read  lastRead        `json:"read"`
 }
 
 func (n *note) parse(text string) bool {
@@ -106,6 +107,7 @@ type source struct {
 	task            connect.Task
 	db              connection
 	at              progress
+	lastRead        lastRead
 	count           uint64
 	collectionState collectionState
 	noted           []byte // collectionState as JSON; nil after a change
@@ -136,10 +138,18 @@ func (s *source) Open(ctx context.Context, from connect.Resume) error {
 	} else if !n.parse(p.Note) {
 		return connect.Fatal(errors.New("the source offset does not belong to mongodb-source: delete the connector's offsets to start over"))
 	} else {
-		s.count, s.at, s.collectionState = p.At[0], n.progress, n.Books
+		s.count, s.at, s.collectionState, s.lastRead = p.At[0], n.progress, n.Books, n.Read
 	}
 	if err := s.compareNames(ctx); err != nil {
 		return err
+	}
+	if err := s.verify(ctx, s.lastRead); err != nil {
+		return err
+	}
+	if resumes && s.lastRead == (lastRead{}) { // as from release 0.3.0
+		if err := s.noteWrite(ctx); err != nil {
+			return err
+		}
 	}
 	if s.takeRequests(!resumes && s.at.Copying); len(s.requested) > 0 {
 		names, err := s.collections(ctx)
@@ -183,7 +193,10 @@ func (s *source) position() connect.Position {
 	if s.noted == nil {
 		s.noted, _ = json.Marshal(s.collectionState) // no field can fail to marshal
 	}
-	at, _ := json.Marshal(s.at)
+	at, _ := json.Marshal(struct {
+		progress
+		Read lastRead `json:"read,omitzero"`
+	}{s.at, s.lastRead})
 	s.count, s.offsetPending, s.told = s.count+1, false, s.task.Now()
 	return connect.Position{Where: s.db.Name(), At: connect.Mark{s.count}, Note: string(at[:len(at)-1]) + `,"books":` + string(s.noted) + "}"}
 }

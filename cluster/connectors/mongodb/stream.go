@@ -41,6 +41,11 @@ func (s *source) watch(ctx context.Context) (err error) {
 	} else if s.at.Token != nil {
 		o.SetStartAfter(bson.Raw(s.at.Token)) // unlike resumeAfter, also after the end of a stream
 	}
+	s.stream, err = s.openStream(ctx, o)
+	return explain(err)
+}
+
+func (s *source) openStream(ctx context.Context, o *options.ChangeStreamOptionsBuilder) (*mongo.ChangeStream, error) {
 	pipeline := bson.A{bson.M{"$unset": "updateDescription"}} // with it, an event may be larger than a document can be
 	watch, wanted := s.db.Watch, s.task.Config.List("collection")
 	if len(wanted) == 1 { // needs no privilege on the whole database
@@ -50,8 +55,7 @@ func (s *source) watch(ctx context.Context) (err error) {
 		either := bson.A{bson.M{"ns.coll": named}, bson.M{"to.coll": named}, bson.M{"operationType": "invalidate"}}
 		pipeline = append(bson.A{bson.M{"$match": bson.M{"$or": either}}}, pipeline...)
 	}
-	s.stream, err = watch(ctx, pipeline, o)
-	return explain(err)
+	return watch(ctx, pipeline, o)
 }
 
 // timeOf reads the cluster time with which a token begins, after the byte for its type.
@@ -68,7 +72,7 @@ func explain(err error) error {
 		return nil
 	case ok && (e.HasErrorCode(historyLost) || e.HasErrorCode(streamFatal) || e.HasErrorCode(invalidResumeToken)):
 		return connect.Fatal(fmt.Errorf("the oplog does not have the connector's source offset, so changes would be missing: "+
-			"delete the connector's offsets to copy all again (error %v)", e.ErrorCodes()))
+			"%s (error %v)", startOver, e.ErrorCodes()))
 	case ok && e.HasErrorCode(noReplicaSet):
 		return errors.New("the server is no replica set, so it has no change stream: start it with --replSet, and run rs.initiate()")
 	}
@@ -106,13 +110,18 @@ func (s *source) follow(ctx context.Context) (records []connect.Record, err erro
 	if err := s.setGoal(ctx); err != nil {
 		return nil, err
 	}
-	size := 0
+	size, cursor, last := 0, s.stream.ID(), s.lastRead
 	for size < batchBytes && (size == 0 || s.stream.RemainingBatchLength() > 0) && s.stream.TryNext(ctx) {
 		size += len(s.stream.Current)
 		records = s.event(records, s.stream.Current)
 	}
 	if err := s.stream.Err(); err != nil {
 		return nil, explain(err)
+	}
+	if s.stream.ID() != cursor { // the driver resumes by itself, also on a server that has restarted
+		if err := s.verify(ctx, last); err != nil {
+			return nil, err
+		}
 	}
 	if token := s.stream.ResumeToken(); token != nil && !bytes.Equal(token, s.at.Token) {
 		s.at.Token = bytes.Clone(token)
@@ -150,5 +159,6 @@ func (s *source) event(records []connect.Record, e bson.Raw) []connect.Record {
 	if e.Lookup("wallTime").Type == bson.TypeDateTime {
 		h.time = e.Lookup("wallTime").Time()
 	}
+	s.lastRead.Event = timeOfEvent(e)
 	return s.add(records, h, progress{Token: bytes.Clone(s.stream.ResumeToken())})
 }
