@@ -128,6 +128,12 @@ func (s *source) read() (records []connect.Record, err error) {
 			return nil, nil
 		}
 		f := s.feeds[i]
+		if found, err := s.probeSkipped(f); err != nil {
+			return nil, fmt.Errorf("ask %s for rows: %w", f.where, err)
+		} else if found {
+			f.count++
+			return []connect.Record{{Position: connect.Position{Where: f.where, At: connect.Mark{f.count}, Note: f.note}}}, nil
+		}
 		s.feeds = append(slices.Delete(s.feeds, i, i+1), f)
 		if f.began.IsZero() {
 			f.began = now
@@ -166,12 +172,15 @@ func (s *source) Warnings() (all []string) {
 	return all
 }
 
-func (s *source) warningsOf(f *feed) []string {
-	if !f.future {
-		return nil
+func (s *source) warningsOf(f *feed) (all []string) {
+	if f.skipped != "" {
+		all = append(all, f.skippedWarning())
 	}
-	return []string{fmt.Sprintf("%s has rows whose %s lies in the future by db.timezone=%s, and is not read until then: set "+
-		"db.timezone to the zone that the column is written in", f.where, f.order[0].name, s.zone)}
+	if !f.future {
+		return all
+	}
+	return append(all, fmt.Sprintf("%s has rows whose %s lies in the future by db.timezone=%s, and is not read until then: set "+
+		"db.timezone to the zone that the column is written in", f.where, f.order[0].name, s.zone))
 }
 
 func (s *source) Acked(context.Context, []connect.Position) error { return nil }

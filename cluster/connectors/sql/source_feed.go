@@ -30,6 +30,9 @@ type feed struct {
 	probed time.Time // last check for rows with future timestamps
 	future bool
 
+	vacancy vacancy
+	skipped string // the first value of a cursor before which rows have appeared; "": none have
+
 	began, covered time.Time // the starts of the running pass and of the last finished one; zero: there is none
 	ended          time.Time // of the last pass
 }
@@ -119,7 +122,7 @@ func (f *feed) resume(p connect.Position) error {
 		}
 		f.cursor = append(f.cursor, v)
 	}
-	f.note = p.Note
+	f.note, f.skipped = p.Note, values[noteSkipped]
 	return nil
 }
 
@@ -129,6 +132,10 @@ func (f *feed) advance(cursor []string) {
 		name, _ := json.Marshal(by.name) // a string has no error
 		value, _ := json.Marshal(cursor[i])
 		note = append(append(append(append(note, between(i, ",")...), name...), ':'), value...)
+	}
+	if f.skipped != "" {
+		value, _ := json.Marshal(f.skipped)
+		note = fmt.Appendf(note, ",%q:%s", noteSkipped, value)
 	}
 	f.cursor, f.note = cursor, string(append(note, '}'))
 }
@@ -199,12 +206,15 @@ func (s *source) ask(f *feed) (*page, error) {
 	return s.begin(f, st.add(" ORDER BY ", order), end == nil)
 }
 
+// pollsPerProbe spaces the queries that only look for trouble.
+const pollsPerProbe = 10
+
 // futureTime is less than any difference between time zones, and more than the skew of clocks.
 const futureTime = 10 * time.Minute
 
 // probeFuture periodically checks for rows with future timestamps, which appear if db.timezone is west of the column's zone.
 func (s *source) probeFuture(f *feed) error {
-	if now := s.task.Now(); !s.timestamp || now.Sub(f.probed) < 10*s.pause {
+	if now := s.task.Now(); !s.timestamp || now.Sub(f.probed) < pollsPerProbe*s.pause {
 		return nil
 	}
 	ahead, err := s.horizon(f, futureTime)

@@ -220,3 +220,48 @@ func TestSourceRemembersATableThatWasAway(t *testing.T) {
 	now = now.Add(time.Hour)
 	comes(t, r, 3)
 }
+
+// Goal: rows that appear before the source offset cause a warning that lasts until its remedy, and deleted rows cause none.
+// Method: the table loses its last rows, as by a restore, and uses their values again. Each poll is a minute later.
+func TestSourceWarnsOfSkippedRows(t *testing.T) {
+	onEach(t, func(t *testing.T, d *database) {
+		d.query("CREATE TABLE t (id INT PRIMARY KEY, made TIMESTAMP NULL)")
+		insert := func(ids ...int) {
+			for _, id := range ids {
+				d.query(fmt.Sprintf("INSERT INTO t VALUES (%d, '2020-01-01 00:00:0%[1]d')", id))
+			}
+		}
+		for _, c := range []connect.Config{
+			{}, {"timestamp.column.name": "made"}, {"timestamp.column.name": "made", "mode": "timestamp+incrementing"},
+		} {
+			c["table.whitelist"] = "t"
+			task, now := d.task(source, c), time.Now()
+			task.Now = func() time.Time { now = now.Add(time.Minute); return now }
+			r := connecttest.Read(t, source, task, nil)
+			warnings := func() []string { return r.Source.(connect.Warner).Warnings() }
+			for id := 1; id <= 4; id++ { // an outbox
+				d.query("DELETE FROM t")
+				insert(id)
+				comes(t, r, id)
+			}
+			d.query("DELETE FROM t")
+			insert(1)
+			if warnings() != nil {
+				t.Fatal(warnings())
+			}
+			r = connecttest.Read(t, source, task, r.Positions)
+			if got, err := r.Read(t.Context()); len(got) > 0 || err != nil {
+				t.Fatal(got, err)
+			}
+			insert(2, 3, 4, 5)
+			comes(t, r, 5)
+			says(t, r.Positions["t"].Note, `,"~skipped":"`) // a stored format
+			r = connecttest.Read(t, source, task, r.Positions)
+			says(t, warnings(), "t has new rows that are not read")
+			r = connecttest.Read(t, source, task, nil)
+			if comes(t, r, 1, 2, 3, 4, 5); warnings() != nil {
+				t.Fatal(warnings())
+			}
+		}
+	})
+}
