@@ -343,3 +343,22 @@ func TestSinkWarnsWithoutDigest(t *testing.T) {
 		}
 	}
 }
+
+// Goal: a Redis that went back skips nothing, since the group goes back with its stream. Method: a dump is restored, and the ID of the lost
+// entry is used again.
+func TestRestoredStreamSkipsNothing(t *testing.T) {
+	w := newWorld(t)
+	task := w.task(Source(), connect.Config{"streams": "s", "topic": "t", "value.field": "n"})
+	r := connecttest.Read(t, Source(), task, nil)
+	add := func(id int, value string) {
+		w.do("XADD", "s", id, "n", value)
+		connecttest.Pairs(t, r.Next(1), "="+value)
+		r.Ack()
+	}
+	add(1, "kept")
+	dump := w.do("DUMP", "s")
+	add(2, "lost")
+	w.do("RESTORE", "s", 0, dump, "REPLACE")
+	r = connecttest.Read(t, Source(), task, r.Positions)
+	add(2, "new")
+}
