@@ -223,6 +223,31 @@ func TestHistoryOfRoutedSnapshot(t *testing.T) {
 	s.awaitSaying("file", "never sent")
 }
 
+// Goal: s3-sink skips no record of a recreated topic, and has no warning after its remedy. Method: all records have one timestamp. The
+// new topic is shorter than the folder, and then longer.
+func TestHistoryOfReusedFolder(t *testing.T) {
+	s := &sinks{world: newWorld(t)}
+	sink := s.s3Sink()
+	s.all = map[string]*checkedSink{"s3": sink}
+	s.topic(t, "numbers")
+	s.createAll()
+	s.send(60)
+	s.check()
+	for _, count := range []int{30, 90} {
+		s.stopConnector("s3")
+		_, err := s.admin.DeleteTopic(t.Context(), "numbers")
+		succeed(t, err)
+		s.topic(t, "numbers")
+		s.send(count)
+		s.each("resume")
+		sink.remedy()
+		sink.repeats = false
+		if s.check(); s.trouble(sink.config) != nil {
+			t.Error(s.trouble(sink.config))
+		}
+	}
+}
+
 // Goal: connectors warn of copied files until that is acknowledged. Method: the data directory is replaced by its copy.
 func TestHistoryOfCopiedFiles(t *testing.T) {
 	w := newWorld(t)

@@ -24,10 +24,11 @@ import (
 
 // The metadata of the sink's objects.
 const (
-	metaLast   = "X-Amz-Meta-Last-Offset"
-	metaNewest = "X-Amz-Meta-Newest-Time" // in milliseconds, of this object and all before it
-	metaTopic  = "X-Amz-Meta-Topic"       // the topic that the offsets belong to, if the name does not show it
-	metaBranch = "X-Amz-Meta-History"     // the history.Branch that they belong to, after a restore or a recovery
+	metaLast    = "X-Amz-Meta-Last-Offset"
+	metaNewest  = "X-Amz-Meta-Newest-Time" // in milliseconds, of this object and all before it
+	metaTopic   = "X-Amz-Meta-Topic"       // the topic that the offsets belong to, if the name does not show it
+	metaTopicID = "X-Amz-Meta-Topic-Id"    // its id; release 0.3.0 neither writes nor reads it
+	metaBranch  = "X-Amz-Meta-History"     // the history.Branch that they belong to, after a restore or a recovery
 )
 
 // The suffixes of the sink's object names.
@@ -54,10 +55,11 @@ type chain struct {
 	folder    string
 	stem      string // the prefix before the offset in a name for format.class; otherwise ""
 	partition connect.Partition
+	topicID   string         // "": unknown
 	last      record.Offset  // of the last record, including those buffered in lines; -1: none
 	newest    int64          // the highest time of all its records
 	branch    history.Branch // of the partition
-	foreign   record.Offset  // the offsets from here to last have records of another branch
+	foreign   record.Offset  // the offsets from here to last have records of another branch or topic
 
 	lines        []byte
 	count        int
@@ -141,10 +143,18 @@ func (b *bucket) readEnd(ctx context.Context, c *chain, name string, from record
 		return fmt.Errorf("%q does not say where it ends: it has been copied without its metadata; try another topics.dir", name)
 	}
 	_, stored := history.Split(info.Metadata.Get(metaBranch))
-	if shared := c.branch.Shared(stored, c.last+1); shared <= c.last {
+	if c.isOtherTopic(info.Metadata.Get(metaTopicID), stored) {
+		c.foreign = 0
+	} else if shared := c.branch.Shared(stored, c.last+1); shared <= c.last {
 		c.foreign = shared
 	}
 	return nil
+}
+
+// isOtherTopic judges an object's metadata. A restored topic has a new id too, but also a new branch, which says what the two share.
+func (c *chain) isOtherTopic(id string, stored history.Branch) bool {
+	forked := c.branch.ID != "" && c.branch.ID != stored.ID
+	return id != "" && c.topicID != "" && id != c.topicID && !forked
 }
 
 // put uploads the buffer. A replaced task attempt may still have an upload in flight. That upload has the name that the new
@@ -155,6 +165,9 @@ func (b *bucket) put(ctx context.Context, c *chain, config connect.Config) error
 	options := minio.PutObjectOptions{ContentType: "application/x-ndjson", DisableContentSha256: true, UserMetadata: map[string]string{
 		metaLast: strconv.FormatInt(int64(c.last), 10), metaNewest: strconv.FormatInt(c.newest, 10),
 	}}
+	if c.topicID != "" {
+		options.UserMetadata[metaTopicID] = c.topicID
+	}
 	if c.branch.ID != "" {
 		options.UserMetadata[metaBranch] = c.branch.String()
 	}

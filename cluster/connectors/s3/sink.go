@@ -51,6 +51,7 @@ type sink struct {
 	bucket
 	task     connect.Task
 	chains   map[route]*chain
+	topicIDs map[string]string // as of Open, since a topic may be recreated while its records are in flight
 	line     []byte
 	gathered int // bytes of all chains
 	most     int // of gathered; see bufferLimit
@@ -79,7 +80,16 @@ func namePart(s string) string {
 	return messages.Escape(s, `/\%`)
 }
 
-func (s *sink) Open(context.Context, []connect.Partition) error { return s.open(s.task) }
+func (s *sink) Open(_ context.Context, partitions []connect.Partition) error {
+	s.topicIDs = map[string]string{}
+	for _, p := range partitions {
+		if s.task.Topic != nil {
+			topic, _ := s.task.Topic(p.Topic)
+			s.topicIDs[p.Topic] = topic.ID
+		}
+	}
+	return s.open(s.task)
+}
 
 func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	s.most = s.bufferLimit()
@@ -208,6 +218,7 @@ func (s *sink) chain(ctx context.Context, r *connect.Record) (*chain, error) {
 		clear(s.chains)
 	}
 	c := &chain{folder: folder(s.task.Config) + way.folder(), partition: way.from, branch: s.Branch(way.from)}
+	c.topicID = s.topicIDs[way.from.Topic]
 	if formatClass(s.task.Config) != "" {
 		c.classNames(folder(s.task.Config), way)
 	}

@@ -269,8 +269,8 @@ func (p *part) forkAt(at record.Offset, now time.Time) {
 
 func (p *part) doubtedWarning() string {
 	return fmt.Sprintf("the target has offsets of topic %s that this sink has no note of sending, and it takes them for the same records. "+
-		"That is right after a reset of its offsets or a task of 0.3.0. After a start from an older snapshot, new records are skipped: "+
-		"deliver them to a new target, from the offsets in the node's log", p.topic.Name)
+		"That is right after a reset of its offsets or a task of 0.3.0. After a start from an older snapshot or a recreated topic, "+
+		"new records are skipped: deliver them to a new target, from the offsets in the node's log", p.topic.Name)
 }
 
 func (p *part) exceededWarning() string {
