@@ -2,8 +2,6 @@ package replica
 
 import (
 	"errors"
-	"runtime"
-	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/actors"
@@ -14,10 +12,6 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// DefaultKeyBytes is how much memory the keys of all passes of log compaction may take that share a Kind, in
-// bytes, unless Limits or Ports.Keys says otherwise.
-const DefaultKeyBytes = 64 << 20
-
 const (
 	learnChunk = 1 << 20 // bytes of one read of a pass, and of one job on the pool, which others need too
 
@@ -27,48 +21,6 @@ const (
 	leastPause  = 6 * time.Millisecond
 	mostPause   = 100 * time.Millisecond
 )
-
-// passKeys is what a pass asks for: what it gets the first time. A pass with less goes less far.
-var passKeys = [...]int{16 << 20, 4 << 20, 1 << 20}
-
-// keyMemory is a budget of bytes that passes of several replicas share.
-type keyMemory struct{ free atomic.Int64 }
-
-func newKeyMemory(bytes int64) *keyMemory {
-	m := &keyMemory{}
-	m.free.Store(bytes)
-	return m
-}
-
-// acquire is the Keys port.
-func (m *keyMemory) acquire(bytes int) (release func(), ok bool) {
-	if m.free.Add(-int64(bytes)) < 0 {
-		m.free.Add(int64(bytes))
-		return nil, false
-	}
-	return func() { m.free.Add(int64(bytes)) }, true
-}
-
-// lease is memory that is given back once, at the latest when nobody knows of it any more: a life that
-// crashes cannot say goodbye.
-type lease struct{ back *giveBack }
-
-type giveBack struct {
-	done    atomic.Bool
-	release func()
-}
-
-func (g *giveBack) once() {
-	if g.done.CompareAndSwap(false, true) {
-		g.release()
-	}
-}
-
-func newLease(release func()) *lease {
-	l := &lease{&giveBack{release: release}}
-	runtime.AddCleanup(l, (*giveBack).once, l.back)
-	return l
-}
 
 // pass is one pass over the log: first it learns the newest offset of each key, then the store drops the
 // rest.
@@ -101,18 +53,14 @@ type planned struct {
 
 // compact begins a pass, unless others have all the memory.
 func (s *shell) compact(c actors.Context, k partition.Compact) {
-	for _, bytes := range passKeys {
-		release, ok := s.p.Keys(bytes)
-		if !ok {
-			continue
-		}
-		s.learn(c, &pass{
-			Compact: k, by: s.by, at: max(k.First, k.Cleaned+1), keys: k.Builder(bytes), memory: newLease(release),
-		})
+	memory := newLease(s.p.Keys)
+	if !memory.grow() {
+		s.post(partition.Compacted{By: s.by, Err: errNoKeyMemory()})
 		return
 	}
-	s.post(partition.Compacted{By: s.by, Err: fault.New(fault.ThrottlingQuotaExceeded,
-		"other partitions have all the memory for the keys of log compaction")})
+	keys := k.Builder(memory.bytes)
+	keys.GrowIf(memory.grow)
+	s.learn(c, &pass{Compact: k, by: s.by, at: max(k.First, k.Cleaned+1), keys: keys, memory: memory})
 }
 
 // learn goes on with a pass on the pool, one chunk after the other so that others come in between.
@@ -125,6 +73,9 @@ func (s *shell) learn(c actors.Context, p *pass) {
 	began := c.Now()
 	c.Go(func() any {
 		more, err := p.read(store, id)
+		if err == nil && p.memory.isStarved {
+			err = errNoKeyMemory()
+		}
 		switch {
 		case err != nil:
 			p.memory.back.once()

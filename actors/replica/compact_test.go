@@ -166,13 +166,13 @@ func TestCompactionKeepsHistory(t *testing.T) {
 
 // Goal: memory that a crashed life has borrowed comes back. Method: forget a lease; release another twice.
 func TestLease(t *testing.T) {
-	m := newKeyMemory(10)
+	m := newKeyMemory(firstKeyBytes)
 	borrow := func() *lease {
-		release, ok := m.acquire(8)
-		if !ok {
+		l := newLease(m.acquire)
+		if !l.grow() {
 			t.Fatal("refused")
 		}
-		return newLease(release)
+		return l
 	}
 	l := borrow()
 	if _, ok := m.acquire(8); ok {
@@ -182,10 +182,38 @@ func TestLease(t *testing.T) {
 	l.back.once()
 	runtime.KeepAlive(l)
 	_ = borrow()
-	for end := time.Now().Add(limit); m.free.Load() != 10; runtime.GC() {
+	for end := time.Now().Add(limit); m.free.Load() != firstKeyBytes; runtime.GC() {
 		if time.Now().After(end) {
 			t.Fatalf("%d bytes are free", m.free.Load())
 		}
 		runtime.Gosched()
+	}
+}
+
+// Goal: a pass takes memory by its keys, so that many small logs are compacted at once. One that gets too little waits, and gives all
+// back. Method: each key twice, with budgets far below the most that a pass may take.
+func TestCompactionTakesMemoryAsNeeded(t *testing.T) {
+	const manyKeys = 800 // more than fit at first
+	for _, test := range []struct{ keys, budget, left int }{
+		{5, firstKeyBytes, 5}, {manyKeys, firstKeyBytes, 2 * manyKeys}, {manyKeys, 2 * firstKeyBytes, manyKeys},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBench(t, &drive{Memory: engine.NewMemory(engine.Options{})})
+			memory := newKeyMemory(int64(test.budget))
+			b.keys = memory.acquire
+			b.start()
+			defer b.system.Close()
+			for i := range 2 * test.keys {
+				if a := b.do(keyed(t, fmt.Sprint("k", i%test.keys), "value")); a.err != nil {
+					t.Fatal(a.err)
+				}
+			}
+			b.ref.Tell(partition.Configure{Settings: partition.Settings{Class: on, RetentionMs: -1, RetentionBytes: -1, Compact: true}})
+			<-time.After(2 * time.Minute)
+			synctest.Wait()
+			if _, left := b.stored(); left != test.left || memory.free.Load() != int64(test.budget) {
+				t.Errorf("%+v: %d records are left, and %d bytes are free", test, left, memory.free.Load())
+			}
+		})
 	}
 }

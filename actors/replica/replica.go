@@ -84,7 +84,7 @@ type Ports struct {
 	KnowsClock func() bool
 
 	// Keys lends memory for the keys of a pass of log compaction, in bytes, or refuses: then the pass comes
-	// later. release is called once, on any goroutine. nil: all replicas of the Kind share Limits.KeyBytes.
+	// later. It and release, once, are called on any goroutine. nil: all replicas of the Kind share Limits.KeyBytes.
 	Keys func(bytes int) (release func(), ok bool)
 }
 

@@ -55,6 +55,9 @@ func NewBuilder(cleaned uint64, limitBytes int) *Builder {
 	}
 }
 
+// GrowIf doubles the limit for the keys whenever it is reached and granted returns true. Call it after Leave.
+func (b *Builder) GrowIf(granted func() bool) { b.keys.mayDouble = granted }
+
 // Spare leaves entries that were appended after ms, in milliseconds since 1970, for another pass.
 func (b *Builder) Spare(ms int64) { b.youngMs = ms }
 

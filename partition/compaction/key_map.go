@@ -23,6 +23,8 @@ type keyMap struct {
 	slots []slot
 	used  int // keys in it
 	most  int // keys that it may hold
+
+	mayDouble func() bool // asked when it is full, if not nil
 }
 
 // slot is one place of the array; behind is the newest offset plus one, 0 where the place is free.
@@ -71,6 +73,9 @@ func (m *keyMap) newest(h keyHash) (record.Offset, bool) {
 func (m *keyMap) put(h keyHash, o record.Offset, beyond bool) bool {
 	s := m.find(h)
 	if s.behind == 0 {
+		if m.used >= m.most && m.mayDouble != nil && m.mayDouble() {
+			m.most *= 2
+		}
 		if m.used >= m.most && !beyond {
 			return false
 		}
