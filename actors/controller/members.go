@@ -38,6 +38,7 @@ type lastBeat struct {
 	Here
 	at         time.Time
 	soundSince time.Time // healthy since then, in this process; zero: unhealthy
+	fullAt     time.Time // of its last heartbeat without room on the disk
 }
 
 // clock estimates the node's current time. It adds the elapsed monotonic time, because the controller's wall clock may have been
@@ -89,7 +90,10 @@ func (s *shell) here(c actors.Context, m Here) {
 // hear records a node's heartbeat.
 func (d *tending) hear(now time.Time, m Here) {
 	was := d.states[m.Member]
-	is := lastBeat{Here: m, at: now}
+	is := lastBeat{Here: m, at: now, fullAt: was.fullAt}
+	if m.FreeBytes < placement.RoomToLead {
+		is.fullAt = now
+	}
 	if is.node(0).Sound() {
 		is.soundSince = now
 	}

@@ -3,6 +3,7 @@ package controller
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/partition/machine/meta"
@@ -86,6 +87,22 @@ func (s *shell) planAll(c actors.Context) {
 	}
 }
 
+// roomLasts is how long a disk must have had room before tasks return. Their leaving may be all that has made it.
+const roomLasts = time.Minute
+
+func (s *shell) fullNodes(now time.Time) map[record.MemberID]bool {
+	if s.tending == nil {
+		return nil
+	}
+	full := map[record.MemberID]bool{}
+	for id, last := range s.tending.states {
+		if !last.fullAt.IsZero() && now.Sub(last.fullAt) < roomLasts {
+			full[id] = true
+		}
+	}
+	return full
+}
+
 // plan proposes the next change of an application's task assignment, if there is one.
 func (s *shell) plan(c actors.Context, name string) {
 	a, t := s.hosted(c, name), s.table()
@@ -93,6 +110,7 @@ func (s *shell) plan(c actors.Context, name string) {
 	if a.busy {
 		return
 	}
+	heard.Full = s.fullNodes(c.Now())
 	plan, deadline := placement.PlanTasks(t, name, heard), c.Now().Add(tendWithin)
 	command := s.p.Policy.ChangeApp(t, plan)
 	if command.IsZero() {

@@ -13,6 +13,7 @@ type Heard struct {
 	Offers  map[record.MemberID]Offer  // each host's newest heartbeat; a host without one keeps its state
 	Lost    map[record.MemberID]Reason // nodes that no longer count as hosts
 	Resting map[string]bool            // tasks in their cooldown after a move
+	Full    map[record.MemberID]bool   // nodes whose disk has lately had no room
 }
 
 // PlanTasks computes an application's next task assignment. Tasks that need a new attempt have no epoch in it; the metadata log
@@ -88,16 +89,21 @@ func (p *taskPlan) stays(m record.MemberID) bool {
 
 func (p *taskPlan) takes(m record.MemberID) bool { return slices.Contains(p.eligible, m) }
 
-// active lists the eligible hosts that should have tasks. Drained nodes keep the tasks if no active node can run them.
+// active lists the eligible hosts that should have tasks. Drained and full nodes keep the tasks if no other node can run them.
 func (p *taskPlan) active() []record.MemberID {
-	active := slices.DeleteFunc(slices.Clone(p.eligible), func(m record.MemberID) bool {
-		is := p.table.Members[m]
-		return is != nil && is.State != StateActive
-	})
-	if len(active) == 0 {
-		return slices.Clone(p.eligible)
+	isDrained := func(m record.MemberID) bool { is := p.table.Members[m]; return is != nil && is.State != StateActive }
+	hosts := withoutUnlessAll(p.eligible, isDrained)
+	if isMostlyFull := 2*len(p.Full) >= len(p.table.Members); isMostlyFull {
+		return hosts // the tasks could not commit elsewhere either
 	}
-	return active
+	return withoutUnlessAll(hosts, func(m record.MemberID) bool { return p.Full[m] })
+}
+
+func withoutUnlessAll(hosts []record.MemberID, isUnfit func(record.MemberID) bool) []record.MemberID {
+	if fit := slices.DeleteFunc(slices.Clone(hosts), isUnfit); len(fit) > 0 {
+		return fit
+	}
+	return slices.Clone(hosts)
 }
 
 // last returns a task's previous placement, and its host's report on that same attempt.
@@ -117,7 +123,8 @@ func (p *taskPlan) last(s slot) (Task, Life) {
 // carryOn copies a task into the plan, and advances its move by one step. It returns false if the task needs a new host.
 func (p *taskPlan) carryOn(s slot) bool {
 	t, life := p.last(s)
-	if !p.takes(t.Next) || t.Crashes > 0 && !t.Release {
+	cannotWarmUp := p.Full[t.Next] && !slices.Contains(p.active(), t.Next)
+	if !p.takes(t.Next) || cannotWarmUp || t.Crashes > 0 && !t.Release {
 		t.Next = 0
 	}
 	switch {

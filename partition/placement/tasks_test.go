@@ -185,6 +185,23 @@ func TestWhatHoldsMovesBack(t *testing.T) {
 	}
 }
 
+// Goal: tasks leave a node whose disk is full, and return; they stay if most disks are. Method: six tasks on three nodes.
+func TestTasksLeaveFullDisk(t *testing.T) {
+	w := newTroupe(t, 3, logged(6))
+	for m := range w.table.Members {
+		w.come(m, Host{})
+	}
+	for _, step := range []struct {
+		full map[record.MemberID]bool
+		has  int
+	}{{nil, 2}, {map[record.MemberID]bool{1: true}, 0}, {nil, 2}, {map[record.MemberID]bool{1: true, 2: true}, 2}} {
+		w.heard.Full = step.full
+		if has := w.settle(); has[1] != step.has {
+			t.Errorf("with %v full, the nodes have %v", step.full, has)
+		}
+	}
+}
+
 // Goal: another topology is rejected permanently only because of a live host, and a reset blocks all hosts. Method: heartbeats to
 // a new controller.
 func TestAdmission(t *testing.T) {

@@ -36,6 +36,7 @@ type passedNow struct {
 	joins   joinCounts
 	late    warning
 	ahead   warning
+	noRoom  warning
 
 	retries   int // of requests to the cluster, in a row
 	retriedAt time.Time

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
@@ -48,6 +49,13 @@ func (o taskObserver) Reset(id task.ID, topic string, from, to record.Offset) {
 // Retried implements task.Observer.
 func (o taskObserver) Retried(id task.ID, what string, err error) {
 	o.logRetried(what, err)
+	if fault.CodeOf(err) == fault.DiskFull { // it is retried at every commit interval, and the log may be on that disk
+		now := o.h.c.Now()
+		if o.passed.noRoom.records++; !o.passed.noRoom.ready(now) {
+			return
+		}
+		o.passed.noRoom.given(now)
+	}
 	o.h.c.Logger.Warn("task tries again", "task", id.String(), "what", what, "err", err)
 }
 
