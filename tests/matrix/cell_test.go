@@ -23,9 +23,10 @@ import (
 )
 
 const (
-	feedInterval = 500 * time.Millisecond
-	requestLimit = 10 * time.Second
-	judgeEvery   = time.Second
+	feedInterval     = 500 * time.Millisecond
+	requestLimit     = 10 * time.Second
+	readLimitPerItem = 50 * time.Millisecond
+	judgeEvery       = time.Second
 )
 
 // A group of KIP-848 waits 45 seconds for its dead members, and again if its coordinator moves.
@@ -49,7 +50,7 @@ type expectation struct {
 }
 
 func (w *world) newCell(r *row) *cell {
-	p := &place{user: w.newUser("test"+r.name, "the password of "+r.name), totals: map[int64]int64{}}
+	p := &place{user: w.newUser("test"+r.name, "the password of "+r.name)}
 	p.told.bySource = map[string]string{}
 	return &cell{feature: r.new(p), row: r, place: p}
 }
@@ -81,10 +82,12 @@ func (c *cell) feed() {
 	})
 }
 
-func (c *cell) sendItem(id int64) error {
+func (c *cell) sendItem(id int64) error { return c.sendInTime(c.place.item(id)) }
+
+func (c *cell) sendInTime(i item) error {
 	ctx, cancel := context.WithTimeout(c.place.ctx, requestLimit)
 	defer cancel()
-	err := c.send(ctx, c.place.item(id))
+	err := c.send(ctx, i)
 	c.place.tell("sender", err)
 	return err
 }
@@ -121,8 +124,9 @@ const (
 )
 
 // listen notes the reactions that the status shows, and returns the lines that may not stay.
-func (c *cell) listen() (problems []string) {
-	lines := c.status()
+func (c *cell) listen() (problems []string) { return c.hear(c.status()) }
+
+func (c *cell) hear(lines []string) (problems []string) {
 	for _, e := range c.expected {
 		for _, line := range lines {
 			e.hear(line)
@@ -176,6 +180,9 @@ func (c *cell) remedy() (typed bool, _ error) {
 		if !e.isHeard || e.isFixed {
 			continue
 		}
+		if err := c.awaitCheck(e.before); err != nil {
+			return false, fmt.Errorf("after %q: %w", e.line, err)
+		}
 		if e.isFixed = true; e.loses {
 			c.place.excuse()
 		}
@@ -188,13 +195,46 @@ func (c *cell) remedy() (typed bool, _ error) {
 			c.feed()
 			typed = true
 		}
+		if err := c.awaitCheck(e.after); err != nil {
+			return false, fmt.Errorf("after the remedy for %q: %w", e.line, err)
+		}
 	}
 	return typed, nil
 }
 
+// awaitCheck waits until a check passes, which may be nil. It is left out in a pair, where one event can undo the other's effect.
+func (c *cell) awaitCheck(check func(*cell) error) error {
+	if check == nil || c.place.isPair {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(c.place.ctx, *patience)
+	defer cancel()
+	return retry(ctx, func() error { return check(c) })
+}
+
+// forReading allows time for each item, since some rows need a request for each.
+func (c *cell) forReading() (context.Context, context.CancelFunc) {
+	sent, _ := c.place.counts()
+	return context.WithTimeout(c.place.ctx, requestLimit+time.Duration(sent)*readLimitPerItem)
+}
+
+func (c *cell) result() (tally, error) {
+	ctx, cancel := c.forReading()
+	defer cancel()
+	return c.read(ctx)
+}
+
+// isTold returns an error unless one of the row's clients has a complaint that matches.
+func (c *cell) isTold(pattern string) error {
+	if told := c.complaints(); !slices.ContainsFunc(told, func(line string) bool { return matches(pattern, line) }) {
+		return fmt.Errorf("its clients are not told %q, but %q", pattern, told)
+	}
+	return nil
+}
+
 // compare returns how the result differs from the truth. Nothing may be sent meanwhile.
 func (c *cell) compare() error {
-	ctx, cancel := context.WithTimeout(c.place.ctx, requestLimit)
+	ctx, cancel := c.forReading()
 	defer cancel()
 	result, err := c.read(ctx)
 	if err != nil {
@@ -230,7 +270,7 @@ func (c *cell) isMirror() bool {
 // holdings returns what the row's input has, which for storage is its result.
 func (c *cell) holdings() (items tally, err error) {
 	err = retry(c.place.ctx, func() error {
-		ctx, cancel := context.WithTimeout(c.place.ctx, requestLimit)
+		ctx, cancel := c.forReading()
 		defer cancel()
 		if c.row.isStorage {
 			items, err = c.read(ctx)

@@ -21,7 +21,7 @@ import (
 // kafka returns a client with the manual's settings for frozen nodes.
 func (u *user) kafka(opts ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(strings.Split(u.addresses((*node).name, kafkaPort), ",")...),
+		kgo.SeedBrokers(strings.Split(u.seeds((*node).name, kafkaPort), ",")...),
 		kgo.SASL(scram.Auth{User: u.name, Pass: u.secret()}.AsSha256Mechanism()),
 		kgo.DialTimeout(2 * time.Second), kgo.MetadataMinAge(time.Second),
 	}, opts...)...)
@@ -33,6 +33,8 @@ func (u *user) grpc(ctx context.Context) (*client.Client, error) {
 
 // records returns the committed records of a topic, by partition and offset.
 func (u *user) records(ctx context.Context, topic string) (all []*kgo.Record, _ error) {
+	ctx, cancel := bounded(ctx)
+	defer cancel()
 	c, err := u.kafka(kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxWait(time.Second))
 	if err != nil {
 		return nil, err

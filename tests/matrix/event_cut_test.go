@@ -4,7 +4,10 @@ package matrix
 
 var _ = addEvent(event{
 	name: "cut", title: "The link between two nodes is cut", group: failures, isTrouble: true, needsAll: true,
-	effect: "A node that reaches both takes over their leaderships. `cluster health` names the two.", remedy: "Repair the link.",
+	effect: "A node that reaches both takes over their leaderships. `cluster health` names the two. " +
+		"A read of a view or a store through one of them fails if the other has its state.",
+	remedy:    "Read through another node, and repair the link.",
+	meanwhile: isServed,
 	begin: func(w *world) func() {
 		nodes := w.all()
 		w.random.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
@@ -19,10 +22,12 @@ var _ = addEvent(event{
 			if isCut {
 				isCut = false
 				rules("del")
+				w.change(func() { w.adminAt = nil })
 			}
 		}
 		w.t.Cleanup(repair)
 		w.awaitHealth(`reach each other`)
+		w.change(func() { w.adminAt = nodes[2] })
 		w.awaitLoad(20)
 		return repair
 	},

@@ -6,11 +6,13 @@ import "github.com/millstream-io/millstream/tests/harness"
 
 var _ = addEvent(event{
 	name: "freeze", title: "A node freezes, and wakes up", group: failures, isTrouble: true, needsAll: true,
-	effect: "The others take over, and `cluster health` names the node. Its own clients wait for their timeouts.",
+	effect:    "The others take over, and `cluster health` names the node. Its own clients wait for their timeouts.",
+	meanwhile: isServed,
 	begin: func(w *world) func() {
 		n := w.pick()
+		id := w.idOf(n)
 		w.end((*harness.Server).Pause, n)
-		w.awaitHealth(`node \d+.* is away`)
+		w.awaitHealth(`node ` + id + `\b.* is away`)
 		w.awaitLoad(20)
 		return func() {
 			n.Resume()

@@ -7,10 +7,12 @@ import "github.com/millstream-io/millstream/tests/harness"
 var _ = addEvent(event{
 	name: "kill-one", title: "A node dies", group: failures, isTrouble: true, needsAll: true,
 	effect: "The others take over. `cluster health` names the node.", remedy: "Start it again.",
+	meanwhile: isServed,
 	begin: func(w *world) func() {
 		n := w.pick()
+		id := w.idOf(n)
 		w.end((*harness.Server).Kill, n)
-		w.awaitHealth(`node \d+.* is away`)
+		w.awaitHealth(`node ` + id + `\b.* is away`)
 		w.awaitLoad(10)
 		return func() { w.start(n) }
 	},

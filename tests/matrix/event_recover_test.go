@@ -38,7 +38,6 @@ var _ = addEvent(event{
 		}
 		w.awaitHealth(`los[st]`)
 		w.each(func(c *cell) error { return c.hearLosses(safe[c]) })
-		w.noteLosses(safe, givenUp)
 		w.each((*cell).start)
 		w.awaitLoad(4)
 		return func() { check(w.t, w.admin.insist("cluster", "losses", "--acknowledge", "all")) }
@@ -69,17 +68,25 @@ func rebuildAfterLoss(r rebuildable) error {
 	return r.rebuild()
 }
 
-// hearLosses passes on what `cluster losses` says of a row's state, and of its transactions that are not safe.
+// tearable is a feature that writes an item to several partitions in one transaction.
+type tearable interface{ allowTorn(func(id int64) bool) }
+
+// hearLosses passes on what `cluster losses` says of a row. Only if it names the row may the inputs lack items, and only unsafe ones.
 func (c *cell) hearLosses(safe tally) error {
 	out, err := c.place.admin.run("", "cluster", "losses")
+	left, readErr := c.holdings()
+	sent, _ := c.place.counts()
 	for line := range strings.Lines(strings.ReplaceAll(out.results, "\n ", " ")) { // a loss goes on in indented lines
-		if c.isNamedIn(line) && strings.Contains(line, "may be wrong or empty") {
+		if !c.isNamedIn(line) {
+			continue
+		}
+		c.place.lose(givenUp, func(id int64) bool { return safe[id] == 0 && left[id] == 0 })
+		if strings.Contains(line, "may be wrong or empty") {
 			c.place.tell("loss", errors.New(line))
 		}
+		if t, ok := c.feature.(tearable); ok && strings.Contains(line, "may be incomplete") {
+			t.allowTorn(func(id int64) bool { return id >= 0 && id < sent && safe[id] == 0 })
+		}
 	}
-	if t, ok := c.feature.(*transactions); ok && strings.Contains(out.results, "may be incomplete") {
-		sent, _ := c.place.counts()
-		t.mayBeTorn = func(id int64) bool { return id < sent && safe[id] == 0 }
-	}
-	return err
+	return errors.Join(err, readErr)
 }

@@ -2,6 +2,9 @@
 
 package matrix
 
+// inputMemory is a feature whose checker remembers records of its input.
+type inputMemory interface{ forgetInput() }
+
 var _ = addEvent(event{
 	name: "recreate", title: "A topic is deleted and created again", group: changes,
 	effect: "Its records are gone, also those that a reader has not read yet.",
@@ -9,13 +12,14 @@ var _ = addEvent(event{
 		w.each(func(c *cell) error {
 			c.feeder.finish()
 			defer c.feed()
+			before, _ := c.result() // an earlier event may have stopped the row
 			if c.refusal(w.admin.do(append([]string{"topic", "delete", "--yes"}, c.inputs()...)...)) {
 				return nil
 			}
-			c.place.lose(givenUp, func(id int64) bool { return !c.isBypassing(id) && !c.isMirror() })
+			c.loseInputs(before)
 			c.place.closeProducer()
-			if consumer, ok := c.feature.(*capture); ok {
-				consumer.trimmed = nil // it starts over with the new topic
+			if own, ok := c.feature.(inputMemory); ok {
+				own.forgetInput()
 			}
 			return c.createInputs()
 		})
@@ -23,3 +27,13 @@ var _ = addEvent(event{
 		return nil
 	},
 })
+
+// loseInputs notes the deletion. A reader must keep the result that it had before.
+func (c *cell) loseInputs(before tally) {
+	if c.row.isStorage {
+		c.place.lose(absent, c.isInInput)
+		return
+	}
+	c.place.lose(givenUp, func(id int64) bool { return c.isInInput(id) && before[id] == 0 })
+	c.place.lose(taken, c.isInInput)
+}

@@ -20,7 +20,7 @@ var _ = addEvent(event{
 		w.end((*harness.Server).Kill, w.all()...)
 		w.each(func(c *cell) error { c.stop(); return nil })
 		w.restoreNodes()
-		w.noteLosses(safe, givenUp)
+		w.each(func(c *cell) error { return c.noteRestore(safe[c]) })
 		w.each((*cell).start)
 		return nil
 	},
@@ -57,11 +57,16 @@ func (w *world) storedItems() map[*cell]tally {
 	return all
 }
 
-// noteLosses gives a fate to the items that the inputs no longer have, unless they are safe.
-func (w *world) noteLosses(safe map[*cell]tally, is fate) {
-	w.each(func(c *cell) error {
-		left, err := c.holdings()
-		c.place.lose(is, func(id int64) bool { return safe[c][id] == 0 && left[id] == 0 })
-		return err
+// noteRestore gives up the items that the inputs no longer have, unless they are safe. State in the cluster must not be ahead of them.
+func (c *cell) noteRestore(safe tally) error {
+	left, err := c.holdings()
+	isLost := func(id int64) bool { return safe[id] == 0 && left[id] == 0 }
+	c.place.revise(func(id int64, was fate) fate {
+		if was == stored && isLost(id) && c.isInInput(id) && !c.row.isExternal {
+			return absent
+		}
+		return was
 	})
+	c.place.lose(givenUp, isLost)
+	return err
 }

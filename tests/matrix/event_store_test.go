@@ -6,6 +6,12 @@ var _ = addEvent(event{
 	name: "store-outage", title: "The object store is out", group: failures, isTrouble: true,
 	effect: "Tiered topics keep their new records on the nodes, and `cluster health` names the store.",
 	remedy: "Repair it; uploads go on by themselves.",
+	meanwhile: func(c *cell) error {
+		if c.row.needsStore {
+			return nil
+		}
+		return isServed(c)
+	},
 	begin: func(w *world) func() {
 		w.store.SetDown(true)
 		w.awaitLoad(20)

@@ -20,11 +20,12 @@ type event struct {
 	// begin returns while the event lasts. Its result, which may be nil, ends the event with that remedy.
 	begin func(*world) (end func())
 
+	// meanwhile must become true for every row while the event lasts, if it is the only one. It may be nil.
+	meanwhile func(*cell) error
+
 	release   string // the commit with which the cluster must have begun, if any
 	isTrouble bool   // while it lasts, the cluster works, but a node or the store is out
 	needsAll  bool   // it cannot happen during such trouble
-
-	reactions []reaction // of every row; they need no `to`
 }
 
 // The groups of events.
@@ -43,11 +44,9 @@ func addEvent(e event) bool {
 	return true
 }
 
-func ownReactions(r *row, e *event) []reaction {
+func reactionsOf(r *row, e *event) []reaction {
 	return slices.DeleteFunc(slices.Clone(r.reactions), func(r reaction) bool { return !slices.Contains(r.to, e.name) })
 }
-
-func reactionsOf(r *row, e *event) []reaction { return slices.Concat(e.reactions, ownReactions(r, e)) }
 
 // happen begins an event, and returns what ends it.
 func (w *world) happen(e *event) (end func()) {
@@ -56,12 +55,32 @@ func (w *world) happen(e *event) (end func()) {
 		c.expect(e)
 	}
 	remedy := e.begin(w)
+	_ = forAll(w.cells, func(c *cell) error {
+		if err := c.awaitCheck(e.meanwhile); err != nil {
+			w.t.Errorf("%s during %s: %v", c.row.name, e.name, err) // the cells are judged all the same
+		}
+		return nil
+	})
 	return func() {
 		if remedy != nil {
 			remedy()
 		}
 		w.t.Logf("%s has ended", e.name)
 	}
+}
+
+// isServed returns nil if the row takes an item for each bucket, and then has the right result.
+func isServed(c *cell) error {
+	c.feeder.finish()
+	defer c.feed()
+	for range openBuckets {
+		id := c.place.next()
+		if err := c.sendItem(id); err != nil {
+			return err
+		}
+		c.place.acknowledge(id)
+	}
+	return retry(c.place.ctx, c.compare)
 }
 
 // awaitReactions waits until the status has shown all certain reactions, for those that end with their event.
@@ -84,9 +103,15 @@ func (c *cell) isBypassing(id int64) bool {
 	return ok && b.bypassesInputs(id)
 }
 
+// isInInput reports whether an item is lost with the row's input topics.
+func (c *cell) isInInput(id int64) bool { return !c.isBypassing(id) && !c.isMirror() }
+
+// separateReader is a feature whose own pause is not that of the reader of its inputs.
+type separateReader interface{ reader() pausable }
+
 // readerOf returns what pauses the reader of a row's inputs, or nil.
 func readerOf(f feature) pausable {
-	if separate, ok := f.(interface{ reader() pausable }); ok {
+	if separate, ok := f.(separateReader); ok {
 		return separate.reader()
 	}
 	reader, _ := f.(pausable)

@@ -26,8 +26,15 @@ func weightOf(id int64) int64 { return 1 << (id / openBuckets % itemsPerBucket *
 // tally is how often a result has each item.
 type tally map[int64]int
 
-// strayID stands for something in a result that no item explains.
-const strayID = -1
+// A tally counts other things under these ids.
+const (
+	strayID      = -1 - iota // something that no item explains
+	noteID                   // an item with the field that a compatible change of the schema has added
+	unreadableID             // the record of an incompatible change
+)
+
+// isMark reports whether only the checks of events look at an id.
+func isMark(id int64) bool { return id == noteID || id == unreadableID }
 
 func (t tally) addSum(bucket, total int64) {
 	if bucket < 0 || total < 0 || total>>(itemsPerBucket*bitsPerItem) > 0 {
@@ -50,7 +57,8 @@ const (
 	stored                  // a result must have it
 	taken                   // an event has taken it from the input; a result may lack it only after a status has said so
 	excused                 // the same, and a status has said so
-	givenUp                 // the operator has deleted it, or has gone back to before it
+	givenUp                 // the operator has deleted it, or has gone back to before it; a result may still have it
+	absent                  // a result must not have it: it was never sent, or was deleted from the result itself
 )
 
 // ledger is the truth of a row. It is safe for concurrent use.
@@ -72,6 +80,13 @@ func (l *ledger) acknowledge(id int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.fates[id], l.acked = stored, l.acked+1
+}
+
+// withdraw notes that an id will not be sent.
+func (l *ledger) withdraw(id int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.fates[id] = absent
 }
 
 func (l *ledger) counts() (sent int64, acked int) {
@@ -145,7 +160,7 @@ func (l *ledger) compareLoss(result tally, reported, recordsPerItem int) error {
 		case result[int64(id)] > 0:
 		case f == excused:
 			lacking++
-		case f != stored:
+		case f != stored && f != absent:
 			doubtful++
 		}
 	}
@@ -176,12 +191,14 @@ func (l *ledger) compare(result tally, atLeastOnce bool) error {
 			wrong.add("lacks", id)
 		case times == 0 && f == taken:
 			wrong.add("lacks, without a word of their loss,", id)
+		case times > 0 && f == absent:
+			wrong.add("still has", id)
 		case times > most && !atLeastOnce:
 			wrong.add("repeats", id)
 		}
 	}
 	for id := range result {
-		if id < 0 || id >= int64(len(l.fates)) {
+		if isKnown := isMark(id) || id >= 0 && id < int64(len(l.fates)); !isKnown {
 			wrong.add("has what was never sent:", id)
 		}
 	}
@@ -197,7 +214,7 @@ func compareExactly(result, truth tally) error {
 		}
 	}
 	for id, times := range result {
-		if times > truth[id] {
+		if times > truth[id] && !isMark(id) {
 			wrong.add("has more than its source of", id)
 		}
 	}
@@ -239,7 +256,7 @@ func TestSumsShowTheirItems(t *testing.T) {
 
 // Goal: the ledger finds each kind of wrong result, and accepts what an event has allowed. Method: one item of each fate.
 func TestLedger(t *testing.T) {
-	l := &ledger{fates: []fate{unconfirmed, stored, taken, givenUp}}
+	l := &ledger{fates: []fate{unconfirmed, stored, taken, givenUp, absent}}
 	expect := func(result tally, want string) {
 		t.Helper()
 		if got := fmt.Sprint(l.compare(result, false)); !strings.Contains(got, want) {
@@ -251,7 +268,8 @@ func TestLedger(t *testing.T) {
 	expect(tally{2: 1}, "lacks 1 items from 1")
 	expect(tally{1: 1}, "without a word")
 	expect(tally{1: 2, 2: 1}, "repeats")
-	expect(tally{1: 1, 2: 1, 4: 1}, "never sent")
+	expect(tally{1: 1, 2: 1, 4: 1}, "still has")
+	expect(tally{1: 1, 2: 1, 5: 1}, "never sent")
 	l.excuse()
 	for reported, isRight := range map[int]bool{0: false, 1: true, 2: false} {
 		if err := l.compareLoss(tally{0: 1, 1: 1, 3: 1}, reported, 1); (err == nil) != isRight {

@@ -5,6 +5,7 @@ package matrix
 import (
 	"flag"
 	"fmt"
+	"hash/crc32"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -28,7 +29,7 @@ func TestEvents(t *testing.T) {
 	}
 	for _, e := range chosen {
 		t.Run(e.name, func(t *testing.T) {
-			w := startWorld(t, *seed, e.release)
+			w := startWorld(t, *seed+uint64(crc32.ChecksumIEEE([]byte(e.name))), e.release)
 			w.awaitMoment()
 			w.happen(e)()
 			w.judgeAll()
@@ -43,6 +44,7 @@ func TestPairs(t *testing.T) {
 		t.Run(first.name+"+"+second.name, func(t *testing.T) {
 			t.Logf("again with: -run Pairs -seed %d -pair %s,%s", s, first.name, second.name)
 			w := startWorld(t, s, first.release)
+			w.isPair = true
 			w.awaitMoment()
 			endFirst := w.happen(first)
 			if first.isTrouble && !second.needsAll {
@@ -99,8 +101,9 @@ func (w *world) judgeAll() {
 	check(w.t, w.awaitHealthy())
 }
 
-// Goal: each row's checker finds an item that its result lacks, and one that it should not have. Method: the first is acknowledged in the
-// ledger and never sent, and the second is sent past the ledger. For a captured table, the connector is stopped instead.
+// Goal: each row's checker finds an item that its result lacks, one that it should not have, and one that it has twice. Method: the
+// first is acknowledged in the ledger and never sent, the second is sent past the ledger, and the third is sent twice. For a captured
+// table, the connector is stopped instead.
 func TestCheckers(t *testing.T) {
 	w := startWorld(t, *seed, "")
 	w.each(func(c *cell) error {
@@ -116,8 +119,35 @@ func TestCheckers(t *testing.T) {
 		if err := c.sendItem(unknownID); err != nil {
 			return err
 		}
-		return c.awaitDifference("lacks 1 items", "never sent: 1 items from 1000")
+		if err := c.awaitDifference("lacks 1 items", "never sent: 1 items from 1000"); err != nil || c.row.atLeastOnce || c.row.isKeyed {
+			return err
+		}
+		twice := c.place.next()
+		for c.isBypassing(twice) { // a call with the same request id has no effect
+			twice = c.place.next()
+		}
+		send := func() error { return c.sendItem(twice) }
+		return inOrder(send, send, func() error { return c.awaitDifference("repeats 1 items") })
 	})
+}
+
+// Goal: a status passes only if a lasting reaction explains it, and a certain reaction must show. Method: lines for one reaction.
+func TestCheckersOfStatus(t *testing.T) {
+	for _, test := range []struct {
+		line                    string
+		lasts, isHeard, mayStay bool
+	}{
+		{"app: input missed", true, true, true},
+		{"app: input missed", false, true, false},
+		{`app: input missed, "state":"failed"`, true, true, false},
+		{"app: something else", true, false, false},
+		{"health: degraded: see there", true, false, false},
+	} {
+		c := &cell{expected: []*expectation{{reaction: reaction{says: "input missed", lasts: test.lasts}}}}
+		if problems := c.hear([]string{test.line}); (len(problems) == 0) != test.mayStay || (c.unheard() == nil) != test.isHeard {
+			t.Errorf("%+v: the problems are %q, and %v", test, problems, c.unheard())
+		}
+	}
 }
 
 func (c *cell) awaitDifference(parts ...string) error {

@@ -17,7 +17,7 @@ type natsClient struct {
 }
 
 func (u *user) nats() (jetstream.JetStream, error) {
-	conn, err := nats.Connect(u.addresses((*node).address, natsPort), nats.UserInfo(u.name, u.secret()),
+	conn, err := nats.Connect(u.seeds((*node).address, natsPort), nats.UserInfo(u.name, u.secret()),
 		nats.MaxReconnects(-1), nats.RetryOnFailedConnect(true), nats.PingInterval(2*time.Second),
 		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})) // the requests have their own errors
 	if err != nil {

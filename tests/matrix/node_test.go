@@ -89,10 +89,30 @@ func (w *world) addresses(host func(*node) string, port string) string {
 	return strings.Join(all, ",")
 }
 
+// seeds is addresses for a user. The admin, who also reads the results, knows which nodes are down.
+func (u *user) seeds(host func(*node) string, port string) string {
+	var up []string
+	u.mu.Lock()
+	for _, n := range u.nodes {
+		if !n.isDown {
+			up = append(up, host(n)+port)
+		}
+	}
+	u.mu.Unlock()
+	if u != u.admin || len(up) == 0 {
+		return u.addresses(host, port)
+	}
+	return strings.Join(up, ",")
+}
+
 // anyUp returns the address of a node that is up, in turn, as a load balancer would.
-func (w *world) anyUp() string {
+func (u *user) anyUp() string {
+	w := u.world
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if u == w.admin && w.adminAt != nil {
+		return w.adminAt.address()
+	}
 	var n *node
 	for range w.nodes {
 		w.turn++
@@ -154,9 +174,9 @@ func (w *world) forget(gone *node) {
 	w.change(func() { w.nodes = slices.DeleteFunc(w.nodes, func(n *node) bool { return n == gone }) })
 }
 
-// pick returns a node that the seed chooses.
+// pick returns a running node that the seed chooses.
 func (w *world) pick() *node {
-	nodes := w.all()
+	nodes := slices.DeleteFunc(w.all(), func(n *node) bool { return n.isDown })
 	return nodes[w.random.IntN(len(nodes))]
 }
 

@@ -24,7 +24,7 @@ const introduction = `# What happens when…
 This page lists what can happen to a cluster, what each feature then does, and what you do. **A feature that an event does not list goes
 on, and loses nothing.** Consumers may get a record twice; all other results have each exactly once.
 
-Every line is tested on three nodes with authentication, several partitions and default settings, with all of these in use at once:
+Every event is tested on three nodes with authentication, several partitions and default settings, with all of these in use at once:
 %s.
 
 Problems show in ` + "`millstream cluster health`, `app ls`, `connect ls` and `SHOW QUERIES`" + `, or as a client's error.
@@ -84,7 +84,7 @@ func tableOf(e *event) string {
 	var lines []string
 	titles := map[string][]string{}
 	for _, r := range rows {
-		for _, reaction := range ownReactions(r, e) {
+		for _, reaction := range reactionsOf(r, e) {
 			if reaction.effect == "" {
 				continue
 			}

@@ -29,7 +29,22 @@ const (
 type item struct {
 	programs.Item
 	Note string `json:"note,omitempty"` // a field that a compatible change of the schema has added
+
+	isUnreadable bool
 }
+
+func (i item) text() []byte {
+	if i.isUnreadable {
+		return []byte(unreadable)
+	}
+	return jsonOf(i)
+}
+
+// ownKey is for rows that keep only the last value of a key. With a key for several items, a later one would hide a loss.
+func (i item) ownKey() string { return fmt.Sprint("item", i.ID) }
+
+// draft is the value that such a row writes first, and then replaces with the item.
+const draft = "a draft that the item replaces"
 
 func (i item) key() string { return fmt.Sprint("bucket", i.Bucket) }
 
@@ -44,7 +59,6 @@ type place struct {
 	lastHeard string // the line of the status whose remedy is typed
 
 	producer *kgo.Client // only send uses it
-	totals   map[int64]int64
 
 	told struct {
 		sync.Mutex
@@ -58,12 +72,6 @@ func (p *place) item(id int64) item {
 		i.Note = "new"
 	}
 	return i
-}
-
-// sum adds an item to its bucket, for rows that keep only the last value of a key.
-func (p *place) sum(i item) []byte {
-	p.totals[i.Bucket] += i.Weight
-	return jsonOf(programs.Sum{Bucket: i.Bucket, Total: p.totals[i.Bucket]})
 }
 
 // tell notes a client's error until its next success.
@@ -96,7 +104,7 @@ func (p *place) createTopic(name string, configs ...string) error {
 }
 
 func (p *place) send(ctx context.Context, i item) error {
-	return p.produce(ctx, &kgo.Record{Topic: p.name, Key: []byte(i.key()), Value: jsonOf(i)})
+	return p.produce(ctx, &kgo.Record{Topic: p.name, Key: []byte(i.key()), Value: i.text()})
 }
 
 // produce begins with a new client after an error, as a program does that its supervisor restarts.
@@ -132,15 +140,24 @@ func (p *place) itemsOf(ctx context.Context, topic string) (tally, error) {
 	return t, err
 }
 
-// addItem takes an item's JSON. What was written as unreadable is no item.
+// addItem takes an item's JSON. A draft is no item.
 func (t tally) addItem(text []byte) {
 	var i item
 	switch err := json.Unmarshal(text, &i); {
+	case string(text) == draft:
 	case string(text) == unreadable:
+		t[unreadableID]++
 	case err != nil || i.Bucket != bucketOf(i.ID) || i.Weight != weightOf(i.ID):
 		t[strayID]++
 	default:
 		t[i.ID]++
+		t.addNote(i)
+	}
+}
+
+func (t tally) addNote(i item) {
+	if i.Note != "" {
+		t[noteID]++
 	}
 }
 

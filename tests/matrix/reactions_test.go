@@ -11,12 +11,12 @@ import (
 )
 
 var missedInput = reaction{
-	to: at("trim"), says: `input deleted before it was read`, counts: `"degraded":\{"records":(\d+)`, loses: true, lasts: true,
+	to: at("trim", "retention"), says: `input deleted before it was read`, counts: `"degraded":\{"records":(\d+)`, loses: true, lasts: true,
 	effect: "They go on without those records, and are degraded for an hour, with their number. Raise the retention.",
 }
 
 var missedByQueue = reaction{
-	to: at("trim"), says: `health: queue: .* has missed`, counts: `(\d+) records? of topic`, loses: true, lasts: true,
+	to: at("trim", "retention"), says: `health: queue: .* has missed`, counts: `(\d+) records? of topic`, loses: true, lasts: true,
 	effect: "They go on without those records, and health names them for an hour, with their number. Raise the retention.",
 }
 
@@ -42,7 +42,7 @@ type program interface {
 }
 
 var endsAtRecord = reaction{
-	to: at("incompatible-schema"), says: "ended: .*`millstream app skip", also: `dead-letter`, lasts: true,
+	to: at("incompatible-schema"), says: "ended: .*`millstream app skip", also: `dead-letter`, lasts: true, after: hasDeadLetter,
 	effect: "`Run` returns an error with the record, unless an error policy handles it.",
 	remedy: "Run the error's `millstream app skip … --execute`, and start the program again. The record becomes a dead letter.",
 	fix:    fixOf(func(p program) error { return whileStopped(p, "app skip", "--execute") }),
@@ -100,4 +100,28 @@ var pausedByRestore = reaction{
 var sinkContinues = reaction{
 	to: at("restore", "recover"), says: `continues after a restore`, lasts: true, sometimes: true,
 	effect: "They deliver every new record, and warn for an hour that the target keeps the lost ones.",
+}
+
+// selectable is a feature whose result SQL can read.
+type selectable interface{ table() string }
+
+func readersAreWarned(c *cell) error {
+	out, err := c.place.admin.run("", "sql", "-e", "SELECT bucket FROM "+c.feature.(selectable).table())
+	if !strings.Contains(out.notes, "warning: ") {
+		return fmt.Errorf("a reader in SQL gets no warning, but %q: %v", out.notes, err)
+	}
+	return nil
+}
+
+// hasDeadLetter looks for the unreadable record in the row's dead-letter topics.
+func hasDeadLetter(c *cell) error {
+	out, err := c.place.admin.run("", "topic", "ls", "--output", "name")
+	for _, topic := range strings.Fields(out.results) {
+		if c.isNamedIn(topic) && matches("dead|dlq", topic) {
+			if letters, err := c.place.itemsOf(c.place.ctx, topic); err != nil || letters[unreadableID] == 1 {
+				return err
+			}
+		}
+	}
+	return fmt.Errorf("none of these topics has its dead letter: %s %v", oneLine(out.results), err)
 }

@@ -11,11 +11,12 @@ import (
 
 var _ = addRow(row{
 	name: "bucket", title: "Key-value buckets", group: overNATS, isStorage: true,
+	passesBytes: true, isKeyed: true,
 	new:       func(p *place) feature { return &bucket{natsClient{place: p}} },
 	reactions: []reaction{onePartition},
 })
 
-// bucket has each sum under a key.
+// bucket has each item under its own key.
 type bucket struct{ natsClient }
 
 func (b *bucket) inputs() []string { return []string{"KV_" + b.name} }
@@ -29,8 +30,10 @@ func (b *bucket) createInputs() error {
 
 func (b *bucket) send(ctx context.Context, i item) error {
 	kv, err := b.js.KeyValue(ctx, b.name)
-	if err == nil {
-		_, err = kv.Put(ctx, i.key(), b.sum(i))
+	for _, value := range [][]byte{[]byte(draft), i.text()} {
+		if err == nil {
+			_, err = kv.Put(ctx, i.ownKey(), value)
+		}
 	}
 	return err
 }
@@ -51,7 +54,7 @@ func (b *bucket) read(ctx context.Context) (tally, error) {
 			if err != nil {
 				return err
 			}
-			t.addSumText(entry.Value())
+			t.addItem(entry.Value())
 		}
 		return nil
 	})

@@ -17,8 +17,9 @@ import (
 
 var _ = addRow(row{
 	name: "capture", title: "Captured tables", group: connectors,
-	new:       func(p *place) feature { return &capture{capturedTable: capturedTable{connector{p}}} },
-	reactions: captureReactions,
+	passesFields: true,
+	new:          func(p *place) feature { return &capture{capturedTable: capturedTable{connector{p}}} },
+	reactions:    captureReactions,
 })
 
 // capturing is any feature with a captured table.
@@ -31,11 +32,11 @@ var captureReactions = []reaction{pausedByRestore, {
 	to: at("restore", "recover", "source-restore", "source-snapshot"), says: `"FAILED".*to begin again with a snapshot`,
 	effect: "The connector fails, because the replication slot no longer fits its offset. Readers in SQL are warned.",
 	remedy: "As its error says: stop it, reset its offsets, trim its topics, resume it, and take a snapshot with `--truncate`.",
-	fix:    fixOf(capturing.startOver), sometimes: true,
+	fix:    fixOf(capturing.startOver), sometimes: true, before: readersAreWarned,
 }, {
 	to: at("incompatible-schema"), says: `connect: .*rewritten by ALTER TABLE`,
 	effect: "The connector and readers in SQL get a warning.", remedy: "`millstream connect snapshot NAME TABLE`",
-	fix: fixOf(func(c capturing) error { return c.typeCommand("connect snapshot") }),
+	fix: fixOf(func(c capturing) error { return c.typeCommand("connect snapshot") }), before: readersAreWarned,
 }}
 
 // capture applies the change events of its topic, as a consumer that keeps up would.
@@ -43,6 +44,16 @@ type capture struct {
 	capturedTable
 	trimmed map[string]item // the rows as of the last trim
 }
+
+var _ interface {
+	separateReader
+	inputMemory
+	trimWatcher
+	evolvable
+	breakable
+} = (*capture)(nil)
+
+func (c *capture) forgetInput() { c.trimmed = nil }
 
 // reader is nil, because the connector writes the topic.
 func (c *capture) reader() pausable { return nil }
@@ -66,6 +77,7 @@ func (c *capture) beforeTrim() error {
 // with a negative id, so that a missed delete shows.
 type capturedTable struct{ connector }
 
+func (c capturedTable) table() string    { return c.name }
 func (c capturedTable) topic() string    { return c.name + ".public." + c.name }
 func (c capturedTable) inputs() []string { return []string{c.topic()} }
 
@@ -85,9 +97,13 @@ func (c capturedTable) create() error {
 }
 
 func (c capturedTable) send(_ context.Context, i item) error {
+	note := ""
+	if i.Note != "" {
+		note = ", note = '" + i.Note + "'"
+	}
 	_, err := query(c.source, `DELETE FROM %[1]s WHERE id < 0;
 		INSERT INTO %[1]s VALUES (%[2]d, %[3]d, 0), (-1 - %[2]d, %[3]d, %[4]d);
-		UPDATE %[1]s SET weight = %[4]d WHERE id = %[2]d`, c.name, i.ID, i.Bucket, i.Weight)
+		UPDATE %[1]s SET weight = %[4]d%[5]s WHERE id = %[2]d`, c.name, i.ID, i.Bucket, i.Weight, note)
 	return err
 }
 
@@ -111,7 +127,7 @@ func (c capturedTable) evolveSchema() error {
 }
 
 func (c capturedTable) breakSchema() error {
-	_, err := query(c.source, "ALTER TABLE %s ALTER COLUMN id TYPE integer, ALTER COLUMN weight TYPE numeric(30) USING weight + 0", c.name)
+	_, err := query(c.source, "ALTER TABLE %s ALTER COLUMN id TYPE integer, ALTER COLUMN weight TYPE numeric(30) USING weight * 2", c.name)
 	return err
 }
 
@@ -201,6 +217,7 @@ func tallyOfRows(rows map[string]item) tally {
 	t := tally{}
 	for _, row := range rows {
 		t.addSum(row.Bucket, row.Weight)
+		t.addNote(row)
 	}
 	return t
 }

@@ -11,6 +11,7 @@ import (
 
 var _ = addRow(row{
 	name: "filesink", title: "File sinks", group: connectors,
+	passesBytes: true, isExternal: true, redelivers: true,
 	new:       func(p *place) feature { return fileSink{connector{p}} },
 	reactions: []reaction{missedInput, pausedByRestore, sinkContinues},
 })

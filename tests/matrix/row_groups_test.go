@@ -14,18 +14,20 @@ import (
 )
 
 var groupReactions = []reaction{{
-	to: at("trim"), says: "consumer: .*OFFSET_OUT_OF_RANGE", loses: true,
+	to: at("trim", "retention"), says: "consumer: .*OFFSET_OUT_OF_RANGE", loses: true,
 	effect: "Consumers get `OFFSET_OUT_OF_RANGE`, and follow their `auto.offset.reset`.",
 	remedy: "With `none`: `millstream group reset NAME --to-start --execute`", fix: fixOf((*consumerGroup).startOver),
 }}
 
 var _ = addRow(row{
 	name: "classic", title: "Classic groups", group: groups, atLeastOnce: true, reactions: groupReactions,
+	passesBytes: true, isExternal: true, redelivers: true,
 	new: func(p *place) feature { return &consumerGroup{place: p} },
 })
 
 var _ = addRow(row{
 	name: "consumer", title: "Consumer groups of KIP-848", group: groups, atLeastOnce: true, reactions: groupReactions,
+	passesBytes: true, isExternal: true, redelivers: true,
 	new: func(p *place) feature { return &consumerGroup{place: p, options: []kgo.Opt{kgo.ServerSideBalancer()}} },
 })
 

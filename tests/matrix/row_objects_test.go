@@ -6,18 +6,23 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"strings"
 
 	"github.com/nats-io/nats.go/jetstream"
 )
 
 var _ = addRow(row{
 	name: "objects", title: "Object stores", group: overNATS, isStorage: true,
+	passesBytes: true, isKeyed: true,
 	new:       func(p *place) feature { return &objects{natsClient{place: p}} },
 	reactions: []reaction{onePartition},
 })
 
-// objects has each sum in an object of several chunks, whose digest the client verifies.
+// objects has each item in an object of several chunks, whose digest the client verifies.
 type objects struct{ natsClient }
+
+// fetchEvery spares a consumer for each object: the others have their item in the listing too.
+const fetchEvery = 8
 
 func (o *objects) inputs() []string { return []string{"OBJ_" + o.name} }
 
@@ -30,8 +35,14 @@ func (o *objects) createInputs() error {
 
 func (o *objects) send(ctx context.Context, i item) error {
 	store, err := o.js.ObjectStore(ctx, o.name)
+	object := jetstream.ObjectMeta{Name: i.ownKey(), Opts: &jetstream.ObjectMetaOptions{ChunkSize: 24}}
+	if i.ID%fetchEvery > 0 {
+		object.Description = string(i.text())
+	} else if err == nil {
+		_, err = store.Put(ctx, object, strings.NewReader(draft))
+	}
 	if err == nil {
-		_, err = store.Put(ctx, jetstream.ObjectMeta{Name: i.key(), Opts: &jetstream.ObjectMetaOptions{ChunkSize: 16}}, bytes.NewReader(o.sum(i)))
+		_, err = store.Put(ctx, object, bytes.NewReader(i.text()))
 	}
 	return err
 }
@@ -48,11 +59,15 @@ func (o *objects) read(ctx context.Context) (tally, error) {
 			return err
 		}
 		for _, object := range listed {
+			if object.Description != "" {
+				t.addItem([]byte(object.Description))
+				continue
+			}
 			content, err := store.GetBytes(ctx, object.Name)
 			if err != nil {
 				return err
 			}
-			t.addSumText(content)
+			t.addItem(content)
 		}
 		return nil
 	})

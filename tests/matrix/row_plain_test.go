@@ -10,7 +10,8 @@ import (
 
 var _ = addRow(row{
 	name: "plain", title: "Topics", group: topics, isStorage: true,
-	new: func(p *place) feature { return plainTopic{p} },
+	passesBytes: true,
+	new:         func(p *place) feature { return plainTopic{p} },
 })
 
 type plainTopic struct{ *place }

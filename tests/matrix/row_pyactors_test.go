@@ -19,7 +19,7 @@ var _ = addRow(row{
 		return a
 	},
 	reactions: []reaction{missedInput, inputRecreated, resetRefused, stateInDoubt, {
-		to: at("incompatible-schema"), says: `described: .*millstream app skip`, also: `dead-letter`, lasts: true,
+		to: at("incompatible-schema"), says: `described: .*millstream app skip`, also: `dead-letter`, lasts: true, after: hasDeadLetter,
 		effect: "That record's actor is blocked, and all others go on.",
 		remedy: "Start a fixed version, or run the `millstream app skip … --execute` of `app describe`.",
 		fix:    fixOf(func(a *pythonActors) error { return a.typeCommand("app skip", "--execute") }),

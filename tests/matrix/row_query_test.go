@@ -12,7 +12,7 @@ var _ = addRow(row{
 	name: "query", title: "Persistent queries", group: queries,
 	new: func(p *place) feature { return ksqlQuery{p} },
 	reactions: []reaction{missedInput, inputRecreated, resetRefused, resultInDoubt, {
-		to: at("incompatible-schema"), says: `decode error, dead-letter`, lasts: true,
+		to: at("incompatible-schema"), says: `decode error, dead-letter`, lasts: true, before: readersAreWarned, after: hasDeadLetter,
 		effect: "The record becomes a dead letter, and readers are warned until you delete that topic.",
 	}},
 })
@@ -31,6 +31,7 @@ func (q ksqlQuery) rebuild() error {
 
 func (q ksqlQuery) read(context.Context) (tally, error) { return q.selectSums(q.name + "_sums") }
 
+func (q ksqlQuery) table() string       { return q.name + "_sums" }
 func (q ksqlQuery) pause() error        { return q.admin.sql("PAUSE %s_sums", q.name) }
 func (q ksqlQuery) resume() error       { return q.admin.sql("RESUME %s_sums", q.name) }
 func (q ksqlQuery) resetOffsets() error { return q.resetGroupsOfQueries() }

@@ -17,6 +17,7 @@ import (
 
 var _ = addRow(row{
 	name: "s3sink", title: "S3 sinks", group: connectors,
+	passesBytes: true, isExternal: true, needsStore: true,
 	new: func(p *place) feature { return &s3Sink{connector: connector{p}, client: p.objects.Client(p.t)} },
 	reactions: []reaction{missedInput, pausedByRestore, sinkContinues, {
 		to: at("recreate", "restore", "recover"), says: `"FAILED".*set another topics.dir`, also: `continues after|has never sent`, lasts: true,

@@ -113,6 +113,8 @@ func (s *schemas) read(ctx context.Context) (tally, error) {
 	return t, err
 }
 
+var _ breakable = (*schemas)(nil)
+
 func (s *schemas) breakSchema() error {
 	s.tell("refused", s.register(s.ctx, schemaFor(item{}, "string")))
 	return nil

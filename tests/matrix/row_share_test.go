@@ -4,12 +4,14 @@ package matrix
 
 import (
 	"context"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 var _ = addRow(row{
 	name: "share", title: "Share groups", group: groups, atLeastOnce: true,
+	passesBytes: true, isExternal: true, redelivers: true,
 	new:       func(p *place) feature { return &shareGroup{place: p} },
 	reactions: []reaction{missedByQueue},
 })
@@ -44,7 +46,11 @@ func (g *shareGroup) resume() error {
 				g.add(r.Value)
 				r.Ack(kgo.AckAccept)
 			}
-			return c.FlushAcks(ctx)
+			// After a retriable error, franz-go 1.22 may send an acknowledgement again only with its next poll.
+			ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+			defer cancel()
+			_ = c.FlushAcks(ctx) // its only error is that of ctx
+			return nil
 		})
 	})
 	return nil

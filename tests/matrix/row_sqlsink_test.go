@@ -6,9 +6,11 @@ import "context"
 
 var _ = addRow(row{
 	name: "sqlsink", title: "SQL sinks", group: connectors,
+	passesFields: true,
+	isExternal:   true, redelivers: true,
 	new: func(p *place) feature { return sqlSink{connector{p}} },
 	reactions: []reaction{missedInput, pausedByRestore, sinkContinues, {
-		to: at("incompatible-schema"), says: `"reason":"dead letter"`, lasts: true,
+		to: at("incompatible-schema"), says: `"reason":"dead letter"`, lasts: true, after: hasDeadLetter,
 		effect: "The record becomes a dead letter, and the sink is degraded for an hour.",
 	}},
 })

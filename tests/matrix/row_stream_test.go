@@ -15,6 +15,7 @@ import (
 
 var _ = addRow(row{
 	name: "stream", title: "Streams and their consumers", group: overNATS, atLeastOnce: true,
+	passesBytes: true, isExternal: true, redelivers: true,
 	new:       func(p *place) feature { return &stream{natsClient: natsClient{place: p}} },
 	reactions: []reaction{onePartition, missedByQueue},
 })
@@ -44,7 +45,7 @@ func (s *stream) stopClients() {
 }
 
 func (s *stream) send(ctx context.Context, i item) error {
-	_, err := s.js.Publish(ctx, s.name+"."+i.key(), jsonOf(i), jetstream.WithMsgID(fmt.Sprint(i.ID)))
+	_, err := s.js.Publish(ctx, s.name+"."+i.key(), i.text(), jetstream.WithMsgID(fmt.Sprint(i.ID)))
 	return err
 }
 

@@ -15,9 +15,15 @@ type row struct {
 	group int    // where it stands in the manual
 	new   func(*place) feature
 
-	isStorage   bool // its result is its input, and no reader can fall behind
-	atLeastOnce bool
-	isLater     bool // release 0.3.0 lacks it
+	isStorage    bool // its result is its input, and no reader can fall behind
+	isKeyed      bool // a repeated item replaces itself
+	isExternal   bool // its result is outside the cluster, and does not go back in time with it
+	passesBytes  bool // its result has the values as they were sent
+	passesFields bool // its result has all their fields
+	redelivers   bool // its result gets the records again if its offsets are set back
+	needsStore   bool // it waits while the object store is out
+	atLeastOnce  bool
+	isLater      bool // release 0.3.0 lacks it
 
 	reactions []reaction
 }
@@ -84,6 +90,9 @@ type reaction struct {
 	fix   func(feature) error // types the remedy; nil if there is none
 	loses bool                // the status says that the result lacks what the event has taken
 	lasts bool                // the line stays after the remedy, or without one
+
+	// If the event is the only one, these must become true before the remedy and after it. Each may be nil.
+	before, after func(*cell) error
 }
 
 func at(events ...string) []string { return events }

@@ -12,6 +12,7 @@ import (
 
 var _ = addRow(row{
 	name: "tiered", title: "Tiered topics", group: topics, isStorage: true,
+	passesBytes: true, needsStore: true,
 	new: func(p *place) feature { return tieredTopic{plainTopic{p}} },
 })
 

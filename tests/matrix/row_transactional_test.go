@@ -12,7 +12,8 @@ import (
 
 var _ = addRow(row{
 	name: "transactional", title: "Transactions", group: topics, isStorage: true,
-	new: func(p *place) feature { return &transactions{place: p} },
+	passesBytes: true,
+	new:         func(p *place) feature { return &transactions{place: p} },
 	reactions: []reaction{{
 		to: at("recover"), sometimes: true,
 		effect: "`cluster losses` says that the last ones may be incomplete. Check them against their source.",
@@ -31,7 +32,7 @@ func (p *transactions) send(ctx context.Context, i item) error {
 			return err
 		}
 	}
-	return p.transact(ctx, i, jsonOf(i), kgo.TryCommit)
+	return p.transact(ctx, i, i.text(), kgo.TryCommit)
 }
 
 func (p *transactions) transact(ctx context.Context, i item, value []byte, end kgo.TransactionEndTry) (err error) {
@@ -52,6 +53,10 @@ func (p *transactions) transact(ctx context.Context, i item, value []byte, end k
 	return err
 }
 
+var _ tearable = (*transactions)(nil)
+
+func (p *transactions) allowTorn(mayBeTorn func(id int64) bool) { p.mayBeTorn = mayBeTorn }
+
 func (p *transactions) read(ctx context.Context) (tally, error) {
 	records, err := p.admin.records(ctx, p.name)
 	halves := map[string]tally{"debit": {}, "credit": {}}
@@ -60,6 +65,7 @@ func (p *transactions) read(ctx context.Context) (tally, error) {
 	}
 	if p.mayBeTorn != nil {
 		for _, half := range halves {
+			delete(half, noteID) // torn items count there too
 			maps.DeleteFunc(half, func(id int64, _ int) bool { return p.mayBeTorn(id) && halves["debit"][id] != halves["credit"][id] })
 		}
 	}

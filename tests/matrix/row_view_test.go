@@ -11,11 +11,11 @@ var _ = addRow(row{
 	name: "view", title: "Materialized views of captured tables", group: queries,
 	new: func(p *place) feature { return views{capturedTable{connector{p}}} },
 	reactions: append([]reaction{resetRefused, resultInDoubt, {
-		to: at("trim"), says: `query: .*has missed records`, also: `input deleted before it was read`, lasts: true,
+		to: at("trim", "retention"), says: `query: .*has missed records`, also: `input deleted before it was read`, lasts: true,
 		effect: "They and their readers get a warning.", remedy: "`millstream connect snapshot NAME TABLE --truncate` builds them again.",
-		fix: fixOf(func(v views) error { return v.typeCommand("connect snapshot") }),
+		fix: fixOf(func(v views) error { return v.typeCommand("connect snapshot") }), before: readersAreWarned,
 	}, {
-		to: at("recreate"), says: `query: .*create the view again`, fix: fixOf(views.rebuild),
+		to: at("recreate"), says: `query: .*create the view again`, fix: fixOf(views.rebuild), before: readersAreWarned,
 		effect: "The connector reads the table again. The views have the state `ERROR`, and their readers are warned.",
 		remedy: "Drop the views, and create them again.",
 	}}, captureReactions...),
@@ -23,6 +23,8 @@ var _ = addRow(row{
 
 // views has a view of a captured table, and a view of that view.
 type views struct{ capturedTable }
+
+func (v views) table() string { return v.name + "_sums" }
 
 func (v views) create() error { return inOrder(v.capturedTable.create, v.createViews) }
 

@@ -3,11 +3,13 @@
 package matrix
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -29,11 +31,14 @@ type gauge struct {
 	read  func(*world, *node) (float64, error)
 }
 
+// The profiles leave out the buffers and goroutines of stores, which come and go in large steps. A store that is never closed shows in the
+// open files.
 var gauges = []gauge{
-	{"goroutines", 20, metric("go_goroutines")},
+	{"goroutines", 8, profileTotal("goroutine", `dgraph-io`)},
 	{"open files", 20, openFiles},
-	{"heap", 16 << 20, heapWithoutBuffers},
+	{"heap", 12 << 20, profileTotal("heap", `skl\.newArena|z\.Calloc|blockPlaces`)},
 	{"disk beyond the data", 64 << 20, diskBeyondData},
+	{"coordinators' logs", 8 << 20, coordinatorsLogs},
 }
 
 // Goal: under a steady load, no node's heap, goroutines, open files or disk grow beyond what it keeps. Method: samples of each; see
@@ -42,25 +47,23 @@ func TestNothingGrows(t *testing.T) {
 	if *soakTime == 0 {
 		t.Skip("only with -soak")
 	}
-	const interval = 20 * time.Second
+	const interval = 30 * time.Second
 	nodeOptions = []string{"--storage-tail-cache-bytes", "4194304"} // the default would still be filling at the end
 	defer func() { nodeOptions = nil }()
 	w := startWorld(t, *seed, "")
-	w.saveProfiles("cpu", "/debug/pprof/profile?seconds=20")
-	w.saveMemoryProfiles("before")
 	samples := map[string][]float64{}
 	for end := time.Now().Add(*soakTime); time.Now().Before(end) && backoff.Sleep(w.ctx, interval) == nil; {
 		for _, g := range gauges {
 			var sum float64 // since the balancer moves tasks and leaders
 			for _, n := range w.all() {
-				value, err := g.read(w, n)
-				check(t, err)
+				var value float64
+				check(t, retry(w.ctx, func() (err error) { value, err = g.read(w, n); return err }))
 				sum += value
 			}
 			samples[g.name] = append(samples[g.name], sum/float64(len(w.all())))
+			t.Logf("%s: %.0f", g.name, sum/float64(len(w.all())))
 		}
 	}
-	w.saveMemoryProfiles("after")
 	for _, g := range gauges {
 		floors, growth := growthOf(samples[g.name])
 		t.Logf("%s of a node, in each quarter: %.0f", g.name, floors)
@@ -72,11 +75,6 @@ func TestNothingGrows(t *testing.T) {
 	check(t, err)
 	t.Log("the topics have", sizes)
 	w.judgeAll()
-}
-
-func (w *world) saveMemoryProfiles(when string) {
-	w.saveProfiles("heap-"+when, "/debug/pprof/heap?gc=1")
-	w.saveProfiles("goroutines-"+when, "/debug/pprof/goroutine")
 }
 
 // topicSizes returns the bytes of each topic's batches on a node.
@@ -101,6 +99,12 @@ func diskBeyondData(w *world, n *node) (float64, error) {
 		used -= 2 * size
 	}
 	return float64(used), err
+}
+
+// coordinatorsLogs have a fixed set of keys, so they grow only if compaction falls behind.
+func coordinatorsLogs(w *world, n *node) (float64, error) {
+	sizes, err := w.topicSizes(n)
+	return float64(sizes["__consumer_offsets"] + sizes["__transaction_state"]), err
 }
 
 // growthOf compares the lowest values of the second and the last quarter. In the first, caches fill; and the lowest values leave out
@@ -136,34 +140,20 @@ func openFiles(_ *world, n *node) (count float64, _ error) {
 	return count, err
 }
 
-var (
-	heapInUse = regexp.MustCompile(`# HeapAlloc = (\d+)`)
-	// These come and go in steps of tens of megabytes. A store that is never closed shows in the open files.
-	storeBuffers = regexp.MustCompile(`(?m)^\d+: (\d+) .*\n(?:#.*\n){0,4}?#.*(skl\.newArena|z\.Calloc|blockPlaces)`)
-)
+var shownTotal = regexp.MustCompile(`accounting for (\d+)`)
 
-// heapWithoutBuffers is the live heap without the memtables and the block cache. The profile has every allocation of their size.
-func heapWithoutBuffers(w *world, n *node) (float64, error) {
-	text, err := w.admin.get(n, "/debug/pprof/heap?gc=1&debug=1")
-	found := heapInUse.FindSubmatch(text)
-	if found == nil {
-		return 0, fmt.Errorf("node %d has no heap profile: %v", n.number, err)
-	}
-	heap, err := strconv.ParseFloat(string(found[1]), 64)
-	for _, buffers := range storeBuffers.FindAllSubmatch(text, -1) {
-		bytes, _ := strconv.ParseFloat(string(buffers[1]), 64) // the group has only digits
-		heap -= bytes
-	}
-	return heap, err
-}
-
-func metric(name string) func(*world, *node) (float64, error) {
-	line := regexp.MustCompile(`(?m)^` + name + ` (\S+)$`)
+// profileTotal sums a profile, without the stacks that match. The profiles stay in the folder that -artifacts keeps.
+func profileTotal(name, ignored string) func(*world, *node) (float64, error) {
 	return func(w *world, n *node) (float64, error) {
-		text, err := w.admin.get(n, "/metrics")
-		found := line.FindSubmatch(text)
+		file := fmt.Sprintf("%s/node%d.%s.%s.pprof", w.t.ArtifactDir(), n.number, name, time.Now().Format("150405"))
+		profile, err := w.admin.get(n, "/debug/pprof/"+name+"?gc=1")
+		if err := errors.Join(err, os.WriteFile(file, profile, 0o600)); err != nil {
+			return 0, err
+		}
+		text, err := exec.Command("go", "tool", "pprof", "-top", "-nodefraction=0", "-unit=B", "-ignore="+ignored, file).CombinedOutput()
+		found := shownTotal.FindSubmatch(text)
 		if found == nil {
-			return 0, fmt.Errorf("node %d has no metric %s: %v", n.number, name, err)
+			return 0, fmt.Errorf("read %s: %v: %s", file, err, text)
 		}
 		return strconv.ParseFloat(string(found[1]), 64)
 	}
@@ -181,15 +171,4 @@ func (u *user) get(n *node, path string) ([]byte, error) {
 	}
 	defer func() { _ = response.Body.Close() }()
 	return io.ReadAll(response.Body)
-}
-
-// saveProfiles writes a profile of each node to the folder that -artifacts keeps.
-func (w *world) saveProfiles(name, path string) {
-	check(w.t, forAll(w.all(), func(n *node) error {
-		profile, err := w.admin.get(n, path)
-		if err != nil {
-			return err
-		}
-		return os.WriteFile(fmt.Sprintf("%s/node%d.%s.pprof", w.t.ArtifactDir(), n.number, name), profile, 0o600)
-	}))
 }

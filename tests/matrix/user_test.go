@@ -84,15 +84,22 @@ func (u *user) sql(format string, args ...any) error {
 	return u.insist("sql", "-e", fmt.Sprintf(format, args...))
 }
 
-// retry returns the last error after the limit.
+// retry returns the last error at the deadline of ctx, or without one after the limit.
 func retry(ctx context.Context, attempt func() error) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := bounded(ctx)
 	defer cancel()
 	for {
 		if err := attempt(); err == nil || backoff.Sleep(ctx, 500*time.Millisecond) != nil {
 			return err
 		}
 	}
+}
+
+func bounded(ctx context.Context) (context.Context, context.CancelFunc) {
+	if _, ok := ctx.Deadline(); ok {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, limit)
 }
 
 // inOrder stops at the first error.

@@ -41,10 +41,12 @@ type world struct {
 	cells       []*cell
 	cache       statusCache
 	machines    int
+	isPair      bool // two events happen
 
 	mu           sync.Mutex
 	nodes        []*node
 	turn         int
+	adminAt      *node             // the only node that the admin uses, if any
 	applications map[string]string // see programs.Orders
 	logs         []processLog
 }

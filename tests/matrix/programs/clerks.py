@@ -26,6 +26,7 @@ app = App(sys.argv[1])
 def clerk(ctx: Context[int], item: Item) -> None:
     ctx.state += 1  # a repeated item must not replace its own timer
     ctx.timer(str(ctx.state), after=3, payload=item)
+    ctx.timer("late", after=50 * 60, payload=item)  # only a wrong clock fires it, which repeats the item
     if ctx.is_call:
         ctx.reply(item)
 

@@ -78,6 +78,7 @@ func actors(name string) (*topology.Topology, error) {
 			return nil
 		}
 		ctx.SetTimer(strconv.FormatInt(ctx.Sequence(), 10), 3*time.Second, i) // a repeated item must not replace its own timer
+		ctx.SetTimer("late", 50*time.Minute, i)                               // only a wrong clock fires it, which repeats the item
 		ctx.Reply(i)
 		return nil
 	}, actor.SendsTo(Ledgers)).Feed(items(b, name))
