@@ -31,16 +31,14 @@ func TestCapturedValues(t *testing.T) {
 				"dict day 'infinity'", "dict stamp '-infinity'", "dict trimmed 'infinity'", "dict zoned 'infinity'", "str day 'infinity'",
 				"dict days ['2024-03-01', '-infinity']", "dict midnight '24:00:00'", "dict far '5881580-07-11'", "class tag b'ab'",
 				"model tag fails: declare it as pydantic.Base64Bytes",
-			}
-			if c.value != "json" {
-				want = append(want, "dict tag b'ab'", "dict tags [b'ab', b'c']", "str tag fails: declare it as bytes")
+				"dict tag b'ab'", "dict tags [b'ab', b'c']", "str tag fails: declare it as bytes",
 			}
 			if c.value == "json-schema" { // it has no NaN
 				db.Exec(t, "UPDATE odd SET ratio = 0, ratios = '{}'")
 			}
 			for _, as := range []string{"dict", "class", "model"} {
 				want = append(want, as+" total Decimal('1234567890123456789012.51')", as+" word 'NaN'")
-				if c.value != "json-schema" && (c.value != "json" || as != "dict") {
+				if c.value != "json-schema" {
 					want = append(want, as+" ratio nan", as+" ratios [1.5, -inf]")
 				}
 			}

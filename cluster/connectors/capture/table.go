@@ -119,12 +119,18 @@ func (t *Table) appendRecords(dst []connect.Record, s *Settings, e Event, now ti
 	}
 	first := len(dst)
 	dst = t.records.Append(dst, c)
-	header, noted := exact.Header()
+	var headers []record.Header
+	if header, noted := exact.Header(); noted {
+		headers = append(headers, header)
+	}
+	if s.plain {
+		if header, needed := t.plainTypes(c.Before, c.After); needed {
+			headers = append(headers, header)
+		}
+	}
 	for i := first; i < len(dst); i++ {
 		dst[i].Pinned = dst[i].Key.Tree == nil // records without a key stay in order only within one partition
-		if noted {
-			dst[i].Headers = []record.Header{header}
-		}
+		dst[i].Headers = slices.Clone(headers)
 	}
 	return dst
 }

@@ -19,6 +19,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from ._codec import Decode, encode, encode_unchecked
+from ._notes import raw_fields
 from ._shapes import fields_of, is_pydantic, step_of
 from .errors import EncodingError, UsageError
 
@@ -75,12 +76,28 @@ def _reject_stars(text: str, where: str) -> None:
         raise EncodingError(f"{where} is a secret, and would be written as stars; give its get_secret_value()")
 
 
-def decode_with_pointers(decode: Decode, data: bytes | None, root: str, bytes_at: Collection[str] | None, floats_at: list[str]) -> Any:
-    """Decodes JSON that a node has made. Bytes and floats without a declared type get theirs. `bytes_at` is None without a schema."""
+def pointers_of_columns(row: bytes, types: dict[str, str], root: str) -> tuple[list[str], list[str]]:
+    """Returns the pointers to the bytes, and to the strings that are floats, in a row whose connector has named those columns."""
+    columns = {name: msgspec.json.decode(field) for name, field in raw_fields(row).items() if name in types}
+
+    def strings(kind: str) -> list[_Leaf]:
+        chosen = {name: value for name, value in columns.items() if types[name] == kind}
+        return list(_leaves([chosen], 0, chosen, root, _Walk(_NEVER_BASE64)))
+
+    return (  # a transform may have replaced a value
+        [leaf.pointer for leaf in strings("bytes") if _from_base64(leaf.value) is not None],
+        [leaf.pointer for leaf in strings("float") if leaf.value in _NOT_FINITE],
+    )
+
+
+def decode_with_pointers(
+    decode: Decode, data: bytes | None, root: str, bytes_at: Collection[str], floats_at: list[str], *, has_schema: bool
+) -> Any:
+    """Decodes JSON that a node has made. Bytes and floats without a declared type get theirs. Only a schema lists all bytes."""
     holder = [decode(data)]
     if not data:
         return holder[0]
-    marked, floats = ({pointer.removeprefix(root) for pointer in each if pointer.startswith(root)} for each in (bytes_at or (), floats_at))
+    marked, floats = ({pointer.removeprefix(root) for pointer in each if pointer.startswith(root)} for each in (bytes_at, floats_at))
     source = functools.cache(lambda: msgspec.json.decode(data))
     if _BEYOND_MICROSECONDS.search(data):
         _reject_rounded_times(holder[0], source, root)
@@ -94,7 +111,7 @@ def decode_with_pointers(decode: Decode, data: bytes | None, root: str, bytes_at
             continue
         if (text := _text_at(source(), leaf.pointer)) is None:  # it has its default
             continue
-        is_text = bytes_at is not None and leaf.pointer not in marked
+        is_text = has_schema and leaf.pointer not in marked
         if not is_bytes:
             if _has_letters(leaf.value, text):
                 undeclared.append(leaf)

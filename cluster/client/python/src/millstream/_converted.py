@@ -1,7 +1,8 @@
 """Decodes the JSON that a node has made of a value with a schema, or of a captured table's row.
 
-Two headers have what that JSON cannot say. ms-exact has the values that their fields cannot hold, and they are put back before the
-handler's type sees the JSON. ms-not-finite lists the strings that are floats.
+Three headers have what that JSON cannot say. ms-exact has the values that their fields cannot hold, and they are put back before the
+handler's type sees the JSON. ms-not-finite lists the strings that are floats. Without a schema, ms-types names the columns that
+have such floats, or bytes.
 
     {"total":null,"due":null} with {"after":{"total":{"text":"NaN"},"due":{"text":"0000-00-00"}}}  ->  {"total":"NaN","due":"0000-00-00"}
 """
@@ -14,7 +15,7 @@ from typing import Any
 
 import msgspec
 
-from ._bytes import decode_with_pointers, pointer_step
+from ._bytes import decode_with_pointers, pointer_step, pointers_of_columns
 from ._codec import UNAVAILABLE, converted_decoder, not_sent
 from ._notes import raw_fields
 from ._proto import workers_pb2 as pb
@@ -24,6 +25,7 @@ from .topics import OPERATION_HEADER
 
 _EXACT_HEADER = "ms-exact"
 _NOT_FINITE_HEADER = "ms-not-finite"
+_TYPES_HEADER = "ms-types"
 _NOT_FINITE = re.compile(rb'"(NaN|-?Infinity)"')
 _TEXT_FOR_FLOAT = re.compile(r"Expected `[^`]*float[^`]*`, got `str`")
 _TIME_BEYOND_PYTHON = re.compile(rb'"(-?infinity"|(-\d{4,}|\+?\d{5,}|0000)-\d\d-\d\d|(-\d+|2[4-9]|[3-9]\d|\d{3}):\d\d:\d\d)')
@@ -38,6 +40,9 @@ def decode_converted(annotation: Any, data: bytes | None, detail: pb.WorkDetail,
     headers = {header.key: header.value for header in detail.headers if header.value}
     exact: dict[str, _Notes] = json.loads(headers[_EXACT_HEADER]) if _EXACT_HEADER in headers else {}
     floats: list[str] = json.loads(headers[_NOT_FINITE_HEADER]) if _NOT_FINITE_HEADER in headers else []
+    bytes_at = list(detail.bytes_at)
+    if _TYPES_HEADER in headers and not detail.has_schema and data and data.lstrip().startswith(b"{"):
+        bytes_at, floats = pointers_of_columns(data, json.loads(headers[_TYPES_HEADER]), root)
     notes, restored = exact.get(side, {}), dict[str, str]()
     if exact and data and data.lstrip().startswith(b"{"):
         fields = raw_fields(data)
@@ -53,7 +58,7 @@ def decode_converted(annotation: Any, data: bytes | None, detail: pb.WorkDetail,
     if not floats and not detail.has_schema and data and _NOT_FINITE.search(data):
         decode = functools.partial(_decode_declared_floats, annotation, what)
     try:
-        value = decode_with_pointers(decode, data, root, detail.bytes_at if detail.has_schema else None, floats)
+        value = decode_with_pointers(decode, data, root, bytes_at, floats, has_schema=detail.has_schema)
     except InvalidMessageError as error:
         if not restored and _INVALID_TIME.search(str(error)) and _TIME_BEYOND_PYTHON.search(data or b""):
             raise InvalidMessageError(
