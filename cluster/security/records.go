@@ -29,6 +29,9 @@ func (a authorization) needProduce(p *broker.Produce) error {
 	if err := a.needTopic(access.Write, p.Topic, p.TopicID); err != nil {
 		return err
 	}
+	if err := a.needForMailbox(a.nameOf(p.Topic, p.TopicID), func() bool { return mayBypassHandler(p.Frame) }); err != nil {
+		return err
+	}
 	t := a.topic(p.Topic, p.TopicID)
 	if t == nil || t.Config.Stream == nil || !t.Config.Stream.AllowRollup {
 		return nil

@@ -2,6 +2,7 @@ package security
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/stream"
@@ -21,6 +22,11 @@ func (a authorization) topicAt(at broker.At) access.Resource {
 func (g *Guard) Publish(at broker.At, p stream.Publish, done func(stream.Published, error)) {
 	a := g.authorization(at.Who)
 	if err := a.needAt(access.Write, at); err != nil {
+		done(stream.Published{}, err)
+		return
+	}
+	bypasses := func(p stream.Proposal) bool { return bypassesHandler(&p.Record) }
+	if err := a.needForMailbox(a.topicAt(at).Name, func() bool { return slices.ContainsFunc(p.Records, bypasses) }); err != nil {
 		done(stream.Published{}, err)
 		return
 	}

@@ -1,0 +1,49 @@
+package security
+
+// A program that calls actors through the topics has Write on their mailbox. That must not let it edit or delete states, or skip
+// messages. A node writes such commands itself, after their own ACLs and with an audit event. The application, which writes expiries,
+// is known by its Write on the changelog of the states: with that, it can change any state anyway.
+
+import (
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/actor/mailbox"
+)
+
+// needForMailbox checks the records for a topic, if that is a mailbox. bypasses inspects them, and is called only if that matters.
+func (a authorization) needForMailbox(topic string, bypasses func() bool) error {
+	app, actorType, isMailbox := mailbox.ParseTopic(topic)
+	if !isMailbox {
+		return nil
+	}
+	states := topicNamed(app + "-" + mailbox.StateStore(actorType) + "-changelog")
+	if a.may(access.Write, states) || !bypasses() {
+		return nil
+	}
+	return a.forbid(access.Write, states, "a batch for a mailbox has an operator's command or an expiry, or is too large to be inspected",
+		"repair actors with `millstream actor`, and keep a compressed batch below 4 MiB of records")
+}
+
+// mayBypassHandler reports whether a frame has such a record, or one that cannot be inspected.
+func mayBypassHandler(frame []byte) bool {
+	for rest := frame[min(len(frame), broker.FrameRoom):]; len(rest) > 0; {
+		b, tail, err := record.Next(rest)
+		if err != nil || b.Check() != nil {
+			return false // the broker rejects the whole frame
+		}
+		for r, err := range b.Records(len(b) + maxDecompressedBytes) {
+			if err != nil || bypassesHandler(&r) {
+				return true
+			}
+		}
+		rest = tail
+	}
+	return false
+}
+
+// bypassesHandler reports whether a task would carry a record out by itself, as a command or an expiry.
+func bypassesHandler(r *record.Record) bool {
+	var m mailbox.Message
+	return m.Decode(r) == nil && (m.IsCommand() || m.Kind == mailbox.Expire)
+}
