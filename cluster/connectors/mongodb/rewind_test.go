@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"net"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -75,10 +77,21 @@ func TestRewind(t *testing.T) {
 	d.idle(quiet)
 	task, now := d.task(source, c), time.Now()
 	task.Now = func() time.Time { return now } // without heartbeats, only the stream meets the broken connection, and the driver resumes it
+	var down sync.RWMutex                      // a refused connection would end the task attempt
+	dial := task.Dial
+	task.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+		down.RLock()
+		defer down.RUnlock()
+		return dial(ctx, network, address)
+	}
 	running := connecttest.Read(t, source, task, streamed.Positions)
 	d.must(running.Read(t.Context()))
 
-	d.Crash(t, "rm -rf data && mv saved data")
+	func() {
+		down.Lock()
+		defer down.Unlock()
+		d.Crash(t, "rm -rf data && mv saved data")
+	}()
 	d.insert("c", `{"_id":3}`)
 	wentBack(t, "running", running.Source, nil)
 	for what, r := range map[string]*connecttest.Reading{"streamed": streamed, "copied": copied} {
