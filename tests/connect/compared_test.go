@@ -124,6 +124,12 @@ func TestComparedFindsUnloggedChanges(t *testing.T) {
 				"deleted": "differs*0 missing, 1 surplus, 0 different", "keyless": "differs*1 missing, 2 surplus", "same": "equal",
 			})
 			before := p.status(p.source["name"]).Comparisons
+			await(t, func() bool { // the status shows a result a moment before it is stored
+				offsets := string(p.connect("offsets", p.source["name"], "--output", "json"))
+				return !slices.ContainsFunc(before, func(c report.Comparison) bool {
+					return !strings.Contains(offsets, fmt.Sprint(c.Time.UnixMilli()))
+				})
+			}, "the stored results")
 			p.node.Kill()
 			succeed(t, os.MkdirAll(p.spillFolder(), 0o700))
 			succeed(t, os.WriteFile(filepath.Join(p.spillFolder(), "of-a-killed-pass"), nil, 0o600))
