@@ -13,6 +13,15 @@ import (
 // payload from a socket leaves this much room, so that the payload is never copied to make place for it.
 const FrameRoom = 64
 
+// ShrinkFrame returns a frame, or its copy if it fills little of its buffer. A leader's tail cache keeps the whole buffer, and counts only
+// the frame.
+func ShrinkFrame(frame []byte) []byte {
+	if cap(frame) > 4*len(frame) {
+		return slices.Clone(frame)
+	}
+	return frame
+}
+
 // EntryType says what the payload of an entry is.
 type EntryType uint8
 

@@ -138,10 +138,7 @@ func (l *lane) produce(batch []*Pending) error {
 			return err
 		}
 	}
-	frame := builder.Frame()
-	if cap(frame) > 4*len(frame) { // the leader's tail cache keeps the whole buffer, and counts only the frame
-		frame = slices.Clone(frame)
-	}
+	frame := state.ShrinkFrame(builder.Frame())
 	produced, err := caller.Await(l.s.open, func(done func(host.Produced)) {
 		l.s.c.Log.Produce(self, host.Produce{Partition: l.mailbox, Frame: frame}, l.s.c.Now().Add(requestTime), done)
 	})

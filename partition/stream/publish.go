@@ -8,6 +8,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/proto/unapplied"
+	"github.com/millstream-io/millstream/state"
 )
 
 // Limits of publishes.
@@ -142,10 +143,7 @@ func (c *Core) send(d *draft) {
 	c.pub.token++
 	d.token = c.pub.token
 	c.pub.flights = append(c.pub.flights, d.flight)
-	a := Append{Token: d.token, Frame: d.batch.Frame()}
-	if cap(a.Frame) > 4*len(a.Frame) { // the leader's tail cache keeps the whole buffer, and counts only the frame
-		a.Frame = slices.Clone(a.Frame)
-	}
+	a := Append{Token: d.token, Frame: state.ShrinkFrame(d.batch.Frame())}
 	if d.guarded {
 		end := d.base
 		a.ExpectEnd = &end

@@ -14,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/actors/pool"
 	"github.com/millstream-io/millstream/actors/survey"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/internal/medianclock"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
@@ -67,14 +68,7 @@ func (c Config) tasks(p task.Ports) task.Ports {
 	return p
 }
 
-// wall is the time of the median clock, which tasks store. It is not for deadlines.
-func (c Config) wall() time.Time {
-	now := c.Now()
-	if c.Ahead == nil {
-		return now
-	}
-	return now.Round(0).Add(-c.Ahead(now))
-}
+func (c Config) wall() time.Time { return medianclock.At(c.Now(), c.Ahead) }
 
 func (c Config) memoryOf(app string) task.Memory {
 	if c.Memory == nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/actors/supervise"
 	"github.com/millstream-io/millstream/actors/wake"
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/medianclock"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/partition/stream"
@@ -62,11 +63,7 @@ type Config struct {
 	KnowsClock func() bool                       // Ahead can be trusted: the node is alone, or has heard from its cluster
 }
 
-// wall is the time of the median clock, for what is stored. It is not for deadlines.
-func (c *Config) wall() time.Time {
-	now := c.Now()
-	return now.Round(0).Add(-c.Ahead(now))
-}
+func (c *Config) wall() time.Time { return medianclock.At(c.Now(), c.Ahead) }
 
 // Host runs the actors of the streams whose partitions this node leads. It is safe for concurrent use.
 type Host struct {

@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
+	"github.com/millstream-io/millstream/cluster/internal/medianclock"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/nats"
@@ -178,14 +179,7 @@ func (s *Service) spawn(f func()) bool {
 // deadline returns the deadline for a broker request made now.
 func (s *Service) deadline() time.Time { return s.now().Add(brokerTimeout) }
 
-// wall is the time of the median clock, for what is stored or shown. It is not for deadlines.
-func (s *Service) wall() time.Time {
-	now := s.now()
-	if s.ahead == nil {
-		return now
-	}
-	return now.Round(0).Add(-s.ahead(now))
-}
+func (s *Service) wall() time.Time { return medianclock.At(s.now(), s.ahead) }
 
 // await turns an asynchronous broker request into a blocking call. It ends early when the service closes.
 func await[A any](s *Service, ask func(done func(A, error))) (A, error) { return launch(s, ask)() }
