@@ -167,7 +167,7 @@ func (c *Core) commitOf(s *snapshot) *Commit {
 			drops = "" // one input has the count of the whole task
 		}
 		in.noting = c.noteRun(s, in) + fields + encodeOpen(in.skips, s.finished(i), next)
-		if in.there && (in.committed != next || in.noted != in.noting || s.proof != "" || s.begunEarly) {
+		if in.there && (in.committed != next || in.noted != in.noting || in.mustCommit || s.proof != "" || s.begunEarly) {
 			commit.Offsets = append(commit.Offsets, Committable{
 				Topic: in.source.Topic, Partition: c.cfg.ID.Partition, Next: next,
 				Note: noteFor(s.clock, in.source.Topic, fields != "") + s.proof + in.noting,
@@ -222,7 +222,7 @@ func (c *Core) takeCommitted(a Committed) error {
 	}
 	for i, in := range c.inputs {
 		if in.there {
-			in.committed, in.noted = k.waiting.positions[i], in.noting
+			in.committed, in.noted, in.mustCommit = k.waiting.positions[i], in.noting, false
 			in.finished, in.needed = k.waiting.finished(i), k.waiting.needed(i)
 			in.skips = openSpans(in.skips, in.finished)
 		}

@@ -81,6 +81,7 @@ type Common struct {
 	Run     *Run         // the bounded run; nil unless Graph.Bounded
 	Memory  Memory       // nil: only Config limits the buffers
 	Drops   DropObserver // nil: nobody looks
+	Offsets OffsetGuard  // nil: only tasks change their offsets
 
 	// For one task with actors.
 	Actors   ActorHost // nil: nobody looks, and messages may wait in the store

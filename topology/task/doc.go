@@ -32,6 +32,8 @@
 //
 // The task of a mailbox commits early when a caller or another actor waits for what it has written.
 //
+// A job's offsets can be changed from outside. Its task then resumes at its mark if that is exact, and otherwise reports the change.
+//
 // The count of dropped records is committed with the positions that pass them.
 //
 // A Watcher is told what the operators have counted. The trace of a record is what they count while it is processed, with where its

@@ -27,6 +27,8 @@ const (
 	whyLost      = "input lost after it was read"
 	whyMisplaced = "table key in the wrong partition"
 	whyMoved     = "key moved by added partitions"
+
+	whyOffsetChanged = "offset reset, deleted or expired"
 )
 
 const (

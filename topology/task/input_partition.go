@@ -36,6 +36,8 @@ type inputPartition struct {
 	bounded   bool          // no record is read from to on
 	to        record.Offset
 
+	mustCommit bool // the group does not have the first position yet; see guardOffsets
+
 	time    inputTime
 	gate    gate
 	ahead   ahead
@@ -110,6 +112,7 @@ func (c *Core) takeLocated(a Located) error {
 	}
 	c.located = pause{}
 	if c.phase == phaseLocating {
+		a.Positions = c.guardOffsets(a.Positions)
 		if err := c.resume(a.Positions); err != nil {
 			return err
 		}

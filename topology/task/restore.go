@@ -370,10 +370,14 @@ func (c *Core) applyRestored(l *changelog, rows []state.StateRow) error {
 	return c.stores.disk.Apply(rows, c.restoredMark())
 }
 
+// restoredMark omits the ids of the inputs once the rows have changes from another host, which shows that its offsets are outdated.
 func (c *Core) restoredMark() []byte {
 	return c.encodeMark(c.restoredTime(), func(i int) (record.Offset, []byte, bool) {
 		topic := c.inputs[i].source.Topic
 		next, ok := c.loaded.inputs[topic]
+		if (c.cfg.Shared || c.standby) && c.hasRestored() {
+			return next, nil, ok
+		}
 		return next, c.loaded.ids[topic], ok
 	})
 }

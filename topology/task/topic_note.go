@@ -59,7 +59,7 @@ func (c *Core) beginInput(in *inputPartition, p Position) {
 		}
 	}
 	idIsMissing := p.Committed != NotCommitted && !in.topicID.IsZero() && topicField(p.Note) != encodeTopic(in.clusterID, in.topicID)
-	in.dirty = in.dirty || idIsMissing
+	in.dirty = in.dirty || idIsMissing || in.mustCommit
 }
 
 // followTopic takes the id of the topic that has responded to a fetch. Skips were meant for records that are gone if the task starts over.

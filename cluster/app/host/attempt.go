@@ -60,6 +60,9 @@ func (h *Host) Open(id actors.Identity) taskactor.Ports {
 		leave = h.shelf.Put
 	}
 	common := task.Common{Globals: v.globals, Run: v.run.Load(), Memory: h.c.memoryOf(tid.App), Drops: o, Actors: o, Handover: l.handover}
+	if v.job {
+		common.Offsets = o
+	}
 	w := &watcher{view: v, life: l}
 	p := taskactor.Ports{
 		Ports: h.c.tasks(h.Ports(l.ctx, l.Placed)), Stopwatch: w, Ahead: h.c.Ahead,

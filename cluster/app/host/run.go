@@ -92,6 +92,9 @@ func (p prepare) do(ctx context.Context, h *Host, v *view) any {
 	if err == nil {
 		err = h.ensureInternal(ctx, v)
 	}
+	if err == nil && p.first {
+		err = h.findChangedOffsets(ctx, v)
+	}
 	var rows []string
 	if err == nil && p.first {
 		rows, err = h.begin(ctx, v)

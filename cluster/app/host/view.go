@@ -36,6 +36,8 @@ type view struct {
 	run      atomic.Pointer[task.Run] // of a bounded topology, before its first task begins
 	complete bool                     // that run is complete; only for Run's goroutine
 
+	doubted atomic.Pointer[map[Partition]int64] // of a job; see task.OffsetGuard
+
 	surveys actors.Ref // set before any task begins
 
 	self   record.MemberID
