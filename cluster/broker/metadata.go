@@ -63,9 +63,9 @@ type Topic struct {
 	Ends       []placement.Ends
 }
 
-// GrownAt is placement.GrownAt.
-func (t Topic) GrownAt(p record.Partition) record.Offset {
-	return placement.GrownAt(t.Ends, p, len(t.Partitions))
+// GrowthOf is placement.GrowthOf.
+func (t Topic) GrowthOf(p record.Partition) placement.Growth {
+	return placement.GrowthOf(t.Ends, p, len(t.Partitions))
 }
 
 // Catalog serves the requests that need only the metadata table. It is safe for concurrent use.

@@ -11,6 +11,7 @@ package placement
 //	partition 2   added later                  none                none      all
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -39,14 +40,20 @@ func (e Ends) Padded(partitions int) Ends {
 	return padded
 }
 
-// GrownAt returns the offset below which a partition's records were written when its topic had fewer partitions, or 0.
-func GrownAt(all []Ends, partition record.Partition, partitions int) record.Offset {
-	for _, e := range slices.Backward(all) {
+// Growth says which records of a partition were written when its topic had fewer partitions. The zero value says that none is known.
+type Growth struct {
+	At   record.Offset // lower offsets were
+	From int           // the partition count at the first of them
+}
+
+// GrowthOf returns the Growth of one of a topic's partitions.
+func GrowthOf(all []Ends, partition record.Partition, partitions int) (g Growth) {
+	for _, e := range all {
 		if partition >= 0 && int(partition) < len(e.Before) && len(e.Before) < partitions && e.Before[partition] > 0 {
-			return e.Before[partition]
+			g = Growth{At: e.Before[partition], From: cmp.Or(g.From, len(e.Before))}
 		}
 	}
-	return 0
+	return g
 }
 
 // WithEnds returns a copy of Topic.Ends with one more, and without those that exceed the limits.

@@ -86,6 +86,7 @@ func (c *Core) snapshot() (taken bool, err error) {
 	}
 	s := &snapshot{clock: c.Clock(), last: c.finished(), begunEarly: !k.earlyUntil.IsZero()}
 	c.observeClock(s.clock)
+	c.settleGrowth()
 	c.keepDrops(s)
 	if err := c.keepCalls(s); err != nil {
 		return false, err

@@ -47,7 +47,7 @@ type inputPartition struct {
 	partitions int  // of the topic, where keys are checked; else 0
 	misplaced  bool // a key was in another partition than that of its hash
 
-	grownAt record.Offset // keys before it are checked; see watchGrowth
+	growth *growthWatch // nil: keys are not sampled
 
 	asked   bool // a Fetch is on its way
 	pause   pause
@@ -532,9 +532,10 @@ func (c *Core) run(in *inputPartition, until int64) error {
 			in.dirty = true
 			return nil
 		}
-		if c.taken++; in.head.Offset < in.grownAt {
-			c.checkMovedKey(in)
-		} else if in.partitions > 0 {
+		if c.taken++; in.growth != nil {
+			c.checkGrowth(in, in.head.Offset, in.head.Key)
+		}
+		if in.partitions > 0 && (in.growth == nil || in.head.Offset >= in.growth.grownAt) {
 			c.checkKey(in)
 		}
 		in.passed(in.head.Offset + 1)

@@ -188,6 +188,7 @@ type Position struct {
 
 	Partitions int            // of the topic; 0: not known
 	GrownAt    record.Offset  // lower offsets were written when it had fewer
+	GrownFrom  int            // how many it had at the first of them
 	TopicID    record.TopicID // zero: not known
 	ClusterID  string
 	Recreated  bool // Committed refers to an earlier topic of this name, whose records are gone

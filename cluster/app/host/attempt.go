@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"strings"
 	"sync/atomic"
 
 	"github.com/millstream-io/millstream/actors"
@@ -60,6 +61,7 @@ func (h *Host) Open(id actors.Identity) taskactor.Ports {
 		leave = h.shelf.Put
 	}
 	common := task.Common{Globals: v.globals, Run: v.run.Load(), Memory: h.c.memoryOf(tid.App), Drops: o, Actors: o, Handover: l.handover}
+	common.WarnsOfGrowth = !strings.HasPrefix(tid.App, "sql-")
 	if v.job {
 		common.Offsets = o
 	}

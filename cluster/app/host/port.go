@@ -135,8 +135,8 @@ type Fenced struct {
 // Bounds are the offsets at which a partition begins and ends.
 type Bounds struct {
 	Start, End record.Offset
-	Stable     record.Offset // the last stable offset
-	GrownAt    record.Offset // see placement.GrownAt; Apache Kafka does not say
+	Stable     record.Offset    // the last stable offset
+	Growth     placement.Growth // Apache Kafka does not say
 	Err        error
 }
 

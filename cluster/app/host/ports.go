@@ -3,7 +3,6 @@ package host
 import (
 	"context"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -31,7 +30,6 @@ type taskPorts struct {
 	out  *output
 
 	generation int32       // of its commits
-	isSQL      bool        // its operators handle the keys that added partitions have moved
 	begun      atomic.Bool // it has read stable offsets; from then on only its own transactions change them
 
 	epochs atomic.Pointer[map[Partition]*inputEpoch] // see truncation.go
@@ -44,10 +42,7 @@ func (h *Host) Ports(life context.Context, p Placed) task.Ports {
 	if f, ok := h.c.Port.(Forgetter); ok && p.Producer.ID != 0 {
 		context.AfterFunc(life, func() { f.Forget(p.Producer) })
 	}
-	return &taskPorts{
-		h: h, port: h.c.Port, who: caller.Local(p.App), life: life, out: newOutput(p.Producer), generation: int32(p.Epoch),
-		isSQL: strings.HasPrefix(p.App, "sql-"),
-	}
+	return &taskPorts{h: h, port: h.c.Port, who: caller.Local(p.App), life: life, out: newOutput(p.Producer), generation: int32(p.Epoch)}
 }
 
 func (p *taskPorts) deadline() time.Time { return p.h.c.Now().Add(taskRequestTime) }
@@ -113,9 +108,6 @@ func (p *taskPorts) locateAt(parts []Partition, committed []Position, done func(
 			for i := range a.Positions {
 				at, is := &a.Positions[i], ids[i]
 				at.Partitions, at.TopicID, at.ClusterID, at.Recreated = p.h.partitions(at.Topic), is.topicID, is.clusterID, is.recreated
-				if p.isSQL {
-					at.GrownAt = 0
-				}
 				if in, _ := p.inputAt(parts[i]); in != nil && is.recreated && !p.begun.Load() {
 					in.forget()
 				}
@@ -134,7 +126,7 @@ func located(committed []Position, b []Bounds) task.Located {
 		}
 		at[i] = task.Position{
 			Topic: c.Topic, Committed: max(c.Offset, task.NotCommitted), Note: c.Note, Start: b[i].Start, End: b[i].End,
-			Pending: b[i].End - b[i].Stable, GrownAt: b[i].GrownAt,
+			Pending: b[i].End - b[i].Stable, GrownAt: b[i].Growth.At, GrownFrom: b[i].Growth.From,
 		}
 	}
 	return task.Located{Positions: at}

@@ -91,8 +91,9 @@ func (c *conn) withGrowth(k *call, req *kmsg.ListOffsetsRequest, r *kmsg.ListOff
 		t, _ := c.s.port.Topic(k.who, broker.TopicRef{Name: listed.Topic}) // its partitions have the error
 		for i := range listed.Partitions {
 			p := &listed.Partitions[i]
-			if at := t.GrownAt(record.Partition(p.Partition)); at > 0 {
-				p.UnknownTags.Set(jobreport.GrowthTag, binary.BigEndian.AppendUint64(nil, uint64(at)))
+			if g := t.GrowthOf(record.Partition(p.Partition)); g.At > 0 {
+				at := binary.BigEndian.AppendUint64(nil, uint64(g.At))
+				p.UnknownTags.Set(jobreport.GrowthTag, binary.BigEndian.AppendUint32(at, uint32(g.From)))
 			}
 		}
 	}

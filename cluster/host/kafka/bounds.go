@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/observe/jobreport"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -34,7 +35,7 @@ func (p *Port) bounds(ctx context.Context, parts []host.Partition) []host.Bounds
 	out := make([]host.Bounds, len(parts))
 	for i := range out {
 		out[i] = host.Bounds{
-			Start: start[i].offset, Stable: stable[i].offset, End: end[i].offset, GrownAt: end[i].grownAt,
+			Start: start[i].offset, Stable: stable[i].offset, End: end[i].offset, Growth: end[i].growth,
 			Err: cmp.Or(noStart[i], noStable[i], noEnd[i]),
 		}
 	}
@@ -55,13 +56,16 @@ func (p *Port) OffsetsAt(_ caller.Who, parts []host.Partition, t, deadline time.
 
 var _ host.Times = (*Port)(nil)
 
-type listedOffset struct{ offset, grownAt record.Offset }
+type listedOffset struct {
+	offset record.Offset
+	growth placement.Growth
+}
 
 func offsetOf(a kmsg.ListOffsetsResponseTopicPartition) listedOffset {
 	listed := listedOffset{offset: record.Offset(a.Offset)}
 	a.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == jobreport.GrowthTag && len(value) == 8 {
-			listed.grownAt = record.Offset(binary.BigEndian.Uint64(value))
+		if tag == jobreport.GrowthTag && len(value) == 12 {
+			listed.growth = placement.Growth{At: record.Offset(binary.BigEndian.Uint64(value)), From: int(binary.BigEndian.Uint32(value[8:]))}
 		}
 	})
 	return listed

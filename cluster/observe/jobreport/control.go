@@ -17,8 +17,8 @@ import (
 // member id, and does not reach the group.
 const ControlTag = Tag + 1
 
-// GrowthTag is the empty tagged field of a ListOffsets request that asks for placement.GrownAt. A partition of the response has that as a
-// big-endian int64, unless it is 0.
+// GrowthTag is the empty tagged field of a ListOffsets request that asks for placement.Growth. A partition of the response has that as a
+// big-endian int64 and int32, unless it is zero.
 const GrowthTag = Tag + 2
 
 // The timing and the limits of the control connection.

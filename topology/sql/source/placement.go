@@ -18,10 +18,10 @@ package source
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 
 	records "github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/internal/partitioner"
 )
 
 // LastingTombstonesMs is a delete.retention.ms that counts as for ever: about 30 years.
@@ -67,7 +67,7 @@ func (p Placement) DropsTombstones() bool {
 }
 
 // HashKey returns the hash by which a query, like Java's producer, chooses the partition of a record's key.
-func HashKey(key []byte) uint32 { return uint32(records.PartitionFor(key, math.MaxInt32)) }
+func HashKey(key []byte) uint32 { return partitioner.Murmur2(key) }
 
 // Later reports whether v replaces w, a record of the same key in another partition, and whether that is more than a guess. hash is the
 // key's HashKey.

@@ -147,7 +147,7 @@ func (p *Port) Bounds(who caller.Who, parts []host.Partition, deadline time.Time
 			start, stable, end := ends[3*i], ends[3*i+1], ends[3*i+2].Certain(ask[3*i+2])
 			out[i] = host.Bounds{Start: start.Offset, Stable: stable.Offset, End: end.Offset, Err: cmp.Or(start.Err, stable.Err, end.Err)}
 			if t := p.Cluster.Table().Topics[parts[i].Topic]; t != nil {
-				out[i].GrownAt = placement.GrownAt(t.Ends, parts[i].Number, len(t.Partitions))
+				out[i].Growth = placement.GrowthOf(t.Ends, parts[i].Number, len(t.Partitions))
 			}
 		}
 		done(out)
