@@ -26,8 +26,6 @@ func (m Missed) IsRecent(now time.Time) bool {
 type History interface {
 	// Evicted counts the offsets in [from, to) at which retention or a trim may have deleted a record then.
 	Evicted(from, to record.Offset) int64
-	// EvictedFrom does so for all offsets from one on, without those that have probably left in another way.
-	EvictedFrom(from record.Offset) int64
 }
 
 // missedState is what a queue keeps to count its missed records.
@@ -120,7 +118,7 @@ func (q *Queue) CountUnobserved(now time.Time) {
 	}
 	q.Miss(now, single, false)
 	if len(q.cfg.Filters) == 0 || q.backlog > 0 {
-		q.Miss(now, h.EvictedFrom(max(from, q.backlog-1)), true)
+		q.Miss(now, h.Evicted(max(from, q.backlog-1), q.src.End()), true)
 	}
 }
 

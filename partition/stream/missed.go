@@ -47,11 +47,6 @@ type MissedBy struct {
 // Evicted implements queue.History.
 func (s source) Evicted(from, to record.Offset) int64 { return s.c.index.Evicted(from, to) }
 
-// EvictedFrom implements queue.History.
-func (s source) EvictedFrom(from record.Offset) int64 {
-	return s.c.index.EvictedFrom(from, s.c.ownsLog())
-}
-
 // Evicted implements index.EvictionObserver. The count waits in the slot for the next save, so that a queue which nobody reads causes no
 // saves of its own, and can become dormant.
 func (o observer) Evicted(offset record.Offset, subject string) {
@@ -145,7 +140,7 @@ func (c *Core) reportMissed(s *slot) {
 // trackBounds keeps the index's checkpoint exact enough for the stored queues of the next incarnation.
 func (c *Core) trackBounds() {
 	if c.serving && len(c.names) > c.transient+len(c.unindexed.queues) {
-		c.index.TrackBounds(c.ownsLog())
+		c.index.TrackBounds()
 	}
 }
 

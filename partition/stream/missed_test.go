@@ -1,7 +1,6 @@
 package stream
 
 import (
-	"maps"
 	"testing"
 	"time"
 
@@ -132,61 +131,5 @@ func TestMissedWaitsForEveryNode(t *testing.T) {
 		same(t, "version", w.rows["qall\x00s"][0], version)
 		w.settings.StoresMissed = true
 		w.configure(w.settings)
-	}
-}
-
-// Goal: what has left a stream harmlessly under release 0.3.0 is not missed after the upgrade, and lost records are. Method: the rows of
-// the index are put back, since that release made no checkpoint for a trim, a marker or a replaced record.
-func TestMissedAfterRelease030(t *testing.T) {
-	transaction := func(w *world) {
-		w.produce("a", true)
-		w.run(time.Second, nil)
-		w.endTransaction(true)
-		w.run(time.Second, nil)
-		w.ask(ResetQueue{Name: "all", To: new(record.Offset(1))})
-	}
-	updates := func(w *world) {
-		for range 5 {
-			w.produce("a", false)
-		}
-	}
-	for name, c := range map[string]struct {
-		stream *config.Stream
-		write  func(*world)
-		start  record.Offset
-		missed int64
-	}{
-		"marker":        {nil, transaction, 2, 0},
-		"newer records": {&config.Stream{MaxPerSubject: 1}, updates, 4, 0},
-		"trim":          {nil, updates, 4, 4},
-	} {
-		t.Run(name, func(t *testing.T) {
-			w := newWorld(1, c.stream)
-			put(t, w, "all", queue.Config{})
-			w.run(3*time.Second, nil)
-			before := maps.Clone(w.rows)
-			c.write(w)
-			w.run(5*time.Second, nil)
-			maps.DeleteFunc(w.rows, func(key string, _ []byte) bool { return key[0] == keyIndex })
-			for key, value := range before {
-				if key[0] == keyIndex && c.stream != nil { // it made a first one only for limits
-					w.rows[key] = value
-				}
-			}
-			w.start, w.settings.StoresMissed = c.start, true
-			w.restart()
-			staysMissed(t, w, map[string]int64{"all": c.missed})
-		})
-	}
-}
-
-// Goal: that exception hides nothing later on. Method: a trim of one record while no incarnation runs.
-func TestOneMissedRecord(t *testing.T) {
-	for _, s := range []*config.Stream{nil, {MaxPerSubject: 20}} {
-		w := missedWorld(t, s)
-		got[queue.Description](t, w, ResetQueue{Name: "all", To: new(record.Offset(1))})
-		w.start = 2
-		w.restart()
-		staysMissed(t, w, map[string]int64{"all": 1, "a": 2, "b": 0})
 	}
 }

@@ -123,7 +123,7 @@ func TestWaitingTakes(t *testing.T) {
 	w.send(w.life, Take{Name: "q", Records: 1, Wait: time.Second}, func(a any) { answers[0] = a })
 	got[Done](t, w, DeleteQueue{"q"})
 	same(t, "deleted", codeOf(answers[0]), fault.UnknownQueue)
-	same(t, "rows beside the checkpoint", len(w.rows)-len(w.life.saver.index), 0)
+	same(t, "rows", len(w.rows), 0)
 }
 
 // Goal: pauses end, ack waits run, dead letters are written and idle queues go, without anybody asking; and only then may the
@@ -144,7 +144,7 @@ func TestTimers(t *testing.T) {
 	same(t, "letters", w.letters, []Letter{{Offset: 0, Deliveries: 1, Reason: queue.ReasonExhausted}})
 	same(t, "idle", w.life.idle, false)
 	w.run(9*time.Second, nil)
-	same(t, "rows, and idle", []any{len(w.rows) - len(w.life.saver.index), w.life.idle, w.life.wake.IsZero()}, []any{0, true, true})
+	same(t, "rows, and idle", []any{len(w.rows), w.life.idle, w.life.wake.IsZero()}, []any{0, true, true})
 }
 
 // Goal: with interest retention a record goes with the last interest in it, and the log start follows. Method: each way to lose

@@ -21,9 +21,7 @@ type checkpoint struct {
 	dirty   map[int64]struct{}
 	touched int64 // one key of dirty plus 1, to save map lookups
 	unsaved bool
-	hasHead bool          // there is a checkpoint
-	first   record.Offset // of the newest one
-	end     record.Offset // and its T
+	first   record.Offset // of the newest checkpoint
 	hasGaps bool          // offsets without records were passed since then
 	tighten bool          // limits have changed, and were not applied to the existing records
 }
@@ -60,7 +58,6 @@ func (x *Index) Changes() []state.StateRow {
 	slices.SortFunc(rows[deletes:], func(a, b state.StateRow) int { return slices.Compare(a.Key, b.Key) })
 	clear(c.dirty)
 	c.touched, c.unsaved, c.first, c.hasGaps = 0, false, x.first, false
-	c.hasHead, c.end = true, x.end
 	return rows
 }
 
@@ -105,7 +102,6 @@ func (x *Index) restore(rows []state.StateRow) error {
 		x.end = max(o.Start, min(h.keep, o.End))
 		x.first, x.limits, x.lastMs, x.lastID = x.end, o.Limits.loosenedTo(h.limits), h.lastMs, h.lastID
 		c.through, c.floor, c.unsaved = min(h.through, o.End), h.first, h.through > o.End || x.limits.ofLog() != h.limits
-		c.hasHead = true
 		c.tighten = true // the index that wrote it may not have counted subjects
 		if o.Start > h.through {
 			x.lastID = "" // later records were there

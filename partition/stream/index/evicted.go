@@ -19,9 +19,8 @@ type evictions struct {
 	active bool          // the removal at hand is an eviction
 	end    record.Offset // after the last offset that was evicted unobserved
 
-	hasHead bool             // there was such a checkpoint
-	floor   record.Offset    // of that checkpoint
-	chunks  map[int64][]byte // its chunks, until Observe
+	floor  record.Offset    // of that checkpoint
+	chunks map[int64][]byte // its chunks, until Observe
 }
 
 func (x *Index) evict(remove func()) {
@@ -38,8 +37,8 @@ func (x *Index) noteEviction(o record.Offset, subject string) {
 }
 
 func (x *Index) beginEvictions() {
-	x.evictions = evictions{end: x.options.Start, hasHead: x.saved.hasHead, floor: x.saved.floor, chunks: maps.Clone(x.saved.chunks)}
-	x.saved.first, x.saved.end = x.saved.floor, x.saved.through
+	x.evictions = evictions{end: x.options.Start, floor: x.saved.floor, chunks: maps.Clone(x.saved.chunks)}
+	x.saved.first = x.saved.floor
 }
 
 // Evicted counts the offsets in [from, to) that were evicted since the checkpoint that the index began with. Offsets that the checkpoint
@@ -64,29 +63,9 @@ func (x *Index) Evicted(from, to record.Offset) int64 {
 	return count
 }
 
-// EvictedFrom is Evicted for all offsets from one on, which need not have had records. ownsLog says that the log start follows Keep.
-//
-// Release 0.3.0 made no checkpoint for a transaction marker or a replaced record. They are left out where TrackBounds would have made one.
-func (x *Index) EvictedFrom(from record.Offset, ownsLog bool) int64 {
-	if ownsLog && x.onlyReplaces() {
-		return x.Evicted(from, x.saved.through)
-	}
-	count := x.Evicted(from, x.end)
-	if mayBeMarker := count == 1 && from > 0 && !x.evictions.hasHead; mayBeMarker {
-		return 0
-	}
-	return count
-}
-
-// onlyReplaces reports whether the limits remove the older records of a subject, and evict none.
-func (x *Index) onlyReplaces() bool {
-	l := x.limits
-	return l.MaxPerSubject > 0 && l.MaxAge <= 0 && l.MaxRecords <= 0 && l.MaxBytes <= 0
-}
-
-// TrackBounds makes the index Unsaved if it has no checkpoint, if its first offset has moved since the last one, or it has passed offsets
-// that EvictedFrom would misjudge in the next incarnation. A rebuild needs none of that.
-func (x *Index) TrackBounds(ownsLog bool) {
+// TrackBounds makes the index Unsaved if its first offset has moved since the last checkpoint, or it has passed offsets without records.
+// A rebuild needs neither, but Evicted would count them in the next incarnation.
+func (x *Index) TrackBounds() {
 	c := &x.saved
-	c.unsaved = c.unsaved || !c.hasHead || c.hasGaps || c.first < x.first || ownsLog && x.onlyReplaces() && c.end < x.end
+	c.unsaved = c.unsaved || c.hasGaps || c.first < x.first
 }
