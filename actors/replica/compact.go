@@ -20,6 +20,9 @@ const (
 	learnPauses = 7
 	leastPause  = 6 * time.Millisecond
 	mostPause   = 100 * time.Millisecond
+
+	// maxLearners is how many passes of a node read their logs at a time, which bounds their sum of that load, and their buffers.
+	maxLearners = 4
 )
 
 // pass is one pass over the log: first it learns the newest offset of each key, then the store drops the
@@ -31,6 +34,12 @@ type pass struct {
 	back   bool   // it has turned back to the clean entries
 	keys   *compaction.Builder
 	memory *lease
+	turn   *lease // as one of maxLearners
+}
+
+func (p *pass) abandon() {
+	p.turn.back.once()
+	p.memory.back.once()
 }
 
 // learned says that a pass has read some of the log, and has more to read; rested that it may.
@@ -51,22 +60,37 @@ type planned struct {
 	plan *compaction.Plan
 }
 
-// compact begins a pass, unless others have all the memory.
+// compact begins a pass.
 func (s *shell) compact(c actors.Context, k partition.Compact) {
-	memory := newLease(s.p.Keys)
-	if !memory.grow() {
-		s.post(partition.Compacted{By: s.by, Err: errNoKeyMemory()})
-		return
+	s.learn(c, &pass{
+		Compact: k, by: s.by, at: max(k.First, k.Cleaned+1), memory: newLease(s.p.Keys), turn: newLease(s.learners.acquire),
+	})
+}
+
+// beginLearning returns false if the pass waits for its turn, or has ended because others have all the memory.
+func (s *shell) beginLearning(c actors.Context, p *pass) bool {
+	if !p.turn.take(1) {
+		spread := time.Duration(s.p.Config.ID) * time.Millisecond % mostPause // logs that became due together ask at different times
+		c.After(mostPause+spread, rested{p})
+		return false
 	}
-	keys := k.Builder(memory.bytes)
-	keys.GrowIf(memory.grow)
-	s.learn(c, &pass{Compact: k, by: s.by, at: max(k.First, k.Cleaned+1), keys: keys, memory: memory})
+	if !p.memory.grow() {
+		p.abandon()
+		s.post(partition.Compacted{By: p.by, Err: errNoKeyMemory()})
+		return false
+	}
+	p.keys = p.Builder(p.memory.bytes)
+	p.keys.GrowIf(p.memory.grow)
+	return true
 }
 
 // learn goes on with a pass on the pool, one chunk after the other so that others come in between.
 func (s *shell) learn(c actors.Context, p *pass) {
 	if s.core == nil {
-		p.memory.back.once()
+		p.abandon()
+		return
+	}
+	if p.keys == nil && !s.beginLearning(c, p) {
 		return
 	}
 	store, id := s.p.Store, s.p.Config.ID
@@ -78,11 +102,12 @@ func (s *shell) learn(c actors.Context, p *pass) {
 		}
 		switch {
 		case err != nil:
-			p.memory.back.once()
+			p.abandon()
 			return partition.Compacted{By: p.by, Err: err}
 		case more:
 			return learned{p, began}
 		}
+		p.turn.back.once()
 		return planned{p, p.keys.Plan(p.Tombstones, p.End)}
 	})
 }

@@ -23,7 +23,7 @@ func errNoKeyMemory() error {
 	return fault.New(fault.ThrottlingQuotaExceeded, "other partitions have all the memory for the keys of log compaction")
 }
 
-// keyMemory is a budget of bytes that passes of several replicas share.
+// keyMemory is a budget of bytes, or of turns, that passes of several replicas share.
 type keyMemory struct{ free atomic.Int64 }
 
 func newKeyMemory(bytes int64) *keyMemory {
@@ -75,9 +75,14 @@ func (l *lease) grow() bool {
 	if l.bytes >= mostKeyBytes {
 		return false
 	}
-	more := max(l.bytes, firstKeyBytes)
+	ok := l.take(max(l.bytes, firstKeyBytes))
+	l.isStarved = !ok && l.bytes < usefulKeyBytes
+	return ok
+}
+
+func (l *lease) take(more int) bool {
 	release, ok := l.acquire(more)
-	if l.isStarved = !ok && l.bytes < usefulKeyBytes; ok {
+	if ok {
 		l.bytes, l.back.releases = l.bytes+more, append(l.back.releases, release)
 	}
 	return ok

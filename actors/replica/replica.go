@@ -98,12 +98,13 @@ type Limits struct {
 // there is no such replica any more: the activation ends.
 func Kind(ports func(actors.Identity) Ports, restart supervise.Policy, limits Limits) actors.Kind {
 	keys, turns := newKeyMemory(cmp.Or(limits.KeyBytes, DefaultKeyBytes)), new(catchUps)
+	learners := newKeyMemory(maxLearners)
 	tails := &tailCaches{limit: cmp.Or(limits.TailBytes, math.MaxInt64)}
 	return actors.Kind{
 		Name:    KindName,
 		Restart: restart,
 		New: func(id actors.Identity) actors.Actor {
-			s := &shell{p: ports(id), catchUps: turns, tails: tails}
+			s := &shell{p: ports(id), catchUps: turns, tails: tails, learners: learners}
 			if s.p.Keys == nil {
 				s.p.Keys = keys.acquire
 			}
@@ -128,6 +129,8 @@ type shell struct {
 	alarm    actors.Alarm
 	open     bool // the core answers requests: its leader is known
 	untold   bool // the machine has applied something that Applied was not told of
+
+	learners *keyMemory
 
 	catchUps  *catchUps
 	catchesUp bool // it has a turn there
