@@ -5,7 +5,6 @@ package security
 // is known by its Write on the changelog of the states: with that, it can change any state anyway.
 
 import (
-	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/actor/mailbox"
@@ -26,21 +25,7 @@ func (a authorization) needForMailbox(topic string, bypasses func() bool) error 
 }
 
 // mayBypassHandler reports whether a frame has such a record, or one that cannot be inspected.
-func mayBypassHandler(frame []byte) bool {
-	for rest := frame[min(len(frame), broker.FrameRoom):]; len(rest) > 0; {
-		b, tail, err := record.Next(rest)
-		if err != nil || b.Check() != nil {
-			return false // the broker rejects the whole frame
-		}
-		for r, err := range b.Records(len(b) + maxDecompressedBytes) {
-			if err != nil || bypassesHandler(&r) {
-				return true
-			}
-		}
-		rest = tail
-	}
-	return false
-}
+func mayBypassHandler(frame []byte) bool { return mayContain(frame, mailbox.Header, bypassesHandler) }
 
 // bypassesHandler reports whether a task would carry a record out by itself, as a command or an expiry.
 func bypassesHandler(r *record.Record) bool {

@@ -42,18 +42,21 @@ func (a authorization) needProduce(p *broker.Produce) error {
 	return nil
 }
 
-// maxDecompressedBytes bounds the decompressed size of a batch that is searched for rollups, in bytes.
+// maxDecompressedBytes bounds the decompressed size of a batch that is inspected, in bytes.
 const maxDecompressedBytes = 4 << 20
 
 // mayRollUp reports whether a frame has a record that removes others from a stream, or one that cannot be inspected. The stream
 // obeys the rollup header whichever gateway the record came through.
-func mayRollUp(frame []byte) bool {
+func mayRollUp(frame []byte) bool { return mayContain(frame, nats.HeaderRollup, rollsUp) }
+
+// mayContain reports whether a frame has a record that matches, or one that cannot be inspected. Only records with the header match.
+func mayContain(frame []byte, header string, matches func(*record.Record) bool) bool {
 	for rest := frame[min(len(frame), broker.FrameRoom):]; len(rest) > 0; {
 		b, tail, err := record.Next(rest)
 		if err != nil {
 			return false // the broker rejects the whole frame
 		}
-		if (b.Codec() != record.CodecNone || bytes.Contains(b, []byte(nats.HeaderRollup))) && b.Check() == nil && batchRollsUp(b) {
+		if (b.Codec() != record.CodecNone || bytes.Contains(b, []byte(header))) && b.Check() == nil && batchContains(b, matches) {
 			return true
 		}
 		rest = tail
@@ -61,9 +64,9 @@ func mayRollUp(frame []byte) bool {
 	return false
 }
 
-func batchRollsUp(b record.Batch) bool {
-	for r, err := range b.Records(maxDecompressedBytes) {
-		if err != nil || rollsUp(&r) {
+func batchContains(b record.Batch, matches func(*record.Record) bool) bool {
+	for r, err := range b.Records(max(len(b), maxDecompressedBytes)) {
+		if err != nil || matches(&r) {
 			return true
 		}
 	}
