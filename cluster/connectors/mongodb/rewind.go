@@ -24,12 +24,16 @@ var errWentBack = connect.Fatal(errors.New("the oplog no longer has a write that
 // lastRead has the cluster times of those writes. Release 0.3.0 ignores and drops it.
 type lastRead struct {
 	Event bson.Timestamp `json:"event,omitzero"` // of the last change that became a record
-	Write bson.Timestamp `json:"write,omitzero"` // of the server's last write that a copy may have seen
+	Write bson.Timestamp `json:"write,omitzero"` // of the server's last majority-committed write that a copy may have seen
 }
 
-// noteWrite follows each response of a copy, before its documents become records.
-func (s *source) noteWrite(ctx context.Context) (err error) {
-	s.lastRead.Write, _, err = s.lastWrite(ctx)
+// noteWrite follows each response of a copy, before its documents become records. The last write may be of any database, and an ordinary
+// failover may roll it back unless a majority has it.
+func (s *source) noteWrite(ctx context.Context) error {
+	server, err := s.lastWrite(ctx)
+	if at := server.LastWrite.Majority.TS; !at.IsZero() { // a server that has just started knows none
+		s.lastRead.Write = at
+	}
 	return err
 }
 
@@ -90,8 +94,8 @@ func (s *source) verifyWrite(ctx context.Context, at bson.Timestamp) error {
 	if err == nil || isDenied(err) {
 		return nil
 	}
-	if write, _, failed := s.lastWrite(ctx); failed == nil && write.IsZero() { // it has become a shard, and mongos has no oplog
-		return nil
+	if server, failed := s.lastWrite(ctx); failed == nil && server.LastWrite.Applied.TS.IsZero() {
+		return nil // it has become a shard, and mongos has no oplog
 	}
 	return fmt.Errorf("look for the last copied write in the oplog: %w", err)
 }

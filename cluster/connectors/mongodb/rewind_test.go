@@ -10,6 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
+	"go.mongodb.org/mongo-driver/v2/mongo/writeconcern"
+
 	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/servers/mongoserver"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -101,4 +105,27 @@ func TestRewind(t *testing.T) {
 	}
 	d.insert("quiet", `{"_id":2}`)
 	comes(t, d.restart(quiet, ofQuiet, nil), `quiet c{"_id":2}{"_id":2}`)
+}
+
+// Goal: a copy depends on no write that a failover may roll back. Method: it follows a write that has not waited for the journal, and
+// which therefore is not majority-committed for a moment.
+func TestCopyNotesCommittedWrite(t *testing.T) {
+	d := database{mongoserver.New(t), t}
+	d.insert("c", `{"_id":1}`)
+	other := d.Collection("other", options.Collection().SetWriteConcern(writeconcern.W1()))
+	for range 5 {
+		r := d.begin(connect.Config{"collection": "c"})
+		d.must(other.InsertOne(t.Context(), bson.M{}))
+		var note struct {
+			Read struct{ Write bson.Timestamp }
+		}
+		d.must(nil, json.Unmarshal([]byte(r.Next(1)[0].Position.Note), &note))
+		hello, err := d.RunCommand(t.Context(), bson.M{"hello": 1}).Raw()
+		d.must(nil, err)
+		var committed bson.Timestamp
+		committed.T, committed.I = hello.Lookup("lastWrite", "majorityOpTime", "ts").Timestamp()
+		if noted := note.Read.Write; noted.IsZero() || noted.After(committed) {
+			t.Fatalf("%v is noted, and %v is committed", noted, committed)
+		}
+	}
 }

@@ -34,28 +34,30 @@ func (s *source) setGoal(ctx context.Context) error {
 	if c.next != c.reached || c.requested == c.reached.request && now.Sub(c.reached.at) < heartbeat {
 		return nil
 	}
-	write, clock, err := s.lastWrite(ctx)
+	server, err := s.lastWrite(ctx)
 	if err != nil {
 		return err
 	}
-	if c.next = (goal{write, now, c.requested}); write.IsZero() {
-		c.next.write.T = uint32(clock.Unix()) + 1
+	if c.next = (goal{server.LastWrite.Applied.TS, now, c.requested}); c.next.write.IsZero() {
+		c.next.write.T = uint32(server.LocalTime.Unix()) + 1
 	}
 	return nil
 }
 
-// lastWrite returns a zero write for mongos, which does not know those of its shards.
-func (s *source) lastWrite(ctx context.Context) (write bson.Timestamp, clock time.Time, _ error) {
-	var server struct {
-		LocalTime time.Time `bson:"localTime"`
-		LastWrite struct {
-			OpTime struct{ TS bson.Timestamp } `bson:"opTime"`
-		} `bson:"lastWrite"`
-	}
+// serverTimes has zero writes for mongos, which does not know those of its shards.
+type serverTimes struct {
+	LocalTime time.Time `bson:"localTime"`
+	LastWrite struct {
+		Applied  struct{ TS bson.Timestamp } `bson:"opTime"`
+		Majority struct{ TS bson.Timestamp } `bson:"majorityOpTime"`
+	} `bson:"lastWrite"`
+}
+
+func (s *source) lastWrite(ctx context.Context) (server serverTimes, _ error) {
 	if err := s.db.RunCommand(ctx, bson.M{"isMaster": 1}).Decode(&server); err != nil {
-		return write, clock, fmt.Errorf("ask for the time of the last write: %w", err)
+		return server, fmt.Errorf("ask for the time of the last write: %w", err)
 	}
-	return server.LastWrite.OpTime.TS, server.LocalTime, nil
+	return server, nil
 }
 
 // pass takes the stream's token. The events of a transaction share their time, so an equal one counts only if the stream is idle.
