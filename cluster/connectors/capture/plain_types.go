@@ -6,31 +6,39 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// typesHeader names the columns whose strings are no text in JSON without a schema: {"photo":"bytes","ratio":"float"}. Only a record
-// with bytes, NaN or an infinity has it. For an array, it has the type of the elements.
-const typesHeader = "ms-types"
+// typedColumn is a column that change.HeaderTypes may have to name.
+type typedColumn struct {
+	index  int    // in a record's row
+	member string // of the header's JSON, after a comma
+}
 
-// plainTypes returns the typesHeader for the rows of an event, or false if they need none.
-func (t *Table) plainTypes(rows ...data.Object) (record.Header, bool) {
-	var types map[string]string
-	for _, row := range rows {
-		for i, m := range row {
-			if name := plainType(t.shaped[i].Schema); name != "" && isWrittenAsString(m.Value) {
-				if types == nil {
-					types = map[string]string{}
-				}
-				types[m.Name] = name
-			}
+func typedColumns(columns []Column) (typed []typedColumn) {
+	for i, c := range columns {
+		if kind := plainType(c.Schema); kind != "" {
+			name, _ := json.Marshal(c.Name) // text cannot fail
+			typed = append(typed, typedColumn{i, "," + string(name) + `:"` + kind + `"`})
 		}
 	}
-	if types == nil {
+	return typed
+}
+
+// plainTypes returns the change.HeaderTypes for the rows of an event, or false if they need none.
+func (t *Table) plainTypes(before, after data.Object) (record.Header, bool) {
+	var value []byte
+	for _, c := range t.typed {
+		if before != nil && isWrittenAsString(before[c.index].Value) || after != nil && isWrittenAsString(after[c.index].Value) {
+			value = append(value, c.member...)
+		}
+	}
+	if value == nil {
 		return record.Header{}, false
 	}
-	value, _ := json.Marshal(types) // text cannot fail
-	return record.Header{Key: typesHeader, Value: value}, true
+	value[0] = '{'
+	return record.Header{Key: change.HeaderTypes, Value: append(value, '}')}, true
 }
 
 func plainType(s *data.Schema) string {

@@ -36,6 +36,7 @@ type Table struct {
 	records *change.Table
 	shown   []int    // indexes of the columns that records include
 	shaped  []Column // those columns, as the settings represent them
+	typed   []typedColumn
 	key     []string // see Settings.keyNames
 	sample  bool     // its schemas have the types of the database
 	// Why no change can be written, and why no update or delete can.
@@ -92,7 +93,7 @@ func (t *Table) prepare(s *Settings) {
 		t.shown, t.shaped = append(t.shown, i), append(t.shaped, c)
 		shape.Columns = append(shape.Columns, data.Field{Name: c.Name, Schema: schema})
 	}
-	t.records, t.key = change.NewTable(shape), s.keyNames(t)
+	t.records, t.key, t.typed = change.NewTable(shape), s.keyNames(t), typedColumns(t.shaped)
 }
 
 // appendRecords appends the records of an event. If a value cannot be parsed, the event becomes one bad record.

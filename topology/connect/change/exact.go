@@ -10,6 +10,13 @@ import (
 // contains no user data, so it reveals nothing that a transform has masked.
 const HeaderExact = "ms-exact"
 
+// HeaderTypes names the columns whose strings are no text in JSON without a schema: {"photo":"bytes","ratio":"float"}. Only a record
+// with bytes, NaN or an infinity has it. For an array, it has the type of the elements. It must not outlast a change of those values.
+const HeaderTypes = "ms-types"
+
+// IsTypesHeader reports whether h is a HeaderTypes.
+func IsTypesHeader(h record.Header) bool { return h.Key == HeaderTypes }
+
 // Notes for embedded JSON, in which JSON's null looks like SQL's NULL, and a JSON string looks like text.
 const (
 	JSONNull   = "json:null"

@@ -103,7 +103,7 @@ func (l *lowering) writeView(f flow, key []int) error {
 	if err != nil {
 		return err
 	}
-	l.withMicros(encoder, l.process(f, processor{rekeys: true, upserts: true}, func() operator.Operator {
+	l.withHeaders(encoder, l.process(f, processor{rekeys: true, upserts: true}, func() operator.Operator {
 		return &operator.Upserts{Key: key, WriteKey: writeKey}
 	})).To(source.Topic(encoder))
 	return nil

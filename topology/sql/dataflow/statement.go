@@ -96,7 +96,7 @@ func (l *lowering) lowerStatement() error {
 	if l.note("sink", st.Upsert); st.Upsert {
 		l.note(l.plan.Sink.KeyFormat, l.plan.Sink.KeySpec().Columns, pick(l.lineage(root).columns, encoder.Keys))
 	}
-	l.withMicros(encoder, l.statementRecords(f, encoder)).To(source.Topic(encoder))
+	l.withHeaders(encoder, l.statementRecords(f, encoder)).To(source.Topic(encoder))
 	return l.servePulls()
 }
 

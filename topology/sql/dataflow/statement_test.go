@@ -208,3 +208,18 @@ func TestStatementRefusesRetractions(t *testing.T) {
 		}
 	}
 }
+
+// Goal: results do not inherit the types of captured columns. Method: a stream and a table give a column other text.
+func TestResultsDropTypesHeader(t *testing.T) {
+	for kind, from := range map[string]string{"STREAM": "keyed", "TABLE": "texts"} {
+		s := newKSQLShop(t, 1)
+		s.check(s.compileStatement("CREATE "+kind+" out AS SELECT k, lcase(s) AS s FROM "+from, dataflow.Options{}))
+		s.start(topologytest.Partitions(1))
+		topologytest.SendRaw(s.driver, from, record.Record{
+			Key: []byte("a"), Value: []byte(`{"s":"CAFE"}`), Headers: []record.Header{{Key: "ms-types", Value: []byte(`{"s":"bytes"}`)}, {Key: "h"}},
+		})
+		if got := s.sinkRecords(); len(got) != 1 || len(got[0].Headers) != 1 || got[0].Headers[0].Key != "h" {
+			t.Errorf("%s: %+v", kind, got)
+		}
+	}
+}

@@ -1,0 +1,37 @@
+package transform_test
+
+import (
+	"math"
+	"testing"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/change"
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+// Goal: ms-types keeps only the columns whose values are unchanged. Method: transforms of a row, and of its envelope.
+func TestTypesHeader(t *testing.T) {
+	const both = `{"b":"bytes","f":"float"}`
+	row := data.Object{{Name: "b", Value: []byte{1}}, {Name: "f", Value: math.NaN()}, {Name: "hex", Value: "cafe"}}
+	for line, want := range map[string]string{
+		"Unwrap":                 both,
+		"MaskField ; fields=hex": both,
+		"ReplaceField ; exclude=b ; renames=hex:b": `{"f":"float"}`,
+		"ReplaceField ; renames=f:b,b:f":           "",
+	} {
+		headers := []record.Header{{Key: change.HeaderTypes, Value: []byte(both)}}
+		r := connect.Record{Topic: "t", Value: data.Value{Tree: row}, Headers: headers}
+		if line == "Unwrap" {
+			r.Value.Tree = data.Object{{Name: "before"}, {Name: "after", Value: row}, {Name: "op", Value: "c"}}
+		}
+		_, err := chainOf(t, line).Apply(&r)
+		var got string
+		for _, h := range r.Headers {
+			got += string(h.Value)
+		}
+		if err != nil || got != want || string(headers[0].Value) != both {
+			t.Errorf("%s: got %s, %v, want %s", line, got, err, want)
+		}
+	}
+}
