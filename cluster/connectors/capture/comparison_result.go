@@ -8,6 +8,7 @@ package capture
 //	no proof of equality after an upgrade   it may differ (unproven)   as for a difference
 //	only failures after an upgrade          it is being compared       as for a failure
 //	nothing yet, see continuity.go          it is not yet verified     as for a failure
+//	no answer to that doubt                 it may differ              as for a difference
 //
 // A difference is new unless it is among comparisonState.Known. So --dismiss accepts the differences of that time, and no later ones.
 
@@ -141,7 +142,7 @@ func (s *source) conclude(ctx context.Context, n Name, e ending) error {
 		p.Omitted, p.Unverified = cmp.Or(p.Omitted, unproven), false
 	}
 	if !e.transient {
-		p.endDoubt(result != capturestate.Incomparable)
+		p.endDoubt(e.stopped == "" && e.Doubt == "")
 	}
 	if p.unsettledRounds++; !p.unsettled() {
 		p.unsettledRounds = 0

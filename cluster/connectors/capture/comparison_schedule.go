@@ -52,7 +52,7 @@ type comparisonState struct {
 	Suspected bool `json:"suspected,omitempty"`
 	// Doubted means that the database may have gone back since the last comparison; see continuity.go.
 	Doubted bool `json:"doubted,omitempty"`
-	// UncheckedMs is when such a doubt ended because the table cannot be compared.
+	// UncheckedMs is when a comparison has ended without an answer to such a doubt. A warning lasts while it is set.
 	UncheckedMs int64 `json:"unchecked_ms,omitempty"`
 }
 

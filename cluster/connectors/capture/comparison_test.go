@@ -214,24 +214,54 @@ func TestRequestDuringComparison(t *testing.T) {
 	}
 }
 
-// Goal: a doubt makes a comparison due at once and outlasts failures, but is no lasting warning where none is possible.
-// Method: the table was just compared; its next comparison fails, and the one after that cannot be made.
+// Goal: a doubt makes a comparison due at once and outlasts failures. If that cannot tell, each remedy ends the warning, but no time.
+// Method: the table was just compared; its next comparison fails, and the one after that finds differences that a transform may explain.
 func TestDoubtedTable(t *testing.T) {
-	s := newSchedule(t, "t")
-	s.compare(findings{}, nil)
-	s.doubtTables()
-	for range maxPassFailures {
-		if s.pass(capturestate.ShortLane, passResult{}, errAltered) == "" {
-			t.Fatal("it is not due")
+	for _, remedy := range []string{"--dismiss", "--truncate", "empty its copies"} {
+		s, n := newSchedule(t, "t"), Name{"s", "t"}
+		s.settings.Config["unwrap"] = fmt.Sprint(remedy == "empty its copies")
+		s.compare(findings{}, nil)
+		s.doubtTables()
+		for range maxPassFailures {
+			if s.pass(capturestate.ShortLane, passResult{}, errAltered) == "" {
+				t.Fatal("it is not due")
+			}
 		}
+		s.warns("not yet verified")
+		s.settings.Config["transforms"], s.settings.Config["transforms.a.type"] = "a", "Expr"
+		s.compare(differing(1), nil)
+		s.now = s.now.Add(maxRetryDelay)
+		s.compare(findings{}, errSeveralTopics)
+		s.warns(remedy)
+		if got := fmt.Sprint(s.Warnings()); !strings.Contains(got, remedy) {
+			t.Error(got)
+		}
+		if remedy == "--dismiss" {
+			s.dismissWarnings()
+			continue
+		}
+		s.task.Snapshots = map[string]connect.Snapshot{"s.t": {ID: 1, Truncate: remedy == "--truncate"}}
+		s.table("t").table = &Table{Name: n}
+		s.begin(n, false, &Catalog{})
+		s.warns("")
 	}
-	s.warns("not yet verified")
-	s.compare(findings{}, errSeveralTopics)
-	s.warns("")
-	if got := fmt.Sprint(s.Warnings()); !strings.Contains(got, "if it was restored") {
-		t.Error(got)
-	}
-	if s.now = s.now.Add(uncheckedWarningTime); s.Warnings() != nil {
-		t.Error(s.Warnings())
+}
+
+// Goal: --dismiss accepts nothing that a later restore has caused. Method: it is carried out before the task attempt that finds another
+// server, or by that attempt.
+func TestDismissBeforeDoubt(t *testing.T) {
+	for _, pending := range []bool{false, true} {
+		s := newSchedule(t, "t")
+		s.table("t").Stale = true
+		if s.task.Snapshots = map[string]connect.Snapshot{"s.t": {ID: 1, Dismiss: true}}; !pending {
+			s.dismissWarnings()
+		}
+		s.db, s.earlier.incarnation = provingDatabase{incarnation: "second"}, "first"
+		if _, err := s.dismissAndVerify(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		s.warns("not yet verified")
+		s.pass(capturestate.ShortLane, passResult{findings: differing(1)}, nil)
+		s.warns(foundDifferent)
 	}
 }

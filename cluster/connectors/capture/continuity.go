@@ -10,14 +10,17 @@ package capture
 import (
 	"context"
 	"fmt"
-	"time"
 )
 
-// uncheckedWarningTime is how long the status names a doubted table that cannot be compared. Most restarts of a server lose nothing, and
-// no comparison would ever end that warning.
-const uncheckedWarningTime = time.Hour
-
 const mayHaveGoneBack = "the database has restarted or changed, and its log does not prove that it has kept all that was read"
+
+// dismissAndVerify keeps that order, because a pending --dismiss was not meant for the doubts that this task attempt raises.
+func (s *source) dismissAndVerify(ctx context.Context) (incarnation string, err error) {
+	if err := s.dismiss(ctx); err != nil {
+		return "", err
+	}
+	return s.verifyLog(ctx)
+}
 
 // verifyLog checks the stored LastRead, and returns the server's incarnation. saveOpened stores its doubts.
 func (s *source) verifyLog(ctx context.Context) (incarnation string, err error) {
@@ -44,6 +47,8 @@ func (s *source) doubtTables() {
 	for n := range s.ids {
 		if p := s.tables[n]; p != nil && p.covers() && !p.Unverified { // the comparison after an upgrade is stricter
 			p.Doubted, p.unsaved, s.flushDeadline = true, true, s.task.Now().Add(flushPatience)
+			// The comparison could not tell the dismissed differences from those of a restore.
+			p.Tolerated = false
 		}
 	}
 }
@@ -61,15 +66,19 @@ func (p *progress) endDoubt(checked bool) {
 	p.Doubted = false
 }
 
-// doubtWarning is for the connector's status. A zero time means that it does not expire.
-func (s *source) doubtWarning(n Name, p *progress) (text string, until time.Time) {
+// doubtWarning is for the connector's status, and for readers.
+func (s *source) doubtWarning(n Name, p *progress) string {
 	switch _, there := s.ids[n]; {
 	case there && p.Doubted:
-		return s.unsettledWarning(n, p), time.Time{}
+		return s.unsettledWarning(n, p)
 	case there && p.UncheckedMs != 0:
-		return fmt.Sprintf("table %q cannot be compared with its topic, but %s: if it was restored or has failed over, run %s --truncate "+
-				"(--dismiss only clears this warning)", n, mayHaveGoneBack, s.command(n.String())),
-			time.UnixMilli(p.UncheckedMs).Add(uncheckedWarningTime)
+		command := s.command(n.String())
+		remedy := "run " + command + " --truncate"
+		if !s.truncates() {
+			remedy = "empty its copies, and then run " + command
+		}
+		return fmt.Sprintf("table %q may differ from its topic: %s, and a comparison cannot tell (%s); if the database was restored or has "+
+			"failed over, %s; otherwise run %s --dismiss", n, mayHaveGoneBack, p.Compared.Detail, remedy, command)
 	}
-	return "", time.Time{}
+	return ""
 }

@@ -254,11 +254,7 @@ func (s *source) command(table string) string {
 
 func (s *source) publishWarning(n Name) {
 	p := s.tables[n]
-	text, until := cmp.Or(s.gapWarning(n, p), s.adoptionWarning(n, p)), time.Time{}
-	if text == "" {
-		text, until = s.doubtWarning(n, p)
-	}
-	s.warnings.SetUntil(n.String(), text, until)
+	s.warnings.Set(n.String(), cmp.Or(s.gapWarning(n, p), s.adoptionWarning(n, p), s.doubtWarning(n, p)))
 }
 
 func (s *source) gapWarning(n Name, p *progress) string {

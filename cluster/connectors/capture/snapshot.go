@@ -280,6 +280,8 @@ func (s *source) begin(n Name, anew bool, catalog *Catalog) (truncate, changed b
 	if anew && s.truncates() {
 		p.Omitted = ""
 		p.clearDoubts()
+	} else if asked && !s.truncates() {
+		p.UncheckedMs = 0
 	}
 	s.takeDefinition(p, catalog.Definitions[n])
 	p.NewKey = p.NewKey || withheld && newKey // for the header of the later truncation

@@ -151,7 +151,7 @@ var (
 )
 
 // Warnings implements connect.Warner.
-func (s *source) Warnings() []string { return append(s.warnings.All(s.task.Now()), s.db.Warnings()...) }
+func (s *source) Warnings() []string { return append(s.warnings.All(), s.db.Warnings()...) }
 
 // Acked lets the database discard its log.
 func (s *source) Acked(_ context.Context, up []connect.Position) error {
@@ -198,11 +198,8 @@ func (s *source) run(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	incarnation, err := s.verifyLog(ctx)
+	incarnation, err := s.dismissAndVerify(ctx)
 	if err != nil {
-		return err
-	}
-	if err := s.dismiss(ctx); err != nil {
 		return err
 	}
 	if err := s.warnOfUsedTopics(ctx); err != nil {

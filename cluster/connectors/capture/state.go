@@ -88,6 +88,8 @@ func (s *source) tableWarnings(n Name, p *progress) (all []string) {
 	}
 	if _, there := s.ids[n]; there && p.unsettled() {
 		all = append(all, s.unsettledWarning(n, p))
+	} else if text := s.doubtWarning(n, p); text != "" {
+		all = append(all, text)
 	}
 	if p.Unread {
 		all = append(all, fmt.Sprintf("table %q was captured without a snapshot (snapshot.mode), so its topic lacks the earlier rows: run %s "+

@@ -1,9 +1,9 @@
 package capture
 
 import (
+	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/millstream-io/millstream/topology/connect"
 )
@@ -11,25 +11,17 @@ import (
 // warnings has one text for each subject. The zero value is empty, and it is safe for concurrent use.
 type warnings struct {
 	mu        sync.Mutex
-	bySubject map[string]warning
-}
-
-type warning struct {
-	text  string
-	until time.Time // zero: it does not expire
+	bySubject map[string]string
 }
 
 // Set sets the subject's warning, or removes it if text is empty.
-func (w *warnings) Set(subject, text string) { w.SetUntil(subject, text, time.Time{}) }
-
-// SetUntil is Set for a warning that expires.
-func (w *warnings) SetUntil(subject, text string, until time.Time) {
+func (w *warnings) Set(subject, text string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.bySubject == nil {
-		w.bySubject = map[string]warning{}
+		w.bySubject = map[string]string{}
 	}
-	w.bySubject[subject] = warning{text, until}
+	w.bySubject[subject] = text
 	if text == "" {
 		delete(w.bySubject, subject)
 	}
@@ -45,14 +37,8 @@ func Messages(problems []connect.Problem) *[]string {
 }
 
 // All returns the texts, sorted.
-func (w *warnings) All(now time.Time) (all []string) {
+func (w *warnings) All() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, one := range w.bySubject {
-		if one.until.IsZero() || now.Before(one.until) {
-			all = append(all, one.text)
-		}
-	}
-	slices.Sort(all)
-	return all
+	return slices.Sorted(maps.Values(w.bySubject))
 }
