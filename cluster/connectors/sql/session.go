@@ -44,9 +44,13 @@ func (s *session) open(ctx context.Context, dialects []Dialect, t connect.Task, 
 
 // bounded runs work, and ends the session if ctx ends or the database does not respond in time.
 func (s *session) bounded(ctx context.Context, work func() error) error {
+	return s.within(ctx, s.timeout, work)
+}
+
+func (s *session) within(ctx context.Context, limit time.Duration, work func() error) error {
 	defer context.AfterFunc(ctx, func() { s.end(ctx.Err()) })()
-	defer time.AfterFunc(s.timeout, func() {
-		s.end(fmt.Errorf("the database has not answered in %v: look for a lock or a missing index, or raise query.timeout.ms", s.timeout))
+	defer time.AfterFunc(limit, func() {
+		s.end(fmt.Errorf("the database has not answered in %v: look for a lock or a missing index, or raise query.timeout.ms", limit))
 	}).Stop()
 	err := work()
 	if err != nil && s.life.Err() != nil {

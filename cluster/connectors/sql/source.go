@@ -105,6 +105,9 @@ func (s *source) names() (names []tableName, err error) {
 }
 
 func (s *source) Read(ctx context.Context) (records []connect.Record, err error) {
+	if records, err = s.probeSkipped(ctx); err != nil || len(records) > 0 {
+		return records, err
+	}
 	if err := s.db.bounded(ctx, func() error { records, err = s.read(); return err }); err != nil || len(records) > 0 {
 		return records, err
 	}
@@ -115,6 +118,11 @@ func (s *source) Read(ctx context.Context) (records []connect.Record, err error)
 	return nil, backoff.Sleep(ctx, wait)
 }
 
+// nextFeed returns the index of the first feed that is due, or -1.
+func (s *source) nextFeed(now time.Time) int {
+	return slices.IndexFunc(s.feeds, func(f *feed) bool { return !f.due.After(now) })
+}
+
 func (s *source) read() (records []connect.Record, err error) {
 	now := s.task.Now()
 	if s.page == nil {
@@ -123,17 +131,11 @@ func (s *source) read() (records []connect.Record, err error) {
 				return nil, err
 			}
 		}
-		i := slices.IndexFunc(s.feeds, func(f *feed) bool { return !f.due.After(now) })
+		i := s.nextFeed(now)
 		if i < 0 {
 			return nil, nil
 		}
 		f := s.feeds[i]
-		if found, err := s.probeSkipped(f); err != nil {
-			return nil, fmt.Errorf("ask %s for rows: %w", f.where, err)
-		} else if found {
-			f.count++
-			return []connect.Record{{Position: connect.Position{Where: f.where, At: connect.Mark{f.count}, Note: f.note}}}, nil
-		}
 		s.feeds = append(slices.Delete(s.feeds, i, i+1), f)
 		if f.began.IsZero() {
 			f.began = now

@@ -30,8 +30,9 @@ type feed struct {
 	probed time.Time // last check for rows with future timestamps
 	future bool
 
-	vacancy vacancy
-	skipped string // the first value of a cursor before which rows have appeared; "": none have
+	vacancy    vacancy
+	vacancyDue time.Time // of the next probeSkipped
+	skipped    string    // the first value of a cursor before which rows have appeared; "": none have
 
 	began, covered time.Time // the starts of the running pass and of the last finished one; zero: there is none
 	ended          time.Time // of the last pass
@@ -123,6 +124,7 @@ func (f *feed) resume(p connect.Position) error {
 		f.cursor = append(f.cursor, v)
 	}
 	f.note, f.skipped = p.Note, values[noteSkipped]
+	f.vacancy = parseVacancy(values[noteVacancy], f.cursor)
 	return nil
 }
 
@@ -136,6 +138,10 @@ func (f *feed) advance(cursor []string) {
 	if f.skipped != "" {
 		value, _ := json.Marshal(f.skipped)
 		note = fmt.Appendf(note, ",%q:%s", noteSkipped, value)
+	}
+	if f.vacancy.upTo != nil {
+		value, _ := json.Marshal(f.vacancy.text(cursor))
+		note = fmt.Appendf(note, ",%q:%s", noteVacancy, value)
 	}
 	f.cursor, f.note = cursor, string(append(note, '}'))
 }

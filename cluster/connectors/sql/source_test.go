@@ -222,7 +222,7 @@ func TestSourceRemembersATableThatWasAway(t *testing.T) {
 }
 
 // Goal: rows that appear before the source offset cause a warning that lasts until its remedy, and deleted rows cause none.
-// Method: the table loses its last rows, as by a restore, and uses their values again. Each poll is a minute later.
+// Method: the table loses its last rows, as by a restore, and uses their values again. The task restarts in between.
 func TestSourceWarnsOfSkippedRows(t *testing.T) {
 	onEach(t, func(t *testing.T, d *database) {
 		d.query("CREATE TABLE t (id INT PRIMARY KEY, made TIMESTAMP NULL)")
@@ -236,12 +236,13 @@ func TestSourceWarnsOfSkippedRows(t *testing.T) {
 		} {
 			c["table.whitelist"] = "t"
 			task, now := d.task(source, c), time.Now()
-			task.Now = func() time.Time { now = now.Add(time.Minute); return now }
+			task.Now = func() time.Time { return now }
 			r := connecttest.Read(t, source, task, nil)
 			warnings := func() []string { return r.Source.(connect.Warner).Warnings() }
 			for id := 1; id <= 4; id++ { // an outbox
 				d.query("DELETE FROM t")
 				insert(id)
+				now = now.Add(time.Minute)
 				comes(t, r, id)
 			}
 			d.query("DELETE FROM t")
@@ -250,10 +251,12 @@ func TestSourceWarnsOfSkippedRows(t *testing.T) {
 				t.Fatal(warnings())
 			}
 			r = connecttest.Read(t, source, task, r.Positions)
-			if got, err := r.Read(t.Context()); len(got) > 0 || err != nil {
+			got, err := r.Read(t.Context())
+			if len(got) != 1 || err != nil {
 				t.Fatal(got, err)
 			}
 			insert(2, 3, 4, 5)
+			r = connecttest.Read(t, source, task, map[string]connect.Position{"t": got[0].Position})
 			comes(t, r, 5)
 			says(t, r.Positions["t"].Note, `,"~skipped":"`) // a stored format
 			r = connecttest.Read(t, source, task, r.Positions)
@@ -264,4 +267,35 @@ func TestSourceWarnsOfSkippedRows(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Goal: a stored vacancy keeps its meaning, but not for a query or beside a cursor that a user has moved. Method: notes, and a full table.
+func TestSourceResumesVacancy(t *testing.T) {
+	onEach(t, func(t *testing.T, d *database) {
+		d.query("CREATE TABLE t (id INT PRIMARY KEY); INSERT INTO t VALUES (1), (2), (3)")
+		warnings := func(c connect.Config, where string, id int) int {
+			note := fmt.Sprintf(`{"id":"%d","~vacancy":"[[\"1\"],[\"2\"],[\"2\"]]"}`, id)
+			r := d.reader(c, map[string]connect.Position{where: {Where: where, Note: note}})
+			comes(t, r, id+1)
+			return len(r.Source.(connect.Warner).Warnings())
+		}
+		table := connect.Config{"table.whitelist": "t"}
+		query := connect.Config{"query": "SELECT * FROM t", "topic.prefix": "q", "incrementing.column.name": "id"}
+		says(t, []int{warnings(table, "t", 2), warnings(table, "t", 1), warnings(query, "query", 2)}, "[1 0 0]")
+	})
+}
+
+// Goal: polls go on if the search for skipped rows fails or times out. Method: views whose first row cannot be computed, or not in time.
+func TestSourceOutlastsItsProbe(t *testing.T) {
+	t.Parallel()
+	d := newDatabase(t, "postgres")
+	d.query(`CREATE TABLE t (id INT PRIMARY KEY); INSERT INTO t VALUES (1), (3);
+CREATE VIEW slow AS SELECT * FROM t WHERE id > 1 OR pg_sleep(20 * id)::text = '';
+CREATE VIEW failing AS SELECT * FROM t WHERE 2 / (id - 1) = 1`)
+	for _, view := range []string{"slow", "failing"} {
+		c := connect.Config{"table.whitelist": view, "incrementing.column.name": "id", "query.timeout.ms": "3000"}
+		r := d.reader(c, map[string]connect.Position{view: {Where: view, Note: `{"id":"2"}`}})
+		comes(t, r, 3)
+		says(t, r.Positions[view].Note, `{"id":"3"}`) // no vacancy was found
+	}
 }
