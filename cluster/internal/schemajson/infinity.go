@@ -49,20 +49,39 @@ func isInfinite(ms int64) bool {
 }
 
 // infinityTexts has the JSON of the large numbers as dates and timestamps, and that of their words.
-var infinityTexts = map[string]string{
-	`"5881580-07-11"`: `"infinity"`, `"294247-01-10T04:00:25.2"`: `"infinity"`, `"294247-01-10T04:00:25.2Z"`: `"infinity"`,
-	`"-5877641-06-23"`: `"-infinity"`, `"-290308-12-21T19:59:27.6"`: `"-infinity"`, `"-290308-12-21T19:59:27.6Z"`: `"-infinity"`,
+var infinityTexts = []struct{ text, word string }{
+	{`"5881580-07-11"`, `"infinity"`}, {`"294247-01-10T04:00:25.2"`, `"infinity"`}, {`"294247-01-10T04:00:25.2Z"`, `"infinity"`},
+	{`"-5877641-06-23"`, `"-infinity"`}, {`"-290308-12-21T19:59:27.6"`, `"-infinity"`}, {`"-290308-12-21T19:59:27.6Z"`, `"-infinity"`},
 }
 
 // KeyWithInfinities gives the words to the key of a captured row, whose converter may lack the schema that the row has. A text that the
 // row has too is a real one. rowJSON is nil for a tombstone.
 func KeyWithInfinities(key, rowJSON []byte) []byte {
-	for text, word := range infinityTexts {
-		if bytes.Contains(key, []byte(text)) && !sharesField(key, rowJSON, text) {
-			key = bytes.ReplaceAll(key, []byte(":"+text), []byte(":"+word))
+	if !hasLongYear(key) {
+		return key
+	}
+	for _, i := range infinityTexts {
+		if bytes.Contains(key, []byte(i.text)) && !sharesField(key, rowJSON, i.text) {
+			key = bytes.ReplaceAll(key, []byte(":"+i.text), []byte(":"+i.word))
 		}
 	}
 	return key
+}
+
+// hasLongYear rules out nearly all keys in one pass: each of infinityTexts has at least six digits before "-MM-".
+func hasLongYear(key []byte) bool {
+	digits := 0
+	for i, c := range key {
+		switch {
+		case '0' <= c && c <= '9':
+			digits++
+		case c == '-' && digits >= 6 && i+3 < len(key) && key[i+3] == '-':
+			return true
+		default:
+			digits = 0
+		}
+	}
+	return false
 }
 
 // sharesField reports whether two JSON objects have this value under the same name.
