@@ -10,11 +10,12 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-const medianClock = "Retention, expiry and timers follow the median of the cluster's clocks."
+const medianClock = "Retention, expiry and timers follow the median of the cluster's clocks. `cluster health` names the node. " +
+	"The object store rejects its signatures, so its uploads and S3 sinks wait."
 
 var _ = addEvent(event{
 	name: "clock-at-start", title: "A node starts with a clock that is an hour ahead", group: failures, isTrouble: true, needsAll: true,
-	effect: medianClock, remedy: "Correct the clock.", meanwhile: isServed,
+	effect: medianClock, remedy: "Correct the clock.", meanwhile: isServedWithoutStore,
 	begin: func(w *world) func() {
 		n := w.pick()
 		w.end((*harness.Server).Kill, w.all()...) // so that it leads from the first moment
@@ -27,13 +28,13 @@ var _ = addEvent(event{
 
 var _ = addEvent(event{
 	name: "clock-ahead", title: "A node's clock jumps an hour ahead, and back again", group: failures, isTrouble: true,
-	effect: medianClock, remedy: "Correct the clock.", meanwhile: isServed,
+	effect: medianClock, remedy: "Correct the clock.", meanwhile: isServedWithoutStore,
 	begin: func(w *world) func() { return w.shiftClock(time.Hour) },
 })
 
 var _ = addEvent(event{
 	name: "clock-back", title: "A node's clock jumps an hour back, and ahead again", group: failures, isTrouble: true,
-	effect: medianClock, remedy: "Correct the clock.", meanwhile: isServed,
+	effect: medianClock, remedy: "Correct the clock.", meanwhile: isServedWithoutStore,
 	begin: func(w *world) func() { return w.shiftClock(-time.Hour) },
 })
 
@@ -58,5 +59,6 @@ func (w *world) holdClock(n *node, offset time.Duration) {
 		}
 		return err
 	}))
+	w.awaitHealth(`clock`)
 	w.awaitLoad(int64(32 * time.Second / feedInterval))
 }

@@ -6,7 +6,8 @@ import "github.com/millstream-io/millstream/tests/harness"
 
 var _ = addEvent(event{
 	name: "freeze", title: "A node freezes, and wakes up", group: failures, isTrouble: true, needsAll: true,
-	effect:    "The others take over, and `cluster health` names the node. Its own clients wait for their timeouts.",
+	effect: "The others take over, and `cluster health` names the node. Its own clients wait for their timeouts, " +
+		"and the share consumers of franz-go for their next refresh of the metadata.",
 	meanwhile: isServed,
 	begin: func(w *world) func() {
 		n := w.pick()

@@ -4,14 +4,9 @@ package matrix
 
 var _ = addEvent(event{
 	name: "store-outage", title: "The object store is out", group: failures, isTrouble: true,
-	effect: "Tiered topics keep their new records on the nodes, and `cluster health` names the store.",
-	remedy: "Repair it; uploads go on by themselves.",
-	meanwhile: func(c *cell) error {
-		if c.row.needsStore {
-			return nil
-		}
-		return isServed(c)
-	},
+	effect:    "Tiered topics keep their new records on the nodes, and `cluster health` names the store.",
+	remedy:    "Repair it; uploads go on by themselves.",
+	meanwhile: isServedWithoutStore,
 	begin: func(w *world) func() {
 		w.store.SetDown(true)
 		w.awaitLoad(20)
@@ -19,3 +14,10 @@ var _ = addEvent(event{
 		return func() { w.store.SetDown(false) }
 	},
 })
+
+func isServedWithoutStore(c *cell) error {
+	if c.row.needsStore {
+		return nil
+	}
+	return isServed(c)
+}

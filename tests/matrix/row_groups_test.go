@@ -59,7 +59,7 @@ func memberName(i int) string { return []string{"first", "second"}[i] + " consum
 func (g *consumerGroup) resume() error {
 	options := append([]kgo.Opt{
 		kgo.ConsumerGroup(g.name), kgo.ConsumeTopics(g.name), kgo.DisableAutoCommit(), kgo.ConsumeResetOffset(kgo.NoResetOffset().AtStart()),
-		kgo.SessionTimeout(10 * time.Second), kgo.MetadataMaxAge(5 * time.Second),
+		kgo.SessionTimeout(10 * time.Second),
 	}, g.options...)
 	for i := range g.members {
 		g.members[i].begin(g.ctx, func(ctx context.Context) {
@@ -84,6 +84,8 @@ func (g *consumerGroup) startOver() error {
 
 // consume polls until ctx ends. After an error it begins with a new client, as a program does that its supervisor restarts.
 func (p *place) consume(ctx context.Context, member string, options []kgo.Opt, handle func(*kgo.Client, []*kgo.Record) error) {
+	// The share consumer of franz-go 1.22 does not refresh its metadata after a time-out, and so would stay with a frozen node.
+	options = append([]kgo.Opt{kgo.MetadataMaxAge(5 * time.Second)}, options...)
 	for pause := time.Duration(0); backoff.Sleep(ctx, pause) == nil; pause = 2 * time.Second {
 		c, err := p.kafka(options...)
 		if err != nil {

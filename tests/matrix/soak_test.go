@@ -14,6 +14,8 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -142,6 +144,12 @@ func openFiles(_ *world, n *node) (count float64, _ error) {
 
 var shownTotal = regexp.MustCompile(`accounting for (\d+)`)
 
+// pprofTool spares each sample the check of the tool's build, which takes longer than its run.
+var pprofTool = sync.OnceValue(func() string {
+	path, _ := exec.Command("go", "tool", "-n", "pprof").Output() // without one, the run fails
+	return strings.TrimSpace(string(path))
+})
+
 // profileTotal sums a profile, without the stacks that match. The profiles stay in the folder that -artifacts keeps.
 func profileTotal(name, ignored string) func(*world, *node) (float64, error) {
 	return func(w *world, n *node) (float64, error) {
@@ -150,7 +158,7 @@ func profileTotal(name, ignored string) func(*world, *node) (float64, error) {
 		if err := errors.Join(err, os.WriteFile(file, profile, 0o600)); err != nil {
 			return 0, err
 		}
-		text, err := exec.Command("go", "tool", "pprof", "-top", "-nodefraction=0", "-unit=B", "-ignore="+ignored, file).CombinedOutput()
+		text, err := exec.Command(pprofTool(), "-top", "-nodefraction=0", "-unit=B", "-ignore="+ignored, file).CombinedOutput()
 		found := shownTotal.FindSubmatch(text)
 		if found == nil {
 			return 0, fmt.Errorf("read %s: %v: %s", file, err, text)
