@@ -4,7 +4,8 @@ package matrix
 
 var _ = addEvent(event{
 	name: "full-disk", title: "One node's disk is full", group: failures, isTrouble: true, needsAll: true,
-	effect: "The others take over its leaderships, and after about 15 seconds its tasks. `cluster health` names the node.", remedy: "Make room; the node catches up.",
+	effect:    "The others take over its leaderships, and after about 15 seconds its tasks. `cluster health` names the node.",
+	remedy:    "Make room; the node catches up.",
 	meanwhile: isServed,
 	begin:     func(w *world) func() { return w.fillDisks(w.pick()) },
 })
