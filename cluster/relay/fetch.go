@@ -163,6 +163,10 @@ func (g *fetchCall) askOne(w *round, n int, f broker.Fetch) (cancel func()) {
 	r, s := g.r, w.shares[n]
 	if s.member != r.o.Self {
 		f.MaxBytes, f.Borrow = min(f.MaxBytes, maxFetchBytes), false
+		for k, i := range s.indexes {
+			p := &f.Partitions[k]
+			p.TopicID = g.routes[i].idOf(p.Topic, p.TopicID)
+		}
 	}
 	q := fetch{r.newCall(), f}
 	deadline := r.o.Now()

@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/unapplied"
 )
 
 // testCluster is three nodes with one topic, "t". All know who leads its partitions, 0 for nobody.
@@ -39,6 +41,7 @@ type fake struct {
 	self record.MemberID
 
 	frozen atomic.Bool // it answers no Produce
+	lags   atomic.Bool // it has an earlier topic of the same name
 
 	mu    sync.Mutex
 	has   map[record.Partition]string
@@ -109,7 +112,10 @@ func (w *testCluster) leader(p record.Partition) record.MemberID {
 }
 
 func (f *fake) Topic(_ broker.Who, t broker.TopicRef) (broker.Topic, error) {
-	if t.Name != "t" {
+	if err := f.refuseID(t.ID); err != nil {
+		return broker.Topic{}, err
+	}
+	if t.Name != "t" && t.ID.IsZero() {
 		return broker.Topic{}, fault.New(fault.UnknownTopicOrPartition, "no topic %q", t.Name)
 	}
 	return f.w.topic, nil
@@ -118,6 +124,13 @@ func (f *fake) Topic(_ broker.Who, t broker.TopicRef) (broker.Topic, error) {
 func (f *fake) Leader(_ broker.Who, _ broker.TopicRef, p record.Partition) broker.Leadership {
 	m := f.w.leader(p)
 	return broker.Leadership{Member: m, Known: m != 0, Ready: m != 0}
+}
+
+func (f *fake) refuseID(id record.TopicID) error {
+	if f.lags.Load() && id == f.w.topic.ID {
+		return unapplied.Mark(broker.UnknownID(id))
+	}
+	return nil
 }
 
 func (f *fake) refuse(p record.Partition) error {
@@ -146,7 +159,7 @@ func (f *fake) Produce(p broker.Produce, done func(broker.Produced)) {
 	if f.frozen.Load() {
 		return
 	}
-	err := f.refuse(p.Partition)
+	err := cmp.Or(f.refuseID(p.TopicID), f.refuse(p.Partition))
 	if err == nil {
 		f.serve(p.Partition, p.TransactionalID+string(p.Frame[broker.FrameRoom:]))
 	}
@@ -190,7 +203,9 @@ func (f *fake) read(q broker.Fetch) (a broker.Fetched, found bool) {
 	a.Release = func() {}
 	for _, p := range q.Partitions {
 		var out broker.FetchedPartition
-		if b := f.has[p.Partition]; b != "" {
+		if err := f.refuseID(p.TopicID); err != nil {
+			out.Err = err
+		} else if b := f.has[p.Partition]; b != "" {
 			out.Batches = [][]byte{[]byte(b)}
 		} else if f.w.leader(p.Partition) != f.self && !q.Deadline.IsZero() {
 			out.Err = fault.New(fault.NotLeader, "member %d does not lead partition %d", f.self, p.Partition)

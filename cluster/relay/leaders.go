@@ -22,7 +22,8 @@ type target struct {
 type route struct {
 	member  record.MemberID
 	handler int
-	at      target // the partition, if a leader change should end the wait; else zero
+	at      target          // the partition, if a leader change should end the wait; else zero
+	topic   broker.TopicRef // with both its name and its id, if the request is forwarded
 }
 
 // lead finds the node that serves a target. For an unknown or leaderless partition that is this node, which returns the error.
@@ -38,7 +39,7 @@ func (r *Relay) routeTo(l broker.Leadership, at target) route {
 	if err != nil { // the topic has just been deleted
 		return route{member: r.o.Self}
 	}
-	return route{l.Member, (int(t.ID[len(t.ID)-1]) + int(at.partition)) % handlers, at}
+	return route{l.Member, (int(t.ID[len(t.ID)-1]) + int(at.partition)) % handlers, at, broker.TopicRef{Name: t.Name, ID: t.ID}}
 }
 
 // leaderPollInterval is how often a pending request checks whether the leader has changed.

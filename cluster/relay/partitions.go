@@ -16,9 +16,13 @@ type listOffsets struct {
 	Who      broker.Who
 	Queries  []broker.OffsetQuery
 	Deadline time.Time
+	TopicIDs topicIDs `json:",omitempty"`
 }
 
 func (q listOffsets) serve(p broker.Inner, respond func(any)) func() {
+	if !q.TopicIDs.areKnown(p, respond) {
+		return nil
+	}
 	p.ListOffsets(q.Who, q.Queries, q.Deadline, func(a []broker.OffsetAnswer) { respond(responses[broker.OffsetAnswer]{a}) })
 	return nil
 }
@@ -28,8 +32,10 @@ func (r *Relay) ListOffsets(who broker.Who, q []broker.OffsetQuery, deadline tim
 	deadline = r.by(deadline)
 	e := splitRequest[broker.OffsetQuery, broker.OffsetAnswer]{
 		r: r, deadline: deadline, items: q, idempotent: true, done: done,
-		target:  func(q broker.OffsetQuery) target { return targetOf(q.Topic, q.Partition) },
-		ask:     func(q []broker.OffsetQuery) brokerRequest { return listOffsets{who, q, deadline} },
+		target: func(q broker.OffsetQuery) target { return targetOf(q.Topic, q.Partition) },
+		ask: func(q []broker.OffsetQuery) brokerRequest {
+			return listOffsets{who, q, deadline, topicIDsOf(r, q, func(q broker.OffsetQuery) string { return q.Topic })}
+		},
 		errOf:   func(a *broker.OffsetAnswer) *error { return &a.Err },
 		refused: broker.OffsetAnswer{Offset: -1, TimestampMs: -1, Epoch: record.NoEpoch},
 	}
@@ -41,9 +47,13 @@ type deleteRecords struct {
 	Who      broker.Who
 	Records  []broker.DeleteRecords
 	Deadline time.Time
+	TopicIDs topicIDs `json:",omitempty"`
 }
 
 func (q deleteRecords) serve(p broker.Inner, respond func(any)) func() {
+	if !q.TopicIDs.areKnown(p, respond) {
+		return nil
+	}
 	p.DeleteRecords(q.Who, q.Records, q.Deadline, func(a []broker.DeletedRecords) { respond(responses[broker.DeletedRecords]{a}) })
 	return nil
 }
@@ -53,8 +63,10 @@ func (r *Relay) DeleteRecords(who broker.Who, d []broker.DeleteRecords, deadline
 	deadline = r.by(deadline)
 	e := splitRequest[broker.DeleteRecords, broker.DeletedRecords]{
 		r: r, deadline: deadline, items: d, idempotent: true,
-		target:  func(d broker.DeleteRecords) target { return targetOf(d.Topic, d.Partition) },
-		ask:     func(d []broker.DeleteRecords) brokerRequest { return deleteRecords{who, d, deadline} },
+		target: func(d broker.DeleteRecords) target { return targetOf(d.Topic, d.Partition) },
+		ask: func(d []broker.DeleteRecords) brokerRequest {
+			return deleteRecords{who, d, deadline, topicIDsOf(r, d, func(d broker.DeleteRecords) string { return d.Topic })}
+		},
 		errOf:   func(a *broker.DeletedRecords) *error { return &a.Err },
 		refused: broker.DeletedRecords{LogStart: -1},
 		done: func(a []broker.DeletedRecords) {
@@ -95,9 +107,15 @@ func (r *Relay) DescribeProducers(who broker.Who, wanted []broker.PartitionName,
 }
 
 // fence is the forwarded form of Broker.Fence.
-type fence struct{ Fence broker.Fence }
+type fence struct {
+	Fence    broker.Fence
+	TopicIDs topicIDs `json:",omitempty"`
+}
 
 func (q fence) serve(p broker.Inner, respond func(any)) func() {
+	if !q.TopicIDs.areKnown(p, respond) {
+		return nil
+	}
 	p.Fence(q.Fence, func(a broker.Fenced) { respond(responses[broker.Fenced]{[]broker.Fenced{a}}) })
 	return nil
 }
@@ -106,8 +124,10 @@ func (q fence) serve(p broker.Inner, respond func(any)) func() {
 func (r *Relay) Fence(f broker.Fence, done func(broker.Fenced)) {
 	e := splitRequest[broker.Fence, broker.Fenced]{
 		r: r, deadline: f.Deadline, items: []broker.Fence{f}, idempotent: true,
-		target:  func(f broker.Fence) target { return targetOf(f.Topic, f.Partition) },
-		ask:     func(f []broker.Fence) brokerRequest { return fence{f[0]} },
+		target: func(f broker.Fence) target { return targetOf(f.Topic, f.Partition) },
+		ask: func(f []broker.Fence) brokerRequest {
+			return fence{f[0], topicIDsOf(r, f, func(f broker.Fence) string { return f.Topic })}
+		},
 		errOf:   func(a *broker.Fenced) *error { return &a.Err },
 		refused: broker.Fenced{End: -1},
 		done:    func(a []broker.Fenced) { done(a[0]) },

@@ -53,6 +53,7 @@ func (r *Relay) produceAt(to route, p broker.Produce, done func(broker.Produced)
 		r.Inner.Produce(p, done)
 		return
 	}
+	p.TopicID = to.idOf(p.Topic, p.TopicID)
 	q := brokerRequest(produce{p})
 	if p.ExpectEnd != nil {
 		q = produceIf{produce{p}}

@@ -132,6 +132,9 @@ func (r *Relay) ask(to route, size int, deadline time.Time, q any, done func(any
 		done(nil, unapplied.Mark(err))
 		return
 	}
+	if named, ok := q.(routed); ok {
+		q = named.on(to)
+	}
 	if to.at != (target{}) {
 		done = r.unlessMoved(to, done)
 	}

@@ -125,6 +125,7 @@ func (r *Relay) takeAt(to route, q take, done func(broker.Taken, error)) (cancel
 			WithHint("retry later, or connect to the node that leads the partition"))
 		return func() {}
 	}
+	q.at.TopicID = to.idOf(q.at.Topic, q.at.TopicID)
 	var over atomic.Bool
 	r.handler(to).Ask(q.at.Deadline, q, func(m any, err error) {
 		r.takes.Add(-1)
