@@ -45,17 +45,17 @@ func (b *bucket) read(ctx context.Context) (tally, error) {
 		if err != nil {
 			return err
 		}
-		keys, err := kv.Keys(ctx)
-		if err != nil && !errors.Is(err, jetstream.ErrNoKeysFound) {
+		watcher, err := kv.WatchAll(ctx)
+		if err != nil {
 			return err
 		}
-		for _, key := range keys {
-			entry, err := kv.Get(ctx, key)
-			if err != nil {
-				return err
+		defer func() { _ = watcher.Stop() }()
+		for entry := range watcher.Updates() { // it is closed when ctx ends
+			if entry == nil { // after the stored values
+				return nil
 			}
 			t.addItem(entry.Value())
 		}
-		return nil
+		return errors.Join(errors.New("the watcher has ended early"), ctx.Err())
 	})
 }

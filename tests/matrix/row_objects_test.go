@@ -22,7 +22,7 @@ var _ = addRow(row{
 type objects struct{ natsClient }
 
 // fetchEvery spares a consumer for each object: the others have their item in the listing too.
-const fetchEvery = 8
+const fetchEvery = 16
 
 func (o *objects) inputs() []string { return []string{"OBJ_" + o.name} }
 
