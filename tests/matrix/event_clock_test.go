@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
@@ -60,5 +61,5 @@ func (w *world) holdClock(n *node, offset time.Duration) {
 		return err
 	}))
 	w.awaitHealth(`clock`)
-	w.awaitLoad(int64(32 * time.Second / feedInterval))
+	check(w.t, backoff.Sleep(w.ctx, 32*time.Second))
 }

@@ -13,7 +13,7 @@ var _ = addEvent(event{
 			c.feeder.finish()
 			defer c.feed()
 			before, _ := c.result() // an earlier event may have stopped the row
-			if c.refusal(w.admin.do(append([]string{"topic", "delete", "--yes"}, c.inputs()...)...)) {
+			if c.refusal(w.admin.do(append([]string{"topic", "delete", "--yes", "--timeout", "1m"}, c.inputs()...)...)) {
 				return nil
 			}
 			c.loseInputs(before)
