@@ -227,7 +227,7 @@ func TestOlderCommitIsRefused(t *testing.T) {
 	}
 	located := make(chan task.Located, 2)
 	p.Locate(portsTask, task.Locate{Topics: []string{"in"}}, func(l task.Located) { located <- l })
-	if l := <-located; l.Err != nil || len(l.Positions) != 0 {
+	if l := <-located; !errors.Is(l.Err, fault.UnknownTopicOrPartition) {
 		t.Fatalf("a topic that does not exist: %+v", l)
 	}
 	m.makeTopic(t, "in")

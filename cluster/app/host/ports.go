@@ -68,7 +68,13 @@ func (p *taskPorts) Trim(id task.ID, t task.Trim) {
 func (p *taskPorts) Locate(id task.ID, l task.Locate, done func(task.Located)) {
 	var parts []Partition
 	for _, t := range l.Topics {
-		if int(l.Partition) < p.h.partitions(t) {
+		count := p.h.partitions(t)
+		if count == 0 { // without the error, the attempt would never read the topic when it has been created again
+			done(task.Located{Err: fault.New(fault.UnknownTopicOrPartition, "input topic %q does not exist", t).
+				WithHint("create it; the task goes on when it is there")})
+			return
+		}
+		if int(l.Partition) < count {
 			parts = append(parts, Partition{t, l.Partition})
 		}
 	}
