@@ -29,6 +29,7 @@ const (
 	whyMoved     = "key moved by added partitions"
 
 	whyOffsetChanged = "offset reset, deleted or expired"
+	whyMayHaveMoved  = "unknown partitioner" // reported as whyMoved
 )
 
 const (
@@ -172,6 +173,10 @@ func (c *Core) describeDrops(records int64, last dropSite) Drops {
 	case last.why == whyMoved:
 		d.Place = fmt.Sprintf("two tasks have state of the same key, since topic %s has records from before it grew: add Repartition after "+
 			"its source, or read a copy of it, and reset the application", last.node.Topic)
+	case last.why == whyMayHaveMoved:
+		d.Reason = whyMoved
+		d.Place = fmt.Sprintf("keys may have moved, since topic %s has records of an unknown partitioner from before it grew: unless that keeps "+
+			"keys in place, add Repartition after its source, or read a copy of it, and reset the application", last.node.Topic)
 	default:
 		d.Place = fmt.Sprintf("task %d_%d at %s", c.cfg.ID.Sub, c.cfg.ID.Partition, last.node.Place())
 	}

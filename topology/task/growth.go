@@ -3,7 +3,7 @@ package task
 // An application that begins, or is reset, after its input got more partitions reads the earlier records of a key in one task and the
 // later ones in another. (A running one pauses instead.) A task with state tells that from the first keys of its partition:
 //
-//	the growth is recorded   a common partitioner explains the keys before it, and now puts some of them elsewhere
+//	the growth is recorded   a common partitioner explains the keys before it, and now puts some of them elsewhere; or none does
 //	it is not                a common partitioner explains the first keys only with fewer partitions, and the newest with all of them
 //
 // Without a record, the first keys alone prove nothing: a custom partitioner may leave some partitions out for good.
@@ -39,6 +39,8 @@ type growthWatch struct {
 	first    []keyHashes
 	judged   bool      // first is complete
 	suspects []suspect // the partitioners that have moved some of those keys
+
+	isUnexplained bool // no partitioner explains the keys before a recorded growth, so each may have moved
 }
 
 // suspect is a partitioner that explains the first keys with fewer partitions.
@@ -63,9 +65,13 @@ func (c *Core) watchGrowth(in *inputPartition, p Position) {
 func (c *Core) checkGrowth(in *inputPartition, at record.Offset, key []byte) {
 	w := in.growth
 	for range w.add(at, key) {
-		c.drop(in.source, whyMoved, nil)
+		if w.isUnexplained {
+			c.drop(in.source, whyMayHaveMoved, nil)
+		} else {
+			c.drop(in.source, whyMoved, nil)
+		}
 	}
-	if w.judged && len(w.suspects) == 0 {
+	if w.judged && len(w.suspects) == 0 && (!w.isUnexplained || at >= w.grownAt) {
 		in.growth = nil
 	}
 }
@@ -79,13 +85,15 @@ func (c *Core) settleGrowth() {
 	}
 }
 
-// add takes the next record, and returns how many more are now known to have moved.
+// add takes the next record, and returns how many more now count as moved.
 func (w *growthWatch) add(at record.Offset, key []byte) (moved int) {
 	isRecorded := w.grownAt > 0
 	isOver := isRecorded && at >= w.grownAt || at >= w.end+sampledOffsets
 	if !w.judged && (isOver || len(w.first) == firstKeys || at >= w.start+sampledOffsets && len(w.first) > 0) {
 		if w.judge(); isRecorded && len(w.suspects) > 0 {
 			moved = w.suspects[0].moved
+		} else if w.isUnexplained {
+			moved = len(w.first)
 		}
 	}
 	if i := slices.IndexFunc(w.suspects, func(s suspect) bool { return len(s.newest) == newestKeys }); i >= 0 && at >= w.end {
@@ -99,7 +107,7 @@ func (w *growthWatch) add(at record.Offset, key []byte) (moved int) {
 		w.addFirst(at, key)
 	case !isRecorded:
 		w.addNewest(at, key)
-	case len(w.suspects) > 0 && w.suspects[0].hash(key)%w.partitions != w.partition:
+	case w.isUnexplained, len(w.suspects) > 0 && w.suspects[0].hash(key)%w.partitions != w.partition:
 		moved++
 	}
 	return moved
@@ -128,7 +136,7 @@ func (w *growthWatch) judge() {
 	w.judged = true
 	if w.grownAt == 0 {
 		w.findSuspects(func(hash int, moved []keyHashes) bool {
-			return len(moved) >= fewMoved && w.fitFewer(moved[:fewMoved], hash, w.partition+1)
+			return len(moved) >= fewMoved && w.fitFewer(moved[:fewMoved], hash, w.partition+1) && w.scatters(hash)
 		})
 		return
 	}
@@ -136,12 +144,28 @@ func (w *growthWatch) judge() {
 	if w.findSuspects(func(hash int, _ []keyHashes) bool { return len(w.misfits(w.first, hash, w.grownFrom)) <= strays }) {
 		return
 	}
-	w.findSuspects(func(hash int, _ []keyHashes) bool {
+	w.isUnexplained = !w.findSuspects(func(hash int, _ []keyHashes) bool {
 		older, newer := w.first[:(len(w.first)+1)/2], w.first[len(w.first)/2:]
 		fewest := max(w.partition+1, 2) // one partition explains all keys
 		return w.fitFewer(w.first, hash, fewest) ||
 			len(w.first) == firstKeys && (w.fitFewer(older, hash, fewest) || w.fitFewer(newer, hash, fewest))
 	})
+}
+
+// scatters reports whether a partitioner often puts successive first keys into different partitions, as it does after a growth.
+// Otherwise a run of newest keys that fit proves nothing: the low bit of FNV is the same for 128 even integers in a row.
+func (w *growthWatch) scatters(hash int) bool {
+	place := func(k keyHashes) uint32 { // Sarama drops the hash's sign, which mirrors the partition
+		p := k[hash] % w.partitions
+		return min(p, w.partitions-p)
+	}
+	changes := 0
+	for i := 1; i < len(w.first); i++ {
+		if place(w.first[i]) != place(w.first[i-1]) {
+			changes++
+		}
+	}
+	return changes >= len(w.first)/5
 }
 
 // findSuspects reports whether any partitioner passes a test, and keeps those of them that have moved a key.

@@ -2,6 +2,7 @@ package task
 
 import (
 	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"testing"
 
@@ -11,13 +12,17 @@ import (
 
 // warnsOfGrowth writes the same keys at each partition count of a topic, and reports whether the watch of any partition finds a moved one.
 func warnsOfGrowth(place func(key []byte, count uint32) uint32, counts []uint32, keys, seed int, isRecorded bool) bool {
+	return warnsOfKeys(func(i int) []byte { return fmt.Appendf(nil, "%d-user-%d", seed, i) }, place, counts, keys, isRecorded)
+}
+
+func warnsOfKeys(keyOf func(int) []byte, place func(key []byte, count uint32) uint32, counts []uint32, keys int, isRecorded bool) bool {
 	partitions := counts[len(counts)-1]
 	for p := range partitions {
 		w := growthWatch{partition: p, partitions: partitions}
 		var log [][]byte
 		for _, count := range counts {
 			for i := range keys {
-				if key := fmt.Appendf(nil, "%d-user-%d", seed, i); place(key, count) == p {
+				if key := keyOf(i); place(key, count) == p {
 					log = append(log, key)
 				}
 			}
@@ -55,7 +60,8 @@ func TestGrowthWithCommonPartitioners(t *testing.T) {
 	}
 }
 
-// Goal: partitioners that keep their keys in place cause no warning. Method: some that resemble a growth, and one that outlasts it.
+// Goal: partitioners that keep their keys in place cause no warning, unless a growth is recorded.
+// Method: some that resemble a growth, and one that outlasts it.
 func TestGrowthWithStablePartitioners(t *testing.T) {
 	for name, c := range map[string]struct {
 		place  func(key []byte, count uint32) uint32
@@ -73,8 +79,43 @@ func TestGrowthWithStablePartitioners(t *testing.T) {
 		}, []uint32{3, 3}},
 	} {
 		for seed := range 40 {
-			if warnsOfGrowth(c.place, c.counts, 600, seed, seed%2 == 0) {
+			if warnsOfGrowth(c.place, c.counts, 600, seed, false) {
 				t.Errorf("%s, seed %d: a needless warning", name, seed)
+			}
+		}
+	}
+}
+
+// Goal: a recorded growth causes a warning also if no partitioner explains the keys. Method: a custom hash, and mixed clients.
+func TestGrowthWithUnknownPartitioners(t *testing.T) {
+	for name, place := range map[string]func([]byte, uint32) uint32{
+		"custom": func(key []byte, n uint32) uint32 { return uint32(sha256.Sum256(key)[0]) % n },
+		"mixed":  func(key []byte, n uint32) uint32 { return partitioner.Hashes[sha256.Sum256(key)[0]%3](key) % n },
+	} {
+		for seed := range 20 {
+			if !warnsOfGrowth(place, []uint32{3, 4}, 20+30*seed, seed, true) {
+				t.Errorf("%s, seed %d: no warning", name, seed)
+			}
+		}
+	}
+}
+
+// Goal: successive integers, whose hashes have patterns, neither feign a growth nor hide one. Method: ranges of ids, placed by their
+// remainder without a growth, and by each common partitioner with one.
+func TestGrowthWithIntegerKeys(t *testing.T) {
+	byRemainder := func(key []byte, n uint32) uint32 { return uint32(binary.BigEndian.Uint64(key)) % n }
+	for from := 0; from < 1200; from += 37 {
+		keyOf := func(i int) []byte { return binary.BigEndian.AppendUint64(nil, uint64(from+i)) }
+		for _, n := range []uint32{2, 3, 4, 8} {
+			for keys := 300; keys < 1100; keys += 100 {
+				if warnsOfKeys(keyOf, byRemainder, []uint32{n}, keys, false) {
+					t.Errorf("%d ids from %d in %d partitions: a needless warning", keys, from, n)
+				}
+			}
+			for i, hash := range partitioner.Hashes {
+				if !warnsOfKeys(keyOf, func(key []byte, n uint32) uint32 { return hash(key) % n }, []uint32{n / 2, n}, 600, false) {
+					t.Errorf("partitioner %d, ids from %d, grown to %d: no warning", i, from, n)
+				}
 			}
 		}
 	}
