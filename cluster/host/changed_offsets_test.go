@@ -14,9 +14,9 @@ import (
 )
 
 // keyCount counts the records of each key, in the task that reads them or after a repartition.
-func (s *scene) keyCount(repartitions bool) *topology.Topology {
+func (s *scene) keyCount(repartitions bool, opts ...topology.SourceOption) *topology.Topology {
 	b := topology.NewBuilder(s.app)
-	lines := topology.From(b, s.lines)
+	lines := topology.From(b, s.lines, opts...)
 	if repartitions {
 		lines = lines.Repartition("keys")
 	}
@@ -51,13 +51,13 @@ func (s *scene) countsRight(h *Host, topo *topology.Topology) {
 	s.must(stop())
 }
 
-// warns runs a job until it is degraded for a reason.
-func (s *scene) warns(h *Host, topo *topology.Topology, reason string) {
+// warns runs a job until it is degraded, with a text in the reason or the detail.
+func (s *scene) warns(h *Host, topo *topology.Topology, text string) {
 	s.Helper()
 	stop := s.run(h.Run, topo)
 	s.await(func() error {
-		if r, _ := h.Report(s.app); r.Degraded.Reason != reason {
-			return fmt.Errorf("degraded: %q, want %q", r.Degraded, reason)
+		if r, _ := h.Report(s.app); !strings.Contains(r.Degraded.String(), text) {
+			return fmt.Errorf("degraded: %q, want %q", r.Degraded, text)
 		}
 		return nil
 	})
@@ -83,6 +83,9 @@ func TestChangedOffsets(t *testing.T) {
 	toStart := func(s *scene) error { return s.recommit(func(o *kadm.Offset) { o.At, o.Metadata = 0, "" }) }
 	for name, change := range map[string]func(*scene) error{
 		"reset": toStart,
+		"reset, then a skip": func(s *scene) error {
+			return s.recommit(func(o *kadm.Offset) { o.At, o.Metadata = 0, " skip=9000-9001" })
+		},
 		"deleted": func(s *scene) error {
 			_, err := kadm.NewClient(s.client).DeleteGroup(s.ctx, s.app)
 			return err
@@ -118,4 +121,54 @@ func TestChangedOffsets(t *testing.T) {
 			})
 		}
 	}
+}
+
+// Goal: a task that has committed nothing yet causes no warning, also if its first record is skipped. Method: a run in which only
+// partition 1 has records; partition 0 then loses its metadata, and gets a record.
+func TestOffsetsBeforeFirstCommit(t *testing.T) {
+	for name, note := range map[string]string{"killed": "", "skipped": " skip=0-1"} {
+		t.Run(name, func(t *testing.T) {
+			s := newScene(t)
+			topo := s.keyCount(note != "")
+			s.sendKeys(kgo.RecordPartitioner(kgo.StickyKeyPartitioner(func([]byte, int) int { return 1 })))
+			s.countsRight(s.open(Config{}), topo)
+			s.await(func() error {
+				return s.recommit(func(o *kadm.Offset) {
+					if o.Partition == 0 {
+						o.At, o.Metadata = 0, note
+					}
+				})
+			})
+			producer, err := kgo.NewClient(kgo.SeedBrokers(s.address), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+			s.must(err)
+			defer producer.Close()
+			for range 2 {
+				s.must(producer.ProduceSync(s.ctx, &kgo.Record{Topic: s.lines.Name, Key: []byte("new"), Value: []byte("v")}).FirstErr())
+			}
+			if note != "" { // the skipped record is all that is counted
+				s.warns(s.open(Config{}), topo, "1 record: decode error, dead-letter")
+				return
+			}
+			s.sent["new"] = 2
+			s.countsRight(s.open(Config{}), topo)
+		})
+	}
+}
+
+// Goal: a job that starts at the latest record says that lost offsets make it skip records, and the remedy works. Method: its group is
+// deleted while it has a backlog.
+func TestLostOffsetsFromLatest(t *testing.T) {
+	s := newScene(t)
+	s.sendKeys()
+	s.countsRight(s.open(Config{}), s.keyCount(false))
+	s.sendKeys()
+	s.await(func() error {
+		_, err := kadm.NewClient(s.client).DeleteGroup(s.ctx, s.app)
+		return err
+	})
+	h := s.open(Config{})
+	s.warns(h, s.keyCount(false, topology.FromLatest()), "may have skipped records")
+	_, err := h.Reset(s.ctx, s.app, true)
+	s.must(err)
+	s.countsRight(h, s.keyCount(false))
 }

@@ -4,7 +4,7 @@ package task
 // expire. Its state then has records that lie after its offsets.
 //
 // A task whose local state is complete resumes at the offsets in its mark. Any other task cannot know where it was, and reports the
-// records that it may count twice.
+// records that it may count twice or skip.
 
 import (
 	"bytes"
@@ -24,8 +24,9 @@ type OffsetGuard interface {
 	Corrected(id ID, topic string, committed, resumes record.Offset)
 }
 
-// IsOwnNote reports whether a task, or a skip, has written commit metadata. Kafka's tools commit none.
+// IsOwnNote reports whether a task has written commit metadata. Kafka's tools commit none, and a skip is added to whatever is there.
 func IsOwnNote(note string) bool {
+	note, _, _ = strings.Cut(note, skipNote)
 	return strings.HasPrefix(note, notePrefix) || strings.HasPrefix(note, " ")
 }
 
@@ -37,7 +38,8 @@ func NamesTopic(note string) bool { return topicField(note) != "" }
 func StateTopics(g *plan.Graph, sub *plan.Sub, input string) (changelogs, repartitions []string) {
 	reaches := func(n *plan.Node) bool { return input == "" || slices.Contains(sub.Feeds(&plan.Store{Node: n}), input) }
 	for _, s := range sub.Stores {
-		if s.Changelog != "" && reaches(s.Node) {
+		feeds := func(n *plan.Node) bool { return (n == s.Node || slices.Contains(n.Stores, s)) && reaches(n) }
+		if s.Changelog != "" && slices.ContainsFunc(sub.Nodes, feeds) {
 			changelogs = append(changelogs, s.Changelog)
 		}
 	}
@@ -72,21 +74,31 @@ func (c *Core) guardOffsets(located []Position) []Position {
 		return located
 	}
 	isExact, located := len(changelogs) > 0 && c.markIsExact(), slices.Clone(located)
+	hasRewound := slices.ContainsFunc(located, func(p Position) bool { return ReadDrops(p.Note).Reason == whyLost })
 	for i := range located {
 		p, input := &located[i], c.inputOf(located[i].Topic)
 		if input < 0 {
 			continue
 		}
-		isForeign, isBehind := !IsOwnNote(p.Note), isExact && c.isBehindMark(*p)
-		if isBehind {
-			guard.Corrected(c.cfg.ID, p.Topic, p.Committed, c.loaded.inputs[p.Topic])
-			p.Committed = c.loaded.inputs[p.Topic]
+		in, at := c.inputs[input], c.loaded.inputs[p.Topic]
+		isMarked := isExact && bytes.Equal(c.loaded.ids[p.Topic], p.TopicID[:])
+		isBehind := isMarked && p.Committed < at && at <= p.End
+		if IsOwnNote(p.Note) {
+			// The task may have gone back on another host, after a truncation, and the mark would then skip new records. Without
+			// transactions, any crash can leave the mark ahead.
+			if isBehind && c.transacts && !hasRewound {
+				c.reportDoubted(in, *p, int64(at-p.Committed))
+			}
+			continue
+		}
+		if in.mustCommit = true; isBehind {
+			guard.Corrected(c.cfg.ID, p.Topic, p.Committed, at)
+			p.Committed = at
 		}
 		// Another instance may have gone on to repartition records without changing this task's own state.
-		if isForeign && (!isExact || len(repartitions) > 0) {
-			c.reportDoubted(p.Topic, guard.Doubted(p.Topic, c.cfg.ID.Partition))
+		if !isMarked || p.Committed < at || len(repartitions) > 0 {
+			c.reportDoubted(in, *p, guard.Doubted(p.Topic, c.cfg.ID.Partition))
 		}
-		c.inputs[input].mustCommit = isForeign || isBehind
 	}
 	return located
 }
@@ -102,18 +114,19 @@ func (c *Core) hasRestored() bool {
 	return !c.changelogs.every(func(l *changelog) bool { return l.records == 0 })
 }
 
-// isBehindMark is false where the task itself has gone back, because its input was truncated or created again.
-func (c *Core) isBehindMark(p Position) bool {
-	at := c.loaded.inputs[p.Topic]
-	return bytes.Equal(c.loaded.ids[p.Topic], p.TopicID[:]) && p.Committed < at && at <= p.End && ReadDrops(p.Note).Reason != whyLost
-}
-
-func (c *Core) reportDoubted(topic string, offsets int64) {
-	if offsets > 0 {
-		c.addDrops(Drops{
-			Records: offsets, AtMs: c.wall().UnixMilli(), Reason: whyOffsetChanged,
-			Place: fmt.Sprintf("the state may count records of %s/%d twice: stop the job and reset it (millstream app reset %s --execute, "+
-				"or Host.Reset), unless that input is new or its offset was moved forward", topic, c.cfg.ID.Partition, c.cfg.ID.App),
-		})
+// reportDoubted counts offsets of an input that resumes at p, and has the count committed.
+func (c *Core) reportDoubted(in *inputPartition, p Position, offsets int64) {
+	if offsets <= 0 {
+		return
 	}
+	id := c.cfg.ID
+	reset := fmt.Sprintf("reset it (millstream app reset %s --execute, or Host.Reset), unless that input is new", id.App)
+	place := fmt.Sprintf("the state may count records of %s/%d twice: stop the job and %s or its offset was moved forward",
+		p.Topic, id.Partition, reset)
+	if p.Committed == NotCommitted && in.source.Start == plan.StartLatest {
+		place = fmt.Sprintf("the task may have skipped records of %s/%d before offset %d: stop the job, remove FromLatest and %s",
+			p.Topic, id.Partition, p.End-p.Pending, reset)
+	}
+	in.mustCommit = true
+	c.addDrops(Drops{Records: offsets, AtMs: c.wall().UnixMilli(), Reason: whyOffsetChanged, Place: place})
 }

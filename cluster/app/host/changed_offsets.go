@@ -60,10 +60,15 @@ func (h *Host) checkOffsets(ctx context.Context, v *view, sub *plan.Sub, topic s
 		return err
 	}
 	isWritten := func(p Partition) bool { return bounds[p].End > 0 }
-	hasState := slices.ContainsFunc(h.allPartitions(slices.Concat(changelogs, repartitions)...), isWritten)
+	// The changelogs of other tasks have none of a partition's records. They only show that the job has run, which matters where a task
+	// without an offset skips its backlog.
+	isRepartitioned := slices.ContainsFunc(h.allPartitions(repartitions...), isWritten)
+	hasRun := slices.ContainsFunc(h.allPartitions(changelogs...), isWritten)
+	fromLatest := slices.ContainsFunc(sub.Sources, func(n *plan.Node) bool { return n.Topic == topic && n.Start == plan.StartLatest })
 	for _, p := range foreign {
 		hasOwnState := slices.ContainsFunc(changelogs, func(changelog string) bool { return isWritten(Partition{changelog, p.Number}) })
-		if b := bounds[p.Partition]; hasOwnState || hasState && !mayBeUnread(p, committed) {
+		skipsBacklog := hasRun && fromLatest && p.Offset < 0
+		if b := bounds[p.Partition]; hasOwnState || (isRepartitioned || skipsBacklog) && !mayBeUnread(p, b.Start, committed) {
 			doubted[p.Partition] = int64(b.End - max(p.Offset, b.Start))
 		}
 	}
@@ -71,8 +76,8 @@ func (h *Host) checkOffsets(ctx context.Context, v *view, sub *plan.Sub, topic s
 }
 
 // mayBeUnread reports whether the offsets of a topic's other partitions explain why one has no metadata of a task: release 0.3.0 wrote
-// none before a partition's first record, and an added partition has no offset yet.
-func mayBeUnread(p Position, siblings []Position) bool {
+// none before a partition's first record, an added partition has no offset yet, and a skip of the record at start may precede any commit.
+func mayBeUnread(p Position, start record.Offset, siblings []Position) bool {
 	highest := record.Partition(-1)
 	for _, s := range siblings {
 		if task.NamesTopic(s.Note) {
@@ -81,7 +86,8 @@ func mayBeUnread(p Position, siblings []Position) bool {
 			return true
 		}
 	}
-	return p.Offset < 0 && highest >= 0 && p.Number > highest
+	skipsFirst := slices.ContainsFunc(task.Skips(p.Note), func(s task.Span) bool { return s.From <= start })
+	return highest >= 0 && (skipsFirst || p.Offset < 0 && p.Number > highest)
 }
 
 func (h *Host) allPartitions(topics ...string) (all []Partition) {
