@@ -33,6 +33,9 @@ const (
 // tableTruncated is in the error that package workerapps gives to the truncation of a captured table.
 const tableTruncated = "the table was truncated"
 
+// operationHeader is on the messages that package workerapps makes of a captured table's changes.
+const operationHeader = "ms-operation"
+
 // ResendDeadLetters implements call.Operator.
 func (c Session) ResendDeadLetters(ctx context.Context, r call.Resend) (call.Resent, error) {
 	r.Topic = cmp.Or(r.Topic, r.App+"-dead-letter")
@@ -98,6 +101,7 @@ type resendPage struct {
 type pendingLetter struct {
 	*Pending
 	offset record.Offset
+	isRow  bool
 }
 
 func (p *resendPage) submit(ctx context.Context, partitions int) error {
@@ -164,15 +168,30 @@ func (p *resendPage) take(rec *record.Record) error {
 		p.leave(rec.Offset, "it exceeds the size limit of actors")
 	case (m.Kind == mailbox.Call || m.Kind == mailbox.Ask) && !p.r.Calls:
 		p.leave(rec.Offset, "it is a call or an ask, whose sender was told that it has failed; the option --calls sends it all the same")
+	case rowOperation(&m) == "delete" && p.r.Offset == nil:
+		p.leave(rec.Offset, "it is the delete of a captured row, and would undo later changes of that row; "+
+			"if the row has not come back, send it alone, with --partition and --offset")
+	case rowOperation(&m) != "" && p.r.Offset == nil:
+		p.leave(rec.Offset, "it is a captured row, and would undo later changes of that row; `millstream connect snapshot NAME TABLE` "+
+			"delivers all current rows. If the row has not changed since, you can send it alone, with --partition and --offset")
 	default:
 		order := mailbox.Command{Verb: mailbox.Resend, Offset: &l.offset}
 		pending, err := p.c.s.submit(p.c.who, t, order.Message(m.ID, p.c.user, "", mailbox.AppendUnfinished(nil, &l.message)))
 		if err != nil {
 			return err
 		}
-		p.pending = append(p.pending, pendingLetter{pending, rec.Offset})
+		p.pending = append(p.pending, pendingLetter{pending, rec.Offset, rowOperation(&m) != ""})
 	}
 	return nil
+}
+
+// rowOperation returns "" for a message that is no change of a captured row.
+func rowOperation(m *mailbox.Message) string {
+	i := slices.IndexFunc(m.Headers, func(h record.Header) bool { return h.Key == operationHeader })
+	if m.Kind != mailbox.Input || i < 0 {
+		return ""
+	}
+	return string(m.Headers[i].Value)
 }
 
 func (p *resendPage) leave(offset record.Offset, reason string) {
@@ -193,6 +212,10 @@ func (p *resendPage) wait(ctx context.Context) (failed error) {
 			p.SentBefore++
 		default:
 			p.Sent++
+			if l.isRow {
+				p.Warning = "this change of a captured row arrives after any later ones. If the row has changed since, run " +
+					"`millstream connect snapshot NAME TABLE`; if it was deleted since, use `millstream actor edit` or `actor delete`"
+			}
 		}
 	}
 	slices.SortFunc(p.Left, func(a, b call.LeftLetter) int { return cmp.Compare(a.Offset, b.Offset) })

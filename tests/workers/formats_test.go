@@ -70,6 +70,31 @@ func TestCapturedRows(t *testing.T) {
 	}
 }
 
+// Goal: a resend takes no state back to an older row, and its remedies work. Method: a delete and two updates become dead letters, and
+// one of those rows changes again.
+func TestResendOfCapturedRows(t *testing.T) {
+	w, db, fixed := newWorld(t), servers.Postgres(t), filepath.Join(t.TempDir(), "fixed")
+	state := func(id, want string) { w.awaitState(call.Address{App: "latest", Type: "row", ID: id}, `"`+want+`"`) }
+	db.Exec(t, "CREATE TABLE words (id int PRIMARY KEY, word text); INSERT INTO words VALUES (1, 'old'), (2, 'old'), (3, 'old')")
+	w.createTopics("shop.public.words")
+	w.capture(db, map[string]string{})
+	harness.LaunchProgram(t, harness.CurrentPython().Command(t, "testdata/latest.py", w.node.GRPC(), "shop.public.words", fixed))
+	state("3", "old")
+	resend := func() string { return w.run("actor resend latest") }
+	db.Exec(t, "DELETE FROM words WHERE id = 3")
+	w.eventually(resend, "sent: 0, sent before: 0, not sent: 1", "if the row has not come back")
+	db.Exec(t, "UPDATE words SET word = 'bad'; UPDATE words SET word = 'new' WHERE id = 1")
+	w.eventually(resend, "sent: 0, sent before: 0, not sent: 3", "connect snapshot")
+
+	w.ok(os.WriteFile(fixed, nil, 0o600))
+	w.has(resend(), "not sent: 3")
+	w.has(w.run("actor resend latest --offset 0"), "sent: 1,", "warning: this change of a captured row", "exit: <nil>")
+	state("3", "deleted")
+	state("1", "new")
+	w.has(w.run("connect snapshot "+db.Name+" public.words"), "exit: <nil>")
+	state("2", "bad")
+}
+
 func (w world) capture(db *servers.Database, config map[string]string) {
 	host, port, err := net.SplitHostPort(db.Address)
 	w.ok(err)

@@ -184,7 +184,7 @@ func (s *shell) actorResend(c *urfave.Context) error {
 				return actorFailure("the dead letters could not be sent", err)
 			}
 			all.Sent, all.SentBefore, all.Left = all.Sent+page.Sent, all.SentBefore+page.SentBefore, append(all.Left, page.Left...)
-			r.Cursor = page.Cursor
+			all.Warning, r.Cursor = page.Warning, page.Cursor
 		}
 		return s.showResent(form, all)
 	})
@@ -198,6 +198,9 @@ func (s *shell) showResent(form string, all call.Resent) error {
 	}
 	if form == "table" {
 		fmt.Fprintf(s.Stdout, "sent: %d, sent before: %d, not sent: %d\n", all.Sent, all.SentBefore, len(all.Left))
+	}
+	if all.Warning != "" {
+		s.sayf("warning: %s", all.Warning)
 	}
 	if form != "table" || len(all.Left) > 0 {
 		if err := s.show(form, l); err != nil {

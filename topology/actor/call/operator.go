@@ -163,7 +163,8 @@ type Resent struct {
 	Sent       int          `json:"sent"`
 	SentBefore int          `json:"sent_before"`
 	Left       []LeftLetter `json:"left"`
-	Cursor     string       `json:"cursor"` // empty after the last page
+	Warning    string       `json:"warning,omitempty"` // about the dead letter that Resend.Offset has sent
+	Cursor     string       `json:"cursor"`            // empty after the last page
 }
 
 // LeftLetter is a dead letter that was not sent.

@@ -88,6 +88,8 @@ export function actorDeadLettersView(signal, app) {
     body: [
       h('p', 'A message goes to the end of its actor\'s mailbox, and only once, however often you ask. One that fails again becomes a new ',
         'dead letter, or blocks its actor.'),
+      one?.headers.some(header => header.key === 'ms-operation') &&
+        h('p.problem', 'This is a change of a captured row. It undoes any later change of that row, so send it only if there was none.'),
       check('Also calls and asks (--calls), whose senders were told that they have failed', {name: 'calls'}),
     ],
     async run({calls}) {
