@@ -23,6 +23,7 @@ func TestCapturedValues(t *testing.T) {
 			db.Exec(t, `CREATE TABLE odd (day date DEFAULT 'infinity', first date DEFAULT '-infinity', stamp timestamp DEFAULT '-infinity',
 					trimmed timestamp(3) DEFAULT 'infinity', far text DEFAULT '5881580-07-11', zoned timestamptz DEFAULT 'infinity',
 					days date[] DEFAULT '{2024-03-01,-infinity}', ancient date DEFAULT '0044-03-15 BC', midnight time DEFAULT '24:00',
+					offset_time timetz DEFAULT '01:02:03+02', month interval DEFAULT '1 mon', negative interval DEFAULT '1 day -2 hours',
 					total numeric(24,2) DEFAULT 1234567890123456789012.51, ratio float8 DEFAULT 'NaN', ratios real[] DEFAULT '{1.5,-Infinity}',
 					tag bytea DEFAULT 'ab', tags bytea[] DEFAULT '{ab,c}', word text DEFAULT 'NaN', PRIMARY KEY (day, first, stamp, trimmed));
 				ALTER TABLE odd REPLICA IDENTITY FULL;
@@ -30,7 +31,7 @@ func TestCapturedValues(t *testing.T) {
 			want := []string{
 				"dict day 'infinity'", "dict stamp '-infinity'", "dict trimmed 'infinity'", "dict zoned 'infinity'", "str day 'infinity'",
 				"dict days ['2024-03-01', '-infinity']", "dict midnight '24:00:00'", "dict far '5881580-07-11'", "class tag b'ab'",
-				"model tag fails: declare it as pydantic.Base64Bytes",
+				"model tag fails: declare it as pydantic.Base64Bytes", "model month fails: declare it as str",
 				"dict tag b'ab'", "dict tags [b'ab', b'c']", "str tag fails: declare it as bytes",
 			}
 			if c.value == "json-schema" { // it has no NaN
@@ -42,7 +43,7 @@ func TestCapturedValues(t *testing.T) {
 					want = append(want, as+" ratio nan", as+" ratios [1.5, -inf]")
 				}
 			}
-			for _, column := range []string{"day", "stamp", "zoned", "days", "ancient", "midnight"} {
+			for _, column := range []string{"day", "stamp", "zoned", "days", "ancient", "midnight", "offset_time", "negative"} {
 				const advice = " fails: declare such a column as str"
 				want = append(want, "class "+column+advice, "model "+column+advice)
 			}
@@ -58,6 +59,30 @@ func TestCapturedValues(t *testing.T) {
 			}
 			w.eventually(state, "dict")
 			w.has(state(), want...)
+		})
+	}
+}
+
+// Goal: under each binary.handling.mode, a field of bytes gets the table's bytes or fails with advice. Method: as above, in plain JSON,
+// with bytes whose hex is valid base64.
+func TestCapturedBinaryModes(t *testing.T) {
+	const useHex = " fails: declare it as str, and use bytes.fromhex"
+	for mode, want := range map[string][]string{
+		"hex":             {"class tag" + useHex, "model tag" + useHex, "class tags" + useHex, "str tag '61623f61'", "dict tag '61623f61'"},
+		"base64":          {"class tag b'ab?a'", "str tag 'YWI/YQ=='"},
+		"base64-url-safe": {"class tag fails: declare such a column as str", "class tags [b'ab']", "str tag 'YWI_YQ=='"},
+	} {
+		t.Run(mode, func(t *testing.T) {
+			w, db := newWorld(t), servers.Postgres(t)
+			db.Exec(t, `CREATE TABLE odd (id int PRIMARY KEY, tag bytea, tags bytea[]);
+				ALTER TABLE odd REPLICA IDENTITY FULL;
+				INSERT INTO odd VALUES (1, 'ab?a', '{ab}')`)
+			w.createTopics("shop.public.odd")
+			w.capture(db, map[string]string{"binary.handling.mode": mode})
+			harness.LaunchProgram(t, harness.CurrentPython().Command(t, "testdata/columns.py", w.node.GRPC(), "shop.public.odd"))
+			w.records("shop.public.odd", 1)
+			db.Exec(t, "UPDATE odd SET tag = tag")
+			w.eventually(func() string { return w.run("actor state columns row 1") }, want...)
 		})
 	}
 }

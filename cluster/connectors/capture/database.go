@@ -94,6 +94,7 @@ type Column struct {
 	Type change.ColumnType // for Describe; a View sets it
 
 	split  Splitter
+	isHex  bool // bytes that binary.handling.mode has made hex text
 	masked bool
 	null   any // the replacement for null under a mask
 }

@@ -18,7 +18,11 @@ type typedColumn struct {
 
 func typedColumns(columns []Column) (typed []typedColumn) {
 	for i, c := range columns {
-		if kind := plainType(c.Schema); kind != "" {
+		kind := plainType(c.Schema)
+		if c.isHex {
+			kind = "hex"
+		}
+		if kind != "" {
 			name, _ := json.Marshal(c.Name) // text cannot fail
 			typed = append(typed, typedColumn{i, "," + string(name) + `:"` + kind + `"`})
 		}

@@ -131,7 +131,7 @@ func (s *Settings) typed(c Column) Column {
 	if c.Element != nil {
 		element := s.typed(*c.Element)
 		array := ArrayOf(element, c.split)
-		array.Name = c.Name
+		array.Name, array.isHex = c.Name, element.isHex
 		return array
 	}
 	switch decimals, binary := s.Config["decimal.handling.mode"], s.Config["binary.handling.mode"]; {
@@ -143,6 +143,7 @@ func (s *Settings) typed(c Column) Column {
 		encode := map[string]func([]byte) string{
 			"hex": hex.EncodeToString, "base64": base64.StdEncoding.EncodeToString, "base64-url-safe": base64.URLEncoding.EncodeToString,
 		}[binary]
+		c.isHex = binary == "hex"
 		return mapped(c, Text("").Schema, func(tree any) any { return encode(tree.([]byte)) })
 	}
 	return timed(c, s.Config["time.precision.mode"])

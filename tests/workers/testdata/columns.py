@@ -2,7 +2,7 @@
 
 import sys
 from dataclasses import make_dataclass
-from datetime import date, datetime, time
+from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from typing import Any
 
@@ -17,10 +17,14 @@ DECLARED = {
     "days": list[date],
     "ancient": date,
     "midnight": time,
+    "offset_time": time,
+    "month": timedelta,
+    "negative": timedelta,
     "total": Decimal,
     "ratio": float,
     "ratios": list[float],
     "tag": bytes,
+    "tags": list[bytes],
     "word": str,
 }
 

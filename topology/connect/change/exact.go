@@ -12,6 +12,7 @@ const HeaderExact = "ms-exact"
 
 // HeaderTypes names the columns whose strings are no text in JSON without a schema: {"photo":"bytes","ratio":"float"}. Only a record
 // with bytes, NaN or an infinity has it. For an array, it has the type of the elements. It must not outlast a change of those values.
+// Bytes that are written as hex text have the type "hex".
 const HeaderTypes = "ms-types"
 
 // IsTypesHeader reports whether h is a HeaderTypes.

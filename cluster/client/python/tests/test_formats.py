@@ -5,7 +5,7 @@ import json
 import struct
 import urllib.request
 from dataclasses import dataclass, make_dataclass
-from datetime import date, datetime, timezone
+from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from typing import Any
 
@@ -458,6 +458,48 @@ def test_values_that_their_fields_cannot_hold() -> None:
     assert read(class_with(total=float)) == "Fields(total=nan)"
     with pytest.raises(InvalidMessageError, match=r"/value/due is 0000-00-00.*a date as str"):
         read(class_with(due=date | None))
+
+
+def model_with(**fields: Any) -> type:
+    return pydantic.create_model("Fields", **{name: (kind, ...) for name, kind in fields.items()})
+
+
+def read_row(annotation: Any, row: dict[str, Any], **headers: Any) -> Any:
+    def handler(ctx: Context[None], row: annotation) -> None:
+        seen.append(row)
+
+    app, seen = App("rows"), list[Any]()
+    app.actor(handler, topics=[Input("t", rows=True)])
+    Driver(app).publish("t", {"id": 1}, event("c", None, row), headers={f"ms-{name}": json.dumps(each) for name, each in headers.items()})
+    return seen[0]
+
+
+@pytest.mark.parametrize("type_with", [class_with, model_with])
+def test_intervals_and_offsets(type_with: Any) -> None:
+    for kind, texts in {timedelta: ["P1M", "P10Y", "P0Y2M3D", "PT-1.5S", "P1DT-2H"], time: ["01:02:03+02", "01:02:03.5-02:00:15"]}.items():
+        for text in texts:
+            with pytest.raises((InvalidMessageError, UsageError), match=r"declare .* as str"):
+                read_row(type_with(x=list[kind]), {"x": [text]})
+    row = read_row(type_with(x=timedelta, y=str), {"x": "P1DT1M", "y": "P1M"})
+    assert (row.x, row.y) == (timedelta(days=1, minutes=1), "P1M")
+
+
+@pytest.mark.parametrize("type_with", [class_with, model_with])
+def test_advice_names_the_rejected_column(type_with: Any) -> None:
+    row, exact = {"d": "infinity", "n": None}, {"after": {"n": {"text": "NaN"}}}
+    with pytest.raises(InvalidMessageError, match="no infinite date") as error:
+        read_row(type_with(d=date), row, exact=exact)
+    assert "/value/n" not in str(error.value)
+    with pytest.raises(InvalidMessageError, match="/value/n is NaN"):
+        read_row(type_with(n=int), row, exact=exact)
+
+
+def test_bytes_in_other_encodings() -> None:
+    for text, types in [("6162", {"b": "hex"}), ("61", {"b": "hex"}), ("abcd-_-_", {}), ("_wA=", {})]:
+        for annotation in (class_with(b=bytes), model_with(b=pydantic.Base64Bytes)):
+            with pytest.raises((InvalidMessageError, UsageError), match=r"declare .* as str"):
+                read_row(annotation, {"b": text}, types=types)
+        assert read_row(class_with(b=str), {"b": text}, types=types).b == read_row(dict, {"b": text}, types=types)["b"] == text
 
 
 def test_declared_float_without_a_schema() -> None:

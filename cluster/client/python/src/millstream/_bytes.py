@@ -13,7 +13,7 @@ import base64
 import functools
 import re
 from collections.abc import Callable, Collection, Iterator
-from datetime import date, datetime, time
+from datetime import date, datetime, time, timedelta
 from typing import Any, NamedTuple
 
 import msgspec
@@ -28,6 +28,7 @@ _NEVER_BASE64 = frozenset({int, float, bool, type(None), date, datetime})
 _NEVER_BYTES = _NEVER_BASE64 | {str}
 _NOT_FINITE = ("NaN", "Infinity", "-Infinity")
 _BEYOND_MICROSECONDS = re.compile(rb":\d\d\.\d{6}0*[1-9]")
+_MONTHS = re.compile(rb"P(0+Y)?[0.]*[1-9][\d.]*[YM]")  # or years, in a duration of ISO 8601
 _NO_TYPE_FITS: Any = [{"": []}, 0, ""]  # except Any
 
 
@@ -76,8 +77,8 @@ def _reject_stars(text: str, where: str) -> None:
         raise EncodingError(f"{where} is a secret, and would be written as stars; give its get_secret_value()")
 
 
-def pointers_of_columns(row: bytes, types: dict[str, str], root: str) -> tuple[list[str], list[str]]:
-    """Returns the pointers to the bytes, and to the strings that are floats, in a row whose connector has named those columns."""
+def pointers_of_columns(row: bytes, types: dict[str, str], root: str) -> tuple[list[str], list[str], list[str]]:
+    """Returns the pointers to the strings that are bytes, floats and hex, in a row whose connector has named those columns."""
     columns = {name: msgspec.json.decode(field) for name, field in raw_fields(row).items() if name in types}
 
     def strings(kind: str) -> list[_Leaf]:
@@ -87,11 +88,12 @@ def pointers_of_columns(row: bytes, types: dict[str, str], root: str) -> tuple[l
     return (  # a transform may have replaced a value
         [leaf.pointer for leaf in strings("bytes") if _from_base64(leaf.value) is not None],
         [leaf.pointer for leaf in strings("float") if leaf.value in _NOT_FINITE],
+        [leaf.pointer for leaf in strings("hex")],
     )
 
 
 def decode_with_pointers(
-    decode: Decode, data: bytes | None, root: str, bytes_at: Collection[str], floats_at: list[str], *, has_schema: bool
+    decode: Decode, data: bytes | None, root: str, bytes_at: Collection[str], floats_at: list[str], hex_at: list[str], *, has_schema: bool
 ) -> Any:
     """Decodes JSON that a node has made. Bytes and floats without a declared type get theirs. Only a schema lists all bytes."""
     holder = [decode(data)]
@@ -99,7 +101,7 @@ def decode_with_pointers(
         return holder[0]
     marked, floats = ({pointer.removeprefix(root) for pointer in each if pointer.startswith(root)} for each in (bytes_at, floats_at))
     source = functools.cache(lambda: msgspec.json.decode(data))
-    if _BEYOND_MICROSECONDS.search(data):
+    if _BEYOND_MICROSECONDS.search(data) or _MONTHS.search(data):
         _reject_rounded_times(holder[0], source, root)
     undeclared = []
     for leaf in _leaves(holder, 0, holder[0], "", _Walk(_NEVER_BASE64 if marked or floats else _NEVER_BYTES, source)):
@@ -115,6 +117,10 @@ def decode_with_pointers(
         if not is_bytes:
             if _has_letters(leaf.value, text):
                 undeclared.append(leaf)
+        elif text and root + leaf.pointer in hex_at and leaf.value in (text.encode(), _from_base64(text)):
+            raise UsageError(f"{root}{leaf.pointer} is hex text, because of binary.handling.mode; declare it as str, and use bytes.fromhex")
+        elif _has_lost_url_safe_letters(leaf.value, text):
+            raise UsageError(f"{root}{leaf.pointer} has - or _, which standard base64 would drop; declare it as str")
         elif text and is_text and leaf.value == _from_base64(text):
             raise UsageError(f"{root}{leaf.pointer} is text in its schema, and would be decoded as base64; declare it as str")
         elif text and not is_text and leaf.value == text.encode():
@@ -136,6 +142,16 @@ def _reject_rounded_times(value: Any, source: Callable[[], Any], root: str) -> N
     for leaf in _leaves([value], 0, value, "", _Walk({int, float, str}, source)):
         if type(leaf.value) in (datetime, time) and _BEYOND_MICROSECONDS.search((_text_at(source(), leaf.pointer) or "").encode()):
             raise UsageError(f"{root}{leaf.pointer} has nanoseconds, which a {type(leaf.value).__name__} would lose; declare it as str")
+        if type(leaf.value) is timedelta and _MONTHS.search((_text_at(source(), leaf.pointer) or "").encode()):
+            raise UsageError(f"{root}{leaf.pointer} has months or years, which are no fixed number of days; declare it as str")
+
+
+def _has_lost_url_safe_letters(value: bytes, text: str) -> bool:
+    """pydantic's Base64Bytes skips the letters that only URL-safe base64 has."""
+    try:
+        return ("-" in text or "_" in text) and value == base64.b64decode(text)
+    except ValueError:
+        return False
 
 
 def _has_letters(value: Any, text: str) -> bool:

@@ -2,7 +2,7 @@
 
 Three headers have what that JSON cannot say. ms-exact has the values that their fields cannot hold, and they are put back before the
 handler's type sees the JSON. ms-not-finite lists the strings that are floats. Without a schema, ms-types names the columns that
-have such floats, or bytes.
+have such floats, bytes, or bytes as hex.
 
     {"total":null,"due":null} with {"after":{"total":{"text":"NaN"},"due":{"text":"0000-00-00"}}}  ->  {"total":"NaN","due":"0000-00-00"}
 """
@@ -29,7 +29,14 @@ _TYPES_HEADER = "ms-types"
 _NOT_FINITE = re.compile(rb'"(NaN|-?Infinity)"')
 _TEXT_FOR_FLOAT = re.compile(r"Expected `[^`]*float[^`]*`, got `str`")
 _TIME_BEYOND_PYTHON = re.compile(rb'"(-?infinity"|(-\d{4,}|\+?\d{5,}|0000)-\d\d-\d\d|(-\d+|2[4-9]|[3-9]\d|\d{3}):\d\d:\d\d)')
-_INVALID_TIME = re.compile(r"RFC3339|epoch timestamp|valid (date|time)|out of range")  # as msgspec and pydantic say it
+_OFFSET_BEYOND_RFC3339 = re.compile(rb':\d\d(\.\d+)?[-+]\d\d(:\d\d:\d\d)?"')
+
+# As msgspec and pydantic say it.
+_INVALID_TIME = re.compile(r"RFC3339|epoch timestamp|valid (date|time)|out of range")
+_INVALID_TIME_OF_DAY = re.compile(r"encoded time|valid time format")
+_INVALID_DURATION = re.compile(r"ISO8601 duration|Duration is out of range|time_delta_parsing")
+_INVALID_BASE64 = re.compile(r"Invalid base64|Base64 decoding error")
+_ERROR_PATH = re.compile(r"(?<= at `\$).*(?=`$)|(?<=\n)\S.*")
 
 _Notes = dict[str, dict[str, Any]]  # by column
 
@@ -40,9 +47,9 @@ def decode_converted(annotation: Any, data: bytes | None, detail: pb.WorkDetail,
     headers = {header.key: header.value for header in detail.headers if header.value}
     exact: dict[str, _Notes] = json.loads(headers[_EXACT_HEADER]) if _EXACT_HEADER in headers else {}
     floats: list[str] = json.loads(headers[_NOT_FINITE_HEADER]) if _NOT_FINITE_HEADER in headers else []
-    bytes_at = list(detail.bytes_at)
+    bytes_at, hex_at = list(detail.bytes_at), list[str]()
     if _TYPES_HEADER in headers and not detail.has_schema and data and data.lstrip().startswith(b"{"):
-        bytes_at, floats = pointers_of_columns(data, json.loads(headers[_TYPES_HEADER]), root)
+        bytes_at, floats, hex_at = pointers_of_columns(data, json.loads(headers[_TYPES_HEADER]), root)
     notes, restored = exact.get(side, {}), dict[str, str]()
     if exact and data and data.lstrip().startswith(b"{"):
         fields = raw_fields(data)
@@ -58,22 +65,36 @@ def decode_converted(annotation: Any, data: bytes | None, detail: pb.WorkDetail,
     if not floats and not detail.has_schema and data and _NOT_FINITE.search(data):
         decode = functools.partial(_decode_declared_floats, annotation, what)
     try:
-        value = decode_with_pointers(decode, data, root, bytes_at, floats, has_schema=detail.has_schema)
+        value = decode_with_pointers(decode, data, root, bytes_at, floats, hex_at, has_schema=detail.has_schema)
     except InvalidMessageError as error:
-        if not restored and _INVALID_TIME.search(str(error)) and _TIME_BEYOND_PYTHON.search(data or b""):
-            raise InvalidMessageError(
-                f"{error}. Python has no infinite date, no year outside 1 to 9999 and no time outside a day; "
-                "declare such a column as str, or leave it out"
-            ) from None
-        if not restored:
-            raise
-        listed = ", ".join(f"{pointer} is {text}" for pointer, text in restored.items())
-        raise InvalidMessageError(
-            f"{error}. In the table, {listed}; declare a number as float and a date as str, or leave it out"
-        ) from None
+        if advice := _advice(str(error), data or b"", restored):
+            raise InvalidMessageError(f"{error}. {advice}") from None
+        raise
     if data and notes and not isinstance(value, bytes):
         _reject_incomplete_columns(value, data, notes)
     return value
+
+
+def _advice(error: str, data: bytes, restored: dict[str, str]) -> str | None:
+    """Says how to declare the column that a type has rejected."""
+    if listed := ", ".join(f"{pointer} is {text}" for pointer, text in restored.items() if _is_about(error, pointer)):
+        return f"In the table, {listed}; declare a number as float and a date as str, or leave it out"
+    causes = []
+    if _INVALID_DURATION.search(error):
+        causes.append("A timedelta takes only an ISO 8601 duration within its range, without months, years or a negative part")
+    elif _INVALID_TIME.search(error) and _TIME_BEYOND_PYTHON.search(data):
+        causes.append("Python has no infinite date, no year outside 1 to 9999 and no time outside a day")
+    if _INVALID_TIME_OF_DAY.search(error) and _OFFSET_BEYOND_RFC3339.search(data):
+        causes.append("A time takes an offset only as hours and minutes")
+    if _INVALID_BASE64.search(error):
+        causes.append("Bytes take only standard base64, and not the text of binary.handling.mode=hex or base64-url-safe")
+    return ". ".join(causes) + "; declare such a column as str, or leave it out" if causes else None
+
+
+def _is_about(error: str, pointer: str) -> bool:
+    """Reports whether a path in an error has the column of a pointer. msgspec writes [...] for any key of a dict."""
+    column = re.sub(r"(/\d+)+$", "", pointer.split("/", 2)[2]).rpartition("/")[2].replace("~1", "/").replace("~0", "~")
+    return any(path == "[...]" or re.search(rf"(^|\.){re.escape(column)}($|[.\[])", path) for path in _ERROR_PATH.findall(error))
 
 
 def _decode_declared_floats(annotation: Any, what: str, data: bytes) -> Any:
