@@ -7,7 +7,8 @@ type inputMemory interface{ forgetInput() }
 
 var _ = addEvent(event{
 	name: "recreate", title: "A topic is deleted and created again", group: changes,
-	effect: "Its records are gone, also those that a reader has not read yet.",
+	effect: "Its records are gone, also those that a reader has not read yet. Every materialized view of it reacts like those below. " +
+		"A SQL sink that copies a view or a captured table keeps deleted rows, and its status has the remedy.",
 	begin: func(w *world) func() {
 		w.each(func(c *cell) error {
 			c.feeder.finish()
