@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
@@ -41,12 +42,18 @@ func sink[K, V any](s Stream[K, V], n *node, t Topic[K, V], name func(Record[K, 
 		w := &sinkWriter[K, V]{
 			in: in, node: n.Node, key: newEncoder(key), value: newEncoder(value), name: name,
 		}
+		if filter, ok := t.Key.(headerFilter); ok {
+			w.isStale = filter.IsStaleHeader
+		}
 		if n.retimed {
 			w.shift, w.eventTime = in.newShift(), t.eventTime
 		}
 		return w.write
 	})
 }
+
+// headerFilter is a key serde whose records must not inherit some headers of the input. Unlike a processor, it adds no node.
+type headerFilter interface{ IsStaleHeader(record.Header) bool }
 
 type sinkWriter[K, V any] struct {
 	in    *instance
@@ -55,6 +62,8 @@ type sinkWriter[K, V any] struct {
 	value encoder[V]
 	name  func(Record[K, V]) string // nil: always node.Topic
 	out   record.Record
+
+	isStale func(record.Header) bool // nil: all headers stay
 
 	shift     *shift                       // nil: records keep their times on the way here
 	eventTime func(Record[K, V]) time.Time // of the topic
@@ -79,6 +88,9 @@ func (w *sinkWriter[K, V]) write(r *Record[K, V]) error {
 	}
 	w.out.TimestampMs = r.Time.UnixMilli()
 	w.out.Headers = r.Headers
+	if w.isStale != nil && slices.ContainsFunc(r.Headers, w.isStale) {
+		w.out.Headers = slices.DeleteFunc(slices.Clone(r.Headers), w.isStale)
+	}
 	if w.shift != nil {
 		w.noteTime(r)
 	}

@@ -4,37 +4,28 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/topology"
-	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/source"
 )
 
 // withHeaders gives results their own source.HeaderMicros, and notes of JSON's null, in place of those of an input record.
-// It removes change.HeaderTypes, since a result may have other values under the same names.
 func (l *lowering) withHeaders(encoder *source.Encoder, results stream) stream {
 	hasTimes := source.HasTimes(l.plan.Sink) || slices.ContainsFunc(l.plan.Sources, source.HasTimes)
 	if (l.query.Plan.Times == expr.RoundedMillis || !hasTimes) && !encoder.NotesJSONNulls() {
-		encoder = nil
+		return results // as in 0.3.0: hosts compare the nodes of their topologies
 	}
 	create := func() topology.Processor[source.Key, row.Row, source.Key, row.Row] { return headerSetter{encoder} }
 	return topology.Process(results, create, topology.Transparent())
 }
 
-type headerSetter struct {
-	encoder *source.Encoder // nil: results have no headers of their own
-}
+type headerSetter struct{ encoder *source.Encoder }
 
 func (headerSetter) Init(*processorContext) error { return nil }
 func (headerSetter) Close() error                 { return nil }
 
 func (s headerSetter) Process(ctx *processorContext, r record) error {
-	if slices.ContainsFunc(r.Headers, change.IsTypesHeader) {
-		r.Headers = slices.DeleteFunc(slices.Clone(r.Headers), change.IsTypesHeader)
-	}
-	if s.encoder != nil {
-		r.Headers = s.encoder.Headers(r.Headers, r.Value)
-	}
+	r.Headers = s.encoder.Headers(r.Headers, r.Value)
 	ctx.Forward(r)
 	return nil
 }
