@@ -142,7 +142,8 @@ func (s *source) conclude(ctx context.Context, n Name, e ending) error {
 		p.Omitted, p.Unverified = cmp.Or(p.Omitted, unproven), false
 	}
 	if !e.transient {
-		p.endDoubt(e.stopped == "" && e.Doubt == "")
+		mayHideLoss := p.UncheckedMs != 0 && e.Incomplete // retention may have taken the record of a lost row since
+		p.endDoubt(e.stopped == "" && e.Doubt == "" && !mayHideLoss)
 	}
 	if p.unsettledRounds++; !p.unsettled() {
 		p.unsettledRounds = 0
