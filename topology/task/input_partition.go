@@ -134,6 +134,9 @@ func (c *Core) takeLocated(a Located) error {
 		}
 	}
 	if c.phase == phaseRunning {
+		if isMissing := slices.ContainsFunc(c.inputs, func(in *inputPartition) bool { return in.reset }); isMissing {
+			c.located.begin(c.now) // its topic may be created again
+		}
 		c.idle.confirm()
 		return nil
 	}

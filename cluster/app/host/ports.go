@@ -69,7 +69,7 @@ func (p *taskPorts) Locate(id task.ID, l task.Locate, done func(task.Located)) {
 	var parts []Partition
 	for _, t := range l.Topics {
 		count := p.h.partitions(t)
-		if count == 0 { // without the error, the attempt would never read the topic when it has been created again
+		if count == 0 && !p.begun.Load() { // without the error, the attempt would never read the topic when it has been created again
 			done(task.Located{Err: fault.New(fault.UnknownTopicOrPartition, "input topic %q does not exist", t).
 				WithHint("create it; the task goes on when it is there")})
 			return
