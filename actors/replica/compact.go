@@ -74,6 +74,7 @@ func (s *shell) beginLearning(c actors.Context, p *pass) bool {
 		c.After(mostPause+spread, rested{p})
 		return false
 	}
+	s.learning = p.turn.back
 	if !p.memory.grow() {
 		p.abandon()
 		s.post(partition.Compacted{By: p.by, Err: errNoKeyMemory()})

@@ -131,6 +131,7 @@ type shell struct {
 	untold   bool // the machine has applied something that Applied was not told of
 
 	learners *keyMemory
+	learning *giveBack // its last turn there, if any
 
 	catchUps  *catchUps
 	catchesUp bool // it has a turn there
@@ -524,6 +525,9 @@ func (s *shell) storageError(c actors.Context, err error) {
 // stop leaves nothing that others could believe in. The runtime refuses what still waits.
 func (s *shell) stop() {
 	s.core = nil
+	if s.learning != nil {
+		s.learning.once()
+	}
 	s.tails.holders.Delete(s.p.Config.ID)
 	s.hide()
 }
