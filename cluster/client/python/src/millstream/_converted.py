@@ -94,7 +94,7 @@ def _advice(error: str, data: bytes, restored: dict[str, str]) -> str | None:
 def _is_about(error: str, pointer: str) -> bool:
     """Reports whether a path in an error has the column of a pointer. msgspec writes [...] for any key of a dict."""
     column = re.sub(r"(/\d+)+$", "", pointer.split("/", 2)[2]).rpartition("/")[2].replace("~1", "/").replace("~0", "~")
-    return any(path == "[...]" or re.search(rf"(^|\.){re.escape(column)}($|[.\[])", path) for path in _ERROR_PATH.findall(error))
+    return any(path.startswith("[...]") or re.search(rf"(^|\.){re.escape(column)}($|[.\[])", path) for path in _ERROR_PATH.findall(error))
 
 
 def _decode_declared_floats(annotation: Any, what: str, data: bytes) -> Any:
