@@ -4,8 +4,8 @@ package matrix
 
 var _ = addEvent(event{
 	name: "partitions", title: "A topic gets more partitions", group: changes,
-	effect: "Keys move to other partitions. Consumers and actors that are behind, or read the topic again, may then get a key's later " +
-		"records before its earlier ones. Nothing warns of that.",
+	effect: "Keys move to other partitions. Consumers, sinks and actors that are behind, or read the topic again, may then get a " +
+		"key's later records before its earlier ones. Nothing warns of that.",
 	begin: func(w *world) func() {
 		w.each(func(c *cell) error {
 			for _, topic := range c.inputs() {
