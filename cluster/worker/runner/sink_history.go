@@ -189,7 +189,7 @@ const maxForksNamed = 10
 
 // forkWarnings has a warning for each topic that has recently forked, one for each that probably has, and earlier incidents.
 func (k *sink) forkWarnings() (warnings []string) {
-	forks := map[string][]string{}
+	forks, inferred := map[string][]string{}, map[string]bool{}
 	warnings = k.earlierIncidents()
 	for _, p := range k.parts {
 		if k.isRecent(p.exceeded) {
@@ -201,10 +201,15 @@ func (k *sink) forkWarnings() (warnings []string) {
 		switch name := p.topic.Name; {
 		case !k.isRecent(p.forkedAt):
 		case p.inferred:
-			warnings = append(warnings, fmt.Sprintf("topic %s or its cluster was probably once restored or recovered, so it may use offsets "+
-				"again, but the sink has no record of that: unless the target is new, check it for lost, missing and repeated records", name))
+			inferred[name] = true
 		default:
 			forks[name] = append(forks[name], fmt.Sprintf("partition %d from %d on", p.number, p.branch.Start))
+		}
+	}
+	for name := range inferred {
+		if forks[name] == nil {
+			warnings = append(warnings, fmt.Sprintf("topic %s or its cluster was probably once restored or recovered, so it may use offsets "+
+				"again, but the sink has no record of that: unless the target is new, check it for lost, missing and repeated records", name))
 		}
 	}
 	for name, at := range forks {
@@ -213,7 +218,9 @@ func (k *sink) forkWarnings() (warnings []string) {
 		}
 		warnings = append(warnings, fmt.Sprintf("topic %s continues after a restore, a recovery or a power cut (%s): check the target, "+
 			"which keeps what it got of lost records. Only a partition that has lost its end uses offsets again; there, new records "+
-			"replace lost ones if a transform makes keys of offsets", name, strings.Join(at, ", ")))
+			"replace lost ones if a transform makes keys of offsets. If the topics still have all that the target needs, you can rebuild it: "+
+			"stop the sink, empty the target, run `millstream connect offsets %s --reset --yes`, and resume the sink",
+			name, strings.Join(at, ", "), k.name))
 	}
 	slices.Sort(warnings)
 	return slices.Compact(warnings)
