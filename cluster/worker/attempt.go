@@ -88,6 +88,8 @@ func (w *Worker) run(ctx context.Context, l connector.Attempt, p *aclCheck, slot
 	life.Allow, life.Progress, life.Committed = p.allow, &slot.progress, attempt.End
 	life.MayWrite, life.Routed = p.mayWrite, w.routeRecorder(d)
 	life.Left, life.Copied = w.leftTopics, w.copyRecorder(d, slot)
+	life.Reading = w.inputRecorder(d, slot)
+	life.Unordered = d.Plugin == "s3-sink" // it also commits only whole objects, which a held partition might never fill
 	life.Comparisons, life.Refill = w.comparisons(d, p), w.refillOf(d)
 	life.Task.Logger.Debug("task begins", "epoch", l.Epoch)
 	return runner.Run(ctx, life)

@@ -69,6 +69,8 @@ type stored struct {
 	Copied map[string]uint32 `json:"copied,omitempty"`
 	// Tracked means that Copied is complete; see adoptSinks.
 	Tracked bool `json:"tracked,omitempty"`
+	// Inputs has the topics that a sink has opened, by name. Release 0.3.0 ignores it.
+	Inputs map[string]input `json:"inputs,omitempty"`
 }
 
 // defined is a connector as it is stored in the metadata. It is immutable.

@@ -33,16 +33,22 @@ func (w *Worker) copyRecorder(d *defined, slot *slot) func(context.Context, []*p
 	if slices.Contains(appendingSinks, d.Plugin) {
 		return nil
 	}
+	return w.topicRecorder(d, slot, func(c *catalog, topics []*placement.Topic) *defined { return c.withCopies(d, topics) })
+}
+
+// topicRecorder returns a function that stores the result of with, unless that is nil, and reports whether it has succeeded.
+func (w *Worker) topicRecorder(d *defined, slot *slot, with func(*catalog, []*placement.Topic) *defined,
+) func(context.Context, []*placement.Topic) bool {
 	return func(ctx context.Context, topics []*placement.Topic) bool {
 		if w.ports.Now().UnixMilli() < slot.routeRetryMs.Load() {
 			return false
 		}
-		if w.catalog().withCopies(d, topics) == nil {
+		if with(w.catalog(), topics) == nil {
 			return true
 		}
 		ctx, cancel := w.request(ctx, briefTimeout)
 		defer cancel()
-		err := w.store(ctx, func(c *catalog) (*defined, error) { return c.withCopies(d, topics), nil })
+		err := w.store(ctx, func(c *catalog) (*defined, error) { return with(c, topics), nil })
 		if err != nil {
 			w.ports.Logger.Warn("topics of a sink are not stored; it tries again", "connector", d.name, "err", err)
 			slot.routeRetryMs.Store(w.ports.Now().Add(routeBackoff).UnixMilli())
@@ -179,7 +185,7 @@ func (w *Worker) forgetTopics(ctx context.Context, of *defined) error {
 
 // forgetCopies ends the warnings about the topics that pass a test.
 func (w *Worker) forgetCopies(ctx context.Context, of *defined, test func(topic string) bool) error {
-	if len(of.Copied) == 0 {
+	if len(of.Copied) == 0 && len(of.Inputs) == 0 {
 		return nil
 	}
 	return w.store(ctx, func(c *catalog) (*defined, error) {
@@ -188,7 +194,8 @@ func (w *Worker) forgetCopies(ctx context.Context, of *defined, test func(topic 
 			return nil, nil
 		}
 		next := *was
-		next.Copied = maps.Clone(was.Copied)
+		next.Copied, next.Inputs = maps.Clone(was.Copied), maps.Clone(was.Inputs)
+		maps.DeleteFunc(next.Inputs, func(topic string, _ input) bool { return test(topic) })
 		maps.DeleteFunc(next.Copied, func(topic string, _ uint32) bool { return test(topic) })
 		return &next, nil
 	})
@@ -204,6 +211,9 @@ func (w *Worker) warnOfCopies(metadata *placement.Table, d *defined, s *report.S
 	warn := func(text string) { s.Warnings, s.Degraded.Warnings = append(s.Warnings, text), s.Degraded.Warnings+1 }
 	if len(d.Copied) > 0 && !d.hasRoomForRoutes() {
 		warn("it has copied too many topics to notice if further ones are created again: divide them among new connectors")
+	}
+	if text := w.inputWarning(metadata, d); text != "" {
+		warn(text)
 	}
 	var topics, deleted []string
 	for topic := range d.Copied {

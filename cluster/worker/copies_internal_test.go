@@ -50,3 +50,17 @@ func TestCopiesByPrefix(t *testing.T) {
 		t.Error("the wrong topics count as those of an external Debezium")
 	}
 }
+
+// Goal: a stored sink tells its input from a later one. Method: a sample of its definition, and two ids.
+func TestStoredInputs(t *testing.T) {
+	sample, err := os.ReadFile("../../tests/stored/testdata/connector-inputs-1.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := readDefinition(definition.Definition{Body: sample})
+	for id, want := range map[record.TopicID]bool{{}: false, {1}: true} {
+		if d.Inputs["t"].Recreated == 0 || d.lostInput(&placement.Table{Topics: map[string]*placement.Topic{"t": {ID: id}}}, "t") != want {
+			t.Errorf("id %s: want %t", id, want)
+		}
+	}
+}

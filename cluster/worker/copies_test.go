@@ -35,7 +35,8 @@ func TestCopiesOfReleasedSink(t *testing.T) {
 		w.ok(w.m.Client().DeleteTopic(w.ctx, "t2"))
 		w.produce("t2")
 		w.has(w.status("old").Warnings, "t1 was deleted", "t2 was created again")
-		w.equal(w.status("new").Warnings, "[]")
+		w.equal(len(w.status("new").Warnings), "1")
+		w.has(w.status("new").Warnings, "t2 was deleted and created again")
 		w.ok(w.api().ResetTopics(w.ctx, w.who, "old"))
 		w.equal(len(w.status("old").Warnings), "1")
 	})
@@ -59,5 +60,27 @@ func TestRoutesWithoutRoom(t *testing.T) {
 		w.ok(w.api().ResetTopics(w.ctx, w.who, "h"))
 		w.ok(post(60_000))
 		w.equal(warnings(), "[]")
+	})
+}
+
+// Goal: a sink warns that a plain topic was created again. Method: it is paused meanwhile; the warning outlasts a restart, but no hour.
+func TestRecreatedInput(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.ctx = w.t.Context()
+		w.produce("t", "1")
+		w.create("s", "class=list topics=t")
+		<-time.After(5 * time.Second)
+		w.ok(w.api().Pause(w.ctx, w.who, "s"))
+		w.equal(w.status("s").Warnings, "[]")
+		w.ok(w.m.Client().DeleteTopic(w.ctx, "t"))
+		w.produce("t", "5")
+		w.has(w.status("s").Warnings, "t was deleted and created again")
+		w.ok(w.api().Resume(w.ctx, w.who, "s"))
+		<-time.After(5 * time.Second)
+		w.ok(w.api().Pause(w.ctx, w.who, "s"))
+		w.start()
+		w.has(w.status("s").Warnings, "t was deleted and created again")
+		<-time.After(time.Hour)
+		w.equal(w.status("s").Warnings, "[]")
 	})
 }

@@ -137,7 +137,7 @@ func (a requester) draft(name string, given connect.Config, was *defined) (*defi
 		}
 		d.version, d.ID, d.Target, d.Snapshots, d.Skips = was.version, was.ID, was.Target, was.Snapshots, was.Skips
 		d.Restored, d.Routes, d.Unrouted, d.Copied = was.Restored, was.Routes, was.Unrouted, was.Copied
-		d.Compares = was.Compares
+		d.Compares, d.Inputs = was.Compares, was.Inputs
 	}
 	if why := nameProblem(name); why != "" {
 		return nil, invalid(connect.Problemf(keyName, "%s", why))

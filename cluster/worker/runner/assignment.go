@@ -37,6 +37,9 @@ type part struct {
 
 	pendingDrops []pendingDrop // that the durable offset has not passed
 
+	limited bool // see holdsBack
+	limit   record.Offset
+
 	newEpoch bool // leaderEpoch may not be committed yet
 
 	copyState copyState
@@ -47,9 +50,10 @@ func (p *part) name() connect.Partition {
 	return connect.Partition{Topic: p.topic.Name, Number: record.Partition(p.number)}
 }
 
-// same reports whether p has the log of a part from an earlier table.
+// same reports whether p has the log of a part from an earlier table, and its topic has not grown.
 func (p *part) same(was *part) bool {
-	return p.topic.ID == was.topic.ID && p.number == was.number && recoveredIn(p.topic, p.number) <= recoveredIn(was.topic, was.number)
+	return p.topic.ID == was.topic.ID && p.number == was.number && len(p.topic.Partitions) == len(was.topic.Partitions) &&
+		recoveredIn(p.topic, p.number) <= recoveredIn(was.topic, was.number)
 }
 
 // ByPattern is the index of a topic that a sink reads because it matches a pattern.
@@ -162,6 +166,7 @@ type fetchResult struct {
 	part     *part
 	from, to record.Offset
 	batches  [][]byte
+	cut      bool            // the records from to on must be skipped too
 	memory   *budget.Account // of its fetcher; nil: no limit
 
 	stable  record.Offset // the last stable offset, read after horizon was
@@ -182,6 +187,8 @@ func (f *fetcher) request() {
 	if f.plan != nil {
 		plan := f.plan()
 		wait, f.horizon, f.requested = plan.wait, plan.horizon, slices.DeleteFunc(f.requested, plan.skip)
+	} else { // a merger holds records back in its queues
+		f.requested = slices.DeleteFunc(f.requested, func(p *part) bool { return p.holdsBack(p.next) && p.next < p.end })
 	}
 	if len(f.requested) == 0 {
 		timer := time.AfterFunc(wait/10, func() { f.response <- nil })
@@ -245,6 +252,9 @@ func (f *fetcher) take(ctx context.Context) (results []fetchResult, err error) {
 				p.rows = f.Rows(p.topic.Name)
 			}
 		}
+		if f.plan == nil && p.holdsBack(p.next) {
+			p.next, h.cut = max(h.from, p.limit), true
+		}
 		h.to = p.next
 		if len(a.Batches) > 0 || f.plan != nil {
 			results = append(results, h)
@@ -299,6 +309,9 @@ func (h fetchResult) walk(see func(*fetched) error) error {
 		f.epoch = record.Batch(b).LeaderEpoch()
 		err := h.open(&reader, b, held)
 		for err == nil && reader.Next(&f.Record) {
+			if h.cut && f.Offset >= h.to {
+				return nil
+			}
 			if f.Offset >= h.from {
 				if err := see(&f); err != nil {
 					return err

@@ -60,6 +60,10 @@ type Attempt struct {
 	// Copied gets the topics that are compacted or have change events, before a sink sends their first records, and again until it
 	// returns true. It may block, or be nil.
 	Copied func(context.Context, []*placement.Topic) bool
+	// Reading is like Copied for all topics that a sink opens.
+	Reading func(context.Context, []*placement.Topic) bool
+	// Unordered means that a sink's target keeps partitions apart, so that added partitions hold no record back.
+	Unordered bool
 	// Refill describes a topic in which a sink has missed records. It may block, or be nil.
 	Refill func(context.Context, *placement.Topic) Refill
 

@@ -106,7 +106,7 @@ func (m *merger) plan() fetchPlan {
 	m.shrink()
 	plan := fetchPlan{wait: tickInterval, horizon: m.positions.known, skip: func(p *part) bool { return m.skips(m.queues[p]) }}
 	for p, q := range m.queues {
-		if len(q.records) > 0 && !q.suppressed {
+		if len(q.records) > 0 && !m.isSetAside(q) {
 			plan.wait = tickInterval / 10
 		}
 		if p.done < q.overdueEnd {
@@ -211,7 +211,7 @@ func (m *merger) release(now time.Time) {
 func (m *merger) frontier(source string) connect.Mark {
 	least := lastMark
 	for _, q := range m.queues {
-		if at := q.frontier(source); !q.suppressed && at.Compare(least) < 0 {
+		if at := q.frontier(source); !m.isSetAside(q) && at.Compare(least) < 0 {
 			least = at
 		}
 	}
@@ -236,6 +236,10 @@ func (m *merger) choose(now time.Time) (held bool) {
 		n := 0
 		for ; n < len(q.records) && n < writeRecords && (!q.suppressed || q.records[n].Offset < q.rejected.offset); n++ {
 			r := &q.records[n]
+			if m.awaitsGrowth(r) {
+				p.done = max(p.done, q.records[0].Offset) // the awaited end may follow a transaction marker or compacted records
+				break
+			}
 			frontier, known := frontiers[r.source]
 			if !known {
 				frontier = m.frontier(r.source)

@@ -134,7 +134,7 @@ func (m *merger) shrink() {
 func (m *merger) resolveDeadlock() error {
 	var paused, awaited []*queue
 	for _, p := range m.parts {
-		if q := m.queues[p]; !q.suppressed && m.paused(q) {
+		if q := m.queues[p]; !m.isSetAside(q) && m.paused(q) {
 			paused = append(paused, q)
 		}
 	}

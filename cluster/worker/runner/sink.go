@@ -48,6 +48,9 @@ type sink struct {
 	gaps    map[string]*gappedTopic
 	gapsDue time.Time // of the next checkGaps
 
+	grown          []*grownTopic
+	inputsReported bool
+
 	// The next Write.
 	records []connect.Record
 	raw     []fetched
@@ -86,6 +89,7 @@ func (k *sink) run() error {
 		return err
 	}
 	k.resumeDrops()
+	k.reportInputs()
 	names := make([]connect.Partition, len(k.parts))
 	for i, p := range k.parts {
 		names[i] = p.name()
@@ -131,6 +135,9 @@ func (k *sink) pump() error {
 	if err := k.checkRemembered(nil); err != nil {
 		return err
 	}
+	if err := k.beginGrowths(); err != nil {
+		return err
+	}
 	pass, plan := k.pass, (func() fetchPlan)(nil)
 	if k.Plugin.Tables {
 		k.merger = newMerger(k)
@@ -146,7 +153,7 @@ func (k *sink) pump() error {
 		if now := time.Now(); now.Sub(settled) >= tickInterval/2 {
 			settled = now
 			k.checkGaps()
-			if err := cmp.Or(k.settle(), k.reassigned(), k.retryHeld()); err != nil {
+			if err := cmp.Or(k.settle(), k.reassigned(), k.retryHeld(), k.checkGrowths()); err != nil {
 				return err
 			}
 			if now.Sub(followed) >= followIdleInterval {
@@ -164,6 +171,9 @@ func (k *sink) pump() error {
 		}
 		results, err := f.take(k.attemptCtx)
 		if err != nil {
+			return err
+		}
+		if err := k.reassigned(); err != nil { // the results may be from after a growth
 			return err
 		}
 		if err := k.commitFetched(results); err != nil {
@@ -208,8 +218,9 @@ func (k *sink) settle() error {
 		k.advance(p, to)
 		lag += int64(max(0, p.end-p.done))
 	}
+	k.reportInputs()
 	k.reportCopies(nil)
-	warnings := append(k.forkWarnings(), k.gapWarnings()...)
+	warnings := slices.Concat(k.forkWarnings(), k.gapWarnings(), k.growthWarnings())
 	if k.merger != nil {
 		warnings = append(warnings, k.merger.warnings()...)
 	}

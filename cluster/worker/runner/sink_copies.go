@@ -11,6 +11,20 @@ const (
 	copyReported
 )
 
+// reportInputs calls Attempt.Reading.
+func (k *sink) reportInputs() {
+	if k.Reading == nil || k.inputsReported {
+		return
+	}
+	var topics []*placement.Topic
+	for i, p := range k.parts {
+		if i == 0 || p.topic != k.parts[i-1].topic {
+			topics = append(topics, p.topic)
+		}
+	}
+	k.inputsReported = k.Reading(k.calls, topics)
+}
+
 // reportCopies calls Attempt.Copied. raw has the records that are about to be sent, if any.
 func (k *sink) reportCopies(raw []fetched) {
 	if k.Copied == nil {

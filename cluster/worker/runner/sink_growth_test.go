@@ -1,0 +1,88 @@
+//go:build node || integration
+
+package runner_test
+
+import (
+	"fmt"
+	"maps"
+	"strconv"
+	"sync/atomic"
+	"testing"
+
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// Goal: no record overtakes one from before a growth. Method: three rounds of numbers with two growths between them, for each kind of
+// sink. A running sink is blocked in its first write meanwhile.
+func TestSinkOrdersGrowths(t *testing.T) {
+	const round = 30_000
+	for i := range 8 {
+		tables, runs, tasks := i&1 != 0, i&2 != 0, 1+i/4*2
+		t.Run(fmt.Sprintf("tables=%t,running=%t,tasks=%d", tables, runs, tasks), func(t *testing.T) {
+			w, there, filled := newWorld(t, 2), &target{}, make(chan struct{})
+			var seen, misplaced atomic.Int64
+			var blocked atomic.Bool
+			there.refuse = func(records []connect.Record) error {
+				blocked.Store(true)
+				<-filled
+				for _, r := range records {
+					if n, _ := strconv.ParseInt(r.Value.Tree.(string), 10, 64); n/round != (seen.Add(1)-1)/round {
+						misplaced.Add(1)
+					}
+				}
+				return nil
+			}
+			plugin := there.plugin()
+			plugin.Tables = tables
+			start := func() {
+				for _, l := range w.place(plugin, tasks) {
+					w.start(l)
+				}
+				w.until("a write", blocked.Load)
+			}
+			if w.fill(w.name, 0, round, 2); runs {
+				start()
+			}
+			w.grow(3)
+			w.fill(w.name, round, round, 3)
+			w.grow(4)
+			if w.fill(w.name, 2*round, round, 4); !runs {
+				start()
+			}
+			close(filled)
+			if w.until("all is delivered", there.has(3*round, 3*round)); misplaced.Load() > 0 {
+				t.Errorf("%d records are out of order", misplaced.Load())
+			}
+		})
+	}
+}
+
+// Goal: a task says that it waits for another one, and then continues. Method: the task of the old partition starts late.
+func TestSinkAwaitsTaskAfterGrowth(t *testing.T) {
+	w, there := newWorld(t, 1), &target{}
+	w.fill(w.name, 0, 10, 1)
+	w.grow(2)
+	w.fill(w.name, 10, 10, 2)
+	tasks := w.place(there.plugin(), 2)
+	w.start(tasks[1])
+	w.until("a warning", func() bool { return warns(tasks[1], "partition 0 is delivered up to offset 10") && there.has(0, 0)() })
+	w.start(tasks[0])
+	w.until("all is delivered", func() bool { return there.has(20, 20)() && !warns(tasks[1], "more partitions") })
+}
+
+// Goal: a sink does not wait for records that the log has lost. Method: the metadata has an end beyond the log's.
+func TestSinkPassesLostEndOfGrowth(t *testing.T) {
+	w, there := newWorld(t, 2), &target{}
+	w.fill(w.name, 0, 10, 2)
+	table := *member.Table()
+	topic := *table.Topics[w.name]
+	topic.Ends = []placement.Ends{{Before: []record.Offset{99}, After: []record.Offset{99}}}
+	table.Topics = maps.Clone(table.Topics)
+	table.Topics[w.name] = &topic
+	l := w.attempt(there.plugin())
+	l.Port = fixedTable{member, &table}
+	w.start(l)
+	w.until("all is delivered", there.has(10, 10))
+}
