@@ -49,6 +49,7 @@ type sink struct {
 	gapsDue time.Time // of the next checkGaps
 
 	grown          []*grownTopic
+	growthsProbed  time.Time
 	inputsReported bool
 
 	// The next Write.
@@ -153,7 +154,7 @@ func (k *sink) pump() error {
 		if now := time.Now(); now.Sub(settled) >= tickInterval/2 {
 			settled = now
 			k.checkGaps()
-			if err := cmp.Or(k.settle(), k.reassigned(), k.retryHeld(), k.checkGrowths()); err != nil {
+			if err := cmp.Or(k.checkGrowths(), k.settle(), k.reassigned(), k.retryHeld()); err != nil {
 				return err
 			}
 			if now.Sub(followed) >= followIdleInterval {
@@ -209,6 +210,7 @@ func (k *sink) settle() error {
 			return err
 		}
 	}
+	held = k.limitCommits(held)
 	var lag int64
 	for _, p := range k.parts {
 		to := p.done

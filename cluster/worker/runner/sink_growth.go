@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -34,8 +35,8 @@ type grownTopic struct {
 	growths []placement.Ends      // that are not passed, oldest first
 	awaited map[int]record.Offset // the ends at the first of them that are not reached, by partition
 
-	remaining          record.Offset // the sum of the distances to those ends
-	progressed, probed time.Time
+	remaining  record.Offset // the sum of the distances to those ends
+	progressed time.Time
 }
 
 // growthsOf omits the ends that were recorded without adding partitions.
@@ -89,20 +90,49 @@ func (g *grownTopic) await(growths []placement.Ends) {
 	}
 }
 
+// limitCommits keeps the records after a growth uncommitted while a connect.Holder buffers some from before it. The next attempt would
+// otherwise repeat only the earlier ones. held is the result of Held, which it does not change.
+func (k *sink) limitCommits(held map[connect.Partition]record.Offset) map[connect.Partition]record.Offset {
+	if len(held) == 0 || k.Unordered {
+		return held
+	}
+	open := map[*placement.Topic]placement.Ends{} // the first such growth
+	for _, p := range k.parts {
+		first, holds := held[p.name()]
+		for _, e := range growthsOf(p.topic) {
+			was, found := open[p.topic]
+			if holds && p.number < len(e.Before) && first < e.Before[p.number] && (!found || len(e.Before) < len(was.Before)) {
+				open[p.topic] = e
+			}
+		}
+	}
+	held = maps.Clone(held)
+	for _, p := range k.parts {
+		if e, found := open[p.topic]; found {
+			var limit record.Offset
+			if p.number < len(e.After) {
+				limit = e.After[p.number]
+			}
+			if first, holds := held[p.name()]; !holds || limit < first {
+				held[p.name()] = limit
+			}
+		}
+	}
+	return held
+}
+
 // holdsBack reports whether the record at an offset waits for those from before a growth.
 func (p *part) holdsBack(at record.Offset) bool { return p.limited && at >= p.limit }
 
 // checkGrowths releases the records whose turn has come.
 func (k *sink) checkGrowths() error {
+	k.probeAwaited()
+	committed, err := k.committedByOthers()
+	if err != nil {
+		return err
+	}
 	for _, g := range k.grown {
-		for len(g.growths) > 0 {
-			if err := k.checkAwaited(g); err != nil {
-				return err
-			}
-			if len(g.awaited) > 0 {
-				k.probeAwaited(g)
-				break
-			}
+		for len(g.growths) > 0 && g.checkAwaited(committed) {
 			g.await(g.growths[1:])
 		}
 	}
@@ -110,64 +140,94 @@ func (k *sink) checkGrowths() error {
 	return nil
 }
 
-// checkAwaited forgets the ends that are reached.
-func (k *sink) checkAwaited(g *grownTopic) error {
-	reached := map[int]record.Offset{}
+// committedByOthers reads the offsets of the other tasks in all grown topics, with at most one request.
+func (k *sink) committedByOthers() (map[connect.Partition]record.Offset, error) {
 	var others []broker.CommitOffset
-	for n := range g.awaited {
-		if p := g.parts[n]; p != nil {
-			reached[n] = p.done
-		} else {
-			others = append(others, offsetOf(connect.Partition{Topic: g.topic.Name, Number: record.Partition(n)}, -1))
+	for _, g := range k.grown {
+		for n := range g.topic.Partitions {
+			if len(g.growths) > 0 && g.parts[n] == nil {
+				others = append(others, offsetOf(g.partition(n), -1))
+			}
 		}
 	}
-	if len(others) > 0 {
-		stored, err := k.committed(k.calls, Group(k.name), others)
-		if err != nil {
-			return err
-		}
-		for i, o := range stored {
-			reached[int(others[i].Partition)] = max(o.Offset, 0)
-		}
+	if len(others) == 0 {
+		return nil, nil
 	}
-	maps.DeleteFunc(g.awaited, func(n int, end record.Offset) bool { return reached[n] >= end })
+	stored, err := k.committed(k.calls, Group(k.name), others)
+	committed := map[connect.Partition]record.Offset{}
+	for i, o := range stored {
+		committed[connect.Partition{Topic: others[i].Topic, Number: others[i].Partition}] = max(o.Offset, 0)
+	}
+	return committed, err
+}
+
+func (g *grownTopic) partition(n int) connect.Partition {
+	return connect.Partition{Topic: g.topic.Name, Number: record.Partition(n)}
+}
+
+// checkAwaited forgets the ends that are reached, and reports whether all are.
+func (g *grownTopic) checkAwaited(committed map[connect.Partition]record.Offset) bool {
 	var remaining record.Offset
 	for n, end := range g.awaited {
-		remaining += end - reached[n]
+		reached := committed[g.partition(n)]
+		if p := g.parts[n]; p != nil {
+			reached = p.done // not durable, since a connect.Holder may need later records to fill its buffer
+		}
+		if reached >= end {
+			delete(g.awaited, n)
+		} else {
+			remaining += end - reached
+		}
 	}
 	if remaining != g.remaining {
 		g.remaining, g.progressed = remaining, time.Now()
 	}
-	return nil
+	return remaining == 0
 }
 
-// probeAwaited ends the wait for records that a trim or a power cut has taken. After an error, the next probe asks again.
-func (k *sink) probeAwaited(g *grownTopic) {
-	if min(time.Since(g.progressed), time.Since(g.probed)) < growthProbeInterval {
+// probeAwaited ends the wait for records that a trim or a power cut has taken. After an error, the next probe asks again. All topics
+// share one timeout, since the task delivers nothing meanwhile. Their order is random, so that a missing leader starves no other.
+func (k *sink) probeAwaited() {
+	if len(k.grown) == 0 || time.Since(k.growthsProbed) < growthProbeInterval {
 		return
 	}
 	ctx, cancel := context.WithTimeout(k.attemptCtx, growthProbeInterval/4)
 	defer cancel()
-	for n, end := range g.awaited {
-		if l, err := k.look(ctx, g.topic, n); err == nil {
-			if g.awaited[n] = min(end, l.End); l.Start >= g.awaited[n] {
-				g.awaited[n] = 0
+	for _, i := range rand.Perm(len(k.grown)) {
+		g := k.grown[i]
+		if time.Since(g.progressed) < growthProbeInterval || !k.waitsFor(g) {
+			continue
+		}
+		for n, end := range g.awaited {
+			if l, err := k.look(ctx, g.topic, n); err == nil {
+				if g.awaited[n] = min(end, l.End); l.Start >= g.awaited[n] {
+					g.awaited[n] = 0
+				}
 			}
 		}
 	}
-	g.probed = time.Now()
+	k.growthsProbed = time.Now()
+}
+
+// waitsFor reports whether the next record of one of a topic's partitions is held back.
+func (k *sink) waitsFor(g *grownTopic) bool {
+	for _, p := range g.parts {
+		if m := k.merger; m != nil && m.startsAfterGrowth(m.queues[p]) || m == nil && p.holdsBack(p.done) && p.done < p.end {
+			return true
+		}
+	}
+	return false
 }
 
 func (k *sink) growthWarnings() (all []string) {
 	for _, g := range k.grown {
-		waits := func(p *part) bool { return p.topic == g.topic && p.holdsBack(p.done) && p.done < p.end }
-		if len(g.awaited) == 0 || time.Since(g.progressed) < growthWarnTime || !slices.ContainsFunc(k.parts, waits) {
+		if len(g.awaited) == 0 || time.Since(g.progressed) < growthWarnTime || !k.waitsFor(g) {
 			continue
 		}
 		n := slices.Min(slices.Collect(maps.Keys(g.awaited)))
-		remedy := "look for an open transaction, a missing leader or a rejected change there"
+		remedy := "unless the sink is busy with other topics, look for an open transaction, a missing leader or a rejected change there"
 		if g.parts[n] == nil {
-			remedy += ", repair the task that reads it, or set tasks.max=1"
+			remedy += ". If the task that reads it has failed, repair it; if it commits rarely, set tasks.max=1"
 		}
 		all = append(all, fmt.Sprintf("topic %s got more partitions, so its later records wait until partition %d is delivered up to "+
 			"offset %d, which makes no progress: %s", g.topic.Name, n, g.awaited[n], remedy))
@@ -181,6 +241,8 @@ func (m *merger) awaitsGrowth(r *queued) bool {
 }
 
 // isSetAside reports whether the other queues continue without a queue.
-func (m *merger) isSetAside(q *queue) bool {
-	return q.suppressed || len(q.records) > 0 && m.awaitsGrowth(&q.records[0])
+func (m *merger) isSetAside(q *queue) bool { return q.suppressed || m.startsAfterGrowth(q) }
+
+func (m *merger) startsAfterGrowth(q *queue) bool {
+	return len(q.records) > 0 && m.awaitsGrowth(&q.records[0])
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
@@ -85,4 +86,53 @@ func TestSinkPassesLostEndOfGrowth(t *testing.T) {
 	l.Port = fixedTable{member, &table}
 	w.start(l)
 	w.until("all is delivered", there.has(10, 10))
+}
+
+// Goal: later records wait for those that an open transaction hides, and no longer. Method: its record is the last one before the growth,
+// and it is aborted when each kind of sink has warned.
+func TestSinkAwaitsTransactionAcrossGrowth(t *testing.T) {
+	w := newWorld(t, 1)
+	w.fill(w.name, 0, 2, 1)
+	w.openTransaction()
+	w.grow(2)
+	w.fill(w.name, 2, 4, 2)
+	var waiting, finished []func() bool
+	for i := range 4 {
+		there := &target{}
+		plugin := there.plugin()
+		plugin.Tables = i&1 != 0
+		tasks := w.place(plugin, 1+i/2)
+		for _, l := range tasks {
+			l.Task.Connector += strconv.Itoa(i)
+			w.start(l)
+		}
+		waiting = append(waiting, func() bool { return warns(tasks[i/2], "open transaction") && there.has(2, 2)() })
+		finished = append(finished, there.has(6, 6))
+	}
+	for _, so := range waiting {
+		w.until("a warning", so)
+	}
+	w.call(func(d time.Time, done func(error)) { member.AbortTransaction(who, w.name, d, done) })
+	for _, so := range finished {
+		w.until("all is delivered", so)
+	}
+}
+
+// Goal: records from before a growth are not repeated without the later ones. Method: a Holder is stopped while it buffers some.
+func TestHolderCommitsGrowthInOrder(t *testing.T) {
+	w := newWorld(t, 1)
+	w.fill(w.name, 0, 10, 1)
+	w.grow(2)
+	w.fill(w.name, 10, 10, 2)
+	there := &target{held: map[connect.Partition]record.Offset{{Topic: w.name}: 7}}
+	plugin := there.plugin()
+	l := w.attempt(plugin)
+	first := w.start(l)
+	w.until("all is written", there.has(20, 20))
+	if w.must(first.stop()); w.committed(l) != 7 {
+		t.Errorf("%d records are committed, want 7", w.committed(l))
+	}
+	there.locked(func() { clear(there.held) })
+	w.start(w.attempt(plugin))
+	w.until("all is committed", func() bool { return w.committed(l) == 20 && there.has(20, 33)() })
 }

@@ -333,10 +333,8 @@ func TestReadingsKeepTheirNames(t *testing.T) {
 	}
 }
 
-// Goal: a sink reads only what is committed, and gets over markers. Method: an aborted transaction lies between two plain batches.
-func TestSinkLeavesOutWhatIsAborted(t *testing.T) {
-	w := newWorld(t, 1)
-	w.fill(w.name, 0, 2, 1)
+// openTransaction writes one record to partition 0.
+func (w *world) openTransaction() {
 	var by broker.Transactor
 	w.call(func(d time.Time, done func(error)) {
 		member.InitProducer(broker.InitProducer{TransactionalID: &w.name, Timeout: time.Minute, ID: record.NoProducer, Epoch: -1, Deadline: d},
@@ -354,6 +352,13 @@ func TestSinkLeavesOutWhatIsAborted(t *testing.T) {
 		p := broker.Produce{Topic: w.name, Acks: -1, Frame: frame, Deadline: d, TransactionalID: w.name, Enlist: true}
 		member.Produce(p, func(a broker.Produced) { done(a.Err) })
 	})
+}
+
+// Goal: a sink reads only what is committed, and gets over markers. Method: an aborted transaction lies between two plain batches.
+func TestSinkLeavesOutWhatIsAborted(t *testing.T) {
+	w := newWorld(t, 1)
+	w.fill(w.name, 0, 2, 1)
+	w.openTransaction()
 	w.fill(w.name, 2, 2, 1)
 	w.call(func(d time.Time, done func(error)) { member.AbortTransaction(who, w.name, d, done) })
 	there := &target{}

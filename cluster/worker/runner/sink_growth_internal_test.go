@@ -1,0 +1,24 @@
+package runner
+
+import (
+	"testing"
+
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// Goal: a change that only waits for its turn in its source's order brings no warning of a growth. Method: one is queued after a growth
+// whose earlier records make no progress; only several tasks hold it back.
+func TestGrowthWarnsOnlyOfHeldRecords(t *testing.T) {
+	for tasks, want := range map[int]int{1: 0, 2: 1} {
+		p := &part{topic: &placement.Topic{}, number: 1, limited: true, end: 1}
+		k := &sink{taskEnv: &taskEnv{}, parts: []*part{p}}
+		k.Task.Count = tasks
+		k.grown = []*grownTopic{{topic: p.topic, parts: map[int]*part{1: p}, awaited: map[int]record.Offset{0: 5}}}
+		k.merger = &merger{sink: k, queues: map[*part]*queue{p: {records: []queued{{fetched: fetched{part: p}, at: connect.Mark{1}}}}}}
+		if got := k.growthWarnings(); len(got) != want {
+			t.Errorf("%d tasks warn %q", tasks, got)
+		}
+	}
+}
