@@ -40,6 +40,8 @@ type part struct {
 	limited bool // see holdsBack
 	limit   record.Offset
 
+	unorderedEnd record.Offset // earlier records may be from before a growth without recorded ends
+
 	newEpoch bool // leaderEpoch may not be committed yet
 
 	copyState copyState

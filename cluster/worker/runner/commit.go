@@ -40,6 +40,7 @@ const (
 	noteForm    = "connect epoch=%d topic=%s reading=%x offset=%d"
 	lineageForm = " leader=%d cluster=%x forked=%d inferred=%t fetched=%d"
 	boundForm   = " sent=%d scope=%d exceeded=%d in=%d assumed=%d doubted=%d"
+	growthForm  = " partitions=%d reordered=%d"
 	missedKey   = " missed="
 	incidentKey = " incidents="
 )
@@ -48,13 +49,16 @@ func (n note) String() string {
 	if n.incidents != "" {
 		n.incidents = incidentKey + n.incidents
 	}
-	missed := ""
+	optional := ""
 	if n.missed > 0 {
-		missed = fmt.Sprintf("%s%d", missedKey, n.missed)
+		optional = fmt.Sprintf("%s%d", missedKey, n.missed)
+	}
+	if n.partitions > 0 {
+		optional += fmt.Sprintf(growthForm, n.partitions, n.reordered)
 	}
 	return fmt.Sprintf(noteForm+lineageForm+boundForm+"%s%s%s%s",
 		n.epoch, n.topic, n.reading, n.offset, n.leaderEpoch, n.cluster, n.forkedAt, n.inferred, n.fetched,
-		n.sent, n.scope, n.exceeded, n.sentEpoch, n.assumed, n.doubted, n.drops.Note(), missed, n.incidents, n.branch)
+		n.sent, n.scope, n.exceeded, n.sentEpoch, n.assumed, n.doubted, n.drops.Note(), optional, n.incidents, n.branch)
 }
 
 // noteOf parses the metadata of a committed offset. ours is false if no sink has committed that offset.
@@ -67,6 +71,9 @@ func noteOf(o broker.CommitOffset) (n note, ours bool) {
 			&n.leaderEpoch, &n.cluster, &n.forkedAt, &n.inferred, &n.fetched)
 		if i := strings.Index(text, " sent="); i >= 0 && err == nil {
 			_, err = fmt.Sscanf(text[i:], boundForm, &n.sent, &n.scope, &n.exceeded, &n.sentEpoch, &n.assumed, &n.doubted)
+		}
+		if i := strings.Index(text, " partitions="); i >= 0 && err == nil {
+			_, err = fmt.Sscanf(text[i:], growthForm, &n.partitions, &n.reordered)
 		}
 		if _, missed, ok := strings.Cut(text, missedKey); ok && err == nil {
 			_, err = fmt.Sscanf(missed, "%d", &n.missed)

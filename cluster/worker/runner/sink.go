@@ -90,6 +90,7 @@ func (k *sink) run() error {
 		return err
 	}
 	k.resumeDrops()
+	k.findUnorderedBacklogs()
 	k.reportInputs()
 	names := make([]connect.Partition, len(k.parts))
 	for i, p := range k.parts {
@@ -222,7 +223,7 @@ func (k *sink) settle() error {
 	}
 	k.reportInputs()
 	k.reportCopies(nil)
-	warnings := slices.Concat(k.forkWarnings(), k.gapWarnings(), k.growthWarnings())
+	warnings := slices.Concat(k.forkWarnings(), k.gapWarnings(), k.growthWarnings(), k.reorderWarnings())
 	if k.merger != nil {
 		warnings = append(warnings, k.merger.warnings()...)
 	}
@@ -336,6 +337,7 @@ func (k *sink) write(records []connect.Record, raw []fetched, postpone func(*fet
 		return k.writeSplit(n, records, raw, postpone)
 	}
 	k.reportCopies(raw)
+	k.noteReordered(raw)
 	err := k.send(slices.Clip(records), raw)
 	k.dropEmitted(&raw[len(raw)-1])
 	rejected, isRefused := errors.AsType[connect.Refused](err)

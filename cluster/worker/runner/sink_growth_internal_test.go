@@ -1,8 +1,11 @@
 package runner
 
 import (
+	"os"
+	"strings"
 	"testing"
 
+	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -20,5 +23,17 @@ func TestGrowthWarnsOnlyOfHeldRecords(t *testing.T) {
 		if got := k.growthWarnings(); len(got) != want {
 			t.Errorf("%d tasks warn %q", tasks, got)
 		}
+	}
+}
+
+// Goal: a stored growthNote keeps its meaning. Method: a sample is read and written again.
+func TestStoredGrowthNote(t *testing.T) {
+	sample, err := os.ReadFile("../../../tests/stored/testdata/connector-growth-1.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := strings.TrimSpace(string(sample))
+	if n, ours := noteOf(broker.CommitOffset{Offset: 7, Metadata: text}); !ours || n.growthNote != (growthNote{3, 17}) || n.String() != text {
+		t.Errorf("got %s", n)
 	}
 }

@@ -10,9 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
 // Goal: no record overtakes one from before a growth. Method: three rounds of numbers with two growths between them, for each kind of
@@ -77,13 +79,10 @@ func TestSinkAwaitsTaskAfterGrowth(t *testing.T) {
 func TestSinkPassesLostEndOfGrowth(t *testing.T) {
 	w, there := newWorld(t, 2), &target{}
 	w.fill(w.name, 0, 10, 2)
-	table := *member.Table()
-	topic := *table.Topics[w.name]
-	topic.Ends = []placement.Ends{{Before: []record.Offset{99}, After: []record.Offset{99}}}
-	table.Topics = maps.Clone(table.Topics)
-	table.Topics[w.name] = &topic
 	l := w.attempt(there.plugin())
-	l.Port = fixedTable{member, &table}
+	l.Port = w.portWith(func(t *placement.Topic) {
+		t.Ends = []placement.Ends{{Before: []record.Offset{99}, After: []record.Offset{99}}}
+	})
 	w.start(l)
 	w.until("all is delivered", there.has(10, 10))
 }
@@ -135,4 +134,65 @@ func TestHolderCommitsGrowthInOrder(t *testing.T) {
 	there.locked(func() { clear(there.held) })
 	w.start(w.attempt(plugin))
 	w.until("all is committed", func() bool { return w.committed(l) == 20 && there.has(20, 33)() })
+}
+
+// portWith has other metadata for the world's topic.
+func (w *world) portWith(change func(*placement.Topic)) runner.Port {
+	table := *member.Table()
+	topic := *table.Topics[w.name]
+	change(&topic)
+	table.Topics = maps.Clone(table.Topics)
+	table.Topics[w.name] = &topic
+	return fixedTable{member, &table}
+}
+
+func (w *world) fillKeys(count int) {
+	records := make([]connect.Record, count)
+	for i := range records {
+		records[i] = connect.Record{Topic: w.name, Key: data.Text(strconv.Itoa(i)), Value: data.Text("v")}
+	}
+	l := runner.Attempt{Port: member, Task: connect.Task{Connector: "filler"}, Key: text{}, Value: text{}}
+	w.must(runner.Deliver(w.Context(), l, records))
+}
+
+// Goal: a sink warns for an hour of a growth that it cannot order, if keys of its backlog have moved. Method: the topic grows between two
+// attempts or before the first, and ends are taken from its metadata.
+func TestSinkWarnsOfUnrecordedGrowth(t *testing.T) {
+	none := func(t *placement.Topic) { t.Ends, t.GrownFrom = nil, nil }
+	leaderless := func(t *placement.Topic) { t.Ends = []placement.Ends{placement.Ends{}.Padded(1)} }
+	for name, c := range map[string]struct {
+		ends                 func(*placement.Topic)
+		read, keyed, keyless int // records before the growth
+		warns                bool
+	}{
+		"upgrade":    {none, 10, 10, 0, true},
+		"leaderless": {leaderless, 10, 10, 0, true},
+		"new sink":   {leaderless, 0, 10, 0, true},
+		"caught up":  {none, 10, 0, 0, false},
+		"no keys":    {none, 10, 0, 10, false},
+		"recorded":   {func(*placement.Topic) {}, 10, 10, 0, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, plugin := newWorld(t, 1), (&target{}).plugin()
+			deliver := func(port runner.Port, total int, later time.Duration) bool {
+				l := w.attempt(plugin)
+				l.Port, l.Task.Now = port, func() time.Time { return time.Now().Add(later) }
+				attempt := w.start(l)
+				w.until("all is committed", func() bool { return l.Progress.Status().Opened && w.committed(l) == total })
+				defer func() { w.must(attempt.stop()) }()
+				return warns(l, "earlier records after its later ones")
+			}
+			w.fillKeys(c.read)
+			deliver(member, c.read, 0)
+			w.fillKeys(c.keyed)
+			w.fill(w.name, 0, c.keyless, 1)
+			w.grow(2)
+			w.fillKeys(10)
+			for _, later := range []time.Duration{0, time.Minute, 2 * time.Hour} {
+				if got := deliver(w.portWith(c.ends), c.read+c.keyed+c.keyless+10, later); got != (c.warns && later < time.Hour) {
+					t.Errorf("after %s it warns: %t", later, got)
+				}
+			}
+		})
+	}
 }

@@ -45,6 +45,7 @@ type lineage struct {
 	branch      history.Branch
 	fetched     record.Offset // how far the target may have records that a power cut can take; see commitFetched
 	sentBound
+	growthNote
 	incidents string        // see keepIncident
 	missed    record.Offset // earlier records were deleted before the sink read them; see checkGaps
 	drops     task.Drops    // before the offset, without a cause; see keepDrops
@@ -145,7 +146,7 @@ func (k *sink) copyLineages(ctx context.Context) error {
 // accepts the records that the sink has missed.
 func (p *part) lineageNote() note {
 	n := note{topic: p.topic.ID.String(), offset: -1, lineage: p.lineage}
-	n.missed = 0
+	n.missed, n.growthNote = 0, growthNote{}
 	return n
 }
 
