@@ -32,7 +32,9 @@ func (w *Worker) newObserver() *statements.Engine {
 
 // withUpstream adds to a sink's status the warnings about the connectors and queries that feed its topics.
 func (w *Worker) withUpstream(ctx context.Context, who caller.Who, d *defined, s report.Status) report.Status {
-	s.Warnings = append(s.Warnings, statements.TopicWarnings(ctx, w.sqlEngine(), who, w.sinkTopics(d))...)
+	upstream := statements.TopicWarnings(ctx, w.sqlEngine(), who, w.sinkTopics(d))
+	s.Warnings = append(s.Warnings, upstream...)
+	s.Degraded.Warnings += int64(len(upstream))
 	return s
 }
 

@@ -95,6 +95,9 @@ func TestCapturedStatusReachesReaders(t *testing.T) {
 	r.isTold("FLUSH", "ERROR", p.source["name"]+" is paused")
 	r.isTold(read, "WARNING: materialized view counted", "table stock", "is paused", "[2]")
 	r.isTold("SHOW QUERIES", "is paused")
+	if p.status(p.sink["name"]).Degraded.Warnings == 0 {
+		t.Error("the sink is not degraded, so `connect ls` shows nothing")
+	}
 	if said := fmt.Sprint(p.status(p.sink["name"]).Warnings); !strings.Contains(said, "is paused") {
 		t.Errorf("the sink's warnings: %s", said)
 	}
