@@ -19,8 +19,9 @@ var _ = addRow(row{
 	name: "s3sink", title: "S3 sinks", group: connectors,
 	passesBytes: true, isExternal: true, needsStore: true,
 	new: func(p *place) feature { return &s3Sink{connector: connector{p}, client: p.objects.Client(p.t)} },
-	reactions: []reaction{missedInput, pausedByRestore, sinkContinues, {
-		to: at("recreate", "restore", "recover"), says: `"FAILED".*set another topics.dir`, also: `continues after|has never sent`, lasts: true,
+	reactions: []reaction{missedInput, pausedByRestore, sinkContinues, sinkInputRecreated, {
+		to: at("recreate", "restore", "recover"), says: `"FAILED".*set another topics.dir`, lasts: true,
+		also:   `continues after|has never sent|was deleted and created again`,
 		effect: "They fail if their folder has other records at the same offsets.", sometimes: true, fix: fixOf((*s3Sink).moveOn),
 		remedy: "Set another `topics.dir` with `millstream connect create FILE --replace`. The new folder may overlap the old one.",
 	}, {

@@ -9,7 +9,7 @@ var _ = addRow(row{
 	passesFields: true,
 	isExternal:   true, redelivers: true,
 	new: func(p *place) feature { return sqlSink{connector{p}} },
-	reactions: []reaction{missedInput, pausedByRestore, sinkContinues, {
+	reactions: []reaction{missedInput, pausedByRestore, sinkContinues, sinkInputRecreated, sinkCannotOrder, {
 		to: at("incompatible-schema"), says: `"reason":"dead letter"`, lasts: true, after: hasDeadLetter,
 		effect: "The record becomes a dead letter, and the sink is degraded for an hour.",
 	}},
