@@ -69,7 +69,7 @@ type stored struct {
 	Copied map[string]uint32 `json:"copied,omitempty"`
 	// Tracked means that Copied is complete; see adoptSinks.
 	Tracked bool `json:"tracked,omitempty"`
-	// Inputs has the topics that a sink has opened, by name. Release 0.3.0 ignores it.
+	// Inputs has the topics that a sink has opened, by name, unless Copied has them. Release 0.3.0 ignores it.
 	Inputs map[string]input `json:"inputs,omitempty"`
 }
 

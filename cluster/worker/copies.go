@@ -64,11 +64,14 @@ func (c *catalog) withCopies(of *defined, topics []*placement.Topic) *defined {
 		return nil
 	}
 	next := *was
-	next.Copied = map[string]uint32{}
+	next.Copied, next.Inputs = map[string]uint32{}, maps.Clone(was.Inputs)
 	maps.Copy(next.Copied, was.Copied)
 	for _, t := range topics {
 		if next.Copied[t.Name] == 0 && next.hasRoomForRoutes() {
 			next.Copied[t.Name] = topicDigest(t)
+			if next.Inputs[t.Name] == (input{Digest: topicDigest(t)}) { // it would only take room
+				delete(next.Inputs, t.Name)
+			}
 		}
 	}
 	if len(next.Copied) == len(was.Copied) {

@@ -3,6 +3,7 @@
 package worker_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -82,5 +83,25 @@ func TestRecreatedInput(t *testing.T) {
 		w.has(w.status("s").Warnings, "t was deleted and created again")
 		<-time.After(time.Hour)
 		w.equal(w.status("s").Warnings, "[]")
+	})
+}
+
+// Goal: a sink says that it cannot remember all its inputs, and the remedy works. Method: long names, and then a narrower pattern.
+func TestInputsWithoutRoom(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		name := func(i int) string { return fmt.Sprintf("t%02d%0230d", i, 0) }
+		for i := range 70 {
+			w.produce(name(i))
+		}
+		w.create("s", "class=list topics.regex=t.*")
+		<-time.After(5 * time.Second)
+		w.has(w.status("s").Warnings, "too many topics")
+		w.equal(w.status("s").Degraded.Warnings, "0")
+		w.ok(w.patch("s", "topics.regex", "t6.*"))
+		<-time.After(5 * time.Second)
+		w.equal(w.status("s").Warnings, "[]")
+		w.ok(w.m.Client().DeleteTopic(w.ctx, name(69)))
+		w.produce(name(69))
+		w.has(w.status("s").Warnings, "was deleted and created again")
 	})
 }

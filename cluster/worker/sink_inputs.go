@@ -5,12 +5,14 @@ package worker
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 )
@@ -35,41 +37,72 @@ func (w *Worker) inputRecorder(d *defined, slot *slot) func(context.Context, []*
 		if was == nil || was.ID != d.ID || was.Deleting {
 			return nil
 		}
-		return was.withInputs(w.ports.Port.Table(), topics, w.ports.Now())
+		names := slices.Collect(maps.Keys(was.Inputs))
+		for _, t := range topics {
+			names = append(names, t.Name)
+		}
+		next := was.withInputs(w.ports.Port.Table(), w.subscribed(was, names), topics, w.ports.Now())
+		if maps.Equal(next.Inputs, was.Inputs) {
+			return nil
+		}
+		return next
 	})
 }
 
-// withInputs returns nil if nothing changes. Deleted topics are forgotten when there is no room for a new one.
-func (d *defined) withInputs(metadata *placement.Table, topics []*placement.Topic, now time.Time) *defined {
+// withInputs returns a copy with more topics, and only with the subscribed ones, whose names are sorted. It forgets deleted topics if new
+// ones need their room.
+func (d *defined) withInputs(metadata *placement.Table, subscribed []string, topics []*placement.Topic, now time.Time) *defined {
 	next := *d
 	next.Inputs = map[string]input{}
-	maps.Copy(next.Inputs, d.Inputs)
-	for _, t := range topics {
-		was, known := next.Inputs[t.Name]
-		if metadata.ByID[t.ID] == nil || was.Digest == topicDigest(t) {
-			continue
-		}
-		if !known && !next.hasRoomForInputs() {
-			maps.DeleteFunc(next.Inputs, func(name string, _ input) bool { return metadata.Topics[name] == nil })
-		}
-		if d.lostInput(metadata, t.Name) {
-			next.Inputs[t.Name] = input{topicDigest(t), now.Unix()}
-		} else if known || next.hasRoomForInputs() {
-			next.Inputs[t.Name] = input{Digest: topicDigest(t)}
+	for _, name := range subscribed {
+		if in, known := d.Inputs[name]; known {
+			next.Inputs[name] = in
 		}
 	}
-	if maps.Equal(next.Inputs, d.Inputs) {
-		return nil
+	var added []*placement.Topic
+	needed := 0
+	for _, t := range topics {
+		_, selected := slices.BinarySearch(subscribed, t.Name)
+		switch was, known := next.Inputs[t.Name]; {
+		case !selected || metadata.ByID[t.ID] == nil || was.Digest == topicDigest(t):
+		case d.lostInput(metadata, t.Name):
+			next.Inputs[t.Name] = input{topicDigest(t), now.Unix()}
+		case known:
+			next.Inputs[t.Name] = input{Digest: topicDigest(t)}
+		case d.Copied[t.Name] == 0:
+			added, needed = append(added, t), needed+len(t.Name)+inputOverhead
+		}
+	}
+	if needed > max(next.inputRoom(), 0) {
+		maps.DeleteFunc(next.Inputs, func(name string, _ input) bool { return metadata.Topics[name] == nil })
+	}
+	for room := next.inputRoom(); room > 0 && len(added) > 0; added = added[1:] {
+		next.Inputs[added[0].Name] = input{Digest: topicDigest(added[0])}
+		room -= len(added[0].Name) + inputOverhead
 	}
 	return &next
 }
 
-func (s stored) hasRoomForInputs() bool {
+// inputRoom returns the bytes that are left for inputs. The last one may exceed them.
+func (s stored) inputRoom() int {
 	size := 0
 	for name := range s.Inputs {
 		size += len(name) + inputOverhead
 	}
-	return size < maxInputBytes && s.hasRoomForRoutes()
+	s.Inputs = nil
+	body, _ := json.Marshal(s) // it was read from JSON
+	return min(maxInputBytes, maxRoutedBytes-len(body)) - size
+}
+
+// warnOfUntracked does not degrade the sink, since nothing has happened to its records.
+func (w *Worker) warnOfUntracked(metadata *placement.Table, d *defined, s *report.Status) {
+	untracked := func(name string) bool {
+		return metadata.Topics[name] != nil && d.Inputs[name].Digest == 0 && d.Copied[name] == 0
+	}
+	if d.Way == waySink && d.inputRoom() <= 0 && slices.ContainsFunc(w.sinkTopics(d), untracked) {
+		s.Warnings = append(s.Warnings, "it reads too many topics to notice of each that it is created again, which loses its unread "+
+			"records: divide them among several connectors")
+	}
 }
 
 // lostInput reports whether another topic has the name of an input. Copied and restored topics have their own warnings.

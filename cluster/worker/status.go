@@ -131,6 +131,7 @@ func (w *Worker) status(d *defined, heard map[record.MemberID]told) report.Statu
 	warnOfCopy(t, &s)
 	d.warnOfRoutes(&s)
 	w.warnOfCopies(t, d, &s)
+	w.warnOfUntracked(t, d, &s)
 	d.warnOfRestore(t, w.ports.Now(), &s)
 	if len(s.Tasks) > 0 {
 		s.Connector.WorkerID = cmp.Or(s.Tasks[0].WorkerID, s.Connector.WorkerID)

@@ -48,9 +48,9 @@ type sink struct {
 	gaps    map[string]*gappedTopic
 	gapsDue time.Time // of the next checkGaps
 
-	grown          []*grownTopic
-	growthsProbed  time.Time
-	inputsReported bool
+	grown         []*grownTopic
+	growthsProbed time.Time
+	inputsDue     time.Time // of the next reportInputs
 
 	// The next Write.
 	records []connect.Record

@@ -1,6 +1,10 @@
 package runner
 
-import "github.com/millstream-io/millstream/partition/placement"
+import (
+	"time"
+
+	"github.com/millstream-io/millstream/partition/placement"
+)
 
 // copyState says whether a target has got rows of a partition that later records may delete.
 type copyState uint8
@@ -11,9 +15,10 @@ const (
 	copyReported
 )
 
-// reportInputs calls Attempt.Reading.
+// reportInputs calls Attempt.Reading until it succeeds, and then every minute: there may be room for more topics by then, or a node of
+// 0.3.0 may have dropped them.
 func (k *sink) reportInputs() {
-	if k.Reading == nil || k.inputsReported {
+	if k.Reading == nil || time.Now().Before(k.inputsDue) {
 		return
 	}
 	var topics []*placement.Topic
@@ -22,7 +27,9 @@ func (k *sink) reportInputs() {
 			topics = append(topics, p.topic)
 		}
 	}
-	k.inputsReported = k.Reading(k.calls, topics)
+	if k.Reading(k.calls, topics) {
+		k.inputsDue = time.Now().Add(time.Minute)
+	}
 }
 
 // reportCopies calls Attempt.Copied. raw has the records that are about to be sent, if any.
