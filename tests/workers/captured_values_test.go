@@ -3,7 +3,9 @@
 package workers
 
 import (
+	"cmp"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/millstream-io/millstream/tests/harness"
@@ -63,12 +65,13 @@ func TestCapturedValues(t *testing.T) {
 	}
 }
 
-// Goal: under each binary.handling.mode, a field of bytes gets the table's bytes or fails with advice. Method: as above, in plain JSON,
-// with bytes whose hex is valid base64.
+// Goal: under each binary.handling.mode, a field of bytes gets the table's bytes or fails with advice. Method: as above, with
+// bytes whose hex is valid base64.
 func TestCapturedBinaryModes(t *testing.T) {
 	const useHex = " fails: declare it as str, and use bytes.fromhex"
 	for mode, want := range map[string][]string{
 		"hex":             {"class tag" + useHex, "model tag" + useHex, "class tags" + useHex, "str tag '61623f61'", "dict tag '61623f61'"},
+		"hex,avro":        {"class tag" + useHex, "model tag" + useHex, "str tag '61623f61'"},
 		"base64":          {"class tag b'ab?a'", "str tag 'YWI/YQ=='"},
 		"base64-url-safe": {"class tag fails: declare such a column as str", "class tags [b'ab']", "str tag 'YWI_YQ=='"},
 	} {
@@ -78,7 +81,8 @@ func TestCapturedBinaryModes(t *testing.T) {
 				ALTER TABLE odd REPLICA IDENTITY FULL;
 				INSERT INTO odd VALUES (1, 'ab?a', '{ab}')`)
 			w.createTopics("shop.public.odd")
-			w.capture(db, map[string]string{"binary.handling.mode": mode})
+			mode, converter, _ := strings.Cut(mode, ",")
+			w.capture(db, map[string]string{"binary.handling.mode": mode, "value.converter": cmp.Or(converter, "json")})
 			harness.LaunchProgram(t, harness.CurrentPython().Command(t, "testdata/columns.py", w.node.GRPC(), "shop.public.odd"))
 			w.records("shop.public.odd", 1)
 			db.Exec(t, "UPDATE odd SET tag = tag")

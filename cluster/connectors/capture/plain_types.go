@@ -16,13 +16,14 @@ type typedColumn struct {
 	member string // of the header's JSON, after a comma
 }
 
-func typedColumns(columns []Column) (typed []typedColumn) {
+// typedColumns omits what a schema says, if the records have one.
+func typedColumns(columns []Column, isPlain bool) (typed []typedColumn) {
 	for i, c := range columns {
 		kind := plainType(c.Schema)
 		if c.isHex {
 			kind = "hex"
 		}
-		if kind != "" {
+		if c.isHex || isPlain && kind != "" {
 			name, _ := json.Marshal(c.Name) // text cannot fail
 			typed = append(typed, typedColumn{i, "," + string(name) + `:"` + kind + `"`})
 		}

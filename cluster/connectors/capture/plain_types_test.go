@@ -12,7 +12,7 @@ func TestPlainTypes(t *testing.T) {
 	table := Table{typed: typedColumns([]Column{
 		{Name: "s", Schema: &data.Schema{Type: data.TypeString}}, {Name: `b"`, Schema: &data.Schema{Type: data.TypeBytes}},
 		{Name: "f", Schema: &data.Schema{Type: data.TypeFloat64}},
-	})}
+	}, true)}
 	row := func(b any, f float64) data.Object { return data.Object{{Value: "text"}, {Value: b}, {Value: f}} }
 	for want, rows := range map[string][2]data.Object{
 		``:                            {nil, row(nil, 1)},

@@ -93,7 +93,7 @@ func (t *Table) prepare(s *Settings) {
 		t.shown, t.shaped = append(t.shown, i), append(t.shaped, c)
 		shape.Columns = append(shape.Columns, data.Field{Name: c.Name, Schema: schema})
 	}
-	t.records, t.key, t.typed = change.NewTable(shape), s.keyNames(t), typedColumns(t.shaped)
+	t.records, t.key, t.typed = change.NewTable(shape), s.keyNames(t), typedColumns(t.shaped, s.plain)
 }
 
 // appendRecords appends the records of an event. If a value cannot be parsed, the event becomes one bad record.
@@ -124,10 +124,8 @@ func (t *Table) appendRecords(dst []connect.Record, s *Settings, e Event, now ti
 	if header, noted := exact.Header(); noted {
 		headers = append(headers, header)
 	}
-	if s.plain {
-		if header, needed := t.plainTypes(c.Before, c.After); needed {
-			headers = append(headers, header)
-		}
+	if header, needed := t.plainTypes(c.Before, c.After); needed {
+		headers = append(headers, header)
 	}
 	for i := first; i < len(dst); i++ {
 		dst[i].Pinned = dst[i].Key.Tree == nil // records without a key stay in order only within one partition

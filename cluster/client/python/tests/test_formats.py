@@ -502,6 +502,23 @@ def test_bytes_in_other_encodings() -> None:
         assert read_row(class_with(b=str), {"b": text}, types=types).b == read_row(dict, {"b": text}, types=types)["b"] == text
 
 
+def test_hex_is_never_base64() -> None:
+    def read_event(kind: Any) -> Any:
+        def handler(ctx: Context[None], change: class_with(after=class_with(b=kind))) -> None:
+            seen.append(change.after.b)
+
+        app, seen = App("events"), list[Any]()
+        app.actor(handler, topics=["t"])
+        Driver(app).publish("t", "1", event("c", None, {"b": "cafe"}), headers={"ms-types": '{"b":"hex"}'})
+        return seen[0]
+
+    assert read_event(str) == "cafe"
+    with pytest.raises(UsageError, match="/value/after/b is hex text"):
+        read_event(bytes)
+    with pytest.raises(UsageError, match="/value/b is hex text"):
+        read_row(model_with(b=pydantic.Base64Str), {"b": "a0d0"}, types={"b": "hex"})
+
+
 def test_declared_float_without_a_schema() -> None:
     def handler(ctx: Context[None], row: class_with(x=float | None, xs=list[float], word=str)) -> None:
         seen.append(repr(row))

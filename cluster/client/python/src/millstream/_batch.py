@@ -14,7 +14,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from ._activation import Activation
-from ._converted import decode_converted
+from ._bytes import reject_misread_hex
+from ._converted import column_types, decode_converted
 from ._proto import workers_pb2 as pb
 from ._state import log
 from .actor import Actor, Handler, Reply
@@ -100,7 +101,7 @@ class Batch:
                 raise InvalidMessageError(f"the message has a schema id, and cannot be decoded: {detail.json_error}")
             return decode_converted(handler.annotation, detail.json or value, detail)
         try:
-            return handler.decode(value)
+            message = handler.decode(value)
         except InvalidMessageError:
             if value and len(value) >= _SCHEMA_ID_BYTES and value[0] == 0:
                 raise _NeedsJsonError(
@@ -108,6 +109,10 @@ class Batch:
                     "to get it unparsed, declare it as `bytes`"
                 ) from None
             raise
+        if value and index in self.details and self.details[index].headers and not isinstance(message, (bytes, str)):
+            # A program for 0.3.0 may take the letters as bytes, and decode them itself.
+            reject_misread_hex(message, value, column_types(self.details[index]), "/value", allows_letters=True)
+        return message
 
     def timer_handler(self, name: str) -> Handler:
         handlers = self.actor.timer_handlers

@@ -77,28 +77,44 @@ def _reject_stars(text: str, where: str) -> None:
         raise EncodingError(f"{where} is a secret, and would be written as stars; give its get_secret_value()")
 
 
-def pointers_of_columns(row: bytes, types: dict[str, str], root: str) -> tuple[list[str], list[str], list[str]]:
-    """Returns the pointers to the strings that are bytes, floats and hex, in a row whose connector has named those columns."""
-    columns = {name: msgspec.json.decode(field) for name, field in raw_fields(row).items() if name in types}
-
-    def strings(kind: str) -> list[_Leaf]:
-        chosen = {name: value for name, value in columns.items() if types[name] == kind}
-        return list(_leaves([chosen], 0, chosen, root, _Walk(_NEVER_BASE64)))
-
+def pointers_of_columns(row: bytes, types: dict[str, str], root: str) -> tuple[list[str], list[str]]:
+    """Returns the pointers to the strings that are bytes and floats, in a row whose connector has named those columns."""
     return (  # a transform may have replaced a value
-        [leaf.pointer for leaf in strings("bytes") if _from_base64(leaf.value) is not None],
-        [leaf.pointer for leaf in strings("float") if leaf.value in _NOT_FINITE],
-        [leaf.pointer for leaf in strings("hex")],
+        [leaf.pointer for leaf in _strings_of("bytes", row, types, root) if _from_base64(leaf.value) is not None],
+        [leaf.pointer for leaf in _strings_of("float", row, types, root) if leaf.value in _NOT_FINITE],
     )
 
 
+def _strings_of(kind: str, row: bytes, types: dict[str, str], root: str) -> Iterator[_Leaf]:
+    chosen = {name: msgspec.json.decode(field) for name, field in raw_fields(row).items() if types.get(name) == kind}
+    return _leaves([chosen], 0, chosen, root, _Walk(_NEVER_BASE64))
+
+
+def reject_misread_hex(value: Any, data: bytes, types: dict[str, str], root: str, *, allows_letters: bool = False) -> None:
+    """Raises if a type has taken a hex column of a row, or of a change event, for base64 or for the bytes themselves."""
+    if "hex" not in types.values() or not data.lstrip().startswith(b"{"):
+        return
+    fields = raw_fields(data)
+    rows = {f"/{side}": bytes(fields[side]) for side in ("before", "after")} if fields.keys() >= {"op", "before", "after"} else {}
+    rows = {pointer: row for pointer, row in rows.items() if row.startswith(b"{")} or {"": data}
+    texts = {leaf.pointer: leaf.value for pointer, row in rows.items() for leaf in _strings_of("hex", row, types, pointer)}
+    source = functools.cache(lambda: msgspec.json.decode(data))
+    for leaf in _leaves([value], 0, value, "", _Walk(_NEVER_BASE64, source, has_schema=False)):
+        if not (text := texts.get(leaf.pointer)):
+            continue
+        is_decoded = (leaf.value.encode() if isinstance(leaf.value, str) else leaf.value) == _from_base64(text)
+        if is_decoded or (leaf.value == text.encode() and not allows_letters):
+            raise UsageError(f"{root}{leaf.pointer} is hex text, because of binary.handling.mode; declare it as str, and use bytes.fromhex")
+
+
 def decode_with_pointers(
-    decode: Decode, data: bytes | None, root: str, bytes_at: Collection[str], floats_at: list[str], hex_at: list[str], *, has_schema: bool
+    decode: Decode, data: bytes | None, root: str, bytes_at: list[str], floats_at: list[str], types: dict[str, str], *, has_schema: bool
 ) -> Any:
     """Decodes JSON that a node has made. Bytes and floats without a declared type get theirs. Only a schema lists all bytes."""
     holder = [decode(data)]
     if not data:
         return holder[0]
+    reject_misread_hex(holder[0], data, types, root)
     marked, floats = ({pointer.removeprefix(root) for pointer in each if pointer.startswith(root)} for each in (bytes_at, floats_at))
     source = functools.cache(lambda: msgspec.json.decode(data))
     if _BEYOND_MICROSECONDS.search(data) or _MONTHS.search(data):
@@ -117,8 +133,6 @@ def decode_with_pointers(
         if not is_bytes:
             if _has_letters(leaf.value, text):
                 undeclared.append(leaf)
-        elif text and root + leaf.pointer in hex_at and leaf.value in (text.encode(), _from_base64(text)):
-            raise UsageError(f"{root}{leaf.pointer} is hex text, because of binary.handling.mode; declare it as str, and use bytes.fromhex")
         elif _has_lost_url_safe_letters(leaf.value, text):
             raise UsageError(f"{root}{leaf.pointer} has - or _, which standard base64 would drop; declare it as str")
         elif text and is_text and leaf.value == _from_base64(text):

@@ -1,8 +1,8 @@
 """Decodes the JSON that a node has made of a value with a schema, or of a captured table's row.
 
 Three headers have what that JSON cannot say. ms-exact has the values that their fields cannot hold, and they are put back before the
-handler's type sees the JSON. ms-not-finite lists the strings that are floats. Without a schema, ms-types names the columns that
-have such floats, bytes, or bytes as hex.
+handler's type sees the JSON. ms-not-finite lists the strings that are floats. ms-types names the columns that have bytes as
+hex, and without a schema those that have such floats or bytes.
 
     {"total":null,"due":null} with {"after":{"total":{"text":"NaN"},"due":{"text":"0000-00-00"}}}  ->  {"total":"NaN","due":"0000-00-00"}
 """
@@ -41,15 +41,23 @@ _ERROR_PATH = re.compile(r"(?<= at `\$).*(?=`$)|(?<=\n)\S.*")
 _Notes = dict[str, dict[str, Any]]  # by column
 
 
+def column_types(detail: pb.WorkDetail) -> dict[str, str]:
+    """Returns the header ms-types. One that no connector has written names no column."""
+    try:
+        return msgspec.json.decode(next((h.value for h in detail.headers if h.key == _TYPES_HEADER), b"{}"), type=dict[str, str])
+    except msgspec.DecodeError:
+        return {}
+
+
 def decode_converted(annotation: Any, data: bytes | None, detail: pb.WorkDetail, *, is_old_row: bool = False) -> Any:
     """Returns a message, or its old row, as the type that a handler declares."""
     what, root, side = ("the old row", "/old_row", "before") if is_old_row else ("the message", "/value", "after")
     headers = {header.key: header.value for header in detail.headers if header.value}
     exact: dict[str, _Notes] = json.loads(headers[_EXACT_HEADER]) if _EXACT_HEADER in headers else {}
     floats: list[str] = json.loads(headers[_NOT_FINITE_HEADER]) if _NOT_FINITE_HEADER in headers else []
-    bytes_at, hex_at = list(detail.bytes_at), list[str]()
-    if _TYPES_HEADER in headers and not detail.has_schema and data and data.lstrip().startswith(b"{"):
-        bytes_at, floats, hex_at = pointers_of_columns(data, json.loads(headers[_TYPES_HEADER]), root)
+    bytes_at, types = list(detail.bytes_at), column_types(detail)
+    if types and not detail.has_schema and data and data.lstrip().startswith(b"{"):
+        bytes_at, floats = pointers_of_columns(data, types, root)
     notes, restored = exact.get(side, {}), dict[str, str]()
     if exact and data and data.lstrip().startswith(b"{"):
         fields = raw_fields(data)
@@ -65,7 +73,7 @@ def decode_converted(annotation: Any, data: bytes | None, detail: pb.WorkDetail,
     if not floats and not detail.has_schema and data and _NOT_FINITE.search(data):
         decode = functools.partial(_decode_declared_floats, annotation, what)
     try:
-        value = decode_with_pointers(decode, data, root, bytes_at, floats, hex_at, has_schema=detail.has_schema)
+        value = decode_with_pointers(decode, data, root, bytes_at, floats, types, has_schema=detail.has_schema)
     except InvalidMessageError as error:
         if advice := _advice(str(error), data or b"", restored):
             raise InvalidMessageError(f"{error}. {advice}") from None
