@@ -100,8 +100,8 @@ type resendPage struct {
 
 type pendingLetter struct {
 	*Pending
-	offset record.Offset
-	isRow  bool
+	offset  record.Offset
+	warning string // if it is sent
 }
 
 func (p *resendPage) submit(ctx context.Context, partitions int) error {
@@ -180,9 +180,23 @@ func (p *resendPage) take(rec *record.Record) error {
 		if err != nil {
 			return err
 		}
-		p.pending = append(p.pending, pendingLetter{pending, rec.Offset, rowOperation(&m) != ""})
+		p.pending = append(p.pending, pendingLetter{pending, rec.Offset, orderWarning(&m)})
 	}
 	return nil
+}
+
+// orderWarning says what an input may undo by arriving late. Only its sender knows whether it is an event or the state of its key.
+func orderWarning(m *mailbox.Message) string {
+	switch {
+	case rowOperation(m) != "":
+		return "this change of a captured row arrives after any later ones. If the row has changed since, run " +
+			"`millstream connect snapshot NAME TABLE`; if it was deleted since, use `millstream actor edit` or `actor delete`"
+	case m.Kind == mailbox.Input:
+		return "records of an input arrive after any later ones with the same id. If a record replaces earlier ones, as the change of a row " +
+			"does, write the latest again (for a captured table: `millstream connect snapshot NAME TABLE`), and repeat deletes with " +
+			"`millstream actor delete`"
+	}
+	return ""
 }
 
 // rowOperation returns "" for a message that is no change of a captured row.
@@ -212,10 +226,7 @@ func (p *resendPage) wait(ctx context.Context) (failed error) {
 			p.SentBefore++
 		default:
 			p.Sent++
-			if l.isRow {
-				p.Warning = "this change of a captured row arrives after any later ones. If the row has changed since, run " +
-					"`millstream connect snapshot NAME TABLE`; if it was deleted since, use `millstream actor edit` or `actor delete`"
-			}
+			p.Warning = cmp.Or(p.Warning, l.warning)
 		}
 	}
 	slices.SortFunc(p.Left, func(a, b call.LeftLetter) int { return cmp.Compare(a.Offset, b.Offset) })

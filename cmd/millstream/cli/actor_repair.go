@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -184,7 +185,7 @@ func (s *shell) actorResend(c *urfave.Context) error {
 				return actorFailure("the dead letters could not be sent", err)
 			}
 			all.Sent, all.SentBefore, all.Left = all.Sent+page.Sent, all.SentBefore+page.SentBefore, append(all.Left, page.Left...)
-			all.Warning, r.Cursor = page.Warning, page.Cursor
+			all.Warning, r.Cursor = cmp.Or(all.Warning, page.Warning), page.Cursor
 		}
 		return s.showResent(form, all)
 	})

@@ -163,7 +163,7 @@ type Resent struct {
 	Sent       int          `json:"sent"`
 	SentBefore int          `json:"sent_before"`
 	Left       []LeftLetter `json:"left"`
-	Warning    string       `json:"warning,omitempty"` // about the dead letter that Resend.Offset has sent
+	Warning    string       `json:"warning,omitempty"` // what the sent ones may have undone
 	Cursor     string       `json:"cursor"`            // empty after the last page
 }
 

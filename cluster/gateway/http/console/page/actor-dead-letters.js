@@ -15,8 +15,8 @@ import {idOf, maxKept, Search} from './record-search.js';
 /** @import {TopicRecord} from './record-search.js' */
 
 /** @typedef {{partition: number, offset: number, reason: string}} Left */
-/** @typedef {{sent: number, sent_before: number, left: Left[], cursor: string}} Resent */
-/** @typedef {{sent: number, before: number, left: Map<string, {count: number, first: Left}>, finished: boolean}} Tally */
+/** @typedef {{sent: number, sent_before: number, left: Left[], cursor: string, warning?: string}} Resent */
+/** @typedef {{sent: number, before: number, left: Map<string, {count: number, first: Left}>, finished: boolean, warning?: string}} Tally */
 
 const notFound = 404;
 
@@ -41,6 +41,7 @@ async function resend(app, selected, tally) {
       tally.left.set(left.reason, {count: (same?.count ?? 0) + 1, first: same?.first ?? left});
     }
     tally.sent += page.sent;
+    tally.warning ||= page.warning ?? '';
     tally.before += page.sent_before;
     [cursor, tally.finished] = [page.cursor, !page.cursor];
     redraw();
@@ -48,9 +49,10 @@ async function resend(app, selected, tally) {
 }
 
 /** @param {Tally} tally */
-const tallyView = ({sent, before, left, finished}) => [
+const tallyView = ({sent, before, left, finished, warning}) => [
   h('p.resent', {role: 'status'}, `Sent again${finished ? '' : ' so far'}: ${many(sent, 'dead letter')}.`,
     before > 0 && ` Not repeated, because they were sent before: ${count(before)}.`),
+  warning && h('p.hint', `Warning: ${warning}.`),
   [...left].map(([reason, {count: n, first}]) => h('p.problem',
     `Not sent: ${many(n, 'dead letter')}, ${n > 1 ? 'the first ' : ''}at offset ${first.offset} of partition ${first.partition}`,
     h('span.hint', reason))),
