@@ -126,6 +126,18 @@ func (f *fake) Leader(_ broker.Who, _ broker.TopicRef, p record.Partition) broke
 	return broker.Leadership{Member: m, Known: m != 0, Ready: m != 0}
 }
 
+func (f *fake) Table() *placement.Table {
+	t := &placement.Table{Version: 2, Members: map[record.MemberID]*placement.Member{1: {}, 2: {}, 3: {}}}
+	if f.lags.Load() {
+		t.Version--
+	}
+	return t
+}
+
+func (f *fake) DeleteTopics(_ broker.Who, t []broker.TopicRef, _ time.Time, done func([]broker.DeletedTopic)) {
+	done(make([]broker.DeletedTopic, len(t)))
+}
+
 func (f *fake) refuseID(id record.TopicID) error {
 	if f.lags.Load() && id == f.w.topic.ID {
 		return unapplied.Mark(broker.UnknownID(id))

@@ -18,6 +18,9 @@ func TestLaggingLeaderServesNoEarlierTopic(t *testing.T) {
 			r.Fetch(broker.Fetch{Partitions: []broker.FetchPartition{{Topic: "t"}}, MaxBytes: 100, Deadline: by},
 				func(a broker.Fetched) { done(a.Partitions[0].Err) })
 		},
+		"delete": func(r *Relay, by time.Time, done func(error)) { // for the sake of clients that go straight to the leader
+			r.DeleteTopics(broker.Who{}, []broker.TopicRef{{Name: "t"}}, by, func(a []broker.DeletedTopic) { done(a[0].Err) })
+		},
 		"list offsets": func(r *Relay, by time.Time, done func(error)) {
 			r.ListOffsets(broker.Who{}, []broker.OffsetQuery{{Topic: "t"}}, by, func(a []broker.OffsetAnswer) { done(a[0].Err) })
 		},
