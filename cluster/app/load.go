@@ -26,6 +26,7 @@ const (
 	CauseRetry     = "retry"     // the next record has failed, and waits for its retry
 	CauseTable     = "table"     // a joined table has to be read first
 	CauseAlignment = "alignment" // an input is too far ahead of the slowest partition in event time
+	CauseGrowth    = "growth"    // other tasks must first read what an input had before it got more partitions
 	CauseCPU       = "cpu"       // other tasks occupy all task workers of its host
 )
 

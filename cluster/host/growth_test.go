@@ -5,10 +5,14 @@ package host
 import (
 	"fmt"
 	"hash/crc32"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/topology"
 )
 
 // Goal: a job says that added partitions have split its state, and the remedy works. Method: librdkafka's partitioner before and after
@@ -42,4 +46,53 @@ func TestSplitByGrowth(t *testing.T) {
 			s.countsRight(h, s.keyCount(true))
 		})
 	}
+}
+
+// Goal: a key's records stay in order across added partitions. Method: a backlog with two growths, whose values a job joins for each key.
+func TestKeyOrderAcrossGrowths(t *testing.T) {
+	const keys, perTurn = 100, 20
+	s := newScene(t)
+	if s.member == nil {
+		t.Skip("Apache Kafka does not record where partitions ended")
+	}
+	var want string
+	for turn, letter := range []string{"a", "b", "c"} {
+		if turn > 0 {
+			_, err := kadm.NewClient(s.client).CreatePartitions(s.ctx, 1, s.lines.Name)
+			s.must(err)
+		}
+		producer, err := kgo.NewClient(kgo.SeedBrokers(s.address))
+		s.must(err)
+		var records []*kgo.Record
+		for i := range keys * perTurn {
+			records = append(records, &kgo.Record{Topic: s.lines.Name, Key: fmt.Append(nil, i%keys), Value: []byte(letter)})
+		}
+		s.must(producer.ProduceSync(s.ctx, records...).FirstErr())
+		producer.Close()
+		want += strings.Repeat(letter, perTurn)
+	}
+	b, joined := topology.NewBuilder(s.app), topology.KV("joined", serde.String, serde.String)
+	topology.From(b, s.lines).Repartition("keys").GroupByKey().Reduce(func(all, next string) string { return all + next }, joined)
+	topo, err := b.Build()
+	s.must(err)
+	h := s.open(Config{})
+	stop := s.run(h.Run, topo)
+	s.await(func() error {
+		complete := 0
+		for row, err := range topology.Scan(s.ctx, h, s.app, joined) {
+			switch {
+			case err != nil:
+				return err
+			case row.Value == want:
+				complete++
+			case !strings.HasPrefix(want, row.Value):
+				t.Fatalf("key %s has got %s", row.Key, row.Value)
+			}
+		}
+		if complete < keys {
+			return fmt.Errorf("%d keys have all their records", complete)
+		}
+		return nil
+	})
+	s.must(stop())
 }

@@ -44,16 +44,43 @@ func (e Ends) Padded(partitions int) Ends {
 type Growth struct {
 	At   record.Offset // lower offsets were
 	From int           // the partition count at the first of them
+	// Ends has the partition's end at each growth, oldest first. They never decrease, and are 0 before the partition was added.
+	Ends []record.Offset
 }
 
 // GrowthOf returns the Growth of one of a topic's partitions.
 func GrowthOf(all []Ends, partition record.Partition, partitions int) (g Growth) {
+	endAt := func(e Ends) record.Offset {
+		if partition < 0 || int(partition) >= len(e.Before) {
+			return 0
+		}
+		return e.Before[partition]
+	}
 	for _, e := range all {
-		if partition >= 0 && int(partition) < len(e.Before) && len(e.Before) < partitions && e.Before[partition] > 0 {
-			g = Growth{At: e.Before[partition], From: cmp.Or(g.From, len(e.Before))}
+		if len(e.Before) < partitions && endAt(e) > 0 {
+			g.At, g.From = endAt(e), cmp.Or(g.From, len(e.Before))
 		}
 	}
+	var end record.Offset
+	for _, e := range Growths(all, partitions) {
+		end = max(end, endAt(e))
+		g.Ends = append(g.Ends, end)
+	}
 	return g
+}
+
+// Growths omits the ends that were recorded without adding partitions.
+func Growths(all []Ends, partitions int) (growths []Ends) {
+	for i, e := range all {
+		next := partitions
+		if i+1 < len(all) {
+			next = len(all[i+1].Before)
+		}
+		if len(e.Before) < next {
+			growths = append(growths, e)
+		}
+	}
+	return growths
 }
 
 // WithEnds returns a copy of Topic.Ends with one more, and without those that exceed the limits.

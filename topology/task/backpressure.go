@@ -14,6 +14,7 @@ const (
 	ByRetry
 	ByTable
 	ByAlignment
+	ByGrowth
 )
 
 // Backpressure is what a task waits for after a Step, unless that is only new input.
@@ -45,6 +46,8 @@ func (c *Core) backpressure() Backpressure {
 			return Backpressure{ByTable, in.source.Topic}
 		case c.tooFarAhead(in):
 			return Backpressure{ByAlignment, in.source.Topic}
+		case in.order.isHeld && in.position < in.end:
+			return Backpressure{ByGrowth, in.source.Topic}
 		}
 	}
 	return Backpressure{}

@@ -48,6 +48,7 @@ type inputPartition struct {
 	misplaced  bool // a key was in another partition than that of its hash
 
 	growth *growthWatch // nil: keys are not sampled
+	order  keyOrder
 
 	asked   bool // a Fetch is on its way
 	pause   pause
@@ -127,6 +128,7 @@ func (c *Core) takeLocated(a Located) error {
 			c.bound(c.inputs[i], p)
 			c.watchKeys(c.inputs[i], p.Partitions)
 			c.watchGrowth(c.inputs[i], p)
+			c.keepKeyOrder(c.inputs[i], p.Partitions)
 		} else if c.inputs[i].reset {
 			c.resetPosition(c.inputs[i], p)
 		} else {
@@ -242,7 +244,7 @@ func (c *Core) fetch() {
 		in.pause.until = time.Time{}
 		c.effects.Fetch = append(c.effects.Fetch, Fetch{
 			Topic: in.source.Topic, TopicID: in.topicID, Partition: c.cfg.ID.Partition,
-			From: in.position, MaxBytes: in.fetchBytes,
+			From: in.position, MaxBytes: in.fetchBytes, InKeyOrder: in.order.isKept,
 		})
 	}
 }
@@ -273,6 +275,9 @@ func (c *Core) takeFetched(a Fetched) error {
 		in.drop()
 		return c.fetchFailed(in, a.Err)
 	}
+	if c.takeOrder(in, a) {
+		return nil
+	}
 	if a.Derived && !in.time.Derived {
 		in.time.Derived, in.time.unordered, c.surveys.settled = true, true, false
 	}
@@ -283,7 +288,7 @@ func (c *Core) takeFetched(a Fetched) error {
 	in.pause, in.end, in.fetchBytes = pause{}, max(in.end, a.End), 0
 	for _, chunk := range a.Batches {
 		in.fetchBytes += len(chunk)
-		if in.time.Aligned && !in.time.Derived {
+		if in.time.Aligned && !in.time.Derived && a.Limit == 0 {
 			in.ahead.reading += len(chunk)
 		}
 	}
@@ -361,7 +366,7 @@ func (c *Core) waits() bool {
 	waits := false
 	for _, in := range c.inputs {
 		switch {
-		case !in.there, in.source.Follows, in.reached():
+		case !in.there, in.source.Follows, in.reached(), in.order.isHeld:
 		case in.hasHead:
 			in.idle = time.Time{}
 		case in.position < in.end:
@@ -484,6 +489,8 @@ func (in *inputPartition) cut() error {
 		in.chunks[0] = rest
 		switch {
 		case b.LastOffset() < in.position: // the log gives whole entries, which may begin earlier
+		case in.stopsBefore(b):
+			in.chunks = nil
 		case b.Control():
 			in.passed(b.LastOffset() + 1)
 		default:

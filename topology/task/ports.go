@@ -117,6 +117,8 @@ type Fetch struct {
 	Changelog bool // it is one: see Fetched.Tombstones
 
 	TopicID record.TopicID // of the input in which From was reached; zero: not known
+	// InKeyOrder asks for no record from after a growth of the topic, until all tasks have committed those from before it.
+	InKeyOrder bool
 }
 
 // Send is one batch for one output partition. The port owns Frame.
@@ -221,6 +223,10 @@ type Fetched struct {
 	Tombstones record.Offset
 	// TopicID, unless it is zero, replaces Fetch.TopicID: the input is another topic of the same name from this response on.
 	TopicID record.TopicID
+
+	// For Fetch.InKeyOrder.
+	Limit record.Offset // the batches from this offset on must be fetched again; 0: none
+	Held  bool          // there are no batches, because other tasks must go first
 }
 
 // Sent answers Send.

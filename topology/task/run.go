@@ -130,6 +130,12 @@ func (at Standing) drained(n runNote) bool {
 	return Finished(at.Note, at.Committed) >= n.to
 }
 
+// HasRead reports whether a task has committed all that this run reads of a bounded input. r may be nil.
+func (r *Run) HasRead(note string, committed record.Offset) bool {
+	n := decodeRunNote(note)
+	return r != nil && n.number >= r.number && n.to != noBound && Finished(note, committed) >= n.to
+}
+
 func (r *Run) source(topic string) *plan.Node {
 	return r.graph.Nodes[slices.IndexFunc(r.graph.Nodes, func(n *plan.Node) bool { return n.Kind == "source" && n.Topic == topic })]
 }

@@ -177,6 +177,7 @@ func (c *Core) takeSurveyed(a Surveyed) error {
 			in.end = max(in.end, m.End)
 		}
 		if in.time.Aligned {
+			in.noticeGrowth(a.Survey)
 			in.ahead.align(c, a.Survey.Slowest(in.source.Topic))
 		}
 		c.idle.surveying = c.idle.surveying && (known || !in.there)

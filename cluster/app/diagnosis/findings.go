@@ -87,6 +87,7 @@ var remedies = map[string][2]string{
 	app.CauseRetry:     {"a failed record waits for its retry", "see the last errors; fix the cause, or skip the record"},
 	app.CauseTable:     {"records wait until a joined table is read", "check the lag of the table, and of the application that writes it"},
 	app.CauseAlignment: {"input is too far ahead of other partitions in event time", "look at the input that holds the watermark back"},
+	app.CauseGrowth:    {"input got more partitions, and its earlier records go first", "look at the other tasks that read it"},
 	app.CauseCPU:       {"all task workers are occupied", "add task workers, nodes or instances; look for busy tasks on the same host"},
 }
 

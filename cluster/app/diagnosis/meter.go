@@ -19,7 +19,7 @@ const (
 type activity uint8
 
 const (
-	queued = activity(task.ByAlignment) + 1 + iota
+	queued = activity(task.ByGrowth) + 1 + iota
 	busy
 	activities
 )
@@ -27,7 +27,7 @@ const (
 // causes names the activities that are backpressure.
 var causes = [activities]string{
 	task.ByOutput: app.CauseOutput, task.ByCommit: app.CauseCommit, task.ByCalls: app.CauseCalls, task.ByRetry: app.CauseRetry,
-	task.ByTable: app.CauseTable, task.ByAlignment: app.CauseAlignment, queued: app.CauseCPU,
+	task.ByTable: app.CauseTable, task.ByAlignment: app.CauseAlignment, task.ByGrowth: app.CauseGrowth, queued: app.CauseCPU,
 }
 
 // Meter measures how a task attempt spends its time. The zero value is ready, and it is safe for concurrent use.

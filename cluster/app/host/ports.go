@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -33,6 +34,7 @@ type taskPorts struct {
 	begun      atomic.Bool // it has read stable offsets; from then on only its own transactions change them
 
 	epochs atomic.Pointer[map[Partition]*inputEpoch] // see truncation.go
+	turns  sync.Map                                  // a turn for each input topic; see key_order.go
 }
 
 var _ task.Ports = (*taskPorts)(nil)
@@ -159,7 +161,15 @@ func (p *taskPorts) Describe(_ task.ID, d task.Describe, done func(task.Describe
 }
 
 // Fetch implements task.Ports.
-func (p *taskPorts) Fetch(_ task.ID, f task.Fetch, done func(task.Fetched)) {
+func (p *taskPorts) Fetch(id task.ID, f task.Fetch, done func(task.Fetched)) {
+	if f.InKeyOrder {
+		p.fetchInTurn(id, f, done)
+	} else {
+		p.fetch(f, done)
+	}
+}
+
+func (p *taskPorts) fetch(f task.Fetch, done func(task.Fetched)) {
 	id := p.inputID(f.Topic)
 	p.port.Fetch(p.who, Fetch{
 		Partition: Partition{f.Topic, f.Partition}, From: f.From, MaxBytes: f.MaxBytes, Committed: true, Changelog: f.Changelog,

@@ -91,9 +91,12 @@ func (c *conn) withGrowth(k *call, req *kmsg.ListOffsetsRequest, r *kmsg.ListOff
 		t, _ := c.s.port.Topic(k.who, broker.TopicRef{Name: listed.Topic}) // its partitions have the error
 		for i := range listed.Partitions {
 			p := &listed.Partitions[i]
-			if g := t.GrowthOf(record.Partition(p.Partition)); g.At > 0 {
-				at := binary.BigEndian.AppendUint64(nil, uint64(g.At))
-				p.UnknownTags.Set(jobreport.GrowthTag, binary.BigEndian.AppendUint32(at, uint32(g.From)))
+			if g := t.GrowthOf(record.Partition(p.Partition)); len(g.Ends) > 0 {
+				value := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, uint64(g.At)), uint32(g.From))
+				for _, end := range g.Ends {
+					value = binary.BigEndian.AppendUint64(value, uint64(end))
+				}
+				p.UnknownTags.Set(jobreport.GrowthTag, value)
 			}
 		}
 	}

@@ -1,0 +1,66 @@
+package task
+
+// Added partitions move keys, so two tasks may each have records of one key. A task without state passes them on, to an actor, a
+// repartition topic or an output, where the older ones must arrive first. Its ports see to that (Fetch.InKeyOrder):
+//
+//	partition 0   a=1 a=2 | b=7       task 0 stops at the bar, which is Fetched.Limit, and commits
+//	partition 1           | a=3       task 1 is held until then
+//
+// Invariant: an input that others wait for waits for none of them. So it neither pauses for alignment, nor for a held input of its task.
+
+import (
+	"slices"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/plan"
+	"github.com/millstream-io/millstream/topology/watermark"
+)
+
+// keyOrder is how an input stands to the growths of its topic.
+type keyOrder struct {
+	isKept     bool
+	partitions int // that the topic is known to have
+	limit      record.Offset
+	isHeld     bool
+}
+
+// keepKeyOrder leaves out inputs that only lead to windows. Event time orders those, and a held partition would keep all windows open.
+func (c *Core) keepKeyOrder(in *inputPartition, partitions int) {
+	passesOn := c.cfg.common.WarnsOfGrowth && len(c.sub.Stores) == 0 && !in.source.Internal && !in.source.Mailbox
+	feedsActors := slices.ContainsFunc(c.sub.Nodes, func(n *plan.Node) bool { return n.Mailbox })
+	in.order = keyOrder{isKept: passesOn && (feedsActors || !in.time.Aligned), partitions: partitions}
+}
+
+// takeOrder applies a successful response, and reports whether the input is held.
+func (c *Core) takeOrder(in *inputPartition, a Fetched) bool {
+	if in.order.limit, in.order.isHeld = a.Limit, a.Held; a.Limit > 0 {
+		in.ahead = ahead{}
+	}
+	if a.Held {
+		in.drop()
+		in.end = max(in.end, a.End)
+		in.pause.begin(c.now)
+	}
+	return a.Held
+}
+
+// stopsBefore reports whether a batch is from after the growth. Compaction may have removed the records just before it.
+func (in *inputPartition) stopsBefore(b record.Batch) bool {
+	if in.order.limit == 0 || b.BaseOffset() < in.order.limit {
+		return false
+	}
+	if in.position < in.order.limit {
+		in.passed(in.order.limit)
+	}
+	return true
+}
+
+// noticeGrowth ends a pause for alignment, since only a fetch can tell the input that others wait for it.
+func (in *inputPartition) noticeGrowth(s *watermark.Survey) {
+	if !in.order.isKept {
+		return
+	}
+	if _, exists := s.Mark(in.source.Topic, record.Partition(in.order.partitions)); exists {
+		in.order.partitions, in.ahead = in.order.partitions+1, ahead{}
+	}
+}
