@@ -519,6 +519,19 @@ def test_hex_is_never_base64() -> None:
         read_row(model_with(b=pydantic.Base64Str), {"b": "a0d0"}, types={"b": "hex"})
 
 
+def test_row_that_refers_to_itself() -> None:
+    @dataclass
+    class Row:
+        b: str
+        itself: Any = None
+
+        def __post_init__(self) -> None:
+            self.itself = self
+
+    assert read_row(Row, {"b": "cafe"}, types={"b": "hex"}).b == "cafe"
+    assert read_row(class_with(inner=Row), {"inner": {"b": "cafe"}}).inner.b == "cafe"
+
+
 def test_declared_float_without_a_schema() -> None:
     def handler(ctx: Context[None], row: class_with(x=float | None, xs=list[float], word=str)) -> None:
         seen.append(repr(row))

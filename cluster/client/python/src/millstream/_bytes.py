@@ -10,6 +10,7 @@ which are strings too, and the digits of times.
 """
 
 import base64
+import dataclasses
 import functools
 import re
 from collections.abc import Callable, Collection, Iterator
@@ -188,11 +189,17 @@ def _takes_anything(decode: Decode, data: bytes, leaves: list[_Leaf]) -> bool:
     return True
 
 
-def _leaves(owner: Any, key: Any, value: Any, pointer: str, walk: _Walk) -> Iterator[_Leaf]:
-    """Yields the scalars in a value."""
+def _leaves(owner: Any, key: Any, value: Any, pointer: str, walk: _Walk, within: tuple[int, ...] = ()) -> Iterator[_Leaf]:
+    """Yields the scalars in a value. `within` has the ids of the objects around it, since a part may refer back to one."""
+    if id(value) in within:
+        return
     if hasattr(value, "tolist") and not isinstance(value, memoryview):
         value = value.tolist()
-    parts = fields_of(value)
+    parts: dict[Any, Any] | None
+    if dataclasses.is_dataclass(value):  # a field with init=False may have no value
+        parts = {field.name: getattr(value, field.name, None) for field in dataclasses.fields(value)}
+    else:
+        parts = fields_of(value)
     if parts is None:
         yield _Leaf(pointer, owner, key, value)
         return
@@ -200,7 +207,7 @@ def _leaves(owner: Any, key: Any, value: Any, pointer: str, walk: _Walk) -> Iter
         if isinstance(name, bytes) and walk.has_schema:
             raise UsageError("the keys of a map in a schema are no bytes; declare them as str")
         if type(part) not in walk.skipped:
-            yield from _leaves(value, name, part, _pointer_to(value, name, pointer, walk), walk)
+            yield from _leaves(value, name, part, _pointer_to(value, name, pointer, walk), walk, (*within, id(value)))
 
 
 def pointer_step(name: str) -> str:

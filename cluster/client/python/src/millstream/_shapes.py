@@ -79,7 +79,11 @@ def has_attributes(kind: type) -> bool:
 def irregular_dataclasses(value: Any) -> list[Any]:
     """Returns the dataclasses within a value whose attributes are not exactly their fields."""
     found, pending = [], [value]
+    seen = set[int]()
     for each in pending:
+        if id(each) in seen:
+            continue
+        seen.add(id(each))
         if has_attributes(type(each)) and getattr(each, "__dict__", {}).keys() == each.__dataclass_fields__.keys():
             parts = each.__dict__
         else:
