@@ -13,14 +13,28 @@ import (
 
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/actor"
 )
+
+func among(count uint32) kgo.Opt {
+	return kgo.RecordPartitioner(kgo.StickyKeyPartitioner(func(key []byte, _ int) int { return int(crc32.ChecksumIEEE(key) % count) }))
+}
+
+// Goal: actors say that their backlog may be out of order. Method: a producer that changes its count where no growth is recorded.
+func TestUnrecordedGrowthBeforeActors(t *testing.T) {
+	s := newScene(t)
+	s.sendKeys(among(partitions - 1))
+	s.sendKeys(among(partitions))
+	b, latest := topology.NewBuilder(s.app), actor.NewType[string, string, actor.None]("latest")
+	actor.Define(b, latest, func(*actor.Context[string, string, actor.None], string) error { return nil }).Feed(topology.From(b, s.lines))
+	topo, err := b.Build()
+	s.must(err)
+	s.warns(s.open(Config{}), topo, "out of order")
+}
 
 // Goal: a job says that added partitions have split its state, and the remedy works. Method: librdkafka's partitioner before and after
 // a growth. For a growth that no broker knows of, the producer at first leaves partitions out.
 func TestSplitByGrowth(t *testing.T) {
-	among := func(count uint32) kgo.Opt {
-		return kgo.RecordPartitioner(kgo.StickyKeyPartitioner(func(key []byte, _ int) int { return int(crc32.ChecksumIEEE(key) % count) }))
-	}
 	for _, before := range []uint32{partitions - 1, partitions} {
 		t.Run(fmt.Sprint("from ", before), func(t *testing.T) {
 			s := newScene(t)

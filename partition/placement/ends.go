@@ -44,12 +44,14 @@ func (e Ends) Padded(partitions int) Ends {
 type Growth struct {
 	At   record.Offset // lower offsets were
 	From int           // the partition count at the first of them
+	To   int           // the count now
 	// Ends has the partition's end at each growth, oldest first. They never decrease, and are 0 before the partition was added.
 	Ends []record.Offset
 }
 
 // GrowthOf returns the Growth of one of a topic's partitions.
 func GrowthOf(all []Ends, partition record.Partition, partitions int) (g Growth) {
+	g.To = partitions
 	endAt := func(e Ends) record.Offset {
 		if partition < 0 || int(partition) >= len(e.Before) {
 			return 0

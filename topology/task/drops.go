@@ -30,6 +30,7 @@ const (
 
 	whyOffsetChanged = "offset reset, deleted or expired"
 	whyMayHaveMoved  = "unknown partitioner" // reported as whyMoved
+	whyReordered     = "reordered"           // likewise
 )
 
 const (
@@ -177,6 +178,10 @@ func (c *Core) describeDrops(records int64, last dropSite) Drops {
 		d.Reason = whyMoved
 		d.Place = fmt.Sprintf("keys may have moved, since topic %s has records of an unknown partitioner from before it grew: unless that keeps "+
 			"keys in place, add Repartition after its source, or read a copy of it, and reset the application", last.node.Topic)
+	case last.why == whyReordered:
+		d.Reason = whyMoved
+		d.Place = fmt.Sprintf("actors may have got records of topic %s out of order, since their producer changed to more partitions at an "+
+			"unknown point: if order matters, write each key's latest record again", last.node.Topic)
 	default:
 		d.Place = fmt.Sprintf("task %d_%d at %s", c.cfg.ID.Sub, c.cfg.ID.Partition, last.node.Place())
 	}

@@ -65,9 +65,12 @@ func (c *Core) watchGrowth(in *inputPartition, p Position) {
 func (c *Core) checkGrowth(in *inputPartition, at record.Offset, key []byte) {
 	w := in.growth
 	for range w.add(at, key) {
-		if w.isUnexplained {
+		switch {
+		case in.order.isKept:
+			c.drop(in.source, whyReordered, nil)
+		case w.isUnexplained:
 			c.drop(in.source, whyMayHaveMoved, nil)
-		} else {
+		default:
 			c.drop(in.source, whyMoved, nil)
 		}
 	}
@@ -102,7 +105,7 @@ func (w *growthWatch) add(at record.Offset, key []byte) (moved int) {
 	switch {
 	case isOver:
 		w.suspects = nil
-	case key == nil:
+	case key == nil, at < w.start:
 	case !w.judged:
 		w.addFirst(at, key)
 	case !isRecorded:

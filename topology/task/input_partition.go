@@ -128,7 +128,7 @@ func (c *Core) takeLocated(a Located) error {
 			c.bound(c.inputs[i], p)
 			c.watchKeys(c.inputs[i], p.Partitions)
 			c.watchGrowth(c.inputs[i], p)
-			c.keepKeyOrder(c.inputs[i], p.Partitions)
+			c.keepKeyOrder(c.inputs[i], p)
 		} else if c.inputs[i].reset {
 			c.resetPosition(c.inputs[i], p)
 		} else {

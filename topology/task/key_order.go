@@ -24,11 +24,29 @@ type keyOrder struct {
 	isHeld     bool
 }
 
-// keepKeyOrder leaves out inputs that only lead to windows. Event time orders those, and a held partition would keep all windows open.
-func (c *Core) keepKeyOrder(in *inputPartition, partitions int) {
-	passesOn := c.cfg.common.WarnsOfGrowth && len(c.sub.Stores) == 0 && !in.source.Internal && !in.source.Mailbox
+// keepKeyOrder leaves out inputs that only lead to windows. Event time assigns their records, and a held partition would keep all windows
+// open. For actors, it also watches for keys that have moved at another offset than the recorded ones.
+func (c *Core) keepKeyOrder(in *inputPartition, p Position) {
+	if passesOn := c.cfg.common.WarnsOfGrowth && len(c.sub.Stores) == 0 && !in.source.Internal && !in.source.Mailbox; !passesOn {
+		return
+	}
+	in.order = keyOrder{isKept: !in.time.Aligned || !onlyFeedsWindows(c.cfg.Graph, c.sub), partitions: p.Partitions}
 	feedsActors := slices.ContainsFunc(c.sub.Nodes, func(n *plan.Node) bool { return n.Mailbox })
-	in.order = keyOrder{isKept: passesOn && (feedsActors || !in.time.Aligned), partitions: partitions}
+	if start := max(in.position, p.GrownAt); feedsActors && p.Partitions > 1 && start < p.End {
+		in.growth = &growthWatch{partition: uint32(c.cfg.ID.Partition), partitions: uint32(p.Partitions), start: start, end: p.End}
+	}
+}
+
+// onlyFeedsWindows reports whether all that a sub-topology writes goes to others whose state is that of windows.
+func onlyFeedsWindows(g *plan.Graph, sub *plan.Sub) bool {
+	isKeyValue := func(s *plan.Store) bool { return s.Kind == plan.StoreKeyValue }
+	for _, topic := range sub.SinkTopics() {
+		i := slices.IndexFunc(g.Subs, func(next *plan.Sub) bool { return slices.Contains(next.SourceTopics(), topic) })
+		if i < 0 || len(g.Subs[i].Stores) == 0 || slices.ContainsFunc(g.Subs[i].Stores, isKeyValue) {
+			return false
+		}
+	}
+	return true
 }
 
 // takeOrder applies a successful response, and reports whether the input is held.

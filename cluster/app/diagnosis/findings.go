@@ -119,9 +119,9 @@ func saturated(t app.TaskDetail) app.Finding {
 	}
 }
 
-// skewed leaves out a task that waits for a retry, whose lag grows however evenly the keys are spread.
+// skewed leaves out a task that waits for a retry or for its turn, whose lag grows however evenly the keys are spread.
 func skewed(t app.TaskDetail) app.Finding {
-	if !behind(t) || t.Skew < highSkew || t.LagRecords < minSkewLag || t.Load.Cause == app.CauseRetry {
+	if !behind(t) || t.Skew < highSkew || t.LagRecords < minSkewLag || t.Load.Cause == app.CauseRetry || t.Load.Cause == app.CauseGrowth {
 		return app.Finding{}
 	}
 	return app.Finding{

@@ -1,15 +1,20 @@
 package host
 
 // The growths of a topic divide each partition into turns; see placement.Growth. For task.Fetch.InKeyOrder, a task begins a turn only when
-// the application has committed the earlier ones of all partitions. It stops exactly at the end of a turn, so a position within one
-// shows that the turn was begun rightly.
+// the application has committed the earlier ones of all partitions. It also checks that within a turn, since it may have read
+// some records before it knew of the growth.
 
 import (
+	"cmp"
 	"slices"
+	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/task"
 )
+
+// recheckTime bounds the check within a turn. A partition that does not respond then holds nobody up: the growth may be years ago.
+const recheckTime = time.Second
 
 // turn is the part of an input partition that a task may read, while its topic keeps its id and its partition count.
 type turn struct {
@@ -31,6 +36,7 @@ func (p *taskPorts) fetchInTurn(id task.ID, f task.Fetch, done func(task.Fetched
 	t := turn{topicID: p.inputID(f.Topic), partitions: p.h.partitions(f.Topic)}
 	p.port.Bounds(p.who, []Partition{{f.Topic, f.Partition}}, p.deadline(), func(all []Bounds) {
 		own, ends := all[0], all[0].Growth.Ends
+		t.partitions = cmp.Or(own.Growth.To, t.partitions) // a leader that lags makes the turn outdated
 		passed, _ := slices.BinarySearch(ends, f.From+1)
 		if passed < len(ends) {
 			t.end = ends[passed]
@@ -45,10 +51,13 @@ func (p *taskPorts) fetchInTurn(id task.ID, f task.Fetch, done func(task.Fetched
 			}
 			p.fetchWithin(t, f, done)
 		}
-		if isAtBeginning := own.Err == nil && passed > 0 && f.From == max(ends[passed-1], own.Start); isAtBeginning {
-			p.awaitsOthers(id, f.Topic, passed-1, begin)
-		} else {
+		switch {
+		case own.Err != nil || passed == 0:
 			begin(false, own.Err)
+		case f.From == max(ends[passed-1], own.Start):
+			p.awaitsOthers(id, f.Topic, passed-1, p.deadline(), begin)
+		default:
+			p.awaitsOthers(id, f.Topic, passed-1, p.h.c.Now().Add(recheckTime), func(isHeld bool, _ error) { begin(isHeld, nil) })
 		}
 	})
 }
@@ -63,7 +72,7 @@ func (p *taskPorts) fetchWithin(t turn, f task.Fetch, done func(task.Fetched)) {
 }
 
 // awaitsOthers responds whether another task has yet to commit records from before a growth, counted from 0.
-func (p *taskPorts) awaitsOthers(id task.ID, topic string, growth int, done func(bool, error)) {
+func (p *taskPorts) awaitsOthers(id task.ID, topic string, growth int, deadline time.Time, done func(bool, error)) {
 	var run *task.Run
 	if v := p.h.find(id.App); v != nil {
 		run = v.run.Load()
@@ -74,20 +83,33 @@ func (p *taskPorts) awaitsOthers(id task.ID, topic string, growth int, done func
 			done(false, c.Err)
 			return
 		}
-		p.port.Bounds(p.who, others, p.deadline(), func(all []Bounds) {
-			for i, b := range all {
-				if leaderLags := len(b.Growth.Ends) <= growth; leaderLags || b.Err != nil {
-					done(true, b.Err)
-					return
+		identify(p.port, p.who, c.Positions, deadline, func(ids []identity) {
+			p.port.Bounds(p.who, others, deadline, func(all []Bounds) {
+				var unknown error
+				for i, b := range all {
+					at := c.Positions[i]
+					if ids[i].recreated || ids[i].err != nil {
+						at = Position{}
+					}
+					if hasPassed(at, b, growth) || run.HasRead(at.Note, at.Offset) {
+						continue
+					}
+					if unknown = b.Err; unknown == nil {
+						done(true, nil)
+						return
+					}
 				}
-				at := c.Positions[i]
-				reached := max(task.Finished(at.Note, at.Offset), b.Start)
-				if reached < min(b.Growth.Ends[growth], b.End) && !run.HasRead(at.Note, at.Offset) {
-					done(true, nil)
-					return
-				}
-			}
-			done(false, nil)
+				done(false, unknown)
+			})
 		})
 	})
+}
+
+// hasPassed reports whether nothing from before a growth is left after a committed offset. b may have the growths despite an error.
+func hasPassed(at Position, b Bounds, growth int) bool {
+	if leaderLags := len(b.Growth.Ends) <= growth; leaderLags {
+		return false
+	}
+	reached, end := max(task.Finished(at.Note, at.Offset), 0), b.Growth.Ends[growth]
+	return reached >= end || b.Err == nil && max(reached, b.Start) >= min(end, b.End)
 }

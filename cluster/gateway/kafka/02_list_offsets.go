@@ -91,8 +91,9 @@ func (c *conn) withGrowth(k *call, req *kmsg.ListOffsetsRequest, r *kmsg.ListOff
 		t, _ := c.s.port.Topic(k.who, broker.TopicRef{Name: listed.Topic}) // its partitions have the error
 		for i := range listed.Partitions {
 			p := &listed.Partitions[i]
-			if g := t.GrowthOf(record.Partition(p.Partition)); len(g.Ends) > 0 {
+			if g := t.GrowthOf(record.Partition(p.Partition)); g.To > 0 {
 				value := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, uint64(g.At)), uint32(g.From))
+				value = binary.BigEndian.AppendUint32(value, uint32(g.To))
 				for _, end := range g.Ends {
 					value = binary.BigEndian.AppendUint64(value, uint64(end))
 				}

@@ -64,9 +64,10 @@ type listedOffset struct {
 func offsetOf(a kmsg.ListOffsetsResponseTopicPartition) listedOffset {
 	listed := listedOffset{offset: record.Offset(a.Offset)}
 	a.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == jobreport.GrowthTag && len(value) >= 12 {
+		if tag == jobreport.GrowthTag && len(value) >= 16 {
 			listed.growth = placement.Growth{At: record.Offset(binary.BigEndian.Uint64(value)), From: int(binary.BigEndian.Uint32(value[8:]))}
-			for ends := value[12:]; len(ends) >= 8; ends = ends[8:] {
+			listed.growth.To = int(binary.BigEndian.Uint32(value[12:]))
+			for ends := value[16:]; len(ends) >= 8; ends = ends[8:] {
 				listed.growth.Ends = append(listed.growth.Ends, record.Offset(binary.BigEndian.Uint64(ends)))
 			}
 		}

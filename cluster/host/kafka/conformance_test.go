@@ -139,7 +139,7 @@ func testRecords(r *rig) {
 	}
 
 	r.ok(await(func(done func(error)) { r.Trim(who, part, 2, soon(), done) }))
-	same(r, "bounds", r.boundsOf(part), host.Bounds{Start: 2, End: 7, Stable: 7})
+	sameBounds(r, "bounds", r.boundsOf(part), host.Bounds{Start: 2, End: 7, Stable: 7})
 	for _, from := range []record.Offset{1, 100} {
 		r.refused(r.fetch(host.Fetch{Partition: part, From: from, MaxBytes: 1}, soon()).Err, "", fault.OffsetOutOfRange)
 	}
@@ -252,7 +252,7 @@ func testTransactions(r *rig) {
 			want, position = strings.TrimSpace(fmt.Sprintf("%s %[2]da %[2]db %[2]dc", want, round)), record.Offset(round)
 		}
 		end := record.Offset(4 * (round + 1))
-		same(r, "bounds at once", r.boundsOf(parts[0]), host.Bounds{End: end, Stable: end})
+		sameBounds(r, "bounds at once", r.boundsOf(parts[0]), host.Bounds{End: end, Stable: end})
 		at = r.stored(parts[0])[0]
 		same(r, "position at once", fmt.Sprint(at.Offset, at.Unstable), fmt.Sprint(position, false))
 		same(r, "read at once", r.read(parts[0], true), want)
@@ -281,7 +281,7 @@ func testTakeOver(r *rig) {
 	other.name = r.name
 	by, err := other.takeOver(patience)
 	r.ok(err)
-	same(r, "bounds once it is taken over", other.boundsOf(part), host.Bounds{End: 2, Stable: 2})
+	sameBounds(r, "bounds once it is taken over", other.boundsOf(part), host.Bounds{End: 2, Stable: 2})
 	same(r, "position", other.stored(part)[0], noPosition(part))
 	r.refused(r.send(part, old, 1, "late").Err, "", fault.InvalidProducerEpoch, fault.ProducerFenced)
 	_, err = r.finish(old, true)
@@ -292,7 +292,7 @@ func testTakeOver(r *rig) {
 	r.ok(err)
 	r.ok(other.send(part, by, 0, "orphan").Err)
 	r.ok(await(func(done func(error)) { r.Abort(who, r.name, soon(), done) }))
-	same(r, "bounds after the abort", r.boundsOf(part), host.Bounds{End: 6, Stable: 6})
+	sameBounds(r, "bounds after the abort", r.boundsOf(part), host.Bounds{End: 6, Stable: 6})
 	same(r, "read", r.read(part, true), "kept")
 }
 

@@ -82,6 +82,11 @@ func same[T comparable](t testing.TB, what string, got, want T) {
 	}
 }
 
+func sameBounds(t testing.TB, what string, got, want host.Bounds) {
+	t.Helper()
+	same(t, what, [...]any{got.Start, got.Stable, got.End, got.Err}, [...]any{want.Start, want.Stable, want.End, want.Err})
+}
+
 // until waits for a fact of the cluster.
 func (r *rig) until(what string, so func() bool) {
 	r.Helper()
