@@ -265,6 +265,8 @@ const (
 
 	leastTailShare = 64 << 10
 	mostTailShare  = 4 << 20
+	// The least share shrinks with a cache below the default, which would otherwise be exceeded by few partitions.
+	tailsAtLeastShare = memory.DefaultTailCacheBytes / leastTailShare
 )
 
 // Defaults returns the configuration that zero fields are filled from.

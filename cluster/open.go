@@ -472,7 +472,8 @@ func (m *Member) forget(id actors.Identity, err error) {
 // tailShare is what one partition that starts now may keep in memory for its readers.
 func (m *Member) tailShare() int {
 	share := m.config.TailCacheBytes / int64(max(1, len(m.directory.here.Load().byID)))
-	return int(min(max(share, leastTailShare), mostTailShare))
+	least := min(leastTailShare, m.config.TailCacheBytes/tailsAtLeastShare)
+	return int(min(max(share, least), mostTailShare))
 }
 
 // publish makes a new table the one that everybody sees. It runs on the metadata replica's goroutine.

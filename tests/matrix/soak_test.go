@@ -50,7 +50,7 @@ func TestNothingGrows(t *testing.T) {
 		t.Skip("only with -soak")
 	}
 	const interval = 30 * time.Second
-	nodeOptions = []string{"--storage-tail-cache-bytes", "4194304"} // the default would still be filling at the end
+	nodeOptions = []string{"--storage-tail-cache-bytes", "1048576"} // the default would still be filling at the end
 	defer func() { nodeOptions = nil }()
 	w := startWorld(t, *seed, "")
 	samples := map[string][]float64{}
