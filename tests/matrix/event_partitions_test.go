@@ -5,7 +5,7 @@ package matrix
 var _ = addEvent(event{
 	name: "partitions", title: "A topic gets more partitions", group: changes,
 	effect: "Keys move to other partitions. Sinks and actors get all earlier records before any later one. That keeps a key's order if " +
-		"its producer is stopped for the change, and starts with the new count. Consumers read each partition on its own, as with Kafka.",
+		"its producer is stopped for the change, and starts again afterwards. Consumers read each partition on its own, as with Kafka.",
 	begin: func(w *world) func() {
 		w.each(func(c *cell) error {
 			for _, topic := range c.inputs() {

@@ -39,18 +39,8 @@ type grownTopic struct {
 	progressed time.Time
 }
 
-// growthsOf omits the ends that were recorded without adding partitions.
-func growthsOf(t *placement.Topic) (growths []placement.Ends) {
-	for i, e := range t.Ends {
-		next := len(t.Partitions)
-		if i+1 < len(t.Ends) {
-			next = len(t.Ends[i+1].Before)
-		}
-		if len(e.Before) < next {
-			growths = append(growths, e)
-		}
-	}
-	return growths
+func growthsOf(t *placement.Topic) []placement.Ends {
+	return placement.Growths(t.Ends, len(t.Partitions))
 }
 
 // beginGrowths must precede the first fetch. A later growth reopens the sink.
