@@ -519,6 +519,16 @@ def test_hex_is_never_base64() -> None:
         read_row(model_with(b=pydantic.Base64Str), {"b": "a0d0"}, types={"b": "hex"})
 
 
+@pytest.mark.parametrize(("kind", "text"), [(timedelta, "P1M"), (pydantic.Base64Bytes, "-__-")])
+def test_event_that_pydantic_would_change(kind: Any, text: str) -> None:
+    def handler(ctx: Context[None], change: model_with(after=model_with(x=kind))) -> None: ...
+
+    app = App("events")
+    app.actor(handler, topics=["t"])
+    with pytest.raises(UsageError, match=r"/value/after/x has .* declare it as str"):
+        Driver(app).publish("t", "1", event("c", None, {"x": text}), headers={"ms-origin": "shop"})
+
+
 def test_row_that_refers_to_itself() -> None:
     @dataclass
     class Row:

@@ -14,8 +14,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ._activation import Activation
-from ._bytes import reject_misread_hex
-from ._converted import column_types, decode_converted
+from ._converted import decode_converted, reject_misread_columns
 from ._proto import workers_pb2 as pb
 from ._state import log
 from .actor import Actor, Handler, Reply
@@ -110,8 +109,7 @@ class Batch:
                 ) from None
             raise
         if value and index in self.details and self.details[index].headers and not isinstance(message, (bytes, str)):
-            # A program for 0.3.0 may take the letters as bytes, and decode them itself.
-            reject_misread_hex(message, value, column_types(self.details[index]), "/value", allows_letters=True)
+            reject_misread_columns(message, value, self.details[index])
         return message
 
     def timer_handler(self, name: str) -> Handler:

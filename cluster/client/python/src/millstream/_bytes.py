@@ -13,6 +13,7 @@ import base64
 import dataclasses
 import functools
 import re
+import sys
 from collections.abc import Callable, Collection, Iterator
 from datetime import date, datetime, time, timedelta
 from typing import Any, NamedTuple
@@ -116,9 +117,10 @@ def decode_with_pointers(
     if not data:
         return holder[0]
     reject_misread_hex(holder[0], data, types, root)
+    reject_lossy_parsing(holder[0], data, root)
     marked, floats = ({pointer.removeprefix(root) for pointer in each if pointer.startswith(root)} for each in (bytes_at, floats_at))
     source = functools.cache(lambda: msgspec.json.decode(data))
-    if _BEYOND_MICROSECONDS.search(data) or _MONTHS.search(data):
+    if _BEYOND_MICROSECONDS.search(data):
         _reject_rounded_times(holder[0], source, root)
     undeclared = []
     for leaf in _leaves(holder, 0, holder[0], "", _Walk(_NEVER_BASE64 if marked or floats else _NEVER_BYTES, source)):
@@ -134,8 +136,6 @@ def decode_with_pointers(
         if not is_bytes:
             if _has_letters(leaf.value, text):
                 undeclared.append(leaf)
-        elif _has_lost_url_safe_letters(leaf.value, text):
-            raise UsageError(f"{root}{leaf.pointer} has - or _, which standard base64 would drop; declare it as str")
         elif text and is_text and leaf.value == _from_base64(text):
             raise UsageError(f"{root}{leaf.pointer} is text in its schema, and would be decoded as base64; declare it as str")
         elif text and not is_text and leaf.value == text.encode():
@@ -157,6 +157,16 @@ def _reject_rounded_times(value: Any, source: Callable[[], Any], root: str) -> N
     for leaf in _leaves([value], 0, value, "", _Walk({int, float, str}, source)):
         if type(leaf.value) in (datetime, time) and _BEYOND_MICROSECONDS.search((_text_at(source(), leaf.pointer) or "").encode()):
             raise UsageError(f"{root}{leaf.pointer} has nanoseconds, which a {type(leaf.value).__name__} would lose; declare it as str")
+
+
+def reject_lossy_parsing(value: Any, data: bytes, root: str) -> None:
+    """Raises if pydantic has dropped letters of base64, or has counted months as days."""
+    if "pydantic" not in sys.modules:
+        return
+    source = functools.cache(lambda: msgspec.json.decode(data))
+    for leaf in _leaves([value], 0, value, "", _Walk(_NEVER_BYTES, source, has_schema=False)):
+        if isinstance(leaf.value, bytes) and _has_lost_url_safe_letters(leaf.value, _text_at(source(), leaf.pointer) or ""):
+            raise UsageError(f"{root}{leaf.pointer} has - or _, which standard base64 would drop; declare it as str")
         if type(leaf.value) is timedelta and _MONTHS.search((_text_at(source(), leaf.pointer) or "").encode()):
             raise UsageError(f"{root}{leaf.pointer} has months or years, which are no fixed number of days; declare it as str")
 

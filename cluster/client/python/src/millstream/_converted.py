@@ -15,7 +15,7 @@ from typing import Any
 
 import msgspec
 
-from ._bytes import decode_with_pointers, pointer_step, pointers_of_columns
+from ._bytes import decode_with_pointers, pointer_step, pointers_of_columns, reject_lossy_parsing, reject_misread_hex
 from ._codec import UNAVAILABLE, converted_decoder, not_sent
 from ._notes import raw_fields
 from ._proto import workers_pb2 as pb
@@ -25,6 +25,7 @@ from .topics import OPERATION_HEADER
 
 _EXACT_HEADER = "ms-exact"
 _NOT_FINITE_HEADER = "ms-not-finite"
+_ORIGIN_HEADER = "ms-origin"
 _TYPES_HEADER = "ms-types"
 _NOT_FINITE = re.compile(rb'"(NaN|-?Infinity)"')
 _TEXT_FOR_FLOAT = re.compile(r"Expected `[^`]*float[^`]*`, got `str`")
@@ -41,12 +42,19 @@ _ERROR_PATH = re.compile(r"(?<= at `\$).*(?=`$)|(?<=\n)\S.*")
 _Notes = dict[str, dict[str, Any]]  # by column
 
 
-def column_types(detail: pb.WorkDetail) -> dict[str, str]:
+def _column_types(detail: pb.WorkDetail) -> dict[str, str]:
     """Returns the header ms-types. One that no connector has written names no column."""
     try:
         return msgspec.json.decode(next((h.value for h in detail.headers if h.key == _TYPES_HEADER), b"{}"), type=dict[str, str])
     except msgspec.DecodeError:
         return {}
+
+
+def reject_misread_columns(message: Any, data: bytes, detail: pb.WorkDetail) -> None:
+    """Checks the plain JSON of a connector. A program for 0.3.0 may take the letters of a column as bytes, and decode them itself."""
+    reject_misread_hex(message, data, _column_types(detail), "/value", allows_letters=True)
+    if not isinstance(message, dict) and any(header.key == _ORIGIN_HEADER for header in detail.headers):
+        reject_lossy_parsing(message, data, "/value")
 
 
 def decode_converted(annotation: Any, data: bytes | None, detail: pb.WorkDetail, *, is_old_row: bool = False) -> Any:
@@ -55,7 +63,7 @@ def decode_converted(annotation: Any, data: bytes | None, detail: pb.WorkDetail,
     headers = {header.key: header.value for header in detail.headers if header.value}
     exact: dict[str, _Notes] = json.loads(headers[_EXACT_HEADER]) if _EXACT_HEADER in headers else {}
     floats: list[str] = json.loads(headers[_NOT_FINITE_HEADER]) if _NOT_FINITE_HEADER in headers else []
-    bytes_at, types = list(detail.bytes_at), column_types(detail)
+    bytes_at, types = list(detail.bytes_at), _column_types(detail)
     if types and not detail.has_schema and data and data.lstrip().startswith(b"{"):
         bytes_at, floats = pointers_of_columns(data, types, root)
     notes, restored = exact.get(side, {}), dict[str, str]()
