@@ -263,10 +263,7 @@ const (
 	minBucketBytes = 1 << 20
 	maxBucketBytes = 16 << 30
 
-	leastTailShare = 64 << 10
-	mostTailShare  = 4 << 20
-	// The least share shrinks with a cache below the default, which would otherwise be exceeded by few partitions.
-	tailsAtLeastShare = memory.DefaultTailCacheBytes / leastTailShare
+	leastTailShare = memory.LeastTailShare
 )
 
 // Defaults returns the configuration that zero fields are filled from.

@@ -22,6 +22,7 @@ import (
 	hostlocal "github.com/millstream-io/millstream/cluster/app/host/local"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/internal/memory"
 	"github.com/millstream-io/millstream/cluster/internal/repair"
 	"github.com/millstream-io/millstream/cluster/internal/streams"
 	"github.com/millstream-io/millstream/cluster/observe/loglevel"
@@ -471,9 +472,7 @@ func (m *Member) forget(id actors.Identity, err error) {
 
 // tailShare is what one partition that starts now may keep in memory for its readers.
 func (m *Member) tailShare() int {
-	share := m.config.TailCacheBytes / int64(max(1, len(m.directory.here.Load().byID)))
-	least := min(leastTailShare, m.config.TailCacheBytes/tailsAtLeastShare)
-	return int(min(max(share, least), mostTailShare))
+	return memory.TailShare(m.config.TailCacheBytes, len(m.directory.here.Load().byID))
 }
 
 // publish makes a new table the one that everybody sees. It runs on the metadata replica's goroutine.

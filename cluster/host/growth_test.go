@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -31,6 +32,22 @@ func TestUnrecordedGrowthBeforeActors(t *testing.T) {
 	s.must(err)
 	s.warns(s.open(Config{}), topo, "out of order")
 }
+
+// Goal: so does any job, if a producer has kept the former count. Method: such records, which are a minute old.
+func TestProducerWithFormerCount(t *testing.T) {
+	s := newScene(t)
+	if s.member == nil {
+		t.Skip("Apache Kafka does not record where partitions ended")
+	}
+	_, err := kadm.NewClient(s.client).CreatePartitions(s.ctx, 1, s.lines.Name)
+	s.must(err)
+	s.sendKeys(among(partitions), kgo.WithHooks(backdating{}))
+	s.warns(s.open(Config{}), s.keyCount(true), "out of order")
+}
+
+type backdating struct{}
+
+func (backdating) OnProduceRecordBuffered(r *kgo.Record) { r.Timestamp = time.Now().Add(-time.Minute) }
 
 // Goal: a job says that added partitions have split its state, and the remedy works. Method: librdkafka's partitioner before and after
 // a growth. For a growth that no broker knows of, the producer at first leaves partitions out.

@@ -5,7 +5,7 @@ package relay
 
 import (
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -21,15 +21,17 @@ func (r *Relay) DeleteTopics(who broker.Who, topics []broker.TopicRef, deadline 
 		}
 		now, table := r.o.Now(), r.Table()
 		by := now.Add(r.by(deadline).Sub(now) / 2) // the topic is deleted, and its client must hear so in time
-		var lagging sync.WaitGroup
-		for id := range table.Members {
-			lagging.Add(1)
-			r.awaitVersion(id, table.Version, by, 0, lagging.Done)
+		var awaited atomic.Int64
+		awaited.Store(int64(len(table.Members)) + 1)
+		arrive := func() {
+			if awaited.Add(-1) == 0 {
+				done(results)
+			}
 		}
-		go func() {
-			lagging.Wait()
-			done(results)
-		}()
+		for id := range table.Members {
+			r.awaitVersion(id, table.Version, by, 0, arrive)
+		}
+		arrive()
 	})
 }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/connect/change"
+	"github.com/millstream-io/millstream/topology/task"
 )
 
 // The headers of a row's message.
@@ -65,7 +66,7 @@ func (h *handler) messagesOf(records topology.Stream[string, []byte], topic stri
 	if o.idSource() == rawKey {
 		return records
 	}
-	deletes := topology.KV(h.of.Name+".deletes."+topic, serde.String, serde.Bytes)
+	deletes := topology.KV(h.of.Name+task.PendingDeleteInfix+topic, serde.String, serde.Bytes)
 	options := []topology.Option{topology.Transparent(), topology.OnError(h.onError)}
 	if o.Rows {
 		options = append(options, topology.Using(deletes))

@@ -46,7 +46,20 @@ type Growth struct {
 	From int           // the partition count at the first of them
 	To   int           // the count now
 	// Ends has the partition's end at each growth, oldest first. They never decrease, and are 0 before the partition was added.
-	Ends []record.Offset
+	Ends   []record.Offset
+	Counts []int // of partitions, before each of them
+}
+
+// Before returns the partition counts before and after the last growth that precedes an offset, or zeros.
+func (g Growth) Before(at record.Offset) (from, to int) {
+	switch passed, _ := slices.BinarySearch(g.Ends, at+1); passed {
+	case 0:
+		return 0, 0
+	case len(g.Ends):
+		return g.Counts[passed-1], g.To
+	default:
+		return g.Counts[passed-1], g.Counts[passed]
+	}
 }
 
 // GrowthOf returns the Growth of one of a topic's partitions.
@@ -66,7 +79,7 @@ func GrowthOf(all []Ends, partition record.Partition, partitions int) (g Growth)
 	var end record.Offset
 	for _, e := range Growths(all, partitions) {
 		end = max(end, endAt(e))
-		g.Ends = append(g.Ends, end)
+		g.Ends, g.Counts = append(g.Ends, end), append(g.Counts, len(e.Before))
 	}
 	return g
 }

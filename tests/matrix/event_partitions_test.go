@@ -8,10 +8,10 @@ var _ = addEvent(event{
 		"its producer is stopped for the change, and starts again afterwards. Consumers read each partition on its own, as with Kafka.",
 	begin: func(w *world) func() {
 		w.each(func(c *cell) error {
+			c.feeder.finish()
 			for _, topic := range c.inputs() {
 				c.refusal(w.admin.do("topic", "add-partitions", topic, "2", "--yes"))
 			}
-			c.feeder.finish()
 			c.place.closeProducer() // a new one has the new count at once
 			c.feed()
 			return nil

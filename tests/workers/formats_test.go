@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster/app"
@@ -93,6 +94,28 @@ func TestResendOfCapturedRows(t *testing.T) {
 	state("1", "new")
 	w.has(w.run("connect snapshot "+db.Name+" public.words"), "exit: <nil>")
 	state("2", "bad")
+}
+
+// Goal: actors get each row's changes in order across added partitions. Method: a backlog of updates, a growth, and deletes.
+func TestCapturedRowsAcrossGrowth(t *testing.T) {
+	const topic, rows, updates = "shop.public.words", 20, 100
+	w, db := newWorld(t), servers.Postgres(t)
+	db.Exec(t, fmt.Sprintf("CREATE TABLE words (id int PRIMARY KEY, word text); INSERT INTO words SELECT generate_series(1, %d), ''", rows))
+	w.createTopics(topic)
+	w.capture(db, map[string]string{})
+	w.records(topic, rows)
+	db.Exec(t, strings.Repeat("UPDATE words SET word = 'old';", updates))
+	w.records(topic, rows*(1+updates))
+	w.has(w.run("topic add-partitions "+topic+" 3 --yes"), "exit: <nil>")
+	db.Exec(t, "DELETE FROM words")
+	w.records(topic, rows*(3+updates))
+	harness.LaunchProgram(t, harness.CurrentPython().Command(t, "testdata/latest.py", w.node.GRPC(), topic, t.TempDir()))
+	for range 2 {
+		for id := range rows {
+			w.awaitState(call.Address{App: "latest", Type: "row", ID: fmt.Sprint(id + 1)}, `"deleted"`)
+		}
+		w.eventually(func() string { return w.run("app describe latest --output json") }, "\n  \"lag_records\": 0")
+	}
 }
 
 func (w world) capture(db *servers.Database, config map[string]string) {

@@ -180,8 +180,8 @@ func (c *Core) describeDrops(records int64, last dropSite) Drops {
 			"keys in place, add Repartition after its source, or read a copy of it, and reset the application", last.node.Topic)
 	case last.why == whyReordered:
 		d.Reason = whyMoved
-		d.Place = fmt.Sprintf("actors may have got records of topic %s out of order, since their producer changed to more partitions at an "+
-			"unknown point: if order matters, write each key's latest record again", last.node.Topic)
+		d.Place = fmt.Sprintf("records of topic %s may have been passed on out of order, since their producer changed to more partitions "+
+			"at an unknown point: if order matters, write each key's latest record again", last.node.Topic)
 	default:
 		d.Place = fmt.Sprintf("task %d_%d at %s", c.cfg.ID.Sub, c.cfg.ID.Partition, last.node.Place())
 	}

@@ -545,6 +545,9 @@ func (c *Core) run(in *inputPartition, until int64) error {
 		if c.taken++; in.growth != nil {
 			c.checkGrowth(in, in.head.Offset, in.head.Key)
 		}
+		if in.order.stale.From > 0 && in.order.stale.Finds(&in.head, c.wall()) {
+			c.drop(in.source, whyReordered, nil)
+		}
 		if in.partitions > 0 && (in.growth == nil || in.head.Offset >= in.growth.grownAt) {
 			c.checkKey(in)
 		}

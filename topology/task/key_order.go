@@ -10,6 +10,7 @@ package task
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/plan"
@@ -22,19 +23,31 @@ type keyOrder struct {
 	partitions int // that the topic is known to have
 	limit      record.Offset
 	isHeld     bool
+	stale      StaleKeys
 }
+
+// PendingDeleteInfix is in the name of a store in which an input of actors notes its last delete. It has no state of any key.
+const PendingDeleteInfix = ".deletes."
 
 // keepKeyOrder leaves out inputs that only lead to windows. Event time assigns their records, and a held partition would keep all windows
 // open. For actors, it also watches for keys that have moved at another offset than the recorded ones.
 func (c *Core) keepKeyOrder(in *inputPartition, p Position) {
-	if passesOn := c.cfg.common.WarnsOfGrowth && len(c.sub.Stores) == 0 && !in.source.Internal && !in.source.Mailbox; !passesOn {
+	feedsActors := c.feedsActors()
+	hasState := slices.ContainsFunc(c.sub.Stores, func(s *plan.Store) bool {
+		return !feedsActors || !strings.Contains(s.Name, PendingDeleteInfix)
+	})
+	if passesOn := c.cfg.common.WarnsOfGrowth && !hasState && !in.source.Internal && !in.source.Mailbox; !passesOn {
 		return
 	}
 	in.order = keyOrder{isKept: !in.time.Aligned || !onlyFeedsWindows(c.cfg.Graph, c.sub), partitions: p.Partitions}
-	feedsActors := slices.ContainsFunc(c.sub.Nodes, func(n *plan.Node) bool { return n.Mailbox })
+	in.growth = nil
 	if start := max(in.position, p.GrownAt); feedsActors && p.Partitions > 1 && start < p.End {
 		in.growth = &growthWatch{partition: uint32(c.cfg.ID.Partition), partitions: uint32(p.Partitions), start: start, end: p.End}
 	}
+}
+
+func (c *Core) feedsActors() bool {
+	return slices.ContainsFunc(c.sub.Nodes, func(n *plan.Node) bool { return n.Mailbox && !slices.Contains(c.sub.Sources, n) })
 }
 
 // onlyFeedsWindows reports whether all that a sub-topology writes goes to others whose state is that of windows.
@@ -53,6 +66,9 @@ func onlyFeedsWindows(g *plan.Graph, sub *plan.Sub) bool {
 func (c *Core) takeOrder(in *inputPartition, a Fetched) bool {
 	if in.order.limit, in.order.isHeld = a.Limit, a.Held; a.Limit > 0 {
 		in.ahead = ahead{}
+	}
+	if in.order.stale.To != a.GrownTo {
+		in.order.stale = StaleKeys{Partition: int(c.cfg.ID.Partition), From: a.GrownFrom, To: a.GrownTo}
 	}
 	if a.Held {
 		in.drop()

@@ -227,6 +227,8 @@ type Fetched struct {
 	// For Fetch.InKeyOrder.
 	Limit record.Offset // the batches from this offset on must be fetched again; 0: none
 	Held  bool          // there are no batches, because other tasks must go first
+	// The partition counts before and after the last growth that precedes the batches; 0: there is none.
+	GrownFrom, GrownTo int
 }
 
 // Sent answers Send.

@@ -7,13 +7,14 @@ package host
 import (
 	"cmp"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// recheckTime bounds the check within a turn. A partition that does not respond then holds nobody up: the growth may be years ago.
+// recheckTime bounds the check within a turn. A partition of which nothing is known then holds nobody up: the growth may be years ago.
 const recheckTime = time.Second
 
 // turn is the part of an input partition that a task may read, while its topic keeps its id and its partition count.
@@ -21,50 +22,64 @@ type turn struct {
 	topicID    record.TopicID
 	partitions int
 	end        record.Offset // 0: it is the last turn
+	from, to   int           // the partition counts around the growth that began it
+	isHeld     bool          // it has not begun
 }
 
 func (p *taskPorts) isCurrent(t turn, topic string) bool {
 	return t.partitions == p.h.partitions(topic) && t.topicID == p.inputID(topic)
 }
 
+func (p *taskPorts) turnOf(topic string) *atomic.Pointer[turn] {
+	if p.turns == nil {
+		p.turns = map[string]*atomic.Pointer[turn]{}
+	}
+	if p.turns[topic] == nil {
+		p.turns[topic] = new(atomic.Pointer[turn])
+	}
+	return p.turns[topic]
+}
+
 func (p *taskPorts) fetchInTurn(id task.ID, f task.Fetch, done func(task.Fetched)) {
-	stored, _ := p.turns.Load(f.Topic)
-	if t, ok := stored.(turn); ok && p.isCurrent(t, f.Topic) && (t.end == 0 || f.From < t.end) {
-		p.fetchWithin(t, f, done)
+	stored := p.turnOf(f.Topic)
+	last := *cmp.Or(stored.Load(), &turn{partitions: -1})
+	if p.isCurrent(last, f.Topic) && (last.end == 0 || f.From < last.end) {
+		p.fetchWithin(last, f, done)
 		return
 	}
 	t := turn{topicID: p.inputID(f.Topic), partitions: p.h.partitions(f.Topic)}
 	p.port.Bounds(p.who, []Partition{{f.Topic, f.Partition}}, p.deadline(), func(all []Bounds) {
 		own, ends := all[0], all[0].Growth.Ends
 		t.partitions = cmp.Or(own.Growth.To, t.partitions) // a leader that lags makes the turn outdated
+		t.from, t.to = own.Growth.Before(f.From)
 		passed, _ := slices.BinarySearch(ends, f.From+1)
 		if passed < len(ends) {
 			t.end = ends[passed]
 		}
 		begin := func(isHeld bool, err error) {
 			if isHeld || err != nil {
+				stored.Store(&turn{partitions: -1, isHeld: isHeld || last.isHeld})
 				done(task.Fetched{Topic: f.Topic, End: own.End, Held: isHeld, Err: err})
 				return
 			}
 			if staysInPlace := f.From >= own.Start && (f.TopicID == t.topicID || f.TopicID.IsZero()); staysInPlace {
-				p.turns.Store(f.Topic, t)
+				stored.Store(&t)
 			}
 			p.fetchWithin(t, f, done)
 		}
-		switch {
-		case own.Err != nil || passed == 0:
+		if own.Err != nil || passed == 0 {
 			begin(false, own.Err)
-		case f.From == max(ends[passed-1], own.Start):
-			p.awaitsOthers(id, f.Topic, passed-1, p.deadline(), begin)
-		default:
-			p.awaitsOthers(id, f.Topic, passed-1, p.h.c.Now().Add(recheckTime), func(isHeld bool, _ error) { begin(isHeld, nil) })
+			return
 		}
+		mustKnow := last.isHeld || f.From == max(ends[passed-1], own.Start)
+		p.awaitsOthers(id, f.Topic, passed-1, mustKnow, begin)
 	})
 }
 
 func (p *taskPorts) fetchWithin(t turn, f task.Fetch, done func(task.Fetched)) {
 	p.fetch(f, func(a task.Fetched) {
-		if a.Limit = t.end; !p.isCurrent(t, f.Topic) { // the topic has grown while the fetch waited
+		a.Limit, a.GrownFrom, a.GrownTo = t.end, t.from, t.to
+		if !p.isCurrent(t, f.Topic) { // the topic has grown while the fetch waited
 			a.Batches = nil
 		}
 		done(a)
@@ -72,7 +87,7 @@ func (p *taskPorts) fetchWithin(t turn, f task.Fetch, done func(task.Fetched)) {
 }
 
 // awaitsOthers responds whether another task has yet to commit records from before a growth, counted from 0.
-func (p *taskPorts) awaitsOthers(id task.ID, topic string, growth int, deadline time.Time, done func(bool, error)) {
+func (p *taskPorts) awaitsOthers(id task.ID, topic string, growth int, mustKnow bool, done func(bool, error)) {
 	var run *task.Run
 	if v := p.h.find(id.App); v != nil {
 		run = v.run.Load()
@@ -82,6 +97,10 @@ func (p *taskPorts) awaitsOthers(id task.ID, topic string, growth int, deadline 
 		if c.Err != nil {
 			done(false, c.Err)
 			return
+		}
+		deadline := p.deadline()
+		if !mustKnow {
+			deadline = p.h.c.Now().Add(recheckTime)
 		}
 		identify(p.port, p.who, c.Positions, deadline, func(ids []identity) {
 			p.port.Bounds(p.who, others, deadline, func(all []Bounds) {
@@ -94,9 +113,12 @@ func (p *taskPorts) awaitsOthers(id task.ID, topic string, growth int, deadline 
 					if hasPassed(at, b, growth) || run.HasRead(at.Note, at.Offset) {
 						continue
 					}
-					if unknown = b.Err; unknown == nil {
+					if isBehind := b.Err == nil || at.Offset > 0 && len(b.Growth.Ends) > growth; isBehind {
 						done(true, nil)
 						return
+					}
+					if mustKnow {
+						unknown = b.Err
 					}
 				}
 				done(false, unknown)

@@ -3,7 +3,6 @@ package host
 import (
 	"context"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -34,7 +33,7 @@ type taskPorts struct {
 	begun      atomic.Bool // it has read stable offsets; from then on only its own transactions change them
 
 	epochs atomic.Pointer[map[Partition]*inputEpoch] // see truncation.go
-	turns  sync.Map                                  // a turn for each input topic; see key_order.go
+	turns  map[string]*atomic.Pointer[turn]          // by input; only Fetch uses the map. See key_order.go
 }
 
 var _ task.Ports = (*taskPorts)(nil)

@@ -94,8 +94,8 @@ func (c *conn) withGrowth(k *call, req *kmsg.ListOffsetsRequest, r *kmsg.ListOff
 			if g := t.GrowthOf(record.Partition(p.Partition)); g.To > 0 {
 				value := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, uint64(g.At)), uint32(g.From))
 				value = binary.BigEndian.AppendUint32(value, uint32(g.To))
-				for _, end := range g.Ends {
-					value = binary.BigEndian.AppendUint64(value, uint64(end))
+				for n, end := range g.Ends {
+					value = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(value, uint64(end)), uint32(g.Counts[n]))
 				}
 				p.UnknownTags.Set(jobreport.GrowthTag, value)
 			}

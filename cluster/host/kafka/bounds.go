@@ -67,7 +67,8 @@ func offsetOf(a kmsg.ListOffsetsResponseTopicPartition) listedOffset {
 		if tag == jobreport.GrowthTag && len(value) >= 16 {
 			listed.growth = placement.Growth{At: record.Offset(binary.BigEndian.Uint64(value)), From: int(binary.BigEndian.Uint32(value[8:]))}
 			listed.growth.To = int(binary.BigEndian.Uint32(value[12:]))
-			for ends := value[16:]; len(ends) >= 8; ends = ends[8:] {
+			for ends := value[16:]; len(ends) >= 12; ends = ends[12:] {
+				listed.growth.Counts = append(listed.growth.Counts, int(binary.BigEndian.Uint32(ends[8:])))
 				listed.growth.Ends = append(listed.growth.Ends, record.Offset(binary.BigEndian.Uint64(ends)))
 			}
 		}

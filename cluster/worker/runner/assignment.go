@@ -42,6 +42,9 @@ type part struct {
 
 	unorderedEnd record.Offset // earlier records may be from before a growth without recorded ends
 
+	growth placement.Growth
+	stale  task.StaleKeys
+
 	newEpoch bool // leaderEpoch may not be committed yet
 
 	copyState copyState

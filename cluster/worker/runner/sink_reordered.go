@@ -2,7 +2,7 @@ package runner
 
 // A growth during an upgrade, or while a partition has no leader, lacks the ends that a sink needs to order it. The sink then warns if its
 // backlog has a key that now belongs to another partition. Its commits keep the earlier partition count until that backlog is delivered, so
-// it also notices a growth during a pause or a failure.
+// it also notices a growth during a pause or a failure. It also warns of a backlog that a producer has written with the former count.
 
 import (
 	"fmt"
@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/origin"
+	"github.com/millstream-io/millstream/topology/task"
 )
 
 // growthNote is a part of a lineage.
@@ -31,6 +32,7 @@ func (k *sink) findUnorderedBacklogs() {
 		if _, known := earlier[p.topic]; !known {
 			earlier[p.topic] = placement.EarlierCounts(p.topic.GrownFrom, p.topic.Partitions, k.table.NodesEver())
 		}
+		p.growth = placement.GrowthOf(p.topic.Ends, record.Partition(p.number), len(p.topic.Partitions))
 		since := p.partitions
 		p.partitions = len(p.topic.Partitions)
 		if _, ours := noteOf(p.stored); !ours { // it may start before any growth
@@ -55,13 +57,18 @@ func hasAllEnds(t *placement.Topic, from int) bool {
 
 // noteReordered takes the records that are about to be sent.
 func (k *sink) noteReordered(raw []fetched) {
+	now := k.Task.Now()
 	for i := range raw {
 		f, p := &raw[i], raw[i].part
-		if f.Offset >= p.unorderedEnd || f.Key == nil || int(record.PartitionFor(f.Key, len(p.topic.Partitions))) == p.number {
+		if from, to := p.growth.Before(f.Offset); to != p.stale.To {
+			p.stale = task.StaleKeys{Partition: p.number, From: from, To: to}
+		}
+		hasMoved := f.Offset < p.unorderedEnd && f.Key != nil && int(record.PartitionFor(f.Key, len(p.topic.Partitions))) != p.number
+		if !hasMoved && !p.stale.Finds(&f.Record, now) {
 			continue
 		}
 		if s, _ := origin.Captured(f.Headers); k.merger == nil || k.Task.Count > 1 || s.At == (connect.Mark{}) { // see awaitsGrowth
-			p.reordered = k.Task.Now().Unix()
+			p.reordered = now.Unix()
 		}
 	}
 }
@@ -73,7 +80,8 @@ func (k *sink) reorderWarnings() (all []string) {
 			p.partitions = len(p.topic.Partitions)
 		}
 		if k.isRecent(p.reordered) {
-			all = append(all, fmt.Sprintf("topic %s got more partitions before or during an upgrade, or while one had no leader, so the sink "+
+			all = append(all, fmt.Sprintf("topic %s got more partitions before or during an upgrade, while one had no leader, "+
+				"or while a producer kept the former count, so the sink "+
 				"may have delivered a key's earlier records after its later ones: once it has caught up, write the current record of each key "+
 				"that has changed since then again. This warning ends an hour after the last such record", p.topic.Name))
 		}

@@ -23,7 +23,7 @@ func (s *shell) topicAddPartitionsCommand() *urfave.Command {
 		Description: "An application that keeps state by the topic's partitions does not fit it any more. It is paused, while\n" +
 			"the program that runs it goes on, until it is stopped and reset. Which ones that are is said first, and\n" +
 			"asked on a terminal. Without one they are named on standard error, and the topic grows.\n\n" +
-			"A Kafka producer may use the old count for five minutes more. If the order of a key's records matters, stop the\n" +
+			"A running producer may use the old count for five minutes more. If the order of a key's records matters, stop the\n" +
 			"producers first, and start them again afterwards.",
 		Flags: []urfave.Flag{
 			&urfave.BoolFlag{Name: "yes", Usage: "do not ask"}, addrFlag(), timeoutFlag(),

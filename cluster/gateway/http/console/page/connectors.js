@@ -31,7 +31,7 @@ const droppedBy = s => dropped({degraded: s.degraded?.records, degraded_reason: 
 
 /** @param {Status} s */
 function degradation(s) {
-  const upstream = (s.warnings ?? []).filter(text => text.includes(' may be stale or wrong: ')); // the others are about its settings
+  const upstream = (s.warnings ?? []).filter(text => / may be stale or wrong: | deleted and created again/.test(text)); // not of settings
   const warnings = s.tasks.flatMap(t => t.warnings ?? []).length + upstream.length;
   return warnings ? many(warnings, 'warning') : droppedBy(s);
 }
