@@ -160,3 +160,8 @@ func (p *Process) Stop() error {
 	}
 	return p.cmd.Wait()
 }
+
+// UsedCPU is the CPU time of a server that has ended.
+func (p *Process) UsedCPU() time.Duration {
+	return p.cmd.ProcessState.UserTime() + p.cmd.ProcessState.SystemTime()
+}

@@ -18,8 +18,8 @@ import (
 
 type settings struct {
 	measure.Settings
-	events                        int
-	only, binary, flink, profiles string
+	events                                  int
+	only, binary, baseline, flink, profiles string
 }
 
 // bench is one run of the program.
@@ -31,6 +31,7 @@ type bench struct {
 	dir      string
 	selected *regexp.Regexp
 
+	name      string   // of the build, in subjects
 	addresses []string // of the Kafka and the PostgreSQL listener
 	node      *server.Process
 	conn      *pgx.Conn
@@ -40,8 +41,9 @@ func main() {
 	var c settings
 	c.Register(flag.CommandLine)
 	flag.IntVar(&c.events, "events", 1_000_000, "Nexmark events")
-	flag.StringVar(&c.only, "only", ".*", "a regular expression for the subjects, such as millstream/q7, flink/.*, scan, lookup or freshness")
+	flag.StringVar(&c.only, "only", ".*", "a regular expression for the subjects, such as millstream/q7, flink/.*, eight/.* or lookup")
 	flag.StringVar(&c.binary, "binary", "", "the program to measure, in place of this checkout's")
+	flag.StringVar(&c.baseline, "baseline", "", "another build, which takes turns with it in Nexmark and the eight queries")
 	flag.StringVar(&c.flink, "flink", filepath.Join(os.Getenv("FOREIGN_CLIENTS"), "flink", "2.2.0"), "the folder with Flink's jars")
 	flag.StringVar(&c.profiles, "profiles", "", "a folder for CPU profiles of the first seconds of each Nexmark query")
 	measure.Main(func(out io.Writer) error { return run(c, out) })
@@ -68,11 +70,8 @@ func run(c settings, w io.Writer) error {
 	defer servers.StopAll()
 	b := &bench{settings: c, ctx: context.Background(), out: measure.NewResults(w, "materialized views", c.Dir), dir: dir, selected: selected}
 	return standalone.Run(func(t *standalone.TB) error {
-		b.t = t
-		b.addresses, err = server.FreeAddresses(2)
-		b.check(err)
-		t.Cleanup(b.stopNode)
-		b.restartNode()
+		b.t, b.name = t, "millstream"
+		b.startNode()
 		b.nexmark()
 		b.captured()
 		b.tables()

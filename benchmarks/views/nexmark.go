@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -19,14 +18,26 @@ const sideRows = 10_000
 
 func (b *bench) nexmark() {
 	b.load()
+	builds := []*bench{b}
+	if b.baseline != "" {
+		other := *b
+		other.name, other.binary, other.node, other.profiles = "baseline", b.baseline, nil, ""
+		other.startNode()
+		defer other.stopNode()
+		other.load()
+		builds = append(builds, &other)
+	}
 	for n := range b.Repetitions {
 		b.scan(n)
 		for _, q := range nexmarkQueries {
-			if b.selected.MatchString("millstream/" + q.name) {
-				b.out.Add("millstream/"+q.name, n, b.view(q))
+			for _, build := range builds {
+				if b.selected.MatchString("millstream/" + q.name) {
+					b.out.Add(build.name+"/"+q.name, n, build.view(q))
+				}
 			}
 		}
 	}
+	b.compareWithDuckDB(builds)
 	b.runFlink()
 }
 
@@ -43,18 +54,23 @@ func (b *bench) load() {
 	b.exec("CREATE TABLE side_input (id BIGINT PRIMARY KEY, label VARCHAR) WITH (PARTITIONS = 2, KEY_FORMAT = 'JSON')")
 	client := b.kafka(kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	defer client.Close()
-	written, g := kgo.AbortingFirstErrPromise(client), event.Defaults(1)
-	if b.Quick {
-		g.Rate = 100 // so that there are several windows
-	}
+	written := kgo.AbortingFirstErrPromise(client)
 	for id := range sideRows {
 		r := &kgo.Record{Topic: "side_input", Key: fmt.Append(nil, id), Value: fmt.Appendf(nil, `{"id":%d,"label":"%[1]d"}`, id)}
 		client.Produce(b.ctx, r, written.Promise())
 	}
-	for n := range int64(b.events) {
-		client.Produce(b.ctx, recordOf(g.At(n)), written.Promise())
-	}
+	b.eachEvent(func(e event.Event) { client.Produce(b.ctx, recordOf(e), written.Promise()) })
 	b.check(written.Err())
+}
+
+func (b *bench) eachEvent(see func(event.Event)) {
+	g := event.Defaults(1)
+	if b.Quick {
+		g.Rate = 100 // so that there are several windows
+	}
+	for n := range int64(b.events) {
+		see(g.At(n))
+	}
 }
 
 // recordOf may use %q, because the generator's texts are printable ASCII.
@@ -88,8 +104,9 @@ func (b *bench) scan(repetition int) {
 	b.out.Add("scan", repetition, map[string]float64{"records_per_cpu_s": perCPUSecond(bids, b.cpu(b.node.Pid())-before)})
 }
 
-// view runs a query as a materialized view until it has caught up.
-func (b *bench) view(q nexmarkQuery) map[string]float64 {
+// buildView runs a query as a materialized view until it has caught up. The CPU time includes the node's stop, at which it writes the
+// state that it has only in memory.
+func (b *bench) buildView(q nexmarkQuery) (cpu time.Duration, peakMegabytes float64) {
 	b.restartNode()
 	pid, idle, profiled := b.node.Pid(), 0, b.profile(q.name)
 	before := b.cpu(pid)
@@ -100,8 +117,16 @@ func (b *bench) view(q nexmarkQuery) map[string]float64 {
 		}
 		return idle == idlePolls
 	})
-	figures := map[string]float64{"events_per_cpu_s": perCPUSecond(b.events, b.cpu(pid)-before), "memory_mb": peak}
 	profiled()
+	stopped := b.node
+	b.restartNode()
+	b.await(q.name+" after a restart", b.caughtUp)
+	return stopped.UsedCPU() - before, peak
+}
+
+func (b *bench) view(q nexmarkQuery) map[string]float64 {
+	cpu, peak := b.buildView(q)
+	figures := map[string]float64{"events_per_cpu_s": perCPUSecond(b.events, cpu), "memory_mb": peak}
 	if b.Quick && !q.clock {
 		want := b.number("SELECT count(*) FROM (" + q.text + ") q")
 		b.await(fmt.Sprint(want, " rows in ", q.name), func() bool { return b.number("SELECT count(*) FROM "+q.name) == want })
@@ -142,22 +167,18 @@ func (b *bench) rowsOf(topic string) float64 {
 	return float64(keyless + len(keys))
 }
 
-// nexmarkRatios prints the geometric means over the queries that both engines have run.
 func (b *bench) nexmarkRatios() {
-	var speed, memory, n float64
-	for _, q := range nexmarkQueries {
-		ours, theirs := "millstream/"+q.name, "flink/"+q.name
-		ratio := func(figure string) float64 { return b.out.MedianOf(ours, figure) / b.out.MedianOf(theirs, figure) }
-		if b.out.MedianOf(ours, "memory_mb") == 0 || b.out.MedianOf(theirs, "memory_mb") == 0 {
-			continue
+	for _, other := range []string{"flink", "baseline"} {
+		for _, q := range nexmarkQueries {
+			ours, theirs := "millstream/"+q.name, other+"/"+q.name
+			bothHaveRun := b.out.MedianOf(ours, "memory_mb") > 0 && b.out.MedianOf(theirs, "memory_mb") > 0
+			if bothHaveRun && !q.clock && b.out.MedianOf(ours, "rows") != b.out.MedianOf(theirs, "rows") {
+				b.out.Note("INVALID: %s and %s differ in their number of rows", ours, theirs)
+			}
 		}
-		if !q.clock && b.out.MedianOf(ours, "rows") != b.out.MedianOf(theirs, "rows") {
-			b.out.Note("INVALID: the results of %s differ in their number of rows", q.name)
-		}
-		speed, memory, n = speed+math.Log(b.out.Ratio("events_per_cpu_s", ours, theirs, "")), memory+math.Log(ratio("memory_mb")), n+1
+		b.meanRatio(nexmarkQueries, "memory_mb", "millstream", other)
+		b.meanRatio(nexmarkQueries, "events_per_cpu_s", "millstream", other)
 	}
-	if n > 0 {
-		b.out.Note("geometric mean of %.0f queries, millstream / flink: events_per_cpu_s %.2f, memory_mb %.2f",
-			n, math.Exp(speed/n), math.Exp(memory/n))
-	}
+	b.meanRatio(eightQueries, "cpu_s", "baseline", "duckdb")
+	b.meanRatio(eightQueries, "cpu_s", "millstream", "duckdb")
 }

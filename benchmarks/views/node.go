@@ -23,10 +23,18 @@ const (
 	idlePolls = 10
 )
 
+func (b *bench) startNode() {
+	var err error
+	b.addresses, err = server.FreeAddresses(2)
+	b.check(err)
+	b.t.Cleanup(b.stopNode)
+	b.restartNode()
+}
+
 func (b *bench) restartNode() {
 	b.stopNode()
 	var err error
-	b.node, err = server.Start(server.Member(b.binary, filepath.Join(b.dir, "data"),
+	b.node, err = server.Start(server.Member(b.binary, filepath.Join(b.dir, b.name+"-data"),
 		"--kafka-listen", b.addresses[0], "--postgres-listen", b.addresses[1], "--topics-default-partitions", "2"))
 	b.check(err)
 	b.conn = b.connect("postgres://millstream@" + b.addresses[1] + "/millstream?sslmode=disable")
