@@ -14,27 +14,57 @@ import (
 // Apply writes rows and replaces the mark; see state.StateDB. It writes the next version of the state, which nobody
 // sees before it is complete: the mark comes last.
 func (d *DB) Apply(rows []state.StateRow, mark []byte) error {
-	size := int64(len(mark)) + rowOverhead
-	for _, r := range rows {
-		if err := state.CheckRow(r); err != nil {
-			return err
-		}
-		size += int64(len(r.Key)+len(r.Value)) + rowOverhead
-	}
-	if len(mark) > mostMarkBytes {
-		return fault.New(fault.RecordTooLarge, "a mark has %d bytes, at most %d are taken", len(mark), mostMarkBytes)
+	size, err := checkChange(rows, len(mark))
+	if err != nil {
+		return err
 	}
 	if err := d.enter(); err != nil {
 		return err
 	}
 	defer d.gate.Leave()
+	if err := d.checkpointAbove(0, d.gate.IsShut); err != nil {
+		return err
+	}
 	d.writer.Lock()
 	defer d.writer.Unlock()
-	if d.awaitTurn(size) {
-		defer d.watchTurn()
-	}
 	if err := d.of.space.take(size, d.of.held()); err != nil {
 		return err
+	}
+	return d.writeVersion(rows, mark, func() {
+		d.versions.replace(rows, append([]byte{}, mark...))
+		d.counts.applied(len(rows), size)
+	})
+}
+
+// checkChange returns the bytes that Badger takes for rows and a mark.
+func checkChange(rows []state.StateRow, markBytes int) (size int64, _ error) {
+	for _, r := range rows {
+		if err := state.CheckRow(r); err != nil {
+			return 0, err
+		}
+	}
+	if markBytes > mostMarkBytes {
+		return 0, fault.New(fault.RecordTooLarge, "a mark has %d bytes, at most %d are taken", markBytes, mostMarkBytes)
+	}
+	return storedSize(rows, markBytes), nil
+}
+
+func storedSize(rows []state.StateRow, markBytes int) int64 {
+	size := int64(markBytes) + rowOverhead
+	for _, r := range rows {
+		size += int64(len(r.Key)+len(r.Value)) + rowOverhead
+	}
+	return size
+}
+
+// writeVersion writes the next version, and calls update under the lock that makes it visible. It needs d.writer.
+func (d *DB) writeVersion(rows []state.StateRow, mark []byte, update func()) error {
+	if err := d.failed.Load(); err != nil { // Badger may have a part of that version
+		return d.hasFailed(*err)
+	}
+	size := storedSize(rows, len(mark))
+	if d.awaitTurn(size) {
+		defer d.watchTurn()
 	}
 	if err := d.acquire(); err != nil {
 		return err
@@ -47,12 +77,8 @@ func (d *DB) Apply(rows []state.StateRow, mark []byte) error {
 		return fault.New(fault.StorageError, "apply %d rows to the state of task %s: %w", len(rows), d.task, err).
 			WithHint("restart the task: its state is opened again, and restored where that takes it")
 	}
-	oldest := d.versions.publish(version, rows, append([]byte{}, mark...))
-	d.badger.SetDiscardTs(oldest)
+	d.badger.SetDiscardTs(d.versions.publish(version, update))
 	d.use.written.Add(size)
-	d.counts.Applies.Add(1)
-	d.counts.Rows.Add(uint64(len(rows)))
-	d.counts.Bytes.Add(uint64(size))
 	return nil
 }
 

@@ -15,6 +15,12 @@ type Counts struct {
 	Resizes   atomic.Uint64 // times that one got more or less memory for what it writes
 }
 
+func (c *Counts) applied(rows int, bytes int64) {
+	c.Applies.Add(1)
+	c.Rows.Add(uint64(rows))
+	c.Bytes.Add(uint64(bytes))
+}
+
 // InMemory is what a database has in memory.
 type InMemory struct {
 	Task       string

@@ -29,12 +29,14 @@ type DB struct {
 	use      use
 	badger   *badger.DB // changes under use.mu while nobody is inside; nil while the database rests
 	gate     *gate.Gate
-	writer   sync.Mutex // held by Apply
+	writer   sync.Mutex // held while a version is written
 	versions versions
 	failed   atomic.Pointer[error]
 	long     atomic.Bool // there may be long values
 	batch    batch       // of the Apply under way; its memory is used again
 	turn     turn
+
+	checkpointer sync.Mutex // taken before writer
 
 	closing sync.Once
 	closed  error
@@ -215,6 +217,10 @@ func (d *DB) close() error {
 	d.gate.Shut()
 	d.gate.Wait()
 	defer d.of.forget(d)
+	deadline := d.of.o.Now().Add(closingCheckpointTime)
+	if err := d.checkpointAbove(0, func() bool { return d.of.o.Now().After(deadline) }); err != nil {
+		d.of.o.Logger.Warn("state is closed without a checkpoint, so its next start replays changelogs", "task", d.task, "err", err)
+	}
 	d.use.mu.Lock()
 	err := d.lieDown()
 	d.use.mu.Unlock()

@@ -5,6 +5,8 @@
 //	Get   → row cache, or a version that is held → Badger → checksum → cache
 //	Range → a version that is held → Badger's iterator → checksum → fn
 //
+// ApplyBehind leaves rows in the cache until a checkpoint; see behind.go.
+//
 // Every Apply makes a new version of the state. Who reads holds the version that was the newest when he began, so
 // a walk is over one state, while nobody waits for anybody; versions that nobody holds are dropped when Badger
 // merges tables. A row of one key at one time in place would be smaller, but half an Apply would show.
@@ -24,7 +26,7 @@
 // Invariants:
 //   - The newest version is that of the mark. Rows of a later one are what is left of an Apply that was not
 //     finished: they are written over when the database is opened.
-//   - The cache has rows of the newest version only: it changes with it, under one lock.
+//   - The cache has no row that is older than the newest version: it changes with it, under one lock.
 //   - No table is given to Badger that was not read and found sound; what is no table, where the database was
 //     closed, is what it was then. After a crash of the process, damage at the end of a write-ahead log looks
 //     like the crash itself: the state is then an older one, and its mark says so.

@@ -80,6 +80,16 @@ func ApplyFirstFormat(db state.StateDB, key, value, mark []byte) error {
 		return err
 	}
 	d.long.Store(true)
-	d.versions.publish(version, nil, mark)
+	d.versions.publish(version, func() { d.versions.replace([]state.StateRow{{Key: key, Value: value}}, mark) })
 	return nil
 }
+
+// BetweenWrites calls f while no version is being written.
+func (d *DB) BetweenWrites(f func()) {
+	d.writer.Lock()
+	defer d.writer.Unlock()
+	f()
+}
+
+// Evict closes Badger, as for another database.
+func (d *DB) Evict() { d.evict() }

@@ -61,6 +61,9 @@ func (d *DB) open() error {
 	if err != nil {
 		return errors.Join(err, d.lieDown())
 	}
+	for i := range d.versions.cache.stores {
+		d.versions.cache.stores[i].isComplete = d.Mark() == nil
+	}
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 
 const (
 	defaultMemoryBytes = 256 << 20
+	defaultReplayBytes = 256 << 20
 	leastMemoryBytes   = 8 << 20
 )
 
@@ -21,6 +22,9 @@ type Options struct {
 	Logger      *slog.Logger // nil: nothing is logged
 	MemoryBytes int64        // for all databases together: what was written last, and read caches; 0 = 256 MiB
 	MaxAwake    int          // databases that do not rest, as far as calls under way allow; 0 = any number
+
+	// ReplayBytes bounds the changes that one database may lack after a crash; see DB.ApplyBehind. 0 = 256 MiB.
+	ReplayBytes int64
 
 	// MaxCompacting is about how many databases build tables at a time; large writes to the others wait. 0 = any number.
 	MaxCompacting int
@@ -50,6 +54,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.MemoryBytes == 0 {
 		o.MemoryBytes = defaultMemoryBytes
+	}
+	if o.ReplayBytes == 0 {
+		o.ReplayBytes = defaultReplayBytes
 	}
 	if o.Now == nil {
 		o.Now = time.Now

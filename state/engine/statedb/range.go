@@ -9,11 +9,17 @@ import (
 )
 
 // Range calls fn with the rows lo ≤ key < hi; see state.StateDB. It walks the version that is the newest when it
-// begins, and does not look into the cache.
+// begins, after it has written what ApplyBehind has kept of that store.
 func (d *DB) Range(lo, hi []byte, reverse bool, fn func(key, value []byte) bool) error {
-	s := d.Snapshot()
-	defer s.Release()
-	return d.rangeAt(s.version, lo, hi, reverse, fn)
+	if err := d.enter(); err != nil {
+		return err
+	}
+	version, err := d.holdWritten(lo, hi)
+	if d.gate.Leave(); err != nil {
+		return err
+	}
+	defer Snapshot{d, version}.Release()
+	return d.rangeAt(version, lo, hi, reverse, fn)
 }
 
 // rangeAt walks a version that is held.

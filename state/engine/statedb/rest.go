@@ -104,8 +104,8 @@ func (d *DB) wake(memory int64) error {
 	return nil
 }
 
-// lieDown closes Badger, where it is open, and empties the cache. Nobody is inside; use.mu is locked, or nobody else
-// knows the database.
+// lieDown closes Badger, where it is open, and empties the cache unless it has unwritten rows. Nobody is inside; use.mu is locked,
+// or nobody else knows the database.
 func (d *DB) lieDown() error {
 	d.versions.resize(0)
 	if d.badger == nil {
@@ -128,7 +128,7 @@ func (d *DB) closeBadger() error {
 func (d *DB) rest() (gave int64) {
 	d.use.mu.Lock()
 	defer d.use.mu.Unlock()
-	if d.badger == nil || d.use.inside > 0 || d.use.touched.Load() {
+	if b := d.versions.backlog(); d.badger == nil || d.use.inside > 0 || d.use.touched.Load() || b.replayBytes() > 0 {
 		return 0
 	}
 	return d.restLocked()

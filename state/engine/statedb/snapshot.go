@@ -7,7 +7,7 @@ type Snapshot struct {
 	version uint64
 }
 
-// Snapshot holds the newest version. It does not block.
+// Snapshot holds the newest version. It does not block, and lacks the rows that ApplyBehind has kept.
 func (d *DB) Snapshot() Snapshot { return Snapshot{d, d.versions.holdNewest()} }
 
 // Release must be called once.

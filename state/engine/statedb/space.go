@@ -34,7 +34,12 @@ type space struct {
 
 // take refuses n bytes for which there is no room beside what has to stay free: 2 % of the volume, and what all
 // databases have in memory, held bytes. It recovers by itself.
-func (sp *space) take(n, held int64) error {
+func (sp *space) take(n, held int64) error { return sp.takeBeside(n, leastFree+held, 2) }
+
+// takeReserved is take for rows that it has allowed before. They may use most of what has to stay free, since reads wait for them.
+func (sp *space) takeReserved(n, held int64) error { return sp.takeBeside(n, leastFree/2+held, 0) }
+
+func (sp *space) takeBeside(n, bytes, percent int64) error {
 	sp.mu.Lock()
 	defer sp.mu.Unlock()
 	now := sp.now()
@@ -46,7 +51,7 @@ func (sp *space) take(n, held int64) error {
 		}
 		sp.at, sp.free, sp.total, sp.written, sp.known = now, free, total, 0, true
 	}
-	need := leastFree + sp.total/50 + held + writtenTimes*n
+	need := bytes + sp.total/100*percent + writtenTimes*n
 	if free := sp.free - writtenTimes*sp.written; free < need {
 		return fault.New(fault.DiskFull, "%d bytes are free on the data volume, %d are needed", free, need).
 			WithHint("make room on the data volume, or shorten the retention of topics; reads go on")

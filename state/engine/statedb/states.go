@@ -155,16 +155,27 @@ func (s *States) spare() int64 { return s.o.MemoryBytes/4 - s.mem.Load() }
 // held is what all databases have in memory and not in tables yet, at the most.
 func (s *States) held() int64 { return memTables * s.mem.Load() }
 
-// share gives every database that is in use the same part of half the memory for its cache.
+// cacheStart is the room that a small cache has to grow in until the tender's next look.
+const cacheStart = 64 << 20
+
+// share divides half the memory among the caches in use. They get equal parts, but small ones leave the others what they cannot fill soon.
 func (s *States) share() {
-	var awake []*DB
+	type claim struct {
+		d     *DB
+		bytes int
+	}
+	var claims []claim
 	for _, d := range s.databases() {
 		if d.use.awake() {
-			awake = append(awake, d)
+			claims = append(claims, claim{d, max(2*d.versions.cacheBytes(), cacheStart)})
 		}
 	}
-	for _, d := range awake {
-		d.versions.resize(int(s.o.MemoryBytes/2) / len(awake))
+	slices.SortFunc(claims, func(a, b claim) int { return a.bytes - b.bytes })
+	left := int(s.o.MemoryBytes / 2)
+	for i, c := range claims {
+		part := min(c.bytes, left/(len(claims)-i))
+		c.d.versions.resize(part)
+		left -= part
 	}
 }
 

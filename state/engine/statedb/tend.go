@@ -77,13 +77,12 @@ func (s *States) tend() {
 			continue
 		}
 		g, w := d.tend()
+		d.checkpointIfDue(d.use.quiet >= restAfter-1)
 		d.releaseBuilders()
 		gave, written = gave+g, written+w
 		d.gate.Leave()
 	}
-	if gave > 0 {
-		s.share()
-	}
+	s.share()
 	t.given, t.spent = t.given+gave, t.spent+written
 	if t.given >= worthCollecting || t.spent >= worthOfABurst && written < quietBytes {
 		t.given, t.spent = 0, 0

@@ -15,6 +15,7 @@ type versions struct {
 	mark   []byte
 	held   []hold // ascending
 	cache  *rowCache
+	behind backlog
 }
 
 // hold is how many hold one version.
@@ -49,7 +50,9 @@ func (v *versions) end(version uint64, key, value []byte, ok bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if key != nil && version == v.newest {
-		v.cache.put(key, value, ok)
+		if changed, _ := v.cache.find(v.cache.hash(key), key); changed == nil { // ApplyBehind may make no version
+			v.cache.put(key, value, ok)
+		}
 	}
 	for i := range v.held {
 		if v.held[i].version != version {
@@ -70,14 +73,20 @@ func (v *versions) holdNewest() uint64 {
 	return v.hold()
 }
 
-// publish makes a version with these rows the newest, all at once. It returns the oldest one that anybody sees.
-func (v *versions) publish(version uint64, rows []state.StateRow, mark []byte) (oldest uint64) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.newest, v.mark = version, mark
+// replace takes rows that Badger has; mu is locked.
+func (v *versions) replace(rows []state.StateRow, mark []byte) {
+	v.mark, v.behind.saved = mark, mark
 	for _, r := range rows {
 		v.cache.replace(r.Key, r.Value, r.Value != nil)
 	}
+}
+
+// publish makes a version the newest, at once with what update changes. It returns the oldest one that anybody sees.
+func (v *versions) publish(version uint64, update func()) (oldest uint64) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.newest = version
+	update()
 	if len(v.held) > 0 {
 		return v.held[0].version
 	}
