@@ -50,9 +50,10 @@ type snapshot struct {
 
 func (k *committer) busy() bool { return k.waiting != nil }
 
-// next is when a snapshot is due. However long the interval is, a transaction does not wait for it until its timeout.
-func (k *committer) next() time.Time {
-	next := k.due
+// nextSnapshot is when one is due. However long the interval is, a transaction does not wait for it until its timeout.
+func (c *Core) nextSnapshot() time.Time {
+	k := &c.commits
+	next := c.stretched(k.due)
 	for _, t := range [...]time.Time{k.endBy, k.earlyUntil} {
 		if !t.IsZero() && t.Before(next) {
 			next = t
@@ -78,7 +79,7 @@ func (c *Core) dirty() bool {
 func (c *Core) snapshot() (taken bool, err error) {
 	k := &c.commits
 	if k.waiting != nil || !c.dirty() ||
-		c.phase == phaseRunning && c.now.Before(k.next()) && !c.stores.full() || c.awaitsHandlers() {
+		c.phase == phaseRunning && c.now.Before(c.nextSnapshot()) && !c.stores.full() || c.awaitsHandlers() {
 		return false, nil
 	}
 	if err := c.emitBuffered(); err != nil {
@@ -190,7 +191,7 @@ func (c *Core) apply(s *snapshot) (applied bool, err error) {
 			return s.positions[i], s.topicIDs[i][:], c.inputs[i].there
 		})
 	}
-	s.applied, err = c.wroteRows(c.stores.apply(m))
+	s.applied, err = c.wroteRows(c.stores.apply(m, c.applyLogged))
 	return s.applied, err
 }
 
@@ -259,7 +260,7 @@ func (c *Core) trim() {
 func (c *Core) commitWake() time.Time {
 	switch k := &c.commits; {
 	case k.waiting == nil && c.dirty():
-		return k.next()
+		return c.nextSnapshot()
 	case k.waiting == nil:
 		return k.earlyUntil
 	case !k.flying:

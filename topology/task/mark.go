@@ -43,7 +43,9 @@ func (c *Core) encodeMark(streamTime time.Time, position func(input int) (_ reco
 		}
 		entry := describeStore(s)
 		if l := c.changelogs[i]; l != nil {
-			entry.ChangelogNext = int64(l.next)
+			if entry.ChangelogNext = int64(l.next); l.ahead > l.next {
+				m.Inputs = append(m.Inputs, l.furthest())
+			}
 		}
 		m.Stores = append(m.Stores, entry)
 	}

@@ -20,6 +20,7 @@ type changelog struct {
 	end   record.Offset // of what earlier lives wrote
 	next  record.Offset // the first record that is not restored; behind the newest acknowledged one later on
 
+	ahead      record.Offset  // the database had rows up to here when it was opened; see write_behind.go
 	id         record.TopicID // zero: not known
 	tombstones record.Offset  // below it deletions were gone when reading began
 
@@ -214,7 +215,7 @@ func (c *Core) useMark(m mark) {
 	c.loaded = m
 	for i, l := range c.changelogs {
 		if l != nil && !l.rows.plan.InMemory {
-			l.next = m.changelogs[i]
+			l.next, l.ahead = m.changelogs[i], m.inputs[l.topic()]
 		}
 	}
 }
@@ -367,7 +368,7 @@ func (c *Core) applyRestored(l *changelog, rows []state.StateRow) error {
 	if l.rows.plan.InMemory {
 		return c.stores.memory.Apply(rows, nil)
 	}
-	return c.stores.disk.Apply(rows, c.restoredMark())
+	return c.applyLogged(rows, c.restoredMark())
 }
 
 // restoredMark omits the ids of the inputs once the rows have changes from another host, which shows that its offsets are outdated.

@@ -81,9 +81,12 @@ func (s *stores) rollback() {
 
 // apply brings the frozen rows to the databases; the one on disk takes the mark with them. It may be called
 // again after an error.
-func (s *stores) apply(mark []byte) error {
+func (s *stores) apply(mark []byte, toDisk func([]state.StateRow, []byte) error) error {
 	var disk, memory []state.StateRow
 	if s.dirty != nil && s.dirty.frozen != nil {
+		if s.disk != nil {
+			disk = make([]state.StateRow, 0, len(s.dirty.frozen.rows)+1)
+		}
 		for i := range s.dirty.frozen.rows {
 			r := &s.dirty.frozen.rows[i]
 			if s.of(r.key).plan.InMemory {
@@ -102,7 +105,7 @@ func (s *stores) apply(mark []byte) error {
 		}
 	}
 	if s.disk != nil {
-		if err := s.disk.Apply(disk, mark); err != nil {
+		if err := toDisk(disk, mark); err != nil {
 			return err
 		}
 	}

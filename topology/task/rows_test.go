@@ -140,7 +140,7 @@ func (m *model) actions() map[string]func(*rapid.T) {
 			if m.s.dirty.frozen == nil {
 				t.Skip("nothing to apply")
 			}
-			m.check(m.s.apply([]byte("mark")))
+			m.check(m.s.apply([]byte("mark"), m.s.disk.Apply))
 			m.applied()
 		},
 	}
@@ -206,7 +206,7 @@ func TestPanicInAWalk(t *testing.T) {
 		})
 	}()
 	s.dirty.freeze()
-	if err := s.apply(nil); err != nil {
+	if err := s.apply(nil, s.disk.Apply); err != nil {
 		t.Fatal(err)
 	}
 	if v, ok, err := r.Get([]byte("b")); err != nil || !ok || string(v) != "2" {
@@ -259,7 +259,7 @@ func BenchmarkReadModifyWrite(b *testing.B) {
 		}
 		if n++; n%10_000 == 0 {
 			s.dirty.freeze()
-			if err := s.apply(nil); err != nil {
+			if err := s.apply(nil, s.disk.Apply); err != nil {
 				b.Fatal(err)
 			}
 		}
@@ -277,7 +277,7 @@ func BenchmarkRange(b *testing.B) {
 		}
 		if i == 500 {
 			s.dirty.freeze()
-			if err := s.apply(nil); err != nil {
+			if err := s.apply(nil, s.disk.Apply); err != nil {
 				b.Fatal(err)
 			}
 		}

@@ -17,12 +17,15 @@ func (ls changelogs) fit(m mark, inMemory bool) error {
 		if l == nil || l.rows.plan.InMemory != inMemory {
 			continue
 		}
+		furthest := max(m.changelogs[i], m.inputs[l.topic()])
 		switch at, id := m.changelogs[i], m.ids[l.topic()]; {
 		case id != nil && !bytes.Equal(id, l.id[:]):
 			return fmt.Errorf("the rows are of an earlier topic %s, which was deleted", l.topic())
 		case at < l.start || at > l.end:
 			return fmt.Errorf("the rows stand at offset %d of %s, which has %d to %d", at, l.topic(), l.start, l.end)
-		case at > 0 && at < l.tombstones:
+		case furthest > l.end:
+			return fmt.Errorf("some rows stand at offset %d of %s, which ends at %d", furthest, l.topic(), l.end)
+		case furthest > 0 && at < l.tombstones:
 			return fmt.Errorf("the rows stand at offset %d of %s, from which compaction has taken deletions up to %d", at, l.topic(),
 				l.tombstones)
 		}

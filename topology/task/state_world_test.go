@@ -93,6 +93,9 @@ func newStateWorld(t *testing.T, rng *rand.Rand, build func(*topology.Builder), 
 		offsets: map[string]record.Offset{}, notes: map[string]string{}, now: time.UnixMilli(1_000_000),
 	}
 	w.faulty = &faultyStates{States: w.states}
+	if rng != nil {
+		w.faulty.checkpoints = func() bool { return rng.IntN(5) == 0 }
+	}
 	return w
 }
 
@@ -459,6 +462,9 @@ type faultyStates struct {
 	apply func() error
 	get   func() error
 	open  func() error
+
+	checkpoints func() bool // nil: with each write
+	saved       []byte      // the mark of the last checkpoint since Open
 }
 
 func (f *faultyStates) Open(name string) (state.StateDB, error) {
@@ -467,6 +473,7 @@ func (f *faultyStates) Open(name string) (state.StateDB, error) {
 			return nil, err
 		}
 	}
+	f.saved = nil
 	db, err := f.States.Open(name)
 	return faultyDB{db, f}, err
 }
@@ -483,6 +490,18 @@ func (d faultyDB) Apply(rows []state.StateRow, mark []byte) error {
 		}
 	}
 	return d.StateDB.Apply(rows, mark)
+}
+
+// ApplyBehind has all rows ahead of the mark until a checkpoint.
+func (d faultyDB) ApplyBehind(rows []state.StateRow, mark, ahead []byte) error {
+	if d.f.saved != nil && d.f.checkpoints != nil && !d.f.checkpoints() {
+		return d.Apply(rows, slices.Concat(d.f.saved, ahead))
+	}
+	err := d.Apply(rows, mark)
+	if err == nil {
+		d.f.saved = mark
+	}
+	return err
 }
 
 func (d faultyDB) Get(dst, key []byte) ([]byte, bool, error) {

@@ -1,0 +1,40 @@
+package task
+
+// A database may write rows later than it takes them, if their changelogs can bring them back. After a crash, its mark is then that of a
+// checkpoint, and some rows are newer. A replay makes them right, unless the changelog has lost records since. So the mark also says how
+// far any row may be: as the position of an input with the changelog's name, which earlier builds ignore.
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
+	"github.com/millstream-io/millstream/state"
+)
+
+// behindWriter is such a database. It appends ahead to the mark of its checkpoint, which merges the two Protobuf messages.
+type behindWriter interface {
+	ApplyBehind(rows []state.StateRow, mark, ahead []byte) error
+}
+
+// applyLogged writes rows that their changelogs have, if they have any, to the database on disk.
+func (c *Core) applyLogged(rows []state.StateRow, mark []byte) error {
+	db, ok := c.stores.disk.(behindWriter)
+	if !ok || slices.ContainsFunc(c.stores.all, (*storeRows).onDiskAlone) {
+		return c.stores.disk.Apply(rows, mark)
+	}
+	var m diskv1.TaskMark
+	for _, l := range c.changelogs {
+		if l != nil && !l.rows.plan.InMemory {
+			m.Inputs = append(m.Inputs, l.furthest())
+		}
+	}
+	ahead, err := proto.Marshal(&m)
+	must(err == nil, "encode the changelog offsets of task %s: %v", c.cfg.ID, err)
+	return db.ApplyBehind(rows, mark, ahead)
+}
+
+func (l *changelog) furthest() *diskv1.TaskPosition {
+	return &diskv1.TaskPosition{Topic: l.topic(), Next: int64(max(l.next, l.ahead))}
+}

@@ -1,0 +1,51 @@
+package task_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/task"
+)
+
+// Goal: rows that are ahead of their mark are replayed, or wiped if the changelog has lost them. Method: a crash after a second commit.
+func TestRowsAheadOfTheMark(t *testing.T) {
+	for _, isLost := range []bool{false, true} {
+		w := newStateWorld(t, nil, keeping)
+		w.faulty.checkpoints = func() bool { return false }
+		w.put("numbers", "k", 10, 5)
+		w.start()
+		w.advance(time.Second)
+		changelog := w.log("app-highest-changelog")
+		atMark, want := *changelog, int64(9)
+		w.put("numbers", "k", 20, want)
+		w.step(task.Fetched{Topic: "numbers", Batches: [][]byte{w.log("numbers").batches[1]}})
+		if w.advance(time.Second); isLost {
+			*changelog, want = atMark, 5
+		}
+		w.crash()
+		w.advance(time.Second)
+		if w.want(want, 2); (len(w.seen.wiped) > 0) != isLost {
+			t.Errorf("lost: %t, wiped: %q", isLost, w.seen.wiped)
+		}
+	}
+}
+
+// Goal: a task commits once a second while it is far behind, and otherwise or on request as usual. Method: the time of its second commit.
+func TestCommitsWhileCatchingUp(t *testing.T) {
+	for end, want := range map[record.Offset]time.Duration{100: task.DefaultCommitInterval, 1_000_000: time.Second} {
+		h := newHarness(t, build(t, func(b *topology.Builder) { topology.From(b, in).ForEach(func(_, _ string) {}) }), nil)
+		h.beginAt(task.Position{Topic: "in", Committed: task.NotCommitted, End: end})
+		h.now = h.now.Add(time.Minute)
+		wantCommit(t, h.fetched(0, "a"), 1)
+		h.step(task.Committed{})
+		if wake := h.fetched(1, "b").Wake; wake.Sub(h.now) != want {
+			t.Errorf("with a lag of %d, it commits after %s", end, wake.Sub(h.now))
+		}
+		wantCommit(t, h.after(want, task.Tick{}), 2)
+		h.step(task.Committed{})
+		h.fetched(2, "c")
+		wantCommit(t, h.step(task.Flush{}), 3)
+	}
+}
