@@ -17,7 +17,7 @@ func (c Config) memoryPlan() memory.Plan {
 	s := memory.Settings{
 		Limit: cmp.Or(c.MemoryBytes, memory.Available()), InFlight: c.RequestBytes, State: c.StateBytes, TailCache: c.TailCacheBytes,
 		SQL: c.SQL != nil, Connectors: c.Connect != nil, Tiering: c.ObjectStore.URL != "",
-		Capacity: memory.Capacity(cmp.Or(c.HeapBytes, c.MemoryBytes)),
+		Capacity: memory.Capacity(cmp.Or(c.HeapBytes, c.MemoryBytes)), IsBudget: c.HeapBytes != 0 || c.MemoryBytes != 0,
 	}
 	if c.MemoryBytes == 0 && s.Limit == memory.Capacity(0) { // Go has no limit
 		s.Limit = s.Capacity

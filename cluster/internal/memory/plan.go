@@ -64,6 +64,9 @@ type Settings struct {
 	TailCache int64
 	Query     int64 // one client query
 
+	// IsBudget means that the node may use all of Limit, and shares it with no program of the user's. Only then do caches grow with it.
+	IsBudget bool
+
 	// A node has no share for a feature that it lacks.
 	SQL, Connectors, Tiering bool
 }
@@ -147,12 +150,16 @@ func Divide(s Settings) Plan {
 	grant(others, p.spare())
 
 	sixteenth := max(0, p.spare()) / 16
-	p.Tasks, p.Workers = p.Tasks+4*sixteenth, p.Workers+sixteenth
+	forTasks, forQueries := 4*sixteenth, 6*sixteenth
+	if s.IsBudget && s.State == 0 { // a cache fills only half of this share, and leaves the rest to the garbage collector
+		p.State, forTasks, forQueries = p.State+6*sixteenth, 2*sixteenth, 4*sixteenth
+	}
+	p.Tasks, p.Workers = p.Tasks+forTasks, p.Workers+sixteenth
 	if s.Connectors {
 		p.Connectors += sixteenth
 	}
 	if s.SQL {
-		p.Queries = max(p.Queries+6*sixteenth, queriesFor(s.wholeQuery()))
+		p.Queries = max(p.Queries+forQueries, queriesFor(s.wholeQuery()))
 		p.Query = cmp.Or(s.Query, min(DefaultQueryBytes, p.Queries-p.Queries/4))
 	}
 	return p
