@@ -43,18 +43,20 @@ type application struct {
 	handled atomic.Int64
 }
 
-func withApp(ctx context.Context, parent, part string, work func(context.Context, *application) error) (err error) {
+// withApp starts a node in a new directory below that of its configuration.
+func withApp(ctx context.Context, node cluster.Config, part string, work func(context.Context, *application) error) (err error) {
 	a := &application{part: part}
 	topo, err := a.topology()
 	if err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp(parent, "actors")
+	dir, err := os.MkdirTemp(node.DataDir, "actors")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	if a.node, err = cluster.Start(ctx, cluster.Config{DataDir: dir}); err != nil {
+	node.DataDir = dir
+	if a.node, err = cluster.Start(ctx, node); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, a.node.Close()) }()
@@ -154,6 +156,21 @@ func (a *application) await(ctx context.Context) error {
 		d, err := a.node.DescribeApp(ctx, appName, false)
 		return err == nil && d.LagRecords > 0, err
 	})
+}
+
+// writeStates makes each task write the states that it has only in memory, by a range query that finds none.
+func (a *application) writeStates(ctx context.Context) error {
+	if a.part == "json" {
+		return findNone(ctx, a.node, accounts.Store())
+	}
+	return findNone(ctx, a.node, counters.Store())
+}
+
+func findNone[S any](ctx context.Context, q topology.Querier, store topology.Store[string, S]) (err error) {
+	for _, failed := range topology.Range(ctx, q, appName, store, "a", "b") {
+		err = errors.Join(err, failed)
+	}
+	return err
 }
 
 // verify compares the sum of the states with the messages. Rows are applied shortly after their offsets are committed.
