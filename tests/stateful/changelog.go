@@ -167,12 +167,23 @@ func compareStore(db Database, s *diskv1.TaskStore, l *Changelog, whole bool) (r
 	if at > l.End || whole && at != l.End {
 		bad("its mark is at offset %d of the changelog, which ends at %d", at, l.End)
 	}
+	var ahead int64 // after a crash, a row may be that of any record up to here
+	for _, p := range db.Mark.Inputs {
+		if p.Topic == s.Changelog {
+			ahead = p.Next
+		}
+	}
+	if record.Offset(ahead) > l.End {
+		bad("its rows are at offset %d of the changelog, which ends at %d", ahead, l.End)
+	}
 	replay, later := map[string][]byte{}, map[string]bool{}
 	for _, r := range l.Records {
 		key := string(state.RowKey(nil, uint16(s.Number), r.Key))
 		switch {
 		case record.Offset(r.Offset) >= at:
-			later[key] = true
+			if later[key] = true; r.Offset < ahead && slices.Equal(db.Rows[key], r.Value) {
+				delete(replay, key)
+			}
 		case r.Value == nil:
 			delete(replay, key)
 		default:
