@@ -54,7 +54,8 @@ type Dialect struct {
 	// The remaining fields may be empty.
 
 	// Declared has the parameters of Key, and selects for each column: its name, its SQL type, its length, its fractional digits
-	// of a second, and "json" or "array" if the driver does not report that.
+	// of a second, and "json" or "array" if the driver does not report that, or "element" if its values may be sent in an array
+	// of PostgreSQL.
 	Declared string
 	// Traits has the parameters of Key, and selects words that describe a table: "own" if it has the comment OwnTable; "linked"
 	// if it has a foreign key or is the target of one; "cascades" if a delete changes another table; "no upsert" if an upsert

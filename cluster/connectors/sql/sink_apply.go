@@ -120,6 +120,9 @@ func (s *sink) flush(table string, r *run) error {
 	for _, edits := range [][]*edit{r.deletions, writes} {
 		for len(edits) > 0 {
 			some, build := edits[:fitting(edits)], s.db.insertion
+			if s.db.takesArrays(some) {
+				some = edits[:fittingBytes(edits)]
+			}
 			if edits = edits[len(some):]; some[0].verb == remove {
 				build = s.db.deletion
 			}
@@ -134,13 +137,16 @@ func (s *sink) flush(table string, r *run) error {
 }
 
 // fitting returns how many of the first edits fit into one statement.
-func fitting(edits []*edit) int {
+func fitting(edits []*edit) int { return fittingBytes(edits[:min(len(edits), statementRows)]) }
+
+// fittingBytes is fitting for any number of rows.
+func fittingBytes(edits []*edit) int {
 	args, bytes := 0, 0
 	for i, e := range edits {
 		for _, cell := range e.cells {
 			args, bytes = args+1, bytes+cellBytes(cell)
 		}
-		if i == statementRows || i > 0 && (args > statementArgs || bytes > statementBytes) {
+		if i > 0 && (args > statementArgs || bytes > statementBytes) {
 			return i
 		}
 	}
@@ -207,10 +213,8 @@ func (d *Dialect) matching(st *statement, e *edit) *statement {
 
 func (d *Dialect) insertion(table string, edits []*edit) *statement {
 	first := edits[0]
-	st := d.statement("INSERT INTO ", table, " (", d.quoteAll(first.columns), ")", d.Values)
-	for i, e := range edits {
-		st.add(between(i, ", ")).list(e.cells)
-	}
+	st := d.statement("INSERT INTO ", table, " (", d.quoteAll(first.columns), ")")
+	d.addRows(st, table, edits)
 	if first.verb == upsert && first.keys == len(first.columns) && d.Keep != "" {
 		st.add(fill(d.Keep, d.quoteAll(first.columns)))
 	} else if first.verb == upsert {

@@ -69,7 +69,7 @@ func (s *sink) describeDetails(n tableName, t *table) error {
 		for _, row := range rows {
 			texts := cellTexts(row)
 			if c, ok := t.columns[s.db.folded(texts[0])]; ok {
-				c.typeName, c.Array = texts[1], c.Array || texts[4] == "array"
+				c.typeName, c.Array, c.isElement = texts[1], c.Array || texts[4] == "array", texts[4] == "element"
 				c.length, _ = strconv.Atoi(texts[2]) // null: any
 				if digits, err := strconv.Atoi(texts[3]); err == nil {
 					c.digits = digits

@@ -17,6 +17,8 @@ type declared struct {
 	typeName string // as the database writes it
 	length   int    // of text, in characters; 0: any
 	digits   int    // of a second's fraction; -1: not known
+
+	isElement bool // its type has an array type, with commas between the elements
 }
 
 // narrow is the error for a value that only a wider column holds exactly.

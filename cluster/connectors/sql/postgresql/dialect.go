@@ -25,7 +25,8 @@ func Dialect() sql.Dialect {
 		Now:       "now()", Instant: "{}", Begin: begin, Values: " OVERRIDING SYSTEM VALUE VALUES ",
 		Excluded: "excluded.{}", Conflict: " ON CONFLICT ({}) DO UPDATE SET ", Keep: " ON CONFLICT ({}) DO NOTHING",
 		Declared: `SELECT attname, format_type(atttypid, atttypmod), information_schema._pg_char_max_length(atttypid, atttypmod),
-			information_schema._pg_datetime_precision(atttypid, atttypmod), CASE typcategory WHEN 'A' THEN 'array' END
+			information_schema._pg_datetime_precision(atttypid, atttypmod),
+			CASE WHEN typcategory = 'A' THEN 'array' WHEN typarray <> 0 AND typdelim = ',' THEN 'element' END
 			FROM pg_attribute JOIN pg_type t ON t.oid = atttypid WHERE attrelid = ` + named + ` AND attnum > 0`,
 		Traits: `WITH t AS (SELECT ` + named + ` AS oid)
 			SELECT 'own' FROM t WHERE obj_description(oid, 'pg_class') = '` + sql.OwnTable + `'
