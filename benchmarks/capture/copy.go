@@ -74,7 +74,7 @@ func (c settings) copies(t *standalone.TB, out *measure.Results, n int, node *se
 		if err != nil {
 			return fmt.Errorf("%s: %w", way.subject, err)
 		}
-		out.Add(way.subject, n, map[string]float64{"rows_per_s": float64(c.rows) / took.Seconds()})
+		out.Add(c.build+way.subject, n, map[string]float64{"rows_per_s": float64(c.rows) / took.Seconds()})
 	}
 	return nil
 }

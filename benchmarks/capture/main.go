@@ -26,7 +26,8 @@ type settings struct {
 	rows      int
 	converter string
 
-	binary string
+	binary, baseline string
+	build            string // begins the subjects
 }
 
 func main() {
@@ -35,6 +36,7 @@ func main() {
 	flag.IntVar(&c.rows, "rows", 1_000_000, "rows that are inserted, a multiple of 100")
 	flag.StringVar(&c.converter, "converter", "", "the key and value converter, such as avro; by default the connectors' own")
 	flag.StringVar(&c.binary, "binary", "", "the program to measure, in place of this checkout's")
+	flag.StringVar(&c.baseline, "baseline", "", "another build, which takes turns with it")
 	measure.Main(func(out io.Writer) error { return run(c, out) })
 }
 
@@ -58,7 +60,12 @@ func run(c settings, w io.Writer) error {
 	defer servers.StopAll()
 	out := measure.NewResults(w, "change data capture into a topic, compared with pg_recvlogical", c.Dir)
 	for n := range c.Repetitions {
-		if err := standalone.Run(func(t *standalone.TB) error { return c.repetition(t, out, n, dir) }); errors.Is(err, standalone.ErrMissing) {
+		err := standalone.Run(func(t *standalone.TB) error { return c.repetition(t, out, n, dir) })
+		if other := c; err == nil && c.baseline != "" {
+			other.binary, other.build = c.baseline, "baseline/"
+			err = standalone.Run(func(t *standalone.TB) error { return other.repetition(t, out, n, dir) })
+		}
+		if errors.Is(err, standalone.ErrMissing) {
 			out.Note("left out: %v", err)
 			return nil
 		} else if err != nil {
@@ -67,6 +74,9 @@ func run(c settings, w io.Writer) error {
 	}
 	out.Table()
 	out.Ratio("rows_per_s", ours, alone, "")
-	out.Ratio("rows_per_s", both, native, "")
+	out.Ratio("rows_per_s", both, native, "≥ 0.4")
+	if c.baseline != "" {
+		out.Ratio("rows_per_s", "baseline/"+both, "baseline/"+native, "")
+	}
 	return nil
 }

@@ -50,7 +50,7 @@ func (c settings) repetition(t *standalone.TB, out *measure.Results, n int, dir 
 	if said, err := receive.CombinedOutput(); err != nil {
 		return fmt.Errorf("%s: %w: %s", alone, err, said)
 	}
-	out.Add(alone, n, c.figures(time.Since(begin), receive.ProcessState.UserTime()+receive.ProcessState.SystemTime()))
+	out.Add(c.build+alone, n, c.figures(time.Since(begin), receive.ProcessState.UserTime()+receive.ProcessState.SystemTime()))
 	if info, err := os.Stat(file); err != nil || info.Size() < int64(c.rows)*100 {
 		return errors.Join(err, fmt.Errorf("INVALID: %s has not written all rows", alone))
 	}
@@ -69,7 +69,7 @@ func (c settings) repetition(t *standalone.TB, out *measure.Results, n int, dir 
 		if err != nil {
 			return fmt.Errorf("%s: %w", way[0], err)
 		}
-		out.Add(way[0], n, figures)
+		out.Add(c.build+way[0], n, figures)
 	}
 	if err := c.copies(t, out, n, node, db); err != nil {
 		return err
