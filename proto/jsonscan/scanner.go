@@ -3,6 +3,7 @@ package jsonscan
 import (
 	"errors"
 	"fmt"
+	"math/bits"
 	"strings"
 )
 
@@ -63,6 +64,15 @@ func (p *Scanner) End() error {
 		p.fail(p.at, "more follows the value; a record holds one")
 	}
 	return p.err
+}
+
+// Skip consumes text if that comes next. It validates nothing: text must be what a scan has accepted at the same place in the grammar.
+func (p *Scanner) Skip(text string) bool {
+	if !strings.HasPrefix(p.text[p.at:], text) {
+		return false
+	}
+	p.at += len(text)
+	return true
 }
 
 // Open consumes the bracket that Peek has returned, and reports whether the object or array has an element. If it has none, Open
@@ -210,12 +220,29 @@ var special = func() (table [256]bool) {
 	return table
 }()
 
+// nextSpecial returns the index of the first special byte from i on, or at least len(s). It tests eight bytes at a time.
+func nextSpecial(s string, i int) int {
+	const ones, highBits = 0x0101010101010101, 0x8080808080808080
+	for ; i+8 <= len(s); i += 8 {
+		b := s[i : i+8]
+		w := uint64(b[0]) | uint64(b[1])<<8 | uint64(b[2])<<16 | uint64(b[3])<<24 |
+			uint64(b[4])<<32 | uint64(b[5])<<40 | uint64(b[6])<<48 | uint64(b[7])<<56
+		// A subtraction sets the high bit of an ASCII byte that is too small. Its borrow can mark only later bytes wrongly.
+		if found := ((w - ones*' ') | ((w ^ ones*'"') - ones) | ((w ^ ones*'\\') - ones)) &^ w & highBits; found != 0 {
+			return i + bits.TrailingZeros64(found)/8
+		}
+	}
+	for i < len(s) && !special[s[i]] {
+		i++
+	}
+	return i
+}
+
 // quoted consumes a string, and reports whether it has an escape.
 func (p *Scanner) quoted() (escaped bool) {
 	s := p.text
-	for i := p.at + 1; i < len(s); i++ {
+	for i := nextSpecial(s, p.at+1); i < len(s); i = nextSpecial(s, i+1) {
 		switch c := s[i]; {
-		case !special[c]:
 		case c == '"':
 			p.at = i + 1
 			return escaped

@@ -46,24 +46,7 @@ func (jsonFormat) reader(s Spec, slots []int) (Reader, error) {
 	for _, f := range columns.wanted {
 		f.setUnit(s.UnitsPerMs[f.name])
 	}
-	return func(b []byte, dst row.Row) error {
-		text, err := textOf(b)
-		if err != nil {
-			return err
-		}
-		p := jsonscan.New(text)
-		if p.Peek() != '{' {
-			return noObject(&p)
-		}
-		columns.find(&p, dst)
-		if err = endOf(&p); err == nil {
-			err = columns.convert(dst)
-		}
-		if err != nil {
-			columns.clear(dst)
-		}
-		return err
-	}, nil
+	return newRecordReader(columns).read, nil
 }
 
 // endOf ends a scan, and words its error like the other errors of a record.
@@ -168,26 +151,43 @@ func bucketOf(name string) uint {
 	return (n*29 + folded(name[0])*7 + folded(name[n/2])*3 + folded(name[n-1])) % 128
 }
 
-func (o *object) find(p *jsonscan.Scanner, dst row.Row) {
+// target says where the value of a member goes.
+type target struct {
+	slot  int  // -1: nowhere
+	exact bool // the member's name has the case of the column's
+}
+
+func (o *object) targetOf(name string) target {
+	var alike *field
+	for _, f := range o.buckets[bucketOf(name)] {
+		if f.name == name {
+			return target{slot: f.slot, exact: true}
+		}
+		if alike == nil && len(f.name) == len(name) && strings.EqualFold(f.name, name) {
+			alike = f
+		}
+	}
+	if alike == nil {
+		return target{slot: -1}
+	}
+	return target{slot: alike.slot}
+}
+
+func (t target) put(dst row.Row, raw string) {
 	const exactly = 1
-	for more := p.Open('}'); more; more = p.More('}') {
-		name := p.Name()
-		raw := p.Value(1)
-		var alike *field
-		for _, f := range o.buckets[bucketOf(name)] {
-			if f.name == name {
-				if alike = nil; f.slot >= 0 {
-					dst[f.slot] = row.Value{Text: raw, Num: exactly}
-				}
-				break
-			}
-			if alike == nil && len(f.name) == len(name) && strings.EqualFold(f.name, name) {
-				alike = f
-			}
-		}
-		if alike != nil && alike.slot >= 0 && dst[alike.slot].Num != exactly {
-			dst[alike.slot].Text = raw
-		}
+	switch {
+	case t.slot < 0:
+	case t.exact:
+		dst[t.slot] = row.Value{Text: raw, Num: exactly}
+	case dst[t.slot].Num != exactly:
+		dst[t.slot].Text = raw
+	}
+}
+
+// find is the first pass, from the name of a member to the end of the object.
+func (o *object) find(p *jsonscan.Scanner, dst row.Row) {
+	for more := true; more; more = p.More('}') {
+		o.targetOf(p.Name()).put(dst, p.Value(1))
 	}
 }
 
@@ -237,6 +237,11 @@ func newShape(t row.Type) shape {
 // convert converts validated JSON to a value.
 func (s *shape) convert(raw string) (row.Value, error) {
 	first, kind := raw[0], s.t.Kind
+	if (kind == row.BigInt || kind == row.Int) && s.unitsPerMs == 0 {
+		if n, ok := plainInteger(raw); ok && (kind == row.BigInt || n == int64(int32(n))) {
+			return row.FromInt(n), nil
+		}
+	}
 	switch {
 	case first == 'n' || kind == row.Unknown:
 		return row.Value{}, nil
@@ -294,6 +299,11 @@ var errText = errors.New("it is text")
 
 // fromText converts a value that a record has as text. Empty text is NULL, except for VARCHAR and BYTES.
 func fromText(t *row.Type, text string) (row.Value, error) {
+	if t.Kind == row.Timestamp {
+		if v, ok := plainTimestamp(text, t.Micros); ok {
+			return v, nil
+		}
+	}
 	switch {
 	case t.Kind == row.Varchar:
 		return row.FromText(text), nil
@@ -325,8 +335,9 @@ func kindOf(raw string) string {
 func (s *shape) convertStruct(raw string) (row.Value, error) {
 	var room [8]row.Value
 	parts := append(room[:0], make(row.Row, len(s.t.Fields))...)
-	p := jsonscan.New(raw)
-	s.fields.find(&p, parts)
+	if p := jsonscan.New(raw); p.Open('}') {
+		s.fields.find(&p, parts)
+	}
 	if err := s.fields.convert(parts); err != nil {
 		return row.Value{}, err
 	}
