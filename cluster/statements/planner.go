@@ -114,13 +114,7 @@ func (r *resolver) planRelational(st syntax.Statement, n *candidate) error {
 			q.Sink.Topic = slug(q.Sink.Name)
 		}
 	}
-	if n.program, err = compileDataflow(q, n.env, dataflowOptions(n.options())); err != nil {
-		return err
-	}
-	if err := r.orderLookups(q, n); err != nil {
-		return err
-	}
-	if err := r.orderMovedKeys(q, n); err != nil {
+	if err := r.layOut(q, n); err != nil {
 		return err
 	}
 	r.adopt(n)

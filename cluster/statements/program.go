@@ -147,6 +147,8 @@ type tableStore struct{ *dataflow.Table }
 
 func (t tableStore) Computes() bool { return t.Table.Computes }
 
+func (t tableStore) LacksTimes() bool { return t.Table.LacksTimes }
+
 func (tableStore) Complete(int64, time.Time) bool { return true }
 
 func (t tableStore) Read(

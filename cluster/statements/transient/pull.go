@@ -39,7 +39,7 @@ type Store interface {
 // Scan implements batch.Scanner. It prefers the state store of a table's query, which saves building an index.
 func (in *inputs) Scan(ctx context.Context, r batch.Request, emit func(row.Row) error) error {
 	if in.mayUseStore(r) {
-		if store, g := in.Keeper(r.Source); store != nil {
+		if store, g := in.Keeper(r.Source); canServe(store, r) {
 			if ok, err := in.pull(ctx, store, g, r, emit); ok {
 				return err
 			}
@@ -54,6 +54,14 @@ const (
 	startField = 4
 	endField   = 5
 )
+
+// canServe reports whether there is a store, and whether it has ROWTIME if the request needs that.
+func canServe(store Store, r batch.Request) bool {
+	if s, ok := store.(interface{ LacksTimes() bool }); ok && s.LacksTimes() {
+		return !slices.Contains(r.Fields, len(r.Source.Columns)+timeField)
+	}
+	return store != nil
+}
 
 // mayUseStore is false for a table that the query scans twice, because a store may change between the scans.
 func (s *Select) mayUseStore(r batch.Request) bool {
@@ -81,7 +89,7 @@ func (s *Select) Explain(scope expr.Scope, keeper func(sql.Source) (Store, *plan
 		if !r.Source.Table || r.History {
 			return ""
 		}
-		if store, _ := keeper(r.Source); store != nil && s.mayUseStore(r) {
+		if store, _ := keeper(r.Source); canServe(store, r) && s.mayUseStore(r) {
 			from = "state store"
 		}
 		if r.Keys != nil {

@@ -47,6 +47,9 @@ func startView(t *testing.T, r dice, v View, sources []source.Source) (*runningV
 		return nil, err
 	}
 	prepared.Sink.Hashed, prepared.Sink.Partitions = true, max(prepared.Sink.Partitions, 1)
+	if len(v.Query)%3 == 0 { // not by the dice, so that a seed keeps its case
+		prepared.Layout = dataflow.FirstLayout
+	}
 	stored, err := json.Marshal(prepared)
 	loaded, running, reporting := new(dataflow.Query), &runningView{columns: bound.Root.Columns}, env
 	if err = cmp.Or(err, json.Unmarshal(stored, loaded)); err != nil {

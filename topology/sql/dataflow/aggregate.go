@@ -75,13 +75,18 @@ func (l *lowering) aggregate(n *rel.Node, op *rel.Aggregate, f flow) (flow, erro
 	name, groups, metered := l.name("aggregate"), sequence(0, len(op.GroupBy)), l.metered()
 	f = l.narrow(f, a.inputs)
 	key, always := operator.NewKey(f.columns, groups), len(groups) == 0 && !op.KSQL
+	combined := !f.by.within(groups) && l.combines(n, op)
 	create := func() *operator.Aggregate {
 		return &operator.Aggregate{
 			Key: key, Accumulator: operator.NewAccumulator(a.calls, retracts, a.tooLarge), Always: always, Metered: metered, Outputs: a.outputs,
-			Upserts: l.upserted == n, Canonical: op.KSQL,
+			Upserts: l.upserted == n, Canonical: op.KSQL, Combined: combined,
 		}
 	}
-	f = l.groupInput(f, groups, op.KSQL, name)
+	if combined {
+		f = l.combined(f, name, create)
+	} else {
+		f = l.groupInput(f, groups, op.KSQL, name)
+	}
 	s := l.aggregateStore(name, f.bound, len(groups) == 0, create().Accumulator.KeepsValues())
 	if f.appendOnly = f.appendOnly && (len(a.calls) == 0 && !l.ksql || l.upserted == n); l.defers && !f.appendOnly {
 		f = l.batched(f, s, key, func() operator.Grouped { return create() })

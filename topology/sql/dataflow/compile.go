@@ -93,8 +93,8 @@ func Compile(q *Query, env source.Env, o Options) (*Plan, error) {
 
 func compile(q *Query, env source.Env, o Options, gathered []string) (_ *Plan, err error) {
 	defer checkpoint.Recover(&err)
-	if q.Layout != Layout {
-		return nil, unsupported(syntax.Pos{}, "the query has layout %d, and this build knows only %d; upgrade this node", q.Layout, Layout)
+	if q.Layout < FirstLayout || q.Layout > Layout {
+		return nil, unsupported(syntax.Pos{}, "the query has layout %d, and this build knows 1 to %d; upgrade this node", q.Layout, Layout)
 	}
 	l, root := newLowering(q, env, o), q.Plan.Root
 	if err := l.findInputs(); err != nil {

@@ -73,17 +73,21 @@ func shopQueries() []string {
 // shuffled events, backlogs, crashes and lost disks, against the batch evaluator.
 func TestResultEqualsSelect(t *testing.T) {
 	for seed := *firstViewSeed; seed < *firstViewSeed+*viewSeeds; seed++ {
-		for i, query := range shopQueries() {
+		for i, query := range append(shopQueries(), combinedQueries...) {
 			t.Run(fmt.Sprintf("seed=%d/%d", seed, i), func(t *testing.T) {
 				t.Log(query)
-				compareWithSelect(t, query, rand.New(rand.NewPCG(seed, uint64(i))))
+				for _, layout := range layouts {
+					t.Log("layout", layout)
+					compareWithSelect(t, query, layout, rand.New(rand.NewPCG(seed, uint64(i))))
+				}
 			})
 		}
 	}
 }
 
-func compareWithSelect(t *testing.T, query string, random *rand.Rand) {
+func compareWithSelect(t *testing.T, query string, layout int, random *rand.Rand) {
 	s := newShop(t, 1+random.IntN(4), 1+random.IntN(4), 1+random.IntN(4))
+	s.layout = layout
 	s.sources[0].Hashed, s.sources[1].Hashed = random.IntN(2) == 0, random.IntN(2) == 0
 	text, push, dirtyBytes := asView(query), random.IntN(4) == 0, 1000*random.IntN(3)
 	if push {

@@ -16,7 +16,11 @@ import (
 
 var pinView = flag.String("pin-view", "", "a SELECT that TestStoredLayout adds to its file")
 
-const layoutFile = "testdata/layout_1.jsonl"
+// The samples of each layout. New ones go into layoutFile.
+const (
+	firstLayoutFile = "testdata/layout_1.jsonl"
+	layoutFile      = "../../../tests/stored/testdata/sql-layout-2.jsonl"
+)
 
 // pinnedView is a stored query, and what it has written to each topic.
 type pinnedView struct {
@@ -33,7 +37,11 @@ func TestStoredLayout(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for line := range strings.Lines(string(file)) {
+	first, err := os.ReadFile(firstLayoutFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(first) + string(file)) {
 		s, pinned := newShop(t, 3), pinnedView{}
 		s.check(json.Unmarshal([]byte(line), &pinned))
 		if got := s.topicsOf(pinned.Query); !maps.Equal(got, pinned.Topics) || s.plan.State != pinned.State {

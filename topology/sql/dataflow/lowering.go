@@ -35,10 +35,11 @@ type lowering struct {
 	builders  int  // expressions so far that count against a row's budget
 
 	projectedBytes int64    // the most that the select lists so far can build of one row
-	held           sync.Map // taskAttempt → its operator.Task.Held
+	shared         sync.Map // taskAttempt → its *taskShared
 
 	inputs   map[string]*input // by topic
 	flows    map[*rel.Node]flow
+	untimed  map[*rel.Node]bool // lowerTimed has left the node to the general operators
 	lineages map[*rel.Node]lineage
 	counts   map[string]int
 	notes    []string
@@ -57,7 +58,7 @@ func newLowering(q *Query, env source.Env, o Options) *lowering {
 		ksql: q.Statement != nil || q.Plan.Dialect != syntax.Postgres, transient: q.Sink == nil,
 		inputs: map[string]*input{}, flows: map[*rel.Node]flow{}, lineages: map[*rel.Node]lineage{}, counts: map[string]int{},
 		times: map[*rel.Node]eventTime{}, primaryKeys: map[*rel.Node]columnSets{}, tables: map[string]keyedTable{},
-		kept: map[*rel.Node]keptRows{}, tasks: &checkpoint.Tasks{Compiling: env.Interrupted},
+		kept: map[*rel.Node]keptRows{}, untimed: map[*rel.Node]bool{}, tasks: &checkpoint.Tasks{Compiling: env.Interrupted},
 	}
 	if !l.transient {
 		l.plan.Sink, l.view = *q.Sink, !l.ksql
@@ -105,6 +106,7 @@ func (l *lowering) lowerNode(n *rel.Node) (_ flow, err error) {
 			return flow{}, err
 		}
 	}
+	l.untimed[n] = true
 	return l.apply(n, in...)
 }
 

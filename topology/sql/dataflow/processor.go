@@ -48,7 +48,7 @@ func (l *lowering) batched(f flow, s store, key operator.Key, create func() oper
 
 func (l *lowering) process(f flow, template processor, create func() operator.Operator, opts ...topology.Option) stream {
 	template.width, template.task.EmitsUnchanged, template.task.Interrupted = len(f.columns), l.ksql, l.tasks.Check
-	template.held, template.task.Tasks = &l.held, l.tasks
+	template.attempts, template.task.Tasks = &l.shared, l.tasks
 	return topology.Process(f.stream, func() topology.Processor[source.Key, row.Row, source.Key, row.Row] {
 		p := template
 		p.op = create()
@@ -67,19 +67,30 @@ type processor struct {
 	partitions int32 // that the plan relies on; 0: any number
 	table      tableRecords
 
+	dropsHeaders bool // its results do not belong to the current record
+
 	ctx  *processorContext
 	task operator.Task
 	out  record
 
-	fanOut fanOut
-	held   *sync.Map // see lowering
+	fanOut   fanOut
+	attempts *sync.Map // lowering.shared
+	shared   *taskShared
+}
+
+// taskShared is what the processors of a task attempt have in common.
+type taskShared struct {
+	held     int                // operator.Task.Held
+	depth    int                // the processors that the current record is in
+	combiner *operator.Combiner // nil if the task has none; see hasOnePath
 }
 
 // Init implements topology.Processor.
 func (p *processor) Init(ctx *processorContext) (err error) {
 	p.ctx, p.task.Forward, p.task.Skip, p.task.Partition = ctx, p.forward, ctx.CountSkipped, int32(ctx.Partition())
-	held, _ := p.held.LoadOrStore(p.attempt(), new(int))
-	p.task.Held = held.(*int)
+	shared, _ := p.attempts.LoadOrStore(p.attempt(), new(taskShared))
+	p.shared = shared.(*taskShared)
+	p.task.Held = &p.shared.held
 	if p.store != nil {
 		if p.task.Store, err = p.store.open(ctx); err != nil {
 			return err
@@ -91,6 +102,10 @@ func (p *processor) Init(ctx *processorContext) (err error) {
 	}
 	if b, ok := p.op.(*operator.Batched); ok && b.Defer {
 		ctx.BeforeCommit(func() error { return p.withoutRecord(b.Flush) })
+	}
+	if c, ok := p.op.(*operator.Combiner); ok {
+		p.shared.combiner = c
+		ctx.BeforeCommit(func() error { return p.withoutRecord(c.Flush) })
 	}
 	p.initTable()
 	if err := p.initTime(); err != nil {
@@ -165,8 +180,16 @@ func (p *processor) Process(_ *processorContext, r record) error {
 			return err
 		}
 	}
+	if p.dropsHeaders {
+		r.Headers = nil
+	}
 	p.begin(&r)
-	if p.op.Apply(&p.task, operator.Decode(r.Value, p.width)); p.task.Rejected != nil {
+	p.shared.depth++
+	p.op.Apply(&p.task, operator.Decode(r.Value, p.width))
+	if p.shared.depth--; p.shared.depth == 0 && p.shared.combiner != nil {
+		p.shared.combiner.Settle(p.task.Err == nil)
+	}
+	if p.task.Rejected != nil {
 		return cmp.Or[error](p.task.Err, rejected{p.task.Rejected})
 	}
 	return p.task.Err
@@ -190,7 +213,7 @@ func (p *processor) forward(c operator.Change) {
 
 // Close implements topology.Processor.
 func (p *processor) Close() error {
-	p.held.Delete(p.attempt())
+	p.attempts.Delete(p.attempt())
 	return nil
 }
 

@@ -18,6 +18,8 @@ type Table struct {
 	Scan func(ctx context.Context, q topology.Querier, emit func(r row.Row, timeMs int64) error) error
 	// Computes says that reading evaluates the query's expressions, which only the Interruptible of its graph can end.
 	Computes bool
+	// LacksTimes says that a row's time may be later than its ROWTIME, because input that changes no result advances it too.
+	LacksTimes bool
 }
 
 // tableReader reads the rows of a sink from a store.

@@ -42,7 +42,7 @@ func (s *shop) expectPulled() {
 		found = append(found, r)
 		return nil
 	}
-	store := s.replay("app-result-changelog")
+	store := s.replay("app-" + s.plan.Stores[len(s.plan.Stores)-1].Name + "-changelog")
 	s.check(s.plan.Table.Scan(s.t.Context(), store, collect))
 	s.expect(s.format(found)...)
 	found = nil

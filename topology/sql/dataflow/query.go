@@ -9,8 +9,12 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/source"
 )
 
-// Layout is the newest version of the mapping from plans to state stores and repartition topics.
-const Layout = 1
+// Layout is the newest version of the mapping from plans to state stores and repartition topics. In layout 2, a view
+// combines the rows of an aggregate before their repartition, and has no store for a result that the aggregate's store can serve.
+const Layout = 2
+
+// FirstLayout is that of release 0.3.0, and of every query that is not a materialized view.
+const FirstLayout = 1
 
 // Query is a continuous query. Its JSON is stored, and nodes run that, so a later binder or rewrite cannot move its state. Stores and
 // repartition topics are named for their operator's kind and position in the plan.
@@ -41,7 +45,7 @@ func NewPush(bound *rel.Plan, env source.Env) (*Query, error) {
 	if err != nil {
 		return nil, err
 	}
-	q := &Query{Layout: Layout, Plan: plan}
+	q := &Query{Layout: FirstLayout, Plan: plan}
 	for _, key := range rel.PropertiesOf(plan.Root).Keys {
 		if !q.Keyed || len(key) < len(q.Key) {
 			q.Keyed, q.Key = true, slices.Compact(slices.Sorted(slices.Values(key)))

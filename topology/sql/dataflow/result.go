@@ -32,7 +32,12 @@ func (l *lowering) lowerResult() error {
 		f.columns, f.partitions, key = withRowID(f.columns), 1, id
 		f = l.materialize(f, key)
 	default:
-		f = l.materialize(f, key)
+		if err := l.serveFromGroups(f, key); err != nil {
+			return err
+		}
+		if l.plan.Table == nil {
+			f = l.materialize(f, key)
+		}
 	}
 	if l.transient {
 		l.push(f, operator.NewKey(f.columns, key))
@@ -58,6 +63,22 @@ func (l *lowering) withRowIDs(f flow) flow {
 	f.stream = l.stateful(f, resultStore, s, func() operator.Operator { return &operator.RowIDs{AppendOnly: appendOnly} })
 	f.columns = withRowID(f.columns)
 	return f
+}
+
+// serveFromGroups sets Plan.Table if the rows of a view are the groups of an aggregate, so that they need no second store. With HAVING or
+// DISTINCT arguments a scan would read far more than the result, and an expression would be evaluated again for each reader.
+func (l *lowering) serveFromGroups(f flow, key []int) error {
+	base, above := selected(l.query.Plan.Root)
+	kept := l.kept[base]
+	if l.query.Layout == FirstLayout || !l.view || !kept.onlyGroups || kept.store.ttlMs > 0 || slices.ContainsFunc(above, evaluates) ||
+		!f.unique.within(key) || !f.by.within(key) {
+		return nil
+	}
+	err := l.servePulls()
+	if l.plan.Table != nil {
+		l.plan.Table.LacksTimes = true
+	}
+	return err
 }
 
 // materialize puts the changes of each key in order, given that the key is unique once the query has caught up. For a persistent

@@ -1,6 +1,7 @@
 package dataflow_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -29,7 +30,10 @@ import (
 const shopSchema = `
 	CREATE TABLE orders (id BIGINT PRIMARY KEY, customer BIGINT, amount BIGINT, note VARCHAR);
 	CREATE TABLE customers (id BIGINT PRIMARY KEY, region BIGINT, credit BIGINT, name VARCHAR) WITH (KEY_FORMAT = 'JSON');
-	CREATE STREAM visits (page BIGINT, customer BIGINT, seconds BIGINT, agent VARCHAR);`
+	CREATE STREAM visits (page BIGINT, customer BIGINT, seconds BIGINT, agent VARCHAR);
+	CREATE STREAM clicks (page BIGINT, customer BIGINT, seconds BIGINT, agent VARCHAR);`
+
+var layouts = []int{dataflow.FirstLayout, dataflow.Layout}
 
 // shop runs one query over shopSchema, and keeps the same rows for the batch evaluator.
 type shop struct {
@@ -43,6 +47,7 @@ type shop struct {
 	results map[string]row.Row
 	written []record.Record // by the view
 
+	layout  int // 0: that of a new query
 	cluster dataflow.Cluster
 	log     *laggingLog // nil: records go to their topics at once
 }
@@ -103,6 +108,7 @@ func (s *shop) prepare(text string) (_ []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
+	q.Layout = cmp.Or(s.layout, q.Layout)
 	return json.Marshal(q)
 }
 

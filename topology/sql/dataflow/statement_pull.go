@@ -28,10 +28,11 @@ type WindowTable struct {
 
 // keptRows is a store from which the rows of a node can be computed, so that a statement needs no store for its result.
 type keptRows struct {
-	store    store
-	key      columnSets // the node's columns that form a store key, without the window
-	storeKey func(values row.Row) []byte
-	decode   func(stored []byte) (row.Row, error)
+	store      store
+	key        columnSets // the node's columns that form a store key, without the window
+	storeKey   func(values row.Row) []byte
+	decode     func(stored []byte) (row.Row, error)
+	onlyGroups bool // the store has one entry for each row of an aggregate, and no others
 }
 
 // keepGroups offers the store of an aggregate for pull queries. a must not be in use.
@@ -40,6 +41,7 @@ func (l *lowering) keepGroups(n *rel.Node, s store, a *operator.Aggregate) {
 		key := operator.NewKey(pick(n.Columns, columns), sequence(0, len(columns)))
 		l.kept[n] = keptRows{
 			store: s, key: setsOf(columns), storeKey: func(values row.Row) []byte { return key.Append(nil, values) }, decode: a.Decode,
+			onlyGroups: !a.Accumulator.KeepsValues(),
 		}
 	}
 }
@@ -100,15 +102,18 @@ func (l *lowering) servePulls() error {
 		}
 		return values[:min(len(values), width)], err
 	}
-	computes := slices.ContainsFunc(above, func(n *rel.Node) bool {
-		return !isProject(n) || slices.Contains(copiedColumns(n.Op.(*rel.Project)), -1)
-	})
+	computes := slices.ContainsFunc(above, evaluates)
 	if kept.store.windows == nil {
 		l.plan.Table = &Table{Get: r.get, Scan: r.scan, Computes: computes}
 	} else {
 		l.plan.Windows = &WindowTable{Read: r.readWindows, Complete: r.hasWindows, Computes: computes}
 	}
 	return nil
+}
+
+// evaluates reports whether a Project or a Filter does more than copy columns.
+func evaluates(n *rel.Node) bool {
+	return !isProject(n) || slices.Contains(copiedColumns(n.Op.(*rel.Project)), -1)
 }
 
 func (r *tableReader) hasWindows(fromMs int64, streamTime time.Time) bool {

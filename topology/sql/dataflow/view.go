@@ -51,7 +51,7 @@ func NewView(st *syntax.CreateView, bound *rel.Plan, env source.Env) (*Query, er
 	if sink.Columns, err = q.viewColumns(st); err != nil {
 		return nil, err
 	}
-	q.Sink = &sink
+	q.Sink, q.Layout = &sink, Layout
 	return q, nil
 }
 

@@ -122,7 +122,8 @@ func TestViewReportsStoresAndTopics(t *testing.T) {
 		"SELECT count(*) FROM visits":                                                 "1 aggregate-1 result",
 		"SELECT count(DISTINCT page) FROM visits":                                     "1 aggregate-1! result",
 		"SELECT page FROM visits ORDER BY 1 LIMIT 3":                                  "1 rank-1 result",
-		"SELECT id, count(*) FROM visits JOIN customers ON id = customer GROUP BY id": "2 table-1 join-1! aggregate-1! result!",
+		"SELECT id, count(*) FROM visits JOIN customers ON id = customer GROUP BY id": "2 table-1 join-1! aggregate-1!",
+		"SELECT page FROM visits GROUP BY 1 HAVING count(*) > 1":                      "1 aggregate-1! result!",
 	} {
 		s := newShop(t, 3)
 		s.check(s.compile(asView(query)))

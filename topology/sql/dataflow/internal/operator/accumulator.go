@@ -100,6 +100,14 @@ func (a *Accumulator) Add(t *Task, group []byte, state, in row.Row, delta int64)
 	}
 }
 
+// merge adds the rows of another state, given that no call keeps values.
+func (a *Accumulator) merge(state, other row.Row) {
+	for i := range a.calls {
+		c := &a.calls[i]
+		c.Merge(state[c.at:c.at+c.Width], other[c.at:c.at+c.Width])
+	}
+}
+
 func (a *Accumulator) setKey(group []byte, number int, c *call, args row.Row) {
 	a.key = c.args.Append(binary.AppendUvarint(append(a.key[:0], group...), uint64(number)), args)
 }

@@ -19,9 +19,11 @@ type Aggregate struct {
 	Upserts bool
 	// Canonical shows a group by its canonical values, such as 0 for -0, instead of by those of its first row.
 	Canonical bool
+	// Combined means that the input is the output of a Combiner.
+	Combined bool
 
-	stored, results row.Row
-	group           []byte
+	stored, results, partial row.Row
+	group                    []byte
 }
 
 func (a *Aggregate) stateAt() int { return 1 + len(a.Key.Columns) }
@@ -69,11 +71,26 @@ func (a *Aggregate) change(t *Task, group []byte, c Change) (exists bool) {
 }
 
 func (a *Aggregate) add(t *Task, group []byte, r row.Row, delta int64) {
+	if a.Combined && r[len(r)-1].Set {
+		a.merge(t, r[len(r)-1].Text)
+		return
+	}
 	if a.Metered {
 		r = expr.Metered(r)
 	}
 	a.stored[0] = row.FromInt(a.stored[0].Int() + delta)
 	a.Accumulator.Add(t, group, a.stored[a.stateAt():], r, delta)
+}
+
+// merge adds a group of a Combiner to the loaded one.
+func (a *Aggregate) merge(t *Task, packed string) {
+	var err error
+	if a.partial, err = row.Unpack(a.partial[:0], packed); err != nil || len(a.partial) != 1+a.Accumulator.Width {
+		t.Fail(row.ErrDamaged)
+		return
+	}
+	a.stored[0] = row.FromInt(a.stored[0].Int() + a.partial[0].Int())
+	a.Accumulator.merge(a.stored[a.stateAt():], a.partial[1:])
 }
 
 func (a *Aggregate) result(t *Task, group []byte) row.Row {

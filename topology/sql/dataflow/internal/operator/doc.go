@@ -5,7 +5,8 @@
 //     of its row and never overtakes it.
 //   - Different rows may overtake each other, so the new version of a row can arrive before the old one is retracted. Operators
 //     therefore treat their input as a multiset, and do not rely on its unique keys.
-//   - All state is in the Store, so rolling that back undoes a record. What a Batched remembers stays true after a rollback.
+//   - All state is in the Store, so rolling that back undoes a record. What a Batched remembers stays true after a rollback,
+//     and a Combiner takes the rows of a record only when that has succeeded.
 //   - Records cost point reads only. A range scan opens an iterator over every level of the database, and bypasses its cache.
 //   - The bytes in the Store are a stored format.
 //
