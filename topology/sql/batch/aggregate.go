@@ -10,21 +10,27 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/source"
 )
 
-// group holds the values of GROUP BY, and an accumulator for each call.
+// group holds the values of GROUP BY, and the state of the calls.
 type group struct {
 	values row.Row
-	calls  []accumulator
+	state  row.Row // of the simple calls, side by side
+	others []accumulator
 }
 
 // grouping is a hash aggregate.
 type grouping struct {
 	aggregator
-	op    *rel.Aggregate
-	x     *expressions
-	calls []expr.Aggregate
-	key   *keyEncoder
-	out   row.Row
+	op             *rel.Aggregate
+	x              *expressions
+	calls          []*expr.Aggregate
+	simple, others []*expr.Aggregate // the same, by isSimple
+	width          int               // of group.state
+	key            *keyEncoder
+	out            row.Row
 }
+
+// isSimple reports whether a call takes rows with Add, which allocates for several arguments.
+func isSimple(call *expr.Aggregate) bool { return !holdsValues(call) && len(call.Args) == 1 }
 
 func (q *query) aggregate(n *rel.Node, op *rel.Aggregate, at place) operator {
 	g := &grouping{op: op, x: q.expressions(at), key: q.groupKey(n.Inputs[0].Columns, op.GroupBy)}
@@ -32,7 +38,11 @@ func (q *query) aggregate(n *rel.Node, op *rel.Aggregate, at place) operator {
 	for _, call := range op.Calls {
 		a, err := g.x.Aggregate(call)
 		q.fail(err)
-		g.calls = append(g.calls, a)
+		if g.calls = append(g.calls, &a); isSimple(&a) {
+			g.simple, g.width = append(g.simple, &a), g.width+a.Width
+		} else {
+			g.others = append(g.others, &a)
+		}
 	}
 	input := q.compile(n.Inputs[0], at)
 	return func(emit sink) error {
@@ -95,9 +105,12 @@ func (g *grouping) find(groups *hashTable[group], r row.Row) (*group, error) {
 	if err != nil || !isNew {
 		return found, err
 	}
-	found.calls = make([]accumulator, len(g.calls))
-	for i := range g.calls {
-		if found.calls[i], err = g.start(&g.calls[i]); err != nil {
+	found.state, found.others = make(row.Row, g.width), make([]accumulator, len(g.others))
+	if err := g.account.Grow(Size(found.state)); err != nil {
+		return nil, err
+	}
+	for i, call := range g.others {
+		if found.others[i], err = g.start(call); err != nil {
 			return nil, err
 		}
 	}
@@ -111,9 +124,14 @@ func (g *grouping) addRow(groups *hashTable[group], r row.Row) error {
 	}
 	found, err := g.find(groups, r)
 	r = g.x.metered(r)
-	for i := 0; i < len(g.calls) && err == nil; i++ {
-		if in, ok := g.input(&g.calls[i], r); ok {
-			err = g.add(&g.calls[i], &found.calls[i], in)
+	for i, at := 0, 0; i < len(g.simple) && err == nil; i++ {
+		call := g.simple[i]
+		err = g.update(found.state[at:at+call.Width], call.Add, r)
+		at += call.Width
+	}
+	for i := 0; i < len(g.others) && err == nil; i++ {
+		if in, ok := g.input(g.others[i], r); ok {
+			err = g.add(g.others[i], &found.others[i], in)
 		}
 	}
 	return err
@@ -122,8 +140,15 @@ func (g *grouping) addRow(groups *hashTable[group], r row.Row) error {
 func (g *grouping) results(groups []*group, emit sink) error {
 	for _, found := range groups {
 		g.out = append(g.out[:0], found.values...)
-		for i := range g.calls {
-			v, err := g.result(&g.calls[i], &found.calls[i])
+		state, others := found.state, found.others
+		for _, call := range g.calls {
+			var acc accumulator
+			if isSimple(call) {
+				acc.state, state = state[:call.Width], state[call.Width:]
+			} else {
+				acc, others = others[0], others[1:]
+			}
+			v, err := g.result(call, &acc)
 			if err = cmp.Or(err, g.q.check()); err != nil {
 				return err
 			}

@@ -92,7 +92,7 @@ func TestCancel(t *testing.T) {
 	}
 }
 
-const groupBy = "SELECT s, count(*), sum(id), max(ts) FROM e WHERE g > 0 GROUP BY s"
+const groupBy = "SELECT s, count(*), sum(id::bigint), max(ts) FROM e WHERE g > 0 GROUP BY s"
 
 func discard(row.Row) error { return nil }
 

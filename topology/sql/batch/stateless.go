@@ -15,9 +15,10 @@ func (q *query) scan(r Request) operator {
 		}
 		r.Memory = q.account("reading " + r.Source.Name)
 		defer r.Memory.release()
+		width := r.width()
 		return q.readTimes(r, func(in row.Row) (err error) {
 			defer checkpoint.Recover(&err) // the Scanner gets an ordinary error
-			return q.send(emit, in[:r.width()])
+			return q.send(emit, in[:width])
 		})
 	}
 }

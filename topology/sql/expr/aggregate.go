@@ -25,6 +25,9 @@ type accumulator struct {
 	merge       func(state, later row.Row)
 	result      func(state row.Row) row.Value
 
+	// shortcut, if set, stands in for the argument where that is not stored: add and remove take its values too.
+	shortcut func(in row.Row) row.Value
+
 	strict    bool                          // a row is ignored if any argument is NULL
 	unordered bool                          // the order of rows does not matter
 	best      []int                         // the arguments of Aggregate.Best

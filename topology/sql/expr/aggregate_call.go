@@ -159,6 +159,9 @@ func (g *Aggregate) feeding(ofValue func(row.Row, row.Value), ofArgs func(state,
 			}
 		}
 	case ofValue != nil:
+		if g.accumulator.shortcut != nil {
+			x = g.accumulator.shortcut
+		}
 		withArgs = func(state, args row.Row) { ofValue(state, args[0]) }
 		withRow = func(state, in row.Row) {
 			if !filter(in).True() {

@@ -68,6 +68,8 @@ type call struct {
 	fail failure
 
 	result row.Type // of the chosen overload
+
+	integer func(row.Row) row.Value // the only argument before its conversion, if that is a plain integer
 }
 
 func (b *binder) call(e *syntax.Call) Compiled {

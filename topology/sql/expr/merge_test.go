@@ -97,3 +97,22 @@ func TestHolisticLimit(t *testing.T) {
 		t.Errorf("the state gives %.100s", got)
 	}
 }
+
+// Goal: Add, which does not convert integers to NUMERIC, stores what AddArgs does. Method: seeded values around the limits of a BIGINT.
+func TestIntegerSumKeepsItsState(t *testing.T) {
+	random := rand.New(rand.NewPCG(5, 6))
+	a, got := dialectBench(t, syntax.Postgres).aggregateOver(t, "sum(amount)")
+	want := slices.Clone(got)
+	for i := range 3000 {
+		if i%5 == 0 {
+			clear(got)
+			clear(want)
+		}
+		r := row.Row{1: row.FromInt([]int64{0, 1, -1, math.MinInt64, math.MaxInt64, -math.MaxInt64}[random.IntN(6)])}
+		args, _ := a.Inputs(nil, r)
+		a.AddArgs(want, args)
+		if a.Add(got, r); !slices.Equal(got, want) {
+			t.Fatalf("after %d: %v; want %v", r[1].Int(), got, want)
+		}
+	}
+}

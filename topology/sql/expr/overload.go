@@ -196,6 +196,9 @@ func (c *call) choose(overloads []overload, types []row.Type, below int) (best *
 		}
 		return t
 	}
+	if len(c.args) == 1 && isWhole(types[0]) && types[0].Rules == nil {
+		c.integer = c.args[0].Eval
+	}
 	for i, x := range c.args {
 		switch to := concrete(best.param(i)); to.Kind {
 		case asWritten:

@@ -67,12 +67,14 @@ func pgSum(average bool) func(*call) accumulator {
 				return c.computedInterval(sum)
 			})
 		}
-		return invertible(c.result, numericSumWidth, changeNumericSum, mergeNumericSums, func(n int64, state row.Row) row.Value {
+		a := invertible(c.result, numericSumWidth, changeNumericSum, mergeNumericSums, func(n int64, state row.Row) row.Value {
 			if average {
 				return c.fail.numeric(numericSum(state).total().Div(numeric.New(n, 0)))
 			}
 			return c.fail.numeric(numericSum(state).total())
 		})
+		a.shortcut = c.integer // a NUMERIC is text, which the sum would parse again
+		return a
 	}
 }
 
@@ -138,6 +140,13 @@ func (s numericSum) change(n numeric.Number, sign int64) {
 }
 
 func changeNumericSum(state row.Row, v row.Value, sign int64) {
+	if sign > 0 && v.Text == "" && state[0].Text == "" && state[1].Int() == 0 { // integers
+		if sum, ok := add(state[0].Int(), v.Int()); ok && sum != math.MinInt64 {
+			state[0] = row.FromInt(sum)
+			increase(&state[2], 1)
+			return
+		}
+	}
 	numericSum(state).change(numberOf(v), sign)
 }
 

@@ -76,6 +76,10 @@ func (a *Accumulator) KeepsValues() bool {
 func (a *Accumulator) Add(t *Task, group []byte, state, in row.Row, delta int64) {
 	for i := range a.calls {
 		c := &a.calls[i]
+		if delta > 0 && !c.stored && !c.Distinct && len(c.Args) == 1 { // with more arguments, Add allocates
+			c.Add(state[c.at:c.at+c.Width], in)
+			continue
+		}
 		args, ok := c.Inputs(a.args[:0], in)
 		if !ok {
 			continue
