@@ -54,6 +54,9 @@ func (p *page) decode(stored []byte) bool {
 	r := varints{rest: p.buf}
 	p.height, p.lastPage = r.next(), r.next()
 	for len(r.rest) > 0 {
+		if r.rest = p.decodeSmall(r.rest); len(r.rest) == 0 {
+			break
+		}
 		size := r.next()
 		if size > int64(len(r.rest)) {
 			return false
@@ -67,6 +70,20 @@ func (p *page) decode(stored []byte) bool {
 		p.entries = append(p.entries, entry{key: key, rowAt: int(rowAt), count: r.next(), matches: r.next(), timeMs: r.next()})
 	}
 	return !r.damaged && len(p.entries) > 0
+}
+
+// decodeSmall decodes entries for as long as each of their numbers takes one byte, as most do, and returns the rest.
+func (p *page) decodeSmall(b []byte) []byte {
+	for len(b) > 0 && int(b[0])+5 <= len(b) {
+		end := 1 + int(b[0])
+		n := b[end : end+4]
+		if b[0]|n[1]|n[2]|n[3] >= 0x80 || n[0] > b[0] {
+			break
+		}
+		p.entries = append(p.entries, entry{key: b[1:end:end], rowAt: int(n[0]), count: int64(n[1]), matches: int64(n[2]), timeMs: int64(n[3])})
+		b = b[end+4:]
+	}
+	return b
 }
 
 // varints reads numbers that are not negative.
