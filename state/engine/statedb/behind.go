@@ -63,7 +63,7 @@ func (d *DB) ApplyBehind(rows []state.StateRow, mark, ahead []byte) error {
 		return err
 	}
 	defer d.gate.Leave()
-	if err := d.of.space.take(size, d.of.held()); err != nil {
+	if err := d.of.space.take(size, d.of.held()+writtenTimes*d.of.unwritten.Load()); err != nil {
 		return err
 	}
 	c := &change{rows: rows, mark: append([]byte{}, mark...), ahead: slices.Clone(ahead), bytes: 1}
@@ -152,7 +152,7 @@ func (d *DB) holdWritten(lo, hi []byte) (version uint64, _ error) {
 		first, last = storeGroup(lo), storeGroup(lo)
 	}
 	for !d.gate.IsShut() {
-		version, lagging := d.versions.holdIfWritten(first, last)
+		version, lagging := d.versions.holdIfWritten(first, last, d.of.o.Now)
 		if lagging < 0 {
 			return version, nil
 		}
@@ -172,14 +172,14 @@ func isInOneStore(lo, hi []byte) bool {
 }
 
 // holdIfWritten returns a store that has unwritten rows, or else -1 and a version that it holds.
-func (v *versions) holdIfWritten(first, last int) (version uint64, lagging int) {
+func (v *versions) holdIfWritten(first, last int, now func() time.Time) (version uint64, lagging int) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	lagging = -1
 	for i := first; i <= last; i++ {
 		s := &v.cache.stores[i]
 		if len(s.queue) > 0 {
-			lagging = i
+			lagging, s.awaited = i, now()
 		}
 		if len(s.queue) > 0 || s.walked > 0 { // a single walk, as at a task's start, changes nothing
 			s.walked = walkedApplies

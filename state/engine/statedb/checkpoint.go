@@ -21,8 +21,31 @@ const (
 	// maxCheckpointAge is far below the time for which compaction keeps the tombstones that a replay needs.
 	maxCheckpointAge = 5 * time.Minute
 	// closingCheckpointTime bounds a stop. If that is not enough, the next start replays.
-	closingCheckpointTime = 10 * time.Second
+	closingCheckpointTime = 8 * time.Second
+
+	// A Range waits for the unwritten rows of its store. So for rangeMemory after one has, they are kept below maxAwaitedRows.
+	rangeMemory    = time.Minute
+	maxAwaitedRows = 250_000
 )
+
+// closeWithCheckpoint shares its deadline with the databases that are closed at about the same time, as at a node's stop.
+func (d *DB) closeWithCheckpoint() error {
+	if b := d.versions.backlog(); b.replayBytes() == 0 {
+		return nil
+	}
+	s := d.of
+	s.mu.Lock()
+	if s.o.Now().Sub(s.closeBy) > closingCheckpointTime {
+		s.closeBy = s.o.Now().Add(closingCheckpointTime)
+	}
+	deadline := s.closeBy
+	s.mu.Unlock()
+	pieces := 0
+	return d.checkpointAbove(0, func() bool {
+		pieces++
+		return pieces > storeGroups && s.o.Now().After(deadline) // a small one always ends
+	})
+}
 
 // checkpointIfDue starts a checkpoint beside the caller.
 func (d *DB) checkpointIfDue(isIdle bool) {
@@ -54,7 +77,10 @@ func (d *DB) isCheckpointDue(isIdle bool) bool {
 	isCheap := c.unwrittenBytes == 0 || replay >= max(replayedPerWritten*int64(c.unwrittenBytes), leastReplayBytes)
 	lacksRoom := !c.mayKeep(c.unwrittenBytes / 8)
 	isOld := replay >= d.of.o.ReplayBytes/4*3 || d.of.o.Now().Sub(v.behind.since) >= maxCheckpointAge
-	return isIdle || isCheap || lacksRoom || isOld
+	delaysRange := slices.ContainsFunc(c.stores[:], func(s cachedStore) bool {
+		return len(s.queue) > maxAwaitedRows && d.of.o.Now().Sub(s.awaited) < rangeMemory
+	})
+	return delaysRange || isIdle || isCheap || lacksRoom || isOld
 }
 
 // checkpointAbove returns when a replay would read at most so many bytes.

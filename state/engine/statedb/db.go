@@ -217,8 +217,7 @@ func (d *DB) close() error {
 	d.gate.Shut()
 	d.gate.Wait()
 	defer d.of.forget(d)
-	deadline := d.of.o.Now().Add(closingCheckpointTime)
-	if err := d.checkpointAbove(0, func() bool { return d.of.o.Now().After(deadline) }); err != nil {
+	if err := d.closeWithCheckpoint(); err != nil {
 		d.of.o.Logger.Warn("state is closed without a checkpoint, so its next start replays changelogs", "task", d.task, "err", err)
 	}
 	d.use.mu.Lock()

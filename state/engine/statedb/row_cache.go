@@ -9,7 +9,10 @@ package statedb
 //	rows read since the last such turn    as a second chance
 //	other rows that exist                 if the cache is not full, and only has too much garbage
 
-import "hash/maphash"
+import (
+	"hash/maphash"
+	"time"
+)
 
 // segmentBytes is how much of a cache comes and goes at once.
 const (
@@ -21,6 +24,7 @@ const (
 	segmentPlaces = segmentBytes / cacheAlign
 	mostSegments  = 1 << 31 / segmentPlaces // half of the places, since unwritten rows may exceed the limit
 	mostRecycled  = 8                       // segments that one put compacts before it gives rows up
+	mostShrunk    = 512                     // segments that one resize gives up, since readers wait for it
 
 	// leastGarbage is the room for replaced rows and missing keys, if that is more than half of the others.
 	leastGarbage = 16 << 20
@@ -44,10 +48,11 @@ const storeGroups = 16
 
 // cachedStore is what the cache knows of a store as a whole.
 type cachedStore struct {
-	isComplete bool     // the cache has all its rows
-	queue      []uint32 // the hashes of its dirty rows, by their first change; some may have been written since
-	dequeued   int64    // how many have left the queue
-	walked     int      // for so many more calls of ApplyBehind, its rows are written at once
+	isComplete bool      // the cache has all its rows
+	queue      []uint32  // the hashes of its dirty rows, by their first change; some may have been written since
+	dequeued   int64     // how many have left the queue
+	walked     int       // for so many more calls of ApplyBehind, its rows are written at once
+	awaited    time.Time // when a Range last had to write some
 }
 
 func storeGroup(key []byte) int {
@@ -228,7 +233,7 @@ func (c *rowCache) resize(most int) {
 		}
 		c.index, c.segments, c.liveBytes = cacheIndex{}, nil, 0
 	}
-	for n := len(c.segments); n > 0 && c.bytes() > c.most && c.mayKeep(0); n-- {
+	for n := min(len(c.segments), mostShrunk); n > 0 && c.bytes() > c.most && c.mayKeep(0); n-- {
 		c.recycle(unwritten)
 		c.index.shrink()
 	}

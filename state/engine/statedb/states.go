@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state"
@@ -39,11 +40,14 @@ type States struct {
 	mem   atomic.Int64 // of the memtables of all open databases
 	awake atomic.Int64 // databases that have a memtable
 
+	unwritten atomic.Int64 // bytes in all caches, as of the last call of share
+
 	warnedOfCrowding atomic.Bool
 
-	mu     sync.Mutex
-	open   map[string]*DB // nil while one is being opened or wiped
-	closed bool
+	mu      sync.Mutex
+	open    map[string]*DB // nil while one is being opened or wiped
+	closed  bool
+	closeBy time.Time // see closeWithCheckpoint
 
 	tender tender
 	turns  turns
@@ -165,11 +169,14 @@ func (s *States) share() {
 		bytes int
 	}
 	var claims []claim
+	var unwritten int64
 	for _, d := range s.databases() {
+		unwritten += int64(d.versions.unwrittenBytes())
 		if d.use.awake() {
 			claims = append(claims, claim{d, max(2*d.versions.cacheBytes(), cacheStart)})
 		}
 	}
+	s.unwritten.Store(unwritten)
 	slices.SortFunc(claims, func(a, b claim) int { return a.bytes - b.bytes })
 	left := int(s.o.MemoryBytes / 2)
 	for i, c := range claims {

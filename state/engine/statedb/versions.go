@@ -116,6 +116,12 @@ func (v *versions) cacheBytes() int {
 	return v.cache.bytes()
 }
 
+func (v *versions) unwrittenBytes() int {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.cache.unwrittenBytes
+}
+
 func (v *versions) resize(cacheBytes int) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
