@@ -26,12 +26,13 @@ func (c *Core) stretched(due time.Time) time.Time {
 	return k.last.Add(max(interval, min(catchUpIntervals*interval, maxCatchUpInterval)))
 }
 
-// isCatchingUp is false if other tasks may be waiting for the commit, as for alignment, or if this one makes no progress.
+// isCatchingUp is false if other tasks may be waiting for the commit, as for alignment, or if this one makes no progress. An open
+// transaction in a mailbox holds up all calls after it.
 func (c *Core) isCatchingUp() bool {
 	needsCommits := func(in *inputPartition) bool {
-		return in.there && (in.end-in.position < catchUpRecords || in.time.Aligned || in.reached() || in.truncated)
+		return in.there && (in.readable-in.position < catchUpRecords || in.time.Aligned || in.reached() || in.truncated)
 	}
-	if c.paused || c.anchoring() || slices.ContainsFunc(c.inputs, needsCommits) {
+	if c.paused || c.anchoring() || slices.ContainsFunc(c.inputs, needsCommits) || c.feedsActors() && c.mailbox == nil {
 		return false
 	}
 	cause := c.backpressure().Cause

@@ -85,8 +85,9 @@ func (c *Core) guardOffsets(located []Position) []Position {
 		isBehind := isMarked && p.Committed < at && at <= p.End
 		if IsOwnNote(p.Note) {
 			// The task may have gone back on another host, after a truncation, and the mark would then skip new records. Without
-			// transactions, any crash can leave the mark ahead.
-			if isBehind && c.transacts && !hasRewound {
+			// transactions, any crash can leave the mark ahead. After a replay, the state is at the mark or later.
+			isBeforeMark := len(changelogs) > 0 && bytes.Equal(c.loaded.ids[p.Topic], p.TopicID[:]) && p.Committed < at && at <= p.End
+			if isBeforeMark && c.transacts && !hasRewound {
 				c.reportDoubted(in, *p, int64(at-p.Committed))
 			}
 			continue

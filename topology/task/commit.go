@@ -21,6 +21,7 @@ type committer struct {
 	endBy   time.Time // when what was written since the last snapshot is overdue; zero: nothing was, or not within a transaction
 	overdue bool      // user code waits for the end of a transaction
 
+	hasMoved   bool      // a position was given up since the last snapshot
 	awaited    bool      // a caller waits for the next snapshot
 	earlyUntil time.Time // when a transaction that has begun early must end; zero: there is none
 }
@@ -44,6 +45,7 @@ type snapshot struct {
 	proof  string    // in the notes of its positions, where staged rows depend on it
 	ended  bool
 
+	hasMoved   bool // so an earlier mark may be ahead of its positions
 	awaited    bool // by a caller
 	begunEarly bool // so its transaction must end, even if nothing has changed
 }
@@ -112,6 +114,7 @@ func (c *Core) snapshot() (taken bool, err error) {
 	}
 	k.waiting, k.last, k.due, k.prompt = s, c.now, c.now.Add(c.cfg.CommitInterval), false
 	s.awaited, k.awaited, k.earlyUntil = k.awaited, false, time.Time{}
+	s.hasMoved, k.hasMoved = k.hasMoved, false
 	c.addOffsetsEarly(s)
 	return true, nil
 }
@@ -191,7 +194,11 @@ func (c *Core) apply(s *snapshot) (applied bool, err error) {
 			return s.positions[i], s.topicIDs[i][:], c.inputs[i].there
 		})
 	}
-	s.applied, err = c.wroteRows(c.stores.apply(m, c.applyLogged))
+	toDisk := c.applyLogged
+	if s.hasMoved && c.stores.disk != nil {
+		toDisk = c.stores.disk.Apply
+	}
+	s.applied, err = c.wroteRows(c.stores.apply(m, toDisk))
 	return s.applied, err
 }
 

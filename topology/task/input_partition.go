@@ -32,6 +32,7 @@ type inputPartition struct {
 	noted     string        // what of skips is stored with committed
 	noting    string        // the same of the commit that is on its way
 	end       record.Offset // behind the newest record that is known to be there
+	readable  record.Offset // the same without open transactions, as of the last fetch
 	truncated bool          // see rewinding
 	bounded   bool          // no record is read from to on
 	to        record.Offset
@@ -275,7 +276,7 @@ func (c *Core) takeFetched(a Fetched) error {
 		in.drop()
 		return c.fetchFailed(in, a.Err)
 	}
-	if c.takeOrder(in, a) {
+	if in.readable = cmp.Or(a.Stable, in.end); c.takeOrder(in, a) {
 		return nil
 	}
 	if a.Derived && !in.time.Derived {

@@ -21,6 +21,7 @@ func (e *TruncationError) Error() string {
 func (c *Core) moveTo(in *inputPartition, to, end record.Offset) {
 	from := in.position
 	in.position, in.end, in.dirty = to, end, true
+	c.commits.hasMoved = true
 	in.gate.cleared, in.gate.waiting = 0, nil
 	in.within(end)
 	c.reportReset(in.source.Topic, from, to)

@@ -2,7 +2,7 @@ package task
 
 // A database may write rows later than it takes them, if their changelogs can bring them back. After a crash, its mark is then that of a
 // checkpoint, and some rows are newer. A replay makes them right, unless the changelog has lost records since. So the mark also says how
-// far any row may be: as the position of an input with the changelog's name, which earlier builds ignore.
+// far any row may be: as the position of an input with the changelog's name.
 
 import (
 	"slices"
@@ -12,6 +12,9 @@ import (
 	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
 	"github.com/millstream-io/millstream/state"
 )
+
+// aheadMark is the version of such a mark. Release 0.3.0 does not know it, and so restores the rows from their changelogs.
+const aheadMark = diskv1.TaskMarkVersion + 1
 
 // behindWriter is such a database. It appends ahead to the mark of its checkpoint, which merges the two Protobuf messages.
 type behindWriter interface {
@@ -24,7 +27,7 @@ func (c *Core) applyLogged(rows []state.StateRow, mark []byte) error {
 	if !ok || slices.ContainsFunc(c.stores.all, (*storeRows).onDiskAlone) {
 		return c.stores.disk.Apply(rows, mark)
 	}
-	var m diskv1.TaskMark
+	m := diskv1.TaskMark{Version: aheadMark}
 	for _, l := range c.changelogs {
 		if l != nil && !l.rows.plan.InMemory {
 			m.Inputs = append(m.Inputs, l.furthest())

@@ -32,6 +32,22 @@ func TestRowsAheadOfTheMark(t *testing.T) {
 	}
 }
 
+// Goal: no earlier mark undoes a rewind. Method: the input loses two records, and has three others when the task starts again.
+func TestRewindIsCheckpointed(t *testing.T) {
+	w := newStateWorld(t, nil, keeping)
+	w.faulty.checkpoints = func() bool { return false }
+	w.put("numbers", "k", 10, 1, 2)
+	w.start()
+	w.advance(time.Second)
+	*w.log("numbers") = partLog{}
+	w.step(task.Fetched{Topic: "numbers", Err: &task.TruncationError{}})
+	w.advance(time.Second)
+	w.put("numbers", "k", 20, 9, 3, 4)
+	w.crash()
+	w.advance(time.Second)
+	w.want(9, 5)
+}
+
 // Goal: a task commits once a second while it is far behind, and otherwise or on request as usual. Method: the time of its second commit.
 func TestCommitsWhileCatchingUp(t *testing.T) {
 	for end, want := range map[record.Offset]time.Duration{100: task.DefaultCommitInterval, 1_000_000: time.Second} {

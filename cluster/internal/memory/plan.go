@@ -64,7 +64,7 @@ type Settings struct {
 	TailCache int64
 	Query     int64 // one client query
 
-	// IsBudget means that the node may use all of Limit, and shares it with no program of the user's. Only then do caches grow with it.
+	// IsBudget means that the node was told how much it may use, as the binary always is. Only then does State grow with Limit.
 	IsBudget bool
 
 	// A node has no share for a feature that it lacks.
