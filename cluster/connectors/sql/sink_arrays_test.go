@@ -24,6 +24,7 @@ func TestSinkArraysEqualSingleRows(t *testing.T) {
 		boxes = append(boxes, fmt.Sprintf(`{"id":%d} {"box":"(1,1),(0,0)"}`, id))
 		long = append(long, fmt.Sprintf(`{"id":%d} {"code":"abcd"}`, id))
 	}
+	d.query("ALTER DATABASE " + d.server.Name + " SET array_nulls = off")
 	w := d.writer("", nil)
 	for range 2 {
 		w.write("date", rows...)

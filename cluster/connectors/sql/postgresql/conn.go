@@ -32,8 +32,9 @@ const neutral = "host=host port=5432 user=user password=password dbname=database
 const settings = "SET LOCAL intervalstyle = iso_8601; SET LOCAL extra_float_digits = 3; SET LOCAL bytea_output = hex"
 
 // writingSettings time out the transaction of a frozen or disconnected node, and defer constraints until all rows of a batch are
-// written.
-const writingSettings = "SET LOCAL idle_in_transaction_session_timeout = '1min'; SET CONSTRAINTS ALL DEFERRED"
+// written. Without array_nulls, NULL in an array would be text.
+const writingSettings = "SET LOCAL idle_in_transaction_session_timeout = '1min'; SET CONSTRAINTS ALL DEFERRED; " +
+	"SET LOCAL array_nulls = on"
 
 // begin is the statement for which Exec runs conn.begin.
 const begin = "BEGIN"
