@@ -158,6 +158,18 @@ func (a *application) await(ctx context.Context) error {
 	})
 }
 
+// touchStates reads from every task, so that their states stay in memory.
+func (a *application) touchStates(ctx context.Context) (err error) {
+	for id := 0; id < 32 && err == nil; id++ {
+		if a.part == "json" {
+			_, _, err = topology.Get(ctx, a.node, appName, accounts.Store(), strconv.Itoa(id))
+		} else {
+			_, _, err = topology.Get(ctx, a.node, appName, counters.Store(), strconv.Itoa(id))
+		}
+	}
+	return err
+}
+
 // writeStates makes each task write the states that it has only in memory, by a range query that finds none.
 func (a *application) writeStates(ctx context.Context) error {
 	if a.part == "json" {

@@ -26,6 +26,9 @@ const (
 	allParts = "int64,tenfold,json,send,timer,concurrent,memory"
 )
 
+// producedAtOnce takes less time than an unused database keeps its memory.
+const producedAtOnce = 500_000
+
 type settings struct {
 	measure.Settings
 	parts, profile, baseline string
@@ -113,7 +116,10 @@ func (c settings) throughput(ctx context.Context, a *application, subject string
 		return err
 	}
 	random := rand.New(rand.NewPCG(1, 1))
-	err := errors.Join(a.node.PauseApp(ctx, appName), a.produce(ctx, c.messages, func(int) int { return random.IntN(c.actors) }))
+	err := a.node.PauseApp(ctx, appName)
+	for left := c.messages; left > 0 && err == nil; left -= producedAtOnce {
+		err = errors.Join(a.produce(ctx, min(left, producedAtOnce), func(int) int { return random.IntN(c.actors) }), a.touchStates(ctx))
+	}
 	if err != nil {
 		return err
 	}
