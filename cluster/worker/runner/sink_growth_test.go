@@ -196,3 +196,25 @@ func TestSinkWarnsOfUnrecordedGrowth(t *testing.T) {
 		})
 	}
 }
+
+// Goal: so it does if a producer has kept the former count. Method: the growth is recorded as if it had come before the first records.
+func TestSinkWarnsOfFormerCount(t *testing.T) {
+	for _, isStale := range []bool{true, false} {
+		t.Run(strconv.FormatBool(isStale), func(t *testing.T) {
+			w := newWorld(t, 1)
+			w.fillKeys(30)
+			w.grow(2)
+			w.fillKeys(30)
+			l := w.attempt((&target{}).plugin())
+			if l.Task.Now = func() time.Time { return time.Now().Add(time.Minute) }; isStale {
+				l.Port = w.portWith(func(t *placement.Topic) { t.Ends = []placement.Ends{{Before: []record.Offset{0}, After: []record.Offset{0}}} })
+			}
+			attempt := w.start(l)
+			w.until("all is committed", func() bool { return w.committed(l) == 60 })
+			if got := warns(l, "kept the former count"); got != isStale {
+				t.Errorf("it warns: %t", got)
+			}
+			w.must(attempt.stop())
+		})
+	}
+}
