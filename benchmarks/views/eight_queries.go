@@ -26,7 +26,7 @@ var eightQueries = []nexmarkQuery{
 	{name: "projected", text: "SELECT auction, bidder, price * 2 AS doubled, channel FROM bid"},
 	{name: "groups10k", text: "SELECT channel, count(*) AS n, sum(price) AS total FROM bid GROUP BY channel"},
 	{name: "groups60k", text: "SELECT auction, count(*) AS n, max(price) AS highest FROM bid GROUP BY auction"},
-	{name: "groups430k", text: "SELECT auction, bidder, count(*) AS n, sum(price) AS total FROM bid GROUP BY auction, bidder"},
+	{name: "groups430k", text: "SELECT price - price % 4 AS band, count(*) AS n, max(bidder) AS newest FROM bid GROUP BY 1"},
 	{name: "joined", text: "SELECT category, count(*) AS n, sum(price) AS total FROM bid JOIN auction a ON auction = a.id GROUP BY category"},
 	{name: "top3", text: "SELECT auction, price FROM " +
 		"(SELECT auction, price, row_number() OVER (PARTITION BY auction ORDER BY price DESC) AS place FROM bid) q WHERE place <= 3"},

@@ -35,7 +35,8 @@ func (b *bench) restartNode() {
 	b.stopNode()
 	var err error
 	b.node, err = server.Start(server.Member(b.binary, filepath.Join(b.dir, b.name+"-data"),
-		"--kafka-listen", b.addresses[0], "--postgres-listen", b.addresses[1], "--topics-default-partitions", "2"))
+		"--kafka-listen", b.addresses[0], "--postgres-listen", b.addresses[1], "--topics-default-partitions", "2",
+		"--sql-scan-rows", "100000000"))
 	b.check(err)
 	b.conn = b.connect("postgres://millstream@" + b.addresses[1] + "/millstream?sslmode=disable")
 }
