@@ -44,7 +44,7 @@ func (c *Core) encodeMark(streamTime time.Time, position func(input int) (_ reco
 		entry := describeStore(s)
 		if l := c.changelogs[i]; l != nil {
 			if entry.ChangelogNext = int64(l.next); l.ahead > l.next {
-				m.Version, m.Inputs = aheadMark, append(m.Inputs, l.furthest())
+				m.Version, m.Inputs = aheadMarkVersion, append(m.Inputs, l.furthest())
 			}
 		}
 		m.Stores = append(m.Stores, entry)
@@ -68,8 +68,8 @@ func decodeMark(b []byte, stores []*plan.Store) (mark, error) {
 	if err := proto.Unmarshal(b, &d); err != nil {
 		return mark{}, fmt.Errorf("the mark cannot be read: %w", err)
 	}
-	if d.Version != diskv1.TaskMarkVersion && d.Version != aheadMark {
-		return mark{}, fmt.Errorf("the mark has version %d, this build knows %d", d.Version, aheadMark)
+	if d.Version != diskv1.TaskMarkVersion && d.Version != aheadMarkVersion {
+		return mark{}, fmt.Errorf("the mark has version %d, this build knows %d", d.Version, aheadMarkVersion)
 	}
 	m := mark{inputs: map[string]record.Offset{}, changelogs: make([]record.Offset, len(stores)), ids: d.ChangelogIds}
 	if d.StreamTimeMs != nil {

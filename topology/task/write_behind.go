@@ -13,8 +13,8 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// aheadMark is the version of such a mark. Release 0.3.0 does not know it, and so restores the rows from their changelogs.
-const aheadMark = diskv1.TaskMarkVersion + 1
+// aheadMarkVersion is the version of such a mark. Release 0.3.0 does not know it, and so restores the rows from their changelogs.
+const aheadMarkVersion = 2
 
 // behindWriter is such a database. It appends ahead to the mark of its checkpoint, which merges the two Protobuf messages.
 type behindWriter interface {
@@ -27,7 +27,7 @@ func (c *Core) applyLogged(rows []state.StateRow, mark []byte) error {
 	if !ok || slices.ContainsFunc(c.stores.all, (*storeRows).onDiskAlone) {
 		return c.stores.disk.Apply(rows, mark)
 	}
-	m := diskv1.TaskMark{Version: aheadMark}
+	m := diskv1.TaskMark{Version: aheadMarkVersion}
 	for _, l := range c.changelogs {
 		if l != nil && !l.rows.plan.InMemory {
 			m.Inputs = append(m.Inputs, l.furthest())

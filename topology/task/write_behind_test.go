@@ -1,6 +1,9 @@
 package task_test
 
 import (
+	"encoding/hex"
+	"errors"
+	"os"
 	"testing"
 	"time"
 
@@ -24,11 +27,26 @@ func TestRowsAheadOfTheMark(t *testing.T) {
 		if w.advance(time.Second); isLost {
 			*changelog, want = atMark, 5
 		}
-		w.crash()
+		w.checkMarkSample()
+		w.start()
 		w.advance(time.Second)
 		if w.want(want, 2); (len(w.seen.wiped) > 0) != isLost {
 			t.Errorf("lost: %t, wiped: %q", isLost, w.seen.wiped)
 		}
+	}
+}
+
+// checkMarkSample ends the attempt, and compares its mark with the one that 0.4.0 has left at this point.
+func (w *stateWorld) checkMarkSample() {
+	_ = w.core.Close()
+	db, openErr := w.states.Open("app/0_0")
+	sample, readErr := os.ReadFile("../../tests/stored/testdata/task-mark-2.hex")
+	if err := errors.Join(openErr, readErr); err != nil {
+		w.t.Fatal(err)
+	}
+	defer func() { _ = db.Close() }()
+	if got := hex.EncodeToString(db.Mark()); got+"\n" != string(sample) {
+		w.t.Errorf("the mark is %s", got)
 	}
 }
 
