@@ -64,6 +64,7 @@ func (d *DB) ApplyBehind(rows []state.StateRow, mark, ahead []byte) error {
 	}
 	defer d.gate.Leave()
 	if err := d.of.space.take(size, d.of.held()+writtenTimes*d.of.unwritten.Load()); err != nil {
+		d.of.lacksSpace.Store(true)
 		return err
 	}
 	c := &change{rows: rows, mark: append([]byte{}, mark...), ahead: slices.Clone(ahead), bytes: 1}

@@ -225,7 +225,8 @@ func TestWriteBehindEnds(t *testing.T) {
 			if err := l.db.ApplyBehind(sameRows(9), nil, nil); fault.CodeOf(err) != fault.DiskFull || !maps.Equal(l.rows(nil, nil), l.want) {
 				t.Errorf("the rows differ, or a write gets %v", err)
 			}
-			l.check(l.db.Close())
+			l.states.Tend()
+			l.db.AwaitCheckpoint()
 		},
 	} {
 		l := newLogged(t, 0, statedb.Faults{Space: func() (int64, int64, error) { return 1<<30 - taken.Load(), 1 << 30, nil }})

@@ -28,28 +28,24 @@ const (
 	maxAwaitedRows = 250_000
 )
 
-// closeWithCheckpoint shares its deadline with the databases that are closed at about the same time, as at a node's stop.
+// closeWithCheckpoint shares its deadline with the databases that are closed just before and after, as at a node's stop.
 func (d *DB) closeWithCheckpoint() error {
-	if b := d.versions.backlog(); b.replayBytes() == 0 {
-		return nil
-	}
-	s := d.of
-	s.mu.Lock()
-	if s.o.Now().Sub(s.closeBy) > closingCheckpointTime {
-		s.closeBy = s.o.Now().Add(closingCheckpointTime)
-	}
-	deadline := s.closeBy
-	s.mu.Unlock()
-	pieces := 0
+	s, pieces := d.of, 0
 	return d.checkpointAbove(0, func() bool {
-		pieces++
-		return pieces > storeGroups && s.o.Now().After(deadline) // a small one always ends
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		now := s.o.Now()
+		if pieces++; pieces == 1 && now.Sub(s.closedAt) > time.Second {
+			s.closeBy = now.Add(closingCheckpointTime)
+		}
+		s.closedAt = now
+		return pieces > storeGroups && now.After(s.closeBy) // a small one always ends
 	})
 }
 
 // checkpointIfDue starts a checkpoint beside the caller.
-func (d *DB) checkpointIfDue(isIdle bool) {
-	if !d.isCheckpointDue(isIdle) || !d.gate.Enter() {
+func (d *DB) checkpointIfDue(isWanted bool) {
+	if !d.isCheckpointDue(isWanted) || !d.gate.Enter() {
 		return
 	}
 	if !d.checkpointer.TryLock() {
@@ -66,7 +62,7 @@ func (d *DB) checkpointIfDue(isIdle bool) {
 	}()
 }
 
-func (d *DB) isCheckpointDue(isIdle bool) bool {
+func (d *DB) isCheckpointDue(isWanted bool) bool {
 	v := &d.versions
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -80,7 +76,7 @@ func (d *DB) isCheckpointDue(isIdle bool) bool {
 	delaysRange := slices.ContainsFunc(c.stores[:], func(s cachedStore) bool {
 		return len(s.queue) > maxAwaitedRows && d.of.o.Now().Sub(s.awaited) < rangeMemory
 	})
-	return delaysRange || isIdle || isCheap || lacksRoom || isOld
+	return delaysRange || isWanted || isCheap || lacksRoom || isOld
 }
 
 // checkpointAbove returns when a replay would read at most so many bytes.

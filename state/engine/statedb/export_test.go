@@ -93,3 +93,9 @@ func (d *DB) BetweenWrites(f func()) {
 
 // Evict closes Badger, as for another database.
 func (d *DB) Evict() { d.evict() }
+
+// AwaitCheckpoint waits for one that has begun.
+func (d *DB) AwaitCheckpoint() {
+	d.checkpointer.Lock()
+	defer d.checkpointer.Unlock()
+}

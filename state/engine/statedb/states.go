@@ -40,14 +40,16 @@ type States struct {
 	mem   atomic.Int64 // of the memtables of all open databases
 	awake atomic.Int64 // databases that have a memtable
 
-	unwritten atomic.Int64 // bytes in all caches, as of the last call of share
+	unwritten  atomic.Int64 // bytes in all caches, as of the last call of share
+	lacksSpace atomic.Bool  // a change was refused since the tender's last look; checkpoints free what is kept for unwritten rows
 
 	warnedOfCrowding atomic.Bool
 
-	mu      sync.Mutex
-	open    map[string]*DB // nil while one is being opened or wiped
-	closed  bool
-	closeBy time.Time // see closeWithCheckpoint
+	mu       sync.Mutex
+	open     map[string]*DB // nil while one is being opened or wiped
+	closed   bool
+	closeBy  time.Time // see closeWithCheckpoint
+	closedAt time.Time // when that last made progress
 
 	tender tender
 	turns  turns

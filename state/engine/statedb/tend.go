@@ -72,12 +72,13 @@ func (s *States) tend() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var gave, written int64
+	lacksSpace := s.lacksSpace.Swap(false)
 	for _, d := range s.databases() {
 		if !d.gate.Enter() {
 			continue
 		}
 		g, w := d.tend()
-		d.checkpointIfDue(d.use.quiet >= restAfter-1)
+		d.checkpointIfDue(lacksSpace || d.use.quiet >= restAfter-1)
 		d.releaseBuilders()
 		gave, written = gave+g, written+w
 		d.gate.Leave()
