@@ -67,7 +67,9 @@ func (c *Core) takeOrder(in *inputPartition, a Fetched) bool {
 	if in.order.limit, in.order.isHeld = a.Limit, a.Held; a.Limit > 0 {
 		in.ahead = ahead{}
 	}
-	if in.order.stale.To != a.GrownTo {
+	if a.Derived { // an application follows the count at once, and a view never does
+		in.order.stale = StaleKeys{}
+	} else if in.order.stale.To != a.GrownTo {
 		in.order.stale = StaleKeys{Partition: int(c.cfg.ID.Partition), From: a.GrownFrom, To: a.GrownTo}
 	}
 	if a.Held {

@@ -207,7 +207,9 @@ func TestSinkWarnsOfFormerCount(t *testing.T) {
 			w.fillKeys(30)
 			l := w.attempt((&target{}).plugin())
 			if l.Task.Now = func() time.Time { return time.Now().Add(time.Minute) }; isStale {
-				l.Port = w.portWith(func(t *placement.Topic) { t.Ends = []placement.Ends{{Before: []record.Offset{0}, After: []record.Offset{0}}} })
+				l.Port = w.portWith(func(t *placement.Topic) {
+					t.Ends = []placement.Ends{{Before: []record.Offset{0}, After: []record.Offset{0}}}
+				})
 			}
 			attempt := w.start(l)
 			w.until("all is committed", func() bool { return w.committed(l) == 60 })

@@ -60,7 +60,7 @@ func (k *sink) noteReordered(raw []fetched) {
 	now := k.Task.Now()
 	for i := range raw {
 		f, p := &raw[i], raw[i].part
-		if from, to := p.growth.Before(f.Offset); to != p.stale.To {
+		if from, to := p.growth.Before(f.Offset); to != p.stale.To && p.rows == nil { // a view keeps its count for good
 			p.stale = task.StaleKeys{Partition: p.number, From: from, To: to}
 		}
 		hasMoved := f.Offset < p.unorderedEnd && f.Key != nil && int(record.PartitionFor(f.Key, len(p.topic.Partitions))) != p.number
