@@ -69,6 +69,7 @@ func (m *Member) openStore() (err error) {
 		Dir: filepath.Join(m.dir, stateDirName), Logger: m.config.Logger, MemoryBytes: m.config.StateBytes,
 		Counts: func(name string) *statedb.Counts { return m.metrics.State(appOf(name)) }, MaxAwake: m.memory.Plan.StateDatabases(),
 		MaxCompacting: m.memory.Plan.StateCompactions(), UrgentPrefix: streams.CachePrefix,
+		MayWriteBehind: func() bool { return meta.KnowDatabaseTypes(m.table.Load()) == nil }, // both came with 0.4.0
 	})
 	if err != nil {
 		return fmt.Errorf("open the state of tasks in %s: %w", m.dir, err)

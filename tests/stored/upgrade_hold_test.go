@@ -24,6 +24,7 @@ var formatGates = map[string]func(*placement.Table) error{
 	"state/objectstore/encrypted formatVersion 1": meta.KnowEncryption,
 	"topology/actor/mailbox waitingVersion 2":     meta.KnowWaitingMessages,
 	"topology/sql/dataflow Layout 2":              meta.KnowDatabaseTypes,
+	"topology/task aheadMarkVersion 2":            meta.KnowDatabaseTypes,
 }
 
 // ungated returns the formats that 0.3.0 lacks, and that no gate keeps back while an upgrade from it is held open.

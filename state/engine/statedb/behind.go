@@ -55,6 +55,9 @@ func (c *change) isKept(r state.StateRow) bool {
 // ApplyBehind is Apply for rows that the caller can replay. After a crash, Mark returns the mark of a call at most
 // Options.ReplayBytes earlier. If some rows are of later calls, the ahead of the last of those, or of a later one, is appended to it.
 func (d *DB) ApplyBehind(rows []state.StateRow, mark, ahead []byte) error {
+	if may := d.of.o.MayWriteBehind; may != nil && !may() {
+		return d.Apply(rows, mark)
+	}
 	size, err := checkChange(rows, len(mark)+len(ahead))
 	if err != nil {
 		return err

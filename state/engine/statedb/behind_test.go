@@ -239,3 +239,18 @@ func TestWriteBehindEnds(t *testing.T) {
 		}
 	}
 }
+
+// Goal: nothing is written behind while that is not allowed. Method: the mark after a crash, either way.
+func TestWriteBehindWaits(t *testing.T) {
+	t.Parallel()
+	for isAllowed, want := range map[bool]string{true: "1", false: "2"} {
+		l := newLogged(t, 0, noFaults)
+		l.options.MayWriteBehind = func() bool { return isAllowed }
+		l.open(t.TempDir())
+		l.write(sameRows(1))
+		l.write(sameRows(2))
+		if l.crash(); string(l.db.Mark()) != want {
+			t.Errorf("allowed: %t, mark: %q", isAllowed, l.db.Mark())
+		}
+	}
+}

@@ -25,6 +25,8 @@ type Options struct {
 
 	// ReplayBytes bounds the changes that one database may lack after a crash; see DB.ApplyBehind. 0 = 256 MiB.
 	ReplayBytes int64
+	// MayWriteBehind is false while an earlier build may open the databases again. ApplyBehind is then Apply. nil = always.
+	MayWriteBehind func() bool
 
 	// MaxCompacting is about how many databases build tables at a time; large writes to the others wait. 0 = any number.
 	MaxCompacting int
