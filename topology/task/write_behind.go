@@ -11,6 +11,7 @@ import (
 
 	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
 	"github.com/millstream-io/millstream/state"
+	"github.com/millstream-io/millstream/topology/plan"
 )
 
 // aheadMarkVersion is the version of such a mark. Release 0.3.0 does not know it, and so restores the rows from their changelogs.
@@ -24,7 +25,7 @@ type behindWriter interface {
 // applyLogged writes rows that their changelogs have, if they have any, to the database on disk.
 func (c *Core) applyLogged(rows []state.StateRow, mark []byte) error {
 	db, ok := c.stores.disk.(behindWriter)
-	if !ok || slices.ContainsFunc(c.stores.all, (*storeRows).onDiskAlone) {
+	if !ok || slices.ContainsFunc(c.stores.all, (*storeRows).mayLackReplay) {
 		return c.stores.disk.Apply(rows, mark)
 	}
 	m := diskv1.TaskMark{Version: aheadMarkVersion}
@@ -36,6 +37,11 @@ func (c *Core) applyLogged(rows []state.StateRow, mark []byte) error {
 	ahead, err := proto.Marshal(&m)
 	must(err == nil, "encode the changelog offsets of task %s: %v", c.cfg.ID, err)
 	return db.ApplyBehind(rows, mark, ahead)
+}
+
+// mayLackReplay includes windows: their changelog has a retention by event time, which soon deletes what old input has written.
+func (r *storeRows) mayLackReplay() bool {
+	return r.onDiskAlone() || r.plan.Kind == plan.StoreWindow && r.plan.Retention > 0 && !r.plan.InMemory
 }
 
 func (l *changelog) furthest() *diskv1.TaskPosition {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/task"
 )
@@ -64,6 +65,27 @@ func TestRewindIsCheckpointed(t *testing.T) {
 	w.crash()
 	w.advance(time.Second)
 	w.want(9, 5)
+}
+
+// Goal: open windows survive a crash, also if retention has emptied their changelog. Method: two commits before that.
+func TestWindowsNeedNoReplay(t *testing.T) {
+	w := newStateWorld(t, nil, func(b *topology.Builder) {
+		hours := topology.WindowKV("hours", serde.String, serde.Int64)
+		topology.CountWindowed(topology.From(b, numbers).GroupByKey(), topology.Tumbling(time.Hour), hours)
+	})
+	w.faulty.checkpoints = func() bool { return false }
+	w.put("numbers", "a", 10, 1)
+	w.start()
+	w.advance(time.Second)
+	w.put("numbers", "b", 20, 1)
+	w.step(task.Fetched{Topic: "numbers", Batches: [][]byte{w.log("numbers").batches[1]}})
+	w.advance(time.Second)
+	changelog := w.log("app-hours-changelog")
+	changelog.start = changelog.end
+	w.crash()
+	if w.advance(time.Second); len(w.seen.wiped) > 0 || len(w.kept("hours")) < 2 {
+		t.Errorf("wiped: %q, rows: %q", w.seen.wiped, w.kept("hours"))
+	}
 }
 
 // Goal: a task commits once a second while it is far behind, and otherwise or on request as usual. Method: the time of its second commit.
