@@ -35,6 +35,8 @@ func scripted(t *testing.T, attempts int, odd func(http.ResponseWriter, *http.Re
 		w.Header().Set("ETag", `"`+r.URL.Path+`"`) // a web server sends both with a static page too
 		w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
 		switch {
+		case r.Header.Get("X-Amz-Checksum-Algorithm") != "": // a probe is not retried
+			respond(w, http.StatusNotImplemented, errorOf("NotImplemented"))
 		case odd(w, r):
 		case step(r) == http.MethodGet, step(r) == http.MethodHead:
 			http.ServeContent(w, r, "", time.Time{}, strings.NewReader("12345"))

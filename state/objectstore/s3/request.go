@@ -22,10 +22,10 @@ var (
 	retryPolicy = backoff.Policy{Min: 100 * time.Millisecond, Max: 20 * time.Second, Jitter: 1}
 
 	// These come with a status that is otherwise final.
-	transientCodes = []string{
-		"RequestTimeout", "IncompleteBody", "BadDigest", "OperationAborted", "InternalError", "SlowDown", "ServiceUnavailable",
+	transientCodes = append([]string{
+		"RequestTimeout", "IncompleteBody", "OperationAborted", "InternalError", "SlowDown", "ServiceUnavailable",
 		"ExpiredToken", "TokenRefreshRequired",
-	}
+	}, mismatchCodes...)
 	lockCodes        = []string{"ObjectLocked", "ObjectLockedByBucketPolicy", "RetentionPolicyNotMet", "FileImmutable"}
 	rejectedKeyCodes = []string{"ExpiredToken", "TokenRefreshRequired", "InvalidToken", "InvalidAccessKeyId", "SignatureDoesNotMatch"}
 )

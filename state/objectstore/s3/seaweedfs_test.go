@@ -11,6 +11,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -71,6 +72,25 @@ func TestUploadsWithFaults(t *testing.T) {
 	}
 }
 
+// Goal: the server verifies the checksum that an undisturbed probe has chosen. SeaweedFS 4.18 ignores the header of CRC-32C. Method: flip
+// a bit in the first attempt of each large part.
+func TestPartsAreVerified(t *testing.T) {
+	weed := seaweedfs.Shared(t)
+	proxy, url, data := weed.Proxy(t), weed.NewURL(), objectstoretest.RandomBytes(twoParts)
+	var parts atomic.Int32
+	proxy.SetFaults(func(r *http.Request) seaweedfs.Fault {
+		if r.ContentLength >= 1<<20 && parts.Add(1)%2 == 1 {
+			return seaweedfs.CorruptUpload
+		}
+		return seaweedfs.NoFault
+	})
+	check(t, objectstore.PutBytes(t.Context(), proxy.Open(t, url), "key", data))
+	got, err := objectstore.GetBytes(t.Context(), weed.Open(t, url), "key", twoParts)
+	if err != nil || !bytes.Equal(got, data) || parts.Load() != 4 {
+		t.Errorf("the bytes differ after %d parts: %v", parts.Load(), err)
+	}
+}
+
 // Goal: a lasting failure ends, names the object, and is not taken for a loss. Method: the same fault for every attempt.
 func TestLastingFaults(t *testing.T) {
 	weed := seaweedfs.Shared(t)
@@ -117,6 +137,7 @@ func TestCancelledUploadIsAborted(t *testing.T) {
 		_, err := w.Write(make([]byte, twoParts))
 		return err
 	}), "canceled")
+	<-aborted // the probe of checksums
 	<-aborted
 }
 

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -27,6 +28,7 @@ type store struct {
 	prefix      string // empty, or ends in a slash
 	attempts    int
 	observer    objectstore.Observer
+	crc         atomic.Pointer[crcSupport] // nil before the first multipart upload
 }
 
 func (s *store) URL(key string) string {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/md5"
 	"crypto/rand"
-	"encoding/base64"
 	"encoding/hex"
 	"io"
 	"slices"
@@ -42,6 +41,9 @@ func (s *store) Put(ctx context.Context, key string, write func(io.Writer) error
 	if err != nil && u.id != "" {
 		u.abort(ctx)
 	}
+	if err != nil && u.hasCRC {
+		err = s.failedWithCRC(err)
+	}
 	*pooled = w.buffer
 	partBuffers.Put(pooled)
 	return err
@@ -76,47 +78,68 @@ type upload struct {
 	id    string // of the multipart upload, once it has begun
 	nonce string // in the object's metadata
 	parts []minio.CompletePart
+
+	hasCRC      bool // its parts have a CRC-32C in the place of an MD5
+	unconfirmed bool // a response lacked that checksum, so they have both
 }
 
 func (u *upload) options() minio.PutObjectOptions {
 	return minio.PutObjectOptions{UserMetadata: map[string]string{nonceKey: u.nonce}, DisableContentSha256: true}
 }
 
-// send uploads data with Content-MD5, the checksum that S3 servers have in common and that Object Lock accepts.
-func (u *upload) send(ctx context.Context, data []byte, put func(ctx context.Context, body io.Reader, checksum string) error) error {
-	sum := md5.Sum(data)
+// create begins a multipart upload.
+func (u *upload) create(ctx context.Context) (err error) {
+	options := u.options()
+	if u.hasCRC {
+		options.UserMetadata["X-Amz-Checksum-Algorithm"] = minio.ChecksumCRC32C.String() // the library sends it as a header of that name
+	}
+	u.id, err = u.client.NewMultipartUpload(ctx, u.bucket, u.prefix+u.key, options)
+	return err
+}
+
+// send gives each attempt a reader of data.
+func (u *upload) send(ctx context.Context, data []byte, put func(ctx context.Context, body io.Reader) error) error {
 	return u.request(ctx, "put", u.key, len(data), func(ctx context.Context) error {
 		body := &revocableReader{data: data}
 		defer body.revoke()
-		return put(ctx, body, base64.StdEncoding.EncodeToString(sum[:]))
+		return put(ctx, body)
 	})
 }
 
 func (u *upload) sendPart(ctx context.Context, data []byte) error {
 	if u.id == "" {
-		if err := u.request(ctx, "put", u.key, 0, func(ctx context.Context) (err error) {
-			u.id, err = u.client.NewMultipartUpload(ctx, u.bucket, u.prefix+u.key, u.options())
-			return err
-		}); err != nil {
+		u.hasCRC = u.verifiesCRC(ctx, u.key)
+		if err := u.request(ctx, "put", u.key, 0, u.create); err != nil {
 			return err
 		}
 	}
-	return u.send(ctx, data, func(ctx context.Context, body io.Reader, checksum string) error {
-		part, err := u.client.PutObjectPart(ctx, u.bucket, u.prefix+u.key, u.id, len(u.parts)+1, body, int64(len(data)),
-			minio.PutObjectPartOptions{Md5Base64: checksum, DisableContentSha256: true})
-		if err == nil && part.ETag == "" {
+	var md5Sum, crc string
+	if u.hasCRC {
+		crc = crcOf(data)
+	}
+	return u.send(ctx, data, func(ctx context.Context, body io.Reader) error {
+		if md5Sum == "" && (!u.hasCRC || u.unconfirmed) {
+			md5Sum = md5Of(data)
+		}
+		part, err := u.client.PutObjectPart(ctx, u.bucket, u.prefix+u.key, u.id, len(u.parts)+1, body, int64(len(data)), partOptions(md5Sum, crc))
+		switch {
+		case err != nil:
+			return err
+		case part.ETag == "":
 			return errNoObject
+		case md5Sum == "" && part.ChecksumCRC32C != crc:
+			u.unconfirmed = true
+			u.distrustCRC()
+			return errUnconfirmed
 		}
-		if err == nil {
-			u.parts = append(u.parts, minio.CompletePart{PartNumber: part.PartNumber, ETag: part.ETag})
-		}
-		return err
+		u.parts = append(u.parts, minio.CompletePart{PartNumber: part.PartNumber, ETag: part.ETag, ChecksumCRC32C: crc})
+		return nil
 	})
 }
 
 func (u *upload) sendWhole(ctx context.Context, data []byte) error {
-	attempts := 0
-	return u.send(ctx, data, func(ctx context.Context, body io.Reader, checksum string) error {
+	attempts, checksum := 0, md5Of(data)
+	return u.send(ctx, data, func(ctx context.Context, body io.Reader) error {
 		info, err := u.client.PutObject(ctx, u.bucket, u.prefix+u.key, body, int64(len(data)), checksum, "", u.options())
 		switch attempts++; {
 		case err == nil && info.ETag == "":
