@@ -1,6 +1,8 @@
 package tiering
 
 import (
+	"math"
+	"runtime"
 	"slices"
 	"time"
 
@@ -73,6 +75,31 @@ func (s *scheduler) checking() bool {
 func (o *orders) pressed(t *placement.Table, tp record.TopicPartition) bool {
 	return len(o.low) > 0 &&
 		slices.ContainsFunc(t.ReplicasOfLog(tp), func(r placement.Replica) bool { return slices.Contains(o.low, r.Member) })
+}
+
+// load measures what the pace of uploads depends on.
+func (s *scheduler) load() offload.Load {
+	l := offload.Load{At: s.p.Now(), Cores: runtime.GOMAXPROCS(0), FreeBytes: math.MaxInt64}
+	for r := range s.p.Replicas {
+		if v := r.View.Load(); v != nil {
+			l.WrittenBytes += v.Committed
+		}
+	}
+	for _, p := range s.partitions {
+		l.BacklogBytes += p.status.FullBytes
+	}
+	noteSpace := func(free, total int64) {
+		if free >= 0 && total > 0 {
+			l.FreeBytes = min(l.FreeBytes, free)
+		}
+	}
+	for _, n := range s.peers {
+		noteSpace(n.FreeBytes, n.TotalBytes)
+	}
+	if s.p.Space != nil {
+		noteSpace(s.p.Space())
+	}
+	return l
 }
 
 // grantScrub lets the partition that has waited longest scrub one segment, if the rate allows it.

@@ -38,6 +38,7 @@ type scheduler struct {
 	topics     deletedTopics
 	problem    problem
 	totals     offload.Totals
+	pace       offload.Pace
 
 	peers            placement.Nodes
 	own              ownerCheck
@@ -123,6 +124,7 @@ func (s *scheduler) scan() {
 	s.noteController(metadata)
 	s.giveOrders()
 	s.grantScrub()
+	s.pace.Update(s.load())
 	for _, p := range s.partitions {
 		s.advance(p)
 	}
@@ -166,15 +168,17 @@ func (s *scheduler) advance(p *ledPartition) {
 	}
 	p.task.Suspect(p.suspects)
 	p.suspects = nil
+	c.Paced = s.pace.Exhausted()
 	due := p.task.Due(c)
 	if p.status, p.committed = p.task.Status(), c.View.Committed; !due {
 		return
 	}
+	s.pace.Charge(p.task)
 	ctx, cancel := context.WithCancel(s.ctx)
 	p.cancel = cancel
 	var done offload.Totals
 	s.submit(s.jobs, func() (err error) {
-		done, err = s.run(ctx, p)
+		done, err = s.run(ctx, p, c.Paced)
 		return err
 	}, func(err error) {
 		cancelled := ctx.Err() != nil
@@ -199,11 +203,12 @@ func (s *scheduler) advance(p *ledPartition) {
 }
 
 // run does a job on a worker. It plans anew, because the job may have been queued for long.
-func (s *scheduler) run(ctx context.Context, p *ledPartition) (offload.Totals, error) {
+func (s *scheduler) run(ctx context.Context, p *ledPartition, paced bool) (offload.Totals, error) {
 	c, ok := s.conditions(p.leader)
 	if !ok || ctx.Err() != nil {
 		return offload.Totals{}, nil
 	}
+	c.Paced = paced
 	timeout := jobTimeout
 	if c.Tiering != nil {
 		timeout += time.Duration(c.Tiering.SegmentBytes/minUploadRate) * time.Second

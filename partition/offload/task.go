@@ -60,6 +60,7 @@ type Conditions struct {
 
 	Keep      bool  // no object may be deleted now
 	Pressed   bool  // a replica's node is LowOnSpace, so local retention keeps nothing that is uploaded
+	Paced     bool  // the node's Pace allows no upload that may wait
 	MayScrub  bool  // the node's rate allows a segment
 	TakenOver int64 // Unix seconds: the operator has accepted the unexplained objects up to then
 
@@ -73,7 +74,8 @@ type Status struct {
 	OldestMs int64 // the append time of the first of them; 0 for none
 	Err      error // why work that is due waits
 
-	Surveying  bool // the partition's objects are not all explained yet
+	FullBytes  int64 // the part of LagBytes that fills segments
+	Surveying  bool  // the partition's objects are not all explained yet
 	WantsScrub bool
 	Findings   []Finding // read-only
 	Spared     string    // which unused object stays until the operator decides, and why
@@ -114,6 +116,7 @@ type job struct {
 const (
 	jobCount  = 13
 	surveyJob = "list the objects"
+	uploadJob = "upload a segment"
 	sweepJob  = "sweep"
 )
 
@@ -121,7 +124,7 @@ var jobs = [jobCount]job{
 	{"apply " + config.KeyRemoteStorage, false, (*Task).switchDue, (*Task).switchTiering},
 	{"measure the log", false, (*Task).measureDue, (*Task).measure},
 	{surveyJob, true, (*Task).surveyDue, (*Task).surveyDirectory},
-	{"upload a segment", true, (*Task).uploadDue, (*Task).upload},
+	{uploadJob, true, (*Task).uploadDue, (*Task).upload},
 	{"release local records", true, (*Task).releaseDue, (*Task).release},
 	{"apply retention", false, (*Task).expireDue, (*Task).expire},
 	{"page the list of segments", true, (*Task).pageDue, (*Task).page},
@@ -176,6 +179,7 @@ func (t *Task) Due(c Conditions) bool {
 		case j.remote && t.Blocked != nil:
 			t.blocked = true
 		case j.remote && !t.survey.clean && j.name != surveyJob:
+		case j.name == uploadJob && t.Paced && t.uploadMayWait():
 		default:
 			t.turn = i
 			return true
@@ -219,6 +223,7 @@ func (t *Task) Status() (s Status) {
 	s.Findings = append(t.audit.named(), t.scrub.findings...)
 	if t.copies() && t.View.HighWatermark > t.list.End() {
 		s.LagBytes, s.OldestMs = t.backlog.estimate(t.View), t.backlog.oldestMs
+		s.FullBytes = s.LagBytes - s.LagBytes%max(t.Tiering.SegmentBytes, 1)
 	}
 	if t.blocked {
 		s.Err = t.Blocked
