@@ -24,7 +24,7 @@ type settings struct {
 	partitions          int
 	idlePartitions      int
 	idleFor             time.Duration
-	binary              string
+	binary, baseline    string
 }
 
 func main() {
@@ -38,6 +38,7 @@ func main() {
 	flag.Int64Var(&c.segmentBytes, "segment-bytes", 64<<20, "size of a segment")
 	flag.Int64Var(&c.segments, "segments", 2000, "remote segments at the first measurement of memory")
 	flag.StringVar(&c.binary, "binary", "", "the program to measure, in place of this checkout's")
+	flag.StringVar(&c.baseline, "baseline", "", "another build, which takes turns with it in the part produce")
 	measure.Main(func(out io.Writer) error { return run(c, out) })
 }
 

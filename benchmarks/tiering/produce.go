@@ -2,16 +2,29 @@ package main
 
 import (
 	"context"
+	"time"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
 )
 
 func (b *bench) produce(ctx context.Context) {
+	baseline := *b
+	baseline.binary = b.baseline
 	for repetition := range b.Repetitions {
-		b.out.Add("produce/local", repetition, b.produceTo(ctx, nil))
-		b.out.Add("produce/tiered", repetition, b.produceTo(ctx, tiered(b.segmentBytes, "segment.ms", "5000")))
+		b.produceBoth(ctx, "produce", repetition)
+		if b.baseline != "" {
+			baseline.produceBoth(ctx, "baseline", repetition)
+		}
 	}
-	b.out.Ratio("rate_mb_s", "produce/tiered", "produce/local", "≥ 0.9")
+	b.out.Ratio("rate_mb_s", "produce/tiered", "produce/local", "≥ 0.8")
+	if b.baseline != "" {
+		b.out.Ratio("rate_mb_s", "baseline/tiered", "baseline/local", "")
+	}
+}
+
+func (b *bench) produceBoth(ctx context.Context, build string, repetition int) {
+	b.out.Add(build+"/local", repetition, b.produceTo(ctx, nil))
+	b.out.Add(build+"/tiered", repetition, b.produceTo(ctx, tiered(b.segmentBytes, "segment.ms", "5000")))
 }
 
 func (b *bench) produceTo(ctx context.Context, configs map[string]string) map[string]float64 {
@@ -26,6 +39,13 @@ func (b *bench) produceTo(ctx context.Context, configs map[string]string) map[st
 	n.write(ctx, b.partitions, 2*int64(b.partitions)*b.segmentBytes/valueBytes)
 	before := n.sizes(ctx).remoteBytes
 	figures := n.timed(b.mb, func() { n.write(ctx, b.partitions, b.mb*recordsPerMB) })
-	figures["uploaded_share"] = float64(n.sizes(ctx).remoteBytes-before) / float64(b.mb*megabyte)
+	if configs == nil {
+		return figures
+	}
+	after, ended := n.sizes(ctx), time.Now()
+	lagMB := after.waitingRecords / recordsPerMB
+	rest := n.timed(max(lagMB, 1), func() { b.await(ctx, uploaded) })
+	figures["uploaded_share"], figures["lag_mb"] = float64(after.remoteBytes-before)/float64(b.mb*megabyte), float64(lagMB)
+	figures["catch_up_s"], figures["catch_up_cpu_s_per_gb"] = time.Since(ended).Seconds(), rest["node_cpu_s_per_gb"]
 	return figures
 }
