@@ -20,7 +20,7 @@ func Auto(registered func(isKey bool) Decoder) connect.Format {
 	return connect.Format{
 		Name: "auto", Doc: "Detects the encoding: a registry schema, an envelope, JSON, text or bytes.",
 		New: func(_ connect.Config, isKey bool) (connect.Converter, []connect.Problem) {
-			a := &auto{plain: plain{isKey}, envelopes: envelope{isKey: isKey}}
+			a := &auto{plain: plain{isKey: isKey}, envelopes: envelope{isKey: isKey}}
 			if registered != nil {
 				a.registered = registered(isKey)
 			}
@@ -55,7 +55,7 @@ func (a *auto) Decode(topic string, b []byte) (data.Value, error) {
 	if v, ok := a.envelopes.likeRecent(b); ok {
 		return v, nil
 	}
-	tree, ok := surelyJSON(b)
+	tree, ok := a.surelyJSON(b)
 	switch {
 	case ok && isEnvelope(tree):
 		return a.envelopes.open(tree.(data.Object), len(b))
@@ -69,12 +69,12 @@ func (a *auto) Decode(topic string, b []byte) (data.Value, error) {
 
 // surelyJSON accepts a number or a boolean only if it would be written back unchanged, since 1e3 may be an ID. The text null is
 // not a tombstone.
-func surelyJSON(b []byte) (tree any, ok bool) {
+func (a *auto) surelyJSON(b []byte) (tree any, ok bool) {
 	rest := bytes.TrimLeft(bytes.TrimPrefix(b, []byte("\ufeff")), " \t\r\n")
 	if len(rest) == 0 || !bytes.ContainsAny(rest[:1], `{["-0123456789tf`) {
 		return nil, false
 	}
-	tree, err := data.ParseJSON(b)
+	tree, err := a.parse(b)
 	if err != nil || bytes.ContainsAny(rest[:1], `{["`) {
 		return tree, err == nil
 	}

@@ -29,7 +29,7 @@ func jsonFormat(name, doc, kafkas string, aliases ...string) connect.Format {
 		},
 		New: func(c connect.Config, isKey bool) (connect.Converter, []connect.Problem) {
 			if !c.Bool("schemas.enable") {
-				return plain{isKey}, nil
+				return &plain{isKey: isKey}, nil
 			}
 			payload := typed.Payload{Numeric: c["decimal.format"] == "numeric", Defaults: c.Bool("replace.null.with.default")}
 			return &envelope{payload: payload, isKey: isKey}, nil
@@ -38,14 +38,30 @@ func jsonFormat(name, doc, kafkas string, aliases ...string) connect.Format {
 }
 
 // plain is JSON without an envelope.
-type plain struct{ isKey bool }
+type plain struct {
+	isKey bool
 
-func (plain) Append(dst []byte, _ string, v data.Value) ([]byte, error) {
+	model any // a recent tree, which the next ones probably resemble
+	uses  int // of the model
+}
+
+// A model is parsed on its own, so it keeps only one record in memory, and no caller can change it.
+const modelUses, maxModelBytes = 128, 16 << 10
+
+func (p *plain) parse(b []byte) (any, error) {
+	if p.uses++; p.uses >= modelUses && len(b) <= maxModelBytes {
+		p.model, _ = data.ParseJSON(b) // the error follows
+		p.uses = 0
+	}
+	return data.ParseJSONLike(b, p.model)
+}
+
+func (*plain) Append(dst []byte, _ string, v data.Value) ([]byte, error) {
 	return data.AppendJSON(dst, v), nil
 }
 
-func (p plain) Decode(_ string, b []byte) (data.Value, error) {
-	tree, err := data.ParseJSON(b)
+func (p *plain) Decode(_ string, b []byte) (data.Value, error) {
+	tree, err := p.parse(b)
 	if err != nil {
 		return data.Value{}, fmt.Errorf("%w; %s", err, Advice(b, p.isKey))
 	}
@@ -104,7 +120,7 @@ func (e *envelope) Decode(topic string, b []byte) (data.Value, error) {
 	if v, ok := e.likeRecent(b); ok {
 		return v, nil
 	}
-	v, err := plain{e.isKey}.Decode(topic, b)
+	v, err := (&plain{isKey: e.isKey}).Decode(topic, b)
 	if err != nil {
 		return v, err
 	}

@@ -24,7 +24,9 @@ func ParseDecimal(s string) (d Decimal, ok bool) {
 		return d, false
 	}
 	d.Scale = len(fraction) - exponent
-	if d.Unscaled, ok = new(big.Int).SetString(whole+fraction, 10); !ok {
+	if n, isShort := shortInteger(whole + fraction); isShort {
+		d.Unscaled = big.NewInt(n)
+	} else if d.Unscaled, ok = new(big.Int).SetString(whole+fraction, 10); !ok {
 		return Decimal{}, false
 	}
 	if d.Scale < 0 {
@@ -52,7 +54,13 @@ func (d Decimal) Rescaled(scale int) (Decimal, bool) {
 
 // String returns all digits, without an exponent.
 func (d Decimal) String() string {
-	digits, negative := strings.CutPrefix(d.Unscaled.String(), "-")
+	var text string
+	if d.Unscaled != nil && d.Unscaled.IsInt64() { // several times as fast
+		text = strconv.FormatInt(d.Unscaled.Int64(), 10)
+	} else {
+		text = d.Unscaled.String()
+	}
+	digits, negative := strings.CutPrefix(text, "-")
 	switch {
 	case d.Scale > 0:
 		digits = strings.Repeat("0", max(0, d.Scale+1-len(digits))) + digits

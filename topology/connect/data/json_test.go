@@ -70,6 +70,12 @@ func TestParseJSONRefuses(t *testing.T) {
 func agree(t *testing.T, b []byte) {
 	t.Helper()
 	tree, err := data.ParseJSON(b)
+	other, _ := data.ParseJSON([]byte(`{"a":1,"b":{"c":"x","a":300}}`))
+	for _, like := range []any{tree, other} {
+		if same, sameErr := data.ParseJSONLike(b, like); !reflect.DeepEqual(same, tree) || fmt.Sprint(sameErr) != fmt.Sprint(err) {
+			t.Fatalf("%q like %s: %s, %v", b, jsonOf(like), jsonOf(same), sameErr)
+		}
+	}
 	b = bytes.TrimPrefix(b, []byte("\ufeff"))
 	if valid := json.Valid(b) && utf8.Valid(b); err == nil && !valid || valid && err != nil && strings.HasPrefix(err.Error(), "not JSON") {
 		t.Fatalf("%q: %v", b, err)
@@ -154,6 +160,12 @@ func TestGo(t *testing.T) {
 // Goal: no bytes make ParseJSON panic, or differ from encoding/json. Method: agree.
 func FuzzParseJSON(f *testing.F) {
 	f.Add([]byte(`{"a":[1,-2.5e3,"\u00e9\n",true,null],"b":{"c":12345678901234567890.1}}`))
+	for _, text := range []string{
+		`{"a":1,"a":2}`, `{"a":"1","b":{"c":"y"},"a":3}`, `{"a":1,"b":{}}`, `{"a":1,`, `{"a":-0,"b":{"c":"x","a":300.0,"c":1}}`,
+		`[999999999999999999,9999999999999999999,-9223372036854775808]`,
+	} {
+		f.Add([]byte(text))
+	}
 	f.Fuzz(agree)
 }
 

@@ -2,6 +2,7 @@ package data
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -12,9 +13,17 @@ import (
 // maxExponent exceeds the exponent of every float64. It keeps a few bytes from expanding to thousands of digits.
 const maxExponent = 400
 
+// maxReserved bounds the members that an object gets room for before they are read.
+const maxReserved = 32
+
 // ParseJSON parses one JSON value, which may follow a byte order mark, into a tree without a schema. The tree shares no memory with b.
 // If a name is repeated, the member has the last value and the first position. An error gives a byte position and never quotes b.
-func ParseJSON(b []byte) (any, error) {
+func ParseJSON(b []byte) (any, error) { return ParseJSONLike(b, nil) }
+
+// ParseJSONLike has the result of ParseJSON. It is faster if the value resembles an earlier result, whose strings it may share.
+//
+// Unstable: it is for the converters.
+func ParseJSONLike(b []byte, like any) (any, error) {
 	if !utf8.Valid(b) {
 		at := 0
 		for r, size := utf8.DecodeRune(b); r != utf8.RuneError || size > 1; r, size = utf8.DecodeRune(b[at:]) {
@@ -24,23 +33,24 @@ func ParseJSON(b []byte) (any, error) {
 	}
 	// All strings without an escape are substrings of this one copy.
 	p := jsonscan.New(strings.TrimPrefix(string(b), "\ufeff"))
-	tree := parseValue(&p, 0)
+	tree := parseValue(&p, 0, like)
 	if err := p.End(); err != nil {
 		return nil, err
 	}
 	return tree, nil
 }
 
-func parseValue(p *jsonscan.Scanner, depth int) any {
+func parseValue(p *jsonscan.Scanner, depth int, like any) any {
 	c := p.Peek()
 	switch {
 	case c == '"':
-		return p.Text()
+		return boxed(p.Text(), like)
 	case (c == '{' || c == '[') && depth >= MaxDepth:
 		p.Abort(fmt.Errorf("JSON is nested more than %d deep at byte %d", MaxDepth, p.Offset()+1))
 		return nil
 	case c == '{':
-		return parseObject(p, depth+1)
+		members, _ := like.(Object)
+		return parseObject(p, depth+1, members)
 	case c == '[':
 		return parseArray(p, depth+1)
 	}
@@ -50,24 +60,67 @@ func parseValue(p *jsonscan.Scanner, depth int) any {
 	case c == 't' || c == 'f':
 		return c == 't'
 	default:
+		if n, ok := shortInteger(text); ok {
+			return boxed(n, like)
+		}
 		return parseNumber(p, text)
 	}
+}
+
+// boxed saves the allocation of an interface value if like holds v.
+func boxed[T string | int64](v T, like any) any {
+	if held, ok := like.(T); ok && held == v {
+		return like
+	}
+	return v
+}
+
+// shortInteger parses up to 18 digits, which cannot overflow, after an optional minus.
+func shortInteger(text string) (n int64, ok bool) {
+	digits, negative := strings.CutPrefix(text, "-")
+	for _, c := range []byte(digits) {
+		if c-'0' > 9 {
+			return 0, false
+		}
+		n = n*10 + int64(c-'0')
+	}
+	if negative {
+		n = -n
+	}
+	return n, digits != "" && len(digits) <= 18
 }
 
 func parseArray(p *jsonscan.Scanner, depth int) []any {
 	var room [16]any
 	elements := room[:0]
 	for more := p.Open(']'); more; more = p.More(']') {
-		elements = append(elements, parseValue(p, depth))
+		elements = append(elements, parseValue(p, depth, nil))
 	}
 	return append(make([]any, 0, len(elements)), elements...)
 }
 
-func parseObject(p *jsonscan.Scanner, depth int) Object {
-	var room [16]Member
-	members := room[:0]
+// parseObject needs no search for repeated names as long as they are those of like.
+func parseObject(p *jsonscan.Scanner, depth int, like Object) Object {
+	o := Object{}
 	for more := p.Open('}'); more; more = p.More('}') {
-		members = append(members, Member{p.Name(), parseValue(p, depth)})
+		i, name := len(o), p.Name()
+		if i == len(like) || like[i].Name != name {
+			return parseOtherMembers(p, depth, o, name)
+		}
+		if i == 0 {
+			o = make(Object, 0, min(len(like), maxReserved))
+		}
+		o = append(o, Member{name, parseValue(p, depth, like[i].Value)})
+	}
+	return slices.Clip(o)
+}
+
+// parseOtherMembers continues an object after the name of a member.
+func parseOtherMembers(p *jsonscan.Scanner, depth int, earlier Object, name string) Object {
+	var room [16]Member
+	members := append(append(room[:0], earlier...), Member{name, parseValue(p, depth, nil)})
+	for p.More('}') {
+		members = append(members, Member{p.Name(), parseValue(p, depth, nil)})
 	}
 	return Unique(members)
 }
