@@ -20,7 +20,7 @@ var (
 	errNoDay        = errors.New("a date lacks its month or day, or the calendar has no such day")
 )
 
-// protobufReader converts the messages that dynamicpb has decoded to trees. The schema in an option is untrusted, so it is
+// protobufReader converts the messages that the library has decoded to trees. The schema in an option is untrusted, so it is
 // checked against each value.
 type protobufReader struct {
 	own    bool // the file was derived here
@@ -62,13 +62,15 @@ func (r *protobufReader) message(s *data.Schema, m protoreflect.Message, depth i
 }
 
 func (r *protobufReader) field(s *data.Schema, m protoreflect.Message, f protoreflect.FieldDescriptor, depth int) (any, error) {
-	if !m.Has(f) && s.Optional {
+	if s.Optional && !m.Has(f) {
 		flag := m.Descriptor().Fields().ByNumber(f.Number() + nullFlags)
 		if f.HasPresence() || r.own && flag != nil && m.Has(flag) {
 			return nil, nil
 		}
 	}
 	switch v := m.Get(f); {
+	case !f.IsList() && !f.IsMap() && (f.Message() == nil || m.Has(f)):
+		return r.single(s, f, v, depth)
 	case f.IsMap() && s.Type == data.TypeMap:
 		return r.entries(s, f, v.Map(), depth+1)
 	case f.IsList() && s.Type == data.TypeMap && f.Message() != nil:
@@ -82,13 +84,8 @@ func (r *protobufReader) field(s *data.Schema, m protoreflect.Message, f protore
 			}
 		}
 		return elements, nil
-	case f.IsMap() || f.IsList():
-		return nil, errOtherMessage
-	case !m.Has(f) && f.Message() != nil: // it is required
-		return nil, errOtherMessage
-	default:
-		return r.single(s, f, v, depth)
 	}
+	return nil, errOtherMessage // also for a required message that is missing
 }
 
 // entries sorts by the text of the keys, since a Protobuf map has no order.

@@ -19,14 +19,20 @@ var errNoMessage = errors.New("the id is not followed by the place of a message 
 
 // protobufFile is a schema. Each record says which of its messages it is.
 type protobufFile struct {
-	file protoreflect.FileDescriptor
-	tops map[protoreflect.FullName]protobufTop
+	file       protoreflect.FileDescriptor
+	tops       map[protoreflect.FullName]protobufTop
+	spareSlots *int // see maxSlots
+}
+
+func newProtobufFile(file protoreflect.FileDescriptor, slots int) protobufFile {
+	return protobufFile{file, map[protoreflect.FullName]protobufTop{}, &slots}
 }
 
 // protobufTop is a message that is a whole record.
 type protobufTop struct {
 	schema      *data.Schema
 	finite, own bool
+	compiled    *compiledMessage // may be nil
 }
 
 func parseProtobuf(s schema.Schema, find finder) (layout, error) {
@@ -34,7 +40,7 @@ func parseProtobuf(s schema.Schema, find finder) (layout, error) {
 	if err != nil {
 		return layout{}, err
 	}
-	f := protobufFile{parsed.(*protobuf.Schema).File, map[protoreflect.FullName]protobufTop{}}
+	f := newProtobufFile(parsed.(*protobuf.Schema).File, maxSlots)
 	l := layout{decode: f.decode}
 	if messages := f.file.Messages(); messages.Len() > 0 && f.top(messages.Get(0)).own {
 		l.root = f.top(messages.Get(0)).schema
@@ -47,15 +53,26 @@ func (f protobufFile) decode(payload []byte) (data.Value, error) {
 	if d == nil {
 		return decodedValue(nil, false, nil, errNoMessage)
 	}
-	m := dynamicpb.NewMessage(d)
-	options := proto.UnmarshalOptions{AllowPartial: true, DiscardUnknown: true, RecursionLimit: data.MaxDepth}
-	if options.Unmarshal(payload, m) != nil {
+	top := f.top(d)
+	var m proto.Message = top.compiled
+	if top.compiled == nil {
+		m = dynamicpb.NewMessage(d)
+	} else {
+		defer top.compiled.reset()
+	}
+	if !unmarshal(payload, m) {
 		return decodedValue(nil, false, nil, errDamaged)
 	}
-	top := f.top(d)
 	r := protobufReader{own: top.own, budget: typed.BudgetOf(len(payload))}
-	tree, err := r.message(top.schema, m, 0)
+	tree, err := r.message(top.schema, m.ProtoReflect(), 0)
 	return decodedValue(top.schema, top.finite, tree, err)
+}
+
+// unmarshal fills an empty message, and reports whether the payload is valid.
+func unmarshal(payload []byte, m proto.Message) (valid bool) {
+	defer func() { _ = recover() }() // the library panics if the entry of a map repeats its key with another wire type
+	options := proto.UnmarshalOptions{Merge: true, AllowPartial: true, DiscardUnknown: true, RecursionLimit: data.MaxDepth}
+	return options.Unmarshal(payload, m) == nil
 }
 
 // named reads the message indexes: their count, then the indexes. A single 0 is the first message.
@@ -94,6 +111,7 @@ func (f protobufFile) top(d protoreflect.MessageDescriptor) protobufTop {
 		top.schema = p.message(d, nil)
 		top.finite = !p.anyScale && isFinite(top.schema)
 	}
+	top.compiled = compileMessage(d, f.spareSlots)
 	f.tops[d.FullName()] = top
 	return top
 }
