@@ -121,13 +121,18 @@ func (f *fetched) isChange() bool {
 
 func (f *fetched) size() int { return len(f.Key) + len(f.Value) + 64 }
 
-// decode converts f into r.
-func (s *taskEnv) decode(f *fetched, r *connect.Record) recordError {
-	topic := f.part.topic.Name
-	*r = connect.Record{Topic: topic, Headers: f.Headers, Place: connect.Place{Partition: f.part.name(), Offset: f.Offset}}
+// describe sets all of r but its key and value.
+func (f *fetched) describe(r *connect.Record) {
+	*r = connect.Record{Topic: f.part.topic.Name, Headers: f.Headers, Place: connect.Place{Partition: f.part.name(), Offset: f.Offset}}
 	if f.TimestampMs != record.NoTimestamp {
 		r.Time = time.UnixMilli(f.TimestampMs).UTC()
 	}
+}
+
+// decode converts f into r.
+func (s *taskEnv) decode(f *fetched, r *connect.Record) recordError {
+	topic := f.part.topic.Name
+	f.describe(r)
 	var err error
 	if f.part.rows != nil {
 		r.Key, r.Value, err = f.part.rows(f.Key, f.Value, f.Headers)
@@ -157,9 +162,11 @@ type fetcher struct {
 	held      int64 // of the last response, which the caller works on
 	cancel    func()
 	waits     bool // take sends the next request, because its plan depends on how the last response is processed
+
+	early map[*part]record.Offset // the offsets of a request that was sent before its plan; nil: there is none
 }
 
-// fetchPlan shapes one fetch of a merger, which gets a result for every requested partition, even without batches.
+// fetchPlan shapes one fetch. A merger gets a result for every requested partition, even without batches.
 type fetchPlan struct {
 	wait    time.Duration
 	skip    func(*part) bool
@@ -179,24 +186,27 @@ type fetchResult struct {
 }
 
 func newFetcher(s *taskEnv, parts []*part, plan func() fetchPlan) *fetcher {
-	f := &fetcher{taskEnv: s, parts: parts, plan: plan, response: make(chan []broker.FetchedPartition, 1), memory: s.Memory.Account(s.name)}
+	f := &fetcher{taskEnv: s, parts: parts, plan: plan, turn: 1 % len(parts), memory: s.Memory.Account(s.name)}
 	f.request()
 	return f
 }
 
 // request starts with a different partition each time, so that a full partition starves no other.
 func (f *fetcher) request() {
-	f.turn = (f.turn + 1) % len(f.parts)
-	f.requested = append(append(f.requested[:0], f.parts[f.turn:]...), f.parts[:f.turn]...)
-	wait := tickInterval
-	if f.plan != nil {
-		plan := f.plan()
-		wait, f.horizon, f.requested = plan.wait, plan.horizon, slices.DeleteFunc(f.requested, plan.skip)
-	} else { // a merger holds records back in its queues
-		f.requested = slices.DeleteFunc(f.requested, func(p *part) bool { return p.holdsBack(p.next) && p.next < p.end })
+	if f.plan == nil { // a merger holds records back in its queues
+		f.send(fetchPlan{wait: tickInterval, skip: func(p *part) bool { return p.holdsBack(p.next) && p.next < p.end }})
+	} else if plan := f.plan(); !f.adoptEarly(plan) {
+		f.send(plan)
 	}
+	f.turn = (f.turn + 1) % len(f.parts)
+}
+
+func (f *fetcher) send(plan fetchPlan) {
+	f.requested = append(append(f.requested[:0], f.parts[f.turn:]...), f.parts[:f.turn]...)
+	wait, response := plan.wait, make(chan []broker.FetchedPartition, 1) // an abandoned request may still respond
+	f.response, f.horizon, f.requested = response, plan.horizon, slices.DeleteFunc(f.requested, plan.skip)
 	if len(f.requested) == 0 {
-		timer := time.AfterFunc(wait/10, func() { f.response <- nil })
+		timer := time.AfterFunc(wait/10, func() { response <- nil })
 		f.cancel = func() { timer.Stop() }
 		return
 	}
@@ -205,7 +215,7 @@ func (f *fetcher) request() {
 	for _, p := range f.requested {
 		q.Partitions = append(q.Partitions, fetchOf(p.topic, p.number, p.next))
 	}
-	f.cancel = f.Port.Fetch(q, func(a broker.Fetched) { f.response <- keep(a) })
+	f.cancel = f.Port.Fetch(q, func(a broker.Fetched) { response <- keep(a) })
 }
 
 func (f *fetcher) close() {

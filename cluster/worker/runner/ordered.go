@@ -63,6 +63,8 @@ type queue struct {
 
 	rejected   *rejection
 	suppressed bool // until the next retry
+
+	decoded []decoded // ahead of their turn, by offset
 }
 
 // rejection is the first record of a queue that the sink has rejected for now.
@@ -89,6 +91,10 @@ type merger struct {
 	footprint int64 // of all queues
 	limit     int   // of the footprint of one queue; see charge
 	growing   bool  // a retry waits for a fetch
+
+	fetcher          *fetcher
+	decodedMemory    *budget.Account
+	decodedFootprint int64 // of all queues
 }
 
 func newMerger(k *sink) *merger {
@@ -96,7 +102,7 @@ func newMerger(k *sink) *merger {
 	for _, p := range k.parts {
 		m.queues[p] = &queue{end: p.next}
 	}
-	m.memory = k.Memory.Account(k.name)
+	m.memory, m.decodedMemory = k.Memory.Account(k.name), k.Memory.Account(k.name)
 	m.charge()
 	return m
 }
@@ -312,7 +318,7 @@ func (m *merger) writeBatch() error {
 			m.records, m.raw, places = m.records[:len(m.records)+1], append(m.raw, q.fetched), append(places, i)
 		}
 	}
-	n, err := m.write(m.records, m.raw, m.postpone)
+	n, err := m.writeReadingAhead(batch)
 	if n < len(places) {
 		batch, stop = batch[:places[n]], nil
 	}

@@ -144,10 +144,14 @@ func (k *sink) pump() error {
 	if k.Plugin.Tables {
 		k.merger = newMerger(k)
 		defer k.merger.memory.Release()
+		defer k.merger.decodedMemory.Release()
 		pass, plan = k.merger.pass, k.merger.plan
 	}
 	f := newFetcher(k.taskEnv, k.parts, plan)
 	defer f.close()
+	if k.merger != nil {
+		k.merger.fetcher = f
+	}
 	var settled, committed time.Time
 	followed := time.Now()
 	k.gaps = map[string]*gappedTopic{}
@@ -287,7 +291,11 @@ func (k *sink) prepare(f *fetched, r *connect.Record) (bad recordError, keep boo
 	if k.isSkipped(f) {
 		return recordError{stagePut, errSkipped}, true
 	}
-	bad = k.decode(f, r)
+	if k.merger != nil {
+		bad = k.merger.decodeQueued(f, r)
+	} else {
+		bad = k.decode(f, r)
+	}
 	if bad.err != nil {
 		return bad, true
 	}
