@@ -91,7 +91,7 @@ func (d *Dialect) coerce(v data.Value, c Column) (any, error) {
 	if v.Tree == nil {
 		return nil, nil
 	}
-	if v.Schema != nil && v.Schema.Name != "" {
+	if !isPlain(v) {
 		var err error
 		if v, err = plainOf(v, c); err != nil {
 			return nil, err
@@ -246,8 +246,8 @@ func parseTime(text string, kind Kind) (time.Time, error) {
 func (d *Dialect) moment(v data.Value, kind Kind) (any, error) {
 	t, ok := v.Time()
 	text, isText := v.Tree.(string)
-	switch own, _ := columnFor(field{value: v}); {
-	case ok && kind == Time && own.Kind == Time:
+	switch {
+	case ok && kind == Time && v.Schema != nil && namedKinds[v.Schema.Name] == Time:
 		return textOf(v), nil // it may be longer than a day
 	case ok:
 	case !isText:
@@ -281,6 +281,11 @@ func (d *Dialect) moment(v data.Value, kind Kind) (any, error) {
 		layout = time.DateOnly
 	}
 	year := t.Year()
+	if kind != Date && year >= 1 && year <= 9999 { // package time formats this layout several times as fast as others
+		iso := t.Truncate(time.Microsecond).AppendFormat(make([]byte, 0, len(time.RFC3339Nano)), time.RFC3339Nano)
+		iso[len(time.DateOnly)] = ' '
+		return string(iso[:len(iso)-len("Z")]), nil
+	}
 	if year < 1 {
 		year, era = 1-year, " BC"
 	}
@@ -331,8 +336,14 @@ func appendElement(dst []byte, cell any) []byte {
 	switch cell := cell.(type) {
 	case nil:
 		return append(dst, "NULL"...)
+	case int64:
+		return strconv.AppendInt(dst, cell, 10)
 	case []byte:
 		return append(hex.AppendEncode(append(dst, `"\\x`...), cell), '"')
 	}
-	return append(append(append(dst, '"'), arrayEscapes.Replace(cellText(cell))...), '"')
+	text := cellText(cell)
+	if strings.Contains(text, `"`) || strings.Contains(text, `\`) {
+		text = arrayEscapes.Replace(text)
+	}
+	return append(append(append(dst, '"'), text...), '"')
 }

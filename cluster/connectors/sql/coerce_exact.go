@@ -99,6 +99,11 @@ func flattened(dst, elements []any) []any {
 	return dst
 }
 
+// isPlain reports whether a value needs no plainOf.
+func isPlain(v data.Value) bool {
+	return v.Schema == nil || v.Schema.Name != nameVariableDecimal && v.Schema.Name != nameBits && v.Schema.Name != nameMicroDuration
+}
+
 // plainOf converts a value of one of Debezium's other logical types to a value for a column.
 func plainOf(v data.Value, c Column) (data.Value, error) {
 	raw, isBytes := v.Tree.([]byte)

@@ -84,6 +84,7 @@ type sink struct {
 	db          session
 	offsetStore offsetStore
 	tables      map[tableName]*table
+	buffers     *buffers // during writePart
 
 	keyFields []string        // pk.fields
 	only      map[string]bool // fields.whitelist
@@ -91,6 +92,9 @@ type sink struct {
 	lastInfo  connect.TopicInfo
 	lower     bool              // names are folded
 	warnings  map[string]string // by subject
+
+	assumedNew bool // this transaction has inserted rows in the place of an upsert; see areNew
+	upsertsNew bool // such a transaction was rejected, so there are no more
 
 	superseded  map[connect.Place]bool // changes that are left out if the database rejects them
 	waiting     map[connect.Place]waiting
@@ -174,6 +178,11 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 }
 
 func (s *sink) writePart(records []connect.Record) error {
+	s.buffers = spareBuffers.Get().(*buffers)
+	defer func() {
+		s.buffers.release()
+		s.buffers = nil
+	}()
 	err := s.write(records, false)
 	if len(records) == 1 && errors.Is(err, connect.ErrUnfit) { // someone may have altered the table to take it
 		if !s.superseded[records[0].Place] {
@@ -211,7 +220,12 @@ func (s *sink) write(records []connect.Record, again bool) error {
 
 // commit applies edits in one transaction, in another order if a constraint needs that.
 func (s *sink) commit(records []connect.Record, edits []*edit) error {
+	s.assumedNew = false
 	err := s.transact(records, edits, s.apply)
+	if s.assumedNew && errors.Is(err, connect.ErrUnfit) {
+		s.upsertsNew = true
+		err = s.transact(records, edits, s.apply)
+	}
 	if !errors.Is(err, ErrConstraint) || !slices.ContainsFunc(edits, func(e *edit) bool { return e.isChange }) {
 		return err
 	}

@@ -55,6 +55,9 @@ func (r *run) add(e *edit) {
 
 // rowID is the same for edits of one row.
 func (e *edit) rowID() string {
+	if e.keys == 1 {
+		return cellText(e.cells[0])
+	}
 	var id []byte
 	for _, cell := range e.cells[:e.keys] {
 		id = strconv.AppendQuote(id, cellText(cell))
@@ -97,7 +100,7 @@ func (s *sink) apply(edits []*edit) error {
 }
 
 func (s *sink) applyTo(table string, edits []*edit) error {
-	r := run{at: map[string]int{}}
+	r := run{at: make(map[string]int, len(edits))}
 	for _, e := range edits {
 		// A deletion that cascades must not overtake the writes before it.
 		alone := e.verb == truncate || e.verb == update || e.verb == patch || e.verb == removeOne
@@ -125,13 +128,21 @@ func (s *sink) flush(table string, r *run) error {
 			}
 			if edits = edits[len(some):]; some[0].verb == remove {
 				build = s.db.deletion
+			} else if s.areNew(some) {
+				// One upsert still fails if someone has dropped or changed the primary key, and locks the table against that.
+				if _, err := s.db.exec(build(table, some[:1])); err != nil {
+					return err
+				}
+				some, build, s.assumedNew = some[1:], s.db.plainInsertion, true
 			}
 			if _, err := s.db.exec(build(table, some)); err != nil {
 				return err
 			}
 		}
 	}
-	clear(r.at)
+	if len(r.at) > 0 {
+		r.at = map[string]int{} // clearing a large map for each short run would cost more
+	}
 	*r = run{at: r.at}
 	return nil
 }
@@ -211,10 +222,15 @@ func (d *Dialect) matching(st *statement, e *edit) *statement {
 	return st
 }
 
-func (d *Dialect) insertion(table string, edits []*edit) *statement {
-	first := edits[0]
-	st := d.statement("INSERT INTO ", table, " (", d.quoteAll(first.columns), ")")
+// plainInsertion has no conflict clause.
+func (d *Dialect) plainInsertion(table string, edits []*edit) *statement {
+	st := d.statement("INSERT INTO ", table, " (", d.quoteAll(edits[0].columns), ")")
 	d.addRows(st, table, edits)
+	return st
+}
+
+func (d *Dialect) insertion(table string, edits []*edit) *statement {
+	first, st := edits[0], d.plainInsertion(table, edits)
 	if first.verb == upsert && first.keys == len(first.columns) && d.Keep != "" {
 		st.add(fill(d.Keep, d.quoteAll(first.columns)))
 	} else if first.verb == upsert {

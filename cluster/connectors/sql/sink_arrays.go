@@ -10,16 +10,29 @@ package sql
 import (
 	"slices"
 	"strings"
+
+	"github.com/millstream-io/millstream/topology/connect/change"
 )
 
 // leastArrayRows is where arrays begin to pay for their subqueries.
 const leastArrayRows = 16
+
+// leastNewRows is where an INSERT begins to pay for a second statement.
+const leastNewRows = 100
 
 // takesArrays reports whether the first of some writes of the same columns are sent as arrays.
 func (d *Dialect) takesArrays(edits []*edit) bool {
 	e := edits[0]
 	hasNoArray := func(name string) bool { return !e.target.table.columns[d.folded(name)].isElement }
 	return len(edits) >= leastArrayRows && e.verb != remove && len(e.columns) > 0 && !slices.ContainsFunc(e.columns, hasNoArray)
+}
+
+// areNew reports whether upserts are first tried as an INSERT, which costs PostgreSQL much less, because their source calls all rows new.
+// If one exists after all, the primary key rejects it, and the transaction is repeated with upserts.
+func (s *sink) areNew(edits []*edit) bool {
+	mayExist := func(e *edit) bool { return e.op != change.OpCreate && e.op != change.OpRead }
+	return !s.upsertsNew && len(edits) >= leastNewRows && edits[0].verb == upsert && s.db.takesArrays(edits) &&
+		!slices.ContainsFunc(edits, mayExist)
 }
 
 // addRows adds the part of an INSERT between its columns and its conflict clause.

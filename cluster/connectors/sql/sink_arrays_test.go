@@ -39,3 +39,28 @@ func TestSinkArraysEqualSingleRows(t *testing.T) {
 	d.has("SELECT count(box) FROM boxes", fmt.Sprint(len(boxes)))
 	says(t, w.try(w.parse("date", long...)...), "too long")
 }
+
+// Goal: rows that their source calls new are still upserts. Method: new rows, then some that exist, then a table that has lost its key.
+func TestSinkNewRowsMayExist(t *testing.T) {
+	t.Parallel()
+	d := newDatabase(t, "postgres")
+	d.query(`CREATE TABLE t (id int PRIMARY KEY, batch int, query text DEFAULT current_query())`)
+	created := func(batch, from, to int) (lines []string) {
+		for id := from; id < to; id++ {
+			lines = append(lines, fmt.Sprintf(`{"id":%d} {"op":"c","after":{"id":%[1]d,"batch":%d}}`, id, batch))
+		}
+		return lines
+	}
+	w := d.writer("", nil)
+	w.write("t", created(1, 100, 300)...)
+	w.write("t", created(2, 0, 150)...)
+	w.write("t", created(3, 300, 500)...)
+	d.has("SELECT batch, count(*) FROM t GROUP BY 1 ORDER BY 1", "1,150; 2,150; 3,200")
+	d.has("SELECT count(*) FROM t WHERE query NOT LIKE '%CONFLICT%'", "199")
+
+	w = d.writer("again", nil)
+	w.write("t", created(4, 500, 700)...)
+	d.query("ALTER TABLE t DROP CONSTRAINT t_pkey")
+	says(t, w.try(w.parse("t", created(5, 0, 200)...)...), "ON CONFLICT")
+	d.has("SELECT count(*) FROM t", "700")
+}

@@ -43,6 +43,7 @@ type edit struct {
 	row     []field
 	deleted bool
 	partial bool // row lacks an unchanged value
+	noted   bool // its fields may have notes
 
 	sequence origin.Sequence
 	captured bool
@@ -58,6 +59,7 @@ type edit struct {
 	keys    int      // the number of key fields
 	columns []string // of cells
 	cells   []any
+	plan    *plan // that has decided it, or nil
 
 	otherKey   bool // the record's key is not the table's
 	incomplete bool // it has inserted a partial row
@@ -96,7 +98,9 @@ func (s *sink) sort(records []connect.Record) (targets []*target, err error) {
 			if j := slices.IndexFunc(targets, func(t *target) bool { return t.name == name }); j >= 0 {
 				t = targets[j]
 			} else {
-				t = &target{name: name}
+				if t = (&target{name: name}); targets == nil { // it is often the only one
+					t.edits = s.buffers.edits.take(len(records))[:0]
+				}
 				targets = append(targets, t)
 			}
 			byTopic[r.Topic] = t
@@ -129,7 +133,10 @@ func (s *sink) tableOf(r *connect.Record) (_ tableName, err error) {
 
 func (s *sink) addEdits(t *target, r *connect.Record, index int) error {
 	c, _ := change.Of(r.Value)
-	row, deleted := change.Row(r.Value)
+	row, deleted := c.After, false
+	if c.Op == "" || c.Op == change.OpDelete {
+		row, deleted = change.Row(r.Value)
+	}
 	exact, err := change.ExactOf(r.Headers)
 	if err != nil {
 		return unfit("its header %s cannot be read", change.HeaderExact)
@@ -140,6 +147,7 @@ func (s *sink) addEdits(t *target, r *connect.Record, index int) error {
 	if deleted {
 		notes = exact.Before
 	}
+	e.noted = notes != nil
 	var ok bool
 	if e.row, e.partial, ok = s.rowOf(row, notes); !ok && row.Tree != nil {
 		return unfit("the value has no fields to make columns of: check value.converter, or give it a name with the transform HoistField")
@@ -157,7 +165,7 @@ func (s *sink) addEdits(t *target, r *connect.Record, index int) error {
 // rowOf omits the values that were not sent.
 func (s *sink) rowOf(row data.Value, notes map[string]change.Note) (fields []field, partial, ok bool) {
 	row, partial = change.Available(row)
-	fields, ok = fieldsOf(row)
+	fields, ok = fieldsOf(row, &s.buffers.fields)
 	if notes != nil {
 		for i := range fields {
 			fields[i].note = notes[fields[i].name]
@@ -176,12 +184,12 @@ func (s *sink) named(fields []field) []field {
 	return fields
 }
 
-func fieldsOf(v data.Value) (fields []field, ok bool) {
+func fieldsOf(v data.Value, room *slab[field]) (fields []field, ok bool) {
 	switch tree := v.Tree.(type) {
 	case data.Object:
-		fields = make([]field, len(tree))
+		fields = room.take(len(tree))
 		for i, m := range tree {
-			fields[i] = field{name: m.Name, value: v.Member(i)}
+			fields[i].name, fields[i].value = m.Name, v.Member(i)
 		}
 		return fields, true
 	case data.Map:
@@ -318,12 +326,14 @@ func (s *sink) isPrimary(key []field, t *table) bool {
 
 func (s *sink) find(fields []field, name string) (field, bool) {
 	for _, f := range fields {
-		if f.name == name || s.db.Fold && strings.EqualFold(f.name, name) {
+		if s.sameName(f.name, name) {
 			return f, true
 		}
 	}
 	return field{}, false
 }
+
+func (s *sink) sameName(a, b string) bool { return a == b || s.db.Fold && strings.EqualFold(a, b) }
 
 // keyOf returns nil if a row has no key and needs none.
 func (s *sink) keyOf(e *edit, t *table) ([]field, error) {

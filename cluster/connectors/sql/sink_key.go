@@ -88,7 +88,7 @@ func (s *sink) bothKeys(e *edit, key, own []field) []field {
 
 // keyFieldsOf leaves out the columns of a former key; see origin.HeaderKey.
 func keyFieldsOf(r *connect.Record) (fields []field, structured bool) {
-	fields, structured = fieldsOf(r.Key)
+	fields, structured = fieldsOf(r.Key, new(slab[field])) // a table keeps them
 	if !slices.ContainsFunc(fields, func(f field) bool { return f.value.Tree == nil }) {
 		return fields, structured
 	}

@@ -153,9 +153,9 @@ func (b *offsetStore) has(at connect.Place) bool { return at.Offset < b.next[at.
 // write runs the writes of rows in the transaction that moves the offsets past the records.
 func (b *offsetStore) write(records []connect.Record, rows func() error) error {
 	next := map[connect.Partition]record.Offset{}
-	for _, r := range records {
-		if !b.has(r.Place) {
-			next[r.Place.Partition] = r.Place.Offset + 1
+	for i := range records {
+		if at := records[i].Place; (i+1 == len(records) || records[i+1].Place.Partition != at.Partition) && !b.has(at) {
+			next[at.Partition] = at.Offset + 1
 		}
 	}
 	if len(next) == 0 {

@@ -166,10 +166,21 @@ func (s *sink) missing(to *target, t *table) (columns []Column, err error) {
 		has = t.columns
 	}
 	at := map[string]int{}
+	var plans []*plan
+	tries := 0
 	for i := range to.edits {
 		e := &to.edits[i]
+		if s.decideByPlan(e, plans) {
+			continue
+		}
 		if err := s.decide(e, t); err != nil {
 			return nil, err
+		}
+		if tries < maxPlans && !e.deleted && !e.half && !e.noted && i+1 < len(to.edits) {
+			if p := s.compile(e, t); p != nil {
+				plans = append(plans, p)
+			}
+			tries++
 		}
 		for _, f := range e.fields {
 			name := s.db.folded(f.name)
@@ -270,6 +281,9 @@ func (s *sink) fit(e *edit, t *table) error {
 	if e.verb == leave || e.verb == truncate {
 		return nil
 	}
+	if e.plan != nil && e.plan.table == t {
+		return s.fitByPlan(e, t)
+	}
 	e.columns, e.cells = make([]string, 0, len(e.fields)), make([]any, 0, len(e.fields))
 	for i, f := range e.fields {
 		c, ok := t.columns[s.db.folded(f.name)]
@@ -281,11 +295,9 @@ func (s *sink) fit(e *edit, t *table) error {
 		case s.db.Fold && slices.Contains(e.columns, c.Name):
 			return unfit("two fields mean the column %q, since names in this database are case-insensitive", c.Name)
 		}
-		cell, err := s.cell(e, f, c, t)
-		if _, ok := errors.AsType[narrow](err); ok {
+		cell, err := s.fitField(e, f, c, t)
+		if err != nil {
 			return err
-		} else if err != nil {
-			return unfit("the value for the column %q %w: alter the column, or change the value with a transform", c.Name, err)
 		}
 		e.columns, e.cells = append(e.columns, c.Name), append(e.cells, cell)
 	}
@@ -293,4 +305,13 @@ func (s *sink) fit(e *edit, t *table) error {
 		return errNoFields
 	}
 	return nil
+}
+
+// fitField returns a cell, or an error that is narrow or rejects the record.
+func (s *sink) fitField(e *edit, f field, c declared, t *table) (any, error) {
+	cell, err := s.cell(e, f, c, t)
+	if _, isNarrow := errors.AsType[narrow](err); err != nil && !isNarrow {
+		return nil, unfit("the value for the column %q %w: alter the column, or change the value with a transform", c.Name, err)
+	}
+	return cell, err
 }

@@ -38,7 +38,10 @@ func (s *sink) cell(e *edit, f field, c declared, t *table) (any, error) {
 	if f.value.Tree == nil || !e.isChange && !t.own {
 		return cell, err
 	}
-	own, _ := columnFor(f)
+	var own Column
+	if err != nil {
+		own, _ = columnFor(f)
+	}
 	if _, isFloat := f.value.Tree.(float64); err != nil && isFloat && t.own && s.db.Widen == "" {
 		return f.value.Tree, nil // SQLite keeps it in any column
 	}
@@ -71,7 +74,6 @@ func anyNumber(c declared, value Column) Column {
 // loss returns why a column cannot hold a cell exactly, and a column that could. rounds means that only the last digits would
 // change.
 func (d *Dialect) loss(cell any, v data.Value, c declared) (wider Column, why error, rounds bool) {
-	own, _ := columnFor(field{value: v})
 	wider = Column{Name: c.Name, Kind: c.Kind}
 	n, _ := cell.(int64)
 	text, _ := cell.(string)
@@ -82,8 +84,8 @@ func (d *Dialect) loss(cell any, v data.Value, c declared) (wider Column, why er
 			why = errors.New("is out of range")
 		}
 	case Decimal:
-		whole, fraction, _ := strings.Cut(strings.TrimLeft(text, "-0"), ".")
-		if c.Precision > 0 && (len(whole) > c.Precision-c.Scale || len(strings.TrimRight(fraction, "0")) > c.Scale) {
+		if !c.holdsDecimal(text) {
+			own, _ := columnFor(field{value: v})
 			wider, why = anyNumber(c, own), errors.New("has more digits than it")
 		}
 	case Float32, Float64:
@@ -102,12 +104,21 @@ func (d *Dialect) loss(cell any, v data.Value, c declared) (wider Column, why er
 			wider.Kind, why, rounds = Timestamp, errors.New("has a time of day"), true
 		}
 	case Time, Timestamp, Zoned:
-		_, fraction, _ := strings.Cut(strings.TrimSuffix(text, " BC"), ".")
-		if c.digits >= 0 && len(strings.TrimRight(fraction, "0")) > c.digits {
+		if !c.holdsSeconds(text) {
 			why, rounds = errors.New("has more digits of a second than it"), true
 		}
 	}
 	return wider, why, rounds
+}
+
+func (c declared) holdsDecimal(text string) bool {
+	whole, fraction, _ := strings.Cut(strings.TrimLeft(text, "-0"), ".")
+	return c.Precision <= 0 || len(whole) <= c.Precision-c.Scale && len(strings.TrimRight(fraction, "0")) <= c.Scale
+}
+
+func (c declared) holdsSeconds(text string) bool {
+	_, fraction, _ := strings.Cut(strings.TrimSuffix(text, " BC"), ".")
+	return c.digits < 0 || len(strings.TrimRight(fraction, "0")) <= c.digits
 }
 
 // floatHolds reports whether a number keeps its digits in a round trip through a float.
