@@ -42,7 +42,7 @@ func newStyle(short, long string) *Style {
 func (st *Style) AppendQuoted(dst []byte, s string) []byte {
 	dst = append(dst, '"')
 	from := 0
-	for i := 0; i < len(s); i++ {
+	for i := PlainBytes(s); i < len(s); i++ {
 		c := s[i]
 		if c >= ' ' && c < utf8.RuneSelf && c != '"' && c != '\\' {
 			continue

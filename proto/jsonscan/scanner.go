@@ -21,6 +21,9 @@ type Scanner struct {
 // New returns a Scanner at the start of text. What it returns are substrings of text.
 func New(text string) Scanner { return Scanner{text: text} }
 
+// NewAt returns a Scanner after a part of text that the caller has validated.
+func NewAt(text string, offset int) Scanner { return Scanner{text: text, at: offset} }
+
 // Offset returns the number of bytes consumed.
 func (p *Scanner) Offset() int { return p.at }
 
@@ -64,15 +67,6 @@ func (p *Scanner) End() error {
 		p.fail(p.at, "more follows the value; a record holds one")
 	}
 	return p.err
-}
-
-// Skip consumes text if that comes next. It validates nothing: text must be what a scan has accepted at the same place in the grammar.
-func (p *Scanner) Skip(text string) bool {
-	if !strings.HasPrefix(p.text[p.at:], text) {
-		return false
-	}
-	p.at += len(text)
-	return true
 }
 
 // Open consumes the bracket that Peek has returned, and reports whether the object or array has an element. If it has none, Open
@@ -220,15 +214,24 @@ var special = func() (table [256]bool) {
 	return table
 }()
 
+const ones, highBits = 0x0101010101010101, 0x8080808080808080
+
+// wordOf returns the first eight bytes of s, in little-endian order.
+func wordOf(s string) uint64 {
+	_ = s[7]
+	return uint64(s[0]) | uint64(s[1])<<8 | uint64(s[2])<<16 | uint64(s[3])<<24 |
+		uint64(s[4])<<32 | uint64(s[5])<<40 | uint64(s[6])<<48 | uint64(s[7])<<56
+}
+
+// markSpecial sets the high bit of each ASCII byte that is special, by a subtraction. Its borrow can mark only later bytes wrongly.
+// Flipping bit 1 turns the quote into the first byte after the control characters.
+func markSpecial(w uint64) uint64 { return ((w ^ ones*2) - ones*(' '+1)) | ((w ^ ones*'\\') - ones) }
+
 // nextSpecial returns the index of the first special byte from i on, or at least len(s). It tests eight bytes at a time.
 func nextSpecial(s string, i int) int {
-	const ones, highBits = 0x0101010101010101, 0x8080808080808080
 	for ; i+8 <= len(s); i += 8 {
-		b := s[i : i+8]
-		w := uint64(b[0]) | uint64(b[1])<<8 | uint64(b[2])<<16 | uint64(b[3])<<24 |
-			uint64(b[4])<<32 | uint64(b[5])<<40 | uint64(b[6])<<48 | uint64(b[7])<<56
-		// A subtraction sets the high bit of an ASCII byte that is too small. Its borrow can mark only later bytes wrongly.
-		if found := ((w - ones*' ') | ((w ^ ones*'"') - ones) | ((w ^ ones*'\\') - ones)) &^ w & highBits; found != 0 {
+		w := wordOf(s[i : i+8])
+		if found := markSpecial(w) &^ w & highBits; found != 0 {
 			return i + bits.TrailingZeros64(found)/8
 		}
 	}

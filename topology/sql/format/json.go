@@ -103,14 +103,22 @@ func (jsonFormat) Writer(s Spec) (Writer, error) {
 	return func(dst []byte, r row.Row) ([]byte, error) {
 		dst = append(dst, '{')
 		for i, name := range before {
-			dst = row.AppendRecordJSON(append(dst, name...), s.Columns[i].Type, s.Canonical(i, r[i]))
+			dst = append(dst, name...)
+			switch t, v := &s.Columns[i].Type, &r[i]; { // the commonest kinds save a copy of their type
+			case v.Set && (t.Kind == row.BigInt || t.Kind == row.Int || t.Kind == row.Timestamp):
+				dst = strconv.AppendInt(dst, v.Int(), 10)
+			case v.Set && t.Kind == row.Varchar:
+				dst = row.AppendQuoted(dst, v.Text)
+			default:
+				dst = row.AppendRecordJSON(dst, *t, s.Canonical(i, *v))
+			}
 		}
 		return append(dst, '}'), nil
 	}, nil
 }
 
 // object reads the fields of an object in two passes. The first stores the text of each field in its slot, so that an exact name
-// wins over a name in another case regardless of order. The second converts only the winners.
+// wins over a name in another case regardless of order. The second converts only the winners, unless readPlain has.
 type object struct {
 	buckets [128][]*field // by bucketOf their names
 	wanted  []*field
@@ -179,7 +187,7 @@ func (t target) put(dst row.Row, raw string) {
 	case t.slot < 0:
 	case t.exact:
 		dst[t.slot] = row.Value{Text: raw, Num: exactly}
-	case dst[t.slot].Num != exactly:
+	case dst[t.slot].Num != exactly && !dst[t.slot].Set:
 		dst[t.slot].Text = raw
 	}
 }
@@ -193,7 +201,7 @@ func (o *object) find(p *jsonscan.Scanner, dst row.Row) {
 
 func (o *object) convert(dst row.Row) (err error) {
 	for _, f := range o.wanted {
-		if raw := dst[f.slot].Text; raw != "" {
+		if raw := dst[f.slot].Text; raw != "" && !dst[f.slot].Set {
 			if dst[f.slot], err = f.convert(raw); err != nil {
 				return Misfit(o.arrow+f.name, f.t, err)
 			}

@@ -52,8 +52,9 @@ func TestJSONAfterOtherRecords(t *testing.T) {
 	members := []string{
 		`"a":"some longer text"`, `"A":"ä\n"`, `"\u0061" : [1, {}]`, `"id":-12`, ` "ID":"7"`, `"id":null`, `"at":"2024-01-31T10:15:00.5Z"`,
 		`"at":17`, `"d":1.5e3 `, `"n":12.50`, `"l":["x","y"]`, `"ok":true`, `"other":{"a":1}`, `"":0`,
+		`"id":1`, `"id":2147483648`, `"id":10`, `"A":"b"`, `"a":""`, `"a":70`, `"d":100`, `"ä":"ö"`, `"AT":"2024-01-31 10:15:00"`,
 	}
-	for range 4000 {
+	for range 10_000 {
 		var parts []string
 		var records [2]string
 		for i := range records {
@@ -78,7 +79,11 @@ func checkScalar(t *testing.T, text string) {
 			continue
 		}
 		got := make(row.Row, 1)
-		err := reader(t, "JSON", format.Spec{Columns: []row.Column{{Name: "a", Type: typ}}}, []int{0})([]byte(`{"a":`+field+"}"), got)
+		read, again := reader(t, "JSON", format.Spec{Columns: []row.Column{{Name: "a", Type: typ}}}, []int{0}), make(row.Row, 1)
+		err := read([]byte(`{"a":`+field+"}"), got)
+		if _ = read([]byte(`{"a":null}`), again); (read([]byte(`{"a":`+field+"}"), again) == nil) != (err == nil) || again[0] != got[0] {
+			t.Fatalf("%q as %v: %v as an expected member, and otherwise %v", text, typ, again[0], got[0])
+		}
 		if want, wantErr := row.ParseText(typ, text); (got[0] != want || (err == nil) != (wantErr == nil)) && !row.IsInfinite(typ.Kind, got[0]) {
 			t.Fatalf("%q as %v: %v, %v; want %v, %v", text, typ, got[0], err, want, wantErr)
 		}

@@ -32,6 +32,15 @@ func digits(s string) (n int64) {
 	return n
 }
 
+// twoDigits is so far below 0 for other bytes that a year stays negative too.
+func twoDigits(s string, at int) int64 {
+	tens, units := s[at]-'0', s[at+1]-'0'
+	if tens > 9 || units > 9 {
+		return -10_000
+	}
+	return int64(10*tens + units)
+}
+
 // plainTimestamp parses 2024-01-31T10:15:00, also with a space for the T, with up to six decimals, and with a Z.
 func plainTimestamp(s string, micros bool) (row.Value, bool) {
 	s = strings.TrimSuffix(s, "Z")
@@ -48,13 +57,13 @@ func plainTimestamp(s string, micros bool) (row.Value, bool) {
 			us *= 10
 		}
 	}
-	days, ok := daysSince1970(digits(s[:4]), digits(s[5:7]), digits(s[8:10]))
-	hour, minute, second := digits(s[11:13]), digits(s[14:16]), digits(s[17:19])
+	days, ok := daysSince1970(100*twoDigits(s, 0)+twoDigits(s, 2), twoDigits(s, 5), twoDigits(s, 8))
+	hour, minute, second := twoDigits(s, 11), twoDigits(s, 14), twoDigits(s, 17)
 	if !ok || hour|minute|second|us < 0 || hour > 23 || minute > 59 || second > 59 {
 		return row.Value{}, false
 	}
 	v := row.FromInt((((days*24+hour)*60+minute)*60+second)*1000 + us/1000)
-	if micros {
+	if micros && us%1000 != 0 {
 		v = v.AddMicros(us % 1000)
 	}
 	return v, true
