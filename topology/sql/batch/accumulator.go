@@ -2,9 +2,9 @@ package batch
 
 import (
 	"cmp"
-	"strings"
 
 	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/internal/grouptable"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/sortkey"
 )
@@ -34,8 +34,9 @@ type aggregator struct {
 	q       *query
 	account *Account
 
-	args, before row.Row
-	buffer       []byte
+	args   row.Row
+	texts  grouptable.Texts
+	buffer []byte
 }
 
 func (a *aggregator) start(call *expr.Aggregate) (accumulator, error) {
@@ -109,19 +110,11 @@ func (a *aggregator) collect(c expr.Collector, args row.Row) error {
 	return a.account.Grow(int64(c.Bytes() - before))
 }
 
-// update changes a state. It copies new texts, since each may be part of a whole record.
+// update changes a state, and counts its texts.
 func (a *aggregator) update(state row.Row, change func(state, with row.Row), with row.Row) error {
-	a.before = append(a.before[:0], state...)
+	a.texts.Before(state)
 	change(state, with)
-	grown := 0
-	for i := range state {
-		switch text, old := state[i].Text, a.before[i].Text; {
-		case text != old:
-			state[i].Text, grown = strings.Clone(text), grown+len(text)-len(old)
-		case text != "":
-			state[i].Text = old
-		}
-	}
+	grown := a.texts.After(state)
 	if grown == 0 {
 		return nil
 	}

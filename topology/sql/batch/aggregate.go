@@ -4,17 +4,17 @@ import (
 	"cmp"
 
 	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/internal/grouptable"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/sortkey"
 	"github.com/millstream-io/millstream/topology/sql/source"
 )
 
-// group holds the values of GROUP BY, and the state of the calls.
-type group struct {
-	values row.Row
-	state  row.Row // of the simple calls, side by side
-	others []accumulator
+// groups has for each group the state of the simple calls side by side, and then the values of GROUP BY.
+type groups struct {
+	grouptable.Table
+	others [][]accumulator // by group, if there are other calls
 }
 
 // grouping is a hash aggregate.
@@ -24,7 +24,7 @@ type grouping struct {
 	x              *expressions
 	calls          []*expr.Aggregate
 	simple, others []*expr.Aggregate // the same, by isSimple
-	width          int               // of group.state
+	width          int               // of the state of the simple calls
 	key            *keyEncoder
 	out            row.Row
 }
@@ -50,7 +50,7 @@ func (q *query) aggregate(n *rel.Node, op *rel.Aggregate, at place) operator {
 		if len(op.Calls) == 0 && len(op.GroupBy) > 0 && !op.KSQL {
 			return g.distinct(input, emit)
 		}
-		groups := newHashTable[group](g.account)
+		groups := &groups{Table: grouptable.Table{Width: g.width + len(op.GroupBy)}}
 		if len(op.GroupBy) == 0 && !op.KSQL {
 			if _, err := g.find(groups, nil); err != nil {
 				return err
@@ -60,13 +60,13 @@ func (q *query) aggregate(n *rel.Node, op *rel.Aggregate, at place) operator {
 			return err
 		}
 		if !op.KSQL {
-			return g.results(groups.values, emit)
+			return g.results(groups, nil, emit)
 		}
-		ordered, err := g.byRecordKey(n.Inputs[0], groups.values)
+		ordered, err := g.byRecordKey(n.Inputs[0], groups)
 		if err != nil {
 			return err
 		}
-		return g.results(ordered, emit)
+		return g.results(groups, ordered, emit)
 	}
 }
 
@@ -100,53 +100,61 @@ func (g *grouping) groupValues(r row.Row) row.Row {
 	return g.out
 }
 
-func (g *grouping) find(groups *hashTable[group], r row.Row) (*group, error) {
-	found, isNew, err := groups.insert(g.key.of(r))
-	if err != nil || !isNew {
-		return found, err
+func (g *grouping) find(groups *groups, r row.Row) (group int, err error) {
+	key := g.key.of(r)
+	if group, ok := groups.Find(key); ok {
+		return group, nil
 	}
-	found.state, found.others = make(row.Row, g.width), make([]accumulator, len(g.others))
-	if err := g.account.Grow(Size(found.state)); err != nil {
-		return nil, err
+	values := g.groupValues(r)
+	if err := g.account.Grow(int64(groups.GroupBytes(key)-valueBytes*len(values)) + Size(values)); err != nil {
+		return 0, err
 	}
-	for i, call := range g.others {
-		if found.others[i], err = g.start(call); err != nil {
-			return nil, err
-		}
+	group = groups.Insert(key)
+	grouptable.Copy(groups.Values(group)[g.width:], values)
+	if len(g.others) > 0 {
+		groups.others = append(groups.others, make([]accumulator, len(g.others)))
 	}
-	found.values, err = g.account.Keep(g.groupValues(r))
-	return found, err
+	for i := 0; i < len(g.others) && err == nil; i++ {
+		groups.others[group][i], err = g.start(g.others[i])
+	}
+	return group, err
 }
 
-func (g *grouping) addRow(groups *hashTable[group], r row.Row) error {
+func (g *grouping) addRow(groups *groups, r row.Row) error {
 	if g.skips(r) {
 		return nil
 	}
-	found, err := g.find(groups, r)
-	r = g.x.metered(r)
-	for i, at := 0, 0; i < len(g.simple) && err == nil; i++ {
+	group, err := g.find(groups, r)
+	if err != nil {
+		return err
+	}
+	r, state := g.x.metered(r), groups.Values(group)
+	for i := 0; i < len(g.simple) && err == nil; i++ {
 		call := g.simple[i]
-		err = g.update(found.state[at:at+call.Width], call.Add, r)
-		at += call.Width
+		err, state = g.update(state[:call.Width], call.Add, r), state[call.Width:]
 	}
 	for i := 0; i < len(g.others) && err == nil; i++ {
 		if in, ok := g.input(g.others[i], r); ok {
-			err = g.add(g.others[i], &found.others[i], in)
+			err = g.add(g.others[i], &groups.others[group][i], in)
 		}
 	}
 	return err
 }
 
-func (g *grouping) results(groups []*group, emit sink) error {
-	for _, found := range groups {
-		g.out = append(g.out[:0], found.values...)
-		state, others := found.state, found.others
+// results emits the groups in an order, or with nil in that of their first rows.
+func (g *grouping) results(groups *groups, order []keyedRow, emit sink) error {
+	for group := range groups.Len() {
+		if order != nil {
+			group = order[group].arrival
+		}
+		state, other := groups.Values(group), 0
+		g.out = append(g.out[:0], state[g.width:]...)
 		for _, call := range g.calls {
 			var acc accumulator
 			if isSimple(call) {
 				acc.state, state = state[:call.Width], state[call.Width:]
 			} else {
-				acc, others = others[0], others[1:]
+				acc, other = groups.others[group][other], other+1
 			}
 			v, err := g.result(call, &acc)
 			if err = cmp.Or(err, g.q.check()); err != nil {
@@ -162,7 +170,7 @@ func (g *grouping) results(groups []*group, emit sink) error {
 }
 
 // byRecordKey orders groups as release 0.2.0 returned them: by the bytes of their key in a state store, then by their window.
-func (g *grouping) byRecordKey(input *rel.Node, groups []*group) ([]*group, error) {
+func (g *grouping) byRecordKey(input *rel.Node, groups *groups) ([]keyedRow, error) {
 	var types source.KeyTypes
 	var keyValues []int
 	window := &keyEncoder{q: g.q}
@@ -173,20 +181,17 @@ func (g *grouping) byRecordKey(input *rel.Node, groups []*group) ([]*group, erro
 			types, keyValues = append(types, input.Columns[column].Type), append(keyValues, i)
 		}
 	}
-	keys := make([]keyedRow, len(groups))
-	for i, found := range groups {
-		key := row.FromText(types.Encode(source.Pick(found.values, keyValues)).Text)
-		g.buffer = append(sortkey.Append(g.buffer[:0], row.Of(row.Bytes), key, sortkey.Order{}), window.of(found.values)...)
+	keys := make([]keyedRow, groups.Len())
+	for i := range keys {
+		values := groups.Values(i)[g.width:]
+		key := row.FromText(types.Encode(source.Pick(values, keyValues)).Text)
+		g.buffer = append(sortkey.Append(g.buffer[:0], row.Of(row.Bytes), key, sortkey.Order{}), window.of(values)...)
 		keys[i] = keyedRow{key: string(g.buffer), arrival: i}
 		if err := g.account.Grow(keys[i].overhead()); err != nil {
 			return nil, err
 		}
 	}
-	ordered, err := make([]*group, len(groups)), g.q.sortRows(keys)
-	for i, key := range keys {
-		ordered[i] = groups[key.arrival]
-	}
-	return ordered, err
+	return keys, g.q.sortRows(keys)
 }
 
 func isWindowBound(n *rel.Node, column int) bool {

@@ -132,7 +132,7 @@ func (b *binder) aggregateOf(e *syntax.Call, g *Aggregate) *builtin {
 }
 
 // Inputs appends the values of Args to dst. It reports false if the row is ignored, because of Filter or a NULL.
-func (g Aggregate) Inputs(dst, in row.Row) (args row.Row, ok bool) {
+func (g *Aggregate) Inputs(dst, in row.Row) (args row.Row, ok bool) {
 	if !g.Filter.Eval(in).True() {
 		return dst, false
 	}

@@ -1,0 +1,118 @@
+package grouptable
+
+import (
+	"hash/maphash"
+	"math/bits"
+	"strings"
+
+	"github.com/millstream-io/millstream/topology/sql/row"
+)
+
+const (
+	blockValues  = 256 // that are allocated together, unless one group has more
+	keyRoomBytes = 8 << 10
+	valueBytes   = 32
+	slotBytes    = 32 // for each group, at the lowest load
+)
+
+var seed = maphash.MakeSeed()
+
+// Table numbers keys from 0 in the order of their insertion, and has a row of values for each. It is not safe for concurrent use.
+type Table struct {
+	Width int // of each group's values; it must not change after the first Insert
+
+	slots  []slot
+	blocks []row.Row // for each group, its key and then its values
+	shift  int       // the first block has one group, and the others have 1 << shift
+	count  int
+	keys   *strings.Builder
+}
+
+type slot struct {
+	hash  uint32
+	group uint32 // its number plus 1; 0: the slot is free
+}
+
+// Len returns the number of groups.
+func (t *Table) Len() int { return t.count }
+
+// GroupBytes returns the memory of a group with this key, apart from the texts of its values.
+func (t *Table) GroupBytes(key []byte) int { return slotBytes + len(key) + valueBytes*(1+t.Width) }
+
+// Key returns the key of a group.
+func (t *Table) Key(group int) string { return t.entry(group)[0].Text }
+
+// Values returns the values of a group, which the caller may change. They never move.
+func (t *Table) Values(group int) row.Row { return t.entry(group)[1:] }
+
+func (t *Table) entry(group int) row.Row {
+	mask, width := 1<<t.shift-1, 1+t.Width
+	at := group & mask * width
+	return t.blocks[(group+mask)>>t.shift][at : at+width : at+width]
+}
+
+// Find returns the group of a key.
+func (t *Table) Find(key []byte) (group int, ok bool) {
+	if t.count == 0 {
+		return 0, false
+	}
+	hash, mask := uint32(maphash.Bytes(seed, key)), uint32(len(t.slots)-1)
+	for at := hash & mask; t.slots[at].group != 0; at = (at + 1) & mask {
+		if s := t.slots[at]; s.hash == hash && t.Key(int(s.group-1)) == string(key) {
+			return int(s.group - 1), true
+		}
+	}
+	return 0, false
+}
+
+// Insert adds a group of NULLs for a key that has none. It copies the key.
+func (t *Table) Insert(key []byte) (group int) {
+	if 2*t.count >= len(t.slots) {
+		t.grow()
+	}
+	if width := 1 + t.Width; t.count == 0 { // many tables never get a second group
+		t.blocks, t.shift = []row.Row{make(row.Row, width)}, bits.Len(uint(blockValues/width/2))
+	} else if (t.count-1)>>t.shift == len(t.blocks)-1 {
+		t.blocks = append(t.blocks, make(row.Row, width<<t.shift))
+	}
+	group = t.count
+	t.count++
+	t.entry(group)[0].Text = t.keep(key)
+	t.place(slot{uint32(maphash.Bytes(seed, key)), uint32(t.count)})
+	return group
+}
+
+// Reset removes all groups, and frees their memory.
+func (t *Table) Reset() { *t = Table{Width: t.Width} }
+
+func (t *Table) grow() {
+	old := t.slots
+	t.slots = make([]slot, max(2*len(old), 8))
+	for _, s := range old {
+		if s.group != 0 {
+			t.place(s)
+		}
+	}
+}
+
+func (t *Table) place(s slot) {
+	mask := uint32(len(t.slots) - 1)
+	at := s.hash & mask
+	for t.slots[at].group != 0 {
+		at = (at + 1) & mask
+	}
+	t.slots[at] = s
+}
+
+// keep copies short keys next to each other.
+func (t *Table) keep(key []byte) string {
+	if len(key) > keyRoomBytes/16 {
+		return string(key)
+	}
+	if t.keys == nil || t.keys.Cap()-t.keys.Len() < len(key) {
+		t.keys = new(strings.Builder)
+		t.keys.Grow(min(t.count*len(key), keyRoomBytes))
+	}
+	t.keys.Write(key)
+	return t.keys.String()[t.keys.Len()-len(key):]
+}
