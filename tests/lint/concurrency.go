@@ -14,7 +14,7 @@ var goroutineFolders = []string{
 	"cluster/client/...", "cluster/host/...", "cluster/membership", "cmd/...", "tests/...", "benchmarks/...",
 	"cluster/security/login", "cluster/statements", "cluster/worker/...", "cluster/connectors/...", "cluster/observe/sampler",
 	"cluster/backup/...", "cluster/jobs", "cluster/internal/reconcile", "cluster/workerapps",
-	"cluster/calls",
+	"cluster/calls", "cluster/statements/transient/scan",
 	"cluster/remotelog",
 	"cluster/internal/probe", "cluster/internal/memory",
 }

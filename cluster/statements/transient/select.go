@@ -72,6 +72,7 @@ func (s *session) evaluate() error {
 	in.topics = scan.Scanner{
 		Port: s.Port, Who: s.Who, Topics: s.watch.topics, Formats: s.Formats, Owner: in, TableBytes: limits.SessionBytes / tableShare,
 		Memory: s.buffers, Indexes: s.Indexes, Inputs: s.Sources, SnapshotCommand: s.SnapshotCommand, SettledMs: s.SettledMs,
+		Helpers: s.of.helpers,
 	}
 	defer in.topics.Close()
 	if err := in.align(); err != nil {

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"maps"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -87,7 +88,8 @@ type Listing struct {
 
 // Sessions holds the sessions of one node. It is safe for concurrent use.
 type Sessions struct {
-	limits Limits
+	limits  Limits
+	helpers scan.Helpers
 
 	mu      sync.Mutex
 	running map[string]*entry
@@ -106,7 +108,7 @@ type entry struct {
 
 // New returns an empty set of sessions.
 func New(l Limits) *Sessions {
-	return &Sessions{limits: l.withDefaults(), running: map[string]*entry{}}
+	return &Sessions{limits: l.withDefaults(), helpers: make(scan.Helpers, runtime.GOMAXPROCS(0)-1), running: map[string]*entry{}}
 }
 
 // Run runs a query until it ends. The Ending has its Notes even with an error. Errors: *syntax.Error, possibly joined, if the

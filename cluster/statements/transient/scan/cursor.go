@@ -45,6 +45,10 @@ type cursor struct {
 	rest    []byte // of the current entry of batches
 	release func()
 
+	borrows  bool      // its fetches may return the store's own memory
+	copied   []byte    // see returnLoan
+	parallel *parallel // may be nil
+
 	parked   []record.Record // copies of the next records: see park
 	onlyTime bool            // of Record only the timestamp is kept, and next reads it again
 }
@@ -66,6 +70,10 @@ func closeAll(cursors []*cursor) {
 // close frees the cursor's records and their memory. It can go on with another fetch.
 func (c *cursor) close() {
 	c.dropRecords()
+	if c.parallel != nil {
+		c.parallel.release()
+	}
+	c.copied, c.parallel = nil, nil
 	c.tryHold(0)
 }
 
@@ -84,10 +92,8 @@ func (c *cursor) next(ctx context.Context) bool {
 		return true
 	}
 	for c.err == nil {
-		for c.reader.Next(&c.Record) {
-			if c.Offset >= c.first && c.Offset < c.end {
-				return true
-			}
+		if c.nextOfBatch() {
+			return true
 		}
 		if c.err = c.reader.Err(); c.err != nil || c.from >= c.end {
 			break
@@ -101,6 +107,38 @@ func (c *cursor) next(ctx context.Context) bool {
 	return false
 }
 
+func (c *cursor) nextOfBatch() bool {
+	for c.reader.Next(&c.Record) {
+		if c.Offset >= c.first && c.Offset < c.end {
+			return true
+		}
+	}
+	return false
+}
+
+// nextInMemory is next as far as that neither fetches nor decompresses, so the earlier records stay valid. It leaves errors to next.
+func (c *cursor) nextInMemory(ctx context.Context) bool {
+	for c.err == nil && !c.nextOfBatch() {
+		if b, _, err := record.Next(c.rest); err != nil || b.Codec() != record.CodecNone || c.reader.Err() != nil || c.from >= c.end {
+			return false
+		}
+		c.err = c.advance(ctx)
+	}
+	return c.err == nil
+}
+
+// returnLoan copies a response and releases it, because the query may wait for its client for any time.
+func (c *cursor) returnLoan() {
+	if c.copied = c.copied[:0]; cap(c.copied) < c.fetched {
+		c.copied = make([]byte, 0, c.fetched)
+	}
+	for _, b := range c.batches {
+		c.copied = append(c.copied, b...)
+	}
+	c.dropRecords()
+	c.rest = c.copied
+}
+
 // advance takes one step towards the next batch with records.
 func (c *cursor) advance(ctx context.Context) error {
 	switch {
@@ -112,6 +150,9 @@ func (c *cursor) advance(ctx context.Context) error {
 		err := c.of.retry(ctx, func() error { return c.fetch(ctx) })
 		if err == nil {
 			_, err = c.fit(ctx)
+		}
+		if err == nil && c.borrows && len(c.batches) > 0 {
+			c.returnLoan()
 		}
 		return err
 	}
@@ -145,7 +186,7 @@ func (c *cursor) fetch(ctx context.Context) error {
 	wait := min(fetchWait, cmp.Or(s.timeout, fetchWait))
 	began := time.Now()
 	f, err := awaitFetch(ctx, s.Port, broker.Fetch{
-		Who: s.Who, MinBytes: 1, MaxBytes: maxBytes, Deadline: began.Add(wait), ReadCommitted: !s.uncommitted,
+		Who: s.Who, MinBytes: 1, MaxBytes: maxBytes, Deadline: began.Add(wait), ReadCommitted: !s.uncommitted, Borrow: c.borrows,
 		Partitions: []broker.FetchPartition{{
 			Topic: c.topic, TopicID: s.Topics[c.topic].ID, Partition: c.number, From: c.from, MaxBytes: maxBytes,
 			Epoch: record.NoEpoch, LastEpoch: record.NoEpoch,

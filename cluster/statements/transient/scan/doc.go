@@ -9,5 +9,5 @@
 //   - A table's rows come in the order of their encoded keys, with or without an index. An index may be discarded at any time.
 //   - A record that could have changed the result and is left out is reported to the Owner.
 //
-// It must not start goroutines or write to the cluster.
+// It must not write to the cluster, or call the Owner from another goroutine.
 package scan

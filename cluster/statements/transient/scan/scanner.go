@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -36,6 +35,7 @@ type Scanner struct {
 	Memory     *querymemory.Lease // for fetched records
 	Indexes    *Indexes           // nil: tables are replayed
 	Inputs     []source.Source    // of the query, as they are declared
+	Helpers    Helpers            // nil: a scan uses one core
 
 	// SnapshotCommand returns the command that replaces the rows of a captured table, or "". It may be nil.
 	SnapshotCommand func(topic string) string
@@ -172,50 +172,6 @@ func (s *Scanner) retry(ctx context.Context, request func() error) error {
 	})
 }
 
-// stream reads one partition after the other.
-func (s *Scanner) stream(ctx context.Context, r batch.Request, emit func(row.Row) error) error {
-	d, err := source.NewDecoder(r.Source, s.Formats, r.Source.Slots(r.Fields), len(r.Fields))
-	if err != nil {
-		return err
-	}
-	cursors := s.cursors(r.Source.Topic, fetchBytes)
-	defer closeAll(cursors)
-	lowMs, highMs := int64(math.MinInt64), int64(math.MaxInt64)
-	if r.Source.Timestamp == "" { // otherwise ROWTIME is not the record's timestamp
-		lowMs, highMs = r.Range(len(r.Source.Columns))
-	}
-	if lowMs > 0 {
-		if err := s.seek(ctx, r.Source.Topic, cursors, lowMs); err != nil {
-			return err
-		}
-	}
-	values := make(row.Row, d.Width)
-	d.WarnOfOldKeys(s.Owner.Warn)
-	var keys source.KeySurvey
-	defer s.warnOfKeys(&keys, r)
-	for _, c := range cursors {
-		for c.next(ctx) {
-			if c.Value == nil || c.TimestampMs < lowMs || c.TimestampMs > highMs {
-				continue
-			}
-			deleted, err := s.decode(ctx, d, c.number, &c.Record, values)
-			if err != nil {
-				err = c.skip(err)
-			} else if !deleted {
-				keys.Add(&r.Source, c.Key)
-				err = emit(values[:len(r.Fields)])
-			}
-			if err != nil {
-				return err
-			}
-		}
-		if c.err != nil {
-			return c.err
-		}
-	}
-	return nil
-}
-
 // seek moves each cursor to its first record at or after a time. If that record may have been deleted during the query, the cursor
 // stays, so that its fetch reports the loss.
 func (s *Scanner) seek(ctx context.Context, topic string, cursors []*cursor, atMs int64) error {
@@ -241,19 +197,22 @@ func (s *Scanner) seek(ctx context.Context, topic string, cursors []*cursor, atM
 
 // decode reads a record into dst.
 func (s *Scanner) decode(ctx context.Context, d *source.Decoder, p record.Partition, r *record.Record, dst row.Row) (gone bool, err error) {
-	at := source.Position{Partition: int32(p), Offset: int64(r.Offset), TimeMs: r.TimestampMs, Headers: r.Headers}
-	once := func() (err error) {
-		clear(dst)
-		gone, err = d.Decode(r.Key, r.Value, at, dst)
-		return err
-	}
-	if err = once(); err != nil && errors.Is(err, serde.ErrUnavailable) {
-		err = s.retry(ctx, once)
+	if gone, err = decodeOnce(d, p, r, dst); err != nil && errors.Is(err, serde.ErrUnavailable) {
+		err = s.retry(ctx, func() (err error) {
+			gone, err = decodeOnce(d, p, r, dst)
+			return err
+		})
 	}
 	if why := d.Approximated(r.Headers); why != "" && err == nil {
 		s.Owner.Warn(why)
 	}
 	return gone, err
+}
+
+func decodeOnce(d *source.Decoder, p record.Partition, r *record.Record, dst row.Row) (gone bool, err error) {
+	clear(dst)
+	at := source.Position{Partition: int32(p), Offset: int64(r.Offset), TimeMs: r.TimestampMs, Headers: r.Headers}
+	return d.Decode(r.Key, r.Value, at, dst)
 }
 
 // fatal returns an error if the query must end rather than skip an unreadable record.
