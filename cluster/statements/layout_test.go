@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/statements"
 )
 
-// Goal: a view gets layout 2 only after an upgrade, and keeps its layout for as long as its state. Method: only layout 1 has a second
+// Goal: a view gets a new layout only after an upgrade, and keeps its own for as long as its state. Method: only layout 1 has a second
 // store. A replacement names a default, so that it is no mere repetition.
 func TestViewLayouts(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {

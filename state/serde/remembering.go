@@ -10,8 +10,11 @@ const (
 )
 
 // Remembering returns a serde that decodes as s does, for one goroutine that decodes many values. Where s is String,
-// equal short strings that follow each other soon share their memory; any other serde is returned as it is.
+// equal short strings that follow each other soon share their memory. The serdes of SQL reuse their rows; any other is returned as it is.
 func Remembering[T any](s Serde[T]) Serde[T] {
+	if s, ok := s.(interface{ ForOneTask() Serde[T] }); ok {
+		return s.ForOneTask()
+	}
 	if any(s) != any(String) {
 		return s
 	}

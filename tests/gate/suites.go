@@ -103,8 +103,8 @@ func simulationSuites(z *sizes) []step {
 		}),
 		suite("sim/sql", 20, "topology/... cluster/statements/... tests/sql", nil,
 			goTest{packages: "./tests/sql", run: "^TestBatch$", args: []string{first, sqlSeeds}}),
-		suite("sim/dataflow", 30, "topology/...", nil, goTest{
-			packages: "./topology/sql/dataflow", run: "^TestResultEqualsSelect",
+		suite("sim/dataflow", 50, "topology/...", nil, goTest{
+			packages: "./topology/sql/dataflow", run: "^Test(ResultEqualsSelect|CombinedWindows)",
 			args: []string{"-first-view-seed=" + strconv.Itoa(z.seed), "-view-seeds=" + z.count("DATAFLOW_SEEDS", 15, 300)},
 		}),
 		suite("sql/fan-out", 25, "topology/sql/dataflow/... cluster/statements/...", nil,

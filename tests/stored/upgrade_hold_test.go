@@ -23,7 +23,7 @@ var formatGates = map[string]func(*placement.Table) error{
 	"proto/disk/v1 MetadataSnapshotVersion 16":    meta.KnowEncryption,
 	"state/objectstore/encrypted formatVersion 1": meta.KnowEncryption,
 	"topology/actor/mailbox waitingVersion 2":     meta.KnowWaitingMessages,
-	"topology/sql/dataflow Layout 2":              meta.KnowDatabaseTypes,
+	"topology/sql/dataflow Layout 3":              meta.KnowDatabaseTypes,
 	"topology/task aheadMarkVersion 2":            meta.KnowDatabaseTypes,
 }
 

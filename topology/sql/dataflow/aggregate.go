@@ -15,7 +15,8 @@ import (
 // aggregation is a compiled Aggregate node. Its calls and their input are in a canonical order, so that a statement which only
 // reorders them, or filters by other columns, stores the same bytes.
 type aggregation struct {
-	inputs   []int // the columns that it reads, starting with GROUP BY
+	inputs   []int          // the columns that it reads, starting with GROUP BY
+	written  []*syntax.Call // of the calls, but for those of showLiveSpellings
 	calls    []expr.Aggregate
 	outputs  []int // for each column of the node, its index among the group's values and the results of calls
 	tooLarge func()
@@ -42,22 +43,27 @@ func (l *lowering) aggregation(n *rel.Node, op *rel.Aggregate) (aggregation, err
 			return true
 		})
 	}
-	compiler := l.compiler
+	for at, i := range order {
+		a.written, a.outputs[groups+i] = append(a.written, op.Calls[i]), groups+at
+	}
+	l.note("aggregate", in.rows, groups, pick(in.columns, a.inputs), pick(texts, order))
+	var err error
+	a.calls, err = a.compile(l.compiler)
+	return a, err
+}
+
+func (a aggregation) compile(compiler rel.Compiler) (calls []expr.Aggregate, err error) {
 	compiler.Scope.Resolve = func(e syntax.Expr) (expr.Compiled, bool, error) {
 		if ref, ok := e.(*rel.Ref); ok {
 			return expr.Column(slices.Index(a.inputs, ref.Column), ref.Type), true, nil
 		}
 		return expr.Compiled{}, false, nil
 	}
-	for at, i := range order {
-		call, err := compiler.Aggregate(op.Calls[i])
-		if err != nil {
-			return a, err
-		}
-		a.calls, a.outputs[groups+i] = append(a.calls, call), groups+at
+	calls = make([]expr.Aggregate, len(a.written))
+	for i := 0; i < len(calls) && err == nil; i++ {
+		calls[i], err = compiler.Aggregate(a.written[i])
 	}
-	l.note("aggregate", in.rows, groups, pick(in.columns, a.inputs), pick(texts, order))
-	return a, nil
+	return calls, err
 }
 
 func (l *lowering) aggregate(n *rel.Node, op *rel.Aggregate, f flow) (flow, error) {
@@ -75,7 +81,7 @@ func (l *lowering) aggregate(n *rel.Node, op *rel.Aggregate, f flow) (flow, erro
 	name, groups, metered := l.name("aggregate"), sequence(0, len(op.GroupBy)), l.metered()
 	f = l.narrow(f, a.inputs)
 	key, always := operator.NewKey(f.columns, groups), len(groups) == 0 && !op.KSQL
-	combined := !f.by.within(groups) && l.combines(n, op)
+	combined := !f.by.within(groups) && l.combines(n, op) && l.settles(n.Inputs[0])
 	create := func() *operator.Aggregate {
 		return &operator.Aggregate{
 			Key: key, Accumulator: operator.NewAccumulator(a.calls, retracts, a.tooLarge), Always: always, Metered: metered, Outputs: a.outputs,
@@ -83,7 +89,7 @@ func (l *lowering) aggregate(n *rel.Node, op *rel.Aggregate, f flow) (flow, erro
 		}
 	}
 	if combined {
-		f = l.combined(f, name, create)
+		f = l.combined(f, groups, name, create, nil)
 	} else {
 		f = l.groupInput(f, groups, op.KSQL, name)
 	}
@@ -97,7 +103,7 @@ func (l *lowering) aggregate(n *rel.Node, op *rel.Aggregate, f flow) (flow, erro
 	if f.unique = setsOf(groups); len(groups) == 0 {
 		f.bound = boundConstant
 	}
-	l.keepGroups(n, s, create())
+	l.keepGroups(n, s, create(), a)
 	return f, nil
 }
 

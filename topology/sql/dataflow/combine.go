@@ -4,13 +4,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/sql/dataflow/internal/operator"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// combines reports whether an aggregate gets an operator.Combiner before its repartition. Every condition is a part of the layout.
+// combines reports whether the calls of an aggregate allow an operator.Combiner. Every condition in this file is a part of the layout.
 func (l *lowering) combines(n *rel.Node, op *rel.Aggregate) bool {
 	if l.query.Layout == FirstLayout || !l.defers || op.KSQL || len(op.Calls) == 0 {
 		return false
@@ -20,7 +22,7 @@ func (l *lowering) combines(n *rel.Node, op *rel.Aggregate) bool {
 			return false
 		}
 	}
-	return l.hasOnePath(n.Inputs[0])
+	return true
 }
 
 // mergesExactly reports whether a call has a small state, and the same result however its rows are split. The sums of PostgreSQL's
@@ -36,15 +38,63 @@ func mergesExactly(call *syntax.Call, result row.Type) bool {
 	return false
 }
 
-// hasOnePath reports whether the rows of a node are inserts that come from records, not timers, and whether those records go nowhere
-// else. Then a record succeeds or fails with the first processor that it reaches, which lets that call Combiner.Settle.
-func (l *lowering) hasOnePath(n *rel.Node) bool {
-	switch n.Op.(type) {
-	case *rel.Scan, *rel.Project, *rel.Filter, *rel.Unnest, *rel.Union, *rel.Join:
-		return l.flows[n].appendOnly && l.untimed[n] && l.readers(n) == 1 &&
-			!slices.ContainsFunc(n.Inputs, func(input *rel.Node) bool { return !l.hasOnePath(input) })
+// settles reports whether an operator.Settler can read a node. Its rows must be inserts that come from records, not timers, and each
+// record must succeed or fail with the first processor that it reaches, which calls Settle.
+func (l *lowering) settles(n *rel.Node) bool { return l.hasOnePath(n) || l.followsCommonProcessor(n) }
+
+// withCommonProcessor gives the records of a stream one first processor, if they may take several paths and reach an operator.Settler.
+func (l *lowering) withCommonProcessor(in *input, f flow) stream {
+	if l.query.Layout < appendingLayout || !l.defers || f.partitions == 1 {
+		return f.stream
+	}
+	seen, scans, forks, reduces := map[*rel.Node]bool{}, 0, false, false
+	rel.Walk(l.query.Plan.Root, func(n *rel.Node) bool {
+		switch n.Op.(type) {
+		case *rel.Aggregate, *rel.Rank:
+			reduces = true
+		}
+		if l.topicOf(n) == in.Topic {
+			scans++
+		}
+		for _, input := range n.Inputs {
+			forks, seen[input] = forks || seen[input], true
+		}
+		return true
+	})
+	if in.hasCommonProcessor = reduces && (forks || scans > 1); !in.hasCommonProcessor {
+		return f.stream
+	}
+	return l.stateless(f, operator.Func((*operator.Task).Emit))
+}
+
+// followsCommonProcessor reports whether only stateless operators lie between that processor and the rows of a node.
+func (l *lowering) followsCommonProcessor(n *rel.Node) bool {
+	switch op := n.Op.(type) {
+	case *rel.Scan:
+		return l.inputs[op.Source.Topic].hasCommonProcessor
+	case *rel.Project, *rel.Filter, *rel.Unnest, *rel.Window:
+		return l.followsRecords(n) && l.followsCommonProcessor(n.Inputs[0])
 	}
 	return false
+}
+
+// followsRecords reports whether a node turns inserts into inserts, and only while it processes a record.
+func (l *lowering) followsRecords(n *rel.Node) bool {
+	switch op := n.Op.(type) {
+	case *rel.Window:
+		return !op.Session && l.query.Layout >= appendingLayout
+	case *rel.Project: // that over a Window may not be lowered; see overWindow
+		return true
+	case *rel.Scan, *rel.Filter, *rel.Unnest, *rel.Union, *rel.Join:
+		return l.flows[n].appendOnly && l.untimed[n]
+	}
+	return false
+}
+
+// hasOnePath reports whether the records from which the rows of a node come go nowhere else.
+func (l *lowering) hasOnePath(n *rel.Node) bool {
+	return l.followsRecords(n) && l.readers(n) == 1 &&
+		!slices.ContainsFunc(n.Inputs, func(input *rel.Node) bool { return !l.hasOnePath(input) })
 }
 
 // readers counts the uses of a node, and for a Scan also the other uses of its topic.
@@ -73,21 +123,39 @@ func (l *lowering) topicOf(n *rel.Node) string {
 	return ""
 }
 
-// combined is repartition through an operator.Combiner, for the aggregates that create returns.
-func (l *lowering) combined(f flow, name string, create func() *operator.Aggregate) flow {
+// combined is repartition through an operator.Combiner, for the aggregates that create returns. panes may be nil.
+func (l *lowering) combined(f flow, columns []int, name string, create func() *operator.Aggregate, panes *operator.Panes) flow {
 	l.note("combined", name)
-	key, width, partitions := create().Key, len(f.columns), f.partitions
+	key, width, partitions := operator.NewKey(f.columns, columns), len(f.columns), f.partitions
 	send := func(t *operator.Task, r row.Row) {
 		t.Key = partitionKey(&key, r).Text
 		t.Emit(operator.Change{New: r})
 	}
+	var opts []topology.Option
+	if panes != nil {
+		opts = append(opts, topology.Named(name+panesSuffix))
+	}
 	f.stream = l.process(f, processor{rekeys: true, dropsHeaders: true}, func() operator.Operator {
 		a := create()
-		return &operator.Combiner{Key: key, Accumulator: a.Accumulator, Width: width, Metered: a.Metered, Send: send}
-	})
+		c := &operator.Combiner{Key: a.Key, Accumulator: a.Accumulator, Width: width, Metered: a.Metered, Send: send}
+		if panes != nil {
+			c.Panes = new(*panes)
+		}
+		return c
+	}, opts...)
 	f.columns, f.unique = append(slices.Clip(f.columns), row.Column{Type: row.Of(row.Bytes)}), nil
 	if len(key.Columns) == 0 {
 		partitions = 1
 	}
 	return l.exchange(f, key.Columns, name, partitions)
+}
+
+// panesSuffix ends the name of a node that combines the rows of windows.
+const panesSuffix = "-panes"
+
+// markCombinedWindows says that their rows are out of order. A reader would otherwise take the times of a single writer for its watermark.
+func markCombinedWindows(g *plan.Graph) {
+	for _, n := range g.Nodes {
+		n.Timing.Defers = n.Timing.Defers || n.Kind == "process" && strings.HasSuffix(n.Name, panesSuffix)
+	}
 }

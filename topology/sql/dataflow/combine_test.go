@@ -40,7 +40,7 @@ func TestViewCombines(t *testing.T) {
 	}
 	for i, query := range slices.Concat(combinedQueries, others) {
 		var widths []int
-		for _, layout := range layouts {
+		for _, layout := range layouts[:2] {
 			s, random := newShop(t, 2), rand.New(rand.NewPCG(1, 1))
 			s.layout = layout
 			s.run(asView(query))
@@ -84,16 +84,22 @@ func TestCombinerLimits(t *testing.T) {
 		}
 		times = append(times, fmt.Sprint(latest))
 	}
-	if times[0] != times[1] {
+	if len(slices.Compact(times)) > 1 {
 		t.Error("the results have other times")
 	}
 }
 
-// Goal: a record that fails leaves none of its rows in a combiner. Method: its first rows are combined, and the others exceed what one
-// record may write; the record is then skipped.
+// Goal: a record that fails leaves none of its rows in a combiner or a local top. Method: its first rows are taken, and the others exceed
+// what one record may write, on the same path or on another; the record is then skipped.
 func TestCombinerForgetsFailedRecord(t *testing.T) {
-	s := newShop(t, 2).run(asView(`SELECT page, count(*), count(a) AS texts FROM
-		(SELECT page, CASE WHEN n > 2 THEN agent END AS a FROM visits, generate_series(1, seconds) n) v GROUP BY 1`))
+	const rows = "(SELECT page, seconds, CASE WHEN n > 2 THEN agent END AS a FROM visits, generate_series(1, seconds) n) v"
+	skipLargeRecord(t, "SELECT page, count(*), count(a) AS texts FROM "+rows+" GROUP BY 1").expect("1|3|0")
+	skipLargeRecord(t, "SELECT count(*) FROM visits UNION ALL SELECT count(DISTINCT a) FROM "+rows).expect("0", "3")
+	skipLargeRecord(t, "SELECT seconds, a FROM "+rows+" ORDER BY seconds DESC LIMIT 3").expect("1|NULL", "1|NULL", "1|NULL")
+}
+
+func skipLargeRecord(t *testing.T, query string) *shop {
+	s := newShop(t, 2).run(asView(query))
 	good := shopRow(1, 1, 1, "")
 	s.send("visits", good, good, shopRow(1, 1, 300, strings.Repeat("x", 500_000)), good)
 	s.driver.Advance(time.Minute)
@@ -103,10 +109,64 @@ func TestCombinerForgetsFailedRecord(t *testing.T) {
 	}
 	s.driver.Skip(failure.Topic, failure.Partition, failure.Offset)
 	s.driver.Restart()
-	s.expect("1|3|0")
+	return s
 }
 
-// BenchmarkView runs views in both layouts. One operation is 100,000 records.
+// combinedWindows are views over timedSchema that layout 3 combines.
+var combinedWindows = []string{
+	"SELECT k, window_start, count(*), sum(n), max(id)" + tumbled + "GROUP BY 1, 2",
+	"SELECT window_end, k, count(n), avg(id), min(t)" + hopped + "GROUP BY 1, 2",
+	"SELECT window_start, sum(id) FROM TUMBLE(a, t, INTERVAL '3' SECOND, INTERVAL '1' SECOND) GROUP BY 1",
+	"SELECT n % 2 AS odd, window_end, max(t - window_start)" + hopped + "WHERE id > 3 GROUP BY 1, 2",
+	"SELECT window_end, count(*)" + hopped + "GROUP BY 1 UNION ALL SELECT window_start, sum(k)" + tumbled + "GROUP BY 1",
+}
+
+// Goal: combining changes neither the rows of windows, nor their times, nor what is late. Method: the same seeded bursts in layouts 2
+// and 3, with disorder beyond the grace, times beyond MaxAhead, and partitions that were idle while their windows closed.
+func TestCombinedWindowsWithLateRows(t *testing.T) {
+	for seed := *firstViewSeed; seed < *firstViewSeed+*viewSeeds; seed++ {
+		for i, query := range combinedWindows {
+			query += []string{"", " EMIT FINAL"}[(int(seed)+i)%2]
+			want, plain := runBursts(t, query, 2, seed)
+			if got, combined := runBursts(t, query, 3, seed); got != want || combined >= plain || !strings.Contains(got, "late") {
+				t.Errorf("seed %d: %s\n%d records, %s\nwant fewer than %d, %s", seed, query, combined, got, plain, want)
+			}
+		}
+	}
+}
+
+// runBursts returns the outcome as text, and about how many records were repartitioned.
+func runBursts(t *testing.T, query string, layout int, seed uint64) (outcome string, repartitioned int) {
+	s, random := newShop(t, 1).declare(timedSchema, 3), rand.New(rand.NewPCG(seed, 5))
+	s.layout = layout
+	s.run(asView(query))
+	var results [][]string
+	for burst := range int64(16) {
+		var records []record.Record
+		for id := range int64(40) {
+			ms := 2000*burst - 9000*(burst%4/3) - 500*random.Int64N(4+20*(id%8/7))
+			if id == 20 && burst == 5 {
+				ms = 20 * 86_400_000
+			}
+			records = append(records, s.record("a", timedRow(random.Int64N(2), random.Int64N(3), id, ms)))
+			records[id].Key = fmt.Append(nil, burst%4/3*burst) // every fourth burst is old, and often in another partition
+		}
+		topologytest.SendRaw(s.driver, "a", records...)
+		s.driver.Advance(400 * time.Millisecond)
+		repartitioned += len(s.read("app-window-1-repartition"))
+		s.driver.Advance(5 * time.Second)
+		results = append(results, s.rows())
+	}
+	latest := map[string]int64{}
+	for _, r := range s.written {
+		if s.plan.Table != nil { // generated keys depend on the order of arrival
+			latest[string(r.Key)] = r.TimestampMs
+		}
+	}
+	return fmt.Sprint(results, latest, s.driver.Passed()), repartitioned
+}
+
+// BenchmarkView runs views in each layout. One operation is 100,000 records.
 func BenchmarkView(b *testing.B) {
 	for _, query := range [][2]string{
 		{"few", "SELECT agent, count(*), sum(seconds) FROM visits GROUP BY 1"},

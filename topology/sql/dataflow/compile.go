@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/sql/dataflow/internal/operator"
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/internal/checkpoint"
@@ -120,7 +122,18 @@ func compile(q *Query, env source.Env, o Options, gathered []string) (_ *Plan, e
 	l.plan.State = digest(strings.Join(l.notes, "\n"))
 	l.plan.outgrown = l.outgrown
 	l.keepPlacement(l.plan.Topology.Graph())
+	markCombinedWindows(l.plan.Topology.Graph())
+	l.reusesRows = !slices.ContainsFunc(l.plan.Topology.Graph().Nodes, mayKeepRows)
 	return l.plan, nil
+}
+
+// mayKeepRows is true for the stateful operators of the DSL, which may cache their values.
+func mayKeepRows(n *plan.Node) bool {
+	switch n.Kind {
+	case "source", "sink", "process", "filter", "branch", "merge", "mapValues", "tryMapValues", "selectKey", "trySelectKey":
+		return false
+	}
+	return true
 }
 
 func (l *lowering) builderOptions() []topology.BuilderOption {

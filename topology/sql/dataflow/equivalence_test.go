@@ -66,7 +66,11 @@ func shopQueries() []string {
 		all = append(all, fmt.Sprintf("SELECT * FROM "+ranked+"n <= 2", "amount", "orders"),
 			fmt.Sprintf("SELECT * FROM "+ranked+"n BETWEEN 2 AND 4", "seconds", "visits"))
 	}
-	return all
+	const numbered = "(SELECT customer, agent, page, row_number() OVER (PARTITION BY agent, customer ORDER BY page) AS n FROM visits) r"
+	return append(all, "SELECT * FROM "+numbered+" WHERE n = 1", "SELECT page FROM "+numbered+" WHERE n = 1",
+		"SELECT seconds FROM visits ORDER BY seconds DESC LIMIT 1",
+		"SELECT page, agent FROM visits WHERE seconds = (SELECT max(seconds) FROM visits)",
+		"SELECT count(*) FROM visits GROUP BY agent UNION ALL (SELECT page FROM visits ORDER BY page LIMIT 2) UNION ALL SELECT 1")
 }
 
 // Goal: a view, and the changes of a push query, add up to the query's SELECT. Method: seeded changes with random partition counts,

@@ -80,7 +80,23 @@ func timedCases() (all []timedCase) {
 	} {
 		all = append(all, timedCase{q, true, true})
 	}
-	return append(all, unboundedCases()...)
+	all = append(all, unboundedCases()...)
+	for _, q := range combinedWindows {
+		all = append(all, timedCase{q, true, false}, timedCase{q + " EMIT FINAL", true, true})
+	}
+	return append(all, appendingCases()...)
+}
+
+// appendingCases are joins that store a side as a log, with rows that fill its pages or repeat.
+func appendingCases() (all []timedCase) {
+	const wide, repeating = " (SELECT k, n, t, repeat(id::text, 150) AS pad FROM a) x ", " (SELECT k / 2 AS k, t FROM b) y "
+	for _, kind := range []string{"INNER", "LEFT", "RIGHT", "FULL"} {
+		from := "SELECT x.t, y.t AS other, md5(pad || y.k) FROM" + wide + kind + " JOIN"
+		all = append(all, timedCase{query: from + repeating + "ON x.k = y.k"}, timedCase{query: from + repeating + "ON x.k = y.k AND x.t > y.t"},
+			timedCase{query: from + " prices y ON x.k = y.n AND x.n <> y.k"})
+	}
+	return append(all, timedCase{query: "SELECT * FROM" + wide + "WHERE NOT EXISTS (SELECT FROM prices p WHERE p.n = x.k)"},
+		timedCase{query: "SELECT * FROM" + repeating + "WHERE EXISTS (SELECT FROM a WHERE a.k = y.k AND a.t > y.t)"})
 }
 
 func unboundedCases() (all []timedCase) {

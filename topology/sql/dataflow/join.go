@@ -37,6 +37,9 @@ func (l *lowering) join(n *rel.Node, op *rel.Join, left, right flow) (flow, erro
 	var results [2]stream
 	for i, suffix := range [...]string{"-left", "-right"} {
 		j.Keys[i], s.ttlMs = operator.NewKey(sides[i].columns, keys[i]), l.ttlMs(sides[i].bound)
+		if j.Appends[i] = s.ttlMs == 0 && l.appends(n.Inputs[i], sides[i]); j.Appends[i] {
+			l.note("appends", name, i)
+		}
 		results[i] = l.stateful(sides[i], name+suffix, s, func() operator.Operator { return &operator.JoinSide{Join: j, Side: i} })
 	}
 	out.stream, out.placement = results[0].Merge(results[1]), sides[0].placement
@@ -45,6 +48,12 @@ func (l *lowering) join(n *rel.Node, op *rel.Join, left, right flow) (flow, erro
 		out.bound = left.bound
 	}
 	return out, nil
+}
+
+// appends reports whether a join stores an input as a log. That takes inserts with their event time. Other rows may repeat for ever,
+// and then only a tree, which counts duplicates, stays small.
+func (l *lowering) appends(input *rel.Node, f flow) bool {
+	return l.query.Layout >= appendingLayout && f.appendOnly && slices.ContainsFunc(sequence(0, len(f.columns)), l.eventTime(input).exact)
 }
 
 // joinedKeys returns flow.by and flow.unique for the result of a join. The columns of a side that is padded with NULL say nothing.

@@ -14,7 +14,7 @@ func TestLabels(t *testing.T) {
 			"FROM orders | REPARTITION | FROM orders | FROM customers | REPARTITION BY id | FROM customers | REPARTITION BY customer | " +
 			"LEFT JOIN ON customer | SELECT amount, region | GROUP BY region | REPARTITION BY region | GROUP BY region | HAVING count | " +
 			"SELECT region, total | INTO v",
-		"SELECT page, seconds FROM visits ORDER BY seconds LIMIT 3": "FROM visits | REPARTITION | TOP-N | INTO v",
+		"SELECT page, seconds FROM visits ORDER BY seconds LIMIT 3": "FROM visits | TOP-N | REPARTITION | TOP-N | INTO v",
 		"SELECT count(*) FROM (SELECT page FROM visits UNION ALL SELECT seconds FROM visits) u": "" +
 			"FROM visits | UNION ALL | REPARTITION | AGGREGATE count | INTO v",
 	} {

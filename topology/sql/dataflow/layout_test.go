@@ -16,11 +16,10 @@ import (
 
 var pinView = flag.String("pin-view", "", "a SELECT that TestStoredLayout adds to its file")
 
-// The samples of each layout. New ones go into layoutFile.
-const (
-	firstLayoutFile = "testdata/layout_1.jsonl"
-	layoutFile      = "../../../tests/stored/testdata/sql-layout-2.jsonl"
-)
+// layoutFile has the samples of the newest layout, and gets the new ones.
+const layoutFile = "../../../tests/stored/testdata/sql-layout-3.jsonl"
+
+var layoutFiles = []string{"testdata/layout_1.jsonl", "../../../tests/stored/testdata/sql-layout-2.jsonl", layoutFile}
 
 // pinnedView is a stored query, and what it has written to each topic.
 type pinnedView struct {
@@ -33,15 +32,15 @@ type pinnedView struct {
 // Goal: a query that an earlier build has stored keeps its tasks, topics and bytes. Method: run the stored plans over fixed changes.
 // A failure means that running views would misread their state: add a Layout instead of changing the file.
 func TestStoredLayout(t *testing.T) {
-	file, err := os.ReadFile(layoutFile)
-	if err != nil {
-		t.Fatal(err)
+	var file, all []byte
+	for _, name := range layoutFiles {
+		var err error
+		if file, err = os.ReadFile(name); err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, file...)
 	}
-	first, err := os.ReadFile(firstLayoutFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for line := range strings.Lines(string(first) + string(file)) {
+	for line := range strings.Lines(string(all)) {
 		s, pinned := newShop(t, 3), pinnedView{}
 		s.check(json.Unmarshal([]byte(line), &pinned))
 		if got := s.topicsOf(pinned.Query); !maps.Equal(got, pinned.Topics) || s.plan.State != pinned.State {

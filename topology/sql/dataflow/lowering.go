@@ -34,6 +34,7 @@ type lowering struct {
 	finalized bool // an operator has applied EMIT FINAL
 	builders  int  // expressions so far that count against a row's budget
 
+	reusesRows     bool     // see operator.Task; it is known when the topology is built
 	projectedBytes int64    // the most that the select lists so far can build of one row
 	shared         sync.Map // taskAttempt → its *taskShared
 

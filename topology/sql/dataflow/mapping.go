@@ -1,7 +1,6 @@
 package dataflow
 
 import (
-	"context"
 	"slices"
 
 	"github.com/millstream-io/millstream/topology"
@@ -20,17 +19,22 @@ func (l *lowering) narrow(f flow, columns []int) flow {
 	if n := len(columns); f.appendOnly && slices.Equal(columns, sequence(0, n)) {
 		f.stream = topology.MapValues(f.stream, func(r row.Row) row.Row { return r[:n:n] })
 	} else {
-		f.stream = l.mapRows(f, func(r row.Row) (row.Row, error) { return source.Pick(r, columns), nil })
+		f.stream = l.mapRows(f, operator.Pick(columns, row.Value{}))
 	}
 	return f.through(pick(f.columns, columns), columns)
 }
 
-// mapRows applies a deterministic Map that drops no row.
-func (l *lowering) mapRows(f flow, m operator.Map) stream {
-	if f.appendOnly {
-		return topology.TryMapValues(f.stream, func(_ context.Context, r record) (row.Row, error) { return m(r.Value) })
+// mapRows applies a Projection, which must be deterministic if rows are retracted.
+func (l *lowering) mapRows(f flow, p operator.Projection) stream {
+	if !f.appendOnly {
+		return l.process(f, processor{}, p.Operator)
 	}
-	return l.stateless(f, m)
+	return topology.TryMapValuesPerTask(f.stream, func() func(row.Row) (row.Row, error) {
+		if l.reusesRows {
+			return p.ReusingMap()
+		}
+		return p.Map
+	})
 }
 
 // needsMemo reports whether a node could not compute again what it has to retract.
@@ -54,12 +58,13 @@ func (l *lowering) project(n *rel.Node, op *rel.Project, f flow) (flow, error) {
 	from := copiedColumns(op)
 	mayBuild := min((l.builders-builders)*expr.MaxResultBytes, expr.MaxRowBytes)
 	l.projectedBytes += int64(mayBuild)
-	if m := operator.Project(exprs, l.metered()); l.needsMemo(n, f) {
+	p := operator.Select(exprs, l.metered())
+	if m := operator.Map(p.Map); l.needsMemo(n, f) {
 		f.stream = l.memo(n, f, m.Rows)
 	} else if mayBuild > 0 && l.projectedBytes > operator.MaxChangeBytes/2 { // few queries can build that much, and need to count
 		f.stream = l.stateless(f, m.Holding(from))
 	} else if !slices.Equal(from, sequence(0, len(f.columns))) {
-		f.stream = l.mapRows(f, m)
+		f.stream = l.mapRows(f, p)
 	}
 	if f = f.through(n.Columns, from); f.by == nil {
 		f.by = l.recomputedKey(n)

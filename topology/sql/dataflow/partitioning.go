@@ -64,7 +64,8 @@ func (l *lowering) repartition(f flow, columns []int, name string, partitions in
 func (l *lowering) exchange(f flow, columns []int, name string, partitions int) flow {
 	defer l.setLabel(l.setLabel(repartitionLabel(f, columns)))
 	l.note("repartition", name, partitions)
-	f.stream = f.stream.WithSerdes(source.Keys, changeSerde(len(f.columns))).Repartition(name, topology.Partitions(partitions))
+	changes := &changeSerde{width: len(f.columns), reusesRows: &l.reusesRows}
+	f.stream = f.stream.WithSerdes(source.Keys, changes).Repartition(name, topology.Partitions(partitions))
 	if partitions == 1 && !l.ksql {
 		columns = nil
 	}
@@ -155,20 +156,36 @@ func (s *stage) feeds(other *stage) bool {
 	return seen[s.root()]
 }
 
-// changeSerde is the serde of the encoded changes of rows with this many columns.
-type changeSerde int
+// changeSerde is the serde of the encoded changes of rows with width columns.
+type changeSerde struct {
+	width      int
+	reusesRows *bool
+	reused     row.Row
+}
 
-func (changeSerde) Format() string { return "sql row" }
+// ForOneTask is for serde.Remembering.
+func (s *changeSerde) ForOneTask() serde.Serde[row.Row] {
+	own := *s
+	if *s.reusesRows {
+		own.reused = make(row.Row, 0, 2*s.width+2)
+	}
+	return &own
+}
 
-func (changeSerde) Append(dst []byte, _ serde.Info, r row.Row) ([]byte, error) {
+func (*changeSerde) Format() string { return "sql row" }
+
+func (*changeSerde) Append(dst []byte, _ serde.Info, r row.Row) ([]byte, error) {
 	return row.AppendPacked(dst, r...), nil
 }
 
-func (s changeSerde) Decode(b []byte, _ serde.Info) (row.Row, error) {
-	width := int(s)
-	r, err := row.Unpack(make(row.Row, 0, width), string(b))
+func (s *changeSerde) Decode(b []byte, _ serde.Info) (row.Row, error) {
+	r, width := s.reused, s.width
+	if r == nil {
+		r = make(row.Row, 0, width)
+	}
+	r, err := operator.Unpack(r, b)
 	if err != nil || len(r) != width && len(r) != width+1 && len(r) != 2*width+2 {
 		return nil, row.ErrDamaged
 	}
-	return r, nil
+	return slices.Clip(r), nil
 }

@@ -49,9 +49,10 @@ func (l *lowering) batched(f flow, s store, key operator.Key, create func() oper
 func (l *lowering) process(f flow, template processor, create func() operator.Operator, opts ...topology.Option) stream {
 	template.width, template.task.EmitsUnchanged, template.task.Interrupted = len(f.columns), l.ksql, l.tasks.Check
 	template.attempts, template.task.Tasks = &l.shared, l.tasks
+	template.defers = l.defers
 	return topology.Process(f.stream, func() topology.Processor[source.Key, row.Row, source.Key, row.Row] {
 		p := template
-		p.op = create()
+		p.op, p.task.ReusesRows = create(), l.reusesRows
 		return &p
 	}, append(opts, topology.Transparent())...)
 }
@@ -67,11 +68,13 @@ type processor struct {
 	partitions int32 // that the plan relies on; 0: any number
 	table      tableRecords
 
+	defers       bool // see lowering
 	dropsHeaders bool // its results do not belong to the current record
 
-	ctx  *processorContext
-	task operator.Task
-	out  record
+	ctx     *processorContext
+	task    operator.Task
+	out     record
+	encoded operator.RowBuffer
 
 	fanOut   fanOut
 	attempts *sync.Map // lowering.shared
@@ -82,7 +85,7 @@ type processor struct {
 type taskShared struct {
 	held     int                // operator.Task.Held
 	depth    int                // the processors that the current record is in
-	combiner *operator.Combiner // nil if the task has none; see hasOnePath
+	settlers []operator.Settler // see settles
 }
 
 // Init implements topology.Processor.
@@ -100,12 +103,11 @@ func (p *processor) Init(ctx *processorContext) (err error) {
 			p.repeat(time.Second, span(s.TTLMs/2), func(t *operator.Task) bool { return s.Step(t, p.op) })
 		}
 	}
-	if b, ok := p.op.(*operator.Batched); ok && b.Defer {
-		ctx.BeforeCommit(func() error { return p.withoutRecord(b.Flush) })
+	if f, ok := p.op.(operator.Flusher); ok && p.defers {
+		ctx.BeforeCommit(func() error { return p.withoutRecord(f.Flush) })
 	}
-	if c, ok := p.op.(*operator.Combiner); ok {
-		p.shared.combiner = c
-		ctx.BeforeCommit(func() error { return p.withoutRecord(c.Flush) })
+	if s, ok := p.op.(operator.Settler); ok {
+		p.shared.settlers = append(p.shared.settlers, s)
 	}
 	p.initTable()
 	if err := p.initTime(); err != nil {
@@ -120,14 +122,15 @@ func (p *processor) Init(ctx *processorContext) (err error) {
 // initTime connects an operator to the watermark or to the clock.
 func (p *processor) initTime() (err error) {
 	p.task.Late, p.task.Unmatched = p.ctx.CountLate, p.ctx.CountUnmatched
-	if w, ok := p.op.(*operator.Windowed); ok && w.Batched != nil {
-		p.ctx.BeforeCommit(func() error { return p.withoutRecord(w.Flush) })
-	}
 	switch op := p.op.(type) {
 	case operator.Timed:
 		p.task.Timers, err = p.ctx.Timers(func(ms int64, name string) error {
 			return p.withoutRecord(func(t *operator.Task) { op.Fire(t, ms, name) })
 		})
+	case *operator.Combiner:
+		if op.Panes != nil {
+			op.Panes.NewestMs = func() int64 { return p.ctx.StreamTime().UnixMilli() }
+		}
 	case *operator.ClockFilter:
 		p.ticks = true
 		p.repeat(time.Millisecond, time.Second, op.Tick)
@@ -186,8 +189,10 @@ func (p *processor) Process(_ *processorContext, r record) error {
 	p.begin(&r)
 	p.shared.depth++
 	p.op.Apply(&p.task, operator.Decode(r.Value, p.width))
-	if p.shared.depth--; p.shared.depth == 0 && p.shared.combiner != nil {
-		p.shared.combiner.Settle(p.task.Err == nil)
+	if p.shared.depth--; p.shared.depth == 0 {
+		for _, s := range p.shared.settlers {
+			s.Settle(p.task.Err == nil)
+		}
 	}
 	if p.task.Rejected != nil {
 		return cmp.Or[error](p.task.Err, rejected{p.task.Rejected})
@@ -200,11 +205,12 @@ func (p *processor) forward(c operator.Change) {
 		p.out.Key, p.out.NullKey = source.Key{Text: p.task.Key, Set: true}, false
 	}
 	if p.out.Value = c.New; !p.upserts {
-		p.out.Value = c.Encode()
+		p.out.Value = p.encoded.Encode(&p.task, c)
 	}
 	p.out.Time, p.out.NullValue = time.UnixMilli(p.task.TimeMs), p.out.Value == nil
 	p.ctx.Forward(p.out)
 	p.out.Value = nil // it may be large
+	p.encoded.Release()
 	p.task.Fail(p.ctx.Failed())
 	if p.fanOut.rows++; p.fanOut.rows%fanOutInterval == 0 {
 		p.task.Fail(p.checkFanOut())

@@ -3,10 +3,12 @@ package dataflow_test
 import (
 	"context"
 	"slices"
+	"testing"
 
 	"github.com/millstream-io/millstream/topology/query"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/source"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 // replayedStore answers queries from the records of a changelog.
@@ -50,4 +52,17 @@ func (s *shop) expectPulled() {
 		s.check(s.plan.Table.Get(s.t.Context(), store, source.Pick(r, s.plan.Sink.KeyColumns()), collect))
 	}
 	s.expect(s.format(found)...)
+}
+
+// Goal: a reader does not report an overflow as another failure of the view. Method: count the reports before and after reading.
+func TestPullReportsNoFailure(t *testing.T) {
+	s, failures := newShop(t, 2), 0
+	s.env.Failed = func(syntax.Pos, string) { failures++ }
+	s.run(asView("SELECT page, sum(seconds * 1e308::float8) FROM visits GROUP BY 1"))
+	s.send("visits", shopRow(1, 1, 1, ""), shopRow(1, 1, 1, ""))
+	s.expect("1|NULL")
+	written := failures
+	if s.expectPulled(); written == 0 || failures != written || len(s.plan.Stores) != 1 {
+		t.Errorf("%d failures before reading and %d after, stores %v", written, failures, s.plan.Stores)
+	}
 }

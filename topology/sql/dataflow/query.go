@@ -11,7 +11,12 @@ import (
 
 // Layout is the newest version of the mapping from plans to state stores and repartition topics. In layout 2, a view
 // combines the rows of an aggregate before their repartition, and has no store for a result that the aggregate's store can serve.
-const Layout = 2
+// In layout 3, it also combines windows and streams with several readers, thins the input of a Top-N, stores a top of one row without
+// a tree, and appends to the state of joins.
+const Layout = 3
+
+// appendingLayout is the first with what layout 3 has added.
+const appendingLayout = 3
 
 // FirstLayout is that of release 0.3.0, and of every query that is not a materialized view.
 const FirstLayout = 1

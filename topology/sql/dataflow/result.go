@@ -28,7 +28,7 @@ func (l *lowering) lowerResult() error {
 	case !q.Keyed:
 		f, key = l.withRowIDs(f), id
 	case len(key) == 0: // a record needs a key
-		f.stream = l.mapRows(f, func(r row.Row) (row.Row, error) { return append(slices.Clip(r), row.FromText("0")), nil })
+		f.stream = l.mapRows(f, operator.Pick(append(sequence(0, len(f.columns)), -1), row.FromText("0")))
 		f.columns, f.partitions, key = withRowID(f.columns), 1, id
 		f = l.materialize(f, key)
 	default:
@@ -60,12 +60,12 @@ func (l *lowering) withRowIDs(f flow) flow {
 		s = l.store(resultStore, "a count for each distinct row", f.bound)
 	}
 	f.by = nil // it works in any partition
-	f.stream = l.stateful(f, resultStore, s, func() operator.Operator { return &operator.RowIDs{AppendOnly: appendOnly} })
+	f.stream = l.stateful(f, resultStore, s, func() operator.Operator { return &operator.RowIDs{AppendOnly: appendOnly, Defer: l.defers} })
 	f.columns = withRowID(f.columns)
 	return f
 }
 
-// serveFromGroups sets Plan.Table if the rows of a view are the groups of an aggregate, so that they need no second store. With HAVING or
+// serveFromGroups sets Plan.Table if the rows of a view are the groups of an operator, so that they need no second store. With HAVING or
 // DISTINCT arguments a scan would read far more than the result, and an expression would be evaluated again for each reader.
 func (l *lowering) serveFromGroups(f flow, key []int) error {
 	base, above := selected(l.query.Plan.Root)

@@ -23,11 +23,12 @@ type input struct {
 	records *flow // see open
 	changes *flow
 
-	failed    func(at syntax.Pos, why string) // source.Env.Failed
-	cluster   Cluster
-	gathered  bool          // see growth.go
-	unordered bool          // a join stores its records as they arrive
-	misfits   atomic.Uint32 // a source.Misfits; see noteMisfits
+	failed             func(at syntax.Pos, why string) // source.Env.Failed
+	cluster            Cluster
+	gathered           bool          // see growth.go
+	unordered          bool          // a join stores its records as they arrive
+	hasCommonProcessor bool          // see withCommonProcessor
+	misfits            atomic.Uint32 // a source.Misfits; see noteMisfits
 
 	// These are for a table that one of ksqlDB's statements reads alone.
 	stays      bool      // its records are not repartitioned
@@ -115,7 +116,7 @@ func (l *lowering) open(in *input, at syntax.Pos) (_ flow, err error) {
 	}
 	defer l.setLabel(l.setLabel("FROM " + in.Name))
 	l.note("source", in.Topic, in.Table, in.Timestamp, in.TimestampFormat)
-	options := source.OpenOptions{Truncations: true, Latest: in.latest, Failed: l.env.Failed}
+	options := source.OpenOptions{Truncations: true, Latest: in.latest, Failed: l.env.Failed, ReusesRows: &l.reusesRows}
 	f := flow{stream: source.Open(l.b, in.decoder, options), columns: pick(in.Fields(), in.fields)}
 	f.placement = placement{stage: &stage{}, partitions: max(in.Partitions, 1)}
 	// A stream's key column may also come from the value of a record without a key. ksqlDB skips NULL keys, which can be anywhere.
@@ -144,6 +145,7 @@ func (l *lowering) scan(n *rel.Node, op *rel.Scan) (flow, error) {
 			f = l.tableChanges(in, f)
 		} else {
 			f.stream, f.appendOnly = f.stream.Filter(func(_ source.Key, r row.Row) bool { return r != nil }), true
+			f.stream = l.withCommonProcessor(in, f)
 		}
 		in.changes = &f
 	}

@@ -35,8 +35,7 @@ func groupsBySession(n *rel.Node, w *rel.Window) bool {
 	op, start := n.Op.(*rel.Aggregate), len(n.Inputs[0].Columns)-2
 	isBound := func(c int) bool { return c >= start }
 	keys := slices.DeleteFunc(slices.Clone(op.GroupBy), isBound)
-	read := rel.ColumnsRead(&rel.Node{Op: &rel.Aggregate{Calls: op.Calls}, Inputs: n.Inputs})
-	return setsOf(keys).within(w.PartitionBy) && setsOf(w.PartitionBy).within(keys) && !slices.ContainsFunc(read, isBound)
+	return setsOf(keys).within(w.PartitionBy) && setsOf(w.PartitionBy).within(keys) && !readsBounds(n)
 }
 
 // sessionAggregate keeps one row for each open session. A session that grows or merges is retracted before its successor is added.
@@ -44,7 +43,7 @@ func (l *lowering) sessionAggregate(g windowGroups, f flow) flow {
 	name, w, keys := l.name("session"), g.window, sequence(2, g.keys)
 	// Calls expect the bounds in the first two columns, and do not read them.
 	inputs := g.inputs[2:]
-	f.stream = l.mapRows(f, func(r row.Row) (row.Row, error) { return append(row.Row{{}, {}}, source.Pick(r, inputs)...), nil })
+	f.stream = l.mapRows(f, operator.Pick(append([]int{-1, -1}, inputs...), row.Value{}))
 	f = l.groupInput(withBounds(f, inputs), keys, g.ksql, name)
 	key := operator.NewKey(f.columns, keys)
 	keyed := withKeys(f.stream, func(r row.Row) source.Key { return source.Key{Text: string(key.Append(nil, r)), Set: true} })

@@ -33,7 +33,7 @@ const shopSchema = `
 	CREATE STREAM visits (page BIGINT, customer BIGINT, seconds BIGINT, agent VARCHAR);
 	CREATE STREAM clicks (page BIGINT, customer BIGINT, seconds BIGINT, agent VARCHAR);`
 
-var layouts = []int{dataflow.FirstLayout, dataflow.Layout}
+var layouts = []int{dataflow.FirstLayout, 2, dataflow.Layout}
 
 // shop runs one query over shopSchema, and keeps the same rows for the batch evaluator.
 type shop struct {

@@ -32,18 +32,32 @@ type keptRows struct {
 	key        columnSets // the node's columns that form a store key, without the window
 	storeKey   func(values row.Row) []byte
 	decode     func(stored []byte) (row.Row, error)
-	onlyGroups bool // the store has one entry for each row of an aggregate, and no others
+	prepare    func() error // compiles what decode evaluates; it may be nil
+	onlyGroups bool         // the store has one entry for each row of the node, and no others
+}
+
+// keptGroups describes a store that has one entry for each row of a node, under the store key of some columns.
+func keptGroups(n *rel.Node, s store, columns []int, decode func([]byte) (row.Row, error)) keptRows {
+	key := operator.NewKey(pick(n.Columns, columns), sequence(0, len(columns)))
+	storeKey := func(values row.Row) []byte { return key.Append(nil, values) }
+	return keptRows{store: s, key: setsOf(columns), storeKey: storeKey, decode: decode, onlyGroups: true}
 }
 
 // keepGroups offers the store of an aggregate for pull queries. a must not be in use.
-func (l *lowering) keepGroups(n *rel.Node, s store, a *operator.Aggregate) {
-	if columns := setsOf(a.Key.Columns[a.Key.Bounds:]).through(a.Outputs).first(); !a.Accumulator.ReadsValues() {
-		key := operator.NewKey(pick(n.Columns, columns), sequence(0, len(columns)))
-		l.kept[n] = keptRows{
-			store: s, key: setsOf(columns), storeKey: func(values row.Row) []byte { return key.Append(nil, values) }, decode: a.Decode,
-			onlyGroups: !a.Accumulator.KeepsValues(),
-		}
+func (l *lowering) keepGroups(n *rel.Node, s store, a *operator.Aggregate, of aggregation) {
+	if a.Accumulator.ReadsValues() {
+		return
 	}
+	kept := keptGroups(n, s, setsOf(a.Key.Columns[a.Key.Bounds:]).through(a.Outputs).first(), a.Decode)
+	kept.onlyGroups = !a.Accumulator.KeepsValues()
+	kept.prepare = func() error {
+		compiler := l.compiler
+		compiler.Scope.Builds = func() {} // the calls are counted already
+		calls, err := of.compile(compiler)
+		a.Accumulator = operator.NewAccumulator(calls, false, nil)
+		return err
+	}
+	l.kept[n] = kept
 }
 
 // keepTable offers the store of a copied table, whose rows have width values, for pull queries.
@@ -73,6 +87,14 @@ func (l *lowering) servePulls() error {
 	kept, ok := l.kept[base]
 	if !ok || !l.plan.Upsert || (kept.store.windows != nil) != (l.plan.Sink.WindowMs > 0) {
 		return nil
+	}
+	// The query has reported a failure when it wrote the row. A reader must not report it again.
+	l.compiler.Scope.Failed = nil
+	defer func() { l.compiler.Scope.Failed = l.env.Failed }()
+	if kept.prepare != nil {
+		if err := kept.prepare(); err != nil {
+			return err
+		}
 	}
 	f, sinkKey, width := l.flows[base], l.plan.Sink.KeyColumns(), len(l.plan.Sink.Columns)
 	f.unique = kept.key

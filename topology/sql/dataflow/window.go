@@ -47,6 +47,7 @@ type windowGroups struct {
 	node         *rel.Node
 	bounds, keys int // the columns of GROUP BY: those of the window, and the others
 	ksql         bool
+	combinable   bool // its calls and its input allow an operator.Combiner
 
 	// window is set if the operator assigns rows to windows itself, after they are repartitioned. It then has both bounds.
 	window  *rel.Window
@@ -86,6 +87,8 @@ func (l *lowering) timedAggregate(written *rel.Node) (f flow, ok bool, err error
 	if err := l.groupByWindow(&g, n, bounds); err != nil {
 		return f, false, err
 	}
+	g.combinable = l.query.Layout >= appendingLayout && l.combines(n, op) && l.settles(written.Inputs[0]) &&
+		(g.window == nil || g.time.exact(g.window.Time) && !readsBounds(n))
 	l.note("window", g.graceMs, l.final(), g.window != nil)
 	f = f.leaving(f.stage.root().mixed)
 	if l.at(n); clause.Session {
@@ -95,6 +98,12 @@ func (l *lowering) timedAggregate(written *rel.Node) (f flow, ok bool, err error
 	}
 	l.finalized, f.stage.root().timed = l.final(), true
 	return f, true, nil
+}
+
+// readsBounds reports whether a call of an Aggregate reads the bounds that its input, a Window, adds.
+func readsBounds(n *rel.Node) bool {
+	read := rel.ColumnsRead(&rel.Node{Op: &rel.Aggregate{Calls: n.Op.(*rel.Aggregate).Calls}, Inputs: n.Inputs})
+	return slices.ContainsFunc(read, func(c int) bool { return c >= len(n.Inputs[0].Columns)-2 })
 }
 
 func notFinal(at syntax.Pos) error {
@@ -141,24 +150,30 @@ func (l *lowering) windowAggregate(g windowGroups, f flow) flow {
 	if l.ksql && g.keys > 1 {
 		f.by = nil // as in the old planner: in the task of an outer join, windows would close later
 	}
-	input := l.groupInput(l.narrow(f, columns), sequence(leading, g.keys), g.ksql, name)
-	if f = input; g.window != nil {
-		f = withBounds(f, sequence(leading, len(columns)-leading))
-	}
-	key := operator.NewKey(f.columns, sequence(0, g.bounds+g.keys))
+	input, keys := l.narrow(f, columns), sequence(leading, g.keys)
+	combined := g.combinable && input.partitions > 1 && !input.by.within(keys)
+	key := operator.NewKey(append(make([]row.Column, g.bounds), pick(input.columns, keys)...), sequence(0, g.bounds+g.keys))
 	key.Bounds = g.bounds
 	aggregate := func() *operator.Aggregate {
 		return &operator.Aggregate{
 			Key: key, Accumulator: operator.NewAccumulator(g.calls, false, g.tooLarge), Metered: metered, Outputs: g.outputs,
-			Upserts: l.upserted == g.node, Canonical: g.ksql,
+			Upserts: l.upserted == g.node, Canonical: g.ksql, Combined: combined,
 		}
+	}
+	if combined {
+		input = l.combined(input, keys, name, aggregate, &operator.Panes{Window: g.window, OpenMs: template.OpenMs})
+	} else {
+		input = l.groupInput(input, keys, g.ksql, name)
+	}
+	if f = input; g.window != nil {
+		f = withBounds(f, sequence(leading, len(columns)-leading))
 	}
 	f = g.results(f)
 	f.appendOnly = l.final() || l.upserted == g.node || len(g.calls) == 0 && !l.ksql
 	f.deferred = l.defers && !f.appendOnly
 	s := l.windowStore(g, name, &template)
 	if template.Retained {
-		l.keepGroups(g.node, s, aggregate())
+		l.keepGroups(g.node, s, aggregate(), g.aggregation)
 	}
 	var delayMs int64
 	if l.final() {

@@ -177,8 +177,10 @@ func (d *Decoder) eventTime(r row.Row) (int64, error) {
 
 // fill adds the key columns, the pseudocolumns and the microseconds to a decoded value.
 func (d *Decoder) fill(k Key, at Position, dst row.Row) error {
-	defer d.fine.restore(at.Headers, dst) // last, since the key replaces columns of the value
-	defer d.documents.restore(at.Headers, dst)
+	if d.fine != nil || d.documents != nil {
+		defer d.fine.restore(at.Headers, dst) // last, since the key replaces columns of the value
+		defer d.documents.restore(at.Headers, dst)
+	}
 	put(dst, d.time, row.FromInt(at.TimeMs))
 	put(dst, d.partition, row.FromInt(int64(at.Partition)))
 	put(dst, d.offset, row.FromInt(at.Offset))

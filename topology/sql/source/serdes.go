@@ -38,6 +38,18 @@ type formatted struct {
 
 	loneDocument bool // JSON's null at lone counts as NULL
 	truncations  bool // see OpenOptions
+
+	reusesRows *bool // likewise
+	reused     row.Row
+}
+
+// ForOneTask is for serde.Remembering.
+func (f *formatted) ForOneTask() serde.Serde[row.Row] {
+	own := *f
+	if f.reusesRows != nil && *f.reusesRows {
+		own.reused = make(row.Row, f.width)
+	}
+	return &own
 }
 
 func (f *formatted) Append(dst []byte, _ serde.Info, r row.Row) ([]byte, error) {
@@ -49,8 +61,14 @@ func (f *formatted) IsNull(r row.Row) bool {
 }
 
 func (f *formatted) Decode(b []byte, _ serde.Info) (row.Row, error) {
-	r := make(row.Row, f.width)
+	r := f.reused
+	if clear(r); r == nil {
+		r = make(row.Row, f.width)
+	}
 	err := f.read(b, r)
+	if err == nil {
+		return r, nil
+	}
 	if errors.Is(err, ErrDeleted) {
 		return nil, nil
 	}
@@ -93,7 +111,9 @@ func NewEncoder(s Source, formats format.Formats) (*Encoder, error) {
 	}
 	write, e.fine = changingTimes(write, spec.Columns, inField), newFineColumns(s, format.AllSlots(len(s.Columns)))
 	e.value = &formatted{write: write, lone: -1}
-	if len(values) < len(s.Columns) {
+	if n := len(values); n > 0 && n < len(s.Columns) && values[n-1]-values[0] == n-1 {
+		e.value.write = func(dst []byte, r row.Row) ([]byte, error) { return write(dst, r[values[0]:][:n:n]) }
+	} else if n < len(s.Columns) {
 		e.value.write = func(dst []byte, r row.Row) ([]byte, error) { return write(dst, Pick(r, values)) }
 	}
 	e.documents, e.nulled = notedDocuments(s, format.AllSlots(len(s.Columns))), nulledKeyDocuments(s, s.Slots(e.Keys))

@@ -20,6 +20,8 @@ type OpenOptions struct {
 	RawKeys bool // keys such as {"id":1} keep their bytes, as in release 0.2.0
 	// Truncations gives a truncation a row with one value too many. Otherwise it stops the task.
 	Truncations bool
+	// ReusesRows, if it is true when a task starts, makes a row valid only until the next record. It may be nil.
+	ReusesRows *bool
 	// Failed gets the results of Decoder.Approximated and Decoder.WarnOfOldKeys, without a position. It may be nil.
 	//
 	// Unstable: it is for the planners.
@@ -28,7 +30,7 @@ type OpenOptions struct {
 
 // Open adds the source node of a topic. Its records have their event time and complete rows; a deletion has a nil row.
 func Open(b *topology.Builder, d *Decoder, o OpenOptions) topology.Stream[Key, row.Row] {
-	values := &formatted{width: d.Width, read: d.read, lone: -1, truncations: o.Truncations}
+	values := &formatted{width: d.Width, read: d.read, lone: -1, truncations: o.Truncations, reusesRows: o.ReusesRows}
 	topic := topology.NewTopic[Key, row.Row](d.Topic, Keys, values)
 	if d.unwrap != nil && !o.RawKeys {
 		topic.Key = unwrappingKeys{unwrapper: d.unwrap}
@@ -38,7 +40,7 @@ func Open(b *topology.Builder, d *Decoder, o OpenOptions) topology.Stream[Key, r
 	}
 	timeInKey := d.clock != nil && d.Columns[d.timeColumn].Key
 	if d.clock != nil {
-		if topic = topic.EventTime(func(r record) time.Time { return timeOf(d, r) }); !timeInKey {
+		if topic = topic.EventTime(func(r record) time.Time { return timeOf(d, &r) }); !timeInKey {
 			values.read = d.readTimed
 		}
 	}
@@ -47,11 +49,12 @@ func Open(b *topology.Builder, d *Decoder, o OpenOptions) topology.Stream[Key, r
 		opts = append(opts, topology.FromLatest())
 	}
 	s := topology.From(b, topic, opts...)
-	if d.needsKey || d.fine != nil || d.documents != nil || d.approximable != nil || max(d.time, d.partition, d.offset) >= 0 {
+	always := d.needsKey || d.documents != nil || max(d.time, d.partition, d.offset) >= 0 // and not only for a record with headers
+	if always || d.fine != nil || d.approximable != nil {
 		watch := d.watchKeys(o.Failed)
 		s = topology.TryMapValues(s, func(_ context.Context, r record) (row.Row, error) {
-			if r.Value == nil { // see ErrDeleted
-				return nil, nil
+			if r.Value == nil || !always && len(r.Headers) == 0 { // for nil, see ErrDeleted
+				return r.Value, nil
 			}
 			if why := d.Approximated(r.Headers); why != "" && o.Failed != nil {
 				o.Failed(syntax.Pos{}, why)
@@ -81,7 +84,7 @@ func (d *Decoder) readTimed(b []byte, dst row.Row) error {
 	return err
 }
 
-func timeOf(d *Decoder, r record) time.Time {
+func timeOf(d *Decoder, r *record) time.Time {
 	var v row.Value
 	switch {
 	case len(r.Value) != d.Width && d.Table:

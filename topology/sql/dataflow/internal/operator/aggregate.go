@@ -24,6 +24,7 @@ type Aggregate struct {
 
 	stored, results, partial row.Row
 	group                    []byte
+	created                  bool // the last change has found no rows in its group
 }
 
 func (a *Aggregate) stateAt() int { return 1 + len(a.Key.Columns) }
@@ -36,7 +37,7 @@ func (a *Aggregate) load(t *Task, group []byte) (exists bool) {
 			t.TimeMs = max(t.TimeMs, ms)
 		}
 		var err error
-		if a.stored, err = row.Unpack(a.stored[:0], string(value)); err == nil && len(a.stored) == width {
+		if a.stored, err = Unpack(a.stored[:0], value); err == nil && len(a.stored) == width {
 			return true
 		}
 		t.Fail(row.ErrDamaged)
@@ -47,7 +48,7 @@ func (a *Aggregate) load(t *Task, group []byte) (exists bool) {
 
 // change applies a change to the loaded group, and stores that.
 func (a *Aggregate) change(t *Task, group []byte, c Change) (exists bool) {
-	if a.stored[0].Int() == 0 {
+	if a.created = a.stored[0].Int() == 0; a.created {
 		if c.Old != nil {
 			t.Skip(WhyUnknown)
 		}
@@ -80,6 +81,15 @@ func (a *Aggregate) add(t *Task, group []byte, r row.Row, delta int64) {
 	}
 	a.stored[0] = row.FromInt(a.stored[0].Int() + delta)
 	a.Accumulator.Add(t, group, a.stored[a.stateAt():], r, delta)
+}
+
+// rowsOf returns how many rows an input row stands for.
+func (a *Aggregate) rowsOf(r row.Row) int64 {
+	if !a.Combined {
+		return 1
+	}
+	count, _, _ := row.Next(r[len(r)-1].Text)
+	return max(count.Int(), 1)
 }
 
 // merge adds a group of a Combiner to the loaded one.
@@ -137,6 +147,13 @@ func (a *Aggregate) apply(t *Task, c Change) {
 func (a *Aggregate) Update(t *Task, group []byte, c Change) {
 	a.load(t, group)
 	a.change(t, group, c)
+}
+
+// resultsThenUpdate is Results and Update with one read.
+func (a *Aggregate) resultsThenUpdate(t *Task, group []byte, c Change) []row.Row {
+	before := a.Results(t, group)
+	a.change(t, group, c)
+	return before
 }
 
 // Results implements Grouped.

@@ -1,6 +1,9 @@
 package operator
 
-import "github.com/millstream-io/millstream/topology/sql/row"
+import (
+	"github.com/millstream-io/millstream/topology/sql/internal/grouptable"
+	"github.com/millstream-io/millstream/topology/sql/row"
+)
 
 // Grouped is an operator whose output for each group is a function of that group's stored state.
 type Grouped interface {
@@ -11,9 +14,10 @@ type Grouped interface {
 }
 
 // maxPendingBytes bounds what a Batched remembers. Beyond it, further groups emit each change at once. That is too slow for groups
-// with largeGroupBytes of output, which may use MaxChangeBytes.
+// with largeGroupBytes of output, which may use MaxChangeBytes. It equals the default of task.Config.MaxDirtyBytes, so that a
+// task that catches up reaches it not long before its changed rows force a commit.
 const (
-	maxPendingBytes = 8 << 20
+	maxPendingBytes = 16 << 20
 	largeGroupBytes = 16 << 10
 )
 
@@ -24,7 +28,7 @@ type Batched struct {
 	Key   Key
 	Defer bool
 
-	index   map[string]int // into pending
+	index   grouptable.Table // into pending
 	pending []pendingGroup
 	bytes   int
 	group   []byte
@@ -32,7 +36,6 @@ type Batched struct {
 
 // pendingGroup is a group that may have changed, with the output that it had before.
 type pendingGroup struct {
-	group   string
 	emitted []row.Row
 	timeMs  int64
 }
@@ -42,13 +45,12 @@ func (b *Batched) Apply(t *Task, c Change) { b.Key.Split(t, c, b.apply) }
 
 func (b *Batched) apply(t *Task, c Change) {
 	b.group = b.Key.Append(b.group[:0], c.Row())
-	if at, ok := b.index[string(b.group)]; ok {
+	if at, ok := b.index.Find(b.group); ok {
 		b.Update(t, b.group, c)
 		b.pending[at].timeMs = max(b.pending[at].timeMs, t.TimeMs)
 		return
 	}
-	before := b.Results(t, b.group)
-	b.Update(t, b.group, c)
+	before := b.resultsThenUpdate(t, c)
 	size := len(b.group) + 4*valueBytes
 	for _, r := range before {
 		size += textBytes(r) + valueBytes*len(r)
@@ -57,22 +59,29 @@ func (b *Batched) apply(t *Task, c Change) {
 		emitDifference(t, before, b.Results(t, b.group))
 		return
 	}
-	if b.index == nil {
-		b.index = map[string]int{}
-	}
-	group := string(b.group)
-	b.index[group], b.pending = len(b.pending), append(b.pending, pendingGroup{group, before, t.TimeMs})
-	b.bytes += size
+	b.index.Insert(b.group)
+	b.pending, b.bytes = append(b.pending, pendingGroup{before, t.TimeMs}), b.bytes+size
 }
 
-// Flush emits what was deferred. It must be called before each commit.
+func (b *Batched) resultsThenUpdate(t *Task, c Change) []row.Row {
+	if a, ok := b.Grouped.(*Aggregate); ok {
+		return a.resultsThenUpdate(t, b.group, c)
+	}
+	before := b.Results(t, b.group)
+	b.Update(t, b.group, c)
+	return before
+}
+
+// Flush implements Flusher.
 func (b *Batched) Flush(t *Task) {
-	for _, p := range b.pending {
-		b.group, t.TimeMs = append(b.group[:0], p.group...), p.timeMs
+	for i, p := range b.pending {
+		b.group, t.TimeMs = append(b.group[:0], b.index.Key(i)...), p.timeMs
 		emitDifference(t, p.emitted, b.Results(t, b.group))
 	}
-	clear(b.index)
-	clear(b.pending)
+	if clear(b.pending); len(b.pending) < cap(b.pending)/16 { // a backlog is over
+		b.pending = nil
+	}
+	b.index.Reset()
 	b.pending, b.bytes = b.pending[:0], 0
 }
 
@@ -84,7 +93,7 @@ func (b *Batched) Start(t *Task) {
 }
 
 func (b *Batched) expire(t *Task, group []byte, keys [][]byte, beforeMs int64) {
-	if _, pending := b.index[string(group)]; !pending {
+	if _, pending := b.index.Find(group); !pending {
 		expireIdle(t, keys, beforeMs)
 	}
 }

@@ -11,15 +11,7 @@ type Change struct{ Old, New row.Row }
 
 // Encode returns the change as one row, whose length tells its kind. An insert is the row itself, a delete has one more value, and
 // an update has both rows and two more.
-func (c Change) Encode() row.Row {
-	switch {
-	case c.Old == nil:
-		return c.New
-	case c.New == nil:
-		return slices.Concat(c.Old, row.Row{{}})
-	}
-	return slices.Concat(c.Old, c.New, row.Row{{}, {}})
-}
+func (c Change) Encode() row.Row { return new(RowBuffer).Encode(&Task{}, c) }
 
 // Decode is the inverse of Change.Encode for rows with width columns.
 func Decode(r row.Row, width int) Change {
@@ -73,6 +65,9 @@ func withoutCommon(a, b []row.Row) (onlyA, onlyB []row.Row) {
 	if len(a) == 0 || len(b) == 0 {
 		return a, b
 	}
+	if len(a) <= fewRows {
+		return withoutCommonOfFew(a, b)
+	}
 	unmatched, packed := make(map[string]int, len(a)), make([]string, len(a))
 	for i, r := range a {
 		packed[i] = row.Pack(r...).Text
@@ -90,6 +85,25 @@ func withoutCommon(a, b []row.Row) (onlyA, onlyB []row.Row) {
 		if unmatched[packed[i]] > 0 {
 			unmatched[packed[i]]--
 			onlyA = append(onlyA, r)
+		}
+	}
+	return onlyA, onlyB
+}
+
+// fewRows are compared with each other faster than they are hashed.
+const fewRows = 16
+
+func withoutCommonOfFew(a, b []row.Row) (onlyA, onlyB []row.Row) {
+	onlyA, onlyB = slices.Clone(a), make([]row.Row, 0, len(b))
+	for _, r := range b {
+		at := len(onlyA) - 1
+		for at >= 0 && !slices.Equal(onlyA[at], r) {
+			at--
+		}
+		if at < 0 {
+			onlyB = append(onlyB, r)
+		} else {
+			onlyA = slices.Delete(onlyA, at, at+1)
 		}
 	}
 	return onlyA, onlyB

@@ -2,19 +2,17 @@ package operator
 
 import (
 	"errors"
-	"strings"
 
 	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/internal/grouptable"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
 const (
 	// maxCombinedBytes bounds the groups of a Combiner. The next record emits them.
 	maxCombinedBytes = 8 << 20
-	// groupBytes is what a group takes beside its key and its values.
-	groupBytes = 96
 	// These bound what one record adds. A large row also stays with its record, which a user can skip if a topic refuses the row.
-	maxStagedRows     = 1024
+	maxStagedValues   = 3 << 10
 	maxStagedRowBytes = 2 << 10
 	// If at least sampleRows had few groups in common, bypassFactor times as many are not combined.
 	sampleRows, bypassFactor = 4096, 16
@@ -31,24 +29,20 @@ type Combiner struct {
 	Accumulator *Accumulator // whose calls merge exactly, and keep no values
 	Width       int          // of the input
 	Metered     bool
+	Panes       *Panes // nil unless it is for a Windowed
 	// Send emits a row, and does not retain it.
 	Send func(t *Task, r row.Row)
 
-	index       map[string]row.Row
-	groups      []row.Row // for each: the values of the key, the latest time, the number of rows, the state
+	groups      grouptable.Table // for each: the latest time, the number of rows, the state, the values of the key
 	rows, bytes int
 	bypass      int // rows still to pass on
 
-	staged  []stagedRow // of the current record
-	drained bool        // the current record has emitted the groups
+	staged  row.Row // for each row of the current record: its time, the bounds that Panes adds, its values
+	drained bool    // the current record has emitted the groups
 
-	group       []byte
-	out, before row.Row
-}
-
-type stagedRow struct {
-	row    row.Row
-	timeMs int64
+	group []byte
+	out   row.Row
+	texts grouptable.Texts
 }
 
 // Apply implements Operator.
@@ -56,27 +50,40 @@ func (o *Combiner) Apply(t *Task, c Change) {
 	if o.bytes > maxCombinedBytes && !o.drained {
 		o.drain(t)
 	}
-	if o.bypass == 0 && len(o.staged) < maxStagedRows && textBytes(c.New) <= maxStagedRowBytes {
-		o.staged = append(o.staged, stagedRow{c.New, t.TimeMs})
+	if o.bypass == 0 && o.stage(t, c.New) {
 		return
 	}
 	o.bypass = max(o.bypass-1, 0)
 	o.send(t, c.New, row.Value{})
 }
 
-// Settle must be called after each input record of the task. ok is false if the record is rolled back.
+func (o *Combiner) stagedWidth() int { return 1 + o.Panes.addedBounds() + o.Width }
+
+// stage reports whether a row can be combined.
+func (o *Combiner) stage(t *Task, r row.Row) bool {
+	if len(o.staged) >= maxStagedValues || textBytes(r) > maxStagedRowBytes || o.Panes != nil && !o.Panes.admit(t, r) {
+		return false
+	}
+	if o.staged = append(o.staged, row.FromInt(t.TimeMs)); o.Panes.addedBounds() > 0 {
+		o.staged = append(o.staged, row.FromInt(o.Panes.fromMs), row.Value{})
+	}
+	o.staged = append(o.staged, r...)
+	return true
+}
+
+// Settle implements Settler.
 func (o *Combiner) Settle(ok bool) {
 	if ok && o.drained {
 		o.reset()
 	}
-	for i := 0; ok && i < len(o.staged); i++ {
-		o.add(o.staged[i].row, o.staged[i].timeMs)
+	for rest, width := o.staged, o.stagedWidth(); ok && len(rest) > 0; rest = rest[width:] {
+		o.add(rest[1:width:width], rest[0].Int())
 	}
 	clear(o.staged)
 	o.staged, o.drained = o.staged[:0], false
 }
 
-// Flush emits the groups. It must be called before each commit.
+// Flush implements Flusher.
 func (o *Combiner) Flush(t *Task) {
 	if o.drained || len(o.staged) > 0 {
 		t.Fail(errUnsettled)
@@ -86,55 +93,46 @@ func (o *Combiner) Flush(t *Task) {
 	o.Settle(t.Err == nil)
 }
 
+// keyAt is where the values of the key start in a group.
+func (o *Combiner) keyAt() int { return 2 + o.Accumulator.Width }
+
 func (o *Combiner) add(r row.Row, timeMs int64) {
-	keys := len(o.Key.Columns)
 	o.group = o.Key.Append(o.group[:0], r)
-	g, ok := o.index[string(o.group)]
+	number, ok := o.groups.Find(o.group)
 	if !ok {
-		g = o.insert(r[:keys], timeMs)
+		number = o.insert(r[o.Panes.addedBounds():len(o.Key.Columns)], timeMs)
 	}
-	g = g[keys:]
+	g := o.groups.Values(number)
 	g[0], g[1] = row.FromInt(max(g[0].Int(), timeMs)), row.FromInt(g[1].Int()+1)
 	if o.rows++; o.Metered {
 		r = expr.Metered(r)
 	}
-	state := g[2:]
-	o.before = append(o.before[:0], state...)
+	state := g[2:o.keyAt()]
+	o.texts.Before(state)
 	o.Accumulator.Add(nil, nil, state, r, 1)
-	for i := range state { // a text may be a part of a large record
-		if text, old := state[i].Text, o.before[i].Text; text != old {
-			state[i].Text, o.bytes = strings.Clone(text), o.bytes+len(text)-len(old)
-		} else if text != "" {
-			state[i].Text = old
-		}
-	}
+	o.bytes += o.texts.After(state)
 }
 
 // insert adds o.group without rows.
-func (o *Combiner) insert(key row.Row, timeMs int64) row.Row {
-	if o.index == nil {
-		o.index = map[string]row.Row{}
-	}
-	g := make(row.Row, len(key)+2+o.Accumulator.Width)
-	o.index[string(o.group)], o.groups = g, append(o.groups, g)
-	for i, v := range key {
-		v.Text = strings.Clone(v.Text)
-		g[i] = v
-	}
-	g[len(key)] = row.FromInt(timeMs)
-	o.bytes += groupBytes + len(o.group) + textBytes(key) + valueBytes*len(g)
-	return g
+func (o *Combiner) insert(key row.Row, timeMs int64) (number int) {
+	o.groups.Width = o.keyAt() + len(key)
+	number = o.groups.Insert(o.group)
+	g := o.groups.Values(number)
+	g[0] = row.FromInt(timeMs)
+	o.bytes += o.groups.GroupBytes(o.group) + grouptable.Copy(g[o.keyAt():], key)
+	return number
 }
 
 // drain emits each group with the time of its latest row, which is the time that Aggregate would have arrived at.
 func (o *Combiner) drain(t *Task) {
-	keys, timeMs := len(o.Key.Columns), t.TimeMs
+	timeMs := t.TimeMs
 	o.drained = true
-	for _, g := range o.groups {
-		t.TimeMs = g[keys].Int()
-		o.send(t, g[:keys], row.Pack(g[keys+1:]...))
+	for i := range o.groups.Len() {
+		g := o.groups.Values(i)
+		t.TimeMs = g[0].Int()
+		o.send(t, g[o.keyAt():], row.Pack(g[1:o.keyAt()]...))
 	}
-	if t.TimeMs = timeMs; o.rows >= sampleRows && 4*len(o.index) > 3*o.rows {
+	if t.TimeMs = timeMs; o.rows >= sampleRows && 4*o.groups.Len() > 3*o.rows {
 		o.bypass = bypassFactor * o.rows
 	}
 }
@@ -150,10 +148,6 @@ func (o *Combiner) send(t *Task, values row.Row, partial row.Value) {
 }
 
 func (o *Combiner) reset() {
-	if len(o.groups) < cap(o.groups)/16 { // a backlog is over
-		o.index, o.groups = nil, nil
-	}
-	clear(o.index)
-	clear(o.groups)
-	o.groups, o.rows, o.bytes = o.groups[:0], 0, 0
+	o.groups.Reset()
+	o.rows, o.bytes = 0, 0
 }

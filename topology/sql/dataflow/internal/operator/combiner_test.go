@@ -39,8 +39,8 @@ func TestCombinerAfterRollbacks(t *testing.T) {
 			undoneDrains++
 		}
 		sent = nil
-		if o.Settle(ok); len(o.index)*len(padding) > maxCombinedBytes {
-			t.Fatalf("it holds %d groups", len(o.index))
+		if o.Settle(ok); o.groups.Len()*len(padding) > maxCombinedBytes {
+			t.Fatalf("it holds %d groups", o.groups.Len())
 		}
 	}
 	o.Flush(task)

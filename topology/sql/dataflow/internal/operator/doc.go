@@ -7,6 +7,7 @@
 //     therefore treat their input as a multiset, and do not rely on its unique keys.
 //   - All state is in the Store, so rolling that back undoes a record. What a Batched remembers stays true after a rollback,
 //     and a Combiner takes the rows of a record only when that has succeeded.
+//   - The rows of a change are valid only during Apply, since their producer may reuse them. Their texts never change.
 //   - Records cost point reads only. A range scan opens an iterator over every level of the database, and bypasses its cache.
 //   - The bytes in the Store are a stored format.
 //

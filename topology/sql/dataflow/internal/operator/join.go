@@ -16,6 +16,8 @@ type Join struct {
 	// Counts stores with each row how many others it matches. Without it, that follows from whether the other side has the key, which
 	// is true only if there is no Matches and nothing expires.
 	Counts bool
+	// Appends stores a side as a log; see appendToLog. Its rows must be neither retracted nor expired.
+	Appends [2]bool
 }
 
 // pairs reports whether the output has the columns of both sides.
@@ -47,7 +49,8 @@ type JoinSide struct {
 	own, other multiset
 	group      []byte
 	scratch    entry
-	spare      row.Row // of a pair that did not match
+	spare      row.Row // of a pair that is no longer needed
+	probed     row.Row // of the other side
 	deleted    row.Row // held back, to form an update with the next insert
 }
 
@@ -56,6 +59,8 @@ func (j *JoinSide) Apply(t *Task, c Change) {
 	j.Keys[j.Side].Split(t, c, j.apply)
 	t.Emit(Change{Old: j.deleted})
 	j.deleted = nil
+	clear(j.spare)
+	clear(j.probed)
 }
 
 func (j *JoinSide) emit(t *Task, c Change) {
@@ -107,7 +112,11 @@ func (j *JoinSide) apply(t *Task, c Change) {
 	if t.Expires {
 		e.timeMs = t.NowMs
 	}
-	j.own.add(e, 1)
+	if j.Appends[j.Side] {
+		j.own.appendToLog(e)
+	} else {
+		j.own.add(e, 1)
+	}
 }
 
 func (j *JoinSide) entryOf(r row.Row) entry {
@@ -119,8 +128,14 @@ func (j *JoinSide) entryOf(r row.Row) entry {
 // the changed row is the only one of its side with the key.
 func (j *JoinSide) probe(t *Task, c Change, only bool) (matches int64) {
 	side := 1 - j.Side
-	j.other.each(func(e *entry) bool {
-		r := t.unpack(e.packed(), j.Widths[side])
+	visit := func(e *entry) bool {
+		r := j.probed
+		if r == nil {
+			r = make(row.Row, j.Widths[side])
+		}
+		if t.unpackInto(r, e.key[e.rowAt:]); j.pairs() { // then only copies of it are emitted
+			j.probed = r
+		}
 		pair := Change{Old: j.pair(c.Old, r), New: j.pair(c.New, r)}
 		lost, gained := oneIf(pair.Old != nil), oneIf(pair.New != nil)
 		matches += gained * e.count
@@ -143,8 +158,16 @@ func (j *JoinSide) probe(t *Task, c Change, only bool) (matches int64) {
 			j.emit(t, pair)
 			j.emit(t, Change{New: alone.New})
 		}
+		if t.ReusesRows && pair.New != nil {
+			j.spare = pair.New
+		}
 		return true
-	})
+	}
+	if j.Appends[side] {
+		j.other.eachInLog(visit)
+	} else {
+		j.other.each(visit)
+	}
 	return matches
 }
 

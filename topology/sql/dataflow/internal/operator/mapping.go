@@ -15,23 +15,8 @@ var (
 // Map computes at most one row from a row; nil drops it. After an error the row is left out.
 type Map func(row.Row) (row.Row, error)
 
-// Project returns the Map of a select list. metered gives each row the budget of expr.Metered.
-func Project(exprs []expr.Compiled, metered bool) Map {
-	return func(r row.Row) (row.Row, error) {
-		if metered {
-			r = expr.Metered(r)
-		}
-		out, bytes := make(row.Row, len(exprs)), int64(0)
-		for i := 0; i < len(exprs) && bytes <= expr.MaxRowBytes; i++ {
-			out[i] = exprs[i].Eval(r)
-			bytes += exprs[i].ResultBytes(out[i])
-		}
-		if bytes > expr.MaxRowBytes || expr.OverBudget(r) {
-			return nil, errWideRow
-		}
-		return out, nil
-	}
-}
+// Project returns the Map of a select list; see Select.
+func Project(exprs []expr.Compiled, metered bool) Map { return Select(exprs, metered).Map }
 
 // Filter returns the Map of a condition.
 func Filter(condition expr.Compiled, metered bool) Map {

@@ -12,9 +12,10 @@ import (
 //
 // The struct holds only buffers; open points it to one stored multiset after another.
 type multiset struct {
-	t      *Task
-	prefix []byte
-	path   []*step // from the root down
+	t       *Task
+	prefix  []byte
+	path    []*step // from the root down
+	changed []byte  // a page that is written without being decoded
 }
 
 // step is a page on the way to an entry.
@@ -42,16 +43,20 @@ func (m *multiset) empty() bool {
 
 // load reads a page into the path. A page that is missing or damaged reads as an empty leaf.
 func (m *multiset) load(depth int, number int64) *step {
+	stored, _, ok := m.t.Get(m.pageKey(number))
+	return m.decode(depth, number, stored, ok)
+}
+
+func (m *multiset) decode(depth int, number int64, stored []byte, ok bool) *step {
 	if depth == len(m.path) {
 		m.path = append(m.path, &step{})
 	}
 	s := m.path[depth]
 	s.number = number
-	stored, _, ok := m.t.Get(m.pageKey(number))
 	if ok && s.decode(stored) && (depth == 0 || s.height == m.path[depth-1].height-1) {
 		return s
 	}
-	if ok || depth > 0 {
+	if ok || depth > 0 || number > 0 {
 		m.t.Fail(row.ErrDamaged)
 	}
 	s.reset()
@@ -69,10 +74,17 @@ func (m *multiset) save(number int64, p *page) {
 // add changes the count of e's row by delta; a positive delta also sets its matches. It returns the matches that the row had, and
 // false if there is no such row to remove.
 func (m *multiset) add(e entry, delta int64) (matches int64, ok bool) {
-	depth, s := 0, m.load(0, 0)
-	for s.at, ok = s.search(e.key); s.height > 0; s.at, ok = s.search(e.key) {
-		depth++
-		s = m.load(depth, s.entries[s.at].count)
+	var s *step
+	depth := 0
+	for number := int64(0); ; depth, number = depth+1, s.entries[s.at].count {
+		stored, _, exists := m.t.Get(m.pageKey(number))
+		if e.count = delta; delta > 0 && (depth == 0 || s.height == 1) && m.insert(number, stored, e) {
+			return 0, true
+		}
+		s = m.decode(depth, number, stored, exists)
+		if s.at, ok = s.search(e.key); s.height == 0 {
+			break
+		}
 	}
 	if !ok && delta < 0 {
 		return 0, false
@@ -90,6 +102,16 @@ func (m *multiset) add(e entry, delta int64) (matches int64, ok bool) {
 	}
 	m.savePath(depth)
 	return matches, true
+}
+
+// insert is the usual case of add, in which a leaf has room for a new row. It reports whether that applies.
+func (m *multiset) insert(number int64, stored []byte, e entry) bool {
+	at, ok := placeInLeaf(stored, e.key)
+	if ok {
+		m.changed = append(e.moveTo(append(m.changed[:0], stored[:at]...)), stored[at:]...)
+		m.t.Put(m.pageKey(number), m.changed)
+	}
+	return ok
 }
 
 // savePath writes the changed page at depth, and its ancestors as far as they gain or lose a child.

@@ -83,6 +83,33 @@ func walked(m *multiset, from string, direction int) (all []string) {
 	return all
 }
 
+// Goal: a log has all its rows, never rewrites a full page, and notices a missing one. Method: seeded rows of any size, some repeated.
+func TestLogOnlyAppends(t *testing.T) {
+	random, store, want, got := rand.New(rand.NewPCG(1, 0)), mapStore{}, map[string]int64{}, map[string]int64{}
+	m := new(multiset).open(&Task{Store: store}, nil, 0)
+	for range 1000 {
+		key, before := strings.Repeat(fmt.Sprint(random.IntN(9)), []int{0, 1, 1, 1, 200, 2000}[random.IntN(6)]), maps.Clone(store)
+		want[key]++
+		m.appendToLog(entry{key: []byte(key)})
+		for page, stored := range before {
+			if page != string(m.pageKey(0)) && &store[page][0] != &stored[0] {
+				t.Fatalf("page %x was rewritten", page)
+			}
+		}
+	}
+	count := func(e *entry) bool {
+		got[e.packed()] += e.count
+		return true
+	}
+	if m.eachInLog(count); !maps.Equal(got, want) || m.t.Err != nil {
+		t.Fatalf("the rows differ, error %v", m.t.Err)
+	}
+	delete(store, string(m.pageKey(3)))
+	if m.eachInLog(count); m.t.Err == nil {
+		t.Error("a page is missing without an error")
+	}
+}
+
 // Goal: a sweep reaches every group in bounded steps. Method: more groups than one step takes.
 func TestSweepResumes(t *testing.T) {
 	store := mapStore{}
@@ -104,5 +131,8 @@ func FuzzPage(f *testing.F) {
 		m.add(entry{key: []byte("b")}, 1)
 		m.each(func(e *entry) bool { return e.packed() != "z" })
 		m.add(entry{key: []byte("a")}, -1)
+		m.open(&Task{Store: mapStore{"\x00\x00": root, "\x00\x01": child}}, nil, 0).appendToLog(entry{key: []byte("a")})
+		m.eachInLog(func(e *entry) bool { return e.packed() != "z" })
+		_, _ = (&First{Width: 1}).Decode(root)
 	})
 }

@@ -29,17 +29,50 @@ type page struct {
 
 // encode returns the stored form, and must follow every change.
 func (p *page) encode() []byte {
-	dst := binary.AppendUvarint(binary.AppendUvarint(p.spare[:0], uint64(p.height)), uint64(p.lastPage))
+	dst := appendHeader(p.spare[:0], p.height, p.lastPage)
 	for i := range p.entries {
-		e := &p.entries[i]
-		dst = append(binary.AppendUvarint(dst, uint64(len(e.key))), e.key...)
-		e.key = dst[len(dst)-len(e.key):]
-		for _, n := range [...]int64{int64(e.rowAt), e.count, e.matches, e.timeMs} {
-			dst = binary.AppendUvarint(dst, uint64(n))
-		}
+		dst = p.entries[i].moveTo(dst)
 	}
 	p.buf, p.spare = dst, p.buf
 	return dst
+}
+
+func appendHeader(dst []byte, height, lastPage int64) []byte {
+	return binary.AppendUvarint(binary.AppendUvarint(dst, uint64(height)), uint64(lastPage))
+}
+
+// moveTo appends the stored form, and points the key to it.
+func (e *entry) moveTo(dst []byte) []byte {
+	dst = append(binary.AppendUvarint(dst, uint64(len(e.key))), e.key...)
+	e.key = dst[len(dst)-len(e.key):]
+	for _, n := range [...]int64{int64(e.rowAt), e.count, e.matches, e.timeMs} {
+		dst = binary.AppendUvarint(dst, uint64(n))
+	}
+	return dst
+}
+
+// placeInLeaf returns the offset at which a key belongs in a stored page, without decoding that. ok is false unless the page is a leaf
+// that lacks the key and has room for it.
+func placeInLeaf(stored, key []byte) (offset int, ok bool) {
+	r := varints{rest: stored}
+	if r.next() != 0 {
+		return 0, false
+	}
+	r.next()
+	offset, size, entries := len(stored), len(key), 1
+	for ; len(r.rest) > 0; entries++ {
+		at := len(stored) - len(r.rest)
+		other := r.skipEntry()
+		if size += len(other); at > offset {
+			continue
+		}
+		if order := bytes.Compare(other, key); order == 0 {
+			return 0, false
+		} else if order > 0 {
+			offset = at
+		}
+	}
+	return offset, !r.damaged && entries > 1 && size <= pageBytes && entries <= pageEntries
 }
 
 // reset makes the page an empty leaf.
@@ -100,6 +133,21 @@ func (r *varints) next() int64 {
 	}
 	r.rest = r.rest[n:]
 	return int64(v)
+}
+
+// skipEntry returns the key of the next entry. There must be bytes left.
+func (r *varints) skipEntry() (key []byte) {
+	b := r.rest
+	if end := 1 + int(b[0]); end+4 <= len(b) && (uint32(b[0])|binary.LittleEndian.Uint32(b[end:]))&0x80808080 == 0 {
+		r.rest = b[end+4:]
+		return b[1:end]
+	}
+	size := min(r.next(), int64(len(r.rest))) // too large a size leaves nothing for the other fields
+	key, r.rest = r.rest[:size], r.rest[size:]
+	for range 4 {
+		r.next()
+	}
+	return key
 }
 
 // search returns the position of a key in a leaf, or that of its child in an inner page, whose first child has no lower bound.

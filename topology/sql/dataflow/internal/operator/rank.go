@@ -89,9 +89,9 @@ func (r *Rank) Results(t *Task, group []byte) []row.Row {
 			if rank <= r.Offset {
 				continue
 			}
-			result := t.unpack(e.packed(), r.Width)
+			result := t.unpackInto(make(row.Row, r.Width, r.Width+int(oneIf(r.Numbered))), e.key[e.rowAt:])
 			if r.Numbered {
-				result = concat(result, row.Row{row.FromInt(rank)})
+				result = append(result, row.FromInt(rank))
 			}
 			top.add(t, result)
 		}

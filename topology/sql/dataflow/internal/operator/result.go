@@ -1,10 +1,7 @@
 package operator
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"slices"
-	"strconv"
 
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
@@ -15,7 +12,7 @@ type LiveRows struct {
 	Key   Key
 	Width int
 
-	group []byte
+	group, packed []byte
 }
 
 // Apply implements Operator.
@@ -24,7 +21,8 @@ func (l *LiveRows) Apply(t *Task, c Change) {
 		if l.group = l.Key.Append(l.group[:0], c.Row()); c.New == nil {
 			t.Delete(l.group)
 		} else {
-			t.PutRow(l.group, row.Row{row.Pack(c.New...)})
+			l.packed = row.AppendPacked(l.packed[:0], c.New...)
+			t.PutRow(l.group, row.Row{row.FromText(string(l.packed))})
 		}
 		t.Emit(c)
 	})
@@ -73,50 +71,6 @@ func NewestRow(stored []byte, width int) (row.Row, error) {
 	var t Task
 	r := t.unpack(live[len(live)-1].Text, width)
 	return r, t.Err
-}
-
-// RowIDs appends a unique VARCHAR to rows that have no key. It starts with the task's partition, since a row is retracted in the task
-// that has added it. Then follows a sequence number; or, if rows change, the row's hash and its number among its duplicates.
-type RowIDs struct {
-	AppendOnly bool
-
-	key, id []byte
-}
-
-// Apply implements Operator.
-func (o *RowIDs) Apply(t *Task, c Change) {
-	if c.Old != nil {
-		t.Emit(Change{Old: o.identify(t, c.Old, -1)})
-	}
-	if c.New != nil {
-		t.Emit(Change{New: o.identify(t, c.New, 1)})
-	}
-}
-
-// rowHashBytes is how much of a row's SHA-256 goes into its id.
-const rowHashBytes = 20
-
-func (o *RowIDs) identify(t *Task, r row.Row, delta int64) row.Row {
-	o.id = append(strconv.AppendInt(o.id[:0], int64(t.Partition), 10), '-')
-	if o.key = append(o.key[:0], 0); !o.AppendOnly {
-		o.key = row.AppendPacked(o.key, r...)
-		sum := sha256.Sum256(o.key[1:])
-		o.key = sealKey(append(o.key[:1], sum[:rowHashBytes]...), 0)
-		o.id = append(hex.AppendEncode(o.id, o.key[1:]), '-')
-	}
-	stored, _, _ := t.Get(o.key)
-	count, _, _ := row.Next(string(stored))
-	switch after := count.Int() + delta; {
-	case after < 0:
-		t.Skip(WhyUnknown)
-		return nil
-	case after == 0:
-		t.Delete(o.key)
-	default:
-		t.PutRow(o.key, row.Row{row.FromInt(after)})
-	}
-	o.id = strconv.AppendInt(o.id, count.Int()+max(delta, 0), 10)
-	return concat(r, row.Row{row.FromText(string(o.id))})
 }
 
 // Upserts gives changes the key of their record in a view's topic.

@@ -19,6 +19,16 @@ type Starter interface {
 	Start(t *Task)
 }
 
+// Flusher is an Operator that holds something in memory. Flush must be called before each commit.
+type Flusher interface {
+	Flush(t *Task)
+}
+
+// Settler is a Flusher that needs to know which records are rolled back. Settle must be called after each input record of the task.
+type Settler interface {
+	Settle(succeeded bool)
+}
+
 // Func is an Operator without fields.
 type Func func(t *Task, c Change)
 
@@ -64,6 +74,8 @@ type Task struct {
 	Tasks *checkpoint.Tasks
 	// EmitsUnchanged keeps updates that change nothing, since ksqlDB emits a result for each input.
 	EmitsUnchanged bool
+	// ReusesRows means that nothing in the query keeps a row that it is given.
+	ReusesRows bool
 	// Expires makes stored values carry NowMs instead of TimeMs.
 	Expires bool
 
@@ -135,7 +147,7 @@ func (t *Task) GetRow(key []byte, width int) (r row.Row, timeMs int64) {
 	if !ok {
 		return nil, 0
 	}
-	return t.unpack(string(value), width), timeMs
+	return t.unpackInto(make(row.Row, width), value), timeMs
 }
 
 // PutRow stores a row.
@@ -152,6 +164,15 @@ func (t *Task) unpack(packed string, width int) row.Row {
 		return make(row.Row, width)
 	}
 	return r
+}
+
+// unpackInto fills all of dst.
+func (t *Task) unpackInto(dst row.Row, packed []byte) row.Row {
+	if r, err := Unpack(dst[:0], packed); err != nil || len(r) != len(dst) {
+		t.Fail(row.ErrDamaged)
+		clear(dst)
+	}
+	return dst
 }
 
 // rowList collects rows up to MaxChangeBytes.

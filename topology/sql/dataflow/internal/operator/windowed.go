@@ -60,7 +60,9 @@ func (w *Windowed) Apply(t *Task, c Change) {
 		w.assign(t, c.New[0].Int(), c.New[1:])
 	}
 	if w.late {
-		t.Late()
+		for range w.Aggregate.rowsOf(c.New) {
+			t.Late()
+		}
 	}
 }
 
@@ -89,7 +91,7 @@ func (w *Windowed) add(t *Task, r row.Row) {
 		a.apply(t, Change{New: r})
 	}
 	t.TimeMs = timeMs
-	if first := a.stored[0].Int() == 1; first && !w.Retained {
+	if a.created && !w.Retained {
 		t.Fail(t.Timers.Set(closeMs, string(binary.BigEndian.AppendUint64(nil, r[0].Num))))
 	}
 }
@@ -103,9 +105,11 @@ func (w *Windowed) Fire(t *Task, _ int64, window string) {
 	w.close(t, window)
 }
 
-// Flush emits what Batched has deferred. It must be called before each commit.
+// Flush implements Flusher.
 func (w *Windowed) Flush(t *Task) {
-	w.Batched.Flush(t)
+	if w.Batched != nil {
+		w.Batched.Flush(t)
+	}
 	for _, window := range w.closed {
 		w.close(t, window)
 	}
