@@ -45,7 +45,7 @@ func main() {
 	flag.StringVar(&c.binary, "binary", "", "the program to measure, in place of this checkout's")
 	flag.StringVar(&c.baseline, "baseline", "", "another build, which takes turns with it in Nexmark and the eight queries")
 	flag.StringVar(&c.flink, "flink", filepath.Join(os.Getenv("FOREIGN_CLIENTS"), "flink", "2.2.0"), "the folder with Flink's jars")
-	flag.StringVar(&c.profiles, "profiles", "", "a folder for CPU profiles of the first seconds of each Nexmark query")
+	flag.StringVar(&c.profiles, "profiles", "", "a folder for CPU profiles of each query")
 	measure.Main(func(out io.Writer) error { return run(c, out) })
 }
 

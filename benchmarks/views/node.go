@@ -1,8 +1,10 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -107,17 +109,27 @@ func (b *bench) get(path string) ([]byte, error) {
 	return io.ReadAll(response.Body)
 }
 
-// profile takes a CPU profile in the background, if -profiles is set.
+// profile takes one CPU profile after another until wait is called, if -profiles is set. pprof merges the files that it is given.
 func (b *bench) profile(name string) (wait func()) {
 	if b.profiles == "" {
 		return func() {}
 	}
 	done := make(chan error, 1)
+	running, stop := context.WithCancel(b.ctx)
 	go func() {
-		profile, err := b.get("/debug/pprof/profile?seconds=3")
-		done <- errors.Join(err, os.WriteFile(filepath.Join(b.profiles, name+".pprof"), profile, 0o600))
+		var err error
+		for n := 1; err == nil && running.Err() == nil; n++ {
+			var profile []byte
+			if profile, err = b.get("/debug/pprof/profile?seconds=2"); err == nil {
+				err = os.WriteFile(filepath.Join(b.profiles, fmt.Sprintf("%s-%d.pprof", name, n)), profile, 0o600)
+			}
+		}
+		done <- err
 	}()
-	return func() { b.check(<-done) }
+	return func() {
+		stop()
+		b.check(<-done)
+	}
 }
 
 func (b *bench) cpu(pids ...int) (sum time.Duration) {
