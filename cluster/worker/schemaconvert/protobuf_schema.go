@@ -60,19 +60,13 @@ func (f protobufFile) decode(payload []byte) (data.Value, error) {
 	} else {
 		defer top.compiled.reset()
 	}
-	if !unmarshal(payload, m) {
+	options := proto.UnmarshalOptions{Merge: true, AllowPartial: true, DiscardUnknown: true, RecursionLimit: data.MaxDepth}
+	if protobuf.Unmarshal(payload, m, options) != nil {
 		return decodedValue(nil, false, nil, errDamaged)
 	}
 	r := protobufReader{own: top.own, budget: typed.BudgetOf(len(payload))}
 	tree, err := r.message(top.schema, m.ProtoReflect(), 0)
 	return decodedValue(top.schema, top.finite, tree, err)
-}
-
-// unmarshal fills an empty message, and reports whether the payload is valid.
-func unmarshal(payload []byte, m proto.Message) (valid bool) {
-	defer func() { _ = recover() }() // the library panics if the entry of a map repeats its key with another wire type
-	options := proto.UnmarshalOptions{Merge: true, AllowPartial: true, DiscardUnknown: true, RecursionLimit: data.MaxDepth}
-	return options.Unmarshal(payload, m) == nil
 }
 
 // named reads the message indexes: their count, then the indexes. A single 0 is the first message.

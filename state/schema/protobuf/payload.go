@@ -11,6 +11,8 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
+var errWireFormat = errors.New("a message has an invalid wire format")
+
 // AppendPayload implements schema.Transcoder. The value is of the first message of the file, in Protobuf's JSON.
 func (s *Schema) AppendPayload(dst, text []byte) ([]byte, error) {
 	if s.File.Messages().Len() == 0 {
@@ -30,7 +32,7 @@ func (s *Schema) PayloadJSON(payload []byte) ([]byte, error) {
 		return nil, errors.New("it names no message of the schema")
 	}
 	m := dynamicpb.NewMessage(d)
-	if err := (proto.UnmarshalOptions{RecursionLimit: maxNesting}).Unmarshal(payload, m); err != nil {
+	if err := Unmarshal(payload, m, proto.UnmarshalOptions{RecursionLimit: maxNesting}); err != nil {
 		return nil, err
 	}
 	var w weight
@@ -38,6 +40,17 @@ func (s *Schema) PayloadJSON(payload []byte) ([]byte, error) {
 		return nil, fmt.Errorf("with its names and defaults the value may come to more than %d bytes", maxWeight)
 	}
 	return protojson.MarshalOptions{EmitDefaultValues: true}.Marshal(m)
+}
+
+// Unmarshal is options.Unmarshal for a message or an extension without generated code. For those, the library panics if the entry of a
+// map repeats its key with another wire type. After an error, m may be partly filled.
+func Unmarshal(b []byte, m proto.Message, options proto.UnmarshalOptions) (err error) {
+	defer func() {
+		if recover() != nil {
+			err = errWireFormat
+		}
+	}()
+	return options.Unmarshal(b, m)
 }
 
 // A payload has no names and no defaults, so a small one may be gigabytes as JSON.

@@ -174,7 +174,7 @@ func (w *writer) options(d protoreflect.Descriptor) []string {
 		return nil
 	}
 	options := d.Options().ProtoReflect().New()
-	w.err = errors.Join(w.err, proto.UnmarshalOptions{Resolver: w.extensions, RecursionLimit: maxNesting}.Unmarshal(b, options.Interface()))
+	w.err = errors.Join(w.err, Unmarshal(b, options.Interface(), proto.UnmarshalOptions{Resolver: w.extensions, RecursionLimit: maxNesting}))
 	return w.settings(options, "(.%s)", " = ")
 }
 
