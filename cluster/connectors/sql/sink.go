@@ -93,7 +93,7 @@ type sink struct {
 	lower     bool              // names are folded
 	warnings  map[string]string // by subject
 
-	assumedNew bool // this transaction has inserted rows in the place of an upsert; see areNew
+	assumedNew bool // this transaction has tried an INSERT in the place of an upsert; see areNew
 	upsertsNew bool // such a transaction was rejected, so there are no more
 
 	superseded  map[connect.Place]bool // changes that are left out if the database rejects them

@@ -129,11 +129,12 @@ func (s *sink) flush(table string, r *run) error {
 			if edits = edits[len(some):]; some[0].verb == remove {
 				build = s.db.deletion
 			} else if s.areNew(some) {
+				s.assumedNew = true // also if the first row fails alone: it may refer to one of the others
 				// One upsert still fails if someone has dropped or changed the primary key, and locks the table against that.
 				if _, err := s.db.exec(build(table, some[:1])); err != nil {
 					return err
 				}
-				some, build, s.assumedNew = some[1:], s.db.plainInsertion, true
+				some, build = some[1:], s.db.plainInsertion
 			}
 			if _, err := s.db.exec(build(table, some)); err != nil {
 				return err

@@ -64,3 +64,16 @@ func TestSinkNewRowsMayExist(t *testing.T) {
 	says(t, w.try(w.parse("t", created(5, 0, 200)...)...), "ON CONFLICT")
 	d.has("SELECT count(*) FROM t", "700")
 }
+
+// Goal: new rows that a foreign key accepts only in one statement are written. Method: a snapshot of pairs that refer to each other.
+func TestSinkNewRowsReferToEachOther(t *testing.T) {
+	t.Parallel()
+	d := newDatabase(t, "postgres")
+	d.query(`CREATE TABLE t (id int PRIMARY KEY, partner int REFERENCES t)`)
+	var lines []string
+	for id := range 200 {
+		lines = append(lines, fmt.Sprintf(`{"id":%d} {"op":"r","after":{"id":%[1]d,"partner":%d}}`, id, id^1))
+	}
+	d.writer("", nil).write("t", lines...)
+	d.has("SELECT count(partner) FROM t", "200")
+}
