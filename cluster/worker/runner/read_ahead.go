@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// The memory of a decoded record is estimated as a constant and a multiple of its bytes.
-	decodedOverhead, decodedPerByte = 1024, 3
-	// maxDecodedFootprint bounds all that a merger has decoded ahead.
+	// The memory of a decoded record is estimated as a constant, a copy of its bytes, and the values in its trees.
+	decodedOverhead, valueFootprint = 128, 48
+	// maxDecodedFootprint bounds all that a merger has decoded ahead, but for the last record.
 	maxDecodedFootprint = 16 << 20
 )
 
@@ -135,7 +135,7 @@ func (m *merger) readAhead(ctx context.Context, next []*queued, fetches bool) er
 
 // decodeAhead leaves out the topics of SQL, whose reader may change with each fetch.
 func (m *merger) decodeAhead(ctx context.Context, f *fetched, limit int64) error {
-	q, footprint := m.queues[f.part], int64(decodedOverhead+decodedPerByte*f.size())
+	q, footprint := m.queues[f.part], int64(decodedOverhead+f.size())
 	switch {
 	case ctx.Err() != nil || m.decodedFootprint+footprint > limit:
 		return errEnoughDecoded
@@ -150,8 +150,34 @@ func (m *merger) decodeAhead(ctx context.Context, f *fetched, limit int64) error
 	if bad := m.decode(f, &r); bad.err != nil {
 		return bad.err
 	}
+	footprint += treeFootprint(r.Key.Tree) + treeFootprint(r.Value.Tree)
 	q.decoded, m.decodedFootprint = append(q.decoded, decoded{f.Offset, f.epoch, footprint, r.Key, r.Value}), m.decodedFootprint+footprint
 	return nil
+}
+
+// treeFootprint estimates the bytes of a tree. The size of its record says little: nulls and defaults take next to none in Avro and
+// Protobuf, and a converter may decompress.
+func treeFootprint(tree any) int64 {
+	n := int64(valueFootprint)
+	switch tree := tree.(type) {
+	case string:
+		n += int64(len(tree))
+	case []byte:
+		n += int64(len(tree))
+	case []any:
+		for _, element := range tree {
+			n += treeFootprint(element)
+		}
+	case data.Object:
+		for _, member := range tree {
+			n += treeFootprint(member.Value)
+		}
+	case data.Map:
+		for _, entry := range tree {
+			n += treeFootprint(entry.Key) + treeFootprint(entry.Value)
+		}
+	}
+	return n
 }
 
 // requestEarly sends the request that take is expected to send, unless one is in flight.

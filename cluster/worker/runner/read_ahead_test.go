@@ -70,6 +70,35 @@ func TestSinkDecodesDuringWrite(t *testing.T) {
 	}
 }
 
+// wideRows decodes each record to a row of a MiB.
+type wideRows struct{ countingText }
+
+var wideRow = make(data.Object, 1<<15)
+
+func (c wideRows) Decode(string, []byte) (data.Value, error) {
+	c.decoded.Add(1)
+	return data.Value{Tree: wideRow}, nil
+}
+
+// Goal: the bound of reading ahead is on the decoded values, however small their records are. Method: count the wide rows that are
+// decoded during a slow first Write.
+func TestReadingAheadCountsValues(t *testing.T) {
+	w := newWorld(t, 1)
+	w.writeBacklog(1)
+	var decoded, written atomic.Int64
+	sink := w.tableSink(&target{refuse: func(records []connect.Record) error {
+		written.Store(int64(len(records)))
+		w.until("a record is decoded ahead", func() bool { return decoded.Load() > written.Load() })
+		w.read(w.name) // takes longer than decoding
+		return errCrash
+	}}, 0)
+	sink.Value = wideRows{countingText{decoded: &decoded}}
+	w.ends(sink, errCrash)
+	if ahead := decoded.Load() - written.Load(); ahead > 17 {
+		t.Errorf("%d MiB were decoded ahead", ahead)
+	}
+}
+
 // Goal: reading ahead changes nothing about failures. Method: a backlog with a record that cannot be decoded, one that is rejected, one
 // that is skipped, one that must wait, and one at which the target fails. All others arrive once, and in the order of their partition.
 func TestReadingAheadKeepsFailures(t *testing.T) {
