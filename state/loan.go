@@ -18,6 +18,21 @@ type Lender interface {
 	Lend(r record.ReplicaID, lo, hi uint64, maxBytes int, dst []Entry, loan *Loan) ([]Entry, error)
 }
 
+// Prefetcher is a LogStore that reads several logs faster together than one by one.
+type Prefetcher interface {
+	// Prefetch brings into memory what the reads will need, of the first ones that have maxBytes together. It blocks on the disk. It
+	// is only a hint, and leaves errors to the reads.
+	Prefetch(reads []PlannedRead, maxBytes int)
+}
+
+// PlannedRead is a read of one log that is about to be made.
+type PlannedRead struct {
+	Replica  record.ReplicaID
+	From     record.Offset
+	Before   uint64 // the index at which it ends at the latest
+	MaxBytes int
+}
+
 // Hold is memory of a store that somebody else looks at.
 type Hold interface {
 	// Release gives the memory back. A Loan calls it once. It does not block and may be called after the store was

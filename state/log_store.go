@@ -44,6 +44,9 @@ type Write struct {
 	// What the machine loses is the newest writes of the class, and no others. Only in ClassRelaxed; 0 for none.
 	// A replica leaves that class behind a write with Sync.
 	Within time.Duration
+
+	// Cache says that readers will probably ask this store for the entries. It may then read their frames after done has run.
+	Cache bool
 }
 
 // Span is a stretch of a replica's log that lies together on the disk: entries [First, Last]. Base is the

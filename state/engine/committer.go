@@ -190,6 +190,9 @@ func (c *class) write(g *group, t *txn) error {
 	if err := put(t.rows); err != nil {
 		return err
 	}
+	if onDisk, ok := c.active.b.(*frameBucket); ok {
+		onDisk.cacheGroup(t)
+	}
 	c.group = next
 	c.filled.Store(int64(next.bucketBytes))
 	switch {
@@ -273,6 +276,7 @@ type staging struct {
 	classes   uint8
 	span      span
 	sinceHint int64
+	uncached  bool // it has entries in the group that came without state.Write.Cache
 }
 
 // check refuses a write that does not continue the replica's log: entries must begin in it, or right behind

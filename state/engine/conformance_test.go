@@ -32,6 +32,33 @@ func TestStoreConforms(t *testing.T) {
 	})
 }
 
+// cachingStore has every entry in the entry cache before its write is acknowledged.
+type cachingStore struct{ *engine.Store }
+
+func (s cachingStore) Append(c state.Class, w state.Write, done func(error)) {
+	w.Cache = true
+	s.Store.Append(c, w, func(err error) {
+		s.FillCache()
+		done(err)
+	})
+}
+
+// Goal: the entry cache serves nothing that was truncated, trimmed or compacted. Method: the common suite, with every write cached.
+func TestCachingStoreConforms(t *testing.T) {
+	integration.Slow(t)
+	t.Parallel()
+	enginetest.Run(t, enginetest.Subject{
+		Open: func(o engine.Options) (state.LogStore, error) {
+			o.EntryCache = 64 << 20
+			s, err := engine.Open(o)
+			return cachingStore{s}, err
+		},
+		Damage: func(t *testing.T, o engine.Options, needle []byte) int { return damage(t, o.Dir, needle) },
+		Bytes:  func(t *testing.T, o engine.Options) int64 { return rowBytes(t, o.Dir) },
+		Slow:   true,
+	})
+}
+
 // Goal: the store in memory keeps the contract. Method: the common suite, on one disk per name.
 func TestMemoryConforms(t *testing.T) {
 	t.Parallel()

@@ -29,6 +29,7 @@ type diskVolume struct {
 	relaxed bool // groups may be written that are not durable
 
 	blocks *blockCache
+	cache  *entryCache
 	past   *pastCache
 
 	checked checkedRows
@@ -64,7 +65,7 @@ func (v *diskVolume) open(id bucketID, writable bool) (bucket, error) {
 
 func (v *diskVolume) bucketOptions() bucketOptions {
 	return bucketOptions{log: v.logger(), noSync: v.o.Faults.NoSync, relaxed: v.relaxed, noted: v.noted(), maxWrite: v.o.MaxWriteBytes,
-		spare: v.spare, sound: v.sound, blocks: v.blocks, past: v.past, checked: &v.checked}
+		spare: v.spare, sound: v.sound, blocks: v.blocks, cache: v.cache, past: v.past, checked: &v.checked}
 }
 
 // noted is the sequence of the newest group that the sidecar knows as durable.
@@ -98,6 +99,7 @@ func (v *diskVolume) list() ([]string, error) {
 }
 
 func (v *diskVolume) remove(name string) error {
+	v.cache.remove(filepath.Join(v.dir, name))
 	v.checked.forget(filepath.Join(v.dir, name))
 	if err := os.RemoveAll(filepath.Join(v.dir, name)); err != nil {
 		return fmt.Errorf("remove bucket %s: %w", name, err)

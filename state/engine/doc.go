@@ -33,6 +33,9 @@
 //
 //	Lend → blocks, pinned by the Loan (what goes over a border: a copy in a scratch) → verified there, once → … → Release
 //
+// Before that, a reader looks into the entry cache. It has what was written with Write.Cache, and what Prefetch has read for all logs
+// of a fetch in file order; see entryCache.
+//
 // Space comes back bucket by bucket, beside the committer:
 //
 //	a log's beginning moves, a replica dies → janitor: survey → remove what is dead, rewrite what is kept by
@@ -61,7 +64,7 @@
 //
 // Invariants:
 //   - What is lent does not change, and does not go, before its loan is released; all that is lent is at most half of
-//     the budget for blocks.
+//     the budget for blocks, and about half of the entry cache.
 //   - The log of a replica is [First, Last] of its newest tail row. Truncation writes a shorter tail row,
 //     nothing is deleted, and the newest bucket wins for an index.
 //   - The active bucket of a replica's home class has its tail and all its carried rows.
@@ -84,6 +87,6 @@
 //   - No bucket of a log is compacted before all that Keep changes in older ones has been.
 //   - A rewritten bucket has span rows in the place of tail rows, so that nothing in it passes for newer than it is.
 //
-// It must not look into payloads, read a clock for anything but the age of buckets, the pace of the background and
+// It must not look into payloads, read a clock for anything but the age of buckets, the pace of the background, its caches and
 // what it tells its observer, delete a row, or map a file that holds entries.
 package engine

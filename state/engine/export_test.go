@@ -60,3 +60,10 @@ func (m *Memory) ReclaimLate(meanwhile func()) error {
 
 // TakeAway has readers think that a bucket was taken away.
 func (s *Store) TakeAway() { s.removals.Add(1) }
+
+// FillCache copies the written entries into the entry cache, however few they are.
+func (s *Store) FillCache() {
+	if s.cache != nil {
+		s.cache.copyBacklog()
+	}
+}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/uncleared"
+	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/interrupt"
 )
 
@@ -33,7 +34,10 @@ type frameBucket struct {
 	opened   int // files
 	ahead    lookAhead
 	blocks   *blockCache
+	cached   *cachedFile // nil without an entry cache
 	held     heldRows
+
+	lastValuesAt int64 // where the large values of the newest group begin
 }
 
 // bucketOptions are what a bucket needs to know.
@@ -46,6 +50,7 @@ type bucketOptions struct {
 	spare    func() int64 // see frameFile
 	sound    func() bool  // whether the disk works and has room; nil: it does
 	blocks   *blockCache  // nil: everything is read by itself
+	cache    *entryCache  // may be nil
 	checked  *checkedRows // nil: none were
 	past     *pastCache
 }
@@ -77,7 +82,7 @@ func newFrameBucket(dir string, f *frameFile, writable bool, o bucketOptions) *f
 	f.spare, f.past = o.spare, o.past
 	return &frameBucket{
 		dir: dir, frames: f, writable: writable, noSync: o.noSync, relaxed: o.relaxed, maxs: writeLimits(o.maxWrite),
-		blocks: o.blocks,
+		blocks: o.blocks, cached: o.cache.file(dir),
 	}
 }
 
@@ -251,6 +256,7 @@ func (b *frameBucket) write(rows []row, durable bool) error {
 	}
 	b.held.hold(replaced, others)
 	b.frames.settle(h, group)
+	b.lastValuesAt = h.at + h.front
 	return nil
 }
 
@@ -291,6 +297,11 @@ func (b *frameBucket) value(r stored, fn func([]byte) error) error {
 	if !r.large {
 		return fn(r.small)
 	}
+	var loan state.Loan
+	defer loan.Release()
+	if cached := b.cachedValue(r, &loan); cached != nil {
+		return fn(cached)
+	}
 	if r.size > keptBuffer {
 		v := make([]byte, r.size)
 		if err := b.load(r, v); err != nil {
@@ -320,9 +331,22 @@ func (b *frameBucket) take(key []byte) (v []byte, err error) {
 			copy(v, r.small)
 			return nil
 		}
+		var loan state.Loan
+		defer loan.Release()
+		if cached := b.cachedValue(r, &loan); cached != nil {
+			copy(v, cached)
+			return nil
+		}
 		return b.load(r, v)
 	})
 	return v, err
+}
+
+// cachedValue borrows a large value from the entry cache, or returns nil.
+func (b *frameBucket) cachedValue(r stored, loan *state.Loan) []byte {
+	wants := []wantedValue{{at: r.at, size: r.size}}
+	b.cached.lend(wants, loan)
+	return wants[0].small
 }
 
 // load reads a large value. Where it is not in memory, what a reader of the same log will want next is asked

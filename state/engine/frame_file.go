@@ -57,6 +57,7 @@ type frameFile struct {
 
 	blocks     *os.File // r past the page cache, or r itself
 	openBlocks sync.Once
+	paged      pagedParts
 	written    atomic.Int64 // up to here the file's bytes stay as they are
 
 	end    int64  // behind the last group
@@ -341,6 +342,7 @@ func (f *frameFile) settle(h groupHead, group []byte) {
 
 // read fills b from place at. Error: fault.CorruptRecord where the file ends before.
 func (f *frameFile) read(b []byte, at int64) error {
+	f.paged.add(at, int64(len(b)))
 	_, err := f.r.ReadAt(b, at)
 	if errors.Is(err, io.EOF) {
 		return fault.New(fault.CorruptRecord, "%d bytes at %d stand behind the end of %s", len(b), at, f.name)

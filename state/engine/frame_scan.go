@@ -114,7 +114,7 @@ func (b *frameBucket) askAll(rows []stored) {
 	for first := true; len(rows) > 0; first = false {
 		n, at, end := nearby(rows)
 		if end > at && !(first && n == len(rows)) {
-			willNeed(b.frames.r, at, min(end-at, scanBytes))
+			b.frames.willNeed(at, min(end-at, scanBytes))
 		}
 		rows = rows[n:]
 	}

@@ -62,7 +62,11 @@ func (h *handle) read(fn func(b bucket) error) error {
 			if !h.used.Load() {
 				h.used.Store(true)
 			}
-			return fn(h.b)
+			err := fn(h.b)
+			if err != nil && fault.CodeOf(err) == fault.CorruptRecord {
+				bypassCache(h.b)
+			}
+			return err
 		}
 		h.mu.RUnlock()
 		if err := h.openSealed(); err != nil {
@@ -70,6 +74,23 @@ func (h *handle) read(fn func(b bucket) error) error {
 		}
 	}
 	return errGone
+}
+
+// withFrames calls fn with the bucket, if that is on the disk and can be opened.
+func (h *handle) withFrames(fn func(*frameBucket)) {
+	_ = h.read(func(b bucket) error {
+		if onDisk, ok := b.(*frameBucket); ok {
+			fn(onDisk)
+		}
+		return nil
+	})
+}
+
+// bypassCache makes all further reads of a damaged bucket see its file. Intact copies would hide the extent of the damage from a repair.
+func bypassCache(b bucket) {
+	if onDisk, ok := b.(*frameBucket); ok {
+		onDisk.cached.drop()
+	}
 }
 
 func (h *handle) openSealed() error {

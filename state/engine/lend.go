@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"slices"
+
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
 )
@@ -61,7 +63,7 @@ func (s *Store) lendSeveral(
 		var values [][]byte
 		values, full, _ = b.lendMany(makeKey(v.id, kindEntry, lo), min(hi, end)-1, maxBytes, loan)
 		n := len(dst)
-		if dst = appendEntries(dst, values, lo, loan.Holds()); len(dst)-n < len(values) {
+		if dst = s.appendEntries(dst, values, lo, loan.Holds()); len(dst)-n < len(values) {
 			full = false
 		}
 		return nil
@@ -71,9 +73,10 @@ func (s *Store) lendSeveral(
 
 // appendEntries appends what is whole of stored frames with the indexes from next on, as long as each stands for one
 // index. held is what they may stand in.
-func appendEntries(dst []state.Entry, frames [][]byte, next uint64, held []state.Hold) []state.Entry {
+func (s *Store) appendEntries(dst []state.Entry, frames [][]byte, next uint64, held []state.Hold) []state.Entry {
+	dst = slices.Grow(dst, len(frames))
 	for _, frame := range frames {
-		e, err := openHeld(frame, held)
+		e, err := s.openLent(frame, held)
 		if err != nil || e.Index != next {
 			return dst
 		}
@@ -84,4 +87,11 @@ func appendEntries(dst []state.Entry, frames [][]byte, next uint64, held []state
 		next++
 	}
 	return dst
+}
+
+func (s *Store) openLent(frame []byte, held []state.Hold) (state.Entry, error) {
+	if s.cache.holds(frame) {
+		return state.ReopenFrame(frame)
+	}
+	return openHeld(frame, held)
 }

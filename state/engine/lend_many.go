@@ -17,6 +17,7 @@ func (b *frameBucket) lendMany(key []byte, last uint64, most int, loan *state.Lo
 	if err != nil {
 		return nil, false, err
 	}
+	b.lendCached(wants, loan)
 	values = make([][]byte, 0, len(wants))
 	for len(wants) > 0 {
 		n, bytes := touching(wants)
@@ -26,6 +27,23 @@ func (b *frameBucket) lendMany(key []byte, last uint64, most int, loan *state.Lo
 		wants = wants[n:]
 	}
 	return values, full, nil
+}
+
+// lendCached fills in the values that the entry cache has. While too much of it is lent, they are copies.
+func (b *frameBucket) lendCached(wants []wantedValue, loan *state.Loan) {
+	if b.cached.mayLend() {
+		b.cached.lend(wants, loan)
+		return
+	}
+	var brief state.Loan
+	defer brief.Release()
+	b.cached.lend(wants, &brief)
+	for i, w := range wants {
+		if b.cached.cache.holds(w.small) {
+			wants[i].small = b.roomFor(w.size, loan)
+			copy(wants[i].small, w.small)
+		}
+	}
 }
 
 // lendTouching appends values that touch, of so many bytes.
@@ -39,7 +57,7 @@ func (b *frameBucket) lendTouching(
 		return b.split(wants, pieces, values, loan), nil
 	}
 	to := b.roomFor(bytes, loan)
-	if b.fromBlocks(wants, to) || readCached(b.frames.r, to, wants[0].at) {
+	if b.fromBlocks(wants, to) || b.frames.readCached(to, wants[0].at) {
 		return cutUp(wants, to, values), nil
 	}
 	b.lookAhead(key, wants)

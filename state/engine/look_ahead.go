@@ -160,7 +160,7 @@ func (b *frameBucket) askLog(id record.ReplicaID, first wantedValue) askedFor {
 			return true, nil
 		}
 		if n.at != to && n.at != from {
-			willNeed(b.frames.r, from, to-from)
+			b.frames.willNeed(from, to-from)
 			from = n.at
 		}
 		to = n.at + int64(n.size)
@@ -168,6 +168,6 @@ func (b *frameBucket) askLog(id record.ReplicaID, first wantedValue) askedFor {
 		left -= int64(n.size)
 		return left > 0, nil
 	})
-	willNeed(b.frames.r, from, to-from)
+	b.frames.willNeed(from, to-from)
 	return got
 }

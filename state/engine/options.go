@@ -55,6 +55,13 @@ type Options struct {
 	ReadCache     int64         // bytes of memory for readers that go through old entries in order; 0 = 64 MiB, <0 = none
 	BallastBytes  int64         // kept to be able to start on a full disk; 0 = 64 MiB or 2 %, <0 = none
 
+	// EntryCache is the memory for entries that were written with state.Write.Cache or prefetched, in bytes. It is outside Go's heap,
+	// and taken when it is used. There is no such cache below 16 MiB, or outside Linux.
+	EntryCache int64
+	// EntryCacheRoom returns how many bytes that cache may have now, given what it holds. It is called a few times a second, and must
+	// not call the store. nil: always EntryCache.
+	EntryCacheRoom func(held int64) int64
+
 	DeadAfter    time.Duration // a replica out of the live set this long is dead; 0 = 10 min, <0 = at once
 	SalvageBelow float64       // a bucket with a smaller part of its bytes alive is rewritten; 0 = 0.25, <0 = none is
 	SalvageRate  int64         // bytes/s that rewriting may copy; 0 = 100 MiB/s

@@ -128,7 +128,7 @@ func (s *Store) several(v view, lo, hi uint64, maxBytes int, dst []state.Entry) 
 	}
 	_ = h.read(func(b bucket) error {
 		values, _ := b.takeMany(makeKey(v.id, kindEntry, lo), min(hi, end)-1, maxBytes)
-		dst = appendEntries(dst, values, lo, nil)
+		dst = s.appendEntries(dst, values, lo, nil)
 		return nil
 	})
 	return dst

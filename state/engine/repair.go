@@ -29,6 +29,7 @@ func (s *Store) Stored(id record.ReplicaID, index uint64) (frame []byte, err err
 		h, _, err := s.locateUntil(v, index)
 		if frame = nil; err == nil && h != nil {
 			err = h.read(func(b bucket) (err error) {
+				bypassCache(b)
 				frame, err = b.take(makeKey(id, kindEntry, index))
 				return err
 			})

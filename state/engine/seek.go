@@ -13,12 +13,16 @@ func (s *Store) Seek(id record.ReplicaID, o record.Offset) (uint64, error) {
 				return at, nil
 			}
 		}
-		from, err := s.hint(v, kindByOffset, uint64(max(o, 0)), func(sp span) bool { return sp.base <= o })
+		from, err := s.offsetHint(v, o)
 		if err != nil {
 			return 0, err
 		}
 		return s.search(v, from, func(e state.Entry) bool { return e.Last >= o })
 	})
+}
+
+func (s *Store) offsetHint(v view, o record.Offset) (uint64, error) {
+	return s.hint(v, kindByOffset, uint64(max(o, 0)), func(sp span) bool { return sp.base <= o })
 }
 
 // SeekTime implements state.LogStore. Errors as in Seek.

@@ -172,6 +172,7 @@ func eachCarried(h *handle, id record.ReplicaID, fn func(key, value []byte)) err
 // stageWrite adds the rows of one write. Frames go down as they are.
 func (c *class) stageWrite(t *txn, st *staging, w state.Write) {
 	st.version++
+	st.uncached = st.uncached || !w.Cache && len(w.Entries) > 0
 	conf := st.tail.Conf
 	st.tail = w.Tail
 	if st.tail.Conf = conf; !bytes.Equal(conf, w.Tail.Conf) {

@@ -31,6 +31,7 @@ type Store struct {
 	fenced atomic.Pointer[fault.Error]
 	broken chan struct{} // closed with the first storage error
 	blocks *blockCache
+	cache  *entryCache
 	open   openBuckets
 	pacer  pacer
 	turns  turns
@@ -112,12 +113,16 @@ func Open(o Options) (*Store, error) {
 	}
 	s.blocks = newBlockCache(o.ReadCache, s.background)
 	s.blocks.busy = s.writersBusy
+	if s.cache, err = newEntryCache(o.EntryCache, o.EntryCacheRoom, s.background); err != nil {
+		o.Logger.Warn("no address space for the cache of recent batches: more is read from the disk; lower storage.tail_cache_bytes",
+			"bytes", o.EntryCache, "err", err)
+	}
 	s.open.most = filesKept(o.Faults.files())
 	past := &pastCache{log: o.Logger}
 	for id := range state.ClassCount {
 		v := &diskVolume{
 			dir: filepath.Join(o.Dir, id.String()), o: o, fence: func(err error) { s.fence(err) },
-			spare: s.Free, sound: s.sound, blocks: s.blocks, relaxed: id == state.ClassRelaxed, past: past,
+			spare: s.Free, sound: s.sound, blocks: s.blocks, cache: s.cache, relaxed: id == state.ClassRelaxed, past: past,
 		}
 		s.classes[id] = newClass(s, id, v)
 	}
@@ -330,6 +335,7 @@ func (s *Store) finish() error {
 		errs = append(errs, c.close())
 	}
 	s.blocks.close()
+	s.cache.close()
 	s.wg.Wait() // closing may have fenced
 	if s.lock != nil {
 		errs = append(errs, s.lock.Release())

@@ -1,7 +1,10 @@
 package engine
 
 import (
+	"slices"
+
 	"github.com/millstream-io/millstream/proto/uncleared"
+	"github.com/millstream-io/millstream/state"
 )
 
 // manyBytes is the most that takeMany returns: a caller that keeps one value keeps all of them in memory.
@@ -9,10 +12,11 @@ const manyBytes = 256 << 10
 
 // wantedValue is a value that takeMany reads.
 type wantedValue struct {
-	index uint64
-	small []byte // nil: it stands in the frame file
-	at    int64
-	size  int
+	index  uint64
+	small  []byte // from the index or the entry cache; nil: it must be read from the frame file
+	at     int64
+	size   int
+	origin origin // with which Prefetch caches it
 }
 
 // takeMany implements bucket. All values stand in one buffer. Those that touch in the frame file are read at
@@ -23,6 +27,9 @@ func (b *frameBucket) takeMany(key []byte, last uint64, most int) ([][]byte, err
 	if err != nil || len(wants) == 0 {
 		return nil, err
 	}
+	var loan state.Loan
+	defer loan.Release()
+	b.cached.lend(wants, &loan)
 	buf := uncleared.Bytes(total)
 	values := make([][]byte, 0, len(wants))
 	for rest := buf; len(wants) > 0; {
@@ -56,6 +63,9 @@ func (b *frameBucket) want(key []byte, last uint64, more func(have, size int) bo
 		if !r.large {
 			w.small = append(make([]byte, 0, r.size), r.small...)
 		}
+		if len(wants) == cap(wants) { // append would copy a long list many times
+			wants = slices.Grow(wants, int(min(last-next, uint64(max(7*len(wants), 7))))+1)
+		}
 		wants, next, total = append(wants, w), next+1, total+r.size
 		return true, nil
 	})
@@ -82,7 +92,7 @@ func (b *frameBucket) loadMany(key []byte, wants []wantedValue, to []byte) error
 		copy(to, first.small)
 		return nil
 	}
-	if b.fromBlocks(wants, to) || readCached(b.frames.r, to, first.at) {
+	if b.fromBlocks(wants, to) || b.frames.readCached(to, first.at) {
 		return nil
 	}
 	if b.lookAhead(key, wants); b.fromBlocks(wants, to) {

@@ -154,6 +154,7 @@ func (w *verifier) piece(ctx context.Context, p piece) error {
 				}
 				e, through, err := openEntry(frame, i, false)
 				if err != nil {
+					bypassCache(b)
 					w.bad(p, i, err)
 					through = i
 				} else {

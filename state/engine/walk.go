@@ -119,6 +119,7 @@ func (h *handle) stretch(id record.ReplicaID, lo, hi uint64, first bool) (es []s
 			}
 			e, through, err := openEntry(frame, i, true)
 			if err != nil {
+				bypassCache(b)
 				damage = fmt.Errorf("entry %d of replica %d: %w", i, id, err)
 				return false, nil
 			}

@@ -1,0 +1,60 @@
+package engine
+
+// Written entries are copied into the cache beside the committer, so that no acknowledgement waits for a copy or a page fault.
+const (
+	leastBacklogBytes = 256 << 10 // less is not worth waking a goroutine, and the replicas still have it
+	mostBacklogBytes  = 8 << 20   // entries beyond it are not cached
+)
+
+// writeBacklog is what waits to be copied. It is under entryCache.mu.
+type writeBacklog struct {
+	frames  []writtenFrame
+	bytes   int
+	copying bool
+}
+
+type writtenFrame struct {
+	file  *cachedFile
+	at    int64
+	frame []byte
+}
+
+// cacheGroup caches the entries of the group that was written last, for the replicas that asked for it.
+func (b *frameBucket) cacheGroup(t *txn) {
+	if b.cached == nil {
+		return
+	}
+	c, at := b.cached.cache, b.lastValuesAt
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	l := &c.backlog
+	for _, r := range t.rows {
+		if !isLarge(len(r.value)) {
+			continue
+		}
+		if keyKind(r.key) == kindEntry && !t.replicas[keyReplica(r.key)].uncached && l.bytes < mostBacklogBytes {
+			l.frames, l.bytes = append(l.frames, writtenFrame{b.cached, at, r.value}), l.bytes+len(r.value)
+		}
+		at += int64(len(r.value))
+	}
+	if l.bytes >= leastBacklogBytes && !l.copying {
+		l.copying = true
+		c.start(c.copyBacklog)
+	}
+}
+
+func (c *entryCache) copyBacklog() {
+	for frames := c.takeBacklog(); frames != nil; frames = c.takeBacklog() {
+		for _, w := range frames {
+			w.file.put(w.at, w.frame, fromWrite)
+		}
+	}
+}
+
+func (c *entryCache) takeBacklog() []writtenFrame {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	frames := c.backlog.frames
+	c.backlog = writeBacklog{copying: frames != nil}
+	return frames
+}
