@@ -215,7 +215,7 @@ func TestDocumentsHaveEverySetting(t *testing.T) {
 	var keys []string
 	section := ""
 	for line := range strings.Lines(run(t, "server", "print-config")) {
-		key, value, _ := strings.Cut(strings.TrimSpace(line), ":")
+		key, value, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "# "), ":") // shares of memory are comments
 		switch {
 		case !strings.HasPrefix(line, " ") && value == "":
 			section = key + "."

@@ -48,7 +48,7 @@ func (s *shell) limitMemory(c *cluster.Config) {
 	}
 }
 
-// shareContainer makes limitMemory take an equal part of the container, for one of several nodes that run in it.
+// shareContainer makes limitMemory take an equal part of the container, or else of the machine, for one of several nodes there.
 func (s *shell) shareContainer(nodes int) {
 	whole := s.containerMemory
 	if whole == nil || nodes < 2 {
@@ -56,6 +56,10 @@ func (s *shell) shareContainer(nodes int) {
 	}
 	s.containerMemory = func() (int64, error) {
 		container, err := whole()
+		if err == nil && container == 0 {
+			machine, _ := memlimit.FromSystem() // 0 if it is not known
+			container = int64(min(machine, math.MaxInt64))
+		}
 		return container / int64(nodes), err
 	}
 }

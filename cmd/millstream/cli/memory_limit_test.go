@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/KimMachineGun/automemlimit/memlimit"
+
 	"github.com/millstream-io/millstream/cluster"
 )
 
@@ -59,6 +61,16 @@ func TestNodesDivideTheContainer(t *testing.T) {
 		if got := debug.SetMemoryLimit(-1); got != want || config.HeapBytes != 150<<30 {
 			t.Errorf("GOMEMLIMIT=%s: Go's limit is %d, and the capacity %d", variable, got, config.HeapBytes)
 		}
+	}
+}
+
+// Goal: outside a container, the nodes of dev divide the machine. Method: one of three nodes.
+func TestNodesDivideTheMachine(t *testing.T) {
+	s := &shell{Process: Process{containerMemory: func() (int64, error) { return 0, nil }}}
+	s.shareContainer(3)
+	machine, _ := memlimit.FromSystem()
+	if got, err := s.containerMemory(); got != int64(machine/3) || err != nil {
+		t.Errorf("a node has %d of %d bytes: %v", got, machine, err)
 	}
 }
 

@@ -151,7 +151,11 @@ func (s *shell) printConfig(c *urfave.Context) error {
 		if o.secret() {
 			o.given = redacted
 		}
-		line := strings.Repeat("  ", depth) + path[depth] + ": " + yamlScalar(o.given)
+		line := path[depth] + ": " + yamlScalar(o.given)
+		if o.followsMemory() { // in a file, the default would be a fixed size
+			line = "# " + line + " (unless it is set, it follows the node's memory)"
+		}
+		line = strings.Repeat("  ", depth) + line
 		if c.Bool("origins") {
 			line = fmt.Sprintf("%-44s # %s", line, o.from)
 		}

@@ -459,8 +459,12 @@ func (s *shell) envLayer() (layer, error) {
 	return l, nil
 }
 
-// shareKeys name a share of the node's memory. Unless they are set, the node chooses: the default, or less if that does not fit.
+// shareKeys name a share of the node's memory. Unless they are set, the node chooses by its limit.
 var shareKeys = []string{"tasks.state_bytes", "storage.tail_cache_bytes", "sql.session_bytes"}
+
+func (o origin) followsMemory() bool {
+	return slices.Contains(shareKeys, o.key) && o.from == defaultLayer
+}
 
 // typed turns settings into the configuration of a member, and reports every fault at once.
 func typed(all []origin) (*serverConfig, error) {
@@ -472,7 +476,7 @@ func typed(all []origin) (*serverConfig, error) {
 		if o.key == "tasks.workers" && o.given == "0" {
 			continue // the member's own default
 		}
-		if slices.Contains(shareKeys, o.key) && o.from == defaultLayer {
+		if o.followsMemory() {
 			continue
 		}
 		if o.key == natsKey {

@@ -50,7 +50,7 @@ topics:
 tasks:
   workers: 0
   commit_interval: 100ms
-  state_bytes: 134217728
+  # state_bytes: 134217728 (unless it is set, it follows the node's memory)
 groups:
   rebalance_delay: 3s
   offsets_retention: 168h
@@ -59,7 +59,7 @@ transactions:
   id_expiration: 168h
 storage:
   bucket_bytes: 1073741824
-  tail_cache_bytes: 33554432
+  # tail_cache_bytes: 33554432 (unless it is set, it follows the node's memory)
   accept_loss: false
   scrub_interval: 168h
 log:
@@ -97,7 +97,7 @@ sql:
   query_tasks: 4096
   query_state_bytes: 274877906944
   max_sessions: 256
-  session_bytes: 268435456
+  # session_bytes: 268435456 (unless it is set, it follows the node's memory)
   session_time: 24h
   scan_rows: 100000
 connect:
