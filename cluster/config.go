@@ -233,7 +233,7 @@ type Config struct {
 	RequestBytes int64
 
 	// TailCacheBytes is the memory for recent batches that readers find without the disk, over all
-	// partitions, in bytes. Each partition takes an equal share when it starts, at most 4 MiB.
+	// partitions, in bytes. With zero and MemoryBytes or HeapBytes, they get up to a quarter of the memory while that is unused.
 	TailCacheBytes int64
 
 	// Program is the version and further settings of the program that runs the node, for the console.

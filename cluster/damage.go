@@ -186,6 +186,13 @@ func (w *watchedStore) Lend(
 	return dst, w.found(id, lo, err)
 }
 
+// Prefetch implements state.Prefetcher.
+func (w *watchedStore) Prefetch(reads []state.PlannedRead, maxBytes int) {
+	if store, ok := w.LogStore.(state.Prefetcher); ok {
+		store.Prefetch(reads, maxBytes)
+	}
+}
+
 // Worth implements state.Weigher.
 func (w *watchedStore) Worth(d state.Dirt) bool {
 	weigher, ok := w.LogStore.(state.Weigher)

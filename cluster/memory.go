@@ -55,7 +55,7 @@ func (c Config) validateMemory(bad func(field, format string, args ...any)) {
 }
 
 func replicaLimits(p memory.Plan) replica.Limits {
-	return replica.Limits{KeyBytes: p.CompactionKeys(replica.DefaultKeyBytes), TailBytes: p.RecentBatches()}
+	return replica.Limits{KeyBytes: p.CompactionKeys(replica.DefaultKeyBytes), TailBytes: p.RecentBatches(), SharedTailBytes: p.Tails}
 }
 
 func taskRoom(m *Member) taskroom.Room {
@@ -88,6 +88,7 @@ func memoryReport(m *Member) func() memory.Report {
 		}
 		return m.memory.Report(memory.Measured{
 			State: stateMemory(m.states), Uploads: m.tiering.Running(), Remote: m.remoteReader.Stats().MemoryBytes,
+			EntryCache: m.store.EntryCacheBytes(),
 		})
 	}
 }

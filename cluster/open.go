@@ -22,7 +22,6 @@ import (
 	hostlocal "github.com/millstream-io/millstream/cluster/app/host/local"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
-	"github.com/millstream-io/millstream/cluster/internal/memory"
 	"github.com/millstream-io/millstream/cluster/internal/repair"
 	"github.com/millstream-io/millstream/cluster/internal/streams"
 	"github.com/millstream-io/millstream/cluster/observe/loglevel"
@@ -50,6 +49,7 @@ func (m *Member) openStore() (err error) {
 	m.store, err = engine.Open(engine.Options{
 		Dir: filepath.Join(m.dir, logDirName), Logger: m.loggerOf(loglevel.Store), BucketBytes: m.config.BucketBytes,
 		Observer: m.disk.observer(), ReadCache: m.memory.Plan.ReadCache, OpenEmptied: m.config.AcceptLoss, Reached: repair.Reached(m.dir),
+		EntryCache: m.memory.Plan.EntryCache, EntryCacheRoom: m.memory.Plan.EntryCacheRoom,
 		OnFence: func(err error) {
 			m.fenced.Store(&err)
 			m.config.Logger.Error("store fenced: nothing more is written; restart the member", "err", err)
@@ -369,7 +369,7 @@ func (m *Member) replicaPorts(id actors.Identity) replica.Ports {
 		Config: partition.Config{
 			Group: p.tp, Name: p.name(), ID: p.id, Voters: p.voters, Join: p.joins, Written: m.hasWritten(p), Settings: *p.settings.Load(),
 			RecoveredIn: p.recoveredIn, Shortage: m.memory.Shortage,
-			Logger: slog.New(m.raftLog), Observer: m.replicaObserver(p.id), MaxTailCacheBytes: m.tailShare(),
+			Logger: slog.New(m.raftLog), Observer: m.replicaObserver(p.id), MaxTailCacheBytes: leastTailShare,
 		},
 	}
 	if len(p.voters) == 1 && p.topic != nil && !p.topic.Internal {
@@ -469,11 +469,6 @@ func (m *Member) forget(id actors.Identity, err error) {
 		m.metrics.Forget(record.ReplicaID(n))
 		m.damage.forget(record.ReplicaID(n))
 	}
-}
-
-// tailShare is what one partition that starts now may keep in memory for its readers.
-func (m *Member) tailShare() int {
-	return memory.TailShare(m.config.TailCacheBytes, len(m.directory.here.Load().byID))
 }
 
 // publish makes a new table the one that everybody sees. It runs on the metadata replica's goroutine.

@@ -196,6 +196,9 @@ type Permitted struct{}
 // DropCache frees the tail cache, because the node is short of memory; see Replica.CachePeak.
 type DropCache struct{}
 
+// TrimCache shrinks the tail cache of an idle replica to what Replica.LimitCache has said.
+type TrimCache struct{}
+
 // Received is a raft message of another replica of the same partition.
 type Received struct{ Message Message }
 
@@ -239,6 +242,7 @@ func (ContactsChanged) input() {}
 func (PeerEnded) input()       {}
 func (Permitted) input()       {}
 func (DropCache) input()       {}
+func (TrimCache) input()       {}
 func (Append) input()          {}
 func (Propose) input()         {}
 func (Query) input()           {}

@@ -208,6 +208,9 @@ func (r *Replica) dispatch(in Input) {
 		r.onTick()
 	case Configure:
 		r.onConfigure(in)
+	case TrimCache:
+		r.log.TrimCache()
+		r.viewStale = true
 	case DropCache:
 		r.log.DropCache()
 		r.viewStale = true
@@ -338,6 +341,12 @@ func (r *Replica) SetClock(ahead time.Duration) { r.aheadMs = ahead.Milliseconds
 // DoubtClock says whether the node has yet to compare its clock with another. Until it has, the replica deletes nothing by that
 // clock. Only a partition's sole replica can lead so early.
 func (r *Replica) DoubtClock(doubts bool) { r.doubtsClock = doubts }
+
+// LimitCache replaces Config.MaxTailCacheBytes. The cache shrinks with the next applied entry, or with TrimCache.
+func (r *Replica) LimitCache(bytes int) {
+	r.cfg.MaxTailCacheBytes = bytes
+	r.log.SetBudget(bytes)
+}
 
 // CachePeak is the most bytes that the tail cache has held since the last DropCache.
 func (r *Replica) CachePeak() int { return r.log.CachePeak() }

@@ -86,7 +86,7 @@ func (r *Replica) issueWrite() {
 	r.token++
 	p := Persist{Token: r.token, Class: r.class, Write: state.Write{
 		Replica: r.cfg.ID, By: r.cfg.Incarnation, Tail: r.tail, Entries: raftlog.Roll(w.entries), Carried: w.rows,
-		Sync: sync, Within: within,
+		Sync: sync, Within: within, Cache: r.leading && r.class != state.ClassMeta,
 	}}
 	r.eff.Persist = append(r.eff.Persist, p)
 	r.writes = append(r.writes, issued{Persist: p, term: r.term, at: r.now, awaited: w.awaited, responses: w.responses})

@@ -91,7 +91,10 @@ type Ports struct {
 // Limits bounds the memory of all replicas of a Kind together.
 type Limits struct {
 	KeyBytes  int64 // of log compaction; 0: DefaultKeyBytes
-	TailBytes int64 // of the tail caches; 0: no limit
+	TailBytes int64 // of the tail caches, with each replica's last batch; 0: no limit
+
+	// SharedTailBytes is divided among the tail caches that are in use. 0: each has its partition.Config.MaxTailCacheBytes.
+	SharedTailBytes int64
 }
 
 // Kind makes the kind; ports is asked once a life for what the named replica works with. Zero Ports say that
@@ -99,7 +102,7 @@ type Limits struct {
 func Kind(ports func(actors.Identity) Ports, restart supervise.Policy, limits Limits) actors.Kind {
 	keys, turns := newKeyMemory(cmp.Or(limits.KeyBytes, DefaultKeyBytes)), new(catchUps)
 	learners := newKeyMemory(maxLearners)
-	tails := &tailCaches{limit: cmp.Or(limits.TailBytes, math.MaxInt64)}
+	tails := &tailCaches{limit: cmp.Or(limits.TailBytes, math.MaxInt64), shared: limits.SharedTailBytes}
 	return actors.Kind{
 		Name:    KindName,
 		Restart: restart,
@@ -349,6 +352,9 @@ func (s *shell) step(c actors.Context, in partition.Input) {
 		s.core.SetClock(s.p.Ahead(now))
 		s.core.DoubtClock(s.p.KnowsClock != nil && !s.p.KnowsClock())
 	}
+	if s.tails.shared > 0 {
+		s.core.LimitCache(s.tails.share(s.tails.sharers.Load()))
+	}
 	e := effectsPool.Get().(*partition.Effects)
 	*e = s.core.StepInto(now, in, *e)
 	s.countTail(s.core.CachePeak())
@@ -528,7 +534,7 @@ func (s *shell) stop() {
 	if s.learning != nil {
 		s.learning.once()
 	}
-	s.tails.holders.Delete(s.p.Config.ID)
+	s.countTail(0)
 	s.hide()
 }
 

@@ -45,3 +45,41 @@ func TestIdleCachesAreDropped(t *testing.T) {
 		t.Errorf("drops %v", drops)
 	}
 }
+
+// Goal: the shares never add up to more than the budget, in whatever order replicas start. Method: each fills its share and falls idle.
+func TestTailSharesAddUp(t *testing.T) {
+	tails, held := &tailCaches{limit: 1 << 40, shared: 32 << 20}, make([]int, mostSharers)
+	var shells []*shell
+	for i := range held {
+		s := &shell{tails: tails, post: func(any) { held[i] = tails.share(tails.sharers.Load()) }}
+		s.p.Config.ID, shells = record.ReplicaID(i), append(shells, s)
+		s.countTail(leastTailShare + 1)
+		s.post(nil)
+		sum := 0
+		for _, n := range held {
+			sum += n
+		}
+		if sum > 32<<20 || sum < min((i+1)*mostTailShare, 24<<20) {
+			t.Fatalf("%d replicas hold %d bytes", i+1, sum)
+		}
+	}
+	for _, s := range shells {
+		s.countTail(0)
+	}
+	if n := tails.sharers.Load(); n != 0 {
+		t.Errorf("%d sharers are left", n)
+	}
+}
+
+// Goal: a replica keeps to its share, not to the size that it started with. Method: two batches that exceed the node's budget.
+func TestTailKeepsToItsShare(t *testing.T) {
+	b := newBench(t, newDrive(nil))
+	b.limits.SharedTailBytes = 4096
+	b.start()
+	from := b.mustAppend(1000)
+	b.mustAppend(1000)
+	b.do(Watch{ID: 1, Deadline: time.Now().Add(limit)})
+	if _, cached := b.view.Load().Cached(from, 1); cached {
+		t.Error("the first batch is still cached")
+	}
+}

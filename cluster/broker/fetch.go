@@ -177,9 +177,27 @@ func (r *read) cold(out []FetchedPartition, views []*segment.View, replicas []Re
 			r.done(Fetched{Partitions: out, Release: r.loan.Release})
 		}
 	}()
+	r.prefetch(views, i)
 	r.readCold(out, views, i)
 	whole = true
 	r.finish(out, views, replicas, refused)
+}
+
+// prefetch lets the store read the partitions from number i on together, in the order of its files.
+func (r *read) prefetch(views []*segment.View, i int) {
+	store, ok := r.b.c.Store.(state.Prefetcher)
+	if !ok {
+		return
+	}
+	var reads []state.PlannedRead
+	for ; i < len(views); i++ {
+		if v, p := views[i], &r.f.Partitions[i]; v != nil {
+			if planned, ok := v.Plan(p.From, r.most(p)); ok {
+				reads = append(reads, planned)
+			}
+		}
+	}
+	store.Prefetch(reads, r.limit-r.got)
 }
 
 // readCold fills in partitions from number i on, which is not in memory. It blocks on the disk. Behind a

@@ -23,6 +23,16 @@ func (l *Log) notePeak() {
 	l.peak = max(l.peak, bytes)
 }
 
+// SetBudget replaces the budget that New was given. It frees nothing by itself.
+func (l *Log) SetBudget(bytes int) { l.budget = bytes }
+
+// TrimCache frees what exceeds the budget.
+func (l *Log) TrimCache() {
+	if l.trim(); l.dead > 0 {
+		l.entries, l.raftEnt, l.dead = slices.Clone(l.entries), slices.Clone(l.raftEnt), 0
+	}
+}
+
 // DropCache frees the applied entries, which readers and followers then get from the store. The header of the newest stays for At
 // and End, because the next entry continues its offsets and times.
 func (l *Log) DropCache() {

@@ -100,6 +100,12 @@ func (v *View) read(store state.LogStore, from record.Offset, maxBytes int, loan
 	return c.batches(), nil
 }
 
+// Plan describes what Read or Borrow will ask the store for. ok is false if that is nothing.
+func (v *View) Plan(from record.Offset, maxBytes int) (_ state.PlannedRead, ok bool) {
+	ok = from >= v.LogStart && from < v.HighWatermark && (len(v.tail) == 0 || v.tail[0].Base > from)
+	return state.PlannedRead{Replica: v.Replica, From: from, Before: v.tailIndex(), MaxBytes: maxBytes}, ok
+}
+
 // tailIndex is the index from which on the memory holds everything.
 func (v *View) tailIndex() uint64 {
 	if len(v.tail) == 0 {

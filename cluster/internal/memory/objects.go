@@ -31,22 +31,6 @@ func (p Plan) count(bytesEach int64) int {
 	return int(min((p.capacity()-baseBytes)/bytesEach, math.MaxInt32))
 }
 
-// The bounds of one partition's part of the tail cache.
-const (
-	LeastTailShare = 64 << 10
-	mostTailShare  = 4 * mib
-)
-
-// TailShare is that part. Its least size shrinks with a cache below the default, which few partitions would otherwise exceed.
-func TailShare(cacheBytes int64, replicas int) int {
-	least := LeastTailShare * min(cacheBytes, DefaultTailCacheBytes) / DefaultTailCacheBytes
-	return int(min(max(cacheBytes/int64(max(1, replicas)), least), mostTailShare))
-}
-
-// RecentBatches bounds the tail caches of all replicas, in bytes. It is above TailCache, because a replica keeps its last batch even
-// if that exceeds its part of the share.
-func (p Plan) RecentBatches() int64 { return 2*min(p.TailCache, beyondAnyMachine) + p.Limit/16 }
-
 // GroupMembers bounds the metadata and assignments of the members of all groups, in bytes: at most most.
 func (p Plan) GroupMembers(most int64) int64 { return min(p.capacity()/6, most) }
 

@@ -64,7 +64,7 @@ type Settings struct {
 	TailCache int64
 	Query     int64 // one client query
 
-	// IsBudget means that the node was told how much it may use, as the binary always is. Only then does State grow with Limit.
+	// IsBudget means that the node was told how much it may use, as the binary always is. Only then do State and EntryCache grow with Limit.
 	IsBudget bool
 
 	// A node has no share for a feature that it lacks.
@@ -100,6 +100,9 @@ type Plan struct {
 	Backups    int64
 
 	Query int64 // the part of Queries that one query may hold
+
+	Tails      int64 // the batches that the replicas' tail caches divide
+	EntryCache int64 // of the log store; a part of TailCache only if that is a setting
 }
 
 // InFlight is the memory of requests and responses together.
@@ -148,6 +151,8 @@ func Divide(s Settings) Plan {
 	leastOfOthers, wantOfOthers := sums(others)
 	grant(defaults, room-max(leastOfOthers, min(wantOfOthers/2, room/5*2)))
 	grant(others, p.spare())
+
+	p.divideRecent(s)
 
 	sixteenth := max(0, p.spare()) / 16
 	forTasks, forQueries := 4*sixteenth, 6*sixteenth

@@ -45,6 +45,8 @@ type Measured struct {
 	State   map[string]int64 // by application
 	Uploads int              // of tiered storage, running now
 	Remote  int64            // bytes of remote segments in memory
+
+	EntryCache int64 // bytes
 }
 
 // Report lists the shares that the node has.
@@ -55,7 +57,8 @@ func (b *Budget) Report(m Measured) Report {
 		ofHolders("state", p.State, m.State), ofPool("connectors", b.Connectors), ofPool("workers", b.Workers),
 		ofHolders("tiering", p.Tiering, map[string]int64{"uploads": int64(m.Uploads) * uploadBytes, "remote reads": m.Remote}),
 		{Name: "backups", Limit: p.Backups, Used: b.Backups.Used(), Waiting: b.Backups.Waiting(), Holders: []Holder{}},
-		{Name: "tail_cache", Limit: p.TailCache, Used: Unmeasured, Holders: []Holder{}},
+		{Name: "tail_cache", Limit: min(p.TailCache, tailOverhead*DefaultTailCacheBytes), Used: Unmeasured, Holders: []Holder{}},
+		{Name: "entry_cache", Limit: p.EntryCache, Used: m.EntryCache, Holders: []Holder{}},
 		{Name: "read_cache", Limit: p.ReadCache, Used: Unmeasured, Holders: []Holder{}},
 	}
 	shares = slices.DeleteFunc(shares, func(s Share) bool { return s.Limit == 0 })
