@@ -23,6 +23,11 @@ type Server struct {
 
 	// Watch, if it is set, is called when the measured part begins, and stop when it has ended.
 	Watch func() (stop func() error, err error)
+
+	// Cool takes the stored records out of memory, for Load.Cold. If it restarts the server, it updates s.
+	Cool func(s *Server) error
+	// Settle, if it is set, waits for the work that writes have left, before Consume reads.
+	Settle func(Server) error
 }
 
 // CPU is the processor time that all processes of the server have used.
@@ -55,6 +60,7 @@ type Load struct {
 	For        time.Duration // measured
 	Records    int64         // of each producer, for Consume
 	Reads      int           // how often Consume reads them; 0 is once
+	Cold       bool          // Consume reads them from the disk
 
 	During func() error // runs beside the measured part, if there is one
 }
@@ -134,6 +140,12 @@ func Consume(ctx context.Context, s Server, l Load) (map[string]float64, error) 
 	defer closeAll()
 	w.Records = l.Records
 	out, err := w.Run(ctx)
+	if err == nil && l.Cold {
+		err = s.Cool(&s)
+	}
+	if err == nil && s.Settle != nil {
+		err = s.Settle(s)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -209,6 +221,7 @@ func (l Load) readBack(ctx context.Context, s Server, w *load.Writing, out *load
 	}
 	server, err1 := s.CPU()
 	client, err2 := measure.CPU(os.Getpid())
+	read, unknown := sum(s, diskReads)
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	t := w.Tally()
@@ -221,7 +234,15 @@ func (l Load) readBack(ctx context.Context, s Server, w *load.Writing, out *load
 	figures["consume_per_s"] = float64(records) / took.Seconds()
 	figures["consume_cpu_s_per_m"] = perMillion(serverEnd-server, records)
 	figures["consume_client_cpu_s_per_m"] = perMillion(clientEnd-client, records)
+	if readEnd, err := sum(s, diskReads); unknown == nil && err == nil { // not every kernel counts them
+		figures["consume_read_per_byte"] = float64(readEnd-read) / float64(max(records*int64(l.ValueBytes), 1))
+	}
 	return errors.Join(err1, err2, err3, err4)
+}
+
+func diskReads(pid int) (int64, error) {
+	io, err := measure.ProcessIO(pid)
+	return io.Read, err
 }
 
 func percentiles(figures map[string]float64, l *load.Latencies) {

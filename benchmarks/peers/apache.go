@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/benchmarks/drive"
+	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/cmd/millstream/load"
 	"github.com/millstream-io/millstream/tests/kafkaserver"
 )
@@ -120,7 +122,7 @@ func (a *apache) warmUp() error {
 	if a.settings.set == replicatedSet {
 		steps = replicatedWarmUp
 	}
-	for _, step := range slices.Repeat(steps, max(a.settings.warmRounds, 1)) {
+	for _, step := range slices.Repeat(steps, max(a.settings.warmRounds, 0)) {
 		if err := a.serve(peer{name: step.name}, func(s drive.Server) error {
 			_, err := step.how(context.Background(), s, step.load)
 			return err
@@ -153,11 +155,26 @@ func (a *apache) serve(s peer, use func(drive.Server) error) error {
 		door.Configs = map[string]string{"flush.messages": "1"}
 	}
 	driven := a.processes()
-	driven.Door, driven.Ordered = door, true
+	driven.Door, driven.Ordered, driven.Cool, driven.Settle = door, true, a.cool, awaitIdle
 	if a.settings.set == replicatedSet {
 		driven.Door, driven.Ordered = spreadDoor{door.Brokers, door.Create}, false
 	}
 	return errors.Join(use(driven), door.clear(a.brokers), awaitIdle(driven))
+}
+
+// cool takes the brokers' segments out of the page cache. A restart would also cost them their compiled code.
+func (a *apache) cool(*drive.Server) error {
+	for _, k := range a.brokers {
+		segments, err := filepath.Glob(filepath.Join(k.Data(), "*", "*.log"))
+		for _, path := range segments {
+			_, failed := measure.Cool(path, false)
+			err = errors.Join(err, failed)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // idle runs another server's turn, and adds how many cores the idle brokers have used meanwhile.
@@ -227,11 +244,11 @@ func (d *apacheDoor) clear(brokers []*kafkaserver.Server) error {
 	})
 }
 
-// awaitIdle waits until the JVMs have finished JIT compilation and garbage collection, for at most three seconds.
+// awaitIdle waits until the JVMs have finished JIT compilation and garbage collection, for at most ten seconds.
 func awaitIdle(s drive.Server) error {
 	const look, tick = 100 * time.Millisecond, 10 * time.Millisecond
 	before, err := s.CPU()
-	for n := 0; n < 30 && err == nil; n++ {
+	for n := 0; n < 100 && err == nil; n++ {
 		time.Sleep(look)
 		var now time.Duration
 		if now, err = s.CPU(); now-before <= tick*time.Duration(1+len(s.Others)) {

@@ -32,6 +32,7 @@ type settings struct {
 	only       *regexp.Regexp
 	out        string
 	binary     string // of Millstream's nodes
+	baseline   string // another binary, which takes turns with it
 	profiles   string // the directory for CPU profiles
 
 	profileAs string // how the paths of this turn's profiles begin
@@ -61,6 +62,7 @@ func main() {
 	flag.StringVar(&only, "only", "", "only the trials and servers, TRIAL/DURABILITY/SERVER, that match `REGEXP`")
 	flag.StringVar(&c.out, "out", "", "write the output to `FILE` too")
 	flag.StringVar(&c.binary, "binary", "", "run Millstream's nodes from the binary at `PATH` (default: the code that this program has)")
+	flag.StringVar(&c.baseline, "baseline", "", "in the set replicated, also measure three nodes of the binary at `PATH`")
 	flag.StringVar(&c.profiles, "cpuprofile", "", "in the set replicated, write a CPU profile of each node and turn into `DIR`")
 	measure.Main(func(out io.Writer) (err error) {
 		if c.only, err = regexp.Compile(only); err != nil {
@@ -104,8 +106,8 @@ func (c settings) sized() (settings, error) {
 	default:
 		return c, fmt.Errorf("-set: %q is none of %s, %s and %s", c.set, allSet, kafkaSet, replicatedSet)
 	}
-	if c.profiles != "" && c.set != replicatedSet {
-		return c, fmt.Errorf("-cpuprofile works only with -set %s", replicatedSet)
+	if (c.profiles != "" || c.baseline != "") && c.set != replicatedSet {
+		return c, fmt.Errorf("-cpuprofile and -baseline work only with -set %s", replicatedSet)
 	}
 	if c.Quick {
 		c.warmUp, c.seconds, c.paced, c.records, c.rate = 50*time.Millisecond, 200*time.Millisecond, 200*time.Millisecond, 2000, 500
@@ -155,7 +157,7 @@ func (c settings) noteConditions(out *measure.Results) {
 	if c.binary != c.self {
 		out.Note("Millstream's nodes are %s", c.binary)
 	}
-	if c.warmRounds > 1 {
+	if c.warmRounds != 1 && !c.Quick {
 		out.Note("Kafka's warm-up runs %d times", c.warmRounds)
 	}
 	if c.profiles != "" {
@@ -180,7 +182,9 @@ func (c settings) inTurns(out *measure.Results, t trial) {
 		return
 	}
 	if i := slices.IndexFunc(subjects, peer.isApache); i >= 0 && t.other == nil && !c.Quick {
-		if _, err := t.do(c, subjects[i]); err != nil { // the JVM compiles what this load needs
+		warm := t
+		warm.load.Reads = 10
+		if _, err := warm.do(c, subjects[i]); err != nil { // the JVM compiles what this load needs
 			out.Note("%s, to warm up: %v", t.subject(subjects[i]), err)
 		}
 	}

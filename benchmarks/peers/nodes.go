@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millstream-io/millstream/benchmarks/drive"
+	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/cmd/millstream/load"
 )
@@ -29,13 +30,9 @@ const nodeCount = 3
 // nodes are the processes of a Millstream cluster.
 type nodes []*server.Process
 
-// startNodes bootstraps a cluster below dir. The nodes share a secret, so they speak TLS with each other.
-func startNodes(binary, dir string) (nodes, error) {
-	links, err := server.FreeAddresses(nodeCount)
-	if err != nil {
-		return nil, err
-	}
-	all, errs, secret := make(nodes, nodeCount), make([]error, nodeCount), rand.Text()
+// startNodes starts a cluster below dir. The nodes share a secret, so they speak TLS with each other.
+func startNodes(binary, dir, secret string, links []string) (nodes, error) {
+	all, errs := make(nodes, nodeCount), make([]error, nodeCount)
 	var starting sync.WaitGroup
 	for i := range all {
 		starting.Go(func() {
@@ -66,28 +63,72 @@ func (c settings) serveNodes(use func(drive.Server) error) error {
 		return err
 	}
 	defer remove()
-	var all nodes
-	kill, err := c.children.begin(func() (_ func(), err error) {
-		all, err = startNodes(c.binary, dir)
-		return all.kill, err
-	})
+	links, err := server.FreeAddresses(nodeCount)
 	if err != nil {
 		return err
 	}
-	defer kill()
+	var all nodes
+	secret, kill := rand.Text(), func() {}
+	defer func() { kill() }()
+	start := func(s *drive.Server) error {
+		end, err := c.children.begin(func() (_ func(), err error) {
+			all, err = startNodes(c.binary, dir, secret, links)
+			return all.kill, err
+		})
+		if err != nil {
+			return err
+		}
+		kill = end
+		return all.describe(s)
+	}
+	s := drive.Server{Settle: awaitIdle, Cool: func(s *drive.Server) error {
+		kill()
+		kill = func() {}
+		if _, err := measure.Cool(dir, false); err != nil {
+			return err
+		}
+		if err := start(s); err != nil {
+			return err
+		}
+		return errors.Join(awaitLeaders(s.Door.(spreadDoor).brokers), measure.Forget(dir))
+	}}
+	if c.profileAs != "" {
+		s.Watch = func() (func() error, error) { return all.profile(c.profileAs) }
+	}
+	if err := start(&s); err != nil {
+		return err
+	}
+	return use(s)
+}
+
+// describe fills in the addresses and processes of the nodes, and waits until these know each other.
+func (all nodes) describe(s *drive.Server) error {
 	var brokers []string
 	var pids []int
 	for _, p := range all {
 		brokers, pids = append(brokers, p.Kafka), append(pids, p.Pid())
 	}
-	if err := awaitBrokers(brokers); err != nil {
-		return err
-	}
-	s := drive.Server{Door: spreadDoor{brokers, load.Kafka{Brokers: brokers}.Create}, Pid: pids[0], Others: pids[1:]}
-	if c.profileAs != "" {
-		s.Watch = func() (func() error, error) { return all.profile(c.profileAs) }
-	}
-	return use(s)
+	s.Door, s.Pid, s.Others = spreadDoor{brokers, load.Kafka{Brokers: brokers}.Create}, pids[0], pids[1:]
+	return awaitBrokers(brokers)
+}
+
+// awaitLeaders waits until each node names leaders that serve, for all partitions.
+func awaitLeaders(brokers []string) error {
+	return eventually(time.Minute, 100*time.Millisecond, func() error {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		for _, address := range brokers {
+			c, err := kgo.NewClient(kgo.SeedBrokers(address))
+			if err != nil {
+				return err
+			}
+			ends, err := kadm.NewClient(c).ListEndOffsets(ctx)
+			if c.Close(); err != nil || ends.Error() != nil {
+				return errors.Join(err, ends.Error())
+			}
+		}
+		return nil
+	})
 }
 
 // awaitBrokers waits until each node lists all of them: a topic that is created earlier may get one replica.

@@ -2,27 +2,35 @@ package main
 
 import (
 	"fmt"
+	"path/filepath"
 	"time"
 
 	"github.com/millstream-io/millstream/benchmarks/drive"
 )
 
+// baseline is the subject of the option -baseline.
+const baseline = "millstream-baseline"
+
 // replicatedPeers are the subjects of the set replicated.
-func replicatedPeers() []peer {
-	return []peer{
+func (c settings) replicatedPeers() []peer {
+	all := []peer{
 		{name: millKafka, what: "three nodes with TLS between them, three replicas", durability: fsync},
 		{name: kafkaDefault, what: "three Apache Kafka brokers in plaintext, three replicas, min.insync.replicas=2", durability: pageCache,
 			missing: noApache()},
 		{name: kafkaFlush, what: "the same brokers, topics with flush.messages=1", durability: fsync, missing: noApache()},
 	}
+	if c.baseline != "" {
+		all = append(all, peer{name: baseline, what: "three nodes of " + filepath.Base(c.baseline), durability: fsync})
+	}
+	return all
 }
 
-// besideKafka sets targets for Millstream with fsync against Kafka without fsync. The ratios to Kafka with fsync are only
-// reported.
+// besideKafka sets targets for Millstream with fsync against Kafka without fsync. The ratios to Kafka with fsync and to the baseline
+// are only reported.
 func besideKafka(bars ...bar) (all []bar) {
 	for _, b := range bars {
 		b.of, b.to = millKafka, kafkaDefault
-		all = append(all, b, bar{figure: b.figure, of: millKafka, to: kafkaFlush})
+		all = append(all, b, bar{figure: b.figure, of: millKafka, to: kafkaFlush}, bar{figure: b.figure, of: millKafka, to: baseline})
 	}
 	return all
 }
@@ -44,6 +52,16 @@ func replicatedPerfTest(partitions int) trial {
 	}
 }
 
+// catchUp reads stored records once, as a consumer does that is behind.
+func catchUp(name string, partitions int, cold bool) trial {
+	return trial{
+		name: fmt.Sprintf("replicated/catch-up/%s/%dp", name, partitions), how: drive.Consume,
+		load: drive.Load{Producers: 1, Partitions: partitions, ValueBytes: 1000, Cold: cold},
+		bars: besideKafka(bar{figure: "consume_per_s", least: 1}, bar{figure: "consume_cpu_s_per_m", most: 1.5}),
+		only: []string{millKafka, baseline, kafkaDefault},
+	}
+}
+
 var replicatedTrials = []trial{
 	replicatedProduce("1KB", 1000, 1, 0.45), replicatedProduce("1KB", 1000, 8, 0.45), replicatedProduce("1KB", 1000, 100, 0.45),
 	replicatedProduce("100B", 100, 8, 0),
@@ -59,8 +77,9 @@ var replicatedTrials = []trial{
 	{
 		name: "replicated/consume/1KB/8p", load: drive.Load{Producers: 1, Partitions: 8, ValueBytes: 1000, Reads: 5}, how: drive.Consume,
 		bars: besideKafka(bar{figure: "consume_per_s"}, bar{figure: "consume_cpu_s_per_m", most: 1}),
-		only: []string{millKafka, kafkaDefault},
+		only: []string{millKafka, baseline, kafkaDefault},
 	},
+	catchUp("recent", 8, false), catchUp("recent", 100, false), catchUp("cold", 8, true), catchUp("cold", 100, true),
 }
 
 // replicatedWarmUp has small and large requests, for leaders and followers on every broker.

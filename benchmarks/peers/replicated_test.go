@@ -44,6 +44,14 @@ func TestQuickReplicated(t *testing.T) {
 	}
 }
 
+// Goal: records are read back after a restart, also from a baseline. Method: tiny sizes, and this program as both binaries.
+func TestQuickCatchUp(t *testing.T) {
+	out := quick(t, replicatedSet, "catch-up/cold/8p.*millstream", func(c *settings) { c.baseline = os.Args[0] })
+	if !strings.Contains(out, "millstream-kafka / replicated/catch-up/cold/8p/fsync/millstream-baseline = ") {
+		t.Error(out)
+	}
+}
+
 // Goal: the same compared with three brokers, with both clients. Method: tiny sizes; skipped without Java or the jars.
 func TestQuickReplicatedKafka(t *testing.T) {
 	if why := cmp.Or(noApache(), noPerfTool()); why != "" {

@@ -66,7 +66,7 @@ const natsVersion = "v1.56.0"
 
 func (c settings) servers() []peer {
 	if c.set == replicatedSet {
-		return replicatedPeers()
+		return c.replicatedPeers()
 	}
 	kafka := func(p *server.Process) load.Door { return load.Kafka{Brokers: []string{p.Kafka}} }
 	loose := func(p *server.Process) load.Door {
@@ -140,6 +140,9 @@ func (c settings) serve(s peer, use func(drive.Server) error) error {
 		return c.apache.serve(s, use)
 	}
 	if c.set == replicatedSet {
+		if s.name == baseline {
+			c.binary, c.profileAs = c.baseline, ""
+		}
 		return c.serveNodes(use)
 	}
 	return c.with(s.start, func(p *server.Process) error {
