@@ -22,7 +22,7 @@ func (m *Member) startScrubber() error {
 		return nil
 	}
 	m.system.Register(scrub.Kind(scrub.Ports{
-		Store: m.reader, Interval: m.config.ScrubInterval,
+		Store: &watchedStore{LogStore: m.store.Uncached(), damage: m.damage}, Interval: m.config.ScrubInterval,
 		Replicas: func() []record.ReplicaID { return slices.Sorted(maps.Keys(m.directory.here.Load().byID)) },
 		Read:     func(bytes int) { m.scrubbed.bytes.Add(uint64(bytes)) },
 		Passed:   func() { m.scrubbed.passMs.Store(m.config.Now().UnixMilli()) },

@@ -203,6 +203,13 @@ func (f *cachedFile) lend(wants []wantedValue, loan *state.Loan) {
 	}
 }
 
+// value is lend for one large value. It returns nil if that is not cached.
+func (f *cachedFile) value(r stored, loan *state.Loan) []byte {
+	wants := []wantedValue{{at: r.at, size: r.size}}
+	f.lend(wants, loan)
+	return wants[0].small
+}
+
 func (f *cachedFile) findLocked(w wantedValue) (slot, bool) {
 	s, ok := f.slots[w.at]
 	return s, ok && w.small == nil && int(s.size) == w.size

@@ -41,7 +41,7 @@ func resident(t *testing.T, c *entryCache) int64 {
 }
 
 func borrowAt(f *cachedFile, at int64, size int, loan *state.Loan) []byte {
-	return (&frameBucket{cached: f}).cachedValue(stored{at: at, size: size}, loan)
+	return f.value(stored{at: at, size: size}, loan)
 }
 
 // Goal: the limit bounds the pages and twice the heap, and only what is used is taken. Method: the smallest entries, thrice the limit.
@@ -214,23 +214,30 @@ func TestPrefetch(t *testing.T) {
 }
 
 // Goal: damage is not prefetched, and once it is known no cached copy hides more of it. Method: overwrite entries of all logs, and let
-// a reader or Verify find that.
+// a reader, a scrub or Verify find that.
 func TestEntryCacheAndDamage(t *testing.T) {
 	t.Parallel()
-	for _, byReader := range []bool{true, false} {
+	for _, by := range []string{"reader", "scrub", "Verify"} {
 		s, frames := mixedStore(t)
 		if _, err := frames.w.WriteAt(alignedMemory(256<<10, frameBlock), 1<<20); err != nil {
 			t.Fatal(err)
 		}
-		if prefetchMixed(s, 1<<20, 2, 3); !byReader {
-			if err := s.Verify(t.Context(), func(Finding) {}); err != nil {
+		var found error
+		switch prefetchMixed(s, 1<<20, 2, 3); by {
+		case "reader":
+			_, found = readMixed(t, s, 2)
+		case "scrub":
+			_, found = s.Uncached().Entries(1, 1, math.MaxUint64, 1<<20, nil)
+		default:
+			if err := s.Verify(t.Context(), func(f Finding) { found = f.Err }); err != nil {
 				t.Fatal(err)
 			}
-		} else if _, err := readMixed(t, s, 2); fault.CodeOf(err) != fault.CorruptRecord {
-			t.Errorf("the prefetched log gives %v", err)
+		}
+		if fault.CodeOf(found) != fault.CorruptRecord {
+			t.Errorf("%s finds %v", by, found)
 		}
 		if _, err := readMixed(t, s, 1); fault.CodeOf(err) != fault.CorruptRecord {
-			t.Errorf("found by a reader: %t; the cached log gives %v", byReader, err)
+			t.Errorf("found by %s; the cached log gives %v", by, err)
 		}
 	}
 }

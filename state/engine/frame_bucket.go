@@ -299,7 +299,7 @@ func (b *frameBucket) value(r stored, fn func([]byte) error) error {
 	}
 	var loan state.Loan
 	defer loan.Release()
-	if cached := b.cachedValue(r, &loan); cached != nil {
+	if cached := b.cached.value(r, &loan); cached != nil {
 		return fn(cached)
 	}
 	if r.size > keptBuffer {
@@ -321,7 +321,9 @@ func (b *frameBucket) value(r stored, fn func([]byte) error) error {
 	return fn(v)
 }
 
-func (b *frameBucket) take(key []byte) (v []byte, err error) {
+func (b *frameBucket) take(key []byte) ([]byte, error) { return b.takeWith(b.cached, key) }
+
+func (b *frameBucket) takeWith(cache *cachedFile, key []byte) (v []byte, err error) {
 	if err := b.settleFor(key); err != nil {
 		return nil, err
 	}
@@ -333,20 +335,13 @@ func (b *frameBucket) take(key []byte) (v []byte, err error) {
 		}
 		var loan state.Loan
 		defer loan.Release()
-		if cached := b.cachedValue(r, &loan); cached != nil {
+		if cached := cache.value(r, &loan); cached != nil {
 			copy(v, cached)
 			return nil
 		}
 		return b.load(r, v)
 	})
 	return v, err
-}
-
-// cachedValue borrows a large value from the entry cache, or returns nil.
-func (b *frameBucket) cachedValue(r stored, loan *state.Loan) []byte {
-	wants := []wantedValue{{at: r.at, size: r.size}}
-	b.cached.lend(wants, loan)
-	return wants[0].small
 }
 
 // load reads a large value. Where it is not in memory, what a reader of the same log will want next is asked

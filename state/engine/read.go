@@ -18,6 +18,8 @@ type view struct {
 	classes uint8
 	known   bool
 
+	uncached bool // see Store.Uncached
+
 	places   *readPlaces
 	carries  *handle // has the carried rows
 	removals uint64  // how many buckets had been taken away when the view was taken
@@ -127,7 +129,7 @@ func (s *Store) several(v view, lo, hi uint64, maxBytes int, dst []state.Entry) 
 		return dst
 	}
 	_ = h.read(func(b bucket) error {
-		values, _ := b.takeMany(makeKey(v.id, kindEntry, lo), min(hi, end)-1, maxBytes)
+		values, _ := v.source(b).takeMany(makeKey(v.id, kindEntry, lo), min(hi, end)-1, maxBytes)
 		dst = s.appendEntries(dst, values, lo, nil)
 		return nil
 	})
@@ -170,7 +172,7 @@ func (s *Store) find(v view, index uint64, keep bool) (e state.Entry, through ui
 		return state.Entry{}, 0, errNoRow
 	}
 	err = h.read(func(b bucket) (err error) {
-		e, through, err = lookUp(b, v.id, index, keep)
+		e, through, err = lookUp(v.source(b), v.id, index, keep)
 		return err
 	})
 	return e, through, err

@@ -22,6 +22,10 @@ type wantedValue struct {
 // takeMany implements bucket. All values stand in one buffer. Those that touch in the frame file are read at
 // once.
 func (b *frameBucket) takeMany(key []byte, last uint64, most int) ([][]byte, error) {
+	return b.takeManyWith(b.cached, key, last, most)
+}
+
+func (b *frameBucket) takeManyWith(cache *cachedFile, key []byte, last uint64, most int) ([][]byte, error) {
 	most = min(most, manyBytes)
 	wants, total, err := b.want(key, last, func(have, size int) bool { return have < most && size <= manyBytes-have })
 	if err != nil || len(wants) == 0 {
@@ -29,7 +33,7 @@ func (b *frameBucket) takeMany(key []byte, last uint64, most int) ([][]byte, err
 	}
 	var loan state.Loan
 	defer loan.Release()
-	b.cached.lend(wants, &loan)
+	cache.lend(wants, &loan)
 	buf := uncleared.Bytes(total)
 	values := make([][]byte, 0, len(wants))
 	for rest := buf; len(wants) > 0; {

@@ -121,7 +121,12 @@ func (o *operated) awaitWhole(n *node, value []byte) {
 // Method: bytes of old and of the newest records are changed in the files of nodes that run, for a reader and for the scrubber
 // to find, and of nodes that are stopped.
 func TestOperatorSeesDamageHeal(t *testing.T) {
-	o := startOperated(t, 3)
+	o := newOperated(t, 3)
+	for _, n := range o.nodes {
+		n.options = []string{"--storage-tail-cache-bytes", "33554432"} // so that readers come to the disk
+	}
+	o.start(o.nodes...)
+	o.open()
 	values := o.archive("running")
 	leader := o.leaderOf("running")
 	o.corrupt(leader, values[3])

@@ -40,7 +40,7 @@ const readBytes = 1 << 20
 
 // read returns some intact entries of [from, to); none if the first is damaged.
 func (l Log) read(from, to uint64) ([]state.Entry, error) {
-	got, err := l.Store.Entries(l.ID, from, to, readBytes, nil)
+	got, err := l.Store.Uncached().Entries(l.ID, from, to, readBytes, nil)
 	if fault.CodeOf(err) != fault.CorruptRecord {
 		return got, err
 	}
