@@ -1,13 +1,17 @@
 package engine
 
+import "sync"
+
 // Written entries are copied into the cache beside the committer, so that no acknowledgement waits for a copy or a page fault.
 const (
 	leastBacklogBytes = 256 << 10 // less is not worth waking a goroutine, and the replicas still have it
 	mostBacklogBytes  = 8 << 20   // entries beyond it are not cached
 )
 
-// writeBacklog is what waits to be copied. It is under entryCache.mu.
+// writeBacklog is what waits to be copied. It has a lock of its own, because entryCache.mu is held while the kernel takes back the
+// memory of a whole bucket.
 type writeBacklog struct {
+	mu      sync.Mutex
 	frames  []writtenFrame
 	bytes   int
 	copying bool
@@ -25,9 +29,9 @@ func (b *frameBucket) cacheGroup(t *txn) {
 		return
 	}
 	c, at := b.cached.cache, b.lastValuesAt
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	l := &c.backlog
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	for _, r := range t.rows {
 		if !isLarge(len(r.value)) {
 			continue
@@ -44,17 +48,17 @@ func (b *frameBucket) cacheGroup(t *txn) {
 }
 
 func (c *entryCache) copyBacklog() {
-	for frames := c.takeBacklog(); frames != nil; frames = c.takeBacklog() {
+	for frames := c.backlog.take(); frames != nil; frames = c.backlog.take() {
 		for _, w := range frames {
 			w.file.put(w.at, w.frame, fromWrite)
 		}
 	}
 }
 
-func (c *entryCache) takeBacklog() []writtenFrame {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	frames := c.backlog.frames
-	c.backlog = writeBacklog{copying: frames != nil}
+func (l *writeBacklog) take() []writtenFrame {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	frames := l.frames
+	l.frames, l.bytes, l.copying = nil, 0, frames != nil
 	return frames
 }

@@ -47,6 +47,8 @@ type entryCache struct {
 	room   func(held int64) int64 // see Options.EntryCacheRoom
 	start  func(func())
 
+	backlog writeBacklog
+
 	mu      sync.Mutex
 	allowed int64 // most, or less while memory is short
 	files   map[string]*cachedFile
@@ -57,7 +59,6 @@ type entryCache struct {
 	pinned  int // chunks
 	watch   *time.Timer
 	closed  bool
-	backlog writeBacklog
 }
 
 // cachedFile is what the cache has of one bucket's frame file. It outlasts the closing and opening of the bucket.
@@ -181,9 +182,13 @@ func (f *cachedFile) reserve(n int, o origin) (k *chunk, from int) {
 }
 
 // lend gives the wanted values that the cache has their bytes, which the loan holds. f may be nil.
-func (f *cachedFile) lend(wants []wantedValue, loan *state.Loan) {
+func (f *cachedFile) lend(wants []wantedValue, loan *state.Loan) { f.lendSome(wants, loan, false) }
+
+// lendSome is lend. A lasting loan is kept for as long as a client likes, and its chunks cannot be evicted meanwhile. So it gets no
+// further chunk once half of the cache is pinned; rest is the values from there on.
+func (f *cachedFile) lendSome(wants []wantedValue, loan *state.Loan, lasting bool) (rest []wantedValue) {
 	if f == nil {
-		return
+		return nil
 	}
 	c := f.cache
 	c.mu.Lock()
@@ -195,12 +200,16 @@ func (f *cachedFile) lend(wants []wantedValue, loan *state.Loan) {
 			continue
 		}
 		k := c.chunks[s.place]
+		if k != last && lasting && int64(c.pinned)*chunkBytes >= c.allowed/lentPart {
+			return wants[i:]
+		}
 		if k != last && loan.Add(k) {
 			k.pinLocked()
 		}
 		k.served += int(s.size)
 		last, wants[i].small = k, k.bytes()[s.from:][:s.size:s.size]
 	}
+	return nil
 }
 
 // value is lend for one large value. It returns nil if that is not cached.
@@ -213,16 +222,6 @@ func (f *cachedFile) value(r stored, loan *state.Loan) []byte {
 func (f *cachedFile) findLocked(w wantedValue) (slot, bool) {
 	s, ok := f.slots[w.at]
 	return s, ok && w.small == nil && int(s.size) == w.size
-}
-
-// mayLend reports whether a reader may keep entries for as long as its client likes. Pinned chunks cannot be evicted.
-func (f *cachedFile) mayLend() bool {
-	if f == nil {
-		return true
-	}
-	f.cache.mu.Lock()
-	defer f.cache.mu.Unlock()
-	return int64(f.cache.pinned)*chunkBytes < f.cache.allowed/lentPart
 }
 
 // holds reports whether a frame is in the cache's memory, and therefore verified.
@@ -240,13 +239,14 @@ func (c *entryCache) close() {
 	if c.closed {
 		return
 	}
+	c.backlog.take()
 	if c.watch != nil {
 		c.watch.Stop()
 	}
 	for _, f := range c.files {
 		f.dropped, f.slots = true, nil
 	}
-	if c.closed, c.backlog = true, (writeBacklog{}); c.pinned == 0 {
+	if c.closed = true; c.pinned == 0 {
 		c.unmap()
 	}
 }

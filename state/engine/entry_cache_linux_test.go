@@ -122,6 +122,51 @@ func TestEntryCacheLoans(t *testing.T) {
 	long.Release()
 }
 
+// Goal: one slow client cannot pin the whole cache. Method: borrow a quiet log, which has one small entry in each chunk.
+func TestEntryCacheLendsHalf(t *testing.T) {
+	t.Parallel()
+	const chunks = 7
+	c := testCache(t, chunks+1, nil)
+	b := &frameBucket{cached: c.file("a")}
+	frame := func(n int) []byte { return bytes.Repeat([]byte{byte(n + 1)}, inlineBelow) }
+	var wants []wantedValue
+	for n := range chunks {
+		at := int64(n) * chunkBytes
+		b.cached.put(at, frame(n), fromWrite)
+		b.cached.put(at+inlineBelow, make([]byte, chunkBytes-inlineBelow), fromWrite)
+		wants = append(wants, wantedValue{at: at, size: inlineBelow})
+	}
+	var loan state.Loan
+	defer loan.Release()
+	b.lendCached(wants, &loan)
+	if c.remove("a"); resident(t, c) != c.most/lentPart {
+		t.Errorf("the loan keeps %d of %d bytes", resident(t, c), c.most)
+	}
+	for n, w := range wants {
+		if !bytes.Equal(w.small, frame(n)) {
+			t.Errorf("entry %d is wrong", n)
+		}
+	}
+}
+
+// Goal: the committer does not wait while the cache frees memory. Method: hand over a group while the cache is locked.
+func TestEntryCacheLetsWritesPass(t *testing.T) {
+	t.Parallel()
+	c, group := testCache(t, leastChunks, nil), newTxn(1)
+	b := &frameBucket{cached: c.file("a")}
+	group.replicas[1] = &staging{}
+	group.add(group.key(1, kindEntry, 1), make([]byte, inlineBelow))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	done := make(chan struct{})
+	go func() { b.cacheGroup(group); close(done) }()
+	select {
+	case <-done:
+	case <-time.After(10 * time.Second):
+		t.Error("the committer waits for the cache")
+	}
+}
+
 // Goal: one replay reuses its memory, and what is read again stays. Method: three readers go through 24 entries of 1 MiB.
 func TestEntryCacheKeepsWhatIsReadAgain(t *testing.T) {
 	t.Parallel()

@@ -31,8 +31,7 @@ func (b *frameBucket) lendMany(key []byte, last uint64, most int, loan *state.Lo
 
 // lendCached fills in the values that the entry cache has. While too much of it is lent, they are copies.
 func (b *frameBucket) lendCached(wants []wantedValue, loan *state.Loan) {
-	if b.cached.mayLend() {
-		b.cached.lend(wants, loan)
+	if wants = b.cached.lendSome(wants, loan, true); len(wants) == 0 {
 		return
 	}
 	var brief state.Loan
