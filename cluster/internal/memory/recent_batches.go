@@ -4,7 +4,10 @@ package memory
 // store's entry cache has those before them, outside the heap. Like the page cache, it takes only memory that nothing else uses, so the
 // other shares do not shrink for it.
 
-import "runtime/metrics"
+import (
+	"runtime"
+	"runtime/metrics"
+)
 
 const (
 	// LeastTailShare is the least value of Settings.TailCache.
@@ -18,6 +21,10 @@ const (
 	// fits into the quarter of a container that is not Go's.
 	smallNode      = 512 * mib
 	entryCachePart = 4
+
+	// The log store has no entry cache below this size, or on another system.
+	leastEntryCache = 16 * mib
+	hasEntryCache   = runtime.GOOS == "linux"
 )
 
 // divideRecent sets the sizes of the two caches.
@@ -29,6 +36,9 @@ func (p *Plan) divideRecent(s Settings) {
 		p.EntryCache = min(s.TailCache-tailOverhead*p.Tails, p.Limit) / mib * mib
 	case s.IsBudget:
 		p.EntryCache = max(0, min(p.Limit, Capacity(0))-smallNode) / entryCachePart
+	}
+	if !hasEntryCache || p.EntryCache < leastEntryCache {
+		p.EntryCache = 0
 	}
 }
 

@@ -9,13 +9,17 @@ import (
 func TestRecentBatches(t *testing.T) {
 	for _, setting := range []int64{LeastTailShare, DefaultTailCacheBytes, 200 * mib, 1 << 30, math.MaxInt64} {
 		p := Divide(Settings{Limit: 2 << 30, TailCache: setting, IsBudget: true})
-		if used := tailOverhead*p.Tails + p.EntryCache; used > setting || used < min(setting, p.Limit)-mib {
+		if used := tailOverhead*p.Tails + p.EntryCache; used > setting || hasEntryCache && used < min(setting, p.Limit)-mib {
 			t.Errorf("%d bytes give %+v", setting, p)
 		}
 	}
 	for s, want := range map[Settings]int64{
 		{Limit: 64 << 30}: 0, {Limit: 384 * mib, IsBudget: true}: 0, {Limit: 1536 * mib, IsBudget: true}: 256 * mib,
+		{Limit: 540 * mib, IsBudget: true}: 0, {Limit: 2 << 30, TailCache: 100 * mib}: 0, // too small to exist
 	} {
+		if !hasEntryCache {
+			want = 0
+		}
 		if p := Divide(s); p.EntryCache != want || p.Tails > DefaultTailCacheBytes {
 			t.Errorf("%+v gives %+v", s, p)
 		}
