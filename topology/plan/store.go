@@ -41,8 +41,7 @@ type Store struct {
 	// declared re-creatable, and begins empty where its rows are lost.
 	Changelog string
 
-	// Retention is how long a row of a StoreWindow lives in stream time. The changelog keeps rows for that long
-	// and a day more. 0: for ever.
+	// Retention is how long a row of a StoreWindow lives in stream time. Then its operator deletes it. 0: for ever.
 	Retention time.Duration
 
 	// Versions is the store that has the older versions of a versioned StoreKeyValue, else nil, and History how far back from

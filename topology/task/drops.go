@@ -25,6 +25,7 @@ const DropsFor = time.Hour
 const (
 	WhyDeleted   = "input deleted before it was read"
 	whyLost      = "input lost after it was read"
+	whyExpired   = "changelog deleted by retention"
 	whyMisplaced = "table key in the wrong partition"
 	whyMoved     = "key moved by added partitions"
 
@@ -162,6 +163,17 @@ func (c *Core) reportReset(topic string, from, to record.Offset) {
 		d.Place = fmt.Sprintf("the task went back from offset %d to %d of %s/%d, and kept its state", from, to, topic, partition)
 	}
 	c.addDrops(d)
+}
+
+// reportExpiredChangelogs counts the records of window stores' changelogs that retention has emptied, because their input had paused.
+func (c *Core) reportExpiredChangelogs() {
+	for _, l := range c.changelogs {
+		if l == nil || l.rows.plan.Kind != plan.StoreWindow || l.start == 0 || l.start < l.end {
+			continue
+		}
+		c.addDrops(Drops{Records: int64(l.end), AtMs: c.wall().UnixMilli(), Reason: whyExpired, Place: fmt.Sprintf(
+			"%s/%d cannot restore its windows: if they matter, reset the application, or create the query again", l.topic(), c.cfg.ID.Partition)})
+	}
 }
 
 func (c *Core) describeDrops(records int64, last dropSite) Drops {

@@ -176,6 +176,7 @@ func (c *Core) resume(committed []Position) error {
 	}
 	c.resumeTime(committed)
 	c.resumeDrops(committed)
+	c.reportExpiredChangelogs()
 	return nil
 }
 

@@ -39,7 +39,7 @@ func (c *Core) applyLogged(rows []state.StateRow, mark []byte) error {
 	return db.ApplyBehind(rows, mark, ahead)
 }
 
-// mayLackReplay includes windows: their changelog has a retention by event time, which soon deletes what old input has written.
+// mayLackReplay includes windows: a changelog that release 0.3.0 has created for them may still have a retention.
 func (r *storeRows) mayLackReplay() bool {
 	return r.onDiskAlone() || r.plan.Kind == plan.StoreWindow && r.plan.Retention > 0 && !r.plan.InMemory
 }

@@ -67,12 +67,14 @@ func TestRewindIsCheckpointed(t *testing.T) {
 	w.want(9, 5)
 }
 
-// Goal: open windows survive a crash, also if retention has emptied their changelog. Method: two commits before that.
+// Goal: open windows survive a crash, also if retention has emptied their changelog, which the status says. Method: two commits before that.
 func TestWindowsNeedNoReplay(t *testing.T) {
+	var drops dropWatcher
 	w := newStateWorld(t, nil, func(b *topology.Builder) {
 		hours := topology.WindowKV("hours", serde.String, serde.Int64)
 		topology.CountWindowed(topology.From(b, numbers).GroupByKey(), topology.Tumbling(time.Hour), hours)
 	})
+	w.tune = func(c *task.Config) { *c = task.Common{Drops: &drops}.Into(*c) }
 	w.faulty.checkpoints = func() bool { return false }
 	w.put("numbers", "a", 10, 1)
 	w.start()
@@ -85,6 +87,9 @@ func TestWindowsNeedNoReplay(t *testing.T) {
 	w.crash()
 	if w.advance(time.Second); len(w.seen.wiped) > 0 || len(w.kept("hours")) < 2 {
 		t.Errorf("wiped: %q, rows: %q", w.seen.wiped, w.kept("hours"))
+	}
+	if drops.total.Reason != "changelog deleted by retention" || drops.total.Records != int64(changelog.end) {
+		t.Errorf("the status has %+v", drops.total)
 	}
 }
 

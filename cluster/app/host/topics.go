@@ -14,10 +14,6 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// changelogGrace is how much longer a changelog keeps windows than the state store does. The topic measures age from the append,
-// the store in stream time.
-const changelogGrace = 24 * time.Hour
-
 // The setting keys of the internal topics of applications.
 const (
 	keyCleanup        = "cleanup.policy"
@@ -144,7 +140,7 @@ func (h *Host) ensureInternal(ctx context.Context, v *view) error {
 	}
 	for _, s := range g.Stores {
 		if s.Changelog != "" {
-			add(s.Changelog, "the changelog of store "+s.Name, changelogConfigs(s))
+			add(s.Changelog, "the changelog of store "+s.Name, changelogConfigs())
 		}
 	}
 	if err := errors.Join(faults...); err != nil {
@@ -155,32 +151,39 @@ func (h *Host) ensureInternal(ctx context.Context, v *view) error {
 			return err
 		}
 	}
-	return h.keepLonger(ctx, v)
+	return h.removeRetention(ctx, v)
 }
 
-// keepLonger raises the retention of changelogs that were created when their stores had a shorter retention. Otherwise rows would
-// be missing after a restore. A longer retention is not changed. Mailboxes get their unlimited retention back.
-func (h *Host) keepLonger(ctx context.Context, v *view) error {
-	var raise []Retention
+// removeRetention gives mailboxes and the changelogs of windows an unlimited retention. Release 0.3.0 has limited that of such changelogs.
+// A topic's retention follows the wall clock and a store's the stream time, so a pause of the input would cost open windows their changelog.
+func (h *Host) removeRetention(ctx context.Context, v *view) error {
+	var changes []Retention
 	var names []string
-	for _, s := range v.graph.Stores {
-		t, ok := h.c.Port.Topic(v.who, s.Changelog)
-		if !ok || t.RetentionMs == KeepAll || !windowed(s) {
-			continue
+	var isOptional []bool
+	add := func(topic string, toleratedMs int64) {
+		if t, ok := h.c.Port.Topic(v.who, topic); ok && t.RetentionMs != KeepAll {
+			changes, names = append(changes, Retention{Topic: topic, RetentionMs: KeepAll}), append(names, topic)
+			isOptional = append(isOptional, t.RetentionMs >= toleratedMs)
 		}
-		if want := changelogRetention(s); t.RetentionMs < want {
-			raise, names = append(raise, Retention{Topic: s.Changelog, RetentionMs: want}), append(names, s.Changelog)
+	}
+	for _, s := range v.graph.Stores {
+		if s.Kind == plan.StoreWindow && s.Retention > 0 {
+			add(s.Changelog, (s.Retention + 24*time.Hour).Milliseconds()) // with this, 0.3.0 has needed no right to change the topic
 		}
 	}
 	for _, m := range v.graph.Mailboxes {
-		if t, ok := h.c.Port.Topic(v.who, m.Source.Topic); ok && t.RetentionMs != KeepAll {
-			raise, names = append(raise, Retention{Topic: m.Source.Topic, RetentionMs: KeepAll}), append(names, m.Source.Topic)
-		}
+		add(m.Source.Topic, math.MaxInt64)
 	}
-	if len(raise) == 0 {
+	if len(changes) == 0 {
 		return nil
 	}
-	errs, err := caller.Await(ctx, func(done func([]error)) { h.c.Port.Retain(v.who, raise, h.by(ctx), done) })
+	errs, err := caller.Await(ctx, func(done func([]error)) { h.c.Port.Retain(v.who, changes, h.by(ctx), done) })
+	for i := range errs {
+		if errs[i] != nil && isOptional[i] {
+			h.c.Logger.Warn("retention may delete open windows from a changelog: set its retention.ms to -1", "topic", names[i], "err", errs[i])
+			errs[i] = nil
+		}
+	}
 	return first(err, each(names, errs, "raise the retention of changelog"))
 }
 
@@ -206,22 +209,10 @@ func repliesConfigs() map[string]string {
 	return map[string]string{keyCleanup: "delete", keyRetentionMs: ms, keySegmentMs: ms, keyTimestampAfter: anyTime}
 }
 
-// changelogConfigs returns settings that keep the newest change of every row, and keep windows only for their retention.
-func changelogConfigs(s *plan.Store) map[string]string {
-	policy, retention := "compact", int64(KeepAll)
-	if windowed(s) {
-		policy, retention = "compact,delete", changelogRetention(s)
-	}
-	return map[string]string{
-		keyCleanup: policy, keyRetentionMs: strconv.FormatInt(retention, 10), keyTimestampAfter: anyTime,
-	}
+// changelogConfigs returns settings that keep the newest change of every row. Operators delete the rows that expire.
+func changelogConfigs() map[string]string {
+	return map[string]string{keyCleanup: "compact", keyRetentionMs: strconv.Itoa(KeepAll), keyTimestampAfter: anyTime}
 }
-
-// windowed reports whether the rows of a store expire.
-func windowed(s *plan.Store) bool { return s.Kind == plan.StoreWindow && s.Retention > 0 }
-
-// changelogRetention is how long the changelog of a windowed store keeps its records, in milliseconds.
-func changelogRetention(s *plan.Store) int64 { return (s.Retention + changelogGrace).Milliseconds() }
 
 // anyTime allows event times arbitrarily far in the future.
 var anyTime = strconv.FormatInt(math.MaxInt64, 10)
