@@ -3,6 +3,7 @@ package topology
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/plan"
@@ -14,29 +15,35 @@ import (
 //
 //	0xff [letter of the agenda][time in milliseconds, not negative, 8 bytes][what]
 //
-// It caches its first entry, so checking whether a timer is due usually reads nothing, and no scan passes deleted entries twice.
+// It caches its first entries, so checking whether a timer is due usually reads nothing, and many timers that fire share one walk.
 type agenda struct {
 	rows   plan.Rows
 	store  *plan.Store
 	prefix []byte
 	hi     []byte
 
-	head  []byte // no entry precedes it
-	known bool   // head is the first entry, or hi where there is none
+	head  [][]byte // all entries before rest, in order
+	rest  []byte   // where the next walk begins; hi if head has everything
 	key   []byte
-	taken []byte
 	visit func(key, _ []byte) bool
 }
 
+// agendaHead is how many entries a walk reads. Added ones may double that.
+const agendaHead = 64
+
 func newAgenda(in *instance, s *plan.Store, letter byte) *agenda {
 	a := &agenda{rows: in.rows(s), store: s, prefix: append(window.Mark(), letter), hi: append(window.Mark(), letter+1)}
-	a.head = bytes.Clone(a.prefix)
+	a.rest = a.prefix
 	a.visit = func(key, _ []byte) bool {
-		a.key = append(a.key[:0], key...)
-		return false
+		if len(a.head) == agendaHead {
+			a.rest = bytes.Clone(key)
+			return false
+		}
+		a.head = append(a.head, bytes.Clone(key))
+		return true
 	}
 	in.resets = append(in.resets, func() error {
-		a.head, a.known = append(a.head[:0], a.prefix...), false
+		a.head, a.rest = nil, a.prefix
 		return nil
 	})
 	return a
@@ -50,46 +57,53 @@ func (a *agenda) keyOf(ms int64, what []byte) []byte {
 // add creates an entry, unless it exists.
 func (a *agenda) add(ms int64, what []byte) error {
 	key := a.keyOf(ms, what)
-	if bytes.Compare(key, a.head) < 0 {
-		a.head, a.known = append(a.head[:0], key...), true
+	if err := a.rows.Put(key, []byte{}); err != nil || bytes.Compare(key, a.rest) >= 0 {
+		return storeError(a.store, "write", err)
 	}
-	return storeError(a.store, "write", a.rows.Put(key, []byte{}))
+	if at, exists := slices.BinarySearchFunc(a.head, key, bytes.Compare); !exists {
+		a.head = slices.Insert(a.head, at, bytes.Clone(key))
+	}
+	if last := len(a.head) - 1; last == 2*agendaHead {
+		a.head, a.rest = a.head[:last], a.head[last]
+	}
+	return nil
 }
 
 // remove deletes an entry, if it exists.
 func (a *agenda) remove(ms int64, what []byte) error {
 	key := a.keyOf(ms, what)
-	if bytes.Equal(key, a.head) {
-		a.known = false
+	if at, exists := slices.BinarySearchFunc(a.head, key, bytes.Compare); exists {
+		a.head = slices.Delete(a.head, at, at+1)
 	}
 	return storeError(a.store, "delete from", a.rows.Delete(key))
 }
 
 // first returns the time of the first entry; ok is false where there is none.
 func (a *agenda) first() (ms int64, ok bool, err error) {
-	if !a.known {
-		a.key = append(a.key[:0], a.hi...)
-		if err := a.rows.Range(a.head, a.hi, false, a.visit); err != nil {
+	if from := a.rest; len(a.head) == 0 && !bytes.Equal(from, a.hi) {
+		a.rest = a.hi
+		if err := a.rows.Range(from, a.hi, false, a.visit); err != nil {
+			a.head, a.rest = nil, from
 			return 0, false, storeError(a.store, "walk", err)
 		}
-		a.head, a.known = append(a.head[:0], a.key...), true
 	}
 	switch {
-	case bytes.Equal(a.head, a.hi):
+	case len(a.head) == 0:
 		return 0, false, nil
-	case len(a.head) < len(a.prefix)+timeSize:
-		return 0, false, storeError(a.store, "walk", fault.New(fault.CorruptRecord, "row key of %d bytes has no time", len(a.head)))
+	case len(a.head[0]) < len(a.prefix)+timeSize:
+		return 0, false, storeError(a.store, "walk", fault.New(fault.CorruptRecord, "row key of %d bytes has no time", len(a.head[0])))
 	}
-	return int64(binary.BigEndian.Uint64(a.head[len(a.prefix):])), true, nil
+	return int64(binary.BigEndian.Uint64(a.head[0][len(a.prefix):])), true, nil
 }
 
-// take deletes and returns the first entry, unless its time is after until. what is valid until the next take.
+// take deletes and returns the first entry, unless its time is after until.
 func (a *agenda) take(until int64) (ms int64, what []byte, ok bool, err error) {
 	if ms, ok, err = a.first(); err != nil || !ok || ms > until {
 		return 0, nil, false, err
 	}
-	a.taken, a.known = append(a.taken[:0], a.head[len(a.prefix)+timeSize:]...), false
-	return ms, a.taken, true, storeError(a.store, "delete from", a.rows.Delete(a.head))
+	key := a.head[0]
+	a.head = a.head[1:]
+	return ms, key[len(a.prefix)+timeSize:], true, storeError(a.store, "delete from", a.rows.Delete(key))
 }
 
 // work takes all entries up to a time, including those that do adds meanwhile.

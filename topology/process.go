@@ -32,6 +32,7 @@ type ProcessorContext[K, V any] struct {
 	in     *instance
 	node   *plan.Node
 	next   flow[K, V]
+	spare  *Record[K, V] // nil while it is being forwarded
 	timers *Timers
 	closed bool
 	late   bool // Forward was called after closed
@@ -48,7 +49,12 @@ func (c *ProcessorContext[K, V]) Forward(r Record[K, V]) {
 	if r.Time.IsZero() {
 		r.Time = c.in.rt.Now()
 	}
-	c.in.failed = c.next(&r)
+	out := c.spare
+	if c.spare = nil; out == nil {
+		out = new(Record[K, V])
+	}
+	*out = r
+	c.in.failed, c.spare = c.next(out), out
 }
 
 // Now is the time of the step that runs: the wall clock in production, the driver's clock in tests.

@@ -27,6 +27,7 @@ type sessionAggregator[K, V, A any] struct {
 	next    tableFlow[Session[K], A]
 	late    flow[K, V]
 
+	latest      *latestSession
 	open, kept  *agenda
 	close, drop func(end int64, row []byte) error
 	gave        bool // a final result was emitted since the mark was written
@@ -48,6 +49,7 @@ type nearSession[A any] struct {
 
 func (a *sessionAggregator[K, V, A]) start(n *node) {
 	a.open, a.kept = newAgenda(a.in, a.rows.store, 'o'), newAgenda(a.in, a.rows.store, 'k')
+	a.latest = newLatestSession(a.rows.Rows)
 	a.visit, a.close, a.drop = a.meet, a.closeSession, a.dropSession
 	a.in.timers = append(a.in.timers, a.advance)
 	if a.final {
@@ -120,8 +122,16 @@ func (a *sessionAggregator[K, V, A]) over(end int64) bool {
 func (a *sessionAggregator[K, V, A]) find(key []byte, ms int64) error {
 	clear(a.near)
 	a.ms, a.near, a.covered, a.failed = ms, a.near[:0], false, nil
+	row, ok, err := a.latest.find(key)
+	if err != nil || !ok {
+		return a.rows.wrap("read", err)
+	}
+	before := ms + a.windows.Gap().Milliseconds() + 1
+	if a.latest.start < before && !a.meet(a.latest.key, row) {
+		return a.failed
+	}
 	a.row = window.AppendSessionKey(a.row[:0], key, 0)
-	a.hi = window.AppendSessionKey(a.hi[:0], key, ms+a.windows.Gap().Milliseconds()+1)
+	a.hi = window.AppendSessionKey(a.hi[:0], key, min(before, a.latest.start))
 	if err := a.rows.Range(a.row, a.hi, true, a.visit); err != nil {
 		return a.rows.wrap("walk", err)
 	}
@@ -168,6 +178,7 @@ func (a *sessionAggregator[K, V, A]) replace(key, value []byte, joined *change[S
 			return err
 		}
 	}
+	a.latest.willWrite(key, start, end)
 	a.row = window.AppendSessionKey(a.row[:0], key, start)
 	var err error
 	if value == nil {

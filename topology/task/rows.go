@@ -25,6 +25,8 @@ type stores struct {
 	idle     []*walk
 	staged   bool  // disk has a row at stagedKey
 	lost     error // a database failed: nothing it says can be trusted
+
+	rollbacks uint64 // a hint counts only until the next one
 }
 
 // storeRows is one store as operators see it.
@@ -36,6 +38,9 @@ type storeRows struct {
 	value  []byte // what Get returned last, where it came from the database
 
 	written bool // since the tracer last looked
+
+	hints hintCache
+	hint  [16]byte // scratch
 }
 
 func newStores(sub *plan.Sub, maxBytes int) *stores {
@@ -76,6 +81,7 @@ func (s *stores) begin() {
 func (s *stores) rollback() {
 	if s.dirty != nil {
 		s.dirty.rollback()
+		s.rollbacks++
 	}
 }
 
