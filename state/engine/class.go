@@ -44,6 +44,7 @@ type class struct {
 	owed      int       // writes that somebody waits for, queued or under way
 	owedSince time.Time // when the last group was settled, or the first of them came
 	stopped   bool
+	pairs     pairing
 	flight    *flight // only the committer sets it, and reads it without the lock
 }
 

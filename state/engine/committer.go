@@ -231,6 +231,7 @@ func (c *class) seal(t *txn) groupRow {
 // tell lets the pace and the observer know that the disk is through with a group.
 func (c *class) tell(w written) {
 	now := c.s.o.Now()
+	c.noteSync(now.Sub(w.began))
 	c.s.pacer.groupEnds(now, w.beside, now.Sub(w.began), w.bytes)
 	c.s.o.Observer.committed(c.id, w.rows, w.bytes, now.Sub(w.began))
 }

@@ -126,6 +126,9 @@ func (c *class) push(it *item) {
 		if c.owed++; c.owed == 1 {
 			c.owedSince = c.s.o.Now()
 		}
+		if c.id == state.ClassCompact {
+			c.pairs.arrive(it.w, c.owed == 1, c.s.o.Now())
+		}
 	}
 	if c.dueLocked() {
 		c.cond.Signal()
@@ -232,5 +235,6 @@ func (c *class) waitForWork() bool {
 	for !c.stopped && !c.dueLocked() {
 		c.cond.Wait()
 	}
+	c.awaitPartnerLocked()
 	return !c.stopped
 }
