@@ -39,7 +39,7 @@ type settings struct {
 }
 
 func main() {
-	c := settings{idle: 15 * time.Second}
+	c := settings{idle: 40 * time.Second}
 	c.Register(flag.CommandLine)
 	flag.StringVar(&c.parts, "parts", allParts, "what to measure")
 	flag.StringVar(&c.profile, "cpuprofile", "", "a file for the profile of the last repetition")

@@ -133,7 +133,8 @@ func (v *versions) plan(c *change, replayLimit int64) {
 
 // take makes a change visible; mu is locked.
 func (v *versions) take(c *change, now time.Time) {
-	for _, r := range c.rows {
+	for i, r := range c.rows {
+		v.cache.prefetchRows(c.rows, i)
 		switch s := &v.cache.stores[storeGroup(r.Key)]; {
 		case c.isKept(r):
 			v.cache.putDirty(r.Key, r.Value, r.Value != nil)

@@ -156,6 +156,7 @@ func (c *rowCache) beginPiece(store int) (rows []state.StateRow, hashes int) {
 	queue := c.stores[store].queue
 	copies := make([]byte, 0, min(c.unwrittenBytes, checkpointPieceBytes+mostCachedRow))
 	for ; hashes < len(queue) && len(copies) < checkpointPieceBytes; hashes++ {
+		c.prefetch(queue, hashes)
 		c.eachUnwritten(store, queue[hashes], func(r cachedRow) {
 			r[flagsAt] = r[flagsAt]&^dirty | writing
 			copies = append(copies, r...)
@@ -176,7 +177,8 @@ func (c *rowCache) beginPiece(store int) (rows []state.StateRow, hashes int) {
 // endPiece lets the cache give up the rows of a piece. Those that have changed meanwhile are in the queue again.
 func (c *rowCache) endPiece(store, hashes int) {
 	s := &c.stores[store]
-	for _, hash := range s.queue[:hashes] {
+	for i, hash := range s.queue[:hashes] {
+		c.prefetch(s.queue, i)
 		c.eachUnwritten(store, hash, func(r cachedRow) { c.setFlags(r, r[flagsAt]&^writing) })
 	}
 	if s.queue, s.dequeued = s.queue[hashes:], s.dequeued+int64(hashes); len(s.queue) == 0 {

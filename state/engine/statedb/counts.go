@@ -42,3 +42,10 @@ func (s *States) InMemory() []InMemory {
 	}
 	return all
 }
+
+// CacheUse returns how many calls of Get since Open the row cache has answered, and how many it has not.
+func (d *DB) CacheUse() (hits, misses int64) {
+	d.versions.mu.Lock()
+	defer d.versions.mu.Unlock()
+	return d.versions.hits, d.versions.misses
+}

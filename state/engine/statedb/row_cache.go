@@ -37,10 +37,13 @@ type rowCache struct {
 	index    cacheIndex
 	segments [][]byte   // the oldest first
 	first    cachePlace // of the oldest
+	recycled int64      // segments before it
 
 	liveBytes      int // of the rows that exist or are unwritten
 	unwrittenBytes int
 	stores         [storeGroups]cachedStore
+
+	prefetched uint32 // only written, so that the compiler keeps the loads of prefetch
 }
 
 // storeGroups is how many stores of a task the cache tells apart. Further ones share an entry.
@@ -184,11 +187,13 @@ func (c *rowCache) makeRoom(size int) {
 
 // recycle empties the oldest segment, and moves its rows with one of some flags to the end. Its memory is used again if those
 // rows need it, or if the limit allows.
-func (c *rowCache) recycle(kept byte) {
+func (c *rowCache) recycle(kept byte) { c.emptyOldest(kept, c.bytes() <= c.most) }
+
+func (c *rowCache) emptyOldest(kept byte, keepsMemory bool) {
 	rest, memory, from := c.segments[0], c.segments[0][:0], c.first
 	c.segments[0] = nil
-	c.segments, c.first = c.segments[1:], c.first+segmentPlaces
-	if c.bytes()+segmentBytes <= c.most {
+	c.segments, c.first, c.recycled = c.segments[1:], c.first+segmentPlaces, c.recycled+1
+	if keepsMemory {
 		c.segments = append(c.segments, memory)
 	}
 	for len(rest) > 0 {
@@ -231,6 +236,7 @@ func (c *rowCache) resize(most int) {
 		for i := range c.stores {
 			c.stores[i].isComplete = c.stores[i].isComplete && c.liveBytes == 0
 		}
+		c.recycled += int64(len(c.segments))
 		c.index, c.segments, c.liveBytes = cacheIndex{}, nil, 0
 	}
 	for n := min(len(c.segments), mostShrunk); n > 0 && c.bytes() > c.most && c.mayKeep(0); n-- {

@@ -80,6 +80,7 @@ func (s *States) tend() {
 		g, w := d.tend()
 		d.checkpointIfDue(lacksSpace || d.use.quiet >= restAfter-1)
 		d.releaseBuilders()
+		d.versions.dropIdleRows()
 		gave, written = gave+g, written+w
 		d.gate.Leave()
 	}

@@ -16,6 +16,9 @@ type versions struct {
 	held   []hold // ascending
 	cache  *rowCache
 	behind backlog
+	sweep  idleSweep
+
+	hits, misses int64 // of Get
 }
 
 // hold is how many hold one version.
@@ -30,8 +33,10 @@ func (v *versions) begin(dst, key []byte) (value []byte, ok, known bool, version
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if row, ok, known := v.cache.get(key); known {
+		v.hits++
 		return append(dst, row...), ok, true, 0
 	}
+	v.misses++
 	return dst, false, false, v.hold()
 }
 
