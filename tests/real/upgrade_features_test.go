@@ -36,7 +36,8 @@ import (
 var storingFeatures = map[string]func(*featureUse) (round func()){
 	"view": useView, "query": useQuery, "sink": useSink, "tiered": useTieredTopic, "consumer": useConsumerGroup, "share": useShareGroup,
 	"stream": useStream, "actors": useActors, "schemas": useSchemas, "quota": useQuota, "source": useSource, "timers": useTimers,
-	"user": useUser, "types": useTypes, "growth": useGrowth, "tables": useActorTables,
+	"user": useUser, "types": useTypes, "growth": useGrowth, "tables": useActorTables, "windows": useWindows,
+	"sessions": useSessions, "join": useJoin,
 }
 
 // featureSite is where features run: a cluster or a standalone node.
@@ -179,6 +180,25 @@ func useQuery(u *featureUse) func() { return useTotals(u, "TABLE") }
 func useTotals(u *featureUse, kind string) func() {
 	u.user().sql(fmt.Sprintf(`CREATE STREAM %[1]s (k INT, n BIGINT);
 		CREATE %[2]s %[1]s_totals AS SELECT k, count(*), sum(n) FROM %[1]s GROUP BY k`, u.name, kind))
+	return u.totalsRound()
+}
+
+func useWindows(u *featureUse) func() {
+	return useTotalsOf(u, "TUMBLE(%[1]s, rowtime, INTERVAL '10000 days') GROUP BY k, window_start")
+}
+
+func useSessions(u *featureUse) func() {
+	return useTotalsOf(u, "TABLE(SESSION(TABLE %[1]s PARTITION BY k, DESCRIPTOR(rowtime), INTERVAL '1 day')) GROUP BY k, window_start")
+}
+
+func useJoin(u *featureUse) func() {
+	return useTotalsOf(u, "%[1]s JOIN (SELECT DISTINCT k FROM %[1]s) keys USING (k) GROUP BY k")
+}
+
+// useTotalsOf has a view whose groups are the keys all the same.
+func useTotalsOf(u *featureUse, from string) func() {
+	u.user().sql(fmt.Sprintf(`CREATE STREAM %[1]s (k INT, n BIGINT);
+		CREATE MATERIALIZED VIEW %[1]s_totals AS SELECT k, count(*), sum(n) FROM `+from, u.name))
 	return u.totalsRound()
 }
 
