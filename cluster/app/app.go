@@ -230,6 +230,10 @@ type TaskDetail struct {
 
 	// Skew is the task's recent records plus its lag, divided by the mean of its sub-topology's tasks: 1 is an even share.
 	Skew float64 `json:"skew,omitempty"`
+
+	// CacheHits and CacheMisses count the reads of single rows from its stores on disk, since it last started.
+	CacheHits   int64 `json:"cache_hits,omitempty"`
+	CacheMisses int64 `json:"cache_misses,omitempty"`
 }
 
 // Input is the position of a task in one topic.

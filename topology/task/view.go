@@ -71,6 +71,16 @@ func (v *View) Range(s *plan.Store, lo, hi []byte, reverse bool, fn func(key, va
 	return db.Range(from, to, reverse, func(key, value []byte) bool { return fn(key[prefixBytes:], value) })
 }
 
+// CacheUse returns how many reads of single rows the cache of the database on disk has answered, and how many it has not.
+//
+// Unstable: it serves the hosts of tasks.
+func (v *View) CacheUse() (hits, misses int64) {
+	if db, ok := v.disk.(interface{ CacheUse() (int64, int64) }); ok {
+		return db.CacheUse()
+	}
+	return 0, 0
+}
+
 func (v *View) db(s *plan.Store) (state.StateDB, error) {
 	db := v.disk
 	if s.InMemory {

@@ -194,6 +194,9 @@ func (h *Host) taskDetails(ctx context.Context, who caller.Who, v *view, tasks [
 		id, err := task.ParseID(g.App + "/" + t.Task)
 		must(err == nil, "task %s of %s has no id", t.Task, g.App)
 		out[i] = app.TaskDetail{Task: t, StateBytes: size[id.String()], Inputs: []app.Input{}}
+		if rows := v.task(t.Task).rows(); rows != nil {
+			out[i].CacheHits, out[i].CacheMisses = rows.CacheUse()
+		}
 		for _, topic := range g.Subs[id.Sub].SourceTopics() {
 			if int(id.Partition) < h.partitions(topic) {
 				out[i].Inputs = append(out[i].Inputs, app.Input{Topic: topic, Partition: id.Partition, Committed: -1, End: -1})

@@ -75,7 +75,7 @@ func taskDetail(t *apiv1.AppTask) app.TaskDetail {
 			Member: record.MemberID(t.MemberId), MovesTo: record.MemberID(t.MovesTo), Load: loadOf(t.Load),
 			BlockedActors: t.BlockedActors, WaitingMessages: t.WaitingMessages,
 		},
-		LagRecords: t.LagRecords, StateBytes: t.StateBytes, Skew: t.Skew,
+		LagRecords: t.LagRecords, StateBytes: t.StateBytes, Skew: t.Skew, CacheHits: t.CacheHits, CacheMisses: t.CacheMisses,
 		Inputs: convert(t.Inputs, func(in *apiv1.AppInput) app.Input {
 			return app.Input{
 				Topic: in.Topic, Partition: record.Partition(in.Partition), Committed: record.Offset(in.Committed),

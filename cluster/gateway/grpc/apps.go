@@ -81,6 +81,7 @@ func appTask(t app.TaskDetail) *apiv1.AppTask {
 	out := &apiv1.AppTask{
 		Task: t.Task.Task, State: string(t.State), Epoch: t.Epoch, Restarts: int32(t.Restarts), Error: t.Error,
 		Topic: t.Topic, Partition: int32(t.Partition), Offset: int64(t.Offset), LagRecords: t.LagRecords,
+		CacheHits: t.CacheHits, CacheMisses: t.CacheMisses,
 		StateBytes: t.StateBytes, Late: t.Late, Skipped: t.Skipped, Clock: appClock(t.Clock),
 		MemberId: uint64(t.Member), MovesTo: uint64(t.MovesTo), Unmatched: t.Unmatched, Misplaced: t.Misplaced,
 		Load: appLoad(t.Load), Skew: t.Skew, BlockedActors: t.BlockedActors, WaitingMessages: t.WaitingMessages,

@@ -75,7 +75,7 @@ func (s *shell) showApp(d app.Description, g plan.GraphJSON) error {
 	for _, t := range d.Tasks {
 		late, skipped, unmatched, misplaced = late+t.Late, skipped+t.Skipped, unmatched+t.Unmatched, misplaced+t.Misplaced
 	}
-	more := jobLines(d.Job) + workersSummary(d.Workers) + blockedLines(d)
+	more := cacheLine(d.Tasks) + jobLines(d.Job) + workersSummary(d.Workers) + blockedLines(d)
 	if unmatched > 0 {
 		more += fmt.Sprintf("unmatched   %s found no row in a join\n", count(unmatched, "record"))
 	}
@@ -113,6 +113,18 @@ func (s *shell) showApp(d app.Description, g plan.GraphJSON) error {
 		_, err = fmt.Fprint(s.Stdout, workerFailures(d))
 	}
 	return err
+}
+
+// cacheLine is empty for an application that has read no row. It rounds down, so 100% means all.
+func cacheLine(tasks []app.TaskDetail) string {
+	var hits, reads int64
+	for _, t := range tasks {
+		hits, reads = hits+t.CacheHits, reads+t.CacheHits+t.CacheMisses
+	}
+	if reads == 0 {
+		return ""
+	}
+	return fmt.Sprintf("cache hits  %d%% of %s\n", 100*hits/reads, count(reads, "state read"))
 }
 
 // blockedLines is what blocked actors add to the head of a description. An application of workers has counted them as its problem.

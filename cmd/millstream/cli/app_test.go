@@ -99,7 +99,7 @@ func TestAppCommands(t *testing.T) {
 	cmd := func(line string) outcome { return commandLine(t, "", env, strings.Fields(line)...) }
 	var said strings.Builder
 	masks := []*regexp.Regexp{
-		regexp.MustCompile(`(app_test\.go:)\d+`),
+		regexp.MustCompile(`(app_test\.go:)\d+`), regexp.MustCompile(`(cache hits  )\d+% of \d+`),
 		regexp.MustCompile(`("state_bytes": )\d+`), regexp.MustCompile(`(?m)(^\d_\d\t[a-z]+\t\d+\t\d+\t\d+\t)\d+`),
 		regexp.MustCompile(`(\t)\d+\.\d\ds\t\d+[KM]iB\t\d+[KM]iB`), regexp.MustCompile(`("(?:cpu_seconds|memory_bytes|disk_bytes)": )[-.e\d]+`),
 		regexp.MustCompile(`(repartition/\d@)\d+`), regexp.MustCompile(`("offset": )\d+`),
@@ -107,7 +107,7 @@ func TestAppCommands(t *testing.T) {
 		regexp.MustCompile(`(?m)("epoch": )\d+`), regexp.MustCompile(`(?m)(^\d_\d\t[a-z]+\t)\d+`),
 		regexp.MustCompile(`(?m)(^\d_\d\t)[-.\d]+\t[-.\d]+\t\d+%\t\d+%\t.*`), regexp.MustCompile(`("load": )\{[^}]*\}`),
 	}
-	skew := regexp.MustCompile(`,\s+"skew": [.\d]+`) // absent once the records are half a minute old
+	skew := regexp.MustCompile(`,\s+"(skew|cache_hits|cache_misses)": [.\d]+`) // absent at 0, as skew is after half a minute
 	tell := func(lines ...string) {
 		for _, line := range lines {
 			o := cmd(line).must(t, 0)

@@ -890,8 +890,11 @@ type AppTask struct {
 	BlockedActors int64 `protobuf:"varint,25,opt,name=blocked_actors,json=blockedActors,proto3" json:"blocked_actors,omitempty"`
 	// Messages that wait in the store for them, or for actors that are catching up.
 	WaitingMessages int64 `protobuf:"varint,26,opt,name=waiting_messages,json=waitingMessages,proto3" json:"waiting_messages,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Reads of single rows, since it last started, that the cache of its stores has answered, and those that went to their files.
+	CacheHits     int64 `protobuf:"varint,27,opt,name=cache_hits,json=cacheHits,proto3" json:"cache_hits,omitempty"`
+	CacheMisses   int64 `protobuf:"varint,28,opt,name=cache_misses,json=cacheMisses,proto3" json:"cache_misses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AppTask) Reset() {
@@ -1106,6 +1109,20 @@ func (x *AppTask) GetWaitingMessages() int64 {
 	return 0
 }
 
+func (x *AppTask) GetCacheHits() int64 {
+	if x != nil {
+		return x.CacheHits
+	}
+	return 0
+}
+
+func (x *AppTask) GetCacheMisses() int64 {
+	if x != nil {
+		return x.CacheMisses
+	}
+	return 0
+}
+
 // AppJob describes an application that runs in processes of its own. The member ids of its tasks and hosts are ids of instances.
 type AppJob struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1177,7 +1194,7 @@ type AppLoad struct {
 	// The shares of that time in which its operators ran, and in which it could take no record.
 	Busy         float64 `protobuf:"fixed64,3,opt,name=busy,proto3" json:"busy,omitempty"`
 	Backpressure float64 `protobuf:"fixed64,4,opt,name=backpressure,proto3" json:"backpressure,omitempty"`
-	// output, commit, calls, retry, table, alignment or cpu; and the topic that it refers to, if any.
+	// output, commit, calls, retry, table, alignment, growth or cpu; and the topic that it refers to, if any.
 	Cause         string `protobuf:"bytes,5,opt,name=cause,proto3" json:"cause,omitempty"`
 	Topic         string `protobuf:"bytes,6,opt,name=topic,proto3" json:"topic,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3391,7 +3408,7 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\x05bytes\x18\v \x01(\x03R\x05bytes\x12\x1a\n" +
 	"\bcalendar\x18\f \x01(\tR\bcalendar\x12\x18\n" +
 	"\asliding\x18\r \x01(\bR\asliding\x12\x15\n" +
-	"\x06gap_ms\x18\x0e \x01(\x03R\x05gapMs\"\xfc\x06\n" +
+	"\x06gap_ms\x18\x0e \x01(\x03R\x05gapMs\"\xbe\a\n" +
 	"\aAppTask\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
@@ -3422,7 +3439,10 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\vlast_errors\x18\x18 \x03(\v2\x1f.millstream.api.v1.AppTaskErrorR\n" +
 	"lastErrors\x12%\n" +
 	"\x0eblocked_actors\x18\x19 \x01(\x03R\rblockedActors\x12)\n" +
-	"\x10waiting_messages\x18\x1a \x01(\x03R\x0fwaitingMessages\"Y\n" +
+	"\x10waiting_messages\x18\x1a \x01(\x03R\x0fwaitingMessages\x12\x1d\n" +
+	"\n" +
+	"cache_hits\x18\x1b \x01(\x03R\tcacheHits\x12!\n" +
+	"\fcache_misses\x18\x1c \x01(\x03R\vcacheMisses\"Y\n" +
 	"\x06AppJob\x12\x1c\n" +
 	"\tinstances\x18\x01 \x01(\x05R\tinstances\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1b\n" +

@@ -158,7 +158,7 @@ class AppStore(_message.Message):
     def __init__(self, name: _Optional[str] = ..., kind: _Optional[str] = ..., subtopology: _Optional[int] = ..., key_format: _Optional[str] = ..., value_format: _Optional[str] = ..., in_memory: bool = ..., changelog: _Optional[str] = ..., window_ms: _Optional[int] = ..., retention_ms: _Optional[int] = ..., rows: _Optional[int] = ..., bytes: _Optional[int] = ..., calendar: _Optional[str] = ..., sliding: bool = ..., gap_ms: _Optional[int] = ...) -> None: ...
 
 class AppTask(_message.Message):
-    __slots__ = ("task", "state", "epoch", "restarts", "restoring", "error", "topic", "partition", "offset", "lag_records", "state_bytes", "inputs", "late", "skipped", "passed", "clock", "member_id", "moves_to", "standbys", "unmatched", "misplaced", "load", "skew", "last_errors", "blocked_actors", "waiting_messages")
+    __slots__ = ("task", "state", "epoch", "restarts", "restoring", "error", "topic", "partition", "offset", "lag_records", "state_bytes", "inputs", "late", "skipped", "passed", "clock", "member_id", "moves_to", "standbys", "unmatched", "misplaced", "load", "skew", "last_errors", "blocked_actors", "waiting_messages", "cache_hits", "cache_misses")
     TASK_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
     EPOCH_FIELD_NUMBER: _ClassVar[int]
@@ -185,6 +185,8 @@ class AppTask(_message.Message):
     LAST_ERRORS_FIELD_NUMBER: _ClassVar[int]
     BLOCKED_ACTORS_FIELD_NUMBER: _ClassVar[int]
     WAITING_MESSAGES_FIELD_NUMBER: _ClassVar[int]
+    CACHE_HITS_FIELD_NUMBER: _ClassVar[int]
+    CACHE_MISSES_FIELD_NUMBER: _ClassVar[int]
     task: str
     state: str
     epoch: int
@@ -211,7 +213,9 @@ class AppTask(_message.Message):
     last_errors: _containers.RepeatedCompositeFieldContainer[AppTaskError]
     blocked_actors: int
     waiting_messages: int
-    def __init__(self, task: _Optional[str] = ..., state: _Optional[str] = ..., epoch: _Optional[int] = ..., restarts: _Optional[int] = ..., restoring: _Optional[_Iterable[_Union[AppRestoring, _Mapping]]] = ..., error: _Optional[str] = ..., topic: _Optional[str] = ..., partition: _Optional[int] = ..., offset: _Optional[int] = ..., lag_records: _Optional[int] = ..., state_bytes: _Optional[int] = ..., inputs: _Optional[_Iterable[_Union[AppInput, _Mapping]]] = ..., late: _Optional[int] = ..., skipped: _Optional[int] = ..., passed: _Optional[_Iterable[_Union[AppPassed, _Mapping]]] = ..., clock: _Optional[_Union[AppClock, _Mapping]] = ..., member_id: _Optional[int] = ..., moves_to: _Optional[int] = ..., standbys: _Optional[_Iterable[int]] = ..., unmatched: _Optional[int] = ..., misplaced: _Optional[int] = ..., load: _Optional[_Union[AppLoad, _Mapping]] = ..., skew: _Optional[float] = ..., last_errors: _Optional[_Iterable[_Union[AppTaskError, _Mapping]]] = ..., blocked_actors: _Optional[int] = ..., waiting_messages: _Optional[int] = ...) -> None: ...
+    cache_hits: int
+    cache_misses: int
+    def __init__(self, task: _Optional[str] = ..., state: _Optional[str] = ..., epoch: _Optional[int] = ..., restarts: _Optional[int] = ..., restoring: _Optional[_Iterable[_Union[AppRestoring, _Mapping]]] = ..., error: _Optional[str] = ..., topic: _Optional[str] = ..., partition: _Optional[int] = ..., offset: _Optional[int] = ..., lag_records: _Optional[int] = ..., state_bytes: _Optional[int] = ..., inputs: _Optional[_Iterable[_Union[AppInput, _Mapping]]] = ..., late: _Optional[int] = ..., skipped: _Optional[int] = ..., passed: _Optional[_Iterable[_Union[AppPassed, _Mapping]]] = ..., clock: _Optional[_Union[AppClock, _Mapping]] = ..., member_id: _Optional[int] = ..., moves_to: _Optional[int] = ..., standbys: _Optional[_Iterable[int]] = ..., unmatched: _Optional[int] = ..., misplaced: _Optional[int] = ..., load: _Optional[_Union[AppLoad, _Mapping]] = ..., skew: _Optional[float] = ..., last_errors: _Optional[_Iterable[_Union[AppTaskError, _Mapping]]] = ..., blocked_actors: _Optional[int] = ..., waiting_messages: _Optional[int] = ..., cache_hits: _Optional[int] = ..., cache_misses: _Optional[int] = ...) -> None: ...
 
 class AppJob(_message.Message):
     __slots__ = ("instances", "error", "failed_ms")
