@@ -136,6 +136,9 @@ func (in *instance) undo() error {
 	return nil
 }
 
+// RolledBack is called for a record that has ended well for the operators, but has exceeded MaxRecordBytes.
+func (in *instance) RolledBack() { in.within = true }
+
 // end is called behind every record: it does what stream time makes due.
 func (in *instance) end() error {
 	if len(in.timers) > 0 {

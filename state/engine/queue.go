@@ -126,7 +126,7 @@ func (c *class) push(it *item) {
 		if c.owed++; c.owed == 1 {
 			c.owedSince = c.s.o.Now()
 		}
-		if c.id == state.ClassCompact {
+		if c.id == state.ClassCompact && it.err == nil {
 			c.pairs.arrive(it.w, c.owed == 1, c.s.o.Now())
 		}
 	}

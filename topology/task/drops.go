@@ -165,17 +165,6 @@ func (c *Core) reportReset(topic string, from, to record.Offset) {
 	c.addDrops(d)
 }
 
-// reportExpiredChangelogs counts the records of window stores' changelogs that retention has emptied, because their input had paused.
-func (c *Core) reportExpiredChangelogs() {
-	for _, l := range c.changelogs {
-		if l == nil || l.rows.plan.Kind != plan.StoreWindow || l.start == 0 || l.start < l.end {
-			continue
-		}
-		c.addDrops(Drops{Records: int64(l.end), AtMs: c.wall().UnixMilli(), Reason: whyExpired, Place: fmt.Sprintf(
-			"%s/%d cannot restore its windows: if they matter, reset the application, or create the query again", l.topic(), c.cfg.ID.Partition)})
-	}
-}
-
 func (c *Core) describeDrops(records int64, last dropSite) Drops {
 	d := Drops{Records: records, AtMs: c.wall().UnixMilli(), Reason: last.why}
 	switch e := last.cause; {

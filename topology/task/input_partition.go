@@ -176,8 +176,7 @@ func (c *Core) resume(committed []Position) error {
 	}
 	c.resumeTime(committed)
 	c.resumeDrops(committed)
-	c.reportExpiredChangelogs()
-	return nil
+	return c.refillChangelogs()
 }
 
 // inputOf is the index of the input that reads a topic, or -1.

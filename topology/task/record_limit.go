@@ -44,6 +44,9 @@ func (c *Core) processRecord(in *inputPartition) error {
 	if err := c.undone(l.err); err != l.err { //nolint:errorlint // any other is an error of undoing
 		return err
 	}
+	if inst, ok := l.inst.(interface{ RolledBack() }); ok {
+		inst.RolledBack()
+	}
 	c.begin()
 	return c.undone(runtimeOf{c}.Refuse(plan.StageProcess, in.source, l.err))
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/mem"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/task"
@@ -67,7 +68,8 @@ func TestRewindIsCheckpointed(t *testing.T) {
 	w.want(9, 5)
 }
 
-// Goal: open windows survive a crash, also if retention has emptied their changelog, which the status says. Method: two commits before that.
+// Goal: open windows survive a crash, also if retention has emptied their changelog, and then a move. The status names their
+// loss if the move comes first. Method: two commits before that.
 func TestWindowsNeedNoReplay(t *testing.T) {
 	var drops dropWatcher
 	w := newStateWorld(t, nil, func(b *topology.Builder) {
@@ -88,7 +90,17 @@ func TestWindowsNeedNoReplay(t *testing.T) {
 	if w.advance(time.Second); len(w.seen.wiped) > 0 || len(w.kept("hours")) < 2 {
 		t.Errorf("wiped: %q, rows: %q", w.seen.wiped, w.kept("hours"))
 	}
-	if drops.total.Reason != "changelog deleted by retention" || drops.total.Records != int64(changelog.end) {
+	move := func() {
+		w.states = mem.NewStates()
+		w.faulty.States = w.states
+		w.crash()
+		w.advance(time.Second)
+	}
+	if move(); len(w.kept("hours")) < 2 || drops.total.Records > 0 {
+		t.Errorf("after a move, the rows are %q, and the status has %+v", w.kept("hours"), drops.total)
+	}
+	changelog.start = changelog.end
+	if move(); drops.total.Reason != "changelog deleted by retention" {
 		t.Errorf("the status has %+v", drops.total)
 	}
 }

@@ -155,7 +155,7 @@ func (h *Host) ensureInternal(ctx context.Context, v *view) error {
 }
 
 // removeRetention gives mailboxes and the changelogs of windows an unlimited retention. Release 0.3.0 has limited that of such changelogs.
-// A topic's retention follows the wall clock and a store's the stream time, so a pause of the input would cost open windows their changelog.
+// A topic's retention follows the wall clock and a store's the stream time, so a pause of the input would delete open windows.
 func (h *Host) removeRetention(ctx context.Context, v *view) error {
 	var changes []Retention
 	var names []string
@@ -163,6 +163,7 @@ func (h *Host) removeRetention(ctx context.Context, v *view) error {
 	add := func(topic string, toleratedMs int64) {
 		if t, ok := h.c.Port.Topic(v.who, topic); ok && t.RetentionMs != KeepAll {
 			changes, names = append(changes, Retention{Topic: topic, RetentionMs: KeepAll}), append(names, topic)
+			h.c.Logger.Info("removing the retention of an internal topic", "topic", topic, "retention_ms", t.RetentionMs)
 			isOptional = append(isOptional, t.RetentionMs >= toleratedMs)
 		}
 	}
