@@ -83,7 +83,8 @@ type Common struct {
 	Drops   DropObserver // nil: nobody looks
 	Offsets OffsetGuard  // nil: only tasks change their offsets
 
-	WarnsOfGrowth bool // the operators do not handle the keys that added partitions have moved
+	WarnsOfGrowth    bool // the operators do not handle the keys that added partitions have moved
+	ChangelogsExpire bool // one has a retention, so it may lack what a replay needs
 
 	// For one task with actors.
 	Actors   ActorHost // nil: nobody looks, and messages may wait in the store

@@ -11,7 +11,6 @@ import (
 
 	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
 	"github.com/millstream-io/millstream/state"
-	"github.com/millstream-io/millstream/topology/plan"
 )
 
 // aheadMarkVersion is the version of such a mark. Release 0.3.0 does not know it, and so restores the rows from their changelogs.
@@ -25,7 +24,7 @@ type behindWriter interface {
 // applyLogged writes rows that their changelogs have, if they have any, to the database on disk.
 func (c *Core) applyLogged(rows []state.StateRow, mark []byte) error {
 	db, ok := c.stores.disk.(behindWriter)
-	if !ok || slices.ContainsFunc(c.stores.all, (*storeRows).mayLackReplay) {
+	if !ok || c.cfg.common.ChangelogsExpire || slices.ContainsFunc(c.stores.all, (*storeRows).onDiskAlone) {
 		return c.stores.disk.Apply(rows, mark)
 	}
 	m := diskv1.TaskMark{Version: aheadMarkVersion}
@@ -37,11 +36,6 @@ func (c *Core) applyLogged(rows []state.StateRow, mark []byte) error {
 	ahead, err := proto.Marshal(&m)
 	must(err == nil, "encode the changelog offsets of task %s: %v", c.cfg.ID, err)
 	return db.ApplyBehind(rows, mark, ahead)
-}
-
-// mayLackReplay includes windows: a changelog that release 0.3.0 has created for them may still have a retention.
-func (r *storeRows) mayLackReplay() bool {
-	return r.onDiskAlone() || r.plan.Kind == plan.StoreWindow && r.plan.Retention > 0 && !r.plan.InMemory
 }
 
 func (l *changelog) furthest() *diskv1.TaskPosition {

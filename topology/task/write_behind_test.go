@@ -76,7 +76,7 @@ func TestWindowsNeedNoReplay(t *testing.T) {
 		hours := topology.WindowKV("hours", serde.String, serde.Int64)
 		topology.CountWindowed(topology.From(b, numbers).GroupByKey(), topology.Tumbling(time.Hour), hours)
 	})
-	w.tune = func(c *task.Config) { *c = task.Common{Drops: &drops}.Into(*c) }
+	w.tune = func(c *task.Config) { *c = task.Common{Drops: &drops, ChangelogsExpire: true}.Into(*c) }
 	w.faulty.checkpoints = func() bool { return false }
 	w.put("numbers", "a", 10, 1)
 	w.start()
@@ -99,7 +99,7 @@ func TestWindowsNeedNoReplay(t *testing.T) {
 	if move(); len(w.kept("hours")) < 2 || drops.total.Records > 0 {
 		t.Errorf("after a move, the rows are %q, and the status has %+v", w.kept("hours"), drops.total)
 	}
-	changelog.start = changelog.end
+	changelog.start, changelog.batches = changelog.end, nil
 	if move(); drops.total.Reason != "changelog deleted by retention" {
 		t.Errorf("the status has %+v", drops.total)
 	}

@@ -62,6 +62,7 @@ func (h *Host) Open(id actors.Identity) taskactor.Ports {
 	}
 	common := task.Common{Globals: v.globals, Run: v.run.Load(), Memory: h.c.memoryOf(tid.App), Drops: o, Actors: o, Handover: l.handover}
 	common.WarnsOfGrowth = !strings.HasPrefix(tid.App, "sql-")
+	common.ChangelogsExpire = h.changelogsExpire(v)
 	if v.job {
 		common.Offsets = o
 	}
@@ -89,7 +90,7 @@ func (h *Host) OpenStandby(id actors.Identity) standby.Ports {
 	must(v != nil, "standby %s has outlived its application", id.Name)
 	return standby.Ports{
 		Ports: h.c.tasks(h.Ports(v.ctx, Placed{App: tid.App, Task: part})),
-		Config: task.Common{Memory: h.c.memoryOf(tid.App)}.Into(task.Config{
+		Config: task.Common{Memory: h.c.memoryOf(tid.App), ChangelogsExpire: h.changelogsExpire(v)}.Into(task.Config{
 			ID: tid, Graph: v.graph, States: h.c.States, Observer: standbyObserver{log: h.c.Logger}, LeaveRows: h.shelf.Put,
 		}),
 		CaughtUp: func() { h.tell(v, standbyEvent{part, caughtUp{}}) },

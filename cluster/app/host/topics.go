@@ -168,7 +168,7 @@ func (h *Host) removeRetention(ctx context.Context, v *view) error {
 		}
 	}
 	for _, s := range v.graph.Stores {
-		if s.Kind == plan.StoreWindow && s.Retention > 0 {
+		if hadRetention(s) {
 			add(s.Changelog, (s.Retention + 24*time.Hour).Milliseconds()) // with this, 0.3.0 has needed no right to change the topic
 		}
 	}
@@ -186,6 +186,21 @@ func (h *Host) removeRetention(ctx context.Context, v *view) error {
 		}
 	}
 	return first(err, each(names, errs, "raise the retention of changelog"))
+}
+
+// changelogsExpire reports whether removeRetention has been refused.
+func (h *Host) changelogsExpire(v *view) bool {
+	return slices.ContainsFunc(v.graph.Stores, func(s *plan.Store) bool {
+		if !hadRetention(s) {
+			return false
+		}
+		t, ok := h.c.Port.Topic(v.who, s.Changelog)
+		return ok && t.RetentionMs != KeepAll
+	})
+}
+
+func hadRetention(s *plan.Store) bool {
+	return s.Kind == plan.StoreWindow && s.Retention > 0 && s.Changelog != ""
 }
 
 // partitions returns how many partitions a topic has, 0 where it does not exist.
