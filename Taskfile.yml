@@ -55,6 +55,13 @@ tasks:
     desc: "archives, Debian packages and container images, in dist/; task release -- -version 1.2.3 -platforms linux/amd64"
     cmds: ["go run -C cmd/release . {{.CLI_ARGS}}"]
 
+  release:profile:
+    desc: renew the CPU profile with which releases are optimized; needs duckdb
+    cmds:
+      - rm -rf bin/profiles && mkdir -p bin/profiles && go build -trimpath -o bin/millstream ./cmd/millstream
+      - go run -tags integration ./benchmarks/views -n 1 -only 'millstream/.*|eight/.*' -binary "$PWD/bin/millstream" -profiles bin/profiles
+      - cd bin && go tool pprof -proto -output ../cmd/release/millstream.pgo millstream profiles/*.pprof
+
   release:test:
     desc: make a release for this machine and install it, in a root of its own; wants root
     cmds: [go test -tags integration -count=1 -v ./tests/release -args -release]

@@ -28,7 +28,7 @@ type release struct {
 	version         string
 	platforms       []string // OS/ARCH
 	binary          string   // the binary to pack; empty builds one for each platform
-	trim            bool
+	trim, pgo       bool
 	image           string // its name without a tag
 	maintainer      string
 	at              time.Time // the commit's time, used for every file
@@ -42,6 +42,7 @@ func main() {
 	flag.StringVar(&r.binary, "binary", "", "pack this `file` and build nothing; a relative path starts at the top of the checkout")
 	flag.Bool("full", false, "deprecated, and without effect: every build has all connectors")
 	flag.BoolVar(&r.trim, "trimpath", true, "leave this machine's paths out; false uses what an ordinary build has compiled")
+	flag.BoolVar(&r.pgo, "pgo", true, "optimize with "+profile+", which compiles every package again")
 	flag.StringVar(&r.image, "image", "millstream", "`name` of the image; its tag is the version")
 	flag.StringVar(&r.maintainer, "maintainer", "The Millstream authors <millstream@example.invalid>", "of the Debian package")
 	flag.Parse()

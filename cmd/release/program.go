@@ -18,6 +18,9 @@ import (
 // stamp is the variable that the linker sets to the release, for `millstream version`.
 const stamp = "github.com/millstream-io/millstream/cmd/millstream/cli.stamped"
 
+// profile is a CPU profile from `task release:profile`. It is not cmd/millstream/default.pgo, which would slow down every first build.
+const profile = "cmd/release/millstream.pgo"
+
 // program is the binary of one platform, and the licences that go with it.
 type program struct {
 	os, arch                 string
@@ -125,6 +128,9 @@ func (r *release) build(p program, to string) error {
 	words, pkg := []string{"build", "-o", to, "-ldflags", "-s -w -X " + stamp + "=" + r.version}, "./cmd/millstream"
 	if r.trim {
 		words = append(words, "-trimpath")
+	}
+	if r.pgo {
+		words = append(words, "-pgo="+profile)
 	}
 	cmd := exec.Command("go", append(words, pkg)...)
 	cmd.Dir, cmd.Stderr = r.root, os.Stderr

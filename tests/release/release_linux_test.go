@@ -64,7 +64,8 @@ func TestRelease(t *testing.T) {
 	var making sync.WaitGroup
 	for _, version := range []string{earlier, later} {
 		making.Go(func() {
-			cmd := in(exec.Command(tool, "-version", version, "-platforms", "linux/"+runtime.GOARCH, "-trimpath=false", "-out", dist))
+			cmd := in(exec.Command(tool, "-version", version, "-platforms", "linux/"+runtime.GOARCH, "-out", dist,
+				"-trimpath=false", "-pgo=false")) // both would compile everything again
 			if said, err := cmd.CombinedOutput(); err != nil {
 				t.Errorf("%s: %v\n%s", cmd, err, said)
 			}
