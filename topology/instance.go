@@ -26,6 +26,7 @@ type instance struct {
 	calls  *callSet // nil without an Async
 
 	commitHooks []commitHook
+	buffers     []processorBuffer
 
 	versioned map[*plan.Store]*versions // see versionsOf
 	gates     []gate                    // joins of which both sides can change at once

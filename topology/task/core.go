@@ -98,6 +98,7 @@ func New(cfg Config) (*Core, error) {
 		return nil, fmt.Errorf("open task %s: %w", cfg.ID, err)
 	}
 	c.inst, c.tally = inst, newTally(&c.cfg, inst)
+	c.buffers.processors, _ = inst.(processorBuffers)
 	c.mailbox, _ = inst.(mailboxInstance)
 	if calling, ok := inst.(plan.Calling); ok {
 		c.calls = calling.Calls()
@@ -411,6 +412,7 @@ func (c *Core) cannotWrite() bool {
 
 // begin starts what undone takes back: one record, or one punctuation.
 func (c *Core) begin() {
+	c.settleBuffers(true) // for work that has not ended in undone, such as Init
 	c.out.mark()
 	c.stores.begin()
 	c.drops.before = c.drops.fresh
@@ -425,6 +427,7 @@ func (c *Core) undone(err error) error {
 	if c.calls != nil {
 		c.calls.Settle(err == nil)
 	}
+	c.settleBuffers(err == nil)
 	if err == nil {
 		return nil
 	}

@@ -5,9 +5,13 @@ package task
 // reports what it holds. It never waits for memory: with smaller buffers it only fetches and commits more often.
 //
 // Example: the node allows 8 MiB. Changed rows are then committed at 2 MiB, since as much again may be on its way to the database.
-// Reading stops at 2 MiB of output, and each of four inputs fetches 512 KiB.
+// Reading stops at 2 MiB of output, and each of four inputs fetches 512 KiB. The buffers of processors share 2 MiB.
 
-import "github.com/millstream-io/millstream/proto/record"
+import (
+	"math"
+
+	"github.com/millstream-io/millstream/proto/record"
+)
 
 // Memory is a task's part of the memory that all tasks of a node buffer in.
 type Memory interface {
@@ -21,6 +25,13 @@ type elasticCalls interface {
 	Held() int
 	// Flushed is called when there is room for the effects of a further result.
 	Flushed()
+}
+
+// processorBuffers is a plan.Instance whose processors may keep rows in memory until a commit, as those of SQL do.
+type processorBuffers interface {
+	FitBuffers(mostBytes int)
+	BufferedBytes() int
+	SettleBuffers(succeeded bool)
 }
 
 const (
@@ -41,6 +52,8 @@ type buffers struct {
 	batchBytes int   // to hold of each input's decompressed batch
 	tight      bool  // the node allows less than Config does
 	full       bool  // and less than the least limits
+
+	processors processorBuffers // may be nil
 }
 
 // fitBuffers sets the limits for one Step.
@@ -60,14 +73,20 @@ func (c *Core) fitBuffers() {
 	if calls, ok := c.calls.(elasticCalls); ok {
 		calls.Fit(2 * quarter)
 	}
+	if b.processors != nil {
+		b.processors.FitBuffers(within(math.MaxInt, quarter, leastBufferBytes))
+	}
 	b.tight, b.full = c.stores.maxBytes < c.cfg.MaxDirtyBytes, quarter < leastBufferBytes
 }
 
 // reportBuffers tells the node what the task holds after a Step.
 func (c *Core) reportBuffers() {
-	inCalls := 0
+	inOperators := 0
+	if p := c.buffers.processors; p != nil {
+		inOperators = p.BufferedBytes()
+	}
 	if calls, ok := c.calls.(elasticCalls); ok {
-		if inCalls = calls.Held(); !c.full() {
+		if inOperators += calls.Held(); !c.full() {
 			calls.Flushed()
 		}
 	}
@@ -79,7 +98,13 @@ func (c *Core) reportBuffers() {
 		if c.buffers.full && c.out.partitions > keptPartitions {
 			c.out.forgetIdle()
 		}
-		c.hold(int64(c.out.bytes + c.out.kept + c.out.partitions*outPartitionBytes + c.inputBytes() + c.rowBytes() + inCalls))
+		c.hold(int64(c.out.bytes + c.out.kept + c.out.partitions*outPartitionBytes + c.inputBytes() + c.rowBytes() + inOperators))
+	}
+}
+
+func (c *Core) settleBuffers(succeeded bool) {
+	if p := c.buffers.processors; p != nil {
+		p.SettleBuffers(succeeded)
 	}
 }
 

@@ -38,42 +38,19 @@ func mergesExactly(call *syntax.Call, result row.Type) bool {
 	return false
 }
 
-// settles reports whether an operator.Settler can read a node. Its rows must be inserts that come from records, not timers, and each
-// record must succeed or fail with the first processor that it reaches, which calls Settle.
-func (l *lowering) settles(n *rel.Node) bool { return l.hasOnePath(n) || l.followsCommonProcessor(n) }
-
-// withCommonProcessor gives the records of a stream one first processor, if they may take several paths and reach an operator.Settler.
-func (l *lowering) withCommonProcessor(in *input, f flow) stream {
-	if l.query.Layout < appendingLayout || !l.defers || f.partitions == 1 {
-		return f.stream
-	}
-	seen, scans, forks, reduces := map[*rel.Node]bool{}, 0, false, false
-	rel.Walk(l.query.Plan.Root, func(n *rel.Node) bool {
-		switch n.Op.(type) {
-		case *rel.Aggregate, *rel.Rank:
-			reduces = true
-		}
-		if l.topicOf(n) == in.Topic {
-			scans++
-		}
-		for _, input := range n.Inputs {
-			forks, seen[input] = forks || seen[input], true
-		}
-		return true
-	})
-	if in.hasCommonProcessor = reduces && (forks || scans > 1); !in.hasCommonProcessor {
-		return f.stream
-	}
-	return l.stateless(f, operator.Func((*operator.Task).Emit))
+// settles reports whether an operator.Combiner or an operator.LocalTop can read a node. Its rows must be inserts that come from records,
+// not timers.
+func (l *lowering) settles(n *rel.Node) bool {
+	return l.hasOnePath(n) || l.query.Layout >= appendingLayout && l.followsScan(n)
 }
 
-// followsCommonProcessor reports whether only stateless operators lie between that processor and the rows of a node.
-func (l *lowering) followsCommonProcessor(n *rel.Node) bool {
-	switch op := n.Op.(type) {
+// followsScan reports whether only stateless operators lie between a stream with several partitions and the rows of a node.
+func (l *lowering) followsScan(n *rel.Node) bool {
+	switch n.Op.(type) {
 	case *rel.Scan:
-		return l.inputs[op.Source.Topic].hasCommonProcessor
+		return l.followsRecords(n) && l.flows[n].partitions > 1
 	case *rel.Project, *rel.Filter, *rel.Unnest, *rel.Window:
-		return l.followsRecords(n) && l.followsCommonProcessor(n.Inputs[0])
+		return l.followsRecords(n) && l.followsScan(n.Inputs[0])
 	}
 	return false
 }

@@ -78,22 +78,18 @@ type processor struct {
 
 	fanOut   fanOut
 	attempts *sync.Map // lowering.shared
-	shared   *taskShared
 }
 
 // taskShared is what the processors of a task attempt have in common.
 type taskShared struct {
-	held     int                // operator.Task.Held
-	depth    int                // the processors that the current record is in
-	settlers []operator.Settler // see settles
+	held int // operator.Task.Held
 }
 
 // Init implements topology.Processor.
 func (p *processor) Init(ctx *processorContext) (err error) {
 	p.ctx, p.task.Forward, p.task.Skip, p.task.Partition = ctx, p.forward, ctx.CountSkipped, int32(ctx.Partition())
 	shared, _ := p.attempts.LoadOrStore(p.attempt(), new(taskShared))
-	p.shared = shared.(*taskShared)
-	p.task.Held = &p.shared.held
+	p.task.Held = &shared.(*taskShared).held
 	if p.store != nil {
 		if p.task.Store, err = p.store.open(ctx); err != nil {
 			return err
@@ -106,8 +102,10 @@ func (p *processor) Init(ctx *processorContext) (err error) {
 	if f, ok := p.op.(operator.Flusher); ok && p.defers {
 		ctx.BeforeCommit(func() error { return p.withoutRecord(f.Flush) })
 	}
-	if s, ok := p.op.(operator.Settler); ok {
-		p.shared.settlers = append(p.shared.settlers, s)
+	if b, ok := p.op.(operator.Buffer); ok {
+		ctx.AddBuffer(b.Fit, b.Held, b.Settle)
+	} else if w, ok := p.op.(*operator.Windowed); ok && w.Batched != nil {
+		ctx.AddBuffer(w.Batched.Fit, w.Batched.Held, w.Batched.Settle)
 	}
 	p.initTable()
 	if err := p.initTime(); err != nil {
@@ -187,13 +185,7 @@ func (p *processor) Process(_ *processorContext, r record) error {
 		r.Headers = nil
 	}
 	p.begin(&r)
-	p.shared.depth++
 	p.op.Apply(&p.task, operator.Decode(r.Value, p.width))
-	if p.shared.depth--; p.shared.depth == 0 {
-		for _, s := range p.shared.settlers {
-			s.Settle(p.task.Err == nil)
-		}
-	}
 	if p.task.Rejected != nil {
 		return cmp.Or[error](p.task.Err, rejected{p.task.Rejected})
 	}

@@ -23,12 +23,11 @@ type input struct {
 	records *flow // see open
 	changes *flow
 
-	failed             func(at syntax.Pos, why string) // source.Env.Failed
-	cluster            Cluster
-	gathered           bool          // see growth.go
-	unordered          bool          // a join stores its records as they arrive
-	hasCommonProcessor bool          // see withCommonProcessor
-	misfits            atomic.Uint32 // a source.Misfits; see noteMisfits
+	failed    func(at syntax.Pos, why string) // source.Env.Failed
+	cluster   Cluster
+	gathered  bool          // see growth.go
+	unordered bool          // a join stores its records as they arrive
+	misfits   atomic.Uint32 // a source.Misfits; see noteMisfits
 
 	// These are for a table that one of ksqlDB's statements reads alone.
 	stays      bool      // its records are not repartitioned
@@ -145,7 +144,6 @@ func (l *lowering) scan(n *rel.Node, op *rel.Scan) (flow, error) {
 			f = l.tableChanges(in, f)
 		} else {
 			f.stream, f.appendOnly = f.stream.Filter(func(_ source.Key, r row.Row) bool { return r != nil }), true
-			f.stream = l.withCommonProcessor(in, f)
 		}
 		in.changes = &f
 	}

@@ -13,9 +13,9 @@ type Grouped interface {
 	Results(t *Task, group []byte) []row.Row
 }
 
-// maxPendingBytes bounds what a Batched remembers. Beyond it, further groups emit each change at once. That is too slow for groups
-// with largeGroupBytes of output, which may use MaxChangeBytes. It equals the default of task.Config.MaxDirtyBytes, so that a
-// task that catches up reaches it not long before its changed rows force a commit.
+// maxPendingBytes bounds what a Batched remembers, unless its task allows less. Beyond it, further groups emit each change at once.
+// That is too slow for groups with largeGroupBytes of output, which may use MaxChangeBytes. It equals the default of
+// task.Config.MaxDirtyBytes, so that a task that catches up reaches it not long before its changed rows force a commit.
 const (
 	maxPendingBytes = 16 << 20
 	largeGroupBytes = 16 << 10
@@ -28,16 +28,18 @@ type Batched struct {
 	Key   Key
 	Defer bool
 
-	index   grouptable.Table // into pending
-	pending []pendingGroup
-	bytes   int
-	group   []byte
+	budget
+	index     grouptable.Table // into pending
+	pending   []pendingGroup
+	unsettled []int // the groups that the current record has made pending
+	group     []byte
 }
 
 // pendingGroup is a group that may have changed, with the output that it had before.
 type pendingGroup struct {
 	emitted []row.Row
 	timeMs  int64
+	bytes   int // 0 after a rollback
 }
 
 // Apply implements Operator.
@@ -45,7 +47,8 @@ func (b *Batched) Apply(t *Task, c Change) { b.Key.Split(t, c, b.apply) }
 
 func (b *Batched) apply(t *Task, c Change) {
 	b.group = b.Key.Append(b.group[:0], c.Row())
-	if at, ok := b.index.Find(b.group); ok {
+	at, known := b.index.Find(b.group)
+	if known && b.pending[at].bytes > 0 {
 		b.Update(t, b.group, c)
 		b.pending[at].timeMs = max(b.pending[at].timeMs, t.TimeMs)
 		return
@@ -55,12 +58,14 @@ func (b *Batched) apply(t *Task, c Change) {
 	for _, r := range before {
 		size += textBytes(r) + valueBytes*len(r)
 	}
-	if !b.Defer || b.bytes > maxPendingBytes && size < largeGroupBytes || b.bytes > MaxChangeBytes || t.Err != nil {
+	if !b.Defer || b.exceeds(maxPendingBytes) && size < largeGroupBytes || b.bytes > MaxChangeBytes || t.Err != nil {
 		emitDifference(t, before, b.Results(t, b.group))
 		return
 	}
-	b.index.Insert(b.group)
-	b.pending, b.bytes = append(b.pending, pendingGroup{before, t.TimeMs}), b.bytes+size
+	if !known {
+		at, b.pending = b.index.Insert(b.group), append(b.pending, pendingGroup{})
+	}
+	b.pending[at], b.unsettled, b.bytes = pendingGroup{before, t.TimeMs, size}, append(b.unsettled, at), b.bytes+size
 }
 
 func (b *Batched) resultsThenUpdate(t *Task, c Change) []row.Row {
@@ -75,14 +80,26 @@ func (b *Batched) resultsThenUpdate(t *Task, c Change) []row.Row {
 // Flush implements Flusher.
 func (b *Batched) Flush(t *Task) {
 	for i, p := range b.pending {
+		if p.bytes == 0 {
+			continue
+		}
 		b.group, t.TimeMs = append(b.group[:0], b.index.Key(i)...), p.timeMs
 		emitDifference(t, p.emitted, b.Results(t, b.group))
 	}
-	if clear(b.pending); len(b.pending) < cap(b.pending)/16 { // a backlog is over
-		b.pending = nil
-	}
 	b.index.Reset()
-	b.pending, b.bytes = b.pending[:0], 0
+	b.pending, b.unsettled, b.bytes = nil, nil, 0
+}
+
+// Settle implements Buffer. It forgets the earlier output of the groups that a failed record has made pending, since that may include
+// changes which the record had emitted at once.
+func (b *Batched) Settle(succeeded bool) {
+	if !succeeded {
+		for _, at := range b.unsettled {
+			b.bytes -= b.pending[at].bytes
+			b.pending[at] = pendingGroup{}
+		}
+	}
+	b.unsettled = b.unsettled[:0]
 }
 
 // Start implements Starter.

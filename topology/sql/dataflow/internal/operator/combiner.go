@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// maxCombinedBytes bounds the groups of a Combiner. The next record emits them.
+	// maxCombinedBytes bounds the groups of a Combiner, unless its task allows less. The next record emits them.
 	maxCombinedBytes = 8 << 20
 	// These bound what one record adds. A large row also stays with its record, which a user can skip if a topic refuses the row.
 	maxStagedValues   = 3 << 10
@@ -33,9 +33,10 @@ type Combiner struct {
 	// Send emits a row, and does not retain it.
 	Send func(t *Task, r row.Row)
 
-	groups      grouptable.Table // for each: the latest time, the number of rows, the state, the values of the key
-	rows, bytes int
-	bypass      int // rows still to pass on
+	budget
+	groups grouptable.Table // for each: the latest time, the number of rows, the state, the values of the key
+	rows   int
+	bypass int // rows still to pass on
 
 	staged  row.Row // for each row of the current record: its time, the bounds that Panes adds, its values
 	drained bool    // the current record has emitted the groups
@@ -47,7 +48,7 @@ type Combiner struct {
 
 // Apply implements Operator.
 func (o *Combiner) Apply(t *Task, c Change) {
-	if o.bytes > maxCombinedBytes && !o.drained {
+	if o.exceeds(maxCombinedBytes) && !o.drained {
 		o.drain(t)
 	}
 	if o.bypass == 0 && o.stage(t, c.New) {
@@ -71,7 +72,7 @@ func (o *Combiner) stage(t *Task, r row.Row) bool {
 	return true
 }
 
-// Settle implements Settler.
+// Settle implements Buffer.
 func (o *Combiner) Settle(ok bool) {
 	if ok && o.drained {
 		o.reset()

@@ -13,16 +13,17 @@ type LocalTop struct {
 	Rows  int  // that the Rank keeps of each group; at least 1
 	Dense bool // ties count once
 
-	best                 grouptable.Table // for each group, the sort keys of its best rows in order
-	bytes, seen, dropped int
-	bypass               int // rows still to pass on
-	group                []byte
-	scratch              entry
+	budget
+	best          grouptable.Table // for each group, the sort keys of its best rows in order
+	seen, dropped int
+	bypass        int // rows still to pass on
+	group         []byte
+	scratch       entry
 }
 
 // Apply implements Operator.
 func (o *LocalTop) Apply(t *Task, c Change) {
-	if o.bytes > maxCombinedBytes {
+	if o.exceeds(maxCombinedBytes) {
 		o.Flush(t)
 	}
 	if o.bypass > 0 {
@@ -57,7 +58,7 @@ func (o *LocalTop) enter(r row.Row) bool {
 	return true
 }
 
-// Settle implements Settler.
+// Settle implements Buffer.
 func (o *LocalTop) Settle(succeeded bool) {
 	if !succeeded {
 		o.Flush(nil)

@@ -24,11 +24,6 @@ type Flusher interface {
 	Flush(t *Task)
 }
 
-// Settler is a Flusher that needs to know which records are rolled back. Settle must be called after each input record of the task.
-type Settler interface {
-	Settle(succeeded bool)
-}
-
 // Func is an Operator without fields.
 type Func func(t *Task, c Change)
 
