@@ -33,7 +33,9 @@ func TestPairsShareASync(t *testing.T) {
 				<-time.After(gap)
 			}
 			for range round.writes {
-				<-done
+				if err := <-done; err != nil {
+					t.Fatal(err)
+				}
 			}
 			if took := time.Since(began); took != round.want {
 				t.Errorf("round %d takes %s, want %s", i, took, round.want)
