@@ -45,7 +45,8 @@ type Write struct {
 	// A replica leaves that class behind a write with Sync.
 	Within time.Duration
 
-	// Cache says that readers will probably ask this store for the entries. It may then read their frames after done has run.
+	// Cache says that readers will probably ask this store for the entries. It may then read their frames after done has run,
+	// so they must never change.
 	Cache bool
 }
 

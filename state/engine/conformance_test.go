@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 
@@ -36,7 +37,11 @@ func TestStoreConforms(t *testing.T) {
 type cachingStore struct{ *engine.Store }
 
 func (s cachingStore) Append(c state.Class, w state.Write, done func(error)) {
-	w.Cache = true
+	// The suite clears its frames after done, but those of a cached write must stay as they are.
+	w.Cache, w.Entries = true, slices.Clone(w.Entries)
+	for i := range w.Entries {
+		w.Entries[i].Frame = bytes.Clone(w.Entries[i].Frame)
+	}
 	s.Store.Append(c, w, func(err error) {
 		s.FillCache()
 		done(err)

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"path/filepath"
+	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
@@ -63,7 +64,20 @@ func (s *Store) TakeAway() { s.removals.Add(1) }
 
 // FillCache copies the written entries into the entry cache, however few they are.
 func (s *Store) FillCache() {
-	if s.cache != nil {
-		s.cache.copyBacklog()
+	if s.cache == nil {
+		return
 	}
+	for !s.cache.backlog.claim() {
+		time.Sleep(time.Millisecond)
+	}
+	s.cache.copyBacklog()
+}
+
+// claim makes the caller the one that copies, unless a goroutine is still at it.
+func (l *writeBacklog) claim() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	idle := !l.copying
+	l.copying = true
+	return idle
 }
