@@ -19,7 +19,7 @@ func (c *Core) refillChangelogs() error {
 			continue
 		}
 		var failed error
-		hasRows, isWhole := c.loaded.changelogs != nil && !l.rows.plan.InMemory, true
+		hasRows, isWhole := false, true // a mark proves nothing, since a standby has one too
 		err := l.rows.Range(nil, nil, false, func(key, value []byte) bool {
 			hasRows, isWhole, failed = true, c.stores.dirty.size() < maxRefilledBytes, l.rows.Put(key, value)
 			return isWhole && failed == nil

@@ -36,6 +36,7 @@ type Topics interface {
 type Topic struct {
 	Partitions  int
 	RetentionMs int64 // KeepAll: for ever
+	MayExpire   bool  // whatever RetentionMs says: its settings cannot be read, or limit its size
 }
 
 // KeepAll is the unlimited retention.

@@ -188,14 +188,14 @@ func (h *Host) removeRetention(ctx context.Context, v *view) error {
 	return first(err, each(names, errs, "raise the retention of changelog"))
 }
 
-// changelogsExpire reports whether removeRetention has been refused.
+// changelogsExpire reports whether a retention may have outlasted removeRetention.
 func (h *Host) changelogsExpire(v *view) bool {
 	return slices.ContainsFunc(v.graph.Stores, func(s *plan.Store) bool {
 		if !hadRetention(s) {
 			return false
 		}
 		t, ok := h.c.Port.Topic(v.who, s.Changelog)
-		return ok && t.RetentionMs != KeepAll
+		return ok && (t.RetentionMs != KeepAll || t.MayExpire)
 	})
 }
 

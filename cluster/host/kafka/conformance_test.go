@@ -73,6 +73,9 @@ func testTopics(r *rig) {
 	})[0])
 	is, _ = r.Topic(who, name)
 	same(r, "retention", is.RetentionMs, 200_000)
+	is, _ = r.Topic(who, r.topic("-sized", 1, keyCleanup, "compact,delete", keyRetentionBytes, "1000000000")[0].Topic)
+	same(r, "with a size limit", is.MayExpire, true)
+	same(r, "with settings that cannot be read", settingsOf(nil).mayExpire, true)
 
 	c := r.c
 	c.Replicas = 5

@@ -39,12 +39,13 @@ type topic struct {
 type settings struct {
 	retentionMs int64
 	deletions   time.Duration // how long compaction keeps tombstones at least; forEver without compaction
+	mayExpire   bool          // see host.Topic
 }
 
 const forEver = time.Duration(1<<63 - 1)
 
 // assumed is the configuration of a topic that this user may not describe.
-var assumed = settings{retentionMs: host.KeepAll, deletions: 24 * time.Hour}
+var assumed = settings{retentionMs: host.KeepAll, deletions: 24 * time.Hour, mayExpire: true}
 
 // metadata is the port's cache of topic metadata.
 type metadata struct {
@@ -91,7 +92,7 @@ func (p *Port) Topic(_ caller.Who, name string) (host.Topic, bool) {
 	if t == nil {
 		return host.Topic{}, false
 	}
-	return host.Topic{Partitions: len(t.leaders), RetentionMs: t.set().retentionMs}, true
+	return host.Topic{Partitions: len(t.leaders), RetentionMs: t.set().retentionMs, MayExpire: t.set().mayExpire}, true
 }
 
 // TopicID returns the id of a topic at the last refresh, or zero if there is none. It does not block.
@@ -286,7 +287,7 @@ func (p *Port) askSettings(ctx context.Context, names []string) {
 	for _, name := range names {
 		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
 			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
-			ConfigNames: []string{keyCleanup, keyRetentionMs, keyDeletionsMs},
+			ConfigNames: []string{keyCleanup, keyRetentionMs, keyRetentionBytes, keyDeletionsMs},
 		})
 	}
 	resp, err := ask[*kmsg.DescribeConfigsResponse](ctx, p, anyBroker, req)
@@ -317,14 +318,17 @@ func (m *metadata) settle(name string, change func(*settings)) {
 
 func settingsOf(configs []kmsg.DescribeConfigsResponseResourceConfig) settings {
 	s, compacted := assumed, true
+	var deletes, limitsSize bool
 	for _, c := range configs {
 		if c.Value == nil {
 			continue
 		}
 		switch ms, err := strconv.ParseInt(*c.Value, 10, 64); {
 		case c.Name == keyCleanup:
-			compacted = strings.Contains(*c.Value, "compact")
+			compacted, deletes = strings.Contains(*c.Value, "compact"), strings.Contains(*c.Value, "delete")
 		case err != nil:
+		case c.Name == keyRetentionBytes:
+			limitsSize = ms >= 0
 		case c.Name == keyRetentionMs:
 			s.retentionMs = max(ms, host.KeepAll)
 		case c.Name == keyDeletionsMs && (ms < 0 || ms > forEver.Milliseconds()):
@@ -333,6 +337,7 @@ func settingsOf(configs []kmsg.DescribeConfigsResponseResourceConfig) settings {
 			s.deletions = time.Duration(ms) * time.Millisecond
 		}
 	}
+	s.mayExpire = len(configs) == 0 || deletes && limitsSize
 	if !compacted {
 		s.deletions = forEver
 	}

@@ -67,6 +67,9 @@ func (p *Port) Retain(who caller.Who, topics []host.Retention, deadline time.Tim
 		ask[i] = broker.AlterConfig{Type: broker.ResourceTopic, Name: t.Topic, Ops: []config.Op{
 			{Key: config.KeyRetentionMs, Verb: config.Set, Value: &value},
 		}}
+		if t.RetentionMs == host.KeepAll {
+			ask[i].Ops = append(ask[i].Ops, config.Op{Key: config.KeyRetentionBytes, Verb: config.Set, Value: &value})
+		}
 	}
 	p.Broker.AlterConfigs(who, ask, false, deadline, func(altered []broker.AlteredConfig) {
 		done(errorsOf(altered, func(a broker.AlteredConfig) error { return a.Err }))
