@@ -1,6 +1,8 @@
 package operator
 
 import (
+	"slices"
+
 	"github.com/millstream-io/millstream/topology/sql/internal/grouptable"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
@@ -13,9 +15,10 @@ type Grouped interface {
 	Results(t *Task, group []byte) []row.Row
 }
 
-// maxPendingBytes bounds what a Batched remembers, unless its task allows less. Beyond it, further groups emit each change at once.
-// That is too slow for groups with largeGroupBytes of output, which may use MaxChangeBytes. It equals the default of
+// maxPendingBytes bounds what a Batched remembers. Beyond it, further groups emit each change at once. It equals the default of
 // task.Config.MaxDirtyBytes, so that a task that catches up reaches it not long before its changed rows force a commit.
+//
+// Emitting each change is slow for groups with largeGroupBytes of output, so these may use MaxChangeBytes. Both limits yield to the task's.
 const (
 	maxPendingBytes = 16 << 20
 	largeGroupBytes = 16 << 10
@@ -58,14 +61,25 @@ func (b *Batched) apply(t *Task, c Change) {
 	for _, r := range before {
 		size += textBytes(r) + valueBytes*len(r)
 	}
-	if !b.Defer || b.exceeds(maxPendingBytes) && size < largeGroupBytes || b.bytes > MaxChangeBytes || t.Err != nil {
+	if !b.Defer || !b.hasRoomFor(size) || t.Err != nil {
 		emitDifference(t, before, b.Results(t, b.group))
 		return
 	}
 	if !known {
+		if len(b.pending) == cap(b.pending) { // append would copy a long list many times
+			b.pending = slices.Grow(b.pending, len(b.pending))
+		}
 		at, b.pending = b.index.Insert(b.group), append(b.pending, pendingGroup{})
 	}
 	b.pending[at], b.unsettled, b.bytes = pendingGroup{before, t.TimeMs, size}, append(b.unsettled, at), b.bytes+size
+}
+
+// hasRoomFor keeps a part of what the task allows for large groups.
+func (b *Batched) hasRoomFor(groupBytes int) bool {
+	if groupBytes >= largeGroupBytes {
+		return !b.exceeds(MaxChangeBytes)
+	}
+	return b.bytes <= maxPendingBytes && (b.allowed == 0 || b.bytes <= b.allowed/4*3)
 }
 
 func (b *Batched) resultsThenUpdate(t *Task, c Change) []row.Row {

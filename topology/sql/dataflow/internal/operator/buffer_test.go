@@ -62,3 +62,25 @@ func TestBatchedAfterRollback(t *testing.T) {
 		t.Error("a row is retracted that was never added")
 	}
 }
+
+// Goal: large groups stay within what the task allows too. Method: each of many large groups changes once.
+func TestLargeGroupsFitTheirTask(t *testing.T) {
+	const groups, allowed = 100, 10 * largeGroupBytes
+	sent := 0
+	task := &Task{Forward: func(Change) { sent++ }}
+	b := &Batched{Grouped: lastRows{}, Key: NewKey([]row.Column{{Type: row.Of(row.BigInt)}}, []int{0}), Defer: true}
+	b.Fit(allowed)
+	for _, letter := range []string{"a", "b"} {
+		for n := range int64(groups) {
+			b.Apply(task, Change{New: row.Row{row.FromInt(n), row.FromText(strings.Repeat(letter, largeGroupBytes))}})
+			b.Settle(true)
+		}
+		if b.Held() > allowed+2*largeGroupBytes {
+			t.Errorf("it holds %d bytes", b.Held())
+		}
+		b.Flush(task)
+	}
+	if sent != 2*groups {
+		t.Errorf("%d changes", sent)
+	}
+}
