@@ -43,6 +43,7 @@ type program struct {
 	unordered         []string    // see dataflow.Plan
 	canOrderLookups   bool
 	roundsLiteral     bool
+	combines          bool
 }
 
 // compile builds a query from what is stored with it.
@@ -121,6 +122,7 @@ func compileDataflow(q *dataflow.Query, env sql.Env, o dataflow.Options) (*progr
 	compiled := &program{
 		Topology: p.Topology, Sources: p.Sources, Sink: p.Sink, Columns: p.Columns, Upsert: p.Upsert, State: p.State,
 		relational: rel.Explain(q.Plan), outgrown: p.Outgrown, canOrderLookups: p.CanOrderLookups, unordered: p.Unordered,
+		combines: p.Combines,
 	}
 	for _, s := range p.Stores {
 		if compiled.stores = append(compiled.stores, s.String()); s.Bound == "" {

@@ -45,11 +45,14 @@ func (e *Engine) rebuildRemedy(q *query) string {
 	return ""
 }
 
-func (e *Engine) deadLetterRemedy(q *query) string {
+func (e *Engine) deadLetterRemedy(q *query, h *hosted) string {
 	topic := q.App + "-dead-letter"
 	where, deletion := "the records are in topic "+topic+"; ", "`millstream topic delete "+topic+" --yes`"
 	if rebuild := e.rebuildRemedy(q); rebuild != "" {
 		return where + rebuild + "; " + deletion + " only accepts that their rows stay missing or outdated"
+	}
+	if h.plan != nil && h.plan.combines {
+		where += "one from a repartition topic may stand for several rows, which return only if you create the view again; otherwise "
 	}
 	return where + "write them again, repaired; then " + deletion + " ends this warning within an hour, and accepts what is still missing"
 }

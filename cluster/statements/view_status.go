@@ -148,7 +148,7 @@ func (e *Engine) lastingWarning(q *query, h *hosted) string {
 	if e.checkDeadLetters(h); !h.deadLetters.Load() || e.recent(h).Degraded.Any() { // that is reported by itself
 		return ""
 	}
-	return "it has skipped records: " + e.deadLetterRemedy(q)
+	return "it has skipped records: " + e.deadLetterRemedy(q, h)
 }
 
 // forgetReport also discards a report that is being requested.
@@ -184,10 +184,10 @@ func (e *Engine) queryProblem(q *query, h *hosted, r app.Report) problem {
 	case r.Degraded.Any():
 		p.what, p.detail = fmt.Sprintf("is degraded (%s)", r.Degraded.Public()), cmp.Or(why, e.rebuildRemedy(q))
 		if p.detail == "" && h.deadLetters.Load() {
-			p.detail = e.deadLetterRemedy(q)
+			p.detail = e.deadLetterRemedy(q, h)
 		}
 	case h.deadLetters.Load() && e.partitionsOf(q.App+"-dead-letter") > 0:
-		p.what, p.detail = "has skipped records", e.deadLetterRemedy(q)
+		p.what, p.detail = "has skipped records", e.deadLetterRemedy(q, h)
 	case failureOf(q, h) != "":
 		p.what, p.detail = "has written NULL for an expression that failed", failureOf(q, h)+"; "+e.failureRemedy(q)
 		if !strings.HasPrefix(p.detail, "the expression at") { // see onFailure

@@ -69,12 +69,18 @@ func (s *Select) mayUseStore(r batch.Request) bool {
 	if !table.Table || r.History || table.Timestamp != "" || table.Session || slices.Contains(s.Repeated, table.Name) {
 		return false
 	}
-	// Equal keys may have different bytes, and only an index finds them all.
-	if r.Keys != nil && slices.ContainsFunc(table.KeyTypes(), func(t row.Type) bool { return expr.Canonical(t) != nil }) {
+	isView := slices.Contains(s.Materialized, table.Name)
+	// Equal keys may have different bytes, and only an index finds them all. But every view stores both zeros under one key, and its
+	// topic has lost the sign.
+	needsIndex := func(t row.Type) bool {
+		isDoubleOfView := isView && t.Kind == row.Double && t.Rules == nil
+		return expr.Canonical(t) != nil && !isDoubleOfView
+	}
+	if r.Keys != nil && slices.ContainsFunc(table.KeyTypes(), needsIndex) {
 		return false
 	}
 	// The topic of any other table may have rows that its query has not written, which joins and aggregates have always seen.
-	if !slices.Contains(s.Materialized, table.Name) && !onlyLists(s.Plan.Root, true) {
+	if !isView && !onlyLists(s.Plan.Root, true) {
 		return false
 	}
 	return !slices.ContainsFunc(r.Fields, func(field int) bool {

@@ -118,13 +118,18 @@ func (q *query) keys(scan *rel.Scan, condition syntax.Expr) (keys []row.Row) {
 			return nil
 		}
 		longer, seen := []row.Row{}, map[row.Value]bool{{}: true}
+		canonical := expr.Canonical(scan.Source.Columns[field].Type)
 		for _, v := range values {
-			if !seen[v] {
+			same := v
+			if canonical != nil && v.Set {
+				same = canonical(v)
+			}
+			if !seen[same] {
 				for _, prefix := range keys {
 					longer = append(longer, append(slices.Clip(prefix), v))
 				}
 			}
-			seen[v] = true
+			seen[same] = true
 		}
 		keys = longer
 	}

@@ -103,6 +103,7 @@ func (l *lowering) topicOf(n *rel.Node) string {
 // combined is repartition through an operator.Combiner, for the aggregates that create returns. panes may be nil.
 func (l *lowering) combined(f flow, columns []int, name string, create func() *operator.Aggregate, panes *operator.Panes) flow {
 	l.note("combined", name)
+	l.plan.Combines = true
 	key, width, partitions := operator.NewKey(f.columns, columns), len(f.columns), f.partitions
 	send := func(t *operator.Task, r row.Row) {
 		t.Key = partitionKey(&key, r).Text

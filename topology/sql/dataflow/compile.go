@@ -62,6 +62,8 @@ type Plan struct {
 	CanOrderLookups bool
 	// Unordered has the topics of the tables whose records a join stores as they arrive.
 	Unordered []string
+	// Combines means that a record of a repartition topic may stand for several rows of the input.
+	Combines bool
 
 	outgrown func() []string
 }

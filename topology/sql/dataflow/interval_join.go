@@ -122,7 +122,7 @@ func (l *lowering) intervalJoin(n *rel.Node, sides [2]flow, times [2]eventTime, 
 	for i, side := range [...]string{"left", "right"} {
 		keptMs := max([...]int64{bounds.HighMs, -bounds.LowMs}[i], 0) + graceMs
 		l.report(name+"-"+side, "the "+side+" rows that can still match", boundByTime(keptMs))
-		keyed[i] = withKeys(sides[i].stream, func(r row.Row) source.Key {
+		keyed[i] = l.withJoinKeys(sides[i].stream, [...]bool{m.Left, m.Right}[i], func(r row.Row) source.Key {
 			return source.Key{Text: string(j.Keys[i].Append(nil, r)), Set: j.CanMatch(i, r)}
 		}).WithSerdes(nil, source.Packed(j.Widths[i]))
 	}

@@ -60,8 +60,9 @@ func (l *lowering) lookUpByKey(n *rel.Node, f flow, historyMs int64, wait topolo
 		f = l.repartition(f, key.Columns, name+"-left", layout.partitions)
 	}
 	f.stage.merge(table.stage)
-	f.stream = withKeys(f.stream, func(r row.Row) source.Key { return source.Key{Text: partitionKey(key, r).Text, Set: !key.HasNull(r)} }).
-		WithSerdes(nil, source.Packed(j.Widths[0]))
+	f.stream = l.withJoinKeys(f.stream, op.Kind == rel.Left, func(r row.Row) source.Key {
+		return source.Key{Text: partitionKey(key, r).Text, Set: !key.HasNull(r)}
+	}).WithSerdes(nil, source.Packed(j.Widths[0]))
 	if op.Kind == rel.Left {
 		f.stream = topology.LeftJoinTable(f.stream, table.rows, func(left, right row.Row, found bool) row.Row {
 			if pair := j.Pair(left, right); !found || j.Matches == nil || j.Matches(pair) {

@@ -13,6 +13,7 @@ func (l *lowering) rank(n *rel.Node, op *rel.Rank, f flow) flow {
 	l.note(name, l.lineage(n))
 	key, order := operator.NewKey(f.columns, op.PartitionBy), l.checkedOrder(n, f.columns, op.OrderBy)
 	if l.hasLocalTop(n, op, f) {
+		l.plan.Combines = true
 		top := operator.LocalTop{Key: key, Order: order, Rows: int(op.Offset + op.Limit), Dense: op.Function == "DENSE_RANK"}
 		f.stream = l.process(f, processor{}, func() operator.Operator { return new(top) })
 	}

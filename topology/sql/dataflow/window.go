@@ -33,7 +33,7 @@ func (l *lowering) window(n *rel.Node, w *rel.Window, f flow) (flow, error) {
 			all = append(all, append(slices.Clip(r), at, at))
 		} else if at.Set {
 			for start := range batch.WindowStarts(w, r[w.Time].Int()) {
-				all = append(all, append(slices.Clip(r), row.FromInt(start), row.FromInt(max(start, start+w.SizeMs))))
+				all = append(all, slices.Concat(r, row.Row{row.FromInt(start), row.FromInt(max(start, start+w.SizeMs))}))
 			}
 		}
 		return all, nil
