@@ -82,7 +82,7 @@ type chunk struct {
 	queued    *list.Element // nil: it is evicted, and its last pin frees it
 	positions []int64
 	used      int // bytes
-	served    int // bytes that readers have got
+	unread    int // the bytes of its entries, less what readers have got
 	pins      int
 }
 
@@ -143,7 +143,7 @@ func (f *cachedFile) drop() {
 
 // put copies a verified frame that is at a position of the file, if there is room.
 func (f *cachedFile) put(at int64, frame []byte, o origin) {
-	k, from := f.reserve(len(frame), o)
+	k, from := f.reserve(len(frame), 1, o)
 	if k == nil {
 		return
 	}
@@ -151,33 +151,58 @@ func (f *cachedFile) put(at int64, frame []byte, o origin) {
 	c := f.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if _, has := f.slots[at]; !has && k.file == f {
-		if f.slots == nil {
-			f.slots = map[int64]slot{}
-		}
-		f.slots[at], k.positions = slot{k.place, int32(from), int32(len(frame))}, append(k.positions, at)
-		c.entries++
+	f.addLocked(k, at, from, len(frame))
+	k.unpinLocked()
+	c.shrinkLocked()
+}
+
+// putStretch lets read fill the cache's own memory with a stretch, if there is room. read returns the values that it has verified.
+func (f *cachedFile) putStretch(s stretch, read func(to []byte) []wantedValue) {
+	size := int(s.end - s.at)
+	k, from := f.reserve(size, frameBlock, s.wants[0].origin)
+	if k == nil {
+		return
+	}
+	verified := read(k.bytes()[from:][:size])
+	c := f.cache
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, w := range verified {
+		f.addLocked(k, w.at, from+int(w.at-s.at), w.size)
 	}
 	k.unpinLocked()
 	c.shrinkLocked()
 }
 
-// reserve returns a pinned chunk, and where it has n bytes for the caller; nil if there is no room.
-func (f *cachedFile) reserve(n int, o origin) (k *chunk, from int) {
+// addLocked shows readers an entry that is in a pinned chunk.
+func (f *cachedFile) addLocked(k *chunk, at int64, from, size int) {
+	if _, has := f.slots[at]; has || k.file != f {
+		return
+	}
+	if f.slots == nil {
+		f.slots = map[int64]slot{}
+	}
+	f.slots[at], k.positions = slot{k.place, int32(from), int32(size)}, append(k.positions, at)
+	k.unread += size
+	f.cache.entries++
+}
+
+// reserve returns a pinned chunk, and where it has n bytes for the caller, at a multiple of align; nil if there is no room.
+func (f *cachedFile) reserve(n int, align int64, o origin) (k *chunk, from int) {
 	c := f.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if f.dropped || n > chunkBytes {
 		return nil, 0
 	}
-	if k = f.filling[o]; k == nil || k.used+n > chunkBytes {
+	if k = f.filling[o]; k == nil || int(alignUp(int64(k.used), align))+n > chunkBytes {
 		if k = c.takeLocked(); k == nil {
 			return nil, 0
 		}
 		k.file, k.origin, k.queued, f.filling[o] = f, o, c.queues[o].PushBack(k), k
 	}
 	k.pinLocked()
-	k.used += n
+	k.used = int(alignUp(int64(k.used), align)) + n
 	return k, k.used - n
 }
 
@@ -206,7 +231,7 @@ func (f *cachedFile) lendSome(wants []wantedValue, loan *state.Loan, lasting boo
 		if k != last && loan.Add(k) {
 			k.pinLocked()
 		}
-		k.served += int(s.size)
+		k.unread -= int(s.size)
 		last, wants[i].small = k, k.bytes()[s.from:][:s.size:s.size]
 	}
 	return nil

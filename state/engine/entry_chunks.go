@@ -24,7 +24,7 @@ func (c *entryCache) takeLocked() *chunk {
 	}
 	c.watchLocked()
 	for e := c.queues[fromDisk].Front(); e != nil; e = e.Next() {
-		if k := e.Value.(*chunk); k.file != nil && k.pins == 0 && k.served >= k.used {
+		if k := e.Value.(*chunk); k.file != nil && k.pins == 0 && k.unread <= 0 {
 			c.evictLocked(k)
 			return k
 		}
@@ -79,7 +79,7 @@ func (c *entryCache) evictLocked(k *chunk) {
 	}
 	c.queues[k.origin].Remove(k.queued)
 	c.entries -= len(k.positions)
-	k.file, k.queued, k.positions, k.used, k.served = nil, nil, nil, 0, 0
+	k.file, k.queued, k.positions, k.used, k.unread = nil, nil, nil, 0, 0
 }
 
 // freeLocked returns the memory of an evicted chunk to the system, unless it is pinned.

@@ -141,9 +141,21 @@ func (f *cachedFile) appendMissing(dst []wantedValue, id record.ReplicaID, wants
 type stretch struct {
 	at, end int64
 	wants   []wantedValue
+	wanted  int64 // their bytes
 }
 
-// stretchesOf sorts values into file order, and joins neighbours. bytes is the size of the values.
+// isDense reports whether the stretch is cached as it is, with its gaps, which saves a copy.
+func (s stretch) isDense() bool { return 4*s.wanted >= 3*(s.end-s.at) }
+
+// cachedBytes is what the stretch takes in the entry cache.
+func (s stretch) cachedBytes() int64 {
+	if s.isDense() {
+		return s.end - s.at
+	}
+	return s.wanted
+}
+
+// stretchesOf sorts values into file order, and joins neighbours. bytes is what they take in the entry cache.
 func stretchesOf(wants []wantedValue) (all []stretch, bytes int64) {
 	slices.SortFunc(wants, func(a, b wantedValue) int { return cmp.Compare(a.at, b.at) })
 	first := 0
@@ -153,7 +165,10 @@ func stretchesOf(wants []wantedValue) (all []stretch, bytes int64) {
 			all, first = append(all, stretch{at: at}), i
 		}
 		last := &all[len(all)-1]
-		last.end, last.wants, bytes = max(last.end, end), wants[first:i+1], bytes+int64(w.size)
+		last.end, last.wants, last.wanted = max(last.end, end), wants[first:i+1], last.wanted+int64(w.size)
+	}
+	for _, s := range all {
+		bytes += s.cachedBytes()
 	}
 	return all, bytes
 }
@@ -200,14 +215,26 @@ func (b *frameBucket) readStretch(s stretch, buffer []byte) {
 	if s.at >= b.frames.written.Load() {
 		return
 	}
-	n, err := b.frames.readBlock(buffer[:s.end-s.at], s.at)
-	for _, w := range s.wants {
-		if err != nil || w.at+int64(w.size) > s.at+n {
-			return
-		}
-		frame := buffer[w.at-s.at:][:w.size]
-		if _, err := state.OpenFrame(frame); err == nil {
-			b.cached.put(w.at, frame, w.origin)
-		}
+	if s.isDense() {
+		b.cached.putStretch(s, func(to []byte) []wantedValue { return b.readVerified(s, to) })
+		return
 	}
+	for _, w := range b.readVerified(s, buffer[:s.end-s.at]) {
+		b.cached.put(w.at, buffer[w.at-s.at:][:w.size], w.origin)
+	}
+}
+
+// readVerified reads a stretch, and returns its intact values. It overwrites s.wants with them.
+func (b *frameBucket) readVerified(s stretch, to []byte) []wantedValue {
+	n, err := b.frames.readBlock(to, s.at)
+	if err != nil {
+		return nil
+	}
+	return slices.DeleteFunc(s.wants, func(w wantedValue) bool {
+		if w.at+int64(w.size) > s.at+n {
+			return true
+		}
+		_, err := state.OpenFrame(to[w.at-s.at:][:w.size])
+		return err != nil
+	})
 }
