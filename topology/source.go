@@ -190,7 +190,9 @@ func (c *sourceChain[K, V]) decode(raw *record.Record, rec *Record[K, V]) (err e
 	}
 	if c.eventTime != nil {
 		if t := c.eventTime(*rec); !t.IsZero() {
-			rec.Time = t.Truncate(time.Millisecond)
+			if rec.Time = t.Round(0); t.Nanosecond()%int(time.Millisecond) != 0 { // Truncate is slow, and most times are whole
+				rec.Time = t.Truncate(time.Millisecond)
+			}
 		}
 	}
 	return nil

@@ -2,20 +2,31 @@ package compaction
 
 import (
 	"crypto/sha256"
-	"encoding/binary"
+	"hash/maphash"
 	"math/bits"
 
 	"github.com/millstream-io/millstream/proto/record"
 )
 
 // keyHash stands for a key: two keys of one log with the same hash are not expected within the age of the
-// universe, even where somebody looks for them.
+// universe, even where somebody looks for them. A short key stands for itself: the last byte then has its length, and otherwise hashedBit.
 type keyHash [16]byte
 
-func hashKey(key []byte) keyHash {
+const hashedBit = 0x80
+
+func hashKey(key []byte) (h keyHash) {
+	const last = len(h) - 1
+	if len(key) <= last {
+		h[last] = byte(copy(h[:], key))
+		return h
+	}
 	sum := sha256.Sum256(key)
-	return keyHash(sum[:16])
+	sum[last] |= hashedBit
+	return keyHash(sum[:len(h)])
 }
+
+// slotSeed decides only where a key is in a keyMap.
+var slotSeed = maphash.MakeSeed()
 
 // keyMap knows the newest offset of each key. It is one array with open addressing, at most three quarters
 // full, because Go's maps can't be told how much memory they may take.
@@ -51,7 +62,7 @@ func slotsFor(keys int) int { return keys + keys/3 + 1 }
 // find returns the place of a hash, or the free one where it belongs.
 func (m *keyMap) find(h keyHash) *slot {
 	n := uint64(len(m.slots))
-	at, _ := bits.Mul64(binary.BigEndian.Uint64(h[:]), n)
+	at, _ := bits.Mul64(maphash.Bytes(slotSeed, h[:]), n)
 	for ; ; at++ {
 		if at == n {
 			at = 0

@@ -64,3 +64,17 @@ func TestKeyMapWrapsAround(t *testing.T) {
 		}
 	}
 }
+
+// Goal: keys that differ only in their length, or in their last byte, stay apart. Method: zeros, around the length that is not hashed.
+func TestSimilarKeysStayApart(t *testing.T) {
+	seen := map[keyHash]bool{hashKey([]byte{}): true}
+	for zeros := range 2 * len(keyHash{}) {
+		for last := range 256 {
+			h := hashKey(append(make([]byte, zeros), byte(last)))
+			if seen[h] {
+				t.Fatalf("%d zeros and then %d are taken for another key", zeros, last)
+			}
+			seen[h] = true
+		}
+	}
+}

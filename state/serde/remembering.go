@@ -7,6 +7,8 @@ const (
 	firstRemembered   = 256
 	highestRemembered = 4096
 	rememberedBytes   = 64
+	// If few strings were found at the highest size, so many are decoded without a look-up.
+	bypassedStrings = 32 * highestRemembered
 )
 
 // Remembering returns a serde that decodes as s does, for one goroutine that decodes many values. Where s is String,
@@ -28,12 +30,18 @@ type remembering struct {
 	seed   maphash.Seed
 	seen   []string // a power of two of them
 	missed int      // decoded anew since seen has grown
+	found  int      // in that time
+	bypass int      // strings that are not looked up
 }
 
 // Decode implements Serde.
 func (r *remembering) Decode(b []byte, info Info) (string, error) {
 	if len(b) > rememberedBytes {
 		return r.stringSerde.Decode(b, info)
+	}
+	if r.bypass > 0 {
+		r.bypass--
+		return string(b), nil
 	}
 	if r.missed >= 2*len(r.seen) {
 		r.grow()
@@ -42,14 +50,20 @@ func (r *remembering) Decode(b []byte, info Info) (string, error) {
 	if *at != string(b) {
 		*at = string(b)
 		r.missed++
+	} else {
+		r.found++
 	}
 	return *at, nil
 }
 
 // grow makes room for more strings, where many were not there. Those that are there move.
 func (r *remembering) grow() {
-	r.missed = 0
+	rarelyFinds := r.found < r.missed/4
+	r.missed, r.found = 0, 0
 	if len(r.seen) == highestRemembered {
+		if rarelyFinds {
+			r.bypass = bypassedStrings
+		}
 		return
 	}
 	old := r.seen

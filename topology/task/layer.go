@@ -53,6 +53,9 @@ func (l *layer) put(key, value []byte) {
 // begin makes a row for a key that has none.
 func (l *layer) begin(hash uint32, key []byte) int32 {
 	i := int32(len(l.rows))
+	if len(l.rows) == cap(l.rows) { // append would copy a large layer many times
+		l.rows = slices.Grow(l.rows, len(l.rows)/2)
+	}
 	l.rows = append(l.rows, row{key: l.arena.copy(key, 0)})
 	l.index.add(hash, i)
 	return i

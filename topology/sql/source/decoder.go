@@ -152,9 +152,10 @@ func (d *Decoder) Decode(key, value []byte, at Position, dst row.Row) (deleted b
 	if value == nil {
 		return true, d.fill(k, at, dst)
 	}
-	if err := d.read(value, dst); errors.Is(err, ErrDeleted) {
-		return true, d.fill(k, at, dst)
-	} else if err != nil {
+	if err := d.read(value, dst); err != nil {
+		if errors.Is(err, ErrDeleted) {
+			return true, d.fill(k, at, dst)
+		}
 		return false, err
 	}
 	if err := d.fill(k, at, dst); err != nil || d.clock == nil {
@@ -177,7 +178,7 @@ func (d *Decoder) eventTime(r row.Row) (int64, error) {
 
 // fill adds the key columns, the pseudocolumns and the microseconds to a decoded value.
 func (d *Decoder) fill(k Key, at Position, dst row.Row) error {
-	if d.fine != nil || d.documents != nil {
+	if len(at.Headers) > 0 {
 		defer d.fine.restore(at.Headers, dst) // last, since the key replaces columns of the value
 		defer d.documents.restore(at.Headers, dst)
 	}
