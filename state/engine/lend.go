@@ -75,6 +75,7 @@ func (s *Store) lendSeveral(
 // index. held is what they may stand in.
 func (s *Store) appendEntries(dst []state.Entry, frames [][]byte, next uint64, held []state.Hold) []state.Entry {
 	dst = slices.Grow(dst, len(frames))
+	touchHeaders(frames)
 	for _, frame := range frames {
 		e, err := s.openLent(frame, held)
 		if err != nil || e.Index != next {
@@ -87,6 +88,19 @@ func (s *Store) appendEntries(dst []state.Entry, frames [][]byte, next uint64, h
 		next++
 	}
 	return dst
+}
+
+// touchHeaders loads the headers of frames and of their first batches. They are far apart, and only in a tight loop does the processor
+// wait for several at once.
+//
+//go:noinline
+func touchHeaders(frames [][]byte) (sum byte) {
+	for _, f := range frames {
+		if len(f) > 2*state.FrameRoom {
+			sum += f[0] + f[state.FrameRoom] + f[2*state.FrameRoom]
+		}
+	}
+	return sum
 }
 
 func (s *Store) openLent(frame []byte, held []state.Hold) (state.Entry, error) {

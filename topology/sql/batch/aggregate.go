@@ -52,11 +52,11 @@ func (q *query) aggregate(n *rel.Node, op *rel.Aggregate, at place) operator {
 		}
 		groups := &groups{Table: grouptable.Table{Width: g.width + len(op.GroupBy)}}
 		if len(op.GroupBy) == 0 && !op.KSQL {
-			if _, err := g.find(groups, nil); err != nil {
+			if _, err := g.find(groups, nil, nil); err != nil {
 				return err
 			}
 		}
-		if err := input(func(r row.Row) error { return g.addRow(groups, r) }); err != nil {
+		if err := g.addRows(groups, input); err != nil {
 			return err
 		}
 		if !op.KSQL {
@@ -100,8 +100,7 @@ func (g *grouping) groupValues(r row.Row) row.Row {
 	return g.out
 }
 
-func (g *grouping) find(groups *groups, r row.Row) (group int, err error) {
-	key := g.key.of(r)
+func (g *grouping) find(groups *groups, key []byte, r row.Row) (group int, err error) {
 	if group, ok := groups.Find(key); ok {
 		return group, nil
 	}
@@ -120,11 +119,27 @@ func (g *grouping) find(groups *groups, r row.Row) (group int, err error) {
 	return group, err
 }
 
-func (g *grouping) addRow(groups *groups, r row.Row) error {
-	if g.skips(r) {
-		return nil
+func (g *grouping) addRows(groups *groups, input operator) (err error) {
+	var queue grouptable.Queue
+	add := func(key []byte, r row.Row) {
+		if err == nil {
+			err = g.addRow(groups, key, r)
+		}
 	}
-	group, err := g.find(groups, r)
+	if failed := input(func(r row.Row) error {
+		if !g.skips(r) {
+			queue.Add(&groups.Table, g.key.of(r), r, add)
+		}
+		return err
+	}); failed != nil {
+		return failed
+	}
+	queue.Drain(&groups.Table, add)
+	return err
+}
+
+func (g *grouping) addRow(groups *groups, key []byte, r row.Row) error {
+	group, err := g.find(groups, key, r)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
 // Goal: each key has its own number and values, at any width. Method: seeded keys, also empty and long ones, against a map.
@@ -25,5 +27,35 @@ func TestTableAgainstMap(t *testing.T) {
 			last.Num++
 			counts[key]++
 		}
+	}
+}
+
+// Goal: a queue applies each row once, in order and with its key. Method: the table grows past the size from which rows wait, the caller
+// reuses its memory, and some rows are too large to wait.
+func TestQueueKeepsOrder(t *testing.T) {
+	const rows = 3*leastQueuedGroups + 5
+	var (
+		table         Table
+		queue         Queue
+		applied, late int64
+		key           []byte
+	)
+	apply := func(key []byte, r row.Row) {
+		if r[0].Int() != applied || string(key) != strconv.FormatInt(applied, 10) {
+			t.Fatalf("row %d with key %s, want %d", r[0].Int(), key, applied)
+		}
+		table.Insert(key)
+		applied++
+	}
+	r := make(row.Row, 1)
+	for n := range int64(rows) {
+		if key, r[0] = strconv.AppendInt(key[:0], n, 10), row.FromInt(n); n%100 == 0 {
+			r[0].Text = strings.Repeat("x", maxQueuedRowBytes)
+		}
+		queue.Add(&table, key, r, apply)
+		late = max(late, n+1-applied)
+	}
+	if queue.Drain(&table, apply); applied != rows || late != queuedRows-1 {
+		t.Errorf("%d rows, of which at most %d have waited", applied, late)
 	}
 }

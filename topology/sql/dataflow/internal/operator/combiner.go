@@ -35,6 +35,7 @@ type Combiner struct {
 
 	budget
 	groups grouptable.Table // for each: the latest time, the number of rows, the state, the values of the key
+	queue  grouptable.Queue // of settled rows, as they were staged
 	rows   int
 	bypass int // rows still to pass on
 
@@ -78,7 +79,8 @@ func (o *Combiner) Settle(ok bool) {
 		o.reset()
 	}
 	for rest, width := o.staged, o.stagedWidth(); ok && len(rest) > 0; rest = rest[width:] {
-		o.add(rest[1:width:width], rest[0].Int())
+		o.group = o.Key.Append(o.group[:0], rest[1:])
+		o.queue.Add(&o.groups, o.group, rest[:width:width], o.add)
 	}
 	clear(o.staged)
 	o.staged, o.drained = o.staged[:0], false
@@ -97,11 +99,11 @@ func (o *Combiner) Flush(t *Task) {
 // keyAt is where the values of the key start in a group.
 func (o *Combiner) keyAt() int { return 2 + o.Accumulator.Width }
 
-func (o *Combiner) add(r row.Row, timeMs int64) {
-	o.group = o.Key.Append(o.group[:0], r)
-	number, ok := o.groups.Find(o.group)
+func (o *Combiner) add(group []byte, staged row.Row) {
+	timeMs, r := staged[0].Int(), staged[1:]
+	number, ok := o.groups.Find(group)
 	if !ok {
-		number = o.insert(r[o.Panes.addedBounds():len(o.Key.Columns)], timeMs)
+		number = o.insert(group, r[o.Panes.addedBounds():len(o.Key.Columns)], timeMs)
 	}
 	g := o.groups.Values(number)
 	g[0], g[1] = row.FromInt(max(g[0].Int(), timeMs)), row.FromInt(g[1].Int()+1)
@@ -114,13 +116,13 @@ func (o *Combiner) add(r row.Row, timeMs int64) {
 	o.bytes += o.texts.After(state)
 }
 
-// insert adds o.group without rows.
-func (o *Combiner) insert(key row.Row, timeMs int64) (number int) {
+// insert adds a group without rows.
+func (o *Combiner) insert(group []byte, key row.Row, timeMs int64) (number int) {
 	o.groups.Width = o.keyAt() + len(key)
-	number = o.groups.Insert(o.group)
+	number = o.groups.Insert(group)
 	g := o.groups.Values(number)
 	g[0] = row.FromInt(timeMs)
-	o.bytes += o.groups.GroupBytes(o.group) + grouptable.Copy(g[o.keyAt():], key)
+	o.bytes += o.groups.GroupBytes(group) + grouptable.Copy(g[o.keyAt():], key)
 	return number
 }
 
@@ -128,6 +130,7 @@ func (o *Combiner) insert(key row.Row, timeMs int64) (number int) {
 func (o *Combiner) drain(t *Task) {
 	timeMs := t.TimeMs
 	o.drained = true
+	o.queue.Drain(&o.groups, o.add)
 	for i := range o.groups.Len() {
 		g := o.groups.Values(i)
 		t.TimeMs = g[0].Int()

@@ -1,0 +1,85 @@
+package grouptable
+
+// In a large table, finding a group waits for main memory three times: for its slot, its values and its key. The processor overlaps such
+// waits only within a tight loop. So rows wait in a queue, and the memory of all their groups is touched before the first is looked up.
+
+import (
+	"hash/maphash"
+
+	"github.com/millstream-io/millstream/topology/sql/row"
+)
+
+const (
+	queuedRows        = 32
+	maxQueuedRowBytes = 1 << 10
+	leastQueuedGroups = 2048 // fewer stay in the processor's cache
+)
+
+// Queue holds a few rows of equal width on their way into a Table.
+type Queue struct {
+	count  int
+	ends   [queuedRows]int // of the keys
+	keys   []byte
+	values row.Row
+
+	touched uint64 // only written, so that the compiler keeps the loads of touch
+}
+
+// Add has apply called with a key and its row, now or by a later call, and in order. Both are valid only during apply.
+func (q *Queue) Add(t *Table, key []byte, r row.Row, apply func(key []byte, r row.Row)) {
+	if t.count < leastQueuedGroups || isLarge(key, r) {
+		q.Drain(t, apply)
+		apply(key, r)
+		return
+	}
+	q.keys, q.values = append(q.keys, key...), append(q.values, r...)
+	q.ends[q.count] = len(q.keys)
+	if q.count++; q.count == queuedRows {
+		q.Drain(t, apply)
+	}
+}
+
+func isLarge(key []byte, r row.Row) bool {
+	bytes := len(key)
+	for i := range r {
+		bytes += valueBytes + len(r[i].Text)
+	}
+	return bytes > maxQueuedRowBytes
+}
+
+// Drain applies the rows that wait.
+func (q *Queue) Drain(t *Table, apply func(key []byte, r row.Row)) {
+	if q.count == 0 {
+		return
+	}
+	q.touch(t)
+	width, from := len(q.values)/q.count, 0
+	for i, end := range q.ends[:q.count] {
+		apply(q.keys[from:end], q.values[i*width:][:width:width])
+		from = end
+	}
+	clear(q.values)
+	q.count, q.keys, q.values = 0, q.keys[:0], q.values[:0]
+}
+
+func (q *Queue) touch(t *Table) {
+	var room [queuedRows]uint32
+	at, from := room[:q.count], 0
+	for i, end := range q.ends[:q.count] {
+		at[i], from = uint32(maphash.Bytes(seed, q.keys[from:end]))&uint32(len(t.slots)-1), end
+	}
+	for i := range at {
+		at[i] = max(t.slots[at[i]].group, 1) - 1
+	}
+	var sum uint64
+	for _, group := range at {
+		e := t.entry(int(group))
+		sum += e[0].Num + e[len(e)/2].Num
+	}
+	for _, group := range at {
+		if key := t.Key(int(group)); key != "" {
+			sum += uint64(key[0])
+		}
+	}
+	q.touched = sum
+}
