@@ -128,7 +128,7 @@ func (g *grouping) addRows(groups *groups, input operator) (err error) {
 	}
 	if failed := input(func(r row.Row) error {
 		if !g.skips(r) {
-			queue.Add(&groups.Table, g.key.of(r), r, add)
+			queue.Add(&groups.Table, g.key.forEquality(r), r, add)
 		}
 		return err
 	}); failed != nil {

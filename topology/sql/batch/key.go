@@ -63,6 +63,22 @@ func (k *keyEncoder) of(r row.Row) []byte {
 	return key
 }
 
+// forEquality is of for keys that are never sorted. A single short text without rules needs no encoding.
+func (k *keyEncoder) forEquality(r row.Row) []byte {
+	if len(k.keys) != 1 {
+		return k.of(r)
+	}
+	t, v := &k.columns[k.keys[0].Column].Type, &r[k.keys[0].Column]
+	if isPlainText := t.Kind == row.Varchar && t.Rules == nil && v.Set; !isPlainText || len(v.Text) > maxPlainKeyBytes {
+		return k.of(r)
+	}
+	k.check(r)
+	k.buffer = append(append(k.buffer[:0], 0), v.Text...) // no sort key starts with 0
+	return k.buffer
+}
+
+const maxPlainKeyBytes = 256
+
 // check warns of the values of r that may be compared differently in their database.
 func (k *keyEncoder) check(r row.Row) {
 	for i := len(k.checks); i < len(k.keys); i++ {

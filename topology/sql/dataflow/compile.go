@@ -134,6 +134,8 @@ func mayKeepRows(n *plan.Node) bool {
 	switch n.Kind {
 	case "source", "sink", "process", "filter", "branch", "merge", "mapValues", "tryMapValues", "selectKey", "trySelectKey":
 		return false
+	case "aggregateSessions", "toStream": // operator.Session copies what it needs, and the table of a toStream counts by itself
+		return false
 	}
 	return true
 }
