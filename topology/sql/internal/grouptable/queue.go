@@ -5,6 +5,7 @@ package grouptable
 
 import (
 	"hash/maphash"
+	"strings"
 
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
@@ -13,14 +14,18 @@ const (
 	queuedRows        = 32
 	maxQueuedRowBytes = 1 << 10
 	leastQueuedGroups = 2048 // fewer stay in the processor's cache
+
+	touchedValues      = 16 // of each group
+	valuesPerCacheLine = 2
 )
 
-// Queue holds a few rows of equal width on their way into a Table.
+// Queue holds a few rows of equal width on their way into a Table. It must not be copied after its first use.
 type Queue struct {
 	count  int
 	ends   [queuedRows]int // of the keys
 	keys   []byte
 	values row.Row
+	texts  strings.Builder // copies, since a short text may be a part of a large record
 
 	touched uint64 // only written, so that the compiler keeps the loads of touch
 }
@@ -32,11 +37,27 @@ func (q *Queue) Add(t *Table, key []byte, r row.Row, apply func(key []byte, r ro
 		apply(key, r)
 		return
 	}
-	q.keys, q.values = append(q.keys, key...), append(q.values, r...)
+	for _, v := range r {
+		v.Text = q.keep(v.Text)
+		q.values = append(q.values, v)
+	}
+	q.keys = append(q.keys, key...)
 	q.ends[q.count] = len(q.keys)
 	if q.count++; q.count == queuedRows {
 		q.Drain(t, apply)
 	}
+}
+
+func (q *Queue) keep(text string) string {
+	if text == "" {
+		return ""
+	}
+	if q.texts.Cap()-q.texts.Len() < len(text) {
+		q.texts.Reset()
+		q.texts.Grow(maxQueuedRowBytes)
+	}
+	q.texts.WriteString(text)
+	return q.texts.String()[q.texts.Len()-len(text):]
 }
 
 func isLarge(key []byte, r row.Row) bool {
@@ -74,7 +95,9 @@ func (q *Queue) touch(t *Table) {
 	var sum uint64
 	for _, group := range at {
 		e := t.entry(int(group))
-		sum += e[0].Num + e[len(e)/2].Num
+		for i := 0; i < min(len(e), touchedValues); i += valuesPerCacheLine {
+			sum += e[i].Num
+		}
 	}
 	for _, group := range at {
 		if key := t.Key(int(group)); key != "" {

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"unsafe"
 
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
@@ -57,5 +58,20 @@ func TestQueueKeepsOrder(t *testing.T) {
 	}
 	if queue.Drain(&table, apply); applied != rows || late != queuedRows-1 {
 		t.Errorf("%d rows, of which at most %d have waited", applied, late)
+	}
+}
+
+// Goal: a row that waits keeps no large record in memory. Method: its text is a part of one, and must have moved.
+func TestQueueCopiesTexts(t *testing.T) {
+	var table Table
+	for n := range leastQueuedGroups {
+		table.Insert([]byte(strconv.Itoa(n)))
+	}
+	var queue Queue
+	large, got := strings.Repeat("x", 1<<20), ""
+	apply := func(_ []byte, r row.Row) { got = r[0].Text }
+	queue.Add(&table, nil, row.Row{row.FromText(large[:3])}, apply)
+	if queue.Drain(&table, apply); got != "xxx" || unsafe.StringData(got) == unsafe.StringData(large) {
+		t.Errorf("%q is wrong, or no copy", got)
 	}
 }
