@@ -51,14 +51,18 @@ func TestKeyMap(t *testing.T) {
 // the last place.
 func TestKeyMapWrapsAround(t *testing.T) {
 	m := newKeyMap(100)
-	for i := range byte(100) {
-		h := keyHash{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, i}
+	var hashes []keyHash
+	for n := 0; len(hashes) < 100; n++ {
+		if h := hashKey([]byte(strconv.Itoa(n))); m.find(h) == &m.slots[len(m.slots)-1] {
+			hashes = append(hashes, h)
+		}
+	}
+	for i, h := range hashes {
 		if !m.put(h, record.Offset(i), false) {
 			t.Fatal("no room")
 		}
 	}
-	for i := range byte(100) {
-		h := keyHash{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, i}
+	for i, h := range hashes {
 		if o, ok := m.newest(h); !ok || o != record.Offset(i) {
 			t.Fatalf("key %d is at %d, %t", i, o, ok)
 		}
