@@ -10,7 +10,8 @@
 //     changelogs and commits exactly once.
 //
 // The eight queries read the same events: one ad hoc, and seven as views. DuckDB reads them from JSON files with one thread and writes
-// CSV, which the node's rows must equal. Its CPU time is that of its process.
+// CSV, which the node's rows must equal. Its CPU time is that of its process. Its files are in memory, and so are the records
+// for the ad-hoc query, unless Nexmark has run. The views read theirs from the disk, after a restart.
 //
 // A look-up is a prepared SELECT by primary key on one connection. Freshness runs from the return of a commit in PostgreSQL to the
 // first SELECT of a join and aggregate view that counts the row. A scan is an ad-hoc GROUP BY over Nexmark's bids.

@@ -39,11 +39,11 @@ func (d *digest) add(row []byte) { d.rows, d.sum = d.rows+1, d.sum+uint64(crc32.
 
 // compareWithDuckDB runs each query on DuckDB and on each binary in turn.
 func (b *bench) compareWithDuckDB(builds []*bench) {
-	for n := range b.Repetitions {
-		for _, q := range eightQueries {
-			if !b.selected.MatchString("eight/" + q.name) {
-				continue
-			}
+	for _, q := range eightQueries {
+		if !b.selected.MatchString("eight/" + q.name) {
+			continue
+		}
+		for n := range b.Repetitions {
 			want, cpu := b.onDuckDB(q)
 			b.out.Add("duckdb/"+q.name, n, map[string]float64{"cpu_s": cpu.Seconds(), "rows": float64(want.rows)})
 			for _, build := range builds {
