@@ -24,7 +24,7 @@ func (h *Host) Paused(app string) bool {
 	return v != nil && v.paused.Load()
 }
 
-// currentView is view, but for the states of actors it first waits for a commit in flight. Its replies become visible before its
+// currentView is view, but for the stores of actors it first waits for a commit in flight. Its replies become visible before its
 // rows do, and a caller that has a reply must see its effect.
 func (t *queried) currentView(ctx context.Context, p record.Partition) (*task.View, error) {
 	view, err := t.view(p)
@@ -43,7 +43,9 @@ func (t *queried) currentView(ctx context.Context, p record.Partition) (*task.Vi
 	return view, nil
 }
 
+// holdsActors reports whether the store has the states of actors, or their timers and waiting messages.
 func (t *queried) holdsActors() bool {
-	system := mailbox.SystemStore(t.store.Name)
-	return slices.ContainsFunc(t.app.graph.Stores, func(s *plan.Store) bool { return s.Name == system })
+	return slices.ContainsFunc(t.app.graph.Stores, func(other *plan.Store) bool {
+		return other.Name == mailbox.SystemStore(t.store.Name) || t.store.Name == mailbox.SystemStore(other.Name)
+	})
 }
