@@ -56,3 +56,22 @@ func TestRemedyForCombinedRecords(t *testing.T) {
 		}
 	})
 }
+
+// Goal: readers of a view's topic see a key of -0 as the view does, and its deletion too. Method: keys of one and two columns.
+func TestViewOverNegativeZero(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(postgres + "CREATE STREAM s (d DOUBLE, k INT) WITH (PARTITIONS = 3); INSERT INTO s VALUES ('-0', 1)")
+		for view, key := range map[string]string{"one": "d", "two": "d, k"} {
+			w.do("CREATE MATERIALIZED VIEW " + view + " AS SELECT " + key + ", count(*) AS n FROM s GROUP BY " + key + " HAVING count(*) < 2")
+			w.do("CREATE MATERIALIZED VIEW over_" + view + " AS SELECT d, n FROM " + view)
+		}
+		allHave := func(want string) {
+			for _, view := range []string{"one", "two", "over_one", "over_two"} {
+				w.flushed(postgres+"SELECT count(*), count(*) FILTER (WHERE d::text = '-0') FROM "+view, want)
+			}
+		}
+		allHave("[1,1]")
+		w.do(postgres + "INSERT INTO s VALUES ('0', 1)")
+		allHave("[0,0]")
+	})
+}

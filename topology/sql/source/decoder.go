@@ -193,6 +193,9 @@ func (d *Decoder) fill(k Key, at Position, dst row.Row) error {
 		return err
 	}
 	for i, slot := range d.keySlots {
+		if slot >= 0 && d.Columns[d.keyColumns[i]].Type.Kind == row.Double {
+			values[i] = withSignOfZero(values[i], dst[slot])
+		}
 		put(dst, slot, values[i])
 	}
 	if put(dst, d.whole, row.FromText(inner.Text)); len(values) == 1 {
@@ -206,6 +209,14 @@ func (d *Decoder) fill(k Key, at Position, dst row.Row) error {
 		put(dst, d.end, row.FromInt(endMs))
 	}
 	return nil
+}
+
+// withSignOfZero returns a DOUBLE key column. Keys are written with 0 for -0, so only the column's copy in the value has the sign.
+func withSignOfZero(inKey, inValue row.Value) row.Value {
+	if inKey == row.FromFloat(0) && inValue.Set && inValue.Float() == 0 {
+		return inValue
+	}
+	return inKey
 }
 
 func put(r row.Row, slot int, v row.Value) {

@@ -130,10 +130,21 @@ func (x *identifier) read(ctx context.Context, s *Scanner, p record.Partition, r
 		x.id = binary.BigEndian.AppendUint64(x.id, x.values[slot].Num)
 	}
 	if x.spelled {
-		sum := sha256.Sum256(row.AppendPacked(nil, source.Pick(x.values, x.keySlots)...))
+		sum := sha256.Sum256(row.AppendPacked(nil, x.writtenKey()...))
 		x.id = append(x.id, sum[:spellingBytes]...)
 	}
 	return deleted, nil
+}
+
+// writtenKey returns the key columns as the record's key has them: a row may have -0 where its key, and so its tombstone, has 0.
+func (x *identifier) writtenKey() row.Row {
+	key := source.Pick(x.values, x.keySlots)
+	for i, v := range key {
+		if x.keyTypes[i].Kind == row.Double && v.Float() == 0 {
+			key[i].Num = 0
+		}
+	}
+	return key
 }
 
 // classifier makes changes of a table's records. It decodes all columns, so its results serve every query.
