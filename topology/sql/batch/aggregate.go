@@ -52,7 +52,7 @@ func (q *query) aggregate(n *rel.Node, op *rel.Aggregate, at place) operator {
 		}
 		groups := &groups{Table: grouptable.Table{Width: g.width + len(op.GroupBy)}}
 		if len(op.GroupBy) == 0 && !op.KSQL {
-			if _, err := g.find(groups, nil, nil); err != nil {
+			if _, err := g.find(groups, grouptable.NewKey(nil), nil); err != nil {
 				return err
 			}
 		}
@@ -100,7 +100,7 @@ func (g *grouping) groupValues(r row.Row) row.Row {
 	return g.out
 }
 
-func (g *grouping) find(groups *groups, key []byte, r row.Row) (group int, err error) {
+func (g *grouping) find(groups *groups, key grouptable.Key, r row.Row) (group int, err error) {
 	if group, ok := groups.Find(key); ok {
 		return group, nil
 	}
@@ -121,14 +121,14 @@ func (g *grouping) find(groups *groups, key []byte, r row.Row) (group int, err e
 
 func (g *grouping) addRows(groups *groups, input operator) (err error) {
 	var queue grouptable.Queue
-	add := func(key []byte, r row.Row) {
+	add := func(key grouptable.Key, r row.Row) {
 		if err == nil {
 			err = g.addRow(groups, key, r)
 		}
 	}
 	if failed := input(func(r row.Row) error {
 		if !g.skips(r) {
-			queue.Add(&groups.Table, g.key.forEquality(r), r, add)
+			queue.Add(&groups.Table, grouptable.NewKey(g.key.forEquality(r)), r, add)
 		}
 		return err
 	}); failed != nil {
@@ -138,7 +138,7 @@ func (g *grouping) addRows(groups *groups, input operator) (err error) {
 	return err
 }
 
-func (g *grouping) addRow(groups *groups, key []byte, r row.Row) error {
+func (g *grouping) addRow(groups *groups, key grouptable.Key, r row.Row) error {
 	group, err := g.find(groups, key, r)
 	if err != nil {
 		return err

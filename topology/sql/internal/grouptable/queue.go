@@ -4,7 +4,6 @@ package grouptable
 // waits only within a tight loop. So rows wait in a queue, and the memory of all their groups is touched before the first is looked up.
 
 import (
-	"hash/maphash"
 	"strings"
 
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -23,6 +22,7 @@ const (
 type Queue struct {
 	count  int
 	ends   [queuedRows]int // of the keys
+	hashes [queuedRows]uint32
 	keys   []byte
 	values row.Row
 	texts  strings.Builder // copies, since a short text may be a part of a large record
@@ -31,8 +31,8 @@ type Queue struct {
 }
 
 // Add has apply called with a key and its row, now or by a later call, and in order. Both are valid only during apply.
-func (q *Queue) Add(t *Table, key []byte, r row.Row, apply func(key []byte, r row.Row)) {
-	if t.count < leastQueuedGroups || isLarge(key, r) {
+func (q *Queue) Add(t *Table, key Key, r row.Row, apply func(key Key, r row.Row)) {
+	if t.count < leastQueuedGroups || isLarge(key.bytes, r) {
 		q.Drain(t, apply)
 		apply(key, r)
 		return
@@ -41,8 +41,8 @@ func (q *Queue) Add(t *Table, key []byte, r row.Row, apply func(key []byte, r ro
 		v.Text = q.keep(v.Text)
 		q.values = append(q.values, v)
 	}
-	q.keys = append(q.keys, key...)
-	q.ends[q.count] = len(q.keys)
+	q.keys = append(q.keys, key.bytes...)
+	q.ends[q.count], q.hashes[q.count] = len(q.keys), key.hash
 	if q.count++; q.count == queuedRows {
 		q.Drain(t, apply)
 	}
@@ -69,14 +69,14 @@ func isLarge(key []byte, r row.Row) bool {
 }
 
 // Drain applies the rows that wait.
-func (q *Queue) Drain(t *Table, apply func(key []byte, r row.Row)) {
+func (q *Queue) Drain(t *Table, apply func(key Key, r row.Row)) {
 	if q.count == 0 {
 		return
 	}
 	q.touch(t)
 	width, from := len(q.values)/q.count, 0
 	for i, end := range q.ends[:q.count] {
-		apply(q.keys[from:end], q.values[i*width:][:width:width])
+		apply(Key{q.keys[from:end], q.hashes[i]}, q.values[i*width:][:width:width])
 		from = end
 	}
 	clear(q.values)
@@ -85,12 +85,9 @@ func (q *Queue) Drain(t *Table, apply func(key []byte, r row.Row)) {
 
 func (q *Queue) touch(t *Table) {
 	var room [queuedRows]uint32
-	at, from := room[:q.count], 0
-	for i, end := range q.ends[:q.count] {
-		at[i], from = uint32(maphash.Bytes(seed, q.keys[from:end]))&uint32(len(t.slots)-1), end
-	}
+	at, mask := room[:q.count], uint32(len(t.slots)-1)
 	for i := range at {
-		at[i] = max(t.slots[at[i]].group, 1) - 1
+		at[i] = max(t.slots[q.hashes[i]&mask].group, 1) - 1
 	}
 	var sum uint64
 	for _, group := range at {

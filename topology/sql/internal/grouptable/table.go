@@ -1,7 +1,6 @@
 package grouptable
 
 import (
-	"hash/maphash"
 	"math/bits"
 	"strings"
 
@@ -14,8 +13,6 @@ const (
 	valueBytes   = 32
 	slotBytes    = 32 // for each group, at the lowest load
 )
-
-var seed = maphash.MakeSeed()
 
 // Table numbers keys from 0 in the order of their insertion, and has a row of values for each. It is not safe for concurrent use.
 type Table struct {
@@ -37,7 +34,7 @@ type slot struct {
 func (t *Table) Len() int { return t.count }
 
 // GroupBytes returns the memory of a group with this key, apart from the texts of its values.
-func (t *Table) GroupBytes(key []byte) int { return slotBytes + len(key) + valueBytes*(1+t.Width) }
+func (t *Table) GroupBytes(key Key) int { return slotBytes + len(key.bytes) + valueBytes*(1+t.Width) }
 
 // Key returns the key of a group.
 func (t *Table) Key(group int) string { return t.entry(group)[0].Text }
@@ -52,13 +49,13 @@ func (t *Table) entry(group int) row.Row {
 }
 
 // Find returns the group of a key.
-func (t *Table) Find(key []byte) (group int, ok bool) {
+func (t *Table) Find(key Key) (group int, ok bool) {
 	if t.count == 0 {
 		return 0, false
 	}
-	hash, mask := uint32(maphash.Bytes(seed, key)), uint32(len(t.slots)-1)
-	for at := hash & mask; t.slots[at].group != 0; at = (at + 1) & mask {
-		if s := t.slots[at]; s.hash == hash && t.Key(int(s.group-1)) == string(key) {
+	mask := uint32(len(t.slots) - 1)
+	for at := key.hash & mask; t.slots[at].group != 0; at = (at + 1) & mask {
+		if s := t.slots[at]; s.hash == key.hash && t.Key(int(s.group-1)) == string(key.bytes) {
 			return int(s.group - 1), true
 		}
 	}
@@ -66,7 +63,7 @@ func (t *Table) Find(key []byte) (group int, ok bool) {
 }
 
 // Insert adds a group of NULLs for a key that has none. It copies the key.
-func (t *Table) Insert(key []byte) (group int) {
+func (t *Table) Insert(key Key) (group int) {
 	if 2*t.count >= len(t.slots) {
 		t.grow()
 	}
@@ -77,8 +74,8 @@ func (t *Table) Insert(key []byte) (group int) {
 	}
 	group = t.count
 	t.count++
-	t.entry(group)[0].Text = t.keep(key)
-	t.place(slot{uint32(maphash.Bytes(seed, key)), uint32(t.count)})
+	t.entry(group)[0].Text = t.keep(key.bytes)
+	t.place(slot{key.hash, uint32(t.count)})
 	return group
 }
 

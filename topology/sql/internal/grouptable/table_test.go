@@ -17,9 +17,9 @@ func TestTableAgainstMap(t *testing.T) {
 		numbers, counts := map[string]int{}, map[string]uint64{}
 		for range 20_000 {
 			key := strings.Repeat(strconv.Itoa(random.IntN(1500)), []int{0, 1, 200}[random.IntN(3)])
-			group, ok := table.Find([]byte(key))
+			group, ok := table.Find(NewKey([]byte(key)))
 			if !ok {
-				group, numbers[key] = table.Insert([]byte(key)), len(numbers)
+				group, numbers[key] = table.Insert(NewKey([]byte(key))), len(numbers)
 			}
 			last := &table.Values(group)[width-1]
 			if group != numbers[key] || table.Key(group) != key || last.Num != counts[key] || table.Len() != len(numbers) {
@@ -41,9 +41,9 @@ func TestQueueKeepsOrder(t *testing.T) {
 		applied, late int64
 		key           []byte
 	)
-	apply := func(key []byte, r row.Row) {
-		if r[0].Int() != applied || string(key) != strconv.FormatInt(applied, 10) {
-			t.Fatalf("row %d with key %s, want %d", r[0].Int(), key, applied)
+	apply := func(key Key, r row.Row) {
+		if r[0].Int() != applied || string(key.bytes) != strconv.FormatInt(applied, 10) {
+			t.Fatalf("row %d with key %s, want %d", r[0].Int(), key.bytes, applied)
 		}
 		table.Insert(key)
 		applied++
@@ -53,7 +53,7 @@ func TestQueueKeepsOrder(t *testing.T) {
 		if key, r[0] = strconv.AppendInt(key[:0], n, 10), row.FromInt(n); n%100 == 0 {
 			r[0].Text = strings.Repeat("x", maxQueuedRowBytes)
 		}
-		queue.Add(&table, key, r, apply)
+		queue.Add(&table, NewKey(key), r, apply)
 		late = max(late, n+1-applied)
 	}
 	if queue.Drain(&table, apply); applied != rows || late != queuedRows-1 {
@@ -65,13 +65,13 @@ func TestQueueKeepsOrder(t *testing.T) {
 func TestQueueCopiesTexts(t *testing.T) {
 	var table Table
 	for n := range leastQueuedGroups {
-		table.Insert([]byte(strconv.Itoa(n)))
+		table.Insert(NewKey([]byte(strconv.Itoa(n))))
 	}
 	var queue Queue
 	large, got := strings.Repeat("x", 1<<20), ""
-	apply := func(_ []byte, r row.Row) { got = r[0].Text }
-	queue.Add(&table, nil, row.Row{row.FromText(large[:3])}, apply)
-	if queue.Drain(&table, apply); got != "xxx" || unsafe.StringData(got) == unsafe.StringData(large) {
+	apply := func(_ Key, r row.Row) { got = r[0].Text }
+	queue.Add(&table, NewKey(nil), row.Row{row.FromText(large[:3])}, apply)
+	if queue.Drain(&table, apply); got != large[:3] || unsafe.StringData(got) == unsafe.StringData(large) {
 		t.Errorf("%q is wrong, or no copy", got)
 	}
 }

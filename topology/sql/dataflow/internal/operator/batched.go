@@ -50,7 +50,7 @@ func (b *Batched) Apply(t *Task, c Change) { b.Key.Split(t, c, b.apply) }
 
 func (b *Batched) apply(t *Task, c Change) {
 	b.group = b.Key.Append(b.group[:0], c.Row())
-	at, known := b.index.Find(b.group)
+	at, known := b.index.Find(grouptable.NewKey(b.group))
 	if known && b.pending[at].bytes > 0 {
 		b.Update(t, b.group, c)
 		b.pending[at].timeMs = max(b.pending[at].timeMs, t.TimeMs)
@@ -69,7 +69,7 @@ func (b *Batched) apply(t *Task, c Change) {
 		if len(b.pending) == cap(b.pending) { // append would copy a long list many times
 			b.pending = slices.Grow(b.pending, len(b.pending))
 		}
-		at, b.pending = b.index.Insert(b.group), append(b.pending, pendingGroup{})
+		at, b.pending = b.index.Insert(grouptable.NewKey(b.group)), append(b.pending, pendingGroup{})
 	}
 	b.pending[at], b.unsettled, b.bytes = pendingGroup{before, t.TimeMs, size}, append(b.unsettled, at), b.bytes+size
 }
@@ -124,7 +124,7 @@ func (b *Batched) Start(t *Task) {
 }
 
 func (b *Batched) expire(t *Task, group []byte, keys [][]byte, beforeMs int64) {
-	if _, pending := b.index.Find(group); !pending {
+	if _, pending := b.index.Find(grouptable.NewKey(group)); !pending {
 		expireIdle(t, keys, beforeMs)
 	}
 }

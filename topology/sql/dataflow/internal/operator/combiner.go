@@ -80,7 +80,7 @@ func (o *Combiner) Settle(ok bool) {
 	}
 	for rest, width := o.staged, o.stagedWidth(); ok && len(rest) > 0; rest = rest[width:] {
 		o.group = o.Key.Append(o.group[:0], rest[1:])
-		o.queue.Add(&o.groups, o.group, rest[:width:width], o.add)
+		o.queue.Add(&o.groups, grouptable.NewKey(o.group), rest[:width:width], o.add)
 	}
 	clear(o.staged)
 	o.staged, o.drained = o.staged[:0], false
@@ -99,7 +99,7 @@ func (o *Combiner) Flush(t *Task) {
 // keyAt is where the values of the key start in a group.
 func (o *Combiner) keyAt() int { return 2 + o.Accumulator.Width }
 
-func (o *Combiner) add(group []byte, staged row.Row) {
+func (o *Combiner) add(group grouptable.Key, staged row.Row) {
 	timeMs, r := staged[0].Int(), staged[1:]
 	number, ok := o.groups.Find(group)
 	if !ok {
@@ -117,7 +117,7 @@ func (o *Combiner) add(group []byte, staged row.Row) {
 }
 
 // insert adds a group without rows.
-func (o *Combiner) insert(group []byte, key row.Row, timeMs int64) (number int) {
+func (o *Combiner) insert(group grouptable.Key, key row.Row, timeMs int64) (number int) {
 	o.groups.Width = o.keyAt() + len(key)
 	number = o.groups.Insert(group)
 	g := o.groups.Values(number)

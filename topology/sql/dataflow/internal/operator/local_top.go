@@ -38,10 +38,11 @@ func (o *LocalTop) Apply(t *Task, c Change) {
 // enter reports whether a row can be in the top, and remembers it then.
 func (o *LocalTop) enter(r row.Row) bool {
 	o.group, o.scratch = o.Key.Append(o.group[:0], r), o.Order.entry(o.scratch.key, r, nil)
-	number, ok := o.best.Find(o.group)
+	group := grouptable.NewKey(o.group)
+	number, ok := o.best.Find(group)
 	if !ok {
 		o.best.Width = o.Rows
-		number, o.bytes = o.best.Insert(o.group), o.bytes+o.best.GroupBytes(o.group)
+		number, o.bytes = o.best.Insert(group), o.bytes+o.best.GroupBytes(group)
 	}
 	best, key, at := o.best.Values(number), o.scratch.key, o.Rows
 	for at > 0 && (!best[at-1].Set || string(key) <= best[at-1].Text) {
