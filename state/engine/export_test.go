@@ -2,7 +2,7 @@ package engine
 
 import (
 	"path/filepath"
-	"time"
+	"runtime"
 
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
@@ -68,7 +68,7 @@ func (s *Store) FillCache() {
 		return
 	}
 	for !s.cache.backlog.claim() {
-		time.Sleep(time.Millisecond)
+		runtime.Gosched()
 	}
 	s.cache.copyBacklog()
 }
