@@ -12,6 +12,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/app/host"
@@ -113,6 +116,8 @@ func (s *Service) countBlocked(ctx context.Context, types []call.Type) {
 	ctx, cancel := context.WithTimeout(ctx, statusTime)
 	defer cancel()
 	jobs := map[string]app.Description{}
+	var counting errgroup.Group
+	counting.SetLimit(countedTogether)
 	for i, t := range types {
 		if t.Job && s.c.Jobs != nil {
 			if _, asked := jobs[t.App]; !asked {
@@ -123,14 +128,32 @@ func (s *Service) countBlocked(ctx context.Context, types []call.Type) {
 		if t.Job || t.Status == call.Stopped {
 			continue
 		}
-		for p := range record.Partition(t.Partitions) {
-			tally, err := mailbox.ReadTally(s.systemRows(ctx, t, p))
-			if err != nil {
-				break
-			}
-			types[i].Blocked += int(tally.Blocked)
-		}
+		counting.Go(func() error {
+			types[i].Blocked = s.blockedInStores(ctx, t)
+			return nil
+		})
 	}
+	_ = counting.Wait()
+}
+
+// countedTogether is how many types, and how many partitions of each, are read at once. A read may wait for a commit, which must not
+// use up the time of the others.
+const countedTogether = 16
+
+// blockedInStores omits the partitions that cannot be read now.
+func (s *Service) blockedInStores(ctx context.Context, t call.Type) int {
+	var blocked atomic.Int64
+	var reads errgroup.Group
+	reads.SetLimit(countedTogether)
+	for p := range record.Partition(t.Partitions) {
+		reads.Go(func() error {
+			tally, err := mailbox.ReadTally(s.systemRows(ctx, t, p))
+			blocked.Add(tally.Blocked)
+			return err
+		})
+	}
+	_ = reads.Wait()
+	return int(blocked.Load())
 }
 
 // Jobs tells what the instances of jobs report.

@@ -59,7 +59,8 @@ type Type struct {
 	Status     Status `json:"status"`
 	Job        bool   `json:"job"` // the application runs as a standalone job
 
-	// Blocked is how many actors are known to be blocked. Those of starting tasks are not counted, and those of a job only by a node.
+	// Blocked is how many actors are known to be blocked. Those of tasks that start or cannot commit are not counted, and those of a job
+	// only by a node.
 	Blocked int `json:"blocked,omitempty"`
 
 	// Methods is empty for a type without methods, and for one whose application has not told them.
