@@ -73,9 +73,7 @@ func testTopics(r *rig) {
 	})[0])
 	is, _ = r.Topic(who, name)
 	same(r, "retention", is.RetentionMs, 200_000)
-	is, _ = r.Topic(who, r.topic("-sized", 1, keyCleanup, "compact,delete", keyRetentionBytes, "1000000000")[0].Topic)
-	same(r, "with a size limit", is.MayExpire, true)
-	same(r, "with settings that cannot be read", settingsOf(nil).mayExpire, true)
+	testExpiry(r)
 
 	c := r.c
 	c.Replicas = 5
@@ -103,6 +101,25 @@ func testTopics(r *rig) {
 	_, there = r.Topic(who, name+"-late")
 	same(r, "there after it is deleted", there, false)
 	r.refused(r.delete(name+"-late"), "", fault.UnknownTopicOrPartition)
+}
+
+func testExpiry(r *rig) {
+	keepsAll := host.Topic{Partitions: 1, RetentionMs: host.KeepAll}
+	is, _ := r.Topic(who, r.topic("-compacted", 1, keyCleanup, "compact", keyRetentionMs, "100000")[0].Topic)
+	same(r, "only compacted", is, keepsAll)
+	same(r, "with settings that cannot be read", settingsOf(nil).mayExpire, true)
+
+	sized := r.topic("-sized", 1, keyCleanup, "compact,delete", keyRetentionBytes, "1000000000")[0].Topic
+	is, _ = r.Topic(who, sized)
+	same(r, "with a size limit", is.MayExpire, true)
+	r.ok(await(func(done func([]error)) {
+		r.Retain(who, []host.Retention{{Topic: sized, RetentionMs: host.KeepAll}}, soon(), done)
+	})[0])
+	r.until("the brokers show no limit", func() bool {
+		r.askSettings(r.Context(), []string{sized})
+		is, _ = r.Topic(who, sized)
+		return is == keepsAll
+	})
 }
 
 func testEpochs(r *rig) {

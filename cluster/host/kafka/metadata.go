@@ -338,6 +338,9 @@ func settingsOf(configs []kmsg.DescribeConfigsResponseResourceConfig) settings {
 		}
 	}
 	s.mayExpire = len(configs) == 0 || deletes && limitsSize
+	if !deletes { // Kafka shows a retention.ms that it does not apply
+		s.retentionMs = host.KeepAll
+	}
 	if !compacted {
 		s.deletions = forEver
 	}

@@ -150,9 +150,7 @@ func (p *Port) Retain(_ caller.Who, topics []host.Retention, deadline time.Time,
 			for _, i := range open {
 				req.Resources = append(req.Resources, kmsg.IncrementalAlterConfigsRequestResource{
 					ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topics[i].Topic,
-					Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{
-						Name: keyRetentionMs, Op: kmsg.IncrementalAlterConfigOpSet, Value: new(strconv.FormatInt(topics[i].RetentionMs, 10)),
-					}},
+					Configs: p.retentionConfigs(topics[i]),
 				})
 			}
 			resp, err := ask[*kmsg.IncrementalAlterConfigsResponse](ctx, p, anyBroker, req)
@@ -165,13 +163,29 @@ func (p *Port) Retain(_ caller.Who, topics []host.Retention, deadline time.Time,
 						continue
 					}
 					if errs[i] = brokerError(a.ErrorCode, a.ErrorMessage, "topic %q", a.ResourceName); errs[i] == nil {
-						p.topics.settle(a.ResourceName, func(s *settings) { s.retentionMs = topics[i].RetentionMs })
+						p.topics.settle(a.ResourceName, func(s *settings) {
+							s.retentionMs = topics[i].RetentionMs
+							s.mayExpire = s.mayExpire && s.retentionMs != host.KeepAll
+						})
 					}
 				}
 			}
 			return nil
 		}))
 	})
+}
+
+// retentionConfigs names retention.bytes only where that is limited, because hosted services refuse some settings.
+func (p *Port) retentionConfigs(r host.Retention) []kmsg.IncrementalAlterConfigsRequestResourceConfig {
+	set := kmsg.IncrementalAlterConfigsRequestResourceConfig{
+		Name: keyRetentionMs, Op: kmsg.IncrementalAlterConfigOpSet, Value: new(strconv.FormatInt(r.RetentionMs, 10)),
+	}
+	configs := []kmsg.IncrementalAlterConfigsRequestResourceConfig{set}
+	if t, _ := p.topics.watch(r.Topic); t != nil && t.set().mayExpire && r.RetentionMs == host.KeepAll {
+		set.Name = keyRetentionBytes
+		configs = append(configs, set)
+	}
+	return configs
 }
 
 // DeleteTopics implements host.Topics. When done is called, Topic does not know those that are gone.
