@@ -15,6 +15,10 @@ const maxRefilledBytes = 64 << 20
 
 func (c *Core) refillChangelogs() error {
 	for _, l := range c.changelogs {
+		if l != nil && l.lostRows {
+			c.reportExpired(l, "has lost records that the task needed after a crash: set its retention.ms and retention.bytes to -1")
+			continue
+		}
 		if l == nil || l.rows.plan.Kind != plan.StoreWindow || l.start == 0 || l.start < l.end {
 			continue
 		}

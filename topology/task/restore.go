@@ -21,6 +21,7 @@ type changelog struct {
 	next  record.Offset // the first record that is not restored; behind the newest acknowledged one later on
 
 	ahead      record.Offset  // the database had rows up to here when it was opened; see write_behind.go
+	lostRows   bool           // see noteLostReplays
 	id         record.TopicID // zero: not known
 	tombstones record.Offset  // below it deletions were gone when reading began
 
@@ -191,7 +192,9 @@ func (c *Core) openDisk() (again bool, err error) {
 	}
 	m, err := decodeMark(db.Mark(), c.sub.Stores)
 	if err == nil {
-		err = c.changelogs.fit(m, false)
+		if err = c.changelogs.fit(m, false); err != nil {
+			c.changelogs.noteLostReplays(m)
+		}
 	}
 	if err == nil {
 		c.useMark(m)

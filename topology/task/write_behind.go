@@ -24,7 +24,7 @@ type behindWriter interface {
 // applyLogged writes rows that their changelogs have, if they have any, to the database on disk.
 func (c *Core) applyLogged(rows []state.StateRow, mark []byte) error {
 	db, ok := c.stores.disk.(behindWriter)
-	if !ok || c.cfg.common.ChangelogsExpire || slices.ContainsFunc(c.stores.all, (*storeRows).onDiskAlone) {
+	if !ok || !c.changelogsHaveAll() {
 		return c.stores.disk.Apply(rows, mark)
 	}
 	m := diskv1.TaskMark{Version: aheadMarkVersion}
@@ -36,6 +36,22 @@ func (c *Core) applyLogged(rows []state.StateRow, mark []byte) error {
 	ahead, err := proto.Marshal(&m)
 	must(err == nil, "encode the changelog offsets of task %s: %v", c.cfg.ID, err)
 	return db.ApplyBehind(rows, mark, ahead)
+}
+
+// changelogsHaveAll reports whether a wiped database would get all its rows back, now and later.
+func (c *Core) changelogsHaveAll() bool {
+	areWhole := c.changelogs.every(func(l *changelog) bool { return l.start == 0 })
+	return areWhole && !c.cfg.common.ChangelogsExpire && !slices.ContainsFunc(c.stores.all, (*storeRows).onDiskAlone)
+}
+
+// noteLostReplays finds the changelogs that have lost their beginning since rows were written behind, as by a retention that was set
+// meanwhile. It precedes a wipe.
+func (ls changelogs) noteLostReplays(m mark) {
+	for i, l := range ls {
+		if l != nil && !l.rows.plan.InMemory {
+			l.lostRows = l.start > 0 && m.inputs[l.topic()] > m.changelogs[i]
+		}
+	}
 }
 
 func (l *changelog) furthest() *diskv1.TaskPosition {

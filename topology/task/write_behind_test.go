@@ -105,6 +105,40 @@ func TestWindowsNeedNoReplay(t *testing.T) {
 	}
 }
 
+// Goal: rows outlive a crash if their changelog was known to lack its beginning; otherwise the status names their loss. Method: its first
+// record is deleted before the attempt or not, and all but the last before the crash.
+func TestChangelogWithoutItsBeginning(t *testing.T) {
+	for _, isKnown := range []bool{true, false} {
+		var drops dropWatcher
+		w := newStateWorld(t, nil, keeping)
+		w.tune = func(c *task.Config) { *c = task.Common{Drops: &drops}.Into(*c) }
+		w.faulty.checkpoints = func() bool { return false }
+		run := func(number int64) {
+			w.put("numbers", "k", 10*number, number)
+			w.crash()
+			w.advance(time.Second)
+		}
+		w.start()
+		run(1)
+		changelog := w.log("app-highest-changelog")
+		if isKnown {
+			changelog.start = 1
+		}
+		run(2)
+		for _, number := range []int64{3, 4} { // a start would be a checkpoint
+			w.put("numbers", "k", 10*number, number)
+			w.step(task.Fetched{Topic: "numbers", Batches: [][]byte{w.log("numbers").batches[number-1]}})
+			w.advance(time.Second)
+		}
+		changelog.start = changelog.end - 2 // the last row and its marker
+		run(5)
+		isWiped, isReported := len(w.seen.wiped) > 0, drops.total.Reason == "changelog deleted by retention"
+		if isWiped == isKnown || isReported == isKnown {
+			t.Errorf("known: %t, wiped: %q, and the status has %+v", isKnown, w.seen.wiped, drops.total)
+		}
+	}
+}
+
 // Goal: a task commits once a second while it is far behind, and otherwise or on request as usual. Method: the time of its second commit.
 func TestCommitsWhileCatchingUp(t *testing.T) {
 	for end, want := range map[record.Offset]time.Duration{100: task.DefaultCommitInterval, 1_000_000: time.Second} {

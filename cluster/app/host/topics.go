@@ -188,10 +188,10 @@ func (h *Host) removeRetention(ctx context.Context, v *view) error {
 	return first(err, each(names, errs, "raise the retention of changelog"))
 }
 
-// changelogsExpire reports whether a retention may have outlasted removeRetention.
+// changelogsExpire reports whether any changelog may have a retention: one that has outlasted removeRetention, or that a user has set.
 func (h *Host) changelogsExpire(v *view) bool {
 	return slices.ContainsFunc(v.graph.Stores, func(s *plan.Store) bool {
-		if !hadRetention(s) {
+		if s.Changelog == "" {
 			return false
 		}
 		t, ok := h.c.Port.Topic(v.who, s.Changelog)
