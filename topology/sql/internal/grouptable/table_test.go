@@ -42,7 +42,7 @@ func TestQueueKeepsOrder(t *testing.T) {
 		key           []byte
 	)
 	apply := func(key Key, r row.Row) {
-		if r[0].Int() != applied || string(key.bytes) != strconv.FormatInt(applied, 10) {
+		if r[0].Int() != applied || key.hash != NewKey(key.bytes).hash || string(key.bytes) != strconv.FormatInt(applied, 10) {
 			t.Fatalf("row %d with key %s, want %d", r[0].Int(), key.bytes, applied)
 		}
 		table.Insert(key)
