@@ -1,7 +1,8 @@
 package task
 
 // An operator can note a number that it has derived from its rows, and that would take a walk to find again. Such a hint is neither
-// stored nor logged. It may be forgotten at any time, and a rollback forgets all.
+// stored nor logged. It may be forgotten at any time, and a rollback forgets all. So does a new task attempt: the database may have
+// stayed open since an earlier one, while another host changed the rows.
 
 import (
 	"encoding/binary"
@@ -11,6 +12,7 @@ import (
 type hintCache interface {
 	Hint(dst, key []byte) ([]byte, bool)
 	SetHint(key, value []byte)
+	ForgetHints()
 }
 
 // fewHints serves the other databases, whose walks are cheap. A key replaces any other with the same slot.
@@ -33,12 +35,19 @@ func (h *fewHints) SetHint(key, value []byte) {
 	e.key, e.value = append(e.key[:0], key...), append(e.value[:0], value...)
 }
 
+func (h *fewHints) ForgetHints() { clear(h[:]) }
+
 func (r *storeRows) hintCache() hintCache {
-	if r.hints == nil {
+	isFirstUse := r.hints == nil
+	if isFirstUse {
 		var ok bool
 		if r.hints, ok = r.in.db(r.plan).(hintCache); !ok {
 			r.hints = &fewHints{}
 		}
+	}
+	if isFirstUse || r.seenRollbacks != r.in.rollbacks {
+		r.hints.ForgetHints()
+		r.seenRollbacks = r.in.rollbacks
 	}
 	return r.hints
 }
@@ -46,15 +55,14 @@ func (r *storeRows) hintCache() hintCache {
 // Hint returns the last number that SetHint got for a key, unless it is forgotten.
 func (r *storeRows) Hint(key []byte) (n int64, ok bool) {
 	value, ok := r.hintCache().Hint(r.hint[:0], r.prefixed(key))
-	if !ok || binary.LittleEndian.Uint64(value) != r.in.rollbacks {
+	if !ok {
 		return 0, false
 	}
-	return int64(binary.LittleEndian.Uint64(value[8:])), true
+	return int64(binary.LittleEndian.Uint64(value)), true
 }
 
 // SetHint replaces the hint of a key.
 func (r *storeRows) SetHint(key []byte, n int64) {
-	binary.LittleEndian.PutUint64(r.hint[:], r.in.rollbacks)
-	binary.LittleEndian.PutUint64(r.hint[8:], uint64(n))
+	binary.LittleEndian.PutUint64(r.hint[:], uint64(n))
 	r.hintCache().SetHint(r.prefixed(key), r.hint[:])
 }

@@ -39,8 +39,9 @@ type storeRows struct {
 
 	written bool // since the tracer last looked
 
-	hints hintCache
-	hint  [16]byte // scratch
+	hints         hintCache
+	hint          [8]byte // scratch
+	seenRollbacks uint64  // at the last use of a hint
 }
 
 func newStores(sub *plan.Sub, maxBytes int) *stores {

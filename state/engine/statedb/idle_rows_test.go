@@ -26,6 +26,11 @@ func TestIdleRowsLeave(t *testing.T) {
 		value, _ := l.db.Hint(nil, key(1))
 		return l.states.InMemory()[0].CacheBytes, string(value)
 	}
+	l.db.SetHint(key(1), []byte("forgotten"))
+	l.db.ForgetHints()
+	if value, ok := l.db.Hint(nil, key(1)); ok {
+		t.Errorf("the hint %q is left", value)
+	}
 	l.db.SetHint(key(1), []byte("hint"))
 	const rows = 3000
 	for n := range rows {

@@ -18,7 +18,8 @@ type versions struct {
 	behind backlog
 	sweep  idleSweep
 
-	hits, misses int64 // of Get
+	hits, misses   int64 // of Get
+	hintGeneration uint64
 }
 
 // hold is how many hold one version.
