@@ -2,6 +2,8 @@ package task
 
 // Release 0.3.0 gave the changelogs of windows a retention, which empties them when the input pauses for days. The host removes it, but
 // may come too late. A task that still has the rows then writes them to the changelog again.
+//
+// Compaction never moves the start of a log. So any other changelog that does not begin at 0 was trimmed, or given a retention, by a user.
 
 import (
 	"cmp"
@@ -15,11 +17,14 @@ const maxRefilledBytes = 64 << 20
 
 func (c *Core) refillChangelogs() error {
 	for _, l := range c.changelogs {
-		if l != nil && l.lostRows {
-			c.reportExpired(l, "has lost records that the task needed after a crash: set its retention.ms and retention.bytes to -1")
+		if l == nil || l.start == 0 {
 			continue
 		}
-		if l == nil || l.rows.plan.Kind != plan.StoreWindow || l.start == 0 || l.start < l.end {
+		if l.rows.plan.Kind != plan.StoreWindow || l.lostRows {
+			c.reportExpired(l, "has lost its oldest records, so the state may lack rows, now or after a move: if they matter")
+			continue
+		}
+		if l.start < l.end {
 			continue
 		}
 		var failed error

@@ -44,12 +44,11 @@ func (c *Core) changelogsHaveAll() bool {
 	return areWhole && !c.cfg.common.ChangelogsExpire && !slices.ContainsFunc(c.stores.all, (*storeRows).onDiskAlone)
 }
 
-// noteLostReplays finds the changelogs that have lost their beginning since rows were written behind, as by a retention that was set
-// meanwhile. It precedes a wipe.
+// noteLostReplays finds the changelogs that no longer reach back to the mark. It precedes a wipe.
 func (ls changelogs) noteLostReplays(m mark) {
 	for i, l := range ls {
 		if l != nil && !l.rows.plan.InMemory {
-			l.lostRows = l.start > 0 && m.inputs[l.topic()] > m.changelogs[i]
+			l.lostRows = m.changelogs[i] < l.start
 		}
 	}
 }

@@ -105,7 +105,7 @@ func TestWindowsNeedNoReplay(t *testing.T) {
 	}
 }
 
-// Goal: rows outlive a crash if their changelog was known to lack its beginning; otherwise the status names their loss. Method: its first
+// Goal: rows outlive a crash if their changelog was known to lack its beginning, and the status names that lack. Method: its first
 // record is deleted before the attempt or not, and all but the last before the crash.
 func TestChangelogWithoutItsBeginning(t *testing.T) {
 	for _, isKnown := range []bool{true, false} {
@@ -133,7 +133,7 @@ func TestChangelogWithoutItsBeginning(t *testing.T) {
 		changelog.start = changelog.end - 2 // the last row and its marker
 		run(5)
 		isWiped, isReported := len(w.seen.wiped) > 0, drops.total.Reason == "changelog deleted by retention"
-		if isWiped == isKnown || isReported == isKnown {
+		if isWiped == isKnown || !isReported {
 			t.Errorf("known: %t, wiped: %q, and the status has %+v", isKnown, w.seen.wiped, drops.total)
 		}
 	}
