@@ -29,10 +29,8 @@ func (in *instance) BeforeCommit() error {
 	if len(in.commitHooks) == 0 {
 		return nil
 	}
-	if in.within {
-		if err := in.undo(); err != nil {
-			return err
-		}
+	if err := in.followRollback(); err != nil {
+		return err
 	}
 	for _, h := range in.commitHooks {
 		err := h.call()

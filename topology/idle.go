@@ -33,6 +33,9 @@ type wait = func() (ms int64, ok bool, err error)
 
 // Due implements plan.Waiting.
 func (in *instance) Due() (first time.Time, ok bool, err error) {
+	if err := in.followRollback(); err != nil {
+		return first, false, err
+	}
 	note := func(at time.Time) {
 		if !ok || at.Before(first) {
 			first, ok = at, true
@@ -55,10 +58,8 @@ func (in *instance) Due() (first time.Time, ok bool, err error) {
 
 // Advance implements plan.Waiting.
 func (in *instance) Advance(streamTime time.Time) error {
-	if in.within {
-		if err := in.undo(); err != nil {
-			return err
-		}
+	if err := in.followRollback(); err != nil {
+		return err
 	}
 	in.within = true
 	if streamTime.After(in.streamTime) {

@@ -107,10 +107,8 @@ func once[F any](in *instance, n *node, compile func() F) F {
 
 // begin is called in front of every record, with its event time, its source and its offset.
 func (in *instance) begin(t time.Time, source *plan.Node, offset record.Offset) error {
-	if in.within {
-		if err := in.undo(); err != nil {
-			return err
-		}
+	if err := in.followRollback(); err != nil {
+		return err
 	}
 	in.within = true
 	if t.IsZero() { // it has nothing to do with stream time
@@ -122,6 +120,14 @@ func (in *instance) begin(t time.Time, source *plan.Node, offset record.Offset) 
 	}
 	in.holdForTimers()
 	return nil
+}
+
+// followRollback precedes every use of the operators between two records, since the last one may have been rolled back.
+func (in *instance) followRollback() error {
+	if !in.within {
+		return nil
+	}
+	return in.undo()
 }
 
 // undo is for a record before this one that came to no end, which means that it is tried again on rows as they were:

@@ -30,10 +30,8 @@ func (c *ProcessorContext[K, V]) InputHasAppendTime() bool {
 func (c *ProcessorContext[K, V]) Continue(next func() (more bool, err error)) {
 	in := c.in
 	in.rt.(inputRuntime).Continue(func() (bool, error) {
-		if in.within {
-			if err := in.undo(); err != nil {
-				return false, err
-			}
+		if err := in.followRollback(); err != nil {
+			return false, err
 		}
 		in.within = true
 		more, err := next()

@@ -33,6 +33,9 @@ type schedule struct {
 
 // Punctuate implements plan.Instance.
 func (in *instance) Punctuate(now time.Time) error {
+	if err := in.followRollback(); err != nil {
+		return err
+	}
 	in.resetGates() // it may come between two tries of a record
 	return in.punctuate(WallClockTime, now)
 }

@@ -82,10 +82,8 @@ func (in *instance) Resume(source *plan.Node, newestMs, shiftMs int64) {
 // Approach implements watermark.Instance. A step ends where a few thousand records have become due, so that what it emits and deletes
 // fits into memory.
 func (in *instance) Approach(ms int64) (reached bool, err error) {
-	if in.within {
-		if err := in.undo(); err != nil {
-			return false, err
-		}
+	if err := in.followRollback(); err != nil {
+		return false, err
 	}
 	now := in.streamMs()
 	to := min(ms, in.stops.after(now))
@@ -138,6 +136,9 @@ func (in *instance) passDue(ms int64) error {
 
 // Pending implements watermark.Instance.
 func (in *instance) Pending() (int64, error) {
+	if err := in.followRollback(); err != nil {
+		return watermark.Never, err
+	}
 	first, err := earliest(in.pending)
 	if in.calls != nil {
 		first = min(first, in.calls.oldestTime())
