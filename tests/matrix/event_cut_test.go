@@ -5,8 +5,9 @@ package matrix
 var _ = addEvent(event{
 	name: "cut", title: "The link between two nodes is cut", group: failures, isTrouble: true, needsAll: true,
 	effect: "A node that reaches both takes over their leaderships. `cluster health` names the two. " +
-		"A read of a view or a store through one of them fails if the other has its state.",
-	remedy:    "Read through another node, and repair the link.",
+		"A read of a view or a store through one of them fails if the other has its state. " +
+		"The actors on one of them wait if all their workers are connected to the other.",
+	remedy:    "Read through another node, connect a worker to it, and repair the link.",
 	meanwhile: isServed,
 	begin: func(w *world) func() {
 		nodes := w.all()
@@ -28,6 +29,11 @@ var _ = addEvent(event{
 		w.t.Cleanup(repair)
 		w.awaitHealth(`reach each other`)
 		w.change(func() { w.adminAt = nodes[2] })
+		for _, c := range w.cells {
+			if a, ok := c.feature.(*pythonActors); ok && !w.isPair {
+				a.startWorker(nodes[2].address() + grpcPort)
+			}
+		}
 		w.awaitLoad(20)
 		return repair
 	},

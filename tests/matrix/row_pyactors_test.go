@@ -34,11 +34,14 @@ type pythonActors struct {
 }
 
 func (a *pythonActors) startClients() error {
-	cmd := a.library.Command(a.t, filepath.Join(harness.Root(), programsFolder, "clerks.py"), a.name)
-	cmd.Env = append(cmd.Env, "MILLSTREAM_USER="+a.name, "MILLSTREAM_PASSWORD="+a.secret(),
-		"MILLSTREAM_ADDR="+a.addresses((*node).address, grpcPort))
-	a.launch(a.place, cmd)
+	a.startWorker(a.addresses((*node).address, grpcPort))
 	return nil
+}
+
+func (a *pythonActors) startWorker(addresses string) {
+	cmd := a.library.Command(a.t, filepath.Join(harness.Root(), programsFolder, "clerks.py"), a.name)
+	cmd.Env = append(cmd.Env, "MILLSTREAM_USER="+a.name, "MILLSTREAM_PASSWORD="+a.secret(), "MILLSTREAM_ADDR="+addresses)
+	a.launch(a.place, cmd)
 }
 
 func (a *pythonActors) stopClients() {
