@@ -181,7 +181,8 @@ func (h *Host) removeRetention(ctx context.Context, v *view) error {
 	errs, err := caller.Await(ctx, func(done func([]error)) { h.c.Port.Retain(v.who, changes, h.by(ctx), done) })
 	for i := range errs {
 		if errs[i] != nil && isOptional[i] {
-			h.c.Logger.Warn("retention may delete open windows from a changelog: set its retention.ms to -1", "topic", names[i], "err", errs[i])
+			h.c.Logger.Warn("retention may delete open windows from a changelog: set its retention.ms and retention.bytes to -1",
+				"topic", names[i], "err", errs[i])
 			errs[i] = nil
 		}
 	}

@@ -145,47 +145,45 @@ func eachOf(ctx context.Context, n int, try func(open []int, errs []error) error
 // Retain implements host.Topics.
 func (p *Port) Retain(_ caller.Who, topics []host.Retention, deadline time.Time, done func([]error)) {
 	p.start(deadline, func(ctx context.Context) {
-		done(eachOf(ctx, len(topics), func(open []int, errs []error) error {
-			req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-			for _, i := range open {
-				req.Resources = append(req.Resources, kmsg.IncrementalAlterConfigsRequestResource{
-					ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topics[i].Topic,
-					Configs: p.retentionConfigs(topics[i]),
-				})
+		errs := p.setRetention(ctx, keyRetentionMs, topics, func(s *settings, ms int64) { s.retentionMs = ms })
+		for i, r := range topics {
+			// A request of its own, whose failure is no error, because hosted services refuse some settings.
+			if t, _ := p.topics.watch(r.Topic); errs[i] == nil && r.RetentionMs == host.KeepAll && t != nil && t.set().mayExpire {
+				p.setRetention(ctx, keyRetentionBytes, topics[i:i+1], func(s *settings, _ int64) { s.mayExpire = false })
 			}
-			resp, err := ask[*kmsg.IncrementalAlterConfigsResponse](ctx, p, anyBroker, req)
-			if err != nil {
-				return err
-			}
-			for _, i := range open {
-				for _, a := range resp.Resources {
-					if a.ResourceName != topics[i].Topic {
-						continue
-					}
-					if errs[i] = brokerError(a.ErrorCode, a.ErrorMessage, "topic %q", a.ResourceName); errs[i] == nil {
-						p.topics.settle(a.ResourceName, func(s *settings) {
-							s.retentionMs = topics[i].RetentionMs
-							s.mayExpire = s.mayExpire && s.retentionMs != host.KeepAll
-						})
-					}
-				}
-			}
-			return nil
-		}))
+		}
+		done(errs)
 	})
 }
 
-// retentionConfigs names retention.bytes only where that is limited, because hosted services refuse some settings.
-func (p *Port) retentionConfigs(r host.Retention) []kmsg.IncrementalAlterConfigsRequestResourceConfig {
-	set := kmsg.IncrementalAlterConfigsRequestResourceConfig{
-		Name: keyRetentionMs, Op: kmsg.IncrementalAlterConfigOpSet, Value: new(strconv.FormatInt(r.RetentionMs, 10)),
-	}
-	configs := []kmsg.IncrementalAlterConfigsRequestResourceConfig{set}
-	if t, _ := p.topics.watch(r.Topic); t != nil && t.set().mayExpire && r.RetentionMs == host.KeepAll {
-		set.Name = keyRetentionBytes
-		configs = append(configs, set)
-	}
-	return configs
+// setRetention sets one key of each topic to its RetentionMs, and calls note for those that have accepted it.
+func (p *Port) setRetention(ctx context.Context, key string, topics []host.Retention, note func(*settings, int64)) []error {
+	return eachOf(ctx, len(topics), func(open []int, errs []error) error {
+		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+		for _, i := range open {
+			req.Resources = append(req.Resources, kmsg.IncrementalAlterConfigsRequestResource{
+				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topics[i].Topic,
+				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{
+					Name: key, Op: kmsg.IncrementalAlterConfigOpSet, Value: new(strconv.FormatInt(topics[i].RetentionMs, 10)),
+				}},
+			})
+		}
+		resp, err := ask[*kmsg.IncrementalAlterConfigsResponse](ctx, p, anyBroker, req)
+		if err != nil {
+			return err
+		}
+		for _, i := range open {
+			for _, a := range resp.Resources {
+				if a.ResourceName != topics[i].Topic {
+					continue
+				}
+				if errs[i] = brokerError(a.ErrorCode, a.ErrorMessage, "topic %q", a.ResourceName); errs[i] == nil {
+					p.topics.settle(a.ResourceName, func(s *settings) { note(s, topics[i].RetentionMs) })
+				}
+			}
+		}
+		return nil
+	})
 }
 
 // DeleteTopics implements host.Topics. When done is called, Topic does not know those that are gone.
