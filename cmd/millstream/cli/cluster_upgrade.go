@@ -188,7 +188,7 @@ func (s *shell) alterUpgrade(
 		before, err := readUpgrade(ctx, cl)
 		// The step is denied too then, and names the right that it needs, which includes the right to read.
 		if f, ok := errors.AsType[*failure](err); err != nil && (!ok || f.code != exitDenied) {
-			s.notef("nothing was changed: run the command again before you go on with the upgrade")
+			s.notef("the request was not sent, so nothing was changed")
 			return err
 		}
 		if err := step(cl, ctx); err != nil {
