@@ -143,7 +143,8 @@ func (in *instance) undo() error {
 	return nil
 }
 
-// RolledBack is called for a record that has ended well for the operators, but has exceeded MaxRecordBytes.
+// RolledBack is called for a record that has ended well for the operators, but has exceeded MaxRecordBytes, and for a
+// punctuation that has failed.
 func (in *instance) RolledBack() { in.within = true }
 
 // end is called behind every record: it does what stream time makes due.

@@ -37,7 +37,11 @@ func (in *instance) Punctuate(now time.Time) error {
 		return err
 	}
 	in.resetGates() // it may come between two tries of a record
-	return in.punctuate(WallClockTime, now)
+	err := in.punctuate(WallClockTime, now)
+	if err != nil {
+		in.RolledBack()
+	}
+	return err
 }
 
 // NextPunctuation implements plan.Instance.
