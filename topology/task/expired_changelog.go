@@ -20,7 +20,7 @@ func (c *Core) refillChangelogs() error {
 		if l == nil || l.start == 0 {
 			continue
 		}
-		if l.rows.plan.Kind != plan.StoreWindow || l.lostRows {
+		if hadRetention := l.rows.plan.Kind == plan.StoreWindow && l.rows.plan.Retention > 0; !hadRetention || l.lostRows {
 			c.reportExpired(l, "has lost its oldest records, so the state may lack rows, now or after a move: if they matter")
 			continue
 		}
