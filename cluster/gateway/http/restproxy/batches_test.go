@@ -4,6 +4,7 @@ package restproxy_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"runtime"
 	"strings"
@@ -49,10 +50,12 @@ func TestCompressedBatchesAreCharged(t *testing.T) {
 				w.want("POST "+instances[i]+"/assignments", `{"partitions":[{"topic":"t","partition":0}]}`, 204)
 			}
 		}
+		order := rand.New(rand.NewPCG(1, 0))
 		for served, began := 0, time.Now(); served < len(instances); {
 			counts := make(chan [2]int)
-			for i, in := range instances {
-				go func() { counts <- [2]int{i, len(w.poll(in, "max_bytes=1&timeout=1000"))} }()
+			// A poll that times out loses its place in the queue, so in a fixed order the same instances would always come too late.
+			for _, i := range order.Perm(len(instances)) {
+				go func() { counts <- [2]int{i, len(w.poll(instances[i], "max_bytes=1&timeout=1000"))} }()
 			}
 			served = 0
 			for range instances {
