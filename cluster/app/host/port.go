@@ -36,8 +36,12 @@ type Topics interface {
 type Topic struct {
 	Partitions  int
 	RetentionMs int64 // KeepAll: for ever
-	MayExpire   bool  // whatever RetentionMs says: its settings cannot be read, or limit its size
+	LimitsSize  bool  // retention.bytes applies to it
+	IsOpaque    bool  // its settings cannot be read, so it may have any retention
 }
+
+// hasRetention reports whether the topic is known to delete records by their age or by its size.
+func (t Topic) hasRetention() bool { return t.RetentionMs != KeepAll || t.LimitsSize }
 
 // KeepAll is the unlimited retention.
 const KeepAll = -1

@@ -161,10 +161,10 @@ func (h *Host) removeRetention(ctx context.Context, v *view) error {
 	var names []string
 	var isOptional []bool
 	add := func(topic string, toleratedMs int64) {
-		if t, ok := h.c.Port.Topic(v.who, topic); ok && t.RetentionMs != KeepAll {
+		if t, ok := h.c.Port.Topic(v.who, topic); ok && t.hasRetention() {
 			changes, names = append(changes, Retention{Topic: topic, RetentionMs: KeepAll}), append(names, topic)
 			h.c.Logger.Info("removing the retention of an internal topic", "topic", topic, "retention_ms", t.RetentionMs)
-			isOptional = append(isOptional, t.RetentionMs >= toleratedMs)
+			isOptional = append(isOptional, t.RetentionMs == KeepAll || t.RetentionMs >= toleratedMs)
 		}
 	}
 	for _, s := range v.graph.Stores {
@@ -181,7 +181,7 @@ func (h *Host) removeRetention(ctx context.Context, v *view) error {
 	errs, err := caller.Await(ctx, func(done func([]error)) { h.c.Port.Retain(v.who, changes, h.by(ctx), done) })
 	for i := range errs {
 		if errs[i] != nil && isOptional[i] {
-			h.c.Logger.Warn("retention may delete open windows from a changelog: set its retention.ms and retention.bytes to -1",
+			h.c.Logger.Warn("retention may delete open windows or unread messages: set the topic's retention.ms and retention.bytes to -1",
 				"topic", names[i], "err", errs[i])
 			errs[i] = nil
 		}
@@ -196,7 +196,7 @@ func (h *Host) changelogsExpire(v *view) bool {
 			return false
 		}
 		t, ok := h.c.Port.Topic(v.who, s.Changelog)
-		return ok && (t.RetentionMs != KeepAll || t.MayExpire)
+		return ok && (t.hasRetention() || t.IsOpaque)
 	})
 }
 

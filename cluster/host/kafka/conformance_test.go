@@ -107,11 +107,11 @@ func testExpiry(r *rig) {
 	keepsAll := host.Topic{Partitions: 1, RetentionMs: host.KeepAll}
 	is, _ := r.Topic(who, r.topic("-compacted", 1, keyCleanup, "compact", keyRetentionMs, "100000")[0].Topic)
 	same(r, "only compacted", is, keepsAll)
-	same(r, "with settings that cannot be read", settingsOf(nil).mayExpire, true)
+	same(r, "with settings that cannot be read", settingsOf(nil).isOpaque, true)
 
 	sized := r.topic("-sized", 1, keyCleanup, "compact,delete", keyRetentionBytes, "1000000000")[0].Topic
 	is, _ = r.Topic(who, sized)
-	same(r, "with a size limit", is.MayExpire, true)
+	same(r, "with a size limit", is.LimitsSize, true)
 	r.ok(await(func(done func([]error)) {
 		r.Retain(who, []host.Retention{{Topic: sized, RetentionMs: host.KeepAll}}, soon(), done)
 	})[0])

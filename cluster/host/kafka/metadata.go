@@ -39,13 +39,14 @@ type topic struct {
 type settings struct {
 	retentionMs int64
 	deletions   time.Duration // how long compaction keeps tombstones at least; forEver without compaction
-	mayExpire   bool          // see host.Topic
+	limitsSize  bool          // see host.Topic
+	isOpaque    bool          // the same
 }
 
 const forEver = time.Duration(1<<63 - 1)
 
 // assumed is the configuration of a topic that this user may not describe.
-var assumed = settings{retentionMs: host.KeepAll, deletions: 24 * time.Hour, mayExpire: true}
+var assumed = settings{retentionMs: host.KeepAll, deletions: 24 * time.Hour, isOpaque: true}
 
 // metadata is the port's cache of topic metadata.
 type metadata struct {
@@ -92,7 +93,8 @@ func (p *Port) Topic(_ caller.Who, name string) (host.Topic, bool) {
 	if t == nil {
 		return host.Topic{}, false
 	}
-	return host.Topic{Partitions: len(t.leaders), RetentionMs: t.set().retentionMs, MayExpire: t.set().mayExpire}, true
+	s := t.set()
+	return host.Topic{Partitions: len(t.leaders), RetentionMs: s.retentionMs, LimitsSize: s.limitsSize, IsOpaque: s.isOpaque}, true
 }
 
 // TopicID returns the id of a topic at the last refresh, or zero if there is none. It does not block.
@@ -337,7 +339,7 @@ func settingsOf(configs []kmsg.DescribeConfigsResponseResourceConfig) settings {
 			s.deletions = time.Duration(ms) * time.Millisecond
 		}
 	}
-	s.mayExpire = len(configs) == 0 || deletes && limitsSize
+	s.isOpaque, s.limitsSize = len(configs) == 0, deletes && limitsSize
 	if !deletes { // Kafka shows a retention.ms that it does not apply
 		s.retentionMs = host.KeepAll
 	}

@@ -148,8 +148,8 @@ func (p *Port) Retain(_ caller.Who, topics []host.Retention, deadline time.Time,
 		errs := p.setRetention(ctx, keyRetentionMs, topics, func(s *settings, ms int64) { s.retentionMs = ms })
 		for i, r := range topics {
 			// A request of its own, whose failure is no error, because hosted services refuse some settings.
-			if t, _ := p.topics.watch(r.Topic); errs[i] == nil && r.RetentionMs == host.KeepAll && t != nil && t.set().mayExpire {
-				p.setRetention(ctx, keyRetentionBytes, topics[i:i+1], func(s *settings, _ int64) { s.mayExpire = false })
+			if t, _ := p.topics.watch(r.Topic); errs[i] == nil && r.RetentionMs == host.KeepAll && t != nil && t.set().limitsSize {
+				p.setRetention(ctx, keyRetentionBytes, topics[i:i+1], func(s *settings, _ int64) { s.limitsSize = false })
 			}
 		}
 		done(errs)

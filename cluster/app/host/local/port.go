@@ -34,7 +34,7 @@ func (p *Port) Topic(_ caller.Who, name string) (host.Topic, bool) {
 	if t == nil {
 		return host.Topic{}, false
 	}
-	return host.Topic{Partitions: len(t.Partitions), RetentionMs: t.Config.RetentionMs, MayExpire: t.Config.RetentionBytes >= 0}, true
+	return host.Topic{Partitions: len(t.Partitions), RetentionMs: t.Config.RetentionMs, LimitsSize: t.Config.RetentionBytes >= 0}, true
 }
 
 // KnowsWaitingMessages reports whether tasks may store the messages of blocked actors. It does not block.
