@@ -66,6 +66,7 @@ type inputPartition struct {
 	release func()
 
 	fetchBytes int // asked for, and then received
+	untilProbe int // records; see prefetch.go
 
 	continuations []continuation // what is left to do for head
 }
@@ -526,7 +527,7 @@ func (c *Core) run(in *inputPartition, until int64) error {
 		if in.skips != nil && in.skipped(in.head.Offset) {
 			in.continuations, err = nil, c.undone(c.letGo(in))
 		} else {
-			err = c.processRecord(in)
+			err = c.processAndPrefetch(in)
 		}
 		c.current, c.raw = nil, nil
 		if c.tracer.present != nil {

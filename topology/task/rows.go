@@ -26,7 +26,8 @@ type stores struct {
 	staged   bool  // disk has a row at stagedKey
 	lost     error // a database failed: nothing it says can be trusted
 
-	rollbacks uint64 // a hint counts only until the next one
+	rollbacks  uint64 // a hint counts only until the next one
+	prefetcher prefetcher
 }
 
 // storeRows is one store as operators see it.
@@ -164,6 +165,7 @@ func (r *storeRows) prefixed(key []byte) []byte {
 
 // Get implements plan.Rows.
 func (r *storeRows) Get(key []byte) (value []byte, ok bool, err error) {
+	r.in.prefetcher.noteRead(r, key)
 	full := r.prefixed(key)
 	if c := r.in.dirty.find(full); c != nil {
 		if c.deleted {

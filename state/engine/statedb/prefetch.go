@@ -2,12 +2,12 @@ package statedb
 
 import "github.com/millstream-io/millstream/state"
 
-// In a large cache, finding a row waits for main memory twice: for its slot, and for the row. The processor overlaps such waits only
+// In a large cache, finding a row waits for main memory twice: for its slot, and for the row. A CPU overlaps such waits only
 // within a tight loop. So loops over many rows first touch the next few.
 
 const (
 	prefetchedRows       = 64
-	leastPrefetchedSlots = 1 << 16 // a smaller cache fits into the processor's
+	leastPrefetchedSlots = 1 << 16 // a smaller cache fits into that of the CPU
 )
 
 func (c *rowCache) isPrefetchDue(at int) bool {
@@ -24,10 +24,16 @@ func (c *rowCache) prefetch(hashes []uint32, at int) {
 	for _, hash := range hashes {
 		sum += c.index.slots[c.index.home(hash)].hash
 	}
+	// Probing mispredicts branches, which would discard the loads of rows that are under way. So those get a loop of their own.
+	places := make([]cachePlace, 0, prefetchedRows)
 	for _, hash := range hashes {
 		if slot := c.index.first(hash); slot >= 0 {
-			sum += uint32(len(c.rowAt(c.index.slots[slot].place)))
+			places = append(places, c.index.slots[slot].place)
 		}
+	}
+	for _, place := range places {
+		r := c.rowAt(place)
+		sum += uint32(r[len(r)-1]) // the row may reach into the next cache line
 	}
 	c.prefetched = sum
 }
@@ -42,4 +48,21 @@ func (c *rowCache) prefetchRows(rows []state.StateRow, at int) {
 		hashes = append(hashes, c.hash(r.Key))
 	}
 	c.prefetch(hashes, 0)
+}
+
+// Prefetch brings the cached rows of some keys into the CPU's cache, for calls of Get that follow soon. It reads no disk. It returns
+// false if the cache is too small to gain from that.
+func (d *DB) Prefetch(keys [][]byte) bool {
+	d.versions.mu.Lock()
+	defer d.versions.mu.Unlock()
+	c := d.versions.cache
+	if !c.isPrefetchDue(0) {
+		return false
+	}
+	hashes := make([]uint32, 0, prefetchedRows)
+	for _, key := range keys[:min(len(keys), prefetchedRows)] {
+		hashes = append(hashes, c.hash(key))
+	}
+	c.prefetch(hashes, 0)
+	return true
 }
