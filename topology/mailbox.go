@@ -196,7 +196,13 @@ func (w *mailboxWriter[V]) write(r *Record[string, V]) error {
 
 func (w *mailboxWriter[V]) encode(r *Record[string, V]) (*record.Record, error) {
 	payload, err := w.value.encode(w.info, r.Value, r.NullValue)
-	if err := cmp.Or(err, mailbox.CheckID(r.Key), mailbox.CheckSize("a message", mailbox.Size(payload, r.Headers))); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := mailbox.CheckID(r.Key); err != nil {
+		return nil, err
+	}
+	if err := mailbox.CheckSize("a message", mailbox.Size(payload, r.Headers)); err != nil {
 		return nil, err
 	}
 	method, headers := "", r.Headers

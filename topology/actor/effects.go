@@ -2,7 +2,6 @@ package actor
 
 import (
 	"bytes"
-	"cmp"
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/serde"
@@ -44,7 +43,10 @@ func (e *effects) reset() {
 
 // encode returns nil for null, and after an error. The bytes are valid until reset.
 func encode[T any](e *effects, s serde.Serde[T], info serde.Info, v T) []byte {
-	if e.err = cmp.Or(e.err, needSerde(s, "value")); e.err != nil {
+	if e.err == nil {
+		e.err = needSerde(s, "value")
+	}
+	if e.err != nil {
 		return nil
 	}
 	from := len(e.arena)

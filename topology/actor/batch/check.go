@@ -63,7 +63,10 @@ func (o *operator) checkStep(m *Message, s *Step) error {
 		}
 		bytes += len(t.Payload)
 	}
-	return cmp.Or(CheckFanOut(s, bytes), mailbox.CheckSize("a reply", len(s.Reply)))
+	if err := CheckFanOut(s, bytes); err != nil {
+		return err
+	}
+	return mailbox.CheckSize("a reply", len(s.Reply))
 }
 
 // rejectedError is the failure of a message whose emitted record a topic has rejected.

@@ -17,7 +17,11 @@ func (o *operator) Process(rec *record.Record) error {
 	if m.Offset != rec.Offset {
 		m.Offset, m.noticed, o.actor.Attempt = rec.Offset, false, 0
 	}
-	if err := cmp.Or(m.Decode(rec), o.checkAddress(m, rec)); err != nil {
+	err := m.Decode(rec)
+	if err == nil {
+		err = o.checkAddress(m, rec)
+	}
+	if err != nil {
 		if m.Kind.FromClient() && !errors.Is(err, fault.UnsupportedVersion) {
 			return o.rt.DeadLetter(plan.StageDecode, o.plan.Source, err)
 		}
