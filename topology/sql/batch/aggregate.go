@@ -120,7 +120,7 @@ func (g *grouping) find(groups *groups, key grouptable.Key, r row.Row) (group in
 }
 
 func (g *grouping) addRows(groups *groups, input operator) (err error) {
-	var queue grouptable.Queue
+	queue := grouptable.Queue{ColdValues: len(g.op.GroupBy)}
 	add := func(key grouptable.Key, r row.Row) {
 		if err == nil {
 			err = g.addRow(groups, key, r)

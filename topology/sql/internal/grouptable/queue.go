@@ -1,6 +1,6 @@
 package grouptable
 
-// In a large table, finding a group waits for main memory three times: for its slot, its values and its key. The processor overlaps such
+// In a large table, finding a group waits for main memory three times: for its slot, its values and its key. A CPU overlaps such
 // waits only within a tight loop. So rows wait in a queue, and the memory of all their groups is touched before the first is looked up.
 
 import (
@@ -12,7 +12,7 @@ import (
 const (
 	queuedRows        = 32
 	maxQueuedRowBytes = 1 << 10
-	leastQueuedGroups = 2048 // fewer stay in the processor's cache
+	leastQueuedGroups = 2048 // fewer stay in the CPU's cache
 
 	touchedValues      = 16 // of each group
 	valuesPerCacheLine = 2
@@ -20,6 +20,8 @@ const (
 
 // Queue holds a few rows of equal width on their way into a Table. It must not be copied after its first use.
 type Queue struct {
+	ColdValues int // how many of each group's last values a further row does not need
+
 	count  int
 	ends   [queuedRows]int // of the keys
 	hashes [queuedRows]uint32
@@ -92,7 +94,7 @@ func (q *Queue) touch(t *Table) {
 	var sum uint64
 	for _, group := range at {
 		e := t.entry(int(group))
-		for i := 0; i < min(len(e), touchedValues); i += valuesPerCacheLine {
+		for i := 0; i < min(len(e)-q.ColdValues, touchedValues); i += valuesPerCacheLine {
 			sum += e[i].Num
 		}
 	}
