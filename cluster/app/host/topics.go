@@ -180,7 +180,9 @@ func (h *Host) removeRetention(ctx context.Context, v *view) error {
 	}
 	errs, err := caller.Await(ctx, func(done func([]error)) { h.c.Port.Retain(v.who, changes, h.by(ctx), done) })
 	for i := range errs {
-		if errs[i] != nil && isOptional[i] {
+		t, _ := h.c.Port.Topic(v.who, names[i])
+		keepsSizeLimit := errs[i] == nil && t.LimitsSize // hosted services refuse that setting, which is no error of Retain
+		if keepsSizeLimit || errs[i] != nil && isOptional[i] {
 			h.c.Logger.Warn("retention may delete open windows or unread messages: set the topic's retention.ms and retention.bytes to -1",
 				"topic", names[i], "err", errs[i])
 			errs[i] = nil

@@ -3,6 +3,7 @@ package host
 import (
 	"errors"
 	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -31,32 +32,38 @@ func TestChangelogsExpire(t *testing.T) {
 	}
 }
 
-// refusesChanges has topics whose retention nobody may change.
-type refusesChanges struct {
+// unchangingTopics responds to each change of a retention with err, and keeps the settings.
+type unchangingTopics struct {
 	sameTopics
-	asked int
+	err error
 }
 
-func (p *refusesChanges) Retain(_ caller.Who, topics []Retention, _ time.Time, done func([]error)) {
-	p.asked += len(topics)
-	done([]error{errors.New("denied")})
+func (p unchangingTopics) Retain(_ caller.Who, _ []Retention, _ time.Time, done func([]error)) {
+	done([]error{p.err})
 }
 
-// Goal: each known limit of a window's changelog is removed, and a refusal stops only an application that 0.3.0 would have stopped.
-// Method: a port that refuses.
-func TestRemoveRetention(t *testing.T) {
+// Goal: a limit that stays on a window's changelog is logged, and stops only an application that 0.3.0 would have stopped. Method: a
+// port that refuses the change, or leaves the size limit without an error.
+func TestRetentionThatStays(t *testing.T) {
 	v := newView(inside, &plan.Graph{App: "shop", Stores: []*plan.Store{{Kind: plan.StoreWindow, Retention: time.Hour, Changelog: "log"}}})
-	for topic, want := range map[Topic]struct{ asks, fails bool }{
-		{RetentionMs: KeepAll}:                         {},
-		{RetentionMs: KeepAll, IsOpaque: true}:         {},
-		{RetentionMs: KeepAll, LimitsSize: true}:       {asks: true},
-		{RetentionMs: (25 * time.Hour).Milliseconds()}: {asks: true},
-		{RetentionMs: 1000}:                            {asks: true, fails: true},
+	denied := errors.New("denied")
+	for _, c := range []struct {
+		topic        Topic
+		response     error
+		warns, fails bool
+	}{
+		{topic: Topic{RetentionMs: KeepAll}, response: denied},
+		{topic: Topic{RetentionMs: KeepAll, IsOpaque: true}, response: denied},
+		{topic: Topic{RetentionMs: KeepAll, LimitsSize: true}, response: denied, warns: true},
+		{topic: Topic{RetentionMs: KeepAll, LimitsSize: true}, warns: true},
+		{topic: Topic{RetentionMs: (25 * time.Hour).Milliseconds()}, response: denied, warns: true},
+		{topic: Topic{RetentionMs: 1000}, response: denied, fails: true},
 	} {
-		port := &refusesChanges{sameTopics: sameTopics{each: topic}}
-		h := &Host{c: Config{Port: port, Now: time.Now, Logger: slog.New(slog.DiscardHandler)}}
-		if err := h.removeRetention(t.Context(), v); (port.asked > 0) != want.asks || (err != nil) != want.fails {
-			t.Errorf("%+v: %d changes, error %v", topic, port.asked, err)
+		var log strings.Builder
+		port := unchangingTopics{sameTopics{each: c.topic}, c.response}
+		h := &Host{c: Config{Port: port, Now: time.Now, Logger: slog.New(slog.NewTextHandler(&log, nil))}}
+		if err := h.removeRetention(t.Context(), v); strings.Contains(log.String(), "WARN") != c.warns || (err != nil) != c.fails {
+			t.Errorf("%+v: error %v, and the log has %q", c, err, &log)
 		}
 	}
 }
