@@ -3,6 +3,7 @@ package random
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/millstream-io/millstream/proto/record"
@@ -126,6 +127,12 @@ func evaluate(snapshots [Rounds]*batchtest.Database, q Query, rewritten bool) (a
 	return all, err
 }
 
+// nonStrictEquality defines === for ANY over an array. NULL = ANY ('{}') is false, but below another operator PostgreSQL's planner takes
+// it for NULL. It then makes an outer join an inner one, and loses rows whose condition it evaluates to true.
+const nonStrictEquality = `
+	CREATE FUNCTION is_equal(bigint, bigint) RETURNS boolean IMMUTABLE LANGUAGE sql AS 'SELECT $1 = $2';
+	CREATE OPERATOR === (LEFTARG = bigint, RIGHTARG = bigint, FUNCTION = is_equal);`
+
 // loadPostgres makes a schema with the relations as they are after each round.
 func loadPostgres(t testing.TB, postgres *servers.Session, rounds [Rounds][]Change) {
 	for i := range rounds {
@@ -136,13 +143,14 @@ func loadPostgres(t testing.TB, postgres *servers.Session, rounds [Rounds][]Chan
 		for _, c := range slices.Concat(rounds[:i+1]...) {
 			script += c.Postgres()
 		}
-		postgres.Rows(t, "SET jit = off; SET TIME ZONE 'UTC';"+script+EventsView)
+		postgres.Rows(t, "SET jit = off; SET TIME ZONE 'UTC';"+script+nonStrictEquality+EventsView)
 	}
 }
 
 func askPostgres(postgres *servers.Session, q Query) (all results, err error) {
+	text := strings.ReplaceAll(q.Postgres(), " = ANY (", " === ANY (")
 	for i := 0; i < Rounds && err == nil; i++ {
-		all[i], err = postgres.Try(fmt.Sprintf("SET search_path = round%d; %s", i, q.Postgres()))
+		all[i], err = postgres.Try(fmt.Sprintf("SET search_path = round%d; %s", i, text))
 	}
 	return all, err
 }
