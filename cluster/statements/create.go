@@ -59,7 +59,13 @@ func (b *binder) keyless(c *syntax.Create) *syntax.Create {
 // ownsTopic reports whether a declaration is PostgreSQL's: it creates its topic unasked, and keeps the rows until it is dropped.
 func (b *binder) ownsTopic(c *syntax.Create) bool {
 	_, named := written(c, "KAFKA_TOPIC")
-	return b.dialect == syntax.Postgres && !named && len(c.Columns) > 0 && b.partitions(c.Name.Text) == 0
+	return b.dialect == syntax.Postgres && !named && len(c.Columns) > 0 && !b.existedBefore(c.Name.Text)
+}
+
+// existedBefore reports whether a topic exists, unless an earlier attempt at this statement has created it and no source has it.
+func (b *binder) existedBefore(topic string) bool {
+	isOwn := slices.Contains(b.leftOver, topic) && b.draft.over(topic) == nil
+	return !isOwn && b.partitions(topic) > 0
 }
 
 // spelled returns a statement with the original spelling of its name, which is also the default topic name.
@@ -115,7 +121,7 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 	if err := b.needName(&source{Source: s}, c.Name.Pos); err != nil {
 		return err
 	}
-	owns := b.ownsTopic(c)
+	owns, existedBefore := b.ownsTopic(c), b.existedBefore(s.Topic)
 	if _, sized := written(c, "PARTITIONS"); !sized && !owns && b.partitions(s.Topic) == 0 {
 		return notYet{fault.New(fault.UnknownTopicOrPartition, "there is no topic %s%s", s.Topic, b.nearestTopic(s.Topic)).
 			WithHint("write PARTITIONS = 1 into WITH to have it made")}
@@ -147,7 +153,7 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 			return err
 		}
 	}
-	if _, named := written(c, "KAFKA_TOPIC"); b.dialect == syntax.Postgres && !named && len(b.step.topics) == 0 && old == nil {
+	if _, named := written(c, "KAFKA_TOPIC"); b.dialect == syntax.Postgres && !named && existedBefore && old == nil {
 		b.remark("topic %s was there already: its records are the rows of %s, and DROP leaves them", s.Topic, called(s))
 	}
 	owns = owns || old != nil && old.OwnsTopic && old.Topic == s.Topic

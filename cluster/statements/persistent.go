@@ -132,7 +132,7 @@ func (b *binder) derive(st syntax.Statement, c *syntax.Create, was *source) erro
 	if err := b.needName(n.made(), c.Name.Pos); err != nil {
 		return err
 	}
-	there := b.partitions(n.Sink.Topic) > 0
+	there, existedBefore := b.partitions(n.Sink.Topic) > 0, b.existedBefore(n.Sink.Topic)
 	if err := b.place(c, &n.Sink); err != nil {
 		return err
 	}
@@ -157,7 +157,7 @@ func (b *binder) derive(st syntax.Statement, c *syntax.Create, was *source) erro
 		b.say("%s is replaced; query %s goes on with its state", name, n.ID)
 	default:
 		b.say("%s is made; query %s writes it to topic %s", name, n.ID, n.Sink.Topic)
-		if there && !n.Materialized {
+		if existedBefore && !n.Materialized {
 			b.remark("topic %s was there already: the records that it has belong to %s too", n.Sink.Topic, name)
 		}
 	}
@@ -211,8 +211,7 @@ func (b *binder) replace(n *candidate, c *syntax.Create, was *source) (*query, e
 	if n.Named == old.Named || n.Named == old.Sink.Topic {
 		n.writeTo(topicBeside(n.Named, b.draft.given+1))
 	}
-	own := slices.Contains(b.leftOver, n.Sink.Topic) && b.draft.over(n.Sink.Topic) == nil
-	if !n.Rebuilt && !own && b.may(access.Describe, topicNamed(n.Sink.Topic)) && b.partitions(n.Sink.Topic) > 0 {
+	if !n.Rebuilt && b.may(access.Describe, topicNamed(n.Sink.Topic)) && b.existedBefore(n.Sink.Topic) {
 		return nil, fault.New(fault.TopicAlreadyExists, "%s %s, so it has to begin anew in a topic of its own, and topic %s is there already",
 			was.called(), why, n.Sink.Topic).WithHint("name a new one with KAFKA_TOPIC")
 	}

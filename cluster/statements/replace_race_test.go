@@ -4,10 +4,13 @@ package statements_test
 
 import (
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 // Goal: a replacement that loses a race for the catalog is not refused for the topic that it has just created. Method: change the
@@ -27,5 +30,37 @@ func TestReplaceAfterLostRace(t *testing.T) {
 			})
 			both.Wait()
 		}
+	})
+}
+
+// Goal: a CREATE that loses a race for the catalog still takes its topic for new, so DROP TABLE deletes it. Method: many at once.
+func TestCreateAfterLostRace(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(sales)
+		inPostgres := func(text string) statements.Result {
+			results, err := w.m.SQL().Execute(w.ctx, statements.Request{Who: w.who, Text: text, Dialect: syntax.Postgres})
+			w.ok(err)
+			return results[0]
+		}
+		hasNewTopic := func(r statements.Result) {
+			if notes := fmt.Sprint(r.Notes); strings.Contains(notes, "was there already") {
+				t.Error(notes)
+			}
+		}
+		var all sync.WaitGroup
+		for i := range 3 {
+			all.Go(func() {
+				for j := range 10 {
+					w.do(fmt.Sprintf("CREATE VIEW other_%d_%d AS SELECT amount FROM sales", i, j))
+				}
+			})
+			all.Go(func() { hasNewTopic(w.do(fmt.Sprintf("CREATE STREAM copy_%d AS SELECT * FROM sales", i))) })
+			all.Go(func() {
+				hasNewTopic(inPostgres(fmt.Sprintf("CREATE TABLE owned_%d (id bigint PRIMARY KEY, n bigint)", i)))
+				inPostgres(fmt.Sprint("DROP TABLE owned_", i))
+			})
+		}
+		all.Wait()
+		w.equal(w.topics("owned_"), "[]")
 	})
 }
