@@ -20,6 +20,8 @@ type Courier interface {
 	Post(to record.MemberID, letter []byte, owed bool) error
 	// PostBulk is Post for large messages that are not urgent. They are not ordered with the others.
 	PostBulk(to record.MemberID, letter []byte) error
+	// PostResponse is PostBulk for a response, which needs no order at all: a small one may overtake the large messages.
+	PostResponse(to record.MemberID, letter []byte) error
 }
 
 // Attach connects the system to other nodes. Call it once, before any peer is connected. The transport passes what it receives to

@@ -109,7 +109,7 @@ func (m *member) reply(n uint64, answer any, err error) {
 		var bulk bool
 		b, bulk, err = m.sys.codecs.Load().encode(&letterv1.Letter{Kind: letterv1.Letter_KIND_ANSWER, Id: n}, answer)
 		if err == nil {
-			err = m.post(b, bulk)
+			err = m.postResponse(b, bulk)
 		}
 	}
 	if err != nil {

@@ -63,6 +63,14 @@ func (m *member) post(letter []byte, bulk bool) error {
 	}
 }
 
+// postResponse is post for the response to a request.
+func (m *member) postResponse(letter []byte, bulk bool) error {
+	if c := m.sys.courier.Load(); c != nil && bulk {
+		return (*c).PostResponse(m.id, letter)
+	}
+	return m.post(letter, bulk)
+}
+
 func (m *member) alone() error {
 	return fault.New(fault.Unreachable, "%s cannot be reached: this node is not connected to others", m.name)
 }

@@ -410,5 +410,6 @@ func FuzzLetter(f *testing.F) {
 // nobody is a Courier that reaches nobody.
 type nobody struct{}
 
-func (nobody) Post(record.MemberID, []byte, bool) error { return errBroken }
-func (nobody) PostBulk(record.MemberID, []byte) error   { return errBroken }
+func (nobody) Post(record.MemberID, []byte, bool) error   { return errBroken }
+func (nobody) PostBulk(record.MemberID, []byte) error     { return errBroken }
+func (nobody) PostResponse(record.MemberID, []byte) error { return errBroken }

@@ -129,6 +129,23 @@ func (h *hub) PostBulk(to record.MemberID, letter []byte) error {
 	return h.post(to, letter, false, Bulk)
 }
 
+// A response is small up to smallResponseBytes. Small responses get only a part of the control lane: the rest, and a short wait,
+// are kept for votes and heartbeats.
+const (
+	smallResponseBytes    = 64 << 10
+	smallResponseFraction = 8
+)
+
+// PostResponse implements Link.
+func (h *hub) PostResponse(to record.MemberID, letter []byte) error {
+	p := h.peer(to)
+	controlHasRoom := p != nil && p.lanes[Control].size() < h.o.ControlBytes/smallResponseFraction
+	if len(letter) <= smallResponseBytes && controlHasRoom {
+		return h.post(to, letter, false, Control)
+	}
+	return h.post(to, letter, false, Bulk)
+}
+
 func (h *hub) post(to record.MemberID, letter []byte, owed bool, l Lane) error {
 	p := h.peer(to)
 	if p == nil || !p.up.Load() {

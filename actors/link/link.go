@@ -26,6 +26,9 @@ type Link interface {
 	// PostBulk is Post for a large message that is not urgent. It uses the bulk lane, and is not ordered with the messages of
 	// Post.
 	PostBulk(to record.MemberID, letter []byte) error
+	// PostResponse is PostBulk for a message that needs no order at all. A small one uses the control lane while little waits
+	// there, so that a reader who keeps up is not delayed or rejected because others read much.
+	PostResponse(to record.MemberID, letter []byte) error
 	// Close closes all connections and waits for the link's goroutines. It is idempotent, and must not be called from a callback
 	// in Options.
 	Close()

@@ -132,6 +132,13 @@ func (q *queue) end() []item {
 	return left
 }
 
+// size returns the bytes that are queued or being sent.
+func (q *queue) size() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.bytes
+}
+
 // isOpen reports whether there is a connection, so that the caller can skip encoding.
 func (q *queue) isOpen() bool {
 	q.mu.Lock()

@@ -13,6 +13,11 @@ import (
 // fetches again.
 const maxFetchBytes = 4 << 20
 
+// fetchTransferTimeout is how long after its own deadline a forwarded fetch waits for the response. It must allow for a busy node and
+// a full queue: a response that comes late was read and sent in vain, and its repetition adds to the load. A leader that has stopped
+// is noticed sooner, by its connection or by its successor.
+const fetchTransferTimeout = 15 * time.Second
+
 // fetch is the forwarded form of Broker.Fetch.
 type fetch struct {
 	call
@@ -173,7 +178,7 @@ func (g *fetchCall) askOne(w *round, n int, f broker.Fetch) (cancel func()) {
 	if f.Deadline.After(deadline) {
 		deadline = f.Deadline
 	}
-	return askCancelable(r, g.routes[s.indexes[0]], deadline.Add(cancelTimeout), q.call, q, func(a broker.Fetched, err error) {
+	return askCancelable(r, g.routes[s.indexes[0]], deadline.Add(fetchTransferTimeout), q.call, q, func(a broker.Fetched, err error) {
 		w.answered(n, a, err)
 	})
 }

@@ -116,6 +116,7 @@ func waitFor[A any](r *Relay, who broker.Who, name string, c call, q brokerReque
 	deadline := r.o.Now().Add(joinTimeout)
 	r.withOffsetsTopic(who, name, r.o.Now().Add(defaultTimeout), func() {
 		to := r.lead(r.groupPartition(name))
+		to.at = target{} // the caller has chosen how long the request waits
 		stop := askCancelable(r, to, deadline, c, q, func(a A, err error) {
 			done(a, broker.Coordination(err))
 		})

@@ -160,7 +160,6 @@ func askCancelable[A any](r *Relay, to route, deadline time.Time, c call, q brok
 			done(a, err)
 		}
 	}
-	to.at = target{} // the caller has chosen how long the request waits
 	ask(r, to, 0, deadline, q, once)
 	return func() {
 		if over.Load() {

@@ -110,6 +110,37 @@ func TestFetch(t *testing.T) {
 	}
 }
 
+// Goal: a response that takes seconds is delivered, and a leader that never responds holds a fetch up only until another node leads.
+// Method: the leader's messages are delayed, beyond the deadline of the fetch.
+func TestFetchFromSlowLeader(t *testing.T) {
+	for name, test := range map[string]struct {
+		delay     time.Duration
+		successor bool
+		want      string
+		took      time.Duration
+	}{
+		"busy":                   {13 * time.Second, false, "[old]", 13 * time.Second},
+		"frozen":                 {time.Hour, false, "request timed out", 10*time.Second + fetchTransferTimeout},
+		"frozen, and superseded": {time.Hour, true, "[new]", 2 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newTestCluster(t, Options{}, on(2, 3))
+				w.members[2].fake.serve(0, "old")
+				w.members[3].fake.serve(0, "new")
+				w.net.Set(2, 1, mem.Faults{Delay: test.delay})
+				_, response := w.wait(99)
+				if test.successor {
+					time.AfterFunc(2*time.Second, func() { w.move(0, 3) })
+				}
+				if got, took := response(); got != test.want || took != test.took {
+					t.Errorf("got %s after %s, want %s after %s", got, took, test.want, test.took)
+				}
+			})
+		})
+	}
+}
+
 // Goal: what a replica of this node has is read here, though others lead, and what it does not have comes from them. Method: two
 // partitions that node 2 leads, of which node 1 has one.
 func TestFetchNear(t *testing.T) {
