@@ -10,6 +10,7 @@ import (
 
 	"github.com/millstream-io/millstream/actors/link/mem"
 	letterv1 "github.com/millstream-io/millstream/proto/letter/v1"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 // heavy is a message that travels by the bulk lane.
@@ -41,6 +42,32 @@ func TestBulk(t *testing.T) {
 			}
 		}
 	})
+}
+
+// recordingCourier names the methods by which it is given messages.
+type recordingCourier chan string
+
+func (c recordingCourier) Post(record.MemberID, []byte, bool) error { c <- "Post"; return nil }
+func (c recordingCourier) PostBulk(record.MemberID, []byte) error   { c <- "PostBulk"; return nil }
+func (c recordingCourier) PostResponse(record.MemberID, []byte) error {
+	c <- "PostResponse"
+	return nil
+}
+
+// Goal: the transport may reorder the responses of a bulk type, but not its requests. Method: one of each.
+func TestBulkResponsesNeedNoOrder(t *testing.T) {
+	s, _ := start(t, Options{}, echo)
+	s.RegisterCodec(heavyCodec)
+	calls := make(recordingCourier, 1)
+	s.Attach(calls)
+	s.On(2, "k", "one", AnyEpoch).Tell(heavy("request"))
+	if got := <-calls; got != "PostBulk" {
+		t.Errorf("a request is sent with %s", got)
+	}
+	s.member(2).reply(1, heavy("response"), nil)
+	if got := <-calls; got != "PostResponse" {
+		t.Errorf("a response is sent with %s", got)
+	}
 }
 
 // Goal: a remote message is decoded as protobuf decodes it, wherever its body stands, and a body at its end is not copied.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -52,12 +53,12 @@ func (r *Relay) Fetch(f broker.Fetch, done func(broker.Fetched)) (cancel func())
 
 // fetchCall is a Fetch that involves other nodes. One goroutine at a time works on it.
 type fetchCall struct {
-	r       *Relay
-	f       broker.Fetch
-	done    func(broker.Fetched)
-	retries int
-	gone    atomic.Bool // the caller has canceled
-	round   atomic.Pointer[round]
+	r          *Relay
+	f          broker.Fetch
+	done       func(broker.Fetched)
+	retries    int
+	canceledAt atomic.Pointer[time.Time] // nil until the caller cancels
+	round      atomic.Pointer[round]
 
 	routes []route
 	near   []int // partitions that are led elsewhere and have a replica here
@@ -152,13 +153,13 @@ func (g *fetchCall) askLeaders(found map[int]bool) {
 	g.round.Store(w)
 	for n, s := range w.shares {
 		f := g.part(s.indexes, most)
-		if len(found) > 0 || g.gone.Load() {
+		if len(found) > 0 || g.canceled() {
 			f.Deadline = time.Time{}
 		}
 		w.cancels[n] = g.askOne(w, n, f)
 	}
 	w.asked.Store(true)
-	if w.hurried.Load() || g.gone.Load() {
+	if w.hurried.Load() || g.canceled() {
 		w.hurry()
 	}
 }
@@ -178,9 +179,20 @@ func (g *fetchCall) askOne(w *round, n int, f broker.Fetch) (cancel func()) {
 	if f.Deadline.After(deadline) {
 		deadline = f.Deadline
 	}
-	return askCancelable(r, g.routes[s.indexes[0]], deadline.Add(fetchTransferTimeout), q.call, q, func(a broker.Fetched, err error) {
-		w.answered(n, a, err)
-	})
+	done := func(a broker.Fetched, err error) { w.answered(n, a, err) }
+	if s.member != r.o.Self {
+		done = unless(done, g.cancelIsOverdue)
+	}
+	return askCancelable(r, g.routes[s.indexes[0]], deadline.Add(fetchTransferTimeout), q.call, q, done)
+}
+
+// cancelIsOverdue returns an error once the caller has waited cancelTimeout after canceling. The other node confirms a cancel at
+// once, but its records may still be queued behind others.
+func (g *fetchCall) cancelIsOverdue() error {
+	if at := g.canceledAt.Load(); at == nil || g.r.o.Now().Sub(*at) < cancelTimeout {
+		return nil
+	}
+	return fault.New(fault.RequestTimedOut, "the fetch was canceled before another node's response had arrived")
 }
 
 // answered stores the response of one node.
@@ -218,17 +230,20 @@ func (w *round) hurry() {
 
 // abandon ends the wait early.
 func (g *fetchCall) abandon() {
-	g.gone.Store(true)
+	now := g.r.o.Now()
+	g.canceledAt.CompareAndSwap(nil, &now)
 	if w := g.round.Load(); w != nil {
 		w.hurry()
 	}
 }
 
+func (g *fetchCall) canceled() bool { return g.canceledAt.Load() != nil }
+
 // retry releases a response and schedules another attempt, if no records were found and a leader has moved. A fetch that does not wait
 // for records still waits briefly for the next leader.
 func (g *fetchCall) retry(parts []broker.FetchedPartition, release func()) bool {
 	moved := slices.ContainsFunc(parts, func(p broker.FetchedPartition) bool { return retriable(p.Err) })
-	if !moved || sizeOf(parts) > 0 || g.gone.Load() || g.r.closed.Load() {
+	if !moved || sizeOf(parts) > 0 || g.canceled() || g.r.closed.Load() {
 		return false
 	}
 	delay := leaderBackoff.Delay(g.retries)

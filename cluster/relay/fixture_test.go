@@ -40,7 +40,7 @@ type fake struct {
 	w    *testCluster
 	self record.MemberID
 
-	frozen atomic.Bool // it answers no Produce
+	frozen atomic.Bool // it answers no Produce and no Fetch
 	lags   atomic.Bool // it has an earlier topic of the same name
 
 	mu    sync.Mutex
@@ -191,6 +191,9 @@ func (f *fake) serve(p record.Partition, batch string) {
 
 // Fetch has the newest of each partition; without any it waits.
 func (f *fake) Fetch(q broker.Fetch, done func(broker.Fetched)) func() {
+	if f.frozen.Load() {
+		return func() {}
+	}
 	var over atomic.Bool
 	respond := func() {
 		if over.CompareAndSwap(false, true) {

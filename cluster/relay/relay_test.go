@@ -141,6 +141,20 @@ func TestFetchFromSlowLeader(t *testing.T) {
 	}
 }
 
+// Goal: a canceled fetch ends soon, although the leader confirms the cancel and its records are late. Method: a leader that has
+// lost the response.
+func TestCanceledFetchAwaitsNoTransfer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t, Options{}, on(2))
+		w.members[2].fake.frozen.Store(true)
+		cancel, response := w.wait(99)
+		time.AfterFunc(time.Second, cancel)
+		if got, took := response(); got != "request timed out" || took != time.Second+cancelTimeout {
+			t.Errorf("got %s after %s", got, took)
+		}
+	})
+}
+
 // Goal: what a replica of this node has is read here, though others lead, and what it does not have comes from them. Method: two
 // partitions that node 2 leads, of which node 1 has one.
 func TestFetchNear(t *testing.T) {

@@ -53,6 +53,11 @@ func (w *world) play(t *testing.T, scenario func(*scene)) {
 	defer leave()
 	scenario(s)
 	leave()
+	defer func() {
+		if t.Failed() {
+			s.saveState()
+		}
+	}()
 
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()

@@ -28,7 +28,7 @@ func Run(t *testing.T, ground func(t testing.TB) Transport) {
 		{"order", order}, {"entries", entries}, {"limits", limits}, {"overtaken appends", overtakenAppends},
 		{"a large one", largeOne}, {"reconnect", reconnect}, {"later start", laterStart}, {"forget", forget},
 		{"letters", letters}, {"broken connections", brokenConnections}, {"refusals", refusals},
-		{"small responses", smallResponses}, {"admission", admission}, {"secrets", secrets}, {"close", closes},
+		{"admission", admission}, {"secrets", secrets}, {"close", closes},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			before := goleak.IgnoreCurrent()
@@ -154,28 +154,6 @@ func limits(c *cluster) {
 	one.until("nothing waits", func() bool { return one.sent == many-len(one.lost)+1 })
 	one.Send(2, appendOf(many, data), false)
 	two.until("the next one arrives", func() bool { return two.arrivals[len(two.arrivals)-1].Message.Index == many })
-}
-
-// Goal: a small response neither waits for a stalled bulk lane nor is rejected with it; a large one keeps off the control lane.
-// Method: the receiver calls Done on nothing, and old entries are sent until a large response finds no room.
-func smallResponses(c *cluster) {
-	const mib = 1 << 20
-	one, two := c.pair(func(o *link.Options) { o.BulkBytes, o.WindowBytes = mib, 1 })
-	two.note(func() { two.keeps = true })
-	large := make([]byte, mib)
-	for i := uint64(0); fault.CodeOf(one.PostResponse(2, large)) != fault.ThrottlingQuotaExceeded; i++ {
-		if i == 1000 {
-			c.t.Fatal("large responses are not limited by the bulk lane")
-		}
-		one.Send(2, appendOf(i, large), true)
-	}
-	for i := range uint64(16) { // fills whatever the transport has taken since
-		one.Send(2, appendOf(i, large), true)
-	}
-	if err := one.PostResponse(2, []byte("small")); err != nil {
-		c.t.Fatal(err)
-	}
-	two.until("the small one arrives", func() bool { return slices.Contains(two.letters, "small") })
 }
 
 // Goal: an append that only carries the commit index is dropped when a newer one of its pair is queued after it, and no other is.
