@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -147,6 +146,7 @@ func (p *peer) pump(conn Conn, l Lane) {
 	q := p.lanes[l]
 	var items []item
 	var j joiner
+	var yielder backoff.Yielder
 	_, direct := conn.(*framed) // Send makes the system call itself, and keeps nothing of the batch
 	for {
 		var n int
@@ -163,7 +163,7 @@ func (p *peer) pump(conn Conn, l Lane) {
 			}
 		}
 		if direct && n < gatherBelow {
-			runtime.Gosched()
+			yielder.Yield()
 			var more int
 			items, more = q.take(p.h.o.BatchBytes-n, items)
 			n += more

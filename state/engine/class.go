@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state"
 )
@@ -22,11 +23,12 @@ type class struct {
 	filled  atomic.Int64              // bytes of the active bucket, for others than the committer
 
 	// Of the committer alone, once it runs.
-	active *handle
-	group  groupRow // of the newest group
-	next   *upcoming
-	loose  loose         // what was acknowledged and is not durable yet
-	young  time.Duration // see oldEnough
+	yielder backoff.Yielder
+	active  *handle
+	group   groupRow // of the newest group
+	next    *upcoming
+	loose   loose         // what was acknowledged and is not durable yet
+	young   time.Duration // see oldEnough
 
 	durable atomic.Uint64                // sequence of the newest durable group
 	noteMu  sync.Mutex                   // held while the sidecar is written

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"runtime"
 	"slices"
 	"sync/atomic"
 
@@ -225,7 +224,7 @@ func (c *class) yield() {
 	more := len(c.queue) > 0 && c.flight == nil
 	c.mu.Unlock()
 	if more {
-		runtime.Gosched()
+		c.yielder.Yield()
 	}
 }
 
