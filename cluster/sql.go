@@ -36,6 +36,7 @@ func (m *Member) openSQL(ctx context.Context) error {
 		AppsWithRows: func() ([]string, error) { return appsWithRows(m.states) }, Fence: m.cluster.Fence,
 		Captured: m.capturedTables, Connect: m.sqlConnect, Memory: m.memory.Queries, TaskRoom: taskRoom(m), Capture: captureState(m),
 		DefaultPartitions: m.config.DefaultPartitions, OnlyKnownTopics: m.config.OnlyKnownTopics, Logger: m.config.Logger, Now: m.config.Now,
+		Turns: &m.memory.Connections.Turns,
 	})
 	if err := m.sql.Start(ctx); err != nil {
 		return fmt.Errorf("the file of SQL statements: %w", err)

@@ -15,6 +15,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/crashloop"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/cluster/internal/taskroom"
 	"github.com/millstream-io/millstream/cluster/security/audit"
@@ -140,7 +141,8 @@ type Ports struct {
 	// States holds the indexes of tables.
 	States *statedb.States
 
-	Memory   *budget.Pool // the share of clients' queries
+	Memory   *budget.Pool    // the share of clients' queries
+	Turns    *listener.Turns // their turns at the CPU; may be nil
 	TaskRoom taskroom.Room
 
 	DefaultPartitions int

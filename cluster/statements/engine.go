@@ -66,6 +66,7 @@ func New(c Config, p Ports) *Engine {
 		p.AppPauses = func() uint64 { return 0 }
 	}
 	e := &Engine{config: c, ports: p, formats: format.BuiltIn(), sessions: transient.New(c.Limits.Limits)}
+	e.sessions.Turns = p.Turns
 	if c.Formats != nil {
 		maps.Copy(e.formats, c.Formats(p.Registry))
 	}

@@ -10,6 +10,7 @@
 //   - Without Anywhere, only this machine can reach a listener.
 //   - A connection's slot is free again once the connection has been closed, however often.
 //   - At the connection limit, no user or address keeps more slots than another that asks for one.
+//   - On a congested node, clients get the CPU in turns, and the node's own work waits for only a few of them.
 //   - Pending (unauthenticated) connections are bounded in number and in time, and take no slot of authenticated ones.
 //   - A Session checks each set of credentials once, one at a time; later requests only check that the result is still valid.
 //   - A Session stops being pending with its first authentication, and is closed some seconds after the last one has expired.

@@ -185,6 +185,18 @@ func (l *limiter) admit(c *conn, client string) (displaced []*conn, err error) {
 	return nil, ErrFull
 }
 
+// Read implements net.Conn. On a congested node it returns its bytes only in the client's turn.
+func (c *conn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if turns := &c.limiter.room.Turns; n > 0 && turns.isCongested() {
+		c.limiter.mu.Lock()
+		client := cmp.Or(c.client, c.address)
+		c.limiter.mu.Unlock()
+		turns.await(readFlow(client, n))
+	}
+	return n, err
+}
+
 // Close implements net.Conn.
 func (c *conn) Close() error {
 	c.limiter.mu.Lock()

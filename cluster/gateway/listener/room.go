@@ -12,6 +12,8 @@ type Room struct {
 	Bytes int64
 	Least int // connections that each listener has even in a full room, for health checks and operators
 
+	Turns Turns // of the same clients at the CPU
+
 	mu       sync.Mutex // the lock of its limiters
 	limiters []*limiter
 }

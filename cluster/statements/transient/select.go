@@ -80,6 +80,7 @@ func (s *session) evaluate() error {
 	}
 	given := 0
 	env := batch.Env{Scanner: in, Parameters: s.Parameters, MemoryBytes: limits.SessionBytes, Hold: s.holdState, Scope: s.Scope}
+	env.Pace = s.of.Turns.Pacer(s.entry.client)
 	warned := slices.Clone(s.Inexact)
 	env.Scope.Inexact = func(warning string, certain bool) {
 		if certain && !slices.Contains(warned, warning) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
 	"github.com/millstream-io/millstream/cluster/statements/transient/solo"
@@ -88,6 +89,9 @@ type Listing struct {
 
 // Sessions holds the sessions of one node. It is safe for concurrent use.
 type Sessions struct {
+	// Turns paces the queries on a congested node. It may be nil, and must be set before the first Run.
+	Turns *listener.Turns
+
 	limits  Limits
 	helpers scan.Helpers
 

@@ -63,7 +63,8 @@ func TestExpressionBudget(t *testing.T) {
 	check(t, database(t), syntax.Postgres, query(5)+" ⇒ 0; 0\n"+query(9)+" ⇒ error 54000")
 }
 
-// Goal: a canceled query stops at once. Method: a function in each kind of loop cancels at its 100th call, and counts further calls.
+// Goal: a canceled query stops at once, and each kind of loop can be paced. Method: a function in each loop cancels at its 100th call,
+// and counts further calls.
 func TestCancel(t *testing.T) {
 	for _, text := range []string{
 		"SELECT 1 FROM endless a WHERE tick(n) < 0",
@@ -85,9 +86,11 @@ func TestCancel(t *testing.T) {
 		must(t, err)
 		plan, err := bind.Query(statements[0].(*syntax.Query), bind.Env{Scope: scope})
 		must(t, err)
-		err = batch.Run(ctx, plan, batch.Env{Scope: scope}, func(row.Row) error { return errors.New("a row was returned") })
-		if cancel(); !errors.Is(err, context.Canceled) || calls != 100 {
-			t.Errorf("%s: %v after %d calls", text, err, calls)
+		paces := 0
+		env := batch.Env{Scope: scope, Pace: func() { paces++ }}
+		err = batch.Run(ctx, plan, env, func(row.Row) error { return errors.New("a row was returned") })
+		if cancel(); !errors.Is(err, context.Canceled) || calls != 100 || paces < calls {
+			t.Errorf("%s: %v after %d calls, paced %d times", text, err, calls, paces)
 		}
 	}
 }

@@ -24,6 +24,8 @@ type Env struct {
 	Scope expr.Scope
 	// Skipped is called for each row that an aggregate or a stream's join of the dialect KSQL skips for a NULL key. It may be nil.
 	Skipped func()
+	// Pace is called wherever the query checks for its end, and may block to let others run. It may be nil.
+	Pace func()
 }
 
 // Run passes the visible columns of each result row to emit, which may keep them. It blocks. Errors: *syntax.Error, also for an
@@ -83,6 +85,9 @@ type query struct {
 // check returns the error that ends the query. Each loop that produces rows calls it.
 func (q *query) check() error {
 	q.task.Poll()
+	if q.env.Pace != nil {
+		q.env.Pace()
+	}
 	select {
 	case <-q.done:
 		q.fail(q.cause())
