@@ -258,17 +258,24 @@ type sendQueue struct{ filled atomic.Bool }
 
 func (*sendQueue) Acknowledged() int64 { return 1 }
 func (q *sendQueue) Drained() bool     { return !q.filled.Load() }
+func (q *sendQueue) AwaitsTurn() bool  { return !q.filled.Load() }
 
-// Goal: a client is not cut off for the node's own delay. Method: in a full pool, the response reaches the socket only after 10 s.
+// Goal: a client is not cut off for the node's own delay. Method: in a full pool, a response reaches the socket, or a request gets its
+// turn, only after 10 s.
 func TestWatchOfLateWriter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const delay = 10 * time.Second
-		a, q, began, cut := NewPool(64*mib).Account("a"), &sendQueue{}, time.Now(), make(chan Stall, 1)
-		a.Force(70 * mib)
-		a.Watch(StallTimeout, func(s Stall) { cut <- s }).Sending(q).Begin()
-		time.AfterFunc(delay, func() { q.filled.Store(true) })
-		if s := <-cut; time.Since(began) <= delay || !s.Contended {
-			t.Errorf("cut off after %s: %+v", time.Since(began), s)
-		}
-	})
+	for name, watch := range map[string]func(*Watch, *sendQueue) *Watch{
+		"response": func(w *Watch, q *sendQueue) *Watch { return w.Sending(q) },
+		"request":  func(w *Watch, q *sendQueue) *Watch { return w.Receiving(q) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			const delay = 10 * time.Second
+			a, q, began, cut := NewPool(64*mib).Account("a"), &sendQueue{}, time.Now(), make(chan Stall, 1)
+			a.Force(70 * mib)
+			watch(a.Watch(StallTimeout, func(s Stall) { cut <- s }), q).Begin()
+			time.AfterFunc(delay, func() { q.filled.Store(true) })
+			if s := <-cut; time.Since(began) <= delay || !s.Contended {
+				t.Errorf("%s: cut off after %s: %+v", name, time.Since(began), s)
+			}
+		})
+	}
 }

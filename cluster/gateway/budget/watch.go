@@ -36,13 +36,13 @@ func (s Stall) Error() string {
 // Watch cuts off a client that stalls while the node waits for it to send the rest of a request, or to read a response. It watches
 // one transfer at a time. Begin, Moved and End cost a few atomic operations. It needs no closing. A nil Watch does nothing.
 type Watch struct {
-	account *Account
-	timeout time.Duration
-	cutOff  func(Stall)
-	others  []*Account
-	awaited *Account
-	probe   func() int64
-	drained func() bool
+	account      *Account
+	timeout      time.Duration
+	cutOff       func(Stall)
+	others       []*Account
+	awaited      *Account
+	probe        func() int64
+	waitsForNode func() bool // the client has done its part for now
 
 	phase atomic.Uint64 // odd during a transfer; Begin and End each add one
 	moved atomic.Int64
@@ -88,8 +88,18 @@ type SendQueue interface {
 // Sending is Probe for responses. While the client has taken all that was written, it does not count as slow: on a node that is short of
 // CPU, the writer can wait longer than Grace for its turn.
 func (w *Watch) Sending(q SendQueue) *Watch {
-	w.drained = q.Drained
+	w.waitsForNode = q.Drained
 	return w.Probe(q.Acknowledged)
+}
+
+// ReceiveQueue is what a listener knows of the bytes that a client has sent.
+type ReceiveQueue interface{ AwaitsTurn() bool }
+
+// Receiving is for requests. While a full read waits for its turn at the CPU, the client does not count as slow. Call it before the
+// first Begin.
+func (w *Watch) Receiving(q ReceiveQueue) *Watch {
+	w.waitsForNode = q.AwaitsTurn
+	return w
 }
 
 // Pause notes that the node, not the client, holds up the transfer, as when it waits for memory. That is no stall. It lasts until Resume,
@@ -146,7 +156,7 @@ func (w *Watch) check() {
 			moved += w.probe()
 		}
 		now := time.Now()
-		if w.drained != nil && w.drained() {
+		if w.waitsForNode != nil && w.waitsForNode() {
 			w.seen.window = mark{now, moved}
 		}
 		if stall, stalled := w.seen.observe(now, phase, moved, w.timeout, contended); stalled {

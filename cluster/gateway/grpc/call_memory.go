@@ -379,7 +379,7 @@ func (s *callMemory) setReceiving(is bool) {
 func (s *callMemory) review() {
 	s.reviewWait()
 	if s.receiving && s.inWatch == nil {
-		s.inWatch = s.requests.Watch(s.c.d.o.StallTimeout, s.cutOffSender)
+		s.inWatch = s.requests.Watch(s.c.d.o.StallTimeout, s.cutOffSender).Receiving(s.c.socket)
 		s.inWatch.Begin()
 	}
 	if len(s.unwritten) > 0 && s.outWatch == nil {

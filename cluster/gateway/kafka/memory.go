@@ -66,7 +66,7 @@ func (c *conn) openAccounts() {
 		return func(s budget.Stall) { c.cutOff(s.Held, fmt.Errorf("%s: %w", what, s)) }
 	}
 	c.reading = a[forRecords].Watch(o.FrameTimeout, stalled("its request is incomplete")).
-		Also(a[forRequests], a[forResponses], a[forRestrictedResponse])
+		Also(a[forRequests], a[forResponses], a[forRestrictedResponse]).Receiving(c.socket)
 	c.writing = a[forResponses].Watch(o.FrameTimeout, stalled("its responses are unread")).
 		Also(a[forRestrictedResponse], a[forRequests]).Sending(c.socket)
 	if o.Security.TLS != nil { // a read returns only whole TLS records

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
@@ -78,6 +79,10 @@ type conn struct {
 	session *Session // nil without Limits.Sessions
 	address string
 
+	heldUp    atomic.Bool // see Socket.AwaitsTurn
+	closed    chan struct{}
+	closeOnce sync.Once
+
 	// The limiter's lock guards these.
 	state    connState
 	client   string // its key in limiter.clients, once it is admitted
@@ -94,7 +99,7 @@ func (l *limiter) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		c := &conn{Conn: raw, limiter: l, address: Origin{Remote: raw.RemoteAddr().String()}.Network()}
+		c := &conn{Conn: raw, limiter: l, address: Origin{Remote: raw.RemoteAddr().String()}.Network(), closed: make(chan struct{})}
 		if l.Security.Enabled() {
 			l.acceptPending(c)
 			return c, nil
@@ -185,14 +190,21 @@ func (l *limiter) admit(c *conn, client string) (displaced []*conn, err error) {
 	return nil, ErrFull
 }
 
-// Read implements net.Conn. On a congested node it returns its bytes only in the client's turn.
+// Read implements net.Conn. On a congested node it returns its bytes only in the client's turn. A deadline does not end that wait, but
+// Close does.
 func (c *conn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	if turns := &c.limiter.room.Turns; n > 0 && turns.isCongested() {
-		c.limiter.mu.Lock()
-		client := cmp.Or(c.client, c.address)
-		c.limiter.mu.Unlock()
-		turns.await(readFlow(client, n))
+	turns := &c.limiter.room.Turns
+	if n == 0 || !turns.isCongested() {
+		return n, err
+	}
+	c.limiter.mu.Lock()
+	client := cmp.Or(c.client, c.address)
+	c.limiter.mu.Unlock()
+	c.heldUp.Store(n > smallReadBytes || n == len(p)) // a client that sends byte by byte is slow by itself
+	defer c.heldUp.Store(false)
+	if !turns.await(readFlow(client, n), c.closed) {
+		return 0, net.ErrClosed
 	}
 	return n, err
 }
@@ -202,6 +214,7 @@ func (c *conn) Close() error {
 	c.limiter.mu.Lock()
 	c.limiter.release(c)
 	c.limiter.mu.Unlock()
+	c.closeOnce.Do(func() { close(c.closed) })
 	if c.session != nil {
 		c.session.cancel()
 	}

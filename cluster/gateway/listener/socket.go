@@ -18,6 +18,7 @@ const (
 // buffer is free, which hides a slow reader for minutes. The counts are 0 where the kernel has none: on other systems than Linux, and
 // for connections that are not TCP. It is safe for concurrent use.
 type Socket struct {
+	limited  *conn // nil if the connection did not come from Limit
 	tcp      *net.TCPConn
 	raw      syscall.RawConn // nil: there are no counts
 	measured atomic.Bool     // Acknowledged is known to work
@@ -25,6 +26,7 @@ type Socket struct {
 
 // NewSocket finds the socket below any wrappers of c, and bounds the unsent bytes in its send buffer.
 func NewSocket(c net.Conn) *Socket {
+	s := &Socket{limited: connOf(c)}
 	for {
 		wrapper, wraps := c.(interface{ NetConn() net.Conn })
 		if !wraps {
@@ -32,7 +34,6 @@ func NewSocket(c net.Conn) *Socket {
 		}
 		c = wrapper.NetConn()
 	}
-	s := &Socket{}
 	if tcp, ok := c.(*net.TCPConn); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
 			s.tcp, s.raw = tcp, raw
@@ -61,6 +62,9 @@ func (s *Socket) Unacknowledged() int64 { return s.control(bytesUnacknowledged) 
 
 // Drained reports whether the client's machine is known to have taken all that was written.
 func (s *Socket) Drained() bool { return s.Acknowledged() > 0 && s.Unacknowledged() == 0 }
+
+// AwaitsTurn reports whether a read that was large, or has filled its buffer, waits for its turn. The node then holds the client up.
+func (s *Socket) AwaitsTurn() bool { return s.limited != nil && s.limited.heldUp.Load() }
 
 // DiscardOnClose makes Close free what the client has not taken. The kernel would keep it for minutes.
 func (s *Socket) DiscardOnClose() {

@@ -6,6 +6,8 @@ package listener
 // Example: one address has 1,000 connections with small requests and eight queries. The request of another address waits for 16 of those
 // requests, and for one time slice of one query.
 
+import "slices"
+
 const (
 	smallReadBytes = 4 << 10
 	// smallReadsInARow is how many turns a flow of small reads gets at a time. Any other turn costs about as much as all of them.
@@ -66,4 +68,18 @@ func (q *turnQueue) pop() (turn chan struct{}) {
 		q.flows, q.served = append(q.flows[1:], f), 0
 	}
 	return turn
+}
+
+// remove takes out a waiter that has given up.
+func (q *turnQueue) remove(f flow, turn chan struct{}) {
+	q.waiters[f] = slices.DeleteFunc(q.waiters[f], func(c chan struct{}) bool { return c == turn })
+	q.length--
+	if len(q.waiters[f]) > 0 {
+		return
+	}
+	delete(q.waiters, f)
+	if q.flows[0] == f {
+		q.served = 0
+	}
+	q.flows = slices.DeleteFunc(q.flows, func(other flow) bool { return other == f })
 }

@@ -12,8 +12,8 @@ package listener
 // The scheduler's queue then holds the node's own work and a few clients, and the yield gives all of it one round. No CPU is left
 // idle: with nothing else to run, a yield returns at once.
 //
-// The node is congested after a yield has been slow, and for as long as many wait. Otherwise a read only looks at the clock, and a few
-// reads a second yield to measure the round.
+// The node is congested after a yield has been slow, and for as long as windows end with many waiting. Otherwise a read only looks at
+// the clock, and a few reads a second yield to measure the round.
 
 import (
 	"runtime"
@@ -59,15 +59,15 @@ type probe struct {
 }
 
 // Pacer returns a function that one long computation of client calls often, such as for each row. On a congested node it blocks
-// after each time slice; otherwise it costs one load. Pacer returns nil if t is nil.
-func (t *Turns) Pacer(client string) func() {
+// after each time slice, until done is closed; otherwise it costs one load. t may be nil.
+func (t *Turns) Pacer(client string, done <-chan struct{}) func() {
 	if t == nil {
-		return nil
+		return func() {}
 	}
 	var sliceEnd time.Time
 	return func() {
 		if t.congestedUntil.Load() != nil && !time.Now().Before(sliceEnd) && t.isCongested() {
-			t.await(flow{client, computing})
+			t.await(flow{client, computing}, done)
 			sliceEnd = time.Now().Add(timeSlice)
 		}
 	}
@@ -116,30 +116,48 @@ func (t *Turns) noteCongestion() {
 	t.congestedUntil.Store(&until)
 }
 
-// await blocks until it is the flow's turn. A turn need not be given back.
-func (t *Turns) await(f flow) {
+// await blocks until it is the flow's turn, and reports false if done is closed before that. A turn need not be given back.
+func (t *Turns) await(f flow, done <-chan struct{}) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.yielding || t.woken > 0 {
 		turn := t.waiting.push(f)
 		t.mu.Unlock()
-		<-turn
+		select {
+		case <-turn:
+		case <-done:
+		}
 		t.mu.Lock()
+		if !isClosed(turn) { // one that got its turn in the same moment must still wake the next
+			t.waiting.remove(f, turn)
+			return false
+		}
 		t.woken--
 	}
 	if windowIsOver := !time.Now().Before(t.windowEnd); windowIsOver && !t.yielding {
+		// Only those count who are left after a window. Those who come during a yield wait because of it.
+		if t.waiting.length >= manyWaiting {
+			t.noteCongestion()
+		}
 		t.yielding = true
 		t.mu.Unlock()
 		round := t.measureRound()
 		t.mu.Lock()
 		t.yielding = false
 		t.windowEnd = time.Now().Add(min(max(round, minWindow), maxWindow))
-		if t.waiting.length >= manyWaiting {
-			t.noteCongestion()
-		}
 	}
 	for !t.yielding && t.waiting.length > 0 && t.woken < wokenPerCPU*runtime.GOMAXPROCS(0) {
 		t.woken++
 		close(t.waiting.pop())
+	}
+	return true
+}
+
+func isClosed(c chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
 	}
 }

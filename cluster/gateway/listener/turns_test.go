@@ -1,6 +1,7 @@
 package listener
 
 import (
+	"errors"
 	"net"
 	"strings"
 	"sync"
@@ -75,7 +76,7 @@ func TestTurns(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			work = append(work, func() { _, _ = c.Read(make([]byte, 1)) }, room.Turns.Pacer("analyst")) // the read cannot fail
+			work = append(work, func() { _, _ = c.Read(make([]byte, 1)) }, room.Turns.Pacer("analyst", nil)) // the read cannot fail
 		}
 		// delayed starts all at once, and counts those that wait for a round.
 		delayed := func() int {
@@ -106,15 +107,13 @@ func TestTurns(t *testing.T) {
 			t.Errorf("a congested node delays %d of %d, with %d yields", n, len(work), s.yields)
 		}
 		s.round = time.Millisecond
-		for range 3 {
-			<-time.After(congestedFor / 2)
-			if n := delayed(); n != len(work) {
-				t.Errorf("while many wait, only %d take turns", n)
-			}
+		<-time.After(congestedFor / 2)
+		if n := delayed(); n != len(work) {
+			t.Errorf("soon after a slow round, only %d take turns", n)
 		}
-		<-time.After(congestedFor)
+		<-time.After(congestedFor / 2)
 		if n := delayed(); n != 1 {
-			t.Errorf("%d are delayed after the congestion", n)
+			t.Errorf("%d are delayed: those who have waited for a quick yield keep the node congested", n)
 		}
 	})
 }
@@ -133,6 +132,44 @@ func TestOverdueProbe(t *testing.T) {
 		<-time.After(slowRound / 2)
 		if !turns.isCongested() {
 			t.Error("not congested although the probe is overdue")
+		}
+	})
+}
+
+// Goal: a read that waits for its turn does not count as the client's delay, and Close ends it without costing another its turn.
+// Method: three reads on a congested node, of which the first yields for a minute.
+func TestClosedWhileAwaitingTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		room := &Room{Turns: Turns{yield: (&scheduler{round: time.Minute}).yield}}
+		room.Turns.noteCongestion()
+		l := Limit(&talker{}, Limits{Security: Security{Room: room}, Connections: 3})
+		read := func() (net.Conn, chan error) {
+			c, err := l.Accept()
+			if err != nil {
+				t.Fatal(err)
+			}
+			result := make(chan error, 1)
+			go func() {
+				_, err := c.Read(make([]byte, 1))
+				result <- err
+			}()
+			synctest.Wait()
+			return c, result
+		}
+		began := time.Now()
+		read()
+		closing, closed := read()
+		staying, served := read()
+		_ = closing.Close() // it cannot fail
+		if err := <-closed; !errors.Is(err, net.ErrClosed) || time.Since(began) > 0 {
+			t.Errorf("the closed connection returns %v after %s", err, time.Since(began))
+		}
+		socket := NewSocket(staying)
+		if !socket.AwaitsTurn() {
+			t.Error("a waiting read does not excuse its client")
+		}
+		if err := <-served; err != nil || socket.AwaitsTurn() || room.Turns.waiting.length+len(room.Turns.waiting.flows) > 0 {
+			t.Errorf("the other connection returns %v; %+v is left", err, room.Turns.waiting)
 		}
 	})
 }

@@ -74,7 +74,7 @@ func (c *conn) watchOutput() *budget.Watch {
 // watchInput returns the watch of the reader.
 func (c *conn) watchInput() *budget.Watch {
 	stalled := func(s budget.Stall) { c.end(CauseTimeout, cutOff{fmt.Errorf("%w: %w", errUnfinished, s), s.Held}) }
-	w := c.requests.trusted.Watch(c.s.o.MessageTimeout, stalled).Also(c.requests.restricted)
+	w := c.requests.trusted.Watch(c.s.o.MessageTimeout, stalled).Also(c.requests.restricted).Receiving(c.kernel)
 	if c.s.o.Security.TLS != nil { // a read returns only whole TLS records
 		w.Probe(c.kernel.Received)
 	}

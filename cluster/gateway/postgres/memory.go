@@ -50,7 +50,7 @@ func (c *conn) openMemory() {
 	}
 	m.reading = m.message.Watch(s.MessageTimeout, func(stall budget.Stall) {
 		cutOff(stall, "its message is incomplete", &disconnect{CauseTimeout, errorf(protocolViolation, "a message has not arrived: %v", stall)})
-	})
+	}).Receiving(socket)
 	m.writing = m.output.Watch(s.MessageTimeout, func(stall budget.Stall) {
 		socket.DiscardOnClose()
 		cutOff(stall, "its responses are unread", &disconnect{cause: CauseSlow})

@@ -68,7 +68,7 @@ func (s *session) evaluate() error {
 		return errLimit
 	}
 	limits := s.of.limits
-	in := &inputs{session: s, headerBy: time.Now().Add(headerDelay)}
+	in := &inputs{session: s, headerBy: time.Now().Add(headerDelay), pace: s.of.Turns.Pacer(s.entry.client, s.ctx.Done())}
 	in.topics = scan.Scanner{
 		Port: s.Port, Who: s.Who, Topics: s.watch.topics, Formats: s.Formats, Owner: in, TableBytes: limits.SessionBytes / tableShare,
 		Memory: s.buffers, Indexes: s.Indexes, Inputs: s.Sources, SnapshotCommand: s.SnapshotCommand, SettledMs: s.SettledMs,
@@ -80,7 +80,7 @@ func (s *session) evaluate() error {
 	}
 	given := 0
 	env := batch.Env{Scanner: in, Parameters: s.Parameters, MemoryBytes: limits.SessionBytes, Hold: s.holdState, Scope: s.Scope}
-	env.Pace = s.of.Turns.Pacer(s.entry.client)
+	env.Pace = in.pace
 	warned := slices.Clone(s.Inexact)
 	env.Scope.Inexact = func(warning string, certain bool) {
 		if certain && !slices.Contains(warned, warning) {
@@ -109,7 +109,8 @@ type inputs struct {
 	*session
 	topics     scan.Scanner
 	headerBy   time.Time
-	listsStore bool // the result is the rows of a whole state store, which Limits.ScanRows bounds
+	pace       func() // waits for a turn at the CPU
+	listsStore bool   // the result is the rows of a whole state store, which Limits.ScanRows bounds
 }
 
 // align makes several inputs end at nearly the same moment. A view that is read from its own store needs no index.
@@ -134,6 +135,7 @@ func (in *inputs) align() error {
 
 // Check implements scan.Owner.
 func (in *inputs) Check() error {
+	in.pace()
 	if !in.begun && time.Now().After(in.headerBy) {
 		if err := in.begin(); err != nil {
 			return err

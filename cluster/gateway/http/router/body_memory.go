@@ -131,6 +131,9 @@ func (c *Call) watchBody() *budget.Watch {
 	defer m.mu.Unlock()
 	if m.watch == nil && m.awaitsClient() {
 		m.watch = m.account.Watch(budget.StallTimeout, c.cutOffSender)
+		if conn := c.transfer.conn; conn.Conn != nil {
+			m.watch.Receiving(conn.socket)
+		}
 		m.watch.Begin()
 	}
 	return m.watch
