@@ -22,6 +22,9 @@ type handler struct {
 	system *actors.System
 	open   map[call]func()                   // cancel functions of the cancelable requests
 	takers map[record.MemberID]map[call]bool // the takes among them, by calling node; those nodes are watched
+
+	ctx      context.Context // of its jobs: a node that closes waits for them
+	stopJobs context.CancelFunc
 }
 
 // answered carries the broker's response back to the handler, which sends it to the caller.
@@ -53,7 +56,10 @@ func (d *handler) Receive(c actors.Context, m any) {
 			cancel()
 		}
 		c.Reply(nil)
-	case actors.Started, actors.Stopping:
+	case actors.Started:
+		d.ctx, d.stopJobs = context.WithCancel(context.Background())
+	case actors.Stopping:
+		d.stopJobs()
 	default:
 		c.Unknown(m)
 	}
@@ -105,9 +111,9 @@ func (d *handler) departed(member record.MemberID) {
 }
 
 func (d *handler) work(c actors.Context, j job) {
-	to, port := c.Asker(), d.port
+	to, port, parent := c.Asker(), d.port, d.ctx
 	c.Go(func() any {
-		ctx, cancel := context.WithDeadline(context.Background(), j.until())
+		ctx, cancel := context.WithDeadline(parent, j.until())
 		defer cancel()
 		return answered{to: to, m: j.run(ctx, port)}
 	})
