@@ -22,6 +22,8 @@ type wires struct {
 
 func (w wires) Post(to record.MemberID, letter []byte, _ bool) error { return w.PostBulk(to, letter) }
 
+func (w wires) PostResponse(to record.MemberID, letter []byte) error { return w.PostBulk(to, letter) }
+
 func (w wires) PostBulk(to record.MemberID, letter []byte) error {
 	if s := w.systems[to]; s != nil {
 		return s.Letter(w.from, letter)
