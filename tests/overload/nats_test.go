@@ -122,7 +122,8 @@ func overNATS(use func(*visitor, *nats.Conn) error) request {
 		}
 		var api *jetstream.APIError
 		connectTimedOut := err != nil && strings.Contains(err.Error(), "Authentication Timeout") // a flood has delayed its own CONNECT
-		unavailable := errors.Is(err, jetstream.ErrNoStreamResponse)                             // the status 503 without a body, as for a stream without a leader
+		// The status 503 without a body, as for a stream without a leader.
+		unavailable := errors.Is(err, jetstream.ErrNoStreamResponse)
 		switch {
 		case connectTimedOut, errors.Is(err, nats.ErrConnectionClosed), errors.Is(err, nats.ErrDisconnected):
 			return fmt.Errorf("%w: %w", errDisconnected, err)
