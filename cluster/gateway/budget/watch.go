@@ -42,7 +42,7 @@ type Watch struct {
 	others       []*Account
 	awaited      *Account
 	probe        func() int64
-	waitsForNode func() bool // the client has done its part for now
+	waitsForNode func() bool // true while the node, not the client, holds up the transfer
 
 	phase atomic.Uint64 // odd during a transfer; Begin and End each add one
 	moved atomic.Int64
