@@ -69,7 +69,8 @@ func groupLife(t *testing.T, rng *rand.Rand, strategy kgo.GroupBalancer) {
 		written <- nil
 	})
 	join()
-	for step := range 16 {
+	// Joins that fall into one rebalance share a generation, so a few seeds need more than 16 steps to reach five.
+	for step := 0; step < 16 || k.generations() < 5 && step < 64; step++ {
 		<-time.After(time.Duration(rng.IntN(9_000)) * time.Millisecond)
 		if step == 8 {
 			w.close()

@@ -213,6 +213,13 @@ func (k *ledger) fails(format string, args ...any) {
 	k.fail(format, args...)
 }
 
+// generations returns the latest generation in which a member had a partition.
+func (k *ledger) generations() int32 {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.generation
+}
+
 // owns notes that a member has a partition in a generation, and returns from where it may begin to read at the least.
 func (k *ledger) owns(generation int32, member string, p part) (least int64) {
 	k.mu.Lock()
