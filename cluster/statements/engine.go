@@ -140,7 +140,9 @@ func (e *Engine) change(ctx context.Context, decide func(draft *catalog) error) 
 		c, _ := e.catalog()
 		draft := c.draft()
 		e.findLeft(ctx, draft)
-		if err := decide(draft); err != nil {
+		if err := decide(draft); errors.Is(err, errTopicAppeared) {
+			continue
+		} else if err != nil {
 			return err
 		}
 		changes, err := draft.changes(c)

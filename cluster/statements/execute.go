@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"runtime/debug"
 	"slices"
 
@@ -165,8 +166,8 @@ func (e *Engine) try(ctx context.Context, b *binder, text string, all []syntax.S
 	return nil
 }
 
-// prepare creates the schemas and topics of a step, or only validates them. A topic that was just created concurrently is not an
-// error. They are not removed if the step fails later, because another node may be executing the same statement.
+// prepare creates the schemas and topics of a step, or only validates them. They are not removed if the step fails later, because
+// another node may be executing the same statement.
 func (e *Engine) prepare(ctx context.Context, a requester, s *step, onlyAsk bool) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
@@ -180,12 +181,39 @@ func (e *Engine) prepare(ctx context.Context, a requester, s *step, onlyAsk bool
 	}
 	by, _ := ctx.Deadline()
 	made, err := broker.Await(ctx, func(done func([]broker.CreatedTopic)) { a.port.CreateTopics(a.who, s.topics, onlyAsk, by, done) })
-	for _, t := range made {
-		if t.Err != nil && !errors.Is(t.Err, fault.TopicAlreadyExists) {
+	for i, t := range made {
+		switch exists := errors.Is(t.Err, fault.TopicAlreadyExists); {
+		case t.Err != nil && !exists:
 			return fmt.Errorf("topic %s is not made: %w", t.Name, t.Err)
+		case exists && !onlyAsk:
+			if err := e.checkSameTopic(ctx, s.topics[i]); err != nil {
+				return err
+			}
 		}
 	}
 	return err
+}
+
+// errTopicAppeared makes Engine.change bind a statement again.
+var errTopicAppeared = errors.New("another client has just created the topic")
+
+// checkSameTopic handles a topic that was created after the statement was bound. If it is as planned, the same statement on another
+// node has created it, and it counts as this statement's. Any other topic must be treated like one that existed before, with its own
+// partitions and retention: the error is then errTopicAppeared.
+func (e *Engine) checkSameTopic(ctx context.Context, planned broker.NewTopic) error {
+	if err := e.catchUp(ctx); err != nil {
+		return err
+	}
+	actual, _ := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: planned.Name})
+	if actual.Config == nil {
+		return fault.New(fault.TopicAlreadyExists, "another client has just created and deleted topic %s", planned.Name).
+			WithHint("run the statement again")
+	}
+	sameValue := func(actual string, planned *string) bool { return planned != nil && actual == *planned }
+	if len(actual.Partitions) != int(planned.Partitions) || !maps.EqualFunc(actual.Config.Overrides, planned.Configs, sameValue) {
+		return errTopicAppeared
+	}
+	return nil
 }
 
 // executeOne binds a statement to the current catalog, and executes it. Its error has a position.
@@ -201,10 +229,13 @@ func (e *Engine) executeOne(ctx context.Context, a requester, sm *sampler, st sy
 		if s, err = b.bind(st); err != nil {
 			return err
 		}
+		if err := e.prepare(ctx, a, s, false); err != nil {
+			return err
+		}
 		for _, t := range s.topics {
 			leftOver = append(leftOver, t.Name)
 		}
-		return e.prepare(ctx, a, s, false)
+		return nil
 	})
 	if s != nil {
 		a.note(s.change, err)

@@ -146,7 +146,8 @@ func (e *Engine) rebuild(ctx context.Context, draft *catalog, app string) error 
 
 // mayPass reports whether a rebuild that has failed with err is worth another attempt.
 func mayPass(ctx context.Context, err error) bool {
-	return ctx.Err() != nil || codeOf(err, 0).Retryable() && !errors.Is(err, fault.UnknownTopicOrPartition)
+	retryable := codeOf(err, 0).Retryable() && !errors.Is(err, fault.UnknownTopicOrPartition)
+	return ctx.Err() != nil || retryable || errors.Is(err, errTopicAppeared)
 }
 
 // newWarning returns a warning of a rebuild that the view's creator cannot have got, such as one about a new collation, or "".

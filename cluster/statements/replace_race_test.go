@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -63,4 +65,38 @@ func TestCreateAfterLostRace(t *testing.T) {
 		all.Wait()
 		w.equal(w.topics("owned_"), "[]")
 	})
+}
+
+// Goal: a table owns a topic that appears during its CREATE only if the same statement could have created it. Method: another
+// client creates the topic between the binding and the creation, as planned or not; DROP TABLE shows who owns it.
+func TestCreateOvertakenByTopic(t *testing.T) {
+	for name, c := range map[string]struct {
+		alter func(*client.NewTopic)
+		owned bool
+	}{
+		"as planned":       {func(*client.NewTopic) {}, true},
+		"other settings":   {func(t *client.NewTopic) { t.Configs = map[string]string{"retention.ms": "1000"} }, false},
+		"other partitions": {func(t *client.NewTopic) { t.Partitions++ }, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withMember(t, cluster.Config{}, func(w world) {
+				r := statements.Request{Who: w.who, Dialect: syntax.Postgres, Text: "CREATE TABLE raced (id bigint PRIMARY KEY, n bigint)"}
+				result, err := statements.ExecuteOvertaken(w.ctx, w.m.SQL(), r, func(planned broker.NewTopic) {
+					other := client.NewTopic{Name: planned.Name, Partitions: int(planned.Partitions), Configs: map[string]string{}}
+					for key, value := range planned.Configs {
+						other.Configs[key] = *value
+					}
+					c.alter(&other)
+					_, err := w.m.Client().CreateTopic(w.ctx, other)
+					w.ok(err)
+				})
+				w.ok(err)
+				w.equal(strings.Contains(fmt.Sprint(result.Notes), "was there already"), fmt.Sprint(!c.owned))
+				r.Text = "DROP TABLE raced"
+				_, err = w.m.SQL().Execute(w.ctx, r)
+				w.ok(err)
+				w.equal(len(w.topics("raced")) == 0, fmt.Sprint(c.owned))
+			})
+		})
+	}
 }
