@@ -5,7 +5,7 @@ import (
 
 	hostlocal "github.com/millstream-io/millstream/cluster/app/host/local"
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/calls"
+	"github.com/millstream-io/millstream/cluster/internal/calls"
 	"github.com/millstream-io/millstream/cluster/internal/schemajson"
 	"github.com/millstream-io/millstream/topology/actor/call"
 )

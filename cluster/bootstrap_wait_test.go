@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/actors/link/mem"
-	"github.com/millstream-io/millstream/cluster/membership"
+	"github.com/millstream-io/millstream/cluster/internal/membership"
 )
 
 // Goal: a bootstrapping node whose peers have responded but never start does not serve alone, and reports which nodes it waits

@@ -9,9 +9,9 @@ import (
 	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/actors/leaders"
 	"github.com/millstream-io/millstream/actors/plain"
+	"github.com/millstream-io/millstream/cluster/internal/relay"
+	"github.com/millstream-io/millstream/cluster/internal/workerapps/dispatch"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
-	"github.com/millstream-io/millstream/cluster/relay"
-	"github.com/millstream-io/millstream/cluster/workerapps/dispatch"
 	"github.com/millstream-io/millstream/partition"
 	peerv1 "github.com/millstream-io/millstream/proto/peer/v1"
 )

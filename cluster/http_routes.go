@@ -6,7 +6,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/backup/service"
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/calls"
 	"github.com/millstream-io/millstream/cluster/gateway/http"
 	"github.com/millstream-io/millstream/cluster/gateway/http/actorapi"
 	"github.com/millstream-io/millstream/cluster/gateway/http/api"
@@ -17,7 +16,8 @@ import (
 	registryapi "github.com/millstream-io/millstream/cluster/gateway/http/registry"
 	"github.com/millstream-io/millstream/cluster/gateway/http/restproxy"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
-	"github.com/millstream-io/millstream/cluster/registry"
+	"github.com/millstream-io/millstream/cluster/internal/calls"
+	"github.com/millstream-io/millstream/cluster/internal/registry"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
 	"github.com/millstream-io/millstream/cluster/worker"

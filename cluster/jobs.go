@@ -1,9 +1,9 @@
 package cluster
 
 import (
-	"github.com/millstream-io/millstream/cluster/jobs"
+	"github.com/millstream-io/millstream/cluster/internal/jobs"
+	"github.com/millstream-io/millstream/cluster/internal/workerapps"
 	"github.com/millstream-io/millstream/cluster/statements"
-	"github.com/millstream-io/millstream/cluster/workerapps"
 	"github.com/millstream-io/millstream/partition/placement"
 )
 

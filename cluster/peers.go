@@ -17,7 +17,7 @@ import (
 	"github.com/millstream-io/millstream/actors/replica"
 	"github.com/millstream-io/millstream/actors/supervise"
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/membership"
+	"github.com/millstream-io/millstream/cluster/internal/membership"
 	"github.com/millstream-io/millstream/cluster/observe/loglevel"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/liveness"

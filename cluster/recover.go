@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/cluster/backup/archive"
-	"github.com/millstream-io/millstream/cluster/membership"
+	"github.com/millstream-io/millstream/cluster/internal/membership"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"

@@ -6,7 +6,7 @@ import (
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/relay"
+	"github.com/millstream-io/millstream/cluster/internal/relay"
 	"github.com/millstream-io/millstream/proto/record"
 )
 

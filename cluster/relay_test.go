@@ -19,7 +19,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/client/remote"
-	"github.com/millstream-io/millstream/cluster/relay"
+	"github.com/millstream-io/millstream/cluster/internal/relay"
 	"github.com/millstream-io/millstream/cluster/security"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"

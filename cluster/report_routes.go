@@ -10,7 +10,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app/trace"
 	"github.com/millstream-io/millstream/cluster/gateway/http/api"
-	"github.com/millstream-io/millstream/cluster/jobs"
+	"github.com/millstream-io/millstream/cluster/internal/jobs"
 	"github.com/millstream-io/millstream/cluster/observe"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/cluster/observe/jobreport"

@@ -12,8 +12,8 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/backup"
 	"github.com/millstream-io/millstream/cluster/backup/archive"
+	"github.com/millstream-io/millstream/cluster/internal/membership"
 	"github.com/millstream-io/millstream/cluster/internal/repair"
-	"github.com/millstream-io/millstream/cluster/membership"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/machine/meta"

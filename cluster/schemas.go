@@ -8,7 +8,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client/schemas"
 	registryapi "github.com/millstream-io/millstream/cluster/gateway/http/registry"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
-	"github.com/millstream-io/millstream/cluster/registry"
+	"github.com/millstream-io/millstream/cluster/internal/registry"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/schema"
 )

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/actors/link/mem"
-	"github.com/millstream-io/millstream/cluster/registry"
+	"github.com/millstream-io/millstream/cluster/internal/registry"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/state/schema/avro"

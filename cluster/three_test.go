@@ -17,7 +17,7 @@ import (
 	"github.com/millstream-io/millstream/actors/link"
 	"github.com/millstream-io/millstream/actors/link/mem"
 	"github.com/millstream-io/millstream/cluster/client"
-	"github.com/millstream-io/millstream/cluster/membership"
+	"github.com/millstream-io/millstream/cluster/internal/membership"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"

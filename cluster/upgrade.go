@@ -6,11 +6,18 @@ import (
 	"log/slog"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/membership"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/fault"
 )
+
+// RequestUpgradeHold asks the node of a data directory to hold its upgrade open from its next start on. The node may be running.
+// Errors: fault.ResourceNotFound if no node has run there, fault.InvalidRequest if the directory is upgraded already.
+//
+// Unstable: it is for `millstream cluster upgrade hold --data`.
+func RequestUpgradeHold(dataDir string) error { return membership.RequestHold(dataDir) }
 
 // storeRequestedHold moves a hold from the data directory into the metadata. It must precede the registration: the last node that
 // registers with a new build finishes the upgrade.

@@ -9,9 +9,9 @@ import (
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/app/trace"
+	"github.com/millstream-io/millstream/cluster/internal/workerapps"
 	"github.com/millstream-io/millstream/cluster/observe/live"
 	"github.com/millstream-io/millstream/cluster/observe/sampler"
-	"github.com/millstream-io/millstream/cluster/workerapps"
 	"github.com/millstream-io/millstream/proto/promise"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/internal/schemajson"
-	"github.com/millstream-io/millstream/cluster/workerapps"
+	"github.com/millstream-io/millstream/cluster/internal/workerapps"
 )
 
 // openWorkerApps creates the service for the applications of workers. It needs the relay.

@@ -17,7 +17,7 @@ import (
 	"github.com/millstream-io/millstream/actors/replica"
 	"github.com/millstream-io/millstream/actors/supervise"
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/remotelog"
+	"github.com/millstream-io/millstream/cluster/internal/remotelog"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/machine/group"

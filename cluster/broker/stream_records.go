@@ -7,7 +7,7 @@ import (
 	"sync"
 	"weak"
 
-	"github.com/millstream-io/millstream/cluster/remotelog"
+	"github.com/millstream-io/millstream/cluster/internal/remotelog"
 	"github.com/millstream-io/millstream/partition/segment"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"

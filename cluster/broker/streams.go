@@ -7,7 +7,7 @@ import (
 
 	"github.com/millstream-io/millstream/actors"
 	streamactor "github.com/millstream-io/millstream/actors/stream"
-	"github.com/millstream-io/millstream/cluster/remotelog"
+	"github.com/millstream-io/millstream/cluster/internal/remotelog"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/remotelog"
+	"github.com/millstream-io/millstream/cluster/internal/remotelog"
 	"github.com/millstream-io/millstream/proto/record"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/crashloop"
+	"github.com/millstream-io/millstream/cluster/internal/crashloop"
 )
 
 // idlePoll is how often a newly started task is checked for having no input.

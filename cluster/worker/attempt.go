@@ -5,7 +5,7 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/millstream-io/millstream/cluster/crashloop"
+	"github.com/millstream-io/millstream/cluster/internal/crashloop"
 
 	"github.com/millstream-io/millstream/actors/connector"
 	"github.com/millstream-io/millstream/cluster/app/host"

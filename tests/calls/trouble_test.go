@@ -13,7 +13,6 @@ import (
 	"github.com/nats-io/nats.go/micro"
 
 	"github.com/millstream-io/millstream/cluster"
-	"github.com/millstream-io/millstream/cluster/calls"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/tests/counter"
@@ -21,6 +20,9 @@ import (
 	"github.com/millstream-io/millstream/topology/actor"
 	"github.com/millstream-io/millstream/topology/actor/call"
 )
+
+// maxAppRequests is the limit of waiting requests for one application, as docs/actor-calls.md gives it.
+const maxAppRequests = 1024
 
 // Goal: a time-out says that the outcome is unknown, and its request id makes the retry safe. Method: a blocked handler; the id is
 // cut out of the error, and used in another protocol.
@@ -53,7 +55,7 @@ func TestWaitingCallsAreBounded(t *testing.T) {
 	counter.Run(t, app, m)
 	replies, err := conn.SubscribeSync("replies")
 	check(t, err)
-	for range calls.MaxAppRequests + 1 {
+	for range maxAppRequests + 1 {
 		check(t, conn.PublishRequest("$ACTOR.CALL.slow.counter.a", "replies", []byte(`{"add":1,"block":true}`)))
 	}
 	first, err := replies.NextMsg(patience)
@@ -61,7 +63,7 @@ func TestWaitingCallsAreBounded(t *testing.T) {
 	expectError(t, errorOf(first.Header.Get(micro.ErrorCodeHeader), first.Data), fault.TooManyCalls, "slow")
 	expectCount(t, textCaller{exchange: overNATS(conn)}, "a", 0)
 	running.Unblock()
-	if got, err := actor.Call(t.Context(), m, "slow", counter.Type, "a", counter.Change{}); err != nil || got.N != calls.MaxAppRequests {
+	if got, err := actor.Call(t.Context(), m, "slow", counter.Type, "a", counter.Change{}); err != nil || got.N != maxAppRequests {
 		t.Errorf("after the calls that were admitted: %v, %v", got, err)
 	}
 }
@@ -69,7 +71,7 @@ func TestWaitingCallsAreBounded(t *testing.T) {
 // Goal: plain NATS publishes keep their order, and get backpressure instead of being dropped. Method: many times the limit; the
 // actor refuses a message that is out of order.
 func TestPublishesKeepTheirOrder(t *testing.T) {
-	const messages = 10 * calls.MaxAppRequests
+	const messages = 10 * maxAppRequests
 	m := startNode(t)
 	counter.Run(t, app, m)
 	conn := dialNATS(t, m)

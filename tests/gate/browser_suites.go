@@ -24,7 +24,7 @@ func browserSuites() []step {
 	}
 	return []step{
 		part("pages", 80, feed, goTest{skip: names("Costs", "Looks", "Admin", "WhyItIsSlow", sql, nodes, repair)}),
-		part("actors", 60, "cluster/calls cluster/app/drawing cluster/gateway/http/actorapi", goTest{run: names(repair)}),
+		part("actors", 60, "cluster/internal/calls cluster/app/drawing cluster/gateway/http/actorapi", goTest{run: names(repair)}),
 		part("sql", 80, editors, goTest{run: names(sql)}, "postgres"),
 		part("admin", 60, "", goTest{run: names("Admin")}),
 		part("nodes", 60, feed, goTest{run: names(nodes)}),

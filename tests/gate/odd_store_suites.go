@@ -4,7 +4,7 @@ import "strconv"
 
 // oddStoreSuites run backups, prunes, tiering and restores against an object store with odd responses, and kill them.
 func oddStoreSuites(z *sizes) []step {
-	const folders = "cluster/backup/... cluster/remotelog partition/tiered partition/offload actors/tiering state/objectstore/... " +
+	const folders = "cluster/backup/... cluster/internal/remotelog partition/tiered partition/offload actors/tiering state/objectstore/... " +
 		"tests/oddstore"
 	args := []string{"-seed=" + strconv.Itoa(z.seed), "-seeds=" + z.count("ODD_STORE_SEEDS", 1, 10)}
 	return []step{

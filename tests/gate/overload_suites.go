@@ -4,7 +4,7 @@ package main
 func overloadSuites() []step {
 	const folders = "cluster cluster/internal/memory cluster/gateway/budget cluster/gateway/listener cluster/gateway/kafka " +
 		"cluster/gateway/nats/... cluster/gateway/grpc cluster/gateway/http cluster/gateway/http/router cluster/gateway/postgres/... " +
-		"cluster/statements cluster/workerapps tests/overload"
+		"cluster/statements cluster/internal/workerapps tests/overload"
 	part := func(name string, seconds int, t goTest) step {
 		t.packages = "./tests/overload"
 		return suite("overload/"+name, seconds, folders, nil, t)

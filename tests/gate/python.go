@@ -38,7 +38,7 @@ func checkPython(g *gate) error {
 
 // pythonSuites run Python workers against the real binary.
 func pythonSuites(z *sizes) []step {
-	const folders = pythonPackage + "/... topology/actor/... cluster/workerapps/... "
+	const folders = pythonPackage + "/... topology/actor/... cluster/internal/workerapps/... "
 	withNodes := func(name, environment string, folders ...string) step {
 		return step{name: name, takes: 70 * time.Second, folders: folders, needs: pythonTools, run: func(g *gate) error {
 			if err := g.buildBinary(); err != nil {

@@ -21,9 +21,9 @@ func releasedClientsCheck() step {
 // releasedClientSuites run the workers and jobs of the releases against this build.
 func releasedClientSuites(z *sizes) []step {
 	const (
-		actors  = "topology/actor/... cluster/calls "
-		workers = actors + pythonPackage + "/... cluster/workerapps/... cluster/gateway/grpc proto/api/... "
-		jobs    = tasks + kafkaAPI + "cluster/jobs cluster/observe/jobreport "
+		actors  = "topology/actor/... cluster/internal/calls "
+		workers = actors + pythonPackage + "/... cluster/internal/workerapps/... cluster/gateway/grpc proto/api/... "
+		jobs    = tasks + kafkaAPI + "cluster/internal/jobs cluster/observe/jobreport "
 	)
 	bank := func(word string) goTest {
 		args := []string{fmt.Sprint("-bank-seed=", z.seed), "-bank-crashes=" + z.count("BANK_CRASHES", 4, 40)}

@@ -25,13 +25,15 @@ var (
 const (
 	core     = "partition/... actors/... "
 	storage  = "state state/engine/... "
-	node     = "cluster cluster/broker/... cluster/relay/... cluster/membership/... "
+	node     = "cluster cluster/broker/... cluster/internal/relay/... cluster/internal/membership/... "
 	kafkaAPI = "cluster/gateway/kafka/... actors/group/... actors/txn/... partition/machine/group/... partition/machine/txn/... "
-	natsAPI  = "cluster/gateway/nats/... proto/nats/... partition/stream/... partition/queue/... actors/stream/... cluster/queues/... "
-	tasks    = "cluster/app/... cluster/host/... topology/task/... actors/task/... actors/standby/... partition/placement/... " +
+	natsAPI  = "cluster/gateway/nats/... proto/nats/... partition/stream/... partition/queue/... actors/stream/... " +
+		"cluster/internal/queues/... "
+	tasks = "cluster/app/... cluster/host/... topology/task/... actors/task/... actors/standby/... partition/placement/... " +
 		"topology/watermark actors/survey "
 	security    = "cluster/security/... cluster/gateway/listener/... partition/permit/... "
-	tieredReads = "cluster/remotelog cluster/broker cluster/relay partition/segment partition/tiered partition/offload actors/tiering " +
+	tieredReads = "cluster/internal/remotelog cluster/broker cluster/internal/relay partition/segment partition/tiered " +
+		"partition/offload actors/tiering " +
 		"state/objectstore/... "
 	connectAPI = "cluster/worker/... actors/connector/... topology/connect/... "
 )
@@ -190,8 +192,8 @@ func faultSuites(z *sizes) []step {
 	victims := "-victims=" + z.count("VICTIMS", 1, 5)
 	const real3 = " tests/real tests/harness tests/stateful tests/internal/writeload"
 	const formats = core + node + "proto/disk/... state/... topology/... cluster/backup/... cluster/statements/... cluster/worker/... " +
-		"cluster/workerapps/... cluster/registry/... cluster/queues/... cluster/security/... cluster/internal/... " +
-		"cluster/connectors/... cluster/app/... cluster/jobs proto/record tests/stored"
+		"cluster/internal/workerapps/... cluster/internal/registry/... cluster/internal/queues/... cluster/security/... cluster/internal/... " +
+		"cluster/connectors/... cluster/app/... cluster/internal/jobs proto/record tests/stored"
 	return []step{
 		suite("tiering/reads", 60, tieredReads, []string{"weed"}, goTest{packages: "./tests/tiering", skip: names("Outage", "Damage")}),
 		suite("tiering/faults", 55, tieredReads, []string{"weed"}, goTest{
@@ -234,7 +236,7 @@ func faultSuites(z *sizes) []step {
 
 // actorCallSuites call virtual actors from outside, also while what runs them is killed.
 func actorCallSuites(z *sizes) []step {
-	const folders = "topology/actor/... cluster/calls "
+	const folders = "topology/actor/... cluster/internal/calls "
 	const gateways = "cluster/gateway/http/actorapi cluster/gateway/nats/actorapi "
 	bank := func(word string) goTest {
 		args := []string{"-bank-seed=" + strconv.Itoa(z.seed), "-bank-crashes=" + z.count("BANK_CRASHES", 4, 40)}
@@ -245,9 +247,10 @@ func actorCallSuites(z *sizes) []step {
 			goTest{packages: "./tests/calls"}, goTest{packages: "./tests/security", run: names("ActorCalls")}),
 		suite("actors/operations", 45, folders+tasks+"tests/actorops", nil,
 			goTest{packages: "./tests/actorops", args: []string{"-waiting=" + z.count("WAITING", 50_000, 1_000_000)}}),
-		suite("actors/workers", 45, folders+"cluster/workerapps/... cluster/internal/reconcile tests/workers/...", nil,
+		suite("actors/workers", 45, folders+"cluster/internal/workerapps/... cluster/internal/reconcile tests/workers/...", nil,
 			goTest{packages: "./tests/workers", skip: names("Released", "PublicNames", "Captured"), flags: []string{"-parallel=4"}}),
-		suite("actors/captured", 20, "cluster/workerapps cluster/internal/schemajson", []string{"postgres", "python-venv", "python/newest"},
+		suite("actors/captured", 20, "cluster/internal/workerapps cluster/internal/schemajson",
+			[]string{"postgres", "python-venv", "python/newest"},
 			goTest{packages: "./tests/workers", run: names("Captured")}),
 		suite("actors/bank-nodes", 50, folders+tasks+"tests/bank", nil, bank("Nodes|Checker")),
 		suite("actors/bank-jobs", 90, folders+tasks+"tests/bank", java, bank("JobOn")),
@@ -257,7 +260,7 @@ func actorCallSuites(z *sizes) []step {
 // groupSuites test the groups of KIP-848 and KIP-932 from outside. Those on Apache Kafka check the tests, not Millstream.
 func groupSuites() []step {
 	const folders = kafkaAPI + "actors/wake partition/assign tests/groups/... "
-	const queues = "partition/queue/... partition/stream/... actors/stream/... cluster/queues/..."
+	const queues = "partition/queue/... partition/stream/... actors/stream/... cluster/internal/queues/..."
 	scenarios := func(words ...string) goTest { return goTest{packages: "./tests/groups", run: names(words...)} }
 	workers := slices.Concat(java, python)
 	return []step{
@@ -287,7 +290,7 @@ func protocolSuites(z *sizes) []step {
 	const (
 		own     = " tests/foreign/... tests/kafkaserver"
 		restAPI = " cluster/gateway/http/restproxy/... cluster/gateway/http/registry/... cluster/gateway/http/ksql/..." +
-			" cluster/gateway/http/internal/... cluster/gateway/grpc/... cluster/registry/... state/schema/..."
+			" cluster/gateway/http/internal/... cluster/gateway/grpc/... cluster/internal/registry/... state/schema/..."
 	)
 	return []step{
 		suite("conformance/kafka", 45, kafkaAPI+"tests/conformance", []string{"kcat"},
@@ -401,7 +404,7 @@ func programSuites(z *sizes) []step {
 	return []step{
 		suite("jobs/programs", 140, tasks+"tests/jobs/...", slices.Concat(java, python),
 			jobs("", "^Test(MemberIsLost|Application.*|Released.*)$")),
-		suite("jobs/applications", 90, tasks+"cluster/jobs cluster/observe/... tests/jobs/...",
+		suite("jobs/applications", 90, tasks+"cluster/internal/jobs cluster/observe/... tests/jobs/...",
 			slices.Concat(java, []string{"clients/tools/4.4.0", "promtool"}), jobs("^TestApplication", "")),
 		suite("jobs/kafka", 30, "cluster/host/... cmd/millstream/load", java, goTest{packages: "./cluster/host/kafka ./cmd/millstream/load"}),
 		onlyFull(suite("jobs/lost-nodes", 0, "", nil, jobs(names("MemberIsLost"), "", "-lose-members"))),

@@ -57,8 +57,8 @@ var countControls = map[string]struct {
 		"cluster/a.go": `package cluster; import ("` + module + `/actors/plain"; "` + module + `/actors")
 			var _ = []actors.Codec{plain.Large(plain.Message[a](1, now)), actors.Protobuf[b](2), {Number: 3}}
 			func f() { r.Offer(name, g); r.OfferWaiting(name, g); port.Offer(who, offer, deadline, done) }`,
-		"cluster/relay/a.go": "package relay; var _, _ = rare[a](4, small), rareRequest[b](5, now)",
-		"actors/kind/a.go":   `package kind; import ("encoding/json"; "` + module + `/actors"); var _ = actors.Codec{Number: 6}`,
+		"cluster/internal/relay/a.go": "package relay; var _, _ = rare[a](4, small), rareRequest[b](5, now)",
+		"actors/kind/a.go":            `package kind; import ("encoding/json"; "` + module + `/actors"); var _ = actors.Codec{Number: 6}`,
 	}},
 	"cluster-root-lines": {want: 5, files: map[string]string{
 		"cluster/a.go":      "// Package.\npackage cluster\n\n/* a\nb */\nvar a = `\n// text\n` // why\n\nvar b int\n",

@@ -11,24 +11,24 @@ import (
 // the composition root and starts what it joins in Close.
 var goroutineFolders = []string{
 	"actors/pool/...", "actors/link/...", "state/engine/...", "state/statetest", "cluster", "cluster/gateway/...",
-	"cluster/client/...", "cluster/host/...", "cluster/membership", "cmd/...", "tests/...", "benchmarks/...",
+	"cluster/client/...", "cluster/host/...", "cluster/internal/membership", "cmd/...", "tests/...", "benchmarks/...",
 	"cluster/security/login", "cluster/statements", "cluster/worker/...", "cluster/connectors/...", "cluster/observe/sampler",
-	"cluster/backup/...", "cluster/jobs", "cluster/internal/reconcile", "cluster/workerapps",
-	"cluster/calls", "cluster/statements/transient/scan",
-	"cluster/remotelog",
+	"cluster/backup/...", "cluster/internal/jobs", "cluster/internal/reconcile", "cluster/internal/workerapps",
+	"cluster/internal/calls", "cluster/statements/transient/scan",
+	"cluster/internal/remotelog",
 	"cluster/internal/probe", "cluster/internal/memory",
 }
 
 // coreFolders hold the pure state machines.
 var coreFolders = []string{
-	"partition", "topology/task", "topology/watermark", "cluster/subscription/member",
-	"cluster/membership/founding", "topology/connect/origin", "cluster/observe/live",
+	"partition", "topology/task", "topology/watermark", "cluster/internal/subscription/member",
+	"cluster/internal/membership/founding", "topology/connect/origin", "cluster/observe/live",
 }
 
 // hosts are what keeps the changing state of a member beside the kinds: folders, and files of the composition root.
 // What is not there yet is covered once it is.
 var hosts = []string{
-	"cluster/app/host", "cluster/subscription", "cluster/directory.go", "cluster/groups.go", "cluster/coordinators.go",
+	"cluster/app/host", "cluster/internal/subscription", "cluster/directory.go", "cluster/groups.go", "cluster/coordinators.go",
 	"cluster/transactions.go",
 }
 

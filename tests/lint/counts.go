@@ -125,7 +125,9 @@ func clusterMutexes(product []*source) (n int, _ error) {
 }
 
 // jsonCodecs are the generic functions that make the codec of a JSON message.
-var jsonCodecs = []string{module + "/actors/plain.Message", module + "/cluster/relay.rare", module + "/cluster/relay.rareRequest"}
+var jsonCodecs = []string{
+	module + "/actors/plain.Message", module + "/cluster/internal/relay.rare", module + "/cluster/internal/relay.rareRequest",
+}
 
 // jsonMessages counts the messages between nodes that travel as JSON: the codecs of jsonCodecs, the codecs that are written by hand
 // in a file that imports encoding/json, and the fan-out reports.

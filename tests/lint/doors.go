@@ -15,13 +15,13 @@ var doors = map[string][]string{
 		"cluster/health",          // evaluates the port's reports
 		"cluster/internal/memory", // the type of a node's report on its memory
 		"proto/access", "proto/fault", "proto/record", "topology", "topology/query",
-		"cluster/internal/saslprep",        // derives the keys of a password
-		"cluster/registry", "state/schema", // the schemas of records, which it shows to callers that may describe their subjects
+		"cluster/internal/saslprep",                 // derives the keys of a password
+		"cluster/internal/registry", "state/schema", // the schemas of records, which it shows to callers that may describe their subjects
 		"topology/connect", "topology/connect/data", // what a filter sees
 		"cluster/readable",                                    // decodes the records that the port returned
 		"cluster/observe/fanout", "cluster/observe/logbuffer", // the log lines of all nodes, which it filters by the port's ACLs
 		"cluster/observe/live", "cluster/app", "cluster/app/drawing", "cluster/app/trace", "topology/plan", // the live feed, traces and graphs
-		"cluster/queues", "cluster/client", "partition/queue", "partition/stream", "proto/nats", // queues and streams, through the port
+		"cluster/internal/queues", "cluster/client", "partition/queue", "partition/stream", "proto/nats", // queues and streams, through the port
 		"partition/permit", // validates ACLs, and predicts whether a change locks its caller out
 	},
 	"cluster/gateway/budget":          {},
@@ -61,14 +61,14 @@ var doors = map[string][]string{
 	"cluster/gateway/http/registry": {
 		"cluster/broker", "cluster/gateway/http/internal/confluent", "cluster/gateway/http/router", "cluster/security/audit", "proto/access",
 		"proto/fault", "state/schema",
-		"cluster/registry", // the schemas, which it reads and writes as a client
+		"cluster/internal/registry", // the schemas, which it reads and writes as a client
 	},
 	"cluster/gateway/http/ksql": {
 		"cluster/broker", "cluster/gateway/http/internal/confluent", "cluster/gateway/http/router", "proto/fault", "state/schema",
 		"cluster/gateway/budget", "cluster/internal/querymemory",
 		"cluster/statements", "cluster/client/ksql", "topology/sql", "topology/sql/row", "topology/sql/syntax", // SQL, and its JSON
 	},
-	"cluster/gateway/http/actorapi": {"cluster/gateway/http/router", "cluster/calls", "proto/fault", "topology/actor/call"},
+	"cluster/gateway/http/actorapi": {"cluster/gateway/http/router", "cluster/internal/calls", "proto/fault", "topology/actor/call"},
 	"cluster/gateway/http/backups": {
 		"cluster/gateway/http/router", "cluster/backup", "cluster/backup/service", "cluster/security/audit", "proto/access",
 		"cluster/caller", "cluster/internal/redact", "proto/record",
@@ -79,7 +79,7 @@ var doors = map[string][]string{
 	},
 	"cluster/gateway/nats/router": {"cluster/caller", "proto/fault", "proto/nats", "proto/record"},
 	"cluster/gateway/nats/actorapi": {
-		"cluster/calls", "cluster/gateway/listener", "cluster/gateway/nats/router", "proto/fault", "proto/nats", "proto/record",
+		"cluster/internal/calls", "cluster/gateway/listener", "cluster/gateway/nats/router", "proto/fault", "proto/nats", "proto/record",
 		"topology/actor/call",
 	},
 	"cluster/gateway/nats/jetstream": {
@@ -89,13 +89,13 @@ var doors = map[string][]string{
 	},
 	"cluster/gateway/grpc": {
 		"cluster/gateway/internal/unsent", "cluster/gateway/internal/places",
-		"cluster/workerapps/dispatch",          // the stream of a worker
-		"cluster/calls", "topology/actor/call", // calls of virtual actors, which the port authorizes
+		"cluster/internal/workerapps/dispatch",          // the stream of a worker
+		"cluster/internal/calls", "topology/actor/call", // calls of virtual actors, which the port authorizes
 		"cluster/app", "cluster/broker", "cluster/client", "cluster/gateway/budget", "cluster/gateway/listener",
 		"cluster/caller", "cluster/seek",
-		"cluster/health",       // evaluates the port's reports
-		"cluster/queues",       // presents the queues of a topic's partitions as one, through the port
-		"cluster/subscription", // the memberships behind Consume, which use the port
+		"cluster/health",                // evaluates the port's reports
+		"cluster/internal/queues",       // presents the queues of a topic's partitions as one, through the port
+		"cluster/internal/subscription", // the memberships behind Consume, which use the port
 		"partition/config", "partition/machine/group", "proto/access", "proto/api/v1", "proto/api/wire", "proto/fault", "proto/record",
 		"topology/plan", "topology/query",
 	},

@@ -16,15 +16,15 @@ import (
 // formatGates has, for each line of testdata/formats.txt that 0.3.0 lacks, the function of package meta that the writer of that
 // format asks first. The upgrade suite (storingFeatures in tests/real) checks that it does ask.
 var formatGates = map[string]func(*placement.Table) error{
-	"cluster/backup/archive partialVersion 2":     meta.KnowPartialBackups,
-	"cluster/workerapps optionsVersion 2":         meta.KnowWaitingMessages,
-	"partition/queue missedRowVersion 3":          meta.KnowLosses,
-	"proto/disk/v1 MetadataCommandVersion 20":     meta.KnowEncryption,
-	"proto/disk/v1 MetadataSnapshotVersion 16":    meta.KnowEncryption,
-	"state/objectstore/encrypted formatVersion 1": meta.KnowEncryption,
-	"topology/actor/mailbox waitingVersion 2":     meta.KnowWaitingMessages,
-	"topology/sql/dataflow Layout 3":              meta.KnowDatabaseTypes,
-	"topology/task aheadMarkVersion 2":            meta.KnowDatabaseTypes,
+	"cluster/backup/archive partialVersion 2":      meta.KnowPartialBackups,
+	"cluster/internal/workerapps optionsVersion 2": meta.KnowWaitingMessages,
+	"partition/queue missedRowVersion 3":           meta.KnowLosses,
+	"proto/disk/v1 MetadataCommandVersion 20":      meta.KnowEncryption,
+	"proto/disk/v1 MetadataSnapshotVersion 16":     meta.KnowEncryption,
+	"state/objectstore/encrypted formatVersion 1":  meta.KnowEncryption,
+	"topology/actor/mailbox waitingVersion 2":      meta.KnowWaitingMessages,
+	"topology/sql/dataflow Layout 3":               meta.KnowDatabaseTypes,
+	"topology/task aheadMarkVersion 2":             meta.KnowDatabaseTypes,
 }
 
 // ungated returns the formats that 0.3.0 lacks, and that no gate keeps back while an upgrade from it is held open.
@@ -34,7 +34,8 @@ func ungated(t *testing.T, formats []string, gates map[string]func(*placement.Ta
 	held, finished := &placement.Table{Members: node, HeldAt: meta.BeforeHolds}, &placement.Table{Members: node}
 	return slices.DeleteFunc(formats, func(format string) bool {
 		gate := gates[format]
-		return slices.Contains(released, format) || gate != nil && gate(held) != nil && gate(finished) == nil
+		beforeMove := strings.Replace(format, "cluster/internal/", "cluster/", 1) // 0.3.0 had these packages in cluster itself
+		return slices.Contains(released, beforeMove) || gate != nil && gate(held) != nil && gate(finished) == nil
 	})
 }
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"encoding/json"
 
-	"github.com/millstream-io/millstream/cluster/calls"
+	"github.com/millstream-io/millstream/cluster/internal/calls"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/topology/actor/call"
 )

@@ -9,10 +9,10 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	verdict "github.com/millstream-io/millstream/cluster/health"
 
-	"github.com/millstream-io/millstream/cluster/calls"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
-	"github.com/millstream-io/millstream/cluster/subscription"
+	"github.com/millstream-io/millstream/cluster/internal/calls"
+	"github.com/millstream-io/millstream/cluster/internal/subscription"
 	"github.com/millstream-io/millstream/partition/config"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
-	"github.com/millstream-io/millstream/cluster/workerapps/dispatch"
+	"github.com/millstream-io/millstream/cluster/internal/workerapps/dispatch"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
 	"github.com/millstream-io/millstream/proto/fault"

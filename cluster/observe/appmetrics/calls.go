@@ -3,7 +3,7 @@ package appmetrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/millstream-io/millstream/cluster/calls"
+	"github.com/millstream-io/millstream/cluster/internal/calls"
 	"github.com/millstream-io/millstream/cluster/observe/series"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/jobs"
 	"github.com/millstream-io/millstream/cluster/internal/streams"
-	"github.com/millstream-io/millstream/cluster/jobs"
 )
 
 // Goal: health names a pause that nobody has requested, and no other. Method: one report of each kind.

@@ -9,8 +9,8 @@ import (
 
 	urfave "github.com/urfave/cli/v2"
 
+	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
-	"github.com/millstream-io/millstream/cluster/membership"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -254,7 +254,7 @@ func (s *shell) requestHold(c *urfave.Context) error {
 	case c.Bool("next"):
 		return usage("--data and --next exclude each other").hint("ask the running node: millstream cluster upgrade hold --next")
 	}
-	if err := membership.RequestHold(dir); err != nil {
+	if err := cluster.RequestUpgradeHold(dir); err != nil {
 		return refused("the request to hold has failed", err)
 	}
 	fmt.Fprintln(s.Stdout, "the upgrade will be held open from this node's next start with the new build")

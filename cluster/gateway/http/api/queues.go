@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/millstream-io/millstream/cluster/client"
-	"github.com/millstream-io/millstream/cluster/queues"
+	"github.com/millstream-io/millstream/cluster/internal/queues"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )

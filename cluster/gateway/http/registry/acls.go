@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/millstream-io/millstream/cluster/registry"
+	"github.com/millstream-io/millstream/cluster/internal/registry"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/state/schema"

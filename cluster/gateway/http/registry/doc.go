@@ -1,6 +1,6 @@
 // Package registry serves the REST API of Confluent's Schema Registry, on the router.
 //
-//	request → router: origin, authentication → ACL check → body, bounded → cluster/registry → JSON
+//	request → router: origin, authentication → ACL check → body, bounded → cluster/internal/registry → JSON
 //
 // Invariants:
 //   - A subject has the ACLs of its topic. A list leaves out the subjects that the caller may not describe.

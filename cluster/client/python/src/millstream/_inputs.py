@@ -1,4 +1,4 @@
-"""Does for the test driver what a node does with the records of an input that has options (cluster/workerapps/input_reader.go)."""
+"""Does for the test driver what a node does with the records of an input that has options (cluster/internal/workerapps/input_reader.go)."""
 
 import json
 from typing import NamedTuple

@@ -10,7 +10,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/millstream-io/millstream/cluster/workerapps/dispatch"
+	"github.com/millstream-io/millstream/cluster/internal/workerapps/dispatch"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/placement"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"

@@ -12,7 +12,7 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/cluster/internal/schemajson"
-	"github.com/millstream-io/millstream/cluster/workerapps/dispatch"
+	"github.com/millstream-io/millstream/cluster/internal/workerapps/dispatch"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/actors/link"
-	"github.com/millstream-io/millstream/cluster/membership/founding"
+	"github.com/millstream-io/millstream/cluster/internal/membership/founding"
 	"github.com/millstream-io/millstream/proto/backoff"
 	peerv1 "github.com/millstream-io/millstream/proto/peer/v1"
 	"github.com/millstream-io/millstream/proto/record"

@@ -5,7 +5,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
-	"github.com/millstream-io/millstream/cluster/subscription/member"
+	"github.com/millstream-io/millstream/cluster/internal/subscription/member"
 	"github.com/millstream-io/millstream/partition/assign"
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/proto/record"

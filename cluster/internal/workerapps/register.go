@@ -11,7 +11,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/internal/taskroom"
-	"github.com/millstream-io/millstream/cluster/workerapps/dispatch"
+	"github.com/millstream-io/millstream/cluster/internal/workerapps/dispatch"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/backoff"

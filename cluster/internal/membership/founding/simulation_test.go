@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millstream-io/millstream/cluster/membership/founding"
+	"github.com/millstream-io/millstream/cluster/internal/membership/founding"
 )
 
 var seeds = flag.Int("seeds", 500, "how many worlds the simulation goes through")

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/millstream-io/millstream/cluster/membership"
+	"github.com/millstream-io/millstream/cluster/internal/membership"
 )
 
 // A node starts: its directory counts that, and has or gets a place in a cluster.

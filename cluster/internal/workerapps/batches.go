@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/internal/schemajson"
-	"github.com/millstream-io/millstream/cluster/workerapps/dispatch"
+	"github.com/millstream-io/millstream/cluster/internal/workerapps/dispatch"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/actor/batch"

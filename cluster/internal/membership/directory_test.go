@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millstream-io/millstream/cluster/membership"
+	"github.com/millstream-io/millstream/cluster/internal/membership"
 )
 
 func open(t *testing.T, path string) *membership.Directory {

@@ -15,7 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/millstream-io/millstream/actors/link"
-	"github.com/millstream-io/millstream/cluster/membership"
+	"github.com/millstream-io/millstream/cluster/internal/membership"
 	"github.com/millstream-io/millstream/proto/record"
 )
 

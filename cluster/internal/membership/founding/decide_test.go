@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/millstream-io/millstream/cluster/membership/founding"
+	"github.com/millstream-io/millstream/cluster/internal/membership/founding"
 )
 
 var list = []string{"a:1", "b:1", "c:1"}

@@ -7,7 +7,7 @@ import (
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
-	"github.com/millstream-io/millstream/cluster/subscription/member"
+	"github.com/millstream-io/millstream/cluster/internal/subscription/member"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/internal/schemajson"
-	"github.com/millstream-io/millstream/cluster/workerapps/dispatch"
+	"github.com/millstream-io/millstream/cluster/internal/workerapps/dispatch"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/definition"
@@ -57,7 +57,7 @@ func TestInputOptionsAcrossVersions(t *testing.T) {
 			t.Fatalf("step %d: got %s, want %s", i, got, step[1])
 		}
 	}
-	sample, err := os.ReadFile("../../tests/stored/testdata/worker-options-2.json")
+	sample, err := os.ReadFile("../../../tests/stored/testdata/worker-options-2.json")
 	stored, readErr := decodeSpec(definition.Definition{Body: sample})
 	written, _ := json.Marshal(current)
 	again, _ := json.Marshal(stored)
@@ -144,7 +144,7 @@ func TestRegistryOutageIsInTheStatus(t *testing.T) {
 // Goal: the sources of ids that a removal leaves stay readable, count only with their states, and wait for the end of an upgrade.
 // Method: the stored sample, with the mailbox of one of its two types.
 func TestKeptIDSources(t *testing.T) {
-	sample, err := os.ReadFile("../../tests/stored/testdata/worker-kept-2.json")
+	sample, err := os.ReadFile("../../../tests/stored/testdata/worker-kept-2.json")
 	table := &placement.Table{
 		Members: map[record.MemberID]*placement.Member{1: {ID: 1}}, Topics: map[string]*placement.Topic{mailbox.Topic("a", "t"): {}},
 	}
