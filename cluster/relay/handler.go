@@ -57,7 +57,7 @@ func (d *handler) Receive(c actors.Context, m any) {
 		}
 		c.Reply(nil)
 	case actors.Started:
-		d.ctx, d.stopJobs = context.WithCancel(context.Background())
+		d.ctx, d.stopJobs = context.WithCancel(d.ctx)
 	case actors.Stopping:
 		d.stopJobs()
 	default:

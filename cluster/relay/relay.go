@@ -2,6 +2,7 @@ package relay
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"strconv"
 	"sync/atomic"
@@ -49,6 +50,7 @@ type Relay struct {
 	commits  commitOrder
 	draining atomic.Bool
 	closed   atomic.Bool
+	stopJobs context.CancelFunc // also ends the jobs of handlers that have crashed, which get no Stopping
 }
 
 var _ broker.Inner = (*Relay)(nil)
@@ -57,15 +59,17 @@ var _ broker.Inner = (*Relay)(nil)
 func New(o Options) (*Relay, error) {
 	o.MaxBytes, o.MaxRequests = cmp.Or(o.MaxBytes, DefaultMaxBytes), cmp.Or(o.MaxRequests, DefaultMaxRequests)
 	o.MaxTakes = cmp.Or(o.MaxTakes, DefaultMaxTakes)
+	ctx, stopJobs := context.WithCancel(context.Background())
 	o.System.Register(actors.Kind{Name: KindName, Restart: supervise.Task(), New: func(actors.Identity) actors.Actor {
-		return &handler{port: o.Port, system: o.System, open: map[call]func(){}, takers: map[record.MemberID]map[call]bool{}}
+		return &handler{port: o.Port, system: o.System, ctx: ctx, open: map[call]func(){}, takers: map[record.MemberID]map[call]bool{}}
 	}})
 	for n := range handlers {
 		if _, err := o.System.Activate(KindName, strconv.Itoa(n), 1); err != nil {
+			stopJobs()
 			return nil, fmt.Errorf("start handler %d for forwarded requests: %w", n, err)
 		}
 	}
-	r := &Relay{Inner: o.Port, o: o}
+	r := &Relay{Inner: o.Port, o: o, stopJobs: stopJobs}
 	r.calls.Store(uint64(o.Now().UnixNano())) // other nodes may still hold requests of the previous process
 	return r, nil
 }
@@ -78,7 +82,10 @@ func (r *Relay) Drain() {
 }
 
 // Close stops all retries: the node is closing, so they would fail. Pending requests end with the actor system.
-func (r *Relay) Close() { r.closed.Store(true) }
+func (r *Relay) Close() {
+	r.closed.Store(true)
+	r.stopJobs()
+}
 
 // brokerRequest is a request to the broker of another node, or to the local broker.
 type brokerRequest interface {
