@@ -52,6 +52,7 @@ type step struct {
 	result  Result
 	change  change
 	topics  []broker.NewTopic
+	created []string // those of them that prepare has created, or found as planned
 	schemas []schemaOf
 	// The catalog is stored at this point.
 	into    string // the topic of records

@@ -182,14 +182,17 @@ func (e *Engine) prepare(ctx context.Context, a requester, s *step, onlyAsk bool
 	by, _ := ctx.Deadline()
 	made, err := broker.Await(ctx, func(done func([]broker.CreatedTopic)) { a.port.CreateTopics(a.who, s.topics, onlyAsk, by, done) })
 	for i, t := range made {
-		switch exists := errors.Is(t.Err, fault.TopicAlreadyExists); {
-		case t.Err != nil && !exists:
+		exists := errors.Is(t.Err, fault.TopicAlreadyExists)
+		if t.Err != nil && !exists {
 			return fmt.Errorf("topic %s is not made: %w", t.Name, t.Err)
-		case exists && !onlyAsk:
-			if err := e.checkSameTopic(ctx, s.topics[i]); err != nil {
-				return err
+		}
+		if exists && !onlyAsk {
+			if differs := e.checkSameTopic(ctx, s.topics[i]); differs != nil {
+				err = differs // the loop goes on, since the step's other topics have been created
+				continue
 			}
 		}
+		s.created = append(s.created, t.Name)
 	}
 	return err
 }
@@ -229,13 +232,9 @@ func (e *Engine) executeOne(ctx context.Context, a requester, sm *sampler, st sy
 		if s, err = b.bind(st); err != nil {
 			return err
 		}
-		if err := e.prepare(ctx, a, s, false); err != nil {
-			return err
-		}
-		for _, t := range s.topics {
-			leftOver = append(leftOver, t.Name)
-		}
-		return nil
+		err = e.prepare(ctx, a, s, false)
+		leftOver = append(leftOver, s.created...)
+		return err
 	})
 	if s != nil {
 		a.note(s.change, err)
