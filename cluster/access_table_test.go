@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -14,11 +15,15 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/datadir"
+	"github.com/millstream-io/millstream/cluster/internal/membership"
+	"github.com/millstream-io/millstream/cluster/internal/peers"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/permit"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state"
+	"github.com/millstream-io/millstream/state/engine"
 )
 
 // accessOf sends requests about users, ACLs and quotas to a node's port, and waits for the responses.
@@ -126,7 +131,7 @@ func TestAccessInThree(t *testing.T) {
 		t := w.t
 		w.runsBuild(ctx, 10) // the last without them
 		codesAre(t, "with an earlier build", accessOf{w.member(2)}.users(passwordFor("a")), fault.UnsupportedVersion)
-		w.runsBuild(ctx, versions().Newest)
+		w.runsBuild(ctx, peers.Versions().Newest)
 		for n := 1; n <= 3; n++ {
 			changesAt(t, accessOf{w.member(n)})
 		}
@@ -161,11 +166,11 @@ func TestAccessInSnapshot(t *testing.T) {
 		return slices.Concat(a.users(passwordFor("before")), a.quotas(false, quota), a.create(readingRules("before", 4300, 4000)...),
 			a.users(passwordFor("behind")))
 	})
-	i, err := Inspect(dir)
+	i, err := engine.Open(engine.Options{Dir: filepath.Join(dir, datadir.LogFolder), BallastBytes: -1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, rows, err := i.store.Load(i.id.metadata)
+	_, rows, err := i.Load(membership.FirstReplica)
 	if err := errors.Join(err, i.Close()); err != nil || !slices.ContainsFunc(rows, func(r state.Row) bool {
 		return r.Kind == partition.RowMachine && len(r.Value) > 15<<20
 	}) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/app/host"
+	"github.com/millstream-io/millstream/cluster/internal/own"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/plan"
@@ -74,14 +75,14 @@ func (m *Member) Graph(name string) (*plan.Graph, error) { return m.apps.Graph(n
 // DrawApp draws the topology of a running application: as text, ascii, mermaid, dot or json. Errors: fault.UnknownApp,
 // fault.InvalidRequest for another form.
 func (m *Member) DrawApp(name, form string) (string, error) {
-	return m.cluster.DrawApp(localWho, name, form)
+	return m.cluster.DrawApp(own.Who, name, form)
 }
 
 // DescribeApp describes a running application: its sub-topologies, state stores, tasks and their lag. With countRows it reads
 // every row of the state stores. It blocks on the disk and on the application's group coordinator. Errors: fault.UnknownApp, the
 // coordinator's error, and the end of ctx.
 func (m *Member) DescribeApp(ctx context.Context, name string, countRows bool) (app.Description, error) {
-	return m.port().DescribeApp(ctx, localWho, name, countRows)
+	return m.port.DescribeApp(ctx, own.Who, name, countRows)
 }
 
 // PauseApp makes the tasks of an application stop taking records and running punctuations; see ResumeApp. It returns when every
@@ -89,12 +90,12 @@ func (m *Member) DescribeApp(ctx context.Context, name string, countRows bool) (
 // committed, and the state stores can be read. A pause lasts as long as any node runs the application, also across crashes and
 // moves of tasks. Error: fault.UnknownApp.
 func (m *Member) PauseApp(ctx context.Context, name string) error {
-	return m.port().PauseApp(ctx, localWho, name, true)
+	return m.port.PauseApp(ctx, own.Who, name, true)
 }
 
 // ResumeApp ends a pause; see PauseApp. It has no effect on an application that is not paused.
 func (m *Member) ResumeApp(ctx context.Context, name string) error {
-	return m.port().PauseApp(ctx, localWho, name, false)
+	return m.port.PauseApp(ctx, own.Who, name, false)
 }
 
 // ResetApp deletes all state of an application: its repartition topics and changelogs, its state stores on all nodes, and its
@@ -104,7 +105,7 @@ func (m *Member) ResumeApp(ctx context.Context, name string) error {
 // with this one's. An error may leave a part undone: calling it again does the rest. Errors: fault.NonEmptyGroup if the
 // application runs, fault.UnknownApp if nothing of it is left, and the error of a part that failed.
 func (m *Member) ResetApp(ctx context.Context, name string, execute bool) (app.Reset, error) {
-	return m.port().ResetApp(ctx, localWho, name, execute)
+	return m.port.ResetApp(ctx, own.Who, name, execute)
 }
 
 // SkipRecord makes an application skip one record that it cannot process: the record goes to the application's dead letter topic,
@@ -117,7 +118,7 @@ func (m *Member) ResetApp(ctx context.Context, name string, execute bool) (app.R
 func (m *Member) SkipRecord(ctx context.Context, name, topic string, p record.Partition, at record.Offset, execute bool) (
 	app.Skip, error,
 ) {
-	return m.cluster.SkipRecord(ctx, localWho, name, topic, p, at, execute)
+	return m.cluster.SkipRecord(ctx, own.Who, name, topic, p, at, execute)
 }
 
 var _ topology.Querier = (*Member)(nil)
@@ -128,7 +129,7 @@ func (m *Member) QueryRow(ctx context.Context, g query.Get) (query.Got, error) {
 	if g.Wait && m.client != nil {
 		return m.client.QueryRow(ctx, g)
 	}
-	return m.cluster.QueryRow(ctx, localWho, g)
+	return m.cluster.QueryRow(ctx, own.Who, g)
 }
 
 // QueryPage reads one page of committed rows of a running application's state store; topology.Scan is the typed form. It may read
@@ -137,5 +138,5 @@ func (m *Member) QueryPage(ctx context.Context, s query.Scan) (query.Page, error
 	if s.Wait && m.client != nil {
 		return m.client.QueryPage(ctx, s)
 	}
-	return m.cluster.QueryPage(ctx, localWho, s)
+	return m.cluster.QueryPage(ctx, own.Who, s)
 }

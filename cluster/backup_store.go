@@ -6,6 +6,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/backup"
 	"github.com/millstream-io/millstream/cluster/backup/archive"
+	"github.com/millstream-io/millstream/cluster/internal/offline"
 	"github.com/millstream-io/millstream/state/objectstore"
 )
 
@@ -40,6 +41,14 @@ func (b BackupStore) Verify(ctx context.Context, id string, progress func(backup
 		return m.Verify(ctx, store, archive.NewTransfer(0, progress))
 	})
 	return s, err
+}
+
+// Restore writes the data directory of one node of a new cluster from a backup. Start the nodes on their directories afterwards.
+// If it is interrupted, the directory cannot be started until Restore has run again, which resumes it. It waits up to 15 minutes
+// for a store that is throttled or down. Errors: fault.InvalidRequest for the options, a partial backup without AllowPartial
+// or a directory with data, fault.InvalidConfig for a tiered topic without an object store, those of Verify and of the disk.
+func (b BackupStore) Restore(ctx context.Context, o backup.RestoreOptions) (backup.Restored, error) {
+	return offline.Restore(ctx, offline.Backups{URL: b.URL, Opener: b.opener(), Encrypts: b.KeyFile != ""}, o)
 }
 
 // Prune deletes backups, and the objects that no other backup needs. It is safe while a backup is being made. It goes on past

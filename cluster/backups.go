@@ -2,12 +2,17 @@ package cluster
 
 import (
 	"context"
+	"net/url"
+	"path"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/cluster/backup"
 	"github.com/millstream-io/millstream/cluster/backup/archive"
 	"github.com/millstream-io/millstream/cluster/backup/service"
+	"github.com/millstream-io/millstream/cluster/internal/directory"
+	"github.com/millstream-io/millstream/cluster/internal/own"
 	"github.com/millstream-io/millstream/state/objectstore"
 )
 
@@ -27,14 +32,18 @@ func (m *Member) RestoreTopic(ctx context.Context, o backup.TopicOptions) (backu
 
 func (m *Member) startBackups() {
 	m.backups = service.Start(service.Ports{
-		Config: m.config.Backup, Self: m.id.member, Logger: m.config.Logger, Opener: m.objectOpener, Remote: m.objects, Logs: m.reader,
-		Broker: m.broker, Cluster: m.cluster, Directory: m.directory, Nodes: m.fanout, Replicas: m.directory.localReplicas,
-		Define: m.define, KeepLosses: m.repairs.Keep, Deadline: m.by, Memory: m.memory.Backups,
-		Tiering: m.tiering.Report, CopiedAt: m.tiering.CopiedAt, ScrubNext: m.tiering.ScrubNext, CopiedMs: m.repairs.CopiedMs,
+		Config: m.config.Backup, Self: m.id.member, Logger: m.config.Logger, Opener: m.remote.Opener, Remote: m.remote.Objects,
+		Logs:   m.storage.Reader,
+		Broker: m.broker, Cluster: m.cluster, Directory: locator{m}, Nodes: m.fanout, Replicas: m.directory.LocalReplicas,
+		Define: m.metadata.Define, KeepLosses: m.repairs.Keep,
+		Deadline: func(ctx context.Context) time.Time { return own.Deadline(ctx, m.config.Now) },
+		Memory:   m.memory.Backups,
+		Tiering:  m.remote.Tiering.Report, CopiedAt: m.remote.Tiering.CopiedAt, ScrubNext: m.remote.Tiering.ScrubNext,
+		CopiedMs:  m.repairs.CopiedMs,
 		OwnLosses: m.repairs.Unrecorded,
-		Now:       func() time.Time { return m.clocks.middle(m.config.Now()) },
+		Now:       func() time.Time { return m.clocks.Median(m.config.Now()) },
 		IsController: func() bool {
-			_, here := m.system.Lookup(controller.KindName, controllerName)
+			_, here := m.system.Lookup(controller.KindName, directory.ControllerName)
 			return here
 		},
 	})
@@ -65,4 +74,16 @@ func validateBackup(c backup.Config, opener objectstore.Opener, bad func(field, 
 	case c.Interval == 0 && c.Retention != backup.Retention{}:
 		bad("Backup.Retention", "it applies after scheduled backups, and there is no Backup.Interval")
 	}
+}
+
+func backupsInStore(c Config) bool { return sameStore(c.ObjectStore.URL, c.Backup.URL) }
+
+// sameStore reports whether backups go to the bucket of tiered topics, or into their folder, so that both fail together.
+func sameStore(tieringURL, backupURL string) bool {
+	a, errA := url.Parse(tieringURL)
+	b, errB := url.Parse(backupURL)
+	if errA != nil || errB != nil || a.Host != b.Host || a.RawQuery != b.RawQuery {
+		return false
+	}
+	return a.Host != "" || strings.HasPrefix(path.Clean(b.Path)+"/", path.Clean(a.Path)+"/")
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millstream-io/millstream/actors/link/mem"
 	"github.com/millstream-io/millstream/actors/replica"
+	"github.com/millstream-io/millstream/cluster/internal/directory"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -51,16 +52,16 @@ func (c *chaos) between(one record.MemberID, out, in mem.Faults) {
 
 // stopReplicas ends the replicas of the topic on a node that keeps running, and starts them again.
 func (c *chaos) stopReplicas(m *Member, after time.Duration) {
-	var stopped []*placed
-	for _, p := range m.directory.here.Load().byID {
-		if p.topic != nil && p.topic.Name == "t" {
-			<-m.system.Stop(replica.KindName, replica.Name(p.id))
+	var stopped []*directory.Replica
+	for p := range m.directory.Residents().Replicas() {
+		if p.Topic() != nil && p.Topic().Name == "t" {
+			<-m.system.Stop(replica.KindName, replica.Name(p.ID()))
 			stopped = append(stopped, p)
 		}
 	}
 	<-time.After(after)
 	for _, p := range stopped {
-		if err := m.directory.activate(p); err != nil {
+		if err := m.directory.Activate(p); err != nil {
 			c.t.Error(err)
 		}
 	}

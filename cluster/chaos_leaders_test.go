@@ -77,15 +77,15 @@ func (c *chaos) watchLeaders(calm <-chan struct{}) {
 // askReplicas records the leader that each replica of a node assumes.
 func (c *chaos) askReplicas(n int) {
 	m, by := c.member(n), fmt.Sprintf("a replica of node %d", n)
-	for _, r := range m.directory.here.Load().byID {
-		v := r.view.Load()
+	for r := range m.directory.Residents().Replicas() {
+		v := r.View()
 		switch {
 		case v == nil || v.LeaderReplica == 0 && !v.Leader:
 		case v.Leader:
-			c.leaderHistory.says(by, r.tp, v.Epoch, m.id.member)
+			c.leaderHistory.says(by, r.Partition(), v.Epoch, m.id.member)
 		default:
-			if on, ok := m.peers.on(r.tp, v.LeaderReplica); ok {
-				c.leaderHistory.says(by, r.tp, v.Epoch, on)
+			if on, ok := m.peers.NodeOf(r.Partition(), v.LeaderReplica); ok {
+				c.leaderHistory.says(by, r.Partition(), v.Epoch, on)
 			}
 		}
 	}
@@ -96,16 +96,16 @@ func (c *chaos) askReplicas(n int) {
 func (c *chaos) settled() bool {
 	epochs, led := map[record.TopicPartition]record.Epoch{}, map[record.TopicPartition]bool{}
 	for n := 1; n <= c.size; n++ {
-		for _, r := range c.member(n).directory.here.Load().byID {
-			v := r.view.Load()
+		for r := range c.member(n).directory.Residents().Replicas() {
+			v := r.View()
 			if v == nil {
 				return false
 			}
-			if epoch, known := epochs[r.tp]; known && epoch != v.Epoch {
+			if epoch, known := epochs[r.Partition()]; known && epoch != v.Epoch {
 				return false
 			}
-			epochs[r.tp] = v.Epoch
-			led[r.tp] = led[r.tp] || v.Ready
+			epochs[r.Partition()] = v.Epoch
+			led[r.Partition()] = led[r.Partition()] || v.Ready
 		}
 	}
 	for tp := range epochs {

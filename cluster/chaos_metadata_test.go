@@ -169,7 +169,7 @@ func (c *chaos) look(n int, topics []string) {
 		m, deadline := c.member((n+i)%c.size+1), time.Now().Add(time.Second)
 		answered := make(chan any, 1)
 		q := partition.Query{Question: meta.Read{}, Deadline: deadline}
-		broker.Ask(*m.directory.resident(m.id.metadata), deadline, q, func(a partition.Reply, _ error) { answered <- a.Answer })
+		broker.Ask(*m.directory.Resident(m.id.metadata), deadline, q, func(a partition.Reply, _ error) { answered <- a.Answer })
 		table, ok := (<-answered).(*placement.Table)
 		if !ok {
 			continue

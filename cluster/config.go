@@ -19,6 +19,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/partition"
+	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -448,4 +449,11 @@ func (c Config) validateHTTPNames(bad func(field, format string, args ...any)) {
 			bad("HTTPHosts", "%q is not the whole name of a host: leave out the scheme and the port", name)
 		}
 	}
+}
+
+// groupSettings is what groups obey by this configuration.
+func (c Config) groupSettings() group.Settings {
+	s := group.DefaultSettings()
+	s.InitialDelay, s.Retention = c.GroupRebalanceDelay, c.OffsetsRetention
+	return s
 }

@@ -16,6 +16,8 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/internal/own"
+	"github.com/millstream-io/millstream/cluster/internal/status"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/proto/record"
@@ -135,7 +137,7 @@ func TestConnectorsMoveWithTheirMembers(t *testing.T) {
 		w.put(2, "a", 3)
 		w.last.Add(20)
 		w.spreadOver(3, 3)
-		if apps := w.member(2).cluster.ListApps(localWho); len(apps) > 0 {
+		if apps := w.member(2).cluster.ListApps(own.Who); len(apps) > 0 {
 			t.Errorf("applications: %v", apps)
 		}
 		for _, change := range []struct {
@@ -183,20 +185,20 @@ func TestTroubleOfAConnectorIsTold(t *testing.T) {
 		ok(err)
 		defer func() { ok(m.Close()) }()
 		ok(m.Client().SetPassword(ctx, "ann", "the password of ann"))
-		ann := m.protection.accessTable().User("ann")
+		ann := m.protection.AccessTable().User("ann")
 		who := caller.Who{Principal: &caller.Principal{Name: "ann", Life: ann.Life, Super: true}}
 		_, _, err = m.Connect().Put(ctx, who, "a", map[string]string{"connector.class": "lanes", "fail": "a private reason"})
 		ok(err)
-		<-time.After(failingWarnAfter + time.Second)
+		<-time.After(status.FailingWarnAfter + time.Second)
 		metrics := httptest.NewRecorder()
 		m.metrics.Handler().ServeHTTP(metrics, httptest.NewRequest(nethttp.MethodGet, "/metrics", nil))
-		told := fmt.Sprint(m.notes(), metrics.Body)
+		told := fmt.Sprint(m.status.Notes(), metrics.Body)
 		for _, want := range []string{
 			"task 0 of connector a has made no progress", `millstream_connect_task_state{connector="a",state="RUNNING",task="0"} 1`,
 			`millstream_connect_failing_seconds{connector="a",task="0"} 3`, "millstream_member_tasks 0",
 		} {
-			if !strings.Contains(told, want) || strings.Contains(told, "private") || len(m.unready(ctx)) > 0 {
-				t.Errorf("%s is not told so: %v, %v", want, m.notes(), m.unready(ctx))
+			if !strings.Contains(told, want) || strings.Contains(told, "private") || len(m.status.Unready(ctx)) > 0 {
+				t.Errorf("%s is not told so: %v, %v", want, m.status.Notes(), m.status.Unready(ctx))
 			}
 		}
 		ok(m.Client().DeleteUser(ctx, "ann"))

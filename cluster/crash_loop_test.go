@@ -180,8 +180,8 @@ func TestDegradedAndLagAreVisible(t *testing.T) {
 			"state [{application sql-copy-1 1 record: decode error, dead-letter false 0} {connector out 1 record: dead letter false 0}]",
 			`millstream_app_degraded_records{app="sql-copy-1",reason="decode error, dead-letter"} 1`,
 			`millstream_connect_degraded_records{connector="out",reason="dead letter",task="0"} 1`)
-		if reasons := n.unready(n.t.Context()); len(reasons)+len(n.notes()) > 0 {
-			n.t.Error(reasons, n.notes())
+		if reasons := n.status.Unready(n.t.Context()); len(reasons)+len(n.status.Notes()) > 0 {
+			n.t.Error(reasons, n.status.Notes())
 		}
 		<-time.After(app.DegradedFor)
 		if text := told(); !strings.HasPrefix(text, "listed ; status ; state []") || strings.Contains(text, "degraded_records{") {

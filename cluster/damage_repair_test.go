@@ -143,7 +143,7 @@ func TestRecoverDamagedEverywhere(t *testing.T) {
 		for n := 1; n <= 3; n++ { // as the scrubber would
 			r, _ := w.placed(0).On(record.MemberID(n))
 			for index := range uint64(repairedRecords) {
-				_, _ = w.member(n).reader.Entries(r.ID, index, index+1, 1, nil)
+				_, _ = w.member(n).storage.Reader.Entries(r.ID, index, index+1, 1, nil)
 			}
 		}
 		w.awaitHealth(1, 2, "without a whole replica")
@@ -200,9 +200,9 @@ func TestRepairKeepsOtherReports(t *testing.T) {
 		w.damage([]uint64{1})
 		m, id := w.member(1), w.placed(0).Replicas[0].ID
 		for index := range uint64(repairedRecords) {
-			_, _ = m.reader.Entries(id, index, index+1, 1, nil)
+			_, _ = m.storage.Reader.Entries(id, index, index+1, 1, nil)
 		}
-		if recheckDamage(m, id) {
+		if m.storage.Reader.Recheck(id) {
 			w.t.Error("the replica counts as intact")
 		}
 	})

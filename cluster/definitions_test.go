@@ -14,6 +14,11 @@ import (
 	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/actors/link/mem"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/internal/directory"
+	"github.com/millstream-io/millstream/cluster/internal/metadata"
+	"github.com/millstream-io/millstream/cluster/internal/own"
+	"github.com/millstream-io/millstream/cluster/internal/peers"
+	"github.com/millstream-io/millstream/cluster/internal/protection"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/definition"
@@ -32,15 +37,15 @@ func notesNamed(prefix string, count, bytes int) (changes []definition.Change) {
 }
 
 func notesOf(m *Member) []definition.Definition {
-	all, _ := m.definitions("note")
+	all, _ := m.metadata.Definitions("note")
 	return all
 }
 
 // definesAt writes a definition, fails to write it again, and looks at the node's own table as soon as it has a response.
 func definesAt(ctx context.Context, t *testing.T, m *Member) {
 	prefix := fmt.Sprint("of-", m.ID())
-	before, news := m.definitions("note")
-	err := m.define(ctx, notesNamed(prefix, 1, 3))
+	before, news := m.metadata.Definitions("note")
+	err := m.metadata.Define(ctx, notesNamed(prefix, 1, 3))
 	want, after := notesNamed(prefix, 1, 3)[0].Definition, notesOf(m)
 	want.Version = uint64(m.ID())
 	if err != nil || len(after) != int(m.ID()) || len(before) >= len(after) || !reflect.DeepEqual(after[len(after)-1], want) {
@@ -48,8 +53,9 @@ func definesAt(ctx context.Context, t *testing.T, m *Member) {
 	}
 	<-news
 	codesAre(t, "refusals", []error{
-		m.define(ctx, notesNamed(prefix, 2, 3)), m.define(ctx, notesNamed("\xff", 1, 3)), m.define(ctx, notesNamed("x", 1, 1<<20)),
-		m.define(ctx, nil),
+		m.metadata.Define(ctx, notesNamed(prefix, 2, 3)), m.metadata.Define(ctx, notesNamed("\xff", 1, 3)),
+		m.metadata.Define(ctx, notesNamed("x", 1, 1<<20)),
+		m.metadata.Define(ctx, nil),
 	}, fault.ConditionFailed, fault.InvalidRequest, fault.PolicyViolation, fault.None)
 	if got := notesOf(m); !reflect.DeepEqual(got, after) {
 		t.Errorf("refused requests have left %+v", got)
@@ -63,14 +69,14 @@ func TestDefinitionsInThree(t *testing.T) {
 	together(t, func(ctx context.Context, w *trio) {
 		t := w.t
 		w.runsBuild(ctx, 11) // the last without them
-		codesAre(t, "with an earlier build", []error{w.member(2).define(ctx, notesNamed("a", 1, 1))}, fault.UnsupportedVersion)
-		w.runsBuild(ctx, versions().Newest)
+		codesAre(t, "with an earlier build", []error{w.member(2).metadata.Define(ctx, notesNamed("a", 1, 1))}, fault.UnsupportedVersion)
+		w.runsBuild(ctx, peers.Versions().Newest)
 		for n := 1; n <= 3; n++ {
 			definesAt(ctx, t, w.member(n))
 		}
 		w.stop(1)
 		many := notesNamed("many", 500, 8000)
-		if err := errors.Join(w.member(2).define(ctx, many), w.member(3).define(ctx, notesNamed("z", 1, 1))); err != nil {
+		if err := errors.Join(w.member(2).metadata.Define(ctx, many), w.member(3).metadata.Define(ctx, notesNamed("z", 1, 1))); err != nil {
 			t.Fatal(err)
 		}
 		w.start(1)
@@ -90,24 +96,24 @@ func TestDefinitionWithoutAnswer(t *testing.T) {
 	t.Parallel()
 	together(t, func(ctx context.Context, w *trio) {
 		for n := 1; n <= 3; n++ { // a node that has received a response knows the controller, and has a link to it
-			if m := w.member(n); m.patiently(ctx, func() error { return m.awaitTable(ctx) }) != nil {
+			if m := w.member(n); m.metadata.AwaitCurrent(ctx) != nil {
 				w.t.Fatalf("node %d does not reach the controller", n)
 			}
 		}
 		leads := 1
 		for n := 1; n <= 3; n++ {
-			if _, here := w.member(n).system.Lookup(controller.KindName, controllerName); here {
+			if _, here := w.member(n).system.Lookup(controller.KindName, directory.ControllerName); here {
 				leads = n
 			}
 		}
 		leader, asker, answer := w.member(leads), w.member(leads%3+1), make(chan error, 1)
 		w.net.Set(leader.ID(), asker.ID(), mem.Faults{Drop: 1}) // a cut would be noticed, at times before the request leaves
-		go func() { answer <- asker.define(ctx, notesNamed("a", 1, 1)) }()
+		go func() { answer <- asker.metadata.Define(ctx, notesNamed("a", 1, 1)) }()
 		w.until("the change", func() bool { return len(notesOf(leader)) == 1 })
 		select {
 		case err := <-answer:
 			w.t.Fatalf("an answer has come through: %v", err)
-		case <-time.After(defineAttempt + time.Second):
+		case <-time.After(metadata.DefineAttempt + time.Second):
 		}
 		w.net.Set(leader.ID(), asker.ID(), mem.Faults{})
 		if err, got := <-answer, notesOf(asker); err != nil || len(got) != 1 || got[0].Version != 1 {
@@ -127,7 +133,7 @@ func TestOwnersRights(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f(m, func(o definition.Owner) error { return m.protection.allows(o, access.Read, topic) })
+		f(m, func(o definition.Owner) error { return m.protection.Allows(o, access.Read, topic) })
 		if err := m.Close(); err != nil {
 			t.Error(err)
 		}
@@ -137,13 +143,13 @@ func TestOwnersRights(t *testing.T) {
 	life(Security{AdminPassword: password, SuperUsers: []string{"boss"}}, func(m *Member, reads func(definition.Owner) error) {
 		a, note := accessOf{m}, notesNamed("a", 1, 1)
 		codesAre(t, "a user", a.users(passwordFor("ann")), ok)
-		note[0].Owner = definitionOwner(caller.Who{Principal: &caller.Principal{Name: "ann", Host: "::1", Life: a.table().User("ann").Life}})
+		note[0].Owner = protection.OwnerOf(caller.Who{Principal: &caller.Principal{Name: "ann", Host: "::1", Life: a.table().User("ann").Life}})
 		codesAre(t, "without a rule", []error{
-			m.define(t.Context(), note), reads(note[0].Owner), reads(admin), reads(definition.Owner{Name: "admin"}), reads(boss),
-			reads(definition.Owner{Name: "boss"}), reads(definitionOwner(localWho)),
-			m.protection.allows(admin, access.Write, access.Resource{Kind: access.Topic, Name: audit.Topic}),
+			m.metadata.Define(t.Context(), note), reads(note[0].Owner), reads(admin), reads(definition.Owner{Name: "admin"}), reads(boss),
+			reads(definition.Owner{Name: "boss"}), reads(protection.OwnerOf(own.Who)),
+			m.protection.Allows(admin, access.Write, access.Resource{Kind: access.Topic, Name: audit.Topic}),
 		}, ok, denied, ok, denied, ok, ok, ok, denied)
-		_, news := m.definitions("note")
+		_, news := m.metadata.Definitions("note")
 		rule.Host = "::1"
 		codesAre(t, "with a rule", append(a.create(rule), reads(note[0].Owner), reads(definition.Owner{Name: "ann", Host: "::2"})),
 			ok, ok, denied)

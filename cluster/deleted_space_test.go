@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/internal/datadir"
 )
 
 // Goal: what a deleted topic took comes back soon, and also where the node is stopped before that. Method: a node on fake time;
@@ -72,7 +73,7 @@ func fillAndDelete(t *testing.T, m *Member, topic string) {
 // framesIn is how many bytes the log has in its frame files.
 func framesIn(t *testing.T, dir string) (bytes int64) {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(dir, logDirName, "*", "*", "frames"))
+	files, err := filepath.Glob(filepath.Join(dir, datadir.LogFolder, "*", "*", "frames"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -26,8 +26,8 @@ func TestMetadataReplicaCrashes(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := map[record.TopicPartition]actors.Ref{}
-	for tp, p := range m.directory.here.Load().at {
-		before[tp] = *p.ref.Load()
+	for p := range m.directory.Residents().Served() {
+		before[p.Partition()] = *p.Ref()
 	}
 	meta := before[record.TopicPartition{}]
 	meta.Tell(partition.Configure{Settings: partition.Settings{Class: state.ClassCount}})
@@ -42,7 +42,7 @@ func TestMetadataReplicaCrashes(t *testing.T) {
 		t.Fatalf("after %d failed tries: %v", tries, err)
 	}
 	for tp, ref := range before {
-		if now := m.directory.here.Load().at[tp]; now == nil || *now.ref.Load() != ref {
+		if now := m.directory.Residents().At(tp); now == nil || *now.Ref() != ref {
 			t.Errorf("partition %s was started again", tp)
 		}
 	}

@@ -5,6 +5,9 @@
 //	a replica leads for a term → directory: who decides by its log lives as long
 //	Close: Kafka door → tasks → replicas → metadata replica → engine → HTTP door → lock
 //
+// The package has the configuration, the public methods, the start (start.go), the wiring (open.go) and the stop (stop.go). Each part
+// is a package below internal that gets only what it needs, never the Member.
+//
 // Invariants: nothing global is touched, so several members may live in one process; no goroutine outlives
 // Close; every wait in Start ends with its context.
 //

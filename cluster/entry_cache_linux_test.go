@@ -15,8 +15,8 @@ func TestScrubFindsDamageBelowTheCache(t *testing.T) {
 		w.spread(w.t.Context(), "t", []record.MemberID{1})
 		w.writeUncompressed(repairedRecords)
 		m := w.member(1)
-		w.within(time.Minute, "cached entries", func() (any, bool) { return nil, m.store.EntryCacheBytes() > 0 })
+		w.within(time.Minute, "cached entries", func() (any, bool) { return nil, m.storage.Log.EntryCacheBytes() > 0 })
 		w.damage([]uint64{1})
-		w.within(5*time.Minute, "the damage", func() (any, bool) { return nil, len(m.damage.list()) > 0 })
+		w.within(5*time.Minute, "the damage", func() (any, bool) { return nil, len(m.storage.Damage.List()) > 0 })
 	}, func(_ int, c *Config) { c.TailCacheBytes, c.ScrubInterval = 160<<20, time.Minute })
 }

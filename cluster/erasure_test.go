@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/internal/status"
 	"github.com/millstream-io/millstream/cluster/observe"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/machine/meta"
@@ -103,7 +104,7 @@ func (u streamUser) erase(offset record.Offset) error {
 // shows is what the node's replica of the topic says of itself.
 func (u streamUser) shows() (p observe.Partition) {
 	if r := u.m.replicaOf(u.topic); r != nil {
-		p = r.observed()
+		p = status.Observed(r)
 	}
 	return p
 }

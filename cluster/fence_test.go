@@ -51,7 +51,7 @@ func place(t *testing.T, m *Member) placement.TaskProducer {
 		App: "app", Member: m.id.member, Subs: []placement.Sub{{Tasks: 1}},
 		Lives: map[string]placement.Life{"0_0": {Epoch: m.table.Load().App("app").Tasks["0_0"].Epoch, Again: true}},
 	}
-	if err := m.askController(ctx, func(d time.Time) any {
+	if err := m.metadata.AskController(ctx, func(d time.Time) any {
 		return controller.RunAlone{Offer: one, Deadline: d}
 	}); err != nil {
 		t.Fatal(err)

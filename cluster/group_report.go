@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/own"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -25,11 +26,11 @@ type GroupEvent = JournalLine
 // fault.CoordinatorNotAvailable, fault.CoordinatorLoadInProgress while the member starts; fault.InvalidGroupID;
 // fault.RequestTimedOut.
 func (m *Member) GroupReport(ctx context.Context, name string) (GroupReport, error) {
-	if !m.ready.Load() {
+	if !m.status.Ready() {
 		return GroupReport{}, fault.New(fault.CoordinatorNotAvailable, "group %q: the member is starting", name).
 			WithHint("try again in a moment")
 	}
-	return m.cluster.InspectGroup(ctx, localWho, name)
+	return m.cluster.InspectGroup(ctx, own.Who, name)
 }
 
 // Group is GroupReport. A client's Group makes the caller a member of one.

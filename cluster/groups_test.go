@@ -15,6 +15,7 @@ import (
 	groupactor "github.com/millstream-io/millstream/actors/group"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/internal/coordinators"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/machine/group"
@@ -55,7 +56,7 @@ func startGroups(t *testing.T, c Config) groupMember {
 func (m groupMember) awake() map[string]group.Summary {
 	m.t.Helper()
 	answer := make(chan reply[map[string]group.Summary], 1)
-	m.directory.Groups(m.soon(), func(all map[string]group.Summary, err error) { answer <- reply[map[string]group.Summary]{all, err} })
+	m.groups.Groups(m.soon(), func(all map[string]group.Summary, err error) { answer <- reply[map[string]group.Summary]{all, err} })
 	a := get(m.t, answer)
 	if a.err != nil {
 		m.t.Fatal(a.err)
@@ -229,15 +230,15 @@ func TestGroupsSurviveRestart(t *testing.T) {
 func TestGroupReplicaCrashes(t *testing.T) {
 	m := startGroups(t, Config{})
 	a := m.form("g")
-	p, before, err := m.directory.groups.partition("g")
+	p, before, err := m.groups.Partition("g")
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.ref.Load().Tell(partition.Configure{Settings: partition.Settings{Class: state.ClassCount}})
+	p.Ref().Tell(partition.Configure{Settings: partition.Settings{Class: state.ClassCount}})
 	deadline := time.Now().Add(groupLimit)
 	for {
 		if err = m.commit("g", a, "t"); err == nil {
-			if _, epoch, err := m.directory.groups.partition("g"); err == nil && epoch > before {
+			if _, epoch, err := m.groups.Partition("g"); err == nil && epoch > before {
 				break
 			}
 		} else if !fault.CodeOf(err).Retryable() || time.Now().After(deadline) {
@@ -296,7 +297,7 @@ func TestOldPositionsGo(t *testing.T) {
 	if err := m.commit("young", tool, "t"); err != nil {
 		t.Fatal(err)
 	}
-	ports := m.directory.groups.sweeperPorts()
+	ports := m.groups.SweeperPorts()
 	found := make(chan []string, 1)
 	ports.Aged(m.config.Now(), func(names []string) { found <- names })
 	names := get(t, found)
@@ -347,7 +348,7 @@ func TestGroupRefusals(t *testing.T) {
 	if d := m.describe("before anybody came"); d.State != group.Dead || m.table.Load().Topics[config.OffsetsTopic] != nil {
 		t.Errorf("asking made a topic: %+v", d)
 	}
-	if _, err := m.directory.Group("g"); fault.CodeOf(err) != fault.CoordinatorNotAvailable {
+	if _, err := m.groups.Group("g"); fault.CodeOf(err) != fault.CoordinatorNotAvailable {
 		t.Error(err)
 	}
 	if err := m.commit("", tool, "t"); fault.CodeOf(err) != fault.InvalidGroupID {
@@ -428,16 +429,17 @@ func TestLimitsOfGroups(t *testing.T) {
 		}
 	}
 	check("groups")
-	other := groupactor.Changed{Group: "other", Epoch: 1, Summary: group.Summary{Bytes: maxGroupBytes}}
-	m.directory.groups.roster.Tell(other)
+	roster, _ := m.system.Lookup(groupactor.RosterKind, "member")
+	other := groupactor.Changed{Group: "other", Epoch: 1, Summary: group.Summary{Bytes: coordinators.MaxGroupBytes}}
+	roster.Tell(other)
 	m.awake() // it has read that
 	check("bytes")
-	if m.directory.Room(0) {
+	if m.groups.Room(0) {
 		t.Error("there is room beyond the limit")
 	}
-	m.directory.groups.roster.Tell(groupactor.Ended{Group: "other", Epoch: 1})
+	roster.Tell(groupactor.Ended{Group: "other", Epoch: 1})
 	m.awake()
-	if !m.directory.Room(1) {
+	if !m.groups.Room(1) {
 		t.Error("there is no room after the end of a group")
 	}
 }

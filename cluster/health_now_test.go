@@ -39,7 +39,7 @@ func TestStoreOutageKeepsStreamLeaders(t *testing.T) {
 		w.store.SetDown(false)
 		w.must(w.member(1).Client().Queue("t", "q").Create(w.t.Context(), client.QueueConfig{}))
 		w.within(time.Minute, "the leader's report", func() (any, bool) {
-			r := w.member(int(w.leaderOf("t"))).tieringReport()
+			r := w.member(int(w.leaderOf("t"))).remote.Report()
 			return r, r.Streams == 1
 		})
 		w.awaitHealth(1, 0, "")
@@ -47,10 +47,10 @@ func TestStoreOutageKeepsStreamLeaders(t *testing.T) {
 			w.t.Errorf("with a queue: %q", needed())
 		}
 		w.expectOneLine(2, 1, "the object store fails on nodes 1 2 3")
-		w.within(time.Minute, "the note", func() (any, bool) { notes := storeNotes(w.member(2)); return notes, len(notes) == 1 })
+		w.within(time.Minute, "the note", func() (any, bool) { notes := w.member(2).status.StoreNotes(); return notes, len(notes) == 1 })
 		w.store.SetDown(false)
 		w.awaitHealth(2, 0, "")
-		w.within(time.Minute, "no note", func() (any, bool) { notes := storeNotes(w.member(2)); return notes, len(notes) == 0 })
+		w.within(time.Minute, "no note", func() (any, bool) { notes := w.member(2).status.StoreNotes(); return notes, len(notes) == 0 })
 	})
 }
 
@@ -62,7 +62,7 @@ func TestFailingBackupsAndStoppedNode(t *testing.T) {
 		store.SetDown(true)
 		for n := 1; n <= 3; n++ {
 			w.expectOneLine(n, 1, "scheduled backups fail")
-			w.within(time.Minute, "the note", func() (any, bool) { notes := backupNotes(w.member(n)); return notes, len(notes) == 1 })
+			w.within(time.Minute, "the note", func() (any, bool) { notes := w.member(n).status.BackupNotes(); return notes, len(notes) == 1 })
 		}
 		store.SetDown(false)
 		if _, err := w.member(2).Backup(w.t.Context(), backup.Options{}); err != nil {
@@ -73,7 +73,7 @@ func TestFailingBackupsAndStoppedNode(t *testing.T) {
 		w.stop(3)
 		w.expectOneLine(1, 1, "node 3 is away")
 		w.within(time.Minute, "one line in the feed", func() (any, bool) { // it lags by a heartbeat
-			lines := w.member(1).warnings()
+			lines := w.member(1).status.Warnings()
 			return lines, len(lines) == 1 && strings.Contains(lines[0], "no voter to spare")
 		})
 	}, func(_ int, c *Config) {

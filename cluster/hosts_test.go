@@ -17,6 +17,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/internal/own"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -252,7 +253,7 @@ func TestNearReaders(t *testing.T) {
 		w.spread(w.ctx, salesIn.Name, []record.MemberID{1, 2, 3})
 		w.sell(1, "x")
 		synctest.Wait()
-		b := w.member(int(w.member(1).broker.Leader(localWho, broker.TopicRef{Name: salesIn.Name}, 0).Member)%3 + 1).broker
+		b := w.member(int(w.member(1).broker.Leader(own.Who, broker.TopicRef{Name: salesIn.Name}, 0).Member)%3 + 1).broker
 		answers, end := make(chan broker.FetchedPartition, 2), time.Now().Add(time.Minute)
 		part := broker.FetchPartition{Topic: salesIn.Name, From: salesKeys, MaxBytes: 1, Epoch: record.NoEpoch, LastEpoch: record.NoEpoch}
 		for _, near := range []bool{false, true} {

@@ -200,7 +200,7 @@ func (w *hosts) metric(n int, prefix string) (sum float64) {
 
 // databases is how many tasks have rows on the disk of a node.
 func (w *hosts) databases(n int) int {
-	all, err := w.member(n).states.List()
+	all, err := w.member(n).storage.States.List()
 	w.ok(err)
 	return len(all)
 }

@@ -248,14 +248,14 @@ func TestReasonsAgainstReady(t *testing.T) {
 	}
 	hosted := placement.ReplicasOf(m.table.Load(), m.id.member)
 	<-m.system.Stop(replica.KindName, replica.Name(hosted[1].Replica))
-	m.directory.here.Load().byID[hosted[1].Replica].view.Store(nil)
+	m.directory.Residents().Get(hosted[1].Replica).Views().Store(nil)
 	code, body := ask(t, m.HTTPAddr(), "/readyz")
 	if code != 503 || !strings.HasPrefix(body, "partition lines/1 does not answer: ") || strings.Count(body, "\n") != 1 {
 		t.Errorf("without a replica: %d %q", code, body)
 	}
 	awaitMetric(t, m, "millstream_member_serving_partitions", 2)
 	err := errors.New("input/output error")
-	m.fenced.Store(&err)
+	m.storage.NoteFenced(err)
 	for _, path := range []string{"/healthz", "/readyz"} {
 		if code, body := ask(t, m.HTTPAddr(), path); code != 503 || !strings.Contains(body, "input/output error") {
 			t.Errorf("%s with a fenced store: %d %q", path, code, body)
@@ -265,7 +265,7 @@ func TestReasonsAgainstReady(t *testing.T) {
 	if err := m.Close(); err != nil {
 		t.Error(err)
 	}
-	if got := fmt.Sprint(m.unready(ctx)); !strings.Contains(got, "the member is closing") {
+	if got := fmt.Sprint(m.status.Unready(ctx)); !strings.Contains(got, "the member is closing") {
 		t.Errorf("after Close the reasons are %s", got)
 	}
 }

@@ -1,11 +1,13 @@
 package cluster
 
 import (
-	"cmp"
+	"context"
 	nethttp "net/http"
 
+	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/backup/service"
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/gateway/http"
 	"github.com/millstream-io/millstream/cluster/gateway/http/actorapi"
 	"github.com/millstream-io/millstream/cluster/gateway/http/api"
@@ -17,10 +19,11 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/http/restproxy"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/internal/calls"
-	"github.com/millstream-io/millstream/cluster/internal/registry"
+	"github.com/millstream-io/millstream/cluster/internal/status"
+	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/cluster/security/audit"
-	"github.com/millstream-io/millstream/cluster/statements/transient"
 	"github.com/millstream-io/millstream/cluster/worker"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde/registered"
 )
 
@@ -28,14 +31,13 @@ import (
 // then, so the functions below read the node's fields only after the start has set them.
 func (m *Member) mountRoutes(mux *nethttp.ServeMux, who http.Who, port func() broker.Port) {
 	x := router.New(mux, router.Options{
-		Gate: &router.Gate{Who: who, Quotas: m.protection.quotas, Closing: m.closed}, Port: port, Pace: router.Pace{Closing: m.closed},
+		Gate: &router.Gate{Who: who, Quotas: m.protection.Quotas(), Closing: m.closed}, Port: port, Pace: router.Pace{Closing: m.closed},
 	})
 	x.MountDocument()
-	healthy := func() bool { return !m.closing() && len(m.unhealthy()) == 0 }
+	healthy := func() bool { return !m.closing() && len(m.status.Unhealthy()) == 0 }
 	clusterID := func() string { return m.id.cluster }
-	schemas := func() *registry.Registry { return m.registry }
 	if len(m.config.Schemas) > 0 {
-		registryapi.Mount(x, registryapi.Options{Registry: schemas, Audit: m.protection.note})
+		registryapi.Mount(x, registryapi.Options{Registry: m.schemas.Served, Audit: m.protection.Note})
 	}
 	if m.config.SQL != nil {
 		engine := func() ksql.Engine { return m.SQL() }
@@ -53,17 +55,27 @@ func (m *Member) mountRoutes(mux *nethttp.ServeMux, who http.Who, port func() br
 		})
 	}
 	restproxy.Mount(x, restproxy.Options{
-		Transport: m.transportAs,
-		Registry:  func(who broker.Who) registered.Registry { return m.schemasAs(who, port()) },
+		Transport: func(who broker.Who, guarded broker.Port) client.Transport { return m.local.TransportAs(who, guarded) },
+		Registry:  func(who broker.Who) registered.Registry { return m.schemas.ClientAs(who, port()) },
 		Languages: m.config.Schemas, Instances: &m.instances, Address: m.config.AdvertisedHTTP,
 	})
 	actorapi.Mount(x, func() *calls.Service { return m.calls })
-	backups.Mount(x, backups.Options{Service: func() *service.Service { return m.backups }, Audit: m.protection.note})
+	backups.Mount(x, backups.Options{Service: func() *service.Service { return m.backups }, Audit: m.protection.Note})
 	api.Mount(x, api.Options{
-		Admin:    m.adminRoutes(),
-		Registry: schemas, Filter: m.config.Filter, Decoder: m.config.Decode, Now: m.config.Now, Source: m.sampler,
-		Logs: requestAll(m.fanout, logsReport), Traces: requestAll(m.fanout, traceReport), Metrics: clusterMetrics(m.fanout, m.metrics),
-		AuditTopic: audit.Topic, RemoveApp: m.removeApp,
+		Admin: api.Admin{
+			Nodes: func(ctx context.Context, nodes []record.MemberID) []fanout.Response {
+				return m.fanout.Ask(ctx, nodes, status.NodeReport, nil)
+			},
+			Volume:  func() (path string, total, usable int64) { return m.storage.Volume() },
+			Hanging: func(ctx context.Context) ([]client.OpenTransaction, error) { return m.client.HangingTransactions(ctx) },
+		},
+		Registry: m.schemas.Served, Filter: m.config.Filter, Decoder: m.config.Decode, Now: m.config.Now, Source: m.sampler,
+		Logs: status.RequestAll(m.fanout, status.LogsReport), Traces: status.RequestAll(m.fanout, status.TraceReport),
+		Metrics:    status.ClusterMetrics(m.fanout, m.metrics),
+		AuditTopic: audit.Topic,
+		RemoveApp: func(ctx context.Context, who broker.Who, name string, deleteState bool) (app.Reset, error) {
+			return m.workerApps.Remove(ctx, who, name, deleteState)
+		},
 	})
 }
 
@@ -71,14 +83,4 @@ func (m *Member) mountRoutes(mux *nethttp.ServeMux, who http.Who, port func() br
 func toClusterRoute(w nethttp.ResponseWriter, _ *nethttp.Request) {
 	w.Header().Set("Location", "api/v1/cluster") // relative, since a proxy may put the listener below a path
 	w.WriteHeader(nethttp.StatusTemporaryRedirect)
-}
-
-// httpConnections is the HTTP listener's connection limit. Streams, calls of actors and SQL queries add to the default, so that they
-// leave room for probes and the registry.
-func httpConnections(c Config) int {
-	limit := http.DefaultMaxConnections + router.DefaultStreams + min(calls.MaxRequests, openFiles()/8)
-	if c.SQL == nil {
-		return limit
-	}
-	return limit + cmp.Or(c.SQL.Limits.Sessions, transient.DefaultSessions)
 }

@@ -171,7 +171,7 @@ func TestNamedListeners(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer m.Close()
-	for asked, want := range map[string]string{m.KafkaAddr(): m.KafkaAddr(), m.named[0].server.listens: outside.Advertised} {
+	for asked, want := range map[string]string{m.KafkaAddr(): m.KafkaAddr(), m.listeners.Named(outside.Name).Listens(): outside.Advertised} {
 		cl, err := kgo.NewClient(kgo.SeedBrokers(asked))
 		if err != nil {
 			t.Fatal(err)

@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/internal/own"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/serde"
@@ -96,11 +98,11 @@ func (w *hosts) deleteForGood(key string) {
 	const changelog = "app-last-changelog"
 	c, second := w.member(1).Client(), "1000"
 	altered, err := broker.Await(w.ctx, func(done func([]broker.AlteredConfig)) {
-		w.member(1).broker.AlterConfigs(localWho, []broker.AlterConfig{{Type: broker.ResourceTopic, Name: changelog, Ops: []config.Op{
+		w.member(1).broker.AlterConfigs(own.Who, []broker.AlterConfig{{Type: broker.ResourceTopic, Name: changelog, Ops: []config.Op{
 			{Key: config.KeyDeleteRetentionMs, Verb: config.Set, Value: &second}, {Key: "max.compaction.lag.ms", Verb: config.Set, Value: &second},
 		}}}, false, time.Now().Add(time.Minute), done)
 	})
-	w.ok(firstError(err, altered[0].Err))
+	w.ok(cmp.Or(err, altered[0].Err))
 	_, err = client.SendNull(w.ctx, c, salesIn, key)
 	w.ok(err)
 	for n := 0; ; n++ {

@@ -3,11 +3,14 @@ package cluster
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"net"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
+	"github.com/millstream-io/millstream/cluster/internal/protection"
 	"github.com/millstream-io/millstream/cluster/security/certs"
 	"github.com/millstream-io/millstream/cluster/security/login"
 )
@@ -140,4 +143,93 @@ func (c Config) validateAuthentication(bad func(field, format string, args ...an
 	if err := login.ValidateSuperUsers(s.SuperUsers); err != nil {
 		bad("Security.SuperUsers", "%v", err)
 	}
+}
+
+// hasClusterSecret reports whether links between nodes use TLS.
+func (c Config) hasClusterSecret() bool { return c.ClusterSecret != "" || c.ClusterSecretFile != "" }
+
+// protectionConfig is the part of protection.Config that the settings decide.
+func (c Config) protectionConfig() protection.Config {
+	s := c.Security
+	p := protection.Config{
+		Authenticates: c.requiresAuthentication(), OpenLink: c.linked() && c.network.open == nil && !c.hasClusterSecret(),
+		Login: login.Options{
+			AdminPassword: s.AdminPassword, SuperUsers: s.SuperUsers, CertificateNames: s.CertificateNames, OAuth: login.OAuth(s.OAuth),
+		},
+		RequestBytes: c.RequestBytes, Logger: c.Logger, Now: c.Now,
+	}
+	for _, l := range c.listeners() {
+		p.Listeners = append(p.Listeners, protection.Listener{Name: l.name, Door: c.door(l.name), Files: l.files, Lacks: c.lacks(l)})
+	}
+	return p
+}
+
+// NamedListener is an additional listener for Kafka clients.
+type NamedListener struct {
+	// Name is the same on all nodes: letters, digits, '-' and '_'.
+	Name string
+	// Address is the "host:port" to listen on, under the rules of Config.Kafka.
+	Address string
+	// Advertised is the "host:port" that the listener's clients are given. Empty means Address.
+	Advertised string
+}
+
+var listenerName = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
+
+// validateAdvertised reports errors in the named listeners, and in the advertised addresses of gRPC and NATS.
+func (c Config) validateAdvertised(bad func(field, format string, args ...any)) {
+	dialable := func(field, address string) {
+		host, _, err := net.SplitHostPort(address)
+		if err != nil || host == "" || net.ParseIP(host).IsUnspecified() || strings.ContainsAny(address, ",= ") {
+			bad(field, "%q is no host:port that a client can dial", address)
+		}
+	}
+	if c.AdvertisedGRPC != "" {
+		dialable("AdvertisedGRPC", c.AdvertisedGRPC)
+	}
+	if c.AdvertisedNATS != "" {
+		dialable("AdvertisedNATS", c.AdvertisedNATS)
+	}
+	if len(c.KafkaListeners) > 0 && c.Kafka == "" && c.KafkaListener == nil {
+		bad("KafkaListeners", "they come beside the default listener, and Kafka is empty")
+	}
+	for i, l := range c.KafkaListeners {
+		twice := slices.ContainsFunc(c.KafkaListeners[:i], func(o NamedListener) bool { return o.Name == l.Name })
+		if twice || !listenerName.MatchString(l.Name) {
+			bad("KafkaListeners", "%q stands twice, or is no name of 1 to 64 letters, digits, '-' and '_'", l.Name)
+		}
+		at, err := listener.Resolve(l.Address, c.door("kafka").Anywhere)
+		if errors.Is(err, listener.ErrExposed) {
+			bad("KafkaListeners", "%s: %v, and has %s: protect it as the Kafka listener, or set Insecure (--insecure)", l.Name, err,
+				c.lacks(c.listenerNamed("kafka")))
+		} else if err != nil {
+			bad("KafkaListeners", "%s: %v", l.Name, err)
+		} else {
+			dialable(fmt.Sprintf("KafkaListeners[%s].Advertised", l.Name), cmp.Or(l.Advertised, at))
+		}
+	}
+}
+
+// grpcAddress is the future address of the gRPC listener, which opens last; empty if there is none, or its port is not known yet.
+func (c Config) grpcAddress() string {
+	if c.AdvertisedGRPC != "" {
+		return c.AdvertisedGRPC
+	}
+	if c.GRPCListener != nil {
+		return c.GRPCListener.Addr().String()
+	}
+	at, err := listener.Resolve(c.GRPC, true)
+	if _, port, _ := net.SplitHostPort(at); c.GRPC == "" || err != nil || port == "0" {
+		return ""
+	}
+	return at
+}
+
+// linkDoor returns the address configuration of the listener for other nodes.
+func (c Config) linkDoor() listener.Door {
+	d := listener.Door{Name: "link", Given: c.LinkListener, Address: c.Link, Anywhere: c.hasClusterSecret()}
+	if d.Address == "" && d.Given == nil {
+		d.Address = DefaultLink
+	}
+	return d
 }

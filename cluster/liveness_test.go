@@ -28,7 +28,7 @@ func (w *trio) quietTopic(partitions int) int {
 
 // leads reports whether a node serves partition 0 of the topic t.
 func (w *trio) leads(n int) bool {
-	v := w.member(n).replicaOf("t").view.Load()
+	v := w.member(n).replicaOf("t").View()
 	return v != nil && v.Ready
 }
 
@@ -96,7 +96,7 @@ func TestQuietLeaderIsCutOff(t *testing.T) {
 func TestStoppedReplicaLosesPartition(t *testing.T) {
 	operate(t, 3, func(w *trio) {
 		old := w.quietTopic(3)
-		w.member(old).system.Stop(replica.KindName, replica.Name(w.member(old).replicaOf("t").id))
+		w.member(old).system.Stop(replica.KindName, replica.Name(w.member(old).replicaOf("t").ID()))
 		w.awaitOtherLeader(old, time.Second)
 	})
 }

@@ -55,7 +55,7 @@ func takeAll(b *testing.B, m *Member, group string, most, n int) {
 	r := client.SubscribeRequest{
 		Group: group, Topics: []string{"t"}, Start: client.TimestampEarliest, Credit: 1 << 20, MaxPartitionBytes: most,
 	}
-	sub, err := local{m: m}.Subscribe(b.Context(), r)
+	sub, err := m.local.Transport("").Subscribe(b.Context(), r)
 	if err != nil {
 		b.Fatal(err)
 	}

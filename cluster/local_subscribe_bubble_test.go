@@ -11,6 +11,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/internal/own"
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -101,7 +102,7 @@ func TestSubscriberCutOff(t *testing.T) {
 		p := &heldPort{Port: m.broker}
 		r := hasty("a")
 		r.Credit = 1000
-		sub, err := m.memberships.Open(r, p, localWho)
+		sub, err := m.memberships.Open(r, p, own.Who)
 		if err != nil {
 			t.Fatal(err)
 		}

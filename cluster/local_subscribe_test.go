@@ -89,7 +89,7 @@ func subscribe(t *testing.T, m *Member, k *consumed, r client.SubscribeRequest, 
 	if r.Credit == 0 {
 		r.Credit = 64 << 10
 	}
-	sub, err := local{m: m}.Subscribe(context.Background(), r)
+	sub, err := m.local.Transport("").Subscribe(context.Background(), r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -302,7 +302,7 @@ func TestSubscribe(t *testing.T) {
 func TestSubscribeToOtherType(t *testing.T) {
 	m := startGroups(t, Config{})
 	m.form("g")
-	sub, err := local{m: m.Member}.Subscribe(context.Background(), request("a"))
+	sub, err := m.local.Transport("").Subscribe(context.Background(), request("a"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/internal/own"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -120,7 +121,7 @@ func (w *trio) undoCleanStop() {
 func acceptLostInput(w *sqlTrio, id string) {
 	w.start(1)
 	w.within(time.Minute, "the wait for a repair", func() (any, bool) {
-		d, _ := w.member(1).cluster.DescribeApp(w.ctx, localWho, "sql-totals-1", false)
+		d, _ := w.member(1).cluster.DescribeApp(w.ctx, own.Who, "sql-totals-1", false)
 		text, _ := json.Marshal(d)
 		return string(text), strings.Contains(string(text), "waits for its repair")
 	})

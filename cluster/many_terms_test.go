@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/directory"
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -203,12 +204,12 @@ func TestManyTerms(t *testing.T) {
 		}
 		k.clients.Go(func() { k.member("busy", 0, true) })
 		k.clients.Go(k.makeTopics)
-		logs := []*placed{k.directory.here.Load().byID[k.id.metadata], k.keeper("calm"), k.keeper("busy")}
-		first := logs[1].view.Load().Epoch
+		logs := []*directory.Replica{k.directory.MetadataReplica(), k.keeper("calm"), k.keeper("busy")}
+		first := logs[1].View().Epoch
 		for round := range 60 {
 			for _, p := range logs {
 				term := record.NoEpoch
-				if v := p.view.Load(); v != nil {
+				if v := p.View(); v != nil {
 					term = v.Epoch
 				}
 				switch round % 6 {
@@ -293,15 +294,15 @@ func TestCrowdFinds(t *testing.T) {
 		if old := k.settled(); len(old) > 0 {
 			t.Errorf("of an old term: %v", old)
 		}
-		for _, p := range []*placed{k.keeper("g"), k.directory.here.Load().byID[k.id.metadata]} {
-			was := p.view.Load()
+		for _, p := range []*directory.Replica{k.keeper("g"), k.directory.MetadataReplica()} {
+			was := p.View()
 			ahead := *was
 			ahead.Epoch++
-			p.view.Store(&ahead)
+			p.Views().Store(&ahead)
 			if old := k.settled(); len(old) == 0 {
-				t.Errorf("nobody of an old term is found beside %s", p.name())
+				t.Errorf("nobody of an old term is found beside %s", p.Name())
 			}
-			p.view.Store(was)
+			p.Views().Store(was)
 		}
 	})
 }

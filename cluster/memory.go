@@ -3,13 +3,9 @@ package cluster
 import (
 	"cmp"
 	"log/slog"
-	"slices"
 
-	"github.com/millstream-io/millstream/actors/replica"
 	"github.com/millstream-io/millstream/cluster/internal/memory"
-	"github.com/millstream-io/millstream/cluster/internal/taskroom"
-	"github.com/millstream-io/millstream/cluster/statements"
-	"github.com/millstream-io/millstream/topology/plan"
+	"github.com/millstream-io/millstream/cluster/internal/probe"
 )
 
 // memoryPlan divides the node's memory. It takes the zero fields for defaults, so c must not be filled yet.
@@ -54,24 +50,6 @@ func (c Config) validateMemory(bad func(field, format string, args ...any)) {
 	}
 }
 
-func replicaLimits(p memory.Plan) replica.Limits {
-	return replica.Limits{KeyBytes: p.CompactionKeys(replica.DefaultKeyBytes), TailBytes: p.RecentBatches(), SharedTailBytes: p.Tails}
-}
-
-func taskRoom(m *Member) taskroom.Room {
-	return taskroom.Room{
-		Bytes: m.memory.Plan.TaskRoom(), DefaultPartitions: m.config.DefaultPartitions, Table: m.table.Load, Shortage: m.memory.Shortage,
-		Running: m.apps.Graphs,
-		Apps: func() []*plan.Graph {
-			var queries []*plan.Graph
-			if m.ready.Load() { // workers can connect before m.sql is set
-				queries = statements.GraphsOf(m.sql)
-			}
-			return slices.Concat(queries, m.workerApps.Graphs())
-		},
-	}
-}
-
 func openMemory(p memory.Plan, log *slog.Logger) *memory.Budget {
 	if p.Overcommitted() {
 		log.Warn("the shares of memory exceed the limit when all are full; give the node more, or lower tasks.state_bytes, "+
@@ -80,15 +58,10 @@ func openMemory(p memory.Plan, log *slog.Logger) *memory.Budget {
 	return memory.New(p)
 }
 
-// memoryReport returns what tells who holds the node's memory. That may be called during the start.
-func memoryReport(m *Member) func() memory.Report {
-	return func() memory.Report {
-		if !m.ready.Load() {
-			return m.memory.Report(memory.Measured{})
-		}
-		return m.memory.Report(memory.Measured{
-			State: stateMemory(m.states), Uploads: m.tiering.Running(), Remote: m.remoteReader.Stats().MemoryBytes,
-			EntryCache: m.store.EntryCacheBytes(),
-		})
-	}
+// newProber watches the memory for which clients wait. The pools come before the listeners, which may fail for lack of it.
+func newProber(log *slog.Logger, b *memory.Budget) *probe.Prober {
+	p := probe.New(log)
+	p.AddPool("requests", b.Requests)
+	p.AddPool("responses", b.Responses)
+	return p
 }

@@ -2,12 +2,9 @@ package cluster
 
 import (
 	"cmp"
-	"context"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/backup/archive"
-	"github.com/millstream-io/millstream/partition/machine/meta"
-	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/objectstore"
 	"github.com/millstream-io/millstream/state/objectstore/encrypted"
 )
@@ -80,47 +77,6 @@ func (o ObjectStore) validate(bad func(field, format string, args ...any)) {
 		return
 	}
 	_ = store.Close() // it has no connection yet
-}
-
-// openObjectStore sends no request: a node starts and serves its local logs while the store is unreachable.
-func (m *Member) openObjectStore() (err error) {
-	encryption := m.config.ObjectStore.encryption()
-	m.objectKeys, encryption.BeforeWrite = encryption.Keys, m.admitUpload
-	if _, err := m.objectKeys.Read(); err != nil { // for the first heartbeat
-		return err
-	}
-	m.objectOpener = objectstore.Opener{Drivers: m.config.ObjectStore.Drivers, Observer: m.metrics.ObjectStore(), Wrap: encryption.Wrap}
-	if location := m.config.ObjectStore.URL; location != "" {
-		m.objects, err = m.objectOpener.Open(location)
-	}
-	return err
-}
-
-// admitUpload records in the metadata that the cluster encrypts, before its first encrypted object. From then on it rejects plaintext.
-func (m *Member) admitUpload(ctx context.Context) error {
-	t := m.table.Load()
-	switch hasKeys := m.objectKeys != nil; {
-	case hasKeys == meta.Encrypts(t):
-		return nil
-	case !hasKeys:
-		return fault.New(fault.StorageError, "node %d %w: the cluster encrypts its uploads", m.id.member, objectstore.ErrNoKey).
-			WithHint("start every node with --object-store-key-file")
-	}
-	err := meta.KnowEncryption(t)
-	if err == nil {
-		err = m.define(ctx, meta.BeginEncryption())
-	}
-	if err == nil || meta.Encrypts(m.table.Load()) {
-		return nil
-	}
-	return fault.New(fault.StorageError, "uploads wait until they can be encrypted: %w", err)
-}
-
-func (m *Member) closeObjectStore() error {
-	if m.objects == nil {
-		return nil
-	}
-	return m.objects.Close()
 }
 
 func (o ObjectStore) shownTakeOver() string {

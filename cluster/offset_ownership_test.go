@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/internal/own"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"
@@ -52,12 +53,12 @@ func TestApplicationAndGroupTakeTurns(t *testing.T) {
 	if err := retried(func() error { return m.commit("app", heir, "t") }); err != nil {
 		t.Fatalf("the heir commits: %v", err)
 	}
-	_, reset := m.apps.ResetApp(ctx, localWho, "app", true)
+	_, reset := m.apps.ResetApp(ctx, own.Who, "app", true)
 	if run := m.Run(ctx, topo); !errors.Is(run, fault.NonEmptyGroup) || !errors.Is(reset, fault.NonEmptyGroup) {
 		t.Errorf("beside the group: run: %v; reset: %v", run, reset)
 	}
 	m.leave("app", heir)
-	if _, err := m.apps.ResetApp(ctx, localWho, "app", true); err != nil {
+	if _, err := m.apps.ResetApp(ctx, own.Who, "app", true); err != nil {
 		t.Fatal(err)
 	}
 	process("second", func() {

@@ -224,8 +224,8 @@ func TestCompactionOfTransactions(t *testing.T) {
 				t.Fatalf("positions: %q", rows)
 			}
 		}
-		for _, r := range m.directory.here.Load().byID {
-			if v := r.view.Load(); r.topic != nil && r.topic.Name == n.Name && v.Aborts.Len() > 0 {
+		for r := range m.directory.Residents().Replicas() {
+			if v := r.View(); r.Topic() != nil && r.Topic().Name == n.Name && v.Aborts.Len() > 0 {
 				t.Errorf("%d aborted transactions outlive their markers", v.Aborts.Len())
 			}
 		}
@@ -277,8 +277,8 @@ func TestCommitMarkersGoBeforeTombstones(t *testing.T) {
 		}
 		standsAt(t, m.Member, "app", 199, false)
 		entries := func() (sum uint64) {
-			for _, r := range m.directory.here.Load().byID {
-				if v := r.view.Load(); r.topic != nil && r.topic.Name == n.Name {
+			for r := range m.directory.Residents().Replicas() {
+				if v := r.View(); r.Topic() != nil && r.Topic().Name == n.Name {
 					sum += v.LastIndex()
 					if v.Tombstones > 0 || v.Aborts.Len() != 1 {
 						t.Errorf("tombstones may go through %d, %d transactions are aborted", v.Tombstones, v.Aborts.Len())

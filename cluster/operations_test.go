@@ -218,10 +218,10 @@ func TestRollingRestart(t *testing.T) {
 		w.awaitHealth(1, 1, "node 3 is away")
 		w.between(3, mem.Faults{Delay: 100 * time.Millisecond})
 		w.start(3)
-		w.until("readiness", func() bool { return len(w.member(3).unready(w.t.Context())) == 0 })
-		for _, p := range w.member(3).directory.here.Load().at {
-			if v := p.view.Load(); p.topicName() == "t" && v.LogEnd < w.member(1).directory.here.Load().at[p.tp].view.Load().LogEnd {
-				w.t.Errorf("it is ready, and %s ends at %d", p.name(), v.LogEnd)
+		w.until("readiness", func() bool { return len(w.member(3).status.Unready(w.t.Context())) == 0 })
+		for p := range w.member(3).directory.Residents().Served() {
+			if v := p.View(); p.TopicName() == "t" && v.LogEnd < w.member(1).directory.Residents().At(p.Partition()).View().LogEnd {
+				w.t.Errorf("it is ready, and %s ends at %d", p.Name(), v.LogEnd)
 			}
 		}
 	})

@@ -33,7 +33,7 @@ func (w *trio) writeFile(node int, path, content string) {
 func holdBeforeLosses(t *testing.T, m *Member) {
 	hold := meta.HoldUpgrade(m.table.Load(), meta.BeforeHolds)
 	hold[0].Body = fmt.Appendf(nil, `{"format":%d}`, meta.BeforeHolds)
-	if err := m.define(t.Context(), hold); err != nil {
+	if err := m.metadata.Define(t.Context(), hold); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -128,8 +128,8 @@ func TestProbesPassQuietly(t *testing.T) {
 				return append(found, traces.FindAllString(n.scrape(), -1)...)
 			}
 			topics := slices.DeleteFunc(slices.Collect(maps.Keys(n.table.Load().Topics)), func(name string) bool { return name == "__audit" })
-			if found := noise(); len(found) > 0 || len(topics) > 0 || len(n.unready(t.Context())) > 0 {
-				t.Errorf("traces %q, topics %v, unready %v", found, topics, n.unready(t.Context()))
+			if found := noise(); len(found) > 0 || len(topics) > 0 || len(n.status.Unready(t.Context())) > 0 {
+				t.Errorf("traces %q, topics %v, unready %v", found, topics, n.status.Unready(t.Context()))
 			}
 			stranger, err := net.Dial("tcp", n.KafkaAddr())
 			if err == nil {
@@ -176,7 +176,7 @@ func TestUnservedClientsFailReadiness(t *testing.T) {
 	holder.Release()
 	waiting.Wait()
 	waiter.Release()
-	n.await("readiness", func() bool { return len(n.unready(t.Context())) == 0 })
+	n.await("readiness", func() bool { return len(n.status.Unready(t.Context())) == 0 })
 	if log := n.logged(); strings.Count(log, "clients are not served") != 1 || strings.Count(log, "clients are served again") != 1 {
 		t.Errorf("the log:\n%s", log)
 	}
@@ -207,7 +207,7 @@ func TestInvalidCertificateFailsHealth(t *testing.T) {
 	expect := func(lines int, cause string) {
 		t.Helper()
 		n.ReloadCertificates()
-		n.await("readiness", func() bool { return len(n.unready(t.Context())) == 0 })
+		n.await("readiness", func() bool { return len(n.status.Unready(t.Context())) == 0 })
 		state, err := n.Client().ClusterState(t.Context())
 		if err != nil {
 			t.Fatal(err)
@@ -216,7 +216,7 @@ func TestInvalidCertificateFailsHealth(t *testing.T) {
 		if len(found) != lines || lines > 0 && (found[0].Level != 2 || !strings.Contains(found[0].Says, cause)) {
 			t.Errorf("%s: health has %+v", cause, found)
 		}
-		if notes := strings.Join(n.securityNotes(), "\n"); strings.Count(notes, cause) != lines {
+		if notes := strings.Join(n.listeners.SecurityNotes(), "\n"); strings.Count(notes, cause) != lines {
 			t.Errorf("%s: the notes are %q", cause, notes)
 		}
 	}

@@ -30,7 +30,7 @@ func (w *trio) acknowledgeLost(want string) meta.Loss {
 	if checks := fmt.Sprint(w.state(1).Checks); !strings.Contains(checks, "cluster losses") {
 		w.t.Errorf("health does not warn: %s", checks)
 	}
-	if err := m.define(w.t.Context(), meta.AcknowledgeLosses(m.table.Load(), func(meta.Loss) bool { return true })); err != nil {
+	if err := m.metadata.Define(w.t.Context(), meta.AcknowledgeLosses(m.table.Load(), func(meta.Loss) bool { return true })); err != nil {
 		w.t.Fatal(err)
 	}
 	return losses[0]
@@ -98,7 +98,7 @@ func TestAcceptLossOfWholeLog(t *testing.T) {
 				w.removeFolder(1, path)
 			}
 			w.start(1)
-			tail, _, _ := w.member(1).store.Load(w.placed(0).Replicas[0].ID)
+			tail, _, _ := w.member(1).storage.Log.Load(w.placed(0).Replicas[0].ID)
 			return tail.Term
 		}
 		if term, losses := restart(), meta.Losses(w.member(1).table.Load()); term >= meta.TermGap || len(losses) > 0 {

@@ -1,14 +1,6 @@
 package cluster
 
-import (
-	"cmp"
-	"fmt"
-	"log/slog"
-	"slices"
-
-	"github.com/millstream-io/millstream/partition/config"
-	"github.com/millstream-io/millstream/partition/placement"
-)
+import "github.com/millstream-io/millstream/cluster/internal/status"
 
 // RelaxedTopic is a topic whose records are acknowledged before they are durable: a power cut may lose those of its
 // last FlushMs milliseconds.
@@ -18,40 +10,13 @@ type RelaxedTopic struct {
 }
 
 // String says what the topic risks.
-func (r RelaxedTopic) String() string {
-	return fmt.Sprintf("topic %s is not durable when it acknowledges: a power cut may lose its last %d ms (flush.policy=interval)",
-		r.Topic, r.FlushMs)
-}
+func (r RelaxedTopic) String() string { return status.RelaxedTopic(r).String() }
 
 // Relaxed lists the relaxed topics of the cluster, by name.
-func (i *Inspection) Relaxed() []RelaxedTopic { return relaxedOf(i.table) }
-
-func relaxedOf(t *placement.Table) []RelaxedTopic {
-	if t == nil {
-		return nil
-	}
+func (i *Inspection) Relaxed() []RelaxedTopic {
 	var all []RelaxedTopic
-	for _, topic := range t.Topics {
-		if ms := topic.Config.FlushMs; ms > 0 && slices.ContainsFunc(topic.Partitions, unreplicated) {
-			all = append(all, RelaxedTopic{topic.Name, ms})
-		}
+	for _, r := range status.RelaxedOf(i.of.Table()) {
+		all = append(all, RelaxedTopic(r))
 	}
-	slices.SortFunc(all, func(a, b RelaxedTopic) int { return cmp.Compare(a.Topic, b.Topic) }) // not all topics: the feed asks each second
 	return all
-}
-
-func unreplicated(p placement.Partition) bool { return len(p.Replicas) == 1 }
-
-// intervalIsIdle reports whether a topic, which may be nil, has flush.policy=interval and a partition on which that has no effect.
-func intervalIsIdle(t *placement.Topic) bool {
-	return t != nil && t.Config.FlushMs > 0 && slices.ContainsFunc(t.Partitions, func(p placement.Partition) bool { return !unreplicated(p) })
-}
-
-// warnOfIdleIntervals compares tables, not requests: a topic also gains replicas without one, when its cluster grows.
-func warnOfIdleIntervals(log *slog.Logger, old, now *placement.Table) {
-	for id, t := range now.ByID {
-		if intervalIsIdle(t) && !intervalIsIdle(old.ByID[id]) {
-			log.Warn("flush.policy=interval is set on a replicated topic", "topic", t.Name, "why", config.ReplicatedFlushNote)
-		}
-	}
 }

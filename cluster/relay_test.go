@@ -19,6 +19,8 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/client/remote"
+	"github.com/millstream-io/millstream/cluster/internal/listeners"
+	"github.com/millstream-io/millstream/cluster/internal/own"
 	"github.com/millstream-io/millstream/cluster/internal/relay"
 	"github.com/millstream-io/millstream/cluster/security"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -54,7 +56,8 @@ func (w *trio) connect(ctx context.Context, m *Member) *client.Client {
 	listener := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 	name := fmt.Sprintf("grpc%d", m.ID())
 	w.listeners[name] = listener
-	m.openGRPC(listener)
+	m.listeners.GRPC = listeners.Wrap(listener, "")
+	m.serveGRPC()
 	c, err := remote.Dial(ctx, name, remote.With(client.WithPartitioner(client.Explicit)),
 		remote.WithDialer(func(ctx context.Context, _ string) (net.Conn, error) { return w.dial(ctx, "", name) }))
 	if err != nil {
@@ -70,9 +73,9 @@ func (w *trio) spread(ctx context.Context, name string, replicas ...[]record.Mem
 		t.Assignment[record.Partition(p)] = on
 	}
 	made, err := broker.Await(ctx, func(done func([]broker.CreatedTopic)) {
-		w.members[1].cluster.CreateTopics(localWho, []broker.NewTopic{t}, false, time.Now().Add(time.Minute), done)
+		w.members[1].cluster.CreateTopics(own.Who, []broker.NewTopic{t}, false, time.Now().Add(time.Minute), done)
 	})
-	if err = firstError(err, made[0].Err); err != nil {
+	if err = cmp.Or(err, made[0].Err); err != nil {
 		w.t.Fatal(err)
 	}
 	w.until("the topic", func() bool {
@@ -116,8 +119,8 @@ func TestNoRelayAlone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, guarded := m.port().(*security.Guard); guarded || m.relay != nil || len(m.system.Living(relay.KindName)) > 0 {
-		t.Errorf("clients get %T", m.port())
+	if _, guarded := m.port.(*security.Guard); guarded || m.relay != nil || len(m.system.Living(relay.KindName)) > 0 {
+		t.Errorf("clients get %T", m.port)
 	}
 	if err := m.Close(); err != nil {
 		t.Error(err)
@@ -266,7 +269,7 @@ func TestRelayRemote(t *testing.T) {
 func TestRelayCutOff(t *testing.T) {
 	together(t, func(ctx context.Context, w *trio) {
 		w.spread(ctx, "t", []record.MemberID{1, 2, 3})
-		lead := w.members[1].cluster.Leader(localWho, broker.TopicRef{Name: "t"}, 0)
+		lead := w.members[1].cluster.Leader(own.Who, broker.TopicRef{Name: "t"}, 0)
 		if !lead.Known {
 			t.Fatal("nobody leads")
 		}

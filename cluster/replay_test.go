@@ -27,8 +27,8 @@ func TestManyPartitionsReplayLess(t *testing.T) {
 		}
 		var replayed uint64
 		for p := range record.Partition(partitions) {
-			at := m.directory.here.Load().at[record.TopicPartition{Topic: m.table.Load().Topics["t"].ID, Partition: p}]
-			tail, rows, err := m.store.Load(at.id)
+			at := m.directory.Residents().At(record.TopicPartition{Topic: m.table.Load().Topics["t"].ID, Partition: p})
+			tail, rows, err := m.storage.Log.Load(at.ID())
 			if err != nil {
 				t.Fatal(err)
 			}

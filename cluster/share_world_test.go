@@ -18,6 +18,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/internal/own"
 )
 
 // shareScene is one share group on its own topic, used through franz-go.
@@ -121,7 +122,7 @@ func (s *shareScene) awaitOffsets(partitions int, want broker.ShareOffset) {
 	s.t.Helper()
 	s.within(time.Minute, fmt.Sprintf("%s: %d partitions with %+v", s.topic, partitions, want), func() (any, bool) {
 		r := responseOf(s.t, func(deadline time.Time, done func(reply[[]broker.ShareOffset])) {
-			s.member(1).cluster.DescribeShareOffsets(localWho, s.group, nil, deadline, func(all []broker.ShareOffset, err error) {
+			s.member(1).cluster.DescribeShareOffsets(own.Who, s.group, nil, deadline, func(all []broker.ShareOffset, err error) {
 				done(reply[[]broker.ShareOffset]{all, err})
 			})
 		})
@@ -141,7 +142,7 @@ func (s *shareScene) alter(node int, to broker.ShareOffset) error {
 
 func alterShareOffset(t *testing.T, m *Member, group string, to broker.ShareOffset) error {
 	return responseOf(t, func(deadline time.Time, done func(error)) {
-		m.cluster.AlterShareOffsets(localWho, group, []broker.ShareOffset{to}, deadline, func(errs []error, err error) {
+		m.cluster.AlterShareOffsets(own.Who, group, []broker.ShareOffset{to}, deadline, func(errs []error, err error) {
 			done(cmp.Or(err, cmp.Or(errs...)))
 		})
 	})

@@ -8,11 +8,24 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/backup/service"
+	"github.com/millstream-io/millstream/cluster/internal/listeners"
 	"github.com/millstream-io/millstream/cluster/internal/redact"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
 	"github.com/millstream-io/millstream/cluster/worker"
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/proto/record"
 )
+
+// Program describes the program that runs a node. It is only shown, in the console and under /api/v1/nodes.
+type Program struct {
+	// Version is the program's version. Empty means that of the Millstream module in its build.
+	Version string
+
+	// Settings are listed with those of Config, to users with describe-configs on the cluster. Credentials and queries of URLs are
+	// removed; leave all other secrets out.
+	Settings map[string]string
+}
 
 // shownSettings lists a configuration under the keys of the server's configuration file, without secrets. Each field is named here,
 // so that a new secret is not shown by default.
@@ -158,4 +171,22 @@ func connectSettings(c *worker.Config) map[string]any {
 		"connect.max_connectors": cmp.Or(c.Limits.Connectors, worker.DefaultConnectors),
 		"connect.max_tasks":      cmp.Or(c.Limits.Tasks, worker.DefaultTasks),
 	}
+}
+
+// describe tells the member's configuration as Kafka names it.
+func (c Config) describe(id record.MemberID, dir string, kafka *listeners.Listener) []config.Entry {
+	tell := func(c Config) config.Broker {
+		return config.Broker{
+			ID: uint64(id), Partitions: int32(c.DefaultPartitions), Replicas: int16(max(c.DefaultReplicas, 1)),
+			AutoCreate: c.AutoCreateTopics,
+			Offsets:    config.OffsetsPartitions, RebalanceDelay: c.GroupRebalanceDelay, OffsetsRetention: c.OffsetsRetention,
+			MaxTransactionTimeout: c.MaxTransactionTimeout, TransactionalIDExpiration: c.TransactionalIDExpiration,
+		}
+	}
+	running := tell(c)
+	running.DataDir = dir
+	if kafka != nil {
+		running.Listener, running.Advertised, running.Protocol = kafka.Listens(), kafka.Advertised(), c.kafkaProtocol()
+	}
+	return config.DescribeBroker(running, tell(Defaults()))
 }

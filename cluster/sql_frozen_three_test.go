@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/actors/connector"
 	"github.com/millstream-io/millstream/actors/link/mem"
 	"github.com/millstream-io/millstream/cluster/connectors/generator"
+	"github.com/millstream-io/millstream/cluster/internal/own"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cluster/worker/report"
@@ -35,7 +36,7 @@ func TestSQLBesideAFrozenNode(t *testing.T) {
 		w.spread(w.ctx, "other", []record.MemberID{1})
 		w.do(2, "CREATE STREAM fed (n INT); CREATE STREAM other (n INT); CREATE STREAM copy AS SELECT * FROM other; FLUSH")
 		config := map[string]string{"connector.class": "generator", "topic": "fed"}
-		_, err := w.member(3).Connect().Create(w.ctx, localWho, report.Create{Name: "feed", Config: config})
+		_, err := w.member(3).Connect().Create(w.ctx, own.Who, report.Create{Name: "feed", Config: config})
 		w.succeeds(err)
 		w.until("the task", func() bool { _, placed := connector.Placed(w.member(2).table.Load(), "feed", 0); return placed })
 		<-time.After(time.Minute)
@@ -44,7 +45,7 @@ func TestSQLBesideAFrozenNode(t *testing.T) {
 		for round := range 10 {
 			for _, topic := range []string{"other", "copy", "fed"} {
 				began := time.Now()
-				said := fmt.Sprint(statements.TopicWarnings(w.ctx, w.member(2).SQL(), localWho, []string{topic}))
+				said := fmt.Sprint(statements.TopicWarnings(w.ctx, w.member(2).SQL(), own.Who, []string{topic}))
 				if related := topic == "fed"; related && !strings.Contains(said, "node 3 does not respond") || !related && said != "[]" {
 					t.Fatalf("round %d: %s has the warnings %s", round, topic, said)
 				} else if took := time.Since(began); took > time.Second/2 && (!related || round > 0) {

@@ -21,7 +21,7 @@ func TestTypesWaitForAHold(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = m.Close() }()
-	if err := m.define(ctx, meta.HoldUpgrade(m.table.Load(), meta.BeforeHolds)); err != nil {
+	if err := m.metadata.Define(ctx, meta.HoldUpgrade(m.table.Load(), meta.BeforeHolds)); err != nil {
 		t.Fatal(err)
 	}
 	expect := func(text, part string, want bool) {

@@ -11,6 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/datadir"
+	"github.com/millstream-io/millstream/cluster/internal/own"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -36,11 +38,11 @@ func TestErasureReachesIndex(t *testing.T) {
 		u.create(1, nil)
 		refusedWith(t, "records", u.produce(record.CodecNone, nil, worded("other"), worded("secret")), fault.None)
 		_, err := u.m.SQL().Execute(t.Context(), statements.Request{
-			Who: localWho, Text: "CREATE TABLE t (k VARCHAR PRIMARY KEY, v VARCHAR) WITH (KAFKA_TOPIC = 'words', FORMAT = 'KAFKA')",
+			Who: own.Who, Text: "CREATE TABLE t (k VARCHAR PRIMARY KEY, v VARCHAR) WITH (KAFKA_TOPIC = 'words', FORMAT = 'KAFKA')",
 		})
 		refusedWith(t, "the table", err, fault.None)
 		rows := func() (all resultTexts) {
-			_, err := u.m.SQL().Query(t.Context(), statements.Request{Who: localWho, Text: "SELECT v FROM t"}, &all)
+			_, err := u.m.SQL().Query(t.Context(), statements.Request{Who: own.Who, Text: "SELECT v FROM t"}, &all)
 			refusedWith(t, "the query", err, fault.None)
 			return all
 		}
@@ -60,7 +62,7 @@ func TestErasureReachesIndex(t *testing.T) {
 // stateHas reports whether a word stands in a file of the state databases.
 func stateHas(t *testing.T, dir, word string) (has bool) {
 	synctest.Wait()
-	err := filepath.WalkDir(filepath.Join(dir, stateDirName), func(name string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(filepath.Join(dir, datadir.StateFolder), func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/storage"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/tests/integration"
@@ -106,12 +107,12 @@ func TestSQLMovesWithItsMembers(t *testing.T) {
 		w.do(3, strings.Replace(sqlTotals, "SUM(amount)", "5 * MAX(amount)", 1))
 		w.sums(2, 30)
 		w.soon("the end of the former query", func() bool {
-			all, _ := w.member(2).definitions("sql")
+			all, _ := w.member(2).metadata.Definitions("sql")
 			return len(all) == 4 && len(w.member(2).table.Load().App("sql-totals-1").Tasks) == 0
 		})
 		w.start(1)
 		w.soon("the end of its rows", func() bool {
-			apps, err := appsWithRows(w.member(1).states)
+			apps, err := storage.AppsWithRows(w.member(1).storage.States)
 			return err == nil && !strings.Contains(fmt.Sprint(apps), "sql-totals-1")
 		})
 		w.sums(1, 30)
@@ -185,7 +186,7 @@ func TestSQLHeadlessInThree(t *testing.T) {
 			w.soon("the query", func() bool { return len(w.do(n, "SHOW QUERIES").Queries) == 1 })
 			w.do(n, sqlSold)
 			w.sums(n, int64(6*n))
-			all, _ := w.member(n).definitions("sql")
+			all, _ := w.member(n).metadata.Definitions("sql")
 			if n == 1 {
 				first = fmt.Sprint(all)
 			} else if fmt.Sprint(all) != first {

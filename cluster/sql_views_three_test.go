@@ -12,6 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/internal/own"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -115,7 +116,7 @@ func TestSQLOrdersKeysAcrossNodes(t *testing.T) {
 			count := len(w.member(1).table.Load().Topics["totals"].Partitions) + 1
 			more := []broker.MorePartitions{{Topic: "totals", Count: int32(count), Assignment: [][]record.MemberID{{on}}}}
 			results, err := broker.Await(w.ctx, func(done func([]broker.TopicResult)) {
-				w.member(1).port().CreatePartitions(localWho, more, false, time.Now().Add(20*time.Second), done)
+				w.member(1).port.CreatePartitions(own.Who, more, false, time.Now().Add(20*time.Second), done)
 			})
 			w.succeeds(err)
 			w.succeeds(results[0].Err)

@@ -70,11 +70,11 @@ func TestStreamsWake(t *testing.T) {
 		<-time.After(time.Second)
 		u.is("awake after a start", len(u.living(streamactor.KindName)), "2")
 		p := u.m.replicaOf("queued")
-		before := p.view.Load().Epoch
-		p.ref.Load().Tell(partition.Configure{Settings: partition.Settings{Class: state.ClassCount}})
+		before := p.View().Epoch
+		p.Ref().Tell(partition.Configure{Settings: partition.Settings{Class: state.ClassCount}})
 		_ = u.produce(record.CodecNone, nil, record.Record{}) // it writes to a class that does not exist
 		<-time.After(2 * time.Minute)
-		u.is("a new term", p.view.Load().Epoch > before, "true")
+		u.is("a new term", p.View().Epoch > before, "true")
 		if u.m.table.Load().Topics["dead"] == nil {
 			u.t.Fatal("nobody has given up the record that was out")
 		}
@@ -123,7 +123,7 @@ func TestStreamsGoWithTheirTopic(t *testing.T) {
 		<-time.After(time.Minute)
 		caches := func() int {
 			synctest.Wait()
-			all, err := u.m.states.List()
+			all, err := u.m.storage.States.List()
 			refusedWith(u.t, "list", err, fault.None)
 			return len(all)
 		}

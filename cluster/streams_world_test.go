@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/directory"
+	"github.com/millstream-io/millstream/cluster/internal/own"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/queue"
 	"github.com/millstream-io/millstream/partition/stream"
@@ -49,7 +51,7 @@ func (u streamUser) configure(settings ...string) error {
 		alter.Ops = append(alter.Ops, config.Op{Key: settings[i], Value: &settings[i+1]})
 	}
 	return responseOf(u.t, func(deadline time.Time, done func([]broker.AlteredConfig)) {
-		u.m.cluster.AlterConfigs(localWho, []broker.AlterConfig{alter}, false, deadline, done)
+		u.m.cluster.AlterConfigs(own.Who, []broker.AlterConfig{alter}, false, deadline, done)
 	})[0].Err
 }
 
@@ -66,7 +68,7 @@ func (u streamUser) create(partitions int32, settings map[string]*string) {
 	u.t.Helper()
 	topic := broker.NewTopic{Name: u.topic, Partitions: partitions, Replicas: -1, Configs: settings}
 	if err := responseOf(u.t, func(deadline time.Time, done func([]broker.CreatedTopic)) {
-		u.m.cluster.CreateTopics(localWho, []broker.NewTopic{topic}, false, deadline, done)
+		u.m.cluster.CreateTopics(own.Who, []broker.NewTopic{topic}, false, deadline, done)
 	})[0].Err; err != nil {
 		u.t.Fatal(err)
 	}
@@ -75,7 +77,7 @@ func (u streamUser) create(partitions int32, settings map[string]*string) {
 func (u streamUser) delete() {
 	u.t.Helper()
 	if err := responseOf(u.t, func(deadline time.Time, done func([]broker.DeletedTopic)) {
-		u.m.cluster.DeleteTopics(localWho, []broker.TopicRef{{Name: u.topic}}, deadline, done)
+		u.m.cluster.DeleteTopics(own.Who, []broker.TopicRef{{Name: u.topic}}, deadline, done)
 	})[0].Err; err != nil {
 		u.t.Fatal(err)
 	}
@@ -161,7 +163,7 @@ func (u streamUser) queues() string {
 	u.t.Helper()
 	var names []string
 	for _, q := range mustCall(u, func(at broker.At, _ struct{}, done func([]stream.Listed, error)) {
-		u.m.cluster.ListQueues(localWho, at.Deadline, done)
+		u.m.cluster.ListQueues(own.Who, at.Deadline, done)
 	}, struct{}{}) {
 		names = append(names, fmt.Sprintf("%s/%s%s", q.Topic, q.Name, q.Client))
 	}
@@ -204,9 +206,9 @@ func (w *trio) leaderOf(topic string) (n int) {
 	return n
 }
 
-func (m *Member) replicaOf(topic string) *placed {
+func (m *Member) replicaOf(topic string) *directory.Replica {
 	if t := m.table.Load().Topics[topic]; t != nil {
-		return m.directory.here.Load().at[record.TopicPartition{Topic: t.ID}]
+		return m.directory.Residents().At(record.TopicPartition{Topic: t.ID})
 	}
 	return nil
 }

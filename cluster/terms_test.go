@@ -15,6 +15,7 @@ import (
 	groupactor "github.com/millstream-io/millstream/actors/group"
 	"github.com/millstream-io/millstream/actors/replica"
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/directory"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -27,40 +28,36 @@ import (
 const prompt = time.Second
 
 // restart ends the activation of a replica and begins another, which leads in a new term.
-func (m groupMember) restart(p *placed) {
+func (m groupMember) restart(p *directory.Replica) {
 	m.t.Helper()
-	if err := m.directory.restart(p); err != nil {
+	if err := restartReplica(m.directory, p); err != nil {
 		m.t.Fatal(err)
 	}
 }
 
-func (d *directory) restart(p *placed) error {
-	ref, err := d.system.Activate(replica.KindName, replica.Name(p.id), p.ref.Load().Identity().Epoch+1)
-	if err == nil {
-		p.ref.Store(&ref)
-	}
-	return err
+func restartReplica(d *directory.Directory, p *directory.Replica) error {
+	return d.ActivateIn(p, p.Ref().Identity().Epoch+1)
 }
 
 // EndTerm lets the replica that keeps a group begin again, for tests from outside the package.
 func (m *Member) EndTerm(group string) error {
-	p, _, err := m.directory.groups.partition(group)
+	p, _, err := m.groups.Partition(group)
 	if err != nil {
 		return err
 	}
-	return m.directory.restart(p)
+	return restartReplica(m.directory, p)
 }
 
 // crash makes the next write of a replica end its incarnation; another one follows.
-func crash(p *placed) {
-	p.ref.Load().Tell(partition.Configure{Settings: partition.Settings{Class: state.ClassCount}})
+func crash(p *directory.Replica) {
+	p.Ref().Tell(partition.Configure{Settings: partition.Settings{Class: state.ClassCount}})
 }
 
 // after waits until a replica leads in a later term, in fake time.
-func (m groupMember) after(p *placed, term record.Epoch) record.Epoch {
+func (m groupMember) after(p *directory.Replica, term record.Epoch) record.Epoch {
 	m.t.Helper()
 	for end := time.Now().Add(groupLimit); ; <-time.After(time.Millisecond) {
-		if v := p.view.Load(); v != nil && v.Ready && v.Epoch > term {
+		if v := p.View(); v != nil && v.Ready && v.Epoch > term {
 			return v.Epoch
 		}
 		if time.Now().After(end) {
@@ -69,9 +66,9 @@ func (m groupMember) after(p *placed, term record.Epoch) record.Epoch {
 	}
 }
 
-func (m groupMember) keeper(name string) *placed {
+func (m groupMember) keeper(name string) *directory.Replica {
 	m.t.Helper()
-	p, _, err := m.directory.groups.partition(name)
+	p, _, err := m.groups.Partition(name)
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -80,19 +77,19 @@ func (m groupMember) keeper(name string) *placed {
 
 // stale names the actors that live in another term than their log.
 func (m groupMember) stale() (old []string) {
-	here := m.directory.here.Load()
+	here := m.directory.Residents()
 	for _, kind := range []string{controller.KindName, groupactor.WakerKind, groupactor.KindName} {
 		for _, ref := range m.system.Living(kind) {
-			p := here.byID[m.id.metadata]
+			p := here.Get(m.id.metadata)
 			switch kind {
 			case groupactor.WakerKind:
-				p = m.directory.named(ref.Identity().Name)
+				p = m.directory.Named(ref.Identity().Name)
 			case groupactor.KindName:
-				p, _, _ = m.directory.groups.partition(ref.Identity().Name)
+				p, _, _ = m.groups.Partition(ref.Identity().Name)
 			}
 			if p == nil {
 				old = append(old, ref.String())
-			} else if v := p.view.Load(); v == nil || uint64(v.Epoch) != ref.Identity().Epoch {
+			} else if v := p.View(); v == nil || uint64(v.Epoch) != ref.Identity().Epoch {
 				old = append(old, ref.String())
 			}
 		}
@@ -117,7 +114,7 @@ func TestWaitingJoinsHearOfNewTerms(t *testing.T) {
 			if err := m.beat("g", a); fault.CodeOf(err) != fault.RebalanceInProgress {
 				t.Fatal(err)
 			}
-			term, begin := p.view.Load().Epoch, time.Now()
+			term, begin := p.View().Epoch, time.Now()
 			end()
 			r := get(t, waiting)
 			if took := time.Since(begin); fault.CodeOf(r.err) != fault.NotCoordinator || took > prompt {
@@ -151,12 +148,12 @@ func TestFirstJoinsHearOfEnds(t *testing.T) {
 			end  func()
 		}{
 			{"restart", func() { m.restart(p) }},
-			{"crash", func() { crash(p); p.ref.Load().Tell(partition.Fence{Producer: 1, Epoch: 1}) }},
-			{"stop", func() { m.system.Stop(replica.KindName, replica.Name(p.id)) }},
+			{"crash", func() { crash(p); p.Ref().Tell(partition.Fence{Producer: 1, Epoch: 1}) }},
+			{"stop", func() { m.system.Stop(replica.KindName, replica.Name(p.ID())) }},
 		} {
 			waiting, _ := m.joins("g", "")
 			synctest.Wait()
-			term, begin := p.view.Load().Epoch, time.Now()
+			term, begin := p.View().Epoch, time.Now()
 			c.end()
 			r := get(t, waiting)
 			if took := time.Since(begin); fault.CodeOf(r.err) != fault.NotCoordinator || took > prompt {
@@ -178,10 +175,10 @@ func TestWaitingTopicsHearOfNewTerms(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := startGroups(t, Config{})
 		defer func() { _ = m.Close() }()
-		p := m.directory.here.Load().byID[m.id.metadata]
+		p := m.directory.MetadataReplica()
 		for i, refused := 0, 0; refused < 5; i++ {
 			name := fmt.Sprint("new-", i)
-			term := p.view.Load().Epoch
+			term := p.View().Epoch
 			answer := m.makes(name)
 			m.restart(p)
 			if err := get(t, answer); fault.CodeOf(err) == fault.NotController {

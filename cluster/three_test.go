@@ -114,7 +114,7 @@ func (w *trio) settle(ctx context.Context, o membership.Options) (membership.Sta
 		err := o.Directory.Found()
 		return membership.Standing{Identity: o.Directory.Identity()}, err
 	}
-	a, err := first.admitNode(ctx, membership.Newcomer{Directory: o.Directory.ID(), Address: "by id", Versions: o.Versions})
+	a, err := first.metadata.Admit(ctx, membership.Newcomer{Directory: o.Directory.ID(), Address: "by id", Versions: o.Versions})
 	if err != nil {
 		return membership.Standing{}, err
 	}
@@ -185,8 +185,8 @@ func (w *trio) until(what string, fact func() bool) {
 // voters returns the number of voters of the metadata log.
 func (w *trio) voters() int {
 	for _, m := range w.members {
-		if p := m.directory.here.Load().byID[m.id.metadata]; p != nil {
-			if v := p.view.Load(); v != nil && v.Leader {
+		if p := m.directory.MetadataReplica(); p != nil {
+			if v := p.View(); v != nil && v.Leader {
 				return len(v.Voters)
 			}
 		}
@@ -232,7 +232,7 @@ func TestThree(t *testing.T) {
 			led := 0
 			for p := range topic.Partitions {
 				for n := 2; n <= 3; n++ {
-					v := w.members[n].directory.here.Load().at[record.TopicPartition{Topic: topic.ID, Partition: record.Partition(p)}].view.Load()
+					v := w.members[n].directory.Residents().At(record.TopicPartition{Topic: topic.ID, Partition: record.Partition(p)}).View()
 					if v != nil && v.Ready {
 						led++
 					}

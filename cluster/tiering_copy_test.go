@@ -188,7 +188,7 @@ func TestTieringHarmlessCopies(t *testing.T) {
 		w.stop(3)
 		w.dirs[3] = w.copyDir(w.dirs[3], fileCopy)
 		w.start(3)
-		w.within(time.Minute, "node 3", func() (any, bool) { r := w.member(3).tieringReport(); return r, r.Owner })
+		w.within(time.Minute, "node 3", func() (any, bool) { r := w.member(3).remote.Report(); return r, r.Owner })
 		w.stopAll()
 
 		w.startAll(copied)

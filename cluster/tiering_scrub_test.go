@@ -49,7 +49,7 @@ func TestTieringUploadsAgain(t *testing.T) {
 				w.failReads(map[string]error{keys[2]: objectstore.ErrArchived, keys[3]: objectstore.ErrNoKey})
 				w.awaitGone(keys[:3]...)
 				w.awaitObjects(5)
-				if v := w.replica(1, 0).view.Load(); v.LogStart > 12 || !slices.Equal(w.objects()[3:], keys[3:]) {
+				if v := w.replica(1, 0).View(); v.LogStart > 12 || !slices.Equal(w.objects()[3:], keys[3:]) {
 					w.t.Errorf("the local start is %d, with the objects %q", v.LogStart, w.objects())
 				}
 				w.failReads(nil)
@@ -96,7 +96,7 @@ func TestTieringScrub(t *testing.T) {
 
 		w.adjust = append(w.adjust, func(_ int, c *Config) { c.ObjectStore.ScrubRate = -1 })
 		w.restart(1, w.store)
-		if <-time.After(2 * time.Minute); w.member(1).tiering.Totals().ScrubbedBytes > 0 {
+		if <-time.After(2 * time.Minute); w.member(1).remote.Tiering.Totals().ScrubbedBytes > 0 {
 			w.t.Error("it scrubs although that is turned off")
 		}
 	})

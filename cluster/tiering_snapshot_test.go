@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/own"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/objectstore/encrypted"
@@ -111,7 +112,7 @@ func TestTieringSparedObject(t *testing.T) {
 				_, crashed, key := w.forkBeforeUpload(0)
 				w.startAll(crashed)
 				w.awaitReleased()
-				_, err := awaitReply(w.t.Context(), *w.replica(1, 0).ref.Load(), time.Now().Add(time.Second), partition.Erase{Offset: 8})
+				_, err := own.Ask(w.t.Context(), *w.replica(1, 0).Ref(), time.Now().Add(time.Second), partition.Erase{Offset: 8})
 				w.must(err)
 				w.awaitHealth(1, 1, key+" may still hold erased")
 				w.restart(1, w.store)

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millstream-io/millstream/actors/tiering"
+	"github.com/millstream-io/millstream/cluster/internal/own"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/segment"
 	"github.com/millstream-io/millstream/proto/record"
@@ -72,13 +73,13 @@ func TestTieringRetention(t *testing.T) {
 		w.awaitViews("pages", func(v *segment.View) bool {
 			return v.Remote.End() == 120 && len(v.Remote.Segments) < 72 && v.LogStart == 0
 		})
-		size := w.replica(1, 0).view.Load().Remote.Segments[0].Size
+		size := w.replica(1, 0).View().Remote.Segments[0].Size
 		w.set(fmt.Sprintf("local.retention.bytes=%d retention.bytes=%d", 50*size, 80*size+1))
 		w.awaitObjects(81 + 1) // and the page of the offsets [64, 96)
 		w.awaitViews("both starts", func(v *segment.View) bool { return v.LogStart == 70 && v.Earliest() == 39 })
 		w.expect(1, 39)
 		cut := func(q any) {
-			_, err := awaitReply(w.t.Context(), *w.replica(1, 0).ref.Load(), time.Now().Add(time.Second), partition.Query{Question: q})
+			_, err := own.Ask(w.t.Context(), *w.replica(1, 0).Ref(), time.Now().Add(time.Second), partition.Query{Question: q})
 			w.must(err)
 		}
 		cut(partition.BeginCut{ID: 1})
@@ -108,7 +109,7 @@ func TestTieringWaitsForTransactions(t *testing.T) {
 		w.awaitViews("the stable records", func(v *segment.View) bool { return v.Remote.End() == 2 })
 		w.must(producer.EndTransaction(w.t.Context(), kgo.TryAbort))
 		w.awaitViews("the marker", func(v *segment.View) bool { return v.LogStart == 4 })
-		r, err := segmentfile.Open(w.t.Context(), w.store, w.replica(1, 0).view.Load().Remote.Segments[1].Ref())
+		r, err := segmentfile.Open(w.t.Context(), w.store, w.replica(1, 0).View().Remote.Segments[1].Ref())
 		if err != nil || len(r.Aborted) != 1 || r.Aborted[0].First != 2 {
 			w.t.Errorf("%+v, %v", r, err)
 		}
@@ -282,9 +283,8 @@ func TestTieringMove(t *testing.T) {
 				p := w.placed(0)
 				return p, len(p.Next) == 0 && int(p.Replicas[0].Member) == to
 			})
-			var sizes logSizes
-			sizes.measure(w.member(to))
-			return (*sizes.fresh.Load())[w.replica(to, 0).id]
+			atOnce := func(job func()) error { job(); return nil }
+			return w.member(to).directory.NewLogSizes(atOnce, w.member(to).closing).Due(0)[w.replica(to, 0).ID()]
 		}
 		w.write(40, 200_000)
 		if weight := move(1); weight < 8_000_000 {
@@ -293,7 +293,7 @@ func TestTieringMove(t *testing.T) {
 		w.set(eagerTiering + "local.retention.ms=-2 local.retention.bytes=1200000")
 		w.awaitViews("the release", func(v *segment.View) bool { return v.LogStart == 34 })
 		verified := w.store.Requests("get")
-		weight, copied := move(2), w.replica(2, 0).view.Load().Committed
+		weight, copied := move(2), w.replica(2, 0).View().Committed
 		if weight < 1_200_000 || max(weight, copied) > 1_300_000 || w.store.Requests("get") > verified {
 			w.t.Errorf("it weighs %d bytes, %d were copied, with %d GETs", weight, copied, w.store.Requests("get")-verified)
 		}
@@ -326,7 +326,7 @@ func TestTieringGapsAndErasure(t *testing.T) {
 			})
 		}
 		stored("<value 0><value 19><value 29>")
-		_, err := awaitReply(ctx, *w.replica(1, 0).ref.Load(), time.Now().Add(time.Second), partition.Erase{Offset: 19})
+		_, err := own.Ask(ctx, *w.replica(1, 0).Ref(), time.Now().Add(time.Second), partition.Erase{Offset: 19})
 		w.must(err)
 		stored("<value 0><value 29>")
 		w.awaitViews("the end of the erasure", func(v *segment.View) bool { return v.Erasures+len(v.Remote.Erasures) == 0 })

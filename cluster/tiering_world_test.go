@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/internal/directory"
 	"github.com/millstream-io/millstream/partition/segment"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/objectstore"
@@ -99,9 +100,9 @@ func (w *tieredNodes) write(n, size int) {
 }
 
 // replica returns node n's replica of a partition.
-func (w *tieredNodes) replica(n, p int) *placed {
+func (w *tieredNodes) replica(n, p int) *directory.Replica {
 	m := w.member(n)
-	return m.directory.here.Load().at[record.TopicPartition{Topic: m.table.Load().Topics["t"].ID, Partition: record.Partition(p)}]
+	return m.directory.Residents().At(record.TopicPartition{Topic: m.table.Load().Topics["t"].ID, Partition: record.Partition(p)})
 }
 
 // awaitViews waits until a fact holds for node 1's replica of each partition.
@@ -109,7 +110,7 @@ func (w *tieredNodes) awaitViews(what string, fact func(*segment.View) bool) {
 	w.t.Helper()
 	for p := range w.partitions() {
 		w.within(2*time.Minute, what, func() (any, bool) {
-			v := w.replica(1, p).view.Load()
+			v := w.replica(1, p).View()
 			return v, v != nil && fact(v)
 		})
 	}
@@ -160,5 +161,5 @@ func (w *tieredNodes) takeOver() {
 	w.adjust = append(w.adjust, func(_ int, c *Config) { c.ObjectStore.TakeOver = now })
 	w.restart(1, w.store)
 	w.adjust = w.adjust[:len(w.adjust)-1]
-	w.within(time.Minute, "the takeover", func() (any, bool) { r := w.member(1).tieringReport(); return r, r.Owner })
+	w.within(time.Minute, "the takeover", func() (any, bool) { r := w.member(1).remote.Report(); return r, r.Owner })
 }

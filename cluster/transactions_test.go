@@ -14,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/actors/replica"
 	txnactor "github.com/millstream-io/millstream/actors/txn"
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/coordinators"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/machine/txn"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -108,7 +109,7 @@ func TestAbandonedTransactions(t *testing.T) {
 			l[0].ClientID != "teller" || l[0].StartMs != begin.UnixMilli() || len(l[0].Partitions) != 2 {
 			t.Errorf("listed: %+v", l)
 		}
-		keeper, _, err := m.directory.transactions.partition("x")
+		keeper, _, err := m.transactions.Partition("x")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -119,7 +120,7 @@ func TestAbandonedTransactions(t *testing.T) {
 			t.Fatal("no coordinator in the new term")
 		}
 		<-m.system.Stop(txnactor.KindName, "x")
-		m.directory.transactions.stopped(ref.Identity(), fault.New(fault.CoordinatorNotAvailable, "its row could not be read"))
+		m.transactions.Stopped(ref.Identity(), fault.New(fault.CoordinatorNotAvailable, "its row could not be read"))
 		settles(t, m, 2)
 		if took := time.Since(begin); took < 40*time.Second || took > 41*time.Second {
 			t.Errorf("readers waited for %v", took)
@@ -149,8 +150,8 @@ func TestTransactionsSurviveRestarts(t *testing.T) {
 		x.write(2, "decided")
 		x.position("g", 7)
 		y.write(2, "open")
-		second := m.directory.here.Load().at[record.TopicPartition{Topic: m.table.Load().Topics["t"].ID, Partition: 1}]
-		<-m.system.Stop(replica.KindName, replica.Name(second.id))
+		second := m.directory.Residents().At(record.TopicPartition{Topic: m.table.Load().Topics["t"].ID, Partition: 1})
+		<-m.system.Stop(replica.KindName, replica.Name(second.ID()))
 		x.end(true)
 		<-time.After(time.Second)
 		if d := describeTransaction(t, m, "x"); d.State != "PrepareCommit" || len(d.Partitions) != 1 {
@@ -226,7 +227,7 @@ func TestTransactionalIDsAreBounded(t *testing.T) {
 		x.end(true)
 		<-time.After(31 * time.Second) // the first sweep has found it young
 		refusedWith(t, "an id in use", describeTransaction(t, m, "x").Err, fault.None)
-		<-time.After(sweepIDsEvery)
+		<-time.After(coordinators.SweepIDsEvery)
 		refusedWith(t, "an unused one", describeTransaction(t, m, "x").Err, fault.TransactionalIDNotFound)
 		refusedWith(t, "its producer", x.send(0, "b"), fault.InvalidProducerIDMapping)
 		newTransactor(t, m, other, time.Minute, true)

@@ -35,7 +35,7 @@ func transacting(t *testing.T, f func(w *trio)) {
 func (w *trio) coordinatorOf(id string) (n int) {
 	w.until("a coordinator", func() bool {
 		for n = 1; n <= w.size; n++ {
-			if _, _, err := w.member(n).directory.transactions.partition(id); err == nil {
+			if _, _, err := w.member(n).transactions.Partition(id); err == nil {
 				return true
 			}
 		}
@@ -198,8 +198,9 @@ func TestTransactionsGoFromOneMemberToThree(t *testing.T) {
 // runsBuild has node 3 register as of a build that reads the metadata up to a version.
 func (w *trio) runsBuild(ctx context.Context, newest uint32) {
 	m := w.member(3)
-	if err := m.askController(ctx, func(d time.Time) any {
-		r := m.registration("m3:9092", d)
+	if err := m.metadata.AskController(ctx, func(d time.Time) any {
+		r := m.registration(d)
+		r.Address = "m3:9092"
 		r.Newest = newest
 		return r
 	}); err != nil {

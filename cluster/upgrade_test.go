@@ -41,7 +41,7 @@ func TestUpgradeIsHeldInThree(t *testing.T) {
 				if err != nil || s.UpgradeHeldAt != heldAt || shown != (says != "") {
 					w.t.Fatalf("node %d: held at %q, %+v: %v", n, s.UpgradeHeldAt, s.Checks, err)
 				}
-				if held := w.member(n).healthNow().UpgradeHeld; held != (heldAt == "0.3.0") {
+				if held := w.member(n).status.Health().UpgradeHeld; held != (heldAt == "0.3.0") {
 					w.t.Errorf("node %d: with a hold at %q, the metric is %v", n, heldAt, held)
 				}
 			}
@@ -73,7 +73,7 @@ func TestInterruptedHoldIsConfirmedAtStart(t *testing.T) {
 		w.runsBuild(ctx, meta.BeforeHolds)
 		w.stop(3)
 		m := w.member(1)
-		if err := m.define(ctx, meta.BeginHold(m.table.Load())); err != nil {
+		if err := m.metadata.Define(ctx, meta.BeginHold(m.table.Load())); err != nil {
 			w.t.Fatal(err)
 		}
 		w.start(3)
@@ -98,7 +98,7 @@ func TestFeaturesWaitForAHold(t *testing.T) {
 	defer func() { _ = m.Close() }()
 	hold := meta.HoldUpgrade(m.table.Load(), meta.BeforeHolds)
 	hold[0].Body = []byte(`{"format":12}`)
-	if err := m.define(ctx, hold); err != nil {
+	if err := m.metadata.Define(ctx, hold); err != nil {
 		t.Fatal(err)
 	}
 	tiered := client.NewTopic{Name: "tiered", Partitions: 1, Configs: map[string]string{"remote.storage.enable": "true"}}

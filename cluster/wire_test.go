@@ -9,6 +9,8 @@ import (
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/app/trace"
+	"github.com/millstream-io/millstream/cluster/internal/peers"
+	"github.com/millstream-io/millstream/cluster/internal/status"
 	"github.com/millstream-io/millstream/cluster/internal/workerapps"
 	"github.com/millstream-io/millstream/cluster/observe/live"
 	"github.com/millstream-io/millstream/cluster/observe/sampler"
@@ -20,10 +22,10 @@ import (
 func TestWireFormatStays(t *testing.T) {
 	messages := []promise.Message{
 		promise.JSON[live.Part](sampler.LiveReport), promise.JSON[live.Actors](sampler.ActorsReport),
-		promise.JSON[trace.Request](traceReport + "-request"), promise.JSON[[]trace.Response](traceReport),
+		promise.JSON[trace.Request](status.TraceReport + "-request"), promise.JSON[[]trace.Response](status.TraceReport),
 		promise.JSON[[]app.NodeWorkers](workerapps.StatusReport),
 	}
-	for _, c := range codecs(promise.Now) {
+	for _, c := range peers.Codecs(promise.Now) {
 		m := promise.Message{Name: fmt.Sprint(c.Number), Type: c.Type, Encode: c.Encode, Decode: c.Decode}
 		if c.Bulk {
 			m.Encode = func(message any) ([]byte, error) {

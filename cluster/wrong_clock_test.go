@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync/atomic"
@@ -14,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millstream-io/millstream/cluster/internal/coordinators"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/proto/record"
@@ -41,7 +43,7 @@ type clocked struct {
 	admin  *kadm.Client
 }
 
-const clockedKeeps = sweepEvery + sweepEvery/2
+const clockedKeeps = coordinators.SweepEvery + coordinators.SweepEvery/2
 
 func newClocked(t *testing.T, stamps string, first func() time.Time) *clocked {
 	w := &clocked{trio: newNodes(t, 3, 1, func(n int, c *Config) {
@@ -93,7 +95,7 @@ func (w *clocked) write() {
 func (w *clocked) kept(groups ...string) (partitions, positions int) {
 	w.t.Helper()
 	starts, err := w.admin.ListStartOffsets(context.Background(), "t")
-	if err = firstError(err, starts.Error()); err != nil {
+	if err = cmp.Or(err, starts.Error()); err != nil {
 		w.t.Fatal(err)
 	}
 	starts.Each(func(o kadm.ListedOffset) {
@@ -128,11 +130,11 @@ func TestWrongClock(t *testing.T) {
 					w.commit(name, first, next)
 					w.hand("t", record.Partition(i), next)
 				}
-				<-time.After(sweepEvery + time.Minute)
+				<-time.After(coordinators.SweepEvery + time.Minute)
 				if partitions, positions := w.kept(groups...); partitions != 3 || positions != 3 {
 					t.Errorf("before their time, %d of 3 records and %d of 3 positions are left", partitions, positions)
 				}
-				<-time.After(sweepEvery)
+				<-time.After(coordinators.SweepEvery)
 				if partitions, positions := w.kept(groups...); partitions != 0 || positions != 0 {
 					t.Errorf("after their time, %d records and %d positions are left", partitions, positions)
 				}
@@ -174,7 +176,7 @@ func TestClockIsSetUnderLoad(t *testing.T) {
 		w.write()
 		written += 3
 		for n := 1; n <= 3; n++ {
-			if !w.member(n).clocks.now.Load().at.After(set) {
+			if !w.member(n).clocks.MeasuredAt().After(set) {
 				return false
 			}
 		}

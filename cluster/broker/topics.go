@@ -168,7 +168,7 @@ func (b *Broker) settle(deadline time.Time, done func()) {
 
 // AskController puts a request to the controller and takes an answer of type A. It does not block; done runs exactly
 // once. Where there is no controller, or its term ends before it has answered, that is fault.NotController.
-func AskController[A any](d Directory, deadline time.Time, m any, done func(A, error)) {
+func AskController[A any](d interface{ Controller() (actors.Ref, bool) }, deadline time.Time, m any, done func(A, error)) {
 	ref, _ := d.Controller()
 	Ask(ref, deadline, m, func(a A, err error) { done(a, controller.Refusal(err)) })
 }

@@ -2,7 +2,7 @@ package main
 
 // overloadSuites run misbehaving clients against nodes with little memory. Only overload/matrix has every scenario at every size.
 func overloadSuites() []step {
-	const folders = "cluster cluster/internal/memory cluster/gateway/budget cluster/gateway/listener cluster/gateway/kafka " +
+	const folders = nodeParts + "cluster/internal/memory cluster/gateway/budget cluster/gateway/listener cluster/gateway/kafka " +
 		"cluster/gateway/nats/... cluster/gateway/grpc cluster/gateway/http cluster/gateway/http/router cluster/gateway/postgres/... " +
 		"cluster/statements cluster/internal/workerapps tests/overload"
 	part := func(name string, seconds int, t goTest) step {

@@ -23,9 +23,15 @@ var (
 
 // Folders that several suites depend on.
 const (
-	core     = "partition/... actors/... "
-	storage  = "state state/engine/... "
-	node     = "cluster cluster/broker/... cluster/internal/relay/... cluster/internal/membership/... "
+	core    = "partition/... actors/... "
+	storage = "state state/engine/... "
+	// nodeParts is package cluster with the parts that it wires, which its tests cover.
+	nodeParts = "cluster cluster/internal/appstatus cluster/internal/clocks cluster/internal/coordinators cluster/internal/damage " +
+		"cluster/internal/datadir cluster/internal/directory cluster/internal/inprocess cluster/internal/linksecret " +
+		"cluster/internal/listeners cluster/internal/logfold cluster/internal/metadata cluster/internal/offline cluster/internal/own " +
+		"cluster/internal/peers cluster/internal/protection cluster/internal/schemaaccess cluster/internal/status " +
+		"cluster/internal/storage cluster/internal/tieredstore "
+	node     = nodeParts + "cluster/broker/... cluster/internal/relay/... cluster/internal/membership/... "
 	kafkaAPI = "cluster/gateway/kafka/... actors/group/... actors/txn/... partition/machine/group/... partition/machine/txn/... "
 	natsAPI  = "cluster/gateway/nats/... proto/nats/... partition/stream/... partition/queue/... actors/stream/... " +
 		"cluster/internal/queues/... "
@@ -163,7 +169,7 @@ func slowSuites() []step {
 			[]string{"weed", "kcat", "python3-cryptography", "commit/6a023fc3"},
 			goTest{packages: "./tests/encryption", flags: []string{"-parallel=5"}}),
 		suite("slow/gate", 15, "tests/gate tests/integration .ci", []string{"gcc"}, goTest{packages: "./tests/gate", onlyMarked: true}),
-		suite("race/cluster", 240, "cluster", []string{"gcc"}, underRace(inFakeTime(goTest{onlyMarked: true}))),
+		suite("race/cluster", 240, nodeParts, []string{"gcc"}, underRace(inFakeTime(goTest{onlyMarked: true}))),
 		onlyFull(suite("race/suites", 0, "", slices.Concat(diskTools, servers, []string{"gcc", "kcat"}), underRace(goTest{
 			packages: "./...", skip: names("Python"), env: []string{"FOREIGN_CLIENTS="}, // programs in other languages show the detector nothing
 		}))),

@@ -7,16 +7,16 @@ import (
 	"strings"
 )
 
-// goroutineFolders may start goroutines: each of them owns what it starts and waits for it. cluster itself is
-// the composition root and starts what it joins in Close.
+// goroutineFolders may start goroutines: each of them owns what it starts and waits for it.
 var goroutineFolders = []string{
-	"actors/pool/...", "actors/link/...", "state/engine/...", "state/statetest", "cluster", "cluster/gateway/...",
+	"actors/pool/...", "actors/link/...", "state/engine/...", "state/statetest", "cluster/gateway/...",
 	"cluster/client/...", "cluster/host/...", "cluster/internal/membership", "cmd/...", "tests/...", "benchmarks/...",
 	"cluster/security/login", "cluster/statements", "cluster/worker/...", "cluster/connectors/...", "cluster/observe/sampler",
 	"cluster/backup/...", "cluster/internal/jobs", "cluster/internal/reconcile", "cluster/internal/workerapps",
 	"cluster/internal/calls", "cluster/statements/transient/scan",
 	"cluster/internal/remotelog",
 	"cluster/internal/probe", "cluster/internal/memory",
+	"cluster/internal/linksecret", "cluster/internal/listeners", "cluster/internal/protection",
 }
 
 // coreFolders hold the pure state machines.
@@ -28,8 +28,7 @@ var coreFolders = []string{
 // hosts are what keeps the changing state of a member beside the kinds: folders, and files of the composition root.
 // What is not there yet is covered once it is.
 var hosts = []string{
-	"cluster/app/host", "cluster/internal/subscription", "cluster/directory.go", "cluster/groups.go", "cluster/coordinators.go",
-	"cluster/transactions.go",
+	"cluster/app/host", "cluster/internal/subscription", "cluster/internal/directory", "cluster/internal/coordinators",
 }
 
 // use is a forbidden use inside a file: what it is and where.

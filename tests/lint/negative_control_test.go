@@ -93,7 +93,7 @@ var controls = []control{
 		"actors/task/a.go", "package task\nimport \"sync/atomic\"\ntype t struct{ m atomic.Bool }"},
 	{"plain-actor", "actors/task/a.go", "package task\nimport \"time\"\nfunc f() { time.Sleep(1) }",
 		"actors/task/a.go", "package task\nimport \"time\"\nvar d time.Duration"},
-	{"lock-free-host", "cluster/directory.go", "package cluster\nimport \"sync\"\nvar m sync.Mutex",
+	{"lock-free-host", "cluster/internal/directory/a.go", "package directory\nimport \"sync\"\nvar m sync.Mutex",
 		"cluster/member.go", "package cluster\nimport \"sync\"\nvar m sync.Mutex"},
 	{"lock-free-host", "cluster/app/host/a.go", "package host\nimport \"sync\"\nvar m sync.Map",
 		"cluster/app/host/a_test.go", "package host\nimport \"sync\"\nvar m sync.Map"},

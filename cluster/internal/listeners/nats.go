@@ -1,0 +1,101 @@
+package listeners
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/nats"
+	natsactors "github.com/millstream-io/millstream/cluster/gateway/nats/actorapi"
+	"github.com/millstream-io/millstream/cluster/gateway/nats/jetstream"
+	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
+	"github.com/millstream-io/millstream/cluster/internal/calls"
+	"github.com/millstream-io/millstream/cluster/internal/probe"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// NewRouter creates the router of core NATS subjects; nil without a NATS listener. post sends to the router of another node.
+func (s *Set) NewRouter(post func(to record.MemberID, parts [][]byte, done func(error))) *router.Router {
+	if !s.c.Protection.Listener("nats").Opens() {
+		return nil
+	}
+	plan := s.c.Memory.Plan
+	subscriptions := plan.Subscriptions(router.DefaultMemberBytes)
+	return router.New(router.Options{
+		MemberBytes: subscriptions, ConnectionBytes: min(router.DefaultConnectionBytes, subscriptions/4*3),
+		OutboxBytes: plan.Outbox(router.DefaultOutboxBytes), Observer: s.c.Metrics.Router(), Post: post,
+	})
+}
+
+// NATSConfig is what the NATS gateway needs of its node.
+type NATSConfig struct {
+	Self   record.MemberID
+	Router *router.Router
+	Port   broker.Port // without the authorizer
+	Calls  *calls.Service
+	Ahead  func(time.Time) time.Duration // see clocks.Tracker.Ahead
+
+	Cluster, LinkAddress string // empty on a node that no other can join
+	Advertised           string // empty: derived from the listener and the link
+	Optional             bool   // the node starts although it cannot listen
+}
+
+// ServeNATS opens and serves the NATS listener, if it is configured. Call it after the other listeners are open, so that an optional
+// NATS listener does not take their address.
+func (s *Set) ServeNATS(c NATSConfig) error {
+	l, err := open(s.c.Protection.Listener("nats").Door, "")
+	if err != nil && c.Optional {
+		s.c.Logger.Warn("nats listener stays closed", "err", err)
+		return nil
+	}
+	if l == nil {
+		return err
+	}
+	s.NATS = l
+	budget := s.c.Memory
+	o := nats.Options{
+		Logger: s.c.Logger, Name: fmt.Sprintf("millstream-%d", c.Self), Router: c.Router, APILevel: jetstream.APILevel,
+		Requests: budget.Requests, Responses: budget.Responses,
+		DrainTimeout: DrainTimeout, Observer: s.c.Metrics.NATS(), Security: s.c.Protection.ForListener("nats"),
+		Cluster: c.Cluster, Advertised: cmp.Or(c.Advertised, reachable(l.Listens(), c.LinkAddress)),
+		// A quarter of the open files is left to the log.
+		MaxConnections: budget.Plan.Connections(nats.MemoryPerConnection, min(nats.DefaultMaxConnections, openFiles()/4*3)),
+	}
+	port := s.c.Protection.Guard(c.Port)
+	streams := jetstream.Options{
+		Logger: s.c.Logger, Now: s.c.Now, Unstored: s.c.Metrics.Unstored, Quotas: o.Security.Quotas,
+		Requests: budget.Requests, Responses: budget.Responses, Ahead: c.Ahead,
+	}
+	if o.Security.Authenticator != nil {
+		o.Rules, streams.Unguarded = port, c.Port
+	}
+	o.Service = func(sender router.Sender) router.Service {
+		actors := natsactors.Options{Actors: c.Calls, ACLs: port, Quotas: streams.Quotas, Logger: s.c.Logger}
+		return natsactors.New(jetstream.New(port, sender, streams), actors)
+	}
+	o.Security = s.c.Probes.AddListener(probe.NATS, "", l.socket, o.Security)
+	s.serve(l, "nats", func(ctx context.Context) error {
+		nats.Serve(ctx, l.socket, o)
+		return nil
+	})
+	return nil
+}
+
+// reachable is the address under which clients of other nodes find a listener, derived from this node's link address. It is empty
+// if that address would lead them to their own machine.
+func reachable(listens, link string) string {
+	host, port, _ := net.SplitHostPort(listens) // an invalid address has no host
+	linkHost, _, _ := net.SplitHostPort(link)
+	switch ip := net.ParseIP(host); {
+	case ip == nil || linkHost == "":
+		return ""
+	case ip.IsUnspecified():
+		return net.JoinHostPort(linkHost, port)
+	case ip.IsLoopback() && linkHost != "localhost" && !net.ParseIP(linkHost).IsLoopback():
+		return ""
+	}
+	return listens
+}
