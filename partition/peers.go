@@ -22,34 +22,34 @@ import (
 // Each side is then notified when the other stops, stops leading, or the session ends. A pledge names the follower's incarnation,
 // so that a delayed pledge cannot reach an incarnation that has missed the leader's end.
 
-// life identifies one incarnation of a replica to its peers. Zero is none.
-type life struct{ session, incarnation uint64 }
+// incarnation identifies one run of a replica to its peers: its Config.Incarnation, in a session between the two nodes. Zero is none.
+type incarnation struct{ session, number uint64 }
 
 // peer is another replica of the group.
 type peer struct {
 	id      uint64
 	contact liveness.Contact // with its node, as of the last refresh
-	ended   life             // its incarnations through this one have ended
+	ended   incarnation      // its incarnations through this one have ended
 	follower
 }
 
 // follower is what a leader knows of a peer in its term.
 type follower struct {
-	life    life
-	relies  bool      // it has no election timer
-	reads   bool      // a consumer waits there
-	heardAt time.Time // its last response
-	commit  uint64    // the commit index that it has confirmed
-	told    uint64    // the last commit index sent to it
-	match   uint64    // its match index at the last tick
-	movedAt time.Time // the last tick at which it had made progress, or had the whole log
-	moved   bool      // it had made progress at the last tick
+	incarnation incarnation
+	relies      bool      // it has no election timer
+	reads       bool      // a consumer waits there
+	heardAt     time.Time // its last response
+	commit      uint64    // the commit index that it has confirmed
+	told        uint64    // the last commit index sent to it
+	match       uint64    // its match index at the last tick
+	movedAt     time.Time // the last tick at which it had made progress, or had the whole log
+	moved       bool      // it had made progress at the last tick
 }
 
 // present reports whether the leader would have been notified if the follower had stopped.
 func (p *peer) present() bool {
-	return p.contact.State == liveness.Up && p.life.session == p.contact.Session &&
-		(p.ended.session != p.life.session || p.ended.incarnation < p.life.incarnation)
+	return p.contact.State == liveness.Up && p.incarnation.session == p.contact.Session &&
+		(p.ended.session != p.incarnation.session || p.ended.number < p.incarnation.number)
 }
 
 // reliance is a follower's record of its leader's pledge.
@@ -75,16 +75,16 @@ var (
 	release  = []byte("release") // in a heartbeat: the receiver was removed, and gets nothing more
 )
 
-func (l life) encode(kind byte) []byte {
+func (i incarnation) encode(kind byte) []byte {
 	b := append(make([]byte, 0, stampSize), kind)
-	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, l.session), l.incarnation)
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, i.session), i.number)
 }
 
-func decodeLife(context []byte, kind byte, size int) (l life, ok bool) {
+func decodeIncarnation(context []byte, kind byte, size int) (inc incarnation, ok bool) {
 	if len(context) != size || context[0] != kind {
-		return life{}, false
+		return incarnation{}, false
 	}
-	return life{binary.BigEndian.Uint64(context[1:]), binary.BigEndian.Uint64(context[9:])}, true
+	return incarnation{binary.BigEndian.Uint64(context[1:]), binary.BigEndian.Uint64(context[9:])}, true
 }
 
 // peer finds what is known of another replica.
@@ -154,8 +154,8 @@ func (r *Replica) onPeerEnded(in PeerEnded) {
 		return
 	}
 	p := r.peer(uint64(in.Replica))
-	if in.Incarnation != 0 && (p.ended.session != in.Session || p.ended.incarnation < in.Incarnation) {
-		p.ended = life{in.Session, in.Incarnation}
+	if in.Incarnation != 0 && (p.ended.session != in.Session || p.ended.number < in.Incarnation) {
+		p.ended = incarnation{in.Session, in.Incarnation}
 		if !p.present() {
 			p.heardAt = time.Time{}
 		}
@@ -202,10 +202,10 @@ func (r *Replica) hear(m *raftpb.Message) bool {
 			r.onPeerEnded(PeerEnded{Replica: record.ReplicaID(m.From), Term: m.Term})
 			return false
 		}
-		if l, ok := decodeLife(m.Context, pledgeKind, pledgeSize); ok {
+		if inc, ok := decodeIncarnation(m.Context, pledgeKind, pledgeSize); ok {
 			m.Context = nil
-			if m.Term >= r.term && l.incarnation == uint64(r.cfg.Incarnation) && r.inSession(r.peer(m.From), l.session) {
-				r.rely.term, r.rely.session = m.Term, l.session
+			if m.Term >= r.term && inc.number == uint64(r.cfg.Incarnation) && r.inSession(r.peer(m.From), inc.session) {
+				r.rely.term, r.rely.session = m.Term, inc.session
 			}
 		}
 	case raftpb.MsgHeartbeatResp, raftpb.MsgAppResp, raftpb.MsgVoteResp:
@@ -239,7 +239,7 @@ func (r *Replica) hearLost(from uint64) {
 }
 
 func (r *Replica) onResponse(m *raftpb.Message) {
-	l, stamped := decodeLife(m.Context, stampKind, stampSize)
+	inc, stamped := decodeIncarnation(m.Context, stampKind, stampSize)
 	var flags byte
 	if stamped {
 		flags, m.Context = m.Context[stampSize-1], nil
@@ -252,11 +252,11 @@ func (r *Replica) onResponse(m *raftpb.Message) {
 	if len(m.Context) == 0 {
 		p.reads = flags&stampReads != 0
 	}
-	if stamped && r.inSession(p, l.session) && (p.life.session != l.session || p.life.incarnation <= l.incarnation) {
-		if p.life != l {
+	if stamped && r.inSession(p, inc.session) && (p.incarnation.session != inc.session || p.incarnation.number <= inc.number) {
+		if p.incarnation != inc {
 			p.commit, p.told = 0, 0
 		}
-		p.life, p.relies = l, flags&stampRelies != 0
+		p.incarnation, p.relies = inc, flags&stampRelies != 0
 	}
 	if p.relies {
 		p.commit = max(p.commit, m.Commit)
@@ -274,7 +274,7 @@ func (r *Replica) annotate() {
 		case raftpb.MsgHeartbeat, raftpb.MsgApp:
 			p := r.peer(m.To)
 			if m.Type == raftpb.MsgHeartbeat && len(m.Context) == 0 && p.present() {
-				m.Context = p.life.encode(pledgeKind)
+				m.Context = p.incarnation.encode(pledgeKind)
 			}
 			if m.Type == raftpb.MsgApp && r.onlyCommits(m, p) {
 				continue
@@ -303,7 +303,7 @@ func (r *Replica) stamp(m *raftpb.Message) {
 	}
 	m.Commit = r.commit
 	if flags != stampRelies || m.Type != raftpb.MsgAppResp { // most messages skip this, and cost no allocation
-		m.Context = append(life{p.contact.Session, uint64(r.cfg.Incarnation)}.encode(stampKind), flags)
+		m.Context = append(incarnation{p.contact.Session, uint64(r.cfg.Incarnation)}.encode(stampKind), flags)
 	}
 }
 

@@ -41,8 +41,8 @@ func (m *keyMemory) acquire(bytes int) (release func(), ok bool) {
 	return func() { m.free.Add(int64(bytes)) }, true
 }
 
-// lease is memory that is given back once, at the latest when nobody knows of it any more: a life that
-// crashes cannot say goodbye.
+// lease is memory that is given back once, at the latest when nobody knows of it any more: an incarnation that
+// crashes cannot release it.
 type lease struct {
 	acquire   func(bytes int) (release func(), ok bool)
 	bytes     int

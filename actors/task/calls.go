@@ -39,9 +39,9 @@ type callsOver struct{ err error }
 
 // call runs a call on its own goroutine. A panic in it ends the task attempt.
 func (s *shell) call(call plan.Call) {
-	life, id, post, all := s.p.Config.Context, s.p.Config.ID, s.post, &s.calls
+	attemptCtx, id, post, all := s.p.Config.Context, s.p.Config.ID, s.post, &s.calls
 	all.crew.Start(func() {
-		ctx, cancel := context.WithTimeout(life, call.Timeout)
+		ctx, cancel := context.WithTimeout(attemptCtx, call.Timeout)
 		defer cancel()
 		var end *callEnd
 		defer func() {
@@ -56,7 +56,7 @@ func (s *shell) call(call plan.Call) {
 		}()
 		result, err := call.Run(ctx)
 		end = &callEnd{CallEnd: task.CallEnd{ID: call.ID, Result: result, Err: err}}
-		if (err == nil || life.Err() == nil) && all.add(end) { // a failure caused by cancellation is not the record's fault
+		if (err == nil || attemptCtx.Err() == nil) && all.add(end) { // a failure caused by cancellation is not the record's fault
 			post(callsEnded{})
 		}
 	})

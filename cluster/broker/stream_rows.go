@@ -87,15 +87,15 @@ func (b *Broker) OpenRows(at At, o OpenRows, done func(queuestate.Life, error)) 
 			done(queuestate.Life{}, err)
 			return
 		}
-		life := last.Next(o.Term)
+		incarnation := last.Next(o.Term)
 		if o.Alone {
-			life.Term = max(o.Term, last.Term)
+			incarnation.Term = max(o.Term, last.Term)
 		}
-		b.appendRows(at, queuestate.OpenFrame(o.Stream, life, b.c.Now().UnixMilli()), func(_ stream.Done, err error) {
+		b.appendRows(at, queuestate.OpenFrame(o.Stream, incarnation, b.c.Now().UnixMilli()), func(_ stream.Done, err error) {
 			if fault.CodeOf(err) == fault.FencedLeaderEpoch && last.Term <= o.Term { // perhaps fenced by its own earlier attempt
 				err = fault.New(fault.LeaderNotAvailable, "two incarnations of stream %s started at once: %v", o.Stream, err).WithHint("try again")
 			}
-			done(life, err)
+			done(incarnation, err)
 		})
 	})
 }

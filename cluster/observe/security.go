@@ -36,19 +36,19 @@ func newSecurity(r *prometheus.Registry) *Security {
 }
 
 // Login counts an authentication attempt.
-func (s *Security) Login(door string, ok bool) {
+func (s *Security) Login(listener string, ok bool) {
 	outcome := "failed"
 	if ok {
 		outcome = "ok"
 	}
-	s.logins.WithLabelValues(door, outcome).Inc()
+	s.logins.WithLabelValues(listener, outcome).Inc()
 }
 
 // Denied counts a denied operation.
-func (s *Security) Denied(door string) { s.denied.WithLabelValues(door).Inc() }
+func (s *Security) Denied(listener string) { s.denied.WithLabelValues(listener).Inc() }
 
 // Rejected counts a connection that was rejected before authentication.
-func (s *Security) Rejected(door, cause string) { s.turned.WithLabelValues(door, cause).Inc() }
+func (s *Security) Rejected(listener, cause string) { s.turned.WithLabelValues(listener, cause).Inc() }
 
 // Throttled counts a delay that a quota imposed.
 func (s *Security) Throttled(limit string, pause time.Duration) {

@@ -109,7 +109,7 @@ const (
 )
 
 // line is the key by which denials are deduplicated in the log.
-type line struct{ user, door, operation, resource, name string }
+type line struct{ user, listener, operation, resource, name string }
 
 // recentLines is the lines that were logged within lineInterval.
 type recentLines struct {

@@ -13,7 +13,7 @@ import (
 func (e *Engine) watchSerdes() {
 	e.watch(func() (again bool, _ error) {
 		for _, q := range e.read.Load().live(anyQuery) {
-			again = e.renewSerdes(e.life, q) || again
+			again = e.renewSerdes(e.ctx, q) || again
 		}
 		return again, nil
 	})

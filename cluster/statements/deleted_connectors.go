@@ -127,11 +127,11 @@ func (e *Engine) expireAcceptances() {
 			if !e.accepted(topic) {
 				continue
 			}
-			if again = true; !slices.ContainsFunc(e.otherStates(e.life, topic)[topic], isRead) {
+			if again = true; !slices.ContainsFunc(e.otherStates(e.ctx, topic)[topic], isRead) {
 				continue
 			}
 			if readSince[topic] = cmp.Or(before[topic], time.Now()); time.Since(readSince[topic]) >= externalInterval {
-				err = errors.Join(err, e.changeUncaptured(e.life, func(all map[string]uncapturedTopic) {
+				err = errors.Join(err, e.changeUncaptured(e.ctx, func(all map[string]uncapturedTopic) {
 					if all[topic] == t {
 						delete(all, topic)
 					}

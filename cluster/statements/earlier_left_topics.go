@@ -27,7 +27,7 @@ func (e *Engine) recordEarlierLeft() {
 		if c.leftKnown || c == searched || c.unreadable() != nil {
 			return false, nil
 		}
-		err := e.change(e.life, func(*catalog) error { return nil }) // it calls findLeft
+		err := e.change(e.ctx, func(*catalog) error { return nil }) // it calls findLeft
 		if err == nil {
 			searched = c
 		}

@@ -54,7 +54,7 @@ type Engine struct {
 	wantedEnds   sync.Map // by topic, whether another request is due; see recordEnds
 	serdes       sync.Map // serdeReport, by changelog
 
-	life context.Context
+	ctx  context.Context
 	end  context.CancelFunc
 	runs sync.WaitGroup
 }
@@ -76,7 +76,7 @@ func New(c Config, p Ports) *Engine {
 	e.staleReports = make(chan *hosted)
 	e.listings = make(chan *capturedListing, 1)
 	e.compiled.Store(&compiled{})
-	e.life, e.end = context.WithCancel(context.Background())
+	e.ctx, e.end = context.WithCancel(context.Background())
 	e.indexes = e.newIndexes()
 	e.reconciler = e.newReconciler()
 	return e
@@ -101,7 +101,7 @@ func (e *Engine) Start(ctx context.Context) error {
 	e.runs.Go(e.recordEarlierLeft)
 	e.runs.Go(func() { e.watch(e.stopEnded) })
 	e.runs.Go(func() { e.watch((&takeovers{engine: e}).advance) })
-	e.runs.Go(func() { e.indexes.Maintain(e.life) })
+	e.runs.Go(func() { e.indexes.Maintain(e.ctx) })
 	e.runs.Go(e.renewReports)
 	e.runs.Go(e.listCaptured)
 	return nil
@@ -161,7 +161,7 @@ func (e *Engine) change(ctx context.Context, decide func(draft *catalog) error) 
 // request derives a context that Stop also cancels.
 func (e *Engine) request(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
-	forget := context.AfterFunc(e.life, cancel)
+	forget := context.AfterFunc(e.ctx, cancel)
 	return ctx, func() { forget(); cancel() }
 }
 
@@ -187,7 +187,7 @@ func (e *Engine) asFault(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case e.life.Err() != nil:
+	case e.ctx.Err() != nil:
 		return errClosed
 	case errors.As(err, &f) && f.Error() == err.Error():
 		return f

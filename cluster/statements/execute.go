@@ -81,7 +81,7 @@ func (e *Engine) contain(err *error) {
 
 // parse also normalizes the request's properties. notes name those that are ignored.
 func (e *Engine) parse(ctx context.Context, a requester, r *Request) (all []syntax.Statement, notes []string, err error) {
-	if e.life.Err() != nil {
+	if e.ctx.Err() != nil {
 		return nil, nil, errClosed
 	}
 	if err := a.checkCredentials(); err != nil {

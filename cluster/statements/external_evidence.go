@@ -107,7 +107,7 @@ func (s *source) takesFinding(c topicColumn) bool {
 func (e *Engine) awaitsFinding(c topicColumn) bool {
 	l := e.lineage(nil)
 	unwarned := len(l.captured[c.topic]) == 0 || l.lacksFinding(c, anySource)
-	return unwarned && l.of.unreadable() == nil && len(e.captureStates(e.life, c.topic)[c.topic]) == 0
+	return unwarned && l.of.unreadable() == nil && len(e.captureStates(e.ctx, c.topic)[c.topic]) == 0
 }
 
 // lacksFinding reports whether storeFinding would change a declaration.
@@ -123,7 +123,7 @@ func (e *Engine) storeFinding(c topicColumn, differs string, concerns func(*sour
 	if !e.lineage(nil).lacksFinding(c, concerns) { // as for each further record
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(e.life, requestTime)
+	ctx, cancel := context.WithTimeout(e.ctx, requestTime)
 	defer cancel()
 	err := e.change(ctx, func(draft *catalog) error {
 		for key, s := range draft.sources {

@@ -78,8 +78,8 @@ func (e *Engine) onFailure(app string, f *failures) func(syntax.Pos, string) {
 			}
 			return err != nil, err
 		}
-		if again, _ := save(); again && e.life.Err() == nil {
-			e.runs.Go(func() { _ = backoff.Retry(e.life, queryBackoff, save) }) // it only fails when the node closes
+		if again, _ := save(); again && e.ctx.Err() == nil {
+			e.runs.Go(func() { _ = backoff.Retry(e.ctx, queryBackoff, save) }) // it only fails when the node closes
 		}
 	}
 }
@@ -93,7 +93,7 @@ func withoutValues(why string) string {
 }
 
 func (e *Engine) storeFailure(app, text string) error {
-	ctx, cancel := context.WithTimeout(e.life, failureWait)
+	ctx, cancel := context.WithTimeout(e.ctx, failureWait)
 	defer cancel()
 	return e.change(ctx, func(draft *catalog) error {
 		if q := draft.queries[app]; q != nil && !q.Ended && q.Failed == "" {

@@ -35,7 +35,7 @@ func (e *Engine) alone() bool { return len(e.ports.Port.Cluster(engineCaller).Me
 func (e *Engine) fenceable(ctx context.Context, q *query) context.Context {
 	return host.WithConfirm(host.WithTopicIDs(ctx, e.sinkID(q)), func(done func(error)) {
 		switch {
-		case e.life.Err() != nil:
+		case e.ctx.Err() != nil:
 			done(errClosed)
 		case e.alone():
 			done(nil)
@@ -69,7 +69,7 @@ func (e *Engine) sinkID(q *query) host.TopicIDs {
 
 // confirmLive returns retryable errors, so that a task waits until stopEnded stops it.
 func (e *Engine) confirmLive(app string) error {
-	if err := e.catchUp(e.life); err != nil {
+	if err := e.catchUp(e.ctx); err != nil {
 		return fault.New(fault.LeaderNotAvailable, "read the catalog of SQL: %v", err)
 	}
 	if c, _ := e.catalog(); c.ended(app) {

@@ -86,11 +86,11 @@ func (e *Engine) missingColumn(m debezium.Missing) error {
 	if last, ok := e.columnChecks.Load(key); ok && !m.Had {
 		c, sameShape := last.(columnCheck), func(a, b capturestate.Table) bool { return a.Shape == b.Shape }
 		if seenMs > 0 && seenMs <= c.coversMs ||
-			seenMs <= 0 && time.Since(c.at) < untimedTrust && slices.EqualFunc(c.tables, e.captureStates(e.life, topic)[topic], sameShape) {
+			seenMs <= 0 && time.Since(c.at) < untimedTrust && slices.EqualFunc(c.tables, e.captureStates(e.ctx, topic)[topic], sameShape) {
 			return nil
 		}
 	}
-	ctx, cancel := context.WithTimeout(e.life, requestTime)
+	ctx, cancel := context.WithTimeout(e.ctx, requestTime)
 	defer cancel()
 	coversMs := max(seenMs, e.ports.Now().Add(-connectorSkew).UnixMilli())
 	tables := e.captureStates(ctx, topic)[topic]

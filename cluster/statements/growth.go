@@ -27,7 +27,7 @@ func (e *Engine) writerFollowsGrowth(topic string) bool {
 
 // latestPlacement is sqlsource.Placement.Latest.
 func (e *Engine) latestPlacement(topic string) (sqlsource.Placement, error) {
-	ctx, cancel := context.WithTimeout(e.life, failureWait)
+	ctx, cancel := context.WithTimeout(e.ctx, failureWait)
 	defer cancel()
 	err := e.ports.CatchUp(ctx)
 	return e.placementOf(topic), err
@@ -90,14 +90,14 @@ func (e *Engine) pinEarlierViews(c *catalog) {
 	if c.unreadable() != nil || e.ports.KnowDatabaseTypes() != nil || len(c.live(unpinned)) == 0 {
 		return
 	}
-	err := e.change(e.life, func(draft *catalog) error {
+	err := e.change(e.ctx, func(draft *catalog) error {
 		for _, q := range draft.live(unpinned) {
 			pinned := *q
 			pinned.SinkPartitions, draft.queries[q.App] = q.Sink.Partitions, &pinned
 		}
 		return nil
 	})
-	if err != nil && e.life.Err() == nil {
+	if err != nil && e.ctx.Err() == nil {
 		e.ports.Logger.Debug("partitions of views are not pinned yet", "err", err)
 	}
 }

@@ -42,10 +42,10 @@ func (e *Engine) retryFile(all []syntax.Statement, found string, waits error) {
 			told = why
 			e.ports.Logger.Warn("statements of the sql file wait", "why", why)
 		}
-		if headlessBackoff.Wait(e.life, attempt) != nil {
+		if headlessBackoff.Wait(e.ctx, attempt) != nil {
 			return
 		}
-		still, err := e.applyFile(e.life, all, found)
+		still, err := e.applyFile(e.ctx, all, found)
 		if errors.Is(err, errOtherFile) {
 			e.ports.Logger.Warn("statements of the sql file are given up", "err", err)
 			return

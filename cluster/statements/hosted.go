@@ -75,7 +75,7 @@ func (e *Engine) keepRunning(ctx context.Context, q *query, h *hosted) {
 		}
 	}
 	// Another node may have deleted the query's state while this node was still creating its topics.
-	if c, _ := e.catalog(); e.life.Err() == nil && c.queries[q.App] == nil && c.unreadable() == nil {
+	if c, _ := e.catalog(); e.ctx.Err() == nil && c.queries[q.App] == nil && c.unreadable() == nil {
 		_ = e.deleteState(q.App) // if the query still runs elsewhere, that node does the same
 	}
 }

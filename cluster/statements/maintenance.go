@@ -44,7 +44,7 @@ func (e *Engine) maintain() {
 			timer.Stop()
 		}
 		select {
-		case <-e.life.Done():
+		case <-e.ctx.Done():
 			return
 		case <-changed:
 			continue
@@ -86,7 +86,7 @@ func (e *Engine) advancePending(c *catalog, trackers map[string]*catchUpTracker)
 			}
 			err = e.follow(q, trackers[name])
 		}
-		if busy = true; err != nil && e.life.Err() == nil {
+		if busy = true; err != nil && e.ctx.Err() == nil {
 			e.ports.Logger.Debug("query is looked at again", "query", q.ID, "app", q.App, "err", err)
 		}
 	}
@@ -98,10 +98,10 @@ func (e *Engine) forget(q *query) error {
 	if err := e.deleteState(q.App); err != nil {
 		return err
 	}
-	if err := cmp.Or(e.fence(e.life, q.App), e.deleteRepeatedLetters(q)); err != nil {
+	if err := cmp.Or(e.fence(e.ctx, q.App), e.deleteRepeatedLetters(q)); err != nil {
 		return err
 	}
-	return e.change(e.life, func(draft *catalog) error {
+	return e.change(e.ctx, func(draft *catalog) error {
 		delete(draft.queries, q.App)
 		return nil
 	})
@@ -114,11 +114,11 @@ func (e *Engine) deleteRepeatedLetters(q *query) error {
 	if c, _ := e.catalog(); !q.Superseded || e.partitionsOf(topic) == 0 || c.over(topic) != nil {
 		return nil
 	}
-	return e.deleteTopic(e.life, requester{who: engineCaller, port: e.ports.Port}, topic)
+	return e.deleteTopic(e.ctx, requester{who: engineCaller, port: e.ports.Port}, topic)
 }
 
 func (e *Engine) deleteState(name string) error {
-	ctx, cancel := context.WithTimeout(e.life, requestTime)
+	ctx, cancel := context.WithTimeout(e.ctx, requestTime)
 	defer cancel()
 	if _, err := e.ports.Port.ResetApp(ctx, engineCaller, name, true); err != nil && !errors.Is(err, fault.UnknownApp) {
 		return err
@@ -195,7 +195,7 @@ func (e *Engine) describe(q *query) (d app.Description, ok bool) {
 	if h == nil || !h.runs() {
 		return d, false
 	}
-	ctx, cancel := context.WithTimeout(e.life, requestTime)
+	ctx, cancel := context.WithTimeout(e.ctx, requestTime)
 	defer cancel()
 	d, err := e.ports.Port.DescribeApp(ctx, engineCaller, q.App, false)
 	return d, err == nil && settled(d, h.plan.Topology.Graph())
@@ -210,7 +210,7 @@ func (e *Engine) follow(q *query, c *catchUpTracker) error {
 	if d, ok := e.describe(q); !ok || !c.caughtUp(d) {
 		return nil
 	}
-	return e.change(e.life, func(draft *catalog) error {
+	return e.change(e.ctx, func(draft *catalog) error {
 		if now := draft.queries[q.App]; now != nil && now.catchingUp() && now.Trails == q.Trails {
 			draft.caughtUp(now, e.topicIDs(now))
 			e.ports.Logger.Info("query has caught up", "query", q.ID, "app", q.App, "topic", q.Sink.Topic)
@@ -274,7 +274,7 @@ func (e *Engine) enforceStateLimit(c *catalog) {
 
 // pauseQuery pauses a query on all nodes, until RESUME.
 func (e *Engine) pauseQuery(q *query, why string) error {
-	return e.change(e.life, func(draft *catalog) error {
+	return e.change(e.ctx, func(draft *catalog) error {
 		if now := draft.queries[q.App]; now != nil && !now.Ended && now.Paused == "" {
 			draft.pause(now, why)
 		}

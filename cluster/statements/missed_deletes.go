@@ -74,7 +74,7 @@ func (e *Engine) watchDeletes(ctx context.Context, h *hosted) context.Context {
 		switch {
 		case q == nil || !mayLackDeletes && g.From > 0:
 			done(nil)
-		case e.life.Err() != nil:
+		case e.ctx.Err() != nil:
 			done(errClosed)
 		default:
 			e.runs.Go(func() {
@@ -90,7 +90,7 @@ func (e *Engine) watchDeletes(ctx context.Context, h *hosted) context.Context {
 		}
 	}
 	w.Trimmed = func(p host.Partition, done func(error)) {
-		if e.life.Err() != nil {
+		if e.ctx.Err() != nil {
 			done(errClosed)
 			return
 		}
@@ -106,7 +106,7 @@ func (e *Engine) scatterCheck(h *hosted) func(topic string) error {
 	return func(topic string) error {
 		table := h.plan.Sources[slices.IndexFunc(h.plan.Sources, func(in sql.Source) bool { return in.Table && in.Topic == topic })]
 		check, _ := checks.LoadOrStore(topic, sync.OnceValue(func() error {
-			warning, err := e.indexes.ScatterWarning(e.life, table)
+			warning, err := e.indexes.ScatterWarning(e.ctx, table)
 			if warning != "" && !e.acceptsPartitioner(h.App, topic) {
 				err = e.storeFailure(h.App, clip(warning))
 			}
@@ -124,7 +124,7 @@ func (e *Engine) scatterCheck(h *hosted) func(topic string) error {
 func (e *Engine) checkGap(q *query, g host.Gap) error {
 	p, then := int(g.Number), q.Cleaned[g.Topic]
 	if p < len(then) && then[p] > 0 {
-		now := scan.StableEnds(e.life, e.ports.Port, engineCaller, g.Topic, p, p+1)[0]
+		now := scan.StableEnds(e.ctx, e.ports.Port, engineCaller, g.Topic, p, p+1)[0]
 		if now.Err != nil {
 			return fault.New(fault.LeaderNotAvailable, "ask for expired tombstones: %v", now.Err)
 		}
@@ -139,7 +139,7 @@ func (e *Engine) checkGap(q *query, g host.Gap) error {
 func (e *Engine) warnOfMissedDeletes(app, topic string) error {
 	text := "compaction may have removed tombstones of topic " + topic + " before the query read them, so deleted rows may remain; " +
 		"raise delete.retention.ms, drop the view or query, and create it again"
-	err := e.change(e.life, func(draft *catalog) error {
+	err := e.change(e.ctx, func(draft *catalog) error {
 		if !draft.ended(app) && draft.queries[app].Failed != text {
 			draft.setFailed(app, text)
 		}

@@ -26,7 +26,7 @@ var endsBackoff = backoff.Policy{Min: 10 * time.Second, Max: time.Minute}
 // recordEnds blocks until the metadata has the present ends of a topic, so that a reader who is warned next can apply the remedy at once.
 // Within endsBackoff of the last request, it returns at once, and the request follows at the end of that time.
 func (e *Engine) recordEnds(topic string) {
-	if _, recent := e.wantedEnds.Swap(topic, true); recent || e.life.Err() != nil {
+	if _, recent := e.wantedEnds.Swap(topic, true); recent || e.ctx.Err() != nil {
 		return
 	}
 	request := func() {
@@ -37,7 +37,7 @@ func (e *Engine) recordEnds(topic string) {
 	e.runs.Go(func() {
 		for wait := endsBackoff.Min; ; wait = endsBackoff.Next(wait) {
 			select {
-			case <-e.life.Done():
+			case <-e.ctx.Done():
 				return
 			case <-time.After(wait):
 			}
@@ -54,7 +54,7 @@ func (e *Engine) requestEnds(topic string) {
 	if e.ports.KnowDatabaseTypes() != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(e.life, failureWait)
+	ctx, cancel := context.WithTimeout(e.ctx, failureWait)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
 	results, err := broker.Await(ctx, func(done func([]broker.TopicResult)) {
@@ -63,7 +63,7 @@ func (e *Engine) requestEnds(topic string) {
 	if err == nil {
 		err = results[0].Err
 	}
-	if err != nil && e.life.Err() == nil {
+	if err != nil && e.ctx.Err() == nil {
 		e.ports.Logger.Warn("ends of partitions not recorded", "topic", topic, "err", err)
 	}
 }
@@ -75,7 +75,7 @@ func (e *Engine) shareMisfits(app, topic string, seen sqlsource.Misfits) {
 		return q != nil && !q.Ended && !q.Misfits[topic].Accepted() && q.Misfits[topic]|seen != q.Misfits[topic]
 	}
 	save := func() (again bool, _ error) {
-		ctx, cancel := context.WithTimeout(e.life, failureWait)
+		ctx, cancel := context.WithTimeout(e.ctx, failureWait)
 		defer cancel()
 		err := e.change(ctx, func(draft *catalog) error {
 			if q := draft.queries[app]; needsChange(q) {
@@ -93,8 +93,8 @@ func (e *Engine) shareMisfits(app, topic string, seen sqlsource.Misfits) {
 	if unsaved && (q.Misfits[topic] | seen).All() {
 		unsaved, _ = save()
 	}
-	if unsaved && e.life.Err() == nil {
-		e.runs.Go(func() { _ = backoff.Retry(e.life, queryBackoff, save) }) // it only fails when the node closes
+	if unsaved && e.ctx.Err() == nil {
+		e.runs.Go(func() { _ = backoff.Retry(e.ctx, queryBackoff, save) }) // it only fails when the node closes
 	}
 }
 
@@ -163,7 +163,7 @@ func (e *Engine) watchKeys() {
 		var replays time.Duration
 		for _, q := range queries {
 			began := time.Now()
-			replayed, err := e.checkKeys(e.life, q)
+			replayed, err := e.checkKeys(e.ctx, q)
 			if replayed {
 				replays += time.Since(began)
 			}

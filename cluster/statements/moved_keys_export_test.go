@@ -17,7 +17,7 @@ func DuringUpgrade(e *Engine) *Engine {
 	ports := e.ports
 	ports.KnowDatabaseTypes = func() error { return errors.New("an upgrade is under way") }
 	earlier := &Engine{
-		config: e.config, ports: ports, formats: e.formats, sessions: e.sessions, indexes: e.indexes, reconciler: e.reconciler, life: e.life,
+		config: e.config, ports: ports, formats: e.formats, sessions: e.sessions, indexes: e.indexes, reconciler: e.reconciler, ctx: e.ctx,
 		listings: e.listings, staleReports: e.staleReports,
 	}
 	earlier.compiled.Store(e.compiled.Load())

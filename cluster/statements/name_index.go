@@ -91,7 +91,7 @@ func (e *Engine) capturedNames(ctx context.Context, index *nameIndex) map[string
 func (e *Engine) listCaptured() {
 	for {
 		select {
-		case <-e.life.Done():
+		case <-e.ctx.Done():
 			return
 		case listing := <-e.listings:
 			e.captured.Store(new(e.findCaptured(listing.of)))
@@ -102,7 +102,7 @@ func (e *Engine) listCaptured() {
 
 func (e *Engine) findCaptured(index *nameIndex) map[string][]string {
 	found := map[string][]string{}
-	tables, _ := e.ports.Captured(e.life, capturedAge)
+	tables, _ := e.ports.Captured(e.ctx, capturedAge)
 	for _, t := range tables {
 		for _, name := range []string{t.Name, t.origin().String()} {
 			found[fold(name)] = append(found[fold(name)], t.Topic)
@@ -110,7 +110,7 @@ func (e *Engine) findCaptured(index *nameIndex) map[string][]string {
 		found[fold(t.Topic)] = append(found[fold(t.Topic)], t.Topic) // an empty table has no topic yet
 	}
 	c, _ := e.catalog()
-	sampler := e.sampler(e.life)
+	sampler := e.sampler(e.ctx)
 	for name, s := range c.sources { // reading records is worth it only where a declaration has the name
 		for _, topic := range index.qualified[name] {
 			if topic == s.Topic || slices.Contains(found[name], topic) {

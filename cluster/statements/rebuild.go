@@ -42,7 +42,7 @@ func (e *Engine) watch(step func() (again bool, _ error)) {
 			defer e.contain(&err)
 			return step()
 		}()
-		if err != nil && e.life.Err() == nil {
+		if err != nil && e.ctx.Err() == nil {
 			e.ports.Logger.Debug("rebuild of views is tried again", "err", err)
 		}
 		var due <-chan time.Time
@@ -50,7 +50,7 @@ func (e *Engine) watch(step func() (again bool, _ error)) {
 			due = time.After(followInterval)
 		}
 		select {
-		case <-e.life.Done():
+		case <-e.ctx.Done():
 			return
 		case <-changed:
 		case <-due:
@@ -82,11 +82,11 @@ func (e *Engine) followChanges() {
 	var seen *lineage
 	e.watch(func() (bool, error) {
 		var err error
-		if pace.due(e.changedShapes(e.life), time.Now()) {
-			err = e.followTables(e.life)
+		if pace.due(e.changedShapes(e.ctx), time.Now()) {
+			err = e.followTables(e.ctx)
 		}
 		if time.Since(sampledAt) >= externalInterval {
-			err = errors.Join(err, e.compareExternal(e.life, slices.Collect(maps.Keys(e.lineage(nil).captured))))
+			err = errors.Join(err, e.compareExternal(e.ctx, slices.Collect(maps.Keys(e.lineage(nil).captured))))
 			sampledAt = time.Now()
 		}
 		l := e.lineage(nil)
@@ -94,9 +94,9 @@ func (e *Engine) followChanges() {
 		if retry {
 			seen, retriedAt = l, time.Now()
 		}
-		err = errors.Join(err, e.rebuildSuperseded(e.life, l.of.live((*query).readsCapturedTables)))
+		err = errors.Join(err, e.rebuildSuperseded(e.ctx, l.of.live((*query).readsCapturedTables)))
 		outdated := l.of.live(func(q *query) bool { return l.outdated(q) != "" })
-		return len(l.captured)+len(outdated) > 0, errors.Join(err, e.rebuildOutdated(e.life, retry))
+		return len(l.captured)+len(outdated) > 0, errors.Join(err, e.rebuildOutdated(e.ctx, retry))
 	})
 }
 

@@ -20,7 +20,7 @@ func engineWith(t *testing.T, q *query) (_ *Engine, replace func(*query)) {
 	d := definition.Definition{Name: "query"}
 	replace = func(q *query) { d.Body, d.Version = encode(&body{Version: bodyVersion, Query: q}), d.Version+1 }
 	replace(q)
-	e := &Engine{life: t.Context(), formats: format.BuiltIn()}
+	e := &Engine{ctx: t.Context(), formats: format.BuiltIn()}
 	addDebezium(e.formats)
 	e.ports.Definitions = func(string) ([]definition.Definition, <-chan struct{}) { return []definition.Definition{d}, nil }
 	e.ports.KnowDatabaseTypes = func() error { return nil }

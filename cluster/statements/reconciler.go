@@ -65,7 +65,7 @@ func (e *Engine) compileAll(c *catalog) *compiled {
 			why := fmt.Sprintf("this node cannot compile it: %v", err)
 			h.plan = nil
 			h.lastError.Store(&why)
-			if e.life.Err() == nil { // otherwise Stop has interrupted it
+			if e.ctx.Err() == nil { // otherwise Stop has interrupted it
 				e.ports.Logger.Error("query does not compile", "query", q.ID, "app", q.App, "err", err)
 			}
 		}
@@ -87,7 +87,7 @@ func (e *Engine) compileOne(q *query, f *failures) (_ *program, err error) {
 			err = fmt.Errorf("panic: %v", reason)
 		}
 	}()
-	env := sql.Env{Formats: e.formats, Functions: e.config.Functions, Failed: e.onFailure(q.App, f), Interrupted: e.life.Err}
+	env := sql.Env{Formats: e.formats, Functions: e.config.Functions, Failed: e.onFailure(q.App, f), Interrupted: e.ctx.Err}
 	return q.compile(env, e.cluster(q.App))
 }
 

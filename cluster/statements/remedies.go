@@ -13,7 +13,7 @@ import (
 // snapshotCommand returns the command that replaces the rows of some topics, or "" if no connector of this cluster captures them.
 func (e *Engine) snapshotCommand(topics ...string) string {
 	var all []string
-	states := e.captureStates(e.life, topics...)
+	states := e.captureStates(e.ctx, topics...)
 	for _, topic := range topics {
 		all = append(all, capturestate.RefillCommands(topic, e.placementOf(topic).Compacted, true, states[topic])...)
 	}

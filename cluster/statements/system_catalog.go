@@ -14,7 +14,7 @@ import (
 // Catalog returns PostgreSQL's catalog as the caller of a request sees it.
 func (e *Engine) Catalog(r Request) *pgcatalog.Catalog {
 	c, _ := e.catalog()
-	return e.binder(e.requester(r.Who), e.sampler(e.life), c, r).systemCatalog()
+	return e.binder(e.requester(r.Who), e.sampler(e.ctx), c, r).systemCatalog()
 }
 
 func (b *binder) systemCatalog() *pgcatalog.Catalog {

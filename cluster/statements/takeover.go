@@ -143,12 +143,12 @@ func (e *Engine) advanceTakeover(q *query) error {
 	for p := 0; err == nil && p < min(len(ends), len(q.Takeover.Ends)); p++ {
 		end := client.Position{Topic: q.Sink.Topic, Partition: record.Partition(p), Offset: ends[p]}
 		s := sweep{client: e.ports.Client, end: end, before: q.Takeover.Ends[p], maxBytes: sweepBytes, seed: maphash.MakeSeed()}
-		err = s.run(e.life, 1, 0)
+		err = s.run(e.ctx, 1, 0)
 	}
 	if err != nil {
 		return fmt.Errorf("take over topic %s: %w", q.Sink.Topic, err)
 	}
-	return e.change(e.life, func(draft *catalog) error {
+	return e.change(e.ctx, func(draft *catalog) error {
 		switch now := draft.queries[q.App]; {
 		case now == nil || !now.Takeover.atStepOf(q.Takeover):
 			return nil
@@ -210,7 +210,7 @@ func (q *query) looksUp(test func(sql.Source) bool) (found bool) {
 // quiesce returns the end offsets of a query's topic, once nothing writes it. It aborts the transactions that a crash has left open, since
 // no task will resume them, and they would hide all later records until their timeout.
 func (e *Engine) quiesce(q *query) ([]record.Offset, error) {
-	ctx, cancel := context.WithTimeout(e.life, requestTime)
+	ctx, cancel := context.WithTimeout(e.ctx, requestTime)
 	defer cancel()
 	overtaken := false
 	poll(ctx, func() bool {
@@ -258,7 +258,7 @@ func (e *Engine) awaitsInputs(q *query) bool {
 	if !q.Trails && q.Takeover == nil {
 		return false
 	}
-	l, states := e.lineage(nil), e.captureStates(e.life)
+	l, states := e.lineage(nil), e.captureStates(e.ctx)
 	return slices.ContainsFunc(q.topics(), func(topic string) bool {
 		return slices.ContainsFunc(l.writers[topic], (*query).catchingUp) ||
 			slices.ContainsFunc(states[topic], func(t capturestate.Table) bool { return t.Snapshot })

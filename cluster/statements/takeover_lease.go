@@ -76,7 +76,7 @@ func (d *takeovers) attempt(q *query, self record.MemberID, w *stepWatch) error 
 	e := d.engine
 	if q.Takeover.Sweeping && !e.alone() {
 		if q.Takeover.Renewals == 0 || q.Takeover.Node != self { // the next pass sees which node has won
-			return e.editTakeover(e.life, q, func(t *takeover) {
+			return e.editTakeover(e.ctx, q, func(t *takeover) {
 				if t.Renewals == q.Takeover.Renewals {
 					t.Node, t.Renewals = self, t.Renewals+1
 				}
@@ -88,17 +88,17 @@ func (d *takeovers) attempt(q *query, self record.MemberID, w *stepWatch) error 
 		w.failingSince = time.Now()
 	}
 	err := e.advanceTakeover(q)
-	if err == nil || e.life.Err() != nil || time.Since(w.failingSince) < failingPatience || q.Takeover.Failed != "" {
+	if err == nil || e.ctx.Err() != nil || time.Since(w.failingSince) < failingPatience || q.Takeover.Failed != "" {
 		return err
 	}
-	return e.editTakeover(e.life, q, func(t *takeover) {
+	return e.editTakeover(e.ctx, q, func(t *takeover) {
 		e.ports.Logger.Warn("view cannot take over its topic", "query", q.ID, "app", q.App, "err", err)
 		t.Failed = err.Error()
 	})
 }
 
 func (e *Engine) renewLease(q *query) (stop func()) {
-	ctx, cancel := context.WithCancel(e.life)
+	ctx, cancel := context.WithCancel(e.ctx)
 	var renewing sync.WaitGroup
 	renewing.Go(func() {
 		for backoff.Sleep(ctx, leaseTime/3) == nil {

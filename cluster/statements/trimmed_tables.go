@@ -69,7 +69,7 @@ func (e *Engine) checkTrim(app string, at host.Partition) error {
 			continue
 		}
 		// The task's position may be ahead of its commit, so only this partition is known to be behind.
-		err := e.judgeStarts(e.life, q, table, func(context.Context) (passed []client.GroupOffset, _ error) {
+		err := e.judgeStarts(e.ctx, q, table, func(context.Context) (passed []client.GroupOffset, _ error) {
 			for p := range record.Partition(e.partitionsOf(at.Topic)) {
 				if other := (client.TopicPartition{Topic: at.Topic, Partition: p}); p != at.Number {
 					passed = append(passed, client.GroupOffset{TopicPartition: other, Offset: math.MaxInt64})

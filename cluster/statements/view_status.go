@@ -82,7 +82,7 @@ func (e *Engine) renewReports() {
 		select {
 		case h := <-e.staleReports:
 			e.renewReport(h)
-		case <-e.life.Done():
+		case <-e.ctx.Done():
 			return
 		}
 	}
@@ -122,7 +122,7 @@ func (e *Engine) checkDeadLetters(h *hosted) {
 		h.deadLetters.Store(false)
 		return
 	}
-	ctx, cancel := context.WithTimeout(e.life, reportAge)
+	ctx, cancel := context.WithTimeout(e.ctx, reportAge)
 	defer cancel()
 	had := h.deadLetters.Load()
 	if ends, err := e.ports.Client.Offsets(ctx, ask...); err == nil {

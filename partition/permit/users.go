@@ -46,8 +46,8 @@ func (t *Table) Users() []*User {
 	return slices.SortedFunc(valuesIn(t.users), func(a, b *User) int { return cmp.Compare(a.Name, b.Name) })
 }
 
-func (d *draft) changeUser(c access.UserChange, life uint64) {
-	was, is := d.User(c.Name), &User{Name: c.Name, Life: life}
+func (d *draft) changeUser(c access.UserChange, incarnation uint64) {
+	was, is := d.User(c.Name), &User{Name: c.Name, Life: incarnation}
 	var before []access.Credential
 	if was != nil {
 		is.Life, before = was.Life, was.Credentials

@@ -122,18 +122,18 @@ func (p *taskPlan) last(s slot) (Task, Life) {
 
 // carryOn copies a task into the plan, and advances its move by one step. It returns false if the task needs a new host.
 func (p *taskPlan) carryOn(s slot) bool {
-	t, life := p.last(s)
+	t, attempt := p.last(s)
 	cannotWarmUp := p.Full[t.Next] && !slices.Contains(p.active(), t.Next)
 	if !p.takes(t.Next) || cannotWarmUp || t.Crashes > 0 && !t.Release {
 		t.Next = 0
 	}
 	switch {
-	case !p.stays(t.Member), life.Released && !p.takes(t.Member) && len(p.eligible) > 0:
+	case !p.stays(t.Member), attempt.Released && !p.takes(t.Member) && len(p.eligible) > 0:
 		return false
 	case !p.takes(t.Member):
-	case t.Release && life.Released:
+	case t.Release && attempt.Released:
 		t = t.beginOn(cmp.Or(t.Next, t.Member), Balance)
-	case !t.Release && life.Again:
+	case !t.Release && attempt.Again:
 		t.Epoch = 0
 	case t.Next != 0 && p.rows(t.Next, s) == CurrentRows:
 		t.Release = true

@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/topology/actor/mailbox"
 )
 
-const tailLife = time.Hour
+const tailTTL = time.Hour
 
 // mailboxTail knows which handled messages are old.
 type mailboxTail struct {
@@ -31,7 +31,7 @@ func (c *Core) trimBefore(in *inputPartition) record.Offset {
 	if !c.now.Before(t.nextAt) {
 		t.old, t.next, t.nextAt = t.next, in.needed, time.Time{}
 		if t.next > t.old {
-			t.nextAt = c.now.Add(tailLife)
+			t.nextAt = c.now.Add(tailTTL)
 		}
 	}
 	return min(in.needed, max(t.old, in.needed-mailbox.RecentOffsets))
@@ -52,6 +52,6 @@ func (c *Core) beginMailbox() {
 		in.position, in.dirty = at, true
 	}
 	if in.needed = max(in.finished, 0); in.needed > 0 {
-		c.tail = mailboxTail{next: in.needed, nextAt: c.now.Add(tailLife)}
+		c.tail = mailboxTail{next: in.needed, nextAt: c.now.Add(tailTTL)}
 	}
 }

@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// rejectionLife is that while. It counts from the last rejection, so that all retries ask again at about the same time.
-	rejectionLife = 10 * time.Second
+	// rejectionTTL is that while. It counts from the last rejection, so that all retries ask again at about the same time.
+	rejectionTTL = 10 * time.Second
 	// maxRejections bounds those that are never used, because their message was skipped or has emitted something else.
 	maxRejections = 1 << 14
 )
@@ -114,7 +114,7 @@ func (h *Handover) begin(now time.Time) {
 		h.rejections, h.blamed, h.limits = map[record.Offset]*rejection{}, map[string]*rejection{}, map[string]topicLimit{}
 	}
 	h.expire(now)
-	h.attempts, h.until, h.missing = h.attempts+1, now.Add(rejectionLife), map[string]time.Time{}
+	h.attempts, h.until, h.missing = h.attempts+1, now.Add(rejectionTTL), map[string]time.Time{}
 }
 
 func (h *Handover) expire(now time.Time) {
@@ -164,7 +164,7 @@ func (r runtimeOf) Rejection(actor string, at record.Offset, topic string, rec *
 func (r runtimeOf) UseRejection(actor string, at record.Offset) {
 	c, h := r.c, r.c.rejections.Handover
 	if is := h.rejections[at]; is != nil && !is.used {
-		is.used, h.blamed[actor], h.until = true, is, c.now.Add(rejectionLife)
+		is.used, h.blamed[actor], h.until = true, is, c.now.Add(rejectionTTL)
 		c.commits.endBy, c.commits.overdue = c.now, true
 		r.CommitEarly(0)
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// life is a task attempt: one run of a task under one epoch. Only its Steps change the values behind the pointers.
-type life struct {
+// attempt is one run of a task under one epoch. Only its Steps change the values behind the pointers.
+type attempt struct {
 	Placed
 	paused   bool           // at its start
 	warm     *task.Warm     // handed over by the preceding standby
@@ -35,10 +35,10 @@ type life struct {
 	errors      *diagnosis.ErrorLog // of its task
 }
 
-func newAttempt(v *view, p Placed, paused bool) *life {
-	l := &life{Placed: p, paused: paused, errors: new(diagnosis.ErrorLog)}
-	l.ctx, l.end = context.WithCancel(v.ctx)
-	return l
+func newAttempt(v *view, p Placed, paused bool) *attempt {
+	a := &attempt{Placed: p, paused: paused, errors: new(diagnosis.ErrorLog)}
+	a.ctx, a.end = context.WithCancel(v.ctx)
+	return a
 }
 
 // Open returns the dependencies of a task attempt, for the kind of task actors. An attempt that has been superseded, or whose
@@ -51,31 +51,31 @@ func (h *Host) Open(id actors.Identity) taskactor.Ports {
 		return taskactor.Ports{Config: task.Config{ID: tid}}
 	}
 	part := taskPart(tid)
-	l := supersededAttempt(v)
-	if t := v.task(part); t != nil && t.life != nil && t.epoch == id.Epoch {
-		l = t.life
+	a := supersededAttempt(v)
+	if t := v.task(part); t != nil && t.attempt != nil && t.epoch == id.Epoch {
+		a = t.attempt
 	}
-	o := taskObserver{h: h, view: v, task: part, epoch: id.Epoch, life: l, passed: newPassedNow()}
+	o := taskObserver{h: h, view: v, task: part, epoch: id.Epoch, attempt: a, passed: newPassedNow()}
 	var leave func(string, state.StateDB)
 	if v.shared {
 		leave = h.shelf.Put
 	}
-	common := task.Common{Globals: v.globals, Run: v.run.Load(), Memory: h.c.memoryOf(tid.App), Drops: o, Actors: o, Handover: l.handover}
+	common := task.Common{Globals: v.globals, Run: v.run.Load(), Memory: h.c.memoryOf(tid.App), Drops: o, Actors: o, Handover: a.handover}
 	common.WarnsOfGrowth = !strings.HasPrefix(tid.App, "sql-")
 	common.ChangelogsExpire = h.changelogsExpire(v)
 	if v.job {
 		common.Offsets = o
 	}
-	w := &watcher{view: v, life: l}
+	w := &watcher{view: v, attempt: a}
 	p := taskactor.Ports{
-		Ports: h.c.tasks(h.Ports(l.ctx, l.Placed)), Stopwatch: w, Ahead: h.c.Ahead,
+		Ports: h.c.tasks(h.Ports(a.ctx, a.Placed)), Stopwatch: w, Ahead: h.c.Ahead,
 		Abandoned: func(calls int) {
 			h.c.Logger.Error("calls outlive their task: they do not return when their context ends", "task", id.Name, "calls", calls)
 		},
-		Config: l.warm.Into(common.Into(task.Config{
-			ID: tid, Graph: v.graph, Epoch: record.Epoch(id.Epoch), Context: l.ctx, States: h.c.States,
+		Config: a.warm.Into(common.Into(task.Config{
+			ID: tid, Graph: v.graph, Epoch: record.Epoch(id.Epoch), Context: a.ctx, States: h.c.States,
 			CommitInterval: h.c.CommitInterval, FrameRoom: state.FrameRoom, MaxTransactionTimeout: h.c.MaxTransactionTimeout,
-			Observer: h.c.Observer.task(tid, o), Paused: l.paused, Publish: l.rows.Store, Shared: v.shared, LeaveRows: leave,
+			Observer: h.c.Observer.task(tid, o), Paused: a.paused, Publish: a.rows.Store, Shared: v.shared, LeaveRows: leave,
 		})),
 	}
 	task.Watch(&p.Config, w)
@@ -98,10 +98,10 @@ func (h *Host) OpenStandby(id actors.Identity) standby.Ports {
 	}
 }
 
-func supersededAttempt(v *view) *life {
-	l := newAttempt(v, Placed{App: v.graph.App}, false)
-	l.end()
-	return l
+func supersededAttempt(v *view) *attempt {
+	a := newAttempt(v, Placed{App: v.graph.App}, false)
+	a.end()
+	return a
 }
 
 // Stopped takes the end of a task or standby actor. The actor system's OnStopped must call it.

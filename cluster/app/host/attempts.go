@@ -99,9 +99,9 @@ func (a *application) begin(name string, at placement.Task) {
 	}
 	p := Placed{App: a.view.graph.App, Task: name, Epoch: at.Epoch, Producer: Producer(at.Producer)}
 	a.releaseAttempt(t)
-	t.life = newAttempt(a.view, p, a.tasksPaused)
-	t.life.warm, t.life.errors = a.standbys[name].warm, t.errors
-	t.life.handover, t.handover = t.handover, nil
+	t.attempt = newAttempt(a.view, p, a.tasksPaused)
+	t.attempt.warm, t.attempt.errors = a.standbys[name].warm, t.errors
+	t.attempt.handover, t.handover = t.handover, nil
 	delete(a.standbys, name)
 	t.epoch, t.alive, t.paused, t.state = p.Epoch, true, false, app.TaskStarting
 	t.clock.Ahead, t.stopped, t.restored = 0, nil, nil

@@ -27,7 +27,7 @@ func (o taskObserver) Contained(blocks bool, e *plan.RecordError) {
 	if blocks {
 		outcome = app.OutcomeActorBlocked
 	}
-	o.life.errors.Add(app.TaskError{
+	o.attempt.errors.Add(app.TaskError{
 		AtMs: o.h.c.Now().UnixMilli(), Outcome: outcome, Operator: e.Node.Title(), Message: e.Err.Error(),
 		Topic: e.Topic, Partition: e.Partition, Offset: e.Offset,
 	})
@@ -50,8 +50,8 @@ type stackError interface {
 
 // Blocked implements task.ActorHost.
 func (o taskObserver) Blocked(actors, messages int64) {
-	o.life.blockedActors.Store(actors)
-	o.life.waitingMessages.Store(messages)
+	o.attempt.blockedActors.Store(actors)
+	o.attempt.waitingMessages.Store(messages)
 }
 
 // BlockedActors sums the blocked actors of tasks.

@@ -59,14 +59,14 @@ func (w *warning) given(now time.Time) { *w = warning{due: now.Add(clockWarnings
 // Clocked implements task.ClockObserver.
 func (o taskObserver) Clocked(id task.ID, c plan.Clock) {
 	var before clockReport
-	if reported := o.life.reported.Load(); reported != nil {
+	if reported := o.attempt.reported.Load(); reported != nil {
 		before = *reported
 	}
 	after := clockReport{passed: before.passed, joins: before.joins.plus(o.passed.joins), clock: c, partition: id.Partition}
 	if len(o.passed.records) > 0 {
 		after.passed = sum(before.passed, maps.Clone(o.passed.records))
 	}
-	o.life.reported.Store(&after)
+	o.attempt.reported.Store(&after)
 	o.passed.joins = joinCounts{}
 	for by, n := range o.passed.records {
 		if by.why == app.Late {
@@ -100,8 +100,8 @@ func movedBy(id task.ID, r plan.TimedRecord) slog.Attr {
 // times adds the task's dropped records and its stream time to a report.
 func (t *shown) times(r *app.Task, of string) {
 	passed, joins, clock, partition := t.passed, t.joins, t.clock, t.partition
-	if t.life != nil {
-		if reported := t.life.reported.Load(); reported != nil {
+	if t.attempt != nil {
+		if reported := t.attempt.reported.Load(); reported != nil {
 			passed, joins, clock, partition = sum(passed, reported.passed), joins.plus(reported.joins), reported.clock, reported.partition
 		}
 	}

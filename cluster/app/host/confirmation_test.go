@@ -24,13 +24,13 @@ func (p *epochGiver) TakeOver(_ caller.Who, _ string, _ time.Duration, _ time.Ti
 func TestConfirmFollowsTakeOver(t *testing.T) {
 	for _, want := range []error{nil, fault.Closing} {
 		port := &epochGiver{}
-		life := WithConfirm(t.Context(), func(done func(error)) {
+		ctx := WithConfirm(t.Context(), func(done func(error)) {
 			if !port.given {
 				t.Error("a fence could come between the confirmation and the epoch")
 			}
 			done(want)
 		})
-		p := (&Host{c: Config{Port: port, Now: time.Now}}).Ports(life, Placed{}).(*taskPorts)
+		p := (&Host{c: Config{Port: port, Now: time.Now}}).Ports(ctx, Placed{}).(*taskPorts)
 		var got task.TakenOver
 		p.TakeOver(task.ID{App: "a"}, task.TakeOver{}, func(a task.TakenOver) { got = a })
 		if !errors.Is(got.Err, want) || (p.out.transactor.Load() == nil) != (want != nil) {

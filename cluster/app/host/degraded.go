@@ -11,15 +11,15 @@ import (
 var _ task.DropObserver = taskObserver{}
 
 // Dropped implements task.DropObserver.
-func (o taskObserver) Dropped(_ task.ID, total task.Drops) { o.life.drops.Store(&total) }
+func (o taskObserver) Dropped(_ task.ID, total task.Drops) { o.attempt.drops.Store(&total) }
 
 // dropped returns the task's count of dropped records. That of the last attempt stands until the next one has read its offsets, and
 // afterwards if it is the same, since only it has the cause.
 func (t *shown) dropped() task.Drops {
-	if t.life == nil {
+	if t.attempt == nil {
 		return t.drops
 	}
-	current := t.life.drops.Load()
+	current := t.attempt.drops.Load()
 	if current == nil || current.Cause == "" && current.Note() == t.drops.Note() {
 		return t.drops
 	}

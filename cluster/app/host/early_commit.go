@@ -18,7 +18,7 @@ var _ task.EarlyPorts = (*taskPorts)(nil)
 
 // BeginEarly implements task.EarlyPorts.
 func (p *taskPorts) BeginEarly(id task.ID) {
-	if port, ok := p.port.(EarlyTransactions); ok && p.life.Err() == nil {
+	if port, ok := p.port.(EarlyTransactions); ok && p.ctx.Err() == nil {
 		p.out.open.Store(true)
 		port.Begin(p.who, *p.out.transactor.Load(), id.App, p.deadline(), func(error) {}) // otherwise its first write begins it
 	}

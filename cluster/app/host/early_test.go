@@ -42,7 +42,7 @@ func TestQueryWhileTopicsAreMade(t *testing.T) {
 // the time of a send is over.
 func TestWorthwhile(t *testing.T) {
 	h := &Host{c: Config{Now: time.Now}}
-	s := &sending{p: &taskPorts{h: h, life: context.Background()}}
+	s := &sending{p: &taskPorts{h: h, ctx: context.Background()}}
 	for code, want := range map[fault.Code][2]bool{
 		fault.NotLeader: {true, false}, fault.RequestTimedOut: {true, false}, fault.DiskFull: {true, true},
 		fault.RecordTooLarge: {false, false}, fault.OutOfOrderSequence: {false, false}, fault.Closing: {false, false},

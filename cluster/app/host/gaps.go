@@ -40,7 +40,7 @@ func gapWatchOf(ctx context.Context) GapWatch {
 
 // checkGap passes the response to a fetch on to checkTruncation, after the GapWatch has seen it.
 func (p *taskPorts) checkGap(f task.Fetch, got task.Fetched, done func(task.Fetched)) {
-	w, g := gapWatchOf(p.life), Gap{Partition: Partition{f.Topic, f.Partition}, From: f.From}
+	w, g := gapWatchOf(p.ctx), Gap{Partition: Partition{f.Topic, f.Partition}, From: f.From}
 	if w.Trimmed != nil && fault.CodeOf(got.Err) == fault.OffsetOutOfRange && slices.Contains(w.Topics, f.Topic) {
 		p.reportTrim(w, g, func(err error) {
 			got.Err = first(err, got.Err)

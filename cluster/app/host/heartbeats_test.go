@@ -90,7 +90,7 @@ func TestHandOver(t *testing.T) {
 		t.Fatalf("%+v", d.a.out)
 	}
 	d.step(standbyEvent{"0_0", warm})
-	if d.step(standbyEvent{"0_0", standbyEnded{}}); d.a.tasks["0_0"].life.warm != warm {
+	if d.step(standbyEvent{"0_0", standbyEnded{}}); d.a.tasks["0_0"].attempt.warm != warm {
 		t.Error("the task begins without them")
 	}
 }

@@ -26,7 +26,7 @@ func (o taskObserver) logRefused(e *plan.RecordError, d plan.Decision) {
 	case plan.DeadLetter:
 		outcome = app.OutcomeDeadLetter
 	}
-	o.life.errors.Add(app.TaskError{
+	o.attempt.errors.Add(app.TaskError{
 		AtMs: o.h.c.Now().UnixMilli(), Outcome: outcome, Operator: e.Node.Title(), Message: e.Err.Error(),
 		Topic: e.Topic, Partition: e.Partition, Offset: e.Offset,
 	})
@@ -43,7 +43,7 @@ func (o taskObserver) logRetried(what string, err error) {
 			return
 		}
 	}
-	o.life.errors.Add(app.TaskError{AtMs: now.UnixMilli(), Outcome: app.OutcomeRetried, Message: what + ": " + err.Error()})
+	o.attempt.errors.Add(app.TaskError{AtMs: now.UnixMilli(), Outcome: app.OutcomeRetried, Message: what + ": " + err.Error()})
 }
 
 // logEnd lists the error that has ended an attempt, once the task's state says what follows.

@@ -57,29 +57,29 @@ func (m *meter) topic(name string) *atomic.Int64 {
 
 // watcher collects the counts and traces of one task attempt. The attempt's Steps call it.
 type watcher struct {
-	view  *view
-	life  *life
-	began time.Time
-	now   time.Time // of the Step
+	view    *view
+	attempt *attempt
+	began   time.Time
+	now     time.Time // of the Step
 
 	taken        int64             // input records since began
 	backpressure task.Backpressure // after the last Step
 }
 
 // Queue implements a task's Stopwatch, which uses the monotonic clock, because the host's clock may be set.
-func (w *watcher) Queue() { w.life.load.Queued(time.Now()) }
+func (w *watcher) Queue() { w.attempt.load.Queued(time.Now()) }
 
 // Start implements the Stopwatch of a task.
 func (w *watcher) Start() {
 	w.began, w.taken = time.Now(), 0
-	w.life.load.Started(w.began)
+	w.attempt.load.Started(w.began)
 }
 
 // Stop implements the Stopwatch of a task.
 func (w *watcher) Stop() {
 	now := time.Now()
 	w.view.meter.worked.Add(int64(now.Sub(w.began)))
-	w.life.load.Stopped(now, w.taken, w.backpressure)
+	w.attempt.load.Stopped(now, w.taken, w.backpressure)
 }
 
 // Counted implements task.Watcher.
@@ -96,7 +96,7 @@ func (w *watcher) Counted(c *task.Counts) {
 	if c.Records > 0 {
 		m.topic(c.Topic).Add(int64(c.Records))
 	}
-	w.life.memoryBytes.Store(c.MemoryBytes)
+	w.attempt.memoryBytes.Store(c.MemoryBytes)
 	w.taken, w.backpressure = w.taken+int64(c.Taken), c.Backpressure
 }
 
@@ -107,15 +107,15 @@ func (w *watcher) Tracing(now time.Time) bool {
 }
 
 // Traced implements task.Watcher.
-func (w *watcher) Traced(t *task.Trace) { w.view.traces.Put(w.now, t, w.life.ctx.Done()) }
+func (w *watcher) Traced(t *task.Trace) { w.view.traces.Put(w.now, t, w.attempt.ctx.Done()) }
 
 // counted returns an application's report with this host's counts.
 func (v *view) counted(s *sizes) app.Report {
 	r, g, m := v.report(), v.graph, v.meter
 	r.Usage = app.Usage{CPUSeconds: time.Duration(m.worked.Load()).Seconds(), MemoryBytes: s.memory[g.App], DiskBytes: s.disk[g.App]}
 	for _, t := range v.each {
-		if t.life != nil {
-			r.Usage.MemoryBytes += t.life.memoryBytes.Load()
+		if t.attempt != nil {
+			r.Usage.MemoryBytes += t.attempt.memoryBytes.Load()
 		}
 	}
 	r.Operators, r.Inputs, r.Outputs = make([]app.Operator, len(g.Nodes)), []app.Traffic{}, []app.Traffic{}

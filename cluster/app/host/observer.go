@@ -12,12 +12,12 @@ import (
 
 // taskObserver writes the events of a task attempt to the log and to the application's report. The attempt's Steps call it.
 type taskObserver struct {
-	h      *Host
-	view   *view
-	task   string
-	epoch  uint64
-	life   *life
-	passed *passedNow
+	h       *Host
+	view    *view
+	task    string
+	epoch   uint64
+	attempt *attempt
+	passed  *passedNow
 }
 
 func (o taskObserver) tell(what any) { o.h.tell(o.view, taskEvent{o.task, o.epoch, what}) }

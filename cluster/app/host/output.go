@@ -87,7 +87,7 @@ func (t *sending) try() {
 	batch := Produce{Partition: t.to, Frame: append([]byte(nil), t.s.Frame...)}
 	if t.within != nil {
 		batch.TransactionalID = t.within.ID
-	} else if ids := topicIDsOf(t.p.life); ids != nil {
+	} else if ids := topicIDsOf(t.p.ctx); ids != nil {
 		batch.TopicID = ids(t.to.Topic)
 	}
 	t.p.port.Produce(t.p.who, batch, t.p.deadline(), func(a Produced) {
@@ -128,7 +128,7 @@ func (t *sending) again(err error) {
 // not restart by itself when there is room. So are a shortage of memory, and an unavailable coordinator, whose disk may be the full one.
 func (t *sending) shouldRetry(err error) bool {
 	code := fault.CodeOf(err)
-	if !code.Retryable() || code == fault.Closing || t.p.life.Err() != nil {
+	if !code.Retryable() || code == fault.Closing || t.p.ctx.Err() != nil {
 		return false
 	}
 	awaitsRoom := code == fault.DiskFull || code == fault.ThrottlingQuotaExceeded || code == fault.CoordinatorNotAvailable

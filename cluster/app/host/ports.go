@@ -26,7 +26,7 @@ type taskPorts struct {
 	h    *Host
 	port Port
 	who  caller.Who
-	life context.Context
+	ctx  context.Context
 	out  *output
 
 	generation int32       // of its commits
@@ -38,12 +38,12 @@ type taskPorts struct {
 
 var _ task.Ports = (*taskPorts)(nil)
 
-// Ports returns the ports of one task attempt. When the context life ends, batches that are still being sent are given up.
-func (h *Host) Ports(life context.Context, p Placed) task.Ports {
+// Ports returns the ports of one task attempt. When ctx ends, batches that are still being sent are given up.
+func (h *Host) Ports(ctx context.Context, p Placed) task.Ports {
 	if f, ok := h.c.Port.(Forgetter); ok && p.Producer.ID != 0 {
-		context.AfterFunc(life, func() { f.Forget(p.Producer) })
+		context.AfterFunc(ctx, func() { f.Forget(p.Producer) })
 	}
-	return &taskPorts{h: h, port: h.c.Port, who: caller.Local(p.App), life: life, out: newOutput(p.Producer), generation: int32(p.Epoch)}
+	return &taskPorts{h: h, port: h.c.Port, who: caller.Local(p.App), ctx: ctx, out: newOutput(p.Producer), generation: int32(p.Epoch)}
 }
 
 func (p *taskPorts) deadline() time.Time { return p.h.c.Now().Add(taskRequestTime) }
@@ -51,7 +51,7 @@ func (p *taskPorts) deadline() time.Time { return p.h.c.Now().Add(taskRequestTim
 // Trim implements task.Ports. If a trim fails, the next one deletes its records too.
 func (p *taskPorts) Trim(id task.ID, t task.Trim) {
 	done := func(err error) {
-		if err != nil && p.life.Err() == nil {
+		if err != nil && p.ctx.Err() == nil {
 			p.h.c.Logger.Warn("repartition topic not trimmed", "topic", t.Topic, "partition", t.Partition,
 				"offset", t.Before, "err", err)
 		}

@@ -209,10 +209,10 @@ func (t *queried) view(p record.Partition) (*task.View, error) {
 
 // rows are the committed rows of a task; nil while it does not run.
 func (t *shown) rows() *task.View {
-	if t == nil || t.life == nil {
+	if t == nil || t.attempt == nil {
 		return nil
 	}
-	return t.life.rows.Load()
+	return t.attempt.rows.Load()
 }
 
 // notRunning says why a task has no rows to read, and how far it is.

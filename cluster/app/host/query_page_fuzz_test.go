@@ -56,10 +56,10 @@ func newPagesWorld(t *testing.T, r *rand.Rand, windows bool) *pagesWorld {
 		if err := db.Apply(rows, nil); err != nil {
 			t.Fatal(err)
 		}
-		l := &life{}
+		l := &attempt{}
 		l.rows.Store(task.NewView(db, nil))
 		seen := &atomic.Pointer[shown]{}
-		seen.Store(&shown{state: app.TaskRunning, life: l})
+		seen.Store(&shown{state: app.TaskRunning, attempt: l})
 		tasks[fmt.Sprintf("0_%d", p)] = seen
 	}
 	v.tasks.Store(&tasks)

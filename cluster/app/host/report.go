@@ -106,9 +106,9 @@ func Located(t app.Task, a *placement.App) app.Task {
 
 func (t *shown) report(of, name string) app.Task {
 	r := app.Task{Task: name, State: t.state, Epoch: t.epoch, Restarts: t.restarts, LastErrors: t.errors.Last()}
-	if t.life != nil {
-		r.Load = t.life.load.Load(time.Now())
-		r.BlockedActors, r.WaitingMessages = t.life.blockedActors.Load(), t.life.waitingMessages.Load()
+	if t.attempt != nil {
+		r.Load = t.attempt.load.Load(time.Now())
+		r.BlockedActors, r.WaitingMessages = t.attempt.blockedActors.Load(), t.attempt.waitingMessages.Load()
 	}
 	if t.state == app.TaskRunning && t.paused {
 		r.State = app.TaskPaused

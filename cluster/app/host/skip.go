@@ -217,7 +217,7 @@ func (k *skipper) note(ctx context.Context) error {
 	span := task.Span{From: s.From, To: s.To}
 	var told attemptOf
 	for {
-		life := k.newest(k.task)
+		attempt := k.newest(k.task)
 		if on := k.h.c.Port.App(s.App).Tasks[k.task].Member; on != 0 && on != k.h.c.Self {
 			return fault.New(fault.TaskNotRunning, "task %s has moved to node %d", k.task, on).WithHint("ask again")
 		}
@@ -230,18 +230,18 @@ func (k *skipper) note(ctx context.Context) error {
 		}
 		noted := slices.Contains(task.Skips(stands.Note), span)
 		switch {
-		case life.alive && noted && stands.Generation == int32(life.epoch):
+		case attempt.alive && noted && stands.Generation == int32(attempt.epoch):
 			return nil
-		case life.alive && noted && stands.Guarded && told == life: // a job's group does not say which attempt has committed
+		case attempt.alive && noted && stands.Guarded && told == attempt: // a job's group does not say which attempt has committed
 			return nil
-		case life.alive && !noted && len(task.Skips(stands.Note)) >= task.MaxSkips:
+		case attempt.alive && !noted && len(task.Skips(stands.Note)) >= task.MaxSkips:
 			return fault.New(fault.PolicyViolation, "%d other skips of the partition are kept until its older records are finished", task.MaxSkips).
 				WithHint("first resolve the oldest failed record")
-		case life.alive:
+		case attempt.alive:
 			k.held = time.Time{}
 			if ref, ok := k.h.c.System.Lookup(taskactor.KindName, s.App+"/"+k.task); ok {
 				ref.Tell(task.Skip{Topic: s.Topic, Span: span})
-				told = life
+				told = attempt
 			}
 		case stands.Unstable: // the last attempt has left a transaction, which may still commit
 			if err := k.settle(ctx); err != nil {
@@ -252,7 +252,7 @@ func (k *skipper) note(ctx context.Context) error {
 				return err
 			}
 			continue // and check whether a task has started meanwhile
-		case k.newest(k.task) == life:
+		case k.newest(k.task) == attempt:
 			if v := k.h.find(s.App); v != nil {
 				k.h.tell(v, restartNow{k.task})
 			}

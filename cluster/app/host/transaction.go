@@ -23,7 +23,7 @@ func (h *Host) checkUpgraded(v *view) error {
 
 // TakeOver implements task.Ports. The transactional id is the name of the task.
 func (p *taskPorts) TakeOver(id task.ID, t task.TakeOver, done func(task.TakenOver)) {
-	if err := p.life.Err(); err != nil { // it would fence the next attempt
+	if err := p.ctx.Err(); err != nil { // it would fence the next attempt
 		done(task.TakenOver{Err: fault.New(fault.Closing, "this attempt of task %s has ended", id)})
 		return
 	}
@@ -32,10 +32,10 @@ func (p *taskPorts) TakeOver(id task.ID, t task.TakeOver, done func(task.TakenOv
 			done(task.TakenOver{Err: err})
 			return
 		}
-		confirmOf(p.life)(func(err error) {
+		confirmOf(p.ctx)(func(err error) {
 			if err == nil {
 				p.out.transactor.Store(&by)
-				context.AfterFunc(p.life, p.abandon)
+				context.AfterFunc(p.ctx, p.abandon)
 			}
 			done(task.TakenOver{Err: err})
 		})

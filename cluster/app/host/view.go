@@ -60,8 +60,8 @@ type shown struct {
 	paused   bool // it takes no records
 	restarts int
 	restored map[string]task.Restored
-	last     error // the last error that ended an attempt
-	life     *life // the running attempt, or nil
+	last     error    // the last error that ended an attempt
+	attempt  *attempt // the running attempt, or nil
 	errors   *diagnosis.ErrorLog
 
 	passed    map[passedBy]int64 // records dropped by earlier attempts
@@ -132,16 +132,16 @@ func (a *application) showTasks() {
 
 // releaseAttempt cancels the task's attempt, if any, which gives up its pending sends. The attempt's counts are kept.
 func (a *application) releaseAttempt(t *hostedTask) {
-	if t.life == nil {
+	if t.attempt == nil {
 		return
 	}
-	t.life.end()
+	t.attempt.end()
 	t.drops = t.dropped()
-	if reported := t.life.reported.Load(); reported != nil {
+	if reported := t.attempt.reported.Load(); reported != nil {
 		t.passed, t.joins = sum(t.passed, reported.passed), t.joins.plus(reported.joins)
 		t.clock, t.partition = reported.clock, reported.partition
 	}
-	t.life = nil
+	t.attempt = nil
 }
 
 // sum returns the sums of two counts, and leaves both as they are.

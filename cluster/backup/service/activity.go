@@ -108,7 +108,7 @@ func (s *Service) CreateInBackground(o backup.Options, done func(backup.Summary,
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.life.Err() != nil:
+	case s.ctx.Err() != nil:
 		return errClosing
 	case s.sessions[kindBackup] != nil || len(s.activity.snapshot().Running) > 0:
 		return fault.New(fault.ConditionFailed, "a backup is already running").WithHint("wait until it has ended")
@@ -116,7 +116,7 @@ func (s *Service) CreateInBackground(o backup.Options, done func(backup.Summary,
 	o, end := s.track(o)
 	s.running.Go(func() {
 		defer end()
-		done(s.create(s.life, o))
+		done(s.create(s.ctx, o))
 	})
 	return nil
 }

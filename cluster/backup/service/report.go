@@ -25,7 +25,7 @@ type failedRun struct {
 // noteScheduled takes the result of a scheduled backup.
 func (s *Service) noteScheduled(err error) {
 	// Backups wait for the end of an upgrade from a build without them, and scripts wait for a healthy cluster between its nodes.
-	if err == nil || s.life.Err() != nil || errors.Is(err, fault.UnsupportedVersion) && len(s.Config.Exclude) == 0 {
+	if err == nil || s.ctx.Err() != nil || errors.Is(err, fault.UnsupportedVersion) && len(s.Config.Exclude) == 0 {
 		s.failedRun.Store(nil)
 		return
 	}
@@ -39,7 +39,7 @@ func (s *Service) noteScheduled(err error) {
 
 // notePruned takes the result of a scheduled prune.
 func (s *Service) notePruned(err error) {
-	if err == nil || s.life.Err() != nil {
+	if err == nil || s.ctx.Err() != nil {
 		s.failedPrune.Store(nil)
 		return
 	}

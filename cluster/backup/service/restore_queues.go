@@ -29,9 +29,9 @@ func (r *topicRestore) restoreRows(ctx context.Context, topic *placement.Topic, 
 		return err
 	}
 	open := broker.OpenRows{Stream: to, Term: r.plan.Manifest.Topics[r.original.Name][n].LastEpoch()}
-	life, err := await(ctx, func(done func(queuestate.Life, error)) { r.Cluster.OpenRows(at, open, done) })
+	incarnation, err := await(ctx, func(done func(queuestate.Life, error)) { r.Cluster.OpenRows(at, open, done) })
 	for number := uint64(1); err == nil && len(page.Rows) > 0; number++ {
-		save := broker.SaveRows{Stream: to, Life: life, Number: number, Rows: page.Rows}
+		save := broker.SaveRows{Stream: to, Life: incarnation, Number: number, Rows: page.Rows}
 		_, err = await(ctx, func(done func(stream.Done, error)) { r.Cluster.SaveRows(at, save, done) })
 		load.After = page.Rows[len(page.Rows)-1].Key
 		page = r.plan.Queues.Query(load).(queuestate.Loaded)

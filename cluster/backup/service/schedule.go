@@ -79,13 +79,13 @@ func (s *Service) Status() (last time.Time, failures int64) {
 // schedule makes a backup whenever this node is the controller and the last one is an interval old.
 func (s *Service) schedule() {
 	afterFailure := backoff.Policy{Min: min(10*time.Second, s.Config.Interval), Max: min(10*time.Minute, s.Config.Interval)}
-	for delay := time.Duration(0); backoff.Sleep(s.life, max(delay, checkEvery)) == nil; {
+	for delay := time.Duration(0); backoff.Sleep(s.ctx, max(delay, checkEvery)) == nil; {
 		if !s.due() {
 			s.expireFailedPrune()
 			delay = 0
 			continue
 		}
-		made, err := s.Create(s.life, backup.Options{AllowPartial: s.Config.AllowPartial && meta.KnowPartialBackups(s.Cluster.Table()) == nil})
+		made, err := s.Create(s.ctx, backup.Options{AllowPartial: s.Config.AllowPartial && meta.KnowPartialBackups(s.Cluster.Table()) == nil})
 		s.noteScheduled(err)
 		if err != nil || s.Config.Interval > s.Now().Sub(made.Time) && s.due() { // also if its time was not recorded
 			delay = afterFailure.Next(delay)
@@ -113,7 +113,7 @@ func (s *Service) prune(made backup.Summary) error {
 	if err := s.awaitOwnership(); err != nil {
 		return err
 	}
-	return s.withLocation(s.life, s.Config.URL, 0, func(ctx context.Context, store objectstore.Store) error {
+	return s.withLocation(s.ctx, s.Config.URL, 0, func(ctx context.Context, store objectstore.Store) error {
 		if err := s.checkNotOriginals(ctx, store, made.Cluster); err != nil {
 			return err
 		}
@@ -130,7 +130,7 @@ func (s *Service) prune(made backup.Summary) error {
 
 // awaitOwnership gives a node that has just started the time to find out whether the cluster is a copy. It fails without a verdict.
 func (s *Service) awaitOwnership() error {
-	ctx, cancel := context.WithTimeout(s.life, stepTimeout)
+	ctx, cancel := context.WithTimeout(s.ctx, stepTimeout)
 	defer cancel()
 	for {
 		tiered, r := s.Remote != nil && s.Cluster.Table().Tiered, s.Tiering()

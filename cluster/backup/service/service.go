@@ -53,7 +53,7 @@ type Ports struct {
 // Service is a node's part in backups. It is safe for concurrent use.
 type Service struct {
 	Ports
-	life     context.Context
+	ctx      context.Context
 	stop     context.CancelCauseFunc
 	running  sync.WaitGroup
 	failures atomic.Int64
@@ -77,7 +77,7 @@ var errClosing = fault.New(fault.Closing, "the node is shutting down").WithHint(
 func Start(p Ports) *Service {
 	s := &Service{Ports: p, started: p.Now(), sessions: map[kind]*session{}, uploaded: map[record.TopicPartition]uploadedLog{}}
 	s.process = rand.Uint64()
-	s.life, s.stop = context.WithCancelCause(context.Background())
+	s.ctx, s.stop = context.WithCancelCause(context.Background())
 	p.Nodes.Offer(requestName, s.serve)
 	p.Nodes.Offer(activityName, func(context.Context, []byte) ([]byte, error) { return json.Marshal(s.activity.snapshot()) })
 	if p.Config.Interval > 0 {
@@ -112,8 +112,8 @@ func (s *Service) withLocation(ctx context.Context, url string, rate int64, do f
 	defer func() { _ = store.Close() }() // it only releases connections
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(s.life, cancel)()
-	if err = do(ctx, store); err != nil && s.life.Err() != nil {
+	defer context.AfterFunc(s.ctx, cancel)()
+	if err = do(ctx, store); err != nil && s.ctx.Err() != nil {
 		return errClosing
 	}
 	return err

@@ -57,7 +57,7 @@ func (s *Service) session(q request) (*session, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch current := s.sessions[q.Kind]; {
-	case s.life.Err() != nil:
+	case s.ctx.Err() != nil:
 		return nil, errClosing
 	case current != nil && current.id == q.Session:
 		current.lease.Reset(sessionLease)
@@ -71,7 +71,7 @@ func (s *Service) session(q request) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithCancel(s.life)
+	ctx, cancel := context.WithCancel(s.ctx)
 	n := &session{
 		Service: s, id: q.Session, store: store, transfer: archive.NewTransfer(q.Rate, nil), cancel: cancel,
 		lease: time.AfterFunc(sessionLease, cancel), job: make(chan archive.Job, 1), done: make(chan struct{}), closed: make(chan struct{}),

@@ -48,12 +48,12 @@ type verification struct {
 
 // verifyInTurn runs until the service closes.
 func (s *Service) verifyInTurn() {
-	for backoff.Sleep(s.life, checkEvery) == nil {
+	for backoff.Sleep(s.ctx, checkEvery) == nil {
 		if !s.IsController() {
 			continue
 		}
 		// What keeps the location from opening also fails the backups, which report it.
-		_ = s.withLocation(s.life, s.Config.URL, 0, func(ctx context.Context, store objectstore.Store) error {
+		_ = s.withLocation(s.ctx, s.Config.URL, 0, func(ctx context.Context, store objectstore.Store) error {
 			scrub := archive.Scrub{Store: store, Cluster: s.Cluster.Table().ClusterID, Every: intervalsPerRead * s.Config.Interval}
 			(&verification{Service: s, scrub: scrub}).run(ctx)
 			return nil

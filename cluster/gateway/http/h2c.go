@@ -27,7 +27,7 @@ type upgrader struct {
 	base *nethttp.Server // has the limits and the handler, and no listener
 	h2   *http2.Server   //nolint:staticcheck // its successor cannot upgrade
 
-	life  context.Context // its end closes the connections
+	ctx   context.Context // its end closes the connections
 	end   context.CancelFunc
 	conns sync.WaitGroup
 }
@@ -51,7 +51,7 @@ func allowH2C(s *nethttp.Server, o Options) (stop func()) {
 		MaxHeaderBytes: s.MaxHeaderBytes, ErrorLog: s.ErrorLog, HTTP2: s.HTTP2,
 	}}
 	_ = http2.ConfigureServer(u.base, u.h2) // it only rejects TLS settings
-	u.life, u.end = context.WithCancel(context.Background())
+	u.ctx, u.end = context.WithCancel(context.Background())
 	s.Handler = u
 	return func() {
 		defer u.end()
@@ -95,7 +95,7 @@ func (u *upgrader) ServeHTTP(w nethttp.ResponseWriter, r *nethttp.Request) {
 	}
 	hangUp := func() { _ = conn.Close() }
 	defer hangUp()
-	defer context.AfterFunc(u.life, hangUp)()
+	defer context.AfterFunc(u.ctx, hangUp)()
 	_ = conn.SetWriteDeadline(time.Now().Add(u.base.WriteTimeout))
 	if _, err := io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n"); err != nil {
 		return

@@ -32,7 +32,7 @@ type authResult struct {
 // closed. It returns nil then, and on a listener without authentication.
 func (c *conn) enter() *authResult {
 	until := time.Now().Add(min(c.s.o.ConnectTimeout, listener.AuthTimeout-authDeadlineMargin))
-	ctx, cancel := context.WithDeadline(c.s.life, until)
+	ctx, cancel := context.WithDeadline(c.s.authCtx, until)
 	defer cancel()
 	_ = c.socket.SetDeadline(until)
 	if c.ended() { // the deadline may have replaced the one that end has set

@@ -26,7 +26,7 @@ type server struct {
 	o       Options
 	service router.Service  // nil: there is none
 	info    nats.Info       // the INFO that all clients get
-	life    context.Context // bounds authentications; ends when the listener closes
+	authCtx context.Context // bounds authentications; ends when the listener closes
 
 	pending  atomic.Int64 // pending output of all connections, in bytes
 	shedding sync.Mutex
@@ -51,13 +51,13 @@ func Serve(ctx context.Context, l net.Listener, o Options) {
 		s.o.Router = router.New(router.Options{})
 		defer s.o.Router.Close()
 	}
-	life, end := context.WithCancel(context.Background())
-	defer end()
-	s.life = life
+	authCtx, cancelAuth := context.WithCancel(context.Background())
+	defer cancelAuth()
+	s.authCtx = authCtx
 	l = listener.Limit(l, listener.Limits{Security: o.Security, Connections: s.o.MaxConnections, Overflow: maxRefusals, Full: s.dropped})
 	if o.Security.Authenticator != nil {
 		version := o.Rules.MetadataVersion()
-		s.running.Go(func() { s.watchRights(life, version) })
+		s.running.Go(func() { s.watchRights(authCtx, version) })
 	}
 	if o.Service != nil {
 		s.service = o.Service(s.o.Router)
@@ -69,7 +69,7 @@ func Serve(ctx context.Context, l net.Listener, o Options) {
 		s.o.Logger.Warn("nats listener refuses", "err", err, "pause", pause)
 	})
 	s.o.Router.Advertise("")
-	s.drain(end)
+	s.drain(cancelAuth)
 }
 
 func (s *server) describe(at net.Addr) nats.Info {
@@ -137,12 +137,12 @@ func (s *server) open(nc net.Conn) {
 }
 
 // drain closes all connections. Those that have not read their pending output after DrainTimeout are closed at once.
-func (s *server) drain(endLife func()) {
+func (s *server) drain(cancelAuth func()) {
 	conns := s.all()
 	for _, c := range conns {
 		c.end(CauseDrain, nil)
 	}
-	endLife()
+	cancelAuth()
 	s.reading.Wait()
 	if s.service != nil {
 		s.service.Close()

@@ -100,7 +100,7 @@ func open(path string, toRecover bool) (*Directory, error) {
 // Begin increments the start count and draws a random incarnation id. Of two processes with one node id, or two copies of a
 // directory, the higher start count wins; two incarnations with the same start count reveal a copy. A starting node calls it
 // first. For a new directory it writes no file yet, because no other node knows the directory.
-func (d *Directory) Begin() (start, life uint64, err error) {
+func (d *Directory) Begin() (start, incarnation uint64, err error) {
 	d.upgraded = lastBuildOf(d.now()) < meta.Newest
 	err = d.change(func(f *diskv1.MemberFile) bool {
 		f.Starts++

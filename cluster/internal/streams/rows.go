@@ -23,10 +23,10 @@ const SweepInterval = time.Minute
 
 // rowStore loads and saves the rows of one incarnation of a stream, on whichever node leads their partition.
 type rowStore struct {
-	c    *Config
-	p    broker.LocalReplica
-	term record.Epoch
-	life atomic.Pointer[queuestate.Life] // once the rows are read
+	c           *Config
+	p           broker.LocalReplica
+	term        record.Epoch
+	incarnation atomic.Pointer[queuestate.Life] // once the rows are read
 }
 
 // load creates the queue state topic if it is missing. Only that distinguishes a stream without rows from a node with stale
@@ -39,18 +39,18 @@ func (r *rowStore) load(deadline time.Time, done func([]state.StateRow, error)) 
 		}
 		v := r.p.View()
 		open := broker.OpenRows{Stream: r.p.Partition(), Term: r.term, Alone: v != nil && v.Leader && v.Epoch == r.term && len(v.Voters) == 1}
-		r.c.Cluster.OpenRows(broker.RowsAt(r.p.Partition(), deadline), open, func(life queuestate.Life, err error) {
+		r.c.Cluster.OpenRows(broker.RowsAt(r.p.Partition(), deadline), open, func(incarnation queuestate.Life, err error) {
 			if err != nil {
 				done(nil, err)
 				return
 			}
-			r.page(life, nil, deadline, done)
+			r.page(incarnation, nil, deadline, done)
 		})
 	})
 }
 
 // page reads the rows that follow those already read.
-func (r *rowStore) page(life queuestate.Life, rows []state.StateRow, deadline time.Time, done func([]state.StateRow, error)) {
+func (r *rowStore) page(incarnation queuestate.Life, rows []state.StateRow, deadline time.Time, done func([]state.StateRow, error)) {
 	q := queuestate.Load{Stream: r.p.Partition()}
 	if len(rows) > 0 {
 		q.After = rows[len(rows)-1].Key
@@ -59,21 +59,21 @@ func (r *rowStore) page(life queuestate.Life, rows []state.StateRow, deadline ti
 		switch {
 		case err != nil:
 			done(nil, err)
-		case l.Life != life: // the next attempt learns whether a later term has begun
+		case l.Life != incarnation: // the next attempt learns whether a later term has begun
 			done(nil, fault.New(fault.LeaderNotAvailable, "another incarnation of stream %s began while its rows were read", r.p.Name()))
 		case l.More:
-			r.page(life, append(rows, l.Rows...), deadline, done)
+			r.page(incarnation, append(rows, l.Rows...), deadline, done)
 		default:
-			r.life.Store(&life)
+			r.incarnation.Store(&incarnation)
 			done(append(rows, l.Rows...), nil)
 		}
 	})
 }
 
 func (r *rowStore) save(s stream.Save, deadline time.Time, done func(error)) {
-	life := r.life.Load()
-	must(life != nil, "stream %s saves before it has loaded", r.p.Name())
-	save := broker.SaveRows{Stream: r.p.Partition(), Life: *life, Number: s.Sequence, Rows: s.Rows}
+	incarnation := r.incarnation.Load()
+	must(incarnation != nil, "stream %s saves before it has loaded", r.p.Name())
+	save := broker.SaveRows{Stream: r.p.Partition(), Life: *incarnation, Number: s.Sequence, Rows: s.Rows}
 	r.c.Cluster.SaveRows(broker.RowsAt(r.p.Partition(), deadline), save, func(_ stream.Done, err error) { done(err) })
 }
 

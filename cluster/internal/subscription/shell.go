@@ -41,15 +41,15 @@ type (
 // shell is the actor of one membership.
 type shell struct {
 	begin
-	core    *member.Core
-	self    actors.Ref
-	post    func(any)
-	life    actors.Asker // receives ended
-	cancels map[uint64]func()
-	commits map[uint64]actors.Asker
-	lastID  uint64
-	alarm   actors.Alarm
-	full    bool // the client takes no events
+	core     *member.Core
+	self     actors.Ref
+	post     func(any)
+	endAsker actors.Asker // receives ended
+	cancels  map[uint64]func()
+	commits  map[uint64]actors.Asker
+	lastID   uint64
+	alarm    actors.Alarm
+	full     bool // the client takes no events
 }
 
 // Receive implements actors.Actor.
@@ -80,7 +80,7 @@ func (s *shell) Receive(c actors.Context, m any) {
 }
 
 func (s *shell) start(c actors.Context, m begin) {
-	s.begin, s.self, s.post, s.life = m, c.Self(), c.Post(), c.Asker()
+	s.begin, s.self, s.post, s.endAsker = m, c.Self(), c.Post(), c.Asker()
 	s.cancels, s.commits = map[uint64]func(){}, map[uint64]actors.Asker{}
 	seed := rand.Uint64()
 	s.core = member.New(member.Config{
@@ -159,7 +159,7 @@ func (s *shell) apply(c actors.Context, e member.Effects, f *fetched) {
 		s.ask(a)
 	}
 	if e.End != nil {
-		c.ReplyTo(s.life, ended{e.End})
+		c.ReplyTo(s.endAsker, ended{e.End})
 		c.Stop(nil)
 		return
 	}

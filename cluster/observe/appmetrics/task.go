@@ -95,7 +95,7 @@ func (m *Metrics) TaskMoved(id task.ID) {
 	m.tasks.moved.WithLabelValues(s.app, s.sub).Inc()
 }
 
-// TaskFenced counts a call that was refused because a newer life of its task has begun. call is one of few constants.
+// TaskFenced counts a call that was refused because a newer attempt of its task has begun. call is one of few constants.
 func (m *Metrics) TaskFenced(id task.ID, call string) {
 	s := m.tasks.of(id)
 	m.tasks.fenced.WithLabelValues(s.app, s.sub, call).Inc()

@@ -47,9 +47,9 @@ func (a Delay) worst(b Delay) Delay {
 
 // waits has the partitions of a topic in which a group lags.
 type waits struct {
-	life       uint64 // of the topic
-	seenMs     int64
-	partitions []wait // ascending
+	incarnation uint64 // of the topic
+	seenMs      int64
+	partitions  []wait // ascending
 }
 
 type wait struct {
@@ -133,7 +133,7 @@ func (c *Core) delay(nowMs int64, at reader, committed [][3]int64, inactive bool
 	if e == nil {
 		return d
 	}
-	is, stalled := waits{life: e.life, seenMs: nowMs, partitions: make([]wait, 0, len(was.partitions))}, false
+	is, stalled := waits{incarnation: e.incarnation, seenMs: nowMs, partitions: make([]wait, 0, len(was.partitions))}, false
 	for _, p := range committed {
 		b := e.at(p[0])
 		if b == nil || p[1] < 0 {
@@ -141,7 +141,7 @@ func (c *Core) delay(nowMs int64, at reader, committed [][3]int64, inactive bool
 		}
 		var w wait
 		i, known := slices.BinarySearchFunc(was.partitions, p[0], func(w wait, n int64) int { return cmp.Compare(w.partition, n) })
-		if known = known && was.life == e.life; known {
+		if known = known && was.incarnation == e.incarnation; known {
 			w = was.partitions[i]
 		}
 		if !known || w.offset != p[1] {

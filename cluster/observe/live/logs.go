@@ -12,10 +12,10 @@ type logs struct {
 }
 
 type extent struct {
-	life       uint64
-	round      uint64 // the last round in which the metadata had the topic
-	partitions []bounds
-	complete   bool // a Core's last sample has all partitions
+	incarnation uint64
+	round       uint64 // the last round in which the metadata had the topic
+	partitions  []bounds
+	complete    bool // a Core's last sample has all partitions
 }
 
 type bounds struct {
@@ -31,8 +31,8 @@ func (l *logs) begin(shapes []Shape) {
 	}
 	for _, s := range shapes {
 		e := l.topics[s.Name]
-		if e == nil || e.life != s.Life || len(e.partitions) > s.Partitions {
-			e = &extent{life: s.Life}
+		if e == nil || e.incarnation != s.Life || len(e.partitions) > s.Partitions {
+			e = &extent{incarnation: s.Life}
 			l.topics[s.Name] = e
 		}
 		e.round = l.round
@@ -50,7 +50,7 @@ func (l *logs) begin(shapes []Shape) {
 // take records a leader's report. It returns false if the report is about another incarnation of the topic than the metadata has.
 func (l *logs) take(log Log) bool {
 	e := l.topics[log.Topic]
-	if e == nil || e.life != log.Life {
+	if e == nil || e.incarnation != log.Life {
 		return false
 	}
 	for _, b := range log.Bounds {

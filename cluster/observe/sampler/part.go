@@ -69,7 +69,7 @@ func (l *Sampler) logs() (all []live.Log, troubled int64) {
 	i, measured := 0, l.sizes.last.Load()
 	due := time.Now().After(measured.next)
 	for _, t := range here.topics {
-		from, log := len(bounds), live.Log{Topic: t.name, Life: t.life, Bytes: new(int64)}
+		from, log := len(bounds), live.Log{Topic: t.name, Life: t.incarnation, Bytes: new(int64)}
 		for ; i < t.end; i++ {
 			v, r := views[i], &here.replicas[i]
 			if v == nil || !v.Leader || !v.Ready {
@@ -201,9 +201,9 @@ type replicasLayout struct {
 }
 
 type localTopic struct {
-	name string
-	life uint64
-	end  int // of its replicas
+	name        string
+	incarnation uint64
+	end         int // of its replicas
 }
 
 type localReplica struct {

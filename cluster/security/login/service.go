@@ -89,10 +89,10 @@ func New(o Options) (*Service, error) {
 		return nil, err
 	}
 	o.AdminPassword, o.SuperUsers = "", slices.Clone(o.SuperUsers)
-	life, end := context.WithCancel(context.Background())
-	s.options, s.closed, s.close = o, life.Done(), end
+	ctx, end := context.WithCancel(context.Background())
+	s.options, s.closed, s.close = o, ctx.Done(), end
 	if s.keys != nil {
-		s.running.Go(func() { s.keys.follow(life) })
+		s.running.Go(func() { s.keys.follow(ctx) })
 	}
 	return s, nil
 }

@@ -79,7 +79,7 @@ func (p Policy) MarkMember(m record.MemberID, away bool, sinceMs int64) Command 
 
 // CheckLife fences a process that is not the latest registered incarnation of its node. Errors: fault.FencedInstanceID for an
 // older start, or another incarnation of the same start; fault.InvalidRequest for a node or a start that has not registered.
-func CheckLife(t *placement.Table, m record.MemberID, start, life uint64) error {
+func CheckLife(t *placement.Table, m record.MemberID, start, incarnation uint64) error {
 	was, ok := t.Members[m]
 	if t.Removed[m] != nil {
 		return Removed(m)
@@ -88,17 +88,17 @@ func CheckLife(t *placement.Table, m record.MemberID, start, life uint64) error 
 		return fault.New(fault.InvalidRequest, "start %d of node %d has not registered", start, m).
 			WithHint("register it first")
 	}
-	return notOlder(was, start, life)
+	return notOlder(was, start, incarnation)
 }
 
 // notOlder rejects a start of a node that a later start has superseded. Such a data directory lacks some of what the node has
 // acknowledged, so its replicas would break their raft promises.
-func notOlder(was *placement.Member, start, life uint64) error {
+func notOlder(was *placement.Member, start, incarnation uint64) error {
 	switch {
 	case start < was.Start:
 		return fenced("node %d begins with start %d, and was started %d times already: its data directory is an older copy",
 			was.ID, start, was.Start)
-	case start == was.Start && life != was.Life:
+	case start == was.Start && incarnation != was.Life:
 		return fenced("start %d of node %d has registered from another process: there are two copies of its data directory",
 			start, was.ID)
 	}

@@ -3,7 +3,7 @@
 //
 // Each incarnation of a stream's actor (a Life) follows these steps, at the partition that PartitionOf names:
 //
-//	query Last → life = last.Next(term) → append OpenFrame → query Load, page by page → append SaveFrame 1, 2, 3 …
+//	query Last → incarnation = last.Next(term) → append OpenFrame → query Load, page by page → append SaveFrame 1, 2, 3 …
 //
 // To remove the rows of a deleted topic: query Streams, then for each stream query Drop and append the result, until that is
 // empty.

@@ -55,8 +55,8 @@ func (l Life) compare(o Life) int {
 // Like all frames it has state.FrameRoom free bytes in front, and is appended with acks -1. Only a caller whose append is
 // acknowledged owns the incarnation: after an unknown outcome, query Last again. The append fails with fault.FencedLeaderEpoch if
 // that incarnation or a later one has started, and with fault.PolicyViolation if the partition is full.
-func OpenFrame(s Stream, life Life, nowMs int64) []byte {
-	return frame(s, &head{Life: life}, nil, nowMs)
+func OpenFrame(s Stream, incarnation Life, nowMs int64) []byte {
+	return frame(s, &head{Life: incarnation}, nil, nowMs)
 }
 
 // SaveFrame returns the frame that stores rows atomically. A nil Value deletes, and of two rows with one key the later wins.
@@ -66,7 +66,7 @@ func OpenFrame(s Stream, life Life, nowMs int64) []byte {
 //
 // The append fails with fault.FencedLeaderEpoch if the incarnation is fenced, with fault.OutOfOrderSequence after a save with a
 // higher number, and with fault.PolicyViolation if it takes the stream or the partition over its limit.
-func SaveFrame(s Stream, life Life, number uint64, rows []state.StateRow, nowMs int64) ([]byte, error) {
+func SaveFrame(s Stream, incarnation Life, number uint64, rows []state.StateRow, nowMs int64) ([]byte, error) {
 	rows = slices.Clone(rows)
 	slices.Reverse(rows)
 	slices.SortStableFunc(rows, func(a, b state.StateRow) int { return bytes.Compare(a.Key, b.Key) })
@@ -74,7 +74,7 @@ func SaveFrame(s Stream, life Life, number uint64, rows []state.StateRow, nowMs 
 	if err := checkRows(rows); err != nil {
 		return nil, err
 	}
-	return frame(s, &head{Life: life, number: number}, rows, nowMs), nil
+	return frame(s, &head{Life: incarnation, number: number}, rows, nowMs), nil
 }
 
 func checkRows(rows []state.StateRow) error {

@@ -225,9 +225,9 @@ func sizeOf(key, value []byte) int {
 	return len(key) + len(value) + RowBytes
 }
 
-func fenced(id Stream, life, last Life) error {
+func fenced(id Stream, incarnation, last Life) error {
 	return fault.New(fault.FencedLeaderEpoch, "incarnation %d of stream %s/%d, in term %d, is fenced: the last is %d, in term %d",
-		life.Count, id.Topic, id.Partition, life.Term, last.Count, last.Term).WithHint("ask the partition's leader again")
+		incarnation.Count, id.Topic, id.Partition, incarnation.Term, last.Count, last.Term).WithHint("ask the partition's leader again")
 }
 
 func notAFrame() error {

@@ -42,7 +42,7 @@ func blockKey(base record.Offset) []byte {
 // encode appends a block:
 //
 //	version, base, begin, last id, count of names, names, count of facts, facts, CRC-32C
-//	fact: offsets left out before it, slot, size, time since the one before, flags, [id], [two lives], [delay]
+//	fact: offsets left out before it, slot, size, time since the one before, flags, [id], [two TTLs], [delay]
 func (c *facts) encode(b []byte, base record.Offset) []byte {
 	b = appendText(appendNumbers(append(b, cacheVersion), int64(base), int64(c.begin)), c.lastID)
 	b = appendNumbers(b, int64(len(c.names)))
@@ -59,8 +59,8 @@ func (c *facts) encode(b []byte, base record.Offset) []byte {
 		if f.flags&hasID != 0 {
 			b = append(b, c.extras[f.extra].id[:]...)
 		}
-		if f.flags&hasLife != 0 {
-			b = appendNumbers(b, c.extras[f.extra].lifeMs, c.extras[f.extra].natsLifeMs)
+		if f.flags&hasTTL != 0 {
+			b = appendNumbers(b, c.extras[f.extra].ttlMs, c.extras[f.extra].natsTTLMs)
 		}
 		if f.flags&hasDelay != 0 {
 			b = appendNumbers(b, c.extras[f.extra].delayMs)
@@ -102,8 +102,8 @@ func (r *reader) extra(has flags) (more extra) {
 	if has&hasID != 0 {
 		copy(more.id[:], r.take(len(more.id)))
 	}
-	if has&hasLife != 0 {
-		more.lifeMs, more.natsLifeMs = r.number(never), r.number(never)
+	if has&hasTTL != 0 {
+		more.ttlMs, more.natsTTLMs = r.number(never), r.number(never)
 	}
 	if has&hasDelay != 0 {
 		more.delayMs = r.number(never)

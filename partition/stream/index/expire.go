@@ -13,7 +13,7 @@ func (x *Index) Expire(now time.Time) {
 	if !x.marking() {
 		x.RemoveLapsed()
 	}
-	x.expireLives(nowMs)
+	x.expireByTTL(nowMs)
 	for ; x.endOfAge() <= nowMs; x.aged++ {
 		x.evict(func() { x.retire(x.find(x.aged)) })
 	}
@@ -49,20 +49,20 @@ func (x *Index) endOfAge() int64 {
 	return never
 }
 
-// endOfLife is when the time to live of a record ends.
-func (x *Index) endOfLife(ms int64, more *extra) int64 {
+// expiryMs is when the time to live of a record ends.
+func (x *Index) expiryMs(ms int64, more *extra) int64 {
 	due := int64(never)
-	if more.lifeMs > 0 {
-		due = later(ms, more.lifeMs)
+	if more.ttlMs > 0 {
+		due = later(ms, more.ttlMs)
 	}
-	if more.natsLifeMs > 0 && x.limits.AllowTTL {
-		due = min(due, later(ms, more.natsLifeMs))
+	if more.natsTTLMs > 0 && x.limits.AllowTTL {
+		due = min(due, later(ms, more.natsTTLMs))
 	}
 	return due
 }
 
-// expireLives retires the records whose time to live is over. Only the earliest end in each block is kept in memory.
-func (x *Index) expireLives(nowMs int64) {
+// expireByTTL retires the records whose time to live is over. Only the earliest end in each block is kept in memory.
+func (x *Index) expireByTTL(nowMs int64) {
 	if x.dueMs > nowMs {
 		return
 	}
@@ -89,10 +89,10 @@ func (x *Index) expireIn(b *block, nowMs int64) {
 	}
 	for i := range facts.list {
 		f := &facts.list[i]
-		if f.flags&hasLife == 0 || !b.has(b.base+record.Offset(f.at)) {
+		if f.flags&hasTTL == 0 || !b.has(b.base+record.Offset(f.at)) {
 			continue
 		}
-		if due := x.endOfLife(f.ms, &facts.extras[f.extra]); due > nowMs {
+		if due := x.expiryMs(f.ms, &facts.extras[f.extra]); due > nowMs {
 			b.dueMs = min(b.dueMs, due)
 		} else {
 			x.retire(b, facts, f)

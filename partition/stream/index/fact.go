@@ -43,20 +43,20 @@ type flags uint8
 const (
 	hasHeaders flags = 1 << iota
 	hasID
-	hasLife
+	hasTTL
 	hasDelay
 	immortal // Nats-TTL: never
 	rollsSubject
 	rollsAll
 	isMarker // or the purge of a key. Blocks that builds without markers have cached lack it, which costs one marker too many.
 
-	hasExtra = hasID | hasLife | hasDelay
+	hasExtra = hasID | hasTTL | hasDelay
 )
 
 // extra is the metadata that few records have. Durations are 0 for none.
 type extra struct {
-	id                          digest
-	lifeMs, natsLifeMs, delayMs int64
+	id                        digest
+	ttlMs, natsTTLMs, delayMs int64
 }
 
 func (f *fact) stored(subject string) int64 {
@@ -76,7 +76,7 @@ func (x *Index) read(r *record.Record) (f fact, more extra, id []byte) {
 		return f, more, nil
 	}
 	f.size += uint32(nats.HeaderBytes(r.Headers))
-	var rollup, natsLife, life, delay, reason, operation []byte
+	var rollup, natsTTL, ttl, delay, reason, operation []byte
 	for i := len(r.Headers) - 1; i >= 0; i-- {
 		switch h := &r.Headers[i]; h.Key {
 		case nats.HeaderMsgID:
@@ -84,9 +84,9 @@ func (x *Index) read(r *record.Record) (f fact, more extra, id []byte) {
 		case nats.HeaderRollup:
 			rollup = h.Value
 		case nats.HeaderTTL:
-			natsLife = h.Value
+			natsTTL = h.Value
 		case record.HeaderTTL:
-			life = h.Value
+			ttl = h.Value
 		case record.HeaderDelay:
 			delay = h.Value
 		case nats.HeaderMarkerReason:
@@ -95,15 +95,15 @@ func (x *Index) read(r *record.Record) (f fact, more extra, id []byte) {
 			operation = h.Value
 		}
 	}
-	more = extra{lifeMs: spanMs(life), natsLifeMs: spanMs(natsLife), delayMs: spanMs(delay)}
+	more = extra{ttlMs: spanMs(ttl), natsTTLMs: spanMs(natsTTL), delayMs: spanMs(delay)}
 	if len(id) > 0 {
 		more.id = digestOf(id)
 	}
 	if len(id) > MaxSubjectBytes {
 		id = nats.Shorten(bytes.Clone(id))
 	}
-	f.flags = hasHeaders | hasID.when(len(id) > 0) | hasLife.when(more.lifeMs > 0 || more.natsLifeMs > 0) |
-		hasDelay.when(more.delayMs > 0) | immortal.when(bytes.EqualFold(natsLife, []byte("never"))) |
+	f.flags = hasHeaders | hasID.when(len(id) > 0) | hasTTL.when(more.ttlMs > 0 || more.natsTTLMs > 0) |
+		hasDelay.when(more.delayMs > 0) | immortal.when(bytes.EqualFold(natsTTL, []byte("never"))) |
 		rollsSubject.when(bytes.EqualFold(rollup, []byte("sub"))) | rollsAll.when(bytes.EqualFold(rollup, []byte("all"))) |
 		isMarker.when(len(reason) > 0 || string(operation) == "PURGE")
 	return f, more, id

@@ -187,7 +187,7 @@ func (x *Index) admit(nowMs int64, o record.Offset, name []byte, f fact, more *e
 	ruled := o >= x.saved.through
 	if ruled {
 		// By the record's own time, so that a rebuild finds the same records there when it applies the limits.
-		x.expireLives(min(nowMs, f.ms))
+		x.expireByTTL(min(nowMs, f.ms))
 		x.lastMs = f.ms
 	}
 	b := x.openAt(o)
@@ -223,9 +223,9 @@ func (x *Index) enter(b *block, o record.Offset, s *subject, f fact, more *extra
 	x.records++
 	x.bytes += stored
 	x.subjects.enter(s, held{o, stored}, x.limits.MaxPerSubject > 0)
-	if f.flags&hasLife != 0 {
+	if f.flags&hasTTL != 0 {
 		b.timed = true
-		b.dueMs = min(b.dueMs, x.endOfLife(f.ms, more))
+		b.dueMs = min(b.dueMs, x.expiryMs(f.ms, more))
 		x.dueMs = min(x.dueMs, b.dueMs)
 	}
 	if x.observer != nil {

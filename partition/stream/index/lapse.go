@@ -74,7 +74,7 @@ func (x *Index) dropMarkerBefore(s *subject, o record.Offset) {
 		return
 	}
 	if h, ok := x.oldestOf(s); ok && h.offset < o {
-		if _, _, f := x.find(h.offset); f != nil && f.flags&(isMarker|hasLife) == isMarker|hasLife {
+		if _, _, f := x.find(h.offset); f != nil && f.flags&(isMarker|hasTTL) == isMarker|hasTTL {
 			x.Remove(h.offset)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 type known struct {
 	record.Record
 	subject, id, rollup string
-	lifeMs, natsLifeMs  int64
+	ttlMs, natsTTLMs    int64
 	delayMs             int64
 	immortal            bool
 }
@@ -36,7 +36,7 @@ func (m *model) remove(goes func(*known) bool) int64 {
 }
 
 func (m *model) add(nowMs int64, k *known) {
-	m.expireLives(min(nowMs, k.TimestampMs))
+	m.expireByTTL(min(nowMs, k.TimestampMs))
 	if m.limits.AllowRollup {
 		m.remove(func(old *known) bool { return k.rollup == "all" || k.rollup == "sub" && old.subject == k.subject })
 	}
@@ -55,15 +55,15 @@ func (m *model) enforce() {
 	}
 }
 
-func (m *model) expireLives(nowMs int64) {
+func (m *model) expireByTTL(nowMs int64) {
 	m.remove(func(k *known) bool {
-		return k.lifeMs > 0 && k.TimestampMs+k.lifeMs <= nowMs ||
-			m.limits.AllowTTL && k.natsLifeMs > 0 && k.TimestampMs+k.natsLifeMs <= nowMs
+		return k.ttlMs > 0 && k.TimestampMs+k.ttlMs <= nowMs ||
+			m.limits.AllowTTL && k.natsTTLMs > 0 && k.TimestampMs+k.natsTTLMs <= nowMs
 	})
 }
 
 func (m *model) expire(nowMs int64) {
-	m.expireLives(nowMs)
+	m.expireByTTL(nowMs)
 	old := m.limits.MaxAge > 0
 	m.remove(func(k *known) bool {
 		if k.immortal && m.limits.AllowTTL {

@@ -175,10 +175,10 @@ func (h *history) add() {
 		k.rollup = pick(h, "sub", "sub", "sub", "sub", "sub", "all")
 		header(nats.HeaderRollup, k.rollup)
 	case n < 25:
-		k.lifeMs = 1500
+		k.ttlMs = 1500
 		header(record.HeaderTTL, "1.5s")
 	case n < 31:
-		k.natsLifeMs, k.delayMs = 2000, 60_000
+		k.natsTTLMs, k.delayMs = 2000, 60_000
 		header(nats.HeaderTTL, "2")
 		header(record.HeaderDelay, "1m")
 	case n < 34:

@@ -132,7 +132,7 @@ var v3Routes = routes{
 }
 
 // Mount adds the routes.
-func Mount(door *router.Router, o Options) {
+func Mount(gateway *router.Router, o Options) {
 	p := &proxy{Options: o}
 	v3 := routes{}
 	for pattern, route := range v3Routes {
@@ -140,9 +140,9 @@ func Mount(door *router.Router, o Options) {
 		v3[strings.Replace(pattern, " ", " "+cloudPrefix, 1)] = v3[pattern]
 	}
 	none := []byte("{}")
-	door.Mount(router.Set{Routes: p.bind(v2Routes), Refuse: refuseV2, OpenAPI: described()})
-	door.Mount(router.Set{Routes: p.bind(v3), Refuse: refuseV3, OpenAPI: none})
-	door.Mount(router.Set{
+	gateway.Mount(router.Set{Routes: p.bind(v2Routes), Refuse: refuseV2, OpenAPI: described()})
+	gateway.Mount(router.Set{Routes: p.bind(v3), Refuse: refuseV3, OpenAPI: none})
+	gateway.Mount(router.Set{
 		Routes: p.bind(routes{"GET " + instancePath + "/records": (*call).records}), Refuse: refuseV2, OpenAPI: none,
 		Timeout: maxPollWait + router.DefaultTimeout,
 	})
