@@ -1,7 +1,6 @@
 package topology
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/millstream-io/millstream/state/serde"
@@ -210,8 +209,12 @@ func (d *deduplicator[K, V, I]) take(r *Record[K, V], id I, has bool) error {
 	}
 	older, now := ok && ms < passed, d.in.streamMs()-d.behind
 	if older {
-		if near, err := d.passedNear(key, ms); err != nil || near {
-			return cmp.Or(err, d.in.skip(d.node, whyDuplicate))
+		near, err := d.passedNear(key, ms)
+		if err != nil {
+			return err
+		}
+		if near {
+			return d.in.skip(d.node, whyDuplicate)
 		}
 	}
 	if ms < max(now-d.within, 0) {

@@ -127,7 +127,8 @@ func (o *owner) check(ctx context.Context, f ownerFacts) error {
 			err = o.writeMarkers(ctx, f.table)
 		}
 	}
-	return cmp.Or(err, saveErr, o.save(context.WithoutCancel(ctx)))
+	lastSaveErr := o.save(context.WithoutCancel(ctx)) // also after an error: what the store has shown so far must be kept
+	return cmp.Or(err, saveErr, lastSaveErr)
 }
 
 // conflict returns the one that holds for the present store.

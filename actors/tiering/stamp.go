@@ -75,7 +75,13 @@ func writeStamp(path string, progress uint64) error {
 		return err
 	}
 	id, err := identify(file)
-	return cmp.Or(err, json.NewEncoder(file).Encode(stamp{id, siteOf(filepath.Dir(path)), progress}), file.Sync(), file.Close())
+	if err == nil {
+		err = json.NewEncoder(file).Encode(stamp{id, siteOf(filepath.Dir(path)), progress})
+	}
+	if err == nil {
+		err = file.Sync()
+	}
+	return cmp.Or(err, file.Close())
 }
 
 func syncFolders(paths ...string) {

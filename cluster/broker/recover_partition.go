@@ -36,7 +36,10 @@ func (b *Broker) RecoverPartition(_ Who, name PartitionName, execute bool, deadl
 	}
 	b.examine(tp, p, deadline, func(logs []ExaminedLog, err error) {
 		leader, _ := b.LeaderOfLog(tp)
-		if err = cmp.Or(err, needsRecovery(name, p, leader, logs)); err != nil {
+		if err == nil {
+			err = needsRecovery(name, p, leader, logs)
+		}
+		if err != nil {
 			done(Recovered{Err: err})
 			return
 		}

@@ -55,7 +55,9 @@ func (b *binder) control(c *syntax.Control) error {
 		queries = b.draft.live(func(q *query) bool { return b.owns(q.owner) || b.may(access.Alter, application(q)) })
 	}
 	for _, q := range queries {
-		err = cmp.Or(err, b.steer(c.Verb, q))
+		if err = b.steer(c.Verb, q); err != nil {
+			break
+		}
 		if c.Verb == "RESUME" && !c.All && q.Paused == "" {
 			b.draft.update(b.draft.queries[q.App], func(q *query) {
 				b.engine.dismissFailure(q)

@@ -286,7 +286,10 @@ func (b *binder) usersFollow(old, next sql.Source) error {
 	if was := b.draft.sources[fold(old.Name)]; b.canRebuild() && was.materialized() {
 		return b.viewsFollow(&source{Source: next}) // derive checks the queries
 	} else if b.canRebuild() && isCaptured(old) && isCaptured(next) && old.Topic == next.Topic {
-		return cmp.Or(b.viewsFollow(&source{Source: next}), b.readersFollow(&source{Source: next}))
+		if err := b.viewsFollow(&source{Source: next}); err != nil {
+			return err
+		}
+		return b.readersFollow(&source{Source: next})
 	}
 	return b.cannotFollow(old, why)
 }

@@ -98,7 +98,13 @@ func (r *resolver) undeclared(n syntax.Name, op access.Operation) (s sql.Source,
 	if noTopic != nil {
 		return s, "", noTopic
 	}
-	if err := cmp.Or(r.need(access.Read, topicNamed(topic)), r.need(op, topicNamed(topic)), usable(topic)); err != nil {
+	if err := r.need(access.Read, topicNamed(topic)); err != nil { // also for a writer: the columns come from its records
+		return s, "", err
+	}
+	if err := r.need(op, topicNamed(topic)); err != nil {
+		return s, "", err
+	}
+	if err := usable(topic); err != nil {
 		return s, "", err
 	}
 	return r.infer(syntax.Name{Text: topic, Quoted: true, Pos: n.Pos})

@@ -98,7 +98,10 @@ func (e *Engine) forget(q *query) error {
 	if err := e.deleteState(q.App); err != nil {
 		return err
 	}
-	if err := cmp.Or(e.fence(e.ctx, q.App), e.deleteRepeatedLetters(q)); err != nil {
+	if err := e.fence(e.ctx, q.App); err != nil {
+		return err
+	}
+	if err := e.deleteRepeatedLetters(q); err != nil {
 		return err
 	}
 	return e.change(e.ctx, func(draft *catalog) error {

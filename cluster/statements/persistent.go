@@ -201,7 +201,10 @@ func (b *binder) replace(n *candidate, c *syntax.Create, was *source) (*query, e
 	if read && (!n.Materialized || !b.canRebuild()) {
 		return nil, b.cannotFollow(was.Source, why+", so it has to begin anew in a topic of its own")
 	}
-	if err := cmp.Or(b.needHistory(n, why), b.viewsFollow(n.made())); err != nil {
+	if err := b.needHistory(n, why); err != nil {
+		return nil, err
+	}
+	if err := b.viewsFollow(n.made()); err != nil {
 		return nil, err
 	}
 	if (read || n.Rebuilt) && b.takeOver(n, c, old) {

@@ -45,9 +45,12 @@ func (f *folder) Put(ctx context.Context, key string, write func(io.Writer) erro
 		defer func() { _ = root.Remove(temporary) }() // gone already after a success
 		buffered := bufio.NewWriterSize(&out, 128<<10)
 		if err = write(buffered); err == nil {
-			err = cmp.Or(buffered.Flush(), out.file.Sync())
+			err = buffered.Flush()
 		} else if out.err == nil {
 			callerErr = err
+		}
+		if err == nil {
+			err = out.file.Sync()
 		}
 		if err = cmp.Or(err, out.file.Close(), ctx.Err()); err != nil {
 			return err

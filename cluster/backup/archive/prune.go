@@ -14,7 +14,6 @@ package archive
 // If 0.3.0 has made C, which then has no receipt, step 4 spares what it has added and what it may share.
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -88,7 +87,10 @@ func (p *pruning) run(ctx context.Context, now time.Time) error {
 	if err := p.read(ctx); err != nil {
 		return err
 	}
-	if err := cmp.Or(p.readRuns(ctx, p.store), p.readReleases(ctx, p.store)); err != nil {
+	if err := p.readRuns(ctx, p.store); err != nil {
+		return err
+	}
+	if err := p.readReleases(ctx, p.store); err != nil {
 		return err
 	}
 	ids := p.outdatedDespiteLosses(now)

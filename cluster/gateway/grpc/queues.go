@@ -1,7 +1,6 @@
 package grpc
 
 import (
-	"cmp"
 	"context"
 	"math"
 	"strings"
@@ -152,8 +151,10 @@ func (s *queue) Take(ctx context.Context, r *apiv1.TakeRequest) (*apiv1.TakeResp
 		MaxWait: s.d.waitWithin(of.Who, wire.Duration(int64(r.MaxWaitMs))),
 	})
 	if len(got) > 0 && of.Who.Principal != nil { // records that are denied here are redelivered after their ack wait
-		err = cmp.Or(s.d.stillReads(of.Who, broker.TopicRef{Name: r.Topic}),
-			s.d.port.Authorize(of.Who, access.Read, access.Resource{Kind: access.Group, Name: r.Name}))
+		err = s.d.stillReads(of.Who, broker.TopicRef{Name: r.Topic})
+		if err == nil {
+			err = s.d.port.Authorize(of.Who, access.Read, access.Resource{Kind: access.Group, Name: r.Name})
+		}
 	}
 	if err != nil || len(got) == 0 {
 		return &apiv1.TakeResponse{}, err

@@ -59,7 +59,11 @@ func ask[A any](ctx context.Context, s *Service, replicas []placement.Replica, n
 	}
 	for _, r := range s.c.Nodes.Ask(ctx, nodes, name, request) {
 		var a A
-		if err := cmp.Or(r.Err, json.Unmarshal(r.Report, &a)); err != nil {
+		err := r.Err
+		if err == nil {
+			err = json.Unmarshal(r.Report, &a)
+		}
+		if err != nil {
 			failed = cmp.Or(failed, fmt.Errorf("node %d: %w", r.Member, err))
 			continue
 		}

@@ -70,7 +70,10 @@ func (l Log) SetAside(ctx context.Context, folder string, from uint64) error {
 	}
 	switch {
 	case saved:
-		return cmp.Or(write(io.Discard), syncFolder(folder))
+		if err := write(io.Discard); err != nil {
+			return err
+		}
+		return syncFolder(folder)
 	case intact == 0:
 		return write(io.Discard)
 	}
@@ -150,7 +153,14 @@ func saveFrom(folder, name string, write func(io.Writer) error) error {
 		return err
 	}
 	w := bufio.NewWriter(f)
-	if err := cmp.Or(write(w), w.Flush(), f.Sync(), f.Close()); err != nil {
+	err = write(w)
+	if err == nil {
+		err = w.Flush()
+	}
+	if err == nil {
+		err = f.Sync()
+	}
+	if err := cmp.Or(err, f.Close()); err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
 	if err := os.Rename(f.Name(), filepath.Join(folder, name)); err != nil {

@@ -115,7 +115,10 @@ func (c call) resetQueue() error {
 		return err
 	}
 	d, err := c.queues().DescribeQueue(c.Context(), c.queueName(), 0)
-	if err = cmp.Or(err, partitionError(d)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := partitionError(d); err != nil {
 		return err
 	}
 	floors := map[broker.PartitionName]broker.CommitOffset{}

@@ -191,9 +191,15 @@ func (r *recordReader) step(spans []*span, wait time.Duration) (err error) {
 			return err
 		}
 	}
-	if err = cmp.Or(r.reportInTime(), r.out.Flush()); err != nil || !refused || !none {
-		r.tries = 0
+	if err := r.reportInTime(); err != nil {
 		return err
+	}
+	if err := r.out.Flush(); err != nil {
+		return err
+	}
+	if !refused || !none {
+		r.tries = 0
+		return nil
 	}
 	r.tries++
 	return retryBackoff.Wait(r.Context(), r.tries)
@@ -320,7 +326,10 @@ func (r *recordReader) reportInTime() error {
 	if read, total := r.counts(); r.following && read == r.told.Read && total == r.told.Total {
 		return nil
 	}
-	return cmp.Or(r.Context().Err(), r.report(false))
+	if err := r.Context().Err(); err != nil {
+		return err
+	}
+	return r.report(false)
 }
 
 func (r *recordReader) report(done bool) error {
@@ -336,5 +345,8 @@ func (r *recordReader) report(done bool) error {
 		}
 	}
 	r.told.Cursor = string(cursor[1:])
-	return cmp.Or(r.out.Add("", map[string]progress{"progress": r.told}), r.out.Flush())
+	if err := r.out.Add("", map[string]progress{"progress": r.told}); err != nil {
+		return err
+	}
+	return r.out.Flush()
 }

@@ -91,7 +91,10 @@ func (u *catchUp) run(ctx context.Context) (*snapshot, error) {
 				return got, err
 			}
 		}
-		if err := cmp.Or(context.Cause(ctx), u.reader.Owner.Check()); err != nil {
+		if err := context.Cause(ctx); err != nil {
+			return nil, err
+		}
+		if err := u.reader.Owner.Check(); err != nil {
 			return nil, err
 		}
 		if u.lacking > 0 {

@@ -7,7 +7,6 @@ package scan
 // reader applies those 20 records again.
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -233,7 +232,10 @@ func (x *Indexes) copyOf(ctx context.Context, from *snapshot) (to contents, err 
 	var parser entryParser
 	prefix := from.key(liveEntries, "")[:prefixBytes-1]
 	for next := prefix; ; next = p.next() {
-		if err := cmp.Or(ctx.Err(), p.read(from.Snapshot, next, prefix, maxPageBytes)); err != nil {
+		if err := ctx.Err(); err != nil {
+			return to, err
+		}
+		if err := p.read(from.Snapshot, next, prefix, maxPageBytes); err != nil {
 			return to, err
 		}
 		var kept []state.StateRow

@@ -1,7 +1,6 @@
 package scan
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -160,7 +159,10 @@ func (t *table) readPrefix(ctx context.Context, from *snapshot, prefix string, m
 		if err := p.read(from.Snapshot, from.key(liveEntries, t.low), from.key(liveEntries, prefix), size); err != nil {
 			return from.db.fail(err)
 		}
-		if err := cmp.Or(t.of.Owner.Check(), memory.Take(ctx, p.heldBytes()-memory.Held(), "the rows of a table")); err != nil {
+		if err := t.of.Owner.Check(); err != nil {
+			return err
+		}
+		if err := memory.Take(ctx, p.heldBytes()-memory.Held(), "the rows of a table"); err != nil {
 			return err
 		}
 		for _, r := range p.rows {
