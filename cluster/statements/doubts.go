@@ -198,7 +198,7 @@ type terminated struct {
 
 // keepDoubts stores that for the result of a query, before the query is terminated.
 func (b *binder) keepDoubts(q *query) error {
-	d := (&resolver{binder: b, use: known, unchecked: true}).doubter()
+	d := (&resolver{binder: b, mode: declareNever, unchecked: true}).doubter()
 	s := d.declaration(q.Sink)
 	if s == nil || !d.databases(s.Source).Captured() {
 		return nil
@@ -216,7 +216,7 @@ func (b *binder) keepDoubts(q *query) error {
 func (d doubter) bindMarked(view *source, producer *query) (*rel.Plan, expr.Scope, error) {
 	quiet := *d.binder
 	quiet.dialect, quiet.step, quiet.public = syntax.Postgres, &step{}, d.publicNames(d.draft, producer.inputNames())
-	d.resolver = &resolver{binder: &quiet, use: known, unchecked: true}
+	d.resolver = &resolver{binder: &quiet, mode: declareNever, unchecked: true}
 	if !view.materialized() {
 		quiet.dialect = cmp.Or(producer.Dialect, syntax.KSQL)
 		return d.bindMarkedStatement(producer.Statement)

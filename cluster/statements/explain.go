@@ -37,7 +37,7 @@ func (b *binder) explained(st syntax.Statement) (*program, error) {
 	var into syntax.Name
 	switch st := st.(type) {
 	case *syntax.Query:
-		p, err := b.planSelect(st, passing)
+		p, err := b.planSelect(st, declareTemporarily)
 		if err != nil {
 			return nil, err
 		} else if p.trial != nil {
@@ -52,7 +52,7 @@ func (b *binder) explained(st syntax.Statement) (*program, error) {
 	case *syntax.Insert:
 		sink, into = st.Into, st.Into
 	}
-	n, err := b.begin(st, sink, into, passing)
+	n, err := b.planPersistent(st, sink, into, declareTemporarily)
 	if err != nil {
 		return nil, err
 	}

@@ -28,8 +28,8 @@ import (
 // fenceBatch is how many transactional ids are fenced at a time.
 const fenceBatch = 64
 
-// alone reports whether the cluster has one node, which knows when its own tasks have stopped.
-func (e *Engine) alone() bool { return len(e.ports.Port.Cluster(engineCaller).Members) == 1 }
+// singleNode reports whether the cluster has one node, which knows when its own tasks have stopped.
+func (e *Engine) singleNode() bool { return len(e.ports.Port.Cluster(engineCaller).Members) == 1 }
 
 // fenceable returns the context in which a query runs.
 func (e *Engine) fenceable(ctx context.Context, q *query) context.Context {
@@ -37,7 +37,7 @@ func (e *Engine) fenceable(ctx context.Context, q *query) context.Context {
 		switch {
 		case e.ctx.Err() != nil:
 			done(errClosed)
-		case e.alone():
+		case e.singleNode():
 			done(nil)
 		default:
 			e.runs.Go(func() { done(e.confirmLive(q.App)) })
@@ -80,7 +80,7 @@ func (e *Engine) confirmLive(app string) error {
 
 // fence aborts the open transactions of ended queries, and keeps their tasks from beginning others.
 func (e *Engine) fence(ctx context.Context, apps ...string) error {
-	if len(apps) == 0 || e.alone() {
+	if len(apps) == 0 || e.singleNode() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTime)

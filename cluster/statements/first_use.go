@@ -38,22 +38,22 @@ func (r *resolver) declareImplicitly(s sql.Source, from string) error {
 	topic, taken := s.Topic, r.draft.sources[key] != nil
 	if !taken && r.stores(topic) {
 		shadowed, err := r.forbiddenShadow(&source{Source: s})
-		if err != nil && (r.use == lasting || !errors.Is(err, errNameUnchecked)) {
+		if err != nil && (r.mode == declareAlways || !errors.Is(err, errNameUnchecked)) {
 			return err
 		}
 		taken = shadowed != "" || err != nil // a query can do without the declaration
 	}
-	if taken && r.use == lasting {
+	if taken && r.mode == declareAlways {
 		return fault.New(fault.InvalidRequest, "topic %s cannot be declared under its own name, which is taken", topic).
 			WithHint("declare it under another one: CREATE STREAM other WITH (KAFKA_TOPIC = %s)", syntax.QuoteString(topic))
 	}
 	var upgrading error
 	if from == fromApplication {
 		upgrading = r.knowActorTables()
-	} else if r.use == asking && needsPlans(s) {
+	} else if r.mode == declareIfPermitted && needsPlans(s) {
 		upgrading = r.ports.KnowPlans()
 	}
-	if upgrading != nil && r.use == lasting {
+	if upgrading != nil && r.mode == declareAlways {
 		return upgrading
 	}
 	if taken || !r.stores(topic) || upgrading != nil {
@@ -131,10 +131,10 @@ func (r *resolver) stores(topic string) bool {
 	switch {
 	case r.config.Headless != "" && r.before == nil:
 		return false
-	case r.use == asking:
+	case r.mode == declareIfPermitted:
 		return r.draft.unreadable() == nil && (r.may(access.Write, topicNamed(topic)) || r.may(access.Alter, topicNamed(topic)))
 	}
-	return r.use == lasting
+	return r.mode == declareAlways
 }
 
 // topicOf finds the topic with a name, among those that the principal may describe.

@@ -51,7 +51,7 @@ func (s flushScope) topics(c *catalog) (all []string) {
 }
 
 func (b *binder) flush(st *syntax.Flush) error {
-	r := &resolver{binder: b, use: passing}
+	r := &resolver{binder: b, mode: declareTemporarily}
 	for i, name := range st.Names {
 		if _, err := r.relation(st.Schemas[i], name); err != nil {
 			return err

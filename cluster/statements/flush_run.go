@@ -201,7 +201,7 @@ func (f *flushRun) advance(ctx context.Context, q *query) (advanced bool, _ erro
 		return false, nil
 	}
 	if at.done {
-		_ = e.follow(q, &at.filling) // the maintenance loop does the same, and reports errors
+		_ = e.advanceCatchUp(q, &at.filling) // the maintenance loop does the same, and reports errors
 		return false, nil
 	}
 	if g := h.plan.Topology.Graph(); g != at.graph {

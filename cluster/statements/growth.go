@@ -108,7 +108,7 @@ func (r *resolver) placeKeys(s *sql.Source, q *query) {
 	case !s.Table || q.Sink.Topic != s.Topic:
 	case q.SinkPartitions == 0:
 		s.Hashed = s.Hashed && s.Partitions <= q.Sink.Partitions
-	case r.use == lasting:
+	case r.mode == declareAlways:
 		s.Partitions = min(s.Partitions, q.SinkPartitions)
 	}
 }
@@ -117,7 +117,7 @@ func (r *resolver) placeKeys(s *sql.Source, q *query) {
 // leaves the key's older row in another one. A SELECT finds recorded growth by itself.
 func (r *resolver) warnOfMovedKeys(s sql.Source, declared int) {
 	t, _ := r.ports.Port.Topic(engineCaller, broker.TopicRef{Name: s.Topic})
-	if grown := declared > 0 && s.Partitions > declared || r.use == lasting && len(scan.PlacementOf(t).GrownFrom) > 0; !grown {
+	if grown := declared > 0 && s.Partitions > declared || r.mode == declareAlways && len(scan.PlacementOf(t).GrownFrom) > 0; !grown {
 		return
 	}
 	if q := r.draft.producerOf(s.Name); (q == nil || q.SinkPartitions == 0) && scan.PlacementOf(t).DropsTombstones() {

@@ -17,7 +17,7 @@ func (b *binder) insert(i *syntax.Insert) error {
 	if i.Query != nil {
 		return b.insertQuery(i)
 	}
-	r := &resolver{binder: b, use: asking, into: i.Into, adHoc: true}
+	r := &resolver{binder: b, mode: declareIfPermitted, into: i.Into, adHoc: true}
 	into, records, err := r.records(i)
 	if err != nil {
 		return err
@@ -63,7 +63,7 @@ func (b *binder) releaseRows() {
 }
 
 func (b *binder) insertQuery(i *syntax.Insert) error {
-	n, err := b.begin(i, i.Into, i.Into, lasting)
+	n, err := b.planPersistent(i, i.Into, i.Into, declareAlways)
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,31 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
+// A statement only records in the catalog what takes long. The maintenance loop finishes it. Every node runs the loop, every step can be
+// repeated, and the catalog's compare-and-set decides whose change applies, so nothing depends on the node that got the statement.
+// Each round does this:
+//
+//  1. It pins the partition counts of views of release 0.3.0 (growth.go).
+//  2. For each ended query, it deletes the state, fences the transactions, and then deletes the catalog entry.
+//  3. For each query that catches up, it checks the progress. When the query has caught up, the catalog takes the next step: a name
+//     moves, a view counts as filled, or a takeover begins its sweep (catalog.caughtUp).
+//  4. It pauses the queries whose state is above the limit.
+//
+// For example, CREATE OR REPLACE has started sql-totals-2 beside sql-totals-1, and has returned:
+//
+//	rounds after 20, 40, 80 ms …, then each second   sql-totals-2 is behind
+//	a later round                                    it has caught up: the name totals moves to its topic, and sql-totals-1 is ended
+//	the rounds after that change                     the reset of sql-totals-1 fails while a node still runs it
+//	a later round                                    its state and its entry are deleted; the interval grows to 30 s
+//
+// Special cases:
+//   - The entry of an ended query goes last. It makes some node try again after a failure, and a successor that takes over the topic
+//     waits until it is gone.
+//   - Dead letters outlive their query, because they are a user's data. Only an empty topic is deleted, and that of a view which was
+//     rebuilt automatically.
+//   - Steps 1 to 3 are skipped while the catalog has a definition of a later build, since this node must not change such a catalog.
+//   - A node that was down has missed the reset of a query. It deletes its local state of such queries once, when it starts.
+
 // The intervals of the maintenance loop: the first after a catalog change, which then doubles; the longest while a query is
 // terminating or catching up; and the longest otherwise.
 const (
@@ -26,21 +51,23 @@ const (
 	longestRound = 30 * time.Second
 )
 
-// maintain is the maintenance loop. Until Stop, it finishes the pending work of statements and enforces the state limit. Every
-// node runs it, and the catalog's compare-and-set decides whose change applies.
+// maintain is the maintenance loop. It runs until Stop.
 func (e *Engine) maintain() {
 	e.wipeOrphanedState()
 	trackers := map[string]*catchUpTracker{}
 	var seen *catalog
-	round, timer, checkedAt := firstRound, time.NewTimer(firstRound), e.ports.Now()
+	round := firstRound
+	timer := time.NewTimer(firstRound)
+	checkedAt := e.ports.Now()
 	defer timer.Stop()
 	for {
 		c, changed := e.catalog()
-		if c != seen {
-			seen, round = c, firstRound
+		if c != seen { // changed also fires for other metadata, which must not postpone the round
+			seen = c
+			round = firstRound
 			timer.Reset(round)
 		}
-		if len(c.queries) == 0 {
+		if len(c.queries) == 0 { // a node without queries does not wake up
 			timer.Stop()
 		}
 		select {
@@ -55,7 +82,9 @@ func (e *Engine) maintain() {
 		if e.advancePending(c, trackers) {
 			longest = busyRound
 		}
-		if now := e.ports.Now(); now.Sub(checkedAt).Abs() >= time.Duration(len(c.queries))*stateCheckInterval {
+		now := e.ports.Now()
+		sinceCheck := now.Sub(checkedAt).Abs() // the clock may have been set back
+		if sinceCheck >= time.Duration(len(c.queries))*stateCheckInterval {
 			e.enforceStateLimit(c)
 			checkedAt = now
 		}
@@ -74,27 +103,29 @@ func (e *Engine) advancePending(c *catalog, trackers map[string]*catchUpTracker)
 	})
 	for _, name := range slices.Sorted(maps.Keys(c.queries)) {
 		q := c.queries[name]
+		pending := q.Ended || q.catchingUp()
 		var err error
 		switch {
-		case c.unreadable() != nil || !q.Ended && !q.catchingUp():
+		case !pending || c.unreadable() != nil:
 			continue
 		case q.Ended:
-			err = e.forget(q)
+			err = e.removeEnded(q)
 		default:
 			if trackers[name] == nil {
 				trackers[name] = &catchUpTracker{}
 			}
-			err = e.follow(q, trackers[name])
+			err = e.advanceCatchUp(q, trackers[name])
 		}
-		if busy = true; err != nil && e.ctx.Err() == nil {
+		busy = true
+		if err != nil && e.ctx.Err() == nil {
 			e.ports.Logger.Debug("query is looked at again", "query", q.ID, "app", q.App, "err", err)
 		}
 	}
 	return busy
 }
 
-// forget deletes a query's state, fences it, and deletes its catalog entry. That fails while any node still runs the query.
-func (e *Engine) forget(q *query) error {
+// removeEnded deletes a query's state, fences it, and deletes its catalog entry. That fails while any node still runs the query.
+func (e *Engine) removeEnded(q *query) error {
 	if err := e.deleteState(q.App); err != nil {
 		return err
 	}
@@ -114,12 +145,17 @@ func (e *Engine) forget(q *query) error {
 // still count, and has its own.
 func (e *Engine) deleteRepeatedLetters(q *query) error {
 	topic := q.App + "-dead-letter"
-	if c, _ := e.catalog(); !q.Superseded || e.partitionsOf(topic) == 0 || c.over(topic) != nil {
+	if !q.Superseded || e.partitionsOf(topic) == 0 {
+		return nil
+	}
+	if c, _ := e.catalog(); c.over(topic) != nil { // a user has declared a source over the dead letters
 		return nil
 	}
 	return e.deleteTopic(e.ctx, requester{who: engineCaller, port: e.ports.Port}, topic)
 }
 
+// deleteState resets an application, and deletes what the reset leaves. An unknown application is no error, because another node or an
+// earlier round may have reset it.
 func (e *Engine) deleteState(name string) error {
 	ctx, cancel := context.WithTimeout(e.ctx, requestTime)
 	defer cancel()
@@ -159,7 +195,10 @@ func (e *Engine) deleteIfEmpty(ctx context.Context, topic string) error {
 	}
 	offsets, err := e.ports.Client.Offsets(ctx, ask...)
 	for ends := range slices.Chunk(offsets, 2) {
-		if err = cmp.Or(err, ends[0].Err, ends[1].Err); ends[0].Offset != ends[1].Offset {
+		earliest := ends[0]
+		latest := ends[1]
+		err = cmp.Or(err, earliest.Err, latest.Err)
+		if earliest.Offset != latest.Offset {
 			return err
 		}
 	}
@@ -179,10 +218,11 @@ func (e *Engine) wipeOrphanedState() {
 	topics := e.ports.Port.Topics(engineCaller)
 	for _, name := range apps {
 		// A user's topology may be named like a query. Such a topology still has its changelogs.
-		logged := slices.ContainsFunc(topics, func(t broker.Topic) bool {
+		hasChangelog := slices.ContainsFunc(topics, func(t broker.Topic) bool {
 			return strings.HasPrefix(t.Name, name+"-") && strings.HasSuffix(t.Name, "-changelog")
 		})
-		if c.gave(name) && c.queries[name] == nil && !logged {
+		wasRemoved := c.gave(name) && c.queries[name] == nil
+		if wasRemoved && !hasChangelog {
 			_, failed := e.ports.Port.WipeRows(engineCaller, name, true)
 			err = errors.Join(err, failed)
 		}
@@ -204,9 +244,11 @@ func (e *Engine) describe(q *query) (d app.Description, ok bool) {
 	return d, err == nil && settled(d, h.plan.Topology.Graph())
 }
 
-// follow moves a source's name to a replacing query, or marks a new view as filled, once the query has caught up.
-func (e *Engine) follow(q *query, c *catchUpTracker) error {
-	if phase := [2]bool{q.Takeover != nil, q.Trails}; c.phase != phase || e.awaitsInputs(q) {
+// advanceCatchUp does step 3 for one query. A node that does not run the query leaves that to the others.
+func (e *Engine) advanceCatchUp(q *query, c *catchUpTracker) error {
+	// Goals say nothing about what an input has got since: in another phase, or while that input is itself incomplete.
+	phase := catchUpPhase{takesOver: q.Takeover != nil, trails: q.Trails}
+	if c.phase != phase || e.awaitsInputs(q) {
 		*c = catchUpTracker{phase: phase}
 		return nil
 	}
@@ -214,7 +256,10 @@ func (e *Engine) follow(q *query, c *catchUpTracker) error {
 		return nil
 	}
 	return e.change(e.ctx, func(draft *catalog) error {
-		if now := draft.queries[q.App]; now != nil && now.catchingUp() && now.Trails == q.Trails {
+		// Another node may have been faster, or a takeover upstream may have ended since the query was described.
+		now := draft.queries[q.App]
+		stillApplies := now != nil && now.catchingUp() && now.Trails == q.Trails
+		if stillApplies {
 			draft.caughtUp(now, e.topicIDs(now))
 			e.ports.Logger.Info("query has caught up", "query", q.ID, "app", q.App, "topic", q.Sink.Topic)
 		}
@@ -223,12 +268,20 @@ func (e *Engine) follow(q *query, c *catchUpTracker) error {
 }
 
 // catchUpTracker detects when a query has caught up. Under load its lag is never 0, so it must reach the end offsets of a moment ago, once
-// per sub-topology, because one sub-topology's output is the next one's input.
+// per sub-topology, because one sub-topology's output is the next one's input. With two of them:
+//
+//	position   end offset
+//	      40          100   the first goal is 100
+//	      90          110   behind
+//	     105          120   reached once; the goals are now 120, and the end of the repartition topic with the output for those 100
+//	     125          130   reached twice, if the second sub-topology is at its goal too: caught up
 type catchUpTracker struct {
 	goals   map[input]record.Offset
 	reached int
-	phase   [2]bool // whether the goals are those of a takeover, and of a view that trails
+	phase   catchUpPhase // in which the goals were set
 }
+
+type catchUpPhase struct{ takesOver, trails bool }
 
 type input struct {
 	topic     string
@@ -236,12 +289,15 @@ type input struct {
 }
 
 func (c *catchUpTracker) caughtUp(d app.Description) bool {
-	ends, behind := map[input]record.Offset{}, false
+	ends := map[input]record.Offset{}
+	behind := false
 	for _, t := range d.Tasks {
 		for _, in := range t.Inputs {
 			at := input{in.Topic, in.Partition}
 			ends[at] = in.End
-			behind = behind || in.End < 0 || in.End-record.Offset(in.LagRecords) < c.goals[at]
+			endUnknown := in.End < 0
+			position := in.End - record.Offset(in.LagRecords)
+			behind = behind || endUnknown || position < c.goals[at]
 		}
 	}
 	if behind {
@@ -257,7 +313,9 @@ func (c *catchUpTracker) caughtUp(d app.Description) bool {
 // enforceStateLimit pauses the queries whose state is above the limit.
 func (e *Engine) enforceStateLimit(c *catalog) {
 	for _, q := range c.live(anyQuery) {
-		if h := e.hosting(q); h == nil || h.plan == nil || len(h.plan.Topology.Graph().Stores) == 0 {
+		h := e.hosting(q)
+		hasStores := h != nil && h.plan != nil && len(h.plan.Topology.Graph().Stores) > 0
+		if !hasStores {
 			continue
 		}
 		d, _ := e.describe(q) // a partial description is enough
@@ -278,7 +336,9 @@ func (e *Engine) enforceStateLimit(c *catalog) {
 // pauseQuery pauses a query on all nodes, until RESUME.
 func (e *Engine) pauseQuery(q *query, why string) error {
 	return e.change(e.ctx, func(draft *catalog) error {
-		if now := draft.queries[q.App]; now != nil && !now.Ended && now.Paused == "" {
+		now := draft.queries[q.App]
+		runs := now != nil && !now.Ended && now.Paused == "" // an earlier pause keeps its reason
+		if runs {
 			draft.pause(now, why)
 		}
 		return nil

@@ -100,7 +100,7 @@ func (n *candidate) canFollow(old *query) string {
 
 // derive binds CREATE … AS or CREATE MATERIALIZED VIEW. c has the name and the properties of st.
 func (b *binder) derive(st syntax.Statement, c *syntax.Create, was *source) error {
-	n, err := b.begin(st, c.Name, syntax.Name{}, lasting)
+	n, err := b.planPersistent(st, c.Name, syntax.Name{}, declareAlways)
 	if err != nil {
 		return err
 	}

@@ -57,7 +57,7 @@ func (e *Engine) prepareOne(ctx context.Context, r Request) (*Prepared, error) {
 	r.Prepared, p.treeBytes = p, querymemory.TreeBytes(r.Text)
 	switch st := all[0].(type) {
 	case *syntax.Query, *syntax.Print:
-		_, planned, err := e.bindQuery(ctx, r.resolved(), passing)
+		_, planned, err := e.bindQuery(ctx, r.resolved(), declareTemporarily)
 		if err != nil {
 			return nil, err
 		}
@@ -83,7 +83,7 @@ func (b *binder) parametersOf(st syntax.Statement) ([]row.Type, error) {
 		}
 	case *syntax.Explain:
 		if q, ok := st.Statement.(*syntax.Query); ok {
-			p, err := b.planSelect(q, passing)
+			p, err := b.planSelect(q, declareTemporarily)
 			if err != nil {
 				return nil, err
 			}
@@ -94,7 +94,7 @@ func (b *binder) parametersOf(st syntax.Statement) ([]row.Type, error) {
 }
 
 // planFor returns the kept plan if it is still valid, and otherwise plans the query again.
-func (p *Prepared) planFor(b *binder, q *syntax.Query, u use) (*planned, error) {
+func (p *Prepared) planFor(b *binder, q *syntax.Query, u declareMode) (*planned, error) {
 	if kept := p.plan.Load(); kept != nil && kept.validFor(b) {
 		for _, s := range kept.reads {
 			b.warnOfShadows(s)

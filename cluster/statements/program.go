@@ -21,8 +21,11 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// relationalPlanner is the value of recipe.Planner for package dataflow.
-const relationalPlanner = 2
+// The values of recipe.Planner.
+const (
+	legacyPlanner     = 0 // package legacy, of release 0.2.0
+	relationalPlanner = 2 // package dataflow
+)
 
 // maxPlanBytes bounds a stored plan before compression.
 const maxPlanBytes = 16 << 20
@@ -50,7 +53,7 @@ type program struct {
 func (r recipe) compile(env sql.Env, cluster dataflow.Cluster) (*program, error) {
 	env.Stored = true
 	switch r.Planner {
-	case 0:
+	case legacyPlanner:
 		all, err := syntax.Parse(r.Statement)
 		if err != nil {
 			return nil, err

@@ -74,7 +74,7 @@ func (a requester) hasSession(l transient.Listing, op access.Operation) bool {
 }
 
 // bindQuery plans the query of a request, unless its prepared plan is still valid.
-func (e *Engine) bindQuery(ctx context.Context, r Request, undeclared use) (b *binder, p *planned, err error) {
+func (e *Engine) bindQuery(ctx context.Context, r Request, undeclared declareMode) (b *binder, p *planned, err error) {
 	a, s := e.requester(r.Who), e.sampler(ctx)
 	all, notes, err := e.parse(ctx, a, &r)
 	if err != nil {
@@ -83,7 +83,7 @@ func (e *Engine) bindQuery(ctx context.Context, r Request, undeclared use) (b *b
 	if len(all) == 0 {
 		return nil, nil, fault.New(fault.InvalidRequest, "the text has no statement").WithHint("send a SELECT or a PRINT")
 	}
-	bind := func(draft *catalog, u use) (err error) {
+	bind := func(draft *catalog, u declareMode) (err error) {
 		b = e.binder(a, s, draft, r)
 		b.step.result.Notes = slices.Clone(notes)
 		if p, err = b.query(all, u); err != nil {
@@ -93,7 +93,7 @@ func (e *Engine) bindQuery(ctx context.Context, r Request, undeclared use) (b *b
 	}
 	// The local catalog usually suffices: a query of declared sources needs no controller, and works without one.
 	c, _ := e.catalog()
-	if err = bind(c, known); errors.Is(err, errUndeclared) {
+	if err = bind(c, declareNever); errors.Is(err, errUndeclared) {
 		e.tryCatchUp(ctx)
 		err = e.change(ctx, func(draft *catalog) error { return bind(draft, undeclared) })
 	}
@@ -101,7 +101,7 @@ func (e *Engine) bindQuery(ctx context.Context, r Request, undeclared use) (b *b
 }
 
 // query binds SETs and a query.
-func (b *binder) query(all []syntax.Statement, u use) (*planned, error) {
+func (b *binder) query(all []syntax.Statement, u declareMode) (*planned, error) {
 	last := all[len(all)-1]
 	for _, st := range all[:len(all)-1] {
 		set, ok := st.(*syntax.Set)
@@ -120,7 +120,7 @@ func (b *binder) query(all []syntax.Statement, u use) (*planned, error) {
 		}
 		return b.planSelect(st, u)
 	case *syntax.Print:
-		if u == known {
+		if u == declareNever {
 			return nil, errUndeclared
 		}
 		exact, err := b.printed(st)

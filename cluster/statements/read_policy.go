@@ -204,7 +204,7 @@ func (a requester) needRead(sources []sql.Source) error {
 
 // bindFresh is bindQuery, and applies read.max.staleness: the sources are flushed, unless a flush of them began within that time.
 func (e *Engine) bindFresh(ctx context.Context, r Request) (*binder, *planned, error) {
-	b, p, err := e.bindQuery(ctx, r, asking)
+	b, p, err := e.bindQuery(ctx, r, declareIfPermitted)
 	if err != nil || !b.boundsStaleness() || len(p.Sources) == 0 {
 		return b, p, err
 	}
@@ -234,7 +234,7 @@ func (e *Engine) bindFresh(ctx context.Context, r Request) (*binder, *planned, e
 		return b, p, nil
 	}
 	notes := b.step.result.Notes
-	if b, p, err = e.bindQuery(ctx, r, asking); err == nil { // a view may have got another topic
+	if b, p, err = e.bindQuery(ctx, r, declareIfPermitted); err == nil { // a view may have got another topic
 		for _, note := range notes {
 			b.remark("%s", note)
 		}

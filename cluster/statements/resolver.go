@@ -16,20 +16,46 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// use says how a statement uses the sources that it names.
-type use uint8
+// A resolver answers the planner's question "what is this name?" for one statement, and remembers the answers, which a persistent query
+// stores as its inputs. For each name it takes the first of these that applies:
+//
+//  1. A table of PostgreSQL's catalog, such as pg_class. Only a statement that is not stored may read one. A declaration hides the bare name.
+//  2. A qualified name becomes a name of the catalog (schemas.go), and goes on with 3.
+//  3. A plain view is inlined. The planner then asks for the names of its SELECT.
+//  4. A declared stream, table or materialized view is checked against the ACLs, and gets its topic's current partition count.
+//  5. Any other name is a first use: its columns are inferred (first_use.go), and the declareMode says whether that is stored.
+//
+// With the stream orders, the plain view paid over it, and an undeclared topic clicks:
+//
+//	CREATE STREAM hits AS SELECT … FROM paid JOIN clicks …
+//
+//	paid     step 3   views = [paid]
+//	orders   step 4   inputs = [orders]; the principal needs READ on its topic, whoever has created the view
+//	clicks   step 5   inputs = [orders, clicks]; the draft gains a declaration of clicks
+//
+// Special cases:
+//   - A declaration that the principal may not describe counts as absent, so that no error reveals it.
+//   - The target of an INSERT needs WRITE instead of READ. If it is a plain view it is not inlined, so that step 4 rejects it.
+//   - A statement that is stored must not use a source that is being replaced. It would keep the topic that the name is about to leave.
+//   - A query begins with declareNever, which needs no change of the catalog and so no controller. Only after errUndeclared is it bound
+//     again, against a draft.
+//   - With unchecked, a declared source is taken as it is stored. That is for binding a statement of the catalog again, such as another
+//     user's view, to see how a change would affect it.
+
+// declareMode says what a statement does about a name that is not declared.
+type declareMode uint8
 
 const (
-	passing use = iota // the topic is declared for this statement only
-	lasting            // the declaration is stored
-	asking             // the declaration is stored if the principal may do more than read the topic
-	known              // an undeclared name is errUndeclared, so the draft does not change
+	declareTemporarily declareMode = iota // the topic is declared for this statement only
+	declareAlways                         // the declaration is stored, because the statement is
+	declareIfPermitted                    // the declaration is stored if the principal may do more than read the topic
+	declareNever                          // the name is errUndeclared, so the draft does not change
 )
 
 // resolver finds the sources of one statement, and remembers them.
 type resolver struct {
 	*binder
-	use    use
+	mode   declareMode
 	into   syntax.Name // is written; all others are read
 	inputs []sql.Source
 	views  []*source // the plain ones
@@ -49,13 +75,16 @@ var errUndeclared = errors.New("the name is not declared")
 // maxBindTime bounds the constants that a statement computes. Every node computes those of a stored query again.
 const maxBindTime = 10 * time.Second
 
-// bindEnv is the environment of the relational planner.
+// bindEnv is the environment of the relational planner. A statement that is stored gets nothing of the session, because every node must
+// compute the same from it, at any time.
 func (r *resolver) bindEnv() bind.Env {
 	env := bind.Env{Scope: expr.Scope{Dialect: r.dialect, Functions: r.config.Functions}}
 	if r.adHoc {
-		env.Scope, env.Parameters = r.sessionScope(true), r.request.ParameterTypes
+		env.Scope = r.sessionScope(true)
+		env.Parameters = r.request.ParameterTypes
 	} else {
-		env.NoRules, env.Public = r.withoutRules(), r.public
+		env.NoRules = r.withoutRules()
+		env.Public = r.public
 		env.Scope.Workspace = expr.NewWorkspace(planningHold(r.sampler.ctx))
 		env.Scope.Times = r.storedPrecision()
 	}
@@ -81,23 +110,27 @@ func (r *resolver) bindEnv() bind.Env {
 
 // relation finds a name of FROM. The sources of a view are read with the principal's own permissions.
 func (r *resolver) relation(schema, n syntax.Name) (bind.Relation, error) {
-	declared, public := r.declared(n), schema.Matches(publicSchema)
-	if r.adHoc && !public && (schema.Text != "" || declared == nil && r.dialect == syntax.Postgres) {
+	declared := r.declared(n)
+	qualified := schema.Text != ""
+	inOtherSchema := qualified && !schema.Matches(publicSchema)
+	bareInPostgres := !qualified && declared == nil && r.dialect == syntax.Postgres // PostgreSQL searches pg_catalog without being told
+	if r.adHoc && (inOtherSchema || bareInPostgres) {
 		if columns, rows, ok := r.systemCatalog().Table(schema, n); ok {
 			r.readsSystem = true
 			return bind.Relation{Columns: columns, Rows: rows()}, nil
 		}
 	}
 	use := tableUse{schema: schema, name: n}
-	if schema.Text != "" {
+	if qualified {
 		var err error
 		if n, err = r.unqualify(schema, n); err != nil {
 			return bind.Relation{}, r.refuse(schema.Pos, err)
 		}
 		declared = r.declared(n)
 	}
+	readsPlainView := declared != nil && declared.plainView() && n != r.into
 	switch {
-	case declared != nil && declared.plainView() && n != r.into:
+	case readsPlainView:
 		if !slices.Contains(r.views, declared) {
 			r.views = append(r.views, declared)
 			r.warnOfShadows(declared)
@@ -109,7 +142,7 @@ func (r *resolver) relation(schema, n syntax.Name) (bind.Relation, error) {
 		return bind.Relation{Source: &declared.Source}, nil
 	}
 	s, err := r.resolve(n)
-	if err == nil && hasOrigin(s) {
+	if err == nil && hasOrigin(s) { // a captured table or an actor type, which may have namesakes in other schemas
 		use.source = cmp.Or(r.declared(n), &source{Source: s, Inferred: true})
 		r.tables = append(r.tables, use)
 		r.warnOfNamesakes(use)
@@ -149,6 +182,7 @@ func (r *resolver) env() sql.Env {
 	}
 }
 
+// resolve does steps 4 and 5, and adds the source to the inputs. The planner of 0.2.0 knows no others.
 func (r *resolver) resolve(n syntax.Name) (sql.Source, error) {
 	op := access.Read
 	if n == r.into {
@@ -173,20 +207,11 @@ func named(all []sql.Source, n syntax.Name) (sql.Source, bool) {
 	return sql.Source{}, false
 }
 
+// find returns the source with a name as its topic is now, if the principal may do op on that topic.
 func (r *resolver) find(n syntax.Name, op access.Operation) (sql.Source, error) {
 	declared := r.visible(n)
 	if declared == nil {
-		if s, ok := named(r.inputs, n); ok {
-			return s, r.need(op, topicNamed(s.Topic))
-		}
-		if r.use == known {
-			return sql.Source{}, errUndeclared
-		}
-		s, err := r.firstUse(n, op)
-		if err == nil {
-			r.warnOfInputs(&source{Source: s}, r.draft.feeds[s.Topic])
-		}
-		return s, err
+		return r.findUndeclared(n, op)
 	}
 	if declared.plainView() {
 		return sql.Source{}, withState(wrongKind, fmt.Errorf("%s is the result of its SELECT, and has no topic", declared.called()))
@@ -209,16 +234,33 @@ func (r *resolver) find(n syntax.Name, op access.Operation) (sql.Source, error) 
 	if op == access.Read && sqlsource.HasActorStates(s) {
 		return r.currentActors(declared)
 	}
-	if op == access.Read && s.Table && s.Partitions > 1 {
+	keysMayHaveMoved := s.Table && s.Partitions > 1
+	if op == access.Read && keysMayHaveMoved {
 		r.warnOfMovedKeys(s, declared.Partitions)
 	}
 	for _, q := range r.draft.producersOf(s.Name) {
-		s.Hashed = s.Hashed || q.Revision > 0 && q.Sink.Topic == s.Topic
+		hashesKeys := q.Revision > 0 && q.Sink.Topic == s.Topic // a replacement that still catches up writes another topic
+		s.Hashed = s.Hashed || hashesKeys
 		r.placeKeys(&s, q)
-		if q.Beside && r.use == lasting {
+		if q.Beside && r.mode == declareAlways {
 			return s, fault.New(fault.PolicyViolation, "%s is being replaced, and gets another topic then", called(s)).
 				WithHint("try again when SHOW QUERIES has no query of it that is CATCHING_UP")
 		}
 	}
 	return s, nil
+}
+
+// findUndeclared does step 5.
+func (r *resolver) findUndeclared(n syntax.Name, op access.Operation) (sql.Source, error) {
+	if s, ok := named(r.inputs, n); ok { // the statement has used the name before, and the declaration was not stored
+		return s, r.need(op, topicNamed(s.Topic))
+	}
+	if r.mode == declareNever {
+		return sql.Source{}, errUndeclared
+	}
+	s, err := r.firstUse(n, op)
+	if err == nil {
+		r.warnOfInputs(&source{Source: s}, r.draft.feeds[s.Topic])
+	}
+	return s, err
 }

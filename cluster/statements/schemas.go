@@ -114,7 +114,7 @@ func (r *resolver) unqualify(schema, n syntax.Name) (syntax.Name, error) {
 	if public && r.isOnlyMySQLTable(declared, n) {
 		return n, nil
 	}
-	if r.use == known {
+	if r.mode == declareNever {
 		return n, errUndeclared
 	}
 	all, err := r.captureCandidates(n, "")

@@ -37,8 +37,8 @@ type planned struct {
 	expanded []sql.Source // see watchExpansion
 }
 
-func (b *binder) planSelect(q *syntax.Query, u use) (*planned, error) {
-	r := &resolver{binder: b, use: u, adHoc: true}
+func (b *binder) planSelect(q *syntax.Query, u declareMode) (*planned, error) {
+	r := &resolver{binder: b, mode: u, adHoc: true}
 	p := &planned{statement: q, catalog: b.draft, zone: b.request.Session.Zone}
 	plan := r.planBatch
 	if q.Emit != syntax.EmitNone {
@@ -47,7 +47,7 @@ func (b *binder) planSelect(q *syntax.Query, u use) (*planned, error) {
 	if err := orFull(b.sampler.ctx, plan(q, p)); err != nil {
 		return nil, err
 	}
-	p.Sources, p.reusable = r.inputs, u == known && p.Plan != nil && !r.readsSystem
+	p.Sources, p.reusable = r.inputs, u == declareNever && p.Plan != nil && !r.readsSystem
 	p.tables = r.tables
 	for _, name := range r.names() {
 		s := b.draft.sources[fold(name)]

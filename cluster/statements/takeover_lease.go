@@ -74,7 +74,7 @@ func (d *takeovers) advance() (pending bool, err error) {
 // attempt does a step, and stores an error that has outlasted a failover.
 func (d *takeovers) attempt(q *query, self record.MemberID, w *stepWatch) error {
 	e := d.engine
-	if q.Takeover.Sweeping && !e.alone() {
+	if q.Takeover.Sweeping && !e.singleNode() {
 		if q.Takeover.Renewals == 0 || q.Takeover.Node != self { // the next pass sees which node has won
 			return e.editTakeover(e.ctx, q, func(t *takeover) {
 				if t.Renewals == q.Takeover.Renewals {

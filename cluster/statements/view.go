@@ -116,7 +116,7 @@ func (b *binder) plainView(v *syntax.CreateView, old *source) error {
 	if err := b.needCreate(v.Name.Text); err != nil {
 		return err
 	}
-	r := &resolver{binder: b, use: lasting}
+	r := &resolver{binder: b, mode: declareAlways}
 	p, err := bind.Query(v.Query, r.bindEnv())
 	if err != nil {
 		return err
@@ -200,7 +200,7 @@ func (b *binder) rebind(v *source, in *catalog) (columns []row.Column, reads []s
 	if err != nil {
 		return nil, nil, err
 	}
-	r := &resolver{binder: b.engine.binder(b.requester, b.sampler, in, Request{}), use: known, unchecked: true}
+	r := &resolver{binder: b.engine.binder(b.requester, b.sampler, in, Request{}), mode: declareNever, unchecked: true}
 	r.dialect, r.public = syntax.Postgres, r.publicNames(in, v.View.Reads)
 	p, err := bind.Query(query, r.bindEnv())
 	if err != nil {

@@ -31,7 +31,7 @@ func (e *Engine) awaitFilled(ctx context.Context, name string) (notes []string) 
 			notes = []string{fmt.Sprintf("%s has not caught up: %s", q.made().called(), why)}
 			return true
 		}
-		_ = e.follow(q, &tracker) // the maintenance loop does the same, and reports errors
+		_ = e.advanceCatchUp(q, &tracker) // the maintenance loop does the same, and reports errors
 		if c, _ = e.catalog(); c.queries[name] == nil || !c.queries[name].Filling {
 			return true
 		}
