@@ -16,13 +16,31 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
+// A statement may use a name that no CREATE has declared. The name then means the first of these that exists:
+//
+//  1. the table of an actor type, which can only be read;
+//  2. for a reader, a captured table;
+//  3. a stream over the topic with that name, with the columns of its schema or its records.
+//
+// The declareMode decides whether that declaration is stored. For example, the topic clicks has records like {"url": "/"}. SELECT * FROM
+// clicks stores a stream with the column url if the principal may also write or alter the topic. For a principal who may only read it,
+// the declaration lasts for that statement: a reader must not fix the columns for everyone.
+//
+// Special cases:
+//   - The declaration is not stored if its name is taken, if it would hide a topic that the principal has no right to hide, or if a node
+//     would misread it. A query then goes on without it. A statement that is stored fails, because it needs its inputs in the catalog.
+//   - A name whose CREATE was rejected earlier in the request is an error, and not the topic: the user has meant that declaration.
+//   - On a headless node only the file declares. At a restart it keeps the columns of the previous start, so that queries keep their state.
+//   - A name that finds nothing, and resembles no visible name, needs the permission to read such a topic. A principal without it is told
+//     so, whether or not the topic exists.
+
 // firstUse implicitly declares a stream over the topic with that name, a captured table, or the table of an actor type.
 func (r *resolver) firstUse(n syntax.Name, op access.Operation) (sql.Source, error) {
 	key := fold(n.Text)
 	if r.refused[key] {
 		return sql.Source{}, errFollows
 	}
-	if slices.Contains(r.draft.foreign, sourceDefinition(key)) {
+	if slices.Contains(r.draft.foreign, sourceDefinition(key)) { // a later build has declared it
 		return sql.Source{}, r.draft.unreadable()
 	}
 	s, from, err := r.undeclared(n, op)
@@ -35,35 +53,40 @@ func (r *resolver) firstUse(n syntax.Name, op access.Operation) (sql.Source, err
 // declareImplicitly stores the declaration of a first use, if that is wanted and allowed.
 func (r *resolver) declareImplicitly(s sql.Source, from string) error {
 	key := fold(s.Name)
-	topic, taken := s.Topic, r.draft.sources[key] != nil
+	topic := s.Topic
+	required := r.mode == declareAlways
+	taken := r.draft.sources[key] != nil // by a source that the principal may not see, or in another letter case
 	if !taken && r.stores(topic) {
 		shadowed, err := r.forbiddenShadow(&source{Source: s})
-		if err != nil && (r.mode == declareAlways || !errors.Is(err, errNameUnchecked)) {
+		dispensable := !required && errors.Is(err, errNameUnchecked)
+		if err != nil && !dispensable {
 			return err
 		}
 		taken = shadowed != "" || err != nil // a query can do without the declaration
 	}
-	if taken && r.mode == declareAlways {
+	if taken && required {
 		return fault.New(fault.InvalidRequest, "topic %s cannot be declared under its own name, which is taken", topic).
 			WithHint("declare it under another one: CREATE STREAM other WITH (KAFKA_TOPIC = %s)", syntax.QuoteString(topic))
 	}
 	var upgrading error
 	if from == fromApplication {
 		upgrading = r.knowActorTables()
-	} else if r.mode == declareIfPermitted && needsPlans(s) {
+	} else if r.mode == declareIfPermitted && needsPlans(s) { // binder.bind checks this for a statement that is stored
 		upgrading = r.ports.KnowPlans()
 	}
-	if upgrading != nil && r.mode == declareAlways {
+	if upgrading != nil && required {
 		return upgrading
 	}
-	if taken || !r.stores(topic) || upgrading != nil {
+	temporary := taken || !r.stores(topic) || upgrading != nil
+	if temporary {
 		if from != fromApplication { // its columns are always the same
 			r.remark("topic %s is not declared; from %s it is read as: %s;", topic, from, declaration(s))
 		}
 		return nil
 	}
 	declared := r.confirmed(r.compared(&source{Source: s, Statement: declaration(s), Inferred: true, owner: r.owner}))
-	declared.Origin, r.draft.sources[key] = r.originOf(declared), declared
+	declared.Origin = r.originOf(declared)
+	r.draft.sources[key] = declared
 	switch from {
 	case fromConnector:
 		r.remark("topic %s was declared from %s, and follows its table: %s;", topic, from, declaration(s))
@@ -77,7 +100,7 @@ func (r *resolver) declareImplicitly(s sql.Source, from string) error {
 
 // undeclared derives the source that a name means, and returns what its columns were inferred from.
 func (r *resolver) undeclared(n syntax.Name, op access.Operation) (s sql.Source, from string, err error) {
-	topic, noTopic := r.topicOf(n)
+	topic, noTopic := r.topicOf(n) // not an error yet: a table need not be named like its topic
 	if err := r.needSuccessor(n, topic, op); err != nil {
 		return s, "", err
 	}
@@ -116,7 +139,9 @@ func (r *resolver) needSuccessor(n syntax.Name, topic string, op access.Operatio
 	if moved == nil || !r.may(op, topicNamed(topic)) {
 		return nil
 	}
-	if t, ok := r.engine.lineage(nil).left[topic]; !ok || !r.engine.exists(t) || fold(t.Of) != fold(moved.Name) {
+	t, ok := r.engine.lineage(nil).left[topic]
+	leftByName := ok && r.engine.exists(t) && fold(t.Of) == fold(moved.Name)
+	if !leftByName {
 		return nil
 	}
 	if err := r.need(op, topicNamed(moved.Topic)); err != nil {
@@ -129,10 +154,12 @@ func (r *resolver) needSuccessor(n syntax.Name, topic string, op access.Operatio
 // stores reports whether the implicit declaration of a topic is persisted.
 func (r *resolver) stores(topic string) bool {
 	switch {
-	case r.config.Headless != "" && r.before == nil:
+	case r.config.Headless != "" && r.before == nil: // the statement is not from the file
+		return false
+	case r.mode == declareIfPermitted && r.draft.unreadable() != nil: // the query would fail to change the catalog
 		return false
 	case r.mode == declareIfPermitted:
-		return r.draft.unreadable() == nil && (r.may(access.Write, topicNamed(topic)) || r.may(access.Alter, topicNamed(topic)))
+		return r.may(access.Write, topicNamed(topic)) || r.may(access.Alter, topicNamed(topic))
 	}
 	return r.mode == declareAlways
 }
@@ -141,10 +168,13 @@ func (r *resolver) stores(topic string) bool {
 func (b *binder) topicOf(n syntax.Name) (string, error) {
 	var known, matching []string
 	for _, t := range b.port.Topics(b.who) {
-		if b.partitions(t.Name) == 0 || t.Internal && t.Name != n.Text {
+		deleted := b.partitions(t.Name) == 0 // by an earlier statement of the request
+		hidden := t.Internal && t.Name != n.Text
+		if deleted || hidden {
 			continue
 		}
-		if known = append(known, t.Name); n.Matches(t.Name) {
+		known = append(known, t.Name)
+		if n.Matches(t.Name) {
 			matching = append(matching, t.Name)
 		}
 	}
@@ -186,7 +216,9 @@ func usable(topic string) error {
 // infer derives a stream from a topic, and returns what its columns were inferred from.
 func (b *binder) infer(topic syntax.Name) (_ sql.Source, from string, _ error) {
 	if b.before != nil {
-		if s := b.before.source(topic); s != nil && s.Inferred && b.partitions(s.Topic) > 0 {
+		s := b.before.source(topic)
+		inferredBefore := s != nil && s.Inferred
+		if inferredBefore && b.partitions(s.Topic) > 0 {
 			again := s.Source
 			again.Partitions = b.partitions(s.Topic)
 			return again, "an earlier start", nil
@@ -232,7 +264,8 @@ func (b *binder) fillValue(s *sql.Source, guess bool) (from string, _ error) {
 		return "", notYet{fault.New(fault.InvalidRequest, "topic %s has %s to tell its columns from; declare them: %s;",
 			s.Topic, found.from, declaration(example(*s)))}
 	}
-	s.ValueFormat, s.Unwrapped = found.format, s.Unwrapped || found.spec.Unwrapped
+	s.ValueFormat = found.format
+	s.Unwrapped = s.Unwrapped || found.spec.Unwrapped
 	s.Columns = slices.Clone(s.Columns)
 	keys := len(s.Columns)
 	for i := range keys {
@@ -240,7 +273,7 @@ func (b *binder) fillValue(s *sql.Source, guess bool) (from string, _ error) {
 	}
 	for _, c := range found.spec.Columns {
 		if i := slices.IndexFunc(s.Columns[:keys], func(k sql.Column) bool { return strings.EqualFold(k.Name, c.Name) }); i >= 0 {
-			s.Columns[i].OnlyInKey = false
+			s.Columns[i].OnlyInKey = false // the value repeats a key column, which stays one column
 		} else {
 			s.Columns = append(s.Columns, sql.Column{Column: c})
 		}

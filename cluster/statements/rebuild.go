@@ -10,6 +10,13 @@ package statements
 //
 // Each step is one change of the catalog, and the next is derived from the catalog alone, so any node can go on after a crash. A new plan
 // has the current inputs, so a change causes one rebuild. A view that cannot be planned keeps its query, and stores why.
+//
+// Special cases:
+//   - A view waits while an input is outdated or being replaced. Otherwise it would be built again once for each step upstream.
+//   - A view that a user has paused waits for RESUME. One that a record has stopped does not, since the new plan may be the remedy.
+//   - A view that is Stuck is tried again only when the catalog changes, or after longestRound.
+//   - If a topic has lost the history for a rebuild, but the inputs have only gained enum labels, the view goes on with its plan.
+//   - Nothing is rebuilt on a headless node, whose file decides, or before the upgrade of the cluster is complete.
 
 import (
 	"cmp"
@@ -92,37 +99,54 @@ func (e *Engine) followChanges() {
 		l := e.lineage(nil)
 		retry := l != seen || time.Since(retriedAt) >= longestRound
 		if retry {
-			seen, retriedAt = l, time.Now()
+			seen = l
+			retriedAt = time.Now()
 		}
 		err = errors.Join(err, e.rebuildSuperseded(e.ctx, l.of.live((*query).readsCapturedTables)))
 		outdated := l.of.live(func(q *query) bool { return l.outdated(q) != "" })
-		return len(l.captured)+len(outdated) > 0, errors.Join(err, e.rebuildOutdated(e.ctx, retry))
+		again := len(l.captured) > 0 || len(outdated) > 0 // a table of a database changes without a change of the metadata
+		return again, errors.Join(err, e.rebuildOutdated(e.ctx, retry))
 	})
 }
 
 // rebuildOutdated starts the rebuilds that are due. With retry, it also tries those that were rejected.
 func (e *Engine) rebuildOutdated(ctx context.Context, retry bool) (err error) {
 	l := e.lineage(nil)
-	if l.of.unreadable() != nil || e.config.Headless != "" || e.ports.KnowDatabaseTypes() != nil {
+	if l.of.unreadable() != nil || !e.rebuildsViews() {
 		return nil
 	}
-	for _, q := range l.of.live(func(q *query) bool { return q.Stuck == "" && l.outdated(q) != "" || q.Stuck != "" && retry }) {
+	due := func(q *query) bool {
+		if q.Stuck != "" {
+			return retry
+		}
+		return l.outdated(q) != ""
+	}
+	for _, q := range l.of.live(due) {
 		err = errors.Join(err, e.change(ctx, func(draft *catalog) error { return e.rebuild(ctx, draft, q.App) }))
 	}
 	return err
 }
 
+// rebuildsViews reports whether outdated views are built again automatically.
+func (e *Engine) rebuildsViews() bool {
+	return e.config.Headless == "" && e.ports.KnowDatabaseTypes() == nil
+}
+
+// awaitsResume reports whether a query is paused for another reason than a record that it cannot process.
+func (q *query) awaitsResume() bool { return q.Paused != "" && !q.stoppedByRecord() }
+
+// rebuild takes the next step for one query. It binds against a copy of the draft, so that a rejected rebuild changes only Stuck.
 func (e *Engine) rebuild(ctx context.Context, draft *catalog, app string) error {
 	q := draft.queries[app]
 	if q == nil || q.Ended {
 		return nil
 	}
 	why := draft.outdated(q)
-	if why == "" {
+	if why == "" { // the input has changed back
 		draft.update(q, func(q *query) { q.Stuck = "" })
 		return nil
 	}
-	if q.Paused != "" && !strings.HasPrefix(q.Paused, stoppedPrefix) || draft.rebuildWaits(q) {
+	if q.awaitsResume() || draft.rebuildWaits(q) {
 		return nil
 	}
 	b := e.rebuilder(e.sampler(ctx), draft.draft(), q)
@@ -177,7 +201,8 @@ func (c *catalog) update(q *query, edit func(*query)) {
 // acceptLabels lets a view go on with its plan, if its inputs have only gained enum labels.
 func (c *catalog) acceptLabels(q *query) bool {
 	next := *q
-	next.Inputs, next.Stuck = slices.Clone(q.Inputs), ""
+	next.Inputs = slices.Clone(q.Inputs)
+	next.Stuck = ""
 	for i, was := range next.Inputs {
 		if now := c.sources[fold(was.Name)]; now != nil {
 			next.Inputs[i] = withAddedLabels(was, now.Source)
@@ -192,15 +217,22 @@ func (c *catalog) acceptLabels(q *query) bool {
 
 // rebuildWaits reports whether a query has a replacement already, or an input that is about to change.
 func (c *catalog) rebuildWaits(q *query) bool {
-	changing := func(p *query) bool { return p.Beside || p.Takeover != nil || p.Stuck == "" && c.outdated(p) != "" }
-	return !q.Beside && len(c.producersOf(q.Sink.Name)) > 1 ||
-		slices.ContainsFunc(q.Reads, func(name string) bool { return slices.ContainsFunc(c.producersOf(name), changing) })
+	hasReplacement := !q.Beside && len(c.producersOf(q.Sink.Name)) > 1
+	changing := func(p *query) bool {
+		replaces := p.Beside || p.Takeover != nil
+		return replaces || c.needsRebuild(p)
+	}
+	return hasReplacement || slices.ContainsFunc(q.Reads, func(name string) bool { return slices.ContainsFunc(c.producersOf(name), changing) })
 }
+
+// needsRebuild reports whether a query is outdated, and no rebuild of it has been rejected.
+func (c *catalog) needsRebuild(q *query) bool { return q.Stuck == "" && c.outdated(q) != "" }
 
 // rebuilder returns a binder that acts for the owner of a query.
 func (e *Engine) rebuilder(s *sampler, draft *catalog, q *query) *binder {
 	a := e.requester(engineCaller)
-	a.owner, a.absent = q.owner, true
+	a.owner = q.owner
+	a.absent = true
 	b := e.binder(a, s, draft, Request{})
 	b.rebuilds = q
 	return b
@@ -219,13 +251,14 @@ func (b *binder) bindAgain() (*step, error) {
 	if err != nil {
 		return nil, err
 	}
-	st.OrReplace, st.IfNotExists = true, false
+	st.OrReplace = true
+	st.IfNotExists = false
 	s, err := b.bind(st)
 	if err != nil {
 		return nil, cmp.Or(b.cause, err)
 	}
 	next := b.draft.queries[s.started[0]]
-	if b.draft.replacedPlainView(q) == "" {
+	if b.draft.replacedPlainView(q) == "" { // a user who has replaced a plain view wants its new meaning
 		err = sameMeaning(q, next)
 	}
 	if err == nil && b.draft.outdated(next) != "" { // it would be built again without end
@@ -257,7 +290,10 @@ func (b *binder) asPlanned(s sql.Source) sql.Source {
 	if b.rebuilds == nil || b.draft.replacedPlainView(b.rebuilds) != "" {
 		return s
 	}
-	i := slices.IndexFunc(b.rebuilds.Inputs, func(was sql.Source) bool { return was.Name == s.Name || isCaptured(s) && was.Topic == s.Topic })
+	i := slices.IndexFunc(b.rebuilds.Inputs, func(was sql.Source) bool {
+		sameTable := isCaptured(s) && was.Topic == s.Topic // it may have several declarations
+		return was.Name == s.Name || sameTable
+	})
 	if i < 0 {
 		return s
 	}
@@ -269,7 +305,8 @@ func (b *binder) asPlanned(s sql.Source) sql.Source {
 	for i, c := range s.Columns {
 		s.Columns[i].Hidden = c.Hidden || place(c) < 0
 	}
-	if isCaptured(s) || s.ValueFormat == sqlsource.JSONFormat && s.KeyFormat == sqlsource.JSONFormat { // fields are found by name
+	isJSON := s.ValueFormat == sqlsource.JSONFormat && s.KeyFormat == sqlsource.JSONFormat
+	if isCaptured(s) || isJSON { // fields are found by name; as a uint, the place -1 of a new column sorts last
 		slices.SortStableFunc(s.Columns, func(a, b sql.Column) int { return cmp.Compare(uint(place(a)), uint(place(b))) })
 	}
 	return s
@@ -279,7 +316,8 @@ func (b *binder) asPlanned(s sql.Source) sql.Source {
 func (b *binder) keepsEarlierTypes(n *candidate) bool {
 	uses := n.columnUses()
 	return b.rebuilds != nil && !slices.ContainsFunc(n.Inputs, func(s sql.Source) bool {
-		return slices.ContainsFunc(s.Columns, func(c sql.Column) bool { return expr.HasRules(c.Type) && (c.Key || uses(s.Name, c.Name)) })
+		matters := func(c sql.Column) bool { return c.Key || uses(s.Name, c.Name) }
+		return slices.ContainsFunc(s.Columns, func(c sql.Column) bool { return expr.HasRules(c.Type) && matters(c) })
 	})
 }
 
@@ -292,7 +330,8 @@ func (b *binder) readersFollow(next *source) error {
 	if b.rebuilds != nil || len(b.draft.users(next.Name)) == 0 {
 		return nil
 	}
-	after, topics := b.draft.draft(), maps.Clone(b.topics)
+	after := b.draft.draft()
+	topics := maps.Clone(b.topics)
 	settle := func(s *step) {
 		for _, t := range s.topics {
 			topics[t.Name] = int(t.Partitions)
@@ -304,15 +343,18 @@ func (b *binder) readersFollow(next *source) error {
 	settle(b.step)
 	after.sources[fold(next.Name)] = next
 	for _, q := range after.live(anyQuery) {
-		after.update(q, func(q *query) { q.Stuck = b.engine.lineage(nil).of.outdated(q) }) // not by this statement
+		// What was outdated before counts as Stuck, so that it cannot fail this statement.
+		after.update(q, func(q *query) { q.Stuck = b.engine.lineage(nil).of.outdated(q) })
 	}
 	for {
-		due := after.live(func(q *query) bool { return q.Stuck == "" && after.outdated(q) != "" && !after.rebuildWaits(q) })
+		due := after.live(func(q *query) bool { return after.needsRebuild(q) && !after.rebuildWaits(q) })
 		if len(due) == 0 {
 			return nil
 		}
-		q, r := due[0], b.engine.rebuilder(b.sampler, after, due[0])
-		r.topics, r.formats = topics, b.formats
+		q := due[0]
+		r := b.engine.rebuilder(b.sampler, after, q)
+		r.topics = topics
+		r.formats = b.formats
 		why := after.outdated(q)
 		switch s, err := r.bindAgain(); {
 		case err == nil:
@@ -322,7 +364,7 @@ func (b *binder) readersFollow(next *source) error {
 		case errors.Is(err, errLostHistory) && b.properties[partialReplace] == "true":
 			b.remark("warning: %s has lost a part of its input, and stops following until it is replaced too", b.shown(q.made()))
 			after.update(q, func(q *query) { q.Stuck = why })
-		case !b.seesQuery(q):
+		case !b.seesQuery(q): // the error must not reveal the query
 			return withState(hasDependents, fault.New(fault.PolicyViolation, "a query of another user cannot follow this change of %s",
 				next.called()).WithHint("keep the key and the columns, or make the new one under another name"))
 		default:
@@ -337,14 +379,18 @@ func (e *Engine) rebuildProblem(l *lineage, q *query) problem {
 	p := problem{topic: q.Sink.Topic, query: q, detail: l.outdated(q)}
 	switch {
 	case p.detail == "":
-		if p.detail = l.goneColumn(q); p.detail != "" {
-			p.what, p.stopped = "uses a column that has gone", true
+		p.detail = l.goneColumn(q)
+		if p.detail != "" {
+			p.what = "uses a column that has gone"
+			p.stopped = true
 		}
-	case q.Stuck != "" || e.config.Headless != "" || e.ports.KnowDatabaseTypes() != nil:
-		p.what, p.stopped = "cannot follow a change of what it reads; run CREATE OR REPLACE for it", true
+	case q.Stuck != "" || !e.rebuildsViews():
+		p.what = "cannot follow a change of what it reads; run CREATE OR REPLACE for it"
+		p.stopped = true
 		p.detail = strings.TrimSuffix(p.detail+": "+q.Stuck, ": ")
-	case q.Paused != "" && !strings.HasPrefix(q.Paused, stoppedPrefix):
-		p.what, p.stopped = "is paused", true
+	case q.awaitsResume():
+		p.what = "is paused"
+		p.stopped = true
 	default:
 		p.what = "is being built again"
 	}

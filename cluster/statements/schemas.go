@@ -9,6 +9,12 @@ package statements
 //
 // A bare name keeps its first meaning, because views depend on it. Its readers are warned once they may mean another table. The table of
 // an actor type is in the schema of its application, and has no bare name.
+//
+// A qualified name is looked up in the catalog first, which needs neither the controller nor a database. Only then are the captured
+// tables and actor types searched, and a single match is declared. Special cases:
+//   - If x is not declared, and is a topic but no captured table, public.x means that topic, even if a database has a table public.x.
+//   - MySQL has no schema public, but PostgreSQL's clients write it. So public.x is also the only captured table x, if that is of MySQL.
+//   - The target of an INSERT in the schema public is taken as it is written.
 
 import (
 	"cmp"
@@ -88,7 +94,9 @@ func (b *binder) originOf(s *source) tableName {
 // qualifiedName returns the schema and the name that a source has for PostgreSQL's clients.
 func (b *binder) qualifiedName(s *source) tableName {
 	if s.Inferred {
-		if t := b.originOf(s); t.Name != "" && (s.Name != s.Topic || s.Name == t.Name) {
+		t := b.originOf(s)
+		declaredAsTopic := s.Name == s.Topic && s.Name != t.Name // by a name such as "db.eu.sales", which it keeps
+		if t.Name != "" && !declaredAsTopic {
 			return t
 		}
 	}
@@ -97,8 +105,11 @@ func (b *binder) qualifiedName(s *source) tableName {
 
 // unqualify returns the name in the catalog, or in r.inputs, that a qualified name means.
 func (r *resolver) unqualify(schema, n syntax.Name) (syntax.Name, error) {
-	declared, public := r.declared(n), schema.Matches(publicSchema)
-	if declared != nil && r.qualifiedName(declared).is(schema, n) || public && n == r.into {
+	declared := r.declared(n)
+	public := schema.Matches(publicSchema)
+	declaredInSchema := declared != nil && r.qualifiedName(declared).is(schema, n)
+	isTarget := public && n == r.into
+	if declaredInSchema || isTarget {
 		return n, nil
 	}
 	mayBeTopic := public && declared == nil && len(r.engine.topicNames().topics[fold(n.Text)]) > 0
@@ -117,24 +128,32 @@ func (r *resolver) unqualify(schema, n syntax.Name) (syntax.Name, error) {
 	if r.mode == declareNever {
 		return n, errUndeclared
 	}
+	return r.searchQualified(schema, n, declared)
+}
+
+// searchQualified is unqualify for a name that the catalog alone does not settle. declared has the bare name, or is nil.
+func (r *resolver) searchQualified(schema, n syntax.Name, declared *source) (syntax.Name, error) {
 	all, err := r.captureCandidates(n, "")
 	if err != nil {
 		return n, err
 	}
 	all = slices.DeleteFunc(all, func(t capturedCandidate) bool { return !n.Matches(t.origin.Name) })
 	topic, _ := r.topicOf(n)
-	plain := topic != "" && !slices.ContainsFunc(all, func(t capturedCandidate) bool { return t.topic == topic })
+	isPlainTopic := topic != "" && !slices.ContainsFunc(all, func(t capturedCandidate) bool { return t.topic == topic })
 	found := slices.DeleteFunc(slices.Clone(all), func(t capturedCandidate) bool { return !t.origin.is(schema, n) })
 	found = append(found, r.actorCandidates(func(t tableName) bool { return t.is(schema, n) })...)
+	public := schema.Matches(publicSchema)
+	isNoTable := len(all)+len(found) == 0
+	bareMeansOnlyTable := len(all) == 1 && (declared == nil || declared.Topic == all[0].topic)
 	switch {
-	case public && declared == nil && (plain || len(all)+len(found) == 0):
+	case public && declared == nil && (isPlainTopic || isNoTable): // the first use of the bare name finds the topic, or reports the error
 		return n, nil
 	case len(found) == 1:
 		if s := r.declarationOf(r.draft, schema, n); s != nil {
 			return exactName(s.Name, n.Pos), nil
 		}
 		return r.declareQualified(found[0], n.Pos)
-	case public && len(all) == 1 && (declared == nil || declared.Topic == all[0].topic) && r.isOfMySQL(all[0].topic):
+	case public && bareMeansOnlyTable && r.isOfMySQL(all[0].topic):
 		return n, nil
 	case len(found) > 1:
 		return n, ambiguousTable(n, found)
@@ -147,21 +166,29 @@ func (r *resolver) unqualify(schema, n syntax.Name) (syntax.Name, error) {
 		syntax.QuoteName(n.Text), syntax.QuoteName(schema.Text), remedy))}
 }
 
-// declarationOf finds the implicit declaration of a captured table. Of several, it takes the first by name.
+// declarationOf finds the implicit declaration of a captured table. Of several, it takes the one that is called SCHEMA.TABLE, or else the
+// first by name, so that the order of the map does not matter.
 func (r *resolver) declarationOf(in *catalog, schema, n syntax.Name) (found *source) {
 	for _, s := range in.sources {
-		if s.Inferred && r.originOf(s).is(schema, n) && (r.unchecked || r.seesSource(s)) {
-			if s.Name == r.originOf(s).String() {
-				return s
-			} else if found == nil || s.Name < found.Name {
-				found = s
-			}
+		declaresTable := s.Inferred && r.originOf(s).is(schema, n)
+		if !declaresTable {
+			continue
+		}
+		if !r.unchecked && !r.seesSource(s) {
+			continue
+		}
+		if s.Name == r.originOf(s).String() {
+			return s
+		}
+		if found == nil || s.Name < found.Name {
+			found = s
 		}
 	}
 	return found
 }
 
-// declareQualified is firstUse for a qualified name. Only a table of the schema public takes the bare name.
+// declareQualified is firstUse for a qualified name. It takes the first free one of the names sales, "public.sales" and the topic's own.
+// Only a table of the schema public takes the bare name.
 func (r *resolver) declareQualified(t capturedCandidate, at syntax.Pos) (syntax.Name, error) {
 	names := []string{t.origin.String()}
 	if t.origin.Schema == publicSchema {
@@ -169,8 +196,10 @@ func (r *resolver) declareQualified(t capturedCandidate, at syntax.Pos) (syntax.
 	}
 	s := t.source(t.topic)
 	for _, name := range names {
-		_, used := named(r.inputs, syntax.Name{Text: name})
-		if used || r.draft.sources[fold(name)] != nil || name != t.topic && r.partitions(name) > 0 {
+		_, inStatement := named(r.inputs, syntax.Name{Text: name})
+		inCatalog := r.draft.sources[fold(name)] != nil
+		ofOtherTopic := name != t.topic && r.partitions(name) > 0
+		if inStatement || inCatalog || ofOtherTopic {
 			continue
 		}
 		shadowed, err := r.forbiddenShadow(&source{Source: t.source(name)})
@@ -200,7 +229,8 @@ func (r *resolver) declareQualified(t capturedCandidate, at syntax.Pos) (syntax.
 func (r *resolver) addInput(s sql.Source) sql.Source {
 	for _, other := range r.inputs {
 		renamed := s
-		if renamed.Name = other.Name; other.Name == s.Name {
+		renamed.Name = other.Name
+		if other.Name == s.Name {
 			return s
 		} else if hasOrigin(s) && reflect.DeepEqual(renamed, other) {
 			return other
@@ -221,7 +251,8 @@ func ambiguousTable(n syntax.Name, candidates []capturedCandidate) error {
 	}
 	kind := "captured table"
 	if slices.ContainsFunc(candidates, func(t capturedCandidate) bool { return t.actors }) {
-		kind, choose = "table", "write the topic's name, or declare one"
+		kind = "table"
+		choose = "write the topic's name, or declare one"
 	}
 	return fault.New(fault.InvalidRequest, "%s may be the %s of any of the topics %s", n.Text, kind, strings.Join(topics, ", ")).
 		WithHint("%s: %s", choose, candidates[0].declaration(n.Text))
@@ -235,21 +266,27 @@ type tableUse struct {
 
 // warnOfNamesakes warns if the author of a name may mean another captured table than it was resolved to.
 func (b *binder) warnOfNamesakes(u tableUse) {
-	own, qualified := b.originOf(u.source), u.schema.Text != ""
-	if !u.name.Matches(own.Name) || b.rebuilds != nil {
+	own := b.originOf(u.source)
+	if !u.name.Matches(own.Name) || b.rebuilds != nil { // only the table's own name is ambiguous, and a rebuild has no author to warn
 		return
 	}
+	qualified := u.schema.Text != ""
 	for _, t := range b.namesakes(u) {
-		other, meant := tableName{t.Schema, t.Name}, u.schema.Matches(t.Schema)
+		other := tableName{t.Schema, t.Name}
+		meant := u.schema.Matches(t.Schema)
 		if !qualified {
-			meant = t.Schema == publicSchema || b.searches(t.Schema) || u.source.Inferred && own.Schema != publicSchema
+			onSearchPath := t.Schema == publicSchema || b.searches(t.Schema)
+			takenAsOnlyOne := u.source.Inferred && own.Schema != publicSchema
+			meant = onSearchPath || takenAsOnlyOne
 		}
+		chosenByUser := !u.source.Inferred && other == own // a CREATE has picked one of several topics of that table
 		switch {
 		case t.Topic == u.source.Topic:
-			if other != own && qualified && u.source.Inferred {
+			sharesTopic := other != own
+			if sharesTopic && qualified && u.source.Inferred {
 				b.remark("warning: topic %s has the rows of both %s and %s; route each table to a topic of its own", t.Topic, own, other)
 			}
-		case meant && (u.source.Inferred || other != own) && b.may(access.Describe, topicNamed(t.Topic)):
+		case meant && !chosenByUser && b.may(access.Describe, topicNamed(t.Topic)):
 			b.remark("warning: %s is ambiguous: it is read as %s from topic %s, not as %s from topic %s; write the schema or the topic's "+
 				"name, or DROP the declaration %s", u.name.Text, own, u.source.Topic, other, t.Topic, syntax.QuoteName(u.source.Name))
 		}
@@ -266,10 +303,13 @@ func (b *binder) searches(schema string) bool {
 // namesakes lists the captured tables and actor types with the name or the topic of a use. Every SELECT calls it, so it relies on cached
 // listings.
 func (b *binder) namesakes(u tableUse) (all []capturestate.Table) {
-	e, ctx, key := b.engine, b.sampler.ctx, fold(u.name.Text)
+	e := b.engine
+	ctx := b.sampler.ctx
+	key := fold(u.name.Text)
 	if b.ports.Capture != nil {
 		for _, t := range b.ports.Capture.Tables(ctx, u.source.Topic) {
-			if !t.Dropped && t.Schema != "" && (u.name.Matches(t.Name) || t.Topic == u.source.Topic) {
+			sharesNameOrTopic := u.name.Matches(t.Name) || t.Topic == u.source.Topic
+			if sharesNameOrTopic && !t.Dropped && t.Schema != "" {
 				all = append(all, t)
 			}
 		}
@@ -285,8 +325,12 @@ func (b *binder) namesakes(u tableUse) (all []capturestate.Table) {
 		return slices.Contains(captured[key], topic) || slices.Contains(captured[qualified], topic)
 	}
 	for _, topic := range names.qualified[key] { // of an external Debezium
-		if t := debeziumTable(topic); topic != u.source.Topic && u.name.Matches(t.Name) &&
-			len(e.captureStates(ctx, u.source.Topic)[topic]) == 0 && hasEvents(topic) {
+		t := debeziumTable(topic)
+		if topic == u.source.Topic || !u.name.Matches(t.Name) {
+			continue
+		}
+		hasConnector := len(e.captureStates(ctx, u.source.Topic)[topic]) > 0 // then it is listed above
+		if !hasConnector && hasEvents(topic) {
 			all = append(all, capturestate.Table{Schema: t.Schema, Name: t.Name, Topic: topic})
 		}
 	}

@@ -12,6 +12,8 @@ package statements
 //
 // If equal keys can have different bytes, a late tombstone for 'A' would delete the new row 'a' in a sink. Such a topic is also swept
 // before step 2, which empties it.
+//
+// query.Takeover says what is next: step 1 while After is set, a sweep while Sweeping is, and otherwise step 2. It is nil in step 4.
 
 import (
 	"cmp"
@@ -66,13 +68,18 @@ func (b *binder) takeOver(n *candidate, c *syntax.Create, old *query) bool {
 	}
 	partitions := b.partitions(old.Sink.Topic)
 	_, sized := written(c, "PARTITIONS")
-	if n.Named != old.Named && n.Named != old.Sink.Topic || b.engine.lostTopic(old) != "" || !readsRecordsOf(n.Sink, old.Sink) ||
-		partitions == 0 || sized && n.Sink.Partitions != partitions || old.SinkPartitions == 0 && partitions != old.Sink.Partitions {
+	if !n.namesTopicOf(old) || b.engine.lostTopic(old) != "" || partitions == 0 {
+		return false
+	}
+	wantsOtherPartitions := sized && n.Sink.Partitions != partitions
+	keysHaveMoved := old.SinkPartitions == 0 && partitions != old.Sink.Partitions // the topic has grown under a view that was not pinned
+	if wantsOtherPartitions || keysHaveMoved || !readsRecordsOf(n.Sink, old.Sink) {
 		return false
 	}
 	n.writeTo(old.Sink.Topic)
-	n.SinkPartitions, n.Takeover = cmp.Or(old.SinkPartitions, partitions), &takeover{After: []string{old.App}}
-	if old.Takeover != nil {
+	n.SinkPartitions = cmp.Or(old.SinkPartitions, partitions) // so each key goes to the partition of its old row
+	n.Takeover = &takeover{After: []string{old.App}}
+	if old.Takeover != nil { // the predecessors of old may not be fenced yet
 		n.Takeover.After = append(n.Takeover.After, old.Takeover.After...)
 	}
 	b.draft.endFor(old, n.Rebuilt)
@@ -85,17 +92,18 @@ func readsRecordsOf(next, old sql.Source) bool {
 		widened := next.KeyFormat == sqlsource.JSONFormat && a.Type.Kind == row.Int && b.Type.Kind == row.BigInt
 		return a.Name == b.Name && (widened || sameEncoding(a.Type, b.Type))
 	}
-	if old.KeyFormat != next.KeyFormat || old.ValueFormat != next.ValueFormat || old.WrappedKey != next.WrappedKey ||
-		!slices.EqualFunc(old.KeySpec().Columns, next.KeySpec().Columns, sameKey) {
+	sameFormats := old.KeyFormat == next.KeyFormat && old.ValueFormat == next.ValueFormat && old.WrappedKey == next.WrappedKey
+	if !sameFormats || !slices.EqualFunc(old.KeySpec().Columns, next.KeySpec().Columns, sameKey) {
 		return false
 	}
 	if next.ValueFormat != sqlsource.JSONFormat { // the registry may reject another schema
 		return slices.EqualFunc(old.Columns, next.Columns, func(a, b sql.Column) bool { return a.Name == b.Name && sameEncoding(a.Type, b.Type) })
 	}
-	return !slices.ContainsFunc(old.Columns, func(c sql.Column) bool {
-		now, ok := columnNamed(next, c.Name)
-		return ok && !sameEncoding(c.Type, now.Type) && !widens(c.Type, now.Type)
-	})
+	misread := func(c sql.Column) bool { // JSON names its fields, so columns may come and go
+		now, kept := columnNamed(next, c.Name)
+		return kept && !sameEncoding(c.Type, now.Type) && !widens(c.Type, now.Type)
+	}
+	return !slices.ContainsFunc(old.Columns, misread)
 }
 
 func sameEncoding(a, b row.Type) bool {
@@ -109,7 +117,9 @@ func widens(from, to row.Type) bool {
 	case row.BigInt:
 		return from.Kind == row.Int
 	case row.Decimal:
-		return from.Kind == row.Decimal && to.Scale >= from.Scale && to.Precision-to.Scale >= from.Precision-from.Scale
+		keepsFraction := to.Scale >= from.Scale
+		keepsIntegerDigits := to.Precision-to.Scale >= from.Precision-from.Scale
+		return from.Kind == row.Decimal && keepsFraction && keepsIntegerDigits
 	}
 	return to.Kind == row.Numeric && (from.Kind == row.Int || from.Kind == row.BigInt || from.Kind == row.Decimal)
 }
@@ -118,7 +128,9 @@ func widens(from, to row.Type) bool {
 func (e *Engine) withRebuild(q *query, state, why string) (string, string) {
 	l := e.lineage(nil)
 	if p := e.rebuildProblem(l, q); p.what != "" && state != Paused {
-		if state, why = CatchingUp, "it "+p.what+" ("+p.detail+")"; p.stopped {
+		state = CatchingUp
+		why = "it " + p.what + " (" + p.detail + ")"
+		if p.stopped {
 			state = Failing
 		}
 	}
@@ -134,7 +146,7 @@ func (e *Engine) withRebuild(q *query, state, why string) (string, string) {
 	return state, strings.TrimPrefix(why, "; ")
 }
 
-// advanceTakeover does step 1 or 3.
+// advanceTakeover does step 1 or 3. In step 1 no offsets are stored yet, so it sweeps no partition.
 func (e *Engine) advanceTakeover(q *query) error {
 	if err := e.ports.Allows(q.owner, access.Write, topicNamed(q.Sink.Topic)); err != nil {
 		return err
@@ -150,21 +162,22 @@ func (e *Engine) advanceTakeover(q *query) error {
 	}
 	return e.change(e.ctx, func(draft *catalog) error {
 		switch now := draft.queries[q.App]; {
-		case now == nil || !now.Takeover.atStepOf(q.Takeover):
+		case now == nil || !now.Takeover.atStepOf(q.Takeover): // another node was faster, or the query has ended
 			return nil
-		case now.Takeover.Early:
+		case now.Takeover.Early: // on to step 2
 			draft.update(now, func(q *query) { q.Takeover = &takeover{Ends: q.Takeover.Ends} })
-		case now.Takeover.Sweeping:
+		case now.Takeover.Sweeping: // on to step 4
 			draft.update(now, func(q *query) { q.Takeover = nil })
 			for _, r := range draft.live(func(r *query) bool { return r.Materialized && r.App != q.App }) {
 				if draft.leadsTo(q.Sink.Topic, r.Sink.Topic) {
 					draft.update(r, func(r *query) { r.Trails = true })
 				}
 			}
-		default:
+		default: // step 1 is done
 			early := slices.ContainsFunc(q.Sink.KeyTypes(), func(t row.Type) bool { return expr.Canonical(t) != nil })
 			draft.update(now, func(q *query) {
-				q.Takeover, q.TopicIDs = &takeover{Ends: ends, Sweeping: early, Early: early}, e.topicIDs(q)
+				q.TopicIDs = e.topicIDs(q)
+				q.Takeover = &takeover{Ends: ends, Sweeping: early, Early: early}
 			})
 		}
 		draft.markLookups(q.Sink.Topic)
@@ -180,7 +193,8 @@ func (q *query) replayRemedy() string { return "RESUME " + q.ID + " accepts thos
 // would not suffice, because the replayed records have their old timestamps, and so change the table's history too.
 func (c *catalog) markLookups(topic string) {
 	replays := func(s sql.Source) bool { return s.Table && c.leadsTo(topic, s.Topic) }
-	for _, q := range c.live(func(q *query) bool { return !q.Replayed && len(q.Reads) > 1 && q.looksUp(replays) }) {
+	needsMark := func(q *query) bool { return !q.Replayed && len(q.Reads) > 1 && q.looksUp(replays) }
+	for _, q := range c.live(needsMark) {
 		c.update(q, func(q *query) { q.Replayed = true })
 	}
 }
@@ -191,14 +205,18 @@ func (q *query) looksUp(test func(sql.Source) bool) (found bool) {
 		return false
 	}
 	stored, err := q.inflated()
-	if err != nil { // the planner of 0.2.0
+	if err != nil { // the planner of 0.2.0 stores no plan; there, a stream looks its tables up
 		return slices.ContainsFunc(q.Inputs, func(s sql.Source) bool { return !s.Table })
 	}
 	rel.Walk(stored.Plan.Root, func(n *rel.Node) bool {
-		if join, ok := n.Op.(*rel.Join); ok && (join.Lookup || join.AsOf != nil) {
+		join, isJoin := n.Op.(*rel.Join)
+		joinsOnce := isJoin && (join.Lookup || join.AsOf != nil)
+		if joinsOnce {
 			rel.Walk(n.Inputs[1], func(n *rel.Node) bool {
 				scan, ok := n.Op.(*rel.Scan)
-				found = found || ok && test(scan.Source)
+				if ok && !found {
+					found = test(scan.Source)
+				}
 				return !found
 			})
 		}
@@ -217,7 +235,8 @@ func (e *Engine) quiesce(q *query) ([]record.Offset, error) {
 		_, err := e.ports.Port.App(engineCaller, q.App)
 		now := e.lineage(nil).of.queries[q.App]
 		overtaken = now == nil || !now.Takeover.holds()
-		return err != nil || overtaken
+		stopped := err != nil // the application is unknown once it has stopped
+		return stopped || overtaken
 	})
 	if overtaken {
 		return nil, errors.New("another node has done this step")
@@ -225,7 +244,8 @@ func (e *Engine) quiesce(q *query) ([]record.Offset, error) {
 	open, err := e.ports.Client.Transactions(ctx)
 	for _, t := range open {
 		began := func(app string) bool { return strings.HasPrefix(t.ID, app+"/") }
-		if t.Open() && (began(q.App) || slices.ContainsFunc(q.Takeover.After, began)) {
+		ofWriter := began(q.App) || slices.ContainsFunc(q.Takeover.After, began)
+		if t.Open() && ofWriter {
 			err = errors.Join(err, e.ports.Client.AbortTransaction(ctx, t.ID))
 		}
 	}
@@ -242,8 +262,8 @@ func (e *Engine) quiesce(q *query) ([]record.Offset, error) {
 // caughtUp takes the next step for a query that has read all its input.
 func (c *catalog) caughtUp(q *query, topicIDs map[string]record.TopicID) {
 	switch {
-	case q.Takeover.holds():
-	case q.Takeover != nil:
+	case q.Takeover.holds(): // advanceTakeover is next
+	case q.Takeover != nil: // on to step 3
 		c.update(q, func(q *query) { q.Takeover = &takeover{Ends: q.Takeover.Ends, Sweeping: true} })
 	case q.Beside || q.Filling:
 		c.promote(q, topicIDs)
@@ -258,7 +278,8 @@ func (e *Engine) awaitsInputs(q *query) bool {
 	if !q.Trails && q.Takeover == nil {
 		return false
 	}
-	l, states := e.lineage(nil), e.captureStates(e.ctx)
+	l := e.lineage(nil)
+	states := e.captureStates(e.ctx)
 	return slices.ContainsFunc(q.topics(), func(topic string) bool {
 		return slices.ContainsFunc(l.writers[topic], (*query).catchingUp) ||
 			slices.ContainsFunc(states[topic], func(t capturestate.Table) bool { return t.Snapshot })
@@ -276,7 +297,8 @@ type sweep struct {
 
 var errTooManyKeys = errors.New("the keys do not fit in memory")
 
-// run sweeps the keys whose hash has a remainder. Error: fault.ConditionFailed if another producer has appended.
+// run sweeps the keys whose hash has a remainder. If they do not fit in memory, it splits them in two, and reads the partition for each
+// half: 1 mod 2 becomes 1 and 3 mod 4. Error: fault.ConditionFailed if another producer has appended.
 func (s *sweep) run(ctx context.Context, modulus, remainder uint64) error {
 	stale, err := s.staleKeys(ctx, modulus, remainder)
 	if errors.Is(err, errTooManyKeys) {
@@ -288,7 +310,8 @@ func (s *sweep) run(ctx context.Context, modulus, remainder uint64) error {
 	for len(stale) > 0 && err == nil {
 		var batch []client.Record
 		for size := 0; len(stale) > 0 && size < tombstoneBatchBytes; stale = stale[1:] {
-			batch, size = append(batch, client.Record{Key: []byte(stale[0])}), size+len(stale[0])+keyOverheadBytes
+			batch = append(batch, client.Record{Key: []byte(stale[0])})
+			size += len(stale[0]) + keyOverheadBytes
 		}
 		limited, cancel := context.WithTimeout(ctx, requestTime)
 		err = s.client.ProduceAt(limited, s.end, batch...)
@@ -298,29 +321,35 @@ func (s *sweep) run(ctx context.Context, modulus, remainder uint64) error {
 	return err
 }
 
+// staleKeys lists the keys whose newest record is a row of the predecessor. A tombstone counts as newer, so a sweep can be repeated.
 func (s *sweep) staleKeys(ctx context.Context, modulus, remainder uint64) ([]string, error) {
 	k := s.client.Consumer(client.ReadCommitted)
 	defer k.Close()
 	if err := k.Assign(ctx, s.end.Topic, client.FromEarliest(), s.end.Partition); err != nil {
 		return nil, err
 	}
-	stale, size := map[string]bool{}, 0
+	stale := map[string]bool{}
+	size := 0
 	for !k.Reached([]client.Position{s.end}) {
 		limited, cancel := context.WithTimeout(ctx, requestTime)
 		records, err := k.Poll(limited)
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			return nil, err
 		}
 		for _, r := range records {
-			switch is := r.Offset < s.before && r.Value != nil; {
-			case maphash.Bytes(s.seed, r.Key)%modulus != remainder || is == stale[string(r.Key)]:
-			case is:
-				stale[string(r.Key)], size = true, size+len(r.Key)+keyOverheadBytes
+			isOldRow := r.Offset < s.before && r.Value != nil
+			switch {
+			case maphash.Bytes(s.seed, r.Key)%modulus != remainder: // for another run
+			case isOldRow == stale[string(r.Key)]: // nothing changes
+			case isOldRow:
+				stale[string(r.Key)] = true
+				size += len(r.Key) + keyOverheadBytes
 			default:
 				delete(stale, string(r.Key))
 				size -= len(r.Key) + keyOverheadBytes
 			}
-			if size > s.maxBytes && len(stale) > 1 {
+			if size > s.maxBytes && len(stale) > 1 { // one key cannot be split
 				return nil, errTooManyKeys
 			}
 		}
