@@ -21,6 +21,18 @@ import (
 //
 // Each side is then notified when the other stops, stops leading, or the session ends. A pledge names the follower's incarnation,
 // so that a delayed pledge cannot reach an incarnation that has missed the leader's end.
+//
+// For example, a follower's incarnation 4 has stamped a response in session 7. It crashes, and starts again as incarnation 5:
+//
+//	the leader gets PeerEnded{Session: 7, Incarnation: 4}   the follower is not present, so the leader ticks
+//	the follower gets a late pledge for (7, 4)              it ignores that, and keeps its election timer
+//	the leader gets a stamp with (7, 5)                     the follower is present again, and has to confirm the commit index anew
+//	the leader gets a late stamp with (7, 4)                it keeps (7, 5)
+//
+// Special cases:
+//   - A new session voids all stamps and pledges, because a notice may have been lost while the nodes were disconnected.
+//   - A follower that relies on its leader and has no consumers omits the stamp from its responses to appends.
+//   - A follower that is not present, as on an older build, counts as alive for one and a half election timeouts after a response.
 
 // incarnation identifies one run of a replica to its peers: its Config.Incarnation, in a session between the two nodes. Zero is none.
 type incarnation struct{ session, number uint64 }
@@ -48,8 +60,13 @@ type follower struct {
 
 // present reports whether the leader would have been notified if the follower had stopped.
 func (p *peer) present() bool {
-	return p.contact.State == liveness.Up && p.incarnation.session == p.contact.Session &&
-		(p.ended.session != p.incarnation.session || p.ended.number < p.incarnation.number)
+	inSession := p.contact.State == liveness.Up && p.incarnation.session == p.contact.Session
+	return inSession && !p.hasEnded(p.incarnation)
+}
+
+// hasEnded reports whether the end of an incarnation, or of a later one in its session, is known.
+func (p *peer) hasEnded(i incarnation) bool {
+	return p.ended.session == i.session && p.ended.number >= i.number
 }
 
 // reliance is a follower's record of its leader's pledge.
@@ -131,7 +148,7 @@ func (r *Replica) peersChanged() {
 	case r.leading:
 		r.countInSync()
 		r.resetTickBackoff()
-	case r.relies():
+	case r.relies(): // it needs no timer
 	case r.node.BasicStatus().Lead == raft.None:
 		r.awaitTurn()
 	default:
@@ -154,9 +171,10 @@ func (r *Replica) onPeerEnded(in PeerEnded) {
 		return
 	}
 	p := r.peer(uint64(in.Replica))
-	if in.Incarnation != 0 && (p.ended.session != in.Session || p.ended.number < in.Incarnation) {
-		p.ended = incarnation{in.Session, in.Incarnation}
-		if !p.present() {
+	ended := incarnation{in.Session, in.Incarnation} // without a number if only the peer's term as leader has ended
+	if ended.number != 0 && !p.hasEnded(ended) {
+		p.ended = ended
+		if !p.present() { // its last response must not keep it alive
 			p.heardAt = time.Time{}
 		}
 		if r.leading {
@@ -179,7 +197,9 @@ func (r *Replica) forgetFollowers() {
 
 // relies reports whether this follower would be notified if its leader stopped.
 func (r *Replica) relies() bool {
-	if r.leading || r.lead == raft.None || r.rely.term != r.term || r.rely.over >= r.term {
+	follows := !r.leading && r.lead != raft.None
+	hasPledge := r.rely.term == r.term && r.rely.over < r.term
+	if !follows || !hasPledge {
 		return false
 	}
 	return r.peer(r.lead).contact == liveness.Contact{State: liveness.Up, Session: r.rely.session} && !r.left()
@@ -191,7 +211,11 @@ func (r *Replica) answers(id uint64) bool {
 		return true
 	}
 	p := r.peer(id)
-	return p.present() || p.contact.State != liveness.Down && !p.heardAt.IsZero() && r.now.Sub(p.heardAt) < r.timeout()*3/2
+	if p.present() {
+		return true
+	}
+	heardRecently := !p.heardAt.IsZero() && r.now.Sub(p.heardAt) < r.timeout()*3/2
+	return heardRecently && notDown(p)
 }
 
 // hear removes our contexts from a message, and reports whether raft should process the message.
@@ -204,8 +228,10 @@ func (r *Replica) hear(m *raftpb.Message) bool {
 		}
 		if inc, ok := decodeIncarnation(m.Context, pledgeKind, pledgeSize); ok {
 			m.Context = nil
-			if m.Term >= r.term && inc.number == uint64(r.cfg.Incarnation) && r.inSession(r.peer(m.From), inc.session) {
-				r.rely.term, r.rely.session = m.Term, inc.session
+			forThisIncarnation := inc.number == uint64(r.cfg.Incarnation)
+			if m.Term >= r.term && forThisIncarnation && r.inSession(r.peer(m.From), inc.session) {
+				r.rely.term = m.Term
+				r.rely.session = inc.session
 			}
 		}
 	case raftpb.MsgHeartbeatResp, raftpb.MsgAppResp, raftpb.MsgVoteResp:
@@ -242,21 +268,25 @@ func (r *Replica) onResponse(m *raftpb.Message) {
 	inc, stamped := decodeIncarnation(m.Context, stampKind, stampSize)
 	var flags byte
 	if stamped {
-		flags, m.Context = m.Context[stampSize-1], nil
+		flags = m.Context[stampSize-1]
+		m.Context = nil
 	}
 	if m.Term != r.term || !r.member(m.From) {
 		return
 	}
 	p := r.peer(m.From)
 	p.heardAt = r.now
-	if len(m.Context) == 0 {
+	if len(m.Context) == 0 { // a response with a context of raft had no room for a stamp, and says nothing about consumers
 		p.reads = flags&stampReads != 0
 	}
-	if stamped && r.inSession(p, inc.session) && (p.incarnation.session != inc.session || p.incarnation.number <= inc.number) {
-		if p.incarnation != inc {
-			p.commit, p.told = 0, 0
+	isLate := p.incarnation.session == inc.session && p.incarnation.number > inc.number
+	if stamped && r.inSession(p, inc.session) && !isLate {
+		if p.incarnation != inc { // a restart may have lost the commit index
+			p.commit = 0
+			p.told = 0
 		}
-		p.incarnation, p.relies = inc, flags&stampRelies != 0
+		p.incarnation = inc
+		p.relies = flags&stampRelies != 0
 	}
 	if p.relies {
 		p.commit = max(p.commit, m.Commit)
@@ -273,7 +303,8 @@ func (r *Replica) annotate() {
 			r.stamp(m)
 		case raftpb.MsgHeartbeat, raftpb.MsgApp:
 			p := r.peer(m.To)
-			if m.Type == raftpb.MsgHeartbeat && len(m.Context) == 0 && p.present() {
+			hasRoomForPledge := m.Type == raftpb.MsgHeartbeat && len(m.Context) == 0
+			if hasRoomForPledge && p.present() {
 				m.Context = p.incarnation.encode(pledgeKind)
 			}
 			if m.Type == raftpb.MsgApp && r.onlyCommits(m, p) {
@@ -289,13 +320,15 @@ func (r *Replica) annotate() {
 	r.eff.Send = slices.Delete(r.eff.Send, kept, len(r.eff.Send))
 }
 
+// stamp adds the commit index and a stamp to a response, unless its receiver is in no session or raft needs the context.
 func (r *Replica) stamp(m *raftpb.Message) {
 	p := r.peer(m.To)
 	if p.contact.State != liveness.Up || len(m.Context) > 0 {
 		return
 	}
 	var flags byte
-	if m.Term == r.term && m.To == r.lead && r.relies() {
+	toLeader := m.Term == r.term && m.To == r.lead
+	if toLeader && r.relies() {
 		flags |= stampRelies
 	}
 	if r.isRead() {
@@ -314,7 +347,7 @@ func (r *Replica) say(kind raftpb.MessageType, to, commit uint64, context []byte
 	})
 }
 
-// reachesMajority reports whether this replica and the reachable voters form a majority.
+// reachesMajority reports whether this replica and the reachable voters form a majority; during a joint change, of both configurations.
 func (r *Replica) reachesMajority(reached func(*peer) bool) bool {
 	return r.majorityOf(r.conf.Voters, reached) && (len(r.conf.VotersOutgoing) == 0 || r.majorityOf(r.conf.VotersOutgoing, reached))
 }

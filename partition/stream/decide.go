@@ -9,16 +9,38 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
+// Publishes are decided in their order, each against the index and the records that the draft already has. What a publish needs
+// decides how long it waits (see prepare):
+//
+//	nothing        it joins any draft at once
+//	a message id   the index must have what was stable when it arrived; the ids in flight are in publisher.ids
+//	a condition    the index must have the whole log, and no append may be in flight. The draft is then guarded: the log accepts it
+//	               only at the end offset that the index had
+//
+// For example, the last sequence is 10, and three publishes expect the last sequences 10, 10 and 11:
+//
+//	the first    guards the draft, and is stored as 11
+//	the second   gets WrongLastSequence with 11, but only when the draft is committed, because that verdict rests on the first
+//	the third    is stored as 12, in the same append
+//
+// If another gateway has written meanwhile, the log rejects the append, and all three are decided again.
+//
+// Special cases:
+//   - On a stream that discards new records at its limits, every publish has a condition.
+//   - While an append without a response may have stored ids, a publish with an id is guarded too.
+//   - Only the index knows which older records a draft displaces. So a publish waits for the next draft if the verdict may depend on that:
+//     when it seems to exceed a limit, or expects the sequence of a subject.
+
 // draft is an append that is being assembled.
 type draft struct {
 	*flight
 	batch record.Builder
 
 	// What its records add to the index, if it is guarded.
-	subjects map[string]drafted
-	bytes    int64
-	lastID   string
-	sweeps   bool // they may remove the newest record of a subject
+	subjects  map[string]drafted
+	bytes     int64
+	lastID    string
+	displaces bool // they may remove the newest record of a subject
 }
 
 // drafted is a draft's records of one subject.
@@ -50,11 +72,13 @@ func (c *Core) decide(d *draft, p *publishing) bool {
 		c.attach(d, p, Receipt{Verdict: Sealed}, -1)
 		return true
 	}
-	if d.records > 0 && d.batch.Size()+record.RecordSize(&r.Record) > min(batchBytes, c.settings.MaxBatchBytes) || !c.prepare(d, p, &r) {
+	batchIsFull := d.records > 0 && d.batch.Size()+record.RecordSize(&r.Record) > min(batchBytes, c.settings.MaxBatchBytes)
+	if batchIsFull || !c.prepare(d, p, &r) {
 		return false
 	}
 	if d.guarded {
-		r.subject, r.rollup = string(nats.AppendSubject(nil, c.settings.Prefix, r.Record.Key)), header(&r.Record, nats.HeaderRollup)
+		r.subject = string(nats.AppendSubject(nil, c.settings.Prefix, r.Record.Key))
+		r.rollup = header(&r.Record, nats.HeaderRollup)
 		r.bytes = index.StoredBytes(len(r.subject), nats.HeaderBytes(r.Record.Headers), len(r.Record.Value))
 	}
 	if p.markers {
@@ -69,7 +93,8 @@ func (c *Core) decide(d *draft, p *publishing) bool {
 	if receipt.Verdict == Stored && r.LastID != "" && r.LastID != c.lastID(d) {
 		receipt = Receipt{Verdict: WrongLastID, LastID: c.lastID(d)}
 	}
-	if s := &c.settings; s.Shortage != nil && receipt.Verdict == Stored && len(r.id) > 0 && c.index.IDs() >= s.ShortageIDs {
+	addsID := receipt.Verdict == Stored && len(r.id) > 0
+	if s := &c.settings; addsID && s.Shortage != nil && c.index.IDs() >= s.ShortageIDs {
 		receipt = Receipt{Verdict: Failed, Err: s.Shortage}
 	}
 	if receipt.Verdict == Stored && c.discardsNew() {
@@ -89,24 +114,47 @@ func (c *Core) decide(d *draft, p *publishing) bool {
 // prepare reports whether everything that a proposal depends on is known, and guards the draft if the proposal needs that.
 func (c *Core) prepare(d *draft, p *publishing, r *proposed) bool {
 	conditional := r.LastSequence != nil || r.SubjectSequence != nil || r.LastID != "" || c.discardsNew()
-	d.guarded = d.guarded && d.records > 0
-	if pub := &c.pub; conditional || len(r.id) > 0 && (!pub.bounded || d.guarded) {
-		if !c.ready() || len(pub.flights) > 0 || d.records > 0 && !d.guarded || c.index.End() < max(p.view.End, pub.end, c.wholeAt) {
-			return false
-		}
-		if d.records == 0 {
-			d.guarded, d.base = true, c.index.End()
-		}
-		return r.SubjectSequence == nil || !d.sweeps || p.markers
+	d.guarded = d.guarded && d.records > 0 // the guard of a proposal that was rejected binds no other
+	hasID := len(r.id) > 0
+	idNeedsGuard := hasID && (!c.pub.bounded || d.guarded)
+	switch {
+	case conditional || idNeedsGuard:
+		return c.guard(d, p, r)
+	case hasID:
+		indexHasStable := c.serving && c.index.End() >= max(p.view.LastStable, c.pub.boundedAt)
+		return indexHasStable && len(c.pub.ids) < maxUnreadIDs
 	}
-	return len(r.id) == 0 || c.serving && c.index.End() >= max(p.view.LastStable, c.pub.boundedAt) && len(c.pub.ids) < maxUnreadIDs
+	return true
 }
 
+// guard is prepare for a proposal that must be decided on the whole log.
+func (c *Core) guard(d *draft, p *publishing, r *proposed) bool {
+	hasUnknownOffsets := len(c.pub.flights) > 0 || d.records > 0 && !d.guarded // of the records that would precede it
+	if !c.ready() || hasUnknownOffsets {
+		return false
+	}
+	if indexIsBehind := c.index.End() < max(p.view.End, c.pub.end, c.wholeAt); indexIsBehind {
+		return false
+	}
+	if d.records == 0 {
+		d.guarded = true
+		d.base = c.index.End()
+	}
+	subjectInDoubt := r.SubjectSequence != nil && d.displaces
+	return !subjectInDoubt || p.markers
+}
+
+// discardsNew reports whether the stream has a limit at which it rejects new records.
 func (c *Core) discardsNew() bool {
 	s := c.rules()
-	return s.DiscardNew && (s.MaxRecords > 0 || s.MaxBytes > 0 || s.DiscardNewPerSubject && s.MaxPerSubject > 0)
+	if !s.DiscardNew {
+		return false
+	}
+	limitsSubjects := s.DiscardNewPerSubject && s.MaxPerSubject > 0
+	return s.MaxRecords > 0 || s.MaxBytes > 0 || limitsSubjects
 }
 
+// checkSequences checks the sequences that a proposal expects. A sequence is an offset plus one, so the last one equals the end offset.
 func (c *Core) checkSequences(d *draft, r *proposed) Receipt {
 	if r.SubjectSequence != nil {
 		filter, err := filterOf(r.Subject)
@@ -126,6 +174,7 @@ func (c *Core) checkSequences(d *draft, r *proposed) Receipt {
 	return Receipt{}
 }
 
+// subjectSequence returns the newest sequence of the proposal's own subject, or of the subjects that it names; 0 if there is none.
 func (c *Core) subjectSequence(d *draft, r *proposed, filter *index.Filter) (last uint64) {
 	if r.Subject == "" {
 		if in, ok := d.subjects[r.subject]; ok {
@@ -150,8 +199,9 @@ func (c *Core) subjectSequence(d *draft, r *proposed, filter *index.Filter) (las
 // duplicate handles the next proposal of p if its message id is in the duplicate window. It gets its response when the first copy
 // is committed.
 func (c *Core) duplicate(d *draft, p *publishing, id []byte) bool {
-	first, ok := c.pub.ids[string(id)]
-	if !ok || first.timeMs <= c.wall.Add(-c.settings.Limits.DuplicateWindow).UnixMilli() {
+	first, unindexed := c.pub.ids[string(id)]
+	inWindow := unindexed && first.timeMs > c.wall.Add(-c.settings.Limits.DuplicateWindow).UnixMilli()
+	if !inWindow {
 		offset, ok := c.index.Duplicate(c.wall, id)
 		if ok {
 			c.attach(d, p, Receipt{Verdict: Duplicate, Sequence: sequence(offset)}, -1)
@@ -176,19 +226,22 @@ func (c *Core) lastID(d *draft) string {
 
 // checkLimits is exact for an empty draft. For another it counts all as added and nothing as displaced.
 func (c *Core) checkLimits(d *draft, r *proposed) Verdict {
-	s, replaces := c.rules(), false
+	s := c.rules()
+	replaces := false // the record displaces the oldest of its subject, so the count does not grow
 	if s.MaxPerSubject > 0 {
 		records, _ := c.index.Subject(r.subject)
 		full := records+d.subjects[r.subject].records >= s.MaxPerSubject
-		if full && s.DiscardNewPerSubject && len(r.rollup) == 0 {
+		if full && s.DiscardNewPerSubject && len(r.rollup) == 0 { // a rollup makes room
 			return TooManyOfSubject
 		}
 		replaces = full && d.records == 0
 	}
+	atMaxRecords := s.MaxRecords > 0 && c.index.Records()+int64(d.records) >= s.MaxRecords
+	overMaxBytes := s.MaxBytes > 0 && c.index.Bytes()+d.bytes+r.bytes > s.MaxBytes
 	switch {
-	case s.MaxRecords > 0 && c.index.Records()+int64(d.records) >= s.MaxRecords && !replaces:
+	case atMaxRecords && !replaces:
 		return TooManyRecords
-	case s.MaxBytes > 0 && c.index.Bytes()+d.bytes+r.bytes > s.MaxBytes && (!replaces || c.index.OldestBytes(r.subject) < r.bytes):
+	case overMaxBytes && (!replaces || c.index.OldestBytes(r.subject) < r.bytes):
 		return TooManyBytes
 	}
 	return Stored
@@ -208,7 +261,8 @@ func (c *Core) store(d *draft, p *publishing, r *proposed) {
 	c.attach(d, p, Receipt{}, place)
 	if len(r.id) > 0 {
 		id := string(r.id)
-		d.ids, c.pub.ids[id] = append(d.ids, id), idPlace{d.flight, place, r.Record.TimestampMs}
+		d.ids = append(d.ids, id)
+		c.pub.ids[id] = idPlace{d.flight, place, r.Record.TimestampMs}
 	}
 	if !d.guarded {
 		return
@@ -217,17 +271,28 @@ func (c *Core) store(d *draft, p *publishing, r *proposed) {
 		d.subjects = map[string]drafted{}
 	}
 	d.subjects[r.subject] = drafted{d.subjects[r.subject].records + 1, d.base + record.Offset(place)}
-	d.bytes, d.lastID = d.bytes+r.bytes, string(header(&r.Record, nats.HeaderMsgID))
+	d.bytes += r.bytes
+	d.lastID = string(header(&r.Record, nats.HeaderMsgID))
+	d.displaces = d.displaces || c.mayDisplace(d, r)
+}
+
+// mayDisplace reports whether the record that was just stored may remove the newest record of a subject. With interest retention, that
+// may be the record itself.
+func (c *Core) mayDisplace(d *draft, r *proposed) bool {
 	l := &c.settings.Limits
-	d.sweeps = d.sweeps || c.interested() || bytes.EqualFold(r.rollup, []byte("all")) ||
-		l.MaxRecords > 0 && c.index.Records()+int64(d.records) > l.MaxRecords || l.MaxBytes > 0 && c.index.Bytes()+d.bytes > l.MaxBytes
+	rollsUpAll := bytes.EqualFold(r.rollup, []byte("all"))
+	overMaxRecords := l.MaxRecords > 0 && c.index.Records()+int64(d.records) > l.MaxRecords
+	overMaxBytes := l.MaxBytes > 0 && c.index.Bytes()+d.bytes > l.MaxBytes
+	return c.interested() || rollsUpAll || overMaxRecords || overMaxBytes
 }
 
 // attach gives the next proposal of p its receipt. A receipt that was decided after records of a guarded draft is valid only if
 // those are committed.
 func (c *Core) attach(d *draft, p *publishing, receipt Receipt, place int) {
 	p.receipts[p.next] = receipt
-	if place >= 0 || d.guarded && d.records > 0 {
+	isStored := place >= 0
+	restsOnDraft := d.guarded && d.records > 0
+	if isStored || restsOnDraft {
 		d.dependents = append(d.dependents, dependent{p, p.next, place})
 	} else {
 		c.conclude(p, p.next)

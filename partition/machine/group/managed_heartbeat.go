@@ -7,11 +7,31 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
+// In a group that the coordinator assigns (KIP-848, and KIP-932 for share groups), the heartbeat is a member's only request about its
+// membership. Its epoch says what the member wants: 0 joins, -1 leaves, -2 stops a static member that will come back, and any other goes on.
+// The coordinator applies the request, plans the group's target, moves this member one step towards it, and responds when that is stored.
+//
+// Requests and responses omit what has not changed. For example:
+//
+//	request                               response
+//	epoch 0, topics [t], owns nothing     epoch 5, partitions t/0 and t/1
+//	epoch 5                               epoch 6; the response is lost
+//	epoch 5, all fields, owns t/0, t/1    epoch 6, partitions t/0 and t/1
+//
+// Special cases:
+//   - The third request has an old epoch. It is accepted, because that is the member's previous epoch and the member owns nothing that it
+//     should not. Any other epoch is fenced.
+//   - The partitions are sent whenever the member may not know them: they have changed, the coordinator is new, the request is a retry,
+//     or it reports other partitions.
+//   - After epoch -2, a static member's partitions wait for a process with its instance id until its session ends. Without that request,
+//     such a process is rejected while the session lasts, because the first one may still run.
+
 // shortestInterval is the heartbeat interval of a member that has just begun to wait for partitions.
 const shortestInterval = 100 * time.Millisecond
 
 func (g *Coordinator) onMemberHeartbeat(in MemberHeartbeat) {
-	if s := g.managed; in.Epoch == EpochAway && in.Member.Instance == "" && s != nil && s.members[in.Member.ID] != nil {
+	lacksInstance := in.Epoch == EpochAway && in.Member.Instance == ""
+	if s := g.managed; lacksInstance && s != nil && s.members[in.Member.ID] != nil {
 		in.Member.Instance = s.members[in.Member.ID].instance // franz-go leaves it out as unchanged
 	}
 	owned := setOf(in.Owned)
@@ -38,23 +58,31 @@ func (g *Coordinator) onMemberHeartbeat(in MemberHeartbeat) {
 	}
 	g.renewSession(m)
 	g.plan()
-	m.informed = m.informed && in.Epoch == m.epoch && in.Epoch != EpochJoin
+	gotLastResponse := in.Epoch == m.epoch && in.Epoch != EpochJoin
+	m.informed = m.informed && gotLastResponse
 	g.reconcile(m, in.Epoch, owned)
 	response := MemberAssignment{Member: m.id, Epoch: m.epoch, Interval: g.intervalOf(m)}
-	if !m.informed || in.isFull() || owned != nil && !owned.equal(m.assigned) {
-		response.Partitions, m.informed = m.assigned.byID(), true
+	ownsOthers := owned != nil && !owned.equal(m.assigned)
+	if !m.informed || in.isFull() || ownsOthers {
+		response.Partitions = m.assigned.byID()
+		m.informed = true
 	}
 	g.replyWhenStored(m, in.Req, response)
 }
 
 // isFull reports whether the request has every field, which is how clients retry after an error or a lost response.
 func (in *MemberHeartbeat) isFull() bool {
-	return (in.Topics != nil || in.Pattern != nil) && (in.Kind == KindShare || in.RebalanceMs >= 0 && in.Owned != nil)
+	hasConsumerFields := in.RebalanceMs >= 0 && in.Owned != nil
+	return in.hasSubscription() && (in.Kind == KindShare || hasConsumerFields)
 }
+
+func (in *MemberHeartbeat) hasSubscription() bool { return in.Topics != nil || in.Pattern != nil }
 
 // check rejects what no state of the group would accept.
 func (in *MemberHeartbeat) check() error {
-	joins, problem := in.Epoch == EpochJoin, ""
+	joins := in.Epoch == EpochJoin
+	consumerJoins := joins && in.Kind == KindConsumer
+	var problem string
 	switch {
 	case in.Kind != KindConsumer && in.Kind != KindShare:
 		problem = "is for neither a consumer group nor a share group"
@@ -66,11 +94,11 @@ func (in *MemberHeartbeat) check() error {
 		problem = "has a member id, instance id or rack of more than 1024 bytes"
 	case in.Rack != nil && *in.Rack == "":
 		problem = "has an empty rack"
-	case joins && in.Topics == nil && in.Pattern == nil, joins && in.Kind == KindShare && len(in.Topics) == 0:
+	case joins && !in.hasSubscription(), joins && in.Kind == KindShare && len(in.Topics) == 0:
 		problem = "has no subscription"
-	case joins && in.Kind == KindConsumer && in.RebalanceMs < 0:
+	case consumerJoins && in.RebalanceMs < 0:
 		problem = "has no rebalance timeout"
-	case joins && in.Kind == KindConsumer && (in.Owned == nil || len(in.Owned) > 0):
+	case consumerJoins && (in.Owned == nil || len(in.Owned) > 0):
 		problem = "must have an empty list of owned partitions"
 	case in.Assignor != nil && *in.Assignor != assignorUniform && *in.Assignor != assignorRange:
 		return fault.New(fault.UnsupportedAssignor, "assignor %q is not supported", front(*in.Assignor)).
@@ -83,7 +111,8 @@ func (in *MemberHeartbeat) check() error {
 
 // applyTo returns a profile with the fields that the request sets.
 func (in *MemberHeartbeat) applyTo(p profile) profile {
-	p.clientID, p.clientHost = front(in.ClientID), in.ClientHost
+	p.clientID = front(in.ClientID)
+	p.clientHost = in.ClientHost
 	if in.Rack != nil {
 		p.rack = *in.Rack
 	}
@@ -102,7 +131,7 @@ func (in *MemberHeartbeat) applyTo(p profile) profile {
 	if in.Pattern != nil {
 		p.subscriber = subscriber{pattern: *in.Pattern}
 	}
-	if p.pattern != "" {
+	if p.pattern != "" { // which topics a pattern matches depends on the principal's ACLs
 		p.principal = in.Principal
 	}
 	return p
@@ -115,7 +144,8 @@ func (g *Coordinator) joinManaged(in MemberHeartbeat) (*managedMember, error) {
 	if g.deleting {
 		return nil, g.beingDeleted()
 	}
-	who, p := in.Member, in.applyTo(profile{instance: in.Member.Instance})
+	who := in.Member
+	p := in.applyTo(profile{instance: who.Instance})
 	if who.ID == "" {
 		who.ID = g.id()
 	}
@@ -149,7 +179,8 @@ func (g *Coordinator) predecessor(who Identity) (*managedMember, error) {
 		return m, nil
 	}
 	m := g.managed.static[who.Instance]
-	if m != nil && m.epoch != EpochAway && !m.isClassic() { // a classic static member stops without a request
+	stillRuns := m != nil && m.epoch != EpochAway && !m.isClassic() // a classic static member stops without a request
+	if stillRuns {
 		return nil, fault.New(fault.UnreleasedInstanceID, "group %q: member %q still has the instance id %q", g.name, m.id, who.Instance).
 			WithHint("stop the other process with this group.instance.id, or wait until its session of %s ends", g.sessionOf(m))
 	}
@@ -172,7 +203,7 @@ func (g *Coordinator) updateManaged(in MemberHeartbeat, owned partitionSet) (*ma
 	if p.equal(&m.profile) {
 		return m, nil
 	}
-	if in.NoRoom != nil && g.sizeOf(in.Kind, m.id, &p) > g.sizeOf(in.Kind, m.id, &m.profile) {
+	if in.NoRoom != nil && g.sizeOf(in.Kind, m.id, &p) > g.sizeOf(in.Kind, m.id, &m.profile) { // a profile may still shrink
 		return nil, in.NoRoom
 	}
 	if err := g.checkRoom(in.Kind, m.id, &p, m); err != nil {
@@ -186,7 +217,14 @@ func (m *managedMember) missedResponse(in MemberHeartbeat, owned partitionSet) b
 	if in.Epoch != m.previousEpoch || in.Epoch > m.epoch {
 		return false
 	}
-	return in.Kind == KindShare || owned != nil && len(owned.without(m.assigned).without(m.revoking)) == 0
+	if in.Kind == KindShare { // its members own no partitions exclusively
+		return true
+	}
+	if owned == nil {
+		return false
+	}
+	foreign := owned.without(m.assigned).without(m.revoking)
+	return len(foreign) == 0
 }
 
 // leaveManaged handles the epochs -1 and -2.
@@ -202,7 +240,7 @@ func (g *Coordinator) leaveManaged(in MemberHeartbeat) {
 		g.note(m.id, "static member %q stopped: it keeps its partitions for %s", m.instance, g.sessionOf(m))
 		m.epoch = EpochAway
 		g.markMember(m, rowAssignment)
-		g.revoke(m, partitionSet{})
+		g.revoke(m, partitionSet{}) // a process that has stopped owns nothing, so others need not wait for it
 		g.renewSession(m)
 	}
 	g.replyWhenStored(m, in.Req, MemberAssignment{Member: m.id, Epoch: in.Epoch})
@@ -211,12 +249,13 @@ func (g *Coordinator) leaveManaged(in MemberHeartbeat) {
 // intervalOf returns when a member should send its next heartbeat. Only a response can give it partitions, so a member that waits
 // for some is asked back early. That backs off, because another member may take minutes to revoke them.
 func (g *Coordinator) intervalOf(m *managedMember) time.Duration {
-	s, regular := g.managed, g.timing().HeartbeatInterval
+	s := g.managed
+	regular := g.timing().HeartbeatInterval
 	early := max(shortestInterval, g.now.Sub(s.changedAt)/10)
 	switch {
 	case !s.reconciled(m), len(g.queueChanges) > 0:
 		return min(regular, early)
-	case s.epoch > s.targetEpoch:
+	case s.epoch > s.targetEpoch: // the next target is not due before assignAt
 		return min(regular, max(early, s.assignAt.Sub(g.now)))
 	case len(m.assigned) == 0: // its topics or their queues may be about to appear
 		return min(regular, max(early, g.now.Sub(s.changedAt)))
