@@ -17,6 +17,14 @@ import (
 //	stored   replica 7: 4 5* 6 (7 is missing) 8*    replica 9: 2* 3     (* is damaged)
 //	Repair(7, {5, 7})
 //	copy     replica 7: 4 5  6 7              8*    replica 9: 2* 3
+//
+// Repair takes one bucket at a time: it finds the first piece of the log that has a replacement, copies the bucket, and swaps the copy in.
+//
+// Special cases:
+//   - A bucket that still takes writes is sealed first, because only a sealed one can be rewritten.
+//   - A replacement may be a run of compacted entries that spans buckets. Each bucket gets its part; see clip.
+//   - An intact entry is replaced only by one with its term and payload, so a wrong replacement cannot destroy good records.
+//   - The copy has damaged frames, so it cannot be verified entry by entry. A checksum over all frames that were written stands in for that.
 
 // Stored returns the frame that is stored under an index of a log, without verifying it; nil if there is none. The bytes are the
 // caller's. It blocks on the disk. Errors: as in Load.
@@ -27,7 +35,8 @@ func (s *Store) Stored(id record.ReplicaID, index uint64) (frame []byte, err err
 			return nil, err
 		}
 		h, _, err := s.locateUntil(v, index)
-		if frame = nil; err == nil && h != nil {
+		frame = nil
+		if err == nil && h != nil {
 			err = h.read(func(b bucket) (err error) {
 				bypassCache(b)
 				frame, err = b.take(makeKey(id, kindEntry, index))
@@ -35,7 +44,7 @@ func (s *Store) Stored(id record.ReplicaID, index uint64) (frame []byte, err err
 			})
 		}
 		switch {
-		case !s.sure(v, err):
+		case !s.sure(v, err): // a bucket was removed during the read, which is repeated
 		case errors.Is(err, errNoRow), fault.CodeOf(err) == fault.CorruptRecord:
 			return nil, nil
 		default:
@@ -64,8 +73,9 @@ func (s *Store) Repair(id record.ReplicaID, replacements []state.Entry) error {
 		if at < 0 {
 			return nil
 		}
-		p, c := log[at], s.classes[log[at].class]
-		if !sv.parts[p.h].shut {
+		p := log[at]
+		c := s.classes[p.class]
+		if !sv.parts[p.h].shut { // the next turn of the loop finds it sealed
 			err = c.sealNow(p.h)
 		} else {
 			err = c.repair(p.h, sv.parts[p.h], id, clip(replacements, p.lo, p.hi))
@@ -78,17 +88,22 @@ func (s *Store) Repair(id record.ReplicaID, replacements []state.Entry) error {
 	return nil
 }
 
-// clip returns the entries for the indexes [lo, hi]. A run that crosses a border is split, and its last part keeps the offsets.
+// clip returns the entries for the indexes [lo, hi]. A run that crosses a border is split, and its last part keeps the offsets: of a run
+// of the entries 4 to 9 with the offsets 40 to 99, the part 4 to 6 has no offsets, and the part 7 to 9 has all.
 func clip(entries []state.Entry, lo, hi uint64) (within []state.Entry) {
 	for _, e := range entries {
-		if max(e.Index, lo) > min(e.Through(), hi) {
+		overlaps := max(e.Index, lo) <= min(e.Through(), hi)
+		if !overlaps {
 			continue
 		}
 		if e.Index < lo || e.Through() > hi {
-			first, last := e, e
+			first := e
 			first.Index = max(e.Index, lo)
+			last := e
 			if e.Through() > hi {
-				last.Type, last.Index, last.Last = state.EntryControl, hi, e.Base-1
+				last.Type = state.EntryControl // no run, so that it ends at its own index
+				last.Index = hi
+				last.Last = e.Base - 1
 			}
 			e = state.Compacted(first, last)
 		}
@@ -112,6 +127,7 @@ func (c *class) sealNow(h *handle) error {
 	}
 }
 
+// repair rewrites one sealed bucket.
 func (c *class) repair(h *handle, p *part, id record.ReplicaID, replacements []state.Entry) error {
 	if p.kept {
 		return fault.New(fault.CorruptRecord, "bucket %s of class %s cannot be rewritten: not all of its logs are known", h.id, c.id)
@@ -142,6 +158,8 @@ type repairer struct {
 	sums map[record.ReplicaID]uint32 // of the frames that were written
 }
 
+// copyShare merges the stored frames of one log with its replacements, by index. A replacement is written when the walk has passed its
+// last index, so it also takes the place of entries that are missing.
 func (r *repairer) copyShare(sh share) error {
 	var left []state.Entry
 	if r.k != nil {
@@ -160,13 +178,15 @@ func (r *repairer) copyShare(sh share) error {
 			return err
 		}
 		e, through, damage := openEntry(frame, index, true)
-		if len(left) > 0 && left[0].Index <= max(index, through) {
-			if by := left[0]; damage == nil && (by.Index != index || by.Term != e.Term || !bytes.Equal(by.Payload(), e.Payload())) {
+		isReplaced := len(left) > 0 && left[0].Index <= max(index, through)
+		if isReplaced {
+			if damage == nil && !sameContent(left[0], index, e) {
 				return fault.New(fault.InvalidRequest, "entry %d of replica %d is intact, and differs from its replacement", index, sh.id)
 			}
 			return nil
 		}
-		if r.sum(sh.id, frame); damage == nil {
+		r.sum(sh.id, frame)
+		if damage == nil {
 			return r.keep(sh.id, e)
 		}
 		// Flushed, because a rebuild of the index takes a last group with a damaged frame for torn.
@@ -182,6 +202,11 @@ func (r *repairer) copyShare(sh share) error {
 	return r.add(key, encodeSpan(key, sh.span))
 }
 
+// sameContent reports whether a replacement differs from the intact entry at an index in nothing but its offsets and times.
+func sameContent(replacement state.Entry, index uint64, stored state.Entry) bool {
+	return replacement.Index == index && replacement.Term == stored.Term && bytes.Equal(replacement.Payload(), stored.Payload())
+}
+
 func (r *repairer) sum(id record.ReplicaID, frame []byte) {
 	r.sums[id] = crc32.Update(r.sums[id], crc32.IEEETable, frame)
 }
@@ -192,7 +217,9 @@ func (r *repairer) verifyShare(h *handle, s *Store, sh share) error {
 	if err := h.walkStored(s, sh, func(_ uint64, frame []byte) error { r.sum(sh.id, frame); return nil }); err != nil {
 		return err
 	}
-	if sp, err := h.span(sh.id); err != nil || sp != sh.span || r.sums[sh.id] != written {
+	sp, err := h.span(sh.id)
+	asWritten := sp == sh.span && r.sums[sh.id] == written
+	if err != nil || !asWritten {
 		return errors.Join(fault.New(fault.StorageError, "it differs from what was written"), err)
 	}
 	return nil
@@ -211,7 +238,8 @@ func (h *handle) walkStored(s *Store, sh share, fn func(index uint64, frame []by
 			if keyIndex(key) > sh.hi {
 				return false, nil
 			}
-			rows, left = append(rows, row{bytes.Clone(key), bytes.Clone(frame)}), left-len(frame)
+			rows = append(rows, row{bytes.Clone(key), bytes.Clone(frame)})
+			left -= len(frame)
 			return left > 0, nil
 		}
 		err := s.slice(0, func() error { return h.read(func(b bucket) error { return b.scan(from[:keyAtIndex], from, collect) }) })
@@ -247,8 +275,12 @@ func (s *Store) Replicas() (ids []record.ReplicaID) {
 func (s *Store) ClassesOf(id record.ReplicaID) (used []state.Class) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+	r := s.replicas[id]
+	if r == nil || !r.known {
+		return nil
+	}
 	for c := range state.ClassCount {
-		if r := s.replicas[id]; r != nil && r.known && (r.home == c || r.classes&(1<<c) != 0) {
+		if r.home == c || r.classes&(1<<c) != 0 {
 			used = append(used, c)
 		}
 	}

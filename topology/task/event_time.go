@@ -15,6 +15,20 @@ import (
 // The time of an input in time order is that of its newest record. The time of a topic that several tasks write comes from
 // surveys of those tasks. Idleness applies only to what was read before a survey's end offsets, so a burst that reaches one input
 // first cannot overtake the others.
+//
+// With two inputs in time order:
+//
+//	newest of a   newest of b                            watermark
+//	        100            40                                   40   b holds it back
+//	        100            40   a survey finds b idle          100   this becomes floorMs
+//	        120            60   b has a record again           100   it never goes back, so that record is behind stream time
+//
+// Special cases:
+//   - An input that only fills a lookup table is ignored. One whose records reach no operator that uses stream time never holds the
+//     watermark back, but its time counts for the highest.
+//   - The records of an unordered input say nothing about those that follow, so only its writers' watermark counts.
+//   - An input of a bounded run is never idle before its bound, so the run's result does not depend on the wall clock.
+//   - A task with one input in time order needs none of this: its stream time follows the records.
 type eventTime struct {
 	inst    watermark.Instance // nil: stream time follows the records
 	holds   bool               // an operator uses stream time
@@ -41,13 +55,15 @@ func newInputTime(r watermark.Role) inputTime {
 	}
 }
 
-// layTime assigns the inputs their roles.
+// layTime assigns the inputs their roles, and the tables that they wait for; see gate.
 func (c *Core) layTime() {
 	c.time.floorMs = watermark.None
 	c.time.inst, _ = c.inst.(watermark.Instance)
 	for i, role := range watermark.Roles(c.cfg.Graph, c.sub) {
 		c.inputs[i].time = newInputTime(role)
-		c.time.holds = c.time.holds || role.Holds && c.time.inst != nil
+		if role.Holds && c.time.inst != nil {
+			c.time.holds = true
+		}
 		for _, t := range role.Tables {
 			if t.First || c.inOrder {
 				c.inputs[i].gate.tables = append(c.inputs[i].gate.tables, table{c.inputs[c.inputOf(t.Source.Topic)], t.First})
@@ -67,10 +83,12 @@ func (c *Core) newestOf(in *inputPartition) int64 {
 func (c *Core) passMarks() {
 	for _, in := range c.inputs {
 		t := &in.time
-		if t.marks.Pass(in.position); in.position <= t.end || in.reached() {
+		t.marks.Pass(in.position)
+		if withinSurvey := in.position <= t.end; withinSurvey || in.reached() {
 			t.surveyedMs = c.newestOf(in)
 		}
-		if t.marks.Drained() && t.end >= 0 && !t.Derived {
+		hasNoWriters := t.end >= 0 && !t.Derived // by the newest survey
+		if hasNoWriters && t.marks.Drained() {
 			t.unordered = false // the records of former writers have been read
 		}
 	}
@@ -88,10 +106,12 @@ func (t *inputTime) timeOf(newestMs int64) int64 {
 	}
 }
 
-// timeAhead is the time of an input including its next record.
+// timeAhead is the time of an input including its next record, unless that record is too far ahead of the wall clock.
 func (c *Core) timeAhead(in *inputPartition) int64 {
-	newest, most := c.newestOf(in), c.cfg.Graph.MaxAhead
-	if in.hasHead && c.inOrder && (most == 0 || in.headMs <= c.wall().Add(most).UnixMilli()) {
+	newest := c.newestOf(in)
+	most := c.cfg.Graph.MaxAhead
+	knowsNextTime := in.hasHead && c.inOrder
+	if knowsNextTime && (most == 0 || in.headMs <= c.wall().Add(most).UnixMilli()) {
 		newest = max(newest, in.headMs)
 	}
 	return in.time.timeOf(newest)
@@ -102,7 +122,10 @@ func (in *inputPartition) holding() bool { return in.time.Holds && in.there && !
 
 // isIdle reports whether an input was idle at the newest survey, and nothing has come since. One of a bounded run is at its end.
 func (c *Core) isIdle(in *inputPartition) bool {
-	return in.reached() || !in.bounded && in.time.marks.Idle() && in.position <= in.time.end
+	if in.bounded {
+		return in.reached()
+	}
+	return in.time.marks.Idle() && in.position <= in.time.end
 }
 
 // limitFor is how far the records of an input may move stream time.
@@ -113,10 +136,11 @@ func (c *Core) limitFor(next *inputPartition) int64 {
 	limit := watermark.Never
 	for _, in := range c.inputs {
 		switch {
-		case !in.holding(), in == next && !in.time.unordered:
+		case !in.holding():
+		case in == next && !in.time.unordered: // its own records may move stream time
 		case in == next:
 			limit = min(limit, in.time.marks.Passed.TimeMs)
-		case c.time.atOnce && !in.time.Derived && !in.hasHead && in.position >= in.end:
+		case c.time.atOnce && in.isReadSource(): // it is idle without a survey
 		default:
 			limit = min(limit, c.timeAhead(in))
 		}
@@ -124,22 +148,31 @@ func (c *Core) limitFor(next *inputPartition) int64 {
 	return limit
 }
 
+// isReadSource reports whether no task writes an input, and it is read to its last known end.
+func (in *inputPartition) isReadSource() bool {
+	return !in.time.Derived && !in.hasHead && in.position >= in.end
+}
+
 // watermark is how far stream time may go without another record.
 func (c *Core) watermark() int64 {
-	all, active, highest := watermark.Never, watermark.Never, watermark.None
-	over := c.finishing.told && c.quiet()
+	all := watermark.Never    // the lowest time of the inputs that hold it
+	active := watermark.Never // the same without the idle ones, as of the newest survey
+	highest := watermark.None
+	over := c.finishing.told && c.quiet() // no record will come, so all inputs count as idle
 	for _, in := range c.inputs {
 		t := &in.time
 		if !in.there || t.Lookup {
 			continue
 		}
-		if highest = max(highest, t.surveyedMs); over {
+		highest = max(highest, t.surveyedMs)
+		if over {
 			highest = max(highest, c.newestOf(in))
 		}
 		if !in.holding() {
 			continue
 		}
-		all, highest = min(all, t.timeOf(c.newestOf(in))), max(highest, t.timeOf(t.surveyedMs))
+		all = min(all, t.timeOf(c.newestOf(in)))
+		highest = max(highest, t.timeOf(t.surveyedMs))
 		if !over && !c.isIdle(in) {
 			active = min(active, t.timeOf(t.surveyedMs))
 		}
@@ -153,10 +186,19 @@ func (c *Core) watermark() int64 {
 
 // followsRecords reports whether stream time needs nothing but the records: there is one input, in time order.
 func (c *Core) followsRecords() bool {
-	return !c.time.holds || len(c.inputs) == 1 && !c.inputs[0].time.Derived && c.inputs[0].time.end < 0
+	if !c.time.holds {
+		return true
+	}
+	if len(c.inputs) != 1 {
+		return false
+	}
+	t := &c.inputs[0].time
+	wasSurveyed := t.end >= 0
+	return !t.Derived && !wasSurveyed
 }
 
-// advanceTime moves stream time to the watermark, as far as there is room. It reports whether records may follow.
+// advanceTime moves stream time to the watermark, as far as there is room. It reports whether records may follow. It moves in steps,
+// because the timers of each may fill the output. A step that a policy has deferred is repeated first, even without a new watermark.
 func (c *Core) advanceTime() (reached bool, err error) {
 	if c.surveys.round > 0 {
 		c.passMarks()
@@ -173,8 +215,13 @@ func (c *Core) advanceTime() (reached bool, err error) {
 		if !c.room() {
 			return false, nil
 		}
-		c.idle, t.moved = idleness{}, true
-		if err := c.moveTime(func() (err error) { reached, err = t.inst.Approach(max(to, now)); return err }); err != nil || !t.again.IsZero() {
+		c.idle = idleness{}
+		t.moved = true
+		err := c.moveTime(func() (err error) {
+			reached, err = t.inst.Approach(max(to, now))
+			return err
+		})
+		if deferred := !t.again.IsZero(); err != nil || deferred {
 			return false, err
 		}
 		if reached {
@@ -191,7 +238,8 @@ func (c *Core) streamMs() int64 { return c.inst.StreamTime().UnixMilli() }
 func (c *Core) moveTime(move func() error) error {
 	c.begin()
 	c.resumed = record.Record{TimestampMs: c.wall().UnixMilli()}
-	c.raw, c.time.again = &c.resumed, time.Time{}
+	c.raw = &c.resumed
+	c.time.again = time.Time{}
 	err := c.undone(move())
 	c.raw = nil
 	if retry, ok := err.(*plan.RetryError); ok { //nolint:errorlint // operators return it as it is
@@ -224,7 +272,9 @@ func (c *Core) heldBy(clock plan.Clock) plan.Hold {
 			oldest = in
 		}
 	}
-	if m := oldest.time.marks.Passed; m.HeldBy.Topic != "" && c.now.Sub(m.At) < 2*slowestSurvey {
+	m := oldest.time.marks.Passed
+	isRecent := c.now.Sub(m.At) < 2*slowestSurvey
+	if m.HeldBy.Topic != "" && isRecent { // the cause is further upstream
 		return m.HeldBy
 	}
 	return c.holdOf(oldest, plan.HoldOldest)

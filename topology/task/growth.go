@@ -7,6 +7,14 @@ package task
 //	it is not                a common partitioner explains the first keys only with fewer partitions, and the newest with all of them
 //
 // Without a record, the first keys alone prove nothing: a custom partitioner may leave some partitions out for good.
+//
+// For example, a topic has grown from 2 to 4 partitions. All first 32 keys of partition 1 have hash % 2 == 1 with murmur2, and 16 of them
+// have hash % 4 == 3. So murmur2 is a suspect that has moved 16 keys.
+//   - If the growth is recorded, those 16 count at once, and so does each further record before it whose key has moved.
+//   - If it is not, they count only when the task has reached the end that the input had at its start, and 24 distinct keys in a row have
+//     hash % 4 == 1.
+//
+// The counts are warnings: the records are processed all the same. The watch ends as soon as it can find no more.
 
 import (
 	"slices"
@@ -52,12 +60,15 @@ type suspect struct {
 }
 
 func (c *Core) watchGrowth(in *inputPartition, p Position) {
-	if !c.cfg.common.WarnsOfGrowth || len(c.sub.Stores) == 0 || in.source.Internal || in.source.Mailbox || p.Partitions < 2 {
+	hasState := len(c.sub.Stores) > 0
+	isOwnTopic := in.source.Internal || in.source.Mailbox
+	if !c.cfg.common.WarnsOfGrowth || !hasState || isOwnTopic || p.Partitions < 2 {
 		return
 	}
 	in.growth = &growthWatch{partition: uint32(c.cfg.ID.Partition), partitions: uint32(p.Partitions), start: in.position, end: p.End}
 	if in.position < p.GrownAt && p.GrownFrom > 0 {
-		in.growth.grownAt, in.growth.grownFrom = p.GrownAt, uint32(p.GrownFrom)
+		in.growth.grownAt = p.GrownAt
+		in.growth.grownFrom = uint32(p.GrownFrom)
 	}
 }
 
@@ -74,7 +85,8 @@ func (c *Core) checkGrowth(in *inputPartition, at record.Offset, key []byte) {
 			c.drop(in.source, whyMoved, nil)
 		}
 	}
-	if w.judged && len(w.suspects) == 0 && (!w.isUnexplained || at >= w.grownAt) {
+	countsEveryKey := w.isUnexplained && at < w.grownAt
+	if w.judged && len(w.suspects) == 0 && !countsEveryKey {
 		in.growth = nil
 	}
 }
@@ -91,16 +103,21 @@ func (c *Core) settleGrowth() {
 // add takes the next record, and returns how many more now count as moved.
 func (w *growthWatch) add(at record.Offset, key []byte) (moved int) {
 	isRecorded := w.grownAt > 0
-	isOver := isRecorded && at >= w.grownAt || at >= w.end+sampledOffsets
-	if !w.judged && (isOver || len(w.first) == firstKeys || at >= w.start+sampledOffsets && len(w.first) > 0) {
-		if w.judge(); isRecorded && len(w.suspects) > 0 {
+	isPastGrowth := isRecorded && at >= w.grownAt
+	isOver := isPastGrowth || at >= w.end+sampledOffsets
+	hasFewKeys := len(w.first) > 0 && at >= w.start+sampledOffsets // the search for more has found none in time
+	if !w.judged && (isOver || len(w.first) == firstKeys || hasFewKeys) {
+		w.judge()
+		if isRecorded && len(w.suspects) > 0 {
 			moved = w.suspects[0].moved
 		} else if w.isUnexplained {
 			moved = len(w.first)
 		}
 	}
-	if i := slices.IndexFunc(w.suspects, func(s suspect) bool { return len(s.newest) == newestKeys }); i >= 0 && at >= w.end {
-		moved, isOver = w.suspects[i].moved, true
+	proven := slices.IndexFunc(w.suspects, func(s suspect) bool { return len(s.newest) == newestKeys })
+	if proven >= 0 && at >= w.end {
+		moved = w.suspects[proven].moved
+		isOver = true
 	}
 	switch {
 	case isOver:
@@ -117,7 +134,7 @@ func (w *growthWatch) add(at record.Offset, key []byte) (moved int) {
 }
 
 func (w *growthWatch) addFirst(at record.Offset, key []byte) {
-	if len(w.first) == 0 {
+	if len(w.first) == 0 { // sampledOffsets counts from the first key, which a compacted topic may have far from its start
 		w.start = at
 	}
 	var hashes keyHashes
@@ -148,10 +165,14 @@ func (w *growthWatch) judge() {
 		return
 	}
 	w.isUnexplained = !w.findSuspects(func(hash int, _ []keyHashes) bool {
-		older, newer := w.first[:(len(w.first)+1)/2], w.first[len(w.first)/2:]
 		fewest := max(w.partition+1, 2) // one partition explains all keys
-		return w.fitFewer(w.first, hash, fewest) ||
-			len(w.first) == firstKeys && (w.fitFewer(older, hash, fewest) || w.fitFewer(newer, hash, fewest))
+		if w.fitFewer(w.first, hash, fewest) {
+			return true
+		}
+		// An earlier growth may lie among the first keys, and then one half of them still fits. Fewer keys would fit by chance.
+		older := w.first[:(len(w.first)+1)/2]
+		newer := w.first[len(w.first)/2:]
+		return len(w.first) == firstKeys && (w.fitFewer(older, hash, fewest) || w.fitFewer(newer, hash, fewest))
 	})
 }
 
@@ -178,7 +199,8 @@ func (w *growthWatch) findSuspects(explains func(hash int, moved []keyHashes) bo
 		if !explains(i, moved) {
 			continue
 		}
-		if isExplained = true; len(moved) > 0 {
+		isExplained = true
+		if len(moved) > 0 {
 			w.suspects = append(w.suspects, suspect{hash: hash, moved: len(moved)})
 		}
 	}
@@ -195,14 +217,18 @@ func (w *growthWatch) fitFewer(keys []keyHashes, hash int, fewest uint32) bool {
 	return false
 }
 
+// addNewest extends or breaks each suspect's run of keys that fit today's count. A suspect whose misfits go on is dropped.
 func (w *growthWatch) addNewest(at record.Offset, key []byte) {
 	if at < w.end-sampledOffsets {
 		return
 	}
 	for i := range w.suspects {
-		switch s, hash := &w.suspects[i], w.suspects[i].hash(key); {
+		s := &w.suspects[i]
+		hash := s.hash(key)
+		switch {
 		case hash%w.partitions != w.partition:
-			if s.newest = s.newest[:0]; at >= w.end {
+			s.newest = s.newest[:0]
+			if at >= w.end {
 				s.stale++
 			}
 		case len(s.newest) < newestKeys && !slices.Contains(s.newest, hash):

@@ -9,6 +9,22 @@ import (
 
 // gate holds a stream's records back until the tables that they are looked up in have been read. It compares no clocks: records
 // that existed when a survey was requested may pass once each table has all that its sources had when that survey began.
+//
+// For example, orders are joined with a table of customers that another task writes:
+//
+//	the task has the orders 0 to 99, and requests a survey   asked = 100
+//	round 7 responds                                         waiting = [{before: 100, round: 7}]
+//	it reads customers up to a mark that is as of round 7    cleared = 100: those orders pass
+//	order 100 arrives                                        it waits for another survey
+//
+// So an order does not overtake a customer that was produced before it, however far the table's writer lags.
+//
+// Special cases:
+//   - Unless the table is read first, a record need not wait if the order of event time already decides which of the two comes next; see
+//     inTimeOrder.
+//   - While a record waits for one table, the later rows of its other tables wait too, or it would see their future; see behindWaiting.
+//   - In a bounded run a table is complete only at its bound.
+//   - Beyond maxClearances the newest clearance replaces the last one. Its records then wait for a later round, which is safe.
 type gate struct {
 	tables  []table
 	cleared record.Offset // records before it may pass
@@ -42,30 +58,48 @@ func (g *gate) open(round uint64) {
 
 // covers reports whether a record needs no further request.
 func (g *gate) covers(o record.Offset) bool {
-	return o < g.cleared || len(g.waiting) > 0 && o < g.waiting[len(g.waiting)-1].before
+	if o < g.cleared {
+		return true
+	}
+	return len(g.waiting) > 0 && o < g.waiting[len(g.waiting)-1].before
 }
 
 // complete reports whether a table has all that its sources had when a round began.
 func (t table) complete(round uint64) bool {
-	return !t.there || t.reached() || !t.bounded && t.time.marks.Passed.AsOf >= round
+	switch {
+	case !t.there:
+		return true
+	case t.bounded:
+		return t.reached()
+	}
+	return t.time.marks.Passed.AsOf >= round
 }
 
-// awaitedTable is a table that the next record of an input has to wait for, or nil.
+// allComplete reports whether that holds for each table of the gate.
+func (g *gate) allComplete(round uint64) bool {
+	return !slices.ContainsFunc(g.tables, func(t table) bool { return !t.complete(round) })
+}
+
+// awaitedTable is a table that the next record of an input has to wait for, or nil. It also applies the clearances that are complete.
 func (c *Core) awaitedTable(in *inputPartition) *inputPartition {
 	g := &in.gate
 	if len(g.tables) == 0 || !in.hasHead || in.head.Offset < g.cleared {
 		return nil
 	}
-	for len(g.waiting) > 0 && !slices.ContainsFunc(g.tables, func(t table) bool { return !t.complete(g.waiting[0].round) }) {
+	for len(g.waiting) > 0 && g.allComplete(g.waiting[0].round) {
 		g.cleared = g.waiting[0].before
 		g.waiting = slices.Delete(g.waiting, 0, 1)
 	}
-	round := ^uint64(0)
+	round := ^uint64(0) // if no clearance covers the record, no round is enough
 	if i := slices.IndexFunc(g.waiting, func(w clearance) bool { return in.head.Offset < w.before }); i >= 0 {
 		round = g.waiting[i].round
 	}
+	isCleared := in.head.Offset < g.cleared
 	for _, t := range g.tables {
-		if in.head.Offset >= g.cleared && !t.complete(round) && (t.first || !c.inTimeOrder(in, t)) {
+		if isCleared || t.complete(round) {
+			continue
+		}
+		if t.first || !c.inTimeOrder(in, t) {
 			if g.since.IsZero() {
 				g.since = c.now
 			}
@@ -78,14 +112,17 @@ func (c *Core) awaitedTable(in *inputPartition) *inputPartition {
 
 // inTimeOrder reports whether the order of event time decides if a row or the next record of a stream comes first.
 func (c *Core) inTimeOrder(in *inputPartition, t table) bool {
-	return !in.time.Derived && !t.time.Derived || t.hasHead && !t.time.unordered || c.timeAhead(t.inputPartition) > in.headMs
+	bothAreSources := !in.time.Derived && !t.time.Derived // no task has records for them in flight
+	knowsNextRow := t.hasHead && !t.time.unordered
+	return bothAreSources || knowsNextRow || c.timeAhead(t.inputPartition) > in.headMs
 }
 
 // behindWaiting reports whether the next row of a table in time order comes after a record that waits for another table.
 func (c *Core) behindWaiting(row *inputPartition) bool {
 	return !row.time.unordered && slices.ContainsFunc(c.inputs, func(in *inputPartition) bool {
-		return in.waiting && !in.time.Cyclic && in.headMs < row.headMs &&
-			slices.ContainsFunc(in.gate.tables, func(t table) bool { return t.inputPartition == row && !t.first })
+		// If the awaited table depends on this task's output, holding other inputs back could stop both for ever.
+		waitsBeforeRow := in.waiting && !in.time.Cyclic && in.headMs < row.headMs
+		return waitsBeforeRow && slices.ContainsFunc(in.gate.tables, func(t table) bool { return t.inputPartition == row && !t.first })
 	})
 }
 
