@@ -13,11 +13,32 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
+// A node runs a connector in runs: one for each generation of its settings. Each Step takes its input, and then does the same four things:
+//
+//  1. If the node closes or another generation is desired, the run begins to leave.
+//  2. Attempts are stopped and started until they match the table (reconcile).
+//  3. A run that leaves and has no attempt left ends, when its lease allows that. The desired generation then begins a new run.
+//  4. A heartbeat tells the controller what has changed.
+//
+// For example, task 0 runs here with generation 1:
+//
+//	it fails                       after its backoff, a heartbeat requests an epoch; the next attempt starts when the table has one
+//	generation 2 is desired        the attempt is stopped
+//	it ends                        a heartbeat says that the run is gone, and the next ones are for generation 2
+//	the table has task 0 again     an attempt starts with the new settings
+//
+// Special cases:
+//   - A run that has begun to leave does not turn back, even if its generation is desired again: its tasks may be released already.
+//   - An attempt that ignores its stop is abandoned after AbandonTime, so that it cannot block the connector. Its late end is ignored.
+//   - An attempt that has made progress, or has lasted for steadyTime, resets the backoff. Otherwise rare errors would add up.
+//   - A task that has finished, or has failed with a fatal error, gets no further attempt in this run, unless a Restart asks for one.
+
 // restartPolicy is the backoff after a task's error or panic. It is that of stream tasks without their budget: the other system
 // may be down for days, and the task must resume by itself afterwards.
 func restartPolicy() supervise.Policy {
 	p := supervise.Task()
-	p.Restarts, p.Within = math.MaxInt, time.Hour
+	p.Restarts = math.MaxInt
+	p.Within = time.Hour
 	return p
 }
 
@@ -95,7 +116,8 @@ func newHosting(t *placement.Table, name string, self record.MemberID, shared bo
 
 // Step takes one input and says what must happen. It does no I/O and reads no clock.
 func (h *hosting) Step(now time.Time, t *placement.Table, in any) effects {
-	h.now, h.out = now, effects{}
+	h.now = now
+	h.out = effects{}
 	h.refresh(t.App(h.app))
 	switch in := in.(type) {
 	case DesiredState:
@@ -111,13 +133,20 @@ func (h *hosting) Step(now time.Time, t *placement.Table, in any) effects {
 			h.out.heartbeatErr = in.Err
 		}
 	}
-	h.leaving = h.leaving || h.current.Generation != 0 && (h.closing || h.current.Generation != h.desired.Generation)
+	hasRun := h.current.Generation != 0
+	isUnwanted := h.closing || h.current.Generation != h.desired.Generation
+	if hasRun && isUnwanted {
+		h.leaving = true
+	}
 	h.reconcile()
 	if h.drained() && h.lease.Leave(now, h.closing) {
-		h.current, h.leaving, h.out.statusChanged = DesiredState{}, false, true
+		h.current = DesiredState{}
+		h.leaving = false
+		h.out.statusChanged = true
 		clear(h.tasks)
 	}
-	if h.idle() && h.desired.Generation != 0 && !h.closing {
+	wantsRun := h.desired.Generation != 0 && !h.closing
+	if wantsRun && h.idle() {
 		h.current = h.desired
 		h.beginRun(t)
 	}
@@ -175,14 +204,18 @@ func (h *hosting) reconcile() {
 		}
 		if t == nil {
 			t = &task{}
-			h.tasks[n], h.out.statusChanged = t, true
+			h.tasks[n] = t
+			h.out.statusChanged = true
 		}
 		wanted := here && !at.Release && !h.leaving
-		if t.alive && (!wanted || at.Epoch != t.epoch || h.leaseLost()) {
+		superseded := at.Epoch != t.epoch
+		if t.alive && (!wanted || superseded || h.leaseLost()) {
 			h.stop(n, t)
 		}
-		if t.alive && !t.stopped.IsZero() && h.due(t.stopped.Add(AbandonTime)) {
-			t.alive, h.out.abandoned = false, append(h.out.abandoned, n)
+		stopping := t.alive && !t.stopped.IsZero()
+		if stopping && h.due(t.stopped.Add(AbandonTime)) {
+			t.alive = false
+			h.out.abandoned = append(h.out.abandoned, n)
 		}
 		switch {
 		case !t.alive && !here:
@@ -196,26 +229,34 @@ func (h *hosting) reconcile() {
 
 // ready reports whether a task may have its next attempt now.
 func (h *hosting) ready(t *task) bool {
-	return !t.alive && !t.Failed && !t.Finished && !h.leaving && h.lease.Valid(h.now) && h.due(t.retryAt)
+	needsAttempt := !t.alive && !t.Failed && !t.Finished
+	mayRun := needsAttempt && !h.leaving && h.lease.Valid(h.now)
+	return mayRun && h.due(t.retryAt) // last, because due schedules a Step
 }
 
 func (h *hosting) begin(n int, t *task, at placement.Task) {
-	t.epoch, t.alive, t.began, t.stopped = at.Epoch, true, h.now, time.Time{}
-	t.Begun, t.Restarting, h.out.statusChanged = true, false, true
-	l := Attempt{Spec: h.current.Spec, Task: n, Epoch: at.Epoch, Producer: at.Producer}
+	t.epoch = at.Epoch
+	t.alive = true
+	t.began = h.now
+	t.stopped = time.Time{}
+	t.Begun = true
+	t.Restarting = false
+	h.out.statusChanged = true
+	attempt := Attempt{Spec: h.current.Spec, Task: n, Epoch: at.Epoch, Producer: at.Producer}
 	for _, other := range slices.Sorted(maps.Keys(h.known)) {
-		if other >= h.current.Tasks {
-			l.Retired = append(l.Retired, h.known[other])
+		if other >= h.current.Tasks { // an earlier generation had more tasks
+			attempt.Retired = append(attempt.Retired, h.known[other])
 		} else if other != n {
-			l.Peers = append(l.Peers, h.known[other])
+			attempt.Peers = append(attempt.Peers, h.known[other])
 		}
 	}
-	h.out.begin = append(h.out.begin, l)
+	h.out.begin = append(h.out.begin, attempt)
 }
 
 func (h *hosting) stop(n int, t *task) {
 	if t.alive && t.stopped.IsZero() {
-		t.stopped, h.out.stop = h.now, append(h.out.stop, n)
+		t.stopped = h.now
+		h.out.stop = append(h.out.stop, n)
 	}
 }
 
@@ -223,10 +264,20 @@ func (h *hosting) restart(tasks []int) {
 	for _, n := range tasks {
 		if t := h.tasks[n]; t != nil {
 			h.stop(n, t)
-			t.Restarting, t.Failed, t.Finished, t.FailingSince, h.out.statusChanged = true, false, false, time.Time{}, true
-			t.crashes, t.retryAt = supervise.History{}, time.Time{}
+			t.Restarting = true
+			t.Failed = false
+			t.Finished = false
+			t.retryAt = time.Time{}
+			t.resetBackoff()
+			h.out.statusChanged = true
 		}
 	}
+}
+
+// resetBackoff makes the task's next error count as its first.
+func (t *task) resetBackoff() {
+	t.crashes = supervise.History{}
+	t.FailingSince = time.Time{}
 }
 
 func (h *hosting) takeEnd(e ended) {
@@ -234,22 +285,29 @@ func (h *hosting) takeEnd(e ended) {
 	if t == nil || !t.alive || t.epoch != e.epoch {
 		return // it was abandoned
 	}
-	t.alive, h.out.statusChanged = false, true
-	if e.Advanced || e.Finished || h.now.Sub(t.began) >= steadyTime {
-		t.crashes, t.FailingSince = supervise.History{}, time.Time{}
+	t.alive = false
+	h.out.statusChanged = true
+	hasWorked := e.Advanced || e.Finished || h.now.Sub(t.began) >= steadyTime
+	if hasWorked {
+		t.resetBackoff()
 	}
 	switch {
 	case !t.stopped.IsZero(): // an error during a stop does not count against the next attempt
 	case e.Err == "":
 		t.Finished = e.Finished
 	case e.Fatal:
-		t.Failed, t.LastError, t.LastErrorAt, t.FailingSince = true, e.Err, h.now, time.Time{}
+		t.Failed = true
+		t.LastError = e.Err
+		t.LastErrorAt = h.now
+		t.FailingSince = time.Time{}
 	default:
 		if t.FailingSince.IsZero() {
 			t.FailingSince = h.now
 		}
 		delay, _ := t.crashes.Crash(restartPolicy(), h.now, h.rng)
-		t.LastError, t.LastErrorAt, t.retryAt = e.Err, h.now, h.now.Add(delay)
+		t.LastError = e.Err
+		t.LastErrorAt = h.now
+		t.retryAt = h.now.Add(delay)
 		t.Retries++
 	}
 }

@@ -32,6 +32,20 @@ import (
 //
 // The operator resolves conflicts with a time: all up to then are accepted. So a setting that is left in place, and copied with the
 // directory, does not accept the next copy. All times are Unix seconds.
+//
+// For example, a snapshot of the volume is taken while the stored token is A:
+//
+//	the original restarts at 1000     it stores the token B, and writes starts/A
+//	the snapshot starts at 2000       it finds starts/A: a conflict at 1000, so it neither uploads nor deletes
+//	its operator accepts up to 2100   the conflict is dropped; the node writes takeovers/2100, and draws a new token
+//	the original checks again         it finds takeovers/2100, and stops in its turn
+//
+// Special cases:
+//   - A conflict that rests only on copied files is dropped when another node of the cluster uses the store: this node has then only
+//     moved to another disk.
+//   - A node that cannot save the file when it starts, as on a full disk, may still upload, since that makes room. It writes no marker,
+//     so its token stays unused, and it may delete nothing in the store.
+//   - A conflict belongs to one store. It does not stop a node that is given another, and holds again if the node comes back.
 
 const (
 	ownershipFile = "ownership.json"
@@ -84,7 +98,8 @@ func differ(a, b int64) bool { return a != 0 && b != 0 && a != b }
 // inodes only Inode. A copy that is put back may get the inode of the deleted original.
 func (id FileID) Replaces(known FileID) bool {
 	reborn := differ(id.BornNs, known.BornNs) || differ(id.Generation, known.Generation)
-	return known != FileID{} && id.ChangedNs != known.ChangedNs && (id.Inode != known.Inode || reborn)
+	isOtherInode := id.Inode != known.Inode || reborn
+	return known != FileID{} && id.ChangedNs != known.ChangedNs && isOtherInode
 }
 
 // ownerFacts is what the node knows when a check of the ownership begins.
@@ -123,7 +138,8 @@ func (o *owner) check(ctx context.Context, f ownerFacts) error {
 	}
 	err := o.findConflicts(ctx, f.now)
 	if err == nil && o.conflict().Why == "" {
-		if o.cleared = true; saveErr == nil {
+		o.cleared = true
+		if saveErr == nil {
 			err = o.writeMarkers(ctx, f.table)
 		}
 	}
@@ -141,17 +157,25 @@ func (o *ownership) conflict() conflict {
 	return conflict{}
 }
 
+// raise records a conflict, unless it is accepted already or one is known that is as hard to resolve.
 func (o *ownership) raise(c conflict, now int64) {
-	c.Store, c.At = o.Store, min(max(c.At, 1), now) // the operator can only accept the past
-	if known := o.conflict(); c.Why != "" && c.At > o.TakenOver && (known.Why == "" || known.Copied && !c.Copied) {
+	c.Store = o.Store
+	c.At = min(max(c.At, 1), now) // the operator can only accept the past
+	known := o.conflict()
+	isOpen := c.Why != "" && c.At > o.TakenOver
+	outweighs := known.Copied && !c.Copied // another node can lift the known one, but not this one
+	if isOpen && (known.Why == "" || outweighs) {
 		o.Conflicts = append(o.Conflicts, c)
 	}
 }
 
+// learn applies what the node knows without asking the store.
 func (o *ownership) learn(f ownerFacts) {
 	o.TakenOver = max(o.TakenOver, f.takenOver)
 	o.Conflicts = slices.DeleteFunc(o.Conflicts, func(c conflict) bool {
-		return c.Store == o.Store && (c.At <= o.TakenOver || c.Copied && f.confirmed)
+		accepted := c.At <= o.TakenOver
+		onlyMoved := c.Copied && f.confirmed
+		return c.Store == o.Store && (accepted || onlyMoved)
 	})
 	o.raise(f.found, f.now)
 	if slices.ContainsFunc(strings.Fields(o.Keys), func(id string) bool { return !strings.Contains(f.keys, id) }) {
@@ -184,11 +208,14 @@ func (o *owner) findConflicts(ctx context.Context, now int64) error {
 	marker, used, err := findMarker(ctx, o.objects, dir+startsDir+o.Token)
 	if used {
 		o.raise(conflict{Why: "another copy of a data directory has run since this one has", At: marker.Modified.Unix()}, now)
-		o.Token, o.cleared, o.started = "", false, false
+		o.Token = "" // it is spent; a new one is drawn once the conflict is accepted
+		o.cleared = false
+		o.started = false
 	}
 	return err
 }
 
+// writeMarkers records the last takeover, this start, and the tiered topics that were deleted.
 func (o *owner) writeMarkers(ctx context.Context, t *placement.Table) error {
 	if o.TakenOver > 0 {
 		if err := o.mark(ctx, takeoversDir, strconv.FormatInt(o.TakenOver, 10)); err != nil {
@@ -206,7 +233,8 @@ func (o *owner) writeMarkers(ctx context.Context, t *placement.Table) error {
 		exists[id.String()] = true
 	}
 	for id, version := range o.Topics {
-		if !exists[id] && t.Version > version {
+		isDeleted := !exists[id] && t.Version > version // an older table may not have the topic yet
+		if isDeleted {
 			if err := o.mark(ctx, deletedDir, id); err != nil {
 				return err
 			}
@@ -221,7 +249,8 @@ func (o *owner) useToken(ctx context.Context) error {
 	if err := o.mark(ctx, startsDir, o.Used); err != nil {
 		return err
 	}
-	o.Used, o.Token = o.Token, segmentfile.NewID().String()
+	o.Used = o.Token
+	o.Token = segmentfile.NewID().String()
 	if err := o.save(ctx); err != nil {
 		return err
 	}
@@ -267,6 +296,7 @@ func putUnlessLocked(ctx context.Context, store objectstore.Store, key string, c
 	return err
 }
 
+// load reads the file, and raises a conflict if the directory is not the one in which it was written.
 func (o *owner) load(f ownerFacts) error {
 	fresh := ownership{Cluster: f.table.ClusterID, Store: o.objects.URL("")}
 	if o.dir == "" {
@@ -287,7 +317,7 @@ func (o *owner) load(f ownerFacts) error {
 		stored.raise(conflict{Why: "the node's " + ownershipFile + " is damaged", At: f.now, Copied: true}, f.now)
 	case stored.Cluster != fresh.Cluster: // a recovery has changed the id, and with it the prefix
 		stored = fresh
-	case stored.Anchor == (FileID{}):
+	case stored.Anchor == (FileID{}): // the last start had no anchor to compare with
 	case anchor.Replaces(stored.Anchor):
 		stored.raise(conflict{Why: "the data directory is a copy", At: anchor.ChangedNs / 1e9, Copied: true}, f.now)
 	case here.replaces(stored.Site):
@@ -300,7 +330,9 @@ func (o *owner) load(f ownerFacts) error {
 			stored.Conflicts[i].Store = fresh.Store
 		}
 	}
-	stored.Anchor, stored.Site, stored.Store = anchor, here, fresh.Store
+	stored.Anchor = anchor
+	stored.Site = here
+	stored.Store = fresh.Store
 	o.ownership = stored
 	return nil
 }

@@ -235,7 +235,7 @@ func (a *application) takePrepared(p prepared) {
 	for _, name := range p.rows {
 		a.hasRows(name)
 	}
-	if err := a.overWith(p.inputs); err != nil {
+	if err := a.reasonToEnd(p.inputs); err != nil {
 		a.leave(err)
 		return
 	}
@@ -259,7 +259,7 @@ func (a *application) takeInputs(inputs map[string]int) {
 		a.subs[a.view.id(name).Sub].Tasks++
 	}
 	for name, t := range a.tasks {
-		t.reads = min(t.reads, inputs[name]) // a partition that is deleted and recreated counts as new
+		t.inputCount = min(t.inputCount, inputs[name]) // a partition that is deleted and recreated counts as new
 	}
 }
 

@@ -47,7 +47,7 @@ func (a *application) attemptOf(name string, at placement.Task) placement.Life {
 		l.Released, l.Crashes = true, t.crashes.Crashes()
 	default:
 		l.Released, l.Crashes = !t.alive, t.crashes.Recent(supervise.Task(), a.now)
-		l.Again = t.alive && a.inputs[name] > t.reads || !t.alive && a.due(t.again)
+		l.Again = t.alive && a.inputs[name] > t.inputCount || !t.alive && a.due(t.retryAt)
 	}
 	l.Again = l.Again && a.phase == following && a.failed == nil && a.inputs[name] > 0
 	return l

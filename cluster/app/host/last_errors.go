@@ -48,7 +48,7 @@ func (o taskObserver) logRetried(what string, err error) {
 
 // logEnd lists the error that has ended an attempt, once the task's state says what follows.
 func (t *hostedTask) logEnd(now time.Time, err error) {
-	if err == nil || t.cut {
+	if err == nil || t.aborted {
 		return
 	}
 	e := app.TaskError{AtMs: now.UnixMilli(), Outcome: app.OutcomeRestarted, Message: err.Error()}

@@ -16,6 +16,23 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
+// A skip is a range of offsets that is stored in the note of the partition's committed offset. The offset itself stays, so the records
+// before the range are still processed, and the skip survives a restart or a move of the task. The skipper first validates the request
+// against the application and the log (plan), and then repeats one step until the committed note has the range (note).
+//
+// For example, a task has committed offset 40, and crashes at record 42:
+//
+//	an attempt runs    the skipper sends it [42, 43), and it commits 40 with that note
+//	none runs          the skipper commits 40 with that note itself, and ends the task's backoff
+//	then               the task processes 40 and 41, sends 42 to the dead-letter topic, and goes on at 43
+//
+// Special cases:
+//   - A running attempt may have read its offsets before the note was stored. So the skip is done only when that attempt itself has
+//     committed it, and the skipper checks after its own commit whether an attempt has started meanwhile.
+//   - An open transaction of a dead attempt could still move the offset, and overwrite the note. It is aborted first.
+//   - If the log is damaged at the record, the range grows to all the records that cannot be read.
+//   - A message in a mailbox may be skipped although it is below the log start: the task keeps those that wait for a blocked actor.
+
 // skipRetry is the wait before a skip is sent again to a task that has not recorded it yet.
 const skipRetry = 50 * time.Millisecond
 
@@ -98,7 +115,8 @@ func (k *skipper) findTask(ctx context.Context) error {
 	s := k.skip
 	var g *plan.Graph
 	if v := k.h.find(s.App); v != nil {
-		g, s.Running = v.graph, true
+		g = v.graph
+		s.Running = true
 	} else {
 		g = k.h.appSet.Load().past[s.App]
 	}
@@ -158,7 +176,8 @@ func (k *skipper) look(ctx context.Context) error {
 		return nil
 	}
 	_, _, isMailbox := mailbox.ParseTopic(s.Topic)
-	if isMailbox && s.From < s.Committed && fault.CodeOf(got.Err) == fault.OffsetOutOfRange {
+	isTrimmed := s.From < s.Committed && fault.CodeOf(got.Err) == fault.OffsetOutOfRange
+	if isMailbox && isTrimmed {
 		return nil // a mailbox is trimmed past the messages that wait for a blocked actor
 	}
 	if got.Err != nil {
@@ -168,7 +187,8 @@ func (k *skipper) look(ctx context.Context) error {
 	for _, chunk := range got.Batches {
 		to, found, err := recordAt(chunk, s.From)
 		if err != nil {
-			s.Damage, s.To = err.Error(), max(s.To, to)
+			s.Damage = err.Error()
+			s.To = max(s.To, to)
 			return nil
 		}
 		if found {
@@ -218,23 +238,27 @@ func (k *skipper) note(ctx context.Context) error {
 	var told attemptOf
 	for {
 		attempt := k.newest(k.task)
-		if on := k.h.c.Port.App(s.App).Tasks[k.task].Member; on != 0 && on != k.h.c.Self {
+		if on := k.otherNode(k.task); on != 0 {
 			return fault.New(fault.TaskNotRunning, "task %s has moved to node %d", k.task, on).WithHint("ask again")
 		}
 		if k.h.c.Job && !k.h.Leased(s.App) {
 			return fault.New(fault.TaskNotRunning, "this instance is not in its group now").WithHint("ask again")
 		}
 		stands, err := k.committed(ctx)
-		if err != nil || task.Finished(stands.Note, stands.Offset) >= s.To {
+		if err != nil {
 			return err
 		}
+		if task.Finished(stands.Note, stands.Offset) >= s.To { // the task has passed the range meanwhile
+			return nil
+		}
 		noted := slices.Contains(task.Skips(stands.Note), span)
+		committedByAttempt := stands.Generation == int32(attempt.epoch)
+		toldInJob := stands.Guarded && told == attempt // a job's group does not say which attempt has committed
+		noteIsFull := !noted && len(task.Skips(stands.Note)) >= task.MaxSkips
 		switch {
-		case attempt.alive && noted && stands.Generation == int32(attempt.epoch):
+		case attempt.alive && noted && (committedByAttempt || toldInJob):
 			return nil
-		case attempt.alive && noted && stands.Guarded && told == attempt: // a job's group does not say which attempt has committed
-			return nil
-		case attempt.alive && !noted && len(task.Skips(stands.Note)) >= task.MaxSkips:
+		case attempt.alive && noteIsFull:
 			return fault.New(fault.PolicyViolation, "%d other skips of the partition are kept until its older records are finished", task.MaxSkips).
 				WithHint("first resolve the oldest failed record")
 		case attempt.alive:
@@ -252,7 +276,7 @@ func (k *skipper) note(ctx context.Context) error {
 				return err
 			}
 			continue // and check whether a task has started meanwhile
-		case k.newest(k.task) == attempt:
+		case k.newest(k.task) == attempt: // the next attempt will read the note
 			if v := k.h.find(s.App); v != nil {
 				k.h.tell(v, restartNow{k.task})
 			}
@@ -267,13 +291,15 @@ func (k *skipper) note(ctx context.Context) error {
 // settle ends the open transaction on the committed offset. A transaction whose outcome is already decided ends by itself.
 func (k *skipper) settle(ctx context.Context) error {
 	if k.held.IsZero() {
-		k.held, k.cleared = k.h.c.Now(), false
+		k.held = k.h.c.Now()
+		k.cleared = false
 	}
 	late := k.h.c.Now().Sub(k.held) >= skipSettle
 	if !k.cleared {
 		err := k.abortLeft(ctx)
 		k.cleared = err == nil
-		if !k.cleared && (late || ctx.Err() != nil || !fault.CodeOf(err).Retryable()) {
+		mayRetry := !late && ctx.Err() == nil && fault.CodeOf(err).Retryable()
+		if err != nil && !mayRetry {
 			return fmt.Errorf("abort the transaction that its task has left open: %w", err)
 		}
 		return nil
@@ -293,7 +319,8 @@ func (k *skipper) abortLeft(ctx context.Context) error {
 		ids []string
 		err error
 	}
-	s, port := k.skip, k.h.c.Port
+	s := k.skip
+	port := k.h.c.Port
 	open, err := caller.Await(ctx, func(done func(listed)) {
 		port.Open(k.who, k.h.by(ctx), func(ids []string, err error) { done(listed{ids, err}) })
 	})
@@ -302,10 +329,12 @@ func (k *skipper) abortLeft(ctx context.Context) error {
 	}
 	for _, name := range open.ids {
 		id, notOurs := task.ParseID(name)
-		if notOurs != nil || id.App != s.App || id.Partition != s.Partition {
+		mayHoldOffset := notOurs == nil && id.App == s.App && id.Partition == s.Partition
+		if !mayHoldOffset {
 			continue
 		}
-		if on := port.App(s.App).Tasks[taskPart(id)].Member; on != 0 && on != k.h.c.Self || k.newest(taskPart(id)).alive {
+		mayRun := k.otherNode(taskPart(id)) != 0 || k.newest(taskPart(id)).alive
+		if mayRun {
 			continue
 		}
 		k.h.c.Logger.Info("transaction of a dead task is aborted", "txn", name)
@@ -314,6 +343,14 @@ func (k *skipper) abortLeft(ctx context.Context) error {
 		}
 	}
 	return open.err
+}
+
+// otherNode returns the node that the table has placed a task on, or 0 if that is this node or none.
+func (k *skipper) otherNode(name string) record.MemberID {
+	if on := k.h.c.Port.App(k.skip.App).Tasks[name].Member; on != k.h.c.Self {
+		return on
+	}
+	return 0
 }
 
 // pause gives a task time to respond.
@@ -337,7 +374,8 @@ func (k *skipper) commit(ctx context.Context, stands Position, span task.Span) e
 		return fault.New(fault.PolicyViolation, "%d other ranges of the partition are to be skipped", task.MaxSkips).
 			WithHint("run the application, which passes them")
 	}
-	if stands.Note = note; stands.Guarded { // a job commits as the task's current attempt
+	stands.Note = note
+	if stands.Guarded { // a job commits as the task's current attempt
 		stands.Generation = int32(k.h.c.Port.App(k.skip.App).Tasks[k.task].Epoch)
 	}
 	c := Commit{Group: k.skip.App, Generation: stands.Generation, Positions: []Position{stands}}

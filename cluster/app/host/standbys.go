@@ -80,7 +80,7 @@ func (a *application) takeStandbyEvent(m standbyEvent) {
 		s = (standbyState{warm: s.warm})
 		if what.err != nil {
 			s.again = a.now.Add(standbyBackoff)
-			a.log.Warn("standby begins again", "task", a.full(m.task), "err", what.err)
+			a.log.Warn("standby begins again", "task", a.fullName(m.task), "err", what.err)
 		}
 	}
 	a.standbys[m.task] = s

@@ -9,6 +9,23 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
+// To give up a damaged entry is to replace it with a stand-in of the same index and term, so that the log stays valid for raft and no
+// later offset changes. The stand-in keeps what can be trusted:
+//
+//  1. If the entry's batches can still be told apart, those that pass their own checksum stay. Each other one becomes an empty batch.
+//  2. Otherwise the entry has no records, and the last entry of the gap takes all the offsets up to the gap's end.
+//
+// For example, an entry has batches with the offsets 10-19, 20-29 and 30-39, and the next entry begins at 40:
+//
+//	a byte of the second batch is wrong   10-19, an empty batch at 29, 30-39   offsets 20 to 29 are lost
+//	the entry cannot be parsed            an empty batch at 39                 offsets 10 to 39 are lost
+//
+// Special cases:
+//   - The damaged bytes and a note of the loss are saved before the log changes, so that an operator can still examine them.
+//   - Without GiveUpTo the log does not change. The stand-ins are built all the same, since they tell which offsets are lost.
+//   - If no intact entry with records follows the gap, its end is only a lower bound, and the loss of case 2 is Open.
+//   - An entry of which only the header is damaged loses no offsets, and is reported with an empty range.
+
 // notePrefix precedes the Losses in a file entry-INDEX.txt.
 const notePrefix = "given up: "
 
@@ -26,12 +43,15 @@ func (p *pass) lose(g gap) error {
 			return err
 		}
 		e, lost := standIn(frame, p.prev, i, p.stored.TermAt(i), g)
-		if n := len(standIns) - 1; n >= 0 && e.Type == state.EntryCompacted && standIns[n].Type == e.Type && standIns[n].Term == e.Term {
+		if n := len(standIns) - 1; n >= 0 && continuesRun(standIns[n], e) {
 			standIns[n] = state.Compacted(standIns[n], e)
 		} else {
 			standIns = append(standIns, e)
 		}
-		p.prev, p.guessed, p.Lost, p.FirstLost = e, true, append(p.Lost, lost...), cmp.Or(p.FirstLost, i)
+		p.prev = e
+		p.guessed = true
+		p.Lost = append(p.Lost, lost...)
+		p.FirstLost = cmp.Or(p.FirstLost, i)
 	}
 	if p.GiveUpTo == "" || len(standIns) == 0 {
 		return nil
@@ -49,11 +69,19 @@ func (p *pass) lose(g gap) error {
 	return nil
 }
 
+// continuesRun reports whether two successive stand-ins can be one run of compacted entries, which has one term.
+func continuesRun(prev, e state.Entry) bool {
+	return prev.Type == state.EntryCompacted && e.Type == state.EntryCompacted && prev.Term == e.Term
+}
+
 // standIn returns what replaces the damaged frame at an index of a gap. The last entry of the gap takes the offsets that are left.
 func standIn(frame []byte, prev state.Entry, index, term uint64, g gap) (state.Entry, Losses) {
 	prev.AppendTimeMs = max(prev.AppendTimeMs, g.timeMs) // rather too young, since retention goes by it
 	e, lost, ok := intactBatches(frame, prev, index, term)
-	if ok && (!g.exact || e.Next() <= g.end) && (index < g.last || e.Next() >= g.end) {
+	// The offsets of a damaged entry are trusted only if they agree with the entries after it.
+	overrunsGap := g.exact && e.Next() > g.end
+	endsShort := index >= g.last && e.Next() < g.end
+	if ok && !overrunsGap && !endsShort {
 		return e, lost
 	}
 	e = emptyRun(prev, index, index, term, prev.Next())
@@ -61,7 +89,9 @@ func standIn(frame []byte, prev state.Entry, index, term uint64, g gap) (state.E
 		return e, nil
 	}
 	if g.end > e.Base {
-		e.Type, e.Last, e.Frame = state.EntryRecords, g.end-1, appendEmpty(make([]byte, state.FrameRoom), g.end-1, term)
+		e.Type = state.EntryRecords
+		e.Last = g.end - 1
+		e.Frame = appendEmpty(make([]byte, state.FrameRoom), e.Last, term)
 		e.Seal()
 	}
 	return e, Losses{{Index: index, From: e.Base, To: e.Next(), Open: !g.exact}}
@@ -71,25 +101,34 @@ func standIn(frame []byte, prev state.Entry, index, term uint64, g gap) (state.E
 // fails unless the offsets of all batches are consecutive, and agree with the entry's header.
 func intactBatches(frame []byte, prev state.Entry, index, term uint64) (e state.Entry, lost Losses, ok bool) {
 	e, err := state.ReopenFrame(frame)
-	if err != nil || e.Type != state.EntryRecords || e.Index != index || e.Term != term || e.Base < prev.Next() && prev.Frame != nil {
+	isExpected := e.Type == state.EntryRecords && e.Index == index && e.Term == term
+	overlapsPrev := prev.Frame != nil && e.Base < prev.Next() // the first entry of a log may begin before the log start
+	if err != nil || !isExpected || overlapsPrev {
 		return e, nil, false
 	}
-	if e.Base > prev.Next() {
+	if e.Base > prev.Next() { // the offsets of earlier entries of the gap, which have kept nothing
 		lost = Losses{{Index: index, From: prev.Next(), To: e.Base}}
 	}
-	kept, next := make([]byte, state.FrameRoom, len(frame)), e.Base
-	e.AppendTimeMs, e.MaxTimestampMs = cmp.Or(prev.AppendTimeMs, e.AppendTimeMs), prev.MaxTimestampMs
+	kept := make([]byte, state.FrameRoom, len(frame))
+	next := e.Base
+	e.AppendTimeMs = cmp.Or(prev.AppendTimeMs, e.AppendTimeMs) // the header's times may be what is damaged
+	e.MaxTimestampMs = prev.MaxTimestampMs
 	for rest := e.Payload(); len(rest) > 0; {
 		var b record.Batch
-		if b, rest, err = record.Next(rest); err != nil || b.BaseOffset() != next || b.LastOffset() < next {
+		b, rest, err = record.Next(rest)
+		isConsecutive := err == nil && b.BaseOffset() == next && b.LastOffset() >= next
+		if !isConsecutive {
 			return e, nil, false
 		}
-		if next = b.LastOffset() + 1; b.Check() != nil {
-			kept, lost = appendEmpty(kept, next-1, term), append(lost, Loss{Index: index, From: b.BaseOffset(), To: next})
+		next = b.LastOffset() + 1
+		if b.Check() != nil {
+			kept = appendEmpty(kept, next-1, term)
+			lost = append(lost, Loss{Index: index, From: b.BaseOffset(), To: next})
 			continue
 		}
-		kept, e.MaxTimestampMs = append(kept, b...), max(e.MaxTimestampMs, b.MaxTimestampMs())
-		record.Batch(kept[len(kept)-len(b):]).SetLeaderEpoch(record.Epoch(term))
+		kept = append(kept, b...)
+		e.MaxTimestampMs = max(e.MaxTimestampMs, b.MaxTimestampMs())
+		record.Batch(kept[len(kept)-len(b):]).SetLeaderEpoch(record.Epoch(term)) // the batch's checksum does not cover it
 	}
 	if len(lost) == 0 {
 		lost = Losses{{Index: index, From: e.Base, To: e.Base}} // only its header
