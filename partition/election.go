@@ -17,8 +17,8 @@ import (
 //
 //	a leader is known ── silent, ended, or its node is down ──▶ wait for the turn ──▶ due ── permit ──▶ campaign ── back off ──▶ due …
 //
-// Raft avoids split votes with random timeouts. Here all followers learn of the leader's end at once, so they take turns instead, one
-// tick apart. With the voters 1, 2 and 3, when the node of the leader 1 goes down:
+// Raft avoids split votes with random timeouts. Here all followers learn of the leader's end at once, so they take
+// turns instead, one tick apart. With the voters 1, 2 and 3, when the node of the leader 1 goes down:
 //
 //	partition 0   2 campaigns at the next tick, 3 at the one after
 //	partition 1   3 campaigns at the next tick, 2 at the one after
@@ -26,12 +26,15 @@ import (
 // The pre-vote of the first makes the second postpone its campaign, so the first wins.
 //
 // Special cases:
-//   - Until a replica has known a leader, it gives the group's first voter two to three election timeouts, so that the leaders of new
-//     topics are where the placement wants them.
-//   - A pre-vote from a replica with an older log brings the own campaign forward, because that replica cannot get this one's vote.
+//   - Until a replica has known a leader, it gives the group's first voter two to three election timeouts, so that the
+//     leaders of new topics are where the placement wants them.
+//   - A pre-vote from a replica with an older log brings the own campaign forward, because that replica cannot get this
+//     one's vote.
 //   - A pre-vote from the known leader shows that it has restarted, so there is no need to wait for its timeout.
-//   - When too many voters have rejected a candidate, it tries again within half a timeout, and does not wait for the remaining votes.
-//   - Learners and replicas that abstain never campaign. They greet the voters, so that a sleeping leader wakes up and tells them.
+//   - When too many voters have rejected a candidate, it tries again within half a timeout, and does not wait for the
+//     remaining votes.
+//   - Learners and replicas that abstain never campaign. They greet the voters, so that a sleeping leader wakes up and
+//     tells them.
 type election struct {
 	at       time.Time // when the leader times out, or the next campaign is due
 	due      bool      // waits for a permit, or for a reachable majority

@@ -22,7 +22,8 @@ import (
 // Each side is then notified when the other stops, stops leading, or the session ends. A pledge names the follower's incarnation,
 // so that a delayed pledge cannot reach an incarnation that has missed the leader's end.
 //
-// For example, a follower's incarnation 4 has stamped a response in session 7. It crashes, and starts again as incarnation 5:
+// For example, a follower's incarnation 4 has stamped a response in session 7. It crashes, and starts again as
+// incarnation 5:
 //
 //	the leader gets PeerEnded{Session: 7, Incarnation: 4}   the follower is not present, so the leader ticks
 //	the follower gets a late pledge for (7, 4)              it ignores that, and keeps its election timer
@@ -32,9 +33,11 @@ import (
 // Special cases:
 //   - A new session voids all stamps and pledges, because a notice may have been lost while the nodes were disconnected.
 //   - A follower that relies on its leader and has no consumers omits the stamp from its responses to appends.
-//   - A follower that is not present, as on an older build, counts as alive for one and a half election timeouts after a response.
+//   - A follower that is not present, as on an older build, counts as alive for one and a half election timeouts after
+//     a response.
 
-// incarnation identifies one run of a replica to its peers: its Config.Incarnation, in a session between the two nodes. Zero is none.
+// incarnation identifies one run of a replica to its peers: its Config.Incarnation, in a session between the two nodes.
+// Zero is none.
 type incarnation struct{ session, number uint64 }
 
 // peer is another replica of the group.
@@ -347,7 +350,8 @@ func (r *Replica) say(kind raftpb.MessageType, to, commit uint64, context []byte
 	})
 }
 
-// reachesMajority reports whether this replica and the reachable voters form a majority; during a joint change, of both configurations.
+// reachesMajority reports whether this replica and the reachable voters form a majority; during a joint change, of both
+// configurations.
 func (r *Replica) reachesMajority(reached func(*peer) bool) bool {
 	return r.majorityOf(r.conf.Voters, reached) && (len(r.conf.VotersOutgoing) == 0 || r.majorityOf(r.conf.VotersOutgoing, reached))
 }

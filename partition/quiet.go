@@ -28,8 +28,8 @@ import (
 //	that node comes back                 it requests a permit, and wakes up when it has one
 //
 // Special cases:
-//   - Waking for a follower needs a permit (permit.go), because one node that comes back concerns thousands of groups. Waking for work,
-//     such as an append, needs none.
+//   - Waking for a follower needs a permit (permit.go), because one node that comes back concerns thousands of groups.
+//     Waking for work, such as an append, needs none.
 //   - Ticks do not back off while the leader may have to act on a timeout; see isUrgent.
 //   - A leader without a reachable majority never sleeps: its ticks make raft step down.
 //   - A replica that was removed and is still present keeps the leader awake, which releases it at each tick.
@@ -135,8 +135,8 @@ func (r *Replica) changesMembers() bool {
 	return r.members.wanted.voters != nil || r.members.cancel || r.members.coming != 0 || len(r.conf.VotersOutgoing) > 0
 }
 
-// isUrgent reports whether ticks must not back off. Without a present majority only raft's own heartbeats keep the leader in office, and
-// a follower on an older build campaigns if it misses them.
+// isUrgent reports whether ticks must not back off. Without a present majority only raft's own heartbeats keep the
+// leader in office, and a follower on an older build campaigns if it misses them.
 func (r *Replica) isUrgent() bool {
 	return r.hasDuties() || r.stalled() || !r.reachesMajority((*peer).present) || slices.ContainsFunc(r.peers, r.needsSign)
 }

@@ -13,11 +13,13 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// A node runs a connector in runs: one for each generation of its settings. Each Step takes its input, and then does the same four things:
+// A node runs a connector in runs: one for each generation of its settings. Each Step takes its input, and then does
+// the same four things:
 //
 //  1. If the node closes or another generation is desired, the run begins to leave.
 //  2. Attempts are stopped and started until they match the table (reconcile).
-//  3. A run that leaves and has no attempt left ends, when its lease allows that. The desired generation then begins a new run.
+//  3. A run that leaves and has no attempt left ends, when its lease allows that. The desired generation then begins a
+//     new run.
 //  4. A heartbeat tells the controller what has changed.
 //
 // For example, task 0 runs here with generation 1:
@@ -28,10 +30,14 @@ import (
 //	the table has task 0 again     an attempt starts with the new settings
 //
 // Special cases:
-//   - A run that has begun to leave does not turn back, even if its generation is desired again: its tasks may be released already.
-//   - An attempt that ignores its stop is abandoned after AbandonTime, so that it cannot block the connector. Its late end is ignored.
-//   - An attempt that has made progress, or has lasted for steadyTime, resets the backoff. Otherwise rare errors would add up.
-//   - A task that has finished, or has failed with a fatal error, gets no further attempt in this run, unless a Restart asks for one.
+//   - A run that has begun to leave does not turn back, even if its generation is desired again: its tasks may be
+//     released already.
+//   - An attempt that ignores its stop is abandoned after AbandonTime, so that it cannot block the connector. Its late
+//     end is ignored.
+//   - An attempt that has made progress, or has lasted for steadyTime, resets the backoff. Otherwise rare errors would
+//     add up.
+//   - A task that has finished, or has failed with a fatal error, gets no further attempt in this run, unless a Restart
+//     asks for one.
 
 // restartPolicy is the backoff after a task's error or panic. It is that of stream tasks without their budget: the other system
 // may be down for days, and the task must resume by itself afterwards.

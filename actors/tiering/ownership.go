@@ -41,11 +41,12 @@ import (
 //	the original checks again         it finds takeovers/2100, and stops in its turn
 //
 // Special cases:
-//   - A conflict that rests only on copied files is dropped when another node of the cluster uses the store: this node has then only
-//     moved to another disk.
-//   - A node that cannot save the file when it starts, as on a full disk, may still upload, since that makes room. It writes no marker,
-//     so its token stays unused, and it may delete nothing in the store.
-//   - A conflict belongs to one store. It does not stop a node that is given another, and holds again if the node comes back.
+//   - A conflict that rests only on copied files is dropped when another node of the cluster uses the store: this node
+//     has then only moved to another disk.
+//   - A node that cannot save the file when it starts, as on a full disk, may still upload, since that makes room. It
+//     writes no marker, so its token stays unused, and it may delete nothing in the store.
+//   - A conflict belongs to one store. It does not stop a node that is given another, and holds again if the node comes
+//     back.
 
 const (
 	ownershipFile = "ownership.json"

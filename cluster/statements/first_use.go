@@ -22,17 +22,21 @@ import (
 //  2. for a reader, a captured table;
 //  3. a stream over the topic with that name, with the columns of its schema or its records.
 //
-// The declareMode decides whether that declaration is stored. For example, the topic clicks has records like {"url": "/"}. SELECT * FROM
-// clicks stores a stream with the column url if the principal may also write or alter the topic. For a principal who may only read it,
-// the declaration lasts for that statement: a reader must not fix the columns for everyone.
+// The declareMode decides whether that declaration is stored. For example, the topic clicks has records like {"url":
+// "/"}. SELECT * FROM clicks stores a stream with the column url if the principal may also write or alter the topic.
+// For a principal who may only read it, the declaration lasts for that statement: a reader must not fix the columns for
+// everyone.
 //
 // Special cases:
-//   - The declaration is not stored if its name is taken, if it would hide a topic that the principal has no right to hide, or if a node
-//     would misread it. A query then goes on without it. A statement that is stored fails, because it needs its inputs in the catalog.
-//   - A name whose CREATE was rejected earlier in the request is an error, and not the topic: the user has meant that declaration.
-//   - On a headless node only the file declares. At a restart it keeps the columns of the previous start, so that queries keep their state.
-//   - A name that finds nothing, and resembles no visible name, needs the permission to read such a topic. A principal without it is told
-//     so, whether or not the topic exists.
+//   - The declaration is not stored if its name is taken, if it would hide a topic that the principal has no right to
+//     hide, or if a node would misread it. A query then goes on without it. A statement that is stored fails, because
+//     it needs its inputs in the catalog.
+//   - A name whose CREATE was rejected earlier in the request is an error, and not the topic: the user has meant that
+//     declaration.
+//   - On a headless node only the file declares. At a restart it keeps the columns of the previous start, so that
+//     queries keep their state.
+//   - A name that finds nothing, and resembles no visible name, needs the permission to read such a topic. A principal
+//     without it is told so, whether or not the topic exists.
 
 // firstUse implicitly declares a stream over the topic with that name, a captured table, or the table of an actor type.
 func (r *resolver) firstUse(n syntax.Name, op access.Operation) (sql.Source, error) {

@@ -18,14 +18,14 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// A statement only records in the catalog what takes long. The maintenance loop finishes it. Every node runs the loop, every step can be
-// repeated, and the catalog's compare-and-set decides whose change applies, so nothing depends on the node that got the statement.
-// Each round does this:
+// A statement only records in the catalog what takes long. The maintenance loop finishes it. Every node runs the loop,
+// every step can be repeated, and the catalog's compare-and-set decides whose change applies, so nothing depends on the
+// node that got the statement. Each round does this:
 //
 //  1. It pins the partition counts of views of release 0.3.0 (growth.go).
 //  2. For each ended query, it deletes the state, fences the transactions, and then deletes the catalog entry.
-//  3. For each query that catches up, it checks the progress. When the query has caught up, the catalog takes the next step: a name
-//     moves, a view counts as filled, or a takeover begins its sweep (catalog.caughtUp).
+//  3. For each query that catches up, it checks the progress. When the query has caught up, the catalog takes the next
+//     step: a name moves, a view counts as filled, or a takeover begins its sweep (catalog.caughtUp).
 //  4. It pauses the queries whose state is above the limit.
 //
 // For example, CREATE OR REPLACE has started sql-totals-2 beside sql-totals-1, and has returned:
@@ -36,12 +36,14 @@ import (
 //	a later round                                    its state and its entry are deleted; the interval grows to 30 s
 //
 // Special cases:
-//   - The entry of an ended query goes last. It makes some node try again after a failure, and a successor that takes over the topic
-//     waits until it is gone.
-//   - Dead letters outlive their query, because they are a user's data. Only an empty topic is deleted, and that of a view which was
-//     rebuilt automatically.
-//   - Steps 1 to 3 are skipped while the catalog has a definition of a later build, since this node must not change such a catalog.
-//   - A node that was down has missed the reset of a query. It deletes its local state of such queries once, when it starts.
+//   - The entry of an ended query goes last. It makes some node try again after a failure, and a successor that takes
+//     over the topic waits until it is gone.
+//   - Dead letters outlive their query, because they are a user's data. Only an empty topic is deleted, and that of a
+//     view which was rebuilt automatically.
+//   - Steps 1 to 3 are skipped while the catalog has a definition of a later build, since this node must not change
+//     such a catalog.
+//   - A node that was down has missed the reset of a query. It deletes its local state of such queries once, when it
+//     starts.
 
 // The intervals of the maintenance loop: the first after a catalog change, which then doubles; the longest while a query is
 // terminating or catching up; and the longest otherwise.
@@ -124,7 +126,8 @@ func (e *Engine) advancePending(c *catalog, trackers map[string]*catchUpTracker)
 	return busy
 }
 
-// removeEnded deletes a query's state, fences it, and deletes its catalog entry. That fails while any node still runs the query.
+// removeEnded deletes a query's state, fences it, and deletes its catalog entry. That fails while any node still runs
+// the query.
 func (e *Engine) removeEnded(q *query) error {
 	if err := e.deleteState(q.App); err != nil {
 		return err
@@ -154,8 +157,8 @@ func (e *Engine) deleteRepeatedLetters(q *query) error {
 	return e.deleteTopic(e.ctx, requester{who: engineCaller, port: e.ports.Port}, topic)
 }
 
-// deleteState resets an application, and deletes what the reset leaves. An unknown application is no error, because another node or an
-// earlier round may have reset it.
+// deleteState resets an application, and deletes what the reset leaves. An unknown application is no error, because
+// another node or an earlier round may have reset it.
 func (e *Engine) deleteState(name string) error {
 	ctx, cancel := context.WithTimeout(e.ctx, requestTime)
 	defer cancel()

@@ -17,24 +17,31 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// A planned statement is a candidate. If its name already has a query, the candidate replaces that in the first way that applies:
+// A planned statement is a candidate. If its name already has a query, the candidate replaces that in the first way
+// that applies:
 //
 //  1. Keep: it defines the same materialized view. The stored query stays, so a script can be run twice.
-//  2. Follow: it has the same state and compatible records. It takes the old application, with its offsets, its state and its topic.
-//  3. Take over: it is a view with compatible records, and other queries read it or it is rebuilt automatically. It starts with an empty
-//     state in the old topic (takeover.go).
-//  4. Beside: it starts with an empty state in a topic of its own. The old query runs on until the new one has caught up, and the name
-//     moves then (maintenance.go).
+//  2. Follow: it has the same state and compatible records. It takes the old application, with its offsets, its state
+//     and its topic.
+//  3. Take over: it is a view with compatible records, and other queries read it or it is rebuilt automatically. It
+//     starts with an empty state in the old topic (takeover.go).
+//  4. Beside: it starts with an empty state in a topic of its own. The old query runs on until the new one has caught
+//     up, and the name moves then (maintenance.go).
 //
-// For example, the first query of a cluster counts orders by id, as application sql-totals-1 into topic totals. A CREATE OR REPLACE that
-// counts by region has another state, so it runs as sql-totals-2 into topic totals-2. Until it has caught up, totals means the old topic.
+// For example, the first query of a cluster counts orders by id, as application sql-totals-1 into topic totals. A
+// CREATE OR REPLACE that counts by region has another state, so it runs as sql-totals-2 into topic totals-2. Until it
+// has caught up, totals means the old topic.
 //
 // Special cases:
 //   - A replacement that still catches up is terminated by the next one, so a name has at most two queries.
-//   - If other queries use the source, only a materialized view may start anew, because only its readers are built again (rebuild.go).
-//   - A view always starts anew if one of its topics was deleted, or if it has skipped records that a truncation may cover (superseded.go).
-//   - A paused query stays paused in 1 and 2. One that a record has stopped runs again, since the statement may be the remedy.
-//   - A headless file is bound against an empty draft, so it replaces nothing. Its queries inherit from the previous start by 1 or 2.
+//   - If other queries use the source, only a materialized view may start anew, because only its readers are built
+//     again (rebuild.go).
+//   - A view always starts anew if one of its topics was deleted, or if it has skipped records that a truncation may
+//     cover (superseded.go).
+//   - A paused query stays paused in 1 and 2. One that a record has stopped runs again, since the statement may be the
+//     remedy.
+//   - A headless file is bound against an empty draft, so it replaces nothing. Its queries inherit from the previous
+//     start by 1 or 2.
 
 func (r recipe) options() sql.Options {
 	return r.Settings.options(sql.Options{App: r.App, Latest: r.Latest, Topic: r.Topic, Revision: r.Revision})
@@ -115,7 +122,8 @@ func (q *query) follow(old *query) {
 	q.Replayed = old.Replayed
 }
 
-// canFollow returns why a candidate cannot continue an existing query, or "". It may change a legacy candidate to the revision of that query.
+// canFollow returns why a candidate cannot continue an existing query, or "". It may change a legacy candidate to the
+// revision of that query.
 func (n *candidate) canFollow(old *query) string {
 	if n.State != old.State && n.Planner == legacyPlanner {
 		n.planLike(old)
@@ -284,7 +292,8 @@ func (b *binder) startAnew(n *candidate, c *syntax.Create, was *source, old *que
 	return nil
 }
 
-// namesTopicOf reports whether a candidate's statement names the topic that an existing query names, or the one that it writes.
+// namesTopicOf reports whether a candidate's statement names the topic that an existing query names, or the one that it
+// writes.
 func (n *candidate) namesTopicOf(old *query) bool {
 	return n.Named == old.Named || n.Named == old.Sink.Topic
 }
@@ -325,8 +334,8 @@ func sameSources(a, b []sql.Source) bool {
 	})
 }
 
-// enter adds a candidate to the draft, if it may run. It compiles the candidate from what will be stored, as every node will, so the
-// permissions and limits are checked on the graph that runs.
+// enter adds a candidate to the draft, if it may run. It compiles the candidate from what will be stored, as every node
+// will, so the permissions and limits are checked on the graph that runs.
 func (b *binder) enter(n *candidate) error {
 	b.pinView(n)
 	p, err := n.compile((&resolver{binder: b}).env(), b.engine.cluster(n.App))

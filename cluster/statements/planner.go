@@ -15,26 +15,32 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// There are two planners: that of release 0.2.0 (legacy), and the relational one. They lay out state differently, so a query keeps its
-// state only if it keeps its planner. planPersistent takes the first of these plans that applies:
+// There are two planners: that of release 0.2.0 (legacy), and the relational one. They lay out state differently, so a
+// query keeps its state only if it keeps its planner. planPersistent takes the first of these plans that applies:
 //
 //  1. While a node lacks the relational planner: the legacy plan, which all nodes can run.
 //  2. If the statement continues a legacy query with its state: the legacy plan.
-//  3. If it continues a query of release 0.3.0, which rounds times to milliseconds: a relational plan with that release's types.
+//  3. If it continues a query of release 0.3.0, which rounds times to milliseconds: a relational plan with that
+//     release's types.
 //  4. The relational plan.
-//  5. If that fails because of the text alone, or is too large to store: the legacy plan, so that what 0.2.0 has accepted still runs.
+//  5. If that fails because of the text alone, or is too large to store: the legacy plan, so that what 0.2.0 has
+//     accepted still runs.
 //
-// Whether a statement continues a query shows only in its plan, so each step plans it anew. For example, release 0.2.0 has started
+// Whether a statement continues a query shows only in its plan, so each step plans it anew. For example, release 0.2.0
+// has started
 //
 //	CREATE TABLE totals AS SELECT id, COUNT(*) AS n FROM orders GROUP BY id
 //
-// A CREATE OR REPLACE with the same SELECT ends at step 2, and the counts go on. With GROUP BY region, the plan of step 2 cannot continue
-// that query and is discarded. Step 4 plans the statement, and persistent.go starts it with an empty state.
+// A CREATE OR REPLACE with the same SELECT ends at step 2, and the counts go on. With GROUP BY region, the plan of step
+// 2 cannot continue that query and is discarded. Step 4 plans the statement, and persistent.go starts it with an empty
+// state.
 //
 // Special cases:
-//   - Errors come from the relational planner, even in step 1: the positions in the legacy planner's errors are not for users.
+//   - Errors come from the relational planner, even in step 1: the positions in the legacy planner's errors are not for
+//     users.
 //   - Step 1 never replaces a relational query, which would lose its state. The statement has to wait for the upgrade.
-//   - Step 5 does not follow an error with a cause (binder.cause), such as a denied permission: another planner cannot help there.
+//   - Step 5 does not follow an error with a cause (binder.cause), such as a denied permission: another planner cannot
+//     help there.
 
 // planRequest is the statement of a persistent query that is being planned.
 type planRequest struct {
@@ -99,8 +105,8 @@ func (p planRequest) continueLegacy() *candidate {
 	if err != nil || !slices.ContainsFunc(former, continues) {
 		return nil
 	}
-	// A headless file may have INSERTs of both planners into one stream. One that already runs with a relational plan must not take
-	// the state of another.
+	// A headless file may have INSERTs of both planners into one stream. One that already runs with a relational plan
+	// must not take the state of another.
 	sameText := func(q *query) bool { return q.Statement == n.Statement }
 	if slices.ContainsFunc(p.binder.predecessors(p.sink, p.into, relationalPlanner), sameText) {
 		return nil
@@ -108,8 +114,8 @@ func (p planRequest) continueLegacy() *candidate {
 	return n
 }
 
-// continueRounding does step 3. It returns nil if that does not apply. An automatic rebuild takes this plan even without the state,
-// unless the view uses a type that release 0.3.0 lacks.
+// continueRounding does step 3. It returns nil if that does not apply. An automatic rebuild takes this plan even
+// without the state, unless the view uses a type that release 0.3.0 lacks.
 func (p planRequest) continueRounding() *candidate {
 	former := p.binder.roundingPredecessors(p.sink, p.into)
 	if len(former) == 0 {
@@ -124,7 +130,8 @@ func (p planRequest) continueRounding() *candidate {
 	return nil
 }
 
-// planAnew does steps 4 and 5. If both fail, the result is that of step 4; a plan that is too large is rejected when it is stored.
+// planAnew does steps 4 and 5. If both fail, the result is that of step 4; a plan that is too large is rejected when it
+// is stored.
 func (p planRequest) planAnew() (*candidate, error) {
 	b := p.binder
 	n, err := p.planWith((*resolver).planRelational)
@@ -144,8 +151,9 @@ func (p planRequest) planAnew() (*candidate, error) {
 	return legacy, nil
 }
 
-// predecessors lists the queries of a planner that a statement might continue. A CREATE may continue the query that produces its source,
-// but not a replacement that still catches up. An INSERT always adds a query, except in a headless file, which is applied at each start.
+// predecessors lists the queries of a planner that a statement might continue. A CREATE may continue the query that
+// produces its source, but not a replacement that still catches up. An INSERT always adds a query, except in a headless
+// file, which is applied at each start.
 func (b *binder) predecessors(sink, into syntax.Name, planner int) []*query {
 	inserts := into != syntax.Name{}
 	if inserts && b.before == nil {
@@ -185,7 +193,8 @@ func (r *resolver) planLegacy(st syntax.Statement, n *candidate) error {
 	return nil
 }
 
-// planRelational binds the statement and compiles it. The candidate stores the plan itself, so other nodes do not bind the text again.
+// planRelational binds the statement and compiles it. The candidate stores the plan itself, so other nodes do not bind
+// the text again.
 func (r *resolver) planRelational(st syntax.Statement, n *candidate) error {
 	q, err := r.continuous(st)
 	if err != nil {
@@ -221,8 +230,8 @@ func (r *resolver) planRelational(st syntax.Statement, n *candidate) error {
 	return err
 }
 
-// continuous binds a persistent or a push query, and adds the warnings about it. Only a bound query shows whether its key has
-// microseconds that the key's format has no room for; it is then bound again in milliseconds.
+// continuous binds a persistent or a push query, and adds the warnings about it. Only a bound query shows whether its
+// key has microseconds that the key's format has no room for; it is then bound again in milliseconds.
 func (r *resolver) continuous(st syntax.Statement) (*dataflow.Query, error) {
 	q, err := r.bindContinuous(st)
 	if err == nil && q.Sink != nil && hasUnreadableKey(*q.Sink) {
@@ -245,8 +254,8 @@ func (r *resolver) continuous(st syntax.Statement) (*dataflow.Query, error) {
 	return q, err
 }
 
-// bindContinuous binds a materialized view, and a push query in the dialect postgres, like a SELECT over tables. All other statements
-// get ksqlDB's joins and groups.
+// bindContinuous binds a materialized view, and a push query in the dialect postgres, like a SELECT over tables. All
+// other statements get ksqlDB's joins and groups.
 func (r *resolver) bindContinuous(st syntax.Statement) (*dataflow.Query, error) {
 	names := r.bindEnv()
 	env := r.env()

@@ -12,10 +12,13 @@ package statements
 // has the current inputs, so a change causes one rebuild. A view that cannot be planned keeps its query, and stores why.
 //
 // Special cases:
-//   - A view waits while an input is outdated or being replaced. Otherwise it would be built again once for each step upstream.
-//   - A view that a user has paused waits for RESUME. One that a record has stopped does not, since the new plan may be the remedy.
+//   - A view waits while an input is outdated or being replaced. Otherwise it would be built again once for each step
+//     upstream.
+//   - A view that a user has paused waits for RESUME. One that a record has stopped does not, since the new plan may be
+//     the remedy.
 //   - A view that is Stuck is tried again only when the catalog changes, or after longestRound.
-//   - If a topic has lost the history for a rebuild, but the inputs have only gained enum labels, the view goes on with its plan.
+//   - If a topic has lost the history for a rebuild, but the inputs have only gained enum labels, the view goes on with
+//     its plan.
 //   - Nothing is rebuilt on a headless node, whose file decides, or before the upgrade of the cluster is complete.
 
 import (
@@ -135,7 +138,8 @@ func (e *Engine) rebuildsViews() bool {
 // awaitsResume reports whether a query is paused for another reason than a record that it cannot process.
 func (q *query) awaitsResume() bool { return q.Paused != "" && !q.stoppedByRecord() }
 
-// rebuild takes the next step for one query. It binds against a copy of the draft, so that a rejected rebuild changes only Stuck.
+// rebuild takes the next step for one query. It binds against a copy of the draft, so that a rejected rebuild changes
+// only Stuck.
 func (e *Engine) rebuild(ctx context.Context, draft *catalog, app string) error {
 	q := draft.queries[app]
 	if q == nil || q.Ended {

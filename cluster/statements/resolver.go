@@ -16,14 +16,17 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// A resolver answers the planner's question "what is this name?" for one statement, and remembers the answers, which a persistent query
-// stores as its inputs. For each name it takes the first of these that applies:
+// A resolver answers the planner's question "what is this name?" for one statement, and remembers the answers, which a
+// persistent query stores as its inputs. For each name it takes the first of these that applies:
 //
-//  1. A table of PostgreSQL's catalog, such as pg_class. Only a statement that is not stored may read one. A declaration hides the bare name.
+//  1. A table of PostgreSQL's catalog, such as pg_class. Only a statement that is not stored may read one. A
+//     declaration hides the bare name.
 //  2. A qualified name becomes a name of the catalog (schemas.go), and goes on with 3.
 //  3. A plain view is inlined. The planner then asks for the names of its SELECT.
-//  4. A declared stream, table or materialized view is checked against the ACLs, and gets its topic's current partition count.
-//  5. Any other name is a first use: its columns are inferred (first_use.go), and the declareMode says whether that is stored.
+//  4. A declared stream, table or materialized view is checked against the ACLs, and gets its topic's current partition
+//     count.
+//  5. Any other name is a first use: its columns are inferred (first_use.go), and the declareMode says whether that is
+//     stored.
 //
 // With the stream orders, the plain view paid over it, and an undeclared topic clicks:
 //
@@ -35,12 +38,14 @@ import (
 //
 // Special cases:
 //   - A declaration that the principal may not describe counts as absent, so that no error reveals it.
-//   - The target of an INSERT needs WRITE instead of READ. If it is a plain view it is not inlined, so that step 4 rejects it.
-//   - A statement that is stored must not use a source that is being replaced. It would keep the topic that the name is about to leave.
-//   - A query begins with declareNever, which needs no change of the catalog and so no controller. Only after errUndeclared is it bound
-//     again, against a draft.
-//   - With unchecked, a declared source is taken as it is stored. That is for binding a statement of the catalog again, such as another
-//     user's view, to see how a change would affect it.
+//   - The target of an INSERT needs WRITE instead of READ. If it is a plain view it is not inlined, so that step 4
+//     rejects it.
+//   - A statement that is stored must not use a source that is being replaced. It would keep the topic that the name is
+//     about to leave.
+//   - A SELECT begins with declareNever, which needs no change of the catalog and so no controller. Only after
+//     errUndeclared is it bound again, against a draft.
+//   - With unchecked, a declared source is taken as it is stored. That is for binding a statement of the catalog again,
+//     such as another user's view, to see how a change would affect it.
 
 // declareMode says what a statement does about a name that is not declared.
 type declareMode uint8
@@ -75,8 +80,8 @@ var errUndeclared = errors.New("the name is not declared")
 // maxBindTime bounds the constants that a statement computes. Every node computes those of a stored query again.
 const maxBindTime = 10 * time.Second
 
-// bindEnv is the environment of the relational planner. A statement that is stored gets nothing of the session, because every node must
-// compute the same from it, at any time.
+// bindEnv is the environment of the relational planner. A statement that is stored gets nothing of the session, because
+// every node must compute the same from it, at any time.
 func (r *resolver) bindEnv() bind.Env {
 	env := bind.Env{Scope: expr.Scope{Dialect: r.dialect, Functions: r.config.Functions}}
 	if r.adHoc {

@@ -10,10 +10,12 @@ package statements
 // A bare name keeps its first meaning, because views depend on it. Its readers are warned once they may mean another table. The table of
 // an actor type is in the schema of its application, and has no bare name.
 //
-// A qualified name is looked up in the catalog first, which needs neither the controller nor a database. Only then are the captured
-// tables and actor types searched, and a single match is declared. Special cases:
-//   - If x is not declared, and is a topic but no captured table, public.x means that topic, even if a database has a table public.x.
-//   - MySQL has no schema public, but PostgreSQL's clients write it. So public.x is also the only captured table x, if that is of MySQL.
+// A qualified name is looked up in the catalog first, which needs neither the controller nor a database. Only then are
+// the captured tables and actor types searched, and a single match is declared. Special cases:
+//   - If x is not declared, and is a topic but no captured table, public.x means that topic, even if a database has a
+//     table public.x.
+//   - MySQL has no schema public, but PostgreSQL's clients write it. So public.x is also the only captured table x, if
+//     that is of MySQL.
 //   - The target of an INSERT in the schema public is taken as it is written.
 
 import (
@@ -166,8 +168,8 @@ func (r *resolver) searchQualified(schema, n syntax.Name, declared *source) (syn
 		syntax.QuoteName(n.Text), syntax.QuoteName(schema.Text), remedy))}
 }
 
-// declarationOf finds the implicit declaration of a captured table. Of several, it takes the one that is called SCHEMA.TABLE, or else the
-// first by name, so that the order of the map does not matter.
+// declarationOf finds the implicit declaration of a captured table. Of several, it takes the one that is called
+// SCHEMA.TABLE, or else the first by name, so that the order of the map does not matter.
 func (r *resolver) declarationOf(in *catalog, schema, n syntax.Name) (found *source) {
 	for _, s := range in.sources {
 		declaresTable := s.Inferred && r.originOf(s).is(schema, n)
@@ -187,8 +189,8 @@ func (r *resolver) declarationOf(in *catalog, schema, n syntax.Name) (found *sou
 	return found
 }
 
-// declareQualified is firstUse for a qualified name. It takes the first free one of the names sales, "public.sales" and the topic's own.
-// Only a table of the schema public takes the bare name.
+// declareQualified is firstUse for a qualified name. It takes the first free one of the names sales, "public.sales" and
+// the topic's own. Only a table of the schema public takes the bare name.
 func (r *resolver) declareQualified(t capturedCandidate, at syntax.Pos) (syntax.Name, error) {
 	names := []string{t.origin.String()}
 	if t.origin.Schema == publicSchema {

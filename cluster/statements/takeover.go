@@ -13,7 +13,8 @@ package statements
 // If equal keys can have different bytes, a late tombstone for 'A' would delete the new row 'a' in a sink. Such a topic is also swept
 // before step 2, which empties it.
 //
-// query.Takeover says what is next: step 1 while After is set, a sweep while Sweeping is, and otherwise step 2. It is nil in step 4.
+// query.Takeover says what is next: step 1 while After is set, a sweep while Sweeping is, and otherwise step 2. It is
+// nil in step 4.
 
 import (
 	"cmp"
@@ -297,8 +298,9 @@ type sweep struct {
 
 var errTooManyKeys = errors.New("the keys do not fit in memory")
 
-// run sweeps the keys whose hash has a remainder. If they do not fit in memory, it splits them in two, and reads the partition for each
-// half: 1 mod 2 becomes 1 and 3 mod 4. Error: fault.ConditionFailed if another producer has appended.
+// run sweeps the keys whose hash has a remainder. If they do not fit in memory, it splits them in two, and reads the
+// partition for each half: 1 mod 2 becomes 1 and 3 mod 4. Error: fault.ConditionFailed if another producer has
+// appended.
 func (s *sweep) run(ctx context.Context, modulus, remainder uint64) error {
 	stale, err := s.staleKeys(ctx, modulus, remainder)
 	if errors.Is(err, errTooManyKeys) {
@@ -321,7 +323,8 @@ func (s *sweep) run(ctx context.Context, modulus, remainder uint64) error {
 	return err
 }
 
-// staleKeys lists the keys whose newest record is a row of the predecessor. A tombstone counts as newer, so a sweep can be repeated.
+// staleKeys lists the keys whose newest record is a row of the predecessor. A tombstone counts as newer, so a sweep can
+// be repeated.
 func (s *sweep) staleKeys(ctx context.Context, modulus, remainder uint64) ([]string, error) {
 	k := s.client.Consumer(client.ReadCommitted)
 	defer k.Close()

@@ -15,17 +15,20 @@ import (
 //  4. spreadRacks: replicas of a partition that share a rack move apart.
 //  5. relieveDisks: the largest replicas leave disks that are more than 80 % full.
 //
-// Each works on the forecast, in which all moves under way and all planned ones are complete, so no two steps use the same free space.
+// Each works on the forecast, in which all moves under way and all planned ones are complete, so no two steps use the
+// same free space.
 //
-// For example, a partition is on the nodes 1, 2 and 3 in the racks a, b and c. Node 3 is lost. Node 4 in rack a has 10 replicas, and node 5
-// in rack c has 50. The replica goes to node 5, because a rack of its own counts before an even load; see bestTarget.
+// For example, a partition is on the nodes 1, 2 and 3 in the racks a, b and c. Node 3 is lost. Node 4 in rack a has 10
+// replicas, and node 5 in rack c has 50. The replica goes to node 5, because a rack of its own counts before an even
+// load; see bestTarget.
 //
 // Special cases:
-//   - Lost nodes are not replaced while the balancer is off, or while so many are away that it looks like an outage. Leaving nodes are
-//     emptied in both cases, because an operator has asked for it.
+//   - Lost nodes are not replaced while the balancer is off, or while so many are away that it looks like an outage.
+//     Leaving nodes are emptied in both cases, because an operator has asked for it.
 //   - A pin protects a replica from steps 4 and 5, but not from step 3.
 //   - Step 5 fills its targets only to 75 %, so that the replicas do not move back.
-//   - Steps 1 and 3 record why a replica cannot move, for the operator. A move that only waits for a slot sets busy instead.
+//   - Steps 1 and 3 record why a replica cannot move, for the operator. A move that only waits for a slot sets busy
+//     instead.
 
 // renew plans a new replica beside a damaged one, on the same node. It renews one replica of a partition at a time, and only from
 // an undamaged leader. The leader verifies each entry that it sends, so the old copy is deleted only for a copy that is known to
@@ -49,7 +52,8 @@ func (b *balance) renew() {
 			if p.move.Reason != "" || p.Cancelled {
 				continue
 			}
-			// A partition that moves has to wait, unless the new replica itself is damaged: that would block its own move for ever.
+			// A partition that moves has to wait, unless the new replica itself is damaged: that would block its own
+			// move for ever.
 			moving := len(p.Next) > 0
 			blocksMove := moving && slices.Contains(p.Incoming(), r)
 			if blocksMove || !moving && b.free(p, r.Member) {

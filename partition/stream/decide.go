@@ -9,8 +9,8 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// Publishes are decided in their order, each against the index and the records that the draft already has. What a publish needs
-// decides how long it waits (see prepare):
+// Publishes are decided in their order, each against the index and the records that the draft already has. What a
+// publish needs decides how long it waits (see prepare):
 //
 //	nothing        it joins any draft at once
 //	a message id   the index must have what was stable when it arrived; the ids in flight are in publisher.ids
@@ -28,8 +28,8 @@ import (
 // Special cases:
 //   - On a stream that discards new records at its limits, every publish has a condition.
 //   - While an append without a response may have stored ids, a publish with an id is guarded too.
-//   - Only the index knows which older records a draft displaces. So a publish waits for the next draft if the verdict may depend on that:
-//     when it seems to exceed a limit, or expects the sequence of a subject.
+//   - Only the index knows which older records a draft displaces. So a publish waits for the next draft if the verdict
+//     may depend on that: when it seems to exceed a limit, or expects the sequence of a subject.
 
 // draft is an append that is being assembled.
 type draft struct {
@@ -154,7 +154,8 @@ func (c *Core) discardsNew() bool {
 	return s.MaxRecords > 0 || s.MaxBytes > 0 || limitsSubjects
 }
 
-// checkSequences checks the sequences that a proposal expects. A sequence is an offset plus one, so the last one equals the end offset.
+// checkSequences checks the sequences that a proposal expects. A sequence is an offset plus one, so the last one equals
+// the end offset.
 func (c *Core) checkSequences(d *draft, r *proposed) Receipt {
 	if r.SubjectSequence != nil {
 		filter, err := filterOf(r.Subject)
@@ -174,7 +175,8 @@ func (c *Core) checkSequences(d *draft, r *proposed) Receipt {
 	return Receipt{}
 }
 
-// subjectSequence returns the newest sequence of the proposal's own subject, or of the subjects that it names; 0 if there is none.
+// subjectSequence returns the newest sequence of the proposal's own subject, or of the subjects that it names; 0 if
+// there is none.
 func (c *Core) subjectSequence(d *draft, r *proposed, filter *index.Filter) (last uint64) {
 	if r.Subject == "" {
 		if in, ok := d.subjects[r.subject]; ok {
@@ -276,8 +278,8 @@ func (c *Core) store(d *draft, p *publishing, r *proposed) {
 	d.displaces = d.displaces || c.mayDisplace(d, r)
 }
 
-// mayDisplace reports whether the record that was just stored may remove the newest record of a subject. With interest retention, that
-// may be the record itself.
+// mayDisplace reports whether the record that was just stored may remove the newest record of a subject. With interest
+// retention, that may be the record itself.
 func (c *Core) mayDisplace(d *draft, r *proposed) bool {
 	l := &c.settings.Limits
 	rollsUpAll := bytes.EqualFold(r.rollup, []byte("all"))

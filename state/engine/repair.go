@@ -18,13 +18,16 @@ import (
 //	Repair(7, {5, 7})
 //	copy     replica 7: 4 5  6 7              8*    replica 9: 2* 3
 //
-// Repair takes one bucket at a time: it finds the first piece of the log that has a replacement, copies the bucket, and swaps the copy in.
+// Repair takes one bucket at a time: it finds the first piece of the log that has a replacement, copies the bucket, and
+// swaps the copy in.
 //
 // Special cases:
 //   - A bucket that still takes writes is sealed first, because only a sealed one can be rewritten.
 //   - A replacement may be a run of compacted entries that spans buckets. Each bucket gets its part; see clip.
-//   - An intact entry is replaced only by one with its term and payload, so a wrong replacement cannot destroy good records.
-//   - The copy has damaged frames, so it cannot be verified entry by entry. A checksum over all frames that were written stands in for that.
+//   - An intact entry is replaced only by one with its term and payload, so a wrong replacement cannot destroy good
+//     records.
+//   - The copy has damaged frames, so it cannot be verified entry by entry. A checksum over all frames that were
+//     written stands in for that.
 
 // Stored returns the frame that is stored under an index of a log, without verifying it; nil if there is none. The bytes are the
 // caller's. It blocks on the disk. Errors: as in Load.
@@ -88,8 +91,9 @@ func (s *Store) Repair(id record.ReplicaID, replacements []state.Entry) error {
 	return nil
 }
 
-// clip returns the entries for the indexes [lo, hi]. A run that crosses a border is split, and its last part keeps the offsets: of a run
-// of the entries 4 to 9 with the offsets 40 to 99, the part 4 to 6 has no offsets, and the part 7 to 9 has all.
+// clip returns the entries for the indexes [lo, hi]. A run that crosses a border is split, and its last part keeps the
+// offsets: of a run of the entries 4 to 9 with the offsets 40 to 99, the part 4 to 6 has no offsets, and the part 7 to
+// 9 has all.
 func clip(entries []state.Entry, lo, hi uint64) (within []state.Entry) {
 	for _, e := range entries {
 		overlaps := max(e.Index, lo) <= min(e.Through(), hi)
@@ -158,8 +162,8 @@ type repairer struct {
 	sums map[record.ReplicaID]uint32 // of the frames that were written
 }
 
-// copyShare merges the stored frames of one log with its replacements, by index. A replacement is written when the walk has passed its
-// last index, so it also takes the place of entries that are missing.
+// copyShare merges the stored frames of one log with its replacements, by index. A replacement is written when the walk
+// has passed its last index, so it also takes the place of entries that are missing.
 func (r *repairer) copyShare(sh share) error {
 	var left []state.Entry
 	if r.k != nil {
@@ -202,7 +206,8 @@ func (r *repairer) copyShare(sh share) error {
 	return r.add(key, encodeSpan(key, sh.span))
 }
 
-// sameContent reports whether a replacement differs from the intact entry at an index in nothing but its offsets and times.
+// sameContent reports whether a replacement differs from the intact entry at an index in nothing but its offsets and
+// times.
 func sameContent(replacement state.Entry, index uint64, stored state.Entry) bool {
 	return replacement.Index == index && replacement.Term == stored.Term && bytes.Equal(replacement.Payload(), stored.Payload())
 }

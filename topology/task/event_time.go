@@ -24,8 +24,8 @@ import (
 //	        120            60   b has a record again           100   it never goes back, so that record is behind stream time
 //
 // Special cases:
-//   - An input that only fills a lookup table is ignored. One whose records reach no operator that uses stream time never holds the
-//     watermark back, but its time counts for the highest.
+//   - An input that only fills a lookup table is ignored. One whose records reach no operator that uses stream time
+//     never holds the watermark back, but its time counts for the highest.
 //   - The records of an unordered input say nothing about those that follow, so only its writers' watermark counts.
 //   - An input of a bounded run is never idle before its bound, so the run's result does not depend on the wall clock.
 //   - A task with one input in time order needs none of this: its stream time follows the records.
@@ -197,8 +197,9 @@ func (c *Core) followsRecords() bool {
 	return !t.Derived && !wasSurveyed
 }
 
-// advanceTime moves stream time to the watermark, as far as there is room. It reports whether records may follow. It moves in steps,
-// because the timers of each may fill the output. A step that a policy has deferred is repeated first, even without a new watermark.
+// advanceTime moves stream time to the watermark, as far as there is room. It reports whether records may follow. It
+// moves in steps, because the timers of each may fill the output. A step that a policy has deferred is repeated first,
+// even without a new watermark.
 func (c *Core) advanceTime() (reached bool, err error) {
 	if c.surveys.round > 0 {
 		c.passMarks()

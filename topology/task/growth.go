@@ -8,11 +8,11 @@ package task
 //
 // Without a record, the first keys alone prove nothing: a custom partitioner may leave some partitions out for good.
 //
-// For example, a topic has grown from 2 to 4 partitions. All first 32 keys of partition 1 have hash % 2 == 1 with murmur2, and 16 of them
-// have hash % 4 == 3. So murmur2 is a suspect that has moved 16 keys.
+// For example, a topic has grown from 2 to 4 partitions. All first 32 keys of partition 1 have hash % 2 == 1 with
+// murmur2, and 16 of them have hash % 4 == 3. So murmur2 is a suspect that has moved 16 keys.
 //   - If the growth is recorded, those 16 count at once, and so does each further record before it whose key has moved.
-//   - If it is not, they count only when the task has reached the end that the input had at its start, and 24 distinct keys in a row have
-//     hash % 4 == 1.
+//   - If it is not, they count only when the task has reached the end that the input had at its start, and 24 distinct
+//     keys in a row have hash % 4 == 1.
 //
 // The counts are warnings: the records are processed all the same. The watch ends as soon as it can find no more.
 
@@ -169,7 +169,8 @@ func (w *growthWatch) judge() {
 		if w.fitFewer(w.first, hash, fewest) {
 			return true
 		}
-		// An earlier growth may lie among the first keys, and then one half of them still fits. Fewer keys would fit by chance.
+		// An earlier growth may lie among the first keys, and then one half of them still fits. Fewer keys would fit by
+		// chance.
 		older := w.first[:(len(w.first)+1)/2]
 		newer := w.first[len(w.first)/2:]
 		return len(w.first) == firstKeys && (w.fitFewer(older, hash, fewest) || w.fitFewer(newer, hash, fewest))
@@ -217,7 +218,8 @@ func (w *growthWatch) fitFewer(keys []keyHashes, hash int, fewest uint32) bool {
 	return false
 }
 
-// addNewest extends or breaks each suspect's run of keys that fit today's count. A suspect whose misfits go on is dropped.
+// addNewest extends or breaks each suspect's run of keys that fit today's count. A suspect whose misfits go on is
+// dropped.
 func (w *growthWatch) addNewest(at record.Offset, key []byte) {
 	if at < w.end-sampledOffsets {
 		return

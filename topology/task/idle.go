@@ -15,8 +15,8 @@ const idlePause = time.Second
 //
 //	quiet for Graph.IdleAfter → find the next timer → Locate → Located: still quiet → Advance
 //
-// Stream time then runs as fast as the wall clock, from IdleAfter after the last record on. With an IdleAfter of 10 s, stream time at
-// 12:00:00, and a window that closes at 12:00:30:
+// Stream time then runs as fast as the wall clock, from IdleAfter after the last record on. With an IdleAfter of 10 s,
+// stream time at 12:00:00, and a window that closes at 12:00:30:
 //
 //	 0 s   the last record is processed
 //	10 s   the task finds the timer, which is due in another 30 s
@@ -24,7 +24,8 @@ const idlePause = time.Second
 //	41 s   they show nothing new: stream time advances to 12:00:30, and the window closes
 //
 // Special cases:
-//   - The advance counts up to the request for the end offsets, not to the response: a record may have arrived in between.
+//   - The advance counts up to the request for the end offsets, not to the response: a record may have arrived in
+//     between.
 //   - A task that lags, or whose request fails, never advances. Otherwise an outage would make the waiting records late.
 //   - After an advance the quiet period goes on, so the next timer does not wait for IdleAfter again.
 //   - Before the first record there is no stream time to advance.

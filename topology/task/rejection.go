@@ -21,7 +21,8 @@ import (
 )
 
 const (
-	// rejectionTTL is that while. It counts from the last rejection, so that all retries ask again at about the same time.
+	// rejectionTTL is that while. It counts from the last rejection, so that all retries ask again at about the same
+	// time.
 	rejectionTTL = 10 * time.Second
 	// maxRejections bounds those that are never used, because their message was skipped or has emitted something else.
 	maxRejections = 1 << 14

@@ -20,11 +20,13 @@ import (
 // So an order does not overtake a customer that was produced before it, however far the table's writer lags.
 //
 // Special cases:
-//   - Unless the table is read first, a record need not wait if the order of event time already decides which of the two comes next; see
-//     inTimeOrder.
-//   - While a record waits for one table, the later rows of its other tables wait too, or it would see their future; see behindWaiting.
+//   - Unless the table is read first, a record need not wait if the order of event time already decides which of the
+//     two comes next; see inTimeOrder.
+//   - While a record waits for one table, the later rows of its other tables wait too, or it would see their future;
+//     see behindWaiting.
 //   - In a bounded run a table is complete only at its bound.
-//   - Beyond maxClearances the newest clearance replaces the last one. Its records then wait for a later round, which is safe.
+//   - Beyond maxClearances the newest clearance replaces the last one. Its records then wait for a later round, which
+//     is safe.
 type gate struct {
 	tables  []table
 	cleared record.Offset // records before it may pass
@@ -80,7 +82,8 @@ func (g *gate) allComplete(round uint64) bool {
 	return !slices.ContainsFunc(g.tables, func(t table) bool { return !t.complete(round) })
 }
 
-// awaitedTable is a table that the next record of an input has to wait for, or nil. It also applies the clearances that are complete.
+// awaitedTable is a table that the next record of an input has to wait for, or nil. It also applies the clearances that
+// are complete.
 func (c *Core) awaitedTable(in *inputPartition) *inputPartition {
 	g := &in.gate
 	if len(g.tables) == 0 || !in.hasHead || in.head.Offset < g.cleared {

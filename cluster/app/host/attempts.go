@@ -17,8 +17,8 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// The controller's table says which tasks belong on this host, each with an epoch. An epoch serves one attempt: followTable starts it,
-// and after its end the task needs a new epoch, which a heartbeat requests. For example:
+// The controller's table says which tasks belong on this host, each with an epoch. An epoch serves one attempt:
+// followTable starts it, and after its end the task needs a new epoch, which a heartbeat requests. For example:
 //
 //	the table has task 0_1 here, with epoch 7   attempt 7 starts
 //	user code panics                            the task waits for its backoff, and a heartbeat then requests an epoch
@@ -34,11 +34,12 @@ import (
 //	any other                                   the application ends, because another attempt would get the same error
 //
 // Special cases:
-//   - A task that the table takes away without a release is aborted at once, because another node may already run it. So is one that
-//     does not halt within stopTimeout.
+//   - A task that the table takes away without a release is aborted at once, because another node may already run it.
+//     So is one that does not halt within stopTimeout.
 //   - A task waits until its standby on this host has ended, because the attempt takes over the standby's state.
 //   - The count of crashes moves with a task, so that a move does not renew its budget.
-//   - An attempt that ends to take back an actor's message, or that is interrupted for a pause, restarts at once, and is no crash.
+//   - An attempt that ends to take back an actor's message, or that is interrupted for a pause, restarts at once, and
+//     is no crash.
 
 // hostedTask is the state of a task across all its attempts on this host.
 type hostedTask struct {
@@ -294,8 +295,8 @@ func (a *application) restartNow(name string) {
 	a.look()
 }
 
-// reasonToEnd returns why the application must end: an error other than a crash, or that all its tasks have stopped. While there are
-// other hosts, stopped tasks do not end it, because that would only pass them from host to host.
+// reasonToEnd returns why the application must end: an error other than a crash, or that all its tasks have stopped.
+// While there are other hosts, stopped tasks do not end it, because that would only pass them from host to host.
 func (a *application) reasonToEnd(inputs map[string]int) error {
 	switch {
 	case a.failed != nil:

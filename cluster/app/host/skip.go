@@ -16,9 +16,10 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// A skip is a range of offsets that is stored in the note of the partition's committed offset. The offset itself stays, so the records
-// before the range are still processed, and the skip survives a restart or a move of the task. The skipper first validates the request
-// against the application and the log (plan), and then repeats one step until the committed note has the range (note).
+// A skip is a range of offsets that is stored in the note of the partition's committed offset. The offset itself stays,
+// so the records before the range are still processed, and the skip survives a restart or a move of the task. The
+// skipper first validates the request against the application and the log (plan), and then repeats one step until the
+// committed note has the range (note).
 //
 // For example, a task has committed offset 40, and crashes at record 42:
 //
@@ -27,11 +28,13 @@ import (
 //	then               the task processes 40 and 41, sends 42 to the dead-letter topic, and goes on at 43
 //
 // Special cases:
-//   - A running attempt may have read its offsets before the note was stored. So the skip is done only when that attempt itself has
-//     committed it, and the skipper checks after its own commit whether an attempt has started meanwhile.
+//   - A running attempt may have read its offsets before the note was stored. So the skip is done only when that
+//     attempt itself has committed it, and the skipper checks after its own commit whether an attempt has started
+//     meanwhile.
 //   - An open transaction of a dead attempt could still move the offset, and overwrite the note. It is aborted first.
 //   - If the log is damaged at the record, the range grows to all the records that cannot be read.
-//   - A message in a mailbox may be skipped although it is below the log start: the task keeps those that wait for a blocked actor.
+//   - A message in a mailbox may be skipped although it is below the log start: the task keeps those that wait for a
+//     blocked actor.
 
 // skipRetry is the wait before a skip is sent again to a task that has not recorded it yet.
 const skipRetry = 50 * time.Millisecond

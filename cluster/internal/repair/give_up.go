@@ -9,10 +9,11 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// To give up a damaged entry is to replace it with a stand-in of the same index and term, so that the log stays valid for raft and no
-// later offset changes. The stand-in keeps what can be trusted:
+// To give up a damaged entry is to replace it with a stand-in of the same index and term, so that the log stays valid
+// for raft and no later offset changes. The stand-in keeps what can be trusted:
 //
-//  1. If the entry's batches can still be told apart, those that pass their own checksum stay. Each other one becomes an empty batch.
+//  1. If the entry's batches can still be told apart, those that pass their own checksum stay. Each other one becomes
+//     an empty batch.
 //  2. Otherwise the entry has no records, and the last entry of the gap takes all the offsets up to the gap's end.
 //
 // For example, an entry has batches with the offsets 10-19, 20-29 and 30-39, and the next entry begins at 40:
@@ -21,8 +22,10 @@ import (
 //	the entry cannot be parsed            an empty batch at 39                 offsets 10 to 39 are lost
 //
 // Special cases:
-//   - The damaged bytes and a note of the loss are saved before the log changes, so that an operator can still examine them.
-//   - Without GiveUpTo the log does not change. The stand-ins are built all the same, since they tell which offsets are lost.
+//   - The damaged bytes and a note of the loss are saved before the log changes, so that an operator can still examine
+//     them.
+//   - Without GiveUpTo the log does not change. The stand-ins are built all the same, since they tell which offsets are
+//     lost.
 //   - If no intact entry with records follows the gap, its end is only a lower bound, and the loss of case 2 is Open.
 //   - An entry of which only the header is damaged loses no offsets, and is reported with an empty range.
 

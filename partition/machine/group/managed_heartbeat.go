@@ -7,9 +7,10 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// In a group that the coordinator assigns (KIP-848, and KIP-932 for share groups), the heartbeat is a member's only request about its
-// membership. Its epoch says what the member wants: 0 joins, -1 leaves, -2 stops a static member that will come back, and any other goes on.
-// The coordinator applies the request, plans the group's target, moves this member one step towards it, and responds when that is stored.
+// In a group that the coordinator assigns (KIP-848, and KIP-932 for share groups), the heartbeat is a member's only
+// request about its membership. Its epoch says what the member wants: 0 joins, -1 leaves, -2 stops a static member that
+// will come back, and any other goes on. The coordinator applies the request, plans the group's target, moves this
+// member one step towards it, and responds when that is stored.
 //
 // Requests and responses omit what has not changed. For example:
 //
@@ -19,12 +20,12 @@ import (
 //	epoch 5, all fields, owns t/0, t/1    epoch 6, partitions t/0 and t/1
 //
 // Special cases:
-//   - The third request has an old epoch. It is accepted, because that is the member's previous epoch and the member owns nothing that it
-//     should not. Any other epoch is fenced.
-//   - The partitions are sent whenever the member may not know them: they have changed, the coordinator is new, the request is a retry,
-//     or it reports other partitions.
-//   - After epoch -2, a static member's partitions wait for a process with its instance id until its session ends. Without that request,
-//     such a process is rejected while the session lasts, because the first one may still run.
+//   - The third request has an old epoch. It is accepted, because that is the member's previous epoch and the member
+//     owns nothing that it should not. Any other epoch is fenced.
+//   - The partitions are sent whenever the member may not know them: they have changed, the coordinator is new, the
+//     request is a retry, or it reports other partitions.
+//   - After epoch -2, a static member's partitions wait for a process with its instance id until its session ends.
+//     Without that request, such a process is rejected while the session lasts, because the first one may still run.
 
 // shortestInterval is the heartbeat interval of a member that has just begun to wait for partitions.
 const shortestInterval = 100 * time.Millisecond
