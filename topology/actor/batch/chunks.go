@@ -40,7 +40,10 @@ func (b *backlog) Keep() error {
 	for len(b.outdated) > 0 {
 		c := pop(&b.outdated)
 		left := slices.DeleteFunc(c.messages, func(p *pending) bool { return p.chunk == nil })
-		if err := cmp.Or(b.o.system.Delete(c.key), b.store(left)); err != nil {
+		if err := b.o.system.Delete(c.key); err != nil {
+			return err
+		}
+		if err := b.store(left); err != nil {
 			return err
 		}
 	}

@@ -1,7 +1,6 @@
 package batch
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/millstream-io/millstream/topology/actor/mailbox"
@@ -55,11 +54,17 @@ func (o *operator) findExpired(nowMs int64) (err error) {
 
 // expire deletes a state, unless its actor has been active since the search.
 func (o *operator) expire(m *Message) error {
-	timers, timersErr := o.timersOf(m.ID)
-	writtenMs, state, err := o.state(m.ID)
-	expired := state != nil && len(timers) == 0 && o.ExpireAfter > 0 && writtenMs+o.ExpireAfter.Milliseconds() <= m.TimeMs
-	if err := cmp.Or(timersErr, err); err != nil || !expired {
+	timers, err := o.timersOf(m.ID)
+	if err != nil {
 		return err
+	}
+	writtenMs, state, err := o.state(m.ID)
+	if err != nil {
+		return err
+	}
+	expired := state != nil && len(timers) == 0 && o.ExpireAfter > 0 && writtenMs+o.ExpireAfter.Milliseconds() <= m.TimeMs
+	if !expired {
+		return nil
 	}
 	return o.states.Delete(o.keyOf(m.ID))
 }

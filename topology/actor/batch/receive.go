@@ -1,7 +1,6 @@
 package batch
 
 import (
-	"cmp"
 	"errors"
 
 	"github.com/millstream-io/millstream/proto/fault"
@@ -115,9 +114,12 @@ func (o *operator) shortcutFor(m *Message) (shortcut, error) {
 
 // read replies with the state and the timers.
 func (o *operator) read(m *Message) error {
-	timers, timersErr := o.timersOf(m.ID)
+	timers, err := o.timersOf(m.ID)
+	if err != nil {
+		return err
+	}
 	_, state, err := o.state(m.ID)
-	if err := cmp.Or(timersErr, err); err != nil {
+	if err != nil {
 		return err
 	}
 	reply := mailbox.Reply{Payload: state}

@@ -1,7 +1,6 @@
 package batch
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/fault"
@@ -21,7 +20,10 @@ func (o *operator) keepRequest(m *Message, s mailbox.Status, reply []byte) error
 		}
 	}
 	o.row = mailbox.Request{TimeMs: o.nowMs(), Digest: digest, Status: s, Reply: reply}.Append(o.row[:0])
-	return cmp.Or(o.system.Put(key, o.row), o.startRetention(key))
+	if err := o.system.Put(key, o.row); err != nil {
+		return err
+	}
+	return o.startRetention(key)
 }
 
 func (o *operator) startRetention(requestKey []byte) error {
@@ -96,9 +98,15 @@ func (o *operator) purgeRequests() (err error) {
 		case err != nil:
 			return err
 		case waits: // a retry may still wait for its turn
-			return cmp.Or(o.startRetention(request), o.system.Delete(key))
+			if err := o.startRetention(request); err != nil {
+				return err
+			}
+		default:
+			if err := o.system.Delete(request); err != nil {
+				return err
+			}
 		}
-		return cmp.Or(o.system.Delete(request), o.system.Delete(key))
+		return o.system.Delete(key)
 	})
 	if s.from == nil {
 		s.purgedMs = s.expiredMs

@@ -120,7 +120,10 @@ func (o *operator) fireTimers(nowMs int64) (err error) {
 			return err
 		}
 		m.TimeMs, s.aheadMs = nowMs, minTimerAheadMs
-		return cmp.Or(o.post(o.Type, &m), o.system.Delete(key))
+		if err := o.post(o.Type, &m); err != nil {
+			return err
+		}
+		return o.system.Delete(key)
 	})
 	if err != nil || s.from != nil {
 		return err
