@@ -1,8 +1,6 @@
 package batch
 
 import (
-	"cmp"
-
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/internal/grouptable"
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -127,7 +125,9 @@ func (a *aggregator) result(call *expr.Aggregate, acc *accumulator) (row.Value, 
 	case len(call.OrderBy) > 0:
 		held, c, err := a.account.held, call.NewCollector(), a.q.sortRows(acc.unsorted)
 		for i := 0; i < len(acc.unsorted) && err == nil; i++ {
-			err = cmp.Or(a.collect(c, acc.unsorted[i].row), a.q.check())
+			if err = a.collect(c, acc.unsorted[i].row); err == nil {
+				err = a.q.check()
+			}
 		}
 		if a.account.shrink(a.account.held - held); err != nil {
 			return row.Value{}, err

@@ -1,8 +1,6 @@
 package batch
 
 import (
-	"cmp"
-
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/internal/grouptable"
 	"github.com/millstream-io/millstream/topology/sql/rel"
@@ -172,7 +170,10 @@ func (g *grouping) results(groups *groups, order []keyedRow, emit sink) error {
 				acc, other = groups.others[group][other], other+1
 			}
 			v, err := g.result(call, &acc)
-			if err = cmp.Or(err, g.q.check()); err != nil {
+			if err != nil {
+				return err
+			}
+			if err := g.q.check(); err != nil {
 				return err
 			}
 			g.out = append(g.out, v)

@@ -135,7 +135,10 @@ func (p *partition) computeCall(c *windowCall, account *Account, results []row.R
 		if err == nil && v != previous {
 			previous, err = v, account.Grow(int64(len(v.Text)))
 		}
-		if err = cmp.Or(err, p.q.check()); err != nil {
+		if err != nil {
+			return err
+		}
+		if err := p.q.check(); err != nil {
 			return err
 		}
 		results[i][column] = previous

@@ -1,7 +1,6 @@
 package batch
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/millstream-io/millstream/topology/sql/expr"
@@ -50,7 +49,9 @@ func (m *movingAggregate) over(from, to int) (v row.Value, err error) {
 		err = m.drop(min(from, m.to) - m.from)
 	}
 	for m.from, m.to = from, max(m.to, from); m.to < to && err == nil; m.to++ {
-		err = cmp.Or(m.push(m.p.rows[m.to]), m.q.check())
+		if err = m.push(m.p.rows[m.to]); err == nil {
+			err = m.q.check()
+		}
 	}
 	if err != nil {
 		return v, err
@@ -112,7 +113,9 @@ func (m *movingAggregate) drop(count int) (err error) {
 	err = m.reset()
 	for i := 0; i < len(m.inputs) && err == nil; i++ {
 		if m.inputs[i].row != nil {
-			err = cmp.Or(m.add(m.call, &m.newest, m.inputs[i]), m.q.check())
+			if err = m.add(m.call, &m.newest, m.inputs[i]); err == nil {
+				err = m.q.check()
+			}
 		}
 	}
 	return err
@@ -129,7 +132,10 @@ func (m *movingAggregate) buildSuffixes() error {
 		if i+1 < len(m.inputs) {
 			m.call.Merge(state, m.suffixes[i+1])
 		}
-		m.suffixes[i], err = state, cmp.Or(m.account.Grow(Size(state)), m.q.check())
+		m.suffixes[i] = state
+		if err = m.account.Grow(Size(state)); err == nil {
+			err = m.q.check()
+		}
 	}
 	return err
 }

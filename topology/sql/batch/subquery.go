@@ -1,7 +1,6 @@
 package batch
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -60,7 +59,10 @@ func (x *expressions) subquery(plan *rel.Subplan) expr.Compiled {
 			kept, _, err := memo.insert(key)
 			*kept = v
 			kept.Text = strings.Clone(v.Text)
-			x.q.fail(cmp.Or(err, memo.account.Grow(int64(len(v.Text)))))
+			if err == nil {
+				err = memo.account.Grow(int64(len(v.Text)))
+			}
+			x.q.fail(err)
 		}
 		return v
 	}}
