@@ -8,6 +8,24 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
+// An Accumulator keeps each aggregate call in the cheapest of these ways that gives the right result:
+//
+//	state only  The call adds and removes rows in a few values of the group's state row.
+//	DISTINCT    The same, but a store key for each list of arguments lets only its first occurrence into the state.
+//	            With retractions that key has a count, and the last occurrence leaves the state again.
+//	stored      The call has no state. A sorted multiset has its arguments, and each result is computed from those.
+//	            That is for a call that needs all values or an order, or must retract and has no Remove.
+//
+// Example: count(*), count(DISTINCT city) and max(price) over a table with the rows (Oslo, 5) and (Oslo, 9). The states
+// are 2 and 1, Oslo has the count 2, and the multiset is 9, 5. Deleting (Oslo, 9) lowers the first state to 1, and Oslo's
+// count to 1, which leaves the second state alone. max is the first of the multiset, now 5.
+//
+// Special cases:
+//   - Without retractions, DISTINCT needs only a bit for each call. Up to 64 calls share the key of equal arguments.
+//   - A stored call with a Best order, such as max, reads only the first entry. Any other reads them all for each result.
+//   - A stored call that collects more than expr.MaxRowBytes is NULL, and is reported. Its arguments stay in the store, so
+//     it has a result again once enough rows are retracted.
+
 // Accumulator computes the aggregate calls of groups in one task. A group has Width values of state, initially NULL, which the caller
 // stores. Calls that need their input's values keep those in the task's store, under keys that extend the group's.
 type Accumulator struct {
@@ -39,7 +57,10 @@ func NewAccumulator(aggregates []expr.Aggregate, retracts bool, tooLarge func())
 		if len(agg.Best) > 0 {
 			c.order = agg.Best
 		}
-		if c.stored = agg.Holistic || len(agg.OrderBy) > 0 || retracts && agg.Remove == nil; !c.stored {
+		needsAllValues := agg.Holistic || len(agg.OrderBy) > 0
+		lacksRemove := retracts && agg.Remove == nil
+		c.stored = needsAllValues || lacksRemove
+		if !c.stored {
 			a.Width += agg.Width
 		}
 		c.args = argumentsKey(agg)
@@ -50,9 +71,11 @@ func NewAccumulator(aggregates []expr.Aggregate, retracts bool, tooLarge func())
 
 // argumentsKey is the key by which the arguments of a call are distinct.
 func argumentsKey(call expr.Aggregate) Key {
-	columns, all := make([]row.Column, len(call.Args)), make([]int, len(call.Args))
+	columns := make([]row.Column, len(call.Args))
+	all := make([]int, len(call.Args))
 	for i, arg := range call.Args {
-		columns[i].Type, all[i] = arg.Type, i
+		columns[i].Type = arg.Type
+		all[i] = i
 	}
 	return NewKey(columns, all)
 }
@@ -76,29 +99,35 @@ func (a *Accumulator) KeepsValues() bool {
 func (a *Accumulator) Add(t *Task, group []byte, state, in row.Row, delta int64) {
 	for i := range a.calls {
 		c := &a.calls[i]
-		if delta > 0 && !c.stored && !c.Distinct && len(c.Args) == 1 { // with more arguments, Add allocates
+		stateOnly := !c.stored && !c.Distinct
+		if stateOnly && delta > 0 && len(c.Args) == 1 { // with more arguments, Add allocates
 			c.Add(state[c.at:c.at+c.Width], in)
 			continue
 		}
 		args, ok := c.Inputs(a.args[:0], in)
-		if !ok {
+		if !ok { // the call ignores the row, such as for its FILTER
 			continue
 		}
-		if a.args = args; c.stored {
+		a.args = args
+		if c.stored {
 			a.scratch = c.order.entry(a.scratch.key, in, args)
 			a.values.open(t, group, i).add(a.scratch, delta)
 			continue
 		}
+		changesState := true
 		if c.Distinct && a.retracts {
 			a.setKey(group, i, c, args)
-			args, ok = a.countDistinct(t, args, delta)
+			args, changesState = a.countDistinct(t, args, delta)
 		} else if c.Distinct {
-			a.setKey(group, len(a.calls)+i/64, c, args)
-			ok = a.markDistinct(t, 1<<(i%64))
+			a.setKey(group, len(a.calls)+i/64, c, args) // lower numbers belong to single calls
+			changesState = a.markDistinct(t, 1<<(i%64))
 		}
-		if ok && delta > 0 {
+		if !changesState {
+			continue
+		}
+		if delta > 0 {
 			c.AddArgs(state[c.at:c.at+c.Width], args)
-		} else if ok {
+		} else {
 			c.RemoveArgs(state[c.at:c.at+c.Width], args)
 		}
 	}
@@ -135,12 +164,15 @@ func (a *Accumulator) countDistinct(t *Task, args row.Row, delta int64) (row.Row
 		stored = concat(row.Row{{}}, args)
 	}
 	before := stored[0].Int()
-	if stored[0] = row.FromInt(before + delta); before+delta > 0 {
+	after := before + delta
+	stored[0] = row.FromInt(after)
+	if after > 0 {
 		t.PutRow(a.key, stored)
 	} else {
 		t.Delete(a.key)
 	}
-	return stored[1:], min(before, before+delta) == 0
+	isFirstOrLast := min(before, after) == 0 // false for the retraction of arguments that have expired
+	return stored[1:], isFirstOrLast
 }
 
 // Results appends the result of each call to dst.
@@ -157,24 +189,29 @@ func (a *Accumulator) Results(dst row.Row, t *Task, group []byte, state row.Row)
 
 // collect computes a call from its stored arguments. MIN and its like need only the first.
 func (a *Accumulator) collect(t *Task, c *call, values *multiset) row.Value {
-	collector, seen := c.NewCollector(), map[string]bool{}
+	collector := c.NewCollector()
+	seen := map[string]bool{}
 	values.each(func(e *entry) bool {
-		args, count := t.unpack(e.packed(), len(c.Args)), e.count
+		args := t.unpack(e.packed(), len(c.Args))
+		count := e.count
 		if len(c.Best) > 0 {
 			collector.Add(args)
 			return false
 		}
 		if c.Distinct {
-			if a.key = c.args.Append(a.key[:0], args); seen[string(a.key)] {
+			// Equal arguments have several entries if their spellings or their sort keys differ.
+			a.key = c.args.Append(a.key[:0], args)
+			if seen[string(a.key)] {
 				return true
 			}
-			seen[string(a.key)], count = true, 1
+			seen[string(a.key)] = true
+			count = 1
 		}
 		for ; count > 0 && collector.Bytes() <= expr.MaxRowBytes; count-- {
 			t.Interrupted.Poll()
 			collector.Add(args)
 		}
-		return count == 0
+		return count == 0 // otherwise the collector is full
 	})
 	if collector.Bytes() > expr.MaxRowBytes {
 		a.tooLarge()

@@ -2,6 +2,19 @@ package operator
 
 import "github.com/millstream-io/millstream/topology/sql/row"
 
+// A ClockFilter follows a condition such as t > now() - INTERVAL '1 hour' without testing all rows again. The limit only
+// grows, so it passes the stored values in ascending order. Tick therefore tests from the lowest value, and stops at the
+// first row whose result has not changed. A row whose result has changed is emitted or retracted, and leaves the store.
+//
+// Example: with that condition, a row with t = 10:00 that arrives at 10:20 is emitted and stored. The first Tick from
+// 11:00 on retracts it. With t <= now() - INTERVAL '1 hour', the row is only stored, and that Tick emits it.
+//
+// Special cases:
+//   - A row whose result is final on arrival is not stored.
+//   - A row whose value is NULL never passes, and is not stored either.
+//   - A retraction is not tested against the clock, since a Tick may still be due for its row. It is passed on if the row
+//     is in the output: with Expires if it is stored, and otherwise if it is not.
+
 // A Tick handles at most so many rows and bytes.
 const (
 	tickRows  = 1024
@@ -23,17 +36,18 @@ type ClockFilter struct {
 
 var onlyGroup = exactKey(nil, nil)
 
-// Apply implements Operator. Whether an old row was emitted follows from whether it is stored, however the clock has moved.
+// Apply implements Operator.
 func (f *ClockFilter) Apply(t *Task, c Change) {
 	if c.Old != nil {
 		f.rows.scratch = f.Order.entry(f.rows.scratch.key, c.Old, c.Old)
-		if _, stored := f.rows.open(t, onlyGroup, 0).add(f.rows.scratch, -1); stored != f.Expires || !f.Order[0].Eval(c.Old).Set {
+		_, wasStored := f.rows.open(t, onlyGroup, 0).add(f.rows.scratch, -1)
+		if inOutput := wasStored == f.Expires && f.hasValue(c.Old); !inOutput {
 			c.Old = nil
 		}
 	}
 	if c.New != nil {
 		passes := f.Test(c.New, t.NowMs).True()
-		if passes == f.Expires && f.Order[0].Eval(c.New).Set {
+		if f.willChange(passes) && f.hasValue(c.New) {
 			f.rows.update(t, onlyGroup, f.Order, Change{New: c.New})
 		}
 		if !passes {
@@ -43,12 +57,17 @@ func (f *ClockFilter) Apply(t *Task, c Change) {
 	t.Emit(c)
 }
 
+// willChange reports whether a result of Test is the one from before the limit has reached the row's value.
+func (f *ClockFilter) willChange(passes bool) bool { return passes == f.Expires }
+
+func (f *ClockFilter) hasValue(r row.Row) bool { return f.Order[0].Eval(r).Set }
+
 // Tick emits some of the changes that are due, and reports whether more may be.
 func (f *ClockFilter) Tick(t *Task) (more bool) {
 	var due rowList
 	f.rows.open(t, onlyGroup, 0).each(func(e *entry) bool {
 		r := t.unpack(e.packed(), f.Width)
-		if f.Test(r, t.NowMs).True() == f.Expires {
+		if f.willChange(f.Test(r, t.NowMs).True()) {
 			return false
 		}
 		for ; e.count > 0 && !more; e.count-- {
@@ -56,7 +75,8 @@ func (f *ClockFilter) Tick(t *Task) (more bool) {
 		}
 		return !more
 	})
-	if t.TimeMs = t.NowMs; f.Expires {
+	t.TimeMs = t.NowMs // no record has caused these changes
+	if f.Expires {
 		emitDifference(t, due.rows, nil)
 	} else {
 		emitDifference(t, nil, due.rows)

@@ -8,6 +8,23 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
+// A Combiner is the first half of a two-phase aggregation. It adds rows to groups in memory, and sends each group as one
+// record before a commit. The Aggregate after the repartition topic merges those. A row takes three steps:
+//
+//	Apply stages it → Settle adds it to its group, if its record has succeeded → drain sends the groups
+//
+// Example: count(*) and sum(v) by region, with the rows (eu, 5), (us, 1) and (eu, 7) in one commit. The topic gets two
+// records: eu with 2 rows and the state of the sum 12, and us with 1 row and that of the sum 1.
+//
+// Special cases:
+//   - A row is passed on as it is if it is large, if its record has staged too many values, or if Panes does not admit
+//     it, as when one of its windows has closed. The Aggregate takes both kinds of records.
+//   - If memory is full, the next record sends the groups as a part of its own output. They are forgotten only when that
+//     record succeeds, since its rollback would take them back.
+//   - If more than three quarters of at least sampleRows rows have made a group of their own, combining costs more than
+//     it saves. Rows are then passed on for a while, and the test is repeated.
+//   - Flush fails while a record is not settled, because it cannot know whether that record's rows count.
+
 const (
 	// maxCombinedBytes bounds the groups of a Combiner, unless its task allows less. The next record emits them.
 	maxCombinedBytes = 8 << 20
@@ -15,7 +32,15 @@ const (
 	maxStagedValues   = 3 << 10
 	maxStagedRowBytes = 2 << 10
 	// If at least sampleRows had few groups in common, bypassFactor times as many are not combined.
-	sampleRows, bypassFactor = 4096, 16
+	sampleRows   = 4096
+	bypassFactor = 16
+)
+
+// The values of a group in a Combiner. Those of its key follow the state of the calls.
+const (
+	groupTimeAt = iota // of its latest row
+	groupRowsAt
+	groupStateAt
 )
 
 var errUnsettled = errors.New("a record was interrupted while its rows were aggregated")
@@ -34,10 +59,10 @@ type Combiner struct {
 	Send func(t *Task, r row.Row)
 
 	budget
-	groups grouptable.Table // for each: the latest time, the number of rows, the state, the values of the key
+	groups grouptable.Table
 	queue  grouptable.Queue // of settled rows, as they were staged
-	rows   int
-	bypass int // rows still to pass on
+	rows   int              // in the groups
+	bypass int              // rows still to pass on
 
 	staged  row.Row // for each row of the current record: its time, the bounds that Panes adds, its values
 	drained bool    // the current record has emitted the groups
@@ -63,10 +88,14 @@ func (o *Combiner) stagedWidth() int { return 1 + o.Panes.addedBounds() + o.Widt
 
 // stage reports whether a row can be combined.
 func (o *Combiner) stage(t *Task, r row.Row) bool {
-	if len(o.staged) >= maxStagedValues || textBytes(r) > maxStagedRowBytes || o.Panes != nil && !o.Panes.admit(t, r) {
+	if fits := len(o.staged) < maxStagedValues && textBytes(r) <= maxStagedRowBytes; !fits {
 		return false
 	}
-	if o.staged = append(o.staged, row.FromInt(t.TimeMs)); o.Panes.addedBounds() > 0 {
+	if o.Panes != nil && !o.Panes.admit(t, r) {
+		return false
+	}
+	o.staged = append(o.staged, row.FromInt(t.TimeMs))
+	if o.Panes.addedBounds() > 0 { // the pane's start is a part of the key, which keeps the rows of two panes apart
 		o.staged = append(o.staged, row.FromInt(o.Panes.fromMs), row.Value{})
 	}
 	o.staged = append(o.staged, r...)
@@ -74,21 +103,25 @@ func (o *Combiner) stage(t *Task, r row.Row) bool {
 }
 
 // Settle implements Buffer.
-func (o *Combiner) Settle(ok bool) {
-	if ok && o.drained {
-		o.reset()
-	}
-	for rest, width := o.staged, o.stagedWidth(); ok && len(rest) > 0; rest = rest[width:] {
-		o.group = o.Key.Append(o.group[:0], rest[1:])
-		o.queue.Add(&o.groups, grouptable.NewKey(o.group), rest[:width:width], o.add)
+func (o *Combiner) Settle(succeeded bool) {
+	if succeeded {
+		if o.drained { // the staged rows have come after that
+			o.reset()
+		}
+		width := o.stagedWidth()
+		for rest := o.staged; len(rest) > 0; rest = rest[width:] {
+			o.group = o.Key.Append(o.group[:0], rest[1:])
+			o.queue.Add(&o.groups, grouptable.NewKey(o.group), rest[:width:width], o.add)
+		}
 	}
 	clear(o.staged)
-	o.staged, o.drained = o.staged[:0], false
+	o.staged = o.staged[:0]
+	o.drained = false
 }
 
 // Flush implements Flusher.
 func (o *Combiner) Flush(t *Task) {
-	if o.drained || len(o.staged) > 0 {
+	if unsettled := o.drained || len(o.staged) > 0; unsettled {
 		t.Fail(errUnsettled)
 		return
 	}
@@ -97,22 +130,25 @@ func (o *Combiner) Flush(t *Task) {
 }
 
 // keyAt is where the values of the key start in a group.
-func (o *Combiner) keyAt() int { return 2 + o.Accumulator.Width }
+func (o *Combiner) keyAt() int { return groupStateAt + o.Accumulator.Width }
 
 func (o *Combiner) add(group grouptable.Key, staged row.Row) {
-	timeMs, r := staged[0].Int(), staged[1:]
+	timeMs := staged[0].Int()
+	r := staged[1:]
 	number, ok := o.groups.Find(group)
 	if !ok {
 		number = o.insert(group, r[o.Panes.addedBounds():len(o.Key.Columns)], timeMs)
 	}
 	g := o.groups.Values(number)
-	g[0], g[1] = row.FromInt(max(g[0].Int(), timeMs)), row.FromInt(g[1].Int()+1)
-	if o.rows++; o.Metered {
+	g[groupTimeAt] = row.FromInt(max(g[groupTimeAt].Int(), timeMs))
+	g[groupRowsAt] = row.FromInt(g[groupRowsAt].Int() + 1)
+	o.rows++
+	if o.Metered {
 		r = expr.Metered(r)
 	}
-	state := g[2:o.keyAt()]
+	state := g[groupStateAt:o.keyAt()]
 	o.texts.Before(state)
-	o.Accumulator.Add(nil, nil, state, r, 1)
+	o.Accumulator.Add(nil, nil, state, r, 1) // no call keeps values, so it needs no task
 	o.bytes += o.texts.After(state)
 }
 
@@ -121,7 +157,7 @@ func (o *Combiner) insert(group grouptable.Key, key row.Row, timeMs int64) (numb
 	o.groups.Width = o.keyAt() + len(key)
 	number = o.groups.Insert(group)
 	g := o.groups.Values(number)
-	g[0] = row.FromInt(timeMs)
+	g[groupTimeAt] = row.FromInt(timeMs)
 	o.bytes += o.groups.GroupBytes(group) + grouptable.Copy(g[o.keyAt():], key)
 	return number
 }
@@ -133,10 +169,11 @@ func (o *Combiner) drain(t *Task) {
 	o.queue.Drain(&o.groups, o.add)
 	for i := range o.groups.Len() {
 		g := o.groups.Values(i)
-		t.TimeMs = g[0].Int()
-		o.send(t, g[o.keyAt():], row.Pack(g[1:o.keyAt()]...))
+		t.TimeMs = g[groupTimeAt].Int()
+		o.send(t, g[o.keyAt():], row.Pack(g[groupRowsAt:o.keyAt()]...))
 	}
-	if t.TimeMs = timeMs; o.rows >= sampleRows && 4*o.groups.Len() > 3*o.rows {
+	t.TimeMs = timeMs
+	if keysRarelyRepeat := o.rows >= sampleRows && 4*o.groups.Len() > 3*o.rows; keysRarelyRepeat {
 		o.bypass = bypassFactor * o.rows
 	}
 }
@@ -153,5 +190,6 @@ func (o *Combiner) send(t *Task, values row.Row, partial row.Value) {
 
 func (o *Combiner) reset() {
 	o.groups.Reset()
-	o.rows, o.bytes = 0, 0
+	o.rows = 0
+	o.bytes = 0
 }

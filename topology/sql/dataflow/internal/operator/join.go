@@ -5,6 +5,32 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
+// The general join is a symmetric hash join. Each side stores its rows by their join key. A change of one side updates
+// that side's rows, and probes the rows that the other side has under the same key. The output has two kinds of rows:
+//
+//	a pair           a left and a right row that match; every kind of join but Semi and Anti has them
+//	an unpaired row  one row by itself. Left, Right and Full: it has no match, and is padded with NULL.
+//	                 Anti: a left row that has no match. Semi: a left row that has one.
+//
+// So a row's unpaired form appears or goes whenever its number of matches moves between 0 and more.
+//
+// Example: orders LEFT JOIN customers, where all rows have the key 7.
+//
+//	input                       output
+//	insert order a              insert (a, NULL)
+//	insert customer Ann         update (a, NULL) to (a, Ann)
+//	update customer Ann to Eve  update (a, Ann) to (a, Eve); a keeps one match, so (a, NULL) does not appear in between
+//	delete customer Eve         update (a, Eve) to (a, NULL)
+//
+// Special cases:
+//   - An update that changes the join key is a delete under the old key and an insert under the new one.
+//   - A row with a NULL in its key never matches, unless that column is NullEqual. It is not stored, and yields only the
+//     unpaired row of a row without a match.
+//   - The retraction of a row that is not stored is skipped and counted. STATE_TTL has deleted that row, and with it
+//     the knowledge of what it has emitted.
+//   - Expiry emits nothing, and leaves the match counts of the other side as they are. So earlier results remain.
+//   - Equal rows share one entry with a count, and each of them gets its own output rows.
+
 // Join describes a join of two inputs that may change. It is immutable. Index 0 is the left side, and 1 the right.
 type Join struct {
 	Kind      rel.JoinKind
@@ -13,27 +39,47 @@ type Join struct {
 	Widths    [2]int
 	// Matches tests the two rows side by side. nil means that equal keys suffice.
 	Matches func(row.Row) bool
-	// Counts stores with each row how many others it matches. Without it, that follows from whether the other side has the key, which
-	// is true only if there is no Matches and nothing expires.
+	// Counts stores with each row how many others it matches. Without it, a row has a match exactly if the other side has a
+	// row with its key. That holds only if there is no Matches and nothing expires.
 	Counts bool
 	// Appends stores a side as a log; see appendToLog. Its rows must be neither retracted nor expired.
 	Appends [2]bool
 }
 
-// pairs reports whether the output has the columns of both sides.
-func (j *Join) pairs() bool { return j.Kind != rel.Semi && j.Kind != rel.Anti }
+// emitsPairs reports whether the output has the columns of both sides.
+func (j *Join) emitsPairs() bool { return j.Kind != rel.Semi && j.Kind != rel.Anti }
 
-// tracks reports whether the output depends on which rows of a side have a match.
-func (j *Join) tracks(side int) bool {
-	return j.Kind == rel.Full || j.Kind != rel.Inner && (j.Kind == rel.Right) == (side == 1)
+// emitsUnpaired reports whether the rows of a side can be in the output by themselves, so that it matters which of them
+// have a match.
+func (j *Join) emitsUnpaired(side int) bool {
+	switch j.Kind {
+	case rel.Inner:
+		return false
+	case rel.Full:
+		return true
+	case rel.Right:
+		return side == 1
+	default: // Left, Semi and Anti
+		return side == 0
+	}
 }
 
-// alone returns what a row contributes to the output apart from its pairs, or nil.
-func (j *Join) alone(side int, r row.Row, matches int64) row.Row {
-	switch {
-	case r == nil, !j.tracks(side), (matches > 0) != (j.Kind == rel.Semi):
+// unpairedRow returns what a row with that many matches contributes to the output apart from its pairs, or nil.
+// r may be nil.
+func (j *Join) unpairedRow(side int, r row.Row, matches int64) row.Row {
+	if r == nil || !j.emitsUnpaired(side) {
 		return nil
-	case !j.pairs():
+	}
+	if j.Kind == rel.Semi {
+		if matches > 0 {
+			return r
+		}
+		return nil
+	}
+	if matches > 0 {
+		return nil
+	}
+	if j.Kind == rel.Anti {
 		return r
 	}
 	padded := make(row.Row, j.Widths[0]+j.Widths[1])
@@ -49,64 +95,72 @@ type JoinSide struct {
 	own, other multiset
 	group      []byte
 	scratch    entry
-	spare      row.Row // of a pair that is no longer needed
-	probed     row.Row // of the other side
-	deleted    row.Row // held back, to form an update with the next insert
+	spare      row.Row // the memory of a pair that is no longer needed
+	probed     row.Row // the memory into which rows of the other side are decoded
+	heldDelete row.Row // see emit
 }
 
 // Apply implements Operator.
 func (j *JoinSide) Apply(t *Task, c Change) {
 	j.Keys[j.Side].Split(t, c, j.apply)
-	t.Emit(Change{Old: j.deleted})
-	j.deleted = nil
-	clear(j.spare)
+	t.Emit(Change{Old: j.heldDelete})
+	j.heldDelete = nil
+	clear(j.spare) // the texts of both rows may be large
 	clear(j.probed)
 }
 
+// emit holds each delete back, so that it forms one update with an insert that follows it. Apply emits the last one.
 func (j *JoinSide) emit(t *Task, c Change) {
 	if c.Old != nil {
-		t.Emit(Change{Old: j.deleted})
-		j.deleted = c.Old
+		t.Emit(Change{Old: j.heldDelete})
+		j.heldDelete = c.Old
 	}
 	if c.New != nil {
-		t.Emit(Change{Old: j.deleted, New: c.New})
-		j.deleted = nil
+		t.Emit(Change{Old: j.heldDelete, New: c.New})
+		j.heldDelete = nil
 	}
 }
 
+// apply handles a change whose rows have one key. While it probes, its own side has neither the old row nor the new one.
 func (j *JoinSide) apply(t *Task, c Change) {
-	key := &j.Keys[j.Side]
-	for i, column := range key.Columns {
-		if !c.Row()[column].Set && !j.NullEqual[i] { // it never matches, so it is not stored
-			j.emit(t, Change{Old: j.alone(j.Side, c.Old, 0), New: j.alone(j.Side, c.New, 0)})
-			return
-		}
+	if !j.CanMatch(j.Side, c.Row()) {
+		j.emit(t, Change{Old: j.unpairedRow(j.Side, c.Old, 0), New: j.unpairedRow(j.Side, c.New, 0)})
+		return
 	}
-	j.group = key.Append(j.group[:0], c.Row())
+	j.group = j.Keys[j.Side].Append(j.group[:0], c.Row())
 	j.own.open(t, j.group, j.Side)
 	j.other.open(t, j.group, 1-j.Side)
-	var matches int64
+
+	var matches int64 // of the old row, and after a probe of the new one
 	if c.Old != nil {
-		var known bool
-		if matches, known = j.own.add(j.entryOf(c.Old), -1); !known {
+		var stored bool
+		if matches, stored = j.own.add(j.entryOf(c.Old), -1); !stored {
 			t.Skip(WhyUnknown)
 			c.Old = nil
 		}
 	}
-	if !j.Counts && j.tracks(j.Side) && !j.other.empty() {
-		matches = 1
+	if matchesByKey := !j.Counts && j.emitsUnpaired(j.Side); matchesByKey && !j.other.empty() {
+		matches = 1 // for both rows; only the difference between none and some matters
 	}
-	j.emit(t, Change{Old: j.alone(j.Side, c.Old, matches)})
-	only := !j.Counts && j.tracks(1-j.Side) && (c.Old == nil || c.New == nil) && j.own.empty()
-	if j.Counts || j.pairs() || only {
-		matches = j.probe(t, c, only)
+	j.emit(t, Change{Old: j.unpairedRow(j.Side, c.Old, matches)})
+
+	// Without counts, the other side's rows gain or lose their match only with this side's first or last row of the key.
+	// Any other change of a semi or an anti join then needs no probe.
+	otherMatchesByKey := !j.Counts && j.emitsUnpaired(1-j.Side)
+	isUpdate := c.Old != nil && c.New != nil
+	firstOrLast := otherMatchesByKey && !isUpdate && j.own.empty()
+	if needsProbe := j.Counts || j.emitsPairs() || firstOrLast; needsProbe {
+		matches = j.probe(t, c, firstOrLast)
 	}
-	if c.New == nil {
-		return
+	if c.New != nil {
+		j.emit(t, Change{New: j.unpairedRow(j.Side, c.New, matches)})
+		j.store(t, c.New, matches)
 	}
-	j.emit(t, Change{New: j.alone(j.Side, c.New, matches)})
-	e := j.entryOf(c.New)
-	if j.Counts && j.tracks(j.Side) {
+}
+
+func (j *JoinSide) store(t *Task, r row.Row, matches int64) {
+	e := j.entryOf(r)
+	if j.Counts && j.emitsUnpaired(j.Side) {
 		e.matches = matches
 	}
 	if t.Expires {
@@ -119,46 +173,57 @@ func (j *JoinSide) apply(t *Task, c Change) {
 	}
 }
 
+// entryOf returns an entry without a sort key, which is valid until the next call.
 func (j *JoinSide) entryOf(r row.Row) entry {
 	j.scratch = Order(nil).entry(j.scratch.key, nil, r)
 	return j.scratch
 }
 
-// probe emits what a change means for the rows of the other side, and returns how many of them the new row matches. only says that
-// the changed row is the only one of its side with the key.
-func (j *JoinSide) probe(t *Task, c Change, only bool) (matches int64) {
+// probe emits what a change means for the rows of the other side, and returns how many of them the new row matches.
+// firstOrLast says that the change adds its side's first row with the key, or removes the last.
+func (j *JoinSide) probe(t *Task, c Change, firstOrLast bool) (matches int64) {
 	side := 1 - j.Side
 	visit := func(e *entry) bool {
 		r := j.probed
 		if r == nil {
 			r = make(row.Row, j.Widths[side])
 		}
-		if t.unpackInto(r, e.key[e.rowAt:]); j.pairs() { // then only copies of it are emitted
+		t.unpackInto(r, e.key[e.rowAt:])
+		if j.emitsPairs() { // then only copies of r are emitted, so the next entry can reuse it
 			j.probed = r
 		}
 		pair := Change{Old: j.pair(c.Old, r), New: j.pair(c.New, r)}
-		lost, gained := oneIf(pair.Old != nil), oneIf(pair.New != nil)
+		lost := oneIf(pair.Old != nil)
+		gained := oneIf(pair.New != nil)
 		matches += gained * e.count
-		var before, after int64
-		if j.Counts && j.tracks(side) {
-			before, after = e.matches, max(e.matches-lost, 0)+gained
+
+		var before, after int64 // the matches of r; both stay 0 where its unpaired row cannot change
+		if j.Counts && j.emitsUnpaired(side) {
+			before = e.matches
+			after = max(e.matches-lost, 0) + gained
 			e.matches = after
-		} else if only {
-			before, after = lost, gained
+		} else if firstOrLast {
+			before = lost
+			after = gained
 		}
-		var alone Change
-		if (before > 0) != (after > 0) {
-			alone = Change{Old: j.alone(side, r, before), New: j.alone(side, r, after)}
+		wasMatched := before > 0
+		isMatched := after > 0
+		var unpaired Change
+		if wasMatched != isMatched {
+			unpaired = Change{Old: j.unpairedRow(side, r, before), New: j.unpairedRow(side, r, after)}
 		}
-		if !j.pairs() {
+		if !j.emitsPairs() {
 			pair = Change{}
 		}
-		for n := e.count; n > 0 && t.Err == nil && (pair.Row() != nil || alone.Row() != nil); n-- {
-			j.emit(t, Change{Old: alone.Old})
+
+		hasOutput := pair.Row() != nil || unpaired.Row() != nil
+		for n := e.count; hasOutput && n > 0 && t.Err == nil; n-- {
+			// In this order a padded row and the pair that replaces it, or the reverse, form one update.
+			j.emit(t, Change{Old: unpaired.Old})
 			j.emit(t, pair)
-			j.emit(t, Change{New: alone.New})
+			j.emit(t, Change{New: unpaired.New})
 		}
-		if t.ReusesRows && pair.New != nil {
+		if t.ReusesRows && pair.New != nil { // not pair.Old, which may still be held back
 			j.spare = pair.New
 		}
 		return true
@@ -178,7 +243,8 @@ func oneIf(b bool) int64 {
 	return 0
 }
 
-// pair returns the two rows side by side if they match, and otherwise nil.
+// pair returns the two rows, left before right, if they match, and otherwise nil. Rows that do not match leave their
+// memory to the next call.
 func (j *JoinSide) pair(own, other row.Row) row.Row {
 	if own == nil {
 		return nil

@@ -34,7 +34,7 @@ func (l *Lookup) Apply(t *Task, c Change) {
 		l.rows.open(t, l.group, 0).each(func(e *entry) bool {
 			if pair := concat(c.New, t.unpack(e.packed(), l.Widths[1])); l.Matches == nil || l.Matches(pair) {
 				matches += e.count
-				for n := e.count; n > 0 && l.pairs(); n-- {
+				for n := e.count; n > 0 && l.emitsPairs(); n-- {
 					t.Emit(Change{New: pair})
 				}
 			}
@@ -44,7 +44,7 @@ func (l *Lookup) Apply(t *Task, c Change) {
 	if matches == 0 {
 		t.Unmatched()
 	}
-	t.Emit(Change{New: l.alone(0, c.New, matches)})
+	t.Emit(Change{New: l.unpairedRow(0, c.New, matches)})
 }
 
 // CanMatch reports whether the key of a row has no NULL that equals nothing.

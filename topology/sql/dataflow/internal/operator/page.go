@@ -5,6 +5,22 @@ import (
 	"encoding/binary"
 )
 
+// A page is one node of a multiset's tree, and one value of the store. All its numbers are varints:
+//
+//	height, lastPage, and then for each entry: the length of its key, the key, rowAt, count, matches, timeMs
+//
+// Example: a root that is a leaf, and has the key "ab" three times, with a sort key of one byte:
+//
+//	0 0  2 'a' 'b' 1 3 0 0
+//
+// Special cases:
+//   - Most numbers are below 128, and so take one byte. decodeSmall and skipEntry test several high bits at once, and
+//     leave all other entries to the general code.
+//   - Decoded keys point into the page's own buffer, so entries cost no allocation. encode alternates between two
+//     buffers, because it reads the keys from one while it writes the other.
+//   - An empty page is deleted instead of stored, so a stored one without entries is damaged.
+//   - A key may be larger than pageBytes. So a leaf with one entry, or an inner page with up to three, is never split.
+
 // entry is a distinct row of a multiset. In an inner page, key is the lower bound of a child, and count is the child's page number.
 type entry struct {
 	key     []byte // the sort key, then the packed row
@@ -17,8 +33,7 @@ type entry struct {
 func (e *entry) packed() string  { return string(e.key[e.rowAt:]) }
 func (e *entry) sortKey() []byte { return e.key[:e.rowAt] }
 
-// page is a node of a multiset's tree. It is stored as varints: its header, then for each entry the key's length, the key and the
-// other fields.
+// page is a decoded page.
 type page struct {
 	height   int64 // 0 for a leaf
 	lastPage int64 // of the root: the highest page number that has been used
@@ -33,7 +48,8 @@ func (p *page) encode() []byte {
 	for i := range p.entries {
 		dst = p.entries[i].moveTo(dst)
 	}
-	p.buf, p.spare = dst, p.buf
+	p.spare = p.buf
+	p.buf = dst
 	return dst
 }
 
@@ -55,15 +71,18 @@ func (e *entry) moveTo(dst []byte) []byte {
 // that lacks the key and has room for it.
 func placeInLeaf(stored, key []byte) (offset int, ok bool) {
 	r := varints{rest: stored}
-	if r.next() != 0 {
+	if height := r.next(); height != 0 {
 		return 0, false
 	}
-	r.next()
-	offset, size, entries := len(stored), len(key), 1
+	r.next() // lastPage
+	offset = len(stored)
+	keyBytes := len(key) // this and entries include the new entry
+	entries := 1
 	for ; len(r.rest) > 0; entries++ {
 		at := len(stored) - len(r.rest)
 		other := r.skipEntry()
-		if size += len(other); at > offset {
+		keyBytes += len(other)
+		if at > offset { // the place is found, and the other entries are only measured
 			continue
 		}
 		if order := bytes.Compare(other, key); order == 0 {
@@ -72,7 +91,9 @@ func placeInLeaf(stored, key []byte) (offset int, ok bool) {
 			offset = at
 		}
 	}
-	return offset, !r.damaged && entries > 1 && size <= pageBytes && entries <= pageEntries
+	wellFormed := !r.damaged && entries > 1
+	hasRoom := keyBytes <= pageBytes && entries <= pageEntries
+	return offset, wellFormed && hasRoom
 }
 
 // reset makes the page an empty leaf.
@@ -83,11 +104,14 @@ func (p *page) decode(stored []byte) bool {
 	if len(p.entries) > 0 && bytes.Equal(p.buf, stored) { // a hot key reads the same page again and again
 		return true
 	}
-	p.buf, p.entries = append(p.buf[:0], stored...), p.entries[:0]
+	p.buf = append(p.buf[:0], stored...)
+	p.entries = p.entries[:0]
 	r := varints{rest: p.buf}
-	p.height, p.lastPage = r.next(), r.next()
+	p.height = r.next()
+	p.lastPage = r.next()
 	for len(r.rest) > 0 {
-		if r.rest = p.decodeSmall(r.rest); len(r.rest) == 0 {
+		r.rest = p.decodeSmall(r.rest)
+		if len(r.rest) == 0 {
 			break
 		}
 		size := r.next()
@@ -109,8 +133,9 @@ func (p *page) decode(stored []byte) bool {
 func (p *page) decodeSmall(b []byte) []byte {
 	for len(b) > 0 && int(b[0])+5 <= len(b) {
 		end := 1 + int(b[0])
-		n := b[end : end+4]
-		if b[0]|n[1]|n[2]|n[3] >= 0x80 || n[0] > b[0] {
+		n := b[end : end+4] // rowAt, count, matches, timeMs
+		// A rowAt within a short key takes one byte too.
+		if small := b[0]|n[1]|n[2]|n[3] < 0x80 && n[0] <= b[0]; !small {
 			break
 		}
 		p.entries = append(p.entries, entry{key: b[1:end:end], rowAt: int(n[0]), count: int64(n[1]), matches: int64(n[2]), timeMs: int64(n[3])})
@@ -128,7 +153,8 @@ type varints struct {
 func (r *varints) next() int64 {
 	v, n := binary.Uvarint(r.rest)
 	if n <= 0 || int64(v) < 0 {
-		r.rest, r.damaged = nil, true
+		r.rest = nil
+		r.damaged = true
 		return 0
 	}
 	r.rest = r.rest[n:]
@@ -138,12 +164,15 @@ func (r *varints) next() int64 {
 // skipEntry returns the key of the next entry. There must be bytes left.
 func (r *varints) skipEntry() (key []byte) {
 	b := r.rest
-	if end := 1 + int(b[0]); end+4 <= len(b) && (uint32(b[0])|binary.LittleEndian.Uint32(b[end:]))&0x80808080 == 0 {
+	const highBits = 0x80808080 // of four varints with one byte each
+	end := 1 + int(b[0])
+	if small := end+4 <= len(b) && (uint32(b[0])|binary.LittleEndian.Uint32(b[end:]))&highBits == 0; small {
 		r.rest = b[end+4:]
 		return b[1:end]
 	}
 	size := min(r.next(), int64(len(r.rest))) // too large a size leaves nothing for the other fields
-	key, r.rest = r.rest[:size], r.rest[size:]
+	key = r.rest[:size]
+	r.rest = r.rest[size:]
 	for range 4 {
 		r.next()
 	}
@@ -152,7 +181,9 @@ func (r *varints) skipEntry() (key []byte) {
 
 // search returns the position of a key in a leaf, or that of its child in an inner page, whose first child has no lower bound.
 func (p *page) search(key []byte) (at int, found bool) {
-	lo, hi := int(min(p.height, 1)), len(p.entries)
+	inner := int(min(p.height, 1)) // 1 skips the first child, and then steps back to the last bound below the key
+	lo := inner
+	hi := len(p.entries)
 	for lo < hi {
 		mid := (lo + hi) / 2
 		switch order := bytes.Compare(p.entries[mid].key, key); {
@@ -164,7 +195,7 @@ func (p *page) search(key []byte) (at int, found bool) {
 			hi = mid
 		}
 	}
-	return lo - int(min(p.height, 1)), false
+	return lo - inner, false
 }
 
 // A page is split when it exceeds one of these. Each change rewrites a page, also in the changelog.
@@ -175,7 +206,7 @@ const (
 
 // overfull leaves an inner page at least two children after a split, so the height stays logarithmic with keys of any size.
 func (p *page) overfull() bool {
-	if len(p.entries) < 2 || p.height > 0 && len(p.entries) < 4 {
+	if canSplit := len(p.entries) >= 4 || (p.height == 0 && len(p.entries) >= 2); !canSplit {
 		return false
 	}
 	size := 0
@@ -185,15 +216,18 @@ func (p *page) overfull() bool {
 	return size > pageBytes || len(p.entries) > pageEntries
 }
 
-// split moves the upper half to a new page, and returns that with its shortest lower bound.
+// split moves the upper half to a new page, and returns that with its lower bound. For a leaf that is the shortest
+// prefix that separates the halves: "ch" between "carrot" and "cherry". So long rows do not fill the inner pages.
 func (p *page) split() (upper page, bound []byte) {
 	half := len(p.entries) / 2
-	upper, p.entries = page{height: p.height, entries: p.entries[half:]}, p.entries[:half]
+	upper = page{height: p.height, entries: p.entries[half:]}
+	p.entries = p.entries[:half]
 	bound = upper.entries[0].key
 	if p.height > 0 {
 		return upper, bound
 	}
-	last, common := p.entries[half-1].key, 0
+	last := p.entries[half-1].key
+	common := 0
 	for common < len(last) && common < len(bound)-1 && last[common] == bound[common] {
 		common++
 	}

@@ -9,17 +9,40 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
+// A session is a run of rows with one key, in which no two neighbours in time are more than a gap apart. The gap is
+// rel.Window.SizeMs. A row that arrives out of order can join two sessions, so their bounds are never fixed in advance.
+// There are two ways to compute them:
+//   - SessionBounds is for a query that needs the rows. An Over stores them all, and computes the bounds again.
+//   - Session is for an aggregate of each session. The DSL's session store has one state row for each, and merges
+//     sessions. The rows themselves are not stored.
+//
+// Example: with a gap of 10, rows at the times 0, 8 and 25 form the sessions [0, 18) and [25, 35), whose count(*) are 2
+// and 1. A row at 16 joins them into [0, 35). SessionBounds then gives all four rows those bounds. Session merges the two
+// counts and adds the row, which gives 4.
+//
+// Special cases:
+//   - Rows that are exactly one gap apart are in one session.
+//   - A session ends a gap after its last row, but in ksqlDB's WINDOW clause at that row. An infinite time is its own
+//     end, and so is one to which the gap cannot be added without an overflow.
+//   - Two states of a call with DISTINCT or ORDER BY cannot be merged: both may have counted the same value, or their
+//     rows may interleave. Such a call, and any other without Merge, keeps a list of its arguments instead.
+//   - That list is a part of one stored value. Beyond expr.MaxCollectedBytes it is dropped, and the call's result is NULL
+//     from then on, also in every session that this one merges into.
+
 // SessionBounds returns an Over.Compute that gives each row the start and the end of its session. No time may be NULL.
 func SessionBounds(w *rel.Window) func([]row.Row) ([]row.Row, error) {
 	return func(rows []row.Row) ([]row.Row, error) {
 		all := make([]row.Row, len(rows))
 		for i, r := range rows {
-			if ms := r[w.Time]; i == 0 || ms.Num-rows[i-1][w.Time].Num > uint64(w.SizeMs) {
+			ms := r[w.Time]
+			// The rows are sorted, so the unsigned difference is right even where a signed one would overflow.
+			startsSession := i == 0 || ms.Num-rows[i-1][w.Time].Num > uint64(w.SizeMs)
+			if startsSession {
 				all[i] = row.Row{row.FromInt(ms.Int()), {}}
 			} else {
-				all[i] = all[i-1]
+				all[i] = all[i-1] // shared, so that each row moves the end for all earlier ones
 			}
-			all[i][1] = SessionEnd(w, r[w.Time].Int())
+			all[i][1] = SessionEnd(w, ms.Int())
 		}
 		return all, nil
 	}
@@ -46,15 +69,17 @@ type Session struct {
 func NewSession(keys int, calls []expr.Aggregate, metered bool, tooLarge func()) *Session {
 	s := &Session{Width: keys, keys: keys, metered: metered}
 	for _, c := range calls {
-		if c.Distinct || len(c.OrderBy) > 0 || c.Merge == nil {
+		if mergeable := c.Merge != nil && !c.Distinct && len(c.OrderBy) == 0; !mergeable {
 			list := argumentList{c, tooLarge}
 			c = expr.Aggregate{Width: 1, Add: list.add, Merge: list.merge, Result: list.result}
 		}
-		s.calls, s.Width = append(s.calls, c), s.Width+c.Width
+		s.calls = append(s.calls, c)
+		s.Width += c.Width
 	}
 	return s
 }
 
+// each visits the calls with their parts [from, to) of a state.
 func (s *Session) each(visit func(c *expr.Aggregate, from, to int)) {
 	at := s.keys
 	for i := range s.calls {
@@ -65,7 +90,8 @@ func (s *Session) each(visit func(c *expr.Aggregate, from, to int)) {
 
 // Add adds a row to a state, and returns that.
 func (s *Session) Add(state, in row.Row) row.Row {
-	if copy(state[:s.keys], in); s.metered {
+	copy(state[:s.keys], in)
+	if s.metered {
 		in = expr.Metered(in)
 	}
 	s.each(func(c *expr.Aggregate, from, to int) { c.Add(state[from:to], in) })
@@ -99,13 +125,16 @@ func (l argumentList) add(state, in row.Row) {
 	}
 	e := Order(l.call.OrderBy).entry(nil, in, args)
 	element := row.Value{Text: string(e.key), Num: uint64(e.rowAt), Set: true}
-	if !l.call.Distinct || !slices.Contains(state[0].Parts(), element) {
+	// This only keeps the list short. result removes the duplicates that a merge adds, or that are spelled differently.
+	if isDuplicate := l.call.Distinct && slices.Contains(state[0].Parts(), element); !isDuplicate {
 		l.merge(state, row.Row{row.Pack(element)})
 	}
 }
 
 func (argumentList) merge(state, later row.Row) {
-	if a, b := state[0], later[0]; a.True() || b.True() || len(a.Text)+len(b.Text) > expr.MaxCollectedBytes {
+	a := state[0]
+	b := later[0]
+	if overflows := a.True() || b.True() || len(a.Text)+len(b.Text) > expr.MaxCollectedBytes; overflows {
 		state[0] = row.FromBool(true)
 	} else {
 		state[0] = row.FromText(a.Text + b.Text)
@@ -113,11 +142,14 @@ func (argumentList) merge(state, later row.Row) {
 }
 
 func (l argumentList) result(state row.Row) row.Value {
-	if state[0].True() {
+	if overflowed := state[0].True(); overflowed {
 		l.tooLarge()
 		return row.Value{}
 	}
-	elements, collector, seen := state[0].Parts(), l.call.NewCollector(), map[string]bool{}
+	elements := state[0].Parts()
+	collector := l.call.NewCollector()
+	seen := map[string]bool{}
+	// By the sort keys of ORDER BY. Without one they are empty, and the list keeps its order.
 	slices.SortStableFunc(elements, func(a, b row.Value) int { return strings.Compare(a.Text[:a.Num], b.Text[:b.Num]) })
 	key := argumentsKey(l.call)
 	for _, e := range elements {

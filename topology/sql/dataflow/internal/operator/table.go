@@ -1,21 +1,36 @@
 package operator
 
-// A Table that gets the records of several partitions compares their source.Versions, so any interleaving gives the same rows. For that
-// it remembers deletions and the latest truncation. If partition 1 deletes a key before partition 0's older insert arrives, the insert
-// finds the deletion, and is dropped. The store has:
-//
-//	TableKey                          → the row                      (its record had no version)
-//	TableKey                          → the row, its version
-//	TableKey                          → NULLs, a version, the time   (a deletion)
-//	truncationKey                     → the version of the latest truncation
-//	deletionKey, the time, a TableKey → nothing                      (the queue of deletions to forget)
-
 import (
 	"slices"
 
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/source"
 )
+
+// A Table stores the row of each key, so that it can retract that row when a record replaces or deletes it.
+//
+// A Table that gets the records of several partitions compares their source.Versions, so any interleaving gives the same
+// rows. For that it remembers deletions and the latest truncation. The store has:
+//
+//	TableKey                          → the row                      (its record had no version)
+//	TableKey                          → the row, its version
+//	TableKey                          → NULLs, a version, the time   (a deletion)
+//	truncationKey                     → the version of the latest truncation
+//	deletionKey, the time, a TableKey → nothing                      (the queue of deletions to forget)
+//
+// Example: a key is inserted in partition 0, and deleted in partition 1 after the topic has grown. If the insert arrives
+// first, the Table emits the row and then retracts it. If the deletion arrives first, it is stored and emits nothing. The
+// insert then finds it, loses, and is dropped. Both orders leave no row.
+//
+// Special cases:
+//   - Within one partition the record that arrives later always wins.
+//   - A record without a version wins too, unless the stored row has another Origin. Then timestamps decide, and Doubt
+//     reports the guess. Such a deletion is not remembered, since nothing could be compared with it.
+//   - A row that was stored without a version loses to a record with one, unless it has another Origin. Then it gets a
+//     version made of its Origin and its timestamp.
+//   - A record that wins over the stored row but precedes the latest truncation is not stored. The stored row is older
+//     still, so it is deleted too.
+//   - Where the topic's metadata does not prove an order, the guess is applied and reported.
 
 const (
 	truncationKey = hashedKey + 1 + iota
@@ -71,13 +86,15 @@ func decodeTableEntry(stored []byte, timeMs int64, width int) (e tableEntry, _ e
 	if len(r) > width {
 		e.version, e.versioned = source.ParseVersion([]byte(r[width].Text))
 	}
+	wellFormed := len(r) == width || (e.versioned && len(r) <= width+2)
 	switch {
-	case err != nil, len(r) != width && !e.versioned, len(r) > width+2:
+	case err != nil || !wellFormed:
 		return tableEntry{}, row.ErrDamaged
-	case len(r) == width+2:
+	case len(r) == width+2: // a deletion
 		e.timeMs = r[width+1].Int()
 	default:
-		e.row, e.timeMs = r[:width:width], timeMs
+		e.row = r[:width:width]
+		e.timeMs = timeMs
 	}
 	return e, nil
 }
@@ -103,41 +120,46 @@ func (o *Table) Apply(t *Task, c Change) {
 	case t.Version != nil && o.isTruncated(t):
 		c = Change{}
 		t.Delete(o.key)
-	case c.New != nil || t.Version != nil:
+	case c.New != nil || t.Version != nil: // a row, or a deletion that must be remembered
 		o.put(t, c.New)
 	case old.row != nil:
 		t.Delete(o.key)
 	}
-	if old.row != nil || !o.Tombstones {
+	// The Old of an incoming deletion is only a placeholder, in which Tombstones has the columns of the key.
+	if passesTombstone := o.Tombstones && old.row == nil; !passesTombstone {
 		c.Old = old.row
 	}
 	o.emit(t, c)
 }
 
-// wins reports whether the current record replaces an entry, and leaves the version to store in t. A row with neither a version nor an
-// origin was stored before the topic gained partitions, so it always loses.
+// wins reports whether the current record replaces an entry, and leaves the version to store in t. A row with neither a
+// version nor an origin was stored before the topic gained partitions, so it always loses.
 func (o *Table) wins(t *Task, c Change, old *tableEntry) (wins bool) {
 	moved := o.Origin >= 0 && old.row != nil && old.row[o.Origin] != c.Row()[o.Origin]
-	switch {
-	case t.Version == nil:
-		if moved {
-			o.Doubt()
+	if t.Version == nil {
+		if !moved {
+			return true
 		}
-		return !moved || t.TimeMs >= old.timeMs
-	case old.versioned && old.version.Partition == t.Version.Partition:
+		o.Doubt()
+		return t.TimeMs >= old.timeMs
+	}
+	if samePartition := old.versioned && old.version.Partition == t.Version.Partition; samePartition {
 		*t.Version, wins = t.Version.Replace(old.version)
 		return wins
-	case !old.versioned && !moved:
-		return true
 	}
 	current := *t.Version
 	if !old.versioned {
-		origin := int32(old.row[o.Origin].Int())
-		current.TimeMs, old.version = t.TimeMs, source.Version{Partition: origin, Offset: -1, TimeMs: old.timeMs} // before all recorded ends
+		if !moved {
+			return true
+		}
+		// The stored time is a Task.TimeMs, which may come from a column. The offset -1 is before all recorded ends.
+		current.TimeMs = t.TimeMs
+		old.version = source.Version{Partition: int32(old.row[o.Origin].Int()), Offset: -1, TimeMs: old.timeMs}
 	}
-	complete := !o.placementWith(t, current).NeedsAllCounts(current, old.version) || o.awaitLatestPlacement(t)
+	placementSuffices := !o.placementWith(t, current).NeedsAllCounts(current, old.version) || o.awaitLatestPlacement(t)
 	wins, known := o.placement.Later(t.KeyHash, current, old.version)
-	if !known || !complete { // also of two deletions: the one that is dropped may be later than a row that is still to arrive
+	// Also of two deletions: the one that is dropped may be later than a row that is still to arrive.
+	if proven := known && placementSuffices; !proven {
 		o.guessed(current, old.version)
 	}
 	return wins
@@ -145,8 +167,9 @@ func (o *Table) wins(t *Task, c Change, old *tableEntry) (wins bool) {
 
 // placementWith returns a recent description of the topic, which has the partition of v if the node knows that.
 func (o *Table) placementWith(t *Task, v source.Version) *source.Placement {
-	if o.placedMs != t.NowMs || int(v.Partition) >= o.placement.Partitions {
-		o.placement, o.placedMs = o.Placement(), t.NowMs
+	if isCurrent := o.placedMs == t.NowMs && int(v.Partition) < o.placement.Partitions; !isCurrent {
+		o.placement = o.Placement()
+		o.placedMs = t.NowMs
 	}
 	return &o.placement
 }
@@ -156,7 +179,9 @@ func (o *Table) placementWith(t *Task, v source.Version) *source.Placement {
 func (o *Table) awaitLatestPlacement(t *Task) bool {
 	if o.placement.Latest != nil && o.askedMs != t.NowMs {
 		latest, err := o.placement.Latest()
-		o.placement, o.askedMs, o.outdated = latest, t.NowMs, err != nil
+		o.placement = latest
+		o.askedMs = t.NowMs
+		o.outdated = err != nil
 	}
 	return !o.outdated
 }
@@ -171,7 +196,8 @@ func (o *Table) guessed(v, w source.Version) {
 // put stores a row under the current key, or a deletion if r is nil.
 func (o *Table) put(t *Task, r row.Row) {
 	values := slices.Grow(o.values[:0], o.Width+2)[:o.Width]
-	if copy(values, r); o.KeysOnly {
+	copy(values, r)
+	if o.KeysOnly {
 		clear(values[:o.Width-1])
 	}
 	if t.Version != nil {
@@ -183,15 +209,18 @@ func (o *Table) put(t *Task, r row.Row) {
 		o.deletions.add(t, o.key)
 	}
 	t.PutRow(o.key, values)
-	clear(values)
+	clear(values) // the next deletion relies on these NULLs
 	o.values = values
 }
 
 func (o *Table) emit(t *Task, c Change) {
 	if !o.KeysOnly {
 		t.Emit(c)
-	} else if last := o.Width - 1; t.Err == nil && c.Row() != nil {
+		return
+	}
+	if t.Err == nil && c.Row() != nil {
+		last := o.Width - 1
 		t.Key = c.Row()[last].Text
-		t.Forward(Change{New: c.New[:min(len(c.New), last)]})
+		t.Forward(Change{New: c.New[:min(len(c.New), last)]}) // Emit would drop a deletion, which has no row here
 	}
 }

@@ -9,6 +9,21 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
+// Windowed adds each row to the groups of its windows that are still open. The store keys of a window begin with its
+// bound, so they form one range. A new group sets a timer for the time at which its window closes, and the timer deletes
+// that range.
+//
+// Example: tumbling windows of 60 s with 5 s of grace have an OpenMs of 65,000. A row at 61 s goes into the window that
+// starts at 60 s, and sets its timer for 125 s. When the task's event time reaches 125 s, the window is deleted. Its
+// results stay in the output, or with Final are emitted only now. A row at 119 s that arrives after that is late.
+//
+// Special cases:
+//   - With hopping windows a row can be late for some windows, and still enters the others. It counts as late once. A
+//     record of a Combiner counts for each row that it stands for.
+//   - A row whose time is NULL has no window, and is dropped.
+//   - With Batched, a closed window is deleted only after the next Flush, which reads its groups to emit their last changes.
+//   - With Retained there is no timer. The window takes no more rows, but pull queries can read it until the store drops it.
+
 // Timers is the event-time timers of an operator; see topology.Timers.
 type Timers interface {
 	Set(ms int64, name string) error
@@ -44,12 +59,13 @@ type Windowed struct {
 
 	closed []string // windows to delete after the next Flush
 	row    row.Row
-	late   bool
+	late   bool // a window of the current row has closed
 }
 
 // Apply implements Operator.
 func (w *Windowed) Apply(t *Task, c Change) {
-	switch w.late = false; {
+	w.late = false
+	switch {
 	case w.Window == nil:
 		w.add(t, c.New)
 	case w.Since1970 && t.TimeMs < 0:
@@ -66,18 +82,22 @@ func (w *Windowed) Apply(t *Task, c Change) {
 	}
 }
 
+// assign adds a row to each window of a time, with the start and the end as two more leading columns.
 func (w *Windowed) assign(t *Task, ms int64, r row.Row) {
 	w.row = append(append(w.row[:0], row.Value{}, row.Value{}), r...)
 	for start := range batch.WindowStarts(w.Window, ms) {
 		if start >= 0 || !w.Since1970 {
-			w.row[0], w.row[1] = row.FromInt(start), row.FromInt(start+w.Window.SizeMs)
+			w.row[0] = row.FromInt(start)
+			w.row[1] = row.FromInt(start + w.Window.SizeMs)
 			w.add(t, w.row)
 		}
 	}
 }
 
 func (w *Windowed) add(t *Task, r row.Row) {
-	a, closeMs, timeMs := w.Aggregate, r[0].Int()+w.OpenMs, t.TimeMs
+	a := w.Aggregate
+	closeMs := r[0].Int() + w.OpenMs
+	timeMs := t.TimeMs
 	switch {
 	case t.Timers.Reached(closeMs):
 		w.late = true
@@ -90,8 +110,9 @@ func (w *Windowed) add(t *Task, r row.Row) {
 	default:
 		a.apply(t, Change{New: r})
 	}
+	// Loading a group raises the time to that of the group, which must not reach the row's next window.
 	t.TimeMs = timeMs
-	if a.created && !w.Retained {
+	if needsTimer := a.created && !w.Retained; needsTimer { // all groups of a window set the same one
 		t.Fail(t.Timers.Set(closeMs, string(binary.BigEndian.AppendUint64(nil, r[0].Num))))
 	}
 }
@@ -118,7 +139,8 @@ func (w *Windowed) Flush(t *Task) {
 
 // close deletes a window, in steps because a write during a scan is expensive. A group's key precedes those of its values.
 func (w *Windowed) close(t *Task, window string) {
-	from, to := []byte(window), append([]byte(window), hashedKey+1)
+	from := []byte(window)
+	to := append([]byte(window), hashedKey+1) // no group's key starts with a byte above hashedKey
 	for t.Err == nil {
 		var keys [][]byte
 		t.Fail(t.Store.Keys(from, to, func(key []byte) bool {
@@ -126,7 +148,8 @@ func (w *Windowed) close(t *Task, window string) {
 			return len(keys) < sweepKeys
 		}))
 		for _, key := range keys {
-			if t.TimeMs = 0; w.Final && IsGroup(key[windowBytes:]) {
+			t.TimeMs = 0 // Results raises it to the time of the group's latest row
+			if w.Final && IsGroup(key[windowBytes:]) {
 				emitDifference(t, nil, w.Aggregate.Results(t, key))
 			}
 			t.Delete(key)
