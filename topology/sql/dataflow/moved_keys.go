@@ -7,6 +7,26 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
+// A key of a table has records in several partitions after its topic has grown, or if producers use different
+// partitioners. A query that compares versions orders those records; see operator.Table. This file finds the cases in
+// which the result may be wrong all the same, and warns of them. There are two signs that keys have moved:
+//
+//	grown      The metadata says that the topic has gained partitions.
+//	scattered  No common partitioner explains where the keys are; see source.Misfits.
+//
+// Example: a key is inserted in partition 0, the topic grows, and the key is deleted in partition 2. A query that takes
+// records as they arrive may get the deletion first, and keep the row: source.ArrivalWarning. A query with versions is
+// right while the tombstone exists. But once compaction has removed that, the insert in partition 0 is the key's only
+// record: source.TombstoneWarning.
+//
+// Special cases:
+//   - A record that is younger than the topic's retention of tombstones cannot have outlived its own. So a query that
+//     keeps up gets no TombstoneWarning.
+//   - A query that began at the latest record is not warned of a growth alone, only if its own records are scattered too.
+//   - Scattered keys without a growth may come from a custom partitioner that never moves one. A user can accept that.
+//   - A topic that a query writes (Hashed) has a known partitioner, so its keys are never tested for being scattered.
+//   - Until all nodes are upgraded no versions are stored, so even a query that would order the records is warned.
+
 // metadataWait is how long a task holds back its first misplaced key, so that its node can learn of added partitions.
 const metadataWait = 10 * time.Second
 
@@ -30,7 +50,8 @@ func (in *input) doubtOrder() {
 // awaitsMetadata reports whether the current record of the source is held back; see metadataWait.
 func (p *processor) awaitsMetadata() bool {
 	v := &p.table
-	if v.misplaced = v.inPlace && v.in.misplaces(p.ctx.Input().Key, p.task.Partition); v.misplaced && v.misplacedAt.IsZero() {
+	v.misplaced = v.inPlace && v.in.misplaces(p.ctx.Input().Key, p.task.Partition)
+	if v.misplaced && v.misplacedAt.IsZero() { // only the first one starts the wait
 		v.misplacedAt = v.checkedAt
 	}
 	return v.misplaced && v.checkedAt.Sub(v.misplacedAt) < metadataWait
@@ -54,36 +75,48 @@ func (l *lowering) ordersMovedKeys(in *input) bool {
 	return l.query.OrdersMovedKeys && !in.Hashed && in.Partitions != 1
 }
 
-// movedKeys returns a warning if the key of the source's current record may have others that the query misses or cannot order. A recent
-// record cannot have outlived its tombstone, so a query that keeps up is not warned of that.
+// movedKeys returns a warning if the key of the source's current record may have others that the query misses or
+// cannot order.
 func (p *processor) movedKeys() string {
-	v, in := &p.table, p.table.in
-	byArrival, upgrading := !v.versions && (in.stays || in.unordered), v.versions && !v.upgraded
-	if v.placement.Partitions < 2 || !byArrival && !upgrading && !v.placement.DropsTombstones() {
+	v := &p.table
+	in := v.in
+	byArrival := !v.versions && (in.stays || in.unordered)
+	upgrading := v.versions && !v.upgraded
+	atRisk := v.placement.Partitions > 1 && (byArrival || upgrading || v.placement.DropsTombstones())
+	if !atRisk {
 		return ""
 	}
-	old := v.checkedAt.UnixMilli()-p.ctx.Input().TimestampMs >= v.placement.DeleteRetentionMs
-	grown := len(v.placement.GrownFrom) > 0 || !in.Hashed && in.Partitions > 0 && v.placement.Partitions > in.Partitions
-	scattered := !in.Hashed && (byArrival || old) && p.noteMisfits(byArrival && !grown).All()
+	mayOutliveTombstone := v.checkedAt.UnixMilli()-p.ctx.Input().TimestampMs >= v.placement.DeleteRetentionMs
+	exceedsPlan := !in.Hashed && in.Partitions > 0 && v.placement.Partitions > in.Partitions
+	grown := len(v.placement.GrownFrom) > 0 || exceedsPlan
+	scattered := false
+	if testsKey := !in.Hashed && (byArrival || mayOutliveTombstone); testsKey {
+		scattered = p.noteMisfits(byArrival && !grown).All()
+	}
 	switch {
+	case !grown && !scattered:
+		return ""
 	case byArrival && grown && (scattered || !in.latest):
 		return source.ArrivalWarning(in.Topic)
-	case byArrival && scattered && in.acceptsPartitioner(): // so no key has moved
 	case byArrival && scattered:
+		if in.acceptsPartitioner() { // so no key has moved
+			return ""
+		}
 		return source.PartitionerWarning(in.Topic)
-	case !grown && !scattered:
 	case upgrading:
 		return "keys of topic " + in.Topic + " may have moved between partitions, so a deleted row can return during the upgrade; " +
 			"finish that, and create the query again"
-	case old:
+	case mayOutliveTombstone:
 		return source.TombstoneWarning(in.Topic)
 	}
 	return ""
 }
 
 // noteMisfits adds the source's current record to those that the query's tasks on this node have noted, and returns the result.
+// With share it also passes a new result to Cluster.ShareMisfits.
 func (p *processor) noteMisfits(share bool) source.Misfits {
-	v, in := &p.table, p.table.in
+	v := &p.table
+	in := v.in
 	partitions := v.placement.Partitions
 	if in.Partitions > 0 {
 		partitions = min(partitions, in.Partitions) // the proof needs one count for all records
@@ -91,9 +124,10 @@ func (p *processor) noteMisfits(share bool) source.Misfits {
 	was := source.Misfits(in.misfits.Load())
 	is := was.With(p.ctx.Input().Key, p.task.Partition, partitions)
 	if is != was {
-		is |= source.Misfits(in.misfits.Or(uint32(is)))
+		is |= source.Misfits(in.misfits.Or(uint32(is))) // another task may have added bits meanwhile
 	}
-	if share && is != v.shared && v.upgraded && in.cluster.ShareMisfits != nil {
+	canShare := v.upgraded && in.cluster.ShareMisfits != nil
+	if share && canShare && is != v.shared {
 		in.cluster.ShareMisfits(in.Topic, is)
 		v.shared = is
 	}

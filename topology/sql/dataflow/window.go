@@ -11,6 +11,29 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
+// In a plan, a Window node repeats each row for its windows and appends their start and end, and an Aggregate groups by
+// those like by any column. timedAggregate looks for the cases in which the watermark can close such groups:
+//
+//	the Aggregate reads the Window      One operator does both, after the repartition. So a row of hopping windows
+//	                                    crosses the topic once, and not once for each window.
+//	the bounds come from further below  The operator takes the first bound in GROUP BY, and closes by its lag.
+//	the Window makes sessions           See session.go.
+//
+// In all three, the bounds move to the front of GROUP BY, because the store keys of a window must begin with its time.
+// aggregation.outputs restores the order of the statement.
+//
+// Example: count(*) with GROUP BY region, window_end, over tumbling windows of a minute with 5 s of grace. The operator
+// groups by (window_start, window_end, region), closes a window 65 s after its start, and emits (region, window_end,
+// count). Its input is repartitioned by region alone, and needs no time column if that is the time of the record.
+//
+// Special cases:
+//   - If the time column has no lag (see event_time.go), the general operators take over. No row is late for them, and no
+//     window closes.
+//   - EMIT FINAL is refused then, since its results would never come, and also without a declared grace period.
+//   - Rows are combined before the repartition only if their pane tells all that the calls need. So windows that the
+//     operator assigns must follow the time of the record, and no call may read their bounds.
+//   - Without an aggregate, an infinite time is in one window, which starts and ends there, and a NULL is in none.
+
 // maxWindowValues bounds the values of all rows that hopping windows make of one row.
 const maxWindowValues = 1_000_000
 
@@ -22,8 +45,9 @@ func (l *lowering) window(n *rel.Node, w *rel.Window, f flow) (flow, error) {
 	if w.SizeMs/w.AdvanceMs*int64(len(n.Columns)) > maxWindowValues {
 		return f, syntax.Codef("54000", n.Pos, "the windows of one row have more than %d values; select fewer columns", maxWindowValues)
 	}
-	if w.AdvanceMs < w.SizeMs {
-		if f.unique = nil; f.deferred {
+	if repeatsRows := w.AdvanceMs < w.SizeMs; repeatsRows {
+		f.unique = nil
+		if f.deferred { // a burst before a commit must not be multiplied, so the next stage does that
 			l.note("window", l.lineage(n))
 			f = l.repartition(f, sequence(0, len(f.columns)), l.name("window"), f.partitions)
 		}
@@ -58,11 +82,17 @@ type windowGroups struct {
 // timedAggregate lowers an Aggregate whose state the watermark can delete.
 func (l *lowering) timedAggregate(written *rel.Node) (f flow, ok bool, err error) {
 	n := overWindow(written)
-	op, input := n.Op.(*rel.Aggregate), n.Inputs[0]
-	g, start := windowGroups{node: written, ksql: op.KSQL}, len(input.Columns)-2
-	bounds, clause := []int{start, start + 1}, &rel.Window{}
-	if w, direct := input.Op.(*rel.Window); direct && slices.ContainsFunc(op.GroupBy, func(c int) bool { return c >= start }) {
-		g.window, clause, input = w, w, input.Inputs[0]
+	op := n.Op.(*rel.Aggregate)
+	input := n.Inputs[0]
+	g := windowGroups{node: written, ksql: op.KSQL}
+	start := len(input.Columns) - 2 // the column of window_start, if the input is a Window
+	bounds := []int{start, start + 1}
+	clause := &rel.Window{} // g.window, but never nil
+	w, readsWindow := input.Op.(*rel.Window)
+	if readsWindow && slices.ContainsFunc(op.GroupBy, func(c int) bool { return c >= start }) {
+		g.window = w
+		clause = w
+		input = input.Inputs[0] // the Window itself is not lowered
 	}
 	if f, err = l.lower(input); err != nil {
 		return f, false, err
@@ -75,10 +105,15 @@ func (l *lowering) timedAggregate(written *rel.Node) (f flow, ok bool, err error
 		g.time = g.time.windowed(clause, start)
 		ok = g.time.columns[start].window
 	case at >= 0:
-		bounds, ok = op.GroupBy[at:at+1], true
+		bounds = op.GroupBy[at : at+1]
+		ok = true
 	}
 	var declared bool
-	if g.graceMs, declared = g.time.grace(clause.GraceMs); l.final() && (ok && !declared || !ok && g.window != nil) {
+	g.graceMs, declared = g.time.grace(clause.GraceMs)
+	// An aggregate without windows is not refused here, since it may read final results.
+	lacksGrace := ok && !declared
+	lacksEventTime := !ok && g.window != nil
+	if l.final() && (lacksGrace || lacksEventTime) {
 		return f, false, notFinal(n.Pos)
 	}
 	if !ok {
@@ -87,16 +122,18 @@ func (l *lowering) timedAggregate(written *rel.Node) (f flow, ok bool, err error
 	if err := l.groupByWindow(&g, n, bounds); err != nil {
 		return f, false, err
 	}
-	g.combinable = l.query.Layout >= appendingLayout && l.combines(n, op) && l.settles(written.Inputs[0]) &&
-		(g.window == nil || g.time.exact(g.window.Time) && !readsBounds(n))
+	paneSuffices := g.window == nil || (g.time.exact(g.window.Time) && !readsBounds(n))
+	g.combinable = l.query.Layout >= appendingLayout && paneSuffices && l.combines(n, op) && l.settles(written.Inputs[0])
 	l.note("window", g.graceMs, l.final(), g.window != nil)
 	f = f.leaving(f.stage.root().mixed)
-	if l.at(n); clause.Session {
+	l.at(n)
+	if clause.Session {
 		f = l.sessionAggregate(g, f)
 	} else {
 		f = l.windowAggregate(g, f)
 	}
-	l.finalized, f.stage.root().timed = l.final(), true
+	l.finalized = l.final()
+	f.stage.root().timed = true
 	return f, true, nil
 }
 
@@ -117,8 +154,10 @@ func overWindow(n *rel.Node) *rel.Node {
 	if !ok {
 		return n
 	}
-	below, from := n.Inputs[0].Inputs, copiedColumns(project)
-	if _, ok := below[0].Op.(*rel.Window); !ok || slices.Contains(from, -1) {
+	below := n.Inputs[0].Inputs
+	from := copiedColumns(project)
+	_, readsWindow := below[0].Op.(*rel.Window)
+	if computes := slices.Contains(from, -1); computes || !readsWindow {
 		return n
 	}
 	return rel.MapColumns(n, below, func(column int) int { return from[column] })
@@ -126,10 +165,13 @@ func overWindow(n *rel.Node) *rel.Node {
 
 // groupByWindow compiles n with the bounds first in GROUP BY.
 func (l *lowering) groupByWindow(g *windowGroups, n *rel.Node, bounds []int) (err error) {
-	op, reordered := *n.Op.(*rel.Aggregate), *n
+	op := *n.Op.(*rel.Aggregate)
+	reordered := *n
 	written := op.GroupBy
 	keys := slices.DeleteFunc(slices.Clone(written), func(c int) bool { return slices.Contains(bounds, c) })
-	op.GroupBy, g.bounds, g.keys = slices.Concat(bounds, keys), len(bounds), len(keys)
+	op.GroupBy = slices.Concat(bounds, keys)
+	g.bounds = len(bounds)
+	g.keys = len(keys)
 	reordered.Columns = append(pick(n.Inputs[0].Columns, op.GroupBy), n.Columns[len(written):]...)
 	if g.aggregation, err = l.aggregation(&reordered, &op); err != nil {
 		return err
@@ -138,20 +180,21 @@ func (l *lowering) groupByWindow(g *windowGroups, n *rel.Node, bounds []int) (er
 	return nil
 }
 
+// windowAggregate adds the operator.Windowed for tumbling or hopping windows.
 func (l *lowering) windowAggregate(g windowGroups, f flow) flow {
-	name, first, metered := l.name("window"), g.time.columns[g.inputs[0]], l.metered()
+	name := l.name("window")
+	first := g.time.columns[g.inputs[0]] // the lag of the first bound
+	metered := l.metered()
 	template := operator.Windowed{OpenMs: first.maxMs + 1 + g.graceMs, Final: l.final(), Window: g.window}
-	columns, leading := g.inputs, 1
-	if template.RecordTime = g.window != nil && g.time.exact(g.window.Time); template.RecordTime {
-		columns, leading = g.inputs[2:], 0
-	} else if g.window != nil {
-		columns = append([]int{g.window.Time}, g.inputs[2:]...)
-	}
+	template.RecordTime = g.window != nil && g.time.exact(g.window.Time)
+	columns, leading := g.operatorInputs(template.RecordTime)
 	if l.ksql && g.keys > 1 {
-		f.by = nil // as in the old planner: in the task of an outer join, windows would close later
+		f.by = nil // as in the planner of 0.2.0: in the task of an outer join, windows would close later
 	}
-	input, keys := l.narrow(f, columns), sequence(leading, g.keys)
-	combined := g.combinable && input.partitions > 1 && !input.by.within(keys)
+	input := l.narrow(f, columns)
+	keys := sequence(leading, g.keys)
+	changesTasks := input.partitions > 1 && !input.by.within(keys)
+	combined := g.combinable && changesTasks
 	key := operator.NewKey(append(make([]row.Column, g.bounds), pick(input.columns, keys)...), sequence(0, g.bounds+g.keys))
 	key.Bounds = g.bounds
 	aggregate := func() *operator.Aggregate {
@@ -165,36 +208,57 @@ func (l *lowering) windowAggregate(g windowGroups, f flow) flow {
 	} else {
 		input = l.groupInput(input, keys, g.ksql, name)
 	}
-	if f = input; g.window != nil {
+	f = input
+	if g.window != nil {
 		f = withBounds(f, sequence(leading, len(columns)-leading))
 	}
 	f = g.results(f)
-	f.appendOnly = l.final() || l.upserted == g.node || len(g.calls) == 0 && !l.ksql
+	onlyListsGroups := len(g.calls) == 0 && !l.ksql // ksqlDB emits a result for each input, even an equal one
+	f.appendOnly = l.final() || l.upserted == g.node || onlyListsGroups
 	f.deferred = l.defers && !f.appendOnly
 	s := l.windowStore(g, name, &template)
 	if template.Retained {
 		l.keepGroups(g.node, s, aggregate(), g.aggregation)
 	}
 	var delayMs int64
-	if l.final() {
+	if l.final() { // the timer emits results, whose times go back to the window's earliest record
 		delayMs = template.OpenMs - first.minMs
 	}
 	f.stream = l.stateful(input, name, s, func() operator.Operator {
 		w := template
-		if w.Aggregate = aggregate(); f.deferred {
+		w.Aggregate = aggregate()
+		if f.deferred {
 			w.Batched = &operator.Batched{Grouped: w.Aggregate, Key: key, Defer: true}
 		}
 		return &w
 	}, l.timers(name, delayMs))
-	out := g.time.with(g.time)
+	l.times[g.node] = g.resultTime()
+	return f
+}
+
+// operatorInputs returns the columns that an operator.Windowed gets, and how many of them precede the keys: one for a bound
+// or for the time, or none if it assigns windows by the time of the record.
+func (g windowGroups) operatorInputs(recordTime bool) (columns []int, leading int) {
+	switch {
+	case recordTime:
+		return g.inputs[2:], 0
+	case g.window != nil:
+		return append([]int{g.window.Time}, g.inputs[2:]...), 1
+	}
+	return g.inputs, 1
+}
+
+// resultTime returns the event time of the results. Each has the time of a row of its group, so the columns of GROUP BY
+// keep their lags.
+func (g windowGroups) resultTime() eventTime {
+	out := g.time.combinedWith(g.time)
 	for i, at := range g.outputs[:len(g.outputs)-len(g.calls)] {
 		if c, ok := g.time.columns[g.inputs[at]]; ok {
 			c.latestOf = 0
 			out.columns[i] = c
 		}
 	}
-	l.times[g.node] = out
-	return f
+	return out
 }
 
 // withBounds returns a flow, but for its stream, with two columns for the bounds of a window, and then some columns of f.
@@ -206,14 +270,17 @@ func withBounds(f flow, columns []int) flow {
 func (g windowGroups) results(f flow) flow {
 	groups := g.outputs[:len(g.outputs)-len(g.calls)]
 	f.unique = setsOf(sequence(g.bounds, g.keys))
-	f.unique, f.bound = append(f.unique, sequence(0, g.bounds)), "" // either bound identifies the window
+	f.unique = append(f.unique, sequence(0, g.bounds)) // either bound identifies the window
+	f.bound = ""
 	return f.through(g.node.Columns, groups)
 }
 
 // windowStore declares the store of an operator.Windowed. That of ksqlDB's WINDOW clause retains closed windows for pull queries.
 func (l *lowering) windowStore(g windowGroups, name string, op *operator.Windowed) store {
-	w, keptMs := g.window, op.OpenMs-g.time.columns[g.inputs[0]].minMs
-	if w == nil || l.query.Statement == nil || l.query.Statement.WindowStart < 0 || w.OffsetMs != 0 {
+	w := g.window
+	keptMs := op.OpenMs - g.time.columns[g.inputs[0]].minMs
+	isWindowClause := w != nil && w.OffsetMs == 0 && l.query.Statement != nil && l.query.Statement.WindowStart >= 0
+	if !isWindowClause {
 		return l.store(name, "the groups of open windows", boundByTime(keptMs))
 	}
 	op.Since1970 = true
@@ -221,7 +288,10 @@ func (l *lowering) windowStore(g windowGroups, name string, op *operator.Windowe
 	if w.RetentionMs != nil {
 		windows = windows.Retention(span(max(*w.RetentionMs, op.OpenMs)))
 	}
-	if op.Retained = !op.Final && !l.transient && op.OpenMs >= w.SizeMs && op.OpenMs <= maxSpanMs; !op.Retained {
+	servesPulls := !op.Final && !l.transient // with EMIT FINAL, the store has results that the topic does not have yet
+	fitsWindowStore := op.OpenMs >= w.SizeMs && op.OpenMs <= maxSpanMs
+	op.Retained = servesPulls && fitsWindowStore
+	if !op.Retained {
 		return l.store(name, "the groups of open windows", boundByTime(keptMs))
 	}
 	s := l.store(name, "the groups of retained windows", boundByTime(windows.Kept().Milliseconds()))
