@@ -11,25 +11,54 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
+// Some parts of a plan run many times: a correlated subquery and the right side of LATERAL once for each outer row, and
+// the step of WITH RECURSIVE once for each round. compile marks them with place.repeated. Within such a part, a node
+// varies if it reads an outer value or a working table. One that does not vary runs only once:
+//   - cached keeps its rows, and replays them in each run.
+//   - indexed is for such a node below a Filter that varies. It keeps the rows in a hash table, by the columns that the
+//     Filter equates with outer values, and passes on only one bucket in each run.
+//
+// Example: a subquery runs for each customer c, and reads
+//
+//	FROM orders o WHERE o.customer = c.id AND o.amount > 100 AND o.day > c.since
+//
+// The scan does not vary, and the Filter does. orders is read once, with amount > 100 applied, into a table by customer.
+// Each run looks up c.id. The Filter then tests its whole condition on that bucket, which also covers day > c.since.
+//
+// Special cases:
+//   - Nothing is read until the first run, and the rows count against the query's memory until it ends.
+//   - A volatile function does not make a node vary, so random() in a cached node has the same values in each run.
+//     dependencies.volatile only keeps a correlated subquery from remembering its results; see subquery.go.
+//   - A part of the condition with a volatile function or a subquery is left to the Filter. Testing it both here and
+//     there could give two results, or do the work twice.
+//   - An equation is used only if both sides have the same keys for equal values; see sameValues. Without any such
+//     equation all rows are in one bucket.
+//   - A row with a NULL in an indexed column is not kept, since it equals nothing.
+
 // dependencies says why the rows of a node can differ from one run to the next.
 type dependencies struct {
-	outer    bool
-	working  []int // the IDs of enclosing Recursives
-	volatile bool
+	outer    bool  // it reads a value of the enclosing query
+	working  []int // the IDs of the enclosing Recursives whose working tables it reads
+	volatile bool  // see callsVolatile
 }
 
+// dependenciesOf covers a node, its inputs and its subqueries. It remembers the result, since each node above asks again.
 func (q *query) dependenciesOf(n *rel.Node) dependencies {
 	d, ok := q.dependencies[n]
 	if ok {
 		return d
 	}
+	// The Outer expressions of a subquery or a LATERAL input refer to its arguments, and not to the query around n. Those
+	// arguments are among the expressions of n.
 	include := func(child *rel.Node, sameOuter bool) {
 		c := q.dependenciesOf(child)
-		d.outer, d.volatile = d.outer || c.outer && sameOuter, d.volatile || c.volatile
+		d.outer = d.outer || (c.outer && sameOuter)
+		d.volatile = d.volatile || c.volatile
 		d.working = append(d.working, c.working...)
 	}
 	for _, e := range rel.Expressions(n) {
-		d.outer, d.volatile = d.outer || contains[*rel.Outer](e), d.volatile || q.callsVolatile(e)
+		d.outer = d.outer || contains[*rel.Outer](e)
+		d.volatile = d.volatile || q.callsVolatile(e)
 		syntax.Walk(e, func(e syntax.Expr) bool {
 			if sub, ok := e.(*rel.Subplan); ok {
 				include(sub.Root, false)
@@ -39,12 +68,13 @@ func (q *query) dependenciesOf(n *rel.Node) dependencies {
 	}
 	join, _ := n.Op.(*rel.Join)
 	for i, input := range n.Inputs {
-		include(input, i == 0 || join == nil || join.Lateral == nil)
+		isLateral := i > 0 && join != nil && join.Lateral != nil
+		include(input, !isLateral)
 	}
 	switch op := n.Op.(type) {
 	case *rel.WorkingTable:
 		d.working = []int{op.ID}
-	case *rel.Recursive:
+	case *rel.Recursive: // its own working table starts anew in each run
 		d.working = slices.DeleteFunc(d.working, func(id int) bool { return id == op.ID })
 	}
 	slices.Sort(d.working)
@@ -66,9 +96,10 @@ func (q *query) varies(n *rel.Node) bool {
 func (q *query) callsVolatile(e syntax.Expr) (found bool) {
 	syntax.Walk(e, func(e syntax.Expr) bool {
 		if call, ok := e.(*syntax.Call); ok && !found {
-			alone := *call
-			alone.Args = slices.Repeat([]syntax.Expr{&syntax.Literal{}}, len(call.Args))
-			found = q.scope.Volatile(&alone) && !q.scope.ReadsClock(&alone)
+			// Volatile and ReadsClock search the arguments too, where a now() would excuse a volatile call around it.
+			bare := *call
+			bare.Args = slices.Repeat([]syntax.Expr{&syntax.Literal{}}, len(call.Args))
+			found = q.scope.Volatile(&bare) && !q.scope.ReadsClock(&bare)
 		}
 		return !found
 	})
@@ -99,24 +130,28 @@ func (q *query) cached(input operator) operator {
 // columns that the condition equates with outer values.
 func (q *query) indexed(n *rel.Node, condition syntax.Expr, at place) operator {
 	var columns []int
-	var probes []syntax.Expr
-	var invariant []syntax.Expr
+	var probes []syntax.Expr    // for each of the columns, the outer value that it must equal
+	var invariant []syntax.Expr // the conditions that are the same in each run
 	for _, e := range rel.Conjuncts(condition) {
 		switch ref, op, other := comparison(e); {
-		case contains[*rel.Subplan](e) || q.callsVolatile(e):
+		case contains[*rel.Subplan](e) || q.callsVolatile(e): // left to the Filter
 		case !contains[*rel.Outer](e):
 			invariant = append(invariant, e)
 		case op == "=":
 			if t, err := q.plainCompiler().Type(other); err == nil && q.sameValues(t, ref.Type) {
-				columns, probes = append(columns, ref.Column), append(probes, other)
+				columns = append(columns, ref.Column)
+				probes = append(probes, other)
 			}
 		}
 	}
 	if invariant != nil {
 		n = &rel.Node{Op: &rel.Filter{Condition: rel.And(invariant...)}, Inputs: []*rel.Node{n}, Columns: n.Columns, Pos: n.Pos}
 	}
-	input, key, x := q.compile(n, place{}), q.groupKey(n.Columns, columns), q.expressions(at)
-	values, probe := x.all(probes), make(row.Row, len(n.Columns))
+	input := q.compile(n, place{})
+	key := q.groupKey(n.Columns, columns)
+	x := q.expressions(at)
+	values := x.all(probes)
+	probe := make(row.Row, len(n.Columns)) // shaped like a row of n, so that key encodes both alike
 	load := sync.OnceValues(func() (*hashTable[[]row.Row], error) {
 		index := newHashTable[[]row.Row](q.account("a subquery"))
 		return index, input(func(r row.Row) error {
@@ -147,10 +182,17 @@ func (q *query) indexed(n *rel.Node, condition syntax.Expr, at place) operator {
 
 // sameValues reports whether values of two types can be compared without a conversion.
 func (q *query) sameValues(a, b row.Type) bool {
-	if a.Kind == row.Timestamp && a.Postgres != b.Postgres && q.scope.Zone != nil && q.scope.Zone != time.UTC {
+	// A timestamp without a zone equals another instant in each zone.
+	mixesTimestamps := a.Kind == row.Timestamp && a.Postgres != b.Postgres
+	hasZone := q.scope.Zone != nil && q.scope.Zone != time.UTC
+	if mixesTimestamps && hasZone {
 		return false
 	}
-	return a.Equal(b) && expr.SameKeys(a, b) && !expr.PaddedWithoutRules(a) && !expr.PaddedWithoutRules(b) || isInteger(a) && isInteger(b)
+	if isInteger(a) && isInteger(b) {
+		return true
+	}
+	keysKeepPadding := expr.PaddedWithoutRules(a) || expr.PaddedWithoutRules(b) // which comparisons ignore
+	return a.Equal(b) && expr.SameKeys(a, b) && !keysKeepPadding
 }
 
 func isInteger(t row.Type) bool { return t.Kind == row.Int || t.Kind == row.BigInt }

@@ -14,6 +14,24 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
+// A join reads its right input into a hash table by the join key (build), and then looks each left row up in it (probe).
+// Without keys all rows are in one bucket, which makes it a nested loop. A pair is emitted when it is found. An unpaired
+// row, which an outer, semi or anti join returns without a partner, is emitted once it is known whether it has a match:
+// a probing row after its bucket, and the rows of the table at the end.
+//
+// Example: a FULL JOIN of the left keys 1 and 2 with the right keys 2 and 3. The table has 2 and 3. Probing emits
+// (1, NULL) and (2, 2), and marks 2 as matched. The pass over the table then emits (NULL, 3).
+//
+// Special cases:
+//   - If the table exceeds the memory limit, the sides change roles, since the left input may fit. That is not tried for
+//     a table that later runs reuse, nor for AS OF, which needs the versions in the table.
+//   - With time bounds or AS OF each bucket is sorted by time, so a probe finds its candidates by binary search.
+//   - A row with a NULL in its time bounds, or in a key column that is not NullEqual, matches nothing. It is dropped at
+//     once, unless it is returned unpaired.
+//   - A semi or anti join without a further condition keeps one right row for each key.
+//   - If the table is empty, the other input is not read, unless its unmatched rows are returned.
+//   - LATERAL has no table, because its right input differs for each left row.
+
 // joinSide is one input of a join.
 type joinSide struct {
 	run     operator
@@ -23,7 +41,7 @@ type joinSide struct {
 	slots   row.Row // its part of joiner.pair
 
 	// Whether a row is returned without a partner, if it has a match and if it has none.
-	aloneIfMatched, aloneIfUnmatched bool
+	unpairedIfMatched, unpairedIfUnmatched bool
 }
 
 type joinRow struct {
@@ -31,7 +49,7 @@ type joinRow struct {
 	matched bool
 }
 
-// joiner is a hash join. Without keys all rows are in one bucket, which makes it a nested loop.
+// joiner is the state of one join.
 type joiner struct {
 	q            *query
 	op           *rel.Join
@@ -47,7 +65,8 @@ type joiner struct {
 }
 
 func (q *query) join(n *rel.Node, op *rel.Join, at place) operator {
-	j, right := q.newJoiner(n, op, at), n.Inputs[1]
+	j := q.newJoiner(n, op, at)
+	right := n.Inputs[1]
 	j.left.run = q.compile(n.Inputs[0], at)
 	switch {
 	case op.AsOf != nil:
@@ -55,8 +74,9 @@ func (q *query) join(n *rel.Node, op *rel.Join, at place) operator {
 		j.readVersions(right)
 	case op.Lateral != nil:
 		return j.lateral(right, at)
-	case at.repeated && !q.varies(right):
-		j.right.run, j.keepsTable = q.compile(right, place{}), true
+	case at.repeated && !q.varies(right): // the table is its cache, so the input needs none
+		j.right.run = q.compile(right, place{})
+		j.keepsTable = true
 	default:
 		j.right.run = q.compile(right, at)
 	}
@@ -64,21 +84,27 @@ func (q *query) join(n *rel.Node, op *rel.Join, at place) operator {
 }
 
 func (q *query) newJoiner(n *rel.Node, op *rel.Join, at place) *joiner {
-	leftColumns, rightColumns := n.Inputs[0].Columns, n.Inputs[1].Columns
+	leftColumns := n.Inputs[0].Columns
+	rightColumns := n.Inputs[1].Columns
 	pair := make(row.Row, len(leftColumns)+len(rightColumns))
 	left := &joinSide{key: &keyEncoder{q: q, columns: leftColumns}, time: -1, slots: pair[:len(leftColumns)]}
 	right := &joinSide{key: &keyEncoder{q: q, columns: rightColumns}, time: -1, slots: pair[len(leftColumns):]}
-	left.aloneIfMatched, left.aloneIfUnmatched = op.Kind == rel.Semi, op.Kind == rel.Left || op.Kind == rel.Full || op.Kind == rel.Anti
-	right.aloneIfUnmatched = op.Kind == rel.Right || op.Kind == rel.Full
+	left.unpairedIfMatched = op.Kind == rel.Semi
+	left.unpairedIfUnmatched = op.Kind == rel.Left || op.Kind == rel.Full || op.Kind == rel.Anti
+	right.unpairedIfUnmatched = op.Kind == rel.Right || op.Kind == rel.Full
 	for _, k := range op.Keys {
-		left.key.keys, right.key.keys = append(left.key.keys, rel.SortKey{Column: k.Left}), append(right.key.keys, rel.SortKey{Column: k.Right})
+		left.key.keys = append(left.key.keys, rel.SortKey{Column: k.Left})
+		right.key.keys = append(right.key.keys, rel.SortKey{Column: k.Right})
 		if !k.NullEqual {
-			left.notNull, right.notNull = append(left.notNull, k.Left), append(right.notNull, k.Right)
+			left.notNull = append(left.notNull, k.Left)
+			right.notNull = append(right.notNull, k.Right)
 		}
 	}
 	if b := op.Bounds; b != nil {
-		left.time, right.time = b.Left, b.Right
-		left.notNull, right.notNull = append(left.notNull, b.Left), append(right.notNull, b.Right)
+		left.time = b.Left
+		right.time = b.Right
+		left.notNull = append(left.notNull, b.Left)
+		right.notNull = append(right.notNull, b.Right)
 	}
 	j := &joiner{q: q, op: op, left: left, right: right, build: right, probe: left, pair: pair, out: pair[:len(n.Columns)]}
 	j.x = q.expressions(at)
@@ -99,16 +125,18 @@ func (j *joiner) run(emit sink) error {
 	}
 	if j.table == nil {
 		tooLarge, err := j.buildTable()
-		if tooLarge && j.build == j.right && !j.keepsTable && j.op.AsOf == nil { // no row was emitted yet, and the left input may fit
+		canSwapSides := j.build == j.right && !j.keepsTable && j.op.AsOf == nil
+		if tooLarge && canSwapSides { // no row was emitted yet
 			j.dropTable()
-			j.build, j.probe = j.left, j.right
+			j.build = j.left
+			j.probe = j.right
 			_, err = j.buildTable()
 		}
 		if err != nil {
 			return err
 		}
 	}
-	if len(j.table.values) == 0 && !j.probe.aloneIfUnmatched {
+	if len(j.table.values) == 0 && !j.probe.unpairedIfUnmatched {
 		return nil
 	}
 	return j.probeTable(emit)
@@ -116,10 +144,11 @@ func (j *joiner) run(emit sink) error {
 
 // skips reports whether a NULL keeps a row out of the result. ksqlDB's joins of streams count such rows.
 func (j *joiner) skips(side *joinSide, r row.Row) bool {
-	if side.aloneIfUnmatched || !anyNull(r, side.notNull) {
+	if side.unpairedIfUnmatched || !anyNull(r, side.notNull) {
 		return false
 	}
-	if j.q.env.Skipped != nil && j.q.scope.Dialect == syntax.KSQL && (j.op.Lookup || j.op.Bounds != nil) {
+	isStreamJoin := j.op.Lookup || j.op.Bounds != nil
+	if isStreamJoin && j.q.scope.Dialect == syntax.KSQL && j.q.env.Skipped != nil {
 		j.q.env.Skipped()
 	}
 	return true
@@ -159,12 +188,12 @@ func (j *joiner) buildTable() (tooLarge bool, err error) {
 
 func (j *joiner) probeTable(emit sink) error {
 	var buckets []*[]joinRow // those whose rows can be returned without a partner
-	if j.build.aloneIfMatched || j.build.aloneIfUnmatched {
+	if j.build.unpairedIfMatched || j.build.unpairedIfUnmatched {
 		buckets = j.table.values
 	}
 	for _, bucket := range buckets {
 		for i := range *bucket {
-			(*bucket)[i].matched = false
+			(*bucket)[i].matched = false // a table that is kept has the marks of the last run
 		}
 	}
 	if err := j.probe.run(func(r row.Row) error { return j.probeRow(r, emit) }); err != nil {
@@ -172,7 +201,7 @@ func (j *joiner) probeTable(emit sink) error {
 	}
 	for _, bucket := range buckets {
 		for _, r := range *bucket {
-			if err := j.alone(j.build, r, emit); err != nil {
+			if err := j.emitUnpaired(j.build, r, emit); err != nil {
 				return err
 			}
 		}
@@ -185,28 +214,32 @@ func (j *joiner) probeRow(r row.Row, emit sink) error {
 		return nil
 	}
 	copy(j.probe.slots, r)
-	partners, matched := j.partners(r), false
+	partners := j.partners(r)
+	matched := false
 	for i := range partners {
 		if err := j.q.check(); err != nil {
 			return err
 		}
 		partner := &partners[i]
-		if partner.matched && j.build == j.left && j.onlyKeysMatter() {
-			break // the whole bucket is matched
+		if bucketIsMatched := partner.matched && j.build == j.left && j.onlyKeysMatter(); bucketIsMatched {
+			break
 		}
-		if copy(j.build.slots, partner.row); j.op.AsOf != nil && !validAt(partner.row, r[*j.op.AsOf]) || !j.matches() {
+		copy(j.build.slots, partner.row)
+		wrongVersion := j.op.AsOf != nil && !validAt(partner.row, r[*j.op.AsOf])
+		if wrongVersion || !j.matches() {
 			continue
 		}
-		matched, partner.matched = true, true
+		matched = true
+		partner.matched = true
 		if j.returnsPairs() {
 			if err := emit(j.out); err != nil {
 				return err
 			}
-		} else if j.probe == j.left {
+		} else if j.probe == j.left { // one match decides a left row; a right row goes on to mark all that it matches
 			break
 		}
 	}
-	return j.alone(j.probe, joinRow{r, matched}, emit)
+	return j.emitUnpaired(j.probe, joinRow{r, matched}, emit)
 }
 
 // partners returns the rows of the table that have the key of r, and a time that may match.
@@ -219,34 +252,47 @@ func (j *joiner) partners(r row.Row) []joinRow {
 	if j.build.time < 0 {
 		return rows
 	}
-	ms := r[j.probe.time].Int()
-	low, high := int64(math.MinInt64), ms
-	if b := j.op.Bounds; j.probe == j.right {
-		low, high = saturatingAdd(ms, -b.HighMs), saturatingAdd(ms, -max(b.LowMs, -math.MaxInt64))
-	} else if j.op.AsOf == nil {
-		low, high = saturatingAdd(ms, b.LowMs), saturatingAdd(ms, b.HighMs)
-	}
+	low, high := j.partnerTimes(r[j.probe.time].Int())
 	rows = rows[:sort.Search(len(rows), func(i int) bool { return rows[i].row[j.build.time].Int() > high })]
-	if j.oneTableKey {
+	if j.oneTableKey { // only the last version that has begun can be valid
 		return rows[max(len(rows)-1, 0):]
 	}
 	return rows[sort.Search(len(rows), func(i int) bool { return rows[i].row[j.build.time].Int() >= low }):]
 }
 
+// partnerTimes returns the earliest and the latest time of a row in the table that can match a probing row.
+func (j *joiner) partnerTimes(ms int64) (low, high int64) {
+	b := j.op.Bounds
+	switch {
+	case j.op.AsOf != nil:
+		return math.MinInt64, ms
+	case j.probe == j.right: // the bounds are for right minus left; math.MinInt64 cannot be negated
+		return saturatingAdd(ms, -b.HighMs), saturatingAdd(ms, -max(b.LowMs, -math.MaxInt64))
+	}
+	return saturatingAdd(ms, b.LowMs), saturatingAdd(ms, b.HighMs)
+}
+
 // matches tests the pair's time bounds and condition.
 func (j *joiner) matches() bool {
 	if b := j.op.Bounds; b != nil {
-		left, right := j.left.slots[b.Left], j.right.slots[b.Right]
-		if !left.Set || !right.Set || right.Int() < saturatingAdd(left.Int(), b.LowMs) || right.Int() > saturatingAdd(left.Int(), b.HighMs) {
+		left := j.left.slots[b.Left]
+		right := j.right.slots[b.Right]
+		inBounds := left.Set && right.Set &&
+			right.Int() >= saturatingAdd(left.Int(), b.LowMs) && right.Int() <= saturatingAdd(left.Int(), b.HighMs)
+		if !inBounds {
 			return false
 		}
 	}
 	return j.condition.Eval == nil || j.condition.Eval(j.x.metered(j.pair)).True()
 }
 
-// alone emits a row without a partner, if the kind of the join returns it.
-func (j *joiner) alone(side *joinSide, r joinRow, emit sink) error {
-	if r.matched && !side.aloneIfMatched || !r.matched && !side.aloneIfUnmatched {
+// emitUnpaired emits a row without a partner, if the kind of the join returns it.
+func (j *joiner) emitUnpaired(side *joinSide, r joinRow, emit sink) error {
+	returned := side.unpairedIfUnmatched
+	if r.matched {
+		returned = side.unpairedIfMatched
+	}
+	if !returned {
 		return nil
 	}
 	clear(j.pair)
@@ -256,21 +302,27 @@ func (j *joiner) alone(side *joinSide, r joinRow, emit sink) error {
 
 // lateral runs the right input for each left row.
 func (j *joiner) lateral(right *rel.Node, at place) operator {
-	if j.right.aloneIfUnmatched {
+	if j.right.unpairedIfUnmatched {
 		j.q.fail(syntax.Codef("42P10", right.Pos, "LATERAL needs an INNER or a LEFT JOIN"))
 	}
-	args, outer := j.x.all(j.op.Lateral), make(row.Row, len(j.op.Lateral))
-	run, found := j.q.compile(right, place{outer: outer, working: at.working, repeated: true}), errors.New("a match is found")
+	args := j.x.all(j.op.Lateral)
+	outer := make(row.Row, len(j.op.Lateral))
+	run := j.q.compile(right, place{outer: outer, working: at.working, repeated: true})
+	found := errors.New("a match is found") // stops the right input of a semi or an anti join
 	return func(emit sink) error {
 		return j.left.run(func(l row.Row) error {
 			evaluate(outer, args, j.x.metered(l))
 			copy(j.left.slots, l)
-			key, matched := j.left.key.of(l), false
+			key := j.left.key.of(l)
+			matched := false
 			err := ignore(found, run(func(r row.Row) error {
-				if copy(j.right.slots, r); anyNull(r, j.right.notNull) || !bytes.Equal(key, j.right.key.of(r)) || !j.matches() {
+				copy(j.right.slots, r)
+				sameKey := !anyNull(r, j.right.notNull) && bytes.Equal(key, j.right.key.of(r))
+				if !sameKey || !j.matches() {
 					return nil
 				}
-				if matched = true; !j.returnsPairs() {
+				matched = true
+				if !j.returnsPairs() {
 					return found
 				}
 				return emit(j.out)
@@ -278,7 +330,7 @@ func (j *joiner) lateral(right *rel.Node, at place) operator {
 			if err != nil {
 				return err
 			}
-			return j.alone(j.left, joinRow{l, matched}, emit)
+			return j.emitUnpaired(j.left, joinRow{l, matched}, emit)
 		})
 	}
 }

@@ -7,16 +7,37 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// movingAggregate computes an aggregate over a frame that only moves forward. Rows leave the frame by retraction if the aggregate
-// supports that, or else by merging states (the two-stack queue). Only aggregates that support neither start again.
+// The frame of a window function only moves forward: rows enter at its end, and leave at its start. A row enters by being
+// added to the state newest. How rows leave depends on the aggregate:
+//   - One that can retract, such as count, removes them from newest.
+//   - One that can only merge, such as max, uses a queue of two stacks. The older rows of the frame have suffixes, each
+//     the state of one row and all later ones of that stack. A row leaves by dropping its suffix. If there are too few,
+//     all remaining rows become suffixes and newest starts empty. So each row is added at most twice.
+//   - Any other starts again from the rows that remain. So does one that holds values, for DISTINCT or ORDER BY.
+//
+// Example: max over ROWS 2 PRECEDING, with the values 5, 9, 3, 4 and 1.
+//
+//	frame  suffixes  newest  result
+//	5 9 3            9       9
+//	9 3 4  9 3       4       9       5 has left without a suffix, so those of 9 and 3 are built
+//	3 4 1  3         4       4       the result merges the first suffix and newest
+//
+// Special cases:
+//   - A frame that starts at UNBOUNDED PRECEDING loses no rows, so its inputs are not kept.
+//   - A frame that equals the previous one, as for peers in a RANGE, has the previous result.
+//   - A frame may start after the end of the previous one. The rows in between never enter.
+//   - A row that the call ignores, such as for its FILTER, keeps its place among the inputs, so that rows can be dropped
+//     by their number.
+
+// movingAggregate computes an aggregate over the frames of one partition.
 type movingAggregate struct {
 	aggregator // its account has the states
 	p          *partition
 	call       *expr.Aggregate
 	shrinks    bool // rows can leave the frame
 
-	from, to int
-	value    row.Value
+	from, to int       // the last frame
+	value    row.Value // its result
 	started  bool
 
 	inputs       []keyedRow // of the rows in the frame, if it shrinks; a row that the call ignores is nil
@@ -28,8 +49,11 @@ type movingAggregate struct {
 }
 
 func newMovingAggregate(p *partition, c *windowCall) *movingAggregate {
-	m := &movingAggregate{p: p, call: &c.aggregate, shrinks: c.frame.start.Side >= 0 || c.frame.start.Offset != nil}
-	m.q, m.account, m.inputAccount = p.q, p.q.account("OVER"), p.q.account("OVER")
+	unboundedPreceding := c.frame.start.Side < 0 && c.frame.start.Offset == nil
+	m := &movingAggregate{p: p, call: &c.aggregate, shrinks: !unboundedPreceding}
+	m.q = p.q
+	m.account = p.q.account("OVER")
+	m.inputAccount = p.q.account("OVER")
 	return m
 }
 
@@ -42,13 +66,16 @@ func (m *movingAggregate) release() {
 func (m *movingAggregate) over(from, to int) (v row.Value, err error) {
 	switch {
 	case !m.started:
-		m.started, err = true, m.reset()
+		m.started = true
+		err = m.reset()
 	case from == m.from && to == m.to:
 		return m.value, nil
 	case from > m.from:
 		err = m.drop(min(from, m.to) - m.from)
 	}
-	for m.from, m.to = from, max(m.to, from); m.to < to && err == nil; m.to++ {
+	m.from = from
+	m.to = max(m.to, from)
+	for ; m.to < to && err == nil; m.to++ {
 		if err = m.push(m.p.rows[m.to]); err == nil {
 			err = m.q.check()
 		}
@@ -65,6 +92,7 @@ func (m *movingAggregate) over(from, to int) (v row.Value, err error) {
 	return m.value, err
 }
 
+// reset empties the states, and keeps the inputs.
 func (m *movingAggregate) reset() (err error) {
 	m.account.release()
 	m.suffixes = nil
@@ -72,12 +100,13 @@ func (m *movingAggregate) reset() (err error) {
 	return err
 }
 
+// push adds a row at the end of the frame.
 func (m *movingAggregate) push(r row.Row) error {
 	in, ok := m.input(m.call, m.p.metered(r))
 	if m.shrinks {
 		var kept keyedRow
 		if ok {
-			kept = keyedRow{key: in.key, row: append(row.Row{}, in.row...)}
+			kept = keyedRow{key: in.key, row: append(row.Row{}, in.row...)} // not nil, even for a call without arguments
 		}
 		m.inputs = append(m.inputs, kept)
 		if err := m.inputAccount.Grow(Size(kept.row) + kept.overhead()); err != nil {
@@ -93,6 +122,7 @@ func (m *movingAggregate) push(r row.Row) error {
 // drop removes the first rows of the frame.
 func (m *movingAggregate) drop(count int) (err error) {
 	retracts := m.call.RemoveArgs != nil && !holdsValues(m.call)
+	merges := m.call.Merge != nil && !holdsValues(m.call)
 	for _, in := range m.inputs[:count] {
 		m.inputAccount.shrink(Size(in.row) + in.overhead())
 		if retracts && in.row != nil && err == nil {
@@ -107,7 +137,7 @@ func (m *movingAggregate) drop(count int) (err error) {
 	case count <= len(m.suffixes):
 		m.suffixes = m.suffixes[count:]
 		return nil
-	case m.call.Merge != nil && !holdsValues(m.call):
+	case merges:
 		return m.buildSuffixes()
 	}
 	err = m.reset()
@@ -121,6 +151,7 @@ func (m *movingAggregate) drop(count int) (err error) {
 	return err
 }
 
+// buildSuffixes gives all rows of the frame a suffix, from the last one back.
 func (m *movingAggregate) buildSuffixes() error {
 	err := m.reset()
 	m.suffixes = make([]row.Row, len(m.inputs))
