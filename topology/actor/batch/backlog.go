@@ -11,33 +11,50 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// backlog holds the unfinished messages of a task, in a queue for each actor. A queue is in exactly one of these places:
+// The backlog lets a task read on while handlers run. Each unfinished message is in the queue of its actor, which keeps
+// that actor's order, and in one list by offset, which tells the oldest unfinished message of the task. A queue is in
+// exactly one of these places:
 //
 //	ready → running → done → ready, or gone if it is empty
 //	  ↑ backingOff ←───┘
 //
-// A parked actor has no queue, or one with only a page of its messages: see parking.go.
+// ready queues wait for a batch, running ones are in one, and done ones wait for the task to apply their result. Only a
+// ready queue can join a batch, so an actor is never in two. dispatch.go moves the queues.
+//
+// Example: InFlight is 1 and BatchMessages is 2. Actor a has messages at the offsets 10, 12 and 13, and b one at 11. The
+// first batch has 10 and 12. a then returns to the end of ready, so the second has 11 and 13. Between the two, Oldest is 11.
+//
+// Special cases:
+//   - A message for an actor that has a queue only joins that queue, wherever it is.
+//   - The task stops reading when the ready queues can fill every free slot and one more batch for each slot. A queue
+//     counts with at most one batch of messages, so that one busy actor does not keep the others from being read.
+//   - An empty backlog is never Full, so one message fits whatever its size.
+//   - A queue goes straight to done if its first message is skipped, or if the handler is inline. Neither needs a batch.
+//   - A parked actor has no queue, or one with only a page of its messages: see parking.go. Pages are not in the list
+//     by offset, because their messages are older than those that were read since, and are in the store already.
+
+// backlog holds the unfinished messages of a task.
 type backlog struct {
 	parking
 	o        *operator
 	order    list.List // of *pending, by offset, without pages; those that are in the store come first
 	bytes    int       // with pages
 	memory   memory
-	outdated []*chunk
+	outdated []*chunk // that the next snapshot writes again
 	queues   map[string]*queue
 	requests map[string]int         // how many messages have a mailbox.RequestKey
 	skips    map[record.Offset]bool // the rows with mailbox.SkipPrefix
 
 	ready      []*queue
-	weight     int      // of the ready queues
-	backingOff []*queue // by until
-	running    map[uint64][]*queue
+	batchable  int                 // the sum over the ready queues
+	backingOff []*queue            // by retryAt
+	running    map[uint64][]*queue // by the ID of their call
 	done       []*queue
 	lastCall   uint64
 
-	unavailable time.Duration // the last wait for the handler; 0: it works
-	resume      time.Time     // when that wait ends
-	broken      error         // of a store, while a batch was made
+	unavailableWait time.Duration // the last wait for the handler; 0: it works
+	resumeAt        time.Time     // when that wait ends
+	storeErr        error         // from Start, which cannot return it; Finish does
 }
 
 // pending is an unfinished message.
@@ -52,14 +69,14 @@ type pending struct {
 
 // queue is the unfinished messages of one actor.
 type queue struct {
-	id       string
-	messages []*pending
-	paged    bool // they are a page of those that wait in the store
-	weight   int  // how many of them fit into a batch; 0 unless it is ready and not paged
-	failures int  // of the first message
-	alone    int  // this many of the next messages get a batch each, to find the one that fails
-	until    time.Time
-	retried  error // why the first message waits for the policy's next attempt
+	id         string
+	messages   []*pending
+	paged      bool      // they are a page of those that wait in the store
+	batchable  int       // how many of them fit into a batch; 0 unless it is ready and not paged
+	failures   int       // of the first message
+	suspects   int       // this many of the next messages get a batch each, to find the one that fails
+	retryAt    time.Time // while it is backing off
+	retryCause error     // why the first message waits for the policy's next attempt
 
 	actor       Actor   // as the handler got it
 	result      *Result // nil: the first message may need no handler
@@ -86,10 +103,11 @@ func (b *backlog) add(offset record.Offset, row []byte, in *chunk) error {
 	q, err := b.enqueue(offset, row, in)
 	switch {
 	case err != nil:
-	case len(q.messages) == 1:
-		b.offer(q)
-	case q.weight > 0 && q.weight < b.o.BatchMessages:
-		q.weight, b.weight = q.weight+1, b.weight+1
+	case len(q.messages) == 1: // the queue is new
+		b.schedule(q)
+	case q.batchable > 0 && q.batchable < b.o.BatchMessages: // it is ready, and its next batch has room
+		q.batchable++
+		b.batchable++
 	}
 	return err
 }
@@ -100,7 +118,8 @@ func (b *backlog) enqueue(offset record.Offset, row []byte, in *chunk) (*queue, 
 	if err != nil {
 		return nil, err
 	}
-	if p.element = b.order.PushBack(p); in != nil {
+	p.element = b.order.PushBack(p)
+	if in != nil {
 		in.add(p)
 	}
 	q := b.queues[p.ID]
@@ -124,9 +143,11 @@ func (b *backlog) decode(offset record.Offset, row []byte) (_ *pending, err erro
 
 // hold appends a message to a queue, and counts it.
 func (b *backlog) hold(q *queue, p *pending) {
-	q.messages, b.bytes = append(q.messages, p), b.bytes+len(p.row)
+	q.messages = append(q.messages, p)
+	b.bytes += len(p.row)
 	if q.paged {
-		b.pages.messages, b.pages.bytes = b.pages.messages+1, b.pages.bytes+len(p.row)
+		b.pages.messages++
+		b.pages.bytes += len(p.row)
 	}
 	if p.RequestID != "" {
 		b.requests[string(mailbox.RequestKey(&p.Message.Message))]++
@@ -137,41 +158,47 @@ func (b *backlog) hold(q *queue, p *pending) {
 func (b *backlog) release(q *queue, n int) {
 	for range n {
 		p := pop(&q.messages)
-		if b.bytes -= len(p.row); q.paged {
-			b.pages.messages, b.pages.bytes = b.pages.messages-1, b.pages.bytes-len(p.row)
+		b.bytes -= len(p.row)
+		if q.paged {
+			b.pages.messages--
+			b.pages.bytes -= len(p.row)
 		} else {
 			b.order.Remove(p.element)
 		}
 		if p.RequestID != "" {
 			key := string(mailbox.RequestKey(&p.Message.Message))
-			if b.requests[key]--; b.requests[key] == 0 {
+			b.requests[key]--
+			if b.requests[key] == 0 {
 				delete(b.requests, key)
 			}
 		}
-		b.unstore(p)
+		b.leaveChunk(p)
 	}
 }
 
-// offer gives a queue that is in no place its next turn.
-func (b *backlog) offer(q *queue) {
+// schedule gives a queue that is in no place its next turn.
+func (b *backlog) schedule(q *queue) {
 	b.deactivate(q)
 	switch {
 	case len(q.messages) == 0:
 		delete(b.queues, q.id)
 	case q.messages[0].skipped, b.o.inline != nil:
 		b.done = append(b.done, q)
-	case q.paged: // with a weight, pages would keep the task from reading
+	case q.paged: // if pages counted as batchable, they would keep the task from reading
 		b.ready = append(b.ready, q)
 	default:
-		q.weight = min(len(q.messages), b.o.BatchMessages)
-		b.ready, b.weight = append(b.ready, q), b.weight+q.weight
+		q.batchable = min(len(q.messages), b.o.BatchMessages)
+		b.batchable += q.batchable
+		b.ready = append(b.ready, q)
 	}
 }
 
+// backOff has a queue that is in no place wait until a time.
 func (b *backlog) backOff(q *queue, until time.Time) {
 	b.deactivate(q)
-	q.until = until
-	at, _ := slices.BinarySearchFunc(b.backingOff, until, func(q *queue, t time.Time) int { return cmp.Or(q.until.Compare(t), -1) })
+	q.retryAt = until
+	// An equal time counts as earlier, so that such queues keep their order.
+	at, _ := slices.BinarySearchFunc(b.backingOff, until, func(q *queue, t time.Time) int { return cmp.Or(q.retryAt.Compare(t), -1) })
 	b.backingOff = slices.Insert(b.backingOff, at, q)
 }
 
@@ -183,13 +210,16 @@ func (b *backlog) remove(q *queue, n int) error {
 		}
 	}
 	b.release(q, n)
-	q.failures, q.retried, q.alone = 0, nil, max(0, q.alone-n)
+	q.failures = 0
+	q.retryCause = nil
+	q.suspects = max(0, q.suspects-n)
 	return nil
 }
 
 func pop[T any](fifo *[]*T) *T {
 	first := (*fifo)[0]
-	(*fifo)[0], *fifo = nil, (*fifo)[1:]
+	(*fifo)[0] = nil // the array must not keep it alive
+	*fifo = (*fifo)[1:]
 	return first
 }
 
@@ -210,8 +240,14 @@ func (b *backlog) Running() int { return len(b.running) }
 
 // Full implements plan.Calls. Reading more than the next batches would only add rows to store.
 func (b *backlog) Full() bool {
-	c, n := &b.o.Config, b.Unfinished()
-	return n > 0 && (n >= c.Backlog || b.bytes >= b.messageLimit() || b.weight >= (2*c.InFlight-len(b.running))*c.BatchMessages)
+	unfinished := b.Unfinished()
+	if unfinished == 0 {
+		return false
+	}
+	c := &b.o.Config
+	freeSlots := c.InFlight - len(b.running)
+	fillsNextBatches := b.batchable >= (freeSlots+c.InFlight)*c.BatchMessages
+	return fillsNextBatches || unfinished >= c.Backlog || b.bytes >= b.messageLimit()
 }
 
 // Oldest implements plan.Calls. Parked messages count, so that watermarks, bounded runs and skips wait for them.
@@ -235,22 +271,29 @@ func (b *backlog) Skip(skipped func(topic string, offset record.Offset) bool) {
 		}
 	}
 	b.beginSweep(sweepSkipped, b.tally.Blocks)
-	leaves := func(q *queue) bool {
-		if q.messages[0].skipped {
-			b.done, b.weight, q.weight = append(b.done, q), b.weight-q.weight, 0
+	// Running queues stay where they are. Finish looks at the marks before it applies their results.
+	moveToDone := func(q *queue) bool {
+		if !q.messages[0].skipped {
+			return false
 		}
-		return q.messages[0].skipped
+		b.done = append(b.done, q)
+		b.batchable -= q.batchable
+		q.batchable = 0
+		return true
 	}
-	b.ready, b.backingOff = slices.DeleteFunc(b.ready, leaves), slices.DeleteFunc(b.backingOff, leaves)
+	b.ready = slices.DeleteFunc(b.ready, moveToDone)
+	b.backingOff = slices.DeleteFunc(b.backingOff, moveToDone)
 }
 
 // Wake implements plan.Calls.
 func (b *backlog) Wake(bool) time.Time {
-	at := b.resume
+	at := b.resumeAt // until then Start ends no backoff
 	if len(b.backingOff) > 0 && at.IsZero() {
-		at = b.backingOff[0].until
+		at = b.backingOff[0].retryAt
 	}
-	if check := b.nextRoundCheck(); at.IsZero() || !check.IsZero() && check.Before(at) {
+	check := b.nextRoundCheck()
+	checkIsEarlier := !check.IsZero() && check.Before(at)
+	if at.IsZero() || checkIsEarlier {
 		return check
 	}
 	return at

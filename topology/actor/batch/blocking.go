@@ -61,7 +61,7 @@ func (b *backlog) block(q *queue, cause error) error {
 	is := mailbox.Parked{From: why.Offset, Waiting: int64(len(q.messages))}
 	if q.paged || b.o.rt.MayStoreWaiting() {
 		is, err = b.moveToStore(q, was)
-		b.offer(q)
+		b.schedule(q)
 	} else {
 		b.awaitsUpgrade = true
 		b.backOff(q, nodeclock.Now(b.o.rt).Add(NoTimeout))
@@ -131,12 +131,12 @@ func (b *backlog) tellBlocked(m *mailbox.Message, why *mailbox.Failure) {
 // tellRetried tells a caller if its actor is retrying an earlier message, so that its time-out has a reason.
 func (b *backlog) tellRetried(m *Message) {
 	q := b.queues[m.ID]
-	if m.Kind != mailbox.Call || q == nil || q.retried == nil || len(q.messages) == 0 {
+	if m.Kind != mailbox.Call || q == nil || q.retryCause == nil || len(q.messages) == 0 {
 		return
 	}
 	text := "an earlier message of the actor keeps failing, with the error that `millstream app describe` shows"
 	if mayReadMessage := m.User == "" || m.User == q.messages[0].User; mayReadMessage {
-		text = "an earlier message of the actor keeps failing: " + q.retried.Error()
+		text = "an earlier message of the actor keeps failing: " + q.retryCause.Error()
 	}
 	b.o.tellCaller(&m.Message, mailbox.Reply{Status: mailbox.Retrying, Payload: errorText(text)})
 }
@@ -153,7 +153,7 @@ func (b *backlog) resumeActor(id string, was mailbox.Parked, skip bool) error {
 		first := q.messages[0]
 		b.backingOff, first.skipped = slices.Delete(b.backingOff, at, at+1), skip && first.Offset == was.From
 		q.failures = 0
-		b.offer(q)
+		b.schedule(q)
 	}
 	return b.setParked(id, was, mailbox.Parked{}, nil)
 }

@@ -9,6 +9,22 @@ import (
 	"github.com/millstream-io/millstream/topology/actor/mailbox"
 )
 
+// A task commits its offset in the mailbox while earlier messages are still unfinished, so that a slow handler does not
+// hold commits back. Those messages would be lost in a crash. So Keep writes them to the system store before each
+// snapshot, and the next task attempt loads them from there. Several share one row, a chunk, whose key has the offset of
+// the first.
+//
+// Example: the messages 10, 11 and 12 are unfinished at a snapshot, which writes the chunk 10 with all three. Then 10
+// finishes and 13 arrives. The next snapshot deletes the chunk 10, and writes the chunk 11 with 11 and 12, and the chunk
+// 13. A message that arrives and finishes between two snapshots is never written.
+//
+// Special cases:
+//   - A message that finishes only marks its chunk as outdated. So the row is written once for each snapshot, however many
+//     of its messages have finished, and in the same snapshot as their effects.
+//   - New messages never join an existing chunk, so one that has not changed costs no write.
+//   - A message that is larger than chunkBytes gets a chunk of its own.
+//   - A message also leaves its chunk when its actor is parked, which gives it a row of its own; see parking.go.
+
 // chunkBytes bounds the messages that share a row. Under load nearly every message outlives a snapshot, and a row for each would cost
 // more than its handling. Larger chunks would cost slow handlers more, because a chunk is written again when a part of it has finished.
 const chunkBytes = 8 << 10
@@ -20,19 +36,24 @@ type chunk struct {
 	outdated bool       // there are such
 }
 
-func (c *chunk) add(p *pending) { c.messages, p.chunk = append(c.messages, p), c }
+func (c *chunk) add(p *pending) {
+	c.messages = append(c.messages, p)
+	p.chunk = c
+}
 
-// unstore has the next snapshot drop a finished message from the store.
-func (b *backlog) unstore(p *pending) {
+// leaveChunk has the next snapshot drop a message from its chunk, if it is in one.
+func (b *backlog) leaveChunk(p *pending) {
 	if c := p.chunk; c != nil && !c.outdated {
-		c.outdated, b.outdated = true, append(b.outdated, c)
+		c.outdated = true
+		b.outdated = append(b.outdated, c)
 	}
 	p.chunk = nil
 }
 
 // Unkept implements plan.Calls.
 func (b *backlog) Unkept() bool {
-	return len(b.outdated) > 0 || b.order.Len() > 0 && b.order.Back().Value.(*pending).chunk == nil
+	hasFresh := b.order.Len() > 0 && b.order.Back().Value.(*pending).chunk == nil
+	return hasFresh || len(b.outdated) > 0
 }
 
 // Keep implements plan.Calls.
@@ -40,6 +61,7 @@ func (b *backlog) Keep() error {
 	for len(b.outdated) > 0 {
 		c := pop(&b.outdated)
 		left := slices.DeleteFunc(c.messages, func(p *pending) bool { return p.chunk == nil })
+		// The delete comes first, because the new chunk has the same key if its first message is still there.
 		if err := b.o.system.Delete(c.key); err != nil {
 			return err
 		}
@@ -47,6 +69,7 @@ func (b *backlog) Keep() error {
 			return err
 		}
 	}
+	// The messages without a chunk are those since the last snapshot, and so at the end of the list.
 	var fresh []*pending
 	for e := b.order.Back(); e != nil && e.Value.(*pending).chunk == nil; e = e.Prev() {
 		fresh = append(fresh, e.Value.(*pending))
@@ -57,10 +80,14 @@ func (b *backlog) Keep() error {
 
 // store writes consecutive messages as new chunks.
 func (b *backlog) store(messages []*pending) error {
-	for o := b.o; len(messages) > 0; {
+	o := b.o
+	for len(messages) > 0 {
 		c := &chunk{key: mailbox.OrderedKey(mailbox.UnfinishedPrefix, int64(messages[0].Offset))}
 		o.row = o.row[:0]
-		for len(messages) > 0 && (len(o.row) == 0 || len(o.row)+len(messages[0].row) <= chunkBytes) {
+		for len(messages) > 0 {
+			if fits := len(o.row) == 0 || len(o.row)+len(messages[0].row) <= chunkBytes; !fits {
+				break
+			}
 			p := pop(&messages)
 			o.row = mailbox.JoinUnfinished(o.row, p.Offset, p.row)
 			c.add(p)

@@ -185,10 +185,10 @@ func (b *backlog) unfinishedOf(id string) mailbox.Unfinished {
 // retriedFailure returns nil unless an actor's first message has failed, and its policy tries it again.
 func (b *backlog) retriedFailure(id string) *mailbox.Failure {
 	q := b.queues[id]
-	if q == nil || q.retried == nil || len(q.messages) == 0 {
+	if q == nil || q.retryCause == nil || len(q.messages) == 0 {
 		return nil
 	}
-	return describeFailure(&q.messages[0].Message, q.retried)
+	return describeFailure(&q.messages[0].Message, q.retryCause)
 }
 
 func (o *operator) unblock(id string, c mailbox.Command) (outcome, error) {

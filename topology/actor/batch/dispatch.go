@@ -15,6 +15,28 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
+// The task drives the backlog in three steps. Start fills batches from the ready queues, and returns a call of the handler
+// for each. Ended takes a call's results, and moves its queues to done. Finish applies the result of one queue to the
+// stores, and gives that queue its next turn.
+//
+// An error of a whole batch names no message, so it counts against none. The messages become suspects, and are delivered
+// again in a batch each. Only a message that fails by itself uses up attempts, and then goes to the error policy.
+//
+// Example: a batch has the messages 10 and 12 of actor a and 11 of b, and the handler fails because of 12. Then 10 and 11
+// succeed in batches of their own. 12 fails in its own, which is its first attempt. With the default of 3 attempts it is
+// retried twice, each time after a backoff.
+//
+// Special cases:
+//   - ErrUnavailable is no fault of the messages. They are delivered again, and the task starts no batch for a while. A
+//     call that makes no progress counts as that, because it would otherwise be repeated without a wait.
+//   - An actor's part of a batch ends before a message whose fate the earlier ones may change: that of a timer, which they
+//     may cancel, or one whose request id another unfinished message has.
+//   - It also ends before a message that needs no handler, or has an unknown method. Finish deals with that one when it
+//     is the first of its queue.
+//   - If several steps exceed a limit, none is applied, and their messages become suspects too. For a single step the
+//     violation is a permanent error.
+//   - If a user skips a message while the handler has it, its actor's result is dropped, since later steps build on it.
+
 // unavailableBackoff is how long a task waits after ErrUnavailable.
 var unavailableBackoff = backoff.Policy{Min: 10 * time.Millisecond, Max: time.Second}
 
@@ -23,23 +45,29 @@ func (b *backlog) Start(now time.Time, calls []plan.Call) []plan.Call {
 	b.checkRound()
 	b.followUpgrade()
 	b.sweepDue = b.nextSweep() >= 0
-	if b.broken == nil {
-		b.broken = b.loadPages()
+	if b.storeErr == nil {
+		b.storeErr = b.loadPages()
 	}
-	if now.Before(b.resume) {
+	if now.Before(b.resumeAt) {
 		return calls
 	}
-	b.resume = time.Time{}
-	for len(b.backingOff) > 0 && !now.Before(b.backingOff[0].until) {
-		b.offer(pop(&b.backingOff))
+	b.resumeAt = time.Time{}
+	for len(b.backingOff) > 0 && !now.Before(b.backingOff[0].retryAt) {
+		b.schedule(pop(&b.backingOff))
 	}
-	for len(b.running) < b.o.InFlight && len(b.ready) > 0 && b.broken == nil && b.hasRoomForBatch() {
+	for b.canStartBatch() {
 		var queues []*queue
-		if queues, b.broken = b.nextBatch(); len(queues) > 0 {
+		queues, b.storeErr = b.nextBatch()
+		if len(queues) > 0 {
 			calls = append(calls, b.call(nodeclock.Median(b.o.rt, now), queues))
 		}
 	}
 	return calls
+}
+
+func (b *backlog) canStartBatch() bool {
+	hasFreeSlot := len(b.running) < b.o.InFlight
+	return hasFreeSlot && len(b.ready) > 0 && b.storeErr == nil && b.hasRoomForBatch()
 }
 
 // room is what still fits into a batch.
@@ -50,16 +78,20 @@ func (r room) left() bool { return r.messages > 0 && r.bytes > 0 }
 // nextBatch takes ready queues in turn, so a busy actor delays no other.
 func (b *backlog) nextBatch() (queues []*queue, err error) {
 	free := room{b.o.BatchMessages, b.o.BatchBytes}
-	for len(b.ready) > 0 && free.left() && (b.ready[0].alone == 0 || len(queues) == 0) {
+	for len(b.ready) > 0 && free.left() {
+		if needsOwnBatch := b.ready[0].suspects > 0; needsOwnBatch && len(queues) > 0 {
+			break
+		}
 		q := pop(&b.ready)
-		b.weight, q.weight = b.weight-q.weight, 0
-		if q.alone > 0 {
+		b.batchable -= q.batchable
+		q.batchable = 0
+		if q.suspects > 0 {
 			free.messages = 1
 		}
 		if err := b.activate(q, &free); err != nil {
 			return nil, err
 		}
-		if len(q.actor.Messages) == 0 {
+		if len(q.actor.Messages) == 0 { // its first message does not go to the handler
 			b.done = append(b.done, q)
 		} else {
 			queues = append(queues, q)
@@ -76,9 +108,10 @@ func (b *backlog) activate(q *queue, free *room) error {
 		return err
 	}
 	q.actor = Actor{ID: q.id, State: bytes.Clone(state), Attempt: q.failures + 1}
-	free.bytes, b.memory.states = free.bytes-len(state), b.memory.states+len(state)
+	free.bytes -= len(state)
+	b.memory.states += len(state)
 	for i, p := range q.messages {
-		if i > 0 && (!free.left() || p.skipped || p.Kind == mailbox.Timer || b.mayRepeat(p)) {
+		if i > 0 && (!free.left() || b.mustBeFirst(p)) { // the first is taken even if the state has used up the room
 			break
 		}
 		if shortcut, err := b.o.shortcutFor(&p.Message); err != nil || shortcut != nil {
@@ -91,9 +124,15 @@ func (b *backlog) activate(q *queue, free *room) error {
 			break
 		}
 		q.actor.Messages = append(q.actor.Messages, &p.Message)
-		free.messages, free.bytes = free.messages-1, free.bytes-len(p.row)
+		free.messages--
+		free.bytes -= len(p.row)
 	}
 	return nil
+}
+
+// mustBeFirst reports whether a message waits until all earlier ones of its actor are finished.
+func (b *backlog) mustBeFirst(p *pending) bool {
+	return p.skipped || p.Kind == mailbox.Timer || b.mayRepeat(p)
 }
 
 // mayRepeat reports whether another unfinished message has the request id of p.
@@ -101,8 +140,10 @@ func (b *backlog) mayRepeat(p *pending) bool {
 	return p.RequestID != "" && b.requests[string(mailbox.RequestKey(&p.Message.Message))] > 1
 }
 
+// call moves queues to running, and returns the call for their batch. Its Run is outside the task, and must not use b.
 func (b *backlog) call(now time.Time, queues []*queue) plan.Call {
-	o, first := b.o, queues[0]
+	o := b.o
+	first := queues[0]
 	batch := &Batch{Type: o.Type, Topic: o.plan.Source.Topic, Partition: o.rt.Partition(), Now: now, Actors: make([]Actor, len(queues))}
 	for i, q := range queues {
 		batch.Actors[i] = q.actor
@@ -131,7 +172,7 @@ func checkResults(b *Batch, results []Result) error {
 	if len(results) != len(b.Actors) {
 		return fmt.Errorf("the handler has returned %d results for %d actors", len(results), len(b.Actors))
 	}
-	idle := ErrUnavailable
+	progressed := false
 	for i, r := range results {
 		outcomes := len(r.Steps)
 		if r.Err != nil {
@@ -140,21 +181,25 @@ func checkResults(b *Batch, results []Result) error {
 		if n := len(b.Actors[i].Messages); outcomes > n {
 			return fmt.Errorf("the handler has returned %d outcomes for %d messages", outcomes, n)
 		} else if outcomes > 0 || r.Wait > 0 {
-			idle = nil
+			progressed = true
 		}
 	}
-	return idle
+	if !progressed {
+		return ErrUnavailable
+	}
+	return nil
 }
 
 // Ended implements plan.Calls.
 func (b *backlog) Ended(now time.Time, id uint64, result any, err error) {
-	queues, unavailable := b.running[id], errors.Is(err, ErrUnavailable)
+	queues := b.running[id]
 	delete(b.running, id)
+	unavailable := errors.Is(err, ErrUnavailable)
 	if !unavailable {
-		b.unavailable = 0
-	} else if b.resume.IsZero() {
-		b.unavailable = unavailableBackoff.Next(b.unavailable)
-		b.resume = now.Add(b.unavailable)
+		b.unavailableWait = 0
+	} else if b.resumeAt.IsZero() { // the batches that fail during one wait do not lengthen it
+		b.unavailableWait = unavailableBackoff.Next(b.unavailableWait)
+		b.resumeAt = now.Add(b.unavailableWait)
 	}
 	results, _ := result.([]Result)
 	dropped := err == nil && !b.admit(queues, results)
@@ -162,27 +207,32 @@ func (b *backlog) Ended(now time.Time, id uint64, result any, err error) {
 		b.o.rt.CountRetried(b.o.plan.Node, errNoRoomForResult)
 	}
 	for _, q := range queues {
+		oneMessage := len(queues) == 1 && len(q.actor.Messages) == 1
 		switch {
 		case unavailable, dropped:
-			b.offer(q)
+			b.schedule(q)
 		case err == nil:
 			b.done = append(b.done, q)
-		case len(queues) == 1 && len(q.actor.Messages) == 1:
-			q.result, b.done, q.alone = &Result{Err: err}, append(b.done, q), max(q.alone, 1)
+		case oneMessage:
+			q.result = &Result{Err: err}
+			q.suspects = max(q.suspects, 1) // so that its retries fail no other messages
+			b.done = append(b.done, q)
 		default:
-			q.alone = len(q.actor.Messages)
-			b.offer(q)
+			q.suspects = len(q.actor.Messages)
+			b.schedule(q)
 		}
 	}
 }
 
 // Finishable implements plan.Calls.
-func (b *backlog) Finishable(time.Time) bool { return len(b.done) > 0 || b.sweepDue || b.broken != nil }
+func (b *backlog) Finishable(time.Time) bool {
+	return len(b.done) > 0 || b.sweepDue || b.storeErr != nil
+}
 
 // Finish implements plan.Calls. The steps of a result and its error take a call each, because the task rolls back a call that fails.
 func (b *backlog) Finish(now time.Time) error {
-	if b.broken != nil {
-		return b.broken
+	if b.storeErr != nil {
+		return b.storeErr
 	}
 	if b.sweepDue {
 		b.sweepDue = false
@@ -204,7 +254,7 @@ func (b *backlog) Finish(now time.Time) error {
 	case r.Err != nil:
 		return b.finishError(now, q)
 	}
-	b.offer(q)
+	b.schedule(q)
 	return nil
 }
 
@@ -225,28 +275,44 @@ func (b *backlog) enter(p *pending) {
 	b.o.rt.Resume(plan.Origin{Topic: b.o.plan.Source.Topic, Offset: p.Offset, Record: &p.rec})
 }
 
+// finishWithoutHandler finishes a first message that is skipped or has a shortcut. Any other just gets its next turn.
 func (b *backlog) finishWithoutHandler(q *queue) error {
-	o, p := b.o, q.messages[0]
-	shortcut, err := o.shortcutFor(&p.Message)
-	if err == nil && p.skipped {
-		shortcut, err = (*operator).skipped, o.rt.LetGo(o.plan.Node)
-	}
-	if err == nil && shortcut != nil {
-		if err = shortcut(o, &p.Message); err == nil {
-			err = b.forgetSkip(p.Offset)
-		}
-		if err == nil {
-			err = b.remove(q, 1)
-		}
-	}
-	b.offer(q)
+	err := b.takeShortcut(q)
+	b.schedule(q)
 	return err
 }
 
+func (b *backlog) takeShortcut(q *queue) error {
+	o := b.o
+	p := q.messages[0]
+	shortcut, err := o.shortcutFor(&p.Message)
+	if err != nil {
+		return err
+	}
+	if p.skipped {
+		if err := o.rt.LetGo(o.plan.Node); err != nil {
+			return err
+		}
+		shortcut = (*operator).skipped
+	}
+	if shortcut == nil {
+		return nil
+	}
+	if err := shortcut(o, &p.Message); err != nil {
+		return err
+	}
+	if err := b.forgetSkip(p.Offset); err != nil {
+		return err
+	}
+	return b.remove(q, 1)
+}
+
+// finishSteps applies the steps of a result. If that also has an error or a wait, the queue stays in done for it.
 func (b *backlog) finishSteps(q *queue) error {
-	r, n := q.result, len(q.result.Steps)
+	r := q.result
+	n := len(r.Steps)
 	if slices.ContainsFunc(q.messages[:n], func(p *pending) bool { return p.skipped }) {
-		b.offer(q)
+		b.schedule(q)
 		return nil
 	}
 	violation, err := b.o.apply(&q.actor, r, func(step int) { b.enter(q.messages[step]) })
@@ -258,38 +324,50 @@ func (b *backlog) finishSteps(q *queue) error {
 			return err
 		}
 	case n == 1:
-		r.Err, r.Wait = topology.Permanent(violation), 0
-	default:
-		r.Err, r.Wait, q.alone = nil, 0, n
+		r.Err = topology.Permanent(violation)
+		r.Wait = 0
+	default: // the result's error and wait belong to the message after these, whose turn has not come
+		r.Err = nil
+		r.Wait = 0
+		q.suspects = n
 	}
-	if r.Steps = nil; r.Err != nil || r.Wait > 0 && len(q.messages) > 0 {
+	r.Steps = nil
+	delaysMessages := r.Wait > 0 && len(q.messages) > 0
+	if r.Err != nil || delaysMessages {
 		b.done = append(b.done, q)
 	} else {
-		b.offer(q)
+		b.schedule(q)
 	}
 	return nil
 }
 
+// finishWait is for a handler that retries by itself; see Result.Wait.
 func (b *backlog) finishWait(now time.Time, q *queue) {
-	if m, cause := &q.messages[0].Message, q.result.Err; cause != nil {
-		if q.failures, q.retried = q.failures+1, cause; !m.noticed {
+	if cause := q.result.Err; cause != nil {
+		q.failures++
+		q.retryCause = cause
+		if m := &q.messages[0].Message; !m.noticed {
 			b.o.notice(m, mailbox.Retrying, cause)
 		}
 	}
 	b.backOff(q, now.Add(q.result.Wait))
 }
 
+// finishError retries the first message of a queue, or passes it to the error policy.
 func (b *backlog) finishError(now time.Time, q *queue) error {
-	o, m, cause := b.o, &q.messages[0].Message, q.result.Err
+	o := b.o
+	m := &q.messages[0].Message
+	cause := q.result.Err
 	q.failures++
-	if hasAttempts := o.inline == nil && q.failures < o.Attempts; hasAttempts && !isPermanent(cause) && !o.failsCall(m, cause) {
+	hasAttempts := o.inline == nil && q.failures < o.Attempts
+	if hasAttempts && !isPermanent(cause) && !o.failsCall(m, cause) {
 		o.rt.CountRetried(o.plan.Node, cause)
 		b.backOff(q, now.Add(o.Backoff.Delay(q.failures-1)))
 		return nil
 	}
 	err := o.fail(m, cause)
 	if retry, ok := errors.AsType[*plan.RetryError](err); ok {
-		q.retried = cause
+		q.retryCause = cause
 		return b.retryLater(q, now.Add(retry.After))
 	}
 	switch {
@@ -298,6 +376,6 @@ func (b *backlog) finishError(now time.Time, q *queue) error {
 	case err == nil:
 		err = b.remove(q, 1)
 	}
-	b.offer(q)
+	b.schedule(q)
 	return err
 }

@@ -1,17 +1,5 @@
 package batch
 
-// An actor is parked from a failure that blocks it until it has caught up again. Its messages wait in the store meanwhile, a row each, and
-// later ones join them there. So it takes no memory, and the task goes on reading for the others.
-//
-//	          fails              retry, skip             no message is left
-//	running ────────→ blocked ───────────────→ resumed ────────────────────→ running
-//	                     ↑────────── fails ───────┘
-//
-// A resumed actor gets a queue with a page of its messages. They stay in the store until they are finished. Queues take turns, and all
-// pages of an inline handler together are short, so the messages that the task reads meanwhile do not wait long.
-//
-// Until every node knows those rows, a blocked actor keeps its queue instead, which then backs off without end.
-
 import (
 	"bytes"
 	"cmp"
@@ -21,6 +9,30 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/actor/mailbox"
 )
+
+// An actor is parked from a failure that blocks it until it has caught up again. Its messages wait in the store meanwhile,
+// a row each, and later ones join them there. So it takes no memory, and the task goes on reading for the others.
+//
+//	          fails              retry, skip             no message is left
+//	running ────────→ blocked ───────────────→ resumed ────────────────────→ running
+//	                     ↑────────── fails ───────┘
+//
+// A resumed actor gets a queue with a page of its messages. They stay in the store until they are finished. Queues take
+// turns, and all pages of an inline handler together are short, so the messages that the task reads meanwhile do not wait
+// long. An index by offset has the blocked actors and another the resumed ones; mailbox/parked.go shows the rows.
+//
+// Example: an actor is blocked at offset 7, and 999 more messages arrive for it. Its row says From 7 and Waiting 1,000.
+// After a retry, with the default Config, its first page has 128 messages. Each finished message deletes its row and
+// lowers Waiting, and the end of a page moves From. At Waiting 0 the actor's row is deleted, and its next message takes
+// the usual way.
+//
+// Special cases:
+//   - A new message of a resumed actor goes to the store too. In its queue it would overtake those after the page.
+//   - An actor whose policy retries later is parked as resumed, with a page of only its first message. So a long series of
+//     retries does not fill the memory either. That applies to types with Config.Block.
+//   - Pages that back off do not count against the room for pages, since they would keep all other actors from catching up.
+//   - While no actor is parked, the tally says so, and no message costs a read of the store.
+//   - Until every node knows those rows, a blocked actor keeps its queue instead, which then backs off without end.
 
 const (
 	// inlinePageMessages is how many waiting messages an inline handler gets between two turns of the task's input.
@@ -36,7 +48,7 @@ const (
 type parking struct {
 	tally        mailbox.Tally
 	settled      mailbox.Tally // before the current message
-	storedTally  mailbox.Tally
+	storedTally  mailbox.Tally // as its row has it
 	oldestParked record.Offset // as of the last snapshot
 
 	// No index row has a lower offset. Searches begin there, because each deleted row leaves a tombstone in the database.
@@ -68,7 +80,9 @@ func (b *backlog) loadParked() error {
 	if b.tally, err = mailbox.ReadTally(b.o.system); err != nil {
 		return err
 	}
-	b.storedTally, b.lacksPage, b.blockedChanged = b.tally, true, true
+	b.storedTally = b.tally
+	b.lacksPage = true
+	b.blockedChanged = true
 	b.retryAtStart()
 	return b.keepTally()
 }
@@ -86,17 +100,20 @@ func (b *backlog) setParked(id string, was, is mailbox.Parked, why *mailbox.Fail
 	b.tally.Count(was, -1)
 	b.tally.Count(is, 1)
 	system := b.o.system
-	moves := why != nil || was.Waiting == 0 || is.Waiting == 0 || was.From != is.From || was.Blocked != is.Blocked
-	if moves && was.Waiting > 0 {
+	wasParked := was.Waiting > 0
+	isParked := is.Waiting > 0
+	sameIndexKey := was.From == is.From && was.Blocked == is.Blocked
+	keepsIndexRow := wasParked && isParked && sameIndexKey && why == nil
+	if wasParked && !keepsIndexRow {
 		b.blockedChanged = b.blockedChanged || was.Blocked
 		if err := system.Delete(was.IndexKey(id)); err != nil {
 			return err
 		}
 	}
-	if is.Waiting == 0 {
+	if !isParked {
 		return system.Delete(mailbox.ParkedKey(id))
 	}
-	if moves {
+	if !keepsIndexRow {
 		if err := b.putIndex(id, is, why); err != nil {
 			return err
 		}
@@ -107,9 +124,13 @@ func (b *backlog) setParked(id string, was, is mailbox.Parked, why *mailbox.Fail
 
 func (b *backlog) putIndex(id string, p mailbox.Parked, why *mailbox.Failure) error {
 	if p.Blocked {
-		b.o.row, b.firstBlocked, b.blockedChanged = why.Append(b.o.row[:0]), min(b.firstBlocked, p.From), true
+		b.o.row = why.Append(b.o.row[:0])
+		b.firstBlocked = min(b.firstBlocked, p.From)
+		b.blockedChanged = true
 	} else {
-		b.o.row, b.firstResumed, b.lacksPage = mailbox.AppendState(b.o.row[:0], 0, nil), min(b.firstResumed, p.From), true
+		b.o.row = mailbox.AppendState(b.o.row[:0], 0, nil)
+		b.firstResumed = min(b.firstResumed, p.From)
+		b.lacksPage = true
 	}
 	return b.o.system.Put(p.IndexKey(id), b.o.row)
 }
@@ -121,13 +142,16 @@ func (b *backlog) park(m *Message, row []byte, was mailbox.Parked) (err error) {
 	} else {
 		err = b.add(m.Offset, row, nil)
 	}
+	if err != nil {
+		return err
+	}
 	is := was
 	is.Waiting++
-	if err == nil {
-		err = b.setParked(m.ID, was, is, nil)
-	}
-	if err != nil || !was.Blocked || m.Kind != mailbox.Call {
+	if err := b.setParked(m.ID, was, is, nil); err != nil {
 		return err
+	}
+	if callerWaitsInVain := was.Blocked && m.Kind == mailbox.Call; !callerWaitsInVain {
+		return nil
 	}
 	why, err := mailbox.ReadFailure(b.o.system, m.ID, was)
 	b.tellBlocked(&m.Message, &why)
@@ -137,7 +161,7 @@ func (b *backlog) park(m *Message, row []byte, was mailbox.Parked) (err error) {
 // moveToStore empties a queue, and returns the row for its actor with the first message in front.
 func (b *backlog) moveToStore(q *queue, was mailbox.Parked) (mailbox.Parked, error) {
 	is := mailbox.Parked{From: q.messages[0].Offset, Waiting: was.Waiting, Stored: true}
-	if !q.paged {
+	if !q.paged { // the messages of a page are there already
 		is.Waiting = int64(len(q.messages))
 		for _, p := range q.messages {
 			if err := b.o.system.Put(mailbox.WaitingKey(q.id, p.Offset), p.row); err != nil {
@@ -152,7 +176,9 @@ func (b *backlog) moveToStore(q *queue, was mailbox.Parked) (mailbox.Parked, err
 // retryLater has an actor wait for the policy's next attempt. In a type that blocks actors, all but its first message leave the memory.
 func (b *backlog) retryLater(q *queue, at time.Time) error {
 	b.backOff(q, at)
-	if mayStore := q.paged || b.o.Block && b.o.rt.MayStoreWaiting(); !mayStore || q.paged && len(q.messages) == 1 {
+	mayStore := q.paged || (b.o.Block && b.o.rt.MayStoreWaiting())
+	holdsOnlyFirst := q.paged && len(q.messages) == 1
+	if !mayStore || holdsOnlyFirst {
 		return nil
 	}
 	first := q.messages[0]
@@ -164,7 +190,8 @@ func (b *backlog) retryLater(q *queue, at time.Time) error {
 	if err != nil {
 		return err
 	}
-	q.paged, b.lacksPage = true, true
+	q.paged = true
+	b.lacksPage = true
 	b.hold(q, &pending{Message: first.Message, row: first.row, rec: first.rec})
 	return b.setParked(q.id, was, is, nil)
 }
@@ -181,8 +208,10 @@ func (b *backlog) deleteWaiting(q *queue, n int) error {
 		}
 	}
 	is := was
-	if is.Waiting -= int64(n); n == len(q.messages) { // the index moves once for each page
-		is.From, is.Skip = q.messages[n-1].Offset+1, false
+	is.Waiting -= int64(n)
+	if n == len(q.messages) { // the index moves once for each page
+		is.From = q.messages[n-1].Offset + 1
+		is.Skip = false
 	}
 	return b.setParked(q.id, was, is, nil)
 }
@@ -190,6 +219,8 @@ func (b *backlog) deleteWaiting(q *queue, n int) error {
 // roomForPages returns what new pages may hold together, and one of them. It is nothing until half of that is free.
 func (b *backlog) roomForPages() (all, each room) {
 	o := b.o
+	// A usual page is the average backlog of a parked actor, up to longPageMessages. The limit has two of them, or one
+	// batch if that is more, for each batch in flight.
 	usualPage := int(min(longPageMessages, max(1, b.tally.Waiting/(b.tally.Blocked+b.tally.Resumed))))
 	limit := room{max(leastPageMessages, o.InFlight*max(o.BatchMessages, 2*usualPage)), b.messageLimit() / 2}
 	if o.inline != nil {
@@ -203,9 +234,10 @@ func (b *backlog) roomForPages() (all, each room) {
 		}
 	}
 	all = room{min(all.messages, o.Backlog-b.pages.messages), min(all.bytes, maxBacklogBytes-b.pages.bytes)}
-	if 2*all.messages < limit.messages {
+	if halfIsFree := 2*all.messages >= limit.messages; !halfIsFree {
 		return room{}, room{}
 	}
+	// If there are fewer resumed actors than usual pages fit, they get longer ones.
 	sharers := int(min(b.tally.Resumed, int64(max(1, limit.messages/usualPage))))
 	return all, room{limit.messages / sharers, max(1, limit.bytes/sharers)}
 }
@@ -229,7 +261,8 @@ func (b *backlog) loadPages() error {
 	var ids []string
 	b.lacksPage = false
 	err := b.visitIndex(mailbox.ResumedPrefix, &b.firstResumed, func(id string, _ []byte) bool {
-		if b.lacksPage = len(ids)*each.messages >= free.messages; !b.lacksPage && !b.has(id) {
+		b.lacksPage = len(ids)*each.messages >= free.messages // the room is given away, and this actor may be left out
+		if !b.lacksPage && !b.has(id) {
 			ids = append(ids, id)
 		}
 		return !b.lacksPage
@@ -246,6 +279,7 @@ func (b *backlog) loadPages() error {
 	return err
 }
 
+// loadPage gives a resumed actor a queue with its first messages: as many as fit, and at least one.
 func (b *backlog) loadPage(id string, free room) error {
 	parked, err := b.parked(id)
 	if err != nil {
@@ -257,7 +291,8 @@ func (b *backlog) loadPage(id string, free room) error {
 		if err != nil {
 			return false, err
 		}
-		p.skipped = p.skipped || b.isSkipped(p.Offset) || parked.Skip && p.Offset == parked.From
+		skippedByCommand := parked.Skip && p.Offset == parked.From
+		p.skipped = p.skipped || b.isSkipped(p.Offset) || skippedByCommand
 		b.hold(q, p)
 		free = room{free.messages - 1, free.bytes - len(row)}
 		return free.left(), nil
@@ -269,7 +304,7 @@ func (b *backlog) loadPage(id string, free room) error {
 		return err
 	}
 	b.queues[id] = q
-	b.offer(q)
+	b.schedule(q)
 	return nil
 }
 
@@ -302,7 +337,8 @@ func (b *backlog) keepTally() error {
 	} else if err := b.visitIndex(mailbox.ResumedPrefix, &b.firstResumed, func(string, []byte) bool { return false }); err != nil {
 		return err
 	}
-	b.oldestParked, b.blockedChanged = min(b.firstBlocked, b.firstResumed), false
+	b.oldestParked = min(b.firstBlocked, b.firstResumed)
+	b.blockedChanged = false
 	b.o.rt.ReportBlocked(b.tally.Blocked, b.tally.Waiting)
 	if b.tally == b.storedTally {
 		return nil

@@ -11,8 +11,27 @@ import (
 	"github.com/millstream-io/millstream/topology/watermark"
 )
 
-// timerList is the pending timers of an actor. A timer stays in it until its message is handled, and that message counts only if name
-// and due time are still there. A replacement never has the due time of a timer that has fired.
+// A timer is in two rows of the system store. The actor's list has its name and due time, and decides whether it counts.
+// The due row, whose key begins with the due time, has its payload, and lets the task find the next timers of all actors.
+//
+// A timer fires in two steps. fireTimers sends its message to the mailbox, and deletes the due row. When that message has
+// its turn, it goes to the handler only if the list still has its name and due time, and the timer leaves the list. So a
+// timer can be cancelled or replaced until it is handled, although its message cannot be taken back.
+//
+// Example: an actor sets the timer "remind" for 5,000. At 5,000 the message (remind, 5,000) enters the mailbox. An earlier
+// message is still ahead of it, and sets "remind" for 9,000. The list now has (remind, 9,000), so the first timer's message
+// is dropped and counted, and the handler gets only the one at 9,000.
+//
+// Special cases:
+//   - A due time is rounded up to a millisecond, so that no timer fires early, and is at least a millisecond after the
+//     task's clock. So a replacement differs from a timer that has fired.
+//   - If the clock has stepped back, a replacement can have the very due time of a timer that has fired. It is then moved
+//     by a millisecond, or the old message would count for it.
+//   - One call fires a limited number of timers, and the next goes on from there. Messages are handled in between.
+//   - The search for the next timer looks only a short time ahead; see timerScan.aheadMs. If it finds none, the task
+//     wakes at the end of that time and looks further.
+
+// timerList is the timers of an actor whose messages have not been handled.
 type timerList []mailbox.PendingTimer
 
 // indexOf returns the timer that a message belongs to, or -1.
@@ -20,6 +39,7 @@ func (l timerList) indexOf(m *Message) int {
 	return slices.Index(l, mailbox.PendingTimer{Name: m.Timer, DueMs: m.DueMs})
 }
 
+// without removes the timer that a message belongs to, if there is one. It changes l.
 func (l timerList) without(m *Message) timerList {
 	if i := l.indexOf(m); i >= 0 {
 		return slices.Delete(l, i, i+1)
@@ -45,7 +65,8 @@ func (o *operator) putTimers(id string, timers timerList) error {
 
 // changeTimer updates the list and the rows that are ordered by due time.
 func (o *operator) changeTimer(id string, timers *timerList, t Timer) error {
-	p := mailbox.PendingTimer{Name: t.Name, DueMs: max(t.Due.Add(time.Millisecond-1).UnixMilli(), o.nowMs()+1)}
+	roundedUpMs := t.Due.Add(time.Millisecond - 1).UnixMilli()
+	p := mailbox.PendingTimer{Name: t.Name, DueMs: max(roundedUpMs, o.nowMs()+1)}
 	if i := slices.IndexFunc(*timers, func(old mailbox.PendingTimer) bool { return old.Name == t.Name }); i >= 0 {
 		if hasFired, err := o.hasFired(id, (*timers)[i], p); err != nil {
 			return err
@@ -73,10 +94,11 @@ func (o *operator) hasFired(id string, old, replacement mailbox.PendingTimer) (b
 	if old != replacement {
 		return false, nil
 	}
-	_, isDue, err := o.system.Get(mailbox.DueKey(id, old))
-	return !isDue, err
+	_, hasDueRow, err := o.system.Get(mailbox.DueKey(id, old))
+	return !hasDueRow, err
 }
 
+// dropTimer finishes the message of a timer that was cancelled or replaced after it had fired.
 func (o *operator) dropTimer(*Message) error {
 	o.rt.CountSkipped(o.plan.Node, plan.WhyCancelledTimer)
 	return nil
@@ -96,11 +118,13 @@ const (
 	maxTimerAheadMs = 60_000 // beyond it, the search has no end
 )
 
+// newTimerScan is due at once, and searches all rows, since an earlier task attempt may have left timers at any time.
 func newTimerScan() timerScan { return timerScan{aheadMs: maxTimerAheadMs} }
 
 // expect notes a new timer. After the clock has stepped back, it may be due before the point that a search has reached.
 func (s *timerScan) expect(dueMs int64, key []byte) {
-	if s.nextMs = min(s.nextMs, dueMs); s.from != nil && bytes.Compare(key, s.from) < 0 {
+	s.nextMs = min(s.nextMs, dueMs)
+	if searchHasPassed := s.from != nil && bytes.Compare(key, s.from) < 0; searchHasPassed {
 		s.from = key
 	}
 }
@@ -112,32 +136,37 @@ func (o *operator) fireTimers(nowMs int64) (err error) {
 		return nil
 	}
 	if s.from == nil {
-		s.from, s.aheadMs = mailbox.OrderedKey(mailbox.DuePrefix, s.nextMs), min(4*s.aheadMs, maxTimerAheadMs)
+		s.from = mailbox.OrderedKey(mailbox.DuePrefix, s.nextMs)
+		s.aheadMs = min(4*s.aheadMs, maxTimerAheadMs) // unless a timer fires below
 	}
 	s.from, err = scan(o.system, s.from, mailbox.OrderedKey(mailbox.DuePrefix, nowMs+1), func(key, row []byte) error {
 		m, err := mailbox.DecodeDue(key, row)
 		if err != nil {
 			return err
 		}
-		m.TimeMs, s.aheadMs = nowMs, minTimerAheadMs
+		m.TimeMs = nowMs
+		s.aheadMs = minTimerAheadMs
 		if err := o.post(o.Type, &m); err != nil {
 			return err
 		}
 		return o.system.Delete(key)
 	})
-	if err != nil || s.from != nil {
+	if moreAreDue := s.from != nil; err != nil || moreAreDue {
 		return err
 	}
 	return o.findNextTimer(nowMs)
 }
 
+// findNextTimer sets nextMs to the due time of the next timer, or to the end of the time that it has searched.
 func (o *operator) findNextTimer(nowMs int64) error {
 	s := &o.timers
-	if s.nextMs = nowMs + s.aheadMs; s.aheadMs == maxTimerAheadMs {
+	s.nextMs = nowMs + s.aheadMs
+	if s.aheadMs == maxTimerAheadMs {
 		s.nextMs = watermark.Never
 	}
 	var damaged error
-	lo, hi := mailbox.OrderedKey(mailbox.DuePrefix, nowMs+1), mailbox.OrderedKey(mailbox.DuePrefix, s.nextMs)
+	lo := mailbox.OrderedKey(mailbox.DuePrefix, nowMs+1)
+	hi := mailbox.OrderedKey(mailbox.DuePrefix, s.nextMs)
 	err := o.system.Range(lo, hi, false, func(key, _ []byte) bool {
 		s.nextMs, _, damaged = mailbox.SplitOrderedKey(key)
 		return false
