@@ -8,6 +8,28 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
+// These functions inspect and build expressions. They walk the arguments of a subquery, but not its plan; traitsOf
+// describes that.
+//
+// Before a rule moves or copies an expression, it asks what the value depends on apart from the row:
+//
+//	                    volatile    stable in a batch    stable in a dataflow
+//	a + 1               no          yes                  yes
+//	at > now()          no          yes                  no: time passes
+//	a IN (SELECT …)     no          yes                  no: the subquery's rows change
+//	random() < 0.5      yes         no                   no
+//
+// For example, only the first of these two conditions may move. The second would keep or drop all pairs of a row of s
+// together:
+//
+//	Filter s.a > 0 AND random() < 0.5        Filter random() < 0.5
+//	  Join inner                               Join inner
+//	    Scan s                           →       Filter s.a > 0
+//	    Scan u                                     Scan s
+//	                                             Scan u
+//
+// A subquery is volatile if any expression in its plan is.
+
 const distinctFrom = "IS DISTINCT FROM"
 
 var (
@@ -26,6 +48,7 @@ func some[T syntax.Expr](e syntax.Expr, wanted func(T) bool) (found bool) {
 	return found
 }
 
+// has reports whether e has a part of the type T. With syntax.Extension, that is any column, outer value or subquery.
 func has[T syntax.Expr](e syntax.Expr) bool { return some(e, func(T) bool { return true }) }
 
 // replace substitutes the outermost parts of the type T.
@@ -46,11 +69,17 @@ func size(e syntax.Expr) (nodes int) {
 	return nodes
 }
 
-// readsOnly reports whether all columns of e are in [from, to).
+// readsOnly reports whether all columns of e are in [from, to). That is true if e reads none.
 func readsOnly(e syntax.Expr, from, to int) bool {
 	return !some(e, func(c *rel.Ref) bool { return c.Column < from || c.Column >= to })
 }
 
+// readsAmong reports whether all columns of e are among these.
+func readsAmong(e syntax.Expr, columns []int) bool {
+	return !some(e, func(c *rel.Ref) bool { return !slices.Contains(columns, c.Column) })
+}
+
+// shifted adds a number to the position of each column that e reads.
 func shifted(e syntax.Expr, by int) syntax.Expr {
 	return rel.MapRefs(e, func(column int) int { return column + by })
 }
@@ -90,8 +119,22 @@ func withoutNot(e syntax.Expr) (_ syntax.Expr, negated bool) {
 		if !ok || u.Op != "NOT" {
 			return e, negated
 		}
-		e, negated = u.X, !negated
+		e = u.X
+		negated = !negated
 	}
+}
+
+// asEquality reads e as x = y, or with nullEqual as x IS NOT DISTINCT FROM y. The parser writes the latter as a NOT.
+func asEquality(e syntax.Expr) (operands *syntax.Binary, nullEqual, ok bool) {
+	inner, negated := withoutNot(e)
+	b, isBinary := inner.(*syntax.Binary)
+	switch {
+	case !isBinary:
+		return nil, false, false
+	case negated:
+		return b, true, b.Op == distinctFrom
+	}
+	return b, false, b.Op == "="
 }
 
 // comparisons returns those whose conjunction e is, or nil if e is neither a comparison nor BETWEEN.
@@ -138,8 +181,10 @@ func (r *rewriter) volatile(e syntax.Expr) bool {
 		case *rel.Subplan:
 			return r.traitsOf(e.Root).volatile
 		case *syntax.Call:
-			alone := &syntax.Call{Name: e.Name, Args: slices.Repeat([]syntax.Expr{&syntax.Literal{}}, len(e.Args))}
-			return r.compiler.Scope.Volatile(alone) && !r.compiler.Scope.ReadsClock(alone)
+			// Scope.Volatile includes the clock. The function is judged without its arguments, or f(now()) would pass for the
+			// clock.
+			bare := &syntax.Call{Name: e.Name, Args: slices.Repeat([]syntax.Expr{&syntax.Literal{}}, len(e.Args))}
+			return r.compiler.Scope.Volatile(bare) && !r.compiler.Scope.ReadsClock(bare)
 		}
 		return false
 	})
@@ -147,7 +192,11 @@ func (r *rewriter) volatile(e syntax.Expr) bool {
 
 // stable reports whether e has one value for a row during the whole query. The batch evaluator reads the clock once.
 func (r *rewriter) stable(e syntax.Expr) bool {
-	return !r.volatile(e) && (!r.dataflow || !r.compiler.Scope.ReadsClock(e) && !has[*rel.Subplan](e))
+	if r.volatile(e) {
+		return false
+	}
+	changesOverTime := r.dataflow && (r.compiler.Scope.ReadsClock(e) || has[*rel.Subplan](e))
+	return !changesOverTime
 }
 
 // traits describes a node together with all below it.
@@ -161,15 +210,20 @@ func (r *rewriter) traitsOf(n *rel.Node) traits {
 	if known {
 		return t
 	}
-	t = traits{slices.ContainsFunc(rel.Expressions(n), r.volatile), readsOuter(n)}
+	t = traits{volatile: slices.ContainsFunc(rel.Expressions(n), r.volatile), correlated: readsOuter(n)}
 	j, _ := n.Op.(*rel.Join)
 	for i, input := range n.Inputs {
 		below := r.traitsOf(input)
 		t.volatile = t.volatile || below.volatile
-		t.correlated = t.correlated || below.correlated && (i == 0 || j == nil || j.Lateral == nil)
+		// The outer values of a lateral join's right input come from the join, and not from the enclosing query.
+		isLateralInput := i > 0 && j != nil && j.Lateral != nil
+		if below.correlated && !isLateralInput {
+			t.correlated = true
+		}
 	}
 	r.traits[n] = t
 	return t
 }
 
+// readsOuter reports whether n's own expressions read an outer value, whatever its inputs do.
 func readsOuter(n *rel.Node) bool { return slices.ContainsFunc(rel.Expressions(n), has[*rel.Outer]) }

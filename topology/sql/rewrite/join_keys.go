@@ -10,6 +10,23 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
+// A join without keys compares every pair of rows. findKeys turns each equation of its condition that has one input on
+// each side into a key, by which the backends hash and partition. A key is a pair of columns of one type. So a Project
+// below the join computes the operands that are expressions, and the casts that = implies:
+//
+//	Join inner where s.c + 1 = u.b AND s.a < u.a         Join inner on k = u.b where s.a < u.a
+//	  Scan s                                         →     Project s.*, CAST(s.c + 1 AS BIGINT) AS k
+//	  Scan u                                                 Scan s
+//	                                                       Scan u
+//
+// An equation stays in the condition if:
+//   - it has a subquery or is not stable, since a key is computed once for a row and not for each pair. The dialect
+//     ksql does just that;
+//   - no type has equal keys exactly for the values that = takes for equal (keyType);
+//   - its right operand is computed, and the join is temporal. That input must stay a Scan, whose versions the join
+//     reads. A lookup join may have computed keys, since it can store its right input by them;
+//   - its right operand reads an outer value, and the join is lateral. Within that input, the value means another one.
+
 // equation is x = y or x IS NOT DISTINCT FROM y, between values of equal types.
 type equation struct {
 	x, y      syntax.Expr
@@ -25,43 +42,49 @@ func (q equation) expr() syntax.Expr {
 
 // equationOf reads e as an equation whose operands fit, in one order or the other. It adds the casts that the comparison implies.
 func (r *rewriter) equationOf(e syntax.Expr, fit func(x, y syntax.Expr) bool) (q equation, ok bool) {
-	inner, negated := withoutNot(e)
-	b, ok := inner.(*syntax.Binary)
-	if !ok || negated && b.Op != distinctFrom || !negated && b.Op != "=" || has[*rel.Subplan](e) {
+	b, nullEqual, ok := asEquality(e)
+	if !ok || has[*rel.Subplan](e) {
 		return q, false
 	}
 	// ksqlDB's joins evaluate each side of ON once for a row, also if it calls a user-defined function.
 	if !r.ksql && !r.stable(e) {
 		return q, false
 	}
-	if q = (equation{b.X, b.Y, negated}); !fit(q.x, q.y) {
-		if q.x, q.y = q.y, q.x; !fit(q.x, q.y) {
+	q = equation{x: b.X, y: b.Y, nullEqual: nullEqual}
+	if !fit(q.x, q.y) {
+		q = equation{x: b.Y, y: b.X, nullEqual: nullEqual}
+		if !fit(q.x, q.y) {
 			return q, false
 		}
 	}
-	xType, yType := r.typeOf(q.x), r.typeOf(q.y)
+	xType := r.typeOf(q.x)
+	yType := r.typeOf(q.y)
 	common, ok := r.keyType(xType, yType)
-	q.x, q.y = converted(q.x, xType, common), converted(q.y, yType, common)
-	return q, ok && r.typeOf(q.expr()).Kind == row.Boolean
+	q.x = converted(q.x, xType, common)
+	q.y = converted(q.y, yType, common)
+	return q, ok && r.typeOf(q.expr()).Kind == row.Boolean // the casts must compile
 }
 
 // keyType returns a type in which values of a and b are equal exactly if = says so.
 func (r *rewriter) keyType(a, b row.Type) (_ row.Type, ok bool) {
 	both := func(kinds ...row.Kind) bool { return slices.Contains(kinds, a.Kind) && slices.Contains(kinds, b.Kind) }
 	switch {
-	case a.Kind == row.Unknown, expr.PaddedWithoutRules(a), expr.PaddedWithoutRules(b):
+	case a.Kind == row.Unknown: // NULL, or an expression that does not compile on its own
+	case expr.PaddedWithoutRules(a), expr.PaddedWithoutRules(b): // = ignores the padding, and keys would not
 	case sameValues(a, b):
 		return a, true
 	case both(row.Int, row.BigInt):
 		return row.Of(row.BigInt), true
 	case both(row.Int, row.BigInt, row.Decimal, row.Numeric):
-		if t, ok := r.compiler.Scope.Common(a, b); ok && t.Kind == row.Decimal && t.Precision < row.MaxPrecision {
+		// A DECIMAL of the greatest precision may lack digits of one side. A NUMERIC has room for both.
+		t, ok := r.compiler.Scope.Common(a, b)
+		if holdsBoth := ok && t.Kind == row.Decimal && t.Precision < row.MaxPrecision; holdsBoth {
 			return t, true
 		}
 		return row.Of(row.Numeric), true
 	case both(row.Int, row.BigInt, row.Decimal, row.Numeric, row.Double):
 		return row.Of(row.Double), true
-	case both(row.Date, row.Timestamp), a.Equal(b) && !expr.SameKeys(a, b):
+	case both(row.Date, row.Timestamp), a.Equal(b) && !expr.SameKeys(a, b): // such as texts of two collations
 		return r.compiler.Scope.Common(a, b)
 	}
 	return a, false
@@ -69,7 +92,8 @@ func (r *rewriter) keyType(a, b row.Type) (_ row.Type, ok bool) {
 
 // sameValues reports whether two types need no conversion. That between timestamps with and without a zone depends on the session.
 func sameValues(a, b row.Type) bool {
-	return a.Equal(b) && expr.SameKeys(a, b) && (a.Kind != row.Timestamp || a.Postgres == b.Postgres)
+	differInZone := a.Kind == row.Timestamp && a.Postgres != b.Postgres
+	return a.Equal(b) && expr.SameKeys(a, b) && !differInZone
 }
 
 func converted(e syntax.Expr, from, to row.Type) syntax.Expr {
@@ -82,21 +106,29 @@ func converted(e syntax.Expr, from, to row.Type) syntax.Expr {
 // joinEquation reads e as an equation between the columns before middle, in x, and the others, in y.
 func (r *rewriter) joinEquation(e syntax.Expr, middle int) (equation, bool) {
 	return r.equationOf(e, func(x, y syntax.Expr) bool {
-		return has[*rel.Ref](x) && has[*rel.Ref](y) && readsOnly(x, 0, middle) && readsOnly(y, middle, math.MaxInt)
+		readsLeft := has[*rel.Ref](x) && readsOnly(x, 0, middle)
+		readsRight := has[*rel.Ref](y) && readsOnly(y, middle, math.MaxInt)
+		return readsLeft && readsRight
 	})
 }
 
-// narrowed converts x instead of y if y is an INT, since a temporal join needs the key as its table stores it.
-func narrowed(q equation) equation {
+// withIntKey converts x instead of y if y is an INT, since a temporal join needs the key as its table stores it:
+//
+//	s.b = CAST(t.a AS BIGINT)   →   CASE WHEN s.b BETWEEN -2147483648 AND 2147483647 THEN CAST(s.b AS INT) END = t.a
+//
+// A value out of range becomes NULL, and matches nothing. That would be wrong for IS NOT DISTINCT FROM, which stays as
+// it is.
+func withIntKey(q equation) equation {
 	cast, ok := q.y.(*syntax.Cast)
-	if !ok || q.nullEqual || cast.Type.Kind != row.BigInt {
+	if widensKey := ok && cast.Type.Kind == row.BigInt; !widensKey || q.nullEqual {
 		return q
 	}
 	key, ok := cast.X.(*rel.Ref)
 	if !ok || key.Type.Kind != row.Int {
 		return q
 	}
-	at, to := q.x.Position(), row.Of(row.Int)
+	at := q.x.Position()
+	to := row.Of(row.Int)
 	limit := func(n int64) syntax.Expr { return &syntax.Literal{Pos: at, Type: to, Value: row.FromInt(n)} }
 	fits := &syntax.Between{Pos: at, X: q.x, Low: limit(math.MinInt32), High: limit(math.MaxInt32)}
 	return equation{x: &syntax.Case{Pos: at, Whens: []syntax.When{{If: fits, Then: &syntax.Cast{Pos: at, X: q.x, Type: to}}}}, y: key}
@@ -108,20 +140,27 @@ func (r *rewriter) findKeys(n *rel.Node) *rel.Node {
 	if !ok || op.Condition == nil {
 		return n
 	}
-	j, middle := *op, width(n.Inputs[0])
+	j := *op
+	middle := width(n.Inputs[0])
+	isPlainLookup := op.Lookup && op.AsOf == nil && op.Lateral == nil
 	var equations []equation
 	_, rest := split(rel.Conjuncts(j.Condition), func(e syntax.Expr) bool {
 		q, ok := r.joinEquation(e, middle)
-		if op.AsOf != nil {
-			q = narrowed(q)
+		if !ok {
+			return false
 		}
-		if ok = ok && (is[*rel.Ref](q.y) || fitsRight(op, q.y) || op.Lookup && op.AsOf == nil && op.Lateral == nil); ok {
+		if op.AsOf != nil {
+			q = withIntKey(q)
+		}
+		isKey := is[*rel.Ref](q.y) || canMoveRight(op, q.y) || isPlainLookup
+		if isKey {
 			equations = append(equations, q)
 		}
-		return ok
+		return isKey
 	})
-	// A day has 24 hours only in UTC, and ad-hoc queries may have another zone.
-	if j.Bounds == nil && !looksUp(op) && r.dataflow {
+	// WITHIN has set its own bounds, and a lookup or temporal join has no use for any. The batch evaluator gets none: a
+	// day has 24 hours only in UTC, and ad-hoc queries may have another zone.
+	if wantsBounds := j.Bounds == nil && !isLookup(op) && r.dataflow; wantsBounds {
 		j.Bounds, rest = r.timeBounds(rest, middle)
 	}
 	j.Condition = rel.And(rest...)

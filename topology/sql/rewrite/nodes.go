@@ -8,6 +8,21 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
+// These functions build nodes, and never change a given one. Since columns are positions, a node that gets other inputs
+// must have its references renumbered, and its own output moves too. So such functions also return at: the new position
+// of each column that the caller knows. A rule usually adds columns below a node, calls widened, and restores the old
+// layout with selected(node, at):
+//
+//	Join inner where #0 = #2        Project #0, #1, #3                selected
+//	  Scan s: a, b                    Join inner where #0 = #3        widened; at is 0, 1, 3
+//	  Scan u: a                 →       Project a, b, b + 1           computed
+//	                                      Scan s: a, b
+//	                                    Scan u: a
+//
+// withInputs, filter, selected and computed return the given node if they have nothing to add. Callers compare pointers
+// to learn whether anything has changed, and pruning merges the projections that pile up.
+
+// above returns a node with one input.
 func above(input *rel.Node, op rel.Op, columns []row.Column) *rel.Node {
 	return &rel.Node{Op: op, Inputs: []*rel.Node{input}, Columns: columns, Pos: input.Pos}
 }
@@ -36,7 +51,7 @@ func join(kind rel.JoinKind, left, right *rel.Node, conditions ...syntax.Expr) *
 	return n
 }
 
-// passedColumns returns the input columns with which n's output begins.
+// passedColumns returns the input columns with which n's output begins. The rest of the output is what n computes.
 func passedColumns(n *rel.Node) []row.Column {
 	switch op := n.Op.(type) {
 	case *rel.Project, *rel.Aggregate, *rel.Union, *rel.Recursive:
@@ -52,7 +67,8 @@ func passedColumns(n *rel.Node) []row.Column {
 // rewired returns n over other inputs. moved has the new position of each input column, or -1. at has those of n's output columns.
 func rewired(n *rel.Node, inputs []*rel.Node, moved []int) (_ *rel.Node, at []int) {
 	c := rel.MapColumns(n, inputs, func(column int) int { return moved[column] })
-	before, passed := len(passedColumns(n)), passedColumns(c)
+	before := len(passedColumns(n))
+	passed := passedColumns(c)
 	c.Columns = slices.Concat(passed, n.Columns[before:])
 	return c, slices.Concat(moved[:before], sequence(len(passed), len(c.Columns)))
 }
@@ -76,19 +92,24 @@ func selected(n *rel.Node, columns []int) *rel.Node {
 	return above(n, &rel.Project{Exprs: refs(n, columns)}, picked(n.Columns, columns))
 }
 
+// distinct returns the distinct values of these columns of n.
 func distinct(n *rel.Node, columns []int) *rel.Node {
 	return above(n, &rel.Aggregate{GroupBy: columns}, picked(n.Columns, columns))
 }
 
 // computed returns n with a column for each expression, and the positions of those. It adds the missing ones at the end.
 func (r *rewriter) computed(n *rel.Node, list ...syntax.Expr) (_ *rel.Node, at []int) {
-	exprs, columns := refs(n, sequence(0, width(n))), slices.Clone(n.Columns)
+	exprs := refs(n, sequence(0, width(n)))
+	columns := slices.Clone(n.Columns)
 	for _, e := range list {
-		if ref, ok := e.(*rel.Ref); ok && ref.Type.Equal(columns[ref.Column].Type) {
+		ref, isRef := e.(*rel.Ref)
+		if exists := isRef && ref.Type.Equal(columns[ref.Column].Type); exists {
 			at = append(at, ref.Column)
 			continue
 		}
-		at, exprs, columns = append(at, len(exprs)), append(exprs, e), append(columns, row.Column{Type: r.typeOf(e)})
+		at = append(at, len(exprs))
+		exprs = append(exprs, e)
+		columns = append(columns, row.Column{Type: r.typeOf(e)})
 	}
 	if len(exprs) == width(n) {
 		return n, at
@@ -127,6 +148,7 @@ func mapped[T, U any](all []T, convert func(T) U) (result []U) {
 	return result
 }
 
+// edited returns a shallow copy that edit has changed.
 func edited[T any](original *T, edit func(*T)) *T {
 	c := *original
 	edit(&c)

@@ -7,6 +7,30 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
+// Pruning removes the columns that nothing reads, so that scans decode less and operators store less. A node may have
+// several readers, so it takes two passes over a list in which each node follows its inputs:
+//
+//  1. Backwards, findNeeds drops the results of a node that no reader needs, and marks what the rest reads of its inputs.
+//  2. Forwards, build puts each node over its new inputs, renumbers its references, and merges projections
+//     (projections.go).
+//
+// For SELECT a, n FROM (SELECT a, count(*) n, max(b) FROM s GROUP BY a) g:
+//
+//	Project a, n                                     Project a, count AS n
+//	  Project a, count AS n, max                 →     Aggregate COUNT(*) by a
+//	    Aggregate COUNT(*), MAX(b) by a                  Scan s: a
+//	      Scan s: a, b, c, at
+//
+// Special cases:
+//   - The columns of GROUP BY stay, since they decide which rows there are. So do those of a Recursive, which its next
+//     round reads.
+//   - A node can return more than one reader needs: a Filter passes on the column that it tests, and a shared node
+//     serves all its readers. An operator that stores its input gets a Project that drops the surplus
+//     (needsExactInput).
+//   - The batch evaluator keeps a volatile expression even if it is unused, since it may have an effect.
+//   - EXISTS needs no column of its subquery. A subquery in an unused column is never built.
+//   - An Over that has lost all its calls is removed.
+
 // pruning is the state of one node while unused columns are removed.
 type pruning struct {
 	needed  []bool // the output columns that some reader uses
@@ -40,9 +64,10 @@ func (r *rewriter) prune(root *rel.Node) *rel.Node {
 		p.poll()
 		p.build(n, p.nodes[n])
 	}
-	return p.exactly(root, sequence(0, width(root)))
+	return p.withOnlyColumns(root, sequence(0, width(root)))
 }
 
+// list adds n and all nodes below it to order.
 func (p *pruner) list(n *rel.Node) {
 	if p.nodes[n] != nil {
 		return
@@ -54,6 +79,7 @@ func (p *pruner) list(n *rel.Node) {
 	p.order = append(p.order, n)
 }
 
+// need records one reader of n, which uses these columns.
 func (p *pruner) need(n *rel.Node, columns []int) {
 	s := p.nodes[n]
 	s.readers++
@@ -62,11 +88,12 @@ func (p *pruner) need(n *rel.Node, columns []int) {
 	}
 }
 
-// marked returns the indexes of the true flags.
-func marked(flags []bool) []int {
+// trueIndexes returns the indexes of the true flags.
+func trueIndexes(flags []bool) []int {
 	return slices.DeleteFunc(sequence(0, len(flags)), func(i int) bool { return !flags[i] })
 }
 
+// findNeeds trims n, all of whose readers have called need, and calls need for its subqueries and inputs.
 func (p *pruner) findNeeds(n *rel.Node, s *pruning) {
 	if s.readers == 0 { // it belongs to a subquery in an unused column
 		return
@@ -80,42 +107,48 @@ func (p *pruner) findNeeds(n *rel.Node, s *pruning) {
 		}
 	}
 	read := make([]bool, len(rel.InputColumns(n)))
-	copy(read, s.needed[:len(passedColumns(n))])
-	if !isIdle(s.trimmed) {
+	copy(read, s.needed[:len(passedColumns(n))]) // what n only passes on to its readers
+	if !isEmptyOver(s.trimmed) {
 		for _, column := range rel.ColumnsRead(s.trimmed) {
 			read[column] = true
 		}
 	}
 	for _, input := range n.Inputs {
-		columns := marked(read[:width(input)])
+		columns := trueIndexes(read[:width(input)])
 		if is[*rel.Union](n.Op) || is[*rel.Recursive](n.Op) {
-			columns = s.kept
+			columns = s.kept // each input has the layout of the output
 		}
 		p.need(input, columns)
-		s.reads, read = append(s.reads, columns), read[width(input):]
+		s.reads = append(s.reads, columns)
+		read = read[width(input):]
 	}
 }
 
 // trim removes the results of n that are not needed, and returns which output columns remain.
 func (p *pruner) trim(n *rel.Node, needed []bool) (_ *rel.Node, kept []int) {
-	c, keep := *n, slices.Clone(needed)
-	fixed := width(n) // the leading columns that stay in any case
+	c := *n
+	keep := slices.Clone(needed)
+	fixed := width(n) // the leading columns that n cannot drop itself; those that it passes on go if its input drops them
 	switch op := n.Op.(type) {
 	case *rel.Scan:
-		fixed, c.Op = 0, edited(op, func(op *rel.Scan) { op.Fields = picked(op.Fields, marked(keep)) })
+		fixed = 0
+		c.Op = edited(op, func(op *rel.Scan) { op.Fields = picked(op.Fields, trueIndexes(keep)) })
 	case *rel.Project:
 		for i, e := range op.Exprs {
-			keep[i] = keep[i] || !p.dataflow && p.volatile(e) // it may have an effect
+			if !keep[i] && !p.dataflow {
+				keep[i] = p.volatile(e) // it may have an effect
+			}
 		}
-		fixed, c.Op = 0, &rel.Project{Exprs: picked(op.Exprs, marked(keep))}
+		fixed = 0
+		c.Op = &rel.Project{Exprs: picked(op.Exprs, trueIndexes(keep))}
 	case *rel.Union:
 		fixed = 0
 	case *rel.Aggregate:
 		fixed = len(op.GroupBy)
-		c.Op = edited(op, func(op *rel.Aggregate) { op.Calls = picked(op.Calls, marked(keep[fixed:])) })
+		c.Op = edited(op, func(op *rel.Aggregate) { op.Calls = picked(op.Calls, trueIndexes(keep[fixed:])) })
 	case *rel.Over:
 		fixed -= len(op.Calls)
-		c.Op = edited(op, func(op *rel.Over) { op.Calls = picked(op.Calls, marked(keep[fixed:])) })
+		c.Op = edited(op, func(op *rel.Over) { op.Calls = picked(op.Calls, trueIndexes(keep[fixed:])) })
 	case *rel.Rank:
 		fixed = width(n.Inputs[0])
 		c.Op = edited(op, func(op *rel.Rank) { op.Numbered = op.Numbered && keep[fixed] })
@@ -123,28 +156,31 @@ func (p *pruner) trim(n *rel.Node, needed []bool) (_ *rel.Node, kept []int) {
 	for i := range fixed {
 		keep[i] = true
 	}
-	kept = marked(keep)
+	kept = trueIndexes(keep)
 	c.Columns = picked(n.Columns, kept)
 	return &c, kept
 }
 
-// isIdle reports whether n is an Over that has lost all its calls.
-func isIdle(n *rel.Node) bool {
+// isEmptyOver reports whether n is an Over that has lost all its calls.
+func isEmptyOver(n *rel.Node) bool {
 	op, ok := n.Op.(*rel.Over)
 	return ok && len(op.Calls) == 0
 }
 
+// build sets the result of n, whose inputs and subqueries have theirs.
 func (p *pruner) build(n *rel.Node, s *pruning) {
 	if s.readers == 0 {
 		return
 	}
 	var inputs []*rel.Node
-	var at []int
+	var at []int // the new position of each column of the old inputs, side by side, or -1
 	first := 0
 	for i, old := range n.Inputs {
-		input, moved := p.nodes[old].result, p.nodes[old].at
+		input := p.nodes[old].result
+		moved := p.nodes[old].at
 		if p.needsExactInput(n) {
-			input, moved = p.exactly(old, s.reads[i]), positions(width(old), s.reads[i], sequence(0, len(s.reads[i])))
+			input = p.withOnlyColumns(old, s.reads[i])
+			moved = positions(width(old), s.reads[i], sequence(0, len(s.reads[i])))
 		}
 		for _, column := range moved {
 			if column >= 0 {
@@ -152,12 +188,13 @@ func (p *pruner) build(n *rel.Node, s *pruning) {
 			}
 			at = append(at, column)
 		}
-		inputs, first = append(inputs, input), first+width(input)
+		inputs = append(inputs, input)
+		first += width(input)
 	}
-	if isIdle(s.trimmed) {
+	if isEmptyOver(s.trimmed) {
 		s.result = inputs[0]
 	} else {
-		whole := mapSubplans(s.trimmed, func(root *rel.Node) *rel.Node { return p.exactly(root, marked(p.nodes[root].needed)) })
+		whole := mapSubplans(s.trimmed, func(root *rel.Node) *rel.Node { return p.withOnlyColumns(root, trueIndexes(p.nodes[root].needed)) })
 		s.result, at = rewired(whole, inputs, at)
 		s.result = p.simplified(s.result)
 	}
@@ -173,6 +210,8 @@ func (p *pruner) needsExactInput(n *rel.Node) bool {
 	case *rel.Project, *rel.Filter, *rel.Limit, *rel.Unnest:
 		return false
 	case *rel.Aggregate:
+		// The evaluator keeps only the groups. A dataflow repartitions the rows, but makes one operator of a Window and its
+		// Aggregate.
 		return p.dataflow && !is[*rel.Window](n.Inputs[0].Op)
 	}
 	return true
@@ -187,8 +226,8 @@ func positions(count int, from, to []int) []int {
 	return at
 }
 
-// exactly returns the result for n with these of its columns and no others.
-func (p *pruner) exactly(n *rel.Node, columns []int) *rel.Node {
+// withOnlyColumns returns the result for n with these of its columns and no others.
+func (p *pruner) withOnlyColumns(n *rel.Node, columns []int) *rel.Node {
 	s := p.nodes[n]
 	if narrow := selected(s.result, picked(s.at, columns)); narrow != s.result {
 		return p.simplified(narrow)
@@ -196,6 +235,8 @@ func (p *pruner) exactly(n *rel.Node, columns []int) *rel.Node {
 	return s.result
 }
 
+// simplified merges a Project with one below it, and drops it if it changes nothing. A shared one is not merged, since
+// its other readers would still compute it.
 func (p *pruner) simplified(n *rel.Node) *rel.Node {
 	upper, ok := n.Op.(*rel.Project)
 	if !ok {

@@ -8,6 +8,31 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
+// x op ANY (subquery) is true if the comparison is true for some row, else NULL if it is NULL for some row, else false.
+// Where a dataflow needs that value, and not only the rows for which it is true, each of the two questions becomes a
+// subquery with one value, which is joined as a column (subqueries.go). For s.b > ANY (SELECT b FROM u):
+//
+//	Project s.b > ANY subquery()         Project CASE WHEN s.b > min THEN TRUE
+//	  Subquery                                        WHEN has_null OR s.b IS NULL AND has_null IS NOT NULL THEN NULL
+//	    Scan u: b                                     ELSE FALSE END
+//	  Scan s                         →     Join left
+//	                                         Join left
+//	                                           Scan s
+//	                                           Aggregate BOOL_OR(u.b IS NULL) AS has_null
+//	                                             Scan u: b
+//	                                         Aggregate MIN(u.b) AS min
+//	                                           Scan u: b
+//
+// If u has 3 and NULL, that is true for 5 and NULL for 2. If u is empty, has_null is NULL, and the result is false even
+// for NULL.
+//
+// Special cases:
+//   - ALL is the negation of ANY with the opposite comparison, so TRUE and FALSE swap places.
+//   - For <, <=, > and >=, the least or greatest value decides, so the join has one row instead of all. = and <>, and
+//     types without MIN and MAX, use EXISTS.
+//   - With several columns, NULL in one does not make the comparison NULL: (1, NULL) = (2, 3) is false. So EXISTS looks
+//     for a row whose comparison is NULL. Only = is supported then.
+
 // anyComparison is x op ANY (subquery), or its negation. x op ALL (…) is the negation of ANY with the opposite comparison.
 type anyComparison struct {
 	x        syntax.Expr
@@ -16,16 +41,24 @@ type anyComparison struct {
 	negated  bool
 }
 
+// anyOf recognizes ANY or ALL with a comparison and a subquery. Those with an array, or with an operator such as LIKE,
+// are not its cases.
 func anyOf(e syntax.Expr) (a anyComparison, ok bool) {
 	q, ok := e.(*syntax.Quantified)
 	if !ok {
 		return a, false
 	}
-	s, ok := q.Array.(*rel.Subplan)
-	if a = (anyComparison{q.X, q.Op, s, q.All}); q.All {
+	s, isSubquery := q.Array.(*rel.Subplan)
+	a = anyComparison{x: q.X, op: q.Op, subquery: s, negated: q.All}
+	if q.All {
 		a.op = opposite[q.Op]
 	}
-	return a, ok && s.Kind == syntax.ArraySubquery && opposite[a.op] != "" && (width(s.Root) == 1 || a.op == "=")
+	if !isSubquery || s.Kind != syntax.ArraySubquery {
+		return a, false
+	}
+	isComparison := opposite[a.op] != ""
+	comparesColumnwise := width(s.Root) == 1 || a.op == "=" // rows are equal if all their columns are; no order works so
+	return a, isComparison && comparesColumnwise
 }
 
 // operands returns n with a column to compare with each column of the subquery, and references to those.
@@ -42,42 +75,45 @@ func (r *rewriter) operands(n *rel.Node, q anyComparison) (*rel.Node, []syntax.E
 	return n, refs(n, at)
 }
 
-func same(e syntax.Expr) syntax.Expr { return e }
+// isSatisfied is the test for anyComparison.where that keeps the rows whose comparison is true.
+func isSatisfied(e syntax.Expr) syntax.Expr { return e }
 
 // where returns the subquery's rows for which test is true of the comparison with values.
 func (q anyComparison) where(values []syntax.Expr, test func(comparison syntax.Expr) syntax.Expr) *rel.Subplan {
 	s := *q.subquery
 	var pairs []syntax.Expr
 	for i, v := range values {
-		pairs = append(pairs, binary(passed(&s, v), q.op, ref(s.Root, i)))
+		pairs = append(pairs, binary(addArgument(&s, v), q.op, ref(s.Root, i)))
 	}
 	s.Root = filter(s.Root, test(rel.And(pairs...)))
 	return &s
 }
 
-// passed adds a column of the enclosing query to the arguments of s, and returns what reads it there.
-func passed(s *rel.Subplan, column syntax.Expr) syntax.Expr {
+// addArgument adds a column of the enclosing query to the arguments of s, and returns what reads it there.
+func addArgument(s *rel.Subplan, column syntax.Expr) syntax.Expr {
 	s.Args = append(slices.Clip(s.Args), column)
 	return &rel.Outer{Pos: column.Position(), Arg: len(s.Args) - 1, Type: column.(*rel.Ref).Type}
 }
 
-// undecided returns a subquery that has a row if the comparison with some row is NULL.
-func (r *rewriter) undecided(q anyComparison, values []syntax.Expr) *rel.Subplan {
+// nullComparisons returns a subquery that has a row if the comparison with some row is NULL.
+func (r *rewriter) nullComparisons(q anyComparison, values []syntax.Expr) *rel.Subplan {
 	if len(values) > 1 {
 		return q.where(values, isNull)
 	}
 	s := *q.subquery
+	// At most two rows remain, TRUE and FALSE. Any of them counts if the outer value is NULL.
 	nulls := distinct(r.computed(s.Root, isNull(ref(s.Root, 0))))
-	s.Root = filter(nulls, binary(ref(nulls, 0), "OR", isNull(passed(&s, values[0]))))
+	s.Root = filter(nulls, binary(ref(nulls, 0), "OR", isNull(addArgument(&s, values[0]))))
 	return &s
 }
 
 // quantified returns the value of the comparison: true if it is for some row, else NULL if it is for some row, else false.
-func (x *extender) quantified(q anyComparison) syntax.Expr {
+func (x *valueJoiner) quantified(q anyComparison) syntax.Expr {
 	q.x = x.withoutSubqueries(q.x)
 	var values []syntax.Expr
 	x.node, values = x.operands(x.node, q)
-	s, at := q.subquery, q.subquery.Pos
+	s := q.subquery
+	at := q.subquery.Pos
 	var unknown syntax.Expr
 	if len(values) > 1 {
 		unknown = x.exists(q.where(values, isNull))
@@ -92,19 +128,23 @@ func (x *extender) quantified(q anyComparison) syntax.Expr {
 }
 
 // satisfied returns an expression that is true if the comparison is true for some row. The extreme value decides about an order.
-func (x *extender) satisfied(q anyComparison, values []syntax.Expr) syntax.Expr {
-	extreme, column := "MAX", ref(q.subquery.Root, 0)
+func (x *valueJoiner) satisfied(q anyComparison, values []syntax.Expr) syntax.Expr {
+	extreme := "MAX"
+	column := ref(q.subquery.Root, 0)
 	if q.op[0] == '>' {
 		extreme = "MIN"
 	}
-	if _, err := x.compiler.Aggregate(call(q.subquery.Pos, extreme, column)); err != nil || q.op == "=" || q.op == "<>" {
-		return x.exists(q.where(values, same))
+	_, err := x.compiler.Aggregate(call(q.subquery.Pos, extreme, column))
+	hasExtreme := err == nil
+	isOrder := q.op != "=" && q.op != "<>"
+	if !hasExtreme || !isOrder {
+		return x.exists(q.where(values, isSatisfied))
 	}
 	return binary(values[0], q.op, x.aggregated(q.subquery, extreme, column))
 }
 
 // aggregated returns an aggregate over the rows of s, whose result has the type of its argument.
-func (x *extender) aggregated(s *rel.Subplan, function string, argument syntax.Expr) syntax.Expr {
+func (x *valueJoiner) aggregated(s *rel.Subplan, function string, argument syntax.Expr) syntax.Expr {
 	op := &rel.Aggregate{Calls: []*syntax.Call{call(s.Pos, function, argument)}}
 	return x.scalar(edited(s, func(c *rel.Subplan) { c.Root = above(s.Root, op, []row.Column{{Type: x.typeOf(argument)}}) }))
 }

@@ -9,6 +9,31 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
+// Each rule returns a new plan, which shares the unchanged nodes with the old one. They run in this order:
+//
+//  1. For a dataflow, LIMIT becomes a Rank, and Sort is dropped (rank.go).
+//  2. Filters move towards the scans (filters.go, join_filters.go). That gives the joins of FROM s, u their conditions.
+//  3. Subqueries become joins (subqueries.go). If any did, step 2 runs again for the new joins.
+//  4. Equations in join conditions become keys (join_keys.go), and time ranges become bounds (bounds.go). This follows
+//     the steps that add conditions to joins.
+//  5. For a dataflow, equal aggregates and joins become one node (share.go).
+//  6. Unused columns are removed (prune.go). This is last, since it would make equal nodes differ, and other steps add
+//     columns.
+//
+// For SELECT s.c FROM s, u WHERE s.a = u.a AND u.b > 0:
+//
+//	Project s.c                             Project s.c
+//	  Filter s.a = u.a AND u.b > 0            Join inner on s.a = u.a
+//	    Join inner                      →       Scan s: a, c
+//	      Scan s: a, b, c, at                   Filter u.b > 0
+//	      Scan u: a, b, c, at                     Scan u: a, b
+//
+// Special cases:
+//   - A continuous query in the dialect ksql keeps its state when CREATE OR REPLACE changes only its WHERE or HAVING.
+//     So the rules that would let those clauses shape the state are off, and step 5 is one of them.
+//   - The batch evaluator skips step 5, because it runs a shared node once for each reader anyway.
+//   - Some rules can double a plan at each level of nesting. They count their work against maxCopied and maxBuilt.
+
 // These limits are for the rewrites that can multiply a plan.
 const (
 	// maxCopied bounds the expression nodes that are moved or substituted. Beyond it, filters and projections stay where they are.
@@ -29,7 +54,8 @@ func ForBatch(plan *rel.Plan, scope expr.Scope) (_ *rel.Plan, err error) {
 func ForDataflow(plan *rel.Plan, scope expr.Scope) (_ *rel.Plan, err error) {
 	defer checkpoint.Recover(&err)
 	r := newRewriter(plan, scope)
-	r.dataflow, r.ksql = true, plan.Dialect != syntax.Postgres
+	r.dataflow = true
+	r.ksql = plan.Dialect != syntax.Postgres
 	return r.run(r.removeOrder(plan.Root))
 }
 
@@ -38,9 +64,9 @@ type rewriter struct {
 	plan          *rel.Plan
 	compiler      rel.Compiler
 	dataflow      bool
-	ksql          bool // a continuous query in that dialect, whose state must not depend on its WHERE and HAVING
-	traits        map[*rel.Node]traits
-	copied, built int
+	ksql          bool                 // a continuous query in that dialect, whose state must not depend on its WHERE and HAVING
+	traits        map[*rel.Node]traits // the cache of traitsOf
+	copied, built int                  // the work so far; see maxCopied and maxBuilt
 	err           error
 }
 
@@ -62,21 +88,25 @@ func (r *rewriter) run(root *rel.Node) (*rel.Plan, error) {
 	if r.dataflow && !r.ksql {
 		root = r.shareEqualNodes(root)
 	}
+	// Columns that the rules have computed have no names, so the root gets those of the query again.
 	root = edited(r.prune(root), func(n *rel.Node) { n.Columns = r.plan.Root.Columns })
 	return edited(r.plan, func(p *rel.Plan) { p.Root = root }), nil
 }
 
+// poll unwinds the stack to ForBatch or ForDataflow if the statement was interrupted.
 func (r *rewriter) poll() { r.compiler.Scope.Interrupted.Poll() }
 
+// refuse records that a dataflow cannot compute something. The caller goes on with a placeholder, which run discards.
 func (r *rewriter) refuse(at syntax.Pos, what, instead string) {
 	if r.err == nil {
 		r.err = syntax.Codef("0A000", at, "%s cannot be kept up to date; %s", what, instead)
 	}
 }
 
-// afford counts a copy of e, and reports whether it is within maxCopied.
-func (r *rewriter) afford(e syntax.Expr) bool {
-	if r.poll(); r.copied <= maxCopied {
+// chargeCopy counts a copy of e, and reports whether it is within maxCopied.
+func (r *rewriter) chargeCopy(e syntax.Expr) bool {
+	r.poll()
+	if r.copied <= maxCopied { // beyond the limit, measuring e would itself be unbounded work
 		r.copied += size(e)
 	}
 	return r.copied <= maxCopied
@@ -105,7 +135,10 @@ func mapSubplans(n *rel.Node, convert func(*rel.Node) *rel.Node) *rel.Node {
 	var within func(syntax.Expr) syntax.Expr
 	within = func(e syntax.Expr) syntax.Expr {
 		return replace(e, func(s *rel.Subplan) syntax.Expr {
-			c := edited(s, func(c *rel.Subplan) { c.Root, c.Args = convert(s.Root), mapped(s.Args, within) })
+			c := edited(s, func(c *rel.Subplan) {
+				c.Root = convert(s.Root)
+				c.Args = mapped(s.Args, within) // an argument may be a subquery too
+			})
 			changed = changed || c.Root != s.Root
 			return c
 		})
@@ -128,6 +161,7 @@ func readers(root *rel.Node) map[*rel.Node]int {
 	return count
 }
 
+// children returns the inputs of n, and then the roots of its subqueries.
 func children(n *rel.Node) []*rel.Node {
 	return slices.Concat(n.Inputs, mapped(rel.Subplans(n), func(s *rel.Subplan) *rel.Node { return s.Root }))
 }
