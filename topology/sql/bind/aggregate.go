@@ -7,6 +7,30 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
+// The expressions of a SELECT are first resolved over FROM, with a column in place of each aggregate call. Grouping
+// then makes each expression of GROUP BY a column, and searches the SELECT list and HAVING from the top for parts that
+// equal one (binder.id). A column of FROM that remains is an error. For SELECT (a + 1) * 2, sum(b) FROM s GROUP BY a +
+// 1:
+//
+//	Project k * 2, sum
+//	  Aggregate SUM(b) by k
+//	    Project s.*, a + 1 AS k
+//	      Scan s
+//
+// Several grouping sets (group_by.go) give one Aggregate each, below a Union. A Project above each fills in NULL for
+// the groups that its set lacks, and GROUPING(…) as a constant. For ROLLUP (a, b), GROUPING(a, b) is 0, 1 and 3 in the
+// three branches.
+//
+// Special cases:
+//   - A column may remain if its table's primary key is in every grouping set, as in PostgreSQL. It becomes a further
+//     group, which changes no row. ksqlDB's statements do not allow that.
+//   - With a WINDOW clause, WINDOWSTART and WINDOWEND mean its bounds, even if the input has columns with those names.
+//     They are groups of every set.
+//   - A literal within an expression stays a constant, even if GROUP BY has it too. A whole item that equals a group is
+//     always replaced.
+//   - Window functions and set-returning functions run after the grouping, so their arguments are rewritten too. A
+//     set-returning function in GROUP BY runs before it.
+
 // grouping rewrites the expressions of a SELECT from its input rows to its groups.
 type grouping struct {
 	b    *binder
@@ -40,6 +64,7 @@ func (b *binder) group(q *selection, t *table) *table {
 	return b.filter(b.aggregateSets(q, t, keys, slices.Concat(g.dependent, q.bounds)), having)
 }
 
+// rewrite returns e over the columns of the groups.
 func (g *grouping) rewrite(e syntax.Expr) syntax.Expr {
 	return syntax.Rewrite(e, func(e syntax.Expr) syntax.Expr {
 		if _, constant := e.(*syntax.Literal); constant || !g.b.spend(1) {
@@ -48,7 +73,13 @@ func (g *grouping) rewrite(e syntax.Expr) syntax.Expr {
 		if key := g.keys[g.b.id(e)]; key != nil {
 			return key.at(e.Position())
 		}
-		if v, ok := e.(*variable); ok && (g.q.from.has(v.column) || v.call != nil && v.call.planned) {
+		v, ok := e.(*variable)
+		if !ok {
+			return nil
+		}
+		// The other variables are the results of aggregates and later calls, and the columns of enclosing queries.
+		computedBeforeGrouping := v.call != nil && v.call.planned
+		if g.q.from.has(v.column) || computedBeforeGrouping {
 			return g.ungrouped(v)
 		}
 		return nil
@@ -66,8 +97,10 @@ func (g *grouping) ungrouped(v *variable) syntax.Expr {
 	}
 	for _, r := range g.q.from.relations {
 		g.b.spend(len(r.fields) / 16)
-		if r.key != nil && slices.ContainsFunc(r.fields, func(f field) bool { return f.column == v.column }) && g.inAllSets(r.key) {
-			g.keys[v.id], g.dependent = v.column, append(g.dependent, v.column)
+		isColumnOfKeyedTable := r.key != nil && slices.ContainsFunc(r.fields, func(f field) bool { return f.column == v.column })
+		if isColumnOfKeyedTable && g.inAllSets(r.key) {
+			g.keys[v.id] = v.column
+			g.dependent = append(g.dependent, v.column)
 			return v
 		}
 	}
@@ -97,10 +130,11 @@ func (b *binder) aggregateSets(q *selection, t *table, keys, always []*column) *
 	}
 	var branches []*table
 	for _, set := range q.sets {
-		by, n := append(mapped(set, func(i int) *column { return keys[i] }), always...), b.build(q.Pos, t)
+		by := append(mapped(set, func(i int) *column { return keys[i] }), always...)
+		n := b.build(q.Pos, t)
 		calls, results := n.calls(aggregates)
 		branch := n.finish(&rel.Aggregate{GroupBy: mapped(by, t.place), Calls: calls, KSQL: b.records}, by, results)
-		if len(q.sets) == 1 && masks == nil || b.failed() {
+		if needsNoProject := len(q.sets) == 1 && masks == nil; needsNoProject || b.failed() {
 			return branch
 		}
 		columns := slices.Concat(keys, always, results)
@@ -111,7 +145,8 @@ func (b *binder) aggregateSets(q *selection, t *table, keys, always []*column) *
 			}
 		}
 		for _, p := range masks {
-			columns, exprs = append(columns, p.columns[0]), append(exprs, b.groupingMask(q, p.Call, set))
+			columns = append(columns, p.columns[0])
+			exprs = append(exprs, b.groupingMask(q, p.Call, set))
 		}
 		branches = append(branches, b.project(branch, columns, exprs))
 	}
@@ -123,7 +158,8 @@ func (b *binder) aggregateSets(q *selection, t *table, keys, always []*column) *
 
 // groupingMask returns the value of GROUPING(…): a bit for each argument that the set leaves out.
 func (b *binder) groupingMask(q *selection, c *syntax.Call, set []int) syntax.Expr {
-	if len(c.Args) == 0 || len(c.Args) > 31 || !b.spend(len(c.Args)*len(q.groups)) {
+	fitsInt := len(c.Args) >= 1 && len(c.Args) <= 31
+	if !fitsInt || !b.spend(len(c.Args)*len(q.groups)) {
 		return b.refuse(syntaxError, c.Pos, "GROUPING takes 1 to 31 arguments")
 	}
 	mask := 0
@@ -132,7 +168,8 @@ func (b *binder) groupingMask(q *selection, c *syntax.Call, set []int) syntax.Ex
 		if i < 0 {
 			return b.refuse(groupingError, arg.Position(), "GROUPING takes expressions of GROUP BY, and this is none")
 		}
-		if mask <<= 1; !slices.Contains(set, i) {
+		mask <<= 1
+		if !slices.Contains(set, i) {
 			mask++
 		}
 	}

@@ -7,6 +7,26 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
+// A plan has only rows, but a continuous query writes records, with a key and a time. So each item of FROM and each
+// SELECT carries a record beside its plan, which says which expressions those are. A source gives the first one, a join
+// derives its own (join_key.go), and a SELECT changes it (selectedRecord):
+//
+//	GROUP BY                    a table, keyed by the groups
+//	DISTINCT, DISTINCT ON       a table, keyed by the distinct expressions
+//	PARTITION BY                a stream with that key
+//	anything else               the record of FROM
+//
+// The SELECT must then pass on what its record reads, so that is added after the selected items (carryRecord). The
+// continuous query SELECT count(*) AS n FROM s GROUP BY a has the columns n and a, of which one is visible. Its record
+// is a table with the key a.
+//
+// Special cases:
+//   - Several grouping sets give no key, since a NULL that a set fills in can equal one of the input.
+//   - A set-returning function repeats rows, so a table loses its key, which must be unique. A stream's key need not
+//     be, and stays. One in GROUP BY repeats nothing, since it runs before the grouping.
+//   - A statement that is not continuous gets no key and no window. It keeps a stream's time and origin, which WITHIN,
+//     WINDOW and LATEST_BY_OFFSET in an enclosing query read.
+
 // record describes rows as ksqlDB sees them: as the records of a stream or a table, with a key and a time. Its expressions are
 // resolved over the table that it goes with.
 type record struct {
@@ -38,6 +58,7 @@ func keyOf(exprs []syntax.Expr) []keyPart {
 	return mapped(exprs, func(e syntax.Expr) keyPart { return keyPart{expr: e} })
 }
 
+// sourceRecord returns the record of a Scan, given its key columns and its pseudocolumns.
 func sourceRecord(s *source.Source, key []*column, pseudo map[string]*column, pos syntax.Pos) record {
 	r := record{changes: s.Table, first: s, plain: !s.Table, key: keyOf(variables(key, pos))}
 	if s.WindowMs > 0 {
@@ -68,10 +89,12 @@ func (r record) description() string {
 
 // selectedRecord returns the record of a SELECT's result, and adds the items that it needs.
 func (b *binder) selectedRecord(q *selection) record {
-	r, repeating := q.from.record, len(q.unplanned(setCall))
+	r := q.from.record
+	repeating := len(q.unplanned(setCall))
 	if q.sets != nil {
 		r = record{changes: true, first: r.first}
-		if repeating -= len(q.callsIn(setCall, q.groups...)); len(q.sets) == 1 {
+		repeating -= len(q.callsIn(setCall, q.groups...))
+		if len(q.sets) == 1 {
 			r.key = keyOf(q.groups)
 		}
 		if w := q.Window; w != nil {
@@ -82,20 +105,26 @@ func (b *binder) selectedRecord(q *selection) record {
 		r = r.repeated()
 	}
 	if len(q.DistinctOn) > 0 {
-		on := mapped(q.DistinctOn, func(e syntax.Expr) syntax.Expr { i := b.sortItem(q, e); return q.items[i].expr })
+		on := mapped(q.DistinctOn, func(e syntax.Expr) syntax.Expr {
+			i := b.sortItem(q, e) // may append to q.items
+			return q.items[i].expr
+		})
 		r = record{changes: true, first: r.first, key: keyOf(on)}
 	} else if q.Distinct {
 		r = record{changes: true, first: r.first, key: mapped(q.items, func(it item) keyPart { return keyPart{expr: it.expr} })}
 	}
 	if len(q.PartitionBy) > 0 {
-		r.key, r.plain = b.partitionBy(q, r.changes), false
+		r.key = b.partitionBy(q, r.changes)
+		r.plain = false
 	}
 	if !b.continuous {
-		r.key, r.window = nil, nil
+		r.key = nil
+		r.window = nil
 	}
-	return b.carried(q, r)
+	return b.carryRecord(q, r)
 }
 
+// partitionBy returns the key that PARTITION BY gives to a stream.
 func (b *binder) partitionBy(q *selection, table bool) []keyPart {
 	if pos := q.PartitionBy[0].Position(); q.sets != nil {
 		b.refuse(syntaxError, pos, "the key of an aggregate is its group; leave PARTITION BY out")
@@ -105,29 +134,34 @@ func (b *binder) partitionBy(q *selection, table bool) []keyPart {
 	key := mapped(q.PartitionBy, func(e syntax.Expr) syntax.Expr {
 		return b.keyExpression(q, e, clause{name: "PARTITION BY", sets: true})
 	})
-	if l, ok := key[0].(*syntax.Literal); ok && len(key) == 1 && !l.Value.Set { // PARTITION BY NULL drops the key
+	l, isLiteral := key[0].(*syntax.Literal)
+	if dropsKey := len(key) == 1 && isLiteral && !l.Value.Set; dropsKey { // PARTITION BY NULL
 		return nil
 	}
 	return keyOf(key)
 }
 
-// carried makes the expressions of r items of q, and returns r over their columns.
-func (b *binder) carried(q *selection, r record) record {
-	parts, taken, seen := r.key, takenNames(q.items), map[int]bool{}
+// carryRecord makes the expressions of r items of q, and returns r over their columns.
+func (b *binder) carryRecord(q *selection, r record) record {
+	parts := r.key
+	taken := takenNames(q.items)
+	seen := map[int]bool{}
 	r.key = nil
 	for _, part := range parts {
-		i, name := 0, source.RowKey
-		if part.unnamed {
+		i := 0
+		name := source.RowKey
+		if part.unnamed { // it is always a column of its own, ROWKEY
 			i = b.addItem(q, item{expr: part.expr, pos: q.Pos})
 		} else {
 			name = cmp.Or(b.ksqlResultName(q, part.expr), name)
 			i = b.itemFor(q, part.expr, part.equal...)
 		}
-		if b.failed() || seen[i] {
+		if b.failed() || seen[i] { // two parts may be one item, as in PARTITION BY a, a
 			continue
 		}
 		it := &q.items[i]
-		if seen[i] = true; it.name == "" {
+		seen[i] = true
+		if it.name == "" { // it was not selected, but a key column needs a name
 			it.name = taken.free(name)
 		}
 		r.key = append(r.key, keyPart{expr: &variable{Pos: it.pos, column: it.column, label: it.name}})

@@ -8,18 +8,40 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
+// Plans have one set operator, UNION ALL. Each operand is converted to the common types of the columns, and the rest is
+// built above it. UNION groups by all columns. INTERSECT and EXCEPT mark each row with its side, and count how often
+// each side has it. For l EXCEPT ALL r:
+//
+//	Unnest generate_series(1, left_count - right_count)
+//	  Filter left_count - right_count > 0
+//	    Aggregate COUNT(*) FILTER (WHERE side = 0) AS left_count, COUNT(*) FILTER (WHERE side = 1) AS right_count by x
+//	      Union all
+//	        Project l.x, 0 AS side
+//	        Project r.x, 1 AS side
+//
+// If l has 7, 7, 7, 8 and r has 7, 8, the counts of 7 are 3 and 1, so it is returned twice, and 8 is dropped. Grouping
+// takes NULL for equal to NULL, as set operations must.
+//
+// Special cases:
+//   - INTERSECT uses the lesser count. Without ALL there is no Unnest.
+//   - EXCEPT without ALL needs a right count of 0, and not a positive difference: it would drop 7 too.
+//   - Only UNION ALL of streams is a stream. It keeps the time of each row, if all operands have one.
+//   - Without ALL the rows are distinct, so their columns are their key.
+
 func (b *binder) setOperation(op *syntax.SetOperation, s *scope) *result {
 	if !b.enter() {
 		return b.placeholder()
 	}
 	defer b.leave()
-	operands, first := []syntax.QueryBody{op.Right}, op.Left
+	operands := []syntax.QueryBody{op.Right}
+	first := op.Left
 	for op.Op == "UNION" { // a chain becomes one operator, so that its length is no depth
 		left, ok := first.(*syntax.SetOperation)
-		if !ok || left.Op != op.Op || left.All != op.All {
+		if continuesChain := ok && left.Op == op.Op && left.All == op.All; !continuesChain {
 			break
 		}
-		operands, first = append(operands, left.Right), left.Left
+		operands = append(operands, left.Right)
+		first = left.Left
 	}
 	operands = append(operands, first)
 	slices.Reverse(operands)
@@ -37,6 +59,7 @@ func (b *binder) sameWidth(op *syntax.SetOperation, operands ...*result) bool {
 	return !b.failed()
 }
 
+// combine builds the operators of a set operation over its bound operands.
 func (b *binder) combine(op *syntax.SetOperation, operands []*result) *result {
 	if !b.sameWidth(op, operands...) {
 		return b.placeholder()
@@ -44,7 +67,7 @@ func (b *binder) combine(op *syntax.SetOperation, operands []*result) *result {
 	r := &result{names: operands[0].names, record: record{first: operands[0].first}}
 	var columns []*column
 	exprs := make([][]syntax.Expr, len(operands))
-	add := func(name string, value func(n int) syntax.Expr) syntax.Expr {
+	addColumn := func(name string, value func(n int) syntax.Expr) syntax.Expr { // value gives the expression for operand n
 		values := make([]syntax.Expr, len(operands))
 		for n := range operands {
 			values[n] = value(n)
@@ -57,13 +80,15 @@ func (b *binder) combine(op *syntax.SetOperation, operands []*result) *result {
 		return c.at(op.Pos)
 	}
 	for i, name := range r.names {
-		add(name, func(n int) syntax.Expr { return b.value(operands[n], i) })
+		addColumn(name, func(n int) syntax.Expr { return b.value(operands[n], i) })
 	}
-	r.changes = op.Op != "UNION" || !op.All || slices.ContainsFunc(operands, func(o *result) bool { return o.changes })
+	isUnionAll := op.Op == "UNION" && op.All
+	allHaveTimes := !slices.ContainsFunc(operands, func(o *result) bool { return o.time == nil })
+	r.changes = !isUnionAll || slices.ContainsFunc(operands, func(o *result) bool { return o.changes })
 	if op.Op != "UNION" {
-		add("side", func(n int) syntax.Expr { return integer(op.Pos, n) })
-	} else if !r.changes && !slices.ContainsFunc(operands, func(o *result) bool { return o.time == nil }) {
-		r.time = add(source.RowTime, func(n int) syntax.Expr { return operands[n].time })
+		addColumn("side", func(n int) syntax.Expr { return integer(op.Pos, n) })
+	} else if !r.changes && allHaveTimes {
+		r.time = addColumn(source.RowTime, func(n int) syntax.Expr { return operands[n].time })
 	}
 	inputs := make([]*table, len(operands))
 	for n, o := range operands {
@@ -83,16 +108,20 @@ func (b *binder) combine(op *syntax.SetOperation, operands []*result) *result {
 
 // compareSides computes INTERSECT or EXCEPT from how often each row is on each side. The last column of t is the side, 0 or 1.
 func (b *binder) compareSides(op *syntax.SetOperation, t *table) *table {
-	values, side := t.columns[:len(t.columns)-1], t.columns[len(t.columns)-1]
+	values := t.columns[:len(t.columns)-1]
+	side := t.columns[len(t.columns)-1]
 	counts := []*column{b.newColumn("left_count", typeBigInt), b.newColumn("right_count", typeBigInt)}
-	n, aggregate := b.build(op.Pos, t), &rel.Aggregate{GroupBy: mapped(values, t.place)}
+	n := b.build(op.Pos, t)
+	aggregate := &rel.Aggregate{GroupBy: mapped(values, t.place)}
 	for i := range counts {
 		count := call(op.Pos, "COUNT")
 		count.Filter = binary(side.at(op.Pos), "=", integer(op.Pos, i))
 		aggregate.Calls = append(aggregate.Calls, n.call(count))
 	}
 	t = n.finish(aggregate, values, counts)
-	left, right, zero := counts[0].at(op.Pos), counts[1].at(op.Pos), integer(op.Pos, 0)
+	left := counts[0].at(op.Pos)
+	right := counts[1].at(op.Pos)
+	zero := integer(op.Pos, 0)
 	var copies syntax.Expr = call(op.Pos, "LEAST", left, right)
 	switch {
 	case op.Op == "EXCEPT" && !op.All:
@@ -100,9 +129,11 @@ func (b *binder) compareSides(op *syntax.SetOperation, t *table) *table {
 	case op.Op == "EXCEPT":
 		copies = binary(left, "-", right)
 	}
-	if t = b.filter(t, binary(copies, ">", zero)); !op.All {
+	t = b.filter(t, binary(copies, ">", zero))
+	if !op.All {
 		return t
 	}
-	series, n := call(op.Pos, "GENERATE_SERIES", integer(op.Pos, 1), copies), b.build(op.Pos, t)
+	series := call(op.Pos, "GENERATE_SERIES", integer(op.Pos, 1), copies)
+	n = b.build(op.Pos, t)
 	return n.finish(&rel.Unnest{Calls: []*syntax.Call{n.call(series)}}, t.columns, b.newColumns(b.setColumns(series)))
 }

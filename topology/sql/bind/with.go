@@ -8,6 +8,28 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
+// An entry of WITH is not computed once. Its query is bound anew for each reference, in the scope of its definition, so
+// each reference has its own columns and can get its own filters. A reference to an entry that is still being bound is
+// recursion:
+//
+//	WITH RECURSIVE w (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM w WHERE n < 3) SELECT n FROM w
+//
+//	Recursive
+//	  Project 1                the left operand is bound first, and gives the columns their types
+//	    Values
+//	  Project n + 1            then the right one, in which w means the rows of the previous round
+//	    Filter n < 3
+//	      Working table
+//
+// Special cases:
+//   - Without RECURSIVE, an entry sees only the entries before it. With it, the entry sees all, itself included.
+//   - An entry that calls a function such as random() may have only one reference, since each would get other values.
+//   - An entry that nothing refers to is bound too, for its errors and the types of its parameters.
+//   - An entry may refer to itself only once, only in the right operand of its UNION, and not from a subquery in an
+//     expression. These are PostgreSQL's limits: a round sees only the rows of the previous one, and not all rows so
+//     far.
+//   - Later rounds must not widen a column's type, since the right operand was bound for the narrower one.
+
 // commonTable is an entry of WITH. It is bound anew for each reference.
 type commonTable struct {
 	syntax.CommonTable
@@ -21,9 +43,10 @@ type commonTable struct {
 
 // workingTable is what the name of a recursive query stands for within it.
 type workingTable struct {
-	id, subqueries int
-	columns        []row.Column
-	used           bool
+	id         int // of its rel.Recursive
+	subqueries int // mode.subqueries at the definition; a reference with another count is within a subquery
+	columns    []row.Column
+	used       bool
 }
 
 // with returns the scope that has the entries of WITH.
@@ -31,22 +54,26 @@ func (b *binder) with(entries []syntax.CommonTable, outer *scope) *scope {
 	if len(entries) == 0 {
 		return outer
 	}
-	s, seen := &scope{parent: outer}, map[string]bool{}
+	s := &scope{parent: outer}
+	seen := map[string]bool{}
 	b.spend(len(entries))
 	for _, entry := range entries {
 		c := &commonTable{CommonTable: entry, scope: s, records: b.records}
-		if c.Name.Text = b.spelling(c.Name); seen[c.Name.Text] {
+		c.Name.Text = b.spelling(c.Name)
+		if seen[c.Name.Text] {
 			b.refuse(duplicateAlias, c.Name.Pos, "WITH defines %s twice", syntax.QuoteName(c.Name.Text))
 		}
 		if !c.Recursive {
 			c.scope = &scope{parent: outer, with: s.with}
 		}
-		s.with, seen[c.Name.Text] = append(s.with, c), true
+		s.with = append(s.with, c)
+		seen[c.Name.Text] = true
 	}
 	return s
 }
 
-// checkUnused binds the entries that nothing refers to, for their errors and their parameters.
+// checkUnused binds the entries that nothing refers to, for their errors and their parameters. It goes backwards, since
+// a later entry may be the only reference to an earlier one.
 func (b *binder) checkUnused(entries []*commonTable) {
 	for _, c := range slices.Backward(entries) {
 		if c.uses == 0 && !b.failed() {
@@ -70,11 +97,15 @@ func (b *binder) inline(c *commonTable, pos syntax.Pos) (r *result) {
 	if c.open {
 		r = b.selfReference(c, pos)
 	} else {
-		outer, volatile := b.mode, b.volatile
-		b.records, c.open = c.records, true
+		outer := b.mode
+		volatile := b.volatile
+		b.records = c.records
+		c.open = true
 		r = b.typed(b.query(c.Query, c.scope, c))
-		b.mode, c.open = outer, false
-		if c.uses++; c.uses > 1 && b.volatile > volatile {
+		b.mode = outer
+		c.open = false
+		c.uses++
+		if hasVolatileCall := b.volatile > volatile; hasVolatileCall && c.uses > 1 {
 			b.refuse(featureNotSupported, pos, "%s has random values, which would differ between its references; refer to it once",
 				syntax.QuoteName(c.Name.Text))
 		}
@@ -96,9 +127,11 @@ func (b *binder) checkColumnNames(of syntax.Name, names, columns int) {
 	}
 }
 
+// selfReference binds a reference to c within its own query.
 func (b *binder) selfReference(c *commonTable, pos syntax.Pos) *result {
 	w := c.working
-	if w == nil || w.used || w.subqueries != b.subqueries {
+	inRecursiveTerm := w != nil && w.subqueries == b.subqueries
+	if !inRecursiveTerm || w.used {
 		b.refuse(invalidRecursion, pos, "%s may refer to itself only once, in the FROM after its last UNION", syntax.QuoteName(c.Name.Text))
 		return b.placeholder()
 	}
@@ -129,7 +162,8 @@ func (b *binder) recursive(op *syntax.SetOperation, s *scope, c *commonTable) *r
 	}
 	c.working = w
 	next := b.body(op.Right, s, nil)
-	if c.working = nil; !w.used || !b.sameWidth(op, first, next) {
+	c.working = nil
+	if !w.used || !b.sameWidth(op, first, next) {
 		return b.combine(op, []*result{first, next})
 	}
 	columns := b.newColumns(w.columns)
@@ -140,7 +174,8 @@ func (b *binder) recursive(op *syntax.SetOperation, s *scope, c *commonTable) *r
 			b.refuse(datatypeMismatch, b.value(first, i).Position(),
 				"this column is %s, but %s in later rounds; write CAST(… AS %[2]s)", to.typ, t)
 		}
-		initial, later = append(initial, b.cast(b.value(first, i), to.typ)), append(later, b.cast(pair[1], to.typ))
+		initial = append(initial, b.cast(b.value(first, i), to.typ))
+		later = append(later, b.cast(pair[1], to.typ))
 	}
 	n := b.build(op.Pos, b.project(first.table, columns, initial), b.project(next.table, columns, later))
 	return &result{table: n.finish(&rel.Recursive{ID: w.id, Distinct: !op.All}, columns), record: record{changes: true}, names: first.names}
