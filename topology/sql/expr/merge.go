@@ -72,7 +72,7 @@ func mergeCollections(add func(collection, row.Value)) func(state, later row.Row
 }
 
 func (o byOrigin) merge(state, later row.Row) {
-	for _, p := range unpackPlaced(later[0].Text) {
+	for _, p := range unpackOriginEntries(later[0].Text) {
 		o.insert(state, p)
 	}
 }

@@ -9,6 +9,25 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
+// A call is resolved by costs, which imitate PostgreSQL's rules. Each argument has a cost for each overload, from 0 for
+// an exact match up to costImpossible. The overload with the least sum wins, and the first of equal ones. The arguments
+// are then converted to its parameters. sqrt has the overloads float8 and numeric:
+//
+//	argument     as float8      as numeric     chosen
+//	an INT       100 + 1        100 + 10       float8, the preferred type among numbers
+//	a NUMERIC    100 + 1        0              numeric
+//	'4'          1              10             float8; a quoted literal has no type yet
+//	TRUE         impossible     impossible     none: the error lists the signatures
+//
+// Special cases:
+//   - PostgreSQL refuses a tie as ambiguous. Here the order of the signatures decides.
+//   - A function also takes a wider integer for a narrower one, and a BIGINT of milliseconds for a time, but only if
+//     nothing else fits (costExtension). Operators do not.
+//   - The parameters anyelement and anyarray of one call share an element type, which is the common type of their
+//     arguments.
+//   - In the dialect ksql, a function that ksqlDB has keeps ksqlDB's implementation, unless an argument has a kind that
+//     ksqlDB lacks. resolve has the details.
+
 // overload is one signature of a function or operator that is resolved by PostgreSQL's rules.
 type overload struct {
 	params   []row.Type
@@ -61,7 +80,9 @@ func signed(signatures string, o overload) (all []overload) {
 		one.result = signatureType(result)
 		for param := range strings.FieldsSeq(params) {
 			name := strings.TrimRight(param, "?*")
-			if one.params, one.repeats = append(one.params, signatureType(name)), strings.HasSuffix(param, "*"); name != param {
+			one.params = append(one.params, signatureType(name))
+			one.repeats = strings.HasSuffix(param, "*")
+			if name != param { // * includes no times at all
 				one.optional++
 			}
 		}
@@ -87,7 +108,8 @@ func pgLax(signatures string, f func(*call, row.Row) row.Value) []overload {
 
 func (c *call) lax(f func(*call, row.Row) row.Value) Compiled {
 	return c.fold(c.result, func(r row.Row) row.Value {
-		args, size := make(row.Row, len(c.args)), 0
+		args := make(row.Row, len(c.args))
+		size := 0
 		for i := range args {
 			if size > MaxRowBytes {
 				return c.fail(whyLarge)
@@ -120,35 +142,57 @@ const (
 	costImpossible  = 1_000_000
 )
 
+// cost returns the cost of passing an argument of one type for a parameter of another. The kind Unknown is an untyped
+// argument in from, and "any" in to.
 func (b *binder) cost(from, to row.Type) int {
 	preference := costUnpreferred
-	if to.Postgres == "" && (to.Kind == row.Double || to.Kind == row.Timestamp) {
+	if isPreferred := to.Postgres == "" && (to.Kind == row.Double || to.Kind == row.Timestamp); isPreferred { // float8, timestamptz
 		preference = 1
 	}
-	widens := func(list []row.Type) bool { return pgRank(list, from) >= 0 && pgRank(list, from) <= pgRank(list, to) }
+	takesAnything := to.Kind == row.Unknown || to.Kind == asWritten
+	textForText := to.Kind == row.Varchar && (from.Kind == row.Unknown || from.Kind == row.Varchar)
+	polymorphic := to.Kind == anyElement || to.Kind == anyArray && from.Kind == row.Array
+	sameType := from.Kind == to.Kind && from.Postgres == to.Postgres
 	switch {
-	case to.Kind == row.Unknown, to.Kind == asWritten, to.Kind == row.Varchar && (from.Kind == row.Unknown || from.Kind == row.Varchar):
+	case takesAnything, textForText:
 		return 0
-	case from.Kind == row.Unknown, to.Kind == anyElement, to.Kind == anyArray && from.Kind == row.Array:
+	case from.Kind == row.Unknown, polymorphic:
 		return preference
 	case from.Kind == row.Array && to.Kind == row.Array:
 		return b.cost(*from.Element, *to.Element)
-	case from.Kind == to.Kind && from.Postgres == to.Postgres, pgIsExact(from) && pgIsExact(to):
+	case sameType, pgIsExact(from) && pgIsExact(to):
 		return 0
-	case widens(pgNumbers), widens(pgDays), from.Kind == row.Time && to.Kind == row.Interval,
-		to.Kind == row.JSON && (from.Kind == row.JSON || pgIsDocument(from)), from.Kind == row.Varchar && to.Postgres == "regclass":
+	case convertsImplicitly(from, to):
 		return costConversion + preference
-	case isWhole(from) && isWhole(to), from.Kind == row.BigInt && (to.Kind == row.Timestamp || to.Kind == row.Interval && !b.scope.postgres()):
+	case b.convertsAsExtension(from, to):
 		return costExtension + preference
 	}
 	return costImpossible
+}
+
+// convertsImplicitly reports whether an argument needs no cast for a parameter of another type.
+func convertsImplicitly(from, to row.Type) bool {
+	widens := func(list []row.Type) bool { return pgRank(list, from) >= 0 && pgRank(list, from) <= pgRank(list, to) }
+	timeAsInterval := from.Kind == row.Time && to.Kind == row.Interval
+	documentAsJSON := to.Kind == row.JSON && (from.Kind == row.JSON || pgIsDocument(from))
+	nameAsRelation := from.Kind == row.Varchar && to.Postgres == "regclass"
+	return widens(pgNumbers) || widens(pgDays) || timeAsInterval || documentAsJSON || nameAsRelation
+}
+
+// convertsAsExtension reports whether a function takes an argument for which PostgreSQL would ask for a cast.
+func (b *binder) convertsAsExtension(from, to row.Type) bool {
+	betweenIntegers := isWhole(from) && isWhole(to)
+	takesMilliseconds := to.Kind == row.Timestamp || to.Kind == row.Interval && !b.scope.postgres()
+	return betweenIntegers || from.Kind == row.BigInt && takesMilliseconds
 }
 
 func (o *overload) param(i int) row.Type { return o.params[min(i, len(o.params)-1)] }
 
 // fit returns the cost of calling o, and the element type of its polymorphic parameters.
 func (b *binder) fit(o *overload, types []row.Type) (cost int, element row.Type) {
-	if n := len(types); n < len(o.params)-o.optional || n > len(o.params) && !o.repeats {
+	tooFew := len(types) < len(o.params)-o.optional
+	tooMany := len(types) > len(o.params) && !o.repeats
+	if tooFew || tooMany {
 		return costImpossible, element
 	}
 	for i, t := range types {
@@ -158,10 +202,12 @@ func (b *binder) fit(o *overload, types []row.Type) (cost int, element row.Type)
 		} else if kind == anyArray && t.Kind == row.Array {
 			element, ok = pgCommon(element, *t.Element)
 		}
-		if cost += b.cost(t, o.param(i)); !ok {
+		if !ok {
 			return costImpossible, element
 		}
+		cost += b.cost(t, o.param(i))
 	}
+	// An untyped argument may need more digits than the others have. If all are untyped, they are text.
 	if element.Kind == row.Unknown || slices.ContainsFunc(types, func(t row.Type) bool { return t.Kind == row.Unknown }) {
 		element = pgUnlimited(element)
 	}
@@ -181,7 +227,9 @@ func (c *call) choose(overloads []overload, types []row.Type, below int) (best *
 	var element row.Type
 	for i := range overloads {
 		if cost, t := c.fit(&overloads[i], types); cost < below {
-			best, below, element = &overloads[i], cost, t
+			best = &overloads[i]
+			below = cost
+			element = t
 		}
 	}
 	if best == nil {
@@ -196,8 +244,8 @@ func (c *call) choose(overloads []overload, types []row.Type, below int) (best *
 		}
 		return t
 	}
-	if len(c.args) == 1 && isWhole(types[0]) && types[0].Rules == nil {
-		c.integer = c.args[0].Eval
+	if isPlainInteger := len(c.args) == 1 && isWhole(types[0]) && types[0].Rules == nil; isPlainInteger {
+		c.integer = c.args[0].Eval // with it, SUM and AVG skip the conversion to NUMERIC
 	}
 	for i, x := range c.args {
 		switch to := concrete(best.param(i)); to.Kind {
@@ -220,8 +268,10 @@ func (c *call) choose(overloads []overload, types []row.Type, below int) (best *
 func (b *binder) resolve(e *syntax.Call, f *builtin) (*call, *overload) {
 	own := &overload{scalar: f.scalar, aggregate: f.aggregate, set: f.set}
 	fitsKSQL := (f.scalar != nil || f.aggregate != nil) && f.takesCount(len(e.Args))
+	// A function of release 0.2.0 is checked by ksqlDB's rules even if the number of arguments is wrong for them.
+	triesKSQL := f.overloads == nil || !b.scope.postgres() && (fitsKSQL || builtinNamed(e.Name.Text) != nil)
 	var c *call
-	if f.overloads == nil || !b.scope.postgres() && (fitsKSQL || builtinNamed(e.Name.Text) != nil) {
+	if triesKSQL {
 		var ok bool
 		if c, ok = b.arguments(e, f); !ok {
 			return nil, nil
@@ -236,7 +286,7 @@ func (b *binder) resolve(e *syntax.Call, f *builtin) (*call, *overload) {
 			return nil, nil
 		}
 	}
-	if o := c.applyRules(); o != nil {
+	if o := c.applyRules(); o != nil { // a database's type has its own implementation, as money has for SUM
 		return c, o
 	}
 	o := c.choose(f.overloads, c.knownTypes(), costImpossible)
@@ -248,5 +298,7 @@ func (b *binder) resolve(e *syntax.Call, f *builtin) (*call, *overload) {
 }
 
 func (f *builtin) takesCount(n int) bool {
-	return n >= len(f.takes)-f.optional && (n <= len(f.takes) || f.repeats)
+	tooFew := n < len(f.takes)-f.optional
+	tooMany := n > len(f.takes) && !f.repeats
+	return !tooFew && !tooMany
 }

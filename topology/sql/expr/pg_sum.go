@@ -10,7 +10,18 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// The sums here are exact, so their results depend only on the rows that are present, whatever was added and removed before.
+// A view removes a retracted row from its sums by subtracting it. The sums here are exact, so their results depend only
+// on the rows that are present, whatever was added and removed before. Each type needs something else for that:
+//
+//	type       add           then remove     a plain sum gives     here
+//	DOUBLE     1e16, 1       1e16            0                     1, since the rounding error is kept too (floatSum)
+//	NUMERIC    1.5, 2.25     2.25            1.50                  1.5, since the values are counted by scale (numericSum)
+//
+// Special cases:
+//   - The state counts its rows, since a sum of no rows is NULL and not 0.
+//   - Infinities and NaN are counted and not added, because no subtraction would remove them again.
+//   - An INTERVAL sums its months, days and time apart, since they do not convert into each other.
+//   - Exact sums also merge exactly, so partial sums of several tasks can be combined in any order.
 
 // signedChange adds a value to a state for the sign 1, and removes it for -1.
 type signedChange func(state row.Row, v row.Value, sign int64)
@@ -113,13 +124,15 @@ func (s numericSum) setTotal(sum numeric.Number) {
 	}
 }
 
+// count changes the number of values with a scale. The largest scale that still has a value becomes that of the sum.
 func (s numericSum) count(scale int, by int64) {
-	if int64(scale) == s[1].Int() && (scale == 0 || s[2].Int()+by != 0) {
+	if keepsLargestScale := int64(scale) == s[1].Int() && (scale == 0 || s[2].Int()+by != 0); keepsLargestScale {
 		increase(&s[2], by)
 		return
 	}
 	counts, _ := row.Unpack(make(row.Row, 0, 24), s[3].Text)
-	for counts = append(counts, s[2]); len(counts) <= scale; {
+	counts = append(counts, s[2])
+	for len(counts) <= scale {
 		counts = append(counts, null)
 	}
 	increase(&counts[scale], by)
@@ -127,20 +140,23 @@ func (s numericSum) count(scale int, by int64) {
 	for largest > 0 && counts[largest].Int() == 0 {
 		largest--
 	}
-	s[1], s[2], s[3] = row.FromInt(int64(largest)), counts[largest], row.Pack(counts[:largest]...)
+	s[1] = row.FromInt(int64(largest))
+	s[2] = counts[largest]
+	s[3] = row.Pack(counts[:largest]...)
 }
 
 func (s numericSum) change(n numeric.Number, sign int64) {
 	if sign < 0 {
 		n = n.Neg()
 	}
-	sum := s.total().Add(n)
+	sum := s.total().Add(n) // before count, which changes the scale at which the stored digits are read
 	s.count(n.Scale(), sign)
 	s.setTotal(sum)
 }
 
 func changeNumericSum(state row.Row, v row.Value, sign int64) {
-	if sign > 0 && v.Text == "" && state[0].Text == "" && state[1].Int() == 0 { // integers
+	// The common case needs no numeric.Number: an integer is added to a sum of integers that fits an int64.
+	if addsIntegers := sign > 0 && v.Text == "" && state[0].Text == "" && state[1].Int() == 0; addsIntegers {
 		if sum, ok := add(state[0].Int(), v.Int()); ok && sum != math.MinInt64 {
 			state[0] = row.FromInt(sum)
 			increase(&state[2], 1)
@@ -179,14 +195,17 @@ func twoSum(a, b float64) (sum, lost float64) {
 	return sum, (a - (sum - part)) + (b - part)
 }
 
+// add puts f into the rounded sum, what that loses into the rounding error, and what that loses into the wide number.
 func (s floatSum) add(f float64) {
 	high, lost := twoSum(s[0].Float(), f)
 	low, lost := twoSum(s[1].Float(), lost)
-	if !finite(lost) {
+	if !finite(lost) { // an overflow: the two DOUBLEs stay as they were
 		s.addWide(wide(f))
 		return
 	}
-	if s[0], s[1] = row.FromFloat(high), row.FromFloat(low); lost != 0 {
+	s[0] = row.FromFloat(high)
+	s[1] = row.FromFloat(low)
+	if lost != 0 {
 		s.addWide(wide(lost))
 	}
 }
@@ -214,7 +233,7 @@ func (s floatSum) addProduct(f, g float64) {
 	if product := float64(f * g); finite(product) && math.Abs(product) > 1e-250 { // so its rounding error is a DOUBLE
 		s.add(product)
 		s.add(math.FMA(f, g, -product))
-	} else if finite(f) && finite(g) && f != 0 && g != 0 {
+	} else if outOfRange := finite(f) && finite(g) && f != 0 && g != 0; outOfRange {
 		s.addWide(wide(0).Mul(wide(f), wide(g)))
 	}
 }
@@ -229,11 +248,11 @@ func (s floatSum) exact() *big.Float {
 
 func (s floatSum) result(fail failure) row.Value {
 	switch {
-	case s[3].Int() != 0 && s[4].Int() != 0:
+	case s[3].Int() != 0 && s[4].Int() != 0: // a NaN, or both infinities
 		return row.FromFloat(math.NaN())
 	case !s.finite():
 		return row.FromFloat(math.Inf(cmp.Compare(s[3].Int(), s[4].Int())))
-	case s[2].Text == "":
+	case s[2].Text == "": // the two DOUBLEs hold the exact sum, so adding them rounds once
 		return fail.float(s[0].Float()+s[1].Float(), false, true)
 	}
 	f, _ := s.exact().Float64()

@@ -11,6 +11,21 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
+// Inference keeps a tree of guesses, one for each path in the records, and widens a guess with each value that it sees
+// there. NULL changes nothing. Numbers widen from BIGINT over DECIMAL to DOUBLE, and any other mixture becomes VARCHAR,
+// which can hold any JSON as text.
+//
+//	{"id": 1, "tags": ["a"], "x": true}                 id BIGINT, tags ARRAY<VARCHAR>, x BOOLEAN
+//	{"ID": 2.5, "tags": null, "x": 7, "geo": {}}        id DOUBLE, tags ARRAY<VARCHAR>, x VARCHAR, geo a MAP of VARCHAR
+//
+// Special cases:
+//   - ID goes to the column id, because the reader ignores case if no name is exact. An object that has both gives two
+//     columns.
+//   - An object that never has a field cannot be a STRUCT, and one with more than maxFields has data in its names. Both
+//     are a MAP.
+//   - A field with an empty name is left out, since no statement could name it.
+//   - A few records that are no objects are skipped, so that one bad record does not hide a topic's columns.
+
 // The bounds of what is inferred.
 const (
 	maxColumns     = 1000 // with the fields of all structs
@@ -32,7 +47,8 @@ func Infer(values [][]byte) ([]row.Column, error) {
 		}
 		raw, err := objectOf(b)
 		if err != nil {
-			others, firstFault = others+1, cmp.Or(firstFault, err)
+			others++
+			firstFault = cmp.Or(firstFault, err)
 			continue
 		}
 		objects++
@@ -53,6 +69,7 @@ func Infer(values [][]byte) ([]row.Column, error) {
 	return columns, nil
 }
 
+// objectOf returns the text of a value that is one valid JSON object.
 func objectOf(b []byte) (string, error) {
 	text, err := textOf(b)
 	if err != nil {
@@ -78,16 +95,21 @@ type guess struct {
 	byName  map[string][]*guess // in lower case
 }
 
+// see widens g so that it fits a further value, which is valid JSON.
 func (g *guess) see(raw string, depth int) {
 	kind := kindIn(raw)
 	if kind == row.Unknown {
 		return
 	}
 	numbers := []row.Kind{row.BigInt, row.Decimal, row.Double}
-	switch a, b := slices.Index(numbers, g.kind), slices.Index(numbers, kind); {
-	case a >= 0 && b >= 0:
-		g.kind = numbers[max(a, b)]
-	case g.kind != row.Unknown && g.kind != kind, depth >= maxInferLevels && (kind == row.Array || kind == row.Struct):
+	rankSoFar := slices.Index(numbers, g.kind)
+	rank := slices.Index(numbers, kind)
+	mixed := g.kind != row.Unknown && g.kind != kind
+	tooDeep := depth >= maxInferLevels && (kind == row.Array || kind == row.Struct)
+	switch {
+	case rankSoFar >= 0 && rank >= 0:
+		g.kind = numbers[max(rankSoFar, rank)]
+	case mixed, tooDeep:
 		g.kind = row.Varchar
 	default:
 		g.kind = kind
@@ -108,27 +130,30 @@ func (g *guess) seeObject(raw string, depth int) {
 	if g.byName == nil {
 		g.byName = map[string][]*guess{}
 	}
-	here := map[string]bool{}
+	inObject := map[string]bool{} // a first pass, since the other spelling of a name may come later
 	p := jsonscan.New(raw)
 	for more := p.Open('}'); more; more = p.More('}') {
-		here[p.Name()] = true
+		inObject[p.Name()] = true
 		p.Value(0)
 	}
 	p = jsonscan.New(raw)
 	for more := p.Open('}'); more && len(g.fields) <= maxColumns; more = p.More('}') {
-		name, value := p.Name(), p.Value(0)
-		if name == "" { // no statement could name it
+		name := p.Name()
+		value := p.Value(0)
+		if name == "" {
 			continue
 		}
 		lower := strings.ToLower(name)
 		alike := g.byName[lower]
 		i := slices.IndexFunc(alike, func(f *guess) bool { return f.name == name })
-		if i < 0 && len(alike) > 0 && !here[alike[0].name] { // a reader takes it for the first of them too
-			i = 0
+		if isOtherSpelling := i < 0 && len(alike) > 0 && !inObject[alike[0].name]; isOtherSpelling {
+			i = 0 // a reader takes it for the first of them too
 		}
 		if i < 0 {
 			f := &guess{name: strings.Clone(name)}
-			i, g.byName[lower], g.fields = len(alike), append(alike, f), append(g.fields, f)
+			i = len(alike)
+			g.byName[lower] = append(alike, f)
+			g.fields = append(g.fields, f)
 		}
 		g.byName[lower][i].see(value, depth+1)
 	}
@@ -136,6 +161,7 @@ func (g *guess) seeObject(raw string, depth int) {
 
 var wholeDecimal = row.Type{Kind: row.Decimal, Precision: row.MaxPrecision}
 
+// kindIn returns the narrowest kind for a JSON value, or Unknown for null.
 func kindIn(raw string) row.Kind {
 	switch raw[0] {
 	case 'n':
@@ -151,7 +177,7 @@ func kindIn(raw string) row.Kind {
 	}
 	types := []row.Type{row.Of(row.BigInt), wholeDecimal, row.Of(row.Double)}
 	if strings.ContainsAny(raw, ".eE") {
-		types = types[2:]
+		types = types[2:] // 1.0 is a DOUBLE too: later records may have a fraction
 	}
 	for _, t := range types {
 		if _, err := row.ParseText(t, raw); err == nil {
@@ -170,12 +196,13 @@ func (g *guess) columns() []row.Column {
 }
 
 func (g *guess) typeOf() row.Type {
+	fieldsFitStruct := len(g.fields) > 0 && len(g.fields) <= maxFields
 	switch {
 	case g.kind == row.Decimal:
 		return wholeDecimal
 	case g.kind == row.Array:
 		return row.ArrayOf(g.element.typeOf())
-	case g.kind == row.Struct && (len(g.fields) == 0 || len(g.fields) > maxFields):
+	case g.kind == row.Struct && !fieldsFitStruct:
 		return row.MapOf(row.Of(row.Varchar))
 	case g.kind == row.Struct:
 		return row.Type{Kind: row.Struct, Fields: g.columns()}

@@ -9,6 +9,25 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
+// Properties are derived from the leaves up, once for each node. A table's Scan has its primary key, and a stream's the
+// partition and the offset, if it reads those columns. Each operator keeps, extends or loses the keys of its input:
+//
+//	Aggregate COUNT(*) by c.id, c.name         c.id, since it determines the name
+//	  Join inner on o.customer = c.id          o.id, since an order has at most one customer
+//	    Scan orders o: id, customer            id
+//	    Scan customers c: id, name             id
+//
+// A pair of one key from each side is a key of a join too. It is left out here, because it includes the shorter key o.id.
+//
+// Special cases:
+//   - Only a join's Keys count, so a plan has more known keys after package rewrite has found those.
+//   - A side's key is none on its own if the join pads that side, since two padded rows agree in it. A full join has no
+//     key at all.
+//   - An operator that repeats rows needs a further column: the ordinality of an Unnest, or a bound of a hopping window.
+//   - A Union has no key, since its inputs may have equal rows.
+//
+// A node is append-only if its inputs are and it never takes a row back; appendOnly has the reason for each operator.
+
 // maxKeys bounds the keys that are kept for a node, since those of a join's inputs multiply.
 const maxKeys = 8
 
@@ -31,6 +50,7 @@ func (p Properties) Unique(columns []int) bool {
 // PropertiesOf derives the properties of n from those of all nodes below it.
 func PropertiesOf(n *Node) Properties { return derivation{}.of(n) }
 
+// derivation has the properties of the nodes that were visited.
 type derivation map[*Node]Properties
 
 func (d derivation) of(n *Node) Properties {
@@ -41,7 +61,7 @@ func (d derivation) of(n *Node) Properties {
 	keys := mapped(d.keys(n), func(key []int) []int { return slices.Compact(slices.Sorted(slices.Values(key))) })
 	slices.SortStableFunc(keys, func(a, b []int) int { return len(a) - len(b) })
 	for _, key := range keys {
-		if len(p.Keys) < maxKeys && !p.Unique(key) {
+		if len(p.Keys) < maxKeys && !p.Unique(key) { // one that includes a shorter key says nothing new
 			p.Keys = append(p.Keys, key)
 		}
 	}
@@ -51,27 +71,29 @@ func (d derivation) of(n *Node) Properties {
 }
 
 func (d derivation) appendOnly(n *Node) bool {
-	inputs := !slices.ContainsFunc(n.Inputs, func(input *Node) bool { return !d.of(input).AppendOnly }) && Subplans(n) == nil
+	inputChanges := slices.ContainsFunc(n.Inputs, func(input *Node) bool { return !d.of(input).AppendOnly })
+	readsAppendOnly := !inputChanges && Subplans(n) == nil // a subquery's value may change for a row that was returned
 	switch op := n.Op.(type) {
 	case *Scan:
 		return !op.Source.Table
 	case *Values, *Project, *Unnest, *Union, *Sort:
-		return inputs
-	case *Filter:
-		return inputs && !expr.Scope{Dialect: syntax.Postgres}.ReadsClock(op.Condition)
-	case *Window:
-		return inputs && !op.Session
-	case *Aggregate:
-		return inputs && len(op.Calls) == 0
+		return readsAppendOnly
+	case *Filter: // a row may expire
+		return readsAppendOnly && !expr.Scope{Dialect: syntax.Postgres}.ReadsClock(op.Condition)
+	case *Window: // a new row may extend or merge sessions
+		return readsAppendOnly && !op.Session
+	case *Aggregate: // a further row changes a group's results, but not the group itself
+		return readsAppendOnly && len(op.Calls) == 0
 	case *Join:
-		if op.Lookup || op.AsOf != nil {
+		if op.Lookup || op.AsOf != nil { // each left row is joined with one state of the table
 			return d.of(n.Inputs[0]).AppendOnly
 		}
-		return inputs && (op.Kind == Inner || op.Kind == Semi)
+		return readsAppendOnly && (op.Kind == Inner || op.Kind == Semi) // the others retract a row when its first match arrives
 	}
 	return false
 }
 
+// keys returns keys of n in any order, which may include each other.
 func (d derivation) keys(n *Node) [][]int {
 	var input [][]int
 	if len(n.Inputs) > 0 {
@@ -94,15 +116,16 @@ func (d derivation) keys(n *Node) [][]int {
 			return product(input, [][]int{{last}})
 		}
 	case *Window:
-		if op.Session || op.AdvanceMs == 0 || op.AdvanceMs >= op.SizeMs {
+		overlaps := !op.Session && op.AdvanceMs != 0 && op.AdvanceMs < op.SizeMs
+		if !overlaps {
 			return input
 		}
 		return product(input, [][]int{{last - 1}, {last}})
-	case *Aggregate:
+	case *Aggregate: // the groups are a key, and so is a key of the input that is among them
 		return keysAmong(append(input, d.reduced(n.Inputs[0], op.GroupBy)), op.GroupBy)
 	case *Rank:
 		if op.Function == "ROW_NUMBER" && op.Limit <= 1 {
-			return append([][]int{op.PartitionBy}, input...)
+			return append([][]int{op.PartitionBy}, input...) // RANK and DENSE_RANK would keep tied rows
 		}
 		if op.Function == "ROW_NUMBER" && op.Numbered {
 			return append(input, append([]int{last}, op.PartitionBy...))
@@ -143,11 +166,12 @@ func (d derivation) determines(n *Node, given []int, column int) bool {
 		// A side that is padded with NULL, or read in several versions, can have two rows for a key.
 		width := len(n.Inputs[0].Columns)
 		if column < width {
-			return op.Kind != Right && op.Kind != Full && d.determines(n.Inputs[0], given, column)
+			padsLeft := op.Kind == Right || op.Kind == Full
+			return !padsLeft && d.determines(n.Inputs[0], given, column)
 		}
-		current := !op.Lookup && op.AsOf == nil && op.Lateral == nil
-		return current && op.Kind != Left && op.Kind != Full &&
-			d.determines(n.Inputs[1], mapped(given, func(c int) int { return c - width }), column-width)
+		padsRight := op.Kind == Left || op.Kind == Full
+		hasOneVersion := !op.Lookup && op.AsOf == nil && op.Lateral == nil
+		return hasOneVersion && !padsRight && d.determines(n.Inputs[1], mapped(given, func(c int) int { return c - width }), column-width)
 	}
 	return false
 }
@@ -163,13 +187,14 @@ func (p *Project) sources() []int {
 	return from
 }
 
+// sourceKeys returns the key of a source, as indexes of its Fields.
 func sourceKeys(s source.Source) [][]int {
 	pseudocolumns := s.Fields()[len(s.Columns):]
 	field := func(name string) int {
 		return len(s.Columns) + slices.IndexFunc(pseudocolumns, func(c row.Column) bool { return c.Name == name })
 	}
 	switch key := s.KeyColumns(); {
-	case !s.Table:
+	case !s.Table: // a stream's key columns may repeat
 		return [][]int{{field(source.RowPartition), field(source.RowOffset)}}
 	case s.Session:
 		return [][]int{append(key, field(source.WindowStart), field(source.WindowEnd))}
@@ -181,7 +206,9 @@ func sourceKeys(s source.Source) [][]int {
 }
 
 func (d derivation) joinKeys(n *Node, j *Join) [][]int {
-	left, right, width := d.of(n.Inputs[0]), d.of(n.Inputs[1]), len(n.Inputs[0].Columns)
+	left := d.of(n.Inputs[0])
+	right := d.of(n.Inputs[1])
+	width := len(n.Inputs[0].Columns)
 	if j.Kind == Semi || j.Kind == Anti {
 		return left.Keys
 	}
@@ -190,14 +217,16 @@ func (d derivation) joinKeys(n *Node, j *Join) [][]int {
 	}
 	var leftColumns, rightColumns []int
 	for _, k := range j.Keys {
-		leftColumns, rightColumns = append(leftColumns, k.Left), append(rightColumns, k.Right)
+		leftColumns = append(leftColumns, k.Left)
+		rightColumns = append(rightColumns, k.Right)
 	}
 	rightKeys := mapped(right.Keys, func(key []int) []int { return mapped(key, func(c int) int { return width + c }) })
 	keys := product(left.Keys, rightKeys)
 	if j.Kind != Right && right.Unique(rightColumns) {
 		keys = append(keys, left.Keys...)
 	}
-	if j.Kind != Left && j.Lateral == nil && left.Unique(leftColumns) {
+	// A lateral input's keys hold only among the rows for one left row.
+	if rightKeysHold := j.Kind != Left && j.Lateral == nil; rightKeysHold && left.Unique(leftColumns) {
 		keys = append(keys, rightKeys...)
 	}
 	return keys
@@ -213,6 +242,7 @@ func keysAmong(keys [][]int, selected []int) (kept [][]int) {
 	return kept
 }
 
+// product joins each key of left with each of right.
 func product(left, right [][]int) (keys [][]int) {
 	for _, l := range left {
 		for _, r := range right {

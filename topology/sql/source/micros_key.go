@@ -20,6 +20,14 @@ import (
 //     highest bit marks the first time. In Protobuf, each is wrapped in a field that no schema has.
 //
 // So 10:15:00.000001 is the JSON key {"at":…000} and the bits 1011 1110 1001. A key of whole milliseconds gets nothing.
+//
+// Special cases:
+//   - A stream's key gets nothing, since nothing is replaced by it.
+//   - JSON's null and SQL's NULL are written alike, and must be kept apart too. So after the times, each JSON value of
+//     the key has an excess, which is 1 for JSON's null.
+//   - If the key has one time, and its field can hold the microseconds, that is enough.
+//   - A key of another producer may end in blanks by chance. If it cannot be read without them, it is read again as a
+//     whole.
 
 const (
 	suffixDigits = " \t"
@@ -34,13 +42,15 @@ const (
 type fineKey struct {
 	format.Spec
 	tag      string // precedes each number of a suffix
-	hasField bool
+	hasField bool   // the excess is in the field _micros, and not in a suffix
 	nulls    documents
 }
 
 func newFineKey(s Source) fineKey {
 	k := fineKey{Spec: s.KeySpec(), nulls: keyDocuments(s)}
-	if k.hasField = s.KeyFormat == "AVRO" && !k.Lone() && k.has(micros.Fine); s.KeyFormat == "PROTOBUF" {
+	isAvroRecord := s.KeyFormat == "AVRO" && !k.Lone()
+	k.hasField = isAvroRecord && k.has(micros.Fine)
+	if s.KeyFormat == "PROTOBUF" {
 		k.tag = protobufTag
 	}
 	return k
@@ -64,7 +74,7 @@ func KeyWriter(s Source, formats format.Formats) (format.Writer, error) {
 	if hasBlockKey(s) {
 		return blockKeyWriter(write), err
 	}
-	if err != nil || !s.Table || !k.has(micros.Fine) {
+	if needsExcess := s.Table && k.has(micros.Fine); err != nil || !needsExcess {
 		return write, err
 	}
 	var withField format.Writer
@@ -78,7 +88,7 @@ func KeyWriter(s Source, formats format.Formats) (format.Writer, error) {
 		if err != nil || excess == nil {
 			return key, err
 		}
-		if len(excess) == 1 && k.nulls == nil {
+		if hasOneTime := len(excess) == 1 && k.nulls == nil; hasOneTime {
 			if truncated, err := plain(nil, whole); err != nil || !bytes.Equal(truncated, key[len(dst):]) {
 				return key, err // the field has the microseconds
 			}
@@ -100,7 +110,8 @@ func (k fineKey) split(r row.Row) (whole, excess row.Row) {
 	}
 	for _, d := range k.nulls {
 		whole[d.slot] = d.replace(whole[d.slot], func(v row.Value) row.Value {
-			if excess = append(excess, row.FromBool(v == jsonNull)); v == jsonNull {
+			excess = append(excess, row.FromBool(v == jsonNull))
+			if v == jsonNull {
 				return row.Value{}
 			}
 			return v
@@ -117,7 +128,8 @@ func (k fineKey) join(dst row.Row, slots []int, excess row.Row) {
 	for i := 0; i < len(slots) && len(excess) > 0; i++ {
 		dst[slots[i]] = micros.Map(k.Columns[i].Type, dst[slots[i]], func(t row.Type, v row.Value) row.Value {
 			if len(excess) > 0 {
-				v, excess = micros.Truncate(t, v).AddMicros(excess[0].Int()%1000), excess[1:]
+				v = micros.Truncate(t, v).AddMicros(excess[0].Int() % 1000)
+				excess = excess[1:]
 			}
 			return micros.ForColumn(t, v)
 		})
@@ -136,8 +148,9 @@ func (k fineKey) join(dst row.Row, slots []int, excess row.Row) {
 func (k fineKey) appendSuffix(key []byte, excess row.Row) []byte {
 	for i, us := range excess {
 		n := us.Int() + suffixBias
-		if key = append(key, k.tag...); i == 0 {
-			n |= suffixFirst
+		key = append(key, k.tag...)
+		if i == 0 {
+			n |= suffixFirst // cutSuffix reads from the end, and stops here
 		}
 		for bit := suffixBits - 1; bit >= 0; bit-- {
 			key = append(key, suffixDigits[n>>bit&1])
@@ -155,11 +168,14 @@ func (k fineKey) cutSuffix(key []byte) (before []byte, excess row.Row) {
 		}
 		var n int64
 		for _, digit := range digits {
-			if n <<= 1; digit == suffixDigits[1] {
+			n <<= 1
+			if digit == suffixDigits[1] {
 				n++
 			}
 		}
-		if key, excess = key[:len(key)-size], append(excess, row.FromInt(n%suffixFirst-suffixBias)); n >= suffixFirst {
+		key = key[:len(key)-size]
+		excess = append(excess, row.FromInt(n%suffixFirst-suffixBias))
+		if n >= suffixFirst {
 			slices.Reverse(excess)
 			return key, excess
 		}
@@ -187,6 +203,7 @@ func fineKeyReader(s Source, formats format.Formats, slots []int) (format.Reader
 	}
 	return func(b []byte, dst row.Row) error {
 		if before, excess := k.cutSuffix(b); excess != nil {
+			// An unavailable registry says nothing about where the key ends, so a second reading would not help.
 			if err := read(before, dst); err == nil || errors.Is(err, serde.ErrUnavailable) {
 				k.join(dst, slots, excess)
 				return err

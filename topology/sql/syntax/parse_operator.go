@@ -6,6 +6,24 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
+// Operators are parsed by precedence climbing. operation(least) takes an operand, and then loops over the operators
+// whose level is at least that. Each takes its right operand with its own level plus one, so a stronger operator is
+// consumed by the inner call, and an equal one is left to the loop, which groups to the left. For a - b * c - d:
+//
+//	operation(orLevel)              takes a and -
+//	  operation(addLevel + 1)       takes b * c, and stops at the second -
+//	                                has a - (b * c), and takes the second -
+//	  operation(addLevel + 1)       takes d
+//	                                returns (a - (b * c)) - d
+//
+// Special cases:
+//   - a < b < c is an error, as in PostgreSQL. After a = ANY (…) a comparison may follow, since the parentheses have
+//     ended the first.
+//   - A minus belongs to the number after it, unless a postfix operator or a unit follows: -1::text negates a text.
+//   - Negated forms have no nodes of their own. NOT IN is NOT around IN, and IS TRUE is NOT around IS DISTINCT FROM TRUE.
+//   - Later stages recurse over the tree, so its depth is bounded, and separately the parser's own recursion.
+//   - Without a dialect (parser.full), the newer forms are not accepted. parse_relational_operator.go has them.
+
 // level is the precedence of an operator. The order is PostgreSQL's.
 type level int
 
@@ -55,12 +73,14 @@ func (p *parser) expression() Expr {
 		return e
 	}
 	// A chain is parsed by a loop, so only the finished tree shows its depth.
-	if p.size.depth += depthOf(e, MaxDepth); p.size.depth > MaxDepth {
+	p.size.depth += depthOf(e, MaxDepth)
+	if p.size.depth > MaxDepth {
 		p.tooDeep(e.Position())
 	}
 	return e
 }
 
+// inner takes an expression within another, which checks the depth of both.
 func (p *parser) inner() Expr { return p.operation(orLevel) }
 
 func (p *parser) tooDeep(at Pos) {
@@ -81,21 +101,23 @@ func (p *parser) operation(least level) Expr {
 
 // operators is operation after its first operand.
 func (p *parser) operators(x Expr, least level) Expr {
-	for compared := false; p.level() >= least; {
+	afterComparison := false
+	for p.level() >= least {
 		l := p.level()
 		op := p.advance()
-		if l == compareLevel && compared {
+		if l == compareLevel && afterComparison {
 			p.fail(op.pos, "comparisons cannot be chained; write a < b AND b < c")
 		}
-		compared = l == compareLevel && !p.atQuantifier()
+		afterComparison = l == compareLevel && !p.atQuantifier()
 		x = p.operator(x, op, l)
 	}
-	if least == orLevel {
+	if least == orLevel { // if the next word is an error, it may be a misspelling of one of these
 		p.tried = append(p.tried, "AND", "LIKE", "BETWEEN")
 	}
 	return x
 }
 
+// prefixed takes an operand with the operators before it.
 func (p *parser) prefixed() Expr {
 	switch t := p.tok; t.key {
 	case "NOT":
@@ -119,7 +141,7 @@ func (p *parser) prefixed() Expr {
 		// The sign belongs to a number, or the least BIGINT could not be written.
 		next := p.peek().key
 		postfix := levels[next] == postfixLevel && (next != "->" || p.isField(2))
-		if p.tok.kind == numberToken && !postfix && !isUnit(next) {
+		if isBareNumber := p.tok.kind == numberToken && !postfix && !isUnit(next); isBareNumber {
 			return p.number(t.pos, "-")
 		}
 		return &Unary{t.pos, "-", p.operation(signLevel)}
@@ -166,6 +188,7 @@ func (p *parser) operator(x Expr, op token, l level) Expr {
 	return p.binary(x, op, l)
 }
 
+// is consumes what follows IS.
 func (p *parser) is(x Expr, at Pos) (e Expr) {
 	not := p.accept("NOT")
 	if p.full() && p.tok.key == "UNKNOWN" {
@@ -176,7 +199,8 @@ func (p *parser) is(x Expr, at Pos) (e Expr) {
 		p.expect("FROM")
 		e = p.compared(at, distinctFrom, x, p.operation(isLevel+1))
 	case "TRUE", "FALSE":
-		e, not = &Binary{at, distinctFrom, x, &Literal{t.pos, row.Of(row.Boolean), row.FromBool(t.key == "TRUE")}}, !not
+		e = &Binary{at, distinctFrom, x, &Literal{t.pos, row.Of(row.Boolean), row.FromBool(t.key == "TRUE")}}
+		not = !not // e means IS NOT TRUE or IS NOT FALSE
 	default:
 		return p.nullTest(x, at, not)
 	}
@@ -186,6 +210,7 @@ func (p *parser) is(x Expr, at Pos) (e Expr) {
 	return e
 }
 
+// match consumes what follows IN, BETWEEN, LIKE or ILIKE.
 func (p *parser) match(x Expr, op token) Expr {
 	switch op.key {
 	case "IN":

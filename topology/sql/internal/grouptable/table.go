@@ -7,6 +7,23 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
+// The table uses open addressing with linear probing, and is at most half full. A slot has only a key's hash and the
+// number of its group, so growing reads no key, and a probe reads one only if the hashes are equal. Groups are never
+// removed singly, so a free slot ends a probe.
+//
+// The groups are in blocks that never move. Each has one value for its key, and then its own. With a Width of 3, a
+// group takes 4 values, and shift is 6:
+//
+//	block 0     group 0
+//	block 1     groups 64, 1, 2, …, 63
+//	block 2     groups 128, 65, 66, …, 127
+//
+// Special cases:
+//   - Block 0 has one group, because many tables never get a second. So the block of a group is its number divided by
+//     64 and rounded up. Its place there is the remainder, which puts the last group of a block first.
+//   - Short keys share a buffer, which saves an allocation for each. A new buffer's size follows the number of groups,
+//     so that a small table stays small.
+
 const (
 	blockValues  = 256 // that are allocated together, unless one group has more
 	keyRoomBytes = 8 << 10
@@ -42,8 +59,10 @@ func (t *Table) Key(group int) string { return t.entry(group)[0].Text }
 // Values returns the values of a group, which the caller may change. They never move.
 func (t *Table) Values(group int) row.Row { return t.entry(group)[1:] }
 
+// entry returns the key and the values of a group.
 func (t *Table) entry(group int) row.Row {
-	mask, width := 1<<t.shift-1, 1+t.Width
+	mask := 1<<t.shift - 1
+	width := 1 + t.Width
 	at := group & mask * width
 	return t.blocks[(group+mask)>>t.shift][at : at+width : at+width]
 }
@@ -67,9 +86,10 @@ func (t *Table) Insert(key Key) (group int) {
 	if 2*t.count >= len(t.slots) {
 		t.grow()
 	}
-	if width := 1 + t.Width; t.count == 0 { // many tables never get a second group
-		t.blocks, t.shift = []row.Row{make(row.Row, width)}, bits.Len(uint(blockValues/width/2))
-	} else if (t.count-1)>>t.shift == len(t.blocks)-1 {
+	if width := 1 + t.Width; t.count == 0 {
+		t.blocks = []row.Row{make(row.Row, width)}
+		t.shift = bits.Len(uint(blockValues / width / 2)) // the largest power of two of groups that fits blockValues, or one group
+	} else if blocksAreFull := (t.count-1)>>t.shift == len(t.blocks)-1; blocksAreFull {
 		t.blocks = append(t.blocks, make(row.Row, width<<t.shift))
 	}
 	group = t.count
@@ -92,6 +112,7 @@ func (t *Table) grow() {
 	}
 }
 
+// place puts s into the first free slot from that of its hash.
 func (t *Table) place(s slot) {
 	mask := uint32(len(t.slots) - 1)
 	at := s.hash & mask
@@ -107,7 +128,7 @@ func (t *Table) keep(key []byte) string {
 		return string(key)
 	}
 	if t.keys == nil || t.keys.Cap()-t.keys.Len() < len(key) {
-		t.keys = new(strings.Builder)
+		t.keys = new(strings.Builder) // growing the old one would copy keys that still refer to it
 		t.keys.Grow(min(t.count*len(key), keyRoomBytes))
 	}
 	t.keys.Write(key)

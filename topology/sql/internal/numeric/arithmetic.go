@@ -6,6 +6,21 @@ import (
 	"math/bits"
 )
 
+// A Number is an integer and a scale, so each operation is one on integers. It is tried in an int64, with a check for
+// overflow, and repeated with big.Int only if that fails. The scale of the result is PostgreSQL's:
+//
+//	1.5 + 2.25     150 + 225 at scale 2       3.75                       the larger scale
+//	1.5 * 2.25     15 * 225 at scale 3        3.375                      the sum of the scales
+//	10 / 3         10^17 / 3 at scale 16      3.3333333333333333         at least 16 significant digits
+//	1 / 3          10^20 / 3 at scale 20      0.33333333333333333333
+//
+// Special cases:
+//   - PostgreSQL stores digits in base 10,000, and estimates the size of a quotient from the first of those on each
+//     side. Div imitates that, since the scale shows in the text of the result.
+//   - A quotient has at least the scales of its operands, but at most maxInexactScale.
+//   - Rounding is a division by 1 at the wanted scale. Rounding 1250 to -2 places gives 13 at scale -2, which is
+//     extended to 1300.
+
 // An inexact result has about so many significant digits, and at most so many places.
 const (
 	significantDigits = 16
@@ -38,7 +53,9 @@ func (n Number) Add(m Number) Number {
 	} else if m.scale < n.scale {
 		m = m.extend(n.scale)
 	}
-	if sum := n.small + m.small; n.large == nil && m.large == nil && (sum > n.small) == (m.small > 0) {
+	sum := n.small + m.small
+	// Unless it has wrapped around, a sum is above n exactly if m is positive.
+	if fits := n.large == nil && m.large == nil && (sum > n.small) == (m.small > 0); fits {
 		return New(sum, n.scale)
 	}
 	return FromBig(new(big.Int).Add(n.digits(), m.digits()), n.scale)
@@ -49,13 +66,15 @@ func (n Number) Sub(m Number) Number { return n.Add(m.Neg()) }
 
 // Mul returns n * m, with the sum of their scales.
 func (n Number) Mul(m Number) Number {
-	if high, low := bits.Mul64(n.size(), m.size()); n.large == nil && m.large == nil && high == 0 && low <= math.MaxInt64 {
+	high, low := bits.Mul64(n.magnitude(), m.magnitude())
+	if fits := n.large == nil && m.large == nil && high == 0 && low <= math.MaxInt64; fits {
 		return Number{small: n.small * m.small, scale: n.scale + m.scale}
 	}
 	return FromBig(new(big.Int).Mul(n.digits(), m.digits()), n.scale+m.scale)
 }
 
-func (n Number) size() uint64 { return uint64(max(n.small, -n.small)) }
+// magnitude returns the absolute value of small.
+func (n Number) magnitude() uint64 { return uint64(max(n.small, -n.small)) }
 
 // extend appends zeros up to a scale.
 func (n Number) extend(scale int) Number {
@@ -70,7 +89,8 @@ func (n Number) extend(scale int) Number {
 func (n Number) Div(m Number) Number {
 	nExponent, nFirst := n.leading()
 	mExponent, mFirst := m.leading()
-	weight := nExponent>>2 - mExponent>>2
+	weight := nExponent>>2 - mExponent>>2 // the quotient is near 10,000^weight
+	// These are the first digits in base 10,000. For equal ones, PostgreSQL assumes that the quotient is the smaller.
 	if nFirst/tens[3-nExponent&3] <= mFirst/tens[3-mExponent&3] {
 		weight--
 	}
@@ -90,14 +110,16 @@ func (n Number) Mod(m Number) Number { return n.Sub(n.Quo(m).Mul(m)) }
 
 // quotient returns n / m at a scale, rounded or truncated.
 func (n Number) quotient(m Number, scale int, round bool) Number {
-	up, sign := scale-n.scale+m.scale, int64(n.Sign()*m.Sign())
-	if up < 0 {
-		m, up = m.extend(m.scale-up), 0
+	up := scale - n.scale + m.scale
+	sign := int64(n.Sign() * m.Sign())
+	if up < 0 { // the digits of the result are those of n * 10^up / m, so the divisor gets the zeros
+		m = m.extend(m.scale - up)
+		up = 0
 	}
-	if n.large == nil && m.large == nil && up <= smallDigits {
-		if high, low := bits.Mul64(n.size(), uint64(tens[up])); high < m.size() {
-			if q, rest := bits.Div64(high, low, m.size()); q < math.MaxInt64 {
-				if round && 2*rest >= m.size() {
+	if fits128Bits := n.large == nil && m.large == nil && up <= smallDigits; fits128Bits {
+		if high, low := bits.Mul64(n.magnitude(), uint64(tens[up])); high < m.magnitude() { // or else Div64 would panic
+			if q, rest := bits.Div64(high, low, m.magnitude()); q < math.MaxInt64 { // with room to round up
+				if round && 2*rest >= m.magnitude() {
 					q++
 				}
 				return New(sign*int64(q), scale)

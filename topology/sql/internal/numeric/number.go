@@ -172,7 +172,7 @@ func (n Number) Unscaled() (int64, bool) {
 
 // Float returns the nearest float64, which may be infinite.
 func (n Number) Float() float64 {
-	if n.large == nil && n.size() < 1<<53 && n.scale >= 0 && n.scale <= smallDigits { // both operands are exact
+	if n.large == nil && n.magnitude() < 1<<53 && n.scale >= 0 && n.scale <= smallDigits { // both operands are exact
 		return float64(n.small) / float64(tens[n.scale])
 	}
 	f, _ := strconv.ParseFloat(n.String(), 64)
