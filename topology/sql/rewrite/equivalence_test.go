@@ -1,7 +1,6 @@
 package rewrite_test
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -104,8 +103,14 @@ func checkRewrites(r *rand.Rand, text string, dialect syntax.Dialect) error {
 	}
 	var loaded rel.Plan
 	stored, err := json.Marshal(plan)
-	if err = cmp.Or(err, json.Unmarshal(stored, &loaded)); err == nil {
-		err = cmp.Or(checkContinuous(&loaded), sameRows(r, bound, &loaded))
+	if err == nil {
+		err = json.Unmarshal(stored, &loaded)
+	}
+	if err == nil {
+		err = checkContinuous(&loaded)
+	}
+	if err == nil {
+		err = sameRows(r, bound, &loaded)
 	}
 	if hasCode(err, "54001") {
 		return err

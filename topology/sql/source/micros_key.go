@@ -2,7 +2,6 @@ package source
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"slices"
 
@@ -195,10 +194,15 @@ func fineKeyReader(s Source, formats format.Formats, slots []int) (format.Reader
 	case k.hasField:
 		readField, err := formats[s.KeyFormat].Reader(k.withField(), append(slices.Repeat([]int{-1}, len(slots)), 0))
 		return func(b []byte, dst row.Row) error {
+			if err := read(b, dst); err != nil {
+				return err
+			}
 			field := make(row.Row, 1)
-			err := cmp.Or(read(b, dst), readField(b, field))
+			if err := readField(b, field); err != nil {
+				return err
+			}
 			k.join(dst, slots, field[0].Parts())
-			return err
+			return nil
 		}, err
 	}
 	return func(b []byte, dst row.Row) error {
