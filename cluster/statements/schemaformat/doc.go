@@ -9,5 +9,10 @@
 //   - The cost of decoding a record is bounded by its size, whatever lengths and counts it declares.
 //   - If a subject's latest schema is another producer's and the columns fit it, records are written with that schema.
 //
+// The converters in cluster/worker/schemaconvert read the same schemas into nodes of their own, because the two need
+// different facts. A node here holds a SQL type with its codec, and has every union and recursion. Only the resolution
+// of Avro's names is alike, and translating a shared tree into these nodes takes about as many lines as resolving the
+// names here. Protobuf's descriptors are a shared tree already.
+//
 // The package must not depend on statements, or on how a registry is reached.
 package schemaformat

@@ -10,5 +10,10 @@
 //   - A schema that is passed on is finite. Values of a recursive schema are passed on without a schema.
 //   - The cost of decoding a record is bounded by its size, whatever lengths and counts it declares.
 //
+// SQL's formats in cluster/statements/schemaformat read the same schemas into nodes of their own. This package needs
+// the connect.* properties, so it reads the text of a JSON Schema where SQL reads the compiled schema. Only the
+// resolution of Avro's names is alike, and wrapping a shared tree takes about as many lines as resolving the names
+// here. Protobuf's descriptors are a shared tree already.
+//
 // The package must not depend on a connector, or on how a registry is reached.
 package schemaconvert
