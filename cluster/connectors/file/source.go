@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -178,6 +179,9 @@ func (s *source) Read(ctx context.Context) (records []connect.Record, err error)
 	}
 	s.list = records
 	s.busy = s.busy || len(records) > 0
+	if !s.busy && s.task.Preview { // a whole round has found nothing, and a preview does not follow the files
+		return nil, io.EOF
+	}
 	if !s.busy {
 		s.list = nil // an idle task keeps no buffer
 		if err := backoff.Sleep(ctx, lookEvery); err != nil {

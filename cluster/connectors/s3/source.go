@@ -118,6 +118,9 @@ func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
 	if len(s.planned) > 0 {
 		return s.readObject(ctx)
 	}
+	if s.task.Preview && !s.listed.IsZero() { // a complete listing is read, and a preview does not wait for the next
+		return nil, io.EOF
+	}
 	wait := s.listed.Add(s.task.Config.Duration("poll.interval.ms")).Sub(s.task.Now())
 	if wait <= 0 {
 		return s.plan(ctx)
