@@ -143,7 +143,7 @@ func scalarText(v any) (text string, ok bool) {
 	return "", false
 }
 
-// decodeJSON keeps numbers as they are written.
+// decodeJSON keeps numbers as they are written. It rejects a repeated key, of which encoding/json would silently take the last.
 func decodeJSON(text string, into any) error {
 	d := json.NewDecoder(strings.NewReader(text))
 	d.UseNumber()
@@ -154,7 +154,7 @@ func decodeJSON(text string, into any) error {
 	} else if err == nil {
 		rest := strings.TrimSpace(text[d.InputOffset():])
 		if rest == "" {
-			return nil
+			return checkUniqueKeys(text)
 		}
 		at = strings.LastIndex(text, rest)
 	} else if !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
@@ -163,6 +163,38 @@ func decodeJSON(text string, into any) error {
 	line := strings.LastIndexByte(text[:at], '\n') + 1
 	return fmt.Errorf("it is not valid JSON at line %d, column %d: one value, straight double quotes, no comments, no comma before a bracket",
 		strings.Count(text[:at], "\n")+1, len([]rune(text[line:at]))+1)
+}
+
+// checkUniqueKeys returns an error for the first key that one object has twice, at any depth. The text is valid JSON.
+func checkUniqueKeys(text string) error {
+	d := json.NewDecoder(strings.NewReader(text))
+	d.UseNumber()
+	var checkValue func() error
+	checkValue = func() error {
+		first, err := d.Token()
+		isObject := first == json.Delim('{')
+		if err != nil || !isObject && first != json.Delim('[') {
+			return err
+		}
+		for seen := map[json.Token]bool{}; d.More(); {
+			if isObject {
+				key, err := d.Token()
+				if err != nil {
+					return err
+				}
+				if seen[key] {
+					return fmt.Errorf("%.80q appears twice, the second time at line %d", key, strings.Count(text[:d.InputOffset()], "\n")+1)
+				}
+				seen[key] = true
+			}
+			if err := checkValue(); err != nil {
+				return err
+			}
+		}
+		_, err = d.Token() // the closing bracket
+		return err
+	}
+	return checkValue()
 }
 
 // yamlTree keeps scalars as they are written: the password 007 is not 7.

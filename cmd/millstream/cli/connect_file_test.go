@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf16"
+
+	"github.com/millstream-io/millstream/cluster/worker/report"
 )
 
 // Goal: a connector is the same in every form, and its values stay as they are written. Method: a table; each with the line ends of
@@ -47,6 +49,41 @@ func TestConnectorFilesRefused(t *testing.T) {
 		if _, err := parseConnector(text, ""); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hush") {
 			t.Errorf("%q: %v; want %q", text, err, want)
 		}
+	}
+}
+
+// Goal: no object of a JSON file has a key twice, whatever the file is called. Method: a table; the same key in different objects, and
+// in a value, is the control.
+func TestConnectorFilesWithARepeatedKey(t *testing.T) {
+	for text, key := range map[string]string{
+		`{"connector.class": "c", "topic": "hush", "topic": "hush2"}`:               "topic",
+		`{"connector.class": "c", "topic": "hush", "topic": null}`:                  "topic",
+		`{"connector.class": "c", "topic": "hush", "t\u006fpic": "hush"}`:           "topic",
+		`{"config": {"connector.class": "c", "topic": "hush", "topic": "hush"}}`:    "topic",
+		`{"config": {"topic": "hush"}, "config": {"connector.class": "c"}}`:         "config",
+		`{"name": "hush", "config": {"connector.class": "c"}, "name": "n"}`:         "name",
+		`{"connector.class": "c", "csv": {"header": {"row": 1, "row": 2}}}`:         "row",
+		`{"connector.class": "c", "csv": {"quote": "hush"}, "csv": {"escape": ""}}`: "csv",
+		`{"config": {"connector.class": "c"}, "tasks": [[], {"id": 0, "id": 1}]}`:   "id",
+	} {
+		for _, ending := range []string{".json", "", ".properties", ".yaml"} {
+			want := fmt.Sprintf("%q appears twice, the second time at line 2", key)
+			if ending == ".yaml" {
+				want = "keys must be unique"
+			}
+			_, err := parseConnector("\n"+text, ending)
+			if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hush") {
+				t.Errorf("%s as %q: %v; want %q", text, ending, err, want)
+			}
+		}
+	}
+	const unique = `{"connector.class": "c", "a": {"a": "a", "b": ["b", "b"]}, "b": {"a": 1e999}, "c": "{\"a\": 1, \"a\": 2}"}`
+	if _, err := parseConnector(unique, ".json"); err != nil {
+		t.Error(err)
+	}
+	const offsets = `{"offsets": [{"partition": {"where": "a"}, "offset": {"at": "1", "at": "2"}}]}`
+	if err := decodeJSON(offsets, new(report.Offsets)); err == nil || !strings.Contains(err.Error(), `"at" appears twice`) {
+		t.Errorf("offsets: %v", err)
 	}
 }
 
