@@ -241,7 +241,10 @@ func (s *stream) learn(ctx context.Context, r relation) (err error) {
 		if err := s.log.NoteColumns(ctx, r.name, names, nil); err != nil {
 			return err
 		}
-		if err := cmp.Or(s.checkColumnOrder(ctx, r), s.noteTypes(ctx, r)); err != nil {
+		if err := s.checkColumnOrder(ctx, r); err != nil {
+			return err
+		}
+		if err := s.noteTypes(ctx, r); err != nil {
 			return err
 		}
 	}
@@ -308,7 +311,10 @@ func (s *stream) noteFacts(ctx context.Context, oid uint32, t *table, op string)
 		return s.log.Gap(ctx, n, capture.Gap{Why: "it was written under another name", Removed: op != change.OpCreate})
 	case t == nil:
 	case op == change.OpTruncate:
-		return cmp.Or(s.log.Note(ctx, t.Name, factTruncated), s.log.Note(ctx, t.Name, factTruncated+formatOID(s.xid)))
+		if err := s.log.Note(ctx, t.Name, factTruncated); err != nil {
+			return err
+		}
+		return s.log.Note(ctx, t.Name, factTruncated+formatOID(s.xid))
 	case leaf != 0 && leaf != oid:
 		return s.log.Note(ctx, t.Name, factLeaf+formatOID(leaf))
 	}

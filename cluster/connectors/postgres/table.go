@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -99,7 +98,10 @@ func (d *database) reselectColumns(ctx context.Context, t *table, row capture.Ro
 		a, err := d.query(ctx, sql, args...)
 		if class := code(err); strings.HasPrefix(class, "42") || strings.HasPrefix(class, "22") || class == "3F000" {
 			if half := len(wanted) / 2; half > 0 { // an error in one column must not lose the others
-				return cmp.Or(d.reselectColumns(ctx, t, row, xid, wanted[:half]), d.reselectColumns(ctx, t, row, xid, wanted[half:]))
+				if err := d.reselectColumns(ctx, t, row, xid, wanted[:half]); err != nil {
+					return err
+				}
+				return d.reselectColumns(ctx, t, row, xid, wanted[half:])
 			}
 			return nil
 		} else if err != nil {

@@ -235,5 +235,8 @@ func (k *sink) commit(ctx context.Context, last bool) error {
 	for i, p := range parts {
 		p.stored = offsets[i]
 	}
-	return cmp.Or(k.copyLineages(ctx), moved)
+	if err := k.copyLineages(ctx); err != nil {
+		return err
+	}
+	return moved
 }

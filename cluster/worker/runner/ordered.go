@@ -151,7 +151,10 @@ func (m *merger) pass(results []fetchResult) error {
 		return err
 	}
 	// The source offsets are read first, so every topic with an earlier change is known by then.
-	return cmp.Or(m.positions.read(m.calls), m.reassigned())
+	if err := m.positions.read(m.calls); err != nil {
+		return err
+	}
+	return m.reassigned()
 }
 
 func (m *merger) enqueue(h fetchResult) error {

@@ -158,8 +158,7 @@ func (k *sink) pump() error {
 	for k.attemptCtx.Err() == nil {
 		if now := time.Now(); now.Sub(settled) >= tickInterval/2 {
 			settled = now
-			k.checkGaps()
-			if err := cmp.Or(k.checkGrowths(), k.settle(), k.reassigned(), k.retryHeld()); err != nil {
+			if err := k.tick(); err != nil {
 				return err
 			}
 			if now.Sub(followed) >= followIdleInterval {
@@ -190,6 +189,18 @@ func (k *sink) pump() error {
 		}
 	}
 	return nil
+}
+
+// tick makes the periodic checks, and determines the durable offsets.
+func (k *sink) tick() error {
+	k.checkGaps()
+	if err := k.checkGrowths(); err != nil {
+		return err
+	}
+	if err := k.settle(); err != nil {
+		return err
+	}
+	return cmp.Or(k.reassigned(), k.retryHeld()) // both run, so that one reopening serves both
 }
 
 // reassigned returns errReopen where the task has other partitions now, or an upgrade has ended.

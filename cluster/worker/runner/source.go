@@ -1,7 +1,6 @@
 package runner
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -81,7 +80,7 @@ func runSource(s *taskEnv, t times) error {
 	if err != nil && !finished {
 		return err
 	}
-	if err = cmp.Or(r.handoff.err, r.acknowledge(t.last)); err == nil {
+	if err = r.acknowledge(t.last); err == nil {
 		s.measure(r.plugin, -1, r.warnings()...)
 		s.Progress.change(func(st *Status) { st.Finished = finished })
 	}

@@ -139,6 +139,7 @@ func (t *takeover) readRows(ctx context.Context, end record.Offset) (map[record.
 // apply takes a row, and records it if it cannot be decoded. A later row with the same key repairs that.
 func (t *takeover) apply(r record.Record) {
 	row := origin.Row{Key: r.Key, Value: r.Value}
+	// Each of the three ignores the kinds of rows that are not its own.
 	if err := cmp.Or(t.book.Apply(row), t.sourceHistory.apply(row), t.degraded.apply(row)); err != nil {
 		t.unread[string(r.Key)] = fmt.Errorf("the row at offset %d of %s cannot be read: %w", r.Offset, t.positions.Name, err)
 	} else if len(t.unread) > 0 {

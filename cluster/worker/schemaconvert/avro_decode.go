@@ -83,7 +83,10 @@ func (d *avroDecoder) tree(n *avroNode, v any, depth int) (any, error) {
 			return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:]), nil
 		}
 		tree, err := typed.FromBytes(n.schema, b)
-		return tree, cmp.Or(err, d.budget.Leaf(tree))
+		if err != nil {
+			return nil, err
+		}
+		return tree, d.budget.Leaf(tree)
 	case "enum":
 		if i := v.(int64); 0 <= i && i < int64(len(n.symbols)) {
 			return n.symbols[i], d.budget.Leaf(n.symbols[i])

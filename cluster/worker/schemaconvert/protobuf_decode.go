@@ -158,7 +158,10 @@ func part[T any](m protoreflect.Message, number protoreflect.FieldNumber) (value
 
 func (r *protobufReader) decimal(s *data.Schema, m protoreflect.Message) (any, error) {
 	d, err := typed.Scaled(part[[]byte](m, 1), int(part[int32](m, 3)))
-	if err = cmp.Or(err, r.budget.Leaf(d)); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := r.budget.Leaf(d); err != nil {
 		return nil, err
 	}
 	return r.scaled(s, d)
@@ -172,7 +175,10 @@ func (r *protobufReader) scaled(s *data.Schema, d data.Decimal) (any, error) {
 		return d, nil
 	}
 	d, err := typed.Decimal(s, d)
-	return d, cmp.Or(err, r.budget.Leaf(d))
+	if err != nil {
+		return nil, err
+	}
+	return d, r.budget.Leaf(d)
 }
 
 func readTime(s *data.Schema, m protoreflect.Message) (any, error) {

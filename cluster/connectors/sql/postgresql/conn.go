@@ -123,7 +123,7 @@ func (c *conn) Exec(ctx context.Context, statement string, args ...any) (int64, 
 		return 0, err
 	}
 	tag, err := c.run(ctx, statement, args).Close()
-	return tag.RowsAffected(), cmp.Or(explain(err), leave())
+	return tag.RowsAffected(), cmp.Or(explain(err), leave()) // leave must follow a failure too
 }
 
 func (c *conn) Query(ctx context.Context, statement string, args ...any) (sql.Rows, error) {

@@ -2,7 +2,6 @@ package typed
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/base64"
 	"errors"
 	"math"
@@ -191,10 +190,16 @@ func (p Payload) Read(s *data.Schema, tree any, budget *Budget) (any, error) {
 			return nil, errors.New("its text is not base64, as that of bytes is")
 		}
 		tree, err := FromBytes(s, b)
-		return tree, cmp.Or(err, budget.Leaf(tree))
+		if err != nil {
+			return nil, err
+		}
+		return tree, budget.Leaf(tree)
 	case IsDecimal(s):
 		d, err := Decimal(s, tree)
-		return d, cmp.Or(err, budget.Leaf(d))
+		if err != nil {
+			return nil, err
+		}
+		return d, budget.Leaf(d)
 	case s.Type == data.TypeMap:
 		return p.readMap(s, tree, budget)
 	}
