@@ -63,7 +63,7 @@ func (p *aclCheck) prepare(d *defined) *setup {
 	return p.setup
 }
 
-func (w *Worker) run(ctx context.Context, l connector.Attempt, p *aclCheck, slot *slot, attempt *crashloop.Attempt) error {
+func (w *Worker) run(ctx context.Context, l connector.Attempt, p *aclCheck, slot *slot, crashes *crashloop.Attempt) error {
 	s := p.setup
 	if err := invalid(s.problems); err != nil {
 		if s.referring { // the secret's file may be repaired, so retry
@@ -78,21 +78,33 @@ func (w *Worker) run(ctx context.Context, l connector.Attempt, p *aclCheck, slot
 	watching, stop := context.WithCancel(ctx)
 	defer func() { stop(); watcher.Wait() }()
 	watcher.Go(func() { p.watch(watching) })
-	watcher.Go(func() { w.endWhenIdle(watching, attempt, slot) })
+	watcher.Go(func() { w.endWhenIdle(watching, crashes, slot) })
 
 	d := l.Spec.(*defined)
-	life := s.life(w.ports.Port, w.task(s, l.Task, d.Tasks))
-	life.Task.Legacy, life.Task.Snapshots, life.Errors.Skips = d.Rules < currentRules, d.Snapshots, d.Skips
-	life.Rows, life.Memory, life.Upgraded = w.rowsFor(s), w.ports.Memory, w.ports.Upgraded
-	life.Epoch, life.Producer, life.Peers, life.Retired = l.Epoch, host.Producer(l.Producer), producers(l.Peers), producers(l.Retired)
-	life.Allow, life.Progress, life.Committed = p.allow, &slot.progress, attempt.End
-	life.MayWrite, life.Routed = p.mayWrite, w.routeRecorder(d)
-	life.Left, life.Copied = w.leftTopics, w.copyRecorder(d, slot)
-	life.Reading = w.inputRecorder(d, slot)
-	life.Unordered = d.Plugin == "s3-sink" // it also commits only whole objects, which a held partition might never fill
-	life.Comparisons, life.Refill = w.comparisons(d, p), w.refillOf(d)
-	life.Task.Logger.Debug("task begins", "epoch", l.Epoch)
-	return runner.Run(ctx, life)
+	attempt := s.attempt(w.ports.Port, w.task(s, l.Task, d.Tasks))
+	attempt.Task.Legacy = d.Rules < currentRules
+	attempt.Task.Snapshots = d.Snapshots
+	attempt.Errors.Skips = d.Skips
+	attempt.Rows = w.rowsFor(s)
+	attempt.Memory = w.ports.Memory
+	attempt.Upgraded = w.ports.Upgraded
+	attempt.Epoch = l.Epoch
+	attempt.Producer = host.Producer(l.Producer)
+	attempt.Peers = producers(l.Peers)
+	attempt.Retired = producers(l.Retired)
+	attempt.Allow = p.allow
+	attempt.Progress = &slot.progress
+	attempt.Committed = crashes.End
+	attempt.MayWrite = p.mayWrite
+	attempt.Routed = w.routeRecorder(d)
+	attempt.Left = w.leftTopics
+	attempt.Copied = w.copyRecorder(d, slot)
+	attempt.Reading = w.inputRecorder(d, slot)
+	attempt.Unordered = d.Plugin == "s3-sink" // it also commits only whole objects, which a held partition might never fill
+	attempt.Comparisons = w.comparisons(d, p)
+	attempt.Refill = w.refillOf(d)
+	attempt.Task.Logger.Debug("task begins", "epoch", l.Epoch)
+	return runner.Run(ctx, attempt)
 }
 
 func producers(placed []placement.TaskProducer) (all []host.Producer) {

@@ -60,7 +60,7 @@ func (worker CaptureState) Flush(ctx context.Context, topics []string) error {
 		}
 		if err := policy.Wait(ctx, attempt); err != nil {
 			return fault.New(fault.RequestTimedOut, "connector %s has not caught up with its database: %w", waits[0].connector, err)
-		} else if w.life.Err() != nil {
+		} else if w.ctx.Err() != nil {
 			return errClosed
 		}
 	}

@@ -140,7 +140,7 @@ func (w *Worker) readStoredTables(d *defined, c *captureConnector) {
 	ctx, cancel := w.request(context.Background(), briefTimeout)
 	defer cancel()
 	s := w.newACLCheck(d.owner, nil).prepare(d)
-	l := s.life(w.ports.Port, w.task(s, 0, 1))
+	l := s.attempt(w.ports.Port, w.task(s, 0, 1))
 	if len(s.problems) > 0 { // a secret may be missing; the offsets have the topics that the transforms have chosen
 		l.Transform, l.Task.Config = nil, d.Config
 	}

@@ -100,7 +100,7 @@ func (w *Worker) withAttempt(d *defined, do func(runner.Attempt) error) error {
 		if err := p.needKnown(); err != nil {
 			return err
 		}
-		l := s.life(w.ports.Port, w.task(s, 0, 1))
+		l := s.attempt(w.ports.Port, w.task(s, 0, 1))
 		l.Allow, l.Task.Legacy = p.allow, d.Rules < currentRules
 		return do(l)
 	})

@@ -111,11 +111,11 @@ func (w *Worker) adoptSinks() {
 	w.follower.Go(func() {
 		defer w.adopting.Store(false)
 		for _, d := range sinks {
-			if err := w.adoptSink(metadata, d); err != nil && w.life.Err() == nil {
+			if err := w.adoptSink(metadata, d); err != nil && w.ctx.Err() == nil {
 				w.ports.Logger.Warn("topics of a sink are not stored; it tries again", "connector", d.name, "err", err)
 				select { // a rejected change may itself bring a new table
 				case <-time.After(routeBackoff):
-				case <-w.life.Done():
+				case <-w.ctx.Done():
 				}
 			}
 		}
@@ -131,7 +131,7 @@ func (w *Worker) adoptSink(metadata *placement.Table, d *defined) error {
 			topics = append(topics, t)
 		}
 	}
-	return w.store(w.life, func(c *catalog) (*defined, error) {
+	return w.store(w.ctx, func(c *catalog) (*defined, error) {
 		was := c.byName[d.name]
 		if was == nil || was.ID != d.ID || was.Tracked || was.Deleting {
 			return nil, nil

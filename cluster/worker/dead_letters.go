@@ -63,7 +63,7 @@ func (w *Worker) openDeadLetters(ctx context.Context, who caller.Who, name strin
 	if err := a.need(permission{access.Read, topicNamed(s.deadLetters())}); err != nil {
 		return nil, err
 	}
-	attempt, table := s.life(w.ports.Port, w.task(s, 0, 1)), w.ports.Port.Table()
+	attempt, table := s.attempt(w.ports.Port, w.task(s, 0, 1)), w.ports.Port.Table()
 	acls.setup, attempt.Allow = s, acls.allow
 	t := &deadLetterTopic{requester: a, setup: s, topic: table.Topics[s.deadLetters()], resender: runner.NewResender(attempt)}
 	if t.topic != nil {

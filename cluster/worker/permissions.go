@@ -57,7 +57,7 @@ type requester struct {
 func (w *Worker) requester(who caller.Who) (requester, error) {
 	a := requester{w: w, who: who, owner: w.ports.OwnerOf(who)}
 	switch {
-	case w.life.Err() != nil:
+	case w.ctx.Err() != nil:
 		return a, errClosed
 	case who.Principal != nil:
 		return a, w.clientError(w.ports.LetIn(who.Principal))

@@ -298,8 +298,8 @@ func invalid(problems []connect.Problem) error {
 	return fault.New(fault.InvalidConfig, "the settings are not in order: %s", strings.Join(all, "; "))
 }
 
-// life returns the part of the settings that the runner needs for an attempt.
-func (s *setup) life(port runner.Port, t connect.Task) runner.Attempt {
+// attempt returns the part of the settings that the runner needs for an attempt.
+func (s *setup) attempt(port runner.Port, t connect.Task) runner.Attempt {
 	return runner.Attempt{
 		Port: port, Plugin: s.plugin, Task: t, Transform: s.step(), Key: s.key, Value: s.value, Topics: s.topics, Pattern: s.pattern,
 		Errors:   runner.Errors{Fatal: s.config[keyTolerance] == "none", Topic: s.config[keyDeadLetters], Written: s.has(keyTolerance)},

@@ -113,7 +113,7 @@ func (worker CaptureState) Renew(ctx context.Context, topics []string) {
 		case <-running.done:
 		case <-ctx.Done():
 			return
-		case <-w.life.Done():
+		case <-w.ctx.Done():
 			return
 		}
 	}
@@ -156,7 +156,7 @@ func (s sourceWatch) concerns(topics []string) bool {
 func (w *Worker) captureListing(ctx context.Context, topics []string, wanted func(*defined) bool) *captureListing {
 	began, version, metadata := time.Now(), w.captures.version.Load(), w.ports.Port.Table().Version
 	watches := w.sourceWatches()
-	for ctx.Err() == nil && w.life.Err() == nil {
+	for ctx.Err() == nil && w.ctx.Err() == nil {
 		var (
 			done    <-chan struct{}
 			timeout <-chan time.Time
@@ -187,7 +187,7 @@ func (w *Worker) captureListing(ctx context.Context, topics []string, wanted fun
 		case <-done:
 		case <-timeout:
 		case <-ctx.Done():
-		case <-w.life.Done():
+		case <-w.ctx.Done():
 		}
 	}
 	return w.captures.join(watches)
@@ -199,7 +199,7 @@ func (w *Worker) renew(s sourceWatch) *renewal {
 	if run != nil {
 		select {
 		case w.captures.renewals <- run:
-		case <-w.life.Done():
+		case <-w.ctx.Done():
 		}
 	}
 	return r
@@ -285,7 +285,7 @@ func (w *Worker) noticeDeletions(before []sourceWatch) []sourceWatch {
 	now := w.sourceWatches()
 	for _, s := range before {
 		if w.catalog().byName[s.name] == nil && w.upgrading() {
-			w.follower.Go(func() { w.recordTables(w.life, s) })
+			w.follower.Go(func() { w.recordTables(w.ctx, s) })
 		}
 	}
 	return now

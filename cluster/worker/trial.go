@@ -90,7 +90,7 @@ func (w *Worker) try(ctx context.Context, limit time.Duration, do func(context.C
 	ctx, cancel := w.request(ctx, limit)
 	defer cancel()
 	tried = guarded(func() error { return do(ctx) })
-	if w.life.Err() != nil {
+	if w.ctx.Err() != nil {
 		return nil, errClosed
 	}
 	return tried, nil
@@ -171,11 +171,11 @@ func (w *Worker) Preview(
 	if err := t.requester.need(s.permissions()...); err != nil {
 		return shown, err
 	}
-	life := s.life(w.ports.Port, w.task(s, 0, 1))
-	life.Task.Preview, life.Allow, life.Rows = true, t.allow, w.rowsFor(s)
+	attempt := s.attempt(w.ports.Port, w.task(s, 0, 1))
+	attempt.Task.Preview, attempt.Allow, attempt.Rows = true, t.allow, w.rowsFor(s)
 	var all []runner.Previewed
 	tried, refused := w.try(ctx, previewTime, func(ctx context.Context) (err error) {
-		all, err = runner.Preview(ctx, life, cmp.Or(records, defaultPreview))
+		all, err = runner.Preview(ctx, attempt, cmp.Or(records, defaultPreview))
 		return err
 	})
 	if _, why := t.lacking(); refused != nil || why != nil {

@@ -69,9 +69,9 @@ func (w *Worker) deliver(ctx context.Context, p *receiver, slot *slot, r connect
 	if len(s.problems) > 0 {
 		return 0, errors.New(invalid(s.problems).Error())
 	}
-	life := s.life(w.ports.Port, w.task(s, 0, 1))
-	life.Allow, life.Progress, life.Routed = p.allow, &slot.progress, p.routed
-	records, err := s.plugin.Receive(life.Task, r)
+	attempt := s.attempt(w.ports.Port, w.task(s, 0, 1))
+	attempt.Allow, attempt.Progress, attempt.Routed = p.allow, &slot.progress, p.routed
+	records, err := s.plugin.Receive(attempt.Task, r)
 	switch {
 	case errors.Is(err, connect.ErrNotLetIn):
 		return 0, fault.New(fault.AuthenticationFailed, "%w", connect.ErrNotLetIn)
@@ -79,12 +79,12 @@ func (w *Worker) deliver(ctx context.Context, p *receiver, slot *slot, r connect
 		return 0, fault.New(fault.InvalidRecord, "%s", s.scrub.told(err))
 	}
 	if err = p.needKnown(); err == nil {
-		err = runner.Deliver(ctx, life, records)
+		err = runner.Deliver(ctx, attempt, records)
 	}
 	switch {
 	case errors.Is(err, runner.ErrTooLarge):
 		return 0, fault.New(fault.RecordTooLarge, "%s", s.scrub.told(err))
-	case errors.Is(err, connect.ErrFatal) && life.Errors.Fatal && !errors.Is(err, serde.ErrUnusable): // otherwise no record is at fault
+	case errors.Is(err, connect.ErrFatal) && attempt.Errors.Fatal && !errors.Is(err, serde.ErrUnusable): // otherwise no record is at fault
 		return 0, fault.New(fault.InvalidRecord, "%s", s.scrub.told(err))
 	case err != nil:
 		return 0, errors.New(err.Error())

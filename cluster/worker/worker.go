@@ -112,7 +112,7 @@ type Worker struct {
 	compareDisk  capturestate.Disk
 	observer     *statements.Engine // see sqlEngine
 
-	life   context.Context
+	ctx    context.Context // ends with Close
 	end    context.CancelFunc
 	closed chan struct{} // closed when the host actor has given up all tasks
 
@@ -143,7 +143,7 @@ func Start(c Config, p Ports) (*Worker, error) {
 	p.System.Register(connector.Kind(w.hostPorts()))
 	next := p.NextTable()
 	w.closed = make(chan struct{})
-	w.life, w.end = context.WithCancel(context.Background())
+	w.ctx, w.end = context.WithCancel(context.Background())
 	var err error
 	if w.host, err = p.System.Activate(connector.KindName, connector.Name, 1); err != nil {
 		w.end()
@@ -196,7 +196,7 @@ func (w *Worker) hostPorts() connector.Ports {
 	return connector.Ports{
 		Self: w.ports.Self, Shared: w.ports.Shared, Logger: w.ports.Logger, System: w.ports.System, Table: w.ports.Port.Table,
 		Desired: func() map[string]connector.DesiredState {
-			if w.life.Err() != nil { // a host actor that restarts during Close must not start tasks
+			if w.ctx.Err() != nil { // a host actor that restarts during Close must not start tasks
 				return nil
 			}
 			return w.catalog().desired
@@ -211,7 +211,7 @@ func (w *Worker) hostPorts() connector.Ports {
 // request derives a context from ctx that also ends at Close, and after limit.
 func (w *Worker) request(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
-	forget := context.AfterFunc(w.life, cancel)
+	forget := context.AfterFunc(w.ctx, cancel)
 	return ctx, func() { forget(); cancel() }
 }
 
@@ -229,7 +229,7 @@ func (w *Worker) clientError(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case w.life.Err() != nil:
+	case w.ctx.Err() != nil:
 		return errClosed
 	case errors.As(err, &f) && f.Error() == err.Error():
 		return f

@@ -78,7 +78,7 @@ func TestSinkOverCrashes(t *testing.T) {
 // Method: task attempts that end well, with those changes between them.
 func TestSinkAndOthers(t *testing.T) {
 	f := newFolder(t, Sink(), connect.Config{"file": "out.txt"})
-	life := func(reading, want string) {
+	attempt := func(reading, want string) {
 		t.Helper()
 		f.reading = reading
 		s := f.sink()
@@ -92,12 +92,12 @@ func TestSinkAndOthers(t *testing.T) {
 		}
 	}
 	f.add("out.txt", "before\n")
-	life("a", "before\n0\n1\n")
+	attempt("a", "before\n0\n1\n")
 	f.add("out.txt", "between\n")
-	life("a", "before\n0\n1\nbetween\n")
-	life("b", "before\n0\n1\nbetween\n0\n1\n")
+	attempt("a", "before\n0\n1\nbetween\n")
+	attempt("b", "before\n0\n1\nbetween\n0\n1\n")
 	f.must(os.Remove(f.path("out.txt")))
-	life("b", "0\n1\n")
+	attempt("b", "0\n1\n")
 }
 
 // Goal: a topic that transforms have made is one name in the folder, or costs its record only.

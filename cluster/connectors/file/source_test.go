@@ -209,7 +209,7 @@ func TestGrowthAndRotation(t *testing.T) {
 		random, positions := rand.New(rand.NewPCG(seed, 1)), map[string]connect.Position{}
 		f := newFolder(t, Source(), connect.Config{"file": "app.log", "topic": "t", "last.line.after.ms": "1h"})
 		var want, got []string
-		life := func() {
+		attempt := func() {
 			more, _ := f.drain(positions)
 			got = append(got, more...)
 		}
@@ -221,7 +221,7 @@ func TestGrowthAndRotation(t *testing.T) {
 			}
 			cut := 9 + random.IntN(len(text)-9) // enough to tell it from the next file
 			f.add("app.log", text[:cut])
-			life()
+			attempt()
 			f.add("app.log", text[cut:])
 			switch old := fmt.Sprint("app.log.", step); random.IntN(4) {
 			case 0:
@@ -234,7 +234,7 @@ func TestGrowthAndRotation(t *testing.T) {
 				f.must(os.Rename(f.path("new"), f.path("app.log")))
 			}
 		}
-		if life(); !slices.Equal(got, want) {
+		if attempt(); !slices.Equal(got, want) {
 			t.Fatalf("seed %d: %d lines of %d, or others", seed, len(got), len(want))
 		}
 	}

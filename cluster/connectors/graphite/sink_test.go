@@ -29,17 +29,17 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// life is an open sink with a clock of its own.
-type life struct {
+// attempt is an open sink with a clock of its own.
+type attempt struct {
 	connect.Sink
 	now time.Time
 }
 
-func open(t *testing.T, address string) *life {
+func open(t *testing.T, address string) *attempt {
 	t.Helper()
 	host, port, _ := net.SplitHostPort(address)
 	task := connecttest.Task(t, graphite.Sink(), connect.Config{"graphite.host": host, "graphite.port": port, "tag.fields": "tags"})
-	l := &life{}
+	l := &attempt{}
 	task.Now = func() time.Time { return l.now }
 	l.Sink = graphite.Sink().Sink(task)
 	t.Cleanup(func() { _ = l.Close() })
@@ -50,7 +50,7 @@ func open(t *testing.T, address string) *life {
 }
 
 // write numbers the records from 10.
-func (l *life) write(t *testing.T, at time.Time, values ...string) error {
+func (l *attempt) write(t *testing.T, at time.Time, values ...string) error {
 	var all []connect.Record
 	for i, text := range values {
 		tree, _ := data.ParseJSON([]byte(text))
@@ -60,13 +60,13 @@ func (l *life) write(t *testing.T, at time.Time, values ...string) error {
 	return l.Write(t.Context(), all)
 }
 
-func (l *life) heldAfter(ctx context.Context, d time.Duration) (map[connect.Partition]record.Offset, error) {
+func (l *attempt) heldAfter(ctx context.Context, d time.Duration) (map[connect.Partition]record.Offset, error) {
 	l.now = l.now.Add(d)
 	return l.Sink.(connect.Holder).Held(ctx)
 }
 
 // listening opens a sink, writes values, and returns the server's side of the connection.
-func listening(t *testing.T, values ...string) (*life, net.Conn, error) {
+func listening(t *testing.T, values ...string) (*attempt, net.Conn, error) {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

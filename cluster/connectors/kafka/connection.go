@@ -73,10 +73,10 @@ type connection struct {
 
 // open returns when the other cluster has responded. The error is a connect.Problem.
 func (c *connection) open(ctx context.Context, t connect.Task, more ...kgo.Opt) (err error) {
-	var life context.Context
-	life, c.end = context.WithCancel(ctx)
+	var clientCtx context.Context
+	clientCtx, c.end = context.WithCancel(ctx)
 	options := append([]kgo.Opt{
-		kgo.WithContext(life), kgo.SeedBrokers(t.Config.List("bootstrap.servers")...), kgo.DisableClientMetrics(),
+		kgo.WithContext(clientCtx), kgo.SeedBrokers(t.Config.List("bootstrap.servers")...), kgo.DisableClientMetrics(),
 		kgo.ClientID(fmt.Sprintf("millstream-%s-%d", t.Connector, t.Number)), kgo.MetadataMinAge(100 * time.Millisecond),
 		kgo.RetryTimeout(retryTime),
 		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) {

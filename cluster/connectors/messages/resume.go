@@ -54,8 +54,8 @@ func (l Logs) Forget(where string) {
 	delete(l.newest, where)
 }
 
-// Life returns a generation above all that where has had, for a source that numbers its records from 1 in each task attempt.
-func (l Logs) Life(where string) uint64 { return l.newest[where][0] + 1 }
+// NewGeneration returns a generation above all that where has had, for a source that numbers its records from 1 in each task attempt.
+func (l Logs) NewGeneration(where string) uint64 { return l.newest[where][0] + 1 }
 
 // Hash is stable across processes and releases, since source offsets store it and tasks divide their work by it.
 func Hash(s string) uint64 {

@@ -183,16 +183,16 @@ func TestRecordsStayText(t *testing.T) {
 // Goal: Check names the setting to look at, over TLS and with authentication.
 // Method: one fault at a time.
 func TestCheck(t *testing.T) {
-	door := servers.SharedMosquitto(t).Secured
+	listener := servers.SharedMosquitto(t).Secured
 	for key, fault := range map[string]connect.Config{
 		"": {}, "password": {"password": "wrong-one"}, "url": {"tls.ca": ""}, "mqtt.topics": {"mqtt.topics": "a/#/b"},
 	} {
 		c := connect.Config{
-			"url": "mqtts://" + door.Address, "tls.ca": door.CA, "username": door.User, "password": door.Password,
+			"url": "mqtts://" + listener.Address, "tls.ca": listener.CA, "username": listener.User, "password": listener.Password,
 			"mqtt.topics": "a/+/#", "topic": "t",
 		}
 		maps.Copy(c, fault)
 		connecttest.Blames(t, Source(), c, key)
 	}
-	connecttest.Blames(t, Sink(), connect.Config{"url": "mqtt://" + door.Address, "mqtt.topic": "a/#"}, "mqtt.topic")
+	connecttest.Blames(t, Sink(), connect.Config{"url": "mqtt://" + listener.Address, "mqtt.topic": "a/#"}, "mqtt.topic")
 }

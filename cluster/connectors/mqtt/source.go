@@ -174,7 +174,7 @@ func (s *source) Open(ctx context.Context, from connect.Resume) error {
 			ReceiveMaximum:        new(uint16(s.task.Config.Int("receive.maximum"))),
 			RequestProblemInfo:    true, // without it some brokers leave out the properties of messages
 		}}
-		at := connect.Position{Where: where, At: connect.Mark{logs.Life(where)}, Note: strings.Join(filters, "\n")}
+		at := connect.Position{Where: where, At: connect.Mark{logs.NewGeneration(where)}, Note: strings.Join(filters, "\n")}
 		if err := s.join(ctx, hello, at, filters, from.Positions[where].Note); err != nil {
 			return err
 		}

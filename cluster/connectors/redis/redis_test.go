@@ -188,13 +188,14 @@ func TestTablesFollowChanges(t *testing.T) {
 func TestCheck(t *testing.T) {
 	w := newWorld(t)
 	w.do("SET", "text", "x")
-	door := w.Secured
+	listener := w.Secured
 	for key, fault := range map[string]connect.Config{
 		"": {}, "password": {"password": "wrong-one"}, "url": {"tls.ca": ""}, "streams": {"streams": "text"}, "database": {"database": "99"},
 		"tls.ca": {"url": "redis://" + w.Address},
 	} {
 		c := connect.Config{
-			"url": "rediss://" + door.Address, "tls.ca": door.CA, "username": door.User, "password": door.Password, "streams": "s", "topic": "t",
+			"url": "rediss://" + listener.Address, "tls.ca": listener.CA, "username": listener.User, "password": listener.Password,
+			"streams": "s", "topic": "t",
 		}
 		maps.Copy(c, fault)
 		connecttest.Blames(t, Source(), c, key)

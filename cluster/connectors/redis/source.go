@@ -124,7 +124,7 @@ func (s *source) Open(ctx context.Context, from connect.Resume) error {
 		return err
 	}
 	s.streams = slices.Compact(slices.Sorted(slices.Values(s.task.Config.List("streams"))))
-	s.at, s.claimed = connect.Mark{messages.NewLogs(from).Life(s.name)}, s.task.Now()
+	s.at, s.claimed = connect.Mark{messages.NewLogs(from).NewGeneration(s.name)}, s.task.Now()
 	for _, stream := range s.streams {
 		if s.task.Preview {
 			s.scans = append(s.scans, scan{stream: stream, cursor: "0"})

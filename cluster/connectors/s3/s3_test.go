@@ -200,7 +200,7 @@ func TestOtherWriters(t *testing.T) {
 	old.Put(batch[:1])
 	heir.Put(batch)
 	if old.Write(t.Context(), batch[1:]) == nil {
-		t.Error("the old life writes")
+		t.Error("the old attempt writes")
 	}
 	w.has("t/0/0:abc")
 	batch[0].Time = batch[0].Time.Add(time.Hour)

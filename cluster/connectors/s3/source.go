@@ -70,7 +70,7 @@ func Source() connect.Plugin {
 type source struct {
 	bucket
 	task    connect.Task
-	life    context.Context
+	ctx     context.Context // of Open, since an object is read over several calls
 	pattern *regexp.Regexp
 
 	logs    messages.Logs
@@ -98,7 +98,7 @@ func (s *source) Open(ctx context.Context, from connect.Resume) (err error) {
 	if s.pattern, err = regexp.Compile(s.task.Config["objects.regex"]); err != nil {
 		return connect.Fatal(err)
 	}
-	s.life, s.logs, s.known, s.touched = ctx, messages.NewLogs(from), map[string]connect.Mark{}, map[string]bool{}
+	s.ctx, s.logs, s.known, s.touched = ctx, messages.NewLogs(from), map[string]connect.Mark{}, map[string]bool{}
 	for where, p := range from.Positions {
 		if s.owns(where) {
 			s.known[where] = p.At
@@ -210,7 +210,7 @@ func (s *source) readObject(ctx context.Context) ([]connect.Record, error) {
 	var records []connect.Record
 	p := &s.planned[0]
 	if s.object == nil {
-		s.object = s.newObject(s.life, p.name, p.etag)
+		s.object = s.newObject(s.ctx, p.name, p.etag)
 	}
 	defer context.AfterFunc(ctx, s.object.cancel)()
 	defer func(from connect.Mark) {

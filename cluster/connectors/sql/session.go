@@ -20,9 +20,9 @@ type session struct {
 
 	conn    Conn
 	timeout time.Duration
-	// life is the context of all statements, since a result set may be read over several calls.
-	life context.Context
-	end  context.CancelCauseFunc
+	// ctx is the context of all statements, since a result set may be read over several calls.
+	ctx context.Context
+	end context.CancelCauseFunc
 }
 
 func (s *session) open(ctx context.Context, dialects []Dialect, t connect.Task, writing bool) error {
@@ -31,7 +31,7 @@ func (s *session) open(ctx context.Context, dialects []Dialect, t connect.Task, 
 		return connect.Fatal(problems[0])
 	}
 	s.Dialect, s.timeout = d, t.Config.Duration("query.timeout.ms")
-	s.life, s.end = context.WithCancelCause(ctx)
+	s.ctx, s.end = context.WithCancelCause(ctx)
 	connecting, stop := context.WithTimeout(ctx, min(connectLimit, s.timeout))
 	defer stop()
 	conn, err := d.Open(connecting, t, a, writing)
@@ -53,8 +53,8 @@ func (s *session) within(ctx context.Context, limit time.Duration, work func() e
 		s.end(fmt.Errorf("the database has not answered in %v: look for a lock or a missing index, or raise query.timeout.ms", limit))
 	}).Stop()
 	err := work()
-	if err != nil && s.life.Err() != nil {
-		return context.Cause(s.life)
+	if err != nil && s.ctx.Err() != nil {
+		return context.Cause(s.ctx)
 	}
 	return err
 }
@@ -72,12 +72,12 @@ func (s *session) close() error {
 }
 
 func (s *session) exec(st *statement) (int64, error) {
-	return s.conn.Exec(s.life, string(st.text), st.args...)
+	return s.conn.Exec(s.ctx, string(st.text), st.args...)
 }
 
 // all reads a short result set into memory.
 func (s *session) all(text string, args ...any) (columns []Column, all [][]any, err error) {
-	rows, err := s.conn.Query(s.life, text, args...)
+	rows, err := s.conn.Query(s.ctx, text, args...)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -90,20 +90,20 @@ func (s *session) all(text string, args ...any) (columns []Column, all [][]any, 
 		all = append(all, row)
 	}
 	s.end(errors.New("the database answers without end"))
-	return nil, nil, context.Cause(s.life)
+	return nil, nil, context.Cause(s.ctx)
 }
 
 // transaction runs work in a transaction. The session stays usable after an error marked by connect.Unfit.
 func (s *session) transaction(work func() error) error {
-	if _, err := s.conn.Exec(s.life, s.Begin); err != nil {
+	if _, err := s.conn.Exec(s.ctx, s.Begin); err != nil {
 		return err
 	}
 	err := work()
 	if err == nil {
-		_, err = s.conn.Exec(s.life, "COMMIT")
+		_, err = s.conn.Exec(s.ctx, "COMMIT")
 	}
 	if err != nil {
-		_, _ = s.conn.Exec(s.life, "ROLLBACK") // it fails where the transaction or the connection has ended already
+		_, _ = s.conn.Exec(s.ctx, "ROLLBACK") // it fails where the transaction or the connection has ended already
 	}
 	return err
 }

@@ -126,18 +126,18 @@ func (p *deferredEdits) retry() (progress bool, err error) {
 // try removes the edits that succeed from a chain. It returns any error other than a constraint violation.
 func (p *deferredEdits) try(c *chain) error {
 	for ; len(c.edits) > 0; c.edits = c.edits[1:] {
-		if _, err := p.db.conn.Exec(p.db.life, "SAVEPOINT edit"); err != nil {
+		if _, err := p.db.conn.Exec(p.db.ctx, "SAVEPOINT edit"); err != nil {
 			return err
 		}
 		if c.err = p.apply(c.edits[:1]); c.err != nil {
 			if !errors.Is(c.err, ErrConstraint) {
 				return c.err
 			}
-			if _, err := p.db.conn.Exec(p.db.life, "ROLLBACK TO SAVEPOINT edit"); err != nil {
+			if _, err := p.db.conn.Exec(p.db.ctx, "ROLLBACK TO SAVEPOINT edit"); err != nil {
 				return fmt.Errorf("undo a rejected row: %w", err)
 			}
 		}
-		if _, err := p.db.conn.Exec(p.db.life, "RELEASE SAVEPOINT edit"); err != nil || c.err != nil {
+		if _, err := p.db.conn.Exec(p.db.ctx, "RELEASE SAVEPOINT edit"); err != nil || c.err != nil {
 			return err
 		}
 	}

@@ -30,13 +30,13 @@ type offsetStore struct {
 	readings map[connect.Partition]string
 	keyed    bool // offsets are the keys of rows: pk.mode=kafka
 
-	life string
-	ids  map[connect.Partition]string
-	next map[connect.Partition]record.Offset
+	attempt string // its random name, in the column life
+	ids     map[connect.Partition]string
+	next    map[connect.Partition]record.Offset
 }
 
 func (b *offsetStore) open(connector string, parts []connect.Partition) error {
-	b.life, b.ids, b.next = rand.Text(), map[connect.Partition]string{}, map[connect.Partition]record.Offset{}
+	b.attempt, b.ids, b.next = rand.Text(), map[connect.Partition]string{}, map[connect.Partition]record.Offset{}
 	byID := map[string]connect.Partition{}
 	var ids []string
 	for _, p := range parts {
@@ -84,13 +84,13 @@ func (b *offsetStore) take(connector string, ids []string, byID map[string]conne
 	st := b.insertion()
 	for i, id := range ids {
 		p := byID[id]
-		st.add(between(i, ", ")).list([]any{id, connector, p.Topic, int64(p.Number), b.readings[p], b.life, int64(0)})
+		st.add(between(i, ", ")).list([]any{id, connector, p.Topic, int64(p.Number), b.readings[p], b.attempt, int64(0)})
 	}
 	st.add(fill(b.db.Conflict, "id"), "life = ", fresh("life"))
 	if _, err := b.db.exec(st); err != nil {
 		return err
 	}
-	st = b.db.statement("SELECT id, next_offset, reading FROM ", table, " WHERE life = ").arg(b.life).add(" AND id IN ", literals(ids))
+	st = b.db.statement("SELECT id, next_offset, reading FROM ", table, " WHERE life = ").arg(b.attempt).add(" AND id IN ", literals(ids))
 	_, rows, err := b.db.all(string(st.text), st.args...)
 	if err != nil {
 		return err
@@ -140,7 +140,7 @@ func (b *offsetStore) convert(p connect.Partition, stored string) error {
 		return nil
 	}
 	st := b.db.statement("UPDATE ", b.db.table(b.name), fmt.Sprintf(" SET next_offset = %d, reading = ", b.next[p])).arg(b.readings[p])
-	_, err := b.db.exec(st.add(" WHERE life = ").arg(b.life).add(" AND id = ").arg(b.ids[p])) // the first write notices a takeover
+	_, err := b.db.exec(st.add(" WHERE life = ").arg(b.attempt).add(" AND id = ").arg(b.ids[p])) // the first write notices a takeover
 	return err
 }
 
@@ -167,7 +167,7 @@ func (b *offsetStore) write(records []connect.Record, rows func() error) error {
 		ids = append(ids, b.ids[p])
 		st.add(fmt.Sprintf(" WHEN '%s' THEN %d", b.ids[p], offset))
 	}
-	st.add(" END WHERE life = ").arg(b.life).add(" AND id IN ", literals(ids))
+	st.add(" END WHERE life = ").arg(b.attempt).add(" AND id IN ", literals(ids))
 	err := b.db.transaction(func() error {
 		if n, err := b.db.exec(st); err != nil {
 			return fmt.Errorf("move the offsets in the table %q: %v", b.name, err) // %v: no record is at fault

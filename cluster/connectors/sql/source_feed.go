@@ -275,7 +275,7 @@ type page struct {
 }
 
 func (s *source) begin(f *feed, st *statement, last bool) (*page, error) {
-	rows, err := s.db.conn.Query(s.db.life, string(st.text), st.args...)
+	rows, err := s.db.conn.Query(s.db.ctx, string(st.text), st.args...)
 	if err != nil {
 		return nil, err
 	}

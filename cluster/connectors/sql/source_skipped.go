@@ -70,7 +70,7 @@ func (s *source) probeSkipped(ctx context.Context) ([]connect.Record, error) {
 	if err != nil {
 		s.task.Logger.Warn("table cannot be checked for new rows before the source offset", "topic", f.topic, "err", err)
 	}
-	if s.db.life.Err() != nil {
+	if s.db.ctx.Err() != nil {
 		if err := s.reconnect(ctx); err != nil {
 			return nil, err
 		}
@@ -87,7 +87,7 @@ func (s *source) reconnect(ctx context.Context) error {
 	_ = s.db.close() // its statement was interrupted
 	err := s.db.open(ctx, s.dialects, s.task, false)
 	s.db.end(nil)
-	s.db.life, s.db.end = context.WithCancelCause(context.WithoutCancel(ctx))
+	s.db.ctx, s.db.end = context.WithCancelCause(context.WithoutCancel(ctx))
 	return err
 }
 

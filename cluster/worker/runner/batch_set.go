@@ -151,7 +151,7 @@ func (l *batchSet) footprint() int64 {
 // producer is fenced.
 type sender struct {
 	*taskEnv
-	as   origin.Life
+	as   origin.Attempt
 	next map[partitionKey]record.Sequence // nil without a producer
 }
 

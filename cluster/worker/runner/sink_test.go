@@ -236,8 +236,8 @@ func TestHolderHoldsTheCommit(t *testing.T) {
 func TestSinksPickUpPartitions(t *testing.T) {
 	w := newWorld(t, 0)
 	there := &target{}
-	lives := w.place(there.plugin(), 2)
-	for _, l := range lives {
+	attempts := w.place(there.plugin(), 2)
+	for _, l := range attempts {
 		l.Topics, l.Pattern, l.Allow = nil, regexp.MustCompile("^"+w.name), func(_ runner.Use, name string) error {
 			if strings.HasSuffix(name, "secret") {
 				return errCrash
@@ -254,11 +254,11 @@ func TestSinksPickUpPartitions(t *testing.T) {
 	w.grow(3)
 	w.fill(w.name, 20, 10, 3)
 	w.until("all is read", there.has(30, 30))
-	w.until("all is committed", func() bool { return w.committed(lives[0]) == 30 })
+	w.until("all is committed", func() bool { return w.committed(attempts[0]) == 30 })
 	w.remake()
 	w.fill(w.name, 30, 20, 1)
 	w.until("the new topic is read", there.has(50, 50))
-	if a, b := lives[0].Progress.Status(), lives[1].Progress.Status(); a.In == 0 || b.In == 0 {
+	if a, b := attempts[0].Progress.Status(), attempts[1].Progress.Status(); a.In == 0 || b.In == 0 {
 		t.Errorf("the tasks have read %d and %d", a.In, b.In)
 	}
 }

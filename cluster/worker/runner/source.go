@@ -100,7 +100,7 @@ func beginWriter(ctx context.Context, s *taskEnv) (*writer, connect.Resume, *ori
 	if err != nil {
 		return nil, connect.Resume{}, nil, err
 	}
-	self := origin.Life{Producer: s.Producer.ID, Epoch: s.Producer.Epoch}
+	self := origin.Attempt{Producer: s.Producer.ID, Epoch: s.Producer.Epoch}
 	written, ledger, rows := recovery.Finish(self)
 	w := &writer{sender: sender{taskEnv: s, as: self, next: map[partitionKey]record.Sequence{}}, positions: positions, ledger: ledger}
 	guarantee := s.Plugin.Guarantee

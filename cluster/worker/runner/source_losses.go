@@ -111,7 +111,7 @@ func prefixedTopics(table *placement.Table, c connect.Config, changes bool) (nam
 // noteTrail records the end of a batch if the trail's attempt has written it.
 func (t *takeover) noteTrail(trail *origin.Trail, p record.Partition, b record.Batch) {
 	at := connect.Partition{Topic: trail.Topic, Number: p}
-	if b.ProducerID() == trail.Life.Producer && b.ProducerEpoch() == trail.Life.Epoch && b.LastOffset() >= t.trailEnds[at].Next {
+	if b.ProducerID() == trail.Attempt.Producer && b.ProducerEpoch() == trail.Attempt.Epoch && b.LastOffset() >= t.trailEnds[at].Next {
 		t.trailEnds[at] = outputEnd{TopicID: trail.ID, Epoch: b.LeaderEpoch(), Next: b.LastOffset() + 1}
 	}
 }

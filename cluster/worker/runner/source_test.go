@@ -78,12 +78,12 @@ func TestCrashesRepeatNothing(t *testing.T) {
 			place := func(to, tasks int) []runner.Attempt {
 				s := w.script(3, to)
 				s.change, s.atLeastOnce = keyed, atLeastOnce
-				lives := w.place(s.plugin(), tasks)
-				for i := range lives {
-					lives[i].Value = text{"1-50", errBad}
-					lives[i].Transform = func(r *connect.Record) (bool, error) { return r.Value.Tree != "2-60", nil }
+				attempts := w.place(s.plugin(), tasks)
+				for i := range attempts {
+					attempts[i].Value = text{"1-50", errBad}
+					attempts[i].Transform = func(r *connect.Record) (bool, error) { return r.Value.Tree != "2-60", nil }
 				}
-				return lives
+				return attempts
 			}
 			w.ends(crashing(place(600, 1)[0]), errCrash)
 			w.ends(crashing(place(100, 1)[0]), errCrash)
@@ -155,7 +155,7 @@ func TestLivesThatOverlap(t *testing.T) {
 			w.ends(next, nil)
 			close(release)
 			if err := zombie.wait(); !errors.Is(err, runner.ErrFenced) || s.heard("1") != 0 {
-				t.Fatalf("the old life ends with %v, and has heard of %d", err, s.heard("1"))
+				t.Fatalf("the old attempt ends with %v, and has heard of %d", err, s.heard("1"))
 			}
 			w.has(w.name, want, 0)
 		})

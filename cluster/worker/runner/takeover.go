@@ -40,7 +40,7 @@ func newTakeover(s *taskEnv, positions *placement.Topic, self *host.Producer) *t
 	}
 }
 
-func (t *takeover) over(l origin.Life) bool { return l.Epoch < t.floors[l.Producer] }
+func (t *takeover) over(l origin.Attempt) bool { return l.Epoch < t.floors[l.Producer] }
 
 // above returns the epoch after e.
 func above(e record.ProducerEpoch) record.ProducerEpoch { return min(e, record.RetiredEpoch-1) + 1 }
@@ -230,7 +230,7 @@ func (t *takeover) closeTrails(ctx context.Context, trails []*origin.Trail) ([]*
 			trail.To[p] = min(trail.To[p], l.End)
 			return err
 		}
-		if err = t.fenceProducer(ctx, topic, p, trail.Life.Producer); err == nil {
+		if err = t.fenceProducer(ctx, topic, p, trail.Attempt.Producer); err == nil {
 			trail.To[p], err = t.end(ctx, topic, p)
 		}
 		return err

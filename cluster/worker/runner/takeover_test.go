@@ -16,8 +16,8 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// keyedLife is one of a source with one Where, whose 17 keys come again and again.
-func (w *world) keyedLife(to int) runner.Attempt {
+// keyedAttempt is that of a source with one Where, whose 17 keys come again and again.
+func (w *world) keyedAttempt(to int) runner.Attempt {
 	s := w.script(1, to)
 	s.change = keyed
 	return w.attempt(s.plugin())
@@ -54,11 +54,11 @@ func TestReadBackAfterRetention(t *testing.T) {
 	}{"within a batch": {50, 300}, "all of the first life": {100, 300}, "all": {200, 500}} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, 1)
-			w.ends(crashing(w.keyedLife(100)), errCrash)
-			w.ends(crashing(w.keyedLife(200)), errCrash)
+			w.ends(crashing(w.keyedAttempt(100)), errCrash)
+			w.ends(crashing(w.keyedAttempt(200)), errCrash)
 			w.trim(0, c.to)
 			w.grow(2)
-			if w.ends(w.keyedLife(300), nil); w.written() != c.want {
+			if w.ends(w.keyedAttempt(300), nil); w.written() != c.want {
 				t.Errorf("%d records were written, not %d", w.written(), c.want)
 			}
 		})
@@ -95,7 +95,7 @@ func (c compacted) Fetch(f broker.Fetch, done func(broker.Fetched)) (cancel func
 // Method: an attempt that reaches one of two partitions crashes; the topic gets a third, and the next attempt finds it compacted.
 func TestReadBackAfterCompaction(t *testing.T) {
 	w := newWorld(t, 2, "cleanup.policy=compact")
-	half := w.keyedLife(400)
+	half := w.keyedAttempt(400)
 	half.Port = between{member, func(p broker.Produce, done func(broker.Produced)) {
 		if p.Topic != w.name || p.Partition == 0 {
 			refusing(hasPosition).Produce(p, done)
@@ -105,7 +105,7 @@ func TestReadBackAfterCompaction(t *testing.T) {
 	}}
 	w.ends(half, errCrash)
 	w.grow(3)
-	next := w.keyedLife(400)
+	next := w.keyedAttempt(400)
 	next.Port = compacted{member, w}
 	w.ends(next, nil)
 	newest := map[string]int{}
@@ -153,7 +153,7 @@ func TestTopicChangesUnderALife(t *testing.T) {
 			if err := attempt.wait(); !errors.Is(err, errCrash) {
 				t.Fatal(err)
 			}
-			w.ends(w.keyedLife(1000), nil)
+			w.ends(w.keyedAttempt(1000), nil)
 			w.has(w.name, c.want, 0)
 		})
 	}

@@ -192,7 +192,7 @@ func (c text) Decode(_ string, b []byte) (data.Value, error) {
 }
 
 // place places all tasks anew.
-func (w *world) place(p connect.Plugin, tasks int) (lives []runner.Attempt) {
+func (w *world) place(p connect.Plugin, tasks int) (attempts []runner.Attempt) {
 	w.epoch++
 	var producers []host.Producer
 	for i := range tasks {
@@ -200,13 +200,13 @@ func (w *world) place(p connect.Plugin, tasks int) (lives []runner.Attempt) {
 		producers = append(producers, host.Producer{ID: w.id + record.ProducerID(i), Epoch: w.epochs[i]})
 	}
 	for i := range tasks {
-		lives = append(lives, runner.Attempt{
+		attempts = append(attempts, runner.Attempt{
 			Port: member, Plugin: p, Task: connect.Task{Connector: w.name, Number: i, Count: tasks}, Key: text{}, Value: text{},
 			Topics: []string{w.name}, Epoch: w.epoch, Producer: producers[i], Peers: append(producers[:i:i], producers[i+1:]...),
 			Progress: &runner.Progress{},
 		})
 	}
-	return lives
+	return attempts
 }
 
 func (w *world) attempt(p connect.Plugin) runner.Attempt { return w.place(p, 1)[0] }

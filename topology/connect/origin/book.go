@@ -16,8 +16,8 @@ import (
 // Row is a record of the source offsets topic. A nil Value is a tombstone.
 type Row struct{ Key, Value []byte }
 
-// Life is a task attempt, identified by the producer ID and epoch in its batches.
-type Life struct {
+// Attempt identifies a task attempt by the producer ID and epoch in its batches.
+type Attempt struct {
 	Producer record.ProducerID
 	Epoch    record.ProducerEpoch
 }
@@ -39,7 +39,7 @@ const (
 
 // of identifies a topic or a source partition (Where) of one task attempt.
 type of struct {
-	Life
+	Attempt
 	name string
 }
 
@@ -61,7 +61,7 @@ func parseOf(key string) (of, error) {
 	if err1 != nil || err2 != nil {
 		return of{}, errors.New("its key names no task attempt")
 	}
-	return of{Life{record.ProducerID(producer), record.ProducerEpoch(epoch)}, parts[2]}, nil
+	return of{Attempt{record.ProducerID(producer), record.ProducerEpoch(epoch)}, parts[2]}, nil
 }
 
 type storedPosition struct {

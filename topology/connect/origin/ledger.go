@@ -38,13 +38,13 @@ func (m *Moves) Len() int { return len(m.at) + len(m.gone) }
 // Ledger decides which rows a task attempt has to write. The caller reports records once they are durable, and requests rows when
 // no record is in flight.
 type Ledger struct {
-	self  Life
+	self  Attempt
 	moves Moves
 	saved map[string]connect.Position // by this task attempt
 	spans map[string]*own
 
 	behind map[string][]debt // by source partition
-	former map[Life]*former
+	former map[Attempt]*former
 }
 
 // own is a span of this task attempt.
@@ -55,8 +55,8 @@ type own struct {
 
 // debt records that the spans of an earlier task attempt are needed until a source partition reaches an offset.
 type debt struct {
-	life  Life
-	until connect.Mark
+	attempt Attempt
+	until   connect.Mark
 }
 
 type former struct {
@@ -64,9 +64,9 @@ type former struct {
 	topics []string
 }
 
-func newLedger(self Life) *Ledger {
+func newLedger(self Attempt) *Ledger {
 	return &Ledger{
-		self: self, saved: map[string]connect.Position{}, spans: map[string]*own{}, behind: map[string][]debt{}, former: map[Life]*former{},
+		self: self, saved: map[string]connect.Position{}, spans: map[string]*own{}, behind: map[string][]debt{}, former: map[Attempt]*former{},
 	}
 }
 
@@ -166,14 +166,14 @@ func (l *Ledger) pass(rows []Row, p connect.Position) []Row {
 			left = append(left, d)
 			continue
 		}
-		rows = append(rows, Row{Key: of{d.life, p.Where}.key(kindAhead)})
-		f := l.former[d.life]
+		rows = append(rows, Row{Key: of{d.attempt, p.Where}.key(kindAhead)})
+		f := l.former[d.attempt]
 		f.wheres--
 		if f.wheres == 0 {
 			for _, topic := range f.topics {
-				rows = append(rows, Row{Key: of{d.life, topic}.key(kindSpan)})
+				rows = append(rows, Row{Key: of{d.attempt, topic}.key(kindSpan)})
 			}
-			delete(l.former, d.life)
+			delete(l.former, d.attempt)
 		}
 	}
 	l.behind[p.Where] = left

@@ -90,7 +90,7 @@ func TestBadRowsAreRefused(t *testing.T) {
 // Goal: rows have their stored form and a safe order, and there are none when nothing has moved. Method: one ledger from its first topic
 // over a Where that goes, to the rest of the topic.
 func TestLedgerWritesWhatHasChanged(t *testing.T) {
-	_, l, _ := origin.NewBook().Recover(floors{}.over).Finish(origin.Life{Producer: 7, Epoch: 2})
+	_, l, _ := origin.NewBook().Recover(floors{}.over).Finish(origin.Attempt{Producer: 7, Epoch: 2})
 	rows := func() []origin.Row {
 		rows, _ := l.Rows()
 		return rows
@@ -119,7 +119,7 @@ func TestLedgerWritesWhatHasChanged(t *testing.T) {
 // taken are not written again. Method: a crashed task attempt's span whose first batch is missing is recovered from outside, and
 // then by a task attempt.
 func TestOverrideWinsOverTheReadBack(t *testing.T) {
-	crashed, book := origin.Life{Producer: 7, Epoch: 1}, origin.NewBook()
+	crashed, book := origin.Attempt{Producer: 7, Epoch: 1}, origin.NewBook()
 	apply := func(rows ...origin.Row) {
 		for _, row := range rows {
 			if err := book.Apply(row); err != nil {
@@ -140,7 +140,7 @@ func TestOverrideWinsOverTheReadBack(t *testing.T) {
 	wantRows(t, rows, `ahead/7/1/a {}`, `span/7/1/t {"id":"ab","metadata":0,"from":[0],"to":[4]}`, `position/b {"at":[0,0,0]}`)
 	apply(rows...)
 
-	written, l, rows := recovery().Finish(origin.Life{Producer: 7, Epoch: 2})
+	written, l, rows := recovery().Finish(origin.Attempt{Producer: 7, Epoch: 2})
 	wantRows(t, rows)
 	taken, later, first := at("a", 1), at("a", 3), func(int) record.Partition { return 0 }
 	if !slices.Equal(written.Positions(), []connect.Position{at("a", 2)}) || !written.Covers(&taken, "t", first) ||

@@ -14,13 +14,13 @@ type Recovery struct {
 	Trails []*Trail
 
 	book *Book
-	over func(Life) bool
+	over func(Attempt) bool
 }
 
 // Trail is a span of a finished task attempt.
 type Trail struct {
-	Life  Life
-	Topic string
+	Attempt Attempt
+	Topic   string
 	Span
 	Compacted bool // the caller sets it
 
@@ -36,11 +36,13 @@ type found struct {
 }
 
 // Recover starts a recovery. The Book must hold the rows as they are once the finished task attempts can write no more.
-func (b *Book) Recover(over func(Life) bool) *Recovery {
+func (b *Book) Recover(over func(Attempt) bool) *Recovery {
 	r := &Recovery{book: b, over: over}
 	for _, o := range slices.SortedFunc(maps.Keys(b.spans), of.compare) {
-		if s := b.spans[o]; over(o.Life) {
-			r.Trails = append(r.Trails, &Trail{Life: o.Life, Topic: o.name, Span: s, closed: s.To != nil, seen: make([]record.Offset, len(s.From))})
+		if s := b.spans[o]; over(o.Attempt) {
+			r.Trails = append(r.Trails, &Trail{
+				Attempt: o.Attempt, Topic: o.name, Span: s, closed: s.To != nil, seen: make([]record.Offset, len(s.From)),
+			})
 		}
 	}
 	return r
@@ -52,7 +54,7 @@ func (r *Recovery) See(t *Trail, p record.Partition, b record.Batch) error {
 		return nil
 	}
 	t.seen[p] += record.Offset(b.Count())
-	if (Life{b.ProducerID(), b.ProducerEpoch()}) != t.Life || b.Control() || b.Count() == 0 {
+	if (Attempt{b.ProducerID(), b.ProducerEpoch()}) != t.Attempt || b.Control() || b.Count() == 0 {
 		return nil
 	}
 	var where string // shared by consecutive records
@@ -75,7 +77,7 @@ func (r *Recovery) See(t *Trail, p record.Partition, b record.Batch) error {
 }
 
 func (r *Recovery) counts(t *Trail, p connect.Position) bool {
-	if t.closed && !r.book.ahead[of{t.Life, p.Where}] {
+	if t.closed && !r.book.ahead[of{t.Attempt, p.Where}] {
 		return false
 	}
 	stored, ok := r.book.Positions[p.Where]
@@ -100,19 +102,19 @@ func (r *Recovery) Override(to []connect.Position) []Row {
 }
 
 // Finish returns the initial state of a task attempt, which must write the rows first.
-func (r *Recovery) Finish(self Life) (*Written, *Ledger, []Row) {
+func (r *Recovery) Finish(self Attempt) (*Written, *Ledger, []Row) {
 	highest := r.highest()
 	l := newLedger(self)
 	for _, o := range slices.SortedFunc(maps.Keys(highest), of.compare) {
-		l.behind[o.name] = append(l.behind[o.name], debt{o.Life, highest[o]})
-		if l.former[o.Life] == nil {
-			l.former[o.Life] = &former{}
+		l.behind[o.name] = append(l.behind[o.name], debt{o.Attempt, highest[o]})
+		if l.former[o.Attempt] == nil {
+			l.former[o.Attempt] = &former{}
 		}
-		l.former[o.Life].wheres++
+		l.former[o.Attempt].wheres++
 	}
 	for _, t := range r.Trails {
 		if len(t.found) > 0 {
-			l.former[t.Life].topics = append(l.former[t.Life].topics, t.Topic)
+			l.former[t.Attempt].topics = append(l.former[t.Attempt].topics, t.Topic)
 		}
 	}
 	return newWritten(r.Trails), l, r.close(highest)
@@ -123,7 +125,7 @@ func (r *Recovery) highest() map[of]connect.Mark {
 	highest := map[of]connect.Mark{}
 	for _, t := range r.Trails {
 		for _, f := range t.found {
-			raise(highest, of{t.Life, f.where}, f.at)
+			raise(highest, of{t.Attempt, f.where}, f.at)
 		}
 	}
 	return highest
@@ -144,7 +146,7 @@ func (r *Recovery) close(highest map[of]connect.Mark) (rows []Row) {
 		}
 	}
 	for _, t := range r.Trails {
-		switch o := (of{t.Life, t.Topic}); {
+		switch o := (of{t.Attempt, t.Topic}); {
 		case len(t.found) == 0:
 			rows = append(rows, Row{Key: o.key(kindSpan)})
 		case !t.closed:
@@ -157,7 +159,7 @@ func (r *Recovery) close(highest map[of]connect.Mark) (rows []Row) {
 		}
 	}
 	for _, o := range slices.SortedFunc(maps.Keys(r.book.ahead), of.compare) {
-		if _, needed := highest[o]; !needed && r.over(o.Life) {
+		if _, needed := highest[o]; !needed && r.over(o.Attempt) {
 			rows = append(rows, Row{Key: o.key(kindAhead)})
 		}
 	}

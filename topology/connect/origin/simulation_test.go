@@ -54,7 +54,7 @@ func TestSimulationFindsWhatIsLeftOut(t *testing.T) {
 
 type floors map[record.ProducerID]record.ProducerEpoch
 
-func (f floors) over(l origin.Life) bool { return l.Epoch < f[l.Producer] }
+func (f floors) over(l origin.Attempt) bool { return l.Epoch < f[l.Producer] }
 
 func (f floors) raise(to floors) {
 	for id, epoch := range to {
@@ -78,7 +78,7 @@ type world struct {
 	rowFloors floors
 	rows      []origin.Row
 	topic     []*log
-	lives     []func() (struct{}, bool)
+	attempts  []func() (struct{}, bool)
 	stops     []func()
 
 	written          map[connect.Position]bool
@@ -112,21 +112,21 @@ func (w *world) run() error {
 			w.topic = append(w.topic, &log{floors: floors{}})
 		case n < 16 && w.compacted:
 			w.topic[w.rng.IntN(len(w.topic))].compact()
-		case len(w.lives) > 0:
+		case len(w.attempts) > 0:
 			w.turn(n < 18)
 		}
 	}
 	w.split(1)
-	for len(w.lives) > 0 {
+	for len(w.attempts) > 0 {
 		w.turn(false)
 	}
 	return w.check()
 }
 
 func (w *world) turn(crash bool) {
-	i := w.rng.IntN(len(w.lives))
-	if _, goesOn := w.lives[i](); crash || !goesOn {
-		w.lives = slices.Delete(w.lives, i, i+1)
+	i := w.rng.IntN(len(w.attempts))
+	if _, goesOn := w.attempts[i](); crash || !goesOn {
+		w.attempts = slices.Delete(w.attempts, i, i+1)
 	}
 }
 
@@ -142,7 +142,7 @@ func (w *world) split(tasks int) {
 
 func (w *world) start(task int) {
 	id := record.ProducerID(task + 1)
-	l := &life{world: w, self: origin.Life{Producer: id, Epoch: w.placed[id]}, floors: maps.Clone(w.placed)}
+	l := &attempt{world: w, self: origin.Attempt{Producer: id, Epoch: w.placed[id]}, floors: maps.Clone(w.placed)}
 	for i := task; i < wheres; i += w.tasks {
 		l.wheres = append(l.wheres, "w@"+strconv.Itoa(i))
 	}
@@ -150,7 +150,7 @@ func (w *world) start(task int) {
 		l.goOn = func() bool { return yield(struct{}{}) }
 		l.live()
 	})
-	w.lives, w.stops = append(w.lives, next), append(w.stops, stop)
+	w.attempts, w.stops = append(w.attempts, next), append(w.stops, stop)
 }
 
 func (w *world) check() error {
@@ -179,10 +179,10 @@ func (p *log) compact() {
 	}
 }
 
-// life does what the runner does. Its steps report whether it continues.
-type life struct {
+// attempt does what the runner does. Its steps report whether it continues.
+type attempt struct {
 	*world
-	self    origin.Life
+	self    origin.Attempt
 	floors  floors
 	wheres  []string
 	goOn    func() bool
@@ -191,7 +191,7 @@ type life struct {
 	already *origin.Written
 }
 
-func (l *life) live() {
+func (l *attempt) live() {
 	if !l.takeOver() {
 		return
 	}
@@ -207,7 +207,7 @@ func (l *life) live() {
 	l.save()
 }
 
-func (l *life) takeOver() bool {
+func (l *attempt) takeOver() bool {
 	if l.rowFloors.over(l.self) {
 		return false
 	}
@@ -231,7 +231,7 @@ func (l *life) takeOver() bool {
 			}
 			if open {
 				if l.without != "fence of topics" {
-					l.topic[p].floors.raise(floors{t.Life.Producer: l.floors[t.Life.Producer]})
+					l.topic[p].floors.raise(floors{t.Attempt.Producer: l.floors[t.Attempt.Producer]})
 				}
 				t.To = append(t.To, record.Offset(len(l.topic[p].batches)))
 			}
@@ -248,14 +248,14 @@ func (l *life) takeOver() bool {
 	return l.write(rows)
 }
 
-func (l *life) fail(err error) {
+func (l *attempt) fail(err error) {
 	if l.err == nil {
 		l.err = err
 	}
 }
 
 // load writes some records, each partition's in their order.
-func (l *life) load() bool {
+func (l *attempt) load() bool {
 	var moves origin.Moves
 	n := len(l.topic)
 	lanes := make([][]connect.Position, n)
@@ -299,7 +299,7 @@ func (l *life) load() bool {
 
 func keyOf(p connect.Position) string { return p.Where + strconv.Itoa(int(p.At[0]%3)) }
 
-func (l *life) append(to *log, at connect.Position) {
+func (l *attempt) append(to *log, at connect.Position) {
 	if l.written[at] {
 		l.repeats++
 	}
@@ -308,7 +308,7 @@ func (l *life) append(to *log, at connect.Position) {
 	to.batches, to.keys = append(to.batches, b), append(to.keys, keyOf(at))
 }
 
-func batchOf(by origin.Life, base record.Offset, all ...connect.Position) record.Batch {
+func batchOf(by origin.Attempt, base record.Offset, all ...connect.Position) record.Batch {
 	var b record.Builder
 	stamper := origin.Stamper{Connector: "c"}
 	for _, at := range all {
@@ -322,7 +322,7 @@ func batchOf(by origin.Life, base record.Offset, all ...connect.Position) record
 	return batch
 }
 
-func (l *life) save() bool {
+func (l *attempt) save() bool {
 	rows, acked := l.ledger.Rows()
 	if !l.write(rows) {
 		return false
@@ -338,7 +338,7 @@ func (l *life) save() bool {
 }
 
 // write may end after any row.
-func (l *life) write(rows []origin.Row) bool {
+func (l *attempt) write(rows []origin.Row) bool {
 	for _, row := range rows {
 		if !l.goOn() || l.rowFloors.over(l.self) {
 			return false
