@@ -37,31 +37,31 @@ const (
 	kindAhead    = "ahead"
 )
 
-// of identifies a topic or a source partition (Where) of one task attempt.
-type of struct {
+// attemptKey identifies a topic or a source partition (Where) of one task attempt.
+type attemptKey struct {
 	Attempt
 	name string
 }
 
-func (o of) compare(p of) int {
+func (o attemptKey) compare(p attemptKey) int {
 	return cmp.Or(cmp.Compare(o.Producer, p.Producer), cmp.Compare(o.Epoch, p.Epoch), strings.Compare(o.name, p.name))
 }
 
-func (o of) key(kind string) []byte {
+func (o attemptKey) key(kind string) []byte {
 	return fmt.Appendf(nil, "%s/%d/%d/%s", kind, o.Producer, o.Epoch, o.name)
 }
 
-func parseOf(key string) (of, error) {
+func parseAttemptKey(key string) (attemptKey, error) {
 	parts := strings.SplitN(key, "/", 3)
 	if len(parts) < 3 {
-		return of{}, errors.New("its key names no task attempt")
+		return attemptKey{}, errors.New("its key names no task attempt")
 	}
 	producer, err1 := strconv.ParseUint(parts[0], 10, 63)
 	epoch, err2 := strconv.ParseUint(parts[1], 10, 15)
 	if err1 != nil || err2 != nil {
-		return of{}, errors.New("its key names no task attempt")
+		return attemptKey{}, errors.New("its key names no task attempt")
 	}
-	return of{Attempt{record.ProducerID(producer), record.ProducerEpoch(epoch)}, parts[2]}, nil
+	return attemptKey{Attempt{record.ProducerID(producer), record.ProducerEpoch(epoch)}, parts[2]}, nil
 }
 
 type storedPosition struct {
@@ -78,7 +78,7 @@ func PositionRow(p connect.Position) Row {
 	return row
 }
 
-func spanRow(o of, s Span) Row {
+func spanRow(o attemptKey, s Span) Row {
 	value, _ := json.Marshal(s) // likewise
 	return Row{o.key(kindSpan), value}
 }
@@ -87,13 +87,13 @@ func spanRow(o of, s Span) Row {
 type Book struct {
 	Positions map[string]connect.Position
 
-	spans map[of]Span
-	ahead map[of]bool // the source partitions for which the closed spans of a task attempt count
+	spans map[attemptKey]Span
+	ahead map[attemptKey]bool // the source partitions for which the closed spans of a task attempt count
 }
 
 // NewBook returns an empty Book.
 func NewBook() *Book {
-	return &Book{Positions: map[string]connect.Position{}, spans: map[of]Span{}, ahead: map[of]bool{}}
+	return &Book{Positions: map[string]connect.Position{}, spans: map[attemptKey]Span{}, ahead: map[attemptKey]bool{}}
 }
 
 // Apply applies the next row, and retains none of its bytes. It skips unknown kinds, which a later release may write.
@@ -103,7 +103,7 @@ func (b *Book) Apply(row Row) error {
 	case kindPosition:
 		return b.applyPosition(rest, row.Value)
 	case kindSpan, kindAhead:
-		o, err := parseOf(rest)
+		o, err := parseAttemptKey(rest)
 		switch {
 		case err != nil:
 			return err
@@ -131,7 +131,7 @@ func (b *Book) applyPosition(where string, value []byte) error {
 	return nil
 }
 
-func (b *Book) applySpan(o of, value []byte) error {
+func (b *Book) applySpan(o attemptKey, value []byte) error {
 	if value == nil {
 		delete(b.spans, o)
 		return nil

@@ -8,6 +8,26 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
+// The ledger keeps the rows of one attempt in step with its records. A source offset row says what need not be read
+// again, and a span row says where in a topic the records after that offset begin. For example, with the source
+// partition app.log and a topic orders of one partition:
+//
+//	call                                Rows then returns
+//	Begin at the end offset 120         span of orders from [120]
+//	Wrote up to 123, Move 100 to 103    position of app.log at 103, span of orders from [123]
+//	Close                               a tombstone for the span
+//
+// A crash may keep any prefix of the rows, so their order matters:
+//
+//   - A source offset precedes the span that passes its records. With the offset 103 and a span from 120, the next
+//     attempt only reads three records in vain. With the offset 100 and a span from 123, it would write them again.
+//   - The tombstone of a source partition that is gone follows the spans. Without a stored offset, all its records in a
+//     span count as written, and would hide those of a new source partition with that name.
+//
+// The ledger also inherits debts from the Recovery. If an earlier attempt has written app.log up to 103 and the stored
+// offset is 100, its spans must outlive another crash until app.log reaches 103. They are deleted when the last of
+// their source partitions has caught up.
+
 // Moves holds the source offsets that some records have reached, by source partition. The zero value is empty.
 type Moves struct {
 	at, gone map[string]connect.Position
@@ -16,7 +36,8 @@ type Moves struct {
 // Add records the newest offset of a source partition that has not Ended in m.
 func (m *Moves) Add(p connect.Position) {
 	if m.at == nil {
-		m.at, m.gone = map[string]connect.Position{}, map[string]connect.Position{}
+		m.at = map[string]connect.Position{}
+		m.gone = map[string]connect.Position{}
 	}
 	if p.Gone {
 		m.gone[p.Where] = p
@@ -41,16 +62,18 @@ type Ledger struct {
 	self  Attempt
 	moves Moves
 	saved map[string]connect.Position // by this task attempt
-	spans map[string]*own
+	spans map[string]*ownSpan
 
-	behind map[string][]debt // by source partition
-	former map[Attempt]*former
+	debts  map[string][]debt // by source partition
+	former map[Attempt]*formerAttempt
 }
 
-// own is a span of this task attempt.
-type own struct {
+// ownSpan is a span of this task attempt.
+type ownSpan struct {
 	Span
-	changed, used, dropped bool
+	changed bool // since its row was written
+	used    bool // since Begin or the last Rest
+	dropped bool // the next Rows deletes it
 }
 
 // debt records that the spans of an earlier task attempt are needed until a source partition reaches an offset.
@@ -59,14 +82,16 @@ type debt struct {
 	until   connect.Mark
 }
 
-type former struct {
-	wheres int
-	topics []string
+// formerAttempt is an earlier task attempt whose spans are still needed.
+type formerAttempt struct {
+	wheres int      // the source partitions with a debt to it
+	topics []string // of its spans
 }
 
 func newLedger(self Attempt) *Ledger {
 	return &Ledger{
-		self: self, saved: map[string]connect.Position{}, spans: map[string]*own{}, behind: map[string][]debt{}, former: map[Attempt]*former{},
+		self: self, saved: map[string]connect.Position{}, spans: map[string]*ownSpan{},
+		debts: map[string][]debt{}, former: map[Attempt]*formerAttempt{},
 	}
 }
 
@@ -78,12 +103,14 @@ func (l *Ledger) Knows(topic, id string, partitions int) bool {
 }
 
 // Begin starts a span at the current, or earlier, end offsets of a topic's partitions.
-func (l *Ledger) Begin(topic string, s Span) { l.spans[topic] = &own{Span: s, changed: true} }
+func (l *Ledger) Begin(topic string, s Span) { l.spans[topic] = &ownSpan{Span: s, changed: true} }
 
 // Wrote records that a batch is durable in a topic that the Ledger Knows, and the batch's end offset.
 func (l *Ledger) Wrote(topic string, p record.Partition, end record.Offset) {
 	s := l.spans[topic]
-	s.From[p], s.changed, s.used = max(s.From[p], end), true, true
+	s.From[p] = max(s.From[p], end)
+	s.changed = true
+	s.used = true
 }
 
 // Rest drops the spans of topics that were idle since their Begin or the last call, and returns the other topics, sorted. Calling
@@ -91,7 +118,8 @@ func (l *Ledger) Wrote(topic string, p record.Partition, end record.Offset) {
 func (l *Ledger) Rest() (inUse []string) {
 	for _, topic := range slices.Sorted(maps.Keys(l.spans)) {
 		if s := l.spans[topic]; s.used {
-			s.used, inUse = false, append(inUse, topic)
+			s.used = false
+			inUse = append(inUse, topic)
 		} else {
 			s.dropped = true
 		}
@@ -129,56 +157,60 @@ func (l *Ledger) Move(m *Moves) {
 // Rows returns the changed rows, and the offsets to acknowledge to the source once the rows are durable. A task attempt that
 // cannot write them must end.
 func (l *Ledger) Rows() (rows []Row, acked []connect.Position) {
-	var passed []Row
+	var tombstones []Row // they are written last
 	for _, where := range slices.Sorted(maps.Keys(l.moves.at)) {
 		p := l.moves.at[where]
 		if l.saved[where] != p {
-			l.saved[where], rows = p, append(rows, PositionRow(p))
+			l.saved[where] = p
+			rows = append(rows, PositionRow(p))
 		}
-		if !l.moves.Ended(where) {
-			acked, passed = append(acked, p), l.pass(passed, p)
+		if !l.moves.Ended(where) { // otherwise its end is acknowledged below
+			acked = append(acked, p)
+			tombstones = l.repay(tombstones, p)
 		}
 	}
 	// Spans are moved only after the source offsets are written, and a source offset is deleted only after the spans.
 	for _, topic := range slices.Sorted(maps.Keys(l.spans)) {
-		switch s, o := l.spans[topic], (of{l.self, topic}); {
+		switch s, o := l.spans[topic], (attemptKey{l.self, topic}); {
 		case s.dropped:
 			delete(l.spans, topic)
 			rows = append(rows, Row{Key: o.key(kindSpan)})
 		case s.changed:
-			s.changed, rows = false, append(rows, spanRow(o, s.Span))
+			s.changed = false
+			rows = append(rows, spanRow(o, s.Span))
 		}
 	}
 	for _, where := range slices.Sorted(maps.Keys(l.moves.gone)) {
 		p := l.moves.gone[where]
 		delete(l.saved, where)
-		acked, passed = append(acked, p), append(l.pass(passed, p), PositionRow(p))
+		acked = append(acked, p)
+		tombstones = append(l.repay(tombstones, p), PositionRow(p))
 	}
 	l.moves = Moves{}
-	return append(rows, passed...), acked
+	return append(rows, tombstones...), acked
 }
 
-// pass appends the rows that delete the state of earlier task attempts that is not needed any more at p.
-func (l *Ledger) pass(rows []Row, p connect.Position) []Row {
+// repay appends the rows that delete the state of earlier task attempts that is not needed any more at p.
+func (l *Ledger) repay(rows []Row, p connect.Position) []Row {
 	var left []debt
-	for _, d := range l.behind[p.Where] {
-		if !p.Gone && p.At.Compare(d.until) < 0 {
+	for _, d := range l.debts[p.Where] {
+		if catchingUp := !p.Gone && p.At.Compare(d.until) < 0; catchingUp {
 			left = append(left, d)
 			continue
 		}
-		rows = append(rows, Row{Key: of{d.attempt, p.Where}.key(kindAhead)})
+		rows = append(rows, Row{Key: attemptKey{d.attempt, p.Where}.key(kindAhead)})
 		f := l.former[d.attempt]
 		f.wheres--
 		if f.wheres == 0 {
 			for _, topic := range f.topics {
-				rows = append(rows, Row{Key: of{d.attempt, topic}.key(kindSpan)})
+				rows = append(rows, Row{Key: attemptKey{d.attempt, topic}.key(kindSpan)})
 			}
 			delete(l.former, d.attempt)
 		}
 	}
-	l.behind[p.Where] = left
+	l.debts[p.Where] = left
 	if left == nil {
-		delete(l.behind, p.Where)
+		delete(l.debts, p.Where)
 	}
 	return rows
 }
