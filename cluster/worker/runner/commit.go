@@ -18,6 +18,23 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
+// A sink's tasks commit to a group without joining it, so the coordinator fences nobody. Instead each commit carries a
+// note with the epoch of its attempt, and a task reads the group before it commits. Say the attempt with epoch 5 has
+// committed offset 100, and 150 is durable now:
+//
+//	the group has                    who has written it      the task
+//	100, with its own note           the task itself         commits 150
+//	120, with a note of epoch 4      an earlier attempt      commits 150
+//	180, with a note of epoch 6      a later attempt         ends with ErrFenced
+//	0, without a note of offset 0    a user's tool           reopens the sink, which continues at 0
+//	no offset                        a deletion              commits 150, unless this is its last commit
+//
+// Reading and committing are not atomic. That loses no record: every attempt commits only what is durable, so a late
+// commit at most moves the offset back and repeats records.
+//
+// The last commit spares a deletion because a user deletes the offsets after stopping the connector, and a slow task
+// must not bring them back. The note also carries the partition's lineage; see sink_history.go.
+
 const (
 	// keepTime is the retention of a sink's offsets. It overrides the time after which a group without members loses them.
 	keepTime = 100 * 365 * 24 * time.Hour
@@ -65,7 +82,8 @@ func (n note) String() string {
 func noteOf(o broker.CommitOffset) (n note, ours bool) {
 	_, err := fmt.Sscanf(o.Metadata, noteForm, &n.epoch, &n.topic, &n.reading, &n.offset)
 	if text, branch := history.Split(o.Metadata); err == nil && strings.Contains(text, " leader=") {
-		n.branch, n.drops = branch, task.ReadDrops(text)
+		n.branch = branch
+		n.drops = task.ReadDrops(text)
 		_, n.incidents, _ = strings.Cut(text, incidentKey)
 		_, err = fmt.Sscanf(text[strings.Index(text, " leader="):], lineageForm,
 			&n.leaderEpoch, &n.cluster, &n.forkedAt, &n.inferred, &n.fetched)
@@ -117,6 +135,7 @@ func offsetOf(p connect.Partition, next record.Offset) broker.CommitOffset {
 	return broker.CommitOffset{Topic: p.Topic, Partition: p.Number, Offset: next, LeaderEpoch: record.NoEpoch}
 }
 
+// lookAtGroup returns a group's offset for each of the task's partitions, in their order.
 func (k *sink) lookAtGroup(ctx context.Context, name string) ([]broker.CommitOffset, error) {
 	parts := make([]broker.CommitOffset, len(k.parts))
 	for i, p := range k.parts {
@@ -155,10 +174,13 @@ func (k *sink) readStored(ctx context.Context) error {
 	return nil
 }
 
+// resumePart compares a partition's log with its last note, and sets where it continues.
 func (k *sink) resumePart(ctx context.Context, p *part) error {
 	n, _ := p.lastNote()
+	// The epoch and the offsets of another topic say nothing about how far this log must reach.
 	if n.topic != p.topic.ID.String() {
-		n.leaderEpoch, n.fetched = 0, 0
+		n.leaderEpoch = 0
+		n.fetched = 0
 	}
 	l, err := k.logSince(ctx, p.topic, p.number, n.leaderEpoch, max(p.stored.Offset, n.fetched))
 	if err == nil && n.leaderEpoch == 0 {
@@ -201,20 +223,20 @@ func (k *sink) commit(ctx context.Context, last bool) error {
 		parts   []*part
 		moved   error
 	)
-	_, books := k.plugin.(connect.Bookkeeper)
+	_, isBookkeeper := k.plugin.(connect.Bookkeeper)
 	for i, p := range k.parts {
 		now := stored[i]
 		if _, there := k.Port.Table().TopicByID(p.topic.ID); !there {
 			continue
 		}
-		if now.Offset != p.stored.Offset || now.Metadata != p.stored.Metadata {
+		if changedByOthers := now.Offset != p.stored.Offset || now.Metadata != p.stored.Metadata; changedByOthers {
 			switch n, ours := noteOf(now); {
 			case ours && n.epoch > k.Epoch:
 				return fmt.Errorf("%w: it has committed in %s/%d", ErrFenced, p.topic.Name, p.number)
 			case now.Offset < 0 && last: // deleted since the connector was stopped
 				continue
 			case now.Offset >= 0 && !ours:
-				moved = errReopen
+				moved = errReopen // the other partitions are committed first
 				continue
 			case ours:
 				p.inherit(n)
@@ -222,11 +244,15 @@ func (k *sink) commit(ctx context.Context, last bool) error {
 		}
 		p.stored = now
 		n, ours := noteOf(now)
-		outdated := !ours || n.reading != p.reading || n.lineage != p.lineage
-		if max(now.Offset, 0) != p.durable || outdated && (books || now.Offset >= 0) {
+		offsetDiffers := max(now.Offset, 0) != p.durable
+		noteDiffers := !ours || n.reading != p.reading || n.lineage != p.lineage
+		// A partition at offset 0 gets no commit just for its note, unless the plugin needs the same reading in the next attempt.
+		needsNote := now.Offset >= 0 || isBookkeeper
+		if offsetDiffers || noteDiffers && needsNote {
 			o := offsetOf(p.name(), p.durable)
 			o.Metadata = note{k.Epoch, p.topic.ID.String(), p.reading, p.durable, p.lineage}.String()
-			offsets, parts = append(offsets, o), append(parts, p)
+			offsets = append(offsets, o)
+			parts = append(parts, p)
 		}
 	}
 	if err := k.storeOwn(ctx, offsets); err != nil {

@@ -15,6 +15,36 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
+// A sink that keeps tables must apply captured changes in the order of their source, although they lie in many
+// partitions. The merger has a queue for each partition, and repeats these steps:
+//
+//	1. It appends the fetched records to the queues.
+//	2. It computes each queue's frontier: the source offset up to which the partition cannot bring another change.
+//	3. It merges the changes up to the lowest frontier by source offset, and writes them.
+//
+// A queue's last change is a frontier, since a partition is in order. A quiet partition needs other proof, a horizon:
+// the source stores an offset only when all changes up to it are in their topics. If that offset is read first and the
+// partition is then read to its end, nothing up to the offset is missing. For example:
+//
+//	partition     queue    frontier   after the horizon 35 and a fetch
+//	orders/0      10, 40   40         40
+//	items/0       20       20         35
+//	customers/0   empty    0          35
+//
+// At first nothing is due, so pass reads the source's stored offset, 35. After the next fetch, 10 and 20 are written.
+// 40 waits for a later horizon.
+//
+// Special cases:
+//
+//   - A record that is no captured change has no frontier to wait for. It only keeps its place in its partition.
+//   - After a reset of the source's offsets, the stored offset may never reach a change. So after overdueTime the
+//     merger stops waiting for the source, until the records that the partitions have at that moment are written.
+//   - A constraint may reject a change that needs a later one from another partition. Its queue is then suppressed: it
+//     delivers nothing from that change on, and holds no frontier back. All suppressed queues are retried together,
+//     after a backoff.
+//
+// queue_memory.go bounds the queues, and read_ahead.go decodes the next records during a write.
+
 const (
 	// queueBytes is the size of a queue at which its partition is not fetched, unless memory is short or a change needs more.
 	queueBytes = 512 << 10
@@ -76,9 +106,6 @@ type rejection struct {
 }
 
 // merger writes the changes of all partitions in the order of their source.
-//
-// A change is due when every other partition either has a later change, or has been read to an end offset that was fetched after
-// the source's stored offset passed the change. docs/design/connect.md has the reasons.
 type merger struct {
 	*sink
 	queues    map[*part]*queue
@@ -102,7 +129,8 @@ func newMerger(k *sink) *merger {
 	for _, p := range k.parts {
 		m.queues[p] = &queue{end: p.next}
 	}
-	m.memory, m.decodedMemory = k.Memory.Account(k.name), k.Memory.Account(k.name)
+	m.memory = k.Memory.Account(k.name)
+	m.decodedMemory = k.Memory.Account(k.name)
 	m.charge()
 	return m
 }
@@ -113,7 +141,7 @@ func (m *merger) plan() fetchPlan {
 	plan := fetchPlan{wait: tickInterval, horizon: m.positions.known, skip: func(p *part) bool { return m.skips(m.queues[p]) }}
 	for p, q := range m.queues {
 		if len(q.records) > 0 && !m.isSetAside(q) {
-			plan.wait = tickInterval / 10
+			plan.wait = tickInterval / 10 // its changes are looked at again only when the fetch returns
 		}
 		if p.done < q.overdueEnd {
 			plan.horizon = horizon{everything: true}
@@ -157,12 +185,15 @@ func (m *merger) pass(results []fetchResult) error {
 	return m.reassigned()
 }
 
+// enqueue takes as much of one partition's response as its queue has room for.
 func (m *merger) enqueue(h fetchResult) error {
 	q := m.queues[h.part]
 	before := q.footprint
 	err := h.walk(func(f *fetched) error {
 		if m.full(q) {
-			h.to, h.part.next = f.Offset, f.Offset // no fetch is in flight; the next one begins here
+			// no fetch is in flight; the next one begins here
+			h.to = f.Offset
+			h.part.next = f.Offset
 			return errQueueFull
 		}
 		one := queued{fetched: *f}
@@ -172,10 +203,12 @@ func (m *merger) enqueue(h fetchResult) error {
 				q.source = string(s.Source)
 				m.positions.watch(q.source)
 			}
-			one.source, q.at = q.source, s.At
+			one.source = q.source
+			q.at = s.At
 		}
 		one.at = q.at
-		q.records, q.bytes = append(q.records, one), q.bytes+f.size()
+		q.records = append(q.records, one)
+		q.bytes += f.size()
 		q.footprint += one.footprint()
 		return nil
 	})
@@ -186,20 +219,32 @@ func (m *merger) enqueue(h fetchResult) error {
 		m.footprint += int64(q.footprint - before)
 		m.charge()
 	}
+	// Records that shrink has dropped are fetched twice, and counted once.
 	m.Progress.used(h.part.topic.Name, moved{read: int64(max(0, h.to-max(h.from, q.counted)))})
-	q.end, q.stable, q.counted = h.to, h.stable, max(q.counted, h.to)
-	if q.pending.none() {
-		q.pending, q.goal = h.horizon, h.stable
-	}
-	if h.to >= h.stable {
-		q.covered, q.pending = h.horizon, horizon{}
-	} else if h.to >= q.goal {
-		q.covered, q.pending = q.pending, horizon{}
-	}
-	if len(q.records) == 0 {
+	q.end = h.to
+	q.stable = h.stable
+	q.counted = max(q.counted, h.to)
+	q.cover(&h)
+	if len(q.records) == 0 { // whatever the fetch has passed, such as transaction markers, needs no write
 		h.part.done = max(h.part.done, q.end)
 	}
 	return err
+}
+
+// cover applies a fetch's horizon once the partition is read to the stable offset of that fetch. A partition that lags may never reach
+// the newest stable offset, so the queue keeps an older horizon pending, with the stable offset of its time as the goal.
+func (q *queue) cover(h *fetchResult) {
+	if q.pending.none() {
+		q.pending = h.horizon
+		q.goal = h.stable
+	}
+	if h.to >= h.stable {
+		q.covered = h.horizon
+		q.pending = horizon{}
+	} else if h.to >= q.goal {
+		q.covered = q.pending
+		q.pending = horizon{}
+	}
 }
 
 // release retries all rejected changes at once, since one may depend on another.
@@ -243,8 +288,11 @@ func (m *merger) choose(now time.Time) (held bool) {
 	for _, p := range m.parts {
 		q := m.queues[p]
 		n := 0
-		for ; n < len(q.records) && n < writeRecords && (!q.suppressed || q.records[n].Offset < q.rejected.offset); n++ {
+		for ; n < len(q.records) && n < writeRecords; n++ {
 			r := &q.records[n]
+			if awaitsRetry := q.suppressed && r.Offset >= q.rejected.offset; awaitsRetry {
+				break
+			}
 			if m.awaitsGrowth(r) {
 				p.done = max(p.done, q.records[0].Offset) // the awaited end may follow a transaction marker or compacted records
 				break
@@ -261,13 +309,16 @@ func (m *merger) choose(now time.Time) (held bool) {
 			}
 		}
 		if n > 0 {
-			q.heldSince, ready = time.Time{}, append(ready, q.records[:n])
+			q.heldSince = time.Time{}
+			ready = append(ready, q.records[:n])
 		}
 	}
 	m.batch = merge(m.batch[:0], ready)
 	return held
 }
 
+// noteHeld times the wait of a queue's first change, and ends the wait of all queues when it is overdue. A later change
+// of the queue is not timed, since the queue still makes progress.
 func (m *merger) noteHeld(q *queue, first bool, now time.Time) {
 	switch {
 	case !first:
@@ -275,18 +326,20 @@ func (m *merger) noteHeld(q *queue, first bool, now time.Time) {
 		q.heldSince = now
 	case now.Sub(q.heldSince) >= overdueTime:
 		for p, q := range m.queues {
-			q.heldSince, q.overdueEnd = time.Time{}, p.end
+			q.heldSince = time.Time{}
+			q.overdueEnd = p.end
 		}
 	}
 }
 
-// merge fills the batch by a k-way merge of the lists.
+// merge fills the batch by a k-way merge of the lists, which it keeps sorted by their first records.
 func merge(batch []*queued, lists [][]queued) []*queued {
 	compare := func(a, b []queued) int { return a[0].at.Compare(b[0].at) }
 	slices.SortStableFunc(lists, compare)
 	for size := 0; len(lists) > 0 && len(batch) < writeRecords && size < writeBytes; {
 		first := lists[0]
-		batch, size = append(batch, &first[0]), size+first[0].size()
+		batch = append(batch, &first[0])
+		size += first[0].size()
 		first = first[1:]
 		if len(first) == 0 {
 			lists = lists[1:]
@@ -303,9 +356,10 @@ func merge(batch []*queued, lists [][]queued) []*queued {
 func (m *merger) writeBatch() error {
 	m.letters.restart()
 	var places []int // of the records in the batch
-	var stop error
+	var stop error   // of a bad record that may not become a dead letter
 	batch := m.batch
-	m.records, m.raw = slices.Grow(m.records[:0], len(batch)), m.raw[:0]
+	m.records = slices.Grow(m.records[:0], len(batch))
+	m.raw = m.raw[:0]
 	for i, q := range batch {
 		r := &m.records[:len(m.records)+1][len(m.records)]
 		q.recordError, q.keep = m.prepare(&q.fetched, r)
@@ -318,37 +372,46 @@ func (m *merger) writeBatch() error {
 			batch = batch[:i]
 			break
 		} else if q.keep {
-			m.records, m.raw, places = m.records[:len(m.records)+1], append(m.raw, q.fetched), append(places, i)
+			m.records = m.records[:len(m.records)+1]
+			m.raw = append(m.raw, q.fetched)
+			places = append(places, i)
 		}
 	}
 	n, err := m.writeReadingAhead(batch)
+	// The sink has taken only a part. The batch ends before the first record that it lacks, and so before the cause of
+	// stop.
 	if n < len(places) {
-		batch, stop = batch[:places[n]], nil
+		batch = batch[:places[n]]
+		stop = nil
 	}
 	clear(m.records)
 	clear(m.raw)
 	if errors.Is(err, errPostponed) {
 		err = nil
 	}
+	// What is written leaves the queues even after an error, so that it can be committed.
 	return cmp.Or(m.dequeue(batch), err, stop)
 }
 
 // holdBehind holds a partition back at a change that is later than a rejected change of its topic. The rejected one may be followed
 // by a truncation, which would delete the later rows. A truncation of unknown order waits for any rejected change.
 func (m *merger) holdBehind(next *queued, r *connect.Record) bool {
-	if m.retryAt.IsZero() {
+	if m.retryAt.IsZero() { // no change awaits a retry
 		return false
 	}
 	c, _ := change.Of(r.Value)
 	for _, p := range m.parts {
-		if p.topic != next.part.topic || p == next.part || !m.queues[p].suppressed {
+		if sibling := p.topic == next.part.topic && p != next.part; !sibling || !m.queues[p].suppressed {
 			continue
 		}
 		first := m.queues[p].rejected.sequence
-		if ordered := next.source != "" && next.source == string(first.Source); ordered && next.at.Compare(first.At) > 0 ||
-			!ordered && c.Op == change.OpTruncate {
+		sameSource := next.source != "" && next.source == string(first.Source)
+		isLater := sameSource && next.at.Compare(first.At) > 0
+		unorderedTruncation := !sameSource && c.Op == change.OpTruncate
+		if isLater || unorderedTruncation {
 			own := m.queues[next.part]
-			own.suppressed, own.rejected = true, &rejection{offset: next.Offset}
+			own.suppressed = true
+			own.rejected = &rejection{offset: next.Offset}
 			own.rejected.sequence, _ = origin.Captured(next.Headers)
 			return true
 		}
@@ -368,8 +431,10 @@ func (m *merger) dequeue(batch []*queued) error {
 			m.counts.filtered++
 		}
 		counts[q.part]++
-		from, freed := m.queues[q.part], q.footprint()
-		from.bytes, from.footprint = from.bytes-q.size(), from.footprint-freed
+		from := m.queues[q.part]
+		freed := q.footprint()
+		from.bytes -= q.size()
+		from.footprint -= freed
 		m.footprint -= int64(freed)
 	}
 	if err := m.letters.flush(m.calls); err != nil {
@@ -378,14 +443,18 @@ func (m *merger) dequeue(batch []*queued) error {
 	for p, n := range counts {
 		q := m.queues[p]
 		clear(q.records[:n])
-		q.records, q.extended, p.done = q.records[n:], false, q.end
+		q.records = q.records[n:]
+		q.extended = false
+		p.done = q.end
 		if len(q.records) > 0 {
 			p.done = q.records[0].Offset
 		} else {
 			q.records = nil
 		}
 		if q.rejected != nil && q.rejected.offset < p.done {
-			q.rejected, q.suppressed, m.backoff = nil, false, 0
+			q.rejected = nil
+			q.suppressed = false
+			m.backoff = 0
 		}
 	}
 	m.counts.in += int64(len(batch))
@@ -399,14 +468,21 @@ var errPostponed = errors.New("a change waits for other partitions")
 // postpone holds a partition back at a change that a constraint has rejected, while the other partitions continue. It returns
 // false if the change has waited too long and the user has set errors.tolerance.
 func (m *merger) postpone(f *fetched, why error) bool {
-	q, now := m.queues[f.part], time.Now()
+	q := m.queues[f.part]
+	now := time.Now()
+	// The time counts from the first rejection by the sink. An entry without an error is from holdBehind, and does not
+	// count.
 	if q.rejected == nil || q.rejected.err == nil {
-		q.suppressed, q.rejected = false, &rejection{since: now}
+		q.suppressed = false
+		q.rejected = &rejection{since: now}
 	} else if m.Errors.Written && now.Sub(q.rejected.since) >= toleranceTime {
 		return false
 	}
+	// One write may reject several changes of a partition. The queue stops at the earliest.
 	if !q.suppressed || f.Offset < q.rejected.offset {
-		q.suppressed, q.rejected.offset, q.rejected.err = true, f.Offset, why
+		q.suppressed = true
+		q.rejected.offset = f.Offset
+		q.rejected.err = why
 		q.rejected.sequence, _ = origin.Captured(f.Headers)
 	}
 	if m.retryAt.IsZero() {

@@ -159,7 +159,7 @@ func DeletePositions(ctx context.Context, l Attempt) error {
 	if err := t.fenceOffsetsTopic(ctx); err != nil {
 		return err
 	}
-	if _, err := t.closeTrails(ctx, t.book.Recover(t.over).Trails); err != nil {
+	if _, err := t.closeTrails(ctx, t.book.Recover(t.isFenced).Trails); err != nil {
 		return err
 	}
 	if err := requestNoResult(ctx, s, func(deadline time.Time, done func(error)) {

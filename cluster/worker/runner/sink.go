@@ -16,6 +16,28 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/change"
 )
 
+// A sink's attempt opens a plugin for the task's partitions, and then repeats: fetch, convert and transform, Write,
+// write the dead letters. In between it commits. Each partition has three offsets:
+//
+//	next      the next record to fetch
+//	done      earlier records were given to the plugin, were filtered, or are durable dead letters
+//	durable   done, or less while a connect.Holder buffers records; this one is committed
+//
+// With next at 300, done at 200 and a Holder that still buffers from 150 on, the task commits 150. After a crash, the
+// plugin gets 150 to 199 again.
+//
+// A Write that fails with connect.ErrUnfit names no record, so the batch is bisected. If record 5 of 0 to 7 is at
+// fault, the plugin gets 0-7, 0-3, 4-7, 4-5, 4, 5 and 6-7. Then 5 is a dead letter, if the connector's settings
+// tolerate that.
+//
+// Special cases:
+//
+//   - A plugin is opened for one set of partitions and offsets. When those change, errReopen closes it, and the same
+//     attempt opens another.
+//   - After an error the task still commits what is durable, so that the next attempt repeats little. A fenced task
+//     commits nothing more.
+//   - A plugin that keeps tables gets its records from a merger; see ordered.go.
+
 const (
 	// One Write gets at most this many records, and little more than this many bytes.
 	writeRecords = 4096
@@ -70,7 +92,9 @@ func runSink(s *taskEnv, t times) error {
 		if k.parts, err = s.assign(k.table); err != nil {
 			return err
 		}
-		if k.parts, k.heldTopics = held.without(k.parts), held; len(k.parts) == 0 {
+		k.parts = held.without(k.parts)
+		k.heldTopics = held
+		if len(k.parts) == 0 { // no plugin is opened until the metadata gives the task a partition
 			k.resumeDrops()
 			s.measure(nil, 0)
 			for s.Port.Table() == k.table {
@@ -78,13 +102,14 @@ func runSink(s *taskEnv, t times) error {
 					return nil
 				}
 			}
-		} else if err := k.run(); err != nil && !errors.Is(err, errReopen) && !k.holdTopic(err) {
+		} else if err := k.run(); !isCleanEnd(err) && !k.holdTopic(err) {
 			return err
 		}
 	}
 	return nil
 }
 
+// run opens one plugin, delivers to it, and commits before it is closed.
 func (k *sink) run() error {
 	if err := k.resume(k.attemptCtx); err != nil {
 		return err
@@ -115,7 +140,7 @@ func (k *sink) run() error {
 	}
 	err = k.guarded(k.pump)
 	k.publish(&k.counts)
-	if _, holds := k.plugin.(connect.Holder); err == nil || errors.Is(err, errReopen) {
+	if _, holds := k.plugin.(connect.Holder); isCleanEnd(err) {
 		err = cmp.Or(k.settle(), err)
 	} else if !holds { // a failed Holder is not polled; its last result applies
 		for _, p := range k.parts {
@@ -127,12 +152,16 @@ func (k *sink) run() error {
 	}
 	ctx, cancel := context.WithTimeout(k.last, requestTimeout)
 	defer cancel()
-	if failed := k.commit(ctx, true); err == nil || errors.Is(err, errReopen) {
+	if failed := k.commit(ctx, true); isCleanEnd(err) {
 		return cmp.Or(failed, err)
 	}
-	return err
+	return err // the cause matters more than a failure of the last commit
 }
 
+// isCleanEnd reports whether a plugin's work has ended without a failure.
+func isCleanEnd(err error) bool { return err == nil || errors.Is(err, errReopen) }
+
+// pump delivers records until the attempt ends or an error occurs.
 func (k *sink) pump() error {
 	if err := k.checkRemembered(nil); err != nil {
 		return err
@@ -140,12 +169,14 @@ func (k *sink) pump() error {
 	if err := k.beginGrowths(); err != nil {
 		return err
 	}
-	pass, plan := k.pass, (func() fetchPlan)(nil)
+	pass := k.pass
+	var plan func() fetchPlan
 	if k.Plugin.Tables {
 		k.merger = newMerger(k)
 		defer k.merger.memory.Release()
 		defer k.merger.decodedMemory.Release()
-		pass, plan = k.merger.pass, k.merger.plan
+		pass = k.merger.pass
+		plan = k.merger.plan
 	}
 	f := newFetcher(k.taskEnv, k.parts, plan)
 	defer f.close()
@@ -271,8 +302,9 @@ func (k *sink) pass(results []fetchResult) error {
 	return k.flush()
 }
 
+// take adds a record to the next Write, after flushing a full one.
 func (k *sink) take(f *fetched) error {
-	if len(k.records) >= writeRecords || k.bytes >= writeBytes || k.letters.batchSet.full() {
+	if full := len(k.records) >= writeRecords || k.bytes >= writeBytes || k.letters.batchSet.full(); full {
 		if err := k.flushBefore(f); err != nil {
 			return err
 		}
@@ -282,6 +314,7 @@ func (k *sink) take(f *fetched) error {
 	}
 	k.counts.in++
 	k.records = slices.Grow(k.records, 1)
+	// The record is decoded into the slot after the slice's end, which joins the slice only if the record is kept.
 	r := &k.records[:len(k.records)+1][len(k.records)]
 	switch bad, keep := k.prepare(f, r); {
 	case bad.err != nil:
@@ -292,7 +325,9 @@ func (k *sink) take(f *fetched) error {
 	case !keep:
 		k.counts.filtered++
 	default:
-		k.records, k.raw, k.bytes = k.records[:len(k.records)+1], append(k.raw, *f), k.bytes+len(f.Key)+len(f.Value)
+		k.records = k.records[:len(k.records)+1]
+		k.raw = append(k.raw, *f)
+		k.bytes += len(f.Key) + len(f.Value)
 	}
 	return nil
 }
@@ -327,7 +362,8 @@ func (k *sink) flushBefore(f *fetched) error {
 // flush writes the records that are gathered, and the dead letters.
 func (k *sink) flush() error {
 	if n, err := k.write(k.records, k.raw, nil); err != nil {
-		for i := 0; i < n && k.letters.batchSet.empty(); i++ { // retries need not repeat these
+		// The next attempt need not repeat the written records, unless an unwritten dead letter may lie among them.
+		for i := 0; i < n && k.letters.batchSet.empty(); i++ {
 			k.raw[i].part.done = k.raw[i].Offset + 1
 		}
 		return err
@@ -341,7 +377,9 @@ func (k *sink) flush() error {
 	clear(k.passed)
 	clear(k.records)
 	clear(k.raw)
-	k.records, k.raw, k.bytes = k.records[:0], k.raw[:0], 0
+	k.records = k.records[:0]
+	k.raw = k.raw[:0]
+	k.bytes = 0
 	k.publish(&k.counts)
 	return nil
 }
@@ -352,6 +390,7 @@ func (k *sink) write(records []connect.Record, raw []fetched, postpone func(*fet
 	if len(records) == 0 {
 		return 0, nil
 	}
+	// Batches that have failed repeatedly in earlier attempts are split in advance; see suspects.go.
 	if n := k.Progress.loadSuspects().together(raw); n < len(raw) {
 		return k.writeSplit(n, records, raw, postpone)
 	}
@@ -368,15 +407,17 @@ func (k *sink) write(records []connect.Record, raw []fetched, postpone func(*fet
 	}
 	postponed := false
 	for _, r := range early {
-		postponed = postpone != nil && raw[r.Index].isChange() && postpone(&raw[r.Index], r.Err) || postponed
+		if f := &raw[r.Index]; postpone != nil && f.isChange() && postpone(f, r.Err) {
+			postponed = true // the loop goes on, since each partition must be held at its own change
+		}
 	}
 	switch {
 	case postponed:
 		return 0, errPostponed
 	case errors.Is(err, connect.ErrFatal):
 		return 0, err
-	case err == nil, isRefused:
-	case !errors.Is(err, connect.ErrUnfit):
+	case err == nil, isRefused: // all but the listed records are written
+	case !errors.Is(err, connect.ErrUnfit): // no record is at fault, so the next attempt retries
 		return 0, err
 	case len(records) == 1:
 		rejected = connect.Refused{{Err: err}}
@@ -399,7 +440,7 @@ func (k *sink) deadLetterRejected(rejected connect.Refused, raw []fetched) error
 		}
 	}
 	k.counts.out += int64(len(raw) - len(rejected))
-	if _, books := k.plugin.(connect.Bookkeeper); books && len(rejected) > 0 {
+	if _, isBookkeeper := k.plugin.(connect.Bookkeeper); isBookkeeper && len(rejected) > 0 {
 		// After writing later records, the sink would not reject these again.
 		if err := k.letters.flush(k.calls); err != nil {
 			return err

@@ -4,6 +4,17 @@ package runner
 // nothing from after a growth until it has delivered all of that topic from before it; see placement.Ends. A task knows that of its own
 // partitions, and reads the committed offsets of the others.
 //
+// For example, a topic grows from two partitions to three, with the ends Before [10, 7] and After [12, 7]:
+//
+//	partition   awaited up to   held from
+//	0           10              12
+//	1           7               7
+//	2           nothing         0
+//
+// All three are released when partition 0 is delivered up to 10 and partition 1 up to 7. Offsets 10 and 11 of partition
+// 0 may be from either side of the growth, so they are neither awaited nor held. Several growths are passed one at a
+// time, oldest first.
+//
 // Invariant: no partition is held below the offset that others wait for, so tasks never wait for each other in a cycle.
 
 import (
@@ -64,17 +75,20 @@ func (k *sink) beginGrowths() error {
 
 // await holds the task's partitions at the first of some growths, or releases them if there is none.
 func (g *grownTopic) await(growths []placement.Ends) {
-	g.growths, g.awaited, g.progressed = growths, map[int]record.Offset{}, time.Now()
+	g.growths = growths
+	g.awaited = map[int]record.Offset{}
+	g.progressed = time.Now()
 	if len(growths) > 0 {
 		maps.Insert(g.awaited, slices.All(growths[0].Before))
 	}
 	for n, p := range g.parts {
-		p.limited, p.limit = len(growths) > 0, math.MaxInt64
+		p.limited = len(growths) > 0
+		p.limit = math.MaxInt64
 		for _, e := range growths { // the first may not know the partition's end
 			if n < len(e.After) {
 				p.limit = min(p.limit, max(e.After[n], g.awaited[n]))
 			} else {
-				p.limit = 0
+				p.limit = 0 // the partition was added later, so all its records are from after the growth
 			}
 		}
 	}
@@ -91,7 +105,9 @@ func (k *sink) limitCommits(held map[connect.Partition]record.Offset) map[connec
 		first, holds := held[p.name()]
 		for _, e := range growthsOf(p.topic) {
 			was, found := open[p.topic]
-			if holds && p.number < len(e.Before) && first < e.Before[p.number] && (!found || len(e.Before) < len(was.Before)) {
+			buffersEarlier := holds && p.number < len(e.Before) && first < e.Before[p.number]
+			isOldest := !found || len(e.Before) < len(was.Before) // an older growth began with fewer partitions
+			if buffersEarlier && isOldest {
 				open[p.topic] = e
 			}
 		}
@@ -170,7 +186,8 @@ func (g *grownTopic) checkAwaited(committed map[connect.Partition]record.Offset)
 		}
 	}
 	if remaining != g.remaining {
-		g.remaining, g.progressed = remaining, time.Now()
+		g.remaining = remaining
+		g.progressed = time.Now()
 	}
 	return remaining == 0
 }
@@ -190,7 +207,8 @@ func (k *sink) probeAwaited() {
 		}
 		for n, end := range g.awaited {
 			if l, err := k.look(ctx, g.topic, n); err == nil {
-				if g.awaited[n] = min(end, l.End); l.Start >= g.awaited[n] {
+				g.awaited[n] = min(end, l.End) // after a power cut, the log may end earlier
+				if trimmed := l.Start >= g.awaited[n]; trimmed {
 					g.awaited[n] = 0
 				}
 			}
@@ -202,11 +220,18 @@ func (k *sink) probeAwaited() {
 // waitsFor reports whether the next record of one of a topic's partitions is held back.
 func (k *sink) waitsFor(g *grownTopic) bool {
 	for _, p := range g.parts {
-		if m := k.merger; m != nil && m.startsAfterGrowth(m.queues[p]) || m == nil && p.holdsBack(p.done) && p.done < p.end {
+		if k.nextIsHeld(p) {
 			return true
 		}
 	}
 	return false
+}
+
+func (k *sink) nextIsHeld(p *part) bool {
+	if m := k.merger; m != nil {
+		return m.startsAfterGrowth(m.queues[p])
+	}
+	return p.holdsBack(p.done) && p.done < p.end
 }
 
 func (k *sink) growthWarnings() (all []string) {

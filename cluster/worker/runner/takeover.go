@@ -17,6 +17,29 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
+// An attempt of a source begins by making sure that no earlier attempt can write any more, and by finding out what
+// those have written. An attempt is a producer ID with an epoch, and a fence makes a partition reject the producer's
+// lower epochs.
+//
+//	1. Fence the earlier attempts in the offsets topic, and read its rows. They are final for those attempts.
+//	2. Fence them in the partitions of their spans, the ranges that may have records beyond the stored source offsets.
+//	3. Read those ranges, which origin.Recovery calls trails.
+//
+// For example, producer 7 in epoch 1 stores the source offset 100 and a span of orders/0 from offset 120. It writes the
+// records with the source offsets 101 to 103, and hangs. The attempt with epoch 2 fences it in the offsets topic and
+// reads both rows. It fences it in orders/0, reads from 120 to the end, and finds 101 to 103. Its plugin resumes after
+// 100, and those three are skipped.
+//
+// Special cases:
+//
+//   - The attempts of all the connector's tasks are fenced, because a source partition may have moved to another task.
+//   - The rows may show a producer that the placement has forgotten. It is fenced too, and the topic is read on, since
+//     that producer could write until then.
+//   - An offsets request has no producer of its own, and the connector is stopped. It fences every epoch that it finds
+//     in the rows.
+//   - A row that cannot be decoded is fatal, unless a later row replaces it. Skipping it could lose or repeat records.
+//   - A trail in a deleted or recreated topic is not read: its records are gone, and are written again.
+
 // takeover fences the earlier attempts of all tasks of a source, and reads what they have written.
 type takeover struct {
 	*taskEnv
@@ -40,7 +63,8 @@ func newTakeover(s *taskEnv, positions *placement.Topic, self *host.Producer) *t
 	}
 }
 
-func (t *takeover) over(l origin.Attempt) bool { return l.Epoch < t.floors[l.Producer] }
+// isFenced reports whether an attempt can write no more rows.
+func (t *takeover) isFenced(a origin.Attempt) bool { return a.Epoch < t.floors[a.Producer] }
 
 // above returns the epoch after e.
 func above(e record.ProducerEpoch) record.ProducerEpoch { return min(e, record.RetiredEpoch-1) + 1 }
@@ -48,7 +72,7 @@ func above(e record.ProducerEpoch) record.ProducerEpoch { return min(e, record.R
 // fenceOffsetsTopic fences the offsets topic and reads it. Afterwards no earlier attempt can write a row, acknowledge records, or
 // start on a new topic.
 func (t *takeover) fenceOffsetsTopic(ctx context.Context) error {
-	unfenced := t.known()
+	unfenced := t.placedFloors()
 	for {
 		maps.Copy(t.floors, unfenced)
 		ids := slices.Sorted(maps.Keys(unfenced))
@@ -65,11 +89,13 @@ func (t *takeover) fenceOffsetsTopic(ctx context.Context) error {
 	}
 }
 
-// known returns the minimum epochs that follow from the placement.
-func (t *takeover) known() map[record.ProducerID]record.ProducerEpoch {
+// placedFloors returns the minimum epochs that follow from the placement. A current task keeps its epoch, a retired task loses its last
+// one, and a task's former producer loses all.
+func (t *takeover) placedFloors() map[record.ProducerID]record.ProducerEpoch {
 	floors := map[record.ProducerID]record.ProducerEpoch{}
 	note := func(p host.Producer, floor record.ProducerEpoch) {
-		floors[p.ID], floors[p.Former] = floor, record.RetiredEpoch
+		floors[p.ID] = floor
+		floors[p.Former] = record.RetiredEpoch
 	}
 	for _, p := range t.Retired {
 		note(p, above(p.Epoch))
@@ -120,9 +146,12 @@ func (t *takeover) readRows(ctx context.Context, end record.Offset) (map[record.
 			return nil
 		}
 		t.lastEpoch = b.LeaderEpoch()
-		id, epoch := b.ProducerID(), b.ProducerEpoch()
+		id := b.ProducerID()
+		epoch := b.ProducerEpoch()
 		floor, known := t.floors[id]
-		if id > 0 && b.BaseOffset() < end && (!known || t.self == nil && epoch >= floor) {
+		mayStillWrite := !known || t.self == nil && epoch >= floor
+		isEarlier := b.BaseOffset() < end // a batch after end may be from a later placement, which must not be fenced
+		if id > 0 && isEarlier && mayStillWrite {
 			unfenced[id] = max(unfenced[id], above(epoch))
 		}
 		for r, err := range b.Records(0) {
@@ -164,7 +193,7 @@ func (t *takeover) recover(ctx context.Context) (*origin.Recovery, error) {
 	if err := t.readable(); err != nil {
 		return nil, err
 	}
-	r := t.book.Recover(t.over)
+	r := t.book.Recover(t.isFenced)
 	topics, err := t.closeTrails(ctx, r.Trails)
 	if err != nil {
 		return nil, err
@@ -211,10 +240,12 @@ func (t *takeover) closeTrails(ctx context.Context, trails []*origin.Trail) ([]*
 	topics := make([]*placement.Topic, len(trails))
 	for i, trail := range trails {
 		topic, ok := table.Topic(trail.Topic)
-		if !ok || topic.ID.String() != trail.ID || len(topic.Partitions) < len(trail.From) {
+		sameTopic := ok && topic.ID.String() == trail.ID && len(topic.Partitions) >= len(trail.From)
+		if !sameTopic {
 			continue
 		}
-		topics[i], trail.Compacted = topic, topic.Config.Compact
+		topics[i] = topic
+		trail.Compacted = topic.Config.Compact
 		closed := trail.To != nil
 		if !closed {
 			trail.To = make([]record.Offset, len(trail.From))
@@ -224,8 +255,10 @@ func (t *takeover) closeTrails(ctx context.Context, trails []*origin.Trail) ([]*
 		}
 	}
 	return topics, each(len(opens), func(i int) (err error) {
-		trail, topic, p := trails[opens[i].trail], topics[opens[i].trail], opens[i].partition
-		if opens[i].closed { // a recovery may have cut into it
+		trail := trails[opens[i].trail]
+		topic := topics[opens[i].trail]
+		p := opens[i].partition
+		if opens[i].closed { // an earlier takeover has fenced it, but the log may have lost its end since
 			l, err := t.logSince(ctx, topic, p, 0, trail.To[p])
 			trail.To[p] = min(trail.To[p], l.End)
 			return err
