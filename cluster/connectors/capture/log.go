@@ -12,6 +12,24 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
+// The Log turns a database's transactions into records. A record's source offset is the position of its transaction,
+// the number of its change in it, and its number among the records of that change. A database resumes only at the start
+// of a transaction, so the next attempt counts the changes again, and drops the records up to the stored offset. Skip
+// counts the changes of excluded tables.
+//
+// While a table's snapshot is incomplete, only the changes of covered keys become records. The view has the other rows
+// as those changes have left them. With the cursor at key 5:
+//
+//	change                    record
+//	update of row 3           the update
+//	update of row 9           none
+//	key changes from 3 to 9   a delete of 3; the scan brings 9
+//	key changes from 9 to 3   an insert of 3, which the scan has passed
+//	truncation                the truncation, since it removes the covered rows too
+//
+// A table whose snapshot has not begun has no covered key, and gets no records. It may be new, so the list of tables is
+// read again.
+
 // recordShift reserves the low bits of a Mark's last number for source.settle.
 const recordShift = origin.RecordShift
 
@@ -59,14 +77,16 @@ func (l *Log) Skip(changes int) { l.at.At[1] += uint64(changes) }
 func (l *Log) Change(ctx context.Context, t *Table, e Event) error {
 	s := l.s
 	l.at.At[1]++
-	if l.at.At[0] < s.at.At[0] {
+	if l.at.At[0] < s.at.At[0] { // the whole transaction lies before the source offset
 		return nil
 	} else if s.settings.Skips(e.Op) {
 		return s.omit(ctx, t.Name, "skipped.operations has left out some of its changes")
 	}
-	if p := s.tables[t.Name]; (p == nil || !p.done && !p.Again) && s.settings.Snapshots() {
+	p := s.tables[t.Name]
+	if allCovered := p != nil && (p.done || p.Again); !allCovered && s.settings.Snapshots() {
 		if !l.unknown[t.Name] {
-			l.unknown[t.Name], l.hasNewTable = true, true
+			l.unknown[t.Name] = true
+			l.hasNewTable = true
 		}
 		if p == nil || !p.covers() {
 			return nil
@@ -91,7 +111,8 @@ func (l *Log) Change(ctx context.Context, t *Table, e Event) error {
 	for i, r := range s.records {
 		l.at.At[2] = uint64(i+1) << recordShift
 		if l.at.At.Compare(s.at.At) > 0 {
-			r.Position, s.at = l.at, l.at
+			r.Position = l.at
+			s.at = l.at
 			r.Headers = s.tables[t.Name].withHistory(r.Headers...)
 			fresh = append(fresh, r)
 		}
@@ -122,11 +143,12 @@ func (l *Log) narrow(ctx context.Context, p *progress, t *Table, e *Event) (some
 	if e.Op == change.OpTruncate || p.table == nil { // a nil table was dropped, so no view will have the rest
 		return true, nil
 	}
-	before, after := p.keyIn(t, e.Before), p.keyIn(t, e.After)
-	if before == nil && after == nil {
+	before := p.keyIn(t, e.Before)
+	after := p.keyIn(t, e.After)
+	if before == nil && after == nil { // the change lacks the view's key, so it is kept rather than risk its loss
 		return true, nil
 	}
-	if before == nil || slices.EqualFunc(before, after, bytes.Equal) {
+	if oneKey := before == nil || slices.EqualFunc(before, after, bytes.Equal); oneKey {
 		return l.covered(ctx, p, after)
 	}
 	was, err := l.covered(ctx, p, before)
@@ -136,9 +158,11 @@ func (l *Log) narrow(ctx context.Context, p *progress, t *Table, e *Event) (some
 	is, err := l.covered(ctx, p, after)
 	switch {
 	case was && !is:
-		e.Op, e.After = change.OpDelete, nil
+		e.Op = change.OpDelete
+		e.After = nil
 	case is && !was:
-		e.Op, e.Before = change.OpCreate, nil
+		e.Op = change.OpCreate
+		e.Before = nil
 	}
 	return was || is, err
 }
@@ -158,6 +182,8 @@ func (p *progress) keyIn(t *Table, row Row) (key Row) {
 	return key
 }
 
+// covered reports whether a key's row is in the topic. The database compares it with the cursor, since it decides the
+// order of a scan.
 func (l *Log) covered(ctx context.Context, p *progress, key Row) (bool, error) {
 	if known := p.written[hashOf(key)]; known || p.cursor == nil {
 		return known, nil
@@ -173,7 +199,8 @@ func (l *Log) Passed(ctx context.Context, p Point) error {
 		return errEnough
 	}
 	if p.At > s.at.At[0] {
-		s.at.At, s.at.Note = connect.Mark{p.At}, p.Note
+		s.at.At = connect.Mark{p.At}
+		s.at.Note = p.Note
 		if err := s.queue.move(ctx, s.at); err != nil {
 			return err
 		}

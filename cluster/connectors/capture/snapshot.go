@@ -15,6 +15,29 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
+// A snapshot reads the pending tables from one view, in three steps:
+//
+//	1. freeze opens the view.
+//	2. catchUp follows the log up to the view for the covered keys, and begins a new pass of each table.
+//	3. scan reads the keys that are not covered from the view.
+//
+// Afterwards every key is in the topic as of the view's position, where the log takes over. For example, a table has
+// the keys 1 to 6. An attempt stores the cursor 2, writes row 3 and crashes. Then the rows 1, 3 and 5 are updated. For
+// the next attempt, 1 and 2 are covered by the cursor, and 3 by its hash. It writes the updates of 1 and 3 from the
+// log, and drops that of 5. It scans after 2, skips 3, and writes 4, 5 and 6 as the new view has them.
+//
+// Special cases:
+//
+//   - A cursor is useless if the table has no key, was replaced, or is sorted differently now. Such a table is read
+//     from its first row, after a truncation.
+//   - A table that was complete and is read again stays covered throughout (syncState.Again), so that the log keeps its
+//     topic current. Its rows replace the earlier ones by key. It needs a truncation only without a key, with a new
+//     key, or if rows have vanished.
+//   - A truncation for a new key or for vanished rows waits for the user's request if it would do harm; see
+//     truncationRisk. The table is then read without it, and stays Stale.
+//   - The source offsets of earlier passes are kept until the scan has met all rows that they have written beyond the
+//     cursor, because only a known pass counts in Resume.Written.
+
 // outcomeRows is how often a snapshot stores the outcomes of its records.
 const outcomeRows = 256
 
@@ -28,6 +51,7 @@ func (s *source) pending() (names []Name) {
 	return names
 }
 
+// isPending reports whether a table is new, partly read, replaced by another of its name, or to be read again.
 func (s *source) isPending(n Name) bool {
 	p := s.tables[n]
 	return p == nil || !p.done || p.id != s.ids[n] || s.wanted(n, p)
@@ -91,7 +115,8 @@ func (s *source) snapshot(ctx context.Context) error {
 	if err := s.catchUp(ctx, view, names, catalog); err != nil {
 		return err
 	}
-	scans, published := s.publishScans(names), time.Time{}
+	scans := s.publishScans(names)
+	published := time.Time{}
 	for i, n := range names {
 		scans[i].started.Store(true)
 		if err := s.scan(ctx, view, s.tables[n], i+1, &scans[i].rows); err != nil {
@@ -116,10 +141,12 @@ func (s *source) tidy(ctx context.Context) error {
 	for _, n := range Sorted(s.tables) {
 		p := s.tables[n]
 		if !s.settings.Takes(n) {
-			if delete(s.tables, n); p.done {
+			delete(s.tables, n)
+			if p.done {
 				p.passes[n.where()] = true
 			}
-			if s.warnings.Set(n.String(), ""); p.begun || p.Omitted != "" { // its topic goes stale, also if the table returns
+			s.warnings.Set(n.String(), "")
+			if p.begun || p.Omitted != "" { // its topic goes stale, also if the table returns
 				s.tables.of(n).syncState = syncState{
 					Key: p.Key, Rekeyed: p.Rekeyed, Request: p.Request, Topics: p.Topics, Routing: p.Routing, version: p.version,
 					History: p.History, Milestones: p.Milestones, Former: p.Former,
@@ -127,7 +154,7 @@ func (s *source) tidy(ctx context.Context) error {
 				if err := s.omit(ctx, n, "the connector's settings have excluded it"); err != nil {
 					return err
 				}
-			} else if p.version > 0 {
+			} else if p.version > 0 { // it has a stored sync state, which is deleted like a pass
 				p.passes[n.syncStateWhere()] = true
 			}
 		} else if !p.done {
@@ -166,8 +193,13 @@ func (s *source) finishUnread(ctx context.Context, n Name) error {
 // finish records that a table is completely read.
 func (s *source) finish(ctx context.Context, n Name) error {
 	p := s.tables.of(n)
-	p.done, p.id, p.begun, p.cursor, p.table = true, s.ids[n], true, nil, nil
-	p.written, s.changed = map[hash]bool{}, true
+	p.done = true
+	p.id = s.ids[n]
+	p.begun = true
+	p.cursor = nil
+	p.table = nil
+	p.written = map[hash]bool{}
+	s.changed = true
 	if err := s.queue.move(ctx, connect.Position{Where: n.where(), At: connect.Mark{s.at.At[0]}, Note: p.id}); err != nil {
 		return err
 	}
@@ -183,7 +215,8 @@ func (s *source) finish(ctx context.Context, n Name) error {
 // catchUp brings all covered keys up to the view's position, begins a pass for each table, and waits until that is durable.
 func (s *source) catchUp(ctx context.Context, view View, names []Name, catalog *Catalog) (err error) {
 	point := view.Point()
-	if point.At < s.at.At[0] || point.At == s.at.At[0] && s.at.At[1] > 0 {
+	// A view lacks the transaction at its own position, so no change of that one may have been read yet.
+	if behindLog := point.At < s.at.At[0] || point.At == s.at.At[0] && s.at.At[1] > 0; behindLog {
 		return errors.New("the database shows its tables as they were before the last change in its log")
 	}
 	anew := map[Name]bool{} // tables whose snapshot cannot be resumed
@@ -193,11 +226,11 @@ func (s *source) catchUp(ctx context.Context, view View, names []Name, catalog *
 			return fmt.Errorf("snapshot of %q: %w", n, err)
 		}
 		layout := layoutOf(p.table, s.ids[n])
-		requested, endedBeforeFirstRow := p.done && p.id == s.ids[n], p.Again && !p.begun
+		requested := p.done && p.id == s.ids[n]
+		endedBeforeFirstRow := p.Again && !p.begun
 		if requested || endedBeforeFirstRow { // the table stays covered up to the view, so the log writes rows that the view has too
 			anew[n] = len(p.table.Order) == 0
-		} else if p.begun &&
-			(p.done || p.layout != layout || len(p.table.Order) == 0 || p.cursor != nil && len(p.cursor) != len(p.table.Order)) {
+		} else if p.begun && !p.canResume(layout) {
 			anew[n] = true
 			p.restart(n)
 		}
@@ -205,7 +238,7 @@ func (s *source) catchUp(ctx context.Context, view View, names []Name, catalog *
 	}
 	covered := slices.ContainsFunc(Sorted(s.tables), func(n Name) bool { return s.tables[n].covers() })
 	if point.At > s.at.At[0] {
-		if covered {
+		if covered { // otherwise the view has everything, and the log up to it is not read
 			if err := s.follow(ctx, view); err != nil {
 				return err
 			}
@@ -242,41 +275,63 @@ func (s *source) catchUp(ctx context.Context, view View, names []Name, catalog *
 	return s.settle(ctx)
 }
 
+// canResume reports whether the rows that are written of a pending table are a part of the table in the current view.
+func (p *progress) canResume(layout string) bool {
+	replaced := p.done // catchUp has ruled out that it is read again under the same ID
+	keyColumns := len(p.table.Order)
+	cursorFits := p.cursor == nil || len(p.cursor) == keyColumns
+	return !replaced && p.layout == layout && keyColumns > 0 && cursorFits
+}
+
+// covers reports whether any key of the table is covered.
 func (p *progress) covers() bool { return p.done || p.Again || p.cursor != nil || len(p.written) > 0 }
 
 // restart makes a table be read from its first row.
 func (p *progress) restart(n Name) {
-	p.cursor, p.written, p.begun = nil, map[hash]bool{}, false
+	p.cursor = nil
+	p.written = map[hash]bool{}
+	p.begun = false
 	if p.done {
-		p.done, p.passes[n.where()] = false, true
+		p.done = false
+		p.passes[n.where()] = true
 	}
 }
 
 // begin sets the sync state of a table that is about to be read, and reports whether it needs a truncation. anew means that its
 // rows cannot replace the earlier ones, as without a key. Otherwise a risky truncation needs a request, and the warning stays.
 func (s *source) begin(n Name, anew bool, catalog *Catalog) (truncate, changed bool) {
-	p, r := s.tables[n], s.task.Snapshots[n.String()]
+	p := s.tables[n]
+	r := s.task.Snapshots[n.String()]
 	asked := r.ID != p.Request && r.ID != 0 && !r.Dismiss
-	if p.done || asked && p.begun || !s.settings.Snapshots() {
-		if !p.Again || asked {
+	// Without snapshots in the settings, the log has written the changes of all keys from the start.
+	if readsAgain := p.done || asked && p.begun || !s.settings.Snapshots(); readsAgain {
+		if resumes := p.Again && !asked; !resumes {
 			p.restart(n)
 		}
 		p.Again = true
 	}
-	if p.shape, p.unlogged = catalog.shapeOf(n), s.unloggedColumns(n, catalog); p.begun {
+	p.shape = catalog.shapeOf(n)
+	p.unlogged = s.unloggedColumns(n, catalog)
+	if p.begun { // it continues with the sync state of its first pass
 		return false, false
 	}
 	newKey := s.keyDiffers(p)
-	needed := newKey || p.Removed || p.Stale
-	anew = anew || asked && r.Truncate && (p.Again || needed) || needed && (!s.truncates() || s.truncationRisk(n) == "")
+	needed := newKey || p.Removed || p.Stale // the topic has rows that no row of the view replaces
+	userTruncates := asked && r.Truncate && (p.Again || needed)
+	anew = anew || userTruncates || needed && s.truncationIsHarmless(n)
 	withheld := needed && !anew
 	p.Evidence = catalog.Evidence[n]
 	s.beginHistory(p)
 	s.acceptTopics(p)
 	// A user who requests a snapshot has been told to empty the copies.
 	p.Stale = withheld || !asked && anew && !s.truncates()
-	p.Gap, p.Facts, p.Request, p.Unread = Gap{}, catalog.Tables[n], r.ID, false
-	p.Comparing, p.Known, p.Tolerated = partialComparison{}, findings{}, false
+	p.Gap = Gap{}
+	p.Facts = catalog.Tables[n]
+	p.Request = r.ID
+	p.Unread = false
+	p.Comparing = partialComparison{}
+	p.Known = findings{}
+	p.Tolerated = false
 	if anew && s.truncates() {
 		p.Omitted = ""
 		p.clearDoubts()
@@ -286,6 +341,11 @@ func (s *source) begin(n Name, anew bool, catalog *Catalog) (truncate, changed b
 	s.takeDefinition(p, catalog.Definitions[n])
 	p.NewKey = p.NewKey || withheld && newKey // for the header of the later truncation
 	return anew, true
+}
+
+// truncationIsHarmless also holds if the settings write no record for a truncation.
+func (s *source) truncationIsHarmless(n Name) bool {
+	return !s.truncates() || s.truncationRisk(n) == ""
 }
 
 // beginPass passes the cursor to a new pass. The sync state is stored after the truncation that resolves it.
@@ -322,10 +382,11 @@ func (s *source) beginPass(ctx context.Context, view View, n Name, truncate, cha
 
 // scan reads the rows that are not covered. rank is the table's number in the snapshot.
 func (s *source) scan(ctx context.Context, view View, p *progress, rank int, rows *atomic.Int64) error {
-	t, headers := p.table, p.withHistory(origin.SnapshotHeader(view.Point().At, rank))
+	t := p.table
+	headers := p.withHistory(origin.SnapshotHeader(view.Point().At, rank))
 	at := connect.Position{Where: t.Name.wherePass(p.pass), At: connect.Mark{inherits}}
 	e := Event{Op: change.OpRead, Time: s.task.Now(), Origin: view.Origin(t)}
-	if e.Time.UnixMilli() < p.passBegan.UnixMilli() {
+	if e.Time.UnixMilli() < p.passBegan.UnixMilli() { // the clock was set back
 		e.Time = p.passBegan
 	}
 	return view.Scan(ctx, t, p.cursor, func(row Row) error {
@@ -336,8 +397,9 @@ func (s *source) scan(ctx context.Context, view View, p *progress, rank int, row
 		}
 		key := t.Key(row)
 		h := hashOf(key)
-		at.At, at.Note = connect.Mark{at.At[0] + 1, h[0], h[1]}, cursorNote(p.layout, key)
-		if p.written[h] {
+		at.At = connect.Mark{at.At[0] + 1, h[0], h[1]}
+		at.Note = cursorNote(p.layout, key)
+		if p.written[h] { // an earlier pass has written the row, and catchUp its changes, so only the cursor moves
 			delete(p.written, h)
 			if err := s.queue.move(ctx, at); err != nil || len(p.written) > 0 {
 				return err
