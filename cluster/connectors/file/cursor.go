@@ -15,6 +15,27 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
+// A cursor follows one file name, under which different files may appear. Each file is a generation. In every turn the
+// cursor looks for the file that it was reading, and moves on only when that one is finished:
+//
+//	1. If the name still has that file, read on. identity.go decides what the same file is.
+//	2. Otherwise look among the siblings, such as app.log.1, and read the rest there.
+//	3. When that gives nothing more, announce a new generation for the file that has the name now.
+//
+// For example, app.log is read up to byte 100. Its writer appends 30 bytes, renames it to app.log.1, and writes a line
+// to a new app.log. The next turn finds the old file as app.log.1 and reads the 30 bytes. The turn after it returns
+// only the source offset of a new generation, at byte 0. The new line is read once that offset is acknowledged, so that
+// no record in the topic belongs to a file which the stored offset does not identify.
+//
+// Special cases:
+//
+//   - An empty file begins no generation. It has no bytes to identify it, and the writer may still be writing to the
+//     old file.
+//   - A file that has just become shorter may be a copy of the same file in progress. The cursor waits, or it would
+//     repeat all rows.
+//   - A name that stays missing is forgotten after forgetAfter, with its source offset.
+//   - A preview gets no acknowledgements, so it reads a generation at once.
+
 // cursor is the read position in the file of one name. Its Mark is the generation, then the next byte.
 type cursor struct {
 	name       string
@@ -108,10 +129,11 @@ func (s *source) turn(c *cursor, records []connect.Record) ([]connect.Record, er
 		return nil, err
 	}
 	same := unchanged(c.seen, info)
-	if !c.missing.IsZero() {
+	if !c.missing.IsZero() { // the name is back, perhaps with a file other than the one that failed the check
 		c.others = nil
 	}
-	c.seen, c.missing = info, (time.Time{})
+	c.seen = info
+	c.missing = time.Time{}
 	if c.announced || same && c.idle {
 		return records, nil
 	}
@@ -119,14 +141,15 @@ func (s *source) turn(c *cursor, records []connect.Record) ([]connect.Record, er
 	if c.generation > 0 {
 		if !s.renamed(c, info) {
 			if more, found, err := s.readIfSame(c, c.name, false, records); found || err != nil {
-				c.shorter, c.rotated = time.Time{}, ""
+				c.shorter = time.Time{}
+				c.rotated = ""
 				return more, err
 			}
 		}
 		// A writer continues with the old file until it has opened the new one.
 		before := len(records)
 		records, err = s.readRotated(c, info.Size() > 0, records)
-		if err != nil || len(records) > before || c.rotated != "" && (c.check != nil || c.held != "") {
+		if err != nil || len(records) > before || c.awaitsRotated() {
 			return records, err
 		}
 	}
@@ -135,6 +158,9 @@ func (s *source) turn(c *cursor, records []connect.Record) ([]connect.Record, er
 	}
 	return s.announce(c, records)
 }
+
+// awaitsRotated reports whether the rotated file has given no records only because it is being checked, or is held at a row.
+func (c *cursor) awaitsRotated() bool { return c.rotated != "" && (c.check != nil || c.held != "") }
 
 // absent finishes a file whose name has disappeared. An offset is deleted only if this task attempt saw the file disappear, since
 // the directory may be the wrong one.
@@ -145,15 +171,18 @@ func (s *source) absent(c *cursor, records []connect.Record) ([]connect.Record, 
 	}
 	first := c.missing.IsZero()
 	if first {
-		c.missing, c.idle, c.others = s.task.Now(), false, nil
+		c.missing = s.task.Now()
+		c.idle = false
+		c.others = nil
 	}
 	before := len(records)
 	var err error
 	if !c.announced && (first || c.rotated != "") {
 		records, err = s.readRotated(c, false, records)
 	}
-	busy := len(records) > before || c.rotated != "" && (c.check != nil || c.held != "")
-	if !busy && c.seen != nil && s.task.Now().Sub(c.missing) > forgetAfter {
+	busy := len(records) > before || c.awaitsRotated()
+	sawItDisappear := c.seen != nil
+	if !busy && sawItDisappear && s.task.Now().Sub(c.missing) > forgetAfter {
 		s.logUnread(c)
 		delete(s.cursors, c.name)
 		gone := c.position()
@@ -182,7 +211,10 @@ func (s *source) announce(c *cursor, records []connect.Record) ([]connect.Record
 	}
 	if c.generation > 0 && !unchanged(c.seen, info) && !c.others[c.name] {
 		// A copy over the file may have begun or ended during this turn.
-		if now, err := probe(f, c.probes.end); err == nil && now == c.probes || err != nil && c.seen.Size() >= c.probes.end {
+		now, err := probe(f, c.probes.end)
+		copyEnded := err == nil && now == c.probes
+		copyBegan := err != nil && c.seen.Size() >= c.probes.end // the file had those bytes when the turn began
+		if copyEnded || copyBegan {
 			return records, nil
 		}
 	}
@@ -260,7 +292,7 @@ func (s *source) readRotated(c *cursor, closed bool, records []connect.Record) (
 		}
 	}
 	c.rotated = ""
-	if c.probes.end == 0 {
+	if c.probes.end == 0 { // without any bytes to compare, every sibling would match
 		return records, nil
 	}
 	for _, info := range s.siblings(c) {
@@ -285,18 +317,22 @@ func (s *source) readIfSame(c *cursor, name string, final bool, records []connec
 	if err != nil {
 		return nil, false, err
 	}
-	before, summed := len(records), c.summed
+	before := len(records)
+	summed := c.summed
 	if v, err := s.compare(c, name, f, info); v != agrees || err != nil {
 		return records, v == undecided, err
 	}
 	c.inode = inodeOf(info)
-	if !summed {
+	if !summed { // compare has just computed the checksum, which the stored offset lacks
 		records = append(records, connect.Record{Position: c.position()})
 	}
 	end := ending{closed: final || s.task.Preview || s.age(info) >= s.task.Config.Duration("last.line.after.ms")}
-	end.quiet, end.final = end.closed || s.quiet(info), end.closed && (s.task.Preview || name != c.name)
+	end.quiet = end.closed || s.quiet(info)
+	end.final = end.closed && (s.task.Preview || name != c.name)
 	records, err = s.readOn(c, f, info, end, records)
-	waits := c.at < info.Size() && !end.closed || s.task.Now().Before(c.retry)
-	c.idle = name == c.name && err == nil && len(records) == before && !waits && c.certain(info)
+	// An idle file is not opened again until it changes. So it is not idle if the mere passing of time can give a row.
+	waitsForTime := c.at < info.Size() && !end.closed || s.task.Now().Before(c.retry)
+	nothingRead := err == nil && len(records) == before
+	c.idle = name == c.name && nothingRead && !waitsForTime && c.certain(info)
 	return records, true, unlessGone(err)
 }

@@ -7,6 +7,26 @@ import (
 	"time"
 )
 
+// A file is the cursor's file if it begins with the bytes that the cursor has read. Names, inodes and times cannot tell
+// that: a copy has other ones, and a rewritten file may keep them. compare tries the cheap tests first:
+//
+//	1. The probes, checksums of the first and the last probeBytes that were read. If one differs, it is another file.
+//	2. Size, time and inode. If they are those of the last check, it is the same file.
+//	3. A check, which reads all those bytes again and compares their checksum. It may take many turns.
+//
+// For example, a log is read up to 20 MiB when the task restarts. The probes match, but the new attempt has never
+// checked the file. It sums 8 MiB in each turn, and reads on in the third. The log then grows, which needs another
+// check. That one allows the next only 20 seconds later; until then, growth under the same inode is trusted and marked
+// stale. The check that follows runs in the background, 1 MiB in each turn, while rows are read.
+//
+// Special cases:
+//
+//   - Two changes within tickTime may leave the same size and time, so a small file that was checked so soon after a
+//     change is checked again.
+//   - A source offset of release 0.2.0 has no checksum, and one that a user has set has no probes either. What is
+//     missing is taken from the file that matches the rest.
+//   - A name whose file has failed a check is remembered, so that the file is not summed again in every turn.
+
 const (
 	probeBytes = 1024
 	// A file of up to smallBytes is verified at every change. A larger file is verified at most once per second for each
@@ -64,7 +84,8 @@ func probe(f *os.File, end int64) (p probes, err error) {
 		p.head = crc32.ChecksumIEEE(b)
 		_, err = f.ReadAt(b, end-int64(len(b)))
 	}
-	p.end, p.tail = end, crc32.ChecksumIEEE(b)
+	p.end = end
+	p.tail = crc32.ChecksumIEEE(b)
 	return p, err
 }
 
@@ -81,7 +102,9 @@ func (s *source) quiet(info fs.FileInfo) bool {
 
 // trust records that a file has the bytes of a cursor.
 func (s *source) trust(c *cursor, info fs.FileInfo) {
-	c.known, c.stale, c.fresh = info, false, info.Size() <= smallBytes && s.age(info) < tickTime
+	c.known = info
+	c.stale = false
+	c.fresh = info.Size() <= smallBytes && s.age(info) < tickTime
 }
 
 // certain reports whether a file needs no check until it changes.
@@ -105,16 +128,20 @@ func (s *source) compare(c *cursor, name string, f *os.File, info fs.FileInfo) (
 		if now, err = probe(f, c.at); err != nil {
 			return undecided, unlessGone(err)
 		}
-		c.probes, c.summed = now, false
+		c.probes = now
+		c.summed = false
 	}
 	same := c.known != nil && os.SameFile(c.known, info)
-	if c.check == nil || c.check.name != name || c.check.background && !same {
+	// A check in the background relies on the inode, so it starts over if that has changed.
+	continues := c.check != nil && c.check.name == name && (!c.check.background || same)
+	if !continues {
 		large := same && c.summed && c.probes.end > smallBytes
 		c.check = nil
 		if c.certain(info) {
 			return agrees, nil
 		} else if large && s.task.Now().Before(c.due) {
-			c.known, c.stale = info, true
+			c.known = info
+			c.stale = true
 			return agrees, nil
 		}
 		c.check = &check{name: name, file: info, end: c.probes.end, want: c.sum, background: large && c.stale}
@@ -129,7 +156,7 @@ func (s *source) checkOn(c *cursor, f *os.File, info fs.FileInfo, same bool) (_ 
 	if k.background {
 		to = min(k.end, k.at+smallBytes)
 	} else if !same || k.end > smallBytes {
-		s.checked += to - k.at
+		s.checked += to - k.at // Read then does not sleep before the next turn
 	}
 	if k.sum, err = s.sumOf(f, k.sum, k.at, to); err != nil {
 		c.check = nil
@@ -143,7 +170,8 @@ func (s *source) checkOn(c *cursor, f *os.File, info fs.FileInfo, same bool) (_ 
 	}
 	c.check = nil
 	if !c.summed {
-		c.sum, c.summed = k.sum, true
+		c.sum = k.sum
+		c.summed = true
 	} else if k.sum != k.want {
 		if c.others == nil {
 			c.others = map[string]bool{}
@@ -151,7 +179,8 @@ func (s *source) checkOn(c *cursor, f *os.File, info fs.FileInfo, same bool) (_ 
 		c.others[k.name] = true
 		return differs, nil
 	}
-	if s.trust(c, k.file); same || !unchanged(k.file, info) {
+	s.trust(c, k.file) // as it was when the check began, so a change since then needs another
+	if changing := same || !unchanged(k.file, info); changing {
 		c.due = s.task.Now().Add(time.Duration(k.end/smallBytes) * time.Second)
 	}
 	return agrees, nil
@@ -167,7 +196,8 @@ func (s *source) sumOf(f *os.File, sum uint32, from, to int64) (uint32, error) {
 		if _, err := f.ReadAt(b, from); err != nil {
 			return 0, err
 		}
-		sum, from = crc32.Update(sum, castagnoli, b), from+int64(len(b))
+		sum = crc32.Update(sum, castagnoli, b)
+		from += int64(len(b))
 	}
 	return sum, nil
 }
@@ -179,8 +209,9 @@ func (s *source) advance(c *cursor, f *os.File, from int64, read []byte) (err er
 	end := c.probes.end
 	if c.at < end && end > probeBytes { // the source offset was that of a record in the middle of a Read
 		return nil
-	} else if c.at < end {
-		end, c.sum = 0, 0
+	} else if c.at < end { // begin has summed the first bytes ahead of the rows, so the sum starts over
+		end = 0
+		c.sum = 0
 	}
 	if c.sum, err = s.sumOf(f, c.sum, end, from); err != nil {
 		return err
@@ -199,9 +230,12 @@ func (s *source) beingCopied(c *cursor, info fs.FileInfo) bool {
 		c.shorter = s.task.Now()
 	}
 	now, ok := s.probeOf(c.name, info.Size())
-	if s.task.Now().Sub(c.shorter) > copyTime || ok && now.end >= probeBytes && now.head != c.probes.head {
+	overdue := s.task.Now().Sub(c.shorter) > copyTime
+	beginsDifferently := ok && now.end >= probeBytes && now.head != c.probes.head
+	if overdue || beginsDifferently {
 		return false
 	}
+	// If the former file was found under another name, it shows what a copy of this length must look like.
 	former, ok := s.probeOf(c.rotated, info.Size())
 	return !ok || former == now
 }

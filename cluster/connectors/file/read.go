@@ -14,6 +14,27 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
+// readOn turns the next bytes of a file into records. It detects the layout from the file's head once, reads a block
+// from the cursor on, and cuts it into rows. The block grows until it holds a whole row. Each record's source offset is
+// the byte after its row.
+//
+// The hard part is the last row, which the writer may not have finished. For example, a file has the bytes "a\nb":
+//
+//	1. "a" is returned at once, with the offset 2. "b" waits for its line end.
+//	2. After last.line.after.ms without a change, "b" is returned with the offset 3. The cursor notes that this row is open.
+//	3. If the file grows, it is read from the start of that row. A mere line end gives no record. If the row has become "bc",
+//	   that is a dead letter, since the topic has "b" already and "c" is no row.
+//
+// Special cases:
+//
+//   - A last row that is visibly unfinished, such as one with an open quote, holds the file with a warning. It becomes
+//     a dead letter only when nothing can complete it: in a rotated file or a preview.
+//   - A row that no topic would take holds the file too, since not even a dead letter could keep it.
+//   - A file whose layout is refused becomes one dead letter. Its offset says so, and it is read from its start once
+//     the settings fit.
+//   - An earlier attempt may have written an open row and crashed before it stored the offset. writtenWithin finds that
+//     row's end, and the rest is handled as in step 3.
+
 const (
 	maxRowBytes = 16 << 20
 	retryAfter  = 5 * time.Second // a row that is too long, in a file that only grows
@@ -22,14 +43,15 @@ const (
 // readOn appends the rows in the next bytes. After an error the cursor is unchanged.
 func (s *source) readOn(c *cursor, f *os.File, info fs.FileInfo, end ending, records []connect.Record) (_ []connect.Record, err error) {
 	size := info.Size()
-	if s.task.Now().Before(c.retry) && size >= c.retrySize {
+	if backsOff := s.task.Now().Before(c.retry) && size >= c.retrySize; backsOff {
 		return records, nil
 	}
-	c.held, c.retry = "", (time.Time{})
-	if c.at >= size && !c.refused {
+	c.held = ""
+	c.retry = time.Time{}
+	if c.at >= size && !c.refused { // a refused file also ends at its offset, but its layout is tried again
 		return records, nil
 	}
-	moved := *c
+	moved := *c // it replaces the cursor only if it gets past a row
 	if moved.layout == nil {
 		if err := s.findLayout(&moved, f, size, end); err != nil || moved.layout == nil {
 			c.held = moved.held
@@ -43,7 +65,7 @@ func (s *source) readOn(c *cursor, f *os.File, info fs.FileInfo, end ending, rec
 		return records, nil
 	case l.doubt != nil && c.at > 0 && l.doubt.first:
 		moved.doubted = fmt.Sprintf("%s is read as it was begun, but %s", c.name, l.doubt.why)
-	case l.doubt != nil && c.at > 0:
+	case l.doubt != nil && c.at > 0: // rows are in the topic already, so the file cannot be refused as a whole
 		c.hold(c.at, l.refusal)
 		return records, nil
 	case l.refusal != nil:
@@ -55,7 +77,10 @@ func (s *source) readOn(c *cursor, f *os.File, info fs.FileInfo, end ending, rec
 	}
 	if moved.at == c.at {
 		// Until a row has been read, more of the file may show another layout.
-		c.held, c.retry, c.retrySize, c.passed = moved.held, moved.retry, size, moved.layout.start
+		c.held = moved.held
+		c.retry = moved.retry
+		c.retrySize = size
+		c.passed = moved.layout.start
 		return records, nil
 	}
 	*c = moved
@@ -64,6 +89,7 @@ func (s *source) readOn(c *cursor, f *os.File, info fs.FileInfo, end ending, rec
 	for i := first; i < len(records); i++ {
 		records[i].Position.Note = p.Note
 	}
+	// Rows at the end that make no record, such as empty ones, must still move the source offset.
 	if len(records) == first || records[len(records)-1].Position.At != p.At {
 		records = append(records, connect.Record{Position: p})
 	}
@@ -84,14 +110,15 @@ func (s *source) findLayout(c *cursor, f *os.File, size int64, end ending) error
 			return nil
 		}
 	}
-	if size > headBytes {
+	if size > headBytes { // the head does not end where the file does
 		end = ending{}
 	}
 	c.layout = layoutOf(s.task.Config, head, end, size >= headBytes)
 	if c.layout == nil && end.closed {
 		c.hold(c.at, errors.New("it has no header yet: if the file is complete, "+noHeaderRemedy))
 	} else if c.layout != nil && c.layout.format != "lines" {
-		c.head, c.headClosed = int64(len(head)), end.closed
+		c.head = int64(len(head))
+		c.headClosed = end.closed
 	}
 	return nil
 }
@@ -102,7 +129,12 @@ func (s *source) refuse(c *cursor, f *os.File, size int64, why error, records []
 	if err != nil {
 		return records, err
 	}
-	c.at, c.probes, c.summed, c.check, c.refused, c.head = size, all, false, nil, true, 0
+	c.at = size
+	c.probes = all
+	c.summed = false
+	c.check = nil
+	c.refused = true
+	c.head = 0
 	letter := s.bad(c, size, c.name, fmt.Errorf("%w. Nothing of the file was read: it is read from its start when the settings fit it, "+
 		"or when a corrected file takes its name", why))
 	letter.Position = c.position()
@@ -113,9 +145,11 @@ func (s *source) refuse(c *cursor, f *os.File, size int64, why error, records []
 func (s *source) nextRows(c *cursor, f *os.File, size int64, end ending, records []connect.Record) ([]connect.Record, error) {
 	at := max(c.at, c.layout.start)
 	open, err := s.endsInRow(c, f)
-	from, cut := at, s.rows
+	from := at
+	cut := s.rows
 	if open {
-		from, cut = max(at-c.open, c.layout.start), s.restOfRow
+		from = max(at-c.open, c.layout.start)
+		cut = s.restOfRow
 	}
 	for want := int64(enough) + at - from; err == nil && at < size; want = min(4*want, maxRowBytes) {
 		var raw []byte
@@ -123,7 +157,8 @@ func (s *source) nextRows(c *cursor, f *os.File, size int64, end ending, records
 			break
 		}
 		var to int64
-		atEnd, known := from+int64(len(raw)) == size, ending{}
+		atEnd := from+int64(len(raw)) == size
+		known := ending{}
 		if atEnd {
 			known = end
 		}
@@ -150,7 +185,11 @@ func (s *source) endsInRow(c *cursor, f *os.File) (bool, error) {
 		return false, nil
 	}
 	raw, err := s.bytesAt(f, c.at-one, one)
-	return err == nil && (l.encoding.decode(raw) != l.newline || c.open > 0 && c.at == c.probes.end), err
+	if err != nil {
+		return false, err
+	}
+	notedOpen := c.open > 0 && c.at == c.probes.end // the row may end in a newline that is quoted or escaped
+	return l.encoding.decode(raw) != l.newline || notedOpen, nil
 }
 
 func (s *source) bytesAt(f *os.File, at, n int64) ([]byte, error) {
@@ -167,7 +206,8 @@ func (s *source) bytesAt(f *os.File, at, n int64) ([]byte, error) {
 // rows appends the complete rows of raw, which starts at a byte of the file, and returns the byte after them.
 func (s *source) rows(c *cursor, raw []byte, at int64, end ending, records []connect.Record) ([]connect.Record, int64) {
 	const most = 4096 // of one Read, since a record is larger than a short line
-	l, topic := c.layout, s.task.Config["topic"]
+	l := c.layout
+	topic := s.task.Config["topic"]
 	text := l.encoding.decode(raw)
 	records = slices.Grow(records, min(most, strings.Count(text, l.newline)+1))
 	for n := 0; text != "" && n < most; n++ {
@@ -185,7 +225,8 @@ func (s *source) rows(c *cursor, raw []byte, at int64, end ending, records []con
 				c.hold(at, fmt.Errorf("the row there is not finished, since %w", err))
 				break
 			} else if taken == 0 && l.spread {
-				row, taken = text, len(text)
+				row = text
+				taken = len(text)
 			} else if taken == 0 { // a quote that is never closed costs one line
 				row, taken = nextLine(text, l.newline[0], true)
 			}
@@ -202,7 +243,9 @@ func (s *source) rows(c *cursor, raw []byte, at int64, end ending, records []con
 			s.holdLong(c, at)
 			break
 		}
-		at, text, c.open = at+width, text[taken:], 0
+		at += width
+		text = text[taken:]
+		c.open = 0
 		if open && text == "" {
 			c.open = width
 		}
@@ -227,7 +270,7 @@ func (c *cursor) writtenWithin(from, to int64) int64 {
 	for len(c.written) > 0 && c.written[0] < to {
 		at := c.written[0]
 		c.written = c.written[1:]
-		if at > max(from, c.at) && !c.layout.spread {
+		if at > max(from, c.at) && !c.layout.spread { // spread JSON needs no line ends, so none of its rows is open
 			return at
 		}
 	}
@@ -247,7 +290,8 @@ func (s *source) mayFit(v data.Value, err error) bool {
 // since, the whole row becomes a dead letter.
 func (s *source) restOfRow(c *cursor, raw []byte, from int64, end ending, records []connect.Record) ([]connect.Record, int64) {
 	l := c.layout
-	text, read := l.encoding.decode(raw), l.encoding.decode(raw[:c.at-from])
+	text := l.encoding.decode(raw)
+	read := l.encoding.decode(raw[:c.at-from])
 	if _, err := l.value(strings.TrimSuffix(read, "\r")); read != "" && errors.Is(err, errEmpty) {
 		return s.rows(c, raw, from, end, records) // it has made no record
 	}
@@ -263,13 +307,15 @@ func (s *source) restOfRow(c *cursor, raw []byte, from int64, end ending, record
 		if more == 0 {
 			return records, from
 		}
-		row, taken = read+rest, len(read)+more
+		row = read + rest
+		taken = len(read) + more
 	}
 	if len(row) > config.MaxMaxMessageBytes {
 		s.holdLong(c, from)
 		return records, from
 	}
-	at, harmless := from+l.encoding.width(text[:taken]), "\r\n"
+	at := from + l.encoding.width(text[:taken])
+	harmless := "\r\n"
 	c.open = 0
 	if text[taken-1] != l.newline[0] {
 		c.open = at - from
