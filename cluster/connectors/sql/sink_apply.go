@@ -6,6 +6,24 @@ import (
 	"strconv"
 )
 
+// The edits of a batch are combined into few statements, which leave the same rows as applying them one by one.
+// Consecutive edits of a table form a run, which keeps only the last write of each row, and sends its deletes before
+// its writes:
+//
+//	edits        upsert 1, upsert 2, delete 1, upsert 2 with other values
+//	statements   DELETE of 1; INSERT of the second row 2, with a conflict clause
+//
+// A run ends before a write with other columns or another verb, and before any edit with other key columns, since one
+// statement has one form. It also ends in these cases:
+//
+//   - A truncation, an update, a patch or a removeOne has a statement of its own, and must follow all edits before it.
+//   - A delete that cascades must not overtake earlier writes, which may change the rows that it reaches.
+//   - A delete does not join a run of plain inserts. A run does not track inserted rows by key, so it could not drop
+//     the insert of the deleted row.
+//
+// All runs of a batch are in one transaction. If a constraint rejects changes in this order, sink_deferred.go tries
+// another.
+
 // Bounds of one statement, below those of all three databases.
 const (
 	statementRows  = 500
@@ -17,9 +35,9 @@ const (
 // violates a constraint that single steps would satisfy, the batch is retried in smaller parts.
 type run struct {
 	deletions []*edit
-	writes    []*edit // nil if a later edit has replaced it
-	last      *edit   // that was put into writes
-	at        map[string]int
+	writes    []*edit        // nil if a later edit has replaced it
+	last      *edit          // that was put into writes
+	at        map[string]int // by rowID: the index in writes
 }
 
 // takes reports whether an edit has the same key columns as the run and, for a write, the same verb and columns as the earlier
@@ -37,6 +55,11 @@ func (r *run) takes(e *edit) bool {
 	return e.verb == r.last.verb && e.keys == r.last.keys && slices.Equal(e.columns, r.last.columns)
 }
 
+// cascadeWouldOvertake reports whether an edit is a delete that changes other rows, and would be sent before writes that precede it.
+func (r *run) cascadeWouldOvertake(e *edit) bool {
+	return e.verb == remove && r.last != nil && e.target.table.cascades
+}
+
 func (r *run) add(e *edit) {
 	if e.verb != insert {
 		id := e.rowID()
@@ -50,7 +73,8 @@ func (r *run) add(e *edit) {
 		}
 		r.at[id] = len(r.writes)
 	}
-	r.writes, r.last = append(r.writes, e), e
+	r.writes = append(r.writes, e)
+	r.last = e
 }
 
 // rowID is the same for edits of one row.
@@ -87,7 +111,8 @@ func (s *sink) unwritten(targets []*target) (edits []*edit) {
 // apply runs the statements of edits.
 func (s *sink) apply(edits []*edit) error {
 	for len(edits) > 0 {
-		to, n := edits[0].target, 1
+		to := edits[0].target
+		n := 1
 		for n < len(edits) && edits[n].target == to {
 			n++
 		}
@@ -102,14 +127,13 @@ func (s *sink) apply(edits []*edit) error {
 func (s *sink) applyTo(table string, edits []*edit) error {
 	r := run{at: make(map[string]int, len(edits))}
 	for _, e := range edits {
-		// A deletion that cascades must not overtake the writes before it.
-		alone := e.verb == truncate || e.verb == update || e.verb == patch || e.verb == removeOne
-		if alone || !r.takes(e) || e.verb == remove && r.last != nil && e.target.table.cascades {
+		ownStatement := e.verb == truncate || e.verb == update || e.verb == patch || e.verb == removeOne
+		if ownStatement || !r.takes(e) || r.cascadeWouldOvertake(e) {
 			if err := s.flush(table, &r); err != nil {
 				return err
 			}
 		}
-		if !alone {
+		if !ownStatement {
 			r.add(e)
 		} else if err := s.single(table, e); err != nil {
 			return err
@@ -118,15 +142,18 @@ func (s *sink) applyTo(table string, edits []*edit) error {
 	return s.flush(table, &r)
 }
 
+// flush sends the statements of a run, and empties it.
 func (s *sink) flush(table string, r *run) error {
 	writes := slices.DeleteFunc(r.writes, func(e *edit) bool { return e == nil })
 	for _, edits := range [][]*edit{r.deletions, writes} {
 		for len(edits) > 0 {
-			some, build := edits[:fitting(edits)], s.db.insertion
+			some := edits[:fitting(edits)]
+			build := s.db.insertion
 			if s.db.takesArrays(some) {
 				some = edits[:fittingBytes(edits)]
 			}
-			if edits = edits[len(some):]; some[0].verb == remove {
+			edits = edits[len(some):]
+			if some[0].verb == remove {
 				build = s.db.deletion
 			} else if s.areNew(some) {
 				s.assumedNew = true // also if the first row fails alone: it may refer to one of the others
@@ -134,7 +161,8 @@ func (s *sink) flush(table string, r *run) error {
 				if _, err := s.db.exec(build(table, some[:1])); err != nil {
 					return err
 				}
-				some, build = some[1:], s.db.plainInsertion
+				some = some[1:]
+				build = s.db.plainInsertion
 			}
 			if _, err := s.db.exec(build(table, some)); err != nil {
 				return err
@@ -153,18 +181,21 @@ func fitting(edits []*edit) int { return fittingBytes(edits[:min(len(edits), sta
 
 // fittingBytes is fitting for any number of rows.
 func fittingBytes(edits []*edit) int {
-	args, bytes := 0, 0
+	args := 0
+	bytes := 0
 	for i, e := range edits {
 		for _, cell := range e.cells {
-			args, bytes = args+1, bytes+cellBytes(cell)
+			args++
+			bytes += cellBytes(cell)
 		}
-		if i > 0 && (args > statementArgs || bytes > statementBytes) {
+		if i > 0 && (args > statementArgs || bytes > statementBytes) { // the first edit is sent whatever its size
 			return i
 		}
 	}
 	return len(edits)
 }
 
+// single applies an edit that needs a statement of its own.
 func (s *sink) single(table string, e *edit) error {
 	if e.verb == truncate {
 		_, err := s.db.exec(s.db.statement("DELETE FROM ", table)) // TRUNCATE would end MySQL's transaction
@@ -188,9 +219,11 @@ func (s *sink) single(table string, e *edit) error {
 
 // removeOne deletes one row that has all values of an edit, or else the row with its key.
 func (s *sink) removeOne(table string, e *edit) error {
-	st, end := s.db.statement("DELETE FROM ", table, " WHERE "), " LIMIT 1"
+	st := s.db.statement("DELETE FROM ", table, " WHERE ")
+	end := " LIMIT 1"
 	if s.db.RowID != "" {
-		st, end = st.add("(", s.db.RowID, ") = (SELECT ", s.db.RowID, " FROM ", table, " WHERE "), " LIMIT 1)"
+		st = st.add("(", s.db.RowID, ") = (SELECT ", s.db.RowID, " FROM ", table, " WHERE ")
+		end = " LIMIT 1)"
 	}
 	if e.keys > 0 {
 		s.db.matching(st, e).add(between(len(e.columns)-e.keys, " AND "))
@@ -231,8 +264,10 @@ func (d *Dialect) plainInsertion(table string, edits []*edit) *statement {
 }
 
 func (d *Dialect) insertion(table string, edits []*edit) *statement {
-	first, st := edits[0], d.plainInsertion(table, edits)
-	if first.verb == upsert && first.keys == len(first.columns) && d.Keep != "" {
+	first := edits[0]
+	st := d.plainInsertion(table, edits)
+	onlyKey := first.keys == len(first.columns) // an existing row has nothing to update
+	if first.verb == upsert && onlyKey && d.Keep != "" {
 		st.add(fill(d.Keep, d.quoteAll(first.columns)))
 	} else if first.verb == upsert {
 		st.add(fill(d.Conflict, d.quoteAll(first.columns[:first.keys])))

@@ -9,6 +9,25 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
+// When a constraint has rejected a batch of changes, the batch is applied again, one edit at a time and each in a
+// savepoint. A rejected edit is rolled back and starts a chain, behind which later edits of its row wait. The chains
+// are retried after the other edits. For example, a source with deferred constraints has committed these changes:
+//
+//	1. insert item 1 of order 7   rejected by the foreign key; starts a chain
+//	2. insert order 7             applied
+//
+// The first retry then applies the item. If a retry makes no progress, or after maxPasses, the remaining chains are
+// returned as a connect.Early. Nothing is committed then, and the runner offers those changes again together with later
+// ones.
+//
+// A waiting edit may never succeed, although the source's final state would. So later edits replace waiting ones where
+// the result is the same:
+//
+//   - A delete, or a write with at least as many columns that also creates the row, replaces the chain of its row.
+//   - A removeOne cancels a waiting edit with the same values.
+//   - A truncation drops all waiting edits of its table. If it is rejected itself, all later edits of the table wait
+//     behind it. One that stays rejected fails the batch as connect.Unfit.
+
 // maxPasses bounds how often rejected edits are retried within one batch.
 const maxPasses = 8
 
@@ -64,7 +83,10 @@ func (s *sink) applyDeferring(edits []*edit) error {
 	return early
 }
 
+// offer applies the next edit, or makes it wait in a chain.
 func (p *deferredEdits) offer(e *edit) error {
+	// The edits since a rejected truncation may have removed its obstacle, so it is retried before this edit has to
+	// wait for it.
 	if c := p.truncation[e.target]; c != nil && len(c.edits) > 0 {
 		if _, err := p.retry(); err != nil || len(c.edits) > 0 {
 			c.edits = append(c.edits, e)
@@ -81,7 +103,7 @@ func (p *deferredEdits) offer(e *edit) error {
 		for _, c := range p.chains {
 			c.edits = slices.DeleteFunc(c.edits, func(o *edit) bool { return o.target == e.target })
 		}
-	case earlier == nil || len(earlier.edits) == 0:
+	case earlier == nil || len(earlier.edits) == 0: // no edit of its row waits
 	case e.target.mixedKeys:
 		earlier.edits = append(earlier.edits, e)
 		return nil
@@ -90,7 +112,7 @@ func (p *deferredEdits) offer(e *edit) error {
 		i := slices.IndexFunc(earlier.edits, same)
 		earlier.edits = slices.Delete(earlier.edits, i, i+1)
 		return nil
-	case e.verb == remove || e.verb != insert && e.verb != update && len(e.columns) >= len(earlier.edits[0].columns):
+	case e.supersedes(earlier.edits[0]):
 		earlier.edits = nil
 	default:
 		earlier.edits = append(earlier.edits, e)
@@ -103,10 +125,16 @@ func (p *deferredEdits) offer(e *edit) error {
 	p.chains = append(p.chains, c)
 	if e.verb == truncate {
 		p.truncation[e.target] = c
-	} else if e.keys > 0 || e.target.mixedKeys {
+	} else if e.keys > 0 || e.target.mixedKeys { // without a key, no later edit is known to be of the same row
 		p.byRow[name] = c
 	}
 	return nil
+}
+
+// supersedes reports whether an edit leaves its row the same with or without the waiting edits that begin with first.
+func (e *edit) supersedes(first *edit) bool {
+	createsOrUpdates := e.verb != insert && e.verb != update
+	return e.verb == remove || createsOrUpdates && len(e.columns) >= len(first.columns)
 }
 
 // retry passes over the chains in alternating directions, since rows often depend on the next row or on the previous one.
