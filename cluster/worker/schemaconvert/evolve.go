@@ -15,6 +15,32 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
+// A subject accepts a new version only if it is compatible with the earlier ones. This file derives such a version from
+// the latest one, in two ways.
+//
+// merged is for values with a schema. It keeps the earlier fields in their places, since Protobuf numbers fields by
+// position:
+//
+//	latest version   id int64, name string
+//	value's schema   id int32, mail string
+//	merged           id int64, name optional string, mail optional string
+//
+// infer is for values without a schema. It returns the earlier schema itself, the same pointer, as long as that holds
+// the value. The writer recognizes by this that it needs no new version. All inferred fields are optional:
+//
+//	{"id": 1, "price": null}   id int64; a null reveals no type, so price is left out
+//	{"id": 2, "price": 9}      id int64, price int64
+//	{"id": 3, "price": 9.5}    id int64, price float64
+//	{"id": "x"}                an error of this record; the schema stays
+//
+// Special cases:
+//
+//   - A number gets the widest type of its kind at once, so that a larger one needs no new version. One with more
+//     digits than a float has becomes a decimal.
+//   - A new array whose elements have conflicting types is stored as JSON text, and so is a whole value that reveals no
+//     type.
+//   - A schema is immutable, since the writer's cache shares it. Whatever changes is copied.
+
 // withOptional returns s, or a shallow copy with Optional changed.
 func withOptional(s *data.Schema, optional bool) *data.Schema {
 	if s.Optional == optional {
@@ -42,9 +68,12 @@ func (l language) merged(earlier, s *data.Schema) *data.Schema {
 	case s.Type == data.TypeArray:
 		m.Element = l.merged(earlier.Element, s.Element)
 	case s.Type == data.TypeMap:
-		m.Key, m.Element = l.merged(earlier.Key, s.Key), l.merged(earlier.Element, s.Element)
+		m.Key = l.merged(earlier.Key, s.Key)
+		m.Element = l.merged(earlier.Element, s.Element)
 	case s.Type == data.TypeStruct:
-		m.Name, m.Fields, m.Default = cmp.Or(s.Name, earlier.Name), nil, nil
+		m.Name = cmp.Or(s.Name, earlier.Name)
+		m.Fields = nil
+		m.Default = nil
 		for _, f := range earlier.Fields {
 			if i := s.Index(f.Name); i >= 0 {
 				m.Fields = append(m.Fields, data.Field{Name: f.Name, Schema: l.merged(f.Schema, s.Fields[i].Schema)})
@@ -64,8 +93,10 @@ func (l language) merged(earlier, s *data.Schema) *data.Schema {
 
 // isWider reports whether earlier is a type of numbers that holds all of s, and more.
 func isWider(earlier, s *data.Schema) bool {
-	return earlier.Name == "" && s.Name == "" && earlier.Type > s.Type &&
-		(typed.IsWhole(earlier.Type) || earlier.Type == data.TypeFloat64 && s.Type == data.TypeFloat32)
+	plain := earlier.Name == "" && s.Name == ""                          // a logical type, such as a date, is not just a number
+	widerInteger := typed.IsWhole(earlier.Type) && earlier.Type > s.Type // the types of numbers are declared from narrow to wide
+	widerFloat := earlier.Type == data.TypeFloat64 && s.Type == data.TypeFloat32
+	return plain && (widerInteger || widerFloat)
 }
 
 // widerDecimal has as many digits before the point, and after it, as either of the two.
@@ -75,7 +106,8 @@ func (l language) widerDecimal(earlier, s *data.Schema) *data.Schema {
 	if wasErr != nil || err != nil { // encoding a value reports the error
 		return s
 	}
-	wider, scale := *s, max(was, is)
+	wider := *s
+	scale := max(was, is)
 	wider.Parameters = maps.Clone(s.Parameters)
 	wider.Parameters[data.ParameterScale] = strconv.Itoa(scale)
 	had, hadOne := precisionOf(earlier, was)
@@ -131,9 +163,11 @@ func widened(s *data.Schema, tree any, budget *typed.Budget) (*data.Schema, erro
 		}
 	case data.Map:
 		if s == nil || s.Type == data.TypeMap {
-			keys, values := make([]any, len(tree)), make([]any, len(tree))
+			keys := make([]any, len(tree))
+			values := make([]any, len(tree))
 			for i, e := range tree {
-				keys[i], values[i] = e.Key, e.Value
+				keys[i] = e.Key
+				values[i] = e.Value
 			}
 			return widenedList(s, data.TypeMap, keys, values, budget)
 		}
@@ -145,7 +179,9 @@ func widened(s *data.Schema, tree any, budget *typed.Budget) (*data.Schema, erro
 		if s == nil {
 			return own, nil
 		}
-		if s.Name == "" && s.Type < own.Type && (own.Type == data.TypeInt64 && own.Name == "" || own.Type == data.TypeFloat64) {
+		isNumber := own.Type == data.TypeInt64 && own.Name == "" || own.Type == data.TypeFloat64
+		earlierIsNarrower := s.Name == "" && s.Type < own.Type
+		if isNumber && earlierIsNarrower {
 			return withOptional(own, s.Optional), nil
 		}
 	}
@@ -157,14 +193,15 @@ func widenedStruct(earlier *data.Schema, o data.Object, budget *typed.Budget) (*
 	if s == nil {
 		s = &data.Schema{Type: data.TypeStruct}
 	}
-	own := func() {
+	copyOnWrite := func() {
 		if s == earlier {
 			s = new(*earlier)
-			s.Fields, s.Default = slices.Clone(earlier.Fields), nil
+			s.Fields = slices.Clone(earlier.Fields)
+			s.Default = nil
 		}
 	}
 	for i, m := range o {
-		if i >= len(s.Fields) || s.Fields[i].Name != m.Name {
+		if i >= len(s.Fields) || s.Fields[i].Name != m.Name { // members in the order of the schema need no search
 			i = s.Index(m.Name)
 		}
 		var was *data.Schema
@@ -174,20 +211,20 @@ func widenedStruct(earlier *data.Schema, o data.Object, budget *typed.Budget) (*
 		switch is, err := widened(was, m.Value, budget); {
 		case err != nil:
 			return nil, typed.In(m.Name, err)
-		case is == was:
+		case is == was: // it fits, or is new and reveals no type
 		case i >= 0:
-			own()
+			copyOnWrite()
 			s.Fields[i].Schema = is
 		case len(s.Fields) >= maxInferredFields:
 			return nil, errManyFields
 		default:
-			own()
+			copyOnWrite()
 			s.Fields = append(s.Fields, data.Field{Name: m.Name, Schema: withOptional(is, true)})
 		}
 	}
 	for i, f := range s.Fields {
 		if !f.Schema.Optional && typed.Member(s, o, i) == nil {
-			own()
+			copyOnWrite()
 			s.Fields[i].Schema = withOptional(f.Schema, true)
 		}
 	}
@@ -207,11 +244,15 @@ func widenedList(earlier *data.Schema, t data.Type, keys, elements []any, budget
 		return anyJSON, nil
 	case err != nil:
 		return nil, err
-	case key == s.Key && element == s.Element, element == nil, key == nil && t == data.TypeMap:
+	case key == s.Key && element == s.Element:
+		return earlier, nil
+	case element == nil, key == nil && t == data.TypeMap: // it reveals no type yet
 		return earlier, nil
 	}
 	wider := s
-	wider.Key, wider.Element, wider.Default = key, element, nil
+	wider.Key = key
+	wider.Element = element
+	wider.Default = nil
 	return &wider, nil
 }
 
@@ -234,13 +275,13 @@ func holds(s *data.Schema, tree any) bool {
 	var err error
 	f, _ := tree.(float64)
 	switch n, isWhole := tree.(int64); {
-	case f == 0 && math.Signbit(f):
+	case f == 0 && math.Signbit(f): // an integer or a decimal would lose the sign of -0.0
 		return s.Type == data.TypeFloat64 || s.Type == data.TypeFloat32
 	case typed.IsWhole(s.Type):
 		_, err = typed.Whole(s, tree)
 	case typed.IsDecimal(s):
 		_, err = typed.Decimal(s, tree)
-	case s.Type == data.TypeFloat64 && isWhole:
+	case s.Type == data.TypeFloat64 && isWhole: // beyond 2^53, a float64 lacks some integers
 		return -1<<53 <= n && n <= 1<<53
 	case s.Type == data.TypeFloat64:
 		return scalarType(tree) <= data.TypeFloat64 && scalarType(tree) != data.TypeInt64
