@@ -1,15 +1,37 @@
 package dispatch
 
+// The Dispatcher is the side of the actor that callers see. It runs on their goroutines, and does what the actor must
+// not: it waits, and it encodes the batches for other nodes.
+//
+// Run offers a batch to the actor until it has a response. The actor responds to an offer in one of three ways:
+//
+//	Response   it chose this node, and the batch has been with a worker or in the queue
+//	forwardTo  it chose another node; Run sends the batch there, and then has the actor release the route
+//	noWorker   no node has a worker; Run waits for one, until workerWait after its start
+//
+// Example: node 1 has no worker, and node 2 has announced a capacity of 4. The offer gets forwardTo{2}. The worker on
+// node 2 has just left, so the zero Response is back within a millisecond, and the release says to avoid node 2. The
+// second offer gets noWorker. After 300 ms a worker joins node 1, which ends the wait, and the third offer gets its result.
+//
+// Special cases:
+//   - A crash of the actor fails every open offer, and so does the backoff before its restart. Run treats that as
+//     noWorker, so it does not spin, and the batch is not blamed.
+//   - A frozen node keeps its connection, and its timeouts do not run. So Run gives up a forwarded batch when the node's
+//     announcements have stopped.
+//   - A batch whose context ends is not taken back. Its result is dropped, and the result's lease expires.
+
 import (
 	"context"
 	"log/slog"
+	"math"
 	"math/rand/v2"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/actors/supervise"
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
@@ -48,35 +70,36 @@ type Response struct {
 
 // Dispatcher has the workers of one node, and knows the capacity of the others. It is safe for concurrent use.
 type Dispatcher struct {
-	o Options
-
-	mu        sync.Mutex
-	pools     map[uint64]*pool // by generation; each has a worker
-	sessions  map[string][]*session
-	peers     map[record.MemberID]peer
-	load      map[route]int // requests of this node's tasks that await a response
-	changed   chan struct{} // closed and replaced when a capacity changes
-	announced time.Time
+	o       Options
+	actor   actors.Ref
+	view    atomic.Pointer[view]          // only the actor stores it
+	changed atomic.Pointer[chan struct{}] // closed and replaced when a generation may have got a worker
 }
 
-type route struct {
-	generation uint64
-	node       record.MemberID
+// New registers and activates the actor. It ends with the actor system.
+func New(o Options) (_ *Dispatcher, err error) {
+	d := &Dispatcher{o: o}
+	d.view.Store(&view{})
+	d.changed.Store(new(make(chan struct{})))
+	restarts := supervise.Task()
+	restarts.Restarts = math.MaxInt // without the actor, the tasks of this node would reach no worker of any node
+	o.System.Register(actors.Kind{Name: kindName, Restart: restarts, New: d.newActor})
+	d.actor, err = o.System.Activate(kindName, actorName, 1)
+	return d, err
 }
 
-// New registers and activates the actor that serves other nodes. It ends with the actor system.
-func New(o Options) (*Dispatcher, error) {
-	d := &Dispatcher{
-		o: o, pools: map[uint64]*pool{}, sessions: map[string][]*session{}, peers: map[record.MemberID]peer{}, load: map[route]int{},
-		changed: make(chan struct{}),
+func (d *Dispatcher) newActor(actors.Identity) actors.Actor {
+	return &actor{
+		self: d.o.Self, memory: d.o.Memory.Limit(), now: time.Now, broadcast: d.broadcast, publish: d.view.Store, wake: d.wake,
+		workers: map[connection]*worker{}, pools: map[uint64]*pool{}, routes: map[*offer]route{}, load: map[route]int{},
 	}
-	return d, d.activate()
 }
 
 // Run has a worker handle a batch, which it takes ownership of. It blocks while all workers are busy. It returns the zero Response when
 // ctx ends, after a second without any worker, and if stale is closed before a worker has the batch.
 func (d *Dispatcher) Run(ctx context.Context, stale <-chan struct{}, q Request) Response {
 	q.Batch.Id = rand.Uint64() >> 11 // exact as a floating-point number
+	bytes := int64(proto.Size(q.Batch))
 	began, giveUp := time.Now(), time.After(workerWait)
 	for {
 		select {
@@ -86,15 +109,13 @@ func (d *Dispatcher) Run(ctx context.Context, stale <-chan struct{}, q Request) 
 			return Response{}
 		default:
 		}
-		to, changed := d.reserve(q.Generation)
-		if to.node != 0 {
-			q.Waited = time.Since(began)
-			if r := d.request(ctx, to, q); r != (Response{}) {
-				return r
-			}
-			if took := time.Since(began) - q.Waited; took < queueTime/2 && ctx.Err() == nil { // the node or its workers are gone
-				d.avoid(to)
-			}
+		changed := *d.changed.Load() // before the offer, so that a worker that joins after it ends the wait
+		q.Waited = time.Since(began)
+		r, routed := d.attempt(ctx, &offer{q, bytes})
+		if r != (Response{}) {
+			return r
+		}
+		if routed {
 			continue
 		}
 		select {
@@ -107,114 +128,77 @@ func (d *Dispatcher) Run(ctx context.Context, stale <-chan struct{}, q Request) 
 	}
 }
 
-// request sends a request on a reserved route, and releases it.
-func (d *Dispatcher) request(ctx context.Context, to route, q Request) Response {
-	defer d.release(to)
-	response := make(chan Response, 1)
-	if done := func(r Response) { response <- r }; to.node == d.o.Self {
-		d.submit(q, done)
-	} else {
-		d.forward(to.node, q, done)
+// attempt offers a batch once. routed reports whether a node was chosen for it.
+func (d *Dispatcher) attempt(ctx context.Context, o *offer) (r Response, routed bool) {
+	responses := make(chan any, 1)
+	d.ask(o, func(m any, _ error) { responses <- m }) // after an error, m is nil
+	var response any
+	select {
+	case response = <-responses:
+	case <-ctx.Done():
+		d.actor.Tell(release{offer: o})
+		return Response{}, false
 	}
+	switch m := response.(type) {
+	case Response:
+		return m, true
+	case forwardTo:
+		sent := time.Now()
+		r = d.forward(ctx, m.node, o.Request)
+		// A node whose workers are only busy keeps a batch for queueTime. An earlier return means that they, or the node, are gone.
+		gone := r == (Response{}) && time.Since(sent) < queueTime/2 && ctx.Err() == nil
+		d.actor.Tell(release{offer: o, avoid: gone})
+		return r, true
+	}
+	return Response{}, false
+}
+
+// ask sends the actor a request that stays open until the actor responds or its incarnation ends.
+func (d *Dispatcher) ask(m any, reply func(any, error)) {
+	const noDeadline = 100 * 365 * 24 * time.Hour
+	d.actor.Ask(d.o.Now().Add(noDeadline), m, reply)
+}
+
+// forward has the workers of another node handle a batch. That node enforces the timeout.
+func (d *Dispatcher) forward(ctx context.Context, node record.MemberID, q Request) Response {
+	responses := make(chan Response, 1)
+	deadline := d.o.Now().Add(queueTime + MaxInFlight*q.Timeout) // each batch that is ahead at the worker may take its timeout
+	d.o.System.On(node, kindName, actorName, actors.AnyEpoch).Ask(deadline, q, func(m any, _ error) {
+		r, _ := m.(Response) // after an error, the batch is sent again
+		responses <- r
+	})
 	for {
 		select {
-		case r := <-response:
+		case r := <-responses:
 			return r
 		case <-ctx.Done():
 			return Response{}
-		case <-time.After(announcementLife):
-			if to.node != d.o.Self && d.silent(to.node) {
+		case <-time.After(announcementTTL):
+			if !d.view.Load().peers[node].fresh(time.Now()) {
 				return Response{}
 			}
 		}
 	}
 }
 
-// reserve chooses a node, or node 0 if none has a worker. The channel is closed when that may have changed.
-func (d *Dispatcher) reserve(generation uint64) (route, <-chan struct{}) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	to := d.choose(generation)
-	if to.node != 0 {
-		d.load[to]++
-	}
-	return to, d.changed
-}
-
-func (d *Dispatcher) release(to route) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.load[to]--; d.load[to] == 0 {
-		delete(d.load, to)
-	}
-}
-
-// choose returns the node with the lowest load for its capacity, and this one among equals. The caller holds the lock.
-func (d *Dispatcher) choose(generation uint64) (best route) {
-	var bestCapacity int
-	consider := func(node record.MemberID, capacity int) {
-		to := route{generation, node}
-		if capacity > 0 && (best.node == 0 || d.load[to]*bestCapacity < d.load[best]*capacity) {
-			best, bestCapacity = to, capacity
-		}
-	}
-	if p := d.pools[generation]; p != nil {
-		consider(d.o.Self, p.capacity())
-	}
-	for node, p := range d.peers {
-		if p.fresh() {
-			consider(node, p.capacity[generation])
-		}
-	}
-	return best
-}
-
 // Served reports whether any node has a worker that takes batches of a generation. It does not block.
 func (d *Dispatcher) Served(generation uint64) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.choose(generation).node != 0
+	return d.view.Load().choose(time.Now(), d.o.Self, generation, nil).node != 0
 }
 
 // Workers lists the workers of an application that are connected to this node. It does not block.
 func (d *Dispatcher) Workers(of string) (all []app.Worker) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, s := range d.sessions[of] {
-		w := s.report
-		w.Draining, w.InFlight = s.credits.draining, len(s.credits.inFlight)
-		all = append(all, w)
+	for _, s := range d.view.Load().statuses[of] {
+		all = append(all, s.read())
 	}
 	return all
 }
 
-// submit queues a request for this node's workers. done runs once, and must not block.
-func (d *Dispatcher) submit(q Request, done func(Response)) {
-	bytes := int64(proto.Size(q.Batch))
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	p := d.pools[q.Generation]
-	if p == nil {
-		done(Response{})
-		return
-	}
-	p.enqueue(&job{Request: q, bytes: bytes, queued: time.Now(), done: done})
-	step(p)
-}
-
-// step carries out the decisions of a pool. The caller holds the lock.
-func step(p *pool) {
-	assigned, returned := p.step(time.Now())
-	for _, a := range assigned {
-		a.to.send(a.job)
-	}
-	for _, j := range returned {
-		j.done(Response{})
+func (d *Dispatcher) broadcast(a announcement) {
+	for _, node := range d.o.Peers() {
+		d.o.System.On(node, kindName, actorName, actors.AnyEpoch).Tell(a)
 	}
 }
 
-// wake ends the waits for a worker. The caller holds the lock.
-func (d *Dispatcher) wake() {
-	close(d.changed)
-	d.changed = make(chan struct{})
-}
+// wake ends the waits for a worker.
+func (d *Dispatcher) wake() { close(*d.changed.Swap(new(make(chan struct{})))) }

@@ -1,10 +1,11 @@
 // Package dispatch carries batches from the tasks of any node to the workers connected to any node, and their results back.
 //
-//	Run → the node with the most free capacity → (link → actor) → pool: wait for a credit → session → worker
-//	worker → session: decode, CheckResult → pool: free the credit → (link) → Run returns
+//	Run → actor: the node with the most free capacity → (Run → link → its actor) → pool: wait for a credit → session → worker
+//	worker → session: decode, CheckResult → actor → pool: free the credit → (link) → Run returns
 //
 // Workers are grouped by generation, a random number that stands for one version of one application. Each node announces the capacity
-// of its generations to the others. pool and CheckResult are pure; the goroutines of tasks and streams call pool under one lock.
+// of its generations to the others. One supervised actor on each node, dispatch/workers, owns the workers, queues and announcements, and
+// publishes a view of them. pool, view.choose and CheckResult decide, and read no clock. The goroutines of tasks and streams do all waiting.
 //
 // Invariants:
 //   - Each request gets exactly one response, and a result in it has passed CheckResult.
@@ -14,6 +15,8 @@
 //     eighth, or one batch. A worker whose user is over a quota gets no batch.
 //   - A large result stays charged as a request until its task has passed it on: see Lease.
 //   - Only a worker's own goroutines wait for its stream.
+//   - A crash of the actor ends the streams of its workers with a retryable error, and frees their memory. Their batches are sent again,
+//     and none is blamed for it.
 //
 // It must not know definitions, ACLs or error policies.
 package dispatch

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"time"
 
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
@@ -84,33 +85,34 @@ func (s *session) take(in message) error {
 	case *apiv1.WorkRequest_Log:
 		s.log.Log(context.Background(), logLevels[m.Log.Level], "worker log", "text", fmt.Sprintf("%.*s", maxLogRunes, m.Log.Text))
 	}
-	s.messages, s.bytes = s.messages+1, s.bytes+len(in.bytes)
+	s.messages++
+	s.bytes += len(in.bytes)
 	return nil
 }
 
 // logLevels yields info for any other name.
 var logLevels = map[string]slog.Level{"debug": slog.LevelDebug, "warn": slog.LevelWarn, "error": slog.LevelError}
 
+// takeResult checks a result here, because that takes time for each of its messages, and passes it on to the actor.
 func (s *session) takeResult(r *apiv1.WorkResult, in message) error {
-	s.d.mu.Lock()
-	j := s.credits.find(r.BatchId)
-	s.d.mu.Unlock()
-	if j == nil {
+	for len(s.assigned) > 0 {
+		s.batches = append(s.batches, <-s.assigned)
+	}
+	i := slices.IndexFunc(s.batches, func(b *apiv1.WorkBatch) bool { return b.Id == r.BatchId })
+	if i < 0 {
 		return violation(fmt.Errorf("a result names batch %d, which the worker does not have", r.BatchId))
 	}
-	actors, err := CheckResult(j.Batch, r)
+	actors, err := CheckResult(s.batches[i], r)
 	if err != nil {
 		return violation(err)
 	}
-	s.d.mu.Lock()
-	defer s.d.mu.Unlock()
+	s.batches = slices.Delete(s.batches, i, i+1)
+	var handled int64
 	for i := range actors {
-		s.report.Messages += int64(actors[i].Handled)
+		handled += int64(actors[i].Handled)
 	}
-	s.meter(Use{Written: len(in.bytes), Busy: time.Since(s.heard)})
-	s.credits.finish(s.heard, j)
-	j.done(Response{Result: r, Took: s.heard.Sub(j.assigned), Lease: in.lease})
-	step(s.pool)
+	s.status.messages.Add(handled)
+	s.actor.Tell(result{conn: s, of: r, lease: in.lease, read: s.heard, use: Use{Written: len(in.bytes), Busy: time.Since(s.heard)}})
 	return nil
 }
 
@@ -119,13 +121,14 @@ func (s *session) takeHeartbeat(h *apiv1.WorkerHeartbeat) {
 	if !plausible {
 		return
 	}
-	s.d.mu.Lock()
-	defer s.d.mu.Unlock()
-	s.report.CPUSeconds, s.report.MemoryBytes = h.CpuSeconds, h.ResidentBytes
-	if elapsed := s.heard.Sub(s.sample.at); elapsed >= HeartbeatInterval/2 {
+	report := *s.status.report.Load()
+	report.CPUSeconds = h.CpuSeconds
+	report.MemoryBytes = h.ResidentBytes
+	if elapsed := s.heard.Sub(s.sample.at); elapsed >= HeartbeatInterval/2 { // heartbeats that arrive together give no usable rate
 		if !s.sample.at.IsZero() {
-			s.report.CPUCores = max(0, h.CpuSeconds-s.sample.seconds) / elapsed.Seconds()
+			report.CPUCores = max(0, h.CpuSeconds-s.sample.seconds) / elapsed.Seconds()
 		}
 		s.sample = cpuSample{s.heard, h.CpuSeconds}
 	}
+	s.status.report.Store(&report)
 }

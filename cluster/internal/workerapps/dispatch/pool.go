@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
+	"github.com/millstream-io/millstream/proto/fault"
 )
 
 // queueTime is how long a batch waits for a credit before its task chooses a node again.
@@ -59,10 +60,24 @@ func (w *credits) finish(now time.Time, j *job) {
 	}
 }
 
-// overdue returns the batch that has exceeded its timeout, or nil.
-func (w *credits) overdue(now time.Time) *job {
-	if len(w.inFlight) > 0 && now.Sub(w.inFlight[0].started) > w.inFlight[0].Timeout {
-		return w.inFlight[0]
+// excuse starts the timeout anew at a time until which the node has not read the worker's stream.
+func (w *credits) excuse(until time.Time) {
+	if len(w.inFlight) > 0 && until.After(w.inFlight[0].started) {
+		w.inFlight[0].started = until
+	}
+}
+
+// checkTimeouts returns why a worker that was last heard at heard must be disconnected, or nil. One that has batches may be
+// silent, because its handler may keep it from sending heartbeats.
+func (w *credits) checkTimeouts(now, heard time.Time) error {
+	if len(w.inFlight) > 0 {
+		if j := w.inFlight[0]; now.Sub(j.started) > j.Timeout {
+			return fault.New(fault.RequestTimedOut, "a batch of actor type %s has had no result for %s", j.Batch.Type, j.Timeout).
+				WithHint("look for a handler that hangs, or raise the timeout of the type")
+		}
+	} else if now.Sub(heard) > SessionTimeout {
+		return fault.New(fault.RequestTimedOut, "the worker has sent nothing for %s", SessionTimeout).
+			WithHint("send a heartbeat every %s", HeartbeatInterval)
 	}
 	return nil
 }

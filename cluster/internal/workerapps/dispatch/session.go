@@ -1,16 +1,32 @@
 package dispatch
 
+// A session is the worker's side of the actor. It has three goroutines: a reader and a writer, which wait for the stream,
+// and that of Serve, which decodes and checks what the worker sends. So the actor neither waits for a worker
+// nor decodes its bytes.
+//
+//	stream → reader → Serve → result, drain, leave, tick → actor → out → writer → stream
+//
+// Example: a worker has one batch when a new version retires it. Serve sends drain, and the actor puts a WorkerDrain
+// into out. The worker's result passes Serve and reaches the actor, which has no batch left there and responds to the
+// join. Serve returns the reason of the drain.
+//
+// Special cases:
+//   - Serve returns only after the join has its response, also when the stream breaks. By then the worker is unlisted
+//     and its memory is free, and the actor calls the stream no more.
+//   - A crash of the actor ends the stream with a retryable error. The next incarnation would not know the batches that
+//     the worker has, and a worker drops them when it reconnects.
+//   - Results do not count against the limits of a tick, because credits bound them.
+//   - Time in which the reader waits for the node's memory is no silence of the worker: see Stream.HeldUp.
+
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
-	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/cluster/app"
-	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -68,51 +84,173 @@ type Registration struct {
 	Reason  func() error
 }
 
-// session serves one worker. The dispatcher's lock guards pool, credits and report; the rest belongs to the goroutine of Serve.
+// session serves one worker. The actor uses it only as a connection.
 type session struct {
 	Registration
-	d      *Dispatcher
+	actor  actors.Ref
 	stream Stream
 	log    *slog.Logger
-	out    chan *apiv1.WorkResponse
+	status status
 
-	pool    *pool
-	credits credits
-	report  app.Worker
+	// The actor's side fills these, and none of them makes it wait.
+	accepted chan struct{}
+	out      chan *apiv1.WorkResponse // for the writer
+	assigned chan *apiv1.WorkBatch    // the batches in out once more, to check their results
+	ended    chan disconnected        // the response to the join
 
-	ending          error // with which the stream ends after a drain
+	// These belong to the goroutine of Serve.
+	batches         []*apiv1.WorkBatch // taken from assigned, and without a result
+	draining        bool
+	drainReason     error
 	heard, beat     time.Time
 	sample          cpuSample
 	messages, bytes int // that count against the limits of a tick
 }
 
 // Serve sends batches to a worker until it has drained or is lost, and returns the error that ends its stream.
-func (d *Dispatcher) Serve(ctx context.Context, r Registration, stream Stream) (err error) {
+func (d *Dispatcher) Serve(ctx context.Context, r Registration, stream Stream) error {
 	now := time.Now()
 	s := &session{
-		Registration: r, d: d, stream: stream, heard: now, beat: now,
-		log:    d.o.Logger.With("app", r.App, "worker", r.Name, "version", r.Version),
-		out:    make(chan *apiv1.WorkResponse, r.InFlight+3), // also the registration, a heartbeat and a drain
-		report: app.Worker{Name: r.Name, Version: r.Version, Runtime: r.Runtime, Node: d.o.Self, ConnectedMs: d.o.Now().UnixMilli()},
+		Registration: r, actor: d.actor, stream: stream, heard: now, beat: now,
+		log:      d.o.Logger.With("app", r.App, "worker", r.Name, "version", r.Version),
+		accepted: make(chan struct{}),
+		out:      make(chan *apiv1.WorkResponse, r.InFlight+3), // also the registration, a heartbeat and a drain
+		assigned: make(chan *apiv1.WorkBatch, r.InFlight),
+		ended:    make(chan disconnected, 1),
 	}
-	s.credits = credits{limit: r.InFlight, send: s.sendBatch, account: d.o.Memory.Account(stream.Client())}
-	s.meter(Use{}) // connecting again does not avoid the quota
-	s.send(&apiv1.WorkResponse{Kind: &apiv1.WorkResponse_Registered{Registered: r.Response}})
-	if err := s.join(); err != nil {
-		return err
-	}
-	defer func() {
-		if lost := s.leave(err); lost > 0 {
-			s.log.Warn("worker lost", "batches", lost, "err", err)
-		} else {
-			s.log.Info("worker disconnected", "err", err)
+	s.status.report.Store(&app.Worker{
+		Name: r.Name, Version: r.Version, Runtime: r.Runtime, Node: d.o.Self, ConnectedMs: d.o.Now().UnixMilli(),
+	})
+	account := d.o.Memory.Account(stream.Client())
+	d.ask(join{r, s, account, &s.status}, func(m any, err error) {
+		if err != nil {
+			account.Release() // an incarnation that has ended cannot, and it charges nothing more
+			m = disconnected{joinError(err), int(s.status.inFlight.Load())}
 		}
-	}()
+		s.ended <- m.(disconnected)
+	})
+	select {
+	case <-s.accepted:
+	case end := <-s.ended:
+		return end.why
+	}
 	s.log.Info("worker connected", "runtime", r.Runtime)
+	end := s.run(ctx)
+	if end.batches > 0 {
+		s.log.Warn("worker lost", "batches", end.batches, "err", end.why)
+	} else {
+		s.log.Info("worker disconnected", "err", end.why)
+	}
+	return end.why
+}
+
+var (
+	errClosing    = fault.New(fault.Closing, "the node is closing").WithHint("connect again, or to another node")
+	errRestarting = fault.New(fault.AppNotRunning, "the node's dispatcher has crashed, and is restarting").
+			WithHint("connect again, or to another node")
+)
+
+// joinError translates the errors of the actor system for a worker, so that it reconnects.
+func joinError(err error) error {
+	switch fault.CodeOf(err) {
+	case fault.LeaderNotAvailable:
+		return errRestarting
+	case fault.Closing, fault.NotLeader:
+		return errClosing
+	}
+	return err
+}
+
+// run returns when the actor has disconnected the worker, or has crashed.
+func (s *session) run(ctx context.Context) disconnected {
+	// This is for a panic on this goroutine, which the gateway survives: the worker must not keep its batches. After a
+	// return, the worker is disconnected already.
+	defer s.actor.Tell(leave{conn: s})
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	return s.run(ctx, stream)
+	received := make(chan message)
+	reading := s.stream.Spawn(func() error { return read(ctx, s.stream, received) })
+	writing := s.stream.Spawn(func() error { return write(ctx, s.stream, s.out) })
+	ticker := time.NewTicker(tickInterval)
+	defer ticker.Stop()
+	retired, closing := s.Retired, s.stream.Closing()
+	var graceOver <-chan time.Time
+	var err error
+	for err == nil {
+		next := received
+		if flooding := s.messages >= messagesPerTick || s.bytes >= bytesPerTick; flooding {
+			next = nil
+		}
+		select {
+		case end := <-s.ended:
+			return end
+		case m := <-next:
+			err = s.take(m)
+		case <-ticker.C:
+			s.tick(time.Now())
+		case <-retired:
+			retired = nil
+			s.drain(s.Reason())
+		case <-closing:
+			closing = nil
+			graceOver = time.After(closingGrace)
+			s.drain(errClosing)
+		case <-graceOver:
+			err = errClosing
+		case err = <-reading:
+		case err = <-writing:
+		}
+	}
+	if errors.Is(err, io.EOF) { // the worker has closed its side, which is no error
+		err = s.drainReason
+	}
+	s.actor.Tell(leave{s, err})
+	return <-s.ended
 }
+
+// drain stops the batches for the worker. reason is nil if the worker has asked for that. The first reason counts.
+func (s *session) drain(reason error) {
+	if s.draining {
+		return
+	}
+	s.draining = true
+	s.drainReason = reason
+	s.actor.Tell(drain{s, reason})
+}
+
+// tick renews the limits of a tick, sends heartbeats, and has the actor check the timeouts.
+func (s *session) tick(now time.Time) {
+	s.messages = 0
+	s.bytes = max(0, s.bytes-bytesPerTick) // a large message uses up several ticks
+
+	beatIsDue := now.Sub(s.beat) > HeartbeatInterval-tickInterval/2 // ticks are not exact
+	if beatIsDue && len(s.out) == 0 {
+		s.beat = now
+		s.send(&apiv1.WorkResponse{Kind: &apiv1.WorkResponse_Heartbeat{Heartbeat: &apiv1.WorkerHeartbeat{}}})
+	}
+	heldUp := s.stream.HeldUp()
+	if heldUp.After(s.heard) {
+		s.heard = heldUp
+	}
+	s.actor.Tell(tick{conn: s, at: now, heard: s.heard, heldUp: heldUp})
+}
+
+func (s *session) accept() {
+	s.send(&apiv1.WorkResponse{Kind: &apiv1.WorkResponse_Registered{Registered: s.Response}})
+	close(s.accepted)
+}
+
+// sendBatch finds room in assigned: a batch there has a credit, which only a result frees, and takeResult empties it first.
+func (s *session) sendBatch(b *apiv1.WorkBatch) {
+	s.assigned <- b
+	s.send(&apiv1.WorkResponse{Kind: &apiv1.WorkResponse_Batch{Batch: b}})
+}
+
+func (s *session) sendDrain(reason error) {
+	s.send(&apiv1.WorkResponse{Kind: &apiv1.WorkResponse_Drain{Drain: &apiv1.WorkerDrain{Reason: wire.ErrorOf(reason)}}})
+}
+
+func (s *session) meter(use Use) time.Duration { return s.stream.Meter(use) }
 
 // send does not block. The channel is full only if a worker guesses the ids of batches that it has not read, and it then times out.
 func (s *session) send(m *apiv1.WorkResponse) {
@@ -121,63 +259,6 @@ func (s *session) send(m *apiv1.WorkResponse) {
 	default:
 	}
 }
-
-// sendBatch is called with the dispatcher's lock.
-func (s *session) sendBatch(j *job) {
-	s.send(&apiv1.WorkResponse{Kind: &apiv1.WorkResponse_Batch{Batch: j.Batch}})
-	s.meter(Use{Read: int(j.bytes)})
-}
-
-// meter charges the quotas. A worker that is over one gets no further batch. Its results are still read, because a delay there would
-// count against the timeout of its batches. The caller holds the dispatcher's lock, once the session has joined.
-func (s *session) meter(use Use) {
-	if throttleTime := s.stream.Meter(use); throttleTime > 0 {
-		s.credits.throttledUntil = time.Now().Add(throttleTime)
-	} else {
-		s.credits.throttledUntil = time.Time{}
-	}
-}
-
-func (s *session) run(ctx context.Context, stream Stream) (err error) {
-	received := make(chan message)
-	reading := stream.Spawn(func() error { return read(ctx, stream, received) })
-	writing := stream.Spawn(func() error { return write(ctx, stream, s.out) })
-	ticker := time.NewTicker(tickInterval)
-	defer ticker.Stop()
-	retired, closing := s.Retired, stream.Closing()
-	var graceOver <-chan time.Time
-	for err == nil {
-		if s.drained() {
-			return s.ending
-		}
-		next := received
-		if s.messages >= messagesPerTick || s.bytes >= bytesPerTick {
-			next = nil
-		}
-		select {
-		case m := <-next:
-			err = s.take(m)
-		case <-ticker.C:
-			err = s.tick(time.Now())
-		case <-retired:
-			retired = nil
-			s.drain(s.Reason())
-		case <-closing:
-			closing, graceOver = nil, time.After(closingGrace)
-			s.drain(errClosing)
-		case <-graceOver:
-			err = errClosing
-		case err = <-reading:
-		case err = <-writing:
-		}
-	}
-	if errors.Is(err, io.EOF) {
-		return s.ending
-	}
-	return err
-}
-
-var errClosing = fault.New(fault.Closing, "the node is closing").WithHint("connect again, or to another node")
 
 // message is an encoded WorkRequest.
 type message struct {
@@ -212,114 +293,4 @@ func write(ctx context.Context, stream Stream, from <-chan *apiv1.WorkResponse) 
 			return ctx.Err()
 		}
 	}
-}
-
-func (s *session) join() error {
-	d := s.d
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if len(d.sessions[s.App]) >= maxWorkers {
-		return fault.New(fault.ThrottlingQuotaExceeded, "application %q has %d workers on this node, which is the limit", s.App, maxWorkers).
-			WithHint("connect to another node, or stop a worker")
-	}
-	if d.pools[s.Generation] == nil {
-		d.pools[s.Generation] = &pool{memory: d.o.Memory.Limit()}
-	}
-	s.pool, d.sessions[s.App] = d.pools[s.Generation], append(d.sessions[s.App], s)
-	s.pool.workers = append(s.pool.workers, &s.credits)
-	d.announce()
-	d.wake()
-	step(s.pool)
-	return nil
-}
-
-// leave gives the worker's batches back, and returns their number.
-func (s *session) leave(why error) int {
-	d := s.d
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.sessions[s.App] = slices.DeleteFunc(d.sessions[s.App], func(o *session) bool { return o == s }); len(d.sessions[s.App]) == 0 {
-		delete(d.sessions, s.App)
-	}
-	if s.pool.remove(&s.credits); len(s.pool.workers) == 0 {
-		delete(d.pools, s.Generation)
-	}
-	s.credits.account.Release()
-	d.announce()
-	step(s.pool)
-	for _, j := range s.credits.inFlight {
-		j.done(Response{Lost: s.describeLoss(why)})
-	}
-	return len(s.credits.inFlight)
-}
-
-// describeLoss returns "" for a loss that no batch can have caused.
-func (s *session) describeLoss(why error) string {
-	if stall, ok := errors.AsType[budget.Stall](why); ok && stall.Contended { // it may only have been busy
-		return ""
-	}
-	switch fault.CodeOf(why) {
-	case fault.Closing, fault.AuthenticationFailed, fault.ThrottlingQuotaExceeded:
-		return ""
-	case fault.RequestTimedOut, fault.InvalidRequest:
-		return fmt.Sprintf("worker %s was disconnected: %s", s.Name, fault.WordsOf(why).Message)
-	}
-	return fmt.Sprintf("worker %s has exited or lost its connection", s.Name)
-}
-
-// drain stops the batches for the worker. reason is nil if the worker has asked for that.
-func (s *session) drain(reason error) {
-	s.d.mu.Lock()
-	defer s.d.mu.Unlock()
-	if s.credits.draining {
-		return
-	}
-	s.credits.draining, s.ending = true, reason
-	s.send(&apiv1.WorkResponse{Kind: &apiv1.WorkResponse_Drain{Drain: &apiv1.WorkerDrain{Reason: wire.ErrorOf(reason)}}})
-	s.d.announce()
-	step(s.pool)
-}
-
-func (s *session) drained() bool {
-	s.d.mu.Lock()
-	defer s.d.mu.Unlock()
-	return s.credits.draining && len(s.credits.inFlight) == 0
-}
-
-// excuse starts the timeouts anew at a time until which the node has not read the worker's stream. The caller holds the lock.
-func (s *session) excuse(until time.Time) {
-	if until.After(s.heard) {
-		s.heard = until
-	}
-	if jobs := s.credits.inFlight; len(jobs) > 0 && until.After(jobs[0].started) {
-		jobs[0].started = until
-	}
-}
-
-// tick checks the timeouts, and sends heartbeats and announcements.
-func (s *session) tick(now time.Time) error {
-	s.messages, s.bytes = 0, max(0, s.bytes-bytesPerTick)
-	if now.Sub(s.beat) > HeartbeatInterval-tickInterval/2 && len(s.out) == 0 {
-		s.beat = now
-		s.send(&apiv1.WorkResponse{Kind: &apiv1.WorkResponse_Heartbeat{Heartbeat: &apiv1.WorkerHeartbeat{}}})
-	}
-	s.d.mu.Lock()
-	defer s.d.mu.Unlock()
-	s.excuse(s.stream.HeldUp())
-	if j := s.credits.overdue(now); j != nil {
-		return fault.New(fault.RequestTimedOut, "a batch of actor type %s has had no result for %s", j.Batch.Type, j.Timeout).
-			WithHint("look for a handler that hangs, or raise the timeout of the type")
-	}
-	if len(s.credits.inFlight) == 0 && now.Sub(s.heard) > SessionTimeout {
-		return fault.New(fault.RequestTimedOut, "the worker has sent nothing for %s", SessionTimeout).
-			WithHint("send a heartbeat every %s", HeartbeatInterval)
-	}
-	if !s.credits.throttledUntil.IsZero() { // one throttle time is capped, and the quota may have changed
-		s.meter(Use{})
-	}
-	if now.Sub(s.d.announced) >= announceInterval {
-		s.d.announce()
-	}
-	step(s.pool)
-	return nil
 }
