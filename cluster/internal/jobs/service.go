@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/cluster/observe/jobreport"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
@@ -29,6 +30,8 @@ const (
 
 // Config is what a Service needs of its node. No function but Define may block.
 type Config struct {
+	System *actors.System // runs the reconciler; only Start and Close use it
+
 	Table     func() *placement.Table
 	NextTable func() <-chan struct{} // closed when the next table is published
 	Define    func(context.Context, []definition.Change) error
