@@ -173,7 +173,7 @@ func (m *Member) openBroker() (err error) {
 	}
 	m.jobService = jobs.NewService(jobs.Config{
 		Table: m.table.Load, NextTable: m.metadata.NextTable, Define: m.metadata.Define, Reserved: m.appStatus.Reserved,
-		Coordinates: m.groups.Term, Now: m.config.Now, Logger: m.config.Logger,
+		System: m.system, Coordinates: m.groups.Term, Now: m.config.Now, Logger: m.config.Logger,
 	})
 	m.jobService.Offer(m.fanout)
 	status.OfferTraces(m.fanout, m.apps.Traces, m.jobService)
