@@ -5,5 +5,7 @@
 // Invariants: a name has at most one run at a time. Each pass compares the whole desired state with the whole actual state, so a new
 // incarnation of the actor needs no history, and runs continue while it restarts.
 //
+// The reconciler of package jobs starts no runs, and shares only Restarts and TellChanges.
+//
 // It must not know what a definition means.
 package reconcile

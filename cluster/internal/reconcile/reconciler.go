@@ -17,8 +17,8 @@ import (
 // actorName is the name of the one activation of a reconciler's kind.
 const actorName = "reconciler"
 
-// restarts never gives up: no other node can start and stop the runs of this node.
-var restarts = supervise.Policy{
+// Restarts is the policy of a reconciler. It never gives up, because no other node can do the work of this one.
+var Restarts = supervise.Policy{
 	Restarts: math.MaxInt, Within: 10 * time.Minute, Pause: 100 * time.Millisecond, MaxPause: 30 * time.Second, Jitter: 0.2,
 }
 
@@ -61,7 +61,7 @@ type pass struct{}
 func New(c Config) *Reconciler {
 	r := &Reconciler{c: c, active: map[string]*run{}}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
-	c.System.Register(actors.Kind{Name: c.Kind, New: r.newActor, Restart: restarts})
+	c.System.Register(actors.Kind{Name: c.Kind, New: r.newActor, Restart: Restarts})
 	return r
 }
 
@@ -69,7 +69,7 @@ func New(c Config) *Reconciler {
 func (r *Reconciler) Start() error {
 	ref, err := r.c.System.Activate(r.c.Kind, actorName, 1)
 	if err == nil {
-		r.wg.Go(func() { r.forwardChanges(ref) })
+		r.wg.Go(func() { TellChanges(r.ctx, r.c.Changed, ref, pass{}) })
 	}
 	return err
 }
@@ -84,15 +84,15 @@ func (r *Reconciler) Stop() (wait func()) {
 	}
 }
 
-// forwardChanges requests a pass for each version of the metadata. A request that is dropped during a restart does no harm, because
-// every incarnation begins with a pass.
-func (r *Reconciler) forwardChanges(to actors.Ref) {
+// TellChanges tells an actor m at once and after each change of the metadata, until ctx ends. next is as Config.Changed. m is dropped
+// while the actor restarts, so each incarnation must begin by reading the metadata.
+func TellChanges(ctx context.Context, next func() <-chan struct{}, to actors.Ref, m any) {
 	for {
-		changed := r.c.Changed()
-		to.Tell(pass{})
+		changed := next() // first, so that a change after the actor's reading is not missed
+		to.Tell(m)
 		select {
 		case <-changed:
-		case <-r.ctx.Done():
+		case <-ctx.Done():
 			return
 		}
 	}
