@@ -1,56 +1,125 @@
 package jobs
 
+// The reconciler is the supervised actor jobs/reconciler. It orders all that writes entries: passes, which bring the entries
+// of all jobs up to date, and requests to forget a job. It runs one of them at a time on the actor system's pool, and
+// schedule decides which and when. storing.go has what they do.
+//
+// The order matters because both first decide and then write. A forget drops the entry of a failed job, and then evicts the
+// job from memory; a pass between those two steps would find a job without an entry, and store it again.
+//
+// A crash loses nothing. The statuses belong to the Service and the entries to the metadata, and each incarnation begins
+// with a pass, which makes up for the notices that were dropped meanwhile. A request to forget fails with an error that
+// makes the Port repeat it.
+
 import (
 	"context"
+	"log/slog"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/observe/jobreport"
-	"github.com/millstream-io/millstream/proto/backoff"
+	"github.com/millstream-io/millstream/actors"
 )
 
-// storeGap is the wait after a change of entries. It bounds the writes to the metadata that jobs can cause.
-const storeGap = 200 * time.Millisecond
+// The messages of the reconciler.
+type (
+	statusChanged struct{} // an instance has started or ended
+	tableChanged  struct{}
+	alarmRang     struct{}
 
-// Start begins to keep the entries of this coordinator's jobs up to date.
-func (s *Service) Start() {
-	var ctx context.Context
-	ctx, s.stop = context.WithCancel(context.Background())
-	s.work.Go(func() { s.run(ctx) })
-}
-
-// Close ends that, and waits for it. The Service may be nil, or not started.
-func (s *Service) Close() {
-	if s != nil && s.stop != nil {
-		s.stop()
-		s.work.Wait()
+	// forgetJob is a request. Its response is forgotten.
+	forgetJob struct {
+		name     string
+		deadline time.Time
 	}
+	forgotten struct{ err error }
+
+	// The results of the work on the pool.
+	passEnded struct {
+		hasJobs bool
+		err     error
+	}
+	forgetEnded struct {
+		asker actors.Asker
+		err   error
+	}
+)
+
+type reconciler struct {
+	// These block, and run only on the pool. ctx ends when the Service closes.
+	pass   func(context.Context) passEnded
+	forget func(ctx context.Context, name string) error
+	ctx    context.Context
+	log    *slog.Logger
+
+	schedule schedule
+	forgets  []waitingForget // oldest first
+	alarm    actors.Alarm
+	failing  bool // the last pass has failed
 }
 
-func (s *Service) signal() {
-	select {
-	case s.changed <- struct{}{}:
+type waitingForget struct {
+	forgetJob
+	asker actors.Asker
+}
+
+// Receive implements actors.Actor.
+func (r *reconciler) Receive(c actors.Context, m any) {
+	switch m := m.(type) {
+	case actors.Started, statusChanged:
+		r.schedule.statusChanged = true
+	case tableChanged:
+		r.schedule.tableChanged = true
+	case alarmRang:
+		r.alarm.Rang()
+	case forgetJob:
+		r.forgets = append(r.forgets, waitingForget{m, c.Asker()})
+	case passEnded:
+		r.endPass(c.Now(), m)
+	case forgetEnded:
+		r.endForget(c, m)
+	case actors.Stopping:
+		return
 	default:
+		c.Unknown(m)
+	}
+	r.advance(c)
+}
+
+// advance starts the next work, or sets the alarm for it.
+func (r *reconciler) advance(c actors.Context) {
+	for len(r.forgets) > 0 && !r.forgets[0].asker.Open() { // its deadline has passed
+		r.forgets = r.forgets[1:]
+	}
+	work, wakeAt := r.schedule.next(c.Now(), len(r.forgets) > 0)
+	r.alarm.Set(c, wakeAt, alarmRang{})
+	switch work {
+	case passWork:
+		c.Go(func() any { return r.pass(r.ctx) })
+	case forgetWork:
+		r.startForget(c)
+	case noWork:
 	}
 }
 
-// run has no timer in a cluster without jobs.
-func (s *Service) run(ctx context.Context) {
-	for failing := false; ctx.Err() == nil; {
-		var due <-chan time.Time
-		next := s.c.NextTable()
-		if names := s.names(); len(names) > 0 {
-			err := s.reconcile(ctx, names)
-			if err != nil && !failing && ctx.Err() == nil {
-				s.c.Logger.Warn("the list of jobs is not updated", "err", err)
-			}
-			failing, next, due = err != nil, nil, time.After(jobreport.StatusInterval)
-			_ = backoff.Sleep(ctx, storeGap) // the loop ends with ctx
-		}
-		select {
-		case <-next:
-		case <-due:
-		case <-s.changed:
-		case <-ctx.Done():
-		}
+func (r *reconciler) endPass(now time.Time, m passEnded) {
+	if m.err != nil && !r.failing { // once for each outage, and not for each pass
+		r.log.Warn("the list of jobs is not updated", "err", m.err)
 	}
+	r.failing = m.err != nil
+	r.schedule.passEnded(now, m.hasJobs)
+}
+
+func (r *reconciler) startForget(c actors.Context) {
+	f := r.forgets[0]
+	r.forgets = r.forgets[1:]
+	timeout := f.deadline.Sub(c.Now())
+	c.Go(func() any {
+		ctx, cancel := context.WithTimeout(r.ctx, timeout)
+		defer cancel()
+		return forgetEnded{f.asker, r.forget(ctx, f.name)}
+	})
+}
+
+func (r *reconciler) endForget(c actors.Context, m forgetEnded) {
+	r.schedule.forgetEnded()
+	c.ReplyTo(m.asker, forgotten{m.err})
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/actors"
@@ -54,15 +55,16 @@ type Service struct {
 	weight int
 	ofUser map[string]int // the weight by user
 
-	storing sync.Mutex    // held from deciding on entries until the metadata has them
-	changed chan struct{} // signals that an entry may have to change
-	stop    context.CancelFunc
-	work    sync.WaitGroup
+	reconciler atomic.Pointer[actors.Ref] // to the zero Ref before Start, which may come after the first status
+	stop       context.CancelFunc
+	watching   sync.WaitGroup // the goroutine that tells the reconciler of new tables
 }
 
 // NewService returns a Service without jobs. It stores no entries before Start.
 func NewService(c Config) *Service {
-	return &Service{c: c, jobs: map[string]*job{}, ofUser: map[string]int{}, changed: make(chan struct{}, 1)}
+	s := &Service{c: c, jobs: map[string]*job{}, ofUser: map[string]int{}}
+	s.reconciler.Store(&actors.Ref{})
+	return s
 }
 
 // Exchange implements jobreport.Coordinator.
@@ -157,7 +159,7 @@ func (s *Service) takeStatus(from jobreport.Sender, name string, term uint64, m 
 	s.put(name, j)
 	in.channel.broken.Store(false)
 	if !known || status.Ended {
-		s.signal()
+		s.reconciler.Load().Tell(statusChanged{})
 	}
 	return nil
 }

@@ -27,9 +27,13 @@ func (s *Service) names() []string {
 	return slices.Compact(names)
 }
 
+// runPass brings the entries up to date. Only the reconciler calls it.
+func (s *Service) runPass(ctx context.Context) passEnded {
+	names := s.names()
+	return passEnded{hasJobs: len(names) > 0, err: s.reconcile(ctx, names)}
+}
+
 func (s *Service) reconcile(ctx context.Context, names []string) error {
-	s.storing.Lock()
-	defer s.storing.Unlock()
 	var changes []definition.Change
 	for _, name := range names {
 		if c, needed := s.changeOf(name); needed {
@@ -83,10 +87,8 @@ func (s *Service) evict(j *job) {
 	}
 }
 
-// forget removes a job of which no instance responds.
-func (s *Service) forget(ctx context.Context, name string) error {
-	s.storing.Lock()
-	defer s.storing.Unlock()
+// runForget removes a job of which no instance responds. Only the reconciler calls it.
+func (s *Service) runForget(ctx context.Context, name string) error {
 	j, _, err := s.find(name)
 	if err != nil {
 		return err
