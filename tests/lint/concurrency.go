@@ -12,7 +12,7 @@ var goroutineFolders = []string{
 	"actors/pool/...", "actors/link/...", "state/engine/...", "state/statetest", "cluster/gateway/...",
 	"cluster/client/...", "cluster/host/...", "cluster/internal/membership", "cmd/...", "tests/...", "benchmarks/...",
 	"cluster/security/login", "cluster/statements", "cluster/worker/...", "cluster/connectors/...", "cluster/observe/sampler",
-	"cluster/backup/...", "cluster/internal/jobs", "cluster/internal/reconcile", "cluster/internal/workerapps",
+	"cluster/backup/...", "cluster/internal/jobs", "cluster/internal/reconcile",
 	"cluster/internal/calls", "cluster/statements/transient/scan",
 	"cluster/internal/remotelog",
 	"cluster/internal/probe", "cluster/internal/memory",
@@ -25,10 +25,16 @@ var coreFolders = []string{
 	"cluster/internal/membership/founding", "topology/connect/origin", "cluster/observe/live",
 }
 
-// hosts are what keeps the changing state of a member beside the kinds: folders, and files of the composition root.
-// What is not there yet is covered once it is.
+// actorFiles hold an actor, or what it decides with, in a package whose other files may wait.
+var actorFiles = []string{
+	"cluster/internal/jobs/reconciler.go", "cluster/internal/jobs/schedule.go", "cluster/internal/workerapps/dispatch/actor.go",
+	"cluster/internal/workerapps/dispatch/pool.go", "cluster/internal/workerapps/dispatch/view.go",
+}
+
+// hosts are what keeps the changing state of a member beside the kinds: folders, or single files.
 var hosts = []string{
 	"cluster/app/host", "cluster/internal/subscription", "cluster/internal/directory", "cluster/internal/coordinators",
+	"cluster/internal/workerapps/dispatch",
 }
 
 // use is a forbidden use inside a file: what it is and where.
@@ -160,9 +166,9 @@ func channel(n ast.Node) string {
 	return ""
 }
 
-// plainActor looks at the kinds: their state belongs to the mailbox.
+// plainActor looks at the kinds and at actorFiles: their state belongs to the mailbox.
 func plainActor(s *source) []finding {
-	if s.test || !s.under(kinds...) {
+	if s.test || !s.under(kinds...) && !slices.Contains(actorFiles, s.path) {
 		return nil
 	}
 	return breaches("plain-actor", s, uses(s, func(n ast.Node) string {

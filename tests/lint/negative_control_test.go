@@ -93,6 +93,8 @@ var controls = []control{
 		"actors/task/a.go", "package task\nimport \"sync/atomic\"\ntype t struct{ m atomic.Bool }"},
 	{"plain-actor", "actors/task/a.go", "package task\nimport \"time\"\nfunc f() { time.Sleep(1) }",
 		"actors/task/a.go", "package task\nimport \"time\"\nvar d time.Duration"},
+	{"plain-actor", "cluster/internal/jobs/reconciler.go", "package jobs\nvar c chan int",
+		"cluster/internal/jobs/channel.go", "package jobs\nvar c chan int"},
 	{"lock-free-host", "cluster/internal/directory/a.go", "package directory\nimport \"sync\"\nvar m sync.Mutex",
 		"cluster/member.go", "package cluster\nimport \"sync\"\nvar m sync.Mutex"},
 	{"lock-free-host", "cluster/app/host/a.go", "package host\nimport \"sync\"\nvar m sync.Map",
