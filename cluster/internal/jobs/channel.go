@@ -1,5 +1,17 @@
 package jobs
 
+// A node never connects to a job, so a command travels in the response to a poll. send queues it and ends the open poll; without
+// one, the next poll ends at once. The call then waits in calls until deliver gets a reply with its id.
+//
+// Example: a poll is open, and two requests send the commands A and B. A ends the poll, and B stays queued. The instance polls
+// again and gets B at once. It may reply to B before A.
+//
+// Special cases:
+//   - A poll ends empty after jobreport.PollTime, or when a newer one replaces it.
+//   - If the connection of an open poll closes, all calls fail at once, and the instance counts as not responding until its
+//     next status. Callers thus notice a killed process without waiting for quietAfter.
+//   - respond is called without the lock, because it may lead straight to the next message of the instance.
+
 import (
 	"math/rand/v2"
 	"slices"

@@ -1,5 +1,13 @@
 package jobs
 
+// A command for a job becomes commands for its responsive instances. A description and a pause go to all of them, a drawing to
+// one, and a skip or a query to the owner of its task. All are sent before the first reply is awaited, so they run concurrently.
+//
+// Example: a request has three keys, in the tasks 0_0, 0_1 and 0_0, and two instances have one task each. rows asks only the owner
+// of 0_0, and returns the rows with the indexes 0 and 2. The Port then sends a further request for the second key.
+//
+// A frozen instance keeps its connection open. So await also watches its statuses, and gives up when those stop.
+
 import (
 	"cmp"
 	"context"
@@ -51,7 +59,10 @@ func (s *Service) await(ctx context.Context, p pending) (reply jobreport.Reply, 
 	for {
 		select {
 		case r := <-p.call.result:
-			if err := cmp.Or(r.err, decode(r.reply, p.call.maxBytes, &reply)); err != nil {
+			if r.err != nil {
+				return reply, r.err
+			}
+			if err := decode(r.reply, p.call.maxBytes, &reply); err != nil {
 				return jobreport.Reply{}, err
 			}
 			return reply, errorOf(reply.Error)

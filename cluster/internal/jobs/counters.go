@@ -64,6 +64,10 @@ const freshUptime = 2 * jobreport.StatusInterval
 
 // smoother turns the counters of an instance, which jump with each status, into ones that rise steadily, one interval late. The live
 // feed samples as often as a job reports, and would otherwise show rates of zero and of twice the truth.
+//
+// Example: a counter is reported as 1,000, and a second later as 3,000. From then on its value rises from 1,000: it is 2,000 after half
+// a second, and stays at 3,000 if the next status is late. If the first status that this coordinator gets is from an old instance, its
+// counts become the base, or they would show as one second's work.
 type smoother struct {
 	at       time.Time         // of the last status
 	from, to map[counter]int64 // the values at that time, and one interval later

@@ -103,6 +103,9 @@ func topicsOf(all []app.Traffic) (topics []string) {
 
 // judge returns the entry that the job should have, given the stored one, or false if it should have none. The instance that ends last
 // decides whether the job was stopped or has failed.
+//
+// Example: instance 1 stops cleanly at 0 s, and instance 2 was last heard at -3 s. Instance 2 ends last, at 7 s, so from then on the
+// job has failed. Had instance 1 stopped at 8 s, the job would have no entry.
 func (j *job) judge(now time.Time, e entry) (entry, bool) {
 	switch {
 	case len(j.instances) > 0:
@@ -115,8 +118,8 @@ func (j *job) judge(now time.Time, e entry) (entry, bool) {
 		t := cmp.Or(s.Failure, &app.Task{})
 		at := app.Offset{Topic: t.Topic, Partition: t.Partition, Offset: t.Offset}
 		e.Failure = failure{last.heard.UnixMilli(), last.problem(now), t.Task, at}
-	case e.failed():
-	case now.Sub(j.since) <= deadAfter:
+	case e.failed(): // an earlier coordinator, or this one before it evicted the job, has stored why
+	case now.Sub(j.since) <= deadAfter: // after a failover, the instances need time to find this node
 		return e, true
 	default:
 		e.Failure = failure{

@@ -1,5 +1,20 @@
 package jobs
 
+// A job's report is merged from the last statuses of its instances, and depends on how old they are:
+//
+//	responsive  heard within quietAfter, and its connection is not broken; its tasks are shown as it has reported them
+//	quiet       neither of the others; its tasks are shown as moving
+//	over        it has ended, or was not heard for deadAfter; the tasks of a dead one are shown as failed
+//
+// Several instances may claim a task, as during a rebalance. A responsive instance wins, and then the higher epoch.
+//
+// Example: instance 2 reports task 0_1 with epoch 1, and is killed. Within 4 s the task is moving, and after 10 s it has failed.
+// As soon as instance 1 reports it, it is running there, although the status of instance 2 is still kept.
+//
+// Special cases:
+//   - The list of tasks comes from the newest sub-topologies, and not from the claims. So a task that nobody runs is listed.
+//   - Instances that are over are kept for a while, since a description shows their errors. Their counters are left out.
+
 import (
 	"cmp"
 	"fmt"
@@ -39,6 +54,11 @@ type instance struct {
 	heard   time.Time
 	smooth  smoother
 	channel *channel
+}
+
+// is reports whether the instance, which may be nil, is this run of a process of this user.
+func (in *instance) is(run uint64, user string) bool {
+	return in != nil && in.run == run && in.from.User == user
 }
 
 func (in *instance) responsive(now time.Time) bool {
@@ -87,7 +107,8 @@ func (j *job) with(now time.Time, in instance) *job {
 		if old.over(now) {
 			ended++
 		}
-		if old.id != in.id && (!old.over(now) || ended <= maxEnded && now.Sub(old.heard) < keptEnded) {
+		isRecent := ended <= maxEnded && now.Sub(old.heard) < keptEnded // the newest come first
+		if old.id != in.id && (!old.over(now) || isRecent) {
 			next.instances = append(next.instances, old)
 		}
 	}
@@ -105,7 +126,8 @@ func (j *job) weight() int {
 	}
 	bytes, tasks := 0, 0
 	for i := range j.instances {
-		bytes, tasks = bytes+j.instances[i].bytes, max(tasks, countTasks(j.instances[i].status.Subs))
+		bytes += j.instances[i].bytes
+		tasks = max(tasks, countTasks(j.instances[i].status.Subs))
 	}
 	return bytes + tasks*taskBytes
 }

@@ -1,5 +1,20 @@
 package jobs
 
+// An instance sends three kinds of messages, and take tells them apart: a status, a reply to a command, and a poll, which has
+// neither. A status replaces the last one of its instance in a new job value, if the limits leave room for that. A poll stays
+// open until the instance's channel has a command.
+//
+// Example: instance 1 of "shop" sends its first status. The job is made, and the reconciler is told to store its entry. The
+// instance polls. A request sends a command, which ends the poll. The instance sends the reply, and polls again.
+//
+// Special cases:
+//   - An instance is the same only with the same id, run and user. A restarted process gets a new channel, so it never sees
+//     the commands of its predecessor, and no other user can take them.
+//   - Any message of an instance ends its open poll, because responses keep their order on a connection.
+//   - A reply is delivered even if this node is no longer the coordinator. Its caller is waiting here.
+//   - A job of an earlier term counts as unknown: another coordinator may have had newer statuses in between.
+//   - The limits of the node and of a user reject only growth, so a job that does not grow can always report.
+
 import (
 	"context"
 	"encoding/json"
@@ -88,7 +103,7 @@ func (s *Service) take(from jobreport.Sender, name string, text []byte) (*channe
 		return nil, invalid("a message of %d bytes cannot be read", len(text))
 	}
 	var own *channel
-	if in := s.last(name).instance(m.Instance); in != nil && in.run == m.Run && in.from.User == from.User {
+	if in := s.last(name).instance(m.Instance); in.is(m.Run, from.User) {
 		own = in.channel
 		own.deliver(m.ReplyTo, m.Reply)
 		own.release(nil)
@@ -144,12 +159,13 @@ func (s *Service) takeStatus(from jobreport.Sender, name string, term uint64, m 
 		j = &job{name: name, user: from.User, term: term, since: now}
 	}
 	was := j.instance(in.id)
-	known := was != nil && was.run == in.run && was.from.User == from.User
+	known := was.is(in.run, from.User)
 	if known {
 		if was.status.Ended { // overtaken by the final status, which comes on a new connection
 			return nil
 		}
-		in.channel, in.smooth = was.channel, was.smooth
+		in.channel = was.channel
+		in.smooth = was.smooth
 	}
 	in.smooth.take(now, &in.status)
 	j = j.with(now, in)
@@ -168,8 +184,10 @@ func (s *Service) takeStatus(from jobreport.Sender, name string, term uint64, m 
 func (s *Service) checkRoom(j *job) error {
 	weight := j.weight()
 	grows := weight - s.jobs[j.name].weight()
-	if len(j.instances) > maxInstances || weight > maxWeightOfJob ||
-		grows > 0 && (s.weight+grows > maxWeight || j.user != "" && s.ofUser[j.user]+grows > maxWeightOfUser) {
+	tooLarge := len(j.instances) > maxInstances || weight > maxWeightOfJob
+	nodeIsFull := s.weight+grows > maxWeight
+	userIsFull := j.user != "" && s.ofUser[j.user]+grows > maxWeightOfUser
+	if tooLarge || grows > 0 && (nodeIsFull || userIsFull) {
 		return fault.New(fault.PolicyViolation, "the node has no room for the status of another instance or task of job %q", j.name)
 	}
 	t := s.c.Table()
@@ -227,7 +245,8 @@ func (s *Service) find(name string) (*job, entry, error) {
 	s.mu.Lock()
 	j := s.jobs[name]
 	if j == nil || j.term != term {
-		if j = (&job{name: name, term: term, since: now}); stored {
+		j = &job{name: name, term: term, since: now}
+		if stored { // it is kept for its since: the instances have deadAfter from now to report
 			s.put(name, j)
 		}
 	}

@@ -1,5 +1,18 @@
 package jobs
 
+// A pass compares the stored entry of each job with the one that job.judge wants, and writes the differences at once. Each
+// change is a compare-and-set, so a former coordinator cannot overwrite what it has not seen. After an error, the next pass
+// decides anew.
+//
+// Example: "shop" reports, and a pass creates its entry. It then runs for a day without a write. Its last instance stops, and a
+// pass drops the entry. The next pass finds a job that has no entry and needs none, and evicts it from memory.
+//
+// Special cases:
+//   - An entry is rewritten only when its failure changes. Its topics are needed only without instances, and a failure stores
+//     the newest.
+//   - A failed job's statuses are evicted after keptEnded. Its entry then stands for it, until keptFailed.
+//   - A pass writes maxChanges at most, and leaves the rest to the next.
+
 import (
 	"context"
 	"maps"
@@ -65,11 +78,12 @@ func (s *Service) changeOf(name string) (c definition.Change, needed bool) {
 		return c, false
 	case err != nil:
 		c.Drop = true
-		return c, fault.CodeOf(err) == fault.UnknownApp
+		return c, fault.CodeOf(err) == fault.UnknownApp // any other error is a change of coordinator since the check above
 	case !stored:
 		c.Owner.Name = shorten(j.user, maxNameBytes)
 	case was.Failure.AtMs == e.Failure.AtMs:
-		if e.failed() && len(j.instances) > 0 && s.c.Now().Sub(time.UnixMilli(e.Failure.AtMs)) > keptEnded {
+		failedLongAgo := e.failed() && s.c.Now().Sub(time.UnixMilli(e.Failure.AtMs)) > keptEnded
+		if failedLongAgo && len(j.instances) > 0 {
 			s.evict(j)
 		}
 		return c, false

@@ -39,7 +39,14 @@ type Config struct {
 	Desired func() map[string]Job
 }
 
-// Reconciler runs the desired jobs, each on its own goroutine.
+// Reconciler runs the desired jobs, each on its own goroutine. A pass cancels the runs whose job is gone or has another key, and starts
+// the jobs that have no run. The end of a run requests the next pass.
+//
+// Example: the key of "q" changes from 1 to 2. The first pass only cancels the run. When that has returned, a second pass starts key 2,
+// so the two never overlap.
+//
+// The runs belong to the Reconciler and not to an incarnation of its actor, so that a crash stops none. For the same reason a run notes
+// its end in done: its message is dropped while the actor restarts.
 type Reconciler struct {
 	c      Config
 	ctx    context.Context
