@@ -52,7 +52,7 @@ func (l *ledger) wantJSON(actorType, method string) {
 // withJSON returns a selection with the JSON of its values. It leaves out an actor's messages from the first whose schema cannot be had
 // now, and sets the actor's result if none remains. It also leaves out what no longer fits into a batch.
 func (r *revision) withJSON(b *batch.Batch, s selection, results []batch.Result) selection {
-	out := selection{alone: s.alone, asJSON: s.asJSON, json: map[*batch.Message]converted{}}
+	out := selection{isolated: s.isolated, asJSON: s.asJSON, json: map[*batch.Message]converted{}}
 	bytes := 0
 	for _, p := range s.picks {
 		taken, err := 0, error(nil)

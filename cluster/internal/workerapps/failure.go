@@ -79,12 +79,18 @@ func clip(text string, bytes int) string {
 	return validText(text)
 }
 
-// onError is the error policy of an actor type, and of the nodes that write its mailbox and its outputs.
+// onError is the error policy of an actor type, and of the nodes that write its mailbox and its outputs. It notes the failure for the
+// status, and applies the type's policy, with three exceptions:
+//   - A handler's error from an earlier round is retried, since the new version or the resume may have cured it.
+//   - A record that cannot be encoded or decoded goes to the dead letters under "fail" and "retry" too. No handler will ever get it.
+//   - An input whose schema the owner may not read goes there even under "skip", because it may be valid.
+//
+// Example: under "fail", an exception blocks its actor, but an input that lacks the field with the id becomes a dead letter.
 func (h *handler) onError(_ context.Context, failed *plan.RecordError) plan.Decision {
 	a := h.program.app
 	r := a.s.revision(a.name)
 	e, fromHandler := errors.AsType[*messageError](failed.Err)
-	if r == nil || fromHandler && e.round != r.round() { // the new version gets its own attempt
+	if outdated := r == nil || fromHandler && e.round != r.round(); outdated {
 		return topology.RetryAfter(recheckDelay)
 	}
 	ofReader, isFromReader := errors.AsType[unreadableError](failed.Err)
@@ -104,7 +110,7 @@ func (h *handler) onError(_ context.Context, failed *plan.RecordError) plan.Deci
 		return topology.DeadLetter
 	case policy == policySkip:
 		return topology.Skip
-	case policy == policyDeadLetter || undeliverable: // no version of the handler would ever get it
+	case policy == policyDeadLetter || undeliverable:
 		return topology.DeadLetter
 	case policy == policyRetry && failed.Node.Kind == plan.KindActor:
 		return topology.RetryAfter(retryDelay)

@@ -1,5 +1,19 @@
 package workerapps
 
+// A task calls handle with the waiting messages of some actors. The ledger selects which of them go to a worker, the dispatcher
+// waits for the worker's result, and actorResult translates it for each actor. An actor with the zero batch.Result keeps its
+// messages, and the task offers them again. That is all that is needed for messages that were not selected, and for a batch that
+// found no worker.
+//
+// Example: actor "a" has three messages, and the worker handles them all. The second emits to a topic that the owner may not
+// write. The returned state includes that message, so nothing of the result is used, and the message becomes a suspect. The next
+// batch ends before it. In the one after that it is alone, and fails.
+//
+// Special cases:
+//   - A paused or held application waits and fails nothing. So does a task of a replaced program, until it is stopped.
+//   - An output that is only unavailable makes the actor wait, since the message is not at fault.
+//   - A stop that asks for JSON is no failure the first time: see conversion.go.
+
 import (
 	"bytes"
 	"context"
@@ -37,7 +51,7 @@ func (h *handler) handle(ctx context.Context, b *batch.Batch) ([]batch.Result, e
 			return results, nil
 		}
 	}
-	request := dispatch.Request{Generation: r.Generation, Timeout: h.of.timeout(), Alone: s.alone, Batch: encodeBatch(b, s)}
+	request := dispatch.Request{Generation: r.Generation, Timeout: h.of.timeout(), Alone: s.isolated, Batch: encodeBatch(b, s)}
 	switch response := a.s.dispatcher.Run(ctx, r.stale, request); {
 	case response.Lost != "":
 		results[s.picks[0].actor].Err = h.workerLost(r, b, s, response.Lost)

@@ -1,5 +1,26 @@
 package workerapps
 
+// The ledger sizes batches, and finds the message that kills workers.
+//
+// Size. A type's first batch has one message. After a result, the limit grows to eight times that batch, but only to what would
+// take a third of the timeout at that speed. With 100 ms a message and a timeout of 30 s, batches have 1, 8, 64, 100, 100 messages.
+// A small batch that was fast enough does not lower the limit, since the task may only have had no more.
+//
+// Blame. A lost worker counts one loss against each message of its batch, and the limit starts over. A message with
+// isolateAfter losses is a suspect: it goes in a batch of its own, to a worker that has no other. At failAfter losses it fails.
+// A result clears its messages. Example: offset 7 crashes the worker.
+//
+//	5 6 7 8   lost: each has one loss, and the limit is 1
+//	5         a result; the limit is 8
+//	6 7 8     lost: each has two
+//	6, alone  a result
+//	7, alone  lost, and lost again: it has four, and fails
+//
+// Special cases:
+//   - One loss makes no suspect. Workers also die of deployments, and every message in flight would then go alone.
+//   - An actor's messages end before its first suspect, which goes alone once it is the actor's first. So their order stays.
+//   - A new round forgets the losses and limits, because a new version or a resume may have cured the cause.
+
 import (
 	"cmp"
 	"slices"
@@ -51,7 +72,7 @@ type blockedActors struct {
 type selection struct {
 	picks    []pick
 	messages int
-	alone    bool
+	isolated bool     // its one message is a suspect, and its worker must have no other batch
 	asJSON   []string // the methods whose values with a schema id also go as JSON
 	json     map[*batch.Message]converted
 }
@@ -64,7 +85,10 @@ func newLedger() ledger { return ledger{blocked: map[*blockedActors]bool{}} }
 // begin forgets the verdicts of an earlier round.
 func (l *ledger) begin(r round) {
 	if l.limits == nil || l.round != r {
-		l.round, l.limits, l.asJSON, l.losses = r, map[string]int{}, map[string][]string{}, map[mailbox.Position]int{}
+		l.round = r
+		l.limits = map[string]int{}
+		l.asJSON = map[string][]string{}
+		l.losses = map[mailbox.Position]int{}
 	}
 }
 
@@ -76,18 +100,19 @@ func positionOf(b *batch.Batch, m *batch.Message) mailbox.Position {
 func (l *ledger) choose(b *batch.Batch) (s selection) {
 	limit := max(1, l.limits[b.Type])
 	suspect := func(m *batch.Message) bool { return len(l.losses) > 0 && l.losses[positionOf(b, m)] >= isolateAfter }
-	s.picks, s.asJSON = make([]pick, 0, min(limit, len(b.Actors))), l.asJSON[b.Type]
+	s.picks = make([]pick, 0, min(limit, len(b.Actors)))
+	s.asJSON = l.asJSON[b.Type]
 	for i, a := range b.Actors {
 		switch {
-		case s.alone:
-		case suspect(a.Messages[0]):
-			s.picks, s.messages, s.alone = []pick{{i, 1}}, 1, true
+		case suspect(a.Messages[0]): // it replaces the earlier picks, or busy actors could keep it waiting for ever
+			return selection{picks: []pick{{i, 1}}, messages: 1, isolated: true, asJSON: s.asJSON}
 		case s.messages < limit:
 			n := min(len(a.Messages), limit-s.messages)
 			if first := slices.IndexFunc(a.Messages[:n], suspect); first >= 0 {
 				n = first
 			}
-			s.picks, s.messages = append(s.picks, pick{i, n}), s.messages+n
+			s.picks = append(s.picks, pick{i, n})
+			s.messages += n
 		}
 	}
 	return s
@@ -114,7 +139,7 @@ func (l *ledger) lost(b *batch.Batch, s selection) (blamed bool) {
 	delete(l.limits, b.Type)
 	s.each(b, func(at mailbox.Position) {
 		l.losses[at]++
-		blamed = s.alone && l.losses[at] >= failAfter
+		blamed = s.isolated && l.losses[at] >= failAfter
 	})
 	return blamed
 }
@@ -145,8 +170,11 @@ func (l *ledger) note(f app.WorkerFailure) (repeated bool) {
 
 // setBlocked replaces the report of a task attempt.
 func (l *ledger) setBlocked(of *blockedActors, is blockedActors) {
-	if *of, l.blocked[of] = is, true; is.count == 0 {
+	*of = is
+	if is.count == 0 {
 		delete(l.blocked, of)
+	} else {
+		l.blocked[of] = true
 	}
 }
 

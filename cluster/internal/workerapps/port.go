@@ -84,5 +84,6 @@ func (p port) ResetApp(ctx context.Context, who broker.Who, name string, execute
 		return app.Reset{}, fault.New(fault.NonEmptyGroup, "application %q has connected workers", name).WithHint("stop them first")
 	}
 	done, err := p.s.stopAndReset(ctx, p.Port, who, name, execute)
-	return done, cmp.Or(err, p.s.restart(ctx, name))
+	restartErr := p.s.restart(ctx, name) // also after an error, which leaves the application stopped
+	return done, cmp.Or(err, restartErr)
 }

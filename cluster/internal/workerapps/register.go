@@ -1,5 +1,18 @@
 package workerapps
 
+// A registration is validated, compiled and authorized before the metadata is read. Then define compares it with the stored
+// definition, and stores what differs with a compare-and-set. After a conflict it begins again, with the winner's definition.
+//
+// Example: ten workers of a new version connect to one node at once. The first takes the turn in Service.defining, creates
+// the topics and stores the definition. Those that waited for the turn find that the definition has changed, compare again,
+// and join without a write.
+//
+// Special cases:
+//   - The node first catches up with the metadata. An old table could reject a worker of the newest version as replaced.
+//   - A worker that reconnects stores and creates nothing, so it cannot bring back a removed application or an old version.
+//   - A new worker of the current version stores nothing either, but creates the declared topics that are missing.
+//   - If another version has come between the write and the join, the worker is told to connect again.
+
 import (
 	"cmp"
 	"context"

@@ -1,5 +1,22 @@
 package workerapps
 
+// refresh turns each stored definition into a revision, and keeps all that it can of the previous one. A revision has four
+// parts that last for different times:
+//
+//	application  until the definition is removed, or has another owner; it has the ledger
+//	program      until the actor types change; a new one restarts the tasks
+//	generation   until the version changes; its end drains the workers
+//	revision     until the definition or the ACLs' decision changes; its end sends waiting batches back to their tasks
+//
+// Example: version "1" runs, and a worker registers version "2" with the same types. The new revision has the same application
+// and program, so no task restarts. It has a new generation, so the workers of "1" drain with WorkerReplaced, and a batch that
+// waited for them is offered again under "2". A later pause changes only the revision.
+//
+// Special cases:
+//   - The ACLs are checked at every refresh, since they change without the definition.
+//   - A definition that cannot run still has a revision, with held set. So it is listed with its reason, and can be removed.
+//   - The new revisions are published before the old ones end, so that a task that is woken finds the new one.
+
 import (
 	"context"
 	"errors"
@@ -70,9 +87,11 @@ func (s *Service) refresh() map[string]*revision {
 
 // revise returns before, which may be nil, if nothing has changed.
 func (s *Service) revise(before *revision, d definition.Definition) *revision {
-	if before != nil && before.stored.Version == d.Version &&
-		(before.program == nil || fmt.Sprint(s.permitted(d.Owner, before.program)) == fmt.Sprint(before.held)) {
-		return before
+	if before != nil && before.stored.Version == d.Version {
+		sameDecision := before.program == nil || fmt.Sprint(s.permitted(d.Owner, before.program)) == fmt.Sprint(before.held)
+		if sameDecision {
+			return before
+		}
 	}
 	if before == nil || before.stored.Owner != d.Owner {
 		before = &revision{app: &application{s: s, name: d.Name, ledger: newLedger()}}
@@ -155,7 +174,7 @@ func (r *revision) keepRunning(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if time.Since(began) > runBackoff.Max {
+		if time.Since(began) > runBackoff.Max { // it has run for a while, so this error is a new one
 			failures = 0
 		}
 		wait = runBackoff.Delay(failures)

@@ -1,5 +1,21 @@
 package dispatch
 
+// A pool has one queue of batches. step gives the first to the worker with the fewest batches that may have it, and
+// repeats that until the first finds no worker or no memory. No later batch passes it, or one that must be Alone would
+// never find an idle worker.
+//
+// A worker may have a batch if it has a free credit, does not drain, is within its quota, and stays within an eighth of the
+// node's share of memory. All workers of the pool stay within a quarter.
+//
+// Example: the share is 16 MiB, and three workers with 64 credits each do not respond. Of ten batches of 1 MiB, the workers
+// get two, one and one, which is the pool's 4 MiB. Six wait, and go back to their tasks after queueTime.
+//
+// Special cases:
+//   - A worker without batches passes its own limit, and a pool without batches passes all. A batch may be larger than either.
+//   - A batch that was returned and comes again keeps its place, by Request.Waited. It would otherwise lose its turn every
+//     two seconds.
+//   - When the last worker drains or leaves, the queue is returned at once, since other nodes may have workers.
+
 import (
 	"slices"
 	"time"
@@ -40,7 +56,10 @@ func (w *credits) accepts(j *job) bool {
 	if w.draining || len(w.inFlight) >= w.limit {
 		return false
 	}
-	return len(w.inFlight) == 0 || !j.Alone && !w.inFlight[0].Alone
+	if len(w.inFlight) == 0 {
+		return true
+	}
+	return !j.Alone && !w.inFlight[0].Alone // a batch that is alone can only be the first
 }
 
 func (w *credits) find(batch uint64) *job {
@@ -53,7 +72,8 @@ func (w *credits) find(batch uint64) *job {
 // finish frees the credit of j. A worker may handle its batches one by one, so the time of the next begins only now.
 func (w *credits) finish(now time.Time, j *job) {
 	i := slices.Index(w.inFlight, j)
-	w.inFlight, w.bytes = slices.Delete(w.inFlight, i, i+1), w.bytes-j.bytes
+	w.inFlight = slices.Delete(w.inFlight, i, i+1)
+	w.bytes -= j.bytes
 	w.account.Give(j.bytes)
 	if i == 0 && len(w.inFlight) > 0 {
 		w.inFlight[0].started = now
@@ -124,10 +144,13 @@ func (p *pool) step(now time.Time) (assigned []assignment, returned []*job) {
 		if w == nil || !p.charge(w, j) {
 			break
 		}
-		j.assigned, j.started = now, now
-		w.inFlight, p.queue = append(w.inFlight, j), slices.Delete(p.queue, 0, 1)
-		p.remove(w)
-		p.workers, assigned = append(p.workers, w), append(assigned, assignment{j, w})
+		p.queue = slices.Delete(p.queue, 0, 1)
+		j.assigned = now
+		j.started = now
+		w.inFlight = append(w.inFlight, j)
+		p.remove(w) // to the end, so that workers with equal loads take turns
+		p.workers = append(p.workers, w)
+		assigned = append(assigned, assignment{j, w})
 	}
 	empty := p.capacity() == 0
 	p.queue = slices.DeleteFunc(p.queue, func(j *job) bool {
@@ -165,7 +188,8 @@ func (p *pool) mayHave(now time.Time, w *credits, j *job) bool {
 
 func (p *pool) leastBusy(now time.Time, j *job) (best *credits) {
 	for _, w := range p.workers {
-		if w.accepts(j) && p.mayHave(now, w, j) && (best == nil || len(w.inFlight) < len(best.inFlight)) {
+		lessBusy := best == nil || len(w.inFlight) < len(best.inFlight)
+		if lessBusy && w.accepts(j) && p.mayHave(now, w, j) {
 			best = w
 		}
 	}

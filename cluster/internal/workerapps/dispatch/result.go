@@ -1,5 +1,18 @@
 package dispatch
 
+// A batch numbers its messages across all actors, and a result refers to them by those numbers. It has a state for each actor,
+// a stop for each actor that has not handled all its messages, and the effects. CheckResult applies the stops first, because
+// they say which messages may have effects.
+//
+// Example: the batch has Counts [3, 2], so actor 0 has the messages 0 to 2, and actor 1 has 3 and 4. A stop at message 2 with an
+// error gives actor 0 Handled 2 and a Failure. Actor 1 has Handled 2. Effects of the messages 3, 0, 4 are valid in that order;
+// one of message 2 is not.
+//
+// Special cases:
+//   - A stop without an error is no failure. The actor's remaining messages come again.
+//   - Effects ascend only within an actor, since a worker may run its actors concurrently.
+//   - A result that neither handles nor fails a message is a violation: its batch would be repeated for ever.
+
 import (
 	"errors"
 	"fmt"
@@ -28,7 +41,9 @@ func decodeRequest(b []byte) (*apiv1.WorkRequest, error) {
 		return nil, fmt.Errorf("a message has %d bytes, and the limit is %d", len(b), MaxResultBytes)
 	}
 	m := &apiv1.WorkRequest{}
-	if limit := baseElements + len(b)/bytesPerElement; len(b) > 2*limit && countElements(b, m.ProtoReflect().Descriptor()) > limit {
+	limit := baseElements + len(b)/bytesPerElement
+	mayExceed := len(b) > 2*limit // an element takes at least two bytes
+	if mayExceed && countElements(b, m.ProtoReflect().Descriptor()) > limit {
 		return nil, fmt.Errorf("a message of %d bytes has more than %d list elements", len(b), limit)
 	}
 	if err := (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(b, m); err != nil {
@@ -107,7 +122,8 @@ func applyStops(owners []*ActorResult, stops []*apiv1.WorkStop) error {
 		if stopped[a] {
 			return fmt.Errorf("the actor of message %d has two stops", s.Message)
 		}
-		stopped[a], a.Handled = true, int(s.Message)-a.First
+		stopped[a] = true
+		a.Handled = int(s.Message) - a.First
 		if s.Error != "" || s.ErrorType != "" {
 			a.Failure = s
 		}
