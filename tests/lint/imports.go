@@ -21,7 +21,7 @@ var testPackages = []string{
 	"tests/connectworker",
 	"tests/kafkaserver", "cluster/security/login/logintest", "topology/connect/connecttest", "tests/servers",
 	"cluster/gateway/http/router/routertest",
-	"state/objectstore/objectstoretest",
+	"state/objectstore/objectstoretest", "cluster/clustertest",
 }
 
 // realServers start the real binary and other systems, and check what those hold. Any test and any benchmark may use them.
