@@ -21,7 +21,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/app"
-	"github.com/millstream-io/millstream/proto/backoff"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"
@@ -40,8 +40,7 @@ var perWord = topology.KV("per-word", serde.String, serde.Int64)
 type scene struct {
 	*testing.T
 	ctx     context.Context
-	member  *cluster.Member // nil with -kafka
-	data    string          // its directory
+	member  *clustertest.Node // nil with -kafka
 	address string
 	client  *kgo.Client
 	app     string
@@ -66,9 +65,8 @@ func sceneWith(t *testing.T, security cluster.Security, login ...kgo.Opt) *scene
 	s.lines = topology.NewTopic(s.app+"-lines", serde.String, serde.String)
 	s.counts = topology.NewTopic(s.app+"-counts", serde.String, serde.Int64)
 	if s.address == "" {
-		s.data = t.TempDir()
-		s.serve()
-		t.Cleanup(func() { s.must(s.member.Close()) })
+		s.member = clustertest.StartRestartable(t, s.nodeConfig())
+		s.address = s.member.KafkaAddr()
 	}
 	s.connect()
 	_, err := kadm.NewClient(s.client).CreateTopic(ctx, partitions, -1, nil, s.app+"-lines")
@@ -76,11 +74,14 @@ func sceneWith(t *testing.T, security cluster.Security, login ...kgo.Opt) *scene
 	return s
 }
 
-// serve starts the member, at a new address.
+func (s *scene) nodeConfig() cluster.Config {
+	return cluster.Config{Kafka: "127.0.0.1:0", Security: s.security}
+}
+
+// serve restarts the node, at a new address.
 func (s *scene) serve() {
-	member, err := cluster.Start(s.ctx, cluster.Config{DataDir: s.data, Kafka: "127.0.0.1:0", Security: s.security})
-	s.must(err)
-	s.member, s.address = member, member.KafkaAddr()
+	s.member.Restart(s.nodeConfig())
+	s.address = s.member.KafkaAddr()
 }
 
 func (s *scene) connect() {
@@ -102,11 +103,7 @@ func (s *scene) must(err error) {
 // await asks until there is nothing left to object.
 func (s *scene) await(problem func() error) {
 	s.Helper()
-	for err := problem(); err != nil; err = problem() {
-		if backoff.Sleep(s.ctx, 20*time.Millisecond) != nil {
-			s.Fatal(err)
-		}
-	}
+	clustertest.Eventually(s.T, problem)
 }
 
 func (s *scene) split(b *topology.Builder) topology.Stream[string, string] {

@@ -50,7 +50,7 @@ func (w world) runApp(name string, define func(*topology.Builder)) (stop func())
 	topo, err := b.Build()
 	w.ok(err)
 	ctx, cancel := context.WithCancel(w.ctx)
-	m, done := w.m, make(chan struct{})
+	m, done := w.m.Member, make(chan struct{})
 	go func() {
 		defer close(done)
 		_ = m.Run(ctx, topo) // it ends with the context or the node

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/state/serde/registered"
 	"github.com/millstream-io/millstream/topology/sql/format"
@@ -82,11 +83,9 @@ func TestReconcilerRestartsAfterPanic(t *testing.T) {
 // Goal: operators see the reconciler among the actors. Method: GET /api/v1/actors on a node with SQL.
 func TestReconcilerIsListed(t *testing.T) {
 	w := world{t: t}
-	m, err := cluster.Start(t.Context(), cluster.Config{
+	m := clustertest.Start(t, cluster.Config{
 		DataDir: t.TempDir(), HTTP: "127.0.0.1:0", SQL: &statements.Config{}, Logger: slog.New(slog.DiscardHandler),
 	})
-	w.ok(err)
-	defer func() { w.ok(m.Close()) }()
 	response, err := http.Get("http://" + m.HTTPAddr() + "/api/v1/actors")
 	w.ok(err)
 	defer func() { w.ok(response.Body.Close()) }()

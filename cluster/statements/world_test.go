@@ -18,6 +18,7 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -33,7 +34,7 @@ type world struct {
 
 type running struct {
 	config cluster.Config
-	m      *cluster.Member
+	m      *clustertest.Node
 	log    sharedText
 }
 
@@ -63,35 +64,24 @@ func withMember(t *testing.T, c cluster.Config, f func(w world)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Hour)
-		defer cancel()
+		t.Cleanup(cancel) // after the node has closed
 		w := world{t: t, ctx: ctx, running: &running{config: c}}
 		w.config.DataDir, w.config.Logger = t.TempDir(), slog.New(slog.NewTextHandler(&w.log, nil))
 		if c.SQL == nil {
 			w.config.SQL = &statements.Config{}
 		}
-		w.ok(w.start())
-		defer func() { w.ok(w.m.Close()) }()
+		w.m = clustertest.StartRestartable(t, w.config)
 		f(w)
 	})
 }
 
 // start closes the node, and starts it again with what its configuration is now.
-func (w world) start() error {
-	if w.m != nil {
-		w.ok(w.m.Close())
-	}
-	m, err := cluster.Start(w.ctx, w.config)
-	if err == nil {
-		w.m = m
-	}
-	return err
-}
+func (w world) start() error { return w.m.TryRestart(w.config) }
 
 // outlastDegraded starts the node again after the hour for which a query is degraded.
 func (w world) outlastDegraded() {
 	w.ok(w.m.Close())
 	<-time.After(time.Hour)
-	w.m = nil
 	w.ok(w.start())
 }
 

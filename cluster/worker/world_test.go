@@ -18,6 +18,7 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -33,7 +34,7 @@ type world struct {
 
 type running struct {
 	config cluster.Config
-	m      *cluster.Member
+	m      *clustertest.Node
 	far    *far
 	log    sharedText
 }
@@ -59,15 +60,14 @@ func withMember(t *testing.T, c cluster.Config, f func(w world)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
-		defer cancel()
+		t.Cleanup(cancel) // after the node has closed
 		w := world{t: t, ctx: ctx, running: &running{config: c, far: &far{}}}
 		w.config.DataDir, w.config.Logger = t.TempDir(), slog.New(slog.NewTextHandler(&w.log, nil))
 		if c.Connect == nil {
 			w.config.Connect = &worker.Config{}
 		}
 		w.config.Connect.Plugins = append(w.config.Connect.Plugins, w.far.plugins()...)
-		w.start()
-		defer func() { w.ok(w.m.Close()) }()
+		w.m = clustertest.StartRestartable(t, w.config)
 		f(w)
 	})
 }
@@ -75,12 +75,7 @@ func withMember(t *testing.T, c cluster.Config, f func(w world)) {
 // start closes the node, and starts it again with what its configuration is now.
 func (w world) start() {
 	w.t.Helper()
-	if w.m != nil {
-		w.ok(w.m.Close())
-	}
-	m, err := cluster.Start(w.ctx, w.config)
-	w.ok(err)
-	w.m = m
+	w.m.Restart(w.config)
 }
 
 func (w world) api() *worker.Worker { return w.m.Connect() }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/cluster/worker/schemaconvert"
 	"github.com/millstream-io/millstream/cmd/millstream/plugins"
@@ -60,11 +61,7 @@ func TestConnectorPages(t *testing.T) {
 	all := plugins.All()
 	all.Formats, all.Files, all.Secrets = schemaconvert.All, t.TempDir(), t.TempDir()
 	all.Env = func(string) (string, bool) { return "a secret of some length", true }
-	m, err := cluster.Start(t.Context(), cluster.Config{Connect: all, Schemas: languages.All()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = m.Close() }()
+	m := clustertest.Start(t, cluster.Config{Connect: all, Schemas: languages.All()})
 	try := func(c report.Create) error {
 		c.InitialState = report.Stopped
 		if _, err := m.Connect().Create(t.Context(), caller.Who{}, c); err != nil {

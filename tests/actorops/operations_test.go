@@ -14,6 +14,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/tests/harness"
@@ -63,11 +64,8 @@ func start(t *testing.T) node {
 func startFor(t *testing.T, longest time.Duration) node {
 	ctx, cancel := context.WithTimeout(t.Context(), longest)
 	t.Cleanup(cancel)
-	m, err := cluster.Start(ctx, cluster.Config{DataDir: t.TempDir()})
-	n := node{m, t, ctx}
-	n.ok(err)
-	t.Cleanup(func() { n.ok(m.Close()) })
-	_, err = m.Client().CreateTopic(ctx, client.NewTopic{Name: "in", Partitions: 2})
+	n := node{clustertest.Start(t, cluster.Config{DataDir: t.TempDir()}), t, ctx}
+	_, err := n.Client().CreateTopic(ctx, client.NewTopic{Name: "in", Partitions: 2})
 	n.ok(err)
 	return n
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 )
 
 func copyOfFiles(t *testing.T, dir string) string {
@@ -79,7 +80,7 @@ func TestCopiedClusterDoesNotPrune(t *testing.T) {
 		}
 	}
 	acknowledgeCopy(t, nodes[0])
-	await(t, "a prune", func() bool { return !l.hasBackup(last.ID) })
+	clustertest.Await(t, "a prune", func() bool { return !l.hasBackup(last.ID) })
 	_, err := cluster.RecoverOlderCopy(within(t), stopAndCopy(3, 0), true)
 	check(t, err)
 	nodes = startEach(t, configs...)
@@ -99,7 +100,7 @@ func TestOriginalMissesItsBackups(t *testing.T) {
 	check(t, m.Close())
 	r.DataDir, r.Backup.Interval, r.Backup.Retention.Keep, c.Backup.Interval = snapshotOf(t, c.DataDir), time.Second, 1, time.Hour
 	m = start(t, r, 1)[0]
-	await(t, "a prune", func() bool { return !l.hasBackup(first.ID) })
+	clustertest.Await(t, "a prune", func() bool { return !l.hasBackup(first.ID) })
 	check(t, m.Close())
 	m = start(t, c, 1)[0]
 	awaitHealthText(t, m, "is not in backup.url", true)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/backup"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/partition/tiered"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/objectstore"
@@ -22,7 +23,7 @@ import (
 
 func awaitHealthText(t *testing.T, m *cluster.Member, text string, want bool) {
 	t.Helper()
-	await(t, "a change of health about "+text, func() bool {
+	clustertest.Await(t, "a change of health about "+text, func() bool {
 		_, body := request(t, http.DefaultClient, http.MethodGet, "http://"+m.HTTPAddr()+"/api/v1/cluster", "")
 		return strings.Contains(body, text) == want
 	})
@@ -63,7 +64,7 @@ func TestBackupWithoutAPartition(t *testing.T) {
 	last, err := l.backups.Verify(ctx, "", nil)
 	check(t, err)
 	wantLacking(t, last, excluded, backup.Missing{Topic: "single", To: -1, Reason: backup.Unavailable})
-	await(t, "one backup of each kind", func() bool {
+	clustertest.Await(t, "one backup of each kind", func() bool {
 		all, err := l.backups.List(ctx)
 		return err == nil && len(all) == 3 && all[0].Partial == nil && len(all[1].Partial.Missing) == 1 && all[2].ID > last.ID
 	})
@@ -81,13 +82,13 @@ func TestBackupOfDamagedTieredSegment(t *testing.T) {
 	m := start(t, c, 1)[0]
 	createTopic(t, m.KafkaAddr(), "history", 1, "remote.storage.enable=true", "segment.bytes=1024", "local.retention.ms=1")
 	var segments []string
-	await(t, "remote segments", func() bool {
+	clustertest.Await(t, "remote segments", func() bool {
 		produce(t, m.KafkaAddr(), "history", 0, "k="+string(objectstoretest.RandomBytes(2000)))
 		segments = slices.DeleteFunc(l.Keys(), func(key string) bool { _, ok := tiered.ParseKey(key); return !ok })
 		return len(segments) >= 3
 	})
 	l.Damage(segments[1], 100)
-	await(t, "a backup that takes the remote segment", func() bool {
+	clustertest.Await(t, "a backup that takes the remote segment", func() bool {
 		_, err := m.Backup(ctx, backup.Options{})
 		return errors.Is(err, fault.StorageError) && strings.Contains(err.Error(), segments[1])
 	})

@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/backup"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/state/objectstore"
 )
 
@@ -97,7 +98,7 @@ func TestPinsAndCompaction(t *testing.T) {
 // awaitCompaction makes passes over topics due, and waits until the first has three records.
 func awaitCompaction(t *testing.T, m *cluster.Member, topics ...string) {
 	lag := 0
-	await(t, "the compaction of "+topics[0], func() bool {
+	clustertest.Await(t, "the compaction of "+topics[0], func() bool {
 		lag++ // each change makes the replicas look at their logs
 		for _, topic := range slices.Backward(topics) {
 			change := client.ConfigChange{Topic: topic, Set: map[string]string{"max.compaction.lag.ms": fmt.Sprint(lag)}}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/servers/seaweedfs"
 )
@@ -36,7 +37,7 @@ func TestUnderLoad(t *testing.T) {
 	run(t, proxy.S3, "sql", "--http", c.Servers[0].HTTP(), "-e", `SET 'auto.offset.reset' = 'earliest';
 		CREATE STREAM credits (account INT, amount BIGINT) WITH (KAFKA_TOPIC = 'credits', VALUE_FORMAT = 'JSON');
 		CREATE TABLE totals AS SELECT account, sum(amount) AS total FROM credits GROUP BY account`)
-	await(t, "sums and copies", func() bool {
+	clustertest.Await(t, "sums and copies", func() bool {
 		return len(totals(t, proxy.S3, c.Servers[0])) > 0 && len(committed(t, c.Brokers(), "copier", "credits")) == partitions
 	})
 	run(t, proxy.S3, "backup", "create", "--http", c.Servers[0].HTTP())
@@ -96,7 +97,7 @@ func checkBank(t *testing.T, s3 seaweedfs.S3, node *harness.Server, acknowledged
 		check(t, new(bank).transfer(within(t), teller, posting{N: 1e9 + n, Amount: 7}))
 	}
 	defer copyCredits(t, brokers)()
-	await(t, "a copy of every credit", func() bool {
+	clustertest.Await(t, "a copy of every credit", func() bool {
 		pending, _ := uncopied(t, brokers)
 		return len(pending) == 0
 	})
@@ -106,7 +107,7 @@ func checkBank(t *testing.T, s3 seaweedfs.S3, node *harness.Server, acknowledged
 		check(t, json.Unmarshal(r.Value, &p))
 		want[p.Account] += p.Amount
 	}
-	await(t, fmt.Sprint("the sums ", want), func() bool { return maps.Equal(totals(t, s3, node), want) })
+	clustertest.Await(t, fmt.Sprint("the sums ", want), func() bool { return maps.Equal(totals(t, s3, node), want) })
 }
 
 func totals(t *testing.T, s3 seaweedfs.S3, node *harness.Server) map[int32]int64 {

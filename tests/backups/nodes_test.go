@@ -4,8 +4,6 @@ package backups
 
 import (
 	"context"
-	"errors"
-	"log/slog"
 	"os"
 	"os/exec"
 	"strings"
@@ -15,6 +13,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/backup"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/state/objectstore"
 	"github.com/millstream-io/millstream/state/objectstore/objectstoretest"
 	"github.com/millstream-io/millstream/tests/harness"
@@ -43,16 +42,6 @@ func within(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	t.Cleanup(cancel)
 	return ctx
-}
-
-// await is harness.Await for facts that are expensive to look at.
-func await(t *testing.T, what string, fact func() bool) {
-	t.Helper()
-	for ctx := within(t); !fact(); <-time.After(100 * time.Millisecond) {
-		if ctx.Err() != nil {
-			t.Fatal("waited in vain for", what)
-		}
-	}
 }
 
 // location is a store for backups whose requests a test can intercept.
@@ -98,31 +87,24 @@ func (l location) restore(t *testing.T, id string) *cluster.Member {
 	return start(t, c, 1)[0]
 }
 
-// start runs embedded nodes until the test ends.
+// start runs one embedded node, or a new cluster of several, until the test ends.
 func start(t *testing.T, c cluster.Config, count int) []*cluster.Member {
 	t.Helper()
-	c.Kafka, c.NATS, c.HTTP, c.Logger = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", slog.New(slog.DiscardHandler)
-	for count > 1 && len(c.Join) < count {
-		c.Join = append(c.Join, harness.FreeAddress(t))
+	if count == 1 {
+		return startEach(t, c)
 	}
-	nodes, errs := make([]*cluster.Member, count), make([]error, count)
-	var all sync.WaitGroup
-	for i := range nodes {
-		own := c
-		if count > 1 {
-			own.Link = c.Join[i]
-		}
-		all.Go(func() { nodes[i], errs[i] = cluster.Start(within(t), own) })
+	return startEach(t, clustertest.Founders(t, c, count)...)
+}
+
+// startEach runs a node for each configuration, with the listeners that these tests use.
+func startEach(t *testing.T, configs ...cluster.Config) []*cluster.Member {
+	t.Helper()
+	var listening []cluster.Config
+	for _, c := range configs {
+		c.Kafka, c.NATS, c.HTTP = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
+		listening = append(listening, c)
 	}
-	all.Wait()
-	check(t, errors.Join(errs...))
-	t.Cleanup(func() {
-		for _, m := range nodes {
-			all.Go(func() { _ = m.Close() })
-		}
-		all.Wait()
-	})
-	return nodes
+	return clustertest.StartEach(t, listening...)
 }
 
 func backUp(t *testing.T, m *cluster.Member) backup.Summary {

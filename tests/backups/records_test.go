@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 )
 
 func dial(t *testing.T, brokers string, options ...kgo.Opt) *kgo.Client {
@@ -56,7 +57,7 @@ func read(t *testing.T, brokers, topic string) (records []*kgo.Record) {
 	ctx, c := within(t), dial(t, brokers, kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
 	defer c.Close()
 	ends := map[int32]int64{}
-	await(t, "the offsets of "+topic, func() bool {
+	clustertest.Await(t, "the offsets of "+topic, func() bool {
 		first, errFirst := kadm.NewClient(c).ListStartOffsets(ctx, topic)
 		last, errLast := kadm.NewClient(c).ListEndOffsets(ctx, topic)
 		clear(ends)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/backup"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -44,7 +45,7 @@ func TestRehearsalInTheSameLocation(t *testing.T) {
 			last := backUp(t, original)
 			own[last.ID] = true
 			awaitHealthText(t, original, warning, true)
-			await(t, "a prune that leaves the original's three", func() bool {
+			clustertest.Await(t, "a prune that leaves the original's three", func() bool {
 				all, err := l.backups.List(ctx)
 				return err == nil && len(all) == 4 && all[2].ID == last.ID && own[all[0].ID] && own[all[1].ID]
 			})
@@ -100,12 +101,12 @@ func TestKnownCopyDoesNotPrune(t *testing.T) {
 	c.DataDir, c.ObjectStore.URL = t.TempDir(), l.backups.URL
 	m := start(t, c, 1)[0]
 	createTopic(t, m.KafkaAddr(), "log", 1, "remote.storage.enable=true")
-	await(t, "a start marker", func() bool { return strings.Contains(strings.Join(l.Keys(), " "), "/starts/") })
+	clustertest.Await(t, "a start marker", func() bool { return strings.Contains(strings.Join(l.Keys(), " "), "/starts/") })
 	first, files := backUp(t, m), os.DirFS(c.DataDir)
 	pruned := func() bool { return !slices.Contains(l.Keys(), "backups/"+first.ID+".manifest") }
 	check(t, m.Close())
 	c.DataDir, c.Backup.Interval, c.Backup.Retention.Keep = t.TempDir(), time.Second, 1
-	await(t, "a later second", func() bool { return time.Since(first.Time) > 1100*time.Millisecond })
+	clustertest.Await(t, "a later second", func() bool { return time.Since(first.Time) > 1100*time.Millisecond })
 	check(t, os.CopyFS(c.DataDir, files))
 	for _, c.ObjectStore.URL = range []string{l.backups.URL, t.TempDir()} {
 		m = start(t, c, 1)[0]
@@ -116,7 +117,7 @@ func TestKnownCopyDoesNotPrune(t *testing.T) {
 	}
 	c.ObjectStore.TakeOver = time.Now()
 	acknowledgeCopy(t, start(t, c, 1)[0])
-	await(t, "a prune", pruned)
+	clustertest.Await(t, "a prune", pruned)
 }
 
 // Goal: health says that unrecorded objects stay, until its remedy. Method: leave only the segments of a backup, as 0.3.0 does if it

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -20,10 +19,10 @@ import (
 	"github.com/millstream-io/millstream/cluster/backup"
 	"github.com/millstream-io/millstream/cluster/backup/archive"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/state/objectstore"
-	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/servers/seaweedfs"
 )
 
@@ -80,33 +79,15 @@ func restoreWarning(t *testing.T, m *cluster.Member) string {
 	return ""
 }
 
-// startEach runs a node for each configuration.
-func startEach(t *testing.T, configs ...cluster.Config) []*cluster.Member {
-	nodes := make([]*cluster.Member, len(configs))
-	var all sync.WaitGroup
-	for i, c := range configs {
-		all.Go(func() { nodes[i] = start(t, c, 1)[0] })
-	}
-	if all.Wait(); t.Failed() {
-		t.FailNow()
-	}
-	return nodes
-}
-
 func (l location) threeConfigs(t *testing.T) (configs []cluster.Config, links []string) {
-	links = []string{harness.FreeAddress(t), harness.FreeAddress(t), harness.FreeAddress(t)}
-	for _, link := range links {
-		c := l.config()
-		c.DataDir, c.Link, c.Join = t.TempDir(), link, links
-		configs = append(configs, c)
-	}
-	return configs, links
+	configs = clustertest.Founders(t, l.config(), 3)
+	return configs, configs[0].Join
 }
 
 func wantOnEachReplica(t *testing.T, nodes []*cluster.Member, topic string, want []string) {
 	t.Helper()
 	for _, m := range nodes {
-		await(t, "the next leader", func() bool { return m.Client().TransferLeader(within(t), topic, 0, m.ID()) == nil })
+		clustertest.Await(t, "the next leader", func() bool { return m.Client().TransferLeader(within(t), topic, 0, m.ID()) == nil })
 		wantContents(t, m, topic, want)
 	}
 }
@@ -224,7 +205,7 @@ func TestRestoreTieredIntoLockedBucket(t *testing.T) {
 	c.ObjectStore.URL = "mem://tiered"
 	source := start(t, c, 1)[0]
 	fillTiered(t, source, 100)
-	await(t, "remote segments", func() bool {
+	clustertest.Await(t, "remote segments", func() bool {
 		backUp(t, source)
 		return strings.Count(fmt.Sprint(l.segmentKeys(t, "history")), ".tiered") >= 90
 	})
@@ -269,7 +250,7 @@ func TestRestoreWithholdsState(t *testing.T) {
 	createTopic(t, m.KafkaAddr(), "spare", 1)
 	produce(t, m.KafkaAddr(), "credits", 0, `={"k":1,"n":4700}`, `={"k":1,"n":11}`)
 	t.Log(cli("sql", "-e", "CREATE STREAM credits (k INT, n INT) WITH (KAFKA_TOPIC = 'credits', VALUE_FORMAT = 'JSON');"+table))
-	await(t, "the sum", hasSum)
+	clustertest.Await(t, "the sum", hasSum)
 	check(t, fillStream(t, m, "a", "b", "c").DeleteMsg(ctx, 2))
 	made, changelog := l.manifest(t, backUp(t, m).ID), ""
 	for name := range made.Topics {
@@ -300,17 +281,17 @@ func TestRestoreWithholdsState(t *testing.T) {
 		}
 	}
 	m = start(t, c, 1)[0]
-	await(t, "the sum as of the backup", hasSum)
+	clustertest.Await(t, "the sum as of the backup", hasSum)
 	if says := cli("sql", "-e", "SHOW QUERIES"); strings.Contains(says, "RUNNING") || !strings.Contains(restoreWarning(t, m), changelog) {
 		t.Fatalf("the query says %s, and health %q", says, restoreWarning(t, m))
 	}
 	check(t, m.Client().DeleteTopic(ctx, changelog))
-	await(t, "the name of the query in its loss", func() bool {
+	clustertest.Await(t, "the name of the query in its loss", func() bool {
 		losses, err := m.Client().ReviewLosses(ctx)
 		return err == nil && strings.Contains(fmt.Sprint(losses), "SQL query sql-totals")
 	})
 	t.Log(cli("sql", "-e", "DROP TABLE totals DELETE TOPIC;"+table))
-	await(t, "the sum and good health", func() bool {
+	clustertest.Await(t, "the sum and good health", func() bool {
 		losses, err := m.Client().ReviewLosses(ctx)
 		return err == nil && len(losses) == 0 && hasSum() && restoreWarning(t, m) == ""
 	})

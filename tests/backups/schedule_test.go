@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 )
 
 // Goal: the schedule goes on under the next controller, prunes only its own cluster's backups, and every node's metric has the
@@ -27,12 +28,12 @@ func TestSchedule(t *testing.T) {
 	nodes := start(t, c, 3)
 	awaitTwoMore := func() {
 		since := time.Now()
-		await(t, "two new backups in the place of the old ones", func() bool {
+		clustertest.Await(t, "two new backups in the place of the old ones", func() bool {
 			all, err := l.backups.List(ctx)
 			return err == nil && len(all) == 5 && all[2].Cluster == other.ClusterID() && all[3].Time.After(since)
 		})
 		for _, m := range nodes {
-			await(t, "the metric", func() bool {
+			clustertest.Await(t, "the metric", func() bool {
 				_, metrics := request(t, http.DefaultClient, http.MethodGet, "http://"+m.HTTPAddr()+"/metrics", "")
 				_, value, _ := strings.Cut(metrics, "\nmillstream_backup_last_success_timestamp_seconds ")
 				var seconds float64

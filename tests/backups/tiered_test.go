@@ -12,6 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/backup"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/objectstore/objectstoretest"
 	"github.com/millstream-io/millstream/tests/servers/seaweedfs"
@@ -34,7 +35,7 @@ func TestTiered(t *testing.T) {
 	m := start(t, c, 1)[0]
 	fillTiered(t, m, 100)
 	want := contents(t, m, "history")
-	await(t, "copies of remote segments", func() bool { return backUp(t, m).Uploaded == 0 && copies.Load() >= 90 })
+	clustertest.Await(t, "copies of remote segments", func() bool { return backUp(t, m).Uploaded == 0 && copies.Load() >= 90 })
 	check(t, m.Close())
 	remote := proxy.Open(t, c.ObjectStore.URL)
 	for o, err := range remote.List(ctx, "") {
@@ -65,7 +66,7 @@ func TestTiered(t *testing.T) {
 	wantContents(t, m, "history", want)
 	copies.Store(0)
 	produce(t, m.KafkaAddr(), "history", 0, "k="+string(objectstoretest.RandomBytes(2000)))
-	await(t, "an upload of the restored cluster", func() bool { return backUp(t, m).Uploaded == 0 && copies.Load() > 0 })
+	clustertest.Await(t, "an upload of the restored cluster", func() bool { return backUp(t, m).Uploaded == 0 && copies.Load() > 0 })
 }
 
 func fillTiered(t *testing.T, m *cluster.Member, transactions int) {

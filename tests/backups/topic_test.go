@@ -15,6 +15,7 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/backup"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -64,7 +65,7 @@ func TestRestoreTopic(t *testing.T) {
 		t.Fatalf("over a complete topic: %v", err)
 	}
 	for _, m := range nodes[:3] {
-		await(t, "the next leader", func() bool { return m.Client().TransferLeader(ctx, "copy", 0, m.ID()) == nil })
+		clustertest.Await(t, "the next leader", func() bool { return m.Client().TransferLeader(ctx, "copy", 0, m.ID()) == nil })
 		wantContents(t, m, "copy", want)
 	}
 	for p := range int32(3) {
@@ -148,6 +149,6 @@ func TestRestoredNodeGrows(t *testing.T) {
 	for range 2 {
 		m = start(t, cluster.Config{Link: "127.0.0.1:0", Join: []string{m.LinkAddr().String()}}, 1)[0]
 	}
-	await(t, "a replica on the third node", func() bool { return m.Client().TransferLeader(ctx, "log", 0, m.ID()) == nil })
+	clustertest.Await(t, "a replica on the third node", func() bool { return m.Client().TransferLeader(ctx, "log", 0, m.ID()) == nil })
 	wantContents(t, m, "log", contents(t, source, "log"))
 }

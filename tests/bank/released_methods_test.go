@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/client/remote"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/topology/actor"
@@ -47,10 +48,8 @@ func TestReleasedJobAndNodeRefuseMethods(t *testing.T) {
 		}
 	}
 
-	node, err := cluster.Start(ctx, cluster.Config{Kafka: "127.0.0.1:0"})
-	ok(err)
-	defer func() { ok(node.Close()) }()
-	_, err = node.Client().CreateTopic(ctx, client.NewTopic{Name: Ledger, Partitions: 1})
+	node := clustertest.Start(t, cluster.Config{Kafka: "127.0.0.1:0"})
+	_, err := node.Client().CreateTopic(ctx, client.NewTopic{Name: Ledger, Partitions: 1})
 	ok(err)
 	job := harness.LaunchProgram(t, program{Dir: t.TempDir(), Kafka: node.KafkaAddr()}.command(release))
 	check(node, nil)

@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/state/schema/languages"
@@ -42,9 +43,7 @@ var _ = addSights("access", (*shop).prepareAccess,
 func startNode(t *testing.T, c cluster.Config) *shop {
 	t.Helper()
 	c.HTTP, c.NATS, c.Schemas = "127.0.0.1:0", "127.0.0.1:0", languages.All()
-	m, err := cluster.Start(t.Context(), c)
-	check(t, err)
-	t.Cleanup(func() { check(t, m.Close()) })
+	m := clustertest.Start(t, c)
 	return &shop{Member: m, t: t}
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/tests/counter"
 	"github.com/millstream-io/millstream/tests/harness"
@@ -78,9 +79,7 @@ func TestVirtualActors(t *testing.T) {
 // application.
 func TestVirtualActorsNeedACLs(t *testing.T) {
 	browser := startBrowser(t)
-	m, err := cluster.Start(t.Context(), cluster.Config{HTTP: "127.0.0.1:0", Security: cluster.Security{AdminPassword: "a password of admin"}})
-	check(t, err)
-	t.Cleanup(func() { check(t, m.Close()) })
+	m := clustertest.Start(t, cluster.Config{HTTP: "127.0.0.1:0", Security: cluster.Security{AdminPassword: "a password of admin"}})
 	(&shop{Member: m, t: t}).runCounters(1)
 	check(t, m.Client().SetPassword(t.Context(), "ann", "password-of-ann"))
 	check(t, m.Client().CreateRules(t.Context(), harness.Rules("ann", access.Topic, "loyalty-", access.Describe)...))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/proto/access"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/tests/counter"
@@ -264,9 +265,7 @@ func TestActorCommandIsRepeatedOnce(t *testing.T) {
 func TestActorButtonsFollowACLs(t *testing.T) {
 	const password = "a-long-password"
 	browser := startBrowser(t)
-	m, err := cluster.Start(t.Context(), cluster.Config{HTTP: "127.0.0.1:0", Security: cluster.Security{AdminPassword: password}})
-	check(t, err)
-	t.Cleanup(func() { check(t, m.Close()) })
+	m := clustertest.Start(t, cluster.Config{HTTP: "127.0.0.1:0", Security: cluster.Security{AdminPassword: password}})
 	s := &shop{Member: m, t: t}
 	s.blockCounters(1)
 	check(t, m.Client().SetPassword(t.Context(), "ann", password))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/host"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/state/serde"
@@ -123,11 +124,9 @@ func TestJob(t *testing.T) {
 func TestJobNeedsACLs(t *testing.T) {
 	const password = "a password of admin"
 	browser := startBrowser(t)
-	m, err := cluster.Start(t.Context(), cluster.Config{
+	m := clustertest.Start(t, cluster.Config{
 		HTTP: "127.0.0.1:0", Kafka: "127.0.0.1:0", Security: cluster.Security{AdminPassword: password},
 	})
-	check(t, err)
-	t.Cleanup(func() { check(t, m.Close()) })
 	for _, name := range []string{"packing", "payroll"} {
 		(&shop{Member: m, t: t}).runJob(name, host.SASL{Mechanism: "SCRAM-SHA-256", User: "admin", Password: password})
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/connectors/generator"
 	httpconnectors "github.com/millstream-io/millstream/cluster/connectors/http"
 	"github.com/millstream-io/millstream/cluster/statements"
@@ -46,14 +47,12 @@ func countOrders() (*topology.Topology, error) {
 func openMember(t *testing.T) *shop {
 	t.Helper()
 	connectors := worker.Config{Plugins: []connect.Plugin{generator.Source(), httpconnectors.Sink()}}
-	m, err := cluster.Start(t.Context(), cluster.Config{
+	m := clustertest.Start(t, cluster.Config{
 		HTTP: "127.0.0.1:0", Kafka: "127.0.0.1:0", Schemas: languages.All(), Connect: &connectors, Filter: expression.Filter,
 		Decode: schemaconvert.Decoder,
 		SQL:    &statements.Config{},
 		NATS:   "127.0.0.1:0", GRPC: "127.0.0.1:0",
 	})
-	check(t, err)
-	t.Cleanup(func() { check(t, m.Close()) })
 	return &shop{Member: m, t: t}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/state/objectstore"
 	"github.com/millstream-io/millstream/state/objectstore/objectstoretest"
 	"github.com/millstream-io/millstream/tests/harness"
@@ -18,12 +19,10 @@ import (
 // then fail the store with markup in its error.
 func TestTieredTopic(t *testing.T) {
 	browser, store := startBrowser(t), &objectstoretest.Memory{}
-	m, err := cluster.Start(t.Context(), cluster.Config{
+	m := clustertest.Start(t, cluster.Config{
 		HTTP: "127.0.0.1:0", ObjectStore: cluster.ObjectStore{URL: store.URL(""), Drivers: []objectstore.Driver{store.Driver()}},
 	})
-	check(t, err)
-	t.Cleanup(func() { check(t, m.Close()) })
-	_, err = m.Client().CreateTopic(t.Context(), client.NewTopic{Name: "history", Partitions: 2, Configs: map[string]string{
+	_, err := m.Client().CreateTopic(t.Context(), client.NewTopic{Name: "history", Partitions: 2, Configs: map[string]string{
 		"remote.storage.enable": "true", "local.retention.ms": "1", "segment.ms": "1",
 	}})
 	check(t, err)

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/tests/harness"
@@ -59,11 +60,9 @@ func TestWorkers(t *testing.T) {
 func TestWorkersNeedACLs(t *testing.T) {
 	const password = "a-long-password"
 	browser := startBrowser(t)
-	m, err := cluster.Start(t.Context(), cluster.Config{
+	m := clustertest.Start(t, cluster.Config{
 		HTTP: "127.0.0.1:0", GRPC: "127.0.0.1:0", Security: cluster.Security{AdminPassword: password},
 	})
-	check(t, err)
-	t.Cleanup(func() { check(t, m.Close()) })
 	(&shop{Member: m, t: t}).runFailingWorker("authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte("admin:"+password)))
 	check(t, m.Client().SetPassword(t.Context(), "ann", password))
 	check(t, m.Client().CreateRules(t.Context(), harness.Rules("ann", access.Topic, "fraud-", access.Describe)...))

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/host"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/tests/counter"
@@ -36,19 +36,9 @@ func TestOneNode(t *testing.T) {
 // tasks may still move.
 func TestThreeNodes(t *testing.T) {
 	integration.Only(t)
-	links := []string{harness.FreeAddress(t), harness.FreeAddress(t), harness.FreeAddress(t)}
-	nodes, errs := make([]*cluster.Member, len(links)), make([]error, len(links))
-	var starting sync.WaitGroup
-	for i, link := range links {
-		c := nodeConfig()
-		c.DataDir, c.Link, c.Join = t.TempDir(), link, links
-		starting.Go(func() { nodes[i], errs[i] = cluster.Start(t.Context(), c) })
-	}
-	starting.Wait()
-	check(t, errors.Join(errs...))
+	nodes := clustertest.StartThree(t, nodeConfig())
 	var all []protocol
 	for _, m := range nodes {
-		t.Cleanup(func() { check(t, m.Close()) })
 		for _, p := range protocolsOf(t, m) {
 			all = append(all, protocol{fmt.Sprint(p.name, m.ID()), call.WithRetries(t.Context(), p)})
 		}

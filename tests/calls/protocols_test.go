@@ -19,6 +19,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client/remote"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router/routertest"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/tests/counter"
@@ -40,10 +41,7 @@ func nodeConfig() cluster.Config {
 }
 
 func startNode(t *testing.T) *cluster.Member {
-	m, err := cluster.Start(t.Context(), nodeConfig())
-	check(t, err)
-	t.Cleanup(func() { check(t, m.Close()) })
-	return m
+	return clustertest.Start(t, nodeConfig())
 }
 
 // protocol is a client of one protocol and one node.

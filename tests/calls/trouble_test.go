@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go/micro"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/tests/counter"
@@ -126,9 +127,7 @@ func TestFailureStopsTheApplication(t *testing.T) {
 // Goal: the transaction that a task begins for the next call ends by a commit if none comes, and when the task stops. Method: its
 // state at the coordinator; a commit interval that never ends it.
 func TestEarlyTransactionEnds(t *testing.T) {
-	m, err := cluster.Start(t.Context(), cluster.Config{CommitInterval: time.Hour})
-	check(t, err)
-	t.Cleanup(func() { check(t, m.Close()) })
+	m := clustertest.Start(t, cluster.Config{CommitInterval: time.Hour})
 	running := counter.Run(t, app, m)
 	id := fmt.Sprint(app, "/0_", record.PartitionFor([]byte("a"), counter.Partitions))
 	state := func() string {

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/proto/promise"
@@ -24,13 +25,9 @@ import (
 // of the door name is asked for by a method that none takes. A member answers that with 405 and the methods of the
 // route where it has one, and with 404 where it has none. Those are compared with the list of what was released.
 func TestRoutesStay(t *testing.T) {
-	m, err := cluster.Start(t.Context(), cluster.Config{
+	m := clustertest.Start(t, cluster.Config{
 		HTTP: "127.0.0.1:0", Schemas: languages.All(), SQL: &statements.Config{}, Connect: &worker.Config{},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer m.Close()
 	sources := routeSources(t)
 	have := described(t, m.HTTPAddr())
 	// A text such as "/" or "/consumers/{consumer}" is no route of its own, although a route matches it.

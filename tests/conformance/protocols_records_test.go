@@ -22,6 +22,7 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/client/remote"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -160,13 +161,9 @@ func crossing() []record.Record {
 
 func recordClients(t *testing.T) (map[string]recordClient, jetstream.JetStream, *client.Client) {
 	ctx := testContext(t)
-	m, err := cluster.Start(ctx, cluster.Config{
+	m := clustertest.Start(t, cluster.Config{
 		DataDir: t.TempDir(), Kafka: "127.0.0.1:0", GRPC: "127.0.0.1:0", NATS: "127.0.0.1:0", OnlyKnownTopics: true,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = m.Close() })
 	over, err := remote.Dial(ctx, m.GRPCAddr())
 	if err != nil {
 		t.Fatal(err)

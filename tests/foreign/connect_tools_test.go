@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/connectors/file"
 	"github.com/millstream-io/millstream/cluster/connectors/generator"
 	"github.com/millstream-io/millstream/cluster/worker"
@@ -21,14 +22,10 @@ import (
 
 // connectURL starts a node with a source and a sink.
 func connectURL(t *testing.T) string {
-	m, err := cluster.Start(t.Context(), cluster.Config{
+	m := clustertest.Start(t, cluster.Config{
 		DataDir: t.TempDir(), HTTP: "127.0.0.1:0",
 		Connect: &worker.Config{Plugins: []connect.Plugin{generator.Source(), file.Sink()}, Files: t.TempDir()},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = m.Close() })
 	return "http://" + m.HTTPAddr()
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	millstream "github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/state/schema/languages"
 	"github.com/millstream-io/millstream/state/serde"
@@ -39,13 +40,9 @@ func exchange[T any](t *testing.T, m *cluster.Member, language string, s serde.S
 // Go, and learn which field is not compatible. Method: a script; it says what it has read and what was rejected.
 func TestConfluentSerializers(t *testing.T) {
 	run := python("python", "confluent_schemas.py")(t, nil)
-	m, err := cluster.Start(t.Context(), cluster.Config{
+	m := clustertest.Start(t, cluster.Config{
 		DataDir: t.TempDir(), Kafka: "127.0.0.1:0", HTTP: "127.0.0.1:0", AutoCreateTopics: true, DefaultPartitions: 1, Schemas: languages.All(),
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = m.Close() }()
 	r, amount := m.Schemas(), func(o order) int64 { return o.Amount }
 	reads := []func(){
 		exchange(t, m, "avro", avro.Of[order](r), order{5}, amount),

@@ -16,6 +16,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/host"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/state/serde"
@@ -147,9 +148,7 @@ func TestApplicationIsSlow(t *testing.T) {
 
 func (s slowness) provoke(t *testing.T, asJob bool) {
 	ctx := t.Context()
-	m, err := cluster.Start(ctx, cluster.Config{Kafka: "127.0.0.1:0", GRPC: "127.0.0.1:0", TaskWorkers: 1})
-	ok(t, err)
-	t.Cleanup(func() { ok(t, m.Close()) })
+	m := clustertest.Start(t, cluster.Config{Kafka: "127.0.0.1:0", GRPC: "127.0.0.1:0", TaskWorkers: 1})
 	o := look(t, m.KafkaAddr(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	o.create(partitions, "in", "out")
 	s.write(func(partition int32, n int, value string, age time.Duration) {

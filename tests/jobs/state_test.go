@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/host"
 	"github.com/millstream-io/millstream/tests/jobs/tally"
 	"github.com/millstream-io/millstream/tests/stateful"
@@ -156,9 +157,7 @@ func TestMoveOutOfAMember(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			data := t.TempDir()
-			m, err := cluster.Start(t.Context(), cluster.Config{DataDir: data, Kafka: "127.0.0.1:0"})
-			ok(t, err)
-			t.Cleanup(func() { _ = m.Close() }) // once more, where the test has come to its end
+			m := clustertest.Start(t, cluster.Config{DataDir: data, Kafka: "127.0.0.1:0"})
 			r := newRun(t, m.KafkaAddr(), exact)
 			life := func() { ok(t, r.send(30)); r.awaitDone() }
 

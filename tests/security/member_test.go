@@ -18,6 +18,7 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/client/remote"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -73,9 +74,8 @@ func TestAuditTellsWhatHappened(t *testing.T) {
 // auditIn reads the audit of a data directory, an event a line. It fails for one with a marker.
 func auditIn(t *testing.T, dir string) (lines []string) {
 	ctx := within(t)
-	m, err := cluster.Start(ctx, cluster.Config{DataDir: dir})
-	check(t, err)
-	defer func() { check(t, m.Close()) }()
+	m := clustertest.Start(t, cluster.Config{DataDir: dir})
+	defer func() { check(t, m.Close()) }() // the caller gets the directory back
 	reader := m.Client().Consumer()
 	defer reader.Close()
 	check(t, reader.Assign(ctx, audit.Topic, client.FromEarliest()))

@@ -17,6 +17,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/security/certs"
 	"github.com/millstream-io/millstream/proto/access"
 )
@@ -57,9 +58,7 @@ func newWorld(t testing.TB, change ...func(*cluster.Config)) *world {
 	for _, f := range change {
 		f(&c)
 	}
-	w.Member, err = cluster.Start(within(t), c)
-	check(t, err)
-	t.Cleanup(func() { check(t, w.Close()) })
+	w.Member = clustertest.Start(t, c)
 	return w
 }
 

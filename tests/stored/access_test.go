@@ -13,6 +13,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client/remote"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -53,11 +54,7 @@ func TestStoredUsersLogIn(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	logins := cluster.Security{AdminPassword: "of this test alone"}
-	m, err := cluster.Start(ctx, cluster.Config{DataDir: dir, GRPC: "127.0.0.1:0", Security: logins})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = m.Close() }()
+	m := clustertest.Start(t, cluster.Config{DataDir: dir, GRPC: "127.0.0.1:0", Security: logins})
 	usersLogIn(t, ctx, m, w)
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
@@ -30,11 +31,7 @@ func TestStoredCapture(t *testing.T) {
 				t.Fatal(err)
 			}
 			c.Connect = &worker.Config{Plugins: []connect.Plugin{new(Shop).Plugin()}}
-			m, err := cluster.Start(ctx, c)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer func() { _ = m.Close() }()
+			m := clustertest.Start(t, c)
 			captureGoesOn(t, ctx, m)
 		})
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/connectors/file"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cluster/worker/report"
@@ -31,11 +32,7 @@ func TestStoredConnectors(t *testing.T) {
 				t.Fatal(err)
 			}
 			connectors := w.fileConnectors(t)
-			m, err := cluster.Start(ctx, cluster.Config{DataDir: dir, Connect: connectors})
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer func() { _ = m.Close() }()
+			m := clustertest.Start(t, cluster.Config{DataDir: dir, Connect: connectors})
 			connectorsGoOn(t, ctx, m, connectors.Files, w)
 		})
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 )
 
 // Goal: a stored consumer group (KIP-848) continues its handover. Method: the members send heartbeats with their stored epochs, and
@@ -27,11 +28,7 @@ func TestStoredConsumerGroup(t *testing.T) {
 			if _, err := Unpack(archive, dir); err != nil {
 				t.Fatal(err)
 			}
-			m, err := cluster.Start(t.Context(), cluster.Config{DataDir: dir, Kafka: "127.0.0.1:0"})
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer func() { _ = m.Close() }()
+			m := clustertest.Start(t, cluster.Config{DataDir: dir, Kafka: "127.0.0.1:0"})
 			handoverGoesOn(t, t.Context(), m)
 		})
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 )
 
 // Goal: a data directory of a single node becomes part of a cluster of three while it serves, and all of it is there for the
@@ -23,18 +24,9 @@ func TestStoredGrows(t *testing.T) {
 	defer cancel()
 	start := func(dir string, join ...string) *cluster.Member {
 		t.Helper()
-		m, err := cluster.Start(ctx, cluster.Config{
+		return clustertest.Start(t, cluster.Config{
 			DataDir: dir, BucketBytes: 1 << 20, OffsetsRetention: 100 * 365 * 24 * time.Hour, Link: "127.0.0.1:0", Join: join,
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() {
-			if err := m.Close(); err != nil {
-				t.Error(err)
-			}
-		})
-		return m
 	}
 	one := start(dir)
 	for range 2 {

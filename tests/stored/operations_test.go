@@ -10,6 +10,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
@@ -26,17 +27,10 @@ func TestStoredOperations(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Link = harness.FreeAddress(t)
-	var nodes Nodes
-	defer func() { _ = nodes.Close() }()
-	for _, c := range []cluster.Config{
-		c, {DataDir: t.TempDir(), Link: "127.0.0.1:0", Join: []string{c.Link}},
-		{DataDir: t.TempDir(), Link: "127.0.0.1:0", Join: []string{c.Link}},
-	} {
-		m, err := cluster.Start(t.Context(), c)
-		if err != nil {
-			t.Fatal(err)
-		}
-		nodes = append(nodes, m)
+	nodes := Nodes{clustertest.Start(t, c)}
+	defer func() { _ = nodes.Close() }() // together; the cleanups report errors
+	for range 2 {
+		nodes = append(nodes, clustertest.Start(t, cluster.Config{DataDir: t.TempDir(), Link: "127.0.0.1:0", Join: []string{c.Link}}))
 	}
 	balancerHolds(t, t.Context(), nodes[0])
 	if nodes[1].ID() <= 3 {

@@ -8,6 +8,7 @@ import (
 	"testing/fstest"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 )
 
 // Goal: a node records the losses that an earlier build has left in its file. Method: a sample with a pending loss, and an accepted
@@ -17,11 +18,7 @@ func TestStoredPendingLosses(t *testing.T) {
 	if err := os.CopyFS(dir, fstest.MapFS{"recovery/losses.json": {Data: []byte(sample)}}); err != nil {
 		t.Fatal(err)
 	}
-	m, err := cluster.Start(t.Context(), cluster.Config{DataDir: dir})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = m.Close() }()
+	m := clustertest.Start(t, cluster.Config{DataDir: dir})
 	got, err := m.Client().ReviewLosses(t.Context())
 	if len(got) != 2 || got[0].Number != 1 || got[0].Offsets != "10 to 19" || got[1].Topic != "__cluster_metadata" {
 		t.Errorf("the losses are %+v: %v", got, err)

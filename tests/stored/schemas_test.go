@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/state/schema/languages"
 )
@@ -22,10 +23,7 @@ func TestStoredSchemas(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m, err := cluster.Start(ctx, cluster.Config{DataDir: dir, Schemas: languages.All()})
-		if err != nil {
-			t.Fatal(err)
-		}
+		m := clustertest.Start(t, cluster.Config{DataDir: dir, Schemas: languages.All()})
 		registryGoesOn(t, ctx, m, w)
 		if err := m.Close(); err != nil {
 			t.Errorf("%s: %v", archive, err)

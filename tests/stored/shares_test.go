@@ -13,6 +13,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 )
 
 // Goal: a stored share group goes on with its settings, delivery counts, losses and unwritten dead letter. Method: its dead-letter
@@ -31,11 +32,7 @@ func TestStoredShares(t *testing.T) {
 			if _, err := Unpack(archive, dir); err != nil {
 				t.Fatal(err)
 			}
-			m, err := cluster.Start(ctx, cluster.Config{DataDir: dir, Kafka: "127.0.0.1:0"})
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer func() { _ = m.Close() }()
+			m := clustertest.Start(t, cluster.Config{DataDir: dir, Kafka: "127.0.0.1:0"})
 			sharesGoOn(t, ctx, m)
 		})
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/statements"
 )
 
@@ -30,11 +31,7 @@ func TestStoredSQL(t *testing.T) {
 			if _, err := Unpack("testdata/"+archive+".tar.zst", dir); err != nil {
 				t.Fatal(err)
 			}
-			m, err := cluster.Start(ctx, cluster.Config{DataDir: dir, SQL: &statements.Config{}})
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer func() { _ = m.Close() }()
+			m := clustertest.Start(t, cluster.Config{DataDir: dir, SQL: &statements.Config{}})
 			sqlGoesOn(t, ctx, m, "CSAS_LATER_5")
 		})
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology"
@@ -92,10 +93,7 @@ func open(t *testing.T, dir string, f func(context.Context, *cluster.Member)) {
 	defer cancel()
 	c := longRetention(dir)
 	c.ObjectStore.URL = filepath.Join(dir, ObjectsDir)
-	m, err := cluster.Start(ctx, c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	m := clustertest.Start(t, c)
 	f(ctx, m)
 	if err := m.Close(); err != nil {
 		t.Fatal(err)

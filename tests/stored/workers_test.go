@@ -11,6 +11,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/tests/workers/rawworker"
 	"github.com/millstream-io/millstream/topology/actor/call"
@@ -32,11 +33,7 @@ func TestStoredWorkers(t *testing.T) {
 			if _, err := Unpack(archive, config.DataDir); err != nil {
 				t.Fatal(err)
 			}
-			m, err := cluster.Start(ctx, config)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer func() { _ = m.Close() }()
+			m := clustertest.Start(t, config)
 			workersGoOn(t, ctx, m)
 		})
 	}

@@ -22,6 +22,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/servers/seaweedfs"
@@ -51,9 +52,7 @@ func TestOneNode(t *testing.T) {
 	h.checkRemovals(t, n, "offsets")
 
 	n.Kill()
-	m, err := cluster.Start(limited(t), cluster.Config{DataDir: dir, ObjectStore: cluster.ObjectStore{URL: b.url, Drivers: b.Drivers()}})
-	check(t, err)
-	defer func() { check(t, m.Close()) }()
+	m := clustertest.Start(t, cluster.Config{DataDir: dir, ObjectStore: cluster.ObjectStore{URL: b.url, Drivers: b.Drivers()}})
 	embedded := &node{client: m.Client(), run: func(ctx context.Context, job *topology.Topology) error { return m.Run(ctx, job) }}
 	each(t, []string{"consumer", "subscription", "queue", "bounded"}, func(t *testing.T, name string) {
 		check(t, h.read(limited(t), embedded, name, name))

@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/client/remote"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/tests/integration"
 )
 
@@ -19,11 +20,7 @@ import (
 // waits for longer than it takes to leave.
 func TestFrozenMember(t *testing.T) {
 	integration.Only(t)
-	m, err := cluster.Start(t.Context(), cluster.Config{GRPC: "127.0.0.1:0", AutoCreateTopics: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer m.Close()
+	m := clustertest.Start(t, cluster.Config{GRPC: "127.0.0.1:0", AutoCreateTopics: true})
 	first, second := newProxy(t, m.GRPCAddr()), newProxy(t, m.GRPCAddr())
 	log := &lines{}
 	c, err := remote.Dial(t.Context(), first.addr()+","+second.addr(), remote.WithLogger(slog.New(slog.NewTextHandler(log, nil))))

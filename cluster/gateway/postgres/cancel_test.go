@@ -10,12 +10,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/gateway/postgres"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/topology/sql"
@@ -31,19 +31,10 @@ const (
 	inJoin   = "operator.(*JoinSide).probe"
 )
 
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !holds(); <-time.After(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("never: %s", what)
-		}
-	}
-}
-
 // awaitFunction waits until some goroutine is in a function, or none is.
 func awaitFunction(t *testing.T, name string, running bool) {
 	t.Helper()
-	eventually(t, fmt.Sprint(name, " runs: ", running), func() bool {
+	clustertest.Await(t, fmt.Sprint(name, " runs: ", running), func() bool {
 		var stacks bytes.Buffer
 		ok(t, pprof.Lookup("goroutine").WriteTo(&stacks, 2))
 		return strings.Contains(stacks.String(), name) == running
@@ -112,9 +103,7 @@ func TestStopInsideRecord(t *testing.T) {
 	var node *cluster.Member
 	var conn *pgx.Conn
 	start := func() {
-		started, err := cluster.Start(t.Context(), config)
-		ok(t, err)
-		t.Cleanup(func() { ok(t, started.Close()) })
+		started := clustertest.Start(t, config)
 		opened, err := pgx.ConnectConfig(t.Context(), serve(t, started.SQL(), postgres.Options{}).config())
 		ok(t, err)
 		t.Cleanup(func() { _ = opened.Close(context.Background()) })
@@ -143,7 +132,7 @@ func TestStopInsideRecord(t *testing.T) {
 	awaitFunction(t, inRegexp, false)
 	scale.Store(10)
 	ok(t, node.ResumeApp(t.Context(), "sql-v-1"))
-	eventually(t, "the view equals its SELECT", func() bool {
+	clustertest.Await(t, "the view equals its SELECT", func() bool {
 		var count, sum int
 		return conn.QueryRow(t.Context(), "SELECT * FROM v").Scan(&count, &sum) == nil && count == 3 && sum == 13
 	})

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/gateway/postgres"
 	"github.com/millstream-io/millstream/cluster/statements"
 )
@@ -38,7 +39,7 @@ func TestDisconnectAfterPipelinedInput(t *testing.T) {
 	c.ask("SET auto.offset.reset = 'earliest'; SET client_min_messages = warning", "SET | SET | I")
 	follow := func(limit string) {
 		c.send(append(query("SELECT n FROM s EMIT CHANGES"+limit), query("SELECT 2 AS a"+strings.Repeat(" ", 16<<10))...))
-		eventually(t, "the query runs", func() bool { return len(do("SHOW QUERIES").Queries) == 1 })
+		clustertest.Await(t, "the query runs", func() bool { return len(do("SHOW QUERIES").Queries) == 1 })
 		awaitFunction(t, "postgres.awaitHangUp", true)
 	}
 	follow(" LIMIT 1")
@@ -48,5 +49,5 @@ func TestDisconnectAfterPipelinedInput(t *testing.T) {
 
 	follow("")
 	ok(t, near.Close())
-	eventually(t, "the query ends", func() bool { return len(do("SHOW QUERIES").Queries) == 0 })
+	clustertest.Await(t, "the query ends", func() bool { return len(do("SHOW QUERIES").Queries) == 0 })
 }

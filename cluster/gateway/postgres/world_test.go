@@ -17,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/gateway/postgres"
 	"github.com/millstream-io/millstream/cluster/statements"
 )
@@ -38,10 +39,7 @@ func equal(t testing.TB, got any, want string) {
 func startNode(t testing.TB, c cluster.Config) *cluster.Member {
 	t.Helper()
 	c.DataDir, c.SQL = t.TempDir(), &statements.Config{}
-	node, err := cluster.Start(t.Context(), c)
-	ok(t, err)
-	t.Cleanup(func() { ok(t, node.Close()) })
-	return node
+	return clustertest.Start(t, c)
 }
 
 // inBubble runs a test with a node's engine in fake time.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/app/host"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/tests/kafkaserver"
@@ -30,16 +31,7 @@ func TestConformance(t *testing.T) {
 
 func startMember(t *testing.T, c cluster.Config) *cluster.Member {
 	c.DataDir = t.TempDir()
-	m, err := cluster.Start(t.Context(), c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := m.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	return m
+	return clustertest.Start(t, c)
 }
 
 func conform(t *testing.T, address string) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/internal/registry"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/schema"
@@ -33,12 +34,7 @@ type user struct {
 }
 
 func member(t *testing.T) *client.Client {
-	m, err := cluster.Start(t.Context(), cluster.Config{DataDir: t.TempDir()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = m.Close() })
-	return m.Client()
+	return clustertest.Start(t, cluster.Config{DataDir: t.TempDir()}).Client()
 }
 
 func newUser(t *testing.T, c *client.Client) *user {

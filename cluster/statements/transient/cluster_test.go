@@ -4,37 +4,19 @@ package transient_test
 
 import (
 	"fmt"
-	"net"
-	"sync"
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
+	"github.com/millstream-io/millstream/cluster/statements"
 )
 
 // Goal: any node answers, wherever the partitions are. Method: three nodes and a topic with one replica of each partition; every
 // node is asked for all that was written, and for what comes.
 func TestEveryMemberAnswers(t *testing.T) {
-	var configs [3]cluster.Config
-	var addresses []string
-	for i := range configs {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		configs[i].LinkListener, addresses = l, append(addresses, l.Addr().String())
-	}
-	var members [3]*world
-	var errs [3]error
-	var starts sync.WaitGroup
-	for i, c := range configs {
-		c.Join, c.DefaultReplicas = addresses, 1
-		starts.Go(func() { members[i], errs[i] = join(t, c) })
-	}
-	starts.Wait()
-	for _, err := range errs {
-		if err != nil {
-			t.Fatal(err)
-		}
+	var members []*world
+	for _, m := range clustertest.StartThree(t, cluster.Config{SQL: &statements.Config{}, DefaultReplicas: 1}) {
+		members = append(members, worldOf(t, m))
 	}
 	w := members[0]
 	w.declare()
@@ -52,5 +34,5 @@ func TestEveryMemberAnswers(t *testing.T) {
 		pushed[i].sees(ids...)
 		m.ask("SELECT customer, count(*) FROM orders GROUP BY customer").ends("a 12")
 	}
-	readOwnWrites(members[:])
+	readOwnWrites(members)
 }

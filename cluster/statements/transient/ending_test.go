@@ -16,6 +16,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/statements/transient"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 const follow = "SELECT id FROM orders EMIT CHANGES"
@@ -33,7 +34,7 @@ func TestEndings(t *testing.T) {
 	other := w.ask("SELECT id FROM customers EMIT CHANGES")
 	gone, closed := w.ask(follow), w.ask(follow)
 	gone.cancel()
-	await(t, time.Second, func() bool { return len(w.sessions()) == 2 }, "the end of a session whose client has gone")
+	harness.Await(t, time.Second, func() bool { return len(w.sessions()) == 2 }, "the end of a session whose client has gone")
 	if <-gone.over; !errors.Is(gone.err, context.Canceled) {
 		t.Errorf("without its client it ends with %v", gone.err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
@@ -57,7 +58,7 @@ func TestSortsShareMemory(t *testing.T) {
 	for range 16 {
 		sorts = append(sorts, w.askWith("SELECT id FROM orders ORDER BY customer DESC", onRow))
 	}
-	await(t, patience, func() bool { return len(w.sessions()) < 12 }, "sorts to be refused")
+	clustertest.Await(t, "sorts to be refused", func() bool { return len(w.sessions()) < 12 })
 	w.from("10.0.0.2", nil).ask("SELECT count(*) FROM orders").ends("32")
 	resume()
 	for _, a := range sorts {

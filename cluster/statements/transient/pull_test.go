@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/expr"
@@ -42,16 +43,16 @@ func TestCanceledPull(t *testing.T) {
 		return a
 	}
 	w.order(0, 1, "a", 1)
-	await(t, patience, func() bool { return len(pull(w).seen()) == 1 }, "the first row")
+	clustertest.Await(t, "the first row", func() bool { return len(pull(w).seen()) == 1 })
 
 	canceled := *w
 	canceled.ctx = ctx
 	armed.Store(true)
-	await(t, patience, func() bool { return errors.Is(pull(&canceled).err, context.Canceled) }, "a canceled read of the store")
+	clustertest.Await(t, "a canceled read of the store", func() bool { return errors.Is(pull(&canceled).err, context.Canceled) })
 	if finished.Load() {
 		t.Error("the regular expression ran to its end")
 	}
 	armed.Store(false)
 	w.order(1, 2, "a", 1)
-	await(t, patience, func() bool { return strings.Join(pull(w).seen(), " ") == "xx" }, "the changed row")
+	clustertest.Await(t, "the changed row", func() bool { return strings.Join(pull(w).seen(), " ") == "xx" })
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/statements/schemaformat"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
@@ -132,12 +133,12 @@ func TestPullQueries(t *testing.T) {
 		// Only with a bound does it read the store, which may have a commit later than the topic.
 		"SELECT n FROM minutes WHERE customer = 'a' AND " + later: {"2"},
 	} {
-		await(t, patience, func() bool {
+		clustertest.Await(t, fmt.Sprintf("%q from %s", want, text), func() bool {
 			a := w.ask(text)
 			<-a.over
 			w.must(a.err)
 			return slices.Equal(slices.Sorted(slices.Values(a.seen())), want)
-		}, "%q from %s", want, text)
+		})
 	}
 	w.ask("SELECT * FROM totals LIMIT 0").ends()
 	w.ask("SELECT * FROM totals").fails(fault.PolicyViolation, "sql-scan-rows")

@@ -5,7 +5,6 @@ package transient_test
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -15,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -40,26 +40,18 @@ var minute = time.Now().Add(-time.Hour).Truncate(time.Minute).UnixMilli()
 // start runs a node with the stream orders and the table customers.
 func start(t *testing.T, c cluster.Config) *world {
 	t.Helper()
-	w, err := join(t, c)
-	if err != nil {
-		t.Fatal(err)
+	if c.DataDir = t.TempDir(); c.SQL == nil {
+		c.SQL = &statements.Config{}
 	}
+	w := worldOf(t, clustertest.Start(t, c))
 	w.declare()
 	return w
 }
 
-func join(t *testing.T, c cluster.Config) (*world, error) {
+func worldOf(t *testing.T, m *cluster.Member) *world {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
 	t.Cleanup(cancel)
-	if c.DataDir, c.Logger = t.TempDir(), slog.New(slog.DiscardHandler); c.SQL == nil {
-		c.SQL = &statements.Config{}
-	}
-	m, err := cluster.Start(ctx, c)
-	if err != nil {
-		return nil, err
-	}
-	t.Cleanup(func() { _ = m.Close() })
-	return &world{Member: m, t: t, ctx: ctx, who: caller.Local("test")}, nil
+	return &world{Member: m, t: t, ctx: ctx, who: caller.Local("test")}
 }
 
 func (w *world) declare() {
@@ -68,19 +60,7 @@ func (w *world) declare() {
 }
 
 func (w *world) awaitDeclared() {
-	await(w.t, patience, func() bool { return len(w.execute("SHOW STREAMS")[0].Sources) > 0 }, "the stream at node %d", w.ID())
-}
-
-// await waits for a fact; the words name it.
-func await(t *testing.T, limit time.Duration, fact func() bool, what string, args ...any) {
-	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for by := time.Now().Add(limit); !fact(); <-tick.C {
-		if time.Now().After(by) {
-			t.Fatalf("waited %s for %s", limit, fmt.Sprintf(what, args...))
-		}
-	}
+	clustertest.Await(w.t, fmt.Sprintf("the stream at node %d", w.ID()), func() bool { return len(w.execute("SHOW STREAMS")[0].Sources) > 0 })
 }
 
 func (w *world) must(err error) {
@@ -195,7 +175,7 @@ func (w *world) askWith(text string, onRow func() error) *asking {
 // sees waits until the client has these rows, in any order.
 func (a *asking) sees(want ...string) {
 	a.w.t.Helper()
-	await(a.w.t, patience, func() bool { return len(a.seen()) >= len(want) }, "the rows %q", want)
+	clustertest.Await(a.w.t, fmt.Sprintf("the rows %q", want), func() bool { return len(a.seen()) >= len(want) })
 	if got := slices.Sorted(slices.Values(a.seen())); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
 		a.w.t.Fatalf("rows %q, want %q", got, want)
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -92,13 +93,7 @@ func (w *world) call(put func(deadline time.Time, done func(error))) {
 
 func (w *world) until(what string, so func() bool) {
 	w.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for began := time.Now(); !so(); <-tick.C {
-		if time.Since(began) > longEnough {
-			w.Fatalf("waited in vain until %s", what)
-		}
-	}
+	clustertest.Await(w.TB, what, so)
 }
 
 func (w *world) create(topic string, partitions int, settings ...string) {

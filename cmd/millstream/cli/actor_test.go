@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/worker/schemaconvert"
 	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/state/schema/languages"
@@ -27,15 +28,7 @@ func actorShell(t *testing.T, options ...actor.Option) func(line string) outcome
 }
 
 func actorShellOf(t *testing.T, run func(*cluster.Member)) func(line string) outcome {
-	m, err := cluster.Start(t.Context(), cluster.Config{GRPC: "127.0.0.1:0", Schemas: languages.All(), Decode: schemaconvert.Decoder})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := m.Close(); err != nil {
-			t.Error(err)
-		}
-	})
+	m := clustertest.Start(t, cluster.Config{GRPC: "127.0.0.1:0", Schemas: languages.All(), Decode: schemaconvert.Decoder})
 	run(m)
 	return func(line string) outcome {
 		return commandLine(t, `{"add":10}`, []string{"MILLSTREAM_ADDR=" + m.GRPCAddr()}, strings.Fields("actor "+line)...)

@@ -14,16 +14,13 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 )
 
 // Goal: `app logs` prints an application's lines in every form, lets nothing steer the terminal, and follows until it is
 // interrupted. Method: a node with lines of a fixed time.
 func TestAppLogs(t *testing.T) {
-	m, err := cluster.Start(t.Context(), cluster.Config{HTTP: "127.0.0.1:0"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = m.Close() })
+	m := clustertest.Start(t, cluster.Config{HTTP: "127.0.0.1:0"})
 	say := func(level slog.Level, message string, args ...any) {
 		r := slog.NewRecord(time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC), level, message, 0)
 		r.Add(args...)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"
 )
@@ -17,11 +18,7 @@ import (
 // Goal: app query prints sessions with both ends: all, those of a key, and those that begin in a time; app describe shows their
 // gap, and sliding windows as they were declared. Method: two sessions of one key and one of another.
 func TestAppQuerySessions(t *testing.T) {
-	m, err := cluster.Start(t.Context(), cluster.Config{DataDir: t.TempDir(), Kafka: "127.0.0.1:0", GRPC: "127.0.0.1:0"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = m.Close() })
+	m := clustertest.Start(t, cluster.Config{DataDir: t.TempDir(), Kafka: "127.0.0.1:0", GRPC: "127.0.0.1:0"})
 	b := topology.NewBuilder("shop")
 	clicks := topology.From(b, topology.NewTopic("clicks", serde.String, serde.String)).GroupByKey()
 	topology.CountSessions(clicks, topology.Sessions(time.Second), topology.SessionKV("stays", serde.String, serde.Int64))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/topology"
 )
 
@@ -17,15 +18,7 @@ import (
 // promises anything. Method: a record that is no number; the command is cut out of Run's error, typed as it stands and then with
 // --execute, and the application runs again.
 func TestAppSkip(t *testing.T) {
-	m, err := cluster.Start(t.Context(), cluster.Config{GRPC: "127.0.0.1:0"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := m.Close(); err != nil {
-			t.Error(err)
-		}
-	})
+	m := clustertest.Start(t, cluster.Config{GRPC: "127.0.0.1:0"})
 	numbers, doubled := topology.NewTopic[string, int64]("numbers", nil, nil), topology.NewTopic[string, int64]("doubled", nil, nil)
 	b := topology.NewBuilder("doubler")
 	topology.MapValues(topology.From(b, numbers), func(n int64) int64 { return 2 * n }).To(doubled)

@@ -7,20 +7,13 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/tests/counter"
 )
 
 // Goal: the drawings of an application of actors have its mailboxes only on request. Method: each form, without and with --internal.
 func TestTopologyOfActors(t *testing.T) {
-	m, err := cluster.Start(t.Context(), cluster.Config{GRPC: "127.0.0.1:0"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := m.Close(); err != nil {
-			t.Error(err)
-		}
-	})
+	m := clustertest.Start(t, cluster.Config{GRPC: "127.0.0.1:0"})
 	counter.Run(t, "shop", m)
 	cmd := func(line string) outcome {
 		return commandLine(t, "", nil, strings.Fields(line+" --addr "+m.GRPCAddr())...)

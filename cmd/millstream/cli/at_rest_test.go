@@ -10,6 +10,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/topology"
 )
 
@@ -17,13 +18,6 @@ import (
 // directory; one that is in use or none is rejected. Method: the command of the error, with --data after it.
 func TestAppSkipAtRest(t *testing.T) {
 	dir := t.TempDir()
-	begin := func() *cluster.Member {
-		m, err := cluster.Start(t.Context(), cluster.Config{DataDir: dir})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return m
-	}
 	words, numbers := topology.NewTopic[string, string]("numbers", nil, nil), topology.NewTopic[string, int64]("numbers", nil, nil)
 	doubled := topology.NewTopic[string, int64]("doubled", nil, nil)
 	b := topology.NewBuilder("doubler")
@@ -33,7 +27,7 @@ func TestAppSkipAtRest(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	m := begin()
+	m := clustertest.StartRestartable(t, cluster.Config{DataDir: dir})
 	if err := client.SendPairs(t.Context(), m.Client(), words, client.P("k", "one")); err != nil {
 		t.Fatal(err)
 	}
@@ -55,12 +49,7 @@ func TestAppSkipAtRest(t *testing.T) {
 	cmd(named[1]+" --addr 127.0.0.1:1 --data "+dir).must(t, exitUsage).says(t, "exclude each other")
 	cmd(named[1]+" --execute --data "+dir).must(t, 0).says(t, "its next run skips")
 
-	m = begin()
-	defer func() {
-		if err := m.Close(); err != nil {
-			t.Error(err)
-		}
-	}()
+	m.Restart(cluster.Config{})
 	done := make(chan error, 1)
 	ctx, stop := context.WithCancel(t.Context())
 	go func() { done <- m.Run(ctx, topo) }()

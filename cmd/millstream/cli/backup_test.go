@@ -12,16 +12,13 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/backup"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 )
 
 // Goal: the JSON of backups stays, and mistakes have their exit codes. Method: a node with a folder; ids and times are masked.
 func TestBackupCommands(t *testing.T) {
 	dir := t.TempDir()
-	m, err := cluster.Start(t.Context(), cluster.Config{DataDir: t.TempDir(), HTTP: "127.0.0.1:0", Backup: backup.Config{URL: dir}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = m.Close() })
+	m := clustertest.Start(t, cluster.Config{DataDir: t.TempDir(), HTTP: "127.0.0.1:0", Backup: backup.Config{URL: dir}})
 	do := func(code int, args ...string) outcome {
 		return commandLine(t, "", nil, append([]string{"backup"}, args...)...).must(t, code)
 	}
@@ -66,11 +63,7 @@ func TestTopicExcludedFromBackup(t *testing.T) {
 	var m *cluster.Member
 	start := func(data string) {
 		c := cluster.Config{DataDir: data, HTTP: "127.0.0.1:0", GRPC: "127.0.0.1:0", Backup: backup.Config{URL: dir}}
-		started, err := cluster.Start(t.Context(), c)
-		if m = started; err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = started.Close() })
+		m = clustertest.Start(t, c)
 	}
 	do := func(code int, args ...string) outcome { return commandLine(t, "", nil, args...).must(t, code) }
 	start(t.TempDir())

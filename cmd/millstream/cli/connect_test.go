@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/connectors/generator"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/proto/backoff"
@@ -36,14 +37,10 @@ func connectUser(t *testing.T, more ...connect.Plugin) func(code int, stdin, wor
 		},
 		Source: func(connect.Task) connect.Source { return unreachable{} },
 	}
-	m, err := cluster.Start(t.Context(), cluster.Config{DataDir: t.TempDir(), HTTP: "127.0.0.1:0", Connect: &worker.Config{
+	m := clustertest.Start(t, cluster.Config{DataDir: t.TempDir(), HTTP: "127.0.0.1:0", Connect: &worker.Config{
 		Plugins:   append([]connect.Plugin{generator.Source(), away}, more...),
 		Elsewhere: map[string]string{"heavy": "millstream-full"}, //nolint:staticcheck // deprecated, and must keep working
 	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = m.Close() })
 	return func(code int, stdin, words string) outcome {
 		t.Helper()
 		args := strings.Split("connect "+words, " ")
@@ -141,12 +138,7 @@ func TestConnectOtherSideIsAway(t *testing.T) {
 }
 
 func doorWithoutConnectors(t *testing.T) string {
-	m, err := cluster.Start(t.Context(), cluster.Config{DataDir: t.TempDir(), HTTP: "127.0.0.1:0"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = m.Close() })
-	return m.HTTPAddr()
+	return clustertest.Start(t, cluster.Config{DataDir: t.TempDir(), HTTP: "127.0.0.1:0"}).HTTPAddr()
 }
 
 // failing is a source that fails for good, and reports each attempt.

@@ -7,19 +7,16 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/state/schema/languages"
 )
 
 // Goal: --decode prints decimals and windows, warns of what it cannot read, and commits nothing without its registry.
 // Method: an Avro record with a windowed key and a referenced schema, and a record of an unknown schema.
 func TestConsumeDecode(t *testing.T) {
-	m, err := cluster.Start(t.Context(), cluster.Config{
+	m := clustertest.Start(t, cluster.Config{
 		DataDir: t.TempDir(), HTTP: "127.0.0.1:0", GRPC: "127.0.0.1:0", Schemas: languages.All(),
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = m.Close() })
 	env := []string{grpcDoor.variable + "=" + m.GRPCAddr(), httpDoor.variable + "=" + m.HTTPAddr()}
 	do := func(stdin string, args ...string) outcome {
 		t.Helper()

@@ -9,16 +9,14 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 )
 
 // Goal: a dump of the metadata log shows nothing of a user, so no credential either. Method: the widest dump, in both forms, has only
 // the head of the entry, which is known by its size.
 func TestDumpShowsNoCredentials(t *testing.T) {
 	dir := t.TempDir()
-	m, err := cluster.Start(t.Context(), cluster.Config{DataDir: dir})
-	if err != nil {
-		t.Fatal(err)
-	}
+	m := clustertest.Start(t, cluster.Config{DataDir: dir})
 	if err := errors.Join(m.Client().SetPassword(t.Context(), "marker", "a long password"), m.Close()); err != nil {
 		t.Fatal(err)
 	}

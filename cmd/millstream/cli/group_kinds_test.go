@@ -18,6 +18,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router/routertest"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/tests/harness"
@@ -36,12 +37,8 @@ func startGroupNode(t *testing.T) groupNode {
 	const anyPort = "127.0.0.1:0"
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
-	m, err := cluster.Start(ctx, cluster.Config{DataDir: t.TempDir(), GRPC: anyPort, Kafka: anyPort, HTTP: anyPort})
-	if err != nil {
-		t.Fatal(err)
-	}
+	m := clustertest.Start(t, cluster.Config{DataDir: t.TempDir(), GRPC: anyPort, Kafka: anyPort, HTTP: anyPort})
 	n := groupNode{m, t, ctx, []string{"MILLSTREAM_ADDR=" + m.GRPCAddr()}}
-	t.Cleanup(func() { n.check(m.Close()) })
 	n.prints("topic create jobs --partitions 2")
 	for _, partition := range []string{"0", "1"} {
 		commandLine(t, "a\nb\nc\nd\n", n.env, "produce", "jobs", "--partition", partition).must(t, 0)

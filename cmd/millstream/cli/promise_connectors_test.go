@@ -10,6 +10,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/cluster/worker/schemaconvert"
 	"github.com/millstream-io/millstream/cmd/millstream/plugins"
@@ -22,11 +23,7 @@ import (
 func TestConnectorSettingsStay(t *testing.T) {
 	config := plugins.All()
 	config.Formats = schemaconvert.All
-	m, err := cluster.Start(t.Context(), cluster.Config{Schemas: languages.All(), Connect: config})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer m.Close()
+	m := clustertest.Start(t, cluster.Config{Schemas: languages.All(), Connect: config})
 	listed, err := m.Connect().Plugins(t.Context(), caller.Who{}, false)
 	if err != nil {
 		t.Fatal(err)

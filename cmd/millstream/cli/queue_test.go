@@ -16,6 +16,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -155,11 +156,7 @@ func TestGroupsOfAnEarlierMember(t *testing.T) {
 // Goal: a description says what an acknowledgement means. Method: a NATS client makes a consumer of each policy.
 func TestQueueAckPolicy(t *testing.T) {
 	t.Parallel()
-	m, err := cluster.Start(t.Context(), cluster.Config{GRPC: "127.0.0.1:0", NATS: "127.0.0.1:0"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = m.Close() }()
+	m := clustertest.Start(t, cluster.Config{GRPC: "127.0.0.1:0", NATS: "127.0.0.1:0"})
 	env := []string{"MILLSTREAM_ADDR=" + m.GRPCAddr()}
 	commandLine(t, "", env, "topic", "create", "t", "--partitions", "1").must(t, 0)
 	nc, err := nats.Connect(m.NATSAddr(), nats.Timeout(time.Minute))

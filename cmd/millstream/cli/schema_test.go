@@ -12,16 +12,13 @@ import (
 	"unicode/utf16"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/state/schema/languages"
 )
 
 // schemaUser returns what runs `millstream schema` against a new node, wants an exit code, and gives the standard input.
 func schemaUser(t *testing.T) func(code int, stdin string, args ...string) outcome {
-	m, err := cluster.Start(t.Context(), cluster.Config{DataDir: t.TempDir(), HTTP: "127.0.0.1:0", Schemas: languages.All()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = m.Close() })
+	m := clustertest.Start(t, cluster.Config{DataDir: t.TempDir(), HTTP: "127.0.0.1:0", Schemas: languages.All()})
 	return func(code int, stdin string, args ...string) outcome {
 		t.Helper()
 		if args[0] != "__complete" {

@@ -13,7 +13,7 @@ import (
 
 	urfave "github.com/urfave/cli/v2"
 
-	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/worker"
 )
 
@@ -35,9 +35,7 @@ func TestEverySettingIsShown(t *testing.T) {
 	check(err)
 	config, err := s.configured(all)
 	check(err)
-	m, err := cluster.Start(t.Context(), config.member)
-	check(err)
-	defer func() { check(m.Close()) }()
+	m := clustertest.Start(t, config.member)
 	response, err := http.Get("http://" + m.HTTPAddr() + "/api/v1/nodes/self/settings")
 	check(err)
 	var shown struct{ Settings map[string]string }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/security/login/logintest"
 )
 
@@ -18,14 +19,10 @@ import (
 func TestTokenLogsIn(t *testing.T) {
 	t.Parallel()
 	issuer, foreign, log := logintest.NewIssuer(t), logintest.NewIssuer(t), &console{}
-	m, err := cluster.Start(t.Context(), cluster.Config{
+	m := clustertest.Start(t, cluster.Config{
 		DataDir: t.TempDir(), GRPC: "127.0.0.1:0", Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 		Security: cluster.Security{OAuth: cluster.OAuth{Issuer: issuer.URL, Audience: logintest.Audience}},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = m.Close() })
 	addr, whoami := "MILLSTREAM_ADDR="+m.GRPCAddr(), []string{"user", "whoami"}
 	commandLine(t, "", []string{addr}, whoami...).must(t, exitDenied).says(t, "requires authentication", "--token-file")
 	for name, c := range map[string]struct{ token, why string }{

@@ -16,8 +16,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router/routertest"
-	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/state/schema/languages"
 	"github.com/millstream-io/millstream/topology/connect/transform/expression"
 )
@@ -47,9 +47,7 @@ func start(t testing.TB, c cluster.Config) testNode {
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	t.Cleanup(cancel)
 	c.DataDir, c.HTTP, c.Schemas, c.Filter = t.TempDir(), loopback, languages.All(), expression.Filter
-	m, err := cluster.Start(ctx, c)
-	check(t, err)
-	t.Cleanup(func() { check(t, m.Close()) })
+	m := clustertest.Start(t, c)
 	return testNode{Member: m, t: t, ctx: ctx, base: "http://" + m.HTTPAddr()}
 }
 
@@ -107,11 +105,12 @@ func (d testNode) want(status int, text, request, body string, headers ...string
 // poll calls holds until it reports true. got is what the test prints if it never does.
 func (d testNode) poll(want string, holds func() (got string, ok bool)) {
 	d.t.Helper()
-	for got, ok := holds(); !ok; got, ok = holds() {
-		if backoff.Sleep(d.ctx, 10*time.Millisecond) != nil {
-			d.t.Fatalf("got\n%s\nwant\n%s", got, want)
+	clustertest.Eventually(d.t, func() error {
+		if got, ok := holds(); !ok {
+			return fmt.Errorf("got\n%s\nwant\n%s", got, want)
 		}
-	}
+		return nil
+	})
 }
 
 // until repeats a request until the response contains a text.

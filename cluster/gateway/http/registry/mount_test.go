@@ -18,6 +18,7 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/client/schemas"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/state/schema/languages"
@@ -38,15 +39,8 @@ const password = "of this test alone"
 
 func visit(t testing.TB, security cluster.Security) visitor {
 	c := cluster.Config{DataDir: t.TempDir(), HTTP: "127.0.0.1:0", Schemas: languages.All(), Security: security}
-	m, err := cluster.Start(t.Context(), c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	v := visitor{t: t, m: m, client: &http.Client{Transport: &http.Transport{}}}
-	t.Cleanup(func() {
-		v.client.CloseIdleConnections()
-		_ = m.Close()
-	})
+	v := visitor{t: t, m: clustertest.Start(t, c), client: &http.Client{Transport: &http.Transport{}}}
+	t.Cleanup(v.client.CloseIdleConnections)
 	return v
 }
 

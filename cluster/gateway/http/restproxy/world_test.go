@@ -14,6 +14,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router/routertest"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/schema/languages"
@@ -37,10 +38,7 @@ func start(t *testing.T, c cluster.Config) *cluster.Member {
 	if c.HTTPListener == nil {
 		c.HTTP = "127.0.0.1:0"
 	}
-	m, err := cluster.Start(within(t), c)
-	check(t, err)
-	t.Cleanup(func() { check(t, m.Close()) })
-	return m
+	return clustertest.Start(t, c)
 }
 
 func newWorld(t *testing.T, c cluster.Config) world {

@@ -14,6 +14,7 @@ import (
 	js "github.com/nats-io/nats.go/jetstream"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 )
 
 // Goal: consumers that do not read keep no other from its messages, and lose none. Method: on a node with 32 MiB for responses, 40 pull
@@ -22,9 +23,8 @@ import (
 func TestFrozenConsumers(t *testing.T) {
 	const messages = 20
 	config := cluster.Config{DataDir: t.TempDir(), NATS: "127.0.0.1:0", RequestBytes: 64 << 20, Logger: slog.New(slog.DiscardHandler)}
-	m, err := cluster.Start(t.Context(), config)
-	succeed(t, err)
-	defer func() { succeed(t, m.Close()) }()
+	m := clustertest.Start(t, config)
+	defer func() { succeed(t, m.Close()) }() // before the cleanups close the frozen connections
 	nc, err := nats.Connect(m.NATSAddr(), nats.Timeout(longWait))
 	succeed(t, err)
 	defer nc.Close()

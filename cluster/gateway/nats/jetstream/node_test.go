@@ -15,6 +15,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 )
 
 // longWait is for what comes at once on a quiet machine.
@@ -30,9 +31,7 @@ type member struct {
 }
 
 func startMember(t testing.TB) *member {
-	m, err := cluster.Start(t.Context(), cluster.Config{DataDir: t.TempDir(), NATS: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)})
-	succeed(t, err)
-	t.Cleanup(func() { succeed(t, m.Close()) })
+	m := clustertest.Start(t, cluster.Config{DataDir: t.TempDir(), NATS: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)})
 	nc, err := nats.Connect(m.NATSAddr(), nats.Timeout(longWait), nats.NoReconnect())
 	succeed(t, err)
 	t.Cleanup(nc.Close)
