@@ -14,7 +14,7 @@ import (
 var built struct {
 	once sync.Once
 	path string
-	out  []byte
+	dir  string
 	err  error
 }
 
@@ -34,13 +34,11 @@ func Binary(t testing.TB) string {
 		if built.err = dependOnSources(); built.err != nil {
 			return
 		}
-		built.path = filepath.Join(dir, "millstream")
-		cmd := exec.Command("go", "build", "-ldflags=-s -w", "-o", built.path, "./cmd/millstream")
-		cmd.Dir = Root()
-		built.out, built.err = cmd.CombinedOutput()
+		built.dir = dir
+		built.path, built.err = build(dir, "./cmd/millstream")
 	})
 	if built.err != nil {
-		t.Fatalf("build the binary: %v\n%s", built.err, built.out)
+		t.Fatalf("build the binary: %v", built.err)
 	}
 	return built.path
 }
@@ -64,8 +62,8 @@ func dependOnSources() error {
 
 // Remove deletes the binary; TestMain calls it after the tests.
 func Remove() {
-	if built.path != "" {
-		_ = os.RemoveAll(filepath.Dir(built.path))
+	if built.dir != "" {
+		_ = os.RemoveAll(built.dir)
 	}
 }
 

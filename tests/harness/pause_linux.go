@@ -13,7 +13,7 @@ import (
 // then.
 func (s *Server) Pause() {
 	s.t.Helper()
-	if err := s.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
+	if err := s.process.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		s.t.Fatalf("stop the member: %v", err)
 	}
 	tick := time.NewTicker(time.Millisecond)
@@ -30,7 +30,7 @@ func (s *Server) Pause() {
 // Resume lets a paused process go on.
 func (s *Server) Resume() {
 	s.t.Helper()
-	if err := s.cmd.Process.Signal(syscall.SIGCONT); err != nil {
+	if err := s.process.cmd.Process.Signal(syscall.SIGCONT); err != nil {
 		s.t.Fatalf("let the member go on: %v", err)
 	}
 }
