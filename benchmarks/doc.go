@@ -17,7 +17,7 @@
 //	peers/         a module of its own: Millstream beside JetStream, Redis and kfake
 //
 // What they share: measure/ (hardware line, touched memory, counters, results), raw/ (the same on plain files),
-// replicas/ (logs in a store), kafkaload/ (records through a Kafka door), server/ (processes), load/ (the driver of
+// replicas/ (logs in a store), kafkaload/ (records through a Kafka door), server/ (kfake as a process), load/ (the driver of
 // records, which `millstream bench` has too), drive/ (one load on one server, with its figures).
 //
 // Every program prints the hardware line first, touches memory before it measures, and writes one JSON line a

@@ -15,10 +15,11 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/client/remote"
+	"github.com/millstream-io/millstream/cluster/clustertest"
+	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/actor"
 )
@@ -63,31 +64,34 @@ func run(c settings, w io.Writer) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	addresses, err := server.FreeAddresses(c.nodes)
+	addresses, err := harness.FreeAddresses(c.nodes)
 	if err != nil {
 		return err
 	}
-	ctx, stop := context.WithCancelCause(context.Background())
-	var nodes sync.WaitGroup
-	defer nodes.Wait()
-	defer stop(nil)
-	ready := make(chan string, c.nodes)
+	configs := make([]cluster.Config, c.nodes)
 	for i, link := range addresses {
-		config := cluster.Config{DataDir: filepath.Join(dir, fmt.Sprint(i)), GRPC: "127.0.0.1:0"}
+		configs[i] = cluster.Config{DataDir: filepath.Join(dir, fmt.Sprint(i)), GRPC: "127.0.0.1:0"}
 		if c.nodes > 1 {
-			config.Link, config.Join = link, addresses
+			configs[i].Link, configs[i].Join = link, addresses
 		}
-		nodes.Go(func() { stop(runNode(ctx, config, ready)) })
 	}
-	select {
-	case address := <-ready:
-		err = c.measure(ctx, address, w)
-	case <-ctx.Done():
+	nodes, err := clustertest.Launch(configs...)
+	if err != nil {
+		return err
 	}
+	defer func() { err = errors.Join(err, clustertest.Close(nodes...)) }()
+	ctx, stop := context.WithCancelCause(context.Background())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop(nil)
+	for _, m := range nodes {
+		running.Go(func() { stop(runCounters(ctx, m)) })
+	}
+	err = c.measure(ctx, nodes[0].GRPCAddr(), w)
 	return errors.Join(err, context.Cause(ctx))
 }
 
-func runNode(ctx context.Context, config cluster.Config, ready chan<- string) error {
+func runCounters(ctx context.Context, m *cluster.Member) error {
 	b := topology.NewBuilder(app)
 	actor.Define(b, counter, func(ctx *actor.Context[int64, int64, int64], n int64) error {
 		ctx.State += n
@@ -98,12 +102,7 @@ func runNode(ctx context.Context, config cluster.Config, ready chan<- string) er
 	if err != nil {
 		return err
 	}
-	m, err := cluster.Start(ctx, config)
-	if err != nil {
-		return err
-	}
-	ready <- m.GRPCAddr()
-	return errors.Join(m.Run(ctx, topo), m.Close())
+	return m.Run(ctx, topo)
 }
 
 func (c settings) measure(ctx context.Context, address string, w io.Writer) error {

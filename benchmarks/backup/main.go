@@ -7,8 +7,8 @@ import (
 	"io"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/benchmarks/standalone"
+	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/servers"
 	"github.com/millstream-io/millstream/tests/servers/seaweedfs"
 )
@@ -42,7 +42,7 @@ func run(c settings, w io.Writer) error {
 	if c.Quick {
 		c.mb = 4
 	}
-	dir, remove, err := server.Scratch(c.Dir, &c.binary)
+	dir, remove, err := harness.Scratch(c.Dir, &c.binary)
 	if err != nil {
 		return err
 	}

@@ -11,8 +11,8 @@ import (
 
 	"github.com/millstream-io/millstream/benchmarks/kafkaload"
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/benchmarks/standalone"
+	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/servers/seaweedfs"
 )
 
@@ -55,7 +55,7 @@ func (b *bench) withBaseline(subjects ...subject) []subject {
 // node is a server process with one topic.
 type node struct {
 	*bench
-	*server.Process
+	*harness.Process
 	subject
 	home, url  string
 	partitions int
@@ -89,7 +89,7 @@ func (n *node) start() {
 	if n.encrypts {
 		options = append(options, "--object-store-key-file", n.path("keys"))
 	}
-	process, err := server.Start(slices.Concat([]string{"env", "-i"}, n.weed.Environ(), server.Member(n.program, n.path("data"), options...)))
+	process, err := harness.Start(slices.Concat([]string{"env", "-i"}, n.weed.Environ(), harness.NodeCommand(n.program, n.path("data"), options...)))
 	n.check(err)
 	n.Process = process
 }

@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"github.com/millstream-io/millstream/benchmarks/kafkaload"
-	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/servers/seaweedfs"
 )
 
@@ -71,7 +71,7 @@ func (n *node) restoreUntil(ctx context.Context, location string, partitions int
 
 // checkRestored counts the records of the restored directory, and removes it.
 func (n *node) checkRestored(ctx context.Context) {
-	restored, err := server.Start(append([]string{"env", "-i"}, server.Member(n.program, n.path("restored"))...))
+	restored, err := harness.Start(append([]string{"env", "-i"}, harness.NodeCommand(n.program, n.path("restored"))...))
 	n.check(err)
 	records, err := kafkaload.Ends(ctx, restored.Kafka, topic)
 	restored.Kill()

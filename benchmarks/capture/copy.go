@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/benchmarks/standalone"
 	"github.com/millstream-io/millstream/tests/connectworker"
+	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/servers"
 )
 
@@ -39,7 +39,7 @@ func (c settings) copyOf(t *standalone.TB, from *servers.Database, start func(to
 }
 
 // copies measures the methods that copy from a replication slot into another table, and sql-sink alone from the change topic.
-func (c settings) copies(t *standalone.TB, out *measure.Results, n int, node *server.Process, db *servers.Database) error {
+func (c settings) copies(t *standalone.TB, out *measure.Results, n int, node *harness.Process, db *servers.Database) error {
 	connectors := func(prefix string, more map[string]map[string]string) func(*servers.Database) (func() error, error) {
 		return func(to *servers.Database) (stop func() error, err error) {
 			more[prefix+"-out"] = map[string]string{

@@ -6,8 +6,8 @@ import (
 	"io"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/benchmarks/standalone"
+	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/servers"
 )
 
@@ -52,7 +52,7 @@ func run(c settings, w io.Writer) error {
 	if c.rows < perTransaction || c.rows%perTransaction != 0 {
 		return errors.New("-rows takes a multiple of 100")
 	}
-	dir, remove, err := server.Scratch(c.Dir, &c.binary)
+	dir, remove, err := harness.Scratch(c.Dir, &c.binary)
 	if err != nil {
 		return err
 	}

@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/benchmarks/standalone"
 	"github.com/millstream-io/millstream/tests/connectworker"
+	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/servers"
 )
 
@@ -56,7 +56,7 @@ func (c settings) repetition(t *standalone.TB, out *measure.Results, n int, dir 
 	}
 
 	data := filepath.Join(dir, "data")
-	node, err := server.Start(server.Member(c.binary, data))
+	node, err := harness.Start(harness.NodeCommand(c.binary, data))
 	if err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func (c settings) repetition(t *standalone.TB, out *measure.Results, n int, dir 
 }
 
 // capture runs a connector until its topic has all rows, then deletes the connector and its slot.
-func (c settings) capture(node *server.Process, db *servers.Database, name, mode string) (map[string]float64, error) {
+func (c settings) capture(node *harness.Process, db *servers.Database, name, mode string) (map[string]float64, error) {
 	client, err := kgo.NewClient(kgo.SeedBrokers(node.Kafka), kgo.MetadataMinAge(pollEvery))
 	if err != nil {
 		return nil, err
@@ -113,7 +113,7 @@ func (c settings) capture(node *server.Process, db *servers.Database, name, mode
 }
 
 // create starts a connector with the chosen converter.
-func (c settings) create(node *server.Process, name string, config map[string]string) error {
+func (c settings) create(node *harness.Process, name string, config map[string]string) error {
 	if c.converter != "" {
 		config["key.converter"], config["value.converter"] = c.converter, c.converter
 	}

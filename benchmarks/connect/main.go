@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/kafkaserver"
 )
 
@@ -51,7 +51,7 @@ func run(c settings, w io.Writer) error {
 	if c.Quick {
 		c.records = 5000
 	}
-	dir, remove, err := server.Scratch(c.Dir, &c.binary)
+	dir, remove, err := harness.Scratch(c.Dir, &c.binary)
 	if err != nil {
 		return err
 	}

@@ -4,8 +4,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/tests/connectworker"
+	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/kafkaserver"
 )
 
@@ -21,7 +21,7 @@ type system struct {
 
 func (c settings) startOurs(dir, files string) (*system, error) {
 	data := filepath.Join(dir, "data")
-	member, err := server.Start(server.Member(c.binary, data, "--connect-files", files, "--groups-rebalance-delay", "0s"))
+	member, err := harness.Start(harness.NodeCommand(c.binary, data, "--connect-files", files, "--groups-rebalance-delay", "0s"))
 	if err != nil {
 		return nil, err
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 const timeLimit = 30 * time.Minute // of the whole program
@@ -43,7 +43,7 @@ func run(c settings, w io.Writer) error {
 	if c.Quick {
 		c.history, c.orders, c.idle, c.stored = 600, 5, 100*time.Millisecond, 600
 	}
-	dir, remove, err := server.Scratch(c.Dir, &c.binary)
+	dir, remove, err := harness.Scratch(c.Dir, &c.binary)
 	if err != nil {
 		return err
 	}

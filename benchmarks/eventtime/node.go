@@ -9,13 +9,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/cluster/client/ksql"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 // node is a server on a directory of its own, with clients.
 type node struct {
-	*server.Process
+	*harness.Process
 	kafka *kgo.Client
 	sql   *ksql.Client
 }
@@ -27,7 +27,7 @@ func (c settings) withNode(steps ...func(n node) error) error {
 		return err
 	}
 	for _, step := range steps {
-		p, err := server.Start(server.Member(c.binary, data))
+		p, err := harness.Start(harness.NodeCommand(c.binary, data))
 		if err != nil {
 			return err
 		}

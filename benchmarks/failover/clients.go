@@ -35,9 +35,9 @@ func (c settings) subjects(t *trio) []subject {
 		return func(ctx context.Context) (writer, error) { return door.Writer(ctx, topic) }
 	}
 	all := []subject{
-		{name: "millstream", connect: through(load.GRPC{Address: strings.Join(t.grpc, ",")})},
-		{name: "franz-go", slow: true, connect: through(load.Kafka{Brokers: t.kafka})},
-		{name: "franz-go, short timeouts", tuned: true, connect: through(load.Kafka{Brokers: t.kafka, Options: []kgo.Opt{
+		{name: "millstream", connect: through(load.GRPC{Address: strings.Join(t.GRPC[:], ",")})},
+		{name: "franz-go", slow: true, connect: through(load.Kafka{Brokers: t.Kafka[:]})},
+		{name: "franz-go, short timeouts", tuned: true, connect: through(load.Kafka{Brokers: t.Kafka[:], Options: []kgo.Opt{
 			kgo.ProduceRequestTimeout(2 * time.Second), kgo.RequestTimeoutOverhead(2 * time.Second), kgo.DialTimeout(2 * time.Second),
 			kgo.RetryTimeout(4 * time.Second), kgo.MetadataMinAge(time.Second),
 		}})},
@@ -47,7 +47,7 @@ func (c settings) subjects(t *trio) []subject {
 	}
 	python := func(properties ...string) func(context.Context) (writer, error) {
 		return func(ctx context.Context) (writer, error) {
-			return startLibrdkafka(ctx, c.python, append(properties, "bootstrap.servers="+strings.Join(t.kafka, ",")))
+			return startLibrdkafka(ctx, c.python, append(properties, "bootstrap.servers="+strings.Join(t.Kafka[:], ",")))
 		}
 	}
 	return append(all, subject{name: "librdkafka", slow: true, connect: python()}, subject{

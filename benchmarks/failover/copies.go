@@ -24,7 +24,7 @@ const (
 
 // copies measures how fast a follower catches up, and what a move at the default rate costs a writer.
 func (c settings) copies(ctx context.Context, out *measure.Results, t *trio) error {
-	cl, err := remote.Dial(ctx, strings.Join(t.grpc, ","))
+	cl, err := remote.Dial(ctx, strings.Join(t.GRPC[:], ","))
 	if err != nil {
 		return err
 	}
@@ -36,12 +36,12 @@ func (c settings) copies(ctx context.Context, out *measure.Results, t *trio) err
 	if err != nil {
 		return err
 	}
-	follower := (leader + 1) % len(t.nodes)
-	if err := errors.Join(t.nodes[follower].Stop(), t.fill(ctx, "behind", c.megabytes)); err != nil {
+	follower := (leader + 1) % len(t.Processes)
+	if err := errors.Join(t.Processes[follower].Stop(), t.fill(ctx, "behind", c.megabytes)); err != nil {
 		return err
 	}
 	began := time.Now()
-	if err := t.start(follower); err != nil {
+	if err := t.Start(follower); err != nil {
 		return err
 	}
 	if _, err := t.leader(ctx, "behind"); err != nil {
@@ -59,7 +59,7 @@ func (c settings) move(ctx context.Context, out *measure.Results, t *trio, cl *c
 	if err := t.fill(ctx, "moves", c.megabytes/2); err != nil {
 		return err
 	}
-	to, err := load.Kafka{Brokers: t.kafka}.Writer(ctx, topic)
+	to, err := load.Kafka{Brokers: t.Kafka[:]}.Writer(ctx, topic)
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (c settings) move(ctx context.Context, out *measure.Results, t *trio, cl *c
 
 // fill writes the given number of MB to a topic.
 func (t *trio) fill(ctx context.Context, topic string, megabytes int) error {
-	to, err := load.Kafka{Brokers: t.kafka, Options: []kgo.Opt{kgo.MaxBufferedRecords(5000)}}.Writer(ctx, topic)
+	to, err := load.Kafka{Brokers: t.Kafka[:], Options: []kgo.Opt{kgo.MaxBufferedRecords(5000)}}.Writer(ctx, topic)
 	if err != nil {
 		return err
 	}

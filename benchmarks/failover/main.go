@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/cmd/millstream/load"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 type settings struct {
@@ -46,7 +46,7 @@ func run(c settings, w io.Writer) error {
 	if c.Quick {
 		c.rounds, c.idle, c.rest, c.megabytes = 1, 100*time.Millisecond, 0, 10
 	}
-	dir, remove, err := server.Scratch(c.Dir, &c.binary)
+	dir, remove, err := harness.Scratch(c.Dir, &c.binary)
 	if err != nil {
 		return err
 	}
@@ -56,7 +56,7 @@ func run(c settings, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	defer t.kill()
+	defer t.close()
 	if err := c.measure(context.Background(), out, t); err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func run(c settings, w io.Writer) error {
 const idleName = "idle, 17 partitions"
 
 func (c settings) measure(ctx context.Context, out *measure.Results, t *trio) error {
-	kafka := load.Kafka{Brokers: t.kafka}
+	kafka := load.Kafka{Brokers: t.Kafka[:]}
 	if err := kafka.Create(ctx, 16, "idle"); err != nil {
 		return err
 	}

@@ -23,18 +23,18 @@ type failure struct {
 
 var failures = []failure{
 	{"killed", func(_ context.Context, t *trio, i int) (func() error, error) {
-		t.nodes[i].Kill()
-		return func() error { return t.start(i) }, nil
+		t.Processes[i].Kill()
+		return func() error { return t.Start(i) }, nil
 	}},
 	{"stopped", func(_ context.Context, t *trio, i int) (func() error, error) {
-		return func() error { return t.start(i) }, t.nodes[i].Stop()
+		return func() error { return t.Start(i) }, t.Processes[i].Stop()
 	}},
 	{"frozen", func(_ context.Context, t *trio, i int) (func() error, error) {
-		pid := t.nodes[i].Pid()
+		pid := t.Processes[i].Pid()
 		return func() error { return syscall.Kill(pid, syscall.SIGCONT) }, syscall.Kill(pid, syscall.SIGSTOP)
 	}},
 	{"handed on", func(ctx context.Context, t *trio, _ int) (func() error, error) {
-		c, err := remote.Dial(ctx, strings.Join(t.grpc, ","))
+		c, err := remote.Dial(ctx, strings.Join(t.GRPC[:], ","))
 		if err != nil {
 			return nil, err
 		}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 // settings say on what a member is started.
@@ -37,7 +37,7 @@ func run(c settings, w io.Writer) error {
 	if c.Quick {
 		c.partitions, c.megabytes, c.idle = 4, 1, 50*time.Millisecond
 	}
-	_, remove, err := server.Scratch("", &c.binary)
+	_, remove, err := harness.Scratch("", &c.binary)
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/benchmarks/kafkaload"
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 const (
@@ -51,7 +51,7 @@ func (c settings) repetition(out *measure.Results, n int) error {
 
 // once starts a member, leaves it alone, reads its memory and kills it.
 func (c settings) once(out *measure.Results, subject, data string, n int) error {
-	p, err := server.Start(server.Member(c.binary, data))
+	p, err := harness.Start(harness.NodeCommand(c.binary, data))
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (c settings) once(out *measure.Results, subject, data string, n int) error 
 
 // fill makes a topic, writes the log and kills the member.
 func (c settings) fill(data string) error {
-	p, err := server.Start(server.Member(c.binary, data))
+	p, err := harness.Start(harness.NodeCommand(c.binary, data))
 	if err != nil {
 		return err
 	}

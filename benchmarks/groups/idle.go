@@ -12,12 +12,12 @@ import (
 
 	"github.com/millstream-io/millstream/benchmarks/kafkaload"
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 // idlers makes groups of one member with a committed offset each and leaves them alone. Their sessions are longer
 // than that lasts.
-func (c settings) idlers(p *server.Process, groups int) (map[string]float64, error) {
+func (c settings) idlers(p *harness.Process, groups int) (map[string]float64, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	if err := kafkaload.Create(ctx, p.Kafka, topic, 1, nil); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 // settings say how large groups are.
@@ -70,7 +71,7 @@ func run(c settings, w io.Writer) error {
 		}
 		defer os.RemoveAll(dir)
 		var err1, err2 error
-		c.member, err1 = server.Build(dir, "./cmd/millstream")
+		c.member, err1 = harness.Build(dir, "./cmd/millstream")
 		c.peer, err2 = os.Executable()
 		if err := errors.Join(err1, err2); err != nil {
 			return err
@@ -98,15 +99,15 @@ func (c settings) idleName(groups int) string { return fmt.Sprintf("%s/idle/grou
 
 // repetition measures both servers, in turns which of them is first, each step on a server of its own.
 func (c settings) repetition(out *measure.Results, n int) error {
-	commands := map[string][]string{ours: server.Command(c.member, "--groups-rebalance-delay", "0s"), theirs: {c.peer, "kfake"}}
+	commands := map[string][]string{ours: harness.NodeCommandPrefix(c.member, "--groups-rebalance-delay", "0s"), theirs: {c.peer, "kfake"}}
 	names := []string{ours, theirs}
 	for i := range names {
 		name := names[(i+n)%2]
-		steps := map[string]func(*server.Process) (map[string]float64, error){
+		steps := map[string]func(*harness.Process) (map[string]float64, error){
 			"/rebalance": c.rebalances, "/commit": c.commits,
 		}
 		for _, step := range []string{"/rebalance", "/commit"} {
-			if err := c.on(commands[name], func(p *server.Process) error {
+			if err := c.on(commands[name], func(p *harness.Process) error {
 				figures, err := steps[step](p)
 				if err == nil {
 					out.Add(name+step, n, figures)
@@ -118,7 +119,7 @@ func (c settings) repetition(out *measure.Results, n int) error {
 		}
 	}
 	for _, groups := range []int{0, c.idleGroups} {
-		if err := c.on(commands[ours], func(p *server.Process) error {
+		if err := c.on(commands[ours], func(p *harness.Process) error {
 			figures, err := c.idlers(p, groups)
 			if err == nil {
 				out.Add(c.idleName(groups), n, figures)
@@ -132,13 +133,13 @@ func (c settings) repetition(out *measure.Results, n int) error {
 }
 
 // on runs a server on a directory of its own.
-func (c settings) on(command []string, do func(*server.Process) error) error {
+func (c settings) on(command []string, do func(*harness.Process) error) error {
 	data, err := os.MkdirTemp(c.Dir, "groups-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(data)
-	p, err := server.Start(append(append([]string(nil), command...), data))
+	p, err := harness.Start(append(append([]string(nil), command...), data))
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/millstream-io/millstream/benchmarks/kafkaload"
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 func milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
@@ -35,7 +35,7 @@ func form(ctx context.Context, address string, members, partitions int) (*crew, 
 }
 
 // rebalances takes a member away with a farewell, one without, and adds partitions.
-func (c settings) rebalances(p *server.Process) (figures map[string]float64, err error) {
+func (c settings) rebalances(p *harness.Process) (figures map[string]float64, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	g, err := form(ctx, p.Kafka, c.members, c.partitions)
@@ -114,7 +114,7 @@ func stable(ctx context.Context, admin *kadm.Client, want bool) error {
 }
 
 // commits lets every member of a group commit one position after the other.
-func (c settings) commits(p *server.Process) (figures map[string]float64, err error) {
+func (c settings) commits(p *harness.Process) (figures map[string]float64, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	g, err := form(ctx, p.Kafka, c.consumers, c.consumers)

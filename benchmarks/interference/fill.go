@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millstream-io/millstream/benchmarks/kafkaload"
-	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 const (
@@ -52,7 +52,7 @@ func (c settings) fillings() []filling {
 // filled starts a member, makes the topics, fills them one after the other, so that each has buckets of its
 // own, and stops it.
 func (c settings) filled(command []string) error {
-	p, err := server.Start(command)
+	p, err := harness.Start(command)
 	if err != nil {
 		return err
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/millstream-io/millstream/benchmarks/drive"
 	"github.com/millstream-io/millstream/benchmarks/kafkaload"
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/cmd/millstream/load"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 const (
@@ -45,10 +45,10 @@ func (c settings) runFrozen(w io.Writer) error {
 	out := measure.NewResults(w, fmt.Sprintf("produce latency at %d records of %d bytes a second beside %d frozen consumers, GOMEMLIMIT=%s",
 		c.rate, c.value, c.frozen.consumers, c.frozen.goMemLimit), c.Dir)
 	for n := range c.Repetitions {
-		for _, part := range []func(*measure.Results, int, string, *server.Process) error{c.undisturbed, c.besideFrozen} {
+		for _, part := range []func(*measure.Results, int, string, *harness.Process) error{c.undisturbed, c.besideFrozen} {
 			for i := range builds {
 				b := builds[(i+n)%len(builds)]
-				if err := c.withNode(b.binary, func(p *server.Process) error { return part(out, n, b.name+"/", p) }); err != nil {
+				if err := c.withNode(b.binary, func(p *harness.Process) error { return part(out, n, b.name+"/", p) }); err != nil {
 					return fmt.Errorf("%s: %w", b.name, err)
 				}
 			}
@@ -65,12 +65,12 @@ func (c settings) runFrozen(w io.Writer) error {
 	return nil
 }
 
-func (c settings) withNode(binary string, use func(*server.Process) error) error {
+func (c settings) withNode(binary string, use func(*harness.Process) error) error {
 	data, err := os.MkdirTemp(c.Dir, "interference-")
 	if err != nil {
 		return err
 	}
-	p, err := server.Start(append([]string{"env", "GOMEMLIMIT=" + c.frozen.goMemLimit}, server.Member(binary, data)...))
+	p, err := harness.Start(append([]string{"env", "GOMEMLIMIT=" + c.frozen.goMemLimit}, harness.NodeCommand(binary, data)...))
 	if err == nil {
 		err = use(p)
 		p.Kill()
@@ -79,7 +79,7 @@ func (c settings) withNode(binary string, use func(*server.Process) error) error
 }
 
 // undisturbed writes at full speed, and reads all of it back.
-func (c settings) undisturbed(out *measure.Results, n int, prefix string, p *server.Process) error {
+func (c settings) undisturbed(out *measure.Results, n int, prefix string, p *harness.Process) error {
 	node := drive.Server{Door: load.Kafka{Brokers: []string{p.Kafka}}, Pid: p.Pid(), Ordered: true}
 	figures, err := drive.Produce(context.Background(), node,
 		drive.Load{Producers: 1, Partitions: 1, ValueBytes: c.value, WarmUp: c.window / 10, For: c.window / 2})
@@ -90,7 +90,7 @@ func (c settings) undisturbed(out *measure.Results, n int, prefix string, p *ser
 }
 
 // besideFrozen measures the steady load alone, and then from the moment at which the consumers send their fetches.
-func (c settings) besideFrozen(out *measure.Results, n int, prefix string, p *server.Process) error {
+func (c settings) besideFrozen(out *measure.Results, n int, prefix string, p *harness.Process) error {
 	if err := c.fillBacklog(p.Kafka); err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/benchmarks/raw"
-	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 const (
@@ -26,7 +26,7 @@ const (
 // member is one that has been filled, under load.
 type member struct {
 	settings
-	*server.Process
+	*harness.Process
 	data    string
 	admin   *kadm.Client
 	windows []window
@@ -41,7 +41,7 @@ func (c *settings) build() (remove func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	c.binary, err = server.Build(dir, "./cmd/millstream")
+	c.binary, err = harness.Build(dir, "./cmd/millstream")
 	return func() { _ = os.RemoveAll(dir) }, err
 }
 
@@ -53,7 +53,7 @@ func (c settings) repetition(out *measure.Results, n int) error {
 		return err
 	}
 	defer os.RemoveAll(data)
-	command := server.Member(c.binary, data, "--storage-bucket-bytes", strconv.Itoa(c.bucketBytes))
+	command := harness.NodeCommand(c.binary, data, "--storage-bucket-bytes", strconv.Itoa(c.bucketBytes))
 	if err := c.filled(command); err != nil {
 		return err
 	}
@@ -63,7 +63,7 @@ func (c settings) repetition(out *measure.Results, n int) error {
 	if _, err := measure.Cool(data, false); err != nil {
 		return err
 	}
-	p, err := server.Start(command)
+	p, err := harness.Start(command)
 	if err != nil {
 		return err
 	}

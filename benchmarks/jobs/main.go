@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 // The subjects.
@@ -70,7 +70,7 @@ func run(c settings, w io.Writer) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(c.dir)) }()
-	if c.job, err = server.Build(c.dir, module+"benchmarks/jobs/job"); err != nil {
+	if c.job, err = harness.Build(c.dir, module+"benchmarks/jobs/job"); err != nil {
 		return err
 	}
 	out := measure.NewResults(w, fmt.Sprintf("word count as a job, %d lines a round, %d rounds to warm up", c.lines, c.warm), c.Dir)

@@ -10,8 +10,8 @@ import (
 	"github.com/millstream-io/millstream/benchmarks/jobs/rounds"
 	"github.com/millstream-io/millstream/benchmarks/jobs/words"
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/kafkaserver"
 )
 
@@ -79,11 +79,11 @@ func (c settings) besideStreams(out *measure.Results) error {
 }
 
 func (c settings) onServer(out *measure.Results) error {
-	binary, err := server.Build(c.dir, module+"cmd/millstream")
+	binary, err := harness.Build(c.dir, module+"cmd/millstream")
 	if err != nil {
 		return err
 	}
-	p, err := server.Start(server.Member(binary, filepath.Join(c.dir, "server")))
+	p, err := harness.Start(harness.NodeCommand(binary, filepath.Join(c.dir, "server")))
 	if err != nil {
 		return err
 	}

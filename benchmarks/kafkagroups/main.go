@@ -16,7 +16,7 @@ import (
 
 	"github.com/millstream-io/millstream/benchmarks/kafkaload"
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/kafkaserver"
 )
 
@@ -77,7 +77,7 @@ func run(c settings, w io.Writer) error {
 	if c.Quick {
 		c.members, c.records, c.warmRounds = 2, 20_000, 0
 	}
-	_, remove, err := server.Scratch("", &c.binary)
+	_, remove, err := harness.Scratch("", &c.binary)
 	if err != nil {
 		return err
 	}
@@ -135,7 +135,7 @@ func (c settings) millstream() (broker, error) {
 	if err != nil {
 		return broker{}, err
 	}
-	p, err := server.Start(server.Member(c.binary, data))
+	p, err := harness.Start(harness.NodeCommand(c.binary, data))
 	if err != nil {
 		return broker{}, errors.Join(err, os.RemoveAll(data))
 	}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/millstream-io/millstream/benchmarks/drive"
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/cmd/millstream/load"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 // way is one way to drive a server.
@@ -50,7 +50,7 @@ const (
 
 func subjects(member, peer string) []subject {
 	return []subject{
-		{memberName, server.Command(member, "--log-level", "info", "--topics-auto-create")},
+		{memberName, harness.NodeCommandPrefix(member, "--log-level", "info", "--topics-auto-create")},
 		{peerName, []string{peer, "kfake"}},
 	}
 }
@@ -62,13 +62,13 @@ func (c settings) drive(l way) drive.Load {
 	}
 }
 
-func driven(p *server.Process) drive.Server {
+func driven(p *harness.Process) drive.Server {
 	return drive.Server{Door: load.Kafka{Brokers: []string{p.Kafka}}, Pid: p.Pid(), Ordered: true}
 }
 
 // measure runs one load on one server, in a process and a directory of its own.
 func (c settings) measure(out *measure.Results, s subject, l way, n int) error {
-	return c.serve(s, func(p *server.Process) error {
+	return c.serve(s, func(p *harness.Process) error {
 		figures, err := drive.Produce(context.Background(), driven(p), c.drive(l))
 		var invalid *drive.Invalid
 		if errors.As(err, &invalid) {
@@ -83,13 +83,13 @@ func (c settings) measure(out *measure.Results, s subject, l way, n int) error {
 }
 
 // serve runs a server for use.
-func (c settings) serve(s subject, use func(*server.Process) error) error {
+func (c settings) serve(s subject, use func(*harness.Process) error) error {
 	data, err := os.MkdirTemp(c.Dir, "kafkapath-"+s.name+"-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(data)
-	p, err := server.Start(append(s.command[:len(s.command):len(s.command)], data))
+	p, err := harness.Start(append(s.command[:len(s.command):len(s.command)], data))
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 // settings say how long each load lasts.
@@ -102,7 +103,7 @@ func (c *settings) binaries() (remove func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	member, err := server.Build(dir, "./cmd/millstream")
+	member, err := harness.Build(dir, "./cmd/millstream")
 	if err != nil {
 		return nil, err
 	}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/cmd/millstream/load"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 const (
@@ -44,7 +44,7 @@ func (k crowd) name() string {
 
 // gather runs a set of consumers on a fresh node. The metrics count each record once per consumer that received it.
 func (c settings) gather(out *measure.Results, k crowd, n int) error {
-	return c.serve(c.subjects[0], func(p *server.Process) error {
+	return c.serve(c.subjects[0], func(p *harness.Process) error {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute+c.seconds)
 		defer cancel()
 		door := load.Door(load.Kafka{Brokers: []string{p.Kafka}})

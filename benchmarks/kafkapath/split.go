@@ -16,7 +16,7 @@ import (
 
 	"github.com/millstream-io/millstream/benchmarks/drive"
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 // The parts that a member's processor time is split into.
@@ -55,7 +55,7 @@ func splitName(l way) string { return memberName + "/split/" + l.name }
 // split runs a load on a member that is profiled while it is measured, and divides its processor time as the
 // samples of the profile are divided.
 func (c settings) split(out *measure.Results, l way, n int) error {
-	return c.serve(c.subjects[0], func(p *server.Process) error {
+	return c.serve(c.subjects[0], func(p *harness.Process) error {
 		var profile []byte
 		d := c.drive(l)
 		d.During = func() (err error) {

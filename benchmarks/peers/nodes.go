@@ -10,9 +10,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"path/filepath"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -20,41 +17,15 @@ import (
 
 	"github.com/millstream-io/millstream/benchmarks/drive"
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/cmd/millstream/load"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 // nodeCount is the size of the clusters of the set replicated, and their replication factor.
 const nodeCount = 3
 
 // nodes are the processes of a Millstream cluster.
-type nodes []*server.Process
-
-// startNodes starts a cluster below dir. The nodes share a secret, so they speak TLS with each other.
-func startNodes(binary, dir, secret string, links []string) (nodes, error) {
-	all, errs := make(nodes, nodeCount), make([]error, nodeCount)
-	var starting sync.WaitGroup
-	for i := range all {
-		starting.Go(func() {
-			all[i], errs[i] = server.Start(server.Member(binary, filepath.Join(dir, fmt.Sprint(i)),
-				"--join", strings.Join(links, ","), "--link-listen", links[i], "--link-secret", secret))
-		})
-	}
-	starting.Wait()
-	if err := errors.Join(errs...); err != nil {
-		all.kill()
-		return nil, err
-	}
-	return all, nil
-}
-
-func (all nodes) kill() {
-	for _, p := range all {
-		if p != nil {
-			p.Kill()
-		}
-	}
-}
+type nodes struct{ *harness.Nodes }
 
 // serveNodes calls use with a new cluster.
 func (c settings) serveNodes(use func(drive.Server) error) error {
@@ -63,17 +34,21 @@ func (c settings) serveNodes(use func(drive.Server) error) error {
 		return err
 	}
 	defer remove()
-	links, err := server.FreeAddresses(nodeCount)
+	cluster, err := harness.NewNodes(c.binary, dir)
 	if err != nil {
 		return err
 	}
-	var all nodes
-	secret, kill := rand.Text(), func() {}
+	cluster.Options = []string{"--link-secret", rand.Text()} // so the nodes speak TLS with each other
+	all := nodes{cluster}
+	kill := func() {}
 	defer func() { kill() }()
 	start := func(s *drive.Server) error {
-		end, err := c.children.begin(func() (_ func(), err error) {
-			all, err = startNodes(c.binary, dir, secret, links)
-			return all.kill, err
+		end, err := c.children.begin(func() (func(), error) {
+			err := all.Start(0, 1, 2)
+			if err != nil {
+				all.Kill()
+			}
+			return all.Kill, err
 		})
 		if err != nil {
 			return err
@@ -105,7 +80,7 @@ func (c settings) serveNodes(use func(drive.Server) error) error {
 func (all nodes) describe(s *drive.Server) error {
 	var brokers []string
 	var pids []int
-	for _, p := range all {
+	for _, p := range all.Processes {
 		brokers, pids = append(brokers, p.Kafka), append(pids, p.Pid())
 	}
 	s.Door, s.Pid, s.Others = spreadDoor{brokers, load.Kafka{Brokers: brokers}.Create}, pids[0], pids[1:]
@@ -168,7 +143,7 @@ func (all nodes) profile(prefix string) (stop func() error, err error) {
 		}
 		return err
 	}
-	for _, p := range all {
+	for _, p := range all.Processes {
 		conn, err := net.Dial("tcp", p.HTTP)
 		if err == nil {
 			conns = append(conns, conn.(*net.TCPConn))

@@ -21,6 +21,7 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cmd/millstream/cli"
 	"github.com/millstream-io/millstream/cmd/millstream/load"
+	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/topology"
 )
 
@@ -36,9 +37,9 @@ type peer struct {
 	what       string
 	durability string
 	ordered    bool
-	missing    string                                     // why it cannot be started
-	start      func(data string) (*server.Process, error) // nil for Apache Kafka, which is kept, and in the set replicated
-	door       func(*server.Process) load.Door
+	missing    string                                      // why it cannot be started
+	start      func(data string) (*harness.Process, error) // nil for Apache Kafka, which is kept, and in the set replicated
+	door       func(*harness.Process) load.Door
 }
 
 func (p peer) skipped() string {
@@ -68,16 +69,16 @@ func (c settings) servers() []peer {
 	if c.set == replicatedSet {
 		return c.replicatedPeers()
 	}
-	kafka := func(p *server.Process) load.Door { return load.Kafka{Brokers: []string{p.Kafka}} }
-	loose := func(p *server.Process) load.Door {
+	kafka := func(p *harness.Process) load.Door { return load.Kafka{Brokers: []string{p.Kafka}} }
+	loose := func(p *harness.Process) load.Door {
 		return load.Kafka{Brokers: []string{p.Kafka}, Configs: map[string]string{"flush.policy": "interval"}}
 	}
-	grpc := func(p *server.Process) load.Door { return load.GRPC{Address: p.GRPC} }
-	jetstream := func(p *server.Process) load.Door { return load.NATS{Address: p.Kafka, Replicas: 1} }
-	nats := func(p *server.Process) load.Door { return load.NATS{Address: p.NATS, Replicas: 1} }
-	redis := func(p *server.Process) load.Door { return redisStreams{p.Kafka} }
-	member := func(data string) (*server.Process, error) {
-		return server.Start(server.Member(c.binary, data, "--log-level", "info"))
+	grpc := func(p *harness.Process) load.Door { return load.GRPC{Address: p.GRPC} }
+	jetstream := func(p *harness.Process) load.Door { return load.NATS{Address: p.Kafka, Replicas: 1} }
+	nats := func(p *harness.Process) load.Door { return load.NATS{Address: p.NATS, Replicas: 1} }
+	redis := func(p *harness.Process) load.Door { return redisStreams{p.Kafka} }
+	member := func(data string) (*harness.Process, error) {
+		return harness.Start(harness.NodeCommand(c.binary, data, "--log-level", "info"))
 	}
 	noRedis := ""
 	if _, err := exec.LookPath("redis-server"); err != nil {
@@ -101,14 +102,14 @@ func (c settings) servers() []peer {
 }
 
 // role starts this program as one of its servers.
-func (c settings) role(words ...string) func(string) (*server.Process, error) {
-	return func(data string) (*server.Process, error) {
-		return server.Start(append(append([]string{c.self}, words...), data))
+func (c settings) role(words ...string) func(string) (*harness.Process, error) {
+	return func(data string) (*harness.Process, error) {
+		return harness.Start(append(append([]string{c.self}, words...), data))
 	}
 }
 
 // launch starts a server on a fresh directory. end ends both.
-func (c settings) launch(start func(string) (*server.Process, error)) (p *server.Process, end func(), err error) {
+func (c settings) launch(start func(string) (*harness.Process, error)) (p *harness.Process, end func(), err error) {
 	data, remove, err := c.children.directory(c.Dir)
 	if err != nil {
 		return nil, nil, err
@@ -125,7 +126,7 @@ func (c settings) launch(start func(string) (*server.Process, error)) (p *server
 }
 
 // with runs one server on a fresh directory for use.
-func (c settings) with(start func(string) (*server.Process, error), use func(*server.Process) error) error {
+func (c settings) with(start func(string) (*harness.Process, error), use func(*harness.Process) error) error {
 	p, end, err := c.launch(start)
 	if err != nil {
 		return err
@@ -145,7 +146,7 @@ func (c settings) serve(s peer, use func(drive.Server) error) error {
 		}
 		return c.serveNodes(use)
 	}
-	return c.with(s.start, func(p *server.Process) error {
+	return c.with(s.start, func(p *harness.Process) error {
 		return use(drive.Server{Door: s.door(p), Pid: p.Pid(), Ordered: s.ordered})
 	})
 }
@@ -160,7 +161,7 @@ func (c settings) startUp(s peer) (figures map[string]float64, err error) {
 	if s.isApache() {
 		err = c.startApache(started)
 	} else {
-		err = c.with(s.start, func(p *server.Process) error { return started(p.Pid(), p.Ready) })
+		err = c.with(s.start, func(p *harness.Process) error { return started(p.Pid(), p.Ready) })
 	}
 	return figures, err
 }
@@ -225,8 +226,8 @@ func serveTopology(dir string, build func() (*topology.Topology, error)) error {
 
 // startRedis runs redis-server with the append-only file. It is not rewritten meanwhile, and there are no
 // snapshots.
-func startRedis(appendfsync string) func(string) (*server.Process, error) {
-	return func(data string) (*server.Process, error) {
+func startRedis(appendfsync string) func(string) (*harness.Process, error) {
+	return func(data string) (*harness.Process, error) {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			return nil, err
@@ -240,10 +241,9 @@ func startRedis(appendfsync string) func(string) (*server.Process, error) {
 			"--appendonly", "yes", "--appendfsync", appendfsync, "--auto-aof-rewrite-percentage", "0",
 			"--daemonize", "no",
 		}
-		return server.StartSaying(command, func(p *server.Process, line string) {
-			if strings.Contains(line, "Ready to accept connections") {
-				p.Kafka = net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
-			}
+		return harness.StartSaying(command, func(line string) (harness.Addresses, bool) {
+			address := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
+			return harness.Addresses{Kafka: address}, strings.Contains(line, "Ready to accept connections")
 		})
 	}
 }

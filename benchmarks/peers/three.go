@@ -1,22 +1,19 @@
 package main
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/url"
 	"path/filepath"
 	"strings"
-	"sync"
 	"time"
 
 	natsserver "github.com/nats-io/nats-server/v2/server"
 
-	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cmd/millstream/load"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 // Three servers that are one cluster run in one process, so that their CPU time is counted together.
@@ -32,31 +29,24 @@ func (c settings) threes() []peer {
 	}
 	return []peer{
 		{millThree, "three nodes, topics with three replicas, driven by franz-go", fsync, true, "", c.role("three"),
-			func(p *server.Process) load.Door { return load.Kafka{Brokers: strings.Split(p.Kafka, ",")} }},
+			func(p *harness.Process) load.Door { return load.Kafka{Brokers: strings.Split(p.Kafka, ",")} }},
 		{jsThree, "three JetStream servers, R3 on files, sync always, asynchronous publishes", fsync, true, "", c.role("jetstream3"),
-			func(p *server.Process) load.Door { return load.NATS{Address: p.Kafka, Replicas: 3} }},
+			func(p *harness.Process) load.Door { return load.NATS{Address: p.Kafka, Replicas: 3} }},
 	}
 }
 
 // serveThree runs three nodes until it is killed.
 func serveThree(dir string) error {
-	links, err := server.FreeAddresses(3)
+	links, err := harness.FreeAddresses(3)
 	if err != nil {
 		return err
 	}
-	members := make([]*cluster.Member, 3)
-	errs := make([]error, 3)
-	var starting sync.WaitGroup
-	for i := range members {
-		starting.Go(func() {
-			members[i], errs[i] = cluster.Start(context.Background(), cluster.Config{
-				DataDir: filepath.Join(dir, fmt.Sprint(i)), Kafka: "127.0.0.1:0", Link: links[i], Join: links,
-				Logger: slog.New(slog.DiscardHandler),
-			})
-		})
+	var configs []cluster.Config
+	for i, link := range links {
+		configs = append(configs, cluster.Config{DataDir: filepath.Join(dir, fmt.Sprint(i)), Kafka: "127.0.0.1:0", Link: link, Join: links})
 	}
-	starting.Wait()
-	if err := errors.Join(errs...); err != nil {
+	members, err := clustertest.Launch(configs...)
+	if err != nil {
 		return err
 	}
 	var doors []string
@@ -69,7 +59,7 @@ func serveThree(dir string) error {
 
 // serveJetStreamThree runs three NATS servers with JetStream until it is killed. They are ready when one leads the others.
 func serveJetStreamThree(dir string) error {
-	routes, err := server.FreeAddresses(3)
+	routes, err := harness.FreeAddresses(3)
 	if err != nil {
 		return err
 	}

@@ -14,8 +14,8 @@ import (
 
 	"github.com/millstream-io/millstream/benchmarks/drive"
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/cmd/examples/texts"
+	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/topology"
 )
 
@@ -50,10 +50,10 @@ func (c settings) transform(s peer) (figures map[string]float64, err error) {
 	for l := range texts.Sherlock() {
 		book = append(book, l)
 	}
-	start := func(data string) (*server.Process, error) {
-		return server.Start([]string{c.self, "transformer", data})
+	start := func(data string) (*harness.Process, error) {
+		return harness.Start([]string{c.self, "transformer", data})
 	}
-	err = c.with(start, func(p *server.Process) (err error) {
+	err = c.with(start, func(p *harness.Process) (err error) {
 		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 		defer cancel()
 		client, err := kgo.NewClient(kgo.SeedBrokers(p.Kafka))

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 // The subjects. A worker is always exactly-once.
@@ -66,7 +66,7 @@ func run(c settings, w io.Writer) error {
 	if err := installed(); err != nil {
 		return err
 	}
-	dir, remove, err := server.Scratch(c.Dir, &c.binary)
+	dir, remove, err := harness.Scratch(c.Dir, &c.binary)
 	if err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func run(c settings, w io.Writer) error {
 func label(subject string, every int) string { return fmt.Sprintf("%s/emits 1 in %d", subject, every) }
 
 func (c settings) repetition(out *measure.Results, n int, dir string) error {
-	node, err := server.Start(server.Member(c.binary, filepath.Join(dir, "data")))
+	node, err := harness.Start(harness.NodeCommand(c.binary, filepath.Join(dir, "data")))
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 const (
@@ -52,7 +52,7 @@ func (c settings) producePayments(address string) error {
 // trial is one subject's pass over the payments.
 type trial struct {
 	settings
-	node    *server.Process
+	node    *harness.Process
 	dir     string
 	subject string
 	every   int    // payments of a card for each result

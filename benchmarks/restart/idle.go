@@ -9,7 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/benchmarks/kafkaload"
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 func idleName(partitions int) string { return fmt.Sprintf("idle/partitions=%d", partitions) }
@@ -37,7 +37,7 @@ func (c settings) idler(out *measure.Results, n, partitions int) error {
 	defer os.RemoveAll(data)
 	s := &starter{settings: c, data: data}
 	s.partitions, s.megabytes, s.value = partitions, 0, 100
-	err = s.run(func(p *server.Process) error {
+	err = s.run(func(p *harness.Process) error {
 		if err := kafkaload.Create(context.Background(), p.Kafka, topic, partitions, nil); err != nil {
 			return err
 		}
@@ -51,7 +51,7 @@ func (c settings) idler(out *measure.Results, n, partitions int) error {
 	if err != nil {
 		return err
 	}
-	return s.run(func(p *server.Process) error {
+	return s.run(func(p *harness.Process) error {
 		<-time.After(c.idle / 2)
 		cpu, err1 := measure.CPU(p.Pid())
 		begin := time.Now()

@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/benchmarks/kafkaload"
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/benchmarks/raw"
-	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 const (
@@ -31,7 +31,7 @@ func (c *settings) binaries() (remove func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	c.binary, err = server.Build(dir, "./cmd/millstream")
+	c.binary, err = harness.Build(dir, "./cmd/millstream")
 	if err == nil {
 		c.self, err = os.Executable()
 	}
@@ -61,7 +61,7 @@ func (c settings) starts(out *measure.Results) error {
 // startEmpty is the least that a start costs, beside what the disk needs for one small durable write.
 func (c settings) startEmpty(out *measure.Results, n int, dir string) error {
 	data := filepath.Join(dir, "empty")
-	p, err := server.Start(server.Member(c.binary, data))
+	p, err := harness.Start(harness.NodeCommand(c.binary, data))
 	if err != nil {
 		return err
 	}
@@ -81,18 +81,18 @@ type starter struct {
 	acked int64
 }
 
-func (s *starter) member() []string { return server.Member(s.binary, s.data) }
+func (s *starter) member() []string { return harness.NodeCommand(s.binary, s.data) }
 
 // run starts a member for use, and stops it in good order.
-func (s *starter) run(use func(*server.Process) error) error {
-	p, err := server.Start(s.member())
+func (s *starter) run(use func(*harness.Process) error) error {
+	p, err := harness.Start(s.member())
 	if err != nil {
 		return err
 	}
 	return errors.Join(use(p), p.Stop())
 }
 
-func (s *starter) fill(p *server.Process) error {
+func (s *starter) fill(p *harness.Process) error {
 	ctx := context.Background()
 	if err := kafkaload.Create(ctx, p.Kafka, topic, s.partitions, nil); err != nil {
 		return err
@@ -127,7 +127,7 @@ func (s *starter) killed(n int) error {
 
 // kill writes to a member for a while and kills it in the middle.
 func (s *starter) kill() error {
-	p, err := server.Start(s.member())
+	p, err := harness.Start(s.member())
 	if err != nil {
 		return err
 	}
@@ -152,7 +152,7 @@ func (s *starter) kill() error {
 }
 
 func (s *starter) stopped(n int) error {
-	err := s.run(func(*server.Process) error { return nil })
+	err := s.run(func(*harness.Process) error { return nil })
 	if err != nil {
 		return err
 	}
@@ -161,7 +161,7 @@ func (s *starter) stopped(n int) error {
 
 // start measures one start, and that nothing that was acknowledged is missing after it.
 func (s *starter) start(name string, n int) error {
-	return s.run(func(p *server.Process) error {
+	return s.run(func(p *harness.Process) error {
 		begin := time.Now()
 		w, err := kafkaload.NewWriter(p.Kafka, topic, s.partitions, s.value)
 		if err != nil {

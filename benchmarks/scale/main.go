@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 // settings hold the larger size of each part; the smaller one is a tenth of it.
@@ -81,7 +81,7 @@ func run(c settings, w io.Writer) error {
 		c.partitions, c.clients, c.records, c.large, c.rate, c.rounds = 20, 10, 2000, 2000, 20_000, 2
 		c.flow, c.tail = 50*time.Millisecond, 10*time.Millisecond
 	}
-	dir, remove, err := server.Scratch(c.Dir, &c.binary)
+	dir, remove, err := harness.Scratch(c.Dir, &c.binary)
 	if err != nil {
 		return err
 	}

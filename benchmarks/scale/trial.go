@@ -12,7 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/benchmarks/kafkaload"
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 const topic = "log"
@@ -25,7 +25,7 @@ type trial struct {
 	size, repetition int
 
 	data string
-	node *server.Process // nil while none runs
+	node *harness.Process // nil while none runs
 }
 
 // within runs a part and cleans up after it.
@@ -41,7 +41,7 @@ func (t *trial) within(dir string, run func(*trial, context.Context) error) (err
 }
 
 func (t *trial) start() (err error) {
-	t.node, err = server.Start(server.Member(t.binary, t.data))
+	t.node, err = harness.Start(harness.NodeCommand(t.binary, t.data))
 	return err
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 // clients is the number of clients that authenticate concurrently.
@@ -44,7 +44,7 @@ func (c settings) authMethods() []authMethod {
 }
 
 // logIn makes each client authenticate repeatedly for a time, and at least once unless the method's limit is reached.
-func (c settings) logIn(ctx context.Context, p *server.Process, w authMethod) (map[string]float64, error) {
+func (c settings) logIn(ctx context.Context, p *harness.Process, w authMethod) (map[string]float64, error) {
 	before, err := measure.CPU(p.Pid())
 	if err != nil {
 		return nil, err

@@ -13,8 +13,8 @@ import (
 
 	"github.com/millstream-io/millstream/benchmarks/drive"
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/cmd/millstream/load"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 // timeLimit bounds a run, in addition to the measured time.
@@ -59,7 +59,7 @@ func run(c settings, w io.Writer) error {
 	if c.Quick {
 		c.warmUp, c.seconds, c.users, c.valueBytes = time.Millisecond, 20*time.Millisecond, 4, 100
 	}
-	dir, remove, err := server.Scratch("", &c.binary)
+	dir, remove, err := harness.Scratch("", &c.binary)
 	if err != nil {
 		return err
 	}
@@ -97,7 +97,7 @@ func (c settings) measure(out *measure.Results, s subject, n int) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(data) }()
-	p, err := server.Start(server.Member(c.binary, data, c.keys.options(s)...))
+	p, err := harness.Start(harness.NodeCommand(c.binary, data, c.keys.options(s)...))
 	if err != nil {
 		return err
 	}

@@ -1,9 +1,6 @@
-// Package server runs what is measured as a process of its own: the millstream binary, or a peer.
+// Package server runs kfake as a peer, in a process that tests/harness starts.
 //
-//	Build → Start → Kafka, HTTP, Pid … Kill or Stop
-//
-// Invariants: a process listens on loopback and is ended by its id; Start returns when it has said that it is
-// ready.
+// Invariant: it listens on loopback.
 //
 // It must not measure.
 package server

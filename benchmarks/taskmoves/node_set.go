@@ -10,11 +10,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/client/remote"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 // node is a node process, with a client of its gRPC listener.
@@ -22,12 +22,12 @@ type node struct {
 	Setup
 	*client.Client
 	id      record.MemberID
-	process *server.Process
+	process *harness.Process
 	orders  *rpc.Client
 }
 
 func (m *node) start(ctx context.Context) (err error) {
-	if m.process, err = server.Start([]string{os.Args[0], "member"}); err != nil {
+	if m.process, err = harness.Start([]string{os.Args[0], "member"}); err != nil {
 		return err
 	}
 	if m.orders, err = rpc.Dial("tcp", m.process.Kafka); err != nil {
@@ -54,7 +54,7 @@ type nodeSet []*node
 
 // withNodes starts nodes for the duration of f. A single node runs standalone: no other can join it.
 func (c settings) withNodes(ctx context.Context, size int, s Setup, f func(nodeSet) error) error {
-	free, err := server.FreeAddresses(2 * size)
+	free, err := harness.FreeAddresses(2 * size)
 	if err != nil {
 		return err
 	}

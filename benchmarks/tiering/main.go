@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/benchmarks/standalone"
+	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/servers"
 	"github.com/millstream-io/millstream/tests/servers/seaweedfs"
 )
@@ -52,7 +52,7 @@ func run(c settings, w io.Writer) error {
 		c.idlePartitions, c.idleFor = 20, 100*time.Millisecond
 		c.mb, c.partitions, c.moveMB, c.localMB, c.segmentBytes, c.segments = 8, 2, 8, 2, 1<<20, 8
 	}
-	dir, remove, err := server.Scratch(c.Dir, &c.binary)
+	dir, remove, err := harness.Scratch(c.Dir, &c.binary)
 	if err != nil {
 		return err
 	}

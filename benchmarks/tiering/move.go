@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 const (
@@ -21,7 +21,7 @@ const (
 )
 
 func (b *bench) move(ctx context.Context) {
-	links, err := server.FreeAddresses(moveNodes)
+	links, err := harness.FreeAddresses(moveNodes)
 	b.check(err)
 	n := b.newNode(ctx, b.weed.NewURL(), "--link-listen", links[0])
 	for _, link := range links[1:] {

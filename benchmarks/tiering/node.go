@@ -11,11 +11,11 @@ import (
 
 	"github.com/millstream-io/millstream/benchmarks/kafkaload"
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/benchmarks/standalone"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/client/remote"
 	"github.com/millstream-io/millstream/proto/backoff"
+	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/servers/seaweedfs"
 )
 
@@ -50,7 +50,7 @@ func (b *bench) await(ctx context.Context, fact func() bool) {
 // node is a server process with a client.
 type node struct {
 	*bench
-	*server.Process
+	*harness.Process
 	data, url string
 	options   []string
 	admin     *client.Client
@@ -68,7 +68,7 @@ func (b *bench) newNode(ctx context.Context, url string, options ...string) *nod
 
 // start gives the node no environment but the way to the store, so that the user's AWS settings play no part.
 func (n *node) start(ctx context.Context, through seaweedfs.S3) {
-	process, err := server.Start(slices.Concat([]string{"env", "-i"}, through.Environ(), server.Member(n.binary, n.data, n.options...)))
+	process, err := harness.Start(slices.Concat([]string{"env", "-i"}, through.Environ(), harness.NodeCommand(n.binary, n.data, n.options...)))
 	n.check(err)
 	n.Process = process
 	n.admin, err = remote.Dial(ctx, n.GRPC)

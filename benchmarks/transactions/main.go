@@ -13,7 +13,7 @@ import (
 
 	"github.com/millstream-io/millstream/benchmarks/kafkaload"
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 const (
@@ -49,7 +49,7 @@ func run(c settings, w io.Writer) error {
 	if c.Quick {
 		c.warmUp, c.seconds, c.every = time.Millisecond, 30*time.Millisecond, 10*time.Millisecond
 	}
-	_, remove, err := server.Scratch("", &c.binary)
+	_, remove, err := harness.Scratch("", &c.binary)
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func (c settings) measure(out *measure.Results, l load, n int) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(data) }()
-	p, err := server.Start(server.Member(c.binary, data))
+	p, err := harness.Start(harness.NodeCommand(c.binary, data))
 	if err != nil {
 		return err
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/benchmarks/standalone"
+	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/servers"
 )
 
@@ -33,7 +33,7 @@ type bench struct {
 
 	name      string   // of the build, in subjects
 	addresses []string // of the Kafka and the PostgreSQL listener
-	node      *server.Process
+	node      *harness.Process
 	conn      *pgx.Conn
 }
 
@@ -62,7 +62,7 @@ func run(c settings, w io.Writer) error {
 	if c.Quick {
 		c.events = 5000
 	}
-	dir, remove, err := server.Scratch(c.Dir, &c.binary)
+	dir, remove, err := harness.Scratch(c.Dir, &c.binary)
 	if err != nil {
 		return err
 	}

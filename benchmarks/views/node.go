@@ -14,8 +14,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 const (
@@ -27,7 +27,7 @@ const (
 
 func (b *bench) startNode() {
 	var err error
-	b.addresses, err = server.FreeAddresses(2)
+	b.addresses, err = harness.FreeAddresses(2)
 	b.check(err)
 	b.t.Cleanup(b.stopNode)
 	b.restartNode()
@@ -36,7 +36,7 @@ func (b *bench) startNode() {
 func (b *bench) restartNode() {
 	b.stopNode()
 	var err error
-	b.node, err = server.Start(server.Member(b.binary, filepath.Join(b.dir, b.name+"-data"),
+	b.node, err = harness.Start(harness.NodeCommand(b.binary, filepath.Join(b.dir, b.name+"-data"),
 		"--kafka-listen", b.addresses[0], "--postgres-listen", b.addresses[1], "--topics-default-partitions", "2",
 		"--sql-scan-rows", "100000000"))
 	b.check(err)
