@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
@@ -112,15 +113,7 @@ func TestSkipWhileTheApplicationRuns(t *testing.T) {
 }
 
 func skipInState(t *testing.T, state app.TaskState) {
-	m, err := cluster.Start(testContext(t), cluster.Config{DataDir: t.TempDir()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := m.Close(); err != nil {
-			t.Error(err)
-		}
-	}()
+	m := clustertest.Start(t, cluster.Config{DataDir: t.TempDir()})
 	makeTopics(t, m, 2, "in")
 	poison := "panic!"
 	if state == app.TaskRunning {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 )
 
 // rewrites counts the buckets that a node has rewritten, by what it logs.
@@ -38,19 +39,11 @@ func (r *rewrites) WithGroup(string) slog.Handler            { return r }
 func TestSmallChangelogIsCompacted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, seen := context.Background(), &rewrites{}
-		m, err := cluster.Start(ctx, cluster.Config{DataDir: t.TempDir(), Logger: slog.New(seen)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer func() {
-			if err := m.Close(); err != nil {
-				t.Error(err)
-			}
-		}()
+		m := clustertest.Start(t, cluster.Config{DataDir: t.TempDir(), Logger: slog.New(seen)})
 		cl := m.Client()
 		for _, name := range []string{"changelog", "trickle"} {
 			n := client.NewTopic{Name: name, Configs: map[string]string{"cleanup.policy": "compact"}}
-			if _, err = cl.CreateTopic(ctx, n); err != nil {
+			if _, err := cl.CreateTopic(ctx, n); err != nil {
 				t.Fatal(err)
 			}
 		}

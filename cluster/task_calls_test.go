@@ -15,6 +15,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"
 )
@@ -53,15 +54,7 @@ func (l *callsLog) has(words string) bool {
 func withCalls(t *testing.T, f func(t *testing.T, m *cluster.Member, log *callsLog)) {
 	synctest.Test(t, func(t *testing.T) {
 		log := new(callsLog)
-		m, err := cluster.Start(testContext(t), cluster.Config{DataDir: t.TempDir(), Logger: slog.New(slog.NewTextHandler(log, nil))})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer func() {
-			if err := m.Close(); err != nil {
-				t.Error(err)
-			}
-		}()
+		m := clustertest.Start(t, cluster.Config{DataDir: t.TempDir(), Logger: slog.New(slog.NewTextHandler(log, nil))})
 		makeTopics(t, m, 1, "in", "out")
 		f(t, m, log)
 	})

@@ -157,7 +157,8 @@ func (e *Engine) deleteRepeatedLetters(q *query) error {
 	return e.deleteTopic(e.ctx, requester{who: engineCaller, port: e.ports.Port}, topic)
 }
 
-// deleteState resets an application, and deletes what the reset leaves. An unknown application is no error, because
+// deleteState resets an application, which deletes its state stores, internal topics and offsets. It then deletes what
+// the reset leaves: the group, and a dead letter topic without records. An unknown application is no error, because
 // another node or an earlier round may have reset it.
 func (e *Engine) deleteState(name string) error {
 	ctx, cancel := context.WithTimeout(e.ctx, requestTime)
@@ -168,9 +169,10 @@ func (e *Engine) deleteState(name string) error {
 	return errors.Join(e.deleteGroup(ctx, name), e.deleteIfEmpty(ctx, name+"-dead-letter"))
 }
 
-// deleteGroup deletes the group of an application that was reset. It stays while a node has a build that cannot delete it.
+// deleteGroup deletes the group of an application that was reset. If a node still has a build that cannot delete
+// it, the empty group is left behind.
 func (e *Engine) deleteGroup(ctx context.Context, name string) error {
-	if e.ports.KnowRevisions() != nil {
+	if hasEarlierBuild := e.ports.KnowRevisions() != nil; hasEarlierBuild {
 		return nil
 	}
 	by, _ := ctx.Deadline()

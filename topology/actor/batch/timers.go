@@ -27,6 +27,8 @@ import (
 //     task's clock. So a replacement differs from a timer that has fired.
 //   - If the clock has stepped back, a replacement can have the very due time of a timer that has fired. It is then moved
 //     by a millisecond, or the old message would count for it.
+//   - A timer fires whatever its actor is doing. Its message waits like any other while the actor is in a batch, or is
+//     blocked because an earlier message has failed.
 //   - One call fires a limited number of timers, and the next goes on from there. Messages are handled in between.
 //   - The search for the next timer looks only a short time ahead; see timerScan.aheadMs. If it finds none, the task
 //     wakes at the end of that time and looks further.

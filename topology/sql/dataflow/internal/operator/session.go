@@ -20,8 +20,16 @@ import (
 // and 1. A row at 16 joins them into [0, 35). SessionBounds then gives all four rows those bounds. Session merges the two
 // counts and adds the row, which gives 4.
 //
+// This file only computes; dataflow/session.go connects it. What comes out:
+//   - With SessionBounds, each row whose bounds have changed is updated. No row is late, because all rows are kept.
+//   - With Session, a session that grows or merges is retracted, and then its successor is added: above, the counts 2
+//     and 1 go, and 4 comes. A query that emits only final results emits a session once, when it closes.
+//   - For Session, a session closes when stream time passes its last row plus the gap and the grace period. A row
+//     within or before a closed session of its key is late, and so is one whose own session would close at once. It
+//     is counted and changes nothing: topology.AggregateSessions never passes it to Add.
+//
 // Special cases:
-//   - Rows that are exactly one gap apart are in one session.
+//   - Rows that are exactly one gap apart are in one session, although the first alone would end at the second.
 //   - A session ends a gap after its last row, but in ksqlDB's WINDOW clause at that row. An infinite time is its own
 //     end, and so is one to which the gap cannot be added without an overflow.
 //   - Two states of a call with DISTINCT or ORDER BY cannot be merged: both may have counted the same value, or their
