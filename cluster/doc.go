@@ -6,7 +6,7 @@
 //	Close: Kafka door → tasks → replicas → metadata replica → engine → HTTP door → lock
 //
 // The package has the configuration, the public methods, the start (start.go), the wiring (open.go) and the stop (stop.go). Each part
-// is a package below internal that gets only what it needs, never the Member.
+// is a package below internal that gets only what it needs, and none imports this package.
 //
 // Invariants: nothing global is touched, so several members may live in one process; no goroutine outlives
 // Close; every wait in Start ends with its context.

@@ -60,7 +60,7 @@ func TestHealthOverGRPC(t *testing.T) {
 	}
 	expect(healthv1.HealthCheckResponse_SERVING, 200)
 	broken := errors.New("input/output error")
-	m.storage.NoteFenced(broken)
+	m.status.NoteFenced(broken)
 	expect(healthv1.HealthCheckResponse_NOT_SERVING, 503)
 	if _, err := health.Check(ctx, &healthv1.HealthCheckRequest{Service: "nobody"}); status.Code(err) != codes.NotFound {
 		t.Errorf("an unknown service: %v", err)

@@ -255,7 +255,7 @@ func TestReasonsAgainstReady(t *testing.T) {
 	}
 	awaitMetric(t, m, "millstream_member_serving_partitions", 2)
 	err := errors.New("input/output error")
-	m.storage.NoteFenced(err)
+	m.status.NoteFenced(err)
 	for _, path := range []string{"/healthz", "/readyz"} {
 		if code, body := ask(t, m.HTTPAddr(), path); code != 503 || !strings.Contains(body, "input/output error") {
 			t.Errorf("%s with a fenced store: %d %q", path, code, body)

@@ -162,7 +162,8 @@ func (m *Member) openStorage(context.Context) (err error) {
 	m.storage, err = storage.Open(storage.Config{
 		Dir: m.dir, BucketBytes: m.config.BucketBytes, StateBytes: m.config.StateBytes, AcceptLoss: m.config.AcceptLoss,
 		InCluster: len(m.standing.Neighbours) > 0, Written: m.file.Written(), Plan: m.memory.Plan, Table: m.table.Load,
-		Disk: m.disk, Metrics: m.metrics, Logger: m.config.Logger, StoreLogger: m.loggerOf(loglevel.Store), Now: m.config.Now,
+		OnFence: m.status.NoteFenced, Disk: m.disk, Metrics: m.metrics,
+		Logger: m.config.Logger, StoreLogger: m.loggerOf(loglevel.Store), Now: m.config.Now,
 	})
 	if err != nil {
 		return err

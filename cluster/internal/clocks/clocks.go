@@ -34,7 +34,7 @@ func (c *Tracker) Ahead(now time.Time) time.Duration {
 	return 0
 }
 
-// Known reports whether ahead can be trusted on a node of a cluster: it has heard another clock, or a controller has registered it.
+// Known reports whether Ahead can be trusted on a node of a cluster: it has heard another clock, or a controller has registered it.
 func (c *Tracker) Known() bool { return c.now.Load() != nil }
 
 // Median is the time of the median clock when ours reads now.
@@ -75,11 +75,11 @@ func (c *Tracker) Heard(at time.Time, skews map[record.MemberID]time.Duration) b
 func aheadOf(others map[record.MemberID]time.Duration) time.Duration {
 	all := append(slices.Collect(maps.Values(others)), 0)
 	slices.Sort(all)
-	Median := all[(len(all)-1)/2]
-	if Median.Abs() < minSkew {
+	median := all[(len(all)-1)/2]
+	if median.Abs() < minSkew {
 		return 0
 	}
-	return -Median
+	return -median
 }
 
 // SkewsOf converts the controller's view of all clocks into skews relative to this node.

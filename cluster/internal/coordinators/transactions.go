@@ -25,7 +25,7 @@ const (
 	maxStoredIDs   = 1 << 16
 )
 
-// sweepIDsEvery is how often unused ids are looked for, and sweepIDs how many of a partition are woken for it at a time.
+// SweepIDsEvery is how often unused ids are looked for, and sweepIDs how many of a partition are woken for it at a time.
 const (
 	SweepIDsEvery = time.Minute
 	sweepIDs      = 500

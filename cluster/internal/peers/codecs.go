@@ -17,7 +17,7 @@ import (
 )
 
 // Codecs lists the messages that actors of two nodes exchange. A number stands for one type for ever: 23 and 24 are retired.
-// Field names are wire format; testdata/promised_messages.txt pins them.
+// Field names are wire format; cluster/testdata/promised_messages.txt pins them.
 func Codecs(now func() time.Time) []actors.Codec {
 	return slices.Concat(relay.Codecs(now), connector.Codecs(now), fanout.Codecs(now), dispatch.Codecs(now), []actors.Codec{
 		plain.Message[partition.Dismissed](1, now),

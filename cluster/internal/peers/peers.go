@@ -70,7 +70,7 @@ type Peers struct {
 	leads actors.Ref // announces and tracks partition leaders
 	told  atomic.Pointer[leaders.Known]
 	known map[record.MemberID]string                           // addresses, before the table names them; immutable
-	noted []membership.Neighbour                               // in the node's identity file; owned by follow
+	noted []membership.Neighbour                               // in the node's identity file; owned by Follow
 	heard atomic.Pointer[map[record.ReplicaID]record.MemberID] // the node of each metadata replica that has sent a message; immutable
 	dead  sync.Map                                             // nodes whose address has refused connections since they were last connected
 

@@ -44,7 +44,7 @@ type Config struct {
 	RequestBytes int64 // that clients of all listeners may hold before they have authenticated
 	Room         *listener.Room
 	Meter        *observe.Security
-	Table        func() *placement.Table // nil until the metadata is read
+	Table        func() *placement.Table // nil at first, then empty until the metadata is read
 
 	Logger *slog.Logger
 	Now    func() time.Time
@@ -147,7 +147,7 @@ func (p *Protection) ForListener(name string) listener.Security {
 	return e
 }
 
-// Guard wraps a port in the authorizer. Gateways get no other port.
+// Guard wraps a port in the authorizer. Only JetStream also gets the port itself, for its own bookkeeping.
 func (p *Protection) Guard(port broker.Port) broker.Port {
 	authenticator := p.authenticator
 	if authenticator == nil {

@@ -33,7 +33,7 @@ type Config struct {
 	Now     func() time.Time
 }
 
-// Parts are those of a node that has read its metadata. Peers may be nil.
+// Parts are those of a node that has opened its stores. Peers may be nil.
 type Parts struct {
 	Self      record.MemberID
 	ClusterID string
@@ -68,8 +68,8 @@ type Services struct {
 // Reporter says how a node is. It is safe for concurrent use, also during the start: the HTTP listener opens first.
 type Reporter struct {
 	c        Config
-	stage    atomic.Pointer[string] // of the start
-	storage  atomic.Pointer[storage.Storage]
+	stage    atomic.Pointer[string]   // of the start
+	fence    atomic.Pointer[error]    // why the store takes no more writes
 	parts    Parts                    // read by others only after the node has connected, or is ready
 	services atomic.Pointer[Services] // nil until the node is ready
 
@@ -85,10 +85,7 @@ func New(c Config) *Reporter { return &Reporter{c: c} }
 func (r *Reporter) Reached(stage string) { r.stage.Store(&stage) }
 
 // Attach must precede the node's first message to or from another.
-func (r *Reporter) Attach(p Parts) {
-	r.parts = p
-	r.storage.Store(p.Storage)
-}
+func (r *Reporter) Attach(p Parts) { r.parts = p }
 
 // SetReady ends the start.
 func (r *Reporter) SetReady(s Services) { r.services.Store(&s) }
@@ -110,10 +107,13 @@ func (r *Reporter) Scrubbed(bytes int) { r.scrubbedBytes.Add(uint64(bytes)) }
 // ScrubPassed notes that the scrubber has read the whole log.
 func (r *Reporter) ScrubPassed() { r.scrubbedMs.Store(r.c.Now().UnixMilli()) }
 
-// fenced is the disk error that has stopped all writes, or nil.
+// NoteFenced records the disk error that has stopped all writes.
+func (r *Reporter) NoteFenced(err error) { r.fence.Store(&err) }
+
+// fenced is that error, or nil.
 func (r *Reporter) fenced() error {
-	if s := r.storage.Load(); s != nil {
-		return s.Fenced()
+	if err := r.fence.Load(); err != nil {
+		return *err
 	}
 	return nil
 }

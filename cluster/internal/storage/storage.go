@@ -33,7 +33,8 @@ type Config struct {
 	Written     record.ReplicaID // see membership.Directory.Written
 
 	Plan    memory.Plan
-	Table   func() *placement.Table // nil until the metadata is read
+	Table   func() *placement.Table // nil at first, then empty until the metadata is read
+	OnFence func(error)             // hears of the disk error that stops all writes, also during Open
 	Disk    *DiskWatch
 	Metrics *observe.Metrics
 
@@ -50,8 +51,8 @@ type Storage struct {
 	States *statedb.States // the rows of stream tasks
 
 	c           Config
-	fenced      atomic.Pointer[error] // why the log takes nothing more
-	volumeBytes atomic.Int64          // 0 until it is measured
+	fenced      atomic.Bool  // a disk error has stopped all writes
+	volumeBytes atomic.Int64 // 0 until it is measured
 }
 
 // Open opens the log and the state databases. It blocks on the disk. After an error nothing is left open.
@@ -61,7 +62,11 @@ func Open(c Config) (_ *Storage, err error) {
 		Dir: filepath.Join(c.Dir, datadir.LogFolder), Logger: c.StoreLogger, BucketBytes: c.BucketBytes,
 		Observer: c.Disk.observer(), ReadCache: c.Plan.ReadCache, OpenEmptied: c.AcceptLoss, Reached: repair.Reached(c.Dir),
 		EntryCache: c.Plan.EntryCache, EntryCacheRoom: c.Plan.EntryCacheRoom,
-		OnFence: s.NoteFenced,
+		OnFence: func(err error) {
+			s.fenced.Store(true)
+			c.OnFence(err)
+			c.Logger.Error("store fenced: nothing more is written; restart the member", "err", err)
+		},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open the log in %s: %w", c.Dir, err)
@@ -92,22 +97,8 @@ func (s *Storage) openStates() (err error) {
 // CloseLog closes the log, and tells the next start whether all was synced. Close States before it.
 func (s *Storage) CloseLog() error {
 	err := s.Log.Close()
-	s.noteStop(err == nil && s.Fenced() == nil)
+	s.noteStop(err == nil && !s.fenced.Load())
 	return err
-}
-
-// NoteFenced records the disk error after which the log takes no more writes.
-func (s *Storage) NoteFenced(err error) {
-	s.fenced.Store(&err)
-	s.c.Logger.Error("store fenced: nothing more is written; restart the member", "err", err)
-}
-
-// Fenced is the disk error that has stopped all writes, or nil.
-func (s *Storage) Fenced() error {
-	if err := s.fenced.Load(); err != nil {
-		return *err
-	}
-	return nil
 }
 
 // Volume tells where the logs are, and how much its volume holds and takes.
