@@ -237,7 +237,7 @@ func (a *activation) refusal() error {
 }
 
 func closing(whom string) error {
-	return fault.New(fault.Closing, "ask %s: the member is closing", whom).
+	return fault.New(fault.Closing, "ask %s: the node is closing", whom).
 		WithHint("refresh the routing and retry elsewhere")
 }
 

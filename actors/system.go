@@ -139,7 +139,7 @@ func (s *System) claim(id Identity) (a, old *activation, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closing.Load() {
-		return nil, nil, fault.New(fault.Closing, "activate %s: the member is closing", id)
+		return nil, nil, fault.New(fault.Closing, "activate %s: the node is closing", id)
 	}
 	k := s.kinds[id.Kind]
 	if k == nil {

@@ -350,7 +350,7 @@ func (c Config) Validate() error {
 			bad("AdvertisedKafka", "%q is not host:port", c.AdvertisedKafka)
 		}
 		if c.Kafka == "" && c.KafkaListener == nil {
-			bad("AdvertisedKafka", "an address is advertised, but Kafka is empty: the door is closed")
+			bad("AdvertisedKafka", "an address is advertised, but Kafka is empty: there is no Kafka listener")
 		}
 	}
 	c.validateHTTPNames(bad)
@@ -423,8 +423,8 @@ func (c Config) validateLink(bad func(field, format string, args ...any)) {
 		if _, err := listener.Resolve(c.Link, true); err != nil {
 			bad("Link", "%v", err)
 		} else if _, err := listener.Resolve(c.Link, c.hasClusterSecret()); err != nil {
-			bad("Link", "%q is not a loopback address: beyond one machine members need a ClusterSecret (link.secret), which all of "+
-				"them know, and speak TLS with it", c.Link)
+			bad("Link", "%q is not a loopback address: nodes on different machines need the same ClusterSecret (link.secret), "+
+				"with which they set up TLS", c.Link)
 		}
 	}
 	if c.AdvertisedLink != "" {

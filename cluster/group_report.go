@@ -27,7 +27,7 @@ type GroupEvent = JournalLine
 // fault.RequestTimedOut.
 func (m *Member) GroupReport(ctx context.Context, name string) (GroupReport, error) {
 	if !m.status.Ready() {
-		return GroupReport{}, fault.New(fault.CoordinatorNotAvailable, "group %q: the member is starting", name).
+		return GroupReport{}, fault.New(fault.CoordinatorNotAvailable, "group %q: the node is starting", name).
 			WithHint("try again in a moment")
 	}
 	return m.cluster.InspectGroup(ctx, own.Who, name)

@@ -201,7 +201,7 @@ func TestReadyAfterTheStart(t *testing.T) {
 	}()
 	<-h.began
 	address := l.Addr().String()
-	if code, body := ask(t, address, "/readyz"); code != 503 || body != "the member is starting: reading the metadata\n" {
+	if code, body := ask(t, address, "/readyz"); code != 503 || body != "the node is starting: reading the metadata\n" {
 		t.Errorf("ready before the start is over: %d %q", code, body)
 	}
 	if code, body := ask(t, address, "/healthz"); code != 200 {
@@ -265,7 +265,7 @@ func TestReasonsAgainstReady(t *testing.T) {
 	if err := m.Close(); err != nil {
 		t.Error(err)
 	}
-	if got := fmt.Sprint(m.status.Unready(ctx)); !strings.Contains(got, "the member is closing") {
+	if got := fmt.Sprint(m.status.Unready(ctx)); !strings.Contains(got, "the node is closing") {
 		t.Errorf("after Close the reasons are %s", got)
 	}
 }

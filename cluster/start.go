@@ -108,7 +108,7 @@ func (m *Member) start(ctx context.Context) error {
 		"data", m.dir, "kafka", m.KafkaAddr(), "grpc", m.GRPCAddr(), "nats", m.NATSAddr(), "http", m.HTTPAddr(), "postgres", m.PostgresAddr())
 	metadata.LogHold(m.config.Logger, 0, meta.AssuredHold(m.table.Load()))
 	for _, note := range m.listeners.SecurityNotes() {
-		m.config.Logger.Warn("doors need attention", "note", note)
+		m.config.Logger.Warn("listeners need attention", "note", note)
 	}
 	return nil
 }

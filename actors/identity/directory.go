@@ -35,7 +35,7 @@ func (d *Directory[A]) Claim(id Identity, make func(old A) A) (a A, fresh bool, 
 	switch {
 	case held && id.Epoch < h.epoch:
 		return a, false, fault.New(fault.FencedLeaderEpoch, "activate %s: held at epoch %d", id, h.epoch).
-			WithHint("the placement is older than what this member has applied")
+			WithHint("the placement is older than what this node has applied")
 	case held && id.Epoch == h.epoch && h.leaves:
 		return a, false, fault.New(fault.LeaderNotAvailable, "activate %s: the activation of this epoch is stopping", id).
 			WithHint("wait until it has stopped, or activate a higher epoch")

@@ -222,7 +222,7 @@ func (b *Broker) route(name string, id record.TopicID, p record.Partition) (*pla
 			WithHint("wait for the restore; if none runs, fill the topic with millstream backup restore --topic, or delete it")
 	}
 	if !ok {
-		return t, Replica{}, fault.New(fault.LeaderNotAvailable, "partition %s/%d is not up on this member", t.Name, p).
+		return t, Replica{}, fault.New(fault.LeaderNotAvailable, "partition %s/%d is not up on this node", t.Name, p).
 			WithHint("retry: it is starting or moving")
 	}
 	return t, r, nil
@@ -246,7 +246,7 @@ func (b *Broker) view(name string, id record.TopicID, p record.Partition, epoch 
 	}
 	switch {
 	case v.Witness:
-		return nil, r, fault.New(fault.NotLeader, "the replica of %s/%d on this member is damaged", t.Name, p).
+		return nil, r, fault.New(fault.NotLeader, "the replica of %s/%d on this node is damaged", t.Name, p).
 			WithHint("refresh the metadata and ask the leader")
 	case epoch == record.NoEpoch || epoch == v.Epoch:
 		return v, r, nil

@@ -61,8 +61,8 @@ func (b *Broker) isSelf(name string) error {
 	if name == "" || name == strconv.FormatUint(uint64(b.c.Self), 10) {
 		return nil
 	}
-	return fault.New(fault.InvalidRequest, "this member is %d, not %q", b.c.Self, name).
-		WithHint("ask the member whose configuration it is")
+	return fault.New(fault.InvalidRequest, "this is node %d, not %q", b.c.Self, name).
+		WithHint("send the request to the node that the configuration belongs to")
 }
 
 // AlterConfigs implements Port. Of a member only the throttles of moves and the log levels can change: the rest of its

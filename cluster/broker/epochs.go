@@ -15,7 +15,7 @@ func (b *Broker) EpochEnds(_ Who, q []EpochQuery) []EpochAnswer {
 		out[i].End = EpochEnd{Epoch: record.NoEpoch, End: -1}
 		v, _, err := b.view(query.Topic, record.TopicID{}, query.Partition, query.Current)
 		if err == nil && !v.Leader {
-			err = fault.New(fault.NotLeader, "this member does not lead %s/%d, and may have less of the last epoch than readers have seen",
+			err = fault.New(fault.NotLeader, "this node does not lead %s/%d, so it may lack records of the last epoch that consumers have seen",
 				query.Topic, query.Partition).WithHint("refresh the metadata and ask the leader")
 		}
 		if err == nil && v.EndUnknown {

@@ -64,7 +64,7 @@ func (b *Broker) Fence(f Fence, done func(Fenced)) {
 func (b *Broker) survey(t *placement.Topic, p record.Partition, r Replica, end record.Offset, done func(Fenced)) {
 	v := r.View.Load()
 	if v == nil || end < 0 && !v.Ready {
-		done(Fenced{End: -1, Err: fault.New(fault.NotLeader, "this member does not lead that partition of %q", t.Name).
+		done(Fenced{End: -1, Err: fault.New(fault.NotLeader, "this node does not lead that partition of %q", t.Name).
 			WithHint("ask the leader")})
 		return
 	}

@@ -247,7 +247,7 @@ func busy(err error) error {
 }
 
 func brokenRead() error {
-	return fault.New(fault.StorageError, "a read of the disk broke off").WithHint("the member's log says why; retry")
+	return fault.New(fault.StorageError, "a disk read failed").WithHint("the node's log says why; retry")
 }
 
 // finish answers, or waits where too little is there, more could be added, and nothing was refused.
@@ -433,7 +433,7 @@ func inRange(v *segment.View, p FetchPartition, near bool) error {
 	near = near && v.LeaderReplica != 0 && slices.Contains(v.Voters, v.Replica) // else nothing may come for long
 	if !v.Leader && v.LeaderReplica != v.Replica && p.From >= v.HighWatermark && (!near || p.From > v.LogEnd) {
 		// It may lag behind, and nobody knows for how long: who waits, waits at the leader.
-		return fault.New(fault.NotLeader, "this member does not lead partition %d, and has nothing from offset %d on", p.Partition,
+		return fault.New(fault.NotLeader, "this node does not lead partition %d, and has nothing from offset %d on", p.Partition,
 			p.From).WithHint("refresh the metadata and ask the leader")
 	}
 	if p.From < v.Earliest() || p.From > v.LogEnd {

@@ -148,13 +148,13 @@ func (b *Broker) runsInside(name string, code fault.Code) error {
 	if len(b.Table().App(name).Hosts) == 0 && (b.c.Runs == nil || !b.c.Runs(name)) {
 		return nil
 	}
-	return fault.New(code, "%q is the name of an application that runs inside a member", name).
+	return fault.New(code, "%q is the name of an application that runs inside a node", name).
 		WithHint("stop it there first, or set another group.id")
 }
 
 func fullOfGroups(name string) error {
 	return fault.New(fault.CoordinatorNotAvailable, "group %q: the members of all groups hold as much memory as they may", name).
-		WithHint("use fewer groups, or groups of fewer members, on this member")
+		WithHint("use fewer groups, or groups of fewer members, on this node")
 }
 
 // SyncGroup implements Port.

@@ -18,7 +18,7 @@ func (b *Broker) ListOffsets(_ Who, q []OffsetQuery, deadline time.Time, done fu
 	for i, query := range q {
 		v, at, err := b.view(query.Topic, record.TopicID{}, query.Partition, query.Epoch)
 		if err == nil && v.LeaderReplica != 0 && v.LeaderReplica != v.Replica {
-			err = fault.New(fault.NotLeader, "this member follows the leader of %s/%d, which alone knows where its log ends",
+			err = fault.New(fault.NotLeader, "this node is a follower of %s/%d, and only the leader knows where the log ends",
 				query.Topic, query.Partition).WithHint("refresh the metadata and ask the leader")
 		}
 		switch {

@@ -115,7 +115,7 @@ func (b *Broker) coordinator(t *placement.Topic, name string) (Replica, error) {
 	p := group.PartitionOf(name, int32(len(t.Partitions)))
 	r, ok := b.c.Directory.Replica(record.TopicPartition{Topic: t.ID, Partition: p})
 	if !ok {
-		return r, fault.New(fault.CoordinatorNotAvailable, "the coordinator of group %q is not up on this member", name).
+		return r, fault.New(fault.CoordinatorNotAvailable, "the coordinator of group %q is not up on this node", name).
 			WithHint("retry: it is starting or moving")
 	}
 	return r, nil

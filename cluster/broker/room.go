@@ -22,7 +22,7 @@ func (b *Broker) room(n int) bool {
 }
 
 func diskFull() error {
-	return fault.New(fault.DiskFull, "the member's disk is full: nothing was written").
+	return fault.New(fault.DiskFull, "the node's disk is full: nothing was written").
 		WithHint("delete or trim topics, shorten their retention, or free space on its data volume; tiered topics lose nothing " +
 			"with a lower local.retention.bytes, and release what is uploaded unasked; writes go on by themselves")
 }
@@ -33,6 +33,6 @@ func (b *Broker) underWay(err error, n int) error {
 	if fault.CodeOf(err) != fault.RequestTimedOut || b.room(n) {
 		return err
 	}
-	return fault.New(fault.DiskFull, "the member's disk became full while the batch was on its way: %w", err).
+	return fault.New(fault.DiskFull, "the node's disk became full while the batch was in flight: %w", err).
 		WithHint("free space on the data volume; writes go on by themselves then, and this one may be among them")
 }

@@ -61,7 +61,7 @@ func (b *Broker) internalTopic(name string, partitions int32, deadline time.Time
 			return
 		}
 		if err == nil || fault.CodeOf(err) == fault.TopicAlreadyExists {
-			err = fault.New(fault.LeaderNotAvailable, "topic %s has just been made, and this member has not heard of it yet",
+			err = fault.New(fault.LeaderNotAvailable, "topic %s has just been created, and this node does not know it yet",
 				name).WithHint("try again in a moment")
 		}
 		done(nil, err)

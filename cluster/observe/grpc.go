@@ -53,9 +53,9 @@ func newGRPCMeter(r *prometheus.Registry) *grpcMeter {
 		open:      gauge(r, "millstream_grpc_open_connections", "Connections that are open."),
 		produced:  counter(r, "millstream_grpc_produced_bytes_total", "Bytes of batches in produce requests."),
 		fetched:   counter(r, "millstream_grpc_fetched_bytes_total", "Bytes of batches that were read, as stored."),
-		throttles: counter(r, "millstream_grpc_throttles_total", "Times that a stream waited for the member's byte budget."),
+		throttles: counter(r, "millstream_grpc_throttles_total", "Times that a stream waited for the node's byte budget."),
 		throttling: counter(r, "millstream_grpc_throttled_seconds_total",
-			"Time that streams waited for the member's byte budget."),
+			"Time that streams waited for the node's byte budget."),
 		ended: counters(r, "millstream_grpc_ended_calls_total", "Calls and streams that ended, by status.", "api", "status"),
 		methods: series.NewBounded(maxMethods, func(method string, other bool) *methodMeter {
 			name := method[strings.LastIndexByte(method, '.')+1:]

@@ -105,15 +105,15 @@ func perPartition(name, help string) *prometheus.Desc {
 // The metrics of the member as a whole.
 var (
 	memberInfo = describe("millstream_member_info", "Always 1; says whose metrics these are.", "cluster", "node")
-	ready      = describe("millstream_member_ready", "1 while the member has started and is not closing.")
+	ready      = describe("millstream_member_ready", "1 while the node has started and is not closing.")
 	topics     = describe("millstream_member_topics", "Topics of the cluster, internal ones included.")
 	hosted     = describe("millstream_member_partitions",
-		"Partitions with a replica on this member, the metadata log included.")
+		"Partitions with a replica on this node, the metadata log included.")
 	serving  = describe("millstream_member_serving_partitions", "Partitions whose replica here is at work.")
-	leading  = describe("millstream_member_leading_partitions", "Partitions that this member leads.")
+	leading  = describe("millstream_member_leading_partitions", "Partitions that this node leads.")
 	unlisted = describe("millstream_member_unlisted_partitions",
 		"Partitions beyond the limit of those with series of their own.")
-	hostedTasks = describe("millstream_member_tasks", "Stream tasks that are placed on this member.")
+	hostedTasks = describe("millstream_member_tasks", "Stream tasks that are placed on this node.")
 	jobs        = describe("millstream_member_waiting_jobs",
 		"Disk reads and other blocking jobs that wait for a worker.")
 	free = describe("millstream_store_free_bytes",
@@ -123,7 +123,7 @@ var (
 	ranges = describe("millstream_store_damaged_ranges",
 		"Ranges of damaged entries that readers found, over all partitions.")
 	erasures = describe("millstream_store_unerased_records",
-		"Records that wait to be erased from the files of this member, over all partitions.")
+		"Records that wait to be erased from the files of this node, over all partitions.")
 )
 
 // The metrics of each partition.
@@ -134,7 +134,7 @@ var (
 		"First offset of an open transaction, or the high watermark.")
 	logEnd   = perPartition("millstream_partition_log_end_offset", "Offset of the next record.")
 	epoch    = perPartition("millstream_partition_leader_epoch", "Leader epoch as this replica knows it.")
-	isLeader = perPartition("millstream_partition_leader", "1 where this member leads the partition.")
+	isLeader = perPartition("millstream_partition_leader", "1 where this node leads the partition.")
 
 	entries = perPartition("millstream_partition_proposed_entries_total", "Log entries proposed by this leader.")
 	batches = perPartition("millstream_partition_proposed_batches_total", "Record batches in proposed entries.")

@@ -111,7 +111,7 @@ func (g *Guard) TransferLeader(who broker.Who, p broker.PartitionName, to record
 
 func describeNode(id record.MemberID) string {
 	if id == 0 {
-		return "any other member"
+		return "any other node"
 	}
-	return fmt.Sprintf("member %d", id)
+	return fmt.Sprintf("node %d", id)
 }

@@ -76,7 +76,7 @@ func (g *Guard) Reassign(who broker.Who, r []broker.Reassignment, deadline time.
 	}
 	g.port.Reassign(who, r, deadline, func(errs []error) {
 		for i, p := range r {
-			a.changed(change{"reassign", "topic", p.Topic, fmt.Sprintf("partition %d to members %v", p.Partition, p.Members)}, errs[i])
+			a.changed(change{"reassign", "topic", p.Topic, fmt.Sprintf("partition %d to nodes %v", p.Partition, p.Members)}, errs[i])
 		}
 		done(errs)
 	})
@@ -110,7 +110,7 @@ func (g *Guard) RecoverPartition(who broker.Who, p broker.PartitionName, execute
 	}
 	g.port.RecoverPartition(who, p, execute, deadline, func(r broker.Recovered) {
 		if execute {
-			a.changed(change{"recover partition", "topic", p.Topic, fmt.Sprintf("partition %d on member %d", p.Partition, r.Member)}, r.Err)
+			a.changed(change{"recover partition", "topic", p.Topic, fmt.Sprintf("partition %d on node %d", p.Partition, r.Member)}, r.Err)
 		}
 		done(r)
 	})

@@ -63,7 +63,7 @@ var brokerKeys = []struct {
 	value func(b Broker) string
 	doc   string
 }{
-	{"broker.id", TypeInt, func(b Broker) string { return positive(b.ID) }, "Id of this member."},
+	{"broker.id", TypeInt, func(b Broker) string { return positive(b.ID) }, "Id of this node."},
 	{"num.partitions", TypeInt, func(b Broker) string { return positive(b.Partitions) },
 		"Partitions of a topic that does not say."},
 	{"default.replication.factor", TypeInt, func(b Broker) string { return positive(b.Replicas) },
@@ -71,7 +71,7 @@ var brokerKeys = []struct {
 	{"auto.create.topics.enable", TypeBool, func(b Broker) string { return strconv.FormatBool(b.AutoCreate) },
 		"Whether a topic is made when it is first used and the client allows it."},
 	{"listeners", TypeString, func(b Broker) string { return b.url(b.Listener) },
-		"Address that the Kafka door listens on."},
+		"Address of the Kafka listener."},
 	{"advertised.listeners", TypeString, func(b Broker) string { return b.url(b.Advertised) },
 		"Address that clients are told."},
 	{"log.dirs", TypeList, func(b Broker) string { return b.DataDir }, "Data directory."},

@@ -116,7 +116,7 @@ func (k *key) acceptReplicas(value string) (string, error) {
 		_, merr := strconv.ParseUint(member, 10, 31)
 		if perr != nil || merr != nil {
 			return "", fault.New(fault.InvalidConfig, "%s=%q: %q is no replica", k.label(), clip(value),
-				clip(replica)).WithHint("name partition and member of each, as in 0:1,1:1, or * for all")
+				clip(replica)).WithHint("give each replica as partition:node, as in 0:1,1:1, or * for all")
 		}
 	}
 	return strings.Join(have, ","), nil

@@ -262,17 +262,17 @@ func hint(name string, kind ValueType, preset string, least, most int64) *key {
 func level(name, preset string, least, most int64) *key {
 	return &key{
 		name: name, kind: TypeInt, preset: preset, min: least, max: most, idle: producerCompresses,
-		doc: "Taken for the sake of Kafka's tools and without effect: " + producerCompresses + ".",
+		doc: "Accepted for Kafka's tools, but has no effect: " + producerCompresses + ".",
 	}
 }
 
 // What is said of keys that are taken and do nothing.
 const (
-	withoutEffect = "Taken for the sake of Kafka's tools and without effect: topics share the files of a member, " +
-		"which are rolled and given back for all of them together."
-	unthrottled = "Taken for the sake of Kafka's tools and without effect: the rates of the members hold for all replicas that move."
+	withoutEffect = "Accepted for Kafka's tools, but has no effect: topics share the files of a node, " +
+		"which are rolled and deleted for all of them together."
+	unthrottled = "Accepted for Kafka's tools, but has no effect: the throttle rates of the nodes apply to all replicas that move."
 
-	sharedFiles        = "topics share the files of a member"
+	sharedFiles        = "topics share the files of a node"
 	producerCompresses = "batches are kept in the compression that their producer chose"
 	notThrottled       = "all replicas that move are throttled"
 )

@@ -101,7 +101,7 @@ func Grow(t *Table, topic *Topic, count int32, assignment [][]record.MemberID) (
 	if len(assignment) != added {
 		return nil, fault.New(fault.InvalidReplicaAssignment,
 			"%d partitions are to be added, %d are assigned", added,
-			len(assignment)).WithHint("name the members of each new partition, or of none")
+			len(assignment)).WithHint("name the nodes of each new partition, or of none")
 	}
 	return assignment, checkAssignment(t, assignment, topic.Replicas())
 }
@@ -112,7 +112,7 @@ func assigned(t *Table, w Wanted) ([][]record.MemberID, error) {
 	if w.Partitions != -1 && int(w.Partitions) != n {
 		return nil, fault.New(fault.InvalidRequest,
 			"%d partitions are asked for, %d are assigned", w.Partitions, n).
-			WithHint("leave the count at -1 where members are assigned")
+			WithHint("leave the count at -1 when you assign nodes")
 	}
 	if err := checkPartitions(int32(min(n, MaxPartitions+1))); err != nil {
 		return nil, err
@@ -129,7 +129,7 @@ func assigned(t *Table, w Wanted) ([][]record.MemberID, error) {
 	if w.Replicas != -1 && int(w.Replicas) != len(plan[0]) {
 		return nil, fault.New(fault.InvalidRequest,
 			"%d replicas are asked for, %d are assigned", w.Replicas, len(plan[0])).
-			WithHint("leave the count at -1 where members are assigned")
+			WithHint("leave the count at -1 when you assign nodes")
 	}
 	return plan, checkAssignment(t, plan, len(plan[0]))
 }
@@ -162,10 +162,10 @@ func checkReplicas(t *Table, n int) error {
 			"replication factor 2 is refused: a majority of two is both, so either failure stops the partition").
 			WithHint("use 1 (no copy) or 3 (survives one failure)")
 	case n > members:
-		return fault.New(fault.InvalidReplicationFactor, "replication factor %d is more than the %d members", n, members).
-			WithHint("use 1, or add members first")
+		return fault.New(fault.InvalidReplicationFactor, "replication factor %d is more than the %d nodes", n, members).
+			WithHint("use 1, or add nodes first")
 	case there <= n/2:
-		return fault.New(fault.InvalidReplicationFactor, "replication factor %d needs %d members that are there, and %d of %d are away",
+		return fault.New(fault.InvalidReplicationFactor, "replication factor %d needs %d running nodes, and %d of %d are away",
 			n, n/2+1, members-there, members).WithHint("start them first")
 	}
 	return nil
@@ -184,7 +184,7 @@ func checkAssignment(t *Table, plan [][]record.MemberID, replicas int) error {
 				return err
 			}
 			if slices.Contains(members[:i], m) {
-				return fault.New(fault.InvalidReplicaAssignment, "assigned partition %d names member %d twice", p, m)
+				return fault.New(fault.InvalidReplicaAssignment, "assigned partition %d names node %d twice", p, m)
 			}
 		}
 	}
@@ -197,12 +197,12 @@ func checkAssignment(t *Table, plan [][]record.MemberID, replicas int) error {
 func checkMember(t *Table, p int, m record.MemberID) error {
 	switch member, ok := t.Members[m]; {
 	case !ok:
-		return fault.New(fault.InvalidReplicaAssignment, "assigned partition %d names member %d, which is unknown", p, m)
+		return fault.New(fault.InvalidReplicaAssignment, "assigned partition %d names node %d, which is unknown", p, m)
 	case member.Away:
-		return fault.New(fault.InvalidReplicaAssignment, "assigned partition %d names member %d, which is away", p, m).
-			WithHint("start the member, or choose another one")
+		return fault.New(fault.InvalidReplicaAssignment, "assigned partition %d names node %d, which is away", p, m).
+			WithHint("start the node, or choose another one")
 	case member.State != StateActive:
-		return fault.New(fault.InvalidReplicaAssignment, "assigned partition %d names member %d, which is %s", p, m, member.State).
+		return fault.New(fault.InvalidReplicaAssignment, "assigned partition %d names node %d, which is %s", p, m, member.State).
 			WithHint("choose another one, or first: millstream cluster undrain %d", m)
 	}
 	return nil
@@ -213,8 +213,8 @@ func checkLoad(load map[record.MemberID]int, plan [][]record.MemberID) error {
 	for _, members := range plan {
 		for _, m := range members {
 			if load[m]++; load[m] > MaxReplicasPerMember {
-				return fault.New(fault.PolicyViolation, "member %d would hold more than %d replicas", m,
-					MaxReplicasPerMember).WithHint("delete topics, ask for fewer partitions, or add members")
+				return fault.New(fault.PolicyViolation, "node %d would hold more than %d replicas", m,
+					MaxReplicasPerMember).WithHint("delete topics, ask for fewer partitions, or add nodes")
 			}
 		}
 	}

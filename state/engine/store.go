@@ -381,7 +381,7 @@ func (s *Store) replicaLocked(id record.ReplicaID) *replica {
 // and a failed sync cannot be tried again.
 func (s *Store) fence(err error) *fault.Error {
 	f := fault.New(fault.StorageError, "the log store is fenced: %w", err).
-		WithHint("check the disk and restart the member")
+		WithHint("check the disk and restart the node")
 	if !s.fenced.CompareAndSwap(nil, f) {
 		return s.fenced.Load()
 	}

@@ -36,7 +36,7 @@ func (s *States) open(task string) (*DB, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
-		return nil, fault.New(fault.Closing, "the member's state databases are closed")
+		return nil, fault.New(fault.Closing, "the node's state databases are closed")
 	}
 	sh := s.tasks[task]
 	if sh == nil {

@@ -17,7 +17,7 @@ func TestSecondProcessIsRefused(t *testing.T) {
 	s := harness.StartServer(t, dir)
 	second := exec.Command(harness.Binary(t), "server", "--data", dir, "--kafka-listen", "127.0.0.1:0")
 	out, err := second.CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "in use by another member") {
+	if err == nil || !strings.Contains(string(out), "in use by another node") {
 		t.Fatalf("the second process: %v\n%s", err, out)
 	}
 	if !s.Running() {

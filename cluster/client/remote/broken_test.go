@@ -226,7 +226,7 @@ func TestDialRefused(t *testing.T) {
 	defer c.Close()
 	closed := c.LocalAddr().String() // nobody listens there, and nobody else can begin to
 	for _, addr := range []string{closed, m.KafkaAddr()} {
-		if _, err := remote.Dial(within(t), addr); !errors.Is(err, fault.Unreachable) || !strings.Contains(err.Error(), "gRPC door") {
+		if _, err := remote.Dial(within(t), addr); !errors.Is(err, fault.Unreachable) || !strings.Contains(err.Error(), "gRPC listener") {
 			t.Errorf("%s: %v", addr, err)
 		}
 	}

@@ -210,7 +210,7 @@ func (p *producing) send(s *produceStream, r *request) bool {
 	}
 	left := time.Until(r.b.Deadline)
 	if left <= 0 {
-		p.answer(r.id, refused(fault.New(fault.RequestTimedOut, "not sent to member %s in time", p.t.addr)))
+		p.answer(r.id, refused(fault.New(fault.RequestTimedOut, "not sent to node %s in time", p.t.addr)))
 		return true
 	}
 	part := int32(r.b.Partition)
@@ -317,7 +317,7 @@ func (p *producing) watch() {
 	for {
 		now := time.Now()
 		p.fail(func(r *request) bool { return now.After(r.b.Deadline.Add(answerGrace)) },
-			fault.New(fault.RequestTimedOut, "member %s did not answer in time", p.t.addr))
+			fault.New(fault.RequestTimedOut, "node %s did not respond in time", p.t.addr))
 		p.mu.Lock()
 		p.wake = now.Add(time.Hour)
 		for _, r := range p.open {

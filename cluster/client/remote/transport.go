@@ -106,20 +106,20 @@ func (t *transport) refusal(ctx context.Context, err error) error {
 	case codes.Canceled:
 		return fault.New(fault.Closing, "the client is closed")
 	case codes.DeadlineExceeded:
-		return fault.New(fault.RequestTimedOut, "member %s did not answer in time", t.addr)
+		return fault.New(fault.RequestTimedOut, "node %s did not respond in time", t.addr)
 	case codes.ResourceExhausted:
-		return fault.New(fault.RecordListTooLarge, "a message between this client and member %s is too large: %s", t.addr,
+		return fault.New(fault.RecordListTooLarge, "a message between this client and node %s is too large: %s", t.addr,
 			s.Message())
 	case codes.Unimplemented:
-		return fault.New(fault.UnsupportedVersion, "member %s does not know the call: %s", t.addr, s.Message()).
-			WithHint("is that the gRPC door of a member, of this version?")
+		return fault.New(fault.UnsupportedVersion, "node %s does not know the call: %s", t.addr, s.Message()).
+			WithHint("check that the address is a node's gRPC listener, and that the node is not older than this client")
 	case codes.Unavailable:
 		if last := t.failure.Load(); last != nil && tells(s.Message(), *last) {
 			return *last
 		}
 		return unreachable(t.addr, errors.New(plain(s.Message())))
 	}
-	return fault.New(fault.Unknown, "call to member %s: %s", t.addr, s.Message())
+	return fault.New(fault.Unknown, "call to node %s: %s", t.addr, s.Message())
 }
 
 // tells reports whether a message of gRPC is about err, which it quotes.
@@ -138,8 +138,8 @@ func plain(message string) string {
 }
 
 func unreachable(addr string, err error) error {
-	return fault.New(fault.Unreachable, "member %s can't be reached: %w", addr, err).
-		WithHint("check the address, and that the member runs with its gRPC door open")
+	return fault.New(fault.Unreachable, "node %s can't be reached: %w", addr, err).
+		WithHint("check the address, and that the node is running and has a gRPC listener")
 }
 
 // idOf is a topic id on the wire: empty where there is none.

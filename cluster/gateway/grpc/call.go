@@ -151,7 +151,7 @@ func (d *door) begin(method string) func(panicked any, err error) error {
 func (d *door) broken(method string, panicked any) error {
 	d.o.Observer.Panicked(method)
 	d.o.Logger.Error("grpc call panicked", "method", method, "err", fmt.Sprint(panicked), "stack", string(debug.Stack()))
-	return fault.New(fault.Unknown, "the call broke off").WithHint("the member's log says why")
+	return fault.New(fault.Unknown, "the call failed unexpectedly").WithHint("the node's log says why")
 }
 
 // beside runs the receiving side of a stream; the channel has how it ended. A panic costs the stream.
@@ -172,7 +172,7 @@ func (d *door) beside(method string, receive func() error) <-chan error {
 
 // closing is what streams are told when the door ends.
 func closing() error {
-	return fault.New(fault.Closing, "the member is closing").WithHint("connect again in a moment, or to another member")
+	return fault.New(fault.Closing, "the node is closing").WithHint("reconnect in a moment, or connect to another node")
 }
 
 // whoOf says where a call comes from.

@@ -118,7 +118,7 @@ func subscribeRequest(j *apiv1.ConsumeJoin, credit uint64) (client.SubscribeRequ
 	case apiv1.ConsumeStart_CONSUME_START_NONE:
 		r.Start = client.StartNone
 	default:
-		return r, fault.New(fault.InvalidRequest, "start %d is none that this member knows", j.Start).
+		return r, fault.New(fault.InvalidRequest, "start %d is unknown to this node", j.Start).
 			WithHint("CONSUME_START_LATEST, _EARLIEST, _TIME or _NONE")
 	}
 	r.OutOfRange = r.Start
@@ -239,7 +239,7 @@ func (c *consumeStream) command(m *apiv1.ConsumeRequest) error {
 	case *apiv1.ConsumeRequest_Join:
 		return fault.New(fault.InvalidRequest, "a Consume stream joins once").WithHint("open another stream")
 	default:
-		return fault.New(fault.InvalidRequest, "a request on a Consume stream says nothing that this member knows")
+		return fault.New(fault.InvalidRequest, "a request on a Consume stream is empty, or of a kind that this node does not know")
 	}
 	return nil
 }

@@ -201,7 +201,7 @@ func (f *fetchStream) command(m *apiv1.FetchRequest) error {
 	case *apiv1.FetchRequest_Start:
 		return fault.New(fault.InvalidRequest, "a Fetch stream starts once").WithHint("add or remove partitions, or open another")
 	}
-	return fault.New(fault.InvalidRequest, "a request on a Fetch stream says nothing that this member knows")
+	return fault.New(fault.InvalidRequest, "a request on a Fetch stream is empty, or of a kind that this node does not know")
 }
 
 // maxCredit bounds what a stream may be granted: more than can ever be read.

@@ -111,18 +111,18 @@ func acksOf(a apiv1.Acks) (int8, error) {
 	case apiv1.Acks_ACKS_NONE:
 		return 0, nil
 	}
-	return 0, fault.New(fault.InvalidRequiredAcks, "acks %d is none that this member knows", a).
+	return 0, fault.New(fault.InvalidRequiredAcks, "acks %d is unknown to this node", a).
 		WithHint("ACKS_ALL, ACKS_LEADER or ACKS_NONE")
 }
 
 // checkForm refuses what a newer client may ask for.
 func checkForm(f apiv1.Form, i apiv1.Isolation) error {
 	if f < apiv1.Form_FORM_UNSPECIFIED || f > apiv1.Form_FORM_BATCHES {
-		return fault.New(fault.InvalidRequest, "form %d is none that this member knows", f).
+		return fault.New(fault.InvalidRequest, "form %d is unknown to this node", f).
 			WithHint("FORM_RECORDS or FORM_BATCHES")
 	}
 	if i < apiv1.Isolation_ISOLATION_UNSPECIFIED || i > apiv1.Isolation_ISOLATION_READ_COMMITTED {
-		return fault.New(fault.InvalidRequest, "isolation %d is none that this member knows", i).
+		return fault.New(fault.InvalidRequest, "isolation %d is unknown to this node", i).
 			WithHint("ISOLATION_READ_UNCOMMITTED or ISOLATION_READ_COMMITTED")
 	}
 	return nil

@@ -74,7 +74,7 @@ func configOps(ops []*apiv1.ConfigOp) (all []config.Op, err error) {
 	for _, op := range ops {
 		verb, ok := verbs[op.GetVerb()]
 		if !ok {
-			return nil, fault.New(fault.InvalidRequest, "verb %d for %s is none that this member knows", op.GetVerb(), op.GetKey()).
+			return nil, fault.New(fault.InvalidRequest, "verb %d for %s is unknown to this node", op.GetVerb(), op.GetKey()).
 				WithHint("set, delete, append or subtract")
 		}
 		all = append(all, config.Op{Key: op.GetKey(), Verb: verb, Value: &op.Value})

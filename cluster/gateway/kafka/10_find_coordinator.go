@@ -75,7 +75,7 @@ func (c *conn) foundCoordinators(k *call, keys []string, found []broker.Coordina
 		if n, ok := findNode(known, int32(found[i].Member)); err == nil && ok {
 			rc.NodeID, rc.Host, rc.Port = n.id, n.host, n.port
 		} else if err == nil {
-			err = fault.New(fault.CoordinatorNotAvailable, "member %d, which keeps %q, has no address", found[i].Member, key)
+			err = fault.New(fault.CoordinatorNotAvailable, "node %d, the coordinator of %q, has no address", found[i].Member, key)
 		}
 		rc.ErrorCode, rc.ErrorMessage = k.code(err), kafkaMessage(err)
 		if k.version >= findCoordinatorBatch {

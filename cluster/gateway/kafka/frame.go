@@ -16,8 +16,8 @@ type otherProtocol string
 
 const speaksTLS otherProtocol = "TLS"
 
-var errSpeaksTLS = errors.New("it speaks TLS and this door does not: set its security.protocol to PLAINTEXT or " +
-	"SASL_PLAINTEXT, or give the member a certificate")
+var errSpeaksTLS = errors.New("it speaks TLS and this listener does not: set its security.protocol to PLAINTEXT or " +
+	"SASL_PLAINTEXT, or give the node a certificate")
 
 // Error is as error's.
 func (p otherProtocol) Error() string { return "it speaks " + string(p) }

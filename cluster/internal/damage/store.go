@@ -84,7 +84,7 @@ func (w *Store) found(id record.ReplicaID, index uint64, err error) error {
 		d = w.Damage.add(id, w.Extent(id, index), err)
 	}
 	if w.Elsewhere != nil && w.Elsewhere(id) {
-		return fault.New(fault.NotLeader, "%s cannot be read on this member, and another takes over", d).
+		return fault.New(fault.NotLeader, "%s cannot be read on this node, and another node takes over", d).
 			WithHint("refresh the metadata and ask the leader")
 	}
 	refusal := fault.New(fault.CorruptRecord, "%s cannot be read: %w", d, err)

@@ -22,7 +22,7 @@ const (
 func Lock(dir string) (*dirlock.Lock, error) {
 	l, err := dirlock.Take(filepath.Join(dir, lockFileName))
 	if errors.Is(err, dirlock.ErrTaken) {
-		return nil, fault.New(fault.PolicyViolation, "data directory %s is in use by another member", dir).
+		return nil, fault.New(fault.PolicyViolation, "data directory %s is in use by another node", dir).
 			WithHint("stop it first, or give this one a directory of its own")
 	}
 	if err != nil {
@@ -54,7 +54,7 @@ const TieringFolder = "tiering"
 func Check(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, memberFileName)); err != nil {
 		return fault.New(fault.InvalidConfig, "%s is no data directory: %w", dir, err).
-			WithHint("name the directory that the member was started with")
+			WithHint("name the directory that the node was started with")
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ func (s *Service) Register(ctx context.Context, id membership.Identity, node fun
 		return err
 	}
 	if err := ask(func(d time.Time) any { return node(d) }); err != nil {
-		return fmt.Errorf("register the member: %w", err)
+		return fmt.Errorf("register the node: %w", err)
 	}
 	// Clients come as soon as the start is over: they must find what there is.
 	_, err := broker.Await(ctx, func(done func(bool)) { s.CatchUp(own.Deadline(ctx, s.c.Now), done) })

@@ -37,9 +37,9 @@ func (r *Reporter) Unready(ctx context.Context) []string {
 	reasons := r.Unhealthy()
 	switch {
 	case r.c.Closing():
-		return append(reasons, "the member is closing")
+		return append(reasons, "the node is closing")
 	case !r.Ready():
-		return append(reasons, "the member is starting: "+*r.stage.Load())
+		return append(reasons, "the node is starting: "+*r.stage.Load())
 	}
 	for _, p := range r.parts.Probes.Problems() {
 		reasons = append(reasons, p.Cause+health.BeforeRemedy+p.Remedy)

@@ -53,7 +53,7 @@ func (s *Storage) judgeDamage() error {
 	}
 	for _, d := range s.Log.Damaged() {
 		if !s.c.AcceptLoss && d.Class == state.ClassMeta {
-			faults = append(faults, fault.New(fault.CorruptRecord, "the metadata log in %s has lost writes, so the member "+
+			faults = append(faults, fault.New(fault.CorruptRecord, "the metadata log in %s has lost writes, so the node "+
 				"does not know for sure which topics it has: %w", s.c.Dir, d.Err()).
 				WithHint("%s; if the whole cluster was copied while it ran, use millstream recover --older-copy", hint))
 			continue

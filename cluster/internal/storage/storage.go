@@ -65,7 +65,7 @@ func Open(c Config) (_ *Storage, err error) {
 		OnFence: func(err error) {
 			s.fenced.Store(true)
 			c.OnFence(err)
-			c.Logger.Error("store fenced: nothing more is written; restart the member", "err", err)
+			c.Logger.Error("store fenced: nothing more is written; restart the node", "err", err)
 		},
 	})
 	if err != nil {

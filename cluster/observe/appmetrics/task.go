@@ -59,7 +59,7 @@ func newTasksMeter(r *prometheus.Registry) *tasksMeter {
 	wiped := bySub("millstream_task_state_wipes_total", "State databases that were given up and restored from their changelogs.")
 	skipped := bySub("millstream_task_skipped_records_total", "Records that an operator had no use for, by why.", "why")
 	retried := bySub("millstream_task_retries_total", "Calls that failed and were tried again.", "call")
-	moved := bySub("millstream_task_moves_total", "Tasks that came from another member.")
+	moved := bySub("millstream_task_moves_total", "Tasks that came from another node.")
 	fenced := bySub("millstream_task_fenced_total", "Writes, commits and trims refused because their task had moved on.", "call")
 	return &tasksMeter{
 		all: all, skipped: skipped, retried: retried, moved: moved, fenced: fenced,

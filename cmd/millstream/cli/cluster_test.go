@@ -39,7 +39,7 @@ func TestClusterOfOne(t *testing.T) {
 	cmd("cluster ok-to-stop 1").must(t, 1).says(t, "would take no writes")
 	cmd("cluster balance pause").must(t, 1).says(t, "--link-listen")
 	cmd("topic recover orders/0").must(t, 1).says(t, "nothing to recover")
-	cmd("topic alter orders --replicas 3").must(t, 1).says(t, "3 is more than the 1 member")
+	cmd("topic alter orders --replicas 3").must(t, 1).says(t, "3 is more than the 1 node")
 	cmd("topic alter orders --replicas 1").must(t, 0)
 	refusals(t, []refusal{
 		{"cluster transfer-leader orders", 2, []string{"TOPIC/N"}},

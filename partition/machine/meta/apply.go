@@ -24,7 +24,7 @@ func (m *Machine) apply(c *diskv1.MetadataCommand, index uint64) error {
 	}
 	if m.table.ClusterID == "" {
 		return fault.New(fault.InvalidRequest,
-			"the cluster has no id yet").WithHint("start its first member to the end")
+			"the cluster has no id yet").WithHint("wait until its first node has started")
 	}
 	version := c.Version
 	switch c := c.Change.(type) {

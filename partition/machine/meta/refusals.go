@@ -21,8 +21,8 @@ func unknownTopicID(id record.TopicID) error {
 }
 
 func unknownMember(id record.MemberID) error {
-	return fault.New(fault.InvalidReplicaAssignment, "member %d is unknown", id).
-		WithHint("name members that have joined the cluster")
+	return fault.New(fault.InvalidReplicaAssignment, "node %d is unknown", id).
+		WithHint("name nodes that have joined the cluster")
 }
 
 func internalTopic(name, verb string) error {
@@ -39,5 +39,5 @@ func Removed(id record.MemberID) error {
 // fenced refuses a member whose data directory must not be used any more.
 func fenced(format string, args ...any) error {
 	return fault.New(fault.FencedInstanceID, format, args...).
-		WithHint("restore nothing: give this member an empty data directory and let it join")
+		WithHint("do not restore it: give this node an empty data directory and let it join")
 }

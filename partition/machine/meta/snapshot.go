@@ -154,14 +154,14 @@ func (m *Machine) Restore(snapshot []byte) error {
 func (m *Machine) restoreMember(s *diskv1.RegisterMember) error {
 	id := record.MemberID(s.GetMemberId())
 	if _, ok := m.table.Members[id]; ok || id == 0 {
-		return damaged("member %d stands in it twice or has no id", id)
+		return damaged("node %d is listed twice or has no id", id)
 	}
 	is := restoredMember(s)
 	if is.State >= placement.StateRemoved {
-		return damaged("member %d is in state %d", id, s.GetState())
+		return damaged("node %d is in state %d", id, s.GetState())
 	}
 	if _, twice := m.table.ByDirectory(is.Directory); twice || !m.freeMetadata(is) {
-		return damaged("member %d shares its data directory or replica %d of the metadata log", id, is.Metadata)
+		return damaged("node %d shares its data directory or replica %d of the metadata log", id, is.Metadata)
 	}
 	m.table.Members[id] = &is
 	return nil
@@ -211,7 +211,7 @@ func (m *Machine) restoreReplicas(topic string, stored []*diskv1.StoredReplica) 
 	for _, r := range stored {
 		id, on := record.ReplicaID(r.GetReplicaId()), record.MemberID(r.GetMemberId())
 		if _, ok := m.table.Members[on]; !ok || id == 0 || id >= m.nextReplica {
-			return nil, damaged("topic %s has replica %d on member %d", topic, id, on)
+			return nil, damaged("topic %s has replica %d on node %d", topic, id, on)
 		}
 		replicas = append(replicas, placement.Replica{ID: id, Member: on, Joins: r.GetJoins(), RecoveredIn: r.GetRecoveredIn()})
 	}
@@ -230,7 +230,7 @@ func (m *Machine) restoreApp(s *diskv1.StoredApp) error {
 	for _, t := range s.Tasks {
 		on := record.MemberID(t.GetMemberId())
 		if m.table.Members[on] == nil && m.table.Removed[on] == nil || t.GetName() == "" || t.GetEpoch() > s.GetEpoch() {
-			return damaged("application %s has task %q of epoch %d on member %d",
+			return damaged("application %s has task %q of epoch %d on node %d",
 				s.Name, t.GetName(), t.GetEpoch(), on)
 		}
 		m.putTask(app, t, t.Epoch)

@@ -89,7 +89,7 @@ func (o Options) validate() error {
 	}
 	if o.MemoryBytes != 0 && o.MemoryBytes < leastMemoryBytes {
 		return fault.New(fault.InvalidConfig, "MemoryBytes is %d, below %d", o.MemoryBytes, leastMemoryBytes).
-			WithHint("give the state databases of a member 8 MiB or more")
+			WithHint("give the state databases of a node 8 MiB or more")
 	}
 	return nil
 }

@@ -209,7 +209,7 @@ func (s *States) forget(d *DB) {
 }
 
 func (s *States) isClosed() error {
-	return fault.New(fault.Closing, "the member's state databases are closed")
+	return fault.New(fault.Closing, "the node's state databases are closed")
 }
 
 // Wipe removes the database of a task; see state.States.

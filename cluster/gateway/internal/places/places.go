@@ -25,7 +25,7 @@ func (p *Counter) Take(client string) error {
 	const hint = "retry in a moment, with fewer streams"
 	switch own := p.byClient[client]; {
 	case p.total >= p.limit:
-		return fault.New(fault.ThrottlingQuotaExceeded, "%d calls and streams are open on this member, as many as it takes", p.total).
+		return fault.New(fault.ThrottlingQuotaExceeded, "%d calls and streams are open on this node, which is its limit", p.total).
 			WithHint(hint)
 	case own >= p.limit-p.limit/8:
 		return fault.New(fault.ThrottlingQuotaExceeded, "%s has %d calls and streams open on this node, which is the limit", client, own).
