@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync/atomic"
@@ -222,8 +223,7 @@ func (b *Broker) route(name string, id record.TopicID, p record.Partition) (*pla
 			WithHint("wait for the restore; if none runs, fill the topic with millstream backup restore --topic, or delete it")
 	}
 	if !ok {
-		return t, Replica{}, fault.New(fault.LeaderNotAvailable, "partition %s/%d is not up on this node", t.Name, p).
-			WithHint("retry: it is starting or moving")
+		return t, Replica{}, b.noReplicaHere(fault.LeaderNotAvailable, fmt.Sprintf("partition %s/%d", t.Name, p), t.Partitions[p])
 	}
 	return t, r, nil
 }

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/millstream-io/millstream/partition"
@@ -115,8 +116,7 @@ func (b *Broker) coordinator(t *placement.Topic, name string) (Replica, error) {
 	p := group.PartitionOf(name, int32(len(t.Partitions)))
 	r, ok := b.c.Directory.Replica(record.TopicPartition{Topic: t.ID, Partition: p})
 	if !ok {
-		return r, fault.New(fault.CoordinatorNotAvailable, "the coordinator of group %q is not up on this node", name).
-			WithHint("retry: it is starting or moving")
+		return r, b.noReplicaHere(fault.CoordinatorNotAvailable, fmt.Sprintf("the coordinator of group %q", name), t.Partitions[p])
 	}
 	return r, nil
 }
