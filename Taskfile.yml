@@ -35,7 +35,7 @@ tasks:
     cmds: ["go test -count=1 -run 'TestSeeds$' ./partition/partitiontest -args -seeds 200 {{.CLI_ARGS}}"]
 
   chaos:
-    desc: "a cluster in fake time, to whose members things happen; task chaos -- -chaos-seed 7 replays one"
+    desc: "a cluster in fake time, to whose nodes things happen; task chaos -- -chaos-seed 7 replays one"
     cmds: ["go test -tags integration -count=1 -run 'TestChaos$' ./cluster -args {{.CLI_ARGS}}"]
 
   fuzz:
@@ -84,5 +84,5 @@ tasks:
         go run . {{.CLI_ARGS}}
 
   demo:
-    desc: a member that shows a topology at work
+    desc: a node that shows a topology at work
     cmds: [go run ./cmd/millstream dev --demo]

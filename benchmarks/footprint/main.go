@@ -22,9 +22,9 @@ type settings struct {
 func main() {
 	var c settings
 	c.Register(flag.CommandLine)
-	flag.IntVar(&c.partitions, "partitions", 100, "partitions of the log that a member is started on")
+	flag.IntVar(&c.partitions, "partitions", 100, "partitions of the log that a node is started on")
 	flag.IntVar(&c.megabytes, "mb", 64, "megabytes in that log")
-	flag.DurationVar(&c.idle, "idle", 5*time.Second, "how long a member is left alone")
+	flag.DurationVar(&c.idle, "idle", 5*time.Second, "how long a node is left alone")
 	measure.Main(func(out io.Writer) error { return run(c, out) })
 }
 
@@ -42,7 +42,7 @@ func run(c settings, w io.Writer) error {
 		return err
 	}
 	defer remove()
-	out := measure.NewResults(w, "footprint of one member", c.Dir)
+	out := measure.NewResults(w, "footprint of one node", c.Dir)
 	if err := c.size(out); err != nil {
 		return err
 	}

@@ -30,15 +30,15 @@ type settings struct {
 func main() {
 	c := settings{patience: 2 * time.Minute, calm: 10 * time.Second}
 	c.Register(flag.CommandLine)
-	flag.IntVar(&c.rate, "rate", 2000, "records a second, well below what the member can take")
+	flag.IntVar(&c.rate, "rate", 2000, "records a second, well below what the node can take")
 	flag.IntVar(&c.value, "value", 1000, "bytes of a record")
 	flag.IntVar(&c.partitions, "partitions", 8, "partitions of the load")
 	flag.DurationVar(&c.window, "for", 10*time.Second, "length of what is quiet, and of a cold scan")
 	flag.IntVar(&c.salvage, "salvage-mb", 2048, "megabytes of which three parts of sixteen are kept")
 	flag.IntVar(&c.compact, "compact-mb", 1024, "megabytes of which log compaction keeps less than half")
 	flag.IntVar(&c.scan, "scan-mb", 3072, "megabytes that are read from the disk")
-	flag.IntVar(&c.bucketBytes, "bucket-bytes", 64<<20, "size of the member's buckets")
-	flag.StringVar(&c.binary, "binary", "", "the member to measure; empty builds it")
+	flag.IntVar(&c.bucketBytes, "bucket-bytes", 64<<20, "size of the node's buckets")
+	flag.StringVar(&c.binary, "binary", "", "the node to measure; empty builds it")
 	flag.IntVar(&c.frozen.consumers, "frozen", 0, "measure beside so many consumers that do not read, instead of background work")
 	flag.StringVar(&c.frozen.baseline, "baseline", "", "with -frozen: a second binary, which is measured in turns")
 	flag.StringVar(&c.frozen.goMemLimit, "gomemlimit", "1536MiB", "with -frozen: GOMEMLIMIT of the nodes")
@@ -70,7 +70,7 @@ func run(c settings, w io.Writer) error {
 		return c.runFrozen(w)
 	}
 	out := measure.NewResults(w, fmt.Sprintf(
-		"produce latency at %d records of %d bytes a second, while the member works", c.rate, c.value), c.Dir)
+		"produce latency at %d records of %d bytes a second, while the node works", c.rate, c.value), c.Dir)
 	for n := range c.Repetitions {
 		if err := c.repetition(out, n); err != nil {
 			return err

@@ -87,7 +87,7 @@ func watch(
 		case !last.IsZero() && at.Sub(last) >= calm:
 			return now.since(before), first, last, nil
 		case at.Sub(begin) > patience && last.IsZero():
-			return done, first, last, fmt.Errorf("the member rewrote nothing within %s", patience)
+			return done, first, last, fmt.Errorf("the node rewrote nothing within %s", patience)
 		}
 	}
 }

@@ -64,7 +64,7 @@ func run(c settings, w io.Writer) error {
 		return err
 	}
 	defer remove()
-	out := measure.NewResults(w, "Kafka door beside kfake SyncWrites, fsync before acknowledge", c.Dir)
+	out := measure.NewResults(w, "Kafka listener beside kfake SyncWrites, fsync before acknowledge", c.Dir)
 	for n := range c.Repetitions {
 		for _, l := range all {
 			for i := range c.subjects {

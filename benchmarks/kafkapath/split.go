@@ -88,7 +88,7 @@ func fetchProfile(address string, d time.Duration) (profile []byte, err error) {
 	}
 	defer func() { err = errors.Join(err, r.Body.Close()) }()
 	if profile, err = io.ReadAll(r.Body); err == nil && r.StatusCode != http.StatusOK {
-		err = fmt.Errorf("the HTTP door answers %s: %s", r.Status, profile)
+		err = fmt.Errorf("the HTTP listener responds with %s: %s", r.Status, profile)
 	}
 	return profile, err
 }

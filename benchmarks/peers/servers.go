@@ -85,15 +85,15 @@ func (c settings) servers() []peer {
 		noRedis = "redis-server is not in the path"
 	}
 	return append([]peer{
-		{millKafka, "a member by its Kafka door, driven by franz-go", fsync, true, "", member, kafka},
-		{millGRPC, "a member by its gRPC door, driven by Millstream's client", fsync, true, "", member, grpc},
-		{millNATS, "a member by its NATS door, driven by nats.go as JetStream is", fsync, true, "", member, nats},
+		{millKafka, "a node by its Kafka listener, driven by franz-go", fsync, true, "", member, kafka},
+		{millGRPC, "a node by its gRPC listener, driven by Millstream's client", fsync, true, "", member, grpc},
+		{millNATS, "a node by its NATS listener, driven by nats.go as JetStream is", fsync, true, "", member, nats},
 		{kfakeSync, "franz-go's kfake with SyncWrites, driven by franz-go", fsync, true, "", c.role("kfake"), kafka},
 		{redisAlways, "Redis streams, appendfsync always, pipelines on two connections a producer", fsync, false, noRedis,
 			startRedis("always"), redis},
 		{jsAlways, "JetStream R1 on files, sync always, asynchronous publishes", fsync, true, "",
 			c.role("jetstream", "always"), jetstream},
-		{millLoose, "a member's topics with flush.policy=interval, driven by franz-go", pageCache, true, "", member, loose},
+		{millLoose, "a node's topics with flush.policy=interval, driven by franz-go", pageCache, true, "", member, loose},
 		{redisSecond, "Redis streams, appendfsync everysec, pipelines on two connections a producer", pageCache, false, noRedis,
 			startRedis("everysec"), redis},
 		{jsDefault, "JetStream R1 on files, as it comes (sync every 2 minutes)", pageCache, true, "",
@@ -173,7 +173,7 @@ var roles = map[string]func(words []string) error{
 			Args: os.Args, Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
 		})
 		if code != 0 {
-			return fmt.Errorf("the member ended with %d", code)
+			return fmt.Errorf("the node ended with %d", code)
 		}
 		return nil
 	},

@@ -61,7 +61,7 @@ func run(c settings, w io.Writer) error {
 		return err
 	}
 	defer remove()
-	out := measure.NewResults(w, "what a member costs that has something to remember", c.Dir)
+	out := measure.NewResults(w, "what a node costs that has something to remember", c.Dir)
 	for _, part := range []func(*measure.Results) error{c.starts, c.idlers, c.sealed} {
 		if err := part(out); err != nil {
 			return err
