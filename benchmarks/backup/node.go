@@ -89,7 +89,8 @@ func (n *node) start() {
 	if n.encrypts {
 		options = append(options, "--object-store-key-file", n.path("keys"))
 	}
-	process, err := harness.Start(slices.Concat([]string{"env", "-i"}, n.weed.Environ(), harness.NodeCommand(n.program, n.path("data"), options...)))
+	command := harness.NodeCommand(n.program, n.path("data"), options...)
+	process, err := harness.Start(slices.Concat([]string{"env", "-i"}, n.weed.Environ(), command))
 	n.check(err)
 	n.Process = process
 }

@@ -5,7 +5,8 @@
 //
 // Workers are grouped by generation, a random number that stands for one version of one application. Each node announces the capacity
 // of its generations to the others. One supervised actor on each node, dispatch/workers, owns the workers, queues and announcements, and
-// publishes a view of them. pool, view.choose and CheckResult decide, and read no clock. The goroutines of tasks and streams do all waiting.
+// publishes a view of them. pool, view.choose and CheckResult decide, and read no clock.
+// The goroutines of tasks and streams do all waiting.
 //
 // Invariants:
 //   - Each request gets exactly one response, and a result in it has passed CheckResult.
