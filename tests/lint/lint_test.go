@@ -48,6 +48,7 @@ func TestHouseRules(t *testing.T) {
 		found = append(found, r.check(all)...)
 	}
 	found = append(found, documents(t, dir)...)
+	found = append(found, userTexts(t, dir)...)
 	found = append(found, newPackages(all, entries(t, releasedPackages), entries(t, "../compatibility/public.txt"))...)
 	left, stale := settle(found, known)
 	for _, f := range left {
@@ -79,6 +80,24 @@ func documents(t *testing.T, dir string) []finding {
 			out = append(out, brokenLinks(rel, string(text), func(name string) (string, bool) { return readAny(dir, name) })...)
 		}
 		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out
+}
+
+// userTexts looks for old words in the product's files that are not Go.
+func userTexts(t *testing.T, dir string) []finding {
+	t.Helper()
+	var out []finding
+	err := walk(dir, func(rel, full string) error {
+		if !hasUserText(rel) {
+			return nil
+		}
+		text, err := os.ReadFile(full)
+		out = append(out, oldWordsInText(rel, string(text))...)
+		return err
 	})
 	if err != nil {
 		t.Fatal(err)

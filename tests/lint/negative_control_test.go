@@ -114,6 +114,7 @@ var controls = []control{
 			"var err = interrupt.Repeat(func() error { return syscall.Fsync(1) })"},
 	{"unfinished", "state/a.go", "package state // TO" + "DO: more", "", "package state // TODOS are fine"},
 	{"unfinished", "state/a.go", "package state // not " + "implemented", "", "package state // implemented"},
+	{"old-word", "cluster/a.go", `package cluster; const s = "the door is closed"`, "", `package cluster; const s = "door"`},
 }
 
 // Goal: no rule is blind. Method: each rule gets a source text that breaks it and must report it, and a

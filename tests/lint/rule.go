@@ -47,6 +47,7 @@ func rules() []rule {
 		{"panic-place", "panic is for broken invariants, through must", each(panicPlace)},
 		{"interrupted-call", "a signal may break a system call off: interrupt.Repeat makes it again", each(interruptedCalls)},
 		{"unfinished", "what is unfinished is left out, not marked", each(unfinished)},
+		{"old-word", whyOldWord, each(oldWords)},
 	}
 }
 
