@@ -22,10 +22,10 @@ import (
 //  2. for a reader, a captured table;
 //  3. a stream over the topic with that name, with the columns of its schema or its records.
 //
-// The declareMode decides whether that declaration is stored. For example, the topic clicks has records like {"url":
-// "/"}. SELECT * FROM clicks stores a stream with the column url if the principal may also write or alter the topic.
-// For a principal who may only read it, the declaration lasts for that statement: a reader must not fix the columns for
-// everyone.
+// The declareMode decides whether that declaration is stored. For example, the topic clicks has records like
+// {"url": "/"}. SELECT * FROM clicks stores a stream with the column url if the principal may also write or alter the
+// topic. For a principal who may only read it, the declaration lasts for that statement: a reader must not fix the
+// columns for everyone.
 //
 // Special cases:
 //   - The declaration is not stored if its name is taken, if it would hide a topic that the principal has no right to

@@ -24,7 +24,7 @@ import (
 //
 // Special cases:
 //   - INTERSECT uses the lesser count. Without ALL there is no Unnest.
-//   - EXCEPT without ALL needs a right count of 0, and not a positive difference: it would drop 7 too.
+//   - EXCEPT without ALL needs a right count of 0. A positive difference would wrongly keep 7.
 //   - Only UNION ALL of streams is a stream. It keeps the time of each row, if all operands have one.
 //   - Without ALL the rows are distinct, so their columns are their key.
 

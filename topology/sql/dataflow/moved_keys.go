@@ -22,7 +22,8 @@ import (
 // Special cases:
 //   - A record that is younger than the topic's retention of tombstones cannot have outlived its own. So a query that
 //     keeps up gets no TombstoneWarning.
-//   - A query that began at the latest record is not warned of a growth alone, only if its own records are scattered too.
+//   - A query that began at the latest record gets no ArrivalWarning for a growth alone, only if its own records are
+//     scattered too.
 //   - Scattered keys without a growth may come from a custom partitioner that never moves one. A user can accept that.
 //   - A topic that a query writes (Hashed) has a known partitioner, so its keys are never tested for being scattered.
 //   - Until all nodes are upgraded no versions are stored, so even a query that would order the records is warned.

@@ -82,7 +82,7 @@ func signed(signatures string, o overload) (all []overload) {
 			name := strings.TrimRight(param, "?*")
 			one.params = append(one.params, signatureType(name))
 			one.repeats = strings.HasSuffix(param, "*")
-			if name != param { // * includes no times at all
+			if name != param { // both ? and * allow the argument to be absent
 				one.optional++
 			}
 		}

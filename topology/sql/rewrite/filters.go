@@ -31,7 +31,8 @@ import (
 //   - In a dataflow, a condition with a subquery stays where it is, and becomes a join there. One that reads the clock
 //     passes only projections and joins. It retracts rows as they expire, and most operators need more state for an
 //     input that retracts.
-//   - In the dialect ksql, HAVING stays above its Aggregate, so that the stored groups do not depend on it.
+//   - In a continuous query in the dialect ksql, HAVING stays above its Aggregate, so that the stored groups do not
+//     depend on it.
 //   - Conditions stop above a node with several readers, since the others need all its rows. A Scan is copied instead.
 //   - Once maxCopied is used up, conditions stay where they have arrived.
 

@@ -33,8 +33,8 @@ import (
 //	                                         Scan u
 //
 // Special cases:
-//   - In the dialect ksql, nothing moves at a join that has an ON, so that the rows which it stores do not depend on
-//     WHERE.
+//   - In a continuous query in the dialect ksql, nothing moves at a join that has an ON, so that the rows which it
+//     stores do not depend on WHERE.
 //   - The right input of a lookup or temporal join takes no condition, because the table is read by its key as it is
 //     stored. So rule 1 has no use there. The left input takes none that reads the clock, whose retractions a lookup
 //     cannot follow. WHERE is added to ON only if that is empty, since its equations would change the key of the

@@ -20,8 +20,9 @@ import (
 //	                                                       Scan u
 //
 // An equation stays in the condition if:
-//   - it has a subquery or is not stable, since a key is computed once for a row and not for each pair. The dialect
-//     ksql does just that;
+//   - it has a subquery;
+//   - it is not stable, since a key is computed once for a row and not for each pair. A continuous query in the dialect
+//     ksql makes it a key anyway, as ksqlDB does;
 //   - no type has equal keys exactly for the values that = takes for equal (keyType);
 //   - its right operand is computed, and the join is temporal. That input must stay a Scan, whose versions the join
 //     reads. A lookup join may have computed keys, since it can store its right input by them;
