@@ -79,7 +79,6 @@ type Dispatcher struct {
 // New registers and activates the actor. It ends with the actor system.
 func New(o Options) (_ *Dispatcher, err error) {
 	d := &Dispatcher{o: o}
-	d.view.Store(&view{})
 	d.changed.Store(new(make(chan struct{})))
 	restarts := supervise.Task()
 	restarts.Restarts = math.MaxInt // without the actor, the tasks of this node would reach no worker of any node
@@ -174,7 +173,7 @@ func (d *Dispatcher) forward(ctx context.Context, node record.MemberID, q Reques
 		case <-ctx.Done():
 			return Response{}
 		case <-time.After(announcementTTL):
-			if !d.view.Load().peers[node].fresh(time.Now()) {
+			if !d.currentView().peers[node].fresh(time.Now()) {
 				return Response{}
 			}
 		}
@@ -183,15 +182,23 @@ func (d *Dispatcher) forward(ctx context.Context, node record.MemberID, q Reques
 
 // Served reports whether any node has a worker that takes batches of a generation. It does not block.
 func (d *Dispatcher) Served(generation uint64) bool {
-	return d.view.Load().choose(time.Now(), d.o.Self, generation, nil).node != 0
+	return d.currentView().choose(time.Now(), d.o.Self, generation, nil).node != 0
 }
 
 // Workers lists the workers of an application that are connected to this node. It does not block.
 func (d *Dispatcher) Workers(of string) (all []app.Worker) {
-	for _, s := range d.view.Load().statuses[of] {
+	for _, s := range d.currentView().statuses[of] {
 		all = append(all, s.read())
 	}
 	return all
+}
+
+// currentView is empty until the actor has published one.
+func (d *Dispatcher) currentView() *view {
+	if v := d.view.Load(); v != nil {
+		return v
+	}
+	return &view{}
 }
 
 func (d *Dispatcher) broadcast(a announcement) {
