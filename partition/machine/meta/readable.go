@@ -136,6 +136,12 @@ func KnowWaitingMessages(t *placement.Table) error {
 	return know(t, versionOfProtection, "the messages of blocked actors wait in the store when every node has a build that knows them")
 }
 
+// KnowProtobufRequests rejects forwarding requests as Protobuf while a node has a build that decodes only their JSON.
+// Error: fault.UnsupportedVersion.
+func KnowProtobufRequests(t *placement.Table) error {
+	return know(t, versionOfProtection, "requests are forwarded as Protobuf when every node has a build that decodes them")
+}
+
 func know(t *placement.Table, version uint32, when string) error {
 	if err, ok := errors.AsType[*fault.Error](readByNodes(t, Command{&diskv1.MetadataCommand{Version: version}})); ok {
 		return fault.New(fault.UnsupportedVersion, "%s: %s", when, err.Message).
