@@ -1,5 +1,6 @@
 // Package peerv1 is the contract between members of one cluster: who speaks, how messages of raft and letters of actors
-// travel, and how somebody new is let in. Packages actors/link and cluster/internal/membership speak it; no client does.
+// travel, how somebody new is let in, and the frequent requests that they forward. Packages actors/link,
+// cluster/internal/membership and cluster/internal/relay speak it; no client does.
 //
 // Invariants: a field number is never used for a second meaning; Greeting and Introduction can be read by every later
 // build, so that a build which does not fit can be refused by name.
