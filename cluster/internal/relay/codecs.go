@@ -13,7 +13,7 @@ import (
 )
 
 // Codecs returns the codecs of the messages between relays; now is the node's clock. Their numbers start at 100 and are never
-// reused: 160, 161 and 167 are retired.
+// reused: 160, 161 and 167 are retired. The frequent ones among the JSON messages have a second number, in protobuf.go.
 func Codecs(now func() time.Time) []actors.Codec {
 	return slices.Concat([]actors.Codec{
 		{Number: 100, Type: produce{}, Encode: encodeProduce(now), Decode: decodeProduce(now), Bulk: true},
@@ -72,7 +72,7 @@ func Codecs(now func() time.Time) []actors.Codec {
 		plain.Large(plain.Message[responses[app.Report]](173, now)),
 		plain.Message[drawApp](174, now),
 		plain.Message[drawing](175, now),
-	}, transactionCodecs(now), streamCodecs(now), rowCodecs(now), shareCodecs(now))
+	}, transactionCodecs(now), streamCodecs(now), rowCodecs(now), shareCodecs(now), protobufCodecs(now))
 }
 
 func transactionCodecs(now func() time.Time) []actors.Codec {

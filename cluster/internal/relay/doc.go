@@ -13,6 +13,9 @@
 // members get a coordinator change as an error at once, except for commits, because they must send the new coordinator more than
 // their last request.
 //
+// Messages with records have compact codecs. Other frequent requests are Protobuf, and JSON until an upgrade from 0.3.0 is finished;
+// see protobuf.go. The rest is JSON.
+//
 // Invariants: every done runs exactly once; only calls about applications block; a request that this node can serve is never
 // forwarded. A record is copied once on each side.
 //

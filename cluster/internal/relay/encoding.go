@@ -148,9 +148,9 @@ func list[T any](r *reader, item func() T) (all []T) {
 // maxDuration bounds the durations that are accepted from another node.
 const maxDuration = 24 * time.Hour
 
-func (r *reader) left(now time.Time) time.Time {
-	return now.Add(max(-maxDuration, min(maxDuration, time.Duration(r.number()))))
-}
+func bounded(d time.Duration) time.Duration { return max(-maxDuration, min(maxDuration, d)) }
+
+func (r *reader) left(now time.Time) time.Time { return now.Add(bounded(time.Duration(r.number()))) }
 
 func (r *reader) err() error {
 	n := r.count()

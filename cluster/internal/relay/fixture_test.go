@@ -23,6 +23,10 @@ type testCluster struct {
 	members [4]*testNode
 	topic   broker.Topic
 
+	table             atomic.Pointer[placement.Table]            // if set, the table of all nodes
+	intercept         atomic.Pointer[func(letter []byte) []byte] // if set, it sees and replaces each message that arrives
+	hasInternalTopics atomic.Bool                                // those of groups and transactions exist, and are placed like "t"
+
 	mu    sync.Mutex
 	leads map[record.Partition]record.MemberID
 }
@@ -84,7 +88,13 @@ func (w *testCluster) build(t testing.TB, id record.MemberID, o Options) {
 		t.Fatal(err)
 	}
 	l, err := w.net.Open(link.Options{
-		Cluster: "test", Member: id, Receive: func(link.Arrival) {}, Letter: s.Letter, Gone: s.Gone,
+		Cluster: "test", Member: id, Receive: func(link.Arrival) {}, Gone: s.Gone,
+		Letter: func(from record.MemberID, letter []byte) error {
+			if intercept := w.intercept.Load(); intercept != nil {
+				letter = (*intercept)(letter)
+			}
+			return s.Letter(from, letter)
+		},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -115,7 +125,8 @@ func (f *fake) Topic(_ broker.Who, t broker.TopicRef) (broker.Topic, error) {
 	if err := f.refuseID(t.ID); err != nil {
 		return broker.Topic{}, err
 	}
-	if t.Name != "t" && t.ID.IsZero() {
+	internal := f.w.hasInternalTopics.Load() && (t == offsetsTopic || t == transactionsTopic)
+	if t.Name != "t" && t.ID.IsZero() && !internal {
 		return broker.Topic{}, fault.New(fault.UnknownTopicOrPartition, "no topic %q", t.Name)
 	}
 	return f.w.topic, nil
@@ -127,6 +138,9 @@ func (f *fake) Leader(_ broker.Who, _ broker.TopicRef, p record.Partition) broke
 }
 
 func (f *fake) Table() *placement.Table {
+	if t := f.w.table.Load(); t != nil {
+		return t
+	}
 	t := &placement.Table{Version: 2, Members: map[record.MemberID]*placement.Member{1: {}, 2: {}, 3: {}}}
 	if f.lags.Load() {
 		t.Version--

@@ -29,9 +29,10 @@ type handler struct {
 
 // answered carries the broker's response back to the handler, which sends it to the caller.
 type answered struct {
-	to   actors.Asker
-	call call
-	m    any
+	to         actors.Asker
+	call       call
+	m          any
+	inProtobuf bool // the request was Protobuf, so its sender decodes a response in that form
 }
 
 // departed reports that a node is down or closing.
@@ -42,11 +43,12 @@ type cancelRequest struct{ Call call }
 
 // Receive implements actors.Actor.
 func (d *handler) Receive(c actors.Context, m any) {
+	m, inProtobuf := unwrapProtobuf(m)
 	switch m := m.(type) {
 	case brokerRequest:
-		d.ask(c, m)
+		d.ask(c, m, inProtobuf)
 	case job:
-		d.work(c, m)
+		d.work(c, m, inProtobuf)
 	case answered:
 		d.respond(c, m)
 	case departed:
@@ -65,13 +67,13 @@ func (d *handler) Receive(c actors.Context, m any) {
 	}
 }
 
-func (d *handler) ask(c actors.Context, q brokerRequest) {
+func (d *handler) ask(c actors.Context, q brokerRequest, inProtobuf bool) {
 	to, post, name := c.Asker(), c.Post(), call{}
 	if named, ok := q.(interface{ name() call }); ok {
 		name = named.name()
 	}
 	// The response is handled after this method returns, even if the broker responds at once.
-	cancel := q.serve(d.port, func(m any) { post(answered{to, name, m}) })
+	cancel := q.serve(d.port, func(m any) { post(answered{to, name, m, inProtobuf}) })
 	if cancel != nil && name != (call{}) {
 		d.open[name] = cancel
 	}
@@ -87,6 +89,9 @@ func (d *handler) respond(c actors.Context, m answered) {
 		m.m = fault.New(fault.Unreachable, "node %d did not wait for the records that it had requested", m.call.From)
 	}
 	delete(d.takers[m.call.From], m.call)
+	if m.inProtobuf {
+		m.m = wrapProtobuf(m.m)
+	}
 	c.ReplyTo(m.to, m.m)
 }
 
@@ -110,11 +115,11 @@ func (d *handler) departed(member record.MemberID) {
 	delete(d.takers, member)
 }
 
-func (d *handler) work(c actors.Context, j job) {
+func (d *handler) work(c actors.Context, j job, inProtobuf bool) {
 	to, port, parent := c.Asker(), d.port, d.ctx
 	c.Go(func() any {
 		ctx, cancel := context.WithDeadline(parent, j.until())
 		defer cancel()
-		return answered{to: to, m: j.run(ctx, port)}
+		return answered{to: to, m: j.run(ctx, port), inProtobuf: inProtobuf}
 	})
 }

@@ -48,6 +48,7 @@ type Relay struct {
 
 	writes   [writeShards]writeShard
 	commits  commitOrder
+	gate     atomic.Pointer[protobufGate]
 	draining atomic.Bool
 	closed   atomic.Bool
 	stopJobs context.CancelFunc // also ends the jobs of handlers that have crashed, which get no Stopping
@@ -145,7 +146,7 @@ func (r *Relay) ask(to route, size int, deadline time.Time, q any, done func(any
 	if to.at != (target{}) {
 		done = r.unlessMoved(to, done)
 	}
-	r.handler(to).Ask(deadline, q, func(m any, err error) {
+	r.forward(to, deadline, q, func(m any, err error) {
 		r.open.Add(-1)
 		r.bytes.Add(int64(-size))
 		done(m, err)
@@ -172,7 +173,7 @@ func askCancelable[A any](r *Relay, to route, deadline time.Time, c call, q brok
 		if over.Load() {
 			return
 		}
-		r.handler(to).Ask(r.o.Now().Add(cancelTimeout), cancelRequest{c}, func(_ any, err error) {
+		r.forward(to, r.o.Now().Add(cancelTimeout), cancelRequest{c}, func(_ any, err error) {
 			if err != nil { // else the response is on its way
 				var none A
 				once(none, err)

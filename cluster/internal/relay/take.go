@@ -143,7 +143,7 @@ func (r *Relay) takeAt(to route, q take, done func(broker.Taken, error)) (cancel
 		if over.Load() {
 			return
 		}
-		r.handler(to).Ask(r.o.Now().Add(cancelTimeout), cancelRequest{q.call}, func(_ any, err error) {
+		r.forward(to, r.o.Now().Add(cancelTimeout), cancelRequest{q.call}, func(_ any, err error) {
 			if err != nil && over.CompareAndSwap(false, true) { // else the response is on its way
 				done(broker.Taken{}, err)
 			}
