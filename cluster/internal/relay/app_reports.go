@@ -1,5 +1,11 @@
 package relay
 
+// The report of an application is put together from those of its hosts. It begins with the tasks of the metadata table, all shown as
+// moving. Each host's counters are added, and its report of a task replaces the entry only if the table assigns that task to it.
+//
+// Say task 0_1 has just moved from node 2 to node 3. Node 2 may still report it, and is ignored for that task, but its counters count. If
+// node 3 does not respond in time, 0_1 stays moving. So a host that is down only makes a report less complete.
+
 import (
 	"cmp"
 	"context"
@@ -60,16 +66,20 @@ func (r *Relay) promptApp(who broker.Who, name string) (app.Report, error) {
 	return r.Inner.App(who, name)
 }
 
+// apps reports all applications. A host for which needed is false gets only bystanderTimeout.
 func (r *Relay) apps(who broker.Who, needed func(record.MemberID) bool) []app.Report {
-	t, to := r.Table(), []record.MemberID{r.o.Self}
+	t := r.Table()
+	to := []record.MemberID{r.o.Self}
 	whole := map[string]app.Report{}
 	for name, a := range t.Apps {
 		if _, connector := placement.ConnectorOf(name); len(a.Hosts) > 0 && !connector {
-			to, whole[name] = append(to, r.hosts(a)...), emptyReport(name, a.Paused, unreportedTasks(a))
+			to = append(to, r.hosts(a)...)
+			whole[name] = emptyReport(name, a.Paused, unreportedTasks(a))
 		}
 	}
 	slices.Sort(to)
-	q, waits := reportApps{who, r.o.Now().Add(reportTimeout)}, map[record.MemberID]func(context.Context) outcome[responses[app.Report]]{}
+	q := reportApps{who, r.o.Now().Add(reportTimeout)}
+	waits := map[record.MemberID]func(context.Context) outcome[responses[app.Report]]{}
 	for _, m := range slices.Compact(to) {
 		waits[m] = start[responses[app.Report]](r, m, q, r.isAlive)
 	}
@@ -85,7 +95,8 @@ func (r *Relay) apps(who broker.Who, needed func(record.MemberID) bool) []app.Re
 			if !ok { // the application has only just started
 				is = emptyReport(part.Name, false, []app.Task{})
 			}
-			is.Paused, is.PauseReason = is.Paused || part.Paused, max(is.PauseReason, part.PauseReason)
+			is.Paused = is.Paused || part.Paused
+			is.PauseReason = max(is.PauseReason, part.PauseReason)
 			is.AddCounts(part)
 			for _, task := range part.Tasks {
 				if i, ok := owned(is.Tasks, task.Task, m); ok {
@@ -204,7 +215,8 @@ func (r *Relay) DescribeApp(ctx context.Context, who broker.Who, name string, co
 		for _, t := range parts[m].a.Tasks {
 			if i, ok := owned(tasks, t.Task.Task, m); ok {
 				t.Task = host.Located(t.Task, a)
-				d.Tasks[i], d.LagRecords = t, d.LagRecords+t.LagRecords
+				d.Tasks[i] = t
+				d.LagRecords += t.LagRecords
 			}
 		}
 		d.Hosts = append(d.Hosts, h)

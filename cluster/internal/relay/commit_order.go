@@ -2,6 +2,14 @@ package relay
 
 // A commit waits until this node's earlier commits of the same group and partitions have their final responses. Otherwise the retry of
 // commit(10) could overwrite a later commit(20). Members of a group commit different partitions, so they do not wait for each other.
+//
+// Each key, a group and a partition, points to its latest commit. A new commit counts the keys that have one, and starts when that many
+// have been released:
+//
+//	A commits p0, and is sent    B commits p1, and is sent    C commits p0 and p1: blocked 2    D commits p1: blocked 1, by C
+//	A ends: C is blocked 1       B ends: C is sent            C ends: D is sent
+//
+// If C's deadline passes while it waits, its caller gets the error at once, but C stays in line. Otherwise D could overtake B.
 
 import (
 	"sync"
@@ -43,7 +51,8 @@ func (o *commitOrder) enter(name string, offsets []broker.CommitOffset) *pending
 			earlier.later = append(earlier.later, c)
 			c.blocked++
 		}
-		c.keys[i], o.latest[key] = key, c
+		c.keys[i] = key
+		o.latest[key] = c
 	}
 	return c
 }

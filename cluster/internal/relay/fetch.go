@@ -1,5 +1,25 @@
 package relay
 
+// A fetch whose partitions have leaders on other nodes takes up to two steps. First it reads the local followers of those partitions,
+// without waiting. Then it asks for all other partitions in one round: one request to each leader, this node included, with an equal part
+// of the bytes that are left. The first response with records or an error cancels the other requests. A canceled fetch still responds,
+// with what it has, so the round ends when every node has responded.
+//
+// Node 1 fetches 900 KB from three partitions. It leads p0, follows node 2 in p1, and has no replica of p2, which node 3 leads:
+//
+//	the follower has 100 KB of p1    nodes 1 and 3 are asked for 400 KB each, and do not wait
+//	the follower has nothing         nodes 1, 2 and 3 are asked for 300 KB each, and wait. A record arrives in p2:
+//	                                 node 3 responds, nodes 1 and 2 are canceled, and the caller gets the record
+//
+// The special cases:
+//   - The error of a follower is ignored, and the leader is asked: the follower may only lag.
+//   - A Near fetch waits at the follower, because the records come to this node anyway.
+//   - A partition is pending while its records are read from the object store. It stays with the local follower that has begun the read.
+//     Its error does not cancel the round, since the other partitions may still get records.
+//   - Each node returns at least one batch, however small its part. So the merged response is cut to MaxBytes again.
+//   - If a leader has moved and no records were found, the whole fetch starts again. With records, the caller gets them at once, along
+//     with the error.
+
 import (
 	"slices"
 	"sync/atomic"
@@ -69,7 +89,9 @@ type fetchCall struct {
 
 // begin finds the node that serves each partition.
 func (g *fetchCall) begin() {
-	g.near, g.far, g.frees = nil, nil, nil
+	g.near = nil
+	g.far = nil
+	g.frees = nil
 	g.routes = make([]route, len(g.f.Partitions))
 	for i, p := range g.f.Partitions {
 		at := target{broker.TopicRef{Name: p.Topic, ID: p.TopicID}, p.Partition}
@@ -93,7 +115,8 @@ func (g *fetchCall) attempt() {
 	}
 	now := g.part(g.near, g.f.MaxBytes)
 	if !now.Near {
-		now.Deadline, now.MinBytes = time.Time{}, 0
+		now.Deadline = time.Time{}
+		now.MinBytes = 0
 	}
 	g.r.Inner.Fetch(now, func(a broker.Fetched) {
 		g.frees = append(g.frees, a.Release)
@@ -101,7 +124,8 @@ func (g *fetchCall) attempt() {
 		for n, i := range g.near {
 			// A lagging follower may reject an offset that its leader has. The partition is then fetched from the leader.
 			if p := a.Partitions[n]; p.Err == nil && len(p.Batches) > 0 {
-				g.out[i], found[i] = p, true
+				g.out[i] = p
+				found[i] = true
 			} else if p.Err == nil && p.Pending { // the leader would request the same object again
 				g.routes[i] = route{member: g.r.o.Self}
 			}
@@ -113,7 +137,8 @@ func (g *fetchCall) attempt() {
 // part returns the fetch request for some of the partitions.
 func (g *fetchCall) part(which []int, most int) broker.Fetch {
 	f := g.f
-	f.MaxBytes, f.Memory = most, nil // the parts run concurrently
+	f.MaxBytes = most
+	f.Memory = nil // the parts run concurrently
 	f.Partitions = make([]broker.FetchPartition, len(which))
 	for n, i := range which {
 		f.Partitions[n] = g.f.Partitions[i]
@@ -159,7 +184,7 @@ func (g *fetchCall) askLeaders(found map[int]bool) {
 		w.cancels[n] = g.askOne(w, n, f)
 	}
 	w.asked.Store(true)
-	if w.hurried.Load() || g.canceled() {
+	if w.hurried.Load() || g.canceled() { // a response or a cancel has come while cancels was incomplete
 		w.hurry()
 	}
 }
@@ -168,7 +193,8 @@ func (g *fetchCall) askLeaders(found map[int]bool) {
 func (g *fetchCall) askOne(w *round, n int, f broker.Fetch) (cancel func()) {
 	r, s := g.r, w.shares[n]
 	if s.member != r.o.Self {
-		f.MaxBytes, f.Borrow = min(f.MaxBytes, maxFetchBytes), false
+		f.MaxBytes = min(f.MaxBytes, maxFetchBytes)
+		f.Borrow = false
 		for k, i := range s.indexes {
 			p := &f.Partitions[k]
 			p.TopicID = g.routes[i].idOf(p.Topic, p.TopicID)
@@ -198,7 +224,8 @@ func (g *fetchCall) cancelIsOverdue() error {
 // answered stores the response of one node.
 func (w *round) answered(n int, a broker.Fetched, err error) {
 	g, s := w.g, w.shares[n]
-	whole, news := len(a.Partitions) == len(s.indexes), false
+	whole := len(a.Partitions) == len(s.indexes)
+	endsWait := false
 	for k, i := range s.indexes {
 		if whole {
 			g.out[i] = a.Partitions[k]
@@ -206,10 +233,11 @@ func (w *round) answered(n int, a broker.Fetched, err error) {
 			g.out[i] = broker.FetchedPartition{Err: orShort(err), HighWatermark: -1, LastStable: -1, LogStart: -1}
 		}
 		g.out[i].Err = g.r.remoteError(s.member, g.out[i].Err)
-		news = news || g.out[i].Err != nil && !g.out[i].Pending || len(g.out[i].Batches) > 0
+		failed := g.out[i].Err != nil && !g.out[i].Pending
+		endsWait = endsWait || failed || len(g.out[i].Batches) > 0
 	}
 	w.frees[n] = a.Release
-	if news {
+	if endsWait {
 		w.hurry()
 	}
 	if w.left.Add(-1) == 0 {
@@ -286,7 +314,8 @@ func (g *fetchCall) cut() {
 	for i := range g.out {
 		n := sizeOf(g.out[i : i+1])
 		if got > 0 && got+n > g.f.MaxBytes {
-			g.out[i].Batches, g.out[i].Aborted = nil, nil
+			g.out[i].Batches = nil
+			g.out[i].Aborted = nil
 			continue
 		}
 		got += n

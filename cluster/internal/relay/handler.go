@@ -16,7 +16,14 @@ const KindName = "relay"
 // handler's goroutine. Requests for one partition go to the same handler, so that they keep their order.
 const handlers = 4
 
-// handler passes the requests that other nodes forward to the local broker. It never blocks.
+// handler passes the requests that other nodes forward to the local broker. It never blocks: the broker responds on any
+// goroutine, and the response comes back as the message answered. A job runs on the pool, and ends in the same way.
+//
+// A request that may wait has a call, and the handler keeps its cancel function until the response. For fetch 7 of node 1:
+//
+//	fetch → open[{1 7}]    cancelRequest{1 7} → cancel() → answered, without records → the response; open[{1 7}] is deleted
+//
+// A cancelRequest that finds no such call is confirmed all the same: the response is then on its way.
 type handler struct {
 	port   broker.Inner
 	system *actors.System
@@ -84,7 +91,7 @@ func (d *handler) ask(c actors.Context, q brokerRequest, inProtobuf bool) {
 
 func (d *handler) respond(c actors.Context, m answered) {
 	delete(d.open, m.call)
-	if t, ok := m.m.(taken); ok && (!d.takers[m.call.From][m.call] || !m.to.Open()) {
+	if t, ok := m.m.(taken); ok && !d.takerWaits(m) {
 		t.giveBack(d.port)
 		m.m = fault.New(fault.Unreachable, "node %d did not wait for the records that it had requested", m.call.From)
 	}
@@ -94,6 +101,9 @@ func (d *handler) respond(c actors.Context, m answered) {
 	}
 	c.ReplyTo(m.to, m.m)
 }
+
+// takerWaits reports whether the response to a take can still arrive: its node has not departed, and its request is open.
+func (d *handler) takerWaits(m answered) bool { return d.takers[m.call.From][m.call] && m.to.Open() }
 
 // watch cancels a take when the calling node goes down. Otherwise the take could wait for an hour, and get records that no client
 // receives.

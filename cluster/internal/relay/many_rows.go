@@ -1,5 +1,14 @@
 package relay
 
+// A look-up of many keys is split by the nodes that have their tasks. A node responds with the first part of its share, and is then
+// asked for the rest, so each node has one request in flight and the responses in memory are bounded. The caller gets the parts as they
+// arrive, and each result has the index of its key. With keys 0 and 2 at node 2, and key 1 here:
+//
+//	0 2 → node 2    1 is read here, and yielded    node 2 responds for 0, which is yielded    2 → node 2    2 is yielded
+//
+// The local share is read on the caller's goroutine, and only while no response waits: a node that has responded is idle until it is
+// asked again. A response without results fails all keys of its share, so that every part makes progress.
+
 import (
 	"context"
 	"iter"
@@ -48,7 +57,8 @@ func (r *Relay) QueryRows(ctx context.Context, who broker.Who, gets []query.Get)
 		t, all := r.Table(), make([]int, len(gets))
 		m := &manyRows{r: r, who: who, app: t.App(gets[0].App), gets: gets, tasks: make([]string, len(gets))}
 		for i, g := range gets {
-			all[i], m.tasks[i] = i, routerOf(t, g.App).OfGet(g)
+			all[i] = i
+			m.tasks[i] = routerOf(t, g.App).OfGet(g)
 		}
 		m.gather(ctx, shareOut(all, func(i int) record.MemberID { return r.hostOf(m.app, m.tasks[i]) }), yield)
 	}
@@ -109,7 +119,8 @@ func (m *manyRows) part(s share, o outcome[rowAnswers]) rowsPart {
 		}
 	}
 	for n, i := range s.indexes[:len(part)] {
-		part[n].Index, part[n].Err = i, orMoving(part[n].Err, m.app, m.tasks[i], s.member)
+		part[n].Index = i
+		part[n].Err = orMoving(part[n].Err, m.app, m.tasks[i], s.member)
 	}
 	return rowsPart{part, share{s.member, s.indexes[len(part):]}}
 }

@@ -10,6 +10,12 @@ package relay
 // That keeps the order because a ready leader that has rejected one write rejects all later ones too. A leader that is not ready yet
 // could reject B and store C, so it gets one write at a time. If a later write may have been stored all the same, the earlier one fails
 // instead of being stored behind it.
+//
+// A write waits for at most maxHold, and three quarters of its time. What happens then depends on the write:
+//   - One that was rejected before fails with that rejection, which says that nothing was written.
+//   - One that was never sent, and is first in line, gets a single attempt: the leader may be ready without this node knowing it. The
+//     writes before it are then not sent again, since they would be stored behind it.
+//   - One that is not first in line fails, because it would overtake the others.
 
 import (
 	"cmp"
@@ -74,15 +80,17 @@ type pipeline struct {
 	to       destination
 	inFlight int
 
-	rejections int // rounds in a row that to has rejected
-	broken     bool
-	retryAt    time.Time
+	rejections int       // rounds in a row that to has rejected
+	broken     bool      // a write of this round was rejected; further responses of the round leave rejections as it is
+	retryAt    time.Time // no round goes to the same destination earlier
 }
 
 func (p *pipeline) add(now time.Time, w *write) {
 	p.sequence++
 	p.open++
-	w.sequence, w.arrived, w.since = p.sequence, now, now
+	w.sequence = p.sequence
+	w.arrived = now
+	w.since = now
 	w.expires = now.Add(min(maxHold, w.deadline.Sub(now)/4*3))
 	p.insert(len(p.waiting), w)
 }
@@ -103,17 +111,22 @@ func (p *pipeline) next(now time.Time, leader destination, hold time.Duration) (
 	w = p.waiting[0]
 	expired := !now.Before(w.expires) || now.Sub(w.arrived) >= hold
 	tooLate := now.After(w.arrived) && !now.Before(w.deadline) // an attempt could only time out, with an unknown outcome
+	overtaken := w.sequence < p.passed
 	switch {
-	case tooLate, w.rejected && (expired || w.sequence < p.passed):
+	case tooLate, w.rejected && (expired || overtaken):
 		p.open--
 	case p.admits(now, w, leader):
 		send = true
 	case expired: // it gets its one attempt, without regard to writes that a hung leader keeps
-		send, w.last, p.passed, p.inFlight = true, true, w.sequence, 0
+		send = true
+		w.last = true
+		p.passed = w.sequence
+		p.inFlight = 0
 	default:
 		return p.removeExpired(now), false
 	}
-	if p.waiting[0] = nil; len(p.waiting) == 1 {
+	p.waiting[0] = nil
+	if len(p.waiting) == 1 {
 		p.waiting = p.waiting[:0] // the usual case reuses the array
 	} else {
 		p.waiting = p.waiting[1:]
@@ -140,21 +153,26 @@ func (p *pipeline) removeExpired(now time.Time) *write {
 	return w
 }
 
+// admits reports whether w may be sent to the leader now.
 func (p *pipeline) admits(now time.Time, w *write, leader destination) bool {
-	if p.inFlight > 0 {
+	if p.inFlight > 0 { // w would join the round, so it must not be stored if an earlier write of the round is rejected
 		return leader == p.to && leader.ready && p.rejections == 0
 	}
 	announced := leader.ready || leader.local || now.Sub(w.since) >= readyWait
-	return announced && (leader != p.to || !now.Before(p.retryAt))
+	inBackoff := leader == p.to && now.Before(p.retryAt)
+	return announced && !inBackoff
 }
 
 // join adds a write to the round, or begins the next round with it.
 func (p *pipeline) join(w *write, leader destination) {
 	if leader != p.to {
-		p.to, p.rejections, p.retryAt = leader, 0, time.Time{}
+		p.to = leader
+		p.rejections = 0
+		p.retryAt = time.Time{}
 	}
 	if p.inFlight == 0 {
-		p.round, p.broken = p.round+1, false
+		p.round++
+		p.broken = false
 	}
 	p.inFlight++
 	w.round = p.round
@@ -165,12 +183,13 @@ func (p *pipeline) responded(now time.Time, w *write, o writeOutcome) (final boo
 	if o.stored {
 		p.passed = max(p.passed, w.sequence)
 	}
-	if w.round == p.round {
+	if w.round == p.round { // else an expired write has ended its round
 		p.inFlight--
 		switch {
 		case p.broken:
 		case o.again:
-			p.broken, p.retryAt = true, now.Add(writeBackoff.Delay(p.rejections))
+			p.broken = true
+			p.retryAt = now.Add(writeBackoff.Delay(p.rejections))
 			p.rejections++
 		default:
 			p.rejections = 0
@@ -181,7 +200,8 @@ func (p *pipeline) responded(now time.Time, w *write, o writeOutcome) (final boo
 		return true
 	}
 	if !w.rejected {
-		w.rejected, w.since = true, now
+		w.rejected = true
+		w.since = now
 	}
 	at, _ := slices.BinarySearchFunc(p.waiting, w, func(a, b *write) int { return cmp.Compare(a.sequence, b.sequence) })
 	p.insert(at, w)

@@ -21,6 +21,14 @@ func (r *Relay) Publish(at broker.At, p stream.Publish, done func(stream.Publish
 }
 
 // publishCall is a Publish in progress. A stream may need several appends for it, so an old leader may have stored only its beginning.
+// Each attempt sends the records from the index from on, and its receipts replace those of the earlier attempt:
+//
+//	records 0 1 2 3 → node 2    stored, duplicate, unapplied, unapplied    from = 2
+//	records 2 3     → node 3    stored, stored                             the caller gets all four receipts
+//
+// An unapplied record before one that may be stored is not sent again, because it would be stored out of order. An error of the whole
+// request is the caller's error only while from is 0. Later it becomes the receipt of each remaining record, so that the caller still
+// learns which records are stored.
 type publishCall struct {
 	at      broker.At
 	records []stream.Proposal
@@ -55,16 +63,19 @@ func (c *publishCall) take(receipts []stream.Receipt, err error) (stored bool, r
 	}
 	first := c.from
 	if first == 0 {
-		c.receipts, c.err = receipts, err
+		c.receipts = receipts
+		c.err = err
 	} else {
 		copy(c.receipts[first:], receipts)
 	}
 	for i, receipt := range slices.Backward(receipts) {
-		if receipt.Verdict == stream.Stored || receipt.Verdict == stream.Failed && mayBeStored(receipt.Err) {
+		outcomeUnknown := receipt.Verdict == stream.Failed && mayBeStored(receipt.Err)
+		if receipt.Verdict == stream.Stored || outcomeUnknown {
 			return true, rejection
 		}
 		if unapplied.Is(receipt.Err) {
-			c.from, rejection = first+i, receipt.Err
+			c.from = first + i
+			rejection = receipt.Err
 		}
 	}
 	return false, rejection

@@ -1,5 +1,19 @@
 package relay
 
+// A request with several items is served in rounds. A round finds the leader of each open item, sends each node its items in one
+// request, and puts the results at the items' places. When all nodes have responded, the items that may succeed elsewhere form the next
+// round, after a backoff. The caller gets one result for each item: at the deadline, the last error.
+//
+//	round 1    p0 p2 → node 2: 17, NOT_LEADER    p1 → node 3: 40
+//	round 2    p2 → node 3: 8                    the caller gets 17, 40, 8
+//
+// Which errors are retried:
+//   - NotLeader, NotCoordinator and LeaderNotAvailable always.
+//   - Unreachable only if the request is idempotent, because it may have been executed.
+//   - A coordinator that is not ready: until the deadline with awaitCoordinator, or in the first moveRetries retries with moving. The
+//     second bridges a planned change of leader, and still reports an outage soon.
+//   - Another node's "unknown topic" counts as LeaderNotAvailable, and its Closing as Unreachable; see remoteError.
+
 import (
 	"errors"
 	"sync/atomic"
@@ -24,6 +38,11 @@ func retriable(err error) bool {
 		return true
 	}
 	return false
+}
+
+// safeToRetry is retriable without the errors after which a request that is not idempotent could be executed twice.
+func safeToRetry(err error, isIdempotent bool) bool {
+	return retriable(err) && (isIdempotent || fault.CodeOf(err) != fault.Unreachable)
 }
 
 // coordinatorUnready reports whether a coordinator may be able to respond soon.
@@ -84,7 +103,8 @@ func shareOut(items []int, of func(int) record.MemberID) []share {
 		m := of(i)
 		n, ok := at[m]
 		if !ok {
-			n, at[m] = len(out), len(out)
+			n = len(out)
+			at[m] = n
 			out = append(out, share{member: m})
 		}
 		out[n].indexes = append(out[n].indexes, i)
@@ -116,7 +136,8 @@ type splitRequest[Q, A any] struct {
 type responses[A any] struct{ All []A }
 
 func (e *splitRequest[Q, A]) run() {
-	e.out, e.routes = make([]A, len(e.items)), make([]route, len(e.items))
+	e.out = make([]A, len(e.items))
+	e.routes = make([]route, len(e.items))
 	all := make([]int, len(e.items))
 	for i := range all {
 		all[i] = i
@@ -167,11 +188,12 @@ func (e *splitRequest[Q, A]) take(s share, all []A, err error) {
 // settle completes the request, or retries the items that another node may serve.
 func (e *splitRequest[Q, A]) settle(which []int) {
 	var again []int
-	awaitMove := e.moving != nil && e.retries < moveRetries
+	mayAwaitMove := e.moving != nil && e.retries < moveRetries
 	for _, i := range which {
 		err := *e.errOf(&e.out[i])
-		await := e.awaitCoordinator && coordinatorUnready(err) || awaitMove && e.moving(e.out[i])
-		if retriable(err) && (e.idempotent || fault.CodeOf(err) != fault.Unreachable) || await {
+		awaitsReadiness := e.awaitCoordinator && coordinatorUnready(err)
+		awaitsMove := mayAwaitMove && e.moving(e.out[i])
+		if safeToRetry(err, e.idempotent) || awaitsReadiness || awaitsMove {
 			again = append(again, i)
 		}
 	}
@@ -187,6 +209,7 @@ func (e *splitRequest[Q, A]) settle(which []int) {
 // defaultTimeout bounds a request without a deadline.
 const defaultTimeout = 30 * time.Second
 
+// by returns the deadline, or the default one if it is zero.
 func (r *Relay) by(deadline time.Time) time.Time {
 	if deadline.IsZero() {
 		return r.o.Now().Add(defaultTimeout)

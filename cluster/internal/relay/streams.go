@@ -99,7 +99,7 @@ func askLeader[A any](r *Relay, lead func() route, deadline time.Time, q brokerR
 	ask(r, to, 0, deadline, q, func(a A, err error) {
 		err = r.remoteError(to.member, err)
 		delay := leaderBackoff.Delay(attempt)
-		if !retriable(err) || !mayRetry && fault.CodeOf(err) == fault.Unreachable || !r.canRetry(delay, deadline) {
+		if !safeToRetry(err, mayRetry) || !r.canRetry(delay, deadline) {
 			done(a, err)
 			return
 		}

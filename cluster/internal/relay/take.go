@@ -1,5 +1,21 @@
 package relay
 
+// A take waits at the leader of a partition for the records of a queue. Unlike a fetch it changes the queue: records in its response
+// count as delivered, and no other worker gets them until their ack wait has expired. So records that reach no worker are given back, by
+// whichever node notices it:
+//
+//	the leader's handler    the calling node has gone down, or the request has timed out, before the response is sent
+//	the calling node        the response arrives after a cancel has failed, and the caller has had that error
+//
+// A take follows the leader. With a wait of 30 s, if node 2 says after 10 s that it no longer leads, the take waits for the remaining
+// 20 s at node 3.
+//
+// The special cases:
+//   - A take is retried even if its outcome is unknown. Records that it has taken then are redelivered after their ack wait.
+//   - Retries end when their delays add up to maxLeaderless. The sum starts again after that long without an error, so that a long
+//     wait outlasts several changes of leader.
+//   - Takes have a limit of their own, MaxTakes, and bypass Relay.ask: idle workers would otherwise use up MaxRequests.
+
 import (
 	"sync/atomic"
 	"time"
@@ -74,8 +90,9 @@ type takeCall struct {
 }
 
 func (k *takeCall) attempt() {
-	to, mine := k.r.leadStream(k.at), new(func() {})
-	k.cancel.Store(mine)
+	to := k.r.leadStream(k.at)
+	placeholder := new(func() {}) // an abandon that calls it is made up for below
+	k.cancel.Store(placeholder)
 	var cancel func()
 	if to.member == k.r.o.Self {
 		cancel = k.r.Inner.Take(k.at, k.request, k.answered)
@@ -84,7 +101,7 @@ func (k *takeCall) attempt() {
 			k.answered(a, k.r.remoteError(to.member, err))
 		})
 	}
-	k.cancel.CompareAndSwap(mine, &cancel) // unless the next attempt has already begun
+	k.cancel.CompareAndSwap(placeholder, &cancel) // unless the next attempt has already begun
 	if k.gone.Load() {
 		cancel()
 	}
@@ -102,10 +119,13 @@ func (k *takeCall) answered(a broker.Taken, err error) {
 	}
 	now := k.r.o.Now()
 	if now.Sub(k.refused) > maxLeaderless { // the partition has had a leader since then
-		k.retries, k.waited = 0, 0
+		k.retries = 0
+		k.waited = 0
 	}
 	delay := leaderBackoff.Delay(k.retries)
-	k.refused, k.retries, k.waited = now, k.retries+1, k.waited+delay
+	k.refused = now
+	k.retries++
+	k.waited += delay
 	if k.gone.Load() || k.waited > maxLeaderless || !k.r.canRetry(delay, k.at.Deadline) {
 		k.done(a, err)
 		return

@@ -1,5 +1,15 @@
 package relay
 
+// This file carries out what pipeline.go decides. Each client and partition has a partitionWriter while it has open writes. Three kinds
+// of goroutine enter it, under the lock of its shard:
+//
+//	a caller      adds its write, and sends it if no other write waits; so the usual write needs no other goroutine
+//	a response    records the outcome, and sets the timer if writes wait; it sends nothing, since it runs in an actor or a link
+//	the timer     sends or fails waiting writes until the pipeline has no more, and sets itself again if some are left
+//
+// The lock is released during a send, because the response may come on the same goroutine. The flag sending keeps the order meanwhile.
+// If write B arrives while A is being sent, B's caller only adds it; A's goroutine sets the timer after its send, and the timer sends B.
+
 import (
 	"sync"
 	"time"
@@ -178,5 +188,10 @@ func senderRetries(err error) bool {
 
 // mayBeStored reports whether a write that ended with err, or with nil, may be in the log.
 func mayBeStored(err error) bool {
-	return err == nil || !unapplied.Is(err) && (fault.CodeOf(err).Retryable() || fault.CodeOf(err) == fault.Unknown)
+	if err == nil {
+		return true
+	}
+	code := fault.CodeOf(err)
+	outcomeUnknown := code.Retryable() || code == fault.Unknown
+	return outcomeUnknown && !unapplied.Is(err)
 }
