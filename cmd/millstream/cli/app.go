@@ -14,7 +14,7 @@ import (
 func (s *shell) appCommand() *urfave.Command {
 	return &urfave.Command{
 		Name: "app", Usage: "look into applications, on nodes or as jobs: pause and reset them, skip a record, query their stores",
-		Description: "An application is a topology that a program runs. Its member is asked at its gRPC door, for logs at its HTTP door.",
+		Description: "An application is a topology that a program runs. These commands use gRPC, and logs uses HTTP.",
 		Subcommands: []*urfave.Command{
 			s.appListCommand(), s.appDescribeCommand(), s.appTopologyCommand(), s.appTasksCommand(), s.appLogsCommand(), s.appDiffCommand(),
 			s.appPauseCommand("pause", "have the tasks take no more records; their stores can be read",

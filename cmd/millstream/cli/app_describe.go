@@ -233,7 +233,7 @@ func tasksListing(tasks []app.TaskDetail) listing {
 		})
 	}
 	if slices.ContainsFunc(tasks, func(t app.TaskDetail) bool { return t.Member != 0 }) {
-		l.columns = slices.Insert(l.columns, 2, "member", "standbys")
+		l.columns = slices.Insert(l.columns, 2, "node", "standbys")
 		for i, t := range tasks {
 			var standbys []string
 			for _, m := range t.Standbys {
@@ -247,7 +247,7 @@ func tasksListing(tasks []app.TaskDetail) listing {
 
 // hostsListing shows the members that run an application.
 func hostsListing(d app.Description) listing {
-	l := listing{columns: []string{"member", "workers", "tasks", "standbys-caught-up", "topology", "why"}}
+	l := listing{columns: []string{"node", "workers", "tasks", "standbys-caught-up", "topology", "why"}}
 	for _, h := range d.Hosts {
 		tasks := 0
 		for _, t := range d.Tasks {
@@ -273,7 +273,7 @@ func hostsListing(d app.Description) listing {
 func whyOf(t app.Task) string {
 	var parts []string
 	if t.MovesTo != 0 {
-		parts = append(parts, fmt.Sprint("moves to member ", t.MovesTo))
+		parts = append(parts, fmt.Sprint("moves to node ", t.MovesTo))
 	}
 	for _, r := range t.Restoring {
 		parts = append(parts, fmt.Sprintf("store %s is at offset %d of %d", r.Store, r.Next, r.End))

@@ -213,7 +213,7 @@ func unknownFlag(path, word string, known map[string]bool) error {
 		f.hint("--%s", n)
 	}
 	if of, ok := doorOptions[name]; ok && known[of.flag] {
-		f = f.hint("--%s %s, the address of the %s door", of.flag, of.standard, of.noun)
+		f = f.hint("--%s %s, the address of the %s listener", of.flag, of.standard, of.noun)
 	}
 	for _, o := range otherTools[name] {
 		if known[o.here] {

@@ -15,7 +15,7 @@ import (
 
 func (s *shell) benchCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "bench", Usage: "measure a member, or any server that speaks Kafka's protocol or JetStream",
+		Name: "bench", Usage: "measure a node, or any server that speaks Kafka's protocol or JetStream",
 		Description: "With --rate the load is open: so many records a second, whatever the server does, and a latency counts\n" +
 			"from the moment a record was meant to be sent. Without, produce sends as fast as --in-flight allows, and\n" +
 			"measures the rate. Client and server share the machine where they run on one: then both are measured.",
@@ -61,14 +61,14 @@ func benchFlags() []urfave.Flag {
 		&urfave.IntFlag{Name: "clients", Value: 1, Usage: "how many, each on a connection of its own"},
 		&urfave.DurationFlag{Name: "for", Value: 10 * time.Second, Usage: "measure for `DURATION`"},
 		&urfave.StringFlag{Name: "protocol", Aliases: []string{"door"}, Value: "kafka", Usage: "kafka, grpc or nats"},
-		&urfave.StringFlag{Name: kafkaDoor.flag, Usage: "Kafka `ADDRESS` of one or more members, by commas (" +
+		&urfave.StringFlag{Name: kafkaDoor.flag, Usage: "Kafka `ADDRESS` of one or more nodes, by commas (" +
 			kafkaDoor.variable + ", or else the current context, or " + defaultBrokers + ")"},
-		&urfave.StringFlag{Name: grpcDoor.flag, Usage: "gRPC `ADDRESS` of a member, which says --protocol grpc too (" +
+		&urfave.StringFlag{Name: grpcDoor.flag, Usage: "gRPC `ADDRESS` of a node, which says --protocol grpc too (" +
 			grpcDoor.variable + ", or else the current context, or " + defaultGRPC + ")"},
-		&urfave.StringFlag{Name: natsFlag, Usage: "NATS `ADDRESS` of one or more members, which says --protocol nats too (" +
+		&urfave.StringFlag{Name: natsFlag, Usage: "NATS `ADDRESS` of one or more nodes, which says --protocol nats too (" +
 			"or else the context, or " + defaultNATS + ")"},
 		&urfave.StringFlag{Name: "mechanism", Value: mechanisms[0],
-			Usage: "how a password is shown to the Kafka door: " + strings.Join(mechanisms, ", ")},
+			Usage: "how a password is shown to the Kafka listener: " + strings.Join(mechanisms, ", ")},
 		timeoutFlag(), outputFlag(),
 	}
 }
@@ -228,7 +228,7 @@ func (b *bench) failed(what string, err error) error {
 		}
 		return f.hint("millstream topic create %s, or leave it out", b.topic)
 	case exitUnreachable:
-		f.hint("start a member with `millstream dev`, or name another with --%s", flag)
+		f.hint("start a node with `millstream dev`, or name another with --%s", flag)
 	}
 	return f
 }

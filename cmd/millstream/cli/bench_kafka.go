@@ -106,9 +106,9 @@ func (w way) kafkaUnanswered(ctx context.Context, err error) *failure {
 		return w.loginRefused("it answers the first question of Kafka's protocol, and hangs up at the second")
 	}
 	if errors.Is(err, io.EOF) {
-		why = "it closed the connection: is that a Kafka door?"
+		why = "it closed the connection: is that a Kafka listener?"
 	}
-	return fail(exitUnreachable, "no member answers at "+w.addr).because("%s", why).
+	return fail(exitUnreachable, "no node answers at "+w.addr).because("%s", why).
 		hint("start one with `millstream dev`, or name another with --%s", kafkaDoor.flag)
 }
 

@@ -61,7 +61,7 @@ func (b *bench) show() error {
 	r := b.benchReport
 	short := func(v float64) string { return strconv.FormatFloat(v, 'f', 3, 64) }
 	l := listing{
-		columns: []string{"bench", "door", "records", "seconds", "records/s", "MB/s"},
+		columns: []string{"bench", "protocol", "records", "seconds", "records/s", "MB/s"},
 		rows: [][]string{{
 			r.Bench, r.Door, strconv.FormatInt(r.Records, 10), short(r.Seconds), strconv.FormatFloat(r.Rate, 'f', 0, 64),
 			strconv.FormatFloat(r.Megabytes, 'f', 1, 64),

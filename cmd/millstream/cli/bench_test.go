@@ -121,7 +121,7 @@ func TestBenchUsage(t *testing.T) {
 		"bench e2e --door nats --partitions 2":          {2, "a stream has one partition"},
 		"bench e2e --compression rar --addr [::1]:1":    {2, "none, gzip, snappy, lz4 or zstd"},
 		"bench consume x --output xml":                  {2, "unknown form"},
-		"bench produce --brokers 127.0.0.1:1":           {6, "no member answers at 127.0.0.1:1"},
+		"bench produce --brokers 127.0.0.1:1":           {6, "no node answers at 127.0.0.1:1"},
 		"bench produce --addr 127.0.0.1:1 --timeout 1s": {6, "millstream dev"},
 	} {
 		commandLine(t, "", nil, strings.Fields(line)...).must(t, want.code).says(t, want.says)

@@ -21,7 +21,7 @@ func (s *shell) consumeCommand() *urfave.Command {
 	return &urfave.Command{
 		Name: "consume", Usage: "print records, and wait for more", ArgsUsage: "TOPIC...",
 		Description: "With --group it shares the topics with other members of the group: with those over gRPC and with those of\n" +
-			"programs that embed a member. A group of Kafka's clients is of another type and does not take it in.",
+			"programs that embed a node. A group of Kafka's clients is of another type and does not take it in.",
 		Flags: []urfave.Flag{
 			&urfave.StringFlag{Name: "offset", Aliases: []string{"o"}, Value: "start",
 				Usage: "`WHERE` to begin: start, end, 42, -10 (the last ten), @-1h, @TIMESTAMP, 5:10 (up to 10)"},

@@ -12,7 +12,7 @@ import (
 func (s *shell) contextCommand() *urfave.Command {
 	return &urfave.Command{
 		Name: "context", Usage: "name the clusters that commands talk to",
-		Description: "A context is a name for the addresses of a cluster's doors: commands use gRPC, doctor and schema HTTP,\n" +
+		Description: "A context is a name for the addresses of a cluster's listeners: commands use gRPC, doctor and schema HTTP,\n" +
 			"bench the one that it measures. Commands without an address of their own use the context that --context names,\n" +
 			"or else MILLSTREAM_CONTEXT, or else the current one. They are kept in millstream/contexts.yaml below\n" +
 			"XDG_CONFIG_HOME, or else below ~/.config. A context also keeps how to log in, for its own addresses alone:\n" +
@@ -21,10 +21,10 @@ func (s *shell) contextCommand() *urfave.Command {
 			{
 				Name: "add", Usage: "name a cluster", ArgsUsage: "NAME", Action: s.contextAdd,
 				Flags: append([]urfave.Flag{
-					&urfave.StringFlag{Name: "kafka", Usage: "Kafka `ADDRESS` of one or more members, by commas"},
-					&urfave.StringFlag{Name: "grpc", Usage: "`ADDRESS` of a gRPC door"},
-					&urfave.StringFlag{Name: "http", Usage: "`ADDRESS` of an HTTP door"},
-					&urfave.StringFlag{Name: natsFlag, Usage: "`ADDRESS` of a NATS door"},
+					&urfave.StringFlag{Name: "kafka", Usage: "Kafka `ADDRESS` of one or more nodes, by commas"},
+					&urfave.StringFlag{Name: "grpc", Usage: "`ADDRESS` of a gRPC listener"},
+					&urfave.StringFlag{Name: "http", Usage: "`ADDRESS` of an HTTP listener"},
+					&urfave.StringFlag{Name: natsFlag, Usage: "`ADDRESS` of a NATS listener"},
 					&urfave.BoolFlag{Name: "use", Usage: "also make it the current one"},
 					&urfave.BoolFlag{Name: "replace", Usage: "in the place of one that is there"},
 				}, loginFlags()...),

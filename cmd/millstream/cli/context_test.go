@@ -80,7 +80,7 @@ func TestContextsLead(t *testing.T) {
 		says string
 	}{
 		{nil, "topic ls", 0, ""},
-		{nil, "topic ls --context nobody", 6, "no member answers at 127.0.0.1:1"},
+		{nil, "topic ls --context nobody", 6, "no node answers at 127.0.0.1:1"},
 		{[]string{"MILLSTREAM_CONTEXT=nobody"}, "topic ls", 6, "127.0.0.1:1"},
 		{[]string{"MILLSTREAM_CONTEXT=nobody"}, "topic ls --context there", 0, ""},
 		{[]string{"MILLSTREAM_CONTEXT=nobody"}, "topic ls --addr " + there, 0, ""},
@@ -88,8 +88,8 @@ func TestContextsLead(t *testing.T) {
 		{[]string{"MILLSTREAM_ADDR=127.0.0.1:1"}, "topic ls", 6, "127.0.0.1:1"},
 		{[]string{"MILLSTREAM_ADDR=127.0.0.1:1"}, "topic ls --context there", 0, ""},
 		{nil, "topic ls --context none", 3, `there is no context "none"`},
-		{nil, "topic ls --context door", 2, "has no address of the gRPC door"},
-		{nil, "doctor", 2, "has no address of the HTTP door"},
+		{nil, "topic ls --context door", 2, "has no address of the gRPC listener"},
+		{nil, "doctor", 2, "has no address of the HTTP listener"},
 		{nil, "doctor --context nobody", 2, ""},
 	} {
 		o := commandLine(t, "", append(slices.Clone(env), test.more...), strings.Fields(test.line)...)

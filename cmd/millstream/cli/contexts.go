@@ -162,7 +162,7 @@ func (s *shell) address(option string, d door) (string, error) {
 	}
 	name := s.named(c)
 	if kafka := s.env(kafkaDoor.variable); name == "" && kafka != "" && d.flag == grpcDoor.flag {
-		return "", usage("%s names a Kafka door, %s, and this command speaks gRPC", kafkaDoor.variable, kafka).
+		return "", usage("%s names a Kafka listener, %s, and this command speaks gRPC", kafkaDoor.variable, kafka).
 			hint("set %s, or --%s ADDRESS", d.variable, d.flag)
 	}
 	if name == "" {
@@ -173,7 +173,7 @@ func (s *shell) address(option string, d door) (string, error) {
 		return "", noSuchContext(c, name)
 	}
 	if d.of(p) == "" {
-		return "", usage("the context %q has no address of the %s door", name, d.noun).
+		return "", usage("the context %q has no address of the %s listener", name, d.noun).
 			hint("--%s ADDRESS, or: millstream context add %s --replace with it", d.flag, name)
 	}
 	return d.of(p), nil

@@ -19,7 +19,7 @@ import (
 
 func (s *shell) debugDumpLogCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "dump-log", Usage: "print the entries of a log while no member runs", ArgsUsage: "TOPIC[/PARTITION]",
+		Name: "dump-log", Usage: "print the entries of a log while no node runs", ArgsUsage: "TOPIC[/PARTITION]",
 		Description: "Damaged entries are printed as such, and the dump goes on. Keys and values are printed only\n" +
 			"with --contents. The metadata log is called __cluster_metadata.",
 		Flags: []urfave.Flag{
@@ -85,8 +85,8 @@ func (s *shell) inspect(dir string) (*cluster.Inspection, error) {
 	}
 	i, err := cluster.Inspect(dir)
 	if errors.Is(err, fault.PolicyViolation) {
-		return nil, fail(exitConflict, "the log cannot be dumped while a member uses it").because("%s is in use", dir).
-			hint("stop the member; or read its records: millstream consume TOPIC")
+		return nil, fail(exitConflict, "the log cannot be dumped while a node uses it").because("%s is in use", dir).
+			hint("stop the node; or read its records: millstream consume TOPIC")
 	}
 	if err != nil {
 		return nil, fail(exitFailure, "the log does not open").because("%v", err).hint("millstream doctor --data %s", dir)

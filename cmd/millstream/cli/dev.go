@@ -20,19 +20,19 @@ import (
 
 func (s *shell) devCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "dev", Usage: "everything in one command: a member to try things on",
+		Name: "dev", Usage: "everything in one command: a node to try things on",
 		Description: "Topics are made on first use. Without --data everything is gone when the command ends.",
 		Flags: append([]urfave.Flag{
 			&urfave.BoolFlag{Name: "demo", Usage: "show a topology at work on a book"},
-			&urfave.IntFlag{Name: "nodes", Value: 1, Usage: "`N` members that are one cluster, each a process that you can kill: 1, or 3 and more"},
+			&urfave.IntFlag{Name: "nodes", Value: 1, Usage: "run a cluster of `N` nodes, each a process that you can kill: 1, or 3 and more"},
 			&urfave.StringFlag{Name: "data", Usage: "keep the log in `DIR`"},
 			&urfave.StringFlag{Name: "sql-file", Aliases: []string{"f"}, Usage: sqlFileHelp},
 			&urfave.StringFlag{Name: "kafka", Value: defaultBrokers,
-				Usage: "`ADDRESS` of the Kafka door; a free port is taken if the default one is in use"},
+				Usage: "`ADDRESS` of the Kafka listener; a free port is taken if the default one is in use"},
 			&urfave.StringFlag{Name: "grpc", Value: defaultGRPC,
-				Usage: "`ADDRESS` of the gRPC door, or nothing; a free port as with kafka"},
+				Usage: "`ADDRESS` of the gRPC listener, or nothing; a free port as with kafka"},
 			&urfave.StringFlag{Name: "nats", Aliases: []string{"nats-listen"}, Value: defaultNATS,
-				Usage: "`ADDRESS` of the NATS door, or nothing; it stays closed if the default one is in use"},
+				Usage: "`ADDRESS` of the NATS listener, or nothing; it stays closed if the default one is in use"},
 			&urfave.StringFlag{Name: "postgres", Aliases: []string{"postgres-listen"}, Value: defaultPostgres,
 				Usage: "`ADDRESS` of the PostgreSQL listener, or nothing; a free port as with kafka"},
 			&urfave.StringFlag{Name: "http", Value: defaultHTTP,
@@ -107,7 +107,7 @@ func (s *shell) dev(c *urfave.Context) error {
 	}
 	s.notef("\nstopping …")
 	if closeErr := m.Close(); closeErr != nil {
-		err = errors.Join(err, fail(exitFailure, "the member did not stop in good order").because("%v", closeErr))
+		err = errors.Join(err, fail(exitFailure, "the node did not stop cleanly").because("%v", closeErr))
 	}
 	return err
 }
@@ -176,7 +176,7 @@ func (s *shell) startDev(c *urfave.Context, config cluster.Config) (*cluster.Mem
 }
 
 func (s *shell) noteNoNATS(address string) {
-	s.notef("%s is in use: no NATS door there; --nats %s takes a free port", address, freePort)
+	s.notef("%s is in use: no NATS listener there; --nats %s takes a free port", address, freePort)
 }
 
 // freePort is an address of which the port is chosen by the system.
@@ -198,7 +198,7 @@ func (s *shell) greet(m *cluster.Member, config cluster.Config, took time.Durati
 	if config.DataDir != "" {
 		kept = "kept"
 	}
-	s.notef("Millstream: one member, ready in %s", took.Round(time.Millisecond))
+	s.notef("Millstream: one node, ready in %s", took.Round(time.Millisecond))
 	s.notef("  Kafka  %s", m.KafkaAddr())
 	if addr := m.GRPCAddr(); addr != "" {
 		s.notef("  gRPC   %s", addr)
@@ -257,7 +257,7 @@ func (s *shell) suggest(m *cluster.Member, title string, commands ...string) {
 		s.notef("  %s", c)
 	}
 	if m.GRPCAddr() == "" {
-		s.notef("  (the commands of %s need the gRPC door, which --grpc \"\" has closed)", programName(s.Args[0]))
+		s.notef("  (the commands of %s need the gRPC listener, which --grpc \"\" has closed)", programName(s.Args[0]))
 	}
 	s.notef("Ctrl-C ends it.")
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,11 +40,11 @@ type check struct {
 
 func (s *shell) doctorCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "doctor", Usage: "check a member's data and machine, with the command that mends each finding",
-		Description: "While no member uses the directory, every record in it is verified; else the member is asked.\n" +
-			"Without a directory the member at --http is, or the one of the context: whether it is ready, what is damaged,\n" +
+		Name: "doctor", Usage: "check a node's data and machine, with the command that mends each finding",
+		Description: "While no node uses the directory, every record in it is verified; else the node is asked.\n" +
+			"Without a directory the node at --http is, or the one of the context: whether it is ready, what is damaged,\n" +
 			"its disk, its clock.\n" +
-			"Exit code: 0 all is well, 1 warnings, 2 damage, or something that keeps a member from its work.",
+			"Exit code: 0 all is well, 1 warnings, 2 damage, or something that keeps a node from its work.",
 		Flags: []urfave.Flag{
 			&urfave.StringFlag{Name: "data", Usage: "data directory `DIR`; MILLSTREAM_DATA names one too"},
 			httpFlag(),
@@ -117,15 +118,18 @@ func (e *examination) locate(id string) bool {
 	}
 	if e.addr = noted; noted != "" {
 		if err := e.enterUnnamed(noted == known, true); err != nil {
-			e.warn("member", "", "the running member was not asked: %v", err)
+			e.warn("member", "", "the running node was not asked: %v", err)
 			return false
 		}
 		return true // it should answer there, and does not
 	}
 	e.warn("member", "millstream doctor --data "+e.dir+" --http ADDRESS",
-		"the running member was not asked: its HTTP door is closed, or elsewhere than at %s", strings.Join(tried, " or "))
+		"the running node was not asked: its HTTP listener is closed, or elsewhere than at %s", strings.Join(tried, " or "))
 	return false
 }
+
+// checkLabels is what a table shows for some names of checks. The names stay in JSON and in `--output name`, where scripts select by them.
+var checkLabels = map[string]string{"member": "node", "members": "nodes", "member file": "node file", "doors": "listeners"}
 
 // showChecks prints the checks and gives the exit code.
 func (s *shell) showChecks(form string, checks []check) error {
@@ -155,7 +159,7 @@ func (s *shell) showChecks(form string, checks []check) error {
 		return silent(code)
 	}
 	for _, k := range checks {
-		fmt.Fprintf(s.Stdout, "%-4s  %-12s  %s\n", k.State, k.Check, k.Says)
+		fmt.Fprintf(s.Stdout, "%-4s  %-12s  %s\n", k.State, cmp.Or(checkLabels[k.Check], k.Check), k.Says)
 		if k.Mend != "" {
 			fmt.Fprintf(s.Stdout, "      %-12s  mend: %s\n", "", k.Mend)
 		}
@@ -223,11 +227,11 @@ func (e *examination) data() {
 		e.bad("member file", e.restore(), "%v", err)
 		return
 	}
-	e.ok("member file", "member %d of cluster %s", member, id)
+	e.ok("member file", "node %d of cluster %s", member, id)
 	i, err := cluster.Inspect(e.dir)
 	switch {
 	case errors.Is(err, fault.PolicyViolation):
-		e.ok("lock", "a running member has the directory: it is asked instead")
+		e.ok("lock", "a running node has the directory: it is asked instead")
 		if e.locate(id) {
 			e.member(id)
 		}
@@ -239,10 +243,10 @@ func (e *examination) data() {
 		e.bad("log", e.restore(), "the log does not open: %v", err)
 		return
 	}
-	e.ok("lock", "no member has the directory")
+	e.ok("lock", "no node has the directory")
 	e.keptCertificates()
 	if limit, ok := openFileLimit(); ok {
-		e.openFiles("a member started from here", limit)
+		e.openFiles("a node started from here", limit)
 	}
 	e.log(i)
 	if err := i.Close(); err != nil {

@@ -34,14 +34,14 @@ func (e *examination) member(id string) {
 		mend := "millstream doctor --http ADDRESS, or set " + httpDoor.variable + " (" + grpcDoor.variable + " is for gRPC); " +
 			"if no node runs: millstream server --data " + e.place()
 		if e.dir != "" { // somebody has the directory
-			mend = "millstream doctor --data " + e.dir + " --http ADDRESS, or stop the member"
+			mend = "millstream doctor --data " + e.dir + " --http ADDRESS, or stop the node"
 		}
-		e.bad("member", mend, "no member answers at %s: %v", e.addr, err)
+		e.bad("member", mend, "no node answers at %s: %v", e.addr, err)
 		return
 	}
 	metrics := e.metrics()
 	if is := metrics.cluster; id != "" && is != "" && is != id {
-		e.bad("member", "millstream doctor --data "+e.dir+" --http ADDRESS", "the member at %s is of cluster %s, not %s",
+		e.bad("member", "millstream doctor --data "+e.dir+" --http ADDRESS", "the node at %s is of cluster %s, not %s",
 			e.addr, is, id)
 		return
 	}
@@ -61,7 +61,7 @@ func (e *examination) member(id string) {
 		err = json.Unmarshal([]byte(text), &d)
 	}
 	if err != nil {
-		e.warn("records", "", "the member does not tell what is damaged: %v", err)
+		e.warn("records", "", "the node does not tell what is damaged: %v", err)
 		return
 	}
 	e.lost(d.Lost)
@@ -74,7 +74,7 @@ func (e *examination) member(id string) {
 		e.bad("records", e.restore(), "%d more damaged ranges were found", d.Unlisted)
 	}
 	if len(d.Ranges) == 0 {
-		e.ok("records", "readers have met no damage; with the member stopped, millstream doctor --data DIR reads all of it")
+		e.ok("records", "readers have met no damage; with the node stopped, millstream doctor --data DIR reads all of it")
 	}
 }
 
@@ -115,11 +115,11 @@ func (e *examination) unready(reasons string) {
 // counted judges what the member counts.
 func (e *examination) counted(m counts) {
 	if !m.told {
-		e.warn("metrics", "", "the member tells no metrics")
+		e.warn("metrics", "", "the node tells no metrics")
 		return
 	}
 	e.space(int64(m.sum["millstream_store_free_bytes"]))
-	e.openFiles("the member", uint64(m.sum["process_max_fds"]))
+	e.openFiles("the node", uint64(m.sum["process_max_fds"]))
 	if slow, told := m.sum["millstream_engine_slow_groups_total"]; slow > 0 {
 		e.warn("disk", "iostat -x 1", "the disk took a second or more for %v of %v groups of writes", slow,
 			m.sum["millstream_engine_group_seconds_count"])
@@ -144,14 +144,14 @@ func (e *examination) apart() {
 	}
 	ahead := e.memberTime.Sub(e.askedAt).Round(time.Second)
 	if ahead < farApart && ahead > -farApart {
-		e.ok("clocks", "the member's clock and the one here agree")
+		e.ok("clocks", "the node's clock and the one here agree")
 		return
 	}
 	way := "ahead of"
 	if ahead < 0 {
 		ahead, way = -ahead, "behind"
 	}
-	e.warn("clocks", "timedatectl set-ntp true   (there and here)", "the member's clock is %s %s the one here", ahead, way)
+	e.warn("clocks", "timedatectl set-ntp true   (there and here)", "the node's clock is %s %s the one here", ahead, way)
 }
 
 // counts are metrics, summed over their labels.

@@ -33,7 +33,7 @@ func TestDoctorOverAConnection(t *testing.T) {
 		mend   string
 	}{
 		"well":      {want: "ok    ready"},
-		"not alive": {codes: map[string]int{"/healthz": 503}, code: 2, want: "bad   member", mend: "restart it"},
+		"not alive": {codes: map[string]int{"/healthz": 503}, code: 2, want: "bad   node", mend: "restart it"},
 		"not ready": {codes: map[string]int{"/readyz": 503}, change: map[string]string{"/readyz": "no slot; remedy: close some\nno leader"},
 			code: 2, want: "bad   ready         no slot; no leader\n", mend: "mend: close some\n"},
 		"backup": {change: map[string]string{"/healthz": "ok\nnote: backup: 9 have failed; remedy: repair that"}, code: 1,
@@ -56,10 +56,10 @@ func TestDoctorOverAConnection(t *testing.T) {
 			want: "damaged: ", mend: "topic delete lines"},
 		"lost writes": {change: map[string]string{"/damage": `{"lost":[{"class":"long","from_group":3,"to_group":4,"reason":"r"}]}`}, code: 2,
 			want: "groups 3 to 4 are missing", mend: "--storage-accept-loss"},
-		"damage not told yet": {codes: map[string]int{"/damage": 503}, change: map[string]string{"/damage": "the member is starting"},
-			code: 1, want: "does not tell what is damaged: the member is starting"},
-		"open door": {change: map[string]string{"/healthz": "ok\nnote: insecure: the Kafka door has no TLS"}, code: 1,
-			want: "warn  doors         the Kafka door has no TLS", mend: "--secure"},
+		"damage not told yet": {codes: map[string]int{"/damage": 503}, change: map[string]string{"/damage": "the node is starting"},
+			code: 1, want: "does not tell what is damaged: the node is starting"},
+		"open door": {change: map[string]string{"/healthz": "ok\nnote: insecure: the Kafka listener has no TLS"}, code: 1,
+			want: "warn  listeners     the Kafka listener has no TLS", mend: "--secure"},
 		"old certificate": {change: map[string]string{"/healthz": "ok\nnote: certificate: it expires"}, code: 1,
 			want: "warn  certificates  it expires", mend: "while it runs"},
 		"other note": {change: map[string]string{"/healthz": "ok\nnote: something new"}, code: 1, want: "something new"},

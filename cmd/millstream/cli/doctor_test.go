@@ -219,13 +219,13 @@ func TestDoctorAsksTheMember(t *testing.T) {
 		dirs, addrs = append(dirs, dir), append(addrs, m.HTTPAddr())
 	}
 	o := commandLine(t, "", nil, "doctor", "--data", dirs[0], "--http", addrs[0])
-	if o.code == doctorBad || !strings.Contains(o.stdout, "ok    member        answers at "+addrs[0]) ||
+	if o.code == doctorBad || !strings.Contains(o.stdout, "ok    node          answers at "+addrs[0]) ||
 		!strings.Contains(o.stdout, "readers have met no damage") {
 		t.Errorf("exit code %d:\n%s", o.code, o.stdout)
 	}
 	// The member has said in its directory where it is, whatever the environment says.
 	o = commandLine(t, "", []string{"MILLSTREAM_HTTP_LISTEN=" + addrs[1]}, "doctor", "--data", dirs[0])
-	if o.code == doctorBad || !strings.Contains(o.stdout, "ok    member        answers at "+addrs[0]) {
+	if o.code == doctorBad || !strings.Contains(o.stdout, "ok    node          answers at "+addrs[0]) {
 		t.Errorf("found by its directory, exit code %d:\n%s", o.code, o.stdout)
 	}
 	o = commandLine(t, "", []string{"MILLSTREAM_HTTP_LISTEN=" + addrs[0]}, "doctor")
@@ -237,11 +237,11 @@ func TestDoctorAsksTheMember(t *testing.T) {
 		t.Errorf("another member is believed:\n%s", o.stdout)
 	}
 	o = commandLine(t, "", nil, "doctor", "--data", dirs[0], "--http", "127.0.0.1:1").must(t, doctorBad)
-	if !strings.Contains(o.stdout, "no member answers at 127.0.0.1:1") {
+	if !strings.Contains(o.stdout, "no node answers at 127.0.0.1:1") {
 		t.Errorf("nobody is believed:\n%s", o.stdout)
 	}
 	commandLine(t, "", nil, "debug", "dump-log", "--data", dirs[0], "lines").must(t, exitConflict).
-		says(t, "while a member uses it", "stop the member")
+		says(t, "while a node uses it", "stop the node")
 }
 
 // Goal: a healthy member that doctor cannot find is not called bad; the context in use helps to find it.
@@ -255,7 +255,7 @@ func TestDoctorFindsTheMember(t *testing.T) {
 	t.Cleanup(func() { _ = m.Close() })
 	env := []string{"XDG_CONFIG_HOME=" + config, "MILLSTREAM_HTTP_LISTEN=127.0.0.1:1"}
 	o := commandLine(t, "", env, "doctor", "--data", dir).must(t, doctorWarns)
-	if !strings.Contains(o.stdout, "warn  member        the running member was not asked") {
+	if !strings.Contains(o.stdout, "warn  node          the running node was not asked") {
 		t.Errorf("a door that is closed:\n%s", o.stdout)
 	}
 	door := httptest.NewServer(m.MetricsHandler())
@@ -283,7 +283,7 @@ func TestDoctorRefusals(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "member"), []byte("nobody"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	says("member file " + filepath.Join(dir, "member") + " is damaged")
+	says(" file " + filepath.Join(dir, "member") + " is damaged")
 	dir = filepath.Join(dir, "none")
 	says("cannot be looked at")
 }

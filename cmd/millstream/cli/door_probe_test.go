@@ -40,14 +40,14 @@ func TestWrongDoors(t *testing.T) {
 		says []string
 	}{
 		{nil, "topic ls --context all --addr " + m.KafkaAddr(), exitUnreachable,
-			[]string{m.KafkaAddr() + " is a Kafka door", "speaks gRPC", "try: --addr " + m.GRPCAddr()}},
+			[]string{m.KafkaAddr() + " is a Kafka listener", "speaks gRPC", "try: --addr " + m.GRPCAddr()}},
 		{nil, "topic ls --context all --addr " + m.HTTPAddr(), exitUnreachable,
-			[]string{m.HTTPAddr() + " is an HTTP door", "try: --addr " + m.GRPCAddr()}},
-		{[]string{"MILLSTREAM_ADDR=" + m.KafkaAddr()}, "group ls", exitUnreachable, []string{"is a Kafka door", "try: --addr"}},
+			[]string{m.HTTPAddr() + " is an HTTP listener", "try: --addr " + m.GRPCAddr()}},
+		{[]string{"MILLSTREAM_ADDR=" + m.KafkaAddr()}, "group ls", exitUnreachable, []string{"is a Kafka listener", "try: --addr"}},
 		{nil, "consume x --context closed", exitUnreachable,
-			[]string{"no member answers at 127.0.0.1:1", "a Kafka door answers at " + closed.KafkaAddr(), "--grpc-listen"}},
-		{nil, "produce x --context none", exitUsage, []string{"no address of the gRPC door", "--addr ADDRESS"}},
-		{[]string{"MILLSTREAM_BROKERS=" + m.KafkaAddr()}, "topic ls", exitUsage, []string{"names a Kafka door", "set MILLSTREAM_ADDR"}},
+			[]string{"no node answers at 127.0.0.1:1", "a Kafka listener answers at " + closed.KafkaAddr(), "--grpc-listen"}},
+		{nil, "produce x --context none", exitUsage, []string{"no address of the gRPC listener", "--addr ADDRESS"}},
+		{[]string{"MILLSTREAM_BROKERS=" + m.KafkaAddr()}, "topic ls", exitUsage, []string{"names a Kafka listener", "set MILLSTREAM_ADDR"}},
 		{[]string{"MILLSTREAM_BROKERS=" + m.KafkaAddr()}, "topic ls --context all", 0, nil},
 	} {
 		o := commandLine(t, "", append(tt.more, env...), strings.Fields(tt.line)...)

@@ -91,7 +91,7 @@ func refused(what string, err error) *failure {
 	if errors.Is(err, context.DeadlineExceeded) || fault.CodeOf(err) == fault.RequestTimedOut {
 		f.code = exitUnreachable
 		if refusal = behindTimeout(err); refusal == nil {
-			return f.because("no answer within the time limit").hint("a longer --timeout, or look at the member's log")
+			return f.because("no answer within the time limit").hint("a longer --timeout, or look at the node's log")
 		}
 	} else if !errors.As(err, &refusal) {
 		return f.because("%s", err.Error())

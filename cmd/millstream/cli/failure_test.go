@@ -22,8 +22,8 @@ func TestReasonBehindTimeout(t *testing.T) {
 	}{
 		{over(over(full)), full.Message, full.Hint},
 		{fmt.Errorf("produce: %w", over(full)), full.Message, full.Hint},
-		{over(context.DeadlineExceeded), "no answer within the time limit", "a longer --timeout, or look at the member's log"},
-		{context.DeadlineExceeded, "no answer within the time limit", "a longer --timeout, or look at the member's log"},
+		{over(context.DeadlineExceeded), "no answer within the time limit", "a longer --timeout, or look at the node's log"},
+		{context.DeadlineExceeded, "no answer within the time limit", "a longer --timeout, or look at the node's log"},
 		{full, full.Message, full.Hint},
 	} {
 		if f := refused("1 record was not accepted", c.err); f.why != c.why || f.try != c.try {

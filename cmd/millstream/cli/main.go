@@ -119,9 +119,9 @@ func (s *shell) app() *urfave.App {
 	app := &urfave.App{
 		Name:  "millstream",
 		Usage: "an event streaming engine: a log, the jobs that process it, and the tools for both",
-		Description: "`millstream dev --demo` shows it at work. Commands that talk to a member use\n" +
+		Description: "`millstream dev --demo` shows it at work. Commands that talk to a node use\n" +
 			"--addr, or else --context, MILLSTREAM_ADDR, MILLSTREAM_CONTEXT, the current context, or " + defaultGRPC + ":\n" +
-			"the address of a gRPC door.",
+			"the address of a gRPC listener.",
 		Writer:                    s.Stdout,
 		ErrWriter:                 s.Stderr,
 		Reader:                    s.Stdin,

@@ -181,14 +181,14 @@ func TestServer(t *testing.T) {
 	dir := t.TempDir()
 	b := inBackground(t, "server", "--data", dir, "--kafka-listen", "127.0.0.1:0", "--grpc-listen", "127.0.0.1:0",
 		"--nats-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0")
-	ready := b.says(`"msg":"member ready".*"http":"([^"]+)"`)
+	ready := b.says(`"msg":"\w+ ready".*"http":"([^"]+)"`)
 	if resp, err := http.Get("http://" + ready + "/readyz"); err != nil || resp.StatusCode != http.StatusOK {
 		t.Errorf("ready: %v, error %v", resp, err)
 	} else {
 		resp.Body.Close()
 		http.DefaultClient.CloseIdleConnections()
 	}
-	env := []string{"MILLSTREAM_ADDR=" + b.says(`"msg":"member ready".*"grpc":"([^"]+)"`)}
+	env := []string{"MILLSTREAM_ADDR=" + b.says(`"msg":"\w+ ready".*"grpc":"([^"]+)"`)}
 	commandLine(t, "a\n", env, "produce", "new").must(t, exitNotFound).says(t, "millstream topic create new")
 	commandLine(t, "", env, "topic", "create", "new").must(t, 0)
 	commandLine(t, "a\n", env, "produce", "new").must(t, 0)

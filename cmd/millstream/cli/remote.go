@@ -20,7 +20,7 @@ const dialTimeout = 3 * time.Second
 
 func addrFlag() urfave.Flag {
 	return &urfave.StringFlag{
-		Name: grpcDoor.flag, Usage: "gRPC `ADDRESS` of a member, or several with commas (" + grpcDoor.variable +
+		Name: grpcDoor.flag, Usage: "gRPC `ADDRESS` of a node, or several with commas (" + grpcDoor.variable +
 			", or else the current context, or " + defaultGRPC + ")",
 	}
 }
@@ -86,12 +86,12 @@ func (s *shell) unanswered(ctx context.Context, addr string, err error) error {
 	if refusal := (*fault.Error)(nil); errors.As(err, &refusal) {
 		why = refusal.Message
 	}
-	f := fail(exitUnreachable, "no member answers at "+addr).because("%s", why).
+	f := fail(exitUnreachable, "no node answers at "+addr).because("%s", why).
 		hint("start one with `millstream dev`, or name another with --%s", grpcDoor.flag)
 	if noun := doorAt(ctx, addr); noun != "" {
-		f.what = addr + " is " + article(noun) + " door"
+		f.what = addr + " is " + article(noun) + " listener"
 		f.because("this command speaks gRPC").
-			hint("--%s with the gRPC door: port %s, unless the member was told another", grpcDoor.flag, portOf(defaultGRPC))
+			hint("--%s with the gRPC listener: port %s, unless the node was told another", grpcDoor.flag, portOf(defaultGRPC))
 		for _, near := range s.beside(addr, grpcDoor) {
 			if grpcBeside(ctx, near, noun, addr) {
 				return f.hint("--%s %s", grpcDoor.flag, near)
@@ -101,8 +101,8 @@ func (s *shell) unanswered(ctx context.Context, addr string, err error) error {
 	}
 	for _, kafka := range s.beside(addr, kafkaDoor) {
 		if doorAt(ctx, kafka) == kafkaDoor.noun {
-			return f.because("a Kafka door answers at %s, but no gRPC door at %s", kafka, addr).
-				hint("--%s with the address of its gRPC door; if it has none, start it with --grpc-listen %s (`millstream dev`: --grpc)",
+			return f.because("a Kafka listener answers at %s, but no gRPC listener at %s", kafka, addr).
+				hint("--%s with the address of its gRPC listener; if it has none, start it with --grpc-listen %s (`millstream dev`: --grpc)",
 					grpcDoor.flag, defaultGRPC)
 		}
 	}

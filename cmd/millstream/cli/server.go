@@ -15,11 +15,11 @@ import (
 
 func (s *shell) serverCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "server", Usage: "run one member",
+		Name: "server", Usage: "run one node",
 		Description: "Options go before the environment (MILLSTREAM_KAFKA_LISTEN and so on), that goes before\n" +
-			"the file, and that before the defaults. A termination signal ends the member in good order.\n" +
-			"Each door may have a TLS of its own, or none: --kafka-tls-cert, --grpc-tls-key, --nats-tls-client-ca, --http-tls-off\n" +
-			"and so on.",
+			"the file, and that before the defaults. A termination signal stops the node cleanly.\n" +
+			"Each listener may have its own TLS settings, or none: --kafka-tls-cert, --grpc-tls-key, --nats-tls-client-ca,\n" +
+			"--http-tls-off and so on.",
 		Flags:  settingFlags(),
 		Action: s.server,
 		Subcommands: []*urfave.Command{
@@ -86,12 +86,12 @@ func (s *shell) serve(ctx context.Context, config *serverConfig, ready func(*clu
 	}
 	ready(m)
 	config.secured.tend(ctx, m, config.member.Logger)
-	config.member.Logger.Info("member stops", "node", uint64(m.ID()))
+	config.member.Logger.Info("node stops", "node", uint64(m.ID()))
 	if err := m.Close(); err != nil {
-		return fail(exitFailure, "the member did not stop in good order").because("%v", err)
+		return fail(exitFailure, "the node did not stop cleanly").because("%v", err)
 	}
 	if err := m.Err(); err != nil {
-		return fail(exitFailure, "the member has ended").because("%v", err)
+		return fail(exitFailure, "the node has ended").because("%v", err)
 	}
 	return nil
 }
@@ -109,7 +109,7 @@ func notStarted(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	f := fail(exitFailure, "the member did not start").because("%v", err)
+	f := fail(exitFailure, "the node did not start").because("%v", err)
 	if addressTaken(err) {
 		f.code = exitConflict
 		f = f.hint("free the port, or name another address: dev has --kafka, --grpc, --nats, --postgres and --http, " +

@@ -84,11 +84,11 @@ var placeSettings = []setting{
 		c.member.DataDir = v
 		return nil
 	}},
-	{"insecure", "false", "allow doors beyond loopback without TLS and logins",
+	{"insecure", "false", "allow listeners beyond loopback without TLS and logins",
 		func(c *serverConfig, v string) error { return takeBool(&c.member.Insecure, v) }},
-	textSetting(listenKey, "host of the doors that have none of their own; 0.0.0.0 is every address of the machine",
+	textSetting(listenKey, "host of the listeners that name none; 0.0.0.0 is every address of the machine",
 		func(c *serverConfig) *string { return &c.listen }),
-	{"kafka.listen", defaultBrokers, "address of the Kafka door; empty closes it",
+	{"kafka.listen", defaultBrokers, "address of the Kafka listener; empty closes it",
 		func(c *serverConfig, v string) error {
 			c.member.Kafka = v
 			return nil
@@ -103,14 +103,14 @@ var placeSettings = []setting{
 		takeAdvertisedListeners},
 	{"kafka.commit_by_topic_id", "false", "announce OffsetCommit version 10, which has topic ids instead of names",
 		func(c *serverConfig, v string) error { return takeBool(&c.member.KafkaCommitByTopicID, v) }},
-	{"grpc.listen", defaultGRPC, "address of the gRPC door; empty closes it",
+	{"grpc.listen", defaultGRPC, "address of the gRPC listener; empty closes it",
 		func(c *serverConfig, v string) error {
 			c.member.GRPC = v
 			return nil
 		}},
 	textSetting("grpc.advertise", "address that is shown for gRPC; empty is the one listened on",
 		func(c *serverConfig) *string { return &c.member.AdvertisedGRPC }),
-	{natsKey, defaultNATS, "address of the NATS door; empty closes it, and so does a default that is in use",
+	{natsKey, defaultNATS, "address of the NATS listener; empty closes it, and so does a default that is in use",
 		func(c *serverConfig, v string) error {
 			c.member.NATS = v
 			return nil
@@ -124,39 +124,39 @@ var placeSettings = []setting{
 			c.member.HTTP = v
 			return nil
 		}},
-	{"http.advertise", "", "address of this member that consumers of the REST proxy are told; empty is the one that they have asked",
+	{"http.advertise", "", "address of this node that consumers of the REST proxy are told; empty is the one that they have asked",
 		func(c *serverConfig, v string) error {
 			c.member.AdvertisedHTTP = v
 			return nil
 		}},
-	{"http.hosts", "", "names that the HTTP door answers to beside addresses and localhost, with commas; empty is any, or none on loopback",
+	{"http.hosts", "", "host names of the HTTP listener beside addresses and localhost, with commas; empty is any, or none on loopback",
 		func(c *serverConfig, v string) error {
 			c.member.HTTPHosts = strings.FieldsFunc(v, func(r rune) bool { return r == ',' || r == ' ' })
 			return nil
 		}},
-	{"join", "", "link addresses of a cluster's members, with commas; a new member joins them, or founds the cluster with them",
+	{"join", "", "link addresses of a cluster's nodes, with commas; a new node joins them, or founds the cluster with them",
 		func(c *serverConfig, v string) error {
 			c.member.Join = strings.FieldsFunc(v, func(r rune) bool { return r == ',' || r == ' ' })
 			return nil
 		}},
-	{"link.listen", "", "address for other members; empty keeps the member alone, or is " + cluster.DefaultLink + " with join",
+	{"link.listen", "", "address for other nodes; empty keeps the node alone, or is " + cluster.DefaultLink + " with join",
 		func(c *serverConfig, v string) error {
 			c.member.Link = v
 			return nil
 		}},
-	{"link.advertise", "", "address that other members are told; empty is the one listened on",
+	{"link.advertise", "", "address that other nodes are told; empty is the one listened on",
 		func(c *serverConfig, v string) error {
 			c.member.AdvertisedLink = v
 			return nil
 		}},
-	{secretKey, "", "what all members know, at least 16 random characters; needed beyond loopback",
+	{secretKey, "", "what all nodes know, at least 16 random characters; needed beyond loopback",
 		func(c *serverConfig, v string) error {
 			c.member.ClusterSecret = v
 			return nil
 		}},
-	textSetting("link.secret_file", "file with that secret, by which it can be changed while members run",
+	textSetting("link.secret_file", "file with that secret, by which it can be changed while nodes run",
 		func(c *serverConfig) *string { return &c.member.ClusterSecretFile }),
-	{"rack", "", "what fails together with this member, a rack or a zone; replicas and standbys are spread over them",
+	{"rack", "", "what fails together with this node, a rack or a zone; replicas and standbys are spread over them",
 		func(c *serverConfig, v string) error {
 			c.member.Rack = v
 			return nil
@@ -169,7 +169,7 @@ var workSettings = []setting{
 		func(c *serverConfig, v string) error { return takeBool(&c.member.AutoCreateTopics, v) }},
 	{"topics.default_partitions", "1", "partitions of a topic whose maker names none",
 		func(c *serverConfig, v string) error { return takeInt(&c.member.DefaultPartitions, v) }},
-	{"topics.default_replicas", "0", "replicas of a topic whose maker names no number; 0 is 3 with three members or more, else 1",
+	{"topics.default_replicas", "0", "replicas of a topic whose maker names no number; 0 is 3 with three nodes or more, else 1",
 		func(c *serverConfig, v string) error { return takeInt(&c.member.DefaultReplicas, v) }},
 	{"tasks.workers", "0", "steps of stream tasks that run at the same time; 0 is one for each processor",
 		func(c *serverConfig, v string) error { return takeInt(&c.member.TaskWorkers, v) }},

@@ -18,7 +18,7 @@ func (s *shell) topicAlterCommand() *urfave.Command {
 		Flags: []urfave.Flag{
 			&urfave.StringSliceFlag{Name: "config", Usage: "`KEY=VALUE` to set; may be repeated"},
 			&urfave.StringSliceFlag{Name: "delete-config", Usage: "`KEY` that gets its default back; may be repeated"},
-			&urfave.IntFlag{Name: "replicas", Usage: "`N` copies of each partition, each on another member: 1, or 3 and more"},
+			&urfave.IntFlag{Name: "replicas", Usage: "`N` copies of each partition, each on another node: 1, or 3 and more"},
 			&urfave.BoolFlag{Name: "dry-run", Usage: "only say whether the change would be taken"},
 			addrFlag(), timeoutFlag(),
 		},

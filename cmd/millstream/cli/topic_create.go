@@ -17,8 +17,8 @@ func (s *shell) topicCreateCommand() *urfave.Command {
 		Name: "create", Usage: "make a topic", ArgsUsage: "NAME",
 		Flags: []urfave.Flag{
 			&urfave.IntFlag{Name: "partitions", Value: 1, Usage: "`N` partitions"},
-			&urfave.IntFlag{Name: "replicas", Value: 1, Usage: "`N` copies of each partition, each on another member",
-				DefaultText: "3 in a cluster of three members or more, else 1"},
+			&urfave.IntFlag{Name: "replicas", Value: 1, Usage: "`N` copies of each partition, each on another node",
+				DefaultText: "3 in a cluster of three nodes or more, else 1"},
 			&urfave.StringSliceFlag{Name: "config", Usage: "`KEY=VALUE` of the topic; may be repeated"},
 			addrFlag(), timeoutFlag(),
 		},

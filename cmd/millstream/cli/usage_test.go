@@ -71,11 +71,11 @@ func TestUsage(t *testing.T) {
 		{"debug dump-lgo", 2, []string{"unknown command", "debug dump-log"}},
 		{"dev --kafka 0.0.0.0:9092", 2, []string{"not a loopback address", "Insecure"}},
 		{"topic ls --addr localhost", 2, []string{`--addr "localhost" is no address`, "--addr host:port"}},
-		{"topic ls --addr 127.0.0.1:1,127.0.0.1:2", 6, []string{"no member answers at 127.0.0.1:1,127.0.0.1:2"}},
-		{"topic ls --brokers 127.0.0.1:9092", 2, []string{"unknown option --brokers", "--addr 127.0.0.1:7070", "gRPC door"}},
+		{"topic ls --addr 127.0.0.1:1,127.0.0.1:2", 6, []string{"no node answers at 127.0.0.1:1,127.0.0.1:2"}},
+		{"topic ls --brokers 127.0.0.1:9092", 2, []string{"unknown option --brokers", "--addr 127.0.0.1:7070", "gRPC listener"}},
 		{"group ls --grpc 127.0.0.1:7070", 2, []string{"unknown option --grpc", "--addr"}},
 		{"doctor --addr 127.0.0.1:8080", 2, []string{"unknown option --addr", "--http"}},
-		{"topic ls --addr 127.0.0.1:1", 6, []string{"no member answers at 127.0.0.1:1", "millstream dev"}},
+		{"topic ls --addr 127.0.0.1:1", 6, []string{"no node answers at 127.0.0.1:1", "millstream dev"}},
 	})
 }
 

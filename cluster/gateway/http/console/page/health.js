@@ -34,7 +34,8 @@ export function healthPage(signal) {
   const ranges = table('Damage', d => d.line, [...place, ['What', 'what', null, 'wrap'], ['Why', 'why', null, 'wrap']],
     'This node has found no damage.');
   const checks = table('Checks of the cluster', c => c.line, [
-    ['Check', 'check'], ['State', 'state', c => badge(c.state, c.state === 'ok' ? undefined : c.state)], ['Finding', 'says', null, 'wrap'],
+    ['Check', 'check', c => c.check === 'members' ? 'nodes' : c.check], // scripts select by the name
+    ['State', 'state', c => badge(c.state, c.state === 'ok' ? undefined : c.state)], ['Finding', 'says', null, 'wrap'],
     ['What to do', 'remedy', c => c.remedy ?? '–', 'wrap minor'],
   ]);
   /** @param {import('./live.js').State} state */
