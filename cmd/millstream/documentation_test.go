@@ -104,7 +104,7 @@ func TestDocumentsNameWhatIsThere(t *testing.T) {
 	for _, text := range h.texts {
 		everything.WriteString(text)
 	}
-	options := optionsIn(everything.String())
+	options := append(optionsIn(everything.String()), "--door", "--members") // aliases that help leaves out
 	keys := firstCells(t, "docs/operating.md", "## Configuration")
 	checked := 0
 	for name, text := range userPages(t) {

@@ -20,7 +20,7 @@ import (
 
 func (s *shell) groupResetCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "reset", Usage: "move the offsets of a group without members, or of a queue; shows what it would do unless --execute",
+		Name: "reset", Usage: "move the offsets of a group without members, or of a queue; a dry run without --execute",
 		ArgsUsage: "NAME",
 		Flags: []urfave.Flag{
 			&urfave.BoolFlag{Name: "to-start", Usage: "to the first record that is there"},
