@@ -18,7 +18,7 @@ import (
 
 func (s *shell) appDescribeCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "describe", Usage: "show an application's sub-topologies, stores and tasks, how far they are behind, and why",
+		Name: "describe", Usage: "show what is wrong with an application, and its sub-topologies, stores, tasks and lag",
 		ArgsUsage: "NAME",
 		Flags: []urfave.Flag{
 			&urfave.BoolFlag{Name: "rows", Usage: "count the rows of its stores, which reads all of them"},
@@ -71,19 +71,19 @@ func (s *shell) describeApp(c *urfave.Context, rows bool, show showDescription) 
 // showApp shows a description for the eye.
 func (s *shell) showApp(d app.Description, g plan.GraphJSON) error {
 	useLabels(&d, g)
+	if err := s.showProblems(d); err != nil {
+		return err
+	}
 	var late, skipped, unmatched, misplaced int64
 	for _, t := range d.Tasks {
 		late, skipped, unmatched, misplaced = late+t.Late, skipped+t.Skipped, unmatched+t.Unmatched, misplaced+t.Misplaced
 	}
-	more := cacheLine(d.Tasks) + jobLines(d.Job) + workersSummary(d.Workers) + blockedLines(d)
+	more := cacheLine(d.Tasks) + jobLine(d.Job) + workersSummary(d.Workers) + waitingLine(d.Tasks)
 	if unmatched > 0 {
 		more += fmt.Sprintf("unmatched   %s found no row in a join\n", count(unmatched, "record"))
 	}
 	if misplaced > 0 {
 		more += fmt.Sprintf("misplaced   %s of joined tables in another partition than the join expects\n", count(misplaced, "key"))
-	}
-	if d.Degraded.Records > 0 {
-		more += fmt.Sprintf("degraded    %s, at %s\n", printable(oneLine(d.Degraded.String())), timeOf(d.Degraded.AtMs))
 	}
 	subs := listing{columns: []string{"sub-topology", "tasks", "inputs", "outputs", "stores"}}
 	for _, sub := range d.Subs {
@@ -96,7 +96,7 @@ func (s *shell) showApp(d app.Description, g plan.GraphJSON) error {
 		"application %s\nstate       %s\ntasks       %d\nlag         %s\nlate        %s\nskipped     %s\n%s",
 		d.Name, d.State, len(d.Tasks), count(d.LagRecords, "offset"), count(late, "record"), count(skipped, "record"), more)
 	for _, l := range []listing{
-		findingsListing(d.Findings), workersListing(d.Workers), hostsListing(d), subs, operatorsListing(g), storesListing(d),
+		workersListing(d.Workers), hostsListing(d), subs, operatorsListing(g), storesListing(d),
 		tasksListing(d.Tasks), loadListing(d.Tasks), timesListing(d.Tasks), errorsListing(d.Tasks),
 	} {
 		if err != nil {
@@ -127,21 +127,16 @@ func cacheLine(tasks []app.TaskDetail) string {
 	return fmt.Sprintf("cache hits  %d%% of %s\n", 100*hits/reads, count(reads, "state read"))
 }
 
-// blockedLines is what blocked actors add to the head of a description. An application of workers has counted them as its problem.
-func blockedLines(d app.Description) string {
-	var actors, messages int64
-	for _, t := range d.Tasks {
-		actors, messages = actors+t.BlockedActors, messages+t.WaitingMessages
+// waitingLine is empty unless messages wait in the store for their actors.
+func waitingLine(tasks []app.TaskDetail) string {
+	var messages int64
+	for _, t := range tasks {
+		messages += t.WaitingMessages
 	}
-	var lines [][2]string
-	if actors > 0 && d.Workers == nil {
-		lines = append(lines, [2]string{"problem", app.BlockedText(actors)},
-			[2]string{"try", "start a fixed version, or see: millstream actor blocked " + d.Name + " TYPE"})
+	if messages == 0 {
+		return ""
 	}
-	if messages > 0 {
-		lines = append(lines, [2]string{"waiting", count(messages, "message") + " for actors that are blocked or catching up"})
-	}
-	return labelledLines(lines)
+	return fmt.Sprintf("waiting     %s for actors that are blocked or catching up\n", count(messages, "message"))
 }
 
 // timesListing shows the watermarks, which record has moved each there and which input holds it back, and what operators have let pass.

@@ -20,13 +20,18 @@ const (
 func findingsListing(findings []app.Finding) listing {
 	l := listing{columns: []string{"slow", "tasks", "why", "try"}}
 	for _, f := range findings {
-		tasks := strings.Join(f.Tasks[:min(len(f.Tasks), maxTasksNamed)], ",")
-		if more := len(f.Tasks) - maxTasksNamed; more > 0 {
-			tasks += fmt.Sprintf(" and %d more", more)
-		}
-		l.rows = append(l.rows, []string{f.Kind, orDash(tasks), printable(f.Text), f.Hint})
+		l.rows = append(l.rows, []string{f.Kind, orDash(someTasks(f.Tasks)), printable(f.Text), f.Hint})
 	}
 	return l
+}
+
+// someTasks names the first tasks, and counts the rest.
+func someTasks(names []string) string {
+	text := strings.Join(names[:min(len(names), maxTasksNamed)], ",")
+	if more := len(names) - maxTasksNamed; more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	return text
 }
 
 // loadListing shows how the tasks have spent their last half minute.

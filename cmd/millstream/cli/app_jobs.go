@@ -42,17 +42,10 @@ func runsOn(j *app.Job, w *app.Workers) string {
 	return count(int64(j.Instances), "job instance")
 }
 
-// jobLines returns what the head of `app describe` says only of a job.
-func jobLines(j *app.Job) string {
+// jobLine returns what the head of `app describe` says only of a job.
+func jobLine(j *app.Job) string {
 	if j == nil {
 		return ""
 	}
-	lines := fmt.Sprintf("runs on     %s\n", runsOn(j, nil))
-	if j.FailedMs != 0 {
-		lines += fmt.Sprintf("failed at   %s\n", timeOf(j.FailedMs))
-	}
-	if j.Error != "" {
-		lines += fmt.Sprintf("error       %s\n", printable(oneLine(j.Error)))
-	}
-	return lines
+	return fmt.Sprintf("runs on     %s\n", runsOn(j, nil))
 }

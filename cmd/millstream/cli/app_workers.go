@@ -58,7 +58,7 @@ func workersSummary(w *app.Workers) string {
 	if w == nil {
 		return ""
 	}
-	return labelledLines([][2]string{{"version", w.Version}, {"owner", w.Owner}, {"problem", w.Problem}, {"error", w.Error}})
+	return labelledLines([][2]string{{"version", w.Version}, {"owner", w.Owner}})
 }
 
 // labelledLines leaves out the labels without a text.
