@@ -12,7 +12,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/seek"
-	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -21,7 +20,8 @@ func (s *shell) consumeCommand() *urfave.Command {
 	return &urfave.Command{
 		Name: "consume", Usage: "print records, and wait for more", ArgsUsage: "TOPIC...",
 		Description: "With --group it shares the topics with other members of the group: with those over gRPC and with those of\n" +
-			"programs that embed a node. A group of Kafka's clients is of another type and does not take it in.",
+			"programs that embed a node. A group of Kafka's clients is of another type and does not take it in.\n" +
+			"It waits up to --timeout for a topic that does not exist yet, except with --exit-at-end.",
 		Flags: []urfave.Flag{
 			&urfave.StringFlag{Name: "offset", Aliases: []string{"o"}, Value: "start",
 				Usage: "`WHERE` to begin: start, end, 42, -10 (the last ten), @-1h, @TIMESTAMP, 5:10 (up to 10)"},
@@ -110,9 +110,13 @@ func (s *shell) consume(c *urfave.Context) error {
 		return err
 	}
 	defer cl.Close()
+	topics, err := s.topicsToConsume(c, cl)
+	if err != nil {
+		return err
+	}
 	k := cl.Consumer(r.sees, client.OnOutOfRange(client.FromEarliest())) // what was trimmed meanwhile is passed over
 	defer k.Close()
-	if err := r.place(c, cl, k, where); err != nil {
+	if err := r.place(c, cl, k, where, topics); err != nil {
 		return err
 	}
 	s.measure(r)
@@ -121,13 +125,9 @@ func (s *shell) consume(c *urfave.Context) error {
 }
 
 // place finds out where every partition begins and ends, and assigns those that have something to give.
-func (r *reading) place(c *urfave.Context, cl *client.Client, k *client.Consumer, where seek.Position) error {
+func (r *reading) place(c *urfave.Context, cl *client.Client, k *client.Consumer, where seek.Position, topics []client.TopicMetadata) error {
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()
-	topics, err := topicsOf(ctx, cl, access.Read, c.Args().Slice())
-	if err != nil {
-		return err
-	}
 	only := c.IntSlice("partition")
 	for _, t := range topics {
 		for _, p := range only {
@@ -136,6 +136,7 @@ func (r *reading) place(c *urfave.Context, cl *client.Client, k *client.Consumer
 			}
 		}
 	}
+	var err error
 	if r.spans, err = spansOf(ctx, cl, where, r.sees, c.Bool("exit-at-end"), topics); err != nil {
 		return err
 	}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/seek"
-	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -41,12 +40,12 @@ func (s *shell) consumeGroup(c *urfave.Context, where seek.Position, r *reading)
 		return err
 	}
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
-	defer cancel()
-	topics, err := topicsOf(ctx, cl, access.Read, c.Args().Slice())
+	topics, err := s.topicsToConsume(c, cl)
 	if err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
+	defer cancel()
 	at := marks{}
 	g, err := cl.Group(ctx, name, c.Args().Slice(), client.WithStart(start), client.WithManualCommit(),
 		client.WithSessionTimeout(groupSession), r.sees, client.OnAssigned(at.assigned))

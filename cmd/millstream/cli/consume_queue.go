@@ -8,7 +8,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/seek"
-	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -28,13 +27,13 @@ func (s *shell) consumeQueue(c *urfave.Context, where seek.Position, r *reading)
 		return err
 	}
 	defer func() { _ = cl.Close() }() // nothing was produced
-	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
-	defer cancel()
-	t, err := topicOf(ctx, cl, access.Read, c.Args().First())
+	topics, err := s.topicsToConsume(c, cl)
 	if err != nil {
 		return err
 	}
-	q := cl.Queue(t.Name, c.String("queue"))
+	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
+	defer cancel()
+	q := cl.Queue(topics[0].Name, c.String("queue"))
 	if err := q.Ensure(ctx, settings); err != nil {
 		return queueRefused(q.Name(), "could not be made", err)
 	}

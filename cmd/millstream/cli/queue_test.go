@@ -90,7 +90,7 @@ func TestQueueNames(t *testing.T) {
 	}
 	cmd("group reset same --to-end --topic b --queue-of a").must(t, exitUsage).says(t, `does not read topic "b"`)
 	cmd("group describe other --queue-of a").must(t, exitNotFound).says(t, `there is no queue "other" of topic "a"`)
-	cmd("consume c --queue same").must(t, exitNotFound).says(t, `no topic "c"`)
+	cmd("consume c --queue same --exit-at-end").must(t, exitNotFound).says(t, `no topic "c"`)
 	cmd("consume a --queue x.y").must(t, exitFailure).says(t, "cannot be the name of a queue")
 	refusals(t, []refusal{
 		{"consume a b --queue q", exitUsage, []string{"one TOPIC"}},
