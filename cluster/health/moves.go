@@ -19,9 +19,9 @@ func (j *checker) moves() {
 	case len(j.Members) < 2 || j.Earlier:
 	case j.Balancer.Mode == broker.LeadersOnly:
 		j.say(Well, "balancer", "millstream cluster balance resume --dry-run",
-			"it moves only leaders, and replaces no node that is away: an earlier release founded this cluster")
+			"the balancer moves only leaders, and replaces no node that is away: an earlier release founded this cluster")
 	case j.Balancer.Mode == broker.Paused:
-		j.say(Well, "balancer", "millstream cluster balance resume", "it is paused, and replaces no node that is away")
+		j.say(Well, "balancer", "millstream cluster balance resume", "the balancer is paused, and replaces no node that is away")
 	}
 }
 

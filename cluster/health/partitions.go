@@ -59,7 +59,7 @@ func (j *checker) lagging() {
 		}
 		j.say(Warning, "replicas", remedy, "%s with replicas that do not keep up%s", count(total, "partition"), some(names, total))
 	} else if j.Offline+j.UnderReplicated == 0 {
-		j.say(Well, "replicas", "", "all keep up")
+		j.say(Well, "replicas", "", "all replicas keep up")
 	}
 }
 

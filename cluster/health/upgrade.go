@@ -20,12 +20,14 @@ func (j *checker) upgrade() {
 	switch {
 	case forNext && len(u.Behind) > 0:
 		j.say(Well, "upgrade", "to keep the way back: millstream cluster upgrade hold",
-			"it is not held: the hold at %s is for the next one%s", u.HeldAt, details)
+			"the upgrade is not held: the hold at %s is for the next one%s", u.HeldAt, details)
 	case forNext:
-		j.say(Well, "upgrade", "to end the hold: millstream cluster upgrade finish", "the next one is held open at %s%s", u.HeldAt, details)
+		j.say(Well, "upgrade", "to end the hold: millstream cluster upgrade finish",
+			"no upgrade is under way; the next one is held open at %s%s", u.HeldAt, details)
 	case u.HeldAt != "":
-		j.say(Well, "upgrade", "when no node needs to go back: millstream cluster upgrade finish", "held open at %s%s", u.HeldAt, details)
+		j.say(Well, "upgrade", "when no node needs to go back: millstream cluster upgrade finish",
+			"the upgrade is held open at %s%s", u.HeldAt, details)
 	case len(u.Behind) > 0:
-		j.say(Well, "upgrade", "to keep the way back: millstream cluster upgrade hold", "it finishes with the last node%s", details)
+		j.say(Well, "upgrade", "to keep the way back: millstream cluster upgrade hold", "the upgrade finishes with the last node%s", details)
 	}
 }

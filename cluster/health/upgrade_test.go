@@ -11,7 +11,7 @@ import (
 
 // Goal: a hold that does not cover an older node is not called a hold of this upgrade. Method: node 1 judges a hold at its own build.
 func TestHoldAtOwnBuild(t *testing.T) {
-	for want, behind := range map[string][]record.MemberID{"it is not held": {2}, "the next one is held": nil, "when no node needs": {1}} {
+	for want, behind := range map[string][]record.MemberID{"is not held": {2}, "the next one is held": nil, "when no node needs": {1}} {
 		o := well(3)
 		o.Upgrade = broker.Upgrade{HeldAt: "its build", ForNext: true, Behind: behind}
 		if got := fmt.Sprint(Judge(o)); !strings.Contains(got, want) {
