@@ -269,7 +269,7 @@ func (c *class) removeDead(sv *survey) (bool, error) {
 		if err != nil || !gone {
 			return done, err
 		}
-		c.s.o.Logger.Info("log bucket removed", "class", c.id.String(), "bucket", h.id.String(), "bytes", bytes)
+		c.s.o.Logger.Debug("log bucket removed", "class", c.id.String(), "bucket", h.id.String(), "bytes", bytes)
 		c.s.o.Observer.bucketRemoved(c.id, bytes)
 		done = true
 	}

@@ -96,7 +96,7 @@ func (c *class) swap(from []source, dead deaths, ks []*compaction) (bool, error)
 		return false, errors.Join(copied.retire(), c.vol.remove(copied.id.String()))
 	}
 	after := copied.weight.made
-	c.s.o.Logger.Info("log bucket rewritten", "class", c.id.String(), "bucket", copied.id.String(), "from", len(old),
+	c.s.o.Logger.Debug("log bucket rewritten", "class", c.id.String(), "bucket", copied.id.String(), "from", len(old),
 		"bytes", before, "kept", after)
 	c.s.o.Observer.bucketRewritten(c.id, before, after)
 	return true, nil

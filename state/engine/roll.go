@@ -87,7 +87,7 @@ func (c *class) roll() error {
 		}
 		c.s.look()
 	})
-	c.s.o.Logger.Info("log bucket rolled", "class", c.id.String(), "bucket", n.id.String())
+	c.s.o.Logger.Debug("log bucket rolled", "class", c.id.String(), "bucket", n.id.String())
 	return nil
 }
 
