@@ -53,7 +53,7 @@ func TestMarkupStaysText(t *testing.T) {
 			t.Fatalf("%q has parsed what a user wrote", page)
 		}
 	}
-	shows("", "client", "reader", "group/")
+	shows("", "client", "group/")
 	shows("groups", "group/")
 	shows("groups/"+url.PathEscape("group/"+markup), "group/", "reader")
 	shows("connectors/toString", "choice ")

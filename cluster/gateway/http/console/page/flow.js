@@ -4,14 +4,15 @@ import {h} from './dom.js';
 import {appFailure} from './findings.js';
 import {bytes, count, cores, many, rate} from './format.js';
 import {graph} from './graph.js';
+import {groupClients} from './group-clients.js';
 import {historyCharts} from './history.js';
 import {lagMs, lagTime, lagTone} from './lag.js';
 import {all, live, sum, topicsOf} from './live.js';
 import {address, loading, card, changed, check, empty, metrics, heading, named, search} from './parts.js';
 
 /** @import {GraphEdge, GraphNode} from './graph.js' */
-/** @import {Edge, State, Transfers} from './live.js' */
-/** @typedef {{nodes: (GraphNode & {rate?: number})[], edges: GraphEdge[]}} Flow */
+/** @import {Edge, Group, State, Transfers} from './live.js' */
+/** @typedef {{nodes: (GraphNode & {rate?: number, clients?: string[]})[], edges: GraphEdge[]}} Flow */
 /** @typedef {Record<string, Edge> | null} Topics */
 
 const maxNodes = 120; // a larger graph is unreadable
@@ -31,16 +32,29 @@ function longestLag(state) {
 }
 
 /**
+ * What a client reads outside its groups. What it reads as a member is drawn as the group's edge.
+ * @param {Transfers} reads
+ * @param {Group[]} groups that the client is or was a member of
+ * @returns {Transfers}
+ */
+function readsOutside(reads, groups) {
+  // An empty group accounts only for a client that has stopped: one that still reads has taken the id of a former member.
+  const outside = Object.entries(reads).filter(([topic, read]) => !groups.some(g => g.topics[topic] && (g.members || !read.rate)));
+  return Object.fromEntries(outside);
+}
+
+/**
  * flowOf lists all nodes and edges. A client that writes and reads is two nodes, so that the flow keeps its direction.
  * @param {State} state
  * @param {boolean} internal
+ * @param {(group: string) => string[]} clientsOf
  * @returns {Flow}
  */
-function flowOf(state, internal) {
+function flowOf(state, internal, clientsOf) {
   /** @type {Flow} */
   const {nodes, edges} = {nodes: [], edges: []};
   const topics = named(internal ? topicsOf(state) : ownTopics(state)), shown = new Set(topics.map(t => t.name));
-  /** @type {(node: GraphNode, reads: Topics, writes?: Topics) => void} */
+  /** @type {(node: Flow['nodes'][0], reads: Topics, writes?: Topics) => void} */
   const add = (node, reads, writes) => {
     const before = edges.length, visible = (/** @type {Topics | undefined} */ map) => named(all(map)).filter(t => shown.has(t.name));
     for (const t of visible(reads)) edges.push({...t, from: `topic ${t.name}`, to: node.id});
@@ -64,13 +78,19 @@ function flowOf(state, internal) {
     const word = failed ? 'failed' : c.degraded ? 'degraded' : c.state.toLowerCase();
     add(node('connector', `${c.type} connector`, c, `${word} · ${c.class}`, failed), reads, writes);
   }
-  for (const g of named(all(state.groups)).filter(g => !g.owner)) add(node('group', 'group', g, many(g.members, 'member')), g.topics);
+  const groups = named(all(state.groups)).filter(g => !g.owner);
+  for (const g of groups) {
+    const clients = g.members ? clientsOf(g.name) : [];
+    add({...node('group', 'group', g, [many(g.members, 'member'), ...clients].join(' · ')), clients}, g.topics);
+  }
+  const memberships = Map.groupBy(groups.flatMap(group => clientsOf(group.name).map(id => ({id, group}))), m => m.id);
   for (const c of named(all(state.clients))) {
     /** @type {(kind: string, map: Transfers) => GraphNode} */
     const client = (kind, map) =>
       ({id: `${kind} ${c.name}`, look: 'client', kind, name: c.name, detail: `${bytes(sum(all(map), 'bytes_rate'))}/s`});
     add(client('producer', c.writes), null, c.writes);
-    add(client('consumer', c.reads), c.reads);
+    const reads = readsOutside(c.reads, (memberships.get(c.name) ?? []).map(m => m.group));
+    add(client('consumer', reads), reads);
   }
   return {nodes, edges};
 }
@@ -84,7 +104,7 @@ function choose({nodes, edges}, text) {
   const from = Map.groupBy(edges, e => e.from), to = Map.groupBy(edges, e => e.to);
   const edgesOf = (/** @type {string} */ id) => [...from.get(id) ?? [], ...to.get(id) ?? []];
   const near = (/** @type {string} */ id) => edgesOf(id).map(e => e.from === id ? e.to : e.from);
-  const graded = nodes.filter(n => n.name.toLowerCase().includes(text)).map(n => {
+  const graded = nodes.filter(n => [n.name, ...n.clients ?? []].some(name => name.toLowerCase().includes(text))).map(n => {
     const own = edgesOf(n.id), troubled = n.tone || own.some(e => e.lag_state === 'stalled');
     // By orders of magnitude, so that the choice does not change with each second.
     return {...n, grade: troubled ? 99 : Math.floor(Math.log10(1 + (n.rate ?? 0) + sum(own, 'rate') + own.length))};
@@ -103,11 +123,12 @@ function choose({nodes, edges}, text) {
 
 /** @param {AbortSignal} signal */
 export function flowPage(signal) {
-  const draw = graph('Flow of records'), charts = historyCharts(signal, 'cluster');
+  const draw = graph('Flow of records'), charts = historyCharts(signal, 'cluster'), clients = groupClients(signal);
   let text = '', internal = false;
   /** @param {State} state */
   const picture = state => {
-    const flow = flowOf(state, internal), chosen = choose(flow, text), left = flow.nodes.length - chosen.length;
+    const flow = flowOf(state, internal, clients.of), chosen = choose(flow, text), left = flow.nodes.length - chosen.length;
+    clients.refresh(state, chosen.filter(n => n.look === 'group').map(n => n.name));
     if (!flow.nodes.length) return empty('Nothing flows yet. ', h('a', {href: '#/topics'}, 'Create a topic'), ' and write to it.');
     return [
       chosen.length ? draw(chosen, flow.edges) : empty('No name matches.'),
