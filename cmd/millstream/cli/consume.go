@@ -125,7 +125,9 @@ func (s *shell) consume(c *urfave.Context) error {
 }
 
 // place finds out where every partition begins and ends, and assigns those that have something to give.
-func (r *reading) place(c *urfave.Context, cl *client.Client, k *client.Consumer, where seek.Position, topics []client.TopicMetadata) error {
+func (r *reading) place(c *urfave.Context, cl *client.Client, k *client.Consumer, where seek.Position,
+	topics []client.TopicMetadata,
+) error {
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()
 	only := c.IntSlice("partition")
