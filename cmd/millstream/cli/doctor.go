@@ -129,7 +129,7 @@ func (e *examination) locate(id string) bool {
 }
 
 // checkLabels is what a table shows for some names of checks. The names stay in JSON and in `--output name`, where scripts select by them.
-var checkLabels = map[string]string{"member": "node", "members": "nodes", "member file": "node file", "doors": "listeners"}
+var checkLabels = map[string]string{"member": "node", "members": "nodes", "member file": "identity", "doors": "listeners"}
 
 // showChecks prints the checks and gives the exit code.
 func (s *shell) showChecks(form string, checks []check) error {

@@ -283,7 +283,7 @@ func TestDoctorRefusals(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "member"), []byte("nobody"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	says(" file " + filepath.Join(dir, "member") + " is damaged")
+	says("member file " + filepath.Join(dir, "member") + " is damaged")
 	dir = filepath.Join(dir, "none")
 	says("cannot be looked at")
 }
