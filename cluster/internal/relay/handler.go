@@ -130,6 +130,10 @@ func (d *handler) work(c actors.Context, j job, inProtobuf bool) {
 	c.Go(func() any {
 		ctx, cancel := context.WithDeadline(parent, j.until())
 		defer cancel()
-		return answered{to: to, m: j.run(ctx, port), inProtobuf: inProtobuf}
+		m := j.run(ctx, port)
+		if parent.Err() != nil { // the caller knows this error, and looks for another host; a canceled context it would pass on
+			m = fault.New(fault.Closing, "the node is shutting down")
+		}
+		return answered{to: to, m: m, inProtobuf: inProtobuf}
 	})
 }

@@ -82,7 +82,8 @@ func (r *Relay) Drain() {
 	}
 }
 
-// Close stops all retries: the node is closing, so they would fail. Pending requests end with the actor system.
+// Close stops all retries, which would fail since the node is closing, and cancels the jobs that run for other nodes.
+// Other pending requests end with the actor system.
 func (r *Relay) Close() {
 	r.closed.Store(true)
 	r.stopJobs()
