@@ -166,7 +166,7 @@ func TestOperatorUpgradesAfterReplacing(t *testing.T) {
 		o.start(n)
 		o.awaitWritable()
 	}
-	o.awaitHealth(0, "it moves only leaders")
+	o.awaitHealth(0, "moves only leaders")
 	o.checkReserve()
 	o.run("cluster drain 1 --wait")
 	o.run("cluster undrain 1")

@@ -53,7 +53,7 @@ func jobProblems(d app.Description) []problem {
 		return nil
 	case d.State == app.Unknown:
 		return []problem{{"the state of the job is unknown", oneLine(d.Job.Error), "look again in a moment, or start an instance"}}
-	case d.Job.State != app.Failed: // the application's state is also failed while an actor is blocked
+	case d.State != app.Failed || d.Job.Instances > 0: // the state is also failed while an actor is blocked
 		return nil
 	}
 	what := "the job has failed"
@@ -65,7 +65,7 @@ func jobProblems(d app.Description) []problem {
 
 func pauseProblems(d app.Description) []problem {
 	if d.State != app.Paused {
-		return nil
+		return leaseProblems(d)
 	}
 	p := problem{what: "the application is paused", remedy: "millstream app resume " + d.Name}
 	// An application that pauses by itself gives the reason as the error of its tasks.
@@ -74,6 +74,20 @@ func pauseProblems(d app.Description) []problem {
 		p.remedy += "; if its inputs have grown, stop it and run: millstream app reset " + d.Name + " --execute"
 	}
 	return []problem{p}
+}
+
+// leaseProblems lists the paused tasks of an application that is not paused. A host pauses its tasks when it cannot renew its lease.
+func leaseProblems(d app.Description) []problem {
+	var paused []app.Task
+	for _, t := range d.Tasks {
+		if t.State == app.TaskPaused {
+			paused = append(paused, t.Task)
+		}
+	}
+	if len(paused) == 0 {
+		return nil
+	}
+	return []problem{{what: "paused until the host has renewed its lease: " + taskNames(paused), remedy: "millstream cluster health"}}
 }
 
 // workerProblems gives a remedy to each part of Workers.Problem, which is the only place where a node reports them.

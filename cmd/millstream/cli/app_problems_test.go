@@ -68,6 +68,11 @@ var describedProblems = map[string]app.Description{
 	"problem the job has failed at 1970-01-01T00:00:01Z error it died try…millstream app forget shop": {
 		State: app.Failed, Job: &app.Job{State: app.Failed, Error: "it died", FailedMs: 1000},
 	},
+	"problem 1 actor is blocked try start a fixed version": {
+		State: app.Failed, Job: &app.Job{State: app.Failed, Instances: 1}, Tasks: []app.TaskDetail{{Task: app.Task{BlockedActors: 1}}},
+	},
+	"problem paused until the host has renewed its lease: task 0_1 try millstream cluster health": withTasks(app.Running,
+		app.Task{State: app.TaskRunning}, app.Task{State: app.TaskPaused}),
 	"problem the state of the job is unknown": {State: app.Unknown, Job: &app.Job{State: app.Unknown}},
 	"problem node 2 does not report error timeout try millstream cluster health application": {
 		Hosts: []app.Host{{Member: 1}, {Member: 2, Error: "timeout"}},
