@@ -2,6 +2,7 @@ package relay
 
 import (
 	"context"
+	"errors"
 
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -131,8 +132,8 @@ func (d *handler) work(c actors.Context, j job, inProtobuf bool) {
 		ctx, cancel := context.WithDeadline(parent, j.until())
 		defer cancel()
 		m := j.run(ctx, port)
-		if parent.Err() != nil { // the caller knows this error, and looks for another host; a canceled context it would pass on
-			m = fault.New(fault.Closing, "the node is shutting down")
+		if err, failed := m.(error); failed && errors.Is(err, context.Canceled) && parent.Err() != nil {
+			m = fault.New(fault.Closing, "the node is shutting down") // the caller then looks for another host
 		}
 		return answered{to: to, m: m, inProtobuf: inProtobuf}
 	})

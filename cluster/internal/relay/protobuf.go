@@ -4,8 +4,8 @@ package relay
 // system selects a codec by the type of a message, so the second form of M is the type protobuf[M]. Only forward and the handler see
 // that type; all other code works with M.
 //
-// A node sends a request as Protobuf if its metadata table says that every node decodes it, and that no upgrade is held open. A
-// handler responds in the form of the request, whatever its own table says. For a commit that node 1 forwards to node 2:
+// A node sends a request as Protobuf if its metadata table says that every node decodes it, and that no upgrade from 0.3.0 is held
+// open. A handler responds in the form of the request, whatever its own table says. For a commit that node 1 forwards to node 2:
 //
 //	node 3 runs 0.3.0       commit, 137 →             ← responses[itemError], 136
 //	node 3 is upgraded      protobuf[commit], 244 →   ← protobuf[responses[itemError]], 243
@@ -22,6 +22,7 @@ package relay
 import (
 	"reflect"
 	"time"
+	"unicode/utf8"
 
 	"google.golang.org/protobuf/proto"
 
@@ -137,17 +138,45 @@ func unwrapProtobuf(m any) (_ any, inProtobuf bool) {
 func (r *Relay) forward(to route, deadline time.Time, q any, done func(any, error)) {
 	wrap := protobufWrappers[reflect.TypeOf(q)]
 	if wrap == nil || !r.maySendProtobuf() {
-		r.handler(to).Ask(deadline, q, done)
+		r.forwardAsIs(to, deadline, q, done)
 		return
 	}
 	r.handler(to).Ask(deadline, wrap(q), func(m any, err error) {
 		if fault.CodeOf(err) == fault.UnsupportedVersion { // the node may have gone back to 0.3.0
-			r.handler(to).Ask(deadline, q, done)
+			r.forwardAsIs(to, deadline, q, done)
 			return
 		}
 		m, _ = unwrapProtobuf(m)
 		done(m, err)
 	})
+}
+
+// forwardAsIs sends a request in its first form. JSON replaces bytes that are not UTF-8, so the coordinator would take such a name
+// for that of another group or producer.
+func (r *Relay) forwardAsIs(to route, deadline time.Time, q any, done func(any, error)) {
+	if name := coordinatedName(q); !utf8.ValidString(name) {
+		done(nil, fault.New(fault.InvalidRequest, "%.80q is not UTF-8, so its request cannot be forwarded to node %d", name, to.member).
+			WithHint("give groups and transactional ids names in UTF-8"))
+		return
+	}
+	r.handler(to).Ask(deadline, q, done)
+}
+
+// coordinatedName is the group or transactional id under which a request creates or reads state; empty for other requests.
+func coordinatedName(q any) string {
+	switch q := q.(type) {
+	case commit:
+		return q.Commit.Group
+	case commitGroup:
+		return q.Commit.Group
+	case committed:
+		return q.Query.Group
+	case joinGroup:
+		return q.Group
+	case initProducer:
+		return *q.Init.TransactionalID
+	}
+	return ""
 }
 
 // protobufGate is the result of maySendProtobuf for one table. It is kept because the check sorts the nodes, and formats an error for

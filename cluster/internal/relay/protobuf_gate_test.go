@@ -15,6 +15,7 @@ import (
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/fault"
 	letterv1 "github.com/millstream-io/millstream/proto/letter/v1"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/query"
@@ -222,6 +223,22 @@ func TestResponseHasTheFormOfItsRequest(t *testing.T) {
 				if m := <-got; m != want {
 					t.Errorf("oldest build %d: %T got %#v", oldest, q, m)
 				}
+			}
+		}
+	})
+}
+
+// Goal: a group's name is never changed on its way. Method: commit under a name that is not UTF-8, with both forms.
+func TestInvalidNameIsNotSentAsJSON(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t, Options{}, on(2))
+		w.hasInternalTopics.Store(true)
+		for build, want := range map[uint32]fault.Code{meta.BeforeHolds: fault.InvalidRequest, meta.Newest: fault.None} {
+			w.table.Store(tableOfBuilds(0, meta.Newest, meta.Newest, build))
+			answer := make(chan error, 1)
+			w.members[1].Relay.Commit(broker.Commit{Group: "g\xff", Deadline: time.Now().Add(time.Minute)}, func(err error) { answer <- err })
+			if err := <-answer; fault.CodeOf(err) != want {
+				t.Errorf("with a node of version %d: %v", build, err)
 			}
 		}
 	})

@@ -1,7 +1,7 @@
 package dispatch
 
 // The Dispatcher is the side of the actor that callers see. It runs on their goroutines, and does what the actor must
-// not: it waits, and it encodes the batches for other nodes.
+// not: it waits, and it encodes the batches for other nodes. The actor only encodes the results that go back to them.
 //
 // Run offers a batch to the actor until it has a response. The actor responds to an offer in one of three ways:
 //
