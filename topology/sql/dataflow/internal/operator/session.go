@@ -12,21 +12,29 @@ import (
 // A session is a run of rows with one key, in which no two neighbours in time are more than a gap apart. The gap is
 // rel.Window.SizeMs. A row that arrives out of order can join two sessions, so their bounds are never fixed in advance.
 // There are two ways to compute them:
-//   - SessionBounds is for a query that needs the rows. An Over stores them all, and computes the bounds again.
-//   - Session is for an aggregate of each session. The DSL's session store has one state row for each, and merges
-//     sessions. The rows themselves are not stored.
+//   - Session is for a GROUP BY of each session, over an input without retractions whose time column is its event time.
+//     The DSL's session store has one state row for each session, and merges sessions. The rows themselves are not
+//     stored, so a session never splits.
+//   - SessionBounds is for every other query. An Over stores all rows, and computes the bounds again after each change.
 //
 // Example: with a gap of 10, rows at the times 0, 8 and 25 form the sessions [0, 18) and [25, 35), whose count(*) are 2
 // and 1. A row at 16 joins them into [0, 35). SessionBounds then gives all four rows those bounds. Session merges the two
 // counts and adds the row, which gives 4.
 //
 // This file only computes; dataflow/session.go connects it. What comes out:
-//   - With SessionBounds, each row whose bounds have changed is updated. No row is late, because all rows are kept.
-//   - With Session, a session that grows or merges is retracted, and then its successor is added: above, the counts 2
-//     and 1 go, and 4 comes. A query that emits only final results emits a session once, when it closes.
-//   - For Session, a session closes when stream time passes its last row plus the gap and the grace period. A row
-//     within or before a closed session of its key is late, and so is one whose own session would close at once. It
-//     is counted and changes nothing: topology.AggregateSessions never passes it to Add.
+//   - With SessionBounds, each row whose bounds have changed is updated. Retracting the row at 16 splits the session
+//     again. No row is late and no session closes, because all rows are kept.
+//   - With Session, a session that gets a row or merges is retracted, and then its successor is added: above, the counts
+//     2 and 1 go, and 4 comes. With EMIT FINAL a session is emitted once, when it closes.
+//
+// Late rows exist only for Session. A session closes when the task's stream time, which follows the event times of all
+// its keys, is greater than the session's last row + gap + the query's grace period. The first rule that fits decides:
+//  1. A row at or before the last row of a closed session of its key is late.
+//  2. A row within a gap of an open session joins it, however old the row is.
+//  3. Any other row starts a session, or is late if that session would be closed already.
+//
+// So with a gap of 10, no grace and stream time 120, a row at 108 joins an open session that starts at 115, and is late
+// without one. A late row changes no result, and goes to the count of late records: Add never sees it.
 //
 // Special cases:
 //   - Rows that are exactly one gap apart are in one session, although the first alone would end at the second.
@@ -37,7 +45,8 @@ import (
 //   - That list is a part of one stored value. Beyond expr.MaxCollectedBytes it is dropped, and the call's result is NULL
 //     from then on, also in every session that this one merges into.
 
-// SessionBounds returns an Over.Compute that gives each row the start and the end of its session. No time may be NULL.
+// SessionBounds returns an Over.Compute that gives each row the start and the end of its session. The rows must be sorted by
+// time, and no time may be NULL.
 func SessionBounds(w *rel.Window) func([]row.Row) ([]row.Row, error) {
 	return func(rows []row.Row) ([]row.Row, error) {
 		all := make([]row.Row, len(rows))
@@ -65,7 +74,7 @@ func SessionEnd(w *rel.Window, lastMs int64) row.Value {
 }
 
 // Session computes aggregates whose whole state is one row, so that two sessions can merge. That row starts with the values of the
-// key, as each input row does. It is immutable.
+// key, as each input row does. Add and Merge change that row; the Session itself is immutable.
 type Session struct {
 	Width   int
 	keys    int
