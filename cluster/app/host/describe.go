@@ -263,8 +263,8 @@ func (h *Host) committed(ctx context.Context, who caller.Who, name string, parts
 		if err = first(err, c.Err); !fault.CodeOf(err).Retryable() || !h.c.Now().Before(by) {
 			return c.Positions, err
 		}
-		if backoff.Sleep(ctx, coordinatorBackoff) != nil {
-			return nil, err
+		if ended := backoff.Sleep(ctx, coordinatorBackoff); ended != nil {
+			return nil, fmt.Errorf("%w: %w", err, ended)
 		}
 	}
 }

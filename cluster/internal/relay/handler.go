@@ -3,11 +3,13 @@ package relay
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/query"
 )
 
 // KindName is the actor kind of the handlers of forwarded requests.
@@ -132,9 +134,20 @@ func (d *handler) work(c actors.Context, j job, inProtobuf bool) {
 		ctx, cancel := context.WithDeadline(parent, j.until())
 		defer cancel()
 		m := j.run(ctx, port)
-		if err, failed := m.(error); failed && errors.Is(err, context.Canceled) && parent.Err() != nil {
+		if parent.Err() != nil && wasCanceled(m) {
 			m = fault.New(fault.Closing, "the node is shutting down") // the caller then looks for another host
 		}
 		return answered{to: to, m: m, inProtobuf: inProtobuf}
 	})
+}
+
+// wasCanceled reports whether the result of a job, or a part of it, is the end of its context.
+func wasCanceled(result any) bool {
+	switch result := result.(type) {
+	case error:
+		return errors.Is(result, context.Canceled)
+	case rowAnswers:
+		return slices.ContainsFunc(result.All, func(a query.Answer) bool { return errors.Is(a.Err, context.Canceled) })
+	}
+	return false
 }

@@ -154,29 +154,14 @@ func (r *Relay) forward(to route, deadline time.Time, q any, done func(any, erro
 // forwardAsIs sends a request in its first form. JSON replaces bytes that are not UTF-8, so the coordinator would take such a name
 // for that of another group or producer.
 func (r *Relay) forwardAsIs(to route, deadline time.Time, q any, done func(any, error)) {
-	if name := coordinatedName(q); !utf8.ValidString(name) {
-		done(nil, fault.New(fault.InvalidRequest, "%.80q is not UTF-8, so its request cannot be forwarded to node %d", name, to.member).
-			WithHint("give groups and transactional ids names in UTF-8"))
-		return
+	for _, name := range coordinatedNames(q) {
+		if !utf8.ValidString(name) {
+			done(nil, fault.New(fault.InvalidRequest, "%.80q is not UTF-8, so its request cannot be forwarded to node %d", name, to.member).
+				WithHint("give groups and transactional ids names in UTF-8"))
+			return
+		}
 	}
 	r.handler(to).Ask(deadline, q, done)
-}
-
-// coordinatedName is the group or transactional id under which a request creates or reads state; empty for other requests.
-func coordinatedName(q any) string {
-	switch q := q.(type) {
-	case commit:
-		return q.Commit.Group
-	case commitGroup:
-		return q.Commit.Group
-	case committed:
-		return q.Query.Group
-	case joinGroup:
-		return q.Group
-	case initProducer:
-		return *q.Init.TransactionalID
-	}
-	return ""
 }
 
 // protobufGate is the result of maySendProtobuf for one table. It is kept because the check sorts the nodes, and formats an error for

@@ -228,7 +228,8 @@ func TestResponseHasTheFormOfItsRequest(t *testing.T) {
 	})
 }
 
-// Goal: a group's name is never changed on its way. Method: commit under a name that is not UTF-8, with both forms.
+// Goal: a group's name is never changed on its way. Method: commit under a name that is not UTF-8, with both forms, and delete
+// that group, which is always JSON.
 func TestInvalidNameIsNotSentAsJSON(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, Options{}, on(2))
@@ -240,6 +241,11 @@ func TestInvalidNameIsNotSentAsJSON(t *testing.T) {
 			if err := <-answer; fault.CodeOf(err) != want {
 				t.Errorf("with a node of version %d: %v", build, err)
 			}
+		}
+		deleted := make(chan []error, 1)
+		w.members[1].Relay.DeleteGroups(broker.Who{}, []string{"g\xff"}, time.Now().Add(time.Minute), func(errs []error) { deleted <- errs })
+		if errs := <-deleted; fault.CodeOf(errs[0]) != fault.InvalidRequest {
+			t.Errorf("deleting the group: %v", errs[0])
 		}
 	})
 }
