@@ -53,7 +53,7 @@ func jobProblems(d app.Description) []problem {
 		return nil
 	case d.State == app.Unknown:
 		return []problem{{"the state of the job is unknown", oneLine(d.Job.Error), "look again in a moment, or start an instance"}}
-	case d.State != app.Failed || d.Job.Instances > 0: // the state is also failed while an actor is blocked
+	case d.State != app.Failed || d.Job.Instances > 0: // a blocked actor also makes the state failed, but a failed job has no instances
 		return nil
 	}
 	what := "the job has failed"
@@ -64,19 +64,22 @@ func jobProblems(d app.Description) []problem {
 }
 
 func pauseProblems(d app.Description) []problem {
-	if d.State != app.Paused {
+	// An application that pauses by itself gives the reason as the error of its tasks.
+	explained := slices.IndexFunc(d.Tasks, func(t app.TaskDetail) bool { return t.State == app.TaskPaused && t.Error != "" })
+	pausedAndFailed := d.State == app.Failed && explained >= 0
+	if d.State != app.Paused && !pausedAndFailed {
 		return leaseProblems(d)
 	}
 	p := problem{what: "the application is paused", remedy: "millstream app resume " + d.Name}
-	// An application that pauses by itself gives the reason as the error of its tasks.
-	if at := slices.IndexFunc(d.Tasks, func(t app.TaskDetail) bool { return t.State == app.TaskPaused && t.Error != "" }); at >= 0 {
-		p.err = oneLine(d.Tasks[at].Error)
+	if explained >= 0 {
+		p.err = oneLine(d.Tasks[explained].Error)
 		p.remedy += "; if its inputs have grown, stop it and run: millstream app reset " + d.Name + " --execute"
 	}
 	return []problem{p}
 }
 
 // leaseProblems lists the paused tasks of an application that is not paused. A host pauses its tasks when it cannot renew its lease.
+// They also look like this for a moment after a resume.
 func leaseProblems(d app.Description) []problem {
 	var paused []app.Task
 	for _, t := range d.Tasks {
@@ -84,10 +87,15 @@ func leaseProblems(d app.Description) []problem {
 			paused = append(paused, t.Task)
 		}
 	}
-	if len(paused) == 0 {
+	failureHidesPause := d.Workers != nil && d.State == app.Failed
+	if len(paused) == 0 || failureHidesPause {
 		return nil
 	}
-	return []problem{{what: "paused until the host has renewed its lease: " + taskNames(paused), remedy: "millstream cluster health"}}
+	p := problem{what: "paused, probably until the host has renewed its lease: " + taskNames(paused), remedy: "millstream cluster health"}
+	if d.Job != nil {
+		p.remedy = "read the log of the job's instance"
+	}
+	return []problem{p}
 }
 
 // workerProblems gives a remedy to each part of Workers.Problem, which is the only place where a node reports them.

@@ -55,6 +55,8 @@ var describedProblems = map[string]app.Description{
 	"problem the application is paused try millstream app resume shop application": withTasks(app.Paused, app.Task{State: app.TaskPaused}),
 	"problem the application is paused error in has grown try…millstream app reset shop --execute": withTasks(app.Paused,
 		app.Task{State: app.TaskPaused, Error: "in has grown"}),
+	"problem the application is paused error in has grown…problem 1 actor is blocked": withTasks(app.Failed,
+		app.Task{State: app.TaskPaused, Error: "in has grown", BlockedActors: 1}),
 
 	"problem 2 actors are blocked…millstream actor blocked shop TYPE": withTasks(app.Failed, app.Task{BlockedActors: 2}),
 	"problem 1 actor is blocked…millstream actor blocked shop cart application…millstream app skip shop": withWorkers(app.NodeWorkers{
@@ -71,7 +73,7 @@ var describedProblems = map[string]app.Description{
 	"problem 1 actor is blocked try start a fixed version": {
 		State: app.Failed, Job: &app.Job{State: app.Failed, Instances: 1}, Tasks: []app.TaskDetail{{Task: app.Task{BlockedActors: 1}}},
 	},
-	"problem paused until the host has renewed its lease: task 0_1 try millstream cluster health": withTasks(app.Running,
+	"problem paused, probably until the host has renewed its lease: task 0_1 try millstream cluster health": withTasks(app.Running,
 		app.Task{State: app.TaskRunning}, app.Task{State: app.TaskPaused}),
 	"problem the state of the job is unknown": {State: app.Unknown, Job: &app.Job{State: app.Unknown}},
 	"problem node 2 does not report error timeout try millstream cluster health application": {
