@@ -70,7 +70,7 @@ var describedProblems = map[string]app.Description{
 	"problem the job has failed at 1970-01-01T00:00:01Z error it died try…millstream app forget shop": {
 		State: app.Failed, Job: &app.Job{State: app.Failed, Error: "it died", FailedMs: 1000},
 	},
-	"problem 1 actor is blocked try start a fixed version": {
+	"problem 1 actor is blocked…try start a fixed version": {
 		State: app.Failed, Job: &app.Job{State: app.Failed, Instances: 1}, Tasks: []app.TaskDetail{{Task: app.Task{BlockedActors: 1}}},
 	},
 	"problem paused, probably until the host has renewed its lease: task 0_1 try millstream cluster health": withTasks(app.Running,
