@@ -23,7 +23,7 @@ func Lock(dir string) (*dirlock.Lock, error) {
 	l, err := dirlock.Take(filepath.Join(dir, lockFileName))
 	if errors.Is(err, dirlock.ErrTaken) {
 		return nil, fault.New(fault.PolicyViolation, "data directory %s is in use by another node", dir).
-			WithHint("stop it first, or give this one a directory of its own")
+			WithHint("stop that node first; two nodes need a directory each")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("lock data directory %s: %w", dir, err)

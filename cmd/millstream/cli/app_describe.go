@@ -94,7 +94,8 @@ func (s *shell) showApp(d app.Description, g plan.GraphJSON) error {
 	}
 	_, err := fmt.Fprintf(s.Stdout,
 		"application %s\nstate       %s\ntasks       %d\nlag         %s\nlate        %s\nskipped     %s\n%s",
-		d.Name, d.State, len(d.Tasks), count(d.LagRecords, "offset"), count(late, "record"), count(skipped, "record"), more)
+		d.Name, d.State, len(d.Tasks), count(d.LagRecords, "offset"), count(late, "record"),
+		count(skipped, "record")+skipReasons(d.Tasks), more)
 	for _, l := range []listing{
 		workersListing(d.Workers), hostsListing(d), subs, operatorsListing(g), storesListing(d),
 		tasksListing(d.Tasks), loadListing(d.Tasks), timesListing(d.Tasks), errorsListing(d.Tasks),
@@ -365,4 +366,21 @@ func (s *shell) appReset(c *urfave.Context) error {
 		}
 		return nil
 	})
+}
+
+// skipReasons says why records were skipped, since some reasons, such as a repeated call, lose nothing.
+func skipReasons(tasks []app.TaskDetail) string {
+	var reasons []string
+	for _, t := range tasks {
+		for _, p := range t.Passed {
+			if p.Why != app.Late && !slices.Contains(reasons, p.Why) {
+				reasons = append(reasons, p.Why)
+			}
+		}
+	}
+	if len(reasons) == 0 {
+		return ""
+	}
+	slices.Sort(reasons)
+	return " (" + oneLine(strings.Join(reasons, "; ")) + ")"
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sort"
@@ -21,11 +22,17 @@ func arrange(app *urfave.App, words []string) ([]string, error) {
 	}
 	flags, commands := app.Flags, app.Commands
 	var out, early []string // commands, and options that stand before one
+	var mistyped error      // the previous word is an unknown option, so this one may be its value
 	path, help := app.Name, false
 	for len(words) > 0 && len(commands) > 0 && words[0] != "--" {
 		w := words[0]
 		if strings.HasPrefix(w, "-") && w != "-" {
-			n := min(optionWords(flagsBelow(flags, commands), w), len(words))
+			known := flagsBelow(flags, commands)
+			mistyped = nil
+			if _, ok := known[strings.TrimPrefix(w, "--")]; !ok && strings.HasPrefix(w, "--") && w != "--help" && !strings.Contains(w, "=") {
+				mistyped = unknownFlag(path, w, flagTable(flags))
+			}
+			n := min(optionWords(known, w), len(words))
 			early, words = append(early, words[:n]...), words[n:]
 			continue
 		}
@@ -36,9 +43,9 @@ func arrange(app *urfave.App, words []string) ([]string, error) {
 		}
 		c := findCommand(commands, w)
 		if c == nil {
-			return nil, unknownCommand(path, w, commands)
+			return nil, cmp.Or(mistyped, unknownCommand(path, w, commands))
 		}
-		out = append(out, w)
+		out, mistyped = append(out, w), nil
 		path += " " + w
 		flags, commands = c.Flags, visible(c.Subcommands)
 		if c.SkipFlagParsing {
@@ -198,6 +205,9 @@ func unknownCommand(path, word string, commands []*urfave.Command) error {
 	return f
 }
 
+// maxListedOptions is how many options an error lists.
+const maxListedOptions = 40
+
 func unknownFlag(path, word string, known map[string]bool) error {
 	var names []string
 	for n := range known {
@@ -209,6 +219,9 @@ func unknownFlag(path, word string, known map[string]bool) error {
 	name, _, _ := strings.Cut(strings.TrimLeft(word, "-"), "=")
 	f := usage("unknown option %s", strings.SplitN(word, "=", 2)[0]).
 		because("%s knows: --%s", path, strings.Join(names, ", --")).hint("%s --help", path)
+	if len(names) > maxListedOptions {
+		f = f.because("it is none of the %d options of %s", len(names), path)
+	}
 	if n := spelling.Close(name, names); n != "" {
 		f.hint("--%s", n)
 	}

@@ -68,7 +68,7 @@ func (s *shell) configured(all []origin) (*serverConfig, error) {
 	config.member.Backup, config.member.Program = config.backup, describeProgram(all)
 	s.proxyKeys(&config.member.Security.OAuth)
 	if err := config.member.Validate(); err != nil {
-		return nil, usage("the configuration does not hold").because("%v", err)
+		return nil, usage("the configuration does not hold").because("%s", strings.Join(settingFaults(err, all), "; "))
 	}
 	return config, s.headless(config.member.SQL, config.sqlFile)
 }
@@ -113,7 +113,7 @@ func notStarted(ctx context.Context, err error) error {
 	if addressTaken(err) {
 		f.code = exitConflict
 		f = f.hint("free the port, or name another address: dev has --kafka, --grpc, --nats, --postgres and --http, " +
-			"server --kafka-listen, --grpc-listen, --nats-listen, --postgres-listen and --http-listen")
+			"server --kafka-listen, --grpc-listen, --nats-listen, --postgres-listen, --http-listen and --link-listen")
 	}
 	return f
 }

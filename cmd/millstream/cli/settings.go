@@ -504,7 +504,7 @@ func typed(all []origin) (*serverConfig, error) {
 		}
 	}
 	if err := c.member.Validate(); err != nil {
-		faults = append(faults, strings.Split(err.Error(), "\n")...)
+		faults = append(faults, settingFaults(err, all)...)
 	}
 	if len(faults) > 0 {
 		return nil, usage("the configuration does not hold").because("%s", strings.Join(faults, "; ")).

@@ -1,0 +1,29 @@
+package cli
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster"
+)
+
+// Goal: a value that the node rejects is reported by its setting. Method: one such option, and every pair of the table.
+func TestFaultsNameSettings(t *testing.T) {
+	commandLine(t, "", nil, "server", "check-config", "--data", "d", "--tasks-workers", "-3").must(t, 2).
+		says(t, "tasks.workers (option --tasks-workers): -3")
+	for field, key := range settingOfField {
+		if !slices.ContainsFunc(settings, func(s setting) bool { return s.key == key }) {
+			t.Errorf("there is no setting %s", key)
+		}
+		in := reflect.TypeFor[cluster.Config]()
+		for name := range strings.SplitSeq(field, ".") {
+			f, ok := in.FieldByName(name)
+			if !ok {
+				t.Fatalf("there is no field %s", field)
+			}
+			in = f.Type
+		}
+	}
+}
