@@ -85,7 +85,7 @@ type Peers struct {
 
 // New returns peers that are not connected yet.
 func New(c Config) *Peers {
-	p := &Peers{c: c, self: c.Standing.Identity.Member, metadata: c.Standing.Identity.Metadata, known: map[record.MemberID]string{}}
+	p := &Peers{c: c, self: c.Standing.Member, metadata: c.Standing.Metadata, known: map[record.MemberID]string{}}
 	for _, n := range c.Standing.Neighbours {
 		p.known[n.Member] = n.Address
 	}
@@ -107,7 +107,7 @@ func (p *Peers) Open(open func(link.Options) (link.Link, error), o link.Options,
 			return err
 		}
 	}
-	o.Cluster, o.Member, o.Contact = p.c.Standing.Identity.Cluster, p.self, p.c.Standing.Contact
+	o.Cluster, o.Member, o.Contact = p.c.Standing.Cluster, p.self, p.c.Standing.Contact
 	o.Start, o.Life, o.Versions = p.c.Start, p.c.Life, Versions()
 	o.Urgent, o.Now = p.metadata, p.c.Now
 	o.Addresses, o.Admit, o.Refused = p.addresses, p.admit, p.refused

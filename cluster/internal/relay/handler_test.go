@@ -61,7 +61,7 @@ func TestClosingAnswersCanceledJobs(t *testing.T) {
 				answer <- err
 			})
 			synctest.Wait()
-			node.Relay.Close()
+			node.Close()
 			if err := <-answer; fault.CodeOf(err) != c.want {
 				t.Errorf("%s: %v, want code %v", name, err, c.want)
 			}

@@ -237,13 +237,13 @@ func TestInvalidNameIsNotSentAsJSON(t *testing.T) {
 		for build, want := range map[uint32]fault.Code{meta.BeforeHolds: fault.InvalidRequest, meta.Newest: fault.None} {
 			w.table.Store(tableOfBuilds(0, meta.Newest, meta.Newest, build))
 			answer := make(chan error, 1)
-			w.members[1].Relay.Commit(broker.Commit{Group: "g\xff", Deadline: time.Now().Add(time.Minute)}, func(err error) { answer <- err })
+			w.members[1].Commit(broker.Commit{Group: "g\xff", Deadline: time.Now().Add(time.Minute)}, func(err error) { answer <- err })
 			if err := <-answer; fault.CodeOf(err) != want {
 				t.Errorf("with a node of version %d: %v", build, err)
 			}
 		}
 		deleted := make(chan []error, 1)
-		w.members[1].Relay.DeleteGroups(broker.Who{}, []string{"g\xff"}, time.Now().Add(time.Minute), func(errs []error) { deleted <- errs })
+		w.members[1].DeleteGroups(broker.Who{}, []string{"g\xff"}, time.Now().Add(time.Minute), func(errs []error) { deleted <- errs })
 		if errs := <-deleted; fault.CodeOf(errs[0]) != fault.InvalidRequest {
 			t.Errorf("deleting the group: %v", errs[0])
 		}

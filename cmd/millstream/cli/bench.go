@@ -228,7 +228,7 @@ func (b *bench) failed(what string, err error) error {
 		}
 		return f.hint("millstream topic create %s, or leave it out", b.topic)
 	case exitUnreachable:
-		f.hint("start a node with `millstream dev`, or name another with --%s", flag)
+		f = f.hint("start a node with `millstream dev`, or name another with --%s", flag)
 	}
 	return f
 }

@@ -90,7 +90,7 @@ func (s *shell) unanswered(ctx context.Context, addr string, err error) error {
 		hint("start one with `millstream dev`, or name another with --%s", grpcDoor.flag)
 	if noun := doorAt(ctx, addr); noun != "" {
 		f.what = addr + " is " + article(noun) + " listener"
-		f.because("this command speaks gRPC").
+		f = f.because("this command speaks gRPC").
 			hint("--%s with the gRPC listener: port %s, unless the node was told another", grpcDoor.flag, portOf(defaultGRPC))
 		for _, near := range s.beside(addr, grpcDoor) {
 			if grpcBeside(ctx, near, noun, addr) {
