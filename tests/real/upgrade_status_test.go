@@ -41,17 +41,19 @@ func TestUpgradeFromReleaseKeepsReadersWarned(t *testing.T) {
 		}, "%s to give %q: %s", text, part, &got)
 	}
 	old := sqlUser{c.Servers[1], t}
-	old.sql("CREATE STREAM a (id INT) WITH (PARTITIONS = 1); CREATE STREAM b (id INT) WITH (PARTITIONS = 1)")
+	// A connector's name decides which node its task prefers. These prefer nodes 2 and 3, so neither moves to the upgraded node 1.
+	connectors := []string{"c", "d"}
+	old.sql("CREATE STREAM c (id INT) WITH (PARTITIONS = 1); CREATE STREAM d (id INT) WITH (PARTITIONS = 1)")
 	c.Servers[0].Stop()
-	for _, name := range []string{"a", "b"} {
+	for _, name := range connectors {
 		old.sql(fmt.Sprintf(`CREATE SOURCE CONNECTOR %s WITH ('connector.class' = 'sql-source', 'connection.url' = 'sqlite:empty.db',
 			'query' = 'SELECT 1 AS id', 'incrementing.column.name' = 'id', 'topic.prefix' = '%[1]s')`, name))
 		says(1, "SELECT * FROM "+name, `{"id":1}`)
 	}
 	builds[0] = harness.Binary(t)
 	c.Start(0)
-	says(0, "SELECT * FROM a", "its state is unknown")
-	says(0, "FLUSH a", "cannot flush")
+	says(0, "SELECT * FROM c", "its state is unknown")
+	says(0, "FLUSH c", "cannot flush")
 
 	old.sql(`CREATE STREAM sales (k INT) WITH (PARTITIONS = 3); CREATE TABLE counts AS SELECT k, count(*) AS n FROM sales GROUP BY k;
 		CREATE MATERIALIZED VIEW total AS SELECT sum(n) AS n FROM counts`)
@@ -63,7 +65,7 @@ func TestUpgradeFromReleaseKeepsReadersWarned(t *testing.T) {
 	}
 	says(0, "SET 'read.on.warning' = 'error'; SELECT n FROM total", `{"n":20}`)
 
-	for node, name := range []string{"a", "b"} {
+	for node, name := range connectors {
 		runBuild(t, earlier, "connect", "pause", name, "--http", old.HTTP())
 		says(0, "SELECT * FROM "+name, "is paused")
 		sqlUser{c.Servers[node], t}.sql("DROP CONNECTOR " + name)
