@@ -159,19 +159,25 @@ def test_slow_handlers_overlap(node: Node) -> None:
 
     @app.actor(concurrency=16, timeout=PATIENCE)
     def blocking(ctx: Context[bool], _: int) -> None:
-        barrier.wait()
+        if ctx.id != "first":
+            barrier.wait()
         ctx.state = True
 
     @app.actor(timeout=PATIENCE)
     async def awaiting(ctx: Context[bool], _: int) -> None:
-        arrived.add(ctx.id)
-        if len(arrived) == 16:
-            complete.set()
-        await complete.wait()
+        if ctx.id != "first":
+            arrived.add(ctx.id)
+            if len(arrived) == 16:
+                complete.set()
+            await complete.wait()
         ctx.state = True
 
     actors = [(actor, str(n)) for actor in (blocking, awaiting) for n in range(16)]
     with node.serving(app) as client:
+        # Until a type has a result, its batches have one message, and a second one of the same task would wait for that.
+        for kind in (blocking, awaiting):
+            client.send(kind, "first", 0)
+        until(lambda: client.state(blocking, "first") and client.state(awaiting, "first"))
         for actor in actors:
             client.send(*actor, 0)
         until(lambda: all(client.state(*actor) for actor in actors))
