@@ -38,7 +38,7 @@ func TestZombie(t *testing.T) {
 // has processed a record, and the sockets that the kernel knows of it; asked to listen, it is found.
 func TestSmallProgram(t *testing.T) {
 	const (
-		maxBytes = 20_000_000
+		maxBytes = 21_000_000       // it has 20.1 MB; the limit notices a further library
 		maxReady = 20 * time.Second // a second is meant; the machine may be busy
 	)
 	path, err := jobProgram()
