@@ -87,9 +87,14 @@ func leaseProblems(d app.Description) []problem {
 			paused = append(paused, t.Task)
 		}
 	}
-	failureHidesPause := d.Workers != nil && d.State == app.Failed
-	if len(paused) == 0 || failureHidesPause {
+	if len(paused) == 0 {
 		return nil
+	}
+	if failureMayHidePause := d.Workers != nil && d.State == app.Failed; failureMayHidePause {
+		return []problem{{
+			what:   "paused by a user, or until the host has renewed its lease: " + taskNames(paused),
+			remedy: "millstream app resume " + d.Name + ", or see: millstream cluster health",
+		}}
 	}
 	p := problem{what: "paused, probably until the host has renewed its lease: " + taskNames(paused), remedy: "millstream cluster health"}
 	if d.Job != nil {

@@ -75,6 +75,16 @@ var describedProblems = map[string]app.Description{
 	},
 	"problem paused, probably until the host has renewed its lease: task 0_1 try millstream cluster health": withTasks(app.Running,
 		app.Task{State: app.TaskRunning}, app.Task{State: app.TaskPaused}),
+	"problem paused by a user, or until…try millstream app resume shop, or see…problem 1 actor is blocked": {
+		Name: "shop", State: app.Failed, Workers: &app.Workers{Problem: "1 actor is blocked"},
+		Tasks: []app.TaskDetail{{Task: app.Task{State: app.TaskPaused}}},
+	},
+	"problem paused, probably until…try read the log of the job's instance": {
+		State: app.Running, Job: &app.Job{State: app.Running, Instances: 1}, Tasks: []app.TaskDetail{{Task: app.Task{State: app.TaskPaused}}},
+	},
+	"no problems found…skipped 3 records (duplicate; null key)": withTasks(app.Running, app.Task{Skipped: 3, Passed: []app.Passed{
+		{Why: "null key"}, {Why: app.Late}, {Why: "duplicate"}, {Why: "null key"},
+	}}),
 	"problem the state of the job is unknown": {State: app.Unknown, Job: &app.Job{State: app.Unknown}},
 	"problem node 2 does not report error timeout try millstream cluster health application": {
 		Hosts: []app.Host{{Member: 1}, {Member: 2, Error: "timeout"}},

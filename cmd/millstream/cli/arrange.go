@@ -30,7 +30,7 @@ func arrange(app *urfave.App, words []string) ([]string, error) {
 			known := flagsBelow(flags, commands)
 			mistyped = nil
 			if _, ok := known[strings.TrimPrefix(w, "--")]; !ok && strings.HasPrefix(w, "--") && w != "--help" && !strings.Contains(w, "=") {
-				mistyped = unknownFlag(path, w, flagTable(flags))
+				mistyped = unknownFlag(path, w, known)
 			}
 			n := min(optionWords(known, w), len(words))
 			early, words = append(early, words[:n]...), words[n:]

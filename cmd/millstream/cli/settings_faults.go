@@ -2,7 +2,7 @@ package cli
 
 import "strings"
 
-// settingOfField maps a field of cluster.Config to the setting that fills it.
+// settingOfField maps a field of cluster.Config to the setting that fills it. A field that several settings fill is not here.
 var settingOfField = map[string]string{
 	"Kafka": "kafka.listen", "AdvertisedKafka": "kafka.advertise", "KafkaListeners": "kafka.listeners",
 	"GRPC": "grpc.listen", "AdvertisedGRPC": "grpc.advertise",
@@ -12,8 +12,7 @@ var settingOfField = map[string]string{
 	"Link":     "link.listen", "AdvertisedLink": "link.advertise", "Join": "join", "Rack": "rack",
 	"ClusterSecret": secretKey, "ClusterSecretFile": "link.secret_file",
 
-	"Security.TLS": "tls.cert", "Security.OAuth": "oauth.issuer", "Security.SuperUsers": "security.super_users",
-	"Security.CertificateNames": "security.certificate_names",
+	"Security.SuperUsers": "security.super_users", "Security.CertificateNames": "security.certificate_names",
 
 	"DefaultPartitions": "topics.default_partitions", "DefaultReplicas": "topics.default_replicas",
 	"TaskWorkers": "tasks.workers", "CommitInterval": "tasks.commit_interval", "StateBytes": "tasks.state_bytes",

@@ -1,3 +1,5 @@
+//go:build node || integration
+
 package cli
 
 import (
