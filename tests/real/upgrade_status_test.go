@@ -41,9 +41,10 @@ func TestUpgradeFromReleaseKeepsReadersWarned(t *testing.T) {
 		}, "%s to give %q: %s", text, part, &got)
 	}
 	old := sqlUser{c.Servers[1], t}
-	// A connector's name decides which node its task prefers. These prefer nodes 2 and 3, so neither moves to the upgraded node 1.
-	connectors := []string{"c", "d"}
-	old.sql("CREATE STREAM c (id INT) WITH (PARTITIONS = 1); CREATE STREAM d (id INT) WITH (PARTITIONS = 1)")
+	// A connector's name decides which node its task prefers. These prefer node 3, so neither moves to the upgraded node 1.
+	// The names are also their topic prefixes, so no other topic may begin with them.
+	connectors := []string{"d", "e"}
+	old.sql("CREATE STREAM d (id INT) WITH (PARTITIONS = 1); CREATE STREAM e (id INT) WITH (PARTITIONS = 1)")
 	c.Servers[0].Stop()
 	for _, name := range connectors {
 		old.sql(fmt.Sprintf(`CREATE SOURCE CONNECTOR %s WITH ('connector.class' = 'sql-source', 'connection.url' = 'sqlite:empty.db',
@@ -52,8 +53,8 @@ func TestUpgradeFromReleaseKeepsReadersWarned(t *testing.T) {
 	}
 	builds[0] = harness.Binary(t)
 	c.Start(0)
-	says(0, "SELECT * FROM c", "its state is unknown")
-	says(0, "FLUSH c", "cannot flush")
+	says(0, "SELECT * FROM d", "its state is unknown")
+	says(0, "FLUSH d", "cannot flush")
 
 	old.sql(`CREATE STREAM sales (k INT) WITH (PARTITIONS = 3); CREATE TABLE counts AS SELECT k, count(*) AS n FROM sales GROUP BY k;
 		CREATE MATERIALIZED VIEW total AS SELECT sum(n) AS n FROM counts`)
