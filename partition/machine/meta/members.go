@@ -52,6 +52,8 @@ func (p Policy) JoinMember(t *placement.Table, directory uint64, link string, ne
 		return Command{}, nil
 	case directory == 0 || link == "":
 		return Command{}, fault.New(fault.InvalidRequest, "directory %d at %q cannot join: both are required", directory, link)
+	case len(others) == 0:
+		return Command{}, fault.New(fault.InvalidRequest, "the cluster's first node has not registered yet").WithHint("retry")
 	case !t.Joinable():
 		return Command{}, fault.New(fault.InvalidRequest, "no node can join: the cluster's nodes have no link address").
 			WithHint("start the first node with an address for other nodes")

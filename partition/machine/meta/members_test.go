@@ -49,6 +49,7 @@ func TestJoin(t *testing.T) {
 		"another's link":      {joined, 9, "host:1", Newest, fault.InvalidRequest},
 		"old build":           {joined, 9, "a:1", 4, fault.UnsupportedVersion},
 		"nobody is reachable": {alone.Table(), 9, "a:1", Newest, fault.InvalidRequest},
+		"no node yet":         {&placement.Table{}, 9, "a:1", Newest, fault.InvalidRequest},
 	} {
 		if _, err := policy.JoinMember(j.table, j.directory, j.link, j.newest); fault.CodeOf(err) != j.code {
 			t.Errorf("%s: %v", name, err)
