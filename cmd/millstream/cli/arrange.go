@@ -23,6 +23,7 @@ func arrange(app *urfave.App, words []string) ([]string, error) {
 	flags, commands := app.Flags, app.Commands
 	var out, early []string // commands, and options that stand before one
 	var mistyped error      // the previous word is an unknown option, so this one may be its value
+	var unknown error       // the first such option; the command, once found, has better advice
 	path, help := app.Name, false
 	for len(words) > 0 && len(commands) > 0 && words[0] != "--" {
 		w := words[0]
@@ -42,15 +43,22 @@ func arrange(app *urfave.App, words []string) ([]string, error) {
 			continue
 		}
 		c := findCommand(commands, w)
+		if c == nil && mistyped != nil {
+			early, unknown, mistyped = append(early, w), cmp.Or(unknown, mistyped), nil
+			continue
+		}
 		if c == nil {
-			return nil, cmp.Or(mistyped, unknownCommand(path, w, commands))
+			return nil, cmp.Or(unknown, unknownCommand(path, w, commands))
 		}
 		out, mistyped = append(out, w), nil
 		path += " " + w
 		flags, commands = c.Flags, visible(c.Subcommands)
 		if c.SkipFlagParsing {
-			return append(out, words...), nil
+			return append(out, words...), unknown
 		}
+	}
+	if unknown != nil && len(commands) > 0 {
+		return nil, unknown
 	}
 	words = append(early, words...)
 	if help || asksForHelp(words) {

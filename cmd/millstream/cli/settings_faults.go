@@ -31,6 +31,9 @@ func settingFaults(err error, all []origin) []string {
 	lines := strings.Split(err.Error(), "\n")
 	for i, line := range lines {
 		field, what, _ := strings.Cut(strings.TrimPrefix(line, "cluster.Config."), ": ")
+		if section, ok := sectionOfField(field); ok {
+			lines[i] = section + ": " + what
+		}
 		for _, o := range all {
 			if o.key == settingOfField[field] {
 				lines[i] = o.key + " (" + o.from + "): " + what
@@ -38,4 +41,18 @@ func settingFaults(err error, all []origin) []string {
 		}
 	}
 	return lines
+}
+
+// sectionOfField returns the prefix of the settings that fill a field of cluster.Security together: tls for Security.TLS, kafka.tls
+// for Security.KafkaTLS, oauth for Security.OAuth.
+func sectionOfField(field string) (string, bool) {
+	name, isSecurity := strings.CutPrefix(field, "Security.")
+	listener, isTLS := strings.CutSuffix(name, "TLS")
+	switch {
+	case field == "Security", isSecurity && (name == "TLS" || name == "OAuth"):
+		return strings.ToLower(name), true
+	case isSecurity && isTLS:
+		return strings.ToLower(listener) + ".tls", true
+	}
+	return "", false
 }

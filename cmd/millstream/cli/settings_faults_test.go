@@ -15,6 +15,14 @@ import (
 func TestFaultsNameSettings(t *testing.T) {
 	commandLine(t, "", nil, "server", "check-config", "--data", "d", "--tasks-workers", "-3").must(t, 2).
 		says(t, "tasks.workers (option --tasks-workers): -3")
+	for option, want := range map[string]string{
+		"--tls-cert": "tls: tls.cert and tls.key come together", "--oauth-audience": "oauth: ", "--security-super-users": "security: users",
+	} {
+		commandLine(t, "", nil, "server", "check-config", "--data", "d", option, "User:x").must(t, 2).says(t, want)
+	}
+	if section, _ := sectionOfField("Security.KafkaTLS"); section != "kafka.tls" {
+		t.Errorf("the TLS of the Kafka listener is in %q", section)
+	}
 	for field, key := range settingOfField {
 		if !slices.ContainsFunc(settings, func(s setting) bool { return s.key == key }) {
 			t.Errorf("there is no setting %s", key)

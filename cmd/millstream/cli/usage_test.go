@@ -39,6 +39,7 @@ func TestUsage(t *testing.T) {
 		{"topc ls", 2, []string{`unknown command "topc"`, "millstream topic"}},
 		{"server --kafka-lisen x", 2, []string{"unknown option --kafka-lisen", "options of millstream server", "--kafka-listen"}},
 		{"topic --outptu json ls", 2, []string{"unknown option --outptu", "try: --output"}},
+		{"topic --partitons 3 ls", 2, []string{"unknown option --partitons", "millstream topic ls knows"}},
 		{"topic lst", 2, []string{`unknown command "topic lst"`, "try: millstream topic ls"}},
 		{"topic ls --outptu json", 2, []string{"unknown option --outptu", "try: --output"}},
 		{"topic ls --output xml", 2, []string{"unknown form", "table, json, yaml or name"}},
