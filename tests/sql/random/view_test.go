@@ -21,6 +21,9 @@ import (
 	"github.com/millstream-io/millstream/topology/topologytest"
 )
 
+// idleAfter is how long a silent input holds the watermark back.
+const idleAfter = 3 * time.Second
+
 // runningView is a materialized view in a test driver.
 type runningView struct {
 	*dataflow.Plan
@@ -65,7 +68,7 @@ func startView(t *testing.T, r dice, v View, sources []source.Source) (*runningV
 		return nil, err
 	}
 	options := []topologytest.Option{
-		topologytest.Shuffle(r.Uint64()), topologytest.IdleInputsAfter(3 * time.Second),
+		topologytest.Shuffle(r.Uint64()), topologytest.IdleInputsAfter(idleAfter),
 		topologytest.TopicPartitions(running.Sink.Topic, running.Sink.Partitions),
 	}
 	for _, s := range sources {
@@ -104,7 +107,8 @@ func (v *runningView) feed(r dice, topics map[string][]record.Record) (written [
 			}
 		}
 	}
-	v.driver.Advance(5 * time.Second)
+	// Rows that wait for the watermark come once the inputs are idle. A planned crash in that wait begins it anew.
+	v.driver.Advance(2*idleAfter + 2*time.Second)
 	for what, count := range v.driver.Passed() {
 		if strings.HasSuffix(what, "late") {
 			err = fmt.Errorf("%d rows within the grace period were dropped by %s", count, what)
