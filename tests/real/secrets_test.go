@@ -209,7 +209,7 @@ func TestSecretsStayIn(t *testing.T) {
 		x.said["data"] = append(x.said["data"], bytes.TrimRight(text, "\x00")...)
 		return err
 	}))
-	controls := map[string]string{"metrics": "millstream_", "health": "ok", "profiles": "goroutine ", "doctor": "member"}
+	controls := map[string]string{"metrics": "millstream_", "health": "ok", "profiles": "goroutine ", "doctor": "identity"}
 	for _, place := range []string{"log", "errors", "answers", "metrics", "health", "profiles", "print-config", "doctor", "audit", "data"} {
 		text := x.said[place]
 		if control := cmp.Or(controls[place], public); !bytes.Contains(text, []byte(control)) {
