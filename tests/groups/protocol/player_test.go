@@ -186,6 +186,13 @@ func (m *member) advance(epoch int32) {
 
 // produce writes a batch for each size in batches=, to partition=. transaction= is commit, abort or open.
 func (p *player) produce(s *step) {
+	for _, size := range p.numbers(s.args["batches"]) {
+		p.produceBatch(s, int(size))
+	}
+}
+
+// produceBatch uses a client of its own: one that has just flushed may send the next records before all of them are there.
+func (p *player) produceBatch(s *step, size int) {
 	options := []kgo.Opt{
 		kgo.SeedBrokers(p.address), kgo.ManualFlushing(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableClientMetrics(),
 		kgo.DefaultProduceTopic(p.topic(s)), kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(100 * time.Millisecond),
@@ -201,14 +208,12 @@ func (p *player) produce(s *step) {
 		p.must(client.BeginTransaction())
 	}
 	ctx, partition := p.t.Context(), int32(p.number(cmp.Or(s.args["partition"], "0")))
-	for _, size := range p.numbers(s.args["batches"]) {
-		written := kgo.AbortingFirstErrPromise(client)
-		for range size {
-			client.Produce(ctx, &kgo.Record{Partition: partition, Key: []byte("key"), Value: []byte("value")}, written.Promise())
-		}
-		p.must(client.Flush(ctx))
-		p.must(written.Err())
+	written := kgo.AbortingFirstErrPromise(client)
+	for range size {
+		client.Produce(ctx, &kgo.Record{Partition: partition, Key: []byte("key"), Value: []byte("value")}, written.Promise())
 	}
+	p.must(client.Flush(ctx))
+	p.must(written.Err())
 	if outcome == "commit" || outcome == "abort" {
 		p.must(client.EndTransaction(ctx, outcome == "commit"))
 	}
