@@ -17,7 +17,7 @@ var (
 	connectJVM = slices.Concat(java, []string{"clients/connect/4.4.0", "clients/connect-file/4.3.1"})
 	python     = []string{"python3", "clients/python", "clients/python-old"}
 	clients    = slices.Concat(java, python, []string{"kcat", "npm", "clients/node"})
-	databases  = []string{"postgres", "mariadbd"}
+	databases  = []string{"postgres", "mariadbd", "mysql-server"}
 	servers    = slices.Concat(databases, []string{"pgbouncer", "redis-server", "mosquitto", "mongod", "influxd", "carbon-cache", "python3"})
 )
 
@@ -377,18 +377,18 @@ func connectorSuites(z *sizes) (suites []step) {
 		suite("connectors/history", 320, connectAPI+pipelines+"cluster/connectors/... cluster/internal/history cluster/backup/...",
 			append([]string{"commit/" + release3, "weed", "mongod", "redis-server"}, databases...),
 			goTest{packages: "./tests/connect", run: names("History")}),
-		suite("connectors/views", 40, "topology/sql/debezium cluster/statements cluster/connectors/capture tests/connect "+
+		suite("connectors/views", 240, "topology/sql/debezium cluster/statements cluster/connectors/capture tests/connect "+
 			"cluster/worker cluster/connectors/sql cluster/connectors/mongodb", append([]string{"mongod"}, databases...),
 			goTest{packages: "./tests/connect", run: names("Captured")}),
-		suite("connectors/comparisons", 90, "tests/connect cluster/worker/... cluster/internal/capturestate "+copying,
-			append([]string{"mysql-server"}, databases...), goTest{packages: "./tests/connect", run: names("Compared")}),
+		suite("connectors/comparisons", 90, "tests/connect cluster/worker/... cluster/internal/capturestate "+copying, databases,
+			goTest{packages: "./tests/connect", run: names("Compared")}),
 		suite("sql/types", 60, "topology/sql/... cluster/connectors/capture cluster/connectors/postgres cluster/connectors/mysql",
-			append([]string{"postgres-newest", "mysql-server"}, databases...),
+			append([]string{"postgres-newest"}, databases...),
 			goTest{packages: "./tests/connect", run: names("DatabaseTypes")}),
 		suite("sql/tpch", 90, "topology/sql/... cluster/statements/... tests/sql/tpch", []string{"postgres"},
 			goTest{packages: "./tests/connect", run: names("TPCH")}),
 		suite("connectors/copies", 150, connectAPI+pipelines+copying,
-			append([]string{"postgres-newest", "mysql-server"}, databases...),
+			append([]string{"postgres-newest"}, databases...),
 			goTest{packages: "./tests/connect", run: names("Copies", "RandomCopy"),
 				args: []string{fmt.Sprint("-seed=", z.seed), "-steps=" + z.count("COPY_STEPS", 300, 5000)}}),
 		suite("connectors/upgrade", 120, copying, append([]string{"commit/" + release2, "commit/" + release3}, databases...),
