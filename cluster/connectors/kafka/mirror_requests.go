@@ -1,0 +1,58 @@
+package kafka
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/cutover"
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/metasync"
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/schemasync"
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
+	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+var _ mirror.Operator = (*mirrorTask)(nil)
+
+func (m *mirrorTask) connected(ctx context.Context, stored connect.Resume) (*site.Env, error) {
+	env, err := m.env(stored)
+	if err != nil {
+		return nil, err
+	}
+	return env, m.connect(ctx, env)
+}
+
+// Plan implements mirror.Operator.
+func (m *mirrorTask) Plan(ctx context.Context) (mirror.Plan, error) {
+	env, err := m.connected(ctx, connect.Resume{})
+	if err != nil {
+		return mirror.Plan{}, err
+	}
+	plan := mirror.Plan{SourceCluster: env.SourceID, Copied: map[string]int64{}}
+	if err := metasync.Plan(ctx, env, &plan); err != nil {
+		return plan, err
+	}
+	err = schemasync.Plan(ctx, env, &plan)
+	return plan, err
+}
+
+// Verify implements mirror.Operator.
+func (m *mirrorTask) Verify(ctx context.Context, stored connect.Resume, topics []string) (mirror.Verification, error) {
+	env, err := m.connected(ctx, stored)
+	if err != nil {
+		return mirror.Verification{}, err
+	}
+	return cutover.Verify(ctx, env, topics)
+}
+
+// Promote implements mirror.Operator.
+func (m *mirrorTask) Promote(ctx context.Context, stored connect.Resume, r mirror.Promote) (mirror.Promoted, error) {
+	env, err := m.env(stored)
+	if err != nil {
+		return mirror.Promoted{}, err
+	}
+	if err := m.connect(ctx, env); err != nil && !r.Force {
+		return mirror.Promoted{}, fmt.Errorf("%w; if the other cluster is lost, promote with --force", err)
+	}
+	return cutover.Promote(ctx, env, r)
+}

@@ -1,0 +1,156 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/copier"
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/cutover"
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/metasync"
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/reverse"
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/schemasync"
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
+	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// mirrorTask runs the parts of a mirror, each on a goroutine of its own. They write through the mirror.Target, so Read returns
+// only the source offsets that they store, and the first error.
+type mirrorTask struct {
+	connection
+	task  connect.Task
+	parts []site.Part
+
+	running sync.WaitGroup
+	stop    context.CancelCauseFunc
+	ctx     context.Context // of the parts; its cause is their first error
+
+	positions *positionWriter
+}
+
+func newMirrorTask(t connect.Task) *mirrorTask {
+	return &mirrorTask{task: t}
+}
+
+// env returns the environment of the parts, without a client of the other cluster.
+func (m *mirrorTask) env(stored connect.Resume) (*site.Env, error) {
+	chosen, problems := newSelection(m.task.Config)
+	if problems != nil {
+		return nil, connect.Fatal(problems[0])
+	}
+	provider, ok := m.task.Cluster.(mirror.Provider)
+	if !ok {
+		return nil, connect.Fatal(errors.New("a mirror has no preview; run `millstream mirror add --dry-run`"))
+	}
+	return &site.Env{
+		Task: m.task, Target: provider.MirrorTarget(), Stored: stored.Positions,
+		Listed: chosen.listed, HasTopic: chosen.hasTopic, HasGroup: chosen.hasGroup,
+		NewSource: func(ctx context.Context, options ...kgo.Opt) (*kgo.Client, error) {
+			var c connection
+			if err := c.open(ctx, m.task, options...); err != nil {
+				return nil, errors.Join(err, c.Close())
+			}
+			return c.client, nil
+		},
+	}, nil
+}
+
+// connect gives env its client of the other cluster.
+func (m *mirrorTask) connect(ctx context.Context, env *site.Env) error {
+	if err := m.open(ctx, m.task); err != nil {
+		return err
+	}
+	if problems := mirrorsItself(&m.connection, m.task); problems != nil {
+		return connect.Fatal(problems[0])
+	}
+	env.Source, env.SourceID = m.client, m.clusterID
+	return nil
+}
+
+func (m *mirrorTask) Open(ctx context.Context, from connect.Resume) error {
+	env, err := m.env(from)
+	if err != nil {
+		return err
+	}
+	if err := m.connect(ctx, env); err != nil {
+		return err
+	}
+	m.positions = newPositionWriter(m.task, from)
+	env.Store = m.positions.store
+	schemas := schemasync.New(env)
+	m.parts = []site.Part{copier.New(env, schemas.Await), reverse.New(env), schemas}
+	if env.Leads() {
+		m.parts = append(m.parts, metasync.New(env), cutover.NewWatch(env))
+	}
+	m.ctx, m.stop = context.WithCancelCause(ctx)
+	for _, p := range m.parts {
+		m.running.Go(func() { m.run(p) })
+	}
+	return nil
+}
+
+func (m *mirrorTask) run(p site.Part) {
+	defer func() {
+		if reason := recover(); reason != nil {
+			m.task.Logger.Error("connector panicked", "err", fmt.Sprint(reason), "stack", string(debug.Stack()))
+			m.stop(fmt.Errorf("panic in the mirror (the node's log has the stack): %v", reason))
+		}
+	}()
+	if err := p.Run(m.ctx); err != nil {
+		m.stop(err)
+	}
+}
+
+func (m *mirrorTask) Read(ctx context.Context) ([]connect.Record, error) {
+	wait := time.NewTimer(messages.ReadWait)
+	defer wait.Stop()
+	select {
+	case r := <-m.positions.requests:
+		return m.positions.records(r), nil
+	case <-wait.C:
+		return nil, nil
+	case <-m.ctx.Done():
+		return nil, context.Cause(m.ctx)
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func (m *mirrorTask) Acked(_ context.Context, up []connect.Position) error {
+	m.positions.acked(up)
+	return nil
+}
+
+func (m *mirrorTask) Close() error {
+	if m.stop != nil {
+		m.stop(nil)
+	}
+	err := m.connection.Close()
+	m.running.Wait()
+	return err
+}
+
+func (m *mirrorTask) Warnings() (all []string) {
+	for _, p := range m.parts {
+		all = append(all, p.Warnings()...)
+	}
+	slices.Sort(all)
+	return all
+}
+
+// MirrorProgress implements mirror.Reporter.
+func (m *mirrorTask) MirrorProgress() mirror.Progress {
+	progress := mirror.Progress{Copied: map[string]int64{}}
+	for _, p := range m.parts {
+		p.Report(&progress)
+	}
+	return progress
+}
