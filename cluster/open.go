@@ -161,7 +161,7 @@ func (m *Member) openBroker() (err error) {
 		MemberConfig: func() []config.Entry { return m.config.describe(m.id.member, m.dir, m.listeners.Kafka) },
 		Loggers:      m.levels, Volume: m.storage.Volume, Tiering: m.remote.Describe, Logger: m.config.Logger,
 		Settle: m.metadata.CatchUp, Apps: m.apps, Runs: m.apps.Runs, Hosted: m.appStatus, Damage: m.Damage, Traffic: m.traffic,
-		PendingLosses: m.repairs.Pending, LeaderOf: m.peers.Leader, CheckStore: m.remote.Tiering.Check,
+		PendingLosses: m.repairs.Pending, LeaderOf: m.peers.Leader, CheckStore: m.remote.Tiering.Check, Validator: m.schemas.Validator,
 		DecompressedBytes: m.memory.Plan.Decompressed(record.MaxDecompressedBytes), BackupsInStore: backupsInStore(m.config),
 	})
 	var others *actors.System

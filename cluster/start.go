@@ -67,7 +67,7 @@ func newMember(c Config) *Member {
 		Protection: m.protection, Memory: m.memory, Metrics: m.metrics, Probes: m.probes, Logger: log, Now: now,
 	})
 	m.schemas = schemaaccess.New(schemaaccess.Config{
-		Protection: m.protection, Port: func() broker.Port { return m.port }, Closing: m.closing,
+		Protection: m.protection, Port: func() broker.Port { return m.port }, Closing: m.closing, Now: now, Enabled: len(c.Schemas) > 0,
 	})
 
 	m.fanout = fanout.New(fanout.Options{Now: now, Logger: log})

@@ -92,6 +92,7 @@ func (m *Member) stopServices() (faults []error) {
 		wait()
 	}
 	m.instances.Close()
+	m.schemas.Validator.Close()
 	m.memberships.Close(listeners.DrainTimeout)
 	faults = append(faults, m.local.Close())
 	if m.client != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/cluster/internal/remotelog"
+	"github.com/millstream-io/millstream/cluster/internal/validation"
 	"github.com/millstream-io/millstream/cluster/observe/traffic"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/machine/meta"
@@ -56,6 +57,9 @@ type Config struct {
 
 	// Remote reads what is only in the object store. Nil: the node has none.
 	Remote *remotelog.Reader
+
+	// Validator checks the schema ids of records, for topics that ask for it. Nil: the node has no registry.
+	Validator *validation.Validator
 
 	// Runs reports whether this member runs an application. It must not block. Nil: it runs none.
 	Runs func(app string) bool

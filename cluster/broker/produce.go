@@ -2,6 +2,7 @@ package broker
 
 import (
 	"github.com/millstream-io/millstream/partition"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/proto/unapplied"
@@ -30,6 +31,15 @@ func (b *Broker) Produce(p Produce, done func(Produced)) {
 		refuse(err)
 		return
 	}
+	if b.validatesSchemaIDs(t) {
+		b.produceValidated(t, p, done)
+		return
+	}
+	b.appendAdmitted(t, r, p, done)
+}
+
+// appendAdmitted passes batches that have passed all checks to their partition's replica.
+func (b *Broker) appendAdmitted(t *placement.Topic, r Replica, p Produce, done func(Produced)) {
 	acks := p.Acks
 	if acks == 0 {
 		acks = 1
@@ -47,7 +57,7 @@ func (b *Broker) Produce(p Produce, done func(Produced)) {
 			return
 		}
 		if err != nil {
-			refuse(b.underWay(ofCoordinator(err), size))
+			done(Produced{Base: -1, LogStart: -1, AppendTimeMs: -1, Err: b.underWay(ofCoordinator(err), size)})
 			return
 		}
 		count.Add(records, size-FrameRoom)

@@ -16,6 +16,14 @@ func (b *Broker) Publish(at At, p stream.Publish, done func(stream.Published, er
 		done(stream.Published{}, unapplied.Mark(err))
 		return
 	}
+	if b.validatesSchemaIDs(s.topic) {
+		b.publishValidated(s.topic, at, p, done)
+		return
+	}
+	b.publishTo(s, at, p, done)
+}
+
+func (b *Broker) publishTo(s streamAt, at At, p stream.Publish, done func(stream.Published, error)) {
 	admitted, refused, size := b.admitProposals(s.topic, p.Records)
 	if !b.room(size) {
 		done(stream.Published{}, diskFull())

@@ -247,7 +247,7 @@ var keys = append([]*key{
 	level(KeyZstdLevel, "3", -131072, 22),
 	{name: KeyThrottledLeaders, kind: TypeList, replicas: true, doc: unthrottled, idle: notThrottled},
 	{name: KeyThrottledFollower, kind: TypeList, replicas: true, doc: unthrottled, idle: notThrottled},
-}, tieringKeys...)
+}, slices.Concat(tieringKeys, validationKeys)...)
 
 var booleans = []string{"false", "true"}
 

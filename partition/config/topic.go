@@ -36,6 +36,7 @@ type Topic struct {
 	Overrides         map[string]string
 
 	Tiering     *Tiering          `json:",omitempty"` // nil without remote.storage.enable=true
+	Validation  *Validation       `json:",omitempty"` // nil unless schema ids of keys or values are validated
 	DeadLetters bool              `json:",omitempty"` // share groups may write their dead letters to the topic
 	Inherited   map[string]string `json:",omitempty"` // the cluster-wide defaults that apply to it, by topic key
 
@@ -135,6 +136,7 @@ func Stored(settings map[string]string) Topic {
 // at the same time have made what check refuses.
 func (t *Topic) settle() {
 	t.Tiering = tieringOf(t.Overrides)
+	t.Validation = validationOf(t.Overrides)
 	if t.relaxed && !t.Compact {
 		t.FlushMs = DefaultFlushMs
 		if t.flushMs > 0 {
@@ -195,6 +197,8 @@ func (t *Topic) note(k *key, value string, replicas int) string {
 	switch {
 	case k.tiered && t.Tiering == nil:
 		return noEffect + notTiered
+	case t.isIdleStrategy(k.name):
+		return noEffect + "the topic does not validate these schema ids"
 	case k.name == KeyMinInsync && replicas > 0 && t.MinInsync > replicas:
 		return fmt.Sprintf("no more than %d can be waited for, as many as there are", replicas)
 	case (k.name == KeyFlushPolicy || k.name == KeyFlushMs) && t.FlushMs > 0 && replicas > 1:

@@ -14,7 +14,7 @@ var goroutineFolders = []string{
 	"cluster/security/login", "cluster/statements", "cluster/worker/...", "cluster/connectors/...", "cluster/observe/sampler",
 	"cluster/backup/...", "cluster/internal/jobs", "cluster/internal/reconcile",
 	"cluster/internal/calls", "cluster/statements/transient/scan",
-	"cluster/internal/remotelog",
+	"cluster/internal/remotelog", "cluster/internal/validation",
 	"cluster/internal/probe", "cluster/internal/memory",
 	"cluster/internal/linksecret", "cluster/internal/listeners", "cluster/internal/protection",
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/internal/own"
 	"github.com/millstream-io/millstream/cluster/internal/protection"
 	"github.com/millstream-io/millstream/cluster/internal/registry"
+	"github.com/millstream-io/millstream/cluster/internal/validation"
 	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/schema"
@@ -24,16 +25,27 @@ type Config struct {
 	Protection *protection.Protection
 	Port       func() broker.Port // reaches all nodes; it is there before the first request
 	Closing    func() bool
+	Now        func() time.Time
+	Enabled    bool // Open will be called
 }
 
 // Registry gives the code inside a node its clients of the schema registry.
 type Registry struct {
+	// Validator checks the schema ids of produced records. It is nil on a node without a registry.
+	Validator *validation.Validator
+
 	c      Config
 	served *registry.Registry // nil on a node without one
 }
 
 // New returns a Registry whose clients are refused until Open.
-func New(c Config) *Registry { return &Registry{c: c} }
+func New(c Config) *Registry {
+	r := &Registry{c: c}
+	if c.Enabled {
+		r.Validator = validation.New(c.Now)
+	}
+	return r
+}
 
 // Open creates the node's registry, which reads nothing yet. It sets o.CatchUp and o.Confirm.
 func (r *Registry) Open(o registry.Options, cluster broker.Inner, meta *metadata.Service) {
@@ -42,6 +54,7 @@ func (r *Registry) Open(o registry.Options, cluster broker.Inner, meta *metadata
 		return meta.Retry(ctx, func() error { return confirmLeader(ctx, cluster, own.Deadline(ctx, o.Now)) })
 	}
 	r.served = registry.New(o)
+	r.Validator.Open(r.served)
 }
 
 // Served is the node's registry, or nil.

@@ -82,6 +82,9 @@ func (p Policy) CreateTopic(t *placement.Table, n NewTopic) (PlannedTopic, error
 	if err := p.checkTiering(t, config.Topic{}, topic); err != nil {
 		return PlannedTopic{}, err
 	}
+	if err := checkValidation(t, topic.Overrides); err != nil {
+		return PlannedTopic{}, err
+	}
 	plan, err := placement.Assign(t, n.Wanted, p.Defaults)
 	if err != nil {
 		return PlannedTopic{}, err
@@ -105,7 +108,7 @@ func (p Policy) CreateTopic(t *placement.Table, n NewTopic) (PlannedTopic, error
 	if len(n.Ends) > 0 && KnowEnds(t) == nil {
 		c.stored.GetCreateTopic().Ends, c.stored.Version = storedEndsOfTopic(n.Ends), versionOfProtection
 	}
-	return PlannedTopic{c, topic, int32(len(plan)), int16(len(plan[0]))}, nil
+	return PlannedTopic{withValidation(c, topic.Overrides), topic, int32(len(plan)), int16(len(plan[0]))}, nil
 }
 
 // DeleteTopic removes a topic. Errors: fault.UnknownTopicOrPartition, fault.UnknownTopicID,
@@ -195,7 +198,10 @@ func (p Policy) AlterTopic(t *placement.Table, r TopicChange) (Command, error) {
 	if err := p.checkTiering(t, topic.Config, after); err != nil {
 		return Command{}, err
 	}
-	return alterTopic(topic.ID, change), nil
+	if err := checkValidation(t, change.Set); err != nil {
+		return Command{}, err
+	}
+	return withValidation(alterTopic(topic.ID, change), change.Set), nil
 }
 
 // InitCluster names a new cluster. metadata is the replica id that the first member's metadata replica runs

@@ -94,7 +94,7 @@ func (m *Machine) Snapshot() []byte {
 	if slices.ContainsFunc(s.Topics, (*diskv1.StoredTopic).GetRestoring) {
 		s.Version = max(s.Version, snapshotOfObjectStorage)
 	}
-	s.Version = max(s.Version, encryptionSnapshot(m.table))
+	s.Version = max(s.Version, encryptionSnapshot(m.table), validationSnapshot(m.table))
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(s)
 	must(err == nil, "encode snapshot: %v", err)
 	return b

@@ -29,6 +29,9 @@ type Schema struct {
 	text string
 }
 
+// Descriptor returns File, for callers that must not link the parser.
+func (s *Schema) Descriptor() protoreflect.FileDescriptor { return s.File }
+
 // ownName is the name of the file being parsed, which errors show.
 const ownName = "(schema)"
 

@@ -119,7 +119,8 @@ func (p *publisher) publish(m *nats.Message) bool {
 
 // batchFor returns an open batch that the next proposal fits into.
 func (p *publisher) batchFor(st *streamView, size int) *batch {
-	decided := p.next.identified || st.config.Tended()
+	// The log rejects a batch as a whole, so one message without a schema id would take its neighbours with it.
+	decided := p.next.identified || st.config.Tended() || st.topic.Config.Validation != nil
 	if p.next.conditional() {
 		decided = true
 		st.conditionMs.Store(p.nowMs)
