@@ -21,7 +21,7 @@ var testPackages = []string{
 	"tests/connectworker",
 	"tests/kafkaserver", "cluster/security/login/logintest", "topology/connect/connecttest", "tests/servers",
 	"cluster/gateway/http/router/routertest",
-	"state/objectstore/objectstoretest", "cluster/clustertest",
+	"state/objectstore/objectstoretest", "cluster/clustertest", mirrorSiteTest,
 }
 
 // realServers start the real binary and other systems, and check what those hold. Any test and any benchmark may use them.
@@ -46,7 +46,10 @@ type owner struct {
 	tests bool     // any *_test.go too
 }
 
-const kafkaConnector = "cluster/connectors/kafka"
+const (
+	kafkaConnector = "cluster/connectors/kafka/..."
+	mirrorSiteTest = "cluster/connectors/kafka/internal/sitetest"
+)
 
 // owners is checked in order: the first row that covers an import decides.
 var owners = []owner{
@@ -57,7 +60,7 @@ var owners = []owner{
 	{what: "github.com/twmb/franz-go/pkg/kmsg", tests: true,
 		may: []string{"cluster/gateway/kafka/...", "cluster/host/...", kafkaConnector, "cmd/examples/...", "tests/...", "benchmarks/..."}},
 	{what: "github.com/twmb/franz-go/pkg/kfake", tests: true,
-		may: []string{"tests/...", "benchmarks/..."}},
+		may: []string{mirrorSiteTest, "tests/...", "benchmarks/..."}},
 	{what: "github.com/twmb/franz-go", tests: true,
 		may: []string{"cluster/host/...", kafkaConnector, "cmd/...", "tests/...", "benchmarks/..."}},
 	{what: "github.com/nats-io/nats-server", may: []string{"benchmarks/peers/...", "tests/connect"}},
