@@ -29,6 +29,9 @@ type pending struct {
 	txn      *transactional // nil for what has nothing to do with a transaction
 	expected *record.Offset // of Append.ExpectEnd
 	remote   *tiered.Change // of ChangeRemote; its frame is made when it leaves the intake
+
+	keep      bool // of Append
+	keepEpoch record.ProducerEpoch
 }
 
 // intake holds requests in order of arrival while raft takes no more.
@@ -99,7 +102,7 @@ type gather struct {
 
 func (r *Replica) onAppend(in Append) {
 	p := pending{req: in.Req, acks: in.Acks, epoch: in.Epoch, entry: state.EntryRecords, frame: in.Frame, deadline: in.Deadline}
-	p.expected = in.ExpectEnd
+	p.expected, p.keep, p.keepEpoch = in.ExpectEnd, in.Keep, in.KeepEpoch
 	var err error
 	switch {
 	case in.Acks < -1 || in.Acks > 1:
@@ -107,6 +110,8 @@ func (r *Replica) onAppend(in Append) {
 		p.acks = 1 // it can't have meant 0
 	case len(in.Frame) <= state.FrameRoom:
 		err = fault.New(fault.InvalidRecord, "the append holds no batch")
+	case in.Keep && (in.ExpectEnd == nil || in.Transaction.ID != ""):
+		err = fault.New(fault.InvalidRequest, "an append that keeps offsets needs an expected end, and is in no transaction")
 	case in.Transaction.ID != "":
 		p.txn = &transactional{Transaction: in.Transaction}
 		if p.acks == 1 { // what only the leader has could be lost, and its transaction commit without it
@@ -235,10 +240,7 @@ func (r *Replica) take(p pending) error {
 	w := waiter{req: p.req, index: g.entry.Index, base: g.entry.Next(), stampMs: -1, deadline: p.deadline}
 	switch p.entry {
 	case state.EntryRecords:
-		r.place(payload)
-		if r.cfg.Settings.LogAppendTime {
-			w.stampMs = g.entry.AppendTimeMs
-		}
+		w.stampMs = r.placeRecords(p, payload)
 	case state.EntryFence:
 		r.producers.PendFence(proposedFence(payload), g.entry.Index, g.entry.AppendTimeMs)
 	case r.members.coming:
@@ -254,6 +256,18 @@ func (r *Replica) take(p pending) error {
 		r.await(r.kindOf(p.acks), w)
 	}
 	return nil
+}
+
+// placeRecords returns the append time that the batches were stamped with, or -1.
+func (r *Replica) placeRecords(p pending, payload []byte) (stampMs int64) {
+	if p.keep {
+		r.placeKept(payload)
+		return -1
+	}
+	if r.place(payload); r.cfg.Settings.LogAppendTime {
+		return r.gather.entry.AppendTimeMs
+	}
+	return -1
 }
 
 // checkEnd refuses an append whose first record would not get the offset that it expects.
@@ -302,6 +316,9 @@ func (r *Replica) wrongEpoch(epoch record.Epoch) error {
 func (r *Replica) checkRecords(p pending, payload []byte) (settled bool, err error) {
 	if p.marks() {
 		return r.checkMarker(p)
+	}
+	if p.keep {
+		return false, r.checkKept(p, payload)
 	}
 	n := 0
 	for rest := payload; len(rest) > 0; n++ {

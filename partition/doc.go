@@ -19,7 +19,7 @@
 //   - a Reply for acks 1 leaves only in the Step that learned of the own durable write, one for acks all only in the
 //     Step that learned of the commit;
 //   - readers never see beyond the high watermark, which is the end of the last committed entry;
-//   - offsets are dense along the log; append times and the running largest timestamp never go down;
+//   - offsets are dense along the entries, not along their batches; append times and the running largest timestamp never go down;
 //   - behind a fence no batch of an older epoch of its producer is ever appended;
 //   - a transaction begins here only on the word of its coordinator, with no marker that ends it since that was asked;
 //   - every view tells the last stable offset and the aborted transactions of all that lies below its high watermark;

@@ -31,6 +31,12 @@ type Append struct {
 	// ExpectEnd, where it is not nil, is the offset that the first record must get. Else the append is refused with
 	// fault.ConditionFailed. What is not committed yet counts, and so do markers.
 	ExpectEnd *record.Offset
+
+	// Keep leaves the offsets and times of the batches as they are. It needs ExpectEnd, which is then the end of the log: the batches
+	// ascend from there with any gaps, may be empty, and have no producer. Error: fault.ProducerFenced after a Fence of MirrorProducer
+	// above KeepEpoch.
+	Keep      bool
+	KeepEpoch record.ProducerEpoch
 }
 
 // Propose asks for a command of the replica's Machine to be committed. Frame holds state.FrameRoom bytes of

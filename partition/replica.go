@@ -451,7 +451,7 @@ func (r *Replica) publish() {
 			Aborts: r.producers.Aborts(), Remote: r.remote, Committed: r.committed, CompactionEnd: r.clean.end, LastErasure: r.erase.through,
 			HighWatermark: highWatermark, LastStable: r.lastStable(), LogEnd: end, Epochs: r.epochs, Open: r.producers.OpenTransactions(),
 			Erasures: len(r.erase.waiting), Damaged: r.damage != nil, Witness: r.witness, Copied: r.members.pace.copied,
-			LastLeader: record.ReplicaID(r.lastLead), Incarnation: r.cfg.Incarnation, Pinned: r.cut != nil,
+			LastLeader: record.ReplicaID(r.lastLead), Incarnation: r.cfg.Incarnation, Pinned: r.cut != nil, MirrorFence: r.producers.MirrorFence(),
 		}, r.commit, r.shown())
 		r.eff.View = r.view
 	}

@@ -71,6 +71,8 @@ type Topic struct {
 
 	GrownFrom []int32 // its earlier partition counts, ascending; release 0.3.0 recorded none
 	Ends      []Ends  // at each growth, and when SQL could not order two records; the oldest first
+
+	Mirror *Mirror // nil unless a mirror has created it
 }
 
 // Partition lists the replicas of one partition; the first is the preferred leader. Next, where it is not empty, are those

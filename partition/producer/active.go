@@ -20,7 +20,7 @@ type Active struct {
 func (s *State) Active(nowMs int64) []Active {
 	list := make([]Active, 0, len(s.applied))
 	for _, id := range s.ids() {
-		if p := s.applied[id]; nowMs-p.lastMs <= ExpiryMs || p.txn.open {
+		if p := s.applied[id]; id != Mirror && nowMs-p.lastMs <= ExpiryMs || p.txn.open {
 			a := Active{ID: id, Epoch: p.epoch, Last: record.NoSequence, LastMs: p.lastMs, Open: -1, CoordinatorEpoch: record.NoEpoch}
 			if p.n > 0 {
 				a.Last = p.window[p.n-1].Last

@@ -53,6 +53,8 @@ type View struct {
 	CompactionEnd record.Offset `json:"-"`
 	// LastErasure is the index of the newest erasure order, or 0.
 	LastErasure uint64 `json:"-"`
+	// MirrorFence is the epoch at which a promotion has fenced copies, or 0.
+	MirrorFence record.ProducerEpoch `json:"-"`
 
 	commit uint64        // the index of the last entry that readers may see
 	tail   []state.Entry // recent entries up to commit, ascending and contiguous; never changed

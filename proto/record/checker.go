@@ -22,8 +22,8 @@ type Contents struct {
 	Keyless  bool  // a record has no key: null, not empty
 }
 
-// Check walks the records of b, which passed Batch.Check and has as many records as offsets, and may decompress to limit bytes
-// (0: MaxDecompressedBytes, which is also the most). Records must be numbered without gaps, each record's length must match its
+// Check walks the records of b, which passed Batch.Check, and may decompress to limit bytes (0: MaxDecompressedBytes, which is also
+// the most). Records must be numbered in ascending order within the offsets of the batch, each record's length must match its
 // key, value and headers, and nothing may follow the last. Errors: fault.CorruptRecord, fault.RecordTooLarge beyond the limit,
 // fault.UnsupportedCompression.
 func (c *Checker) Check(b Batch, limit int) (Contents, error) {
@@ -38,7 +38,7 @@ func (c *Checker) Check(b Batch, limit int) (Contents, error) {
 		}
 		c.opened, records = opened, opened
 	}
-	return walk(records, b.Count(), b.BaseTimestampMs())
+	return walk(records, b.Count(), int64(b.LastOffsetDelta())+1-int64(b.Count()), b.BaseTimestampMs())
 }
 
 // maxHeaders is how many headers the records of a batch may have in total. No Reader accepts more.
@@ -48,14 +48,14 @@ const maxHeaders = MaxDecompressedBytes / int(unsafe.Sizeof(Header{}))
 const beyond = math.MaxInt
 
 // walk validates count records. It is on the hot path of every produced record, so it works with positions in p and leaves rare
-// cases to other functions.
-func walk(p []byte, count int32, baseMs int64) (Contents, error) {
+// cases to other functions. The records may skip up to gaps offsets.
+func walk(p []byte, count int32, gaps, baseMs int64) (Contents, error) {
 	c := Contents{OldestMs: math.MaxInt64, NewestMs: math.MinInt64}
 	at, headerRoom := 0, int64(maxHeaders)
 	small, headed := plain{}, false // a record with headers is usually followed by another
-	for n := int64(0); n < int64(count); n++ {
+	for n, skipped := int64(0), int64(0); n < int64(count); n++ {
 		if !headed {
-			if end := small.find(p, at); end > 0 && int64(small.number) == n {
+			if end := small.find(p, at); end > 0 && int64(small.number) == n+skipped {
 				c.saw(baseMs+int64(small.timeDelta), small.keyLen < 0)
 				at = end
 				continue
@@ -70,9 +70,10 @@ func walk(p []byte, count int32, baseMs int64) (Contents, error) {
 		delta, i := varintAt(r, body+1)
 		number, i := varintAt(r, i)
 		key, i := varintAt(r, i)
-		if number != n {
+		if number < n+skipped || number > n+gaps {
 			return c, damaged(n, "has another number")
 		}
+		skipped = number - n
 		i = skip(r, i, key)
 		value, i := varintAt(r, i)
 		i = skip(r, i, value)

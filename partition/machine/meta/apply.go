@@ -69,6 +69,8 @@ func (m *Machine) apply(c *diskv1.MetadataCommand, index uint64) error {
 		return m.recoverPartition(c.RecoverPartition)
 	case *diskv1.MetadataCommand_AlterSettings:
 		return m.alterSettings(c.AlterSettings)
+	case *diskv1.MetadataCommand_ChangeMirror:
+		return m.changeMirror(c.ChangeMirror)
 	default:
 		must(false, "command %T was decoded but is not applied", c)
 		return nil
@@ -101,7 +103,7 @@ func (m *Machine) createTopic(c *diskv1.CreateTopic) error {
 	}
 	topic := &placement.Topic{
 		Name: c.Name, ID: m.takeTopicID(), Internal: c.Internal, Config: settings, GrownFrom: c.GrownFrom, Ends: endsOfTopic(c.Ends),
-		Partitions: m.placed(nil, c.Partitions, c.Pinned), DefaultReplicas: c.DefaultReplicas, Restoring: c.Restoring,
+		Partitions: m.placed(nil, c.Partitions, c.Pinned), DefaultReplicas: c.DefaultReplicas, Restoring: c.Restoring, Mirror: mirrorOf(c.Mirror),
 	}
 	m.putTopic(topic)
 	return nil
@@ -122,6 +124,9 @@ func (m *Machine) createPartitions(c *diskv1.CreatePartitions) error {
 	topic, err := m.topic(c.TopicId)
 	if err != nil {
 		return err
+	}
+	if c.ByMirror && !topic.Mirrored() {
+		return NotMirrored(topic.Name)
 	}
 	if have := len(topic.Partitions); have != int(c.From) {
 		return fault.New(fault.InvalidPartitions,
@@ -152,6 +157,9 @@ func (m *Machine) alterTopic(c *diskv1.AlterTopic) error {
 	topic, err := m.topic(c.TopicId)
 	if err != nil {
 		return err
+	}
+	if c.ByMirror && !topic.Mirrored() {
+		return NotMirrored(topic.Name)
 	}
 	change := config.Change{Replace: c.Replace, Set: settingsOf(c.Set), Delete: c.Deleted}
 	settings := change.Apply(topic.Config.Overrides)

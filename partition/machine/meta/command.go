@@ -159,6 +159,7 @@ const (
 	versionOfWorkers       = 18 // applications of workers, calls of virtual actors, and commands for jobs
 	versionOfHolds         = 19 // no command has it: a node says by it that it honours the hold of an upgrade
 	versionOfProtection    = 20 // encrypted objects, partial backups and the record of losses
+	versionOfMirrors       = 21 // mirrored topics, and the requests that copy their batches
 )
 
 func command(c *diskv1.MetadataCommand) Command {
@@ -198,7 +199,7 @@ func decode(payload []byte) (*diskv1.MetadataCommand, error) {
 			WithHint("start a build that is not older than the data directory")
 	}
 	if c.Version == 0 || !wellFormed(c) || c.Version < versionOfSeveral && ofSeveral(c) ||
-		c.Version < versionOfOperations && ofOperations(c) {
+		c.Version < versionOfOperations && ofOperations(c) || c.Version < versionOfMirrors && ofMirrors(c) {
 		return nil, fault.New(fault.CorruptRecord, "metadata command of version %d has no valid shape: %T",
 			c.Version, c.Change)
 	}
@@ -213,7 +214,8 @@ func wellFormed(c *diskv1.MetadataCommand) bool {
 	case *diskv1.MetadataCommand_RegisterMember:
 		return wellFormedMember(c.RegisterMember)
 	case *diskv1.MetadataCommand_CreateTopic:
-		return c.CreateTopic.GetName() != "" && wellFormedPlan(c.CreateTopic.GetPartitions()) && wellFormedEnds(c.CreateTopic.GetEnds()...)
+		return c.CreateTopic.GetName() != "" && wellFormedPlan(c.CreateTopic.GetPartitions()) && wellFormedEnds(c.CreateTopic.GetEnds()...) &&
+			wellFormedMirror(c.CreateTopic.GetMirror())
 	case *diskv1.MetadataCommand_DeleteTopic:
 		return len(c.DeleteTopic.GetTopicId()) == len(record.TopicID{})
 	case *diskv1.MetadataCommand_CreatePartitions:
@@ -245,6 +247,8 @@ func wellFormed(c *diskv1.MetadataCommand) bool {
 		return version >= versionOfDefinitions && wellFormedDefinitions(c.ChangeDefinitions)
 	case *diskv1.MetadataCommand_AlterSettings:
 		return version >= versionOfGroupKinds && c.AlterSettings != nil
+	case *diskv1.MetadataCommand_ChangeMirror:
+		return wellFormedMirrorChange(c.ChangeMirror)
 	default:
 		return wellFormedOperation(c)
 	}

@@ -34,6 +34,9 @@ type NewTopic struct {
 	Restoring bool             `json:",omitempty"` // see placement.Topic
 	GrownFrom []int32          `json:",omitempty"` // of the topic that is restored
 	Ends      []placement.Ends `json:",omitempty"` // likewise
+
+	// Origin makes it a mirrored topic. Wanted.Replicas is then that of the other cluster.
+	Origin placement.Origin `json:",omitzero"`
 }
 
 // PlannedTopic is a topic as it will be once its command was applied.
@@ -62,6 +65,8 @@ type MorePartitions struct {
 	Ends     placement.Ends `json:",omitzero"`  // taken before this request
 	EndsOf   record.TopicID `json:",omitzero"`  // zero: none were taken
 	OnlyEnds bool           `json:",omitempty"` // record Ends, and add no partitions
+
+	AsMirror record.TopicID `json:",omitzero"` // the topic's mirror asks, for the topic with this id
 }
 
 // CreateTopic plans a topic. The table must be the newest. Errors: fault.InvalidTopic (no name, a reserved
@@ -85,6 +90,10 @@ func (p Policy) CreateTopic(t *placement.Table, n NewTopic) (PlannedTopic, error
 	if err := checkValidation(t, topic.Overrides); err != nil {
 		return PlannedTopic{}, err
 	}
+	mirrored, rises := n.Origin.Mirror != "", false
+	if mirrored {
+		n.Wanted.Replicas, rises = mirroredReplicas(t, n.Wanted.Replicas)
+	}
 	plan, err := placement.Assign(t, n.Wanted, p.Defaults)
 	if err != nil {
 		return PlannedTopic{}, err
@@ -93,7 +102,7 @@ func (p Policy) CreateTopic(t *placement.Table, n NewTopic) (PlannedTopic, error
 		return PlannedTopic{}, err
 	}
 	c := createTopic(n.Name, n.Internal, topic.Overrides, plan)
-	if n.Wanted.Replicas == -1 && len(n.Wanted.Assignment) == 0 && t.Joinable() {
+	if (n.Wanted.Replicas == -1 || rises) && len(n.Wanted.Assignment) == 0 && t.Joinable() {
 		c = followsDefault(c)
 	}
 	if len(n.Wanted.Assignment) > 0 && canPin(t) {
@@ -107,6 +116,9 @@ func (p Policy) CreateTopic(t *placement.Table, n NewTopic) (PlannedTopic, error
 	}
 	if len(n.Ends) > 0 && KnowEnds(t) == nil {
 		c.stored.GetCreateTopic().Ends, c.stored.Version = storedEndsOfTopic(n.Ends), versionOfProtection
+	}
+	if mirrored {
+		c.stored.GetCreateTopic().Mirror, c.stored.Version = storedMirror(&placement.Mirror{Origin: n.Origin}), versionOfMirrors
 	}
 	return PlannedTopic{withValidation(c, topic.Overrides), topic, int32(len(plan)), int16(len(plan[0]))}, nil
 }
@@ -137,6 +149,9 @@ func (p Policy) CreatePartitions(t *placement.Table, r MorePartitions) (Command,
 	if topic.Internal {
 		return Command{}, internalTopic(topic.Name, "changes")
 	}
+	if err := checkWriter(t, topic, r.AsMirror); err != nil { // OnlyEnds too: partitions are not copied in the order of their records
+		return Command{}, err
+	}
 	if r.OnlyEnds {
 		if r.EndsOf != topic.ID {
 			return Command{}, unknownTopic(r.Topic)
@@ -157,6 +172,9 @@ func (p Policy) CreatePartitions(t *placement.Table, r MorePartitions) (Command,
 	if KnowEnds(t) == nil {
 		c = withEnds(c, topic, r)
 	}
+	if topic.Mirrored() {
+		c.stored.GetCreatePartitions().ByMirror, c.stored.Version = true, versionOfMirrors
+	}
 	return c, nil
 }
 
@@ -168,6 +186,10 @@ type TopicChange struct {
 	Replace bool
 
 	Restored record.TopicID `json:",omitzero"` // instead of all else: this topic is no longer Restoring
+
+	// AsMirror means that the topic's mirror asks, for the topic with this id. Without a change it learns whether that is still mirrored.
+	AsMirror record.TopicID `json:",omitzero"`
+	Mirror   *MirrorChange  `json:",omitempty"` // instead of Ops
 }
 
 // AlterTopic plans a change of a topic's configuration; nothing to do is no command. The table must
@@ -176,6 +198,15 @@ type TopicChange struct {
 func (p Policy) AlterTopic(t *placement.Table, r TopicChange) (Command, error) {
 	if r.Restored != (record.TopicID{}) {
 		return finishRestore(r.Restored), nil
+	}
+	if r.Mirror != nil {
+		return changeMirror(t, r.AsMirror, *r.Mirror)
+	}
+	byMirror := !r.AsMirror.IsZero()
+	if byMirror {
+		if _, err := findMirrored(t, r.AsMirror); err != nil {
+			return Command{}, err
+		}
 	}
 	topic, ok := t.Topic(r.Topic)
 	if !ok {
@@ -189,6 +220,9 @@ func (p Policy) AlterTopic(t *placement.Table, r TopicChange) (Command, error) {
 		return Command{}, err
 	}
 	after := config.Stored(change.Apply(topic.Config.Overrides))
+	if topic.Mirrored() && !byMirror && changesCopiedSetting(topic.Config.Overrides, after.Overrides) {
+		return Command{}, ReadOnly(topic)
+	}
 	if err := checkStream(t, topic.Name, len(topic.Partitions), topic.Config.Stream, after.Stream); err != nil {
 		return Command{}, err
 	}
@@ -201,7 +235,11 @@ func (p Policy) AlterTopic(t *placement.Table, r TopicChange) (Command, error) {
 	if err := checkValidation(t, change.Set); err != nil {
 		return Command{}, err
 	}
-	return withValidation(alterTopic(topic.ID, change), change.Set), nil
+	c := withValidation(alterTopic(topic.ID, change), change.Set)
+	if byMirror {
+		c.stored.GetAlterTopic().ByMirror, c.stored.Version = true, versionOfMirrors
+	}
+	return c, nil
 }
 
 // InitCluster names a new cluster. metadata is the replica id that the first member's metadata replica runs

@@ -95,6 +95,9 @@ func (m *Machine) Snapshot() []byte {
 		s.Version = max(s.Version, snapshotOfObjectStorage)
 	}
 	s.Version = max(s.Version, encryptionSnapshot(m.table), validationSnapshot(m.table))
+	if slices.ContainsFunc(s.Topics, func(t *diskv1.StoredTopic) bool { return t.Mirror != nil }) {
+		s.Version, s.Tiered = snapshotOfMirrors, m.table.Tiered
+	}
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(s)
 	must(err == nil, "encode snapshot: %v", err)
 	return b
@@ -117,7 +120,7 @@ func (m *Machine) Restore(snapshot []byte) error {
 	}
 	r := New()
 	r.table.Version, r.table.ClusterID = s.Index, s.ClusterId
-	r.table.Tiered = s.Version >= snapshotOfTiering && s.Version != snapshotOfEncryption
+	r.table.Tiered = s.Tiered || s.Version == snapshotOfTiering || s.Version == snapshotOfEncryptedTiering
 	r.table.NextProducer = record.ProducerID(s.NextProducerId)
 	r.nextReplica, r.nextTopic = record.ReplicaID(s.NextReplicaId), s.NextTopic
 	for _, member := range s.Members {
@@ -186,6 +189,10 @@ func (m *Machine) restoreTopic(s *diskv1.StoredTopic) error {
 	if !wellFormedEnds(s.GetEnds()...) {
 		return damaged("topic %s has incomplete ends", topic.Name)
 	}
+	if !wellFormedMirror(s.GetMirror()) {
+		return damaged("topic %s has an incomplete mirror", topic.Name)
+	}
+	topic.Mirror = mirrorOf(s.GetMirror())
 	if _, ok := m.table.ByID[topic.ID]; ok || len(s.GetPartitions()) == 0 {
 		return damaged("topic %s shares its id or has no partition", topic.Name)
 	}
@@ -266,6 +273,7 @@ func storedTopic(t *placement.Topic) *diskv1.StoredTopic {
 		Name: t.Name, TopicId: t.ID[:], Internal: t.Internal, Settings: storedSettings(t.Config.Overrides),
 		Partitions: make([]*diskv1.StoredPartition, len(t.Partitions)), DefaultReplicas: t.DefaultReplicas,
 		RestoreReplicas: int32(t.RestoreReplicas), Restoring: t.Restoring, GrownFrom: t.GrownFrom, Ends: storedEndsOfTopic(t.Ends),
+		Mirror: storedMirror(t.Mirror),
 	}
 	for p, partition := range t.Partitions {
 		s.Partitions[p] = &diskv1.StoredPartition{

@@ -51,8 +51,9 @@ var features = map[uint32]string{
 	versionOfObjectStorage: "tiered storage and backups",
 	versionOfWorkers:       "workers and the list of jobs",
 	versionOfHolds:         "",
-	versionOfProtection: "encrypted objects, partial backups, the record of losses, the stored backlog of blocked actors, and " +
-		"database types, microseconds and rebuilds in SQL",
+	versionOfProtection: "encrypted objects, partial backups, the record of losses, the stored backlog of blocked actors, " +
+		"schema id validation, and database types, microseconds and rebuilds in SQL",
+	versionOfMirrors: "mirrors",
 }
 
 // FormatName is the release whose Newest is this version, such as "0.3.0". Other builds are like "format 19 (after 0.3.0)".

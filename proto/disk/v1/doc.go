@@ -14,8 +14,8 @@ package diskv1
 // command carries the oldest version that knows it, so that an older build can still read what it
 // understands.
 const (
-	MetadataCommandVersion  = 20
-	MetadataSnapshotVersion = 16
+	MetadataCommandVersion  = 21
+	MetadataSnapshotVersion = 17
 	MemberFileVersion       = 1
 	TaskMarkVersion         = 1
 )

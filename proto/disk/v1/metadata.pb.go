@@ -32,7 +32,7 @@ type MetadataCommand struct {
 	// compact, 4 where it gets flush.policy interval and for PlaceTasks, 5 for what only clusters of several members have
 	// (JoinMember, MarkMember, MoveReplicas, ReplicasMoved, a RegisterMember with link, a CreateTopic with default_replicas),
 	// 6 for ChangeApp and PauseApp, 11 for change_access, 12 for ChangeDefinitions, 14 for SetMemberState, SetBalancer,
-	// RecoverPartition and the fields that say so, 16 for AlterSettings, 1 for all others; never 0.
+	// RecoverPartition and the fields that say so, 16 for AlterSettings, 21 for ChangeMirror, 1 for all others; never 0.
 	Version uint32 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	// What changes; exactly one is set.
 	//
@@ -59,6 +59,7 @@ type MetadataCommand struct {
 	//	*MetadataCommand_SetBalancer
 	//	*MetadataCommand_RecoverPartition
 	//	*MetadataCommand_AlterSettings
+	//	*MetadataCommand_ChangeMirror
 	Change        isMetadataCommand_Change `protobuf_oneof:"change"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -297,6 +298,15 @@ func (x *MetadataCommand) GetAlterSettings() *AlterSettings {
 	return nil
 }
 
+func (x *MetadataCommand) GetChangeMirror() *ChangeMirror {
+	if x != nil {
+		if x, ok := x.Change.(*MetadataCommand_ChangeMirror); ok {
+			return x.ChangeMirror
+		}
+	}
+	return nil
+}
+
 type isMetadataCommand_Change interface {
 	isMetadataCommand_Change()
 }
@@ -385,6 +395,10 @@ type MetadataCommand_AlterSettings struct {
 	AlterSettings *AlterSettings `protobuf:"bytes,22,opt,name=alter_settings,json=alterSettings,proto3,oneof"`
 }
 
+type MetadataCommand_ChangeMirror struct {
+	ChangeMirror *ChangeMirror `protobuf:"bytes,23,opt,name=change_mirror,json=changeMirror,proto3,oneof"`
+}
+
 func (*MetadataCommand_InitCluster) isMetadataCommand_Change() {}
 
 func (*MetadataCommand_RegisterMember) isMetadataCommand_Change() {}
@@ -426,6 +440,8 @@ func (*MetadataCommand_SetBalancer) isMetadataCommand_Change() {}
 func (*MetadataCommand_RecoverPartition) isMetadataCommand_Change() {}
 
 func (*MetadataCommand_AlterSettings) isMetadataCommand_Change() {}
+
+func (*MetadataCommand_ChangeMirror) isMetadataCommand_Change() {}
 
 // InitCluster is the first command of a cluster; a second one is refused.
 type InitCluster struct {
@@ -1153,7 +1169,9 @@ type CreateTopic struct {
 	// Version 20: the earlier partition counts of the topic that is restored, ascending.
 	GrownFrom []int32 `protobuf:"varint,8,rep,packed,name=grown_from,json=grownFrom,proto3" json:"grown_from,omitempty"`
 	// Version 20: the recorded ends of the topic that is restored, the oldest first.
-	Ends          []*PartitionEnds `protobuf:"bytes,9,rep,name=ends,proto3" json:"ends,omitempty"`
+	Ends []*PartitionEnds `protobuf:"bytes,9,rep,name=ends,proto3" json:"ends,omitempty"`
+	// Version 21: the mirror that alone writes to it.
+	Mirror        *StoredMirror `protobuf:"bytes,10,opt,name=mirror,proto3" json:"mirror,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1251,6 +1269,309 @@ func (x *CreateTopic) GetEnds() []*PartitionEnds {
 	return nil
 }
 
+func (x *CreateTopic) GetMirror() *StoredMirror {
+	if x != nil {
+		return x.Mirror
+	}
+	return nil
+}
+
+// StoredMirror is the state of a topic that a mirror has created.
+type StoredMirror struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Of the connector; not empty.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Of the other cluster, which need not use UTF-8.
+	ClusterId []byte `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// The topic's id there: 16 bytes, all zero if that cluster has none.
+	TopicId []byte `protobuf:"bytes,3,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	// How many promotions were given up; below 32767.
+	Epoch int32 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	// By partition: an offset below which the copy never had a record.
+	Firsts []int64 `protobuf:"varint,5,rep,packed,name=firsts,proto3" json:"firsts,omitempty"`
+	// Absent until the topic is promoted.
+	Promotion     *Promotion `protobuf:"bytes,6,opt,name=promotion,proto3" json:"promotion,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredMirror) Reset() {
+	*x = StoredMirror{}
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredMirror) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredMirror) ProtoMessage() {}
+
+func (x *StoredMirror) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredMirror.ProtoReflect.Descriptor instead.
+func (*StoredMirror) Descriptor() ([]byte, []int) {
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *StoredMirror) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *StoredMirror) GetClusterId() []byte {
+	if x != nil {
+		return x.ClusterId
+	}
+	return nil
+}
+
+func (x *StoredMirror) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+func (x *StoredMirror) GetEpoch() int32 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *StoredMirror) GetFirsts() []int64 {
+	if x != nil {
+		return x.Firsts
+	}
+	return nil
+}
+
+func (x *StoredMirror) GetPromotion() *Promotion {
+	if x != nil {
+		return x.Promotion
+	}
+	return nil
+}
+
+// Promotion records the end of a topic's mirroring.
+type Promotion struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	TimeMs int64                  `protobuf:"varint,1,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	// The end offset of each partition.
+	Cut           []int64 `protobuf:"varint,2,rep,packed,name=cut,proto3" json:"cut,omitempty"`
+	Forced        bool    `protobuf:"varint,3,opt,name=forced,proto3" json:"forced,omitempty"`
+	Reverse       bool    `protobuf:"varint,4,opt,name=reverse,proto3" json:"reverse,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Promotion) Reset() {
+	*x = Promotion{}
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Promotion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Promotion) ProtoMessage() {}
+
+func (x *Promotion) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Promotion.ProtoReflect.Descriptor instead.
+func (*Promotion) Descriptor() ([]byte, []int) {
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Promotion) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *Promotion) GetCut() []int64 {
+	if x != nil {
+		return x.Cut
+	}
+	return nil
+}
+
+func (x *Promotion) GetForced() bool {
+	if x != nil {
+		return x.Forced
+	}
+	return false
+}
+
+func (x *Promotion) GetReverse() bool {
+	if x != nil {
+		return x.Reverse
+	}
+	return false
+}
+
+// ChangeMirror changes the StoredMirror of a topic. Exactly one of firsts, resume and promotion is set.
+type ChangeMirror struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 16 bytes.
+	TopicId []byte `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	// That the proposer saw.
+	Epoch int32 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	// A partition keeps the one that it has.
+	Firsts []*FirstOffset `protobuf:"bytes,3,rep,name=firsts,proto3" json:"firsts,omitempty"`
+	// The promotion of this epoch is given up.
+	Resume bool `protobuf:"varint,4,opt,name=resume,proto3" json:"resume,omitempty"`
+	// It is rejected unless the epoch holds and the cut has every partition. Of a promoted topic only reverse changes.
+	Promotion     *Promotion `protobuf:"bytes,5,opt,name=promotion,proto3" json:"promotion,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeMirror) Reset() {
+	*x = ChangeMirror{}
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeMirror) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeMirror) ProtoMessage() {}
+
+func (x *ChangeMirror) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeMirror.ProtoReflect.Descriptor instead.
+func (*ChangeMirror) Descriptor() ([]byte, []int) {
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *ChangeMirror) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+func (x *ChangeMirror) GetEpoch() int32 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *ChangeMirror) GetFirsts() []*FirstOffset {
+	if x != nil {
+		return x.Firsts
+	}
+	return nil
+}
+
+func (x *ChangeMirror) GetResume() bool {
+	if x != nil {
+		return x.Resume
+	}
+	return false
+}
+
+func (x *ChangeMirror) GetPromotion() *Promotion {
+	if x != nil {
+		return x.Promotion
+	}
+	return nil
+}
+
+// FirstOffset is an element of StoredMirror.firsts.
+type FirstOffset struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Partition     int32                  `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
+	Offset        int64                  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FirstOffset) Reset() {
+	*x = FirstOffset{}
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FirstOffset) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FirstOffset) ProtoMessage() {}
+
+func (x *FirstOffset) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FirstOffset.ProtoReflect.Descriptor instead.
+func (*FirstOffset) Descriptor() ([]byte, []int) {
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *FirstOffset) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *FirstOffset) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
 // DeleteTopic removes one life of a topic.
 type DeleteTopic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1262,7 +1583,7 @@ type DeleteTopic struct {
 
 func (x *DeleteTopic) Reset() {
 	*x = DeleteTopic{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[11]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1274,7 +1595,7 @@ func (x *DeleteTopic) String() string {
 func (*DeleteTopic) ProtoMessage() {}
 
 func (x *DeleteTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[11]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1287,7 +1608,7 @@ func (x *DeleteTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopic.ProtoReflect.Descriptor instead.
 func (*DeleteTopic) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{11}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DeleteTopic) GetTopicId() []byte {
@@ -1309,14 +1630,16 @@ type CreatePartitions struct {
 	// As in CreateTopic.
 	Pinned bool `protobuf:"varint,4,opt,name=pinned,proto3" json:"pinned,omitempty"`
 	// Version 20: where the `from` partitions ended before this command was proposed. With it, `added` may be empty.
-	Ends          *PartitionEnds `protobuf:"bytes,5,opt,name=ends,proto3" json:"ends,omitempty"`
+	Ends *PartitionEnds `protobuf:"bytes,5,opt,name=ends,proto3" json:"ends,omitempty"`
+	// Version 21: it is rejected unless the topic is still mirrored.
+	ByMirror      bool `protobuf:"varint,6,opt,name=by_mirror,json=byMirror,proto3" json:"by_mirror,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreatePartitions) Reset() {
 	*x = CreatePartitions{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[12]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1328,7 +1651,7 @@ func (x *CreatePartitions) String() string {
 func (*CreatePartitions) ProtoMessage() {}
 
 func (x *CreatePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[12]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1341,7 +1664,7 @@ func (x *CreatePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePartitions.ProtoReflect.Descriptor instead.
 func (*CreatePartitions) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{12}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CreatePartitions) GetTopicId() []byte {
@@ -1379,6 +1702,13 @@ func (x *CreatePartitions) GetEnds() *PartitionEnds {
 	return nil
 }
 
+func (x *CreatePartitions) GetByMirror() bool {
+	if x != nil {
+		return x.ByMirror
+	}
+	return false
+}
+
 // PartitionEnds is where a topic's partitions ended at one moment, by partition number.
 type PartitionEnds struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1392,7 +1722,7 @@ type PartitionEnds struct {
 
 func (x *PartitionEnds) Reset() {
 	*x = PartitionEnds{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[13]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1404,7 +1734,7 @@ func (x *PartitionEnds) String() string {
 func (*PartitionEnds) ProtoMessage() {}
 
 func (x *PartitionEnds) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[13]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1417,7 +1747,7 @@ func (x *PartitionEnds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionEnds.ProtoReflect.Descriptor instead.
 func (*PartitionEnds) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{13}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PartitionEnds) GetBefore() []int64 {
@@ -1449,7 +1779,7 @@ type MoveReplicas struct {
 
 func (x *MoveReplicas) Reset() {
 	*x = MoveReplicas{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[14]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1461,7 +1791,7 @@ func (x *MoveReplicas) String() string {
 func (*MoveReplicas) ProtoMessage() {}
 
 func (x *MoveReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[14]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1474,7 +1804,7 @@ func (x *MoveReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveReplicas.ProtoReflect.Descriptor instead.
 func (*MoveReplicas) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{14}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *MoveReplicas) GetTopicId() []byte {
@@ -1520,7 +1850,7 @@ type PartitionMove struct {
 
 func (x *PartitionMove) Reset() {
 	*x = PartitionMove{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[15]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1532,7 +1862,7 @@ func (x *PartitionMove) String() string {
 func (*PartitionMove) ProtoMessage() {}
 
 func (x *PartitionMove) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[15]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1545,7 +1875,7 @@ func (x *PartitionMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionMove.ProtoReflect.Descriptor instead.
 func (*PartitionMove) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{15}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PartitionMove) GetPartition() int32 {
@@ -1613,7 +1943,7 @@ type ReplicasMoved struct {
 
 func (x *ReplicasMoved) Reset() {
 	*x = ReplicasMoved{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[16]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1625,7 +1955,7 @@ func (x *ReplicasMoved) String() string {
 func (*ReplicasMoved) ProtoMessage() {}
 
 func (x *ReplicasMoved) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[16]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1638,7 +1968,7 @@ func (x *ReplicasMoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicasMoved.ProtoReflect.Descriptor instead.
 func (*ReplicasMoved) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{16}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReplicasMoved) GetTopicId() []byte {
@@ -1681,14 +2011,16 @@ type AlterTopic struct {
 	// Ascending; none of them is in `set`.
 	Deleted []string `protobuf:"bytes,4,rep,name=deleted,proto3" json:"deleted,omitempty"`
 	// Version 17: the restore of the topic is complete.
-	Restored      bool `protobuf:"varint,5,opt,name=restored,proto3" json:"restored,omitempty"`
+	Restored bool `protobuf:"varint,5,opt,name=restored,proto3" json:"restored,omitempty"`
+	// As in CreatePartitions.
+	ByMirror      bool `protobuf:"varint,6,opt,name=by_mirror,json=byMirror,proto3" json:"by_mirror,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AlterTopic) Reset() {
 	*x = AlterTopic{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[17]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1700,7 +2032,7 @@ func (x *AlterTopic) String() string {
 func (*AlterTopic) ProtoMessage() {}
 
 func (x *AlterTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[17]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1713,7 +2045,7 @@ func (x *AlterTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterTopic.ProtoReflect.Descriptor instead.
 func (*AlterTopic) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{17}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AlterTopic) GetTopicId() []byte {
@@ -1751,6 +2083,13 @@ func (x *AlterTopic) GetRestored() bool {
 	return false
 }
 
+func (x *AlterTopic) GetByMirror() bool {
+	if x != nil {
+		return x.ByMirror
+	}
+	return false
+}
+
 // AlterSettings changes the settings of a group, or the cluster-wide defaults. Fields 2 to 4 are as in AlterTopic.
 type AlterSettings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1767,7 +2106,7 @@ type AlterSettings struct {
 
 func (x *AlterSettings) Reset() {
 	*x = AlterSettings{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[18]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1779,7 +2118,7 @@ func (x *AlterSettings) String() string {
 func (*AlterSettings) ProtoMessage() {}
 
 func (x *AlterSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[18]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1792,7 +2131,7 @@ func (x *AlterSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterSettings.ProtoReflect.Descriptor instead.
 func (*AlterSettings) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{18}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AlterSettings) GetGroup() string {
@@ -1842,7 +2181,7 @@ type AllocateProducerIds struct {
 
 func (x *AllocateProducerIds) Reset() {
 	*x = AllocateProducerIds{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[19]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1854,7 +2193,7 @@ func (x *AllocateProducerIds) String() string {
 func (*AllocateProducerIds) ProtoMessage() {}
 
 func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[19]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1867,7 +2206,7 @@ func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateProducerIds.ProtoReflect.Descriptor instead.
 func (*AllocateProducerIds) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{19}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AllocateProducerIds) GetFrom() int64 {
@@ -1896,7 +2235,7 @@ type TaskOn struct {
 
 func (x *TaskOn) Reset() {
 	*x = TaskOn{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[20]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1908,7 +2247,7 @@ func (x *TaskOn) String() string {
 func (*TaskOn) ProtoMessage() {}
 
 func (x *TaskOn) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[20]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1921,7 +2260,7 @@ func (x *TaskOn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskOn.ProtoReflect.Descriptor instead.
 func (*TaskOn) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{20}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *TaskOn) GetTask() string {
@@ -1951,7 +2290,7 @@ type PlaceTasks struct {
 
 func (x *PlaceTasks) Reset() {
 	*x = PlaceTasks{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[21]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1963,7 +2302,7 @@ func (x *PlaceTasks) String() string {
 func (*PlaceTasks) ProtoMessage() {}
 
 func (x *PlaceTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[21]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1976,7 +2315,7 @@ func (x *PlaceTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceTasks.ProtoReflect.Descriptor instead.
 func (*PlaceTasks) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{21}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *PlaceTasks) GetApp() string {
@@ -2005,7 +2344,7 @@ type RemoveTasks struct {
 
 func (x *RemoveTasks) Reset() {
 	*x = RemoveTasks{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[22]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2017,7 +2356,7 @@ func (x *RemoveTasks) String() string {
 func (*RemoveTasks) ProtoMessage() {}
 
 func (x *RemoveTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[22]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2030,7 +2369,7 @@ func (x *RemoveTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveTasks.ProtoReflect.Descriptor instead.
 func (*RemoveTasks) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{22}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RemoveTasks) GetApp() string {
@@ -2063,7 +2402,7 @@ type ChangeApp struct {
 
 func (x *ChangeApp) Reset() {
 	*x = ChangeApp{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[23]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2075,7 +2414,7 @@ func (x *ChangeApp) String() string {
 func (*ChangeApp) ProtoMessage() {}
 
 func (x *ChangeApp) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[23]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2088,7 +2427,7 @@ func (x *ChangeApp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeApp.ProtoReflect.Descriptor instead.
 func (*ChangeApp) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{23}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ChangeApp) GetApp() string {
@@ -2130,7 +2469,7 @@ type PauseApp struct {
 
 func (x *PauseApp) Reset() {
 	*x = PauseApp{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[24]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2142,7 +2481,7 @@ func (x *PauseApp) String() string {
 func (*PauseApp) ProtoMessage() {}
 
 func (x *PauseApp) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[24]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2155,7 +2494,7 @@ func (x *PauseApp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseApp.ProtoReflect.Descriptor instead.
 func (*PauseApp) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{24}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *PauseApp) GetApp() string {
@@ -2186,7 +2525,7 @@ type AppHosting struct {
 
 func (x *AppHosting) Reset() {
 	*x = AppHosting{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[25]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2198,7 +2537,7 @@ func (x *AppHosting) String() string {
 func (*AppHosting) ProtoMessage() {}
 
 func (x *AppHosting) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[25]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2211,7 +2550,7 @@ func (x *AppHosting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppHosting.ProtoReflect.Descriptor instead.
 func (*AppHosting) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{25}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *AppHosting) GetHosts() []*AppHost {
@@ -2253,7 +2592,7 @@ type AppHost struct {
 
 func (x *AppHost) Reset() {
 	*x = AppHost{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[26]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2265,7 +2604,7 @@ func (x *AppHost) String() string {
 func (*AppHost) ProtoMessage() {}
 
 func (x *AppHost) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[26]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2278,7 +2617,7 @@ func (x *AppHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppHost.ProtoReflect.Descriptor instead.
 func (*AppHost) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{26}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *AppHost) GetMemberId() uint64 {
@@ -2337,7 +2676,7 @@ type AppSub struct {
 
 func (x *AppSub) Reset() {
 	*x = AppSub{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[27]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2349,7 +2688,7 @@ func (x *AppSub) String() string {
 func (*AppSub) ProtoMessage() {}
 
 func (x *AppSub) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[27]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2362,7 +2701,7 @@ func (x *AppSub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppSub.ProtoReflect.Descriptor instead.
 func (*AppSub) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{27}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AppSub) GetTasks() int32 {
@@ -2402,7 +2741,7 @@ type AppStore struct {
 
 func (x *AppStore) Reset() {
 	*x = AppStore{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[28]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2414,7 +2753,7 @@ func (x *AppStore) String() string {
 func (*AppStore) ProtoMessage() {}
 
 func (x *AppStore) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[28]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2427,7 +2766,7 @@ func (x *AppStore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppStore.ProtoReflect.Descriptor instead.
 func (*AppStore) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{28}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AppStore) GetName() string {
@@ -2493,14 +2832,16 @@ type MetadataSnapshot struct {
 	// Cluster-wide defaults, ascending by key.
 	Defaults []*Setting `protobuf:"bytes,15,rep,name=defaults,proto3" json:"defaults,omitempty"`
 	// Ascending by group.
-	Groups        []*GroupSettings `protobuf:"bytes,16,rep,name=groups,proto3" json:"groups,omitempty"`
+	Groups []*GroupSettings `protobuf:"bytes,16,rep,name=groups,proto3" json:"groups,omitempty"`
+	// Version 17, which a topic with a mirror needs: a topic is or was tiered. Earlier versions say that by their number.
+	Tiered        bool `protobuf:"varint,17,opt,name=tiered,proto3" json:"tiered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MetadataSnapshot) Reset() {
 	*x = MetadataSnapshot{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[29]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2512,7 +2853,7 @@ func (x *MetadataSnapshot) String() string {
 func (*MetadataSnapshot) ProtoMessage() {}
 
 func (x *MetadataSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[29]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2525,7 +2866,7 @@ func (x *MetadataSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetadataSnapshot.ProtoReflect.Descriptor instead.
 func (*MetadataSnapshot) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{29}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *MetadataSnapshot) GetVersion() uint32 {
@@ -2640,6 +2981,13 @@ func (x *MetadataSnapshot) GetGroups() []*GroupSettings {
 	return nil
 }
 
+func (x *MetadataSnapshot) GetTiered() bool {
+	if x != nil {
+		return x.Tiered
+	}
+	return false
+}
+
 // GroupSettings is what was set on one group, which need not exist.
 type GroupSettings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2652,7 +3000,7 @@ type GroupSettings struct {
 
 func (x *GroupSettings) Reset() {
 	*x = GroupSettings{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[30]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2664,7 +3012,7 @@ func (x *GroupSettings) String() string {
 func (*GroupSettings) ProtoMessage() {}
 
 func (x *GroupSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[30]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2677,7 +3025,7 @@ func (x *GroupSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSettings.ProtoReflect.Descriptor instead.
 func (*GroupSettings) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{30}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *GroupSettings) GetGroup() string {
@@ -2714,14 +3062,16 @@ type StoredTopic struct {
 	// The partition counts that it had before, ascending.
 	GrownFrom []int32 `protobuf:"varint,9,rep,packed,name=grown_from,json=grownFrom,proto3" json:"grown_from,omitempty"`
 	// The oldest first.
-	Ends          []*PartitionEnds `protobuf:"bytes,10,rep,name=ends,proto3" json:"ends,omitempty"`
+	Ends []*PartitionEnds `protobuf:"bytes,10,rep,name=ends,proto3" json:"ends,omitempty"`
+	// Absent unless a mirror has created it.
+	Mirror        *StoredMirror `protobuf:"bytes,11,opt,name=mirror,proto3" json:"mirror,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StoredTopic) Reset() {
 	*x = StoredTopic{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[31]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2733,7 +3083,7 @@ func (x *StoredTopic) String() string {
 func (*StoredTopic) ProtoMessage() {}
 
 func (x *StoredTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[31]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2746,7 +3096,7 @@ func (x *StoredTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredTopic.ProtoReflect.Descriptor instead.
 func (*StoredTopic) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{31}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *StoredTopic) GetName() string {
@@ -2819,6 +3169,13 @@ func (x *StoredTopic) GetEnds() []*PartitionEnds {
 	return nil
 }
 
+func (x *StoredTopic) GetMirror() *StoredMirror {
+	if x != nil {
+		return x.Mirror
+	}
+	return nil
+}
+
 // StoredPartition lists the replicas of one partition, preferred leader first.
 type StoredPartition struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -2834,7 +3191,7 @@ type StoredPartition struct {
 
 func (x *StoredPartition) Reset() {
 	*x = StoredPartition{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[32]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2846,7 +3203,7 @@ func (x *StoredPartition) String() string {
 func (*StoredPartition) ProtoMessage() {}
 
 func (x *StoredPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[32]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2859,7 +3216,7 @@ func (x *StoredPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPartition.ProtoReflect.Descriptor instead.
 func (*StoredPartition) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{32}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *StoredPartition) GetReplicas() []*StoredReplica {
@@ -2905,7 +3262,7 @@ type StoredReplica struct {
 
 func (x *StoredReplica) Reset() {
 	*x = StoredReplica{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[33]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2917,7 +3274,7 @@ func (x *StoredReplica) String() string {
 func (*StoredReplica) ProtoMessage() {}
 
 func (x *StoredReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[33]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2930,7 +3287,7 @@ func (x *StoredReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredReplica.ProtoReflect.Descriptor instead.
 func (*StoredReplica) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{33}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *StoredReplica) GetReplicaId() uint64 {
@@ -2979,7 +3336,7 @@ type StoredApp struct {
 
 func (x *StoredApp) Reset() {
 	*x = StoredApp{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[34]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2991,7 +3348,7 @@ func (x *StoredApp) String() string {
 func (*StoredApp) ProtoMessage() {}
 
 func (x *StoredApp) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[34]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3004,7 +3361,7 @@ func (x *StoredApp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredApp.ProtoReflect.Descriptor instead.
 func (*StoredApp) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{34}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *StoredApp) GetName() string {
@@ -3057,7 +3414,7 @@ type StoredProducer struct {
 
 func (x *StoredProducer) Reset() {
 	*x = StoredProducer{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[35]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3069,7 +3426,7 @@ func (x *StoredProducer) String() string {
 func (*StoredProducer) ProtoMessage() {}
 
 func (x *StoredProducer) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[35]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3082,7 +3439,7 @@ func (x *StoredProducer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredProducer.ProtoReflect.Descriptor instead.
 func (*StoredProducer) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{35}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *StoredProducer) GetTask() string {
@@ -3136,7 +3493,7 @@ type StoredTask struct {
 
 func (x *StoredTask) Reset() {
 	*x = StoredTask{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[36]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3148,7 +3505,7 @@ func (x *StoredTask) String() string {
 func (*StoredTask) ProtoMessage() {}
 
 func (x *StoredTask) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[36]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3161,7 +3518,7 @@ func (x *StoredTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredTask.ProtoReflect.Descriptor instead.
 func (*StoredTask) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{36}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *StoredTask) GetName() string {
@@ -3231,7 +3588,7 @@ var File_proto_disk_v1_metadata_proto protoreflect.FileDescriptor
 
 const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\n" +
-	"\x1cproto/disk/v1/metadata.proto\x12\x12millstream.disk.v1\x1a\x1aproto/disk/v1/access.proto\x1a\x1fproto/disk/v1/definitions.proto\"\xc6\f\n" +
+	"\x1cproto/disk/v1/metadata.proto\x12\x12millstream.disk.v1\x1a\x1aproto/disk/v1/access.proto\x1a\x1fproto/disk/v1/definitions.proto\"\x8f\r\n" +
 	"\x0fMetadataCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12D\n" +
 	"\finit_cluster\x18\x02 \x01(\v2\x1f.millstream.disk.v1.InitClusterH\x00R\vinitCluster\x12M\n" +
@@ -3260,7 +3617,8 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\x10set_member_state\x18\x13 \x01(\v2\".millstream.disk.v1.SetMemberStateH\x00R\x0esetMemberState\x12D\n" +
 	"\fset_balancer\x18\x14 \x01(\v2\x1f.millstream.disk.v1.SetBalancerH\x00R\vsetBalancer\x12S\n" +
 	"\x11recover_partition\x18\x15 \x01(\v2$.millstream.disk.v1.RecoverPartitionH\x00R\x10recoverPartition\x12J\n" +
-	"\x0ealter_settings\x18\x16 \x01(\v2!.millstream.disk.v1.AlterSettingsH\x00R\ralterSettingsB\b\n" +
+	"\x0ealter_settings\x18\x16 \x01(\v2!.millstream.disk.v1.AlterSettingsH\x00R\ralterSettings\x12G\n" +
+	"\rchange_mirror\x18\x17 \x01(\v2 .millstream.disk.v1.ChangeMirrorH\x00R\fchangeMirrorB\b\n" +
 	"\x06change\"x\n" +
 	"\vInitCluster\x12\x1d\n" +
 	"\n" +
@@ -3320,7 +3678,7 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\",\n" +
 	"\x10PartitionMembers\x12\x18\n" +
-	"\amembers\x18\x01 \x03(\x04R\amembers\"\xf3\x02\n" +
+	"\amembers\x18\x01 \x03(\x04R\amembers\"\xad\x03\n" +
 	"\vCreateTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\binternal\x18\x02 \x01(\bR\binternal\x127\n" +
@@ -3333,15 +3691,40 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\trestoring\x18\a \x01(\bR\trestoring\x12\x1d\n" +
 	"\n" +
 	"grown_from\x18\b \x03(\x05R\tgrownFrom\x125\n" +
-	"\x04ends\x18\t \x03(\v2!.millstream.disk.v1.PartitionEndsR\x04ends\"(\n" +
+	"\x04ends\x18\t \x03(\v2!.millstream.disk.v1.PartitionEndsR\x04ends\x128\n" +
+	"\x06mirror\x18\n" +
+	" \x01(\v2 .millstream.disk.v1.StoredMirrorR\x06mirror\"\xc7\x01\n" +
+	"\fStoredMirror\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x02 \x01(\fR\tclusterId\x12\x19\n" +
+	"\btopic_id\x18\x03 \x01(\fR\atopicId\x12\x14\n" +
+	"\x05epoch\x18\x04 \x01(\x05R\x05epoch\x12\x16\n" +
+	"\x06firsts\x18\x05 \x03(\x03R\x06firsts\x12;\n" +
+	"\tpromotion\x18\x06 \x01(\v2\x1d.millstream.disk.v1.PromotionR\tpromotion\"h\n" +
+	"\tPromotion\x12\x17\n" +
+	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\x12\x10\n" +
+	"\x03cut\x18\x02 \x03(\x03R\x03cut\x12\x16\n" +
+	"\x06forced\x18\x03 \x01(\bR\x06forced\x12\x18\n" +
+	"\areverse\x18\x04 \x01(\bR\areverse\"\xcd\x01\n" +
+	"\fChangeMirror\x12\x19\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x05R\x05epoch\x127\n" +
+	"\x06firsts\x18\x03 \x03(\v2\x1f.millstream.disk.v1.FirstOffsetR\x06firsts\x12\x16\n" +
+	"\x06resume\x18\x04 \x01(\bR\x06resume\x12;\n" +
+	"\tpromotion\x18\x05 \x01(\v2\x1d.millstream.disk.v1.PromotionR\tpromotion\"C\n" +
+	"\vFirstOffset\x12\x1c\n" +
+	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x03R\x06offset\"(\n" +
 	"\vDeleteTopic\x12\x19\n" +
-	"\btopic_id\x18\x01 \x01(\fR\atopicId\"\xcc\x01\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\"\xe9\x01\n" +
 	"\x10CreatePartitions\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x05R\x04from\x12:\n" +
 	"\x05added\x18\x03 \x03(\v2$.millstream.disk.v1.PartitionMembersR\x05added\x12\x16\n" +
 	"\x06pinned\x18\x04 \x01(\bR\x06pinned\x125\n" +
-	"\x04ends\x18\x05 \x01(\v2!.millstream.disk.v1.PartitionEndsR\x04ends\"=\n" +
+	"\x04ends\x18\x05 \x01(\v2!.millstream.disk.v1.PartitionEndsR\x04ends\x12\x1b\n" +
+	"\tby_mirror\x18\x06 \x01(\bR\bbyMirror\"=\n" +
 	"\rPartitionEnds\x12\x16\n" +
 	"\x06before\x18\x01 \x03(\x03R\x06before\x12\x14\n" +
 	"\x05after\x18\x02 \x03(\x03R\x05after\"x\n" +
@@ -3361,14 +3744,15 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1a\n" +
 	"\breplicas\x18\x03 \x03(\x04R\breplicas\x12\x1c\n" +
-	"\tcancelled\x18\x04 \x01(\bR\tcancelled\"\xa6\x01\n" +
+	"\tcancelled\x18\x04 \x01(\bR\tcancelled\"\xc3\x01\n" +
 	"\n" +
 	"AlterTopic\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x18\n" +
 	"\areplace\x18\x02 \x01(\bR\areplace\x12-\n" +
 	"\x03set\x18\x03 \x03(\v2\x1b.millstream.disk.v1.SettingR\x03set\x12\x18\n" +
 	"\adeleted\x18\x04 \x03(\tR\adeleted\x12\x1a\n" +
-	"\brestored\x18\x05 \x01(\bR\brestored\"\xa7\x01\n" +
+	"\brestored\x18\x05 \x01(\bR\brestored\x12\x1b\n" +
+	"\tby_mirror\x18\x06 \x01(\bR\bbyMirror\"\xa7\x01\n" +
 	"\rAlterSettings\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
 	"\areplace\x18\x02 \x01(\bR\areplace\x12-\n" +
@@ -3417,7 +3801,7 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04form\x18\x02 \x01(\tR\x04form\x12\x16\n" +
 	"\x06logged\x18\x03 \x01(\bR\x06logged\x12\x14\n" +
-	"\x05feeds\x18\x04 \x03(\tR\x05feeds\"\x94\x06\n" +
+	"\x05feeds\x18\x04 \x03(\tR\x05feeds\"\xac\x06\n" +
 	"\x10MetadataSnapshot\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x1d\n" +
@@ -3437,10 +3821,11 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\aremoved\x18\r \x03(\v2\".millstream.disk.v1.RegisterMemberR\aremoved\x12$\n" +
 	"\x0enext_member_id\x18\x0e \x01(\x04R\fnextMemberId\x127\n" +
 	"\bdefaults\x18\x0f \x03(\v2\x1b.millstream.disk.v1.SettingR\bdefaults\x129\n" +
-	"\x06groups\x18\x10 \x03(\v2!.millstream.disk.v1.GroupSettingsR\x06groups\"^\n" +
+	"\x06groups\x18\x10 \x03(\v2!.millstream.disk.v1.GroupSettingsR\x06groups\x12\x16\n" +
+	"\x06tiered\x18\x11 \x01(\bR\x06tiered\"^\n" +
 	"\rGroupSettings\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x127\n" +
-	"\bsettings\x18\x02 \x03(\v2\x1b.millstream.disk.v1.SettingR\bsettings\"\xa0\x03\n" +
+	"\bsettings\x18\x02 \x03(\v2\x1b.millstream.disk.v1.SettingR\bsettings\"\xda\x03\n" +
 	"\vStoredTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12\x1a\n" +
@@ -3455,7 +3840,8 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\n" +
 	"grown_from\x18\t \x03(\x05R\tgrownFrom\x125\n" +
 	"\x04ends\x18\n" +
-	" \x03(\v2!.millstream.disk.v1.PartitionEndsR\x04ends\"\xb7\x01\n" +
+	" \x03(\v2!.millstream.disk.v1.PartitionEndsR\x04ends\x128\n" +
+	"\x06mirror\x18\v \x01(\v2 .millstream.disk.v1.StoredMirrorR\x06mirror\"\xb7\x01\n" +
 	"\x0fStoredPartition\x12=\n" +
 	"\breplicas\x18\x01 \x03(\v2!.millstream.disk.v1.StoredReplicaR\breplicas\x125\n" +
 	"\x04next\x18\x02 \x03(\v2!.millstream.disk.v1.StoredReplicaR\x04next\x12\x10\n" +
@@ -3503,7 +3889,7 @@ func file_proto_disk_v1_metadata_proto_rawDescGZIP() []byte {
 	return file_proto_disk_v1_metadata_proto_rawDescData
 }
 
-var file_proto_disk_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_proto_disk_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_proto_disk_v1_metadata_proto_goTypes = []any{
 	(*MetadataCommand)(nil),     // 0: millstream.disk.v1.MetadataCommand
 	(*InitCluster)(nil),         // 1: millstream.disk.v1.InitCluster
@@ -3516,95 +3902,105 @@ var file_proto_disk_v1_metadata_proto_goTypes = []any{
 	(*Setting)(nil),             // 8: millstream.disk.v1.Setting
 	(*PartitionMembers)(nil),    // 9: millstream.disk.v1.PartitionMembers
 	(*CreateTopic)(nil),         // 10: millstream.disk.v1.CreateTopic
-	(*DeleteTopic)(nil),         // 11: millstream.disk.v1.DeleteTopic
-	(*CreatePartitions)(nil),    // 12: millstream.disk.v1.CreatePartitions
-	(*PartitionEnds)(nil),       // 13: millstream.disk.v1.PartitionEnds
-	(*MoveReplicas)(nil),        // 14: millstream.disk.v1.MoveReplicas
-	(*PartitionMove)(nil),       // 15: millstream.disk.v1.PartitionMove
-	(*ReplicasMoved)(nil),       // 16: millstream.disk.v1.ReplicasMoved
-	(*AlterTopic)(nil),          // 17: millstream.disk.v1.AlterTopic
-	(*AlterSettings)(nil),       // 18: millstream.disk.v1.AlterSettings
-	(*AllocateProducerIds)(nil), // 19: millstream.disk.v1.AllocateProducerIds
-	(*TaskOn)(nil),              // 20: millstream.disk.v1.TaskOn
-	(*PlaceTasks)(nil),          // 21: millstream.disk.v1.PlaceTasks
-	(*RemoveTasks)(nil),         // 22: millstream.disk.v1.RemoveTasks
-	(*ChangeApp)(nil),           // 23: millstream.disk.v1.ChangeApp
-	(*PauseApp)(nil),            // 24: millstream.disk.v1.PauseApp
-	(*AppHosting)(nil),          // 25: millstream.disk.v1.AppHosting
-	(*AppHost)(nil),             // 26: millstream.disk.v1.AppHost
-	(*AppSub)(nil),              // 27: millstream.disk.v1.AppSub
-	(*AppStore)(nil),            // 28: millstream.disk.v1.AppStore
-	(*MetadataSnapshot)(nil),    // 29: millstream.disk.v1.MetadataSnapshot
-	(*GroupSettings)(nil),       // 30: millstream.disk.v1.GroupSettings
-	(*StoredTopic)(nil),         // 31: millstream.disk.v1.StoredTopic
-	(*StoredPartition)(nil),     // 32: millstream.disk.v1.StoredPartition
-	(*StoredReplica)(nil),       // 33: millstream.disk.v1.StoredReplica
-	(*StoredApp)(nil),           // 34: millstream.disk.v1.StoredApp
-	(*StoredProducer)(nil),      // 35: millstream.disk.v1.StoredProducer
-	(*StoredTask)(nil),          // 36: millstream.disk.v1.StoredTask
-	(*StoredAccess)(nil),        // 37: millstream.disk.v1.StoredAccess
-	(*ChangeDefinitions)(nil),   // 38: millstream.disk.v1.ChangeDefinitions
-	(*StoredDefinitions)(nil),   // 39: millstream.disk.v1.StoredDefinitions
+	(*StoredMirror)(nil),        // 11: millstream.disk.v1.StoredMirror
+	(*Promotion)(nil),           // 12: millstream.disk.v1.Promotion
+	(*ChangeMirror)(nil),        // 13: millstream.disk.v1.ChangeMirror
+	(*FirstOffset)(nil),         // 14: millstream.disk.v1.FirstOffset
+	(*DeleteTopic)(nil),         // 15: millstream.disk.v1.DeleteTopic
+	(*CreatePartitions)(nil),    // 16: millstream.disk.v1.CreatePartitions
+	(*PartitionEnds)(nil),       // 17: millstream.disk.v1.PartitionEnds
+	(*MoveReplicas)(nil),        // 18: millstream.disk.v1.MoveReplicas
+	(*PartitionMove)(nil),       // 19: millstream.disk.v1.PartitionMove
+	(*ReplicasMoved)(nil),       // 20: millstream.disk.v1.ReplicasMoved
+	(*AlterTopic)(nil),          // 21: millstream.disk.v1.AlterTopic
+	(*AlterSettings)(nil),       // 22: millstream.disk.v1.AlterSettings
+	(*AllocateProducerIds)(nil), // 23: millstream.disk.v1.AllocateProducerIds
+	(*TaskOn)(nil),              // 24: millstream.disk.v1.TaskOn
+	(*PlaceTasks)(nil),          // 25: millstream.disk.v1.PlaceTasks
+	(*RemoveTasks)(nil),         // 26: millstream.disk.v1.RemoveTasks
+	(*ChangeApp)(nil),           // 27: millstream.disk.v1.ChangeApp
+	(*PauseApp)(nil),            // 28: millstream.disk.v1.PauseApp
+	(*AppHosting)(nil),          // 29: millstream.disk.v1.AppHosting
+	(*AppHost)(nil),             // 30: millstream.disk.v1.AppHost
+	(*AppSub)(nil),              // 31: millstream.disk.v1.AppSub
+	(*AppStore)(nil),            // 32: millstream.disk.v1.AppStore
+	(*MetadataSnapshot)(nil),    // 33: millstream.disk.v1.MetadataSnapshot
+	(*GroupSettings)(nil),       // 34: millstream.disk.v1.GroupSettings
+	(*StoredTopic)(nil),         // 35: millstream.disk.v1.StoredTopic
+	(*StoredPartition)(nil),     // 36: millstream.disk.v1.StoredPartition
+	(*StoredReplica)(nil),       // 37: millstream.disk.v1.StoredReplica
+	(*StoredApp)(nil),           // 38: millstream.disk.v1.StoredApp
+	(*StoredProducer)(nil),      // 39: millstream.disk.v1.StoredProducer
+	(*StoredTask)(nil),          // 40: millstream.disk.v1.StoredTask
+	(*StoredAccess)(nil),        // 41: millstream.disk.v1.StoredAccess
+	(*ChangeDefinitions)(nil),   // 42: millstream.disk.v1.ChangeDefinitions
+	(*StoredDefinitions)(nil),   // 43: millstream.disk.v1.StoredDefinitions
 }
 var file_proto_disk_v1_metadata_proto_depIdxs = []int32{
 	1,  // 0: millstream.disk.v1.MetadataCommand.init_cluster:type_name -> millstream.disk.v1.InitCluster
 	2,  // 1: millstream.disk.v1.MetadataCommand.register_member:type_name -> millstream.disk.v1.RegisterMember
 	10, // 2: millstream.disk.v1.MetadataCommand.create_topic:type_name -> millstream.disk.v1.CreateTopic
-	11, // 3: millstream.disk.v1.MetadataCommand.delete_topic:type_name -> millstream.disk.v1.DeleteTopic
-	12, // 4: millstream.disk.v1.MetadataCommand.create_partitions:type_name -> millstream.disk.v1.CreatePartitions
-	19, // 5: millstream.disk.v1.MetadataCommand.allocate_producer_ids:type_name -> millstream.disk.v1.AllocateProducerIds
-	21, // 6: millstream.disk.v1.MetadataCommand.place_tasks:type_name -> millstream.disk.v1.PlaceTasks
-	22, // 7: millstream.disk.v1.MetadataCommand.remove_tasks:type_name -> millstream.disk.v1.RemoveTasks
-	17, // 8: millstream.disk.v1.MetadataCommand.alter_topic:type_name -> millstream.disk.v1.AlterTopic
+	15, // 3: millstream.disk.v1.MetadataCommand.delete_topic:type_name -> millstream.disk.v1.DeleteTopic
+	16, // 4: millstream.disk.v1.MetadataCommand.create_partitions:type_name -> millstream.disk.v1.CreatePartitions
+	23, // 5: millstream.disk.v1.MetadataCommand.allocate_producer_ids:type_name -> millstream.disk.v1.AllocateProducerIds
+	25, // 6: millstream.disk.v1.MetadataCommand.place_tasks:type_name -> millstream.disk.v1.PlaceTasks
+	26, // 7: millstream.disk.v1.MetadataCommand.remove_tasks:type_name -> millstream.disk.v1.RemoveTasks
+	21, // 8: millstream.disk.v1.MetadataCommand.alter_topic:type_name -> millstream.disk.v1.AlterTopic
 	3,  // 9: millstream.disk.v1.MetadataCommand.join_member:type_name -> millstream.disk.v1.JoinMember
 	4,  // 10: millstream.disk.v1.MetadataCommand.mark_member:type_name -> millstream.disk.v1.MarkMember
-	14, // 11: millstream.disk.v1.MetadataCommand.move_replicas:type_name -> millstream.disk.v1.MoveReplicas
-	16, // 12: millstream.disk.v1.MetadataCommand.replicas_moved:type_name -> millstream.disk.v1.ReplicasMoved
-	23, // 13: millstream.disk.v1.MetadataCommand.change_app:type_name -> millstream.disk.v1.ChangeApp
-	24, // 14: millstream.disk.v1.MetadataCommand.pause_app:type_name -> millstream.disk.v1.PauseApp
-	37, // 15: millstream.disk.v1.MetadataCommand.change_access:type_name -> millstream.disk.v1.StoredAccess
-	38, // 16: millstream.disk.v1.MetadataCommand.change_definitions:type_name -> millstream.disk.v1.ChangeDefinitions
+	18, // 11: millstream.disk.v1.MetadataCommand.move_replicas:type_name -> millstream.disk.v1.MoveReplicas
+	20, // 12: millstream.disk.v1.MetadataCommand.replicas_moved:type_name -> millstream.disk.v1.ReplicasMoved
+	27, // 13: millstream.disk.v1.MetadataCommand.change_app:type_name -> millstream.disk.v1.ChangeApp
+	28, // 14: millstream.disk.v1.MetadataCommand.pause_app:type_name -> millstream.disk.v1.PauseApp
+	41, // 15: millstream.disk.v1.MetadataCommand.change_access:type_name -> millstream.disk.v1.StoredAccess
+	42, // 16: millstream.disk.v1.MetadataCommand.change_definitions:type_name -> millstream.disk.v1.ChangeDefinitions
 	5,  // 17: millstream.disk.v1.MetadataCommand.set_member_state:type_name -> millstream.disk.v1.SetMemberState
 	6,  // 18: millstream.disk.v1.MetadataCommand.set_balancer:type_name -> millstream.disk.v1.SetBalancer
 	7,  // 19: millstream.disk.v1.MetadataCommand.recover_partition:type_name -> millstream.disk.v1.RecoverPartition
-	18, // 20: millstream.disk.v1.MetadataCommand.alter_settings:type_name -> millstream.disk.v1.AlterSettings
-	8,  // 21: millstream.disk.v1.CreateTopic.settings:type_name -> millstream.disk.v1.Setting
-	9,  // 22: millstream.disk.v1.CreateTopic.partitions:type_name -> millstream.disk.v1.PartitionMembers
-	13, // 23: millstream.disk.v1.CreateTopic.ends:type_name -> millstream.disk.v1.PartitionEnds
-	9,  // 24: millstream.disk.v1.CreatePartitions.added:type_name -> millstream.disk.v1.PartitionMembers
-	13, // 25: millstream.disk.v1.CreatePartitions.ends:type_name -> millstream.disk.v1.PartitionEnds
-	15, // 26: millstream.disk.v1.MoveReplicas.moves:type_name -> millstream.disk.v1.PartitionMove
-	8,  // 27: millstream.disk.v1.AlterTopic.set:type_name -> millstream.disk.v1.Setting
-	8,  // 28: millstream.disk.v1.AlterSettings.set:type_name -> millstream.disk.v1.Setting
-	20, // 29: millstream.disk.v1.PlaceTasks.tasks:type_name -> millstream.disk.v1.TaskOn
-	25, // 30: millstream.disk.v1.ChangeApp.hosting:type_name -> millstream.disk.v1.AppHosting
-	36, // 31: millstream.disk.v1.ChangeApp.tasks:type_name -> millstream.disk.v1.StoredTask
-	26, // 32: millstream.disk.v1.AppHosting.hosts:type_name -> millstream.disk.v1.AppHost
-	27, // 33: millstream.disk.v1.AppHosting.subs:type_name -> millstream.disk.v1.AppSub
-	28, // 34: millstream.disk.v1.AppSub.stores:type_name -> millstream.disk.v1.AppStore
-	2,  // 35: millstream.disk.v1.MetadataSnapshot.members:type_name -> millstream.disk.v1.RegisterMember
-	31, // 36: millstream.disk.v1.MetadataSnapshot.topics:type_name -> millstream.disk.v1.StoredTopic
-	34, // 37: millstream.disk.v1.MetadataSnapshot.apps:type_name -> millstream.disk.v1.StoredApp
-	37, // 38: millstream.disk.v1.MetadataSnapshot.access:type_name -> millstream.disk.v1.StoredAccess
-	39, // 39: millstream.disk.v1.MetadataSnapshot.definitions:type_name -> millstream.disk.v1.StoredDefinitions
-	6,  // 40: millstream.disk.v1.MetadataSnapshot.balancer:type_name -> millstream.disk.v1.SetBalancer
-	2,  // 41: millstream.disk.v1.MetadataSnapshot.removed:type_name -> millstream.disk.v1.RegisterMember
-	8,  // 42: millstream.disk.v1.MetadataSnapshot.defaults:type_name -> millstream.disk.v1.Setting
-	30, // 43: millstream.disk.v1.MetadataSnapshot.groups:type_name -> millstream.disk.v1.GroupSettings
-	8,  // 44: millstream.disk.v1.GroupSettings.settings:type_name -> millstream.disk.v1.Setting
-	8,  // 45: millstream.disk.v1.StoredTopic.settings:type_name -> millstream.disk.v1.Setting
-	32, // 46: millstream.disk.v1.StoredTopic.partitions:type_name -> millstream.disk.v1.StoredPartition
-	13, // 47: millstream.disk.v1.StoredTopic.ends:type_name -> millstream.disk.v1.PartitionEnds
-	33, // 48: millstream.disk.v1.StoredPartition.replicas:type_name -> millstream.disk.v1.StoredReplica
-	33, // 49: millstream.disk.v1.StoredPartition.next:type_name -> millstream.disk.v1.StoredReplica
-	36, // 50: millstream.disk.v1.StoredApp.tasks:type_name -> millstream.disk.v1.StoredTask
-	35, // 51: millstream.disk.v1.StoredApp.producers:type_name -> millstream.disk.v1.StoredProducer
-	25, // 52: millstream.disk.v1.StoredApp.hosting:type_name -> millstream.disk.v1.AppHosting
-	53, // [53:53] is the sub-list for method output_type
-	53, // [53:53] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	22, // 20: millstream.disk.v1.MetadataCommand.alter_settings:type_name -> millstream.disk.v1.AlterSettings
+	13, // 21: millstream.disk.v1.MetadataCommand.change_mirror:type_name -> millstream.disk.v1.ChangeMirror
+	8,  // 22: millstream.disk.v1.CreateTopic.settings:type_name -> millstream.disk.v1.Setting
+	9,  // 23: millstream.disk.v1.CreateTopic.partitions:type_name -> millstream.disk.v1.PartitionMembers
+	17, // 24: millstream.disk.v1.CreateTopic.ends:type_name -> millstream.disk.v1.PartitionEnds
+	11, // 25: millstream.disk.v1.CreateTopic.mirror:type_name -> millstream.disk.v1.StoredMirror
+	12, // 26: millstream.disk.v1.StoredMirror.promotion:type_name -> millstream.disk.v1.Promotion
+	14, // 27: millstream.disk.v1.ChangeMirror.firsts:type_name -> millstream.disk.v1.FirstOffset
+	12, // 28: millstream.disk.v1.ChangeMirror.promotion:type_name -> millstream.disk.v1.Promotion
+	9,  // 29: millstream.disk.v1.CreatePartitions.added:type_name -> millstream.disk.v1.PartitionMembers
+	17, // 30: millstream.disk.v1.CreatePartitions.ends:type_name -> millstream.disk.v1.PartitionEnds
+	19, // 31: millstream.disk.v1.MoveReplicas.moves:type_name -> millstream.disk.v1.PartitionMove
+	8,  // 32: millstream.disk.v1.AlterTopic.set:type_name -> millstream.disk.v1.Setting
+	8,  // 33: millstream.disk.v1.AlterSettings.set:type_name -> millstream.disk.v1.Setting
+	24, // 34: millstream.disk.v1.PlaceTasks.tasks:type_name -> millstream.disk.v1.TaskOn
+	29, // 35: millstream.disk.v1.ChangeApp.hosting:type_name -> millstream.disk.v1.AppHosting
+	40, // 36: millstream.disk.v1.ChangeApp.tasks:type_name -> millstream.disk.v1.StoredTask
+	30, // 37: millstream.disk.v1.AppHosting.hosts:type_name -> millstream.disk.v1.AppHost
+	31, // 38: millstream.disk.v1.AppHosting.subs:type_name -> millstream.disk.v1.AppSub
+	32, // 39: millstream.disk.v1.AppSub.stores:type_name -> millstream.disk.v1.AppStore
+	2,  // 40: millstream.disk.v1.MetadataSnapshot.members:type_name -> millstream.disk.v1.RegisterMember
+	35, // 41: millstream.disk.v1.MetadataSnapshot.topics:type_name -> millstream.disk.v1.StoredTopic
+	38, // 42: millstream.disk.v1.MetadataSnapshot.apps:type_name -> millstream.disk.v1.StoredApp
+	41, // 43: millstream.disk.v1.MetadataSnapshot.access:type_name -> millstream.disk.v1.StoredAccess
+	43, // 44: millstream.disk.v1.MetadataSnapshot.definitions:type_name -> millstream.disk.v1.StoredDefinitions
+	6,  // 45: millstream.disk.v1.MetadataSnapshot.balancer:type_name -> millstream.disk.v1.SetBalancer
+	2,  // 46: millstream.disk.v1.MetadataSnapshot.removed:type_name -> millstream.disk.v1.RegisterMember
+	8,  // 47: millstream.disk.v1.MetadataSnapshot.defaults:type_name -> millstream.disk.v1.Setting
+	34, // 48: millstream.disk.v1.MetadataSnapshot.groups:type_name -> millstream.disk.v1.GroupSettings
+	8,  // 49: millstream.disk.v1.GroupSettings.settings:type_name -> millstream.disk.v1.Setting
+	8,  // 50: millstream.disk.v1.StoredTopic.settings:type_name -> millstream.disk.v1.Setting
+	36, // 51: millstream.disk.v1.StoredTopic.partitions:type_name -> millstream.disk.v1.StoredPartition
+	17, // 52: millstream.disk.v1.StoredTopic.ends:type_name -> millstream.disk.v1.PartitionEnds
+	11, // 53: millstream.disk.v1.StoredTopic.mirror:type_name -> millstream.disk.v1.StoredMirror
+	37, // 54: millstream.disk.v1.StoredPartition.replicas:type_name -> millstream.disk.v1.StoredReplica
+	37, // 55: millstream.disk.v1.StoredPartition.next:type_name -> millstream.disk.v1.StoredReplica
+	40, // 56: millstream.disk.v1.StoredApp.tasks:type_name -> millstream.disk.v1.StoredTask
+	39, // 57: millstream.disk.v1.StoredApp.producers:type_name -> millstream.disk.v1.StoredProducer
+	29, // 58: millstream.disk.v1.StoredApp.hosting:type_name -> millstream.disk.v1.AppHosting
+	59, // [59:59] is the sub-list for method output_type
+	59, // [59:59] is the sub-list for method input_type
+	59, // [59:59] is the sub-list for extension type_name
+	59, // [59:59] is the sub-list for extension extendee
+	0,  // [0:59] is the sub-list for field type_name
 }
 
 func init() { file_proto_disk_v1_metadata_proto_init() }
@@ -3636,6 +4032,7 @@ func file_proto_disk_v1_metadata_proto_init() {
 		(*MetadataCommand_SetBalancer)(nil),
 		(*MetadataCommand_RecoverPartition)(nil),
 		(*MetadataCommand_AlterSettings)(nil),
+		(*MetadataCommand_ChangeMirror)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -3643,7 +4040,7 @@ func file_proto_disk_v1_metadata_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_proto_disk_v1_metadata_proto_rawDesc), len(file_proto_disk_v1_metadata_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   37,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -263,6 +263,7 @@ type GroupOffset struct {
 	Metadata      string                 `protobuf:"bytes,5,opt,name=metadata" json:"metadata,omitempty"`
 	Generation    int32                  `protobuf:"zigzag32,6,opt,name=generation" json:"generation,omitempty"`
 	Unstable      bool                   `protobuf:"varint,7,opt,name=unstable" json:"unstable,omitempty"`
+	Copied        bool                   `protobuf:"varint,8,opt,name=copied" json:"copied,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -342,6 +343,13 @@ func (x *GroupOffset) GetGeneration() int32 {
 func (x *GroupOffset) GetUnstable() bool {
 	if x != nil {
 		return x.Unstable
+	}
+	return false
+}
+
+func (x *GroupOffset) GetCopied() bool {
+	if x != nil {
+		return x.Copied
 	}
 	return false
 }
@@ -2550,6 +2558,160 @@ func (x *QueueConfig) GetShare() *QueueConfig_Share {
 	return nil
 }
 
+// CopyRequest is the append of a mirror. The frame follows the message, so that it is not copied again.
+type CopyRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Caller        *Caller                `protobuf:"bytes,1,opt,name=caller" json:"caller,omitempty"`
+	TimeoutNs     *int64                 `protobuf:"varint,2,opt,name=timeout_ns,json=timeoutNs" json:"timeout_ns,omitempty"`
+	TopicId       []byte                 `protobuf:"bytes,3,opt,name=topic_id,json=topicId" json:"topic_id,omitempty"`
+	Partition     int32                  `protobuf:"varint,4,opt,name=partition" json:"partition,omitempty"`
+	End           int64                  `protobuf:"zigzag64,5,opt,name=end" json:"end,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CopyRequest) Reset() {
+	*x = CopyRequest{}
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CopyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CopyRequest) ProtoMessage() {}
+
+func (x *CopyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CopyRequest.ProtoReflect.Descriptor instead.
+func (*CopyRequest) Descriptor() ([]byte, []int) {
+	return file_proto_peer_v1_relay_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *CopyRequest) GetCaller() *Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
+func (x *CopyRequest) GetTimeoutNs() int64 {
+	if x != nil && x.TimeoutNs != nil {
+		return *x.TimeoutNs
+	}
+	return 0
+}
+
+func (x *CopyRequest) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+func (x *CopyRequest) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *CopyRequest) GetEnd() int64 {
+	if x != nil {
+		return x.End
+	}
+	return 0
+}
+
+// TrimCopyRequest moves the log start of a mirrored partition.
+type TrimCopyRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Caller        *Caller                `protobuf:"bytes,1,opt,name=caller" json:"caller,omitempty"`
+	TimeoutNs     *int64                 `protobuf:"varint,2,opt,name=timeout_ns,json=timeoutNs" json:"timeout_ns,omitempty"`
+	TopicId       []byte                 `protobuf:"bytes,3,opt,name=topic_id,json=topicId" json:"topic_id,omitempty"`
+	Partition     int32                  `protobuf:"varint,4,opt,name=partition" json:"partition,omitempty"`
+	Start         int64                  `protobuf:"zigzag64,5,opt,name=start" json:"start,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrimCopyRequest) Reset() {
+	*x = TrimCopyRequest{}
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrimCopyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrimCopyRequest) ProtoMessage() {}
+
+func (x *TrimCopyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrimCopyRequest.ProtoReflect.Descriptor instead.
+func (*TrimCopyRequest) Descriptor() ([]byte, []int) {
+	return file_proto_peer_v1_relay_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *TrimCopyRequest) GetCaller() *Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
+func (x *TrimCopyRequest) GetTimeoutNs() int64 {
+	if x != nil && x.TimeoutNs != nil {
+		return *x.TimeoutNs
+	}
+	return 0
+}
+
+func (x *TrimCopyRequest) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+func (x *TrimCopyRequest) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *TrimCopyRequest) GetStart() int64 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
+}
+
 type ItemErrorsResponse_Item struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Error *v1.Refusal            `protobuf:"bytes,1,opt,name=error" json:"error,omitempty"`
@@ -2561,7 +2723,7 @@ type ItemErrorsResponse_Item struct {
 
 func (x *ItemErrorsResponse_Item) Reset() {
 	*x = ItemErrorsResponse_Item{}
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[33]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2573,7 +2735,7 @@ func (x *ItemErrorsResponse_Item) String() string {
 func (*ItemErrorsResponse_Item) ProtoMessage() {}
 
 func (x *ItemErrorsResponse_Item) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[33]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2613,7 +2775,7 @@ type CommittedResponse_Item struct {
 
 func (x *CommittedResponse_Item) Reset() {
 	*x = CommittedResponse_Item{}
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[34]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2625,7 +2787,7 @@ func (x *CommittedResponse_Item) String() string {
 func (*CommittedResponse_Item) ProtoMessage() {}
 
 func (x *CommittedResponse_Item) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[34]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2666,7 +2828,7 @@ type EndTransactionResponse_Item struct {
 
 func (x *EndTransactionResponse_Item) Reset() {
 	*x = EndTransactionResponse_Item{}
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[35]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2678,7 +2840,7 @@ func (x *EndTransactionResponse_Item) String() string {
 func (*EndTransactionResponse_Item) ProtoMessage() {}
 
 func (x *EndTransactionResponse_Item) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[35]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2730,7 +2892,7 @@ type ListOffsetsRequest_Item struct {
 
 func (x *ListOffsetsRequest_Item) Reset() {
 	*x = ListOffsetsRequest_Item{}
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[36]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2742,7 +2904,7 @@ func (x *ListOffsetsRequest_Item) String() string {
 func (*ListOffsetsRequest_Item) ProtoMessage() {}
 
 func (x *ListOffsetsRequest_Item) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[36]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2822,7 +2984,7 @@ type ListOffsetsResponse_Tiering struct {
 
 func (x *ListOffsetsResponse_Tiering) Reset() {
 	*x = ListOffsetsResponse_Tiering{}
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[37]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2834,7 +2996,7 @@ func (x *ListOffsetsResponse_Tiering) String() string {
 func (*ListOffsetsResponse_Tiering) ProtoMessage() {}
 
 func (x *ListOffsetsResponse_Tiering) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[37]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2912,7 +3074,7 @@ type ListOffsetsResponse_Removals struct {
 
 func (x *ListOffsetsResponse_Removals) Reset() {
 	*x = ListOffsetsResponse_Removals{}
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[38]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2924,7 +3086,7 @@ func (x *ListOffsetsResponse_Removals) String() string {
 func (*ListOffsetsResponse_Removals) ProtoMessage() {}
 
 func (x *ListOffsetsResponse_Removals) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[38]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2992,7 +3154,7 @@ type ListOffsetsResponse_Item struct {
 
 func (x *ListOffsetsResponse_Item) Reset() {
 	*x = ListOffsetsResponse_Item{}
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[39]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3004,7 +3166,7 @@ func (x *ListOffsetsResponse_Item) String() string {
 func (*ListOffsetsResponse_Item) ProtoMessage() {}
 
 func (x *ListOffsetsResponse_Item) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[39]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3094,7 +3256,7 @@ type DeleteRecordsRequest_Item struct {
 
 func (x *DeleteRecordsRequest_Item) Reset() {
 	*x = DeleteRecordsRequest_Item{}
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[40]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3106,7 +3268,7 @@ func (x *DeleteRecordsRequest_Item) String() string {
 func (*DeleteRecordsRequest_Item) ProtoMessage() {}
 
 func (x *DeleteRecordsRequest_Item) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[40]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3155,7 +3317,7 @@ type DeleteRecordsResponse_Item struct {
 
 func (x *DeleteRecordsResponse_Item) Reset() {
 	*x = DeleteRecordsResponse_Item{}
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[41]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3167,7 +3329,7 @@ func (x *DeleteRecordsResponse_Item) String() string {
 func (*DeleteRecordsResponse_Item) ProtoMessage() {}
 
 func (x *DeleteRecordsResponse_Item) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[41]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3224,7 +3386,7 @@ type FenceResponse_Item struct {
 
 func (x *FenceResponse_Item) Reset() {
 	*x = FenceResponse_Item{}
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[42]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3236,7 +3398,7 @@ func (x *FenceResponse_Item) String() string {
 func (*FenceResponse_Item) ProtoMessage() {}
 
 func (x *FenceResponse_Item) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[42]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3299,7 +3461,7 @@ type QueryPageResponse_Row struct {
 
 func (x *QueryPageResponse_Row) Reset() {
 	*x = QueryPageResponse_Row{}
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[43]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3311,7 +3473,7 @@ func (x *QueryPageResponse_Row) String() string {
 func (*QueryPageResponse_Row) ProtoMessage() {}
 
 func (x *QueryPageResponse_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[43]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3366,7 +3528,7 @@ type QueueDescription_Position struct {
 
 func (x *QueueDescription_Position) Reset() {
 	*x = QueueDescription_Position{}
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[44]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3378,7 +3540,7 @@ func (x *QueueDescription_Position) String() string {
 func (*QueueDescription_Position) ProtoMessage() {}
 
 func (x *QueueDescription_Position) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[44]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3428,7 +3590,7 @@ type QueueDescription_Out struct {
 
 func (x *QueueDescription_Out) Reset() {
 	*x = QueueDescription_Out{}
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[45]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3440,7 +3602,7 @@ func (x *QueueDescription_Out) String() string {
 func (*QueueDescription_Out) ProtoMessage() {}
 
 func (x *QueueDescription_Out) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[45]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3507,7 +3669,7 @@ type QueueConfig_Share struct {
 
 func (x *QueueConfig_Share) Reset() {
 	*x = QueueConfig_Share{}
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[46]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3519,7 +3681,7 @@ func (x *QueueConfig_Share) String() string {
 func (*QueueConfig_Share) ProtoMessage() {}
 
 func (x *QueueConfig_Share) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_peer_v1_relay_proto_msgTypes[46]
+	mi := &file_proto_peer_v1_relay_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3611,7 +3773,7 @@ const file_proto_peer_v1_relay_proto_rawDesc = "" +
 	"\x05error\x18\x01 \x01(\v2\x1d.millstream.letter.v1.RefusalR\x05error\x12\x1e\n" +
 	"\n" +
 	"overloaded\x18\x02 \x01(\bR\n" +
-	"overloaded\"\xd4\x01\n" +
+	"overloaded\"\xec\x01\n" +
 	"\vGroupOffset\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
@@ -3621,7 +3783,8 @@ const file_proto_peer_v1_relay_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x06 \x01(\x11R\n" +
 	"generation\x12\x1a\n" +
-	"\bunstable\x18\a \x01(\bR\bunstable\"k\n" +
+	"\bunstable\x18\a \x01(\bR\bunstable\x12\x16\n" +
+	"\x06copied\x18\b \x01(\bR\x06copied\"k\n" +
 	"\x11WithinTransaction\x12>\n" +
 	"\n" +
 	"transactor\x18\x01 \x01(\v2\x1e.millstream.peer.v1.TransactorR\n" +
@@ -3923,7 +4086,21 @@ const file_proto_peer_v1_relay_proto_rawDesc = "" +
 	"\x0eread_committed\x18\x05 \x01(\bR\rreadCommitted\x12!\n" +
 	"\fdead_letters\x18\x06 \x01(\tR\vdeadLetters\x12!\n" +
 	"\fcopy_records\x18\a \x01(\bR\vcopyRecords\x12\x1c\n" +
-	"\tunindexed\x18\b \x01(\bR\tunindexedBAZ8github.com/millstream-io/millstream/proto/peer/v1;peerv1\x92\x03\x04\b\x02 \x03b\beditionsp\xe8\a"
+	"\tunindexed\x18\b \x01(\bR\tunindexed\"\xb2\x01\n" +
+	"\vCopyRequest\x122\n" +
+	"\x06caller\x18\x01 \x01(\v2\x1a.millstream.peer.v1.CallerR\x06caller\x12$\n" +
+	"\n" +
+	"timeout_ns\x18\x02 \x01(\x03B\x05\xaa\x01\x02\b\x01R\ttimeoutNs\x12\x19\n" +
+	"\btopic_id\x18\x03 \x01(\fR\atopicId\x12\x1c\n" +
+	"\tpartition\x18\x04 \x01(\x05R\tpartition\x12\x10\n" +
+	"\x03end\x18\x05 \x01(\x12R\x03end\"\xba\x01\n" +
+	"\x0fTrimCopyRequest\x122\n" +
+	"\x06caller\x18\x01 \x01(\v2\x1a.millstream.peer.v1.CallerR\x06caller\x12$\n" +
+	"\n" +
+	"timeout_ns\x18\x02 \x01(\x03B\x05\xaa\x01\x02\b\x01R\ttimeoutNs\x12\x19\n" +
+	"\btopic_id\x18\x03 \x01(\fR\atopicId\x12\x1c\n" +
+	"\tpartition\x18\x04 \x01(\x05R\tpartition\x12\x14\n" +
+	"\x05start\x18\x05 \x01(\x12R\x05startBAZ8github.com/millstream-io/millstream/proto/peer/v1;peerv1\x92\x03\x04\b\x02 \x03b\beditionsp\xe8\a"
 
 var (
 	file_proto_peer_v1_relay_proto_rawDescOnce sync.Once
@@ -3937,7 +4114,7 @@ func file_proto_peer_v1_relay_proto_rawDescGZIP() []byte {
 	return file_proto_peer_v1_relay_proto_rawDescData
 }
 
-var file_proto_peer_v1_relay_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
+var file_proto_peer_v1_relay_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
 var file_proto_peer_v1_relay_proto_goTypes = []any{
 	(*Caller)(nil),                       // 0: millstream.peer.v1.Caller
 	(*CancelRequest)(nil),                // 1: millstream.peer.v1.CancelRequest
@@ -3972,24 +4149,26 @@ var file_proto_peer_v1_relay_proto_goTypes = []any{
 	(*DescribeQueuesResponse)(nil),       // 30: millstream.peer.v1.DescribeQueuesResponse
 	(*QueueDescription)(nil),             // 31: millstream.peer.v1.QueueDescription
 	(*QueueConfig)(nil),                  // 32: millstream.peer.v1.QueueConfig
-	(*ItemErrorsResponse_Item)(nil),      // 33: millstream.peer.v1.ItemErrorsResponse.Item
-	(*CommittedResponse_Item)(nil),       // 34: millstream.peer.v1.CommittedResponse.Item
-	(*EndTransactionResponse_Item)(nil),  // 35: millstream.peer.v1.EndTransactionResponse.Item
-	(*ListOffsetsRequest_Item)(nil),      // 36: millstream.peer.v1.ListOffsetsRequest.Item
-	(*ListOffsetsResponse_Tiering)(nil),  // 37: millstream.peer.v1.ListOffsetsResponse.Tiering
-	(*ListOffsetsResponse_Removals)(nil), // 38: millstream.peer.v1.ListOffsetsResponse.Removals
-	(*ListOffsetsResponse_Item)(nil),     // 39: millstream.peer.v1.ListOffsetsResponse.Item
-	(*DeleteRecordsRequest_Item)(nil),    // 40: millstream.peer.v1.DeleteRecordsRequest.Item
-	(*DeleteRecordsResponse_Item)(nil),   // 41: millstream.peer.v1.DeleteRecordsResponse.Item
-	(*FenceResponse_Item)(nil),           // 42: millstream.peer.v1.FenceResponse.Item
-	(*QueryPageResponse_Row)(nil),        // 43: millstream.peer.v1.QueryPageResponse.Row
-	(*QueueDescription_Position)(nil),    // 44: millstream.peer.v1.QueueDescription.Position
-	(*QueueDescription_Out)(nil),         // 45: millstream.peer.v1.QueueDescription.Out
-	(*QueueConfig_Share)(nil),            // 46: millstream.peer.v1.QueueConfig.Share
-	(*v1.Refusal)(nil),                   // 47: millstream.letter.v1.Refusal
+	(*CopyRequest)(nil),                  // 33: millstream.peer.v1.CopyRequest
+	(*TrimCopyRequest)(nil),              // 34: millstream.peer.v1.TrimCopyRequest
+	(*ItemErrorsResponse_Item)(nil),      // 35: millstream.peer.v1.ItemErrorsResponse.Item
+	(*CommittedResponse_Item)(nil),       // 36: millstream.peer.v1.CommittedResponse.Item
+	(*EndTransactionResponse_Item)(nil),  // 37: millstream.peer.v1.EndTransactionResponse.Item
+	(*ListOffsetsRequest_Item)(nil),      // 38: millstream.peer.v1.ListOffsetsRequest.Item
+	(*ListOffsetsResponse_Tiering)(nil),  // 39: millstream.peer.v1.ListOffsetsResponse.Tiering
+	(*ListOffsetsResponse_Removals)(nil), // 40: millstream.peer.v1.ListOffsetsResponse.Removals
+	(*ListOffsetsResponse_Item)(nil),     // 41: millstream.peer.v1.ListOffsetsResponse.Item
+	(*DeleteRecordsRequest_Item)(nil),    // 42: millstream.peer.v1.DeleteRecordsRequest.Item
+	(*DeleteRecordsResponse_Item)(nil),   // 43: millstream.peer.v1.DeleteRecordsResponse.Item
+	(*FenceResponse_Item)(nil),           // 44: millstream.peer.v1.FenceResponse.Item
+	(*QueryPageResponse_Row)(nil),        // 45: millstream.peer.v1.QueryPageResponse.Row
+	(*QueueDescription_Position)(nil),    // 46: millstream.peer.v1.QueueDescription.Position
+	(*QueueDescription_Out)(nil),         // 47: millstream.peer.v1.QueueDescription.Out
+	(*QueueConfig_Share)(nil),            // 48: millstream.peer.v1.QueueConfig.Share
+	(*v1.Refusal)(nil),                   // 49: millstream.letter.v1.Refusal
 }
 var file_proto_peer_v1_relay_proto_depIdxs = []int32{
-	33, // 0: millstream.peer.v1.ItemErrorsResponse.items:type_name -> millstream.peer.v1.ItemErrorsResponse.Item
+	35, // 0: millstream.peer.v1.ItemErrorsResponse.items:type_name -> millstream.peer.v1.ItemErrorsResponse.Item
 	11, // 1: millstream.peer.v1.WithinTransaction.transactor:type_name -> millstream.peer.v1.Transactor
 	0,  // 2: millstream.peer.v1.CommitRequest.caller:type_name -> millstream.peer.v1.Caller
 	5,  // 3: millstream.peer.v1.CommitRequest.offsets:type_name -> millstream.peer.v1.GroupOffset
@@ -3999,26 +4178,26 @@ var file_proto_peer_v1_relay_proto_depIdxs = []int32{
 	6,  // 7: millstream.peer.v1.CommitGroupRequest.within:type_name -> millstream.peer.v1.WithinTransaction
 	0,  // 8: millstream.peer.v1.CommittedRequest.caller:type_name -> millstream.peer.v1.Caller
 	5,  // 9: millstream.peer.v1.CommittedRequest.partitions:type_name -> millstream.peer.v1.GroupOffset
-	34, // 10: millstream.peer.v1.CommittedResponse.items:type_name -> millstream.peer.v1.CommittedResponse.Item
+	36, // 10: millstream.peer.v1.CommittedResponse.items:type_name -> millstream.peer.v1.CommittedResponse.Item
 	0,  // 11: millstream.peer.v1.AddToTransactionRequest.caller:type_name -> millstream.peer.v1.Caller
 	11, // 12: millstream.peer.v1.AddToTransactionRequest.transactor:type_name -> millstream.peer.v1.Transactor
 	12, // 13: millstream.peer.v1.AddToTransactionRequest.partitions:type_name -> millstream.peer.v1.PartitionName
 	0,  // 14: millstream.peer.v1.EndTransactionRequest.caller:type_name -> millstream.peer.v1.Caller
 	11, // 15: millstream.peer.v1.EndTransactionRequest.transactor:type_name -> millstream.peer.v1.Transactor
-	35, // 16: millstream.peer.v1.EndTransactionResponse.items:type_name -> millstream.peer.v1.EndTransactionResponse.Item
+	37, // 16: millstream.peer.v1.EndTransactionResponse.items:type_name -> millstream.peer.v1.EndTransactionResponse.Item
 	0,  // 17: millstream.peer.v1.MarkRequest.caller:type_name -> millstream.peer.v1.Caller
 	12, // 18: millstream.peer.v1.MarkRequest.partition:type_name -> millstream.peer.v1.PartitionName
 	0,  // 19: millstream.peer.v1.ListOffsetsRequest.caller:type_name -> millstream.peer.v1.Caller
-	36, // 20: millstream.peer.v1.ListOffsetsRequest.items:type_name -> millstream.peer.v1.ListOffsetsRequest.Item
-	39, // 21: millstream.peer.v1.ListOffsetsResponse.items:type_name -> millstream.peer.v1.ListOffsetsResponse.Item
+	38, // 20: millstream.peer.v1.ListOffsetsRequest.items:type_name -> millstream.peer.v1.ListOffsetsRequest.Item
+	41, // 21: millstream.peer.v1.ListOffsetsResponse.items:type_name -> millstream.peer.v1.ListOffsetsResponse.Item
 	0,  // 22: millstream.peer.v1.DeleteRecordsRequest.caller:type_name -> millstream.peer.v1.Caller
-	40, // 23: millstream.peer.v1.DeleteRecordsRequest.items:type_name -> millstream.peer.v1.DeleteRecordsRequest.Item
-	41, // 24: millstream.peer.v1.DeleteRecordsResponse.items:type_name -> millstream.peer.v1.DeleteRecordsResponse.Item
+	42, // 23: millstream.peer.v1.DeleteRecordsRequest.items:type_name -> millstream.peer.v1.DeleteRecordsRequest.Item
+	43, // 24: millstream.peer.v1.DeleteRecordsResponse.items:type_name -> millstream.peer.v1.DeleteRecordsResponse.Item
 	0,  // 25: millstream.peer.v1.FenceRequest.caller:type_name -> millstream.peer.v1.Caller
-	42, // 26: millstream.peer.v1.FenceResponse.items:type_name -> millstream.peer.v1.FenceResponse.Item
+	44, // 26: millstream.peer.v1.FenceResponse.items:type_name -> millstream.peer.v1.FenceResponse.Item
 	0,  // 27: millstream.peer.v1.QueryPageRequest.caller:type_name -> millstream.peer.v1.Caller
 	23, // 28: millstream.peer.v1.QueryPageRequest.from:type_name -> millstream.peer.v1.StoreCursor
-	43, // 29: millstream.peer.v1.QueryPageResponse.rows:type_name -> millstream.peer.v1.QueryPageResponse.Row
+	45, // 29: millstream.peer.v1.QueryPageResponse.rows:type_name -> millstream.peer.v1.QueryPageResponse.Row
 	23, // 30: millstream.peer.v1.QueryPageResponse.next:type_name -> millstream.peer.v1.StoreCursor
 	0,  // 31: millstream.peer.v1.StreamCall.caller:type_name -> millstream.peer.v1.Caller
 	27, // 32: millstream.peer.v1.FindRecordsRequest.call:type_name -> millstream.peer.v1.StreamCall
@@ -4027,29 +4206,31 @@ var file_proto_peer_v1_relay_proto_depIdxs = []int32{
 	31, // 35: millstream.peer.v1.DescribeQueuesResponse.queues:type_name -> millstream.peer.v1.QueueDescription
 	32, // 36: millstream.peer.v1.QueueDescription.config:type_name -> millstream.peer.v1.QueueConfig
 	26, // 37: millstream.peer.v1.QueueDescription.created:type_name -> millstream.peer.v1.Instant
-	44, // 38: millstream.peer.v1.QueueDescription.delivered:type_name -> millstream.peer.v1.QueueDescription.Position
-	44, // 39: millstream.peer.v1.QueueDescription.floor:type_name -> millstream.peer.v1.QueueDescription.Position
-	45, // 40: millstream.peer.v1.QueueDescription.oldest:type_name -> millstream.peer.v1.QueueDescription.Out
+	46, // 38: millstream.peer.v1.QueueDescription.delivered:type_name -> millstream.peer.v1.QueueDescription.Position
+	46, // 39: millstream.peer.v1.QueueDescription.floor:type_name -> millstream.peer.v1.QueueDescription.Position
+	47, // 40: millstream.peer.v1.QueueDescription.oldest:type_name -> millstream.peer.v1.QueueDescription.Out
 	26, // 41: millstream.peer.v1.QueueConfig.start_time:type_name -> millstream.peer.v1.Instant
 	26, // 42: millstream.peer.v1.QueueConfig.paused_until:type_name -> millstream.peer.v1.Instant
-	46, // 43: millstream.peer.v1.QueueConfig.share:type_name -> millstream.peer.v1.QueueConfig.Share
-	47, // 44: millstream.peer.v1.ItemErrorsResponse.Item.error:type_name -> millstream.letter.v1.Refusal
-	47, // 45: millstream.peer.v1.CommittedResponse.Item.error:type_name -> millstream.letter.v1.Refusal
-	5,  // 46: millstream.peer.v1.CommittedResponse.Item.offsets:type_name -> millstream.peer.v1.GroupOffset
-	47, // 47: millstream.peer.v1.EndTransactionResponse.Item.error:type_name -> millstream.letter.v1.Refusal
-	47, // 48: millstream.peer.v1.ListOffsetsResponse.Item.error:type_name -> millstream.letter.v1.Refusal
-	37, // 49: millstream.peer.v1.ListOffsetsResponse.Item.tiering:type_name -> millstream.peer.v1.ListOffsetsResponse.Tiering
-	38, // 50: millstream.peer.v1.ListOffsetsResponse.Item.removals:type_name -> millstream.peer.v1.ListOffsetsResponse.Removals
-	47, // 51: millstream.peer.v1.DeleteRecordsResponse.Item.error:type_name -> millstream.letter.v1.Refusal
-	47, // 52: millstream.peer.v1.FenceResponse.Item.error:type_name -> millstream.letter.v1.Refusal
-	26, // 53: millstream.peer.v1.QueueDescription.Position.at:type_name -> millstream.peer.v1.Instant
-	26, // 54: millstream.peer.v1.QueueDescription.Out.since:type_name -> millstream.peer.v1.Instant
-	26, // 55: millstream.peer.v1.QueueDescription.Out.due:type_name -> millstream.peer.v1.Instant
-	56, // [56:56] is the sub-list for method output_type
-	56, // [56:56] is the sub-list for method input_type
-	56, // [56:56] is the sub-list for extension type_name
-	56, // [56:56] is the sub-list for extension extendee
-	0,  // [0:56] is the sub-list for field type_name
+	48, // 43: millstream.peer.v1.QueueConfig.share:type_name -> millstream.peer.v1.QueueConfig.Share
+	0,  // 44: millstream.peer.v1.CopyRequest.caller:type_name -> millstream.peer.v1.Caller
+	0,  // 45: millstream.peer.v1.TrimCopyRequest.caller:type_name -> millstream.peer.v1.Caller
+	49, // 46: millstream.peer.v1.ItemErrorsResponse.Item.error:type_name -> millstream.letter.v1.Refusal
+	49, // 47: millstream.peer.v1.CommittedResponse.Item.error:type_name -> millstream.letter.v1.Refusal
+	5,  // 48: millstream.peer.v1.CommittedResponse.Item.offsets:type_name -> millstream.peer.v1.GroupOffset
+	49, // 49: millstream.peer.v1.EndTransactionResponse.Item.error:type_name -> millstream.letter.v1.Refusal
+	49, // 50: millstream.peer.v1.ListOffsetsResponse.Item.error:type_name -> millstream.letter.v1.Refusal
+	39, // 51: millstream.peer.v1.ListOffsetsResponse.Item.tiering:type_name -> millstream.peer.v1.ListOffsetsResponse.Tiering
+	40, // 52: millstream.peer.v1.ListOffsetsResponse.Item.removals:type_name -> millstream.peer.v1.ListOffsetsResponse.Removals
+	49, // 53: millstream.peer.v1.DeleteRecordsResponse.Item.error:type_name -> millstream.letter.v1.Refusal
+	49, // 54: millstream.peer.v1.FenceResponse.Item.error:type_name -> millstream.letter.v1.Refusal
+	26, // 55: millstream.peer.v1.QueueDescription.Position.at:type_name -> millstream.peer.v1.Instant
+	26, // 56: millstream.peer.v1.QueueDescription.Out.since:type_name -> millstream.peer.v1.Instant
+	26, // 57: millstream.peer.v1.QueueDescription.Out.due:type_name -> millstream.peer.v1.Instant
+	58, // [58:58] is the sub-list for method output_type
+	58, // [58:58] is the sub-list for method input_type
+	58, // [58:58] is the sub-list for extension type_name
+	58, // [58:58] is the sub-list for extension extendee
+	0,  // [0:58] is the sub-list for field type_name
 }
 
 func init() { file_proto_peer_v1_relay_proto_init() }
@@ -4063,7 +4244,7 @@ func file_proto_peer_v1_relay_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_proto_peer_v1_relay_proto_rawDesc), len(file_proto_peer_v1_relay_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   47,
+			NumMessages:   49,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
