@@ -41,6 +41,9 @@ func (b *Broker) Fence(f Fence, done func(Fenced)) {
 	if err == nil && t.Internal {
 		err = fault.New(fault.InvalidTopic, "topic %q is internal: nobody else writes to it", t.Name)
 	}
+	if err == nil {
+		err = checkFence(t, r, f)
+	}
 	if err != nil {
 		done(Fenced{End: -1, Err: err})
 		return

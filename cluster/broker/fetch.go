@@ -93,6 +93,7 @@ func (r *read) attempt() {
 			out[i].Preferred = r.b.lastLeader(v, p)
 		}
 		if out[i].Diverging != nil || out[i].Err != nil || out[i].Preferred != 0 {
+			r.stepToFirstCopied(&out[i], p, views[i])
 			views[i], refused = nil, true
 		}
 	}

@@ -22,8 +22,15 @@ func (b *Broker) AbortInPartition(m Mark, done func(error)) {
 }
 
 func (b *Broker) mark(m Mark, byHand bool, done func(error)) {
-	_, r, err := b.route(m.Topic, record.TopicID{}, m.Partition)
+	t, r, err := b.route(m.Topic, record.TopicID{}, m.Partition)
 	if err != nil {
+		done(err)
+		return
+	}
+	if err := CheckWritable(t, r.View.Load()); err != nil {
+		if !byHand && fault.CodeOf(err) == fault.PolicyViolation { // the transaction wrote to an earlier topic of this name, and must end
+			err = nil
+		}
 		done(err)
 		return
 	}

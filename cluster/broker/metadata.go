@@ -61,6 +61,9 @@ type Topic struct {
 	GrownFrom  []int32 // as far as it was recorded; see placement.EarlierCounts
 	NodesEver  int     // of the cluster
 	Ends       []placement.Ends
+	Mirror     string // the mirror that alone writes it; "" once it is promoted
+
+	FirstCopied []record.Offset // see placement.Mirror.Firsts
 }
 
 // GrowthOf is placement.GrowthOf.
@@ -118,8 +121,8 @@ func (c Catalog) Topic(_ Who, ref TopicRef) (Topic, error) {
 
 func (c Catalog) topicOf(t *placement.Topic) Topic {
 	return Topic{
-		Name: t.Name, ID: t.ID, Internal: t.Internal, Partitions: t.Partitions, Config: &t.Config,
-		GrownFrom: t.GrownFrom, NodesEver: c.Table().NodesEver(), Ends: t.Ends,
+		Name: t.Name, ID: t.ID, Internal: t.Internal, Partitions: t.Partitions, Config: &t.Config, Mirror: t.MirroredBy(),
+		GrownFrom: t.GrownFrom, NodesEver: c.Table().NodesEver(), Ends: t.Ends, FirstCopied: t.Firsts(),
 	}
 }
 

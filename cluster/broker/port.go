@@ -62,6 +62,7 @@ type Inner interface {
 	Port
 	StreamRows
 	ShareState
+	Mirrors
 	// Table is the newest metadata. It is immutable, and tells everything.
 	Table() *placement.Table
 	// Fence shuts out older epochs of a producer.

@@ -27,6 +27,10 @@ func (b *Broker) Produce(p Produce, done func(Produced)) {
 		refuse(fault.New(fault.InvalidTopic, "topic %q is internal: only the engine writes to it", t.Name))
 		return
 	}
+	if err := CheckWritable(t, r.View.Load()); err != nil {
+		refuse(err)
+		return
+	}
 	if err := b.admit(t, p.Frame); err != nil {
 		refuse(err)
 		return

@@ -12,6 +12,9 @@ import (
 // Publish implements Streams. A record that Produce would reject is stream.Failed, and does not affect the others.
 func (b *Broker) Publish(at At, p stream.Publish, done func(stream.Published, error)) {
 	s, err := b.stream(at)
+	if err == nil {
+		err = CheckWritable(s.topic, s.replica.View.Load())
+	}
 	if err != nil {
 		done(stream.Published{}, unapplied.Mark(err))
 		return

@@ -9,10 +9,10 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// RemoveRecord implements Streams.
+// RemoveRecord implements Streams. It erases in a mirrored topic too: a mirror cannot copy an erasure, which the law may demand.
 func (b *Broker) RemoveRecord(at At, r stream.Remove, done func(stream.Removed, error)) {
 	if !r.Erase {
-		askStream(b, at, r, done)
+		b.askToRemove(at, r, done)
 		return
 	}
 	b.awake(at, func(s streamAt, err error) {
@@ -28,6 +28,15 @@ func (b *Broker) RemoveRecord(at At, r stream.Remove, done func(stream.Removed, 
 			b.erase(s, r, done)
 		})
 	})
+}
+
+// askToRemove is askStream for a request that a mirrored topic rejects.
+func (b *Broker) askToRemove(at At, request any, done func(stream.Removed, error)) {
+	if t, r, err := b.route(at.Topic, at.TopicID, at.Partition); err == nil && t.Mirrored() {
+		done(stream.Removed{}, CheckWritable(t, r.View.Load()))
+		return
+	}
+	askStream(b, at, request, done)
 }
 
 // erase sends the erasure to the log first. Once the stream has removed the record, the log start offset may pass it, and a

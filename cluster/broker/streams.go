@@ -134,7 +134,7 @@ func (b *Broker) DescribeStream(at At, q stream.Describe, done func(stream.Descr
 
 // PurgeStream implements Streams.
 func (b *Broker) PurgeStream(at At, p stream.Purge, done func(stream.Removed, error)) {
-	askStream(b, at, p, done)
+	b.askToRemove(at, p, done)
 }
 
 // PutQueue implements Streams.

@@ -65,8 +65,22 @@ func producerOf(r txn.Reply) txn.Producer {
 	return txn.Producer{ID: record.NoProducer, Epoch: -1}
 }
 
-// AddToTransaction implements Port. Errors of partitions are those of CheckPartitions.
+// AddToTransaction implements Port. Errors of partitions are those of CheckPartitions, and meta.ReadOnly.
 func (b *Broker) AddToTransaction(a AddToTransaction, done func(error)) {
+	if firstMirrored(b.Table(), a.Partitions) == nil {
+		b.addToTransaction(a, done)
+		return
+	}
+	b.settle(b.by(a.Deadline), func() { // the topic may just have been promoted through another node
+		if t := firstMirrored(b.Table(), a.Partitions); t != nil {
+			done(meta.ReadOnly(t))
+			return
+		}
+		b.addToTransaction(a, done)
+	})
+}
+
+func (b *Broker) addToTransaction(a AddToTransaction, done func(error)) {
 	err := CheckPartitions(b.Table(), a.Partitions)
 	if err == nil && a.Group != "" {
 		err = checkGroup(a.Group)

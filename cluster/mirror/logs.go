@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -36,7 +37,8 @@ type Logs interface {
 	Read(ctx context.Context, reads []Read, maxBytes int, wait time.Duration) []Records
 
 	// Promote ends the mirroring of a topic, and returns when Topic says so. A topic that is promoted keeps its Promotion, except
-	// that Reverse can be turned on and off.
+	// that Reverse can be turned on and off. The stored Cut is where the partitions really end. Error: ErrMoved if that differs from a
+	// Cut that is given without Forced.
 	Promote(ctx context.Context, t Topic, p Promotion) error
 }
 
@@ -46,6 +48,9 @@ var (
 	// ErrMoved means that a partition does not end at Copy.End.
 	ErrMoved = errors.New("the partition has another end offset")
 )
+
+// IsLocalSetting reports whether a topic setting is left to the operator of each cluster, so that a mirror neither copies nor resets it.
+func IsLocalSetting(key string) bool { return config.IsLocal(key) }
 
 // Topic is a topic of the Target. Its maps and slices are read-only.
 type Topic struct {
@@ -116,6 +121,8 @@ type Copy struct {
 	Partition
 	// End is the partition's end offset, from Attach or after the last batch of the previous Copy.
 	End record.Offset
+	// Start is the log start in the other cluster. With an End of 0, it tells readers that they have missed nothing below it.
+	Start record.Offset
 	// Frame has FrameRoom bytes, and then batches whose offsets ascend from End on, with any gaps. They may be empty, have no
 	// producer, and are neither transactional nor control batches. The caller gives the frame up.
 	Frame []byte

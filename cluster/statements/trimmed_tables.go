@@ -96,6 +96,9 @@ func (e *Engine) judgeStarts(
 	}
 	b := e.binder(e.requester(engineCaller), e.sampler(asking), nil, Request{})
 	t, starts, err := b.offsets(table.Topic, client.TimestampEarliest)
+	for p := range min(len(starts), len(t.FirstCopied)) { // the mirror's trim may be still to come
+		starts[p] = max(starts[p], t.FirstCopied[p])
+	}
 	judged := q.Starts[table.Topic]
 	for p := range min(len(starts), len(judged)) {
 		if starts[p] <= judged[p] {

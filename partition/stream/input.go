@@ -25,6 +25,9 @@ type Settings struct {
 	ShortageIDs int
 
 	StoresMissed bool // every node reads rows with a queue.Missed
+
+	Mirrored    bool          // only a mirror changes the log
+	FirstCopied record.Offset // the log never had a record below it, so no queue has missed one there
 }
 
 // How many subjects the index counts, at about 200 bytes each. A topic without bound subjects gets fewer: its keys may all

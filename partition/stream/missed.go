@@ -45,7 +45,9 @@ type MissedBy struct {
 }
 
 // Evicted implements queue.History.
-func (s source) Evicted(from, to record.Offset) int64 { return s.c.index.Evicted(from, to) }
+func (s source) Evicted(from, to record.Offset) int64 {
+	return s.c.index.Evicted(max(from, s.c.settings.FirstCopied), to)
+}
 
 // Evicted implements index.EvictionObserver. The count waits in the slot for the next save, so that a queue which nobody reads causes no
 // saves of its own, and can become dormant.
@@ -68,7 +70,7 @@ func (c *Core) missUnseen() {
 	}
 	for _, name := range c.names {
 		if s := c.queues[name]; !s.q.Unindexed() {
-			s.q.MissUnseen(c.wall, c.index.End(), c.view.LogStart)
+			s.q.MissUnseen(c.wall, max(c.index.End(), c.settings.FirstCopied), c.view.LogStart)
 			c.evictedFrom = append(c.evictedFrom, s)
 		}
 	}

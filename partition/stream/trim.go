@@ -32,9 +32,9 @@ func (t *trimmer) saved(keep record.Offset, purged bool) {
 
 // ownsLog reports whether the log start follows the stream. It does not without config.Stream, nor where the topic's compaction
 // is stricter than the stream's own limit: the index drops a record as soon as it has a successor, but the log must keep it for
-// its consumers for min.compaction.lag.ms.
+// its consumers for min.compaction.lag.ms. The start of a mirrored log follows its original.
 func (c *Core) ownsLog() bool {
-	return c.settings.Stream != nil && c.settings.Limits.MaxPerSubject == max(c.settings.Stream.MaxPerSubject, 0)
+	return c.settings.Stream != nil && !c.settings.Mirrored && c.settings.Limits.MaxPerSubject == max(c.settings.Stream.MaxPerSubject, 0)
 }
 
 // trim leaves a log that the stream does not own to its topic's retention, unless a client has purged it.

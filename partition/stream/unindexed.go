@@ -126,7 +126,7 @@ func (c *Core) serves(s *slot) bool { return c.serving || s.q.Unindexed() }
 func (c *Core) followBounds(s *slot) {
 	switch {
 	case s.q.Unindexed():
-		s.q.Trim(c.wall, c.view.LogStart)
+		c.trimQueue(s.q, c.view.LogStart)
 	case s.q.Shared() && c.serving: // the observer has reported each record
 		s.q.SkipTo(c.wall, c.index.First())
 	}
@@ -135,8 +135,16 @@ func (c *Core) followBounds(s *slot) {
 // trimToIndex accounts for the records that left the index while a share group's queue did not observe it.
 func (c *Core) trimToIndex(q *queue.Queue) {
 	if q.Shared() && !q.Unindexed() {
-		q.Trim(c.wall, c.index.First())
+		c.trimQueue(q, c.index.First())
 	}
+}
+
+// trimQueue is queue.Queue.Trim, but counts no offset below the first that a mirror has copied.
+func (c *Core) trimQueue(q *queue.Queue, start record.Offset) {
+	if first := c.settings.FirstCopied; first > 0 {
+		q.SkipTo(c.wall, min(first, start))
+	}
+	q.Trim(c.wall, start)
 }
 
 // moveToIndex gives an unindexed queue the index, which must be built, as its source.

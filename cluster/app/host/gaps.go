@@ -14,7 +14,8 @@ type GapWatch struct {
 	Topics []string
 	// Check must not block. The task gets the fetched records after done, and fetches them again after a retryable error.
 	Check func(g Gap, done func(error))
-	// Trimmed is the same for a partition that starts after the task's position. The task skips to that start after done. It may be nil.
+	// Trimmed is the same for a partition that starts after the task's position. The task skips to that start after done. It is
+	// also called for an empty batch after offset 0, where the start may be 0. It may be nil.
 	Trimmed func(p Partition, done func(error))
 }
 
@@ -56,10 +57,18 @@ func (p *taskPorts) checkGap(f task.Fetch, got task.Fetched, done func(task.Fetc
 		p.checkTruncation(f, got, done)
 		return
 	}
-	p.reportGap(w, g, func(err error) {
+	proceed := func(err error) {
 		checked := got
 		checked.Err = err
 		p.checkTruncation(f, checked, done)
+	}
+	p.reportGap(w, g, func(err error) {
+		// The empty batch of a mirror's first copy leads a task from offset 0 to a later start without an error.
+		if err == nil && g.At == 0 && w.Trimmed != nil && record.Batch(got.Batches[0]).Count() == 0 {
+			w.Trimmed(g.Partition, proceed)
+			return
+		}
+		proceed(err)
 	})
 }
 

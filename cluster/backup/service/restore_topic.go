@@ -213,12 +213,15 @@ func (r *topicRestore) noteDifferences(topic *placement.Topic) {
 
 // create makes the topic without starting its replicas. It replaces what an interrupted restore has left.
 func (r *topicRestore) create(ctx context.Context, overrides map[string]string) (*placement.Topic, error) {
+	n := meta.NewTopic{Name: r.options.As, Restoring: true, Settings: map[string]*string{}, Wanted: r.placement()}
 	if left, ok := r.Cluster.Table().Topic(r.options.As); ok && left.Restoring {
+		if left.Mirrored() { // it was withheld, and stays read-only as if it were filled in place
+			n.Origin = left.Mirror.Origin
+		}
 		if err := r.deleteTopic(ctx, left.ID); err != nil {
 			return nil, err
 		}
 	}
-	n := meta.NewTopic{Name: r.options.As, Restoring: true, Settings: map[string]*string{}, Wanted: r.placement()}
 	n.GrownFrom = placement.EarlierCounts(r.original.GrownFrom, r.original.Partitions, r.plan.Manifest.Table.NodesEver())
 	n.Ends = r.plan.EndsOf(r.original)
 	for _, settings := range []map[string]string{r.original.Config.Inherited, overrides} {

@@ -88,7 +88,7 @@ var knownCodesByKey = map[int16]*knownCodes{
 	},
 	keyInitProducerID: transactional(4, 5, fault.InvalidTransactionTimeout),
 	keyAddPartitionsToTxn: transactional(2, 5, fault.UnknownTopicOrPartition, fault.OperationNotAttempted,
-		fault.InvalidTopic),
+		fault.InvalidTopic, fault.PolicyViolation),
 	keyAddOffsetsToTxn: transactional(2, 4, fault.InvalidGroupID),
 	keyEndTxn:          transactional(2, 4),
 	keyTxnOffsetCommit: {

@@ -57,12 +57,13 @@ func (h *Host) ports(id actors.Identity) streamactor.Ports {
 
 // settings returns a reader of the topic's current settings, for one incarnation. A deleted topic keeps its last settings.
 func (h *Host) settings(p broker.LocalReplica) func() stream.Settings {
-	topic, settings := p.Topic(), h.settingsOf(p.Topic())
+	number := p.Partition().Partition
+	topic, settings := p.Topic(), h.settingsOf(p.Topic(), number)
 	var table *placement.Table
 	return func() stream.Settings {
 		if current := h.c.Table(); current != table {
 			if t := current.ByID[p.Partition().Topic]; t != nil && t != topic {
-				topic, settings = t, h.settingsOf(t)
+				topic, settings = t, h.settingsOf(t, number)
 			}
 			table, settings.StoresMissed = current, meta.KnowLosses(current) == nil
 		}
@@ -71,12 +72,14 @@ func (h *Host) settings(p broker.LocalReplica) func() stream.Settings {
 	}
 }
 
-func (h *Host) settingsOf(t *placement.Topic) stream.Settings {
+func (h *Host) settingsOf(t *placement.Topic, p record.Partition) stream.Settings {
 	c := &t.Config
-	return stream.Settings{
+	s := stream.Settings{
 		Stream: c.Stream, Prefix: c.SubjectPrefix(t.Name), Limits: index.LimitsOf(c), MaxBatchBytes: c.MaxMessageBytes,
-		MaxSubjects: h.c.MaxSubjects, ShortageIDs: shortageIDs,
+		MaxSubjects: h.c.MaxSubjects, ShortageIDs: shortageIDs, Mirrored: t.Mirrored(), FirstCopied: t.FirstCopied(p),
 	}
+	s.Limits.Markers = s.Limits.Markers && !s.Mirrored // those of the other cluster are copied
+	return s
 }
 
 // partitionLog is a stream's partition, in one term of its local replica.
@@ -110,12 +113,27 @@ func (l partitionLog) fetch(f stream.Fetch, deadline time.Time, done func([][]by
 }
 
 func (l partitionLog) append(frame []byte, expectEnd *record.Offset, deadline time.Time, done func(record.Offset, error)) {
+	if err := l.checkWritable(); err != nil {
+		done(0, err)
+		return
+	}
 	m := partition.Append{Acks: -1, Epoch: l.term, Frame: frame, ExpectEnd: expectEnd, Deadline: deadline}
 	broker.Ask(l.replica, deadline, m, func(a partition.Reply, err error) { done(a.Base, cmp.Or(err, a.Err)) })
 }
 
 func (l partitionLog) trim(to record.Offset, deadline time.Time, done func(error)) {
+	if err := l.checkWritable(); err != nil {
+		done(err)
+		return
+	}
 	broker.Ask(l.replica, deadline, partition.Trim{To: to, Deadline: deadline}, func(a partition.Reply, err error) {
 		done(cmp.Or(err, a.Err))
 	})
+}
+
+func (l partitionLog) checkWritable() error {
+	if t, ok := l.broker.Table().TopicByID(l.p.Partition().Topic); ok {
+		return broker.CheckWritable(t, l.p.View())
+	}
+	return nil // its replica is stopping
 }

@@ -255,6 +255,9 @@ func (f *fetcher) take(ctx context.Context) (results []fetchResult, err error) {
 				return nil, err
 			}
 		}
+		if p.next == 0 && len(a.Batches) > 0 {
+			p.missBeforeCopy(f.Port.Table())
+		}
 		h := fetchResult{part: p, from: p.next, batches: a.Batches, stable: a.LastStable, horizon: f.horizon, memory: f.memory}
 		p.failing, p.end = time.Time{}, max(p.end, a.LastStable)
 		if len(a.Batches) > 0 {

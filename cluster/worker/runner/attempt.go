@@ -67,6 +67,9 @@ type Attempt struct {
 	// Refill describes a topic in which a sink has missed records. It may block, or be nil.
 	Refill func(context.Context, *placement.Topic) Refill
 
+	// Schemas serves a mirror.
+	Schemas SchemaAccess
+
 	// Comparisons may be nil.
 	Comparisons *Comparisons
 
@@ -94,6 +97,7 @@ var ErrTooLarge = errors.New("the record is too large")
 // Port is the cluster: a broker.Inner that reaches the partitions and groups of all nodes.
 type Port interface {
 	broker.Port
+	broker.Mirrors
 	// Table is the newest metadata.
 	Table() *placement.Table
 	// Fence makes a partition reject older epochs of a producer.
@@ -134,6 +138,13 @@ const (
 	CreateTopic
 	AlterTopic // more partitions, or other settings
 	ReadGroup  // includes committing
+
+	// A mirror continues without these, so their denial does not end the attempt.
+	MirrorGroup // the error for the group of a sink is mirror.ErrGroupInUse
+	MirrorACLs
+	MirrorQuotas
+	DescribeCluster
+	PlanTopic // all that a mirror does with a topic, checked by a dry run
 )
 
 // StopTime is how long Run takes at most after its context has ended, if the plugin honours its context.

@@ -58,6 +58,14 @@ func (p *part) miss(start record.Offset) {
 	}
 }
 
+// missBeforeCopy is for a sink that has waited at offset 0 for a mirror's first copy. Like a sink that begins later, it lacks what the
+// other cluster had deleted by then, but has dropped nothing.
+func (p *part) missBeforeCopy(table *placement.Table) {
+	if t, ok := table.TopicByID(p.topic.ID); ok && t.FirstCopied(record.Partition(p.number)) > 0 {
+		p.miss(t.FirstCopied(record.Partition(p.number)))
+	}
+}
+
 // checkGaps ends the gaps that do no harm. An error leaves a gap for the next check.
 func (k *sink) checkGaps() {
 	began := time.Now()
