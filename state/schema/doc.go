@@ -11,6 +11,7 @@
 //   - The newest row of each key, in log order, gives the same results as all rows, so the log can be compacted.
 //   - One schema has one ID. An ID is never reused, even after a permanent delete.
 //   - No decision removes a version that another version references.
+//   - While a mirror copies another registry into this one, no decision but Copy assigns an ID or changes a version.
 //
 // The package must not do I/O or read a clock. A Registry is not safe for concurrent use.
 package schema

@@ -138,14 +138,17 @@ func (r *Registry) Find(subject string, s Schema, w Which) (Version, error) {
 	if err := r.known(subject, w); err != nil {
 		return Version{}, err
 	}
-	s, _, err := r.offered(s)
-	if err != nil {
-		return Version{}, err
+	s, parsed, err := r.offered(s)
+	if err == nil {
+		if v := r.newestWith(subject, r.idsOf(s), w); v != nil {
+			return *v, nil
+		}
+		err = Refuse(UnknownSchema, "the subject %.200q has no such schema; register it", subject)
 	}
-	if v := r.newestWith(subject, r.idsOf(s), w); v != nil {
+	if v := r.copiedAs(subject, s, parsed, w); v != nil {
 		return *v, nil
 	}
-	return Version{}, Refuse(UnknownSchema, "the subject %.200q has no such schema; register it", subject)
+	return Version{}, err
 }
 
 func (r *Registry) newestWith(subject string, ids []ID, w Which) *Version {

@@ -18,16 +18,22 @@ func (r *Registry) Register(want Version) (Version, []Row, error) {
 		return Version{}, nil, err
 	}
 	s, parsed, err := r.offered(want.Schema)
-	if err != nil {
-		return Version{}, nil, err
+	var ids []ID
+	if err == nil {
+		ids = r.idsOf(s)
 	}
-	ids := r.idsOf(s)
+	wanted := func(v *Version) bool {
+		return (want.ID <= 0 || want.ID == v.ID) && (want.Number <= 0 || want.Number == v.Number)
+	}
 	for _, v := range slices.Backward(r.subjects[want.Subject]) {
-		if !v.Deleted && slices.Contains(ids, v.ID) && (want.ID <= 0 || want.ID == v.ID) && (want.Number <= 0 || want.Number == v.Number) {
+		if !v.Deleted && slices.Contains(ids, v.ID) && wanted(v) {
 			return *v, nil, nil // even in a read-only mode, since producers register whenever they start
 		}
 	}
-	if err := r.writable(want.Subject); err != nil {
+	if v := r.copiedAs(want.Subject, s, parsed, NotDeleted); v != nil && wanted(v) {
+		return *v, nil, nil
+	}
+	if err := cmp.Or(err, r.writable(want.Subject)); err != nil {
 		return Version{}, nil, err
 	}
 	v := Version{Subject: want.Subject, Schema: s}

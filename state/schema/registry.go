@@ -19,6 +19,9 @@ type Registry struct {
 	count     int
 	bytes     int
 
+	mirrorings map[string]Mirroring
+	origins    map[place]string // of the versions that a mirror has copied
+
 	// Identities are computed when they are first needed, which on most replicas is never.
 	identified   map[identity][]ID
 	identities   map[ID]identity
@@ -39,7 +42,7 @@ type identity [sha256.Size]byte
 func New(languages map[Type]Language) *Registry {
 	return &Registry{
 		languages: languages, subjects: map[string][]*Version{}, ids: map[ID][]*Version{}, referrers: map[place][]*Version{},
-		levels: map[string]Level{}, modes: map[string]Mode{},
+		levels: map[string]Level{}, modes: map[string]Mode{}, mirrorings: map[string]Mirroring{}, origins: map[place]string{},
 		identified: map[identity][]ID{}, identities: map[ID]identity{}, unidentified: map[ID]bool{},
 	}
 }
@@ -80,6 +83,7 @@ func (r *Registry) remove(p place) {
 		return
 	}
 	takeOut(r.subjects, v.Subject, v)
+	delete(r.origins, p)
 	for _, ref := range v.References {
 		takeOut(r.referrers, ref.place(), v)
 	}

@@ -36,6 +36,14 @@ type value struct {
 	Level   Level  `json:"compatibilityLevel,omitempty"`
 	Mode    Mode   `json:"mode,omitempty"`
 	Highest ID     `json:"highestId,omitempty"`
+
+	Mirroring *Mirroring `json:"mirroring,omitempty"`
+}
+
+// storedVersion is the value of the kind SCHEMA.
+type storedVersion struct {
+	Version
+	Origin string `json:"mirroredFrom,omitempty"` // of the Snapshot that it was copied from
 }
 
 func encode(v any) []byte {
@@ -48,11 +56,13 @@ func encode(v any) []byte {
 
 func versionKey(v *Version) []byte { return encode(key{kindSchema, &v.Subject, v.Number, 1}) }
 
-func versionRow(v Version) Row {
+func versionRow(v Version) Row { return copiedRow(v, "") }
+
+func copiedRow(v Version, origin string) Row {
 	if v.Type == Avro {
 		v.Type = ""
 	}
-	return Row{versionKey(&v), encode(v)}
+	return Row{versionKey(&v), encode(storedVersion{v, origin})}
 }
 
 func subjectKey(kind, subject string) []byte {
@@ -94,6 +104,7 @@ func (r *Registry) Apply(row Row) error {
 	switch k.Kind {
 	case kindNoop:
 		r.highest = max(r.highest, v.Highest)
+		r.applyMirroring(subject, v.Mirroring)
 	case kindLevel, kindMode, kindDeleted, kindCleared:
 		if err != nil {
 			return fmt.Errorf("read the row %.200q: %w", row.Key, err)
@@ -108,7 +119,7 @@ func (r *Registry) applyVersion(subject string, n Number, encoded []byte) error 
 		r.remove(place{subject, n})
 		return nil
 	}
-	var v Version
+	var v storedVersion
 	if err := json.Unmarshal(encoded, &v); err != nil {
 		return fmt.Errorf("read version %d of %.200q: %w", n, subject, err)
 	}
@@ -116,7 +127,10 @@ func (r *Registry) applyVersion(subject string, n Number, encoded []byte) error 
 		return fmt.Errorf("read version %d of %.200q: it needs a subject, a version from 1 and an id", n, subject)
 	}
 	v.Subject, v.Number, v.Type = subject, n, v.language()
-	r.put(&v)
+	r.put(&v.Version)
+	if v.Origin != "" {
+		r.origins[v.place()] = v.Origin
+	}
 	return nil
 }
 

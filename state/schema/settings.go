@@ -78,7 +78,7 @@ func (r *Registry) UnsetLevel(subject string) (Level, []Row, error) {
 
 // Mode returns the effective mode of a subject.
 func (r *Registry) Mode(subject string) Mode {
-	if r.modes[Global] == ReadOnlyOverride {
+	if r.modes[Global] == ReadOnlyOverride || r.unlocked() != nil {
 		return ReadOnlyOverride
 	}
 	return cmp.Or(r.modes[subject], r.modes[Global], ReadWrite)
@@ -99,7 +99,7 @@ func (r *Registry) SetMode(subject string, to Mode, force bool) (Mode, []Row, er
 	if !slices.Contains(modes, to) {
 		return "", nil, Refuse(InvalidMode, "%.40q is no mode; they are %v", to, modes)
 	}
-	if err := validSetting(r.modes, subject); err != nil {
+	if err := cmp.Or(validSetting(r.modes, subject), r.unlocked()); err != nil {
 		return "", nil, err
 	}
 	if to == Import && r.Mode(subject) != Import && !force {
@@ -120,6 +120,9 @@ func (r *Registry) UnsetMode(subject string) (Mode, []Row, error) {
 }
 
 func (r *Registry) writable(subject string) error {
+	if err := r.unlocked(); err != nil {
+		return err
+	}
 	if mode := r.Mode(subject); mode != ReadWrite && mode != Import {
 		return Refuse(NotPermitted, "nothing is written in the mode %s; set it to %s", mode, ReadWrite)
 	}
