@@ -68,6 +68,8 @@ type Options struct {
 	Dir string
 	// JVM are options of the JVM, and Properties lines KEY=VALUE of the broker. They override this package's own.
 	JVM, Properties []string
+	// Listeners are further listeners, each as NAME://host:port. Properties must then have listener.security.protocol.map.
+	Listeners []string
 }
 
 // Server is a running Kafka.
@@ -191,6 +193,10 @@ func (s *Server) launch(jars string, o Options) error {
 func (s *Server) launchAt(broker, controller, jars string, o Options) (err error) {
 	s.Address = broker
 	settings := fmt.Appendf(nil, properties, broker, controller)
+	if more := strings.Join(o.Listeners, ","); more != "" {
+		settings = fmt.Appendf(settings, "listeners=PLAINTEXT://%[1]s,CONTROLLER://%[2]s,%[3]s\nadvertised.listeners=PLAINTEXT://%[1]s,%[3]s\n",
+			broker, controller, more)
+	}
 	settings = append(settings, strings.Join(o.Properties, "\n")...)
 	s.run = func() (*Java, error) { return StartJava(s.dir, "Server", launcher, settings, jars, o) }
 	s.java, err = s.run()

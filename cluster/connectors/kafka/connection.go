@@ -10,11 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
 	"github.com/millstream-io/millstream/proto/record"
@@ -34,10 +31,13 @@ func keys(own ...connect.Key) []connect.Key {
 		{Name: "drop.returning", Type: connect.Bool, Default: "true", Doc: "skip records that have already been in the destination cluster"},
 		{
 			Name: "security.protocol", Default: "plaintext", Choices: []string{"plaintext", "ssl", "sasl_plaintext", "sasl_ssl"},
-			Doc: "whether to use TLS, and password authentication",
+			Doc: "whether to use TLS, and SASL",
 		},
-		{Name: "sasl.mechanism", Default: "plain", Choices: []string{"plain", "scram-sha-256", "scram-sha-512"}, Doc: "how to log in"},
-	}, messages.AuthKeys())
+		{
+			Name: "sasl.mechanism", Default: mechanismPlain, Doc: "how to log in",
+			Choices: []string{mechanismPlain, mechanismSCRAM256, mechanismSCRAM512, mechanismOAuth, mechanismIAM},
+		},
+	}, messages.AuthKeys(), oauthKeys(), iamKeys())
 }
 
 func server(c connect.Config, address string) (messages.Server, []connect.Problem) {
@@ -51,14 +51,11 @@ func validateConnection(c connect.Config) []connect.Problem {
 		_, wrong := strconv.ParseUint(port, 10, 16)
 		return err != nil || wrong != nil || host == "" || strings.ContainsAny(host, "/@")
 	}
-	logsIn := strings.HasPrefix(c["security.protocol"], "sasl_")
-	switch {
-	case len(seeds) == 0 || slices.ContainsFunc(seeds, bad):
+	if len(seeds) == 0 || slices.ContainsFunc(seeds, bad) {
 		return connect.Problemf("bootstrap.servers", "takes host:port, or several separated by commas")
-	case logsIn && (c["username"] == "" || c["password"] == ""):
-		return connect.Problemf("password", "is needed, with username, for security.protocol %s", c["security.protocol"])
-	case !logsIn && (c["username"] != "" || c["password"] != ""):
-		return connect.Problemf("security.protocol", "has to be sasl_ssl or sasl_plaintext for password authentication")
+	}
+	if problems := validateSASL(c); problems != nil {
+		return problems
 	}
 	_, problems := server(c, seeds[0])
 	return problems
@@ -87,26 +84,18 @@ func (c *connection) open(ctx context.Context, t connect.Task, more ...kgo.Opt) 
 			return s.Dial(ctx, t)
 		}),
 	}, more...)
-	user, password := t.Config["username"], t.Config["password"]
-	switch mechanism := t.Config["sasl.mechanism"]; {
-	case user == "":
-	case mechanism == "plain":
-		options = append(options, kgo.SASL(plain.Auth{User: user, Pass: password}.AsMechanism()))
-	case mechanism == "scram-sha-256":
-		options = append(options, kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()))
-	default:
-		options = append(options, kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism()))
+	mechanism, problems := newMechanism(t)
+	if problems != nil {
+		return problems[0]
+	}
+	if mechanism != nil {
+		options = append(options, kgo.SASL(mechanism))
 	}
 	if c.client, err = kgo.NewClient(options...); err == nil {
 		err = c.handshake(ctx)
 	}
-	switch {
-	case errors.Is(err, kerr.SaslAuthenticationFailed):
-		return connect.Problem{Key: "password", Message: "the other cluster rejects these credentials"}
-	case errors.Is(err, kerr.UnsupportedSaslMechanism):
-		return connect.Problem{Key: "sasl.mechanism", Message: "the other cluster does not have it"}
-	case err != nil:
-		return connect.Problem{Key: "bootstrap.servers", Message: err.Error()}
+	if err != nil {
+		return blame(t.Config, err)
 	}
 	return nil
 }
