@@ -365,6 +365,7 @@ type CommitOffset struct {
 	Metadata    string
 	Generation  int32 // under which it was committed, where it was read; 0 or less: under none
 	Unstable    bool  // an open transaction is about to move it; only for CommittedQuery.Stable
+	Copied      bool  `json:",omitzero"` // it was committed with group.CopiedEpoch, where it was read
 }
 
 // Commit stores positions of a group. Generation fences: a lower one than was seen is refused with

@@ -151,8 +151,12 @@ func positionsOf(q CommittedQuery, answer group.Answer) []CommitOffset {
 }
 
 func committedOf(a group.Committed) CommitOffset {
+	copied := a.LeaderEpoch == group.CopiedEpoch
+	if copied {
+		a.LeaderEpoch = record.NoEpoch
+	}
 	return CommitOffset{
-		Topic: a.Topic, Partition: a.Partition,
+		Topic: a.Topic, Partition: a.Partition, Copied: copied,
 		Offset: a.Offset, LeaderEpoch: a.LeaderEpoch, Metadata: a.Metadata, Generation: a.Generation, Unstable: a.Unstable,
 	}
 }

@@ -78,14 +78,14 @@ func committedOffsetsFromProto(p *peerv1.CommittedResponse, _ time.Time) respons
 func offsetToProto(o broker.CommitOffset) *peerv1.GroupOffset {
 	return &peerv1.GroupOffset{
 		Topic: o.Topic, Partition: int32(o.Partition), Offset: int64(o.Offset), LeaderEpoch: int32(o.LeaderEpoch),
-		Metadata: o.Metadata, Generation: o.Generation, Unstable: o.Unstable,
+		Metadata: o.Metadata, Generation: o.Generation, Unstable: o.Unstable, Copied: o.Copied,
 	}
 }
 
 func offsetFromProto(p *peerv1.GroupOffset) broker.CommitOffset {
 	return broker.CommitOffset{
 		Topic: p.Topic, Partition: record.Partition(p.Partition), Offset: record.Offset(p.Offset), LeaderEpoch: record.Epoch(p.LeaderEpoch),
-		Metadata: p.Metadata, Generation: p.Generation, Unstable: p.Unstable,
+		Metadata: p.Metadata, Generation: p.Generation, Unstable: p.Unstable, Copied: p.Copied,
 	}
 }
 

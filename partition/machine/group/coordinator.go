@@ -146,6 +146,7 @@ type firstDelay struct {
 type kept struct {
 	timeMs    int64
 	fenced    bool
+	copied    bool  // see CopiedEpoch
 	bytes     int32 // see offsetBytes
 	expiresMs int64
 }
@@ -160,7 +161,7 @@ func NewCoordinator(name string, set Settings, s Stored, now time.Time, id func(
 		writer: rowWriter{dirty: map[rowKey]struct{}{}}, queueChanges: map[uint64]func(error){},
 	}
 	for _, p := range s.Positions {
-		g.rows[p.TopicPartition] = kept{p.TimeMs, p.Fenced, p.bytes, p.ExpiresMs}
+		g.rows[p.TopicPartition] = kept{p.TimeMs, p.Fenced, p.copied, p.bytes, p.ExpiresMs}
 	}
 	if s.Metadata != nil {
 		g.load(s.Metadata)

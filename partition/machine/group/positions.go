@@ -42,7 +42,10 @@ func (g *Coordinator) heir() bool { return g.stored || len(g.members) > 0 }
 func (g *Coordinator) keep(in CommitOffsets, atMs int64) {
 	for i := range in.Positions {
 		p := in.Positions[i].TopicPartition
-		g.rows[p] = kept{timeMs: atMs, fenced: g.rows[p].fenced, bytes: offsetBytes(in.Positions[i].Metadata), expiresMs: in.ExpiresMs}
+		g.rows[p] = kept{
+			timeMs: atMs, fenced: g.rows[p].fenced, copied: in.Positions[i].LeaderEpoch == CopiedEpoch,
+			bytes: offsetBytes(in.Positions[i].Metadata), expiresMs: in.ExpiresMs,
+		}
 	}
 }
 
@@ -93,7 +96,7 @@ func (g *Coordinator) mayCommit(in CommitOffsets) error {
 		return g.otherKind(fault.GroupIDNotFound, KindConsumer)
 	}
 	if in.Generation < 0 && g.memberCount() == 0 {
-		return nil
+		return g.checkCopied(in.Positions)
 	}
 	if in.Generation < 0 && in.Who == (Identity{}) {
 		if in.Within != nil { // a producer from before KIP-447, which only its transactional id fences

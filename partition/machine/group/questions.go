@@ -30,7 +30,8 @@ type StoredPosition struct {
 	Fenced    bool
 	ExpiresMs int64
 
-	bytes int32 // see offsetBytes
+	bytes  int32 // see offsetBytes
+	copied bool  // see CopiedEpoch
 }
 
 // List asks for all groups of the partition; answered by a []Listed, ascending by name.
@@ -74,8 +75,8 @@ func (m *Machine) load(group string) Stored {
 	s := Stored{Metadata: m.metadata[group], managed: maps.Clone(m.managed[group])}
 	rows := m.foreseen(group)
 	for _, p := range slices.SortedFunc(maps.Keys(rows), compare) {
-		v := rows[p]
-		s.Positions = append(s.Positions, StoredPosition{p, v.timeMs, v.generation != NoGeneration, v.expiresMs, offsetBytes(v.metadata)})
+		k := rows[p].kept()
+		s.Positions = append(s.Positions, StoredPosition{p, k.timeMs, k.fenced, k.expiresMs, k.bytes, k.copied})
 	}
 	for _, p := range slices.AppendSeq(slices.Collect(maps.Keys(rows)), maps.Keys(m.pending[group])) {
 		if fence := m.generation(key{group: group, TopicPartition: p}); fence != NoGeneration {

@@ -39,7 +39,7 @@ type value struct {
 
 // kept is what the group's coordinator knows of a position.
 func (v value) kept() kept {
-	return kept{v.timeMs, v.generation != NoGeneration, offsetBytes(v.metadata), v.expiresMs}
+	return kept{v.timeMs, v.generation != NoGeneration, v.leaderEpoch == CopiedEpoch, offsetBytes(v.metadata), v.expiresMs}
 }
 
 func appendKey(b []byte, group string, p TopicPartition) []byte {

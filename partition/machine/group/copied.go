@@ -1,0 +1,28 @@
+package group
+
+import (
+	"math"
+
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// CopiedEpoch is the leader epoch of an offset that a mirror has copied from another cluster. Any other commit replaces it, so the row
+// itself says whether the group has been used here. Clients are shown record.NoEpoch. Only mirrored topics get it, and those exist only
+// when every node knows it.
+const CopiedEpoch record.Epoch = math.MinInt32
+
+// checkCopied keeps a copied offset from replacing one that was committed here. The mirror has looked before, but a consumer may have
+// committed since.
+func (g *Coordinator) checkCopied(positions []Position) error {
+	for _, p := range positions {
+		if p.LeaderEpoch != CopiedEpoch {
+			continue
+		}
+		if row, exists := g.rows[p.TopicPartition]; exists && !row.copied {
+			return fault.New(fault.IllegalGeneration, "group %q has committed an offset of its own in %s/%d", g.name, p.Topic, p.Partition).
+				WithHint("delete the group to have its offsets copied again")
+		}
+	}
+	return nil
+}

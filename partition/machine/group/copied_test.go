@@ -1,0 +1,36 @@
+package group
+
+import (
+	"testing"
+
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// Goal: a copied offset replaces only a copied one, also while the other commit is on its way to the log and under the next
+// coordinator. Method: commits with and without CopiedEpoch, and a deletion of the group as the way out.
+func TestCopiedOffsetsYieldToOwnOnes(t *testing.T) {
+	copying := func(serial int64) CommitOffsets {
+		c := committing(Joined{Generation: NoGeneration}, serial)
+		c.Positions[0].LeaderEpoch = CopiedEpoch
+		return c
+	}
+	d := newDesk(t)
+	d.want(fault.None, copying(5))
+	d.start().want(fault.None, copying(3))
+
+	d.hold = true
+	d.send(committing(Joined{Generation: NoGeneration}, 9))
+	d.want(fault.IllegalGeneration, copying(6))
+	d.hold = false
+	d.step(Tick{})
+	d.start().want(fault.IllegalGeneration, copying(6))
+	if rows := d.machine.Query(Question{Group: "g"}).(Answer); len(rows) != 1 || rows[0].LeaderEpoch == CopiedEpoch {
+		t.Errorf("the group has %+v, not its own offset", rows)
+	}
+
+	other := copying(6)
+	other.Positions[0].Partition++
+	d.want(fault.None, other)
+	d.want(fault.None, Delete{})
+	d.want(fault.None, copying(6))
+}
