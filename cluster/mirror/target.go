@@ -16,6 +16,8 @@ type Target struct {
 	Groups  Groups
 	Access  Access
 	Schemas Schemas
+
+	Capacity Capacity
 }
 
 // Provider is a connect.Cluster that can take a mirror.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/definition"
@@ -95,6 +96,16 @@ func (p *aclCheck) needKnown() error {
 // allow is runner.Attempt.Allow.
 func (p *aclCheck) allow(use runner.Use, name string) error {
 	switch own := runner.DeadLetterTopic(p.setup.name); {
+	case use == runner.MirrorGroup:
+		return p.mayMirrorGroup(name)
+	case use == runner.MirrorACLs:
+		return p.decide(permission{access.Alter, theCluster})
+	case use == runner.MirrorQuotas:
+		return p.decide(permission{access.AlterConfigs, theCluster})
+	case use == runner.DescribeCluster:
+		return p.decide(permission{access.Describe, theCluster})
+	case use == runner.PlanTopic:
+		return p.mayMirrorTopic(name)
 	case use == runner.ReadTopic:
 		return p.need(permission{access.Read, topicNamed(name)})
 	case use == runner.ReadGroup && name == runner.Group(p.setup.name) && p.setup.plugin.IsSink():
@@ -109,6 +120,28 @@ func (p *aclCheck) allow(use runner.Use, name string) error {
 		return p.need(permission{access.Create, topicNamed(name)})
 	}
 	return p.need(permission{access.Write, topicNamed(name)})
+}
+
+// mayMirrorGroup protects the group of a sink in any state: a stopped one without offsets is meant to start from the beginning.
+func (p *aclCheck) mayMirrorGroup(group string) error {
+	if err := p.decide(permission{access.Read, groupNamed(group)}); err != nil {
+		return err
+	}
+	if name, ok := strings.CutPrefix(group, runner.Group("")); ok {
+		if d := p.w.catalog().byName[name]; d != nil && d.Way == waySink {
+			return mirror.ErrGroupInUse
+		}
+	}
+	return nil
+}
+
+func (p *aclCheck) mayMirrorTopic(name string) error {
+	for _, op := range []access.Operation{access.Create, access.Write, access.Read, access.Alter, access.AlterConfigs} {
+		if err := p.decide(permission{op, topicNamed(name)}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // mayWrite is runner.Attempt.MayWrite.

@@ -59,6 +59,12 @@ func address(host string) netip.Addr {
 	return a.Unmap()
 }
 
+// Canonical returns an ACL as a table stores and lists it.
+func Canonical(r access.Rule) access.Rule {
+	r.Host = canonicalHost(r.Host)
+	return r
+}
+
 // canonicalHost returns the spelling of a host that the table stores.
 func canonicalHost(host string) string {
 	if a := address(host); a.IsValid() {

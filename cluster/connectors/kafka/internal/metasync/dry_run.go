@@ -1,0 +1,188 @@
+package metasync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
+	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/partition/config"
+)
+
+// connectTopics matches the usual names of the topics in which Kafka Connect keeps its state.
+var connectTopics = regexp.MustCompile(`(?i)connect.*[-_.](configs?|offsets?|status(es)?)$`)
+
+// Plan adds the topics, the groups, the ACLs and the quotas to the result of a dry run. It changes nothing.
+func Plan(ctx context.Context, env *site.Env, plan *mirror.Plan) error {
+	p := newPass(env, &memory{}, nil)
+	if err := p.survey(ctx); err != nil {
+		return err
+	}
+	names := p.with(create, follow)
+	settings := readSettings(ctx, env.Source, names)
+	missing, _ := p.shapes(settings)
+	for _, name := range names {
+		for _, i := range reviewTopic(name, p.there[name], settings[name].values) {
+			p.issues.add(i, name)
+		}
+	}
+	planned := p.measure(ctx, names)
+	p.checkCapacity(ctx, missing, planned)
+	p.checkSelection(ctx)
+	if err := p.planGroups(ctx, missing); err != nil {
+		return err
+	}
+	p.planAccess(ctx)
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	plan.Topics = append(plan.Topics, planned...)
+	plan.Findings = append(plan.Findings, p.issues.forPlan().findings()...)
+	maps.Copy(plan.Copied, p.copied)
+	return nil
+}
+
+// forPlan marks as blocking what a promotion of the other topics would only warn about.
+func (is issues) forPlan() issues {
+	marked := issues{}
+	for i, names := range is {
+		i.blocks = i.blocks || i.lost
+		marked[i] = names
+	}
+	return marked
+}
+
+// reviewTopic returns what a user should know about a topic before it is copied.
+func reviewTopic(name string, t site.Topic, settings map[string]setting) (found []issue) {
+	add := func(what, remedy string) { found = append(found, issue{kind: kindTopic, what: what, remedy: remedy}) }
+	if size, _ := strconv.ParseInt(settings[config.KeyMaxMessageBytes].value, 10, 64); size > mirror.MaxBatchBytes {
+		add(fmt.Sprintf("it takes batches of up to %d bytes, and this cluster up to 10 MiB: a larger one stops its partition", size),
+			"check the largest batch, and limit max.request.size of the producers")
+	}
+	if version := settings[keyFormatVersion].value; isOldFormat(version) {
+		found = append(found, oldFormat(keyFormatVersion+" is "+shown(version)))
+	}
+	if codec := settings[config.KeyCompressionType].value; !slices.Contains([]string{"", "producer", "uncompressed"}, codec) {
+		add("the other cluster compresses its batches with "+shown(codec)+", and this one keeps them as producers send them",
+			"set compression.type in the producers")
+	}
+	if settings[config.KeyRemoteStorage].value == "true" || settings["confluent.tier.enable"].value == "true" {
+		add("it is tiered in the other cluster; its copy is not, and all its records go to the disks here",
+			"set "+config.KeyRemoteStorage+" and "+config.KeyLocalRetention+" on the copy")
+	}
+	if connectTopics.MatchString(name) && strings.Contains(settings[config.KeyCleanupPolicy].value, "compact") {
+		add("it looks like the state of Kafka Connect: Connect's workers can use the copy, but this cluster's own connectors do not read it",
+			"to run the connectors here, create them again with `millstream connect`, and set their source offsets")
+	}
+	if replicasOf(t) == 2 {
+		add("it has 2 replicas, and gets 3 if there are that many nodes, because writes need a majority", "plan the disks for that")
+	}
+	return found
+}
+
+func isOldFormat(version string) bool {
+	return slices.ContainsFunc([]string{"0.8", "0.9", "0.10"}, func(old string) bool { return strings.HasPrefix(version, old) })
+}
+
+func oldFormat(evidence string) issue {
+	return issue{
+		kind: kindTopic, what: "its records predate format 2 of Kafka 0.11, and cannot be copied with their offsets: " + evidence,
+		remedy: "let retention remove them, or copy the topic with the connector kafka-source", blocks: true,
+	}
+}
+
+func (p *pass) checkCapacity(ctx context.Context, missing []mirror.NewTopic, planned []mirror.PlannedTopic) {
+	capacity := p.env.Target.Capacity
+	if capacity == nil || len(missing) == 0 {
+		return
+	}
+	isMissing := map[string]bool{}
+	for i, err := range capacity.Check(ctx, missing) {
+		if isMissing[missing[i].Name] = true; err != nil {
+			p.issues.add(uncreatable(err), missing[i].Name)
+		}
+	}
+	var needed int64
+	for _, t := range planned {
+		if isMissing[t.Name] {
+			needed += max(t.Bytes, 0)
+		}
+	}
+	if free, err := capacity.FreeBytes(ctx); err == nil && needed > free {
+		p.issues.addGeneral(issue{
+			what:   fmt.Sprintf("its topics have %d MiB, and the disks here have room for about %d MiB", needed>>20, free>>20),
+			remedy: "add disks or nodes, select fewer topics, or tier the copies", blocks: true,
+		})
+	}
+}
+
+func (p *pass) checkSelection(ctx context.Context) {
+	if len(p.there) == 0 {
+		p.issues.addGeneral(nothingSelected)
+		return
+	}
+	if len(p.env.Listed) > 0 {
+		return
+	}
+	if probe, err := site.ListTopics(ctx, p.env.Source, []string{probeName}); err == nil && isDenied(probe.Topics[probeName].Err) {
+		p.issues.addGeneral(issue{
+			what:   "the mirror's user may not describe all topics of the other cluster, and the others are not mirrored",
+			remedy: "allow it Describe, DescribeConfigs and Read on the topics there",
+		})
+	}
+}
+
+func (p *pass) planGroups(ctx context.Context, missing []mirror.NewTopic) error {
+	for _, t := range missing {
+		p.followed[t.Name] = mirror.Topic{Name: t.Name, Partitions: t.Partitions, Origin: t.Origin}
+	}
+	if _, err := (&groupPass{pass: p, dry: true}).run(ctx); err != nil {
+		return err
+	}
+	if hidesGroups(ctx, p.env.Source) {
+		p.issues.addGeneral(hiddenGroups)
+	}
+	if p.copied["share groups"] > 0 {
+		p.issues.addGeneral(issue{
+			what:   "of share groups only the start offsets are copied: later records that were acknowledged are delivered again",
+			remedy: "let their members finish before they move, and repeat their settings with `millstream group config`",
+		})
+	}
+	return nil
+}
+
+// planAccess also names the ACLs and the quotas that exist and are not requested.
+func (p *pass) planAccess(ctx context.Context) {
+	unrequested := func(count int, what, option, acl string, err error) {
+		switch {
+		case errors.Is(err, kerr.SecurityDisabled):
+		case isDenied(err):
+			p.issues.addGeneral(issue{
+				what: "it may have " + what + ", which are not copied", remedy: "to copy them, allow the mirror's user " + acl + ", and add " + option,
+			})
+		case err == nil && count > 0:
+			p.issues.addGeneral(issue{what: fmt.Sprintf("its %s (%d) are not copied", what, count), remedy: "add " + option})
+		}
+	}
+	if p.env.Task.Config.Bool(site.KeyACLs) {
+		p.compareACLs(ctx)
+	} else {
+		rules, err := readACLs(ctx, p.env.Source)
+		unrequested(len(rules), "ACLs", "--acls", "Describe on the cluster", err)
+	}
+	if p.env.Task.Config.Bool(site.KeyQuotas) {
+		p.compareQuotas(ctx)
+	} else {
+		quotas, others, err := readQuotas(ctx, p.env.Source)
+		unrequested(len(quotas)+len(others), "quotas", "--quotas", "DescribeConfigs on the cluster", err)
+	}
+	p.findUsers(ctx)
+}

@@ -1,0 +1,135 @@
+package metasync
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
+	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/proto/access"
+)
+
+// smallCluster takes topics of up to three partitions, and no record.
+type smallCluster struct{}
+
+func (smallCluster) Check(_ context.Context, topics []mirror.NewTopic) []error {
+	errs := make([]error, len(topics))
+	for i, t := range topics {
+		if t.Partitions > 3 {
+			errs[i] = errInjected
+		}
+	}
+	return errs
+}
+
+func (smallCluster) FreeBytes(context.Context) (int64, error) { return 0, nil }
+
+func (w *world) plan(capacity mirror.Capacity) mirror.Plan {
+	w.t.Helper()
+	env, plan, before := w.request(), mirror.Plan{Copied: map[string]int64{}}, w.here.writes
+	env.Target.Capacity = capacity
+	w.must(Plan(w.t.Context(), env, &plan))
+	w.equal("the writes of a dry run", w.here.writes-before, "0")
+	return plan
+}
+
+func (w *world) finds(plan mirror.Plan, subject, text string, blocks bool) {
+	w.t.Helper()
+	if !slices.ContainsFunc(plan.Findings, func(f mirror.Finding) bool {
+		return f.Subject == subject && strings.Contains(f.What+f.Remedy, text) && f.Blocks == blocks
+	}) {
+		w.t.Errorf("no finding about %s has %q and blocks=%t: %+v", subject, text, blocks, plan.Findings)
+	}
+}
+
+// Goal: a plain cluster has sizes and counts, and no finding. Method: a trimmed topic with a group, and an empty one.
+func TestPlanOfAPlainCluster(t *testing.T) {
+	w := newWorld(t, withAccess)
+	w.create("a", 2)
+	w.create("b", 1)
+	w.Produce("a", 1, "v w x")
+	w.Produce("a", 0, "v w")
+	w.must(w.Source.DeleteRecords("a", 0, 1))
+	w.commit("g", "a", 2, "")
+	w.allow("allow User:a read topic a")
+	plan := w.plan(nil)
+	a, b := plan.Topics[0], plan.Topics[1]
+	w.equal("the topics", []any{a.Name, a.Partitions, a.Offsets, a.Bytes > 0, b}, "[a 2 4 true {b 1 0 0}]")
+	w.equal("the counts", plan.Copied, "map[acls:1 groups:1 quotas:0]")
+	w.equal("the findings", plan.Findings, "[]")
+}
+
+// Goal: everything that cannot be carried over is listed, and blocks if records or offsets are lost. Method: one subject for each case.
+func TestPlanFindings(t *testing.T) {
+	w := newWorld(t, nil)
+	w.must(w.Logs.Create(t.Context(), []mirror.NewTopic{{Name: "taken", Partitions: 1}})[0])
+	for _, name := range []string{"taken", "secret", "unreadable"} {
+		w.create(name, 1)
+	}
+	w.create("wide", 4)
+	w.create("large", 1, "max.message.bytes=20000000")
+	w.create("docker-connect-offsets", 1, "cleanup.policy=compact")
+	w.Produce("large", 0, "v")
+	w.commit("used", "large", 1, "")
+	w.here.group("used").HasMembers = true
+	w.allow("allow User:a read topic a")
+	w.quota("user", "a", access.ProduceBytes, 1000)
+	w.user("alice")
+	w.fail(kmsg.DescribeConfigs, kerr.TopicAuthorizationFailed, kfake.Fault{Resource: "secret"})
+	w.fail(kmsg.Fetch, kerr.TopicAuthorizationFailed, kfake.Fault{Topic: "unreadable"})
+
+	plan := w.plan(smallCluster{})
+	w.finds(plan, "topic taken", "another topic of that name", true)
+	w.finds(plan, "topic secret", "DescribeConfigs on the topic", true)
+	w.finds(plan, "topic unreadable", "Read on the topic", true)
+	w.finds(plan, "topic wide", "injected", true)
+	w.finds(plan, "topic large", "10 MiB", false)
+	w.finds(plan, "topic docker-connect-offsets", "Kafka Connect", false)
+	w.finds(plan, "group used", "used here", false)
+	w.finds(plan, "user alice", "millstream user add", false)
+	w.finds(plan, "the other cluster", "have room for", true)
+	w.finds(plan, "the other cluster", "--acls", false)
+	w.finds(plan, "the other cluster", "--quotas", false)
+}
+
+// Goal: records of an old format are found, whatever the topic's settings say. Method: a fetch response with a message of format 1.
+func TestPlanFindsOldRecords(t *testing.T) {
+	w := newWorld(t, nil)
+	w.create("a", 1)
+	w.Produce("a", 0, "v")
+	w.Source.ControlKey(int16(kmsg.Fetch), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		old := kmsg.MessageV1{MessageSize: 22, Magic: 1}
+		resp := req.ResponseKind().(*kmsg.FetchResponse)
+		resp.Topics = []kmsg.FetchResponseTopic{{
+			Topic: "a", Partitions: []kmsg.FetchResponseTopicPartition{{HighWatermark: 1, LastStableOffset: 1, RecordBatches: old.AppendTo(nil)}},
+		}}
+		return resp, nil, true
+	})
+	w.finds(w.plan(nil), "topic a", "message format 1", true)
+}
+
+// Goal: the settings that call for a decision are named, and Kafka's defaults are not. Method: a table.
+func TestReviewTopic(t *testing.T) {
+	for text, want := range map[string]string{
+		"message.format.version=3.0-IV1 compression.type=producer max.message.bytes=1048588": "",
+		"message.format.version=0.10.2-IV0":                                                  "predate format 2",
+		"compression.type=zstd":                                                              "set compression.type in the producers",
+		"remote.storage.enable=true":                                                         "tiered",
+	} {
+		settings := map[string]setting{}
+		for key, value := range pairs(strings.Fields(text)...) {
+			settings[key] = setting{value: value}
+		}
+		found := reviewTopic("t", site.Topic{}, settings)
+		if len(found) != min(len(want), 1) || !strings.Contains(fmt.Sprint(found), want) {
+			t.Errorf("%s: got %+v", text, found)
+		}
+	}
+}

@@ -1,0 +1,228 @@
+package metasync
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/sitetest"
+	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/tests/integration"
+)
+
+func newGroupWorld(t *testing.T, options ...kfake.Opt) *world {
+	w := newWorld(t, nil, options...)
+	w.create("a", 1)
+	w.refresh()
+	return w
+}
+
+func (w *world) finish() (string, error) {
+	warnings, err := Finish(w.t.Context(), w.request(), nil)
+	return strings.Join(warnings, "\n"), err
+}
+
+// Goal: offsets are clamped, caught up, rewound and renewed, with their metadata. Method: one group through those steps, also with a broker
+// that takes one group in a request.
+func TestGroupsFollow(t *testing.T) {
+	for name, versions := range map[string]*kversion.Versions{"new": kversion.Stable(), "old": kversion.V2_7_0()} {
+		t.Run(name, func(t *testing.T) {
+			w := newGroupWorld(t, kfake.MaxVersions(versions))
+			w.fill("a", 10, 4)
+			w.commit("g", "a", 8, "meta")
+			w.commit("connect-s", "a", 2, "connect epoch=1 topic=x reading=1 offset=2")
+			w.refresh()
+			w.has("g", "a/0@4")
+			w.has("connect-s", "a/0@2")
+			w.healthy()
+			w.rests()
+			if _, err := w.finish(); !errors.Is(err, ErrBehind) {
+				t.Fatalf("a promotion gets %v", err)
+			}
+
+			w.fill("a", 0, 10)
+			w.refresh()
+			w.has("g", "a/0@8:meta")
+			w.commit("g", "a", 1, "")
+			_, err := w.finish()
+			w.must(err)
+			w.has("g", "a/0@1")
+			w.rests()
+			w.equal("the count", sitetest.Progress(w.part).Copied, "map[groups:2]")
+
+			before := w.here.writes
+			w.Advance(renewInterval)
+			w.refresh()
+			w.equal("renewals", w.here.writes-before, "2")
+			w.rests()
+		})
+	}
+}
+
+// Goal: the groups of a trimmed topic get an offset that is still valid after the copy has jumped to its start. Method: no record is copied.
+func TestGroupOfATrimmedTopic(t *testing.T) {
+	w := newGroupWorld(t)
+	w.fill("a", 10, 0)
+	w.must(w.Source.DeleteRecords("a", 0, 6))
+	w.commit("g", "a", 8, "")
+	w.refresh()
+	w.has("g", "a/0@6")
+}
+
+// Goal: a group that has moved is never thrown back, and is named while it advances on both sides. Method: a commit here, then refreshes,
+// a restart and a promotion without members; then commits there; then the remedy.
+func TestMovedGroup(t *testing.T) {
+	w := newGroupWorld(t)
+	w.fill("a", 20, 20)
+	w.commit("g", "a", 5, "")
+	w.refresh()
+	w.commit("g", "a", 7, "") // the last commit before the move
+	w.here.group("g").HasMembers = true
+	w.refresh()
+	w.has("g", "a/0@5")
+	w.healthy()
+
+	w.here.set("g", mirror.GroupOffset{Topic: "a", Offset: 12})
+	w.here.group("g").HasMembers = false
+	w.rests()
+	w.restart()
+	w.rests()
+	warnings, err := w.finish()
+	w.equal("the promotion", []any{warnings, err}, "[ <nil>]")
+	w.has("g", "a/0@12!")
+	w.healthy()
+
+	w.commit("g", "a", 9, "")
+	w.refresh()
+	w.warns("group g", "both sides")
+	w.Advance(2 * advanceShown)
+	w.refresh()
+	w.healthy()
+
+	w.commit("g", "a", 15, "")
+	w.restart()
+	w.refresh()
+	w.warns("group g", "further ahead", "group delete")
+	warnings, err = w.finish()
+	w.equal("the promotion", []any{strings.Contains(warnings, "further ahead"), err}, "[true <nil>]")
+	w.has("g", "a/0@12!")
+	delete(w.here.groups, "g")
+	w.refresh()
+	w.has("g", "a/0@15")
+	w.healthy()
+}
+
+// Goal: a promotion fails for a group that should be copied and is not, and one such group costs no other. Method: injected errors.
+func TestGroupFailures(t *testing.T) {
+	w := newGroupWorld(t)
+	w.fill("a", 5, 5)
+	for _, name := range []string{"fine", "secret", "broken", "sink"} {
+		w.commit(name, "a", 3, "")
+	}
+	fails := func(text string) {
+		t.Helper()
+		if _, err := w.finish(); !strings.Contains(fmt.Sprint(err), text) || errors.Is(err, ErrBehind) {
+			t.Fatalf("a promotion gets %v, not %q", err, text)
+		}
+	}
+	w.here.group("sink").Reserved = true
+	w.here.failing = func(name string) bool { return name == "broken" }
+	denial := w.fail(kmsg.OffsetFetch, kerr.GroupAuthorizationFailed, kfake.Fault{Group: "secret"})
+	w.refresh()
+	w.has("fine", "a/0@3")
+	w.has("sink", "")
+	w.warns("group secret", "Describe on the group")
+	w.warns("group broken", "injected")
+	w.warns("group sink", "sink connector")
+	fails("group secret")
+	denial.Remove()
+	fails("group broken")
+
+	w.here.failing = nil
+	w.fail(kmsg.OffsetFetch, kerr.UnstableOffsetCommit, kfake.Fault{Group: "secret", Topic: "a", Count: 2})
+	w.commit("secret", "a", 4, "")
+	_, err := w.finish()
+	w.must(err)
+	w.has("secret", "a/0@4")
+}
+
+// Goal: groups that a listing hides are not left out in silence. Method: the other cluster denies every group.
+func TestHiddenGroups(t *testing.T) {
+	w := newGroupWorld(t)
+	w.healthy()
+	w.fail(kmsg.FindCoordinator, kerr.GroupAuthorizationFailed, kfake.Fault{})
+	w.Advance(probeInterval)
+	w.restart()
+	w.refresh()
+	w.warns("may not describe all groups")
+	warnings, _ := w.finish()
+	w.equal("the promotion warns", strings.Contains(warnings, "may not describe all groups"), "true")
+}
+
+// Goal: a share group gets its start offset until it is used here. Method: a reset there, a gap here, and then a member.
+func TestShareGroups(t *testing.T) {
+	w := newGroupWorld(t)
+	w.fill("a", 10, 10)
+	start := func(offset int64) {
+		req := kmsg.NewPtrAlterShareGroupOffsetsRequest()
+		req.GroupID, req.Topics = "s", []kmsg.AlterShareGroupOffsetsRequestTopic{{
+			Topic: "a", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: offset}},
+		}}
+		resp, err := req.RequestWith(t.Context(), w.Client)
+		w.must(err)
+		w.must(kerr.ErrorForCode(resp.ErrorCode))
+	}
+	start(4)
+	w.refresh()
+	w.has("s", "a/0@4")
+	w.equal("it is a share group", []any{w.here.group("s").Share, sitetest.Progress(w.part).Copied}, "[true map[share groups:1]]")
+	w.here.set("s", mirror.GroupOffset{Topic: "a", Offset: 6, Copied: true})
+	w.rests()
+	w.rests()
+	start(2)
+	w.refresh()
+	w.has("s", "a/0@2")
+	w.here.set("s", mirror.GroupOffset{Topic: "a", Offset: 9})
+	w.rests()
+}
+
+// Goal: the requests of a refresh do not grow with the topics and the groups, and an idle one writes nothing. Method: 1,000 topics with
+// 5,000 partitions and 1,000 groups on three brokers.
+func TestScale(t *testing.T) {
+	integration.Slow(t)
+	w := newWorld(t, nil, kfake.NumBrokers(3))
+	for n := range 1000 {
+		w.create(fmt.Sprint("t", n), 5)
+	}
+	for n := range 1000 {
+		var offsets kadm.Offsets
+		for p := range int32(5) {
+			offsets.Add(kadm.Offset{Topic: fmt.Sprint("t", n), Partition: p, LeaderEpoch: -1})
+		}
+		w.must(w.Admin.CommitAllOffsets(t.Context(), fmt.Sprint("g", n), offsets))
+	}
+	var requests atomic.Int64
+	w.Source.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
+		requests.Add(1)
+		return nil, nil, false
+	})
+	began := time.Now()
+	w.refresh()
+	first := requests.Swap(0)
+	w.rests()
+	t.Logf("%d requests at first, then %d; %v for both", first, requests.Load(), time.Since(began))
+	w.healthy()
+	w.equal("the copies", []any{len(w.Logs.Topics()), sitetest.Progress(w.part).Copied}, "[1000 map[groups:1000]]")
+	if first > 80 || requests.Load() > 20 {
+		t.Errorf("a refresh takes %d requests at first, and then %d", first, requests.Load())
+	}
+}

@@ -1,0 +1,201 @@
+package metasync
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
+	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/proto/backoff"
+)
+
+const (
+	// renewInterval is how often unchanged offsets are stored again. Those of a group without members expire here, although the group
+	// may be active in the other cluster.
+	renewInterval = time.Hour
+	// probeInterval is how often the mirror asks whether it is denied groups. Each denial is a line in the other cluster's log.
+	probeInterval = time.Minute
+	// firstDelay follows the creation of a topic, and doubles up to the refresh interval. The groups of a new topic are held back at
+	// its end, and should follow as soon as its records are here.
+	firstDelay = 100 * time.Millisecond
+)
+
+var nothingSelected = issue{
+	what:   "no topic of the other cluster is selected",
+	remedy: "check source.topics.regex, and that the mirror's user is allowed Describe on the topics there",
+}
+
+// refresher implements site.Part. All fields but status belong to the goroutine of Run.
+type refresher struct {
+	env    *site.Env
+	memory *memory
+	status atomic.Pointer[status]
+
+	groups          groupMemory
+	renewed, probed time.Time
+	groupsHidden    bool
+	wasFinished     bool // all topics were promoted when the previous refresh began
+}
+
+// status is the result of a refresh. It is immutable.
+type status struct {
+	warnings []string
+	absent   []mirror.TopicProgress
+	copied   map[string]int64
+}
+
+// New returns the part that refreshes topics, groups, ACLs and quotas. Only one task of a mirror may run it.
+func New(env *site.Env) site.Part {
+	r := &refresher{env: env, memory: newMemory(env), renewed: env.Task.Now()}
+	r.wasFinished = r.finished()
+	r.status.Store(&status{})
+	return r
+}
+
+// Run implements site.Part. It fails only if source offsets cannot be stored.
+func (r *refresher) Run(ctx context.Context) error {
+	interval := r.env.Task.Config.Duration(site.KeyRefresh)
+	pace := backoff.Policy{Min: min(firstDelay, interval), Max: interval}
+	for delay := interval; ; {
+		p := newPass(r.env, r.memory, nil)
+		if err := r.refresh(ctx, p); err != nil && ctx.Err() == nil {
+			return err
+		}
+		if delay = pace.Next(delay); p.created {
+			delay = pace.Min
+		}
+		if backoff.Sleep(ctx, delay) != nil {
+			return nil
+		}
+	}
+}
+
+func (r *refresher) finished() bool {
+	return r.memory.surveyed && allPromoted(r.env.Target.Logs.Topics())
+}
+
+func (r *refresher) refresh(ctx context.Context, p *pass) error {
+	if err := r.rememberPromotions(ctx); err != nil {
+		return err
+	}
+	// ACLs and quotas get one more refresh after the last promotion. Later changes there, as the cluster is taken apart, stay there.
+	copiesAccess := !r.wasFinished || !r.finished()
+	r.wasFinished = r.finished()
+	if err := p.survey(ctx); err != nil {
+		r.publishFailure(ctx, err)
+		return nil
+	}
+	if err := p.rememberTopics(ctx); err != nil {
+		return err
+	}
+	if len(p.there) == 0 && len(r.env.Target.Logs.Topics()) == 0 {
+		p.issues.addGeneral(nothingSelected)
+	}
+	failure := p.copyTopics(ctx)
+	if failure == nil && len(p.followed) > 0 {
+		failure = r.copyGroups(ctx, p)
+	}
+	if failure != nil {
+		r.publishFailure(ctx, failure)
+		return nil
+	}
+	if copiesAccess {
+		if err := p.copyAccess(ctx); err != nil {
+			return err
+		}
+	}
+	slices.SortFunc(p.absent, func(a, b mirror.TopicProgress) int { return cmp.Compare(a.Name, b.Name) })
+	r.publish(ctx, &status{p.issues.lines(func(i issue) bool { return !i.quiet }), p.absent, p.copied})
+	return nil
+}
+
+// rememberPromotions needs no other cluster, which may be lost.
+func (r *refresher) rememberPromotions(ctx context.Context) error {
+	notes := map[string]string{}
+	for _, t := range r.env.Target.Logs.Topics() {
+		if !t.Mirrored() {
+			notes[prefixTopic+t.Name] = promotedNote(t.Origin.Topic)
+		}
+	}
+	return r.memory.set(ctx, notes)
+}
+
+func (r *refresher) copyGroups(ctx context.Context, p *pass) error {
+	now := r.env.Task.Now()
+	g := groupPass{pass: p, before: r.groups, renew: now.Sub(r.renewed) >= renewInterval}
+	listed, err := g.run(ctx)
+	if err != nil {
+		return err
+	}
+	if r.groups = g.after; g.renew {
+		r.renewed = now
+	}
+	// A user who is allowed only some groups on purpose gets no lasting warning. The dry run and the promotion name that case.
+	if listed > 0 || !r.env.HasGroup(probeName) {
+		return nil
+	}
+	if now.Sub(r.probed) >= probeInterval {
+		r.probed, r.groupsHidden = now, hidesGroups(ctx, r.env.Source)
+	}
+	if r.groupsHidden {
+		p.issues.addGeneral(hiddenGroups)
+	}
+	return nil
+}
+
+func (p *pass) copyAccess(ctx context.Context) error {
+	if p.env.Task.Config.Bool(site.KeyACLs) {
+		if err := p.copyACLs(ctx); err != nil {
+			return err
+		}
+		p.findUsers(ctx)
+	}
+	if p.env.Task.Config.Bool(site.KeyQuotas) {
+		return p.copyQuotas(ctx)
+	}
+	return nil
+}
+
+// publishFailure keeps what the last complete refresh has found.
+func (r *refresher) publishFailure(ctx context.Context, err error) {
+	const intro = "topics, settings and groups are not refreshed: "
+	s := *r.status.Load()
+	s.warnings = slices.DeleteFunc(slices.Clone(s.warnings), func(w string) bool { return strings.HasPrefix(w, intro) })
+	if r.finished() { // the other cluster may be gone for good
+		s.warnings = nil
+	} else {
+		s.warnings = append(s.warnings, intro+err.Error())
+	}
+	r.publish(ctx, &s)
+}
+
+func (r *refresher) publish(ctx context.Context, s *status) {
+	if ctx.Err() != nil { // the failures are those of the stop
+		return
+	}
+	before := r.status.Swap(s)
+	for _, w := range s.warnings {
+		if !slices.Contains(before.warnings, w) {
+			r.env.Task.Logger.Warn("mirror cannot copy everything", "err", w)
+		}
+	}
+}
+
+// Warnings implements site.Part.
+func (r *refresher) Warnings() []string { return slices.Clone(r.status.Load().warnings) }
+
+// Report implements site.Part.
+func (r *refresher) Report(progress *mirror.Progress) {
+	s := r.status.Load()
+	for _, t := range s.absent {
+		if here, _ := r.env.Target.Logs.Topic(t.Name); here.Origin.Mirror != r.env.Task.Connector { // else the copier reports it by now
+			progress.Topics = append(progress.Topics, t)
+		}
+	}
+	maps.Copy(progress.Copied, s.copied)
+}
