@@ -51,7 +51,7 @@ type Writer struct {
 type Write struct {
 	Writer   Writer
 	Topic    string
-	Rules    *config.Validation // nil: the write only keeps its place behind those that wait
+	Rules    *config.Validation // nil: the write is not inspected, and only keeps its place behind those that wait
 	Deadline time.Time
 
 	// Inspect passes each record to the Check. It may be called several times, on any goroutine; only the last call counts.
