@@ -48,7 +48,8 @@ func (w *world) removeACLs() {
 func (w *world) hasACLs(text string) {
 	w.t.Helper()
 	byName := func(a, b access.Rule) int { return cmp.Compare(aclName(a), aclName(b)) }
-	if got, want := slices.SortedFunc(slices.Values(w.here.rules), byName), slices.SortedFunc(slices.Values(rules(text)), byName); !slices.Equal(got, want) {
+	got, want := slices.SortedFunc(slices.Values(w.here.rules), byName), slices.SortedFunc(slices.Values(rules(text)), byName)
+	if !slices.Equal(got, want) {
 		w.t.Fatalf("the ACLs are %v, not %v", got, want)
 	}
 }

@@ -25,6 +25,12 @@ const (
 	scopePromoted            // its ACLs stay as they are
 )
 
+// A DENY on a promoted topic is not copied, because it is the usual way to keep producers from the old cluster.
+var denialAfterPromotion = issue{
+	kind: kindACL, what: "it is not copied, because its topic is promoted, so the ACLs that are copied allow more here",
+	remedy: "if it is meant for this cluster too, create it with `millstream acl deny`",
+}
+
 // aclPlan is the difference between the ACLs of the two clusters.
 type aclPlan struct {
 	create, remove []access.Rule
@@ -61,11 +67,15 @@ func planACLs(there, here []access.Rule, owned func(key string) bool, scope func
 		}
 	}
 	for _, r := range wanted {
-		if missing[r] && scopeOf(r) != scopePromoted {
+		switch {
+		case !missing[r]:
+		case scopeOf(r) != scopePromoted:
 			plan.create, plan.kept[aclKey(r)] = append(plan.create, r), true
 			plan.copied++
-			delete(missing, r)
+		case slices.ContainsFunc(wanted, func(allow access.Rule) bool { return mayRestrict(r, allow) }):
+			found.addShown(denialAfterPromotion, aclName(r))
 		}
+		delete(missing, r)
 	}
 	return plan
 }

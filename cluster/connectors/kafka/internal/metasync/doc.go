@@ -10,7 +10,7 @@
 //   - Only a topic that this mirror has created, from that very topic of the other cluster, is changed, and only until it is promoted.
 //   - A group's offset is replaced only if a mirror has stored it.
 //   - An ACL or a quota is changed or removed only if this mirror has stored, before it created it, that it is its own.
-//   - The ACLs that it copies allow nothing that the other cluster denies.
+//   - The ACLs that it copies allow nothing on a mirrored topic that the other cluster denies.
 //
 // It must not write to the other cluster.
 package metasync

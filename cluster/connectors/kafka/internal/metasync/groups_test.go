@@ -68,7 +68,7 @@ func TestGroupsFollow(t *testing.T) {
 	}
 }
 
-// Goal: the groups of a trimmed topic get an offset that is still valid after the copy has jumped to its start. Method: no record is copied.
+// Goal: the groups of a trimmed topic get an offset that stays valid when the copy jumps to its start. Method: no record is copied.
 func TestGroupOfATrimmedTopic(t *testing.T) {
 	w := newGroupWorld(t)
 	w.fill("a", 10, 0)

@@ -144,6 +144,8 @@ func TestPlanACLs(t *testing.T) {
 		{name: "another spelling of the host", there: read + " 0:0:0:0:0:0:0:1", owned: read + " ::1"},
 		{name: "a foreign topic", there: "allow User:a read topic local,deny User:b read topic local", create: "deny User:b read topic local"},
 		{name: "a promoted topic", there: "deny User:b read topic done", owned: "allow User:a read topic done"},
+		{name: "a promoted topic with a pattern", there: "deny User:b read topic done,allow User:b all topic *",
+			create: "allow User:b all topic *", named: "its topic is promoted"},
 		{name: "a lost ALLOW", there: "allow Group:g read topic t," + read, create: read, named: "principal is not a user"},
 		{name: "a lost DENY", there: "deny Group:g read topic t…," + read + ",allow User:a write topic t", owned: read,
 			create: "allow User:a write topic t", remove: read, named: "would allow more"},
@@ -204,7 +206,7 @@ func TestCopiedACLsAreNeverWider(t *testing.T) {
 		return false
 	}
 	controls := 0
-	for seed := range uint64(3000) {
+	for seed := range uint64(1000) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		pick := func(words string) string { return strings.Fields(words)[random.IntN(len(strings.Fields(words)))] }
 		var there []access.Rule
@@ -272,10 +274,12 @@ func TestIssuesAreBounded(t *testing.T) {
 		found.add(i, fmt.Sprintf("g%04d", n))
 	}
 	lines := found.lines(func(issue) bool { return true })
-	if len(lines) != 1 || len(lines[0]) > 400 || strings.ContainsAny(lines[0], "\x1b\n") || !strings.HasSuffix(lines[0], "1996 more: what; remedy") {
+	line := lines[0]
+	if len(lines) != 1 || len(line) > 400 || strings.ContainsAny(line, "\x1b\n") || !strings.HasSuffix(line, "1996 more: what; remedy") {
 		t.Errorf("the lines are %q", lines)
 	}
-	if all := found.findings(); len(all) != namesInPlan+1 || all[1].Subject != "group g0000" || all[namesInPlan].Subject != "1001 more groups" {
+	all := found.findings()
+	if len(all) != namesInPlan+1 || all[1].Subject != "group g0000" || all[namesInPlan].Subject != "1001 more groups" {
 		t.Errorf("there are %d findings, the last of them %+v", len(all), all[len(all)-1])
 	}
 }

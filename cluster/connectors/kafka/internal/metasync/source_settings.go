@@ -25,7 +25,8 @@ func readSettings(ctx context.Context, source *kgo.Client, topics []string) map[
 	for some := range slices.Chunk(topics, topicsInRequest) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		for _, name := range some {
-			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
+			r := kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name}
+			req.Resources = append(req.Resources, r)
 		}
 		resp, err := req.RequestWith(ctx, source)
 		missing := topicSettings{err: site.ErrOmitted}

@@ -88,9 +88,7 @@ func (p *pass) survey(ctx context.Context) error {
 		}
 		here, exists := p.env.Target.Logs.Topic(name)
 		if p.there[name] = t; t.Err != nil {
-			if !exists {
-				p.lack(name, mirror.StateWaiting, unlisted(t))
-			}
+			p.noteUnlisted(name, here, exists)
 			continue
 		}
 		v := topicFacts{t, here, exists, p.memory.note(prefixTopic + name), wanted != nil}.verdict(p.env.Task.Connector, finished)
@@ -102,11 +100,19 @@ func (p *pass) survey(ctx context.Context) error {
 	return nil
 }
 
-func unlisted(t site.Topic) issue {
+// noteUnlisted reports a topic for which the other cluster has returned an error. If it has a copy, the copier shows that in the status.
+func (p *pass) noteUnlisted(name string, here mirror.Topic, exists bool) {
+	t := p.there[name]
+	i := unreadable(kindTopic, "its partitions", "Describe, DescribeConfigs and Read on the topic", t.Err).blocking()
 	if t.Missing() {
-		return issue{kind: kindTopic, what: "the other cluster does not have it", remedy: "create it there, or take it out of source.topics"}
+		i = issue{kind: kindTopic, what: "the other cluster does not have it", remedy: "create it there, or take it out of source.topics"}
 	}
-	return unreadable(kindTopic, "its partitions", "Describe, DescribeConfigs and Read on the topic", t.Err).blocking()
+	if !exists {
+		p.lack(name, mirror.StateWaiting, i)
+	} else if here.Mirrored() && !t.Missing() {
+		i.quiet = true
+		p.issues.add(i, name)
+	}
 }
 
 func (p *pass) decide(name string, here mirror.Topic, v verdict) {
@@ -149,7 +155,8 @@ func (p *pass) lack(name string, state mirror.State, i issue) {
 }
 
 func (p *pass) with(verdicts ...verdict) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.verdicts)), func(name string) bool { return !slices.Contains(verdicts, p.verdicts[name]) })
+	hasOther := func(name string) bool { return !slices.Contains(verdicts, p.verdicts[name]) }
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.verdicts)), hasOther)
 }
 
 // reshaping is a change of a copy.

@@ -24,7 +24,8 @@ func TestTopicsFollow(t *testing.T) {
 	w.refresh()
 	w.healthy()
 	a := w.topic("a")
-	w.equal("the copy", fmt.Sprint(a.Partitions, a.Compacted, a.Settings["retention.ms"], a.Settings["min.insync.replicas"]), "2 true604800000")
+	w.equal("the copy", []any{a.Partitions, a.Compacted, a.Settings["retention.ms"], a.Settings["min.insync.replicas"]},
+		"[2 true 604800000 ]")
 	w.equal("its origin", a.Origin, fmt.Sprint(mirror.Origin{Mirror: "old", Cluster: "there", Topic: w.Source.TopicInfo("a").TopicID}))
 	w.equal("the copies", len(w.Logs.Topics()), "1")
 	w.rests()
@@ -182,6 +183,11 @@ func TestTopicsThatCannotBeCreated(t *testing.T) {
 	w.create("absent", 1)
 	w.refresh()
 	w.healthy()
+
+	w.fail(kmsg.Metadata, kerr.TopicAuthorizationFailed, kfake.Fault{Topic: "fine"})
+	if _, err := Finish(t.Context(), w.request(), nil); !strings.Contains(fmt.Sprint(err), "topic fine") {
+		t.Errorf("a promotion that cannot copy the groups of a topic gets %v", err)
+	}
 }
 
 // Goal: another cluster at the same address gets nothing copied. Method: a copy from a cluster with another ID.
