@@ -20,6 +20,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
+	"github.com/millstream-io/millstream/cluster/internal/registry"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
@@ -58,6 +59,8 @@ type Ports struct {
 	Memory  *budget.Pool // the share that tasks buffer in
 	// Registry returns the schema registry with an owner's permissions.
 	Registry func(definition.Owner) registered.Registry
+	// Schemas returns the registry itself, for mirrors. It may be nil, or return nil.
+	Schemas func() *registry.Registry
 	// Offer sends a heartbeat to the controller.
 	Offer func(who caller.Who, o placement.Offer, deadline time.Time, done func(revision uint64, err error))
 
@@ -105,6 +108,7 @@ type Worker struct {
 	statusBoard statusBoard
 	levels      levels
 	trials      chan struct{}
+	mirrorTurns map[string]chan struct{} // by the kind of request
 	// descriptions holds one map, by connector. Whoever has taken it may contact the databases.
 	descriptions chan map[string]description
 	captures     captureCache
@@ -129,6 +133,7 @@ func Start(c Config, p Ports) (*Worker, error) {
 	if err := w.checkFolders(); err != nil {
 		return nil, err
 	}
+	w.mirrorTurns = newMirrorTurns()
 	w.descriptions = make(chan map[string]description, 1)
 	w.descriptions <- nil
 	w.compareTurn, w.compareDisk = capturestate.NewTurn(), capturestate.Disk{Dir: filepath.Join(p.DataDir, "comparisons"), Free: p.DiskFree}

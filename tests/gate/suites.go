@@ -59,7 +59,7 @@ func allSuites(z *sizes) []step {
 	return slices.Concat(simulationSuites(z), slowSuites(), faultSuites(z), oddStoreSuites(z),
 		protocolSuites(z), groupSuites(), actorCallSuites(z), answerSuites(z),
 		connectorSuites(z), programSuites(z), browserSuites(), pythonSuites(z), releasedClientSuites(z), overloadSuites(), handoverSuites(),
-		matrixSuites(z))
+		matrixSuites(z), mirrorSuites(z))
 }
 
 // inFakeTime runs tests of whole clusters in one process. No power is cut there, and their many fsyncs take most of the time on some
@@ -349,7 +349,7 @@ func connectorSuites(z *sizes) (suites []step) {
 		{"redis", "redis", "messages", []string{"redis-server"}},
 		{"mqtt", "mqtt", "messages", []string{"mosquitto"}},
 		{"nats", "nats", "messages", nil},
-		{"kafka", "kafka", "", nil},
+		{"kafka", "kafka", "", []string{"javac", "mvn", "apicurio"}},
 		{"s3", "s3", "", nil},
 		{"file", "file|generator", "generator", nil},
 		{"exec", "exec", "", []string{"python3"}},
@@ -427,7 +427,7 @@ func programSuites(z *sizes) []step {
 			"docs/tutorial.md tests/tutorial cmd/millstream/cli cluster/connectors/postgres cluster/statements/... cluster/host/...",
 			[]string{"postgres"}, goTest{packages: "./tests/tutorial"}),
 		suite("benchmarks/own", 210, "benchmarks/... cmd/millstream/load tests/harness",
-			slices.Concat(connectJVM, []string{"root", "postgres", "weed", "duckdb"}),
+			slices.Concat(connectJVM, []string{"root", "postgres", "weed", "duckdb", "clients/mirrormaker/4.3.1"}),
 			goTest{packages: "./benchmarks/...", skip: names("Python")}),
 		suite("benchmarks/peers", 270, "benchmarks/peers/... cmd/millstream/load tests/harness",
 			slices.Concat(java, []string{"clients/tools/4.4.0", "modules/benchmarks/peers", "redis-server"}),

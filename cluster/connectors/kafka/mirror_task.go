@@ -52,7 +52,8 @@ func (m *mirrorTask) env(stored connect.Resume) (*site.Env, error) {
 	}
 	return &site.Env{
 		Task: m.task, Target: provider.MirrorTarget(), Stored: stored.Positions,
-		Listed: chosen.listed, HasTopic: chosen.hasTopic, HasGroup: chosen.hasGroup,
+		Listed: chosen.listed, HasGroup: chosen.hasGroup,
+		HasTopic: func(name string) bool { return chosen.hasTopic(name) && !schemasync.Owns(m.task.Config, name) },
 		NewSource: func(ctx context.Context, options ...kgo.Opt) (*kgo.Client, error) {
 			var c connection
 			if err := c.open(ctx, m.task, options...); err != nil {
@@ -81,6 +82,9 @@ func (m *mirrorTask) Open(ctx context.Context, from connect.Resume) error {
 		return err
 	}
 	if err := m.connect(ctx, env); err != nil {
+		if advice := cutover.Advice(env); advice != "" {
+			return fmt.Errorf("%w; %s", err, advice)
+		}
 		return err
 	}
 	m.positions = newPositionWriter(m.task, from)

@@ -42,7 +42,8 @@ type Options struct {
 
 // Registry is a node's view of the schemas. It is safe for concurrent use. Its methods block, as long as their ctx allows.
 type Registry struct {
-	o Options
+	o         Options
+	languages map[schema.Type]schema.Language // as they were given
 
 	// These locks are taken in this order. Only looking is never held while waiting for a leader.
 	writing, following, looking ctxMutex
@@ -58,7 +59,7 @@ type Registry struct {
 
 // New makes a registry that has read nothing yet.
 func New(o Options) *Registry {
-	r := &Registry{o: o, writing: make(ctxMutex, 1), following: make(ctxMutex, 1), looking: make(ctxMutex, 1)}
+	r := &Registry{o: o, languages: o.Languages, writing: make(ctxMutex, 1), following: make(ctxMutex, 1), looking: make(ctxMutex, 1)}
 	r.o.Languages = map[schema.Type]schema.Language{}
 	for name, l := range o.Languages {
 		r.o.Languages[name] = cancelableLanguage{l, r}
@@ -134,23 +135,35 @@ func (r *Registry) Write(ctx context.Context, decide func(*schema.Registry) ([]s
 	return r.write(ctx, false, decide)
 }
 
-// Adopt takes over the topic after another registry has written to it. That registry must have stopped.
+// Adopt takes over the topic after another registry or a mirror has written to it. That writer must have stopped.
 func (r *Registry) Adopt(ctx context.Context) error {
-	return r.write(ctx, true, func(*schema.Registry) ([]schema.Row, error) { return []schema.Row{schema.Noop()}, nil })
+	return r.write(ctx, true, func(s *schema.Registry) ([]schema.Row, error) { return s.Adopt(), nil })
+}
+
+// Check returns the error for which Write would refuse the rows that decide returns. It writes nothing.
+func (r *Registry) Check(ctx context.Context, decide func(*schema.Registry) ([]schema.Row, error)) error {
+	rows, at, err := r.decide(ctx, decide)
+	if err != nil || len(rows) == 0 || at.topic.IsZero() {
+		return err
+	}
+	return r.claim(ctx, at, false)
+}
+
+func (r *Registry) decide(ctx context.Context, f func(*schema.Registry) ([]schema.Row, error)) (rows []schema.Row, at position, err error) {
+	err = r.Read(ctx, func(s *schema.Registry) (err error) {
+		at = r.shown.position
+		if rows, err = f(s); err != nil {
+			return err
+		}
+		return r.shown.checkRoom(rows, r.o.MaxBytes)
+	})
+	return rows, at, err
 }
 
 func (r *Registry) write(ctx context.Context, adopt bool, decide func(*schema.Registry) ([]schema.Row, error)) error {
 	return r.writing.do(ctx, func() error {
 		for {
-			var rows []schema.Row
-			var at position
-			err := r.Read(ctx, func(s *schema.Registry) (err error) {
-				at = r.shown.position
-				if rows, err = decide(s); err != nil {
-					return err
-				}
-				return r.shown.checkRoom(rows, r.o.MaxBytes)
-			})
+			rows, at, err := r.decide(ctx, decide)
 			switch {
 			case err != nil || len(rows) == 0:
 				return err

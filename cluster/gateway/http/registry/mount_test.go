@@ -138,6 +138,7 @@ func TestBodies(t *testing.T) {
 		step{"PUT /config/a", `{"alias":"b"}`, "42205 …aliases"},
 		step{"GET /subjects/a/versions/0", "", "42202 …"},
 		step{"GET /schemas/ids/x", "", "40403 …"},
+		step{"GET /schemas/ids/99?subject=:.east:a", "", "42208 …"}, step{"GET /schemas/ids/99?subject=:.:a", "", "40403 …"},
 		step{"POST /subjects/%00/versions", offer(`"int"`), "42208 …"},
 		step{"GET /subjects/a/versions", "", "[1]"},
 	)

@@ -3,6 +3,7 @@ package registry
 import (
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/millstream-io/millstream/state/schema"
 )
@@ -130,6 +131,10 @@ func (c *call) withID(s *schema.Registry) ([]schema.Version, error) {
 	id, err := strconv.ParseInt(c.PathValue("id"), 10, 32)
 	if err != nil {
 		return nil, schema.Refuse(schema.UnknownSchema, "%.40q is not an id; give a number", c.PathValue("id"))
+	}
+	// Each context of another registry has its own ids, so this one's schema would be a wrong one.
+	if subject := c.URL.Query().Get("subject"); strings.HasPrefix(subject, ":.") && !strings.HasPrefix(subject, ":.:") {
+		return nil, schema.Refuse(schema.InvalidSubject, "%.200q names a context, and this registry has none; ask the one that has it", subject)
 	}
 	all, err := s.VersionsWith(schema.ID(id), schema.AlsoDeleted)
 	all = c.known(all)

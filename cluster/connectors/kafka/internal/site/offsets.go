@@ -105,3 +105,11 @@ func failShard(found map[partitionName]*Offsets, shard kgo.ResponseShard) {
 		}
 	}
 }
+
+// StableOffset returns the last stable offset of one partition, with one request.
+func StableOffset(ctx context.Context, source *kgo.Client, p mirror.Partition) (record.Offset, error) {
+	var o Offsets
+	found := map[partitionName]*Offsets{{p.Topic, int32(p.Number)}: &o}
+	listOne(ctx, source, found, latest, readCommitted, func(o *Offsets, at record.Offset) { o.Stable = at })
+	return o.Stable, o.Err
+}

@@ -36,6 +36,10 @@ type Site struct {
 	Admin  *kadm.Client
 	Logs   *Logs
 
+	Schemas *Schemas
+	// Addresses are those of Source, which does not tell them once it is closed.
+	Addresses []string
+
 	t     testing.TB
 	ahead atomic.Int64 // of the clock, in nanoseconds
 
@@ -49,7 +53,8 @@ func New(t testing.TB, options ...kfake.Opt) *Site {
 	source, err := kfake.NewCluster(append([]kfake.Opt{kfake.NumBrokers(1), kfake.ClusterID(SourceID)}, options...)...)
 	Must(t, err)
 	t.Cleanup(source.Close)
-	s := &Site{Source: source, Logs: NewLogs(t), t: t, stored: map[string]connect.Position{}}
+	s := &Site{Source: source, Logs: NewLogs(t), Schemas: NewSchemas(), t: t, stored: map[string]connect.Position{}}
+	s.Addresses = source.ListenAddrs()
 	s.Client = s.NewClient()
 	s.Admin = kadm.NewClient(s.Client)
 	return s
@@ -57,7 +62,7 @@ func New(t testing.TB, options ...kfake.Opt) *Site {
 
 func (s *Site) newClient(options ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(s.Source.ListenAddrs()...), kgo.MetadataMinAge(10 * time.Millisecond), kgo.DisableClientMetrics(),
+		kgo.SeedBrokers(s.Addresses...), kgo.MetadataMinAge(10 * time.Millisecond), kgo.DisableClientMetrics(),
 		kgo.RetryTimeout(time.Second), kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }),
 	}, options...)...)
 }
@@ -90,7 +95,7 @@ func (s *Site) Env(config connect.Config) *site.Env {
 		Task: connect.Task{
 			Connector: Connector, Count: 1, Config: settings, Logger: slog.New(slog.DiscardHandler), Now: s.Now, ClusterID: TargetID,
 		},
-		Target: mirror.Target{Logs: s.Logs}, Source: source, SourceID: SourceID,
+		Target: mirror.Target{Schemas: s.Schemas, Logs: s.Logs}, Source: source, SourceID: SourceID,
 		NewSource: func(_ context.Context, options ...kgo.Opt) (*kgo.Client, error) { return s.newClient(options...) },
 		HasTopic:  func(name string) bool { return !strings.HasPrefix(name, "_") },
 		HasGroup:  func(string) bool { return true },

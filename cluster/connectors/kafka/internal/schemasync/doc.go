@@ -1,0 +1,17 @@
+// Package schemasync copies the other cluster's schema registry into this one's, with its IDs.
+//
+//	its topic _schemas ─┐                                          ┌─ Await, on every task: is the copy at the source's position?
+//	                    ├→ schema.Snapshot → mirror.Schemas.Copy ──┤
+//	its REST API ───────┘       (the first task)                   └─ Finish: copy once more, and adopt
+//
+// Both kinds of source are imported, and the topic is not mirrored: so this cluster may have schemas already, and several mirrors may
+// share a registry. Package schema decides what is written, and keeps the registry read-only meanwhile.
+//
+// Invariants:
+//   - Await returns nil only if the other registry had no schema at fetchedAt that a later copy would add. A large registry behind
+//     REST is only asked for the next IDs, so a schema that skips those is found at the next refresh.
+//   - A version is removed only when the other registry confirms that it is gone. Its absence from a listing is not enough.
+//   - Whatever is not copied is named in a warning, except modes, which a move changes on purpose.
+//
+// It must not change the other registry.
+package schemasync
