@@ -24,7 +24,9 @@ type Checkpoint struct {
 	SourceStable record.Offset `json:"source_stable,omitempty"`
 	SourceEnd    record.Offset `json:"source_end,omitempty"`
 	CheckedMs    int64         `json:"checked_ms,omitempty"`
-	// CompleteMs is the last time up to which everything is copied. OldestMs is when the oldest record that is not copied arrived.
+	// BeganMs is the first CheckedMs, and CompleteMs the last time up to which everything is copied. OldestMs is when the oldest record
+	// that is not copied arrived.
+	BeganMs    int64 `json:"began_ms,omitempty"`
 	CompleteMs int64 `json:"complete_ms,omitempty"`
 	OldestMs   int64 `json:"oldest_ms,omitempty"`
 
@@ -50,7 +52,9 @@ type Stop struct {
 }
 
 // CheckpointName returns the source partition of a partition's Checkpoint.
-func CheckpointName(p Partition) string { return fmt.Sprintf("%s%s/%d", CheckpointPrefix, p.Topic, p.Number) }
+func CheckpointName(p Partition) string {
+	return fmt.Sprintf("%s%s/%d", CheckpointPrefix, p.Topic, p.Number)
+}
 
 // Note encodes the checkpoint.
 func (c Checkpoint) Note() string {
@@ -62,7 +66,8 @@ func (c Checkpoint) Note() string {
 func StoredCheckpoint(stored map[string]connect.Position, p Partition) (Checkpoint, bool) {
 	var c Checkpoint
 	err := json.Unmarshal([]byte(stored[CheckpointName(p)].Note), &c)
-	if err != nil || c.TopicID != p.ID.String() || min(c.End, c.SourceStart, c.SourceStable, c.SourceEnd, c.EpochEnd, c.SkippedTo) < 0 {
+	negative := min(c.End, c.SourceStart, c.SourceStable, c.SourceEnd, c.EpochEnd, c.SkippedTo) < 0 || c.Missed < 0
+	if err != nil || c.TopicID != p.ID.String() || negative {
 		return Checkpoint{TopicID: p.ID.String()}, false
 	}
 	return c, true

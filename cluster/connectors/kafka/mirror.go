@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/schemasync"
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
@@ -29,7 +31,7 @@ func Mirror() connect.Plugin {
 			return slices.Concat(problems, validateConnection(c), schemasync.Validate(c))
 		},
 		Check: func(ctx context.Context, t connect.Task) []connect.Problem {
-			return check(ctx, t, func(c *connection) []connect.Problem { return mirrorsItself(c, t) })
+			return check(ctx, t, func(c *connection) []connect.Problem { return slices.Concat(mirrorsItself(c, t), predatesBatches(ctx, c)) })
 		},
 		Tasks:  func(_ connect.Config, limit int) int { return limit },
 		Source: func(t connect.Task) connect.Source { return newMirrorTask(t) },
@@ -57,6 +59,18 @@ func mirrorKeys() []connect.Key {
 func mirrorsItself(c *connection, t connect.Task) []connect.Problem {
 	if c.isOwn(t) {
 		return connect.Problemf("bootstrap.servers", "is this very cluster, or a copy of it with the same cluster ID")
+	}
+	return nil
+}
+
+// predatesBatches rejects brokers before Kafka 0.11. They have no batch that can be copied, and create any topic that is asked for.
+func predatesBatches(ctx context.Context, c *connection) []connect.Problem {
+	const metadataOf011 = 4
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{}
+	if resp, err := req.RequestWith(ctx, c.client); err == nil && resp.Version < metadataOf011 {
+		return connect.Problemf("bootstrap.servers", "is older than Kafka 0.11, whose message format a mirror needs: upgrade it, "+
+			"or copy it with kafka-source")
 	}
 	return nil
 }

@@ -78,16 +78,7 @@ func NewReader(source *kgo.Client, topic string) *Reader { return &Reader{source
 // Read is mirror.Logs.Read for the other cluster, without waiting for records. It follows a leader change. Next is from if nothing
 // came. Errors: kerr.OffsetOutOfRange, with Start and End set; *BadBatch, if it is the first batch; others of the protocol and the network.
 func (r *Reader) Read(ctx context.Context, n record.Partition, from record.Offset, maxBytes int) mirror.Records {
-	var p *kmsg.FetchResponseTopicPartition
-	attempts := 0
-	err := backoff.Retry(ctx, readBackoff, func() (retry bool, err error) {
-		if p, err = r.fetch(ctx, n, from, maxBytes); err == nil {
-			return false, nil
-		}
-		r.topic, attempts = Topic{}, attempts+1
-		code, isCode := errors.AsType[*kerr.Error](err)
-		return attempts < readAttempts && (!isCode || code.Retriable || code == kerr.FencedLeaderEpoch), err
-	})
+	p, err := r.Raw(ctx, n, from, maxBytes)
 	result := mirror.Records{Next: from}
 	if errors.Is(err, kerr.OffsetOutOfRange) {
 		o := ListOffsets(ctx, r.source, []mirror.Partition{{Topic: r.name, Number: n}})[0]
@@ -104,7 +95,24 @@ func (r *Reader) Read(ctx context.Context, n record.Partition, from record.Offse
 	return result
 }
 
-func (r *Reader) fetch(ctx context.Context, n record.Partition, from record.Offset, maxBytes int) (*kmsg.FetchResponseTopicPartition, error) {
+// Raw is Read without a look at the response.
+func (r *Reader) Raw(ctx context.Context, n record.Partition, from record.Offset, maxBytes int) (*kmsg.FetchResponseTopicPartition, error) {
+	var p *kmsg.FetchResponseTopicPartition
+	attempts := 0
+	err := backoff.Retry(ctx, readBackoff, func() (retry bool, err error) {
+		if p, err = r.fetch(ctx, n, from, maxBytes); err == nil {
+			return false, nil
+		}
+		r.topic, attempts = Topic{}, attempts+1
+		code, isCode := errors.AsType[*kerr.Error](err)
+		return attempts < readAttempts && (!isCode || code.Retriable || code == kerr.FencedLeaderEpoch), err
+	})
+	return p, err
+}
+
+func (r *Reader) fetch(
+	ctx context.Context, n record.Partition, from record.Offset, maxBytes int,
+) (*kmsg.FetchResponseTopicPartition, error) {
 	if r.topic.Partitions == nil {
 		l, err := ListTopics(ctx, r.source, []string{r.name})
 		if err != nil {

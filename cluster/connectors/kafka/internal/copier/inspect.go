@@ -1,0 +1,191 @@
+package copier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
+	"github.com/millstream-io/millstream/cluster/mirror"
+)
+
+const (
+	// inspectedTogether is how many examinations of a request run at once.
+	inspectedTogether = 8
+	// maxNextBatches is for how many partitions of an examination the next batch is fetched. Their lag forbids a promotion anyway.
+	maxNextBatches = 16
+)
+
+var errNoSource = errors.New("the other cluster is unreachable")
+
+// inspected is a partition in Inspect.
+type inspected struct {
+	subject
+	stored   mirror.Checkpoint
+	examined bool
+	next     *site.BadBatch // the batch at the copy's end, if it cannot be copied
+}
+
+// Inspect compares topics with the other cluster, beside the running tasks or without them, and returns a Standing for each. It fetches
+// the last batch of every partition. What it cannot find out now, as when env.Source is nil, it takes from env.Stored: a cluster that
+// does not respond is no error.
+func Inspect(ctx context.Context, env *site.Env, topics []mirror.Topic) ([]Standing, error) {
+	listing, unlisted := site.Listing{}, errNoSource
+	if env.Source != nil && len(topics) > 0 {
+		names := make([]string, len(topics))
+		for i, t := range topics {
+			names[i] = t.Name
+		}
+		listing, unlisted = site.ListTopics(ctx, env.Source, names)
+	}
+	all, byLeader := make([][]*inspected, len(topics)), map[int32][]*inspected{}
+	for i, t := range topics {
+		for n := range t.Partitions {
+			p := newInspected(env, t, n, listing, unlisted)
+			all[i], byLeader[p.leader.Leader] = append(all[i], p), append(byLeader[p.leader.Leader], p)
+		}
+	}
+	began := env.Task.Now()
+	var group errgroup.Group
+	group.SetLimit(inspectedTogether)
+	for leader, parts := range byLeader {
+		for some := range slices.Chunk(parts, examinedTogether) {
+			group.Go(func() error { return inspectSome(ctx, env, leader, some) })
+		}
+	}
+	if err := errors.Join(group.Wait(), ctx.Err()); err != nil {
+		return nil, err
+	}
+	standings := make([]Standing, len(topics))
+	rounds := 2 * idleRounds * roundTime(env.Task.Config.Duration(site.KeyRefresh), mirroredPartitions(env))
+	for i, t := range topics {
+		standings[i] = Standing{Topic: t}
+		if unlisted == nil {
+			standings[i].addListed(listing)
+		}
+		for _, p := range all[i] {
+			standings[i].add(p, began, max(tombstoneTime(t), rounds))
+		}
+	}
+	return standings, nil
+}
+
+func mirroredPartitions(env *site.Env) (n int) {
+	for _, t := range env.Target.Logs.Topics() {
+		if t.Mirrored() {
+			n += t.Partitions
+		}
+	}
+	return n
+}
+
+func newInspected(env *site.Env, t mirror.Topic, n int, l site.Listing, unlisted error) *inspected {
+	stored, _ := mirror.StoredCheckpoint(env.Stored, t.Partition(n))
+	there := l.Topics[t.Name]
+	p := &inspected{stored: stored, subject: subject{
+		local: t.Partition(n), sourceID: there.ID, leader: noLeader, compacted: t.Compacted, epoch: stored.Epoch, epochEnd: stored.EpochEnd,
+	}}
+	switch stop := listedStop(t, l); {
+	case unlisted != nil:
+		p.there.Err = unlisted
+	case stop.Cause != "":
+		p.there.Err = errors.New(stop.Reason)
+	case there.Err != nil:
+		p.there.Err = there.Err
+	case n >= len(there.Partitions):
+		p.there.Err = kerr.UnknownTopicOrPartition
+	case there.Partitions[n].Leader == site.NoLeader:
+		p.there.Err = kerr.LeaderNotAvailable
+	default:
+		p.leader = there.Partitions[n]
+	}
+	return p
+}
+
+// inspectSome returns an error only for a panic, which would otherwise end the node.
+func inspectSome(ctx context.Context, env *site.Env, leader int32, parts []*inspected) (err error) {
+	defer func() {
+		if reason := recover(); reason != nil {
+			err = fmt.Errorf("panic while comparing with the other cluster: %v", reason)
+		}
+	}()
+	subjects, names := make([]*subject, len(parts)), make([]mirror.Partition, len(parts))
+	for i, p := range parts {
+		subjects[i], names[i] = &p.subject, p.local
+	}
+	if leader == site.NoLeader {
+		for i, r := range env.Target.Logs.Ranges(ctx, names) {
+			parts[i].here = r
+		}
+		return nil
+	}
+	e := newExaminer(env, leader)
+	e.examine(ctx, subjects)
+	var probes []probe
+	behind := map[*subject]*inspected{}
+	for _, p := range parts {
+		p.examined = p.here.Err == nil && p.there.Err == nil
+		if from := max(p.here.End, p.there.Start); p.undecided() && from < p.there.Stable && len(probes) < maxNextBatches {
+			probes, behind[&p.subject] = append(probes, probe{&p.subject, window{from: from}}), p
+		}
+	}
+	e.fetchEach(ctx, probes, func(p probe, there *fetchedPartition, err error) {
+		if err == nil {
+			_, behind[p.subject].next = pack(there, p.from, true, new(unfinished))
+		}
+	})
+	return nil
+}
+
+func (s *Standing) addListed(l site.Listing) {
+	there := l.Topics[s.Topic.Name]
+	if stop := listedStop(s.Topic, l); stop.Cause != "" {
+		s.obstruct(Cause(stop.Cause), WholeTopic, stop.Reason)
+	} else if len(there.Partitions) > s.Topic.Partitions {
+		s.obstruct(FewerPartitions, WholeTopic, fmt.Sprintf("topic %s has %d partitions in the other cluster, and only %d here. The running "+
+			"mirror adds them; `millstream mirror status %s` says why it does not", s.Topic.Name, len(there.Partitions), s.Topic.Partitions,
+			s.Topic.Origin.Mirror))
+	}
+}
+
+func (s *Standing) obstruct(cause Cause, partition int, text string) {
+	if cause == OtherCluster || cause == Deleted || cause == Recreated {
+		partition = WholeTopic
+		if slices.ContainsFunc(s.Obstacles, func(o Obstacle) bool { return o.Partition == WholeTopic && o.Cause != FewerPartitions }) {
+			return
+		}
+	}
+	s.Obstacles = append(s.Obstacles, Obstacle{cause, partition, text})
+}
+
+// add takes the next partition. A checkpoint that was last complete more than overdue ago is older than that of any running task.
+func (s *Standing) add(p *inspected, now time.Time, overdue time.Duration) {
+	c, n := p.stored, len(s.Partitions)
+	one := PartitionStanding{
+		End: p.here.End, LocalErr: p.here.Err, SourceErr: p.there.Err, Missed: c.Missed,
+		SourceStart: c.SourceStart, SourceStable: c.SourceStable, SourceEnd: c.SourceEnd, Checked: timeOf(c.CheckedMs),
+	}
+	stop := c.Stop
+	if p.examined {
+		one.SourceStart, one.SourceStable, one.SourceEnd, one.Checked = p.there.Start, p.there.Stable, p.there.End, now
+		if stop = stopAfter(c.Stop, s.Topic, &p.subject); p.next != nil && (stop.Cause == "" || Cause(stop.Cause) == Uncopyable) {
+			stop = uncopyableStop(s.Topic, p.local.Number, p.next)
+		}
+	}
+	if stop.Cause != "" {
+		s.obstruct(Cause(stop.Cause), n, stop.Reason)
+	}
+	// A task may catch up between the reading of its checkpoint and this examination, and only then store what it has missed.
+	uncopied := p.here.End > c.SkippedTo && one.SourceStable > c.End && c.BeganMs != 0
+	if c.Tombstones {
+		s.obstruct(Tombstones, n, tombstonesWarning(s.Topic, p.local.Number))
+	} else if s.Topic.Compacted && uncopied && now.Sub(timeOf(max(c.BeganMs, c.CompleteMs))) > overdue {
+		s.obstruct(Tombstones, n, overdueWarning(s.Topic, p.local.Number))
+	}
+	s.Partitions = append(s.Partitions, one)
+}

@@ -1,0 +1,239 @@
+package copier
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/cluster/mirror"
+)
+
+const (
+	// troubleTime is how long a fault may last before it is a warning. A leader change takes less.
+	troubleTime = 3 * time.Second
+	// silenceTime is how long a request may take before its partitions count as waiting.
+	silenceTime = 5 * time.Second
+	// A transaction that has been open for heldTime is shown. After hangingTime, the longest timeout that Kafka allows by default, it
+	// is a warning.
+	heldTime, hangingTime = 2 * time.Second, 15 * time.Minute
+	// stallTime is how long a broker may leave a partition's records out of responses that have room.
+	stallTime = 10 * time.Second
+	// rateTime is the time constant of the rates.
+	rateTime = 3 * time.Second
+)
+
+// report is immutable.
+type report struct {
+	topics   []mirror.TopicProgress
+	warnings []string
+}
+
+// Warnings implements site.Part.
+func (c *copier) Warnings() []string { return slices.Clone(c.report.Load().warnings) }
+
+// Report implements site.Part.
+func (c *copier) Report(p *mirror.Progress) { p.Topics = append(p.Topics, c.report.Load().topics...) }
+
+// meter is what the exponential averages of all partitions share.
+type meter struct {
+	at      time.Time
+	seconds float64 // since the previous report
+	decay   float64
+	weight  float64 // of all reports so far, which keeps the first rates from being too low
+}
+
+// rates are a partition's weighted sums.
+type rates struct {
+	counted        tally
+	offsets, bytes float64
+}
+
+func (m *meter) advance(now time.Time) {
+	if m.at.IsZero() {
+		m.at = now.Add(-tick)
+	}
+	m.at, m.seconds = now, max(now.Sub(m.at), time.Millisecond).Seconds()
+	m.decay = math.Exp(-m.seconds / rateTime.Seconds())
+	m.weight = m.weight*m.decay + 1 - m.decay
+}
+
+func (m *meter) measure(r *rates, copied tally) (offsets, bytes float64) {
+	r.offsets = r.offsets*m.decay + float64(copied.offsets-r.counted.offsets)/m.seconds*(1-m.decay)
+	r.bytes = r.bytes*m.decay + float64(copied.bytes-r.counted.bytes)/m.seconds*(1-m.decay)
+	if r.counted = copied; r.offsets < 0.01 {
+		r.offsets, r.bytes = 0, 0
+	}
+	return r.offsets / m.weight, r.bytes / m.weight
+}
+
+// waiters counts the partitions that wait for one reason.
+type waiters struct {
+	first mirror.Partition
+	count int
+}
+
+// warningSet gathers the warnings of one report.
+type warningSet struct {
+	texts map[string]bool
+	waits map[string]waiters
+}
+
+func (w *warningSet) wait(p *partition, reason string) {
+	g := w.waits[reason]
+	if g.count++; g.count == 1 {
+		g.first = p.Partition
+	}
+	w.waits[reason] = g
+}
+
+func (w *warningSet) sorted() []string {
+	for reason, g := range w.waits {
+		others := ""
+		if g.count > 1 {
+			others = fmt.Sprintf(" and %d other partitions", g.count-1)
+		}
+		w.texts[fmt.Sprintf("the copy of %s/%d%s waits: %s", g.first.Topic, g.first.Number, others, reason)] = true
+	}
+	return slices.Sorted(maps.Keys(w.texts))
+}
+
+func (c *copier) publish(now time.Time) {
+	c.meter.advance(now)
+	warnings := warningSet{map[string]bool{}, map[string]waiters{}}
+	all := make([]mirror.TopicProgress, 0, len(c.ordered))
+	for _, t := range c.ordered {
+		first := len(all)
+		for _, p := range t.parts {
+			one := p.progress(now)
+			one.OffsetsPerSecond, one.BytesPerSecond = c.meter.measure(&p.rates, p.copied)
+			one.State, one.Reason = c.stateOf(now, p, &warnings)
+			if i := slices.IndexFunc(all[first:], func(o mirror.TopicProgress) bool { return o.State == one.State }); i >= 0 {
+				all[first+i].Include(one)
+			} else {
+				all = append(all, one)
+			}
+			p.warnOfLosses(now, &warnings)
+			c.log(p)
+		}
+	}
+	c.report.Store(&report{all, warnings.sorted()})
+}
+
+// progress returns the figures of a partition.
+func (p *partition) progress(now time.Time) mirror.TopicProgress {
+	one := mirror.TopicProgress{
+		Name: p.Topic, Partitions: 1, Checked: p.checked, Missed: p.Missed, CopiedRecords: p.copied.records, CopiedBytes: p.copied.bytes,
+		Offsets: int64(max(0, p.SourceEnd-p.SourceStart)), LagRecords: int64(max(0, p.SourceEnd-max(p.End, p.SourceStart))),
+	}
+	if oldest := p.arrivals.oldest(p.newestMs); !oldest.IsZero() {
+		one.LagMs = max(0, now.Sub(oldest).Milliseconds())
+	} else if unseen := now.Sub(p.checked); !p.checked.IsZero() && (p.phase != fetching || unseen > closeWatch) {
+		one.LagMs = max(0, unseen.Milliseconds()) // a record may have come right after the last look
+	}
+	return one
+}
+
+// stateOf also adds the warning of that state, if it has one.
+func (c *copier) stateOf(now time.Time, p *partition, w *warningSet) (mirror.State, string) {
+	switch t := p.topic; {
+	case !t.selected:
+		return mirror.StateStopped, unselectedReason(t.Topic)
+	case p.Stop.Cause != "":
+		w.texts[p.Stop.Reason] = true
+		return mirror.StateStopped, p.Stop.Reason
+	case t.diverged != nil:
+		return mirror.StateStopped, t.diverged.Stop.Reason
+	case p.trouble.attempts > 0:
+		if now.Sub(p.trouble.since) >= troubleTime {
+			w.wait(p, p.trouble.reason)
+		}
+		return mirror.StateWaiting, p.trouble.reason
+	}
+	if reason := c.silence(now, p); reason != "" {
+		w.wait(p, reason)
+		return mirror.StateWaiting, reason
+	}
+	if held := now.Sub(p.heldSince); !p.heldSince.IsZero() && p.End >= p.SourceStable && held >= heldTime {
+		reason := heldReason(p.Partition, p.SourceStable, held)
+		if held >= hangingTime {
+			w.texts[heldReason(p.Partition, p.SourceStable, held.Truncate(hangingTime))] = true
+		}
+		return mirror.StateWaiting, reason
+	}
+	if p.caughtUp {
+		return mirror.StateFollowing, ""
+	}
+	return mirror.StateCopying, ""
+}
+
+var errSilent = errors.New("it does not respond")
+
+// silence returns why a partition gets nowhere although no request has failed, or "".
+func (c *copier) silence(now time.Time, p *partition) string {
+	b := p.broker
+	switch {
+	case !p.appending.IsZero() && now.Sub(p.appending) > silenceTime:
+		return "this cluster is slow to take the records, or to copy their schemas. See `millstream cluster health`"
+	case p.phase == attaching && now.Sub(p.attachingSince) > silenceTime:
+		return localReason(errSilent)
+	case p.phase == examining && now.Sub(c.broker(p.leader.Leader).examiningSince) > 2*silenceTime:
+		return fmt.Sprintf("its end is being compared with broker %d of the other cluster, and one of the two is slow", p.leader.Leader)
+	case p.slot == nil:
+	case b.fetching && now.Sub(b.sentAt) > silenceTime:
+		return sourceReason(b.id, errSilent)
+	case p.next < p.SourceStable && b.confirmed.Sub(p.advancedAt) > stallTime && b.confirmed.Sub(b.fullAt) > stallTime:
+		return stalledReason(p.Partition, p.next, p.SourceStable)
+	}
+	return ""
+}
+
+func (p *partition) warnOfLosses(now time.Time, w *warningSet) {
+	if !p.topic.selected {
+		return
+	}
+	if p.Missed > 0 && now.Sub(timeOf(p.MissedMs)) < messages.LossTime {
+		w.texts[missedWarning(p.Partition, p.Checkpoint)] = true
+	}
+	// An open transaction holds compaction back too.
+	if behind := p.End < p.SourceStable || now.Sub(p.checked) > silenceTime; p.Tombstones {
+		w.texts[tombstonesWarning(p.topic.Topic, p.Number)] = true
+	} else if behind && p.Stop.Cause == "" && p.overdue(now) {
+		w.texts[overdueWarning(p.topic.Topic, p.Number)] = true
+	}
+	if p.trimErr != nil && p.trimTo() > 0 && !errors.Is(p.trimErr, mirror.ErrNotMirrored) {
+		w.texts[fmt.Sprintf("records of topic %s that the other cluster has deleted cannot be deleted here: %v. The mirror retries",
+			p.Topic, p.trimErr)] = true
+	}
+}
+
+// loggedState is what the log has said about a partition.
+type loggedState struct {
+	cause      string
+	missed     int64
+	tombstones bool
+}
+
+// log leaves out outages, which would take a line for each partition.
+func (c *copier) log(p *partition) {
+	now := loggedState{p.Stop.Cause, p.Missed, p.Tombstones}
+	if now == p.logged {
+		return
+	}
+	log := c.env.Task.Logger.With("topic", p.Topic, "partition", p.Number)
+	if now.cause != p.logged.cause && now.cause == "" {
+		log.Info("mirrored partition is copied again", "offset", p.End)
+	} else if now.cause != p.logged.cause {
+		log.Error("mirrored partition has stopped", "offset", p.End, "err", p.Stop.Reason)
+	}
+	if now.missed > p.logged.missed {
+		log.Warn("the other cluster has deleted records before they were mirrored", "offset", p.SkippedTo, "records", now.missed-p.logged.missed)
+	}
+	if now.tombstones && !p.logged.tombstones {
+		log.Error("mirrored partition may have missed tombstones", "offset", p.End)
+	}
+	p.logged = now
+}

@@ -1,0 +1,232 @@
+package copier
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
+	"github.com/millstream-io/millstream/cluster/mirror"
+)
+
+const (
+	// missingTime is how long a topic must be missing to count as deleted. A broker that has just started may know no topic.
+	missingTime = time.Second
+	// surveyTimeout ends the wait for a broker that accepts requests and never responds.
+	surveyTimeout = 10 * time.Second
+)
+
+// followTopics takes over what has changed in this cluster's metadata.
+func (c *copier) followTopics() {
+	ordered, total, owned := c.ordered[:0], 0, 0
+	for _, local := range c.env.Target.Logs.Topics() {
+		t := c.topics[local.Name]
+		if t != nil && (t.ID != local.ID || !local.Mirrored()) {
+			c.closeTopic(t, t.ID != local.ID)
+			t = nil
+		}
+		if !local.Mirrored() {
+			continue
+		}
+		if t == nil {
+			t = &topic{selected: c.env.HasTopic(local.Name), refresh: c.refresh}
+			c.topics[local.Name] = t
+		}
+		known := t.Partitions
+		t.Topic, ordered = local, append(ordered, t)
+		for n := known; n < local.Partitions; n++ {
+			if c.env.Owns(local.Name, n) {
+				stored, _ := mirror.StoredCheckpoint(c.env.Stored, local.Partition(n))
+				if p := newPartition(t, n, stored); !t.selected {
+					p.phase = closed
+				}
+			}
+		}
+		if t.selected {
+			total, owned = total+local.Partitions, owned+len(t.parts)
+		}
+	}
+	if c.ordered, c.total = ordered, total; len(ordered) < len(c.topics) {
+		c.closeDeleted()
+	}
+	// A task with few partitions leaves the rest of the rate to the others.
+	c.rate.perSecond = float64(c.env.Task.Config.Int(site.KeyBytesPerSecond)) * float64(max(owned, 1)) / float64(max(total, 1))
+}
+
+func (c *copier) closeDeleted() {
+	present := make(map[*topic]bool, len(c.ordered))
+	for _, t := range c.ordered {
+		present[t] = true
+	}
+	for _, t := range c.topics {
+		if !present[t] {
+			c.closeTopic(t, true)
+		}
+	}
+}
+
+func (c *copier) closeTopic(t *topic, deleted bool) {
+	delete(c.topics, t.Name)
+	for _, p := range t.parts {
+		p.discard()
+		p.phase = closed
+		if c.relink(time.Time{}, p); deleted {
+			c.checkpoints.gone = append(c.checkpoints.gone, mirror.CheckpointName(p.Partition))
+		}
+	}
+}
+
+// surveys are the requests for the other cluster's metadata.
+type surveys struct {
+	running bool
+	last    time.Time
+}
+
+func (c *copier) startSurvey(ctx context.Context, now time.Time, needed bool) {
+	if c.surveys.running || !needed && now.Sub(c.surveys.last) < c.refresh {
+		return
+	}
+	var (
+		names []string
+		parts [][]*partition // those that exist now: an earlier response would not have a later one
+	)
+	for _, t := range c.ordered {
+		if t.selected && len(t.parts) > 0 {
+			names, parts = append(names, t.Name), append(parts, t.parts)
+		}
+	}
+	if names == nil {
+		return
+	}
+	c.surveys.running = true
+	c.start(ctx, func() result {
+		ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+		defer cancel()
+		listing, err := site.ListTopics(ctx, c.source, names)
+		return func(now time.Time) {
+			c.surveys, c.sweepDue = surveys{last: now}, true
+			for _, ofTopic := range parts {
+				if ofTopic[0].phase != closed {
+					surveyed(now, ofTopic, listing, err)
+				}
+				for _, p := range ofTopic {
+					c.relink(now, p)
+				}
+			}
+		}
+	})
+}
+
+// surveyed takes the metadata for the partitions of one topic.
+func surveyed(now time.Time, parts []*partition, l site.Listing, err error) {
+	t := parts[0].topic
+	there := l.Topics[t.Name]
+	var stop mirror.Stop
+	if err == nil {
+		stop, err = listedStop(t.Topic, l), there.Err
+		if !there.Missing() {
+			t.missingSince = time.Time{}
+		} else if t.missingSince.IsZero() {
+			t.missingSince = now
+		}
+	}
+	if Cause(stop.Cause) == Deleted && now.Sub(t.missingSince) < missingTime {
+		stop = mirror.Stop{}
+	}
+	otherID := err == nil && there.ID != t.sourceID
+	if otherID {
+		t.sourceID = there.ID
+	}
+	for _, p := range parts {
+		switch {
+		case stop.Cause != "":
+			if p.discard(); Cause(p.Stop.Cause) != Diverged { // that stop needs proof to end
+				p.setStop(stop)
+			}
+			p.halt(now)
+			p.leader = noLeader
+		case err != nil && p.leader.Leader != site.NoLeader: // its own requests tell
+		case err != nil:
+			p.sourceFailed(now, unwrapListing(err))
+		case int(p.Number) >= len(there.Partitions):
+			p.sourceFailed(now, kerr.UnknownTopicOrPartition)
+		default:
+			if otherID {
+				p.recheck()
+			}
+			p.listed(now, there.Partitions[p.Number])
+		}
+	}
+}
+
+// unwrapListing leaves out what the mirror was doing, which does not help with an outage.
+func unwrapListing(err error) error {
+	if _, isCode := errors.AsType[*kerr.Error](err); isCode || errors.Unwrap(err) == nil {
+		return err
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("no response within %v", surveyTimeout)
+	}
+	return errors.Unwrap(err)
+}
+
+// startExamination examines some of a broker's unchecked partitions.
+func (c *copier) startExamination(ctx context.Context, now time.Time, b *broker, parts []*partition) {
+	if b.examining || !c.rate.allows(now) {
+		return
+	}
+	parts = longestDue(parts, examinedTogether)
+	subjects, numbers := make([]*subject, len(parts)), make([]int, len(parts))
+	for i, p := range parts {
+		p.phase, p.examinations = examining, p.examinations+1
+		subjects[i], numbers[i] = p.subject(), p.examinations
+	}
+	b.examining, b.examiningSince = true, now
+	c.start(ctx, func() result {
+		e := newExaminer(c.env, b.id)
+		e.examine(ctx, subjects)
+		return func(now time.Time) {
+			b.examining, c.sweepDue = false, true
+			c.rate.charge(now, e.fetched)
+			var passed []*partition
+			for i, p := range parts {
+				if p.phase == examining && p.examinations == numbers[i] && p.examined(now, subjects[i]) {
+					passed = append(passed, p)
+				}
+			}
+			for _, p := range passed {
+				p.resume(now)
+			}
+			for _, p := range parts {
+				c.relink(now, p)
+				if p.topic.diverged == p {
+					c.haltTopic(now, p.topic)
+				}
+			}
+		}
+	})
+}
+
+func (c *copier) haltTopic(now time.Time, t *topic) {
+	for _, p := range t.parts {
+		if p.discard(); p.phase == fetching {
+			p.halt(now)
+		}
+		c.relink(now, p)
+	}
+}
+
+// longestDue returns up to n partitions, in their order. Those that are retried often cannot keep the others out.
+func longestDue(parts []*partition, n int) []*partition {
+	if len(parts) <= n {
+		return parts
+	}
+	due := slices.SortedStableFunc(slices.Values(parts), func(a, b *partition) int { return a.retryAt.Compare(b.retryAt) })[:n]
+	slices.SortStableFunc(due, func(a, b *partition) int { return cmp.Compare(a.Topic, b.Topic) })
+	return due
+}
