@@ -46,4 +46,6 @@ type TopicProgress struct {
 	Missed    int64 `json:"missed,omitempty"`     // offsets that were deleted before they were copied, ever
 	BeyondCut int64 `json:"beyond_cut,omitempty"` // offsets that others have written in the other cluster after the cut
 	Shifted   bool  `json:"shifted,omitempty"`    // reversed records have other offsets there, and groups are translated
+	// GroupsBehind counts the committed offsets of a reversed topic, one for each group and partition, that are not copied back yet.
+	GroupsBehind int64 `json:"groups_behind,omitempty"`
 }

@@ -1,0 +1,139 @@
+package reverse
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
+	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+const (
+	// requestTimeout keeps a broker that does not respond from stopping the partitions of the others for long.
+	requestTimeout = 15 * time.Second
+	// parallel limits the requests that concern one partition or one group.
+	parallel = 8
+)
+
+// examine compares the ledgers of partitions with both logs, and attaches those that can be copied.
+func examine(ctx context.Context, env *site.Env, parts []*partition) {
+	if len(parts) == 0 {
+		return
+	}
+	began := env.Task.Now()
+	names, local := make([]string, len(parts)), make([]mirror.Partition, len(parts))
+	for i, p := range parts {
+		names[i], local[i] = p.Topic, p.Partition
+	}
+	slices.Sort(names)
+	ranges := env.Target.Logs.Ranges(ctx, local)
+	listing, offsets, err := listSource(ctx, env, slices.Compact(names), local)
+	site.Each(len(parts), parallel, func(i int) {
+		p := parts[i]
+		if ranges[i].Err != nil {
+			p.blocked = waiting("cannot be read in this cluster: %v", ranges[i].Err)
+		} else if p.end, p.checked = ranges[i].End, began; err != nil {
+			p.blocked = waiting("waits for the other cluster: %v", err)
+		} else if p.blocked = p.locate(listing); p.blocked == (trouble{}) {
+			p.blocked = p.attach(ctx, env, ranges[i], offsets[i])
+		}
+		if p.attached = p.blocked == (trouble{}) && p.Stop == ""; !p.attached {
+			p.detach(env.Task.Now())
+		}
+	})
+}
+
+func listSource(ctx context.Context, env *site.Env, names []string, parts []mirror.Partition) (site.Listing, []site.Offsets, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	listing, err := site.ListTopics(ctx, env.Source, names)
+	if err != nil {
+		return listing, nil, err
+	}
+	return listing, listing.Offsets(ctx, env.Source, parts), nil
+}
+
+// locate finds the partition in the other cluster.
+func (p *partition) locate(listing site.Listing) trouble {
+	there, origin := listing.Topics[p.Topic], p.topic.Origin
+	switch {
+	case p.damage != nil:
+		return broken("has a stored position that cannot be read: %v", p.damage)
+	case origin.Cluster != "" && listing.ClusterID != origin.Cluster:
+		p.mappable = false
+		return stopped("came from the cluster %q, but bootstrap.servers leads to %q: correct it", origin.Cluster, listing.ClusterID)
+	case there.Missing() || there.Replaces(origin.Topic):
+		p.mappable = false
+		return broken("has been deleted in the other cluster")
+	case there.Err != nil:
+		return waiting("cannot be found in the other cluster: %v", there.Err)
+	case int(p.Number) >= len(there.Partitions):
+		return stopped("does not exist in the other cluster: give the topic %d partitions there, as with `kafka-topics.sh --alter`",
+			p.topic.Partitions)
+	}
+	p.leader, p.sourceID = there.Partitions[p.Number].Leader, there.ID
+	return trouble{}
+}
+
+// attach finds the position from the end of the old log.
+func (p *partition) attach(ctx context.Context, env *site.Env, here mirror.Range, there site.Offsets) trouble {
+	if there.Err != nil {
+		return waiting("waits for the other cluster: %v", there.Err)
+	}
+	p.sourceEnd = there.End
+	if p.mappable = there.End >= p.last().There && p.Stop != lostHere; there.End < p.last().There {
+		return broken("ends at offset %d in the other cluster, which has lost the records up to %d", there.End, p.last().There)
+	}
+	if p.Stop == "" && there.End > p.last().There {
+		ours, err := p.explain(ctx, env, there)
+		if err != nil {
+			return waiting("waits for the other cluster: %v", err)
+		}
+		if p.dirty = true; !ours {
+			p.stop(foreignWrite)
+		}
+	}
+	switch {
+	case p.Stop != "":
+	case here.End < p.Next:
+		p.mappable = false
+		p.stop(lostHere)
+	case here.Start > p.Next:
+		p.expire(here.Start)
+		p.dirty = true
+	}
+	return trouble{}
+}
+
+// explain reports whether the old log has grown by our own batches, and moves the position past them.
+func (p *partition) explain(ctx context.Context, env *site.Env, there site.Offsets) (ours bool, _ error) {
+	if len(p.endingAt(there.End)) == 0 {
+		return false, nil
+	}
+	if there.Start >= there.End {
+		return p.resume(there.End, nil), nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	read := site.NewReader(env.Source, p.Topic).Read(ctx, p.Number, there.End-1, 1)
+	switch {
+	case read.Err != nil:
+		return false, read.Err
+	case read.Next < there.End: // a new leader, or an open transaction
+		return false, fmt.Errorf("its offset %d cannot be read yet", there.End-1)
+	case len(read.Batches) == 0:
+		return false, nil
+	}
+	return p.resume(there.End, read.Batches[0]), nil
+}
+
+// foreign returns how many offsets others have written there.
+func (p *partition) foreign() int64 {
+	if p.Stop != foreignWrite {
+		return 0
+	}
+	return int64(max(record.Offset(1), p.sourceEnd-p.last().There))
+}
