@@ -17,10 +17,12 @@ const (
 
 // VerifiedTopic is the comparison of one topic.
 type VerifiedTopic struct {
-	Name    string   `json:"name"`
-	Verdict Verdict  `json:"verdict"`
-	Records int64    `json:"records"`           // that were compared
-	Behind  int64    `json:"behind"`            // offsets that were not copied yet, and so were not compared
+	Name    string  `json:"name"`
+	Verdict Verdict `json:"verdict"`
+	Records int64   `json:"records"` // that were compared
+	Behind  int64   `json:"behind"`  // offsets that were not copied yet, and so were not compared
+	// Expired counts the offsets that retention has deleted in only one cluster, and so were not compared.
+	Expired int64    `json:"expired,omitempty"`
 	Details []string `json:"details,omitempty"` // each names a partition and an offset, and reveals no record
 }
 
@@ -30,6 +32,9 @@ type Promote struct {
 	Force   bool     `json:"force,omitempty"`   // also without the other cluster, or with records missing
 	Reverse bool     `json:"reverse,omitempty"` // copy new records to the other cluster from then on
 	WaitMs  int64    `json:"wait_ms,omitempty"` // how long to wait for the copy to catch up; 0: 30 s
+	// EndReverse promotes nothing, but ends the copying to the other cluster, so that clients can move back. Without Force it fails
+	// unless that cluster has all records and all groups' offsets.
+	EndReverse bool `json:"end_reverse,omitempty"`
 }
 
 // Promoted is the result of a promotion.

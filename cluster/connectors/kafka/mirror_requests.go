@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/cutover"
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/metasync"
@@ -51,7 +52,18 @@ func (m *mirrorTask) Promote(ctx context.Context, stored connect.Resume, r mirro
 	if err != nil {
 		return mirror.Promoted{}, err
 	}
-	if err := m.connect(ctx, env); err != nil && !r.Force {
+	// The client lives as long as its context, so only a connection that takes too long is cancelled.
+	clientCtx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	impatient := time.AfterFunc(cutover.ForcedTimeout, cancel)
+	if !r.Force {
+		impatient.Stop()
+	}
+	err = m.connect(clientCtx, env)
+	if !impatient.Stop() && r.Force {
+		env.Source = nil
+	}
+	if err != nil && !r.Force {
 		return mirror.Promoted{}, fmt.Errorf("%w; if the other cluster is lost, promote with --force", err)
 	}
 	return cutover.Promote(ctx, env, r)

@@ -1,0 +1,54 @@
+package cutover
+
+import (
+	"context"
+	"slices"
+
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/reverse"
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
+	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// endReverse ends the way back, after it has made sure that the other cluster has everything. It does not wait, because a request sees
+// only the source offsets that were stored when it began.
+func (p *promotion) endReverse(ctx context.Context) (mirror.Promoted, error) {
+	topics, absent := chosen(p.env, p.Topics)
+	if err := rejectUnknown(p.env, site.Listing{}, absent); err != nil {
+		return mirror.Promoted{}, err
+	}
+	p.topics = matching(topics, isPromoted)
+	if mirrored := matching(topics, mirror.Topic.Mirrored); len(p.Topics) > 0 && len(mirrored) > 0 {
+		return mirror.Promoted{}, fault.New(fault.ConditionFailed, "%s is not promoted, and so has no way back", joined(namesOf(mirrored), ", ")).
+			WithHint("leave it out")
+	}
+	reversed := matching(p.topics, isReversed)
+	var missing []string
+	finish := func(ctx context.Context) error {
+		missing, p.warnings = reverse.Finish(ctx, p.env, reversed)
+		return nil
+	}
+	var err error
+	if p.Force {
+		err = p.briefly(ctx, finish)
+	} else {
+		err = finish(ctx)
+	}
+	if err != nil && len(reversed) > 0 {
+		missing = []string{err.Error()}
+	}
+	if len(missing) > 0 && !p.Force {
+		return mirror.Promoted{}, fault.New(fault.ConditionFailed, "the way back is not complete: %s", joined(missing, "; ")).
+			WithHint("stop the clients here, and repeat when `millstream mirror status %s` shows no lag; --force ends it as it is",
+				p.env.Task.Connector)
+	}
+	if others := matching(p.topics, func(t mirror.Topic) bool { return !isReversed(t) }); len(others) > 0 {
+		p.warnings = append(p.warnings, "not checked, because their way back has ended before or never began: "+joined(namesOf(others), ", "))
+	}
+	for i := range missing {
+		missing[i] = "the way back has ended although " + missing[i]
+	}
+	result, err := p.promoteAll(ctx, func(mirror.Topic) mirror.Promotion { return mirror.Promotion{} })
+	result.Warnings = slices.Concat(firstOf(missing, maxNamed), p.warnings)
+	return result, err
+}

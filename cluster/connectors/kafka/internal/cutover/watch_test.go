@@ -1,0 +1,84 @@
+package cutover
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/reverse"
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/sitetest"
+	"github.com/millstream-io/millstream/cluster/mirror"
+)
+
+// Goal: the watch warns of records and partitions beyond the cut but not of markers, and each remedy ends its warning.
+// Method: one old topic through all of that, until its cluster is shut down.
+func TestWatch(t *testing.T) {
+	w := newWorld(t)
+	w.promote(mirror.Promote{})
+	part := NewWatch(w.env())
+	sitetest.Run(t, part)
+	check := func(beyond int64, texts ...string) {
+		t.Helper()
+		since := w.Now()
+		var rows []mirror.TopicProgress
+		sitetest.Await(t, "it has looked again", func() bool {
+			rows = sitetest.Progress(part).Topics
+			return rows[0].Checked.After(since)
+		})
+		if rows[0].State != mirror.StatePromoted || rows[0].BeyondCut != beyond || (len(texts) == 0) != (len(part.Warnings()) == 0) {
+			t.Fatalf("progress %+v, warnings %q", rows, part.Warnings())
+		}
+		expect(t, part.Warnings(), texts...)
+	}
+	check(0)
+	abort := w.transaction("x")
+	check(1, "partition 0 from offset 3")
+	abort(kgo.TryAbort)
+	check(0)
+	_, err := w.Admin.UpdatePartitions(t.Context(), 3, "t")
+	sitetest.Must(t, err)
+	check(0, "has got 3 partitions")
+	w.Client = w.NewClient()
+	w.Produce("t", 0, "forgotten")
+	w.Produce("t", 2, "y z")
+	check(3, "3 offsets", "partition 0 from offset 5, partition 2 from offset 0", "a producer was forgotten")
+
+	awaitWarnings := func(texts ...string) {
+		t.Helper()
+		sitetest.Await(t, fmt.Sprintf("it warns of %q", texts), func() bool {
+			return len(texts) == 0 && len(part.Warnings()) == 0 || len(texts) > 0 && sitetest.Warns(part, texts...)
+		})
+	}
+	sitetest.Must(t, w.Source.DeleteTopic("t"))
+	awaitWarnings()
+	sitetest.Must(t, w.Source.CreateTopic("t", 1, nil))
+	w.ProduceWith(w.NewClient(), "t", 0, "created again")
+	awaitWarnings("2 offsets", "partition 0 from offset 0")
+	w.Source.Close()
+	awaitWarnings("all topics are promoted", "millstream mirror rm old")
+}
+
+// Goal: the records of a way back that has ended are not taken for those of a forgotten producer.
+// Method: one watch that has seen the way back, and one that starts after it.
+func TestWatchAfterMovingBack(t *testing.T) {
+	w := newWorld(t)
+	w.promote(mirror.Promote{Reverse: true})
+	early := NewWatch(w.env())
+	sitetest.Run(t, early)
+	w.Logs.Append("t", 0, sitetest.Words("d")...)
+	sitetest.Run(t, reverse.New(w.env()))
+	sitetest.Await(t, "the record is there", func() bool {
+		return w.Source.PartitionInfo("t", 0).HighWatermark == 4 && len(early.(*watch).last.Load().topics) > 0
+	})
+	w.promote(mirror.Promote{EndReverse: true})
+	since, late := w.Now(), NewWatch(w.env())
+	sitetest.Run(t, late)
+	for _, part := range []site.Part{early, late} {
+		sitetest.Await(t, "it has looked again", func() bool { return sitetest.Progress(part).Topics[0].Checked.After(since) })
+		if warnings := part.Warnings(); len(warnings) > 0 {
+			t.Errorf("the warnings are %q", warnings)
+		}
+	}
+}
