@@ -73,6 +73,7 @@ type Report struct {
 	// Release 0.3.0 ignores the following fields.
 	Tables bool `json:",omitempty"` // include the state of their captured tables
 	Flush  bool `json:",omitempty"` // request a flush of those first
+	Mirror bool `json:",omitempty"` // include the progress of mirrors
 }
 
 // Reported carries the result of Ports.Report.

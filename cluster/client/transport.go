@@ -89,6 +89,7 @@ type TopicMetadata struct {
 	Internal   bool
 	Partitions []PartitionMetadata
 	Err        error
+	Mirror     string // the mirror that alone writes the topic; "" once it is promoted
 }
 
 // PartitionMetadata says who keeps a partition. Leader is 0 where none is known.

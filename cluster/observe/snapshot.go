@@ -12,6 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/internal/calls"
+	"github.com/millstream-io/millstream/cluster/internal/mirrorstatus"
 	"github.com/millstream-io/millstream/cluster/observe/appmetrics"
 	"github.com/millstream-io/millstream/cluster/observe/series"
 	"github.com/millstream-io/millstream/proto/record"
@@ -50,6 +51,8 @@ type Snapshot struct {
 
 	// Connectors are the tasks of connectors that live here.
 	Connectors []ConnectorTask
+	// Mirrors are all mirrors, with their tasks that live here.
+	Mirrors []mirrorstatus.Metrics
 
 	// Apps are the applications that run here, with what was counted here.
 	Apps []app.Report
@@ -164,7 +167,8 @@ func (c *snapshotCollector) Describe(to chan<- *prometheus.Desc) {
 	} {
 		to <- d
 	}
-	for _, d := range slices.Concat(healthMetrics, backupMetrics, connectMetrics, appmetrics.Collected, workerMetrics, lagMetrics) {
+	for _, d := range slices.Concat(healthMetrics, backupMetrics, connectMetrics, mirrorMetrics, appmetrics.Collected, workerMetrics,
+		lagMetrics) {
 		to <- d
 	}
 }
@@ -208,6 +212,7 @@ func (c *snapshotCollector) Collect(to chan<- prometheus.Metric) {
 	out.workers(s.Workers)
 	appmetrics.CollectCalls(series.Sink(out), s.Calls)
 	out.lags(s.Lags)
+	out.mirrors(s.Mirrors)
 	for _, t := range s.Connectors {
 		out.connectorTask(t, s.NowMs)
 	}

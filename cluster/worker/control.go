@@ -162,6 +162,9 @@ func (w *Worker) cleanUp(ctx context.Context, d *defined, keepPositions bool) (w
 	if err := w.awaitTasksStopped(ctx, d.name); err != nil || current() == nil {
 		return nil, err
 	}
+	if warnings = leftByMirror(w.ports.Port.Table(), d); warnings != nil {
+		keepPositions = true
+	}
 	if !keepPositions {
 		if err := w.forget(ctx, d); err != nil {
 			warnings = append(warnings, err.Error())

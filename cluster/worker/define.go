@@ -119,6 +119,9 @@ func (a requester) admit(ctx context.Context, c *catalog, d *defined) error {
 			return invalid(connect.Problemf(keyName, "would give topics names that collide with those of connector %s: choose another", other.Name))
 		}
 	}
+	if err := a.admitBesideMirrors(d.name, d.isMirror()); err != nil {
+		return err
+	}
 	if limit := a.w.config.Limits.Connectors; len(c.from) >= limit {
 		return fault.New(fault.PolicyViolation, "the cluster has %d connectors, and may have %d", len(c.from), limit).
 			WithHint("delete some, or raise connect.max_connectors")

@@ -4,6 +4,7 @@
 //	Create, Put, Pause … → settings are validated → a definition with its owner
 //	the table changes → catalog → desired states → actors/connector → a task attempt: secrets, ACLs, converters → package runner
 //	Status → the host actor of each node → the counters of its tasks
+//	Mirrors → the tasks' progress and the metadata → a mirror's status; a request → runner.Operate → the plugin, beside its tasks
 //	Resend → dead letters → runner.Resender → their topics, and a definition with the offsets that were sent
 //
 // Invariants:

@@ -111,6 +111,9 @@ func (w *Worker) whileStopped(
 	if err != nil {
 		return "", err
 	}
+	if err := refuseMirrorOffsets(d); err != nil {
+		return "", err
+	}
 	if d.Target != report.Stopped {
 		return "", fault.New(fault.InvalidRequest, "connector %s has to be STOPPED before its offsets can be changed", name).
 			WithHint("stop it, change them, and resume it")

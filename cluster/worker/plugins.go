@@ -55,7 +55,7 @@ func (w *Worker) Keys(_ context.Context, who caller.Who, plugin string) ([]repor
 		return nil, err
 	}
 	if p, ok := w.plugin(plugin); ok {
-		return describeAll(slices.Concat(commonKeys(&p), p.Keys), p.Keys), nil
+		return describeAll(offered(&p, slices.Concat(commonKeys(&p), p.Keys)), p.Keys), nil
 	}
 	if f, ok := findFormat(w.formats, plugin); ok {
 		return describeAll(f.Keys, f.Keys), nil

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -108,7 +109,7 @@ func (w *Worker) keysOf(p *connect.Plugin, given connect.Config) []connect.Key {
 			keys = append(keys, k)
 		}
 	}
-	return slices.Concat(keys, creationKeys(given), transform.Keys(given, w.transforms))
+	return offered(p, slices.Concat(keys, creationKeys(given), transform.Keys(given, w.transforms)))
 }
 
 // prepare parses settings. It blocks only on secret files. The problems contain no secret.
@@ -272,6 +273,9 @@ func (s *setup) refuseUnknown(given connect.Config) {
 		if parts := strings.SplitN(key, ".", 3); len(parts) == 3 && (parts[0] == "transforms" || parts[0] == "predicates") &&
 			!slices.Contains(given.List(parts[0]), parts[1]) {
 			why = "belongs to an alias that the setting " + parts[0] + " does not list"
+		}
+		if s.plugin.Name == mirror.Plugin && ofRecords(key) {
+			why = "does not apply to a mirror, which copies records and topics as they are"
 		}
 		s.problemf(key, "%s", why)
 	}

@@ -33,6 +33,9 @@ func (w *Worker) tell(q connector.Report) told {
 					t.Capture = w.statusBoard.slot(d, n).captureReport(now, q.Flush)
 					all[name][n] = t
 				}
+				if t.Placed && q.Mirror {
+					all[name][n] = w.statusBoard.slot(d, n).withProgress(t)
+				}
 			}
 		}
 	}

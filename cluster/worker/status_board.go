@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/actors/connector"
+	"github.com/millstream-io/millstream/cluster/internal/mirrorstatus"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
 )
@@ -119,6 +120,10 @@ type nodeTaskState struct {
 	Topics []string `json:"topics,omitempty"`
 
 	Capture *captureReport `json:"capture,omitempty"`
+
+	// Only the status of mirrors requests these.
+	Mirror       *mirrorstatus.Report `json:"mirror,omitempty"`
+	Disconnected bool                 `json:"disconnected,omitempty"`
 }
 
 // tasks returns the status of a connector's tasks that run or have run on this node.

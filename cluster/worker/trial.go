@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
+	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/state/serde/registered"
@@ -123,6 +125,9 @@ func (w *Worker) Validate(ctx context.Context, who caller.Who, plugin string, co
 		return validation(s, t.given, problems), nil
 	}
 	if err := t.needKnown(); err != nil {
+		problems = connect.Problemf(keyClass, "%v", err)
+	}
+	if err := meta.KnowMirrors(w.ports.Port.Table()); err != nil && s.plugin.Name == mirror.Plugin {
 		problems = connect.Problemf(keyClass, "%v", err)
 	}
 	var advice []connect.Problem

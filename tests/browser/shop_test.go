@@ -15,6 +15,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/connectors/generator"
 	httpconnectors "github.com/millstream-io/millstream/cluster/connectors/http"
+	"github.com/millstream-io/millstream/cluster/connectors/kafka"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cluster/worker/schemaconvert"
@@ -46,7 +47,7 @@ func countOrders() (*topology.Topology, error) {
 
 func openMember(t *testing.T) *shop {
 	t.Helper()
-	connectors := worker.Config{Plugins: []connect.Plugin{generator.Source(), httpconnectors.Sink()}}
+	connectors := worker.Config{Plugins: []connect.Plugin{generator.Source(), httpconnectors.Sink(), kafka.Mirror()}}
 	m := clustertest.Start(t, cluster.Config{
 		HTTP: "127.0.0.1:0", Kafka: "127.0.0.1:0", Schemas: languages.All(), Connect: &connectors, Filter: expression.Filter,
 		Decode: schemaconvert.Decoder,

@@ -76,6 +76,7 @@ var doors = map[string][]string{
 	"cluster/gateway/http/connect": {
 		"cluster/gateway/http/internal/confluent", "cluster/gateway/http/router", "proto/fault", "state/schema",
 		"cluster/worker", "cluster/worker/report", "topology/connect", // connectors, their JSON, and the request to a webhook
+		"cluster/mirror",
 	},
 	"cluster/gateway/nats/router": {"cluster/caller", "proto/fault", "proto/nats", "proto/record"},
 	"cluster/gateway/nats/actorapi": {

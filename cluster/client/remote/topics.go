@@ -18,7 +18,7 @@ func (t *transport) Metadata(ctx context.Context, create bool, topics ...string)
 	}
 	return convert(a.Topics, func(d *apiv1.TopicDescription) client.TopicMetadata {
 		return client.TopicMetadata{
-			Name: d.Name, ID: topicID(d.TopicId), Internal: d.Internal, Err: wire.Refusal(d.Error),
+			Name: d.Name, ID: topicID(d.TopicId), Internal: d.Internal, Err: wire.Refusal(d.Error), Mirror: d.Mirror,
 			Partitions: convert(d.Partitions, partitionMetadata),
 		}
 	}), nil

@@ -48,7 +48,7 @@ func (s *topics) DescribeTopics(ctx context.Context, r *apiv1.DescribeTopicsRequ
 }
 
 func (s *topics) describe(who broker.Who, t broker.Topic) *apiv1.TopicDescription {
-	d := &apiv1.TopicDescription{Name: t.Name, TopicId: t.ID[:], Internal: t.Internal}
+	d := &apiv1.TopicDescription{Name: t.Name, TopicId: t.ID[:], Internal: t.Internal, Mirror: t.Mirror}
 	for n, p := range t.Partitions {
 		lead := s.d.port.Leader(who, broker.TopicRef{ID: t.ID}, record.Partition(n))
 		part := &apiv1.PartitionDescription{

@@ -60,7 +60,7 @@ func (l local) Metadata(ctx context.Context, create bool, topics ...string) ([]c
 }
 
 func (l local) describe(t broker.Topic) client.TopicMetadata {
-	d := client.TopicMetadata{Name: t.Name, ID: t.ID, Internal: t.Internal}
+	d := client.TopicMetadata{Name: t.Name, ID: t.ID, Internal: t.Internal, Mirror: t.Mirror}
 	for n, p := range t.Partitions {
 		lead := l.port().Leader(l.who(), broker.TopicRef{ID: t.ID}, record.Partition(n))
 		part := client.PartitionMetadata{Leader: lead.Member, LeaderEpoch: lead.Epoch}

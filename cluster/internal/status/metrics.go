@@ -26,6 +26,9 @@ func (r *Reporter) Snapshot() observe.Snapshot {
 		s.LostClasses = append(s.LostClasses, d.Class.String())
 	}
 	s.DamagedRanges, s.Connectors = r.parts.Storage.Damage.Total(), connectorTasks(services.Connect)
+	if services.Connect != nil {
+		s.Mirrors = worker.MirrorsOf(services.Connect).Metrics()
+	}
 	s.Health, s.StalledFor = r.Health(), r.parts.Storage.Log.Stalled()
 	s.ScrubbedBytes, s.ScrubbedMs = r.scrubbedBytes.Load(), r.scrubbedMs.Load()
 	s.Backups.Interval = services.BackupInterval

@@ -144,7 +144,7 @@ func (c *Core) addTopics(is *State, s Sample, reporting []*rates) (leads map[rec
 		e, sum := c.logs.topics[shape.Name], sums[shape.Name]
 		e.complete = true
 		t := Topic{
-			Partitions: int64(shape.Partitions), Replicas: int64(shape.Replicas), Internal: shape.Internal,
+			Partitions: int64(shape.Partitions), Replicas: int64(shape.Replicas), Internal: shape.Internal, Mirror: shape.Mirror,
 			Records: e.records(), Rate: add(0, sum.rate), Bytes: sum.bytes, RemoteBytes: sum.remoteBytes, Retention: shape.Retention,
 		}
 		for p := range e.partitions {

@@ -109,5 +109,6 @@ type Shape struct {
 	Life                 uint64
 	Partitions, Replicas int
 	Internal             bool
+	Mirror               string
 	Retention
 }

@@ -57,6 +57,7 @@ func (a Topic) diff(b Topic) (o object) {
 	o.number("records", a.Records, b.Records)
 	o.rate("rate", a.Rate, b.Rate)
 	o.number("offline", a.Offline, b.Offline)
+	optional(&o, "mirror", a.Mirror, b.Mirror)
 	o.number("bytes", a.Bytes, b.Bytes)
 	optional(&o, "remote_bytes", a.RemoteBytes, b.RemoteBytes)
 	o.number("retention_ms", a.RetentionMs, b.RetentionMs)

@@ -49,6 +49,8 @@ type Topic struct {
 	Rate       float64 `json:"rate"`
 	Offline    int64   `json:"offline"` // partitions without a leader
 
+	Mirror string `json:"mirror,omitempty"` // the mirror that alone writes it
+
 	Bytes       int64 `json:"bytes"` // on the disks of its leaders; -1 if not known
 	RemoteBytes int64 `json:"remote_bytes,omitempty"`
 	Retention

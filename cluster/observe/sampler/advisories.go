@@ -133,9 +133,10 @@ func (l *Sampler) Advisories(ctx context.Context, losses []broker.Loss, visible 
 		return nil
 	}
 	all, late := l.gatherAdvisories(ctx)
+	ofMirrors := l.mirrorChecks(&all)
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	checks = append(pauseChecks(all.Paused, l.c.HideErrors), missedChecks(all.Missed, visible)...)
+	checks = slices.Concat(pauseChecks(all.Paused, l.c.HideErrors), missedChecks(all.Missed, visible), ofMirrors)
 	say := func(name, says, remedy string) {
 		checks = append(checks, health.Check{Name: name, Says: says, Remedy: remedy})
 	}
@@ -183,6 +184,21 @@ func (l *Sampler) Advisories(ctx context.Context, losses []broker.Loss, visible 
 	}
 	for _, text := range statements.LeftTopics(ctx, l.c.SQL) {
 		say("readers", text, "move the consumers, and delete the topic that is no longer written")
+	}
+	return checks
+}
+
+// mirrorChecks also takes the mirrors out of the connectors of all, about which less is said.
+func (l *Sampler) mirrorChecks(all *advisories) (checks []health.Check) {
+	if l.c.Connect == nil {
+		return nil
+	}
+	names, problems := worker.MirrorsOf(l.c.Connect).Advisories(l.c.HideErrors)
+	for _, connectors := range []*[]string{&all.Failed, &all.Waiting, &all.Warned} {
+		*connectors = slices.DeleteFunc(*connectors, func(name string) bool { return slices.Contains(names, name) })
+	}
+	for _, p := range problems {
+		checks = append(checks, health.Check{Name: "mirror", Says: p.What, Remedy: p.Remedy})
 	}
 	return checks
 }

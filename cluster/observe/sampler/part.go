@@ -222,6 +222,7 @@ func (l *layouts) ofTable(table *placement.Table) *tableLayout {
 		is.shapes = append(is.shapes, live.Shape{
 			Name: t.Name, Life: incarnationOf(t.ID), Partitions: len(t.Partitions), Replicas: t.Replicas(), Internal: t.Internal,
 			Retention: live.Retention{RetentionMs: t.Config.RetentionMs, RetentionBytes: t.Config.RetentionBytes, Compacted: t.Config.Compact},
+			Mirror:    t.MirroredBy(),
 		})
 		for _, p := range t.Partitions {
 			for _, r := range p.All() {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
+	"github.com/millstream-io/millstream/cluster/internal/mirrorstatus"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -51,6 +52,10 @@ type Status struct {
 	Topics               []string                // that were read or written, ascending
 
 	Checkpoint *capturestate.Checkpoint // the attempt's latest, whose records are durable
+
+	OpenFailed   bool                 // the last Open of a source has failed
+	Mirror       *mirrorstatus.Report // the latest; it is of an earlier attempt unless Opened is set
+	MirrorCopied mirrorstatus.Copied  // in either direction
 }
 
 // Status does not wait for the attempt.

@@ -26,6 +26,7 @@ type source struct {
 	reached connect.Position // the last record's source offset, not yet in the batchSet
 
 	checkpointAt time.Time
+	mirrorMeter  mirrorMeter
 
 	rewoundAt   int64                                // see sourceHistory
 	gapWarnings *atomic.Pointer[[]string]            // the writer's
@@ -58,6 +59,7 @@ func runSource(s *taskEnv, t times) error {
 	end, err := t.open(s, func(ctx context.Context) error { return r.plugin.Open(ctx, from) })
 	defer end()
 	defer s.closePlugin(r.plugin.Close)
+	s.Progress.change(func(st *Status) { st.OpenFailed = err != nil && t.attemptCtx.Err() == nil })
 	if err != nil {
 		return err
 	}
@@ -121,7 +123,7 @@ func (r *source) read() error {
 	for r.attemptCtx.Err() == nil {
 		if now := time.Now(); now.Sub(measured) >= tickInterval {
 			measured = now
-			r.measure(r.plugin, -1, append(r.warnings(), r.deletionWarnings()...)...)
+			r.measure(r.plugin, r.measureMirror(), append(r.warnings(), r.deletionWarnings()...)...)
 		}
 		if err := r.acknowledge(r.calls); err != nil {
 			return err

@@ -138,6 +138,8 @@ func (s *shell) complete(ctx context.Context, app *urfave.App, words []string) [
 		if len(said) == 0 || strings.HasSuffix(command.ArgsUsage, "...") {
 			found = s.connectNames(ctx, options[httpDoor.flag], command.ArgsUsage)
 		}
+	case slices.Contains(app.Command("mirror").Subcommands, command):
+		found = s.mirrorCompletions(ctx, options[httpDoor.flag], command, said)
 	case command != nil && !slices.Contains(app.Command("schema").Subcommands, command):
 		found = s.argumentsOf(ctx, app, command, said, addr)
 	}

@@ -54,10 +54,13 @@ var (
 			{"RESTORING A CLUSTER", "data nodes node cluster-id object-store-url exclude"},
 			{"RESTORING ONE TOPIC", "topic as groups"},
 		},
+		"mirror add":    {mirrorCopyGroup},
+		"mirror alter":  {mirrorCopyGroup},
 		"bench produce": {benchRecordsGroup},
 		"bench e2e":     {benchRecordsGroup},
 	}
 	benchRecordsGroup = optionGroup{"RECORDS", "size text partitions in-flight acks compression"}
+	mirrorCopyGroup   = optionGroup{"WHAT IS COPIED", "topics exclude groups registry acls quotas"}
 )
 
 // optionSection is the options that help lists under one heading. It may have none.

@@ -23,6 +23,7 @@ type topicDetail struct {
 	Name       string            `json:"name"`
 	ID         string            `json:"id"`
 	Internal   bool              `json:"internal"`
+	Mirror     string            `json:"mirror,omitempty"`
 	Partitions []partitionDetail `json:"partitions"`
 	Configs    []configDetail    `json:"configs"`
 
@@ -79,7 +80,7 @@ func (s *shell) topicDescribe(c *urfave.Context) error {
 		if form != "table" {
 			return s.show(form, partitions)
 		}
-		fmt.Fprintf(s.Stdout, "topic %s\nid    %s\n%s\n", d.Name, d.ID, d.risk())
+		fmt.Fprintf(s.Stdout, "topic %s\nid    %s\n%s\n", d.Name, d.ID, d.mirrored()+d.risk())
 		if err := cmp.Or(s.show(form, partitions), s.showTiering(d)); err != nil || d.unseen != nil {
 			return err
 		}
@@ -94,6 +95,14 @@ func (s *shell) topicDescribe(c *urfave.Context) error {
 		_, err = fmt.Fprint(s.Stdout, d.notes())
 		return err
 	})
+}
+
+// mirrored is a line for a topic that only its mirror writes.
+func (d topicDetail) mirrored() string {
+	if d.Mirror == "" {
+		return ""
+	}
+	return fmt.Sprintf("state mirrored, and read-only until `millstream mirror promote %s %s`\n", printable(d.Mirror), d.Name)
 }
 
 // risk is a line for a topic that promises less than others, nothing for one that is durable.
@@ -170,7 +179,7 @@ func describeTopic(ctx context.Context, cl *client.Client, name string) (topicDe
 		return topicDetail{}, refused(fmt.Sprintf("the logs of topic %q could not be described", name), err)
 	}
 	d := topicDetail{
-		Name: name, ID: base64.RawURLEncoding.EncodeToString(t.ID[:]), Internal: t.Internal, Configs: []configDetail{},
+		Name: name, ID: base64.RawURLEncoding.EncodeToString(t.ID[:]), Internal: t.Internal, Mirror: t.Mirror, Configs: []configDetail{},
 	}
 	for n, p := range t.Partitions {
 		if n >= len(logs) {

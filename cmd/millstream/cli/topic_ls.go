@@ -17,6 +17,7 @@ type topicRow struct {
 	Partitions int    `json:"partitions"`
 	Replicas   int    `json:"replicas"`
 	Records    int64  `json:"records"`
+	Mirror     string `json:"mirror,omitempty"`
 }
 
 func (s *shell) topicListCommand() *urfave.Command {
@@ -56,6 +57,12 @@ func (s *shell) topicList(c *urfave.Context) error {
 				r.Name, strconv.Itoa(r.Partitions), strconv.Itoa(r.Replicas), known(r.Records),
 			})
 		}
+		if slices.ContainsFunc(rows, func(r topicRow) bool { return r.Mirror != "" }) {
+			l.columns = append(l.columns, "mirror")
+			for i, r := range rows {
+				l.rows[i] = append(l.rows[i], orDash(r.Mirror))
+			}
+		}
 		return s.show(c.String("output"), l)
 	})
 }
@@ -75,7 +82,7 @@ func topicRows(ctx context.Context, cl *client.Client, topics []client.TopicMeta
 			continue // deleted while we looked
 		}
 		rows = append(rows, topicRow{
-			Name: t.Name, Partitions: len(t.Partitions), Replicas: len(t.Partitions[0].Replicas), Records: n,
+			Name: t.Name, Partitions: len(t.Partitions), Replicas: len(t.Partitions[0].Replicas), Records: n, Mirror: t.Mirror,
 		})
 	}
 	return rows, nil

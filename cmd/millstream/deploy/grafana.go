@@ -56,6 +56,11 @@ var sections = []section{
 		{"Dead letters of connectors", "cps", "{{connector}}", `sum by (connector) (rate(millstream_connect_dead_letters_total{…}[…]))`},
 		{"Connectors failing for", "s", "{{connector}}", `max by (connector) (millstream_connect_failing_seconds{…})`},
 	}},
+	{"Mirrors", []panel{
+		{"Bytes copied", "Bps", "{{mirror}}", `sum by (mirror) (rate(millstream_mirror_copied_bytes_total{…}[…]))`},
+		{"Lag of mirrors", "s", "{{mirror}}", `max by (mirror) (millstream_mirror_lag_seconds{…})`},
+		{"Lag of mirrors in offsets", "none", "{{mirror}}", `sum by (mirror) (millstream_mirror_lag_records{…})`},
+	}},
 	{"Tiered storage", []panel{
 		{"Local bytes, all replicas", "bytes", "{{topic}}", `topk(20, sum by (topic) (millstream_tiering_local_bytes{…}))`},
 		{"Remote bytes", "bytes", "{{topic}}", `topk(20, sum by (topic) (millstream_tiering_remote_bytes{…}))`},

@@ -93,7 +93,7 @@ func (q query) lacking(metrics string) (missing []string) {
 }
 
 // Goal: every metric and label that the dashboard and the alerts name is one that a node tells. Method: give a node a
-// certificate, connectors, a persistent query, a bad record and a client of Kafka, and read its metrics until all are there.
+// certificate, connectors, a mirror, a persistent query, a bad record and a client of Kafka, and read its metrics until all are there.
 func TestMetricsAreThere(t *testing.T) {
 	t.Parallel()
 	keys := harness.NewKeys(t)
@@ -109,6 +109,9 @@ func TestMetricsAreThere(t *testing.T) {
 	millstream(t, "no JSON\n", "produce", "orders", "--addr", member.GRPC())
 	millstream(t, "", "connect", "create", "--http", member.HTTP(), save(t, t.TempDir(), "copy.json",
 		`{"name": "copy", "config": {"connector.class": "file-sink", "topics": "orders", "file": "orders.txt", "value.converter": "json"}}`))
+	source := harness.StartServer(t, t.TempDir())
+	millstream(t, "", "topic", "create", "old-orders", "--addr", source.GRPC())
+	millstream(t, "", "mirror", "add", "old", "--from", "kafka://"+source.Kafka(), "--http", member.HTTP())
 	// Only a node that captures PostgreSQL has this metric, so tests/connect looks for it.
 	all := slices.DeleteFunc(slices.Concat(alerts(t), charts(t)), func(q query) bool {
 		return strings.HasPrefix(q.expr, "millstream_connect_retained_wal_bytes ")
@@ -149,7 +152,7 @@ func TestPrometheusTakesThem(t *testing.T) {
 	}
 	succeed(t, nil, "", promtool, "check", "rules",
 		save(t, dir, "rules.yaml", gen(t, "prometheus-rules")), save(t, dir, "charts.yaml", recorded))
-	succeed(t, nil, "", promtool, "test", "rules", save(t, dir, "story.yaml", story))
+	succeed(t, nil, "", promtool, "test", "rules", save(t, dir, "story.yaml", story), save(t, dir, "mirrors.yaml", mirrorStory))
 }
 
 // story has the disk of node a fail after ten minutes. Node b ends then, and c comes back at another address. A query drops
@@ -192,4 +195,38 @@ tests:
             exp_annotations:
               summary: A disk error has stopped all writes on a.
               description: Check the disk, then restart the node.
+`
+
+// mirrorStory has a first copy that is a week behind and catches up, which is no reason for an alert. After ten minutes, each of the
+// other mirrors meets one fault. The source of lost is away, so it has no lag in records.
+const mirrorStory = `
+rule_files: [rules.yaml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'millstream_mirror_lag_seconds{job="m", mirror="first", task="0"}', values: 600000-1000x90}
+      - {series: 'millstream_mirror_lag_records{job="m", mirror="first", task="0"}', values: 9000000-1000x90}
+      - {series: 'millstream_mirror_paused{job="m", mirror="first"}', values: 0x90}
+      - {series: 'millstream_mirror_lag_seconds{job="m", mirror="slow", task="0"}', values: 0x9 60+60x80}
+      - {series: 'millstream_mirror_lag_records{job="m", mirror="slow", task="0"}', values: 0x9 1000+1000x80}
+      - {series: 'millstream_mirror_lag_seconds{job="m", mirror="lost", task="0"}', values: 0x9 60+60x80}
+      - {series: 'millstream_mirror_lag_records{job="m", mirror="lost", task="0"}', values: 0x9 stale}
+      - {series: 'millstream_mirror_waiting_topics{job="m", mirror="lost", task="0"}', values: 0x9 3x80}
+      - {series: 'millstream_mirror_stopped_topics{job="m", mirror="recreated", task="0"}', values: 0x9 1x80}
+      - {series: 'millstream_mirror_missed_records{job="m", mirror="late", task="0"}', values: 0x9 7x80}
+      - {series: 'millstream_mirror_beyond_cut_records{job="m", mirror="moved", task="0"}', values: 0x9 2x80}
+      - {series: 'millstream_mirror_paused{job="m", mirror="forgotten"}', values: 0x9 1x80}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 9m, exp_samples: []}
+      - {expr: 'max_over_time(ALERTS{alertstate="firing", mirror="first"}[80m])', eval_time: 80m, exp_samples: []}
+      - expr: count by (alertname, mirror) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="MillstreamMirrorLags", mirror="lost"}', value: 1}
+          - {labels: '{alertname="MillstreamMirrorLags", mirror="slow"}', value: 1}
+          - {labels: '{alertname="MillstreamMirrorMissedRecords", mirror="late"}', value: 1}
+          - {labels: '{alertname="MillstreamMirrorPaused", mirror="forgotten"}', value: 1}
+          - {labels: '{alertname="MillstreamMirrorSourceStillWritten", mirror="moved"}', value: 1}
+          - {labels: '{alertname="MillstreamMirrorStopped", mirror="recreated"}', value: 1}
+          - {labels: '{alertname="MillstreamMirrorWaits", mirror="lost"}', value: 1}
 `

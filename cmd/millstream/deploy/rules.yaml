@@ -191,6 +191,49 @@ groups:
         annotations:
           summary: "PostgreSQL retains {{ $value | humanize }}B of WAL for the connector {{ $labels.connector }}."
           description: "Check for a long transaction there, and the connector's lag, before the server's disk is full."
+      - alert: MillstreamMirrorStopped
+        expr: max by (job, mirror) (millstream_mirror_stopped_topics) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The mirror {{ $labels.mirror }} has stopped copying a topic."
+          description: "millstream mirror status says why, and what to do."
+      # A first copy lags by the age of the oldest record, so only a lag that does not shrink counts.
+      - alert: MillstreamMirrorLags
+        expr: >-
+          max by (job, mirror) (millstream_mirror_lag_seconds) > 300
+          unless sum by (job, mirror) (millstream_mirror_lag_records) < sum by (job, mirror) (millstream_mirror_lag_records offset 10m)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind its source, and does not catch up."
+          description: "millstream mirror status shows the topics, and what they wait for."
+      - alert: MillstreamMirrorWaits
+        expr: max by (job, mirror) (millstream_mirror_waiting_topics) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The mirror {{ $labels.mirror }} waits for its source, or for this cluster."
+          description: "millstream mirror status says why."
+      - alert: MillstreamMirrorMissedRecords
+        expr: sum by (job, mirror) (millstream_mirror_missed_records) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The source of the mirror {{ $labels.mirror }} has deleted {{ $value }} records before they were copied."
+          description: "millstream mirror status names the topics. The alert ends when they are promoted, or deleted and copied anew."
+      - alert: MillstreamMirrorSourceStillWritten
+        expr: sum by (job, mirror) (millstream_mirror_beyond_cut_records) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The source of the mirror {{ $labels.mirror }} has {{ $value }} records beyond the cut, which are not here."
+          description: "millstream mirror status names the topics. Stop the producers that still write there."
+      - alert: MillstreamMirrorPaused
+        expr: max by (job, mirror) (millstream_mirror_paused) == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The mirror {{ $labels.mirror }} is paused or removed, and its topics fall behind."
+          description: "Resume it or add it again, before the source's retention deletes records; or promote its topics."
       - alert: MillstreamApplicationDegraded
         expr: sum by (job, app, reason) (millstream_app_degraded_records) > 0
         labels: {severity: warning}

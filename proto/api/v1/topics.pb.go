@@ -186,8 +186,10 @@ type TopicDescription struct {
 	// Only the cluster itself writes to it.
 	Internal bool `protobuf:"varint,3,opt,name=internal,proto3" json:"internal,omitempty"`
 	// In order, from 0 on.
-	Partitions    []*PartitionDescription `protobuf:"bytes,4,rep,name=partitions,proto3" json:"partitions,omitempty"`
-	Error         *Error                  `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	Partitions []*PartitionDescription `protobuf:"bytes,4,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	Error      *Error                  `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	// The mirror that alone writes to it. Empty once the topic is promoted.
+	Mirror        string `protobuf:"bytes,6,opt,name=mirror,proto3" json:"mirror,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -255,6 +257,13 @@ func (x *TopicDescription) GetError() *Error {
 		return x.Error
 	}
 	return nil
+}
+
+func (x *TopicDescription) GetMirror() string {
+	if x != nil {
+		return x.Mirror
+	}
+	return ""
 }
 
 type PartitionDescription struct {
@@ -1803,7 +1812,7 @@ const file_proto_api_v1_topics_proto_rawDesc = "" +
 	"\x06topics\x18\x01 \x03(\tR\x06topics\x12\x16\n" +
 	"\x06create\x18\x02 \x01(\bR\x06create\"U\n" +
 	"\x16DescribeTopicsResponse\x12;\n" +
-	"\x06topics\x18\x01 \x03(\v2#.millstream.api.v1.TopicDescriptionR\x06topics\"\xd6\x01\n" +
+	"\x06topics\x18\x01 \x03(\v2#.millstream.api.v1.TopicDescriptionR\x06topics\"\xee\x01\n" +
 	"\x10TopicDescription\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12\x1a\n" +
@@ -1811,7 +1820,8 @@ const file_proto_api_v1_topics_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x04 \x03(\v2'.millstream.api.v1.PartitionDescriptionR\n" +
 	"partitions\x12.\n" +
-	"\x05error\x18\x05 \x01(\v2\x18.millstream.api.v1.ErrorR\x05error\"\xbb\x01\n" +
+	"\x05error\x18\x05 \x01(\v2\x18.millstream.api.v1.ErrorR\x05error\x12\x16\n" +
+	"\x06mirror\x18\x06 \x01(\tR\x06mirror\"\xbb\x01\n" +
 	"\x14PartitionDescription\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\x04R\x06leader\x12!\n" +

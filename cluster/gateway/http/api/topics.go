@@ -18,11 +18,13 @@ type listedTopic struct {
 	Partitions int    `json:"partitions"`
 	Replicas   int    `json:"replicas"`
 	Internal   bool   `json:"internal"`
+	Mirror     string `json:"mirror,omitempty"`
 }
 
 type shownTopic struct {
 	Name       string           `json:"name"`
 	Internal   bool             `json:"internal"`
+	Mirror     string           `json:"mirror,omitempty"`
 	Replicas   int              `json:"replicas"`
 	Partitions []shownPartition `json:"partitions"`
 	Configs    []shownConfig    `json:"configs"`
@@ -83,7 +85,7 @@ func noPartition(t broker.Topic, n int) error {
 func (c call) listTopics() error {
 	topics := []listedTopic{}
 	for _, t := range c.Port.Topics(c.Who) {
-		topics = append(topics, listedTopic{t.Name, len(t.Partitions), replicasOf(t), t.Internal})
+		topics = append(topics, listedTopic{t.Name, len(t.Partitions), replicasOf(t), t.Internal, t.Mirror})
 	}
 	return c.JSON(http.StatusOK, map[string]any{"topics": topics})
 }
@@ -102,7 +104,7 @@ func (c call) respondWithTopic(status int, name string) error {
 	if err != nil {
 		return err
 	}
-	s := shownTopic{Name: t.Name, Internal: t.Internal, Replicas: replicasOf(t), Configs: []shownConfig{}}
+	s := shownTopic{Name: t.Name, Internal: t.Internal, Mirror: t.Mirror, Replicas: replicasOf(t), Configs: []shownConfig{}}
 	for n, l := range logs {
 		p := shownPartition{Partition: record.Partition(n), Start: l.Start, End: l.End, Bytes: l.Bytes, NewestMs: l.NewestMs, Tiering: l.Tiering}
 		if lead := c.Port.Leader(c.Who, broker.TopicRef{Name: t.Name}, p.Partition); lead.Known {

@@ -1,4 +1,4 @@
-// Package connect serves Kafka Connect's REST API and the connectors' webhooks, on the router.
+// Package connect serves Kafka Connect's REST API, the connectors' webhooks and the routes of mirrors, on the router.
 //
 //	request → router: origin, authentication → body, bounded → cluster/worker → JSON
 //

@@ -65,6 +65,7 @@ func Mount(to *router.Router, o Options) {
 		set.Routes[pattern] = o.route(handle)
 	}
 	to.Mount(set)
+	o.mountMirrors(to)
 
 	anonymous := router.Anonymous(o.Authenticates)
 	to.Mount(router.Set{

@@ -11,7 +11,7 @@ import {redraw} from './dom.js';
  * @typedef {{address: string, controller: boolean, up: boolean, gone_since_ms?: number, error?: string, leads: number, replicas: number,
  *   free_bytes: number, cpu: number, memory_bytes: number}} Member
  * @typedef {{partitions: number, replicas: number, internal: boolean, records: number, rate: number, offline: number, bytes: number,
- *   retention_ms: number, retention_bytes: number, compacted?: boolean, remote_bytes?: number}} Topic
+ *   retention_ms: number, retention_bytes: number, compacted?: boolean, remote_bytes?: number, mirror?: string}} Topic
  * @typedef {Lagging & {kind: string, state: string, members: number, rate: number, owner?: string, topics: Record<string, Edge>}} Group
  * @typedef {Lagging & Degraded & {state: string, tasks: number, running: number, failed: number, rate: number, cpu: number,
  *   memory_bytes: number, disk_bytes: number, inputs: Record<string, Edge>, outputs: Record<string, Edge>,

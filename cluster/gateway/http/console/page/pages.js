@@ -70,6 +70,10 @@ export const sections = [
     list: async () => (await import('./connectors.js')).connectorsPage, detail: async () => (await import('./connectors.js')).connectorPage,
   },
   {
+    path: 'mirrors', title: 'Mirrors', group: 'Cluster', styles: ['admin.css', 'mirrors.css'],
+    list: async () => (await import('./mirrors.js')).mirrorsPage, detail: async () => (await import('./mirrors.js')).mirrorPage,
+  },
+  {
     path: 'nodes', title: 'Nodes', group: 'Cluster', styles: ['admin.css'],
     list: async () => (await import('./nodes.js')).nodesPage, detail: async () => (await import('./nodes.js')).nodePage,
   },

@@ -13,7 +13,7 @@ import {count, many} from './format.js';
  */
 
 /** @type {Record<string, string>} */
-const sections = {topic: 'topics', group: 'groups', app: 'apps', connector: 'connectors'};
+const sections = {topic: 'topics', group: 'groups', app: 'apps', connector: 'connectors', mirror: 'mirrors'};
 
 /** @type {(kind: string, name: string | number, ...more: (string | number)[]) => string} */
 export const address = (kind, name, ...more) => `#/${sections[kind] ?? kind}${[name, ...more].map(part => path`/${part}`).join('')}`;

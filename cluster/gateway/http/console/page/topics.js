@@ -51,7 +51,9 @@ export function topicsPage(signal) {
   let listed;
   let text = '', internal = false;
   const list = table('Topics', t => t.name, [
-    ['Name', 'name', t => [link('topic', t.name), t.internal && badge('internal'), t.offline > 0 && badge('offline')]],
+    ['Name', 'name', t => [
+      link('topic', t.name), t.internal && badge('internal'), t.mirror && badge('mirrored', 'info'), t.offline > 0 && badge('offline'),
+    ]],
     number('Partitions', 'partitions', count, true), number('Replicas', 'replicas', count, true), number('Offsets', 'records', count, true),
     ['Size', 'bytes', sizeOf, 'number'],
     ['Retention', t => t.retention_ms < 0 ? Number.MAX_VALUE : t.retention_ms, retention, 'number minor'],
@@ -123,11 +125,12 @@ export function topicPage(signal, name, tab = 'records', ...place) {
   const records = views.has(tab) || tab === 'follow' ? null : recordsView(signal, name, topic);
   const view = records ?? views.get(tab)?.(name, topic, signal) ?? traceView(signal, name, place[0], place[1]);
   return () => {
-    const now = live.state?.topics[name], partitions = topic.data?.partitions;
+    const now = live.state?.topics[name], partitions = topic.data?.partitions, mirror = topic.data?.mirror;
     return [
       heading(name, {
-        within: ['Topics', '#/topics'], beside: topic.data?.internal && badge('internal'),
-        actions: button('Write a record', () => writeRecord(name, records?.refresh), {class: 'primary'}),
+        within: ['Topics', '#/topics'], beside: mirror ? badge('mirrored', 'info') : topic.data?.internal && badge('internal'),
+        actions: mirror ? h('span.faint', 'Read-only until it is promoted in the mirror ', link('mirror', mirror)) :
+          button('Write a record', () => writeRecord(name, records?.refresh), {class: 'primary'}),
       }),
       metrics(['Offsets', count(now?.records)], ['Written', now ? rate(now.rate) : '–'], ['Partitions', count(partitions?.length)],
         ...sizeMetrics(partitions), ['Retention', retention(now)]),

@@ -1,0 +1,158 @@
+package cli
+
+// The settings of a mirror come from a Kafka client's properties, from options, and from KEY=VALUE; a later source wins. No error quotes
+// a value, which may be a password.
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"strconv"
+	"strings"
+
+	urfave "github.com/urfave/cli/v2"
+
+	"github.com/millstream-io/millstream/cluster/client/connectors"
+	"github.com/millstream-io/millstream/cluster/mirror"
+)
+
+const (
+	keyBrokers = "bootstrap.servers"
+	keyExclude = "source.topics.exclude"
+)
+
+// mirrorKeys maps the options whose value is that of a setting to its key.
+var mirrorKeys = map[string]string{
+	"topics": "source.topics.regex", "exclude": keyExclude, "groups": "groups.regex", "registry": "source.registry.url",
+	"acls": "sync.acls.enabled", "quotas": "sync.quotas.enabled", "tasks": "tasks.max",
+}
+
+func mirrorSettingFlags() []urfave.Flag {
+	return []urfave.Flag{
+		&urfave.StringFlag{Name: "from", Usage: "the brokers of the source, as `kafka://HOST:PORT`, or several with commas"},
+		&urfave.StringFlag{Name: "command-config", Usage: "`FILE` with the TLS and SASL properties of a Kafka client of the source"},
+		&urfave.StringSliceFlag{Name: "set-file", Usage: "take a setting from a local file, as `KEY=FILE`"},
+		&urfave.StringFlag{Name: "rate", Usage: "fetch at most `SIZE` per second from the source, such as 50MiB; 0 is no limit"},
+		&urfave.IntFlag{Name: "tasks", Usage: "share the partitions among `N` tasks", DefaultText: "1"},
+		&urfave.StringFlag{Name: "topics", Usage: "only the topics whose whole name matches `REGEX`"},
+		&urfave.StringFlag{Name: "exclude", Usage: "not the topics that match `REGEX`; the source's internal ones are never copied"},
+		&urfave.StringFlag{Name: "groups", Usage: "only the offsets of the groups that match `REGEX`"},
+		&urfave.StringFlag{Name: "registry", Usage: "copy the schemas from the registry at `URL`"},
+		&urfave.BoolFlag{Name: "acls", Usage: "also copy ACLs"},
+		&urfave.BoolFlag{Name: "quotas", Usage: "also copy client quotas"},
+	}
+}
+
+// mirrorSettings returns the settings that a command line gives. nil removes one.
+func (s *shell) mirrorSettings(c *urfave.Context, words []string) (map[string]*string, error) {
+	all := map[string]*string{}
+	set := func(key, v string) {
+		if all[key] = &v; v == "" {
+			all[key] = nil
+		}
+	}
+	if err := cmp.Or(s.takeClientProperties(c, set), takeMirrorOptions(c, set)); err != nil {
+		return nil, err
+	}
+	for _, pair := range c.StringSlice("set-file") {
+		key, file, _ := strings.Cut(pair, "=")
+		if key == "" || file == "" {
+			return nil, usage("--set-file takes KEY=FILE").hint("--set-file password=source.password")
+		}
+		text, err := s.readWhole(file, "the setting "+key, "${file:NAME}, which the nodes read")
+		if text = strings.TrimRight(text, "\r\n"); err != nil || text == "" {
+			return nil, cmp.Or[error](err, cannotRead(file, "the setting "+key).because("it is empty"))
+		}
+		set(key, text)
+	}
+	for i, word := range words {
+		key, v, ok := strings.Cut(word, "=")
+		if !ok || key == "" {
+			return nil, usage("word %d after the mirror's name is not KEY=VALUE", i+1).hint("--topics REGEX chooses topics")
+		}
+		set(key, v)
+	}
+	return all, nil
+}
+
+func (s *shell) takeClientProperties(c *urfave.Context, set func(key, v string)) error {
+	const what = "the properties of a Kafka client"
+	file := c.String("command-config")
+	if file == "" {
+		return nil
+	}
+	text, err := s.readWhole(file, what, "the file that kafka-topics.sh takes as --command-config")
+	if err != nil {
+		return err
+	}
+	tree, err := propertyTree(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text))
+	if err != nil {
+		return cannotRead(file, what).because("%v", err)
+	}
+	properties := map[string]string{}
+	for key, v := range tree.(map[string]any) {
+		properties[key] = v.(string)
+	}
+	if properties, err = mirror.ReadClientFiles(properties, os.ReadFile); err != nil {
+		return fail(exitFailure, "a mirror cannot use "+file).because("%v", err)
+	}
+	settings, problems := mirror.ClientSettings(properties)
+	if len(problems) > 0 {
+		return fail(exitFailure, "a mirror cannot use "+file).because("%s", strings.Join(problems, "; "))
+	}
+	for key, v := range settings {
+		set(key, v)
+	}
+	return nil
+}
+
+func takeMirrorOptions(c *urfave.Context, set func(key, v string)) error {
+	for option, key := range mirrorKeys {
+		if c.IsSet(option) {
+			set(key, c.String(option))
+		}
+	}
+	if c.IsSet("topics") {
+		set("source.topics", "") // a list from earlier settings would exclude the pattern
+	}
+	// An unset shell variable must not select everything.
+	if c.IsSet("topics") && c.String("topics") == "" || c.IsSet("groups") && c.String("groups") == "" {
+		return usage("--topics or --groups is empty").hint("'.*' for all; 'groups.exclude=.*' for no groups")
+	}
+	if c.IsSet("rate") {
+		var rate int64
+		if err := takeRate(&rate, c.String("rate")); err != nil {
+			return usage("--rate %v", err)
+		}
+		set("max.bytes.per.second", strconv.FormatInt(rate, 10))
+	}
+	if !c.IsSet("from") {
+		return nil
+	}
+	var brokers []string
+	for _, broker := range commaList(c.String("from")) {
+		brokers = append(brokers, strings.TrimSuffix(strings.TrimPrefix(broker, "kafka://"), "/"))
+	}
+	if len(brokers) == 0 || strings.ContainsAny(strings.Join(brokers, ","), "/@?") {
+		return usage("--from takes kafka://HOST:PORT, or several with commas").
+			hint("for a Millstream cluster, its Kafka listener; for TLS and credentials, --command-config")
+	}
+	set(keyBrokers, strings.Join(brokers, ","))
+	return nil
+}
+
+// excludeOwnTopics adds the setting's default to --exclude, which would otherwise let the source's internal topics in.
+func (s *shell) excludeOwnTopics(c *urfave.Context, what string, settings map[string]*string) error {
+	if c.String("exclude") == "" || settings[keyExclude] == nil {
+		return nil
+	}
+	return s.callConnect(c, what, func(ctx context.Context, cl *connectors.Client) error {
+		keys, err := cl.Keys(ctx, mirror.Plugin)
+		for _, k := range keys {
+			if k.Name == keyExclude && k.DefaultValue != nil {
+				settings[keyExclude] = new(*k.DefaultValue + "|" + *settings[keyExclude])
+			}
+		}
+		return err
+	})
+}
