@@ -133,7 +133,9 @@ func TestDiskFullUnderWay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.place(record.TopicPartition{Topic: m.table.Load().Topics["t"].ID, Partition: 1}, broker.Replica{Ref: ref})
+	tp := record.TopicPartition{Topic: m.table.Load().Topics["t"].ID, Partition: 1}
+	was, _ := m.Replica(tp)
+	m.place(tp, broker.Replica{Ref: ref, View: was.View})
 	p := broker.Produce{Topic: "t", Partition: 1, Acks: -1, Frame: frame(10), Deadline: time.Now().Add(20 * time.Millisecond)}
 	wantCode(t, "at the limit", (<-m.send(p)).Err, fault.DiskFull)
 	m.fill.Store(false)

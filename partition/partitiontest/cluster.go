@@ -35,6 +35,7 @@ type Options struct {
 	Move        bool          // replicas come and go, disks are lost and older copies of them brought back
 	Damage      bool          // bits flip in what one of at least three replicas has stored
 	DropCaches  bool          // replicas often have to free their tail caches
+	Gaps        bool          // the test itself copies batches with gaps, so there are no consumers
 	Older       int           // so many of the first hosts run a build without heartbeats between nodes
 	Break       Break         // what is broken on purpose
 
@@ -207,8 +208,8 @@ func newCluster(o Options, l *loop, p *part) *Cluster {
 		c.scheduleErasures()
 	}
 	for i := range 2 {
-		if o.Relaxed || p != nil {
-			break // they would see what is lost afterwards, or markers
+		if o.Relaxed || p != nil || o.Gaps {
+			break // they would see what is lost afterwards, markers, or gaps
 		}
 		c.consumers = append(c.consumers, newConsumer(c, i))
 	}

@@ -84,6 +84,7 @@ func heldUpgradeOfOneNode(t *testing.T, r harness.Release) {
 	site.setUp("this")
 	site.round()
 	site.backUp()
+	site.expectMirrorsToWait()
 	node.Kill()
 	site.expectUploadsToWait(dir)
 

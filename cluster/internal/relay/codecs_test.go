@@ -33,6 +33,10 @@ func messages() []any {
 			Who: who, Topic: "t", TopicID: record.TopicID{1, 15: 2}, Partition: 3, Acks: -1, Frame: frame, Deadline: noon.Add(time.Second),
 		}},
 		produceWithin{produce{broker.Produce{Who: who, Topic: "t", Frame: frame, Deadline: noon, TransactionalID: "txn", Enlist: true}}},
+		copyBatches{broker.Copy{
+			Who: who, Partition: record.TopicPartition{Topic: record.TopicID{1}, Partition: 3}, End: 1 << 40, Frame: frame, Deadline: noon,
+		}},
+		trimCopy{broker.TrimCopy{Who: who, Partition: record.TopicPartition{Topic: record.TopicID{1}, Partition: 3}, Start: 1 << 40}},
 		fetch{call{2, 1}, broker.Fetch{Deadline: noon, ReadCommitted: true, ListAborted: true}},
 		broker.Fetched{Partitions: []broker.FetchedPartition{
 			{}, {Batches: [][]byte{[]byte("one")}, Aborted: []record.Aborted{{Producer: 7, First: 1, Last: 1 << 40}, {First: 2, Last: 3}}},
@@ -95,8 +99,8 @@ func TestCodecs(t *testing.T) {
 		}
 		whole := b
 		switch m := m.(type) {
-		case produce, produceWithin, produceIf:
-			continue // its records have no length of their own
+		case produce, produceWithin, produceIf, copyBatches, trimCopy:
+			continue // neither its records nor a Protobuf message have a length of their own
 		case broker.Fetched: // without its aborted transactions it is the message of earlier builds
 			for i := range m.Partitions {
 				m.Partitions[i].Aborted = nil

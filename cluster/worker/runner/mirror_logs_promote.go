@@ -37,6 +37,9 @@ func (l mirrorLogs) Promote(ctx context.Context, topic mirror.Topic, p mirror.Pr
 		if err := l.Allow(AlterTopic, t.Name); err != nil {
 			return err
 		}
+		if overtaken := topic.Promotion == nil && !t.Mirrored(); overtaken { // the caller does not mean to end the way back
+			p.Reverse = p.Reverse || t.Mirror.Promotion.Reverse
+		}
 		err := l.promote(ctx, t, p)
 		if err == nil {
 			return l.awaitPromotion(ctx, t, p.Reverse)

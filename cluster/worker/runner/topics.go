@@ -12,6 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -21,7 +22,9 @@ func (s *taskEnv) writable(ctx context.Context, name string, c Creation) (*place
 	if err := s.Allow(WriteTopic, name); err != nil {
 		return nil, err
 	}
-	if t, ok := s.Port.Table().Topic(name); ok {
+	if t, ok := s.Port.Table().Topic(name); ok && t.Mirrored() {
+		return nil, meta.ReadOnly(t)
+	} else if ok {
 		return t, nil
 	}
 	if c.Never {

@@ -1,0 +1,23 @@
+//go:build integration
+
+package real
+
+import (
+	"os/exec"
+	"strings"
+
+	"github.com/millstream-io/millstream/tests/harness"
+)
+
+// expectMirrorsToWait adds a mirror during a hold. It is no row of storingFeatures: 0.3.0 has no mirrors, so this build must store
+// nothing of one, which the next start of 0.3.0 shows.
+func (s *featureSite) expectMirrorsToWait() {
+	source := startStandalone(s.t, harness.Binary(s.t), s.t.TempDir())
+	defer source.Stop()
+	sqlUser{source, s.t}.do("", "topic", "create", "mirrored")
+	add := exec.Command(harness.Binary(s.t), "mirror", "add", "old", "--from", "kafka://"+source.Kafka(), "--http", s.node().HTTP())
+	out, err := add.CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "the upgrade is held open") {
+		s.t.Errorf("a mirror during the hold: %v\n%s", err, out)
+	}
+}
