@@ -12,6 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/internal/history"
+	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
@@ -374,10 +375,11 @@ func (r *source) awaitRewind() error {
 	return nil
 }
 
-// rewindWarnings has none for the capture of tables, which fails if the database's log does not continue at its offset.
+// rewindWarnings has none for the capture of tables, which fails if the database's log does not continue at its offset. It has none for
+// a mirror, which continues at the end of each partition and counts what it has missed.
 func (r *source) rewindWarnings() []string {
 	_, tables := r.plugin.(connect.Describer)
-	if r.rewoundAt == 0 || tables || r.Task.Now().Sub(time.Unix(r.rewoundAt, 0)) >= forkWarningTime {
+	if r.rewoundAt == 0 || tables || r.Plugin.Name == mirror.Plugin || r.Task.Now().Sub(time.Unix(r.rewoundAt, 0)) >= forkWarningTime {
 		return nil
 	}
 	if r.Plugin.Changes {
