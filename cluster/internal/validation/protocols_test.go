@@ -20,6 +20,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/caller"
@@ -31,6 +32,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/backoff"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/schema/languages"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"
@@ -79,7 +81,7 @@ var protocols = map[string]func(t *testing.T, node *cluster.Member, topic string
 			must(t, c.BeginTransaction())
 			err := c.ProduceSync(limited(t), &kgo.Record{Topic: topic, Value: value}).FirstErr()
 			if errors.Is(err, kerr.InvalidRecord) {
-				return err
+				return kafkaRejection(t, c, node, topic, value)
 			}
 			must(t, err)
 			return c.EndTransaction(limited(t), kgo.TryCommit)
@@ -103,6 +105,27 @@ var protocols = map[string]func(t *testing.T, node *cluster.Member, topic string
 			return err
 		}
 	},
+}
+
+// kafkaRejection returns the message of a Produce response, which franz-go's producer drops. The response must name the record (KIP-467).
+func kafkaRejection(t *testing.T, c *kgo.Client, node *cluster.Member, topic string, value []byte) error {
+	described, err := node.Client().Topic(limited(t), topic)
+	must(t, err)
+	var batch record.Builder
+	must(t, errors.Join(batch.Append(&record.Record{}), batch.Append(&record.Record{Value: value})))
+	records, err := batch.Build(0, record.CodecNone)
+	must(t, err)
+	q := kmsg.NewPtrProduceRequest()
+	q.Topics = []kmsg.ProduceRequestTopic{
+		{Topic: topic, TopicID: described.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}}},
+	}
+	a, err := q.RequestWith(limited(t), c.Broker(int(node.ID())))
+	must(t, err)
+	p := a.Topics[0].Partitions[0]
+	if p.ErrorCode != kerr.InvalidRecord.Code || len(p.ErrorRecords) != 1 || p.ErrorRecords[0].RelativeOffset != 1 {
+		t.Fatalf("the response is %+v", p)
+	}
+	return errors.New(*p.ErrorMessage)
 }
 
 func through(t *testing.T, c *client.Client, topic string) func([]byte) error {
