@@ -89,14 +89,16 @@ func removeAbsent(ctx context.Context, target mirror.Schemas, from source, c *co
 	return target.Copy(ctx, here.Revision, c.Snapshot)
 }
 
-const deleteHere = "delete that version here with `millstream schema delete`, and again with --permanent"
-
+// conflictRemedy is conditional, since another mirror or the size of the registry can be the conflict too.
 func conflictRemedy(name string, here mirror.SchemaState) string {
+	const (
+		condition  = "if a version here is in the way and no record needs it"
+		deleteHere = "delete it with `millstream schema delete`, and again with --permanent"
+	)
 	if here.Origin == "" || here.Released {
-		return "if no record needs it, " + deleteHere
+		return condition + ", " + deleteHere
 	}
-	return fmt.Sprintf("if no record needs it, run `millstream mirror pause %s` and `millstream schema adopt`, %s, and resume",
-		name, deleteHere)
+	return fmt.Sprintf("%s, run `millstream mirror pause %s` and `millstream schema adopt`, %s, and resume", condition, name, deleteHere)
 }
 
 func conflictError(name, conflict string, here mirror.SchemaState) error {
