@@ -170,9 +170,8 @@ func (ms Mirrors) Verify(ctx context.Context, who caller.Who, name string, topic
 			}
 			return runner.Operate(ctx, attempt, func(ctx context.Context, o mirror.Operator) error {
 				v, err := o.Verify(ctx, stored, topics)
-				if err == nil { // a topic may have been created since the caller was authorized
-					v.Topics = slices.DeleteFunc(v.Topics, func(t mirror.VerifiedTopic) bool { return !a.may(access.Read, t.Name) })
-					result.Verification = &v
+				if err == nil {
+					result.Verification = a.readableOf(v)
 				}
 				return err
 			})
@@ -180,6 +179,19 @@ func (ms Mirrors) Verify(ctx context.Context, who caller.Who, name string, topic
 		a.note("verify mirror", name, topicsDetail(topics), err)
 		return result, err
 	}, nil
+}
+
+// readableOf withholds the results of topics that were not here when the caller was authorized, and that it may not read. They still
+// count, or the rest would pass for the whole.
+func (a requester) readableOf(v mirror.Verification) *mirror.Verification {
+	all := len(v.Topics)
+	v.Topics = slices.DeleteFunc(v.Topics, func(t mirror.VerifiedTopic) bool { return !a.may(access.Read, t.Name) })
+	if withheld := all - len(v.Topics); withheld > 0 {
+		v.Topics = append(v.Topics, mirror.VerifiedTopic{
+			Name: report.Hidden, Verdict: mirror.Incomparable, Details: []string{fmt.Sprintf("topics that you may not read: %d", withheld)},
+		})
+	}
+	return &v
 }
 
 // Promote makes topics writable. The caller needs Alter on them, and Read if their records are to be copied back.

@@ -72,7 +72,7 @@ func (m leakyMirror) Verify(ctx context.Context, _ connect.Resume, topics []stri
 	if fmt.Sprint(topics) == "[open]" {
 		<-ctx.Done()
 	}
-	return mirror.Verification{Topics: []mirror.VerifiedTopic{{Name: "open", Details: []string{m.leak()}}}}, ctx.Err()
+	return mirror.Verification{Topics: []mirror.VerifiedTopic{{Name: "open", Details: []string{m.leak()}}, {Name: "payroll"}}}, ctx.Err()
 }
 
 func (m leakyMirror) Promote(ctx context.Context, _ connect.Resume, r mirror.Promote) (done mirror.Promoted, _ error) {
@@ -152,6 +152,10 @@ func TestWhoMayUseAMirror(t *testing.T) {
 		boss.refused(err, fault.InvalidRequest, "[hidden] with [hidden]")
 		w.equal(len(result.Promoted.Topics), "1")
 		w.has(w.json(ann.verify()), "payroll with [hidden]")
+		boss.allow(access.Read, "open")
+		verified := w.json(boss.verify("open", "open"))
+		w.has(verified, "topics that you may not read: 1")
+		w.lacks(verified, "payroll")
 		_, problems := w.mirrors().Advisories(true)
 		w.lacks(problems, "payroll", "hunter2")
 

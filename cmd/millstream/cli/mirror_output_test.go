@@ -82,7 +82,6 @@ func TestMirrorOutput(t *testing.T) {
 	}}
 	step("status", func() error { return s.printMirror(busyMirror(), false, mirrorNow) })
 	step("paused", func() error { return s.printMirror(paused, false, mirrorNow) })
-	step("json", func() error { return s.show("json", listing{value: paused}) })
 	step("ls", func() error { return s.show("table", mirrorListing([]mirror.Status{busyMirror(), paused}, mirrorNow)) })
 	step("dry run", func() error { return s.printPlan(plan, true) })
 	step("its verdict", func() error { return blockedBy(&plan, "not everything would be copied") })
@@ -91,6 +90,10 @@ func TestMirrorOutput(t *testing.T) {
 		step("its verdict", func() error { return s.judgeVerification("old", mirror.Verification{Topics: verified.Topics[from:]}) })
 	}
 	step("promote", func() error { return s.show("table", promotionListing(promoted, false, mirrorNow)) })
+	added := listing{value: addedMirror{&plan, paused}}
+	for _, l := range []listing{added, verificationListing(verified), promotionListing(promoted, false, mirrorNow)} {
+		step("json", func() error { return s.show("json", l) })
+	}
 	golden(t, "mirror.txt", printed.String())
 	if strings.Contains(printed.String(), "\x1b") {
 		t.Error("an escape sequence is printed")

@@ -35,7 +35,7 @@ func mirrorSettingFlags() []urfave.Flag {
 		&urfave.StringFlag{Name: "rate", Usage: "fetch at most `SIZE` per second from the source, such as 50MiB; 0 is no limit"},
 		&urfave.IntFlag{Name: "tasks", Usage: "share the partitions among `N` tasks", DefaultText: "1"},
 		&urfave.StringFlag{Name: "topics", Usage: "only the topics whose whole name matches `REGEX`"},
-		&urfave.StringFlag{Name: "exclude", Usage: "not the topics that match `REGEX`; the source's internal ones are never copied"},
+		&urfave.StringFlag{Name: "exclude", Usage: "not the topics that match `REGEX`, nor internal ones; replaces an earlier one"},
 		&urfave.StringFlag{Name: "groups", Usage: "only the offsets of the groups that match `REGEX`"},
 		&urfave.StringFlag{Name: "registry", Usage: "copy the schemas from the registry at `URL`"},
 		&urfave.BoolFlag{Name: "acls", Usage: "also copy ACLs"},

@@ -127,7 +127,7 @@ export function mirrorPage(signal, name) {
   let text = '';
   const list = table('Topics', (/** @type {Topic} */ t) => t.name, [
     ['Topic', 'name', t => link('topic', t.name)],
-    ['State', gravity, t => [stateOf(t), h('div.faint', notesOf(t)), errorLine(t.reason)], 'wrap'],
+    ['State', gravity, t => [stateOf(t), h('div.faint', notesOf(t)), errorLine(t.reason?.split('; ')[0])], 'wrap'],
     number('Partitions', 'partitions', count, true), ...figureColumns,
     ['Actions', null, t => !/promoted|reversed/.test(t.state) && rowButton('Promote', t.name, () => requests.askToPromote(t.name))],
   ], 'No topic to show.');
