@@ -240,8 +240,8 @@ func (c *cell) compare() error {
 	if err != nil {
 		return err
 	}
-	if m, ok := c.feature.(mirror); ok {
-		truth, err := m.truth()
+	if c.hasOwnTruth() {
+		truth, err := c.feature.(copying).truth()
 		if err != nil {
 			return err
 		}
@@ -262,8 +262,11 @@ func (c *cell) compare() error {
 	return errors.Join(err, c.place.compare(result, c.row.atLeastOnce))
 }
 
-func (c *cell) isMirror() bool {
-	_, ok := c.feature.(mirror)
+func (c *cell) hasOwnTruth() bool {
+	if m, ok := c.feature.(*mirroredTopic); ok {
+		return !m.isPromoted.Load()
+	}
+	_, ok := c.feature.(copying)
 	return ok
 }
 

@@ -32,10 +32,10 @@ func (u *user) grpc(ctx context.Context) (*client.Client, error) {
 }
 
 // records returns the committed records of a topic, by partition and offset.
-func (u *user) records(ctx context.Context, topic string) (all []*kgo.Record, _ error) {
+func (u *user) records(ctx context.Context, topic string, opts ...kgo.Opt) (all []*kgo.Record, _ error) {
 	ctx, cancel := bounded(ctx)
 	defer cancel()
-	c, err := u.kafka(kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxWait(time.Second))
+	c, err := u.kafka(append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxWait(time.Second))...)
 	if err != nil {
 		return nil, err
 	}

@@ -15,7 +15,7 @@ var _ = addEvent(event{
 	name: "revoked-acl", title: "A user loses its ACLs", group: changes,
 	effect: "Its requests are denied, also on open connections.", remedy: "`millstream acl allow`; `acl why` prints the command.",
 	meanwhile: func(c *cell) error {
-		if c.isMirror() { // its sender writes to the database
+		if c.hasOwnTruth() { // its sender writes to another system
 			return nil
 		}
 		return c.isTold(`^sender: .*(authoriz|allow|denied|permission|no response from stream)`) // NATS denies a publish on the side

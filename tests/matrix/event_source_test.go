@@ -14,7 +14,7 @@ var _ = addEvent(event{
 	begin: func(w *world) func() {
 		w.source.Stop()
 		w.awaitLoad(10)
-		if slices.ContainsFunc(w.cells, (*cell).isUndisturbedMirror) {
+		if slices.ContainsFunc(w.cells, (*cell).isUndisturbedCapture) {
 			w.awaitHealth(`connector: .* waits or retries`)
 		}
 		w.source.Again(w.t)
@@ -34,8 +34,13 @@ var _ = addEvent(event{
 	begin:  func(w *world) func() { return w.takeSourceBack(true) },
 })
 
-// isUndisturbedMirror is false if an earlier event may have stopped the connector.
-func (c *cell) isUndisturbedMirror() bool { return c.isMirror() && len(c.expected) == 0 }
+func (c *cell) isCapture() bool {
+	_, ok := c.feature.(capturing)
+	return ok
+}
+
+// isUndisturbedCapture is false if an earlier event may have stopped the connector.
+func (c *cell) isUndisturbedCapture() bool { return c.isCapture() && len(c.expected) == 0 }
 
 func (w *world) takeSourceBack(keepsSlots bool) func() {
 	data := filepath.Join(w.source.Dir, "data")
@@ -43,7 +48,7 @@ func (w *world) takeSourceBack(keepsSlots bool) func() {
 	w.source.Run(w.t, "cp", "-a", data, data+".copy")
 	w.source.Again(w.t)
 	w.each(func(c *cell) error { // the cluster takes what the database will lose
-		if c.isMirror() {
+		if c.isCapture() {
 			return c.catchUp()
 		}
 		return nil

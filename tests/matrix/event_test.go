@@ -104,7 +104,7 @@ func (c *cell) isBypassing(id int64) bool {
 }
 
 // isInInput reports whether an item is lost with the row's input topics.
-func (c *cell) isInInput(id int64) bool { return !c.isBypassing(id) && !c.isMirror() }
+func (c *cell) isInInput(id int64) bool { return !c.isBypassing(id) && !c.hasOwnTruth() }
 
 // separateReader is a feature whose own pause is not that of the reader of its inputs.
 type separateReader interface{ reader() pausable }

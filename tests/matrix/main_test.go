@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/servers"
 )
 
@@ -24,6 +25,7 @@ func TestMain(m *testing.M) {
 	}
 	code := m.Run()
 	servers.StopAll()
+	harness.Remove()
 	os.Exit(code)
 }
 

@@ -74,8 +74,8 @@ type pausable interface {
 	resume() error
 }
 
-// mirror is a feature whose truth is another system's content, and not the ledger.
-type mirror interface{ truth() (tally, error) }
+// copying is a feature whose truth is another system's content, and not the ledger.
+type copying interface{ truth() (tally, error) }
 
 // reaction is what a row does at an event, apart from going on. It is both an expectation and a line of the manual.
 type reaction struct {
