@@ -1,0 +1,23 @@
+<!-- Names what tests/foreign/fetch copies: MirrorMaker 2 in a version given by kafka.version. -->
+<project>
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>io.millstream.tests</groupId>
+  <artifactId>mirrormaker</artifactId>
+  <version>1</version>
+  <packaging>pom</packaging>
+  <properties>
+    <kafka.version>4.3.1</kafka.version>
+  </properties>
+  <dependencies>
+    <dependency>
+      <groupId>org.apache.kafka</groupId>
+      <artifactId>connect-mirror</artifactId>
+      <version>${kafka.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-simple</artifactId>
+      <version>1.7.36</version>
+    </dependency>
+  </dependencies>
+</project>
