@@ -121,6 +121,7 @@ func TestRunbookOfMove(t *testing.T) {
 	source.consume("billing", slices.Concat(unread, write(source)))
 	r.follow("8. Finish", n, "removed mirror old")
 	n.run("cluster", "health")
+	r.follow("Setting offsets yourself", n)
 }
 
 // Goal: "A second site" works as printed, and in the end nothing is lost. Method: its commands on two clusters of three nodes. The main
