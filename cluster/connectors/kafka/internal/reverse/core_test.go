@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/sitetest"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/proto/record"
@@ -86,6 +88,19 @@ func TestSequenceWraps(t *testing.T) {
 	p := producer{Base: 1 << 40}
 	if last, next := p.sequence(p.Base+math.MaxInt32), p.sequence(p.Base+1<<31); last != math.MaxInt32 || next != 0 {
 		t.Errorf("the sequences are %d and %d", last, next)
+	}
+}
+
+// Goal: a producer is given up after sequence errors only when no earlier batch can be waiting for replication. Method: they repeat.
+func TestLastingSequenceErrors(t *testing.T) {
+	p := newPartition(mirror.Topic{Promotion: new(mirror.Promotion)}, 0, connect.Position{}, time.Time{})
+	var now time.Time
+	for writes := []write{{}}; !p.renew && p.failures < 1000; {
+		now = p.retryAt
+		p.take(now, writes, outcome{err: kerr.OutOfOrderSequenceNumber})
+	}
+	if took := now.Sub(time.Time{}); !p.renew || took < time.Minute {
+		t.Errorf("after %v the producer is renewed: %v", took, p.renew)
 	}
 }
 

@@ -140,12 +140,35 @@ func (s *pass) copySome(ctx context.Context, names []string) {
 			groups = append(groups, r)
 		}
 	}
+	s.excuseBeyondTheEnd(ctx, groups)
 	fetched := fetchOffsets(ctx, s.env.Source, groups)
 	site.Each(len(groups), parallel, func(i int) { groups[i].merge(ctx, s.env, fetched[i]) })
 	for _, g := range groups {
 		s.round.warnings = append(s.round.warnings, g.warnings...)
 		for _, o := range g.offsets {
 			s.account(g.name, o)
+		}
+	}
+}
+
+// excuseBeyondTheEnd keeps an offset that a tool has set beyond the end of its log from being ahead for ever. The ends are read anew,
+// because a consumer may have seen a later one than the task.
+func (s *pass) excuseBeyondTheEnd(ctx context.Context, groups []*returning) {
+	ahead := map[mirror.Partition][]*groupOffset{}
+	for _, g := range groups {
+		for i := range g.offsets {
+			if o := &g.offsets[i]; o.ahead && o.of.lag() == 0 {
+				ahead[o.of.Partition] = append(ahead[o.of.Partition], o)
+			}
+		}
+	}
+	if len(ahead) == 0 {
+		return
+	}
+	parts := slices.Collect(maps.Keys(ahead))
+	for i, r := range s.env.Target.Logs.Ranges(ctx, parts) {
+		for _, o := range ahead[parts[i]] {
+			o.ahead = r.Err != nil || r.End > o.of.Next
 		}
 	}
 }
@@ -158,7 +181,7 @@ func (s *pass) translated(ctx context.Context, g mirror.Group) *returning {
 		if p == nil || g.Reserved || here.Copied || here.Offset < 0 {
 			continue
 		}
-		o := groupOffset{of: p, key: groupKey(p.Partition, g.Name), metadata: here.Metadata, ahead: here.Offset > p.Next && p.end > p.Next}
+		o := groupOffset{of: p, key: groupKey(p.Partition, g.Name), metadata: here.Metadata, ahead: here.Offset > p.Next}
 		s.seen[o.key], o.last = true, parseCopied(s.stored[o.key].Note, p.Partition)
 		if err := s.translate(ctx, &o, here.Offset); err != nil {
 			r.warnings, o.behind = append(r.warnings, fmt.Sprintf("the offsets of group %q cannot be copied back: %v", g.Name, err)), true

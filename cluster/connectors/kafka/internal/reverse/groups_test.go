@@ -137,3 +137,18 @@ func TestPermitted(t *testing.T) {
 		}
 	}
 }
+
+// Goal: a group that has read records which the task has not seen yet is behind, and one that was set beyond the end is not.
+// Method: two rounds over the same copy of a partition, before and after a write.
+func TestGroupBeyondTheKnownEnd(t *testing.T) {
+	w := newWorld(t, nil)
+	p := *examined(t.Context(), w.env(), w.Logs.Topics())[0]
+	w.commit("g", 3, "")
+	for _, want := range []int64{0, 1} {
+		round, err := newGroupCopier(w.env()).copy(t.Context(), []partition{p})
+		if got := round.partitions[p.Partition].behind; err != nil || got != want {
+			t.Errorf("%d offsets are behind, want %d; %v", got, want, err)
+		}
+		w.write("c")
+	}
+}

@@ -23,6 +23,9 @@ const (
 	// planLife is how long after a read its batches may be sent. A task that was frozen for longer cannot know whether an
 	// acknowledgement is for its own batch, because compaction may have changed what its successor has read.
 	planLife = 30 * time.Second
+	// sequenceAttempts take over a minute. By then an earlier batch that a leader has appended is replicated and shows in the old
+	// log's end. If that has not moved, the broker has lost the producer's sequence, and a new producer is needed.
+	sequenceAttempts = 24
 )
 
 // rejections are the errors after which a batch is certainly not in the log, with what to do about each.
@@ -159,7 +162,7 @@ func (p *partition) take(now time.Time, writes []write, o outcome) []write {
 	case rejected:
 		p.fail(now, stopped("has a batch of %d bytes from offset %d on that the other cluster rejects (%s): %s, and the copy goes on",
 			len(w.batch), p.Next, code.Message, remedy))
-	case errors.Is(o.err, kerr.UnknownProducerID):
+	case errors.Is(o.err, kerr.UnknownProducerID), errors.Is(o.err, kerr.OutOfOrderSequenceNumber) && p.failures >= sequenceAttempts:
 		p.renew = true
 		p.detach(now)
 	default:

@@ -1,6 +1,7 @@
 package reverse
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -95,11 +96,14 @@ func TestForeignWrite(t *testing.T) {
 		w.start()
 		w.write("c")
 		if w.complete(); !idle {
-			fault := w.Source.Fault(produceFault(kerr.NotEnoughReplicas, -1))
-			w.write("d")
+			fault := produceFault(kerr.NotEnoughReplicas, -1)
+			fault.When = func(r kmsg.Request) bool { // it stays, because a request may outlast its task
+				return bytes.Contains(r.(*kmsg.ProduceRequest).Topics[0].Partitions[0].Records, []byte("unsent"))
+			}
+			w.Source.Fault(fault)
+			w.write("unsent")
 			w.await("it waits", func(row mirror.TopicProgress) bool { return row.State == mirror.StateWaiting })
 			w.stop()
-			fault.Remove()
 		}
 		if w.Produce("t", 0, "foreign"); !idle {
 			w.start()

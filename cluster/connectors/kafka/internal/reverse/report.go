@@ -71,7 +71,7 @@ func (p *partition) obstacle() trouble {
 func (p *partition) trouble(mirrorName string) trouble {
 	t := p.obstacle()
 	if t.final {
-		t.reason += fmt.Sprintf(", so nothing from offset %d on is copied back. If its clients have moved back, or the way back is not "+
+		t.reason += fmt.Sprintf(", so the copy back has stopped at offset %d. If its clients have moved back, or the way back is not "+
 			"needed, run `millstream mirror promote %s %s --end-reverse --force`; else see docs/mirrors.md#records-beyond-the-cut",
 			p.Next, mirrorName, p.Topic)
 	}

@@ -23,9 +23,7 @@ func Each(count, limit int, do func(i int)) {
 			return nil
 		})
 	}
-	if err := running.Wait(); err != nil {
-		panic(err)
-	}
+	mustNotHavePanicked(running.Wait())
 }
 
 // Both is Each for two different functions.
