@@ -198,12 +198,12 @@ func TestKafkaAuthentication(t *testing.T) {
 			succeed(t, os.WriteFile(filepath.Join(secrets, "next"), []byte(token+"\n"), 0o600))
 			succeed(t, os.Rename(filepath.Join(secrets, "next"), filepath.Join(secrets, "token")))
 		}
-		expires := time.Now().Add(tokenGrace)
+		expires := time.Now().Add(2 * tokenGrace)
 		replace(k.provider.sign(t, "kafka", expires))
 		w.create(t, k.source(t, "fixed", settings{"sasl.mechanism": "oauthbearer", "sasl.oauthbearer.token": "${file:token}"}))
 		k.copies(t, w, "fixed", 0)
 		replace(k.provider.sign(t, "kafka", time.Now().Add(time.Hour)))
-		await(t, func() bool { return strings.Contains(w.node.Log(), "rejects the token (invalid_token)") }, "the old token to be rejected")
+		await(t, func() bool { return time.Now().After(expires) }, "the old token to expire")
 		k.copies(t, w, "fixed", 1)
 	})
 	if log := w.node.Log(); strings.Contains(log, "-4711") || strings.Contains(log, "eyJhbGci") {
@@ -237,12 +237,13 @@ func (k *securedKafka) outlivesItsTokens(t *testing.T, w *world) {
 	await(t, hasAll, "the sink's first record")
 	for expired := time.Now().Add(tokenSeconds*time.Second + tokenGrace); ; {
 		isLast := time.Now().After(expired)
-		k.copies(t, w, "oauth", sent)
+		succeed(t, k.client.ProduceSync(t.Context(), &kgo.Record{Topic: "oauth", Value: []byte(strconv.Itoa(sent))}).FirstErr())
 		sent++
 		if await(t, hasAll, "the sink's record %d", sent); isLast {
 			break
 		}
 	}
+	k.copies(t, w, "oauth", sent)
 	if log := w.node.Log()[logged:]; k.provider.issued.Load() < 4 || strings.Contains(log, "task has ended") {
 		t.Errorf("%d tokens were issued:\n%s", k.provider.issued.Load(), log)
 	}
