@@ -57,7 +57,9 @@ func (s *side) create(topic string, settings ...string) string {
 		configs[key] = &value
 	}
 	_, err := s.admin.CreateTopic(inTime(s.t), partitions, -1, configs, topic)
-	check(s.t, err)
+	if !errors.Is(err, kerr.TopicAlreadyExists) { // the client repeats a request that has timed out
+		check(s.t, err)
+	}
 	s.spans(topic)
 	return topic
 }
