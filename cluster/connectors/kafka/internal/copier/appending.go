@@ -5,8 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -140,23 +139,12 @@ func (c *copier) startTrim(ctx context.Context, parts []*partition) {
 	}
 	c.local.trimming = true
 	c.start(ctx, func() result {
-		var group errgroup.Group
-		group.SetLimit(maxTrims)
-		results := make([]result, len(parts))
-		for i, p := range parts {
-			group.Go(func() error {
-				results[i] = c.guarded(func() result {
-					err := c.env.Target.Logs.Trim(ctx, asked[i], starts[i])
-					return func(now time.Time) { p.trimmed(now, starts[i], err) }
-				})
-				return nil
-			})
-		}
-		_ = group.Wait() // the results have the errors
+		errs := make([]error, len(parts))
+		site.Each(len(parts), maxTrims, func(i int) { errs[i] = c.env.Target.Logs.Trim(ctx, asked[i], starts[i]) })
 		return func(now time.Time) {
 			c.local.trimming = false
-			for _, apply := range results {
-				apply(now)
+			for i, p := range parts {
+				p.trimmed(now, starts[i], errs[i])
 			}
 		}
 	})

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
@@ -51,14 +50,12 @@ func Inspect(ctx context.Context, env *site.Env, topics []mirror.Topic) ([]Stand
 		}
 	}
 	began := env.Task.Now()
-	var group errgroup.Group
-	group.SetLimit(inspectedTogether)
-	for leader, parts := range byLeader {
-		for some := range slices.Chunk(parts, examinedTogether) {
-			group.Go(func() error { return inspectSome(ctx, env, leader, some) })
-		}
+	var chunks [][]*inspected
+	for _, parts := range byLeader {
+		chunks = slices.AppendSeq(chunks, slices.Chunk(parts, examinedTogether))
 	}
-	if err := errors.Join(group.Wait(), ctx.Err()); err != nil {
+	site.Each(len(chunks), inspectedTogether, func(i int) { inspectSome(ctx, env, chunks[i]) })
+	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 	standings := make([]Standing, len(topics))
@@ -107,13 +104,9 @@ func newInspected(env *site.Env, t mirror.Topic, n int, l site.Listing, unlisted
 	return p
 }
 
-// inspectSome returns an error only for a panic, which would otherwise end the node.
-func inspectSome(ctx context.Context, env *site.Env, leader int32, parts []*inspected) (err error) {
-	defer func() {
-		if reason := recover(); reason != nil {
-			err = fmt.Errorf("panic while comparing with the other cluster: %v", reason)
-		}
-	}()
+// inspectSome takes partitions of one leader.
+func inspectSome(ctx context.Context, env *site.Env, parts []*inspected) {
+	leader := parts[0].leader.Leader
 	subjects, names := make([]*subject, len(parts)), make([]mirror.Partition, len(parts))
 	for i, p := range parts {
 		subjects[i], names[i] = &p.subject, p.local
@@ -122,7 +115,7 @@ func inspectSome(ctx context.Context, env *site.Env, leader int32, parts []*insp
 		for i, r := range env.Target.Logs.Ranges(ctx, names) {
 			parts[i].here = r
 		}
-		return nil
+		return
 	}
 	e := newExaminer(env, leader)
 	e.examine(ctx, subjects)
@@ -139,7 +132,6 @@ func inspectSome(ctx context.Context, env *site.Env, leader int32, parts []*insp
 			_, behind[p.subject].next = pack(there, p.from, true, new(unfinished))
 		}
 	})
-	return nil
 }
 
 func (s *Standing) addListed(l site.Listing) {
