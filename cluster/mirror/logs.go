@@ -37,8 +37,8 @@ type Logs interface {
 	Read(ctx context.Context, reads []Read, maxBytes int, wait time.Duration) []Records
 
 	// Promote ends the mirroring of a topic, and returns when Topic says so. A topic that is promoted keeps its Promotion, except
-	// that Reverse can be turned on and off. The stored Cut is where the partitions really end. Error: ErrMoved if that differs from a
-	// Cut that is given without Forced.
+	// that Reverse can be turned on, and off if t shows it on. The stored Cut is where the partitions really end. Error: ErrMoved if that
+	// differs from a Cut that is given without Forced.
 	Promote(ctx context.Context, t Topic, p Promotion) error
 }
 
@@ -47,6 +47,8 @@ var (
 	ErrNotMirrored = errors.New("the topic is not mirrored")
 	// ErrMoved means that a partition does not end at Copy.End.
 	ErrMoved = errors.New("the partition has another end offset")
+	// ErrDiverged means that a partition has lost records before Read.From, whose offsets other records may have now.
+	ErrDiverged = errors.New("the partition has lost records that were read")
 )
 
 // IsLocalSetting reports whether a topic setting is left to the operator of each cluster, so that a mirror neither copies nor resets it.
@@ -133,6 +135,8 @@ type Read struct {
 	Partition
 	From     record.Offset
 	MaxBytes int // one batch is returned even if it is larger
+	// Epoch is 0, or the leader epoch of a batch that was read at From or just before it (KIP-320). Error: ErrDiverged.
+	Epoch record.Epoch
 }
 
 // Records is the result of a Read. The caller owns the batches.
@@ -142,5 +146,6 @@ type Records struct {
 	// Next is where the next Read begins.
 	Next       record.Offset
 	Start, End record.Offset // End is the last stable offset
+	Epoch      record.Epoch  // of the last batch before Next, even if Batches leaves it out; 0 if there is none
 	Err        error
 }

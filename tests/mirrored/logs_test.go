@@ -18,6 +18,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/partition"
+	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -55,6 +56,9 @@ func TestOneNode(t *testing.T) {
 	s = on(t, node.Member)
 	s.ok(s.logs.Promote(s.ctx, topic, mirror.Promotion{}))
 	s.equal("the way back after a call that has not seen the promotion", s.topic().Promotion.Reverse, true)
+	topic.Promotion = &mirror.Promotion{}
+	s.ok(s.logs.Promote(s.ctx, topic, mirror.Promotion{}))
+	s.equal("and after one that has not seen the way back", s.topic().Promotion.Reverse, true)
 	s.ok(s.logs.Promote(s.ctx, s.topic(), mirror.Promotion{Forced: true}))
 	is := s.topic().Promotion
 	s.equal("the promotion", []any{is.Cut, is.Forced, is.Reverse}, []any{[]record.Offset{end + 1, 0}, false, false})
@@ -63,6 +67,34 @@ func TestOneNode(t *testing.T) {
 	s.fails("a trim", s.logs.Trim(s.ctx, p, far), mirror.ErrNotMirrored)
 	s.fails("a growth", s.logs.Reshape(s.ctx, topic, 5, nil), mirror.ErrNotMirrored)
 	s.equal("all records", s.read("t"), append(slices.Clone(usual), end, end+1))
+}
+
+// Goal: of two simultaneous promotions, the one without a way back does not end that of the other. Method: hold back its last step until
+// the other has returned.
+func TestSimultaneousPromotions(t *testing.T) {
+	s := on(t, clustertest.Start(t, cluster.Config{}))
+	topic := s.create(1)
+	held := lateController{s.port, make(chan struct{}), make(chan struct{})}
+	slow := logsOf(runner.Attempt{Port: held, Task: connect.Task{Connector: "old"}})
+	late := make(chan error, 1)
+	go func() { late <- slow.Promote(s.ctx, topic, mirror.Promotion{}) }()
+	<-held.frozen
+	err := s.logs.Promote(s.ctx, topic, mirror.Promotion{Reverse: true})
+	close(held.thaw)
+	s.ok(err, <-late)
+	s.equal("the way back", s.topic().Promotion.Reverse, true)
+}
+
+// lateController holds back a request to the controller.
+type lateController freezer
+
+func (c lateController) AlterMirrored(changes []meta.TopicChange, deadline time.Time, done func([]error)) {
+	select {
+	case c.frozen <- struct{}{}:
+		<-c.thaw
+	case <-c.thaw:
+	}
+	c.Inner.AlterMirrored(changes, deadline, done)
 }
 
 // Goal: a mirror shapes only its own topics, and only as its owner may. Method: an ordinary topic, another mirror, and denied ACLs.

@@ -29,6 +29,8 @@ func (l mirrorLogs) Promote(ctx context.Context, topic mirror.Topic, p mirror.Pr
 	if p.Time.IsZero() {
 		p.Time = l.Task.Now()
 	}
+	// Another call may begin the way back meanwhile. Only a caller that has seen it can mean to end it.
+	setsReverse := p.Reverse || topic.Promotion != nil && topic.Promotion.Reverse
 	for try := 1; ; try++ {
 		t, ok := l.Port.Table().TopicByID(topic.ID)
 		if !ok || !l.owns(t) {
@@ -37,12 +39,12 @@ func (l mirrorLogs) Promote(ctx context.Context, topic mirror.Topic, p mirror.Pr
 		if err := l.Allow(AlterTopic, t.Name); err != nil {
 			return err
 		}
-		if overtaken := topic.Promotion == nil && !t.Mirrored(); overtaken { // the caller does not mean to end the way back
-			p.Reverse = p.Reverse || t.Mirror.Promotion.Reverse
+		if !t.Mirrored() && !setsReverse {
+			return nil
 		}
 		err := l.promote(ctx, t, p)
 		if err == nil {
-			return l.awaitPromotion(ctx, t, p.Reverse)
+			return l.awaitPromotion(ctx, t, func(is *placement.Promotion) bool { return !setsReverse || is.Reverse == p.Reverse })
 		}
 		code := fault.CodeOf(err)
 		isOutdated := code == fault.ConditionFailed || code == fault.ProducerFenced || code == fault.InvalidTopic
@@ -117,12 +119,12 @@ func resumption(t *placement.Topic) meta.TopicChange {
 	return meta.TopicChange{Topic: t.Name, AsMirror: t.ID, Mirror: &meta.MirrorChange{Epoch: t.Mirror.Epoch, Resume: true}}
 }
 
-func (l mirrorLogs) awaitPromotion(ctx context.Context, t *placement.Topic, reverse bool) error {
+func (l mirrorLogs) awaitPromotion(ctx context.Context, t *placement.Topic, isAsAsked func(*placement.Promotion) bool) error {
 	return requestNoResult(ctx, l.taskEnv, func(_ time.Time, done func(error)) {
 		switch now, ok := l.Port.Table().TopicByID(t.ID); {
 		case !ok:
 			done(notMirrored(t.Name))
-		case now.Mirrored() || now.Mirror.Promotion.Reverse != reverse:
+		case now.Mirrored() || !isAsAsked(now.Mirror.Promotion):
 			done(fault.New(fault.LeaderNotAvailable, "this node has not heard of the promotion of topic %s", t.Name))
 		default:
 			done(nil)

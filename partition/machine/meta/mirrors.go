@@ -35,7 +35,7 @@ type MirrorChange struct {
 	Epoch   record.ProducerEpoch               // that Resume and Promote have seen
 	Firsts  map[record.Partition]record.Offset `json:",omitempty"` // a partition keeps the one that it has
 	Resume  bool                               `json:",omitempty"` // give up the promotion of Epoch
-	Promote *placement.Promotion               `json:",omitempty"` // of a promoted topic only Reverse changes
+	Promote *placement.Promotion               `json:",omitempty"` // of a promoted topic only Reverse changes; with a Cut, never to false
 }
 
 // KnowMirrors rejects a mirror while a node has a build that would let clients write to its topics. Error: fault.UnsupportedVersion.
@@ -125,7 +125,8 @@ func (m *Machine) changeMirror(c *diskv1.ChangeMirror) error {
 	switch {
 	case is.Promotion != nil:
 		promotion := *is.Promotion
-		promotion.Reverse = c.Promotion.Reverse
+		wasOvertaken := len(c.Promotion.Cut) > 0 // its proposer knew of no promotion, so it cannot mean to end the way back
+		promotion.Reverse = c.Promotion.Reverse || wasOvertaken && promotion.Reverse
 		is.Promotion = &promotion
 	case c.Promotion != nil && (!isCurrent || len(c.Promotion.Cut) != len(topic.Partitions)):
 		return fault.New(fault.ConditionFailed, "the mirror has changed topic %s during its promotion", topic.Name).WithHint("promote it again")

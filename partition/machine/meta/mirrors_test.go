@@ -112,11 +112,20 @@ func TestPromotion(t *testing.T) {
 	}
 	wantFault(t, "the next one", m.change(promotionAt(1, 3, 4)), fault.None)
 	wantFault(t, "giving that up", m.change(MirrorChange{Epoch: 1, Resume: true}), fault.InvalidTopic)
-	for _, reverse := range []bool{true, false} {
-		err := m.change(MirrorChange{Promote: &placement.Promotion{TimeMs: 10, Cut: []record.Offset{8, 8}, Reverse: reverse}})
-		want := &placement.Promotion{TimeMs: 9, Cut: []record.Offset{3, 4}, Forced: true, Reverse: reverse}
+	for _, c := range []struct {
+		what        string
+		cut         []record.Offset
+		asked, want bool
+	}{
+		{"a simultaneous promotion with a way back", []record.Offset{8, 8}, true, true},
+		{"one without", []record.Offset{8, 8}, false, true},
+		{"ending the way back", nil, false, false},
+		{"beginning it", nil, true, true},
+	} {
+		err := m.change(MirrorChange{Promote: &placement.Promotion{TimeMs: 10, Cut: c.cut, Reverse: c.asked}})
+		want := &placement.Promotion{TimeMs: 9, Cut: []record.Offset{3, 4}, Forced: true, Reverse: c.want}
 		if got := m.topic().Mirror.Promotion; err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%+v, %v", got, err)
+			t.Errorf("%s: %+v, %v", c.what, got, err)
 		}
 	}
 }
