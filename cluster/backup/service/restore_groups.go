@@ -9,13 +9,14 @@ import (
 	"github.com/millstream-io/millstream/cluster/backup/archive"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/machine/group"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
 // restoreGroups commits the backup's offsets for the topic. It runs before the topic serves, so no consumer has read from
 // elsewhere. It is safe to repeat.
-func (r *topicRestore) restoreGroups(ctx context.Context) error {
+func (r *topicRestore) restoreGroups(ctx context.Context, topic *placement.Topic) error {
 	all := r.plan.Offsets[r.original.Name]
 	if len(all) == 0 && r.options.Groups {
 		r.plan.Note("no group has offsets of topic %s in the backup", r.original.Name)
@@ -28,7 +29,10 @@ func (r *topicRestore) restoreGroups(ctx context.Context) error {
 		commit := broker.CommitGroup{Group: name, Generation: group.NoGeneration}
 		for _, c := range all[name] {
 			if r.restarted[int(c.Partition)] {
-				c.Offset, c.LeaderEpoch, c.Metadata = 0, record.NoEpoch, ""
+				c.Position, c.Metadata = c.Rewound(0), ""
+			}
+			if c.LeaderEpoch == group.CopiedEpoch && !topic.Mirrored() {
+				c.LeaderEpoch = record.NoEpoch
 			}
 			commit.Offsets = append(commit.Offsets, broker.CommitOffset{
 				Topic: r.options.As, Partition: c.Partition, Offset: c.Offset, LeaderEpoch: c.LeaderEpoch, Metadata: c.Metadata,

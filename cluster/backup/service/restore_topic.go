@@ -217,6 +217,8 @@ func (r *topicRestore) create(ctx context.Context, overrides map[string]string) 
 	if left, ok := r.Cluster.Table().Topic(r.options.As); ok && left.Restoring {
 		if left.Mirrored() { // it was withheld, and stays read-only as if it were filled in place
 			n.Origin = left.Mirror.Origin
+		} else if left.Mirror != nil && left.Mirror.Promotion.Reverse {
+			r.plan.Note("topic %s is created anew, so mirror %s no longer copies it back to the other cluster", left.Name, left.Mirror.Mirror)
 		}
 		if err := r.deleteTopic(ctx, left.ID); err != nil {
 			return nil, err
@@ -285,7 +287,7 @@ func (r *topicRestore) fill(ctx context.Context, topic *placement.Topic) error {
 				return fmt.Errorf("restore the queues of partition %d: %w", n, err)
 			}
 		}
-		if err := r.restoreGroups(ctx); err != nil {
+		if err := r.restoreGroups(ctx, topic); err != nil {
 			return err
 		}
 	}

@@ -111,8 +111,7 @@ func (r *recovery) rewind(l *offlineLog, m *group.Machine) error {
 			if is.Topic == config.OffsetsTopic || int(is.Partition) >= len(ends) || ends[is.Partition] < 0 || is.Offset <= ends[is.Partition] {
 				continue
 			}
-			back := is.Position
-			back.Offset, back.LeaderEpoch = ends[is.Partition], record.NoEpoch
+			back := is.Rewound(ends[is.Partition])
 			frame, err := group.Frame(group.Commit{
 				Group: g.Group, Generation: is.Generation, TimeMs: time.Now().UnixMilli(), Positions: []group.Position{back},
 			})

@@ -12,6 +12,15 @@ import (
 // when every node knows it.
 const CopiedEpoch record.Epoch = math.MinInt32
 
+// Rewound returns the position at an earlier offset, whose leader epoch is unknown. A copied one stays copied, so that its mirror moves it
+// on again.
+func (p Position) Rewound(to record.Offset) Position {
+	if p.Offset = to; p.LeaderEpoch != CopiedEpoch {
+		p.LeaderEpoch = record.NoEpoch
+	}
+	return p
+}
+
 // checkCopied keeps a copied offset from replacing one that was committed here. The mirror has looked before, but a consumer may have
 // committed since.
 func (g *Coordinator) checkCopied(positions []Position) error {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 // Goal: a copied offset replaces only a copied one, also while the other commit is on its way to the log and under the next
@@ -33,4 +34,13 @@ func TestCopiedOffsetsYieldToOwnOnes(t *testing.T) {
 	d.want(fault.None, other)
 	d.want(fault.None, Delete{})
 	d.want(fault.None, copying(6))
+}
+
+// Goal: a recovery that rewinds a group does not make its mirror take it for one in use. Method: a copied offset and an ordinary one.
+func TestRewoundStaysCopied(t *testing.T) {
+	for epoch, want := range map[record.Epoch]record.Epoch{CopiedEpoch: CopiedEpoch, 7: record.NoEpoch} {
+		if got := (Position{Offset: 9, LeaderEpoch: epoch}).Rewound(4); got != (Position{Offset: 4, LeaderEpoch: want}) {
+			t.Errorf("from epoch %d: %+v", epoch, got)
+		}
+	}
 }
