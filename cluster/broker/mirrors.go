@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/actors/controller"
+	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/machine/meta"
@@ -248,11 +249,16 @@ func firstMirrored(table *placement.Table, partitions []PartitionName) *placemen
 	return nil
 }
 
-// stepToFirstCopied responds to a reader that has begun at offset 0 of an empty partition, whose copy has then begun at a higher offset.
-// It has missed nothing, so it gets the empty batch that it would have read before the trim. OFFSET_OUT_OF_RANGE would stop it, or send
-// it to the end of the log.
+// stepToFirstCopied responds to a task or a sink that has begun at offset 0 of an empty partition, whose copy has then begun at a higher
+// offset. It has missed nothing, so it gets the empty batch that it would have read before the trim.
+//
+// A client keeps fault.OffsetOutOfRange. Its offset 0 may be a checkpoint from the other cluster, which has deleted records that the
+// client has not read.
 func (r *read) stepToFirstCopied(to *FetchedPartition, p FetchPartition, v *segment.View) {
 	if p.From != 0 || v == nil || fault.CodeOf(to.Err) != fault.OffsetOutOfRange {
+		return
+	}
+	if isClient := r.f.Who.Remote != caller.Local("").Remote; isClient {
 		return
 	}
 	start := v.Earliest()

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
@@ -56,7 +57,13 @@ func (m mirrored) change(c meta.MirrorChange) {
 }
 
 func (m mirrored) fetchFrom(offset record.Offset) broker.FetchedPartition {
-	answer, _ := m.fetch(fetching(0, 0, offset))
+	return m.fetchAs(caller.Local("task"), offset)
+}
+
+func (m mirrored) fetchAs(who broker.Who, offset record.Offset) broker.FetchedPartition {
+	f := fetching(0, 0, offset)
+	f.Who = who
+	answer, _ := m.fetch(f)
 	return (<-answer).Partitions[0]
 }
 
@@ -160,8 +167,8 @@ func TestBetweenFenceAndPromotion(t *testing.T) {
 	wantCode(t, "a copy with the right end and an old table", m.copy(21, compacted(t, 21, 0, 1)), fault.ProducerFenced)
 }
 
-// Goal: a reader at offset 0 is led to the first copied offset, and told of any real loss. Method: fetches after the first trim, and after
-// a later one.
+// Goal: a task at offset 0 is led to the first copied offset, and told of any real loss; a client is always told. Method: fetches after the
+// first trim, and after a later one.
 func TestStepToFirstCopied(t *testing.T) {
 	const first = 1 << 33
 	m := startMirrored(t, nil)
@@ -175,6 +182,7 @@ func TestStepToFirstCopied(t *testing.T) {
 	if b := record.Batch(got.Batches[0]); b.Check() != nil || b.Count() != 0 || b.LastOffset() != first-1 || got.LogStart != first {
 		t.Errorf("%s, %v", b, b.Check())
 	}
+	wantCode(t, "a client", m.fetchAs(broker.Who{Remote: "127.0.0.1:5000"}, 0).Err, fault.OffsetOutOfRange)
 	wantCode(t, "an offset from the other cluster", m.fetchFrom(5).Err, fault.OffsetOutOfRange)
 	wantCode(t, "a later trim", m.trimCopy(first+3), fault.None)
 	wantCode(t, "offset 0 then", m.fetchFrom(0).Err, fault.OffsetOutOfRange)

@@ -12,14 +12,18 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/backup"
+	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/clustertest"
+	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -63,29 +67,25 @@ func (s site) runSink(k offsetSink) (progress *runner.Progress, stop func()) {
 	}
 }
 
-// Goal: readers that wait at offset 0 of an empty copy get every record, and report no loss. Method: a consumer, a Kafka consumer that
-// never resets its offset, a queue and a stopped sink have offset 0 before the usual log is copied.
+// Goal: the node's readers that wait at offset 0 of an empty copy get every record, and report no loss. A client with that offset from a
+// checkpoint learns that records are gone. Method: a consumer, a queue and a stopped sink have offset 0 before the usual log is copied;
+// then a Kafka consumer that never resets its offset begins there.
 func TestEarlyReaders(t *testing.T) {
 	s := on(t, clustertest.Start(t, cluster.Config{Kafka: loopback}))
 	p := s.create(1).Partition(0)
-	consumer := s.consumer("t", client.FromEarliest())
+	consumer := s.consumer("t", client.FromOffset(0))
 	queue := s.Client().Queue("t", "q")
 	s.ok(queue.Create(s.ctx, client.QueueConfig{}))
 	s.ok(s.Client().SetGroupOffsets(s.ctx, runner.Group("sink"), client.GroupOffset{TopicPartition: client.TopicPartition{Topic: "t"}}))
 	s.copyUsual(p)
 
-	s.equal("the consumer", s.poll(consumer), usual)
-	var got []record.Offset
+	s.fails("the consumer", errOf(consumer.Poll(s.ctx)), fault.OffsetOutOfRange)
 	kafka := s.kafka(kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().At(0)}}))
-	for len(got) < len(usual) {
-		fetches := kafka.PollFetches(s.ctx)
-		s.ok(fetches.Err())
-		fetches.EachRecord(func(r *kgo.Record) { got = append(got, record.Offset(r.Offset)) })
-	}
-	s.equal("the Kafka consumer", got, usual)
+	s.fails("the Kafka consumer", kafka.PollFetches(s.ctx).Err(), kerr.OffsetOutOfRange)
 
-	for got = nil; len(got) < len(usual); {
+	var got []record.Offset
+	for len(got) < len(usual) {
 		taken, err := queue.Take(s.ctx, 10)
 		s.ok(err, queue.Ack(s.ctx, taken...))
 		for _, r := range taken {
@@ -192,6 +192,28 @@ func tierAndRestore(t *testing.T) {
 	restored.expectUsual("t")
 	restored.readOnly("the restored cluster", errOf(restored.produce("t")))
 	restored.ok(restored.copy(p, restored.attach(p).End, s.batch(end+7)))
+}
+
+// Goal: the copied offsets of a group are restored as its own if their topic is no longer mirrored. Method: restore the topic
+// under another name.
+func TestRestoreCopiedOffsets(t *testing.T) {
+	s := on(t, clustertest.Start(t, cluster.Config{Backup: backup.Config{URL: t.TempDir()}}))
+	p := s.create(1).Partition(0)
+	s.copyUsual(p)
+	groups := runner.MirrorCluster(runner.Attempt{Port: s.port, Task: connect.Task{Connector: "old"}}).(mirror.Provider).MirrorTarget().Groups
+	s.ok(groups.Copy(s.ctx, []mirror.GroupCopy{{Name: "g", Offsets: []mirror.OffsetCopy{{Partition: p, Offset: far, Seen: -1}}}})...)
+	s.ok(errOf(s.Backup(s.ctx, backup.Options{})))
+	s.ok(errOf(s.RestoreTopic(s.ctx, backup.TopicOptions{Topic: "t", As: "u", Groups: true})))
+
+	got, err := broker.Await(s.ctx, func(done func(broker.Committed)) {
+		s.port.Committed(broker.CommittedQuery{Group: "g", Deadline: time.Now().Add(limit)}, done)
+	})
+	s.ok(err, got.Err)
+	found := map[string][]any{}
+	for _, o := range got.Offsets {
+		found[o.Topic] = []any{o.Offset, o.Copied}
+	}
+	s.equal("the offsets", found, map[string][]any{"t": {far, true}, "u": {far, false}})
 }
 
 // Goal: compaction goes over a copy's gaps and empty batches. Method: the usual log, a newer record of its first key, and an hour of fake
