@@ -28,8 +28,7 @@ func (m *Member) openConnect(context.Context) (err error) {
 	m.connect, err = worker.Start(*m.config.Connect, worker.Ports{
 		Self: m.id.member, Shared: hosting.Shared, DataDir: m.dir, System: m.system, Port: m.cluster, Guarded: m.protection.Guard(m.port),
 		Registry: m.schemas.OfOwner, Offer: hosting.Offer, NextTable: m.metadata.NextTable, Define: m.metadata.Define,
-		Shortage: m.memory.Shortage, Schemas: m.schemas.Served,
-		CatchUp: m.metadata.AwaitCurrent,
+		Shortage: m.memory.Shortage, Schemas: m.schemas.Served, CatchUp: m.metadata.AwaitCurrent,
 		OwnerOf: protection.OwnerOf, Allows: m.protection.Allows, LetIn: m.protection.CheckPrincipal, Note: m.protection.Note,
 		Logger: m.config.Logger, Now: m.config.Now, CrashLoop: m.crashLoop, Result: result, SQL: m.SQL, Memory: m.memory.Connectors,
 		Upgraded: m.file.Upgraded(), DiskFree: m.storage.Log.Free,
