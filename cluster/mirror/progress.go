@@ -7,6 +7,8 @@ type Progress struct {
 	Topics []TopicProgress `json:"topics,omitempty"` // a name may repeat, with other partitions
 	// Copied counts what else is kept in step, by kind: "groups", "share groups", "acls", "quotas" and "schemas".
 	Copied map[string]int64 `json:"copied,omitempty"`
+	// FirstRefresh means that the task has not been through the other cluster's topics and groups yet, so some may be lacking.
+	FirstRefresh bool `json:"first_refresh,omitempty"`
 }
 
 // State is the state of some partitions of a topic.
@@ -16,7 +18,7 @@ type State string
 const (
 	StateStopped   State = "stopped"   // until a user acts; Reason says how
 	StateWaiting   State = "waiting"   // for the other cluster or this one; Reason says why
-	StateCopying   State = "copying"   // it has not caught up since the task began
+	StateCopying   State = "copying"   // it has not caught up since the task began, or has fallen behind
 	StateFollowing State = "following" // it has caught up, and gets new records as they come
 	StateReversed  State = "reversed"  // it is promoted, and new records are copied to the other cluster
 	StatePromoted  State = "promoted"

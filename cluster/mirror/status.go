@@ -15,7 +15,7 @@ type Status struct {
 	State State `json:"state"`
 	// Healthy means that there are no Problems.
 	Healthy bool `json:"healthy"`
-	// CaughtUp means that every topic is following, promoted, or reversed without a lag.
+	// CaughtUp means that the first refresh is over, and every topic is following, promoted, or reversed without a lag.
 	CaughtUp bool      `json:"caught_up"`
 	Problems []Problem `json:"problems"` // the gravest first
 

@@ -38,7 +38,7 @@ func (in *Input) problems(topics []topic) []mirror.Problem {
 		}
 	}
 	for _, text := range slices.Compact(slices.Sorted(slices.Values(warnings))) {
-		if !repeats(text, reasons) {
+		if !repeats(text, reasons) && !strings.Contains(text, notCopied(in.Name)) {
 			rest = append(rest, mirror.Problem{Kind: mirror.ProblemWarning, What: text})
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 const (
@@ -21,6 +22,8 @@ const (
 	staleAfter = time.Minute
 	// haltedStaleAfter is that age for partitions that wait or have stopped. Some still see the source, such as behind a transaction.
 	haltedStaleAfter = 3 * time.Second
+	// behindAfter is the lag at which partitions that had caught up count as copying again.
+	behindAfter = 10 * time.Second
 	// maxLeft keeps a gain close to zero from becoming a time.
 	maxLeft = 365 * 24 * time.Hour
 )
@@ -34,6 +37,8 @@ type Input struct {
 	Topics []mirror.Topic // that it has created
 	Tasks  []Task
 	Stored []mirror.TopicProgress // see mirror.LastKnown
+	// Missed has the offsets that promoted topics have missed, which no task reports.
+	Missed map[record.TopicID]int64
 
 	Warnings []string // about the mirror as a whole
 	// Hidden reports whether the caller may not describe a topic. It may be nil.
@@ -86,7 +91,8 @@ func Sum(in Input) mirror.Status {
 			s.Topics = append(s.Topics, t.TopicStatus)
 		}
 	}
-	s.CaughtUp = s.CaughtUp && in.ownState(true) == mirror.StatePromoted
+	unsettled := func(t Task) bool { return t.Failed || t.Report == nil || t.Report.FirstRefresh }
+	s.CaughtUp = s.CaughtUp && in.Halted == "" && !slices.ContainsFunc(in.Tasks, unsettled)
 	s.Figures, s.LagUnknown = total(topics)
 	s.Problems = in.problems(topics)
 	s.Healthy = len(s.Problems) == 0
@@ -160,6 +166,7 @@ func (in *Input) measure(t *topic, is mirror.Topic, rows []mirror.TopicProgress,
 			t.Cut = append(t.Cut, int64(end))
 		}
 		if !p.Reverse {
+			t.Missed = in.Missed[is.ID]
 			return
 		}
 	}
@@ -199,6 +206,9 @@ func join(rows []mirror.TopicProgress, now time.Time) (sum mirror.TopicProgress,
 		caughtUp := row.State == mirror.StateFollowing || row.State == mirror.StateReversed
 		if caughtUp && !row.Checked.IsZero() && isStale(row, now) {
 			row.State, row.Reason = mirror.StateWaiting, "its task has not seen the source for over a minute"
+		}
+		if fellBehind := row.LagRecords > 0 && row.LagMs > behindAfter.Milliseconds(); fellBehind && row.State == mirror.StateFollowing {
+			row.State = mirror.StateCopying
 		}
 		if i == 0 || graver(sum.State, row.State) != sum.State {
 			sum.State, sum.Reason = row.State, row.Reason

@@ -96,6 +96,12 @@ var sums = []struct {
 		Progress: mirror.Progress{Topics: []mirror.TopicProgress{row("a", 2, copying, 100), row("b", 1, copying, 50)}},
 		Gains:    map[string]float64{"a": 20, "b": -5},
 	}}}}, "copying lag=150 50% left=10000ms | a copying lag=100 50% left=5000ms | b copying lag=50 50%"},
+	{"it falls behind", Input{Topics: onlyA, Tasks: []Task{running(
+		row("a", 2, following, 50, func(r *mirror.TopicProgress) { r.LagMs = 60_000 }),
+	)}}, "copying lag=50 75% | a copying lag=50 75%"},
+	{"more topics may come", Input{Topics: onlyA, Tasks: []Task{{Report: &Report{
+		Progress: mirror.Progress{Topics: []mirror.TopicProgress{row("a", 2, following, 0)}, FirstRefresh: true},
+	}}}}, "following lag=0 100% | a following lag=0 100%"},
 	{"a new partition is not reported yet", Input{Topics: onlyA, Tasks: []Task{running(row("a", 1, following, 0))}},
 		"waiting lag=? | a waiting lag=? | [waiting] topic a is waiting: no running task reports 1 partition"},
 	{"a failed task", Input{Topics: onlyA, Stored: lastKnown, Tasks: []Task{running(row("a", 1, following, 5)), {Trouble: "x", Failed: true}}},

@@ -2,6 +2,7 @@ package mirrorstatus
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/mirror"
@@ -33,6 +34,26 @@ func (r *Report) Lag(now time.Time) (lag int64) {
 		lag += t.LagRecords
 	}
 	return lag
+}
+
+// Warnings returns the task's warning of topics that are not copied until a user acts: those that have stopped, and those that cannot
+// even be created. It is for the views of connectors, which show no topics.
+func (r *Report) Warnings(mirrorName string, exists func(topic string) bool) []string {
+	var names []string
+	for _, t := range r.Topics {
+		if t.State == mirror.StateStopped || t.State == mirror.StateWaiting && !exists(t.Name) {
+			names = append(names, t.Name)
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	slices.Sort(names)
+	return []string{named("topic", slices.Compact(names), 0) + notCopied(mirrorName)}
+}
+
+func notCopied(mirrorName string) string {
+	return ": not copied; `millstream mirror status " + mirrorName + "` says why"
 }
 
 // Tracker follows the progress of one task attempt. The zero value is ready.
