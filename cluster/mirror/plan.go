@@ -15,6 +15,8 @@ type PlannedTopic struct {
 	Partitions int    `json:"partitions"`
 	Offsets    int64  `json:"offsets"`
 	Bytes      int64  `json:"bytes"` // of one replica; -1 if the other cluster does not tell
+
+	Validates bool `json:"-"` // it has schema id validation
 }
 
 // Finding is something that cannot be carried over as it is.

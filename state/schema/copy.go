@@ -30,6 +30,8 @@ type Snapshot struct {
 	Removed  []Version        // known to be permanently deleted; only Subject and Number count
 	Levels   map[string]Level // by subject, or Global; empty for a subject without its own. The level of any other subject stays.
 	Highest  ID               // of all that it is known to have assigned
+
+	Conflicts []string // reasons not to copy it that its reader has found
 }
 
 // Comparison says how a registry differs from a Snapshot, even after Copy. Its versions are sorted by subject and number.
@@ -72,6 +74,7 @@ func (r *Registry) Copy(mirror string, incarnation uint64, from Snapshot, keeps 
 	begun := known && was.Incarnation == incarnation
 	next := Mirroring{Mirror: mirror, Incarnation: incarnation, Origin: from.Origin, Position: from.Position, Released: begun && was.Released}
 	c := copying{r: r, from: from, keeps: keeps, onlyAdds: next.Released, count: r.count, bytes: r.bytes}
+	c.Conflicts = slices.Clone(from.Conflicts)
 	c.checkOtherMirrors(mirror)
 	c.copyVersions()
 	c.remove(c.reviewOwn())

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
@@ -45,6 +46,9 @@ func tryCopy(ctx context.Context, env *site.Env, from source, turn settingsTurn)
 	target := env.Target.Schemas
 	here, c, err := readBoth(ctx, target, from, turn)
 	if err != nil || c.Origin == "" {
+		return copied{c, here}, err
+	}
+	if err := addContextConflict(ctx, env, c); err != nil {
 		return copied{c, here}, err
 	}
 	found, err := target.Copy(ctx, here.Revision, c.Snapshot)
@@ -90,11 +94,15 @@ func removeAbsent(ctx context.Context, target mirror.Schemas, from source, c *co
 }
 
 // conflictRemedy is conditional, since another mirror or the size of the registry can be the conflict too.
-func conflictRemedy(name string, here mirror.SchemaState) string {
+func conflictRemedy(name, conflict string, here mirror.SchemaState) string {
 	const (
 		condition  = "if a version here is in the way and no record needs it"
 		deleteHere = "delete it with `millstream schema delete`, and again with --permanent"
 	)
+	if strings.HasPrefix(conflict, contextConflict) {
+		return fmt.Sprintf("leave them out with `millstream mirror alter %s --exclude RE`; if they use the default context, or all readers "+
+			"keep the other registry, %s", name, uncheck)
+	}
 	if here.Origin == "" || here.Released {
 		return condition + ", " + deleteHere
 	}
@@ -102,12 +110,22 @@ func conflictRemedy(name string, here mirror.SchemaState) string {
 }
 
 func conflictError(name, conflict string, here mirror.SchemaState) error {
-	return fmt.Errorf("the two schema registries conflict: %s; %s", conflict, conflictRemedy(name, here))
+	return fmt.Errorf("the two schema registries conflict: %s; %s", conflict, conflictRemedy(name, conflict, here))
 }
 
 // holdsRecords reports whether records wait after an error. Most clusters with ACLs have no registry, and cannot say so.
 func holdsRecords(err error, here mirror.SchemaState) bool {
 	return err != nil && (!errors.Is(err, errUndisclosed) || here.Origin != "")
+}
+
+// reviewRecords names the topics that need schemas that a copy lacks. The samples must have been taken before the copy.
+func (c copied) reviewRecords(s *samples, topics []mirror.Topic) {
+	if c.Origin == "" && c.here.Origin != "" { // the other registry is gone, and its schemas have stayed
+		return
+	}
+	if s.review(c.content); c.Origin == "" {
+		c.omitted.addValidating(topics)
+	}
 }
 
 // allPromoted reports whether the mirror has no use for new schemas. A mirror without topics has just begun.

@@ -8,8 +8,9 @@
 // share a registry. Package schema decides what is written, and keeps the registry read-only meanwhile.
 //
 // Invariants:
-//   - Await returns nil only if the other registry had no schema at fetchedAt that a later copy would add. A large registry behind
-//     REST is only asked for the next IDs, so a schema that skips those is found at the next refresh.
+//   - Await returns nil only if the other registry had no schema at fetchedAt that a later copy would add. Behind REST, a schema
+//     whose ID is out of sequence is found only at the next refresh, and is then named in a warning.
+//   - Records wait while a context has a subject of a mirrored topic under an ID that would mean something else here.
 //   - A version is removed only when the other registry confirms that it is gone. Its absence from a listing is not enough.
 //   - Whatever is not copied is named in a warning, except modes, which a move changes on purpose.
 //

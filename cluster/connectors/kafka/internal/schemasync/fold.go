@@ -26,6 +26,7 @@ type rowKey struct {
 type keyState struct {
 	bytes   int // 0 after a tombstone
 	omitted []omission
+	meaning *meaning // of a version in a context
 }
 
 // The kinds of records that are copied.
@@ -49,6 +50,7 @@ func (f *fold) apply(r *record.Record) {
 		Seq     *record.Offset
 	}
 	var value struct {
+		schema.Schema
 		ID, HighestID schema.ID
 		extras
 	}
@@ -74,11 +76,15 @@ func (f *fold) apply(r *record.Record) {
 	}
 	// Redpanda's writers name the offset that they expect. One that gets another has lost, and tries again with the next ID.
 	lostRace := key.Seq != nil && *key.Seq != r.Offset && r.Value != nil
-	state := keyState{len(r.Value), value.omitted()}
+	state := keyState{bytes: len(r.Value), omitted: value.omitted()}
 	switch {
 	case err != nil || lostRace:
 	case inContext(key.Subject):
-		f.set(rowKey{key.Kind, place{key.Subject, key.Version}}, keyState{min(1, state.bytes), []omission{omitContext}})
+		state = keyState{bytes: min(1, state.bytes), omitted: []omission{omitContext}}
+		if key.Kind == kindSchema && r.Value != nil {
+			state.meaning = new(meaningOf(value.ID, value.Schema))
+		}
+		f.set(rowKey{key.Kind, place{key.Subject, key.Version}}, state)
 		return
 	case f.registry.Apply(schema.Row{Key: r.Key, Value: r.Value}) == nil:
 		f.set(rowKey{key.Kind, place{key.Subject, key.Version}}, state)
@@ -119,6 +125,9 @@ func (f *fold) content() *content {
 	for key, state := range f.keys {
 		if state.bytes > 0 {
 			c.omitted.addSubject(key.subject, state.omitted...)
+		}
+		if state.meaning != nil {
+			c.inContexts = append(c.inContexts, contextVersion{key.subject, *state.meaning})
 		}
 		if (key.kind == kindConfig || state.bytes > 0) && !inContext(key.subject) {
 			f.addLevel(c, key.subject)

@@ -29,8 +29,10 @@ var (
 // follower is the copy of the first task. At each refresh it compares everything. In between it copies only when a schema is new.
 type follower struct {
 	*Syncer
-	from   source
-	parsed parseCheck
+	from    source
+	parsed  parseCheck
+	samples samples
+	late    lateness
 
 	idle     bool               // all topics are promoted
 	here     mirror.SchemaState // after the last copy
@@ -87,7 +89,7 @@ func (f *follower) round(ctx context.Context) {
 	if f.idle = allPromoted(topics); f.idle {
 		next.warnings = f.afterPromotion(ctx, topics)
 	} else {
-		f.copy(ctx, due, next)
+		f.copy(ctx, due, topics, next)
 	}
 	if due && next.err == nil {
 		f.refresh = f.env.Task.Now().Add(max(f.env.Task.Config.Duration(site.KeyRefresh), time.Duration(f.requests)*perRequest))
@@ -97,29 +99,37 @@ func (f *follower) round(ctx context.Context) {
 	}
 }
 
-func (f *follower) copy(ctx context.Context, due bool, next *status) {
+func (f *follower) copy(ctx context.Context, due bool, topics []mirror.Topic, next *status) {
 	var turn settingsTurn
 	if due {
 		turn = refreshTurn
+	}
+	if due && f.status.Load().err == nil { // while records wait, there are no new ones
+		f.samples.takeCopies(ctx, f.env)
 	}
 	result, err := copyOnce(ctx, f.env, f.from, turn)
 	if f.here = result.here; result.content != nil {
 		f.requests = result.requests
 	}
-	switch {
-	case holdsRecords(err, f.here):
+	if holdsRecords(err, f.here) {
 		next.err, next.warnings = err, []string{waitError(err).Error()}
 		return
+	}
+	result.reviewRecords(&f.samples, topics)
+	switch {
 	case err != nil:
-		next.warnings = []string{fmt.Sprintf("schemas: none are copied, since %v; if it has no registry, set %s=false", err, keyEnabled)}
+		next.warnings = append(result.omitted.warnings(),
+			fmt.Sprintf("schemas: none are copied, since %v; if it has no registry, set %s=false", err, keyEnabled))
 		return
 	case result.Origin == "" && f.here.Origin != "":
 		next.warnings = []string{"schemas: the other cluster no longer has the topic " + registryTopic + ", and the copied schemas stay; " +
 			"if its registry has moved, set " + keyURL}
 		return
 	case result.Origin == "":
+		next.warnings = result.omitted.warnings()
 		return
 	}
+	f.late.note(result.content, result.here, f.env.Task.Now())
 	f.here.Origin, f.here.Position, f.here.Stopped = result.Origin, result.Position, ""
 	limited, cancel := context.WithTimeout(ctx, min(parseTime, turn.time))
 	defer cancel()

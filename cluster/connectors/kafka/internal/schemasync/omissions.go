@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/state/schema"
 )
 
@@ -14,7 +15,15 @@ import (
 type omission uint8
 
 const (
-	omitContext omission = iota
+	omitRegistry omission = iota
+	omitUnknownID
+	omitContextID
+	omitGUID
+	omitUnsampled
+	omitValidation
+	omitLate
+	omitUnreadContexts
+	omitContext
 	omitHidden
 	omitMalformed
 	omitRules
@@ -28,8 +37,44 @@ const (
 	omitKept
 )
 
+const uncheck = "add them to " + keyUnchecked
+
 // omissionTexts has a finding for each omission. The names follow What.
 var omissionTexts = [...]mirror.Finding{
+	omitRegistry: {
+		What:   "no registry is copied, and records of these topics seem to have schema ids, which mean other schemas here or none",
+		Remedy: "set " + keyURL + " (--registry); if they are no ids, or all readers keep the other registry, " + uncheck, Blocks: true,
+	},
+	omitUnknownID: {
+		What: "records of these topics seem to have schema ids that the other registry does not list, so they cannot be decoded here, " +
+			"or will be with a wrong schema",
+		Remedy: "check that it is their registry, and that the mirror's user may read all subjects; if a schema was deleted, import it " +
+			"there with its id; if they are no ids, or nobody reads those records, " + uncheck, Blocks: true,
+	},
+	omitContextID: {
+		What:   "records of these topics have schema ids that may belong to a context, and would be decoded with a wrong schema here",
+		Remedy: "leave the topics out; if they use the default context, or all readers keep the other registry, " + uncheck, Blocks: true,
+	},
+	omitGUID: {
+		What:   "records of these topics name their schemas by a GUID in a header, which this registry cannot look up",
+		Remedy: "leave their readers on the other registry, and " + uncheck, Blocks: true,
+	},
+	omitUnsampled: {
+		What:   "no records of these topics could be read in time, so their schema ids are not checked",
+		Remedy: "the running mirror checks them: see `millstream mirror status`",
+	},
+	omitValidation: {
+		What:   "no schemas are copied, and these topics validate schema ids, so they will reject every record after the promotion",
+		Remedy: "copy the schemas with " + keyEnabled + "=true and, for a hosted registry, " + keyURL + "; or import them with their ids",
+	},
+	omitLate: {
+		What:   "these schemas have ids out of sequence, and may have been copied after their first records",
+		Remedy: "check whether a reader here has skipped records with an unknown id; this warning ends after an hour",
+	},
+	omitUnreadContexts: {
+		What:   "the other registry's contexts cannot be read, so it is unknown whether ids mean other schemas here",
+		Remedy: "allow the mirror's user there to list contexts and their schemas",
+	},
 	omitContext: {
 		What: "schemas in contexts are not copied, and their ids may mean other schemas here", Blocks: true,
 		Remedy: "leave the clients of these on the other registry, and do not decode their topics with SQL or connectors here",
@@ -97,6 +142,15 @@ func (o omissions) addSubject(subject string, kinds ...omission) {
 func (o omissions) addVersions(kind omission, versions []schema.Version) {
 	for _, v := range versions {
 		o.add(kind, versionName(v))
+	}
+}
+
+// addValidating names the mirrored topics that validate schema IDs. It is for a mirror that copies no schema.
+func (o omissions) addValidating(topics []mirror.Topic) {
+	for _, t := range topics {
+		if t.Mirrored() && (t.Settings[config.KeyKeyValidation] == "true" || t.Settings[config.KeyValueValidation] == "true") {
+			o.add(omitValidation, t.Name)
+		}
 	}
 }
 

@@ -21,9 +21,10 @@ const forcedTimeout = 5 * time.Second
 // countKey is the key of the schemas in Plan.Copied and Progress.Copied, which count versions.
 const countKey = "schemas"
 
-// Plan adds the schemas to a dry run. Whatever would keep them from being copied is a finding, and no error.
+// Plan adds the schemas to a dry run that has its topics. Whatever would keep them from being copied is a finding, and no error.
 func Plan(ctx context.Context, env *site.Env, plan *mirror.Plan) error {
 	if !env.Task.Config.Bool(keyEnabled) {
+		planWithout(plan, omissions{})
 		return nil
 	}
 	from, err := newSource(env)
@@ -34,20 +35,30 @@ func Plan(ctx context.Context, env *site.Env, plan *mirror.Plan) error {
 	stops := func(what, remedy string, blocks bool) {
 		plan.Findings = append(plan.Findings, mirror.Finding{Subject: findingSubject, What: what, Remedy: remedy, Blocks: blocks})
 	}
+	sampled, unread := sampleSource(ctx, env, plan.Topics)
 	here, c, err := readBoth(ctx, env.Target.Schemas, from, planTurn)
+	if err == nil {
+		err = addContextConflict(ctx, env, c)
+	}
 	if err != nil {
 		stops(err.Error(), withoutSchemas, holdsRecords(err, here))
+	}
+	if holdsRecords(err, here) {
 		return ctx.Err()
 	}
-	if c.Origin == "" {
-		return nil
+	for _, name := range unread {
+		c.omitted.add(omitUnsampled, name)
+	}
+	if sampled.review(c); c.Origin == "" {
+		planWithout(plan, c.omitted)
+		return ctx.Err()
 	}
 	found, err := env.Target.Schemas.Compare(ctx, c.Snapshot)
 	if err != nil {
 		stops(err.Error(), withoutSchemas, true)
 	}
 	for _, conflict := range found.Conflicts {
-		stops("no schema and no record would be copied: "+conflict, conflictRemedy(env.Task.Connector, here)+"; "+withoutSchemas, true)
+		stops("no schema and no record would be copied: "+conflict, conflictRemedy(env.Task.Connector, conflict, here)+"; "+withoutSchemas, true)
 	}
 	c.omitted.addDifferences(found, c.Snapshot)
 	new(parseCheck).run(ctx, env.Target.Schemas.Languages(), c)
@@ -56,19 +67,39 @@ func Plan(ctx context.Context, env *site.Env, plan *mirror.Plan) error {
 	return ctx.Err()
 }
 
+// planWithout ends the dry run of a mirror that would copy no schema.
+func planWithout(plan *mirror.Plan, omitted omissions) {
+	for _, t := range plan.Topics {
+		if t.Validates {
+			omitted.add(omitValidation, t.Name)
+		}
+	}
+	plan.Findings = append(plan.Findings, omitted.findings(namesInPlan)...)
+}
+
 // Finish copies the schemas once more, before topics become writable. If no mirrored topic will remain, which last says, the
 // registry becomes this cluster's own. With force, a failure to copy is a warning. It may be repeated.
 func Finish(ctx context.Context, env *site.Env, last, force bool) (warnings []string, err error) {
-	name := env.Task.Connector
-	if env.Task.Config.Bool(keyEnabled) && !allPromoted(env.Target.Logs.Topics()) {
+	name, topics := env.Task.Connector, env.Target.Logs.Topics()
+	switch {
+	case allPromoted(topics) || env.Task.Config[keyEnabled] == "": // a removed mirror has no settings
+	case !env.Task.Config.Bool(keyEnabled):
+		omitted := omissions{}
+		omitted.addValidating(topics)
+		warnings = omitted.warnings()
+	default:
+		var sampled samples
+		sampled.takeCopies(ctx, env)
 		result, err := lastCopy(ctx, env, force)
 		switch {
 		case holdsRecords(err, result.here) && !force:
 			return nil, fmt.Errorf("copy the schemas: %w; to promote without the newest schemas, use --force", err)
 		case err != nil && (env.Source != nil || result.here.Origin != ""):
 			warnings = append(warnings, fmt.Sprintf("schemas: the newest may be missing, and this registry may assign their ids: %v", err))
-		case err == nil:
-			warnings = result.omitted.warnings()
+		}
+		if !holdsRecords(err, result.here) {
+			result.reviewRecords(&sampled, topics)
+			warnings = append(warnings, result.omitted.warnings()...)
 		}
 		if copies := result.here.Origin != "" || result.content != nil && result.Origin != ""; copies && !last && !result.here.Released {
 			warnings = append(warnings, fmt.Sprintf("schemas: this registry stays read-only until all topics of the mirror %s are promoted; "+

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"math"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -24,6 +25,8 @@ const (
 	probedIDs = 2
 	// mostConfirmed bounds the requests that confirm deletions in one refresh.
 	mostConfirmed = 100
+	// mostContexts bounds the contexts that are listed.
+	mostContexts = 100
 )
 
 // restSource reads a registry through Confluent's API, which has no feed of changes. A position is the highest ID ever listed.
@@ -33,10 +36,14 @@ type restSource struct {
 
 	unpaged bool // it has no route /schemas
 	large   bool
+	deleted map[place]bool // softly, at the last read
 
 	lastSubject string                // whose settings were read
 	settings    map[string][]omission // of the subjects whose settings were read, and of schema.Global
-	contexts    []string
+
+	// The contexts other than the default one, as they were last read.
+	contexts   []string
+	inContexts []contextVersion
 }
 
 func newRESTSource(t connect.Task) (source, error) {
@@ -71,10 +78,9 @@ func (s *restSource) endsAt(ctx context.Context, id int64) bool {
 // list returns all versions. After it, unless unpaged is set, soft-deleted ones may lack their flag.
 func (s *restSource) list(ctx context.Context, here mirror.SchemaState) (l *listing, err error) {
 	if !s.unpaged {
-		l, err = s.client.page(ctx, true, here)
+		l, err = s.client.page(ctx, "deleted=true", here)
 	}
-	noRoute := slices.Contains([]int{http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented}, statusOf(err))
-	if s.unpaged || noRoute {
+	if s.unpaged || lacksRoute(err) {
 		l, err = s.client.walk(ctx, here)
 		s.unpaged = s.unpaged || err == nil
 	}
@@ -85,21 +91,70 @@ func (s *restSource) list(ctx context.Context, here mirror.SchemaState) (l *list
 }
 
 func (s *restSource) read(ctx context.Context, here mirror.SchemaState) (*content, error) {
-	before := s.client.requests.Load()
+	before, wasLarge := s.client.requests.Load(), s.large
 	l, err := s.list(ctx, here)
 	if err == nil && !s.unpaged {
-		err = s.client.markDeleted(ctx, l, here)
+		err = s.markDeleted(ctx, l, here)
 	}
 	if err != nil {
 		return nil, err
 	}
 	c := s.contentOf(l, here)
-	c.requests = int(s.client.requests.Load() - before)
+	if err := s.readContexts(ctx, here); err != nil {
+		c.omitted.add(omitUnreadContexts, err.Error())
+	}
+	for _, name := range s.contexts {
+		c.omitted.addSubject(name, omitContext)
+	}
+	for _, v := range s.inContexts {
+		c.omitted.addSubject(v.subject, omitContext)
+	}
+	c.inContexts = append(c.inContexts, s.inContexts...)
+	c.hosted, c.probed, c.requests = true, wasLarge, int(s.client.requests.Load()-before)
 	return c, nil
+}
+
+func lacksRoute(err error) bool {
+	return slices.Contains([]int{http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented}, statusOf(err))
+}
+
+// readContexts lists each context, since /schemas may have only the default one. After an error the versions that it knows stay.
+func (s *restSource) readContexts(ctx context.Context, here mirror.SchemaState) error {
+	var names []string
+	if _, err := s.client.get(ctx, "/contexts", &names); err != nil && !lacksRoute(err) {
+		return err
+	}
+	s.contexts = nil
+	for _, name := range names {
+		if name = strings.Trim(name, ":"); name == "." {
+			continue
+		}
+		if len(s.contexts) == mostContexts {
+			return fmt.Errorf("it has more than %d", mostContexts)
+		}
+		s.contexts = append(s.contexts, ":"+name+":")
+	}
+	if s.unpaged { // its listing of subjects has all contexts
+		return nil
+	}
+	var found []contextVersion
+	for _, name := range s.contexts {
+		l, err := s.client.page(ctx, "deleted=true&subjectPrefix="+url.QueryEscape(name), here)
+		if err != nil {
+			return err
+		}
+		found = append(found, l.inContexts()...)
+		if err := checkSize(len(found), 0, here); err != nil {
+			return err
+		}
+	}
+	s.inContexts = found
+	return nil
 }
 
 func (s *restSource) contentOf(l *listing, here mirror.SchemaState) *content {
 	c := &content{Snapshot: schema.Snapshot{Origin: s.origin, Levels: map[string]schema.Level{}}, omitted: omissions{}}
+	c.inContexts = l.inContexts()
 	for _, v := range l.versions {
 		if inContext(v.Subject) {
 			c.omitted.addSubject(v.Subject, omitContext)
@@ -127,18 +182,9 @@ func (s *restSource) readSettings(ctx context.Context, c *content, most int) {
 	maps.DeleteFunc(s.settings, func(subject string, _ []omission) bool { return subject != schema.Global && !subjects[subject] })
 	if most > 0 {
 		s.readLevels(ctx, c, append([]string{schema.Global}, s.turn(slices.Sorted(maps.Keys(subjects)), most)...))
-		var contexts []string
-		if _, err := s.client.get(ctx, "/contexts", &contexts); err == nil { // a registry without the route has none
-			s.contexts = contexts[:min(len(contexts), mostSkipped)]
-		}
 	}
 	for subject, kinds := range s.settings {
 		c.omitted.addSubject(subject, kinds...)
-	}
-	for _, name := range s.contexts {
-		if name != "." {
-			c.omitted.addSubject(":"+name+":", omitContext)
-		}
 	}
 	c.requests += int(s.client.requests.Load() - before)
 }
@@ -191,20 +237,24 @@ func (s *restSource) readLevels(ctx context.Context, c *content, subjects []stri
 	}
 }
 
-// removed asks for each version, because a listing also lacks what the user may not read. A registry without any schema has more
-// likely lost its data, unless the versions were soft-deleted before.
+// removed asks for each version, because a listing also lacks what the user may not read. A registry that then lacks even a version that
+// it has just listed, or has none, has more likely lost its data. Only versions that were soft-deleted before go in that case.
 func (s *restSource) removed(ctx context.Context, c *content, absent []schema.Version) (removed []schema.Version) {
+	ask := func(ctx context.Context, v schema.Version) error {
+		_, err := s.client.get(ctx, fmt.Sprintf("/subjects/%s/versions/%d?deleted=true", escaped(v.Subject), v.Number), new(json.RawMessage))
+		return err
+	}
 	absent = absent[:min(len(absent), mostConfirmed)]
 	gone := make([]bool, len(absent))
 	_ = each(ctx, len(absent), func(ctx context.Context, i int) error { // a version with any other error stays
 		if v := absent[i]; v.Deleted || len(c.Versions) > 0 {
-			_, err := s.client.get(ctx, fmt.Sprintf("/subjects/%s/versions/%d?deleted=true", escaped(v.Subject), v.Number), new(json.RawMessage))
-			gone[i] = statusOf(err) == http.StatusNotFound
+			gone[i] = statusOf(ask(ctx, v)) == http.StatusNotFound
 		}
 		return nil
 	})
+	hasData := slices.Contains(gone, true) && len(c.Versions) > 0 && ask(ctx, c.Versions[0]) == nil
 	for i, v := range absent {
-		if gone[i] {
+		if gone[i] && (v.Deleted || hasData) {
 			removed = append(removed, v)
 		}
 	}

@@ -39,16 +39,25 @@ func (l *listing) add(v restVersion) bool {
 	return !known
 }
 
+func (l *listing) inContexts() (all []contextVersion) {
+	for _, v := range l.versions {
+		if inContext(v.Subject) {
+			all = append(all, contextVersion{v.Subject, meaningOf(v.ID, v.Schema)})
+		}
+	}
+	return all
+}
+
 func (v restVersion) isWhole() bool {
 	return v.Subject != "" && v.Number > 0 && v.ID >= 0 && v.Text != ""
 }
 
 // page lists versions by pages. A registry may cut a page short, or ignore the offset, so only a page with nothing new is the last.
-func (c *restClient) page(ctx context.Context, alsoDeleted bool, here mirror.SchemaState) (*listing, error) {
+func (c *restClient) page(ctx context.Context, query string, here mirror.SchemaState) (*listing, error) {
 	l := &listing{versions: map[place]restVersion{}}
 	for offset := 0; ; {
 		var page []restVersion
-		bytes, err := c.get(ctx, fmt.Sprintf("/schemas?deleted=%t&offset=%d&limit=%d", alsoDeleted, offset, pageSize), &page)
+		bytes, err := c.get(ctx, fmt.Sprintf("/schemas?%s&offset=%d&limit=%d", query, offset, pageSize), &page)
 		if err != nil {
 			return nil, err
 		}
@@ -69,19 +78,34 @@ func (c *restClient) page(ctx context.Context, alsoDeleted bool, here mirror.Sch
 	}
 }
 
-// markDeleted finds the soft-deleted versions by a second listing, since not every registry flags them.
-func (c *restClient) markDeleted(ctx context.Context, all *listing, here mirror.SchemaState) error {
-	live, err := c.page(ctx, false, here)
+// markDeleted finds the soft-deleted versions by a second listing, since not every registry flags them. That also lacks what was hidden
+// or lost after the first, so a new deletion is confirmed by a third.
+func (s *restSource) markDeleted(ctx context.Context, all *listing, here mirror.SchemaState) error {
+	live, err := s.client.page(ctx, "deleted=false", here)
 	if err != nil {
 		return err
 	}
+	deleted, later := map[place]bool{}, (*listing)(nil)
 	for p, v := range all.versions {
-		v.Deleted = true
-		all.versions[p] = v
+		if _, isLive := live.versions[p]; isLive {
+			continue
+		}
+		if later == nil && !s.deleted[p] {
+			if later, err = s.client.page(ctx, "deleted=true", here); err != nil {
+				return err
+			}
+		}
+		if s.deleted[p] || later.versions[p].ID == v.ID && later.versions[p].isWhole() {
+			v.Deleted, deleted[p] = true, true
+			all.versions[p] = v
+		} else {
+			delete(all.versions, p)
+		}
 	}
 	for _, v := range live.versions {
 		all.add(v)
 	}
+	s.deleted = deleted
 	return nil
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/sitetest"
 	"github.com/millstream-io/millstream/state/schema"
+	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -32,6 +33,9 @@ type hosted struct {
 	unpaged  bool
 	status   int // of every response, unless it is 0
 	paths    []string
+
+	hidesContexts bool
+	losesAt       int // it loses everything when it has had this many requests, unless that is 0
 }
 
 func (w *world) host(h *hosted) *hosted {
@@ -58,7 +62,9 @@ func (h *hosted) add(subject string, n, id int, doc string) {
 func (h *hosted) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.paths = append(h.paths, r.URL.Path)
+	if h.paths = append(h.paths, r.URL.Path); len(h.paths) == h.losesAt {
+		h.versions = nil
+	}
 	path := strings.Split(strings.TrimPrefix(r.URL.EscapedPath(), "/api/"), "/")
 	status, body := http.StatusOK, h.respond(path, r)
 	switch {
@@ -66,7 +72,7 @@ func (h *hosted) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		status = http.StatusUnauthorized
 	case h.status != 0:
 		status = h.status
-	case len(path) > 1 && path[1] == h.hidden:
+	case len(path) > 1 && path[1] == h.hidden, path[0] == "contexts" && h.hidesContexts:
 		status = http.StatusForbidden
 	case body == nil:
 		status = http.StatusNotFound
@@ -82,6 +88,9 @@ func (h *hosted) respond(path []string, r *http.Request) any {
 	var shown []schema.Version
 	for _, v := range h.versions {
 		ofPath := path[0] != "subjects" || len(path) == 1 || path[1] == escaped(v.Subject)
+		if prefix := r.FormValue("subjectPrefix"); path[0] == "schemas" { // which lists one context
+			ofPath = strings.HasPrefix(v.Subject, prefix) && inContext(v.Subject) == inContext(prefix)
+		}
 		if ofPath && v.Subject != h.hidden && (!v.Deleted || r.FormValue("deleted") == "true" || path[0] == "schemas" && len(path) > 1) {
 			v.Deleted = false
 			shown = append(shown, v)
@@ -113,6 +122,7 @@ func (h *hosted) respond(path []string, r *http.Request) any {
 // Goal: a hosted registry is copied and followed, with or without the route /schemas, and only what it has deleted goes. Method: it
 // soft-deletes, deletes, hides a subject, and at last loses everything.
 func TestHostedRegistry(t *testing.T) {
+	integration.Slow(t)
 	for name, unpaged := range map[string]bool{"pages": false, "subjects": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -142,6 +152,34 @@ func TestHostedRegistry(t *testing.T) {
 	}
 }
 
+// Goal: a registry that loses its data in the middle of a read deletes nothing here, not even softly. Method: the loss comes at each
+// request of a copy in turn, and another copy follows.
+func TestLossDuringARead(t *testing.T) {
+	for _, unpaged := range []bool{false, true} {
+		w := newWorld(t)
+		h := w.host(&hosted{unpaged: unpaged})
+		env := w.env(0, 1)
+		from, err := newSource(env)
+		sitetest.Must(t, err)
+		t.Cleanup(from.close)
+		copyAll := func() {
+			_, err := copyOnce(t.Context(), env, from, settingsTurn{})
+			sitetest.Must(t, err)
+		}
+		for at := 1; at <= 14; at++ {
+			h.change(func() { h.versions, h.losesAt = nil, 0 })
+			for id, subject := range []string{"a", "b", "c"} {
+				h.add(subject, 1, id+1, subject)
+			}
+			copyAll()
+			h.change(func() { h.paths, h.losesAt = nil, at })
+			copyAll()
+			copyAll()
+			w.is(fmt.Sprint(at, " ", w.here()), fmt.Sprint(at, " a/1=1 b/1=2 c/1=3"))
+		}
+	}
+}
+
 // Goal: records wait for a new schema, and a large registry is not listed for that while it has none. Method: a refresh that never
 // comes, and the paths that the second task requests.
 func TestAwaitOfHostedRegistry(t *testing.T) {
@@ -168,6 +206,7 @@ func TestAwaitOfHostedRegistry(t *testing.T) {
 // Goal: while the registry fails, records wait and a warning says why, without a secret; a promotion needs force. Method: statuses,
 // whose bodies repeat the token.
 func TestFailingRegistryHoldsRecords(t *testing.T) {
+	integration.Slow(t)
 	w := newWorld(t)
 	h := w.host(&hosted{})
 	h.add("a", 1, 1, "1")
@@ -234,6 +273,7 @@ func TestValidate(t *testing.T) {
 		{connect.Config{keyURL: "https://registry.example/path", prefix + "username": "u", prefix + "password": "hush"}, ""},
 		{connect.Config{keyEnabled: "false", "source.topics": registryTopic}, ""},
 		{connect.Config{"source.topics": "a," + registryTopic}, "source.topics"},
+		{connect.Config{keyUnchecked: "("}, keyUnchecked},
 		{connect.Config{keyURL: "registry.example:8081"}, keyURL},
 		{connect.Config{keyURL: "https://u:hush@registry.example"}, keyURL},
 		{connect.Config{keyURL: "https://registry.example?key=hush"}, keyURL},

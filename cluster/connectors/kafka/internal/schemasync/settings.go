@@ -4,12 +4,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/connectors/web"
+	"github.com/millstream-io/millstream/proto/pattern"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
 const (
-	keyEnabled = "sync.schemas.enabled"
+	keyEnabled   = "sync.schemas.enabled"
+	keyUnchecked = "sync.schemas.unchecked.topics"
 	// prefix is followed by the settings of package web, and by two of its own.
 	prefix   = "source.registry."
 	keyURL   = prefix + "url"
@@ -26,6 +29,7 @@ const withoutSchemas = "to copy records without schemas, set " + keyEnabled + "=
 func Keys() []connect.Key {
 	return append([]connect.Key{
 		{Name: keyEnabled, Type: connect.Bool, Default: "true", Doc: "copy schemas with their ids"},
+		{Name: keyUnchecked, Doc: "a regular expression for the topics whose schema ids need not mean the same here"},
 		{Name: keyTopic, Default: registryTopic, Doc: "the topic in which the other cluster's registry stores its schemas"},
 		{Name: keyURL, Doc: "the URL of that registry, to read it through REST instead"},
 	}, httpKeys()...)
@@ -44,9 +48,12 @@ func httpKeys() (all []connect.Key) {
 
 // Validate returns the problems of settled settings. None reveals a value.
 func Validate(c connect.Config) (problems []connect.Problem) {
+	_, errUnchecked := new(pattern.Budget).Whole(c[keyUnchecked])
 	switch {
 	case !c.Bool(keyEnabled):
 		return nil
+	case errUnchecked != nil:
+		return connect.Problemf(keyUnchecked, "%v", errUnchecked)
 	case slices.Contains(c.List("source.topics"), registryTopic):
 		return connect.Problemf("source.topics", "names %s, whose schemas are copied anyway: leave it out, or set %s=false",
 			registryTopic, keyEnabled)
@@ -78,6 +85,12 @@ func needing(c connect.Config, what string, some func(connect.Key) bool) []conne
 		}
 	}
 	return nil
+}
+
+// checkedTopics returns whether the schema IDs in a topic's records must mean the same here.
+func checkedTopics(env *site.Env) func(topic string) bool {
+	unchecked, err := new(pattern.Budget).Whole(env.Task.Config[keyUnchecked]) // Validate reports the error
+	return func(topic string) bool { return env.HasTopic(topic) && (err != nil || !unchecked.MatchString(topic)) }
 }
 
 // Owns reports whether this package writes a topic of this cluster, so that it must not be mirrored.

@@ -52,8 +52,12 @@ func originOf(parts ...string) string {
 // content is what one read has found.
 type content struct {
 	schema.Snapshot
-	omitted  omissions
-	requests int // that it has cost a hosted registry
+	inContexts []contextVersion
+	omitted    omissions
+
+	hosted   bool // it is read through REST
+	probed   bool // and was too large to be listed whenever records waited
+	requests int  // that it has cost then
 }
 
 func (c *content) mark() mark { return mark{c.Origin, c.Position} }
@@ -80,9 +84,6 @@ func checkSize(entries int, bytes int64, here mirror.SchemaState) error {
 	}
 	return nil
 }
-
-// inContext reports whether a subject belongs to a context other than the default one. Each context has its own IDs.
-func inContext(subject string) bool { return strings.HasPrefix(subject, ":.") }
 
 func isLevel(l schema.Level) bool {
 	_, _, err := new(schema.Registry).SetLevel(schema.Global, l)

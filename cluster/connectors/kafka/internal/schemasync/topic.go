@@ -97,7 +97,7 @@ func (s *topicSource) read(ctx context.Context, here mirror.SchemaState) (*conte
 		}
 		if origin, err := s.origin(ctx); origin != end.origin {
 			s.restart(mark{})
-			return nil, cmp.Or(err, s.failed(errors.New("it was deleted meanwhile")))
+			return &content{omitted: omissions{}}, cmp.Or(err, s.failed(errors.New("it was deleted meanwhile")))
 		}
 	}
 	c := s.fold.content()

@@ -16,6 +16,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/schema"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // foreignRows has what Confluent's registry and Redpanda write, at the offsets from 0 on.
@@ -82,6 +83,7 @@ func TestForeignTopic(t *testing.T) {
 // Goal: when Await returns, on any task, this registry has every schema that the other had; also the very first. Method: a refresh
 // that never comes. The control has no task that copies.
 func TestAwaitHoldsRecordsForTheirSchemas(t *testing.T) {
+	integration.Slow(t)
 	for count := 1; count <= 2; count++ {
 		w := newWorld(t)
 		w.config[site.KeyRefresh] = "1h"

@@ -1,0 +1,229 @@
+package schemasync
+
+import (
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/sitetest"
+	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/schema"
+	"github.com/millstream-io/millstream/tests/integration"
+)
+
+// framed is a key or a value in Confluent's wire format.
+func framed(id uint32) []byte { return append(binary.BigEndian.AppendUint32([]byte{0}, id), 2) }
+
+// produce appends a record with a schema ID to partition 0 of a topic and of its copy.
+func (w *world) produce(t mirror.Topic, id uint32) {
+	w.t.Helper()
+	sitetest.Must(w.t, w.Client.ProduceSync(w.t.Context(), &kgo.Record{Topic: t.Name, Value: framed(id)}).FirstErr())
+	_, end := w.Logs.Range(t.Name, 0)
+	b := sitetest.NewBatch(w.t, record.CodecZstd, end, record.Record{Value: framed(id)})
+	frame := append(make([]byte, mirror.FrameRoom), b...)
+	sitetest.Must(w.t, w.Logs.Copy(w.t.Context(), []mirror.Copy{{Partition: t.Partition(0), End: end, Frame: frame}})[0])
+}
+
+// planOf is a dry run of some topics with one partition.
+func (w *world) planOf(validates bool, names ...string) mirror.Plan {
+	plan := mirror.Plan{Copied: map[string]int64{}}
+	for _, name := range names {
+		plan.Topics = append(plan.Topics, mirror.PlannedTopic{Name: name, Partitions: 1, Validates: validates})
+	}
+	sitetest.Must(w.t, Plan(w.t.Context(), w.env(0, 1), &plan))
+	return plan
+}
+
+// promotionWarns does not end the mirror.
+func (w *world) promotionWarns() string {
+	warnings, err := Finish(w.t.Context(), w.env(0, 1), false, false)
+	sitetest.Must(w.t, err)
+	return strings.Join(warnings, "\n")
+}
+
+// Goal: the wire format and GUIDs are recognized, and common binary data is not. Method: a table of batches.
+func TestIDsOfABatch(t *testing.T) {
+	guid := []record.Header{{Key: "__value_schema_id", Value: append([]byte{1}, make([]byte, 16)...)}}
+	for name, c := range map[string]struct {
+		records []record.Record
+		want    string
+	}{
+		"keys, values and a tombstone": {[]record.Record{{Key: framed(3), Value: framed(100_001)}, {Key: framed(4)}}, "[3 4 100001]"},
+		"a GUID":                       {[]record.Record{{Value: []byte("x"), Headers: guid}}, "[-1]"},
+		"text":                         {sitetest.Words("k=value"), "[]"},
+		"a time":                       {[]record.Record{{Value: binary.BigEndian.AppendUint64(nil, 1_800_000_000_000)}}, "[]"},
+		"zeros":                        {[]record.Record{{Value: make([]byte, 20)}}, "[]"},
+		"one value by chance":          {[]record.Record{{Value: framed(3)}, {Value: []byte("other")}}, "[]"},
+		"a binary key":                 {[]record.Record{{Key: framed(3), Value: []byte("other")}}, "[]"},
+	} {
+		ids := idsOf(sitetest.NewBatch(t, record.CodecNone, 0, c.records...))
+		if got := fmt.Sprint(slices.Sorted(maps.Keys(ids))); got != c.want {
+			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
+	}
+}
+
+// Goal: records with schema IDs reveal a registry that is not copied, in the dry run, the status and the promotion, and both remedies
+// work. Method: a cluster without _schemas; the control is a topic of text.
+func TestUndeclaredRegistry(t *testing.T) {
+	w := newWorld(t)
+	orders := w.Mirror("orders", 1, nil)
+	w.Mirror("text", 1, nil)
+	w.Produce("text", 0, "plain")
+	w.is(w.planOf(false, "orders", "text").Findings, "[]")
+	s, stop := w.run(0, 1)
+	w.produce(orders, 7)
+	w.finds(w.planOf(false, "orders", "text"), true, "no registry is copied", ": orders (id 7)")
+	w.warns(s, "orders (id 7)", "--registry")
+	w.is(strings.Contains(w.promotionWarns(), "orders (id 7)"), true)
+	stop()
+
+	w.config[keyUnchecked] = "ord.*"
+	w.is(fmt.Sprint(w.planOf(false, "orders").Findings)+w.promotionWarns(), "[]")
+	delete(w.config, keyUnchecked)
+	w.host(&hosted{}).add("orders-value", 1, 7, "7")
+	w.is(strings.Contains(fmt.Sprint(w.planOf(false, "orders").Findings, w.promotionWarns()), "(id 7)"), false)
+}
+
+// Goal: an ID that the other registry hides or has deleted is named, until its schema is here or its records are gone. Method: records
+// with the IDs 1, 2 and 3, of which a hosted registry lists only the first.
+func TestUnlistedIDs(t *testing.T) {
+	integration.Slow(t)
+	w := newWorld(t)
+	h := w.host(&hosted{hidden: "secret"})
+	h.add("orders-value", 1, 1, "1")
+	h.add("secret", 1, 2, "2")
+	orders := w.Mirror("orders", 1, nil)
+	for id := range uint32(3) {
+		w.produce(orders, id+1)
+	}
+	w.finds(w.planOf(false, "orders"), true, "does not list", "orders (id 2)")
+	s, _ := w.run(0, 1)
+	w.warns(s, "does not list", "orders (id 2)")
+	h.change(func() { h.hidden = "" })
+	w.warns(s, "does not list", "orders (id 3)")
+	w.Logs.Expire("orders", 0, 3)
+	sitetest.Await(t, "the warning ends", func() bool { return !sitetest.Warns(s, "does not list") })
+}
+
+// Goal: on every task, records wait while a context has another schema for a mirrored topic under an ID, until the user decides. Method:
+// both kinds of source. The controls are a context with the same schema, and one for a topic of another cluster.
+func TestContextOfAMirroredTopic(t *testing.T) {
+	integration.Slow(t)
+	for name, rest := range map[string]bool{"topic": false, "REST": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t)
+			add := func(subject string, n, id int, doc string) { w.write(versionRow(subject, n, id, doc, "")) }
+			if w.createTopic(); rest {
+				add = w.host(&hosted{}).add
+			}
+			w.Mirror("orders", 1, nil)
+			sitetest.Must(t, w.Source.CreateTopic("later", 1, nil))
+			add("clicks-value", 1, 1, "click")
+			add(":.east:orders-key", 1, 1, "click")
+			add(":.east:elsewhere-value", 1, 2, "other")
+			leader, stop := w.run(0, 2)
+			other, _ := w.run(1, 2)
+			w.await(other)
+
+			add(":.east:orders-value", 1, 3, "order")
+			add(":.east:later-com.shop.Later", 1, 4, "later")
+			w.finds(w.plan(), true, contextConflict, "here: later, orders")
+			w.holds(leader, contextConflict, keyUnchecked)
+			w.holds(other, contextConflict, keyUnchecked)
+			_, err := Finish(t.Context(), w.env(0, 1), true, false)
+			w.is(hasAll(fmt.Sprint(err), contextConflict), true)
+
+			stop()
+			w.config[keyUnchecked] = "orders|later"
+			w.run(0, 2)
+			w.await(other)
+		})
+	}
+}
+
+// Goal: a context's subject that names no topic is found by its records. Method: the ID 1 has two meanings; the control is the topic
+// that has it in the default context.
+func TestContextOfARecordName(t *testing.T) {
+	w := newWorld(t)
+	w.createTopic()
+	w.write(versionRow("clicks-value", 1, 1, "click", ""), versionRow(":.east:com.shop.Order", 1, 1, "order", ""))
+	w.produce(w.Mirror("clicks", 1, nil), 1)
+	w.produce(w.Mirror("orders", 1, nil), 1)
+	w.finds(w.planOf(false, "clicks", "orders"), true, "may belong to a context", "here: orders (id 1)")
+	s, _ := w.run(0, 1)
+	w.warns(s, "may belong to a context", "here: orders (id 1)")
+}
+
+// Goal: a registry whose contexts cannot be listed does not pass for one that has none. Method: it denies the route.
+func TestUnreadContexts(t *testing.T) {
+	w := newWorld(t)
+	w.host(&hosted{hidesContexts: true}).add("a", 1, 1, "1")
+	w.finds(w.plan(), false, "contexts cannot be read", "403")
+}
+
+// Goal: a topic that validates schema IDs is named if no schema is copied. Method: no registry, and then a mirror that is told to copy
+// none; the control has a registry.
+func TestValidationWithoutSchemas(t *testing.T) {
+	w := newWorld(t)
+	orders := w.Mirror("orders", 1, nil)
+	sitetest.Must(t, w.Logs.Reshape(t.Context(), orders, 1, map[string]*string{config.KeyValueValidation: new("true")}))
+	s, stop := w.run(0, 1)
+	w.warns(s, "reject every record", "orders")
+	stop()
+	for _, enabled := range []string{"false", "true"} {
+		w.config[keyEnabled] = enabled
+		w.finds(w.planOf(true, "orders"), false, "reject every record", "orders")
+		w.is(strings.Contains(w.promotionWarns(), "reject every record"), true)
+	}
+	w.createTopic()
+	w.is(w.planOf(true, "orders").Findings, "[]")
+}
+
+// Goal: exactly the schemas that Await cannot see are named, and for an hour. Method: the table of late.go, from the IDs 1 and 10.
+func TestLateness(t *testing.T) {
+	for _, c := range []struct {
+		added  []schema.ID
+		probed bool
+		late   int
+	}{
+		{[]schema.ID{11, 40}, false, 0}, {[]schema.ID{12, 40}, true, 0}, {[]schema.ID{40}, false, 0},
+		{[]schema.ID{13, 40}, true, 2}, {[]schema.ID{7}, false, 1}, {nil, true, 0},
+	} {
+		var l lateness
+		note := func(position int64, now time.Time, ids ...schema.ID) int {
+			copied := &content{Snapshot: schema.Snapshot{Origin: "o"}, omitted: omissions{}, hosted: true, probed: c.probed}
+			for _, id := range append(ids, 1, 10) {
+				copied.Versions = append(copied.Versions, schema.Version{Subject: "a", ID: id})
+			}
+			l.note(copied, mirror.SchemaState{Mirroring: schema.Mirroring{Origin: "o", Position: position}}, now)
+			return len(copied.omitted[omitLate])
+		}
+		now := time.Unix(0, 0)
+		got := []int{note(10, now), note(10, now, c.added...), note(40, now.Add(time.Minute), c.added...), note(40, now.Add(2*lateShown))}
+		if want := []int{0, c.late, c.late, 0}; !slices.Equal(got, want) {
+			t.Errorf("%v, probed=%t: got %v, want %v", c.added, c.probed, got, want)
+		}
+	}
+}
+
+// Goal: a schema whose ID a large registry's probe skips is copied, and named. Method: a registry without /schemas jumps from 1 to 40.
+func TestSkippedIDsAreNamed(t *testing.T) {
+	w := newWorld(t)
+	h := w.host(&hosted{unpaged: true})
+	h.add("a", 1, 1, "1")
+	s, _ := w.run(0, 1)
+	w.await(s)
+	h.add("b", 1, 40, "40")
+	w.warns(s, "out of sequence", `: "b" version 1 (id 40)`)
+	w.is(w.here(), "a/1=1 b/1=40")
+}

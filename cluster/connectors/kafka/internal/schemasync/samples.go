@@ -1,0 +1,245 @@
+package schemasync
+
+// A copy of the registry does not show that it is the one that the records use. So records are sampled, and their IDs are looked up
+// in a snapshot that is read afterwards. To decompress every record would cost more than the rest of the mirror.
+//
+// Binary data can begin with a zero too. So a batch counts only if all its values look like Confluent's wire format, and its keys
+// count only then.
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
+	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/schema"
+)
+
+const (
+	sampleBytes = 64 << 10
+	// tailOffsets reaches back over the transaction markers at the end of a partition.
+	tailOffsets = 8
+	// mostSightings bounds the IDs that are remembered of one topic.
+	mostSightings = 256
+
+	// A refresh and a promotion sample the copies. Records may be waiting meanwhile.
+	partitionsInTurn = 64
+	turnTime         = time.Second
+
+	// A dry run samples the other cluster.
+	sourceSamplers = 4
+	sourceTime     = 20 * time.Second
+)
+
+// byGUID stands for any schema that a header names by its GUID, as Confluent's serializers can since 8.0.
+const byGUID schema.ID = -1
+
+// schemaID returns the ID with which a key or a value seems to begin.
+func schemaID(b []byte) (schema.ID, bool) {
+	const (
+		prefixBytes = 5
+		numberBytes = 8       // a long or a time, which begins with zeros
+		largestID   = 1 << 24 // registries count from 1 or 100,001, and random bytes rarely give less
+	)
+	if len(b) < prefixBytes || len(b) == numberBytes || b[0] != 0 {
+		return 0, false
+	}
+	id := binary.BigEndian.Uint32(b[1:])
+	return schema.ID(id), 0 < id && id <= largestID
+}
+
+func namesGUID(h record.Header) bool {
+	const guidVersion = 1
+	return (h.Key == "__key_schema_id" || h.Key == "__value_schema_id") && len(h.Value) > 0 && h.Value[0] == guidVersion
+}
+
+// idsOf returns the IDs that the records of a batch name. A batch that cannot be read has none; the copier reports that.
+func idsOf(b record.Batch) map[schema.ID]bool {
+	var reader record.Reader
+	ids, hasValue := map[schema.ID]bool{}, false
+	if reader.Open(b, maxBatchBytes) != nil {
+		return nil
+	}
+	for r := new(record.Record); reader.Next(r) && len(ids) < mostSightings; {
+		if slices.ContainsFunc(r.Headers, namesGUID) {
+			return map[schema.ID]bool{byGUID: true}
+		}
+		if id, ok := schemaID(r.Key); ok {
+			ids[id] = true
+		}
+		if r.Value == nil {
+			continue
+		}
+		id, ok := schemaID(r.Value)
+		if !ok {
+			return nil
+		}
+		ids[id], hasValue = true, true
+	}
+	if !hasValue {
+		return nil
+	}
+	return ids
+}
+
+// sighting is where an ID was last seen.
+type sighting struct {
+	partition record.Partition
+	offset    record.Offset
+}
+
+// topicSample has the IDs of a topic that are not known to be in order.
+type topicSample struct {
+	id   record.TopicID
+	ids  map[schema.ID]sighting
+	ends map[record.Partition]record.Offset // when each partition was last sampled
+}
+
+func newTopicSample(id record.TopicID) *topicSample {
+	return &topicSample{id, map[schema.ID]sighting{}, map[record.Partition]record.Offset{}}
+}
+
+// take reads the newest records of a partition if it has grown, and the first time its oldest too. It reports whether that worked.
+func (t *topicSample) take(n record.Partition, has mirror.Range, read func(from record.Offset) mirror.Records) bool {
+	if has.Err != nil {
+		return false
+	}
+	maps.DeleteFunc(t.ids, func(_ schema.ID, s sighting) bool { return s.partition == n && s.offset < has.Start })
+	end, sampled := t.ends[n]
+	if has.Start >= has.End || end == has.End {
+		return true
+	}
+	starts := []record.Offset{max(has.Start, has.End-tailOffsets)}
+	if !sampled && starts[0] > has.Start {
+		starts = []record.Offset{has.Start, starts[0]}
+	}
+	for _, from := range starts {
+		got := read(from)
+		if got.Err != nil {
+			return false
+		}
+		for _, b := range got.Batches {
+			for id := range idsOf(b) {
+				if _, seen := t.ids[id]; seen || len(t.ids) < mostSightings {
+					t.ids[id] = sighting{n, b.LastOffset()}
+				}
+			}
+		}
+	}
+	t.ends[n] = has.End
+	return true
+}
+
+// samples has a sample of each topic that is checked. The zero value is empty.
+type samples struct {
+	topics map[string]*topicSample
+	next   int // the partition whose turn it is
+}
+
+// takeCopies samples the next partitions of the mirrored topics. The first partitions of all topics come first.
+func (s *samples) takeCopies(ctx context.Context, env *site.Env) {
+	checks, kept := checkedTopics(env), map[string]*topicSample{}
+	var all []mirror.Partition
+	for _, t := range env.Target.Logs.Topics() {
+		if !t.Mirrored() || !checks(t.Name) {
+			continue
+		}
+		if kept[t.Name] = s.topics[t.Name]; kept[t.Name] == nil || kept[t.Name].id != t.ID {
+			kept[t.Name] = newTopicSample(t.ID)
+		}
+		for n := range t.Partitions {
+			all = append(all, t.Partition(n))
+		}
+	}
+	if s.topics = kept; len(all) == 0 {
+		return
+	}
+	slices.SortStableFunc(all, func(a, b mirror.Partition) int { return cmp.Compare(a.Number, b.Number) })
+	s.next %= len(all)
+	parts := slices.Concat(all[s.next:], all[:s.next])[:min(len(all), partitionsInTurn)]
+	ctx, cancel := context.WithTimeout(ctx, turnTime)
+	defer cancel()
+	for i, has := range env.Target.Logs.Ranges(ctx, parts) {
+		p := parts[i]
+		s.topics[p.Topic].take(p.Number, has, func(from record.Offset) mirror.Records {
+			return env.Target.Logs.Read(ctx, []mirror.Read{{Partition: p, From: from, MaxBytes: sampleBytes}}, sampleBytes, 0)[0]
+		})
+		if s.next++; ctx.Err() != nil {
+			return
+		}
+	}
+}
+
+// sampleSource samples the longest partition of each topic in the other cluster. It also returns the topics that it could not read.
+func sampleSource(ctx context.Context, env *site.Env, topics []mirror.PlannedTopic) (s samples, unread []string) {
+	ctx, cancel := context.WithTimeout(ctx, sourceTime)
+	defer cancel()
+	checks := checkedTopics(env)
+	var parts []mirror.Partition
+	for _, t := range topics {
+		for n := 0; n < t.Partitions && checks(t.Name); n++ {
+			parts = append(parts, mirror.Partition{Topic: t.Name, Number: record.Partition(n)})
+		}
+	}
+	offsets, longest := site.ListOffsets(ctx, env.Source, parts), map[string]int{}
+	length := func(i int) record.Offset { return offsets[i].Stable - offsets[i].Start }
+	s.topics = map[string]*topicSample{}
+	for i, p := range parts {
+		if best, known := longest[p.Topic]; !known || offsets[i].Err == nil && length(i) > length(best) {
+			longest[p.Topic], s.topics[p.Topic] = i, newTopicSample(record.TopicID{})
+		}
+	}
+	names := slices.Sorted(maps.Keys(longest))
+	taken := make([]bool, len(names))
+	site.Each(len(names), sourceSamplers, func(i int) {
+		p, o := parts[longest[names[i]]], offsets[longest[names[i]]]
+		reader := site.NewReader(env.Source, p.Topic)
+		taken[i] = s.topics[p.Topic].take(p.Number, mirror.Range{Start: o.Start, End: o.Stable, Err: o.Err},
+			func(from record.Offset) mirror.Records { return reader.Read(ctx, p.Number, from, sampleBytes) })
+	})
+	for i, name := range names {
+		if !taken[i] {
+			unread = append(unread, name)
+		}
+	}
+	return s, unread
+}
+
+// review names the topics whose IDs may not mean the same here, each with its lowest such ID. It forgets the other IDs.
+func (s *samples) review(c *content) {
+	subjectsOf, inContexts := map[schema.ID][]string{}, map[schema.ID]bool{}
+	for _, v := range c.Versions {
+		subjectsOf[v.ID] = append(subjectsOf[v.ID], v.Subject)
+	}
+	for _, v := range c.ambiguous() {
+		inContexts[v.id] = true
+	}
+	for name, t := range s.topics {
+		isOwn := func(subject string) bool { return topicOf(subject) == name }
+		named := map[omission]bool{}
+		for _, id := range slices.Sorted(maps.Keys(t.ids)) {
+			kind, text := omitUnknownID, fmt.Sprintf("%s (id %d)", name, id)
+			switch {
+			case id == byGUID:
+				kind, text = omitGUID, name
+			case c.Origin == "":
+				kind = omitRegistry
+			case inContexts[id] && !slices.ContainsFunc(subjectsOf[id], isOwn):
+				kind = omitContextID
+			case subjectsOf[id] != nil:
+				delete(t.ids, id)
+				continue
+			}
+			if !named[kind] {
+				named[kind] = true
+				c.omitted.add(kind, text)
+			}
+		}
+	}
+}
