@@ -35,6 +35,10 @@ func Plan(ctx context.Context, env *site.Env, plan *mirror.Plan) error {
 		}
 	}
 	planned := p.measure(ctx, names)
+	for i, t := range planned {
+		values := settings[t.Name].values
+		planned[i].Validates = values[config.KeyKeyValidation].value == "true" || values[config.KeyValueValidation].value == "true"
+	}
 	p.checkCapacity(ctx, missing, planned)
 	p.checkSelection(ctx)
 	if err := p.planGroups(ctx, missing); err != nil {

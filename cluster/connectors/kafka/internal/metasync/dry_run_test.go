@@ -13,6 +13,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/access"
 )
 
@@ -61,7 +62,7 @@ func TestPlanOfAPlainCluster(t *testing.T) {
 	w.allow("allow User:a read topic a")
 	plan := w.plan(nil)
 	a, b := plan.Topics[0], plan.Topics[1]
-	w.equal("the topics", []any{a.Name, a.Partitions, a.Offsets, a.Bytes > 0, b}, "[a 2 4 true {b 1 0 0}]")
+	w.equal("the topics", []any{a.Name, a.Partitions, a.Offsets, a.Bytes > 0, b}, "[a 2 4 true {b 1 0 0 false}]")
 	w.equal("the counts", plan.Copied, "map[acls:1 groups:1 quotas:0]")
 	w.equal("the findings", plan.Findings, "[]")
 }
@@ -99,20 +100,37 @@ func TestPlanFindings(t *testing.T) {
 	w.finds(plan, "the other cluster", "--quotas", false)
 }
 
-// Goal: records of an old format are found, whatever the topic's settings say. Method: a fetch response with a message of format 1.
+// Goal: records of an old format are found in any partition, whatever the topic's settings say. Method: the fetch response for the last
+// of three partitions has a message of format 1.
 func TestPlanFindsOldRecords(t *testing.T) {
 	w := newWorld(t, nil)
-	w.create("a", 1)
-	w.Produce("a", 0, "v")
+	w.create("a", 3)
+	for n := range 3 {
+		w.Produce("a", n, "v")
+	}
 	w.Source.ControlKey(int16(kmsg.Fetch), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		old := kmsg.MessageV1{MessageSize: 22, Magic: 1}
 		resp := req.ResponseKind().(*kmsg.FetchResponse)
 		resp.Topics = []kmsg.FetchResponseTopic{{
 			Topic: "a", Partitions: []kmsg.FetchResponseTopicPartition{{HighWatermark: 1, LastStableOffset: 1, RecordBatches: old.AppendTo(nil)}},
 		}}
+		return resp, nil, req.(*kmsg.FetchRequest).Topics[0].Partitions[0].Partition == 2
+	})
+	w.finds(w.plan(nil), "topic a", "in partition 2, the batch at offset 0 has message format 1", true)
+}
+
+// Goal: the dry run of the schemas learns which topics validate them. Method: a response to DescribeConfigs with that setting.
+func TestPlanMarksValidation(t *testing.T) {
+	w := newWorld(t, nil)
+	w.create("a", 1)
+	w.Source.ControlKey(int16(kmsg.DescribeConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
+		resp.Resources = []kmsg.DescribeConfigsResponseResource{{
+			ResourceName: "a", Configs: []kmsg.DescribeConfigsResponseResourceConfig{{Name: config.KeyKeyValidation, Value: new("true")}},
+		}}
 		return resp, nil, true
 	})
-	w.finds(w.plan(nil), "topic a", "message format 1", true)
+	w.equal("it validates", w.plan(nil).Topics[0].Validates, "true")
 }
 
 // Goal: the settings that call for a decision are named, and Kafka's defaults are not. Method: a table.

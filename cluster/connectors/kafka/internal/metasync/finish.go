@@ -40,7 +40,7 @@ func Finish(ctx context.Context, env *site.Env, topics []string) (warnings []str
 	if len(p.followed) > 0 && hidesGroups(ctx, env.Source) {
 		p.issues.addGeneral(hiddenGroups)
 	}
-	warnings = p.issues.lines(func(i issue) bool { return !i.blocks })
+	warnings = limited(p.issues.lines(func(i issue) bool { return !i.blocks }))
 	if failures := p.issues.lines(func(i issue) bool { return i.blocks && !i.behind }); len(failures) > 0 {
 		return warnings, errors.New(joinFirst(failures))
 	}

@@ -103,7 +103,8 @@ const (
 	fitOtherLog      // the other cluster has fewer records than were copied, so its offsets mean other records
 )
 
-// clamp returns the offset at which a consumer is neither reset nor skips a record that the copy has or will get.
+// clamp returns the offset at which a consumer skips no record that the copy has or will get. An offset whose records are deleted in
+// both clusters stays out of range, so that auto.offset.reset applies as it would there.
 //
 // A copy that ends before the original's start is about to jump there, and its end would then be out of range. Metadata describes its
 // own offset, such as the time of Kafka Streams or the records done after it, so a changed offset gets none.
@@ -120,10 +121,10 @@ func clamp(c committed, here, there span) (committed, fit) {
 		return committed{offset: highest}, fitBeyondEnd
 	case c.offset > highest:
 		return committed{offset: highest}, fitBehind
-	case c.offset < lowest && lowest > there.start:
-		return committed{offset: lowest}, fitMissing
+	case c.offset < min(lowest, there.start):
+		return c, fitExpired
 	case c.offset < lowest:
-		return committed{offset: lowest}, fitExpired
+		return committed{offset: lowest}, fitMissing
 	}
 	return c, fitExact
 }

@@ -86,12 +86,21 @@ type groupPass struct {
 	*pass
 	final, renew, dry bool
 	before, after     groupMemory
+
+	copiedTopics map[string]topicMarks // by the groups that were read in both clusters
+	listed       map[string]bool       // the groupKey of each group there; nil unless the listing is known to have some and lack none
 }
 
 // run returns how many groups the other cluster lists, selected or not.
 func (g *groupPass) run(ctx context.Context) (listed int, err error) {
 	g.after = groupMemory{map[string]sighting{}, map[groupPartition]record.Offset{}}
 	groups, err := listGroups(ctx, g.env.Source)
+	if g.copiedTopics = map[string]topicMarks{}; err == nil && len(groups) > 0 {
+		g.listed = make(map[string]bool, len(groups))
+		for _, s := range groups {
+			g.listed[groupKey(s.name)] = true
+		}
+	}
 	if listed = len(groups); err != nil {
 		g.issues.addGeneral(unreadable("", "the list of groups", "Describe on the groups", err).blocking())
 	}
@@ -144,6 +153,7 @@ func (g *groupPass) examine(ctx context.Context, groups []sourceGroup) (due []du
 		}
 		c := compare(there, here, g.renew)
 		g.watch(here, c)
+		g.checkStart(here, c)
 		if c.inStep {
 			g.copied[countedAs(there)]++
 		}
@@ -239,9 +249,11 @@ func (g *groupPass) copy(ctx context.Context, due []dueGroup) error {
 			g.issues.add(issue{kind: kindGroup, what: "its consumers have started here before its last offsets were copied", quiet: true}, c.Name)
 		case err != nil:
 			g.issues.add(uncopyable(err), c.Name)
-		case c.Share:
+		default:
 			for _, o := range c.Offsets {
-				g.after.starts[groupPartition{c.Name, partition{o.Topic, o.Number}}] = o.Offset
+				if g.copiedTopics[c.Name][topicMark(o.ID)] = true; c.Share {
+					g.after.starts[groupPartition{c.Name, partition{o.Topic, o.Number}}] = o.Offset
+				}
 			}
 		}
 	}
@@ -262,6 +274,9 @@ func (g *groupPass) place(d dueGroup, ranges map[partition]bounds) (offsets []mi
 			continue
 		}
 		target, how := clamp(o.committed, b.here, b.there)
+		if how == fitExpired && d.share { // a share group is never out of range
+			target.offset = b.there.start
+		}
 		if i, named := misfits[how]; named {
 			g.issues.add(i, d.name)
 		}

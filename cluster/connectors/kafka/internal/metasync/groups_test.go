@@ -121,6 +121,62 @@ func TestMovedGroup(t *testing.T) {
 	w.healthy()
 }
 
+// Goal: a consumer that starts here before its group is copied is named, also once it has committed beyond the other cluster's offset and
+// after a restart, until the remedy is applied. Method: two groups get members here; the control has been copied before.
+func TestEarlyStart(t *testing.T) {
+	w := newGroupWorld(t)
+	w.fill("a", 20, 20)
+	w.commit("orderly", "a", 5, "")
+	w.refresh()
+	w.commit("early", "a", 5, "")
+	w.here.group("early").HasMembers, w.here.group("orderly").HasMembers = true, true
+	w.refresh()
+	w.warns("group early: ", "auto.offset.reset")
+
+	for _, name := range []string{"early", "orderly"} {
+		w.here.set(name, mirror.GroupOffset{Topic: "a", Offset: 20})
+	}
+	w.restart()
+	w.rests()
+	w.warns("group early: ", "auto.offset.reset")
+	warnings, err := w.finish()
+	w.equal("the promotion", []any{strings.HasPrefix(warnings, "group early: it was used here before"), err}, "[true <nil>]")
+
+	delete(w.here.groups, "early")
+	w.refresh()
+	w.has("early", "a/0@5")
+	w.healthy()
+
+	w.here.groups["orderly"] = &mirror.Group{Name: "orderly", HasMembers: true} // deleted, and started too soon
+	w.refresh()
+	w.here.set("orderly", mirror.GroupOffset{Topic: "a", Offset: 20})
+	w.refresh()
+	w.warns("group orderly: ", "auto.offset.reset")
+
+	_, err = w.Admin.DeleteGroup(t.Context(), "orderly")
+	w.must(err)
+	w.refresh()
+	w.healthy()
+	w.equal("the groups that are remembered", len(w.part.memory.keys(prefixGroup)), "1")
+}
+
+// Goal: a mirror cannot count as caught up before its groups have been copied once. Method: the progress around a refresh.
+func TestFirstRefresh(t *testing.T) {
+	w := newWorld(t, nil)
+	w.equal("before", sitetest.Progress(w.part).FirstRefresh, "true")
+	w.refresh()
+	w.equal("after", sitetest.Progress(w.part).FirstRefresh, "false")
+}
+
+// Goal: errors that differ for each group make a bounded number of warnings. Method: a table.
+func TestWarningsAreLimited(t *testing.T) {
+	for count, want := range map[int]int{0: 0, 50: 50, 5000: 51} {
+		if got := len(limited(make([]string, count))); got != want {
+			t.Errorf("%d warnings become %d", count, got)
+		}
+	}
+}
+
 // Goal: a promotion fails for a group that should be copied and is not, and one such group costs no other. Method: injected errors.
 func TestGroupFailures(t *testing.T) {
 	w := newGroupWorld(t)

@@ -1,10 +1,11 @@
 package metasync
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"sync"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -15,23 +16,24 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// A dry run reads the oldest batch of each topic, which shows a missing ACL and an old message format. A broker returns only one batch
-// to a fetch that asks for a single byte, so each topic takes a request.
+// A dry run reads the oldest batch of each partition, which shows a missing ACL and an old message format. A broker returns only one
+// batch to a fetch that asks for a single byte, so each partition takes a request. If time runs out, it should have seen every topic, so
+// the first partitions of all topics come first.
 const (
 	samplers   = 4
-	sampleTime = 20 * time.Second // for all topics together
+	sampleTime = 20 * time.Second // for all partitions together
 )
 
-// sample is where the oldest batch of a topic is read.
+// sample is where the oldest batch of a partition is read.
 type sample struct {
 	mirror.Partition
 	from  record.Offset
-	empty bool
+	rank  int // among the samples of its topic
 	err   error
 	taken bool
 }
 
-// measure returns the sizes of topics, and reads a batch of each.
+// measure returns the sizes of topics, and reads a batch of each partition.
 func (p *pass) measure(ctx context.Context, names []string) []mirror.PlannedTopic {
 	var parts []mirror.Partition
 	for _, name := range names {
@@ -42,11 +44,12 @@ func (p *pass) measure(ctx context.Context, names []string) []mirror.PlannedTopi
 	offsets, sizes := site.ListOffsets(ctx, p.env.Source, parts), readSizes(ctx, p.env.Source, parts)
 	var planned []mirror.PlannedTopic
 	var samples []sample
+	sampled := map[string]int{} // partitions, by topic
 	for i, part := range parts {
 		if part.Number == 0 {
-			planned, samples = append(planned, mirror.PlannedTopic{Name: part.Topic}), append(samples, sample{})
+			planned = append(planned, mirror.PlannedTopic{Name: part.Topic})
 		}
-		t, s, o := &planned[len(planned)-1], &samples[len(samples)-1], offsets[i]
+		t, o := &planned[len(planned)-1], offsets[i]
 		t.Partitions++
 		if size, told := sizes[partition{part.Topic, part.Number}]; told && t.Bytes >= 0 {
 			t.Bytes += size
@@ -57,10 +60,12 @@ func (p *pass) measure(ctx context.Context, names []string) []mirror.PlannedTopi
 			p.issues.add(unreadable(kindTopic, "the offsets of a partition", "Describe on the topic", o.Err), part.Topic)
 			continue
 		}
-		if t.Offsets += int64(o.End - o.Start); s.Topic == "" || s.empty {
-			*s = sample{Partition: part, from: o.Start, empty: o.Start == o.Stable}
+		t.Offsets += int64(o.End - o.Start)
+		if rank := sampled[t.Name]; o.Start < o.Stable || rank == 0 { // an empty partition still shows a missing ACL
+			samples, sampled[t.Name] = append(samples, sample{Partition: part, from: o.Start, rank: rank}), rank+1
 		}
 	}
+	slices.SortStableFunc(samples, func(a, b sample) int { return cmp.Compare(a.rank, b.rank) })
 	p.takeSamples(ctx, samples)
 	return planned
 }
@@ -98,28 +103,28 @@ func readSizes(ctx context.Context, source *kgo.Client, parts []mirror.Partition
 func (p *pass) takeSamples(ctx context.Context, samples []sample) {
 	ctx, cancel := context.WithTimeout(ctx, sampleTime)
 	defer cancel()
-	var reading sync.WaitGroup
-	for first := range samplers {
-		reading.Go(func() {
-			for i := first; i < len(samples) && ctx.Err() == nil; i += samplers {
-				if s := &samples[i]; s.Topic != "" {
-					s.err = site.NewReader(p.env.Source, s.Topic).Read(ctx, s.Number, s.from, 1).Err
-					s.taken = ctx.Err() == nil
-				}
+	site.Each(samplers, samplers, func(first int) {
+		readers := map[string]*site.Reader{} // each knows its topic's leaders
+		for i := first; i < len(samples) && ctx.Err() == nil; i += samplers {
+			s := &samples[i]
+			if readers[s.Topic] == nil {
+				readers[s.Topic] = site.NewReader(p.env.Source, s.Topic)
 			}
-		})
-	}
-	reading.Wait()
-	skipped := 0
+			s.err = readers[s.Topic].Read(ctx, s.Number, s.from, 1).Err
+			s.taken = ctx.Err() == nil
+		}
+	})
+	skipped, old := 0, map[string]bool{}
 	for _, s := range samples {
 		bad, isBad := errors.AsType[*site.BadBatch](s.err)
 		switch {
-		case s.Topic == "":
+		case old[s.Topic]: // one finding is enough
 		case !s.taken:
 			skipped++
 		case isDenied(s.err):
 			p.issues.add(unreadable(kindTopic, "its records", "Read on the topic", s.err).blocking(), s.Topic)
 		case isBad && !bad.Damaged:
+			old[s.Topic] = true
 			p.issues.add(oldFormat(fmt.Sprintf("in partition %d, %v", s.Number, bad)), s.Topic)
 		case s.err != nil:
 			p.issues.add(unreadable(kindTopic, "its oldest records", "", s.err), s.Topic)
@@ -127,7 +132,7 @@ func (p *pass) takeSamples(ctx context.Context, samples []sample) {
 	}
 	if skipped > 0 {
 		p.issues.addGeneral(issue{
-			what:   fmt.Sprintf("no record of %d topics was read within %v, so their ACLs and formats are not checked", skipped, sampleTime),
+			what:   fmt.Sprintf("no record of %d partitions was read within %v, so their ACLs and formats are not checked", skipped, sampleTime),
 			remedy: "`millstream mirror status` names the topics that cannot be copied",
 		})
 	}

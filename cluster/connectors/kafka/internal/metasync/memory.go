@@ -13,11 +13,12 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// The source offsets of this part. Their notes are only compared, never parsed.
+// The source offsets of this part. Their notes are words that are only compared.
 const (
 	prefix = "meta/"
 
 	prefixTopic = prefix + "topic/" // NAME: it was selected before all was promoted; the note is noteSelected or a promotedNote
+	prefixGroup = prefix + "group/" // a digest of a group's name; the note has a topicMark for each topic whose offsets it has got
 	prefixACL   = prefix + "acl/"   // a digest of an ACL that the mirror has created
 	prefixQuota = prefix + "quota/" // a digest of an entity and a limit; the note has the values that the mirror may have set
 )

@@ -3,12 +3,14 @@ package metasync
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/copier"
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/proto/backoff"
@@ -34,6 +36,7 @@ var nothingSelected = issue{
 type refresher struct {
 	env    *site.Env
 	memory *memory
+	starts *copier.Starts
 	status atomic.Pointer[status]
 
 	groups          groupMemory
@@ -47,13 +50,14 @@ type status struct {
 	warnings []string
 	absent   []mirror.TopicProgress
 	copied   map[string]int64
+	pending  bool // no refresh has ended yet
 }
 
 // New returns the part that refreshes topics, groups, ACLs and quotas. Only one task of a mirror may run it.
 func New(env *site.Env) site.Part {
-	r := &refresher{env: env, memory: newMemory(env), renewed: env.Task.Now()}
+	r := &refresher{env: env, memory: newMemory(env), starts: copier.NewStarts(env), renewed: env.Task.Now()}
 	r.wasFinished = r.finished()
-	r.status.Store(&status{})
+	r.status.Store(&status{pending: true})
 	return r
 }
 
@@ -93,12 +97,20 @@ func (r *refresher) refresh(ctx context.Context, p *pass) error {
 	if err := p.rememberTopics(ctx); err != nil {
 		return err
 	}
+	if err := r.starts.Remember(ctx, p.there); err != nil {
+		return err
+	}
 	if len(p.there) == 0 && len(r.env.Target.Logs.Topics()) == 0 {
 		p.issues.addGeneral(nothingSelected)
 	}
 	failure := p.copyTopics(ctx)
 	if failure == nil && len(p.followed) > 0 {
 		failure = r.copyGroups(ctx, p)
+	}
+	if p.created { // the starts now belong to those copies
+		if err := r.starts.Remember(ctx, p.there); err != nil {
+			return err
+		}
 	}
 	if failure != nil {
 		r.publishFailure(ctx, failure)
@@ -110,7 +122,8 @@ func (r *refresher) refresh(ctx context.Context, p *pass) error {
 		}
 	}
 	slices.SortFunc(p.absent, func(a, b mirror.TopicProgress) int { return cmp.Compare(a.Name, b.Name) })
-	r.publish(ctx, &status{p.issues.lines(func(i issue) bool { return !i.quiet }), p.absent, p.copied})
+	warnings := limited(p.issues.lines(func(i issue) bool { return !i.quiet }))
+	r.publish(ctx, &status{warnings: warnings, absent: p.absent, copied: p.copied})
 	return nil
 }
 
@@ -130,6 +143,9 @@ func (r *refresher) copyGroups(ctx context.Context, p *pass) error {
 	g := groupPass{pass: p, before: r.groups, renew: now.Sub(r.renewed) >= renewInterval}
 	listed, err := g.run(ctx)
 	if err != nil {
+		return err
+	}
+	if err := g.rememberCopies(ctx); err != nil {
 		return err
 	}
 	if r.groups = g.after; g.renew {
@@ -165,6 +181,7 @@ func (p *pass) copyAccess(ctx context.Context) error {
 func (r *refresher) publishFailure(ctx context.Context, err error) {
 	const intro = "topics, settings and groups are not refreshed: "
 	s := *r.status.Load()
+	s.pending = false
 	s.warnings = slices.DeleteFunc(slices.Clone(s.warnings), func(w string) bool { return strings.HasPrefix(w, intro) })
 	if r.finished() { // the other cluster may be gone for good
 		s.warnings = nil
@@ -172,6 +189,15 @@ func (r *refresher) publishFailure(ctx context.Context, err error) {
 		s.warnings = append(s.warnings, intro+err.Error())
 	}
 	r.publish(ctx, &s)
+}
+
+// limited bounds the warnings. Those that quote an error may differ for each of many groups.
+func limited(warnings []string) []string {
+	const most = 50
+	if len(warnings) <= most {
+		return warnings
+	}
+	return append(warnings[:most], fmt.Sprintf("%d more warnings about topics, groups, ACLs and quotas are not shown", len(warnings)-most))
 }
 
 func (r *refresher) publish(ctx context.Context, s *status) {
@@ -198,4 +224,5 @@ func (r *refresher) Report(progress *mirror.Progress) {
 		}
 	}
 	maps.Copy(progress.Copied, s.copied)
+	progress.FirstRefresh = s.pending
 }

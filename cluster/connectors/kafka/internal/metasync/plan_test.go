@@ -49,7 +49,7 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
-// Goal: a clamped offset is in the log that a consumer will find, and carries no foreign metadata. Method: a table.
+// Goal: a clamped offset skips nothing, hides no loss, and carries no foreign metadata. Method: a table.
 func TestClamp(t *testing.T) {
 	for _, c := range []struct {
 		name         string
@@ -63,8 +63,8 @@ func TestClamp(t *testing.T) {
 		{"at the end", 60, span{0, 60}, span{0, 60}, 60, fitExact, true},
 		{"not copied yet", 80, span{0, 60}, span{0, 100}, 60, fitBehind, false},
 		{"the copy is about to jump", 80, span{0, 0}, span{70, 100}, 70, fitBehind, false},
-		{"expired before the jump", 5, span{0, 0}, span{70, 100}, 70, fitExpired, false},
-		{"expired on both sides", 5, span{20, 60}, span{30, 100}, 20, fitExpired, false},
+		{"expired before the jump", 5, span{0, 0}, span{70, 100}, 5, fitExpired, true},
+		{"expired on both sides", 5, span{20, 60}, span{30, 100}, 5, fitExpired, true},
 		{"expired only there", 25, span{20, 60}, span{30, 100}, 25, fitExact, true},
 		{"deleted only here", 15, span{20, 60}, span{10, 100}, 20, fitMissing, false},
 		{"beyond both ends", 500, span{0, 100}, span{0, 100}, 100, fitBeyondEnd, false},

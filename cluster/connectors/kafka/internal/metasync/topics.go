@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/connect"
 )
 
 const excludeTopic = "leave it out with `millstream mirror alter NAME --exclude RE`"
@@ -80,6 +81,12 @@ func (p *pass) survey(ctx context.Context) error {
 		return errOtherCluster
 	}
 	p.clusterID = listing.ClusterID
+	var stored map[string]connect.Position
+	if len(own) > 0 { // any task may have found that a topic has another log now
+		if stored, err = p.env.Target.Offsets.Stored(ctx); err != nil {
+			return err
+		}
+	}
 	// A mirror that remembers no topic is new, even if one of the same name has promoted topics before.
 	finished := allPromoted(own) && p.memory.surveyed
 	for name, t := range listing.Topics {
@@ -92,7 +99,7 @@ func (p *pass) survey(ctx context.Context) error {
 			continue
 		}
 		v := topicFacts{t, here, exists, p.memory.note(prefixTopic + name), wanted != nil}.verdict(p.env.Task.Connector, finished)
-		if v == follow && p.wasReplaced(here) {
+		if v == follow && copier.Replaced(stored, here) {
 			v = replaced
 		}
 		p.decide(name, here, v)
@@ -131,20 +138,6 @@ func (p *pass) decide(name string, here mirror.Topic, v verdict) {
 		p.issues.add(lateness, name)
 	case create, leave:
 	}
-}
-
-// wasReplaced reports whether the copier had found another log in the other cluster when this attempt began.
-func (p *pass) wasReplaced(t mirror.Topic) bool {
-	for n := range t.Partitions {
-		if stored := p.env.Stored[mirror.CheckpointName(t.Partition(n))]; !strings.Contains(stored.Note, `"stop"`) {
-			continue // spares the decoding
-		}
-		c, _ := mirror.StoredCheckpoint(p.env.Stored, t.Partition(n))
-		if cause := copier.Cause(c.Stop.Cause); cause == copier.Recreated || cause == copier.Diverged {
-			return true
-		}
-	}
-	return false
 }
 
 // lack reports a selected topic that has no copy. The status shows it among the topics, and not as a warning.
@@ -220,12 +213,7 @@ func (p *pass) copyTopics(ctx context.Context) error {
 		return err
 	}
 	p.create(ctx, slices.DeleteFunc(missing, func(t mirror.NewTopic) bool { return !same[t.Name] }))
-	for _, r := range changed {
-		if same[r.topic.Name] && p.hasSameLog(ctx, r.topic) {
-			p.reshape(ctx, r)
-		}
-	}
-	return nil
+	return p.reshapeAll(ctx, slices.DeleteFunc(changed, func(r reshaping) bool { return !same[r.topic.Name] }))
 }
 
 var changing = issue{kind: kindTopic, what: "it has just changed in the other cluster", blocks: true, retriable: true, quiet: true}
@@ -250,28 +238,38 @@ func (p *pass) unchanged(ctx context.Context, names []string) (map[string]bool, 
 	return same, nil
 }
 
-// hasSameLog compares the end offsets of a topic without an ID. They show a recreation until the new topic has outgrown the copy.
-func (p *pass) hasSameLog(ctx context.Context, t mirror.Topic) bool {
-	if !t.Origin.Topic.IsZero() {
-		return true
+// reshapeAll compares the logs first. The copier needs a moment to find a recreation, and a new topic's shorter retention would delete
+// the only copy of the old one.
+func (p *pass) reshapeAll(ctx context.Context, changed []reshaping) error {
+	if len(changed) == 0 {
+		return nil
 	}
-	parts := make([]mirror.Partition, t.Partitions)
-	for n := range parts {
-		parts[n] = t.Partition(n)
+	topics := make([]mirror.Topic, len(changed))
+	for i, r := range changed {
+		topics[i] = r.topic
 	}
-	here := p.env.Target.Logs.Ranges(ctx, parts)
-	for n, there := range site.ListOffsets(ctx, p.env.Source, parts) {
-		if here[n].Err != nil || there.Err != nil {
-			p.issues.add(changing, t.Name)
-			return false
+	standings, err := copier.Inspect(ctx, p.env, topics)
+	if err != nil {
+		return err
+	}
+	isUnknown := func(s copier.PartitionStanding) bool { return s.LocalErr != nil || s.SourceErr != nil }
+	for i, s := range standings {
+		switch {
+		case s.Replaced():
+			p.issues.add(replacement, s.Topic.Name)
+			delete(p.followed, s.Topic.Name)
+		case slices.ContainsFunc(s.Partitions, isUnknown):
+			p.issues.add(uncompared, s.Topic.Name)
+		default:
+			p.reshape(ctx, changed[i])
 		}
-		if there.End < here[n].End {
-			p.issues.add(replacement, t.Name)
-			delete(p.followed, t.Name)
-			return false
-		}
 	}
-	return true
+	return nil
+}
+
+var uncompared = issue{
+	kind: kindTopic, what: "its changed settings and new partitions are not copied while one of its partitions cannot be read",
+	remedy: "`millstream mirror status` says why", blocks: true, retriable: true,
 }
 
 func (p *pass) create(ctx context.Context, missing []mirror.NewTopic) {

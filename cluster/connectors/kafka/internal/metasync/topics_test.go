@@ -11,9 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/copier"
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/sitetest"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
 )
 
 // Goal: a copy gets the effective settings and follows changes, and keeps what belongs to this cluster. Method: changes on both sides.
@@ -100,6 +102,30 @@ func TestRecreatedTopic(t *testing.T) {
 			w.equal("the new copy", []any{w.topic("a").Partitions, w.topic("a").Settings["retention.ms"]}, "[4 1]")
 		})
 	}
+}
+
+// Goal: once any task has found a topic to have diverged, its settings and groups stay, although its ID and its end look right. Method: a
+// stop that is stored after the refresher has started; the control is another topic.
+func TestDivergedTopic(t *testing.T) {
+	w := newWorld(t, nil)
+	for _, name := range []string{"a", "b"} {
+		w.create(name, 1)
+		w.refresh()
+		w.fill(name, 10, 10)
+		w.commit("g", name, 4, "")
+	}
+	w.refresh()
+	p := w.topic("a").Partition(0)
+	stop := mirror.Checkpoint{TopicID: p.ID.String(), Stop: mirror.Stop{Cause: string(copier.Diverged), Reason: "it differs"}}
+	w.must(w.env().Store(t.Context(), connect.Position{Where: mirror.CheckpointName(p), Note: stop.Note()}))
+	for _, name := range []string{"a", "b"} {
+		w.commit("g", name, 8, "")
+	}
+	w.refresh()
+	w.has("g", "a/0@4 b/0@8")
+	w.alter("a", "retention.ms", "1")
+	w.refresh()
+	w.equal("the retention", w.topic("a").Settings["retention.ms"], "604800000")
 }
 
 // Goal: settings that were read from a topic's successor do not reach the copy. Method: a recreation between the survey and that read.

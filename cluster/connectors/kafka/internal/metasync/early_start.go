@@ -1,0 +1,79 @@
+package metasync
+
+// A consumer that starts here before its group has been copied begins by auto.offset.reset. Once it has committed, its offsets look like
+// those of a group that has moved in order. So the mirror stores, for each group, the topics in which it has had a copied offset:
+//
+//	the group is in use here, and has offsets of orders there    stored    result
+//	it has no offset of orders here yet                          any       a warning, and orders is no longer stored
+//	it has committed one                                         orders    it has moved
+//	it has committed one                                         nothing   a warning, until its offsets are copied again
+//
+// That is stored after the copy, so a crash can cause a needless warning, and hides none.
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+var startedEarly = issue{
+	kind: kindGroup, what: "it was used here before its offsets were copied, so its consumers began by auto.offset.reset, and may have " +
+		"skipped or repeated records",
+	remedy: "stop them, run `millstream group delete GROUP`, and start them when `millstream group lag GROUP` shows the copied offsets; " +
+		"if it is meant to begin anew here, " + excludeGroup,
+}
+
+// topicMark is short, since a group may read thousands of topics. A topic that is copied anew has another.
+func topicMark(id record.TopicID) string { return digest(string(id[:]))[:8] }
+
+type topicMarks map[string]bool
+
+func groupKey(name string) string { return prefixGroup + digest(name) }
+
+// checkStart warns about a group that was in use here before it had a copied offset of some topic.
+func (g *groupPass) checkStart(here mirror.Group, c comparison) {
+	marks, hasOffset := topicMarks{}, map[string]bool{}
+	for mark := range strings.FieldsSeq(g.memory.note(groupKey(here.Name))) {
+		marks[mark] = true
+	}
+	for _, o := range here.Offsets {
+		t, followed := g.followed[o.Topic]
+		// A dry run has no memory, and names such a group in watch if it would repeat records.
+		if hasOffset[o.Topic] = true; followed && (o.Copied || g.dry) {
+			marks[topicMark(t.ID)] = true
+		}
+	}
+	for p := range c.used {
+		mark := topicMark(g.followed[p.topic].ID)
+		if !hasOffset[p.topic] {
+			delete(marks, mark)
+		}
+		if !marks[mark] && !here.Reserved {
+			g.issues.add(startedEarly, here.Name)
+		}
+	}
+	g.copiedTopics[here.Name] = marks
+}
+
+// rememberCopies follows run. It forgets the topics that are no longer mirrored, and the groups that the other cluster no longer has.
+func (g *groupPass) rememberCopies(ctx context.Context) error {
+	mirrored := topicMarks{}
+	for _, t := range g.env.Target.Logs.Topics() {
+		mirrored[topicMark(t.ID)] = t.Mirrored()
+	}
+	notes := map[string]string{}
+	for name, marks := range g.copiedTopics {
+		maps.DeleteFunc(marks, func(mark string, _ bool) bool { return !mirrored[mark] })
+		if key := groupKey(name); len(marks) > 0 || g.memory.has(key) {
+			notes[key] = strings.Join(slices.Sorted(maps.Keys(marks)), " ")
+		}
+	}
+	if err := g.memory.set(ctx, notes); err != nil || g.listed == nil {
+		return err
+	}
+	return g.memory.keepOnly(ctx, prefixGroup, func(key string) bool { return g.listed[key] })
+}
