@@ -4,10 +4,12 @@ package kafka_test
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -19,6 +21,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/kafka"
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/sitetest"
 	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/proto/access"
@@ -105,6 +108,27 @@ func (w *metadataWorld) warnsOf(texts ...string) {
 	})
 }
 
+// audits waits until one record of the audit log has all texts.
+func (w *metadataWorld) audits(texts ...string) {
+	w.t.Helper()
+	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
+	defer cancel()
+	k := w.here.Client().Consumer()
+	defer k.Close()
+	sitetest.Must(w.t, k.Assign(ctx, audit.Topic, client.FromEarliest()))
+	for {
+		records, err := k.Poll(ctx)
+		if err != nil {
+			w.t.Fatalf("no record of the audit log has %q: %v", texts, err)
+		}
+		for _, r := range records {
+			if !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(string(r.Value), text) }) {
+				return
+			}
+		}
+	}
+}
+
 // Goal: groups follow between real clusters until they are used here, whichever node coordinates them, and the promotion brings their last
 // offsets. Method: three nodes; nine groups move and commit; the task is restarted; the last refresh is that of the promotion.
 func TestMirrorMovesGroups(t *testing.T) {
@@ -152,8 +176,8 @@ func TestMirrorMovesGroups(t *testing.T) {
 	}
 }
 
-// Goal: groups, ACLs and quotas need the owner's permissions, whose lack stops no record, and a sink's group is spared. Method: a user gets
-// them one after the other.
+// Goal: groups, ACLs and quotas need the owner's permissions, whose lack stops no record, a sink's group is spared, and changes are
+// audited. Method: a user gets the permissions one after the other.
 func TestMirrorNeedsItsOwnersPermissions(t *testing.T) {
 	here := clustertest.Start(t, withMirrorPlugin(cluster.Config{Security: cluster.Security{AdminPassword: "the admin's password"}}))
 	w := newMetadataWorld(t, here)
@@ -195,4 +219,11 @@ func TestMirrorNeedsItsOwnersPermissions(t *testing.T) {
 	w.groupBecomes("connect-out", "nothing")
 	copied := []access.Quota{{Entity: quota.Entity, Limits: quota.Set}}
 	w.becomes(fmt.Sprint(copied), func() (any, error) { return here.Client().Quotas(t.Context()) })
+
+	sitetest.Must(t, cmp.Or(w.there.Client().CreateRules(t.Context(), allow(access.Describe, access.Group, "copied")),
+		here.Client().CreateRules(t.Context(), allow(access.Alter, access.Cluster, access.ClusterName))))
+	w.settings["sync.acls.enabled"] = "true"
+	w.put()
+	w.audits(`"user":"ann"`, `"client_id":"connect-old"`, `"operation":"alter quota"`, "user=bob")
+	w.audits(`"user":"ann"`, `"client_id":"connect-old"`, `"operation":"create rule"`, "copied")
 }

@@ -67,8 +67,9 @@ type Attempt struct {
 	// Refill describes a topic in which a sink has missed records. It may block, or be nil.
 	Refill func(context.Context, *placement.Topic) Refill
 
-	// Schemas serves a mirror.
+	// Schemas and Audited serve a mirror.
 	Schemas SchemaAccess
+	Audited Audited
 
 	// Comparisons may be nil.
 	Comparisons *Comparisons

@@ -2,6 +2,7 @@ package runner
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -9,6 +10,12 @@ import (
 	"github.com/millstream-io/millstream/partition/permit"
 	"github.com/millstream-io/millstream/proto/access"
 )
+
+// Audited is the way to the cluster for a mirror's changes of ACLs and quotas, which the audit log must have.
+type Audited struct {
+	Port broker.Port // nil: no change is possible
+	Who  broker.Who
+}
 
 // mirrorAccess implements mirror.Access.
 type mirrorAccess struct{ *taskEnv }
@@ -24,7 +31,7 @@ func (m mirrorAccess) ACLs() ([]access.Rule, error) {
 // CreateACLs implements mirror.Access.
 func (m mirrorAccess) CreateACLs(ctx context.Context, rules []access.Rule) []error {
 	return m.change(ctx, MirrorACLs, len(rules), func(deadline time.Time, done func([]error)) {
-		m.Port.CreateRules(m.who, rules, deadline, done)
+		m.Audited.Port.CreateRules(m.Audited.Who, rules, deadline, done)
 	})
 }
 
@@ -40,7 +47,7 @@ func (m mirrorAccess) DeleteACLs(ctx context.Context, rules []access.Rule) []err
 		}
 	}
 	return m.change(ctx, MirrorACLs, len(rules), func(deadline time.Time, done func([]error)) {
-		m.Port.DeleteRules(m.who, filters, deadline, func(deleted []broker.DeletedRules) {
+		m.Audited.Port.DeleteRules(m.Audited.Who, filters, deadline, func(deleted []broker.DeletedRules) {
 			errs := make([]error, len(deleted))
 			for i, d := range deleted {
 				errs[i] = d.Err
@@ -61,7 +68,7 @@ func (m mirrorAccess) Quotas() ([]access.Quota, error) {
 // AlterQuotas implements mirror.Access.
 func (m mirrorAccess) AlterQuotas(ctx context.Context, changes []access.QuotaChange) []error {
 	return m.change(ctx, MirrorQuotas, len(changes), func(deadline time.Time, done func([]error)) {
-		m.Port.AlterQuotas(m.who, changes, false, deadline, done)
+		m.Audited.Port.AlterQuotas(m.Audited.Who, changes, false, deadline, done)
 	})
 }
 
@@ -80,6 +87,9 @@ func (m mirrorAccess) Users() (names []string, err error) {
 func (m mirrorAccess) change(ctx context.Context, use Use, count int, put func(time.Time, func([]error))) []error {
 	if err := m.Allow(use, ""); err != nil || count == 0 {
 		return slices.Repeat([]error{err}, count)
+	}
+	if m.Audited.Port == nil {
+		return slices.Repeat([]error{errors.New("only a mirror's task changes ACLs and quotas")}, count)
 	}
 	return requestIdempotent(ctx, m.taskEnv, count, put)
 }

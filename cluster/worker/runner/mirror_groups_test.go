@@ -32,6 +32,7 @@ func newGroupWorld(t *testing.T) *groupWorld {
 	w := &groupWorld{world: newWorld(t, 0), denied: map[runner.Use]error{}}
 	w.Target = runner.MirrorCluster(runner.Attempt{
 		Port: member, Task: connect.Task{Connector: w.name}, Allow: func(use runner.Use, _ string) error { return w.denied[use] },
+		Audited: runner.Audited{Port: member, Who: who},
 	}).(mirror.Provider).MirrorTarget()
 	origin := mirror.Origin{Mirror: w.name, Cluster: "there"}
 	w.must(w.Logs.Create(t.Context(), []mirror.NewTopic{{Name: w.name, Partitions: 2, Replicas: 1, Origin: origin}})[0])
