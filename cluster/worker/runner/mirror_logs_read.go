@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -120,7 +121,8 @@ func (l mirrorLogs) Read(ctx context.Context, reads []mirror.Read, maxBytes int,
 		got := make([]error, len(items))
 		for n, i := range items {
 			if got[n] = err; err == nil {
-				out[i], got[n] = recordsOf(reads[i].From, fetched[n]), fetched[n].Err
+				out[i] = recordsOf(reads[i].From, fetched[n])
+				got[n] = out[i].Err
 				found = found || out[i].Next > reads[i].From
 			}
 		}
@@ -136,7 +138,8 @@ func (l mirrorLogs) fetch(ctx context.Context, reads []mirror.Read, maxBytes int
 	f := broker.Fetch{Who: l.who, MinBytes: 1, MaxBytes: maxBytes, Deadline: l.after(wait), ReadCommitted: true, Borrow: true}
 	for _, r := range reads {
 		f.Partitions = append(f.Partitions, broker.FetchPartition{
-			Topic: r.Topic, TopicID: r.ID, Partition: r.Number, From: r.From, MaxBytes: r.MaxBytes, Epoch: record.NoEpoch, LastEpoch: record.NoEpoch,
+			Topic: r.Topic, TopicID: r.ID, Partition: r.Number, From: r.From, MaxBytes: r.MaxBytes, Epoch: record.NoEpoch,
+			LastEpoch: cmp.Or(r.Epoch, record.NoEpoch),
 		})
 	}
 	cancel := func() {}
@@ -151,13 +154,16 @@ func (l mirrorLogs) fetch(ctx context.Context, reads []mirror.Read, maxBytes int
 
 // recordsOf leaves out the batches without records, which include the aborted ones.
 func recordsOf(from record.Offset, p broker.FetchedPartition) mirror.Records {
-	r := mirror.Records{Next: from, Start: p.LogStart, End: p.LastStable}
-	if p.Err != nil {
+	r := mirror.Records{Next: from, Start: p.LogStart, End: p.LastStable, Err: p.Err}
+	if p.Diverging != nil {
+		r.Err = mirror.ErrDiverged
+	}
+	if r.Err != nil {
 		return r
 	}
 	for _, raw := range p.Batches {
 		b := record.Batch(raw)
-		if r.Next = max(r.Next, b.LastOffset()+1); b.Count() > 0 && !b.Control() {
+		if r.Next, r.Epoch = max(r.Next, b.LastOffset()+1), max(0, b.LeaderEpoch()); b.Count() > 0 && !b.Control() {
 			r.Batches = append(r.Batches, b)
 		}
 	}

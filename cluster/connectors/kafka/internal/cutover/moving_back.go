@@ -10,8 +10,8 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// endReverse ends the way back, after it has made sure that the other cluster has everything. It does not wait, because a request sees
-// only the source offsets that were stored when it began.
+// endReverse ends the way back, after it has made sure that the other cluster has everything. It does not wait for the copy, because a
+// request sees only the source offsets that were stored when it began.
 func (p *promotion) endReverse(ctx context.Context) (mirror.Promoted, error) {
 	topics, absent := chosen(p.env, p.Topics)
 	if err := rejectUnknown(p.env, site.Listing{}, absent); err != nil {
@@ -24,17 +24,12 @@ func (p *promotion) endReverse(ctx context.Context) (mirror.Promoted, error) {
 	}
 	reversed := matching(p.topics, isReversed)
 	var missing []string
-	finish := func(ctx context.Context) error {
-		missing, p.warnings = reverse.Finish(ctx, p.env, reversed)
+	if !p.Force {
+		missing, p.warnings = reverse.Finish(ctx, p.env, reversed, stillTime)
+	} else if err := p.briefly(ctx, func(ctx context.Context) error {
+		missing, p.warnings = reverse.Finish(ctx, p.env, reversed, 0)
 		return nil
-	}
-	var err error
-	if p.Force {
-		err = p.briefly(ctx, finish)
-	} else {
-		err = finish(ctx)
-	}
-	if err != nil && len(reversed) > 0 {
+	}); err != nil && len(reversed) > 0 {
 		missing = []string{err.Error()}
 	}
 	if len(missing) > 0 && !p.Force {
@@ -48,7 +43,11 @@ func (p *promotion) endReverse(ctx context.Context) (mirror.Promoted, error) {
 	for i := range missing {
 		missing[i] = "the way back has ended although " + missing[i]
 	}
-	result, err := p.promoteAll(ctx, func(mirror.Topic) mirror.Promotion { return mirror.Promotion{} })
+	checked := distinct(namesOf(reversed))
+	result, err := p.promoteAll(ctx, func(now mirror.Topic) mirror.Promotion {
+		_, ends := slices.BinarySearch(checked, now.Name) // another request may have begun the way back of the others since
+		return mirror.Promotion{Reverse: isReversed(now) && !ends}
+	})
 	result.Warnings = slices.Concat(firstOf(missing, maxNamed), p.warnings)
 	return result, err
 }

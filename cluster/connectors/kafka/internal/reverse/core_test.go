@@ -2,49 +2,62 @@ package reverse
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"math/rand/v2"
+	"os"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/sitetest"
+	"github.com/millstream-io/millstream/cluster/connectors/messages"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-const (
-	sampleLedger = `{"topic":"01000000000000000000000000000000","marks":[{"h":100,"t":100},{"h":105,"t":104}],"next":106,` +
-		`"intents":[{"h":107,"t":105,"sum":1431571544}],"producer":{"id":9,"epoch":0,"base":100},"stop":"foreign write","missed":2,` +
-		`"complete_ms":1800000000000,"tombstones":true}`
-	sampleGroup = `{"topic":"01000000000000000000000000000000","h":105,"t":104,"metadata":2166136261,"repeats":1}`
-)
+// storedSamples returns the source offsets of a partition and of a group, as the first release with mirrors has stored them.
+func storedSamples(t testing.TB) (ofLog, ofGroup connect.Position) {
+	text, err := os.ReadFile("../../../../../tests/stored/testdata/mirror-reverse-1.txt")
+	sitetest.Must(t, err)
+	words := strings.Split(strings.ReplaceAll(string(text), " {", "\n{"), "\n")
+	return connect.Position{Where: words[0], Note: words[1]}, connect.Position{Where: words[2], Note: words[3]}
+}
 
 var samplePartition = mirror.Partition{Topic: "orders", ID: record.TopicID{1}, Number: 3}
 
 // Goal: stored source offsets keep their keys and their meaning. Method: written samples, in both directions.
 func TestStoredFormat(t *testing.T) {
+	ofLog, ofGroup := storedSamples(t)
 	sum := addToSum(0, record.Record{Key: []byte("k"), Headers: []record.Header{{Key: "h", Value: []byte{}}}})
 	want := ledger{
-		Marks: []mark{{100, 100}, {105, 104}}, Next: 106, Intents: []intent{{mark{107, 105}, sum}}, Producer: &producer{ID: 9, Base: 100},
-		Stop: foreignWrite, Missed: 2, CompleteMs: 1_800_000_000_000, Tombstones: true,
+		Marks: []mark{{100, 100}, {105, 104}}, Next: 106, Epoch: 3, Intents: []intent{{mark{107, 105}, sum, 4}},
+		Producer: &producer{ID: 9, Base: 100}, Stop: foreignWrite, Missed: 2, Unproven: 1, CompleteMs: 1_800_000_000_000, Tombstones: true,
 	}
 	p := partition{Partition: samplePartition, ledger: want, stored: connect.Position{At: connect.Mark{4}}}
-	if got := p.position(); got != (connect.Position{Where: "reverse/log/orders/3", At: connect.Mark{5}, Note: sampleLedger}) {
+	if got := p.position(); got != (connect.Position{Where: ofLog.Where, At: connect.Mark{5}, Note: ofLog.Note}) {
 		t.Errorf("the ledger is stored as %+v", got)
 	}
-	if got, found, err := parseLedger(sampleLedger, samplePartition); !found || !reflect.DeepEqual(got, want) {
+	if got, found, err := parseLedger(ofLog.Note, samplePartition); !found || !reflect.DeepEqual(got, want) {
 		t.Errorf("the ledger is read as %+v, %v", got, err)
 	}
-	if _, found, err := parseLedger(sampleLedger, mirror.Partition{ID: record.TopicID{2}}); found || err != nil {
+	if _, found, err := parseLedger(ofLog.Note, mirror.Partition{ID: record.TopicID{2}}); found || err != nil {
 		t.Errorf("the ledger of an earlier topic counts: %v", err)
 	}
-	got := parseCopied(sampleGroup, samplePartition)
-	if key := groupKey(samplePartition, "a/b"); key != "reverse/group/orders/3/a/b" || *got != (copiedOffset{mark{105, 104}, 2166136261, 1}) {
-		t.Errorf("the group %s is read as %+v", key, got)
+	copied := copiedOffset{mark{105, 104}, messages.Hash("m"), 1}
+	if got := parseCopied(ofGroup.Note, samplePartition); got == nil || *got != copied {
+		t.Errorf("the group is read as %+v", got)
+	}
+	got := nextVersion(groupKey(samplePartition, "a/b"), connect.Position{}, groupNote{samplePartition.ID.String(), copied})
+	if got.Where != ofGroup.Where || got.Note != ofGroup.Note {
+		t.Errorf("the group is stored as %+v", got)
+	}
+	if causes := fmt.Sprint([]stopCause{foreignWrite, lostHere, lostThere}); causes != "[foreign write lost here lost there]" {
+		t.Errorf("the stops are stored as %s", causes)
 	}
 }
 
@@ -68,8 +81,9 @@ func checkParsed(t *testing.T, text string) {
 // Goal: a damaged note is rejected, or leads to a usable ledger. Method: seeded changes of a sample.
 func TestDamagedNotes(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
+	sample, _ := storedSamples(t)
 	for range 5000 {
-		text := []byte(sampleLedger)
+		text := []byte(sample.Note)
 		for range 1 + r.IntN(3) {
 			text[r.IntN(len(text))] = "0159-,\"}"[r.IntN(8)]
 		}
@@ -78,8 +92,9 @@ func TestDamagedNotes(t *testing.T) {
 }
 
 func FuzzNotes(f *testing.F) {
-	f.Add(sampleLedger)
-	f.Add(sampleGroup)
+	ofLog, ofGroup := storedSamples(f)
+	f.Add(ofLog.Note)
+	f.Add(ofGroup.Note)
 	f.Fuzz(checkParsed)
 }
 
@@ -91,15 +106,17 @@ func TestSequenceWraps(t *testing.T) {
 	}
 }
 
-// Goal: a producer is given up after sequence errors only when no earlier batch can be waiting for replication. Method: they repeat.
+// Goal: a producer is given up after sequence errors only when no earlier batch can be waiting for replication.
+// Method: they repeat, after a long outage.
 func TestLastingSequenceErrors(t *testing.T) {
 	p := newPartition(mirror.Topic{Promotion: new(mirror.Promotion)}, 0, connect.Position{}, time.Time{})
+	p.failures, p.retryAt = 100, time.Unix(1, 0)
 	var now time.Time
 	for writes := []write{{}}; !p.renew && p.failures < 1000; {
 		now = p.retryAt
 		p.take(now, writes, outcome{err: kerr.OutOfOrderSequenceNumber})
 	}
-	if took := now.Sub(time.Time{}); !p.renew || took < time.Minute {
+	if took := now.Sub(time.Unix(1, 0)); !p.renew || took < time.Minute {
 		t.Errorf("after %v the producer is renewed: %v", took, p.renew)
 	}
 }
@@ -143,7 +160,7 @@ func TestTranslationOfALongSpan(t *testing.T) {
 	topic, _ := logs.Topic("t")
 	topic.Promotion = new(mirror.Promotion)
 	p := newPartition(topic, 0, connect.Position{}, time.Time{})
-	p.confirm(mark{19_999, 18_000})
+	p.confirm(intent{mark: mark{19_999, 18_000}})
 	counting := &countingLogs{Logs: logs}
 	tr := translator{counting, map[mirror.Partition][]mark{}}
 	for offset := record.Offset(5); offset < 19_999; offset += 200 {

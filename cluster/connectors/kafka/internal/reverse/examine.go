@@ -34,9 +34,9 @@ func examine(ctx context.Context, env *site.Env, parts []*partition) {
 	site.Each(len(parts), parallel, func(i int) {
 		p := parts[i]
 		if ranges[i].Err != nil {
-			p.blocked = waiting("cannot be read in this cluster: %v", ranges[i].Err)
+			p.blocked = unreadableHere(ranges[i].Err)
 		} else if p.end, p.checked = ranges[i].End, began; err != nil {
-			p.blocked = waiting("waits for the other cluster: %v", err)
+			p.blocked = unreachable(err)
 		} else if p.blocked = p.locate(listing); p.blocked == (trouble{}) {
 			p.blocked = p.attach(ctx, env, ranges[i], offsets[i])
 		}
@@ -81,31 +81,44 @@ func (p *partition) locate(listing site.Listing) trouble {
 // attach finds the position from the end of the old log.
 func (p *partition) attach(ctx context.Context, env *site.Env, here mirror.Range, there site.Offsets) trouble {
 	if there.Err != nil {
-		return waiting("waits for the other cluster: %v", there.Err)
+		return unreachable(there.Err)
 	}
-	p.sourceEnd = there.End
-	if p.mappable = there.End >= p.last().There && p.Stop != lostHere; there.End < p.last().There {
+	if p.sourceEnd = there.End; there.End < p.last().There {
+		p.mappable = false
 		return broken("ends at offset %d in the other cluster, which has lost the records up to %d", there.End, p.last().There)
 	}
-	if p.Stop == "" && there.End > p.last().There {
-		ours, err := p.explain(ctx, env, there)
-		if err != nil {
-			return waiting("waits for the other cluster: %v", err)
+	if p.Stop == "" {
+		if err := p.checkThere(ctx, env, there); err != nil {
+			return unreachable(err)
 		}
-		if p.dirty = true; !ours {
+	}
+	if p.Stop == "" {
+		if t := p.checkHere(ctx, env, here, there); t != (trouble{}) {
+			return t
+		}
+	}
+	p.mappable = p.Stop == "" || p.Stop == foreignWrite
+	return trouble{}
+}
+
+// checkThere stops the partition unless the old log ends with a batch of ours.
+func (p *partition) checkThere(ctx context.Context, env *site.Env, there site.Offsets) error {
+	if there.End > p.last().There {
+		ours, err := p.explain(ctx, env, there)
+		if p.dirty = true; err == nil && !ours {
 			p.stop(foreignWrite)
 		}
+		return err
 	}
-	switch {
-	case p.Stop != "":
-	case here.End < p.Next:
-		p.mappable = false
-		p.stop(lostHere)
-	case here.Start > p.Next:
-		p.expire(here.Start)
-		p.dirty = true
+	// The old log may have lost its end, and have grown by as much. Then our next write fails, which detaches the partition.
+	if endsWithOurs := p.Producer != nil && max(p.Producer.Base, there.Start) < there.End; p.attached || !endsWithOurs {
+		return nil
 	}
-	return trouble{}
+	tail, err := p.readThere(ctx, env, there.End-1)
+	if err == nil && (len(tail) == 0 || tail[0].Count() > 0 && !p.Producer.hasWritten(tail[0])) {
+		p.stop(lostThere)
+	}
+	return err
 }
 
 // explain reports whether the old log has grown by our own batches, and moves the position past them.
@@ -116,18 +129,19 @@ func (p *partition) explain(ctx context.Context, env *site.Env, there site.Offse
 	if there.Start >= there.End {
 		return p.resume(there.End, nil), nil
 	}
+	tail, err := p.readThere(ctx, env, there.End-1)
+	return len(tail) > 0 && p.resume(there.End, tail[0]), err
+}
+
+// readThere returns the committed batches of the old log from an offset on: the first one, or none if that is a marker or aborted.
+func (p *partition) readThere(ctx context.Context, env *site.Env, from record.Offset) ([]record.Batch, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	read := site.NewReader(env.Source, p.Topic).Read(ctx, p.Number, there.End-1, 1)
-	switch {
-	case read.Err != nil:
-		return false, read.Err
-	case read.Next < there.End: // a new leader, or an open transaction
-		return false, fmt.Errorf("its offset %d cannot be read yet", there.End-1)
-	case len(read.Batches) == 0:
-		return false, nil
+	read := site.NewReader(env.Source, p.Topic).Read(ctx, p.Number, from, 1)
+	if read.Err == nil && read.Next <= from { // a new leader, or an open transaction
+		return nil, fmt.Errorf("its offset %d cannot be read yet", from)
 	}
-	return p.resume(there.End, read.Batches[0]), nil
+	return read.Batches, read.Err
 }
 
 // foreign returns how many offsets others have written there.

@@ -27,7 +27,8 @@ type groupRound struct {
 	began      time.Time
 	partitions map[mirror.Partition]groupStanding
 	warnings   []string
-	incomplete bool // a group here could not be read
+	active     []string // the quoted names of the groups that have members here
+	incomplete bool     // a group here could not be read
 }
 
 // groupStanding says how many offsets of a partition were not copied back. checked is zero if that is unknown.
@@ -137,7 +138,9 @@ func (s *pass) copySome(ctx context.Context, names []string) {
 		if g.Err != nil {
 			s.unreadable(fmt.Sprintf("group %q", g.Name), g.Err)
 		} else if r := s.translated(ctx, g); len(r.offsets) > 0 {
-			groups = append(groups, r)
+			if groups = append(groups, r); g.HasMembers {
+				s.round.active = append(s.round.active, fmt.Sprintf("%q", g.Name))
+			}
 		}
 	}
 	s.excuseBeyondTheEnd(ctx, groups)

@@ -82,7 +82,7 @@ func TestGroupAheadOfTheCopy(t *testing.T) {
 	if got, _ := w.Admin.FetchManyOffsets(t.Context(), "g")["g"].Fetched.Lookup("t", 0); got.At != 7 {
 		t.Errorf("the group is at %d there, want the end", got.At)
 	}
-	if missing, _ := Finish(t.Context(), w.env(), w.Logs.Topics()); !strings.Contains(strings.Join(missing, ";"), "t/0 has 2 offsets") {
+	if missing := w.missing(); !strings.Contains(missing, "t/0 has 2 offsets") {
 		t.Errorf("Finish misses %q", missing)
 	}
 	fault.Remove()

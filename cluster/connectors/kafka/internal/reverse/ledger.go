@@ -45,7 +45,8 @@ func (m mark) shift() record.Offset { return m.Here - m.There }
 // intent is the end of a batch that may be appended there.
 type intent struct {
 	mark
-	Sum uint32 `json:"sum"` // of the batch's records
+	Sum   uint32       `json:"sum"`   // of the batch's records
+	Epoch record.Epoch `json:"epoch"` // of its last record here
 }
 
 // producer is the idempotent producer of a partition. Its sequence 0 belongs to the offset Base there.
@@ -59,12 +60,18 @@ func (p producer) sequence(there record.Offset) record.Sequence {
 	return record.Sequence((there - p.Base) & math.MaxInt32)
 }
 
+// hasWritten reports whether a batch of the old log is the producer's, at the offsets that it was meant for.
+func (p producer) hasWritten(b record.Batch) bool {
+	return b.ProducerID() == p.ID && b.BaseSequence() == p.sequence(b.BaseOffset())
+}
+
 // stopCause says why a partition cannot be copied back any more.
 type stopCause string
 
 const (
 	foreignWrite stopCause = "foreign write"
-	lostHere     stopCause = "lost here" // our log has lost records that were copied
+	lostHere     stopCause = "lost here"  // our log has lost offsets before Next
+	lostThere    stopCause = "lost there" // the old log has lost records that were copied, and has grown again
 )
 
 // ledger is the stored state of one partition. Its slices are never changed in place, so a copy of it is immutable.
@@ -73,11 +80,14 @@ type ledger struct {
 	Marks []mark `json:"marks"`
 	// Next is the offset to read here. No record is between the last mark and it.
 	Next     record.Offset `json:"next"`
+	Epoch    record.Epoch  `json:"epoch,omitempty"`   // for mirror.Read; see own_log.go
 	Intents  []intent      `json:"intents,omitempty"` // the oldest first
 	Producer *producer     `json:"producer,omitempty"`
 	Stop     stopCause     `json:"stop,omitempty"`
 
 	Missed int64 `json:"missed,omitempty"` // offsets that were deleted here before they were copied
+	// Unproven counts offsets there that were deleted before they could be told from those of a foreign write.
+	Unproven int64 `json:"unproven,omitempty"`
 	// CompleteMs is a time at which our log had no record from Next on.
 	CompleteMs int64 `json:"complete_ms"`
 	// Tombstones means that compaction may have removed one before it was copied.
@@ -93,11 +103,12 @@ func (l *ledger) last() mark { return l.Marks[len(l.Marks)-1] }
 // shifted reports whether the next record gets another offset there.
 func (l *ledger) shifted() bool { return l.Next != l.last().There }
 
-// expire passes the offsets that retention has deleted here.
-func (l *ledger) expire(start record.Offset) {
-	if start > l.Next {
-		l.Missed, l.Next = l.Missed+int64(start-l.Next), start
+// expire passes the offsets that have been deleted here, up to a start beyond Next. They count as missed unless they were purged.
+func (l *ledger) expire(start record.Offset, purged bool) {
+	if !purged {
+		l.Missed += int64(start - l.Next)
 	}
+	l.Next, l.Epoch = start, 0
 }
 
 // endingAt returns the intents that would explain an end of the old log.
@@ -115,8 +126,7 @@ func (l *ledger) endingAt(end record.Offset) (found []intent) {
 func (l *ledger) resume(end record.Offset, tail record.Batch) bool {
 	candidates := l.endingAt(end)
 	if tail != nil {
-		p := l.Producer
-		if p == nil || tail.ProducerID() != p.ID || tail.LastOffset()+1 != end || tail.BaseSequence() != p.sequence(tail.BaseOffset()) {
+		if l.Producer == nil || !l.Producer.hasWritten(tail) || tail.LastOffset()+1 != end {
 			return false
 		}
 		if len(candidates) > 1 {
@@ -127,7 +137,10 @@ func (l *ledger) resume(end record.Offset, tail record.Batch) bool {
 	if len(candidates) == 0 || tail == nil && l.ambiguous(candidates[0]) {
 		return false
 	}
-	l.confirm(slices.MaxFunc(candidates, func(a, b intent) int { return cmp.Compare(a.Here, b.Here) }).mark)
+	if tail == nil {
+		l.Unproven += int64(end - l.last().There)
+	}
+	l.confirm(slices.MaxFunc(candidates, func(a, b intent) int { return cmp.Compare(a.Here, b.Here) }))
 	return true
 }
 
@@ -137,12 +150,14 @@ func (l *ledger) ambiguous(in intent) bool {
 }
 
 // confirm moves the position to the end of a batch that is there.
-func (l *ledger) confirm(m mark) {
+func (l *ledger) confirm(m intent) {
 	marks := slices.Clone(l.Marks)
 	if n := len(marks); n > 1 && marks[n-2].shift() == m.shift() {
 		marks = marks[:n-1] // shifts only grow, so there is no gap in between
 	}
-	l.Marks, l.Next = thinned(append(marks, m)), max(l.Next, m.Here)
+	if l.Marks = thinned(append(marks, m.mark)); m.Here > l.Next {
+		l.Next, l.Epoch = m.Here, m.Epoch
+	}
 	l.Intents = slices.DeleteFunc(slices.Clone(l.Intents), func(in intent) bool { return in.There <= m.There || in.Here <= m.Here })
 }
 

@@ -157,7 +157,7 @@ func (r *part) copyRecords(ctx context.Context) error {
 	}
 	reads := make([]mirror.Read, len(ready))
 	for i, p := range ready {
-		reads[i] = mirror.Read{Partition: p.Partition, From: p.Next, MaxBytes: partitionBytes}
+		reads[i] = p.readNext(partitionBytes)
 	}
 	began := r.env.Task.Now()
 	results := r.env.Target.Logs.Read(ctx, reads, roundBytes, wait)
@@ -205,14 +205,17 @@ func (r *part) giveProducers(ctx context.Context, parts []*partition, results []
 // prepare returns the writes for a read that began at a time. producerErr says why the partition may lack a producer.
 func (p *partition) prepare(read mirror.Records, began, now time.Time, producerErr error) []write {
 	switch {
+	case errors.Is(read.Err, mirror.ErrDiverged):
+		p.stop(lostHere)
+		return nil
 	case errors.Is(read.Err, fault.OffsetOutOfRange) || read.Err == nil && read.Start > p.Next:
 		p.detach(now) // the examination counts what retention has deleted
 		return nil
 	case read.Err != nil:
-		p.fail(now, waiting("cannot be read in this cluster: %v", read.Err))
+		p.fail(now, unreadableHere(read.Err))
 		return nil
 	case len(read.Batches) > 0 && (p.Producer == nil || p.renew):
-		p.fail(now, waiting("waits for the other cluster: %v", producerErr))
+		p.fail(now, unreachable(producerErr))
 		return nil
 	}
 	p.noteRead(read, began, now)

@@ -39,6 +39,10 @@ func broken(format string, args ...any) trouble {
 	return trouble{state: mirror.StateStopped, reason: fmt.Sprintf(format, args...), final: true}
 }
 
+func unreadableHere(err error) trouble { return waiting("cannot be read in this cluster: %v", err) }
+
+func unreachable(err error) trouble { return waiting("waits for the other cluster: %v", err) }
+
 // partition is one partition of a reversed topic. A copy of it is immutable.
 type partition struct {
 	mirror.Partition
@@ -55,6 +59,8 @@ type partition struct {
 	failures int
 	blocked  trouble // what the last examination found
 	failed   trouble // why the last read or write failed
+
+	outOfOrder time.Time // since when every write has been rejected for its sequence
 
 	leader   int32
 	sourceID record.TopicID
@@ -91,7 +97,7 @@ func newPartition(t mirror.Topic, n int, stored connect.Position, now time.Time)
 		if n < len(t.Promotion.Cut) {
 			cut = t.Promotion.Cut[n]
 		}
-		p.ledger = newLedger(cut, t.Promotion.Time)
+		p.ledger, p.dirty = newLedger(cut, t.Promotion.Time), p.damage == nil // for HasBegun
 	}
 	p.storeMs, p.end, p.began = p.CompleteMs, p.Next, now
 	return p
@@ -116,7 +122,7 @@ func (p *partition) fail(now time.Time, t trouble) {
 }
 
 func (p *partition) stop(cause stopCause) {
-	p.Stop, p.dirty, p.attached = cause, true, false
+	p.Stop, p.dirty, p.attached, p.mappable = cause, true, false, p.mappable && cause == foreignWrite
 }
 
 // noteRead takes a read from Next on, which began at a time, before it is planned.

@@ -35,7 +35,7 @@ func (l *ledger) plan(read mirror.Records, limit int) ([]write, error) {
 		}
 		if !found {
 			found = true
-			p.begin(r.Offset)
+			p.begin(r)
 		}
 		if p.builder.Count() > 0 && p.builder.Size()+record.RecordSize(&r.Record) > limit {
 			if err := p.flush(); err != nil {
@@ -49,8 +49,8 @@ func (l *ledger) plan(read mirror.Records, limit int) ([]write, error) {
 			return nil, err
 		}
 	}
-	if !found {
-		l.Next = max(l.Next, read.Next)
+	if !found && read.Next > l.Next {
+		l.Next, l.Epoch = read.Next, read.Epoch
 	}
 	if err := p.flush(); err != nil {
 		return nil, err
@@ -72,13 +72,16 @@ type planner struct {
 	codec       record.Codec
 	here, there record.Offset // its end
 	sum         uint32
+	epoch       record.Epoch
 }
 
-// begin takes the offset of the first record.
-func (p *planner) begin(first record.Offset) {
-	p.ledger.Next = first
+// begin passes the gap before the first record.
+func (p *planner) begin(first codedRecord) {
+	if first.Offset > p.ledger.Next {
+		p.ledger.Next, p.ledger.Epoch = first.Offset, first.epoch
+	}
 	for _, in := range p.ledger.Intents {
-		if p.room = 1; in.Here > first {
+		if p.room = 1; in.Here > first.Offset {
 			p.bound = min(p.bound, in.Here)
 		}
 	}
@@ -90,7 +93,7 @@ func (p *planner) add(r codedRecord) error {
 		p.builder.Stamp(who.ID, who.Epoch, who.sequence(p.there))
 		p.codec, p.sum = r.codec, 0 // a record may fit max.message.bytes only when it is compressed
 	}
-	p.here, p.there, p.sum = r.Offset+1, p.there+1, addToSum(p.sum, r.Record)
+	p.here, p.there, p.sum, p.epoch = r.Offset+1, p.there+1, addToSum(p.sum, r.Record), r.epoch
 	return p.builder.Append(&r.Record)
 }
 
@@ -102,22 +105,23 @@ func (p *planner) flush() error {
 	if err != nil {
 		return err
 	}
-	p.writes = append(p.writes, write{intent: intent{mark{p.here, p.there}, p.sum}, batch: batch, size: p.builder.Size()})
+	p.writes = append(p.writes, write{intent: intent{mark{p.here, p.there}, p.sum, p.epoch}, batch: batch, size: p.builder.Size()})
 	p.builder.Reset()
 	return nil
 }
 
-// codedRecord is a record with the compression of its batch.
+// codedRecord is a record with the compression and the leader epoch of its batch.
 type codedRecord struct {
 	record.Record
 	codec record.Codec
+	epoch record.Epoch
 }
 
 func recordsFrom(batches []record.Batch, from record.Offset) iter.Seq2[codedRecord, error] {
 	return func(yield func(codedRecord, error) bool) {
 		for _, b := range batches {
 			for r, err := range b.Records(0) {
-				if (err != nil || r.Offset >= from) && !yield(codedRecord{r, b.Codec()}, err) {
+				if (err != nil || r.Offset >= from) && !yield(codedRecord{r, b.Codec(), max(0, b.LeaderEpoch())}, err) {
 					return
 				}
 			}

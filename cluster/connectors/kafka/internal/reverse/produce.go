@@ -23,9 +23,9 @@ const (
 	// planLife is how long after a read its batches may be sent. A task that was frozen for longer cannot know whether an
 	// acknowledgement is for its own batch, because compaction may have changed what its successor has read.
 	planLife = 30 * time.Second
-	// sequenceAttempts take over a minute. By then an earlier batch that a leader has appended is replicated and shows in the old
-	// log's end. If that has not moved, the broker has lost the producer's sequence, and a new producer is needed.
-	sequenceAttempts = 24
+	// After sequenceWait, an earlier batch that a leader has appended is replicated and shows in the old log's end. If that has not
+	// moved, the broker has lost the producer's sequence, and a new producer is needed.
+	sequenceWait = time.Minute
 )
 
 // rejections are the errors after which a batch is certainly not in the log, with what to do about each.
@@ -141,8 +141,13 @@ func outcomes(resp *kmsg.ProduceResponse, all []shipment) []outcome {
 func (p *partition) take(now time.Time, writes []write, o outcome) []write {
 	w := writes[0]
 	p.dirty = true
+	if !errors.Is(o.err, kerr.OutOfOrderSequenceNumber) {
+		p.outOfOrder = time.Time{}
+	} else if p.outOfOrder.IsZero() {
+		p.outOfOrder = now
+	}
 	if o.err == nil && o.base == w.base() && !p.ambiguous(w.intent) {
-		p.confirm(w.mark)
+		p.confirm(w.intent)
 		p.copiedRecords, p.copiedBytes = p.copiedRecords+int64(w.batch.Count()), p.copiedBytes+int64(len(w.batch))
 		p.failed, p.failures, p.stamped = trouble{}, 0, o.stamped
 		return writes[1:]
@@ -162,11 +167,11 @@ func (p *partition) take(now time.Time, writes []write, o outcome) []write {
 	case rejected:
 		p.fail(now, stopped("has a batch of %d bytes from offset %d on that the other cluster rejects (%s): %s, and the copy goes on",
 			len(w.batch), p.Next, code.Message, remedy))
-	case errors.Is(o.err, kerr.UnknownProducerID), errors.Is(o.err, kerr.OutOfOrderSequenceNumber) && p.failures >= sequenceAttempts:
-		p.renew = true
+	case errors.Is(o.err, kerr.UnknownProducerID), !p.outOfOrder.IsZero() && now.Sub(p.outOfOrder) >= sequenceWait:
+		p.renew, p.outOfOrder = true, time.Time{}
 		p.detach(now)
 	default:
-		p.fail(now, waiting("waits for the other cluster: %v", o.err))
+		p.fail(now, unreachable(o.err))
 	}
 	return nil
 }

@@ -62,7 +62,9 @@ func (p *partition) obstacle() trouble {
 	case foreignWrite:
 		return broken("has been written by others in the other cluster, at or after offset %d there", p.last().There)
 	case lostHere:
-		return broken("has lost records in this cluster that were copied back already")
+		return broken("has lost records in this cluster (see `millstream cluster losses`), and new ones get their offsets")
+	case lostThere:
+		return broken("has lost records in the other cluster, where others have their offsets before %d now", p.last().There)
 	}
 	return p.blocked
 }
@@ -85,7 +87,12 @@ func (p *partition) trouble(mirrorName string) trouble {
 func (p *partition) losses() (all []string) {
 	if p.Missed > 0 {
 		all = append(all, fmt.Sprintf("%d offsets of %s/%d were deleted here before they were copied back, so the other cluster lacks "+
-			"their records: raise the topic's retention here", p.Missed, p.Topic, p.Number))
+			"their records: raise the topic's retention here, and delete records only when the way back has no lag", p.Missed, p.Topic, p.Number))
+	}
+	if p.Unproven > 0 {
+		all = append(all, fmt.Sprintf("%d offsets of %s/%d were deleted in the other cluster before the mirror could check that it had "+
+			"written them. If a producer still wrote there instead, its records are lost, and as many from here were not copied back: "+
+			"check that all producers have moved", p.Unproven, p.Topic, p.Number))
 	}
 	if p.Tombstones {
 		all = append(all, fmt.Sprintf("the way back of %s/%d has lagged for longer than delete.retention.ms, so the other cluster may keep "+

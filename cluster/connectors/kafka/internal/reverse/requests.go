@@ -7,12 +7,14 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/proto/backoff"
 )
 
 // unknownOperations is what a cluster reports that does not tell what a user may do.
@@ -83,18 +85,20 @@ func Possible(ctx context.Context, env *site.Env, topics []mirror.Topic, force b
 	return obstacles
 }
 
-// Finish copies the groups of reversed topics once more. missing has a line for everything that the other cluster still lacks.
-func Finish(ctx context.Context, env *site.Env, topics []mirror.Topic) (missing, warnings []string) {
-	var parts []partition
-	for _, p := range examined(ctx, env, topics) {
-		if t := p.obstacle(); t.state != "" {
+// Finish copies the groups of reversed topics once more. missing has a line for everything that the other cluster still lacks. If it has
+// all records, the topics must also stand still here for a time, which may be 0.
+func Finish(ctx context.Context, env *site.Env, topics []mirror.Topic, still time.Duration) (missing, warnings []string) {
+	found := examined(ctx, env, topics)
+	errs, parts := make([]error, len(found)), make([]partition, len(found))
+	site.Each(len(found), parallel, func(i int) { errs[i] = found[i].passGaps(ctx, env.Target.Logs) })
+	for i, p := range found {
+		if t := p.incompleteness(errs[i]); t.state != "" {
 			missing = append(missing, fmt.Sprintf("%s/%d %s", p.Topic, p.Number, t.reason))
-		} else if err := p.passGaps(ctx, env.Target.Logs); err != nil {
-			missing = append(missing, fmt.Sprintf("%s/%d cannot be read in this cluster: %v", p.Topic, p.Number, err))
-		} else if p.lag() > 0 {
-			missing = append(missing, fmt.Sprintf("%s/%d has %d offsets that are not copied back yet", p.Topic, p.Number, p.lag()))
 		}
-		missing, parts = append(missing, p.losses()...), append(parts, *p)
+		missing, parts[i] = append(missing, p.losses()...), *p
+	}
+	if len(missing) == 0 && len(parts) > 0 && still > 0 {
+		missing = stillWritten(ctx, env.Target.Logs, parts, still)
 	}
 	round, err := newGroupCopier(env).copy(ctx, parts)
 	behind := func(p partition) bool { return round.partitions[p.Partition].behind > 0 }
@@ -104,28 +108,69 @@ func Finish(ctx context.Context, env *site.Env, topics []mirror.Topic) (missing,
 	case round.incomplete || slices.ContainsFunc(parts, behind):
 		return slices.Concat(missing, round.warnings, []string{"some offsets of groups are not copied back yet"}), nil
 	}
-	return missing, few(round.warnings)
+	if warnings = few(round.warnings); len(round.active) > 0 {
+		warnings = append(warnings, fmt.Sprintf("groups still have members here: %s. What they commit from now on is not copied back, so "+
+			"they repeat those records in the other cluster", strings.Join(few(round.active), ", ")))
+	}
+	return missing, warnings
+}
+
+// incompleteness returns why the other cluster may lack records of an examined partition. readErr is that of passGaps.
+func (p *partition) incompleteness(readErr error) trouble {
+	// The source offsets of a request are older than its look at the old log. So what a task has sent since looks like a foreign write.
+	mayBeOvertaken := p.Stop == foreignWrite && p.dirty && p.lag() > 0
+	switch t := p.obstacle(); {
+	case mayBeOvertaken:
+		return waiting("is still being copied back, or has been written by others in the other cluster")
+	case t.state != "":
+		return t
+	case readErr != nil:
+		return unreadableHere(readErr)
+	case p.lag() > 0:
+		return waiting("has %d offsets that are not copied back yet", p.lag())
+	}
+	return trouble{}
+}
+
+// stillWritten waits for a time, and returns a line for each partition that has grown meanwhile. The way back of a slow producer has
+// no lag at most moments.
+func stillWritten(ctx context.Context, logs mirror.Logs, parts []partition, still time.Duration) (lines []string) {
+	if err := backoff.Sleep(ctx, still); err != nil {
+		return []string{err.Error()}
+	}
+	names := make([]mirror.Partition, len(parts))
+	for i := range parts {
+		names[i] = parts[i].Partition
+	}
+	for i, r := range logs.Ranges(ctx, names) {
+		if p := &parts[i]; r.Err != nil {
+			lines = append(lines, fmt.Sprintf("%s/%d %s", p.Topic, p.Number, unreadableHere(r.Err).reason))
+		} else if r.End != p.end {
+			lines = append(lines, fmt.Sprintf("producers still write to %s/%d here", p.Topic, p.Number))
+		}
+	}
+	return lines
 }
 
 // passGaps moves Next over markers and aborted records, which a task stores only now and then.
 func (p *partition) passGaps(ctx context.Context, logs mirror.Logs) error {
-	for p.Next < p.end {
-		read := logs.Read(ctx, []mirror.Read{{Partition: p.Partition, From: p.Next, MaxBytes: partitionBytes}}, partitionBytes, 0)[0]
+	for p.mappable && p.Next < p.end {
+		read := logs.Read(ctx, []mirror.Read{p.readNext(partitionBytes)}, partitionBytes, 0)[0]
 		for _, err := range recordsFrom(read.Batches, p.Next) {
 			return errors.Join(read.Err, err)
 		}
 		if read.Err != nil || read.Next <= p.Next {
 			return read.Err
 		}
-		p.Next = read.Next
+		p.Next, p.Epoch = read.Next, read.Epoch
 	}
 	return nil
 }
 
-// HasBegun reports whether records of a topic had been copied back, or were about to be, when env was made.
+// HasBegun reports whether a task had worked on the way back of a topic when env was made.
 func HasBegun(env *site.Env, t mirror.Topic) bool {
 	for n := range t.Partitions {
-		if l, found, _ := parseLedger(env.Stored[ledgerKey(t.Partition(n))].Note, t.Partition(n)); found && l.Producer != nil {
+		if _, found, _ := parseLedger(env.Stored[ledgerKey(t.Partition(n))].Note, t.Partition(n)); found {
 			return true
 		}
 	}

@@ -3,6 +3,7 @@ package reverse
 import (
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -58,6 +59,9 @@ type simulation struct {
 	task   *partition
 	late   [][]write // of requests that timed out, and of deposed tasks
 	faults bool
+
+	key           []byte // of new records
+	forgetsEpochs bool
 }
 
 func newSimulation(t *testing.T, seed uint64) *simulation {
@@ -82,7 +86,7 @@ func (s *simulation) produce() {
 	_, end := s.logs.Range("t", 0)
 	records := make([]record.Record, 1+s.rand.IntN(4))
 	for i := range records {
-		records[i].Value = strconv.AppendInt(nil, int64(end)+int64(i), 10)
+		records[i].Key, records[i].Value = s.key, strconv.AppendInt(nil, int64(end)+int64(i), 10)
 	}
 	s.logs.Append("t", 0, records...)
 }
@@ -122,7 +126,10 @@ func (s *simulation) round() {
 	if p.Producer == nil {
 		p.Producer = &producer{ID: 1, Base: p.last().There}
 	}
-	read := s.logs.Read(s.t.Context(), []mirror.Read{{Partition: p.Partition, From: p.Next, MaxBytes: s.rand.IntN(600)}}, 1<<20, 0)[0]
+	if s.forgetsEpochs {
+		p.Epoch = 0
+	}
+	read := s.logs.Read(s.t.Context(), []mirror.Read{p.readNext(s.rand.IntN(600))}, 1<<20, 0)[0]
 	writes := p.prepare(read, time.Time{}, time.Time{}, nil)
 	if s.fault(5) {
 		s.restart()
@@ -162,6 +169,8 @@ func (s *simulation) run(compacts bool) {
 			s.compact()
 		case n < 12:
 			s.deliverLate()
+		case n < 13: // an election that loses nothing
+			s.logs.LoseEnd("t", 0, math.MaxInt32)
 		default:
 			s.round()
 		}
@@ -171,6 +180,7 @@ func (s *simulation) run(compacts bool) {
 
 func (s *simulation) drain() {
 	s.faults = false
+	s.round()
 	for _, end := s.logs.Range("t", 0); s.task.Stop == "" && (s.task.Next < end || len(s.late) > 0 || !s.task.attached); {
 		s.deliverLate()
 		s.task.attached = false
@@ -281,13 +291,13 @@ func TestStoredStateIsBounded(t *testing.T) {
 	integration.Slow(t)
 	p := newPartition(mirror.Topic{Promotion: &mirror.Promotion{}}, 0, connect.Position{}, time.Time{})
 	for range 1000 {
-		p.confirm(mark{p.Next + 3, p.last().There + 3})
+		p.confirm(intent{mark: mark{p.Next + 3, p.last().There + 3}})
 	}
 	if len(p.Marks) != 2 || p.shifted() {
 		t.Fatalf("equal offsets have the marks %v", p.Marks)
 	}
 	for range 1_000_000 {
-		p.confirm(mark{p.Next + 2, p.last().There + 1})
+		p.confirm(intent{mark: mark{p.Next + 2, p.last().There + 1}})
 	}
 	if note := p.position().Note; len(note) > 1200 || p.check() != nil || p.Marks[1] != (mark{3000, 3000}) {
 		t.Fatalf("the note is %s", note)

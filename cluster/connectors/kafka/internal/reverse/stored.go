@@ -11,6 +11,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -62,11 +63,13 @@ func (l *ledger) check() error {
 	switch {
 	case len(l.Marks) == 0 || len(l.Marks) > maxMarks || len(l.Intents) > maxIntents:
 		return errors.New("it has too few or too many offsets")
-	case l.Marks[0].Here < 0 || l.Marks[0].shift() != 0 || l.Next < l.last().Here || l.Missed < 0:
+	case l.Marks[0].Here < 0 || l.Marks[0].shift() != 0 || l.Next < l.last().Here || l.Missed < 0 || l.Unproven < 0:
 		return errors.New("its offsets contradict each other")
 	case len(l.Intents) > 0 && l.Producer == nil:
 		return errors.New("it has no producer")
-	case l.Stop != "" && l.Stop != foreignWrite && l.Stop != lostHere:
+	case l.Epoch < 0 || slices.ContainsFunc(l.Intents, func(in intent) bool { return in.Epoch < 0 }):
+		return errors.New("it has a negative leader epoch")
+	case !slices.Contains([]stopCause{"", foreignWrite, lostHere, lostThere}, l.Stop):
 		return errors.New("it has stopped for an unknown reason")
 	}
 	for i, m := range l.Marks[1:] {

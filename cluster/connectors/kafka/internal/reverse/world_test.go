@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/sitetest"
@@ -26,7 +28,10 @@ type world struct {
 func newWorld(t *testing.T, settings map[string]string, options ...kfake.Opt) *world {
 	w := &world{Site: sitetest.New(t, options...), t: t}
 	topic := w.Mirror("t", 1, settings)
-	w.Produce("t", 0, "a=1 b=1")
+	for _, r := range sitetest.Words("a=1 b=1") {
+		original := &kgo.Record{Topic: "t", Key: r.Key, Value: r.Value, Timestamp: time.UnixMilli(r.TimestampMs)}
+		sitetest.Must(t, w.Client.ProduceSync(t.Context(), original).FirstErr())
+	}
 	frame := append(make([]byte, mirror.FrameRoom), sitetest.NewBatch(t, record.CodecNone, 0, sitetest.Words("a=1 b=1")...)...)
 	sitetest.Must(t, w.Logs.Copy(t.Context(), []mirror.Copy{{Partition: topic.Partition(0), Frame: frame}})[0])
 	sitetest.Must(t, w.Logs.Promote(t.Context(), topic, mirror.Promotion{Time: w.Now(), Cut: []record.Offset{2}, Reverse: true}))

@@ -63,7 +63,7 @@ func (l *Logs) Remove(name string, n int, offsets ...record.Offset) {
 	})
 }
 
-// LoseEnd drops the batches that end at or after an offset, as a power cut may.
+// LoseEnd drops the batches that end at or after an offset, as a power cut may. A new leader epoch begins there.
 func (l *Logs) LoseEnd(name string, n int, from record.Offset) {
 	l.t.Helper()
 	l.edit(name, n, func(_ *topic, g *log) {
@@ -71,6 +71,7 @@ func (l *Logs) LoseEnd(name string, n int, from record.Offset) {
 		if len(g.batches) > 0 {
 			g.end = g.batches[len(g.batches)-1].LastOffset() + 1
 		}
+		g.elections = append(g.elections, g.end)
 	})
 }
 

@@ -42,6 +42,16 @@ type topic struct {
 type log struct {
 	start, end record.Offset
 	batches    []record.Batch
+	elections  []record.Offset // where the leader epochs from 2 on begin
+}
+
+// epochAt returns the leader epoch of an offset.
+func (g *log) epochAt(o record.Offset) record.Epoch {
+	n := len(g.elections)
+	for n > 0 && g.elections[n-1] > o {
+		n--
+	}
+	return record.Epoch(n + 1)
 }
 
 // NewLogs returns a cluster without topics.
@@ -331,12 +341,17 @@ func (l *Logs) read(r mirror.Read, into *mirror.Records, left *int, first bool) 
 	if into.Start, into.End = g.start, g.end; r.From < g.start || r.From > g.end {
 		return fault.New(fault.OffsetOutOfRange, "%s/%d has no offset %d", r.Topic, r.Number, r.From)
 	}
+	if r.Epoch > 0 && g.epochAt(r.From-1) > r.Epoch {
+		return mirror.ErrDiverged
+	}
 	size := 0
 	for i, b := range g.from(r.From) {
 		if size += len(b); i > 0 && size > r.MaxBytes || len(b) > *left && (i > 0 || !first) {
 			break
 		}
 		into.Batches, into.Next, *left = append(into.Batches, slices.Clone(b)), b.LastOffset()+1, *left-len(b)
+		into.Epoch = g.epochAt(b.LastOffset())
+		into.Batches[i].SetLeaderEpoch(into.Epoch)
 	}
 	return nil
 }

@@ -1,0 +1,114 @@
+package reverse
+
+// A recovery or a power cut can take the end of our log, and new records then get the same offsets. Reading on from Next would skip them.
+// So each read names the leader epoch that our log had at Next (KIP-320):
+//
+//	read so far   epoch 3 ─────────────── 200 = Next
+//	now           epoch 3 ──── 150 epoch 4 ─────────── 250      epoch 3 ends before Next: the partition stops
+//
+// A promotion records no epoch, so the first one is read at the cut. If that happens late, the log may have changed already, and the
+// last offset before the cut is compared with the other cluster.
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
+	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// freshCut is shorter than any recovery, or restart of a machine.
+const freshCut = 10 * time.Second
+
+// repartitionSuffixes end the names of the topics from which Kafka Streams deletes what it has processed (KIP-204, KIP-213).
+var repartitionSuffixes = []string{"-repartition", "-subscription-registration-topic", "-subscription-response-topic"}
+
+// isPurged reports whether a topic loses only records that its one reader has committed. The other cluster does not need those, because
+// that reader's offsets go back too.
+func isPurged(t mirror.Topic) bool {
+	hasRetention := t.Settings["retention.ms"] != "-1" || cmp.Or(t.Settings["retention.bytes"], "-1") != "-1"
+	return !hasRetention && slices.ContainsFunc(repartitionSuffixes, func(suffix string) bool { return strings.HasSuffix(t.Name, suffix) })
+}
+
+// readNext returns the read that continues the copy.
+func (p *partition) readNext(maxBytes int) mirror.Read {
+	return mirror.Read{Partition: p.Partition, From: p.Next, Epoch: p.Epoch, MaxBytes: maxBytes}
+}
+
+// checkHere passes what has been deleted here, and stops the partition if our log is not the one that was read.
+func (p *partition) checkHere(ctx context.Context, env *site.Env, here mirror.Range, there site.Offsets) trouble {
+	if here.Start > p.Next {
+		p.expire(here.Start, isPurged(p.topic))
+		p.dirty = true
+	}
+	if readsCheckIt, isEmpty := p.attached && p.Epoch != 0, p.Epoch == 0 && p.Next == here.Start; readsCheckIt || isEmpty {
+		return trouble{}
+	}
+	// A lower end alone proves no loss. Only for a read does the leader make sure that it still leads.
+	read := env.Target.Logs.Read(ctx, []mirror.Read{p.readNext(1)}, 1, 0)[0]
+	switch {
+	case errors.Is(read.Err, mirror.ErrDiverged), errors.Is(read.Err, fault.OffsetOutOfRange) && here.End < p.Next:
+		p.stop(lostHere)
+	case read.Err != nil:
+		return unreadableHere(read.Err)
+	case p.Epoch == 0:
+		return p.learnEpoch(ctx, env, there)
+	}
+	return trouble{}
+}
+
+// learnEpoch takes a partition whose Next is the cut.
+func (p *partition) learnEpoch(ctx context.Context, env *site.Env, there site.Offsets) trouble {
+	last := p.Next - 1
+	read := env.Target.Logs.Read(ctx, []mirror.Read{{Partition: p.Partition, From: last, MaxBytes: 1}}, 1, readWait)[0]
+	if read.Err != nil {
+		return unreadableHere(read.Err)
+	}
+	if read.Next <= last {
+		return waiting("cannot be read in this cluster at offset %d yet", last)
+	}
+	if isLate := env.Task.Now().Sub(p.topic.Promotion.Time) > freshCut; isLate && there.Start <= last {
+		original, err := p.readThere(ctx, env, last)
+		if err != nil {
+			return unreachable(err)
+		}
+		switch same, err := sameAt(last, read.Batches, original, p.topic.Compacted); {
+		case err != nil:
+			return waiting("cannot be decoded at offset %d: %v", last, err)
+		case !same:
+			p.stop(lostHere)
+			return trouble{}
+		}
+	}
+	p.Epoch, p.dirty = read.Epoch, true
+	return trouble{}
+}
+
+// sameAt compares one offset of both logs. It accepts a record that has been compacted away or erased.
+func sameAt(offset record.Offset, here, there []record.Batch, compacted bool) (bool, error) {
+	a, hereErr := recordAt(here, offset)
+	b, thereErr := recordAt(there, offset)
+	if a == nil || b == nil {
+		return a == b || compacted, errors.Join(hereErr, thereErr)
+	}
+	mayBeErased := a.Value == nil || b.Value == nil
+	return a.TimestampMs == b.TimestampMs && bytes.Equal(a.Key, b.Key) && (mayBeErased || bytes.Equal(a.Value, b.Value)), nil
+}
+
+// recordAt returns nil for a gap.
+func recordAt(batches []record.Batch, offset record.Offset) (*record.Record, error) {
+	for r, err := range recordsFrom(batches, offset) {
+		if err != nil || r.Offset != offset {
+			return nil, err
+		}
+		return &r.Record, nil
+	}
+	return nil, nil
+}
