@@ -41,8 +41,9 @@ type promotion struct {
 	ends     standstill
 	warnings []string
 
-	inspected  int      // ends.changes at the last inspection
-	unexamined []string // the topics that it could not compare, with the reasons
+	inspected  int            // ends.changes at the last inspection
+	compared   map[string]int // ends.changes when each topic was last found to be the copy of its original
+	unexamined []string       // the topics that the last inspection could not compare, with the reasons
 }
 
 // Promote makes topics writable. It blocks for at least a second unless it is forced. If it fails after some topics were promoted, it
@@ -50,7 +51,7 @@ type promotion struct {
 func Promote(ctx context.Context, env *site.Env, r mirror.Promote) (mirror.Promoted, error) {
 	r.Topics = distinct(r.Topics)
 	wait := cmp.Or(time.Duration(min(r.WaitMs, longestWait.Milliseconds()))*time.Millisecond, defaultWait)
-	p := &promotion{env: env, Promote: r, deadline: env.Task.Now().Add(wait)}
+	p := &promotion{env: env, Promote: r, deadline: env.Task.Now().Add(wait), compared: map[string]int{}}
 	switch {
 	case r.WaitMs < 0 || r.Reverse && r.EndReverse:
 		return mirror.Promoted{}, fault.New(fault.InvalidRequest, "the wait cannot be negative, and the way back cannot both begin and end")
@@ -157,9 +158,13 @@ func (p *promotion) checkCollisions(ctx context.Context) error {
 		"`millstream mirror alter %s --exclude RE`, or name the topics to promote", joined(taken, ", "), p.env.Task.Connector)})
 }
 
-// inspect refuses topics whose copy is not that of the topic in the other cluster.
+// inspect refuses topics whose copy is not that of the topic in the other cluster. That reads a batch of each partition in both clusters,
+// so it leaves out the topics whose ends have not moved since they were compared.
 func (p *promotion) inspect(ctx context.Context) error {
-	standings, err := copier.Inspect(ctx, p.env, p.mirrored())
+	standings, err := copier.Inspect(ctx, p.env, matching(p.mirrored(), func(t mirror.Topic) bool {
+		at, compared := p.compared[t.Name]
+		return !compared || at < p.ends.changed[t.Name]
+	}))
 	if err != nil {
 		return err
 	}
@@ -174,8 +179,10 @@ func (p *promotion) inspect(ctx context.Context) error {
 				obstacles = append(obstacles, o.Text)
 			}
 		}
+		p.compared[s.Topic.Name] = p.ends.changes
 		for n, part := range s.Partitions {
 			if err := cmp.Or(part.SourceErr, part.LocalErr); err != nil {
+				delete(p.compared, s.Topic.Name)
 				p.unexamined = append(p.unexamined, fmt.Sprintf("%s/%d cannot be compared with its original: %v", s.Topic.Name, n, err))
 				break
 			}
@@ -289,6 +296,7 @@ func (p *promotion) finish(ctx context.Context, cut func(mirror.Topic) []record.
 	}
 	site.Both(func() { remarks = p.remarks(ctx, last) }, func() { result, err = p.promoteAll(ctx, wanted) })
 	if endedTogether := err == nil && !last && p.mirroredElsewhere() == 0; endedTogether { // with another request
+		p.warnings = append(p.warnings, warnings...)
 		warnings, err = schemasync.Finish(ctx, p.env, true, p.Force)
 	}
 	result.Warnings = distinct(slices.Concat(p.warnings, warnings, remarks))
@@ -334,7 +342,8 @@ func promoteOne(
 	if now, ok := logs.Topic(t.Name); ok && now.ID == t.ID && isPromoted(now) {
 		t = now
 	}
-	if want := wanted(t); !isPromoted(t) || want.Reverse != t.Promotion.Reverse {
+	want := wanted(t)
+	if !isPromoted(t) || want.Reverse != t.Promotion.Reverse {
 		if err := logs.Promote(ctx, t, want); err != nil {
 			return mirror.PromotedTopic{}, err
 		}
@@ -342,6 +351,9 @@ func promoteOne(
 	now, ok := logs.Topic(t.Name)
 	if !ok || now.ID != t.ID || !isPromoted(now) {
 		return mirror.PromotedTopic{}, errors.New("it has been deleted")
+	}
+	if want.Reverse && !now.Promotion.Reverse {
+		return mirror.PromotedTopic{}, errors.New("it is promoted, but another request has ended its way back")
 	}
 	result := mirror.PromotedTopic{Name: t.Name, Already: isPromoted(t), Forced: now.Promotion.Forced, Reverse: now.Promotion.Reverse}
 	for _, end := range now.Promotion.Cut {

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -151,6 +153,97 @@ func TestConcurrentPromotions(t *testing.T) {
 		}
 		w.Logs.Append("t", 0, sitetest.Words("local")...)
 	})
+}
+
+// Goal: a request reports a way back that another one has ended, and ends none that it has not checked.
+// Method: the other request runs between this one's steps.
+func TestConcurrentChangesOfTheWayBack(t *testing.T) {
+	w := newWorld(t)
+	w.Mirror("u", 1, nil)
+	w.promote(mirror.Promote{})
+	turn := func(name string, on bool) {
+		topic, _ := w.Logs.Topic(name)
+		sitetest.Must(t, w.Logs.Promote(t.Context(), topic, mirror.Promotion{Reverse: on}))
+	}
+	env := w.env()
+	env.Target.Logs = promoteHook{w.Logs, func() { turn("t", false) }}
+	_, err := Promote(t.Context(), env, mirror.Promote{Topics: []string{"t"}, Reverse: true})
+	expect(t, []string{fmt.Sprint(err)}, "another request has ended its way back")
+
+	turn("t", true)
+	w.Logs.SetHook(func(_ context.Context, method string, _ mirror.Partition) error {
+		if method == "Ranges" {
+			turn("u", true)
+		}
+		return nil
+	})
+	if got := w.promote(mirror.Promote{EndReverse: true}).Topics; got[0].Reverse || !got[1].Reverse {
+		t.Errorf("got %+v", got)
+	}
+}
+
+type promoteHook struct {
+	mirror.Logs
+	after func()
+}
+
+func (h promoteHook) Promote(ctx context.Context, t mirror.Topic, p mirror.Promotion) error {
+	defer h.after()
+	return h.Logs.Promote(ctx, t, p)
+}
+
+// Goal: while producers stand still, the other cluster gets no request for each topic, and the last batches are read again only where
+// an end has moved. Method: 200 topics, of which one grows after the first comparison.
+func TestRequestsOfManyTopics(t *testing.T) {
+	integration.Slow(t)
+	const topics = 200
+	w := newWorld(t)
+	for i := range topics {
+		w.Mirror(fmt.Sprint("many-", i), 1, nil)
+		w.Produce(fmt.Sprint("many-", i), 0, "a")
+	}
+	w.commitThere("g", 1)
+	w.catchUp()
+	var (
+		requests, looks, copies atomic.Int64
+		hasGrown                atomic.Bool
+		readAgain               sync.Map
+	)
+	w.Logs.SetHook(func(_ context.Context, method string, p mirror.Partition) error {
+		if method == "Ranges" && p.Topic == "many-0" {
+			looks.Add(1)
+		} else if method == "Read" && hasGrown.Load() {
+			readAgain.Store(p.Topic, true)
+		}
+		return nil
+	})
+	env := w.env()
+	env.Source = w.NewClient(kgo.WithHooks(requestCounter{&requests}))
+	env.Target.Groups = describeHook{&w.groups, func() {
+		if copies.Add(1) == 2 {
+			w.Produce("t", 0, "late")
+			w.catchUp()
+			hasGrown.Store(true)
+		}
+	}}
+	if _, err := Promote(t.Context(), env, mirror.Promote{}); err != nil || !slices.Equal(w.cut("t"), []record.Offset{4, 0}) {
+		t.Fatalf("the cut is %v, %v", w.cut("t"), err)
+	}
+	for _, name := range []string{"t", "many-0"} {
+		if _, read := readAgain.Load(name); read != (name == "t") {
+			t.Errorf("topic %s is read again: %v", name, read)
+		}
+	}
+	const perLook = 7 // three kinds of offsets, and metadata before each request
+	if others := requests.Load() - perLook*looks.Load(); others > topics/2 {
+		t.Errorf("the other cluster has got %d requests beside those for its ends", others)
+	}
+}
+
+type requestCounter struct{ *atomic.Int64 }
+
+func (c requestCounter) OnBrokerWrite(kgo.BrokerMetadata, int16, int, time.Duration, time.Duration, error) {
+	c.Add(1)
 }
 
 // Goal: a partial failure returns what was promoted, and the repeat does the rest. Method: one topic grows at the last moment.

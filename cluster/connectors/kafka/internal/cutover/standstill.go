@@ -80,12 +80,14 @@ type standstill struct {
 	tracks map[mirror.Partition]track
 	// changes counts the observations that have found a new partition or a new end.
 	changes int
+	// changed has the value of changes after each topic's last one.
+	changed map[string]int
 }
 
 // observe takes sightings that were made between two times. Without holds, the topics can be promoted.
 func (s *standstill) observe(began, ended time.Time, sightings []sighting) holds {
 	if s.tracks == nil {
-		s.tracks = map[mirror.Partition]track{}
+		s.tracks, s.changed = map[mirror.Partition]track{}, map[string]int{}
 	}
 	found, changed := holds{}, false
 	for _, seen := range sightings {
@@ -93,7 +95,9 @@ func (s *standstill) observe(began, ended time.Time, sightings []sighting) holds
 		for _, reason := range reasons {
 			found[reason] = append(found[reason], seen.Topic)
 		}
-		changed = changed || moved
+		if moved {
+			changed, s.changed[seen.Topic] = true, s.changes+1
+		}
 	}
 	if changed {
 		s.changes++
