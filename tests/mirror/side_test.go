@@ -228,8 +228,12 @@ func (s *side) keepWriting(topic string, options ...kgo.Opt) (stop func() int) {
 	})
 	s.t.Cleanup(func() { c.Close(); done.Wait() })
 	return func() int {
+		s.t.Helper()
 		cancel()
-		done.Wait()
+		abandon := context.AfterFunc(inTime(s.t), c.Close) // an idempotent producer never gives up a record that it has sent
+		if done.Wait(); !abandon() {
+			s.t.Fatalf("the last write to %s at %s has taken over %s", topic, s.brokers, limit)
+		}
 		return acked
 	}
 }

@@ -45,10 +45,17 @@ func TestKillsOnTheWayBack(t *testing.T) {
 		comeBack(victim)
 	}
 	kills := []func(){
-		func() { withoutTaskHost(func(i int) { c.Servers[i].Kill() }, func(i int) { c.Start(i) }) },
-		func() { withoutTaskHost(func(i int) { c.Servers[i].Pause() }, func(i int) { c.Servers[i].Resume() }) },
-		func() { n.run("mirror", "alter", "old", "--tasks", fmt.Sprint(1+2*random.IntN(2))) },
 		func() {
+			t.Log("the node of a task")
+			withoutTaskHost(func(i int) { c.Servers[i].Kill() }, func(i int) { c.Start(i) })
+		},
+		func() {
+			t.Log("the node of a task freezes")
+			withoutTaskHost(func(i int) { c.Servers[i].Pause() }, func(i int) { c.Servers[i].Resume() })
+		},
+		func() { t.Log("the tasks"); n.run("mirror", "alter", "old", "--tasks", fmt.Sprint(1+2*random.IntN(2))) },
+		func() {
+			t.Log("a broker")
 			victim := brokers[random.IntN(len(brokers))]
 			victim.Kill()
 			goesOn()
