@@ -40,6 +40,9 @@ type Checkpoint struct {
 	SkippedTo record.Offset `json:"skipped_to,omitempty"`
 	// Tombstones means that compaction may have removed some before they were copied.
 	Tombstones bool `json:"tombstones,omitempty"`
+	// UnprovenTo is where the copy ended at UnprovenMs, when it went on without proof that the other cluster still had the same log.
+	UnprovenTo record.Offset `json:"unproven_to,omitempty"`
+	UnprovenMs int64         `json:"unproven_ms,omitempty"`
 
 	Stop Stop `json:"stop,omitzero"`
 }
@@ -66,7 +69,7 @@ func (c Checkpoint) Note() string {
 func StoredCheckpoint(stored map[string]connect.Position, p Partition) (Checkpoint, bool) {
 	var c Checkpoint
 	err := json.Unmarshal([]byte(stored[CheckpointName(p)].Note), &c)
-	negative := min(c.End, c.SourceStart, c.SourceStable, c.SourceEnd, c.EpochEnd, c.SkippedTo) < 0 || c.Missed < 0
+	negative := min(c.End, c.SourceStart, c.SourceStable, c.SourceEnd, c.EpochEnd, c.SkippedTo, c.UnprovenTo) < 0 || c.Missed < 0
 	if err != nil || c.TopicID != p.ID.String() || negative {
 		return Checkpoint{TopicID: p.ID.String()}, false
 	}

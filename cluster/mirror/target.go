@@ -16,8 +16,15 @@ type Target struct {
 	Groups  Groups
 	Access  Access
 	Schemas Schemas
+	Offsets Offsets
 
 	Capacity Capacity
+}
+
+// Offsets gives access to the source offsets of a mirror, through which its tasks and requests learn what the others have found.
+type Offsets interface {
+	// Stored returns, by Where, at least those that were durable before the call. The map is read-only. Calls after the first are cheap.
+	Stored(ctx context.Context) (map[string]connect.Position, error)
 }
 
 // Provider is a connect.Cluster that can take a mirror.

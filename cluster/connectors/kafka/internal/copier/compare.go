@@ -16,7 +16,7 @@ type window struct {
 
 // comparison is the result of comparing a window with the other cluster. With neither flag, compaction has left nothing to compare.
 type comparison struct {
-	agrees  bool // some offset has the same record in both, or is known to have none
+	agrees  bool // some offset has the same record in both, or a window without records has a marker there
 	differs bool
 	at      record.Offset // the first difference
 }
@@ -41,7 +41,7 @@ func compare(w window, there *fetchedPartition, compacted bool) (c comparison, _
 			if i, _ := search(here, b.BaseOffset()); i < len(here) && here[i].Offset <= b.LastOffset() {
 				return comparison{differs: true, at: here[i].Offset}, nil
 			}
-			c.agrees = true
+			c.agrees = c.agrees || w.batch == nil
 			continue
 		}
 		records, err := recordsIn(b.Batch, w)

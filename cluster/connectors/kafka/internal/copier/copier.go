@@ -18,8 +18,9 @@ import (
 const (
 	// tick is how often all partitions are visited. Fetches and appends do not wait for it.
 	tick = 100 * time.Millisecond
-	// ticksPerReport says how often the local topics are listed and the progress is published, which cost more.
-	ticksPerReport = 2
+	// Listing the local topics and publishing the progress cost more, so with many partitions they take place less often.
+	minTicksPerReport, maxTicksPerReport = 2, 10
+	partitionsPerTick                    = 250
 )
 
 // copier is a site.Part. All but report belongs to the goroutine of Run.
@@ -45,7 +46,8 @@ type copier struct {
 	heldBytes int // in frames
 	mostBytes int
 
-	surveys     surveys
+	surveys     rounds
+	peerChecks  rounds
 	local       localJobs
 	checkpoints checkpoints
 	meter       meter
@@ -82,8 +84,11 @@ func (c *copier) Run(ctx context.Context) (err error) {
 	c.adoptCheckpoints()
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
-	for ticks, ticked := 0, true; c.failure == nil; {
-		c.step(ctx, c.env.Task.Now(), ticked, ticked && ticks%ticksPerReport == 0)
+	for ticks, ticked := maxTicksPerReport, true; c.failure == nil; {
+		reports := ticked && ticks >= min(max(c.total/partitionsPerTick, minTicksPerReport), maxTicksPerReport)
+		if c.step(ctx, c.env.Task.Now(), ticked, reports); reports {
+			ticks = 0
+		}
 		select {
 		case apply := <-c.results:
 			apply(c.env.Task.Now())
@@ -100,7 +105,7 @@ func (c *copier) Run(ctx context.Context) (err error) {
 // step starts what is due. After a fetch or an append, its cost depends on what has changed, and not on the number of partitions.
 func (c *copier) step(ctx context.Context, now time.Time, ticked, reports bool) {
 	if reports {
-		c.followTopics()
+		c.followTopics(now)
 	}
 	if ticked || c.sweepDue {
 		c.sweepDue = false
@@ -165,6 +170,7 @@ func (c *copier) sweep(ctx context.Context, now time.Time) {
 		}
 	}
 	c.startSurvey(ctx, now, needsLeaders)
+	c.startPeerCheck(ctx, now)
 	c.startAttach(ctx, now, toAttach)
 	for id, parts := range toExamine {
 		c.startExamination(ctx, now, c.broker(id), parts)

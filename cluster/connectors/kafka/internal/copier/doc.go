@@ -9,11 +9,11 @@
 //	    ↑                      ↑──── any break in the fetches ────┤
 //	    └──────────────────────── any failed append ──────────────┘
 //
-// frame.go, compare.go, partition.go, arrivals.go, session.go and rate.go decide, and do no I/O.
+// frame.go, compare.go, evidence.go, partition.go, arrivals.go, session.go and rate.go decide, and do no I/O.
 //
 // Invariants:
-//   - Nothing is appended or trimmed until an examination has found that the other cluster still has the log that was copied. The
-//     fetches that follow name its leader epoch, and end with the first error.
+//   - Nothing is appended or trimmed until an examination has found that the other cluster still has the log that was copied, or the
+//     checkpoint says that this is unproven. The fetches that follow name its leader epoch, and end with the first error.
 //   - Offsets are skipped only after the checkpoint that counts them is durable.
 //   - A fault of a topic or a partition stops no other, and never ends the task attempt.
 //

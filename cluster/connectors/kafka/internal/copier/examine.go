@@ -7,14 +7,14 @@ package copier
 //     has grown since.
 //  3. It compares the copy's last batch with records, and its last offset. That also finds what keeps or restarts the epochs: a
 //     lost page cache, a restored disk, a recreated topic without an ID.
+//  4. If retention or compaction has left that without a result, it compares the oldest records that the other cluster has.
 //
 // Example: the copy ends at 100, and offset 89 had epoch 4. An unclean election cuts the log to 95, and producers take it to 120. Epoch 4
-// now ends at 95, which step 2 accepts. Step 3 finds another record at offset 99.
+// now ends at 95, which step 2 accepts. Step 3 finds another record at offset 99. To find no difference is not yet proof: see evidence.go.
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -35,6 +35,8 @@ const (
 	replicaWait = time.Second
 	// maxStepsBack limits the search for the last batch with records. The steps grow fourfold.
 	maxStepsBack = 12
+	// oldestBytes is how far step 4 looks for a batch with records, in each cluster.
+	oldestBytes = 64 << 10
 	// epochsForClients is the first version of OffsetForLeaderEpoch that needs no permission on the cluster.
 	epochsForClients = 3
 )
@@ -43,13 +45,25 @@ var errUnsettled = errors.New("the leader's last stable offset is still before t
 
 // subject is a partition to examine.
 type subject struct {
-	local     mirror.Partition
-	sourceID  record.TopicID
-	leader    site.Leadership
-	compacted bool
-	epoch     record.Epoch // see mirror.Checkpoint
-	epochEnd  record.Offset
+	local      mirror.Partition
+	sourceID   record.TopicID
+	identified bool // the other cluster's topic has the ID of the one that was copied
+	leader     site.Leadership
+	compacted  bool
+
+	// These are those of the partition's mirror.Checkpoint.
+	epoch               record.Epoch
+	epochEnd, skippedTo record.Offset
+	begun               bool
+
 	finding
+}
+
+func newSubject(t mirror.Topic, n record.Partition, sourceID record.TopicID, c mirror.Checkpoint) subject {
+	return subject{
+		local: t.Partition(int(n)), sourceID: sourceID, identified: !sourceID.IsZero() && sourceID == t.Origin.Topic, leader: noLeader,
+		compacted: t.Compacted, epoch: c.Epoch, epochEnd: c.EpochEnd, skippedTo: c.SkippedTo, begun: c.BeganMs != 0,
+	}
 }
 
 // finding is the result of an examination.
@@ -59,12 +73,17 @@ type finding struct {
 
 	diverged   bool
 	divergedAt record.Offset // it is at or before this offset
-	proven     bool          // the copy's last offset is the same there
+	evidence
+
+	// firstStart is where the other cluster's log started when the mirror first saw it. It is set only for a partition that has not begun.
+	firstStart record.Offset
 }
 
 func (s *subject) undecided() bool { return s.here.Err == nil && s.there.Err == nil && !s.diverged }
 
-func (s *subject) diverge(at record.Offset) { s.diverged, s.divergedAt, s.proven = true, at, false }
+func (s *subject) diverge(at record.Offset) {
+	s.diverged, s.divergedAt, s.evidence = true, at, evidence{}
+}
 
 // shared returns the first offset that retention has left in both clusters.
 func (s *subject) shared() record.Offset { return max(s.here.Start, s.there.Start) }
@@ -101,11 +120,12 @@ func (e *examiner) examine(ctx context.Context, all []*subject) {
 	e.confirmShorter(ctx, undecided(all, func(s *subject) bool { return s.there.Stable < s.here.End }))
 	if hasEpochs {
 		e.checkEpochs(ctx, undecided(all, func(s *subject) bool {
-			return min(s.epochEnd, s.here.End) > s.there.Start && s.epoch <= s.leader.Epoch
+			return s.epochEnd > 0 && s.here.End > s.there.Start && s.epoch <= s.leader.Epoch
 		}))
 	}
 	e.compareEnds(ctx, undecided(all, func(s *subject) bool { return s.shared() < s.here.End }))
-	for _, s := range undecided(all, func(s *subject) bool { return !s.proven && s.here.End > 0 }) {
+	e.compareOldest(ctx, undecided(all, func(s *subject) bool { return s.shared() < s.here.End && !s.continuous() }))
+	for _, s := range undecided(all, func(s *subject) bool { return !s.proven() }) {
 		if epochWentBack := s.epochEnd > 0 && s.leader.Epoch != record.NoEpoch && s.leader.Epoch < s.epoch; epochWentBack {
 			s.diverge(s.here.End - 1)
 		}
@@ -181,13 +201,10 @@ func (e *examiner) checkEpochs(ctx context.Context, all []*subject) {
 	fail(all, site.ErrOmitted)
 	for _, t := range resp.(*kmsg.OffsetForLeaderEpochResponse).Topics {
 		for _, p := range t.Partitions {
-			s, end := asked[partitionName{t.Topic, p.Partition}], record.Offset(p.EndOffset)
-			if s == nil {
-				continue
-			}
-			// An end of -1 means that the leader does not know the epoch, as after a change of the message format.
-			if s.there.Err = kerr.ErrorForCode(p.ErrorCode); s.there.Err == nil && 0 <= end && end < min(s.epochEnd, s.here.End) {
-				s.diverge(end)
+			if s := asked[partitionName{t.Topic, p.Partition}]; s != nil {
+				if s.there.Err = kerr.ErrorForCode(p.ErrorCode); s.there.Err == nil {
+					s.epochEnds(record.Epoch(p.LeaderEpoch), record.Offset(p.EndOffset))
+				}
 			}
 		}
 	}
@@ -197,90 +214,7 @@ func (e *examiner) checkEpochs(ctx context.Context, all []*subject) {
 type probe struct {
 	*subject
 	window
-}
-
-// descent is the search for a subject's last batch with records.
-type descent struct {
-	*subject
-	at    record.Offset
-	steps int
-}
-
-func (e *examiner) compareEnds(ctx context.Context, all []*subject) {
-	var pending []descent
-	for _, s := range all {
-		pending = append(pending, descent{subject: s, at: s.here.End - 1})
-	}
-	var gaps []probe
-	for len(pending) > 0 {
-		var found, ending []probe
-		pending, found, ending = e.readEnds(ctx, pending)
-		e.compareEach(ctx, found)
-		gaps = append(gaps, ending...)
-	}
-	e.compareEach(ctx, slices.DeleteFunc(gaps, func(p probe) bool { return !p.undecided() }))
-}
-
-// readEnds takes one step of each descent that fits into examinedBytes. gaps has the partitions whose last offset has no record.
-func (e *examiner) readEnds(ctx context.Context, all []descent) (pending []descent, found, gaps []probe) {
-	reads := make([]mirror.Read, len(all))
-	for i, d := range all {
-		reads[i] = mirror.Read{Partition: d.local, From: d.at, MaxBytes: examinedBytes}
-	}
-	results := e.env.Target.Logs.Read(ctx, reads, examinedBytes, replicaWait)
-	advanced := false
-	for i, r := range results {
-		advanced = advanced || r.Err != nil || r.Next > all[i].at
-	}
-	for i, r := range results {
-		d := all[i]
-		if nothing := r.Err == nil && r.Next <= d.at; nothing && advanced {
-			pending = append(pending, d)
-			continue
-		} else if nothing {
-			r.Err = fmt.Errorf("offset %d of the copy cannot be read yet", d.at)
-		}
-		if d.here.Err = r.Err; r.Err != nil {
-			continue
-		}
-		b := lastWithRecords(r.Batches, d.here.End)
-		if d.steps == 0 && (b == nil || b.LastOffset() < d.at) {
-			gaps = append(gaps, probe{d.subject, window{from: d.at, to: d.here.End}})
-		}
-		if b != nil {
-			found = append(found, probe{d.subject, window{max(b.BaseOffset(), d.shared()), b.LastOffset() + 1, b}})
-		} else if d.at > d.shared() && d.steps < maxStepsBack {
-			pending = append(pending, descent{d.subject, max(d.shared(), d.at-1<<(2*d.steps)), d.steps + 1})
-		}
-	}
-	return pending, found, gaps
-}
-
-// lastWithRecords ignores what a running task has appended since the end was read.
-func lastWithRecords(batches []record.Batch, end record.Offset) record.Batch {
-	for _, b := range slices.Backward(batches) {
-		if b.Count() > 0 && b.BaseOffset() < end {
-			return b
-		}
-	}
-	return nil
-}
-
-func (e *examiner) compareEach(ctx context.Context, probes []probe) {
-	e.fetchEach(ctx, probes, func(p probe, there *fetchedPartition, err error) {
-		var c comparison
-		if err == nil {
-			c, err = compare(p.window, there, p.compacted)
-		}
-		switch {
-		case err != nil:
-			p.there.Err = err
-		case c.differs:
-			p.diverge(c.at)
-		case c.agrees && p.to >= p.here.End:
-			p.proven = true
-		}
-	})
+	wanted int // bytes beyond the window's batch
 }
 
 // fetchEach calls see once for each probe, with an error or with at least its first batch, if there is one. A broker exceeds a limit only
@@ -317,7 +251,7 @@ func (e *examiner) fetchOnce(ctx context.Context, probes []probe, room int) (map
 	for _, p := range probes {
 		source := p.local
 		source.ID, names[p.sourceID], byID = p.sourceID, p.local.Topic, byID && !p.sourceID.IsZero()
-		site.AddToFetch(req, source, p.leader.Epoch, p.from, len(p.batch)+room)
+		site.AddToFetch(req, source, p.leader.Epoch, p.from, len(p.batch)+p.wanted+room)
 	}
 	resp, err := site.Fetch(ctx, e.broker, req, byID)
 	if err != nil {

@@ -315,6 +315,30 @@ func TestMissedTombstones(t *testing.T) {
 	}
 }
 
+// Goal: a promotion sees tombstones that were missed after it began, and is not refused for a lag that has lost none. Method: its
+// environment is from before a pause of ten seconds, in a topic that keeps tombstones for one.
+func TestMissedTombstonesDuringAPromotion(t *testing.T) {
+	t.Parallel()
+	for words, want := range map[string]int{"j=1 j=2 last=3": 1, "j=1 i=2 last=3": 0} {
+		t.Run(words, func(t *testing.T) {
+			w := newWorld(t)
+			topic := w.Mirror("t", 1, map[string]string{"cleanup.policy": "compact", "delete.retention.ms": "1000"})
+			w.write("t", 0, "k=1")
+			w.copyAndStop("t")
+			promotion := w.Env(nil)
+			w.write("t", 0, words)
+			w.Source.Compact()
+			w.Advance(10 * time.Second)
+			w.start()
+			w.await("it has caught up", func() bool { _, end := w.Logs.Range("t", 0); return end == 4 })
+			all, err := Inspect(t.Context(), promotion, []mirror.Topic{topic})
+			if sitetest.Must(t, err); len(all[0].Obstacles) != want {
+				t.Errorf("the obstacles are %v", all[0].Obstacles)
+			}
+		})
+	}
+}
+
 // Goal: a batch above 10 MiB stops its partition at its offset, until it is gone. Method: one between two records.
 func TestOversizedBatch(t *testing.T) {
 	integration.Slow(t)

@@ -19,6 +19,8 @@ const (
 	patience = 100 * time.Millisecond
 	// unwatchedTime is how long a partition may be left out of fetches by name. Its topic could be recreated unnoticed meanwhile.
 	unwatchedTime = 5 * time.Second
+	// maxFetchGap is that time for all partitions of a broker, which a byte rate or a frozen process may keep from being fetched.
+	maxFetchGap = 30 * time.Second
 	// maxFruitless is how many responses without progress may follow each other at full speed.
 	maxFruitless = 3
 
@@ -70,6 +72,25 @@ func (b *broker) leaveOut(now time.Time, p *partition) {
 	}
 }
 
+// dismiss has a partition examined again, after new metadata, which may have another topic ID.
+func (b *broker) dismiss(p *partition) {
+	p.recheck()
+	p.leader = noLeader
+	b.leave(p)
+}
+
+// dismissUnwatched spares the partitions that have not been fetched since their examination, or a low rate would let none ever be.
+func (b *broker) dismissUnwatched(now time.Time) {
+	if !b.byName || now.Sub(b.sentAt) <= maxFetchGap {
+		return
+	}
+	for p := range b.members {
+		if p.slot != nil && p.slot.answered {
+			b.dismiss(p)
+		}
+	}
+}
+
 // update has the next fetch ask for a member's next offset, unless it has a queued frame.
 func (b *broker) update(now time.Time, p *partition) {
 	switch {
@@ -82,8 +103,7 @@ func (b *broker) update(now time.Time, p *partition) {
 			b.session.move(p.slot, p.next)
 		}
 	case b.byName && !p.leftOutAt.IsZero() && now.Sub(p.leftOutAt) > unwatchedTime:
-		p.recheck()
-		b.leave(p)
+		b.dismiss(p)
 	default:
 		p.slot = &slot{owner: p, source: p.Partition, epoch: p.leader.Epoch, from: p.next}
 		p.slot.source.ID = p.topic.sourceID
@@ -105,7 +125,10 @@ func (c *copier) startFetch(ctx context.Context, now time.Time, b *broker) {
 	for p := range b.blocked {
 		b.leaveOut(now, p)
 	}
-	if hasRoom := c.heldBytes == 0 || c.heldBytes < c.mostBytes; !hasRoom || len(b.session.slots) == 0 || !c.rate.allows(now) {
+	if hasRoom := c.heldBytes == 0 || c.heldBytes < c.mostBytes; !hasRoom || !c.rate.allows(now) {
+		return
+	}
+	if b.dismissUnwatched(now); len(b.session.slots) == 0 {
 		return
 	}
 	wait := pollTime

@@ -1,6 +1,7 @@
 package copier
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,8 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
 )
 
 const (
@@ -31,8 +34,8 @@ type inspected struct {
 }
 
 // Inspect compares topics with the other cluster, beside the running tasks or without them, and returns a Standing for each. It fetches
-// the last batch of every partition. What it cannot find out now, as when env.Source is nil, it takes from env.Stored: a cluster that
-// does not respond is no error.
+// the last batch of every partition. What it cannot find out now, as when env.Source is nil, it takes from the checkpoints: a cluster
+// that does not respond is no error.
 func Inspect(ctx context.Context, env *site.Env, topics []mirror.Topic) ([]Standing, error) {
 	listing, unlisted := site.Listing{}, errNoSource
 	if env.Source != nil && len(topics) > 0 {
@@ -43,9 +46,10 @@ func Inspect(ctx context.Context, env *site.Env, topics []mirror.Topic) ([]Stand
 		listing, unlisted = site.ListTopics(ctx, env.Source, names)
 	}
 	all, byLeader := make([][]*inspected, len(topics)), map[int32][]*inspected{}
+	stored := storedNow(ctx, env)
 	for i, t := range topics {
 		for n := range t.Partitions {
-			p := newInspected(env, t, n, listing, unlisted)
+			p := newInspected(stored, t, n, listing, unlisted)
 			all[i], byLeader[p.leader.Leader] = append(all[i], p), append(byLeader[p.leader.Leader], p)
 		}
 	}
@@ -55,21 +59,47 @@ func Inspect(ctx context.Context, env *site.Env, topics []mirror.Topic) ([]Stand
 		chunks = slices.AppendSeq(chunks, slices.Chunk(parts, examinedTogether))
 	}
 	site.Each(len(chunks), inspectedTogether, func(i int) { inspectSome(ctx, env, chunks[i]) })
+	if env.Source != nil {
+		renewCheckpoints(ctx, env, slices.Concat(all...))
+	}
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 	standings := make([]Standing, len(topics))
-	rounds := 2 * idleRounds * roundTime(env.Task.Config.Duration(site.KeyRefresh), mirroredPartitions(env))
+	stalest := 2 * idleRounds * roundTime(env.Task.Config.Duration(site.KeyRefresh), mirroredPartitions(env))
 	for i, t := range topics {
 		standings[i] = Standing{Topic: t}
 		if unlisted == nil {
 			standings[i].addListed(listing)
 		}
 		for _, p := range all[i] {
-			standings[i].add(p, began, max(tombstoneTime(t), rounds))
+			standings[i].add(p, began, max(tombstoneTime(t), stalest))
 		}
 	}
 	return standings, nil
+}
+
+// storedNow has the newest leader epochs for the examinations. Without the other cluster there are none, and nothing may be waited for.
+func storedNow(ctx context.Context, env *site.Env) map[string]connect.Position {
+	if env.Source != nil {
+		if stored, err := env.Target.Offsets.Stored(ctx); err == nil {
+			return stored
+		}
+	}
+	return env.Stored
+}
+
+// renewCheckpoints follows the reading of the local ends. A task stores a possible loss before the append that would hide it, so the
+// checkpoints then have all losses below those ends.
+func renewCheckpoints(ctx context.Context, env *site.Env, parts []*inspected) {
+	stored, err := env.Target.Offsets.Stored(ctx)
+	for _, p := range parts {
+		if err != nil {
+			p.here.Err = cmp.Or(p.here.Err, err)
+		} else {
+			p.stored, _ = mirror.StoredCheckpoint(stored, p.local)
+		}
+	}
 }
 
 func mirroredPartitions(env *site.Env) (n int) {
@@ -81,12 +111,10 @@ func mirroredPartitions(env *site.Env) (n int) {
 	return n
 }
 
-func newInspected(env *site.Env, t mirror.Topic, n int, l site.Listing, unlisted error) *inspected {
-	stored, _ := mirror.StoredCheckpoint(env.Stored, t.Partition(n))
+func newInspected(all map[string]connect.Position, t mirror.Topic, n int, l site.Listing, unlisted error) *inspected {
+	stored, _ := mirror.StoredCheckpoint(all, t.Partition(n))
 	there := l.Topics[t.Name]
-	p := &inspected{stored: stored, subject: subject{
-		local: t.Partition(n), sourceID: there.ID, leader: noLeader, compacted: t.Compacted, epoch: stored.Epoch, epochEnd: stored.EpochEnd,
-	}}
+	p := &inspected{stored: stored, subject: newSubject(t, record.Partition(n), there.ID, stored)}
 	switch stop := listedStop(t, l); {
 	case unlisted != nil:
 		p.there.Err = unlisted
@@ -124,7 +152,7 @@ func inspectSome(ctx context.Context, env *site.Env, parts []*inspected) {
 	for _, p := range parts {
 		p.examined = p.here.Err == nil && p.there.Err == nil
 		if from := max(p.here.End, p.there.Start); p.undecided() && from < p.there.Stable && len(probes) < maxNextBatches {
-			probes, behind[&p.subject] = append(probes, probe{&p.subject, window{from: from}}), p
+			probes, behind[&p.subject] = append(probes, probe{subject: &p.subject, window: window{from: from}}), p
 		}
 	}
 	e.fetchEach(ctx, probes, func(p probe, there *fetchedPartition, err error) {
@@ -172,8 +200,13 @@ func (s *Standing) add(p *inspected, now time.Time, overdue time.Duration) {
 	if stop.Cause != "" {
 		s.obstruct(Cause(stop.Cause), n, stop.Reason)
 	}
-	// A task may catch up between the reading of its checkpoint and this examination, and only then store what it has missed.
-	uncopied := p.here.End > c.SkippedTo && one.SourceStable > c.End && c.BeganMs != 0
+	if p.examined && stop.Cause == "" && p.unproven() {
+		c.UnprovenTo = p.here.End
+	}
+	if staysHere := c.UnprovenTo > p.shared(); staysHere {
+		s.obstruct(Unproven, n, unprovenWarning(s.Topic, p.local.Number, c.UnprovenTo))
+	}
+	uncopied := p.here.End > c.SkippedTo && one.SourceStable > p.here.End && c.BeganMs != 0
 	if c.Tombstones {
 		s.obstruct(Tombstones, n, tombstonesWarning(s.Topic, p.local.Number))
 	} else if s.Topic.Compacted && uncopied && now.Sub(timeOf(max(c.BeganMs, c.CompleteMs))) > overdue {

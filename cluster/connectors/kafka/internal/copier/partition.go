@@ -21,6 +21,10 @@ const (
 	maxRefetchDelay = 5 * time.Minute
 	// defaultTombstoneTime is the default of delete.retention.ms in both clusters.
 	defaultTombstoneTime = 24 * time.Hour
+	// settingsDelay is how long the copy's settings may take to follow the other cluster's, beyond some refresh intervals.
+	settingsDelay = time.Minute
+	// longAgoMs stands for a time that is not known, where an early one is the safe guess.
+	longAgoMs = 1
 )
 
 var noLeader = site.Leadership{Leader: site.NoLeader, Epoch: record.NoEpoch}
@@ -46,6 +50,15 @@ type topic struct {
 	sourceID     record.TopicID
 	missingSince time.Time  // in the other cluster's metadata
 	diverged     *partition // stops the others too
+	elsewhere    string     // the reason of such a partition of another task
+}
+
+// replaced returns why all partitions of the topic are stopped, or "".
+func (t *topic) replaced() string {
+	if t.diverged != nil {
+		return t.diverged.Stop.Reason
+	}
+	return t.elsewhere
 }
 
 // tombstoneTime returns for how long compaction keeps the tombstones of a topic.
@@ -86,6 +99,7 @@ type partition struct {
 	appending time.Time // since when; zero: no append is in flight
 	careful   bool      // see pack
 	open      unfinished
+	riskiest  hole
 
 	// revision counts the changes that must be durable before the next append.
 	revision, durable int
@@ -105,6 +119,12 @@ type partition struct {
 	links
 }
 
+// hole is a fetch from which compaction had removed offsets.
+type hole struct {
+	at     time.Time
+	behind time.Duration // for how long the copy had not been complete then
+}
+
 // tally counts what a task attempt has copied.
 type tally struct{ offsets, records, bytes int64 }
 
@@ -114,7 +134,7 @@ func newPartition(t *topic, n int, stored mirror.Checkpoint) *partition {
 	if stored.OldestMs != 0 && stored.SourceEnd > stored.End {
 		p.arrivals.sightings, p.newestMs = []sighting{{stored.SourceEnd, p.checked}}, stored.OldestMs
 	}
-	p.logged = loggedState{stored.Stop.Cause, stored.Missed, stored.Tombstones}
+	p.logged = loggedStateOf(stored)
 	if t.parts = append(t.parts, p); p.Stop.Cause != "" {
 		t.findDiverged()
 	}
@@ -124,7 +144,7 @@ func newPartition(t *topic, n int, stored mirror.Checkpoint) *partition {
 func (t *topic) findDiverged() {
 	t.diverged = nil
 	for _, p := range t.parts {
-		if cause := Cause(p.Stop.Cause); cause == Diverged || cause == Recreated && t.Origin.Topic.IsZero() {
+		if cause := Cause(p.Stop.Cause); cause.stopsTopic(t.Topic) {
 			t.diverged = p
 			return
 		}
@@ -223,9 +243,9 @@ func (p *partition) listed(now time.Time, leader site.Leadership) {
 }
 
 func (p *partition) subject() *subject {
-	return &subject{
-		local: p.Partition, sourceID: p.topic.sourceID, leader: p.leader, compacted: p.topic.Compacted, epoch: p.Epoch, epochEnd: p.EpochEnd,
-	}
+	s := newSubject(p.topic.Topic, p.Number, p.topic.sourceID, p.Checkpoint)
+	s.leader = p.leader
+	return &s
 }
 
 // examined takes a finding, and reports whether the partition itself could go on. resume follows when all findings are taken.
@@ -251,26 +271,32 @@ func (p *partition) examined(now time.Time, s *subject) bool {
 	return true
 }
 
-func (p *partition) resume(now time.Time) {
-	if p.topic.diverged != nil || p.Stop.Cause != "" && now.Before(p.refetchAt) {
+func (p *partition) resume(now time.Time, s *subject) {
+	if p.topic.replaced() != "" || p.Stop.Cause != "" && now.Before(p.refetchAt) {
 		p.halt(now)
 		return
 	}
+	if s.unproven() && p.End > p.UnprovenTo {
+		p.UnprovenTo, p.UnprovenMs = p.End, millis(now)
+		p.revision++
+	}
 	if p.SourceStart > p.End {
-		p.skip(now)
+		p.skip(now, s.firstStart)
 	}
 	if p.BeganMs == 0 {
-		p.BeganMs = millis(now)
+		if p.BeganMs = millis(now); p.End > 0 { // the checkpoint is lost
+			p.BeganMs = longAgoMs
+		}
 		p.revision++
 	}
 	p.phase, p.advancedAt = fetching, now
 }
 
-// skip continues at the source's start. That is no loss when the mirror first sees the partition, or if only markers are gone.
-func (p *partition) skip(now time.Time) {
-	counted := max(p.End, p.SkippedTo) // a crash may have come between the checkpoint and the append
-	first := p.BeganMs == 0 && p.End == 0
-	if !first && p.SourceStart > counted && !p.open.fill(p.End, p.SourceStart) {
+// skip continues at the source's start. That is no loss up to where the log started when the mirror first saw it, or if only markers are
+// gone.
+func (p *partition) skip(now time.Time, firstStart record.Offset) {
+	counted := max(p.End, p.SkippedTo, firstStart) // a crash may have come between the checkpoint and the append
+	if p.SourceStart > counted && !p.open.fill(p.End, p.SourceStart) {
 		p.Missed, p.MissedMs = p.Missed+int64(p.SourceStart-counted), millis(now)
 	}
 	f := skipFrame(p.End, p.SourceStart)
@@ -303,7 +329,7 @@ func (p *partition) fetched(now time.Time, r *fetchedPartition) {
 		p.sourceFailed(now, err)
 		return
 	}
-	overdue := p.overdue(now)
+	behind := p.incompleteFor(now)
 	f, bad := pack(r, p.next, p.careful || p.Stop.Cause != "", &p.open)
 	// A server may move a fetch to its start without an error. The examination counts what that would skip.
 	if start := record.Offset(r.LogStartOffset); start > p.next && (f.holes || f.bytes == nil) {
@@ -313,7 +339,7 @@ func (p *partition) fetched(now time.Time, r *fetchedPartition) {
 	}
 	p.see(now, max(p.SourceStart, record.Offset(r.LogStartOffset)), site.StableOf(r), record.Offset(r.HighWatermark))
 	if f.bytes != nil {
-		p.enqueue(now, f, overdue)
+		p.enqueue(now, f, behind)
 	}
 	if nothingToAppend := p.idle() && p.End >= p.SourceStable; !p.trouble.local || nothingToAppend {
 		p.trouble = trouble{}
@@ -333,25 +359,50 @@ func (p *partition) stopAt(now time.Time, bad *site.BadBatch) {
 	p.halt(now)
 }
 
-func (p *partition) enqueue(now time.Time, f frame, overdue bool) {
-	// Without a hole, every offset has been fetched, and so every tombstone.
-	if overdue && f.holes && !p.Tombstones {
-		p.Tombstones = true
-		p.revision++
+func (p *partition) enqueue(now time.Time, f frame, behind time.Duration) {
+	if f.holes { // without one, every offset has been fetched, and so every tombstone
+		if behind >= p.riskiest.behind || !p.isRecent(now, p.riskiest) {
+			p.riskiest = hole{now, behind}
+		}
+		p.judgeHoles(now)
 	}
 	if 0 <= f.epoch && f.epoch <= p.leader.Epoch {
+		// After a crash, only the epoch of the copy's last offset can rule out a truncation.
+		p.urgent = p.urgent || p.EpochEnd == 0 || f.epoch != p.Epoch
 		p.Epoch, p.EpochEnd = f.epoch, f.to
 	}
 	p.queued, p.next, p.advancedAt = &f, f.to, now
 }
 
-// overdue reports whether compaction may have removed a tombstone that is not fetched yet, for a key that is. Such a tombstone was
-// written, or first cleaned, after the copy was last complete and after it began.
-func (p *partition) overdue(now time.Time) bool {
-	if !p.topic.Compacted || max(p.End, p.next) <= max(p.start, p.SkippedTo) || p.BeganMs == 0 {
-		return false
+func (p *partition) isRecent(now time.Time, h hole) bool {
+	return now.Sub(h.at) <= settingsDelay+3*p.topic.refresh
+}
+
+// judgeHoles is also called when the topic's settings have changed: after a pause, records may arrive before the settings under which the
+// other cluster has compacted them.
+func (p *partition) judgeHoles(now time.Time) {
+	if !p.Tombstones && p.isRecent(now, p.riskiest) && p.topic.outlastsTombstones(p.riskiest.behind) {
+		p.Tombstones = true
+		p.revision++
 	}
-	return now.Sub(timeOf(max(p.BeganMs, millis(p.arrivals.complete)))) > tombstoneTime(p.topic.Topic)
+}
+
+// incompleteFor returns how long ago a tombstone may have been written, or first cleaned, that is not fetched yet although its key is.
+// That was after the copy was last complete, and after it began.
+func (p *partition) incompleteFor(now time.Time) time.Duration {
+	if hasNoKeys := max(p.End, p.next) <= max(p.start, p.SkippedTo); hasNoKeys || p.BeganMs == 0 {
+		return 0
+	}
+	return now.Sub(timeOf(max(p.BeganMs, millis(p.arrivals.complete))))
+}
+
+func (t *topic) outlastsTombstones(d time.Duration) bool {
+	return t.Compacted && d > tombstoneTime(t.Topic)
+}
+
+// overdue reports whether compaction may have removed such a tombstone.
+func (p *partition) overdue(now time.Time) bool {
+	return p.topic.outlastsTombstones(p.incompleteFor(now))
 }
 
 // take returns the queued frame if it may be appended now.
@@ -413,7 +464,7 @@ func isRejection(err error) bool {
 
 // trimTo returns the offset to which the local start should move, or 0.
 func (p *partition) trimTo() record.Offset {
-	if to := min(p.SourceStart, p.End); p.phase == fetching && to > p.start {
+	if to := min(p.SourceStart, p.End); p.phase == fetching && p.durable >= p.revision && to > p.start {
 		return to
 	}
 	return 0

@@ -49,8 +49,11 @@ func (s *simulation) request(maxBytes int) {
 		p.listed(s.now, site.Leadership{})
 		found := p.subject()
 		found.here, found.there = mirror.Range{End: s.end}, site.Offsets{Start: m.start, Stable: m.stable(), End: m.end}
+		if found.endAgrees = true; !found.begun {
+			found.firstStart = m.start
+		}
 		if p.phase = examining; p.examined(s.now, found) {
-			p.resume(s.now)
+			p.resume(s.now, found)
 		}
 	case p.phase == fetching && p.queued == nil:
 		p.fetched(s.now, m.fetch(p.next, maxBytes))
@@ -169,6 +172,46 @@ func TestTombstonesNeedALagAndAHole(t *testing.T) {
 		}
 		if s.store(); s.stored.Tombstones != tt.want {
 			t.Errorf("%+v: %+v", tt, s.stored)
+		}
+	}
+}
+
+// Goal: a hole counts by the settings that the other cluster had, although they arrive after it, and by no later ones. Method: after a
+// pause of an hour, the topic turns out to be compacted with a minute for tombstones.
+func TestTombstonesUnderLateSettings(t *testing.T) {
+	for delay, want := range map[time.Duration]bool{time.Second: true, time.Hour: false} {
+		s := newSimulation(t, 0)
+		s.write("k=1")
+		s.settle()
+		s.source.end++
+		s.write("other=2")
+		s.now = s.now.Add(time.Hour)
+		s.restart()
+		if s.settle(); s.p.Tombstones {
+			t.Fatal("a topic that is not compacted lacks tombstones")
+		}
+		s.p.topic.Compacted, s.p.topic.Settings = true, map[string]string{"delete.retention.ms": "60000"}
+		if s.p.judgeHoles(s.now.Add(delay)); s.p.Tombstones != want {
+			t.Errorf("after %v: %+v", delay, s.p.Checkpoint)
+		}
+	}
+}
+
+// Goal: a copy whose checkpoint is lost may have been behind for any time. Method: a restart without it, with and without a hole.
+func TestTombstonesWithoutACheckpoint(t *testing.T) {
+	for _, hole := range []bool{false, true} {
+		s := newSimulation(t, 0)
+		s.source.start, s.source.end, s.local.Compacted = 0, 0, true
+		s.restart()
+		s.write("k=1")
+		if s.settle(); hole {
+			s.source.end++
+		}
+		s.write("other=2")
+		s.stored = mirror.Checkpoint{}
+		s.restart()
+		if s.settle(); s.stored.Tombstones != hole || s.p.overdue(s.now) {
+			t.Errorf("with a hole: %v; %+v", hole, s.stored)
 		}
 	}
 }

@@ -30,10 +30,15 @@ func listedStop(t mirror.Topic, l site.Listing) mirror.Stop {
 		return mirror.Stop{Cause: string(Deleted), Reason: fmt.Sprintf(
 			"topic %s has been deleted in the other cluster, and its copy stays read-only. Delete it here too, or make it writable "+
 				"with `millstream mirror promote %s %s --force`", t.Name, t.Origin.Mirror, t.Name)}
-	case there.Replaces(t.Origin.Topic):
+	case there.Replaces(t.Origin.Topic), hasShrunk(t, there):
 		return recreatedStop(t)
 	}
 	return mirror.Stop{}
+}
+
+// hasShrunk reports whether a topic without an ID has fewer partitions than its copy, which only a recreation can cause.
+func hasShrunk(t mirror.Topic, there site.Topic) bool {
+	return t.Origin.Topic.IsZero() && there.Err == nil && len(there.Partitions) < t.Partitions
 }
 
 func recreatedStop(t mirror.Topic) mirror.Stop {
@@ -55,12 +60,10 @@ func uncopyableStop(t mirror.Topic, n record.Partition, bad *site.BadBatch) mirr
 }
 
 // stopAfter decides what an examination without an error means for a partition that has this stop, which may be zero. A log that has once
-// been seen to differ may have grown past the copy's end, so only proof ends that stop. identified means that both know the topic's ID.
+// been seen to differ may have grown past the copy's end, so only proof ends that stop.
 func stopAfter(was mirror.Stop, t mirror.Topic, s *subject) mirror.Stop {
-	identified := !t.Origin.Topic.IsZero() && s.sourceID == t.Origin.Topic
-	proven := s.proven || s.here.End == 0
-	switch cause := Cause(was.Cause); {
-	case (cause == Deleted || cause == Recreated) && !identified && !proven:
+	switch cause, proven := Cause(was.Cause), s.proven(); {
+	case (cause == Deleted || cause == Recreated) && !s.identified && !proven:
 		return recreatedStop(t)
 	case cause == Diverged && !proven:
 		return was
@@ -82,6 +85,16 @@ func tombstonesWarning(t mirror.Topic, n record.Partition) string {
 	return fmt.Sprintf("the copy of %s/%d was behind for longer than delete.retention.ms, so tombstones may be missing, and keys that were "+
 		"deleted in the other cluster may stay here. `millstream mirror verify %s %s` compares the keys. %s",
 		t.Name, n, t.Origin.Mirror, t.Name, copyAnewOrKeep(t))
+}
+
+func unprovenWarning(t mirror.Topic, n record.Partition, end record.Offset) string {
+	event := "truncated"
+	if t.Origin.Topic.IsZero() {
+		event = "recreated or truncated"
+	}
+	return fmt.Sprintf("the mirror cannot tell whether %s/%d was %s in the other cluster while it was not being copied, because retention "+
+		"or compaction has left nothing to compare. If it was, the records before offset %d are those of another log. "+
+		"`millstream mirror verify %s %s` compares what is left. %s", t.Name, n, event, end, t.Origin.Mirror, t.Name, copyAnewOrKeep(t))
 }
 
 func overdueWarning(t mirror.Topic, n record.Partition) string {
@@ -110,6 +123,8 @@ func sourceReason(leader int32, err error) string {
 	switch {
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
 		return "the other cluster denies reading the topic. Grant the mirror's user READ and DESCRIBE on it there"
+	case errors.Is(err, kerr.SaslAuthenticationFailed): // the broker's text may quote the credentials
+		return "the other cluster rejects the mirror's credentials. Correct them there, or with `millstream mirror alter`"
 	case errors.Is(err, kerr.LeaderNotAvailable):
 		return "the partition has no leader in the other cluster. The copy goes on when one of its brokers is back"
 	case errors.Is(err, errUnsettled) || errors.Is(err, site.ErrOmitted) || responded:

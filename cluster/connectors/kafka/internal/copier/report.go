@@ -145,8 +145,8 @@ func (c *copier) stateOf(now time.Time, p *partition, w *warningSet) (mirror.Sta
 	case p.Stop.Cause != "":
 		w.texts[p.Stop.Reason] = true
 		return mirror.StateStopped, p.Stop.Reason
-	case t.diverged != nil:
-		return mirror.StateStopped, t.diverged.Stop.Reason
+	case t.replaced() != "":
+		return mirror.StateStopped, t.replaced()
 	case p.trouble.attempts > 0:
 		if now.Sub(p.trouble.since) >= troubleTime {
 			w.wait(p, p.trouble.reason)
@@ -198,6 +198,9 @@ func (p *partition) warnOfLosses(now time.Time, w *warningSet) {
 	if p.Missed > 0 && now.Sub(timeOf(p.MissedMs)) < messages.LossTime {
 		w.texts[missedWarning(p.Partition, p.Checkpoint)] = true
 	}
+	if staysHere := p.UnprovenTo > max(p.start, p.SourceStart); staysHere || now.Sub(timeOf(p.UnprovenMs)) < messages.LossTime {
+		w.texts[unprovenWarning(p.topic.Topic, p.Number, p.UnprovenTo)] = true
+	}
 	// An open transaction holds compaction back too.
 	if behind := p.End < p.SourceStable || now.Sub(p.checked) > silenceTime; p.Tombstones {
 		w.texts[tombstonesWarning(p.topic.Topic, p.Number)] = true
@@ -215,11 +218,16 @@ type loggedState struct {
 	cause      string
 	missed     int64
 	tombstones bool
+	unprovenMs int64
+}
+
+func loggedStateOf(c mirror.Checkpoint) loggedState {
+	return loggedState{c.Stop.Cause, c.Missed, c.Tombstones, c.UnprovenMs}
 }
 
 // log leaves out outages, which would take a line for each partition.
 func (c *copier) log(p *partition) {
-	now := loggedState{p.Stop.Cause, p.Missed, p.Tombstones}
+	now := loggedStateOf(p.Checkpoint)
 	if now == p.logged {
 		return
 	}
@@ -234,6 +242,9 @@ func (c *copier) log(p *partition) {
 	}
 	if now.tombstones && !p.logged.tombstones {
 		log.Error("mirrored partition may have missed tombstones", "offset", p.End)
+	}
+	if now.unprovenMs != p.logged.unprovenMs {
+		log.Warn("mirrored partition may have been truncated or recreated in the other cluster", "offset", p.UnprovenTo)
 	}
 	p.logged = now
 }

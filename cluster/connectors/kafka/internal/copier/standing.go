@@ -1,6 +1,7 @@
 package copier
 
 import (
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/mirror"
@@ -50,6 +51,11 @@ func (s Standing) Lag() (records int64, checked time.Time) {
 	return records, checked
 }
 
+// Replaced reports whether the other cluster has another log than the one that was copied.
+func (s Standing) Replaced() bool {
+	return slices.ContainsFunc(s.Obstacles, func(o Obstacle) bool { return o.Cause.replaces() })
+}
+
 // WholeTopic is the Partition of an Obstacle that concerns all of them.
 const WholeTopic = -1
 
@@ -71,6 +77,14 @@ const (
 	Diverged     Cause = "diverged" // the other cluster has lost or replaced records that were copied
 	Uncopyable   Cause = "uncopyable batch"
 	Tombstones   Cause = "tombstones" // some may have been removed before they were copied
+	Unproven     Cause = "unproven"   // it may have been recreated, or have diverged
 	// FewerPartitions means that the other cluster has partitions that are not here yet.
 	FewerPartitions Cause = "fewer partitions"
 )
+
+func (c Cause) replaces() bool { return c == Recreated || c == Diverged }
+
+// stopsTopic reports whether one partition's stop must be passed on to the others. Each sees another topic ID for itself.
+func (c Cause) stopsTopic(t mirror.Topic) bool {
+	return c == Diverged || c == Recreated && t.Origin.Topic.IsZero()
+}

@@ -15,14 +15,15 @@ import (
 )
 
 const (
-	// missingTime is how long a topic must be missing to count as deleted. A broker that has just started may know no topic.
+	// missingTime is how long a topic, or some of its partitions, must be missing to count as gone. A broker that has just started may
+	// know none.
 	missingTime = time.Second
 	// surveyTimeout ends the wait for a broker that accepts requests and never responds.
 	surveyTimeout = 10 * time.Second
 )
 
 // followTopics takes over what has changed in this cluster's metadata.
-func (c *copier) followTopics() {
+func (c *copier) followTopics(now time.Time) {
 	ordered, total, owned := c.ordered[:0], 0, 0
 	for _, local := range c.env.Target.Logs.Topics() {
 		t := c.topics[local.Name]
@@ -34,11 +35,14 @@ func (c *copier) followTopics() {
 			continue
 		}
 		if t == nil {
-			t = &topic{selected: c.env.HasTopic(local.Name), refresh: c.refresh}
+			t = &topic{selected: c.env.HasTopic(local.Name), refresh: c.refresh, elsewhere: replacedElsewhere(c.env, c.env.Stored, local)}
 			c.topics[local.Name] = t
 		}
 		known := t.Partitions
 		t.Topic, ordered = local, append(ordered, t)
+		for _, p := range t.parts {
+			p.judgeHoles(now)
+		}
 		for n := known; n < local.Partitions; n++ {
 			if c.env.Owns(local.Name, n) {
 				stored, _ := mirror.StoredCheckpoint(c.env.Stored, local.Partition(n))
@@ -81,12 +85,13 @@ func (c *copier) closeTopic(t *topic, deleted bool) {
 	}
 }
 
-// surveys are the requests for the other cluster's metadata.
-type surveys struct {
+// rounds are the requests of one kind that repeat in each refresh interval.
+type rounds struct {
 	running bool
 	last    time.Time
 }
 
+// startSurvey asks for the other cluster's metadata.
 func (c *copier) startSurvey(ctx context.Context, now time.Time, needed bool) {
 	if c.surveys.running || !needed && now.Sub(c.surveys.last) < c.refresh {
 		return
@@ -109,7 +114,7 @@ func (c *copier) startSurvey(ctx context.Context, now time.Time, needed bool) {
 		defer cancel()
 		listing, err := site.ListTopics(ctx, c.source, names)
 		return func(now time.Time) {
-			c.surveys, c.sweepDue = surveys{last: now}, true
+			c.surveys, c.sweepDue = rounds{last: now}, true
 			for _, ofTopic := range parts {
 				if ofTopic[0].phase != closed {
 					surveyed(now, ofTopic, listing, err)
@@ -127,15 +132,16 @@ func surveyed(now time.Time, parts []*partition, l site.Listing, err error) {
 	t := parts[0].topic
 	there := l.Topics[t.Name]
 	var stop mirror.Stop
+	lacking := there.Missing() || hasShrunk(t.Topic, there)
 	if err == nil {
 		stop, err = listedStop(t.Topic, l), there.Err
-		if !there.Missing() {
+		if !lacking {
 			t.missingSince = time.Time{}
 		} else if t.missingSince.IsZero() {
 			t.missingSince = now
 		}
 	}
-	if Cause(stop.Cause) == Deleted && now.Sub(t.missingSince) < missingTime {
+	if lacking && Cause(stop.Cause) != OtherCluster && now.Sub(t.missingSince) < missingTime {
 		stop = mirror.Stop{}
 	}
 	otherID := err == nil && there.ID != t.sourceID
@@ -190,17 +196,18 @@ func (c *copier) startExamination(ctx context.Context, now time.Time, b *broker,
 	c.start(ctx, func() result {
 		e := newExaminer(c.env, b.id)
 		e.examine(ctx, subjects)
+		findFirstStarts(ctx, c.env, subjects)
 		return func(now time.Time) {
 			b.examining, c.sweepDue = false, true
 			c.rate.charge(now, e.fetched)
-			var passed []*partition
+			var passed []int
 			for i, p := range parts {
 				if p.phase == examining && p.examinations == numbers[i] && p.examined(now, subjects[i]) {
-					passed = append(passed, p)
+					passed = append(passed, i)
 				}
 			}
-			for _, p := range passed {
-				p.resume(now)
+			for _, i := range passed {
+				parts[i].resume(now, subjects[i])
 			}
 			for _, p := range parts {
 				c.relink(now, p)

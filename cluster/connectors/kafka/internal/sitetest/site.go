@@ -95,7 +95,7 @@ func (s *Site) Env(config connect.Config) *site.Env {
 		Task: connect.Task{
 			Connector: Connector, Count: 1, Config: settings, Logger: slog.New(slog.DiscardHandler), Now: s.Now, ClusterID: TargetID,
 		},
-		Target: mirror.Target{Schemas: s.Schemas, Logs: s.Logs}, Source: source, SourceID: SourceID,
+		Target: mirror.Target{Schemas: s.Schemas, Logs: s.Logs, Offsets: offsets{s}}, Source: source, SourceID: SourceID,
 		NewSource: func(_ context.Context, options ...kgo.Opt) (*kgo.Client, error) { return s.newClient(options...) },
 		HasTopic:  func(name string) bool { return !strings.HasPrefix(name, "_") },
 		HasGroup:  func(string) bool { return true },
@@ -108,6 +108,13 @@ func (s *Site) Stored() map[string]connect.Position {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return maps.Clone(s.stored)
+}
+
+// offsets implements mirror.Offsets.
+type offsets struct{ site *Site }
+
+func (o offsets) Stored(ctx context.Context) (map[string]connect.Position, error) {
+	return o.site.Stored(), ctx.Err()
 }
 
 func (s *Site) store(ctx context.Context, positions ...connect.Position) error {

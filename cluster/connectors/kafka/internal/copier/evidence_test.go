@@ -1,0 +1,217 @@
+package copier
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/sitetest"
+	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/tests/integration"
+)
+
+var compactedTopic = map[string]string{"cleanup.policy": "compact"}
+
+// Goal: only evidence makes a log continuous, and ordinary retention is no doubt. Method: a table for a copy that ends at offset 10.
+func TestWhatIsUnproven(t *testing.T) {
+	for name, tt := range map[string]struct {
+		start, startThere, skippedTo record.Offset
+		identified                   bool
+		evidence
+		want bool
+	}{
+		"the last record agrees":          {evidence: evidence{recordsHere: true, newestAgrees: true}},
+		"only a marker is left":           {startThere: 9, evidence: evidence{endAgrees: true}},
+		"a marker, but not the records":   {evidence: evidence{recordsHere: true, endAgrees: true}, want: true},
+		"an ID and the epoch":             {identified: true, evidence: evidence{recordsHere: true, epochHolds: true}},
+		"an old record and the epoch":     {evidence: evidence{recordsHere: true, oldestAgrees: true, epochHolds: true}},
+		"only an ID":                      {identified: true, evidence: evidence{recordsHere: true, oldestAgrees: true}, want: true},
+		"only the epoch":                  {evidence: evidence{recordsHere: true, epochHolds: true}, want: true},
+		"expired there, with an ID":       {startThere: 12, identified: true},
+		"expired there, without":          {startThere: 12, want: true},
+		"expired up to the end, without":  {startThere: 10, want: true},
+		"expired in both":                 {start: 10, startThere: 10},
+		"skipped, and not trimmed yet":    {skippedTo: 10, startThere: 10},
+		"expired only here":               {start: 10, startThere: 4, want: true},
+		"compacted away in both":          {},
+		"compacted away here, not there":  {evidence: evidence{recordsThere: true}, want: true},
+		"expired in both, and then there": {start: 10, startThere: 12, want: true},
+	} {
+		s := subject{identified: tt.identified, skippedTo: tt.skippedTo, finding: finding{
+			here: mirror.Range{Start: tt.start, End: 10}, there: site.Offsets{Start: tt.startThere}, evidence: tt.evidence,
+		}}
+		if s.unproven() != tt.want {
+			t.Errorf("%s: unproven is %v", name, !tt.want)
+		}
+	}
+}
+
+// Goal: an epoch's end shows a truncation, rules one out, or does neither. Method: a table for a copy that ends at 100, whose checkpoint
+// knows that offset 89 had epoch 4.
+func TestEpochEnds(t *testing.T) {
+	for _, tt := range []struct {
+		epoch           record.Epoch
+		end, startThere record.Offset
+		diverged, holds bool
+	}{
+		{4, 100, 0, false, true}, {4, 95, 0, false, false}, {4, 89, 0, true, false}, {3, 120, 0, false, false},
+		{-1, -1, 0, false, false}, {4, 92, 92, false, false}, {4, 100, 92, false, true},
+	} {
+		s := subject{epoch: 4, epochEnd: 90, finding: finding{here: mirror.Range{End: 100}, there: site.Offsets{Start: tt.startThere}}}
+		if s.epochEnds(tt.epoch, tt.end); s.diverged != tt.diverged || s.epochHolds != tt.holds {
+			t.Errorf("%+v: %+v", tt, s.finding)
+		}
+	}
+}
+
+// Goal: when compaction has removed the copy's last batch there, the same log is no doubt, another one stops, and one that cannot be told
+// says so for good. Method: each happens while no task runs, and compaction here may have removed the only record that is left to compare.
+func TestLastBatchIsGoneThere(t *testing.T) {
+	integration.Slow(t)
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		hasIDs, recreated, lacksFirst bool
+		written, copied               string
+		want                          []Cause
+	}{
+		"the same, by its ID":     {true, false, true, "b=2 z=1", "1:b=1 2:b=2 3:z=1", nil},
+		"the same, by a record":   {false, false, false, "b=2 z=1", "0:a=1 1:b=1 2:b=2 3:z=1", nil},
+		"another, by a record":    {false, true, false, "x=1 y=1 y=2 z=1", "0:a=1 1:b=1", []Cause{Diverged}},
+		"another, without a sign": {false, true, true, "x=1 y=1 y=2 z=1", "1:b=1 2:y=2 3:z=1", []Cause{Unproven}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var options []kfake.Opt
+			if !tt.hasIDs {
+				options = append(options, withoutTopicIDs())
+			}
+			w := newWorld(t, options...)
+			w.Mirror("t", 1, compactedTopic)
+			w.write("t", 0, "a=1 b=1")
+			if w.copyAndStop("t"); tt.lacksFirst {
+				w.Logs.Remove("t", 0, 0)
+			}
+			if tt.recreated {
+				sitetest.Must(t, w.Source.DeleteTopic("t"))
+				sitetest.Must(t, w.Source.CreateTopic("t", 1, compactedTopic))
+			}
+			w.write("t", 0, tt.written)
+			w.Source.Compact()
+			w.wantObstacles("t", tt.want...)
+			for range 2 {
+				w.start()
+				if w.awaitText("t", 0, tt.copied); tt.want == nil {
+					w.awaitState("t", mirror.StateFollowing, "")
+					w.awaitNoWarning()
+				} else {
+					w.awaitWarning("truncated", "--force")
+				}
+				w.wantObstacles("t", tt.want...)
+				w.stop()
+				w.Advance(messages.LossTime)
+			}
+		})
+	}
+}
+
+// Goal: a truncation is not taken for compaction because the topic's ID is the same. Method: the copy's last batch is gone there, and the
+// broker does not know its epoch.
+func TestUnknownEpochIsUnproven(t *testing.T) {
+	w := newWorld(t)
+	w.Mirror("t", 1, compactedTopic)
+	w.write("t", 0, "a=1 b=1")
+	w.copyAndStop("t")
+	w.write("t", 0, "b=2 z=1")
+	w.Source.Compact()
+	w.wantObstacles("t")
+	w.Source.ControlKey(kmsg.OffsetForLeaderEpoch.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		w.Source.KeepControl()
+		resp := r.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
+		resp.Topics = []kmsg.OffsetForLeaderEpochResponseTopic{
+			{Topic: "t", Partitions: []kmsg.OffsetForLeaderEpochResponseTopicPartition{{LeaderEpoch: -1, EndOffset: -1}}},
+		}
+		return resp, nil, true
+	})
+	w.wantObstacles("t", Unproven)
+}
+
+// Goal: a topic without an ID whose start has passed the copy may be another one, which is a warning for a while. Method: it is recreated
+// and trimmed up to the copy's end while no task runs, so that no offset counts as missed.
+func TestRecreatedAndTrimmedWithoutID(t *testing.T) {
+	w := newWorld(t, withoutTopicIDs())
+	w.Mirror("t", 1, nil)
+	w.write("t", 0, "a b")
+	w.copyAndStop("t")
+	w.recreate("t", 1, "x y z")
+	sitetest.Must(t, w.Source.DeleteRecords("t", 0, 2))
+	w.start()
+	w.awaitWarning("cannot tell whether t/0 was recreated")
+	w.awaitText("t", 0, "2:z")
+	w.Advance(messages.LossTime)
+	w.awaitNoWarning()
+}
+
+// Goal: a topic without an ID that has fewer partitions is a recreated one. Method: all of them are empty, so nothing else shows it.
+func TestRecreatedWithFewerPartitions(t *testing.T) {
+	w := newWorld(t, withoutTopicIDs())
+	w.Mirror("t", 2, nil)
+	w.recreate("t", 1, "")
+	w.wantObstacles("t", Recreated)
+	w.start()
+	w.await("it has stopped", func() bool {
+		w.Advance(missingTime)
+		return sitetest.Warns(w.part, "t has been recreated")
+	})
+}
+
+// Goal: a recreation that falls between two fetches by name is found. Method: the byte rate delays the next fetch for long, and the broker
+// grants no session that could be lost.
+func TestRecreatedBetweenFetches(t *testing.T) {
+	w := newWorld(t, withoutTopicIDs())
+	w.Source.ControlKey(kmsg.Fetch.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		w.Source.KeepControl()
+		r.(*kmsg.FetchRequest).SessionEpoch = -1
+		return nil, nil, false
+	})
+	w.Mirror("t", 1, nil)
+	large := &kgo.Record{Topic: "t", Value: make([]byte, 100_000)}
+	sitetest.Must(t, w.NewClient(kgo.ProducerBatchCompression(kgo.NoCompression())).ProduceSync(t.Context(), large).FirstErr())
+	w.startIn(w.Env(map[string]string{site.KeyBytesPerSecond: "100", site.KeyRefresh: "86400000"}), noSchemas)
+	w.await("it has passed", func() bool { return len(w.Logs.Records("t", 0)) == 1 })
+	w.recreate("t", 1, "x y")
+	w.Advance(time.Hour)
+	w.awaitState("t", mirror.StateStopped, "diverged")
+}
+
+// Goal: a divergence stops the partitions of other tasks too, and is known to the one that copies settings and groups, until it ends.
+// Method: two tasks, of which only one has a partition with records.
+func TestDivergenceReachesOtherTasks(t *testing.T) {
+	integration.Slow(t)
+	w := newWorld(t, withoutTopicIDs())
+	topic := w.Mirror("t", 2, nil)
+	w.write("t", 0, "a b")
+	var ofEmpty site.Part
+	for number := range 2 {
+		env := w.Env(nil)
+		env.Task.Number, env.Task.Count = number, 2
+		if w.startIn(env, noSchemas); env.Owns("t", 1) {
+			ofEmpty = w.part
+		}
+	}
+	w.part = ofEmpty
+	if w.awaitText("t", 0, "0:a 1:b"); Replaced(w.Stored(), topic) || w.inspect("t").Replaced() {
+		t.Fatal("the same log counts as replaced")
+	}
+	w.recreate("t", 2, "x")
+	if w.awaitState("t", mirror.StateStopped, "partition 0 has diverged"); !Replaced(w.Stored(), topic) || !w.inspect("t").Replaced() {
+		t.Fatal("another log does not count as replaced")
+	}
+	w.recreate("t", 2, "a b")
+	w.write("t", 1, "late")
+	w.awaitText("t", 1, "0:late")
+}

@@ -1,0 +1,179 @@
+package copier
+
+// What the other cluster had deleted before the mirror was asked for a topic is no loss, and what it deletes later is. A partition's first
+// examination may come too late to tell the two apart. So the source offset start/TOPIC says where the logs started, before the copy is
+// created:
+//
+//	the topic is                                          its partitions started
+//	selected for the first time, or deleted here          where they start now
+//	new in the other cluster, as after a pause            at 0
+//
+// A partition that is added later started at 0 too.
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
+	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+const (
+	startsPrefix = "start/"
+	// selectionName has a digest of the settings by which topics were last selected. No topic has such a name.
+	selectionName = startsPrefix + "*"
+	// unknownStart is that of a partition which the other cluster did not report.
+	unknownStart record.Offset = -1
+	// noCopy is the TopicID of starts that belong to no copy, present or future.
+	noCopy = "none"
+)
+
+// topicStarts is the note of start/TOPIC.
+type topicStarts struct {
+	TopicID string          `json:"topic_id,omitempty"` // of the local topic; empty until that is created
+	Offsets []record.Offset `json:"offsets,omitempty"`  // by partition; 0 beyond the last
+}
+
+func storedStarts(stored map[string]connect.Position, topic string) (s topicStarts, found bool) {
+	found = json.Unmarshal([]byte(stored[startsPrefix+topic].Note), &s) == nil
+	return s, found
+}
+
+func (s topicStarts) note() string {
+	note, _ := json.Marshal(s) // numbers and text cannot fail
+	return string(note)
+}
+
+func (s topicStarts) of(p mirror.Partition) record.Offset {
+	switch {
+	case s.TopicID != "" && s.TopicID != p.ID.String():
+		return unknownStart
+	case int(p.Number) >= len(s.Offsets):
+		return 0
+	}
+	return s.Offsets[p.Number]
+}
+
+// findFirstStarts follows an examination. Where no start was stored, the present one is the first that the mirror sees.
+func findFirstStarts(ctx context.Context, env *site.Env, all []*subject) {
+	late := undecided(all, func(s *subject) bool { return !s.begun && s.here.End == 0 && s.there.Start > 0 })
+	if len(late) == 0 {
+		return
+	}
+	stored, err := env.Target.Offsets.Stored(ctx)
+	for _, s := range late {
+		s.here.Err, s.firstStart = err, s.there.Start
+		if starts, found := storedStarts(stored, s.local.Topic); found && starts.of(s.local) >= 0 {
+			s.firstStart = starts.of(s.local)
+		}
+	}
+}
+
+// Starts stores where the other cluster's logs start. It belongs to the task that creates the copies, and is not safe for concurrent use.
+type Starts struct {
+	env       *site.Env
+	selection string
+	stored    map[string]connect.Position
+	counter   uint64 // the Position.At of the last request
+	// sawNone means that the previous listing was empty. Topics that follow are then more likely to have been denied than to be new.
+	sawNone bool
+}
+
+// NewStarts does no I/O.
+func NewStarts(env *site.Env) *Starts {
+	c := env.Task.Config
+	selection := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", c["source.topics"], c["source.topics.regex"], c["source.topics.exclude"]))
+	s := &Starts{env: env, selection: fmt.Sprintf("%x", selection[:16]), stored: map[string]connect.Position{}}
+	for where, p := range env.Stored {
+		if strings.HasPrefix(where, startsPrefix) {
+			s.stored[where], s.counter = p, max(s.counter, p.At[0])
+		}
+	}
+	return s
+}
+
+// Remember takes all selected topics of the other cluster, before copies of them are created. It returns when their starts are durable.
+// The error is that of site.Env.Store.
+func (s *Starts) Remember(ctx context.Context, selected map[string]site.Topic) error {
+	notes := map[string]string{}
+	var unread []string
+	wasWatching := s.stored[selectionName].Note == s.selection && !s.sawNone
+	s.sawNone = len(selected) == 0
+	for name, there := range selected {
+		starts, seen := storedStarts(s.stored, name)
+		here, exists := s.env.Target.Logs.Topic(name)
+		switch awaitsCopy := seen && starts.TopicID == ""; {
+		case there.Missing() && !exists:
+			notes[startsPrefix+name] = ""
+		case exists && awaitsCopy:
+			notes[startsPrefix+name] = topicStarts{here.ID.String(), starts.Offsets}.note()
+		case !seen && (exists || there.Err != nil):
+			notes[startsPrefix+name] = topicStarts{TopicID: noCopy}.note()
+		case exists || awaitsCopy || there.Err != nil:
+		case !seen && wasWatching:
+			notes[startsPrefix+name] = topicStarts{}.note()
+		default:
+			unread = append(unread, name)
+		}
+	}
+	s.readStarts(ctx, site.Listing{Topics: selected}, unread, notes)
+	for where := range s.stored {
+		name := strings.TrimPrefix(where, startsPrefix)
+		if _, isSelected := selected[name]; !isSelected && where != selectionName {
+			if _, exists := s.env.Target.Logs.Topic(name); !exists {
+				notes[where] = ""
+			}
+		}
+	}
+	if err := s.store(ctx, notes); err != nil {
+		return err
+	}
+	return s.store(ctx, map[string]string{selectionName: s.selection}) // last, since it makes a topic without a note count as new
+}
+
+func (s *Starts) readStarts(ctx context.Context, l site.Listing, topics []string, notes map[string]string) {
+	var parts []mirror.Partition
+	for _, name := range topics {
+		for n := range l.Topics[name].Partitions {
+			parts = append(parts, mirror.Partition{Topic: name, Number: record.Partition(n)})
+		}
+	}
+	starts := map[string][]record.Offset{}
+	for i, o := range l.Offsets(ctx, s.env.Source, parts) {
+		if o.Err != nil {
+			o.Start = unknownStart
+		}
+		starts[parts[i].Topic] = append(starts[parts[i].Topic], o.Start)
+	}
+	for name, offsets := range starts {
+		notes[startsPrefix+name] = topicStarts{Offsets: offsets}.note()
+	}
+}
+
+// store writes the notes that differ. An empty one deletes its source offset.
+func (s *Starts) store(ctx context.Context, notes map[string]string) error {
+	maps.DeleteFunc(notes, func(where, note string) bool { return s.stored[where].Note == note })
+	for some := range slices.Chunk(slices.Sorted(maps.Keys(notes)), storedTogether) {
+		s.counter++
+		positions := make([]connect.Position, len(some))
+		for i, where := range some {
+			positions[i] = connect.Position{Where: where, At: connect.Mark{s.counter}, Note: notes[where], Gone: notes[where] == ""}
+		}
+		if err := s.env.Store(ctx, positions...); err != nil {
+			return fmt.Errorf("store where the other cluster's logs start: %w", err)
+		}
+		for _, p := range positions {
+			if s.stored[p.Where] = p; p.Gone {
+				delete(s.stored, p.Where)
+			}
+		}
+	}
+	return nil
+}
