@@ -31,7 +31,9 @@ func Mirror() connect.Plugin {
 			return slices.Concat(problems, validateConnection(c), schemasync.Validate(c))
 		},
 		Check: func(ctx context.Context, t connect.Task) []connect.Problem {
-			return check(ctx, t, func(c *connection) []connect.Problem { return slices.Concat(mirrorsItself(c, t), predatesBatches(ctx, c)) })
+			return check(ctx, t, func(c *connection) []connect.Problem {
+				return slices.Concat(mirrorsItself(c, t), predatesBatches(ctx, c))
+			})
 		},
 		Tasks:  func(_ connect.Config, limit int) int { return limit },
 		Source: func(t connect.Task) connect.Source { return newMirrorTask(t) },

@@ -34,6 +34,7 @@ type mirrorTask struct {
 	ctx     context.Context // of the parts; its cause is their first error
 
 	positions *positionWriter
+	logins    *loginWatch // nil in a request
 }
 
 func newMirrorTask(t connect.Task) *mirrorTask {
@@ -56,7 +57,7 @@ func (m *mirrorTask) env(stored connect.Resume) (*site.Env, error) {
 		HasTopic: func(name string) bool { return chosen.hasTopic(name) && !schemasync.Owns(m.task.Config, name) },
 		NewSource: func(ctx context.Context, options ...kgo.Opt) (*kgo.Client, error) {
 			var c connection
-			if err := c.open(ctx, m.task, options...); err != nil {
+			if err := c.open(ctx, m.task, append(m.clientOptions(), options...)...); err != nil {
 				return nil, errors.Join(err, c.Close())
 			}
 			return c.client, nil
@@ -64,9 +65,16 @@ func (m *mirrorTask) env(stored connect.Resume) (*site.Env, error) {
 	}, nil
 }
 
+func (m *mirrorTask) clientOptions() []kgo.Opt {
+	if m.logins == nil {
+		return nil
+	}
+	return []kgo.Opt{kgo.WithHooks(m.logins)}
+}
+
 // connect gives env its client of the other cluster.
 func (m *mirrorTask) connect(ctx context.Context, env *site.Env) error {
-	if err := m.open(ctx, m.task); err != nil {
+	if err := m.open(ctx, m.task, m.clientOptions()...); err != nil {
 		return err
 	}
 	if problems := mirrorsItself(&m.connection, m.task); problems != nil {
@@ -77,6 +85,7 @@ func (m *mirrorTask) connect(ctx context.Context, env *site.Env) error {
 }
 
 func (m *mirrorTask) Open(ctx context.Context, from connect.Resume) error {
+	m.logins = newLoginWatch(m.task)
 	env, err := m.env(from)
 	if err != nil {
 		return err
@@ -121,6 +130,8 @@ func (m *mirrorTask) Read(ctx context.Context) ([]connect.Record, error) {
 		return m.positions.records(r), nil
 	case <-wait.C:
 		return nil, nil
+	case err := <-m.logins.rejected:
+		return nil, err
 	case <-m.ctx.Done():
 		return nil, context.Cause(m.ctx)
 	case <-ctx.Done():
