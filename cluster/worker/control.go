@@ -147,6 +147,9 @@ func (w *Worker) Delete(ctx context.Context, who caller.Who, name string, keepPo
 		deleted.Warnings, err = w.cleanUp(ctx, &d, keepPositions)
 		deleted.Warnings = append(deleted.Warnings, unrecorded...)
 	}
+	if d.isMirror() {
+		a.hideTopicsOf(&d, deleted.Warnings)
+	}
 	err = w.clientError(err)
 	a.note("delete connector", name, "keep positions: "+strconv.FormatBool(keepPositions), err)
 	return deleted, err
@@ -162,8 +165,9 @@ func (w *Worker) cleanUp(ctx context.Context, d *defined, keepPositions bool) (w
 	if err := w.awaitTasksStopped(ctx, d.name); err != nil || current() == nil {
 		return nil, err
 	}
-	if warnings = leftByMirror(w.ports.Port.Table(), d); warnings != nil {
-		keepPositions = true
+	if d.isMirror() {
+		left, needsOffsets := w.leftByMirror(ctx, d)
+		warnings, keepPositions = left, keepPositions || needsOffsets
 	}
 	if !keepPositions {
 		if err := w.forget(ctx, d); err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/millstream-io/millstream/cluster/internal/mirrorstatus"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/proto/access"
@@ -12,8 +13,9 @@ import (
 )
 
 // promoteWithoutPlugin is the forced promotion of a mirror that is removed, or whose settings or owner are no longer usable. It acts
-// with the caller's permissions, and contacts no source.
-func (a requester) promoteWithoutPlugin(ctx context.Context, m knownMirror, p mirror.Promote) (done mirror.Promoted, _ error) {
+// with the caller's permissions, and contacts no source. unusable says why.
+func (a requester) promoteWithoutPlugin(ctx context.Context, m knownMirror, p mirror.Promote, unusable error) (
+	done mirror.Promoted, _ error) {
 	stored, warnings, err := a.w.storedForPromotion(ctx, m, p)
 	if err != nil {
 		return done, err
@@ -34,20 +36,33 @@ func (a requester) promoteWithoutPlugin(ctx context.Context, m knownMirror, p mi
 		}
 		done.Warnings = append(done.Warnings, warnings...)
 	}
+	if !m.removed {
+		done.Warnings = append(done.Warnings, "the mirror cannot run on this node: "+unusable.Error())
+	}
+	// The warnings come before the first change, because a repeated request says nothing of topics that an earlier one has promoted.
+	all = slices.DeleteFunc(all, func(t mirror.Topic) bool { return !chosen(t) || p.EndReverse && t.Mirrored() })
+	done.Warnings = append(done.Warnings, uncheckedWarnings(stored, all, p.EndReverse)...)
 	for _, t := range all {
-		if !chosen(t) || p.EndReverse && t.Mirrored() {
-			continue
-		}
 		promoted, err := a.forceTopic(ctx, target.Logs, t, stored, p.EndReverse)
 		if err != nil {
 			return done, fmt.Errorf("promote topic %s: %w", t.Name, err)
 		}
 		done.Topics = append(done.Topics, promoted)
 	}
-	if slices.ContainsFunc(done.Topics, func(t mirror.PromotedTopic) bool { return !t.Already }) {
-		done.Warnings = append(done.Warnings, "the source was not contacted: it may have later records and group offsets")
-	}
 	return done, nil
+}
+
+// uncheckedWarnings says what topics may lack on either side when they are promoted, or their way back ends, without the source.
+func uncheckedWarnings(stored connect.Resume, topics []mirror.Topic, endReverse bool) []string {
+	switch readOnly, reversed := unfinished(topics); {
+	case endReverse && reversed > 0:
+		return []string{"the source was not contacted: it may lack records and group offsets that were written here"}
+	case readOnly > 0:
+		mirrored := slices.DeleteFunc(slices.Clone(topics), func(t mirror.Topic) bool { return !t.Mirrored() })
+		return append(mirrorstatus.LossWarnings(stored.Positions, mirrored),
+			"the source was not contacted: it may have later records and group offsets")
+	}
+	return nil
 }
 
 func (a requester) forceTopic(ctx context.Context, logs mirror.Logs, t mirror.Topic, stored connect.Resume, endReverse bool) (

@@ -3,6 +3,7 @@ package worker
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -238,9 +239,13 @@ func (a requester) promotion(m knownMirror, p mirror.Promote) (do func(context.C
 		return nil, nil, err
 	}
 	attempt, s, err := a.operatorAttempt(m)
-	switch {
-	case p.Force && !p.Reverse && (err != nil || !a.w.ownerMayPromote(m, p.Topics)):
-		return func(ctx context.Context) (mirror.Promoted, error) { return a.promoteWithoutPlugin(ctx, m, p) }, &setup{}, nil
+	mustWork := p.Force && !p.Reverse
+	if mustWork && err == nil && !a.w.ownerMayPromote(m, p.Topics) {
+		err = errors.New("its owner may not alter the topics")
+	}
+	switch unusable := err; {
+	case err != nil && mustWork:
+		return func(ctx context.Context) (mirror.Promoted, error) { return a.promoteWithoutPlugin(ctx, m, p, unusable) }, &setup{}, nil
 	case err != nil:
 		return nil, nil, err
 	}

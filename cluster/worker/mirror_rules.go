@@ -1,10 +1,12 @@
 package worker
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/cluster/internal/mirrorstatus"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/partition/machine/meta"
@@ -66,12 +68,16 @@ func needsItsMirror(topics []mirror.Topic) bool {
 	return readOnly+reversed > 0
 }
 
-// admitBesideMirrors checks a new connector, or the dry run of a mirror. A mirror waits until all nodes know mirrors. It gets the topics
-// of an earlier one of its name, so the caller must know them already. No other connector may get the offsets that they still need.
+// admitBesideMirrors checks a new connector, or the dry run of a mirror. A mirror is rejected until all nodes know mirrors.
 func (a requester) admitBesideMirrors(name string, isMirror bool) error {
 	for _, m := range a.w.knownMirrors() {
-		unknownTopics := !a.sees(m.defined) && len(a.hiddenTopics(m)) > 0
-		if m.name == name && (isMirror && unknownTopics || !isMirror && needsItsMirror(m.topics)) {
+		if m.name != name {
+			continue
+		}
+		// A mirror gets the topics of an earlier one of its name, and any connector gets its source offsets.
+		revealsTopics := isMirror && !a.sees(m.defined) && len(a.hiddenTopics(m)) > 0
+		takesOffsets := !isMirror && needsItsMirror(m.topics)
+		if revealsTopics || takesOffsets {
 			return fault.New(fault.TopicAlreadyExists, "the topics of a mirror named %s exist", name).WithHint("choose another name")
 		}
 	}
@@ -81,19 +87,41 @@ func (a requester) admitBesideMirrors(name string, isMirror bool) error {
 	return nil
 }
 
-// leftByMirror says what the deletion of a mirror leaves behind. If it says anything, the offsets must stay.
-func leftByMirror(t *placement.Table, d *defined) (warnings []string) {
-	if !d.isMirror() {
-		return nil
-	}
-	readOnly, reversed := unfinished(topicsByMirror(t)[d.name])
+// leftByMirror says what the deletion of a mirror leaves behind, and whether its offsets must stay.
+func (w *Worker) leftByMirror(ctx context.Context, d *defined) (warnings []string, keepOffsets bool) {
+	topics := topicsByMirror(w.ports.Port.Table())[d.name]
+	readOnly, reversed := unfinished(topics)
 	if readOnly > 0 {
 		warnings = append(warnings, fmt.Sprintf("its topics (%d) and the schemas that it has copied stay read-only: `millstream mirror promote "+
 			"%s --force` makes them writable, and adding the mirror again under its name continues the copy", readOnly, d.name))
+	} else if w.locksRegistry(ctx, d) {
+		warnings = append(warnings, fmt.Sprintf("the schema registry stays read-only until `millstream schema adopt`, "+
+			"or until a mirror named %s is promoted", d.name))
 	}
 	if reversed > 0 {
 		warnings = append(warnings, fmt.Sprintf("its reversed topics (%d) are no longer copied back to the source, "+
 			"until the mirror is added again under its name", reversed))
 	}
-	return warnings
+	if readOnly+reversed > 0 {
+		return warnings, true
+	}
+	return append(warnings, w.lastLosses(ctx, d, topics)...), false
+}
+
+// locksRegistry is false if the registry cannot be read. It rejects a change with the same remedy anyway.
+func (w *Worker) locksRegistry(ctx context.Context, d *defined) bool {
+	ctx, cancel := context.WithTimeout(ctx, storedTimeout)
+	defer cancel()
+	attempt := w.bare(d)
+	attempt.Schemas = w.schemaAccess(d.owner, d.ID)
+	state, err := runner.MirrorCluster(attempt).(mirror.Provider).MirrorTarget().Schemas.State(ctx)
+	return err == nil && state.Mirror != "" && !state.Released
+}
+
+// hideTopicsOf takes the topics of a mirror that the caller may not describe out of texts.
+func (a requester) hideTopicsOf(d *defined, texts []string) {
+	hidden := a.hiddenTopics(knownMirror{defined: d, topics: topicsByMirror(a.w.ports.Port.Table())[d.name]})
+	for i, text := range texts {
+		texts[i] = mirrorstatus.Hide(text, hidden)
+	}
 }

@@ -116,18 +116,27 @@ func (a requester) mirrorStatuses(ctx context.Context, mirrors []knownMirror) (a
 		if !a.owns(m.owner) { // the owner may list the source anyway, and must see which topic it lacks a permission for
 			in.Hidden = func(topic string) bool { return !a.may(access.Describe, topic) }
 		}
+		in.Missed = a.w.missed.load()
 		s := mirrorstatus.Sum(in)
-		if s.LagUnknown > 0 {
-			stored, err := a.w.storedOffsets(ctx, m.defined)
-			if in.Stored = mirror.LastKnown(stored.Positions, m.topics, in.Now); err != nil {
-				in.Warnings = append(in.Warnings, "the last known lag and losses cannot be read: "+clip(err.Error()))
-			}
+		if s.LagUnknown > 0 || a.w.missed.lacksAny(m.topics) {
+			a.w.addStored(ctx, m, &in)
 			s = mirrorstatus.Sum(in)
 		}
 		s.Source, s.Owner = m.shown()["bootstrap.servers"], m.owner.Name
 		all = append(all, s)
 	}
 	return all
+}
+
+// addStored completes an input with what only the source offsets know.
+func (w *Worker) addStored(ctx context.Context, m knownMirror, in *mirrorstatus.Input) {
+	stored, err := w.storedOffsets(ctx, m.defined)
+	if err != nil {
+		in.Warnings = append(in.Warnings, "the last known lag and losses cannot be read: "+clip(err.Error()))
+	} else if w.missed.lacksAny(m.topics) {
+		w.missed.learn(w.ports.Port.Table(), stored, m.topics)
+	}
+	in.Stored, in.Missed = mirror.LastKnown(stored.Positions, m.topics, in.Now), w.missed.load()
 }
 
 func (w *Worker) storedOffsets(ctx context.Context, d *defined) (connect.Resume, error) {

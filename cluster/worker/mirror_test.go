@@ -25,13 +25,16 @@ import (
 )
 
 // leakyMirror is a mirror without a source. It creates the topics open and payroll, and puts its password and that name into every text.
-// Its verification of open takes until it is canceled.
-type leakyMirror struct{ task connect.Task }
+// Its verification of open takes until it is canceled. With the setting lossy, payroll has stopped and has missed 7 offsets.
+type leakyMirror struct {
+	task   connect.Task
+	stored *bool // the checkpoint
+}
 
 func withLeakyMirror(c cluster.Config) cluster.Config {
 	c.Connect = &worker.Config{Plugins: []connect.Plugin{{
-		Name: mirror.Plugin, Keys: []connect.Key{{Name: "password", Type: connect.Secret}},
-		Source: func(t connect.Task) connect.Source { return leakyMirror{t} },
+		Name: mirror.Plugin, Keys: []connect.Key{{Name: "password", Type: connect.Secret}, {Name: "lossy"}},
+		Source: func(t connect.Task) connect.Source { return leakyMirror{t, new(bool)} },
 	}}}
 	return c
 }
@@ -51,7 +54,12 @@ func (m leakyMirror) Open(ctx context.Context, _ connect.Resume) (err error) {
 	return err
 }
 
-func (leakyMirror) Read(ctx context.Context) ([]connect.Record, error) {
+func (m leakyMirror) Read(ctx context.Context) ([]connect.Record, error) {
+	if t, _ := m.logs().Topic("payroll"); m.task.Config["lossy"] != "" && !*m.stored {
+		*m.stored = true
+		note := mirror.Checkpoint{TopicID: t.ID.String(), Missed: 7}.Note()
+		return []connect.Record{{Position: connect.Position{Where: mirror.CheckpointName(t.Partition(0)), At: connect.Mark{1}, Note: note}}}, nil
+	}
 	return nil, backoff.Sleep(ctx, 200*time.Millisecond)
 }
 
@@ -60,9 +68,13 @@ func (leakyMirror) Close() error                                    { return nil
 func (m leakyMirror) Warnings() []string                            { return []string{m.leak()} }
 
 func (m leakyMirror) MirrorProgress() mirror.Progress {
+	payroll := mirror.StateFollowing
+	if m.task.Config["lossy"] != "" {
+		payroll = mirror.StateStopped
+	}
 	return mirror.Progress{Topics: []mirror.TopicProgress{
 		{Name: "open", Partitions: 1, State: mirror.StateWaiting, Reason: m.leak()},
-		{Name: "payroll", Partitions: 1, State: mirror.StateFollowing, Checked: m.task.Now()},
+		{Name: "payroll", Partitions: 1, State: payroll, Checked: m.task.Now()},
 	}}
 }
 
@@ -234,7 +246,43 @@ func TestForcedPromotionWithoutSettings(t *testing.T) {
 		w.becomes(func() any { return strings.Contains(w.mirrorStatus(), `"following"`) }, "true")
 		gone.Store(true)
 		w.refused(failed(w.promote(mirror.Promote{})), fault.InvalidConfig)
-		w.has(w.json(w.promote(mirror.Promote{Force: true})), `"name":"open"`, `"name":"payroll"`, "the source was not contacted")
+		w.has(w.json(w.promote(mirror.Promote{Force: true})), `"name":"open"`, `"name":"payroll"`, "the source was not contacted",
+			"the mirror cannot run on this node")
 		w.produce("open", "local")
+	})
+}
+
+func (w world) addLossyMirror() {
+	w.t.Helper()
+	w.create("old", leakySettings+" lossy=yes")
+	w.becomes(func() any { return strings.Contains(w.json(w.api().Offsets(w.ctx, w.who, "old")), "missed") }, "true")
+}
+
+// Goal: a stopped topic degrades the connector, and missed offsets are told until the mirror is gone, and for a last time then. Method: a
+// mirror with both is promoted and removed by a user who may not describe the topic.
+func TestMirrorLossesOutlastThePromotion(t *testing.T) {
+	withMember(t, withLeakyMirror(withLogins), func(w world) {
+		boss := w.as("boss")
+		boss.allow(access.Alter, "")
+		w.addLossyMirror()
+		w.has(w.status("old").Tasks[0].Warnings, "topic payroll: not copied")
+		w.lacks(w.mirrorStatus(), "not copied")
+		w.refused(failed(w.promote(mirror.Promote{Topics: []string{"open", "payroll"}})), fault.InvalidRequest, "payroll with")
+		for range 2 { // the second comes from the cache
+			w.has(w.mirrorStatus(), `"states":{"promoted":2}`, `"missed":7`)
+		}
+		w.equal(boss.remove("old", false), "[topic [hidden] lacks 7 offsets that the source had deleted before the copy]")
+		w.has(&w.log, "topic payroll lacks 7 offsets")
+		w.lacks(w.topics(), "connect-old-positions")
+	})
+}
+
+// Goal: the forced promotion of a removed mirror names what its topics have missed. Method: it is repeated as the control.
+func TestRemovedMirrorNamesItsLosses(t *testing.T) {
+	withMember(t, withLeakyMirror(cluster.Config{}), func(w world) {
+		w.addLossyMirror()
+		w.has(w.remove("old", false), "stay read-only")
+		w.has(w.json(w.promote(mirror.Promote{Force: true})), "topic payroll lacks 7 offsets", "the source was not contacted")
+		w.lacks(w.json(w.promote(mirror.Promote{Force: true})), "warnings")
 	})
 }

@@ -109,6 +109,7 @@ type Worker struct {
 	levels      levels
 	trials      chan struct{}
 	mirrorTurns map[string]chan struct{} // by the kind of request
+	missed      missedCounts
 	// descriptions holds one map, by connector. Whoever has taken it may contact the databases.
 	descriptions chan map[string]description
 	captures     captureCache

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -123,7 +124,8 @@ func (r *source) read() error {
 	for r.attemptCtx.Err() == nil {
 		if now := time.Now(); now.Sub(measured) >= tickInterval {
 			measured = now
-			r.measure(r.plugin, r.measureMirror(), append(r.warnings(), r.deletionWarnings()...)...)
+			lag, ofMirror := r.measureMirror()
+			r.measure(r.plugin, lag, slices.Concat(r.warnings(), r.deletionWarnings(), ofMirror)...)
 		}
 		if err := r.acknowledge(r.calls); err != nil {
 			return err
