@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -144,8 +145,11 @@ func TestReadOnly(t *testing.T) {
 	}
 }
 
-// Goal: a record can be erased from a copy, since no mirror would copy its erasure. Method: erase one, and go on copying.
-func TestErasure(t *testing.T) {
+// Goal: a record can be erased from a copy, since no mirror would copy its erasure. Method: erase one, and go on copying. It runs in
+// fake time, because the file with the record must be 20 s old.
+func TestErasure(t *testing.T) { synctest.Test(t, eraseFromCopy) }
+
+func eraseFromCopy(t *testing.T) {
 	s := on(t, clustertest.Start(t, cluster.Config{}))
 	p := s.create(1).Partition(0)
 	s.copyUsual(p)
