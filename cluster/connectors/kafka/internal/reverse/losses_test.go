@@ -239,7 +239,8 @@ func TestFinishUnderRunningClients(t *testing.T) {
 		}
 		return nil
 	})
-	if missing, _ := Finish(t.Context(), env, w.Logs.Topics(), time.Millisecond); fmt.Sprint(missing) != "[producers still write to t/0 here]" {
+	missing, _ := Finish(t.Context(), env, w.Logs.Topics(), time.Millisecond)
+	if fmt.Sprint(missing) != "[producers still write to t/0 here]" {
 		t.Errorf("Finish misses %q", missing)
 	}
 }
