@@ -48,7 +48,7 @@ func TestFormatsHaveArchives(t *testing.T) {
 	notFormats := []string{
 		"cluster/connectors/postgres oldestVersion", "cluster/gateway/kafka wireInvalidUpdateVersion",
 		"partition/partitiontest disabledVersion", "state/schema InvalidVersion", "state/schema UnknownVersion",
-		"topology/sql/dataflow FirstLayout", "topology/sql/dataflow appendingLayout",
+		"topology/sql/dataflow FirstLayout", "topology/sql/dataflow appendingLayout", "cluster/connectors/kafka/internal/schemasync guidVersion",
 	}
 	var have []string
 	for _, folder := range []string{"proto", "actors", "state", "partition", "topology", "cluster"} {
