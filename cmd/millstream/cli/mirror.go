@@ -127,16 +127,23 @@ func (s *shell) mirrorRemove(c *urfave.Context) error {
 		return err
 	}
 	what := fmt.Sprintf("mirror %q was not removed", name)
-	if _, err := s.existingMirror(c, what, name); err != nil {
+	status, err := s.existingMirror(c, what, name)
+	if err != nil {
 		return err
 	}
 	return s.callConnect(c, what, func(ctx context.Context, cl *connectors.Client) error {
-		left, err := cl.Delete(ctx, name, false) // the node keeps the offsets for as long as the mirror has topics
-		if err == nil {
-			fmt.Fprintln(s.Stdout, "removed mirror", printable(name))
-			s.noteSettings(left.Warnings, nil)
+		left, err := cl.Delete(ctx, name, false) // the node keeps the offsets for as long as topics need them
+		if err != nil {
+			return err
 		}
-		return err
+		fmt.Fprintln(s.Stdout, "removed mirror", printable(name))
+		for _, p := range status.Problems {
+			if p.Kind == mirror.ProblemBeyondCut {
+				left.Warnings = append(left.Warnings, p.What+", and is no longer watched: "+p.Remedy)
+			}
+		}
+		s.noteSettings(left.Warnings, nil)
+		return nil
 	})
 }
 

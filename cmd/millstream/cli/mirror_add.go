@@ -75,7 +75,7 @@ func (s *shell) newMirrorConfig(c *urfave.Context, what string, words []string) 
 	if settings[keyBrokers] == nil {
 		return nil, usage("the mirror has no source").hint("--from kafka://HOST:9092")
 	}
-	if err := s.excludeOwnTopics(c, what, settings); err != nil {
+	if err := s.extendExclusion(c, what, nil, settings); err != nil {
 		return nil, err
 	}
 	config := map[string]string{"connector.class": mirror.Plugin}
@@ -208,34 +208,4 @@ func (s *shell) awaitMirrorStart(c *urfave.Context, name string) (status mirror.
 			hint("`millstream mirror status %s`; transient errors are retried automatically", name)
 	}
 	return status, err
-}
-
-func (s *shell) mirrorAlter(c *urfave.Context) error {
-	name, words, err := mirrorWords(c)
-	if err != nil {
-		return err
-	}
-	changes, err := s.mirrorSettings(c, words)
-	if err != nil {
-		return err
-	}
-	if len(changes) == 0 {
-		return usage("there is nothing to change").hint("an option such as --rate 50MiB, or KEY=VALUE")
-	}
-	what := fmt.Sprintf("mirror %q was not changed", name)
-	if _, err := s.existingMirror(c, what, name); err != nil {
-		return err
-	}
-	if err := s.excludeOwnTopics(c, what, changes); err != nil {
-		return err
-	}
-	return s.callMirrors(c, what, func(ctx context.Context, w way) error {
-		var info report.Info
-		if err := w.sendJSON(ctx, http.MethodPatch, "/connectors"+nameInPath(name)+"/config", changes, &info); err != nil {
-			return err
-		}
-		s.noteSettings(info.Warnings, info.Notes)
-		fmt.Fprintln(s.Stdout, "changed mirror", printable(name))
-		return nil
-	})
 }

@@ -18,6 +18,7 @@ import (
 
 const (
 	keyBrokers = "bootstrap.servers"
+	keyListed  = "source.topics"
 	keyExclude = "source.topics.exclude"
 )
 
@@ -35,7 +36,7 @@ func mirrorSettingFlags() []urfave.Flag {
 		&urfave.StringFlag{Name: "rate", Usage: "fetch at most `SIZE` per second from the source, such as 50MiB; 0 is no limit"},
 		&urfave.IntFlag{Name: "tasks", Usage: "share the partitions among `N` tasks", DefaultText: "1"},
 		&urfave.StringFlag{Name: "topics", Usage: "only the topics whose whole name matches `REGEX`"},
-		&urfave.StringFlag{Name: "exclude", Usage: "not the topics that match `REGEX`, nor internal ones; replaces an earlier one"},
+		&urfave.StringFlag{Name: "exclude", Usage: "not the topics that match `REGEX`, nor those excluded before; empty: only internal ones"},
 		&urfave.StringFlag{Name: "groups", Usage: "only the offsets of the groups that match `REGEX`"},
 		&urfave.StringFlag{Name: "registry", Usage: "copy the schemas from the registry at `URL`"},
 		&urfave.BoolFlag{Name: "acls", Usage: "also copy ACLs"},
@@ -113,7 +114,7 @@ func takeMirrorOptions(c *urfave.Context, set func(key, v string)) error {
 		}
 	}
 	if c.IsSet("topics") {
-		set("source.topics", "") // a list from earlier settings would exclude the pattern
+		set(keyListed, "") // a list from earlier settings would exclude the pattern
 	}
 	// An unset shell variable must not select everything.
 	if c.IsSet("topics") && c.String("topics") == "" || c.IsSet("groups") && c.String("groups") == "" {
@@ -141,18 +142,34 @@ func takeMirrorOptions(c *urfave.Context, set func(key, v string)) error {
 	return nil
 }
 
-// excludeOwnTopics adds the setting's default to --exclude, which would otherwise let the source's internal topics in.
-func (s *shell) excludeOwnTopics(c *urfave.Context, what string, settings map[string]*string) error {
+// extendExclusion makes --exclude add to what a mirror excludes already, which by default is the source's internal topics. was has the
+// settings of an existing mirror.
+func (s *shell) extendExclusion(c *urfave.Context, what string, was map[string]string, settings map[string]*string) error {
 	if c.String("exclude") == "" || settings[keyExclude] == nil {
 		return nil
+	}
+	if listed, changed := settings[keyListed]; listed != nil || !changed && was[keyListed] != "" {
+		return usage("--exclude has no effect on the topics that %s lists", keyListed).
+			hint("take the topics out of that list, or choose them with --topics REGEX")
 	}
 	return s.callConnect(c, what, func(ctx context.Context, cl *connectors.Client) error {
 		keys, err := cl.Keys(ctx, mirror.Plugin)
 		for _, k := range keys {
 			if k.Name == keyExclude && k.DefaultValue != nil {
-				settings[keyExclude] = new(*k.DefaultValue + "|" + *settings[keyExclude])
+				settings[keyExclude] = new(eitherPattern(cmp.Or(was[keyExclude], *k.DefaultValue), *settings[keyExclude]))
 			}
 		}
 		return err
 	})
+}
+
+// eitherPattern joins two regular expressions. Repeating it with the same second one changes nothing.
+func eitherPattern(first, second string) string {
+	if strings.HasSuffix("|"+first, "|"+second) {
+		return first
+	}
+	if hasFlags := strings.Contains(first, "(?"); hasFlags { // they would apply to the second too
+		first = "(" + first + ")"
+	}
+	return first + "|" + second
 }

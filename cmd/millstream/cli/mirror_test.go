@@ -134,7 +134,12 @@ func TestMirrorLife(t *testing.T) {
 	here.does(0, "connect stop old", "")
 	here.does(1, "connect offsets old --reset --yes", "cannot be changed")
 	here.does(0, "mirror resume old", "resumed mirror old")
-	here.does(0, "mirror alter old --rate 10MiB --exclude=", "changed mirror old")
+	for range 2 {
+		here.does(0, "mirror alter old --exclude tmp-.*", "^changed mirror old\n$")
+	}
+	here.does(0, "connect describe old", `source.topics.exclude\t__.*internal\|logs\|tmp-\.\*\s`)
+	here.does(2, "mirror alter old --exclude a source.topics=orders", "has no effect")
+	here.does(0, "mirror alter old --rate 10MiB --exclude=", `changed mirror old\nwarning: the earlier source.topics.exclude no longer .*logs`)
 	here.does(0, "connect describe old", `max.bytes.per.second\t10485760`)
 	here.does(0, "mirror status old logs --wait 50s", `\nlogs\tfollowing`)
 
@@ -144,8 +149,8 @@ func TestMirrorLife(t *testing.T) {
 	here.produce(0, "orders", "local\n")
 	here.does(0, "consume orders --exit-at-end", "^a\nb\nc\nd\nlocal\n")
 	old.produce(0, "orders", "forgotten\n")
-	here.comesTo("mirror status old", `(?s)^problem .*beyond the cut.*\norders\tpromoted`)
-	here.does(0, "mirror rm old", "^removed mirror old\n$")
+	here.comesTo("mirror status old", `(?s)^problem +the source has 1 offset of topic orders beyond the cut.*\norders\tpromoted`)
+	here.does(0, "mirror rm old", "^removed mirror old\nwarning: the source has 1 offset of topic orders beyond the cut.*\n$")
 	here.does(0, "mirror ls", "^NAME.*\n$")
 	here.does(0, "topic ls --output name", "^logs\norders\n$")
 }
@@ -157,6 +162,7 @@ func TestMirrorRemoved(t *testing.T) {
 	here.does(0, "topic create logs", "")
 	here.does(7, addFrom(old)+" --dry-run", "blocked +topic logs")
 	here.does(7, addFrom(old), "is added, but will not copy everything")
+	here.comesTo("connect describe old", "topic logs: not copied")
 	here.does(0, "mirror alter old --topics orders", "")
 	here.does(0, "mirror status old --wait 50s", "")
 	here.does(0, "mirror rm old", "stay read-only")
@@ -212,4 +218,18 @@ func TestMirrorOnThreeNodes(t *testing.T) {
 	here.does(0, "mirror status old --wait 50s", `\norders\treversed\t`)
 	here.does(0, "mirror promote old orders --end-reverse", `\norders\tno longer copied back`)
 	old.does(0, "consume orders --exit-at-end", "^a\nb\nc\nnew\n")
+}
+
+// Goal: a removed mirror without topics says that it has left the registry read-only, with a remedy that works. Method: it copies only a
+// schema.
+func TestMirrorLeavesRegistry(t *testing.T) {
+	old, here := oldSite(t), site{t, clustertest.Start(t, siteConfig())}
+	old.run(`{"type":"string"}`, "schema register orders-value - --type avro").must(t, 0)
+	here.does(0, addFrom(old)+" --topics none --no-check", "")
+	here.comesTo("schema ls", "orders-value")
+	here.does(0, "mirror rm old", "registry stays read-only until `millstream schema adopt`")
+	register := func() outcome { return here.run(`{"type":"int"}`, "schema register own-value - --type avro") }
+	register().must(t, 1)
+	here.does(0, "schema adopt", "")
+	register().must(t, 0)
 }
