@@ -72,3 +72,27 @@ func TestMirrorPage(t *testing.T) {
 	}
 	b.pictureBothWidths("promoted")
 }
+
+// Goal: a stopped topic shows outside the mirror's page too, and no request cancels a promotion that runs. Method: a topic's name is
+// taken here, and the mirror is paused while it lacks a record.
+func TestMirrorTrouble(t *testing.T) {
+	browser, s := startBrowser(t), openMember(t)
+	s.topics(1, "orders")
+	old := s.mirror("invoices", "orders")
+	b := openTab(browser, t, s.HTTPAddr())
+	b.visit("")
+	b.sees("main", "old is degraded")
+	b.visit("connectors")
+	b.sees("tbody tr .badge", "degraded")
+
+	b.visit("mirrors/old")
+	b.sees("tbody tr", "invoicesfollowing")
+	b.press("Pause")
+	b.press("Pause")
+	b.sees(".problem", "the mirror is paused")
+	old.write("invoices", "bob", "second")
+	b.press("Promote invoices")
+	b.fill("Type", "invoices")
+	b.press("Promote")
+	b.sees("button[aria-disabled=true]", "Verify")
+}

@@ -48,6 +48,8 @@ export function findings(state) {
       .map(c => [link('connector', c.name), `: ${c.error ?? 'failed'}`]),
     ...all(state.apps).filter(dropped).map(a => [link('app', a.name), ` is degraded: ${dropped(a)}`]),
     ...all(state.connectors).filter(dropped).map(c => [link('connector', c.name), ` is degraded: ${dropped(c)}`]),
+    ...all(state.connectors).filter(c => c.class === 'mirror' && c.warnings)
+      .map(c => [link('mirror', c.name), ` is degraded: ${many(c.warnings ?? 0, 'warning')}`]),
     ...stalled('group', all(state.groups).filter(g => !g.owner)),
     ...stalled('app', all(state.apps)), ...stalled('connector', all(state.connectors)),
   ].filter(Boolean);

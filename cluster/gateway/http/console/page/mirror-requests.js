@@ -56,10 +56,14 @@ export class Requests {
     this.refresh = refresh;
   }
 
+  /** Another request would cancel the one that runs, and hide what a promotion has done. */
+  get busy() { return Boolean(this.#last?.running); }
+
   verify() { this.#run('Verification', 'verify', {}); }
 
   /** @param {string} [topic] all without one */
   askToPromote(topic) {
+    if (this.busy) return;
     const word = topic ?? this.name;
     ask({
       title: topic ? `Promote ${topic}` : `Promote all topics of ${this.name}`, action: 'Promote', danger: true,
@@ -87,7 +91,7 @@ export class Requests {
    * @param {object} body
    */
   async #run(title, route, body) {
-    this.#last?.stop.abort();
+    if (this.busy) return;
     /** @type {Run} */
     const now = {title, stop: new AbortController(), running: true, result: {}, error: null};
     this.#last = now;

@@ -4,7 +4,6 @@ import {ago, errorLine, properties} from './details.js';
 import {ask} from './dialog.js';
 import {h} from './dom.js';
 import {bytes, count, many, rate, span} from './format.js';
-import {rowButton} from './listing.js';
 import {Requests} from './mirror-requests.js';
 import {loadedIfEnabled} from './optional.js';
 import {badge, button, card, heading, link, loaded, metrics, named, number, search, table} from './parts.js';
@@ -113,9 +112,9 @@ function actions(m, requests, refresh) {
     m.state !== 'removed' && [
       m.state === 'paused' ? control('Resume', 'It continues where each partition ends.') :
         control('Pause', 'Nothing is copied until it is resumed. Records that the source deletes meanwhile are missed.'),
-      button('Verify', () => requests.verify()),
+      button('Verify', () => requests.verify(), {'aria-disabled': String(requests.busy)}),
     ],
-    button('Promote all', () => requests.askToPromote(), {class: 'danger'}),
+    button('Promote all', () => requests.askToPromote(), {'class': 'danger', 'aria-disabled': String(requests.busy)}),
   ];
 }
 
@@ -129,7 +128,8 @@ export function mirrorPage(signal, name) {
     ['Topic', 'name', t => link('topic', t.name)],
     ['State', gravity, t => [stateOf(t), h('div.faint', notesOf(t)), errorLine(t.reason?.split('; ')[0])], 'wrap'],
     number('Partitions', 'partitions', count, true), ...figureColumns,
-    ['Actions', null, t => !/promoted|reversed/.test(t.state) && rowButton('Promote', t.name, () => requests.askToPromote(t.name))],
+    ['Actions', null, t => !/promoted|reversed/.test(t.state) && button('Promote', () => requests.askToPromote(t.name),
+      {'class': 'small', 'aria-label': `Promote ${t.name}`, 'aria-disabled': String(requests.busy)})],
   ], 'No topic to show.');
   /** @param {Mirror} m */
   const body = m => [
