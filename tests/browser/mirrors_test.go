@@ -80,8 +80,9 @@ func TestMirrorTrouble(t *testing.T) {
 	s.topics(1, "orders")
 	old := s.mirror("invoices", "orders")
 	b := openTab(browser, t, s.HTTPAddr())
-	b.visit("")
-	b.sees("main", "old is degraded")
+	b.visit("health")
+	b.sees("#status", "needs attention")
+	b.sees(".findings li", "old is degraded")
 	b.visit("connectors")
 	b.sees("tbody tr .badge", "degraded")
 
