@@ -30,11 +30,11 @@ func (m *mirrorTask) Plan(ctx context.Context) (mirror.Plan, error) {
 		return mirror.Plan{}, err
 	}
 	plan := mirror.Plan{SourceCluster: env.SourceID, Copied: map[string]int64{}}
-	if err := metasync.Plan(ctx, env, &plan); err != nil {
-		return plan, err
+	if err = metasync.Plan(ctx, env, &plan); err == nil {
+		err = schemasync.Plan(ctx, env, &plan)
 	}
-	err = schemasync.Plan(ctx, env, &plan)
-	return plan, err
+	redactFindings(plan.Findings)
+	return plan, redacted(err)
 }
 
 // Verify implements mirror.Operator.
@@ -43,7 +43,11 @@ func (m *mirrorTask) Verify(ctx context.Context, stored connect.Resume, topics [
 	if err != nil {
 		return mirror.Verification{}, err
 	}
-	return cutover.Verify(ctx, env, topics)
+	v, err := cutover.Verify(ctx, env, topics)
+	for _, t := range v.Topics {
+		redactAll(t.Details)
+	}
+	return v, redacted(err)
 }
 
 // Promote implements mirror.Operator.
@@ -66,5 +70,7 @@ func (m *mirrorTask) Promote(ctx context.Context, stored connect.Resume, r mirro
 	if err != nil && !r.Force {
 		return mirror.Promoted{}, fmt.Errorf("%w; if the other cluster is lost, promote with --force", err)
 	}
-	return cutover.Promote(ctx, env, r)
+	done, err := cutover.Promote(ctx, env, r)
+	redactAll(done.Warnings)
+	return done, redacted(err)
 }

@@ -118,7 +118,7 @@ func (m *mirrorTask) run(p site.Part) {
 		}
 	}()
 	if err := p.Run(m.ctx); err != nil {
-		m.stop(err)
+		m.stop(redacted(err))
 	}
 }
 
@@ -157,8 +157,9 @@ func (m *mirrorTask) Warnings() (all []string) {
 	for _, p := range m.parts {
 		all = append(all, p.Warnings()...)
 	}
+	redactAll(all)
 	slices.Sort(all)
-	return all
+	return slices.Compact(all)
 }
 
 // MirrorProgress implements mirror.Reporter.
@@ -166,6 +167,9 @@ func (m *mirrorTask) MirrorProgress() mirror.Progress {
 	progress := mirror.Progress{Copied: map[string]int64{}}
 	for _, p := range m.parts {
 		p.Report(&progress)
+	}
+	for i := range progress.Topics {
+		progress.Topics[i].Reason = site.Redact(progress.Topics[i].Reason)
 	}
 	return progress
 }
