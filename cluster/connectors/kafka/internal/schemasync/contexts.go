@@ -99,7 +99,9 @@ func addContextConflict(ctx context.Context, env *site.Env, c *content) error {
 		}
 	}
 	if len(affected) > 0 {
-		c.Conflicts = []string{fmt.Sprintf("%s, whose records would be decoded with wrong schemas here: %s",
+		// Through REST, a new subject is found only at a refresh, and its first records may have passed by then.
+		c.Conflicts = []string{fmt.Sprintf("%s, whose records, including any that are copied already, would be decoded with wrong schemas "+
+			"here: %s",
 			contextConflict, listed(slices.Sorted(maps.Keys(affected)), namesInWarning))}
 	}
 	return nil

@@ -62,7 +62,12 @@ func TestIDsOfABatch(t *testing.T) {
 		"a time":                       {[]record.Record{{Value: binary.BigEndian.AppendUint64(nil, 1_800_000_000_000)}}, "[]"},
 		"zeros":                        {[]record.Record{{Value: make([]byte, 20)}}, "[]"},
 		"one value by chance":          {[]record.Record{{Value: framed(3)}, {Value: []byte("other")}}, "[]"},
-		"a binary key":                 {[]record.Record{{Key: framed(3), Value: []byte("other")}}, "[]"},
+		"only keys":                    {[]record.Record{{Key: framed(3), Value: []byte("other")}}, "[3]"},
+		"one key by chance":            {[]record.Record{{Key: framed(3)}, {Key: []byte("other")}}, "[]"},
+		"a number with a window":       {[]record.Record{{Key: binary.BigEndian.AppendUint64([]byte{0, 0, 0, 5}, 1_800_000_000_000)}}, "[]"},
+		"a large ID":                   {[]record.Record{{Value: framed(1 << 30)}, {Value: framed(1 << 30)}}, "[1073741824]"},
+		"a large ID by chance":         {[]record.Record{{Value: framed(1 << 30)}}, "[]"},
+		"a short value among others":   {[]record.Record{{Value: framed(3)}, {Value: append(framed(3), 1, 2)}}, "[3]"},
 	} {
 		ids := idsOf(sitetest.NewBatch(t, record.CodecNone, 0, c.records...))
 		if got := fmt.Sprint(slices.Sorted(maps.Keys(ids))); got != c.want {

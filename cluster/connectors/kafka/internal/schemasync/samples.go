@@ -3,8 +3,8 @@ package schemasync
 // A copy of the registry does not show that it is the one that the records use. So records are sampled, and their IDs are looked up
 // in a snapshot that is read afterwards. To decompress every record would cost more than the rest of the mirror.
 //
-// Binary data can begin with a zero too. So a batch counts only if all its values look like Confluent's wire format, and its keys
-// count only then.
+// Binary data can begin with a zero too. So the values of a batch count only if all look like Confluent's wire format, and so do its
+// keys. Keys are often numbers, windows or hashes, whose lengths are multiples of 4. Such keys count only if the values do.
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -40,18 +41,44 @@ const (
 // byGUID stands for any schema that a header names by its GUID, as Confluent's serializers can since 8.0.
 const byGUID schema.ID = -1
 
+// numberBytes is the length of a long or a time, which begins with zeros.
+const numberBytes = 8
+
 // schemaID returns the ID with which a key or a value seems to begin.
 func schemaID(b []byte) (schema.ID, bool) {
-	const (
-		prefixBytes = 5
-		numberBytes = 8       // a long or a time, which begins with zeros
-		largestID   = 1 << 24 // registries count from 1 or 100,001, and random bytes rarely give less
-	)
+	const prefixBytes = 5
 	if len(b) < prefixBytes || len(b) == numberBytes || b[0] != 0 {
 		return 0, false
 	}
 	id := binary.BigEndian.Uint32(b[1:])
-	return schema.ID(id), 0 < id && id <= largestID
+	return schema.ID(id), 0 < id && id <= math.MaxInt32
+}
+
+// idCounts follows the keys or the values of a batch.
+type idCounts struct {
+	records map[schema.ID]int
+	other   bool // one is not in the wire format
+}
+
+func (c *idCounts) add(b []byte) {
+	switch id, ok := schemaID(b); {
+	case b == nil:
+	case !ok && len(b) == numberBytes && b[0] == 0: // it may be either
+	case !ok:
+		c.other, c.records = true, nil
+	case !c.other && len(c.records) < mostSightings:
+		c.records[id]++
+	}
+}
+
+// addTo leaves out a large ID that only one record has. Registries count from 1 or 100,001, and random bytes rarely give so little.
+func (c *idCounts) addTo(ids map[schema.ID]bool) {
+	const largeID = 1 << 24
+	for id, records := range c.records {
+		if id <= largeID || records > 1 {
+			ids[id] = true
+		}
+	}
 }
 
 func namesGUID(h record.Header) bool {
@@ -62,28 +89,22 @@ func namesGUID(h record.Header) bool {
 // idsOf returns the IDs that the records of a batch name. A batch that cannot be read has none; the copier reports that.
 func idsOf(b record.Batch) map[schema.ID]bool {
 	var reader record.Reader
-	ids, hasValue := map[schema.ID]bool{}, false
 	if reader.Open(b, maxBatchBytes) != nil {
 		return nil
 	}
-	for r := new(record.Record); reader.Next(r) && len(ids) < mostSightings; {
+	const intBytes = 4
+	keys, values, unalignedKey := idCounts{records: map[schema.ID]int{}}, idCounts{records: map[schema.ID]int{}}, false
+	for r := new(record.Record); reader.Next(r); {
 		if slices.ContainsFunc(r.Headers, namesGUID) {
 			return map[schema.ID]bool{byGUID: true}
 		}
-		if id, ok := schemaID(r.Key); ok {
-			ids[id] = true
-		}
-		if r.Value == nil {
-			continue
-		}
-		id, ok := schemaID(r.Value)
-		if !ok {
-			return nil
-		}
-		ids[id], hasValue = true, true
+		keys.add(r.Key)
+		values.add(r.Value)
+		unalignedKey = unalignedKey || len(r.Key)%intBytes != 0
 	}
-	if !hasValue {
-		return nil
+	ids := map[schema.ID]bool{}
+	if values.addTo(ids); len(ids) > 0 || unalignedKey {
+		keys.addTo(ids)
 	}
 	return ids
 }
