@@ -18,6 +18,8 @@ type Status struct {
 	// CaughtUp means that the first refresh is over, and every topic is following, promoted, or reversed without a lag.
 	CaughtUp bool      `json:"caught_up"`
 	Problems []Problem `json:"problems"` // the gravest first
+	// GroupsPending means that some mirrored topics may not have got their groups' offsets yet, even if they are following.
+	GroupsPending bool `json:"groups_pending,omitempty"`
 
 	Source        string `json:"source,omitempty"` // bootstrap.servers
 	SourceCluster string `json:"source_cluster,omitempty"`

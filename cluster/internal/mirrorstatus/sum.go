@@ -93,6 +93,8 @@ func Sum(in Input) mirror.Status {
 	}
 	unsettled := func(t Task) bool { return t.Failed || t.Report == nil || t.Report.FirstRefresh }
 	s.CaughtUp = s.CaughtUp && in.Halted == "" && !slices.ContainsFunc(in.Tasks, unsettled)
+	copiesGroups := in.Tasks[:min(1, len(in.Tasks))]
+	s.GroupsPending = slices.ContainsFunc(copiesGroups, unsettled) && slices.ContainsFunc(in.Topics, mirror.Topic.Mirrored)
 	s.Figures, s.LagUnknown = total(topics)
 	s.Problems = in.problems(topics)
 	s.Healthy = len(s.Problems) == 0

@@ -268,3 +268,21 @@ func TestAdvisories(t *testing.T) {
 		t.Errorf("%s, %v", b, err)
 	}
 }
+
+// Goal: groups are pending until the first task has copied them, whatever the others do. Method: a table.
+func TestGroupsPending(t *testing.T) {
+	refreshing, onlyPromoted := Task{Report: &Report{Progress: mirror.Progress{FirstRefresh: true}}}, []mirror.Topic{promoted("a", 1, false)}
+	for i, c := range []struct {
+		in   Input
+		want bool
+	}{
+		{Input{Topics: onlyA, Tasks: []Task{refreshing, running()}}, true},
+		{Input{Topics: onlyA, Tasks: []Task{{}, running()}}, true},
+		{Input{Topics: onlyA, Tasks: []Task{running(), {}}}, false},
+		{Input{Topics: onlyPromoted, Tasks: []Task{{}}}, false},
+	} {
+		if got := Sum(c.in).GroupsPending; got != c.want {
+			t.Errorf("case %d: got %t", i, got)
+		}
+	}
+}

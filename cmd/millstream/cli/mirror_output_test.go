@@ -145,3 +145,17 @@ func TestMirrorSettings(t *testing.T) {
 		}
 	}
 }
+
+// Goal: --wait with named topics waits for the groups of those that are mirrored, and for no other topic. Method: a table.
+func TestMirrorWaitsForGroups(t *testing.T) {
+	topics := []mirror.TopicStatus{
+		{Name: "a", State: mirror.StateFollowing}, {Name: "b", State: mirror.StatePromoted}, {Name: "c", State: mirror.StateCopying},
+	}
+	for name, want := range map[string][2]bool{"a": {true, false}, "b": {true, true}, "c": {}, "absent": {}} {
+		for i, pending := range []bool{false, true} {
+			if got := hasCaughtUp(mirror.Status{Topics: topics, GroupsPending: pending}, []string{name}); got != want[i] {
+				t.Errorf("topic %s, groups pending: %t: got %t", name, pending, got)
+			}
+		}
+	}
+}

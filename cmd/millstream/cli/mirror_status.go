@@ -118,8 +118,11 @@ func (s *shell) mirrorStatus(c *urfave.Context) error {
 		err = s.printMirror(status, c.Bool("all") || len(topics) > 0, time.Now())
 	}
 	if err == nil && c.IsSet("wait") && !caughtUp {
-		return fail(exitPartial, fmt.Sprintf("mirror %q has not caught up within %s", name, c.Duration("wait"))).
-			because("it is %s", status.State)
+		state := string(status.State)
+		if status.GroupsPending {
+			state += ", and has yet to copy the groups"
+		}
+		return fail(exitPartial, fmt.Sprintf("mirror %q has not caught up within %s", name, c.Duration("wait"))).because("it is %s", state)
 	}
 	return err
 }
@@ -129,11 +132,7 @@ func (s *shell) awaitCaughtUp(c *urfave.Context, name string, topics []string) (
 	policy := backoff.Policy{Min: statusPollInterval, Max: time.Second}
 	for attempt, until := 0, time.Now().Add(c.Duration("wait")); ; attempt++ {
 		status, err := s.readMirror(c, fmt.Sprintf("the status of mirror %q could not be read", name), name)
-		caughtUp := status.CaughtUp
-		if len(topics) > 0 { // one that is missing may not have been created yet
-			named, missing := withOnlyTopics(status, topics)
-			caughtUp = missing == nil && !slices.ContainsFunc(named.Topics, func(t mirror.TopicStatus) bool { return !t.CaughtUp() })
-		}
+		caughtUp := hasCaughtUp(status, topics)
 		if err != nil || caughtUp || !time.Now().Before(until) {
 			return status, caughtUp, err
 		}
@@ -141,6 +140,17 @@ func (s *shell) awaitCaughtUp(c *urfave.Context, name string, topics []string) (
 			return status, false, err
 		}
 	}
+}
+
+// hasCaughtUp judges some topics, or all. One that is missing may not have been created yet.
+func hasCaughtUp(status mirror.Status, topics []string) bool {
+	if len(topics) == 0 {
+		return status.CaughtUp
+	}
+	named, missing := withOnlyTopics(status, topics)
+	return missing == nil && !slices.ContainsFunc(named.Topics, func(t mirror.TopicStatus) bool {
+		return !t.CaughtUp() || t.State == mirror.StateFollowing && status.GroupsPending
+	})
 }
 
 func withOnlyTopics(status mirror.Status, names []string) (mirror.Status, error) {

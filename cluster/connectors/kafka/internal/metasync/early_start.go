@@ -4,11 +4,12 @@ package metasync
 // those of a group that has moved in order. So the mirror stores, for each group, the topics in which it has had a copied offset:
 //
 //	the group is in use here, and has offsets of orders there    stored    result
-//	it has no offset of orders here yet                          any       a warning, and orders is no longer stored
+//	it lacks one of those offsets here                           any       a warning, and orders is no longer stored
 //	it has committed one                                         orders    it has moved
 //	it has committed one                                         nothing   a warning, until its offsets are copied again
 //
-// That is stored after the copy, so a crash can cause a needless warning, and hides none.
+// That is stored after the copy, so a crash can cause a needless warning, and hides none. A consumer without membership is in
+// use only from its first commit on. If the copy falls between its start and that commit, nothing tells it from one that has moved.
 
 import (
 	"context"
@@ -36,20 +37,20 @@ func groupKey(name string) string { return prefixGroup + digest(name) }
 
 // checkStart warns about a group that was in use here before it had a copied offset of some topic.
 func (g *groupPass) checkStart(here mirror.Group, c comparison) {
-	marks, hasOffset := topicMarks{}, map[string]bool{}
+	marks, hasOffset := topicMarks{}, map[partition]bool{}
 	for mark := range strings.FieldsSeq(g.memory.note(groupKey(here.Name))) {
 		marks[mark] = true
 	}
 	for _, o := range here.Offsets {
 		t, followed := g.followed[o.Topic]
 		// A dry run has no memory, and names such a group in watch if it would repeat records.
-		if hasOffset[o.Topic] = true; followed && (o.Copied || g.dry) {
+		if hasOffset[partition{o.Topic, o.Partition}] = true; followed && (o.Copied || g.dry) {
 			marks[topicMark(t.ID)] = true
 		}
 	}
 	for p := range c.used {
 		mark := topicMark(g.followed[p.topic].ID)
-		if !hasOffset[p.topic] {
+		if !hasOffset[p] {
 			delete(marks, mark)
 		}
 		if !marks[mark] && !here.Reserved {

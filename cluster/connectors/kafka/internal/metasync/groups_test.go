@@ -160,12 +160,46 @@ func TestEarlyStart(t *testing.T) {
 	w.equal("the groups that are remembered", len(w.part.memory.keys(prefixGroup)), "1")
 }
 
-// Goal: a mirror cannot count as caught up before its groups have been copied once. Method: the progress around a refresh.
+// Goal: a group is named if only some of its partitions were copied in time. Method: the first commit of another partition comes just
+// before the move.
+func TestEarlyStartInOnePartition(t *testing.T) {
+	w := newWorld(t, nil)
+	w.create("a", 2)
+	w.commit("g", "a", 0, "")
+	w.refresh()
+	w.here.group("g").HasMembers = true
+	w.refresh()
+	w.healthy()
+	var offsets kadm.Offsets
+	offsets.Add(kadm.Offset{Topic: "a", Partition: 1, LeaderEpoch: -1})
+	w.must(w.Admin.CommitAllOffsets(t.Context(), "g", offsets))
+	w.refresh()
+	w.warns("group g: ", "auto.offset.reset")
+}
+
+// Goal: a mirror cannot count as caught up before the groups of each topic have been copied once. Method: the progress around refreshes,
+// of which some cannot list the groups.
 func TestFirstRefresh(t *testing.T) {
 	w := newWorld(t, nil)
-	w.equal("before", sitetest.Progress(w.part).FirstRefresh, "true")
+	pending := func(when, want string) {
+		t.Helper()
+		w.equal(when, sitetest.Progress(w.part).FirstRefresh, want)
+	}
+	pending("at first", "true")
+	w.create("a", 1)
 	w.refresh()
-	w.equal("after", sitetest.Progress(w.part).FirstRefresh, "false")
+	pending("after a refresh", "false")
+	outage := w.fail(kmsg.ListGroups, kerr.UnknownServerError, kfake.Fault{})
+	w.refresh()
+	pending("after a later one that fails", "false")
+	w.create("b", 1)
+	for range 2 {
+		w.refresh()
+		pending("with a new topic", "true")
+	}
+	outage.Remove()
+	w.refresh()
+	pending("at last", "false")
 }
 
 // Goal: errors that differ for each group make a bounded number of warnings. Method: a table.

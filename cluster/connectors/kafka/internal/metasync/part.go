@@ -50,7 +50,7 @@ type status struct {
 	warnings []string
 	absent   []mirror.TopicProgress
 	copied   map[string]int64
-	pending  bool // no refresh has ended yet
+	pending  bool // the groups have not been copied since the start, or since a topic was created
 }
 
 // New returns the part that refreshes topics, groups, ACLs and quotas. Only one task of a mirror may run it.
@@ -103,6 +103,11 @@ func (r *refresher) refresh(ctx context.Context, p *pass) error {
 	if len(p.there) == 0 && len(r.env.Target.Logs.Topics()) == 0 {
 		p.issues.addGeneral(nothingSelected)
 	}
+	if len(p.with(create)) > 0 {
+		s := *r.status.Load()
+		s.pending = true
+		r.publish(ctx, &s)
+	}
 	failure := p.copyTopics(ctx)
 	if failure == nil && len(p.followed) > 0 {
 		failure = r.copyGroups(ctx, p)
@@ -123,7 +128,8 @@ func (r *refresher) refresh(ctx context.Context, p *pass) error {
 	}
 	slices.SortFunc(p.absent, func(a, b mirror.TopicProgress) int { return cmp.Compare(a.Name, b.Name) })
 	warnings := limited(p.issues.lines(func(i issue) bool { return !i.quiet }))
-	r.publish(ctx, &status{warnings: warnings, absent: p.absent, copied: p.copied})
+	groupsFailed := p.issues.any(func(i issue) bool { return i.blocks && i.retriable && (i.kind == kindGroup || i.kind == "") })
+	r.publish(ctx, &status{warnings: warnings, absent: p.absent, copied: p.copied, pending: groupsFailed && r.status.Load().pending})
 	return nil
 }
 
@@ -181,10 +187,9 @@ func (p *pass) copyAccess(ctx context.Context) error {
 func (r *refresher) publishFailure(ctx context.Context, err error) {
 	const intro = "topics, settings and groups are not refreshed: "
 	s := *r.status.Load()
-	s.pending = false
 	s.warnings = slices.DeleteFunc(slices.Clone(s.warnings), func(w string) bool { return strings.HasPrefix(w, intro) })
 	if r.finished() { // the other cluster may be gone for good
-		s.warnings = nil
+		s.warnings, s.pending = nil, false
 	} else {
 		s.warnings = append(s.warnings, intro+err.Error())
 	}
@@ -207,7 +212,7 @@ func (r *refresher) publish(ctx context.Context, s *status) {
 	before := r.status.Swap(s)
 	for _, w := range s.warnings {
 		if !slices.Contains(before.warnings, w) {
-			r.env.Task.Logger.Warn("mirror cannot copy everything", "err", w)
+			r.env.Task.Logger.Warn("mirror cannot copy everything", "err", site.Redact(w))
 		}
 	}
 }

@@ -34,6 +34,12 @@ var (
 		kind: kindTopic, what: "the other cluster no longer has the log that was copied, so its settings and groups are not copied",
 		remedy: "`millstream mirror status` says what to do", lost: true, quiet: true,
 	}
+	// To compare the logs before each copy of an offset would fetch a batch of every active partition at every refresh.
+	foreignOffsets = issue{
+		kind: kindTopic, what: "its groups' last offsets may have been copied before the mirror found that the other cluster has another log, " +
+			"so their consumers may skip or repeat records here",
+		remedy: "if you keep this copy, check them with `millstream group lag GROUP` before their consumers start",
+	}
 )
 
 // pass is one comparison of the two clusters.
@@ -101,6 +107,7 @@ func (p *pass) survey(ctx context.Context) error {
 		v := topicFacts{t, here, exists, p.memory.note(prefixTopic + name), wanted != nil}.verdict(p.env.Task.Connector, finished)
 		if v == follow && copier.Replaced(stored, here) {
 			v = replaced
+			p.issues.add(foreignOffsets, name)
 		}
 		p.decide(name, here, v)
 	}

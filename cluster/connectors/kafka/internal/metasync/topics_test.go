@@ -115,6 +115,7 @@ func TestDivergedTopic(t *testing.T) {
 		w.commit("g", name, 4, "")
 	}
 	w.refresh()
+	w.healthy()
 	p := w.topic("a").Partition(0)
 	stop := mirror.Checkpoint{TopicID: p.ID.String(), Stop: mirror.Stop{Cause: string(copier.Diverged), Reason: "it differs"}}
 	w.must(w.env().Store(t.Context(), connect.Position{Where: mirror.CheckpointName(p), Note: stop.Note()}))
@@ -123,6 +124,7 @@ func TestDivergedTopic(t *testing.T) {
 	}
 	w.refresh()
 	w.has("g", "a/0@4 b/0@8")
+	w.warns("topic a: its groups' last offsets", "group lag")
 	w.alter("a", "retention.ms", "1")
 	w.refresh()
 	w.equal("the retention", w.topic("a").Settings["retention.ms"], "604800000")
