@@ -129,6 +129,7 @@ func (w *Worker) Delete(ctx context.Context, who caller.Who, name string, keepPo
 	defer cancel()
 	var d defined
 	var unrecorded []string
+	beyondCut := a.beyondCut(name) // only running tasks know it
 	err = w.store(ctx, func(c *catalog) (*defined, error) {
 		was, err := a.find(c, name)
 		if err != nil {
@@ -144,8 +145,9 @@ func (w *Worker) Delete(ctx context.Context, who caller.Who, name string, keepPo
 	})
 	var deleted report.Deleted
 	if err == nil {
+		w.logLosses(name, beyondCut)
 		deleted.Warnings, err = w.cleanUp(ctx, &d, keepPositions)
-		deleted.Warnings = append(deleted.Warnings, unrecorded...)
+		deleted.Warnings = slices.Concat(deleted.Warnings, beyondCut, unrecorded)
 	}
 	if d.isMirror() {
 		a.hideTopicsOf(&d, deleted.Warnings)

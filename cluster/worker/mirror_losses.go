@@ -60,8 +60,28 @@ func (w *Worker) lastLosses(ctx context.Context, d *defined, topics []mirror.Top
 	if err != nil {
 		warnings = append(warnings, "whether its topics have missed records cannot be read: "+clip(err.Error()))
 	}
+	w.logLosses(d.name, warnings)
+	return warnings
+}
+
+func (w *Worker) logLosses(name string, warnings []string) {
 	for _, text := range warnings {
-		w.ports.Logger.Warn("removed mirror had not copied everything", "connector", d.name, "err", text)
+		w.ports.Logger.Warn("removed mirror had not copied everything", "connector", name, "err", text)
+	}
+}
+
+// beyondCut warns of the records that the source of a mirror has got after a promotion, before that mirror is removed. It takes the
+// name of any connector, and may wait for other nodes.
+func (a requester) beyondCut(name string) (warnings []string) {
+	d := a.w.catalog().byName[name]
+	if !d.isMirror() || !a.sees(d) {
+		return nil
+	}
+	m := knownMirror{defined: d, topics: topicsByMirror(a.w.ports.Port.Table())[name]}
+	for _, p := range mirrorstatus.Sum(a.w.mirrorInput(m, a.w.gatherProgress([]knownMirror{m}))).Problems {
+		if p.Kind == mirror.ProblemBeyondCut {
+			warnings = append(warnings, p.What+", and is no longer watched: "+p.Remedy)
+		}
 	}
 	return warnings
 }

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -82,9 +83,20 @@ func (a requester) admitBesideMirrors(name string, isMirror bool) error {
 		}
 	}
 	if isMirror {
-		return meta.KnowMirrors(a.w.ports.Port.Table())
+		return cmp.Or(meta.KnowMirrors(a.w.ports.Port.Table()), a.w.refuseStaleOffsets(name))
 	}
 	return nil
+}
+
+// refuseStaleOffsets keeps a new mirror from source offsets that have no copy left to continue. They would make it count as finished, count
+// losses from another source's log starts, and remove the ACLs and quotas that the earlier mirror has created.
+func (w *Worker) refuseStaleOffsets(name string) error {
+	t, offsets := w.ports.Port.Table(), runner.PositionsTopic(name)
+	if _, left := t.Topic(offsets); !left || w.catalog().byName[name] != nil || needsItsMirror(topicsByMirror(t)[name]) {
+		return nil
+	}
+	return fault.New(fault.TopicAlreadyExists, "an earlier connector named %s has left its offsets, and no copy to continue", name).
+		WithHint("run `millstream topic delete %s`, or choose another name", offsets)
 }
 
 // leftByMirror says what the deletion of a mirror leaves behind, and whether its offsets must stay.

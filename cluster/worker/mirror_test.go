@@ -25,7 +25,8 @@ import (
 )
 
 // leakyMirror is a mirror without a source. It creates the topics open and payroll, and puts its password and that name into every text.
-// Its verification of open takes until it is canceled. With the setting lossy, payroll has stopped and has missed 7 offsets.
+// Its verification of open takes until it is canceled. With the setting lossy, payroll has stopped and has missed 7 offsets,
+// and gets 3 more beyond the cut.
 type leakyMirror struct {
 	task   connect.Task
 	stored *bool // the checkpoint
@@ -68,13 +69,16 @@ func (leakyMirror) Close() error                                    { return nil
 func (m leakyMirror) Warnings() []string                            { return []string{m.leak()} }
 
 func (m leakyMirror) MirrorProgress() mirror.Progress {
-	payroll := mirror.StateFollowing
+	payroll, beyondCut := mirror.StateFollowing, int64(0)
 	if m.task.Config["lossy"] != "" {
 		payroll = mirror.StateStopped
 	}
+	if t, _ := m.logs().Topic("payroll"); m.task.Config["lossy"] != "" && t.Promotion != nil {
+		beyondCut = 3
+	}
 	return mirror.Progress{Topics: []mirror.TopicProgress{
 		{Name: "open", Partitions: 1, State: mirror.StateWaiting, Reason: m.leak()},
-		{Name: "payroll", Partitions: 1, State: payroll, Checked: m.task.Now()},
+		{Name: "payroll", Partitions: 1, State: payroll, Checked: m.task.Now(), BeyondCut: beyondCut},
 	}}
 }
 
@@ -271,18 +275,23 @@ func TestMirrorLossesOutlastThePromotion(t *testing.T) {
 		for range 2 { // the second comes from the cache
 			w.has(w.mirrorStatus(), `"states":{"promoted":2}`, `"missed":7`)
 		}
-		w.equal(boss.remove("old", false), "[topic [hidden] lacks 7 offsets that the source had deleted before the copy]")
-		w.has(&w.log, "topic payroll lacks 7 offsets")
+		w.becomes(func() any { return strings.Contains(w.mirrorStatus(), `"beyond_cut":3`) }, "true")
+		w.has(boss.remove("old", false), "topic [hidden] lacks 7 offsets", "3 offsets of topic [hidden] beyond the cut")
+		w.has(&w.log, "topic payroll lacks 7 offsets", "3 offsets of topic payroll beyond the cut")
 		w.lacks(w.topics(), "connect-old-positions")
 	})
 }
 
-// Goal: the forced promotion of a removed mirror names what its topics have missed. Method: it is repeated as the control.
+// Goal: the forced promotion of a removed mirror names what its topics have missed, and no later mirror takes over its offsets. Method: it
+// is repeated as the control, and then the mirror is added again.
 func TestRemovedMirrorNamesItsLosses(t *testing.T) {
 	withMember(t, withLeakyMirror(cluster.Config{}), func(w world) {
 		w.addLossyMirror()
 		w.has(w.remove("old", false), "stay read-only")
 		w.has(w.json(w.promote(mirror.Promote{Force: true})), "topic payroll lacks 7 offsets", "the source was not contacted")
 		w.lacks(w.json(w.promote(mirror.Promote{Force: true})), "warnings")
+		w.refused(w.try("old", leakySettings), fault.TopicAlreadyExists, "has left its offsets")
+		w.ok(w.m.Client().DeleteTopic(w.ctx, "connect-old-positions"))
+		w.becomes(func() any { return w.try("old", leakySettings) }, "<nil>")
 	})
 }

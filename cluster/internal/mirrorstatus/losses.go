@@ -11,6 +11,7 @@ import (
 type Losses struct {
 	Missed     int64
 	Tombstones bool
+	Unproven   bool   // it still has records that may be those of another log
 	Stop       string // the reason of the first partition that has stopped
 }
 
@@ -19,6 +20,7 @@ func LossesOf(stored map[string]connect.Position, t mirror.Topic) (l Losses) {
 	for n := range t.Partitions {
 		c, _ := mirror.StoredCheckpoint(stored, t.Partition(n))
 		l.Missed, l.Tombstones = l.Missed+c.Missed, l.Tombstones || c.Tombstones
+		l.Unproven = l.Unproven || c.UnprovenTo > c.SourceStart
 		if l.Stop == "" {
 			l.Stop = c.Stop.Reason
 		}
@@ -54,6 +56,9 @@ func (l Losses) warnings(topic string) (all []string) {
 	}
 	if l.Tombstones {
 		all = append(all, fmt.Sprintf("topic %s may lack tombstones, so keys that were deleted in the source may remain here", topic))
+	}
+	if l.Unproven {
+		all = append(all, fmt.Sprintf("topic %s may have records of another log, if the source recreated or truncated it during a break", topic))
 	}
 	if l.Stop != "" {
 		all = append(all, fmt.Sprintf("the copy of topic %s had stopped: %s", topic, l.Stop))

@@ -23,12 +23,13 @@ func TestLossWarnings(t *testing.T) {
 	stop := mirror.Stop{Cause: "recreated", Reason: "it was created again"}
 	store(a, 0, mirror.Checkpoint{Missed: 3, Stop: stop})
 	store(a, 1, mirror.Checkpoint{Missed: 4})
-	store(b, 0, mirror.Checkpoint{Tombstones: true, Stop: stop})
-	store(whole, 0, mirror.Checkpoint{End: 9})
+	store(b, 0, mirror.Checkpoint{Tombstones: true, UnprovenTo: 5, Stop: stop})
+	store(whole, 0, mirror.Checkpoint{End: 9, UnprovenTo: 5, SourceStart: 5})
 	store(earlier, 0, mirror.Checkpoint{Missed: 1})
 	if got, want := LossWarnings(stored, []mirror.Topic{a, b, whole, mirrored("d", 1)}), []string{
 		"topic a lacks 7 offsets that the source had deleted before the copy",
 		"topic b may lack tombstones, so keys that were deleted in the source may remain here",
+		"topic b may have records of another log, if the source recreated or truncated it during a break",
 		"the copy of topic b had stopped: it was created again",
 	}; !slices.Equal(got, want) {
 		t.Errorf("got %q", got)

@@ -127,8 +127,7 @@ func (s *shell) mirrorRemove(c *urfave.Context) error {
 		return err
 	}
 	what := fmt.Sprintf("mirror %q was not removed", name)
-	status, err := s.existingMirror(c, what, name)
-	if err != nil {
+	if _, err := s.existingMirror(c, what, name); err != nil {
 		return err
 	}
 	return s.callConnect(c, what, func(ctx context.Context, cl *connectors.Client) error {
@@ -137,11 +136,6 @@ func (s *shell) mirrorRemove(c *urfave.Context) error {
 			return err
 		}
 		fmt.Fprintln(s.Stdout, "removed mirror", printable(name))
-		for _, p := range status.Problems {
-			if p.Kind == mirror.ProblemBeyondCut {
-				left.Warnings = append(left.Warnings, p.What+", and is no longer watched: "+p.Remedy)
-			}
-		}
 		s.noteSettings(left.Warnings, nil)
 		return nil
 	})
