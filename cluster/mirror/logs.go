@@ -123,7 +123,7 @@ type Copy struct {
 	Partition
 	// End is the partition's end offset, from Attach or after the last batch of the previous Copy.
 	End record.Offset
-	// Start is the log start in the other cluster. With an End of 0, it tells readers that they have missed nothing below it.
+	// Start is 0, or the log start there to which the Frame skips. With an End of 0, it tells readers that they have missed nothing below it.
 	Start record.Offset
 	// Frame has FrameRoom bytes, and then batches whose offsets ascend from End on, with any gaps. They may be empty, have no
 	// producer, and are neither transactional nor control batches. The caller gives the frame up.

@@ -83,7 +83,7 @@ func (c *copier) startAppend(ctx context.Context, now time.Time) {
 		p.ready = false
 		if f := p.take(now); f != nil {
 			parts, frames, sizes = append(parts, p), append(frames, f), append(sizes, len(f.bytes))
-			copies = append(copies, mirror.Copy{Partition: p.Partition, End: f.from, Start: p.SourceStart, Frame: f.bytes})
+			copies = append(copies, f.copyTo(p.Partition))
 			if since := p.existed(now, f); since.After(existed) {
 				existed = since
 			}
@@ -106,6 +106,16 @@ func (c *copier) startAppend(ctx context.Context, now time.Time) {
 			}
 		}
 	})
+}
+
+// copyTo names a start only for a skip, which a deposed task cannot append because its checkpoint must be durable first. Any other frame
+// may have records below the start that has been seen since.
+func (f *frame) copyTo(p mirror.Partition) mirror.Copy {
+	c := mirror.Copy{Partition: p, End: f.from, Frame: f.bytes}
+	if f.skips {
+		c.Start = f.to
+	}
+	return c
 }
 
 // existed returns the earliest time at which the records of a frame are known to have existed, and zero if it has none.
@@ -158,7 +168,8 @@ func (p *partition) trimmed(now time.Time, start record.Offset, err error) {
 	p.start = max(p.start, start)
 }
 
-// startEndCheck finds an idle partition that has lost its end here, as after a power cut. No append would show that.
+// startEndCheck finds an idle partition that has lost its end here, as after a power cut. No append would show that. It also
+// learns when retention here has deleted unproven records.
 func (c *copier) startEndCheck(ctx context.Context, now time.Time) {
 	if c.local.checkingEnds || now.Sub(c.local.endsCheckedAt) < endCheckRounds*c.refresh {
 		return
@@ -169,7 +180,7 @@ func (c *copier) startEndCheck(ctx context.Context, now time.Time) {
 	)
 	for _, t := range c.ordered {
 		for _, p := range t.parts {
-			if p.phase == fetching && p.idle() && p.End > 0 {
+			if p.phase == fetching && (p.idle() && p.End > 0 || p.hasUnproven()) {
 				parts, ends = append(parts, p), append(ends, p.End)
 			}
 		}
@@ -184,8 +195,11 @@ func (c *copier) startEndCheck(ctx context.Context, now time.Time) {
 		return func(now time.Time) {
 			c.local.checkingEnds = false
 			for i, p := range parts {
-				unchanged := p.phase == fetching && p.idle() && p.End == ends[i]
-				if unchanged && ranges[i].Err == nil && ranges[i].End != p.End {
+				if ranges[i].Err != nil {
+					continue
+				}
+				p.start = max(p.start, ranges[i].Start)
+				if unchanged := p.phase == fetching && p.idle() && p.End == ends[i]; unchanged && ranges[i].End != p.End {
 					p.detach()
 					c.relink(now, p)
 				}

@@ -11,7 +11,8 @@ package copier
 //	none        after 99         100 or later                 unproven: a recreated topic starts with the same epochs
 //	same        equal            unknown                      unproven: offsets up to 99 may have been written again
 //
-// An unproven copy goes on, because the cause is nearly always a long pause. It has a warning, and its promotion needs force.
+// An unproven copy goes on, because the cause is nearly always a long pause. It has a warning, and its promotion needs force. It does not
+// follow the other cluster's log start, which may be that of another log.
 
 import "github.com/millstream-io/millstream/proto/record"
 
@@ -39,9 +40,9 @@ func (s *subject) epochEnds(epoch record.Epoch, end record.Offset) {
 }
 
 // proven reports whether the copy's very end is the same in the other cluster. Another log may well have a marker at the same offset, so
-// that counts alone only if there are no records to compare.
+// that counts only in a topic with the same ID, and only if there are no records to compare.
 func (s *subject) proven() bool {
-	return s.here.End == 0 || s.endAgrees && (s.newestAgrees || !s.recordsHere)
+	return s.here.End == 0 || s.endAgrees && (s.newestAgrees || s.identified && !s.recordsHere)
 }
 
 // continuous reports whether the other cluster's log is known to continue the copy.

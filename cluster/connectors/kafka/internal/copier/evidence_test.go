@@ -27,7 +27,9 @@ func TestWhatIsUnproven(t *testing.T) {
 		want bool
 	}{
 		"the last record agrees":          {evidence: evidence{recordsHere: true, newestAgrees: true}},
-		"only a marker is left":           {startThere: 9, evidence: evidence{endAgrees: true}},
+		"only a marker is left":           {startThere: 9, identified: true, evidence: evidence{endAgrees: true}},
+		"only a marker, without an ID":    {startThere: 9, evidence: evidence{endAgrees: true}, want: true},
+		"only a marker in both":           {start: 9, startThere: 9, evidence: evidence{endAgrees: true}},
 		"a marker, but not the records":   {evidence: evidence{recordsHere: true, endAgrees: true}, want: true},
 		"an ID and the epoch":             {identified: true, evidence: evidence{recordsHere: true, epochHolds: true}},
 		"an old record and the epoch":     {evidence: evidence{recordsHere: true, oldestAgrees: true, epochHolds: true}},
@@ -88,7 +90,7 @@ func TestLastBatchIsGoneThere(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var options []kfake.Opt
 			if !tt.hasIDs {
-				options = append(options, withoutTopicIDs())
+				options = append(options, sitetest.WithoutTopicIDs())
 			}
 			w := newWorld(t, options...)
 			w.Mirror("t", 1, compactedTopic)
@@ -140,25 +142,32 @@ func TestUnknownEpochIsUnproven(t *testing.T) {
 	w.wantObstacles("t", Unproven)
 }
 
-// Goal: a topic without an ID whose start has passed the copy may be another one, which is a warning for a while. Method: it is recreated
-// and trimmed up to the copy's end while no task runs, so that no offset counts as missed.
+// Goal: a topic without an ID whose start has passed the copy may be another one, so the copy keeps its records and warns, until its own
+// retention has deleted them. Method: it is recreated and trimmed beyond the copy's end while no task runs.
 func TestRecreatedAndTrimmedWithoutID(t *testing.T) {
-	w := newWorld(t, withoutTopicIDs())
+	integration.Slow(t)
+	w := newWorld(t, sitetest.WithoutTopicIDs())
 	w.Mirror("t", 1, nil)
 	w.write("t", 0, "a b")
 	w.copyAndStop("t")
-	w.recreate("t", 1, "x y z")
-	sitetest.Must(t, w.Source.DeleteRecords("t", 0, 2))
+	w.recreate("t", 1, "w x y z")
+	sitetest.Must(t, w.Source.DeleteRecords("t", 0, 3))
 	w.start()
 	w.awaitWarning("cannot tell whether t/0 was recreated")
-	w.awaitText("t", 0, "2:z")
+	w.awaitCheckpoint("t", 0, func(c mirror.Checkpoint) bool { return c.End == 4 })
+	w.wantText("t", 0, "0:a 1:b 3:z")
+	w.wantObstacles("t", Unproven)
+
+	w.Logs.Expire("t", 0, 2)
+	w.await("the start follows", func() bool { start, _ := w.Logs.Range("t", 0); return start == 3 })
 	w.Advance(messages.LossTime)
 	w.awaitNoWarning()
+	w.wantObstacles("t")
 }
 
 // Goal: a topic without an ID that has fewer partitions is a recreated one. Method: all of them are empty, so nothing else shows it.
 func TestRecreatedWithFewerPartitions(t *testing.T) {
-	w := newWorld(t, withoutTopicIDs())
+	w := newWorld(t, sitetest.WithoutTopicIDs())
 	w.Mirror("t", 2, nil)
 	w.recreate("t", 1, "")
 	w.wantObstacles("t", Recreated)
@@ -172,7 +181,7 @@ func TestRecreatedWithFewerPartitions(t *testing.T) {
 // Goal: a recreation that falls between two fetches by name is found. Method: the byte rate delays the next fetch for long, and the broker
 // grants no session that could be lost.
 func TestRecreatedBetweenFetches(t *testing.T) {
-	w := newWorld(t, withoutTopicIDs())
+	w := newWorld(t, sitetest.WithoutTopicIDs())
 	w.Source.ControlKey(kmsg.Fetch.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		w.Source.KeepControl()
 		r.(*kmsg.FetchRequest).SessionEpoch = -1
@@ -192,7 +201,7 @@ func TestRecreatedBetweenFetches(t *testing.T) {
 // Method: two tasks, of which only one has a partition with records.
 func TestDivergenceReachesOtherTasks(t *testing.T) {
 	integration.Slow(t)
-	w := newWorld(t, withoutTopicIDs())
+	w := newWorld(t, sitetest.WithoutTopicIDs())
 	topic := w.Mirror("t", 2, nil)
 	w.write("t", 0, "a b")
 	var ofEmpty site.Part

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/sitetest"
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
@@ -20,15 +19,6 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/tests/integration"
 )
-
-// withoutTopicIDs is a cluster in which a recreated topic is like a truncated one, which kfake cannot make otherwise.
-func withoutTopicIDs() kfake.Opt {
-	versions := kversion.Stable()
-	versions.SetMaxKeyVersion(kmsg.Metadata.Int16(), 9)
-	versions.SetMaxKeyVersion(kmsg.Fetch.Int16(), 12)
-	versions.SetMaxKeyVersion(kmsg.Produce.Int16(), 12)
-	return kfake.MaxVersions(versions)
-}
 
 // write produces each word as a batch with a fixed time, so that it can be written again.
 func (w *world) write(topic string, n int, words string) {
@@ -151,7 +141,7 @@ func TestDeniedTopicWaits(t *testing.T) {
 func TestDeletedAndRecreatedTopic(t *testing.T) {
 	integration.Slow(t)
 	t.Parallel()
-	for name, options := range map[string][]kfake.Opt{"with IDs": nil, "without": {withoutTopicIDs()}} {
+	for name, options := range map[string][]kfake.Opt{"with IDs": nil, "without": {sitetest.WithoutTopicIDs()}} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, options...)
 			w.Mirror("t", 2, nil)
@@ -189,7 +179,7 @@ func TestDeletedAndRecreatedTopic(t *testing.T) {
 // Method: a shorter log takes the place of the copied one while the task runs.
 func TestTruncationStopsUntilProof(t *testing.T) {
 	integration.Slow(t)
-	w := newWorld(t, withoutTopicIDs())
+	w := newWorld(t, sitetest.WithoutTopicIDs())
 	w.Mirror("t", 2, nil)
 	w.write("t", 0, "a b c")
 	w.start()
@@ -230,7 +220,7 @@ func TestDivergenceAfterARestart(t *testing.T) {
 		"a marker": func(w *world) { w.write("t", 0, "a x y z") },
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, withoutTopicIDs())
+			w := newWorld(t, sitetest.WithoutTopicIDs())
 			w.Mirror("t", 1, nil)
 			w.write("t", 0, "a")
 			w.transact("t", "aborted", kgo.TryAbort)

@@ -203,7 +203,7 @@ func (s *Standing) add(p *inspected, now time.Time, overdue time.Duration) {
 	if p.examined && stop.Cause == "" && p.unproven() {
 		c.UnprovenTo = p.here.End
 	}
-	if staysHere := c.UnprovenTo > p.shared(); staysHere {
+	if staysHere := c.UnprovenTo > p.here.Start; staysHere {
 		s.obstruct(Unproven, n, unprovenWarning(s.Topic, p.local.Number, c.UnprovenTo))
 	}
 	uncopied := p.here.End > c.SkippedTo && one.SourceStable > p.here.End && c.BeganMs != 0

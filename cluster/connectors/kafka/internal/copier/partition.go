@@ -462,9 +462,12 @@ func isRejection(err error) bool {
 	return false
 }
 
+// hasUnproven reports whether the copy has records that may be those of another log, and so the only ones.
+func (p *partition) hasUnproven() bool { return p.UnprovenTo > p.start }
+
 // trimTo returns the offset to which the local start should move, or 0.
 func (p *partition) trimTo() record.Offset {
-	if to := min(p.SourceStart, p.End); p.phase == fetching && p.durable >= p.revision && to > p.start {
+	if to := min(p.SourceStart, p.End); p.phase == fetching && p.durable >= p.revision && to > p.start && !p.hasUnproven() {
 		return to
 	}
 	return 0

@@ -49,7 +49,7 @@ func (s *simulation) request(maxBytes int) {
 		p.listed(s.now, site.Leadership{})
 		found := p.subject()
 		found.here, found.there = mirror.Range{End: s.end}, site.Offsets{Start: m.start, Stable: m.stable(), End: m.end}
-		if found.endAgrees = true; !found.begun {
+		if found.endAgrees, found.newestAgrees = true, true; !found.begun {
 			found.firstStart = m.start
 		}
 		if p.phase = examining; p.examined(s.now, found) {
@@ -212,6 +212,30 @@ func TestTombstonesWithoutACheckpoint(t *testing.T) {
 		s.restart()
 		if s.settle(); s.stored.Tombstones != hole || s.p.overdue(s.now) {
 			t.Errorf("with a hole: %v; %+v", hole, s.stored)
+		}
+	}
+}
+
+// Goal: readers are told that they have missed nothing below an offset only if no record below it is copied, and only by a task that can
+// still store. Method: the first frame of a trimmed log, and of one that is trimmed while it is fetched.
+func TestStartOfTheFirstCopy(t *testing.T) {
+	for _, start := range []record.Offset{0, 1} {
+		s := newSimulation(t, 0)
+		s.source.start, s.source.end = 0, 0
+		s.write("a b")
+		s.source.start = start
+		s.request(0)
+		if s.request(0); start == 0 {
+			response := s.source.fetch(0, 1<<20)
+			response.LogStartOffset = 1
+			s.p.fetched(s.now, response)
+		}
+		if s.p.take(s.now) != nil {
+			t.Fatal("the first frame does not wait for a checkpoint")
+		}
+		s.store()
+		if c := s.p.take(s.now).copyTo(s.p.Partition); c.End != 0 || c.Start != start {
+			t.Errorf("the copy of a log from offset %d names the end %d and the start %d", start, c.End, c.Start)
 		}
 	}
 }

@@ -93,8 +93,9 @@ func unprovenWarning(t mirror.Topic, n record.Partition, end record.Offset) stri
 		event = "recreated or truncated"
 	}
 	return fmt.Sprintf("the mirror cannot tell whether %s/%d was %s in the other cluster while it was not being copied, because retention "+
-		"or compaction has left nothing to compare. If it was, the records before offset %d are those of another log. "+
-		"`millstream mirror verify %s %s` compares what is left. %s", t.Name, n, event, end, t.Origin.Mirror, t.Name, copyAnewOrKeep(t))
+		"or compaction has left nothing to compare. If it was, the records before offset %d are those of another log, so the copy does not "+
+		"follow the other cluster's log start until its own retention has deleted them. `millstream mirror verify %s %s` compares what is "+
+		"left. %s", t.Name, n, event, end, t.Origin.Mirror, t.Name, copyAnewOrKeep(t))
 }
 
 func overdueWarning(t mirror.Topic, n record.Partition) string {

@@ -198,7 +198,7 @@ func (p *partition) warnOfLosses(now time.Time, w *warningSet) {
 	if p.Missed > 0 && now.Sub(timeOf(p.MissedMs)) < messages.LossTime {
 		w.texts[missedWarning(p.Partition, p.Checkpoint)] = true
 	}
-	if staysHere := p.UnprovenTo > max(p.start, p.SourceStart); staysHere || now.Sub(timeOf(p.UnprovenMs)) < messages.LossTime {
+	if p.hasUnproven() || now.Sub(timeOf(p.UnprovenMs)) < messages.LossTime {
 		w.texts[unprovenWarning(p.topic.Topic, p.Number, p.UnprovenTo)] = true
 	}
 	// An open transaction holds compaction back too.

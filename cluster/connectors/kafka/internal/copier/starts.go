@@ -82,8 +82,6 @@ type Starts struct {
 	selection string
 	stored    map[string]connect.Position
 	counter   uint64 // the Position.At of the last request
-	// sawNone means that the previous listing was empty. Topics that follow are then more likely to have been denied than to be new.
-	sawNone bool
 }
 
 // NewStarts does no I/O.
@@ -104,8 +102,7 @@ func NewStarts(env *site.Env) *Starts {
 func (s *Starts) Remember(ctx context.Context, selected map[string]site.Topic) error {
 	notes := map[string]string{}
 	var unread []string
-	wasWatching := s.stored[selectionName].Note == s.selection && !s.sawNone
-	s.sawNone = len(selected) == 0
+	wasWatching := s.stored[selectionName].Note == s.selection
 	for name, there := range selected {
 		starts, seen := storedStarts(s.stored, name)
 		here, exists := s.env.Target.Logs.Topic(name)
@@ -135,7 +132,12 @@ func (s *Starts) Remember(ctx context.Context, selected map[string]site.Topic) e
 	if err := s.store(ctx, notes); err != nil {
 		return err
 	}
-	return s.store(ctx, map[string]string{selectionName: s.selection}) // last, since it makes a topic without a note count as new
+	selection := s.selection
+	// If the mirror's user is denied everything, the topics that follow are more likely to be newly allowed than to be new.
+	if len(selected) == 0 && site.HidesTopics(ctx, s.env.Source) {
+		selection = ""
+	}
+	return s.store(ctx, map[string]string{selectionName: selection}) // last, since it makes a topic without a note count as new
 }
 
 func (s *Starts) readStarts(ctx context.Context, l site.Listing, topics []string, notes map[string]string) {

@@ -4,6 +4,10 @@ import (
 	"maps"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/sitetest"
 	"github.com/millstream-io/millstream/cluster/mirror"
@@ -85,21 +89,29 @@ func TestOffsetsMissedBeforeTheFirstCopy(t *testing.T) {
 	w.wantMissed("selected-later", 0, 0)
 }
 
-// Goal: topics that the mirror's user could not list at first are not new ones, and no note outlasts its topic. Method: an empty listing,
-// then one with a topic, and an empty one again.
-func TestStartsOfTopicsThatWereHidden(t *testing.T) {
-	w := newWorld(t)
-	starts := NewStarts(w.Env(nil))
-	w.refresh(starts)
-	sitetest.Must(t, w.Source.CreateTopic("t", 1, nil))
-	w.expire("t", 0, "a b")
-	w.refresh(starts)
-	w.wantMissed("t", 0, 0)
-	w.Logs.Delete("t")
-	sitetest.Must(t, w.Source.DeleteTopic("t"))
-	w.refresh(starts)
-	if _, kept := storedStarts(w.Stored(), "t"); kept {
-		t.Error("the starts of a deleted topic are kept")
+// Goal: the first topic of an empty cluster is a new one, one that the mirror's user could not list is not, and no note outlasts its topic.
+// Method: an empty listing, with and without a denial; then one with a topic, and an empty one again.
+func TestStartsAfterAnEmptyListing(t *testing.T) {
+	t.Parallel()
+	for name, missed := range map[string]int64{"empty": 2, "denied": 0} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			if name == "denied" {
+				w.Source.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: site.ProbeName, Err: kerr.TopicAuthorizationFailed, Count: -1})
+			}
+			w.refresh(NewStarts(w.Env(nil)))
+			sitetest.Must(t, w.Source.CreateTopic("t", 1, nil))
+			w.expire("t", 0, "a b")
+			starts := NewStarts(w.Env(nil))
+			w.refresh(starts)
+			w.wantMissed("t", 0, missed)
+			w.Logs.Delete("t")
+			sitetest.Must(t, w.Source.DeleteTopic("t"))
+			w.refresh(starts)
+			if _, kept := storedStarts(w.Stored(), "t"); kept {
+				t.Error("the starts of a deleted topic are kept")
+			}
+		})
 	}
 }
 

@@ -86,6 +86,10 @@ func reviewTopic(name string, t site.Topic, settings map[string]setting) (found 
 		add("it looks like the state of Kafka Connect: Connect's workers can use the copy, but this cluster's own connectors do not read it",
 			"to run the connectors here, create them again with `millstream connect`, and set their source offsets")
 	}
+	if t.Err == nil && t.ID.IsZero() {
+		add("it has no topic ID, as before Kafka 2.8, so the mirror may not notice if it is recreated and refilled within seconds",
+			"pause the mirror while you recreate it, and run `millstream mirror verify` before the promotion")
+	}
 	if replicasOf(t) == 2 {
 		add("it has 2 replicas, and gets 3 if there are that many nodes, because writes need a majority", "plan the disks for that")
 	}
@@ -133,10 +137,7 @@ func (p *pass) checkSelection(ctx context.Context) {
 		p.issues.addGeneral(nothingSelected)
 		return
 	}
-	if len(p.env.Listed) > 0 {
-		return
-	}
-	if probe, err := site.ListTopics(ctx, p.env.Source, []string{probeName}); err == nil && isDenied(probe.Topics[probeName].Err) {
+	if len(p.env.Listed) == 0 && site.HidesTopics(ctx, p.env.Source) {
 		p.issues.addGeneral(issue{
 			what:   "the mirror's user may not describe all topics of the other cluster, and the others are not mirrored",
 			remedy: "allow it Describe, DescribeConfigs and Read on the topics there",

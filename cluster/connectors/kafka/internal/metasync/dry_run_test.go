@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/sitetest"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/access"
@@ -65,6 +66,13 @@ func TestPlanOfAPlainCluster(t *testing.T) {
 	w.equal("the topics", []any{a.Name, a.Partitions, a.Offsets, a.Bytes > 0, b}, "[a 2 4 true {b 1 0 0 false}]")
 	w.equal("the counts", plan.Copied, "map[acls:1 groups:1 quotas:0]")
 	w.equal("the findings", plan.Findings, "[]")
+}
+
+// Goal: the dry run says what a cluster without topic IDs cannot show. Method: one topic there.
+func TestPlanWithoutTopicIDs(t *testing.T) {
+	w := newWorld(t, nil, sitetest.WithoutTopicIDs())
+	w.create("a", 1)
+	w.finds(w.plan(nil), "topic a", "no topic ID", false)
 }
 
 // Goal: everything that cannot be carried over is listed, and blocks if records or offsets are lost. Method: one subject for each case.

@@ -16,8 +16,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// probeName is a group and a topic that do not exist. A request for it shows whether the user may describe all of them.
-const probeName = "millstream-mirror-probe"
+const probeName = site.ProbeName
 
 // listGroups returns the groups of all brokers that respond, ascending and without offsets, and the error of one that does not.
 func listGroups(ctx context.Context, source *kgo.Client) ([]sourceGroup, error) {

@@ -70,6 +70,15 @@ func ListTopics(ctx context.Context, source *kgo.Client, names []string) (Listin
 	return l, nil
 }
 
+// ProbeName is a group and a topic that do not exist. A request for it shows whether the user may describe all of them.
+const ProbeName = "millstream-mirror-probe"
+
+// HidesTopics reports whether the other cluster has said that the mirror's user may not describe all topics.
+func HidesTopics(ctx context.Context, source *kgo.Client) bool {
+	l, err := ListTopics(ctx, source, []string{ProbeName})
+	return err == nil && errors.Is(l.Topics[ProbeName].Err, kerr.TopicAuthorizationFailed)
+}
+
 func topicOf(t *kmsg.MetadataResponseTopic) Topic {
 	if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
 		return Topic{Err: err}

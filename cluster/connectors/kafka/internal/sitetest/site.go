@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
@@ -58,6 +60,15 @@ func New(t testing.TB, options ...kfake.Opt) *Site {
 	s.Client = s.NewClient()
 	s.Admin = kadm.NewClient(s.Client)
 	return s
+}
+
+// WithoutTopicIDs is a cluster in which a recreated topic is like a truncated one, which kfake cannot make otherwise.
+func WithoutTopicIDs() kfake.Opt {
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(kmsg.Metadata.Int16(), 9)
+	versions.SetMaxKeyVersion(kmsg.Fetch.Int16(), 12)
+	versions.SetMaxKeyVersion(kmsg.Produce.Int16(), 12)
+	return kfake.MaxVersions(versions)
 }
 
 func (s *Site) newClient(options ...kgo.Opt) (*kgo.Client, error) {
