@@ -299,7 +299,7 @@ func (p *promotion) finish(ctx context.Context, cut func(mirror.Topic) []record.
 		p.warnings = append(p.warnings, warnings...)
 		warnings, err = schemasync.Finish(ctx, p.env, true, p.Force)
 	}
-	result.Warnings = distinct(slices.Concat(p.warnings, warnings, remarks))
+	result.Warnings = distinct(slices.Concat(p.warnings, warnings, remarks, p.unidentified()))
 	return result, err
 }
 

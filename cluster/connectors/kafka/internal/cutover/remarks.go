@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
+	"github.com/millstream-io/millstream/cluster/mirror"
 )
 
 // remarksTimeout is short, because producers stand still meanwhile.
@@ -82,4 +83,16 @@ func consumingGroups(ctx context.Context, env *site.Env, topics []string) (found
 		}
 	}
 	return distinct(found), err
+}
+
+// unidentified returns a warning about the topics that were copied without an ID. A fetch by name does not notice a quick recreation,
+// and afterwards the copy's end agrees with the new log.
+func (p *promotion) unidentified() []string {
+	topics := matching(p.mirrored(), func(t mirror.Topic) bool { return t.Origin.Topic.IsZero() })
+	if len(topics) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the other cluster has given no topic ID for %s, so a topic that was recreated there and refilled within "+
+		"seconds may have gone unnoticed. `millstream mirror verify %s` compares all records", joined(namesOf(topics), ", "),
+		p.env.Task.Connector)}
 }

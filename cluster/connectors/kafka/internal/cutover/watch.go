@@ -1,6 +1,7 @@
 package cutover
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -24,11 +25,17 @@ const (
 
 // oldPartition is what is known about a partition of the other cluster after the cut.
 type oldPartition struct {
+	from     record.Offset // the first offset that nobody should have written
 	searched record.Offset // it has no committed record between the cut and here
 	written  bool          // it has one, or had offsets that retention has deleted unseen
 	open     bool          // a transaction is open
 	end      record.Offset
 	grew     time.Time // when end was last seen to change; zero if it never was
+
+	leader   site.Leadership
+	compared bool // the last offset before the cut, with this leader
+	differs  bool // it is not the one that was copied
+	short    bool // it ends before the cut
 }
 
 // oldTopic is what is known about the original of a promoted topic.
@@ -36,7 +43,8 @@ type oldTopic struct {
 	id         record.TopicID
 	partitions []oldPartition
 	checked    time.Time
-	err        error // of the last look
+	err        error              // of the last look
+	leftovers  []reverse.Leftover // after its way back has ended
 }
 
 // watched is the immutable result of a look.
@@ -49,10 +57,12 @@ type watch struct {
 	env  *site.Env
 	last atomic.Pointer[watched]
 	// returned has the topics that have had a way back. Their originals are expected to grow when it has ended. It belongs to Run.
-	returned map[record.TopicID]bool
+	returned  map[record.TopicID]bool
+	leftovers reverse.Leftovers // belongs to Run
 }
 
-// NewWatch returns the part that reports the promoted topics, and warns if their originals grow. One task of a mirror runs it.
+// NewWatch returns the part that reports the promoted topics, and warns if their originals grow, or if they do themselves after their way
+// back has ended. One task of a mirror runs it.
 func NewWatch(env *site.Env) site.Part {
 	w := &watch{env: env, returned: map[record.TopicID]bool{}}
 	w.last.Store(new(watched))
@@ -95,10 +105,14 @@ func (w *watch) look(ctx context.Context, topics []mirror.Topic) *watched {
 		return &watched{last.topics, err}
 	}
 	var parts []mirror.Partition
+	var ended []mirror.Topic
+	byID := map[record.TopicID]mirror.Topic{}
 	for _, t := range topics {
 		old, source := last.topics[t.ID], listing.Topics[t.Name]
-		if moveIsOver := source.Missing() || w.returned[t.ID] && !isReversed(t); moveIsOver {
-			next.topics[t.ID] = oldTopic{checked: now}
+		if hasEnded := w.returned[t.ID] && !isReversed(t); hasEnded || source.Missing() {
+			if next.topics[t.ID] = (oldTopic{checked: now}); !source.Missing() {
+				ended = append(ended, t)
+			}
 			continue
 		}
 		if source.Err == nil && source.ID != old.id {
@@ -107,18 +121,28 @@ func (w *watch) look(ctx context.Context, topics []mirror.Topic) *watched {
 		old.err, old.checked, old.partitions = source.Err, now, slices.Clone(old.partitions)
 		for n := range source.Partitions {
 			if n == len(old.partitions) {
-				old.partitions = append(old.partitions, oldPartition{searched: watchedFrom(listing, t, n)})
+				from := watchedFrom(listing, t, n)
+				old.partitions = append(old.partitions, oldPartition{from: from, searched: from})
 			}
+			// After an election or an outage, the log may have lost its end and grown again.
+			p := &old.partitions[n]
+			p.leader, p.compared = source.Partitions[n], p.compared && p.leader == source.Partitions[n] && last.unreachable == nil
 			if !isReversed(t) || n >= t.Partitions { // the way back watches the others
 				parts = append(parts, t.Partition(n))
 			}
 		}
-		next.topics[t.ID] = old
+		next.topics[t.ID], byID[t.ID] = old, t
+	}
+	for _, l := range w.leftovers.Look(ctx, w.env, listing, ended) {
+		old := next.topics[l.ID]
+		old.leftovers, old.err = append(old.leftovers, l), cmp.Or(old.err, l.Err)
+		next.topics[l.ID] = old
 	}
 	offsets := listing.Offsets(ctx, w.env.Source, parts)
 	site.Each(len(parts), parallelPartitions, func(i int) {
-		if offsets[i].Err == nil {
-			offsets[i].Err = next.topics[parts[i].ID].partitions[parts[i].Number].follow(ctx, w.env, parts[i], offsets[i])
+		if p := parts[i]; offsets[i].Err == nil {
+			old := &next.topics[p.ID].partitions[p.Number]
+			offsets[i].Err = cmp.Or(old.follow(ctx, w.env, p, offsets[i]), old.compare(ctx, w.env, byID[p.ID], p.Number, offsets[i]))
 		}
 	})
 	for i, p := range parts {
@@ -142,6 +166,9 @@ func (o *oldPartition) follow(ctx context.Context, env *site.Env, p mirror.Parti
 	if o.end != 0 && o.end != offsets.End {
 		o.grew = env.Task.Now()
 	}
+	if hasShrunk := offsets.End < o.searched; hasShrunk {
+		o.searched, o.written, o.compared = o.from, false, false
+	}
 	o.end, o.open, o.written = offsets.End, offsets.Stable < offsets.End, o.written || offsets.Start > o.searched
 	for reader := site.NewReader(env.Source, p.Topic); !o.written && o.searched < offsets.Stable; {
 		read := reader.Read(ctx, p.Number, o.searched, searchBytes)
@@ -153,6 +180,32 @@ func (o *oldPartition) follow(ctx context.Context, env *site.Env, p mirror.Parti
 		}
 	}
 	return nil
+}
+
+// compare finds out whether the log still has the copied records up to the cut. If not, producers can write there without passing it.
+func (o *oldPartition) compare(ctx context.Context, env *site.Env, t mirror.Topic, n record.Partition, offsets site.Offsets) error {
+	if o.short = offsets.End < o.from; o.compared || o.from == 0 || offsets.Stable < o.from {
+		return nil
+	}
+	same, err := reverse.SameAtCut(ctx, env, t, n, offsets)
+	if err == nil {
+		o.compared, o.differs = true, !same
+	}
+	return err
+}
+
+// replaced returns a text for each partition that is no longer the original of its copy.
+func (o oldTopic) replaced(t mirror.Topic) (places []string) {
+	for n, p := range o.partitions {
+		switch {
+		case isReversed(t): // the way back reports it
+		case p.short:
+			places = append(places, fmt.Sprintf("partition %d ends at offset %d, before the cut at %d", n, p.end, p.from))
+		case p.differs:
+			places = append(places, fmt.Sprintf("partition %d differs at offset %d", n, p.from-1))
+		}
+	}
+	return places
 }
 
 // beyond returns the offsets from the first record after the cut on, with a text for each partition that has some.
@@ -195,6 +248,12 @@ func (w *watch) Warnings() []string {
 			others = append(others, fmt.Sprintf("topic %s has got %d partitions in the other cluster, and has %d here: somebody still uses it "+
 				"there. Move them here, and add the partitions here", t.Name, len(old.partitions), t.Partitions))
 		}
+		if places := old.replaced(t); len(places) > 0 {
+			written = append(written, fmt.Sprintf("topic %s has lost records since they were copied, or has been recreated in the other "+
+				"cluster (%s). So records before the cut there may be new ones, which are not here: `millstream mirror verify %s %[1]s` names "+
+				"the first. %[4]s", t.Name, joined(places, ", "), w.env.Task.Connector, w.howItEnds()))
+		}
+		written = append(written, w.leftoverWarning(t, old.leftovers)...)
 		if old.err != nil && last.unreachable == nil {
 			others = append(others, fmt.Sprintf("topic %s cannot be watched in the other cluster, so a forgotten producer would go unnoticed: "+
 				"%v. If it is no longer needed, delete it there", t.Name, old.err))
@@ -215,8 +274,28 @@ func (w *watch) writtenWarning(t mirror.Topic, total int64, places []string, gre
 		cause += ", last at " + grew.UTC().Format(time.RFC3339)
 	}
 	return fmt.Sprintf("topic %s has %d offsets beyond the cut in the other cluster, which are not here (%s): %s. Move a forgotten "+
-		"producer here, and save those records (%s). This warning ends when the topic is deleted there, or with `millstream mirror rm %s`",
-		t.Name, total, joined(places, ", "), cause, beyondTheCut, w.env.Task.Connector)
+		"producer here, and save those records (%s). %s", t.Name, total, joined(places, ", "), cause, beyondTheCut, w.howItEnds())
+}
+
+// leftoverWarning returns at most one.
+func (w *watch) leftoverWarning(t mirror.Topic, all []reverse.Leftover) []string {
+	var total record.Offset
+	var places []string
+	for _, l := range all {
+		if l.End > l.From {
+			total, places = total+l.End-l.From, append(places, fmt.Sprintf("partition %d from offset %d", l.Number, l.From))
+		}
+	}
+	if total == 0 || isReversed(t) {
+		return nil
+	}
+	return []string{fmt.Sprintf("topic %s has %d offsets here that are not copied back, because its way back has ended (%s). If its clients "+
+		"have moved back, a producer was forgotten: move it too, and save those records (%s). If they stay here, nothing is wrong. %s",
+		t.Name, total, joined(places, ", "), beyondTheCut, w.howItEnds())}
+}
+
+func (w *watch) howItEnds() string {
+	return fmt.Sprintf("This warning ends when the topic is deleted there, or with `millstream mirror rm %s`", w.env.Task.Connector)
 }
 
 // Advice says what to do about an unreachable cluster when all topics are promoted. It is "" while one is mirrored.

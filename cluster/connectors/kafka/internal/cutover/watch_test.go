@@ -3,6 +3,7 @@ package cutover
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/sitetest"
 	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/topology/connect"
 )
 
 // Goal: the watch warns of records and partitions beyond the cut but not of markers, and each remedy ends its warning.
@@ -80,5 +82,65 @@ func TestWatchAfterMovingBack(t *testing.T) {
 		if warnings := part.Warnings(); len(warnings) > 0 {
 			t.Errorf("the warnings are %q", warnings)
 		}
+	}
+}
+
+// awaitLook returns the warnings of a look that has begun after the call.
+func (w *world) awaitLook(part site.Part) []string {
+	w.t.Helper()
+	since := w.Now()
+	sitetest.Await(w.t, "it has looked again", func() bool { return sitetest.Progress(part).Topics[0].Checked.After(since) })
+	return part.Warnings()
+}
+
+// Goal: records that are written here after the way back has ended are named, also after a restart; markers and copied records are not.
+// Method: the task ends before it has stored that its last batch has arrived, and clients write there again.
+func TestWatchFindsLeftovers(t *testing.T) {
+	w := newWorld(t)
+	w.promote(mirror.Promote{Reverse: true})
+	w.Logs.Append("t", 0, sitetest.Words("d")...)
+	stop := sitetest.Run(t, reverse.New(w.Env(connect.Config{site.KeyRefresh: "3600000"})))
+	sitetest.Await(t, "the record is there", func() bool { return w.Source.PartitionInfo("t", 0).HighWatermark == 4 })
+	stop()
+	w.promote(mirror.Promote{EndReverse: true})
+	w.Produce("t", 0, "moved back")
+	w.Logs.Skip("t", 0, 1)
+	part := NewWatch(w.env())
+	sitetest.Run(t, part)
+	if warnings := w.awaitLook(part); len(warnings) > 0 {
+		t.Fatalf("the warnings are %q", warnings)
+	}
+	w.Logs.Append("t", 0, sitetest.Words("slow producer")...)
+	expect(t, w.awaitLook(part), "2 offsets here that are not copied back", "partition 0 from offset 5")
+	restarted := NewWatch(w.env())
+	sitetest.Run(t, restarted)
+	expect(t, w.awaitLook(restarted), "not copied back", "partition 0 from offset 4") // it reads the marker together with the records
+	sitetest.Must(t, w.Source.DeleteTopic("t"))
+	if warnings := w.awaitLook(part); len(warnings) > 0 {
+		t.Errorf("without the old topic, the warnings are %q", warnings)
+	}
+}
+
+// Goal: writes into an old log that has shrunk are a warning before it passes the cut again, and a promotion says that a topic has no ID.
+// Method: such a topic is recreated, and refilled to the cut. The control is a late look at the intact log.
+func TestWatchBelowTheCut(t *testing.T) {
+	w := newWorld(t, sitetest.WithoutTopicIDs())
+	expect(t, w.promote(mirror.Promote{}).Warnings, "no topic ID for t")
+	w.Advance(time.Hour)
+	part := NewWatch(w.env())
+	sitetest.Run(t, part)
+	if warnings := w.awaitLook(part); len(warnings) > 0 {
+		t.Fatalf("the warnings are %q", warnings)
+	}
+	sitetest.Must(t, w.Source.DeleteTopic("t"))
+	sitetest.Must(t, w.Source.CreateTopic("t", 2, nil))
+	w.Client = w.NewClient()
+	w.Produce("t", 0, "x")
+	expect(t, w.awaitLook(part), "partition 0 ends at offset 1, before the cut at 3", "`millstream mirror verify old t`", "mirror rm old")
+	w.Produce("t", 0, "y z")
+	restarted := NewWatch(w.env())
+	sitetest.Run(t, restarted)
+	for _, p := range []site.Part{part, restarted} {
+		expect(t, w.awaitLook(p), "partition 0 differs at offset 2")
 	}
 }

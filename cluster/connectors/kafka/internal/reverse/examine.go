@@ -74,7 +74,9 @@ func (p *partition) locate(listing site.Listing) trouble {
 		return stopped("does not exist in the other cluster: give the topic %d partitions there, as with `kafka-topics.sh --alter`",
 			p.topic.Partitions)
 	}
-	p.leader, p.sourceID = there.Partitions[p.Number].Leader, there.ID
+	// A new leader may lack the end of the log, and an idle partition has no write that would fail.
+	p.attached = p.attached && p.leader == there.Partitions[p.Number]
+	p.leader, p.sourceID = there.Partitions[p.Number], there.ID
 	return trouble{}
 }
 
@@ -92,9 +94,19 @@ func (p *partition) attach(ctx context.Context, env *site.Env, here mirror.Range
 			return unreachable(err)
 		}
 	}
+	// Until a batch of ours is there, only the records show that the old log has not lost its end and grown to the cut again. With an
+	// epoch, checkHere rules out that the difference is ours; without one, it compares them itself.
+	comparesCut := !p.attached && p.Epoch != 0 && there.End == p.Marks[0].There
 	if p.Stop == "" {
 		if t := p.checkHere(ctx, env, here, there); t != (trouble{}) {
 			return t
+		}
+	}
+	if p.Stop == "" && comparesCut {
+		if same, err := SameAtCut(ctx, env, p.topic, p.Number, there); err != nil {
+			return waiting("cannot be compared at the cut: %v", err)
+		} else if !same {
+			p.stop(lostThere)
 		}
 	}
 	p.mappable = p.Stop == "" || p.Stop == foreignWrite

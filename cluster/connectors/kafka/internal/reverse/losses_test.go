@@ -177,6 +177,26 @@ func TestOldLogHasGrownAgain(t *testing.T) {
 	w.expectOld("2:foreign")
 }
 
+// Goal: an old log that has lost records below the cut, and has grown to it again, stops its partition before anything is written. Method:
+// a topic without an ID is recreated while no task runs, or before an election while one does. The control is an election alone.
+func TestOldLogIsRefilledToTheCut(t *testing.T) {
+	for _, c := range []struct{ refilled, running bool }{{true, false}, {true, true}, {false, true}} {
+		w := newWorld(t, nil, sitetest.WithoutTopicIDs())
+		p := examined(t.Context(), w.env(), w.Logs.Topics())[0]
+		if w.Advance(2 * freshCut); c.refilled {
+			sitetest.Must(t, w.Source.DeleteTopic("t"))
+			sitetest.Must(t, w.Source.CreateTopic("t", 1, nil))
+			w.ProduceWith(w.NewClient(), "t", 0, "x y")
+		}
+		if p.attached = c.running; c.running {
+			w.Source.ShufflePartitionLeaders()
+		}
+		if examine(t.Context(), w.env(), []*partition{p}); p.attached == c.refilled || (p.Stop == lostThere) != c.refilled {
+			t.Errorf("%+v: the partition %q", c, p.obstacle().reason)
+		}
+	}
+}
+
 // Goal: what Kafka Streams purges before it is copied is no loss, and its group goes on at the right record. Any other deletion is one.
 // Method: records are deleted up to a group's offset while no task runs, in a repartition topic and in two others.
 func TestPurgedRepartitionTopic(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -89,6 +90,29 @@ func (p *partition) learnEpoch(ctx context.Context, env *site.Env, there site.Of
 	}
 	p.Epoch, p.dirty = read.Epoch, true
 	return trouble{}
+}
+
+// SameAtCut compares the last offset before the cut of a promoted topic in both clusters. The old log must reach the cut. What retention
+// has deleted in either is no difference, and a fresh cut is not read.
+func SameAtCut(ctx context.Context, env *site.Env, t mirror.Topic, n record.Partition, there site.Offsets) (bool, error) {
+	if int(n) >= len(t.Promotion.Cut) || t.Promotion.Cut[n] <= there.Start || env.Task.Now().Sub(t.Promotion.Time) <= freshCut {
+		return true, nil
+	}
+	p, last := partition{Partition: t.Partition(int(n))}, t.Promotion.Cut[n]-1
+	read := env.Target.Logs.Read(ctx, []mirror.Read{{Partition: p.Partition, From: last, MaxBytes: 1}}, 1, readWait)[0]
+	switch {
+	case errors.Is(read.Err, fault.OffsetOutOfRange):
+		return true, nil
+	case read.Err != nil:
+		return false, read.Err
+	case read.Next <= last:
+		return false, fmt.Errorf("offset %d cannot be read in this cluster yet", last)
+	}
+	original, err := p.readThere(ctx, env, last)
+	if err != nil {
+		return false, err
+	}
+	return sameAt(last, read.Batches, original, t.Compacted)
 }
 
 // sameAt compares one offset of both logs. It accepts a record that has been compacted away or erased.

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/record"
@@ -62,7 +63,7 @@ type partition struct {
 
 	outOfOrder time.Time // since when every write has been rejected for its sequence
 
-	leader   int32
+	leader   site.Leadership
 	sourceID record.TopicID
 	limit    int  // for a batch, in bytes
 	renew    bool // the broker has forgotten the Producer

@@ -69,7 +69,7 @@ func newProducer(ctx context.Context, source *kgo.Client) (producer, error) {
 func ship(ctx context.Context, env *site.Env, all []shipment) {
 	byLeader := map[int32][]shipment{}
 	for _, s := range all {
-		byLeader[s.leader] = append(byLeader[s.leader], s)
+		byLeader[s.leader.Leader] = append(byLeader[s.leader.Leader], s)
 	}
 	leaders := slices.Collect(maps.Keys(byLeader))
 	site.Each(len(leaders), len(leaders), func(l int) {

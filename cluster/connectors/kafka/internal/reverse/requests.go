@@ -90,7 +90,7 @@ func Possible(ctx context.Context, env *site.Env, topics []mirror.Topic, force b
 func Finish(ctx context.Context, env *site.Env, topics []mirror.Topic, still time.Duration) (missing, warnings []string) {
 	found := examined(ctx, env, topics)
 	errs, parts := make([]error, len(found)), make([]partition, len(found))
-	site.Each(len(found), parallel, func(i int) { errs[i] = found[i].passGaps(ctx, env.Target.Logs) })
+	site.Each(len(found), parallel, func(i int) { errs[i] = found[i].passGaps(ctx, env.Target.Logs, partitionBytes) })
 	for i, p := range found {
 		if t := p.incompleteness(errs[i]); t.state != "" {
 			missing = append(missing, fmt.Sprintf("%s/%d %s", p.Topic, p.Number, t.reason))
@@ -153,9 +153,9 @@ func stillWritten(ctx context.Context, logs mirror.Logs, parts []partition, stil
 }
 
 // passGaps moves Next over markers and aborted records, which a task stores only now and then.
-func (p *partition) passGaps(ctx context.Context, logs mirror.Logs) error {
+func (p *partition) passGaps(ctx context.Context, logs mirror.Logs, readBytes int) error {
 	for p.mappable && p.Next < p.end {
-		read := logs.Read(ctx, []mirror.Read{p.readNext(partitionBytes)}, partitionBytes, 0)[0]
+		read := logs.Read(ctx, []mirror.Read{p.readNext(readBytes)}, readBytes, 0)[0]
 		for _, err := range recordsFrom(read.Batches, p.Next) {
 			return errors.Join(read.Err, err)
 		}
