@@ -9,6 +9,20 @@ type Progress struct {
 	Copied map[string]int64 `json:"copied,omitempty"`
 	// FirstRefresh means that the task has not been through the other cluster's topics and groups yet, so some may be lacking.
 	FirstRefresh bool `json:"first_refresh,omitempty"`
+	// Doubts has, by topic, one warning that the records here may be stale or wrong. Only those reach the topic's readers.
+	Doubts map[string]string `json:"doubts,omitempty"`
+}
+
+// AddDoubts copies those of one part of a task. A topic keeps its first.
+func (p *Progress) AddDoubts(doubts map[string]string) {
+	for topic, warning := range doubts {
+		if p.Doubts == nil {
+			p.Doubts = map[string]string{}
+		}
+		if p.Doubts[topic] == "" {
+			p.Doubts[topic] = warning
+		}
+	}
 }
 
 // State is the state of some partitions of a topic.

@@ -12,9 +12,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/schemasync"
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/proto/pattern"
 )
 
 // connectTopics matches the usual names of the topics in which Kafka Connect keeps its state.
@@ -49,9 +51,39 @@ func Plan(ctx context.Context, env *site.Env, plan *mirror.Plan) error {
 		return err
 	}
 	plan.Topics = append(plan.Topics, planned...)
-	plan.Findings = append(plan.Findings, p.issues.forPlan().findings()...)
+	for _, f := range slices.Concat(p.issues.forPlan().findings(), p.exclusions()) {
+		f.Remedy = p.withMirrorName(f.Remedy)
+		plan.Findings = append(plan.Findings, f)
+	}
 	maps.Copy(plan.Copied, p.copied)
 	return nil
+}
+
+// exclusions names the topics and groups that the patterns select and the exclusions take away, since those have defaults.
+func (p *pass) exclusions() (found []mirror.Finding) {
+	const mostNames = 30
+	c := p.env.Task.Config
+	add := func(kind, key string, unselected []string) {
+		selected, err := new(pattern.Budget).Whole(c[key+".regex"])
+		if err != nil { // Validate reports it
+			return
+		}
+		var names []string
+		for _, name := range slices.Sorted(slices.Values(unselected)) {
+			if selected.MatchString(name) {
+				names = append(names, shown(name))
+			}
+		}
+		if len(names) > 0 {
+			found = append(found, mirror.Finding{
+				Subject: subjects(kind, names, mostNames), What: fmt.Sprintf("not copied, because %s.exclude is %s", key, c[key+".exclude"]),
+				Remedy: "if you need one, set " + key + ".exclude to a pattern that does not match it",
+			})
+		}
+	}
+	add(kindTopic, "source.topics", slices.DeleteFunc(p.unselectedTopics, func(name string) bool { return schemasync.Owns(c, name) }))
+	add(kindGroup, "groups", p.unselectedGroups)
+	return found
 }
 
 // forPlan marks as blocking what a promotion of the other topics would only warn about.

@@ -40,11 +40,11 @@ func Finish(ctx context.Context, env *site.Env, topics []string) (warnings []str
 	if len(p.followed) > 0 && hidesGroups(ctx, env.Source) {
 		p.issues.addGeneral(hiddenGroups)
 	}
-	warnings = limited(p.issues.lines(func(i issue) bool { return !i.blocks }))
-	if failures := p.issues.lines(func(i issue) bool { return i.blocks && !i.behind }); len(failures) > 0 {
+	warnings = limited(p.lines(func(i issue) bool { return !i.blocks }))
+	if failures := p.lines(func(i issue) bool { return i.blocks && !i.behind }); len(failures) > 0 {
 		return warnings, errors.New(joinFirst(failures))
 	}
-	if behind := p.issues.lines(func(i issue) bool { return i.behind }); len(behind) > 0 {
+	if behind := p.lines(func(i issue) bool { return i.behind }); len(behind) > 0 {
 		return warnings, fmt.Errorf("%w: %s", ErrBehind, joinFirst(behind))
 	}
 	return warnings, nil

@@ -24,7 +24,7 @@ const (
 )
 
 const (
-	excludeGroup = "leave the group out with `millstream mirror alter NAME groups.exclude=RE`"
+	excludeGroup = "leave the group out with `millstream mirror alter NAME --exclude-groups RE`"
 	copyAgain    = "if it was only tried here, stop its consumers and run `millstream group delete GROUP`, and its offsets are copied again"
 )
 
@@ -104,10 +104,15 @@ func (g *groupPass) run(ctx context.Context) (listed int, err error) {
 	if listed = len(groups); err != nil {
 		g.issues.addGeneral(unreadable("", "the list of groups", "Describe on the groups", err).blocking())
 	}
+	for _, s := range groups {
+		if g.dry && !g.env.HasGroup(s.name) {
+			g.unselectedGroups = append(g.unselectedGroups, s.name)
+		}
+	}
 	if groups = slices.DeleteFunc(groups, func(s sourceGroup) bool { return !g.env.HasGroup(s.name) }); len(groups) > maxGroups {
 		g.issues.addGeneral(issue{
 			what:   fmt.Sprintf("%d groups of the other cluster are selected, and only the first %d are copied", len(groups), maxGroups),
-			remedy: "narrow groups.regex, or widen groups.exclude", blocks: true,
+			remedy: "narrow groups.regex, or use --exclude-groups", blocks: true,
 		})
 		groups = groups[:maxGroups]
 	}

@@ -82,10 +82,23 @@ func (is issues) lines(chosen func(issue) bool) (lines []string) {
 		case i.kind == "":
 			lines = append(lines, i.text())
 		default:
-			lines = append(lines, subjects(i.kind, names)+": "+i.text())
+			lines = append(lines, subjects(i.kind, names, namesInWarning)+": "+i.text())
 		}
 	}
 	return lines
+}
+
+// doubts returns mirror.Progress.Doubts: the topics of which some partitions may be lacking.
+func (is issues) doubts() map[string]string {
+	all := map[string]string{}
+	for _, i := range is.sorted() {
+		if i.kind == kindTopic && i.blocks && !i.quiet {
+			for name := range is[i] {
+				all[name] = "topic " + name + ": " + i.what
+			}
+		}
+	}
+	return all
 }
 
 func (i issue) text() string {
@@ -95,12 +108,12 @@ func (i issue) text() string {
 	return i.what + "; " + i.remedy
 }
 
-func subjects(kind string, names []string) string {
-	switch more := len(names) - namesInWarning; {
+func subjects(kind string, names []string, most int) string {
+	switch more := len(names) - most; {
 	case len(names) == 1:
 		return kind + " " + names[0]
 	case more > 0:
-		return kind + "s " + strings.Join(names[:namesInWarning], ", ") + " and " + strconv.Itoa(more) + " more"
+		return kind + "s " + strings.Join(names[:most], ", ") + " and " + strconv.Itoa(more) + " more"
 	}
 	return kind + "s " + strings.Join(names, ", ")
 }

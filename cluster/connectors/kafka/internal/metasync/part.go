@@ -29,7 +29,7 @@ const (
 
 var nothingSelected = issue{
 	what:   "no topic of the other cluster is selected",
-	remedy: "check source.topics.regex, and that the mirror's user is allowed Describe on the topics there",
+	remedy: "check source.topics.regex, in which | separates names, and that the mirror's user is allowed Describe on the topics there",
 }
 
 // refresher implements site.Part. All fields but status belong to the goroutine of Run.
@@ -48,6 +48,7 @@ type refresher struct {
 // status is the result of a refresh. It is immutable.
 type status struct {
 	warnings []string
+	doubts   map[string]string
 	absent   []mirror.TopicProgress
 	copied   map[string]int64
 	pending  bool // the groups have not been copied since the start, or since a topic was created
@@ -127,9 +128,10 @@ func (r *refresher) refresh(ctx context.Context, p *pass) error {
 		}
 	}
 	slices.SortFunc(p.absent, func(a, b mirror.TopicProgress) int { return cmp.Compare(a.Name, b.Name) })
-	warnings := limited(p.issues.lines(func(i issue) bool { return !i.quiet }))
+	warnings := limited(p.lines(func(i issue) bool { return !i.quiet }))
 	groupsFailed := p.issues.any(func(i issue) bool { return i.blocks && i.retriable && (i.kind == kindGroup || i.kind == "") })
-	r.publish(ctx, &status{warnings: warnings, absent: p.absent, copied: p.copied, pending: groupsFailed && r.status.Load().pending})
+	pending := groupsFailed && r.status.Load().pending
+	r.publish(ctx, &status{warnings: warnings, doubts: p.issues.doubts(), absent: p.absent, copied: p.copied, pending: pending})
 	return nil
 }
 
@@ -229,5 +231,6 @@ func (r *refresher) Report(progress *mirror.Progress) {
 		}
 	}
 	maps.Copy(progress.Copied, s.copied)
+	progress.AddDoubts(s.doubts)
 	progress.FirstRefresh = s.pending
 }

@@ -53,6 +53,8 @@ type pass struct {
 	verdicts  map[string]verdict
 	followed  map[string]mirror.Topic // the copies whose groups are copied
 
+	unselectedTopics, unselectedGroups []string // for a dry run
+
 	issues  issues
 	absent  []mirror.TopicProgress // the selected topics that have no copy
 	copied  map[string]int64
@@ -96,7 +98,11 @@ func (p *pass) survey(ctx context.Context) error {
 	// A mirror that remembers no topic is new, even if one of the same name has promoted topics before.
 	finished := allPromoted(own) && p.memory.surveyed
 	for name, t := range listing.Topics {
-		if !p.env.HasTopic(name) || t.Internal && wanted == nil {
+		if t.Internal && wanted == nil {
+			continue
+		}
+		if !p.env.HasTopic(name) {
+			p.unselectedTopics = append(p.unselectedTopics, name)
 			continue
 		}
 		here, exists := p.env.Target.Logs.Topic(name)
@@ -151,7 +157,22 @@ func (p *pass) decide(name string, here mirror.Topic, v verdict) {
 func (p *pass) lack(name string, state mirror.State, i issue) {
 	i.quiet, i.lost = true, true
 	p.issues.add(i, name)
-	p.absent = append(p.absent, mirror.TopicProgress{Name: name, Partitions: len(p.there[name].Partitions), State: state, Reason: i.text()})
+	reason := p.withMirrorName(i.text())
+	p.absent = append(p.absent, mirror.TopicProgress{Name: name, Partitions: len(p.there[name].Partitions), State: state, Reason: reason})
+}
+
+// withMirrorName completes the commands of a remedy.
+func (p *pass) withMirrorName(text string) string {
+	return strings.ReplaceAll(text, "`millstream mirror alter NAME ", "`millstream mirror alter "+p.env.Task.Connector+" ")
+}
+
+// lines is issues.lines with the mirror's name.
+func (p *pass) lines(chosen func(issue) bool) []string {
+	lines := p.issues.lines(chosen)
+	for i := range lines {
+		lines[i] = p.withMirrorName(lines[i])
+	}
+	return lines
 }
 
 func (p *pass) with(verdicts ...verdict) []string {
