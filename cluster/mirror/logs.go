@@ -143,6 +143,8 @@ type Read struct {
 type Records struct {
 	// Batches has no aborted and no control batch. The first may begin before Read.From.
 	Batches []record.Batch
+	// Emptied is nil, or the header of a batch without records. It is set at least if From is in such a batch, and that ends the log.
+	Emptied record.Batch
 	// Next is where the next Read begins.
 	Next       record.Offset
 	Start, End record.Offset // End is the last stable offset

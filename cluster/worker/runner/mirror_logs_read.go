@@ -165,6 +165,8 @@ func recordsOf(from record.Offset, p broker.FetchedPartition) mirror.Records {
 		b := record.Batch(raw)
 		if r.Next, r.Epoch = max(r.Next, b.LastOffset()+1), max(0, b.LeaderEpoch()); b.Count() > 0 && !b.Control() {
 			r.Batches = append(r.Batches, b)
+		} else if !b.Control() {
+			r.Emptied = b
 		}
 	}
 	return r

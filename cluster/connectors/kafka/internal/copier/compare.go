@@ -11,18 +11,19 @@ import (
 // window is a range of offsets of the copy, with all its records.
 type window struct {
 	from, to record.Offset
-	batch    record.Batch // nil if it has none
+	batch    record.Batch // nil, or only a header, if it has none
 }
 
 // comparison is the result of comparing a window with the other cluster. With neither flag, compaction has left nothing to compare.
 type comparison struct {
-	agrees  bool // some offset has the same record in both, or a window without records has a marker there
+	agrees  bool // some offset has the same record or header in both, or a window without records has a marker there
 	differs bool
 	at      record.Offset // the first difference
 }
 
 // compare takes a fetch from the window's first offset. Either side may lack a record that the other has, since each compacts at its own
-// pace. But the copy never has a record in place of a marker, and lacks one only if its topic is compacted.
+// pace. But the copy never has a record in place of a marker, and lacks one only if its topic is compacted, or if the record was
+// erased here, which leaves the header of its batch.
 func compare(w window, there *fetchedPartition, compacted bool) (c comparison, _ error) {
 	here, err := recordsIn(w.batch, w)
 	if err != nil {
@@ -41,19 +42,20 @@ func compare(w window, there *fetchedPartition, compacted bool) (c comparison, _
 			if i, _ := search(here, b.BaseOffset()); i < len(here) && here[i].Offset <= b.LastOffset() {
 				return comparison{differs: true, at: here[i].Offset}, nil
 			}
-			c.agrees = c.agrees || w.batch == nil
+			c.agrees = c.agrees || w.batch == nil || w.batch.Count() == 0
 			continue
 		}
 		records, err := recordsIn(b.Batch, w)
 		if err != nil {
 			return c, err
 		}
+		mayBeErased := !compacted && site.SameHeader(w.batch, b.Batch)
 		for _, r := range records {
 			i, found := search(here, r.Offset)
-			if found && !same(here[i], r) || !found && !compacted {
+			if found && !same(here[i], r) || !found && !compacted && !mayBeErased {
 				return comparison{differs: true, at: r.Offset}, nil
 			}
-			c.agrees = c.agrees || found
+			c.agrees = c.agrees || found || mayBeErased
 		}
 	}
 	return c, nil

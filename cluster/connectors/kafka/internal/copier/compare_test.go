@@ -14,7 +14,10 @@ func TestComparison(t *testing.T) {
 	marker.SetBaseOffset(6)
 	later := sitetest.Words("a=1 b=2 c=3")
 	later[1].TimestampMs++
+	latest := sitetest.NewBatch(t, record.CodecNone, 6, record.Record{TimestampMs: later[2].TimestampMs + 1})
 	copied, gap := window{4, 7, wordBatch(t, 4, "a=1 b=2 c=3")}, window{from: 6, to: 7}
+	uneven, lowHeader := sitetest.NewBatch(t, record.CodecNone, 4, later...), wordBatch(t, 4, "a=1 b=2 c=3")
+	lowHeader.StampCreateTime(record.NoTimestamp)
 	agrees, differsAt := comparison{agrees: true}, func(at record.Offset) comparison { return comparison{differs: true, at: at} }
 	for name, tt := range map[string]struct {
 		here      window
@@ -31,6 +34,11 @@ func TestComparison(t *testing.T) {
 		"another time":           {copied, response(sitetest.NewBatch(t, record.CodecNone, 4, later...)), true, differsAt(5)},
 		"a marker for a record":  {copied, response(wordBatch(t, 4, "a=1 b=2"), marker), true, differsAt(6)},
 		"a marker for a gap":     {gap, response(marker), false, agrees},
+		"erased here":            {window{6, 7, copied.batch.AppendEmptied(nil)}, response(copied.batch), false, agrees},
+		"erased, another time":   {window{6, 7, copied.batch.AppendEmptied(nil)}, response(latest), false, differsAt(6)},
+		"erased from a part":     {window{6, 7, wordBatch(t, 6, "c=3").AppendEmptied(nil)}, response(uneven), false, agrees},
+		"erased, a wrong header": {window{6, 7, copied.batch.AppendEmptied(nil)}, response(lowHeader), false, agrees},
+		"a record for a marker":  {window{6, 7, gapTo(7)}, response(wordBatch(t, 6, "c=3")), false, differsAt(6)},
 		"a record for a gap":     {gap, response(wordBatch(t, 6, "c=3")), false, differsAt(6)},
 		"compacted away by this": {gap, response(wordBatch(t, 6, "c=")), true, comparison{}},
 	} {

@@ -1,6 +1,8 @@
 package copier
 
 import (
+	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -223,4 +225,52 @@ func TestDivergenceReachesOtherTasks(t *testing.T) {
 	w.recreate("t", 2, "a b")
 	w.write("t", 1, "late")
 	w.awaitText("t", 1, "0:late")
+}
+
+// Goal: a record that is erased from the copy is no divergence. Method: a part of the last batch, or all of it, before a task starts.
+func TestErasedHere(t *testing.T) {
+	t.Parallel()
+	for want, erased := range map[string][]record.Offset{"0:a 2:c 3:d": {1}, "0:a 1:b 3:d": {2}, "0:a 3:d": {1, 2}} {
+		t.Run(want, func(t *testing.T) {
+			w := newWorld(t)
+			w.Mirror("t", 1, nil)
+			w.write("t", 0, "a")
+			producer := w.NewClient(kgo.ManualFlushing())
+			for _, value := range []string{"b", "c"} {
+				producer.Produce(t.Context(), &kgo.Record{Topic: "t", Value: []byte(value)}, nil)
+			}
+			sitetest.Must(t, producer.Flush(t.Context()))
+			if w.copyAndStop("t"); len(w.Logs.Batches("t", 0)) != 2 {
+				t.Fatal("the last two records are not one batch")
+			}
+			w.Logs.Remove("t", 0, erased...)
+			w.wantObstacles("t")
+			w.write("t", 0, "d")
+			w.start()
+			w.awaitText("t", 0, want)
+			w.awaitNoWarning()
+		})
+	}
+}
+
+// Goal: an inspection beside a running task does not take an erased record for a marker. Method: a batch is appended just before the read
+// of the copy's last offset, which then steps over the erased batch.
+func TestErasedAndOvertaken(t *testing.T) {
+	w := newWorld(t)
+	topic := w.Mirror("t", 1, nil)
+	w.write("t", 0, "a")
+	w.write("t", 0, "b")
+	w.copyAndStop("t")
+	w.Logs.Remove("t", 0, 1)
+	w.write("t", 0, "c")
+	w.Logs.SetHook(func(ctx context.Context, method string, _ mirror.Partition) error {
+		if method != "Read" {
+			return nil
+		}
+		w.Logs.SetHook(nil)
+		next := mirror.Copy{Partition: topic.Partition(0), End: 2, Frame: slices.Concat(frameRoom[:], []byte(wordBatch(t, 2, "c")))}
+		return w.Logs.Copy(ctx, []mirror.Copy{next})[0]
+	})
+	w.wantObstacles("t")
+	w.wantText("t", 0, "0:a 2:c")
 }

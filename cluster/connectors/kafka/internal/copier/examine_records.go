@@ -17,6 +17,10 @@ type cursor struct {
 	*subject
 	at    record.Offset
 	steps int // that it has gone back
+
+	// Of the last read: the header of a batch without records, and whether a running task has appended since the end was read.
+	emptied   record.Batch
+	overtaken bool
 }
 
 // compareEnds goes back from each copy's end to its last batch with records.
@@ -34,13 +38,14 @@ func (e *examiner) compareEnds(ctx context.Context, all []*subject) {
 			if len(withRecords) > 0 {
 				last = withRecords[len(withRecords)-1]
 			}
-			if c.steps == 0 && (last == nil || last.LastOffset() < c.at) {
-				gaps = append(gaps, probe{subject: c.subject, window: window{from: c.at, to: c.here.End}})
+			// A read that finds later batches leaves out the header that tells an erased record from a marker.
+			if c.steps == 0 && !c.overtaken && (last == nil || last.LastOffset() < c.at) {
+				gaps = append(gaps, probe{subject: c.subject, window: window{c.at, c.here.End, c.emptied}})
 			}
 			if c.recordsHere = last != nil; c.recordsHere {
 				found = append(found, c.probeOf(last))
 			} else if c.at > c.shared() && c.steps < maxStepsBack {
-				earlier = append(earlier, cursor{c.subject, max(c.shared(), c.at-1<<(2*c.steps)), c.steps + 1})
+				earlier = append(earlier, cursor{subject: c.subject, at: max(c.shared(), c.at-1<<(2*c.steps)), steps: c.steps + 1})
 			}
 		})
 		e.compareEach(ctx, found, func(p probe) { p.newestAgrees, p.endAgrees = true, p.to >= p.here.End })
@@ -98,7 +103,7 @@ func (e *examiner) readEach(ctx context.Context, all []cursor, bytesEach int, se
 		case r.Err != nil:
 			c.here.Err = r.Err
 		case r.Next > c.at:
-			// A running task may have appended since the end was read.
+			c.emptied, c.overtaken = r.Emptied, r.Next > c.here.End
 			see(c, slices.DeleteFunc(r.Batches, func(b record.Batch) bool { return b.Count() == 0 || b.BaseOffset() >= c.here.End }))
 		case advanced:
 			unread = append(unread, c)

@@ -30,13 +30,18 @@ const (
 type report struct {
 	topics   []mirror.TopicProgress
 	warnings []string
+	doubts   map[string]string
 }
 
 // Warnings implements site.Part.
 func (c *copier) Warnings() []string { return slices.Clone(c.report.Load().warnings) }
 
 // Report implements site.Part.
-func (c *copier) Report(p *mirror.Progress) { p.Topics = append(p.Topics, c.report.Load().topics...) }
+func (c *copier) Report(p *mirror.Progress) {
+	r := c.report.Load()
+	p.Topics = append(p.Topics, r.topics...)
+	p.AddDoubts(r.doubts)
+}
 
 // meter is what the exponential averages of all partitions share.
 type meter struct {
@@ -78,11 +83,24 @@ type waiters struct {
 
 // warningSet gathers the warnings of one report.
 type warningSet struct {
-	texts map[string]bool
-	waits map[string]waiters
+	texts  map[string]bool
+	waits  map[string]waiters
+	doubts map[string]string // the first of each topic
+}
+
+func (w *warningSet) add(p *partition, text string) {
+	w.texts[text] = true
+	w.doubt(p, text)
+}
+
+func (w *warningSet) doubt(p *partition, text string) {
+	if w.doubts[p.Topic] == "" {
+		w.doubts[p.Topic] = text
+	}
 }
 
 func (w *warningSet) wait(p *partition, reason string) {
+	w.doubt(p, "the copy waits: "+reason)
 	g := w.waits[reason]
 	if g.count++; g.count == 1 {
 		g.first = p.Partition
@@ -103,7 +121,7 @@ func (w *warningSet) sorted() []string {
 
 func (c *copier) publish(now time.Time) {
 	c.meter.advance(now)
-	warnings := warningSet{map[string]bool{}, map[string]waiters{}}
+	warnings := warningSet{map[string]bool{}, map[string]waiters{}, map[string]string{}}
 	all := make([]mirror.TopicProgress, 0, len(c.ordered))
 	for _, t := range c.ordered {
 		first := len(all)
@@ -120,7 +138,7 @@ func (c *copier) publish(now time.Time) {
 			c.log(p)
 		}
 	}
-	c.report.Store(&report{all, warnings.sorted()})
+	c.report.Store(&report{all, warnings.sorted(), warnings.doubts})
 }
 
 // progress returns the figures of a partition.
@@ -143,7 +161,7 @@ func (c *copier) stateOf(now time.Time, p *partition, w *warningSet) (mirror.Sta
 	case !t.selected:
 		return mirror.StateStopped, unselectedReason(t.Topic)
 	case p.Stop.Cause != "":
-		w.texts[p.Stop.Reason] = true
+		w.add(p, p.Stop.Reason)
 		return mirror.StateStopped, p.Stop.Reason
 	case t.replaced() != "":
 		return mirror.StateStopped, t.replaced()
@@ -160,7 +178,7 @@ func (c *copier) stateOf(now time.Time, p *partition, w *warningSet) (mirror.Sta
 	if held := now.Sub(p.heldSince); !p.heldSince.IsZero() && p.End >= p.SourceStable && held >= heldTime {
 		reason := heldReason(p.Partition, p.SourceStable, held)
 		if held >= hangingTime {
-			w.texts[heldReason(p.Partition, p.SourceStable, held.Truncate(hangingTime))] = true
+			w.add(p, heldReason(p.Partition, p.SourceStable, held.Truncate(hangingTime)))
 		}
 		return mirror.StateWaiting, reason
 	}
@@ -196,20 +214,20 @@ func (p *partition) warnOfLosses(now time.Time, w *warningSet) {
 		return
 	}
 	if p.Missed > 0 && now.Sub(timeOf(p.MissedMs)) < messages.LossTime {
-		w.texts[missedWarning(p.Partition, p.Checkpoint)] = true
+		w.add(p, missedWarning(p.Partition, p.Checkpoint))
 	}
 	if p.hasUnproven() || now.Sub(timeOf(p.UnprovenMs)) < messages.LossTime {
-		w.texts[unprovenWarning(p.topic.Topic, p.Number, p.UnprovenTo)] = true
+		w.add(p, unprovenWarning(p.topic.Topic, p.Number, p.UnprovenTo))
 	}
 	// An open transaction holds compaction back too.
 	if behind := p.End < p.SourceStable || now.Sub(p.checked) > silenceTime; p.Tombstones {
-		w.texts[tombstonesWarning(p.topic.Topic, p.Number)] = true
+		w.add(p, tombstonesWarning(p.topic.Topic, p.Number))
 	} else if behind && p.Stop.Cause == "" && p.overdue(now) {
-		w.texts[overdueWarning(p.topic.Topic, p.Number)] = true
+		w.add(p, overdueWarning(p.topic.Topic, p.Number))
 	}
 	if p.trimErr != nil && p.trimTo() > 0 && !errors.Is(p.trimErr, mirror.ErrNotMirrored) {
-		w.texts[fmt.Sprintf("records of topic %s that the other cluster has deleted cannot be deleted here: %v. The mirror retries",
-			p.Topic, p.trimErr)] = true
+		w.add(p, fmt.Sprintf("records of topic %s that the other cluster has deleted cannot be deleted here: %v. The mirror retries",
+			p.Topic, p.trimErr))
 	}
 }
 

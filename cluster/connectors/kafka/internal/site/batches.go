@@ -131,3 +131,27 @@ func (a *aborted) hides(b record.Batch) bool {
 	}
 	return b.Transactional() && a.open[b.ProducerID()]
 }
+
+// SameHeader reports whether a batch here, which may be nil, was copied from one of the other cluster, whatever records have been erased
+// from it since. The empty batch that stands for a marker has no time, and so matches none.
+func SameHeader(here, there record.Batch) bool {
+	switch {
+	case here == nil || here.BaseOffset() < there.BaseOffset() || here.LastOffset() > there.LastOffset():
+		return false
+	case here.Count() == 0 && here.LastOffsetDelta() == 0 && here.MaxTimestampMs() == record.NoTimestamp:
+		return false
+	case here.LastOffset() == there.LastOffset() && here.MaxTimestampMs() == there.MaxTimestampMs():
+		return true
+	}
+	// The copy has its own header if it took only a part of the batch, or if the time in the original's was too low.
+	var newestMs int64 = record.NoTimestamp
+	for r, err := range there.Records(0) {
+		if err != nil {
+			return false
+		}
+		if here.BaseOffset() <= r.Offset && r.Offset <= here.LastOffset() {
+			newestMs = max(newestMs, r.TimestampMs)
+		}
+	}
+	return newestMs == here.MaxTimestampMs()
+}

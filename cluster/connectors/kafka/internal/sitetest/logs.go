@@ -345,13 +345,19 @@ func (l *Logs) read(r mirror.Read, into *mirror.Records, left *int, first bool) 
 		return mirror.ErrDiverged
 	}
 	size := 0
-	for i, b := range g.from(r.From) {
+	batches := g.from(r.From)
+	for len(batches) > 1 && batches[0].Count() == 0 { // a node steps over those too
+		batches = batches[1:]
+	}
+	for i, b := range batches {
 		if size += len(b); i > 0 && size > r.MaxBytes || len(b) > *left && (i > 0 || !first) {
 			break
 		}
 		into.Batches, into.Next, *left = append(into.Batches, slices.Clone(b)), b.LastOffset()+1, *left-len(b)
 		into.Epoch = g.epochAt(b.LastOffset())
-		into.Batches[i].SetLeaderEpoch(into.Epoch)
+		if into.Batches[i].SetLeaderEpoch(into.Epoch); b.Count() == 0 {
+			into.Emptied = into.Batches[i]
+		}
 	}
 	return nil
 }
