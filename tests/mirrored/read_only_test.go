@@ -145,8 +145,8 @@ func TestReadOnly(t *testing.T) {
 	}
 }
 
-// Goal: a record can be erased from a copy, since no mirror would copy its erasure. Method: erase one, and go on copying. It runs in
-// fake time, because the file with the record must be 20 s old.
+// Goal: a record can be erased from a copy, since no mirror would copy its erasure. Method: erase one, and go on copying. Erase the last
+// batch, whose header the mirror needs to tell it from a marker. It runs in fake time, because the file with the record must be 20 s old.
 func TestErasure(t *testing.T) { synctest.Test(t, eraseFromCopy) }
 
 func eraseFromCopy(t *testing.T) {
@@ -159,4 +159,16 @@ func eraseFromCopy(t *testing.T) {
 	s.ok(err, s.copy(p, end, s.batch(end)))
 	want := fmt.Sprint([]record.Offset{first, first + 5, far, far + 1, end})
 	clustertest.Await(t, "the erasure", func() bool { return fmt.Sprint(s.read("t")) == want })
+
+	_, err = broker.AwaitResult(s.ctx, func(done func(stream.Removed, error)) {
+		s.port.RemoveRecord(broker.At{Topic: "t", Deadline: time.Now().Add(limit)}, stream.Remove{Offset: end, Erase: true}, done)
+	})
+	s.ok(err)
+	var last mirror.Records
+	clustertest.Await(t, "the erasure of the last batch", func() bool {
+		last = s.logs.Read(s.ctx, []mirror.Read{{Partition: p, From: end, MaxBytes: 1}}, 1, 0)[0]
+		return last.Emptied != nil
+	})
+	s.equal("what is left of it", fmt.Sprint(len(last.Batches), last.Next, last.Emptied.LastOffset(), last.Emptied.MaxTimestampMs()),
+		fmt.Sprint(0, end+1, end, timeOf(end)))
 }
