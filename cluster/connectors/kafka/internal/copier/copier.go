@@ -48,6 +48,7 @@ type copier struct {
 
 	surveys     rounds
 	peerChecks  rounds
+	groupChecks rounds
 	local       localJobs
 	checkpoints checkpoints
 	meter       meter
@@ -147,12 +148,15 @@ func (c *copier) guarded(job func() result) (r result) {
 
 // sweep visits every partition, and starts the requests that are not on the path of records.
 func (c *copier) sweep(ctx context.Context, now time.Time) {
-	var toAttach, toTrim []*partition
+	var toAttach, toTrim, ungrouped []*partition
 	toExamine, needsLeaders := map[int32][]*partition{}, false
 	for _, t := range c.ordered {
 		for _, p := range t.parts {
 			if p.slot != nil && p.slot.answered && p.broker.confirmed.After(p.checked) {
 				p.confirm(p.broker.confirmed)
+			}
+			if !p.ungroupedSince.IsZero() {
+				ungrouped = append(ungrouped, p)
 			}
 			switch {
 			case p.phase == fetching:
@@ -171,6 +175,7 @@ func (c *copier) sweep(ctx context.Context, now time.Time) {
 	}
 	c.startSurvey(ctx, now, needsLeaders)
 	c.startPeerCheck(ctx, now)
+	c.startGroupCheck(ctx, now, ungrouped)
 	c.startAttach(ctx, now, toAttach)
 	for id, parts := range toExamine {
 		c.startExamination(ctx, now, c.broker(id), parts)

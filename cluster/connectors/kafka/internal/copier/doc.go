@@ -14,6 +14,7 @@
 // Invariants:
 //   - Nothing is appended or trimmed until an examination has found that the other cluster still has the log that was copied, or the
 //     checkpoint says that this is unproven. The fetches that follow name its leader epoch, and end with the first error.
+//   - A partition's first record follows the first copy of its groups, or has a warning.
 //   - Offsets are skipped only after the checkpoint that counts them is durable.
 //   - A fault of a topic or a partition stops no other, and never ends the task attempt.
 //

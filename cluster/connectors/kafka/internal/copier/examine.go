@@ -77,6 +77,7 @@ type finding struct {
 
 	// firstStart is where the other cluster's log started when the mirror first saw it. It is set only for a partition that has not begun.
 	firstStart record.Offset
+	ungrouped  bool // the copy has no records, and its groups have not been copied
 }
 
 func (s *subject) undecided() bool { return s.here.Err == nil && s.there.Err == nil && !s.diverged }

@@ -91,7 +91,7 @@ func (b *broker) dismissUnwatched(now time.Time) {
 	}
 }
 
-// update has the next fetch ask for a member's next offset, unless it has a queued frame.
+// update has the next fetch ask for a member's next offset, unless it has a queued frame or waits for its groups.
 func (b *broker) update(now time.Time, p *partition) {
 	switch {
 	case p.queued != nil:
@@ -102,6 +102,7 @@ func (b *broker) update(now time.Time, p *partition) {
 		if delete(b.blocked, p); p.slot.from != p.next {
 			b.session.move(p.slot, p.next)
 		}
+	case p.awaitsGroups(now):
 	case b.byName && !p.leftOutAt.IsZero() && now.Sub(p.leftOutAt) > unwatchedTime:
 		b.dismiss(p)
 	default:

@@ -101,6 +101,8 @@ type partition struct {
 	open      unfinished
 	riskiest  hole
 
+	ungroupedSince time.Time // zero unless it was found without records and without its groups, and still lacks those
+
 	// revision counts the changes that must be durable before the next append.
 	revision, durable int
 	urgent            bool // it has changes that should not wait for the next round of checkpoints
@@ -288,6 +290,9 @@ func (p *partition) resume(now time.Time, s *subject) {
 			p.BeganMs = longAgoMs
 		}
 		p.revision++
+	}
+	if s.ungrouped && p.ungroupedSince.IsZero() {
+		p.ungroupedSince = now
 	}
 	p.phase, p.advancedAt = fetching, now
 }

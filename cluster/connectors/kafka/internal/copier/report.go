@@ -175,6 +175,9 @@ func (c *copier) stateOf(now time.Time, p *partition, w *warningSet) (mirror.Sta
 		w.wait(p, reason)
 		return mirror.StateWaiting, reason
 	}
+	if p.awaitsGroups(now) && now.Sub(p.ungroupedSince) >= troubleTime {
+		return mirror.StateWaiting, groupsReason
+	}
 	if held := now.Sub(p.heldSince); !p.heldSince.IsZero() && p.End >= p.SourceStable && held >= heldTime {
 		reason := heldReason(p.Partition, p.SourceStable, held)
 		if held >= hangingTime {
@@ -218,6 +221,9 @@ func (p *partition) warnOfLosses(now time.Time, w *warningSet) {
 	}
 	if p.hasUnproven() || now.Sub(timeOf(p.UnprovenMs)) < messages.LossTime {
 		w.add(p, unprovenWarning(p.topic.Topic, p.Number, p.UnprovenTo))
+	}
+	if !p.ungroupedSince.IsZero() && !p.awaitsGroups(now) {
+		w.add(p, groupsWarning)
 	}
 	// An open transaction holds compaction back too.
 	if behind := p.End < p.SourceStable || now.Sub(p.checked) > silenceTime; p.Tombstones {

@@ -39,6 +39,7 @@ const (
 type topicStarts struct {
 	TopicID string          `json:"topic_id,omitempty"` // of the local topic; empty until that is created
 	Offsets []record.Offset `json:"offsets,omitempty"`  // by partition; 0 beyond the last
+	Grouped int             `json:"grouped,omitempty"`  // how many partitions have had their groups copied
 }
 
 func storedStarts(stored map[string]connect.Position, topic string) (s topicStarts, found bool) {
@@ -61,15 +62,19 @@ func (s topicStarts) of(p mirror.Partition) record.Offset {
 	return s.Offsets[p.Number]
 }
 
-// findFirstStarts follows an examination. Where no start was stored, the present one is the first that the mirror sees.
-func findFirstStarts(ctx context.Context, env *site.Env, all []*subject) {
-	late := undecided(all, func(s *subject) bool { return !s.begun && s.here.End == 0 && s.there.Start > 0 })
-	if len(late) == 0 {
+// readStartNotes follows an examination, for the copies without records. Where no start was stored, the present one is the first that the
+// mirror sees.
+func readStartNotes(ctx context.Context, env *site.Env, all []*subject) {
+	empty := undecided(all, func(s *subject) bool { return s.here.End <= max(s.here.Start, s.skippedTo) })
+	if len(empty) == 0 {
 		return
 	}
 	stored, err := env.Target.Offsets.Stored(ctx)
-	for _, s := range late {
-		s.here.Err, s.firstStart = err, s.there.Start
+	for _, s := range empty {
+		if s.here.Err, s.ungrouped = err, lacksGroups(stored, s.local); s.begun || s.here.End > 0 {
+			continue
+		}
+		s.firstStart = s.there.Start
 		if starts, found := storedStarts(stored, s.local.Topic); found && starts.of(s.local) >= 0 {
 			s.firstStart = starts.of(s.local)
 		}
@@ -110,7 +115,7 @@ func (s *Starts) Remember(ctx context.Context, selected map[string]site.Topic) e
 		case there.Missing() && !exists:
 			notes[startsPrefix+name] = ""
 		case exists && awaitsCopy:
-			notes[startsPrefix+name] = topicStarts{here.ID.String(), starts.Offsets}.note()
+			notes[startsPrefix+name] = topicStarts{TopicID: here.ID.String(), Offsets: starts.Offsets}.note()
 		case !seen && (exists || there.Err != nil):
 			notes[startsPrefix+name] = topicStarts{TopicID: noCopy}.note()
 		case exists || awaitsCopy || there.Err != nil:

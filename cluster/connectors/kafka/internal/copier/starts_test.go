@@ -23,8 +23,16 @@ func (w *world) expire(topic string, n int, words string) {
 	sitetest.Must(w.t, w.Source.DeleteRecords(topic, int32(n), w.Source.PartitionInfo(topic, int32(n)).HighWatermark))
 }
 
-// refresh remembers the starts of all topics, and then creates the missing copies and partitions.
+// refresh is createCopies, after which the groups count as copied.
 func (w *world) refresh(s *Starts) {
+	w.t.Helper()
+	w.createCopies(s)
+	w.createCopies(s)
+	sitetest.Must(w.t, s.GroupsCopied(w.t.Context(), w.Logs.Topics()))
+}
+
+// createCopies remembers the starts of all topics, and then creates the missing copies and partitions.
+func (w *world) createCopies(s *Starts) {
 	w.t.Helper()
 	listing, err := site.ListTopics(w.t.Context(), w.Client, nil)
 	sitetest.Must(w.t, err)
@@ -119,7 +127,7 @@ func TestStartsAfterAnEmptyListing(t *testing.T) {
 func TestStoredStarts(t *testing.T) {
 	topic := mirror.Topic{Name: "t", ID: record.TopicID{1}}
 	for note, want := range map[string][2]record.Offset{
-		`{}`: {0, 0}, `{"offsets":[7]}`: {7, 0}, `{"topic_id":"none"}`: {-1, -1},
+		`{}`: {0, 0}, `{"offsets":[7]}`: {7, 0}, `{"topic_id":"none"}`: {-1, -1}, `{"offsets":[7],"grouped":2}`: {7, 0},
 		`{"topic_id":"01000000000000000000000000000000","offsets":[-1,3]}`: {-1, 3},
 	} {
 		s, found := storedStarts(map[string]connect.Position{"start/t": {Note: note}}, "t")

@@ -196,7 +196,7 @@ func (c *copier) startExamination(ctx context.Context, now time.Time, b *broker,
 	c.start(ctx, func() result {
 		e := newExaminer(c.env, b.id)
 		e.examine(ctx, subjects)
-		findFirstStarts(ctx, c.env, subjects)
+		readStartNotes(ctx, c.env, subjects)
 		return func(now time.Time) {
 			b.examining, c.sweepDue = false, true
 			c.rate.charge(now, e.fetched)

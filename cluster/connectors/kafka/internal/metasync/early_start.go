@@ -10,6 +10,7 @@ package metasync
 //
 // That is stored after the copy, so a crash can cause a needless warning, and hides none. A consumer without membership is in
 // use only from its first commit on. If the copy falls between its start and that commit, nothing tells it from one that has moved.
+// That is why the copier holds a partition's first records back until its groups are copied.
 
 import (
 	"context"

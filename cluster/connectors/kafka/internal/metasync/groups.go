@@ -89,11 +89,13 @@ type groupPass struct {
 
 	copiedTopics map[string]topicMarks // by the groups that were read in both clusters
 	listed       map[string]bool       // the groupKey of each group there; nil unless the listing is known to have some and lack none
+	unplaced     map[string]bool       // the topics of which some offset was not copied for lack of a partition's bounds
 }
 
 // run returns how many groups the other cluster lists, selected or not.
 func (g *groupPass) run(ctx context.Context) (listed int, err error) {
 	g.after = groupMemory{map[string]sighting{}, map[groupPartition]record.Offset{}}
+	g.unplaced = map[string]bool{}
 	groups, err := listGroups(ctx, g.env.Source)
 	if g.copiedTopics = map[string]topicMarks{}; err == nil && len(groups) > 0 {
 		g.listed = make(map[string]bool, len(groups))
@@ -124,6 +126,25 @@ func (g *groupPass) run(ctx context.Context) (listed int, err error) {
 		}
 	}
 	return listed, nil
+}
+
+// groupsFailed reports whether a retry may copy some group that this pass could not.
+func (p *pass) groupsFailed() bool {
+	return p.issues.any(func(i issue) bool { return i.blocks && i.retriable && (i.kind == kindGroup || i.kind == "") })
+}
+
+// settledTopics follows run, and returns the topics of which a retry would copy no more groups. A group that could not be read may have
+// offsets in any.
+func (g *groupPass) settledTopics() (settled []mirror.Topic) {
+	if g.groupsFailed() {
+		return nil
+	}
+	for name, t := range g.followed {
+		if !g.unplaced[name] {
+			settled = append(settled, t)
+		}
+	}
+	return settled
 }
 
 // dueGroup is a group with offsets that may be copied.
@@ -276,6 +297,7 @@ func (g *groupPass) place(d dueGroup, ranges map[partition]bounds) (offsets []mi
 			}, o.topic)
 		}
 		if !known || b.err != nil {
+			g.unplaced[o.topic] = true
 			continue
 		}
 		target, how := clamp(o.committed, b.here, b.there)

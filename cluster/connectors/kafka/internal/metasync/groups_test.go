@@ -316,3 +316,46 @@ func TestScale(t *testing.T) {
 		t.Errorf("a refresh takes %d requests at first, and then %d", first, requests.Load())
 	}
 }
+
+// Goal: records are released when their groups are copied or denied, and not while a retry may still copy one. Method: a fault in each
+// step of a new topic's first refresh; the copier's note says how many partitions are released.
+func TestGroupsReleaseRecords(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		key      kmsg.Key
+		err      *kerr.Error
+		released bool
+	}{
+		"the listing fails":     {kmsg.ListGroups, kerr.UnknownServerError, false},
+		"a group is unreadable": {kmsg.OffsetFetch, kerr.UnknownServerError, false},
+		"an end is unknown":     {kmsg.ListOffsets, kerr.UnknownServerError, false},
+		"a group is denied":     {kmsg.OffsetFetch, kerr.GroupAuthorizationFailed, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, nil)
+			releases := func(partitions int) bool {
+				return strings.Contains(w.Stored()["start/a"].Note, fmt.Sprintf(`"grouped":%d`, partitions))
+			}
+			w.create("a", 2)
+			w.Produce("a", 0, "v w x y z")
+			w.commit("g", "a", 3, "")
+			fault := w.fail(tt.key, tt.err, kfake.Fault{})
+			w.refresh()
+			w.has("g", "")
+			w.equal("released despite the fault", releases(2), fmt.Sprint(tt.released))
+			fault.Remove()
+			w.refresh()
+			w.has("g", "a/0@0")
+			w.equal("released", releases(2), "true")
+			w.grow("a", 3)
+			w.refresh()
+			w.equal("the new partition is released", releases(3), "true")
+
+			w.Logs.Delete("a")
+			w.fail(tt.key, tt.err, kfake.Fault{})
+			w.here.groups = map[string]*mirror.Group{}
+			w.refresh()
+			w.equal("a new copy is released despite the fault", releases(3), fmt.Sprint(tt.released))
+		})
+	}
+}

@@ -109,9 +109,10 @@ func (r *refresher) refresh(ctx context.Context, p *pass) error {
 		s.pending = true
 		r.publish(ctx, &s)
 	}
+	var grouped []mirror.Topic
 	failure := p.copyTopics(ctx)
 	if failure == nil && len(p.followed) > 0 {
-		failure = r.copyGroups(ctx, p)
+		grouped, failure = r.copyGroups(ctx, p)
 	}
 	if p.created { // the starts now belong to those copies
 		if err := r.starts.Remember(ctx, p.there); err != nil {
@@ -122,6 +123,9 @@ func (r *refresher) refresh(ctx context.Context, p *pass) error {
 		r.publishFailure(ctx, failure)
 		return nil
 	}
+	if err := r.starts.GroupsCopied(ctx, grouped); err != nil {
+		return err
+	}
 	if copiesAccess {
 		if err := p.copyAccess(ctx); err != nil {
 			return err
@@ -129,8 +133,7 @@ func (r *refresher) refresh(ctx context.Context, p *pass) error {
 	}
 	slices.SortFunc(p.absent, func(a, b mirror.TopicProgress) int { return cmp.Compare(a.Name, b.Name) })
 	warnings := limited(p.lines(func(i issue) bool { return !i.quiet }))
-	groupsFailed := p.issues.any(func(i issue) bool { return i.blocks && i.retriable && (i.kind == kindGroup || i.kind == "") })
-	pending := groupsFailed && r.status.Load().pending
+	pending := p.groupsFailed() && r.status.Load().pending
 	r.publish(ctx, &status{warnings: warnings, doubts: p.issues.doubts(), absent: p.absent, copied: p.copied, pending: pending})
 	return nil
 }
@@ -146,30 +149,30 @@ func (r *refresher) rememberPromotions(ctx context.Context) error {
 	return r.memory.set(ctx, notes)
 }
 
-func (r *refresher) copyGroups(ctx context.Context, p *pass) error {
+// copyGroups returns the topics whose groups need no retry.
+func (r *refresher) copyGroups(ctx context.Context, p *pass) ([]mirror.Topic, error) {
 	now := r.env.Task.Now()
 	g := groupPass{pass: p, before: r.groups, renew: now.Sub(r.renewed) >= renewInterval}
 	listed, err := g.run(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := g.rememberCopies(ctx); err != nil {
-		return err
+		return nil, err
 	}
 	if r.groups = g.after; g.renew {
 		r.renewed = now
 	}
 	// A user who is allowed only some groups on purpose gets no lasting warning. The dry run and the promotion name that case.
-	if listed > 0 || !r.env.HasGroup(probeName) {
-		return nil
+	if listed == 0 && r.env.HasGroup(probeName) {
+		if now.Sub(r.probed) >= probeInterval {
+			r.probed, r.groupsHidden = now, hidesGroups(ctx, r.env.Source)
+		}
+		if r.groupsHidden {
+			p.issues.addGeneral(hiddenGroups)
+		}
 	}
-	if now.Sub(r.probed) >= probeInterval {
-		r.probed, r.groupsHidden = now, hidesGroups(ctx, r.env.Source)
-	}
-	if r.groupsHidden {
-		p.issues.addGeneral(hiddenGroups)
-	}
-	return nil
+	return g.settledTopics(), nil
 }
 
 func (p *pass) copyAccess(ctx context.Context) error {
