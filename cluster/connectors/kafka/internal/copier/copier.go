@@ -149,7 +149,7 @@ func (c *copier) guarded(job func() result) (r result) {
 // sweep visits every partition, and starts the requests that are not on the path of records.
 func (c *copier) sweep(ctx context.Context, now time.Time) {
 	var toAttach, toTrim, ungrouped []*partition
-	toExamine, needsLeaders := map[int32][]*partition{}, false
+	toExamine, routine, needsLeaders := map[int32][]*partition{}, map[*broker][]*partition{}, false
 	for _, t := range c.ordered {
 		for _, p := range t.parts {
 			if p.slot != nil && p.slot.answered && p.broker.confirmed.After(p.checked) {
@@ -162,6 +162,9 @@ func (c *copier) sweep(ctx context.Context, now time.Time) {
 			case p.phase == fetching:
 				if p.trimTo() > 0 && !now.Before(p.trimAt) {
 					toTrim = append(toTrim, p)
+				}
+				if p.broker != nil && p.routineIsDue(now) {
+					routine[p.broker] = append(routine[p.broker], p)
 				}
 			case now.Before(p.retryAt):
 			case p.phase == detached && p.idle():
@@ -179,6 +182,9 @@ func (c *copier) sweep(ctx context.Context, now time.Time) {
 	c.startAttach(ctx, now, toAttach)
 	for id, parts := range toExamine {
 		c.startExamination(ctx, now, c.broker(id), parts)
+	}
+	for b, parts := range routine {
+		c.startRoutine(ctx, now, b, parts)
 	}
 	c.startTrim(ctx, toTrim)
 	c.startEndCheck(ctx, now)

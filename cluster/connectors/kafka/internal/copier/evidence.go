@@ -23,6 +23,8 @@ type evidence struct {
 	oldestAgrees bool // the other cluster's first one
 	epochHolds   bool // the leader epoch of a copied offset reaches the copy's end
 
+	newestAt record.Offset // where the batch of newestAgrees begins
+
 	// Whether each cluster was seen to have records between the start that they share and the copy's end.
 	recordsHere, recordsThere bool
 }

@@ -2,7 +2,10 @@ package copier
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -273,4 +276,105 @@ func TestErasedAndOvertaken(t *testing.T) {
 	})
 	w.wantObstacles("t")
 	w.wantText("t", 0, "0:a 2:c")
+}
+
+// recreateUnnoticed has a task copy "a b", and then "y z" of a recreated topic without an ID. The broker grants no session that could be
+// lost, and the other log is complete before it handles the next fetch.
+func (w *world) recreateUnnoticed() {
+	w.t.Helper()
+	var pause atomic.Pointer[chan struct{}]
+	w.Source.ControlKey(kmsg.Fetch.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		w.Source.KeepControl()
+		r.(*kmsg.FetchRequest).SessionEpoch = -1
+		if paused := pause.Swap(nil); paused != nil {
+			w.Source.SleepControl(func() {
+				<-*paused // the test learns that the fetch has come
+				<-*paused
+			})
+		}
+		return nil, nil, false
+	})
+	w.Mirror("t", 1, nil)
+	w.write("t", 0, "a b")
+	w.startIn(w.Env(map[string]string{site.KeyRefresh: "86400000"}), noSchemas)
+	w.awaitText("t", 0, "0:a 1:b")
+	paused := make(chan struct{})
+	defer close(paused)
+	pause.Store(&paused)
+	paused <- struct{}{}
+	w.recreate("t", 1, "w x y z")
+}
+
+// Goal: a recreation that no request has shown stops the topic, for good, and keeps its settings from being copied. Method: an inspection,
+// the time of a routine examination, and a restart after the other cluster has deleted the records that differ.
+func TestRecreatedUnnoticed(t *testing.T) {
+	integration.Slow(t)
+	w := newWorld(t, sitetest.WithoutTopicIDs())
+	w.recreateUnnoticed()
+	w.awaitText("t", 0, "0:a 1:b 2:y 3:z")
+	w.wantObstacles("t", Diverged)
+	w.await("it has stopped", func() bool {
+		w.Advance(maxFetchGap / 100) // a larger step would cause an examination by itself
+		return sitetest.Warns(w.part, "partition 0 has diverged")
+	})
+	w.awaitCheckpoint("t", 0, func(c mirror.Checkpoint) bool { return Cause(c.Stop.Cause) == Diverged })
+	w.stop()
+	sitetest.Must(t, w.Source.DeleteRecords("t", 0, 2))
+	w.wantObstacles("t", Diverged)
+}
+
+// Goal: routine examinations do not doubt a topic whose records are deleted once they are read, and begin at the batch that the last one
+// has compared. Method: a topic without an ID; the offsets of the examinations' fetches.
+func TestRoutineExaminations(t *testing.T) {
+	integration.Slow(t)
+	w := newWorld(t, sitetest.WithoutTopicIDs())
+	var mu sync.Mutex
+	var probed []int64
+	w.Source.ControlKey(kmsg.Fetch.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		w.Source.KeepControl()
+		mu.Lock()
+		defer mu.Unlock()
+		if req := r.(*kmsg.FetchRequest); req.MaxWaitMillis == 0 {
+			probed = append(probed, req.Topics[0].Partitions[0].FetchOffset)
+		}
+		return nil, nil, false
+	})
+	awaitProbes := func(want ...int64) {
+		t.Helper()
+		w.await(fmt.Sprint("the last probes are at ", want), func() bool {
+			mu.Lock()
+			defer mu.Unlock()
+			return len(probed) >= len(want) && slices.Equal(probed[len(probed)-len(want):], want)
+		})
+	}
+	w.Mirror("t", 1, nil)
+	w.write("t", 0, "a b")
+	w.start()
+	awaitProbes(1, 0, 0)
+	w.write("t", 0, "c")
+	awaitProbes(2, 1, 1)
+
+	deleted, examining := make(chan struct{}), make(chan struct{})
+	w.Logs.SetHook(func(ctx context.Context, method string, _ mirror.Partition) error {
+		switch method {
+		case "Trim": // so the examination finds records only here
+			<-ctx.Done()
+		case "Ranges":
+			<-deleted
+		}
+		return nil
+	})
+	w.write("t", 0, "d")
+	w.awaitText("t", 0, "0:a 1:b 2:c 3:d")
+	sitetest.Must(t, w.Source.DeleteRecords("t", 0, 4))
+	w.Source.ControlKey(kmsg.ListOffsets.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		w.Source.DropControl()
+		close(examining)
+		return nil, nil, false
+	})
+	close(deleted)
+	<-examining
+	w.write("t", 0, "e")
+	awaitProbes(4, 4, 4)
+	w.awaitCheckpoint("t", 0, func(c mirror.Checkpoint) bool { return c.End == 5 && c.UnprovenTo == 0 })
 }

@@ -7,7 +7,8 @@ package copier
 //     has grown since.
 //  3. It compares the copy's last batch with records, and its last offset. That also finds what keeps or restarts the epochs: a
 //     lost page cache, a restored disk, a recreated topic without an ID.
-//  4. If retention or compaction has left that without a result, it compares the oldest records that the other cluster has.
+//  4. If retention or compaction has left that without a result, it compares the oldest records that the other cluster has. In a topic
+//     without an ID it compares earlier records in any case: see without_ids.go.
 //
 // Example: the copy ends at 100, and offset 89 had epoch 4. An unclean election cuts the log to 95, and producers take it to 120. Epoch 4
 // now ends at 95, which step 2 accepts. Step 3 finds another record at offset 99. To find no difference is not yet proof: see evidence.go.
@@ -50,6 +51,7 @@ type subject struct {
 	identified bool // the other cluster's topic has the ID of the one that was copied
 	leader     site.Leadership
 	compacted  bool
+	agreedAt   record.Offset // where an earlier examination has found a batch equal, or 0
 
 	// These are those of the partition's mirror.Checkpoint.
 	epoch               record.Epoch
@@ -125,7 +127,7 @@ func (e *examiner) examine(ctx context.Context, all []*subject) {
 		}))
 	}
 	e.compareEnds(ctx, undecided(all, func(s *subject) bool { return s.shared() < s.here.End }))
-	e.compareOldest(ctx, undecided(all, func(s *subject) bool { return s.shared() < s.here.End && !s.continuous() }))
+	e.compareOldest(ctx, undecided(all, func(s *subject) bool { return s.shared() < s.here.End && (!s.continuous() || !s.identified) }))
 	for _, s := range undecided(all, func(s *subject) bool { return !s.proven() }) {
 		if epochWentBack := s.epochEnd > 0 && s.leader.Epoch != record.NoEpoch && s.leader.Epoch < s.epoch; epochWentBack {
 			s.diverge(s.here.End - 1)

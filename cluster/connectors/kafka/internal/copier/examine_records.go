@@ -48,7 +48,7 @@ func (e *examiner) compareEnds(ctx context.Context, all []*subject) {
 				earlier = append(earlier, cursor{subject: c.subject, at: max(c.shared(), c.at-1<<(2*c.steps)), steps: c.steps + 1})
 			}
 		})
-		e.compareEach(ctx, found, func(p probe) { p.newestAgrees, p.endAgrees = true, p.to >= p.here.End })
+		e.compareEach(ctx, found, func(p probe) { p.newestAgrees, p.newestAt, p.endAgrees = true, p.from, p.to >= p.here.End })
 		pending = append(unread, earlier...)
 	}
 	e.compareEach(ctx, slices.DeleteFunc(gaps, func(p probe) bool { return !p.undecided() }), func(p probe) { p.endAgrees = true })
@@ -59,6 +59,10 @@ func (e *examiner) compareOldest(ctx context.Context, all []*subject) {
 	probes := make([]probe, len(all))
 	for i, s := range all {
 		probes[i] = probe{subject: s, window: window{from: s.shared()}, wanted: oldestBytes}
+		// A recent batch spares the broker a read from its disk.
+		if s.continuous() && s.shared() < s.agreedAt && s.agreedAt < s.here.End {
+			probes[i] = probe{subject: s, window: window{from: s.agreedAt}}
+		}
 	}
 	var pending []cursor
 	e.fetchEach(ctx, probes, func(p probe, there *fetchedPartition, err error) {

@@ -46,6 +46,7 @@ type broker struct {
 
 	examining      bool
 	examiningSince time.Time
+	inRoutine      bool
 }
 
 func (c *copier) broker(id int32) *broker {

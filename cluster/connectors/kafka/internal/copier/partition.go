@@ -103,6 +103,10 @@ type partition struct {
 
 	ungroupedSince time.Time // zero unless it was found without records and without its groups, and still lacks those
 
+	// When it was last examined, where it ended then, and where the last batch begins that was found equal.
+	examinedAt            time.Time
+	examinedEnd, agreedAt record.Offset
+
 	// revision counts the changes that must be durable before the next append.
 	revision, durable int
 	urgent            bool // it has changes that should not wait for the next round of checkpoints
@@ -246,7 +250,7 @@ func (p *partition) listed(now time.Time, leader site.Leadership) {
 
 func (p *partition) subject() *subject {
 	s := newSubject(p.topic.Topic, p.Number, p.topic.sourceID, p.Checkpoint)
-	s.leader = p.leader
+	s.leader, s.agreedAt = p.leader, p.agreedAt
 	return &s
 }
 
@@ -270,6 +274,8 @@ func (p *partition) examined(now time.Time, s *subject) bool {
 		return false
 	}
 	p.see(now, s.there.Start, s.there.Stable, s.there.End)
+	p.examinedAt = now
+	p.noteAgreement(s)
 	return true
 }
 

@@ -186,7 +186,7 @@ func (c *copier) startExamination(ctx context.Context, now time.Time, b *broker,
 	if b.examining || !c.rate.allows(now) {
 		return
 	}
-	parts = longestDue(parts, examinedTogether)
+	parts = longestAgo(parts, examinedTogether, func(p *partition) time.Time { return p.retryAt })
 	subjects, numbers := make([]*subject, len(parts)), make([]int, len(parts))
 	for i, p := range parts {
 		p.phase, p.examinations = examining, p.examinations+1
@@ -228,12 +228,12 @@ func (c *copier) haltTopic(now time.Time, t *topic) {
 	}
 }
 
-// longestDue returns up to n partitions, in their order. Those that are retried often cannot keep the others out.
-func longestDue(parts []*partition, n int) []*partition {
+// longestAgo returns up to n partitions with the earliest times, in their order. Those that are due often cannot keep the others out.
+func longestAgo(parts []*partition, n int, at func(*partition) time.Time) []*partition {
 	if len(parts) <= n {
 		return parts
 	}
-	due := slices.SortedStableFunc(slices.Values(parts), func(a, b *partition) int { return a.retryAt.Compare(b.retryAt) })[:n]
+	due := slices.SortedStableFunc(slices.Values(parts), func(a, b *partition) int { return at(a).Compare(at(b)) })[:n]
 	slices.SortStableFunc(due, func(a, b *partition) int { return cmp.Compare(a.Topic, b.Topic) })
 	return due
 }
