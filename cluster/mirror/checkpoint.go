@@ -41,6 +41,7 @@ type Checkpoint struct {
 	// Tombstones means that compaction may have removed some before they were copied.
 	Tombstones bool `json:"tombstones,omitempty"`
 	// UnprovenTo is where the copy ended at UnprovenMs, when it went on without proof that the other cluster still had the same log.
+	// UnprovenMs becomes 0 again when the copy no longer has those records, and the status no longer warns of them.
 	UnprovenTo record.Offset `json:"unproven_to,omitempty"`
 	UnprovenMs int64         `json:"unproven_ms,omitempty"`
 

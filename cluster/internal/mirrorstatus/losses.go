@@ -11,7 +11,7 @@ import (
 type Losses struct {
 	Missed     int64
 	Tombstones bool
-	Unproven   bool   // it still has records that may be those of another log
+	Unproven   bool   // it may still have records of another log
 	Stop       string // the reason of the first partition that has stopped
 }
 
@@ -20,7 +20,7 @@ func LossesOf(stored map[string]connect.Position, t mirror.Topic) (l Losses) {
 	for n := range t.Partitions {
 		c, _ := mirror.StoredCheckpoint(stored, t.Partition(n))
 		l.Missed, l.Tombstones = l.Missed+c.Missed, l.Tombstones || c.Tombstones
-		l.Unproven = l.Unproven || c.UnprovenTo > c.SourceStart
+		l.Unproven = l.Unproven || c.UnprovenMs != 0
 		if l.Stop == "" {
 			l.Stop = c.Stop.Reason
 		}

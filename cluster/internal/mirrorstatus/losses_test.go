@@ -23,7 +23,7 @@ func TestLossWarnings(t *testing.T) {
 	stop := mirror.Stop{Cause: "recreated", Reason: "it was created again"}
 	store(a, 0, mirror.Checkpoint{Missed: 3, Stop: stop})
 	store(a, 1, mirror.Checkpoint{Missed: 4})
-	store(b, 0, mirror.Checkpoint{Tombstones: true, UnprovenTo: 5, Stop: stop})
+	store(b, 0, mirror.Checkpoint{Tombstones: true, UnprovenTo: 5, UnprovenMs: 1, SourceStart: 7, Stop: stop})
 	store(whole, 0, mirror.Checkpoint{End: 9, UnprovenTo: 5, SourceStart: 5})
 	store(earlier, 0, mirror.Checkpoint{Missed: 1})
 	if got, want := LossWarnings(stored, []mirror.Topic{a, b, whole, mirrored("d", 1)}), []string{

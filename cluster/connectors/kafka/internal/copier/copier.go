@@ -155,6 +155,7 @@ func (c *copier) sweep(ctx context.Context, now time.Time) {
 			if p.slot != nil && p.slot.answered && p.broker.confirmed.After(p.checked) {
 				p.confirm(p.broker.confirmed)
 			}
+			p.forgetUnproven(now)
 			if !p.ungroupedSince.IsZero() {
 				ungrouped = append(ungrouped, p)
 			}

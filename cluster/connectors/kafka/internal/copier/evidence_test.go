@@ -159,13 +159,15 @@ func TestRecreatedAndTrimmedWithoutID(t *testing.T) {
 	sitetest.Must(t, w.Source.DeleteRecords("t", 0, 3))
 	w.start()
 	w.awaitWarning("cannot tell whether t/0 was recreated")
-	w.awaitCheckpoint("t", 0, func(c mirror.Checkpoint) bool { return c.End == 4 })
-	w.wantText("t", 0, "0:a 1:b 3:z")
+	w.Advance(messages.LossTime)
+	w.write("t", 0, "late")
+	w.awaitCheckpoint("t", 0, func(c mirror.Checkpoint) bool { return c.End == 5 && c.UnprovenMs != 0 })
+	w.wantText("t", 0, "0:a 1:b 3:z 4:late")
 	w.wantObstacles("t", Unproven)
 
 	w.Logs.Expire("t", 0, 2)
 	w.await("the start follows", func() bool { start, _ := w.Logs.Range("t", 0); return start == 3 })
-	w.Advance(messages.LossTime)
+	w.awaitCheckpoint("t", 0, func(c mirror.Checkpoint) bool { return c.UnprovenMs == 0 })
 	w.awaitNoWarning()
 	w.wantObstacles("t")
 }

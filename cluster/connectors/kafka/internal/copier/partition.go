@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
+	"github.com/millstream-io/millstream/cluster/connectors/messages"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -475,6 +476,13 @@ func isRejection(err error) bool {
 
 // hasUnproven reports whether the copy has records that may be those of another log, and so the only ones.
 func (p *partition) hasUnproven() bool { return p.UnprovenTo > p.start }
+
+// forgetUnproven tells those who have only the checkpoint that the records are gone, once the warning has been shown for its time.
+func (p *partition) forgetUnproven(now time.Time) {
+	if p.UnprovenMs != 0 && !p.hasUnproven() && now.Sub(timeOf(p.UnprovenMs)) >= messages.LossTime {
+		p.UnprovenMs, p.urgent = 0, true
+	}
+}
 
 // trimTo returns the offset to which the local start should move, or 0.
 func (p *partition) trimTo() record.Offset {

@@ -267,7 +267,7 @@ func (c *copier) log(p *partition) {
 	if now.tombstones && !p.logged.tombstones {
 		log.Error("mirrored partition may have missed tombstones", "offset", p.End)
 	}
-	if now.unprovenMs != p.logged.unprovenMs {
+	if now.unprovenMs != p.logged.unprovenMs && now.unprovenMs != 0 {
 		log.Warn("mirrored partition may have been truncated or recreated in the other cluster", "offset", p.UnprovenTo)
 	}
 	p.logged = now

@@ -8,7 +8,8 @@ package copier
 //	selected for the first time, or deleted here          where they start now
 //	new in the other cluster, as after a pause            at 0
 //
-// A partition that is added later started at 0 too.
+// A partition that is added later started at 0 too. A topic that the mirror's user is allowed to see only later looks like a new one. One
+// case can be told: the user was denied everything a moment ago, and a new topic would not have lost records so soon.
 
 import (
 	"context"
@@ -18,6 +19,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
@@ -29,6 +31,10 @@ const (
 	startsPrefix = "start/"
 	// selectionName has a digest of the settings by which topics were last selected. No topic has such a name.
 	selectionName = startsPrefix + "*"
+	// deniedName is present while no topic is listed and the mirror's user is denied some. It has a recent time in which that was so.
+	deniedName = startsPrefix + "*denied"
+	// deniedTime is how long that time counts as recent. It is stored again after half as long.
+	deniedTime = 2 * time.Minute
 	// unknownStart is that of a partition which the other cluster did not report.
 	unknownStart record.Offset = -1
 	// noCopy is the TopicID of starts that belong to no copy, present or future.
@@ -107,7 +113,7 @@ func NewStarts(env *site.Env) *Starts {
 func (s *Starts) Remember(ctx context.Context, selected map[string]site.Topic) error {
 	notes := map[string]string{}
 	var unread []string
-	wasWatching := s.stored[selectionName].Note == s.selection
+	wasWatching := s.stored[selectionName].Note == s.selection && !s.wasDeniedWithin(deniedTime)
 	for name, there := range selected {
 		starts, seen := storedStarts(s.stored, name)
 		here, exists := s.env.Target.Logs.Topic(name)
@@ -128,7 +134,7 @@ func (s *Starts) Remember(ctx context.Context, selected map[string]site.Topic) e
 	s.readStarts(ctx, site.Listing{Topics: selected}, unread, notes)
 	for where := range s.stored {
 		name := strings.TrimPrefix(where, startsPrefix)
-		if _, isSelected := selected[name]; !isSelected && where != selectionName {
+		if _, isSelected := selected[name]; !isSelected && where != selectionName && where != deniedName {
 			if _, exists := s.env.Target.Logs.Topic(name); !exists {
 				notes[where] = ""
 			}
@@ -137,12 +143,18 @@ func (s *Starts) Remember(ctx context.Context, selected map[string]site.Topic) e
 	if err := s.store(ctx, notes); err != nil {
 		return err
 	}
-	selection := s.selection
-	// If the mirror's user is denied everything, the topics that follow are more likely to be newly allowed than to be new.
-	if len(selected) == 0 && site.HidesTopics(ctx, s.env.Source) {
-		selection = ""
+	last := map[string]string{selectionName: s.selection} // they make a topic without a note count as new
+	if len(selected) > 0 || !site.HidesTopics(ctx, s.env.Source) {
+		last[deniedName] = ""
+	} else if !s.wasDeniedWithin(deniedTime / 2) {
+		last[deniedName] = s.env.Task.Now().UTC().Format(time.RFC3339)
 	}
-	return s.store(ctx, map[string]string{selectionName: selection}) // last, since it makes a topic without a note count as new
+	return s.store(ctx, last)
+}
+
+func (s *Starts) wasDeniedWithin(d time.Duration) bool {
+	at, err := time.Parse(time.RFC3339, s.stored[deniedName].Note)
+	return err == nil && s.env.Task.Now().Sub(at) < d
 }
 
 func (s *Starts) readStarts(ctx context.Context, l site.Listing, topics []string, notes map[string]string) {

@@ -97,17 +97,23 @@ func TestOffsetsMissedBeforeTheFirstCopy(t *testing.T) {
 	w.wantMissed("selected-later", 0, 0)
 }
 
-// Goal: the first topic of an empty cluster is a new one, one that the mirror's user could not list is not, and no note outlasts its topic.
-// Method: an empty listing, with and without a denial; then one with a topic, and an empty one again.
+// Goal: the first topic of an empty cluster is a new one, one that the mirror's user could not list a moment ago is not, and no note outlasts
+// its topic. Method: empty listings, with and without a denial and a break; then one with a topic, and an empty one again.
 func TestStartsAfterAnEmptyListing(t *testing.T) {
 	t.Parallel()
-	for name, missed := range map[string]int64{"empty": 2, "denied": 0} {
+	for name, missed := range map[string]int64{"empty": 2, "denied": 0, "denied before a break": 2} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			if name == "denied" {
+			if name != "empty" {
 				w.Source.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: site.ProbeName, Err: kerr.TopicAuthorizationFailed, Count: -1})
 			}
-			w.refresh(NewStarts(w.Env(nil)))
+			for range 2 {
+				w.Advance(deniedTime)
+				w.refresh(NewStarts(w.Env(nil)))
+			}
+			if name == "denied before a break" {
+				w.Advance(deniedTime)
+			}
 			sitetest.Must(t, w.Source.CreateTopic("t", 1, nil))
 			w.expire("t", 0, "a b")
 			starts := NewStarts(w.Env(nil))
