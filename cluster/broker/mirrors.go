@@ -214,7 +214,7 @@ func CheckWritable(t *placement.Topic, v *segment.View) error {
 			WithHint("refresh the metadata and ask the leader"))
 	case isFenced(t, v):
 		return unapplied.Mark(fault.New(fault.LeaderNotAvailable, "topic %s is being promoted", t.Name).
-			WithHint("retry in a moment; if the promotion was interrupted, repeat `millstream mirror promote %s`", t.Mirror.Mirror))
+			WithHint("retry in a moment; if the promotion was interrupted, repeat it with the same topics and options"))
 	}
 	return unapplied.Mark(meta.ReadOnly(t))
 }

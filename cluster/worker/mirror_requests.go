@@ -292,7 +292,7 @@ func (w *Worker) storedForPromotion(ctx context.Context, m knownMirror, p mirror
 
 func removedMirror(name string) error {
 	return fault.New(fault.InvalidRequest, "mirror %s has been removed, so its source is unknown", name).
-		WithHint("add it again, or promote its topics as they are with --force")
+		WithHint("add it again; only a promotion works without it, if you add --force to the command and leave out --reverse")
 }
 
 // operatorAttempt gives the plugin the permissions of the mirror's owner, since it acts on what the owner's source says. It reads and

@@ -29,19 +29,20 @@ const (
 	settling // nothing is wrong, but the ends have not been watched for long enough
 )
 
-// holdTexts take the topics, and the name of the mirror.
+// holdTexts take the topics, and the name of the mirror. None spells out the promotion: without the topics and options of the request,
+// that command would promote everything.
 var holdTexts = map[hold]string{
 	unreadableThere: "%s cannot be read in the other cluster: `millstream mirror status %s` says why; if that cluster is lost, add --force",
 	unreadableHere:  "%s cannot be read in this cluster: see `millstream cluster health`, and then `millstream mirror status %s`",
 	fewerPartitions: "the other cluster has more partitions of %s: `millstream mirror status %s` says why they are not here",
-	growing:         "producers still write to %s in the other cluster: stop them, and repeat `millstream mirror promote %s`",
-	inTransaction: "a transaction is open in %s in the other cluster: let its producer end it, or wait for its timeout, and repeat " +
-		"`millstream mirror promote %s`",
+	growing:         "producers still write to %[1]s in the other cluster: stop them, and repeat the command",
+	inTransaction: "a transaction is open in %[1]s in the other cluster: let its producer end it, or wait for its timeout, and repeat " +
+		"the command",
 	stuck: "the copy of %s lags and does not advance: if the mirror is paused, run `millstream mirror resume %[2]s`; " +
 		"else `millstream mirror status %[2]s` says why",
 	lagging:  "the copy of %s has not caught up: wait until `millstream mirror status %s` shows no lag, or raise --wait",
 	ahead:    "the other cluster has lost records of %s that are here: see `millstream mirror status %s`, or add --force",
-	settling: "%s appeared during the promotion: repeat `millstream mirror promote %s`",
+	settling: "%[1]s appeared during the promotion: repeat the command",
 }
 
 // holds has the topics that each reason holds up.

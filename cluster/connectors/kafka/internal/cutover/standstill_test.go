@@ -45,7 +45,8 @@ func TestHolds(t *testing.T) {
 			t.Errorf("%+v, then %+v: holds %v, want %v", c.first, c.second, got, c.want)
 		}
 		for _, line := range got.lines("old") {
-			if !strings.Contains(line, " old`") || strings.Contains(line, "%!") {
+			hasRemedy := strings.Contains(line, " old`") || strings.Contains(line, "repeat the command")
+			if !hasRemedy || strings.Contains(line, "%!") {
 				t.Errorf("the text is %q", line)
 			}
 		}
@@ -75,6 +76,16 @@ func TestStandstillIsReal(t *testing.T) {
 			if released = len(s.observe(began, now, []sighting{sighted})) == 0; released && stoodFor < stillTime {
 				t.Fatalf("seed %d: released after %v", seed, stoodFor)
 			}
+		}
+	}
+}
+
+// Goal: no remedy is a command that would promote more than was asked for. Method: the text of each hold.
+func TestRemediesNameNoPromotion(t *testing.T) {
+	for reason := range settling + 1 {
+		line := holds{reason: {"orders"}}.lines("old")[0]
+		if strings.Contains(line, "mirror promote") || strings.Contains(line, "%!") || !strings.Contains(line, "orders") {
+			t.Errorf("the remedy is %q", line)
 		}
 	}
 }
