@@ -47,4 +47,7 @@ type Operator interface {
 	Verify(ctx context.Context, stored connect.Resume, topics []string) (Verification, error)
 	// Promote may be repeated after any error.
 	Promote(ctx context.Context, stored connect.Resume, r Promote) (Promoted, error)
+	// LastLook returns the warnings about promoted topics, for a mirror that is about to be removed. It changes nothing, and soon gives up on
+	// a source that does not respond. With an error it returns those that it has found.
+	LastLook(ctx context.Context, stored connect.Resume) ([]string, error)
 }

@@ -124,12 +124,12 @@ func (w *Worker) Delete(ctx context.Context, who caller.Who, name string, keepPo
 	if err != nil {
 		return report.Deleted{}, err
 	}
+	ofMirror := a.lastWarnings(context.WithoutCancel(ctx), name) // while its tasks still run
 	// The deletion continues if the caller disconnects.
 	ctx, cancel := w.request(context.WithoutCancel(ctx), 4*requestTime)
 	defer cancel()
 	var d defined
 	var unrecorded []string
-	beyondCut := a.beyondCut(name) // only running tasks know it
 	err = w.store(ctx, func(c *catalog) (*defined, error) {
 		was, err := a.find(c, name)
 		if err != nil {
@@ -145,9 +145,9 @@ func (w *Worker) Delete(ctx context.Context, who caller.Who, name string, keepPo
 	})
 	var deleted report.Deleted
 	if err == nil {
-		w.logLosses(name, beyondCut)
+		w.logLosses(name, ofMirror)
 		deleted.Warnings, err = w.cleanUp(ctx, &d, keepPositions)
-		deleted.Warnings = slices.Concat(deleted.Warnings, beyondCut, unrecorded)
+		deleted.Warnings = slices.Concat(deleted.Warnings, ofMirror, unrecorded)
 	}
 	if d.isMirror() {
 		a.hideTopicsOf(&d, deleted.Warnings)

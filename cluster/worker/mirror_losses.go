@@ -2,12 +2,15 @@ package worker
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/millstream-io/millstream/cluster/internal/mirrorstatus"
 	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -70,18 +73,67 @@ func (w *Worker) logLosses(name string, warnings []string) {
 	}
 }
 
-// beyondCut warns of the records that the source of a mirror has got after a promotion, before that mirror is removed. It takes the
-// name of any connector, and may wait for other nodes.
-func (a requester) beyondCut(name string) (warnings []string) {
+// lastWarnings returns the warnings that would vanish with a mirror. It takes the name of any connector, and may wait for other nodes and
+// for the source.
+func (a requester) lastWarnings(ctx context.Context, name string) (warnings []string) {
 	d := a.w.catalog().byName[name]
 	if !d.isMirror() || !a.sees(d) {
 		return nil
 	}
 	m := knownMirror{defined: d, topics: topicsByMirror(a.w.ports.Port.Table())[name]}
-	for _, p := range mirrorstatus.Sum(a.w.mirrorInput(m, a.w.gatherProgress([]knownMirror{m}))).Problems {
-		if p.Kind == mirror.ProblemBeyondCut {
+	in := a.w.mirrorInput(m, a.w.gatherProgress([]knownMirror{m}))
+	hasPromoted := slices.ContainsFunc(m.topics, func(t mirror.Topic) bool { return t.Promotion != nil })
+	var err error
+	if hasPromoted {
+		warnings, err = a.lastLook(ctx, m)
+	}
+	// The watch says that its warnings end with the removal. A complete look has found them again if they still hold.
+	endsNow, looked := "`millstream mirror rm "+name+"`", hasPromoted && err == nil
+	for _, p := range mirrorstatus.Sum(in).Problems {
+		switch {
+		case p.Kind == mirror.ProblemBeyondCut:
 			warnings = append(warnings, p.What+", and is no longer watched: "+p.Remedy)
+		case p.Kind == mirror.ProblemStopped, p.Kind == mirror.ProblemWaiting && hasPromoted,
+			p.Kind == mirror.ProblemWarning && !(looked && strings.Contains(p.What, endsNow)):
+			if !slices.Contains(warnings, p.What) {
+				warnings = append(warnings, p.What)
+			}
 		}
 	}
+	idle := in.Halted != "" || slices.ContainsFunc(in.Tasks, func(t mirrorstatus.Task) bool { return t.Report == nil })
+	switch {
+	case err != nil && idle:
+		warnings = append(warnings, "nobody has looked for records beyond the cut since the mirror was paused or has stopped running, and a "+
+			"last look has failed: "+err.Error())
+	case err != nil:
+		warnings = append(warnings, "a last look for records beyond the cut has failed: "+err.Error())
+	case idle && hasPromoted:
+		warnings = append(warnings, "the mirror was not running, so its topics were checked for a last time, but not its groups and schemas")
+	}
 	return warnings
+}
+
+// lastLook asks the plugin, because tasks may not run, and know nothing of the time since their last refresh.
+func (a requester) lastLook(ctx context.Context, m knownMirror) (warnings []string, _ error) {
+	ctx, cancel := a.w.request(ctx, requestTime)
+	defer cancel()
+	attempt, s, err := a.operatorAttempt(m)
+	if err != nil {
+		return nil, err
+	}
+	stored, err := a.w.storedOffsets(ctx, m.defined)
+	if err == nil {
+		err = runner.Operate(ctx, attempt, func(ctx context.Context, o mirror.Operator) (err error) {
+			warnings, err = o.LastLook(ctx, stored)
+			return err
+		})
+	}
+	r := mirrorRequest{setup: s} // the log gets all names, and the deletion hides them from the caller
+	for i, text := range warnings {
+		warnings[i] = r.clean(text)
+	}
+	if err != nil {
+		return warnings, errors.New(r.clean(err.Error()))
+	}
+	return warnings, nil
 }

@@ -102,6 +102,13 @@ func (m leakyMirror) Promote(ctx context.Context, _ connect.Resume, r mirror.Pro
 	return done, errors.New(m.leak())
 }
 
+func (m leakyMirror) LastLook(context.Context, connect.Resume) ([]string, error) {
+	if m.task.Config["lossy"] == "" {
+		return nil, errors.New("no response to " + m.leak())
+	}
+	return []string{"the last look finds " + m.leak()}, nil
+}
+
 func (w world) mirrors() worker.Mirrors { return worker.MirrorsOf(w.api()) }
 
 func (w world) mirrorStatus() string { return w.json(w.mirrors().Status(w.ctx, w.who, "old")) }
@@ -276,10 +283,40 @@ func TestMirrorLossesOutlastThePromotion(t *testing.T) {
 			w.has(w.mirrorStatus(), `"states":{"promoted":2}`, `"missed":7`)
 		}
 		w.becomes(func() any { return strings.Contains(w.mirrorStatus(), `"beyond_cut":3`) }, "true")
-		w.has(boss.remove("old", false), "topic [hidden] lacks 7 offsets", "3 offsets of topic [hidden] beyond the cut")
-		w.has(&w.log, "topic payroll lacks 7 offsets", "3 offsets of topic payroll beyond the cut")
+		w.has(boss.remove("old", false), "topic [hidden] lacks 7 offsets", "3 offsets of topic [hidden] beyond the cut",
+			"the last look finds [hidden] with [hidden]")
+		w.has(&w.log, "topic payroll lacks 7 offsets", "3 offsets of topic payroll beyond the cut", "the last look finds payroll with [hidden]")
 		w.lacks(w.topics(), "connect-old-positions")
 	})
+}
+
+// Goal: a removal prints and logs the warnings of the tasks, looks once even if those do not run, and says when that has failed. Method: a
+// mirror whose last look works only if it is lossy.
+func TestRemovalTellsAllWarnings(t *testing.T) {
+	for name, tt := range map[string]struct {
+		settings string
+		paused   bool
+		want     []string
+	}{
+		"running":         {"", false, []string{`"payroll with [hidden]"`, "a last look for records beyond the cut has failed"}},
+		"paused":          {" lossy=yes", true, []string{"the last look finds payroll", "the mirror was not running"}},
+		"paused, no look": {"", true, []string{"nobody has looked for records beyond the cut since the mirror was paused"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withMember(t, withLeakyMirror(cluster.Config{}), func(w world) {
+				w.create("old", leakySettings+tt.settings)
+				w.becomes(func() any { return strings.Contains(w.mirrorStatus(), "payroll with") }, "true")
+				w.refused(failed(w.promote(mirror.Promote{Topics: []string{"open", "payroll"}})), fault.InvalidRequest, "payroll with")
+				if tt.paused {
+					w.ok(w.api().Pause(w.ctx, w.who, "old"))
+				}
+				deleted := w.json(w.api().Delete(w.ctx, w.who, "old", false))
+				w.has(deleted, tt.want...)
+				w.has(&w.log, tt.want...)
+				w.lacks(deleted, "hunter2")
+			})
+		})
+	}
 }
 
 // Goal: the forced promotion of a removed mirror names what its topics have missed, and no later mirror takes over its offsets. Method: it

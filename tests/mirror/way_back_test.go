@@ -96,3 +96,38 @@ func TestKillsOnTheWayBack(t *testing.T) {
 		check(t, differ("the translated offset", got, []string{fmt.Sprintf(`%s/%d@%d ""`, mixed, want.Partition, want.At)}))
 	}
 }
+
+// Goal: going back after one wave names the groups that stay behind, and a second attempt at the move does not pass until it has the
+// records that Kafka has got meanwhile. Method: one of two topics is promoted, and a group reads both here; then the printed remedy.
+func TestPromoteAgainAfterGoingBack(t *testing.T) {
+	w := newWorld(t)
+	topic, other, group := w.topic("orders"), w.topic("payments"), w.prefix+"billing"
+	w.addTwoWay()
+	w.awaitEqual(w.source, topic, other)
+	w.promote(topic, "--reverse")
+	w.write(5, topic)
+	w.commit(group, offsetsAt(topic, 12, ""))
+	w.commit(group, offsetsAt(other, 7, ""))
+	var ended result
+	eventually(t, func() error {
+		ended = w.try("mirror", "promote", "old", "--end-reverse")
+		return ended.err()
+	})
+	check(t, lacks(ended.text, fmt.Sprintf("group %q in %s are not copied back", group, other)))
+	w.promote(other)
+
+	w.source.write(3, topic)
+	w.awaitProblem("does not copy", "from offset 15")
+	w.run("mirror", "pause", "old")
+	check(t, lacks(w.run("mirror", "rm", "old"), "does not copy", "from offset 15"))
+	w.refuses("beyond the cut", w.addCommand("--from", "kafka://"+w.kafka.Address)...) // it is added all the same
+	w.awaitProblem("beyond the cut", "delete the topic here")
+	w.refuses("beyond the cut", "mirror", "verify", "old")
+	w.refuses("beyond the cut", "mirror", "promote", "old")
+
+	w.run("mirror", "rm", "old")
+	w.delete(topic)
+	w.addTwoWay()
+	w.awaitEqual(w.source, topic)
+	check(t, differ("the second cut", w.promote()[topic].Cut, w.source.ends(topic)))
+}

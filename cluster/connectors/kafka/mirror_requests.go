@@ -31,6 +31,7 @@ func (m *mirrorTask) Plan(ctx context.Context) (mirror.Plan, error) {
 	}
 	plan := mirror.Plan{SourceCluster: env.SourceID, Copied: map[string]int64{}}
 	if err = metasync.Plan(ctx, env, &plan); err == nil {
+		cutover.Plan(ctx, env, &plan)
 		err = schemasync.Plan(ctx, env, &plan)
 	}
 	redactFindings(plan.Findings)
@@ -56,21 +57,37 @@ func (m *mirrorTask) Promote(ctx context.Context, stored connect.Resume, r mirro
 	if err != nil {
 		return mirror.Promoted{}, err
 	}
-	// The client lives as long as its context, so only a connection that takes too long is cancelled.
-	clientCtx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	impatient := time.AfterFunc(cutover.ForcedTimeout, cancel)
-	if !r.Force {
-		impatient.Stop()
-	}
-	err = m.connect(clientCtx, env)
-	if !impatient.Stop() && r.Force {
-		env.Source = nil
-	}
-	if err != nil && !r.Force {
-		return mirror.Promoted{}, fmt.Errorf("%w; if the other cluster is lost, promote with --force", err)
+	if r.Force {
+		defer m.connectBriefly(ctx, env)()
+	} else if err := m.connect(ctx, env); err != nil {
+		return mirror.Promoted{}, fmt.Errorf("%w; if the other cluster is lost, add --force to the command", err)
 	}
 	done, err := cutover.Promote(ctx, env, r)
 	redactAll(done.Warnings)
 	return done, redacted(err)
+}
+
+// LastLook implements mirror.Operator.
+func (m *mirrorTask) LastLook(ctx context.Context, stored connect.Resume) ([]string, error) {
+	env, err := m.env(stored)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, cutover.ForcedTimeout+cutover.LastLookTime)
+	defer cancel()
+	defer m.connectBriefly(ctx, env)()
+	warnings, err := cutover.LastLook(ctx, env)
+	redactAll(warnings)
+	return warnings, redacted(err)
+}
+
+// connectBriefly leaves env without a client if the other cluster does not respond at once. The result ends the client.
+func (m *mirrorTask) connectBriefly(ctx context.Context, env *site.Env) context.CancelFunc {
+	// The client lives as long as its context, so only a connection that takes too long is cancelled.
+	clientCtx, cancel := context.WithCancel(ctx)
+	impatient := time.AfterFunc(cutover.ForcedTimeout, cancel)
+	if err := m.connect(clientCtx, env); !impatient.Stop() || err != nil {
+		env.Source = nil
+	}
+	return cancel
 }

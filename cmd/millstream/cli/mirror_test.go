@@ -150,9 +150,41 @@ func TestMirrorLife(t *testing.T) {
 	here.does(0, "consume orders --exit-at-end", "^a\nb\nc\nd\nlocal\n")
 	old.produce(0, "orders", "forgotten\n")
 	here.comesTo("mirror status old", `(?s)^problem +the source has 1 offset of topic orders beyond the cut.*\norders\tpromoted`)
-	here.does(0, "mirror rm old", "^removed mirror old\nwarning: the source has 1 offset of topic orders beyond the cut.*\n$")
+	here.does(0, "mirror rm old", "^removed mirror old\nwarning: topic orders .*partition 0 from offset 4.*\n"+
+		"warning: the source has 1 offset of topic orders beyond the cut.*\n$")
 	here.does(0, "mirror ls", "^NAME.*\n$")
 	here.does(0, "topic ls --output name", "^logs\norders\n$")
+}
+
+// Goal: after going back, a second attempt passes only with the records that the source has got meanwhile, and both printed remedies bring
+// them. Method: the mirror is paused before it is removed, and the second remedy is that for a mirror with another topic to copy.
+func TestMirrorSecondAttempt(t *testing.T) {
+	old, here := oldSite(t), site{t, clustertest.Start(t, siteConfig())}
+	here.does(0, addFrom(old), "")
+	here.does(0, "mirror promote old --reverse", "")
+	here.produce(0, "orders", "d\n")
+	here.comesTo("mirror promote old --end-reverse", "no longer copied back")
+	here.does(0, "mirror pause old", "")
+	old.produce(0, "orders", "e\n")
+	here.does(0, "mirror rm old", `warning: topic orders .* does not copy \(partition 0 from offset 4\)`)
+
+	here.does(7, addFrom(old), `(?s)blocked +topic orders: .*beyond the cut.*delete the topic here, and add the mirror again`)
+	here.comesTo("mirror status old", "^problem .*beyond the cut")
+	here.does(1, "mirror verify old", `\norders\tdiffers`)
+	here.does(1, "mirror promote old", "beyond the cut")
+	here.does(0, "mirror rm old", "")
+	here.does(0, "topic delete orders --yes", "")
+	old.does(0, "topic create more", "")
+	here.does(0, addFrom(old), "")
+	here.does(0, "mirror status old --wait 50s", "")
+	here.does(0, "mirror promote old orders", `\norders\tpromoted\t5 0 0\t`)
+
+	old.produce(0, "orders", "f\n")
+	here.does(1, "mirror promote old", "exclude it from this mirror, and add a mirror of another name")
+	here.does(0, "topic delete orders --yes", "")
+	here.does(0, "mirror alter old --exclude orders", "")
+	here.does(0, "mirror add again --topics orders --from kafka://"+old.KafkaAddr(), "")
+	here.comesTo("consume orders --exit-at-end", "^a\nb\nc\nd\ne\nf\n")
 }
 
 // Goal: a removed mirror keeps its topics read-only, continues when it is added again, and can be promoted without its source. Method:

@@ -121,10 +121,14 @@ type comparison struct {
 	// forgets means that a key may have been deleted after the cut, and its tombstone may be gone too.
 	forgets bool
 	limit   int // for suspects
+	// wasCopied is nil, or tells a record that has been erased here. Those do not end the comparison, however many they are.
+	wasCopied func(context.Context, *record.Record) bool
 
 	compared, expired int64
 	differences       []difference
 	undecided         []record.Offset
+	erased            int64
+	firstErased       record.Offset
 
 	seeds [2]maphash.Seed
 	todo  []keySpace
@@ -193,7 +197,7 @@ func (p *pass) merge(ctx context.Context) error {
 		case a == nil || b != nil && b.Offset < a.Offset:
 			only = there
 		}
-		p.inOne(only, next[only], cursors[only.other()].start)
+		p.inOne(ctx, only, next[only], cursors[only.other()].start)
 		cursors[only].pop()
 	}
 	clear(p.suspects) // records that were not read may explain them
@@ -212,11 +216,15 @@ func (p *pass) inBoth(a, b *record.Record) {
 	}
 }
 
-func (p *pass) inOne(s side, r *record.Record, otherStart record.Offset) {
+func (p *pass) inOne(ctx context.Context, s side, r *record.Record, otherStart record.Offset) {
 	switch {
 	case p.expiredIn(s.other(), otherStart, r.Offset), p.compacted && r.Key == nil: // Kafka's cleaner drops records without a key
 		if p.first {
 			p.expired++
+		}
+	case !p.compacted && s == there && p.wasCopied != nil && p.wasCopied(ctx, r):
+		if p.erased++; p.erased == 1 {
+			p.firstErased = r.Offset
 		}
 	case !p.compacted:
 		p.differ(r.Offset, "only %s has a record", s)

@@ -2,7 +2,7 @@
 //
 //	Verify    both logs → comparison            verify.go, logs.go; the core is comparison.go and suspects.go
 //	Promote   ends → standstill → groups → schemas → Logs.Promote       promote.go, forced.go; the core is standstill.go
-//	Watch     the old topics' ends against the cut                      watch.go
+//	Watch     the old topics' ends against the cut                      watch.go, watch_warnings.go; requests look once, in outdated.go
 //
 // Invariants:
 //   - A verdict is Equal only for what was read on both sides. Whatever was left out is counted.

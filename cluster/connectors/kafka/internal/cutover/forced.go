@@ -18,6 +18,8 @@ import (
 // ForcedTimeout is how long a forced promotion waits for the other cluster at each step. After that it does without.
 const ForcedTimeout = 3 * time.Second
 
+var errNoResponse = errors.New("the other cluster does not respond")
+
 // forced takes from the other cluster what it gets at once. Logs.Promote fences the tasks, so the cut is exact although they run.
 func (p *promotion) forced(ctx context.Context) (mirror.Promoted, error) {
 	var listing site.Listing
@@ -60,13 +62,20 @@ func (p *promotion) forced(ctx context.Context) (mirror.Promoted, error) {
 			addLag(&result.Topics[i], s)
 		}
 	}
+	if slices.ContainsFunc(p.topics, isPromoted) {
+		_ = p.briefly(ctx, func(ctx context.Context) error { // without the other cluster, the status tells when it is back
+			lines, doubts := outdatedTopics(ctx, p.env, p.topics)
+			result.Warnings = slices.Concat(result.Warnings, lines, doubts)
+			return nil
+		})
+	}
 	return result, err
 }
 
 // briefly runs a step that needs the other cluster. If that takes too long, it closes the client, and later steps go without.
 func (p *promotion) briefly(ctx context.Context, step func(context.Context) error) error {
 	if p.env.Source == nil {
-		return errors.New("the other cluster does not respond")
+		return errNoResponse
 	}
 	ctx, cancel := context.WithTimeout(ctx, ForcedTimeout)
 	defer cancel()

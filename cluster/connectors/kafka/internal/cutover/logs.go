@@ -3,6 +3,7 @@ package cutover
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -60,6 +61,17 @@ func localLog(logs mirror.Logs, p mirror.Partition) readFunc {
 			}
 		}
 		return got, nil
+	}
+}
+
+// wasCopied returns what reports whether a batch here spans the offset of a record, and is not older. The empty batch that stands for a
+// marker has no time.
+func wasCopied(logs mirror.Logs, p mirror.Partition) func(context.Context, *record.Record) bool {
+	return func(ctx context.Context, r *record.Record) bool {
+		read := logs.Read(ctx, []mirror.Read{{Partition: p, From: r.Offset, MaxBytes: 1}}, 1, 0)[0]
+		return slices.ContainsFunc(append(read.Batches, read.Emptied), func(b record.Batch) bool {
+			return b != nil && b.BaseOffset() <= r.Offset && r.Offset <= b.LastOffset() && b.MaxTimestampMs() >= max(0, r.TimestampMs)
+		})
 	}
 }
 

@@ -3,6 +3,7 @@ package cutover
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/reverse"
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
@@ -24,10 +25,15 @@ func (p *promotion) endReverse(ctx context.Context) (mirror.Promoted, error) {
 	}
 	reversed := matching(p.topics, isReversed)
 	var missing []string
+	finish := func(ctx context.Context, still time.Duration) {
+		if missing, p.warnings = reverse.Finish(ctx, p.env, reversed, still); len(reversed) > 0 {
+			p.warnings = append(p.warnings, reverse.LeftBehind(ctx, p.env, reversed)...)
+		}
+	}
 	if !p.Force {
-		missing, p.warnings = reverse.Finish(ctx, p.env, reversed, stillTime)
+		finish(ctx, stillTime)
 	} else if err := p.briefly(ctx, func(ctx context.Context) error {
-		missing, p.warnings = reverse.Finish(ctx, p.env, reversed, 0)
+		finish(ctx, 0)
 		return nil
 	}); err != nil && len(reversed) > 0 {
 		missing = []string{err.Error()}

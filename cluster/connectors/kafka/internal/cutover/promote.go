@@ -92,6 +92,9 @@ func (p *promotion) prepare(ctx context.Context) error {
 	if err := p.checkReverse(ctx, matching(p.topics, isPromoted)); err != nil {
 		return err
 	}
+	if err := p.checkOutdated(ctx); err != nil {
+		return err
+	}
 	if err := p.inspect(ctx); err != nil {
 		return err
 	}

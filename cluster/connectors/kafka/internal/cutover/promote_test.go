@@ -327,7 +327,7 @@ func TestReverseAndBack(t *testing.T) {
 	w.refused(mirror.Promote{Topics: []string{"t"}, Reverse: true}, "idempotent writes")
 	denied.Remove()
 	w.promote(mirror.Promote{Topics: []string{"t"}, Reverse: true})
-	if got := w.promote(mirror.Promote{}).Topics; !got[0].Reverse || got[1].Reverse {
+	if got := w.promote(mirror.Promote{Force: true}).Topics; !got[0].Reverse || got[1].Reverse {
 		t.Fatalf("the repeat returns %+v", got)
 	}
 	w.Logs.Skip("t", 0, 1)

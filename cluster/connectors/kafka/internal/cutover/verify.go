@@ -67,8 +67,18 @@ func Verify(ctx context.Context, env *site.Env, names []string) (mirror.Verifica
 	if err != nil {
 		return mirror.Verification{}, err
 	}
+	glances := map[string]glance{}
+	for _, g := range lookOnce(ctx, env, topics, thoroughTime) {
+		glances[g.Name] = g
+	}
 	for _, t := range topics {
-		result.Topics, parts = append(result.Topics, sumUp(t, parts[:t.Partitions], listing.Topics[t.Name])), parts[t.Partitions:]
+		v := sumUp(t, parts[:t.Partitions], listing.Topics[t.Name])
+		if g := glances[t.Name]; g.lacks() != "" {
+			v.Verdict, v.Details = mirror.Differs, append(v.Details, "it "+g.lacks())
+		} else if g.err != nil && v.Verdict == mirror.Equal {
+			v.Verdict, v.Details = mirror.Incomparable, append(v.Details, fmt.Sprintf("it cannot be read beyond the cut: %v", g.err))
+		}
+		result.Topics, parts = append(result.Topics, v), parts[t.Partitions:]
 	}
 	slices.SortFunc(result.Topics, func(a, b mirror.VerifiedTopic) int { return cmp.Compare(a.Name, b.Name) })
 	return result, nil
@@ -123,7 +133,7 @@ func (p *verifiedPartition) compare(ctx context.Context, env *site.Env, source *
 		p.doubts = append(p.doubts, fmt.Sprintf("partition %d cannot be read: %v", p.number, err))
 		return
 	}
-	if reversed := t.Promotion != nil && t.Promotion.Reverse; !reversed {
+	if t.Mirrored() {
 		p.behind = int64(max(0, p.source.End-to))
 	}
 	for s, end := range [2]record.Offset{here: p.local.End, there: p.source.End} {
@@ -138,6 +148,7 @@ func (p *verifiedPartition) compare(ctx context.Context, env *site.Env, source *
 	}
 	c.logs[here] = patient(localLog(env.Target.Logs, t.Partition(p.number)), to)
 	c.logs[there] = patient(source.log(t.Partition(p.number)), to)
+	c.wasCopied = wasCopied(env.Target.Logs, t.Partition(p.number))
 	if c.expiresHere {
 		c.from = max(c.from, p.local.Start)
 	}
@@ -146,6 +157,10 @@ func (p *verifiedPartition) compare(ctx context.Context, env *site.Env, source *
 	slices.SortFunc(c.differences, func(a, b difference) int { return cmp.Compare(a.offset, b.offset) })
 	for _, d := range c.differences {
 		p.differences = append(p.differences, fmt.Sprintf("partition %d, offset %d: %s", p.number, d.offset, d.what))
+	}
+	if c.erased > 0 {
+		p.differences = append(p.differences, fmt.Sprintf("partition %d, offset %d: only the other cluster has a record, but its batch was "+
+			"copied, so it seems to have been erased here (%d such records); if so, erase it there too", p.number, c.firstErased, c.erased))
 	}
 	for _, offset := range c.undecided {
 		p.doubts = append(p.doubts, fmt.Sprintf("partition %d, offset %d: only one cluster has the record, but its key may have been "+

@@ -107,7 +107,7 @@ func TestWatchFindsLeftovers(t *testing.T) {
 	w.Logs.Skip("t", 0, 1)
 	part := NewWatch(w.env())
 	sitetest.Run(t, part)
-	if warnings := w.awaitLook(part); len(warnings) > 0 {
+	if warnings := w.awaitLook(part); len(warnings) != 1 || !sitetest.Warns(part, "does not copy (partition 0 from offset 4)") {
 		t.Fatalf("the warnings are %q", warnings)
 	}
 	w.Logs.Append("t", 0, sitetest.Words("slow producer")...)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/copier"
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/reverse"
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/sitetest"
 	"github.com/millstream-io/millstream/cluster/mirror"
@@ -24,6 +25,7 @@ type world struct {
 	t      *testing.T
 	groups sitetest.Committed
 	config connect.Config
+	forgot bool // the source offsets
 }
 
 // newWorld has the topic "t" with two partitions, of which the first has "a b c" on both sides.
@@ -39,6 +41,9 @@ func newWorld(t *testing.T, options ...kfake.Opt) *world {
 func (w *world) env() *site.Env {
 	env := w.Env(w.config)
 	env.Target.Groups = &w.groups
+	if w.forgot {
+		env.Stored, env.Target.Offsets = nil, noOffsets{}
+	}
 	return env
 }
 
@@ -79,6 +84,29 @@ func (w *world) promote(r mirror.Promote) mirror.Promoted {
 	sitetest.Must(w.t, err)
 	return done
 }
+
+// goBack writes to partition 0 of "t", which is reversed, and ends the way back when the records are there.
+func (w *world) goBack(words string) {
+	w.t.Helper()
+	end := w.Source.PartitionInfo("t", 0).HighWatermark + int64(len(sitetest.Words(words)))
+	w.Logs.Append("t", 0, sitetest.Words(words)...)
+	stop := sitetest.Run(w.t, reverse.New(w.env()))
+	sitetest.Await(w.t, "the task has stored that they are there", func() bool {
+		return w.Source.PartitionInfo("t", 0).HighWatermark == end && !strings.Contains(w.Stored()["reverse/log/t/0"].Note, "intents")
+	})
+	stop()
+	w.promote(mirror.Promote{EndReverse: true})
+}
+
+// store replaces a source offset.
+func (w *world) store(where, note string) {
+	sitetest.Must(w.t, w.env().Store(w.t.Context(), connect.Position{Where: where, At: connect.Mark{w.Stored()[where].At[0] + 1}, Note: note}))
+}
+
+// noOffsets are those of a mirror that has been removed and added again.
+type noOffsets struct{}
+
+func (noOffsets) Stored(context.Context) (map[string]connect.Position, error) { return nil, nil }
 
 // refused expects an error with all the texts, and that no topic has changed.
 func (w *world) refused(r mirror.Promote, texts ...string) {

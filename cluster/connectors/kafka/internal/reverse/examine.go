@@ -103,9 +103,9 @@ func (p *partition) attach(ctx context.Context, env *site.Env, here mirror.Range
 		}
 	}
 	if p.Stop == "" && comparesCut {
-		if same, err := SameAtCut(ctx, env, p.topic, p.Number, there); err != nil {
+		if l, err := CompareAtCut(ctx, env, p.topic, p.Number, there); err != nil {
 			return waiting("cannot be compared at the cut: %v", err)
-		} else if !same {
+		} else if l.Differs {
 			p.stop(lostThere)
 		}
 	}
@@ -126,11 +126,17 @@ func (p *partition) checkThere(ctx context.Context, env *site.Env, there site.Of
 	if endsWithOurs := p.Producer != nil && max(p.Producer.Base, there.Start) < there.End; p.attached || !endsWithOurs {
 		return nil
 	}
-	tail, err := p.readThere(ctx, env, there.End-1)
-	if err == nil && (len(tail) == 0 || tail[0].Count() > 0 && !p.Producer.hasWritten(tail[0])) {
+	replaced, err := p.endsWithOthers(ctx, env, there.End)
+	if replaced {
 		p.stop(lostThere)
 	}
 	return err
+}
+
+// endsWithOthers reports whether the last offset of the old log, which the Producer has written, is no longer its own.
+func (p *partition) endsWithOthers(ctx context.Context, env *site.Env, end record.Offset) (bool, error) {
+	tail, err := p.readThere(ctx, env, end-1)
+	return err == nil && (len(tail) == 0 || tail[0].Count() > 0 && !p.Producer.hasWritten(tail[0])), err
 }
 
 // explain reports whether the old log has grown by our own batches, and moves the position past them.

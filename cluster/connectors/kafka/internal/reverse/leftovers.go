@@ -21,7 +21,21 @@ const searchBytes = 64 << 10
 type Leftover struct {
 	mirror.Partition
 	From, End record.Offset // equal if there is nothing
+	There     record.Offset // where the copy back has ended in the other cluster
 	Err       error         // why they may be outdated
+
+	producer *producer // of the last batches there
+}
+
+// Compare is CompareAtCut, and also checks that an old log which ends where the way back has ended still has its last batch.
+func (l Leftover) Compare(ctx context.Context, env *site.Env, t mirror.Topic, there site.Offsets) (Likeness, error) {
+	if l.producer != nil && there.End == l.There && max(l.producer.Base, there.Start) < there.End {
+		p := partition{Partition: l.Partition, ledger: ledger{Producer: l.producer}}
+		if replaced, err := p.endsWithOthers(ctx, env, there.End); err != nil || replaced {
+			return Likeness{Differs: replaced, At: there.End - 1}, err
+		}
+	}
+	return CompareAtCut(ctx, env, t, l.Number, there)
 }
 
 // Leftovers follows the partitions whose way back has ended. The zero value is ready. It is not safe for concurrent use.
@@ -60,6 +74,7 @@ func (l *Leftovers) Look(ctx context.Context, env *site.Env, listing site.Listin
 		if p.left.Err = cmp.Or(err, p.damage, ranges[i].Err); p.left.Err == nil {
 			p.left.Err = p.follow(ctx, env, listing, ranges[i])
 		}
+		p.left.There, p.left.producer = p.last().There, p.Producer
 		all[i] = p.left
 	})
 	return all

@@ -7,14 +7,12 @@ package reverse
 //	now           epoch 3 ──── 150 epoch 4 ─────────── 250      epoch 3 ends before Next: the partition stops
 //
 // A promotion records no epoch, so the first one is read at the cut. If that happens late, the log may have changed already, and the
-// last offset before the cut is compared with the other cluster.
+// last record before the cut is compared with the other cluster: see at_cut.go.
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -22,7 +20,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/record"
 )
 
 // freshCut is shorter than any recovery, or restart of a machine.
@@ -75,64 +72,13 @@ func (p *partition) learnEpoch(ctx context.Context, env *site.Env, there site.Of
 	if read.Next <= last {
 		return waiting("cannot be read in this cluster at offset %d yet", last)
 	}
-	if isLate := env.Task.Now().Sub(p.topic.Promotion.Time) > freshCut; isLate && there.Start <= last {
-		original, err := p.readThere(ctx, env, last)
-		if err != nil {
-			return unreachable(err)
-		}
-		switch same, err := sameAt(last, read.Batches, original, p.topic.Compacted); {
-		case err != nil:
-			return waiting("cannot be decoded at offset %d: %v", last, err)
-		case !same:
-			p.stop(lostHere)
-			return trouble{}
-		}
+	switch l, err := CompareAtCut(ctx, env, p.topic, p.Number, there); {
+	case err != nil:
+		return waiting("cannot be compared at the cut: %v", err)
+	case l.Differs:
+		p.stop(lostHere)
+	default:
+		p.Epoch, p.dirty = read.Epoch, true
 	}
-	p.Epoch, p.dirty = read.Epoch, true
 	return trouble{}
-}
-
-// SameAtCut compares the last offset before the cut of a promoted topic in both clusters. The old log must reach the cut. What retention
-// has deleted in either is no difference, and a fresh cut is not read.
-func SameAtCut(ctx context.Context, env *site.Env, t mirror.Topic, n record.Partition, there site.Offsets) (bool, error) {
-	if int(n) >= len(t.Promotion.Cut) || t.Promotion.Cut[n] <= there.Start || env.Task.Now().Sub(t.Promotion.Time) <= freshCut {
-		return true, nil
-	}
-	p, last := partition{Partition: t.Partition(int(n))}, t.Promotion.Cut[n]-1
-	read := env.Target.Logs.Read(ctx, []mirror.Read{{Partition: p.Partition, From: last, MaxBytes: 1}}, 1, readWait)[0]
-	switch {
-	case errors.Is(read.Err, fault.OffsetOutOfRange):
-		return true, nil
-	case read.Err != nil:
-		return false, read.Err
-	case read.Next <= last:
-		return false, fmt.Errorf("offset %d cannot be read in this cluster yet", last)
-	}
-	original, err := p.readThere(ctx, env, last)
-	if err != nil {
-		return false, err
-	}
-	return sameAt(last, read.Batches, original, t.Compacted)
-}
-
-// sameAt compares one offset of both logs. It accepts a record that has been compacted away or erased.
-func sameAt(offset record.Offset, here, there []record.Batch, compacted bool) (bool, error) {
-	a, hereErr := recordAt(here, offset)
-	b, thereErr := recordAt(there, offset)
-	if a == nil || b == nil {
-		return a == b || compacted, errors.Join(hereErr, thereErr)
-	}
-	mayBeErased := a.Value == nil || b.Value == nil
-	return a.TimestampMs == b.TimestampMs && bytes.Equal(a.Key, b.Key) && (mayBeErased || bytes.Equal(a.Value, b.Value)), nil
-}
-
-// recordAt returns nil for a gap.
-func recordAt(batches []record.Batch, offset record.Offset) (*record.Record, error) {
-	for r, err := range recordsFrom(batches, offset) {
-		if err != nil || r.Offset != offset {
-			return nil, err
-		}
-		return &r.Record, nil
-	}
-	return nil, nil
 }

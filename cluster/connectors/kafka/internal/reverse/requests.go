@@ -15,6 +15,8 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/proto/backoff"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
 )
 
 // unknownOperations is what a cluster reports that does not tell what a user may do.
@@ -175,4 +177,27 @@ func HasBegun(env *site.Env, t mirror.Topic) bool {
 		}
 	}
 	return false
+}
+
+// WrittenByOthers returns a text for each partition of a reversed topic whose old log has records that are not those of the way back. ends
+// has their ends, and stored must have been read later: a task stores where a batch will end before it sends it.
+func WrittenByOthers(stored map[string]connect.Position, t mirror.Topic, ends []record.Offset) (places []string) {
+	for n, end := range ends[:min(len(ends), t.Partitions)] {
+		p := newPartition(t, n, stored[ledgerKey(t.Partition(n))], time.Time{})
+		explained := end <= p.last().There || slices.ContainsFunc(p.Intents, func(in intent) bool { return end <= in.There })
+		if p.Stop == foreignWrite || !explained {
+			places = append(places, fmt.Sprintf("partition %d from offset %d", n, p.last().There))
+		}
+	}
+	return places
+}
+
+// Losses returns what the other cluster may lack although the way back of promoted topics had gone past it when env was made.
+func Losses(env *site.Env, topics []mirror.Topic) (all []string) {
+	for _, t := range topics {
+		for n := range t.Partitions {
+			all = append(all, newPartition(t, n, env.Stored[ledgerKey(t.Partition(n))], time.Time{}).losses()...)
+		}
+	}
+	return few(all)
 }

@@ -1,0 +1,125 @@
+package cutover
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/reverse"
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/sitetest"
+	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// recreate gives "t" a new log.
+func (w *world) recreate() {
+	sitetest.Must(w.t, errors.Join(w.Source.DeleteTopic("t"), w.Source.CreateTopic("t", 2, nil)))
+	w.Client = w.NewClient()
+}
+
+// warnsOf expects that the watch and the last look give one warning with a text, or none for "".
+func (w *world) warnsOf(text string) {
+	w.t.Helper()
+	part := NewWatch(w.env())
+	defer sitetest.Run(w.t, part)()
+	last, err := LastLook(w.t.Context(), w.env())
+	sitetest.Must(w.t, err)
+	for _, warnings := range [][]string{w.awaitLook(part), last} {
+		if expect(w.t, warnings, text); len(warnings) != min(1, len(text)) {
+			w.t.Errorf("the warnings are %q", warnings)
+		}
+	}
+}
+
+// Goal: a log that is refilled exactly to the cut is noticed although markers end it. Method: a topic without an ID ends with a committed
+// and an aborted transaction, before and after it is recreated; then a record takes the place of the last marker.
+func TestRefilledUpToMarkers(t *testing.T) {
+	w := newWorld(t, sitetest.WithoutTopicIDs())
+	fill := func(last string) {
+		w.transaction(last)(kgo.TryCommit)
+		w.transaction("1 2 3 4 5 6")(kgo.TryAbort)
+	}
+	fill("d")
+	w.catchUp()
+	w.promote(mirror.Promote{Force: true})
+	w.Advance(time.Hour)
+	w.warnsOf("")
+	w.recreate()
+	w.Produce("t", 0, "a b c")
+	fill("other")
+	w.warnsOf("partition 0 differs at offset 3")
+	w.recreate()
+	w.Produce("t", 0, "a b c d e f g h i j k l")
+	w.warnsOf("partition 0 differs at offset 11")
+}
+
+// Goal: when the copy no longer has the last record, the ID and the leader epoch decide, and without them a warning says that nothing does.
+// Method: retention here empties the copy.
+func TestLastRecordIsGoneHere(t *testing.T) {
+	const cannotTell = "cannot be told: its last record there is no longer here (partition 0 at offset 2)"
+	for name, tt := range map[string]struct {
+		options []kfake.Opt
+		elected bool // the record has a later epoch than the mirror has seen
+		want    string
+	}{
+		"same ID and epoch": {},
+		"later epoch":       {elected: true, want: cannotTell},
+		"no ID":             {options: []kfake.Opt{sitetest.WithoutTopicIDs()}, want: cannotTell},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, tt.options...)
+			topic, _ := w.Logs.Topic("t")
+			checkpoint := mirror.Checkpoint{TopicID: topic.ID.String(), End: 3, EpochEnd: 3}
+			w.promote(mirror.Promote{Force: true})
+			if tt.elected {
+				checkpoint.Epoch = -1
+			}
+			w.store(mirror.CheckpointName(topic.Partition(0)), checkpoint.Note())
+			w.Advance(time.Hour)
+			w.Logs.Expire("t", 0, 3)
+			w.warnsOf(tt.want)
+			expect(t, w.promote(mirror.Promote{}).Warnings, tt.want)
+		})
+	}
+}
+
+// Goal: an old log that is refilled exactly to the end of the way back is noticed. Method: a topic without an ID gets the same records from
+// another producer.
+func TestRefilledToTheEndOfTheWayBack(t *testing.T) {
+	w := newWorld(t, sitetest.WithoutTopicIDs())
+	w.promote(mirror.Promote{Reverse: true})
+	w.goBack("d")
+	w.warnsOf("")
+	w.recreate()
+	w.Produce("t", 0, "a b c d")
+	w.warnsOf("partition 0 differs at offset 3")
+}
+
+// Goal: a record that is erased in the copy is no sign of another log, for the watch, a verification or a way back that begins late.
+// Method: the last record is erased, or all of its batch; the topic has no ID.
+func TestErasedAtTheCut(t *testing.T) {
+	for name, erased := range map[string][]record.Offset{"one": {9}, "whole batch": {3, 4, 5, 6, 7, 8, 9}} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, sitetest.WithoutTopicIDs())
+			w.Produce("t", 0, "d e f g h i j")
+			w.Produce("t", 1, "k")
+			w.catchUp()
+			w.promote(mirror.Promote{Force: true})
+			w.Advance(time.Hour)
+			w.Logs.Remove("t", 0, erased...)
+			w.warnsOf("")
+			v, err := Verify(t.Context(), w.env(), nil)
+			if sitetest.Must(t, err); v.Topics[0].Records != int64(11-len(erased)) || len(v.Topics[0].Details) != 1 {
+				t.Errorf("the verification is %+v", v)
+			}
+			expect(t, v.Topics[0].Details, "erased here")
+			w.promote(mirror.Promote{Reverse: true})
+			w.Logs.Append("t", 0, sitetest.Words("new")...)
+			sitetest.Run(t, reverse.New(w.env()))
+			sitetest.Await(t, "the record is there", func() bool { return w.Source.PartitionInfo("t", 0).HighWatermark == 11 })
+		})
+	}
+}
