@@ -214,7 +214,7 @@ var known = map[int16][]int16{
 	keyMetadata:             {3, 5, 17, 29, 100},
 	keyOffsetForLeaderEpoch: {3, 5, 6, 9, 29, 56, 74, 75, 78},
 	keyInitProducerID:       {14, 15, 16, 31, 42, 47, 48, 49, 50, 51, 53, 90, 120},
-	keyAddPartitionsToTxn:   {3, 14, 15, 16, 17, 29, 42, 47, 48, 49, 51, 53, 55, 90},
+	keyAddPartitionsToTxn:   {3, 14, 15, 16, 17, 29, 42, 44, 47, 48, 49, 51, 53, 55, 90}, // any error of a partition aborts the transaction
 	keyAddOffsetsToTxn:      {14, 15, 16, 24, 30, 42, 47, 48, 49, 51, 53, 90, 120},
 	keyEndTxn:               {14, 15, 16, 42, 47, 48, 49, 51, 53, 90, 120},
 	keyWriteTxnMarkers:      {3, 6, 17, 31, 42, 47, 48, 52},
