@@ -77,8 +77,8 @@ func (w *world) describedRoutes(t *testing.T) []string {
 
 // Goal: every route needs authentication and the ACL of its row, and who lacks it does not learn what exists. Method: the routes
 // are the promised ones. Each is asked for without authentication, without an ACL, and with its ACL, which is the control. Those
-// of the registry, of SQL and of connectors have tables and tests of their own. Those of the OpenAPI document are asked for
-// without authentication here, and without their ACLs in the packages that have them.
+// of the registry, of SQL, of connectors and of mirrors have tables and tests of their own. Those of the OpenAPI document are asked
+// for without authentication here, and without their ACLs in the packages that have them.
 func TestHTTPEveryRoute(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -96,6 +96,7 @@ func TestHTTPEveryRoute(t *testing.T) {
 			!slices.ContainsFunc(routeTable, func(r routeRow) bool { return "GET "+r.route+"\n" == line }) &&
 			!slices.ContainsFunc(registryTable, func(r registryRow) bool { return r.route+"\n" == line }) &&
 			!slices.ContainsFunc(connectRouteTable, func(r connectRouteRow) bool { return r.route+"\n" == line }) &&
+			!slices.ContainsFunc(mirrorRouteTable, func(r mirrorRouteRow) bool { return r.route+"\n" == line }) &&
 			!slices.ContainsFunc(sqlRouteTable, func(r sqlRouteRow) bool { return r.route+"\n" == line }) {
 			t.Errorf("%q has no row: say who may ask for it", line)
 		}
