@@ -242,8 +242,9 @@ func (e *examiner) fetchEach(ctx context.Context, probes []probe, see func(probe
 	}
 }
 
+// hasBatch counts a bad batch too, which the comparison reports.
 func hasBatch(p *fetchedPartition, from record.Offset) bool {
-	for range site.Batches(p, from) {
+	for range site.Batches(p, from) { //nolint:errcheck // see above
 		return true
 	}
 	return false

@@ -180,6 +180,8 @@ func BenchmarkPack(b *testing.B) {
 	b.SetBytes(int64(len(p.RecordBatches)))
 	b.ReportAllocs()
 	for b.Loop() {
-		pack(p, 0, false, new(unfinished))
+		if _, bad := pack(p, 0, false, new(unfinished)); bad != nil {
+			b.Fatal(bad)
+		}
 	}
 }
