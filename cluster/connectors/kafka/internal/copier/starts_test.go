@@ -97,8 +97,8 @@ func TestOffsetsMissedBeforeTheFirstCopy(t *testing.T) {
 	w.wantMissed("selected-later", 0, 0)
 }
 
-// Goal: the first topic of an empty cluster is a new one, one that the mirror's user could not list a moment ago is not, and no note outlasts
-// its topic. Method: empty listings, with and without a denial and a break; then one with a topic, and an empty one again.
+// Goal: the first topic of an empty cluster is a new one, one that the mirror's user could not list a moment ago is not, and no note
+// outlasts its topic. Method: empty listings, with and without a denial and a break; then one with a topic, and an empty one again.
 func TestStartsAfterAnEmptyListing(t *testing.T) {
 	t.Parallel()
 	for name, missed := range map[string]int64{"empty": 2, "denied": 0, "denied before a break": 2} {
