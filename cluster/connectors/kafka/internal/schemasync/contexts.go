@@ -100,9 +100,10 @@ func addContextConflict(ctx context.Context, env *site.Env, c *content) error {
 	}
 	if len(affected) > 0 {
 		// Through REST, a new subject is found only at a refresh, and its first records may have passed by then.
+		c.misread = slices.Sorted(maps.Keys(affected))
 		c.Conflicts = []string{fmt.Sprintf("%s, whose records, including any that are copied already, would be decoded with wrong schemas "+
 			"here: %s",
-			contextConflict, listed(slices.Sorted(maps.Keys(affected)), namesInWarning))}
+			contextConflict, listed(c.misread, namesInWarning))}
 	}
 	return nil
 }

@@ -119,11 +119,11 @@ func holdsRecords(err error, here mirror.SchemaState) bool {
 }
 
 // reviewRecords names the topics that need schemas that a copy lacks. The samples must have been taken before the copy.
-func (c copied) reviewRecords(s *samples, topics []mirror.Topic) {
+func (c copied) reviewRecords(ctx context.Context, here mirror.Schemas, s *samples, topics []mirror.Topic) {
 	if c.Origin == "" && c.here.Origin != "" { // the other registry is gone, and its schemas have stayed
 		return
 	}
-	if s.review(c.content); c.Origin == "" {
+	if s.review(ctx, here, c.content); c.Origin == "" {
 		c.omitted.addValidating(topics)
 	}
 }

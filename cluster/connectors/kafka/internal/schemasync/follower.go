@@ -3,6 +3,7 @@ package schemasync
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -113,9 +114,11 @@ func (f *follower) copy(ctx context.Context, due bool, topics []mirror.Topic, ne
 	}
 	if holdsRecords(err, f.here) {
 		next.err, next.warnings = err, []string{waitError(err).Error()}
+		next.doubts = result.keptDoubts(f.status.Load().doubts)
 		return
 	}
-	result.reviewRecords(&f.samples, topics)
+	result.reviewRecords(ctx, f.env.Target.Schemas, &f.samples, topics)
+	next.doubts = result.omitted.doubts()
 	switch {
 	case err != nil:
 		next.warnings = append(result.omitted.warnings(),
@@ -139,6 +142,17 @@ func (f *follower) copy(ctx context.Context, due bool, topics []mirror.Topic, ne
 		next.warnings = append(next.warnings, fmt.Sprintf("schemas: both registries assign ids, although topics are still mirrored, and "+
 			"those stop at the first id that both use; promote them with `millstream mirror promote %s`", f.env.Task.Connector))
 	}
+}
+
+// keptDoubts is for a copy that has failed: what was doubtful about the records here still is.
+func (c copied) keptDoubts(earlier map[string]string) map[string]string {
+	all := map[string]string{}
+	if maps.Copy(all, earlier); c.content != nil {
+		for _, topic := range c.misread {
+			all[topic] = "schemas: " + omissionTexts[omitContextID].What + ": " + topic
+		}
+	}
+	return all
 }
 
 // afterPromotion adopts the registry if a promotion has raced with the first copy, or the last mirrored topic has been deleted. It

@@ -17,6 +17,7 @@ type omission uint8
 const (
 	omitRegistry omission = iota
 	omitUnknownID
+	omitForeignID
 	omitContextID
 	omitGUID
 	omitUnsampled
@@ -50,6 +51,10 @@ var omissionTexts = [...]mirror.Finding{
 			"or will be with a wrong schema",
 		Remedy: "check that it is their registry, and that the mirror's user may read all subjects; if a schema was deleted, import it " +
 			"there with its id; if they are no ids, or nobody reads those records, " + uncheck, Blocks: true,
+	},
+	omitForeignID: {
+		What:   "records of these topics have schema ids that the other registry lists only for other topics, so it may not be their registry",
+		Remedy: "check " + keyURL + " (--registry); if it is their registry, " + uncheck, Blocks: true,
 	},
 	omitContextID: {
 		What:   "records of these topics have schema ids that may belong to a context, and would be decoded with a wrong schema here",
@@ -126,6 +131,18 @@ func (o omissions) add(kind omission, name string) {
 		o[kind] = map[string]bool{}
 	}
 	o[kind][name] = true
+}
+
+// doubts returns mirror.Progress.Doubts: the topics whose records may be decoded with a wrong schema.
+func (o omissions) doubts() map[string]string {
+	all := map[string]string{}
+	for _, kind := range []omission{omitRegistry, omitUnknownID, omitForeignID, omitContextID, omitGUID} {
+		for name := range o[kind] {
+			topic, _, _ := strings.Cut(name, " ") // an ID may follow
+			all[topic] = "schemas: " + omissionTexts[kind].What + ": " + name
+		}
+	}
+	return all
 }
 
 // addSubject quotes the subject, which is a user's text.

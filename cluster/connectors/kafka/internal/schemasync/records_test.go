@@ -23,11 +23,13 @@ import (
 func framed(id uint32) []byte { return append(binary.BigEndian.AppendUint32([]byte{0}, id), 2) }
 
 // produce appends a record with a schema ID to partition 0 of a topic and of its copy.
-func (w *world) produce(t mirror.Topic, id uint32) {
+func (w *world) produce(t mirror.Topic, id uint32) { w.produceValue(t, framed(id)) }
+
+func (w *world) produceValue(t mirror.Topic, value []byte) {
 	w.t.Helper()
-	sitetest.Must(w.t, w.Client.ProduceSync(w.t.Context(), &kgo.Record{Topic: t.Name, Value: framed(id)}).FirstErr())
+	sitetest.Must(w.t, w.Client.ProduceSync(w.t.Context(), &kgo.Record{Topic: t.Name, Value: value}).FirstErr())
 	_, end := w.Logs.Range(t.Name, 0)
-	b := sitetest.NewBatch(w.t, record.CodecZstd, end, record.Record{Value: framed(id)})
+	b := sitetest.NewBatch(w.t, record.CodecZstd, end, record.Record{Value: value})
 	frame := append(make([]byte, mirror.FrameRoom), b...)
 	sitetest.Must(w.t, w.Logs.Copy(w.t.Context(), []mirror.Copy{{Partition: t.Partition(0), End: end, Frame: frame}})[0])
 }
@@ -56,21 +58,26 @@ func TestIDsOfABatch(t *testing.T) {
 		records []record.Record
 		want    string
 	}{
-		"keys, values and a tombstone": {[]record.Record{{Key: framed(3), Value: framed(100_001)}, {Key: framed(4)}}, "[3 4 100001]"},
+		"keys, values and a tombstone": {[]record.Record{{Key: framed(3), Value: framed(100_001)}, {Key: framed(4)}}, "[100001 3 4]"},
 		"a GUID":                       {[]record.Record{{Value: []byte("x"), Headers: guid}}, "[-1]"},
 		"text":                         {sitetest.Words("k=value"), "[]"},
-		"a time":                       {[]record.Record{{Value: binary.BigEndian.AppendUint64(nil, 1_800_000_000_000)}}, "[]"},
+		"a time":                       {[]record.Record{{Value: binary.BigEndian.AppendUint64(nil, 1_800_000_000_000)}}, "[107288v?]"},
 		"zeros":                        {[]record.Record{{Value: make([]byte, 20)}}, "[]"},
 		"one value by chance":          {[]record.Record{{Value: framed(3)}, {Value: []byte("other")}}, "[]"},
 		"only keys":                    {[]record.Record{{Key: framed(3), Value: []byte("other")}}, "[3]"},
 		"one key by chance":            {[]record.Record{{Key: framed(3)}, {Key: []byte("other")}}, "[]"},
-		"a number with a window":       {[]record.Record{{Key: binary.BigEndian.AppendUint64([]byte{0, 0, 0, 5}, 1_800_000_000_000)}}, "[]"},
+		"an int with a window":         {[]record.Record{{Key: binary.BigEndian.AppendUint64([]byte{0, 0, 0, 5}, 1.8e12)}}, "[1280k?]"},
+		"only keys of 12 bytes":        {[]record.Record{{Key: append(framed(3), "abcdef"...), Value: []byte("other")}}, "[3]"},
+		"only keys of 8 bytes":         {[]record.Record{{Key: append(framed(3), 1, 2), Value: []byte("other")}}, "[3k?]"},
 		"a large ID":                   {[]record.Record{{Value: framed(1 << 30)}, {Value: framed(1 << 30)}}, "[1073741824]"},
-		"a large ID by chance":         {[]record.Record{{Value: framed(1 << 30)}}, "[]"},
+		"a large ID by chance":         {[]record.Record{{Value: framed(1 << 30)}}, "[1073741824v?]"},
 		"a short value among others":   {[]record.Record{{Value: framed(3)}, {Value: append(framed(3), 1, 2)}}, "[3]"},
 	} {
-		ids := idsOf(sitetest.NewBatch(t, record.CodecNone, 0, c.records...))
-		if got := fmt.Sprint(slices.Sorted(maps.Keys(ids))); got != c.want {
+		var ids []string
+		for one := range idsOf(sitetest.NewBatch(t, record.CodecNone, 0, c.records...)) {
+			ids = append(ids, fmt.Sprint(one.id, [...]string{sure: "", doubtfulKey: "k?", doubtfulValue: "v?"}[one.evidence]))
+		}
+		if got := fmt.Sprint(slices.Sorted(slices.Values(ids))); got != c.want {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}
 	}
@@ -88,6 +95,7 @@ func TestUndeclaredRegistry(t *testing.T) {
 	w.produce(orders, 7)
 	w.finds(w.planOf(false, "orders", "text"), true, "no registry is copied", ": orders (id 7)")
 	w.warns(s, "orders (id 7)", "--registry")
+	w.is(slices.Collect(maps.Keys(sitetest.Progress(s).Doubts)), "[orders]")
 	w.is(strings.Contains(w.promotionWarns(), "orders (id 7)"), true)
 	stop()
 
@@ -144,6 +152,7 @@ func TestContextOfAMirroredTopic(t *testing.T) {
 			add(":.east:later-com.shop.Later", 1, 4, "later")
 			w.finds(w.plan(), true, contextConflict, "here: later, orders")
 			w.holds(leader, contextConflict, keyUnchecked)
+			sitetest.Await(t, "its readers are told", func() bool { return strings.Contains(sitetest.Progress(leader).Doubts["orders"], "context") })
 			w.holds(other, contextConflict, keyUnchecked)
 			_, err := Finish(t.Context(), w.env(0, 1), true, false)
 			w.is(hasAll(fmt.Sprint(err), contextConflict), true)
@@ -231,4 +240,60 @@ func TestSkippedIDsAreNamed(t *testing.T) {
 	h.add("b", 1, 40, "40")
 	w.warns(s, "out of sequence", `: "b" version 1 (id 40)`)
 	w.is(w.here(), "a/1=1 b/1=40")
+}
+
+// Goal: Millstream's own state is not taken for schema IDs. Method: a value that begins like a time of 2027, and one with a small ID, in
+// several topics. The controls are an ordinary topic, and the small ID in an application's changelog.
+func TestOwnStateHasNoIDs(t *testing.T) {
+	const timeAsID = 107_231
+	w := newWorld(t)
+	for _, c := range []struct {
+		topic string
+		id    uint32
+		found int
+	}{
+		{"sql-s-2-aggregate-1-changelog", 7, 0}, {"shop-carts-changelog", timeAsID, 0}, {"orders", timeAsID, 1}, {"app-sums-changelog", 7, 1},
+	} {
+		w.produce(w.Mirror(c.topic, 1, nil), c.id)
+		if found := w.planOf(false, c.topic).Findings; len(found) != c.found {
+			t.Errorf("%s: got %v", c.topic, found)
+		}
+	}
+}
+
+// Goal: the registries settle doubtful IDs, and reveal a registry that is not the topic's. Method: a table. The other registry has the
+// subjects orders-value (1), clicks-key (2) and com.shop.Order (3), and a context with the ID 4.
+func TestJudgeIDs(t *testing.T) {
+	const none omission = 255
+	c := &content{Snapshot: schema.Snapshot{Origin: "o", Versions: []schema.Version{
+		{Subject: "orders-value", ID: 1}, {Subject: "clicks-key", ID: 2}, {Subject: "com.shop.Order", ID: 3},
+	}}, inContexts: []contextVersion{{":.east:com.shop.Order", meaning{id: 4}}}}
+	for _, test := range []struct {
+		topic string
+		sampledID
+		want omission
+	}{
+		{"orders", sampledID{1, sure}, none}, {"orders", sampledID{3, sure}, none}, {"orders", sampledID{2, sure}, omitForeignID},
+		{"orders-retry", sampledID{1, sure}, none}, {"orders", sampledID{2, doubtfulKey}, none},
+		{"clicks", sampledID{9, doubtfulKey}, omitUnknownID}, {"orders", sampledID{9, doubtfulKey}, none},
+		{"orders", sampledID{1 << 30, doubtfulValue}, omitUnknownID}, {"clicks", sampledID{1 << 30, doubtfulValue}, none},
+		{"other", sampledID{4, doubtfulKey}, omitContextID},
+	} {
+		got, named := registriesOf(c).judge(test.topic, test.sampledID)
+		if named != (test.want != none) || named && got != test.want {
+			t.Errorf("%+v: got %d, %t", test, got, named)
+		}
+	}
+}
+
+// Goal: without a registry to copy, bytes that may be a number are named once this registry would decode them. Method: a value of 8 bytes,
+// before and after a schema here gets its ID.
+func TestDoubtfulIDThatIsTakenHere(t *testing.T) {
+	w := newWorld(t)
+	w.produceValue(w.Mirror("orders", 1, nil), append(framed(1), 1, 2))
+	w.is(w.planOf(false, "orders").Findings, "[]")
+	s, _ := w.run(0, 1)
+	w.is(w.register("local", "local"), 1)
+	w.finds(w.planOf(false, "orders"), true, "no registry is copied", "orders (id 1)")
+	w.warns(s, "orders (id 1)")
 }

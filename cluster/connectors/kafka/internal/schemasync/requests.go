@@ -49,7 +49,7 @@ func Plan(ctx context.Context, env *site.Env, plan *mirror.Plan) error {
 	for _, name := range unread {
 		c.omitted.add(omitUnsampled, name)
 	}
-	if sampled.review(c); c.Origin == "" {
+	if sampled.review(ctx, env.Target.Schemas, c); c.Origin == "" {
 		planWithout(plan, c.omitted)
 		return ctx.Err()
 	}
@@ -98,7 +98,7 @@ func Finish(ctx context.Context, env *site.Env, last, force bool) (warnings []st
 			warnings = append(warnings, fmt.Sprintf("schemas: the newest may be missing, and this registry may assign their ids: %v", err))
 		}
 		if !holdsRecords(err, result.here) {
-			result.reviewRecords(&sampled, topics)
+			result.reviewRecords(ctx, env.Target.Schemas, &sampled, topics)
 			warnings = append(warnings, result.omitted.warnings()...)
 		}
 		if copies := result.here.Origin != "" || result.content != nil && result.Origin != ""; copies && !last && !result.here.Released {

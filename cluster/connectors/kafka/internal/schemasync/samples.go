@@ -4,13 +4,12 @@ package schemasync
 // in a snapshot that is read afterwards. To decompress every record would cost more than the rest of the mirror.
 //
 // Binary data can begin with a zero too. So the values of a batch count only if all look like Confluent's wire format, and so do its
-// keys. Keys are often numbers, windows or hashes, whose lengths are multiples of 4. Such keys count only if the values do.
+// keys. What could as well be numbers, windows or hashes is doubtful, and counts only if a registry bears it out; see review.go.
 
 import (
 	"cmp"
 	"context"
 	"encoding/binary"
-	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -44,39 +43,73 @@ const byGUID schema.ID = -1
 // numberBytes is the length of a long or a time, which begins with zeros.
 const numberBytes = 8
 
+// evidence says how far a sample shows that some bytes are an ID. The zero value is sure.
+type evidence uint8
+
+const (
+	sure evidence = iota
+	doubtfulKey
+	doubtfulValue
+)
+
+// sampledID is an ID with its evidence.
+type sampledID struct {
+	id schema.ID
+	evidence
+}
+
 // schemaID returns the ID with which a key or a value seems to begin.
 func schemaID(b []byte) (schema.ID, bool) {
 	const prefixBytes = 5
-	if len(b) < prefixBytes || len(b) == numberBytes || b[0] != 0 {
+	if len(b) < prefixBytes || b[0] != 0 {
 		return 0, false
 	}
 	id := binary.BigEndian.Uint32(b[1:])
 	return schema.ID(id), 0 < id && id <= math.MaxInt32
 }
 
+// mayBeNumbers reports whether a key looks like a row of ints, longs and times, of which a later one begins with a zero too.
+func mayBeNumbers(key []byte) bool {
+	const intBytes = 4
+	for i := intBytes; i < len(key) && len(key)%intBytes == 0; i += intBytes {
+		if key[i] == 0 {
+			return true
+		}
+	}
+	return len(key) == numberBytes
+}
+
 // idCounts follows the keys or the values of a batch.
 type idCounts struct {
 	records map[schema.ID]int
-	other   bool // one is not in the wire format
+	clear   map[schema.ID]bool // a record with the ID does not look like numbers
+	other   bool               // one is not in the wire format
 }
 
-func (c *idCounts) add(b []byte) {
+func newIDCounts() idCounts {
+	return idCounts{records: map[schema.ID]int{}, clear: map[schema.ID]bool{}}
+}
+
+func (c *idCounts) add(b []byte, numbers bool) {
 	switch id, ok := schemaID(b); {
 	case b == nil:
-	case !ok && len(b) == numberBytes && b[0] == 0: // it may be either
+	case !ok && len(b) == numberBytes && b[0] == 0: // a small number
 	case !ok:
 		c.other, c.records = true, nil
-	case !c.other && len(c.records) < mostSightings:
+	case !c.other && (len(c.records) < mostSightings || c.records[id] > 0):
 		c.records[id]++
+		c.clear[id] = c.clear[id] || !numbers
 	}
 }
 
-// addTo leaves out a large ID that only one record has. Registries count from 1 or 100,001, and random bytes rarely give so little.
-func (c *idCounts) addTo(ids map[schema.ID]bool) {
+// addTo doubts a large ID that only one record has. Registries count from 1 or 100,001, and random bytes rarely give so little.
+func (c *idCounts) addTo(ids map[sampledID]bool, doubt evidence) {
 	const largeID = 1 << 24
 	for id, records := range c.records {
-		if id <= largeID || records > 1 {
-			ids[id] = true
+		if c.clear[id] && (id <= largeID || records > 1) {
+			ids[sampledID{id, sure}] = true
+		} else {
+			ids[sampledID{id, doubt}] = true
 		}
 	}
 }
@@ -87,25 +120,22 @@ func namesGUID(h record.Header) bool {
 }
 
 // idsOf returns the IDs that the records of a batch name. A batch that cannot be read has none; the copier reports that.
-func idsOf(b record.Batch) map[schema.ID]bool {
+func idsOf(b record.Batch) map[sampledID]bool {
 	var reader record.Reader
 	if reader.Open(b, maxBatchBytes) != nil {
 		return nil
 	}
-	const intBytes = 4
-	keys, values, unalignedKey := idCounts{records: map[schema.ID]int{}}, idCounts{records: map[schema.ID]int{}}, false
+	keys, values := newIDCounts(), newIDCounts()
 	for r := new(record.Record); reader.Next(r); {
 		if slices.ContainsFunc(r.Headers, namesGUID) {
-			return map[schema.ID]bool{byGUID: true}
+			return map[sampledID]bool{{byGUID, sure}: true}
 		}
-		keys.add(r.Key)
-		values.add(r.Value)
-		unalignedKey = unalignedKey || len(r.Key)%intBytes != 0
+		keys.add(r.Key, mayBeNumbers(r.Key))
+		values.add(r.Value, len(r.Value) == numberBytes)
 	}
-	ids := map[schema.ID]bool{}
-	if values.addTo(ids); len(ids) > 0 || unalignedKey {
-		keys.addTo(ids)
-	}
+	ids := map[sampledID]bool{}
+	values.addTo(ids, doubtfulValue)
+	keys.addTo(ids, doubtfulKey)
 	return ids
 }
 
@@ -118,12 +148,23 @@ type sighting struct {
 // topicSample has the IDs of a topic that are not known to be in order.
 type topicSample struct {
 	id   record.TopicID
-	ids  map[schema.ID]sighting
+	ids  map[sampledID]sighting
 	ends map[record.Partition]record.Offset // when each partition was last sampled
 }
 
 func newTopicSample(id record.TopicID) *topicSample {
-	return &topicSample{id, map[schema.ID]sighting{}, map[record.Partition]record.Offset{}}
+	return &topicSample{id, map[sampledID]sighting{}, map[record.Partition]record.Offset{}}
+}
+
+// note keeps half of the room for sure IDs, which a topic of numbers would crowd out.
+func (t *topicSample) note(id sampledID, at sighting) {
+	room := mostSightings
+	if id.evidence != sure {
+		room /= 2
+	}
+	if _, seen := t.ids[id]; seen || len(t.ids) < room {
+		t.ids[id] = at
+	}
 }
 
 // take reads the newest records of a partition if it has grown, and the first time its oldest too. It reports whether that worked.
@@ -131,7 +172,7 @@ func (t *topicSample) take(n record.Partition, has mirror.Range, read func(from 
 	if has.Err != nil {
 		return false
 	}
-	maps.DeleteFunc(t.ids, func(_ schema.ID, s sighting) bool { return s.partition == n && s.offset < has.Start })
+	maps.DeleteFunc(t.ids, func(_ sampledID, s sighting) bool { return s.partition == n && s.offset < has.Start })
 	end, sampled := t.ends[n]
 	if has.Start >= has.End || end == has.End {
 		return true
@@ -147,9 +188,7 @@ func (t *topicSample) take(n record.Partition, has mirror.Range, read func(from 
 		}
 		for _, b := range got.Batches {
 			for id := range idsOf(b) {
-				if _, seen := t.ids[id]; seen || len(t.ids) < mostSightings {
-					t.ids[id] = sighting{n, b.LastOffset()}
-				}
+				t.note(id, sighting{n, b.LastOffset()})
 			}
 		}
 	}
@@ -230,37 +269,4 @@ func sampleSource(ctx context.Context, env *site.Env, topics []mirror.PlannedTop
 		}
 	}
 	return s, unread
-}
-
-// review names the topics whose IDs may not mean the same here, each with its lowest such ID. It forgets the other IDs.
-func (s *samples) review(c *content) {
-	subjectsOf, inContexts := map[schema.ID][]string{}, map[schema.ID]bool{}
-	for _, v := range c.Versions {
-		subjectsOf[v.ID] = append(subjectsOf[v.ID], v.Subject)
-	}
-	for _, v := range c.ambiguous() {
-		inContexts[v.id] = true
-	}
-	for name, t := range s.topics {
-		isOwn := func(subject string) bool { return topicOf(subject) == name }
-		named := map[omission]bool{}
-		for _, id := range slices.Sorted(maps.Keys(t.ids)) {
-			kind, text := omitUnknownID, fmt.Sprintf("%s (id %d)", name, id)
-			switch {
-			case id == byGUID:
-				kind, text = omitGUID, name
-			case c.Origin == "":
-				kind = omitRegistry
-			case inContexts[id] && !slices.ContainsFunc(subjectsOf[id], isOwn):
-				kind = omitContextID
-			case subjectsOf[id] != nil:
-				delete(t.ids, id)
-				continue
-			}
-			if !named[kind] {
-				named[kind] = true
-				c.omitted.add(kind, text)
-			}
-		}
-	}
 }

@@ -1,6 +1,7 @@
 package schemasync
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
@@ -90,8 +91,13 @@ func needing(c connect.Config, what string, some func(connect.Key) bool) []conne
 // checkedTopics returns whether the schema IDs in a topic's records must mean the same here.
 func checkedTopics(env *site.Env) func(topic string) bool {
 	unchecked, err := new(pattern.Budget).Whole(env.Task.Config[keyUnchecked]) // Validate reports the error
-	return func(topic string) bool { return env.HasTopic(topic) && (err != nil || !unchecked.MatchString(topic)) }
+	return func(topic string) bool {
+		return env.HasTopic(topic) && !queryTopics.MatchString(topic) && (err != nil || !unchecked.MatchString(topic))
+	}
 }
+
+// queryTopics matches the internal topics of Millstream's SQL queries, whose binary rows can look like any ID.
+var queryTopics = regexp.MustCompile(`^sql-[a-z0-9_]*-\d+-.+-(changelog|repartition)$`)
 
 // Owns reports whether this package writes a topic of this cluster, so that it must not be mirrored.
 func Owns(c connect.Config, topic string) bool { return topic == registryTopic && c.Bool(keyEnabled) }

@@ -53,6 +53,7 @@ func originOf(parts ...string) string {
 type content struct {
 	schema.Snapshot
 	inContexts []contextVersion
+	misread    []string // the topics that a context makes a conflict
 	omitted    omissions
 
 	hosted   bool // it is read through REST

@@ -28,6 +28,7 @@ type Syncer struct {
 type status struct {
 	versions int64 // -1 if the other cluster has no registry
 	warnings []string
+	doubts   map[string]string
 	err      error // why records wait
 }
 
@@ -59,7 +60,9 @@ func (s *Syncer) Warnings() []string { return slices.Clone(s.status.Load().warni
 
 // Report implements site.Part.
 func (s *Syncer) Report(p *mirror.Progress) {
-	if n := s.status.Load().versions; n >= 0 {
-		p.Copied[countKey] += n
+	last := s.status.Load()
+	if last.versions >= 0 {
+		p.Copied[countKey] += last.versions
 	}
+	p.AddDoubts(last.doubts)
 }
