@@ -9,6 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/actors/connector"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/cluster/internal/mirrorstatus"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/cluster/worker/report"
@@ -203,6 +204,25 @@ func mirrorTask(s report.TaskState, on nodeTaskState) (task mirrorstatus.Task) {
 		task.Trouble = s.Reason
 	}
 	return task
+}
+
+// narrowToTopics gives the readers of a mirror's topics only the warnings about those. A promoted topic no longer depends on the tasks.
+func narrowToTopics(tables []capturestate.Table, metadata *placement.Table, d *defined, heard map[record.MemberID]told) {
+	warnings := map[string]string{}
+	for n := range d.Tasks {
+		if at, _ := connector.Placed(metadata, d.name, n); heard[at.Member][d.name][n].Mirror != nil {
+			maps.Copy(warnings, heard[at.Member][d.name][n].Mirror.TopicWarnings())
+		}
+	}
+	for i := range tables {
+		t := &tables[i]
+		if here := metadata.Topics[t.Topic]; here != nil && here.Mirror != nil && here.Mirror.Promotion != nil {
+			*t = capturestate.Table{Connector: t.Connector, Topic: t.Topic, State: capturestate.Running, Stream: t.Stream}
+		}
+		if warning := warnings[t.Topic]; warning != "" {
+			t.Warnings = append(slices.Clip(t.Warnings), warning)
+		}
+	}
 }
 
 // withProgress adds the progress of a mirror's running attempt to a task's status.

@@ -32,7 +32,7 @@ type writtenTopics struct {
 // listWritten renews the state of a connector that describes no tables.
 func (w *Worker) listWritten(d *defined, s *sourceState) {
 	metadata := w.ports.Port.Table()
-	heard := w.gatherPlaced(metadata, d, connector.Report{Topics: true})
+	heard := w.gatherPlaced(metadata, d, connector.Report{Topics: true, Mirror: d.isMirror()})
 	if d.Way == wayWebhook && d.Target != report.Running && d.Config["transforms"] != "" { // a node of 0.3.0 stores no routes
 		heard = w.gather([]*defined{d}, true)
 	}
@@ -82,6 +82,9 @@ func (w *Worker) listWritten(d *defined, s *sourceState) {
 		if (certain || !t.Dropped) && (s.written.names[topic] || w.mayWrite(d, topic)) {
 			s.tables = append(s.tables, t)
 		}
+	}
+	if d.isMirror() {
+		narrowToTopics(s.tables, metadata, d, heard)
 	}
 }
 
@@ -158,7 +161,9 @@ func (w *Worker) wholeState(
 			tables = append(tables, t.Checkpoint.Tables...)
 			continue
 		}
-		whole.Warnings = append(whole.Warnings, s.Warnings...)
+		if heard[at.Member][d.name][n].Mirror == nil { // otherwise narrowToTopics adds them
+			whole.Warnings = append(whole.Warnings, s.Warnings...)
+		}
 		whole.Snapshot = whole.Snapshot || slices.ContainsFunc(s.Snapshot, func(p connect.TableProgress) bool {
 			return p.State != connect.TableDone
 		})

@@ -171,5 +171,8 @@ func (m *mirrorTask) MirrorProgress() mirror.Progress {
 	for i := range progress.Topics {
 		progress.Topics[i].Reason = site.Redact(progress.Topics[i].Reason)
 	}
+	for topic, warning := range progress.Doubts {
+		progress.Doubts[topic] = site.Redact(warning)
+	}
 	return progress
 }

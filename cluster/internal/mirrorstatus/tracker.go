@@ -52,6 +52,25 @@ func (r *Report) Warnings(mirrorName string, exists func(topic string) bool) []s
 	return []string{named("topic", slices.Compact(names), 0) + notCopied(mirrorName)}
 }
 
+// TopicWarnings returns, by topic, one warning for its readers. Groups, ACLs, settings and other topics are no concern of theirs.
+func (r *Report) TopicWarnings() map[string]string {
+	all := map[string]string{}
+	for _, t := range r.Topics {
+		switch {
+		case t.BeyondCut > 0:
+			all[t.Name] = "the source has records of topic " + t.Name + " beyond the cut, which are not here"
+		case t.State == mirror.StateStopped:
+			all[t.Name] = "topic " + t.Name + " is stopped: " + t.Reason
+		}
+	}
+	for topic, warning := range r.Doubts {
+		if all[topic] == "" {
+			all[topic] = warning
+		}
+	}
+	return all
+}
+
 func notCopied(mirrorName string) string {
 	return ": not copied; `millstream mirror status " + mirrorName + "` says why"
 }

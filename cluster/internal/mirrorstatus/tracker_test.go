@@ -2,6 +2,7 @@ package mirrorstatus
 
 import (
 	"encoding/json"
+	"maps"
 	"math"
 	"testing"
 	"time"
@@ -69,5 +70,20 @@ func TestMetrics(t *testing.T) {
 		if got := MetricsOf(c.task.Report, c.running, now); got != c.want {
 			t.Errorf("%s: %+v, want %+v", name, got, c.want)
 		}
+	}
+}
+
+// Goal: a topic's readers learn of its stop, its records beyond the cut and its doubts, and of nothing else. Method: a topic of each sort.
+func TestTopicWarnings(t *testing.T) {
+	r := Report{Progress: mirror.Progress{Doubts: map[string]string{"doubted": "why", "stopped": "less grave"}, Topics: []mirror.TopicProgress{
+		{Name: "fine", State: mirror.StateFollowing}, {Name: "stopped", State: mirror.StateStopped, Reason: "it was recreated"},
+		{Name: "promoted", State: mirror.StatePromoted}, {Name: "overtaken", State: mirror.StatePromoted, BeyondCut: 1},
+	}}}
+	want := map[string]string{
+		"doubted": "why", "stopped": "topic stopped is stopped: it was recreated",
+		"overtaken": "the source has records of topic overtaken beyond the cut, which are not here",
+	}
+	if got := r.TopicWarnings(); !maps.Equal(got, want) {
+		t.Errorf("got %q", got)
 	}
 }

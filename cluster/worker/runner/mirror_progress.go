@@ -35,6 +35,9 @@ func (r *source) measureMirror() (lag int64, warnings []string) {
 			progress.Topics[i].Reason = r.shown([]string{t.Reason})[0]
 		}
 	}
+	for topic, warning := range progress.Doubts {
+		progress.Doubts[topic] = r.shown([]string{warning})[0]
+	}
 	report, more := m.tracker.Observe(now, progress)
 	m.at, m.lag = now, report.Lag(now)
 	m.warnings = report.Warnings(r.name, func(topic string) bool {

@@ -16,6 +16,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/topology/connect"
 )
 
 // smallCluster takes topics of up to three partitions, and no record.
@@ -153,9 +154,40 @@ func TestReviewTopic(t *testing.T) {
 		for key, value := range pairs(strings.Fields(text)...) {
 			settings[key] = setting{value: value}
 		}
-		found := reviewTopic("t", site.Topic{}, settings)
+		found := reviewTopic("t", site.Topic{ID: [16]byte{1}}, settings)
 		if len(found) != min(len(want), 1) || !strings.Contains(fmt.Sprint(found), want) {
 			t.Errorf("%s: got %+v", text, found)
 		}
+	}
+}
+
+// Goal: the dry run names what only an exclusion leaves out. Method: the exclusions match one topic and one group; the control is a group
+// that the pattern does not select anyway.
+func TestPlanNamesExclusions(t *testing.T) {
+	w := newWorld(t, connect.Config{
+		"source.topics.regex": ".*", "source.topics.exclude": "_.*", "groups.regex": "g.*", "groups.exclude": "g2",
+	})
+	w.create("a", 1)
+	w.create("_own", 1)
+	for _, group := range []string{"g1", "g2", "other"} {
+		w.commit(group, "a", 0, "")
+	}
+	env, plan := w.request(), mirror.Plan{Copied: map[string]int64{}}
+	env.HasGroup = func(name string) bool { return name == "g1" }
+	w.must(Plan(t.Context(), env, &plan))
+	w.finds(plan, "topic _own", "source.topics.exclude is _.*", false)
+	w.finds(plan, "group g2", "groups.exclude is g2", false)
+	w.equal("the findings", len(plan.Findings), "2")
+}
+
+// Goal: only what may leave records of a topic uncopied reaches its readers. Method: one issue of each sort.
+func TestDoubts(t *testing.T) {
+	is := issues{}
+	is.add(uncompared, "a")
+	is.add(changing, "b")
+	is.add(foreignOffsets, "c")
+	is.add(issue{kind: kindGroup, what: "it is not copied", blocks: true}, "d")
+	if got := is.doubts(); len(got) != 1 || !strings.Contains(got["a"], "new partitions") {
+		t.Errorf("got %v", got)
 	}
 }
