@@ -117,6 +117,8 @@ type query struct {
 
 	TruncatedMs int64 `json:"truncated_ms,omitempty"` // the last truncation of an input that needs no rebuild; see superseded.go
 
+	PromotedMs int64 `json:"promoted_ms,omitempty"` // identifies the promoted copy that it was created into; see mirrored_queries.go
+
 	// Trimmed lists the topics of a view's tables that have lost records before it read them; see trimmed_tables.go.
 	Trimmed []string `json:"trimmed,omitempty"`
 	// Starts has, by topic and partition, the start offsets that were last judged.

@@ -20,6 +20,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/internal/taskroom"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/state/engine/statedb"
@@ -129,6 +130,10 @@ type Ports struct {
 	//
 	// Unstable: it is for the node.
 	Fence func(broker.Fence, func(broker.Fenced))
+	// Table returns the newest metadata. It does not block.
+	//
+	// Unstable: it is for the node.
+	Table func() *placement.Table
 	// AppPauses counts the requests to pause or resume an application that have ended on this node. It does not block.
 	//
 	// Unstable: it is for the node.

@@ -12,7 +12,8 @@
 //   - A query is compiled only from what is stored with it, so all nodes get the same graph, at any time.
 //   - Nothing is stored that a node of the cluster would misread, and a query keeps its planner for as long as it keeps its state.
 //   - The topic of a materialized view has only rows of its current SELECT.
-//   - An application name is never reused, so a query never finds the state of another.
+//   - An application name is never reused, so a query never finds the state of another. Only one that resumes a query of a mirrored
+//     cluster takes its name.
 //   - Pending work (deleting state, moving a name) is recorded in the catalog, so any node can finish it.
 //   - SQL gives a principal no access that it lacks as a client, and no error reveals a topic that it may not describe, except
 //     that a name is taken.

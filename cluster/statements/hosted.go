@@ -115,6 +115,9 @@ func (e *Engine) runOnce(ctx context.Context, q *query, h *hosted) error {
 			return fmt.Errorf("topic %s is not there", topic)
 		}
 	}
+	if err := e.needOwnOutput(q); err != nil {
+		return err
+	}
 	h.lastError.Store(nil)
 	e.runs.Go(func() { // a query must start while the metadata has no leader
 		_ = backoff.Retry(ctx, queryBackoff, func() (bool, error) { return e.noteTables(ctx, q.App) != nil, nil })

@@ -40,6 +40,10 @@ func (b *binder) startView(n *candidate, c *syntax.Create) error {
 	}
 	if n.Sink.Topic != base {
 		b.remark("topic %s exists, so the view gets topic %s", base, n.Sink.Topic)
+		if m := b.copies()[base]; m != nil && m.Promotion != nil {
+			b.remark(warningPrefix+"the view does not go on in topic %s, which a mirror has copied: move its consumers to topic %s",
+				base, n.Sink.Topic)
+		}
 	}
 	for _, s := range n.Inputs {
 		if !s.Table || s.WindowMs > 0 || b.before != nil {

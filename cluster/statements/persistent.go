@@ -107,6 +107,7 @@ func (q *query) follow(old *query) {
 	q.Filling = old.Filling
 	q.Takeover = old.Takeover
 	q.Trails = old.Trails
+	q.PromotedMs = old.PromotedMs
 
 	// What is known about the records that it has read.
 	q.TopicIDs = old.TopicIDs
@@ -338,6 +339,12 @@ func sameSources(a, b []sql.Source) bool {
 // will, so the permissions and limits are checked on the graph that runs.
 func (b *binder) enter(n *candidate) error {
 	b.pinView(n)
+	isNew := !b.draft.gave(n.App)
+	if isNew {
+		if err := b.claimApp(n); err != nil {
+			return err
+		}
+	}
 	p, err := n.compile((&resolver{binder: b}).env(), b.engine.cluster(n.App))
 	if err != nil {
 		return fmt.Errorf("the query cannot be compiled from what would be stored: %v", err)
@@ -365,8 +372,8 @@ func (b *binder) enter(n *candidate) error {
 	if b.ports.OnlyKnownTopics && b.partitions(g.DeadLetter) == 0 {
 		b.step.topics = append(b.step.topics, broker.NewTopic{Name: g.DeadLetter, Partitions: 1, Replicas: -1})
 	}
-	if !b.draft.gave(n.App) { // a new application; one that continues has kept these facts
-		b.draft.given++
+	if isNew { // one that continues has kept these facts
+		b.draft.given = max(b.draft.given+1, appNumber(n.App))
 		b.engine.noteCreation(b.sampler.ctx, &n.query)
 		n.TableIDs = b.engine.tableIDs(&n.query)
 		n.TruncatedMs = b.engine.truncatedMs(b.sampler.ctx, &n.query)

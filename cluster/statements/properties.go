@@ -25,6 +25,7 @@ const (
 	createWait      = "create.wait"        // whether a statement that starts a query waits for its first complete result
 	onWarning       = "read.on.warning"    // whether a SELECT fails instead of warning
 	maxStaleness    = "read.max.staleness" // the age of the acknowledged writes that a SELECT may miss
+	mirrorResume    = "mirror.resume"      // which queries go on where those of a mirrored cluster have stopped
 )
 
 const (
@@ -43,6 +44,7 @@ var propertyValues = map[string]struct {
 	partialReplace:  {words: []string{"true", "false"}},
 	createWait:      {words: []string{"true", "false"}},
 	onWarning:       {words: []string{"warn", "error"}},
+	mirrorResume:    {words: []string{resumeStateless, resumeAll, resumeNone}},
 	maxStaleness:    {[]string{unlimited, "0"}, time.Millisecond},
 	maxAhead:        {[]string{unlimited}, time.Millisecond},
 	idleAfter:       {[]string{unlimited}, time.Second},
@@ -90,9 +92,15 @@ func property(key, value string) (string, string, error) {
 	if d, ok := syntax.ParseDuration(lower); slices.Contains(takes.words, lower) || ok && takes.least > 0 && d >= takes.least {
 		return key, lower, nil
 	}
+	if key == mirrorResume && appNumber(lower) > 0 {
+		return key, lower, nil
+	}
 	var forms []string
 	for _, word := range takes.words {
 		forms = append(forms, syntax.QuoteString(word))
+	}
+	if key == mirrorResume {
+		forms = append(forms, "the group of a query, such as 'sql-orders-1'")
 	}
 	if takes.least > 0 {
 		forms = append(forms, fmt.Sprintf("a duration from %v on, such as '5 minutes'", takes.least))
