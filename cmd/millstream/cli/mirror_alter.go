@@ -12,7 +12,7 @@ import (
 )
 
 // selectionKeys are the settings that choose what a mirror copies.
-var selectionKeys = []string{keyListed, "source.topics.regex", keyExclude, "groups.regex", "groups.exclude"}
+var selectionKeys = []string{keyListed, "source.topics.regex", keyExclude, "groups.regex", keyExcludeGroups}
 
 func (s *shell) mirrorAlter(c *urfave.Context) error {
 	name, words, err := mirrorWords(c)
@@ -54,7 +54,7 @@ func (s *shell) mirrorAlter(c *urfave.Context) error {
 // replacedSelections returns a warning for each earlier choice of topics or groups that is gone, since a user may have meant to add to it.
 func replacedSelections(c *urfave.Context, was, is map[string]string) (warnings []string) {
 	for _, key := range selectionKeys {
-		extended := key == keyExclude && c.String("exclude") != "" && is[key] != ""
+		extended := isExtended(c, key) && is[key] != ""
 		if was[key] != "" && was[key] != is[key] && !extended {
 			warnings = append(warnings, fmt.Sprintf("the earlier %s no longer applies: %s", key, was[key]))
 		}

@@ -20,12 +20,17 @@ const (
 	keyBrokers = "bootstrap.servers"
 	keyListed  = "source.topics"
 	keyExclude = "source.topics.exclude"
+
+	keyExcludeGroups = "groups.exclude"
 )
+
+// exclusionOptions has, by key, the options that add to a setting.
+var exclusionOptions = map[string]string{keyExclude: "exclude", keyExcludeGroups: "exclude-groups"}
 
 // mirrorKeys maps the options whose value is that of a setting to its key.
 var mirrorKeys = map[string]string{
 	"topics": "source.topics.regex", "exclude": keyExclude, "groups": "groups.regex", "registry": "source.registry.url",
-	"acls": "sync.acls.enabled", "quotas": "sync.quotas.enabled", "tasks": "tasks.max",
+	"acls": "sync.acls.enabled", "quotas": "sync.quotas.enabled", "tasks": "tasks.max", "exclude-groups": keyExcludeGroups,
 }
 
 func mirrorSettingFlags() []urfave.Flag {
@@ -38,6 +43,7 @@ func mirrorSettingFlags() []urfave.Flag {
 		&urfave.StringFlag{Name: "topics", Usage: "only the topics whose whole name matches `REGEX`"},
 		&urfave.StringFlag{Name: "exclude", Usage: "not the topics that match `REGEX`, nor those excluded before; empty: only internal ones"},
 		&urfave.StringFlag{Name: "groups", Usage: "only the offsets of the groups that match `REGEX`"},
+		&urfave.StringFlag{Name: "exclude-groups", Usage: "not the groups that match `REGEX`, nor those excluded before; empty: the default"},
 		&urfave.StringFlag{Name: "registry", Usage: "copy the schemas from the registry at `URL`"},
 		&urfave.BoolFlag{Name: "acls", Usage: "also copy ACLs"},
 		&urfave.BoolFlag{Name: "quotas", Usage: "also copy client quotas"},
@@ -118,7 +124,7 @@ func takeMirrorOptions(c *urfave.Context, set func(key, v string)) error {
 	}
 	// An unset shell variable must not select everything.
 	if c.IsSet("topics") && c.String("topics") == "" || c.IsSet("groups") && c.String("groups") == "" {
-		return usage("--topics or --groups is empty").hint("'.*' for all; 'groups.exclude=.*' for no groups")
+		return usage("--topics or --groups is empty").hint("'.*' for all; --exclude-groups '.*' for no groups")
 	}
 	if c.IsSet("rate") {
 		var rate int64
@@ -142,25 +148,30 @@ func takeMirrorOptions(c *urfave.Context, set func(key, v string)) error {
 	return nil
 }
 
-// extendExclusion makes --exclude add to what a mirror excludes already, which by default is the source's internal topics. was has the
-// settings of an existing mirror.
+// extendExclusion makes --exclude and --exclude-groups add to what a mirror excludes already, which by default is the source's internal
+// topics and groups. was has the settings of an existing mirror.
 func (s *shell) extendExclusion(c *urfave.Context, what string, was map[string]string, settings map[string]*string) error {
-	if c.String("exclude") == "" || settings[keyExclude] == nil {
+	extends := func(key string) bool { return isExtended(c, key) && settings[key] != nil }
+	if !extends(keyExclude) && !extends(keyExcludeGroups) {
 		return nil
 	}
-	if listed, changed := settings[keyListed]; listed != nil || !changed && was[keyListed] != "" {
+	if listed, changed := settings[keyListed]; extends(keyExclude) && (listed != nil || !changed && was[keyListed] != "") {
 		return usage("--exclude has no effect on the topics that %s lists", keyListed).
 			hint("take the topics out of that list, or choose them with --topics REGEX")
 	}
 	return s.callConnect(c, what, func(ctx context.Context, cl *connectors.Client) error {
 		keys, err := cl.Keys(ctx, mirror.Plugin)
 		for _, k := range keys {
-			if k.Name == keyExclude && k.DefaultValue != nil {
-				settings[keyExclude] = new(eitherPattern(cmp.Or(was[keyExclude], *k.DefaultValue), *settings[keyExclude]))
+			if extends(k.Name) && k.DefaultValue != nil {
+				settings[k.Name] = new(eitherPattern(cmp.Or(was[k.Name], *k.DefaultValue), *settings[k.Name]))
 			}
 		}
 		return err
 	})
+}
+
+func isExtended(c *urfave.Context, key string) bool {
+	return exclusionOptions[key] != "" && c.String(exclusionOptions[key]) != ""
 }
 
 // eitherPattern joins two regular expressions. Repeating it with the same second one changes nothing.

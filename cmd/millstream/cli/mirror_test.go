@@ -138,6 +138,9 @@ func TestMirrorLife(t *testing.T) {
 		here.does(0, "mirror alter old --exclude tmp-.*", "^changed mirror old\n$")
 	}
 	here.does(0, "connect describe old", `source.topics.exclude\t__.*internal\|logs\|tmp-\.\*\s`)
+	here.does(0, "mirror alter old --exclude-groups tried", "^changed mirror old\n$")
+	here.does(0, "mirror alter old --exclude-groups tmp", "^changed mirror old\n$")
+	here.does(0, "connect describe old", `groups.exclude\tconsole-consumer-\.\*\|_\.\*\|tried\|tmp\s`)
 	here.does(2, "mirror alter old --exclude a source.topics=orders", "has no effect")
 	here.does(0, "mirror alter old --rate 10MiB --exclude=", `changed mirror old\nwarning: the earlier source.topics.exclude no longer .*logs`)
 	here.does(0, "connect describe old", `max.bytes.per.second\t10485760`)

@@ -252,7 +252,7 @@ func commitFailure(group string, err error) string {
 		return fmt.Sprintf("the offsets of group %q are not copied back: allow the mirror's user to read the group and its topics in the "+
 			"other cluster", group)
 	}
-	return fmt.Sprintf("the offsets of group %q cannot be copied back: %v; if the group need not move back, add it to groups.exclude",
+	return fmt.Sprintf("the offsets of group %q cannot be copied back: %v; if the group need not move back, use --exclude-groups",
 		group, err)
 }
 
