@@ -288,6 +288,12 @@ func (p *pass) reshapeAll(ctx context.Context, changed []reshaping) error {
 			delete(p.followed, s.Topic.Name)
 		case slices.ContainsFunc(s.Partitions, isUnknown):
 			p.issues.add(uncompared, s.Topic.Name)
+		case slices.ContainsFunc(s.Obstacles, func(o copier.Obstacle) bool { return o.Cause == copier.Unproven }):
+			r, held := changed[i], []string(nil)
+			if r.settings, held = withoutDeleting(r.settings, r.topic.Settings); len(held) > 0 {
+				p.issues.add(heldSettings(held), s.Topic.Name)
+			}
+			p.reshape(ctx, r)
 		default:
 			p.reshape(ctx, changed[i])
 		}
