@@ -7,7 +7,8 @@ type Progress struct {
 	Topics []TopicProgress `json:"topics,omitempty"` // a name may repeat, with other partitions
 	// Copied counts what else is kept in step, by kind: "groups", "share groups", "acls", "quotas" and "schemas".
 	Copied map[string]int64 `json:"copied,omitempty"`
-	// FirstRefresh means that the task has not been through the other cluster's topics and groups yet, so some may be lacking.
+	// FirstRefresh means that the task has not been through the other cluster's topics and groups yet, so some may be lacking. That
+	// includes the originals of promoted topics.
 	FirstRefresh bool `json:"first_refresh,omitempty"`
 	// Doubts has, by topic, one warning that the records here may be stale or wrong. Only those reach the topic's readers.
 	Doubts map[string]string `json:"doubts,omitempty"`

@@ -62,14 +62,25 @@ func (p *promotion) forced(ctx context.Context) (mirror.Promoted, error) {
 			addLag(&result.Topics[i], s)
 		}
 	}
-	if slices.ContainsFunc(p.topics, isPromoted) {
-		_ = p.briefly(ctx, func(ctx context.Context) error { // without the other cluster, the status tells when it is back
-			lines, doubts := outdatedTopics(ctx, p.env, p.topics)
-			result.Warnings = slices.Concat(result.Warnings, lines, doubts)
-			return nil
-		})
-	}
+	result.Warnings = append(result.Warnings, p.outdatedWarnings(ctx)...)
 	return result, err
+}
+
+// outdatedWarnings concerns the topics that were promoted before this request.
+func (p *promotion) outdatedWarnings(ctx context.Context) []string {
+	promoted := namesOf(matching(p.topics, isPromoted))
+	if len(promoted) == 0 {
+		return nil
+	}
+	var lines, doubts []string
+	if err := p.briefly(ctx, func(ctx context.Context) error {
+		lines, doubts = outdatedTopics(ctx, p.env, p.topics)
+		return nil
+	}); err != nil {
+		doubts = []string{fmt.Sprintf("%s. If it comes back, `millstream mirror status %s` tells", unseenWarning(promoted, err),
+			p.env.Task.Connector)}
+	}
+	return slices.Concat(lines, doubts)
 }
 
 // briefly runs a step that needs the other cluster. If that takes too long, it closes the client, and later steps go without.

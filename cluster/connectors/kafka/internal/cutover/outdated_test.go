@@ -117,3 +117,18 @@ func TestLastLook(t *testing.T) {
 	}
 	expect(t, warnings, missed)
 }
+
+// Goal: a forced promotion without a source names the topics that were promoted before, and only those. Method: two in a row.
+func TestForceCannotLookAtPromotedTopics(t *testing.T) {
+	w := newWorld(t)
+	for _, want := range []int{0, 1} {
+		env := w.env()
+		env.Source = nil
+		got, err := Promote(t.Context(), env, mirror.Promote{Force: true})
+		sitetest.Must(t, err)
+		if n := strings.Count(strings.Join(got.Warnings, "\n"), "records beyond the cut of t is unknown"); n != want {
+			t.Errorf("the warnings are %q, want %d about t", got.Warnings, want)
+		}
+		w.Mirror(fmt.Sprint("u", want), 1, nil)
+	}
+}

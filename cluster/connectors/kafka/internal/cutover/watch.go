@@ -59,6 +59,8 @@ type watched struct {
 type watch struct {
 	env  *site.Env
 	last atomic.Pointer[watched]
+	// looked is set when the first look has ended. One that has failed is a warning.
+	looked atomic.Bool
 	// returned has the topics that have had a way back. When it has ended, their originals are watched from its end. It belongs to Run.
 	returned  map[record.TopicID]bool
 	leftovers reverse.Leftovers // belongs to Run
@@ -93,6 +95,7 @@ func (w *watch) Run(ctx context.Context) error {
 		if w.env.Task.Now().Sub(looked) >= refresh {
 			if next := w.look(ctx, topics, requestTimeout); ctx.Err() == nil {
 				w.last.Store(next)
+				w.looked.Store(true)
 			}
 			looked = w.env.Task.Now()
 		}
@@ -291,8 +294,10 @@ func (o oldTopic) beyond(t mirror.Topic) (total int64, places []string, grew tim
 
 // Report implements site.Part.
 func (w *watch) Report(progress *mirror.Progress) {
+	looked := w.looked.Load() // first, so that last has that look
 	last := w.last.Load()
 	for _, t := range matching(w.env.Target.Logs.Topics(), isPromoted) {
+		progress.FirstRefresh = progress.FirstRefresh || !looked
 		row := mirror.TopicProgress{Name: t.Name, Partitions: t.Partitions, State: mirror.StatePromoted, Checked: last.topics[t.ID].checked}
 		if row.BeyondCut, _, _ = last.topics[t.ID].beyond(t); isReversed(t) {
 			row.Partitions = 0

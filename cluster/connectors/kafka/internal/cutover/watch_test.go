@@ -144,3 +144,40 @@ func TestWatchBelowTheCut(t *testing.T) {
 		expect(t, w.awaitLook(p), "partition 0 differs at offset 2")
 	}
 }
+
+// Goal: a mirror has not caught up before it has looked at its promoted topics, and a look that fails is a warning instead of a wait.
+// Method: a new watch whose source responds or is gone, with and without a topic that is still mirrored.
+func TestFirstLook(t *testing.T) {
+	for name, tt := range map[string]struct {
+		gone, mirrored bool
+		warning        string
+	}{
+		"it responds":           {false, false, "1 offsets beyond the cut"},
+		"it is gone":            {true, false, "does not respond"},
+		"one topic is mirrored": {true, true, "records beyond the cut of t is unknown"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			if sitetest.Progress(NewWatch(w.env())).FirstRefresh {
+				t.Error("it is waited for without a promoted topic")
+			}
+			w.promote(mirror.Promote{Force: true})
+			w.Produce("t", 0, "forgotten")
+			if tt.mirrored {
+				w.Mirror("u", 1, nil)
+			}
+			env := w.env()
+			if tt.gone {
+				env.Source = w.NewClient()
+				env.Source.Close()
+			}
+			part := NewWatch(env)
+			if !sitetest.Progress(part).FirstRefresh {
+				t.Error("it is not waited for")
+			}
+			sitetest.Run(t, part)
+			sitetest.Await(t, "it has looked", func() bool { return !sitetest.Progress(part).FirstRefresh })
+			expect(t, part.Warnings(), tt.warning)
+		})
+	}
+}

@@ -14,12 +14,15 @@ import (
 // Warnings implements site.Part.
 func (w *watch) Warnings() []string {
 	last := w.last.Load()
-	var lasting, others []string
+	var lasting, others, unseen []string
 	for _, t := range matching(w.env.Target.Logs.Topics(), isPromoted) {
 		old := last.topics[t.ID]
 		for _, text := range old.warnings(w.env, t) {
 			lasting = append(lasting, fmt.Sprintf("%s. This warning ends when the topic is deleted there, or with `millstream mirror rm %s`",
 				text, w.env.Task.Connector))
+		}
+		if old.checked.IsZero() {
+			unseen = append(unseen, t.Name)
 		}
 		if old.err != nil && last.unreachable == nil {
 			others = append(others, fmt.Sprintf("topic %s cannot be watched in the other cluster, so a forgotten producer would go unnoticed: "+
@@ -28,8 +31,14 @@ func (w *watch) Warnings() []string {
 	}
 	if advice := Advice(w.env); last.unreachable != nil && advice != "" {
 		others = append(others, fmt.Sprintf("the other cluster does not respond (%v); %s", last.unreachable, advice))
+	} else if last.unreachable != nil && len(unseen) > 0 {
+		others = append(others, unseenWarning(unseen, last.unreachable)+". The mirror tries again")
 	}
 	return slices.Concat(firstOf(lasting, maxNamed), firstOf(others, maxNamed))
+}
+
+func unseenWarning(promoted []string, err error) string {
+	return fmt.Sprintf("whether the other cluster has records beyond the cut of %s is unknown: %v", joined(promoted, ", "), err)
 }
 
 // warnings returns what either cluster lacks of a promoted topic, or may lack.

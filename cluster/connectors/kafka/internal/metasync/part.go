@@ -235,5 +235,5 @@ func (r *refresher) Report(progress *mirror.Progress) {
 	}
 	maps.Copy(progress.Copied, s.copied)
 	progress.AddDoubts(s.doubts)
-	progress.FirstRefresh = s.pending
+	progress.FirstRefresh = progress.FirstRefresh || s.pending
 }
