@@ -134,6 +134,7 @@ type Broker struct {
 
 	inspector *inspector
 	recent    recentBatches
+	early     earlyStarts
 }
 
 var _ Port = (*Broker)(nil)

@@ -356,7 +356,9 @@ func (b *Broker) DeleteGroups(_ Who, names []string, deadline time.Time, done fu
 	b.each(names, deadline, group.Delete{}, func(replies []group.Reply) {
 		errs := make([]error, len(names))
 		for i, r := range replies {
-			errs[i] = r.Err
+			if errs[i] = r.Err; r.Err == nil {
+				b.early.forgetGroup(names[i])
+			}
 		}
 		done(errs)
 	})
@@ -372,6 +374,11 @@ func (b *Broker) DeleteGroupOffsets(who Who, name string, p []group.TopicPartiti
 		}
 		b.each([]string{name}, deadline, group.DeleteOffsets{Partitions: p}, func(replies []group.Reply) {
 			a, _ := replies[0].Answer.(group.OffsetsDeleted)
+			for i, err := range a.Errs {
+				if deleted, mirrored := mirroredPartition(b.Table(), p[i].Topic, p[i].Partition); mirrored && err == nil {
+					b.early.forget(name, deleted)
+				}
+			}
 			done(a.Errs, replies[0].Err)
 		})
 	})

@@ -366,6 +366,8 @@ type CommitOffset struct {
 	Generation  int32 // under which it was committed, where it was read; 0 or less: under none
 	Unstable    bool  // an open transaction is about to move it; only for CommittedQuery.Stable
 	Copied      bool  `json:",omitzero"` // it was committed with group.CopiedEpoch, where it was read
+	// Early means that a consumer has found no offset in this mirrored partition. Only a query for all partitions tells it.
+	Early bool `json:",omitzero"`
 }
 
 // Commit stores positions of a group. Generation fences: a lower one than was seen is refused with
@@ -386,6 +388,8 @@ type CommittedQuery struct {
 	Partitions []CommitOffset // only Topic and Partition are read
 	Deadline   time.Time
 	Stable     bool // tell which positions an open transaction is about to move
+	// Starting means that a client asks, which may begin by auto.offset.reset where there is no offset. See CommitOffset.Early.
+	Starting bool `json:",omitzero"`
 
 	// A consumer group (KIP-848) validates the member that fetches, if Member is set.
 	Member      string `json:",omitzero"`

@@ -67,7 +67,7 @@ func (w *Within) of(who Who, deadline time.Time) *group.Within {
 // the table here does not tell that by itself: it may be behind, and a reader that hears of no position skips records.
 func (b *Broker) Committed(q CommittedQuery, done func(Committed)) {
 	if t := b.Table(); t.Topics[config.OffsetsTopic] == nil && len(t.Members) < 2 {
-		done(Committed{Offsets: positionsOf(q, nil)})
+		done(b.observed(q, positionsOf(q, nil)))
 		return
 	}
 	b.offsetsTopic(q.Deadline, func(t *placement.Topic, err error) {
@@ -107,7 +107,7 @@ func (b *Broker) committedIn(t *placement.Topic, q CommittedQuery, done func(Com
 			done(Committed{Err: Coordination(err)})
 			return
 		}
-		done(Committed{Offsets: positionsOf(q, a.Answer.(group.Answer))})
+		done(b.observed(q, positionsOf(q, a.Answer.(group.Answer))))
 	})
 }
 

@@ -41,6 +41,9 @@ type GroupOffset struct {
 	// Copied means that a mirror has stored the offset, and nobody has committed over it. For a share group it means that the group
 	// has never had a member.
 	Copied bool
+	// Early means that a consumer has asked for this offset while there was none. The Target forgets that when the group is deleted, when
+	// its coordinator moves or restarts, and after a day or two.
+	Early bool
 }
 
 // GroupCopy asks for offsets of a group to be stored.

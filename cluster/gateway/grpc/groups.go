@@ -187,7 +187,7 @@ func (s *groups) fetch(ctx context.Context, r *apiv1.FetchOffsetsRequest, stable
 	for _, p := range r.Partitions {
 		wanted = append(wanted, broker.CommitOffset{Topic: p.GetTopic(), Partition: record.Partition(p.GetPartition())})
 	}
-	offsets, err := s.committed(ctx, r.Group, wanted, stable)
+	offsets, err := s.committed(ctx, broker.CommittedQuery{Group: r.Group, Partitions: wanted, Stable: stable, Starting: true})
 	if err != nil {
 		return nil, err
 	}
@@ -206,14 +206,14 @@ func (s *groups) fetch(ctx context.Context, r *apiv1.FetchOffsetsRequest, stable
 }
 
 // committed reads offsets of a group, all of them where none is named.
-func (s *groups) committed(ctx context.Context, name string, wanted []broker.CommitOffset, stable bool) ([]broker.CommitOffset, error) {
-	if name == "" {
+func (s *groups) committed(ctx context.Context, q broker.CommittedQuery) ([]broker.CommitOffset, error) {
+	if q.Group == "" {
 		return nil, fault.New(fault.InvalidGroupID, "no group is named").WithHint("set group")
 	}
-	q := broker.CommittedQuery{Who: whoOf(ctx), Group: name, Partitions: wanted, Deadline: s.d.by(ctx), Stable: stable}
+	q.Who, q.Deadline = whoOf(ctx), s.d.by(ctx)
 	a, err := answerOf(ctx, func(done func(broker.Committed)) { s.d.port.Committed(q, done) })
 	if err == nil {
-		err = cmp.Or(a.Err, a.Unstable(name))
+		err = cmp.Or(a.Err, a.Unstable(q.Group))
 	}
 	return a.Offsets, err
 }

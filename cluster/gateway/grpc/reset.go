@@ -81,7 +81,7 @@ func (s *groups) resetPartitions(ctx context.Context, r *apiv1.ResetOffsetsReque
 	if kind == group.KindShare {
 		before, err = s.d.startOffsets(ctx, r.Group, wanted)
 	} else {
-		before, err = s.committed(ctx, r.Group, wanted, false)
+		before, err = s.committed(ctx, broker.CommittedQuery{Group: r.Group, Partitions: wanted})
 	}
 	if err != nil {
 		return nil, err

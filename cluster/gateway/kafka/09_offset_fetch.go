@@ -33,7 +33,7 @@ func (c *conn) offsetFetch(k *call, body []byte) error {
 	rejected := make([][]kmsg.OffsetFetchResponseGroupTopic, len(groups))
 	k.answer = func(o *output) { o.message(fetchedOffsets(k, groups, answers, rejected)) }
 	for i, g := range groups {
-		q := broker.CommittedQuery{Who: k.who, Group: g.Group, Deadline: c.after(groupTimeoutMs), Stable: req.RequireStable}
+		q := broker.CommittedQuery{Who: k.who, Group: g.Group, Deadline: c.after(groupTimeoutMs), Stable: req.RequireStable, Starting: true}
 		if g.Topics != nil {
 			q.Partitions = []broker.CommitOffset{}
 		}

@@ -136,7 +136,7 @@ func (l local) CommittedOffsets(ctx context.Context, name string, parts []client
 }
 
 func (l local) committed(ctx context.Context, name string, parts []client.TopicPartition, stable bool) ([]client.GroupOffset, error) {
-	q := broker.CommittedQuery{Who: l.who(), Group: name, Deadline: l.by(ctx), Stable: stable}
+	q := broker.CommittedQuery{Who: l.who(), Group: name, Deadline: l.by(ctx), Stable: stable, Starting: true}
 	for _, p := range parts {
 		q.Partitions = append(q.Partitions, broker.CommitOffset{Topic: p.Topic, Partition: p.Partition})
 	}

@@ -48,7 +48,7 @@ func committedToProto(q committed, now time.Time) *peerv1.CommittedRequest {
 	return &peerv1.CommittedRequest{
 		Caller: whoToProto(c.Who), TimeoutNs: deadlineToProto(c.Deadline, now),
 		Group: c.Group, Partitions: mapped(c.Partitions, offsetToProto), AllPartitions: c.Partitions == nil,
-		Stable: c.Stable, MemberId: c.Member, MemberEpoch: c.MemberEpoch,
+		Stable: c.Stable, MemberId: c.Member, MemberEpoch: c.MemberEpoch, Starting: c.Starting,
 	}
 }
 
@@ -59,7 +59,7 @@ func committedFromProto(p *peerv1.CommittedRequest, now time.Time) committed {
 	}
 	return committed{broker.CommittedQuery{
 		Who: whoFromProto(p.Caller), Deadline: deadlineFromProto(p.TimeoutNs, now),
-		Group: p.Group, Partitions: partitions, Stable: p.Stable, Member: p.MemberId, MemberEpoch: p.MemberEpoch,
+		Group: p.Group, Partitions: partitions, Stable: p.Stable, Member: p.MemberId, MemberEpoch: p.MemberEpoch, Starting: p.Starting,
 	}}
 }
 
@@ -78,14 +78,14 @@ func committedOffsetsFromProto(p *peerv1.CommittedResponse, _ time.Time) respons
 func offsetToProto(o broker.CommitOffset) *peerv1.GroupOffset {
 	return &peerv1.GroupOffset{
 		Topic: o.Topic, Partition: int32(o.Partition), Offset: int64(o.Offset), LeaderEpoch: int32(o.LeaderEpoch),
-		Metadata: o.Metadata, Generation: o.Generation, Unstable: o.Unstable, Copied: o.Copied,
+		Metadata: o.Metadata, Generation: o.Generation, Unstable: o.Unstable, Copied: o.Copied, Early: o.Early,
 	}
 }
 
 func offsetFromProto(p *peerv1.GroupOffset) broker.CommitOffset {
 	return broker.CommitOffset{
 		Topic: p.Topic, Partition: record.Partition(p.Partition), Offset: record.Offset(p.Offset), LeaderEpoch: record.Epoch(p.LeaderEpoch),
-		Metadata: p.Metadata, Generation: p.Generation, Unstable: p.Unstable, Copied: p.Copied,
+		Metadata: p.Metadata, Generation: p.Generation, Unstable: p.Unstable, Copied: p.Copied, Early: p.Early,
 	}
 }
 

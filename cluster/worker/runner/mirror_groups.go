@@ -78,7 +78,7 @@ func (m mirrorGroups) describe(ctx context.Context, g *mirror.Group, summary *gr
 	for _, o := range stored {
 		g.Reserved = g.Reserved || isOfTask(o)
 		g.Offsets = append(g.Offsets, mirror.GroupOffset{
-			Topic: o.Topic, Partition: o.Partition, Offset: o.Offset, Metadata: o.Metadata, Copied: o.Copied,
+			Topic: o.Topic, Partition: o.Partition, Offset: o.Offset, Metadata: o.Metadata, Copied: o.Copied, Early: o.Early,
 		})
 	}
 	return err

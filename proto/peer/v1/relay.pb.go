@@ -264,6 +264,7 @@ type GroupOffset struct {
 	Generation    int32                  `protobuf:"zigzag32,6,opt,name=generation" json:"generation,omitempty"`
 	Unstable      bool                   `protobuf:"varint,7,opt,name=unstable" json:"unstable,omitempty"`
 	Copied        bool                   `protobuf:"varint,8,opt,name=copied" json:"copied,omitempty"`
+	Early         bool                   `protobuf:"varint,9,opt,name=early" json:"early,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -350,6 +351,13 @@ func (x *GroupOffset) GetUnstable() bool {
 func (x *GroupOffset) GetCopied() bool {
 	if x != nil {
 		return x.Copied
+	}
+	return false
+}
+
+func (x *GroupOffset) GetEarly() bool {
+	if x != nil {
+		return x.Early
 	}
 	return false
 }
@@ -613,6 +621,7 @@ type CommittedRequest struct {
 	Stable        bool   `protobuf:"varint,6,opt,name=stable" json:"stable,omitempty"`
 	MemberId      string `protobuf:"bytes,7,opt,name=member_id,json=memberId" json:"member_id,omitempty"`
 	MemberEpoch   int32  `protobuf:"zigzag32,8,opt,name=member_epoch,json=memberEpoch" json:"member_epoch,omitempty"`
+	Starting      bool   `protobuf:"varint,9,opt,name=starting" json:"starting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -701,6 +710,13 @@ func (x *CommittedRequest) GetMemberEpoch() int32 {
 		return x.MemberEpoch
 	}
 	return 0
+}
+
+func (x *CommittedRequest) GetStarting() bool {
+	if x != nil {
+		return x.Starting
+	}
+	return false
 }
 
 type CommittedResponse struct {
@@ -3773,7 +3789,7 @@ const file_proto_peer_v1_relay_proto_rawDesc = "" +
 	"\x05error\x18\x01 \x01(\v2\x1d.millstream.letter.v1.RefusalR\x05error\x12\x1e\n" +
 	"\n" +
 	"overloaded\x18\x02 \x01(\bR\n" +
-	"overloaded\"\xec\x01\n" +
+	"overloaded\"\x82\x02\n" +
 	"\vGroupOffset\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
@@ -3784,7 +3800,8 @@ const file_proto_peer_v1_relay_proto_rawDesc = "" +
 	"generation\x18\x06 \x01(\x11R\n" +
 	"generation\x12\x1a\n" +
 	"\bunstable\x18\a \x01(\bR\bunstable\x12\x16\n" +
-	"\x06copied\x18\b \x01(\bR\x06copied\"k\n" +
+	"\x06copied\x18\b \x01(\bR\x06copied\x12\x14\n" +
+	"\x05early\x18\t \x01(\bR\x05early\"k\n" +
 	"\x11WithinTransaction\x12>\n" +
 	"\n" +
 	"transactor\x18\x01 \x01(\v2\x1e.millstream.peer.v1.TransactorR\n" +
@@ -3814,7 +3831,7 @@ const file_proto_peer_v1_relay_proto_rawDesc = "" +
 	"\vinstance_id\x18\b \x01(\tR\n" +
 	"instanceId\x12\x1d\n" +
 	"\n" +
-	"expires_ms\x18\t \x01(\x12R\texpiresMs\"\xc2\x02\n" +
+	"expires_ms\x18\t \x01(\x12R\texpiresMs\"\xde\x02\n" +
 	"\x10CommittedRequest\x122\n" +
 	"\x06caller\x18\x01 \x01(\v2\x1a.millstream.peer.v1.CallerR\x06caller\x12$\n" +
 	"\n" +
@@ -3826,7 +3843,8 @@ const file_proto_peer_v1_relay_proto_rawDesc = "" +
 	"\x0eall_partitions\x18\x05 \x01(\bR\rallPartitions\x12\x16\n" +
 	"\x06stable\x18\x06 \x01(\bR\x06stable\x12\x1b\n" +
 	"\tmember_id\x18\a \x01(\tR\bmemberId\x12!\n" +
-	"\fmember_epoch\x18\b \x01(\x11R\vmemberEpoch\"\xcd\x01\n" +
+	"\fmember_epoch\x18\b \x01(\x11R\vmemberEpoch\x12\x1a\n" +
+	"\bstarting\x18\t \x01(\bR\bstarting\"\xcd\x01\n" +
 	"\x11CommittedResponse\x12@\n" +
 	"\x05items\x18\x01 \x03(\v2*.millstream.peer.v1.CommittedResponse.ItemR\x05items\x1av\n" +
 	"\x04Item\x123\n" +

@@ -8,9 +8,11 @@ package metasync
 //	it has committed one                                         orders    it has moved
 //	it has committed one                                         nothing   a warning, until its offsets are copied again
 //
-// That is stored after the copy, so a crash can cause a needless warning, and hides none. A consumer without membership is in
-// use only from its first commit on. If the copy falls between its start and that commit, nothing tells it from one that has moved.
-// That is why the copier holds a partition's first records back until its groups are copied.
+// That is stored after the copy, so a crash can cause a needless warning, and hides none.
+//
+// A consumer without membership is in use only from its first commit on, and the copy may fall between its start and that commit. The
+// group's coordinator then shows the offset as Early. It keeps that only in memory, so the mirror looks right after a first copy, and
+// stores the topic as early. That is a warning until the group has no offset of the topic here.
 
 import (
 	"context"
@@ -31,6 +33,9 @@ var startedEarly = issue{
 
 // topicMark is short, since a group may read thousands of topics. A topic that is copied anew has another.
 func topicMark(id record.TopicID) string { return digest(string(id[:]))[:8] }
+
+// earlyPrefix precedes the topicMark of a topic in which a consumer has found no offset.
+const earlyPrefix = "!"
 
 type topicMarks map[string]bool
 
@@ -59,6 +64,51 @@ func (g *groupPass) checkStart(here mirror.Group, c comparison) {
 		}
 	}
 	g.copiedTopics[here.Name] = marks
+	g.checkEarlyOffsets(here, c.used)
+}
+
+// checkEarlyOffsets warns about a group whose consumer has found no offset where the other cluster has one. It follows checkStart.
+func (g *groupPass) checkEarlyOffsets(here mirror.Group, used map[partition]record.Offset) {
+	marks, hasOffsets := g.copiedTopics[here.Name], topicMarks{}
+	for _, o := range here.Offsets {
+		mark, followed := g.marks[o.Topic]
+		_, isUsed := used[partition{o.Topic, o.Partition}]
+		if hasOffsets[mark] = true; followed && o.Early && (o.Copied || isUsed) {
+			marks[earlyPrefix+mark] = true
+		}
+	}
+	for stored := range marks {
+		switch mark, isEarly := strings.CutPrefix(stored, earlyPrefix); {
+		case !isEarly || !g.followedMarks[mark]:
+		case !hasOffsets[mark]: // the group was deleted
+			delete(marks, stored)
+		case !here.Reserved:
+			g.issues.add(startedEarly, here.Name)
+		}
+	}
+}
+
+// checkFirstCopies reads the groups again that have just got their first offset of some partition. A promotion has no next refresh.
+func (g *groupPass) checkFirstCopies(ctx context.Context, copies []mirror.GroupCopy) {
+	firsts := map[string]map[partition]record.Offset{}
+	for _, c := range copies {
+		offsets := map[partition]record.Offset{}
+		for _, o := range c.Offsets {
+			if o.Seen < 0 && !c.Share {
+				offsets[partition{o.Topic, o.Number}], firsts[c.Name] = o.Offset, offsets
+			}
+		}
+	}
+	if len(firsts) == 0 {
+		return
+	}
+	for _, here := range g.env.Target.Groups.Describe(ctx, slices.Sorted(maps.Keys(firsts))) {
+		if here.Err != nil {
+			g.issues.add(uncopyable(here.Err), here.Name)
+		} else {
+			g.checkEarlyOffsets(here, firsts[here.Name])
+		}
+	}
 }
 
 // rememberCopies follows run. It forgets the topics that are no longer mirrored, and the groups that the other cluster no longer has.
@@ -69,7 +119,7 @@ func (g *groupPass) rememberCopies(ctx context.Context) error {
 	}
 	notes := map[string]string{}
 	for name, marks := range g.copiedTopics {
-		maps.DeleteFunc(marks, func(mark string, _ bool) bool { return !mirrored[mark] })
+		maps.DeleteFunc(marks, func(mark string, _ bool) bool { return !mirrored[strings.TrimPrefix(mark, earlyPrefix)] })
 		if key := groupKey(name); len(marks) > 0 || g.memory.has(key) {
 			notes[key] = strings.Join(slices.Sorted(maps.Keys(marks)), " ")
 		}

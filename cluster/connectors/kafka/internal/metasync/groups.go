@@ -90,12 +90,19 @@ type groupPass struct {
 	copiedTopics map[string]topicMarks // by the groups that were read in both clusters
 	listed       map[string]bool       // the groupKey of each group there; nil unless the listing is known to have some and lack none
 	unplaced     map[string]bool       // the topics of which some offset was not copied for lack of a partition's bounds
+
+	marks         map[string]string // the topicMark of each followed topic
+	followedMarks topicMarks
 }
 
 // run returns how many groups the other cluster lists, selected or not.
 func (g *groupPass) run(ctx context.Context) (listed int, err error) {
 	g.after = groupMemory{map[string]sighting{}, map[groupPartition]record.Offset{}}
-	g.unplaced = map[string]bool{}
+	g.unplaced, g.marks, g.followedMarks = map[string]bool{}, map[string]string{}, topicMarks{}
+	for name, t := range g.followed {
+		mark := topicMark(t.ID)
+		g.marks[name], g.followedMarks[mark] = mark, true
+	}
 	groups, err := listGroups(ctx, g.env.Source)
 	if g.copiedTopics = map[string]topicMarks{}; err == nil && len(groups) > 0 {
 		g.listed = make(map[string]bool, len(groups))
@@ -283,6 +290,7 @@ func (g *groupPass) copy(ctx context.Context, due []dueGroup) error {
 			}
 		}
 	}
+	g.checkFirstCopies(ctx, copies)
 	return nil
 }
 

@@ -1,0 +1,104 @@
+//go:build node || integration
+
+package mirrored
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
+	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/cluster/worker/runner"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// fetchOffset asks for partition 0 as a Kafka consumer does.
+func (s site) fetchOffset(group, topic string) int64 {
+	s.Helper()
+	req := kmsg.NewPtrOffsetFetchRequest()
+	req.Group, req.Topics = group, []kmsg.OffsetFetchRequestTopic{{Topic: topic, Partitions: []int32{0}}}
+	resp, err := req.RequestWith(s.ctx, s.kafka())
+	s.ok(err)
+	s.equal("the error code", resp.ErrorCode, 0)
+	return resp.Topics[0].Partitions[0].Offset
+}
+
+func (s site) commit(group string, p client.TopicPartition, offset record.Offset) {
+	s.Helper()
+	s.ok(s.Client().SetGroupOffsets(s.ctx, group, client.GroupOffset{TopicPartition: p, Offset: offset, LeaderEpoch: record.NoEpoch}))
+}
+
+// Goal: a consumer that does not join its group, and starts before that is copied, is a warning until the group is deleted. One that
+// starts after the copy is none, and neither is a look at all offsets. Method: the groups appear in the other cluster after the records.
+func TestEarlyStartWithoutMembership(t *testing.T) {
+	there, here := sqlSite(t), sqlSite(t)
+	there.ok(there.sql(declareOrders))
+	there.order(1, 2, 3)
+	here.follow(there)
+	orders := client.TopicPartition{Topic: "orders"}
+	awaitCopy := func(group string) {
+		t.Helper()
+		clustertest.Await(t, "the copy of "+group, func() bool {
+			offsets, err := here.Client().GroupOffsets(here.ctx, group)
+			return err == nil && len(offsets) == 1 && offsets[0].Offset == 1
+		})
+	}
+	awaitWarning := func(want string) {
+		t.Helper()
+		clustertest.Eventually(t, func() error {
+			status, err := here.mirrors().Status(here.ctx, operator, "old")
+			if got := fmt.Sprint(status.Problems); err == nil && (!strings.Contains(got, want) || status.Healthy != (want == "")) {
+				err = fmt.Errorf("the problems are %s", got)
+			}
+			return err
+		})
+	}
+	here.equal("the offset before the copy", here.fetchOffset("flink", "orders"), -1)
+	here.ok(errOf(here.Client().GroupOffsets(here.ctx, "orderly")))
+	for _, group := range []string{"orderly", "flink"} {
+		there.commit(group, orders, 1)
+		awaitCopy(group)
+		here.equal("the offset after the copy", here.fetchOffset(group, "orders"), 1)
+		here.commit(group, orders, 3)
+	}
+	awaitWarning("group flink: it was used here before its offsets were copied")
+
+	here.ok(here.Client().DeleteGroup(here.ctx, "flink"))
+	awaitCopy("flink")
+	awaitWarning("")
+}
+
+// Goal: the mirror sees an early start whichever nodes are asked, until the offset or its group is deleted. Method: three nodes.
+func TestEarlyStartOnAnotherNode(t *testing.T) {
+	nodes := clustertest.StartThree(t, cluster.Config{})
+	s, p := on(t, nodes[0]), client.TopicPartition{Topic: "t"}
+	topic := s.create(1)
+	attempt := runner.Attempt{Port: s.port, Task: connect.Task{Connector: "old"}, Progress: s.progress}
+	groups := runner.MirrorCluster(attempt).(mirror.Provider).MirrorTarget().Groups
+	isEarly := func(name string) bool {
+		s.ok(groups.Copy(s.ctx, []mirror.GroupCopy{{Name: name, Offsets: []mirror.OffsetCopy{{Partition: topic.Partition(0), Seen: -1}}}})...)
+		g := groups.Describe(s.ctx, []string{name})[0]
+		s.ok(g.Err)
+		return g.Offsets[0].Early
+	}
+	for _, node := range nodes {
+		on(t, node).topic()
+	}
+	for n := range 9 {
+		name, c := fmt.Sprint("g", n), nodes[n%3].Client()
+		s.ok(errOf(c.GroupOffsets(s.ctx, name, p)))
+		s.equal("early", isEarly(name), true)
+		if n%2 == 0 {
+			s.ok(c.DeleteGroup(s.ctx, name))
+		} else {
+			s.ok(c.DeleteGroupOffsets(s.ctx, name, p))
+		}
+		s.equal("early after the deletion", isEarly(name), false)
+	}
+}
