@@ -308,7 +308,7 @@ func (w *world) recreateUnnoticed() {
 }
 
 // Goal: a recreation that no request has shown stops the topic, for good, and keeps its settings from being copied. Method: an inspection,
-// the time of a routine examination, and a restart after the other cluster has deleted the records that differ.
+// the time of a routine examination, and inspections after each cluster has lost the records that differ.
 func TestRecreatedUnnoticed(t *testing.T) {
 	integration.Slow(t)
 	w := newWorld(t, sitetest.WithoutTopicIDs())
@@ -321,6 +321,8 @@ func TestRecreatedUnnoticed(t *testing.T) {
 	})
 	w.awaitCheckpoint("t", 0, func(c mirror.Checkpoint) bool { return Cause(c.Stop.Cause) == Diverged })
 	w.stop()
+	w.Logs.Remove("t", 0, 0, 1) // as compaction does
+	w.wantObstacles("t", Diverged)
 	sitetest.Must(t, w.Source.DeleteRecords("t", 0, 2))
 	w.wantObstacles("t", Diverged)
 }

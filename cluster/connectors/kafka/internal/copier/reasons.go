@@ -67,7 +67,7 @@ func stopAfter(was mirror.Stop, t mirror.Topic, s *subject) mirror.Stop {
 		return recreatedStop(t)
 	case cause == Diverged && !proven:
 		return was
-	case cause == Diverged && !s.identified && was.Offset < s.shared(): // the copy's end may be that of the new log
+	case cause == Diverged && !s.identified && was.Offset < s.newestAt: // the copy's end may be that of the new log
 		return was
 	case s.diverged:
 		return divergedStop(t, s.local.Number, s.divergedAt, s.here.End)
