@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/mirror"
-	"github.com/millstream-io/millstream/topology/connect"
 )
 
 const (
@@ -28,9 +27,9 @@ const (
 )
 
 // lacksGroups is false for a topic that the refresh has not seen. A promotion has created that one, and copies its groups.
-func lacksGroups(stored map[string]connect.Position, p mirror.Partition) bool {
-	starts, found := storedStarts(stored, p.Topic)
-	return found && int(p.Number) >= starts.Grouped
+func (n startNotes) lacksGroups(p mirror.Partition) bool {
+	starts := n.of(p.Topic)
+	return starts != nil && int(p.Number) >= starts.Grouped
 }
 
 // GroupsCopied releases the records of topics, in the partitions that they had when their groups were read. It follows Remember. The error
@@ -65,9 +64,9 @@ func (c *copier) startGroupCheck(ctx context.Context, now time.Time, parts []*pa
 	c.groupChecks.running = true
 	c.start(ctx, func() result {
 		stored, err := c.env.Target.Offsets.Stored(ctx)
-		copied := make([]bool, len(asked))
+		notes, copied := newStartNotes(stored), make([]bool, len(asked))
 		for i, p := range asked {
-			copied[i] = err == nil && !lacksGroups(stored, p)
+			copied[i] = err == nil && !notes.lacksGroups(p)
 		}
 		return func(now time.Time) {
 			c.groupChecks = rounds{last: now}

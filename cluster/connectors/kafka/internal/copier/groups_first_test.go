@@ -5,7 +5,9 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/sitetest"
 	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/tests/integration"
+	"github.com/millstream-io/millstream/topology/connect"
 )
 
 // awaitHeld waits until partitions have been held for their groups long enough for the status to say so.
@@ -64,4 +66,23 @@ func TestRecordsGoOnWithoutGroups(t *testing.T) {
 	w.awaitWarning("although their groups are not yet")
 	w.refresh(starts)
 	w.awaitNoWarning()
+}
+
+// Goal: a look for the groups decodes a topic's note once, and not for each partition. Method: the allocations for 5,000 partitions.
+func TestGroupsOfALargeTopic(t *testing.T) {
+	const partitions = 5000
+	note := topicStarts{Offsets: make([]record.Offset, partitions), Grouped: 1}.note()
+	lacking := 0
+	allocations := testing.AllocsPerRun(1, func() {
+		notes := newStartNotes(map[string]connect.Position{"start/t": {Note: note}})
+		lacking = 0
+		for n := range record.Partition(partitions) {
+			if notes.lacksGroups(mirror.Partition{Topic: "t", Number: n}) {
+				lacking++
+			}
+		}
+	})
+	if lacking != partitions-1 || allocations >= partitions {
+		t.Errorf("%d partitions lack their groups, after %v allocations", lacking, allocations)
+	}
 }

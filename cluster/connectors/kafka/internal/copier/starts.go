@@ -53,6 +53,28 @@ func storedStarts(stored map[string]connect.Position, topic string) (s topicStar
 	return s, found
 }
 
+// startNotes decodes each topic's note once, since a note has an offset for each partition.
+type startNotes struct {
+	stored  map[string]connect.Position
+	decoded map[string]*topicStarts // nil: the topic has no note
+}
+
+func newStartNotes(stored map[string]connect.Position) startNotes {
+	return startNotes{stored, map[string]*topicStarts{}}
+}
+
+// of returns nil if a topic has no note.
+func (n startNotes) of(topic string) *topicStarts {
+	starts, isDecoded := n.decoded[topic]
+	if !isDecoded {
+		if s, found := storedStarts(n.stored, topic); found {
+			starts = &s
+		}
+		n.decoded[topic] = starts
+	}
+	return starts
+}
+
 func (s topicStarts) note() string {
 	note, _ := json.Marshal(s) // numbers and text cannot fail
 	return string(note)
@@ -76,12 +98,13 @@ func readStartNotes(ctx context.Context, env *site.Env, all []*subject) {
 		return
 	}
 	stored, err := env.Target.Offsets.Stored(ctx)
+	notes := newStartNotes(stored)
 	for _, s := range empty {
-		if s.here.Err, s.ungrouped = err, lacksGroups(stored, s.local); s.begun || s.here.End > 0 {
+		if s.here.Err, s.ungrouped = err, notes.lacksGroups(s.local); s.begun || s.here.End > 0 {
 			continue
 		}
 		s.firstStart = s.there.Start
-		if starts, found := storedStarts(stored, s.local.Topic); found && starts.of(s.local) >= 0 {
+		if starts := notes.of(s.local.Topic); starts != nil && starts.of(s.local) >= 0 {
 			s.firstStart = starts.of(s.local)
 		}
 	}
