@@ -6,9 +6,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
@@ -52,6 +54,24 @@ func (w *world) finds(plan mirror.Plan, subject, text string, blocks bool) {
 	}
 }
 
+// join makes a group of the other cluster one that has had a member.
+func (w *world) join(group, topic string) {
+	w.t.Helper()
+	member := w.NewClient(kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(), kgo.FetchMaxWait(10*time.Millisecond))
+	w.must(member.PollRecords(w.t.Context(), 1).Err())
+	w.must(member.LeaveGroupContext(w.t.Context()))
+}
+
+// Goal: the dry run names the groups whose early start may go unnoticed, and the status does not. Method: one that nobody has joined.
+func TestPlanNamesGroupsWithoutMembership(t *testing.T) {
+	w := newWorld(t, nil)
+	w.create("a", 1)
+	w.commit("flink", "a", 0, "")
+	w.finds(w.plan(nil), "group flink", "may not notice", false)
+	w.refresh()
+	w.healthy()
+}
+
 // Goal: a plain cluster has sizes and counts, and no finding. Method: a trimmed topic with a group, and an empty one.
 func TestPlanOfAPlainCluster(t *testing.T) {
 	w := newWorld(t, withAccess)
@@ -60,6 +80,7 @@ func TestPlanOfAPlainCluster(t *testing.T) {
 	w.Produce("a", 1, "v w x")
 	w.Produce("a", 0, "v w")
 	w.must(w.Source.DeleteRecords("a", 0, 1))
+	w.join("g", "a")
 	w.commit("g", "a", 2, "")
 	w.allow("allow User:a read topic a")
 	plan := w.plan(nil)
@@ -177,7 +198,8 @@ func TestPlanNamesExclusions(t *testing.T) {
 	w.must(Plan(t.Context(), env, &plan))
 	w.finds(plan, "topic _own", "source.topics.exclude is _.*", false)
 	w.finds(plan, "group g2", "groups.exclude is g2", false)
-	w.equal("the findings", len(plan.Findings), "2")
+	w.finds(plan, "group g1", "without joining", false)
+	w.equal("the findings", len(plan.Findings), "3")
 }
 
 // Goal: only what may leave records of a topic uncopied reaches its readers. Method: one issue of each sort.

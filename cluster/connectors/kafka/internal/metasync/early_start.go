@@ -31,6 +31,13 @@ var startedEarly = issue{
 		"if it is meant to begin anew here, " + excludeGroup,
 }
 
+// withoutMembership is for the dry run. The coordinator's memory may be lost, and a request for all offsets looks like that of a tool.
+var withoutMembership = issue{
+	kind: kindGroup, what: "its consumers commit without joining it, as Flink does; one that starts here before its offsets are copied " +
+		"begins by auto.offset.reset, and the mirror may not notice",
+	remedy: "start them here only when `millstream group lag GROUP` shows the copied offsets",
+}
+
 // topicMark is short, since a group may read thousands of topics. A topic that is copied anew has another.
 func topicMark(id record.TopicID) string { return digest(string(id[:]))[:8] }
 

@@ -39,6 +39,7 @@ type committed struct {
 type sourceGroup struct {
 	name    string
 	share   bool
+	simple  bool // it has offsets, and no member has joined it
 	offsets map[partition]committed
 	err     error // some offsets may be missing
 }

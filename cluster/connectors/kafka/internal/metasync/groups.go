@@ -190,6 +190,9 @@ func (g *groupPass) examine(ctx context.Context, groups []sourceGroup) (due []du
 		if c.inStep {
 			g.copied[countedAs(there)]++
 		}
+		if g.dry && c.inStep && there.simple {
+			g.issues.add(withoutMembership, there.name)
+		}
 		if len(c.pending) > 0 {
 			due = append(due, dueGroup{there.name, there.share, c.pending})
 		}

@@ -29,7 +29,8 @@ func listGroups(ctx context.Context, source *kgo.Client) ([]sourceGroup, error) 
 		}
 		first = cmp.Or(first, kerr.ErrorForCode(resp.ErrorCode))
 		for _, g := range resp.Groups {
-			found[g.Group] = sourceGroup{name: g.Group, share: g.ProtocolType == "share" || g.GroupType == "share"}
+			share := g.ProtocolType == "share" || g.GroupType == "share"
+			found[g.Group] = sourceGroup{name: g.Group, share: share, simple: !share && g.ProtocolType == ""}
 		}
 	}
 	return slices.SortedFunc(maps.Values(found), func(a, b sourceGroup) int { return cmp.Compare(a.name, b.name) }), first
