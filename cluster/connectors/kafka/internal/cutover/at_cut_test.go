@@ -56,16 +56,18 @@ func TestRefilledUpToMarkers(t *testing.T) {
 	w.warnsOf("partition 0 differs at offset 11")
 }
 
-// Goal: when the copy no longer has the last record, the ID and the leader epoch decide, and without them a warning says that nothing does.
+// Goal: when the copy no longer has the last record, the ID, the leader epoch and the time decide, or a warning says that nothing does.
 // Method: retention here empties the copy.
 func TestLastRecordIsGoneHere(t *testing.T) {
 	const cannotTell = "cannot be told: its last record there is no longer here (partition 0 at offset 2)"
 	for name, tt := range map[string]struct {
 		options []kfake.Opt
 		elected bool // the record has a later epoch than the mirror has seen
+		newer   bool // it has a later time than the promotion
 		want    string
 	}{
 		"same ID and epoch": {},
+		"later time":        {newer: true, want: cannotTell},
 		"later epoch":       {elected: true, want: cannotTell},
 		"no ID":             {options: []kfake.Opt{sitetest.WithoutTopicIDs()}, want: cannotTell},
 	} {
@@ -73,6 +75,9 @@ func TestLastRecordIsGoneHere(t *testing.T) {
 			w := newWorld(t, tt.options...)
 			topic, _ := w.Logs.Topic("t")
 			checkpoint := mirror.Checkpoint{TopicID: topic.ID.String(), End: 3, EpochEnd: 3}
+			if tt.newer {
+				w.Advance(-time.Minute)
+			}
 			w.promote(mirror.Promote{Force: true})
 			if tt.elected {
 				checkpoint.Epoch = -1

@@ -2,8 +2,8 @@ package reverse
 
 // A log that has lost its end, or was recreated, can grow to the cut again. Both do away with a suffix, so the newest record before
 // the cut decides, however many markers follow it. If the copy no longer has that record, the header of its batch may still be here.
-// If that is gone too, the record is the copied one if the topic has its ID, and the batch has a leader epoch that the mirror has
-// copied (KIP-101).
+// If that is gone too, the record is the copied one if the topic has its ID, the batch has a leader epoch that the mirror has
+// copied (KIP-101), and the record is older than the promotion. A lone broker can lose its end without a new epoch.
 
 import (
 	"bytes"
@@ -56,7 +56,7 @@ func CompareAtCut(ctx context.Context, env *site.Env, t mirror.Topic, n record.P
 		}
 	}
 	l, err := likeness(newest, here, t.Compacted)
-	if err != nil || !l.Unproven || t.Origin.Topic.IsZero() {
+	if err != nil || !l.Unproven || t.Origin.Topic.IsZero() || newest.TimestampMs > t.Promotion.Time.UnixMilli() {
 		return l, err
 	}
 	stored, err := env.Target.Offsets.Stored(ctx)
