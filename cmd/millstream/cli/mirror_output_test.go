@@ -146,16 +146,23 @@ func TestMirrorSettings(t *testing.T) {
 	}
 }
 
-// Goal: --wait with named topics waits for the groups of those that are mirrored, and for no other topic. Method: a table.
+// Goal: --wait with named topics waits for the first look at their groups or originals, and for no other topic's lag. Method: a table, and
+// a mirror whose only topic is promoted.
 func TestMirrorWaitsForGroups(t *testing.T) {
 	topics := []mirror.TopicStatus{
 		{Name: "a", State: mirror.StateFollowing}, {Name: "b", State: mirror.StatePromoted}, {Name: "c", State: mirror.StateCopying},
 	}
-	for name, want := range map[string][2]bool{"a": {true, false}, "b": {true, true}, "c": {}, "absent": {}} {
+	for name, want := range map[string][2]bool{"a": {true, false}, "b": {true, false}, "c": {}, "absent": {}} {
 		for i, pending := range []bool{false, true} {
 			if got := hasCaughtUp(mirror.Status{Topics: topics, GroupsPending: pending}, []string{name}); got != want[i] {
 				t.Errorf("topic %s, groups pending: %t: got %t", name, pending, got)
 			}
+		}
+	}
+	promoted := []mirror.TopicStatus{{Name: "b", State: mirror.StatePromoted, Promoted: time.Unix(1, 0)}}
+	for _, looked := range []bool{false, true} {
+		if got := hasCaughtUp(mirror.Status{Topics: promoted, CaughtUp: looked}, []string{"b"}); got != looked {
+			t.Errorf("looked: %t: got %t", looked, got)
 		}
 	}
 }

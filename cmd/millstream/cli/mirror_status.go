@@ -121,6 +121,8 @@ func (s *shell) mirrorStatus(c *urfave.Context) error {
 		state := string(status.State)
 		if status.GroupsPending {
 			state += ", and has yet to copy the groups"
+		} else if status.State == mirror.StatePromoted {
+			state += ", and has yet to look for records beyond the cut"
 		}
 		return fail(exitPartial, fmt.Sprintf("mirror %q has not caught up within %s", name, c.Duration("wait"))).because("it is %s", state)
 	}
@@ -147,9 +149,12 @@ func hasCaughtUp(status mirror.Status, topics []string) bool {
 	if len(topics) == 0 {
 		return status.CaughtUp
 	}
+	// The first look at the originals of promoted topics ends GroupsPending, or without a mirrored topic is part of CaughtUp.
+	hasMirrored := slices.ContainsFunc(status.Topics, func(t mirror.TopicStatus) bool { return t.Promoted.IsZero() })
+	looked := status.CaughtUp || hasMirrored && !status.GroupsPending
 	named, missing := withOnlyTopics(status, topics)
 	return missing == nil && !slices.ContainsFunc(named.Topics, func(t mirror.TopicStatus) bool {
-		return !t.CaughtUp() || t.State == mirror.StateFollowing && status.GroupsPending
+		return !t.CaughtUp() || t.State == mirror.StateFollowing && status.GroupsPending || t.State == mirror.StatePromoted && !looked
 	})
 }
 
