@@ -131,7 +131,7 @@ func (b *binder) bind(st syntax.Statement) (*step, error) {
 }
 
 func (b *binder) dispatch(st syntax.Statement) error {
-	if b.config.Headless != "" && b.before == nil && defines(st) {
+	if b.config.Headless != "" && b.before == nil && defines(st) && !b.acceptsInexact(st) {
 		return fault.New(fault.PolicyViolation, "this node is headless: its streams, tables and queries are what its file says").
 			WithHint("change the file, and start the node again")
 	}

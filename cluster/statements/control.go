@@ -61,7 +61,7 @@ func (b *binder) control(c *syntax.Control) error {
 		if c.Verb == "RESUME" && !c.All && q.Paused == "" {
 			b.draft.update(b.draft.queries[q.App], func(q *query) {
 				b.engine.dismissFailure(q)
-				q.Trimmed, q.Replayed, q.TableIDs = nil, false, b.engine.tableIDs(q)
+				q.Trimmed, q.Replayed, q.Inexact, q.TableIDs = nil, false, "", b.engine.tableIDs(q)
 			})
 		}
 	}

@@ -42,6 +42,7 @@ type Engine struct {
 	listings chan *capturedListing
 
 	reconciler *reconcile.Reconciler
+	fileWaits  atomic.Bool // statements of the headless file are still to be applied
 
 	staleReports chan *hosted
 	lineages     atomic.Pointer[lineage]

@@ -28,6 +28,7 @@ func (e *Engine) startHeadless(ctx context.Context) error {
 		return err
 	}
 	if waits = errors.Join(waits, err); waits != nil {
+		e.fileWaits.Store(true)
 		e.runs.Go(func() { e.retryFile(all, c.file, waits) })
 	}
 	return nil
@@ -36,7 +37,11 @@ func (e *Engine) startHeadless(ctx context.Context) error {
 // errOtherFile stops a node's retries: two nodes retrying with different files would undo each other's queries for ever.
 var errOtherFile = errors.New("a node has started with another file since")
 
+// fileWaitsWarning has no reason, which could name topics that the reader may not describe.
+const fileWaitsWarning = warningPrefix + "statements of this node's SQL file wait, so queries may be missing; the node's log says why"
+
 func (e *Engine) retryFile(all []syntax.Statement, found string, waits error) {
+	defer e.fileWaits.Store(false)
 	for told, attempt := "", 0; waits != nil; attempt++ {
 		if why := waits.Error(); why != told {
 			told = why

@@ -24,6 +24,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/plan"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 // The values of mirrorResume, besides the name of a group.
@@ -90,8 +91,11 @@ func (e *Engine) needOwnOutput(q *query) error {
 	if t == nil || t.Mirror == nil || t.Mirror.Promotion != nil && t.Mirror.Promotion.TimeMs == q.PromotedMs {
 		return nil
 	}
-	return fmt.Errorf("a copy from mirror %s has replaced topic %s, whose rows the query would repeat; drop the query's result and create it "+
-		"again after the promotion", t.Mirror.Mirror, t.Name)
+	remedy := "drop the query's result and create it again after the promotion"
+	if e.config.Headless != "" {
+		remedy = "start the node once without the query's statement in its file, and then with it"
+	}
+	return fmt.Errorf("a copy from mirror %s has replaced topic %s, whose rows the query would repeat; %s", t.Mirror.Mirror, t.Name, remedy)
 }
 
 // foreignGroups lists the groups that are named like a candidate's application, and belong to no query here.
@@ -149,10 +153,28 @@ func (b *binder) resume(ctx context.Context, n *candidate, copied copies, groups
 		n.ID = id
 	}
 	b.remark("query %s resumes at the offsets of group %s, which a mirror has copied", n.ID, n.App)
+	if from.hasState() {
+		b.remark("it takes over that query's state, which is right only if the statement and the release are the same as there")
+	}
 	if !copied.stoodStill(&n.query, *from) {
-		b.remark(warningPrefix+"query %s may still have been at work in the other cluster, so %s", n.ID, from.risk())
+		n.Inexact = from.risk()
+		b.remark(warningPrefix+"query %s %s: %s", n.ID, resumedAtWork, n.inexactRemedy())
 	}
 	return true, nil
+}
+
+const resumedAtWork = "has resumed one that may still have been at work in another cluster"
+
+// inexactRemedy is for a query with Inexact.
+func (q *query) inexactRemedy() string {
+	return q.Inexact + "; drop the result with its topic and create it again, or accept it as it is with RESUME " + q.ID
+}
+
+// acceptsInexact reports whether a statement is the RESUME of inexactRemedy. A headless node takes it, since no file can say that.
+func (b *binder) acceptsInexact(st syntax.Statement) bool {
+	c, ok := st.(*syntax.Control)
+	return ok && c.Verb == "RESUME" && !c.All &&
+		len(b.draft.live(func(q *query) bool { return q.Inexact != "" && c.Query.Matches(q.ID) && b.seesQuery(q) })) > 0
 }
 
 // needUnwritten rejects a group that an earlier query of this cluster may have overtaken. Records of a running query are no sign of one.
@@ -201,7 +223,7 @@ func (c copies) predecessor(q *query, all []copiedQuery, withState bool) (*copie
 				"only also SET '%s' = 'latest'", mirrorResume, resumeNone, offsetReset)
 	case len(fitting) > 1:
 		return nil, fault.New(fault.PolicyViolation, "%s, and several of its queries fit this one: %s", has, strings.Join(fitting, ", ")).
-			WithHint("they are numbered in the order of their creation; name the right one before the statement, as in SET '%s' = '%s'",
+			WithHint("they are numbered in the order of their creation; name the one that had the same statement, as in SET '%s' = '%s'",
 				mirrorResume, found.app)
 	}
 	for _, topic := range ownTopics(found.graph) {

@@ -121,6 +121,7 @@ func (q *query) follow(old *query) {
 	q.Misfits = old.Misfits
 	q.Trimmed = old.Trimmed
 	q.Replayed = old.Replayed
+	q.Inexact = old.Inexact
 }
 
 // canFollow returns why a candidate cannot continue an existing query, or "". It may change a legacy candidate to the

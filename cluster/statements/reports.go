@@ -43,6 +43,9 @@ func (b *binder) show(s *syntax.Show) error {
 	case "TOPICS":
 		b.later(Topics, b.listTopics)
 	case "QUERIES":
+		if b.engine.fileWaits.Load() {
+			b.remark(fileWaitsWarning)
+		}
 		b.later(Queries, func(ctx context.Context, r *Result) error {
 			r.Queries = slices.Concat(b.queryReports(ctx, b.draft.live(anyQuery), s.Extended), b.sessionReports(ctx))
 			r.Notes = append(r.Notes, b.orphanedNotes(ctx)...)

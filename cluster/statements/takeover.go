@@ -138,6 +138,9 @@ func (e *Engine) withRebuild(q *query, state, why string) (string, string) {
 	for _, p := range l.of.declarationProblems(q.Reads...) {
 		why += "; the declaration of " + p.declaration.called() + " " + p.what
 	}
+	if q.Inexact != "" {
+		why += "; it " + resumedAtWork + " (" + q.inexactRemedy() + ")"
+	}
 	if q.Replayed {
 		why += "; it " + joinedReplay + " (" + q.replayRemedy() + ")"
 	}

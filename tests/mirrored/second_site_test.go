@@ -126,6 +126,14 @@ func (s site) notes(text string) string {
 	return strings.Join(all, "\n")
 }
 
+// shownQueries returns the result of SHOW QUERIES with its notes.
+func (s site) shownQueries() string {
+	s.Helper()
+	results, err := s.SQL().Execute(s.ctx, statements.Request{Text: "SHOW QUERIES"})
+	s.ok(err)
+	return fmt.Sprint(results[0].Queries, results[0].Notes)
+}
+
 func (s site) has(text string, parts ...string) {
 	s.Helper()
 	if slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(text, part) }) {
@@ -159,8 +167,11 @@ func TestQueriesMoveBetweenSites(t *testing.T) {
 	standby.promoteAll(true)
 	standby.rejects(declareOrders+createBig+createTotals, "state of sql-totals-3", "twice", "'mirror.resume' = 'all'")
 	standby.has(standby.notes(resumeAll+declareOrders+createBig+createTotals+view), "CSAS_BIG_2 resumes", "repeated or missing",
-		"group sql-totals-3", "move its consumers to topic counted-")
+		"group sql-totals-3", "takes over that query's state", "move its consumers to topic counted-")
 	standby.order(4)
+	standby.has(standby.query("SELECT total FROM totals"), "[[10]]", "twice", "RESUME CTAS_TOTALS_3")
+	standby.has(standby.shownQueries(), "repeated or missing", "RESUME CSAS_BIG_2")
+	standby.ok(standby.sql("RESUME CSAS_BIG_2; RESUME CTAS_TOTALS_3"))
 	standby.selects("SELECT count(*), sum(n) FROM big", "[[3 9]]")
 	standby.selects("SELECT total FROM totals", "[[10]]")
 	standby.selects("SELECT c FROM counted", "[[4]]")
@@ -222,8 +233,8 @@ func TestQueryWithoutClearPredecessor(t *testing.T) {
 	}
 }
 
-// Goal: a headless node starts although its query cannot run yet, and resumes that after the promotion. Method: the standby restarts with
-// the main site's file while it mirrors.
+// Goal: a headless node starts although its query cannot run yet, says so, and resumes that after the promotion, with a warning that can
+// be ended. Method: the standby restarts with the main site's file while it mirrors.
 func TestHeadlessStandby(t *testing.T) {
 	main, config := sqlSite(t), sqlSiteConfig()
 	main.ok(main.sql(declareOrders + shiftNumbers + createBig))
@@ -233,9 +244,13 @@ func TestHeadlessStandby(t *testing.T) {
 	config.SQL.Headless = declareOrders + createBig
 	node.Restart(config)
 	standby := on(t, node.Member)
+	standby.has(standby.shownQueries(), "SQL file wait")
 	standby.promoteAll(true)
-	clustertest.Await(t, "the query", func() bool { return statements.OutputOf(standby.SQL(), "big") != nil })
+	clustertest.Await(t, "the query", func() bool { return !strings.Contains(standby.shownQueries(), "SQL file wait") })
 	standby.order(4)
+	standby.has(standby.query("SELECT count(*) FROM big"), "repeated or missing", "RESUME CSAS_BIG_2")
+	standby.ok(standby.sql("RESUME CSAS_BIG_2"))
+	standby.rejects("RESUME CSAS_BIG_2", "headless")
 	standby.selects("SELECT count(*), sum(n) FROM big", "[[3 9]]")
 }
 
@@ -282,13 +297,35 @@ func TestKeptQueryLeavesTheCopyAlone(t *testing.T) {
 	main.follow(standby)
 	main.promoteAll(false)
 	clustertest.Eventually(t, func() error {
-		results, err := main.SQL().Execute(main.ctx, statements.Request{Text: "SHOW QUERIES"})
-		if err == nil && !strings.Contains(results[0].Queries[0].Why, "drop the query's result and create it again") {
-			err = fmt.Errorf("the query has not stopped: %+v", results[0].Queries[0])
+		if shown := main.shownQueries(); !strings.Contains(shown, "drop the query's result and create it again") {
+			return fmt.Errorf("the query has not stopped: %s", shown)
 		}
-		return err
+		return nil
 	})
 	main.ok(main.sql("DROP STREAM big;" + createBig))
+	main.order(4)
+	main.selects("SELECT count(*), sum(n) FROM big", "[[3 9]]")
+}
+
+// Goal: a headless node whose query's topic a copy has replaced names a remedy that it can follow. Method: the way back of the runbook,
+// and two restarts.
+func TestKeptHeadlessQuery(t *testing.T) {
+	standby, config := sqlSite(t), sqlSiteConfig()
+	standby.ok(standby.sql(declareOrders + shiftNumbers + createBig))
+	standby.order(2, 3)
+	config.SQL.Headless = declareOrders + createBig
+	node := clustertest.StartRestartable(t, config)
+	main := on(t, node.Member)
+	main.ok(main.Client().DeleteTopic(main.ctx, "orders"), main.Client().DeleteTopic(main.ctx, "big"))
+	main.follow(standby)
+	main.promoteAll(false)
+	clustertest.Await(t, "the remedy", func() bool { return strings.Contains(main.shownQueries(), "once without the query's statement") })
+	for _, file := range []string{declareOrders, declareOrders + createBig} {
+		config.SQL.Headless = file
+		node.Restart(config)
+	}
+	main = on(t, node.Member)
+	clustertest.Await(t, "the query", func() bool { return strings.Contains(main.shownQueries(), "CSAS_BIG_2") })
 	main.order(4)
 	main.selects("SELECT count(*), sum(n) FROM big", "[[3 9]]")
 }
