@@ -12,6 +12,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
+const staysReadOnly = ", and its copy stays read-only"
+
 func copyAnewOrKeep(t mirror.Topic) string {
 	return fmt.Sprintf("Delete the topic here, and the mirror copies it anew; or keep this copy with "+
 		"`millstream mirror promote %s %s --force`", t.Origin.Mirror, t.Name)
@@ -28,7 +30,7 @@ func listedStop(t mirror.Topic, l site.Listing) mirror.Stop {
 			t.Name, t.Origin.Cluster, l.ClusterID, t.Origin.Mirror, copyAnewOrKeep(t))}
 	case there.Missing():
 		return mirror.Stop{Cause: string(Deleted), Reason: fmt.Sprintf(
-			"topic %s has been deleted in the other cluster, and its copy stays read-only. Delete it here too, or make it writable "+
+			"topic %s has been deleted in the other cluster"+staysReadOnly+". Delete it here too, or make it writable "+
 				"with `millstream mirror promote %s %s --force`", t.Name, t.Origin.Mirror, t.Name)}
 	case there.Replaces(t.Origin.Topic), hasShrunk(t, there):
 		return recreatedStop(t)

@@ -1,6 +1,7 @@
 package copier
 
 import (
+	"regexp"
 	"slices"
 	"time"
 
@@ -65,6 +66,11 @@ type Obstacle struct {
 	Partition int
 	Text      string // names the topic, what is wrong, and the remedy
 }
+
+var sentenceEnd = regexp.MustCompile("\\. [A-Z`]|" + staysReadOnly)
+
+// Fact returns Text without its remedy, for a promotion that is forced.
+func (o Obstacle) Fact() string { return sentenceEnd.Split(o.Text, 2)[0] }
 
 // Cause is a kind of Obstacle. Those that stop the copy are stored.
 type Cause string

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/copier"
@@ -42,6 +43,7 @@ func (p *promotion) forced(ctx context.Context) (mirror.Promoted, error) {
 	}
 	if err != nil && !errors.Is(err, metasync.ErrBehind) && len(p.mirrored()) > 0 {
 		p.warnings = append(p.warnings, fmt.Sprintf("topics, settings and groups may be as old as the mirror's last refresh: %v", err))
+		p.warnings = append(p.warnings, p.unselectedCopies(ctx, err)...)
 	}
 	standings, err := p.standings(ctx)
 	if err != nil {
@@ -64,6 +66,15 @@ func (p *promotion) forced(ctx context.Context) (mirror.Promoted, error) {
 	}
 	result.Warnings = append(result.Warnings, p.outdatedWarnings(ctx)...)
 	return result, err
+}
+
+// unselectedCopies names the groups whose offsets are older than the last refresh, unless its failure has named them.
+func (p *promotion) unselectedCopies(ctx context.Context, failure error) []string {
+	ctx, cancel := context.WithTimeout(ctx, ForcedTimeout)
+	defer cancel()
+	return slices.DeleteFunc(metasync.UnselectedCopies(ctx, p.env, p.mirrored()), func(warning string) bool {
+		return strings.Contains(failure.Error(), warning)
+	})
 }
 
 // outdatedWarnings concerns the topics that were promoted before this request.
@@ -118,7 +129,7 @@ func (p *promotion) standings(ctx context.Context) (map[string]copier.Standing, 
 	for _, s := range all {
 		byName[s.Topic.Name] = s
 		for _, o := range s.Obstacles {
-			obstacles = append(obstacles, "promoted although "+o.Text)
+			obstacles = append(obstacles, "promoted although "+o.Fact())
 		}
 		p.noteMissed(s)
 	}

@@ -220,7 +220,7 @@ func TestRequestsOfManyTopics(t *testing.T) {
 	env := w.env()
 	env.Source = w.NewClient(kgo.WithHooks(requestCounter{&requests}))
 	env.Target.Groups = describeHook{&w.groups, func() {
-		if copies.Add(1) == 2 {
+		if copies.Add(1) == 3 { // the first copy of the group reads it twice
 			w.Produce("t", 0, "late")
 			w.catchUp()
 			hasGrown.Store(true)

@@ -54,6 +54,7 @@ func (p *pass) finish(ctx context.Context) error {
 	if err := p.survey(ctx); err != nil {
 		return err
 	}
+	p.checkUnselectedTopics()
 	if err := p.copyTopics(ctx); err != nil || len(p.followed) == 0 {
 		return err
 	}

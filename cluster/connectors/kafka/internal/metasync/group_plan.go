@@ -37,11 +37,13 @@ type committed struct {
 
 // sourceGroup is a group of the other cluster, with its offsets in mirrored topics.
 type sourceGroup struct {
-	name    string
-	share   bool
-	simple  bool // it has offsets, and no member has joined it
-	offsets map[partition]committed
-	err     error // some offsets may be missing
+	name   string
+	share  bool
+	simple bool // it has offsets, and no member has joined it
+	// unlisted means that it is only known by its copied offsets here: it is deleted there, or denied.
+	unlisted bool
+	offsets  map[partition]committed
+	err      error // some offsets may be missing
 }
 
 // pendingOffset is an offset of the other cluster that may be copied.

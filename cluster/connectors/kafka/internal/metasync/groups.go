@@ -69,11 +69,13 @@ var (
 	}
 )
 
-// groupMemory is what one refresh leaves to the next. It only serves warnings, and spares writes.
+// groupMemory is what one refresh leaves to the next. It only serves warnings, and spares requests.
 type groupMemory struct {
 	sightings map[string]sighting
 	// starts has the start offsets that were last given to share groups. One moves on by itself where the log has a gap.
 	starts map[groupPartition]record.Offset
+	// uncopied is true for the groups here that are not examined and have no copied offset, and so cannot get one.
+	uncopied map[string]bool
 }
 
 type groupPartition struct {
@@ -97,7 +99,7 @@ type groupPass struct {
 
 // run returns how many groups the other cluster lists, selected or not.
 func (g *groupPass) run(ctx context.Context) (listed int, err error) {
-	g.after = groupMemory{map[string]sighting{}, map[groupPartition]record.Offset{}}
+	g.after = groupMemory{map[string]sighting{}, map[groupPartition]record.Offset{}, map[string]bool{}}
 	g.unplaced, g.marks, g.followedMarks = map[string]bool{}, map[string]string{}, topicMarks{}
 	for name, t := range g.followed {
 		mark := topicMark(t.ID)
@@ -124,10 +126,18 @@ func (g *groupPass) run(ctx context.Context) (listed int, err error) {
 			remedy: "narrow groups.regex, or use --exclude-groups", blocks: true,
 		})
 		groups = groups[:maxGroups]
+	} else if err == nil && !g.dry {
+		groups = append(groups, g.strays(ctx, groups)...)
 	}
 	for some := range slices.Chunk(groups, groupsInStep) {
-		if due := g.examine(ctx, slices.Clone(some)); len(due) > 0 && !g.dry {
+		due, deleted := g.examine(ctx, slices.Clone(some))
+		if len(due) > 0 && !g.dry {
 			if err := g.copy(ctx, due); err != nil {
+				return listed, err
+			}
+		}
+		if len(deleted) > 0 {
+			if err := g.remove(ctx, deleted); err != nil {
 				return listed, err
 			}
 		}
@@ -162,7 +172,7 @@ type dueGroup struct {
 }
 
 // examine reads groups in both clusters, this one first.
-func (g *groupPass) examine(ctx context.Context, groups []sourceGroup) (due []dueGroup) {
+func (g *groupPass) examine(ctx context.Context, groups []sourceGroup) (due, deleted []dueGroup) {
 	names := make([]string, len(groups))
 	for i := range groups {
 		names[i] = groups[i].name
@@ -172,7 +182,14 @@ func (g *groupPass) examine(ctx context.Context, groups []sourceGroup) (due []du
 	for i, there := range groups {
 		here := local[i]
 		if there.err != nil {
-			g.issues.add(unreadable(kindGroup, "its offsets", "Describe on the group", there.err).blocking(), there.name)
+			i := unreadable(kindGroup, "its offsets", "Describe on the group", there.err).blocking()
+			if there.unlisted && isDenied(there.err) {
+				i.what, i.remedy = i.what+", so those that were copied earlier may be outdated", i.remedy+", or "+deleteCopies
+			}
+			g.issues.add(i, there.name)
+		}
+		if offsets := g.findDeleted(there, here); len(offsets) > 0 {
+			deleted = append(deleted, dueGroup{there.name, here.Share, offsets})
 		}
 		switch {
 		case len(there.offsets) == 0:
@@ -197,7 +214,7 @@ func (g *groupPass) examine(ctx context.Context, groups []sourceGroup) (due []du
 			due = append(due, dueGroup{there.name, there.share, c.pending})
 		}
 	}
-	return due
+	return due, deleted
 }
 
 func countedAs(g sourceGroup) string {

@@ -48,7 +48,9 @@ func TestTopicsFollow(t *testing.T) {
 func TestRun(t *testing.T) {
 	t.Parallel()
 	s := sitetest.New(t)
-	part := New(s.Env(nil))
+	env := s.Env(nil)
+	env.Target.Groups = new(sitetest.Committed)
+	part := New(env)
 	sitetest.Run(t, part)
 	sitetest.Await(t, "it has listed the topics", func() bool { return sitetest.Warns(part, "no topic") })
 	sitetest.Must(t, s.Source.CreateTopic("a", 1, nil))

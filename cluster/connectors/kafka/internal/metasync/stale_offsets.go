@@ -1,0 +1,169 @@
+package metasync
+
+// A copied offset that no longer follows the other cluster looks like one that does, and a consumer that resumes at it repeats records.
+//
+//	in the other cluster                   the copied offset
+//	it is deleted, or has expired          is removed, unless the group is in use here
+//	the mirror may not read the group      stays, and blocks a promotion
+//	the settings do not select the group   stays, and blocks a promotion: it may have been excluded in order to move it
+//
+// A group that has committed in a topic here has moved, and the copies in the topic's other partitions are where it goes on.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
+	"github.com/millstream-io/millstream/cluster/mirror"
+)
+
+const deleteCopies = "delete them with `millstream group delete GROUP`, after you have excluded and deleted its changelogs if it has any"
+
+var (
+	unselectedCopies = issue{
+		kind: kindGroup, what: "the settings no longer select it, so the offsets that were copied earlier may be outdated",
+		remedy: deleteCopies + ". Or select it again before the promotion: `millstream mirror alter NAME --groups RE --exclude-groups RE`",
+		blocks: true,
+	}
+	keptCopies = issue{
+		kind: kindGroup, what: "it is in use here, and also has copied offsets that no longer follow the other cluster",
+		remedy: "check them with `millstream group lag GROUP`", quiet: true,
+	}
+	unselectedCopy = issue{
+		kind: kindTopic, what: "the settings no longer select it, so its settings and its groups' offsets may be outdated",
+		remedy: "select it again before the promotion, or delete it here", blocks: true,
+	}
+)
+
+// unusedCopies returns a group's copied offsets in those of some topics in which it has not committed here.
+func unusedCopies(g mirror.Group, topics map[string]mirror.Topic) []mirror.GroupOffset {
+	used := map[string]bool{}
+	for _, o := range g.Offsets {
+		used[o.Topic] = used[o.Topic] || !o.Copied
+	}
+	return slices.DeleteFunc(slices.Clone(g.Offsets), func(o mirror.GroupOffset) bool {
+		t, ok := topics[o.Topic]
+		return !ok || used[o.Topic] || o.Offset < 0 || int(o.Partition) >= t.Partitions
+	})
+}
+
+// strays reads the groups here that are not among the examined ones, and returns the selected ones that have copied offsets.
+func (g *groupPass) strays(ctx context.Context, examined []sourceGroup) (unlisted []sourceGroup) {
+	names, err := g.env.Target.Groups.List(ctx)
+	if err != nil {
+		g.issues.addGeneral(issue{what: fmt.Sprintf("the groups here cannot be listed (%v)", err), blocks: true, retriable: isRetriable(err)})
+	}
+	isExamined, mirrored := map[string]bool{}, map[string]mirror.Topic{}
+	for _, s := range examined {
+		isExamined[s.name] = true
+	}
+	for _, t := range g.env.Target.Logs.Topics() {
+		if t.Mirrored() {
+			mirrored[t.Name] = t
+		}
+	}
+	names = slices.DeleteFunc(names, func(name string) bool {
+		g.after.uncopied[name] = g.before.uncopied[name] && !isExamined[name]
+		return isExamined[name] || g.after.uncopied[name]
+	})
+	for some := range slices.Chunk(names, groupsInStep) {
+		for _, here := range g.env.Target.Groups.Describe(ctx, some) {
+			switch {
+			case here.Err != nil:
+				what := fmt.Sprintf("whether it has outdated copies of offsets here is unknown (%v)", here.Err)
+				g.issues.add(issue{kind: kindGroup, what: what, quiet: true}, here.Name)
+			case len(unusedCopies(here, g.followed)) == 0:
+				g.after.uncopied[here.Name] = len(unusedCopies(here, mirrored)) == 0
+			case g.env.HasGroup(here.Name):
+				unlisted = append(unlisted, sourceGroup{name: here.Name, share: here.Share, unlisted: true})
+			case here.HasMembers || here.Reserved:
+				g.issues.add(keptCopies, here.Name)
+			default:
+				g.issues.add(unselectedCopies, here.Name)
+			}
+		}
+	}
+	return unlisted
+}
+
+// UnselectedCopies is the part of Finish that needs no other cluster. It warns of the groups that have copied offsets in some mirrored
+// topics, and are no longer selected.
+func UnselectedCopies(ctx context.Context, env *site.Env, topics []mirror.Topic) []string {
+	g := groupPass{pass: newPass(env, nil, nil), after: groupMemory{uncopied: map[string]bool{}}}
+	for _, t := range topics {
+		g.followed[t.Name] = t
+	}
+	g.strays(ctx, nil)
+	return limited(g.lines(func(issue) bool { return true }))
+}
+
+// checkUnselectedTopics is for a promotion. The status shows those topics as stopped.
+func (p *pass) checkUnselectedTopics() {
+	for _, t := range p.env.Target.Logs.Topics() {
+		if t.Mirrored() && !p.env.HasTopic(t.Name) && (len(p.named) == 0 || slices.Contains(p.named, t.Name)) {
+			p.issues.add(unselectedCopy, t.Name)
+		}
+	}
+}
+
+// findDeleted returns the copied offsets that a group no longer has in the other cluster, if they are to be removed.
+func (g *groupPass) findDeleted(there sourceGroup, here mirror.Group) (deleted []pendingOffset) {
+	if there.err != nil || here.Err != nil || g.dry {
+		return nil
+	}
+	hasTopic := map[string]bool{}
+	for p := range there.offsets {
+		hasTopic[p.topic] = true
+	}
+	for _, o := range unusedCopies(here, g.followed) {
+		p := partition{o.Topic, o.Partition}
+		if _, has := there.offsets[p]; !has && (!here.Share || !hasTopic[o.Topic]) { // start offsets are removed by topic
+			deleted = append(deleted, pendingOffset{partition: p, here: committed{offset: o.Offset}})
+		}
+	}
+	if len(deleted) > 0 && here.InUse() {
+		g.issues.add(keptCopies, here.Name)
+		return nil
+	}
+	return deleted
+}
+
+// remove needs the other cluster to have the same logs still. A topic that is deleted there takes its offsets along, and its copy keeps
+// them.
+func (g *groupPass) remove(ctx context.Context, due []dueGroup) error {
+	ranges, err := g.readBounds(ctx, due)
+	if err != nil {
+		return err
+	}
+	var removals []mirror.GroupCopy
+	for _, d := range due {
+		removal := mirror.GroupCopy{Name: d.name, Share: d.share}
+		for _, o := range d.pending {
+			if b, known := ranges[o.partition]; known && b.err == nil && b.there.end >= b.here.end {
+				p := g.followed[o.topic].Partition(int(o.number))
+				removal.Offsets = append(removal.Offsets, mirror.OffsetCopy{Partition: p, Seen: o.here.offset})
+			} else {
+				g.issues.add(changing, o.topic)
+			}
+		}
+		if len(removal.Offsets) > 0 {
+			removals = append(removals, removal)
+		}
+	}
+	for i, err := range g.env.Target.Groups.Remove(ctx, removals) {
+		switch name := removals[i].Name; {
+		case errors.Is(err, mirror.ErrGroupInUse):
+			g.issues.add(keptCopies, name)
+		case err != nil:
+			g.issues.add(issue{
+				kind: kindGroup, what: fmt.Sprintf("it has copied offsets that the other cluster has deleted, and they cannot be removed (%v)", err),
+				remedy: deleteCopies, blocks: true, retriable: isRetriable(err),
+			}, name)
+		default:
+			g.env.Task.Logger.Info("copied offsets are removed, as in the other cluster", "group", name, "partitions", len(removals[i].Offsets))
+		}
+	}
+	return nil
+}

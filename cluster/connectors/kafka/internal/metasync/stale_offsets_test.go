@@ -1,0 +1,92 @@
+package metasync
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
+	"github.com/millstream-io/millstream/cluster/mirror"
+)
+
+// newCopiedWorld has copied the groups g and other at offset 2 of topic a.
+func newCopiedWorld(t *testing.T) *world {
+	w := newGroupWorld(t)
+	w.fill("a", 5, 5)
+	w.commit("g", "a", 2, "")
+	w.commit("other", "a", 2, "")
+	w.refresh()
+	w.has("g", "a/0@2")
+	return w
+}
+
+func (w *world) blocks(env *site.Env, text string) {
+	w.t.Helper()
+	if _, err := Finish(w.t.Context(), env, nil); !strings.Contains(fmt.Sprint(err), text) {
+		w.t.Fatalf("a promotion gets %v, want %q", err, text)
+	}
+}
+
+// Goal: copied offsets that are no longer selected are named, and block a promotion, until the group is used or deleted here. Method: the
+// group is excluded, and then its topic.
+func TestUnselectedCopies(t *testing.T) {
+	w := newCopiedWorld(t)
+	env := w.env()
+	env.HasGroup = func(name string) bool { return name != "g" }
+	w.part = New(env).(*refresher)
+	w.refresh()
+	w.warns("group g", "no longer select", "group delete", "mirror alter old")
+	w.blocks(env, "group g: the settings no longer select it")
+	w.equal("without the other cluster", len(UnselectedCopies(t.Context(), env, w.Logs.Topics())), "1")
+	w.has("g", "a/0@2")
+
+	w.here.set("g", mirror.GroupOffset{Topic: "a", Offset: 3})
+	w.refresh()
+	w.healthy()
+	w.blocks(env, "<nil>")
+
+	env = w.request()
+	env.HasTopic = func(string) bool { return false }
+	w.blocks(env, "topic a: the settings no longer select it")
+}
+
+// Goal: a group that the other cluster hides keeps its copies, which are named and block a promotion. Method: it is not listed, and denied.
+func TestHiddenCopies(t *testing.T) {
+	w := newCopiedWorld(t)
+	_, err := w.Admin.DeleteGroup(t.Context(), "g")
+	w.must(err)
+	w.fail(kmsg.OffsetFetch, kerr.GroupAuthorizationFailed, kfake.Fault{Group: "g"})
+	w.refresh()
+	w.warns("group g", "may be outdated", "Describe on the group", "group delete")
+	w.blocks(w.request(), "group g: the other cluster denies")
+	w.has("g", "a/0@2")
+}
+
+// Goal: copies of deleted offsets are removed, unless the group is in use here or their topic is gone. Method: the group is deleted there.
+func TestDeletedCopies(t *testing.T) {
+	for name, tt := range map[string]struct {
+		prepare func(*world)
+		want    string
+	}{
+		"unused":        {func(*world) {}, ""},
+		"with members":  {func(w *world) { w.here.group("g").HasMembers = true }, "a/0@2"},
+		"committed":     {func(w *world) { w.here.set("g", mirror.GroupOffset{Topic: "b", Offset: 1}) }, "a/0@2 b/0@1!"},
+		"promoted":      {func(w *world) { w.promote("a") }, "a/0@2"},
+		"topic deleted": {func(w *world) { w.must(w.Source.DeleteTopic("a")) }, "a/0@2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newCopiedWorld(t)
+			_, err := w.Admin.DeleteGroup(t.Context(), "g")
+			w.must(err)
+			tt.prepare(w)
+			w.refresh()
+			w.has("g", tt.want)
+			w.has("other", "a/0@2")
+			w.healthy()
+		})
+	}
+}
