@@ -50,6 +50,8 @@ type PromotedTopic struct {
 	Already bool    `json:"already,omitempty"`
 	Forced  bool    `json:"forced,omitempty"`
 	Reverse bool    `json:"reverse,omitempty"`
+	// End has the end offsets here when the way back has ended, if they could be read.
+	End []int64 `json:"end,omitempty"`
 	// LagRecords is the last known lag of a forced promotion, from the time LagKnownMs. It is -1 if none is known.
 	LagRecords int64 `json:"lag_records"`
 	LagKnownMs int64 `json:"lag_known_ms,omitempty"`

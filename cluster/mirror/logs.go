@@ -15,6 +15,9 @@ type Logs interface {
 	Topic(name string) (Topic, bool)
 	// Topics returns the topics that this mirror has created, promoted or not, ascending by name.
 	Topics() []Topic
+	// Unmirrored returns the names of the topics that no mirror has created and that the owner may describe, ascending. It leaves out
+	// those of the cluster itself.
+	Unmirrored() []string
 	// Rejected returns why this cluster would not take a setting, for each such key.
 	Rejected(settings map[string]string) map[string]string
 
@@ -22,6 +25,8 @@ type Logs interface {
 	Create(ctx context.Context, topics []NewTopic) []error
 	// Reshape gives a mirrored topic at least this many partitions, and changes settings; nil removes one. Error: ErrNotMirrored.
 	Reshape(ctx context.Context, t Topic, partitions int, settings map[string]*string) error
+	// Drop deletes a mirrored topic, and returns when Topic no longer finds it. Error: ErrNotMirrored.
+	Drop(ctx context.Context, t Topic) error
 
 	// Ranges returns the offsets of partitions.
 	Ranges(ctx context.Context, parts []Partition) []Range

@@ -104,6 +104,8 @@ func (p *aclCheck) allow(use runner.Use, name string) error {
 		return p.decide(permission{access.AlterConfigs, theCluster})
 	case use == runner.DescribeCluster:
 		return p.decide(permission{access.Describe, theCluster})
+	case use == runner.DescribeTopic:
+		return p.decide(permission{access.Describe, topicNamed(name)})
 	case use == runner.PlanTopic:
 		return p.mayMirrorTopic(name)
 	case use == runner.ReadTopic:

@@ -146,6 +146,7 @@ const (
 	MirrorQuotas
 	DescribeCluster
 	PlanTopic // all that a mirror does with a topic, checked by a dry run
+	DescribeTopic
 )
 
 // StopTime is how long Run takes at most after its context has ended, if the plugin honours its context.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/partition/config"
@@ -48,6 +49,17 @@ func (l mirrorLogs) Topics() (all []mirror.Topic) {
 	}
 	slices.SortFunc(all, func(a, b mirror.Topic) int { return cmp.Compare(a.Name, b.Name) })
 	return all
+}
+
+// Unmirrored implements mirror.Logs.
+func (l mirrorLogs) Unmirrored() (names []string) {
+	for name, t := range l.Port.Table().Topics {
+		if t.Mirror == nil && !t.Internal && name != PositionsTopic(l.name) && l.Allow(DescribeTopic, name) == nil {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // MirrorTopic describes a topic as a mirror sees it.
@@ -191,6 +203,22 @@ func (l mirrorLogs) Reshape(ctx context.Context, t mirror.Topic, partitions int,
 		alterErr = l.alter(ctx, change)
 	}
 	return l.explain(t.Name, t.ID, errors.Join(growErr, alterErr))
+}
+
+// Drop implements mirror.Logs. Like Trim, it follows a deletion in the other cluster, and so needs the permission of a copy.
+func (l mirrorLogs) Drop(ctx context.Context, t mirror.Topic) error {
+	if _, err := l.mirrored(t.Name, t.ID, WriteTopic); err != nil {
+		return err
+	}
+	return requestNoResult(ctx, l.taskEnv, func(deadline time.Time, done func(error)) {
+		l.Port.DeleteTopics(l.who, []broker.TopicRef{{ID: t.ID}}, deadline, func(gone []broker.DeletedTopic) {
+			err := unless(fault.UnknownTopicID, gone[0].Err)
+			if _, known := l.Port.Table().TopicByID(t.ID); known && err == nil {
+				err = fault.New(fault.RequestTimedOut, "this node has not heard that topic %s is deleted", t.Name)
+			}
+			done(err)
+		})
+	})
 }
 
 func (l mirrorLogs) grow(ctx context.Context, t *placement.Topic, partitions int) error {

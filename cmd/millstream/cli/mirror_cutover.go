@@ -108,14 +108,18 @@ func promotionListing(p mirror.Promoted, endsReverse bool, now time.Time) listin
 	const maxShownCuts = 8
 	l := listing{columns: []string{"topic", "result", "end offsets", "note"}, value: p}
 	for _, t := range p.Topics {
-		result, cut := "promoted", strings.Trim(fmt.Sprint(t.Cut[:min(len(t.Cut), maxShownCuts)]), "[]")
+		ends := t.Cut
+		if endsReverse {
+			ends = t.End
+		}
+		result, cut := "promoted", orDash(strings.Trim(fmt.Sprint(ends[:min(len(ends), maxShownCuts)]), "[]"))
 		if endsReverse && !t.Reverse {
 			result = "no longer copied back"
 		} else if t.Already {
 			result = "promoted before"
 		}
-		if len(t.Cut) > maxShownCuts {
-			cut += fmt.Sprintf(" and %d more", len(t.Cut)-maxShownCuts)
+		if len(ends) > maxShownCuts {
+			cut += fmt.Sprintf(" and %d more", len(ends)-maxShownCuts)
 		}
 		var notes []string
 		switch {

@@ -304,11 +304,11 @@ func (p *partition) resume(now time.Time, s *subject) {
 	p.phase, p.advancedAt = fetching, now
 }
 
-// skip continues at the source's start. That is no loss up to where the log started when the mirror first saw it, or if only markers are
-// gone.
+// skip continues at the source's start. That is no loss up to where the log started when the mirror first saw it, if only markers are
+// gone, or if an application has purged what it has processed.
 func (p *partition) skip(now time.Time, firstStart record.Offset) {
 	counted := max(p.End, p.SkippedTo, firstStart) // a crash may have come between the checkpoint and the append
-	if p.SourceStart > counted && !p.open.fill(p.End, p.SourceStart) {
+	if p.SourceStart > counted && !p.open.fill(p.End, p.SourceStart) && !site.IsPurged(p.topic.Topic) {
 		p.Missed, p.MissedMs = p.Missed+int64(p.SourceStart-counted), millis(now)
 	}
 	f := skipFrame(p.End, p.SourceStart)

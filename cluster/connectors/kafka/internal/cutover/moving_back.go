@@ -2,7 +2,9 @@ package cutover
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/reverse"
@@ -43,6 +45,9 @@ func (p *promotion) endReverse(ctx context.Context) (mirror.Promoted, error) {
 			WithHint("stop the clients here, and repeat when `millstream mirror status %s` shows no lag; --force ends it as it is",
 				p.env.Task.Connector)
 	}
+	if len(reversed) > 0 {
+		p.warnings = append(p.warnings, createdHere(p.env)...)
+	}
 	if others := matching(p.topics, func(t mirror.Topic) bool { return !isReversed(t) }); len(others) > 0 {
 		p.warnings = append(p.warnings, "not checked, because their way back has ended before or never began: "+joined(namesOf(others), ", "))
 	}
@@ -55,5 +60,34 @@ func (p *promotion) endReverse(ctx context.Context) (mirror.Promoted, error) {
 		return mirror.Promotion{Reverse: isReversed(now) && !ends}
 	})
 	result.Warnings = slices.Concat(firstOf(missing, maxNamed), p.warnings)
+	p.addEnds(ctx, result.Topics)
 	return result, err
+}
+
+// addEnds leaves out a topic with a partition that cannot be read.
+func (p *promotion) addEnds(ctx context.Context, results []mirror.PromotedTopic) {
+	ctx, cancel := context.WithTimeout(ctx, ForcedTimeout)
+	defer cancel()
+	parts, ends, unknown := partitionsOf(p.topics), map[string][]int64{}, map[string]bool{}
+	for i, r := range p.env.Target.Logs.Ranges(ctx, parts) {
+		name := parts[i].Topic
+		ends[name], unknown[name] = append(ends[name], int64(r.End)), unknown[name] || r.Err != nil
+	}
+	for i, t := range results {
+		if !unknown[t.Name] {
+			results[i].End = ends[t.Name]
+		}
+	}
+}
+
+// createdHere returns at most one warning, of the selected topics that have no way back. The metadata does not say when a topic was
+// created, so it includes those from before the promotion.
+func createdHere(env *site.Env) []string {
+	const maxNames = 100
+	names := slices.DeleteFunc(env.Target.Logs.Unmirrored(), func(name string) bool { return !env.HasTopic(name) || site.IsOfQuery(name) })
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("topics that were created here are not copied back, so the other cluster lacks their records: %s. If their "+
+		"clients move back, copy them first, as with kafka-sink (%s)", strings.Join(firstOf(names, maxNames), ", "), beyondTheCut)}
 }

@@ -141,7 +141,11 @@ func Plan(ctx context.Context, env *site.Env, plan *mirror.Plan) {
 // nobody can ask again. env.Source may be nil. With an error, some may be missing.
 func LastLook(ctx context.Context, env *site.Env) (warnings []string, _ error) {
 	promoted := matching(env.Target.Logs.Topics(), isPromoted)
-	if warnings = reverse.Losses(env, promoted); env.Source == nil {
+	warnings = reverse.Losses(env, promoted)
+	if slices.ContainsFunc(promoted, func(t mirror.Topic) bool { return isReversed(t) || reverse.HasBegun(env, t) }) {
+		warnings = append(warnings, createdHere(env)...)
+	}
+	if env.Source == nil {
 		return warnings, errNoResponse
 	}
 	var unseen []string

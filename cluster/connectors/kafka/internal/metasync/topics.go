@@ -226,8 +226,11 @@ func (p *pass) newTopic(name string, settings map[string]*string) mirror.NewTopi
 	return t
 }
 
-// copyTopics creates and changes the copies. It follows survey.
+// copyTopics creates, changes and deletes the copies. It follows survey.
 func (p *pass) copyTopics(ctx context.Context) error {
+	if err := p.dropQueryTopics(ctx); err != nil {
+		return err
+	}
 	missing, changed := p.shapes(readSettings(ctx, p.env.Source, p.with(create, follow)))
 	var names []string
 	for _, t := range missing {

@@ -10,11 +10,8 @@ package reverse
 // last record before the cut is compared with the other cluster: see at_cut.go.
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
@@ -25,16 +22,6 @@ import (
 // freshCut is shorter than any recovery, or restart of a machine.
 const freshCut = 10 * time.Second
 
-// repartitionSuffixes end the names of the topics from which Kafka Streams deletes what it has processed (KIP-204, KIP-213).
-var repartitionSuffixes = []string{"-repartition", "-subscription-registration-topic", "-subscription-response-topic"}
-
-// isPurged reports whether a topic loses only records that its one reader has committed. The other cluster does not need those, because
-// that reader's offsets go back too.
-func isPurged(t mirror.Topic) bool {
-	hasRetention := t.Settings["retention.ms"] != "-1" || cmp.Or(t.Settings["retention.bytes"], "-1") != "-1"
-	return !hasRetention && slices.ContainsFunc(repartitionSuffixes, func(suffix string) bool { return strings.HasSuffix(t.Name, suffix) })
-}
-
 // readNext returns the read that continues the copy.
 func (p *partition) readNext(maxBytes int) mirror.Read {
 	return mirror.Read{Partition: p.Partition, From: p.Next, Epoch: p.Epoch, MaxBytes: maxBytes}
@@ -43,7 +30,7 @@ func (p *partition) readNext(maxBytes int) mirror.Read {
 // checkHere passes what has been deleted here, and stops the partition if our log is not the one that was read.
 func (p *partition) checkHere(ctx context.Context, env *site.Env, here mirror.Range, there site.Offsets) trouble {
 	if here.Start > p.Next {
-		p.expire(here.Start, isPurged(p.topic))
+		p.expire(here.Start, site.IsPurged(p.topic))
 		p.dirty = true
 	}
 	if readsCheckIt, isEmpty := p.attached && p.Epoch != 0, p.Epoch == 0 && p.Next == here.Start; readsCheckIt || isEmpty {

@@ -1,7 +1,6 @@
 package schemasync
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
@@ -92,12 +91,10 @@ func needing(c connect.Config, what string, some func(connect.Key) bool) []conne
 func checkedTopics(env *site.Env) func(topic string) bool {
 	unchecked, err := new(pattern.Budget).Whole(env.Task.Config[keyUnchecked]) // Validate reports the error
 	return func(topic string) bool {
-		return env.HasTopic(topic) && !queryTopics.MatchString(topic) && (err != nil || !unchecked.MatchString(topic))
+		// The binary rows of a query's internal topics can look like any ID.
+		return env.HasTopic(topic) && !site.IsOfQuery(topic) && (err != nil || !unchecked.MatchString(topic))
 	}
 }
-
-// queryTopics matches the internal topics of Millstream's SQL queries, whose binary rows can look like any ID.
-var queryTopics = regexp.MustCompile(`^sql-[a-z0-9_]*-\d+-.+-(changelog|repartition)$`)
 
 // Owns reports whether this package writes a topic of this cluster, so that it must not be mirrored.
 func Owns(c connect.Config, topic string) bool { return topic == registryTopic && c.Bool(keyEnabled) }

@@ -31,7 +31,7 @@ type Logs struct {
 var _ mirror.Logs = (*Logs)(nil)
 
 // Hook is called before a method of mirror.Logs, such as "Copy", works on a partition. It may block. Its error becomes the result.
-// Create, Reshape and Promote name partition 0.
+// Create, Reshape, Drop and Promote name partition 0.
 type Hook func(ctx context.Context, method string, p mirror.Partition) error
 
 type topic struct {
@@ -122,6 +122,24 @@ func (l *Logs) Topics() (all []mirror.Topic) {
 		}
 	}
 	return all
+}
+
+// Unmirrored implements mirror.Logs.
+func (l *Logs) Unmirrored() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(l.topics)), func(name string) bool { return l.topics[name].Origin.Mirror != "" })
+}
+
+// Drop implements mirror.Logs.
+func (l *Logs) Drop(ctx context.Context, t mirror.Topic) error {
+	return l.call(ctx, "Drop", t.Partition(0), func() error {
+		_, err := l.find(t.Partition(0), true)
+		if err == nil {
+			delete(l.topics, t.Name)
+		}
+		return err
+	})
 }
 
 // Rejected implements mirror.Logs.
