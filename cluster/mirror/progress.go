@@ -10,6 +10,8 @@ type Progress struct {
 	// FirstRefresh means that the task has not been through the other cluster's topics and groups yet, so some may be lacking. That
 	// includes the originals of promoted topics.
 	FirstRefresh bool `json:"first_refresh,omitempty"`
+	// Looked is when the last finished look at the originals of promoted topics began, even if it has failed.
+	Looked time.Time `json:"looked,omitzero"`
 	// Doubts has, by topic, one warning that the records here may be stale or wrong. Only those reach the topic's readers.
 	Doubts map[string]string `json:"doubts,omitempty"`
 }

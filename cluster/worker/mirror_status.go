@@ -123,7 +123,7 @@ func (a requester) mirrorStatuses(ctx context.Context, mirrors []knownMirror) (a
 			a.w.addStored(ctx, m, &in)
 			s = mirrorstatus.Sum(in)
 		}
-		s.Source, s.Owner = m.shown()["bootstrap.servers"], m.owner.Name
+		s.Source, s.Owner, s.Time = m.shown()["bootstrap.servers"], m.owner.Name, in.Now
 		all = append(all, s)
 	}
 	return all

@@ -70,6 +70,7 @@ func Sum(in Input) mirror.Status {
 		if task.Report == nil {
 			continue
 		}
+		s.Looked = cmp.Or(s.Looked, task.Report.Looked)
 		for kind, n := range task.Report.Copied {
 			if s.Copied == nil {
 				s.Copied = map[string]int64{}
@@ -91,7 +92,7 @@ func Sum(in Input) mirror.Status {
 			s.Topics = append(s.Topics, t.TopicStatus)
 		}
 	}
-	unsettled := func(t Task) bool { return t.Failed || t.Report == nil || t.Report.FirstRefresh }
+	unsettled := func(t Task) bool { return t.Failed || t.Trouble != "" || t.Report == nil || t.Report.FirstRefresh }
 	s.CaughtUp = s.CaughtUp && in.Halted == "" && !slices.ContainsFunc(in.Tasks, unsettled)
 	copiesGroups := in.Tasks[:min(1, len(in.Tasks))]
 	s.GroupsPending = slices.ContainsFunc(copiesGroups, unsettled) && slices.ContainsFunc(in.Topics, mirror.Topic.Mirrored)

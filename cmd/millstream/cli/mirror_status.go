@@ -121,7 +121,7 @@ func (s *shell) mirrorStatus(c *urfave.Context) error {
 		state := string(status.State)
 		if status.GroupsPending {
 			state += ", and has yet to copy the groups"
-		} else if status.State == mirror.StatePromoted {
+		} else if status.State == mirror.StatePromoted || status.CaughtUp {
 			state += ", and has yet to look for records beyond the cut"
 		}
 		return fail(exitPartial, fmt.Sprintf("mirror %q has not caught up within %s", name, c.Duration("wait"))).because("it is %s", state)
@@ -132,9 +132,11 @@ func (s *shell) mirrorStatus(c *urfave.Context) error {
 // awaitCaughtUp returns the status when some topics, or all, have caught up, or when --wait has passed.
 func (s *shell) awaitCaughtUp(c *urfave.Context, name string, topics []string) (mirror.Status, bool, error) {
 	policy := backoff.Policy{Min: statusPollInterval, Max: time.Second}
+	var began time.Time // by the node's clock
 	for attempt, until := 0, time.Now().Add(c.Duration("wait")); ; attempt++ {
 		status, err := s.readMirror(c, fmt.Sprintf("the status of mirror %q could not be read", name), name)
-		caughtUp := hasCaughtUp(status, topics)
+		began = cmp.Or(began, status.Time)
+		caughtUp := hasCaughtUp(status, topics) && hasLookedSince(began, status, topics)
 		if err != nil || caughtUp || !time.Now().Before(until) {
 			return status, caughtUp, err
 		}
@@ -155,6 +157,18 @@ func hasCaughtUp(status mirror.Status, topics []string) bool {
 	named, missing := withOnlyTopics(status, topics)
 	return missing == nil && !slices.ContainsFunc(named.Topics, func(t mirror.TopicStatus) bool {
 		return !t.CaughtUp() || t.State == mirror.StateFollowing && status.GroupsPending || t.State == mirror.StatePromoted && !looked
+	})
+}
+
+// hasLookedSince reports whether the originals of the promoted ones of some topics, or of all, have been looked at after a time.
+func hasLookedSince(since time.Time, status mirror.Status, topics []string) bool {
+	if anyPromoted := status.States[mirror.StatePromoted]+status.States[mirror.StateReversed] > 0; anyPromoted && len(topics) == 0 &&
+		!status.Looked.After(since) { // also those that the caller may not describe
+		return false
+	}
+	named, _ := withOnlyTopics(status, topics)
+	return !slices.ContainsFunc(named.Topics, func(t mirror.TopicStatus) bool {
+		return !t.Promoted.IsZero() && (!status.Looked.After(since) || !status.Looked.After(t.Promoted))
 	})
 }
 

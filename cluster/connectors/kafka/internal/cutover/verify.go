@@ -53,8 +53,12 @@ func Verify(ctx context.Context, env *site.Env, names []string) (mirror.Verifica
 	incomparable := func(name, why string) {
 		result.Topics = append(result.Topics, mirror.VerifiedTopic{Name: name, Verdict: mirror.Incomparable, Details: []string{why}})
 	}
+	whyAbsent := "it is not mirrored"
+	if Advice(env) != "" && len(env.Listed) == 0 {
+		whyAbsent += ", and the mirror takes no new topic since all are promoted"
+	}
 	for _, name := range absent {
-		incomparable(name, fmt.Sprintf("it is not mirrored yet: see `millstream mirror status %s`", env.Task.Connector))
+		incomparable(name, fmt.Sprintf("%s: see `millstream mirror status %s`", whyAbsent, env.Task.Connector))
 	}
 	topics = slices.DeleteFunc(topics, func(t mirror.Topic) bool {
 		why := notOriginal(listing, t)

@@ -21,6 +21,10 @@ const (
 	searchBytes = 64 << 10
 	// reversalInterval is shorter than any way back that copies a record.
 	reversalInterval = 250 * time.Millisecond
+	// lookInterval bounds the time between two looks, because `mirror status --wait` waits for the next one.
+	lookInterval = 5 * time.Second
+	// retryInterval follows a look that has not reached the other cluster.
+	retryInterval = time.Second
 	// compareInterval is how long a comparison holds if it has proven nothing, or if no topic ID would show a recreation.
 	compareInterval = time.Minute
 )
@@ -54,13 +58,12 @@ type oldTopic struct {
 type watched struct {
 	topics      map[record.TopicID]oldTopic
 	unreachable error
+	began       time.Time // set by Run
 }
 
 type watch struct {
 	env  *site.Env
 	last atomic.Pointer[watched]
-	// looked is set when the first look has ended. One that has failed is a warning.
-	looked atomic.Bool
 	// returned has the topics that have had a way back. When it has ended, their originals are watched from its end. It belongs to Run.
 	returned  map[record.TopicID]bool
 	leftovers reverse.Leftovers // belongs to Run
@@ -88,14 +91,18 @@ func (w *watch) Run(ctx context.Context) error {
 	w.recall()
 	refresh := w.env.Task.Config.Duration(site.KeyRefresh)
 	for looked := (time.Time{}); ; {
+		now, interval := w.env.Task.Now(), min(refresh, lookInterval)
+		if w.last.Load().unreachable != nil {
+			interval = min(refresh, retryInterval)
+		}
 		topics := matching(w.env.Target.Logs.Topics(), isPromoted)
 		for _, t := range matching(topics, isReversed) {
 			w.returned[t.ID] = true
 		}
-		if w.env.Task.Now().Sub(looked) >= refresh {
+		if now.Sub(looked) >= interval {
 			if next := w.look(ctx, topics, requestTimeout); ctx.Err() == nil {
+				next.began = now
 				w.last.Store(next)
-				w.looked.Store(true)
 			}
 			looked = w.env.Task.Now()
 		}
@@ -115,7 +122,7 @@ func (w *watch) look(ctx context.Context, topics []mirror.Topic, limit time.Dura
 	next, now := &watched{topics: map[record.TopicID]oldTopic{}}, w.env.Task.Now()
 	listing, err := site.ListTopics(ctx, w.env.Source, namesOf(topics))
 	if err != nil {
-		return &watched{last.topics, err}
+		return &watched{topics: last.topics, unreachable: err}
 	}
 	hasEnded := func(t mirror.Topic) bool {
 		return w.returned[t.ID] && !isReversed(t) && !listing.Topics[t.Name].Missing()
@@ -294,10 +301,13 @@ func (o oldTopic) beyond(t mirror.Topic) (total int64, places []string, grew tim
 
 // Report implements site.Part.
 func (w *watch) Report(progress *mirror.Progress) {
-	looked := w.looked.Load() // first, so that last has that look
-	last := w.last.Load()
-	for _, t := range matching(w.env.Target.Logs.Topics(), isPromoted) {
-		progress.FirstRefresh = progress.FirstRefresh || !looked
+	last, promoted := w.last.Load(), matching(w.env.Target.Logs.Topics(), isPromoted)
+	// A look that has failed is a warning. But a way back needs the other cluster, and that warning is outdated when it has caught up.
+	if len(promoted) > 0 && (last.unreachable == nil || !slices.ContainsFunc(promoted, isReversed)) {
+		progress.Looked = last.began
+	}
+	for _, t := range promoted {
+		progress.FirstRefresh = progress.FirstRefresh || last.began.IsZero()
 		row := mirror.TopicProgress{Name: t.Name, Partitions: t.Partitions, State: mirror.StatePromoted, Checked: last.topics[t.ID].checked}
 		if row.BeyondCut, _, _ = last.topics[t.ID].beyond(t); isReversed(t) {
 			row.Partitions = 0
