@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/topology/plan"
@@ -136,7 +137,8 @@ func (e *Engine) runOnce(ctx context.Context, q *query, h *hosted) error {
 	h.running.Store(true)
 	h.forgetReport()
 	defer h.running.Store(false)
-	if err := e.ports.Run(e.watchDeletes(e.fenceable(ctx, q), h), h.plan.Topology); err != nil {
+	labeled := host.WithLabel(ctx, q.identity().label())
+	if err := e.ports.Run(e.watchDeletes(e.fenceable(labeled, q), h), h.plan.Topology); err != nil {
 		return err
 	}
 	return errors.New("its tasks have stopped")

@@ -70,6 +70,9 @@ func (b *binder) insertQuery(i *syntax.Insert) error {
 	if b.before != nil {
 		b.inherit(n, b.formerInsert(n))
 	}
+	if err := b.claimApp(n, false); err != nil {
+		return err
+	}
 	if err := b.enter(n); err != nil {
 		return err
 	}

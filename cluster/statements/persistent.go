@@ -59,6 +59,7 @@ type candidate struct {
 	query
 	program *program
 	env     sql.Env
+	isNew   bool // it continues no query of this cluster; see claimApp
 }
 
 // revise gives a new query its settings, and the newest revision that all nodes compile alike.
@@ -180,7 +181,7 @@ func (b *binder) derive(st syntax.Statement, c *syntax.Create, was *source) erro
 			return err
 		}
 	}
-	if err := cmp.Or(b.need(access.Write, topicNamed(n.Sink.Topic)), b.writable(n.Sink.Topic, n.Sink.Name)); err != nil {
+	if err := b.claimOutput(n, was == nil); err != nil {
 		return err
 	}
 	if err := b.needName(n.made(), c.Name.Pos); err != nil {
@@ -336,16 +337,10 @@ func sameSources(a, b []sql.Source) bool {
 	})
 }
 
-// enter adds a candidate to the draft, if it may run. It compiles the candidate from what will be stored, as every node
-// will, so the permissions and limits are checked on the graph that runs.
+// enter adds a candidate to the draft, if it may run. claimApp comes first. It compiles the candidate from what will be stored,
+// as every node will, so the permissions and limits are checked on the graph that runs.
 func (b *binder) enter(n *candidate) error {
 	b.pinView(n)
-	isNew := !b.draft.gave(n.App)
-	if isNew {
-		if err := b.claimApp(n); err != nil {
-			return err
-		}
-	}
 	p, err := n.compile((&resolver{binder: b}).env(), b.engine.cluster(n.App))
 	if err != nil {
 		return fmt.Errorf("the query cannot be compiled from what would be stored: %v", err)
@@ -373,7 +368,7 @@ func (b *binder) enter(n *candidate) error {
 	if b.ports.OnlyKnownTopics && b.partitions(g.DeadLetter) == 0 {
 		b.step.topics = append(b.step.topics, broker.NewTopic{Name: g.DeadLetter, Partitions: 1, Replicas: -1})
 	}
-	if isNew { // one that continues has kept these facts
+	if n.isNew { // one that continues has kept these facts
 		b.draft.given = max(b.draft.given+1, appNumber(n.App))
 		b.engine.noteCreation(b.sampler.ctx, &n.query)
 		n.TableIDs = b.engine.tableIDs(&n.query)

@@ -44,7 +44,7 @@ var propertyValues = map[string]struct {
 	partialReplace:  {words: []string{"true", "false"}},
 	createWait:      {words: []string{"true", "false"}},
 	onWarning:       {words: []string{"warn", "error"}},
-	mirrorResume:    {words: []string{resumeStateless, resumeAll, resumeNone}},
+	mirrorResume:    {words: []string{resumeAuto, resumeAll, resumeNone}},
 	maxStaleness:    {[]string{unlimited, "0"}, time.Millisecond},
 	maxAhead:        {[]string{unlimited}, time.Millisecond},
 	idleAfter:       {[]string{unlimited}, time.Second},

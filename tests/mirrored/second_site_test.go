@@ -167,7 +167,7 @@ func TestQueriesMoveBetweenSites(t *testing.T) {
 	standby.promoteAll(true)
 	standby.rejects(declareOrders+createBig+createTotals, "state of sql-totals-3", "twice", "'mirror.resume' = 'all'")
 	standby.has(standby.notes(resumeAll+declareOrders+createBig+createTotals+view), "CSAS_BIG_2 resumes", "repeated or missing",
-		"group sql-totals-3", "takes over that query's state", "move its consumers to topic counted-")
+		"group sql-totals-3", "move its consumers to topic counted-")
 	standby.order(4)
 	standby.has(standby.query("SELECT total FROM totals"), "[[10]]", "twice", "RESUME CTAS_TOTALS_3")
 	standby.has(standby.shownQueries(), "repeated or missing", "RESUME CSAS_BIG_2")
@@ -182,7 +182,7 @@ func TestQueriesMoveBetweenSites(t *testing.T) {
 	clustertest.Await(t, "the state of the queries is deleted", func() bool { return len(main.queryGroups()) == 0 })
 	main.follow(standby)
 	main.promoteAll(false)
-	if notes := main.notes(resumeAll + declareOrders + createBig + createTotals); strings.Contains(notes, "warning") {
+	if notes := main.notes(declareOrders + createBig + createTotals); strings.Contains(notes, "warning") {
 		t.Errorf("a planned move warns: %s", notes)
 	}
 	main.order(5)
@@ -204,7 +204,7 @@ func TestNewQueryInheritsNothing(t *testing.T) {
 	standby.equal("the groups", standby.queryGroups(), "[sql-big-1 sql-big-2 sql-other-2 sql-totals-3 sql-totals-4]")
 }
 
-// Goal: a query whose offsets are missing or ambiguous is rejected, and each remedy works. Method: two queries from one stream into big,
+// Goal: a query whose offsets are missing is rejected, and each remedy works. Method: two queries from one stream into big,
 // an aggregation that becomes a filter, and a query whose group is not copied.
 func TestQueryWithoutClearPredecessor(t *testing.T) {
 	const (
@@ -219,9 +219,8 @@ func TestQueryWithoutClearPredecessor(t *testing.T) {
 	standby.promoteAll(false)
 	standby.ok(standby.sql(declareOrders))
 
-	standby.rejects(createBig, "several of its queries fit this one: sql-big-1, sql-big-2")
 	standby.rejects("SET 'mirror.resume' = 'sql-big-9';"+createBig, "group sql-big-9 has no offsets")
-	standby.has(standby.notes("SET 'mirror.resume' = 'sql-big-1';"+createBig+insert), "INSERTQUERY_2 resumes", "group sql-big-2")
+	standby.has(standby.notes(createBig+insert), "INSERTQUERY_2 resumes", "group sql-big-2")
 	standby.rejects(resumeAll+"CREATE STREAM totals AS SELECT n FROM orders;", "may repeat those rows", "group sql-totals-3")
 	standby.rejects(createRest, "may repeat those rows", "'mirror.resume' = 'none'")
 	standby.ok(standby.sql("SET 'mirror.resume' = 'none'; SET 'auto.offset.reset' = 'latest';" + createRest))

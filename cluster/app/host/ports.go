@@ -115,6 +115,7 @@ func (p *taskPorts) locateAt(parts []Partition, committed []Position, done func(
 			for i := range a.Positions {
 				at, is := &a.Positions[i], ids[i]
 				at.Partitions, at.TopicID, at.ClusterID, at.Recreated = p.h.partitions(at.Topic), is.topicID, is.clusterID, is.recreated
+				at.Note = dueForLabel(at.Note, labelOf(p.ctx))
 				if in, _ := p.inputAt(parts[i]); in != nil && is.recreated && !p.begun.Load() {
 					in.forget()
 				}
@@ -224,11 +225,11 @@ func (p *taskPorts) Commit(id task.ID, c task.Commit, done func(task.Committed))
 }
 
 func (p *taskPorts) commitOf(id task.ID, c task.Commit) Commit {
-	commit := Commit{Group: id.App, Generation: int32(c.Epoch)}
+	commit, label := Commit{Group: id.App, Generation: int32(c.Epoch)}, labelOf(p.ctx)
 	for _, o := range c.Offsets {
 		_, known := p.inputAt(Partition{o.Topic, o.Partition})
 		commit.Positions = append(commit.Positions, Position{
-			Partition: Partition{o.Topic, o.Partition}, Offset: o.Next, LeaderEpoch: known.epochOf(o.Next), Note: o.Note,
+			Partition: Partition{o.Topic, o.Partition}, Offset: o.Next, LeaderEpoch: known.epochOf(o.Next), Note: labeled(o.Note, label),
 		})
 	}
 	return commit

@@ -27,6 +27,7 @@ func (h *Host) Run(ctx context.Context, t *topology.Topology) error {
 	v := newView(caller.Local(t.App()), t.Graph())
 	v.self, v.shared, v.job = h.c.Self, h.c.Shared, h.c.Job
 	v.ctx = WithGapWatch(WithTopicIDs(WithConfirm(v.ctx, confirmOf(ctx)), topicIDsOf(ctx)), gapWatchOf(ctx))
+	v.ctx = WithLabel(v.ctx, labelOf(ctx))
 	defer v.revoke()
 	if runs := h.c.Observer.Runs; runs != nil {
 		defer runs(t.App())()

@@ -50,7 +50,7 @@ func TestTruncation(t *testing.T) {
 	} {
 		stored := []Position{{Partition: Partition{Topic: "in"}, Offset: c.committed, LeaderEpoch: c.epoch}}
 		for attempt, err := range []error{c.err, nil} {
-			p := &taskPorts{h: &Host{c: Config{Now: time.Now}}, port: recoveredLog{}}
+			p := &taskPorts{ctx: t.Context(), h: &Host{c: Config{Now: time.Now}}, port: recoveredLog{}}
 			p.noteEpochs(stored)
 			p.checkTruncation(task.Fetch{Topic: "in", From: c.from}, task.Fetched{Err: err}, func(a task.Fetched) {
 				var lost *task.TruncationError

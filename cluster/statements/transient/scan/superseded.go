@@ -75,6 +75,26 @@ func (s *Scanner) FirstRecords(ctx context.Context, topic string, starts []recor
 	return nil
 }
 
+// HadRecords reports whether a partition has records in [from, to), or may have had deleted ones there. A negative from is its start.
+func (s *Scanner) HadRecords(ctx context.Context, topic string, from, to []record.Offset) (bool, error) {
+	s.Owner = noOwner{}
+	if err := s.Locate(ctx, topic); err != nil {
+		return false, err
+	}
+	for p, c := range s.cursors(topic, fetchBytes) {
+		if p >= len(to) || from[p] >= to[p] {
+			continue
+		}
+		deleted := from[p] >= 0 && from[p] < c.from
+		c.from, c.end = max(c.from, from[p]), min(c.end, to[p])
+		found := deleted || c.next(ctx) && c.Offset < to[p]
+		if c.close(); found || c.err != nil {
+			return found, c.err
+		}
+	}
+	return false, nil
+}
+
 // endOfOlder reads while the records are before a version, and returns the offset after the last of those, or 0.
 func (c *cursor) endOfOlder(ctx context.Context, d *source.Decoder, v source.Version) (end record.Offset, _ error) {
 	defer c.close()
