@@ -69,6 +69,14 @@ func (r *runbook) follow(title string, at *nodes, patterns ...string) {
 	check(r.t, lacks(string(typed.output), patterns...))
 }
 
+// followNotes is follow for patterns that may also be in the notes on standard error.
+func (r *runbook) followNotes(title string, at *nodes, patterns ...string) {
+	r.t.Helper()
+	typed := r.next(title, at)()
+	check(r.t, typed.err())
+	check(r.t, lacks(typed.text, patterns...))
+}
+
 // repeat is follow for a section that tells its reader to wait or to repeat.
 func (r *runbook) repeat(title string, at *nodes, patterns ...string) {
 	r.t.Helper()
@@ -124,8 +132,22 @@ func TestRunbookOfMove(t *testing.T) {
 	r.follow("Setting offsets yourself", n)
 }
 
+const siteQueries = `CREATE STREAM sales (shop VARCHAR, n INT) WITH (KAFKA_TOPIC = 'sales', VALUE_FORMAT = 'JSON', PARTITIONS = 1);
+CREATE TABLE totals AS SELECT shop, SUM(n) AS total FROM sales GROUP BY shop;
+CREATE MATERIALIZED VIEW counted AS SELECT count(*) AS c FROM sales;`
+
+// sell adds a sale, after which the results of siteQueries must have count of them.
+func (n *nodes) sell(count int) {
+	n.t.Helper()
+	if said := n.run("sql", "--execute", "INSERT INTO sales (shop, n) VALUES ('a', 1000); FLUSH"); strings.Contains(said, "may lack") {
+		n.t.Errorf("FLUSH doubts promoted topics: %s", said)
+	}
+	shown := n.run("sql", "--execute", "SELECT total, c * 777 FROM totals, counted")
+	check(n.t, lacks(shown, fmt.Sprintf(`\b%d\b.*\b%d\b`, count*1000, count*777)))
+}
+
 // Goal: "A second site" works as printed, and in the end nothing is lost. Method: its commands on two clusters of three nodes. The main
-// site takes records while the standby is down, and is then killed. A group and a producer move with the commands.
+// site takes records while the standby is down, and is then killed. A group, a producer and two queries move with the commands.
 func TestRunbookOfSecondSite(t *testing.T) {
 	t.Parallel()
 	mainNodes, standbyNodes := harness.StartCluster(t), harness.StartCluster(t)
@@ -138,11 +160,17 @@ func TestRunbookOfSecondSite(t *testing.T) {
 		s.awaitSettled(topic)
 		return more
 	}
+	r.write("queries.sql", siteQueries)
+	r.write("drop.sql", harness.Blocks(r.page, "sql")[0])
+	main.run("sql", "--execute", siteQueries)
+	main.sell(1)
 	main.consume("billing", write(main, 1000))
 	r.follow("Set it up", standby, "following")
 	unread := write(main, 198) // with two markers, the partitions end at 1200
 	standby.awaitEqual(main.side, topic)
-	standby.awaitGroup("billing", main.side)
+	for _, group := range []string{"billing", "sql-totals-1", "sql-counted-2"} {
+		standby.awaitGroup(group, main.side)
+	}
 
 	standbyNodes.Stop()
 	lost := slices.DeleteFunc(records(topic, 7), func(r *kgo.Record) bool { return r.Partition != 0 })
@@ -152,6 +180,8 @@ func TestRunbookOfSecondSite(t *testing.T) {
 	}
 	standbyNodes.Found()
 	r.follow("Lose the main site", standby, `orders\s+promoted\s+1200 1200 1200\s+forced`)
+	r.followNotes("SQL queries", standby, "offsets of group sql-totals-1", "sql-counted-2 is not resumed, so nothing writes topic counted:")
+	standby.sell(2)
 	standby.consume("billing", slices.Concat(unread, write(standby, 20)))
 	unread = write(standby, 5)
 
@@ -160,9 +190,14 @@ func TestRunbookOfSecondSite(t *testing.T) {
 	r.follow("2. Save them", main)
 	r.follow("3. Put them", standby)
 	check(t, differ("the recovered records", payloadsOf(standby.print("orders-recovered")), valuesOf(lost)))
+	r.follow("Delete what is not resumed", standby)
+	if left := standby.run("topic", "ls") + standby.run("group", "ls"); strings.Contains(left, "sql-counted-2") {
+		t.Errorf("the view has left something: %s", left)
+	}
 	r.follow("4. Mirror the standby", main, `orders\s+equal`)
 	main.awaitEqual(standby.side, topic, "orders-recovered")
-	r.follow("5. Move back", main, `orders\s+promoted`)
+	r.followNotes("5. Move back", main, `orders\s+promoted`, "offsets of group sql-totals-1", `sql-counted-\d+ is not resumed`)
+	main.sell(3)
 	main.consume("billing", slices.Concat(unread, write(main, 5)))
 	r.follow("6. Restore the standby", standby)
 	standby.awaitEqual(main.side, topic, "orders-recovered")
