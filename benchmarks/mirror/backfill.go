@@ -17,6 +17,7 @@ const mirrorMakerVersion = "4.3.1"
 // The subjects of a backfill.
 const (
 	ours       = "backfill/millstream"
+	limited    = "backfill/millstream in 512 MiB"
 	theirs     = "backfill/mirrormaker"
 	withBroker = "backfill/mirrormaker and broker"
 )
@@ -32,11 +33,15 @@ type copier struct {
 func (b bench) backfill(ctx context.Context) {
 	records := b.mb * megabyte / valueBytes
 	topics := []string{b.newTopic(ctx, "warm-up", records), b.newTopic(ctx, "backfill", records)}
-	starts := []func(bench) copier{bench.startMirror, bench.startMirrorMaker}
+	starts := []func(bench) copier{
+		func(b bench) copier { return b.mirrorOn(b.startNode(), ours) },
+		func(b bench) copier { return b.mirrorOn(b.startNode("env", "GOMEMLIMIT=512MiB"), limited) },
+		bench.startMirrorMaker,
+	}
 	_, err := kafkaserver.Jars("mirrormaker", mirrorMakerVersion)
 	if _, _, workerErr := connectworker.Installed(); errors.Join(err, workerErr) != nil {
 		b.out.Note("left out: %v", errors.Join(err, workerErr))
-		starts = starts[:1]
+		starts = starts[:2]
 	}
 	for _, start := range starts {
 		b.repeat(func(b bench, n int) {
@@ -49,17 +54,21 @@ func (b bench) backfill(ctx context.Context) {
 		})
 	}
 	for _, other := range []string{theirs, withBroker} {
-		b.out.Ratio("mb_per_cpu_s", ours, other, "≥ 3")
-		b.out.Ratio("resident_mb", ours, other, "≤ 0.2")
-		b.out.Ratio("anon_mb", ours, other, "")
+		for _, node := range []string{ours, limited} {
+			b.out.Ratio("mb_per_cpu_s", node, other, "≥ 3")
+			b.out.Ratio("resident_mb", node, other, "≤ 0.2")
+			b.out.Ratio("anon_mb", node, other, "")
+		}
 	}
 }
 
-func (b bench) startMirror() copier {
-	n := b.startNode()
-	return copier{address: n.Kafka, http: n.HTTP, subjects: map[string][]int{ours: {n.Pid()}}, settings: func(topic string) map[string]string {
-		return map[string]string{"connector.class": "mirror", "bootstrap.servers": b.source.Address, "source.topics": topic}
-	}}
+func (b bench) mirrorOn(n node, subject string) copier {
+	return copier{
+		address: n.Kafka, http: n.HTTP, subjects: map[string][]int{subject: {n.Pid()}},
+		settings: func(topic string) map[string]string {
+			return map[string]string{"connector.class": "mirror", "bootstrap.servers": b.source.Address, "source.topics": topic}
+		},
+	}
 }
 
 func (b bench) startMirrorMaker() copier {

@@ -130,10 +130,11 @@ type node struct {
 	bench
 }
 
-func (b bench) startNode() node {
+// startNode runs the node behind the words of a wrapper, if there are any.
+func (b bench) startNode(wrapper ...string) node {
 	data, err := os.MkdirTemp(b.dir, "node-")
 	b.check(err)
-	process, err := harness.Start(harness.NodeCommand(b.binary, data))
+	process, err := harness.Start(slices.Concat(wrapper, harness.NodeCommand(b.binary, data)))
 	b.check(err)
 	b.t.Cleanup(func() {
 		process.Kill()
