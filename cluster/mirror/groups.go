@@ -3,7 +3,6 @@ package mirror
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -18,9 +17,6 @@ type Groups interface {
 	// Copy stores offsets of mirrored topics with the leader epoch -1, and skips those of other topics. It never replaces an offset
 	// that is not GroupOffset.Copied. After an error, some of a group's offsets may be stored. Error: ErrGroupInUse.
 	Copy(ctx context.Context, groups []GroupCopy) []error
-	// Remove deletes the copied offsets of mirrored topics that are still OffsetCopy.Seen. A share group loses all its start offsets in
-	// their topics. Error: ErrGroupInUse, if the group has any offset that is not GroupOffset.Copied.
-	Remove(ctx context.Context, groups []GroupCopy) []error
 }
 
 // ErrGroupInUse means that a group has members, is Reserved, or has offsets of its own where others were to be copied.
@@ -48,11 +44,6 @@ type GroupOffset struct {
 	// Early means that a consumer has asked for this offset while there was none. The Target forgets that when the group is deleted, when
 	// its coordinator moves or restarts, and after a day or two.
 	Early bool
-}
-
-// InUse reports whether a consumer, a tool or a task of the Target has the group.
-func (g Group) InUse() bool {
-	return g.HasMembers || g.Reserved || slices.ContainsFunc(g.Offsets, func(o GroupOffset) bool { return !o.Copied })
 }
 
 // GroupCopy asks for offsets of a group to be stored.

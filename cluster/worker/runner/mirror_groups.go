@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -130,26 +129,10 @@ func (m mirrorGroups) startOffsets(ctx context.Context, name string) ([]mirror.G
 
 // Copy implements mirror.Groups.
 func (m mirrorGroups) Copy(ctx context.Context, groups []mirror.GroupCopy) []error {
-	return m.change(ctx, groups, m.copy)
-}
-
-// Remove implements mirror.Groups.
-func (m mirrorGroups) Remove(ctx context.Context, groups []mirror.GroupCopy) []error {
-	return m.change(ctx, groups, m.remove)
-}
-
-// change calls apply with what each group has now.
-func (m mirrorGroups) change(
-	ctx context.Context, groups []mirror.GroupCopy, apply func(context.Context, mirror.GroupCopy, mirror.Group) error,
-) []error {
 	errs := make([]error, len(groups))
 	_ = each(len(groups), func(i int) error { // each group has an error of its own
-		var now mirror.Group
-		if now, errs[i] = m.current(ctx, groups[i]); errs[i] == nil {
-			errs[i] = apply(ctx, groups[i], now)
-		}
-		switch fault.CodeOf(errs[i]) {
-		case fault.UnknownMember, fault.IllegalGeneration, fault.NonEmptyGroup, fault.GroupSubscribedToTopic:
+		switch errs[i] = m.copy(ctx, groups[i]); fault.CodeOf(errs[i]) {
+		case fault.UnknownMember, fault.IllegalGeneration, fault.NonEmptyGroup:
 			errs[i] = fmt.Errorf("%w: %w", mirror.ErrGroupInUse, errs[i])
 		}
 		return nil
@@ -157,55 +140,18 @@ func (m mirrorGroups) change(
 	return errs
 }
 
-func (m mirrorGroups) current(ctx context.Context, c mirror.GroupCopy) (mirror.Group, error) {
-	now := mirror.Group{Name: c.Name}
+func (m mirrorGroups) copy(ctx context.Context, c mirror.GroupCopy) error {
 	if err := m.checkFree(c.Name); err != nil {
-		return now, err
+		return err
 	}
+	now := mirror.Group{Name: c.Name}
 	var summary group.Summary
 	if c.Share {
 		summary.Kind = group.KindShare
 	}
-	err := m.describe(ctx, &now, &summary)
-	return now, err
-}
-
-// remove relies on the coordinator only to reject a group with members. A commit without membership could fall between current and it.
-func (m mirrorGroups) remove(ctx context.Context, c mirror.GroupCopy, now mirror.Group) error {
-	if now.InUse() {
-		return mirror.ErrGroupInUse
+	if err := m.describe(ctx, &now, &summary); err != nil {
+		return err
 	}
-	stored := make(map[group.TopicPartition]record.Offset, len(now.Offsets))
-	for _, o := range now.Offsets {
-		stored[group.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = o.Offset
-	}
-	var parts []group.TopicPartition
-	topics := map[string]bool{}
-	for _, o := range c.Offsets {
-		p := group.TopicPartition{Topic: o.Topic, Partition: o.Number}
-		if was, exists := stored[p]; exists && was == o.Seen && m.stillMirrors(o.Partition) {
-			parts, topics[o.Topic] = append(parts, p), true
-		}
-	}
-	if len(parts) == 0 {
-		return nil
-	}
-	return requestNoResult(ctx, m.taskEnv, func(deadline time.Time, done func(error)) {
-		ended := func(errs []error, err error) { done(unless(fault.GroupIDNotFound, cmp.Or(err, cmp.Or(errs...)))) }
-		if c.Share {
-			m.Port.DeleteShareOffsets(m.who, c.Name, slices.Sorted(maps.Keys(topics)), deadline, ended)
-		} else {
-			m.Port.DeleteGroupOffsets(m.who, c.Name, parts, deadline, ended)
-		}
-	})
-}
-
-func (m mirrorGroups) stillMirrors(p mirror.Partition) bool {
-	t, ok := mirrorLogs(m).Topic(p.Topic)
-	return ok && t.ID == p.ID && t.Mirrored() && t.Origin.Mirror == m.name
-}
-
-func (m mirrorGroups) copy(ctx context.Context, c mirror.GroupCopy, now mirror.Group) error {
 	offsets, err := m.stillDue(now, c.Offsets)
 	switch {
 	case err != nil || len(offsets) == 0:
@@ -232,8 +178,9 @@ func (m mirrorGroups) stillDue(now mirror.Group, wanted []mirror.OffsetCopy) (du
 	for _, o := range now.Offsets {
 		stored[group.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = o
 	}
+	logs := mirrorLogs(m)
 	for _, o := range wanted {
-		if !m.stillMirrors(o.Partition) {
+		if t, ok := logs.Topic(o.Topic); !ok || t.ID != o.ID || !t.Mirrored() || t.Origin.Mirror != m.name {
 			continue
 		}
 		switch was, exists := stored[group.TopicPartition{Topic: o.Topic, Partition: o.Number}]; {

@@ -130,14 +130,8 @@ func (g *groupPass) run(ctx context.Context) (listed int, err error) {
 		groups = append(groups, g.strays(ctx, groups)...)
 	}
 	for some := range slices.Chunk(groups, groupsInStep) {
-		due, deleted := g.examine(ctx, slices.Clone(some))
-		if len(due) > 0 && !g.dry {
+		if due := g.examine(ctx, slices.Clone(some)); len(due) > 0 && !g.dry {
 			if err := g.copy(ctx, due); err != nil {
-				return listed, err
-			}
-		}
-		if len(deleted) > 0 {
-			if err := g.remove(ctx, deleted); err != nil {
 				return listed, err
 			}
 		}
@@ -172,7 +166,7 @@ type dueGroup struct {
 }
 
 // examine reads groups in both clusters, this one first.
-func (g *groupPass) examine(ctx context.Context, groups []sourceGroup) (due, deleted []dueGroup) {
+func (g *groupPass) examine(ctx context.Context, groups []sourceGroup) (due []dueGroup) {
 	names := make([]string, len(groups))
 	for i := range groups {
 		names[i] = groups[i].name
@@ -188,8 +182,8 @@ func (g *groupPass) examine(ctx context.Context, groups []sourceGroup) (due, del
 			}
 			g.issues.add(i, there.name)
 		}
-		if offsets := g.findDeleted(there, here); len(offsets) > 0 {
-			deleted = append(deleted, dueGroup{there.name, here.Share, offsets})
+		if g.hasDeletedCopies(there, here) {
+			g.issues.add(deletedCopies, there.name)
 		}
 		switch {
 		case len(there.offsets) == 0:
@@ -214,7 +208,7 @@ func (g *groupPass) examine(ctx context.Context, groups []sourceGroup) (due, del
 			due = append(due, dueGroup{there.name, there.share, c.pending})
 		}
 	}
-	return due, deleted
+	return due
 }
 
 func countedAs(g sourceGroup) string {

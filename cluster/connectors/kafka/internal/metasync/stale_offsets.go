@@ -3,7 +3,7 @@ package metasync
 // A copied offset that no longer follows the other cluster looks like one that does, and a consumer that resumes at it repeats records.
 //
 //	in the other cluster                   the copied offset
-//	it is deleted, or has expired          is removed, unless the group is in use here
+//	it is deleted, or has expired          stays, and a promotion names it: without it, a consumer that moves late would skip records
 //	the mirror may not read the group      stays, and blocks a promotion
 //	the settings do not select the group   stays, and blocks a promotion: it may have been excluded in order to move it
 //
@@ -11,7 +11,6 @@ package metasync
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -26,6 +25,10 @@ var (
 		kind: kindGroup, what: "the settings no longer select it, so the offsets that were copied earlier may be outdated",
 		remedy: deleteCopies + ". Or select it again before the promotion: `millstream mirror alter NAME --groups RE --exclude-groups RE`",
 		blocks: true,
+	}
+	deletedCopies = issue{
+		kind: kindGroup, what: "the other cluster has deleted offsets of it, or they have expired, and their last copies stay here",
+		remedy: "if it is meant to begin anew, " + deleteCopies, quiet: true,
 	}
 	keptCopies = issue{
 		kind: kindGroup, what: "it is in use here, and also has copied offsets that no longer follow the other cluster",
@@ -108,62 +111,17 @@ func (p *pass) checkUnselectedTopics() {
 	}
 }
 
-// findDeleted returns the copied offsets that a group no longer has in the other cluster, if they are to be removed.
-func (g *groupPass) findDeleted(there sourceGroup, here mirror.Group) (deleted []pendingOffset) {
+// hasDeletedCopies reports whether a group has unused copies of offsets that it no longer has in the other cluster.
+func (g *groupPass) hasDeletedCopies(there sourceGroup, here mirror.Group) bool {
 	if there.err != nil || here.Err != nil || g.dry {
-		return nil
+		return false
 	}
 	hasTopic := map[string]bool{}
 	for p := range there.offsets {
 		hasTopic[p.topic] = true
 	}
-	for _, o := range unusedCopies(here, g.followed) {
-		p := partition{o.Topic, o.Partition}
-		if _, has := there.offsets[p]; !has && (!here.Share || !hasTopic[o.Topic]) { // start offsets are removed by topic
-			deleted = append(deleted, pendingOffset{partition: p, here: committed{offset: o.Offset}})
-		}
-	}
-	if len(deleted) > 0 && here.InUse() {
-		g.issues.add(keptCopies, here.Name)
-		return nil
-	}
-	return deleted
-}
-
-// remove needs the other cluster to have the same logs still. A topic that is deleted there takes its offsets along, and its copy keeps
-// them.
-func (g *groupPass) remove(ctx context.Context, due []dueGroup) error {
-	ranges, err := g.readBounds(ctx, due)
-	if err != nil {
-		return err
-	}
-	var removals []mirror.GroupCopy
-	for _, d := range due {
-		removal := mirror.GroupCopy{Name: d.name, Share: d.share}
-		for _, o := range d.pending {
-			if b, known := ranges[o.partition]; known && b.err == nil && b.there.end >= b.here.end {
-				p := g.followed[o.topic].Partition(int(o.number))
-				removal.Offsets = append(removal.Offsets, mirror.OffsetCopy{Partition: p, Seen: o.here.offset})
-			} else {
-				g.issues.add(changing, o.topic)
-			}
-		}
-		if len(removal.Offsets) > 0 {
-			removals = append(removals, removal)
-		}
-	}
-	for i, err := range g.env.Target.Groups.Remove(ctx, removals) {
-		switch name := removals[i].Name; {
-		case errors.Is(err, mirror.ErrGroupInUse):
-			g.issues.add(keptCopies, name)
-		case err != nil:
-			g.issues.add(issue{
-				kind: kindGroup, what: fmt.Sprintf("it has copied offsets that the other cluster has deleted, and they cannot be removed (%v)", err),
-				remedy: deleteCopies, blocks: true, retriable: isRetriable(err),
-			}, name)
-		default:
-			g.env.Task.Logger.Info("copied offsets are removed, as in the other cluster", "group", name, "partitions", len(removals[i].Offsets))
-		}
-	}
-	return nil
+	return slices.ContainsFunc(unusedCopies(here, g.followed), func(o mirror.GroupOffset) bool {
+		_, has := there.offsets[partition{o.Topic, o.Partition}]
+		return !has && (!here.Share || !hasTopic[o.Topic]) // start offsets are deleted by topic
+	})
 }

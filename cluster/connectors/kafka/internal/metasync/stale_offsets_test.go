@@ -66,27 +66,16 @@ func TestHiddenCopies(t *testing.T) {
 	w.has("g", "a/0@2")
 }
 
-// Goal: copies of deleted offsets are removed, unless the group is in use here or their topic is gone. Method: the group is deleted there.
+// Goal: copies of deleted offsets stay. A promotion names them, and goes on. Method: the group is deleted there.
 func TestDeletedCopies(t *testing.T) {
-	for name, tt := range map[string]struct {
-		prepare func(*world)
-		want    string
-	}{
-		"unused":        {func(*world) {}, ""},
-		"with members":  {func(w *world) { w.here.group("g").HasMembers = true }, "a/0@2"},
-		"committed":     {func(w *world) { w.here.set("g", mirror.GroupOffset{Topic: "b", Offset: 1}) }, "a/0@2 b/0@1!"},
-		"promoted":      {func(w *world) { w.promote("a") }, "a/0@2"},
-		"topic deleted": {func(w *world) { w.must(w.Source.DeleteTopic("a")) }, "a/0@2"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			w := newCopiedWorld(t)
-			_, err := w.Admin.DeleteGroup(t.Context(), "g")
-			w.must(err)
-			tt.prepare(w)
-			w.refresh()
-			w.has("g", tt.want)
-			w.has("other", "a/0@2")
-			w.healthy()
-		})
+	w := newCopiedWorld(t)
+	_, err := w.Admin.DeleteGroup(t.Context(), "g")
+	w.must(err)
+	w.refresh()
+	w.has("g", "a/0@2")
+	w.healthy()
+	warnings, err := Finish(t.Context(), w.request(), nil)
+	if w.must(err); len(warnings) != 1 || !strings.Contains(warnings[0], "group g: the other cluster has deleted offsets") {
+		t.Fatalf("a promotion warns of %q", warnings)
 	}
 }

@@ -259,16 +259,6 @@ func (c *localCluster) Copy(_ context.Context, groups []mirror.GroupCopy) []erro
 	return errs
 }
 
-func (c *localCluster) Remove(_ context.Context, groups []mirror.GroupCopy) []error {
-	errs := make([]error, len(groups))
-	for i, g := range groups {
-		if errs[i] = c.outcome(g.Name); errs[i] == nil {
-			c.group(g.Name).Offsets = sitetest.Without(c.group(g.Name).Offsets, g)
-		}
-	}
-	return errs
-}
-
 func (c *localCluster) ACLs() ([]access.Rule, error) { return slices.Clone(c.rules), c.denied }
 
 func (c *localCluster) CreateACLs(_ context.Context, rules []access.Rule) []error {

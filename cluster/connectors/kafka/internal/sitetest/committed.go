@@ -74,22 +74,3 @@ func (c *Committed) Copy(_ context.Context, groups []mirror.GroupCopy) []error {
 	}
 	return make([]error, len(groups))
 }
-
-// Remove implements mirror.Groups. It removes any offset.
-func (c *Committed) Remove(_ context.Context, groups []mirror.GroupCopy) []error {
-	c.change(func(all map[string]mirror.Group) {
-		for _, removal := range groups {
-			g := all[removal.Name]
-			g.Offsets = Without(g.Offsets, removal)
-			all[removal.Name] = g
-		}
-	})
-	return make([]error, len(groups))
-}
-
-// Without returns the offsets of the partitions that a removal does not name.
-func Without(offsets []mirror.GroupOffset, removal mirror.GroupCopy) []mirror.GroupOffset {
-	return slices.DeleteFunc(slices.Clone(offsets), func(was mirror.GroupOffset) bool {
-		return slices.ContainsFunc(removal.Offsets, func(o mirror.OffsetCopy) bool { return o.Topic == was.Topic && o.Number == was.Partition })
-	})
-}

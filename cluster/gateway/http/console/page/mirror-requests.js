@@ -9,7 +9,7 @@ import {badge, button, card, check, field, input, link, number, problem, table} 
 /** @import {Child} from './dom.js' */
 /**
  * @typedef {{name: string, verdict: string, records: number, behind: number, expired?: number, details?: string[]}} Verified
- * @typedef {{name: string, cut: number[], already?: boolean, forced?: boolean, reverse?: boolean, lag_records: number,
+ * @typedef {{name: string, cut: number[], end?: number[], already?: boolean, forced?: boolean, reverse?: boolean, lag_records: number,
  *   lag_known_ms?: number}} Promoted
  * @typedef {{verification?: {topics: Verified[]}, promoted?: {topics: Promoted[], warnings?: string[]}}} Result
  * @typedef {{title: string, stop: AbortController, running: boolean, result: Result, error: unknown}} Run
@@ -42,7 +42,7 @@ export class Requests {
     ['Topic', 'name', t => link('topic', t.name)],
     ['Result', null, t => [badge(t.already ? 'promoted before' : 'promoted', 'good'), t.reverse && [' ', badge('reversed', 'info')],
       h('div.faint', lostOf(t))], 'wrap'],
-    ['End offsets', null, t => cut(t.cut.join(', '), 200), 'wrap minor'],
+    ['End offsets', null, t => cut((t.end ?? t.cut).join(', '), 200), 'wrap minor'],
   ], 'No topic was promoted.');
 
   /**
