@@ -19,9 +19,6 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// promotionGapMs is the least time between two promotions that are not forced, since each waits that long for its source to stand still.
-const promotionGapMs = 1000
-
 // copies has the topics that mirrors have created, promoted or not, by name.
 type copies map[string]*placement.Mirror
 
@@ -151,7 +148,7 @@ func (b *binder) mismatch(ctx context.Context, q *query, c copies, one copiedQue
 		switch p := c[topic].Promotion; {
 		case p == nil:
 			return "topic " + topic + " is still mirrored", false, nil
-		case p.Forced != with.Forced || !p.Forced && max(p.TimeMs-with.TimeMs, with.TimeMs-p.TimeMs) >= promotionGapMs:
+		case p.Forced != with.Forced || !p.Forced && p.TimeMs != with.TimeMs:
 			return fmt.Sprintf("topics %s and %s were not promoted together", one.output, topic), false, nil
 		}
 	}

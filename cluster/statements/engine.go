@@ -30,7 +30,6 @@ type Engine struct {
 	ports    Ports
 	formats  format.Formats
 	outputs  atomic.Pointer[outputs]
-	mirrors  atomic.Pointer[mirrorNames]
 	doubts   atomic.Pointer[doubtCache]
 	sessions *transient.Sessions
 	indexes  *scan.Indexes

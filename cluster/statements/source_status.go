@@ -124,7 +124,7 @@ func (e *Engine) otherStates(ctx context.Context, topics ...string) map[string][
 	if e.ports.Capture == nil {
 		return nil
 	}
-	return e.withoutFormerCopies(e.ports.Capture.Others(ctx, topics...))
+	return e.ports.Capture.Others(ctx, topics...)
 }
 
 func (e *Engine) connectorProblems(ctx context.Context, topics []string) (all []problem) {

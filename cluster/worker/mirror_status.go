@@ -206,7 +206,8 @@ func mirrorTask(s report.TaskState, on nodeTaskState) (task mirrorstatus.Task) {
 	return task
 }
 
-// narrowToTopics gives the readers of a mirror's topics only the warnings about those. A promoted topic no longer depends on the tasks.
+// narrowToTopics gives the readers of a mirror's topics only the warnings about those. A promoted topic no longer depends on the tasks,
+// nor does one that has taken the name of a copy.
 func narrowToTopics(tables []capturestate.Table, metadata *placement.Table, d *defined, heard map[record.MemberID]told) {
 	warnings := map[string]string{}
 	for n := range d.Tasks {
@@ -216,7 +217,7 @@ func narrowToTopics(tables []capturestate.Table, metadata *placement.Table, d *d
 	}
 	for i := range tables {
 		t := &tables[i]
-		if here := metadata.Topics[t.Topic]; here != nil && here.Mirror != nil && here.Mirror.Promotion != nil {
+		if here := metadata.Topics[t.Topic]; here != nil && !here.Mirrored() {
 			*t = capturestate.Table{Connector: t.Connector, Topic: t.Topic, State: capturestate.Running, Stream: t.Stream}
 		}
 		if warning := warnings[t.Topic]; warning != "" {

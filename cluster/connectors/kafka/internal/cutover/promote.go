@@ -291,11 +291,12 @@ func (p *promotion) finish(ctx context.Context, cut func(mirror.Topic) []record.
 	}
 	var remarks []string
 	var result mirror.Promoted
+	now := p.env.Task.Now() // one for all, so that a query can tell which topics were promoted together
 	wanted := func(t mirror.Topic) mirror.Promotion {
 		if t.Promotion != nil {
 			return mirror.Promotion{Reverse: t.Promotion.Reverse || p.Reverse}
 		}
-		return mirror.Promotion{Time: p.env.Task.Now(), Cut: cut(t), Forced: p.Force, Reverse: p.Reverse}
+		return mirror.Promotion{Time: now, Cut: cut(t), Forced: p.Force, Reverse: p.Reverse}
 	}
 	site.Both(func() { remarks = p.remarks(ctx, last) }, func() { result, err = p.promoteAll(ctx, wanted) })
 	if endedTogether := err == nil && !last && p.mirroredElsewhere() == 0; endedTogether { // with another request
