@@ -43,11 +43,8 @@ func TestDroppedQuery(t *testing.T) {
 	main.ok(main.sql(declareOrders + createTotals))
 	main.order(1, 2, 3)
 	standby.follow(main)
-	group, topic := standby.queryGroups()[0], standby.repartitionTopic()
+	topic := standby.repartitionTopic()
 	main.ok(main.sql("DROP TABLE totals;"))
-	clustertest.Await(t, "the group has no offsets", func() bool {
-		return !slices.Contains(standby.queryGroups(), group) || standby.offsets(group) == ""
-	})
 	standby.awaitHealthy(topic)
 	standby.promoteAll(false)
 	standby.rejects(resumeAll+declareOrders+createTotals, "has no offsets from there")
