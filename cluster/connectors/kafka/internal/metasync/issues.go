@@ -55,12 +55,6 @@ func (is issues) addShown(i issue, name string) {
 	is[i][name] = true
 }
 
-func (is issues) remove(i issue, name string) {
-	if delete(is[i], shown(name)); len(is[i]) == 0 {
-		delete(is, i)
-	}
-}
-
 func (is issues) addGeneral(i issue) { is.addShown(i, "") }
 
 // shown quotes a name unless it is a plain word, and shortens it.

@@ -9,10 +9,13 @@ import (
 	"github.com/millstream-io/millstream/cluster/mirror"
 )
 
-var queryTopics = regexp.MustCompile(`^sql-[a-z0-9_]*-\d+-.+-(changelog|repartition)$`)
+var queryTopics = regexp.MustCompile(`^(sql-[a-z0-9_]*-\d+)-.+-(changelog|repartition)$`)
 
 // IsOfQuery reports whether a topic is named like an internal topic of one of Millstream's SQL queries.
 func IsOfQuery(topic string) bool { return queryTopics.MatchString(topic) }
+
+// QueryGroup returns the group of the query that a topic with IsOfQuery is named after.
+func QueryGroup(topic string) string { return queryTopics.ReplaceAllString(topic, "$1") }
 
 // repartitionSuffixes end the names of the topics from which Kafka Streams (KIP-204, KIP-213) and Millstream's applications delete what
 // they have processed.
