@@ -7,7 +7,8 @@ package metasync
 //	the mirror may not read the group      stays, and blocks a promotion
 //	the settings do not select the group   stays, and blocks a promotion: it may have been excluded in order to move it
 //
-// A group that has committed in a topic here has moved, and the copies in the topic's other partitions are where it goes on.
+// A group that has committed in a topic here has moved, and the copies in the topic's other partitions are where it goes on. A promotion
+// still names it, because a tool or a trial run may have made that commit.
 
 import (
 	"context"
@@ -79,6 +80,9 @@ func (g *groupPass) strays(ctx context.Context, examined []sourceGroup) (unliste
 				g.issues.add(issue{kind: kindGroup, what: what, quiet: true}, here.Name)
 			case len(unusedCopies(here, g.followed)) == 0:
 				g.after.uncopied[here.Name] = len(unusedCopies(here, mirrored)) == 0
+				if !g.env.HasGroup(here.Name) && slices.ContainsFunc(here.Offsets, g.isFollowedCopy) {
+					g.issues.add(keptCopies, here.Name)
+				}
 			case g.env.HasGroup(here.Name):
 				unlisted = append(unlisted, sourceGroup{name: here.Name, share: here.Share, unlisted: true})
 			case here.HasMembers || here.Reserved:
@@ -89,6 +93,11 @@ func (g *groupPass) strays(ctx context.Context, examined []sourceGroup) (unliste
 		}
 	}
 	return unlisted
+}
+
+func (g *groupPass) isFollowedCopy(o mirror.GroupOffset) bool {
+	_, followed := g.followed[o.Topic]
+	return followed && o.Copied && o.Offset >= 0
 }
 
 // UnselectedCopies is the part of Finish that needs no other cluster. It warns of the groups that have copied offsets in some mirrored

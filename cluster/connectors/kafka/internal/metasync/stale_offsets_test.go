@@ -54,6 +54,21 @@ func TestUnselectedCopies(t *testing.T) {
 	w.blocks(env, "topic a: the settings no longer select it")
 }
 
+// Goal: a promotion names an excluded group that has moved in only some partitions of a topic. Method: it commits in the second of two.
+func TestPartlyMovedGroup(t *testing.T) {
+	w := newWorld(t, nil)
+	w.create("a", 2)
+	w.commit("g", "a", 0, "")
+	w.refresh()
+	w.here.set("g", mirror.GroupOffset{Topic: "a", Partition: 1})
+	env := w.request()
+	env.HasGroup = func(name string) bool { return name != "g" }
+	warnings, err := Finish(t.Context(), env, nil)
+	if w.must(err); len(warnings) != 1 || !strings.Contains(warnings[0], "group g: it is in use here, and also has copied offsets") {
+		t.Fatalf("a promotion warns of %q", warnings)
+	}
+}
+
 // Goal: a group that the other cluster hides keeps its copies, which are named and block a promotion. Method: it is not listed, and denied.
 func TestHiddenCopies(t *testing.T) {
 	w := newCopiedWorld(t)
