@@ -118,7 +118,7 @@ type query struct {
 	TruncatedMs int64 `json:"truncated_ms,omitempty"` // the last truncation of an input that needs no rebuild; see superseded.go
 
 	PromotedMs int64 `json:"promoted_ms,omitempty"` // identifies the promoted copy that it was created into; see mirrored_queries.go
-	// Inexact says how its result may be wrong, if it has resumed a query that was still at work in another cluster. RESUME clears it.
+	// Inexact says how its result may be wrong, if it has resumed a query of another cluster that may not fit it. RESUME clears it.
 	Inexact string `json:"inexact,omitempty"`
 
 	// Trimmed lists the topics of a view's tables that have lost records before it read them; see trimmed_tables.go.

@@ -151,16 +151,13 @@ func (b *binder) resume(ctx context.Context, n *candidate, copied copies, groups
 		n.ID = id
 	}
 	b.remark("query %s resumes at the offsets of group %s, which a mirror has copied", n.ID, n.App)
-	if from.hasState() && from.id == (identity{}) {
-		b.remark("it takes over that query's state, which is right only if the statement and the release are the same as there")
-	}
 	if n.Inexact != "" {
-		b.remark(warningPrefix+"query %s %s: %s", n.ID, resumedAtWork, n.inexactRemedy())
+		b.remark(warningPrefix+"query %s %s: %s", n.ID, resumedInexactly, n.inexactRemedy())
 	}
 	return true, nil
 }
 
-// judge sets Inexact if a group's offsets may not fit its state and its rows, and rejects that unless the user has accepted it.
+// judge sets Inexact if a group's offsets, state and rows may not fit each other or the query. It rejects that unless the user accepts it.
 func (b *binder) judge(ctx context.Context, n *candidate, copied copies, from copiedQuery, named bool) error {
 	sign, forced, err := b.mismatch(ctx, &n.query, copied, from)
 	if err != nil {
@@ -168,6 +165,10 @@ func (b *binder) judge(ctx context.Context, n *candidate, copied copies, from co
 	}
 	if sign != "" || forced {
 		n.Inexact = from.risk()
+	}
+	if from.hasState() && from.id == (identity{}) {
+		const unchecked = "the state that it has taken over is right only if the statement and the release are the same as there"
+		n.Inexact = strings.TrimPrefix(n.Inexact+"; "+unchecked, "; ")
 	}
 	const anew = "to compute all rows anew, delete topic %s; to accept that, first %s"
 	switch {
@@ -183,7 +184,7 @@ func (b *binder) judge(ctx context.Context, n *candidate, copied copies, from co
 	return b.needUnwritten(from, copied[from.output].Promotion.Cut)
 }
 
-const resumedAtWork = "has resumed one that may still have been at work in another cluster"
+const resumedInexactly = "may be inexact, since it has resumed one of another cluster"
 
 // inexactRemedy is for a query with Inexact.
 func (q *query) inexactRemedy() string {

@@ -139,7 +139,7 @@ func (e *Engine) withRebuild(q *query, state, why string) (string, string) {
 		why += "; the declaration of " + p.declaration.called() + " " + p.what
 	}
 	if q.Inexact != "" {
-		why += "; it " + resumedAtWork + " (" + q.inexactRemedy() + ")"
+		why += "; it " + resumedInexactly + " (" + q.inexactRemedy() + ")"
 	}
 	if q.Replayed {
 		why += "; it " + joinedReplay + " (" + q.replayRemedy() + ")"

@@ -198,7 +198,7 @@ func (e *Engine) queryProblem(q *query, h *hosted, r app.Report) problem {
 	case e.keysUnchecked(q, h):
 		p.what = "may use an older row, since the check for keys in two partitions is behind; FLUSH waits for that check, or gives its error"
 	case q.Inexact != "":
-		p.what, p.detail = resumedAtWork, q.inexactRemedy()
+		p.what, p.detail = resumedInexactly, q.inexactRemedy()
 	case q.Replayed:
 		p.what, p.detail = joinedReplay, q.replayRemedy()
 	case q.Caveat != "":

@@ -131,6 +131,21 @@ func TestGroupWithoutIdentity(t *testing.T) {
 	standby.has(standby.query("SELECT total FROM totals"), "[[20]]")
 }
 
+// Goal: state that is taken over on trust is a warning until RESUME. Method: a group loses its identity after an exact promotion.
+func TestUncheckedStateWarns(t *testing.T) {
+	main, standby := sqlSite(t), sqlSite(t)
+	main.ok(main.sql(declareOrders + createTotals))
+	main.order(1, 2)
+	standby.follow(main)
+	standby.promoteAll(false)
+	standby.dropIdentity("sql-totals-1")
+	standby.ok(standby.sql("SET 'mirror.resume' = 'sql-totals-1';" + declareOrders + createTotals))
+	standby.order(3)
+	standby.has(standby.query("SELECT total FROM totals"), "right only if the statement", "RESUME CTAS_TOTALS_1")
+	standby.ok(standby.sql("RESUME CTAS_TOTALS_1"))
+	standby.selects("SELECT total FROM totals", "[[6]]")
+}
+
 // Goal: offsets that are older than the copied state are not resumed unasked, and the remedy works. Method: the mirror leaves the
 // group out, and the standby has its offsets from before the last record.
 func TestStaleCopiedOffsets(t *testing.T) {
