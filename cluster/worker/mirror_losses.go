@@ -90,11 +90,12 @@ func (a requester) lastWarnings(ctx context.Context, name string) (warnings []st
 	// The watch says that its warnings end with the removal. A complete look has found them again if they still hold.
 	endsNow, looked := "`millstream mirror rm "+name+"`", hasPromoted && err == nil
 	for _, p := range mirrorstatus.Sum(in).Problems {
+		isRechecked := looked && strings.Contains(p.What, endsNow)
 		switch {
 		case p.Kind == mirror.ProblemBeyondCut:
 			warnings = append(warnings, p.What+", and is no longer watched: "+p.Remedy)
 		case p.Kind == mirror.ProblemStopped, p.Kind == mirror.ProblemWaiting && hasPromoted,
-			p.Kind == mirror.ProblemWarning && !(looked && strings.Contains(p.What, endsNow)):
+			p.Kind == mirror.ProblemWarning && !isRechecked:
 			if !slices.Contains(warnings, p.What) {
 				warnings = append(warnings, p.What)
 			}
