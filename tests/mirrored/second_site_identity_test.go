@@ -34,7 +34,7 @@ func replacedTotals(t *testing.T) (main, standby site) {
 	main.ok(main.sql(doubleTotals))
 	main.awaitGroups("sql-totals-2")
 	main.order(3)
-	clustertest.Await(t, "the new group", func() bool { return standby.offsets("sql-totals-2") == "3 " })
+	standby.awaitCopyOf(main)
 	standby.promoteAll(true)
 	standby.ok(standby.sql(declareOrders))
 	return main, standby

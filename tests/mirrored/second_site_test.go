@@ -87,6 +87,41 @@ func (s site) follow(other site, settings ...string) {
 	})
 }
 
+// awaitCopyOf waits for the ends of all topics and for all offsets of the queries, so that a forced promotion is exact.
+func (s site) awaitCopyOf(other site) {
+	s.Helper()
+	var topics []string
+	for name := range other.port.Table().Topics {
+		if !strings.HasPrefix(name, "_") && !strings.HasPrefix(name, "connect-") {
+			topics = append(topics, name)
+		}
+	}
+	clustertest.Eventually(s, func() error {
+		groups := other.queryGroups()
+		if here, there := s.positions(topics, groups), other.positions(topics, groups); !slices.Equal(here, there) {
+			return fmt.Errorf("here is %q, and there %q", here, there)
+		}
+		return nil
+	})
+}
+
+// positions lists the ends of topics and the offsets of groups. It leaves out what cannot be read.
+func (s site) positions(topics, groups []string) (lines []string) {
+	for _, topic := range topics {
+		ends, _ := s.Client().Offsets(s.ctx, client.OffsetQuery{Topic: topic, TimestampMs: client.TimestampLatest})
+		for n, end := range ends {
+			lines = append(lines, fmt.Sprint(topic, " ", n, end.Offset))
+		}
+	}
+	for _, group := range groups {
+		offsets, _ := s.Client().GroupOffsets(s.ctx, group)
+		for _, o := range offsets {
+			lines = append(lines, fmt.Sprint(group, " ", o.Topic, " ", o.Partition, o.Offset))
+		}
+	}
+	return slices.Sorted(slices.Values(lines))
+}
+
 func (s site) queryGroups() (names []string) {
 	groups, err := s.Client().Groups(s.ctx)
 	s.ok(err)
@@ -164,6 +199,7 @@ func TestQueriesMoveBetweenSites(t *testing.T) {
 	standby.follow(main)
 	standby.rejects(declareOrders+createBig, "read-only while it is mirrored", "millstream mirror promote old")
 
+	standby.awaitCopyOf(main)
 	standby.promoteAll(true)
 	standby.rejects(declareOrders+createBig+createTotals, "state of sql-totals-3", "twice", "'mirror.resume' = 'all'")
 	standby.has(standby.notes(resumeAll+declareOrders+createBig+createTotals+view), "CSAS_BIG_2 resumes", "repeated or missing",
@@ -292,6 +328,7 @@ func TestKeptQueryLeavesTheCopyAlone(t *testing.T) {
 	main.ok(main.sql(declareOrders + createBig))
 	standby.ok(standby.sql(declareOrders + shiftNumbers + createBig))
 	standby.order(2, 3)
+	main.order(1) // a query that is still starting would create its topic again
 	main.ok(main.Client().DeleteTopic(main.ctx, "orders"), main.Client().DeleteTopic(main.ctx, "big"))
 	main.follow(standby)
 	main.promoteAll(false)
@@ -315,6 +352,7 @@ func TestKeptHeadlessQuery(t *testing.T) {
 	config.SQL.Headless = declareOrders + createBig
 	node := clustertest.StartRestartable(t, config)
 	main := on(t, node.Member)
+	main.order(1) // a query that is still starting would create its topic again
 	main.ok(main.Client().DeleteTopic(main.ctx, "orders"), main.Client().DeleteTopic(main.ctx, "big"))
 	main.follow(standby)
 	main.promoteAll(false)
