@@ -35,7 +35,7 @@ func (s site) commit(group string, p client.TopicPartition, offset record.Offset
 }
 
 // Goal: a consumer that does not join its group, and starts before that is copied, is a warning until the group is deleted. One that
-// starts after the copy is none, and neither is a look at all offsets. Method: the groups appear in the other cluster after the records.
+// asks for all offsets looks like a tool, and gets a milder one. Method: the groups appear in the other cluster after the records.
 func TestEarlyStartWithoutMembership(t *testing.T) {
 	there, here := sqlSite(t), sqlSite(t)
 	there.ok(there.sql(declareOrders))
@@ -60,17 +60,20 @@ func TestEarlyStartWithoutMembership(t *testing.T) {
 		})
 	}
 	here.equal("the offset before the copy", here.fetchOffset("flink", "orders"), -1)
-	here.ok(errOf(here.Client().GroupOffsets(here.ctx, "orderly")))
-	for _, group := range []string{"orderly", "flink"} {
+	here.ok(errOf(here.Client().GroupOffsets(here.ctx, "other")))
+	for _, group := range []string{"other", "flink"} {
 		there.commit(group, orders, 1)
 		awaitCopy(group)
 		here.equal("the offset after the copy", here.fetchOffset(group, "orders"), 1)
 		here.commit(group, orders, 3)
 	}
 	awaitWarning("group flink: it was used here before its offsets were copied")
+	awaitWarning("group other: its consumers commit without joining it")
 
-	here.ok(here.Client().DeleteGroup(here.ctx, "flink"))
-	awaitCopy("flink")
+	for _, group := range []string{"other", "flink"} {
+		here.ok(here.Client().DeleteGroup(here.ctx, group))
+		awaitCopy(group)
+	}
 	awaitWarning("")
 }
 

@@ -9,7 +9,8 @@ package copier
 //	new in the other cluster, as after a pause            at 0
 //
 // A partition that is added later started at 0 too. A topic that the mirror's user is allowed to see only later looks like a new one. One
-// case can be told: the user was denied everything a moment ago, and a new topic would not have lost records so soon.
+// case can be told: the user was denied everything a moment ago, and a new topic would hardly have lost records so soon. Since it
+// may have, a warning names it.
 
 import (
 	"context"
@@ -35,6 +36,8 @@ const (
 	deniedName = startsPrefix + "*denied"
 	// deniedTime is how long that time counts as recent. It is stored again after half as long.
 	deniedTime = 2 * time.Minute
+	// guessShown is how long a topic is named that was taken for a denied one.
+	guessShown = time.Hour
 	// unknownStart is that of a partition which the other cluster did not report.
 	unknownStart record.Offset = -1
 	// noCopy is the TopicID of starts that belong to no copy, present or future.
@@ -46,6 +49,8 @@ type topicStarts struct {
 	TopicID string          `json:"topic_id,omitempty"` // of the local topic; empty until that is created
 	Offsets []record.Offset `json:"offsets,omitempty"`  // by partition; 0 beyond the last
 	Grouped int             `json:"grouped,omitempty"`  // how many partitions have had their groups copied
+	// GuessedMs is when the topic was taken for one that had been denied, if it had lost records by then.
+	GuessedMs int64 `json:"guessed_ms,omitempty"`
 }
 
 func storedStarts(stored map[string]connect.Position, topic string) (s topicStarts, found bool) {
@@ -136,7 +141,8 @@ func NewStarts(env *site.Env) *Starts {
 func (s *Starts) Remember(ctx context.Context, selected map[string]site.Topic) error {
 	notes := map[string]string{}
 	var unread []string
-	wasWatching := s.stored[selectionName].Note == s.selection && !s.wasDeniedWithin(deniedTime)
+	guessed := map[string]bool{}
+	wasWatching, wasDenied := s.stored[selectionName].Note == s.selection, s.wasDeniedWithin(deniedTime)
 	for name, there := range selected {
 		starts, seen := storedStarts(s.stored, name)
 		here, exists := s.env.Target.Logs.Topic(name)
@@ -144,17 +150,18 @@ func (s *Starts) Remember(ctx context.Context, selected map[string]site.Topic) e
 		case there.Missing() && !exists:
 			notes[startsPrefix+name] = ""
 		case exists && awaitsCopy:
-			notes[startsPrefix+name] = topicStarts{TopicID: here.ID.String(), Offsets: starts.Offsets}.note()
+			starts.TopicID = here.ID.String()
+			notes[startsPrefix+name] = starts.note()
 		case !seen && (exists || there.Err != nil):
 			notes[startsPrefix+name] = topicStarts{TopicID: noCopy}.note()
 		case exists || awaitsCopy || there.Err != nil:
-		case !seen && wasWatching:
+		case !seen && wasWatching && !wasDenied:
 			notes[startsPrefix+name] = topicStarts{}.note()
 		default:
-			unread = append(unread, name)
+			unread, guessed[name] = append(unread, name), !seen && wasWatching
 		}
 	}
-	s.readStarts(ctx, site.Listing{Topics: selected}, unread, notes)
+	s.readStarts(ctx, site.Listing{Topics: selected}, unread, guessed, notes)
 	for where := range s.stored {
 		name := strings.TrimPrefix(where, startsPrefix)
 		if _, isSelected := selected[name]; !isSelected && where != selectionName && where != deniedName {
@@ -180,7 +187,7 @@ func (s *Starts) wasDeniedWithin(d time.Duration) bool {
 	return err == nil && s.env.Task.Now().Sub(at) < d
 }
 
-func (s *Starts) readStarts(ctx context.Context, l site.Listing, topics []string, notes map[string]string) {
+func (s *Starts) readStarts(ctx context.Context, l site.Listing, topics []string, guessed map[string]bool, notes map[string]string) {
 	var parts []mirror.Partition
 	for _, name := range topics {
 		for n := range l.Topics[name].Partitions {
@@ -195,8 +202,26 @@ func (s *Starts) readStarts(ctx context.Context, l site.Listing, topics []string
 		starts[parts[i].Topic] = append(starts[parts[i].Topic], o.Start)
 	}
 	for name, offsets := range starts {
-		notes[startsPrefix+name] = topicStarts{Offsets: offsets}.note()
+		t := topicStarts{Offsets: offsets}
+		if guessed[name] && slices.Max(offsets) > 0 {
+			t.GuessedMs = s.env.Task.Now().UnixMilli()
+		}
+		notes[startsPrefix+name] = t.note()
 	}
+}
+
+// Guessed returns the topics whose deleted records were lately not counted as missed, although the topic may have been new.
+func (s *Starts) Guessed() (topics []string) {
+	for where, p := range s.stored {
+		if !strings.Contains(p.Note, "guessed_ms") { // spares decoding all notes at each refresh
+			continue
+		}
+		name := strings.TrimPrefix(where, startsPrefix)
+		if t, _ := storedStarts(s.stored, name); s.env.Task.Now().Sub(time.UnixMilli(t.GuessedMs)) < guessShown {
+			topics = append(topics, name)
+		}
+	}
+	return topics
 }
 
 // store writes the notes that differ. An empty one deletes its source offset.

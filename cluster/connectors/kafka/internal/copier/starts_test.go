@@ -119,6 +119,12 @@ func TestStartsAfterAnEmptyListing(t *testing.T) {
 			starts := NewStarts(w.Env(nil))
 			w.refresh(starts)
 			w.wantMissed("t", 0, missed)
+			if named := NewStarts(w.Env(nil)).Guessed(); (len(named) > 0) != (missed == 0) {
+				t.Errorf("the topics with a guessed start are %q", named)
+			}
+			if w.Advance(guessShown); len(starts.Guessed()) > 0 {
+				t.Error("the warning does not end")
+			}
 			w.Logs.Delete("t")
 			sitetest.Must(t, w.Source.DeleteTopic("t"))
 			w.refresh(starts)

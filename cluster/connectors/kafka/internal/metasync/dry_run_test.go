@@ -67,7 +67,7 @@ func TestPlanNamesGroupsWithoutMembership(t *testing.T) {
 	w := newWorld(t, nil)
 	w.create("a", 1)
 	w.commit("flink", "a", 0, "")
-	w.finds(w.plan(nil), "group flink", "may not notice", false)
+	w.finds(w.plan(nil), "group flink", "begins by auto.offset.reset", false)
 	w.refresh()
 	w.healthy()
 }

@@ -31,10 +31,10 @@ var startedEarly = issue{
 		"if it is meant to begin anew here, " + excludeGroup,
 }
 
-// withoutMembership is for the dry run. The coordinator's memory may be lost, and a request for all offsets looks like that of a tool.
+// withoutMembership is for the dry run.
 var withoutMembership = issue{
 	kind: kindGroup, what: "its consumers commit without joining it, as Flink does; one that starts here before its offsets are copied " +
-		"begins by auto.offset.reset, and the mirror may not notice",
+		"begins by auto.offset.reset",
 	remedy: "start them here only when `millstream group lag GROUP` shows the copied offsets",
 }
 
@@ -57,9 +57,14 @@ func (g *groupPass) checkStart(here mirror.Group, c comparison) {
 	for _, o := range here.Offsets {
 		t, followed := g.followed[o.Topic]
 		// A dry run has no memory, and names such a group in watch if it would repeat records.
-		if hasOffset[partition{o.Topic, o.Partition}] = true; followed && (o.Copied || g.dry) {
-			marks[topicMark(t.ID)] = true
+		if hasOffset[partition{o.Topic, o.Partition}] = true; !followed || !o.Copied && !g.dry {
+			continue
 		}
+		mark := topicMark(t.ID)
+		if isUnrecorded := !marks[mark] && !g.dry && !g.final && !here.Share; isUnrecorded { // a crash has followed its first copy
+			marks[latePrefix+mark] = true
+		}
+		marks[mark] = true
 	}
 	for p := range c.used {
 		mark := topicMark(g.followed[p.topic].ID)
@@ -126,7 +131,7 @@ func (g *groupPass) rememberCopies(ctx context.Context) error {
 	}
 	notes := map[string]string{}
 	for name, marks := range g.copiedTopics {
-		maps.DeleteFunc(marks, func(mark string, _ bool) bool { return !mirrored[strings.TrimPrefix(mark, earlyPrefix)] })
+		maps.DeleteFunc(marks, func(mark string, _ bool) bool { return !mirrored[strings.TrimLeft(mark, earlyPrefix+latePrefix)] })
 		if key := groupKey(name); len(marks) > 0 || g.memory.has(key) {
 			notes[key] = strings.Join(slices.Sorted(maps.Keys(marks)), " ")
 		}

@@ -76,6 +76,7 @@ type groupMemory struct {
 	starts map[groupPartition]record.Offset
 	// uncopied is true for the groups here that are not examined and have no copied offset, and so cannot get one.
 	uncopied map[string]bool
+	late     map[string]*lateGroup
 }
 
 type groupPartition struct {
@@ -99,7 +100,7 @@ type groupPass struct {
 
 // run returns how many groups the other cluster lists, selected or not.
 func (g *groupPass) run(ctx context.Context) (listed int, err error) {
-	g.after = groupMemory{map[string]sighting{}, map[groupPartition]record.Offset{}, map[string]bool{}}
+	g.after = groupMemory{map[string]sighting{}, map[groupPartition]record.Offset{}, map[string]bool{}, map[string]*lateGroup{}}
 	g.unplaced, g.marks, g.followedMarks = map[string]bool{}, map[string]string{}, topicMarks{}
 	for name, t := range g.followed {
 		mark := topicMark(t.ID)
@@ -162,6 +163,7 @@ func (g *groupPass) settledTopics() (settled []mirror.Topic) {
 type dueGroup struct {
 	name    string
 	share   bool
+	simple  bool
 	pending []pendingOffset
 }
 
@@ -198,6 +200,7 @@ func (g *groupPass) examine(ctx context.Context, groups []sourceGroup) (due []du
 		c := compare(there, here, g.renew)
 		g.watch(here, c)
 		g.checkStart(here, c)
+		g.checkLate(there, here)
 		if c.inStep {
 			g.copied[countedAs(there)]++
 		}
@@ -205,7 +208,7 @@ func (g *groupPass) examine(ctx context.Context, groups []sourceGroup) (due []du
 			g.issues.add(withoutMembership, there.name)
 		}
 		if len(c.pending) > 0 {
-			due = append(due, dueGroup{there.name, there.share, c.pending})
+			due = append(due, dueGroup{there.name, there.share, there.simple, c.pending})
 		}
 	}
 	return due
@@ -282,9 +285,11 @@ func (g *groupPass) copy(ctx context.Context, due []dueGroup) error {
 		return err
 	}
 	var copies []mirror.GroupCopy
+	var placed []dueGroup
 	for _, d := range due {
 		if offsets := g.place(d, ranges); len(offsets) > 0 {
 			copies = append(copies, mirror.GroupCopy{Name: d.name, Share: d.share, Offsets: offsets})
+			placed = append(placed, d)
 		}
 	}
 	if len(copies) == 0 {
@@ -297,6 +302,7 @@ func (g *groupPass) copy(ctx context.Context, due []dueGroup) error {
 		case err != nil:
 			g.issues.add(uncopyable(err), c.Name)
 		default:
+			g.noteLate(placed[i], c.Offsets, ranges)
 			for _, o := range c.Offsets {
 				if g.copiedTopics[c.Name][topicMark(o.ID)] = true; c.Share {
 					g.after.starts[groupPartition{c.Name, partition{o.Topic, o.Number}}] = o.Offset

@@ -18,7 +18,7 @@ const (
 	prefix = "meta/"
 
 	prefixTopic = prefix + "topic/" // NAME: it was selected before all was promoted; the note is noteSelected or a promotedNote
-	prefixGroup = prefix + "group/" // a digest of a group's name; the note has topicMarks: of the offsets it has got, and of early starts
+	prefixGroup = prefix + "group/" // a digest of a group's name; the note has topicMarks: of its copied offsets, early starts and late copies
 	prefixACL   = prefix + "acl/"   // a digest of an ACL that the mirror has created
 	prefixQuota = prefix + "quota/" // a digest of an entity and a limit; the note has the values that the mirror may have set
 )

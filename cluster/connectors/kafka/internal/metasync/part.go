@@ -32,6 +32,12 @@ var nothingSelected = issue{
 	remedy: "check source.topics.regex, in which | separates names, and that the mirror's user is allowed Describe on the topics there",
 }
 
+var startGuessed = issue{
+	kind: kindTopic, what: "its first records were already deleted when the mirror's user could first see it, and do not count as missed",
+	remedy: "if the topic is older than that permission, nothing is wrong; otherwise keep its records longer there; this warning ends " +
+		"after an hour",
+}
+
 // refresher implements site.Part. All fields but status belong to the goroutine of Run.
 type refresher struct {
 	env    *site.Env
@@ -100,6 +106,9 @@ func (r *refresher) refresh(ctx context.Context, p *pass) error {
 	}
 	if err := r.starts.Remember(ctx, p.there); err != nil {
 		return err
+	}
+	for _, name := range r.starts.Guessed() {
+		p.issues.add(startGuessed, name)
 	}
 	if len(p.there) == 0 && len(r.env.Target.Logs.Topics()) == 0 {
 		p.issues.addGeneral(nothingSelected)

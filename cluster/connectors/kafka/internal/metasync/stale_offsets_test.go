@@ -90,7 +90,7 @@ func TestDeletedCopies(t *testing.T) {
 	w.has("g", "a/0@2")
 	w.healthy()
 	warnings, err := Finish(t.Context(), w.request(), nil)
-	if w.must(err); len(warnings) != 1 || !strings.Contains(warnings[0], "group g: the other cluster has deleted offsets") {
+	if w.must(err); !strings.Contains(strings.Join(warnings, "\n"), "group g: the other cluster has deleted offsets") {
 		t.Fatalf("a promotion warns of %q", warnings)
 	}
 }

@@ -239,7 +239,7 @@ func (c *localCluster) List(context.Context) ([]string, error) {
 func (c *localCluster) Describe(_ context.Context, names []string) (all []mirror.Group) {
 	for _, name := range names {
 		g := *c.group(name)
-		g.Offsets, g.Err = slices.Clone(g.Offsets), c.denied
+		g.Offsets, g.Err, g.Joined = slices.Clone(g.Offsets), c.denied, g.Joined || g.HasMembers
 		all = append(all, g)
 	}
 	return all

@@ -1,0 +1,111 @@
+package metasync
+
+// The coordinator does not know of every early start (see early_start.go): it may have restarted, or the consumer may have asked for all
+// offsets, as a tool does. But such a consumer can only have skipped records that were here before its group's first offset:
+//
+//	the log here ends at 20, and the group's first copy is 5     the topic is stored as late
+//	the group reaches 20 there                                   no longer late: an early consumer would only repeat records
+//	it commits here while late, and nobody has joined it         a warning for an hour
+//	it is late at the promotion, and nobody joins it there       the promotion names it
+//
+// Those ends are kept only in memory. After a restart a topic stays late, which can cause a needless warning, and hides none.
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+const (
+	// latePrefix precedes the topicMark of a late topic.
+	latePrefix = "?"
+	// lateShown is how long a group is named after its first commit in one.
+	lateShown = time.Hour
+)
+
+var copiedLate = issue{
+	kind: kindGroup, what: "its consumers commit without joining it, and its offsets were first copied when later records were already " +
+		"here; one that was started here before that has begun by auto.offset.reset, and may have skipped records",
+	remedy: "if they start from a checkpoint, or only after `millstream group lag GROUP` has shown the copied offsets, nothing is " +
+		"wrong, and this warning ends within an hour; otherwise stop them, and give the group its offsets of the other " +
+		"cluster with `millstream group reset`",
+}
+
+// lateGroup is what is known of a group's late topics beyond their marks.
+type lateGroup struct {
+	ends      map[partition]record.Offset // of the logs here at the first copy
+	committed time.Time                   // when it was last seen to begin committing in one
+	used      topicMarks                  // those in which it has committed
+	unknown   topicMarks                  // the stored marks when this began; ends lacks their partitions
+}
+
+func (g *groupPass) lateGroup(name string) *lateGroup {
+	l := g.after.late[name]
+	if l == nil {
+		if l = g.before.late[name]; l == nil {
+			l = &lateGroup{ends: map[partition]record.Offset{}, used: topicMarks{}, unknown: maps.Clone(g.copiedTopics[name])}
+		}
+		g.after.late[name] = l
+	}
+	return l
+}
+
+// noteLate follows the copy of a group's offsets.
+func (g *groupPass) noteLate(d dueGroup, copied []mirror.OffsetCopy, ranges map[partition]bounds) {
+	for _, o := range copied {
+		p := partition{o.Topic, o.Number}
+		if end := ranges[p].here.end; o.Seen < 0 && o.Offset < end && !d.share {
+			g.lateGroup(d.name).ends[p] = end
+			g.copiedTopics[d.name][latePrefix+topicMark(o.ID)] = true
+			if g.final && d.simple {
+				g.issues.add(copiedLate, d.name)
+			}
+		}
+	}
+}
+
+// checkLate follows checkStart.
+func (g *groupPass) checkLate(there sourceGroup, here mirror.Group) {
+	marks := g.copiedTopics[here.Name]
+	for stored := range marks {
+		mark, isLate := strings.CutPrefix(stored, latePrefix)
+		if !isLate || !g.followedMarks[mark] {
+			continue
+		}
+		l, now := g.lateGroup(here.Name), g.env.Task.Now()
+		isOwn := func(o mirror.GroupOffset) bool { return !o.Copied && g.marks[o.Topic] == mark }
+		if !l.used[mark] && slices.ContainsFunc(here.Offsets, isOwn) {
+			l.used[mark], l.committed = true, now
+		}
+		isOver := l.used[mark] && now.Sub(l.committed) >= lateShown
+		isHarmless := !l.used[mark] && !l.unknown[stored] && g.hasPassed(there, mark, l.ends)
+		switch {
+		case len(here.Offsets) == 0: // it was deleted, and is about to be copied again
+			delete(marks, stored)
+			delete(l.used, mark)
+			delete(l.unknown, stored)
+		case here.Joined || here.Reserved || isOver || isHarmless:
+			delete(marks, stored)
+		case marks[earlyPrefix+mark]: // it has the graver warning
+		case l.used[mark] || g.final && there.simple:
+			g.issues.add(copiedLate, here.Name)
+		}
+	}
+}
+
+// hasPassed reports whether a group is known to have read, in the other cluster, all that was here of a topic at its first copy.
+func (g *groupPass) hasPassed(there sourceGroup, mark string, ends map[partition]record.Offset) (known bool) {
+	for p, end := range ends {
+		if g.marks[p.topic] != mark {
+			continue
+		}
+		if known = there.offsets[p].offset >= end; !known {
+			break
+		}
+	}
+	return known
+}

@@ -1,0 +1,65 @@
+package metasync
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster/mirror"
+)
+
+// Goal: a group that may have skipped records is named without any help from its coordinator, and others are not. Method: the log here
+// ends at 20 when the group is first copied; then something happens, and the group commits here.
+func TestLateCopy(t *testing.T) {
+	for name, c := range map[string]struct {
+		first  int64
+		then   func(*world)
+		warned bool
+	}{
+		"behind the end":       {5, func(*world) {}, true},
+		"the task restarts":    {5, (*world).restart, true},
+		"at the end":           {20, func(*world) {}, false},
+		"it reaches the end":   {5, func(w *world) { w.commit("g", "a", 20, "") }, false},
+		"it advances a little": {5, func(w *world) { w.commit("g", "a", 19, "") }, true},
+		"a consumer joins":     {5, func(w *world) { w.here.group("g").Joined = true }, false},
+		"the mark is not stored": {5, func(w *world) {
+			w.must(w.part.memory.set(w.t.Context(), map[string]string{groupKey("g"): ""}))
+			w.restart()
+		}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newGroupWorld(t)
+			w.fill("a", 20, 20)
+			w.commit("g", "a", c.first, "")
+			w.refresh()
+			c.then(w)
+			w.refresh()
+			w.healthy()
+			w.here.set("g", mirror.GroupOffset{Topic: "a", Offset: 20})
+			if w.refresh(); c.warned {
+				w.warns("group g: ", "may have skipped records")
+				w.Advance(lateShown)
+				w.refresh()
+			}
+			w.healthy()
+			w.restart()
+			w.rests()
+			w.healthy()
+		})
+	}
+}
+
+// Goal: a promotion names a late group that has yet to commit here. Method: a refresh makes the first copy, or the promotion does.
+func TestLateCopyInAPromotion(t *testing.T) {
+	for name, refreshed := range map[string]bool{"refresh": true, "promotion": false} {
+		t.Run(name, func(t *testing.T) {
+			w := newGroupWorld(t)
+			w.fill("a", 20, 20)
+			if w.commit("g", "a", 5, ""); refreshed {
+				w.refresh()
+			}
+			warnings, err := w.finish()
+			w.must(err)
+			w.equal("it warns", strings.Contains(warnings, "group g: its consumers commit without joining it"), "true")
+		})
+	}
+}
