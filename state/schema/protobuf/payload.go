@@ -42,6 +42,17 @@ func (s *Schema) PayloadJSON(payload []byte) ([]byte, error) {
 	return protojson.MarshalOptions{EmitDefaultValues: true}.Marshal(m)
 }
 
+// HasUnknownFields reports whether the message of a payload has fields that its type lacks, or has with another wire type. It does not
+// look into nested messages.
+func (s *Schema) HasUnknownFields(payload []byte) bool {
+	d, payload := s.message(payload)
+	if d == nil {
+		return false
+	}
+	m := dynamicpb.NewMessage(d)
+	return Unmarshal(payload, m, proto.UnmarshalOptions{RecursionLimit: maxNesting}) == nil && len(m.GetUnknown()) > 0
+}
+
 // Unmarshal is options.Unmarshal for a message or an extension without generated code. For those, the library panics if the entry of a
 // map repeats its key with another wire type. After an error, m may be partly filled.
 func Unmarshal(b []byte, m proto.Message, options proto.UnmarshalOptions) (err error) {

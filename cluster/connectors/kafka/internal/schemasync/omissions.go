@@ -18,6 +18,7 @@ const (
 	omitRegistry omission = iota
 	omitUnknownID
 	omitForeignID
+	omitMisfit
 	omitContextID
 	omitGUID
 	omitUnsampled
@@ -55,6 +56,10 @@ var omissionTexts = [...]mirror.Finding{
 	omitForeignID: {
 		What:   "records of these topics have schema ids that the other registry lists only for other topics, so it may not be their registry",
 		Remedy: "check " + keyURL + " (--registry); if it is their registry, " + uncheck, Blocks: true,
+	},
+	omitMisfit: {
+		What:   "records of these topics do not fit the schemas that the other registry has for their ids, so it may not be their registry",
+		Remedy: "check " + keyURL + " (--registry); if it is their registry and those records are malformed, " + uncheck,
 	},
 	omitContextID: {
 		What:   "records of these topics have schema ids that may belong to a context, and would be decoded with a wrong schema here",
@@ -136,7 +141,7 @@ func (o omissions) add(kind omission, name string) {
 // doubts returns mirror.Progress.Doubts: the topics whose records may be decoded with a wrong schema.
 func (o omissions) doubts() map[string]string {
 	all := map[string]string{}
-	for _, kind := range []omission{omitRegistry, omitUnknownID, omitForeignID, omitContextID, omitGUID} {
+	for _, kind := range []omission{omitRegistry, omitUnknownID, omitForeignID, omitMisfit, omitContextID, omitGUID} {
 		for name := range o[kind] {
 			topic, _, _ := strings.Cut(name, " ") // an ID may follow
 			all[topic] = "schemas: " + omissionTexts[kind].What + ": " + name

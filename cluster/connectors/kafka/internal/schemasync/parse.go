@@ -15,16 +15,7 @@ type parseCheck struct {
 
 // run parses until its context ends, and names all versions that are known to be rejected.
 func (p *parseCheck) run(ctx context.Context, languages map[schema.Type]schema.Language, c *content) {
-	byPlace := make(map[place]schema.Schema, len(c.Versions))
-	for _, v := range c.Versions {
-		byPlace[placeOf(v)] = v.Schema
-	}
-	find := func(ref schema.Reference) (schema.Schema, error) {
-		if s, ok := byPlace[place{ref.Subject, ref.Number}]; ok {
-			return s, nil
-		}
-		return schema.Schema{}, fmt.Errorf("the reference %.200q leads nowhere", ref.Name)
-	}
+	find := referencesOf(c)
 	known := p.rejected
 	if p.origin != c.Origin {
 		known = nil
@@ -34,7 +25,7 @@ func (p *parseCheck) run(ctx context.Context, languages map[schema.Type]schema.L
 		if rejected, parsed := known[v.ID]; parsed {
 			p.rejected[v.ID] = rejected
 		} else if _, parsed := p.rejected[v.ID]; !parsed && ctx.Err() == nil {
-			p.rejected[v.ID] = !parses(languages[v.Type], v.Schema, find)
+			p.rejected[v.ID] = parse(languages[v.Type], v.Schema, find) == nil
 		}
 		if p.rejected[v.ID] {
 			c.omitted.add(omitUnparsed, versionName(v))
@@ -42,10 +33,28 @@ func (p *parseCheck) run(ctx context.Context, languages map[schema.Type]schema.L
 	}
 }
 
-func parses(language schema.Language, s schema.Schema, find func(schema.Reference) (schema.Schema, error)) bool {
-	if language == nil || len(s.Text) > schema.MaxSchemaBytes {
-		return false
+// referencesOf returns what finds the references of a snapshot's schemas.
+func referencesOf(c *content) func(schema.Reference) (schema.Schema, error) {
+	byPlace := make(map[place]schema.Schema, len(c.Versions))
+	for _, v := range c.Versions {
+		byPlace[placeOf(v)] = v.Schema
 	}
-	_, err := schema.Parse(language, s, find)
-	return err == nil
+	return func(ref schema.Reference) (schema.Schema, error) {
+		if s, ok := byPlace[place{ref.Subject, ref.Number}]; ok {
+			return s, nil
+		}
+		return schema.Schema{}, fmt.Errorf("the reference %.200q leads nowhere", ref.Name)
+	}
+}
+
+// parse returns nil for a schema that is rejected.
+func parse(language schema.Language, s schema.Schema, find func(schema.Reference) (schema.Schema, error)) schema.Parsed {
+	if language == nil || len(s.Text) > schema.MaxSchemaBytes {
+		return nil
+	}
+	parsed, err := schema.Parse(language, s, find)
+	if err != nil {
+		return nil
+	}
+	return parsed
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/schema"
+	"github.com/millstream-io/millstream/state/schema/languages"
 	"github.com/millstream-io/millstream/tests/integration"
 )
 
@@ -279,7 +280,7 @@ func TestJudgeIDs(t *testing.T) {
 		{"orders", sampledID{1 << 30, doubtfulValue}, omitUnknownID}, {"clicks", sampledID{1 << 30, doubtfulValue}, none},
 		{"other", sampledID{4, doubtfulKey}, omitContextID},
 	} {
-		got, named := registriesOf(c).judge(test.topic, test.sampledID)
+		got, named := registriesOf(c).judge(test.topic, test.sampledID, false)
 		if named != (test.want != none) || named && got != test.want {
 			t.Errorf("%+v: got %d, %t", test, got, named)
 		}
@@ -296,4 +297,47 @@ func TestDoubtfulIDThatIsTakenHere(t *testing.T) {
 	w.is(w.register("local", "local"), 1)
 	w.finds(w.planOf(false, "orders"), true, "no registry is copied", "orders (id 1)")
 	w.warns(s, "orders (id 1)")
+}
+
+// Goal: a registry with the same subjects and IDs is noticed if the records do not fit its schemas. Method: the ID 1 is an int there, and
+// a record has a string. The control has an int.
+func TestRecordsOfAnotherRegistry(t *testing.T) {
+	w := newWorld(t)
+	w.host(&hosted{}).add("orders-value", 1, 1, "1")
+	orders := w.Mirror("orders", 1, nil)
+	w.produce(orders, 1)
+	w.is(strings.Contains(fmt.Sprint(w.planOf(false, "orders").Findings, w.promotionWarns()), "do not fit"), false)
+	s, _ := w.run(0, 1)
+	w.produceValue(orders, append(framed(1), 'x'))
+	w.warns(s, "do not fit the schemas", "orders (id 1)")
+	w.finds(w.planOf(false, "orders"), false, "do not fit the schemas", "orders (id 1)")
+	w.is(strings.Contains(w.promotionWarns(), "do not fit"), true)
+	w.Logs.Expire("orders", 0, 2)
+	sitetest.Await(t, "the warning ends", func() bool { return !sitetest.Warns(s, "do not fit") })
+}
+
+// Goal: each language tells its own payloads from those of another schema. Method: a table.
+func TestPayloadsThatFit(t *testing.T) {
+	const proto, object = `syntax = "proto3"; message M { int32 n = 1; }`, `{"type":"object","required":["n"]}`
+	for name, c := range map[string]struct {
+		language schema.Type
+		text     string
+		payload  payload
+		rejected bool
+	}{
+		"Avro":              {schema.Avro, `"int"`, payload{[]byte{2}, false}, false},
+		"more than a value": {schema.Avro, `"int"`, payload{[]byte("\x0212345678"), false}, true},
+		"a windowed key":    {schema.Avro, `"int"`, payload{[]byte("\x0212345678"), true}, false},
+		"Protobuf":          {schema.Protobuf, proto, payload{[]byte{0, 8, 1}, false}, false},
+		"an unknown field":  {schema.Protobuf, proto, payload{[]byte{0, 16, 1}, false}, true},
+		"JSON":              {schema.JSON, object, payload{[]byte(`{"n":1}`), false}, false},
+		"invalid JSON":      {schema.JSON, object, payload{[]byte(`{"m":1}`), false}, true},
+		"no schema":         {schema.Avro, `{`, payload{[]byte{2}, false}, false},
+	} {
+		d := decoder{languages: languages.All(), content: new(content)}
+		d.content.Versions = []schema.Version{{ID: 1, Schema: schema.Schema{Type: c.language, Text: c.text}}}
+		if got := d.rejects(t.Context(), 1, c.payload); got != c.rejected {
+			t.Errorf("%s: rejected is %t", name, got)
+		}
+	}
 }

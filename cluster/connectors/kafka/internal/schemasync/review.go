@@ -6,7 +6,7 @@ package schemasync
 //	is not copied                                         named             named if this registry has it
 //	has it in a context, and not for the topic itself     named             named
 //	lists it only for other topics                        named if the topic has a subject of its own
-//	lists it                                              in order          in order
+//	lists it                                              named if a record does not fit the schema, and the ID is borne out
 //	does not list it                                      named             named if the topic has a subject for that part of the record
 
 import (
@@ -49,7 +49,7 @@ func isRowTime(topic string, id schema.ID) bool {
 }
 
 // judge returns why an ID of a topic is named, if it is.
-func (r registries) judge(topic string, s sampledID) (_ omission, named bool) {
+func (r registries) judge(topic string, s sampledID, misfit bool) (_ omission, named bool) {
 	if s.evidence == sure && isRowTime(topic, s.id) {
 		s.evidence = doubtfulValue
 	}
@@ -68,8 +68,10 @@ func (r registries) judge(topic string, s sampledID) (_ omission, named bool) {
 		return omitContextID, true
 	case subjects == nil:
 		return omitUnknownID, borneOut
+	case (hasKey || hasValue) && !slices.ContainsFunc(subjects, mayServe):
+		return omitForeignID, borneOut
 	default:
-		return omitForeignID, borneOut && (hasKey || hasValue) && !slices.ContainsFunc(subjects, mayServe)
+		return omitMisfit, borneOut && misfit
 	}
 }
 
@@ -82,10 +84,11 @@ func (s *samples) review(ctx context.Context, here mirror.Schemas, c *content) {
 			r.here[v.ID] = true
 		}
 	}
+	s.decode(ctx, &decoder{languages: here.Languages(), content: c})
 	for name, t := range s.topics {
 		kinds := map[omission]bool{}
 		for _, one := range slices.SortedFunc(maps.Keys(t.ids), func(a, b sampledID) int { return cmp.Compare(a.id, b.id) }) {
-			switch kind, named := r.judge(name, one); {
+			switch kind, named := r.judge(name, one, t.ids[one].misfit); {
 			case !named && r.copied:
 				delete(t.ids, one)
 			case !named || kinds[kind]: // without a copy, this registry may still assign it
@@ -96,6 +99,19 @@ func (s *samples) review(ctx context.Context, here mirror.Schemas, c *content) {
 				c.omitted.add(kind, fmt.Sprintf("%s (id %d)", name, one.id))
 			}
 		}
+	}
+}
+
+// decode replaces each payload by whether it fits its schema.
+func (s *samples) decode(ctx context.Context, d *decoder) {
+	ctx, cancel := context.WithTimeout(ctx, decodingTime)
+	defer cancel()
+	for _, t := range s.topics {
+		for one, at := range t.ids {
+			at.misfit, at.payload = at.misfit || d.rejects(ctx, one.id, at.payload), payload{}
+			t.ids[one] = at
+		}
+		t.room.used.Store(0)
 	}
 }
 

@@ -40,6 +40,9 @@ const (
 // byGUID stands for any schema that a header names by its GUID, as Confluent's serializers can since 8.0.
 const byGUID schema.ID = -1
 
+// prefixBytes is the length of the zero and the ID with which Confluent's wire format begins.
+const prefixBytes = 5
+
 // numberBytes is the length of a long or a time, which begins with zeros.
 const numberBytes = 8
 
@@ -60,7 +63,6 @@ type sampledID struct {
 
 // schemaID returns the ID with which a key or a value seems to begin.
 func schemaID(b []byte) (schema.ID, bool) {
-	const prefixBytes = 5
 	if len(b) < prefixBytes || b[0] != 0 {
 		return 0, false
 	}
@@ -83,11 +85,13 @@ func mayBeNumbers(key []byte) bool {
 type idCounts struct {
 	records map[schema.ID]int
 	clear   map[schema.ID]bool // a record with the ID does not look like numbers
-	other   bool               // one is not in the wire format
+	first   map[schema.ID]payload
+	ofKeys  bool
+	other   bool // one is not in the wire format
 }
 
-func newIDCounts() idCounts {
-	return idCounts{records: map[schema.ID]int{}, clear: map[schema.ID]bool{}}
+func newIDCounts(ofKeys bool) idCounts {
+	return idCounts{records: map[schema.ID]int{}, clear: map[schema.ID]bool{}, first: map[schema.ID]payload{}, ofKeys: ofKeys}
 }
 
 func (c *idCounts) add(b []byte, numbers bool) {
@@ -97,19 +101,21 @@ func (c *idCounts) add(b []byte, numbers bool) {
 	case !ok:
 		c.other, c.records = true, nil
 	case !c.other && (len(c.records) < mostSightings || c.records[id] > 0):
-		c.records[id]++
+		if c.records[id]++; c.records[id] == 1 {
+			c.first[id] = payloadOf(b, c.ofKeys)
+		}
 		c.clear[id] = c.clear[id] || !numbers
 	}
 }
 
 // addTo doubts a large ID that only one record has. Registries count from 1 or 100,001, and random bytes rarely give so little.
-func (c *idCounts) addTo(ids map[sampledID]bool, doubt evidence) {
+func (c *idCounts) addTo(ids map[sampledID]payload, doubt evidence) {
 	const largeID = 1 << 24
 	for id, records := range c.records {
 		if c.clear[id] && (id <= largeID || records > 1) {
-			ids[sampledID{id, sure}] = true
+			ids[sampledID{id, sure}] = c.first[id]
 		} else {
-			ids[sampledID{id, doubt}] = true
+			ids[sampledID{id, doubt}] = c.first[id]
 		}
 	}
 }
@@ -119,30 +125,32 @@ func namesGUID(h record.Header) bool {
 	return (h.Key == "__key_schema_id" || h.Key == "__value_schema_id") && len(h.Value) > 0 && h.Value[0] == guidVersion
 }
 
-// idsOf returns the IDs that the records of a batch name. A batch that cannot be read has none; the copier reports that.
-func idsOf(b record.Batch) map[sampledID]bool {
+// idsOf returns the IDs that the records of a batch name, each with a payload. A batch that cannot be read has none; the copier reports it.
+func idsOf(b record.Batch) map[sampledID]payload {
 	var reader record.Reader
 	if reader.Open(b, maxBatchBytes) != nil {
 		return nil
 	}
-	keys, values := newIDCounts(), newIDCounts()
+	keys, values := newIDCounts(true), newIDCounts(false)
 	for r := new(record.Record); reader.Next(r); {
 		if slices.ContainsFunc(r.Headers, namesGUID) {
-			return map[sampledID]bool{{byGUID, sure}: true}
+			return map[sampledID]payload{{byGUID, sure}: {}}
 		}
 		keys.add(r.Key, mayBeNumbers(r.Key))
 		values.add(r.Value, len(r.Value) == numberBytes)
 	}
-	ids := map[sampledID]bool{}
+	ids := map[sampledID]payload{}
 	values.addTo(ids, doubtfulValue)
 	keys.addTo(ids, doubtfulKey)
 	return ids
 }
 
-// sighting is where an ID was last seen.
+// sighting is where an ID was last seen, or where a record does not fit its schema.
 type sighting struct {
 	partition record.Partition
 	offset    record.Offset
+	payload   payload // until it is decoded
+	misfit    bool
 }
 
 // topicSample has the IDs of a topic that are not known to be in order.
@@ -150,10 +158,14 @@ type topicSample struct {
 	id   record.TopicID
 	ids  map[sampledID]sighting
 	ends map[record.Partition]record.Offset // when each partition was last sampled
+	room *payloadRoom
 }
 
-func newTopicSample(id record.TopicID) *topicSample {
-	return &topicSample{id, map[sampledID]sighting{}, map[record.Partition]record.Offset{}}
+func (s *samples) newTopic(id record.TopicID) *topicSample {
+	if s.room == nil {
+		s.room = new(payloadRoom)
+	}
+	return &topicSample{id, map[sampledID]sighting{}, map[record.Partition]record.Offset{}, s.room}
 }
 
 // note keeps half of the room for sure IDs, which a topic of numbers would crowd out.
@@ -162,9 +174,14 @@ func (t *topicSample) note(id sampledID, at sighting) {
 	if id.evidence != sure {
 		room /= 2
 	}
-	if _, seen := t.ids[id]; seen || len(t.ids) < room {
-		t.ids[id] = at
+	before, seen := t.ids[id]
+	if before.misfit || !seen && len(t.ids) >= room {
+		return
 	}
+	if !t.room.exchange(before.payload, at.payload) {
+		at.payload = before.payload
+	}
+	t.ids[id] = at
 }
 
 // take reads the newest records of a partition if it has grown, and the first time its oldest too. It reports whether that worked.
@@ -187,8 +204,8 @@ func (t *topicSample) take(n record.Partition, has mirror.Range, read func(from 
 			return false
 		}
 		for _, b := range got.Batches {
-			for id := range idsOf(b) {
-				t.note(id, sighting{n, b.LastOffset()})
+			for id, p := range idsOf(b) {
+				t.note(id, sighting{partition: n, offset: b.LastOffset(), payload: p})
 			}
 		}
 	}
@@ -199,6 +216,7 @@ func (t *topicSample) take(n record.Partition, has mirror.Range, read func(from 
 // samples has a sample of each topic that is checked. The zero value is empty.
 type samples struct {
 	topics map[string]*topicSample
+	room   *payloadRoom
 	next   int // the partition whose turn it is
 }
 
@@ -211,7 +229,7 @@ func (s *samples) takeCopies(ctx context.Context, env *site.Env) {
 			continue
 		}
 		if kept[t.Name] = s.topics[t.Name]; kept[t.Name] == nil || kept[t.Name].id != t.ID {
-			kept[t.Name] = newTopicSample(t.ID)
+			kept[t.Name] = s.newTopic(t.ID)
 		}
 		for n := range t.Partitions {
 			all = append(all, t.Partition(n))
@@ -252,7 +270,7 @@ func sampleSource(ctx context.Context, env *site.Env, topics []mirror.PlannedTop
 	s.topics = map[string]*topicSample{}
 	for i, p := range parts {
 		if best, known := longest[p.Topic]; !known || offsets[i].Err == nil && length(i) > length(best) {
-			longest[p.Topic], s.topics[p.Topic] = i, newTopicSample(record.TopicID{})
+			longest[p.Topic], s.topics[p.Topic] = i, s.newTopic(record.TopicID{})
 		}
 	}
 	names := slices.Sorted(maps.Keys(longest))
