@@ -56,39 +56,52 @@ func TestRefilledUpToMarkers(t *testing.T) {
 	w.warnsOf("partition 0 differs at offset 11")
 }
 
-// Goal: when the copy no longer has the last record, the ID, the leader epoch and the time decide, or a warning says that nothing does.
-// Method: retention here empties the copy.
+// Goal: when the copy no longer has the last record, its digest decides, or a warning says that nothing does. Method: retention empties
+// the copy, before or after the watch has seen it.
 func TestLastRecordIsGoneHere(t *testing.T) {
 	const cannotTell = "cannot be told: its last record there is no longer here (partition 0 at offset 2)"
 	for name, tt := range map[string]struct {
-		options []kfake.Opt
-		elected bool // the record has a later epoch than the mirror has seen
-		newer   bool // it has a later time than the promotion
-		want    string
+		options           []kfake.Opt
+		watched, refilled bool
+		want              string
 	}{
-		"same ID and epoch": {},
-		"later time":        {newer: true, want: cannotTell},
-		"later epoch":       {elected: true, want: cannotTell},
-		"no ID":             {options: []kfake.Opt{sitetest.WithoutTopicIDs()}, want: cannotTell},
+		"the same record": {watched: true},
+		"without an ID":   {options: []kfake.Opt{sitetest.WithoutTopicIDs()}, watched: true},
+		"another record":  {options: []kfake.Opt{sitetest.WithoutTopicIDs()}, watched: true, refilled: true, want: cannotTell},
+		"no digest":       {want: cannotTell},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, tt.options...)
-			topic, _ := w.Logs.Topic("t")
-			checkpoint := mirror.Checkpoint{TopicID: topic.ID.String(), End: 3, EpochEnd: 3}
-			if tt.newer {
-				w.Advance(-time.Minute)
-			}
 			w.promote(mirror.Promote{Force: true})
-			if tt.elected {
-				checkpoint.Epoch = -1
+			if tt.watched {
+				stop := sitetest.Run(t, NewWatch(w.env()))
+				sitetest.Await(t, "the digests are stored", func() bool { return w.Stored()["cut/t"].Note != "" })
+				stop()
 			}
-			w.store(mirror.CheckpointName(topic.Partition(0)), checkpoint.Note())
 			w.Advance(time.Hour)
-			w.Logs.Expire("t", 0, 3)
+			if w.Logs.Expire("t", 0, 3); tt.refilled {
+				w.recreate()
+				w.Produce("t", 0, "a b other")
+			}
 			w.warnsOf(tt.want)
 			expect(t, w.promote(mirror.Promote{}).Warnings, tt.want)
 		})
 	}
+}
+
+// Goal: stored digests keep their meaning. Method: a note as a task writes it.
+func TestStoredSeal(t *testing.T) {
+	w := newWorld(t)
+	sitetest.Must(t, w.Client.ProduceSync(t.Context(), &kgo.Record{
+		Topic: "t", Key: []byte("k"), Value: []byte("v"), Timestamp: time.UnixMilli(1000),
+	}).FirstErr())
+	w.catchUp()
+	w.promote(mirror.Promote{Force: true})
+	topic, _ := w.Logs.Topic("t")
+	w.store("cut/t", topic.ID.String()+" 69d0e9dbfe279314 -")
+	w.Advance(time.Hour)
+	w.Logs.Expire("t", 0, 4)
+	w.warnsOf("")
 }
 
 // Goal: an old log that is refilled exactly to the end of the way back is noticed. Method: a topic without an ID gets the same records from

@@ -67,6 +67,7 @@ type watch struct {
 	// returned has the topics that have had a way back. When it has ended, their originals are watched from its end. It belongs to Run.
 	returned  map[record.TopicID]bool
 	leftovers reverse.Leftovers // belongs to Run
+	seals     reverse.Seals     // so does this
 }
 
 // NewWatch returns the part that reports the promoted topics, and warns if their originals grow, or if they do themselves after their way
@@ -103,6 +104,9 @@ func (w *watch) Run(ctx context.Context) error {
 			if next := w.look(ctx, topics, requestTimeout); ctx.Err() == nil {
 				next.began = now
 				w.last.Store(next)
+			}
+			if err := w.seals.Store(ctx, w.env, topics); err != nil {
+				return err
 			}
 			looked = w.env.Task.Now()
 		}

@@ -2,8 +2,8 @@ package reverse
 
 // A log that has lost its end, or was recreated, can grow to the cut again. Both do away with a suffix, so the newest record before
 // the cut decides, however many markers follow it. If the copy no longer has that record, the header of its batch may still be here.
-// If that is gone too, the record is the copied one if the topic has its ID, the batch has a leader epoch that the mirror has
-// copied (KIP-101), and the record is older than the promotion. A lone broker can lose its end without a new epoch.
+// If that is gone too, its stored digest decides; see seal.go. Topic IDs, leader epochs and timestamps do not: a lone broker can lose
+// its end without a new epoch, and producers choose their timestamps.
 
 import (
 	"bytes"
@@ -56,11 +56,11 @@ func CompareAtCut(ctx context.Context, env *site.Env, t mirror.Topic, n record.P
 		}
 	}
 	l, err := likeness(newest, here, t.Compacted)
-	if err != nil || !l.Unproven || t.Origin.Topic.IsZero() || newest.TimestampMs > t.Promotion.Time.UnixMilli() {
+	if err != nil || !l.Unproven {
 		return l, err
 	}
-	stored, err := env.Target.Offsets.Stored(ctx)
-	if c, _ := mirror.StoredCheckpoint(stored, p.Partition); c.EpochEnd > 0 && newest.in.LeaderEpoch() <= c.Epoch {
+	sealed, err := isSealed(ctx, env, t, n, newest.Record)
+	if sealed {
 		return Likeness{}, nil
 	}
 	return l, err
