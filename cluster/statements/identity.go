@@ -1,13 +1,16 @@
 package statements
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/topology/sql/expr"
 )
 
 // identity is what another cluster needs to recognize a query. It is the label of the query's offsets, which a mirror copies. Its parts
@@ -48,6 +51,17 @@ func (q *query) portablePlan() any {
 	_ = decoder.Decode(&tree)
 	dropLocalFields(tree)
 	return tree
+}
+
+// mayCall returns the user-defined functions that a query's plan names. Its identity cannot cover their code.
+func (q *query) mayCall(functions []expr.Function) (names []string) {
+	text, _ := json.Marshal(q.portablePlan()) // it was decoded from JSON
+	for _, f := range functions {
+		if bytes.Contains(bytes.ToLower(text), bytes.ToLower([]byte(f.Name()))) && !slices.Contains(names, f.Name()) {
+			names = append(names, f.Name())
+		}
+	}
+	return names
 }
 
 // dropLocalFields removes positions in the statement, and what describes a source's topic instead of its declaration.

@@ -170,6 +170,10 @@ func (b *binder) judge(ctx context.Context, n *candidate, copied copies, from co
 		const unchecked = "the state that it has taken over is right only if the statement and the release are the same as there"
 		n.Inexact = strings.TrimPrefix(n.Inexact+"; "+unchecked, "; ")
 	}
+	if called := n.mayCall(b.config.Functions); from.hasState() && len(called) > 0 {
+		n.Inexact = strings.TrimPrefix(n.Inexact+"; the state that it has taken over is right only if the program there had the same code for "+
+			strings.Join(called, ", "), "; ")
+	}
 	const anew = "to compute all rows anew, delete topic %s; to accept that, first %s"
 	switch {
 	case named:

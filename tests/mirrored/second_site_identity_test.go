@@ -13,6 +13,8 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/expr"
 )
 
 const doubleTotals = "CREATE OR REPLACE TABLE totals AS SELECT shop, SUM(2 * n) AS total FROM orders GROUP BY shop;"
@@ -201,4 +203,22 @@ func TestFlushAfterPromotion(t *testing.T) {
 	standby.ok(standby.Client().DeleteTopic(standby.ctx, "totals"))
 	standby.ok(standby.sql(createBig + createTotals))
 	standby.equal("the notes with a new topic", standby.notes("FLUSH"), "")
+}
+
+// Goal: state that a user-defined function has helped to compute is taken over with a warning, since its code may differ. Method: both
+// sites have a function of one name; the control is a query that does not call it.
+func TestResumedStateOfAUserDefinedFunction(t *testing.T) {
+	start := func(factor int64) site {
+		c := sqlSiteConfig()
+		c.SQL.Functions = []expr.Function{sql.Func("weigh", func(n int64) int64 { return factor * n })}
+		return on(t, clustertest.Start(t, c))
+	}
+	const createWeights = "CREATE TABLE weights AS SELECT shop, SUM(weigh(n)) AS total FROM orders GROUP BY shop;"
+	main, standby := start(2), start(3)
+	main.ok(main.sql(declareOrders + createTotals + createWeights))
+	main.order(1, 2)
+	standby.follow(main)
+	standby.promoteAll(false)
+	standby.equal("the control warns", strings.Contains(fmt.Sprint(standby.notes(declareOrders+createTotals)), "inexact"), false)
+	standby.has(standby.notes(createWeights), "had the same code for")
 }
