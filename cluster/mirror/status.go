@@ -20,6 +20,8 @@ type Status struct {
 	Problems []Problem `json:"problems"` // the gravest first
 	// GroupsPending means that some mirrored topics may not have got their groups' offsets yet, even if they are following.
 	GroupsPending bool `json:"groups_pending,omitempty"`
+	// WithoutID counts the mirrored topics for which the source gives no ID. A quick recreation of one may go unnoticed.
+	WithoutID int `json:"without_id,omitempty"`
 	// Time is when the node made the status. What the originals of promoted topics have got since Looked may be missing from it.
 	Time   time.Time `json:"time,omitzero"`
 	Looked time.Time `json:"looked,omitzero"`

@@ -79,7 +79,9 @@ func Sum(in Input) mirror.Status {
 		}
 	}
 	for _, t := range in.Topics {
-		s.SourceCluster = cmp.Or(s.SourceCluster, t.Origin.Cluster)
+		if s.SourceCluster = cmp.Or(s.SourceCluster, t.Origin.Cluster); t.Mirrored() && t.Origin.Topic.IsZero() {
+			s.WithoutID++
+		}
 	}
 	topics := in.topics()
 	s.State, s.CaughtUp = in.ownState(len(topics) > 0), len(topics) > 0

@@ -286,3 +286,12 @@ func TestGroupsPending(t *testing.T) {
 		}
 	}
 }
+
+// Goal: the status says for how many topics a recreation may go unnoticed. Method: one topic with an ID in the source, and one without.
+func TestTopicsWithoutID(t *testing.T) {
+	in := Input{Name: "old", Now: now, Topics: []mirror.Topic{mirrored("a", 1), mirrored("b", 1)}, Tasks: []Task{running()}}
+	in.Topics[0].Origin.Topic, in.Topics[1].Origin.Topic = record.TopicID{1}, record.TopicID{}
+	if got := Sum(in).WithoutID; got != 1 {
+		t.Errorf("%d topics have no ID", got)
+	}
+}

@@ -61,7 +61,8 @@ func TestMirrorOutput(t *testing.T) {
 		Checked: mirrorNow.Add(-time.Hour),
 	}
 	paused := mirror.Status{
-		Name: "site", State: mirror.StatePaused, Source: "b:9092", Figures: last, States: map[mirror.State]int{mirror.StatePaused: 1},
+		WithoutID: 2,
+		Name:      "site", State: mirror.StatePaused, Source: "b:9092", Figures: last, States: map[mirror.State]int{mirror.StatePaused: 1},
 		Problems: []mirror.Problem{{Kind: mirror.ProblemPaused, What: "the mirror is paused", Remedy: "millstream mirror resume site"}},
 		Topics:   []mirror.TopicStatus{{Name: "orders", State: mirror.StatePaused, Figures: last}},
 	}

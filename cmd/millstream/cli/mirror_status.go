@@ -207,6 +207,10 @@ func (s *shell) printMirror(m mirror.Status, all bool, now time.Time) error {
 	for _, fact := range mirrorFacts(m, now) {
 		line(fact[0], fact[1])
 	}
+	if m.WithoutID > 0 {
+		line("note", fmt.Sprintf("the source gives no ID for %s, so one that is recreated and refilled within seconds may go unnoticed; "+
+			"`millstream mirror verify %s` compares all records", count(int64(m.WithoutID), "topic"), m.Name))
+	}
 	if len(m.Topics) == 0 {
 		return nil
 	}

@@ -18,7 +18,8 @@ import {badge, button, card, heading, link, loaded, metrics, named, number, sear
  *   groups_behind?: number}} Topic
  * @typedef {{kind: string, what: string, remedy?: string}} Problem
  * @typedef {Figures & {healthy: boolean, problems: Problem[], source?: string, source_cluster?: string, owner?: string,
- *   states: Record<string, number>, copied?: Record<string, number>, topics?: Topic[], hidden_topics?: number}} Mirror
+ *   states: Record<string, number>, copied?: Record<string, number>, topics?: Topic[], hidden_topics?: number,
+ *   without_id?: number}} Mirror
  */
 
 // The states with their tones, those first that need attention most.
@@ -134,6 +135,8 @@ export function mirrorPage(signal, name) {
   /** @param {Mirror} m */
   const body = m => [
     problemsView(m.problems),
+    Boolean(m.without_id) && h('p.faint', `The source gives no ID for ${many(m.without_id ?? 0, 'topic')}, so one that is recreated and `
+      + 'refilled within seconds may go unnoticed. Verify compares all records.'),
     metrics(['Copied', m.percent == null ? '–' : `${m.percent} %`], ['Lag in records', lagOf(m)], ['Lag in time', timeOrDash(m.lag_ms)],
       ['Records', rate(m.offsets_per_second)], ['Time left', timeOrDash(m.left_ms || null)]),
     card('Topics', search('Find a topic', v => text = v), list(named(m.topics ?? [], text).sort((a, b) => gravity(a) - gravity(b)))),
