@@ -68,7 +68,7 @@ func TestEarlyStartWithoutMembership(t *testing.T) {
 		here.commit(group, orders, 3)
 	}
 	awaitWarning("group flink: it was used here before its offsets were copied")
-	awaitWarning("group other: its consumers commit without joining it")
+	awaitWarning("group other: its offsets were first copied")
 
 	for _, group := range []string{"other", "flink"} {
 		here.ok(here.Client().DeleteGroup(here.ctx, group))

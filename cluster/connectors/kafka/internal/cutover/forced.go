@@ -43,7 +43,7 @@ func (p *promotion) forced(ctx context.Context) (mirror.Promoted, error) {
 	}
 	if err != nil && !errors.Is(err, metasync.ErrBehind) && len(p.mirrored()) > 0 {
 		p.warnings = append(p.warnings, fmt.Sprintf("topics, settings and groups may be as old as the mirror's last refresh: %v", err))
-		p.warnings = append(p.warnings, p.unselectedCopies(ctx, err)...)
+		p.warnings = append(p.warnings, p.doubtfulGroups(ctx, err)...)
 	}
 	standings, err := p.standings(ctx)
 	if err != nil {
@@ -68,11 +68,11 @@ func (p *promotion) forced(ctx context.Context) (mirror.Promoted, error) {
 	return result, err
 }
 
-// unselectedCopies names the groups whose offsets are older than the last refresh, unless its failure has named them.
-func (p *promotion) unselectedCopies(ctx context.Context, failure error) []string {
+// doubtfulGroups names the groups whose offsets are older than the last refresh or came late, unless its failure has named them.
+func (p *promotion) doubtfulGroups(ctx context.Context, failure error) []string {
 	ctx, cancel := context.WithTimeout(ctx, ForcedTimeout)
 	defer cancel()
-	return slices.DeleteFunc(metasync.UnselectedCopies(ctx, p.env, p.mirrored()), func(warning string) bool {
+	return slices.DeleteFunc(metasync.DoubtfulGroups(ctx, p.env, p.mirrored()), func(warning string) bool {
 		return strings.Contains(failure.Error(), warning)
 	})
 }

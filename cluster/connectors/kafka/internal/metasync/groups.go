@@ -88,6 +88,7 @@ type groupPartition struct {
 type groupPass struct {
 	*pass
 	final, renew, dry bool
+	withoutSource     bool
 	before, after     groupMemory
 
 	copiedTopics map[string]topicMarks // by the groups that were read in both clusters
@@ -200,7 +201,7 @@ func (g *groupPass) examine(ctx context.Context, groups []sourceGroup) (due []du
 		c := compare(there, here, g.renew)
 		g.watch(here, c)
 		g.checkStart(here, c)
-		g.checkLate(there, here)
+		g.checkLate(ctx, there, here)
 		if c.inStep {
 			g.copied[countedAs(there)]++
 		}

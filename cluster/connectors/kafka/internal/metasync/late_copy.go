@@ -8,9 +8,10 @@ package metasync
 //	it commits here while late, and nobody has joined it         a warning for an hour
 //	it is late at the promotion, and nobody joins it there       the promotion names it
 //
-// Those ends are kept only in memory. After a restart a topic stays late, which can cause a needless warning, and hides none.
+// Those ends are kept only in memory. When they are lost, the present ones take their place, which are at least as high.
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"strings"
@@ -28,10 +29,10 @@ const (
 )
 
 var copiedLate = issue{
-	kind: kindGroup, what: "its consumers commit without joining it, and its offsets were first copied when later records were already " +
-		"here; one that was started here before that has begun by auto.offset.reset, and may have skipped records",
-	remedy: "if they start from a checkpoint, or only after `millstream group lag GROUP` has shown the copied offsets, nothing is " +
-		"wrong, and this warning ends within an hour; otherwise stop them, and give the group its offsets of the other " +
+	kind: kindGroup, what: "its offsets were first copied when later records were already here; a consumer that does not join it, such as " +
+		"Flink, and was started here before that has begun by auto.offset.reset, and may have skipped records",
+	remedy: "if its consumers start from a checkpoint, or only after `millstream group lag GROUP` has shown the copied offsets, " +
+		"nothing is wrong, and this warning ends within an hour; otherwise stop them, and give the group its offsets of the other " +
 		"cluster with `millstream group reset`",
 }
 
@@ -69,7 +70,7 @@ func (g *groupPass) noteLate(d dueGroup, copied []mirror.OffsetCopy, ranges map[
 }
 
 // checkLate follows checkStart.
-func (g *groupPass) checkLate(there sourceGroup, here mirror.Group) {
+func (g *groupPass) checkLate(ctx context.Context, there sourceGroup, here mirror.Group) {
 	marks := g.copiedTopics[here.Name]
 	for stored := range marks {
 		mark, isLate := strings.CutPrefix(stored, latePrefix)
@@ -80,6 +81,9 @@ func (g *groupPass) checkLate(there sourceGroup, here mirror.Group) {
 		isOwn := func(o mirror.GroupOffset) bool { return !o.Copied && g.marks[o.Topic] == mark }
 		if !l.used[mark] && slices.ContainsFunc(here.Offsets, isOwn) {
 			l.used[mark], l.committed = true, now
+		}
+		if l.unknown[stored] && !l.used[mark] && g.readEnds(ctx, there, mark, l.ends) {
+			delete(l.unknown, stored)
 		}
 		isOver := l.used[mark] && now.Sub(l.committed) >= lateShown
 		isHarmless := !l.used[mark] && !l.unknown[stored] && g.hasPassed(there, mark, l.ends)
@@ -108,4 +112,38 @@ func (g *groupPass) hasPassed(there sourceGroup, mark string, ends map[partition
 		}
 	}
 	return known
+}
+
+// readEnds adds the present ends here of the partitions of a topic that a group reads. It reports whether it has got all.
+func (g *groupPass) readEnds(ctx context.Context, there sourceGroup, mark string, ends map[partition]record.Offset) bool {
+	var parts []mirror.Partition
+	for p := range there.offsets {
+		if g.marks[p.topic] == mark {
+			parts = append(parts, g.followed[p.topic].Partition(int(p.number)))
+		}
+	}
+	for i, r := range g.env.Target.Logs.Ranges(ctx, parts) {
+		if r.Err != nil {
+			return false
+		}
+		ends[partition{parts[i].Topic, parts[i].Number}] = r.End
+	}
+	return there.err == nil
+}
+
+// nameStoredStarts is for a promotion without the other cluster. It repeats what the last refresh has stored of a group.
+func (g *groupPass) nameStoredStarts(here mirror.Group) {
+	marks := strings.Fields(g.memory.note(groupKey(here.Name)))
+	if len(marks) == 0 || here.Reserved {
+		return
+	}
+	for _, o := range here.Offsets {
+		switch t, followed := g.followed[o.Topic]; {
+		case !followed:
+		case slices.Contains(marks, earlyPrefix+topicMark(t.ID)):
+			g.issues.add(startedEarly, here.Name)
+		case slices.Contains(marks, latePrefix+topicMark(t.ID)) && !here.Joined:
+			g.issues.add(copiedLate, here.Name)
+		}
+	}
 }

@@ -20,7 +20,11 @@ func TestLateCopy(t *testing.T) {
 		"at the end":           {20, func(*world) {}, false},
 		"it reaches the end":   {5, func(w *world) { w.commit("g", "a", 20, "") }, false},
 		"it advances a little": {5, func(w *world) { w.commit("g", "a", 19, "") }, true},
-		"a consumer joins":     {5, func(w *world) { w.here.group("g").Joined = true }, false},
+		"it reaches the end after a restart": {5, func(w *world) {
+			w.restart()
+			w.commit("g", "a", 20, "")
+		}, false},
+		"a consumer joins": {5, func(w *world) { w.here.group("g").Joined = true }, false},
 		"the mark is not stored": {5, func(w *world) {
 			w.must(w.part.memory.set(w.t.Context(), map[string]string{groupKey("g"): ""}))
 			w.restart()
@@ -59,7 +63,18 @@ func TestLateCopyInAPromotion(t *testing.T) {
 			}
 			warnings, err := w.finish()
 			w.must(err)
-			w.equal("it warns", strings.Contains(warnings, "group g: its consumers commit without joining it"), "true")
+			w.equal("it warns", strings.Contains(warnings, "group g: its offsets were first copied"), "true")
 		})
 	}
+}
+
+// Goal: a promotion without the other cluster names a late group too. Method: the control was copied at the end of the log.
+func TestLateCopyWithoutTheSource(t *testing.T) {
+	w := newGroupWorld(t)
+	w.fill("a", 20, 20)
+	w.commit("late", "a", 5, "")
+	w.commit("control", "a", 20, "")
+	w.refresh()
+	warnings := DoubtfulGroups(t.Context(), w.request(), []mirror.Topic{w.topic("a")})
+	w.equal("it warns", len(warnings) == 1 && strings.HasPrefix(warnings[0], "group late: its offsets were first copied"), "true")
 }

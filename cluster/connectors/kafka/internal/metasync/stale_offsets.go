@@ -74,6 +74,9 @@ func (g *groupPass) strays(ctx context.Context, examined []sourceGroup) (unliste
 	})
 	for some := range slices.Chunk(names, groupsInStep) {
 		for _, here := range g.env.Target.Groups.Describe(ctx, some) {
+			if g.withoutSource {
+				g.nameStoredStarts(here)
+			}
 			switch {
 			case here.Err != nil:
 				what := fmt.Sprintf("whether it has outdated copies of offsets here is unknown (%v)", here.Err)
@@ -100,10 +103,10 @@ func (g *groupPass) isFollowedCopy(o mirror.GroupOffset) bool {
 	return followed && o.Copied && o.Offset >= 0
 }
 
-// UnselectedCopies is the part of Finish that needs no other cluster. It warns of the groups that have copied offsets in some mirrored
-// topics, and are no longer selected.
-func UnselectedCopies(ctx context.Context, env *site.Env, topics []mirror.Topic) []string {
-	g := groupPass{pass: newPass(env, nil, nil), after: groupMemory{uncopied: map[string]bool{}}}
+// DoubtfulGroups is the part of Finish that needs no other cluster. It warns of the groups that have copied offsets in some mirrored
+// topics, and are no longer selected or may have started early.
+func DoubtfulGroups(ctx context.Context, env *site.Env, topics []mirror.Topic) []string {
+	g := groupPass{pass: newPass(env, newMemory(env), nil), withoutSource: true, after: groupMemory{uncopied: map[string]bool{}}}
 	for _, t := range topics {
 		g.followed[t.Name] = t
 	}

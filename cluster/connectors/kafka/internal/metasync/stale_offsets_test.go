@@ -41,7 +41,8 @@ func TestUnselectedCopies(t *testing.T) {
 	w.refresh()
 	w.warns("group g", "no longer select", "group delete", "mirror alter old")
 	w.blocks(env, "group g: the settings no longer select it")
-	w.equal("without the other cluster", len(UnselectedCopies(t.Context(), env, w.Logs.Topics())), "1")
+	alone := strings.Join(DoubtfulGroups(t.Context(), env, w.Logs.Topics()), "\n")
+	w.equal("without the other cluster", strings.Count(alone, "no longer select it"), "1")
 	w.has("g", "a/0@2")
 
 	w.here.set("g", mirror.GroupOffset{Topic: "a", Offset: 3})
