@@ -1,10 +1,10 @@
 package statements
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -57,7 +57,9 @@ func (q *query) portablePlan() any {
 func (q *query) mayCall(functions []expr.Function) (names []string) {
 	text, _ := json.Marshal(q.portablePlan()) // it was decoded from JSON
 	for _, f := range functions {
-		if bytes.Contains(bytes.ToLower(text), bytes.ToLower([]byte(f.Name()))) && !slices.Contains(names, f.Name()) {
+		// A relational plan has the name of a call as an object. An earlier one has the statement.
+		call := regexp.MustCompile(fmt.Sprintf(`(?i)"text":"%s"|(\b|\\[nt])%[1]s[^\w,]*\(`, regexp.QuoteMeta(f.Name())))
+		if call.Match(text) && !slices.Contains(names, f.Name()) {
 			names = append(names, f.Name())
 		}
 	}

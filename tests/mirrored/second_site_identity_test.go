@@ -206,11 +206,11 @@ func TestFlushAfterPromotion(t *testing.T) {
 }
 
 // Goal: state that a user-defined function has helped to compute is taken over with a warning, since its code may differ. Method: both
-// sites have a function of one name; the control is a query that does not call it.
+// sites have a function of one name; the control calls none, and has a column that is named like another.
 func TestResumedStateOfAUserDefinedFunction(t *testing.T) {
 	start := func(factor int64) site {
 		c := sqlSiteConfig()
-		c.SQL.Functions = []expr.Function{sql.Func("weigh", func(n int64) int64 { return factor * n })}
+		c.SQL.Functions = []expr.Function{sql.Func("weigh", func(n int64) int64 { return factor * n }), sql.Func("total", strings.ToUpper)}
 		return on(t, clustertest.Start(t, c))
 	}
 	const createWeights = "CREATE TABLE weights AS SELECT shop, SUM(weigh(n)) AS total FROM orders GROUP BY shop;"
