@@ -12,6 +12,8 @@ import (
 // so it far exceeds the actual work.
 const maxValidationSteps = 100 * maxSteps
 
+var errTooManyChoices = errors.New("the schema has too many choices in each other for a value of this size to be validated")
+
 // AppendPayload implements schema.Transcoder. It validates the value.
 func (s *Schema) AppendPayload(dst, text []byte) ([]byte, error) {
 	compact, tree, err := jsontext.Read(string(text))
@@ -21,7 +23,7 @@ func (s *Schema) AppendPayload(dst, text []byte) ([]byte, error) {
 	c := comparison{efforts: map[validation]int{}}
 	parts, depth := measure(tree)
 	if effort := c.effort(s.Compiled, depth); effort >= endless || int64(parts)*int64(effort/unitsOfStep) > maxValidationSteps {
-		return dst, errors.New("the schema has too many choices in each other for a value of this size to be validated")
+		return dst, errTooManyChoices
 	}
 	if err := s.Compiled.Validate(tree); err != nil {
 		_, why, _ := strings.Cut(err.Error(), "\n") // the first line names only the schema's address
@@ -36,4 +38,10 @@ func (s *Schema) PayloadJSON(payload []byte) ([]byte, error) {
 		return nil, errors.New("it is no JSON")
 	}
 	return payload, nil
+}
+
+// Fits reports whether a payload is valid, or is JSON that would take too long to validate.
+func (s *Schema) Fits(payload []byte) bool {
+	_, err := s.AppendPayload(nil, payload)
+	return err == nil || errors.Is(err, errTooManyChoices)
 }

@@ -42,15 +42,14 @@ func (s *Schema) PayloadJSON(payload []byte) ([]byte, error) {
 	return protojson.MarshalOptions{EmitDefaultValues: true}.Marshal(m)
 }
 
-// HasUnknownFields reports whether the message of a payload has fields that its type lacks, or has with another wire type. It does not
-// look into nested messages.
-func (s *Schema) HasUnknownFields(payload []byte) bool {
+// Fits reports whether a payload is a message of the schema, without a field that its type lacks. Nested messages may have such fields.
+func (s *Schema) Fits(payload []byte) bool {
 	d, payload := s.message(payload)
 	if d == nil {
 		return false
 	}
 	m := dynamicpb.NewMessage(d)
-	return Unmarshal(payload, m, proto.UnmarshalOptions{RecursionLimit: maxNesting}) == nil && len(m.GetUnknown()) > 0
+	return Unmarshal(payload, m, proto.UnmarshalOptions{RecursionLimit: maxNesting}) == nil && len(m.GetUnknown()) == 0
 }
 
 // Unmarshal is options.Unmarshal for a message or an extension without generated code. For those, the library panics if the entry of a

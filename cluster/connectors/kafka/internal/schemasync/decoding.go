@@ -4,7 +4,6 @@ package schemasync
 
 import (
 	"bytes"
-	"context"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -53,10 +52,10 @@ type decoder struct {
 	parsed    map[schema.ID]schema.Transcoder
 }
 
-// rejects is false if the schema cannot be parsed, which has a warning of its own, or if the context has ended.
-func (d *decoder) rejects(ctx context.Context, id schema.ID, p payload) bool {
+// rejects is false if the schema cannot be parsed, which has a warning of its own.
+func (d *decoder) rejects(id schema.ID, p payload) bool {
 	at := slices.IndexFunc(d.content.Versions, func(v schema.Version) bool { return v.ID == id })
-	if p.bytes == nil || at < 0 || ctx.Err() != nil {
+	if at < 0 {
 		return false
 	}
 	if d.find == nil {
@@ -68,17 +67,16 @@ func (d *decoder) rejects(ctx context.Context, id schema.ID, p payload) bool {
 		t, _ = parse(d.languages[s.Type], s, d.find).(schema.Transcoder)
 		d.parsed[id] = t
 	}
-	fitsWithout := func(n int) bool { return n <= len(p.bytes) && fits(t, s.Type, p.bytes[:len(p.bytes)-n]) }
+	fitsWithout := func(n int) bool { return n <= len(p.bytes) && fits(t, p.bytes[:len(p.bytes)-n]) }
 	isWindow := func() bool { return p.isKey && slices.ContainsFunc(windowBytes, fitsWithout) }
 	return t != nil && !fitsWithout(0) && !isWindow()
 }
 
-// fits is stricter than a reader: any JSON can be read, and so can most Protobuf messages of another type.
-func fits(t schema.Transcoder, language schema.Type, payload []byte) bool {
-	text, err := t.PayloadJSON(payload)
-	if err == nil && language == schema.JSON {
-		_, err = t.AppendPayload(nil, text)
+// fits is stricter than a reader where it can be: any JSON can be read, and so can most Protobuf messages of another type.
+func fits(t schema.Transcoder, payload []byte) bool {
+	if strict, ok := t.(interface{ Fits(payload []byte) bool }); ok {
+		return strict.Fits(payload)
 	}
-	p, isProtobuf := t.(interface{ HasUnknownFields(payload []byte) bool })
-	return err == nil && (!isProtobuf || !p.HasUnknownFields(payload))
+	_, err := t.PayloadJSON(payload)
+	return err == nil
 }

@@ -312,7 +312,7 @@ func TestRecordsOfAnotherRegistry(t *testing.T) {
 	w.warns(s, "do not fit the schemas", "orders (id 1)")
 	w.finds(w.planOf(false, "orders"), false, "do not fit the schemas", "orders (id 1)")
 	w.is(strings.Contains(w.promotionWarns(), "do not fit"), true)
-	w.Logs.Expire("orders", 0, 2)
+	w.produce(orders, 1)
 	sitetest.Await(t, "the warning ends", func() bool { return !sitetest.Warns(s, "do not fit") })
 }
 
@@ -330,13 +330,17 @@ func TestPayloadsThatFit(t *testing.T) {
 		"a windowed key":    {schema.Avro, `"int"`, payload{[]byte("\x0212345678"), true}, false},
 		"Protobuf":          {schema.Protobuf, proto, payload{[]byte{0, 8, 1}, false}, false},
 		"an unknown field":  {schema.Protobuf, proto, payload{[]byte{0, 16, 1}, false}, true},
-		"JSON":              {schema.JSON, object, payload{[]byte(`{"n":1}`), false}, false},
-		"invalid JSON":      {schema.JSON, object, payload{[]byte(`{"m":1}`), false}, true},
-		"no schema":         {schema.Avro, `{`, payload{[]byte{2}, false}, false},
+		"an Any": {
+			schema.Protobuf, `syntax = "proto3"; import "google/protobuf/any.proto"; message M { google.protobuf.Any a = 1; }`,
+			payload{[]byte("\x00\x0a\x05\x0a\x03x/y"), false}, false,
+		},
+		"JSON":         {schema.JSON, object, payload{[]byte(`{"n":1}`), false}, false},
+		"invalid JSON": {schema.JSON, object, payload{[]byte(`{"m":1}`), false}, true},
+		"no schema":    {schema.Avro, `{`, payload{[]byte{2}, false}, false},
 	} {
 		d := decoder{languages: languages.All(), content: new(content)}
 		d.content.Versions = []schema.Version{{ID: 1, Schema: schema.Schema{Type: c.language, Text: c.text}}}
-		if got := d.rejects(t.Context(), 1, c.payload); got != c.rejected {
+		if got := d.rejects(1, c.payload); got != c.rejected {
 			t.Errorf("%s: rejected is %t", name, got)
 		}
 	}

@@ -53,6 +53,11 @@ func Plan(ctx context.Context, env *site.Env, plan *mirror.Plan) error {
 		planWithout(plan, c.omitted)
 		return ctx.Err()
 	}
+	for name, t := range sampled.topics {
+		if t.undecoded {
+			c.omitted.add(omitUnsampled, name)
+		}
+	}
 	found, err := env.Target.Schemas.Compare(ctx, c.Snapshot)
 	if err != nil {
 		stops(err.Error(), withoutSchemas, true)

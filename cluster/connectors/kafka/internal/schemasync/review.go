@@ -108,7 +108,14 @@ func (s *samples) decode(ctx context.Context, d *decoder) {
 	defer cancel()
 	for _, t := range s.topics {
 		for one, at := range t.ids {
-			at.misfit, at.payload = at.misfit || d.rejects(ctx, one.id, at.payload), payload{}
+			switch hasPayload := at.payload.bytes != nil; {
+			case at.dropped || hasPayload && ctx.Err() != nil:
+				t.undecoded = true
+				delete(t.ends, at.partition)
+			case hasPayload:
+				at.misfit = d.rejects(one.id, at.payload)
+			}
+			at.payload, at.dropped = payload{}, false
 			t.ids[one] = at
 		}
 		t.room.used.Store(0)

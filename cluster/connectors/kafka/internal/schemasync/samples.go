@@ -145,12 +145,13 @@ func idsOf(b record.Batch) map[sampledID]payload {
 	return ids
 }
 
-// sighting is where an ID was last seen, or where a record does not fit its schema.
+// sighting is where an ID was last seen.
 type sighting struct {
 	partition record.Partition
 	offset    record.Offset
 	payload   payload // until it is decoded
-	misfit    bool
+	dropped   bool    // there was no room for it
+	misfit    bool    // the last record that was decoded does not fit the schema
 }
 
 // topicSample has the IDs of a topic that are not known to be in order.
@@ -159,13 +160,15 @@ type topicSample struct {
 	ids  map[sampledID]sighting
 	ends map[record.Partition]record.Offset // when each partition was last sampled
 	room *payloadRoom
+	// undecoded means that room or time was lacking for a payload. Its partition is then sampled again.
+	undecoded bool
 }
 
 func (s *samples) newTopic(id record.TopicID) *topicSample {
 	if s.room == nil {
 		s.room = new(payloadRoom)
 	}
-	return &topicSample{id, map[sampledID]sighting{}, map[record.Partition]record.Offset{}, s.room}
+	return &topicSample{id: id, ids: map[sampledID]sighting{}, ends: map[record.Partition]record.Offset{}, room: s.room}
 }
 
 // note keeps half of the room for sure IDs, which a topic of numbers would crowd out.
@@ -175,11 +178,11 @@ func (t *topicSample) note(id sampledID, at sighting) {
 		room /= 2
 	}
 	before, seen := t.ids[id]
-	if before.misfit || !seen && len(t.ids) >= room {
+	if !seen && len(t.ids) >= room {
 		return
 	}
-	if !t.room.exchange(before.payload, at.payload) {
-		at.payload = before.payload
+	if at.misfit = before.misfit; !t.room.exchange(before.payload, at.payload) {
+		at.payload, at.dropped = before.payload, before.payload.bytes == nil
 	}
 	t.ids[id] = at
 }
