@@ -296,7 +296,9 @@ func checkOfflineShareLag(k *tools, nodes *harness.Cluster) {
 	k.run(0, "topics --create --topic single --replica-assignment 1,2")
 	k.shows("get-offsets --topic single", "single:0:0 single:1:0")
 	k.run(0, "share-groups --reset-offsets --group idle --topic single --to-latest --execute")
-	nodes.Servers[1].Stop()
+	// The nodes after the first get their IDs in the order in which they join.
+	port := regexp.MustCompile(`(?m)^2\s+\S+\s+(\d+)`).FindStringSubmatch(k.run(0, "cluster list-endpoints"))[1]
+	nodes.Servers[slices.IndexFunc(nodes.Servers[:], func(s *harness.Server) bool { return strings.HasSuffix(s.Kafka(), ":"+port) })].Stop()
 	var out bytes.Buffer
 	harness.Await(k.t, limit, func() bool {
 		out.Reset()
