@@ -63,16 +63,21 @@ func TestLastRecordIsGoneHere(t *testing.T) {
 	for name, tt := range map[string]struct {
 		options           []kfake.Opt
 		watched, refilled bool
+		purged            bool // before the watch begins
 		want              string
 	}{
 		"the same record": {watched: true},
 		"without an ID":   {options: []kfake.Opt{sitetest.WithoutTopicIDs()}, watched: true},
 		"another record":  {options: []kfake.Opt{sitetest.WithoutTopicIDs()}, watched: true, refilled: true, want: cannotTell},
+		"purged at once":  {watched: true, purged: true},
 		"no digest":       {want: cannotTell},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, tt.options...)
 			w.promote(mirror.Promote{Force: true})
+			if tt.purged {
+				w.Logs.Expire("t", 0, 3)
+			}
 			if tt.watched {
 				stop := sitetest.Run(t, NewWatch(w.env()))
 				sitetest.Await(t, "the digests are stored", func() bool { return w.Stored()["cut/t"].Note != "" })

@@ -100,13 +100,13 @@ func (w *watch) Run(ctx context.Context) error {
 		for _, t := range matching(topics, isReversed) {
 			w.returned[t.ID] = true
 		}
+		if err := w.seals.Store(ctx, w.env, topics); err != nil {
+			return err
+		}
 		if now.Sub(looked) >= interval {
 			if next := w.look(ctx, topics, requestTimeout); ctx.Err() == nil {
 				next.began = now
 				w.last.Store(next)
-			}
-			if err := w.seals.Store(ctx, w.env, topics); err != nil {
-				return err
 			}
 			looked = w.env.Task.Now()
 		}

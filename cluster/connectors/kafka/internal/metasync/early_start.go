@@ -28,6 +28,7 @@ var startedEarly = issue{
 	kind: kindGroup, what: "it was used here before its offsets were copied, so its consumers began by auto.offset.reset, and may have " +
 		"skipped or repeated records",
 	remedy: "stop them, run `millstream group delete GROUP`, and start them when `millstream group lag GROUP` shows the copied offsets; " +
+		"after a promotion nothing is copied, so give it its offsets of the other cluster with `millstream group reset` instead; " +
 		"if it is meant to begin anew here, " + excludeGroup,
 }
 

@@ -35,7 +35,7 @@ func TestVerdicts(t *testing.T) {
 		{"local", copyBy("", record.TopicID{}, 2, nil), false, collides},
 		{"another mirror's", copyBy("n", id, 2, nil), false, collides},
 		{"promoted and deleted", topicFacts{note: promotedNote(id), named: true}, false, retired},
-		{"promoted, deleted and created here", topicFacts{note: promotedNote(id), exists: true}, false, leave},
+		{"promoted, deleted and created here", topicFacts{note: promotedNote(id), exists: true}, false, renewed},
 		{"promoted, deleted and recreated there", topicFacts{note: promotedNote(otherID)}, false, create},
 		{"new after the end", topicFacts{}, true, late},
 		{"new on both sides after the end", topicFacts{exists: true}, true, leave},

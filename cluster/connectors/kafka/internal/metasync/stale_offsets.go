@@ -24,7 +24,7 @@ const deleteCopies = "delete them with `millstream group delete GROUP`, after yo
 var (
 	unselectedCopies = issue{
 		kind: kindGroup, what: "the settings no longer select it, so the offsets that were copied earlier may be outdated",
-		remedy: deleteCopies + ". Or select it again before the promotion: `millstream mirror alter NAME --groups RE --exclude-groups RE`",
+		remedy: deleteCopies + ". Or select it again before the promotion: `millstream mirror alter NAME --groups RE --exclude-groups ''`",
 		blocks: true,
 	}
 	deletedCopies = issue{

@@ -24,6 +24,7 @@ const (
 	collides         // a topic of this name is here, and is not this mirror's
 	replaced         // the copy is that of an earlier topic of this name
 	retired          // it was promoted, and then deleted here
+	renewed          // it was promoted, and an ordinary topic has replaced it here
 	late             // it has appeared after the mirror had finished
 )
 
@@ -46,6 +47,8 @@ func (f topicFacts) verdict(mirrorName string, finished bool) verdict {
 		return late
 	case !f.exists:
 		return create
+	case wasPromoted && f.here.Origin.Mirror == "":
+		return renewed
 	case ours && !f.here.Mirrored(), !ours && (wasPromoted || !expected):
 		return leave
 	case !ours:

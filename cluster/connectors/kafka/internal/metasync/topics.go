@@ -15,7 +15,10 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-const excludeTopic = "leave it out with `millstream mirror alter NAME --exclude RE`"
+const (
+	excludeTopic = "leave it out with `millstream mirror alter NAME --exclude RE`"
+	unwatched    = "a forgotten producer in the other cluster would go unnoticed"
+)
 
 var (
 	collision = issue{
@@ -23,8 +26,12 @@ var (
 		remedy: "delete that topic here if you do not need it, or " + excludeTopic,
 	}
 	retirement = issue{
-		kind: kindTopic, what: "it was promoted and then deleted here, so it is not mirrored again",
+		kind: kindTopic, what: "it was promoted and then deleted here, so it is not mirrored again, and " + unwatched,
 		remedy: "to copy it anew, add a mirror of another name; otherwise " + excludeTopic,
+	}
+	renewal = issue{
+		kind: kindTopic, what: "it was promoted and then created anew here, so " + unwatched,
+		remedy: "when no producer is left there, delete it there, or " + excludeTopic,
 	}
 	lateness = issue{
 		kind: kindTopic, what: "it has appeared in the other cluster after all topics were promoted, and is not mirrored",
@@ -147,6 +154,8 @@ func (p *pass) decide(name string, here mirror.Topic, v verdict) {
 		p.issues.add(replacement, name)
 	case retired:
 		p.issues.add(retirement, name)
+	case renewed:
+		p.issues.add(renewal, name)
 	case late:
 		p.issues.add(lateness, name)
 	case create, leave:

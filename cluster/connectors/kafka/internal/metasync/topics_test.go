@@ -230,3 +230,15 @@ func TestAnotherCluster(t *testing.T) {
 	w.warns("bootstrap.servers leads to another cluster")
 	w.equal("the copies", len(w.Logs.Topics()), "1")
 }
+
+// Goal: a promoted topic that is replaced here is named, since its original can no longer be watched. Method: delete it, and create it.
+func TestPromotedTopicIsCreatedAnew(t *testing.T) {
+	w := newGroupWorld(t)
+	w.promote("a")
+	w.refresh()
+	w.healthy()
+	w.Logs.Delete("a")
+	w.must(w.Logs.Create(t.Context(), []mirror.NewTopic{{Name: "a", Partitions: 1}})[0])
+	w.refresh()
+	w.warns("topic a", "created anew here", "forgotten producer")
+}

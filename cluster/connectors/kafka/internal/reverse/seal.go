@@ -87,7 +87,23 @@ func readSeal(ctx context.Context, env *site.Env, t mirror.Topic, n int) (string
 			end--
 		}
 	}
-	return noSeal, nil
+	return sealFromThere(ctx, env, p), nil
+}
+
+// sealFromThere is for a record that is gone here already, as after a resumed query's purge. Only a fresh cut vouches for the old log.
+func sealFromThere(ctx context.Context, env *site.Env, p partition) string {
+	cut, left := p.topic.Promotion.Cut[p.Number], freshCut-env.Task.Now().Sub(p.topic.Promotion.Time)
+	if cut == 0 || left <= 0 {
+		return noSeal
+	}
+	ctx, cancel := context.WithTimeout(ctx, left)
+	defer cancel()
+	if there := site.ListOffsets(ctx, env.Source, []mirror.Partition{p.Partition})[0]; there.Err == nil && there.Stable >= cut {
+		if last, err := p.newestThere(ctx, env, there.Start, cut); err == nil && last != nil {
+			return sealOf(last.Record)
+		}
+	}
+	return noSeal
 }
 
 // isSealed reports whether a record of the old log is the one that was copied last.

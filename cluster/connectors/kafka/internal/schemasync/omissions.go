@@ -59,7 +59,7 @@ var omissionTexts = [...]mirror.Finding{
 	},
 	omitMisfit: {
 		What:   "records of these topics do not fit the schemas that the other registry has for their ids, so it may not be their registry",
-		Remedy: "check " + keyURL + " (--registry); if it is their registry and those records are malformed, " + uncheck,
+		Remedy: "check " + keyURL + " (--registry); if it is their registry and those records are malformed, " + uncheck, Blocks: true,
 	},
 	omitContextID: {
 		What:   "records of these topics have schema ids that may belong to a context, and would be decoded with a wrong schema here",

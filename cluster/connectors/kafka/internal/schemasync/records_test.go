@@ -310,7 +310,7 @@ func TestRecordsOfAnotherRegistry(t *testing.T) {
 	s, _ := w.run(0, 1)
 	w.produceValue(orders, append(framed(1), 'x'))
 	w.warns(s, "do not fit the schemas", "orders (id 1)")
-	w.finds(w.planOf(false, "orders"), false, "do not fit the schemas", "orders (id 1)")
+	w.finds(w.planOf(false, "orders"), true, "do not fit the schemas", "orders (id 1)")
 	w.is(strings.Contains(w.promotionWarns(), "do not fit"), true)
 	w.produce(orders, 1)
 	sitetest.Await(t, "the warning ends", func() bool { return !sitetest.Warns(s, "do not fit") })
