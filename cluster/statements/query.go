@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
@@ -86,7 +87,10 @@ func (e *Engine) bindQuery(ctx context.Context, r Request, undeclared declareMod
 	bind := func(draft *catalog, u declareMode) (err error) {
 		b = e.binder(a, s, draft, r)
 		b.step.result.Notes = slices.Clone(notes)
-		if p, err = b.query(all, u); err != nil {
+		if p, err = b.query(all, u); err == nil {
+			err = b.checkRelationKinds(p)
+		}
+		if err != nil {
 			return marked(r.Text, b.causing(err))
 		}
 		return nil
@@ -98,6 +102,20 @@ func (e *Engine) bindQuery(ctx context.Context, r Request, undeclared declareMod
 		err = e.change(ctx, func(draft *catalog) error { return bind(draft, undeclared) })
 	}
 	return b, p, err
+}
+
+// checkRelationKinds applies restrict_nonsystem_relation_kind, with which pg_dump avoids running the query of a view.
+func (b *binder) checkRelationKinds(p *planned) error {
+	if !strings.Contains(b.request.Session.Settings["restrict_nonsystem_relation_kind"], "view") {
+		return nil
+	}
+	for _, s := range p.reads {
+		if s != nil && s.plainView() {
+			return syntax.Codef(notCurrent, p.statement.Span().Pos, "this session may not read %s; RESET restrict_nonsystem_relation_kind",
+				s.called())
+		}
+	}
+	return nil
 }
 
 // query binds SETs and a query.

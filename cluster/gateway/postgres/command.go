@@ -57,6 +57,14 @@ func (c *conn) sessionCommand(p *portal, command *syntax.SessionCommand) (tag st
 		}
 		c.resetAll()
 		return "RESET", nil
+	case "PREPARE":
+		return "PREPARE", c.prepareCommand(p, command)
+	case "EXECUTE":
+		return c.executeCommand(command)
+	case "LOCK":
+		return "LOCK TABLE", c.lock(command)
+	case "SET CONSTRAINTS": // none is deferrable
+		return "SET CONSTRAINTS", nil
 	case "UNLISTEN": // pools send it, and there is no LISTEN
 		return "UNLISTEN", nil
 	}
@@ -73,6 +81,21 @@ func folded(n syntax.Name) string {
 
 func hasOption(command *syntax.SessionCommand, name string) bool {
 	return slices.ContainsFunc(command.Options, func(o syntax.Property) bool { return o.Name.Text == name })
+}
+
+// lock checks that the tables exist and may be read. In PostgreSQL, ACCESS SHARE also delays a DROP, which it does not here.
+func (c *conn) lock(command *syntax.SessionCommand) error {
+	if !c.tx.explicit {
+		return errorf(noActiveTransaction, "a lock ends with its transaction; write BEGIN first")
+	}
+	return c.call(func(ctx context.Context) error {
+		for _, table := range command.Options {
+			if _, err := c.server.engine.Prepare(ctx, c.request("SELECT 1 FROM "+table.Value)); err != nil {
+				return unlocated(err)
+			}
+		}
+		return nil
+	})
 }
 
 func (c *conn) closeCursor(name string) (tag string, err error) {

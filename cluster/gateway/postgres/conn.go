@@ -151,9 +151,13 @@ func (c *conn) handle(message pgproto3.FrontendMessage) {
 	case *pgproto3.Parse:
 		err = c.parse(m)
 	case *pgproto3.Bind:
-		err = c.bind(m)
+		if err = c.bind(m); err == nil {
+			err = c.bindExecute(m)
+		}
 	case *pgproto3.Describe:
-		err = c.describe(m)
+		if !c.describeExecute(m) {
+			err = c.describe(m)
+		}
 	case *pgproto3.Execute:
 		c.memory.endMessage() // the query may run for long
 		err = c.execute(m)

@@ -97,6 +97,33 @@ type located struct {
 
 func (l located) Unwrap() error { return l.error }
 
+// relocated is for an error in a part of text that was parsed by itself, and begins at offset.
+func relocated(err error, text string, offset int) error {
+	if l, ok := errors.AsType[located](err); ok {
+		return located{l.error, text, offset + l.offset}
+	}
+	return err
+}
+
+// unlocated is for an error in a text that the client has not sent with this statement. It gets no position.
+func unlocated(err error) error {
+	if err == nil {
+		return nil
+	}
+	if l, ok := innermost(err); ok {
+		err = l.error
+	}
+	return located{error: err}
+}
+
+// innermost returns the location that was added first, which knows the text of the error.
+func innermost(err error) (l located, found bool) {
+	for next, ok := errors.AsType[located](err); ok; next, ok = errors.AsType[located](next.error) {
+		l, found = next, true
+	}
+	return l, found
+}
+
 func errorResponse(severity string, err error) *pgproto3.ErrorResponse {
 	r := &pgproto3.ErrorResponse{Severity: severity, SeverityUnlocalized: severity}
 	words, code := fault.WordsOf(err), fault.CodeOf(err)
@@ -104,7 +131,7 @@ func errorResponse(severity string, err error) *pgproto3.ErrorResponse {
 		r.Code, r.Message = own.code, own.message
 	} else if all := syntax.Errors(err); len(all) > 0 {
 		r.Code, r.Message = all[0].Code, all[0].Message
-		if l, ok := errors.AsType[located](err); ok && all[0].Pos.Line > 0 {
+		if l, ok := innermost(err); ok && l.text != "" && all[0].Pos.Line > 0 {
 			r.Position = int32(1 + utf8.RuneCountInString(l.text[:min(l.offset+all[0].Pos.Offset, len(l.text))]))
 		}
 	} else {

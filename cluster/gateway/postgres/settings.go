@@ -28,6 +28,8 @@ type scopedSettings struct{ current, committed *settings }
 const (
 	readOnlySetting  = "transaction_read_only"
 	isolationSetting = "transaction_isolation"
+	roleSetting      = "role"
+	userSetting      = "session_authorization"
 	dialectProperty  = "dialect"
 )
 
@@ -49,7 +51,7 @@ func (s settings) with(key, value string) *settings {
 }
 
 func (c *conn) initSettings(options map[string]string) error {
-	defaults := &settings{values: map[string]string{"session_authorization": c.session.User}}
+	defaults := &settings{values: map[string]string{userSetting: c.session.User}}
 	if c.session.Superuser {
 		defaults.values["is_superuser"] = "on"
 	}
@@ -84,6 +86,9 @@ func (c *conn) reset(name string, local bool) error {
 	if isProperty(name) {
 		return c.changeProperty("UNSET "+syntax.QuoteString(name), local)
 	}
+	if strings.EqualFold(name, roleSetting) {
+		return nil
+	}
 	setting, err := pgcatalog.FindSetting(name)
 	if err != nil {
 		return err
@@ -102,9 +107,12 @@ func (c *conn) resetAll() {
 
 // setConfig changes one of PostgreSQL's settings, and returns its new value.
 func (c *conn) setConfig(name, value string, local bool) (string, error) {
+	if strings.EqualFold(name, roleSetting) || strings.EqualFold(name, userSetting) {
+		return value, c.keepUser(name, value)
+	}
 	setting, err := pgcatalog.FindSetting(name)
 	if err == nil {
-		value, err = setting.Normalize(value)
+		value, err = c.normalize(setting, value)
 	}
 	if err != nil {
 		return "", err
@@ -118,6 +126,26 @@ func (c *conn) setConfig(name, value string, local bool) (string, error) {
 		}
 	}
 	return value, nil
+}
+
+// keepUser accepts the values of role and session_authorization that leave the user as it is.
+func (c *conn) keepUser(name, value string) error {
+	if value == c.session.User || value == "none" && strings.EqualFold(name, roleSetting) {
+		return nil
+	}
+	return syntax.Codef(insufficientPrivilege, syntax.Pos{}, // set_config passes only the codes of such errors on
+		"a connection keeps the user that has authenticated; connect as %.100q instead", value)
+}
+
+// normalize adds the values that the gateway honours by itself.
+func (c *conn) normalize(setting pgcatalog.Setting, value string) (string, error) {
+	if setting.Key() != intervalStyleSetting || !strings.EqualFold(value, isoIntervals) {
+		return setting.Normalize(value)
+	}
+	if c.started {
+		c.notice("IntervalStyle applies to columns of intervals; a cast to text, JSON and a record keep the style postgres")
+	}
+	return isoIntervals, nil
 }
 
 // changeProperty has the engine validate and apply a SET or an UNSET.

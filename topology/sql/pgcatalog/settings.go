@@ -38,8 +38,12 @@ var settings = []Setting{
 		oneOf("debug5", "debug4", "debug3", "debug2", "debug1", "debug", "log", "info", "notice", "warning", "error")},
 	{"DateStyle", "ISO, MDY", true, "The text format of dates.", dateStyle},
 	{"default_table_access_method", "heap", false, noEffect, oneOf("heap")},
+	{"default_tablespace", "", false, "There are no tablespaces.", oneOf("", "pg_default")},
+	{"default_transaction_deferrable", "off", false, noEffect, boolean("on", "off")},
 	{"default_transaction_isolation", "read committed", false, "The isolation of new transactions.", isolation},
 	{"default_transaction_read_only", "off", true, "Whether new transactions refuse to write.", boolean("on", "off")},
+	{"default_with_oids", "off", false, "Rows have no OIDs.", boolean("off")},
+	{"escape_string_warning", "on", false, noEffect, boolean("on", "off")},
 	{"extra_float_digits", "1", false, "Above 0, floats have their shortest exact text.", oneOf("1", "2", "3")},
 	{"idle_in_transaction_session_timeout", "0", false, "Closes a connection that is idle in a transaction.", timeout},
 	{"idle_session_timeout", "0", false, "Closes a connection that is idle outside a transaction.", timeout},
@@ -53,6 +57,7 @@ var settings = []Setting{
 	{"lock_timeout", "0", false, noEffect, timeout},
 	{"max_identifier_length", "63", false, "PostgreSQL's limit; longer names are not truncated.", nil},
 	{"max_index_keys", "32", false, "PostgreSQL's limit, which drivers ask for.", nil},
+	{"restrict_nonsystem_relation_kind", "", false, "With view, queries may not read views that are not materialized.", relationKinds},
 	{"row_security", "on", false, noEffect, boolean("on", "off")},
 	{"search_path", `"$user", public`, false, "The schemas of unqualified names.", searchPath},
 	{"server_encoding", "UTF8", true, "The character set of text.", nil},
@@ -61,11 +66,15 @@ var settings = []Setting{
 	{"session_authorization", "", true, "The user.", nil},
 	{"standard_conforming_strings", "on", true, "A backslash in a string is an ordinary character.", boolean("on")},
 	{"statement_timeout", "0", false, "Cancels a statement that takes longer.", timeout},
+	{"synchronize_seqscans", "on", false, noEffect, boolean("on", "off")},
 	{"synchronous_commit", "on", false, noEffect, anyText},
 	{"TimeZone", "UTC", true, "The zone in which ad-hoc queries read and show times.", zone},
+	{"transaction_deferrable", "off", false, noEffect, boolean("on", "off")},
 	{"transaction_isolation", "read committed", false, "The isolation of this transaction.", isolation},
 	{"transaction_read_only", "off", false, "Whether this transaction refuses to write.", boolean("on", "off")},
+	{"transaction_timeout", "0", false, "Transactions have no time limit.", oneOf("0")},
 	{"work_mem", "4MB", false, noEffect, anyText},
+	{"xmloption", "content", false, noEffect, oneOf("content", "document")},
 }
 
 // Settings lists all settings by name. The result is read-only.
@@ -180,10 +189,22 @@ func dateStyle(value string) (string, error) {
 	return "ISO, MDY", nil
 }
 
+func relationKinds(value string) (string, error) {
+	for part := range strings.SplitSeq(value, ",") {
+		if _, err := oneOf("view", "foreign-table", "")(strings.TrimSpace(part)); err != nil {
+			return "", errors.New("list view, foreign-table or neither")
+		}
+	}
+	return strings.ToLower(value), nil
+}
+
 func searchPath(value string) (string, error) {
 	var found []uint32
 	for part := range strings.SplitSeq(value, ",") {
 		found = append(found, findNamed(schemas, part))
+	}
+	if value == "" || value == `""` || slices.Equal(found, []uint32{systemOID}) { // of a client that qualifies all names, as pg_dump
+		return value, nil
 	}
 	if !slices.Contains(found, publicOID) || slices.Contains(found, standardOID) {
 		return "", errors.New("unqualified names are always in public or pg_catalog")
@@ -201,7 +222,7 @@ func ParseZone(value string) (*time.Location, error) {
 
 func zone(value string) (string, error) {
 	if hours, err := strconv.ParseFloat(value, 64); err == nil && math.Abs(hours) < 24 { // eastwards, unlike a POSIX offset
-		value = time.Time{}.In(time.FixedZone("", int(-hours*3600))).Format("UTC-07:00")
+		value = time.Time{}.In(time.FixedZone("", int(math.Round(-hours*3600)))).Format("UTC-07:00")
 	}
 	z, err := ParseZone(value)
 	if err != nil {

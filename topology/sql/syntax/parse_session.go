@@ -11,11 +11,19 @@ var (
 		"BEGIN": "BEGIN", "START": "BEGIN", "COMMIT": "COMMIT", "END": "COMMIT", "ROLLBACK": "ROLLBACK", "ABORT": "ROLLBACK",
 		"SAVEPOINT": "SAVEPOINT", "RELEASE": "RELEASE", "DEALLOCATE": "DEALLOCATE", "DISCARD": "DISCARD", "RESET": "RESET",
 		"UNLISTEN": "UNLISTEN", "DECLARE": "DECLARE", "FETCH": "FETCH", "MOVE": "MOVE", "CLOSE": "CLOSE", "COPY": "COPY",
+		"PREPARE": "PREPARE", "EXECUTE": "EXECUTE", "LOCK": "LOCK",
 	}
 
 	// listings are the words after SHOW that name no setting.
 	listings = strings.Fields("STREAMS TABLES TOPICS QUERIES FUNCTIONS PROPERTIES TYPES VARIABLES CONNECTOR")
 )
+
+// A verb of sessionVerbs is supported, so it is not refused.
+func init() {
+	for verb := range sessionVerbs {
+		delete(postgresVerbs, verb)
+	}
+}
 
 // sessionCommand takes a SessionCommand, or returns nil.
 func (p *parser) sessionCommand() Statement {
@@ -43,6 +51,12 @@ func (p *parser) sessionCommand() Statement {
 		if !p.accept("ALL") {
 			c.Name = p.settingName()
 		}
+	case "PREPARE":
+		p.prepare(c)
+	case "EXECUTE":
+		p.execute(c)
+	case "LOCK":
+		p.lock(c)
 	case "DECLARE":
 		p.declare(c)
 	case "FETCH", "MOVE":

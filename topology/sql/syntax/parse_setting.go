@@ -1,6 +1,12 @@
 package syntax
 
-import "strings"
+import (
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/topology/sql/row"
+)
 
 const dialectSetting = "dialect"
 
@@ -57,6 +63,10 @@ func (p *parser) relationalSet() Statement {
 	if p.tok.key == "TRANSACTION" || p.tok.key == "SESSION" && p.peek().key == "CHARACTERISTICS" {
 		return p.setTransaction(verb.pos)
 	}
+	if verb.key == "SET" && p.acceptBoth("CONSTRAINTS", "ALL") {
+		p.expect("DEFERRED", "IMMEDIATE")
+		return &SessionCommand{Written: p.written(verb.pos), Verb: "SET CONSTRAINTS"}
+	}
 	var s *Set
 	switch {
 	case p.tok.kind == stringToken:
@@ -99,14 +109,24 @@ func (p *parser) setTransaction(from Pos) *SessionCommand {
 
 func (p *parser) postgresSet() *Set {
 	s := &Set{}
-	if !p.peek().is("=", "TO", ".") {
+	if !p.peek().is("=", "TO", ".", "AUTHORIZATION") {
 		s.Local = !p.accept("SESSION") && p.accept("LOCAL")
 	}
 	switch {
-	case p.tok.is("ROLE", "AUTHORIZATION", "CONSTRAINTS"):
-		p.refuse("SET "+p.tok.key, "")
+	case p.tok.key == "CONSTRAINTS":
+		p.refuse("SET CONSTRAINTS with names", "no constraint is deferrable")
+	case p.acceptBoth("SESSION", "AUTHORIZATION"):
+		s.Key = "session_authorization"
+	case !p.peek().is("=", "TO", ".") && p.accept("ROLE"):
+		s.Key = "role"
+	case p.acceptBoth("XML", "OPTION"):
+		s.Key = "xmloption"
 	case p.acceptBoth("TIME", "ZONE"):
 		s.Key, s.Unset = "timezone", p.accept("LOCAL")
+		if !s.Unset && p.accept("INTERVAL") {
+			s.Value = p.zoneInterval()
+			return s
+		}
 	case p.peek().kind == stringToken && p.accept("NAMES"):
 		s.Key = "client_encoding"
 	case p.peek().kind == stringToken && p.accept("SCHEMA"):
@@ -121,6 +141,30 @@ func (p *parser) postgresSet() *Set {
 		s.Value = strings.Join(values, ", ")
 	}
 	return s
+}
+
+// zoneInterval takes '+05:30' [HOUR [TO MINUTE]], and returns it as the number of hours east of Greenwich.
+func (p *parser) zoneInterval() string {
+	at, text := p.tok.pos, p.stringLiteral("an offset")
+	wholeHours := p.accept("HOUR")
+	toMinute := wholeHours && p.acceptBoth("TO", "MINUTE")
+	if wholeHours && isAmount(text) {
+		text += " " + strings.ToLower(p.last.key) // a number has the unit of the last field
+	}
+	v, err := row.ParseText(row.Of(row.Interval), text)
+	if err != nil {
+		p.failCode("22007", at, "%s is no interval; write an offset such as '+05:30'", shown(text))
+		return ""
+	}
+	months, days, ms := v.Interval()
+	offset := time.Duration(ms) * time.Millisecond
+	if months != 0 || days != 0 || ms/1000/3600/24 != 0 || offset%time.Minute != 0 {
+		p.failCode(invalidValue, at, "the offset of a time zone is hours and minutes, less than a day; write one such as '+05:30'")
+	}
+	if wholeHours && !toMinute {
+		offset = offset.Truncate(time.Hour)
+	}
+	return strconv.FormatFloat(offset.Hours(), 'f', -1, 64)
 }
 
 // settingValue is setting with PostgreSQL's rule that a bare word is in lower case.
