@@ -32,7 +32,7 @@ type Relation struct {
 	Source *source.Source
 	View   *View
 
-	Columns []row.Column
+	Columns []row.Column // * omits one that is named tableoid, as in PostgreSQL
 	Rows    []row.Row
 
 	// Expanded, if set, is called when * or a whole row stands for the relation's columns.

@@ -77,7 +77,8 @@ func (b *binder) relationRef(found Relation, ref *syntax.TableRef) *from {
 		return b.derived(b.inlineView(found.View, ref.Name), ref.Name, ref.Alias)
 	}
 	t := b.build(ref.Pos).finish(&rel.Values{Rows: found.Rows}, b.newColumns(found.Columns))
-	return b.named(&from{table: t, record: record{changes: true}, fields: mapped(t.columns, fieldOf)}, ref.Name, ref.Alias)
+	fields := mapped(t.columns, func(c *column) field { return field{name: c.name, column: c, pseudo: c.name == "tableoid"} })
+	return b.named(&from{table: t, record: record{changes: true}, fields: fields}, ref.Name, ref.Alias)
 }
 
 func fieldOf(c *column) field { return field{name: c.name, column: c} }

@@ -49,6 +49,8 @@ func (b *binder) index(e *syntax.Index) Compiled {
 		return Compiled{}
 	case x.Type.Kind == row.JSON, (x.Type.Kind == row.Array || x.Type.Kind == row.Struct) && b.scope.postgres():
 		return b.pgIndex(e, x, at)
+	case x.Type.Postgres == "name" && wholes.fits(at.Type):
+		return b.pair(row.Type{Kind: row.Varchar, Postgres: "char"}, x, at, pgNameByte)
 	case x.Type.Kind == row.Array && wholes.fits(at.Type):
 		return b.pair(*x.Type.Element, x, at, func(u, v row.Value) row.Value {
 			if v.Int() < 0 {

@@ -138,6 +138,20 @@ func (b *binder) pgIndex(e *syntax.Index, x, at operand) Compiled {
 	return b.pair(*x.Type.Element, x, b.pgCoerce(at, typeInt), func(u, v row.Value) row.Value { return partAt(u.Text, v.Int()-first) })
 }
 
+// pgNameByte subscripts a value of the type name, which PostgreSQL keeps as 64 bytes that are numbered from 0.
+func pgNameByte(name, at row.Value) row.Value {
+	switch i := at.Int(); {
+	case i < 0 || i >= 64:
+		return null
+	case i >= int64(len(name.Text)):
+		return row.FromText("")
+	case name.Text[i] >= 0x80:
+		return row.FromText(`\` + strconv.FormatInt(int64(name.Text[i]), 8))
+	default:
+		return row.FromText(name.Text[i : i+1])
+	}
+}
+
 // isRowConstructor recognizes ROW(a, b), whose fields the parser names f1, f2 and so on.
 func isRowConstructor(e *syntax.Construct) bool {
 	for i, name := range e.Names {

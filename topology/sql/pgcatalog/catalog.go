@@ -36,6 +36,11 @@ type Relation struct {
 
 	Schema    string // "": public
 	Qualified bool   // its bare name means another relation, or none
+
+	// Options are its pg_class.reloptions, as name=value, which pg_dump writes into WITH.
+	//
+	// Unstable: it is for the engine.
+	Options []string
 }
 
 // Session is what a query can learn about its connection. The zero value is useful.
@@ -84,6 +89,7 @@ const (
 	tablespaceOID = 1663
 	publicOID     = 2200
 	standardOID   = 13000
+	extensionOID  = 13001
 	firstUserOID  = 16384
 )
 
@@ -127,7 +133,8 @@ type objects struct {
 func newObjects(user string, relations []Relation) *objects {
 	o := &objects{byOID: map[uint32]*class{}, roles: []named{{hashOID(user), user}}, schemas: slices.Clone(schemas)}
 	for _, t := range tables() {
-		o.add(&class{Relation: Relation{Name: t.name, Kind: Table, Columns: t.columns, Readable: true}, oid: t.oid, schema: t.schema})
+		r := Relation{Name: t.name, Kind: Table, Columns: t.columns[:t.declared], Readable: true}
+		o.add(&class{Relation: r, oid: t.oid, schema: t.schema})
 	}
 	for _, r := range slices.SortedFunc(slices.Values(relations), func(a, b Relation) int { return cmp.Compare(a.Name, b.Name) }) {
 		if r.Kind != Table {

@@ -86,10 +86,15 @@ func TestSessionInCatalog(t *testing.T) {
 		`SELECT proname, pg_get_function_result(oid) FROM pg_proc WHERE pronamespace = 2200`:      "[[twice BIGINT]]",
 		`SELECT column_name FROM information_schema.columns WHERE table_name = 'daily'`:           "[[day] [n]]",
 		`SELECT pg_get_viewdef('recent'), pg_get_viewdef('clicks')`:                               "[[ SELECT at FROM clicks; NULL]]",
-		`SELECT 'nowhere'::regclass`:           "42P01",
-		`SELECT * FROM columns`:                "42P01",
-		`SELECT current_setting('nothing')`:    "42704",
-		`SELECT set_config('jit', 'on', true)`: "0A000",
+		`SELECT objid::regproc::text FROM pg_depend JOIN pg_extension e ON refobjid = e.oid`:      "[[twice]]",
+		`SELECT tableoid FROM pg_tables`:                                                          "42703",
+		`SELECT 'other.public.clicks'::regclass`:                                                  "42P01",
+		`SELECT acldefault('x', 1)`:                                                               "22023",
+		`SELECT * FROM pg_options_to_table('{NULL}')`:                                             "22004",
+		`SELECT 'nowhere'::regclass`:                                                              "42P01",
+		`SELECT * FROM columns`:                                                                   "42P01",
+		`SELECT current_setting('nothing')`:                                                       "42704",
+		`SELECT set_config('jit', 'on', true)`:                                                    "0A000",
 	} {
 		rows, err := query(c, text)
 		got := fmt.Sprint(rows)

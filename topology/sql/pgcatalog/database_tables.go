@@ -12,9 +12,20 @@ func (c *Catalog) pgDatabase() []fields {
 
 func (c *Catalog) pgNamespace() (rows []fields) {
 	for _, s := range c.objects().schemas {
-		rows = append(rows, fields{"oid": s.oid, "nspname": s.name, "nspowner": hashOID(c.session.User)})
+		f := fields{"oid": s.oid, "nspname": s.name, "nspowner": hashOID(c.session.User)}
+		if s.oid == publicOID { // as in a new database of PostgreSQL; pg_dump would write any difference into its script
+			f["nspacl"] = []string{aclItem(c.session.User, "UC", c.session.User), aclItem("", "U", c.session.User)}
+		}
+		rows = append(rows, f)
 	}
 	return rows
+}
+
+// publicDescription is the comment that the schema public has in a new database of PostgreSQL.
+const publicDescription = "standard public schema"
+
+func (*Catalog) pgDescription() []fields {
+	return []fields{{"objoid": publicOID, "classoid": pgNamespaceOID, "description": publicDescription}}
 }
 
 func (c *Catalog) pgTablespace() []fields {

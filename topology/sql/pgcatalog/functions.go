@@ -53,13 +53,14 @@ var functions = []function{
 	{"format_type", "oid int4", "text", formatType},
 	{"pg_table_is_visible", "oid", "bool", ofClass(func(r *class, _ row.Row) any { return r.visible() })},
 	{"pg_type_is_visible pg_function_is_visible pg_collation_is_visible pg_opclass_is_visible", "oid", "bool", constant(true)},
-	{"pg_get_viewdef", "regclass bool?", "text", ofClass(func(r *class, _ row.Row) any { return r.viewDefinition() })},
+	{"pg_get_viewdef", "regclass bool?", "text", func(c *Catalog, a row.Row) any { return c.viewDefinition(c.objects().byOID[oid(a[0])]) }},
 	{"pg_get_indexdef", "oid int4? bool?", "text", ofClass(indexDefinition)},
 	{"pg_get_constraintdef", "oid bool?", "text", constraintDefinition},
 	{"pg_get_function_result", "oid", "text", func(c *Catalog, a row.Row) any { return orNull(c.procedure(oid(a[0])).result) }},
 	{"pg_get_function_arguments pg_get_function_identity_arguments", "oid", "text",
 		func(c *Catalog, a row.Row) any { return c.procedure(oid(a[0])).arguments }},
-	{"obj_description", "oid text?", "text", func(c *Catalog, a row.Row) any { return orNull(c.procedure(oid(a[0])).about) }},
+	{"obj_description", "oid text?", "text", objectDescription},
+	{"acldefault", "char oid", "_aclitem", defaultACL},
 
 	// There are no comments, defaults, sequences, triggers, partitions, publications, temporary schemas, locks or standby servers.
 	{"shobj_description", "oid text", "text", constant(nil)},
@@ -84,6 +85,7 @@ var setFunctions = []expr.Function{
 	setOf("pg_get_keywords", nil, "word:text catcode:char barelabel:bool catdesc:text baredesc:text", keywordRows),
 	setOf("pg_available_extensions", nil, "name:name default_version:text comment:text", noRows),
 	setOf("pg_partition_ancestors", []row.Type{typesByName["regclass"].sql}, "relid:regclass", noRows),
+	setOf("pg_options_to_table", []row.Type{typesByName["_text"].sql}, "option_name:text option_value:text", optionRows),
 }
 
 func setOf(name string, parameters []row.Type, columns string, rows func(row.Row) ([]row.Row, error)) expr.Function {
@@ -95,6 +97,17 @@ func setOf(name string, parameters []row.Type, columns string, rows func(row.Row
 }
 
 func noRows(row.Row) ([]row.Row, error) { return nil, nil }
+
+func optionRows(args row.Row) (rows []row.Row, _ error) {
+	for _, option := range args[0].Parts() {
+		if !option.Set {
+			return nil, syntax.Codef("22004", syntax.Pos{}, "an option is NULL; write each as name=value")
+		}
+		name, value, hasValue := strings.Cut(option.Text, "=")
+		rows = append(rows, row.Row{row.FromText(name), {Set: hasValue, Text: value}})
+	}
+	return rows, nil
+}
 
 type signature struct {
 	expr.Signature
@@ -194,6 +207,13 @@ func encodingName(_ *Catalog, args row.Row) any {
 
 func userName(c *Catalog, args row.Row) any {
 	return cmp.Or(nameOf(c.objects().roles, oid(args[0])), fmt.Sprintf("unknown (OID=%d)", oid(args[0])))
+}
+
+func objectDescription(c *Catalog, args row.Row) any {
+	if oid(args[0]) == publicOID {
+		return publicDescription
+	}
+	return orNull(c.procedure(oid(args[0])).about)
 }
 
 func formatType(_ *Catalog, args row.Row) any {

@@ -96,7 +96,7 @@ func fractionDigits(t row.Type) int {
 func (c *Catalog) views() (rows []fields) {
 	for _, v := range c.classes(View) {
 		rows = append(rows, c.about(v, fields{
-			"view_definition": v.viewDefinition(), "check_option": "NONE", "is_updatable": "NO", "is_insertable_into": "NO",
+			"view_definition": c.viewDefinition(v), "check_option": "NONE", "is_updatable": "NO", "is_insertable_into": "NO",
 			"is_trigger_updatable": "NO", "is_trigger_deletable": "NO", "is_trigger_insertable_into": "NO",
 		}))
 	}

@@ -1,9 +1,13 @@
 package pgcatalog
 
 import (
+	"cmp"
+	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 // privilegeFunctions returns has_table_privilege and its like. Each takes names or OIDs, and optionally a user first. ACLs apply to
@@ -48,4 +52,40 @@ func hasTablePrivilege(c *Catalog, args row.Row) any {
 		}
 	}
 	return false
+}
+
+// defaultPrivileges has what everybody and the owner may do in PostgreSQL with a new object, by the letter of its kind.
+var defaultPrivileges = map[string]struct{ public, owner string }{
+	"c": {}, "r": {"", "arwdDxt"}, "s": {"", "rwU"}, "d": {"Tc", "CTc"}, "f": {"X", "X"}, "l": {"U", "U"}, "L": {"", "rw"},
+	"n": {"", "UC"}, "p": {"", "sA"}, "t": {"", "C"}, "F": {"", "U"}, "S": {"", "U"}, "T": {"U", "U"},
+}
+
+// defaultACL is acldefault: what NULL stands for in a column such as pg_class.relacl.
+func defaultACL(c *Catalog, args row.Row) any {
+	privileges, ok := defaultPrivileges[args[0].Text]
+	if !ok {
+		return syntax.Codef("22023", syntax.Pos{}, "%.10q is no kind of object; a table is r, a schema n, and a function f", args[0].Text)
+	}
+	owner := cmp.Or(nameOf(c.objects().roles, oid(args[1])), strconv.FormatInt(args[1].Int(), 10))
+	var items []string
+	if privileges.public != "" {
+		items = append(items, aclItem("", privileges.public, owner))
+	}
+	if privileges.owner != "" {
+		items = append(items, aclItem(owner, privileges.owner, owner))
+	}
+	return items
+}
+
+var plainRole = regexp.MustCompile(`^\w*$`)
+
+// aclItem is the text of an aclitem. The grantee "" is everybody.
+func aclItem(grantee, privileges, grantor string) string {
+	quoted := func(role string) string {
+		if plainRole.MatchString(role) {
+			return role
+		}
+		return `"` + strings.ReplaceAll(role, `"`, `""`) + `"`
+	}
+	return quoted(grantee) + "=" + privileges + "/" + quoted(grantor)
 }

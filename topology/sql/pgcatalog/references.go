@@ -48,7 +48,13 @@ func (c *Catalog) ParseReference(t row.Type, text string) (uint32, error) {
 	return 0, syntax.Codef(r.undefined, syntax.Pos{}, "%s %.100q does not exist", r.noun, text)
 }
 
-var qualifiedName = regexp.MustCompile(`^\s*(?:("(?:[^"]|"")+"|[^".\s]+)\s*\.\s*)?("(?:[^"]|"")+"|[^".\s]+)\s*$`)
+// namePart matches one part of a name with dots, and the white space around it.
+const namePart = `\s*("(?:[^"]|"")+"|[^".\s]+)\s*`
+
+var (
+	qualifiedName = regexp.MustCompile(`^(?:` + namePart + `\.)?` + namePart + `$`)
+	withDatabase  = regexp.MustCompile(`^` + namePart + `\.(` + namePart + `\.` + namePart + `)$`)
+)
 
 // splitName reads [schema.]name. Both are zero if the text has another form.
 func splitName(text string) (schema, name syntax.Name) {
@@ -66,9 +72,16 @@ func unquote(text string) syntax.Name {
 	return syntax.Name{Text: strings.ReplaceAll(text[1:len(text)-1], `""`, `"`), Quoted: true}
 }
 
-// findClass prefers the exact spelling, as the binder does.
-func (c *Catalog) findClass(text string) (oid uint32) {
-	schema, name := splitName(text)
+// findClass reads [[database.]schema.]name.
+func (c *Catalog) findClass(text string) uint32 {
+	if parts := withDatabase.FindStringSubmatch(text); parts != nil && unquote(parts[1]).Matches(c.session.Database) {
+		text = parts[2]
+	}
+	return c.classNamed(splitName(text))
+}
+
+// classNamed prefers the exact spelling, as the binder does.
+func (c *Catalog) classNamed(schema, name syntax.Name) (oid uint32) {
 	for _, r := range c.objects().classes {
 		inSchema := schema.Matches(r.schema) || schema.Text == "" && r.visible()
 		if inSchema && name.Matches(r.Name) && (oid == 0 || name.Text == r.Name) {
@@ -99,7 +112,8 @@ var (
 
 func (*Catalog) findType(text string) uint32 {
 	text = strings.Join(strings.Fields(typeModifier.ReplaceAllString(strings.ToLower(text), "")), " ")
-	text, array := strings.CutSuffix(strings.TrimPrefix(text, systemSchema+"."), "[]")
+	text = strings.TrimPrefix(strings.TrimPrefix(text, systemSchema+"."), `"`+systemSchema+`".`)
+	text, array := strings.CutSuffix(text, "[]")
 	text = strings.Trim(cmp.Or(typeAliases[text], text), `"`)
 	for _, p := range types {
 		switch {

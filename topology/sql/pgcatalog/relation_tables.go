@@ -7,10 +7,13 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// The OIDs of the tables that pg_depend refers to.
+// The OIDs of the tables that pg_depend and pg_description refer to.
 const (
-	pgClassOID   = 1259
-	pgRewriteOID = 2618
+	pgProcOID      = 1255
+	pgClassOID     = 1259
+	pgNamespaceOID = 2615
+	pgRewriteOID   = 2618
+	pgExtensionOID = 3079
 )
 
 func (c *Catalog) pgClass() (rows []fields) {
@@ -20,6 +23,9 @@ func (c *Catalog) pgClass() (rows []fields) {
 			"relowner": hashOID(r.Owner), "relam": heapOID,
 			"reltuples": -1.0, "relhasindex": len(r.Key) > 0, "relpersistence": "p", "relkind": string(r.Kind),
 			"relnatts": len(r.Columns), "relhasrules": r.Definition != "", "relispopulated": true, "relreplident": "d",
+		}
+		if len(r.Options) > 0 {
+			f["reloptions"] = r.Options
 		}
 		switch r.Kind {
 		case View:
@@ -105,7 +111,7 @@ func (c *Catalog) pgDepend() (rows []fields) {
 			}
 		}
 	}
-	return rows
+	return append(rows, c.extensionMembers()...)
 }
 
 func (c *Catalog) pgTables() (rows []fields) {
@@ -120,7 +126,7 @@ func (c *Catalog) pgTables() (rows []fields) {
 
 func (c *Catalog) pgViews() (rows []fields) {
 	for _, v := range c.classes(View) {
-		rows = append(rows, fields{"schemaname": v.schema, "viewname": v.Name, "viewowner": v.Owner, "definition": v.viewDefinition()})
+		rows = append(rows, fields{"schemaname": v.schema, "viewname": v.Name, "viewowner": v.Owner, "definition": c.viewDefinition(v)})
 	}
 	return rows
 }
@@ -129,7 +135,7 @@ func (c *Catalog) pgMatviews() (rows []fields) {
 	for _, v := range c.classes(MaterializedView) {
 		rows = append(rows, fields{
 			"schemaname": v.schema, "matviewname": v.Name, "matviewowner": v.Owner, "hasindexes": false, "ispopulated": true,
-			"definition": v.viewDefinition(),
+			"definition": c.viewDefinition(v),
 		})
 	}
 	return rows
@@ -145,27 +151,24 @@ func (c *Catalog) pgIndexes() (rows []fields) {
 }
 
 // pgStatUserTables leaves all statistics NULL.
-func (c *Catalog) pgStatUserTables() (rows []fields) {
-	for _, r := range c.classes(Table, MaterializedView) {
-		if !r.builtIn() {
-			rows = append(rows, fields{"relid": r.oid, "schemaname": r.schema, "relname": r.Name})
-		}
-	}
-	return rows
+func (c *Catalog) pgStatUserTables() []fields {
+	return slices.DeleteFunc(c.pgStatioAllTables(), func(f fields) bool {
+		return f["schemaname"] == systemSchema || f["schemaname"] == standardSchema
+	})
 }
 
-// viewDefinition has the leading space and the semicolon that PostgreSQL's has.
-func (c *class) viewDefinition() any {
-	if c.Kind == Table || c.Definition == "" {
-		return nil
+// pgStatioAllTables leaves all statistics NULL. Sequelize finds the OIDs of tables in it.
+func (c *Catalog) pgStatioAllTables() (rows []fields) {
+	for _, r := range c.classes(Table, MaterializedView) {
+		rows = append(rows, fields{"relid": r.oid, "schemaname": r.schema, "relname": r.Name})
 	}
-	return " " + c.Definition + ";"
+	return rows
 }
 
 func (c *class) indexDefinition(pretty bool) string {
 	table := quote(c.table.Name)
 	if !pretty {
-		table = c.schema + "." + table
+		table = quote(c.schema) + "." + table
 	}
 	return "CREATE UNIQUE INDEX " + quote(c.Name) + " ON " + table + " USING btree " + columnList(c.Columns)
 }

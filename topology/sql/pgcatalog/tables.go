@@ -11,7 +11,8 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// Table finds a table of the catalog. Without a schema it looks in pg_catalog. The columns are read-only.
+// Table finds a table of the catalog. Without a schema it looks in pg_catalog. The columns are read-only. Unless the table is a
+// view in PostgreSQL, the last one is the system column tableoid, which the binder leaves out of *.
 func (c *Catalog) Table(schema, name syntax.Name) (columns []row.Column, rows func() []row.Row, ok bool) {
 	if schema.Text == "" {
 		schema.Text = systemSchema
@@ -33,6 +34,7 @@ var contents = map[string]func(*Catalog) []fields{
 	"pg_proc": (*Catalog).pgProc, "pg_rewrite": (*Catalog).pgRewrite, "pg_roles": (*Catalog).pgRoles,
 	"pg_settings": (*Catalog).pgSettings, "pg_stat_user_tables": (*Catalog).pgStatUserTables, "pg_tables": (*Catalog).pgTables,
 	"pg_tablespace": (*Catalog).pgTablespace, "pg_type": (*Catalog).pgType, "pg_user": (*Catalog).pgUser, "pg_views": (*Catalog).pgViews,
+	"pg_description": (*Catalog).pgDescription, "pg_extension": (*Catalog).pgExtension, "pg_statio_all_tables": (*Catalog).pgStatioAllTables,
 
 	"character_sets": (*Catalog).characterSets, "columns": (*Catalog).columns, "constraint_column_usage": (*Catalog).keyColumns,
 	"key_column_usage": (*Catalog).keyColumns, "schemata": (*Catalog).schemata, "table_constraints": (*Catalog).tableConstraints,
@@ -47,8 +49,12 @@ type table struct {
 	schema, name string
 	oid          uint32
 	columns      []row.Column
+	declared     int // how many of the columns are no system columns
 	defaults     row.Row
 }
+
+// firstViewOID is above the OIDs of PostgreSQL's catalog tables, and below those of its views.
+const firstViewOID = 10000
 
 //go:embed tables.txt
 var tablesText string
@@ -62,6 +68,9 @@ var tables = sync.OnceValue(func() (all []*table) {
 			column, notNull := strings.CutSuffix(column, "!")
 			t.columns = append(t.columns, parseColumn(column))
 			t.defaults = append(t.defaults, row.Value{Set: notNull})
+		}
+		if t.declared = len(t.columns); t.oid < firstViewOID {
+			t.columns, t.defaults = append(t.columns, parseColumn("tableoid:oid")), append(t.defaults, valueOf(t.oid))
 		}
 		all = append(all, t)
 	}
@@ -105,13 +114,19 @@ func valueOf(v any) row.Value {
 	case string:
 		return row.FromText(v)
 	case []any:
-		elements := make(row.Row, len(v))
-		for i, e := range v {
-			elements[i] = valueOf(e)
-		}
-		return row.Pack(elements...)
+		return arrayOf(v)
+	case []string:
+		return arrayOf(v)
 	}
 	return row.Value{}
+}
+
+func arrayOf[T any](list []T) row.Value {
+	elements := make(row.Row, len(list))
+	for i, e := range list {
+		elements[i] = valueOf(e)
+	}
+	return row.Pack(elements...)
 }
 
 // orNull makes the zero value NULL.

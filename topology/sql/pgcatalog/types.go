@@ -109,6 +109,7 @@ var baseTypes = []struct {
 	{"regclass", 2205, 2210, 4, "N", "regclass", row.BigInt, ""},
 	{"regtype", 2206, 2211, 4, "N", "regtype", row.BigInt, ""},
 	{"record", 2249, 2287, -1, "P", "record_", row.Struct, ""},
+	{"trigger", 2279, 0, 4, "P", "trigger_", row.Varchar, ""},
 	{"uuid", 2950, 2951, 16, "U", "uuid_", row.Varchar, ""},
 	{"jsonb", 3802, 3807, -1, "U", "jsonb_", row.JSON, ""},
 	{"regnamespace", 4089, 4090, 4, "N", "regnamespace", row.BigInt, ""},
@@ -216,7 +217,7 @@ func (c *Catalog) pgType() (rows []fields) {
 		} else if p.name == "name" {
 			f["typelem"] = typesByName["char"].oid
 		}
-		if strings.HasSuffix(p.name, "record") {
+		if p.category == "P" || p.name == "_record" {
 			f["typtype"], f["typcategory"] = "p", "P"
 		}
 		rows = append(rows, f)

@@ -1,6 +1,6 @@
 -- The test replaces the lists in braces by the names that the catalog has.
 SELECT relnamespace::regnamespace::text, relname, CASE WHEN c.oid < 10000 THEN c.oid END, attname,
-  CASE WHEN relname ~ '^pg_' AND attname <> 'attmissingval' THEN atttypid END
+  CASE WHEN relname ~ '^pg_' AND attname NOT IN ('attmissingval', 'subskiplsn') THEN atttypid END
 FROM pg_class c JOIN pg_attribute ON attrelid = c.oid AND attnum > 0 WHERE relname = ANY ('{TABLES}') ORDER BY relname, attnum;
 
 SELECT oid, typname, typlen, typbyval, typtype, typcategory, typelem, typalign, typstorage, typcollation, typinput::text,
@@ -54,3 +54,26 @@ WHERE relnamespace = 2200 AND refobjid <> v.oid ORDER BY 1;
 -- DBeaver joins these to each relation.
 SELECT relname, description, pg_get_expr(relpartbound, c.oid), pg_get_partkeydef(c.oid), session_user
 FROM pg_class c LEFT JOIN pg_description ON objoid = c.oid AND classoid = 'pg_class'::regclass WHERE relnamespace = 2200 ORDER BY 1;
+
+-- pg_dump identifies an object by tableoid and oid, and compares its privileges with the default ones.
+SELECT tableoid, n.*, obj_description(oid, 'pg_namespace'), (SELECT description FROM pg_description WHERE objoid = n.oid)
+FROM (SELECT tableoid AS inner_oid, oid, nspname FROM pg_namespace) n, (SELECT tableoid FROM pg_am LIMIT 1) am WHERE oid = 2200;
+
+SELECT a.tableoid::regclass::text, * FROM (SELECT 1 AS one) one LEFT JOIN pg_inherits a ON false;
+
+SELECT kind, acldefault(kind::"char", current_user::regrole)::text, acldefault(kind::"char", 7)::text
+FROM unnest('{c,r,s,d,f,l,L,n,p,t,F,S,T}'::text[]) kind;
+
+SELECT * FROM pg_options_to_table('{a=b=c,d,e=}');
+
+SELECT n, ('aé'::name)[n] FROM unnest('{-1,0,1,3,63,64}'::int[]) n;
+
+-- TypeORM quotes every part of a name, and Sequelize finds tables among the statistics.
+SELECT ('"' || current_database() || '"."public"."clicks"')::regclass::text, '"pg_catalog"."_int8"'::regtype::text;
+
+SELECT relid::regclass::text FROM pg_statio_all_tables WHERE schemaname = 'public' ORDER BY relname;
+
+-- DuckDB reads columns and keys in one result, in which each side pads the other's columns with NULL.
+SELECT relname, attnum, attnotnull AS notnull, NULL AS key FROM pg_class c JOIN pg_attribute ON attrelid = c.oid
+WHERE relnamespace = 2200 AND attnum > 0
+UNION ALL SELECT relname, NULL, NULL, conkey FROM pg_class c JOIN pg_constraint ON conrelid = c.oid WHERE relnamespace = 2200 ORDER BY 1, 2;
