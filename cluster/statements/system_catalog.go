@@ -2,11 +2,16 @@ package statements
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/pgcatalog"
+	"github.com/millstream-io/millstream/topology/sql/pgtext"
+	"github.com/millstream-io/millstream/topology/sql/row"
 	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -81,13 +86,74 @@ func (b *binder) relationOf(s *source) pgcatalog.Relation {
 	} else if s.Derived && s.Table {
 		r.Kind = pgcatalog.MaterializedView
 	}
-	if r.Kind == pgcatalog.Table || !b.seesStatement(s) {
-		return r
-	}
-	if r.Definition = s.Statement; s.View != nil {
-		if query, err := s.query(); err == nil {
-			r.Definition, r.Reads = query.Text, s.View.Reads
+	switch {
+	case !b.seesStatement(s):
+	case r.Kind == pgcatalog.Table:
+		r.Options = tableOptions(s)
+	default:
+		r.Definition = s.Statement
+		if s.View == nil {
+			break
+		}
+		if v, err := s.statement(); err == nil {
+			r.Definition, r.Reads, r.Options = viewQuery(v, s.ColumnNames()), s.View.Reads, relationOptions(v.With)
 		}
 	}
 	return r
+}
+
+// viewQuery returns a query that has the columns of a view, also if the view renames them by a list.
+func viewQuery(v *syntax.CreateView, columns []string) string {
+	if len(v.Columns) == 0 {
+		return v.Query.Text
+	}
+	var names []string
+	for _, name := range columns[:min(len(v.Columns), len(columns))] {
+		names = append(names, pgtext.QuoteIdentifier(name))
+	}
+	query, emit := v.Query.Text, ""
+	if v.Query.Emit != syntax.EmitNone {
+		at := v.Query.EmitPos.Offset - v.Query.Pos.Offset
+		query, emit = query[:at], " "+query[at:]
+	}
+	return fmt.Sprintf("SELECT * FROM (%s) AS renamed (%s)%s", query, strings.Join(names, ", "), emit)
+}
+
+// tableOptions returns what a script of pg_dump needs, beside the columns and the primary key, to declare a stream or a table again.
+// If WITH cannot say that, the only option is the whole statement. No server takes that option, so the script fails at this table and
+// shows what to run, instead of making a table that differs.
+func tableOptions(s *source) []string {
+	text := s.Statement
+	if text == "" {
+		text = declaration(s.Source)
+	}
+	if fitsCreateTable(s) {
+		for _, dialect := range []syntax.Dialect{syntax.Postgres, syntax.KSQL} {
+			if all, _ := syntax.ParseDialect(text, dialect); len(all) == 1 {
+				if c, ok := all[0].(*syntax.Create); ok {
+					return relationOptions(c.With)
+				}
+			}
+		}
+	}
+	return []string{"statement=" + text}
+}
+
+// fitsCreateTable reports whether PostgreSQL's CREATE TABLE, with the types that the catalog shows, can declare a source.
+func fitsCreateTable(s *source) bool {
+	keyedStream := !s.Table && len(s.KeyColumns()) > 0
+	shownAsJSON := slices.ContainsFunc(s.Columns, func(c sql.Column) bool {
+		return c.Type.Nested() && (c.Type.Kind != row.Array || c.Type.Element.Nested())
+	})
+	return !s.Derived && !keyedStream && !shownAsJSON && s.GraceMs == nil && !isCaptured(s.Source)
+}
+
+// relationOptions leaves out the size of a topic, which suits only this cluster.
+func relationOptions(with []syntax.Property) (all []string) {
+	for _, p := range with {
+		if name := strings.ToLower(p.Name.Text); name != "partitions" && name != "replicas" {
+			all = append(all, name+"="+p.Value)
+		}
+	}
+	return all
 }
