@@ -1,0 +1,14 @@
+package main
+
+// postgresToolSuites run PostgreSQL's tools against a node and against PostgreSQL. A step installs only its own tools.
+func postgresToolSuites() []step {
+	const folders = "cluster/gateway/postgres/... cluster/statements topology/sql/pgcatalog topology/sql/syntax tests/pgtools/..."
+	part := func(name string, seconds int, needs []string, words ...string) step {
+		return suite("pgtools/"+name, seconds, folders, append(needs, "postgres"), goTest{packages: "./tests/pgtools", run: names(words...)})
+	}
+	return []step{
+		part("programs", 20, nil, "Comparison"),
+		part("python", 30, []string{"python-venv", "python/pgtools"}, "Pgcli"),
+		part("node", 15, []string{"npm", "node/pgtools"}, "Sequelize", "TypeORM"),
+	}
+}
