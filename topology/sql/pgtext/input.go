@@ -38,7 +38,7 @@ func Parse(t row.Type, s string, zone *time.Location) (row.Value, error) {
 }
 
 func parse(t row.Type, s string, zone *time.Location) (row.Value, error) {
-	trimmed := strings.Trim(s, whiteSpace)
+	trimmed := trimSpace(s)
 	switch t.Kind {
 	case row.Boolean:
 		return parseBoolean(strings.ToLower(trimmed))
@@ -47,6 +47,9 @@ func parse(t row.Type, s string, zone *time.Location) (row.Value, error) {
 	case row.Double:
 		return parseFloat(t, trimmed)
 	case row.Decimal:
+		if whole, scale, ok := canonicalDigits(s); ok && scale == t.Scale && whole <= t.Precision-t.Scale {
+			return row.FromText(s), nil
+		}
 		n, err := numeric.Parse(trimmed)
 		if n = n.Round(t.Scale); !n.Fits(t.Precision-t.Scale) || errors.Is(err, numeric.ErrNotFinite) && !strings.EqualFold(trimmed, "NaN") {
 			err = errRange
@@ -55,7 +58,12 @@ func parse(t row.Type, s string, zone *time.Location) (row.Value, error) {
 	case row.Interval:
 		t.Micros = true
 		return row.ParseText(t, s)
-	case row.Numeric, row.JSON:
+	case row.Numeric:
+		if whole, scale, ok := canonicalDigits(s); ok && whole+scale <= numeric.MaxDigits {
+			return row.FromText(s), nil
+		}
+		return row.ParseText(t, s)
+	case row.JSON:
 		return row.ParseText(t, s)
 	case row.Bytes:
 		return parseBytes(s)
@@ -114,7 +122,10 @@ func parseFloat(t row.Type, s string) (row.Value, error) {
 	if errors.Is(err, strconv.ErrSyntax) || strings.Contains(s, "_") {
 		return row.Value{}, numeric.ErrSyntax
 	}
-	if mantissa, _, _ := strings.Cut(strings.ToLower(s), "e"); err != nil || f == 0 && strings.ContainsAny(mantissa, "123456789") {
+	if f != 0 && err == nil {
+		return row.FromFloat(f), nil
+	}
+	if mantissa, _, _ := strings.Cut(strings.ToLower(s), "e"); err != nil || strings.ContainsAny(mantissa, "123456789") {
 		return row.Value{}, errRange
 	}
 	return row.FromFloat(f), nil
@@ -145,6 +156,9 @@ func parseBytes(s string) (row.Value, error) {
 }
 
 func parseUUID(s string) (row.Value, error) {
+	if hasShape(s, "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx") {
+		return row.FromText(s), nil
+	}
 	b, err := hex.DecodeString(strings.ReplaceAll(strings.Trim(s, "{}"), "-", ""))
 	if err != nil || len(b) != 16 {
 		return row.Value{}, errUUID

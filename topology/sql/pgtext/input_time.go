@@ -58,6 +58,13 @@ func parseTime(t row.Type, s string, zone *time.Location) (row.Value, error) {
 // parseLocal returns the fields that a kind uses as a local time in microseconds, and the zone if the text has one. Further digits
 // are rounded, or with truncate dropped.
 func parseLocal(k row.Kind, s string, truncate bool) (local int64, stated *time.Location, err error) {
+	if local, stated, ok := parseUsualTime(k, s); ok {
+		return local, stated, nil
+	}
+	return parseAnyTime(k, s, truncate)
+}
+
+func parseAnyTime(k row.Kind, s string, truncate bool) (local int64, stated *time.Location, err error) {
 	switch {
 	case len(s) > maxTimeBytes:
 		return 0, nil, errTime
