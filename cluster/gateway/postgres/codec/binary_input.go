@@ -3,10 +3,9 @@ package codec
 import (
 	"bytes"
 	"encoding/binary"
-	"encoding/hex"
 	"math"
-	"strconv"
 
+	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/millstream-io/millstream/topology/sql/pgcatalog"
@@ -21,8 +20,7 @@ var (
 	errLargeArray = invalid("54000", "the array is too large")
 )
 
-func (c Codec) decodeBinary(t row.Type, b []byte) (row.Value, error) {
-	wire := pgcatalog.Describe(t)
+func (c Codec) decodeBinary(t row.Type, wire pgcatalog.WireType, b []byte) (row.Value, error) {
 	if wire.Size > 0 && len(b) != int(wire.Size) && wire.OID != pgtype.NameOID {
 		return row.Value{}, errMalformed
 	}
@@ -66,7 +64,7 @@ func (c Codec) decodeBinary(t row.Type, b []byte) (row.Value, error) {
 	case pgtype.QCharOID:
 		b = bytes.TrimRight(b, "\x00")
 	case pgtype.UUIDOID:
-		b = hex.AppendEncode(nil, b)
+		return row.FromText(uuid.UUID(b).String()), nil
 	case pgtype.JSONBOID:
 		if len(b) == 0 || b[0] != jsonbVersion {
 			return row.Value{}, errMalformed
@@ -93,8 +91,18 @@ func signed(b []byte) int64 {
 	return n
 }
 
+// The first days of the years 1 and 10000, counted from 1970.
+const firstDay, endDay = -719162, 2932897
+
 func timeValue(t row.Type, v row.Value) (row.Value, error) {
-	if _, err := row.ParseCount(t.Kind, strconv.FormatInt(v.Int(), 10)); err != nil {
+	from, to := int64(firstDay), int64(endDay)
+	switch t.Kind {
+	case row.Time:
+		from, to = 0, dayMs
+	case row.Timestamp:
+		from, to = from*dayMs, to*dayMs
+	}
+	if v.Int() < from || v.Int() >= to {
 		return row.Value{}, errTimeRange
 	}
 	return v, nil
@@ -113,8 +121,9 @@ const maxArrayBytes = 16 << 20
 // decodeArray reads the number of dimensions, a flag, the OID of the elements, the length and the lower bound of each dimension,
 // and the elements.
 func (c Codec) decodeArray(element row.Type, b []byte) (row.Value, error) {
+	wire := pgcatalog.Describe(element)
 	switch {
-	case len(b) < 12 || binary.BigEndian.Uint32(b[8:]) != pgcatalog.Describe(element).OID:
+	case len(b) < 12 || binary.BigEndian.Uint32(b[8:]) != wire.OID:
 		return row.Value{}, errMalformed
 	case signed(b[:4]) == 0 && len(b) == 12:
 		return row.Pack(), nil
@@ -131,7 +140,7 @@ func (c Codec) decodeArray(element row.Type, b []byte) (row.Value, error) {
 		var v row.Value
 		if size >= 0 {
 			var err error
-			if v, err = c.decodeBinary(element, rest[:size]); err != nil {
+			if v, err = c.decodeBinary(element, wire, rest[:size]); err != nil {
 				return row.Value{}, err
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 
+	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/millstream-io/millstream/topology/sql/pgcatalog"
@@ -19,8 +20,7 @@ const (
 	jsonbVersion = 1
 )
 
-func (c Codec) appendBinary(dst []byte, t row.Type, v row.Value) []byte {
-	wire := pgcatalog.Describe(t)
+func (c Codec) appendBinary(dst []byte, t row.Type, wire pgcatalog.WireType, v row.Value) []byte {
 	if t.Kind == row.Varchar {
 		v.Text = t.Rules.Printed(v.Text)
 	}
@@ -51,9 +51,11 @@ func (c Codec) appendBinary(dst []byte, t row.Type, v row.Value) []byte {
 	case pgtype.QCharOID:
 		return append(dst, (v.Text + "\x00")[0])
 	case pgtype.UUIDOID:
-		var id pgtype.UUID
-		_ = id.Scan(v.Text)
-		return append(dst, id.Bytes[:]...)
+		id, err := uuid.Parse(v.Text)
+		if err != nil {
+			id = uuid.Nil
+		}
+		return append(dst, id[:]...)
 	case pgtype.JSONBOID:
 		return c.AppendText(append(dst, jsonbVersion), t, v)
 	}
@@ -61,7 +63,7 @@ func (c Codec) appendBinary(dst []byte, t row.Type, v row.Value) []byte {
 	case row.Boolean, row.Int, row.BigInt, row.Double:
 		return appendInteger(dst, v.Int(), int(wire.Size))
 	case row.Array:
-		return c.appendArray(dst, t, v.Parts())
+		return c.appendArray(dst, t, v)
 	case row.Struct:
 		return c.appendRecord(dst, t, v.Parts())
 	}
@@ -72,22 +74,22 @@ func appendInteger(dst []byte, n int64, size int) []byte {
 	return binary.BigEndian.AppendUint64(dst, uint64(n)<<(64-8*size))[:len(dst)+size]
 }
 
-func (c Codec) appendArray(dst []byte, t row.Type, elements row.Row) []byte {
-	hasNull, lowerBound := 0, 1
-	for _, e := range elements {
-		if !e.Set {
+func (c Codec) appendArray(dst []byte, t row.Type, v row.Value) []byte {
+	count, hasNull, lowerBound := 0, 0, 1
+	for e, rest, ok := row.Next(v.Text); ok; e, rest, ok = row.Next(rest) {
+		if count++; !e.Set {
 			hasNull = 1
 		}
 	}
 	if pgtext.IsVector(t) {
 		lowerBound = 0
 	}
-	dimensions := min(len(elements), 1)
-	header := []int{dimensions, hasNull, int(pgcatalog.Describe(*t.Element).OID), len(elements), lowerBound}
+	dimensions := min(count, 1)
+	header := []int{dimensions, hasNull, int(pgcatalog.Describe(*t.Element).OID), count, lowerBound}
 	for _, n := range header[:3+2*dimensions] {
 		dst = binary.BigEndian.AppendUint32(dst, uint32(n))
 	}
-	for _, e := range elements {
+	for e, rest, ok := row.Next(v.Text); ok; e, rest, ok = row.Next(rest) {
 		dst = c.AppendField(dst, *t.Element, e, Binary)
 	}
 	return dst

@@ -36,7 +36,7 @@ func (c Codec) AppendField(dst []byte, t row.Type, v row.Value, format int16) []
 	}
 	start := len(dst)
 	if format == Binary {
-		dst = c.appendBinary(dst, t, v)
+		dst = c.appendBinary(dst, t, pgcatalog.Describe(t), v)
 	} else {
 		dst = c.AppendText(dst, t, v)
 	}
@@ -66,14 +66,18 @@ func (c Codec) AppendText(dst []byte, t row.Type, v row.Value) []byte {
 func isNestedArray(t row.Type) bool { return t.Kind == row.Array && t.Element.Kind == row.Array }
 
 // Decode reads a parameter; nil is NULL. The error is a *syntax.Error with a SQLSTATE.
-func (c Codec) Decode(t row.Type, b []byte, format int16) (v row.Value, err error) {
+func (c Codec) Decode(t row.Type, b []byte, format int16) (row.Value, error) {
 	switch {
 	case b == nil:
+		return row.Value{}, nil
 	case format == Binary:
-		v, err = c.decodeBinary(t, b)
-	default:
-		v, err = c.parse(t, string(b))
+		return coded(c.decodeBinary(t, pgcatalog.Describe(t), b))
 	}
+	return coded(c.parse(t, string(b)))
+}
+
+// coded makes an error a *syntax.Error with a SQLSTATE.
+func coded(v row.Value, err error) (row.Value, error) {
 	if _, ok := errors.AsType[*syntax.Error](err); ok || err == nil {
 		return v, err
 	}

@@ -2,7 +2,6 @@ package codec
 
 import (
 	"encoding/binary"
-	"fmt"
 	"strconv"
 	"strings"
 )
@@ -23,7 +22,7 @@ func numericText(b []byte) (string, error) {
 	if sign != 0 && sign != negativeSign || 4*weight >= maxDigits || scale > maxDigits {
 		return "", errNumeric
 	}
-	var text []byte
+	text := make([]byte, 0, 64)
 	if sign == negativeSign {
 		text = append(text, '-')
 	}
@@ -36,7 +35,7 @@ func numericText(b []byte) (string, error) {
 		if digit > 9999 {
 			return "", errMalformed
 		}
-		text = fmt.Appendf(text, "%04d", digit)
+		text = append(text, '0'+byte(digit/1000), '0'+byte(digit/100%10), '0'+byte(digit/10%10), '0'+byte(digit%10))
 	}
 	return string(text[:point]) + "." + string(text[point:point+scale]), nil
 }
