@@ -48,10 +48,13 @@ var doors = map[string][]string{
 	},
 	"cluster/gateway/postgres": {
 		"cluster/caller", "cluster/gateway/budget", "cluster/gateway/listener", "cluster/gateway/postgres/codec", "proto/fault",
-		"cluster/internal/querymemory",
+		"cluster/gateway/postgres/internal/copyformat", "cluster/internal/querymemory",
 		"cluster/statements", "topology/sql/pgcatalog", "topology/sql/pgtext", "topology/sql/row", "topology/sql/syntax",
 	},
 	"cluster/gateway/postgres/codec": {"topology/sql/pgcatalog", "topology/sql/pgtext", "topology/sql/row", "topology/sql/syntax"},
+	"cluster/gateway/postgres/internal/copyformat": {
+		"cluster/gateway/postgres/codec", "topology/sql/pgtext", "topology/sql/row", "topology/sql/syntax",
+	},
 	"cluster/gateway/http/restproxy": {
 		"cluster/broker", "cluster/gateway/http/router", "partition/config", "proto/access", "proto/fault", "proto/pattern", "proto/record",
 		"cluster/seek", "cluster/gateway/budget", "cluster/gateway/internal/unsent",

@@ -4,6 +4,9 @@ import "strings"
 
 // copyOut takes COPY … TO STDOUT, with its options in parentheses or in the older form without them.
 func (p *parser) copyOut(c *SessionCommand) {
+	if p.tok.key == "BINARY" && !p.peek().is("TO", "FROM", "(", ".") {
+		c.option(p.advance().pos, "FORMAT", "binary")
+	}
 	if p.tok.key == "(" {
 		c.Query = p.queryInParentheses()
 	} else {
@@ -15,28 +18,73 @@ func (p *parser) copyOut(c *SessionCommand) {
 	if p.expect("TO"); !p.accept("STDOUT") {
 		p.refuse("COPY to a file or a program", `write TO STDOUT, or use psql's \copy`)
 	}
+	p.copyOptions(c)
+}
+
+func (p *parser) copyOptions(c *SessionCommand) {
+	if p.acceptBoth("USING", "DELIMITERS") || p.accept("DELIMITERS") {
+		at := p.last.pos
+		c.option(at, "DELIMITER", p.stringLiteral("a delimiter"))
+	}
 	p.accept("WITH")
 	if p.tok.key == "(" {
-		p.bracketed(func() {
-			name, value := p.anyName("the name of an option"), "true"
-			if !p.tok.is(",", ")") {
-				value = p.settingValue()
-			}
-			c.option(name.Pos, capitals(name.Text), value)
-		})
+		p.bracketed(func() { p.copyOption(c) })
 		return
 	}
 	for !p.atEnd() {
-		switch t := p.tok; p.expect("CSV", "BINARY", "HEADER", "DELIMITER", "NULL", "QUOTE", "ESCAPE", "ENCODING") {
+		switch t := p.tok; p.expect("CSV", "BINARY", "HEADER", "DELIMITER", "NULL", "QUOTE", "ESCAPE", "ENCODING", "FORCE", "FREEZE") {
 		case "CSV", "BINARY":
 			c.option(t.pos, "FORMAT", strings.ToLower(t.key))
-		case "HEADER":
+		case "HEADER", "FREEZE":
 			c.option(t.pos, t.key, "true")
+		case "FORCE":
+			name := "FORCE_" + p.expect("QUOTE", "NOT", "NULL")
+			if name == "FORCE_NOT" {
+				name += "_" + p.expect("NULL")
+			}
+			p.forcedColumns(c, Name{Text: name, Pos: t.pos}, p.list)
 		default:
 			p.accept("AS")
 			c.option(t.pos, t.key, p.stringLiteral("a value"))
 		}
 	}
+}
+
+// copyOption takes one of the options in parentheses.
+func (p *parser) copyOption(c *SessionCommand) {
+	written := p.anyName("the name of an option")
+	switch name := capitals(written.Text); {
+	case name == "FORCE_QUOTE", name == "FORCE_NOT_NULL", name == "FORCE_NULL":
+		if !p.tok.is("(", "*") {
+			p.failCode("22023", p.tok.pos, "%s takes columns in parentheses, or *", name)
+		}
+		p.forcedColumns(c, Name{Text: name, Pos: written.Pos}, p.bracketed)
+	case p.tok.is(",", ")"):
+		c.option(written.Pos, name, "true")
+	default:
+		c.option(written.Pos, name, p.settingValue())
+	}
+}
+
+// forcedColumns takes * or a list of columns. Each becomes a Property with the same Name. The Value of a quoted name stands between
+// double quotes.
+func (p *parser) forcedColumns(c *SessionCommand, option Name, list func(each func())) {
+	if p.accept("*") {
+		c.option(option.Pos, option.Text, "*")
+		return
+	}
+	list(func() {
+		column := Name{Text: p.tok.text, Quoted: true, Pos: p.tok.pos}
+		if p.tok.kind == stringToken {
+			p.advance()
+		} else {
+			column = p.anyName("the name of a column")
+		}
+		if column.Quoted {
+			column.Text = `"` + column.Text + `"`
+		}
+		c.Options = append(c.Options, Property{option, column.Text, column.Pos})
+	})
 }
 
 // copiedTable takes t [(columns)], and returns the query that reads it.
