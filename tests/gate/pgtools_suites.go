@@ -8,7 +8,7 @@ func postgresToolSuites() []step {
 	}
 	return []step{
 		part("programs", 20, nil, "Comparison"),
-		part("python", 30, []string{"python-venv", "python/pgtools"}, "Pgcli"),
+		part("python", 30, []string{"python-venv", "python/pgtools"}, "Polars", "ADBC", "Pgcli"),
 		part("node", 15, []string{"npm", "node/pgtools"}, "Sequelize", "TypeORM"),
 	}
 }
