@@ -39,7 +39,7 @@ func (m *Member) openSQL(ctx context.Context) error {
 
 		Run: m.Run, Backlog: m.appStatus.Backlog, CrashLoop: m.crashLoop, Report: m.relay.PromptApp(m.broker), AppPauses: m.apps.Pauses,
 		AppsWithRows: func() ([]string, error) { return storage.AppsWithRows(m.storage.States) }, Fence: m.cluster.Fence,
-		Memory: m.memory.Queries, TaskRoom: m.taskRoom, Turns: &m.memory.Connections.Turns, Table: m.table.Load,
+		Memory: m.memory.Queries, TaskRoom: m.taskRoom, Turns: &m.memory.Connections.Turns, Table: m.table.Load, Node: m.ID(),
 		DefaultPartitions: m.config.DefaultPartitions, OnlyKnownTopics: m.config.OnlyKnownTopics, Logger: m.config.Logger, Now: m.config.Now,
 	}
 	// SQL starts before the connectors do, so it looks for them at each use.

@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/pgcatalog"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -55,7 +56,7 @@ type step struct {
 	created []string // those of them that prepare has created, or found as planned
 	schemas []schemaOf
 	// The catalog is stored at this point.
-	into    string // the topic of records
+	into    sql.Source // of records
 	records []sql.Record
 	stopped []string    // applications whose stop is awaited
 	deletes []string    // topics
@@ -66,6 +67,7 @@ type step struct {
 
 	wait     bool         // see createWait
 	progress func(string) // see Request
+	scope    *expr.Scope  // see writeScope
 }
 
 // schemaOf is a schema to be registered.
@@ -140,6 +142,8 @@ func (b *binder) dispatch(st syntax.Statement) error {
 		return b.create(st)
 	case *syntax.Insert:
 		return b.insert(st)
+	case *syntax.Modify:
+		return b.writeRows(st)
 	case *syntax.Drop:
 		return b.drop(st)
 	case *syntax.CreateView:
@@ -172,7 +176,7 @@ func defines(st syntax.Statement) bool {
 	case *syntax.Create, *syntax.CreateView, *syntax.Drop, *syntax.DropView, *syntax.Control:
 		return true
 	case *syntax.Insert:
-		return st.Query != nil
+		return st.Persistent()
 	}
 	return false
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/millstream-io/millstream/cluster/statements/internal/mutation"
 	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -50,6 +51,8 @@ type source struct {
 	Inferred  bool   `json:"inferred,omitempty"` // it was declared by its first use
 	View      *view  `json:"view,omitempty"`
 	OwnsTopic bool   `json:"owns_topic,omitempty"` // PostgreSQL's CREATE TABLE has created the topic, so its DROP TABLE deletes it
+
+	Constraints *mutation.Constraints `json:"constraints,omitempty"`
 
 	// These are for a captured table. Release 0.3.0 ignores them.
 	Origin  tableName `json:"origin,omitzero"`

@@ -23,6 +23,7 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/definition"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/engine/statedb"
 	"github.com/millstream-io/millstream/state/serde/registered"
 	"github.com/millstream-io/millstream/topology"
@@ -134,6 +135,10 @@ type Ports struct {
 	//
 	// Unstable: it is for the node.
 	Table func() *placement.Table
+	// Node is the id of this node.
+	//
+	// Unstable: it is for the node.
+	Node record.MemberID
 	// AppPauses counts the requests to pause or resume an application that have ended on this node. It does not block.
 	//
 	// Unstable: it is for the node.

@@ -37,6 +37,9 @@ func (b *binder) create(c *syntax.Create) error {
 		b.step.change.operation = "replace " + kindOf(c.Table)
 		c = spelled(c, old.Name)
 	}
+	if c.Query != nil && slices.ContainsFunc(c.Constraints, func(k syntax.Constraint) bool { return k.Kind != "PRIMARY KEY" }) {
+		return syntax.Codef(notSupported, c.Constraints[0].Pos, "the result of a query has no constraints; leave them out")
+	}
 	if c.Query != nil {
 		return b.derive(c, c, old)
 	}
@@ -161,7 +164,16 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 		b.remark("warning: a sink of topic %s merges inserted rows whose keys differ only by microseconds; let it read a materialized view",
 			s.Topic)
 	}
-	next := b.confirmed(&source{Source: s, Statement: c.Text, OwnsTopic: owns, owner: b.owner})
+	return b.enterDeclared(c, s, old, owns)
+}
+
+// enterDeclared adds a checked declaration to the draft.
+func (b *binder) enterDeclared(c *syntax.Create, s sql.Source, old *source, owns bool) error {
+	constraints, err := b.declareConstraints(c, s)
+	if err != nil {
+		return err
+	}
+	next := b.confirmed(&source{Source: s, Statement: c.Text, OwnsTopic: owns, Constraints: constraints, owner: b.owner})
 	b.draft.sources[fold(s.Name)] = b.inheritAbsent(b.compared(next), old)
 	b.step.change.detail = "topic " + s.Topic
 	b.acceptUncaptured(s.Topic)

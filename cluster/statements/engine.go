@@ -10,6 +10,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/internal/reconcile"
+	"github.com/millstream-io/millstream/cluster/statements/internal/atomicwrite"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
 	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -33,6 +34,7 @@ type Engine struct {
 	doubts   atomic.Pointer[doubtCache]
 	sessions *transient.Sessions
 	indexes  *scan.Indexes
+	writer   *atomicwrite.Writer
 
 	read     atomic.Pointer[catalog]  // the newest one that was read
 	compiled atomic.Pointer[compiled] // what the reconciler has published
@@ -79,6 +81,7 @@ func New(c Config, p Ports) *Engine {
 	e.compiled.Store(&compiled{})
 	e.ctx, e.end = context.WithCancel(context.Background())
 	e.indexes = e.newIndexes()
+	e.writer = atomicwrite.New(p.Port, engineCaller, p.Node)
 	e.reconciler = e.newReconciler()
 	return e
 }
@@ -103,6 +106,7 @@ func (e *Engine) Start(ctx context.Context) error {
 	e.runs.Go(func() { e.watch(e.stopEnded) })
 	e.runs.Go(func() { e.watch((&takeovers{engine: e}).advance) })
 	e.runs.Go(func() { e.indexes.Maintain(e.ctx) })
+	e.runs.Go(func() { e.watch((&abandonedWrites{engine: e}).abort) })
 	e.runs.Go(e.renewReports)
 	e.runs.Go(e.listCaptured)
 	return nil

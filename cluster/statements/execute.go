@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -42,11 +41,13 @@ func (e *Engine) execute(ctx context.Context, r Request) ([]Result, error) {
 	} else if err := e.catchUp(ctx); err != nil {
 		return nil, err
 	}
-	c, _ := e.catalog()
-	trial := e.binder(a, s, c.draft(), r)
-	trial.formats = forTrial(e.formats)
-	if err := e.try(ctx, trial, r.Text, all); err != nil {
-		return nil, err
+	if !isLoneWrite(all) {
+		c, _ := e.catalog()
+		trial := e.binder(a, s, c.draft(), r)
+		trial.formats = forTrial(e.formats)
+		if err := e.try(ctx, trial, r.Text, all); err != nil {
+			return nil, err
+		}
 	}
 	var results []Result
 	for _, st := range all {
@@ -69,6 +70,15 @@ func (e *Engine) execute(ctx context.Context, r Request) ([]Result, error) {
 		results = append(results, result)
 	}
 	return results, nil
+}
+
+// isLoneWrite reports whether a request needs no dry run, because binding its only statement has no effects.
+func isLoneWrite(all []syntax.Statement) bool {
+	if len(all) != 1 {
+		return false
+	}
+	_, modifies := all[0].(*syntax.Modify)
+	return modifies
 }
 
 // contain makes a panic the error of one request. It must be deferred.
@@ -277,29 +287,6 @@ func (e *Engine) finish(ctx context.Context, a requester, s *step) error {
 	}
 	if s.fill != nil {
 		return s.fill(ctx, &s.result)
-	}
-	return nil
-}
-
-// write produces the rows of an INSERT, with the same partitioner as Kafka's clients.
-func (e *Engine) write(ctx context.Context, s *step) error {
-	if len(s.records) == 0 {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, requestTime)
-	defer cancel()
-	answers := make([]*client.Future, len(s.records))
-	for i, r := range s.records {
-		out := client.Record{Topic: s.into, Key: r.Key, Value: r.Value, Headers: r.Headers}
-		if !r.Time.IsZero() {
-			out = out.Timed(r.Time.UnixMilli())
-		}
-		answers[i] = e.ports.Client.ProduceFuture(ctx, out)
-	}
-	for i, answer := range answers {
-		if _, err := answer.Wait(ctx); err != nil {
-			return fmt.Errorf("row %d of %d is not written, others may be: %w", i+1, len(answers), err)
-		}
 	}
 	return nil
 }

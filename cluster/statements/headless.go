@@ -175,7 +175,7 @@ func belongsInFile(st syntax.Statement) bool {
 	case *syntax.Create, *syntax.CreateView, *syntax.Set:
 		return true
 	case *syntax.Insert:
-		return st.Query != nil
+		return st.Persistent()
 	}
 	return false
 }

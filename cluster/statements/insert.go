@@ -4,7 +4,9 @@ import (
 	"cmp"
 
 	"github.com/millstream-io/millstream/cluster/internal/querymemory"
+	"github.com/millstream-io/millstream/cluster/statements/internal/mutation"
 	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/batch"
 	"github.com/millstream-io/millstream/topology/sql/bind"
 	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/rel"
@@ -14,44 +16,80 @@ import (
 )
 
 func (b *binder) insert(i *syntax.Insert) error {
-	if i.Query != nil {
+	switch {
+	case i.Persistent():
 		return b.insertQuery(i)
+	case i.OnConflict != nil || i.Returning != nil:
+		return b.writeRows(i)
 	}
 	r := &resolver{binder: b, mode: declareIfPermitted, into: i.Into, adHoc: true}
-	into, records, err := r.records(i)
+	into, err := r.resolve(i.Into)
+	if err != nil {
+		return err
+	}
+	parameters := r.request.ParameterTypes
+	if r.request.Prepared == nil && len(r.request.Parameters) > 0 {
+		if parameters, err = bind.InsertParameters(i, r.bindEnv()); err != nil {
+			return err
+		}
+	}
+	var complete func(row.Row, []int) error
+	if b.constraintsOf(into).Restricts() {
+		target, err := r.target(into, i.Into.Pos)
+		if err != nil {
+			return err
+		}
+		complete = target.Complete
+	}
+	records, err := r.records(i, into, parameters, complete)
 	if err != nil {
 		return err
 	}
 	b.register(into)
-	b.step.into, b.step.records, b.step.result.Rows = into.Topic, records, int64(len(records))
-	if b.say("%d rows are written to %s", len(records), called(into)); len(records) == 1 {
-		b.say("1 row is written to %s", called(into))
-	}
+	b.step.into, b.step.records, b.step.result.Rows = into, records, int64(len(records))
+	b.say("%s", wroteRows("INSERT", b.step.result.Rows, into))
 	return nil
 }
 
-// records evaluates the rows of INSERT … VALUES.
-func (r *resolver) records(i *syntax.Insert) (into sql.Source, _ []sql.Record, err error) {
-	env := r.bindEnv()
-	c := rel.Compiler{Scope: env.Scope, Parameters: env.Parameters, Values: r.request.Parameters}
-	if r.request.Prepared == nil && len(c.Values) > 0 {
-		if c.Parameters, err = bind.InsertParameters(i, env); err != nil {
-			return into, nil, err
+// insertedRows is records for a statement that needs the rows too.
+func (r *resolver) insertedRows(i *syntax.Insert, parameters []row.Type, target *mutation.Target) (all []mutation.Inserted, _ error) {
+	records, err := r.records(i, target.Source, parameters, func(values row.Row, omitted []int) error {
+		all = append(all, mutation.Inserted{Row: values})
+		if err := target.Complete(values, omitted); err != nil {
+			return err
+		}
+		return r.holdRows(i, batch.Size(values))
+	})
+	for n := 0; n < len(records) && err == nil; n++ {
+		if all[n].Record = records[n]; i.OnConflict != nil {
+			err = target.CheckValue(records[n])
 		}
 	}
-	c.Scope.Interrupted = r.sampler.ctx.Err // computing the rows is not planning, and has no deadline
-	return sqlsource.ValuesIn(i, r.env(), c.ExprScope(), func(built sql.Record) error {
+	return all, err
+}
+
+func (r *resolver) holdRows(i *syntax.Insert, bytes int64) error {
+	if err := charge(r.sampler.ctx, bytes, "the rows of the INSERT"); err != nil {
+		return r.refuse(i.Span().Pos, err)
+	}
+	r.rowBytes += bytes
+	return nil
+}
+
+// records evaluates the rows of INSERT … VALUES. complete is as mutation.Target.Complete, and may be nil.
+func (r *resolver) records(i *syntax.Insert, into sql.Source, parameters []row.Type, complete func(row.Row, []int) error,
+) ([]sql.Record, error) {
+	env, c := r.env(), rel.Compiler{Scope: r.writeScope(), Parameters: parameters, Values: r.request.Parameters}
+	env.Source, env.Complete = func(syntax.Name) (sql.Source, error) { return into, nil }, complete
+	_, records, err := sqlsource.ValuesIn(i, env, c.ExprScope(), func(built sql.Record) error {
 		bytes := 2 * int64(recordBytes+len(built.Key)+len(built.Value)) // with its copy in the producer's batch
 		for _, h := range built.Headers {
 			bytes += 2 * int64(recordBytes+len(h.Value))
 		}
-		if err := charge(r.sampler.ctx, bytes, "the rows of the INSERT"); err != nil {
-			return r.refuse(i.Span().Pos, err)
-		}
-		r.rowBytes += bytes
 		c.Scope.Workspace.Reset()
-		return nil
+		return r.holdRows(i, bytes)
 	})
+	return records, err
 }
 
 // releaseRows gives back the memory of an INSERT, so that a script needs only that of its largest. b may be nil.
@@ -66,6 +104,10 @@ func (b *binder) insertQuery(i *syntax.Insert) error {
 	n, err := b.planPersistent(i, i.Into, i.Into, declareAlways)
 	if err != nil {
 		return err
+	}
+	if b.constraintsOf(n.Sink).Restricts() {
+		return syntax.Codef(notSupported, i.Into.Pos, "a persistent query does not apply NOT NULL, DEFAULT or CHECK, which %s has; "+
+			"declare it without them", called(n.Sink))
 	}
 	if b.before != nil {
 		b.inherit(n, b.formerInsert(n))

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/millstream-io/millstream/cluster/internal/querymemory"
+	"github.com/millstream-io/millstream/topology/sql/batch"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -131,6 +132,9 @@ func (r Result) bytes() int64 {
 	}
 	for _, q := range r.Queries {
 		bytes += len(q.Statement) + len(q.Plan) + len(q.Diagram) + len(q.Relational) + columnBytes*len(q.Columns)
+	}
+	for _, returned := range r.Returned {
+		bytes += int(batch.Size(returned))
 	}
 	return int64(bytes)
 }

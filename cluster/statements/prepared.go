@@ -7,7 +7,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/topology/sql/bind"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -16,7 +15,7 @@ import (
 type Prepared struct {
 	Parameters []row.Type   // of $1, $2 and so on
 	Query      bool         // it is for Engine.Query; otherwise for Engine.Execute
-	Columns    []row.Column // of a query
+	Columns    []row.Column // of a query, or of RETURNING
 	Push       bool         // the query does not end by itself
 	Retracts   bool         // a push query may delete rows
 
@@ -63,12 +62,17 @@ func (e *Engine) prepareOne(ctx context.Context, r Request) (*Prepared, error) {
 		}
 		p.Query, p.Parameters, p.Columns, p.Push, p.Retracts = true, planned.parameters, planned.Columns, planned.Plan == nil, planned.Retracts
 		p.planBytes = planned.bytes
-	case *syntax.Insert, *syntax.Explain:
+	case *syntax.Insert, *syntax.Modify, *syntax.Explain:
 		e.tryCatchUp(ctx)
 		c, _ := e.catalog()
 		b := e.binder(a, e.sampler(ctx), c.draft(), r)
 		b.dialect = p.dialect
-		if p.Parameters, err = b.parametersOf(st); err != nil {
+		if verb, _ := syntax.WritesRows(st); verb != "" {
+			err = b.prepareWrite(st, p)
+		} else {
+			p.Parameters, err = b.parametersOf(st)
+		}
+		if err != nil {
 			return nil, marked(r.Text, b.causing(err))
 		}
 	}
@@ -76,12 +80,7 @@ func (e *Engine) prepareOne(ctx context.Context, r Request) (*Prepared, error) {
 }
 
 func (b *binder) parametersOf(st syntax.Statement) ([]row.Type, error) {
-	switch st := st.(type) {
-	case *syntax.Insert:
-		if st.Query == nil {
-			return bind.InsertParameters(st, (&resolver{binder: b, into: st.Into, adHoc: true}).bindEnv())
-		}
-	case *syntax.Explain:
+	if st, explains := st.(*syntax.Explain); explains {
 		if q, ok := st.Statement.(*syntax.Query); ok {
 			p, err := b.planSelect(q, declareTemporarily)
 			if err != nil {

@@ -42,7 +42,7 @@ type Result struct {
 	Kind      Kind
 	Message   string   // what was done
 	QueryID   string   // of the persistent query that was started
-	Rows      int64    // how many rows an INSERT has written
+	Rows      int64    // how many rows an INSERT, UPDATE, DELETE or TRUNCATE has affected
 	Notes     []string // further information, for example that a topic was declared implicitly
 
 	Sources    []SourceReport
@@ -51,6 +51,15 @@ type Result struct {
 	Functions  []FunctionReport
 	Connectors []ConnectorReport // with Done: the one that was created, or only the Name of the one that was dropped
 	Properties map[string]string
+
+	// Columns are those of RETURNING, or nil.
+	Columns []row.Column
+	// Returned has the rows of RETURNING.
+	Returned []row.Row
+	// WrittenBytes counts the keys and values that a statement other than a plain INSERT has written.
+	//
+	// Unstable: it is for the quotas of the engine's gateways.
+	WrittenBytes int64
 }
 
 // Kind says what a Result contains.

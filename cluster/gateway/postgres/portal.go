@@ -137,6 +137,8 @@ func (c *conn) sendRows(p *portal, limit int64) (tag string, err error) {
 	switch {
 	case rows == limit:
 		return suspended, err
+	case countsRows(p.parsed):
+		return countTag(p.report.tag, rows), err
 	case p.report != nil:
 		return p.report.tag, err
 	}

@@ -29,7 +29,7 @@ type statement struct {
 
 	parameters []row.Type
 	prepared   *statements.Prepared // of a query, also in DECLARE and COPY, and of other statements with parameters
-	report     *report              // of SHOW, DESCRIBE and EXPLAIN
+	report     *report              // of SHOW, DESCRIBE, EXPLAIN and RETURNING
 	columns    []row.Column         // of the query or the report
 }
 
@@ -97,9 +97,14 @@ func (c *conn) prepare(text string, parsed syntax.Statement, declared []row.Type
 	switch parsed.(type) {
 	case *syntax.Query, *syntax.Print:
 		err = c.inferTypes(s, parsed)
-	case *syntax.Insert, *syntax.Explain:
-		if declared != nil {
+	case *syntax.Insert, *syntax.Modify, *syntax.Explain:
+		_, returns := syntax.WritesRows(parsed)
+		if declared != nil || returns {
 			err = c.inferTypes(s, parsed)
+		}
+		if returns && err == nil {
+			s.report = c.returningReport(s)
+			return s, nil
 		}
 	}
 	if err == nil {

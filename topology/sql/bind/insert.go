@@ -13,24 +13,7 @@ import (
 // InsertParameters returns the types of the parameters of INSERT … VALUES. Errors are as those of Query.
 func InsertParameters(i *syntax.Insert, env Env) ([]row.Type, error) {
 	types, err := run(env, i.Pos, func(b *binder) *[]row.Type {
-		into := b.target(i.Into)
-		types := mapped(into.Columns, func(c source.Column) row.Type { return c.Type })
-		if len(i.Columns) > 0 {
-			time := source.Column{Column: row.Column{Name: source.RowTime, Type: row.Of(row.Timestamp)}}
-			into.Columns = append(slices.Clip(into.Columns), time)
-			places, err := into.PlacesOf(i.Columns)
-			if err != nil {
-				b.fail(err)
-			}
-			types = mapped(places, func(at int) row.Type { return into.Columns[at].Type })
-		}
-		for _, values := range i.Rows {
-			for n, e := range values {
-				if p, ok := b.expression(e, &scope{}, clause{name: "VALUES"}).(*syntax.Parameter); ok && n < len(types) {
-					b.infer(p, types[n])
-				}
-			}
-		}
+		b.insertedValues(i, b.target(i.Into))
 		return &b.parameters
 	})
 	if err != nil {
@@ -39,12 +22,36 @@ func InsertParameters(i *syntax.Insert, env Env) ([]row.Type, error) {
 	return *types, nil
 }
 
+// insertedValues checks the rows of INSERT … VALUES, and gives their parameters the types of the columns.
+func (b *binder) insertedValues(i *syntax.Insert, into source.Source) {
+	types := mapped(into.Columns, func(c source.Column) row.Type { return c.Type })
+	if len(i.Columns) > 0 {
+		time := source.Column{Column: row.Column{Name: source.RowTime, Type: row.Of(row.Timestamp)}}
+		into.Columns = append(slices.Clip(into.Columns), time)
+		places, err := into.PlacesOf(i.Columns)
+		if err != nil {
+			b.fail(err)
+		}
+		types = mapped(places, func(at int) row.Type { return into.Columns[at].Type })
+	}
+	for _, values := range i.Rows {
+		for n, e := range values {
+			if _, isDefault := e.(*syntax.Default); isDefault {
+				continue
+			}
+			if p, ok := b.expression(e, &scope{}, clause{name: "VALUES"}).(*syntax.Parameter); ok && n < len(types) {
+				b.infer(p, types[n])
+			}
+		}
+	}
+}
+
 func (b *binder) target(name syntax.Name) source.Source {
 	switch found, err := b.env.Relation(syntax.Name{}, name); {
 	case err != nil:
 		b.fail(err)
 	case found.Source == nil:
-		b.refuse(wrongObjectType, name.Pos, "INSERT writes a stream or a table, and %s is a view", syntax.QuoteName(name.Text))
+		b.refuse(wrongObjectType, name.Pos, "only a stream or a table can be written, and %s is a view", syntax.QuoteName(name.Text))
 	default:
 		return *found.Source
 	}

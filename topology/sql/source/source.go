@@ -207,4 +207,8 @@ type Env struct {
 	//
 	// Unstable: it is for the engine.
 	Infinite func() error
+	// Complete may fill in the omitted columns of a row of INSERT … VALUES, and may keep the row. Its error refuses it. It may be nil.
+	//
+	// Unstable: it is for the engine.
+	Complete func(r row.Row, omitted []int) error
 }

@@ -53,6 +53,9 @@ func ValuesIn(i *syntax.Insert, env Env, scope expr.Scope, built func(Record) er
 	}
 	for _, values := range i.Rows {
 		r, err := constants(values, places, columns, scope)
+		if err == nil && env.Complete != nil {
+			err = env.Complete(r[:len(into.Columns)], omitted(values, places, len(into.Columns)))
+		}
 		if err != nil {
 			return into, nil, err
 		}
@@ -82,8 +85,12 @@ func (env Env) checkInfinite(into Source, r row.Row) error {
 	if row.IsInfinite(row.Timestamp, r[len(into.Columns)]) {
 		return errors.New("ROWTIME cannot be infinite; leave it out for the current time")
 	}
-	for i, c := range into.Columns {
-		if env.Infinite != nil && micros.HasInfinity(&c.Type, r[i]) {
+	return env.checkInfiniteColumns(into, r)
+}
+
+func (env Env) checkInfiniteColumns(into Source, r row.Row) error {
+	for i := range into.Columns {
+		if c := &into.Columns[i]; env.Infinite != nil && micros.HasInfinity(&c.Type, r[i]) {
 			if err := env.Infinite(); err != nil {
 				return fmt.Errorf("column %s cannot be infinite yet: %w", syntax.QuoteName(c.Name), err)
 			}
@@ -115,24 +122,66 @@ func constants(values []syntax.Expr, places []int, columns []Column, scope expr.
 	}
 	r, bytes := make(row.Row, len(columns)), int64(0)
 	for n, e := range values {
+		if _, isDefault := e.(*syntax.Default); isDefault {
+			continue
+		}
 		c, err := expr.Bind(e, scope)
 		if err != nil {
 			return nil, err
 		}
 		to := columns[places[n]]
-		to.Type = micros.Mark(to.Type, func(t *row.Type) { t.Millis = !t.Micros })
-		if r[places[n]], err = expr.Assign(c, to.Type); err != nil {
-			code := ""
-			if marked := syntax.Errors(err); len(marked) > 0 {
-				code, err = marked[0].Code, errors.New(marked[0].Message)
-			}
-			return nil, syntax.Codef(code, e.Position(), "column %s: %v", syntax.QuoteName(to.Name), err)
+		if r[places[n]], err = to.Assign(c, e.Position()); err != nil {
+			return nil, err
 		}
 		if bytes += expr.PrintedBytes(&to.Type, r[places[n]]); bytes > expr.MaxRowBytes {
 			return nil, syntax.Codef("54000", e.Position(), "the row is larger than %d MiB; insert shorter values", expr.MaxRowBytes>>20)
 		}
 	}
 	return r, nil
+}
+
+// omitted lists the columns for which a row of VALUES has no value, or DEFAULT.
+func omitted(values []syntax.Expr, places []int, columns int) (all []int) {
+	given := make([]bool, columns+1) // and ROWTIME
+	for n, e := range values {
+		_, isDefault := e.(*syntax.Default)
+		given[places[n]] = !isDefault
+	}
+	for at := range columns {
+		if !given[at] {
+			all = append(all, at)
+		}
+	}
+	return all
+}
+
+// Assign evaluates an expression without columns, and converts its value as INSERT does. The error is a *syntax.Error.
+//
+// Unstable: it is for the engine.
+func (c Column) Assign(e expr.Compiled, at syntax.Pos) (row.Value, error) {
+	v, err := expr.Assign(e, micros.Mark(c.Type, func(t *row.Type) { t.Millis = !t.Micros }))
+	if err != nil {
+		code := ""
+		if marked := syntax.Errors(err); len(marked) > 0 {
+			code, err = marked[0].Code, errors.New(marked[0].Message)
+		}
+		return v, syntax.Codef(code, at, "column %s: %v", syntax.QuoteName(c.Name), err)
+	}
+	return v, nil
+}
+
+// Record encodes a row with the checks of INSERT … VALUES. A format with a schema registry may block. The error is a *syntax.Error.
+//
+// Unstable: it is for the engine.
+func (e *Encoder) Record(r row.Row, env Env, at syntax.Pos) (Record, error) {
+	if err := env.checkInfiniteColumns(e.source, r); err != nil {
+		return Record{}, syntax.Codef("22008", at, "%v", err)
+	}
+	rec, err := e.record(r)
+	if err != nil {
+		return rec, syntax.Errorf(at, "%v", err)
+	}
+	return rec, nil
 }
 
 func (e *Encoder) record(r row.Row) (rec Record, err error) {

@@ -50,7 +50,6 @@ var postgresStatements = map[string]string{
 	"SELECT f() OVER v WINDOW w AS (PARTITION BY a), v AS (w ORDER BY b)":  "SELECT f() OVER (PARTITION BY a ORDER BY b)",
 	"SELECT FROM SESSION(TABLE t PARTITION BY a, b, DESCRIPTOR(c), 1 DAY)": "SELECT FROM SESSION(t PARTITION BY (a, b), c, 1 DAY)",
 	"SELECT FROM t x FOR SYSTEM_TIME AS OF s.at":                           "SELECT FROM t FOR SYSTEM_TIME AS OF s.at AS x",
-	"INSERT INTO t VALUES (DEFAULT)":                                       "INSERT INTO t VALUES (NULL)",
 	"SET SESSION DateStyle TO ISO, 'MDY'":                                  "SET 'datestyle' = 'iso, MDY'",
 	"SET TIME ZONE LOCAL":                                                  "UNSET 'timezone'",
 	"COPY t (a) TO STDOUT CSV HEADER":                                      "COPY (SELECT a FROM t) TO STDOUT WITH (format CSV, header)",
@@ -119,7 +118,6 @@ func TestFullTrees(t *testing.T) {
 
 // postgresRefusals has a § where the error is to be marked, and the SQLSTATE before a part of the message.
 var postgresRefusals = map[string]string{
-	"§UPDATE t SET a = 1":                         "0A000 UPDATE",
 	"WITH w AS (§DELETE FROM t) TABLE w":          "0A000 DELETE",
 	"§CREATE INDEX ON t (a)":                      "0A000 CREATE INDEX",
 	"SELECT * FROM t §MATCH_RECOGNIZE (a)":        "0A000 MATCH_RECOGNIZE",
@@ -127,7 +125,6 @@ var postgresRefusals = map[string]string{
 	"SELECT * FROM t §ASOF JOIN u ON a":           "0A000 ASOF JOIN",
 	`SELECT a COLLATE §"de_DE"`:                   "0A000 the collation de_DE",
 	"TABLE t FETCH FIRST ROW §WITH TIES":          "0A000 WITH TIES",
-	"CREATE TABLE t (§a INT NOT NULL)":            "0A000 NOT NULL",
 	"COPY t §FROM STDIN":                          "0A000 COPY FROM",
 	"SELECT a::§intger":                           "42704 did you mean INTEGER?",
 	"SELECT f() OVER §w":                          "42704 no window w",

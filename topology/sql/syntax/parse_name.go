@@ -73,6 +73,7 @@ func (p *parser) alias(bare bool, keywords []string) Name {
 		}
 		return p.anyName("a name after AS")
 	}
+	bare = bare && (!p.modifying || p.tok.key != "RETURNING")
 	if p.tok.kind != quotedToken && (p.tok.kind != wordToken || reserved[p.tok.key] || !bare) {
 		return Name{}
 	}

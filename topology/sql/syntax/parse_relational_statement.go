@@ -5,7 +5,7 @@ import "slices"
 var (
 	// postgresVerbs maps the statements of PostgreSQL that are not supported to advice on what to do instead.
 	postgresVerbs = map[string]string{
-		"REFRESH": "a materialized view is kept up to date", "MERGE": laterVerbs["UPDATE"], "TRUNCATE": "drop it with DELETE TOPIC",
+		"REFRESH": "a materialized view is kept up to date", "MERGE": "write INSERT … ON CONFLICT",
 		"GRANT": "use ACLs", "REVOKE": "use ACLs", "LISTEN": "write SELECT … EMIT CHANGES", "NOTIFY": "write INSERT INTO a stream",
 		"PREPARE": "use the driver's prepared statements", "EXECUTE": "use the driver's prepared statements",
 		"ANALYZE": "", "CALL": "", "CHECKPOINT": "", "CLUSTER": "", "COMMENT": "", "DO": "", "LOCK": "", "REINDEX": "", "VACUUM": "",
@@ -136,69 +136,50 @@ func (p *parser) explained() Statement {
 			return s
 		}
 	case *Insert:
-		if s.Query != nil {
+		if s.Persistent() {
 			return s
 		}
 	}
 	return nil
 }
 
-// insertedValue takes a value of INSERT … VALUES. The default of every column is NULL.
+// insertedValue takes a value of INSERT … VALUES.
 func (p *parser) insertedValue() Expr {
 	if p.postgres() && p.accept("DEFAULT") {
-		return &Literal{Pos: p.last.pos}
+		return &Default{p.last.pos}
 	}
 	defer p.resolveWindows()
 	return p.expression()
 }
 
-// tableElements takes the columns, the primary key and the watermark of a declaration.
+// tableElements takes the columns, the constraints and the watermark of a declaration.
 func (p *parser) tableElements(c *Create) {
 	var key []Name
-	var required []int
 	p.bracketed(func() {
-		if p.tok.key == "CONSTRAINT" && p.ahead(2).key == "PRIMARY" && p.ahead(4).key == "(" {
-			p.advance()
-			p.advance()
-		}
 		switch t, next := p.tok, p.peek(); {
-		case key == nil && p.acceptBoth("PRIMARY", "KEY"):
-			p.bracketed(func() { key = append(key, p.anyName("the name of a column")) })
-			p.acceptBoth("NOT", "ENFORCED")
+		case p.startsTableConstraint():
+			if columns := p.tableConstraint(c); key != nil && columns != nil {
+				p.fail(t.pos, "the declaration has PRIMARY KEY twice; write it once")
+			} else if columns != nil {
+				key = columns
+			}
 		case c.Watermark == nil && p.acceptBoth("WATERMARK", "FOR"):
 			c.Watermark = p.watermark()
-		case t.is("PRIMARY", "WATERMARK") && next.is("KEY", "FOR"):
-			p.fail(t.pos, "the declaration has %s %s twice; write it once", t.key, next.key)
-		case t.is("UNIQUE", "CHECK", "FOREIGN") && next.is("(", "KEY"):
-			p.refuse("a constraint other than PRIMARY KEY", "leave it out")
+		case t.key == "WATERMARK" && next.key == "FOR":
+			p.fail(t.pos, "the declaration has WATERMARK FOR twice; write it once")
+		case t.key == "LIKE" && !isType(next.key):
+			p.refuse("LIKE in a declaration", "write the columns")
 		case next.key == "AS":
 			p.refuse("a computed column", "compute it in a view")
 		default:
-			if notNull := p.constrainedColumn(c); notNull {
-				required = append(required, len(c.Columns)-1)
-			}
+			p.constrainedColumn(c)
 		}
 	})
 	p.markKey(c, key)
-	for _, i := range required {
-		if d := c.Columns[i]; !d.Key {
-			p.failCode(notSupported, d.Name.Pos, "NOT NULL"+unsupportedSuffix+"; leave it out: every column may be NULL")
-		}
+	c.dropKeyNotNull()
+	if p.tok.is("INHERITS", "TABLESPACE", "USING") || p.tok.key == "PARTITION" && p.peek().key == "BY" {
+		p.refuse(p.tok.key+" in a declaration", "leave it out")
 	}
-}
-
-func (p *parser) constrainedColumn(c *Create) (notNull bool) {
-	d := ColumnDefinition{Name: p.anyName("the name of a column"), Type: p.dataType()}
-	notNull = !p.accept("NULL") && p.acceptBoth("NOT", "NULL")
-	if d.Key = p.acceptBoth("PRIMARY", "KEY") || p.accept("KEY"); d.Key && !p.acceptBoth("NOT", "ENFORCED") {
-		p.acceptBoth("NOT", "NULL")
-	}
-	if p.tok.is("UNIQUE", "CHECK", "REFERENCES", "GENERATED", "METADATA") {
-		p.refuse(p.tok.key, "leave it out")
-	}
-	p.refuseColumnOption()
-	c.Columns = append(c.Columns, d)
-	return notNull
 }
 
 // markKey applies PRIMARY KEY (a, b).

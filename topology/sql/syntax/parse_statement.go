@@ -21,6 +21,9 @@ var laterVerbs = map[string]string{
 
 func (p *parser) statement() Statement {
 	from := p.tok.pos
+	if p.full() && p.startsModify() {
+		return p.modify(from)
+	}
 	if instead, later := laterVerbs[p.tok.key]; later {
 		p.refuse(p.tok.key, instead)
 	}
@@ -181,14 +184,22 @@ func (p *parser) setting() string {
 func (p *parser) insert(from Pos) *Insert {
 	p.expect("INTO")
 	i := &Insert{Into: p.sourceName()}
+	if p.full() && p.tok.key == "AS" {
+		i.Alias = p.alias(false, nil)
+	}
 	if p.tok.key == "WITH" && p.peek().key == "(" {
 		p.refuse("INSERT INTO with properties", "leave WITH out")
 	}
 	if p.tok.key == "(" && p.peek().key != "SELECT" && !p.startsQuery(1) {
 		p.bracketed(func() { i.Columns = append(i.Columns, p.anyName("the name of a column")) })
 	}
+	if p.full() && p.acceptBoth("OVERRIDING", "SYSTEM") { // no column generates its values
+		p.expect("VALUE")
+	}
 	if key := p.tok.key; key == "SELECT" || key == "WITH" || key == "(" || key == "TABLE" && p.full() {
 		i.Select, i.Query = p.eitherQuery()
+	} else if at := p.tok.pos; p.postgres() && i.Columns == nil && p.acceptBoth("DEFAULT", "VALUES") {
+		i.Rows = [][]Expr{{&Default{at}}} // the columns after the first are omitted
 	} else {
 		p.expect("VALUES", "SELECT")
 		p.list(func() {
@@ -197,8 +208,8 @@ func (p *parser) insert(from Pos) *Insert {
 			i.Rows = append(i.Rows, values)
 		})
 	}
-	if p.full() && p.tok.is("ON", "RETURNING") {
-		p.refuse("INSERT with ON CONFLICT or RETURNING", "INSERT INTO a table replaces the row of its key")
+	if p.full() {
+		p.insertClauses(i)
 	}
 	i.Written = p.written(from)
 	return i

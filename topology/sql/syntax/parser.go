@@ -109,10 +109,13 @@ type parser struct {
 	initial  Dialect // what RESET dialect returns to
 	brackets int     // how many are open
 	secret   bool    // errors must not quote the current statement
-	scope    queryScope
-	size     treeSize
-	casting  bool                // the current type is that of a cast
-	rows     map[*Construct]bool // the row constructors, which compare differently from STRUCTs
+
+	modifying bool // the statement is an UPDATE or a DELETE, in which RETURNING is no alias
+
+	scope   queryScope
+	size    treeSize
+	casting bool                // the current type is that of a cast
+	rows    map[*Construct]bool // the row constructors, which compare differently from STRUCTs
 }
 
 func newParser(text string, dialect Dialect) *parser {

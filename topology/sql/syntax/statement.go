@@ -47,6 +47,11 @@ type Create struct {
 	As                            *Select    // nil: a declaration, or it has Query
 	Query                         *Query     // in place of As, from ParseDialect
 	Watermark                     *Watermark // may be nil
+
+	// Constraints are those of the columns and of the table, in their order.
+	//
+	// Unstable: it is for the engine.
+	Constraints []Constraint
 }
 
 // ColumnDefinition is a column of a declaration. Key stands for KEY and PRIMARY KEY.
@@ -71,6 +76,19 @@ type Insert struct {
 	Rows    [][]Expr
 	Select  *Select
 	Query   *Query // in place of Select, from ParseDialect
+
+	// Alias is the name of Into in OnConflict and Returning, or zero.
+	//
+	// Unstable: it is for the engine.
+	Alias Name
+	// OnConflict may be nil.
+	//
+	// Unstable: it is for the engine.
+	OnConflict *OnConflict
+	// Returning may be nil.
+	//
+	// Unstable: it is for the engine.
+	Returning []Item
 }
 
 // Emit is the form of the EMIT clause.

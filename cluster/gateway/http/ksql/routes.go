@@ -114,6 +114,10 @@ func (c *call) statements(f *framing) error {
 	} else if at >= 0 {
 		return c.query(r, f)
 	}
+	if at := slices.IndexFunc(parsed, hasReturning); at >= 0 {
+		wrong := syntax.Errorf(parsed[at].Span().Pos, "this API has no place for the rows of RETURNING; use the PostgreSQL listener")
+		return &ksql.Error{Type: statementError, Code: 40002, Message: syntax.Marked(r.Text, wrong), Reason: fault.InvalidRequest.Reason()}
+	}
 	if slices.ContainsFunc(parsed, hasValues) {
 		if err := c.AwaitQuotaFirst(c.Context(), c.Writer, router.Produce); err != nil {
 			return err
@@ -123,6 +127,13 @@ func (c *call) statements(f *framing) error {
 	ctx, cancel := context.WithTimeout(c.Context(), statementTimeout)
 	defer cancel()
 	results, err := c.engine.Execute(ctx, r)
+	var written int
+	for _, result := range results {
+		written += int(result.WrittenBytes)
+	}
+	if written > len(r.Text) { // a short UPDATE may write much
+		c.Count(router.Produce, written-len(r.Text))
+	}
 	if err != nil {
 		failure := ksqlError(ctx, err)
 		failure.Entities = entities(results)
@@ -141,8 +152,13 @@ func isQuery(s syntax.Statement) bool {
 }
 
 func hasValues(s syntax.Statement) bool {
-	insert, ok := s.(*syntax.Insert)
-	return ok && insert.Query == nil
+	verb, _ := syntax.WritesRows(s)
+	return verb != ""
+}
+
+func hasReturning(s syntax.Statement) bool {
+	_, returns := syntax.WritesRows(s)
+	return returns
 }
 
 const likeStatements = `{"ksql":"SHOW STREAMS;"}, or the statements alone`

@@ -1,0 +1,134 @@
+package statements
+
+import (
+	"context"
+	"iter"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/statements/internal/atomicwrite"
+	"github.com/millstream-io/millstream/cluster/statements/internal/mutation"
+	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/bind"
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// Load describes rows to insert.
+//
+// Unstable: it is for the engine's gateways.
+type Load struct {
+	Into    syntax.Name
+	Columns []syntax.Name // nil: all
+	// Rows is called once, unless the statement is refused. Its rows have a value of the type of each of these columns, and may be reused.
+	// A row is checked before the next is asked for, so an error about a row concerns the last one.
+	Rows func(columns []row.Column) iter.Seq2[row.Row, error]
+}
+
+// Load inserts all rows or none, as a plain INSERT does and with its permissions, defaults and constraints. Its memory does not depend on
+// their number. r.Text is the statement that the positions of l refer to. It blocks. An error of the iterator is wrapped; others are as
+// for Execute.
+//
+// Unstable: it is for the engine's gateways.
+func (e *Engine) Load(ctx context.Context, r Request, l Load) (_ Result, err error) {
+	defer e.contain(&err)
+	ctx, end, err := e.chargedRequest(ctx, r)
+	if err != nil {
+		return Result{}, err
+	}
+	defer end()
+	run := &loadRun{Load: l}
+	if err = run.bind(ctx, e, r); err == nil {
+		err = expr.Interruptible(func() error { return run.write(ctx) })
+	}
+	if err = orFull(ctx, err); err != nil && run.binder != nil {
+		err = marked(r.Text, run.causing(run.refuse(l.Into.Pos, err)))
+	}
+	if err != nil {
+		return Result{}, e.asFault(err)
+	}
+	return run.step.result, nil
+}
+
+// loadRun is one call of Load.
+type loadRun struct {
+	Load
+	*binder
+	into   sql.Source
+	places []int
+	target *mutation.Target
+}
+
+func (l *loadRun) bind(ctx context.Context, e *Engine, r Request) (err error) {
+	a, sampler := e.requester(r.Who), e.sampler(ctx)
+	if err := a.checkCredentials(); err != nil {
+		return err
+	}
+	e.tryCatchUp(ctx)
+	err = e.change(ctx, func(draft *catalog) (err error) {
+		l.binder = e.binder(a, sampler, draft, r)
+		l.dialect, l.step.result = dialectOf(r.Dialect, r.Properties), Result{Statement: r.Text, Kind: Done}
+		resolver := &resolver{binder: l.binder, mode: declareIfPermitted, into: l.Into, adHoc: true}
+		if l.into, l.places, err = bind.LoadedColumns(l.Into, l.Columns, resolver.bindEnv()); err != nil {
+			return err
+		}
+		l.register(l.into)
+		l.target, err = resolver.target(l.into, l.Into.Pos)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return e.prepare(ctx, a, l.step, false)
+}
+
+func (l *loadRun) write(ctx context.Context) error {
+	topic, err := l.ports.Port.Topic(engineCaller, broker.TopicRef{Name: l.into.Topic})
+	if err != nil {
+		return err
+	}
+	notes, err := l.engine.appendRecords(ctx, l.into, topic, l.records(ctx, len(topic.Partitions)))
+	result := &l.step.result
+	result.Message, result.Notes = wroteRows("INSERT", result.Rows, l.into), append(result.Notes, notes...)
+	return writeError(ctx, err)
+}
+
+// clockRows is how many rows share a look at the clock and at the request's end.
+const clockRows = 256
+
+func (l *loadRun) records(ctx context.Context, partitions int) iter.Seq2[*atomicwrite.Record, error] {
+	var columns []row.Column
+	for _, at := range l.places {
+		columns = append(columns, l.into.Columns[at].Column)
+	}
+	return func(yield func(*atomicwrite.Record, error) bool) {
+		whole, omitted, result := make(row.Row, len(l.into.Columns)), l.target.Omitted(l.places), &l.step.result
+		var nowMs int64
+		var out atomicwrite.Record
+		for values, err := range l.Rows(columns) {
+			if err == nil && result.Rows%clockRows == 0 {
+				nowMs, err = l.ports.Now().UnixMilli(), context.Cause(ctx)
+			}
+			var encoded sql.Record
+			if err == nil {
+				encoded, err = l.encode(values, whole, omitted)
+			}
+			if out = mutation.RecordOf(encoded, partitions, nowMs); !yield(&out, err) || err != nil {
+				return
+			}
+			result.Rows, result.WrittenBytes = result.Rows+1, result.WrittenBytes+int64(len(out.Key)+len(out.Value))
+		}
+	}
+}
+
+func (l *loadRun) encode(values, whole row.Row, omitted []int) (_ sql.Record, err error) {
+	for n, at := range l.places {
+		if whole[at], err = l.target.Convert(at, l.into.Columns[at].Type, values[n]); err != nil {
+			return sql.Record{}, err
+		}
+	}
+	if err := l.target.Complete(whole, omitted); err != nil {
+		return sql.Record{}, err
+	}
+	return l.target.Encode(whole)
+}
