@@ -138,6 +138,6 @@ func TestInsertValues(t *testing.T) {
 			w.equal(r.TimestampMs, map[string]string{"21": "0", "foobar": "2000"}[string(r.Key)])
 		}
 		d := w.do("DESCRIBE s EXTENDED").Sources[0]
-		w.equal(d.Records, "2")
+		w.equal(d.Records, "4") // offsets: the transaction has a marker in each of its two partitions
 	})
 }

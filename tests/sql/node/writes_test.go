@@ -56,7 +56,8 @@ var fixedWrites = []string{
 	"INSERT INTO w (id) VALUES (1) ON CONFLICT (id) DO NOTHING", "INSERT INTO w (id) VALUES (1) ON CONFLICT DO UPDATE SET n = 1",
 	"INSERT INTO w (id) VALUES (1) ON CONFLICT ON CONSTRAINT other DO NOTHING",
 	"INSERT INTO w (id) VALUES (1) ON CONFLICT (id, region) DO UPDATE SET n = n + 1",
-	"INSERT INTO w (id, n) VALUES (1, 1), (2, 2), (3, 3), (4, 99)", "INSERT INTO w (id, n) VALUES (1, 1), (2, 2), (3, 3) RETURNING *, 'x', n + 1",
+	"INSERT INTO w (id, n) VALUES (1, 1), (2, 2), (3, 3), (4, 99)",
+	"INSERT INTO w (id, n) VALUES (1, 1), (2, 2), (3, 3) RETURNING *, 'x', n + 1",
 	"UPDATE w SET n = u.d FROM (SELECT 2 k, 7 d) u WHERE id = k RETURNING *", "UPDATE w SET price = 10000",
 	"DELETE FROM w USING (SELECT 1 k) u WHERE id = k RETURNING u.*, w.n AS was, (SELECT count(*) FROM w)",
 }

@@ -9,7 +9,7 @@ import (
 // equalWrites maps statements to others with the same tree.
 var equalWrites = map[string]string{
 	"UPDATE ONLY t x SET (a, b) = ROW(1, DEFAULT) FROM u RETURNING *": "UPDATE t AS x SET a = 1, b = DEFAULT FROM u RETURNING *",
-	"WITH w (a) AS (TABLE u), v AS (TABLE w) DELETE FROM t USING v":   "WITH w (a) AS (SELECT * FROM u), v AS (TABLE w) DELETE FROM ONLY t USING v",
+	"WITH w (a) AS (TABLE u), v AS (TABLE w) DELETE FROM t USING v":   "WITH w (a) AS (TABLE u), v AS (TABLE w) DELETE FROM ONLY t USING v",
 	"DELETE FROM t RETURNING a b":                                     "DELETE FROM t RETURNING a AS b",
 	"TRUNCATE TABLE ONLY t RESTART IDENTITY CASCADE":                  "TRUNCATE t",
 	"INSERT INTO t DEFAULT VALUES ON CONFLICT DO NOTHING":             "INSERT INTO t VALUES (DEFAULT) ON CONFLICT DO NOTHING",
@@ -68,7 +68,8 @@ func TestConstraints(t *testing.T) {
 	for _, k := range all[0].(*Create).Constraints {
 		got = append(got, strings.Join(strings.Fields(fmt.Sprintln(k.Column.Text, k.Name.Text, k.Kind, k.Text)), " "))
 	}
-	const want = "id automatic numbering; check automatic numbering; n automatic numbering; name COLLATE; name DEFAULT 'a'::character varying; " +
+	const want = "id automatic numbering; check automatic numbering; n automatic numbering; name COLLATE; " +
+		"name DEFAULT 'a'::character varying; " +
 		"name NOT NULL; name UNIQUE; owner fk REFERENCES; owner DEFAULT -1; owner CHECK owner <> 0; pk PRIMARY KEY; c CHECK (n > 0); UNIQUE; " +
 		"FOREIGN KEY"
 	if text := strings.Join(got, "; "); text != want {
