@@ -29,6 +29,11 @@ func (e *Engine) Query(ctx context.Context, r Request, out Rows) (_ Ending, err 
 		return Ending{}, err
 	}
 	defer end()
+	unuse, err := r.Snapshot.use(ctx)
+	if err != nil {
+		return Ending{}, e.asFault(err)
+	}
+	defer unuse()
 	r = r.resolved()
 	b, p, err := e.bindFresh(ctx, r)
 	if err = orFull(ctx, err); err != nil {
@@ -42,11 +47,17 @@ func (e *Engine) Query(ctx context.Context, r Request, out Rows) (_ Ending, err 
 		return Ending{}, e.asFault(err)
 	}
 	q, err := b.session(p)
+	if err == nil {
+		err = b.repeat(p, &q)
+	}
 	if err = orFull(ctx, err); err != nil {
 		return Ending{}, e.asFault(err)
 	}
 	releasePlanning(ctx) // of the LIMIT
 	ending, err := b.readPolicy(p).run(ctx, b.draft, q, out)
+	if len(p.Sources) > 0 { // the query may have taken long
+		r.Snapshot.noteRead()
+	}
 	if err = orFull(ctx, err); len(syntax.Errors(err)) > 0 {
 		err = marked(r.Text, err)
 	}
@@ -76,6 +87,11 @@ func (a requester) hasSession(l transient.Listing, op access.Operation) bool {
 
 // bindQuery plans the query of a request, unless its prepared plan is still valid.
 func (e *Engine) bindQuery(ctx context.Context, r Request, undeclared declareMode) (b *binder, p *planned, err error) {
+	unuse, err := r.Snapshot.use(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer unuse()
 	a, s := e.requester(r.Who), e.sampler(ctx)
 	all, notes, err := e.parse(ctx, a, &r)
 	if err != nil {
@@ -87,6 +103,7 @@ func (e *Engine) bindQuery(ctx context.Context, r Request, undeclared declareMod
 	bind := func(draft *catalog, u declareMode) (err error) {
 		b = e.binder(a, s, draft, r)
 		b.step.result.Notes = slices.Clone(notes)
+		b.pinCatalog()
 		if p, err = b.query(all, u); err == nil {
 			err = b.checkRelationKinds(p)
 		}
@@ -101,7 +118,7 @@ func (e *Engine) bindQuery(ctx context.Context, r Request, undeclared declareMod
 		e.tryCatchUp(ctx)
 		err = e.change(ctx, func(draft *catalog) error { return bind(draft, undeclared) })
 	}
-	return b, p, err
+	return b, p, b.orRedefined(err)
 }
 
 // checkRelationKinds applies restrict_nonsystem_relation_kind, with which pg_dump avoids running the query of a view.

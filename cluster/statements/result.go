@@ -33,6 +33,10 @@ type Request struct {
 	//
 	// Unstable: it is for the engine's gateways.
 	Progress func(note string)
+	// Snapshot, if set, makes Prepare and Query read what earlier requests with it have read.
+	//
+	// Unstable: it is for the engine's gateways.
+	Snapshot *Snapshot
 }
 
 // Result is the response to a statement other than SELECT or PRINT. Kind says which of Sources, Topics, Queries, Functions and

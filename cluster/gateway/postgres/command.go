@@ -24,6 +24,9 @@ func (c *conn) command(p *portal) (tag string, err error) {
 		}
 		return "SET", c.set(st.Key, st.Value, st.Local)
 	}
+	if err := c.checkWrite(writeTag(p.parsed)); err != nil {
+		return "", err
+	}
 	return c.write(p)
 }
 

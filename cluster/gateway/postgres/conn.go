@@ -70,6 +70,7 @@ func (c *conn) run() Cause {
 	for name := range c.portals {
 		c.recovering(func() { c.closePortal(name) })
 	}
+	c.recovering(c.tx.releaseSnapshot)
 	c.memory.endMessage()
 	c.memory.kept.Release()
 	c.memory.unnamed.Release()
@@ -118,7 +119,7 @@ func (c *conn) serve() error {
 		return err
 	}
 	for {
-		message, err := c.receive()
+		message, err := c.receiveOrExpire()
 		if err != nil {
 			return err
 		}
@@ -216,5 +217,6 @@ func (c *conn) request(text string) statements.Request {
 	current := c.settings.current
 	r := statements.Request{Who: c.who(), Text: text, Dialect: syntax.Postgres, Properties: current.properties, Session: c.session}
 	r.Session.Settings, r.Session.Zone = current.values, current.zone
+	r.Snapshot = c.snapshot()
 	return r
 }

@@ -98,6 +98,7 @@ func (q *cursor) run() {
 		q.err = q.runReport()
 		return
 	}
+	q.conn.tx.queried = true
 	ending, err := q.conn.server.engine.Query(q.ctx, q.conn.portalRequest(q.portal), q)
 	q.conn.warn(warning, ending.Notes...) // records that could not be read, and the like
 	if q.push && err == nil && ending.Message != "" {

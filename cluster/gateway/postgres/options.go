@@ -44,6 +44,7 @@ type Options struct {
 	// MessageTimeout is how long a client may send nothing of a message that it has begun, or read nothing of its output.
 	MessageTimeout time.Duration
 	// CursorTimeout is how long a connection may be idle with an unfinished query, which holds one of the engine's sessions.
+	// It is also how long a REPEATABLE READ transaction keeps a snapshot that it does not read.
 	CursorTimeout time.Duration
 	// Observer receives events, and may be nil.
 	Observer Observer

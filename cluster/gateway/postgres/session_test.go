@@ -6,12 +6,16 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/gateway/postgres"
 	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/servers"
 )
 
@@ -151,5 +155,28 @@ func TestPrepareSharesTheLimit(t *testing.T) {
 		c.ask("PREPARE more AS SELECT 1", "ERROR 54000 | I")
 		equal(t, c.respond(synced(parse("more", "SELECT 1"))), "ERROR 54000 | I")
 		c.ask("DEALLOCATE p0; PREPARE more AS SELECT 1", "DEALLOCATE | PREPARE | I")
+	})
+}
+
+// Goal: neither a lock nor a snapshot gets round the ACLs. Method: a user gains and loses Read.
+func TestSessionNeedsPermissions(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const password, lock = "a-long-enough-password", "BEGIN ISOLATION LEVEL REPEATABLE READ; LOCK notes IN ACCESS SHARE MODE"
+		g := listen(t)
+		admin := startNode(t, cluster.Config{PostgresListener: g, Security: cluster.Security{AdminPassword: password}}).Client()
+		ok(t, admin.SetPassword(t.Context(), "ann", password))
+		config := &g.config().Config
+		config.Password = password
+		ann := connect(t, config)
+		config.User = "admin"
+		connect(t, config).respond(query("CREATE TABLE notes (id int PRIMARY KEY, n int); INSERT INTO notes VALUES (1, 2)"))
+		ok(t, admin.CreateRules(t.Context(), harness.Rules("ann", access.Topic, "notes", access.Write)...))
+		ann.ask(lock, "BEGIN | ERROR 42501 | E")
+		ok(t, admin.CreateRules(t.Context(), harness.Rules("ann", access.Topic, "notes", access.Read)...))
+		ann.ask("END; "+lock+"; SELECT n FROM notes", "ROLLBACK | BEGIN | LOCK TABLE | (n:23) | [2] | SELECT 1 | T")
+		_, err := admin.DeleteRules(t.Context(), access.Filter{Principal: access.UserPrefix + "ann", Operation: access.Read})
+		ok(t, err)
+		ann.ask("SELECT n FROM notes", "ERROR 42501@15 | E")
 	})
 }

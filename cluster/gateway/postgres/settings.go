@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -96,12 +97,13 @@ func (c *conn) reset(name string, local bool) error {
 	return c.set(name, setting.In(c.initial.values), local)
 }
 
-// resetAll leaves a read-only transaction read-only.
+// resetAll leaves a read-only transaction read-only, and keeps its isolation.
 func (c *conn) resetAll() {
 	mode, ok := c.settings.current.values[readOnlySetting]
-	c.settings = scopedSettings{c.initial, c.initial}
+	isolation := cmp.Or(c.settings.current.values[isolationSetting], "read committed")
+	c.settings = scopedSettings{c.initial.with(isolationSetting, isolation), c.initial}
 	if ok {
-		c.settings.current = c.initial.with(readOnlySetting, mode)
+		c.settings.current = c.settings.current.with(readOnlySetting, mode)
 	}
 }
 
@@ -114,10 +116,13 @@ func (c *conn) setConfig(name, value string, local bool) (string, error) {
 	if err == nil {
 		value, err = c.normalize(setting, value)
 	}
+	key := setting.Key()
+	if err == nil && key == isolationSetting {
+		err = c.checkIsolation(value)
+	}
 	if err != nil {
 		return "", err
 	}
-	key := setting.Key()
 	c.settings.current = c.settings.current.with(key, value)
 	if !local && key != readOnlySetting && key != isolationSetting {
 		c.settings.committed = c.settings.committed.with(key, value)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -11,6 +12,8 @@ import (
 // writes: those take effect at once.
 type transaction struct {
 	explicit, failed bool
+	queried          bool
+	snapshot         *statements.Snapshot // see conn.snapshot
 	writes           int
 	start            savepoint
 	savepoints       []savepoint
@@ -104,6 +107,7 @@ func (c *conn) endTransaction() {
 		}
 	}
 	c.keepSavepoints(0)
+	c.tx.releaseSnapshot()
 	c.settings.current = c.settings.committed
 	c.tx = transaction{start: savepoint{settings: c.settings, lastPortal: c.lastPortal}}
 }

@@ -38,7 +38,7 @@ type Store interface {
 
 // Scan implements batch.Scanner. It prefers the state store of a table's query, which saves building an index.
 func (in *inputs) Scan(ctx context.Context, r batch.Request, emit func(row.Row) error) error {
-	if in.mayUseStore(r) {
+	if in.Pins == nil && in.mayUseStore(r) {
 		if store, g := in.Keeper(r.Source); canServe(store, r) {
 			if ok, err := in.pull(ctx, store, g, r, emit); ok {
 				return err

@@ -72,7 +72,7 @@ func (s *session) evaluate() error {
 	in.topics = scan.Scanner{
 		Port: s.Port, Who: s.Who, Topics: s.watch.topics, Formats: s.Formats, Owner: in, TableBytes: limits.SessionBytes / tableShare,
 		Memory: s.buffers, Indexes: s.Indexes, Inputs: s.Sources, SnapshotCommand: s.SnapshotCommand, SettledMs: s.SettledMs,
-		Helpers: s.of.helpers,
+		Helpers: s.of.helpers, Pins: s.Pins,
 	}
 	defer in.topics.Close()
 	if err := in.align(); err != nil {
@@ -115,6 +115,9 @@ type inputs struct {
 
 // align makes several inputs end at nearly the same moment. A view that is read from its own store needs no index.
 func (in *inputs) align() error {
+	if in.Pins != nil {
+		return in.topics.PinInputs(in.ctx)
+	}
 	if len(in.Sources) < 2 {
 		return nil
 	}

@@ -66,6 +66,8 @@ type Query struct {
 	Querier topology.Querier
 	// Indexes serve the tables without such a store.
 	Indexes *scan.Indexes
+	// Pins, if set, make a query that ends read what earlier ones have read. It then uses no state store, which has only current rows.
+	Pins *scan.Pins
 	// SnapshotCommand and SettledMs are those of scan.Scanner.
 	SnapshotCommand func(topic string) string
 	SettledMs       map[string]int64

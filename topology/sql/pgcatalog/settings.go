@@ -163,9 +163,9 @@ func boolean(supported ...string) func(string) (string, error) {
 }
 
 func isolation(value string) (string, error) {
-	value, err := oneOf("read committed", "read uncommitted")(value)
+	value, err := oneOf("read committed", "read uncommitted", "repeatable read")(value)
 	if err != nil {
-		return "", errors.New("statements share no snapshot; use read committed")
+		return "", errors.New("different sources are never read at one instant; use repeatable read or read committed")
 	}
 	return value, nil
 }

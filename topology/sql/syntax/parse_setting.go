@@ -101,7 +101,9 @@ func (p *parser) setTransaction(from Pos) *SessionCommand {
 		c.option(p.last.pos, "SESSION", "true")
 		p.expect("AS")
 	}
-	p.expect("TRANSACTION")
+	if p.expect("TRANSACTION"); p.tok.key == "SNAPSHOT" {
+		p.refuse("SET TRANSACTION SNAPSHOT", "read through one connection, for example without pg_dump's --jobs")
+	}
 	p.transactionModes(c)
 	c.Written = p.written(from)
 	return c

@@ -65,7 +65,8 @@ func (s *Scanner) Pin(ctx context.Context, src source.Source) error {
 	for p, e := range got.extents {
 		ends[p] = e.end
 	}
-	if first, fixed := s.firstPasses[src.Topic]; fixed && !slices.Equal(first.ends, ends) { // by another table over the topic
+	first, fixed := s.firstPasses[src.Topic] // by another table over the topic, or by Pins
+	if fixed && (!slices.Equal(first.ends, ends) || s.Pins != nil && !slices.Equal(s.extents[src.Topic], got.extents)) {
 		got.release()
 		return nil
 	}
@@ -74,10 +75,10 @@ func (s *Scanner) Pin(ctx context.Context, src source.Source) error {
 	return nil
 }
 
-// Close releases what Pin holds.
+// Close releases what Pin holds, unless Pins have taken it over.
 func (s *Scanner) Close() {
-	for _, held := range s.snapshots {
-		if held != nil {
+	for table, held := range s.snapshots {
+		if held != nil && !s.Pins.holds(table, held) {
 			held.release()
 		}
 	}
@@ -174,7 +175,8 @@ func (u *catchUp) validate(ctx context.Context) (err error) {
 			return err
 		}
 		for p := range u.targets {
-			if continues := u.continues(ctx, p); ctx.Err() != nil {
+			at := partition{u.table.Topic, record.Partition(p)}
+			if continues := u.reader.continues(ctx, at, u.targets[p], u.bounds.ends[p], u.extents[p].end); ctx.Err() != nil {
 				return context.Cause(ctx)
 			} else if !continues {
 				u.setbacks++
@@ -191,19 +193,19 @@ func (u *catchUp) validate(ctx context.Context) (err error) {
 	return nil
 }
 
-// continues reports whether a partition certainly has the records that were applied. A new leader is asked as in KIP-320.
-func (u *catchUp) continues(ctx context.Context, p int) bool {
-	was, is, next := u.targets[p], u.bounds.ends[p], u.extents[p].end
+// continues reports whether a partition certainly has the records before next, given its ends then and now. A new leader is asked as in
+// KIP-320.
+func (s *Scanner) continues(ctx context.Context, p partition, was, is broker.OffsetAnswer, next record.Offset) bool {
 	switch {
 	case is.Removals.LastErasure != was.Removals.LastErasure, is.Epoch < was.Epoch, is.Epoch-was.Epoch >= history.MinGap:
 		return false
 	case is.Epoch == was.Epoch, next == 0:
 		return true
 	}
-	f, err := awaitFetch(ctx, u.reader.Port, broker.Fetch{
-		Who: u.reader.Who, MaxBytes: 1, Deadline: time.Now().Add(fetchWait), ReadCommitted: true,
+	f, err := awaitFetch(ctx, s.Port, broker.Fetch{
+		Who: s.Who, MaxBytes: 1, Deadline: time.Now().Add(fetchWait), ReadCommitted: true,
 		Partitions: []broker.FetchPartition{{
-			Topic: u.table.Topic, TopicID: u.topic, Partition: record.Partition(p), From: next, MaxBytes: 1, Epoch: is.Epoch, LastEpoch: was.Epoch,
+			Topic: p.topic, TopicID: s.Topics[p.topic].ID, Partition: p.number, From: next, MaxBytes: 1, Epoch: is.Epoch, LastEpoch: was.Epoch,
 		}},
 	})
 	if f.Release != nil {

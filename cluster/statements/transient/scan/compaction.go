@@ -62,6 +62,9 @@ func (s *Scanner) readTable(ctx context.Context, topic string, visit func(*curso
 		if ends == nil {
 			break
 		}
+		if s.Pins != nil {
+			return errChanged(topic, whyCompacted)
+		}
 		if !mayExtend || extensions == maxExtensions {
 			s.Owner.Warn(fmt.Sprintf("topic %s was compacted while it was read, so rows that changed meanwhile may be missing; "+
 				"run the query again", topic))

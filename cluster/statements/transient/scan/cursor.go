@@ -35,6 +35,8 @@ type cursor struct {
 	fetchAge   time.Duration // from the first fetch to the latest response after it
 	gapAge     time.Duration // the fetchAge at the latest gap
 
+	emptyOffsets record.Offset // just before from, which checkGaps has yet to compare
+
 	compactionEnd record.Offset   // the highest of its fetches
 	removals      broker.Removals // of its last fetch
 	createTimeEnd record.Offset   // the records that it has opened from here on have the broker's timestamps
@@ -160,6 +162,9 @@ func (c *cursor) advance(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := c.checkGaps(b); err != nil {
+		return err
+	}
 	if hasGap(c.from, b) {
 		c.gap, c.gapAge = true, c.fetchAge
 	}
@@ -208,8 +213,10 @@ func (c *cursor) fetch(ctx context.Context) error {
 		bytes += len(b)
 	}
 	c.fetched = max(c.fetched, bytes)
-	switch {
-	case fault.CodeOf(got.Err) == fault.OffsetOutOfRange && got.LogStart > c.from:
+	switch trimmed := fault.CodeOf(got.Err) == fault.OffsetOutOfRange && got.LogStart > c.from; {
+	case trimmed && s.Pins != nil:
+		return errChanged(c.topic, whyTrimmed)
+	case trimmed:
 		s.Owner.Missed(c.topic, c.number, c.from, min(got.LogStart, c.end))
 		c.from, s.extents[c.topic][c.number].start = got.LogStart, got.LogStart
 		c.gap, c.compactionEnd = true, math.MaxInt64 // a NATS stream moves its start past replaced records without a compaction pass

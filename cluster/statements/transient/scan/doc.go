@@ -8,6 +8,7 @@
 //   - The first scan of a table moves those offsets forward if its index is ahead, or compaction may have removed a row before them.
 //   - A table's rows come in the order of their encoded keys, with or without an index. An index may be discarded at any time.
 //   - A record that could have changed the result and is left out is reported to the Owner.
+//   - Scanners that share Pins give the same rows of a source, or fail.
 //
 // It must not write to the cluster, or call the Owner from another goroutine.
 package scan

@@ -36,6 +36,7 @@ type Scanner struct {
 	Indexes    *Indexes           // nil: tables are replayed
 	Inputs     []source.Source    // of the query, as they are declared
 	Helpers    Helpers            // nil: a scan uses one core
+	Pins       *Pins              // nil: the query is not repeated; otherwise see PinInputs
 
 	// SnapshotCommand returns the command that replaces the rows of a captured table, or "". It may be nil.
 	SnapshotCommand func(topic string) string
@@ -113,16 +114,20 @@ func (s *Scanner) Locate(ctx context.Context, topic string) error {
 	if err != nil {
 		return err
 	}
-	if s.extents == nil {
-		s.extents, s.reported = map[string][]extent{}, map[partition]record.Offset{}
-		s.firstPasses, s.located, s.snapshots = map[string]firstPass{}, map[string]bounds{}, map[string]*snapshot{}
-	}
+	s.makeMaps()
 	extents := make([]extent, len(b.ends))
 	for p := range extents {
 		extents[p] = extent{b.starts[p].Offset, b.ends[p].Offset}
 	}
 	s.extents[topic], s.located[topic] = extents, b
 	return nil
+}
+
+func (s *Scanner) makeMaps() {
+	if s.extents == nil {
+		s.extents, s.reported = map[string][]extent{}, map[partition]record.Offset{}
+		s.firstPasses, s.located, s.snapshots = map[string]firstPass{}, map[string]bounds{}, map[string]*snapshot{}
+	}
 }
 
 func (s *Scanner) bounds(ctx context.Context, topic string) (bounds, error) {
@@ -175,6 +180,10 @@ func (s *Scanner) retry(ctx context.Context, request func() error) error {
 // seek moves each cursor to its first record at or after a time. If that record may have been deleted during the query, the cursor
 // stays, so that its fetch reports the loss.
 func (s *Scanner) seek(ctx context.Context, topic string, cursors []*cursor, atMs int64) error {
+	pinned := s.pinned(topic)
+	if pinned != nil && pinned.compacted { // a seek would pass new gaps unseen
+		return nil
+	}
 	firsts, err := s.offsets(ctx, topic, atMs)
 	if err != nil {
 		return err
@@ -188,7 +197,7 @@ func (s *Scanner) seek(ctx context.Context, topic string, cursors []*cursor, atM
 		if first < 0 {
 			first = c.end
 		}
-		if first > starts[p].Offset {
+		if first > starts[p].Offset && (pinned == nil || starts[p].Offset <= c.from) {
 			c.from = first
 		}
 	}

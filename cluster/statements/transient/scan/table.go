@@ -99,6 +99,9 @@ func (t *table) scan(ctx context.Context) (err error) {
 		if err := t.readIndex(ctx, from); !errors.Is(err, errNoIndex) {
 			return err
 		}
+		if pinned := s.pinned(r.Source.Topic); pinned != nil {
+			pinned.lostIndex = true
+		}
 	}
 	return t.replay(ctx)
 }
