@@ -221,7 +221,10 @@ func TestRepeatableReadOnlyReads(t *testing.T) {
 			equal(s, strings.Contains(s.do(s.reader, "SELECT n FROM "+source), "NOTICE"), fmt.Sprint(i == 2))
 		}
 		s.do(s.reader, "PREPARE put AS INSERT INTO stock VALUES (1, 100)")
-		for _, text := range []string{"INSERT INTO stock VALUES (1, 100)", "EXECUTE put", "DROP VIEW large", "CREATE STREAM x (n int)"} {
+		for _, text := range []string{
+			"INSERT INTO stock VALUES (1, 100)", "EXECUTE put", "DROP VIEW large", "CREATE STREAM x (n int)", "TRUNCATE stock",
+			"UPDATE stock SET n = 100", "UPDATE stock SET n = 100 RETURNING n", "INSERT INTO stock VALUES (1, 100) RETURNING n",
+		} {
 			s.fails(text, "25006")
 		}
 		s.fails("SELECT * FROM sales EMIT CHANGES", "0A000")
