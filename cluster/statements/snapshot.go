@@ -14,11 +14,8 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// PostgreSQL's SQLSTATEs for a transaction that must be run again.
-const (
-	serializationFailure = "40001"
-	snapshotTooOld       = "72000"
-)
+// snapshotTooOld is PostgreSQL's snapshot_too_old.
+const snapshotTooOld = "72000"
 
 // Snapshot makes the queries of a transaction repeatable: each source, and PostgreSQL's catalog, stays as it was at its first read. A
 // query that cannot give the same rows fails with SQLSTATE 40001 or 72000. The zero value is ready, and needs Release. The requests that
