@@ -148,10 +148,12 @@ func fitsCreateTable(s *source) bool {
 	return !s.Derived && !keyedStream && !shownAsJSON && s.GraceMs == nil && !isCaptured(s.Source)
 }
 
-// relationOptions leaves out the size of a topic, which suits only this cluster.
+// relationOptions leaves out the size of a topic, which suits only this cluster. PARTITIONS stays beside KAFKA_TOPIC, because
+// without it the topic would not be created.
 func relationOptions(with []syntax.Property) (all []string) {
+	_, namesTopic := written(&syntax.Create{With: with}, "KAFKA_TOPIC")
 	for _, p := range with {
-		if name := strings.ToLower(p.Name.Text); name != "partitions" && name != "replicas" {
+		if name := strings.ToLower(p.Name.Text); name != "replicas" && (name != "partitions" || namesTopic) {
 			all = append(all, name+"="+p.Value)
 		}
 	}
