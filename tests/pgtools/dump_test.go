@@ -1,0 +1,67 @@
+//go:build integration
+
+package pgtools
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/tests/servers"
+)
+
+// incidental matches the lines of a dump that may differ for equal schemas: comments, empty lines, and a random key.
+var incidental = regexp.MustCompile(`(?m)^(--.*|\\(un)?restrict .*|)\n`)
+
+func (s server) dump(t *testing.T, options ...string) string {
+	t.Helper()
+	script := run(t, nil, servers.PostgresProgram(t, "pg_dump"), append([]string{"--schema-only", "-d", string(s)}, options...)...)
+	return incidental.ReplaceAllString(script, "")
+}
+
+func (s server) restore(t *testing.T, script string) {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "dump.sql")
+	if err := os.WriteFile(path, []byte(script), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.psql(t, "-f", path)
+}
+
+// Goal: the script of pg_dump makes the node's tables and views, and nothing else. Method: run it on PostgreSQL, whose own dump must
+// then equal that of a database in which the original statements have run.
+func TestDumpRunsOnPostgres(t *testing.T) {
+	node, postgres := startShops(t)
+	restored := serverOf(servers.Postgres(t))
+	restored.restore(t, node.dump(t, "--no-owner"))
+	if problem := difference(restored.dump(t, "--no-owner"), postgres.dump(t, "--no-owner"), "CREATE MATERIALIZED VIEW"); problem != "" {
+		t.Error(problem)
+	}
+}
+
+// Goal: a dump loses nothing in silence. Method: for what PostgreSQL's own statements do not say, find the options or the
+// original statement in the script.
+func TestDumpKeepsWhatPostgresLacks(t *testing.T) {
+	node := startNode(t, servers.Postgres(t))
+	cases := []struct{ statement, part string }{
+		{"CREATE STREAM a (at bigint) WITH (KAFKA_TOPIC = 'A.1', TIMESTAMP = 'at', PARTITIONS = 2)",
+			`(kafka_topic='A.1', "timestamp"=at, partitions='2')`},
+		{"CREATE STREAM b (k text KEY, n int)", "(statement='CREATE STREAM b (k text KEY, n int)')"},
+		{"CREATE STREAM c (s STRUCT<n int>)", "(statement='CREATE STREAM c (s STRUCT<n int>)')"},
+		{"CREATE STREAM d AS SELECT n FROM base", "(statement='CREATE STREAM d AS SELECT n FROM base')"},
+		{`CREATE VIEW e ("N") AS SELECT n FROM base`, `SELECT * FROM (SELECT n FROM public.base) AS renamed ("N");`},
+		{"CREATE MATERIALIZED VIEW f (total) AS SELECT sum(n) FROM base EMIT CHANGES", "FROM public.base ) AS renamed (total) EMIT CHANGES"},
+	}
+	node.psql(t, "-c", "CREATE STREAM base (n int)")
+	for _, c := range cases {
+		node.psql(t, "-c", c.statement)
+	}
+	script := node.dump(t)
+	for _, c := range cases {
+		if !strings.Contains(script, c.part) {
+			t.Errorf("%s: %s is not in\n%s", c.statement, c.part, script)
+		}
+	}
+}
