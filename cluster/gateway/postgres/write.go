@@ -80,25 +80,3 @@ func countsRows(parsed syntax.Statement) bool {
 
 // rowsTag adds the OID that PostgreSQL has kept in the tag of INSERT.
 func rowsTag(verb string) string { return choose(verb == "INSERT", "INSERT 0", verb) }
-
-func writeTag(parsed syntax.Statement) string {
-	switch st := parsed.(type) {
-	case *syntax.Insert:
-		return "INSERT"
-	case *syntax.Modify:
-		return choose(st.Verb == "TRUNCATE", "TRUNCATE TABLE", st.Verb)
-	case *syntax.Create:
-		return "CREATE " + sourceKeyword(st.Table)
-	case *syntax.Drop:
-		return "DROP " + sourceKeyword(st.Table)
-	case *syntax.CreateView:
-		return "CREATE " + viewKeyword(st.Materialized)
-	case *syntax.DropView:
-		return "DROP " + viewKeyword(st.Materialized)
-	case *syntax.Connector:
-		return st.Verb + " CONNECTOR"
-	case *syntax.Control:
-		return st.Verb
-	}
-	return "OK"
-}
