@@ -2,6 +2,7 @@ package statements
 
 import (
 	"context"
+	"errors"
 	"iter"
 
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -23,7 +24,17 @@ type Load struct {
 	// Rows is called once, unless the statement is refused. Its rows have a value of the type of each of these columns, and may be reused.
 	// A row is checked before the next is asked for, so an error about a row concerns the last one.
 	Rows func(columns []row.Column) iter.Seq2[row.Row, error]
+	// Defaulted lists the values of the last row that stand for their column's default. It may be nil.
+	Defaulted func() []int
+	// Where is "", or the text of a condition on the target's columns. It sees the defaults. Only rows for which it is true are checked
+	// against the constraints, and inserted.
+	Where string
 }
+
+// ErrRowRejected is wrapped by an error of Load that is about the last row, such as a violated constraint.
+//
+// Unstable: it is for the engine's gateways.
+var ErrRowRejected = errors.New("the row is rejected")
 
 // Load inserts all rows or none, as a plain INSERT does and with its permissions, defaults and constraints. Its memory does not depend on
 // their number. r.Text is the statement that the positions of l refer to. It blocks. An error of the iterator is wrapped; others are as
@@ -57,6 +68,7 @@ type loadRun struct {
 	into   sql.Source
 	places []int
 	target *mutation.Target
+	passes func(row.Row) (bool, error) // nil: all rows do
 }
 
 func (l *loadRun) bind(ctx context.Context, e *Engine, r Request) (err error) {
@@ -73,7 +85,9 @@ func (l *loadRun) bind(ctx context.Context, e *Engine, r Request) (err error) {
 			return err
 		}
 		l.register(l.into)
-		l.target, err = resolver.target(l.into, l.Into.Pos)
+		if l.target, err = resolver.target(l.into, l.Into.Pos); err == nil && l.Where != "" {
+			l.passes, err = l.target.Filter(l.Where, l.dialect)
+		}
 		return err
 	})
 	if err != nil {
@@ -87,33 +101,44 @@ func (l *loadRun) write(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	notes, err := l.engine.appendRecords(ctx, l.into, topic, l.records(ctx, len(topic.Partitions)))
+	notes, err := l.engine.appendRecords(ctx, l.into, topic, l.records(ctx, topic))
 	result := &l.step.result
 	result.Message, result.Notes = wroteRows("INSERT", result.Rows, l.into), append(result.Notes, notes...)
 	return writeError(ctx, err)
 }
 
+// recordTooLarge is the SQLSTATE program_limit_exceeded.
+const recordTooLarge = "54000"
+
 // clockRows is how many rows share a look at the clock and at the request's end.
 const clockRows = 256
 
-func (l *loadRun) records(ctx context.Context, partitions int) iter.Seq2[*atomicwrite.Record, error] {
+func (l *loadRun) records(ctx context.Context, topic broker.Topic) iter.Seq2[*atomicwrite.Record, error] {
 	var columns []row.Column
 	for _, at := range l.places {
 		columns = append(columns, l.into.Columns[at].Column)
 	}
 	return func(yield func(*atomicwrite.Record, error) bool) {
 		whole, omitted, result := make(row.Row, len(l.into.Columns)), l.target.Omitted(l.places), &l.step.result
-		var nowMs int64
+		var nowMs, seen int64
 		var out atomicwrite.Record
 		for values, err := range l.Rows(columns) {
-			if err == nil && result.Rows%clockRows == 0 {
+			if err == nil && seen%clockRows == 0 {
 				nowMs, err = l.ports.Now().UnixMilli(), context.Cause(ctx)
 			}
-			var encoded sql.Record
-			if err == nil {
-				encoded, err = l.encode(values, whole, omitted)
+			if seen++; err != nil {
+				yield(nil, err)
+				return
 			}
-			if out = mutation.RecordOf(encoded, partitions, nowMs); !yield(&out, err) || err != nil {
+			encoded, passes, err := l.encode(values, whole, omitted, topic.Config.MaxMessageBytes)
+			if err != nil {
+				yield(nil, caused{err, ErrRowRejected})
+				return
+			}
+			if !passes {
+				continue
+			}
+			if out = mutation.RecordOf(encoded, len(topic.Partitions), nowMs); !yield(&out, nil) {
 				return
 			}
 			result.Rows, result.WrittenBytes = result.Rows+1, result.WrittenBytes+int64(len(out.Key)+len(out.Value))
@@ -121,14 +146,45 @@ func (l *loadRun) records(ctx context.Context, partitions int) iter.Seq2[*atomic
 	}
 }
 
-func (l *loadRun) encode(values, whole row.Row, omitted []int) (_ sql.Record, err error) {
-	for n, at := range l.places {
-		if whole[at], err = l.target.Convert(at, l.into.Columns[at].Type, values[n]); err != nil {
-			return sql.Record{}, err
+// encode returns the record of a row, unless Where leaves it out. whole is its buffer.
+func (l *loadRun) encode(values, whole row.Row, omitted []int, maxBytes int) (encoded sql.Record, passes bool, err error) {
+	if err := l.fill(whole, values, omitted); err != nil {
+		return encoded, false, err
+	}
+	if l.passes != nil {
+		if passes, err := l.passes(whole); !passes {
+			return encoded, false, err
 		}
 	}
-	if err := l.target.Complete(whole, omitted); err != nil {
-		return sql.Record{}, err
+	if err := l.target.Complete(whole, nil); err != nil {
+		return encoded, false, err
 	}
-	return l.target.Encode(whole)
+	encoded, err = l.target.Encode(whole)
+	if bytes := len(encoded.Key) + len(encoded.Value); err == nil && bytes > maxBytes { // the broker's error would not name the row
+		err = syntax.Codef(recordTooLarge, l.Into.Pos, "the row's record has %d bytes, and the topic %s takes %d; raise its "+
+			"max.message.bytes", bytes, l.into.Topic, maxBytes)
+	}
+	return encoded, true, err
+}
+
+// fill gives each column of a row its value or its default.
+func (l *loadRun) fill(whole, values row.Row, omitted []int) (err error) {
+	for n, at := range l.places {
+		if whole[at], err = l.target.Convert(at, l.into.Columns[at].Type, values[n]); err != nil {
+			return err
+		}
+	}
+	if l.Defaulted != nil {
+		for _, n := range l.Defaulted() {
+			if whole[l.places[n]], err = l.target.Default(l.places[n]); err != nil {
+				return err
+			}
+		}
+	}
+	for _, at := range omitted {
+		if whole[at], err = l.target.Default(at); err != nil {
+			return err
+		}
+	}
+	return nil
 }

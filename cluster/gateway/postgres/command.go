@@ -24,9 +24,6 @@ func (c *conn) command(p *portal) (tag string, err error) {
 		}
 		return "SET", c.set(st.Key, st.Value, st.Local)
 	}
-	if err := c.checkWrite(writeTag(p.parsed)); err != nil {
-		return "", err
-	}
 	return c.write(p)
 }
 
@@ -53,6 +50,9 @@ func (c *conn) sessionCommand(p *portal, command *syntax.SessionCommand) (tag st
 	case "DISCARD":
 		return c.discard(name)
 	case "COPY":
+		if command.Query == nil {
+			return c.copyIn(p, command)
+		}
 		return c.copyOut(p, command)
 	case "RESET":
 		if name != "" {

@@ -63,7 +63,7 @@ func copyFormatCodes(f *copyformat.Format, columns int) (overall byte, codes []u
 // copyError gives an error of the options or the data its SQLSTATE.
 func copyError(err error) error {
 	if own, ok := errors.AsType[*copyformat.Error](err); ok {
-		return errorf(own.Code, "%v", own)
+		return &sqlError{code: own.Code, message: own.Message, hint: own.Hint}
 	}
 	return err
 }

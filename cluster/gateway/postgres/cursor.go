@@ -111,11 +111,6 @@ func (q *cursor) run() {
 }
 
 func (q *cursor) runReport() error {
-	if verb, returns := syntax.WritesRows(q.portal.parsed); returns {
-		if err := q.conn.checkWrite(verb); err != nil {
-			return err
-		}
-	}
 	rows, err := q.portal.report.rows(q.ctx, q.conn.portalRequest(q.portal))
 	if err == nil && q.yield != nil { // a suspended portal keeps them
 		lease := q.conn.memory.kept.Sibling()

@@ -32,6 +32,7 @@ const (
 	invalidPassword            = "28P01"
 	invalidCursorName          = "34000"
 	invalidSavepoint           = "3B001"
+	completionUnknown          = "40003"
 	syntaxOrAccessRule         = "42000"
 	insufficientPrivilege      = "42501"
 	syntaxError                = "42601"
@@ -66,13 +67,21 @@ var (
 )
 
 // sqlError is an error of the gateway itself.
-type sqlError struct{ code, message string }
+type sqlError struct{ code, message, hint string }
 
 func (e *sqlError) Error() string { return e.message }
 
 func errorf(code, format string, args ...any) error {
-	return &sqlError{code, fmt.Sprintf(format, args...)}
+	return &sqlError{code: code, message: fmt.Sprintf(format, args...)}
 }
+
+// withContext is an error with the text that psql shows as its CONTEXT.
+type withContext struct {
+	error
+	context string
+}
+
+func (w withContext) Unwrap() error { return w.error }
 
 // disconnect is an error that ends the connection.
 type disconnect struct {
@@ -128,7 +137,7 @@ func errorResponse(severity string, err error) *pgproto3.ErrorResponse {
 	r := &pgproto3.ErrorResponse{Severity: severity, SeverityUnlocalized: severity}
 	words, code := fault.WordsOf(err), fault.CodeOf(err)
 	if own, ok := errors.AsType[*sqlError](err); ok {
-		r.Code, r.Message = own.code, own.message
+		r.Code, r.Message, r.Hint = own.code, own.message, own.hint
 	} else if all := syntax.Errors(err); len(all) > 0 {
 		r.Code, r.Message = all[0].Code, all[0].Message
 		if l, ok := innermost(err); ok && l.text != "" && all[0].Pos.Line > 0 {
@@ -136,6 +145,9 @@ func errorResponse(severity string, err error) *pgproto3.ErrorResponse {
 		}
 	} else {
 		r.Message, r.Hint = words.Message, words.Hint
+	}
+	if w, ok := errors.AsType[withContext](err); ok {
+		r.Where = cString(w.context)
 	}
 	if code.Denied() {
 		r.Code = insufficientPrivilege

@@ -41,16 +41,6 @@ func (c *conn) checkIsolation(level string) error {
 	return nil
 }
 
-// checkWrite precedes a statement that changes the cluster. The write would take effect at once, unseen by the transaction, and on rows
-// that others may have changed since it has read them.
-func (c *conn) checkWrite(tag string) error {
-	if !c.isRepeatable() {
-		return nil
-	}
-	return errorf(readOnlyTransaction, "cannot execute %s in a REPEATABLE READ transaction, which only reads; "+
-		"end it, and write at READ COMMITTED", tag)
-}
-
 // receiveOrExpire is receive. Meanwhile it releases a snapshot that no query has read for CursorTimeout.
 func (c *conn) receiveOrExpire() (pgproto3.FrontendMessage, error) {
 	s := c.tx.snapshot

@@ -16,6 +16,7 @@ import (
 type Engine interface {
 	Prepare(context.Context, statements.Request) (*statements.Prepared, error)
 	Execute(context.Context, statements.Request) ([]statements.Result, error)
+	Load(context.Context, statements.Request, statements.Load) (statements.Result, error)
 	Query(context.Context, statements.Request, statements.Rows) (statements.Ending, error)
 	Catalog(statements.Request) *pgcatalog.Catalog
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/security/login/logintest"
@@ -74,7 +75,7 @@ func TestAuthorization(t *testing.T) {
 		config.Password = password
 		ann := connect(t, config)
 		config.User = "admin"
-		connect(t, config).ask("CREATE STREAM notes (body text) WITH (PARTITIONS = 1)", "NOTICE | CREATE STREAM | I")
+		connect(t, config).ask("CREATE STREAM notes (body text DEFAULT repeat('x', 20000)) WITH (PARTITIONS = 1)", "NOTICE | CREATE STREAM | I")
 		config.RuntimeParams["millstream.auth"] = "password" // a pipe is neither encrypted nor loopback
 		_, err := pgconn.ConnectConfig(t.Context(), config)
 		equal(t, sqlstate(err), "28000")
@@ -91,6 +92,13 @@ func TestAuthorization(t *testing.T) {
 		ok(t, admin.AlterQuotas(t.Context(), access.QuotaChange{
 			Entity: access.Entity{User: access.Party{Name: "ann"}}, Set: map[string]float64{access.ProduceBytes: 1000, access.FetchBytes: 1000},
 		}))
+		loading := time.Now()
+		for range 2 { // a few bytes of data, and a large record
+			ann.ask("COPY notes FROM STDIN (DEFAULT 'D')", "CopyInResponse")
+			ann.send(messages{copyData("D\n"), &pgproto3.CopyDone{}})
+			ann.expect("COPY 1 | I")
+		}
+		equal(t, time.Since(loading) > 5*time.Second, "true")
 		long := strings.Repeat("x", 20_000)
 		for text, want := range map[string]string{
 			"INSERT INTO notes VALUES ('" + long + "')": "INSERT 0 1 | I", "SELECT '" + long + "' AS a": "(a:25) | [" + long + "] | SELECT 1 | I",

@@ -13,7 +13,7 @@ import (
 func (c *conn) write(p *portal) (tag string, err error) {
 	var result statements.Result
 	err = c.call(func(ctx context.Context) (err error) {
-		result, err = c.executeWrite(ctx, p.parsed, c.portalRequest(p), p.valueBytes())
+		result, err = c.executeStatement(ctx, p.parsed, c.portalRequest(p), p.valueBytes())
 		return err
 	})
 	if tag = writeTag(p.parsed); countsRows(p.parsed) {
@@ -22,47 +22,82 @@ func (c *conn) write(p *portal) (tag string, err error) {
 	return tag, err
 }
 
-// executeWrite also sends the statement's notices. valueBytes is the size of its parameters.
-func (c *conn) executeWrite(ctx context.Context, parsed syntax.Statement, request statements.Request, valueBytes int,
-) (result statements.Result, _ error) {
-	if c.settings.current.values[readOnlySetting] == "on" {
-		return result, errorf(readOnlyTransaction, "cannot execute %s in a read-only transaction", writeTag(parsed))
-	}
+// executeStatement is executeWrite for a statement that has all of its data. valueBytes is the size of its parameters.
+func (c *conn) executeStatement(ctx context.Context, parsed syntax.Statement, request statements.Request, valueBytes int,
+) (statements.Result, error) {
 	request.Progress = func(note string) {
 		c.notice(note)
 		c.flush()
 	}
 	verb, _ := syntax.WritesRows(parsed)
-	sent := len(request.Text) + valueBytes
-	if verb != "" {
-		if err := c.throttle(ctx, producing); err != nil {
-			return result, err
+	w := &pendingWrite{tag: writeTag(parsed), writesRows: verb != "", sentBytes: len(request.Text) + valueBytes, complete: true}
+	return c.executeWrite(ctx, w, func() (statements.Result, error) {
+		results, err := c.server.engine.Execute(ctx, request)
+		if err != nil {
+			return statements.Result{}, err
 		}
-		c.charge(listener.Use{Produced: sent, Deferred: true})
+		return results[0], nil
+	})
+}
+
+// pendingWrite describes a statement that changes the cluster. A COPY updates it as its data arrives.
+type pendingWrite struct {
+	tag        string
+	writesRows bool // it counts against the quota of produced bytes
+	sentBytes  int  // of the statement, and of the data that has been charged since
+	complete   bool // the engine has all of its data, and so may commit it
+}
+
+// executeWrite is the only way in which a connection changes the cluster. It keeps the rules of the transaction and the quota around
+// run, and sends the notices of its result.
+func (c *conn) executeWrite(ctx context.Context, w *pendingWrite, run func() (statements.Result, error)) (statements.Result, error) {
+	if err := c.checkWrite(w.tag); err != nil {
+		return statements.Result{}, err
 	}
-	results, err := c.server.engine.Execute(ctx, request)
-	if err != nil && ctx.Err() != nil {
+	if w.writesRows {
+		if err := c.throttle(ctx, producing); err != nil {
+			return statements.Result{}, err
+		}
+		c.charge(listener.Use{Produced: w.sentBytes, Deferred: true})
+	}
+	result, err := run()
+	switch {
+	case err != nil && w.complete && ctx.Err() != nil:
 		c.tx.writes++
 		c.warn(warning, "the interrupted statement may have taken effect")
+	case err == nil, errorResponse("ERROR", err).Code == completionUnknown:
+		c.tx.writes++
 	}
 	if err != nil {
 		return result, err
 	}
-	c.tx.writes++
-	if result = results[0]; int(result.WrittenBytes) > sent { // a short UPDATE may write much
-		c.charge(listener.Use{Produced: int(result.WrittenBytes) - sent, Deferred: true})
+	if int(result.WrittenBytes) > w.sentBytes { // a short UPDATE may write much, and so may defaults
+		c.charge(listener.Use{Produced: int(result.WrittenBytes) - w.sentBytes, Deferred: true})
 	}
-	if verb == "" && result.Message != "" {
+	if !w.writesRows && result.Message != "" {
 		c.notice(result.Message)
 	}
 	c.notice(result.Notes...)
 	return result, nil
 }
 
+// checkWrite refuses a write in a transaction that only reads. At REPEATABLE READ it would take effect at once, unseen by the
+// transaction, and on rows that others may have changed since it has read them.
+func (c *conn) checkWrite(tag string) error {
+	switch {
+	case c.isRepeatable():
+		return errorf(readOnlyTransaction, "cannot execute %s in a REPEATABLE READ transaction, which only reads; "+
+			"end it, and write at READ COMMITTED", tag)
+	case c.settings.current.values[readOnlySetting] == "on":
+		return errorf(readOnlyTransaction, "cannot execute %s in a read-only transaction", tag)
+	}
+	return nil
+}
+
 // returningReport presents the rows of RETURNING, of a statement whose types are known.
 func (c *conn) returningReport(s *statement) *report {
 	return &report{rowsTag(writeTag(s.parsed)), s.prepared.Columns, func(ctx context.Context, r statements.Request) ([]row.Row, error) {
-		result, err := c.executeWrite(ctx, s.parsed, r, (&portal{values: r.Parameters}).valueBytes())
+		result, err := c.executeStatement(ctx, s.parsed, r, (&portal{values: r.Parameters}).valueBytes())
 		return result.Returned, err
 	}}
 }

@@ -125,7 +125,7 @@ var postgresRefusals = map[string]string{
 	"SELECT * FROM t §ASOF JOIN u ON a":           "0A000 ASOF JOIN",
 	`SELECT a COLLATE §"de_DE"`:                   "0A000 the collation de_DE",
 	"TABLE t FETCH FIRST ROW §WITH TIES":          "0A000 WITH TIES",
-	"COPY t §FROM STDIN":                          "0A000 COPY FROM",
+	"COPY t FROM §'file'":                         "0A000 COPY from a file",
 	"SELECT a::§intger":                           "42704 did you mean INTEGER?",
 	"SELECT f() OVER §w":                          "42704 no window w",
 	"SELECT 1 WINDOW §w AS (ORDER BY f() OVER w)": "42P20 cannot use a window function",

@@ -2,23 +2,52 @@ package syntax
 
 import "strings"
 
-// copyOut takes COPY … TO STDOUT, with its options in parentheses or in the older form without them.
-func (p *parser) copyOut(c *SessionCommand) {
+// copyCommand takes COPY in either direction, with its options in parentheses or in the older form without them.
+func (p *parser) copyCommand(c *SessionCommand) {
 	if p.tok.key == "BINARY" && !p.peek().is("TO", "FROM", "(", ".") {
 		c.option(p.advance().pos, "FORMAT", "binary")
 	}
-	if p.tok.key == "(" {
+	switch {
+	case p.tok.key == "(":
 		c.Query = p.queryInParentheses()
-	} else {
+	case p.copiesFrom():
+		p.copyIn(c)
+		return
+	default:
 		c.Query = p.copiedTable()
-	}
-	if p.tok.key == "FROM" {
-		p.refuse("COPY FROM", "write INSERT, or produce to the topic")
 	}
 	if p.expect("TO"); !p.accept("STDOUT") {
 		p.refuse("COPY to a file or a program", `write TO STDOUT, or use psql's \copy`)
 	}
 	p.copyOptions(c)
+}
+
+// copiesFrom reports whether FROM follows the table and its columns.
+func (p *parser) copiesFrom() bool {
+	ahead, inList := p.lexer, false
+	for t := p.tok; !t.ends() && t.kind != badToken; t = ahead.next() {
+		if t.is("FROM", "TO") && !inList {
+			return t.key == "FROM"
+		}
+		inList = t.key == "(" || inList && t.key != ")"
+	}
+	return false
+}
+
+// copyIn takes t [(columns)] FROM STDIN [options] [WHERE condition]. The command has no Query, and its Name is the table. Each column
+// becomes a Property with the Name column, which is Quoted if the column was, and the condition's text one with the Name where. The
+// names of options are in capitals.
+func (p *parser) copyIn(c *SessionCommand) {
+	c.Name = p.sourceName()
+	for _, name := range p.columnNames() {
+		c.Options = append(c.Options, Property{Name{"column", name.Quoted, name.Pos}, name.Text, name.Pos})
+	}
+	if p.expect("FROM"); !p.accept("STDIN") {
+		p.refuse("COPY from a file or a program", `write FROM STDIN, or use psql's \copy`)
+	}
+	if p.copyOptions(c); p.accept("WHERE") {
+		p.textOption(c, "where", func() { p.expression() })
+	}
 }
 
 func (p *parser) copyOptions(c *SessionCommand) {
@@ -31,7 +60,7 @@ func (p *parser) copyOptions(c *SessionCommand) {
 		p.bracketed(func() { p.copyOption(c) })
 		return
 	}
-	for !p.atEnd() {
+	for !p.atEnd() && p.tok.key != "WHERE" {
 		switch t := p.tok; p.expect("CSV", "BINARY", "HEADER", "DELIMITER", "NULL", "QUOTE", "ESCAPE", "ENCODING", "FORCE", "FREEZE") {
 		case "CSV", "BINARY":
 			c.option(t.pos, "FORMAT", strings.ToLower(t.key))

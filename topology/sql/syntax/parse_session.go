@@ -62,7 +62,7 @@ func (p *parser) sessionCommand() Statement {
 	case "FETCH", "MOVE":
 		p.fetch(c)
 	case "COPY":
-		p.copyOut(c)
+		p.copyCommand(c)
 	}
 	if (c.Verb == "RESET" || c.Verb == "DISCARD") && (c.Name.Text == "" || c.Name.Text == dialectSetting) {
 		p.lexer.dialect = p.initial
