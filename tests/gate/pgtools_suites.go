@@ -7,7 +7,7 @@ func postgresToolSuites() []step {
 		return suite("pgtools/"+name, seconds, folders, append(needs, "postgres"), goTest{packages: "./tests/pgtools", run: names(words...)})
 	}
 	return []step{
-		part("programs", 20, nil, "Dump", "Comparison"),
+		part("programs", 20, nil, "Dump", "Psql", "Comparison"),
 		part("python", 30, []string{"python-venv", "python/pgtools"}, "Polars", "ADBC", "Pgcli"),
 		part("node", 15, []string{"npm", "node/pgtools"}, "Sequelize", "TypeORM"),
 	}
