@@ -46,10 +46,7 @@ var errCursorClosed = errors.New("the cursor is closed")
 
 // advance starts or resumes a portal's query, sends at most limit rows, and returns their number.
 func (c *conn) advance(p *portal, limit int64, encode encoder) (int64, error) {
-	encode, err := c.withIntervalStyle(p, encode)
 	switch {
-	case err != nil:
-		return 0, err
 	case p.cursor == nil:
 		p.cursor = newCursor(c, p, limit != allRows)
 	case p.cursor.err != nil:
@@ -59,7 +56,7 @@ func (c *conn) advance(p *portal, limit int64, encode encoder) (int64, error) {
 	}
 	q := p.cursor
 	q.encode, q.left = encode, limit
-	err = c.interruptible(q.ctx, q.cancel, q.read)
+	err := c.interruptible(q.ctx, q.cancel, q.read)
 	q.charge()
 	if err != nil || q.done {
 		q.close()

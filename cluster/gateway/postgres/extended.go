@@ -125,9 +125,15 @@ func (c *conn) decodeParameters(types []row.Type, encoded [][]byte, f formats) (
 	return values, nil
 }
 
+const (
+	intervalStyleSetting = "intervalstyle"
+	isoIntervals         = "iso_8601"
+)
+
 func (c *conn) codec() codec.Codec {
 	catalog := sync.OnceValue(func() *pgcatalog.Catalog { return c.server.engine.Catalog(c.request("")) })
-	return codec.Codec{Zone: c.settings.current.zone, Catalog: catalog}
+	current := c.settings.current
+	return codec.Codec{Zone: current.zone, ISOIntervals: current.values[intervalStyleSetting] == isoIntervals, Catalog: catalog}
 }
 
 var errObjectType = errorf(protocolViolation, "the message names neither a statement nor a portal")

@@ -38,6 +38,8 @@ var sessionRequests = []messages{
 	query("SELECT 'x' AS a, ARRAY[interval '1 day 1 second', NULL] AS b, '1 day' AS c"),
 	synced(parse("", "SELECT interval '1 day' AS i"), bind("", "", 1), execute("", 0)),
 	query("BEGIN; DECLARE c CURSOR FOR SELECT n * interval '1 hour' AS i FROM generate_series(1, 3) n; MOVE c; FETCH c; END"),
+	query("COPY (SELECT interval '-14 mons 1 day', ARRAY[interval '1.5 s', NULL]) TO STDOUT CSV"),
+	query("PREPARE span (interval) AS SELECT $1 AS i; EXECUTE span ('-14 mons 3 days -01:02:00.000001'); DEALLOCATE span"),
 	query("SET INTERVALSTYLE = POSTGRES; SELECT interval '1 day' AS i"),
 
 	// pg_dump, and its script.
@@ -132,7 +134,6 @@ func TestSessionRefusals(t *testing.T) {
 			"SET intervalstyle = sql_standard": "22023", "SET default_tablespace = fast": "22023", "SET transaction_timeout = 5": "22023",
 			"LOCK stock": "0A000", "LOCK stock IN SHARE ROW EXCLUSIVE MODE": "0A000", "PREPARE TRANSACTION 'a'": "0A000",
 			"SET TIME ZONE INTERVAL '00:00:01'": "22023", "SET TIME ZONE INTERVAL 'x'": "22007", "SET TIME ZONE INTERVAL '1 month'": "22023",
-			"SET intervalstyle = iso_8601; COPY (SELECT interval '1 day') TO STDOUT": "0A000",
 		} {
 			if got := c.respond(query(text)); !strings.Contains(got, "ERROR "+code) {
 				t.Errorf("%s: %s, want %s", text, got, code)

@@ -22,6 +22,8 @@ const (
 // Codec converts the values of one statement.
 type Codec struct {
 	Zone *time.Location // nil: UTC
+	// ISOIntervals is IntervalStyle iso_8601, for the text of intervals and their arrays. Either style is read.
+	ISOIntervals bool
 	// Catalog is called for the text of regclass and similar types.
 	Catalog func() *pgcatalog.Catalog
 }
@@ -51,6 +53,8 @@ func (c Codec) AppendText(dst []byte, t row.Type, v row.Value) []byte {
 		return append(dst, c.Catalog().FormatReference(t, uint32(v.Num))...)
 	case isNestedArray(t):
 		return append(dst, pgtext.JSON(t, v, c.Zone)...)
+	case c.ISOIntervals && (t.Kind == row.Interval || t.Kind == row.Array && t.Element.Kind == row.Interval):
+		return pgtext.AppendISOInterval(dst, t, v)
 	case t.Kind == row.Array && pgcatalog.IsReference(*t.Element):
 		names := v.Parts()
 		for i, oid := range names {
