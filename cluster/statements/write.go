@@ -1,15 +1,11 @@
 package statements
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"slices"
 
-	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/statements/internal/mutation"
-	"github.com/millstream-io/millstream/proto/access"
-	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/bind"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -66,34 +62,11 @@ func kindOfWrite(st syntax.Statement) mutation.Kind {
 	return mutation.Delete
 }
 
-// mayChange returns an error unless SQL may change the rows of a source. Whatever else keeps a table would not learn of the change.
-func (b *binder) mayChange(s sql.Source) error {
-	if err := b.need(access.Read, topicNamed(s.Topic)); err != nil {
-		return err
-	}
-	refuse := func(why, hint string) error {
-		return withState(wrongKind, fault.New(fault.InvalidRequest, "the rows of %s cannot be changed: %s", called(s), why).WithHint("%s", hint))
-	}
-	topic, _ := b.ports.Port.Topic(engineCaller, broker.TopicRef{Name: s.Topic})
-	writers := b.draft.live(func(q *query) bool { return q.Sink.Topic == s.Topic })
-	captures := func(other *source) bool { return other.Topic == s.Topic && isCaptured(other.Source) }
-	switch {
-	case !s.Table:
-		return refuse("it has no primary key, so rows can only be added", "declare a table with a PRIMARY KEY, or DROP this one to empty it")
-	case isCaptured(s), slices.ContainsFunc(b.draft.allSources(), captures), len(b.engine.captureStates(b.sampler.ctx, s.Topic)[s.Topic]) > 0:
-		return refuse("a connector captures them from a database", "change them in that database")
-	case len(writers) > 0:
-		return refuse(fmt.Sprintf("a query keeps them (%s)", b.naming(writers)), "change what the query reads, or TERMINATE it")
-	case s.WindowMs > 0:
-		return refuse("they belong to windows", "change what their query reads")
-	case topic.Mirror != "":
-		return refuse("a mirror copies them from another cluster", "change them there, or promote the topic")
-	}
-	return nil
-}
-
 // writeRows binds UPDATE, DELETE, TRUNCATE, and an INSERT with ON CONFLICT or RETURNING.
 func (b *binder) writeRows(st syntax.Statement) error {
+	if m, ok := st.(*syntax.Modify); ok && m.Verb == "TRUNCATE" {
+		return cmp.Or(b.haveValues(st, b.request.ParameterTypes), b.truncate(m))
+	}
 	r, w, err := b.bindWrite(st)
 	if err == nil {
 		err = b.haveValues(st, w.Parameters)
@@ -148,6 +121,9 @@ func sameResultColumn(a, b row.Column) bool {
 
 // prepareWrite describes a statement for which syntax.WritesRows has a verb.
 func (b *binder) prepareWrite(st syntax.Statement, p *Prepared) error {
+	if verb, _ := syntax.WritesRows(st); verb == "TRUNCATE" {
+		return nil
+	}
 	_, w, err := b.bindWrite(st)
 	if err == nil {
 		p.Parameters, p.Columns = w.Parameters, returnedColumns(w)

@@ -22,6 +22,7 @@ import (
 const (
 	serializationFailure = "40001"
 	completionUnknown    = "40003"
+	idleInTransaction    = "25P03"
 	lockNotAvailable     = "55P03"
 )
 
@@ -76,7 +77,7 @@ func (e *Engine) produceOne(ctx context.Context, into sql.Source, topic broker.T
 // appendRecords writes all records or none, whatever their keys had before.
 func (e *Engine) appendRecords(ctx context.Context, into sql.Source, topic broker.Topic, records iter.Seq2[*atomicwrite.Record, error],
 ) (notes []string, _ error) {
-	ends, err := e.writer.Append(ctx, topic, records)
+	ends, err := e.writer.Append(ctx, topic, records, atomicwrite.Guard{Keyed: into.Table})
 	if err != nil {
 		return nil, err
 	}
@@ -120,6 +121,9 @@ func writeError(ctx context.Context, err error) error {
 	case errors.Is(err, atomicwrite.ErrConflict):
 		return withState(serializationFailure, fault.New(fault.ConditionFailed, "nothing is written: for %v, %w", conflictTimeout, err).
 			WithHint("run the statement again, or change fewer rows at once"))
+	case errors.Is(err, atomicwrite.ErrTooSlow):
+		return withState(idleInTransaction, fault.New(fault.RequestTimedOut, "nothing is written: %w", err).
+			WithHint("send the rows from a file, or in several statements"))
 	case errors.Is(err, atomicwrite.ErrLocked):
 		return withState(lockNotAvailable, fault.New(fault.RequestTimedOut, "nothing is written: %w", err).
 			WithHint("run the statement again when that has ended; millstream txn ls shows it"))
@@ -128,7 +132,7 @@ func writeError(ctx context.Context, err error) error {
 }
 
 func wroteRows(verb string, rows int64, into sql.Source) string {
-	done := map[string]string{"INSERT": "written to", "UPDATE": "updated in", "DELETE": "deleted from", "TRUNCATE": "deleted from"}[verb]
+	done := map[string]string{"INSERT": "written to", "UPDATE": "updated in", "DELETE": "deleted from"}[verb]
 	if rows == 1 {
 		return fmt.Sprintf("1 row is %s %s", done, called(into))
 	}

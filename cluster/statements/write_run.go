@@ -50,11 +50,8 @@ type writeRun struct {
 	statement *mutation.Statement
 }
 
-func (w *writeRun) execute(ctx context.Context, result *Result) (err error) {
+func (w *writeRun) execute(ctx context.Context, result *Result) error {
 	verb, _ := syntax.WritesRows(w.parsed)
-	if verb == "TRUNCATE" {
-		defer func() { w.note(change{operation: "truncate table", resource: "table", name: w.table.Name}, err) }()
-	}
 	if w.statement.Kind != mutation.Insert {
 		leave, err := w.engine.writer.Queue(ctx, w.table.Topic)
 		if err != nil {
@@ -62,19 +59,24 @@ func (w *writeRun) execute(ctx context.Context, result *Result) (err error) {
 		}
 		defer w.yield(time.Now(), leave)
 	}
+	if err := untilNoConflict(ctx, func() error { return w.attempt(ctx, result) }); err != nil {
+		return err
+	}
+	result.Message = wroteRows(verb, result.Rows, w.table)
+	return nil
+}
+
+// untilNoConflict repeats an attempt, and returns an error for the client.
+func untilNoConflict(ctx context.Context, attempt func() error) error {
 	var by time.Time
-	err = backoff.Retry(ctx, conflictBackoff, func() (again bool, err error) {
-		if err = w.attempt(ctx, result); !errors.Is(err, atomicwrite.ErrConflict) {
+	err := backoff.Retry(ctx, conflictBackoff, func() (again bool, err error) {
+		if err = attempt(); !errors.Is(err, atomicwrite.ErrConflict) {
 			return false, err
 		}
 		by = cmp.Or(by, time.Now().Add(conflictTimeout))
 		return time.Now().Before(by), err
 	})
-	if err != nil {
-		return writeError(ctx, err)
-	}
-	result.Message = wroteRows(verb, result.Rows, w.table)
-	return nil
+	return writeError(ctx, err)
 }
 
 func (w *writeRun) yield(began time.Time, leave func()) {
@@ -99,6 +101,9 @@ func (w *writeRun) attempt(ctx context.Context, result *Result) error {
 			return err
 		}
 	}
+	if err := w.checkPartitioner(ctx, o, topic, reader.ends); err != nil {
+		return err
+	}
 	var notes []string
 	switch {
 	case w.statement.Kind == mutation.Insert:
@@ -106,7 +111,10 @@ func (w *writeRun) attempt(ctx context.Context, result *Result) error {
 	case w.partitions(topic.Name) != len(topic.Partitions): // other nodes look for its keys elsewhere by now
 		err = atomicwrite.ErrConflict
 	default:
-		err = writer.AppendIf(ctx, topic, o.Records, atomicwrite.Condition{Read: reader.ends, Conflicts: o.Conflicts})
+		condition := atomicwrite.Condition{Read: reader.ends, Conflicts: o.Conflicts, Anywhere: o.HasSpellings()}
+		if err = writer.AppendIf(ctx, topic, o.Records, condition); err == nil && len(o.Records) > 0 {
+			notes = w.growthNotes(ctx, topic)
+		}
 	}
 	if err != nil {
 		return err
@@ -116,6 +124,33 @@ func (w *writeRun) attempt(ctx context.Context, result *Result) error {
 		result.WrittenBytes += int64(len(o.Records[i].Key) + len(o.Records[i].Value))
 	}
 	return nil
+}
+
+// checkPartitioner refuses to give a new key a partition if another producer would give it a different one.
+func (w *writeRun) checkPartitioner(ctx context.Context, o *mutation.Outcome, topic broker.Topic, ends atomicwrite.Ends) error {
+	declared := w.draft.sources[fold(w.table.Name)]
+	if !o.AddsKeys || len(topic.Partitions) == 1 || declared != nil && declared.OwnsTopic {
+		return nil
+	}
+	err := w.engine.writer.CheckPartitioner(ctx, topic, ends)
+	if errors.Is(err, atomicwrite.ErrOtherPartitioner) {
+		return withState(notSupported, fault.New(fault.PolicyViolation, "%s cannot get a new key: %w, so the key could end up in two partitions",
+			called(w.table), err).WithHint("add the row with that producer; UPDATE and DELETE of existing rows work"))
+	}
+	return err
+}
+
+// growthNotes follows a write. If the topic has not grown by now, every writer that knows more partitions will read that write.
+// Otherwise one may have moved a row at the same time, and no partition has both records to find the conflict.
+func (w *writeRun) growthNotes(ctx context.Context, topic broker.Topic) []string {
+	if len(w.ports.Table().Members) > 1 {
+		w.engine.tryCatchUp(ctx)
+	}
+	if w.partitions(topic.Name) <= len(topic.Partitions) {
+		return nil
+	}
+	return []string{fmt.Sprintf("%stopic %s got more partitions while the rows were written; if another session changed the same rows "+
+		"at that moment, only one of the changes remains", warningPrefix, topic.Name)}
 }
 
 // writeReader reads for one attempt. It implements scan.Owner.
@@ -134,7 +169,7 @@ type writeReader struct {
 }
 
 func (r *writeReader) evaluate() (*mutation.Outcome, error) {
-	w, e := r.run, r.run.engine
+	w := r.run
 	policy, err := r.begin()
 	if err != nil {
 		return nil, err
@@ -142,10 +177,7 @@ func (r *writeReader) evaluate() (*mutation.Outcome, error) {
 	limit, state, buffers := w.sessionBytes(), r.memory.Sibling(), r.memory.Sibling()
 	defer state.Release()
 	defer buffers.Release()
-	scanner := &scan.Scanner{
-		Port: w.port, Who: w.who, Topics: r.topics, Formats: w.formats, Owner: r, TableBytes: limit / 4, Memory: buffers,
-		Indexes: e.indexes, Inputs: w.inputs,
-	}
+	scanner := r.scanner(buffers)
 	defer scanner.Close()
 	env := mutation.Env{Reader: scanner, Topic: r.topics[w.table.Topic], NowMs: w.ports.Now().UnixMilli(), Grow: r.grow}
 	env.Batch = batch.Env{Parameters: w.request.Parameters, MemoryBytes: limit, Scope: w.writeScope(), Pace: r.pace}
@@ -160,6 +192,15 @@ func (r *writeReader) evaluate() (*mutation.Outcome, error) {
 	}
 	r.ends = scanner.Ends(w.table.Topic)
 	return o, cmp.Or(failed, err, r.missed, policy.reject(r.notes))
+}
+
+// scanner returns one that needs Close.
+func (r *writeReader) scanner(buffers *querymemory.Lease) *scan.Scanner {
+	w := r.run
+	return &scan.Scanner{
+		Port: w.port, Who: w.who, Topics: r.topics, Formats: w.formats, Owner: r, TableBytes: w.sessionBytes() / 4, Memory: buffers,
+		Indexes: w.engine.indexes, Inputs: w.inputs,
+	}
 }
 
 // begin looks up the topics, and notes the warnings about the sources.

@@ -1,5 +1,7 @@
 package syntax
 
+import "slices"
+
 // startsModify reports whether UPDATE, DELETE or TRUNCATE comes next, perhaps after WITH.
 func (p *parser) startsModify() bool {
 	if p.tok.key != "WITH" {
@@ -73,13 +75,26 @@ func (p *parser) truncate(m *Modify) {
 	if !p.peek().ends() {
 		p.accept("TABLE")
 	}
-	if m.Table = p.writtenTable(); p.tok.key == "," {
-		p.refuse("TRUNCATE of several tables", "write one statement for each")
+	for m.Table = p.writtenTable(); p.accept(","); {
+		name := p.writtenTable()
+		m.From = &JoinedTable{Pos: name.Pos, Left: m.From, Right: &TableRef{Pos: name.Pos, Name: name}}
 	}
 	if p.acceptAny("RESTART", "CONTINUE") {
 		p.expect("IDENTITY")
 	}
 	p.acceptAny("CASCADE", "RESTRICT")
+}
+
+// Truncated lists the tables of a TRUNCATE, of which From has all but the first.
+//
+// Unstable: it is for the engine.
+func (m *Modify) Truncated() (all []Name) {
+	for list, ok := m.From.(*JoinedTable); ok; list, ok = list.Left.(*JoinedTable) {
+		all = append(all, list.Right.(*TableRef).Name)
+	}
+	all = append(all, m.Table)
+	slices.Reverse(all)
+	return all
 }
 
 // assignments takes SET a = x, (b, c) = (y, z).

@@ -11,7 +11,7 @@ var equalWrites = map[string]string{
 	"UPDATE ONLY t x SET (a, b) = ROW(1, DEFAULT) FROM u RETURNING *": "UPDATE t AS x SET a = 1, b = DEFAULT FROM u RETURNING *",
 	"WITH w (a) AS (TABLE u), v AS (TABLE w) DELETE FROM t USING v":   "WITH w (a) AS (TABLE u), v AS (TABLE w) DELETE FROM ONLY t USING v",
 	"DELETE FROM t RETURNING a b":                                     "DELETE FROM t RETURNING a AS b",
-	"TRUNCATE TABLE ONLY t RESTART IDENTITY CASCADE":                  "TRUNCATE t",
+	"TRUNCATE TABLE ONLY t, ONLY u RESTART IDENTITY CASCADE":          "TRUNCATE t, u",
 	"INSERT INTO t DEFAULT VALUES ON CONFLICT DO NOTHING":             "INSERT INTO t VALUES (DEFAULT) ON CONFLICT DO NOTHING",
 
 	"INSERT INTO t AS x (a) OVERRIDING SYSTEM VALUE TABLE u ON CONFLICT (a) DO UPDATE SET (b) = (1) WHERE c RETURNING x.*": "INSERT " +
@@ -25,7 +25,6 @@ var refusedWrites = map[string]string{
 	"UPDATE t SET §(a, b) = (1)":                                 "42601",
 	"DELETE FROM t WHERE §CURRENT OF c":                          "0A000",
 	"DELETE FROM t §DELETE FROM u":                               "42601",
-	"TRUNCATE a§, b":                                             "0A000",
 	"INSERT INTO t VALUES (1) §ON CONFLICT DO UPDATE SET a = 1":  "42601",
 	"INSERT INTO t SELECT a FROM u WHERE a §RETURNING a":         "0A000",
 	"CREATE TABLE t (a int GENERATED ALWAYS AS §(1) STORED)":     "0A000",

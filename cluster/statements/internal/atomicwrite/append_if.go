@@ -14,6 +14,8 @@ package atomicwrite
 //   - Behind its own open transaction a writer sees no outcomes. It then waits for nothing, and counts uncommitted records too.
 //   - Beside a busy producer the end never stands still. The batch is then appended in a transaction without a condition, and step 2
 //     checks the records before it afterwards. That is the last resort, since read_uncommitted consumers see aborted records.
+//   - Equal keys such as 1.0 and 1.00 may have different partitions. A transaction then reads all partitions before it commits. Of two
+//     that write and then read, at least one finds the other.
 
 import (
 	"context"
@@ -38,6 +40,7 @@ type Condition struct {
 	Read Ends // the last stable offsets up to which the topic was read
 	// Conflicts reports whether a record has one of the statement's keys. It must not retain the record.
 	Conflicts func(*record.Record) bool
+	Anywhere  bool // such a record may be in any partition
 }
 
 // AppendIf writes records unless their partitions have got a conflicting one. Error then: ErrConflict.
@@ -53,7 +56,11 @@ func (w *Writer) AppendIf(ctx context.Context, topic broker.Topic, records []Rec
 	if err != nil || len(all) == 0 {
 		return err
 	}
-	if err = w.appendAll(ctx, topic, kindFor(all, bytes), all, c); errors.Is(err, errBusy) {
+	kind := kindFor(all, bytes)
+	if c.Anywhere = c.Anywhere && len(topic.Partitions) > 1; c.Anywhere {
+		kind = max(kind, brief)
+	}
+	if err = w.appendAll(ctx, topic, kind, all, c); errors.Is(err, errBusy) {
 		err = w.appendAll(ctx, topic, brief, all, c)
 	}
 	if errors.Is(err, errProducerLost) {
@@ -74,6 +81,9 @@ func (w *Writer) appendAll(ctx context.Context, topic broker.Topic, kind produce
 			err = p.appendAfter(ctx, t, batches[i], c)
 			t.committed = false
 		}
+	}
+	if c.Anywhere && err == nil {
+		err = p.checkSince(ctx, c.Read, c.check)
 	}
 	return p.finish(ctx, err)
 }
@@ -102,7 +112,7 @@ func (p *producer) appendAfter(ctx context.Context, t *tail, b batch, c Conditio
 }
 
 func (c Condition) check(b record.Batch) error {
-	if b.Control() || b.Count() == 0 {
+	if b.Control() || b.Count() == 0 || c.Conflicts == nil {
 		return nil
 	}
 	for r, err := range b.Records(maxInflatedBytes) {

@@ -7,7 +7,8 @@
 //
 // Invariants:
 //   - After an error nothing is committed, unless the error wraps ErrOutcomeUnknown.
-//   - A writer waits for another transaction only in partitions above those that it has written, so writers do not deadlock.
+//   - A writer waits for another transaction only in partitions above those that it has written, so writers do not deadlock. Only
+//     an Append of several waves may get to a lower one later, and then ends with ErrLocked.
 //
 // It must not know SQL, and it checks no ACLs.
 package atomicwrite

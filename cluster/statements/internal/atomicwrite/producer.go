@@ -32,7 +32,7 @@ const (
 	producerKinds
 )
 
-var transactionTimeouts = [producerKinds]time.Duration{brief: 15 * time.Second, lengthy: 15 * time.Minute}
+var transactionTimeouts = [producerKinds]time.Duration{brief: 15 * time.Second, lengthy: lengthyTimeout}
 
 // errProducerLost means that a partition has forgotten a producer, or that its transaction was aborted. Nothing is committed.
 var errProducerLost = errors.New("the statement's transaction has timed out or was aborted")

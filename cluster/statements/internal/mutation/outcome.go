@@ -20,6 +20,7 @@ type Outcome struct {
 	Rows     int64     // for the command tag
 	Returned []row.Row // of RETURNING
 	Scanned  bool      // it has read the table by other means than one key
+	AddsKeys bool      // it has chosen the partition of a key that has no row
 
 	target *Target
 	ids    map[string]bool // of the rows that it writes or deletes
@@ -27,6 +28,11 @@ type Outcome struct {
 
 // Conflicts reports whether another writer's record invalidates the outcome.
 func (o *Outcome) Conflicts(r *record.Record) bool { return o.target.hasKeyAmong(r, o.ids) }
+
+// HasSpellings reports whether equal keys can have different bytes, and so different partitions.
+func (o *Outcome) HasSpellings() bool {
+	return slices.ContainsFunc(o.target.canonical, func(canonical func(row.Value) row.Value) bool { return canonical != nil })
+}
 
 // RecordOf places a record as Kafka's clients do. It has the time nowMs unless it has its own.
 func RecordOf(r source.Record, partitions int, nowMs int64) atomicwrite.Record {
@@ -84,6 +90,7 @@ func (v *evaluation) addRecords(ctx context.Context, o *Outcome) error {
 		if o.ids[c.newID] || replaced != nil && !vacated[c.newID] {
 			return syntax.Codef(uniqueViolation, v.target.at, "two rows of %s would have the same primary key", syntax.QuoteName(v.target.Name))
 		}
+		o.AddsKeys = o.AddsKeys || replaced == nil
 		o.ids[c.newID], rows = true, append(rows, v.replacing(replaced, c)...)
 	}
 	for _, c := range v.changes {

@@ -1,0 +1,113 @@
+package atomicwrite
+
+// Two transactions that write the same keys must have the same order in all partitions, or each would win in some. A small one writes to
+// all partitions at once, and then looks at the transactions that are open before it. If one has a key of its own, it aborts and takes
+// locks, as a large one does from the start: it appends its first batch to each partition, in ascending order, only when no transaction
+// is open there.
+//
+// Example: A and B both write x to partition 0 and y to partition 1, which get A B and B A. Whichever looks first finds the other open
+// before it. If that is B, it aborts, waits in partition 0 for A's commit, and wins in both.
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+var errOverlap = errors.New("an open transaction has the same keys")
+
+// checkOverlap returns errOverlap if a record of the only wave follows one with its key in a transaction that may be open.
+func (s *stream) checkOverlap(ctx context.Context, wave [][]batch) error {
+	queries := make([]broker.OffsetQuery, len(wave))
+	for i, batches := range wave {
+		queries[i] = offsetQuery(s.topic, int(batches[0].partition), true)
+	}
+	stable, err := s.listOffsets(ctx, queries...)
+	for i := 0; i < len(wave) && err == nil; i++ {
+		p, others := wave[i][0].partition, s.ends[wave[i][0].partition]-stable[i]
+		for _, b := range wave[i] {
+			others -= record.Offset(b.count)
+		}
+		if others == 0 {
+			continue
+		}
+		keys, t := keysOf(wave[i]), tail{Writer: s.Writer, topic: s.topic, partition: p, next: stable[i]}
+		c := Condition{Conflicts: func(r *record.Record) bool { return keys[string(r.Key)] }}
+		err = t.readTo(ctx, s.ends[p], func(b record.Batch) error {
+			if !b.Transactional() || b.ProducerID() == s.producer.Producer {
+				return nil
+			}
+			return c.check(b)
+		})
+	}
+	if errors.Is(err, ErrConflict) {
+		return errOverlap
+	}
+	return err
+}
+
+func keysOf(batches []batch) map[string]bool {
+	keys := map[string]bool{}
+	for _, b := range batches {
+		for r := range record.Batch(b.frame[broker.FrameRoom:]).Records(maxInflatedBytes) {
+			keys[string(r.Key)] = true
+		}
+	}
+	return keys
+}
+
+// lock appends the first batch for each partition that the transaction has not written yet, and returns the remaining ones.
+func (s *stream) lock(ctx context.Context, wave [][]batch) ([][]batch, error) {
+	wave = slices.Clone(wave)
+	for i, batches := range wave {
+		first := batches[0]
+		if s.ends[first.partition] > 0 {
+			continue
+		}
+		query := offsetQuery(s.topic, int(first.partition), true)
+		stable, err := s.listOffsets(ctx, query)
+		if err != nil {
+			return nil, err
+		}
+		t := &tail{Writer: s.Writer, topic: s.topic, partition: first.partition, next: stable[0], committed: true}
+		if err := s.producer.appendAfter(ctx, t, first, Condition{}); err != nil {
+			return nil, err
+		}
+		if !t.committed { // beside a busy producer it was appended without a condition
+			if stable, err = s.listOffsets(ctx, query); err != nil {
+				return nil, err
+			} else if stable[0] < t.next-record.Offset(first.count) {
+				return nil, ErrLocked
+			}
+		}
+		s.ends[first.partition], wave[i] = t.next, batches[1:]
+	}
+	return wave, nil
+}
+
+// checkSince visits what other producers have appended since a read, whether it is committed or not.
+func (p *producer) checkSince(ctx context.Context, read Ends, visit func(record.Batch) error) error {
+	ends, err := p.ends(ctx, p.topic, false)
+	for n := 0; n < len(read) && err == nil; n++ {
+		t := tail{Writer: p.Writer, topic: p.topic, partition: record.Partition(n), next: read[n]}
+		err = t.readTo(ctx, ends[n], func(b record.Batch) error {
+			if b.Control() || b.ProducerID() == p.Producer {
+				return nil
+			}
+			return visit(b)
+		})
+	}
+	return err
+}
+
+// Cut returns ends that split no transaction, and follow all that was committed before the call. Errors: ErrConflict, ErrLocked.
+func (w *Writer) Cut(ctx context.Context, topic broker.Topic) (Ends, error) {
+	ends, err := w.ends(ctx, topic, true)
+	if err != nil {
+		return nil, err
+	}
+	return ends, w.CheckRead(ctx, topic, ends)
+}

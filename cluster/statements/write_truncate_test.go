@@ -1,0 +1,64 @@
+//go:build node || integration
+
+package statements_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/cluster/statements/transient"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// Goal: after TRUNCATE of a table without a key its views equal their SELECT. Method: an aggregate, a view of that, a projection and a
+// join, through two truncations in a list and a restart.
+func TestTruncateWithoutKey(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(inPostgres + `CREATE TABLE seed (k int, n int) WITH (PARTITIONS = 3); CREATE TABLE names (k int PRIMARY KEY, name text);
+			CREATE MATERIALIZED VIEW sums AS SELECT k, sum(n) AS n FROM seed GROUP BY k;
+			CREATE MATERIALIZED VIEW total AS SELECT count(*) AS c FROM sums;
+			CREATE MATERIALIZED VIEW plain AS SELECT n FROM seed;
+			CREATE MATERIALIZED VIEW named AS SELECT name, s.n FROM sums s JOIN names USING (k);
+			INSERT INTO seed VALUES (1, 1), (2, 2); INSERT INTO seed VALUES (3, 3); INSERT INTO names VALUES (1, 'a'); FLUSH`)
+		for n := 7; n < 9; n++ {
+			w.do(inPostgres + fmt.Sprintf("TRUNCATE names, seed; INSERT INTO seed VALUES (2, %d); INSERT INTO names VALUES (2, 'b'); FLUSH", n))
+			for query, want := range map[string]string{
+				"SELECT k, n FROM seed": "[2,%d]", "SELECT k, n FROM sums": "[2,%d]", "SELECT n FROM plain": "[%d]",
+				"SELECT name, n FROM named": `["b",%d]`, "SELECT c FROM total": "[1]%.0s",
+			} {
+				a, err := w.ask(query)
+				w.ok(err)
+				w.equal(a.rows, strings.NewReplacer("%d", fmt.Sprint(n), "%.0s", "").Replace(want))
+			}
+			w.ok(w.start())
+		}
+	})
+}
+
+// Goal: TRUNCATE changes nothing if a reader could not follow, or if a topic is not the table's own. Method: each is last in a list.
+func TestTruncateIsRefused(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(`CREATE STREAM events (n INT) WITH (PARTITIONS = 1); ` + inPostgres + `CREATE TABLE a (n int); CREATE TABLE b (n int);
+			CREATE STREAM copied AS SELECT n FROM b; INSERT INTO a VALUES (1); CREATE VIEW v AS SELECT n FROM a`)
+		w.refused("TRUNCATE a, events", fault.InvalidRequest, "has not created its topic")
+		w.refused("TRUNCATE a, b", fault.PolicyViolation, "would keep the rows", "only a materialized view")
+		w.refused("TRUNCATE a, v", fault.InvalidRequest, "result of its SELECT")
+		w.gives("SELECT n FROM a", "[1]")
+	})
+}
+
+// Goal: the memory limit ends a DELETE without effect, and does not concern TRUNCATE. Method: more rows than it allows.
+func TestTruncateInBoundedMemory(t *testing.T) {
+	limits := statements.Limits{Limits: transient.Limits{SessionBytes: 1 << 20}}
+	withMember(t, cluster.Config{SQL: &statements.Config{Limits: limits}}, func(w world) {
+		w.do(inPostgres + "CREATE TABLE t (id text PRIMARY KEY, n int) WITH (PARTITIONS = 3)")
+		_, err := w.load("t", 30000, func(int) {})
+		w.ok(err)
+		w.refused("DELETE FROM t", fault.PolicyViolation, "sql-session-bytes", "nothing is written")
+		w.equal(w.do("TRUNCATE t").Rows, "30000")
+		w.gives("SELECT id FROM t", "[]")
+	})
+}
