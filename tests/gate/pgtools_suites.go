@@ -10,6 +10,7 @@ func postgresToolSuites() []step {
 		part("programs", 20, nil, "Dump", "Psql", "Comparison"),
 		part("python", 30, []string{"python-venv", "python/pgtools"}, "Polars", "ADBC", "Pgcli"),
 		part("duckdb", 10, []string{"python-venv", "python/duckdb"}, "DuckDB"),
+		part("load", 40, nil, "LargeCopy"),
 		part("node", 15, []string{"npm", "node/pgtools"}, "Sequelize", "TypeORM"),
 	}
 }
