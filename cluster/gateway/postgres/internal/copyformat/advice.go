@@ -58,7 +58,7 @@ func (f *Format) adviceForExtraFields() string {
 
 // advice returns the hint for a field that is missing or invalid, or "".
 func (r *Reader) advice(line []byte, column int, contents string) string {
-	if len(line) == 0 {
+	if len(bytes.Trim(line, " ")) == 0 {
 		return "the line is empty: remove it"
 	}
 	if len(r.fields) < len(r.columns) {
@@ -72,10 +72,14 @@ func (r *Reader) advice(line []byte, column int, contents string) string {
 		return "the line looks like a header, which only the first line can be: remove titles above it and repeated headers"
 	case text == "" && r.format.csv && r.format.null == "":
 		return fmt.Sprintf("to read it as NULL, write FORCE_NULL (%s)", c.Name)
+	case text != "" && strings.TrimSpace(text) == "":
+		return "the field has only spaces: remove them"
 	case usualNulls[strings.ToUpper(text)]:
 		return fmt.Sprintf("to read it as NULL, write NULL '%s'", text)
 	case isNumber(c.Type) && strings.ContainsAny(text, ",' \u00a0\u202f$€£%"):
 		return "write a number with a decimal point, and without a unit or separators of thousands"
+	case r.line == 2 && r.format.header && !r.format.matchHeader:
+		return "HEADER only skips a line: if the file has its columns in another order, list them after the table"
 	}
 	return ""
 }

@@ -9,6 +9,7 @@ import (
 const (
 	protocolViolation        = "08P01"
 	featureNotSupported      = "0A000"
+	invalidDatetimeFormat    = "22007"
 	characterNotInRepertoire = "22021"
 	invalidParameterValue    = "22023"
 	badCopyFileFormat        = "22P04"

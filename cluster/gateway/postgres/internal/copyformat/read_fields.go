@@ -2,6 +2,7 @@ package copyformat
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -31,7 +32,7 @@ func (r *Reader) readLine() error {
 	for i := range r.columns {
 		v, err := r.fieldValue(i, contents)
 		if err != nil {
-			err.Column, err.Hint = r.format.columns[i].Name, r.advice(line, i, contents)
+			err.Column, err.Hint = r.format.columns[i].Name, cmp.Or(err.Hint, r.advice(line, i, contents))
 			return err
 		}
 		if err := r.set(i, v); err != nil {
@@ -221,5 +222,5 @@ func (r *Reader) fieldValue(column int, contents string) (row.Value, *Error) {
 	if err != nil {
 		return v, r.invalidValue(column, fmt.Sprintf("%.100q", text), err)
 	}
-	return v, nil
+	return v, checkDayOrder(&f.columns[column].Type, text)
 }

@@ -65,6 +65,9 @@ func TestSavedFiles(t *testing.T) {
 		{"CSV", "\"\",x\n", "22P02 … FORCE_NULL (a)"},
 		{"CSV", "NA,x\n", "22P02 … NULL 'NA'"},
 		{"CSV", "\"1,000\",x\n", "22P02 … separators of thousands"},
+		{"CSV", " ,x\n", "22P02 … only spaces"},
+		{"CSV", "  \n", "22P02 … the line is empty"},
+		{"CSV HEADER", "b,a\nx,1\n", "22P02 line 2 … another order"},
 		{"(ON_ERROR ignore)", "", "0A000 ON_ERROR … all of its rows or none"},
 		{"CSV CSV", "", "42601 … twice"},
 		{"ENCODING 'SJIS'", "", "0A000 … iconv"},
@@ -78,6 +81,26 @@ func TestSavedFiles(t *testing.T) {
 			if !strings.Contains(got, part) {
 				t.Errorf("%s %q:\n got %s\nwant %s", c.options, c.data, got, c.want)
 			}
+		}
+	}
+}
+
+// Goal: a date that PostgreSQL would read in the other order is refused. Method: such dates alone and in arrays, beside clear ones.
+func TestDayOrder(t *testing.T) {
+	date, instant := row.Of(row.Date), row.Of(row.Timestamp)
+	for _, c := range []struct {
+		typ     row.Type
+		text    string
+		refused bool
+	}{
+		{date, "01.03.2024", true}, {date, "1. 12. 2024", true}, {instant, "12.1.2024 10:00:00-01", true},
+		{row.ArrayOf(date), "{2024-01-01,03.03.2024,02.03.2024}", true},
+		{date, "31.12.2024", false}, {date, "21.03.2024", false}, {date, "3.03.2024", false}, {date, "2024.01.03", false},
+		{instant, "2024-01-03 10:00:01.5", false}, {textType, "01.03.2024", false},
+	} {
+		if _, err := read("", columnsOf(c.typ), strings.NewReader(c.text)); (err != nil) != c.refused ||
+			c.refused && !strings.Contains(err.Error(), "with the day or with the month") {
+			t.Errorf("%s: %v", c.text, err)
 		}
 	}
 }
