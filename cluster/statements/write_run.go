@@ -105,16 +105,12 @@ func (w *writeRun) attempt(ctx context.Context, result *Result) error {
 		return err
 	}
 	var notes []string
-	switch {
-	case w.statement.Kind == mutation.Insert:
+	if w.statement.Kind == mutation.Insert {
 		notes, err = w.engine.appendRecords(ctx, w.table, topic, pointersTo(o.Records))
-	case w.partitions(topic.Name) != len(topic.Partitions): // other nodes look for its keys elsewhere by now
-		err = atomicwrite.ErrConflict
-	default:
-		condition := atomicwrite.Condition{Read: reader.ends, Conflicts: o.Conflicts, Anywhere: o.HasSpellings()}
-		if err = writer.AppendIf(ctx, topic, o.Records, condition); err == nil && len(o.Records) > 0 {
-			notes = w.growthNotes(ctx, topic)
-		}
+	} else {
+		err = writer.AppendIf(ctx, topic, o.Records, atomicwrite.Condition{
+			Read: reader.ends, Conflicts: o.Conflicts, Anywhere: o.HasSpellings(), Current: w.unlessGrown(topic),
+		})
 	}
 	if err != nil {
 		return err
@@ -140,17 +136,29 @@ func (w *writeRun) checkPartitioner(ctx context.Context, o *mutation.Outcome, to
 	return err
 }
 
-// growthNotes follows a write. If the topic has not grown by now, every writer that knows more partitions will read that write.
-// Otherwise one may have moved a row at the same time, and no partition has both records to find the conflict.
-func (w *writeRun) growthNotes(ctx context.Context, topic broker.Topic) []string {
-	if len(w.ports.Table().Members) > 1 {
-		w.engine.tryCatchUp(ctx)
-	}
-	if w.partitions(topic.Name) <= len(topic.Partitions) {
+// unlessGrown returns a check that a topic still has its partitions, also in metadata that this node has not got yet.
+func (w *writeRun) unlessGrown(topic broker.Topic) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if len(w.ports.Table().Members) > 1 {
+			if err := w.engine.catchUp(ctx); err != nil {
+				return err
+			}
+		}
+		if w.partitions(topic.Name) != len(topic.Partitions) {
+			return atomicwrite.ErrConflict
+		}
 		return nil
 	}
-	return []string{fmt.Sprintf("%stopic %s got more partitions while the rows were written; if another session changed the same rows "+
-		"at that moment, only one of the changes remains", warningPrefix, topic.Name)}
+}
+
+// fenceIfGrown precedes the reading of the written table.
+func (w *writeRun) fenceIfGrown(ctx context.Context, topic broker.Topic) error {
+	declared := w.draft.sources[fold(w.table.Name)]
+	grown := len(topic.GrownFrom) > 0 || declared != nil && declared.Partitions != len(topic.Partitions)
+	if !grown || w.statement != nil && w.statement.Kind == mutation.Insert {
+		return nil
+	}
+	return w.engine.writer.Fence(ctx, topic)
 }
 
 // writeReader reads for one attempt. It implements scan.Owner.
@@ -214,6 +222,9 @@ func (r *writeReader) begin() (policy readPolicy, err error) {
 		if r.topics[s.Topic], err = w.ports.Port.Topic(engineCaller, broker.TopicRef{Name: s.Topic}); err != nil {
 			return policy, err
 		}
+	}
+	if err := w.fenceIfGrown(r.ctx, r.topics[w.table.Topic]); err != nil {
+		return policy, err
 	}
 	others := slices.DeleteFunc(slices.Clone(w.inputs), func(s sql.Source) bool { return s.Topic == w.table.Topic })
 	policy = w.readPolicy(&planned{statement: w.parsed, Select: transient.Select{Sources: others}})

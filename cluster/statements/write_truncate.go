@@ -106,12 +106,12 @@ func (w *writeRun) deleteAll(ctx context.Context, result *Result) error {
 			yield(nil, err)
 		}
 	}
-	guard := atomicwrite.Guard{Read: func() atomicwrite.Ends { return scanner.Ends(topic.Name) }}
+	guard := atomicwrite.Guard{Read: func() atomicwrite.Ends { return scanner.Ends(topic.Name) }, Current: w.unlessGrown(topic)}
 	if _, err := w.engine.writer.Append(ctx, topic, tombstones, guard); err != nil {
 		return err
 	}
 	result.Rows, result.WrittenBytes = result.Rows+rows, result.WrittenBytes+bytes
-	result.Notes = slices.Concat(result.Notes, reader.notes, w.growthNotes(ctx, topic))
+	result.Notes = slices.Concat(result.Notes, reader.notes)
 	return nil
 }
 

@@ -35,6 +35,8 @@ type Guard struct {
 	Keyed bool // a record replaces those with its key, so overlapping statements need one order in all partitions
 	// Read may be nil. It is called after the last record, and any other producer's record from its offsets on is ErrConflict.
 	Read func() Ends
+	// Current is needed with Read, and is as in Condition.
+	Current func(context.Context) error
 }
 
 // Ends has, by partition, the offset after the last record of a statement, or 0.
@@ -99,7 +101,7 @@ func (s *stream) run(ctx context.Context, records iter.Seq2[*Record, error], mem
 	if err := s.wait(); err != nil {
 		return err
 	}
-	return s.producer.checkSince(ctx, s.Read(), func(record.Batch) error { return ErrConflict })
+	return cmp.Or(s.producer.checkSince(ctx, s.Read(), func(record.Batch) error { return ErrConflict }), s.Current(ctx))
 }
 
 func (s *stream) flush(ctx context.Context, batches *batcher, last bool) error {

@@ -18,6 +18,7 @@ package atomicwrite
 //     that write and then read, at least one finds the other.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -41,6 +42,8 @@ type Condition struct {
 	// Conflicts reports whether a record has one of the statement's keys. It must not retain the record.
 	Conflicts func(*record.Record) bool
 	Anywhere  bool // such a record may be in any partition
+	// Current may be nil. Its error, such as ErrConflict after the topic has grown, prevents the append.
+	Current func(context.Context) error
 }
 
 // AppendIf writes records unless their partitions have got a conflicting one. Error then: ErrConflict.
@@ -91,6 +94,9 @@ func (w *Writer) appendAll(ctx context.Context, topic broker.Topic, kind produce
 // appendAfter appends a batch after records that are all checked, and moves the tail past it.
 func (p *producer) appendAfter(ctx context.Context, t *tail, b batch, c Condition) error {
 	for range maxMisses {
+		if err := c.current(ctx); err != nil {
+			return err
+		}
 		_, err := p.send(ctx, b, &t.next)
 		if !errors.Is(err, fault.ConditionFailed) || errors.Is(err, ErrOutcomeUnknown) {
 			t.next += record.Offset(b.count)
@@ -108,7 +114,14 @@ func (p *producer) appendAfter(ctx context.Context, t *tail, b batch, c Conditio
 		err = t.readTo(ctx, base, c.check)
 	}
 	t.next = base + record.Offset(b.count)
-	return err
+	return cmp.Or(err, c.current(ctx))
+}
+
+func (c Condition) current(ctx context.Context) error {
+	if c.Current == nil {
+		return nil
+	}
+	return c.Current(ctx)
 }
 
 func (c Condition) check(b record.Batch) error {

@@ -41,6 +41,7 @@ type Port interface {
 	Fetch(f broker.Fetch, done func(broker.Fetched)) (cancel func())
 	ListOffsets(who broker.Who, q []broker.OffsetQuery, deadline time.Time, done func([]broker.OffsetAnswer))
 	InitProducer(p broker.InitProducer, done func(broker.InitedProducer))
+	AddToTransaction(a broker.AddToTransaction, done func(error))
 	EndTransaction(e broker.EndTransaction, done func(broker.EndedTransaction))
 }
 
@@ -63,6 +64,7 @@ type Writer struct {
 	numbers atomic.Uint64
 	idle    [producerKinds]chan *producer
 	queues  sync.Map // by topic, the context.Context that ends with the turn of the last in line
+	fenced  sync.Map // by topic; see Fence
 }
 
 // New returns a Writer, which needs no closing.
