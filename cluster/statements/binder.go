@@ -50,6 +50,10 @@ type binder struct {
 
 // step is the effects of a statement, which are applied in the order of the fields.
 type step struct {
+	name      tableName // that a CREATE gives its source
+	qualified bool      // the statement has all its schemas, so search_path no longer applies
+	edited    bool      // the binder has parsed another text than the request's
+
 	result  Result
 	change  change
 	topics  []broker.NewTopic
@@ -104,8 +108,12 @@ func (b *binder) bind(st syntax.Statement) (*step, error) {
 	b.step, b.cause = &step{result: Result{Statement: st.Span().Text, Kind: Done}}, nil
 	b.dialect = dialectOf(b.request.Dialect, b.properties)
 	b.step.wait, b.step.progress = b.properties[createWait] == "true", b.request.Progress
-	b.public = b.repeatedPublicNames(st)
-	err := b.dispatch(st)
+	err := b.dispatchByKey(st)
+	if b.step.edited {
+		for _, located := range syntax.Errors(err) {
+			located.Pos = at
+		}
+	}
 	releasePlanning(b.sampler.ctx)
 	if full := orFull(b.sampler.ctx, nil); full != nil {
 		err, b.cause = full, full
@@ -132,6 +140,17 @@ func (b *binder) bind(st syntax.Statement) (*step, error) {
 	return b.step, nil
 }
 
+func (b *binder) dispatchByKey(st syntax.Statement) (err error) {
+	if st, err = b.qualified(st); err != nil {
+		return err
+	}
+	if st, err = b.keyed(st); err != nil {
+		return err
+	}
+	b.public = b.repeatedPublicNames(st)
+	return b.dispatch(st)
+}
+
 func (b *binder) dispatch(st syntax.Statement) error {
 	if b.config.Headless != "" && b.before == nil && defines(st) && !b.acceptsInexact(st) {
 		return fault.New(fault.PolicyViolation, "this node is headless: its streams, tables and queries are what its file says").
@@ -150,6 +169,17 @@ func (b *binder) dispatch(st syntax.Statement) error {
 		return b.createView(st)
 	case *syntax.DropView:
 		return b.dropView(st)
+	case *syntax.SchemaCommand:
+		if st.Verb == "DROP" {
+			return b.dropSchemas(st)
+		}
+		return b.createSchema(st)
+	case *syntax.Alter:
+		return b.alter(st)
+	case *syntax.Comment:
+		return b.comment(st)
+	case *syntax.Refresh:
+		return b.refresh(st)
 	case *syntax.Connector:
 		return b.connector(st)
 	case *syntax.SessionCommand:
@@ -173,7 +203,8 @@ func (b *binder) dispatch(st syntax.Statement) error {
 // defines reports whether a statement may change the catalog.
 func defines(st syntax.Statement) bool {
 	switch st := st.(type) {
-	case *syntax.Create, *syntax.CreateView, *syntax.Drop, *syntax.DropView, *syntax.Control:
+	case *syntax.Create, *syntax.CreateView, *syntax.Drop, *syntax.DropView, *syntax.Control,
+		*syntax.SchemaCommand, *syntax.Alter, *syntax.Comment:
 		return true
 	case *syntax.Insert:
 		return st.Persistent()
@@ -223,7 +254,7 @@ func (b *binder) partitions(topic string) int {
 	return len(t.Partitions)
 }
 
-// visible returns the source with a name, or nil if there is none or the principal may not describe it.
+// visible returns the source with a key, or nil if there is none or the principal may not describe it.
 func (b *binder) visible(n syntax.Name) *source {
 	if s := b.draft.source(n); s != nil && b.seesSource(s) {
 		return s

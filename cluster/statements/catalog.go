@@ -20,7 +20,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// The layout of the catalog in the metadata: a head, one definition per source, and one per query.
+// The layout of the catalog in the metadata: a head, one definition per source, one per query, and one per schema.
 const (
 	definitionKind = "sql"
 	bodyVersion    = 1
@@ -31,16 +31,17 @@ const (
 	headName       = "head"
 )
 
-// body is the JSON of a definition. It has Source, Query, or the fields of the head.
+// body is the JSON of a definition. It has Source, Query, Schema, or the fields of the head.
 type body struct {
 	Version int         `json:"version"`
 	Given   uint64      `json:"given,omitempty"`
 	File    string      `json:"file,omitempty"`
 	Left    []leftTopic `json:"left,omitempty"` // 0.3.0 ignores it
 	// LeftKnown means that Left is complete. Release 0.3.0 drops both whenever it changes the catalog.
-	LeftKnown bool    `json:"left_known,omitempty"`
-	Source    *source `json:"source,omitempty"`
-	Query     *query  `json:"query,omitempty"`
+	LeftKnown bool       `json:"left_known,omitempty"`
+	Source    *source    `json:"source,omitempty"`
+	Query     *query     `json:"query,omitempty"`
+	Schema    *namespace `json:"schema,omitempty"`
 }
 
 // source is a stream, a table or a view of the catalog. It is immutable.
@@ -53,6 +54,7 @@ type source struct {
 	OwnsTopic bool   `json:"owns_topic,omitempty"` // PostgreSQL's CREATE TABLE has created the topic, so its DROP TABLE deletes it
 
 	Constraints *mutation.Constraints `json:"constraints,omitempty"`
+	Label       label                 `json:"label,omitzero"`
 
 	// These are for a captured table. Release 0.3.0 ignores them.
 	Origin  tableName `json:"origin,omitzero"`
@@ -145,12 +147,14 @@ type query struct {
 
 // catalog is all streams, tables and queries. A catalog that was read is immutable: a statement changes a draft.
 type catalog struct {
-	given     uint64             // the highest query number assigned
-	file      string             // hash of the headless file that changed the catalog last
-	left      []leftTopic        // the oldest first; drafts share it
-	leftKnown bool               // see findLeft
-	sources   map[string]*source // by folded name
-	queries   map[string]*query  // by application
+	given     uint64                // the highest query number assigned
+	file      string                // hash of the headless file that changed the catalog last
+	left      []leftTopic           // the oldest first; drafts share it
+	leftKnown bool                  // see findLeft
+	sources   map[string]*source    // by folded name
+	queries   map[string]*query     // by application
+	schemas   map[string]*namespace // by folded name; drafts share it
+	keys      map[string]string     // of relabelled sources, by full name, both folded; drafts share it, and it may have former names
 
 	stored  map[string]definition.Definition // the definitions that it was read from, by name
 	foreign []string                         // names of those that this build cannot read
@@ -160,6 +164,7 @@ type catalog struct {
 func readCatalog(all []definition.Definition) *catalog {
 	c := &catalog{sources: map[string]*source{}, queries: map[string]*query{}, stored: map[string]definition.Definition{}}
 	c.feeds, c.leftKnown = map[string][]string{}, true // unless there is a head
+	c.schemas, c.keys = map[string]*namespace{}, map[string]string{}
 	for _, d := range all {
 		c.stored[d.Name] = d
 		var b body
@@ -168,7 +173,12 @@ func readCatalog(all []definition.Definition) *catalog {
 			c.foreign = append(c.foreign, d.Name)
 		case b.Source != nil:
 			b.Source.owner = d.Owner
-			c.sources[fold(b.Source.Name)] = b.Source
+			if c.sources[fold(b.Source.Name)] = b.Source; b.Source.relabelled() {
+				c.keys[fold(b.Source.fullName())] = fold(b.Source.Name)
+			}
+		case b.Schema != nil:
+			b.Schema.owner = d.Owner
+			c.schemas[fold(b.Schema.Name)] = b.Schema
 		case b.Query != nil:
 			b.Query.owner = d.Owner
 			c.queries[b.Query.App] = b.Query
@@ -221,6 +231,13 @@ func (c *catalog) changes(from *catalog) ([]definition.Change, error) {
 			put("query/"+app, &body{Query: q}, q.owner)
 		} else {
 			put("query/"+app, nil, definition.Owner{})
+		}
+	}
+	for _, key := range differing(from.schemas, c.schemas) {
+		if s := c.schemas[key]; s != nil {
+			put(schemaDefinition(key), &body{Schema: s}, s.owner)
+		} else {
+			put(schemaDefinition(key), nil, definition.Owner{})
 		}
 	}
 	if len(all) == 0 && slices.Equal(c.left, from.left) {
@@ -278,7 +295,7 @@ func fold(name string) string {
 	}, name)
 }
 
-// source returns the source with a name, or nil.
+// source returns the source with a key, or nil.
 func (c *catalog) source(n syntax.Name) *source {
 	if s := c.sources[fold(n.Text)]; s != nil && n.Matches(s.Name) {
 		return s
@@ -375,7 +392,8 @@ func (c *catalog) promote(q *query, topicIDs map[string]record.TopicID) {
 	promoted := *q
 	promoted.Takeover, promoted.Trails = nil, false
 	promoted.Beside, promoted.Filling, promoted.TopicIDs = false, false, topicIDs
-	c.queries[q.App], c.sources[fold(q.Sink.Name)] = &promoted, q.made()
+	c.queries[q.App] = &promoted
+	c.redefine(q.made())
 }
 
 // leadsTo reports whether the catalog's queries carry records from one topic to another, which may be the same.

@@ -169,16 +169,17 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 
 // enterDeclared adds a checked declaration to the draft.
 func (b *binder) enterDeclared(c *syntax.Create, s sql.Source, old *source, owns bool) error {
-	constraints, err := b.declareConstraints(c, s)
+	given := cmp.Or(old, b.asCreated(&source{Source: s})).givenName()
+	constraints, err := b.declareConstraints(spelled(c, given.Name), s) // constraints are named after the table
 	if err != nil {
 		return err
 	}
 	next := b.confirmed(&source{Source: s, Statement: c.Text, OwnsTopic: owns, Constraints: constraints, owner: b.owner})
-	b.draft.sources[fold(s.Name)] = b.inheritAbsent(b.compared(next), old)
+	b.define(b.inheritAbsent(b.compared(next), old))
 	b.step.change.detail = "topic " + s.Topic
 	b.acceptUncaptured(s.Topic)
 	b.acceptLeft(s.Topic)
-	b.say("%s is declared over topic %s", called(s), s.Topic)
+	b.say("%s is declared over topic %s", b.draft.sources[fold(s.Name)].called(), s.Topic)
 	return nil
 }
 

@@ -2,6 +2,7 @@ package statements
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/millstream-io/millstream/proto/access"
@@ -9,34 +10,44 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-func (b *binder) drop(d *syntax.Drop) error {
-	kind, postgres := kindOf(d.Table), b.dialect == syntax.Postgres
-	if s := b.visible(d.Name); s != nil && s.View == nil && d.Table && postgres { // PostgreSQL's catalog lists a stream as a table
-		kind = s.kind()
-	}
-	return b.dropNamed(d, kind)
-}
+func (b *binder) drop(d *syntax.Drop) error { return b.dropNamed(d, kindOf(d.Table)) }
 
 func (b *binder) dropView(d *syntax.DropView) error {
-	drop := &syntax.Drop{Name: d.Name, IfExists: d.IfExists, Cascade: d.Cascade, DeleteTopic: d.DeleteTopic}
+	drop := &syntax.Drop{Name: d.Name, More: d.More, IfExists: d.IfExists, Cascade: d.Cascade, DeleteTopic: d.DeleteTopic}
 	return b.dropNamed(drop, viewKind(d.Materialized))
 }
 
 func (b *binder) dropNamed(d *syntax.Drop, kind string) error {
-	s := b.visible(d.Name)
-	switch {
-	case s == nil && d.IfExists:
-		b.say("there is no %s %s", kind, syntax.QuoteName(d.Name.Text))
-		return nil
-	case s == nil:
-		return b.refuse(d.Name.Pos, withState(undefinedTable, b.noSource(d.Name)))
-	case s.kind() != kind:
-		return syntax.Codef(wrongKind, d.Name.Pos, "%s is a %s; write DROP %s", syntax.QuoteName(s.Name), s.kind(), strings.ToUpper(s.kind()))
+	var all []*source
+	var names, said []string
+	for _, n := range append([]syntax.Name{d.Name}, d.More...) {
+		s := b.lookUp(n)
+		streamAsTable := s != nil && s.View == nil && d.Table && b.dialect == syntax.Postgres // as PostgreSQL's catalog lists it
+		switch {
+		case s == nil && d.IfExists:
+			said = append(said, fmt.Sprintf("there is no %s %s", kind, syntax.QuoteName(n.Text)))
+		case s == nil:
+			return b.refuse(n.Pos, withState(undefinedTable, b.noSource(n)))
+		case s.kind() != kind && !streamAsTable:
+			return syntax.Codef(wrongKind, n.Pos, "%s is a %s; write DROP %s", syntax.QuoteName(s.fullName()), s.kind(), strings.ToUpper(s.kind()))
+		case !slices.Contains(all, s):
+			all, names = append(all, s), append(names, s.fullName())
+		}
 	}
-	b.step.change = change{operation: "drop " + kind, resource: kind, name: s.Name}
-	done, err := b.remove(s, d.Cascade, d.DeleteTopic)
-	b.say("%s", done)
-	return err
+	if len(all) > 0 {
+		b.step.change = change{operation: "drop " + all[0].kind(), resource: all[0].kind(), name: strings.Join(names, ", ")}
+	}
+	for len(all) > 0 { // those that nothing depends on go first, so the order of the list does not matter
+		i := max(0, slices.IndexFunc(all, func(s *source) bool { return len(all) == 1 || b.unused(s) == nil }))
+		done, err := b.remove(all[i], d.Cascade, d.DeleteTopic)
+		if err != nil {
+			return err
+		}
+		said = append(said, done)
+		all = slices.DeleteFunc(all, func(s *source) bool { return b.draft.sources[fold(s.Name)] == nil })
+	}
+	b.say("%s", strings.Join(said, "; "))
+	return nil
 }
 
 // remove takes a source out of the draft, and says what became of it.

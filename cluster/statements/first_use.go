@@ -59,7 +59,8 @@ func (r *resolver) declareImplicitly(s sql.Source, from string) error {
 	key := fold(s.Name)
 	topic := s.Topic
 	required := r.mode == declareAlways
-	taken := r.draft.sources[key] != nil // by a source that the principal may not see, or in another letter case
+	// It may be taken by a source that the principal may not see, or in another letter case.
+	taken := r.draft.sources[key] != nil || r.draft.holder(s.Name) != nil
 	if !taken && r.stores(topic) {
 		shadowed, err := r.forbiddenShadow(&source{Source: s})
 		dispensable := !required && errors.Is(err, errNameUnchecked)
@@ -203,7 +204,7 @@ func (b *binder) sourceNames() []string {
 	var names []string
 	for _, s := range b.draft.allSources() {
 		if b.seesSource(s) {
-			names = append(names, s.Name)
+			names = append(names, s.fullName())
 		}
 	}
 	return names

@@ -53,13 +53,17 @@ func (s flushScope) topics(c *catalog) (all []string) {
 func (b *binder) flush(st *syntax.Flush) error {
 	r := &resolver{binder: b, mode: declareTemporarily}
 	for i, name := range st.Names {
-		if _, err := r.relation(st.Schemas[i], name); err != nil {
+		schema, err := r.schemaOf(name.In(st.Schemas[i]))
+		if err == nil {
+			_, err = r.relation(schema, name)
+		}
+		if err != nil {
 			return err
 		}
 	}
 	for _, v := range r.views { // Reads includes the sources of nested views
 		for _, name := range v.View.Reads {
-			if _, err := r.relation(syntax.Name{}, syntax.Name{Text: name, Quoted: true, Pos: st.Pos}); err != nil {
+			if _, err := r.relationWithKey(exactName(name, st.Pos), access.Read, tableUse{}); err != nil {
 				return err
 			}
 		}

@@ -20,7 +20,7 @@ func (c *catalog) outdated(q *query) string {
 	uses := q.columnUses()
 	for _, was := range q.Inputs {
 		now := c.sources[fold(was.Name)]
-		if now == nil || !q.reads(was.Name) || !now.materialized() && !isCaptured(was) {
+		if now == nil || !q.reads(was.Name) || !now.materialized() && !isCaptured(was) && now.Table == was.Table { // see addKey
 			continue
 		}
 		if !q.Materialized {

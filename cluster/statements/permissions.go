@@ -21,7 +21,7 @@ func topicNamed(name string) access.Resource { return access.Resource{Kind: acce
 func application(q *query) access.Resource { return topicNamed(q.App + "-") }
 
 // resource returns the ACL resource of a source. A plain view has no topic, and counts as a topic with its name.
-func (s *source) resource() access.Resource { return topicNamed(cmp.Or(s.Topic, s.Name)) }
+func (s *source) resource() access.Resource { return topicNamed(cmp.Or(s.Topic, s.fullName())) }
 
 // requester is the principal that sent a statement.
 type requester struct {

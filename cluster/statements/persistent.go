@@ -158,7 +158,7 @@ func (b *binder) derive(st syntax.Statement, c *syntax.Create, was *source) erro
 	if err != nil {
 		return err
 	}
-	name := n.made().called()
+	name := b.asCreated(n.made()).called()
 	if n.reads(c.Name.Text) {
 		return syntax.Errorf(c.Name.Pos, "%s would read itself; give it another name", name)
 	}
@@ -217,7 +217,7 @@ func (b *binder) derive(st syntax.Statement, c *syntax.Create, was *source) erro
 			b.remark("topic %s was there already: the records that it has belong to %s too", n.Sink.Topic, name)
 		}
 	}
-	b.draft.sources[fold(c.Name.Text)] = n.made()
+	b.define(n.made())
 	return b.readersFollow(n.made())
 }
 

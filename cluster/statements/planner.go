@@ -185,6 +185,11 @@ func (r *resolver) planLegacy(st syntax.Statement, n *candidate) error {
 	if n.program, err = compileLegacy(all[0], n.env, n.options()); err != nil {
 		return err
 	}
+	// It is compiled from its text again, where a name must be a key.
+	relabelled := func(s sql.Source) bool { return r.draft.nameOf(s.Name) != s.Name }
+	if slices.ContainsFunc(r.inputs, relabelled) || r.asCreated(&source{Source: n.program.Sink}).fullName() != n.program.Sink.Name {
+		return errNotLegacy
+	}
 	// A node without the relational planner may run this query, and would misread such a source.
 	if slices.ContainsFunc(r.inputs, needsPlans) || needsPlans(n.program.Sink) {
 		return errNotLegacy

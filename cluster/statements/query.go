@@ -204,7 +204,7 @@ func (b *binder) trialOptions() sql.Options {
 // printed resolves the exact topic name of a PRINT. The name of a stream or table means its topic, unless a topic has that name.
 func (b *binder) printed(p *syntax.Print) (*syntax.Print, error) {
 	topic, err := b.topicOf(p.Topic)
-	if s := b.visible(p.Topic); s != nil && !s.plainView() && errors.Is(err, errNotYet) {
+	if s := b.lookUp(p.Topic); s != nil && !s.plainView() && errors.Is(err, errNotYet) {
 		topic, err = s.Topic, nil
 		b.warnOfShadows(s)
 	} else if err == nil {

@@ -345,7 +345,7 @@ func (b *binder) readersFollow(next *source) error {
 		}
 	}
 	settle(b.step)
-	after.sources[fold(next.Name)] = next
+	after.redefine(new(*next))
 	for _, q := range after.live(anyQuery) {
 		// What was outdated before counts as Stuck, so that it cannot fail this statement.
 		after.update(q, func(q *query) { q.Stuck = b.engine.lineage(nil).of.outdated(q) })

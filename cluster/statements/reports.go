@@ -87,7 +87,7 @@ func (b *binder) describe(d *syntax.Describe) error {
 		}
 		return syntax.Errorf(d.Name.Pos, "there is no function %s%s", syntax.QuoteName(d.Name.Text), syntax.DidYouMean(d.Name.Text, names))
 	}
-	s := b.visible(d.Name)
+	s := b.lookUp(d.Name)
 	if s == nil {
 		inferred, err := (&resolver{binder: b}).resolve(d.Name)
 		if err != nil {
@@ -115,7 +115,7 @@ func (b *binder) sourceReport(ctx context.Context, s *source, extended bool) Sou
 		Readers: b.ids(b.draft.live(func(q *query) bool { return q.reads(s.Name) || q.Views[s.Name] != "" })),
 		Writers: b.ids(b.draft.live(func(q *query) bool { return q.writes(s.Name) })),
 	}
-	r.Columns, r.Partitions = visibleColumns(s.Source), b.partitions(s.Topic)
+	r.Name, r.Columns, r.Partitions = s.fullName(), visibleColumns(s.Source), b.partitions(s.Topic)
 	if !b.seesStatement(s) {
 		r.Statement = ""
 	}
@@ -174,8 +174,8 @@ func (b *binder) queryReports(ctx context.Context, queries []*query, extended bo
 			continue
 		}
 		r := QueryReport{
-			ID: q.ID, Statement: q.Statement, Owner: q.owner.Name, App: q.App, Sources: slices.Clone(q.Reads),
-			Sink: q.Sink.Name, Topic: q.Sink.Topic, DeadLetters: q.App + "-dead-letter",
+			ID: q.ID, Statement: q.Statement, Owner: q.owner.Name, App: q.App, Sources: b.draft.namesOf(q.Reads),
+			Sink: b.draft.nameOf(q.Sink.Name), Topic: q.Sink.Topic, DeadLetters: q.App + "-dead-letter",
 		}
 		h := b.engine.hosting(q)
 		r.State, r.Why = stateOf(q, h, apps[q.App])

@@ -21,7 +21,7 @@ import (
 //
 //  1. A table of PostgreSQL's catalog, such as pg_class. Only a statement that is not stored may read one. A
 //     declaration hides the bare name.
-//  2. A qualified name becomes a name of the catalog (schemas.go), and goes on with 3.
+//  2. The name, with the schema of search_path.go if it has none, becomes a key of the catalog (labels.go, schemas.go).
 //  3. A plain view is inlined. The planner then asks for the names of its SELECT.
 //  4. A declared stream, table or materialized view is checked against the ACLs, and gets its topic's current partition
 //     count.
@@ -96,7 +96,7 @@ func (r *resolver) bindEnv() bind.Env {
 	if r.before != nil { // see env
 		env.Scope.Memory = &expr.PlanMemory{Stored: true}
 	}
-	env.Databases = r.doubter().databases
+	env.Databases, env.Search = r.doubter().databases, r.search
 	deadline := r.ports.Now().Add(maxBindTime)
 	env.Relation = func(schema, n syntax.Name) (bind.Relation, error) {
 		left := deadline.Sub(r.ports.Now()) // waiting for a topic or a schema does not count
@@ -114,8 +114,18 @@ func (r *resolver) bindEnv() bind.Env {
 }
 
 // relation finds a name of FROM. The sources of a view are read with the principal's own permissions.
-func (r *resolver) relation(schema, n syntax.Name) (bind.Relation, error) {
-	declared := r.declared(n)
+func (r *resolver) relation(schema, n syntax.Name) (_ bind.Relation, err error) {
+	op := access.Read
+	if n == r.into {
+		op = access.Write
+		if schema, err = r.targetSchema(); err != nil {
+			return bind.Relation{}, err
+		}
+	}
+	declared := r.draft.withName(syntax.Name{}, n)
+	if declared != nil && !r.unchecked && !r.seesSource(declared) {
+		declared = nil
+	}
 	qualified := schema.Text != ""
 	inOtherSchema := qualified && !schema.Matches(publicSchema)
 	bareInPostgres := !qualified && declared == nil && r.dialect == syntax.Postgres // PostgreSQL searches pg_catalog without being told
@@ -125,15 +135,26 @@ func (r *resolver) relation(schema, n syntax.Name) (bind.Relation, error) {
 			return bind.Relation{Columns: columns, Rows: rows()}, nil
 		}
 	}
-	use := tableUse{schema: schema, name: n}
-	if qualified {
-		var err error
-		if n, err = r.unqualify(schema, n); err != nil {
-			return bind.Relation{}, r.refuse(schema.Pos, err)
-		}
-		declared = r.declared(n)
+	key, err := r.keyOf(schema, n)
+	if err != nil {
+		return bind.Relation{}, r.refuse(cmp.Or(schema.Pos, n.Pos), err)
 	}
-	readsPlainView := declared != nil && declared.plainView() && n != r.into
+	return r.relationWithKey(key, op, tableUse{schema: schema, name: n})
+}
+
+// targetSchema returns the schema of the name that is written to. It is zero for public, which then chooses no captured table.
+func (r *resolver) targetSchema() (syntax.Name, error) {
+	schema, err := r.schemaOf(r.into)
+	if isPublic(schema) {
+		return syntax.Name{}, err
+	}
+	return schema, err
+}
+
+// relationWithKey does steps 3 to 5.
+func (r *resolver) relationWithKey(n syntax.Name, op access.Operation, use tableUse) (bind.Relation, error) {
+	declared := r.declared(n)
+	readsPlainView := declared != nil && declared.plainView() && op == access.Read
 	switch {
 	case readsPlainView:
 		if !slices.Contains(r.views, declared) {
@@ -146,17 +167,17 @@ func (r *resolver) relation(schema, n syntax.Name) (bind.Relation, error) {
 		r.inputs = append(r.inputs, declared.Source)
 		return bind.Relation{Source: &declared.Source}, nil
 	}
-	s, err := r.resolve(n)
+	s, err := r.resolveKey(n, op)
 	if err == nil && hasOrigin(s) { // a captured table or an actor type, which may have namesakes in other schemas
 		use.source = cmp.Or(r.declared(n), &source{Source: s, Inferred: true})
 		r.tables = append(r.tables, use)
 		r.warnOfNamesakes(use)
 		return bind.Relation{Source: &s, Schema: r.qualifiedName(use.source).Schema}, nil
 	}
-	return bind.Relation{Source: &s, Schema: publicSchema}, err
+	return bind.Relation{Source: &s, Schema: cmp.Or(declared, &source{}).givenName().Schema}, err
 }
 
-// declared returns the source with a name, or nil.
+// declared returns the source with a key, or nil.
 func (r *resolver) declared(n syntax.Name) *source {
 	if r.unchecked {
 		return r.draft.source(n)
@@ -187,12 +208,25 @@ func (r *resolver) env() sql.Env {
 	}
 }
 
-// resolve does steps 4 and 5, and adds the source to the inputs. The planner of 0.2.0 knows no others.
+// resolve finds a name that must have a topic. The planner of 0.2.0 knows no others.
 func (r *resolver) resolve(n syntax.Name) (sql.Source, error) {
 	op := access.Read
+	schema, err := r.schemaOf(n)
 	if n == r.into {
 		op = access.Write
+		schema, err = r.targetSchema()
 	}
+	if err == nil {
+		n, err = r.keyOf(schema, n)
+	}
+	if err != nil {
+		return sql.Source{}, r.refuse(n.Pos, err)
+	}
+	return r.resolveKey(n, op)
+}
+
+// resolveKey does steps 4 and 5, and adds the source to the inputs.
+func (r *resolver) resolveKey(n syntax.Name, op access.Operation) (sql.Source, error) {
 	s, err := r.find(n, op)
 	if err == nil && op == access.Write {
 		err = r.writable(s.Topic, "")

@@ -1,6 +1,6 @@
 package statements
 
-// The catalog has one name space, the schema public. A captured table that its first use has declared belongs to its own schema instead,
+// A source is in the schema public, or in that of its label (labels.go). A captured table that its first use has declared is in its own,
 // and a qualified name finds that declaration by its origin, whatever it is called:
 //
 //	SELECT * FROM sales;         -- only eu.sales exists: it is declared as sales
@@ -95,14 +95,14 @@ func (b *binder) originOf(s *source) tableName {
 
 // qualifiedName returns the schema and the name that a source has for PostgreSQL's clients.
 func (b *binder) qualifiedName(s *source) tableName {
-	if s.Inferred {
+	if s.Inferred && !s.relabelled() {
 		t := b.originOf(s)
 		declaredAsTopic := s.Name == s.Topic && s.Name != t.Name // by a name such as "db.eu.sales", which it keeps
 		if t.Name != "" && !declaredAsTopic {
 			return t
 		}
 	}
-	return tableName{publicSchema, s.Name}
+	return s.givenName()
 }
 
 // unqualify returns the name in the catalog, or in r.inputs, that a qualified name means.
@@ -110,8 +110,7 @@ func (r *resolver) unqualify(schema, n syntax.Name) (syntax.Name, error) {
 	declared := r.declared(n)
 	public := schema.Matches(publicSchema)
 	declaredInSchema := declared != nil && r.qualifiedName(declared).is(schema, n)
-	isTarget := public && n == r.into
-	if declaredInSchema || isTarget {
+	if declaredInSchema {
 		return n, nil
 	}
 	mayBeTopic := public && declared == nil && len(r.engine.topicNames().topics[fold(n.Text)]) > 0
@@ -199,7 +198,7 @@ func (r *resolver) declareQualified(t capturedCandidate, at syntax.Pos) (syntax.
 	s := t.source(t.topic)
 	for _, name := range names {
 		_, inStatement := named(r.inputs, syntax.Name{Text: name})
-		inCatalog := r.draft.sources[fold(name)] != nil
+		inCatalog := r.draft.sources[fold(name)] != nil || r.draft.holder(name) != nil
 		ofOtherTopic := name != t.topic && r.partitions(name) > 0
 		if inStatement || inCatalog || ofOtherTopic {
 			continue
@@ -277,9 +276,8 @@ func (b *binder) warnOfNamesakes(u tableUse) {
 		other := tableName{t.Schema, t.Name}
 		meant := u.schema.Matches(t.Schema)
 		if !qualified {
-			onSearchPath := t.Schema == publicSchema || b.searches(t.Schema)
 			takenAsOnlyOne := u.source.Inferred && own.Schema != publicSchema
-			meant = onSearchPath || takenAsOnlyOne
+			meant = t.Schema == publicSchema || takenAsOnlyOne
 		}
 		chosenByUser := !u.source.Inferred && other == own // a CREATE has picked one of several topics of that table
 		switch {
@@ -293,13 +291,6 @@ func (b *binder) warnOfNamesakes(u tableUse) {
 				"name, or DROP the declaration %s", u.name.Text, own, u.source.Topic, other, t.Topic, syntax.QuoteName(u.source.Name))
 		}
 	}
-}
-
-// searches reports whether the session's search_path has a schema.
-func (b *binder) searches(schema string) bool {
-	return slices.ContainsFunc(strings.Split(b.request.Session.Settings["search_path"], ","), func(part string) bool {
-		return strings.EqualFold(strings.Trim(part, ` "`), schema)
-	})
 }
 
 // namesakes lists the captured tables and actor types with the name or the topic of a use. Every SELECT calls it, so it relies on cached

@@ -31,6 +31,7 @@ type planned struct {
 	reusable bool
 	catalog  *catalog
 	zone     *time.Location
+	path     string // see pathText
 	reads    []*source
 	tables   []tableUse
 
@@ -39,7 +40,7 @@ type planned struct {
 
 func (b *binder) planSelect(q *syntax.Query, u declareMode) (*planned, error) {
 	r := &resolver{binder: b, mode: u, adHoc: true}
-	p := &planned{statement: q, catalog: b.draft, zone: b.request.Session.Zone}
+	p := &planned{statement: q, catalog: b.draft, zone: b.request.Session.Zone, path: b.pathText()}
 	plan := r.planBatch
 	if q.Emit != syntax.EmitNone {
 		plan = r.planPush
@@ -60,7 +61,7 @@ func (b *binder) planSelect(q *syntax.Query, u declareMode) (*planned, error) {
 
 // validFor reports whether a kept plan may serve a request. The session checks the permission to read.
 func (p *planned) validFor(b *binder) bool {
-	return p.catalog == b.draft && p.zone == b.request.Session.Zone &&
+	return p.catalog == b.draft && p.zone == b.request.Session.Zone && p.path == b.pathText() &&
 		!slices.ContainsFunc(p.reads, func(s *source) bool { return !b.seesSource(s) }) &&
 		!slices.ContainsFunc(p.Sources, func(in sql.Source) bool { return !b.readsAsPlanned(in) })
 }

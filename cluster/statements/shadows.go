@@ -44,25 +44,26 @@ func (b *binder) forbiddenShadow(s *source) (string, error) {
 		return "", nil
 	}
 	forbidden := func(topic string) bool { return !mayShadow(b.may, s, topic) }
+	name := s.fullName()
 	names := b.engine.topicNames()
-	for _, topic := range names.topics[fold(s.Name)] {
+	for _, topic := range names.topics[fold(name)] {
 		if b.partitions(topic) > 0 && forbidden(topic) {
 			return topic, nil
 		}
 	}
-	if s.Topic == s.Name && b.partitions(s.Topic) > 0 {
+	if s.Topic == name && b.partitions(s.Topic) > 0 {
 		return "", nil // the name has meant this topic already, and no captured table
 	}
-	if i := slices.IndexFunc(names.changelogs[fold(s.Name)], forbidden); i >= 0 {
-		return names.changelogs[fold(s.Name)][i], nil
+	if i := slices.IndexFunc(names.changelogs[fold(name)], forbidden); i >= 0 {
+		return names.changelogs[fold(name)][i], nil
 	}
 	tables, _ := b.sampler.capturedTables(b.ports, 0) // those of a connector that is unavailable get a warning later
 	for _, t := range tables {
-		if slices.Contains([]string{fold(t.Name), fold(t.origin().String()), fold(t.Topic)}, fold(s.Name)) && forbidden(t.Topic) {
+		if slices.Contains([]string{fold(t.Name), fold(t.origin().String()), fold(t.Topic)}, fold(name)) && forbidden(t.Topic) {
 			return t.Topic, nil
 		}
 	}
-	for _, topic := range names.qualified[fold(s.Name)] {
+	for _, topic := range names.qualified[fold(name)] {
 		if !forbidden(topic) {
 			continue
 		}
@@ -71,7 +72,7 @@ func (b *binder) forbiddenShadow(s *source) (string, error) {
 			return "", err
 		case err != nil: // its text would name the topic
 			b.ports.Logger.Warn("a name cannot be checked against a topic", "topic", topic, "err", err)
-			return "", fault.New(fault.RequestTimedOut, "the name %s %w", syntax.QuoteName(s.Name), errNameUnchecked).
+			return "", fault.New(fault.RequestTimedOut, "the name %s %w", syntax.QuoteName(name), errNameUnchecked).
 				WithHint("try again, or choose another name")
 		case has:
 			return topic, nil
@@ -80,20 +81,28 @@ func (b *binder) forbiddenShadow(s *source) (string, error) {
 	return "", nil
 }
 
-// needName checks the permission to store a source under its name. The error names the shadowed topic only to a principal that may
-// describe it.
+// needName checks the permission to store the source of the current CREATE under its key and under its name.
 func (b *binder) needName(s *source, at syntax.Pos) error {
+	err := b.checkName(s)
+	if given := b.asCreated(s); err == nil && given.fullName() != s.Name {
+		err = b.checkName(given)
+	}
+	return b.refuse(at, err)
+}
+
+// checkName names the shadowed topic only to a principal that may describe it.
+func (b *binder) checkName(s *source) error {
 	topic, err := b.forbiddenShadow(s)
 	if err != nil || topic == "" {
-		return b.refuse(at, err)
+		return err
 	}
 	_ = b.need(access.Create, topicNamed(topic)) // for the audit log: its error would name the topic
-	name := syntax.QuoteName(s.Name)
+	name := syntax.QuoteName(s.fullName())
 	if !b.may(access.Describe, topicNamed(topic)) {
-		return b.refuse(at, fault.New(fault.TopicDenied, "the name %s is taken", name).WithHint("choose another"))
+		return fault.New(fault.TopicDenied, "the name %s is taken", name).WithHint("choose another")
 	}
-	return b.refuse(at, fault.New(fault.TopicDenied, "the name %s means topic %s, and %s would hide that from other users", name, topic,
-		s.called()).WithHint("choose another name, or get the permission to create or alter that topic"))
+	return fault.New(fault.TopicDenied, "the name %s means topic %s, and %s would hide that from other users", name, topic,
+		s.called()).WithHint("choose another name, or get the permission to create or alter that topic")
 }
 
 // shadowedBy lists the topics that a stored source shadows, and that its owner has no right to.
@@ -102,9 +111,9 @@ func (b *binder) shadowedBy(s *source) []string {
 	if s.owner.Name == "" || s.owner.Super && ownerMay(access.Alter, theCluster) {
 		return nil // it has every right; the owner has no name without authentication
 	}
-	names, key := b.engine.topicNames(), fold(s.Name)
+	names, key := b.engine.topicNames(), fold(s.fullName())
 	topics := slices.Concat(names.topics[key], b.engine.capturedNames(b.sampler.ctx, names)[key])
-	if s.Topic != s.Name { // otherwise the name means that topic anyway
+	if s.Topic != s.fullName() { // otherwise the name means that topic anyway
 		topics = append(topics, names.changelogs[key]...)
 	}
 	return slices.DeleteFunc(topics, func(topic string) bool { return mayShadow(ownerMay, s, topic) })

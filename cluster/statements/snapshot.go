@@ -116,6 +116,7 @@ func (b *binder) pinCatalog() {
 
 func (b *binder) catalogSession() pgcatalog.Session {
 	s := b.request.Session
+	s.Schemas = b.schemaList()
 	if s.UDFs = b.config.Functions; s.User == "" {
 		s.User = b.owner.Name
 	}

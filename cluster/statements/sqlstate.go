@@ -19,6 +19,11 @@ const (
 	undefinedParameter = "42P02"
 	duplicateTable     = "42P07"
 	duplicateColumn    = "42701"
+	undefinedColumn    = "42703"
+	undefinedSchema    = "3F000"
+	duplicateSchema    = "42P06"
+	reservedName       = "42939"
+	invalidName        = "42602"
 	invalidDefinition  = "42P16"
 )
 

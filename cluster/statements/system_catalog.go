@@ -1,7 +1,6 @@
 package statements
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -24,9 +23,7 @@ func (e *Engine) Catalog(r Request) *pgcatalog.Catalog {
 
 func (b *binder) systemCatalog() *pgcatalog.Catalog {
 	if b.system == nil {
-		s := b.request.Session
-		s.User, s.UDFs = cmp.Or(s.User, b.owner.Name), b.config.Functions
-		b.system = pgcatalog.New(s, b.relations)
+		b.system = pgcatalog.New(b.catalogSession(), b.relations)
 	}
 	return b.system
 }
@@ -57,7 +54,7 @@ func (b *binder) relations() (all []pgcatalog.Relation) {
 		for _, s := range sources {
 			name := b.qualifiedName(s)
 			other := listed[name]
-			if bare != (s.Name == name.Name) || other != nil && other.Topic == s.Topic {
+			if bare != (s.fullName() == name.Name) || other != nil && other.Topic == s.Topic {
 				continue
 			} else if other != nil {
 				name = tableName{publicSchema, s.Topic}
@@ -72,7 +69,7 @@ func (b *binder) relations() (all []pgcatalog.Relation) {
 
 func (b *binder) relationOf(s *source) pgcatalog.Relation {
 	r := pgcatalog.Relation{
-		Name: s.Name, Kind: pgcatalog.Table, Owner: s.owner.Name,
+		Name: s.Name, Kind: s.relationKind(), Owner: s.owner.Name, Details: s.details(),
 		Readable: s.plainView() || b.may(access.Read, s.resource()),
 		Writable: s.View == nil && !sqlsource.HasActorStates(s.Source) && b.may(access.Write, s.resource()),
 	}
@@ -80,11 +77,6 @@ func (b *binder) relationOf(s *source) pgcatalog.Relation {
 		if r.Columns = append(r.Columns, c.Column); c.Key && s.Table {
 			r.Key = append(r.Key, i)
 		}
-	}
-	if s.plainView() {
-		r.Kind = pgcatalog.View
-	} else if s.Derived && s.Table {
-		r.Kind = pgcatalog.MaterializedView
 	}
 	switch {
 	case !b.seesStatement(s):
@@ -96,10 +88,31 @@ func (b *binder) relationOf(s *source) pgcatalog.Relation {
 			break
 		}
 		if v, err := s.statement(); err == nil {
-			r.Definition, r.Reads, r.Options = viewQuery(v, s.ColumnNames()), s.View.Reads, relationOptions(v.With)
+			r.Definition, r.Reads, r.Options = viewQuery(v, s.ColumnNames()), b.draft.namesOf(s.View.Reads), relationOptions(v.With)
 		}
 	}
 	return r
+}
+
+func (s *source) relationKind() pgcatalog.Kind {
+	switch {
+	case s.plainView():
+		return pgcatalog.View
+	case s.Derived && s.Table:
+		return pgcatalog.MaterializedView
+	}
+	return pgcatalog.Table
+}
+
+func (s *source) details() pgcatalog.Details {
+	d := pgcatalog.Details{Created: !s.Inferred, Comment: s.Label.Comment, ColumnComments: s.Label.Comments}
+	if c := s.Constraints; c != nil {
+		d.NotNull, d.Defaults, d.KeyName = c.NotNull, c.Defaults, c.KeyName
+		for _, k := range c.Checks {
+			d.Checks = append(d.Checks, pgcatalog.Check(k))
+		}
+	}
+	return d
 }
 
 // viewQuery returns a query that has the columns of a view, also if the view renames them by a list.

@@ -137,6 +137,7 @@ func withColumns(declared sql.Source, described []sql.Column, changed []string) 
 // redeclare stores a captured table's declaration whatever becomes of its plain views, and updates their columns.
 func (b *binder) redeclare(next *source) {
 	key := fold(next.Name)
+	next.Label = b.draft.sources[key].Label
 	if reflect.DeepEqual(b.draft.sources[key].Columns, next.Columns) {
 		b.draft.sources[key] = next
 		return

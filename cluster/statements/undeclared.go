@@ -27,11 +27,12 @@ func (b *binder) undeclaredSources() (all []sql.Source, _ error) {
 		uses[fold(t.origin().String())]++
 	}
 	free := func(name, topic string) bool {
-		return !listed[topic] && b.draft.sources[fold(name)] == nil && b.draft.over(topic) == nil && b.may(access.Read, topicNamed(topic))
+		return !listed[topic] && b.draft.sources[fold(name)] == nil && b.draft.holder(name) == nil && b.draft.over(topic) == nil &&
+			b.may(access.Read, topicNamed(topic))
 	}
 	for _, t := range tables {
 		s := capturedSource(t.Name, t.Topic)
-		taken := b.draft.sources[fold(t.Name)] != nil || t.Name != t.Topic && b.partitions(t.Name) > 0
+		taken := b.draft.sources[fold(t.Name)] != nil || b.draft.holder(t.Name) != nil || t.Name != t.Topic && b.partitions(t.Name) > 0
 		switch origin := t.origin(); {
 		case uses[fold(origin.String())] > 1:
 			s.Name = t.Topic

@@ -41,7 +41,7 @@ func (s *source) kind() string {
 }
 
 // called names a source in a message.
-func (s *source) called() string { return s.kind() + " " + syntax.QuoteName(s.Name) }
+func (s *source) called() string { return s.kind() + " " + syntax.QuoteName(s.fullName()) }
 
 // shown is called for a source that the principal may not know of.
 func (b *binder) shown(s *source) string {
@@ -100,6 +100,9 @@ func (b *binder) createView(v *syntax.CreateView) error {
 		b.step.change.operation, v = "replace "+kind, new(*v)
 		v.Name.Text, c.Name.Text = old.Name, old.Name
 	}
+	if v.NoData {
+		b.remark("WITH NO DATA has no effect: a materialized view is kept up to date from its creation")
+	}
 	if v.Materialized {
 		return b.derive(v, c, old)
 	}
@@ -113,7 +116,7 @@ func (b *binder) plainView(v *syntax.CreateView, old *source) error {
 	case v.Query.Emit != syntax.EmitNone:
 		return syntax.Errorf(v.Query.EmitPos, "a view has no EMIT; write it in the SELECT that reads the view")
 	}
-	if err := b.needCreate(v.Name.Text); err != nil {
+	if err := b.needCreate(b.step.name.full()); err != nil {
 		return err
 	}
 	r := &resolver{binder: b, mode: declareAlways}
@@ -139,8 +142,8 @@ func (b *binder) plainView(v *syntax.CreateView, old *source) error {
 	if err := b.viewsFollow(s); err != nil {
 		return err
 	}
-	b.draft.sources[fold(s.Name)] = s
-	b.say("%s is made", s.called())
+	b.define(s)
+	b.say("%s is made", b.asCreated(s).called())
 	return b.readersFollow(s)
 }
 
@@ -178,7 +181,7 @@ func (b *binder) viewsFollow(next *source) error {
 		return nil
 	}
 	after := b.draft.draft()
-	after.sources[fold(next.Name)] = next
+	after.redefine(new(*next))
 	for _, v := range b.draft.viewsOn(next.Name) {
 		was, _, _ := b.rebind(v, b.draft)
 		columns, reads, err := b.rebind(v, after)

@@ -17,6 +17,14 @@ func writeTag(parsed syntax.Statement) string {
 		return "CREATE " + viewKeyword(st.Materialized)
 	case *syntax.DropView:
 		return "DROP " + viewKeyword(st.Materialized)
+	case *syntax.SchemaCommand:
+		return st.Verb + " SCHEMA"
+	case *syntax.Alter:
+		return "ALTER " + st.Object
+	case *syntax.Comment:
+		return "COMMENT"
+	case *syntax.Refresh:
+		return "REFRESH MATERIALIZED VIEW"
 	case *syntax.Connector:
 		return st.Verb + " CONNECTOR"
 	case *syntax.Control:

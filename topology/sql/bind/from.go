@@ -50,6 +50,13 @@ func (b *binder) tableRef(ref *syntax.TableRef, s *scope) *from {
 	if public && slices.ContainsFunc(b.public, ref.Name.Matches) {
 		schema = syntax.Name{}
 	}
+	if ref.Schema.Text == "" && b.view == nil && b.env.Search != nil {
+		var err error
+		if schema, err = b.env.Search(ref.Name); err != nil {
+			b.fail(err)
+			return b.fromItem(nil, nil, nil)
+		}
+	}
 	found, err := b.env.Relation(schema, ref.Name)
 	if public {
 		found.Schema = "public"

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 // Kind is the kind of a relation, as in pg_class.relkind.
@@ -41,6 +42,10 @@ type Relation struct {
 	//
 	// Unstable: it is for the engine.
 	Options []string
+	// Details are its comments and constraints.
+	//
+	// Unstable: it is for the engine.
+	Details Details
 }
 
 // Session is what a query can learn about its connection. The zero value is useful.
@@ -54,11 +59,17 @@ type Session struct {
 	// Set changes a setting for set_config, and returns the new value. nil: settings cannot be changed.
 	Set  func(name, value string, local bool) (string, error)
 	UDFs []expr.Function
+
+	// Schemas are those that users have created, and public if its comment was changed. Others exist while they have relations.
+	//
+	// Unstable: it is for the engine.
+	Schemas []Schema
 }
 
 // Catalog is the catalog as one statement sees it. It is safe for concurrent use.
 type Catalog struct {
 	session    Session
+	path       func() []syntax.Name
 	objects    func() *objects
 	procedures func() []procedure
 }
@@ -67,7 +78,12 @@ type Catalog struct {
 func New(s Session, relations func() []Relation) *Catalog {
 	s.User, s.Database = cmp.Or(s.User, "millstream"), cmp.Or(s.Database, "millstream")
 	c := &Catalog{session: s}
-	c.objects = sync.OnceValue(func() *objects { return newObjects(c.session.User, relations()) })
+	c.path = sync.OnceValue(c.session.SearchPath)
+	c.objects = sync.OnceValue(func() *objects {
+		o := newObjects(c.session, relations())
+		o.markVisible(c.path())
+		return o
+	})
 	c.procedures = sync.OnceValue(func() []procedure { return listProcedures(c.session.UDFs) })
 	return c
 }
@@ -120,6 +136,8 @@ type class struct {
 	oid    uint32
 	schema string
 	table  *class // of an index
+
+	visible bool // its name alone finds it in this session
 }
 
 // objects holds all that depends on the list of relations.
@@ -128,10 +146,18 @@ type objects struct {
 	byOID   map[uint32]*class
 	roles   []named // the session's user, then the owners of relations
 	schemas []named
+	checks  []check
 }
 
-func newObjects(user string, relations []Relation) *objects {
+func newObjects(s Session, relations []Relation) *objects {
+	user := s.User
 	o := &objects{byOID: map[uint32]*class{}, roles: []named{{hashOID(user), user}}, schemas: slices.Clone(schemas)}
+	for _, created := range s.Schemas {
+		if oidOf(o.schemas, created.Name) == 0 {
+			o.schemas = append(o.schemas, named{hashOID(created.Name), created.Name})
+		}
+		o.addRole(cmp.Or(created.Owner, user))
+	}
 	for _, t := range tables() {
 		r := Relation{Name: t.name, Kind: Table, Columns: t.columns[:t.declared], Readable: true}
 		o.add(&class{Relation: r, oid: t.oid, schema: t.schema})
@@ -151,6 +177,7 @@ func newObjects(user string, relations []Relation) *objects {
 			c.oid += oidsPerName
 		}
 		o.add(c)
+		o.addChecks(c)
 		if len(r.Key) > 0 {
 			o.add(c.primaryKey())
 		}
@@ -161,15 +188,19 @@ func newObjects(user string, relations []Relation) *objects {
 func (o *objects) add(c *class) {
 	c.Owner = cmp.Or(c.Owner, o.roles[0].name)
 	o.classes, o.byOID[c.oid] = append(o.classes, c), c
-	if oidOf(o.roles, c.Owner) == 0 {
-		o.roles = append(o.roles, named{hashOID(c.Owner), c.Owner})
+	o.addRole(c.Owner)
+}
+
+func (o *objects) addRole(name string) {
+	if oidOf(o.roles, name) == 0 {
+		o.roles = append(o.roles, named{hashOID(name), name})
 	}
 }
 
 func (c *class) builtIn() bool { return c.schema == systemSchema || c.schema == standardSchema }
 
 func (c *class) primaryKey() *class {
-	key := Relation{Name: c.Name + "_pkey", Kind: index, Owner: c.Owner, Qualified: c.Qualified}
+	key := Relation{Name: cmp.Or(c.Details.KeyName, c.Name+"_pkey"), Kind: index, Owner: c.Owner, Qualified: c.Qualified}
 	for _, at := range c.Key {
 		key.Columns = append(key.Columns, c.Columns[at])
 	}

@@ -160,7 +160,7 @@ func TestSettingValues(t *testing.T) {
 		"timezone=europe/berlin": "Europe/Berlin", "timezone=5.5": "UTC-05:30", "timezone=Local": "22023", "timezone=../x": "22023",
 		"datestyle=iso": "ISO, MDY", "datestyle=German": "22023", "datestyle=ISO, DMY": "22023", "intervalstyle=iso_8601": "22023",
 		"client_encoding='utf-8'": "UTF8", "client_encoding=LATIN1": "22023", "extra_float_digits=0": "22023", "bytea_output=escape": "22023",
-		"standard_conforming_strings=off": "22023", "search_path=x, public": "x, public", "search_path=x": "22023",
+		"standard_conforming_strings=off": "22023", "search_path=x, public": "x, public", "search_path=x y": "22023",
 		"transaction_isolation=serializable": "22023", "server_version=9": "55P02", "role=admin": "42704",
 	} {
 		name, got, _ := strings.Cut(assignment, "=")

@@ -12,7 +12,7 @@ func (c *Catalog) pgDatabase() []fields {
 
 func (c *Catalog) pgNamespace() (rows []fields) {
 	for _, s := range c.objects().schemas {
-		f := fields{"oid": s.oid, "nspname": s.name, "nspowner": hashOID(c.session.User)}
+		f := fields{"oid": s.oid, "nspname": s.name, "nspowner": hashOID(c.schema(s.name).Owner)}
 		if s.oid == publicOID { // as in a new database of PostgreSQL; pg_dump would write any difference into its script
 			f["nspacl"] = []string{aclItem(c.session.User, "UC", c.session.User), aclItem("", "U", c.session.User)}
 		}
@@ -23,10 +23,6 @@ func (c *Catalog) pgNamespace() (rows []fields) {
 
 // publicDescription is the comment that the schema public has in a new database of PostgreSQL.
 const publicDescription = "standard public schema"
-
-func (*Catalog) pgDescription() []fields {
-	return []fields{{"objoid": publicOID, "classoid": pgNamespaceOID, "description": publicDescription}}
-}
 
 func (c *Catalog) pgTablespace() []fields {
 	return []fields{{"oid": tablespaceOID, "spcname": "pg_default", "spcowner": hashOID(c.session.User)}}

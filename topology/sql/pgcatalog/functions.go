@@ -41,7 +41,7 @@ var functions = []function{
 	{"version", "", "text", constant("PostgreSQL " + serverVersion)},
 	{"current_user session_user current_role user", "", "name", func(c *Catalog, _ row.Row) any { return c.session.User }},
 	{"current_database current_catalog", "", "name", func(c *Catalog, _ row.Row) any { return c.session.Database }},
-	{"current_schema", "", "name", constant(publicSchema)},
+	{"current_schema", "", "name", currentSchema},
 	{"current_schemas", "bool", "_name", currentSchemas},
 	{"current_setting", "text bool?", "text", currentSetting},
 	{"set_config", "text text bool", "text", setConfig},
@@ -51,7 +51,7 @@ var functions = []function{
 	{"pg_get_userbyid", "oid", "name", userName},
 
 	{"format_type", "oid int4", "text", formatType},
-	{"pg_table_is_visible", "oid", "bool", ofClass(func(r *class, _ row.Row) any { return r.visible() })},
+	{"pg_table_is_visible", "oid", "bool", ofClass(func(r *class, _ row.Row) any { return r.visible })},
 	{"pg_type_is_visible pg_function_is_visible pg_collation_is_visible pg_opclass_is_visible", "oid", "bool", constant(true)},
 	{"pg_get_viewdef", "regclass bool?", "text", func(c *Catalog, a row.Row) any { return c.viewDefinition(c.objects().byOID[oid(a[0])]) }},
 	{"pg_get_indexdef", "oid int4? bool?", "text", ofClass(indexDefinition)},
@@ -60,12 +60,12 @@ var functions = []function{
 	{"pg_get_function_arguments pg_get_function_identity_arguments", "oid", "text",
 		func(c *Catalog, a row.Row) any { return c.procedure(oid(a[0])).arguments }},
 	{"obj_description", "oid text?", "text", objectDescription},
+	{"col_description", "oid int4", "text", ofClass(columnDescription)},
+	{"pg_get_expr", "text oid bool?", "text", func(_ *Catalog, a row.Row) any { return a[0].Text }}, // the catalog has expressions as text
 	{"acldefault", "char oid", "_aclitem", defaultACL},
 
-	// There are no comments, defaults, sequences, triggers, partitions, publications, temporary schemas, locks or standby servers.
+	// There are no comments on shared objects, sequences, triggers, partitions, publications, temporary schemas, locks or standbys.
 	{"shobj_description", "oid text", "text", constant(nil)},
-	{"col_description", "oid int4", "text", constant(nil)},
-	{"pg_get_expr", "text oid bool?", "text", constant(nil)},
 	{"pg_get_serial_sequence", "text text", "text", constant(nil)},
 	{"pg_get_triggerdef pg_get_ruledef", "oid bool?", "text", constant(nil)},
 	{"pg_get_partkeydef pg_get_statisticsobjdef_columns pg_get_function_sqlbody pg_get_functiondef", "oid", "text", constant(nil)},
@@ -173,13 +173,6 @@ func ofClass(f func(r *class, args row.Row) any) evaluator {
 	}
 }
 
-func currentSchemas(_ *Catalog, args row.Row) any {
-	if args[0].True() {
-		return []any{systemSchema, publicSchema}
-	}
-	return []any{publicSchema}
-}
-
 func currentSetting(c *Catalog, args row.Row) any {
 	s, err := FindSetting(args[0].Text)
 	switch {
@@ -207,13 +200,6 @@ func encodingName(_ *Catalog, args row.Row) any {
 
 func userName(c *Catalog, args row.Row) any {
 	return cmp.Or(nameOf(c.objects().roles, oid(args[0])), fmt.Sprintf("unknown (OID=%d)", oid(args[0])))
-}
-
-func objectDescription(c *Catalog, args row.Row) any {
-	if oid(args[0]) == publicOID {
-		return publicDescription
-	}
-	return orNull(c.procedure(oid(args[0])).about)
 }
 
 func formatType(_ *Catalog, args row.Row) any {
@@ -244,6 +230,11 @@ func indexDefinition(r *class, args row.Row) any {
 func constraintDefinition(c *Catalog, args row.Row) any {
 	if key := c.objects().byOID[oid(args[0])-constraintOffset+indexOffset]; key != nil && key.Kind == index {
 		return "PRIMARY KEY " + columnList(key.Columns)
+	}
+	for _, k := range c.objects().checks {
+		if k.oid == oid(args[0]) {
+			return "CHECK " + k.clause()
+		}
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package pgcatalog
 
 import (
-	"slices"
 	"strconv"
 
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -35,16 +34,18 @@ func (c *Catalog) tables() (rows []fields) {
 	return rows
 }
 
-func (c *class) insertable() bool { return c.Kind == Table && c.schema == publicSchema }
+func (c *class) insertable() bool {
+	return c.Kind == Table && (c.schema == publicSchema || c.Details.Created)
+}
 
 func (c *Catalog) columns() (rows []fields) {
 	for _, r := range c.classes(Table, View, MaterializedView) {
 		for i, column := range r.Columns {
 			f := c.about(r, fields{
-				"column_name": column.Name, "ordinal_position": i + 1, "is_nullable": yesOrNo(!slices.Contains(r.Key, i)),
+				"column_name": column.Name, "ordinal_position": i + 1, "is_nullable": yesOrNo(!r.notNull(i)),
 				"udt_catalog": c.session.Database, "udt_schema": systemSchema, "dtd_identifier": strconv.Itoa(i + 1),
 				"is_self_referencing": "NO", "is_identity": "NO", "identity_cycle": "NO", "is_generated": "NEVER",
-				"is_updatable": yesOrNo(r.insertable()),
+				"is_updatable": yesOrNo(r.insertable()), "column_default": orNull(r.Details.Defaults[column.Name]),
 			})
 			describeType(f, column.Type)
 			rows = append(rows, f)
@@ -109,6 +110,11 @@ func (c *Catalog) tableConstraints() (rows []fields) {
 			"constraint_type": "PRIMARY KEY", "is_deferrable": "NO", "initially_deferred": "NO", "enforced": "YES",
 		}))
 	}
+	for _, k := range c.objects().checks {
+		rows = append(rows, c.about(k.table, c.aboutCheck(k, fields{
+			"constraint_type": "CHECK", "is_deferrable": "NO", "initially_deferred": "NO", "enforced": "YES",
+		})))
+	}
 	return rows
 }
 
@@ -123,7 +129,7 @@ func (c *Catalog) keyColumns() (rows []fields) {
 
 func (c *Catalog) schemata() (rows []fields) {
 	for _, s := range c.objects().schemas {
-		rows = append(rows, fields{"catalog_name": c.session.Database, "schema_name": s.name, "schema_owner": c.session.User})
+		rows = append(rows, fields{"catalog_name": c.session.Database, "schema_name": s.name, "schema_owner": c.schema(s.name).Owner})
 	}
 	return rows
 }

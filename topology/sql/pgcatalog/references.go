@@ -80,25 +80,28 @@ func (c *Catalog) findClass(text string) uint32 {
 	return c.classNamed(splitName(text))
 }
 
-// classNamed prefers the exact spelling, as the binder does.
-func (c *Catalog) classNamed(schema, name syntax.Name) (oid uint32) {
+func (c *Catalog) classNamed(schema, name syntax.Name) uint32 {
+	return c.firstClass(name, func(r *class) bool { return schema.Matches(r.schema) || schema.Text == "" && r.visible })
+}
+
+// firstClass prefers the exact spelling, as the binder does.
+func (c *Catalog) firstClass(name syntax.Name, fits func(*class) bool) (oid uint32) {
 	for _, r := range c.objects().classes {
-		inSchema := schema.Matches(r.schema) || schema.Text == "" && r.visible()
-		if inSchema && name.Matches(r.Name) && (oid == 0 || name.Text == r.Name) {
+		if fits(r) && name.Matches(r.Name) && (oid == 0 || name.Text == r.Name) {
 			oid = r.oid
 		}
 	}
 	return oid
 }
 
-// visible reports whether the relation is on the search path.
-func (c *class) visible() bool { return c.schema != standardSchema && !c.Qualified }
+// bare reports whether its name alone means the relation where public is searched, and in a stored query.
+func (c *class) bare() bool { return c.schema != standardSchema && !c.Qualified }
 
 func (c *Catalog) className(oid uint32) string {
 	switch r := c.objects().byOID[oid]; {
 	case r == nil:
 		return ""
-	case r.visible():
+	case r.visible:
 		return quote(r.Name)
 	default:
 		return quote(r.schema) + "." + quote(r.Name)

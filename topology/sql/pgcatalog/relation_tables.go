@@ -23,6 +23,7 @@ func (c *Catalog) pgClass() (rows []fields) {
 			"relowner": hashOID(r.Owner), "relam": heapOID,
 			"reltuples": -1.0, "relhasindex": len(r.Key) > 0, "relpersistence": "p", "relkind": string(r.Kind),
 			"relnatts": len(r.Columns), "relhasrules": r.Definition != "", "relispopulated": true, "relreplident": "d",
+			"relchecks": len(r.Details.Checks),
 		}
 		if len(r.Options) > 0 {
 			f["reloptions"] = r.Options
@@ -45,7 +46,8 @@ func (c *Catalog) pgAttribute() (rows []fields) {
 			f := fields{
 				"attrelid": r.oid, "attname": column.Name, "atttypid": p.oid, "attstattarget": -1, "attlen": p.size, "attnum": i + 1,
 				"attcacheoff": -1, "atttypmod": int(Describe(column.Type).Modifier), "attbyval": p.byValue(), "attalign": p.alignment(),
-				"attstorage": p.storage(), "attnotnull": slices.Contains(r.Key, i), "attislocal": true, "attcollation": p.collation(),
+				"attstorage": p.storage(), "attnotnull": r.notNull(i), "attislocal": true, "attcollation": p.collation(),
+				"atthasdef": r.Details.Defaults[column.Name] != "",
 			}
 			if p.element != nil {
 				f["attndims"] = 1
@@ -77,7 +79,7 @@ func (c *Catalog) pgConstraint() (rows []fields) {
 			"conislocal": true, "connoinherit": true, "conkey": key.table.keyNumbers(),
 		})
 	}
-	return rows
+	return append(rows, c.checkRows()...)
 }
 
 // keyNumbers returns the attnum of each key column.
@@ -105,7 +107,7 @@ func (c *Catalog) pgDepend() (rows []fields) {
 	for _, v := range c.classes(View, MaterializedView) {
 		rows = append(rows, dependency(v, v, "i"))
 		for _, input := range c.objects().classes {
-			bare := input.visible() && slices.Contains(v.Reads, input.Name)
+			bare := input.bare() && slices.Contains(v.Reads, input.Name)
 			if !input.builtIn() && (bare || slices.Contains(v.Reads, input.schema+"."+input.Name)) {
 				rows = append(rows, dependency(v, input, "n"))
 			}

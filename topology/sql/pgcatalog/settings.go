@@ -198,20 +198,6 @@ func relationKinds(value string) (string, error) {
 	return strings.ToLower(value), nil
 }
 
-func searchPath(value string) (string, error) {
-	var found []uint32
-	for part := range strings.SplitSeq(value, ",") {
-		found = append(found, findNamed(schemas, part))
-	}
-	if value == "" || value == `""` || slices.Equal(found, []uint32{systemOID}) { // of a client that qualifies all names, as pg_dump
-		return value, nil
-	}
-	if !slices.Contains(found, publicOID) || slices.Contains(found, standardOID) {
-		return "", errors.New("unqualified names are always in public or pg_catalog")
-	}
-	return value, nil
-}
-
 // ParseZone reads the normalized value of TimeZone. Unlike in AT TIME ZONE, a name such as CET has its daylight saving time.
 func ParseZone(value string) (*time.Location, error) {
 	if zone := calendar.Load(value); zone != nil {

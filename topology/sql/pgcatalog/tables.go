@@ -35,10 +35,11 @@ var contents = map[string]func(*Catalog) []fields{
 	"pg_settings": (*Catalog).pgSettings, "pg_stat_user_tables": (*Catalog).pgStatUserTables, "pg_tables": (*Catalog).pgTables,
 	"pg_tablespace": (*Catalog).pgTablespace, "pg_type": (*Catalog).pgType, "pg_user": (*Catalog).pgUser, "pg_views": (*Catalog).pgViews,
 	"pg_description": (*Catalog).pgDescription, "pg_extension": (*Catalog).pgExtension, "pg_statio_all_tables": (*Catalog).pgStatioAllTables,
+	"pg_attrdef": (*Catalog).pgAttrdef,
 
 	"character_sets": (*Catalog).characterSets, "columns": (*Catalog).columns, "constraint_column_usage": (*Catalog).keyColumns,
 	"key_column_usage": (*Catalog).keyColumns, "schemata": (*Catalog).schemata, "table_constraints": (*Catalog).tableConstraints,
-	"tables": (*Catalog).tables, "views": (*Catalog).views,
+	"tables": (*Catalog).tables, "views": (*Catalog).views, "check_constraints": (*Catalog).checkConstraints,
 }
 
 // fields is a row by column name. See valueOf for the types of its values.

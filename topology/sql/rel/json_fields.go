@@ -54,7 +54,7 @@ func fieldsOf(v any) fields {
 	case *SortKey:
 		return fields{"column": &v.Column, "descending": &v.Descending, "nulls_first": &v.NullsFirst}
 	case *syntax.Name:
-		return fields{"text": &v.Text, "quoted": &v.Quoted, "at": &v.Pos}
+		return fields{"text": &v.Text, "quoted": &v.Quoted, "at": &v.Pos, "schema": &v.Schema}
 	case *syntax.When:
 		return fields{"if": &v.If, "then": &v.Then}
 	case *syntax.Order:

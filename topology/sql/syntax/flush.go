@@ -13,9 +13,12 @@ func (p *parser) flush(from Pos) *Flush {
 	const what = "the name of a view, a table or a stream"
 	f := &Flush{}
 	for more := p.tok.kind != endToken && p.tok.key != ";"; more; more = p.accept(",") {
-		schema, name := Name{}, p.name(what)
-		if p.accept(".") {
-			schema, name = name, p.name(what)
+		if !p.tok.isName() {
+			p.name(what)
+		}
+		schema, name := Name{}, p.qualifiedName(3)
+		if name.Schema != nil {
+			schema, name.Schema = name.Schema.In(Name{}), nil
 		}
 		f.Schemas, f.Names = append(f.Schemas, schema), append(f.Names, name)
 	}

@@ -40,7 +40,7 @@ func (p *parser) copiesFrom() bool {
 func (p *parser) copyIn(c *SessionCommand) {
 	c.Name = p.sourceName()
 	for _, name := range p.columnNames() {
-		c.Options = append(c.Options, Property{Name{"column", name.Quoted, name.Pos}, name.Text, name.Pos})
+		c.Options = append(c.Options, Property{Name{Text: "column", Quoted: name.Quoted, Pos: name.Pos}, name.Text, name.Pos})
 	}
 	if p.expect("FROM"); !p.accept("STDIN") {
 		p.refuse("COPY from a file or a program", `write FROM STDIN, or use psql's \copy`)

@@ -1,7 +1,5 @@
 package syntax
 
-import "strings"
-
 // from takes the list after FROM. A comma binds less tightly than JOIN.
 func (p *parser) from() FromItem {
 	item := p.joins(p.fromOperand())
@@ -157,23 +155,17 @@ func (p *parser) enclosedItem() FromItem {
 	return item
 }
 
-// tableName takes [[database.]schema.]name. There is one database, whatever a client calls it.
+// tableName takes [[database.]schema.]name.
 func (p *parser) tableName() *TableRef {
 	t := &TableRef{Pos: p.tok.pos}
-	if p.tok.isName() && p.peek().key == "." && !strings.Contains(p.dashed(), "-") && (p.postgres() || isSchema(p.tok.name())) {
-		t.Schema = p.advance().name()
-		p.advance()
-		if isSchema(p.tok.name()) && p.peek().key == "." {
-			t.Schema = p.advance().name()
-			p.advance()
-		}
-		t.Name = p.anyName("the name of a table")
-		if p.tok.key == "." {
-			p.fail(t.Pos, "a name with dots stands in double quotes")
-		}
-		return t
+	if p.startsQualified() && isSchema(p.tok.name()) {
+		t.Name = p.qualifiedName(3)
+	} else {
+		t.Name = p.sourceName()
 	}
-	t.Name = p.sourceName()
+	if schema := t.Name.Schema; schema != nil {
+		t.Schema, t.Name.Schema = schema.In(Name{}), nil
+	}
 	return t
 }
 

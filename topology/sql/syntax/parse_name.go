@@ -11,7 +11,7 @@ func (p *parser) anyName(what string) Name {
 	return p.advance().name()
 }
 
-func (t token) name() Name { return Name{t.text, t.kind == quotedToken, t.pos} }
+func (t token) name() Name { return Name{Text: t.text, Quoted: t.kind == quotedToken, Pos: t.pos} }
 
 // name takes a name that is no reserved word.
 func (p *parser) name(what string) Name {
@@ -31,12 +31,38 @@ func (p *parser) dashed() string {
 	return name
 }
 
-// sourceName takes the name of a stream or a table, which is often that of a topic.
+// sourceName takes [[database.]schema.]name. There is one database, whatever a client calls it. The dialect ksql has only the schema
+// public, because a name with a dot is more often that of a topic there.
 func (p *parser) sourceName() Name {
-	if p.full() && p.tok.name().Matches("public") && p.peek().key == "." {
+	switch {
+	case p.postgres() && p.startsQualified():
+		return p.qualifiedName(3)
+	case p.full() && p.tok.name().Matches("public") && p.peek().key == ".":
+		schema := p.advance().name()
 		p.advance()
-		p.advance()
+		return p.bareSourceName().In(schema)
 	}
+	return p.bareSourceName()
+}
+
+func (p *parser) startsQualified() bool {
+	return p.tok.isName() && p.peek().key == "." && !strings.Contains(p.dashed(), "-")
+}
+
+// qualifiedName takes at most some names with dots between them. Each is the Schema of the next.
+func (p *parser) qualifiedName(mostParts int) Name {
+	from := p.tok.pos
+	n := p.anyName("a name")
+	for parts := 1; p.accept("."); parts++ {
+		if n = p.anyName("the name of a table").In(n); parts == mostParts {
+			p.fail(from, "a name with dots stands in double quotes")
+		}
+	}
+	return n
+}
+
+// bareSourceName takes the name of a stream or a table, which is often that of a topic.
+func (p *parser) bareSourceName() Name {
 	t := p.tok
 	switch name := p.dashed(); {
 	case t.kind == stringToken && t.text != "":
@@ -56,7 +82,7 @@ func (p *parser) looseName(what string) Name {
 	}
 	if t.kind == stringToken && t.text != "" {
 		p.advance()
-		return Name{t.text, true, t.pos}
+		return Name{Text: t.text, Quoted: true, Pos: t.pos}
 	}
 	return p.name(what)
 }

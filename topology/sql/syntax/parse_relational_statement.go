@@ -76,8 +76,8 @@ func (p *parser) createView(from Pos) *CreateView {
 	p.expect("AS")
 	v.Query = p.fullQuery(nil, p.tok.pos)
 	p.lexer.dialect = dialect
-	if !p.acceptBoth("WITH", "DATA") && p.tok.key == "WITH" && p.peek().key == "NO" {
-		p.refuse("WITH NO DATA", "a materialized view is kept up to date from its creation")
+	if !p.acceptBoth("WITH", "DATA") && v.Materialized && p.acceptBoth("WITH", "NO") {
+		v.NoData = p.expect("DATA") != ""
 	}
 	v.Written = p.written(from)
 	return v
@@ -86,7 +86,7 @@ func (p *parser) createView(from Pos) *CreateView {
 func (p *parser) dropView(from Pos) *DropView {
 	d := &DropView{Materialized: p.accept("MATERIALIZED")}
 	p.expect("VIEW")
-	d.IfExists, d.Name = p.acceptBoth("IF", "EXISTS"), p.sourceName()
+	d.IfExists, d.Name, d.More = p.acceptBoth("IF", "EXISTS"), p.sourceName(), p.moreNames()
 	d.Cascade = !p.accept("RESTRICT") && p.accept("CASCADE")
 	d.DeleteTopic = d.Materialized && p.acceptBoth("DELETE", "TOPIC")
 	d.Written = p.written(from)

@@ -139,7 +139,14 @@ func (p *parser) postgresSet() *Set {
 	}
 	if s.Unset = s.Unset || p.accept("DEFAULT"); !s.Unset {
 		var values []string
-		p.list(func() { values = append(values, p.settingValue()) })
+		p.list(func() {
+			quoted := p.tok.kind == quotedToken
+			value := p.settingValue()
+			if quoted && s.Key == "search_path" && (QuoteName(value) != value || strings.ToLower(value) != value) {
+				value = `"` + strings.ReplaceAll(value, `"`, `""`) + `"`
+			}
+			values = append(values, value)
+		})
 		s.Value = strings.Join(values, ", ")
 	}
 	return s

@@ -24,6 +24,11 @@ func (p *parser) statement() Statement {
 	if p.full() && p.startsModify() {
 		return p.modify(from)
 	}
+	if p.postgres() {
+		if s := p.objectStatement(); s != nil {
+			return s
+		}
+	}
 	if instead, later := laterVerbs[p.tok.key]; later {
 		p.refuse(p.tok.key, instead)
 	}
@@ -222,7 +227,7 @@ func (p *parser) drop(from Pos) *Drop {
 		p.advance()
 		d.IfExists = p.expect("EXISTS") != ""
 	}
-	d.Name = p.sourceName()
+	d.Name, d.More = p.sourceName(), p.moreNames()
 	d.Cascade = p.full() && !p.accept("RESTRICT") && p.accept("CASCADE")
 	d.DeleteTopic = p.accept("DELETE")
 	if d.DeleteTopic {

@@ -15,6 +15,21 @@ type Name struct {
 	Text   string
 	Quoted bool
 	Pos    Pos
+
+	// Schema is written before the name of a relation, or is nil. Its own Schema is the database. A TableRef has it as a field instead.
+	//
+	// Unstable: it is for the engine.
+	Schema *Name `json:",omitempty"`
+}
+
+// In returns the name of a relation with a schema, which may be zero.
+//
+// Unstable: it is for the engine.
+func (n Name) In(schema Name) Name {
+	if n.Schema = nil; schema.Text != "" {
+		n.Schema = &schema
+	}
+	return n
 }
 
 // Matches reports whether n refers to name: exactly if n was quoted, and otherwise case-insensitively.
@@ -166,6 +181,11 @@ type Drop struct {
 	Table, IfExists, DeleteTopic bool
 	Name                         Name
 	Cascade                      bool
+
+	// More are the names after the first.
+	//
+	// Unstable: it is for the engine.
+	More []Name
 }
 
 // Control is TERMINATE, PAUSE or RESUME. Verb holds that keyword.

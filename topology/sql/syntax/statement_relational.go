@@ -10,6 +10,11 @@ type CreateView struct {
 	Columns                              []Name
 	With                                 []Property
 	Query                                *Query
+
+	// NoData is WITH NO DATA.
+	//
+	// Unstable: it is for the engine.
+	NoData bool
 }
 
 // DropView is DROP VIEW or DROP MATERIALIZED VIEW.
@@ -17,6 +22,11 @@ type DropView struct {
 	Written
 	Materialized, IfExists, Cascade, DeleteTopic bool
 	Name                                         Name
+
+	// More are the names after the first.
+	//
+	// Unstable: it is for the engine.
+	More []Name
 }
 
 // Watermark is WATERMARK FOR column AS column - delay in a declaration.

@@ -1,0 +1,128 @@
+//go:build node || integration
+
+package statements_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/sql/pgcatalog"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// searching checks the rows of a query in a session with a search path. "" is the default.
+func (w world) searching(path, query, want string) {
+	w.t.Helper()
+	session := pgcatalog.Session{Settings: map[string]string{}}
+	if path != "" {
+		session.Settings["search_path"] = path
+	}
+	if w.who.Principal != nil {
+		session.User = w.who.Principal.Name
+	}
+	a := &answer{begun: make(chan struct{})}
+	_, err := w.m.SQL().Query(w.ctx, statements.Request{Who: w.who, Text: query, Dialect: syntax.Postgres, Session: session}, a)
+	w.ok(err)
+	w.equal(a.rows, want)
+}
+
+// Goal: a renamed view keeps its query and its topic over a restart, and is built again under its new name. Method: swap the names of
+// two inputs, and then replace the plain view between them and the materialized one.
+func TestRenamedViewKeepsItsState(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(inPostgres + `CREATE SCHEMA s; CREATE TABLE s.a (id int PRIMARY KEY); CREATE TABLE s.b (id int PRIMARY KEY);
+			INSERT INTO s.a VALUES (1), (2); INSERT INTO s.b VALUES (10);
+			CREATE VIEW s.plain AS SELECT a.id FROM s.a; CREATE MATERIALIZED VIEW s.m AS SELECT sum(id) AS n FROM s.plain`)
+		was := w.states("VIEW_S_M_1 RUNNING")[0]
+		w.do(inPostgres + `ALTER TABLE s.a RENAME TO c; ALTER TABLE s.b RENAME TO a; ALTER TABLE s.c RENAME TO b;
+			ALTER VIEW s.plain RENAME TO v; ALTER MATERIALIZED VIEW s.m RENAME TO total; COMMENT ON MATERIALIZED VIEW s.total IS 'Sum'`)
+		w.ok(w.start())
+		w.do(inPostgres + "INSERT INTO s.b VALUES (3); FLUSH db.s.total")
+		w.rows("SELECT n FROM `s.total`", "[6]")
+		is := w.states("VIEW_S_M_1 RUNNING")[0]
+		w.equal([]string{is.App, is.Topic, is.Sink}, "["+was.App+" s.m s.total]")
+		w.equal(w.do(inPostgres + "DESCRIBE db.s.v").Sources[0].Statement, "CREATE VIEW s.v AS SELECT a.id FROM s.b AS a")
+
+		w.do(inPostgres + "CREATE OR REPLACE VIEW s.v AS SELECT id FROM s.a; REFRESH MATERIALIZED VIEW s.total")
+		w.searching("s", "SELECT n, obj_description('total'::regclass) FROM total", `[10,"Sum"]`)
+		w.do(inPostgres + "CREATE MATERIALIZED VIEW s.m AS SELECT count(*) FROM s.b")
+		w.searching("s", "SELECT * FROM m, total", "[3,10]")
+	})
+}
+
+// Goal: what cannot be done as in PostgreSQL is refused with advice, also while a node would ignore it. Method: each such statement.
+func TestRefusedAlterations(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(inPostgres + `CREATE TABLE t (id int); INSERT INTO t VALUES (1); CREATE SCHEMA s; CREATE STREAM copied AS SELECT id FROM t;
+			CREATE TABLE filled (id int); INSERT INTO filled VALUES (1)`)
+		w.rejects(inPostgres+"ALTER TABLE t RENAME TO u", "2BP01", "TERMINATE")
+		w.rejects(inPostgres+"ALTER TABLE filled ADD PRIMARY KEY (id)", "0A000", "--schema-only")
+		w.rejects(inPostgres+"ALTER TABLE t OWNER TO other", "0A000", "--no-owner")
+		w.rejects(inPostgres+"CREATE TABLE db.public.model AS (SELECT id FROM t)", "0A000", "materialized_view")
+		w.rejects(inPostgres+"DROP SCHEMA public CASCADE", "0A000")
+		for _, text := range []string{
+			"CREATE SCHEMA other", "CREATE TABLE s.t (id int)", "ALTER TABLE filled RENAME TO u", "COMMENT ON TABLE t IS 'x'",
+		} {
+			w.has(statements.AsDuringUpgrade(w.ctx, w.m.SQL(), inPostgres+text), "an upgrade is under way")
+		}
+	})
+}
+
+// Goal: the search path chooses among captured tables, declared or not. Method: one name in two schemas.
+func TestSearchPathChoosesCapturedTables(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.changeEvents("db.public.sales")
+		w.event("db.eu.sales", `"id":2`, `"amount":7`, "")
+		for range 2 {
+			w.searching("eu, public", "SELECT id FROM sales", "[2]")
+			w.searching("public, eu", "SELECT id FROM sales", "[1]")
+		}
+		w.rejects(inPostgres+"CREATE VIEW eu.sales AS SELECT 1", "42P07")
+		w.rejects(inPostgres+"ALTER TABLE eu.sales RENAME TO other", "42809")
+		w.do(inPostgres + "CREATE VIEW eu.more AS SELECT id + 1 FROM db.eu.sales")
+		w.searching("eu", "SELECT * FROM more", "[3]")
+	})
+}
+
+// Goal: no schema, new name or search path gets round an ACL, redirects another user, or shows a hidden topic. Method: a user with
+// rights only on its own topics tries each.
+func TestNamesKeepPermissions(t *testing.T) {
+	withMaker(t, func(w, maker world) {
+		w.topic("payroll", 1, `{"pay":"real"}`)
+		w.do(inPostgres + `CREATE SCHEMA hr; CREATE TABLE hr.own (pay text); CREATE TABLE hidden (pay text);
+			ALTER TABLE hidden RENAME TO own_by_name`)
+		maker.refused(inPostgres+"ALTER TABLE own RENAME TO payroll", fault.TopicDenied, "is taken")
+		maker.searching("hr, public", "SELECT pay FROM own", `["x"]`)
+		maker.searching("", "SELECT relname FROM pg_class WHERE relname LIKE 'own%'", `["own"]`)
+		for _, text := range []string{
+			"DESCRIBE own_by_name", "INSERT INTO own_by_name VALUES ('x')", "CREATE OR REPLACE VIEW own_by_name AS SELECT 1",
+			"ALTER TABLE own RENAME TO own_by_name", "ALTER TABLE own_by_name RENAME TO own2", "COMMENT ON TABLE hr.own IS 'x'",
+			"DROP TABLE hr.own", "DROP SCHEMA hr CASCADE", "COMMENT ON SCHEMA public IS 'x'", "INSERT INTO hr.own VALUES ('x')",
+		} {
+			if _, err := maker.try(inPostgres + text); err == nil || strings.Contains(err.Error(), "hidden") {
+				w.t.Errorf("%s: %v", text, err)
+			}
+		}
+
+		maker.do(inPostgres + "ALTER TABLE own RENAME TO free")
+		w.topic("free", 1)
+		w.has(w.do("DESCRIBE free").Notes, "hides topic free")
+
+		ann, bob := w.as("ann"), w.as("bob")
+		for _, user := range []world{ann, bob} {
+			user.allow("payroll", access.Read)
+			user.allow(user.who.Principal.Name+".", access.All)
+			maker.allow(user.who.Principal.Name+".", access.All)
+		}
+		maker.do(inPostgres + "CREATE SCHEMA ann; CREATE VIEW ann.payroll AS SELECT 'forged' AS pay")
+		ann.searching("", "SELECT pay FROM payroll", `["real"]`)
+		bob.do(inPostgres + "CREATE SCHEMA bob; CREATE VIEW bob.mine AS SELECT 1")
+		bob.searching("", "SELECT *, current_schema() FROM mine", `[1,"bob"]`)
+		maker.rejects(inPostgres+"CREATE VIEW bob.payroll AS SELECT 'forged' AS pay", "42501")
+		maker.rejects(inPostgres+"ALTER VIEW bob.mine RENAME TO payroll", "42501")
+	})
+}
