@@ -12,5 +12,6 @@ func postgresToolSuites() []step {
 		part("duckdb", 10, []string{"python-venv", "python/duckdb"}, "DuckDB"),
 		part("load", 40, nil, "LargeCopy"),
 		part("node", 15, []string{"npm", "node/pgtools"}, "Sequelize", "TypeORM"),
+		part("dbt", 90, []string{"python-venv", "python/dbt"}, "Dbt"),
 	}
 }

@@ -1,0 +1,1 @@
+select customer, line, amount from {{ source('shop', 'orders') }} where paid
