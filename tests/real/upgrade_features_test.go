@@ -37,7 +37,7 @@ var storingFeatures = map[string]func(*featureUse) (round func()){
 	"view": useView, "query": useQuery, "sink": useSink, "tiered": useTieredTopic, "consumer": useConsumerGroup, "share": useShareGroup,
 	"stream": useStream, "actors": useActors, "schemas": useSchemas, "quota": useQuota, "source": useSource, "timers": useTimers,
 	"user": useUser, "types": useTypes, "growth": useGrowth, "tables": useActorTables, "windows": useWindows,
-	"sessions": useSessions, "join": useJoin,
+	"sessions": useSessions, "join": useJoin, "inserts": useInserts,
 }
 
 // featureSite is where features run: a cluster or a standalone node.
@@ -208,6 +208,28 @@ func useTypes(u *featureUse) func() {
 		CREATE MATERIALIZED VIEW %[1]s_totals AS SELECT k, count(*), sum(n) FROM %[1]s
 		GROUP BY k, k::char(5), coalesce(at, '2026-01-01 00:00:00.0006')`, u.name))
 	return u.totalsRound()
+}
+
+// useInserts has INSERTs over several partitions, which this build writes as transactions. Constraints must wait for the upgrade's end,
+// because the release would ignore them.
+func useInserts(u *featureUse) func() {
+	const create = "CREATE TABLE %s (n BIGINT PRIMARY KEY, k INT%s)"
+	if out, err := u.user().command("sql", "-e", fmt.Sprintf(create, u.name, " CHECK (k >= 0)")).CombinedOutput(); err == nil {
+		u.t.Errorf("a constraint is stored: %s", out)
+	}
+	u.user().sql(fmt.Sprintf(create, u.name, ""))
+	rows := 0
+	return func() {
+		var values []string
+		for range 12 {
+			values, rows = append(values, fmt.Sprintf("(%d, 1)", rows)), rows+1
+		}
+		u.user().sql("INSERT INTO " + u.name + " VALUES " + strings.Join(values, ", "))
+		u.expect([]string{fmt.Sprintf(`{"total":%d}`, rows)}, func() []string {
+			out, _ := u.user().command("sql", "--output", "json", "-e", "SELECT sum(k) AS total FROM "+u.name).Output()
+			return strings.Fields(string(out))
+		})
+	}
 }
 
 func (u *featureUse) totalsRound() func() {
