@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -21,6 +20,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/cluster/internal/registry"
+	"github.com/millstream-io/millstream/cluster/internal/tempfile"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
@@ -114,7 +114,7 @@ type Worker struct {
 	descriptions chan map[string]description
 	captures     captureCache
 	compareTurn  *capturestate.Turn
-	compareDisk  capturestate.Disk
+	compareDisk  tempfile.Disk
 	observer     *statements.Engine // see sqlEngine
 
 	ctx    context.Context // ends with Close
@@ -137,8 +137,8 @@ func Start(c Config, p Ports) (*Worker, error) {
 	w.mirrorTurns = newMirrorTurns()
 	w.descriptions = make(chan map[string]description, 1)
 	w.descriptions <- nil
-	w.compareTurn, w.compareDisk = capturestate.NewTurn(), capturestate.Disk{Dir: filepath.Join(p.DataDir, "comparisons"), Free: p.DiskFree}
-	if err := os.RemoveAll(w.compareDisk.Dir); err != nil { // a crash leaves them
+	w.compareTurn, w.compareDisk = capturestate.NewTurn(), tempfile.Disk{Dir: filepath.Join(p.DataDir, "comparisons"), Free: p.DiskFree}
+	if err := w.compareDisk.Clear(); err != nil {
 		p.Logger.Warn("temporary files of comparisons cannot be removed", "error", err)
 	}
 	w.captures.renewals, w.observer = make(chan func()), w.newObserver()

@@ -24,6 +24,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
+	"github.com/millstream-io/millstream/cluster/internal/tempfile"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -131,7 +132,7 @@ type pass struct {
 	db       ChunkReader
 	replayer capturestate.Replayer
 	memory   *budget.Account
-	disk     spillSpace
+	disk     tempfile.Space
 
 	table  *Table
 	topic  string
@@ -163,7 +164,7 @@ func (s *source) comparePass(ctx context.Context, job comparisonJob) (r passResu
 			err = fmt.Errorf("what the database has sent cannot be read: %v", reason)
 		}
 	}()
-	p := &pass{source: s, comparisonJob: job, memory: s.comparer.Memory.Account(memoryHolder), disk: spillSpace{Disk: s.comparer.Disk}}
+	p := &pass{source: s, comparisonJob: job, memory: s.comparer.Memory.Account(memoryHolder), disk: tempfile.Space{Disk: s.comparer.Disk}}
 	defer p.memory.Release()
 	if p.replayer, err = s.comparer.Replayer(); err != nil {
 		return r, err
@@ -175,7 +176,7 @@ func (s *source) comparePass(ctx context.Context, job comparisonJob) (r passResu
 	if err := p.prepare(ctx); err != nil {
 		return r, err
 	}
-	topicID, suspects := s.topicID(p.topic), &spill{space: &p.disk}
+	topicID, suspects := s.topicID(p.topic), newSpill(&p.disk)
 	defer suspects.remove()
 	r, err = p.firstLook(ctx, suspects)
 	if err != nil || suspects.entries == 0 {
@@ -279,7 +280,7 @@ func (p *pass) roundTrip(e Event) (*connect.Record, error) {
 
 // firstLook judges all keys, and adds those that are not equal to suspects.
 func (p *pass) firstLook(ctx context.Context, suspects *spill) (passResult, error) {
-	return p.look(ctx, &spill{space: &p.disk}, func(key uint64) error { return suspects.add(entry{kind: suspectKey, key: key}) })
+	return p.look(ctx, newSpill(&p.disk), func(key uint64) error { return suspects.add(entry{kind: suspectKey, key: key}) })
 }
 
 // secondLook judges the suspects again.

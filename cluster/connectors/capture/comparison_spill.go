@@ -16,9 +16,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 
-	"github.com/millstream-io/millstream/cluster/internal/capturestate"
+	"github.com/millstream-io/millstream/cluster/internal/tempfile"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -85,29 +84,14 @@ func readEntry(r io.ByteReader) (e entry, err error) {
 	return e, err
 }
 
-// spillSpace is the disk space of one pass.
-type spillSpace struct {
-	capturestate.Disk
-	used int64
-}
-
-// take leaves at least as much room as the pass uses, so that it is never the reason why the node refuses writes.
-func (d *spillSpace) take(n int64) error {
-	if d.Free()-n < d.used+n {
-		return fmt.Errorf("the node's disk has no room for over %d MiB of temporary files: free space on its data volume", d.used>>20)
-	}
-	d.used += n
-	return nil
-}
-
 // spill is a sequence of entries. It must be removed.
 type spill struct {
-	space   *spillSpace
 	entries int64
-	file    *os.File // nil until the first flush
-	size    int64    // of the file
-	tail    []byte   // follows the file
+	file    tempfile.File
+	tail    []byte // follows the file
 }
+
+func newSpill(space *tempfile.Space) *spill { return &spill{file: tempfile.File{Space: space}} }
 
 func (s *spill) add(e entry) error {
 	s.entries++
@@ -117,32 +101,18 @@ func (s *spill) add(e entry) error {
 	return s.flush()
 }
 
-func (s *spill) flush() (err error) {
+func (s *spill) flush() error {
 	if len(s.tail) == 0 {
 		return nil
 	}
-	if err := s.space.take(int64(len(s.tail))); err != nil {
-		return err
-	}
-	s.size += int64(len(s.tail))
-	if s.file == nil {
-		if err := os.MkdirAll(s.space.Dir, 0o700); err != nil {
-			return fmt.Errorf("create the folder for temporary files: %w", err)
-		}
-		if s.file, err = os.CreateTemp(s.space.Dir, ""); err != nil {
-			return fmt.Errorf("create a temporary file: %w", err)
-		}
-	}
-	if _, err := s.file.Write(s.tail); err != nil {
-		return fmt.Errorf("write a temporary file: %w", err)
-	}
+	err := s.file.Append(s.tail)
 	s.tail = s.tail[:0]
-	return nil
+	return err
 }
 
 // each visits the entries in the order in which they were added.
 func (s *spill) each(ctx context.Context, see func(entry) error) error {
-	r := bufio.NewReaderSize(io.MultiReader(io.NewSectionReader(s.file, 0, s.size), bytes.NewReader(s.tail)), spillBuffer)
+	r := bufio.NewReaderSize(io.MultiReader(s.file.Reader(), bytes.NewReader(s.tail)), spillBuffer)
 	for range s.entries {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -160,12 +130,8 @@ func (s *spill) each(ctx context.Context, see func(entry) error) error {
 
 // remove leaves an empty spill.
 func (s *spill) remove() {
-	if s.file != nil {
-		_ = s.file.Close()           // its content is no longer needed
-		_ = os.Remove(s.file.Name()) // the next start of the node empties the folder
-	}
-	s.space.used -= s.size
-	*s = spill{space: s.space}
+	s.file.Remove()
+	*s = spill{file: s.file}
 }
 
 // errSliceFull means that a spill has more keys than fit into memory.
@@ -179,7 +145,7 @@ func (s *spill) consume(ctx context.Context, sameBits int, fold func(*spill) err
 	}
 	var parts [1 << splitBits]spill
 	for i := range parts {
-		parts[i].space = s.space
+		parts[i].file.Space = s.file.Space
 		defer parts[i].remove()
 	}
 	if err := s.each(ctx, func(e entry) error { return parts[e.key>>sameBits%uint64(len(parts))].add(e) }); err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
+	"github.com/millstream-io/millstream/cluster/internal/tempfile"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -44,7 +45,7 @@ func newCountedSides(t *testing.T, rows int) *countedSides {
 	s.name, s.lane, s.began = Name{"s", "t"}, capturestate.LongLane, []record.Offset{math.MaxInt64}
 	s.table = &Table{Name: s.name, Columns: []Column{id, n}, Order: []int{0}, Origin: []data.Field{{Name: "schema", Schema: id.Schema}}}
 	s.comparer.Memory, s.settings.Config[keyCompareRate], s.task.Connector = pool, "100000000", "c"
-	s.disk.Disk = capturestate.Disk{Dir: t.TempDir(), Free: func() int64 {
+	s.disk.Disk = tempfile.Disk{Dir: t.TempDir(), Free: func() int64 {
 		s.mostHeld = max(s.mostHeld, pool.Usage(0).Used)
 		return math.MaxInt64
 	}}
@@ -52,8 +53,8 @@ func newCountedSides(t *testing.T, rows int) *countedSides {
 		s.events = append(s.events, Event{Op: change.OpCreate, After: numbered(i+1, 0)})
 	}
 	t.Cleanup(func() {
-		if left, err := os.ReadDir(s.disk.Dir); len(left) > 0 || err != nil || s.disk.used != 0 || pool.Usage(0).Used != 0 {
-			t.Errorf("left behind: %d files, %d bytes on disk, %d in memory, %v", len(left), s.disk.used, pool.Usage(0).Used, err)
+		if left, err := os.ReadDir(s.disk.Dir); len(left) > 0 || err != nil || s.disk.Used() != 0 || pool.Usage(0).Used != 0 {
+			t.Errorf("left behind: %d files, %d bytes on disk, %d in memory, %v", len(left), s.disk.Used(), pool.Usage(0).Used, err)
 		}
 	})
 	return s
@@ -103,7 +104,7 @@ func TestLookReadsEachSideOnce(t *testing.T) {
 	update := func(id, n int) Event { return Event{Op: change.OpUpdate, After: numbered(id, n)} }
 	s.events = append([]Event{update(1, 0), update(-1, 0), {Op: change.OpTruncate}, update(2, 1)}, s.events[1:]...)
 	s.events = append(s.events, update(3, 1), update(rows+1, 0))
-	suspects := &spill{space: &s.disk}
+	suspects := newSpill(&s.disk)
 	r, err := s.firstLook(t.Context(), suspects)
 	if err != nil || r.rows != rows || r.Missing != 1 || r.Surplus != 1 || r.Different != 1 || r.Doubt != "" {
 		t.Fatalf("%+v, %v", r, err)
@@ -124,8 +125,8 @@ func TestLookReadsEachSideOnce(t *testing.T) {
 func TestLookOnFullDisk(t *testing.T) {
 	for _, room := range []int64{100_000, 500_000, 800_000} {
 		s := newCountedSides(t, 6*minSliceKeys)
-		s.disk.Free = func() int64 { return room - s.disk.used }
-		if _, err := s.firstLook(t.Context(), &spill{space: &s.disk}); err == nil || !strings.Contains(err.Error(), "disk has no room") {
+		s.disk.Free = func() int64 { return room - s.disk.Used() }
+		if _, err := s.firstLook(t.Context(), newSpill(&s.disk)); err == nil || !strings.Contains(err.Error(), "disk has no room") {
 			t.Errorf("with %d bytes: %v", room, err)
 		}
 	}
@@ -136,7 +137,7 @@ func TestPassOutgrowsShortLane(t *testing.T) {
 	integration.Slow(t)
 	s := newCountedSides(t, 0)
 	s.rows, s.lane = largeRows+chunkRows, capturestate.ShortLane
-	if _, err := s.firstLook(t.Context(), &spill{space: &s.disk}); !errors.Is(err, errLarge) {
+	if _, err := s.firstLook(t.Context(), newSpill(&s.disk)); !errors.Is(err, errLarge) {
 		t.Error(err)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
+	"github.com/millstream-io/millstream/cluster/internal/tempfile"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 )
@@ -29,21 +30,13 @@ type Comparer struct {
 	Turn *Turn
 	// Memory is the share of all connectors, in which a pass holds its keys. It may be nil.
 	Memory *budget.Pool
-	Disk   Disk
+	Disk   tempfile.Disk
 	// Requests does not block, and is safe for concurrent use.
 	Requests func() ComparisonRequests
 	// Replayer may block.
 	Replayer func() (Replayer, error)
 	// Scrub takes secrets out of a text.
 	Scrub func(string) string
-}
-
-// Disk is where comparisons keep their temporary files.
-type Disk struct {
-	// Dir need not exist. The node removes it at its start.
-	Dir string
-	// Free returns how many bytes may be written until the node refuses writes. It is safe for concurrent use.
-	Free func() int64
 }
 
 // Replayer has the task's transforms and converters, in instances of its own, so that one goroutine can use it while records are

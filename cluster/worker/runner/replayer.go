@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
+	"github.com/millstream-io/millstream/cluster/internal/tempfile"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -13,7 +14,7 @@ import (
 // Comparisons lets a source compare its tables with their topics.
 type Comparisons struct {
 	Turn     *capturestate.Turn
-	Disk     capturestate.Disk
+	Disk     tempfile.Disk
 	Requests func() capturestate.ComparisonRequests
 	// Codec returns further instances of the attempt's Transform, Key and Value. It may block.
 	Codec func() (transform connect.Step, key, value connect.Converter, err error)
