@@ -92,7 +92,7 @@ func (m *Member) start(ctx context.Context) error {
 		m.serveClients,
 		m.openSQL,
 		m.openConnect,
-		func(context.Context) error { return m.listeners.ServePostgres(m.sql) },
+		func(context.Context) error { return m.listeners.ServePostgres(m.sql, m.dir, m.storage.Log.Free) },
 		m.startBackgroundWork,
 	}
 	for _, step := range steps {

@@ -21,6 +21,9 @@ import (
 type Load struct {
 	Into    syntax.Name
 	Columns []syntax.Name // nil: all
+	// Receive may be nil. It is called before Rows, unless the statement is refused, and may block for long: no transaction is open yet.
+	// Then the target and the permissions are checked again, and the columns must still be these.
+	Receive func(columns []row.Column) error
 	// Rows is called once, unless the statement is refused. Its rows have a value of the type of each of these columns, and may be reused.
 	// A row is checked before the next is asked for, so an error about a row concerns the last one.
 	Rows func(columns []row.Column) iter.Seq2[row.Row, error]
@@ -50,6 +53,9 @@ func (e *Engine) Load(ctx context.Context, r Request, l Load) (_ Result, err err
 	defer end()
 	run := &loadRun{Load: l}
 	if err = run.bind(ctx, e, r); err == nil {
+		err = run.receive(ctx, e, r)
+	}
+	if err == nil {
 		err = expr.Interruptible(func() error { return run.write(ctx) })
 	}
 	if err = orFull(ctx, err); err != nil && run.binder != nil {
@@ -114,15 +120,11 @@ const recordTooLarge = "54000"
 const clockRows = 256
 
 func (l *loadRun) records(ctx context.Context, topic broker.Topic) iter.Seq2[*atomicwrite.Record, error] {
-	var columns []row.Column
-	for _, at := range l.places {
-		columns = append(columns, l.into.Columns[at].Column)
-	}
 	return func(yield func(*atomicwrite.Record, error) bool) {
 		whole, omitted, result := make(row.Row, len(l.into.Columns)), l.target.Omitted(l.places), &l.step.result
 		var nowMs, seen int64
 		var out atomicwrite.Record
-		for values, err := range l.Rows(columns) {
+		for values, err := range l.Rows(l.columns()) {
 			if err == nil && seen%clockRows == 0 {
 				nowMs, err = l.ports.Now().UnixMilli(), context.Cause(ctx)
 			}

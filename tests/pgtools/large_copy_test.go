@@ -4,6 +4,8 @@ package pgtools
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -54,7 +56,19 @@ func (n *loadedNode) offsets() (sum int64) {
 	return sum
 }
 
-// beginCopy sends the file without an end, and waits until most of it is in the topic.
+// spooled returns the bytes of the temporary files of loads.
+func (n *loadedNode) spooled() (sum int64) {
+	files, err := filepath.Glob(filepath.Join(n.dir, "loads", "*"))
+	ok(n.t, err)
+	for _, name := range files {
+		if info, err := os.Stat(name); err == nil { // it may be gone by now
+			sum += info.Size()
+		}
+	}
+	return sum
+}
+
+// beginCopy sends the file without an end, and waits until most of it is on the node's disk.
 func (n *loadedNode) beginCopy() *pgconn.HijackedConn {
 	t, before := n.t, n.offsets()
 	conn, err := pgconn.Connect(t.Context(), string(n.url()))
@@ -70,7 +84,10 @@ func (n *loadedNode) beginCopy() *pgconn.HijackedConn {
 			ok(t, raw.Frontend.Flush())
 		}
 	}
-	harness.Await(t, toolLimit/4, func() bool { return n.offsets() > before+fileRows*3/4 }, "most rows in the topic")
+	harness.Await(t, toolLimit/4, func() bool { return n.spooled() > fileRows*rowBytes*3/4 }, "most rows in a temporary file")
+	if written := n.offsets() - before; written > 3 { // the markers of an earlier statement may be late
+		t.Fatalf("%d records are written before CopyDone", written)
+	}
 	return raw
 }
 
@@ -93,8 +110,8 @@ func endCopy(t *testing.T, raw *pgconn.HijackedConn, last ...pgproto3.FrontendMe
 	}
 }
 
-// Goal: a large COPY FROM writes all rows or none, in little memory. Method: when most of its records are in the topic, end it in each
-// way. A row that is inserted next must be seen, so the rows are aborted and not just pending. The control is a COPY that ends well.
+// Goal: a large COPY FROM writes all rows or none, in little memory. Method: when the node has most of its data, end it in each way.
+// A row that is inserted next must be seen, so no transaction stays open, and no file may stay. The control is a COPY that ends well.
 func TestLargeCopyIsAtomic(t *testing.T) {
 	harness.Binary(t) // the limit is not for the compiler
 	t.Setenv("GOMEMLIMIT", smallMemory)
@@ -107,6 +124,16 @@ func TestLargeCopyIsAtomic(t *testing.T) {
 	lastLine := func(text string) func(*pgconn.HijackedConn) string {
 		return ending(&pgproto3.CopyData{Data: []byte(text)}, &pgproto3.CopyDone{})
 	}
+	killWhileWriting := func(raw *pgconn.HijackedConn) string {
+		before := n.offsets()
+		raw.Frontend.Send(&pgproto3.CopyData{Data: []byte("x,y\n")}) // so it does not commit if the kill is late
+		raw.Frontend.Send(&pgproto3.CopyDone{})
+		ok(t, raw.Frontend.Flush())
+		harness.Await(t, toolLimit/4, func() bool { return n.offsets() > before+fileRows/8 }, "rows in the topic")
+		n.Kill()
+		n.start()
+		return ""
+	}
 	for i, c := range []struct {
 		name string
 		end  func(*pgconn.HijackedConn) string
@@ -118,6 +145,7 @@ func TestLargeCopyIsAtomic(t *testing.T) {
 		{"CopyFail", ending(&pgproto3.CopyFail{Message: "no more"}), "57014", 0},
 		{"a disconnect", func(raw *pgconn.HijackedConn) string { return fmt.Sprint(raw.Conn.Close()) }, "<nil>", 0},
 		{"a kill", func(*pgconn.HijackedConn) string { n.Kill(); n.start(); return "" }, "", 0},
+		{"a kill after CopyDone", killWhileWriting, "", 0},
 		{"CopyDone", ending(&pgproto3.CopyDone{}), fmt.Sprint("COPY ", fileRows), fileRows},
 	} {
 		if got := c.end(n.beginCopy()); got != c.want {
@@ -128,5 +156,6 @@ func TestLargeCopyIsAtomic(t *testing.T) {
 		if want := fmt.Sprintf("%d|%d\n", c.rows, i+1); got != want {
 			t.Fatalf("after %s the loaded and the inserted rows are %q, want %q", c.name, got, want)
 		}
+		harness.Await(t, toolLimit/4, func() bool { return n.spooled() == 0 }, "no temporary file after %s", c.name)
 	}
 }

@@ -35,7 +35,7 @@ func (c *conn) openCopyData(ctx context.Context, w *pendingWrite) *copyData {
 	return d
 }
 
-// close returns the input to the watch. It reads nothing, so that a failed statement is undone without waiting for the client.
+// close returns the input to the watch. It reads nothing, so that a failed statement frees its spool without waiting for the client.
 func (d *copyData) close() {
 	if !d.stopInterrupt() {
 		<-d.interrupted

@@ -10,12 +10,14 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/millstream-io/millstream/cluster/gateway/postgres/internal/copyformat"
+	"github.com/millstream-io/millstream/cluster/internal/tempfile"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// copyIn runs COPY … FROM STDIN. The engine checks the table and the permissions before the client is asked for data.
+// copyIn runs COPY … FROM STDIN. The engine checks the table and the permissions before the client is asked for data, and again
+// when the spool has all of it. Only then are the rows read, and written.
 func (c *conn) copyIn(p *portal, command *syntax.SessionCommand) (tag string, err error) {
 	in := &incomingRows{conn: c, write: pendingWrite{tag: "COPY FROM", writesRows: true, sentBytes: len(command.Text)}}
 	load := statements.Load{Into: command.Name, Defaulted: func() []int { return in.rows.Defaulted() }}
@@ -31,7 +33,18 @@ func (c *conn) copyIn(p *portal, command *syntax.SessionCommand) (tag string, er
 	}
 	var result statements.Result
 	err = c.call(func(ctx context.Context) (err error) {
-		load.Rows = func(columns []row.Column) iter.Seq2[row.Row, error] { return in.all(ctx, columns) }
+		lease := c.memory.kept.Sibling()
+		defer lease.Release()
+		in.spool = spool{
+			reserve: func(bytes int64) error { return lease.Take(ctx, bytes, "the data of COPY") },
+			file:    tempfile.File{Space: c.server.spools},
+		}
+		defer in.spool.file.Remove()
+		load.Receive = func(columns []row.Column) error {
+			in.err = in.receive(ctx, columns)
+			return in.err
+		}
+		load.Rows = func([]row.Column) iter.Seq2[row.Row, error] { return in.all }
 		result, err = c.executeWrite(ctx, &in.write, func() (statements.Result, error) {
 			return c.server.engine.Load(ctx, c.request(p.text), load)
 		})
@@ -51,23 +64,16 @@ type incomingRows struct {
 	conn    *conn
 	options []syntax.Property
 	write   pendingWrite
+	spool   spool
 
-	// These are nil until the client is asked for data.
-	data *copyData
-	rows *copyformat.Reader
+	data *copyData          // nil until the client is asked for data
+	rows *copyformat.Reader // nil until all has arrived
 
 	err error // why the engine has not got all rows
 }
 
-func (in *incomingRows) all(ctx context.Context, columns []row.Column) iter.Seq2[row.Row, error] {
-	return func(yield func(row.Row, error) bool) {
-		if in.err = in.read(ctx, columns, yield); in.err != nil {
-			yield(nil, in.err)
-		}
-	}
-}
-
-func (in *incomingRows) read(ctx context.Context, columns []row.Column, yield func(row.Row, error) bool) error {
+// receive asks the client for its data, and spools it until CopyDone.
+func (in *incomingRows) receive(ctx context.Context, columns []row.Column) error {
 	c := in.conn
 	f, err := copyformat.New(copyformat.From, in.options, columns)
 	if err != nil {
@@ -78,10 +84,20 @@ func (in *incomingRows) read(ctx context.Context, columns []row.Column, yield fu
 	c.flush()
 	in.data = c.openCopyData(ctx, &in.write)
 	defer in.data.close()
-	lease := c.memory.kept.Sibling()
-	defer lease.Release()
-	reserve := func(bytes int64) error { return lease.Take(ctx, bytes, "a row of COPY") }
-	in.rows = f.NewReader(in.data, c.codec(), copyformat.Limits{RowBytes: maxMessageBytes, Reserve: reserve})
+	if err := in.spool.fill(in.data); err != nil {
+		return err
+	}
+	in.rows = f.NewReader(in.spool.reader(), c.codec(), copyformat.Limits{RowBytes: maxMessageBytes, Reserve: in.spool.reserve})
+	return nil
+}
+
+func (in *incomingRows) all(yield func(row.Row, error) bool) {
+	if in.err = in.read(yield); in.err != nil {
+		yield(nil, in.err)
+	}
+}
+
+func (in *incomingRows) read(yield func(row.Row, error) bool) error {
 	for {
 		r, err := in.rows.Next()
 		if in.write.complete = errors.Is(err, io.EOF); in.write.complete {

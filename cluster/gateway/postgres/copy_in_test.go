@@ -34,7 +34,7 @@ func TestCopyFromMessages(t *testing.T) {
 			{messages{copyData("a,"), &pgproto3.Flush{}, copyData(""), &pgproto3.Sync{}, copyData("1\nb,2"), done}, "COPY 2 | I"},
 			{messages{done}, "COPY 0 | I"},
 			{messages{copyData("x,1\ny,one\n"), copyData("z,3\n"), done}, "ERROR 22P02 | I"},
-			{messages{copyData("y,one\n" + strings.Repeat("x,1\n", 20_000))}, "ERROR 22P02 | I"},
+			{messages{copyData("y,one\n" + strings.Repeat("x,1\n", 20_000)), done}, "ERROR 22P02 | I"},
 			{messages{copyData("x,1\n,2\n"), done}, "ERROR 23502 | I"},
 			{messages{copyData("x,1\n"), &pgproto3.CopyFail{Message: "no more"}}, "ERROR 57014 | I"},
 		} {

@@ -42,6 +42,7 @@ const (
 	duplicateCursor            = "42P03"
 	duplicateStatement         = "42P05"
 	insufficientResources      = "53000"
+	diskFull                   = "53100"
 	tooManyConnections         = "53300"
 	configurationLimitExceeded = "53400"
 	programLimitExceeded       = "54000"
@@ -51,6 +52,7 @@ const (
 	cannotConnectNow           = "57P03"
 	idleSessionTimeout         = "57P05"
 	systemError                = "58000"
+	ioError                    = "58030"
 	internalError              = "XX000"
 	dataCorrupted              = "XX001"
 )

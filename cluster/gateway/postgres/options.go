@@ -8,6 +8,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
+	"github.com/millstream-io/millstream/cluster/internal/tempfile"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/topology/sql/pgcatalog"
 )
@@ -42,6 +43,8 @@ type Options struct {
 	MaxConnections int
 	// Requests, Responses and Queries are the node's shares of memory; nil has no limit. Queries must be the engine's.
 	Requests, Responses, Queries *budget.Pool
+	// CopyDisk keeps the data of each COPY FROM beyond its first MiB until all has arrived; the zero value has no room.
+	CopyDisk tempfile.Disk
 	// MessageTimeout is how long a client may send nothing of a message that it has begun, or read nothing of its output.
 	MessageTimeout time.Duration
 	// CursorTimeout is how long a connection may be idle with an unfinished query, which holds one of the engine's sessions.
@@ -57,6 +60,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Observer == nil {
 		o.Observer = noopObserver{}
+	}
+	if o.CopyDisk.Free == nil {
+		o.CopyDisk.Free = func() int64 { return 0 }
 	}
 	o.MaxConnections = cmp.Or(o.MaxConnections, DefaultMaxConnections)
 	o.MessageTimeout = cmp.Or(o.MessageTimeout, DefaultMessageTimeout)

@@ -82,6 +82,13 @@ func TestAuthorization(t *testing.T) {
 
 		const list = "SELECT relname FROM pg_class WHERE relnamespace = 2200"
 		ann.ask(list, "(relname:19) | SELECT 0 | I")
+		ok(t, admin.CreateRules(t.Context(), harness.Rules("ann", access.Topic, "notes", access.Write, access.Describe)...))
+		ann.ask("COPY notes FROM STDIN", "CopyInResponse")
+		_, err = admin.DeleteRules(t.Context(), access.Filter{Principal: access.UserPrefix + "ann", Operation: access.Write})
+		ok(t, err)
+		ann.send(messages{copyData("too late\n"), &pgproto3.CopyDone{}})
+		ann.expect("ERROR 42501@6 | I")
+		ann.ask("COPY notes FROM STDIN", "ERROR 42501@6 | I")
 		ok(t, admin.CreateRules(t.Context(), harness.Rules("ann", access.Topic, "notes", access.Write)...))
 		ann.ask(list, "(relname:19) | [notes] | SELECT 1 | I")
 		ann.ask("SELECT * FROM notes", "ERROR 42501@15 | I")

@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
+	"github.com/millstream-io/millstream/cluster/internal/tempfile"
 )
 
 // maxOverflow is how many connections beyond the limit are read at one time, to send them an error or take their cancel request.
@@ -24,6 +25,7 @@ type server struct {
 	Options
 	engine  Engine
 	cutOffs *listener.CutOffLog
+	spools  *tempfile.Space
 
 	mu      sync.Mutex
 	conns   map[uint32]*conn // by process ID
@@ -35,6 +37,7 @@ type server struct {
 func Serve(ctx context.Context, l net.Listener, engine Engine, o Options) {
 	s := &server{Options: o.withDefaults(), engine: engine, conns: map[uint32]*conn{}}
 	s.cutOffs = listener.NewCutOffLog(s.Logger, "postgres")
+	s.spools = &tempfile.Space{Disk: s.CopyDisk, Fair: true}
 	ctx, stop := context.WithCancel(ctx)
 	if s.Security.Authenticator != nil {
 		s.running.Go(func() { s.recheckCredentials(ctx) })

@@ -19,6 +19,7 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/gateway/postgres"
+	"github.com/millstream-io/millstream/cluster/internal/tempfile"
 	"github.com/millstream-io/millstream/cluster/statements"
 )
 
@@ -62,8 +63,15 @@ func listen(t testing.TB) *gateway {
 	return g
 }
 
+func diskWith(t testing.TB, freeBytes int64) tempfile.Disk {
+	return tempfile.Disk{Dir: t.TempDir(), Free: func() int64 { return freeBytes }}
+}
+
 func serve(t testing.TB, engine postgres.Engine, o postgres.Options) *gateway {
 	g := listen(t)
+	if o.CopyDisk.Dir == "" {
+		o.CopyDisk = diskWith(t, 1<<30)
+	}
 	var serving sync.WaitGroup
 	serving.Go(func() { postgres.Serve(g.closed, g, engine, o) })
 	t.Cleanup(serving.Wait)
