@@ -43,8 +43,10 @@ func (b *binder) addKey(old *source, key string) error {
 		return err
 	}
 	next := b.draft.sources[fold(s.Name)]
-	next.owner = old.owner
-	b.later(Done, func(ctx context.Context, _ *Result) error { return b.compact(ctx, s.Topic) })
+	if next.owner = old.owner; old.Constraints.Restricts() { // its times were read in the zone of CREATE
+		next.Constraints.Defaults, next.Constraints.Checks = old.Constraints.Defaults, old.Constraints.Checks
+	}
+	b.step.ready = func(ctx context.Context) error { return b.requireKeys(ctx, old) }
 	return b.readersFollow(next)
 }
 
@@ -86,6 +88,10 @@ func (b *binder) mayAddKey(s *source) error {
 		return withState(hasDependents, fault.New(fault.PolicyViolation, "queries use %s as a stream (%s)", s.called(), b.naming(others)).
 			WithHint("TERMINATE them first"))
 	}
+	return b.neverWritten(s)
+}
+
+func (b *binder) neverWritten(s *source) error {
 	_, ends, err := b.offsets(s.Topic, client.TimestampLatest)
 	if err == nil && slices.ContainsFunc(ends, func(end record.Offset) bool { return end > 0 }) {
 		return withState(notSupported, fault.New(fault.InvalidRequest, "%s has had rows, whose records have no key", s.called()).
@@ -94,9 +100,33 @@ func (b *binder) mayAddKey(s *source) error {
 	return err
 }
 
-// compact gives a stream's topic the configuration of a table.
-func (b *binder) compact(ctx context.Context, topic string) error {
+// requireKeys gives a stream's topic the configuration of a table, with which the broker rejects records without a key. Only then is it
+// certain that the topic has none. If a writer was faster, the configuration is put back.
+func (b *binder) requireKeys(ctx context.Context, s *source) error {
+	t, err := b.ports.Port.Topic(engineCaller, broker.TopicRef{Name: s.Topic})
+	if err != nil {
+		return err
+	}
 	ops := []config.Op{{Key: "cleanup.policy", Verb: config.Set, Value: new("compact")}, {Key: config.KeyRetentionMs, Verb: config.Delete}}
+	if err := b.configure(ctx, s.Topic, ops); err != nil {
+		return err
+	}
+	if err = b.neverWritten(s); err == nil {
+		return nil
+	}
+	for i, op := range ops {
+		ops[i] = config.Op{Key: op.Key, Verb: config.Delete}
+		if was, set := t.Config.Overrides[op.Key]; set {
+			ops[i].Verb, ops[i].Value = config.Set, &was
+		}
+	}
+	if stuck := b.configure(ctx, s.Topic, ops); stuck != nil {
+		return fmt.Errorf("no key is added, but the topic is compacted; set its cleanup.policy to delete, and retention.ms to -1: %w", stuck)
+	}
+	return err
+}
+
+func (b *binder) configure(ctx context.Context, topic string, ops []config.Op) error {
 	altered, err := broker.Await(ctx, func(done func([]broker.AlteredConfig)) {
 		b.port.AlterConfigs(b.who, []broker.AlterConfig{{Type: broker.ResourceTopic, Name: topic, Ops: ops}}, false,
 			b.ports.Now().Add(requestTime), done)
@@ -105,7 +135,7 @@ func (b *binder) compact(ctx context.Context, topic string) error {
 		err = altered[0].Err
 	}
 	if err != nil {
-		return fmt.Errorf("the key is added, but topic %s is not compacted; set its cleanup.policy to compact: %w", topic, err)
+		return fmt.Errorf("configure topic %s: %w", topic, err)
 	}
 	return nil
 }

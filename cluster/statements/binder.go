@@ -59,6 +59,7 @@ type step struct {
 	topics  []broker.NewTopic
 	created []string // those of them that prepare has created, or found as planned
 	schemas []schemaOf
+	ready   func(context.Context) error // may be nil, and may be repeated
 	// The catalog is stored at this point.
 	into    sql.Source // of records
 	records []sql.Record
@@ -164,11 +165,13 @@ func (b *binder) dispatch(st syntax.Statement) error {
 	case *syntax.Modify:
 		return b.writeRows(st)
 	case *syntax.Drop:
+		return b.drop(st.List())
+	case *syntax.DropList:
 		return b.drop(st)
 	case *syntax.CreateView:
 		return b.createView(st)
 	case *syntax.DropView:
-		return b.dropView(st)
+		return b.drop(st.List())
 	case *syntax.SchemaCommand:
 		if st.Verb == "DROP" {
 			return b.dropSchemas(st)
@@ -203,7 +206,7 @@ func (b *binder) dispatch(st syntax.Statement) error {
 // defines reports whether a statement may change the catalog.
 func defines(st syntax.Statement) bool {
 	switch st := st.(type) {
-	case *syntax.Create, *syntax.CreateView, *syntax.Drop, *syntax.DropView, *syntax.Control,
+	case *syntax.Create, *syntax.CreateView, *syntax.Drop, *syntax.DropView, *syntax.DropList, *syntax.Control,
 		*syntax.SchemaCommand, *syntax.Alter, *syntax.Comment:
 		return true
 	case *syntax.Insert:

@@ -33,8 +33,9 @@ func (b *binder) declareConstraints(c *syntax.Create, s sql.Source) (*mutation.C
 		return nil, syntax.Codef(notSupported, c.Name.Pos, "a query writes into %s (%s), and would not apply NOT NULL, DEFAULT or CHECK; "+
 			"TERMINATE it first", called(s), b.naming(writers))
 	}
-	_, err := mutation.NewTarget(s, constraints, (&resolver{binder: b}).env(), b.writeScope(), c.Name.Pos)
-	return constraints, err
+	r, scope := &resolver{binder: b}, b.writeScope()
+	scope.Literal = r.warnOfDayOrder
+	return constraints.Checked(s, r.env(), scope, c.Name.Pos)
 }
 
 // constraintsOf may return nil.

@@ -37,7 +37,9 @@ func (b *binder) create(c *syntax.Create) error {
 		b.step.change.operation = "replace " + kindOf(c.Table)
 		c = spelled(c, old.Name)
 	}
-	if c.Query != nil && slices.ContainsFunc(c.Constraints, func(k syntax.Constraint) bool { return k.Kind != "PRIMARY KEY" }) {
+	if c.Query != nil && slices.ContainsFunc(c.Constraints, func(k syntax.Constraint) bool {
+		return !slices.Contains([]string{"PRIMARY KEY", syntax.TextLength, syntax.NotNullStreamKey}, k.Kind) // release 0.3.0 accepted these
+	}) {
 		return syntax.Codef(notSupported, c.Constraints[0].Pos, "the result of a query has no constraints; leave them out")
 	}
 	if c.Query != nil {
@@ -158,6 +160,9 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 	}
 	if _, named := written(c, "KAFKA_TOPIC"); b.dialect == syntax.Postgres && !named && existedBefore && old == nil {
 		b.remark("topic %s was there already: its records are the rows of %s, and DROP leaves them", s.Topic, called(s))
+	}
+	if old == nil {
+		b.warnOfCopies(c, s)
 	}
 	owns = owns || old != nil && old.OwnsTopic && old.Topic == s.Topic
 	if !owns && hasFineKey(s) {

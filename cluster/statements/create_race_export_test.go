@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 )
 
-// overtakenPort lets another client act just before topics are created.
+// overtakenPort lets another client act just before topics are created or configured.
 type overtakenPort struct {
 	broker.Port
 	overtake func(planned broker.NewTopic)
@@ -22,7 +22,7 @@ func (p overtakenPort) CreateTopics(who broker.Who, t []broker.NewTopic, validat
 	p.Port.CreateTopics(who, t, validateOnly, by, done)
 }
 
-// ExecuteOvertaken executes one statement, and calls overtake after it is bound and before its topic is created.
+// ExecuteOvertaken executes one statement, and calls overtake after it is bound and before its topic is created or configured.
 func ExecuteOvertaken(ctx context.Context, e *Engine, r Request, overtake func(planned broker.NewTopic)) (Result, error) {
 	all, err := r.Parse()
 	if err != nil {
@@ -31,4 +31,11 @@ func ExecuteOvertaken(ctx context.Context, e *Engine, r Request, overtake func(p
 	a := e.requester(r.Who)
 	a.port = overtakenPort{a.port, overtake}
 	return e.executeOne(ctx, a, e.sampler(ctx), all[0], r)
+}
+
+func (p overtakenPort) AlterConfigs(who broker.Who, all []broker.AlterConfig, validateOnly bool, by time.Time,
+	done func([]broker.AlteredConfig),
+) {
+	p.overtake(broker.NewTopic{Name: all[0].Name})
+	p.Port.AlterConfigs(who, all, validateOnly, by, done)
 }

@@ -310,14 +310,15 @@ const doubtReason = " may differ from the database's, since "
 // markingEnv is bindEnv with marks on the doubted columns. byKeys is for ksqlDB's continuous statements.
 func (d doubter) markingEnv(byKeys bool) bind.Env {
 	env := new(*d.resolver).bindEnv()
-	relation := env.Relation
-	env.NoRules, env.Relation = nil, func(schema, n syntax.Name) (bind.Relation, error) {
-		found, err := relation(schema, n)
+	mark := func(found bind.Relation, err error) (bind.Relation, error) {
 		if err == nil && found.Source != nil {
 			found.Source = new(d.marked(*found.Source, byKeys))
 		}
 		return found, err
 	}
+	relation, target := env.Relation, env.Target
+	env.NoRules, env.Relation = nil, func(schema, n syntax.Name) (bind.Relation, error) { return mark(relation(schema, n)) }
+	env.Target = func(n syntax.Name) (bind.Relation, error) { return mark(target(n)) }
 	return env
 }
 

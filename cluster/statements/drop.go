@@ -10,19 +10,13 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-func (b *binder) drop(d *syntax.Drop) error { return b.dropNamed(d, kindOf(d.Table)) }
-
-func (b *binder) dropView(d *syntax.DropView) error {
-	drop := &syntax.Drop{Name: d.Name, More: d.More, IfExists: d.IfExists, Cascade: d.Cascade, DeleteTopic: d.DeleteTopic}
-	return b.dropNamed(drop, viewKind(d.Materialized))
-}
-
-func (b *binder) dropNamed(d *syntax.Drop, kind string) error {
+func (b *binder) drop(d *syntax.DropList) error {
+	kind := strings.ToLower(d.Object)
 	var all []*source
 	var names, said []string
-	for _, n := range append([]syntax.Name{d.Name}, d.More...) {
+	for _, n := range d.Names {
 		s := b.lookUp(n)
-		streamAsTable := s != nil && s.View == nil && d.Table && b.dialect == syntax.Postgres // as PostgreSQL's catalog lists it
+		streamAsTable := s != nil && s.View == nil && d.Object == "TABLE" && b.dialect == syntax.Postgres // as PostgreSQL's catalog lists it
 		switch {
 		case s == nil && d.IfExists:
 			said = append(said, fmt.Sprintf("there is no %s %s", kind, syntax.QuoteName(n.Text)))

@@ -243,7 +243,9 @@ func (e *Engine) executeOne(ctx context.Context, a requester, sm *sampler, st sy
 			return err
 		}
 		err = e.prepare(ctx, a, s, false)
-		leftOver = append(leftOver, s.created...)
+		if leftOver = append(leftOver, s.created...); err == nil && s.ready != nil {
+			err = s.ready(ctx)
+		}
 		return err
 	})
 	if s != nil {

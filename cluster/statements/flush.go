@@ -55,7 +55,7 @@ func (b *binder) flush(st *syntax.Flush) error {
 	for i, name := range st.Names {
 		schema, err := r.schemaOf(name.In(st.Schemas[i]))
 		if err == nil {
-			_, err = r.relation(schema, name)
+			_, err = r.relation(schema, name, access.Read)
 		}
 		if err != nil {
 			return err

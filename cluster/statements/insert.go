@@ -22,8 +22,8 @@ func (b *binder) insert(i *syntax.Insert) error {
 	case i.OnConflict != nil || i.Returning != nil:
 		return b.writeRows(i)
 	}
-	r := &resolver{binder: b, mode: declareIfPermitted, into: i.Into, adHoc: true}
-	into, err := r.resolve(i.Into)
+	r := &resolver{binder: b, mode: declareIfPermitted, adHoc: true}
+	into, err := r.resolveTarget(i.Into)
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,8 @@ func (r *resolver) holdRows(i *syntax.Insert, bytes int64) error {
 func (r *resolver) records(i *syntax.Insert, into sql.Source, parameters []row.Type, complete func(row.Row, []int) error,
 ) ([]sql.Record, error) {
 	env, c := r.env(), rel.Compiler{Scope: r.writeScope(), Parameters: parameters, Values: r.request.Parameters}
-	env.Source, env.Complete = func(syntax.Name) (sql.Source, error) { return into, nil }, complete
+	c.Scope.Literal = r.warnOfDayOrder
+	env.Target, env.Complete = func(syntax.Name) (sql.Source, error) { return into, nil }, complete
 	_, records, err := sqlsource.ValuesIn(i, env, c.ExprScope(), func(built sql.Record) error {
 		bytes := 2 * int64(recordBytes+len(built.Key)+len(built.Value)) // with its copy in the producer's batch
 		for _, h := range built.Headers {

@@ -15,9 +15,11 @@ package statements
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"maps"
 
 	"github.com/millstream-io/millstream/cluster/statements/internal/mutation"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -133,8 +135,12 @@ func (r *resolver) keyOf(schema, n syntax.Name) (syntax.Name, error) {
 		return exactName(s.Name, n.Pos), nil
 	}
 	if s := r.declared(n); s != nil && s.relabelled() && isPublic(schema) { // a first use would read its topic under the former name
-		return n, withState(undefinedTable, fault.New(fault.ResourceNotFound, "there is no stream or table %s", syntax.QuoteName(n.Text)).
-			WithHint("it is now %s", s.called()))
+		hint := "it is now " + s.called()
+		if topic, err := r.topicOf(n); err == nil && topic != s.Topic {
+			hint += fmt.Sprintf("; to read the topic, CREATE STREAM %s WITH (KAFKA_TOPIC = %s)", syntax.QuoteName(topic), syntax.QuoteString(topic))
+		}
+		return n, withState(undefinedTable,
+			fault.New(fault.ResourceNotFound, "there is no stream or table %s", syntax.QuoteName(n.Text)).WithHint("%s", hint))
 	}
 	if schema.Text == "" {
 		return n, nil
@@ -167,13 +173,14 @@ func (b *binder) keyed(st syntax.Statement) (_ syntax.Statement, err error) {
 	switch st := st.(type) {
 	case *syntax.Create:
 		c := *st
-		if c.Name, err = b.keyFor(st.Name); err == nil {
+		_, named := written(st, "KAFKA_TOPIC")
+		if c.Name, err = b.keyFor(st.Name, !named); err == nil {
 			err = b.refuseTableOfQuery(st)
 		}
 		return &c, b.refuse(st.Name.Pos, err)
 	case *syntax.CreateView:
 		v := *st
-		if v.Name, err = b.keyFor(st.Name); err == nil && (v.NoData || hasDatabase(st.Name)) { // release 0.3.0 could not parse its text
+		if v.Name, err = b.keyFor(st.Name, false); err == nil && (v.NoData || hasDatabase(st.Name)) { // release 0.3.0 could not parse its text
 			err = withState(notSupported, b.ports.KnowDatabaseTypes())
 		}
 		return &v, b.refuse(st.Name.Pos, err)
@@ -192,8 +199,8 @@ func (b *binder) refuseTableOfQuery(c *syntax.Create) error {
 		WithHint("write CREATE MATERIALIZED VIEW or CREATE VIEW; in dbt, set materialized = 'materialized_view' or 'view'"))
 }
 
-// keyFor returns the key of the source that has a name, or else an unused key.
-func (b *binder) keyFor(n syntax.Name) (key syntax.Name, err error) {
+// keyFor returns the key of the source that has a name, or else an unused key. isTopic means that the key will also be the topic.
+func (b *binder) keyFor(n syntax.Name, isTopic bool) (key syntax.Name, err error) {
 	key = n.In(syntax.Name{})
 	if q := b.rebuilds; q != nil {
 		key.Text = q.Sink.Name
@@ -206,11 +213,7 @@ func (b *binder) keyFor(n syntax.Name) (key syntax.Name, err error) {
 	old := b.holderOf(name)
 	switch b.step.name = name; {
 	case old == nil:
-		key.Text = name.full()
-		for number := 2; b.draft.sources[fold(key.Text)] != nil || key.Text != name.full() && b.existedBefore(key.Text); number++ {
-			key.Text = topicBeside(name.full(), uint64(number))
-		}
-		if key.Text != n.Text {
+		if key.Text, err = b.unusedKey(name.full(), isTopic); err == nil && key.Text != n.Text {
 			err = cmp.Or(b.knowLabels(), b.needSchemaOfUser(name.Schema))
 		}
 	case !old.relabelled() && name.Schema == publicSchema: // admit decides
@@ -221,6 +224,30 @@ func (b *binder) keyFor(n syntax.Name) (key syntax.Name, err error) {
 		key.Text, b.step.name = old.Name, old.givenName()
 	}
 	return key, err
+}
+
+// unusedKey returns a name, or that name with a number if a renamed source still has it as its key.
+func (b *binder) unusedKey(name string, isTopic bool) (string, error) {
+	renamed := b.draft.sources[fold(name)]
+	if renamed == nil {
+		return name, nil
+	}
+	for number := uint64(2); ; number++ {
+		key := topicBeside(name, number)
+		if isTopic && !b.may(access.Describe, topicNamed(key)) { // to skip it would reveal that it exists
+			return name, fault.New(fault.TopicDenied, "%s was the first name of %s, so this one gets a topic such as %s, for which you "+
+				"lack the permission", syntax.QuoteName(name), b.shown(renamed), key).
+				WithHint("ask for an ACL on the prefix %s-, or name a topic with KAFKA_TOPIC", name)
+		}
+		if b.draft.sources[fold(key)] != nil || b.existedBefore(key) {
+			continue
+		}
+		if isTopic && b.draft.over(name) == nil && b.may(access.Describe, topicNamed(name)) && b.existedBefore(name) {
+			b.remark(warningPrefix+"%s was the first name of %s, so this one gets the new topic %s; for topic %s, write KAFKA_TOPIC",
+				syntax.QuoteName(name), b.shown(renamed), key, name)
+		}
+		return key, nil
+	}
 }
 
 // holderOf returns the source that has a name, also as the declaration of a captured table, or nil. It checks no ACLs.

@@ -4,9 +4,11 @@ package statements_test
 
 import (
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -15,7 +17,7 @@ import (
 )
 
 // searching checks the rows of a query in a session with a search path. "" is the default.
-func (w world) searching(path, query, want string) {
+func (w world) searching(path, query, want string) (notes []string) {
 	w.t.Helper()
 	session := pgcatalog.Session{Settings: map[string]string{}}
 	if path != "" {
@@ -28,6 +30,15 @@ func (w world) searching(path, query, want string) {
 	_, err := w.m.SQL().Query(w.ctx, statements.Request{Who: w.who, Text: query, Dialect: syntax.Postgres, Session: session}, a)
 	w.ok(err)
 	w.equal(a.rows, want)
+	return a.header.Notes
+}
+
+// in executes a statement of the dialect postgres in a session.
+func (w world) in(session pgcatalog.Session, text string) statements.Result {
+	w.t.Helper()
+	results, err := w.m.SQL().Execute(w.ctx, statements.Request{Who: w.who, Text: text, Dialect: syntax.Postgres, Session: session})
+	w.ok(err)
+	return results[len(results)-1]
 }
 
 // Goal: a renamed view keeps its query and its topic over a restart, and is built again under its new name. Method: swap the names of
@@ -72,15 +83,23 @@ func TestRefusedAlterations(t *testing.T) {
 	})
 }
 
-// Goal: the search path chooses among captured tables, declared or not. Method: one name in two schemas.
+// Goal: the search path chooses among captured tables, declared or not. But a path that release 0.3.0 has accepted keeps its meaning,
+// and says so. Method: one name in two schemas, before and after CREATE SCHEMA.
 func TestSearchPathChoosesCapturedTables(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		w.changeEvents("db.public.sales")
 		w.event("db.eu.sales", `"id":2`, `"amount":7`, "")
+		session := pgcatalog.Session{Settings: map[string]string{"search_path": "eu, public"}}
 		for range 2 {
-			w.searching("eu, public", "SELECT id FROM sales", "[2]")
-			w.searching("public, eu", "SELECT id FROM sales", "[1]")
+			w.has(w.searching("eu, public", "SELECT id, current_schema() FROM sales", `[1,"public"]`), "not looked up in schema eu")
+			w.searching("eu", "SELECT id FROM sales", "[2]")
 		}
+		w.topic("clicks", 1, `{"n":1}`)
+		w.has(w.in(session, "CREATE STREAM clicks (n int)").Notes, "not created in schema eu")
+		w.equal(w.searching("eu, public", "SELECT n FROM clicks", "[1]"), "[]")
+		w.do(inPostgres + "CREATE SCHEMA eu")
+		w.searching("eu, public", "SELECT id FROM sales", "[2]")
+		w.searching("public, eu", "SELECT id FROM sales", "[1]")
 		w.rejects(inPostgres+"CREATE VIEW eu.sales AS SELECT 1", "42P07")
 		w.rejects(inPostgres+"ALTER TABLE eu.sales RENAME TO other", "42809")
 		w.do(inPostgres + "CREATE VIEW eu.more AS SELECT id + 1 FROM db.eu.sales")
@@ -124,5 +143,80 @@ func TestNamesKeepPermissions(t *testing.T) {
 		bob.searching("", "SELECT *, current_schema() FROM mine", `[1,"bob"]`)
 		maker.rejects(inPostgres+"CREATE VIEW bob.payroll AS SELECT 'forged' AS pay", "42501")
 		maker.rejects(inPostgres+"ALTER VIEW bob.mine RENAME TO payroll", "42501")
+	})
+}
+
+// Goal: a materialized view follows a plain one whose text has come to mean another table, and only then. Method: swap the table, and
+// run the view's current statement, and then its first one.
+func TestViewIsReplacedAfterSwap(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const view = "CREATE OR REPLACE VIEW v AS SELECT * FROM orders;"
+		w.do(inPostgres + "CREATE TABLE orders (id int PRIMARY KEY); INSERT INTO orders VALUES (1);" + view +
+			"CREATE MATERIALIZED VIEW m AS SELECT sum(id) FROM v")
+		w.do(inPostgres + "ALTER TABLE orders RENAME TO old; CREATE TABLE orders (id int PRIMARY KEY); INSERT INTO orders VALUES (20)")
+		w.do(inPostgres + w.do("DESCRIBE v").Sources[0].Statement)
+		w.flushed("SELECT * FROM m", "[1]")
+		w.states("VIEW_M_1 RUNNING")
+		w.do(inPostgres + view)
+		w.gives("SELECT * FROM m", "[20]")
+	})
+}
+
+// Goal: a key that a renamed source keeps leaves a way to the topic of that name, and reveals no other. Method: a topic with the first
+// name of a view; a user who may not see the next topic of a name.
+func TestFirstNamesAndTopics(t *testing.T) {
+	withMaker(t, func(w, maker world) {
+		w.do(inPostgres + "CREATE VIEW v AS SELECT 1; ALTER VIEW v RENAME TO u")
+		w.topic("v", 1, `{"n":7}`)
+		const remedy = "CREATE STREAM v WITH (KAFKA_TOPIC = 'v')"
+		_, err := w.ask("SELECT * FROM v")
+		w.has(err, remedy)
+		w.has(w.do(inPostgres+"CREATE STREAM v (n int)").Notes, "for topic v, write KAFKA_TOPIC")
+		w.do(inPostgres + "DROP STREAM v;" + remedy)
+		w.rows("SELECT * FROM v", "[7]")
+
+		w.do(inPostgres + "CREATE TABLE t (n int); ALTER TABLE t RENAME TO old")
+		const create = inPostgres + "CREATE TABLE t (n int)"
+		before := maker.refused(create, fault.TopicDenied, "prefix t-")
+		w.topic("t-2", 1)
+		w.equal(maker.refused(create, fault.TopicDenied), before)
+	})
+}
+
+// Goal: a row that is inserted during ADD PRIMARY KEY stays readable. Method: insert it just before the topic is configured.
+func TestKeyIsNotAddedOverRacingRow(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(inPostgres + "CREATE TABLE t (id int)")
+		insert := sync.OnceFunc(func() { w.do("INSERT INTO t VALUES (1)") })
+		alter := statements.Request{Text: "ALTER TABLE t ADD PRIMARY KEY (id)", Dialect: syntax.Postgres}
+		_, err := statements.ExecuteOvertaken(w.ctx, w.m.SQL(), alter, func(broker.NewTopic) { insert() })
+		w.has(err, "has had rows")
+		w.do("INSERT INTO t VALUES (1)")
+		w.rows("SELECT * FROM t", "[1 1]")
+	})
+}
+
+// Goal: a transaction is warned for as long as it has rows that came with a warning. Method: pause a view, read it, and resume it.
+func TestSnapshotKeepsWarnings(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do("CREATE STREAM s (n INT) WITH (PARTITIONS = 1); CREATE MATERIALIZED VIEW v AS SELECT count(n) FROM s; FLUSH")
+		w.do("PAUSE VIEW_V_1; INSERT INTO s VALUES (1)")
+		snapshot := &statements.Snapshot{}
+		defer snapshot.Release()
+		read := func(text string) (*answer, error) {
+			a := &answer{begun: make(chan struct{})}
+			_, err := w.m.SQL().Query(w.ctx, statements.Request{Text: text, Snapshot: snapshot}, a)
+			return a, err
+		}
+		first, err := read("SELECT * FROM v")
+		w.ok(err)
+		w.equal(len(first.header.Notes), "1")
+		w.do("RESUME VIEW_V_1")
+		w.flushed("SELECT * FROM v", "[1]")
+		again, err := read("SELECT * FROM v")
+		w.ok(err)
+		w.has([]any{again.rows, again.header.Notes}, "[0]", "at the first read of this transaction")
+		_, err = read(strictly + "SELECT * FROM v")
+		w.hasState(err, "55000")
 	})
 }

@@ -11,7 +11,7 @@ func (r *resolver) layOut(q *dataflow.Query, n *candidate) error {
 	if r.ports.KnowDatabaseTypes() != nil {
 		newest = dataflow.FirstLayout
 	}
-	for _, old := range r.predecessors(syntax.Name{Text: q.Sink.Name}, r.into, relationalPlanner) {
+	for _, old := range r.predecessors(syntax.Name{Text: q.Sink.Name}, r.insertInto, relationalPlanner) {
 		stored, err := old.inflated()
 		if err == nil && stored.Layout != newest && r.compileIn(stored.Layout, q, n) == nil && n.program.State == old.State {
 			return nil

@@ -86,7 +86,7 @@ func (l *loadRun) bind(ctx context.Context, e *Engine, r Request) (err error) {
 	err = e.change(ctx, func(draft *catalog) (err error) {
 		l.binder = e.binder(a, sampler, draft, r)
 		l.dialect, l.step.result = dialectOf(r.Dialect, r.Properties), Result{Statement: r.Text, Kind: Done}
-		resolver := &resolver{binder: l.binder, mode: declareIfPermitted, into: l.Into, adHoc: true}
+		resolver := &resolver{binder: l.binder, mode: declareIfPermitted, adHoc: true}
 		if l.into, l.places, err = bind.LoadedColumns(l.Into, l.Columns, resolver.bindEnv()); err != nil {
 			return err
 		}

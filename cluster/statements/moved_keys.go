@@ -257,7 +257,7 @@ func (r *resolver) orderMovedKeys(q *dataflow.Query, n *candidate) error {
 		return nil
 	}
 	needed, plain := slices.ContainsFunc(r.inputs, r.mayScatterKeys), n.program
-	if !needed && len(r.predecessors(syntax.Name{Text: q.Sink.Name}, r.into, relationalPlanner)) == 0 {
+	if !needed && len(r.predecessors(syntax.Name{Text: q.Sink.Name}, r.insertInto, relationalPlanner)) == 0 {
 		return nil
 	}
 	q.OrdersMovedKeys = true
@@ -273,6 +273,6 @@ func (r *resolver) orderMovedKeys(q *dataflow.Query, n *candidate) error {
 }
 
 func (r *resolver) hasStateOfPredecessor(q *dataflow.Query, n *candidate) bool {
-	former := r.predecessors(syntax.Name{Text: q.Sink.Name}, r.into, relationalPlanner)
+	former := r.predecessors(syntax.Name{Text: q.Sink.Name}, r.insertInto, relationalPlanner)
 	return slices.ContainsFunc(former, func(old *query) bool { return old.State == n.program.State })
 }

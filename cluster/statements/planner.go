@@ -70,7 +70,7 @@ func (b *binder) planPersistent(st syntax.Statement, sink, into syntax.Name, mod
 func (p planRequest) planWith(planner func(*resolver, syntax.Statement, *candidate) error) (*candidate, error) {
 	b := p.binder
 	st := p.statement
-	r := &resolver{binder: b, mode: p.mode, into: p.into}
+	r := &resolver{binder: b, mode: p.mode, insertInto: p.into}
 	number := b.draft.given + 1
 	n := &candidate{query: query{ID: queryID(st, number), owner: b.owner}, env: r.env()}
 	n.recipe = recipe{Statement: st.Span().Text, App: appName(p.sink.Text, number), Latest: b.properties[offsetReset] == "latest"}
@@ -173,11 +173,8 @@ func (r *resolver) planLegacy(st syntax.Statement, n *candidate) error {
 	if err != nil || len(all) != 1 || r.dialect != syntax.KSQL {
 		return errNotLegacy
 	}
-	switch old := all[0].(type) {
-	case *syntax.Create:
+	if old, ok := all[0].(*syntax.Create); ok {
 		old.Name, _ = created(st) // see spelled
-	case *syntax.Insert:
-		r.into = old.Into
 	}
 	if err := r.revise(&n.recipe); err != nil {
 		return err
@@ -300,7 +297,7 @@ func (r *resolver) adopt(n *candidate) {
 	for _, v := range r.views {
 		n.Views[v.Name] = v.View.Digest
 	}
-	if r.into == (syntax.Name{}) { // an INSERT names no topic
+	if r.insertInto == (syntax.Name{}) { // an INSERT names no topic
 		n.Named = n.Sink.Topic
 	}
 }

@@ -9,6 +9,7 @@ package statements
 // Any other read of a captured table notices a snapshot that the cache lacks by its truncation, at no cost: see settledMs.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,12 +46,14 @@ type readPolicy struct {
 	push    bool
 
 	expanded []sql.Source
+	snapshot *Snapshot // may be nil
 }
 
 func (b *binder) readPolicy(p *planned) readPolicy {
 	return readPolicy{
 		requester: b.requester, engine: b.engine, sources: p.Sources, at: p.statement.Span().Pos,
 		strict: b.properties[onWarning] == "error", bounded: b.boundsStaleness(), push: p.Push != nil, expanded: p.expanded,
+		snapshot: b.request.Snapshot,
 	}
 }
 
@@ -69,10 +72,12 @@ func (r readPolicy) run(ctx context.Context, recent *catalog, q transient.Query,
 		recent, reloads = nil, r.engine.reloads(ctx, r.sources)
 	}
 	warnings, err := r.check(ctx, recent)
-	if err != nil {
+	earlier, unread := r.snapshot.firstWarnings(r.sources, warnings)
+	if err = cmp.Or(err, r.reject(earlier)); err != nil {
 		return Ending{}, err
 	}
-	q.Notes, q.Status = slices.Concat(q.Notes, warnings), func() ([]string, error) { return r.check(ctx, nil) }
+	r.snapshot.keepWarnings(unread, warnings)
+	q.Notes, q.Status = slices.Concat(q.Notes, warnings, earlier), func() ([]string, error) { return r.check(ctx, nil) }
 	if len(warnings) == 0 && !r.push {
 		q.SettledMs = r.engine.settledMs(ctx, r.sources)
 	}
@@ -87,7 +92,7 @@ func (r readPolicy) run(ctx context.Context, recent *catalog, q transient.Query,
 			ending.Notes = append(ending.Notes, warningPrefix+"a snapshot or a truncation has changed a source during the query; run it again")
 		}
 	}
-	if err == nil {
+	if r.snapshot.keepWarnings(unread, ending.Notes); err == nil {
 		err = r.reject(ending.Notes)
 	}
 	return ending, err

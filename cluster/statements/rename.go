@@ -39,6 +39,9 @@ func (b *binder) rename(s *source, to syntax.Name) error {
 	}
 	b.step.change.detail = "renamed to " + name.full()
 	b.say("%s is now %s", s.called(), syntax.QuoteName(name.full()))
+	if next.statementWithTopic() != next.Statement {
+		b.remark("its topic is still %s; a script that declares it over that topic, as at a second site, needs KAFKA_TOPIC", s.Topic)
+	}
 	return nil
 }
 

@@ -111,7 +111,7 @@ func (b *binder) describe(d *syntax.Describe) error {
 
 func (b *binder) sourceReport(ctx context.Context, s *source, extended bool) SourceReport {
 	r := SourceReport{
-		Source: s.Source, Statement: s.Statement, View: s.View != nil, Materialized: s.materialized(),
+		Source: s.Source, Statement: s.statementWithTopic(), View: s.View != nil, Materialized: s.materialized(),
 		Readers: b.ids(b.draft.live(func(q *query) bool { return q.reads(s.Name) || q.Views[s.Name] != "" })),
 		Writers: b.ids(b.draft.live(func(q *query) bool { return q.writes(s.Name) })),
 	}

@@ -38,8 +38,8 @@ import (
 //
 // Special cases:
 //   - A declaration that the principal may not describe counts as absent, so that no error reveals it.
-//   - The target of an INSERT needs WRITE instead of READ. If it is a plain view it is not inlined, so that step 4
-//     rejects it.
+//   - The planners ask for the target of a write by another callback. It needs WRITE instead of READ. If it is a plain
+//     view it is not inlined, so that step 4 rejects it.
 //   - A statement that is stored must not use a source that is being replaced. It would keep the topic that the name is
 //     about to leave.
 //   - A SELECT begins with declareNever, which needs no change of the catalog and so no controller. Only after
@@ -61,15 +61,16 @@ const (
 type resolver struct {
 	*binder
 	mode   declareMode
-	into   syntax.Name // is written; all others are read
 	inputs []sql.Source
 	views  []*source // the plain ones
 	tables []tableUse
 
-	expanded []sql.Source // see watchExpansion
+	insertInto syntax.Name  // of a persistent INSERT, and otherwise zero
+	expanded   []sql.Source // see watchExpansion
 
 	adHoc       bool // the statement is not stored, so it may use the session, parameters and PostgreSQL's catalog
 	readsSystem bool
+	warned      bool // of something that a kept plan would not warn of again
 	asStored    bool // see planAsStored
 	inMillis    bool // see bindInMillis
 	unchecked   bool // permissions are not checked, because the statement is another user's
@@ -96,12 +97,24 @@ func (r *resolver) bindEnv() bind.Env {
 	if r.before != nil { // see env
 		env.Scope.Memory = &expr.PlanMemory{Stored: true}
 	}
+	env.Scope.Literal = r.warnOfDayOrder
 	env.Databases, env.Search = r.doubter().databases, r.search
 	deadline := r.ports.Now().Add(maxBindTime)
+	pause := func() (resume func()) { // waiting for a topic or a schema does not count
+		left := deadline.Sub(r.ports.Now())
+		return func() { deadline = r.ports.Now().Add(left) }
+	}
 	env.Relation = func(schema, n syntax.Name) (bind.Relation, error) {
-		left := deadline.Sub(r.ports.Now()) // waiting for a topic or a schema does not count
-		defer func() { deadline = r.ports.Now().Add(left) }()
-		return r.watchExpansion(r.relation(schema, n))
+		defer pause()()
+		return r.watchExpansion(r.relation(schema, n, access.Read))
+	}
+	env.Target = func(n syntax.Name) (bind.Relation, error) {
+		defer pause()()
+		schema, err := r.targetSchema(n)
+		if err != nil {
+			return bind.Relation{}, err
+		}
+		return r.relation(schema, n, access.Write)
 	}
 	env.Scope.Interrupted = func() error {
 		if r.ports.Now().After(deadline) {
@@ -113,15 +126,8 @@ func (r *resolver) bindEnv() bind.Env {
 	return env
 }
 
-// relation finds a name of FROM. The sources of a view are read with the principal's own permissions.
-func (r *resolver) relation(schema, n syntax.Name) (_ bind.Relation, err error) {
-	op := access.Read
-	if n == r.into {
-		op = access.Write
-		if schema, err = r.targetSchema(); err != nil {
-			return bind.Relation{}, err
-		}
-	}
+// relation finds a name of FROM, or the target of a write. The sources of a view are read with the principal's own permissions.
+func (r *resolver) relation(schema, n syntax.Name, op access.Operation) (bind.Relation, error) {
 	declared := r.draft.withName(syntax.Name{}, n)
 	if declared != nil && !r.unchecked && !r.seesSource(declared) {
 		declared = nil
@@ -143,8 +149,8 @@ func (r *resolver) relation(schema, n syntax.Name) (_ bind.Relation, err error) 
 }
 
 // targetSchema returns the schema of the name that is written to. It is zero for public, which then chooses no captured table.
-func (r *resolver) targetSchema() (syntax.Name, error) {
-	schema, err := r.schemaOf(r.into)
+func (r *resolver) targetSchema(n syntax.Name) (syntax.Name, error) {
+	schema, err := r.schemaOf(n)
 	if isPublic(schema) {
 		return syntax.Name{}, err
 	}
@@ -200,7 +206,7 @@ func (r *resolver) names() (all []string) {
 // env is the environment of the planner of 0.2.0.
 func (r *resolver) env() sql.Env {
 	return sql.Env{
-		Source: r.resolve, Formats: r.formats, Functions: r.config.Functions, Failed: func(syntax.Pos, string) {},
+		Source: r.resolve, Target: r.resolveTarget, Formats: r.formats, Functions: r.config.Functions, Failed: func(syntax.Pos, string) {},
 		Interrupted: r.sampler.ctx.Err,
 		Hold:        planningHold(r.sampler.ctx),
 		Infinite:    r.ports.KnowDatabaseTypes,
@@ -208,14 +214,18 @@ func (r *resolver) env() sql.Env {
 	}
 }
 
-// resolve finds a name that must have a topic. The planner of 0.2.0 knows no others.
+// resolve finds a name that is read, and must have a topic. The planner of 0.2.0 knows no others.
 func (r *resolver) resolve(n syntax.Name) (sql.Source, error) {
-	op := access.Read
-	schema, err := r.schemaOf(n)
-	if n == r.into {
-		op = access.Write
-		schema, err = r.targetSchema()
-	}
+	return r.resolveIn(r.schemaOf, n, access.Read)
+}
+
+// resolveTarget finds a name that is written to.
+func (r *resolver) resolveTarget(n syntax.Name) (sql.Source, error) {
+	return r.resolveIn(r.targetSchema, n, access.Write)
+}
+
+func (r *resolver) resolveIn(schemaOf func(syntax.Name) (syntax.Name, error), n syntax.Name, op access.Operation) (sql.Source, error) {
+	schema, err := schemaOf(n)
 	if err == nil {
 		n, err = r.keyOf(schema, n)
 	}

@@ -57,8 +57,12 @@ type Result struct {
 	Properties map[string]string
 
 	// Columns are those of RETURNING, or nil.
+	//
+	// Unstable: it is for the engine's gateways.
 	Columns []row.Column
 	// Returned has the rows of RETURNING.
+	//
+	// Unstable: it is for the engine's gateways.
 	Returned []row.Row
 	// WrittenBytes counts the keys and values that a statement other than a plain INSERT has written.
 	//

@@ -16,22 +16,32 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// searchPath returns false if only public is searched.
-func (b *binder) searchPath() (path []syntax.Name, chooses bool) {
+// schemaPath is a session's search_path.
+type schemaPath struct {
+	schemas []syntax.Name
+	skipped []syntax.Name // see pgcatalog.Session.SearchPath
+}
+
+// chooses is false if only public is searched.
+func (p schemaPath) chooses() bool { return len(p.schemas) != 1 || !isPublic(p.schemas[0]) }
+
+var onlyPublic = schemaPath{schemas: []syntax.Name{{Text: publicSchema}}}
+
+func (b *binder) searchPath() (p schemaPath) {
 	s := b.request.Session
 	_, isSet := s.Settings["search_path"]
 	if !isSet && b.draft.schemas[fold(s.User)] == nil || dialectOf(b.request.Dialect, b.properties) != syntax.Postgres {
-		return nil, false
+		return onlyPublic
 	}
 	s.Schemas = b.schemaList()
-	path = s.SearchPath()
-	return path, len(path) != 1 || !isPublic(path[0])
+	p.schemas, p.skipped = s.SearchPath()
+	return p
 }
 
 // pathText is equal for two requests that have the same search path.
 func (b *binder) pathText() string {
-	if path, chooses := b.searchPath(); chooses {
-		return fmt.Sprint(path)
+	if p := b.searchPath(); p.chooses() || len(p.skipped) > 0 {
+		return fmt.Sprint(p)
 	}
 	return ""
 }
@@ -46,27 +56,48 @@ func (r *resolver) schemaOf(n syntax.Name) (syntax.Name, error) {
 
 // search returns the schema of a bare name. It is zero for public, and for pg_catalog, which is always searched.
 func (r *resolver) search(n syntax.Name) (schema syntax.Name, _ error) {
-	path, chooses := r.searchPath()
-	if !chooses || r.unchecked || r.step.qualified {
+	p := r.searchPath()
+	if r.unchecked || r.step.qualified {
+		return schema, nil
+	}
+	if r.warnOfSkipped(p.skipped, n); !p.chooses() {
 		return schema, nil
 	}
 	if _, _, ok := r.systemCatalog().Table(schema, n); ok {
 		return schema, nil
 	}
-	for i, entry := range path {
+	for i, entry := range p.schemas {
 		entry.Pos = n.Pos
 		switch {
-		case isPublic(entry) && (i == len(path)-1 || r.publicHas(n)):
+		case isPublic(entry) && (i == len(p.schemas)-1 || r.publicHas(n)):
 			return schema, nil
 		case !isPublic(entry) && r.schemaHas(entry, n):
 			return entry, nil
 		}
 	}
-	if slices.ContainsFunc(path, isPublic) {
+	if slices.ContainsFunc(p.schemas, isPublic) {
 		return schema, nil
 	}
 	return schema, r.refuse(n.Pos, withState(undefinedTable, fault.New(fault.ResourceNotFound,
 		"there is no table %s in the schemas of search_path", syntax.QuoteName(n.Text)).WithHint("write its schema, or SET search_path")))
+}
+
+// skippedHint is the remedy for a schema of schemaPath.skipped.
+const skippedHint = "write the schema, leave public out of search_path, or CREATE SCHEMA %s"
+
+// warnOfSkipped warns if PostgreSQL would find a name in a skipped schema, and it may mean another relation here.
+func (r *resolver) warnOfSkipped(skipped []syntax.Name, n syntax.Name) {
+	for _, entry := range skipped {
+		if !r.schemaHas(entry, n) {
+			continue
+		}
+		bare := r.declaredIn(syntax.Name{}, n)
+		if same := bare != nil && r.qualifiedName(bare).is(entry, n); !same && (r.publicHas(n) || r.searchPath().chooses()) {
+			r.warned = true
+			r.remark(warningPrefix+"%s is not looked up in schema %s, which has such a table; "+skippedHint,
+				syntax.QuoteName(n.Text), spelling(entry), spelling(entry))
+		}
+	}
 }
 
 func (r *resolver) publicHas(n syntax.Name) bool {
@@ -101,13 +132,15 @@ func (r *resolver) schemaHas(schema, n syntax.Name) bool {
 
 // creationSchema returns the schema in which a CREATE puts a name.
 func (b *binder) creationSchema(n syntax.Name) (string, error) {
-	path, chooses := b.searchPath()
+	p := b.searchPath()
 	if n.Schema != nil {
-		path = []syntax.Name{*n.Schema}
-	} else if !chooses {
-		return publicSchema, nil
+		p = schemaPath{schemas: []syntax.Name{*n.Schema}}
 	}
-	for _, entry := range path {
+	if i := slices.IndexFunc(p.skipped, func(entry syntax.Name) bool { return b.existingSchema(entry) != "" }); i >= 0 {
+		b.remark("%s is not created in schema %s; for that, "+skippedHint, syntax.QuoteName(n.Text), spelling(p.skipped[i]),
+			spelling(p.skipped[i]))
+	}
+	for _, entry := range p.schemas {
 		if name := b.existingSchema(entry); name != "" {
 			return name, nil
 		}
@@ -123,7 +156,7 @@ func (b *binder) creationSchema(n syntax.Name) (string, error) {
 func (b *binder) qualified(st syntax.Statement) (_ syntax.Statement, err error) {
 	_, creates := created(st)
 	insert, inserts := st.(*syntax.Insert)
-	if _, chooses := b.searchPath(); !chooses || !creates && !(inserts && insert.Persistent()) {
+	if !creates && !(inserts && insert.Persistent()) || !b.searchPath().chooses() {
 		return st, nil
 	}
 	text := syntax.ReplaceTables(st, func(n syntax.Name, read bool) []string {

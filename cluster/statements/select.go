@@ -48,7 +48,7 @@ func (b *binder) planSelect(q *syntax.Query, u declareMode) (*planned, error) {
 	if err := orFull(b.sampler.ctx, plan(q, p)); err != nil {
 		return nil, err
 	}
-	p.Sources, p.reusable = r.inputs, u == declareNever && p.Plan != nil && !r.readsSystem
+	p.Sources, p.reusable = r.inputs, u == declareNever && p.Plan != nil && !r.readsSystem && !r.warned
 	p.tables = r.tables
 	for _, name := range r.names() {
 		s := b.draft.sources[fold(name)]

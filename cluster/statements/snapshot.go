@@ -4,6 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/internal/querymemory"
@@ -24,8 +28,11 @@ const snapshotTooOld = "72000"
 // Unstable: it is for the engine's gateways.
 type Snapshot struct {
 	pins      scan.Pins             // its Memory is charged with all that the Snapshot holds
-	defined   map[string]definedAs  // by folded name: what was read
+	defined   map[string]definedAs  // by folded key: what was read
+	keys      map[string]string     // by folded name: the key that it had at its first read
+	warnings  map[string][]string   // by topic: those of the query that has read it first
 	relations *[]pgcatalog.Relation // nil: the catalog was not read
+	schemas   []pgcatalog.Schema    // as of relations
 	nowMs     int64                 // of the first query
 
 	firstTopic string
@@ -36,11 +43,12 @@ type Snapshot struct {
 	released bool
 }
 
-// definedAs is what a name has meant when it was read.
+// definedAs is what a source was when it was read.
 type definedAs struct {
-	name, topic string // a view that is not materialized has no topic
-	definition  string
-	declared    bool
+	key, name  string
+	topic      string // a view that is not materialized has none
+	definition string
+	declared   bool
 }
 
 // LastRead is when a query has last used what the snapshot holds. It is zero while that is nothing, or a query has not ended.
@@ -60,7 +68,7 @@ func (s *Snapshot) Release() {
 	if s.released, s.lastRead = true, (time.Time{}); s.running == 0 {
 		s.pins.Release()
 		s.pins.Memory.Release()
-		s.defined, s.relations = nil, nil
+		s.defined, s.keys, s.warnings, s.relations, s.schemas = nil, nil, nil, nil, nil
 	}
 }
 
@@ -74,6 +82,7 @@ func (s *Snapshot) use(ctx context.Context) (end func(), _ error) {
 			"released; run the transaction again")
 	case s.pins.Memory == nil:
 		s.pins.Memory = querymemory.FromContext(ctx).Sibling()
+		s.defined, s.keys, s.warnings = map[string]definedAs{}, map[string]string{}, map[string][]string{}
 	}
 	s.running++
 	return func() {
@@ -95,23 +104,48 @@ func (b *binder) pinCatalog() {
 	if s == nil {
 		return
 	}
-	b.system = pgcatalog.New(b.catalogSession(), func() []pgcatalog.Relation {
+	session := b.catalogSession()
+	if s.relations != nil {
+		session.Schemas = s.schemas
+	}
+	b.system = pgcatalog.New(session, func() []pgcatalog.Relation {
 		if s.noteRead(); s.relations != nil {
 			return *s.relations
 		}
-		all, bytes := b.relations(), 0
-		for _, r := range all {
-			bytes += reportBytes + len(r.Definition) + columnBytes*len(r.Columns)
-		}
+		all := b.relations()
 		if b.sampler.ctx.Err() != nil { // the list may be incomplete, and the query fails
 			return all
 		}
-		err := s.pins.Memory.Grow(int64(bytes), "the catalog of a transaction")
+		err := s.pins.Memory.Grow(catalogBytes(all, session.Schemas), "the catalog of a transaction")
 		if abortIfFull(b.sampler.ctx, err); err == nil {
-			s.relations = &all
+			s.relations, s.schemas = &all, session.Schemas
 		}
 		return all
 	})
+}
+
+// catalogBytes estimates the memory that a listing keeps alive.
+func catalogBytes(relations []pgcatalog.Relation, schemas []pgcatalog.Schema) int64 {
+	bytes := 0
+	for _, r := range relations {
+		d := r.Details
+		bytes += reportBytes + columnBytes*len(r.Columns) + len(r.Definition) + len(d.Comment) + textBytes(slices.Values(r.Options)) +
+			textBytes(maps.Values(d.ColumnComments)) + textBytes(maps.Values(d.Defaults))
+		for _, k := range d.Checks {
+			bytes += len(k.Name) + len(k.Condition)
+		}
+	}
+	for _, s := range schemas {
+		bytes += columnBytes + len(s.Comment)
+	}
+	return int64(bytes)
+}
+
+func textBytes(texts iter.Seq[string]) (bytes int) {
+	for text := range texts {
+		bytes += len(text)
+	}
+	return bytes
 }
 
 func (b *binder) catalogSession() pgcatalog.Session {
@@ -134,7 +168,8 @@ func (b *binder) repeat(p *planned, q *transient.Query) error {
 			"transaction does not see; run it at READ COMMITTED")
 	}
 	for _, in := range p.Sources {
-		if err := s.define(b.sampler.ctx, definedAs{in.Name, in.Topic, definitionOf(in), b.draft.sources[fold(in.Name)] != nil}); err != nil {
+		d := definedAs{in.Name, b.draft.nameOf(in.Name), in.Topic, definitionOf(in), b.draft.sources[fold(in.Name)] != nil}
+		if err := s.define(b.sampler.ctx, d); err != nil {
 			return err
 		}
 		if s.firstTopic == "" {
@@ -147,7 +182,7 @@ func (b *binder) repeat(p *planned, q *transient.Query) error {
 	}
 	for _, v := range p.reads {
 		if v != nil && v.plainView() {
-			if err := s.define(b.sampler.ctx, definedAs{name: v.Name, definition: v.Statement, declared: true}); err != nil {
+			if err := s.define(b.sampler.ctx, definedAs{key: v.Name, name: v.fullName(), definition: v.View.Digest, declared: true}); err != nil {
 				return err
 			}
 		}
@@ -166,27 +201,54 @@ func definitionOf(in sql.Source) string {
 	return string(text)
 }
 
-// define notes the meaning of a name, or fails if that has changed.
+// define notes the definition of a source and what its name means, or fails if either has changed.
 func (s *Snapshot) define(ctx context.Context, d definedAs) error {
 	s.noteRead()
-	if was, read := s.defined[fold(d.name)]; read {
-		if was.definition != d.definition {
-			return errRedefined(d.name)
-		}
+	was, read := s.defined[fold(d.key)]
+	key, named := s.keys[fold(d.name)]
+	switch {
+	case read && was.definition != d.definition, named && key != fold(d.key):
+		return errRedefined(d.name)
+	case read && named:
 		return nil
 	}
 	if err := s.pins.Memory.Take(ctx, int64(reportBytes+len(d.definition)), "the snapshot of a transaction"); err != nil {
 		return err
 	}
-	if s.defined == nil {
-		s.defined = map[string]definedAs{}
-	}
-	s.defined[fold(d.name)] = d
+	s.defined[fold(d.key)], s.keys[fold(d.name)] = d, fold(d.key)
 	return nil
 }
 
+// firstWarnings returns the warnings that still apply to the pinned rows of some sources although their causes may be over, and the
+// topics that no query has read yet. A nil Snapshot has neither.
+func (s *Snapshot) firstWarnings(sources []sql.Source, current []string) (warnings, unread []string) {
+	if s == nil {
+		return nil, nil
+	}
+	for _, in := range sources {
+		kept, read := s.warnings[in.Topic]
+		if !read {
+			unread = append(unread, in.Topic)
+		}
+		for _, w := range kept {
+			earlier := warningPrefix + "at the first read of this transaction, " + strings.TrimPrefix(w, warningPrefix)
+			if !slices.Contains(current, w) && !slices.Contains(warnings, earlier) {
+				warnings = append(warnings, earlier)
+			}
+		}
+	}
+	return warnings, unread
+}
+
+// keepWarnings adds warnings to the topics that a query is the first to read. They are few, and define has charged each topic.
+func (s *Snapshot) keepWarnings(topics, warnings []string) {
+	for _, topic := range topics {
+		s.warnings[topic] = append(s.warnings[topic], warnings...)
+	}
+}
+
 func errRedefined(name string) error {
-	return syntax.Codef(serializationFailure, syntax.Pos{}, "%s was dropped, replaced or rebuilt since the transaction read it; "+
+	return syntax.Codef(serializationFailure, syntax.Pos{}, "%s was dropped, renamed, replaced or rebuilt since the transaction read it; "+
 		"run the transaction again", syntax.QuoteName(name))
 }
 
@@ -199,7 +261,8 @@ func (b *binder) orRedefined(err error) error {
 	changed := ""
 	for key, was := range s.defined {
 		is := b.draft.sources[key]
-		same := is == nil && !was.declared || is != nil && is.Topic == was.topic && (was.topic != "" || is.Statement == was.definition)
+		same := is == nil && !was.declared ||
+			is != nil && is.Topic == was.topic && is.fullName() == was.name && (!is.plainView() || is.View.Digest == was.definition)
 		if (!same || was.topic != "" && b.partitions(was.topic) == 0) && (changed == "" || was.name < changed) {
 			changed = was.name
 		}

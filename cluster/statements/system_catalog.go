@@ -106,6 +106,7 @@ func (s *source) relationKind() pgcatalog.Kind {
 
 func (s *source) details() pgcatalog.Details {
 	d := pgcatalog.Details{Created: !s.Inferred, Comment: s.Label.Comment, ColumnComments: s.Label.Comments}
+	d.External = s.Inferred && hasOrigin(s.Source) && d.Comment == "" && d.ColumnComments == nil // a dump must not lose a comment
 	if c := s.Constraints; c != nil {
 		d.NotNull, d.Defaults, d.KeyName = c.NotNull, c.Defaults, c.KeyName
 		for _, k := range c.Checks {
@@ -136,17 +137,15 @@ func viewQuery(v *syntax.CreateView, columns []string) string {
 // If WITH cannot say that, the only option is the whole statement. No server takes that option, so the script fails at this table and
 // shows what to run, instead of making a table that differs.
 func tableOptions(s *source) []string {
-	text := s.Statement
-	if text == "" {
+	text := s.statementWithTopic()
+	if s.OwnsTopic { // the script creates a topic again
+		text = s.Statement
+	} else if text == "" {
 		text = declaration(s.Source)
 	}
-	if fitsCreateTable(s) {
-		for _, dialect := range []syntax.Dialect{syntax.Postgres, syntax.KSQL} {
-			if all, _ := syntax.ParseDialect(text, dialect); len(all) == 1 {
-				if c, ok := all[0].(*syntax.Create); ok {
-					return relationOptions(c.With)
-				}
-			}
+	if c := parseCreate(text); c != nil && fitsCreateTable(s) {
+		if _, named := written(c, "KAFKA_TOPIC"); !named || !s.Table { // pg_dump adds keys last, which addKey would refuse
+			return relationOptions(c.With)
 		}
 	}
 	return []string{"statement=" + text}

@@ -19,7 +19,7 @@ import (
 type view struct {
 	Materialized bool     `json:"materialized,omitempty"`
 	Reads        []string `json:"reads,omitempty"`  // the sources and views that it names, also through plain views
-	Digest       string   `json:"digest,omitempty"` // of a plain view's SELECT and column names
+	Digest       string   `json:"digest,omitempty"` // of a plain view: see viewDigest
 	Broken       bool     `json:"broken,omitempty"` // the names that it lists would now go to other columns of a captured table
 }
 
@@ -134,7 +134,7 @@ func (b *binder) plainView(v *syntax.CreateView, old *source) error {
 	if slices.ContainsFunc(s.View.Reads, func(name string) bool { return strings.EqualFold(name, s.Name) }) {
 		return syntax.Codef(invalidDefinition, v.Name.Pos, "%s would read itself; give it another name", s.called())
 	}
-	s.View.Digest = shortDigest(fmt.Sprintf("%q %s", s.ColumnNames(), v.Query.Text))
+	s.View.Digest = b.draft.viewDigest(s, old, v.Query.Text)
 	if users := b.draft.users(s.Name); old != nil && len(users) > 0 && old.View.Digest != s.View.Digest && !b.canRebuild() {
 		return withState(hasDependents, fault.New(fault.PolicyViolation, "the queries that read %s (%s) cannot follow a change of it",
 			s.called(), b.naming(users)).WithHint("DROP them first, or make the new view under another name"))
@@ -145,6 +145,23 @@ func (b *binder) plainView(v *syntax.CreateView, old *source) error {
 	b.define(s)
 	b.say("%s is made", b.asCreated(s).called())
 	return b.readersFollow(s)
+}
+
+// viewDigest identifies what a plain view means. old is the view that it replaces, or nil. RENAME edits the text of a view and keeps its
+// digest. So the same text may later mean other sources, which their keys then tell apart.
+func (c *catalog) viewDigest(s, old *source, query string) string {
+	if old != nil && slices.Equal(old.ColumnNames(), s.ColumnNames()) && slices.Equal(old.View.Reads, s.View.Reads) {
+		if was, err := old.query(); err == nil && was.Text == query {
+			return old.View.Digest
+		}
+	}
+	text := fmt.Sprintf("%q %s", s.ColumnNames(), query)
+	for _, key := range s.View.Reads {
+		if name := c.nameOf(key); name != key {
+			text += fmt.Sprintf("\x00%q=%q", name, key)
+		}
+	}
+	return shortDigest(text)
 }
 
 func viewColumns(v *syntax.CreateView, p *rel.Plan) (all []sql.Column, _ error) {

@@ -17,19 +17,14 @@ const undefinedObject = "42704"
 // bindWrite binds a statement for which syntax.WritesRows has a verb, and checks that the principal may run it.
 func (b *binder) bindWrite(st syntax.Statement) (*resolver, *bind.Write, error) {
 	r := &resolver{binder: b, mode: declareTemporarily, adHoc: true}
-	switch st := st.(type) {
-	case *syntax.Modify:
-		r.into = st.Table
-	case *syntax.Insert:
-		if r.into = st.Into; st.OnConflict == nil {
-			r.mode = declareIfPermitted
-		}
+	if kindOfWrite(st) == mutation.Insert {
+		r.mode = declareIfPermitted
 	}
 	env := r.bindEnv()
-	find := env.Relation
-	env.Relation = func(schema, n syntax.Name) (bind.Relation, error) {
-		found, err := find(schema, n)
-		if err == nil && n == r.into && found.Source != nil && kindOfWrite(st) != mutation.Insert {
+	find := env.Target
+	env.Target = func(n syntax.Name) (bind.Relation, error) {
+		found, err := find(n)
+		if err == nil && found.Source != nil && kindOfWrite(st) != mutation.Insert {
 			err = b.refuse(n.Pos, b.mayChange(*found.Source))
 		}
 		return found, err
@@ -78,7 +73,7 @@ func (b *binder) writeRows(st syntax.Statement) error {
 	if p := b.request.Prepared; p != nil && !slices.EqualFunc(p.Columns, columns, sameResultColumn) {
 		return syntax.Codef(notSupported, st.Span().Pos, "cached plan must not change result type") // drivers match this text
 	}
-	target, err := r.target(w.Target, r.into.Pos)
+	target, err := r.target(w.Target, w.Pos)
 	if err != nil {
 		return err
 	}

@@ -54,8 +54,8 @@ func (b *binder) truncate(m *syntax.Modify) error {
 }
 
 func (b *binder) bindTruncation(m *syntax.Modify, name syntax.Name) (_ *writeRun, err error) {
-	run := &writeRun{resolver: &resolver{binder: b, mode: declareTemporarily, into: name, adHoc: true}, parsed: m}
-	if run.table, err = run.resolve(name); err != nil {
+	run := &writeRun{resolver: &resolver{binder: b, mode: declareTemporarily, adHoc: true}, parsed: m}
+	if run.table, err = run.resolveTarget(name); err != nil {
 		return nil, err
 	}
 	if run.table.Table {

@@ -49,6 +49,9 @@ func TestDumpKeepsWhatPostgresLacks(t *testing.T) {
 		{"CREATE STREAM a (at bigint) WITH (KAFKA_TOPIC = 'A.1', TIMESTAMP = 'at', PARTITIONS = 2)",
 			`(kafka_topic='A.1', "timestamp"=at, partitions='2')`},
 		{"CREATE STREAM b (k text KEY, n int)", "(statement='CREATE STREAM b (k text KEY, n int)')"},
+		{"CREATE TABLE g (k int PRIMARY KEY, n int) WITH (KAFKA_TOPIC = 'G', PARTITIONS = 1)", "(statement='CREATE TABLE g (k int"},
+		{"CREATE STREAM h (n int) WITH (KAFKA_TOPIC = 'clicks', PARTITIONS = 1); DROP STREAM h; CREATE STREAM clicks (n int); " +
+			"ALTER STREAM clicks RENAME TO events", "(kafka_topic=clicks, partitions='1')"},
 		{"CREATE STREAM c (s STRUCT<n int>)", "(statement='CREATE STREAM c (s STRUCT<n int>)')"},
 		{"CREATE STREAM d AS SELECT n FROM base", "(statement='CREATE STREAM d AS SELECT n FROM base')"},
 		{`CREATE VIEW e ("N") AS SELECT n FROM base`, `SELECT * FROM (SELECT n FROM public.base) AS renamed ("N");`},

@@ -53,3 +53,31 @@ func TestDumpKeepsSchemasAndConstraints(t *testing.T) {
 		t.Error(problem)
 	}
 }
+
+// Goal: a dump makes the views of captured tables on a cluster with the same capture. Method: two nodes get the change events of an
+// external Debezium, for tables of two schemas. The script must make neither those nor their schema.
+func TestDumpOfCapturedTables(t *testing.T) {
+	database := servers.Postgres(t)
+	original, restored := startNode(t, database), startNode(t, database)
+	for _, node := range []server{original, restored} {
+		for _, topic := range []string{"db.eu.sales", "db.public.shops"} {
+			node.psql(t, "-c", "CREATE STREAM raw (k text KEY, op text, after STRUCT<id int, n int>) "+
+				"WITH (PARTITIONS = 1, KAFKA_TOPIC = '"+topic+"')",
+				"-c", `INSERT INTO raw VALUES ('{"id":1}', 'c', STRUCT(id := 1, n := 21))`, "-c", "DROP STREAM raw")
+		}
+	}
+	original.psql(t, "-c", `CREATE VIEW joined AS SELECT sales.n + shops.n AS n FROM sales JOIN shops USING (id);
+		CREATE MATERIALIZED VIEW eu.total AS SELECT sum(n) FROM joined`)
+	script := original.dump(t)
+	if strings.Contains(script, "CREATE TABLE") || strings.Contains(script, "CREATE SCHEMA") {
+		t.Fatal(script)
+	}
+	restored.restore(t, script)
+	if problem := difference(restored.dump(t), script, "eu.sales"); problem != "" {
+		t.Error(problem)
+	}
+	results := func(s server) string { return s.psql(t, "-c", "FLUSH", "-c", "SELECT * FROM eu.total") }
+	if problem := difference(results(restored), results(original), "42"); problem != "" {
+		t.Error(problem)
+	}
+}

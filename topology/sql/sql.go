@@ -51,11 +51,27 @@ func CompilePull(s *syntax.Select, env Env, keeper *Plan) (_ *Pull, ok bool, err
 
 // Declare builds the Source of a CREATE without AS. If the statement names no columns, or only key columns, the caller adds the
 // others and calls Check. Errors are *syntax.Error, joined.
-func Declare(c *syntax.Create, env Env) (Source, error) { return source.Declare(c, env) }
+func Declare(c *syntax.Create, env Env) (Source, error) {
+	if err := inPublic(c.Name); err != nil {
+		return Source{}, err
+	}
+	return source.Declare(c, env)
+}
 
 // Values builds the records of INSERT … VALUES. A format with a schema registry blocks. Errors are *syntax.Error.
 func Values(i *syntax.Insert, env Env) (into Source, records []Record, err error) {
+	if err := inPublic(i.Into); err != nil {
+		return Source{}, nil, err
+	}
 	return source.Values(i, env)
+}
+
+// inPublic refuses a name with another schema, which would be taken for the bare name.
+func inPublic(n syntax.Name) error {
+	if n.Schema == nil || n.Schema.Matches("public") {
+		return nil
+	}
+	return syntax.Errorf(n.Schema.Pos, "only a node has schemas other than public; leave %s out", syntax.QuoteName(n.Schema.Text))
 }
 
 // NewRecordReader returns a reader for a source. Its errors are those of Source.Check.

@@ -17,6 +17,8 @@ func writeTag(parsed syntax.Statement) string {
 		return "CREATE " + viewKeyword(st.Materialized)
 	case *syntax.DropView:
 		return "DROP " + viewKeyword(st.Materialized)
+	case *syntax.DropList:
+		return "DROP " + st.Object
 	case *syntax.SchemaCommand:
 		return st.Verb + " SCHEMA"
 	case *syntax.Alter:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/gateway/postgres/codec"
 	"github.com/millstream-io/millstream/topology/sql/pgcatalog"
+	"github.com/millstream-io/millstream/topology/sql/pgtext"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -117,6 +118,9 @@ func (c *conn) decodeParameters(types []row.Type, encoded [][]byte, f formats) (
 		if values[i], err = decoder.Decode(t, encoded[i], f.at(i)); err != nil {
 			reason := syntax.Errors(err)[0]
 			return nil, errorf(reason.Code, "parameter $%d is no %s: %s", i+1, t, reason.Message)
+		}
+		if f.at(i) == pgproto3.TextFormat && pgtext.DayFirst(&t, string(encoded[i])) {
+			c.warn(warning, pgtext.DayFirstWarning)
 		}
 		if bytes += len(values[i].Text); bytes > maxRetainedBytes {
 			return nil, errorf(programLimitExceeded, "the parameters have more than %d bytes", maxRetainedBytes)

@@ -213,6 +213,53 @@ func TestRepeatableReadAfterDrops(t *testing.T) {
 	})
 }
 
+// Goal: a name that RENAME has given to another source fails, and a view that has only followed does not. Method: swap two tables.
+func TestRepeatableReadAfterRenames(t *testing.T) {
+	inShop(t, func(s *shop) {
+		first := s.readAll()
+		s.do(s.writer, "CREATE TABLE fresh (id int PRIMARY KEY, n int); ALTER TABLE stock RENAME TO old")
+		s.fails("SELECT * FROM stock", "40001")
+		s.do(s.writer, "ALTER TABLE fresh RENAME TO stock")
+		s.fails("SELECT * FROM stock", "40001")
+		equal(s, s.read("large"), first["large"])
+		equal(s, s.read("old"), first["stock"])
+	})
+}
+
+// Goal: the catalog of a transaction keeps its schemas, and is charged with its comments. Method: add both around its first read.
+func TestRepeatableReadOfCatalog(t *testing.T) {
+	inShop(t, func(s *shop) {
+		const schemas = "SELECT nspname FROM pg_namespace ORDER BY 1"
+		cost := func() int64 {
+			s.do(s.reader, "ROLLBACK; "+beginRepeatable)
+			synctest.Wait()
+			before := s.node.Queries.Usage(0).Used
+			s.do(s.reader, schemas)
+			synctest.Wait()
+			return s.node.Queries.Usage(0).Used - before
+		}
+		plain, first := cost(), s.do(s.reader, schemas)
+		s.do(s.writer, "CREATE SCHEMA later; COMMENT ON TABLE stock IS '"+strings.Repeat("x", 50_000)+"'")
+		equal(s, s.do(s.reader, schemas), first)
+		equal(s, cost() >= plain+50_000, "true")
+	})
+}
+
+// Goal: a session whose default is REPEATABLE READ is told how to write. Method: follow the advice.
+func TestWriteAtDefaultRepeatableRead(t *testing.T) {
+	inShop(t, func(s *shop) {
+		const insert, advice = "INSERT INTO stock VALUES (1, 1)", "SET default_transaction_isolation = 'read committed'"
+		s.do(s.writer, "SET default_transaction_isolation = 'repeatable read'")
+		s.writer.send(query(insert))
+		message, err := s.writer.Frontend.Receive()
+		ok(s, err)
+		equal(s, strings.Contains(fmt.Sprint(message), advice), "true")
+		s.writer.expect("I")
+		s.do(s.writer, advice)
+		s.do(s.writer, insert)
+	})
+}
+
 // Goal: the transaction says what it does not promise, and refuses what it cannot do. Method: a second source, writes, a push query.
 func TestRepeatableReadOnlyReads(t *testing.T) {
 	inShop(t, func(s *shop) {

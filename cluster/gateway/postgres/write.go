@@ -85,9 +85,12 @@ func (c *conn) executeWrite(ctx context.Context, w *pendingWrite, run func() (st
 // transaction, and on rows that others may have changed since it has read them.
 func (c *conn) checkWrite(tag string) error {
 	switch {
+	case c.isRepeatable() && !c.tx.explicit:
+		return errorf(readOnlyTransaction, "cannot execute %s at REPEATABLE READ, which only reads; "+
+			"SET default_transaction_isolation = 'read committed' first, or write after BEGIN ISOLATION LEVEL READ COMMITTED", tag)
 	case c.isRepeatable():
 		return errorf(readOnlyTransaction, "cannot execute %s in a REPEATABLE READ transaction, which only reads; "+
-			"end it, and write at READ COMMITTED", tag)
+			"end it, and write after BEGIN ISOLATION LEVEL READ COMMITTED", tag)
 	case c.settings.current.values[readOnlySetting] == "on":
 		return errorf(readOnlyTransaction, "cannot execute %s in a read-only transaction", tag)
 	}

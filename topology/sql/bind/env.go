@@ -19,6 +19,10 @@ type Env struct {
 	NoRules error
 	// Relation finds a name of FROM, also within views. schema is zero if it was not written. Its errors are passed on.
 	Relation func(schema, name syntax.Name) (Relation, error)
+	// Target, if set, finds the name that a statement writes to, in place of Relation.
+	//
+	// Unstable: it is for the engine.
+	Target func(name syntax.Name) (Relation, error)
 	// Search, if set, returns the schema for a name of FROM that has none, outside views. It may be zero. Its errors are passed on.
 	//
 	// Unstable: it is for the engine.

@@ -47,7 +47,11 @@ func (b *binder) insertedValues(i *syntax.Insert, into source.Source) {
 }
 
 func (b *binder) target(name syntax.Name) source.Source {
-	switch found, err := b.env.Relation(syntax.Name{}, name); {
+	find := b.env.Target
+	if find == nil {
+		find = func(n syntax.Name) (Relation, error) { return b.env.Relation(syntax.Name{}, n) }
+	}
+	switch found, err := find(name); {
 	case err != nil:
 		b.fail(err)
 	case found.Source == nil:

@@ -28,6 +28,7 @@ import (
 //
 // Unstable: it is for the engine.
 type Write struct {
+	Pos                        syntax.Pos // of the name of Target
 	Target                     source.Source
 	Rows, Conflicts, Returning *rel.Plan
 	Inserted                   []int // the columns of Target that INSERT … SELECT gives
@@ -62,7 +63,7 @@ func Writing(st syntax.Statement, env Env) (*Write, error) {
 }
 
 func (b *binder) modify(m *syntax.Modify, w *Write) {
-	if w.Target = b.target(m.Table); b.failed() {
+	if w.Pos, w.Target = m.Table.Pos, b.target(m.Table); b.failed() {
 		return
 	}
 	outer := b.with(m.With, nil)
@@ -215,7 +216,7 @@ func (b *binder) returning(items []syntax.Item, f *from, outer *scope) *rel.Plan
 }
 
 func (b *binder) insertOnce(i *syntax.Insert, w *Write) {
-	if w.Target = b.target(i.Into); b.failed() {
+	if w.Pos, w.Target = i.Into.Pos, b.target(i.Into); b.failed() {
 		return
 	}
 	if i.Query == nil {

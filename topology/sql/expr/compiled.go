@@ -46,6 +46,11 @@ type Scope struct {
 	// declaration does not know is reported to Failed.
 	Inexact func(warning string, certain bool)
 
+	// Literal is called when a string constant is read as a value of a type by PostgreSQL's rules, possibly several times. It may be nil.
+	//
+	// Unstable: it is for the engine.
+	Literal func(at syntax.Pos, text string, t row.Type, v row.Value)
+
 	// Functions are the user-defined functions.
 	Functions []Function
 	// Builds is called for each expression that counts against the budget of a Metered row. It may be nil.

@@ -133,6 +133,9 @@ func (c pgConverter) step(from, to row.Type) (s step, ok bool) {
 			if len(v.Text) > maxOperandBytes {
 				return c.fail(whyLargeOperand)
 			}
+			if c.scope.Inexact != nil && c.scope.Dialect == syntax.Postgres && pgtext.DayFirst(&to, v.Text) {
+				c.scope.Inexact(pgtext.DayFirstWarning, true)
+			}
 			return c.fail.unless(read(v))
 		}, true
 	case from.Kind == row.JSON:

@@ -171,7 +171,7 @@ func (o *output) addKeyItems(q *query) error {
 
 // insert fits the items into the columns of a stream: by the list of the statement, else by their names, else by their order.
 func (o *output) insert(q *query, i *syntax.Insert) (err error) {
-	if o.sink, err = q.env.Source(i.Into); err != nil {
+	if o.sink, err = source.TargetOf(i, q.env); err != nil {
 		return err
 	}
 	if o.sink.Table {

@@ -78,7 +78,10 @@ type Catalog struct {
 func New(s Session, relations func() []Relation) *Catalog {
 	s.User, s.Database = cmp.Or(s.User, "millstream"), cmp.Or(s.Database, "millstream")
 	c := &Catalog{session: s}
-	c.path = sync.OnceValue(c.session.SearchPath)
+	c.path = sync.OnceValue(func() []syntax.Name {
+		path, _ := c.session.SearchPath()
+		return path
+	})
 	c.objects = sync.OnceValue(func() *objects {
 		o := newObjects(c.session, relations())
 		o.markVisible(c.path())
@@ -106,6 +109,7 @@ const (
 	publicOID     = 2200
 	standardOID   = 13000
 	extensionOID  = 13001
+	externalOID   = 13002 // the extension of external tables
 	firstUserOID  = 16384
 )
 

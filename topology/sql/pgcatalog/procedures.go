@@ -81,24 +81,3 @@ func (c *Catalog) pgProc() (rows []fields) {
 	}
 	return rows
 }
-
-// pgExtension has one extension if the node has user-defined functions. They come with the program, and no statement can make
-// them. pg_dump leaves out the members of an extension that has a built-in OID.
-func (c *Catalog) pgExtension() []fields {
-	if len(c.extensionMembers()) == 0 {
-		return nil
-	}
-	return []fields{{
-		"oid": extensionOID, "extname": "millstream_functions", "extowner": hashOID(c.session.User), "extnamespace": publicOID, "extversion": "1",
-	}}
-}
-
-// extensionMembers returns the rows of pg_depend that put the user-defined functions into that extension.
-func (c *Catalog) extensionMembers() (rows []fields) {
-	for _, p := range c.procedures() {
-		if p.schema == publicOID {
-			rows = append(rows, fields{"classid": pgProcOID, "objid": p.oid, "refclassid": pgExtensionOID, "refobjid": extensionOID, "deptype": "e"})
-		}
-	}
-	return rows
-}

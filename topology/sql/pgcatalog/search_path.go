@@ -38,8 +38,11 @@ func searchPath(value string) (string, error) {
 // SearchPath returns the schemas of search_path, which need not exist. "$user" counts only if that user has created the schema with its
 // name: it is on the default path, so anyone else could redirect the user's statements.
 //
+// Release 0.3.0 accepted any path with public, and searched only that. So such a path leaves out the schemas that no user has created,
+// such as those of captured tables. skipped lists those of them that precede public.
+//
 // Unstable: it is for the engine.
-func (s Session) SearchPath() (path []syntax.Name) {
+func (s Session) SearchPath() (path, skipped []syntax.Name) {
 	entries := []string{"$user", publicSchema}
 	if value, changed := s.Settings["search_path"]; changed {
 		entries = pathEntry.FindAllString(value, maxSearchPath)
@@ -53,7 +56,18 @@ func (s Session) SearchPath() (path []syntax.Name) {
 			path = append(path, syntax.Name{Text: s.User, Quoted: true})
 		}
 	}
-	return path
+	public := slices.IndexFunc(path, func(n syntax.Name) bool { return n.Matches(publicSchema) })
+	if public < 0 {
+		return path, nil
+	}
+	skipped = slices.DeleteFunc(slices.Clone(path[:public]), s.declares)
+	return slices.DeleteFunc(path, func(n syntax.Name) bool { return !s.declares(n) }), skipped
+}
+
+// declares reports whether a schema is built in, or a user has created it.
+func (s Session) declares(n syntax.Name) bool {
+	return slices.ContainsFunc(schemas, func(builtIn named) bool { return n.Matches(builtIn.name) }) ||
+		slices.ContainsFunc(s.Schemas, func(created Schema) bool { return n.Matches(created.Name) })
 }
 
 func (c *Catalog) searchesOnlyPublic() bool {

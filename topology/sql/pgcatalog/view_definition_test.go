@@ -24,8 +24,9 @@ func TestDefinitionsNameSchemas(t *testing.T) {
 		relations := func() []Relation {
 			return append(shop(), Relation{Name: "sales", Schema: "E U", Kind: Table}, Relation{Name: "v", Kind: View, Definition: written})
 		}
-		for path, want := range map[string]string{"": qualified, "x, public": qualified, `"$user", public`: written} {
-			rows, err := query(New(Session{Settings: map[string]string{"search_path": path}}, relations), "SELECT pg_get_viewdef('public.v')")
+		for path, want := range map[string]string{"": qualified, "x, public": qualified, "y, public": written, `"$user", public`: written} {
+			session := Session{Settings: map[string]string{"search_path": path}, Schemas: []Schema{{Name: "x"}}}
+			rows, err := query(New(session, relations), "SELECT pg_get_viewdef('public.v')")
 			if err != nil || rows[0][0] != " "+want+";" {
 				t.Errorf("with search_path %q: %q, %v\nwant %s", path, rows, err, want)
 			}

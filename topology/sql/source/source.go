@@ -211,4 +211,16 @@ type Env struct {
 	//
 	// Unstable: it is for the engine.
 	Complete func(r row.Row, omitted []int) error
+	// Target, if set, finds what an INSERT writes to, in place of Source.
+	//
+	// Unstable: it is for the engine.
+	Target func(n syntax.Name) (Source, error)
+}
+
+// TargetOf finds the stream or the table that an INSERT writes to.
+func TargetOf(i *syntax.Insert, env Env) (Source, error) {
+	if env.Target != nil {
+		return env.Target(i.Into)
+	}
+	return env.Source(i.Into)
 }

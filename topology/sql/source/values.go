@@ -32,7 +32,7 @@ func Values(i *syntax.Insert, env Env) (into Source, records []Record, err error
 // ValuesIn is Values with the dialect, the parameters and the functions of a scope. It calls built for each record, and returns its error.
 func ValuesIn(i *syntax.Insert, env Env, scope expr.Scope, built func(Record) error) (into Source, records []Record, err error) {
 	defer checkpoint.Recover(&err)
-	if into, err = env.Source(i.Into); err != nil {
+	if into, err = TargetOf(i, env); err != nil {
 		return into, nil, err
 	}
 	if into.WindowMs > 0 {

@@ -57,7 +57,7 @@ var postgresStatements = map[string]string{
 	"END WORK":                                                             "COMMIT",
 
 	"SELECT FROM TABLE(HOP(TABLE t, DESCRIPTOR(c), INTERVAL '1' HOUR, SIZE => 1 DAY))": "SELECT FROM HOP(t, c, '1 hour', '1 day')",
-	"CREATE TABLE public.t (a INT NOT NULL, b VARCHAR(9), PRIMARY KEY (a, b))":         "CREATE TABLE t (a INT KEY, b TEXT PRIMARY KEY)",
+	"CREATE TABLE public.t (a INT NOT NULL, b VARCHAR, PRIMARY KEY (a, b))":            "CREATE TABLE t (a INT KEY, b TEXT PRIMARY KEY)",
 }
 
 func lastShape(t *testing.T, text string, dialect Dialect) string {

@@ -17,6 +17,15 @@ var serialTypes = map[string]row.Type{
 // Unstable: it is for the engine.
 const Numbering = "automatic numbering"
 
+// Kinds of Constraint that release 0.3.0 has accepted and ignored, and one that only concerns a key. They have no effect.
+//
+// Unstable: they are for the engine.
+const (
+	TextLength       = "length"
+	NotNullStreamKey = "NOT NULL of a stream's key"
+	DeferrableKey    = "DEFERRABLE"
+)
+
 // startsTableConstraint reports whether the next element of a declaration is a constraint. None of its words is reserved.
 func (p *parser) startsTableConstraint() bool {
 	t, next := p.tok, p.peek()
@@ -52,7 +61,7 @@ func (p *parser) tableConstraint(c *Create) (key []Name) {
 	default:
 		p.refuse("an exclusion constraint", "leave it out")
 	}
-	p.constraintOptions()
+	p.constraintOptions(c, k)
 	c.addConstraint(k)
 	return key
 }
@@ -78,12 +87,15 @@ func (p *parser) constrainedColumn(c *Create) {
 		d.Type = t
 		c.addConstraint(Constraint{Pos: p.advance().pos, Kind: Numbering, Column: d.Name})
 	} else {
-		d.Type = p.dataType()
+		p.sized = false
+		if d.Type = p.dataType(); p.sized {
+			c.addConstraint(Constraint{Pos: d.Name.Pos, Kind: TextLength, Column: d.Name})
+		}
 	}
 	var seen []string
 	for !p.tok.is(",", ")") && p.err == nil {
 		k := p.constraintName(d.Name)
-		if !p.columnConstraint(&k) {
+		if !p.columnConstraint(c, &k) {
 			break
 		}
 		if k.Kind != "CHECK" && slices.Contains(seen, k.Kind) && k.Kind != "NOT NULL" {
@@ -101,7 +113,7 @@ func (p *parser) constrainedColumn(c *Create) {
 }
 
 // columnConstraint reports whether it has taken one.
-func (p *parser) columnConstraint(k *Constraint) bool {
+func (p *parser) columnConstraint(c *Create, k *Constraint) bool {
 	switch k.Kind = p.tok.key; {
 	case p.acceptBoth("NOT", "NULL"):
 		k.Kind = "NOT NULL"
@@ -129,7 +141,7 @@ func (p *parser) columnConstraint(k *Constraint) bool {
 	default:
 		return false
 	}
-	p.constraintOptions()
+	p.constraintOptions(c, *k)
 	return true
 }
 
@@ -197,18 +209,23 @@ func (p *parser) references() {
 }
 
 // constraintOptions takes when a constraint is checked and how its index is stored. Neither applies here.
-func (p *parser) constraintOptions() {
-	for {
+func (p *parser) constraintOptions(c *Create, of Constraint) {
+	for deferrable := false; ; {
 		switch {
-		case p.accept("DEFERRABLE"), p.acceptBoth("NOT", "DEFERRABLE"), p.acceptBoth("NOT", "VALID"):
+		case p.accept("DEFERRABLE"):
+			deferrable = true
+		case p.acceptBoth("NOT", "DEFERRABLE"), p.acceptBoth("NOT", "VALID"):
 		case p.accept("INITIALLY"):
-			p.expect("DEFERRED", "IMMEDIATE")
+			deferrable = p.expect("DEFERRED", "IMMEDIATE") == "DEFERRED" || deferrable
 		case p.acceptAny("INCLUDE", "WITH"):
 			p.skipParentheses()
 		case p.acceptBoth("USING", "INDEX"):
 			p.expect("TABLESPACE")
 			p.anyName("the name of a tablespace")
 		default:
+			if deferrable && of.Kind == "PRIMARY KEY" { // no other constraint that can be deferred is enforced at all
+				c.addConstraint(Constraint{Pos: of.Pos, Kind: DeferrableKey})
+			}
 			return
 		}
 	}
@@ -235,7 +252,12 @@ func (c *Create) dropKeyNotNull() {
 	for _, d := range c.Columns {
 		keys[d.Name] = d.Key
 	}
-	c.Constraints = slices.DeleteFunc(c.Constraints, func(k Constraint) bool { return k.Kind == "NOT NULL" && keys[k.Column] })
+	for i, k := range c.Constraints {
+		if k.Kind == "NOT NULL" && keys[k.Column] {
+			c.Constraints[i].Kind = NotNullStreamKey
+		}
+	}
+	c.Constraints = slices.DeleteFunc(c.Constraints, func(k Constraint) bool { return k.Kind == NotNullStreamKey && c.Table })
 	if len(c.Constraints) == 0 {
 		c.Constraints = nil
 	}

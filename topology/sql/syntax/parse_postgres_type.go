@@ -108,7 +108,7 @@ func (p *parser) typeSuffix(name token, t row.Type) row.Type {
 		if length = p.typeModifier(length); t.Postgres == "bpchar" && p.postgres() {
 			t.Rules = &dbtype.Rules{Class: dbtype.Char, Length: int(max(length, 0))}
 		}
-		switch {
+		switch p.sized = p.sized || length > 0; {
 		case length == 0 || length > maxLength:
 			p.failCode(invalidValue, name.pos, "the length of %s is 1 to %d", name.text, maxLength)
 		case p.casting && length > 0:

@@ -7,8 +7,7 @@ var (
 	postgresVerbs = map[string]string{
 		"REFRESH": "a materialized view is kept up to date", "MERGE": "write INSERT … ON CONFLICT",
 		"GRANT": "use ACLs", "REVOKE": "use ACLs", "LISTEN": "write SELECT … EMIT CHANGES", "NOTIFY": "write INSERT INTO a stream",
-		"PREPARE": "use the driver's prepared statements", "EXECUTE": "use the driver's prepared statements",
-		"ANALYZE": "", "CALL": "", "CHECKPOINT": "", "CLUSTER": "", "COMMENT": "", "DO": "", "LOCK": "", "REINDEX": "", "VACUUM": "",
+		"ANALYZE": "", "CALL": "", "CHECKPOINT": "", "CLUSTER": "", "COMMENT": "", "DO": "", "REINDEX": "", "VACUUM": "",
 	}
 
 	// missingObjects lists the words after CREATE or DROP that are not supported.
@@ -83,13 +82,16 @@ func (p *parser) createView(from Pos) *CreateView {
 	return v
 }
 
-func (p *parser) dropView(from Pos) *DropView {
+func (p *parser) dropView(from Pos) Statement {
 	d := &DropView{Materialized: p.accept("MATERIALIZED")}
 	p.expect("VIEW")
-	d.IfExists, d.Name, d.More = p.acceptBoth("IF", "EXISTS"), p.sourceName(), p.moreNames()
+	d.IfExists, d.Name = p.acceptBoth("IF", "EXISTS"), p.sourceName()
+	more := p.moreNames()
 	d.Cascade = !p.accept("RESTRICT") && p.accept("CASCADE")
 	d.DeleteTopic = d.Materialized && p.acceptBoth("DELETE", "TOPIC")
-	d.Written = p.written(from)
+	if d.Written = p.written(from); more != nil {
+		return d.List().and(more)
+	}
 	return d
 }
 

@@ -18,13 +18,6 @@ var (
 	listings = strings.Fields("STREAMS TABLES TOPICS QUERIES FUNCTIONS PROPERTIES TYPES VARIABLES CONNECTOR")
 )
 
-// A verb of sessionVerbs is supported, so it is not refused.
-func init() {
-	for verb := range sessionVerbs {
-		delete(postgresVerbs, verb)
-	}
-}
-
 // sessionCommand takes a SessionCommand, or returns nil.
 func (p *parser) sessionCommand() Statement {
 	c := &SessionCommand{Verb: sessionVerbs[p.tok.key]}

@@ -220,20 +220,23 @@ func (p *parser) insert(from Pos) *Insert {
 	return i
 }
 
-func (p *parser) drop(from Pos) *Drop {
+func (p *parser) drop(from Pos) Statement {
 	d := &Drop{}
 	d.Table, _ = p.sourceKind("DROP")
 	if next := p.peek(); p.tok.key == "IF" && !next.ends() && next.key != "DELETE" {
 		p.advance()
 		d.IfExists = p.expect("EXISTS") != ""
 	}
-	d.Name, d.More = p.sourceName(), p.moreNames()
+	d.Name = p.sourceName()
+	more := p.moreNames()
 	d.Cascade = p.full() && !p.accept("RESTRICT") && p.accept("CASCADE")
 	d.DeleteTopic = p.accept("DELETE")
 	if d.DeleteTopic {
 		p.expect("TOPIC")
 	}
-	d.Written = p.written(from)
+	if d.Written = p.written(from); more != nil {
+		return d.List().and(more)
+	}
 	return d
 }
 

@@ -67,7 +67,7 @@ func TestConstraints(t *testing.T) {
 	for _, k := range all[0].(*Create).Constraints {
 		got = append(got, strings.Join(strings.Fields(fmt.Sprintln(k.Column.Text, k.Name.Text, k.Kind, k.Text)), " "))
 	}
-	const want = "id automatic numbering; check automatic numbering; n automatic numbering; name COLLATE; " +
+	const want = "id automatic numbering; check automatic numbering; n automatic numbering; name length; name COLLATE; " +
 		"name DEFAULT 'a'::character varying; " +
 		"name NOT NULL; name UNIQUE; owner fk REFERENCES; owner DEFAULT -1; owner CHECK owner <> 0; pk PRIMARY KEY; c CHECK (n > 0); UNIQUE; " +
 		"FOREIGN KEY"

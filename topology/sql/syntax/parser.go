@@ -114,6 +114,7 @@ type parser struct {
 
 	scope   queryScope
 	size    treeSize
+	sized   bool                // a type has had a length
 	casting bool                // the current type is that of a cast
 	rows    map[*Construct]bool // the row constructors, which compare differently from STRUCTs
 }

@@ -181,11 +181,6 @@ type Drop struct {
 	Table, IfExists, DeleteTopic bool
 	Name                         Name
 	Cascade                      bool
-
-	// More are the names after the first.
-	//
-	// Unstable: it is for the engine.
-	More []Name
 }
 
 // Control is TERMINATE, PAUSE or RESUME. Verb holds that keyword.

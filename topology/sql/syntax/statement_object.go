@@ -25,6 +25,44 @@ type Alter struct {
 	Key      string // the text of a primary key, as a declaration has it among its columns
 }
 
+// DropList is a DROP of several relations. One of a single relation is a Drop or a DropView.
+//
+// Unstable: it is for the engine.
+type DropList struct {
+	Written
+	Object                         string // TABLE, STREAM, VIEW or MATERIALIZED VIEW
+	Names                          []Name
+	IfExists, Cascade, DeleteTopic bool
+}
+
+// List returns the statement as a list with one name.
+//
+// Unstable: it is for the engine.
+func (d *Drop) List() *DropList {
+	list := &DropList{d.Written, "STREAM", []Name{d.Name}, d.IfExists, d.Cascade, d.DeleteTopic}
+	if d.Table {
+		list.Object = "TABLE"
+	}
+	return list
+}
+
+// List returns the statement as a list with one name.
+//
+// Unstable: it is for the engine.
+func (d *DropView) List() *DropList {
+	list := &DropList{d.Written, "VIEW", []Name{d.Name}, d.IfExists, d.Cascade, d.DeleteTopic}
+	if d.Materialized {
+		list.Object = "MATERIALIZED VIEW"
+	}
+	return list
+}
+
+// and returns the list with more names.
+func (d *DropList) and(more []Name) *DropList {
+	d.Names = append(d.Names, more...)
+	return d
+}
+
 // Comment is COMMENT ON.
 //
 // Unstable: it is for the engine.

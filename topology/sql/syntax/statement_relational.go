@@ -22,11 +22,6 @@ type DropView struct {
 	Written
 	Materialized, IfExists, Cascade, DeleteTopic bool
 	Name                                         Name
-
-	// More are the names after the first.
-	//
-	// Unstable: it is for the engine.
-	More []Name
 }
 
 // Watermark is WATERMARK FOR column AS column - delay in a declaration.

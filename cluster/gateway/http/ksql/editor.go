@@ -110,11 +110,18 @@ func parseScript(c *router.Call, memory *querymemory.Lease) error {
 	return c.JSON(http.StatusOK, map[string]any{"statements": located, "errors": positionsOf(err)})
 }
 
-// isDestructive reports whether a statement can delete or replace a definition, a query's state or a topic.
+// isDestructive reports whether a statement can delete or replace stored rows, a definition, a query's state or a topic. A plain
+// INSERT does not count, since it shows all that it writes.
 func isDestructive(s syntax.Statement) bool {
 	switch s := s.(type) {
-	case *syntax.Drop, *syntax.DropView:
+	case *syntax.Drop, *syntax.DropView, *syntax.DropList, *syntax.Modify:
 		return true
+	case *syntax.Insert:
+		return s.OnConflict != nil && s.OnConflict.Set != nil
+	case *syntax.Alter:
+		return s.Owner.Text == ""
+	case *syntax.SchemaCommand:
+		return s.Verb == "DROP"
 	case *syntax.Control:
 		return s.Verb == "TERMINATE"
 	case *syntax.Connector:

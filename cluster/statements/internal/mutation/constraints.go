@@ -3,6 +3,7 @@ package mutation
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -31,6 +32,7 @@ func (c *Constraints) Restricts() bool {
 // Declared returns the constraints of a CREATE, or nil, and a note for each clause that has no effect.
 func Declared(create *syntax.Create, dialect syntax.Dialect) (_ *Constraints, notes []string) {
 	c := &Constraints{Dialect: dialect, Defaults: map[string]string{}}
+	var sized []string
 	for _, k := range create.Constraints {
 		column := k.Column.Text
 		switch k.Kind {
@@ -46,11 +48,22 @@ func Declared(create *syntax.Create, dialect syntax.Dialect) (_ *Constraints, no
 			c.require(column)
 			notes = append(notes, fmt.Sprintf("column %s is not numbered automatically, since there are no sequences; "+
 				"give it a value in each row, or declare it uuid DEFAULT gen_random_uuid()", syntax.QuoteName(column)))
+		case syntax.TextLength:
+			sized = append(sized, syntax.QuoteName(column))
+		case syntax.NotNullStreamKey:
+			notes = append(notes, fmt.Sprintf("NOT NULL of column %s is not enforced, since it is the KEY of a stream; "+
+				"write CHECK (%[1]s IS NOT NULL)", syntax.QuoteName(column)))
+		case syntax.DeferrableKey:
+			notes = append(notes, "DEFERRABLE has no effect: a key is unique after each statement")
 		case "COLLATE":
 			notes = append(notes, fmt.Sprintf("COLLATE of column %s is not applied: its texts compare by their bytes", syntax.QuoteName(column)))
 		default:
 			notes = append(notes, unenforced(k))
 		}
+	}
+	if len(sized) > 0 {
+		notes = append(notes, fmt.Sprintf("the declared length is not enforced for %s; for that, write CHECK (length(%s) <= …)",
+			strings.Join(sized, ", "), sized[0]))
 	}
 	if !c.Restricts() && c.KeyName == "" {
 		return nil, notes

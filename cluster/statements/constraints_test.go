@@ -1,0 +1,98 @@
+//go:build node || integration
+
+package statements_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/sql/pgcatalog"
+	"github.com/millstream-io/millstream/topology/sql/pgtext"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// Goal: each clause of pasted DDL is enforced, or its CREATE says that it is not. Method: a row that PostgreSQL would refuse.
+func TestClausesAreEnforcedOrNoticed(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		for _, c := range []struct{ column, value, note string }{
+			{"varchar(3)", "'abcdef'", "length is not enforced for c"},
+			{"character varying(3)[]", "'{abcdef}'", "length is not enforced for c"},
+			{"char(3)", "'abcdef'", "length is not enforced for c"},
+			{"char", "'abcdef'", "length is not enforced for c"},
+			{"int PRIMARY KEY DEFERRABLE", "1), (1", "DEFERRABLE has no effect"},
+			{"int, PRIMARY KEY (c) INITIALLY DEFERRED", "1), (1", "DEFERRABLE has no effect"},
+			{"smallint", "40000", ""},
+			{"real", "1e60", ""},
+			{"numeric(3, 1)", "100", ""},
+			{"uuid", "'x'", ""},
+			{"inet", "'x'", ""},
+			{"jsonb", "'{'", ""},
+		} {
+			notes := w.do(inPostgres + "DROP TABLE IF EXISTS t; CREATE TABLE t (c " + c.column + ")").Notes
+			if _, err := w.try(inPostgres + "INSERT INTO t VALUES (" + c.value + ")"); (err == nil) != (c.note != "") {
+				t.Errorf("%s: %v", c.column, err)
+			}
+			w.has(notes, c.note)
+		}
+		w.has(w.do(inPostgres+"CREATE STREAM s (k int KEY NOT NULL, n int)").Notes, "NOT NULL of column k is not enforced")
+		w.equal(w.do(inPostgres+"CREATE TABLE quiet (k text PRIMARY KEY NOT NULL, c varchar DEFAULT 'a'::varchar(3))").Notes, "[]")
+	})
+}
+
+// Goal: the times in DEFAULT and CHECK are those of CREATE. Method: create in one zone, add the key and write in another.
+func TestConstraintsKeepTheirZone(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.in(pgcatalog.Session{Zone: time.FixedZone("", 5*3600)}, `CREATE TABLE t (id int, d date DEFAULT '2024-01-01',
+			at timestamptz DEFAULT '2024-01-01' CHECK (at BETWEEN '2024-01-01' AND timestamptz '2024-01-02'))`)
+		w.do(inPostgres + "ALTER TABLE t ADD PRIMARY KEY (id); INSERT INTO t (id) VALUES (1)")
+		w.rows(inPostgres+"SELECT at::text, d::text FROM t", `["2023-12-31 19:00:00+00","2024-01-01"]`)
+		w.rejects(inPostgres+"INSERT INTO t (id, at) VALUES (2, '2024-01-01 20:00')", "23514", "'2024-01-02 00:00:00+05'")
+	})
+}
+
+// Goal: a date that PostgreSQL reads with the month first keeps its meaning, with a warning. Method: each place of a constant, a value
+// of a column, and a prepared query; the controls are a text and a clear date.
+func TestDayFirstIsWarnedOf(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		for _, text := range []string{
+			"CREATE TABLE t (id int PRIMARY KEY, d date DEFAULT '01.03.2024', s text)", "INSERT INTO t VALUES (1, '01.03.2024', '02.03.2024')",
+			"UPDATE t SET d = '01.03.2024'", "DELETE FROM t WHERE d < '01.03.2024'", "CREATE VIEW v AS SELECT date '01.03.2024'",
+			"CREATE MATERIALIZED VIEW m AS SELECT id FROM t WHERE d > '01.03.2024'",
+		} {
+			w.has(append(w.do(inPostgres+text).Notes, text), pgtext.DayFirstWarning)
+		}
+		ask := func(r statements.Request, want string) []string {
+			a := &answer{begun: make(chan struct{})}
+			ending, err := w.m.SQL().Query(w.ctx, r, a)
+			w.ok(err)
+			w.equal(a.rows, want)
+			return append(a.header.Notes, ending.Notes...)
+		}
+		p, err := w.m.SQL().Prepare(w.ctx, statements.Request{Text: "SELECT '01.03.2024'::date", Dialect: syntax.Postgres})
+		w.ok(err)
+		for range 2 {
+			w.has(ask(statements.Request{Prepared: p}, `["2024-03-01"]`), pgtext.DayFirstWarning)
+		}
+		w.has(ask(statements.Request{Text: inPostgres + "SELECT s::date FROM t"}, `["2024-03-02"]`), pgtext.DayFirstWarning)
+		w.equal(ask(statements.Request{Text: inPostgres + "SELECT '13.03.2024'::date FROM t WHERE s = '02.03.2024'"}, `["2024-03-13"]`), "[]")
+	})
+}
+
+// Goal: a table in a view is not taken for the target of a write. Method: a user who may only write names it at the same position.
+func TestTargetIsNotToldByItsPosition(t *testing.T) {
+	withMaker(t, func(w, _ world) {
+		w.do(inPostgres + "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (7)")
+		w.do(inPostgres + "CREATE VIEW v AS SELECT * FROM t")
+		writer := w.as("writer")
+		writer.allow("t", access.Write)
+		writer.allow("v", access.Describe)
+		r := statements.Request{Who: writer.who, Dialect: syntax.Postgres}
+		r.Text = "INSERT INTO                    t VALUES (0) RETURNING (SELECT max(id) FROM v)"
+		_, err := w.m.SQL().Prepare(w.ctx, r)
+		w.equal(fault.CodeOf(err) == fault.TopicDenied, "true")
+	})
+}

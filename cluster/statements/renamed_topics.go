@@ -1,0 +1,67 @@
+package statements
+
+// After a RENAME, a name no longer tells its topic. Mirrors copy topics and not the catalog, so a statement that declares the name at
+// a second site must have the topic:
+//
+//	CREATE TABLE orders (…); ALTER TABLE orders RENAME TO old; CREATE TABLE orders (…)
+//
+//	CREATE TABLE old (…) WITH (KAFKA_TOPIC = 'orders', PARTITIONS = 1)
+//	CREATE TABLE orders (…) WITH (KAFKA_TOPIC = 'orders-2', PARTITIONS = 1)
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// parseCreate parses a stored CREATE STREAM or CREATE TABLE of either dialect, or returns nil.
+func parseCreate(text string) *syntax.Create {
+	for _, dialect := range []syntax.Dialect{syntax.Postgres, syntax.KSQL} {
+		if all, _ := syntax.ParseDialect(text, dialect); len(all) == 1 {
+			c, _ := all[0].(*syntax.Create)
+			return c
+		}
+	}
+	return nil
+}
+
+// statementWithTopic returns the statement of a source, with its topic if that cannot be told from its name.
+func (s *source) statementWithTopic() string {
+	if s.Derived || !s.relabelled() || s.Topic == s.fullName() {
+		return s.Statement
+	}
+	c := parseCreate(s.Statement)
+	if c == nil {
+		return s.Statement
+	}
+	if _, named := written(c, "KAFKA_TOPIC"); named {
+		return s.Statement
+	}
+	with := "KAFKA_TOPIC = " + syntax.QuoteString(s.Topic)
+	if _, sized := written(c, "PARTITIONS"); !sized {
+		with += fmt.Sprintf(", PARTITIONS = %d", s.Partitions)
+	}
+	if len(c.With) == 0 {
+		return s.Statement + " WITH (" + with + ")"
+	}
+	first := c.With[0].Name.Pos.Offset
+	return s.Statement[:first] + with + ", " + s.Statement[first:]
+}
+
+// warnOfCopies warns if a new declaration names no topic, and a mirror has copied another one that its name may have had after a RENAME.
+func (b *binder) warnOfCopies(c *syntax.Create, s sql.Source) {
+	if _, named := written(c, "KAFKA_TOPIC"); named {
+		return
+	}
+	name := b.step.name.full()
+	for _, topic := range slices.Sorted(maps.Keys(b.copies())) {
+		if topic != s.Topic && isBeside(topic, name) && b.draft.over(topic) == nil && b.may(access.Describe, topicNamed(topic)) {
+			b.remark(warningPrefix+"%s gets topic %s, but after a RENAME at the other site its rows may be in the copied topic %s; "+
+				"if so, DROP it, and declare it with KAFKA_TOPIC = %s", syntax.QuoteName(name), s.Topic, topic, syntax.QuoteString(topic))
+		}
+	}
+}
