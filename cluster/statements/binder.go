@@ -10,7 +10,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/plan"
-	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/pgcatalog"
@@ -61,8 +60,6 @@ type step struct {
 	schemas []schemaOf
 	ready   func(context.Context) error // may be nil, and may be repeated
 	// The catalog is stored at this point.
-	into    sql.Source // of records
-	records []sql.Record
 	stopped []string    // applications whose stop is awaited
 	deletes []string    // topics
 	started []string    // applications whose start is awaited

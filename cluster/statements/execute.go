@@ -262,9 +262,6 @@ func (e *Engine) executeOne(ctx context.Context, a requester, sm *sampler, st sy
 
 // finish applies the effects that follow the catalog change.
 func (e *Engine) finish(ctx context.Context, a requester, s *step) error {
-	if err := e.write(ctx, s); err != nil {
-		return err
-	}
 	patient, cancel := context.WithTimeout(ctx, transitionTimeout)
 	defer cancel()
 	for _, app := range s.stopped {

@@ -2,6 +2,7 @@ package statements
 
 import (
 	"cmp"
+	"context"
 
 	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/cluster/statements/internal/mutation"
@@ -46,7 +47,8 @@ func (b *binder) insert(i *syntax.Insert) error {
 		return err
 	}
 	b.register(into)
-	b.step.into, b.step.records, b.step.result.Rows = into, records, int64(len(records))
+	b.step.result.Rows = int64(len(records))
+	b.step.fill = func(ctx context.Context, result *Result) error { return b.writeInserted(ctx, into, records, result) }
 	b.say("%s", wroteRows("INSERT", b.step.result.Rows, into))
 	return nil
 }

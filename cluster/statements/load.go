@@ -103,11 +103,14 @@ func (l *loadRun) bind(ctx context.Context, e *Engine, r Request) (err error) {
 }
 
 func (l *loadRun) write(ctx context.Context) error {
-	topic, err := l.ports.Port.Topic(engineCaller, broker.TopicRef{Name: l.into.Topic})
-	if err != nil {
-		return err
+	t, err := l.writeTarget(l.into)
+	if err == nil {
+		err = t.checkPartitioner(ctx)
 	}
-	notes, err := l.engine.appendRecords(ctx, l.into, topic, l.records(ctx, topic))
+	if err != nil {
+		return writeError(ctx, err)
+	}
+	notes, err := t.appendRecords(ctx, l.records(ctx, t.topic))
 	result := &l.step.result
 	result.Message, result.Notes = wroteRows("INSERT", result.Rows, l.into), append(result.Notes, notes...)
 	return writeError(ctx, err)

@@ -110,6 +110,9 @@ func (b *binder) needHistory(n *candidate, why string) error {
 	}
 	for _, topic := range n.topics() {
 		input := n.Inputs[slices.IndexFunc(n.Inputs, func(s sql.Source) bool { return s.Topic == topic })]
+		if b.keepsAllRows(input) { // what TRUNCATE has deleted is no loss
+			continue
+		}
 		if lost, err := b.truncated(input, onlyTables); err != nil {
 			return err
 		} else if lost && b.dialect == syntax.KSQL {

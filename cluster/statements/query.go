@@ -170,7 +170,7 @@ func (b *binder) session(p *planned) (transient.Query, error) {
 	q := transient.Query{
 		Statement: p.statement, Select: p.Select, Parameters: b.request.Parameters, Who: b.who, Port: b.port, Formats: b.formats,
 		Scope: b.sessionScope(p.calls), Earliest: reset == "earliest", Notes: b.step.result.Notes,
-		Querier: e.ports.Querier, Keeper: e.storeOf, Indexes: e.indexes, StreamTime: e.streamTime,
+		Querier: e.ports.Querier, Keeper: e.storeOf, Indexes: e.indexes, StreamTime: e.streamTime, Cut: e.cut,
 		Upstream: solo.Upstream{Writers: e.Writers, Port: e.ports.Port, Who: engineCaller},
 	}
 	if p.Push != nil {

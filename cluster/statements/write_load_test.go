@@ -3,12 +3,15 @@
 package statements_test
 
 import (
+	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -33,26 +36,41 @@ func (w world) load(table string, rows int, before func(i int)) (statements.Resu
 	return w.m.SQL().Load(w.ctx, statements.Request{Who: w.who, Text: table}, statements.Load{Into: syntax.Name{Text: table}, Rows: all})
 }
 
-// Goal: a stalled load holds up others only briefly, and writes nothing. Method: its source waits for an UPDATE of another session.
-func TestStalledLoad(t *testing.T) {
+// Goal: a load that cannot commit writes nothing, and says so with an SQLSTATE. Method: its transaction is aborted, or times out.
+func TestUnfinishedLoad(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		w.do(inPostgres + "CREATE TABLE t (id text PRIMARY KEY, n int) WITH (PARTITIONS = 3); INSERT INTO t VALUES ('a', 1)")
-		_, err := w.load("t", rowsOfAWave+1, func(i int) {
-			if began := time.Now(); i == rowsOfAWave {
-				w.do("UPDATE t SET n = 2 WHERE id = 'a'")
-				w.equal(time.Since(began).Round(10*time.Second), "10s")
-			}
-		})
-		w.has(err, "nothing is written", "must come within")
-		w.gives("SELECT id, n FROM t", `["a",2]`)
+		abort := func() {
+			<-time.After(time.Second) // in fake time, the first wave is written by then
+			all, err := w.m.Client().Transactions(w.ctx)
+			w.ok(err)
+			w.ok(w.m.Client().AbortTransaction(w.ctx, all[slices.IndexFunc(all, client.TransactionDescription.Open)].ID))
+		}
+		for state, mishap := range map[string]func(){"40001": abort, "25P04": func() { <-time.After(6 * time.Minute) }} {
+			_, err := w.load("t", rowsOfAWave+1, func(i int) {
+				if i == rowsOfAWave {
+					mishap()
+				}
+			})
+			w.has(err, "nothing is written")
+			refusal, _ := errors.AsType[*syntax.Error](err)
+			w.equal(refusal.Code, state)
+			w.gives("SELECT id, n FROM t", `["a",1]`)
+		}
 	})
 }
 
-// Goal: of two statements with the same keys one wins in all partitions. Method: an INSERT of a load's first and last keys arrives in
+// Goal: of two statements with the same keys one wins in all batches. Method: an INSERT of a load's first and last keys arrives in
 // between those.
 func TestOverlappingInserts(t *testing.T) {
+	for _, partitions := range []int{1, 3} {
+		t.Run(fmt.Sprint(partitions), func(t *testing.T) { testOverlappingInserts(t, partitions) })
+	}
+}
+
+func testOverlappingInserts(t *testing.T, partitions int) {
 	withMember(t, cluster.Config{}, func(w world) {
-		w.do(inPostgres + "CREATE TABLE t (id text PRIMARY KEY, n int) WITH (PARTITIONS = 3)")
+		w.do(inPostgres + fmt.Sprintf("CREATE TABLE t (id text PRIMARY KEY, n int) WITH (PARTITIONS = %d)", partitions))
 		text, inserted := "INSERT INTO t VALUES ('a', 2)", make(chan error, 1)
 		for i := range 6 {
 			text += fmt.Sprintf(", ('%s', 2), ('%s', 2)", loadedKey(i), loadedKey(rowsOfAWave+i))

@@ -1,6 +1,7 @@
 package statements
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,46 +23,53 @@ import (
 const (
 	serializationFailure = "40001"
 	completionUnknown    = "40003"
-	idleInTransaction    = "25P03"
+	transactionTimeout   = "25P04"
 	lockNotAvailable     = "55P03"
 )
 
 // visibleTimeout is how long an INSERT waits for an older transaction that hides its rows.
 const visibleTimeout = 2 * time.Second
 
-// write produces the rows of a plain INSERT, with the same partitioner as Kafka's clients.
-func (e *Engine) write(ctx context.Context, s *step) error {
-	if len(s.records) == 0 {
+// writeInserted produces the rows of a plain INSERT, with the same partitioner as Kafka's clients.
+func (b *binder) writeInserted(ctx context.Context, into sql.Source, records []sql.Record, result *Result) error {
+	if len(records) == 0 {
 		return nil
 	}
-	topic, err := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: s.into.Topic})
+	t, err := b.writeTarget(into)
 	if err != nil {
 		return err
 	}
+	warnings, nowMs := t.warnOfPartitioner(ctx), b.ports.Now().UnixMilli()
+	placed := func(yield func(*atomicwrite.Record, error) bool) {
+		for i := 0; i < len(records) && yield(new(mutation.RecordOf(records[i], len(t.topic.Partitions), nowMs)), nil); {
+			i++
+		}
+	}
 	var notes []string
-	if len(s.records) == 1 {
-		notes, err = e.produceOne(ctx, s.into, topic, s.records[0])
+	if len(records) == 1 {
+		notes, err = t.produceOne(ctx, records[0])
+		err = writeError(ctx, err)
 	} else {
-		nowMs := e.ports.Now().UnixMilli()
-		notes, err = e.appendRecords(ctx, s.into, topic, func(yield func(*atomicwrite.Record, error) bool) {
-			for i := 0; i < len(s.records) && yield(new(mutation.RecordOf(s.records[i], len(topic.Partitions), nowMs)), nil); {
-				i++
+		err = untilNoConflict(ctx, func() (err error) {
+			if notes, err = t.appendRecords(ctx, placed); errors.Is(err, errGrown) {
+				return cmp.Or(t.refresh(), err)
 			}
+			return err
 		})
 	}
-	s.result.Notes = slices.Concat(s.result.Notes, notes)
-	return writeError(ctx, err)
+	result.Notes = slices.Concat(result.Notes, warnings, notes)
+	return err
 }
 
 // produceOne shares a batch with the single rows of other sessions.
-func (e *Engine) produceOne(ctx context.Context, into sql.Source, topic broker.Topic, r sql.Record) (notes []string, _ error) {
+func (t *writeTarget) produceOne(ctx context.Context, r sql.Record) (notes []string, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
-	out := client.Record{Topic: into.Topic, Key: r.Key, Value: r.Value, Headers: r.Headers}
+	out := client.Record{Topic: t.into.Topic, Key: r.Key, Value: r.Value, Headers: r.Headers}
 	if !r.Time.IsZero() {
 		out = out.Timed(r.Time.UnixMilli())
 	}
-	future := e.ports.Client.ProduceFuture(ctx, out)
+	future := t.ports.Client.ProduceFuture(ctx, out)
 	_, err := future.Wait(ctx)
 	if err != nil && fault.CodeOf(err).Family() != fault.FamilyCaller {
 		return nil, fmt.Errorf("%w: %w", atomicwrite.ErrOutcomeUnknown, err)
@@ -71,23 +79,26 @@ func (e *Engine) produceOne(ctx context.Context, into sql.Source, topic broker.T
 	at := future.Delivery()
 	ends := make(atomicwrite.Ends, at.Partition+1)
 	ends[at.Partition] = at.Offset + 1
-	return e.awaitVisible(ctx, into, topic, ends), nil
+	if n := t.partitions(out.Topic); t.into.Table && n != len(t.topic.Partitions) && n > 0 && record.PartitionFor(r.Key, n) != at.Partition {
+		notes = append(notes, warningPrefix+"the topic has got more partitions meanwhile, so an UPDATE may have missed the row; look at it")
+	}
+	return append(notes, t.awaitVisible(ctx, ends)...), nil
 }
 
 // appendRecords writes all records or none, whatever their keys had before.
-func (e *Engine) appendRecords(ctx context.Context, into sql.Source, topic broker.Topic, records iter.Seq2[*atomicwrite.Record, error],
-) (notes []string, _ error) {
-	ends, err := e.writer.Append(ctx, topic, records, atomicwrite.Guard{Keyed: into.Table})
+func (t *writeTarget) appendRecords(ctx context.Context, records iter.Seq2[*atomicwrite.Record, error]) (notes []string, _ error) {
+	ends, err := t.engine.writer.Append(ctx, t.topic, records, atomicwrite.Guard{Keyed: t.into.Table, Current: t.newestIfKnown})
 	if err != nil {
 		return nil, err
 	}
-	return e.awaitVisible(ctx, into, topic, ends), nil
+	return t.awaitVisible(ctx, ends), nil
 }
 
-// awaitVisible lets a session read what it has written to a table, although another writer's transaction was open. Streams are left out:
-// a query that writes into one has a transaction open nearly all the time.
-func (e *Engine) awaitVisible(ctx context.Context, into sql.Source, topic broker.Topic, ends atomicwrite.Ends) (notes []string) {
-	if !into.Table || !e.hasTransactions() {
+// awaitVisible lets a session read what it has written, although another writer's transaction was open. It leaves out a stream that a
+// query writes, which has one open nearly all the time.
+func (t *writeTarget) awaitVisible(ctx context.Context, ends atomicwrite.Ends) (notes []string) {
+	e, topic := t.engine, t.topic
+	if !e.hasTransactions() || !t.into.Table && len(t.draft.live(func(q *query) bool { return q.Sink.Topic == topic.Name })) > 0 {
 		return nil
 	}
 	limited, cancel := context.WithTimeout(ctx, 2*visibleTimeout)
@@ -96,6 +107,16 @@ func (e *Engine) awaitVisible(ctx context.Context, into sql.Source, topic broker
 		return []string{fmt.Sprintf("%sthe rows are written, but no query sees them while %v; see millstream txn ls", warningPrefix, err)}
 	}
 	return nil
+}
+
+// cut implements scan.Cut.
+func (e *Engine) cut(ctx context.Context, topic broker.Topic, pin func() ([]record.Offset, error)) (whole bool, _ error) {
+	if !e.hasTransactions() {
+		if _, err := pin(); err != nil || !e.hasTransactions() {
+			return true, err
+		}
+	}
+	return e.writer.Cut(ctx, topic, pin)
 }
 
 // hasTransactions reports whether any producer of the cluster has ever had a transactional id.
@@ -118,12 +139,15 @@ func writeError(ctx context.Context, err error) error {
 		return withState(completionUnknown, fault.New(fault.RequestTimedOut, "%w", err).WithHint("look at the rows before you repeat it"))
 	case errors.Is(err, atomicwrite.ErrConflict) && ctx.Err() != nil:
 		return context.Cause(ctx)
+	case errors.Is(err, errGrown), errors.Is(err, atomicwrite.ErrAborted):
+		return withState(serializationFailure, fault.New(fault.ConditionFailed, "nothing is written: %w", err).
+			WithHint("run the statement again"))
 	case errors.Is(err, atomicwrite.ErrConflict):
 		return withState(serializationFailure, fault.New(fault.ConditionFailed, "nothing is written: for %v, %w", conflictTimeout, err).
 			WithHint("run the statement again, or change fewer rows at once"))
 	case errors.Is(err, atomicwrite.ErrTooSlow):
-		return withState(idleInTransaction, fault.New(fault.RequestTimedOut, "nothing is written: %w", err).
-			WithHint("send the rows from a file, or in several statements"))
+		return withState(transactionTimeout, fault.New(fault.RequestTimedOut, "nothing is written: %w", err).
+			WithHint("write or delete the rows in several statements"))
 	case errors.Is(err, atomicwrite.ErrLocked):
 		return withState(lockNotAvailable, fault.New(fault.RequestTimedOut, "nothing is written: %w", err).
 			WithHint("run the statement again when that has ended; millstream txn ls shows it"))

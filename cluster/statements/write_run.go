@@ -2,7 +2,11 @@ package statements
 
 // A statement that changes rows is optimistic. It reads a snapshot, computes its records, and appends them unless one of its keys has
 // been written since. Otherwise it starts again. So each attempt is a whole statement under snapshot isolation, and only the last has an
-// effect. A node runs one such statement for each table at a time, so only those of other nodes and other producers cause a repetition.
+// effect. A node runs one such statement for each table at a time, unless that is slow, so that they seldom cause a repetition.
+//
+// The snapshot ends at the last stable offsets, which may hide committed rows behind an open transaction, or split one. The append
+// notices that for the keys that it writes. A statement that depends on further rows looks for transactions after its snapshot. If there
+// are any, it starts again carefully: it waits for those that are open, and pins ends that split no statement.
 
 import (
 	"cmp"
@@ -19,6 +23,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/statements/internal/mutation"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
 	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -31,6 +36,8 @@ import (
 const (
 	// conflictTimeout is how long a statement is repeated after its first conflict.
 	conflictTimeout = time.Minute
+	// shortTurn is how long a statement holds up the others of its table, until it has met a conflict.
+	shortTurn = time.Second
 	// A node far from a partition's leader would lose every race. So after one statement in yieldOdds, a node pauses for that table.
 	yieldOdds = 32
 	maxYield  = 50 * time.Millisecond
@@ -48,22 +55,47 @@ type writeRun struct {
 	parsed    syntax.Statement
 	table     sql.Source
 	statement *mutation.Statement
+
+	written *writeTarget
+	careful bool
 }
 
-func (w *writeRun) execute(ctx context.Context, result *Result) error {
-	verb, _ := syntax.WritesRows(w.parsed)
-	if w.statement.Kind != mutation.Insert {
-		leave, err := w.engine.writer.Queue(ctx, w.table.Topic)
-		if err != nil {
-			return err
-		}
-		defer w.yield(time.Now(), leave)
-	}
-	if err := untilNoConflict(ctx, func() error { return w.attempt(ctx, result) }); err != nil {
+func (w *writeRun) execute(ctx context.Context, result *Result) (err error) {
+	if w.written, err = w.writeTarget(w.table); err != nil {
 		return err
 	}
+	attempt := func() error { return w.attempt(ctx, result) }
+	if w.statement.Kind == mutation.Insert {
+		err = untilNoConflict(ctx, attempt)
+	} else {
+		err = w.inTurn(ctx, attempt)
+	}
+	if err != nil {
+		return err
+	}
+	verb, _ := syntax.WritesRows(w.parsed)
 	result.Message = wroteRows(verb, result.Rows, w.table)
 	return nil
+}
+
+// inTurn is untilNoConflict within the table's queue. A slow attempt that was overtaken gets a longer turn, or it might never succeed.
+func (w *writeRun) inTurn(ctx context.Context, attempt func() error) error {
+	var began time.Time
+	limit, leave := shortTurn, func() {}
+	defer func() { w.yield(began, leave) }()
+	return untilNoConflict(ctx, func() error {
+		if spent := time.Since(began); began.IsZero() || spent >= limit {
+			if leave(); !began.IsZero() {
+				limit = min(2*spent, conflictTimeout)
+			}
+			next, err := w.engine.writer.Queue(ctx, w.table.Topic, limit)
+			if err != nil {
+				return err
+			}
+			began, leave = time.Now(), next
+		}
+		return attempt()
+	})
 }
 
 // untilNoConflict repeats an attempt, and returns an error for the client.
@@ -95,22 +127,29 @@ func (w *writeRun) attempt(ctx context.Context, result *Result) error {
 	if err != nil {
 		return err
 	}
-	topic, writer := reader.topics[w.table.Topic], w.engine.writer
-	if o.Scanned && len(topic.Partitions) > 1 {
-		if err := writer.CheckRead(ctx, topic, reader.ends); err != nil {
+	target, writer, reads := w.written, w.engine.writer, w.statement.Kind != mutation.Insert
+	if reads && o.Unguarded && !w.careful {
+		if err := writer.CheckRead(ctx, target.topic, reader.ends); err != nil {
+			if w.careful = true; !errors.Is(err, atomicwrite.ErrConflict) {
+				return err
+			}
+			reader.memory.Release()
+			return w.attempt(ctx, result)
+		}
+	}
+	if o.AddsKeys {
+		if err := target.checkPartitioner(ctx); err != nil {
 			return err
 		}
 	}
-	if err := w.checkPartitioner(ctx, o, topic, reader.ends); err != nil {
-		return err
-	}
 	var notes []string
-	if w.statement.Kind == mutation.Insert {
-		notes, err = w.engine.appendRecords(ctx, w.table, topic, pointersTo(o.Records))
-	} else {
-		err = writer.AppendIf(ctx, topic, o.Records, atomicwrite.Condition{
-			Read: reader.ends, Conflicts: o.Conflicts, Anywhere: o.HasSpellings(), Current: w.unlessGrown(topic),
+	if reads {
+		err = writer.AppendIf(ctx, target.topic, o.Records, atomicwrite.Condition{
+			Read: reader.ends, Conflicts: o.Conflicts, Anywhere: o.HasSpellings(), Current: target.newest,
 		})
+	} else {
+		reader.notes = append(reader.notes, target.warnOfPartitioner(ctx)...)
+		notes, err = target.appendRecords(ctx, pointersTo(o.Records))
 	}
 	if err != nil {
 		return err
@@ -120,35 +159,6 @@ func (w *writeRun) attempt(ctx context.Context, result *Result) error {
 		result.WrittenBytes += int64(len(o.Records[i].Key) + len(o.Records[i].Value))
 	}
 	return nil
-}
-
-// checkPartitioner refuses to give a new key a partition if another producer would give it a different one.
-func (w *writeRun) checkPartitioner(ctx context.Context, o *mutation.Outcome, topic broker.Topic, ends atomicwrite.Ends) error {
-	declared := w.draft.sources[fold(w.table.Name)]
-	if !o.AddsKeys || len(topic.Partitions) == 1 || declared != nil && declared.OwnsTopic {
-		return nil
-	}
-	err := w.engine.writer.CheckPartitioner(ctx, topic, ends)
-	if errors.Is(err, atomicwrite.ErrOtherPartitioner) {
-		return withState(notSupported, fault.New(fault.PolicyViolation, "%s cannot get a new key: %w, so the key could end up in two partitions",
-			called(w.table), err).WithHint("add the row with that producer; UPDATE and DELETE of existing rows work"))
-	}
-	return err
-}
-
-// unlessGrown returns a check that a topic still has its partitions, also in metadata that this node has not got yet.
-func (w *writeRun) unlessGrown(topic broker.Topic) func(context.Context) error {
-	return func(ctx context.Context) error {
-		if len(w.ports.Table().Members) > 1 {
-			if err := w.engine.catchUp(ctx); err != nil {
-				return err
-			}
-		}
-		if w.partitions(topic.Name) != len(topic.Partitions) {
-			return atomicwrite.ErrConflict
-		}
-		return nil
-	}
 }
 
 // fenceIfGrown precedes the reading of the written table.
@@ -187,7 +197,13 @@ func (r *writeReader) evaluate() (*mutation.Outcome, error) {
 	defer buffers.Release()
 	scanner := r.scanner(buffers)
 	defer scanner.Close()
+	if w.careful {
+		if err := r.pinCarefully(scanner); err != nil {
+			return nil, err
+		}
+	}
 	env := mutation.Env{Reader: scanner, Topic: r.topics[w.table.Topic], NowMs: w.ports.Now().UnixMilli(), Grow: r.grow}
+	env.BeforeScan = func(s sql.Source) error { return r.beforeScan(scanner, s) }
 	env.Batch = batch.Env{Parameters: w.request.Parameters, MemoryBytes: limit, Scope: w.writeScope(), Pace: r.pace}
 	env.Batch.Hold = func(bytes int64, operator string) error { return state.Grow(bytes-state.Held(), operator) }
 	var failed error // the dialect ksql would go on with NULL
@@ -202,12 +218,40 @@ func (r *writeReader) evaluate() (*mutation.Outcome, error) {
 	return o, cmp.Or(failed, err, r.missed, policy.reject(r.notes))
 }
 
+// beforeScan checks Read whatever name has led to a source. Binding checks only Write for one that it takes for the target.
+func (r *writeReader) beforeScan(scanner *scan.Scanner, s sql.Source) error {
+	w := r.run
+	if err := w.need(access.Read, topicNamed(s.Topic)); err != nil {
+		return err
+	}
+	if s.Topic == w.table.Topic && w.statement.Kind != mutation.Insert || r.HasNullKeys(s) { // see attempt; no statement writes a view
+		return nil
+	}
+	whole, err := scanner.PinWhole(r.ctx, s.Topic)
+	if err != nil || whole {
+		return err
+	}
+	return cmp.Or(w.engine.writer.Settle(r.ctx, r.topics[s.Topic]), atomicwrite.ErrConflict)
+}
+
+// pinCarefully pins the written table after all that is committed by now, at ends that split no statement.
+func (r *writeReader) pinCarefully(scanner *scan.Scanner) error {
+	topic := r.run.written.topic
+	if err := r.run.engine.writer.Settle(r.ctx, topic); err != nil {
+		return err
+	}
+	if whole, err := scanner.PinWhole(r.ctx, topic.Name); err != nil || whole {
+		return err
+	}
+	return atomicwrite.ErrConflict
+}
+
 // scanner returns one that needs Close.
 func (r *writeReader) scanner(buffers *querymemory.Lease) *scan.Scanner {
 	w := r.run
 	return &scan.Scanner{
 		Port: w.port, Who: w.who, Topics: r.topics, Formats: w.formats, Owner: r, TableBytes: w.sessionBytes() / 4, Memory: buffers,
-		Indexes: w.engine.indexes, Inputs: w.inputs,
+		Indexes: w.engine.indexes, Inputs: w.inputs, Cut: w.engine.cut,
 	}
 }
 
@@ -215,7 +259,7 @@ func (r *writeReader) scanner(buffers *querymemory.Lease) *scan.Scanner {
 func (r *writeReader) begin() (policy readPolicy, err error) {
 	w := r.run
 	r.topics, r.pace = map[string]broker.Topic{}, w.ports.Turns.Pacer(querymemory.ClientOf(w.who), r.ctx.Done())
-	if err := w.checkCredentials(); err != nil {
+	if err := w.written.refresh(); err != nil {
 		return policy, err
 	}
 	for _, s := range w.inputs {
@@ -223,7 +267,8 @@ func (r *writeReader) begin() (policy readPolicy, err error) {
 			return policy, err
 		}
 	}
-	if err := w.fenceIfGrown(r.ctx, r.topics[w.table.Topic]); err != nil {
+	r.topics[w.table.Topic] = w.written.topic
+	if err := w.fenceIfGrown(r.ctx, w.written.topic); err != nil {
 		return policy, err
 	}
 	others := slices.DeleteFunc(slices.Clone(w.inputs), func(s sql.Source) bool { return s.Topic == w.table.Topic })

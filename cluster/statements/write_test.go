@@ -3,6 +3,7 @@
 package statements_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/millstream-io/millstream/proto/access"
@@ -26,5 +27,21 @@ func TestPermissionsOfWrites(t *testing.T) {
 		writer.refused(joined, fault.TopicDenied)
 		writer.allow("u", access.Read)
 		w.equal(writer.do(joined).Returned[0][0].Int(), "6")
+	})
+}
+
+// Goal: a view in RETURNING does not get round Read. Method: its text has the table's name at the same position as the statement.
+func TestReturningNeedsRead(t *testing.T) {
+	withMember(t, withLogins, func(w world) {
+		w.do(inPostgres + "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 42)")
+		w.do("CREATE VIEW v AS SELECT * FROM t")
+		writer := w.as("writer")
+		writer.allow("t", access.Write)
+		writer.allow("v", access.Describe)
+		for spaces := 1; spaces < 40; spaces++ {
+			w.gives("SELECT n FROM t", "[42]") // an index that is up to date is read without a fetch
+			writer.refused("INSERT INTO"+strings.Repeat(" ", spaces)+"t VALUES (0, 0) RETURNING (SELECT max(n) FROM v)", fault.TopicDenied)
+		}
+		w.equal(writer.do("INSERT INTO t VALUES (0, 7) RETURNING n").Returned[0][0].Int(), "7")
 	})
 }

@@ -36,7 +36,8 @@ func TestWritesToGrownAvroTable(t *testing.T) {
 	})
 }
 
-// Goal: a new key is refused if another partitioner writes the topic, whose rows can still be changed. Method: one misplaced record.
+// Goal: a new key is refused if another partitioner writes the topic, whose rows can still be changed. A plain INSERT only warns.
+// Method: one misplaced record.
 func TestWritesBesideOtherPartitioner(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		const upsert = "INSERT INTO t VALUES ('%s', 1) ON CONFLICT (id) DO UPDATE SET n = t.n + 1"
@@ -46,6 +47,9 @@ func TestWritesBesideOtherPartitioner(t *testing.T) {
 		w.refused(fmt.Sprintf(upsert, "y"), fault.PolicyViolation, "another partitioner")
 		w.do(fmt.Sprintf(upsert, "x"))
 		w.gives("SELECT id, n FROM t", `["a",1 "b",1 "x",2]`)
+		_, err := w.load("t", 1, func(int) {})
+		w.has(err, "another partitioner")
+		w.has(w.do("INSERT INTO t VALUES ('y', 1)").Notes, "warning", "another partitioner")
 	})
 }
 
@@ -80,5 +84,15 @@ func TestInsertNeedsOnlyWrite(t *testing.T) {
 		running.Wait()
 		w.gives("SELECT count(*), count(DISTINCT n) FROM t", "[5,1]")
 		w.gives("SELECT count(*) FROM ts", "[40]")
+	})
+}
+
+// Goal: DELETE does not judge a row by an older record than its newest. Method: that is unreadable in the column of WHERE.
+func TestDeleteOfUnreadableRow(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(fmt.Sprintf(racedTable, "t", 1) + "INSERT INTO t VALUES ('a', 0)")
+		w.produce(client.Record{Topic: "t", Key: []byte("a"), Value: []byte(`{"n":"many"}`)})
+		w.refused("DELETE FROM t WHERE n = 0", fault.InvalidRequest, "cannot be read")
+		w.equal(w.do("DELETE FROM t WHERE id = 'a'").Rows, "1")
 	})
 }

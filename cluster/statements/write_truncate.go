@@ -37,7 +37,15 @@ func (b *binder) truncate(m *syntax.Modify) error {
 		}
 		runs = append(runs, run)
 	}
-	b.step.fill = func(ctx context.Context, result *Result) error {
+	keyless := func(run *writeRun) bool { return !run.table.Table }
+	keyed := func(run *writeRun) bool { return run.table.Table }
+	runs = slices.Concat(slices.DeleteFunc(slices.Clone(runs), keyless), slices.DeleteFunc(runs, keyed)) // a trim cannot be aborted
+	b.step.fill = func(ctx context.Context, result *Result) (err error) {
+		for _, run := range runs {
+			if run.written, err = b.writeTarget(run.table); err != nil {
+				return err
+			}
+		}
 		var done []string
 		for _, run := range runs {
 			if err := run.truncate(ctx, result); err != nil && done != nil {
@@ -73,18 +81,18 @@ func (b *binder) bindTruncation(m *syntax.Modify, name syntax.Name) (_ *writeRun
 
 func (w *writeRun) truncate(ctx context.Context, result *Result) (err error) {
 	defer func() { w.note(change{operation: "truncate table", resource: "table", name: w.table.Name}, err) }()
-	leave, err := w.engine.writer.Queue(ctx, w.table.Topic)
+	if w.table.Table {
+		return w.inTurn(ctx, func() error { return w.deleteAll(ctx, result) })
+	}
+	leave, err := w.engine.writer.Queue(ctx, w.table.Topic, conflictTimeout)
 	if err != nil {
 		return err
 	}
 	defer leave()
-	if !w.table.Table {
-		return w.trimStream(ctx, result)
-	}
-	return untilNoConflict(ctx, func() error { return w.deleteAll(ctx, result) })
+	return w.trimStream(ctx, result)
 }
 
-// deleteAll writes the tombstones while it reads the keys, so it conflicts with any other writer of the table.
+// deleteAll writes the tombstones while it reads the keys.
 func (w *writeRun) deleteAll(ctx context.Context, result *Result) error {
 	reader := &writeReader{run: w, ctx: ctx, memory: querymemory.FromContext(ctx).Sibling()}
 	defer reader.memory.Release()
@@ -93,6 +101,9 @@ func (w *writeRun) deleteAll(ctx context.Context, result *Result) error {
 	}
 	scanner, topic := reader.scanner(reader.memory), reader.topics[w.table.Topic]
 	defer scanner.Close()
+	if err := reader.pinCarefully(scanner); err != nil {
+		return err
+	}
 	var rows, bytes int64
 	tombstones := func(yield func(*atomicwrite.Record, error) bool) {
 		env, stopped := mutation.Env{Reader: scanner, Topic: topic, NowMs: w.ports.Now().UnixMilli()}, errors.New("the writer has stopped")
@@ -106,7 +117,13 @@ func (w *writeRun) deleteAll(ctx context.Context, result *Result) error {
 			yield(nil, err)
 		}
 	}
-	guard := atomicwrite.Guard{Read: func() atomicwrite.Ends { return scanner.Ends(topic.Name) }, Current: w.unlessGrown(topic)}
+	guard := atomicwrite.Guard{Keyed: true, Current: w.written.newest, Sweep: &atomicwrite.Sweep{
+		Read: func() atomicwrite.Ends { return scanner.Ends(topic.Name) },
+		Split: func() {
+			reader.Warn(fmt.Sprintf("another producer is writing to %s, and only some rows of its batch or transaction may be deleted; "+
+				"run TRUNCATE again when it has ended", called(w.table)))
+		},
+	}}
 	if _, err := w.engine.writer.Append(ctx, topic, tombstones, guard); err != nil {
 		return err
 	}
@@ -118,6 +135,9 @@ func (w *writeRun) deleteAll(ctx context.Context, result *Result) error {
 func (w *writeRun) trimStream(ctx context.Context, result *Result) error {
 	e, paused := w.engine, []string{}
 	if err := e.catchUp(ctx); err != nil {
+		return err
+	}
+	if err := w.written.refresh(); err != nil {
 		return err
 	}
 	err := e.change(ctx, func(draft *catalog) error {
@@ -151,6 +171,8 @@ func (w *writeRun) trimStream(ctx context.Context, result *Result) error {
 	} else if len(paused) > 0 {
 		result.Notes = append(result.Notes, fmt.Sprintf("the materialized views of %s are built again; FLUSH waits for that", called(w.table)))
 	}
+	result.Notes = append(result.Notes, fmt.Sprintf("%s has no primary key, so its records are deleted, and consumers of "+
+		"topic %s are not told", called(w.table), w.table.Topic))
 	return errors.Join(trimmed, err)
 }
 
@@ -159,19 +181,17 @@ func (w *writeRun) pauseReason() string {
 }
 
 func (w *writeRun) trimPartitions(ctx context.Context) error {
-	topic, err := w.ports.Port.Topic(engineCaller, broker.TopicRef{Name: w.table.Topic})
-	if err != nil {
-		return err
-	}
 	var ends atomicwrite.Ends
-	err = untilNoConflict(ctx, func() (err error) {
-		ends, err = w.engine.writer.Cut(ctx, topic)
-		return err
+	err := untilNoConflict(ctx, func() (err error) {
+		if ends, err = w.engine.writer.SettledCut(ctx, w.written.topic); err != nil {
+			return err
+		}
+		return w.written.current(ctx)
 	})
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTime) // a client that cancels must not keep some partitions
 	defer cancel()
 	for p := 0; p < len(ends) && err == nil; p++ {
-		if _, err = w.ports.Client.DeleteRecords(ctx, topic.Name, record.Partition(p), ends[p]); err != nil {
+		if _, err = w.ports.Client.DeleteRecords(ctx, w.table.Topic, record.Partition(p), ends[p]); err != nil {
 			return withState(completionUnknown, fmt.Errorf("%s may have lost only some of its rows; run TRUNCATE again: %w", called(w.table), err))
 		}
 	}
@@ -217,7 +237,7 @@ func (w *writeRun) restartView(ctx context.Context, draft *catalog, q *query, on
 	if err != nil {
 		return err
 	}
-	for _, input := range q.Inputs { // instead of needHistory, which would take a truncation for a loss
+	for _, input := range q.Inputs { // instead of needHistory, which only warns in the dialect ksql
 		if !q.reads(input.Name) || b.keepsAllRows(input) {
 			continue
 		}

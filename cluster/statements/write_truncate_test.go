@@ -62,3 +62,18 @@ func TestTruncateInBoundedMemory(t *testing.T) {
 		w.gives("SELECT id FROM t", "[]")
 	})
 }
+
+// Goal: TRUNCATE without a key says that consumers are not told, comes last in a list, and does not keep a view from being replaced.
+// Method: a view that has to begin anew.
+func TestAfterTruncateWithoutKey(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(inPostgres + `CREATE TABLE seed (k int, n int); CREATE TABLE names (k int PRIMARY KEY, name text); INSERT INTO seed VALUES (1, 1);
+			CREATE MATERIALIZED VIEW sums AS SELECT k, sum(n) AS n FROM seed GROUP BY k`)
+		result := w.do("TRUNCATE seed, names")
+		w.has(result.Notes, "consumers of topic seed are not told")
+		w.equal(strings.Index(result.Message, "names") < strings.Index(result.Message, "seed"), "true")
+		w.do(inPostgres + `INSERT INTO seed VALUES (2, 5);
+			CREATE OR REPLACE MATERIALIZED VIEW sums AS SELECT n AS k, sum(k) AS n FROM seed GROUP BY seed.n`)
+		w.gives("SELECT k, n FROM sums", "[5,2]")
+	})
+}

@@ -45,6 +45,11 @@ func (in *inputs) Scan(ctx context.Context, r batch.Request, emit func(row.Row) 
 			}
 		}
 	}
+	if len(r.Keys) != 1 || slices.Contains(in.Repeated, r.Source.Name) { // one row is always whole
+		if err := in.pinWhole(r.Source); err != nil {
+			return err
+		}
+	}
 	return in.topics.Scan(ctx, r, emit)
 }
 

@@ -72,7 +72,7 @@ func (s *session) evaluate() error {
 	in.topics = scan.Scanner{
 		Port: s.Port, Who: s.Who, Topics: s.watch.topics, Formats: s.Formats, Owner: in, TableBytes: limits.SessionBytes / tableShare,
 		Memory: s.buffers, Indexes: s.Indexes, Inputs: s.Sources, SnapshotCommand: s.SnapshotCommand, SettledMs: s.SettledMs,
-		Helpers: s.of.helpers, Pins: s.Pins,
+		Helpers: s.of.helpers, Pins: s.Pins, Cut: s.Cut,
 	}
 	defer in.topics.Close()
 	if err := in.align(); err != nil {
@@ -116,6 +116,11 @@ type inputs struct {
 // align makes several inputs end at nearly the same moment. A view that is read from its own store needs no index.
 func (in *inputs) align() error {
 	if in.Pins != nil {
+		for _, source := range in.Sources {
+			if err := in.pinWhole(source); err != nil {
+				return err
+			}
+		}
 		return in.topics.PinInputs(in.ctx)
 	}
 	if len(in.Sources) < 2 {
@@ -127,6 +132,9 @@ func (in *inputs) align() error {
 		}
 	}
 	for _, source := range in.Sources {
+		if err := in.pinWhole(source); err != nil {
+			return err
+		}
 		if source.Table && !slices.Contains(in.Materialized, source.Name) {
 			if err := in.topics.Pin(in.ctx, source); err != nil {
 				return err
@@ -134,6 +142,14 @@ func (in *inputs) align() error {
 		}
 	}
 	return nil
+}
+
+// pinWhole keeps the query from seeing a part of a statement. None writes to a materialized view.
+func (in *inputs) pinWhole(source sql.Source) (err error) {
+	if !slices.Contains(in.Materialized, source.Name) {
+		_, err = in.topics.PinWhole(in.ctx, source.Topic)
+	}
+	return err
 }
 
 // Check implements scan.Owner.

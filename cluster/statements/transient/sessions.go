@@ -68,7 +68,8 @@ type Query struct {
 	Indexes *scan.Indexes
 	// Pins, if set, make a query that ends read what earlier ones have read. It then uses no state store, which has only current rows.
 	Pins *scan.Pins
-	// SnapshotCommand and SettledMs are those of scan.Scanner.
+	// Cut, SnapshotCommand and SettledMs are those of scan.Scanner.
+	Cut             scan.Cut
 	SnapshotCommand func(topic string) string
 	SettledMs       map[string]int64
 	// Upstream describes the persistent queries that write the input topics. It may be the zero value.

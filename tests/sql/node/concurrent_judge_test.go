@@ -3,15 +3,19 @@
 package node
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millstream-io/millstream/tests/servers"
 	"github.com/millstream-io/millstream/tests/sql/random"
@@ -29,31 +33,56 @@ func (w sessionWrite) run(t *testing.T, conn *pgconn.PgConn) (err error) {
 	return err
 }
 
+const judgedSessions, judgedSteps = 6, 60
+
 // commutingWrite returns a statement whose effect does not depend on those of other sessions. Keys below 10 always exist, those from 100
-// are new to several sessions at about the same time, and those from 10000 belong to one.
-func commutingWrite(r *rand.Rand, session, step int) sessionWrite {
-	const adding = " ON CONFLICT (id) DO UPDATE SET n = c.n + excluded.n"
-	own, d := 10000*(session+1)+10*step, r.IntN(9)+1
+// are new to several sessions at about the same time, and those from 10000 belong to one. A row notes the last step of each session, so
+// that a statement in doubt can be repeated. The balances always add up to 0.
+func commutingWrite(seed uint64, session, step int, inDoubt bool) sessionWrite {
+	r := rand.New(rand.NewPCG(seed, uint64(session*judgedSteps+step)))
+	own, d, noted, once := 10000*(session+1)+10*step, r.IntN(9)+1, fmt.Sprintf("s%d = %d", session, step), "true"
+	if inDoubt {
+		once = fmt.Sprintf("c.s%d < %d", session, step)
+	}
+	upsert := func(rows ...string) sessionWrite {
+		return sessionWrite{text: fmt.Sprintf("INSERT INTO c (s%d, id, n) VALUES (%d, %s) ON CONFLICT (id) DO UPDATE SET n = c.n + excluded.n, "+
+			"%s WHERE %s", session, step, strings.Join(rows, fmt.Sprintf("), (%d, ", step)), noted, once)}
+	}
 	switch r.IntN(7) {
 	case 0:
-		return sessionWrite{text: fmt.Sprintf("UPDATE c SET n = n + %d WHERE id = %d", d, r.IntN(10))}
+		return sessionWrite{text: fmt.Sprintf("UPDATE c SET n = n + %d, %s WHERE id = %d AND %s", d, noted, r.IntN(10), once)}
 	case 1:
-		return sessionWrite{text: fmt.Sprintf("UPDATE c SET n = n + CASE WHEN id < 5 THEN %d ELSE -%[1]d END WHERE id < 10", d)}
+		return sessionWrite{text: fmt.Sprintf("UPDATE c SET balance = balance + (2 * id - 9) * %d, %s WHERE id < 10 AND %s", d, noted, once)}
 	case 2:
-		return sessionWrite{text: fmt.Sprintf("INSERT INTO c VALUES (%d, %d), (%d, 1)%s", r.IntN(10), d, 100+step/4, adding)}
+		return upsert(fmt.Sprint(r.IntN(10), ", ", d), fmt.Sprint(100+step/4, ", 1"))
 	case 3:
-		return sessionWrite{"COPY c FROM STDIN", fmt.Sprintf("%d\t1\n%d\t2\n%d\t3\n", own, own+1, own+2)}
+		return sessionWrite{"COPY c (id, n, balance) FROM STDIN", fmt.Sprintf("%d\t1\t1000\n%d\t2\t0\n%d\t3\t-1000\n", own, own+1, own+2)}
 	case 4:
 		return sessionWrite{text: fmt.Sprintf("DELETE FROM c WHERE id BETWEEN %d AND %d AND n = 2", 10000*(session+1), own)}
 	}
-	return sessionWrite{text: fmt.Sprintf("INSERT INTO c VALUES (%d.%s, %d)%s", 100+step/4, strings.Repeat("0", session+1), d, adding)}
+	return upsert(fmt.Sprintf("%d.%s, %d", 100+step/4, strings.Repeat("0", session+1), d))
 }
 
-// Goal: concurrent sessions on three nodes leave what PostgreSQL has after the same statements in turn, also if they spell a new key
-// differently. Method: seeded statements that commute. The control is one that the cluster gets twice.
+// readAndWrite checks that a reader sees no part of a statement without a warning, and then writes.
+func (s *session) readAndWrite(w sessionWrite) error {
+	s.warned = false
+	if sum, err := s.try("SELECT sum(balance) FROM c"); err != nil {
+		return err
+	} else if sum != "0" && !s.warned {
+		return fmt.Errorf("the balances add up to %s", sum)
+	}
+	return w.run(s.t, s.conn)
+}
+
+// Goal: concurrent sessions on three nodes, which are killed in turn, leave the table and the view that PostgreSQL has after the same
+// statements one by one, also if they spell a new key differently. Method: seeded statements that commute. The control is a further one.
 func TestConcurrentWritesAgree(t *testing.T) {
-	const create = "CREATE TABLE c (id numeric PRIMARY KEY, n int)"
-	const fill, all = "; INSERT INTO c SELECT g, 0 FROM generate_series(0, 9) g ON CONFLICT DO NOTHING", "SELECT id::int, n FROM c"
+	const fill = "TRUNCATE c; INSERT INTO c (id, n) SELECT g, 0 FROM generate_series(0, 9) g ON CONFLICT DO NOTHING"
+	const view = "VIEW totals AS SELECT id::int % 3 AS third, count(*) AS c, sum(n) AS n, sum(balance) AS balance FROM c GROUP BY 1"
+	create := "CREATE TABLE c (id numeric PRIMARY KEY, n int, balance int DEFAULT 0"
+	for number := range judgedSessions {
+		create += fmt.Sprintf(", s%d int DEFAULT 0", number)
+	}
 	c, db := startWritten(t), servers.Postgres(t)
 	admin, truth := &session{writtenCluster: c}, db.Session(t)
 	postgres, err := pgconn.Connect(t.Context(), db.URL())
@@ -61,29 +90,32 @@ func TestConcurrentWritesAgree(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = postgres.Conn().Close() }()
-	admin.must(create + " WITH (PARTITIONS = 4)")
-	truth.Rows(t, create)
-	differs := func() string {
-		got, err := (&node{t: t, conn: admin.conn}).try(all)
-		if err != nil {
-			t.Fatal(err)
+	admin.must(create + ") WITH (PARTITIONS = 4); CREATE MATERIALIZED " + view)
+	truth.Rows(t, create+"); CREATE "+view)
+	differs := func() (d string) {
+		admin.must("FLUSH")
+		for _, query := range []string{"SELECT id::int, n, balance FROM c", "SELECT * FROM totals"} {
+			got, err := (&node{t: t, conn: admin.conn}).try(query)
+			if err != nil {
+				t.Fatal(err)
+			}
+			d += random.Difference(got, truth.Rows(t, query))
 		}
-		return random.Difference(got, truth.Rows(t, all))
+		return d
 	}
-	for seed := *firstSeed; seed < *firstSeed+3**seeds; seed++ {
-		admin.must("TRUNCATE c" + fill)
-		truth.Rows(t, "TRUNCATE c"+fill)
-		var scripts [6][]sessionWrite
-		for number := range scripts {
-			r := rand.New(rand.NewPCG(uint64(seed), uint64(number)))
-			for step := range 40 {
-				scripts[number] = append(scripts[number], commutingWrite(r, number, step))
-				if err := scripts[number][step].run(t, postgres); err != nil {
-					t.Fatal(err)
-				}
+	for seed := uint64(*firstSeed); seed < uint64(*firstSeed+*seeds); seed++ {
+		admin.must(fill)
+		truth.Rows(t, fill)
+		for i := range judgedSessions * judgedSteps {
+			if err := commutingWrite(seed, i/judgedSteps, i%judgedSteps+1, false).run(t, postgres); err != nil {
+				t.Fatal(err)
 			}
 		}
-		c.runAtOnce(scripts[:])
+		c.done.Store(0)
+		c.repeat(judgedSessions, judgedSteps, func(s *session, number, step int, inDoubt bool) error {
+			return s.readAndWrite(commutingWrite(seed, number, step, inDoubt))
+		})
+		admin = &session{writtenCluster: c}
 		if d := differs(); d != "" {
 			t.Fatalf("seed %d: %s", seed, d)
 		}
@@ -131,26 +163,34 @@ func TestConcurrentInsertsHaveOneWinner(t *testing.T) {
 	}
 }
 
-// Goal: the transaction of a node that stays dead is aborted, and the others go on, also over HTTP. Method: a kill during a COPY that is
-// large enough to have opened one.
+// Goal: the transaction of a node that stays dead is aborted, and the others go on, also over HTTP. Method: a kill during a COPY that
+// waits for another transaction in its last partition.
 func TestWriterStaysDead(t *testing.T) {
 	c := startWritten(t)
 	victim, other := &session{writtenCluster: c}, &session{writtenCluster: c, node: 1}
 	victim.must("CREATE TABLE t (id int PRIMARY KEY, note text) WITH (PARTITIONS = 3); INSERT INTO t VALUES (0, 'old')")
-	rows, sending := io.Pipe()
-	var copying sync.WaitGroup
-	copying.Go(func() {
-		_, err := victim.conn.CopyFrom(t.Context(), rows, "COPY t FROM STDIN")
-		_ = rows.CloseWithError(err)
-	})
-	for id := range 40000 { // more than the sockets and two waves hold
-		if _, err := fmt.Fprintf(sending, "%d\t%01000d\n", id, id); err != nil {
-			t.Fatal(err)
-		}
+	holder, err := kgo.NewClient(kgo.SeedBrokers(c.Servers[0].Kafka()), kgo.TransactionalID("holder"),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	if err != nil {
+		t.Fatal(err)
 	}
+	defer holder.Close()
+	held := &kgo.Record{Topic: "t", Partition: 2, Key: []byte("-1")}
+	if err := errors.Join(holder.BeginTransaction(), holder.ProduceSync(t.Context(), held).FirstErr()); err != nil {
+		t.Fatal(err)
+	}
+	var rows strings.Builder
+	for id := range 6000 { // more than a wave, so the COPY locks one partition after the other
+		fmt.Fprintf(&rows, "%d\t%01000d\n", id, id)
+	}
+	var copying sync.WaitGroup
+	copying.Go(func() { _, _ = victim.conn.CopyFrom(t.Context(), strings.NewReader(rows.String()), "COPY t FROM STDIN") })
+	awaitRecordOfTransaction(t, c.Servers[0].Kafka(), "t")
 	c.Servers[victim.node%3].Kill()
-	_ = sending.CloseWithError(io.ErrUnexpectedEOF)
 	copying.Wait()
+	if err := holder.EndTransaction(t.Context(), kgo.TryAbort); err != nil {
+		t.Fatal(err)
+	}
 	update := strings.NewReader(`{"ksql": "UPDATE t SET note = note || '+' WHERE id = 0;"}`)
 	response, err := http.Post("http://"+c.Servers[0].HTTP()+"/ksql", "application/json", update)
 	if err != nil {
@@ -162,5 +202,22 @@ func TestWriterStaysDead(t *testing.T) {
 	}
 	if got := other.must("SELECT count(*) || max(note) FROM t"); got != "1old+" {
 		t.Errorf("the table has %.40s", got)
+	}
+}
+
+// awaitRecordOfTransaction reads the first partition of a topic, without regard to commits.
+func awaitRecordOfTransaction(t *testing.T, broker, topic string) {
+	first := map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}}
+	consumer, err := kgo.NewClient(kgo.SeedBrokers(broker), kgo.ConsumePartitions(first))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer consumer.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	defer cancel()
+	for !slices.ContainsFunc(consumer.PollFetches(ctx).Records(), func(r *kgo.Record) bool { return r.Attrs.IsTransactional() }) {
+		if ctx.Err() != nil {
+			t.Fatal("no transaction has written to ", topic)
+		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -43,8 +44,21 @@ func (c *writtenCluster) start(which ...int) {
 // session moves on to the next node when its own has gone.
 type session struct {
 	*writtenCluster
-	node int
-	conn *pgconn.PgConn
+	node   int
+	conn   *pgconn.PgConn
+	warned bool // of a part of a statement
+}
+
+func (s *session) connect(ctx context.Context) error {
+	config, err := pgconn.ParseConfig("postgres://test@" + *s.addresses[s.node%3].Load() + "/millstream?sslmode=disable")
+	if err != nil {
+		return err
+	}
+	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
+		s.warned = s.warned || strings.Contains(n.Message, "a part of one")
+	}
+	s.conn, err = pgconn.ConnectConfig(ctx, config)
+	return err
 }
 
 // try returns the first value of the last result, or "".
@@ -54,7 +68,7 @@ func (s *session) try(text string) (value string, err error) {
 	err = backoff.Retry(ctx, backoff.Policy{Min: time.Millisecond, Max: 100 * time.Millisecond}, func() (again bool, err error) {
 		if s.conn == nil || s.conn.IsClosed() {
 			s.node++
-			s.conn, err = pgconn.Connect(ctx, "postgres://test@"+*s.addresses[s.node%3].Load()+"/millstream?sslmode=disable")
+			err = s.connect(ctx)
 		}
 		return err != nil, err
 	})

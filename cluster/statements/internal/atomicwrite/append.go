@@ -21,21 +21,21 @@ const (
 	waveCopies = 4
 	// chargeBytes is the step in which that is charged.
 	chargeBytes = 64 << 10
-	// An open transaction holds up the readers and writers of its partitions. These bound the gathering of a wave, and of all.
-	waveTimeout    = 10 * time.Second
+	// lengthyTimeout bounds an open transaction, which holds up the readers and writers of its partitions.
 	lengthyTimeout = 5 * time.Minute
+	// commitMargin is the part of that in which no further wave is sent.
+	commitMargin = 10 * time.Second
 )
 
 // ErrTooSlow means that the records of an open transaction did not come in time. Nothing is committed.
-var ErrTooSlow = fmt.Errorf("others wait for a statement of more than %d MiB, so each further %[1]d MiB must come within %v, and all "+
-	"within %v", waveBytes>>20, waveTimeout, lengthyTimeout)
+var ErrTooSlow = fmt.Errorf("others wait for a statement of more than %d MiB, so it must be written within %v", waveBytes>>20,
+	lengthyTimeout-commitMargin)
 
 // Guard says how the records of Append relate to those of other producers.
 type Guard struct {
-	Keyed bool // a record replaces those with its key, so overlapping statements need one order in all partitions
-	// Read may be nil. It is called after the last record, and any other producer's record from its offsets on is ErrConflict.
-	Read func() Ends
-	// Current is needed with Read, and is as in Condition.
+	Keyed bool   // a record replaces those with its key, so overlapping statements need one order in all their batches
+	Sweep *Sweep // may be nil
+	// Current may be nil. It is called just before the records take effect, which its error prevents.
 	Current func(context.Context) error
 }
 
@@ -48,118 +48,114 @@ type stream struct {
 	Guard
 	topic    broker.Topic
 	producer *producer // nil until the first wave
+	opened   time.Time
+
+	batches *batcher
+	memory  *querymemory.Lease
+	charged int // bytes of batches
 
 	sending sync.WaitGroup
 	errs    []error // of the wave in flight
 	ends    Ends
-
-	opened   time.Time
-	watchdog *time.Timer   // runs between the waves
-	aborted  chan struct{} // closed when the watchdog has ended the transaction
 }
 
 // Append writes records, which it does not retain, in bounded memory that it charges to the lease of ctx. An error of the iterator
-// ends it, and is returned. Beyond waveBytes a transaction stays open until the iterator ends, or until ErrTooSlow.
+// ends it, and is returned. Beyond waveBytes a transaction stays open until the iterator ends, so that must not wait for a client.
 func (w *Writer) Append(ctx context.Context, topic broker.Topic, records iter.Seq2[*Record, error], g Guard) (_ Ends, err error) {
-	s := &stream{Writer: w, Guard: g, topic: topic, ends: make(Ends, len(topic.Partitions))}
-	memory := querymemory.FromContext(ctx).Sibling()
-	defer memory.Release()
+	s := &stream{Writer: w, Guard: g, topic: topic, batches: newBatcher(topic), ends: make(Ends, len(topic.Partitions))}
+	s.memory = querymemory.FromContext(ctx).Sibling()
+	defer s.memory.Release()
 	err = errors.New("the records have ended with a panic")
 	defer func() {
-		if err = cmp.Or(s.stopWatchdog(), err); s.producer != nil {
+		if s.producer != nil {
 			err = s.producer.finish(ctx, cmp.Or(err, s.wait()))
 		}
 	}()
 	defer s.sending.Wait()
-	return s.ends, s.run(ctx, records, memory)
+	return s.ends, s.run(ctx, records)
 }
 
-func (s *stream) run(ctx context.Context, records iter.Seq2[*Record, error], memory *querymemory.Lease) error {
-	batches, charged := newBatcher(s.topic), 0
+func (s *stream) run(ctx context.Context, records iter.Seq2[*Record, error]) error {
 	for r, err := range records {
 		if err != nil {
 			return err
 		}
-		if err := batches.add(r); err != nil {
+		if err := s.add(ctx, r); err != nil {
 			return err
 		}
-		if lacking := batches.bytes - charged; lacking > chargeBytes {
-			if err := memory.Take(ctx, int64(waveCopies*lacking), "the records that are being written"); err != nil {
-				return err
-			}
-			charged += lacking
-		}
-		if batches.bytes > waveBytes {
-			if err := s.flush(ctx, batches, false); err != nil {
-				return err
-			}
-		}
 	}
-	if err := s.flush(ctx, batches, true); err != nil || s.Read == nil || s.producer == nil {
+	if err := s.flush(ctx, true); err != nil || s.producer == nil || s.producer.kind == idempotent {
 		return err
 	}
-	if err := s.wait(); err != nil {
-		return err
+	if s.Sweep != nil {
+		if err := s.sweep(ctx); err != nil {
+			return err
+		}
 	}
-	return cmp.Or(s.producer.checkSince(ctx, s.Read(), func(record.Batch) error { return ErrConflict }), s.Current(ctx))
+	return checkCurrent(ctx, s.Current)
 }
 
-func (s *stream) flush(ctx context.Context, batches *batcher, last bool) error {
-	bytes := batches.bytes
-	wave, err := batches.drain()
-	if err = cmp.Or(s.stopWatchdog(), err, s.wait()); err != nil || len(wave) == 0 {
+func (s *stream) add(ctx context.Context, r *Record) error {
+	if err := s.batches.add(r); err != nil {
 		return err
 	}
-	if s.producer == nil {
-		kind := lengthy
-		if last {
-			kind = kindFor(wave, bytes)
-		}
-		if s.opened = time.Now(); s.Read != nil {
-			kind = max(kind, brief)
-		}
-		if s.producer, err = s.acquire(ctx, kind, s.topic); err != nil {
+	if lacking := s.batches.bytes - s.charged; lacking > chargeBytes {
+		if err := s.memory.Take(ctx, int64(waveCopies*lacking), "the records that are being written"); err != nil {
 			return err
 		}
-		if last {
-			return s.sendOnlyWave(ctx, wave)
-		}
+		s.charged += lacking
 	}
-	if s.Keyed && len(s.topic.Partitions) > 1 {
-		if wave, err = s.lock(ctx, wave); err != nil {
-			return err
-		}
-	}
-	if s.start(ctx, wave); !last {
-		s.startWatchdog(ctx)
+	if s.batches.bytes > waveBytes {
+		return s.flush(ctx, false)
 	}
 	return nil
 }
 
-// startWatchdog aborts the transaction if the next wave is late, even while the iterator blocks.
-func (s *stream) startWatchdog(ctx context.Context) {
-	s.aborted = make(chan struct{})
-	s.watchdog = time.AfterFunc(min(waveTimeout, lengthyTimeout-waveTimeout-time.Since(s.opened)), func() {
-		defer close(s.aborted)
-		s.sending.Wait()
-		_ = s.producer.finish(ctx, ErrTooSlow)
-	})
-}
-
-func (s *stream) stopWatchdog() error {
-	watchdog := s.watchdog
-	if s.watchdog = nil; watchdog == nil || watchdog.Stop() {
-		return nil
+// flush sends a wave, and waits for it if it is the last.
+func (s *stream) flush(ctx context.Context, last bool) error {
+	bytes := s.batches.bytes
+	wave, err := s.batches.drain()
+	if err = cmp.Or(err, s.wait()); err != nil || len(wave) == 0 {
+		return err
 	}
-	<-s.aborted
-	s.producer = nil
-	return ErrTooSlow
+	switch {
+	case s.producer == nil && last && s.Sweep == nil:
+		return s.sendOnlyWave(ctx, wave, kindFor(wave, bytes))
+	case s.producer == nil:
+		if s.producer, err = s.acquire(ctx, lengthy, s.topic); err != nil {
+			return err
+		}
+		s.opened = time.Now()
+	case time.Since(s.opened) > lengthyTimeout-commitMargin:
+		return ErrTooSlow
+	}
+	if s.Keyed {
+		if wave, err = s.lock(ctx, wave); err != nil {
+			return err
+		}
+	}
+	if s.start(ctx, wave); last {
+		return s.wait()
+	}
+	return nil
 }
 
 // sendOnlyWave takes locks only if it has to.
-func (s *stream) sendOnlyWave(ctx context.Context, wave [][]batch) error {
-	err := s.sendFirst(ctx, wave)
-	if err == nil && s.Keyed && len(wave) > 1 {
+func (s *stream) sendOnlyWave(ctx context.Context, wave [][]batch, kind producerKind) (err error) {
+	if only := wave[0][0]; kind == idempotent && s.Keyed && only.count > 1 {
+		if sent, err := s.sendIfQuiet(ctx, only); sent || err != nil {
+			return err
+		}
+		kind = brief
+	} else if kind == idempotent {
+		if err := checkCurrent(ctx, s.Current); err != nil {
+			return err
+		}
+	}
+	if s.producer, err = s.acquire(ctx, kind, s.topic); err != nil {
+		return err
+	}
+	if err = s.sendFirst(ctx, wave); err == nil && s.Keyed && kind != idempotent {
 		err = s.checkOverlap(ctx, wave)
 	}
 	if !errors.Is(err, errOverlap) {
@@ -170,16 +166,17 @@ func (s *stream) sendOnlyWave(ctx context.Context, wave [][]batch) error {
 	if s.producer, err = s.acquire(ctx, lengthy, s.topic); err != nil { // it may wait for longer than a brief one lasts
 		return err
 	}
-	if wave, err = s.lock(ctx, wave); err == nil {
-		s.start(ctx, wave)
+	if wave, err = s.lock(ctx, wave); err != nil {
+		return err
 	}
-	return err
+	s.start(ctx, wave)
+	return s.wait()
 }
 
 // sendFirst tries a second producer, since one that has been idle for days is forgotten.
 func (s *stream) sendFirst(ctx context.Context, wave [][]batch) (err error) {
 	s.start(ctx, wave)
-	if err = s.wait(); !errors.Is(err, errProducerLost) {
+	if err = s.wait(); !errors.Is(err, ErrAborted) {
 		return err
 	}
 	if err := s.producer.init(ctx); err != nil {

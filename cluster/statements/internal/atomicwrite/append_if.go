@@ -60,13 +60,13 @@ func (w *Writer) AppendIf(ctx context.Context, topic broker.Topic, records []Rec
 		return err
 	}
 	kind := kindFor(all, bytes)
-	if c.Anywhere = c.Anywhere && len(topic.Partitions) > 1; c.Anywhere {
+	if c.Anywhere = c.Anywhere && len(topic.Partitions) > 1 || w.mayHaveOldWriters(topic); c.Anywhere {
 		kind = max(kind, brief)
 	}
 	if err = w.appendAll(ctx, topic, kind, all, c); errors.Is(err, errBusy) {
 		err = w.appendAll(ctx, topic, brief, all, c)
 	}
-	if errors.Is(err, errProducerLost) {
+	if errors.Is(err, ErrAborted) {
 		return ErrConflict
 	}
 	return err
@@ -94,7 +94,7 @@ func (w *Writer) appendAll(ctx context.Context, topic broker.Topic, kind produce
 // appendAfter appends a batch after records that are all checked, and moves the tail past it.
 func (p *producer) appendAfter(ctx context.Context, t *tail, b batch, c Condition) error {
 	for range maxMisses {
-		if err := c.current(ctx); err != nil {
+		if err := checkCurrent(ctx, c.Current); err != nil {
 			return err
 		}
 		_, err := p.send(ctx, b, &t.next)
@@ -114,14 +114,14 @@ func (p *producer) appendAfter(ctx context.Context, t *tail, b batch, c Conditio
 		err = t.readTo(ctx, base, c.check)
 	}
 	t.next = base + record.Offset(b.count)
-	return cmp.Or(err, c.current(ctx))
+	return cmp.Or(err, checkCurrent(ctx, c.Current))
 }
 
-func (c Condition) current(ctx context.Context) error {
-	if c.Current == nil {
+func checkCurrent(ctx context.Context, current func(context.Context) error) error {
+	if current == nil {
 		return nil
 	}
-	return c.Current(ctx)
+	return current(ctx)
 }
 
 func (c Condition) check(b record.Batch) error {

@@ -6,7 +6,8 @@ package atomicwrite
 //   - Before its first read with a new count, a node moves the end of each partition with the marker of an empty transaction (Fence).
 //
 // An append that has passed the check was prepared before the growth. So it either precedes the marker and is read, or it misses its
-// end, checks again, and starts anew.
+// end, checks again, and starts anew. A transaction checks the count after its last batch, so the fence waits for it. Other producers
+// may keep the old count for minutes, and only a read of all partitions notices them (Condition.Anywhere).
 
 import (
 	"cmp"
@@ -18,14 +19,30 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
+// staleMetadata is how long a Kafka producer keeps a partition count by default.
+const staleMetadata = 5 * time.Minute
+
+type fence struct {
+	id    record.TopicID
+	count int
+	at    time.Time
+}
+
+func (w *Writer) fenceOf(topic broker.Topic) (f fence, found bool) {
+	stored, _ := w.fenced.Load(topic.Name)
+	f, found = stored.(fence)
+	return f, found && f.id == topic.ID && f.count == len(topic.Partitions)
+}
+
+// mayHaveOldWriters reports whether producers may still place keys as before the topic has grown.
+func (w *Writer) mayHaveOldWriters(topic broker.Topic) bool {
+	f, found := w.fenceOf(topic)
+	return found && time.Since(f.at) < staleMetadata
+}
+
 // Fence is for a topic that has grown, and does nothing if this node has fenced it with this count. Errors: ErrConflict, ErrLocked.
 func (w *Writer) Fence(ctx context.Context, topic broker.Topic) error {
-	type counted struct {
-		id    record.TopicID
-		count int
-	}
-	now := counted{topic.ID, len(topic.Partitions)}
-	if fenced, _ := w.fenced.Load(topic.Name); fenced == now {
+	if _, found := w.fenceOf(topic); found {
 		return nil
 	}
 	p, err := w.acquire(ctx, brief, topic)
@@ -44,17 +61,13 @@ func (w *Writer) Fence(ctx context.Context, topic broker.Topic) error {
 	if err == nil {
 		err = p.end(ctx, true)
 	}
-	if p.release(err); isLost(err) || errors.Is(err, errProducerLost) || errors.Is(err, ErrOutcomeUnknown) {
+	if p.release(err); isLost(err) || errors.Is(err, ErrAborted) || errors.Is(err, ErrOutcomeUnknown) {
 		return ErrConflict // it has no records, and can be repeated
 	} else if err != nil {
 		return err
 	}
-	ends, err := w.ends(ctx, topic, false)
-	if err == nil {
-		err = w.AwaitStable(ctx, topic, ends, lockTimeout)
-	}
-	if err == nil {
-		w.fenced.Store(topic.Name, now)
+	if err = w.Settle(ctx, topic); err == nil {
+		w.fenced.Store(topic.Name, fence{topic.ID, len(topic.Partitions), time.Now()})
 	}
 	return err
 }

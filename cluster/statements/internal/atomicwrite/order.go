@@ -1,9 +1,9 @@
 package atomicwrite
 
-// Two transactions that write the same keys must have the same order in all partitions, or each would win in some. A small one writes to
-// all partitions at once, and then looks at the transactions that are open before it. If one has a key of its own, it aborts and takes
-// locks, as a large one does from the start: it appends its first batch to each partition, in ascending order, only when no transaction
-// is open there.
+// Two statements that write the same keys must have the same order in all their batches, or each would win in some. A small transaction
+// writes to all partitions at once, and then looks at the transactions that are open before it. If one has a key of its own, it aborts
+// and takes locks, as a large one does from the start: it appends its first batch to each partition, in ascending order, only when no
+// transaction is open there. A single batch cannot abort, so it does without a transaction only while none is open.
 //
 // Example: A and B both write x to partition 0 and y to partition 1, which get A B and B A. Whichever looks first finds the other open
 // before it. If that is B, it aborts, waits in partition 0 for A's commit, and wins in both.
@@ -14,10 +14,35 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
 var errOverlap = errors.New("an open transaction has the same keys")
+
+// sendIfQuiet appends the only batch without a transaction, unless one is open in its partition or the end moves.
+func (s *stream) sendIfQuiet(ctx context.Context, b batch) (sent bool, _ error) {
+	stable, err := s.listOffsets(ctx, offsetQuery(s.topic, int(b.partition), true))
+	if err == nil {
+		err = checkCurrent(ctx, s.Current)
+	}
+	if err != nil {
+		return false, err
+	}
+	p, err := s.acquire(ctx, idempotent, s.topic)
+	if err != nil {
+		return false, err
+	}
+	if _, err = p.send(ctx, b, &stable[0]); errors.Is(err, fault.ConditionFailed) && !errors.Is(err, ErrOutcomeUnknown) {
+		p.release(nil)
+		return false, nil
+	}
+	if p.release(err); errors.Is(err, ErrAborted) {
+		return false, nil
+	}
+	s.ends[b.partition] = stable[0] + record.Offset(b.count)
+	return true, err
+}
 
 // checkOverlap returns errOverlap if a record of the only wave follows one with its key in a transaction that may be open.
 func (s *stream) checkOverlap(ctx context.Context, wave [][]batch) error {
@@ -37,7 +62,7 @@ func (s *stream) checkOverlap(ctx context.Context, wave [][]batch) error {
 		keys, t := keysOf(wave[i]), tail{Writer: s.Writer, topic: s.topic, partition: p, next: stable[i]}
 		c := Condition{Conflicts: func(r *record.Record) bool { return keys[string(r.Key)] }}
 		err = t.readTo(ctx, s.ends[p], func(b record.Batch) error {
-			if !b.Transactional() || b.ProducerID() == s.producer.Producer {
+			if !b.Transactional() || s.producer.hasWritten(b) {
 				return nil
 			}
 			return c.check(b)
@@ -88,26 +113,17 @@ func (s *stream) lock(ctx context.Context, wave [][]batch) ([][]batch, error) {
 	return wave, nil
 }
 
-// checkSince visits what other producers have appended since a read, whether it is committed or not.
+// checkSince visits what other statements and producers have appended since a read, whether it is committed or not.
 func (p *producer) checkSince(ctx context.Context, read Ends, visit func(record.Batch) error) error {
-	ends, err := p.ends(ctx, p.topic, false)
-	for n := 0; n < len(read) && err == nil; n++ {
-		t := tail{Writer: p.Writer, topic: p.topic, partition: record.Partition(n), next: read[n]}
-		err = t.readTo(ctx, ends[n], func(b record.Batch) error {
-			if b.Control() || b.ProducerID() == p.Producer {
-				return nil
-			}
-			return visit(b)
-		})
-	}
-	return err
+	return p.readSince(ctx, p.topic, slices.Clone(read), func(_ record.Partition, b record.Batch) error {
+		if p.hasWritten(b) {
+			return nil
+		}
+		return visit(b)
+	})
 }
 
-// Cut returns ends that split no transaction, and follow all that was committed before the call. Errors: ErrConflict, ErrLocked.
-func (w *Writer) Cut(ctx context.Context, topic broker.Topic) (Ends, error) {
-	ends, err := w.ends(ctx, topic, true)
-	if err != nil {
-		return nil, err
-	}
-	return ends, w.CheckRead(ctx, topic, ends)
+// hasWritten reports whether a batch belongs to the present transaction. The id alone may be that of the producer's last statement.
+func (p *producer) hasWritten(b record.Batch) bool {
+	return transactionOf(b) == transaction{p.Producer, p.Epoch}
 }

@@ -10,14 +10,42 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// sampledOffsets is how many offsets at each end of a partition show its partitioner.
-const sampledOffsets = 64
+const (
+	// sampledOffsets is how many offsets at each end of a partition show its partitioner.
+	sampledOffsets = 64
+	// HasOtherPartitioner spends at most sampleTimeout on a topic in each sampleInterval.
+	sampleTimeout  = time.Second
+	sampleInterval = time.Minute
+)
 
 // ErrOtherPartitioner means that a topic has a key in another partition than Kafka's Java client would choose.
 var ErrOtherPartitioner = errors.New("its topic is written with another partitioner than murmur2")
 
-// CheckPartitioner looks at the oldest records of each partition, and at the newest before some ends. Error: ErrOtherPartitioner.
-func (w *Writer) CheckPartitioner(ctx context.Context, topic broker.Topic, ends Ends) error {
+type sample struct {
+	id    record.TopicID
+	at    time.Time
+	other bool
+}
+
+// HasOtherPartitioner is a cached CheckPartitioner. It is false while a partition is unavailable.
+func (w *Writer) HasOtherPartitioner(ctx context.Context, topic broker.Topic) bool {
+	stored, _ := w.sampled.Load(topic.Name)
+	if s, found := stored.(sample); found && s.id == topic.ID && time.Since(s.at) < sampleInterval {
+		return s.other
+	}
+	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
+	defer cancel()
+	other := errors.Is(w.CheckPartitioner(ctx, topic), ErrOtherPartitioner)
+	w.sampled.Store(topic.Name, sample{topic.ID, time.Now(), other})
+	return other
+}
+
+// CheckPartitioner looks at the oldest and the newest records of each partition. Error: ErrOtherPartitioner.
+func (w *Writer) CheckPartitioner(ctx context.Context, topic broker.Topic) error {
+	ends, err := w.ends(ctx, topic, false)
+	if err != nil {
+		return err
+	}
 	queries := make([]broker.OffsetQuery, len(ends))
 	for p := range queries {
 		queries[p] = offsetQuery(topic, p, false)

@@ -34,8 +34,8 @@ const (
 
 var transactionTimeouts = [producerKinds]time.Duration{brief: 15 * time.Second, lengthy: lengthyTimeout}
 
-// errProducerLost means that a partition has forgotten a producer, or that its transaction was aborted. Nothing is committed.
-var errProducerLost = errors.New("the statement's transaction has timed out or was aborted")
+// ErrAborted means that a transaction was aborted, or that a partition has forgotten its producer. Nothing is committed.
+var ErrAborted = errors.New("the statement's transaction has timed out or was aborted")
 
 // producer serves one statement at a time, and has at most one batch in flight for each partition.
 type producer struct {
@@ -94,7 +94,7 @@ func (p *producer) release(doubt error) {
 }
 
 // send appends a batch, at an offset unless that is nil, and returns its base offset. A partition answers a repeated batch as it
-// did the first, before it looks at the condition. Errors: fault.ConditionFailed and errProducerLost, if it will never be appended.
+// did the first, before it looks at the condition. Errors: fault.ConditionFailed and ErrAborted, if it will never be appended.
 func (p *producer) send(ctx context.Context, b batch, at *record.Offset) (base record.Offset, err error) {
 	next := &p.sequences[p.topic.ID][b.partition]
 	if stamped := record.Batch(b.frame[broker.FrameRoom:]); p.kind == idempotent {
@@ -123,7 +123,7 @@ func (p *producer) send(ctx context.Context, b batch, at *record.Offset) (base r
 	case unsure && p.kind == idempotent:
 		return 0, outcomeUnknown(err)
 	case unsure && errors.Is(err, fault.ConditionFailed), isLost(err): // the abort settles what an earlier attempt has done
-		return 0, errProducerLost
+		return 0, ErrAborted
 	}
 	return 0, err
 }
@@ -206,7 +206,7 @@ func (p *producer) end(ctx context.Context, commit bool) error {
 	case err == nil:
 		return nil
 	case attempts == 1 && isLost(err):
-		return errProducerLost
+		return ErrAborted
 	}
 	return outcomeUnknown(err)
 }

@@ -103,21 +103,13 @@ func (t *tail) fetch(ctx context.Context, end record.Offset, visit func(record.B
 	return got.Err
 }
 
-// CheckRead returns ErrConflict if a read up to these offsets may have seen only a part of a transaction, whose markers reach its
-// partitions one by one. It then waits for the transaction's end.
-func (w *Writer) CheckRead(ctx context.Context, topic broker.Topic, read Ends) error {
+// readSince visits the batches from some offsets to the high watermarks, committed or not, and moves the offsets past them.
+func (w *Writer) readSince(ctx context.Context, topic broker.Topic, next Ends, visit func(record.Partition, record.Batch) error) error {
 	ends, err := w.ends(ctx, topic, false)
-	for p := 0; err == nil && p < len(read); p++ {
-		t := tail{Writer: w, topic: topic, partition: record.Partition(p), next: read[p]}
-		err = t.readTo(ctx, ends[p], func(b record.Batch) error {
-			if b.Transactional() && !b.Control() {
-				return ErrConflict
-			}
-			return nil
-		})
-		if errors.Is(err, ErrConflict) {
-			return cmp.Or(w.AwaitStable(ctx, topic, ends, lockTimeout), err)
-		}
+	for p := 0; err == nil && p < len(next); p++ {
+		t := tail{Writer: w, topic: topic, partition: record.Partition(p), next: next[p]}
+		err = t.readTo(ctx, ends[p], func(b record.Batch) error { return visit(t.partition, b) })
+		next[p] = t.next
 	}
 	return err
 }
@@ -125,7 +117,7 @@ func (w *Writer) CheckRead(ctx context.Context, topic broker.Topic, read Ends) e
 // AwaitStable waits until read_committed consumers can read up to some offsets. Error after the timeout: ErrLocked.
 func (w *Writer) AwaitStable(ctx context.Context, topic broker.Topic, ends Ends, timeout time.Duration) error {
 	by := time.Now().Add(timeout)
-	return backoff.Retry(ctx, backoff.Policy{Min: time.Millisecond, Max: 50 * time.Millisecond}, func() (again bool, err error) {
+	return backoff.Retry(ctx, stableBackoff, func() (again bool, err error) {
 		for p, end := range ends {
 			if end == 0 {
 				continue

@@ -43,6 +43,7 @@ type Port interface {
 	InitProducer(p broker.InitProducer, done func(broker.InitedProducer))
 	AddToTransaction(a broker.AddToTransaction, done func(error))
 	EndTransaction(e broker.EndTransaction, done func(broker.EndedTransaction))
+	ListTransactions(who broker.Who, deadline time.Time, done func([]broker.DescribedTransaction, error))
 }
 
 // Record is a record with its partition.
@@ -65,6 +66,10 @@ type Writer struct {
 	idle    [producerKinds]chan *producer
 	queues  sync.Map // by topic, the context.Context that ends with the turn of the last in line
 	fenced  sync.Map // by topic; see Fence
+	sampled sync.Map // by topic; see HasOtherPartitioner
+
+	strangers      sync.Map // the producer ids that Cut knows to be no Writer's
+	strangersAdded atomic.Uint64
 }
 
 // New returns a Writer, which needs no closing.
@@ -90,25 +95,28 @@ func (w *Writer) Abandoned(id string, down func(record.MemberID) bool) bool {
 	return down(record.MemberID(node))
 }
 
-// Queue waits until this node's earlier callers for a topic have left, so that they do not make each other repeat their work.
-func (w *Writer) Queue(ctx context.Context, topic string) (leave func(), err error) {
+// Queue waits until this node's earlier callers for a topic have left, so that they do not make each other repeat their work. Nothing
+// else depends on it, so a caller that stays for longer than its limit counts as having left. leave may be repeated.
+func (w *Writer) Queue(ctx context.Context, topic string, limit time.Duration) (leave func(), err error) {
 	turn, end := context.WithCancel(context.Background())
-	leave = func() {
+	pass := func() {
 		w.queues.CompareAndDelete(topic, turn)
 		end()
 	}
-	last, waits := w.queues.Swap(topic, turn)
-	if !waits {
-		return leave, nil
+	if last, waits := w.queues.Swap(topic, turn); waits {
+		ahead := last.(context.Context)
+		select {
+		case <-ahead.Done():
+		case <-ctx.Done():
+			context.AfterFunc(ahead, pass)
+			return nil, context.Cause(ctx)
+		}
 	}
-	ahead := last.(context.Context)
-	select {
-	case <-ahead.Done():
-		return leave, nil
-	case <-ctx.Done():
-		context.AfterFunc(ahead, leave)
-		return nil, context.Cause(ctx)
-	}
+	overdue := time.AfterFunc(limit, pass)
+	return func() {
+		overdue.Stop()
+		pass()
+	}, nil
 }
 
 // retry repeats a request while its error may pass.

@@ -16,11 +16,11 @@ const recordCopies = 3
 
 // Outcome is what a statement does, if its keys stay as they were read.
 type Outcome struct {
-	Records  []atomicwrite.Record
-	Rows     int64     // for the command tag
-	Returned []row.Row // of RETURNING
-	Scanned  bool      // it has read the table by other means than one key
-	AddsKeys bool      // it has chosen the partition of a key that has no row
+	Records   []atomicwrite.Record
+	Rows      int64     // for the command tag
+	Returned  []row.Row // of RETURNING
+	Unguarded bool      // it depends on rows of the table that it does not write, whose changes cause no conflict
+	AddsKeys  bool      // it has chosen the partition of a key that has no row
 
 	target *Target
 	ids    map[string]bool // of the rows that it writes or deletes
@@ -62,7 +62,10 @@ func (v *evaluation) outcome(ctx context.Context) (*Outcome, error) {
 		}
 	}
 	err := v.addReturned(ctx, o)
-	o.Scanned = v.scanned
+	o.Unguarded = v.scanned || slices.ContainsFunc(v.named, func(id string) bool { return !o.ids[id] })
+	for id := range v.current {
+		o.Unguarded = o.Unguarded || !o.ids[id]
+	}
 	return o, err
 }
 

@@ -69,6 +69,8 @@ type Env struct {
 	Batch  batch.Env // without its Scanner
 	Topic  broker.Topic
 	NowMs  int64
+	// BeforeScan is called for each source that a plan reads. Its error ends the statement.
+	BeforeScan func(source.Source) error
 	// Grow is told the bytes that the statement has added to what it holds until it is written. Its error ends the statement.
 	Grow func(bytes int64) error
 }
@@ -128,7 +130,11 @@ type evaluation struct {
 	Env
 	current map[string]*stored // by id; nil for a key that was looked up and has no row
 	changes []change
-	scanned bool // see Outcome.Scanned
+
+	// What the plans have read of the table.
+	scanned bool // other rows than those with the ids in named
+	named   []string
+	judged  []int // the declared columns that are no keys
 }
 
 // Evaluate blocks while it reads. Errors: *syntax.Error, and those of batch.Run and of env.
@@ -173,7 +179,10 @@ type planScanner struct {
 // Scan implements batch.Scanner.
 func (s planScanner) Scan(ctx context.Context, r batch.Request, emit func(row.Row) error) error {
 	if r.Source.Topic != "" {
-		s.scanned = s.scanned || r.Source.Topic == s.Topic.Name && len(r.Keys) != 1
+		if err := s.BeforeScan(r.Source); err != nil {
+			return err
+		}
+		s.noteRead(r)
 		return s.Reader.Scan(ctx, r, emit)
 	}
 	picked := make(row.Row, len(r.Fields))
@@ -188,8 +197,25 @@ func (s planScanner) Scan(ctx context.Context, r batch.Request, emit func(row.Ro
 	return nil
 }
 
-// lookUp adds keys to current. With onlyKeys it reads no other column, and tolerates unreadable records.
-func (v *evaluation) lookUp(ctx context.Context, keys []row.Row, onlyKeys bool) error {
+func (v *evaluation) noteRead(r batch.Request) {
+	t := v.target
+	if r.Source.Name != t.Name {
+		v.scanned = v.scanned || r.Source.Topic == t.Topic
+		return
+	}
+	v.scanned = v.scanned || r.Keys == nil
+	for _, key := range r.Keys {
+		v.named = append(v.named, t.id(key))
+	}
+	for _, field := range r.Fields {
+		if field < len(t.Columns) && !slices.Contains(t.encoder.Keys, field) && !slices.Contains(v.judged, field) {
+			v.judged = append(v.judged, field)
+		}
+	}
+}
+
+// lookUp adds keys to current. With onlyKeys it keeps no other column, and a record need only be readable in the columns of needed.
+func (v *evaluation) lookUp(ctx context.Context, keys []row.Row, onlyKeys bool, needed ...int) error {
 	t := v.target
 	if len(keys) == 0 {
 		return nil
@@ -199,9 +225,12 @@ func (v *evaluation) lookUp(ctx context.Context, keys []row.Row, onlyKeys bool) 
 	}
 	request, keySlots := batch.Request{Source: t.Source, Fields: format.AllSlots(len(t.Columns)), Keys: keys}, t.encoder.Keys
 	if onlyKeys {
-		request.Fields, keySlots = t.encoder.Keys, format.AllSlots(len(keySlots))
+		request.Fields, keySlots = slices.Concat(t.encoder.Keys, needed), format.AllSlots(len(keySlots))
 	}
 	err := v.Reader.ScanRecords(ctx, request, func(r row.Row, p record.Partition, from *record.Record) error {
+		if onlyKeys {
+			r = r[:len(keySlots)]
+		}
 		s := &stored{row: slices.Clone(r), partition: p, record: source.Record{Key: append([]byte{}, from.Key...)}}
 		if !onlyKeys {
 			s.record.Value = slices.Clone(from.Value)
@@ -212,7 +241,7 @@ func (v *evaluation) lookUp(ctx context.Context, keys []row.Row, onlyKeys bool) 
 		v.current[t.id(source.Pick(r, keySlots))] = s
 		return v.Grow(changeBytes + batch.Size(r) + recordBytes(s.record))
 	})
-	if unreadable, is := errors.AsType[*scan.UnreadableError](err); is && onlyKeys {
+	if unreadable, is := errors.AsType[*scan.UnreadableError](err); is && onlyKeys && len(needed) == 0 {
 		return nil
 	} else if is {
 		return syntax.Codef(dataException, t.at, "a row of %s cannot be changed, because %v; replace it with a plain INSERT, or correct "+
@@ -242,7 +271,7 @@ func (v *evaluation) modify(ctx context.Context) error {
 		return nil
 	})
 	if err == nil {
-		err = v.lookUp(ctx, keys, v.Kind == Delete && v.plans.Returning == nil)
+		err = v.lookUp(ctx, keys, v.Kind == Delete && v.plans.Returning == nil, v.judged...)
 	}
 	for i := 0; i < len(v.changes) && err == nil; i++ {
 		c := &v.changes[i]

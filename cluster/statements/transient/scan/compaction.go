@@ -84,7 +84,9 @@ func (s *Scanner) readTable(ctx context.Context, topic string, visit func(*curso
 		for _, c := range cursors {
 			first.ends = append(first.ends, c.end)
 		}
-		s.firstPasses[topic] = first
+		if s.firstPasses[topic] = first; !slices.Equal(first.ends, s.Ends(topic)) {
+			return s.checkLaterEnds(ctx, topic, first.ends)
+		}
 	}
 	return nil
 }

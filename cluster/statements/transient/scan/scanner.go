@@ -37,6 +37,7 @@ type Scanner struct {
 	Inputs     []source.Source    // of the query, as they are declared
 	Helpers    Helpers            // nil: a scan uses one core
 	Pins       *Pins              // nil: the query is not repeated; otherwise see PinInputs
+	Cut        Cut                // for PinWhole; nil: any ends will do
 
 	// SnapshotCommand returns the command that replaces the rows of a captured table, or "". It may be nil.
 	SnapshotCommand func(topic string) string
@@ -50,6 +51,7 @@ type Scanner struct {
 
 	firstPasses map[string]firstPass // by topic
 	located     map[string]bounds    // by topic, as Locate has found them
+	cuts        map[string]bool      // by topic, the results of PinWhole
 	snapshots   map[string]*snapshot // by table; nil for one that is replayed
 	remembered  map[recordID]bool    // unreadable records of tables that have been reported
 	lacking     *int64               // unless it is nil, a cursor does not wait for memory, but notes here how much it needs
@@ -127,6 +129,7 @@ func (s *Scanner) makeMaps() {
 	if s.extents == nil {
 		s.extents, s.reported = map[string][]extent{}, map[partition]record.Offset{}
 		s.firstPasses, s.located, s.snapshots = map[string]firstPass{}, map[string]bounds{}, map[string]*snapshot{}
+		s.cuts = map[string]bool{}
 	}
 }
 
