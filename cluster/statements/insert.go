@@ -104,6 +104,10 @@ func (b *binder) releaseRows() {
 }
 
 func (b *binder) insertQuery(i *syntax.Insert) error {
+	if hasDatabase(i.Into) { // a tool writes such names, and expects a copy of rows; release 0.3.0 did not accept them
+		return syntax.Codef(notSupported, i.Into.Pos, "INSERT … SELECT would start a persistent query, and is not supported with a database "+
+			"in the name; with a primary key, ON CONFLICT copies rows once; in dbt, set materialized = 'materialized_view' or 'view'")
+	}
 	n, err := b.planPersistent(i, i.Into, i.Into, declareAlways)
 	if err != nil {
 		return err

@@ -51,6 +51,8 @@ func (p *parser) definition() Statement {
 		object = p.ahead(3)
 	}
 	switch {
+	case verb == "CREATE" && object.is("TEMP", "TEMPORARY", "UNLOGGED") && p.ahead(2).key == "TABLE":
+		p.refuse(verb+" "+object.key, "write WITH, or create a view; in dbt, set materialized = 'materialized_view' or 'view'")
 	case missingObjects[object.key]:
 		p.refuse(verb+" "+object.key, "")
 	case object.is("VIEW", "MATERIALIZED") && verb == "CREATE":
