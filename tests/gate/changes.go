@@ -41,7 +41,7 @@ func changedFiles(repository, base string) (changes, error) {
 	var all changes
 	for commit := range strings.SplitSeq(strings.Join(parts, "\n"), "\x00") {
 		all = append(all, slices.DeleteFunc(strings.Split(commit, "\n"), func(file string) bool {
-			checkedInEveryRun := strings.HasSuffix(file, ".md") && file != "docs/tutorial.md" // the tutorial has a suite
+			checkedInEveryRun := strings.HasSuffix(file, ".md") && file != "docs/tutorial.md" && file != "docs/dbt.md" // these have suites
 			return file == "" || checkedInEveryRun
 		}))
 	}

@@ -5,7 +5,7 @@
 //
 // Both servers get the same user and the same name of the database. A test is skipped if its tool is not in $CI_TOOLS:
 //
-//	.ci/install python/pgtools && .ci/install python/duckdb && .ci/install node/pgtools
+//	.ci/install python/pgtools && .ci/install python/duckdb && .ci/install python/dbt && .ci/install node/pgtools
 //	go test -tags integration ./tests/pgtools -run Pgcli
 //
 // The package has only tests.

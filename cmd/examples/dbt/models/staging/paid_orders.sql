@@ -1,0 +1,3 @@
+select id as order_id, customer_id, total, placed
+from {{ source('app', 'orders') }}
+where status = 'paid'
