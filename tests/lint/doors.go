@@ -48,7 +48,7 @@ var doors = map[string][]string{
 	},
 	"cluster/gateway/postgres": {
 		"cluster/caller", "cluster/gateway/budget", "cluster/gateway/listener", "cluster/gateway/postgres/codec", "proto/fault",
-		"cluster/gateway/postgres/internal/copyformat", "cluster/internal/querymemory",
+		"cluster/gateway/postgres/internal/copyformat", "cluster/internal/querymemory", "cluster/internal/tempfile",
 		"cluster/statements", "topology/sql/pgcatalog", "topology/sql/pgtext", "topology/sql/row", "topology/sql/syntax",
 	},
 	"cluster/gateway/postgres/codec": {"topology/sql/pgcatalog", "topology/sql/pgtext", "topology/sql/row", "topology/sql/syntax"},
