@@ -48,7 +48,7 @@ func (e *Engine) Query(ctx context.Context, r Request, out Rows) (_ Ending, err 
 	}
 	q, err := b.session(p)
 	if err == nil {
-		err = b.repeat(p, &q)
+		q.Exports, err = r.Exports, b.repeat(p, &q)
 	}
 	if err = orFull(ctx, err); err != nil {
 		return Ending{}, e.asFault(err)

@@ -33,6 +33,10 @@ type Request struct {
 	//
 	// Unstable: it is for the engine's gateways.
 	Progress func(note string)
+	// Exports means that Query is meant to return any number of rows, so that Limits.ScanRows does not apply.
+	//
+	// Unstable: it is for the engine's gateways.
+	Exports bool
 	// Snapshot, if set, makes Prepare and Query read what earlier requests with it have read.
 	//
 	// Unstable: it is for the engine's gateways.

@@ -26,6 +26,7 @@ func (c *conn) copyOut(p *portal, command *syntax.SessionCommand) (tag string, e
 		return "", copyError(err)
 	}
 	c.sendCopyData(header)
+	p.exports = true
 	var unwritable error
 	rows, err := c.advance(p, allRows, func(dst []byte, r row.Row) []byte {
 		message, err := w.AppendRow(append(dst, 'd', 0, 0, 0, 0), r)

@@ -67,3 +67,16 @@ func TestCopyToUntranslatable(t *testing.T) {
 		c.ask("COPY stock TO STDOUT ENCODING 'LATIN9'", "CopyOutResponse | \xa4\t1 | CopyDone | COPY 1 | I")
 	})
 }
+
+// Goal: COPY TO sends a whole view, however few rows a plain query of it may return. Method: a limit of two rows.
+func TestCopyToIgnoresTheRowLimit(t *testing.T) {
+	config := cluster.Config{SQL: &statements.Config{Limits: statements.Limits{ScanRows: 2}}}
+	c := serve(t, startNode(t, config).SQL(), postgres.Options{}).connect()
+	c.transcript("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2), (3)")
+	c.transcript("CREATE MATERIALIZED VIEW v AS SELECT id, count(*) FROM t GROUP BY id; FLUSH")
+	for text, want := range map[string]string{"SELECT * FROM v": "53400", "COPY v TO STDOUT": "COPY 3"} {
+		if got := c.transcript(text); !strings.Contains(got, want) {
+			t.Errorf("%s lacks %s: %s", text, want, got)
+		}
+	}
+}

@@ -20,6 +20,7 @@ type portal struct {
 
 	number   uint64 // in the order of creation
 	hold     bool   // it outlives COMMIT
+	exports  bool   // it is a COPY TO
 	retained footprint
 
 	cursor  *cursor // of a statement with rows, once it has started
@@ -92,7 +93,7 @@ func (c *conn) hasSuspendedQuery() bool {
 // portalRequest returns the request that runs a portal's statement.
 func (c *conn) portalRequest(p *portal) statements.Request {
 	r := c.request(p.parsed.Span().Text)
-	if p.prepared != nil {
+	if r.Exports = p.exports; p.prepared != nil {
 		r.Prepared, r.Parameters = p.prepared, p.values[:len(p.prepared.Parameters)]
 	}
 	return r

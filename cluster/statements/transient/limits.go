@@ -53,5 +53,5 @@ func (l Limits) tooLong() error {
 
 func (l Limits) tooManyRows() error {
 	return fault.New(fault.PolicyViolation, "the query gives more than %d rows of a table, which is sql-scan-rows", l.ScanRows).
-		WithHint("name a key in WHERE, write a LIMIT, or raise sql-scan-rows")
+		WithHint("name a key in WHERE, write a LIMIT, use COPY TO, or raise sql-scan-rows")
 }

@@ -118,7 +118,7 @@ func (in *inputs) pull(ctx context.Context, store Store, g *plan.Graph, r batch.
 	if !in.complete(store, g, fromMs) {
 		return false, nil
 	}
-	in.listsStore = r.Keys == nil && onlyLists(in.Plan.Root, false)
+	in.listsStore = r.Keys == nil && !in.Exports && onlyLists(in.Plan.Root, false)
 	values, emitted := make(row.Row, len(r.Fields)), false
 	pages := in.buffers.Sibling()
 	defer pages.Release()

@@ -54,6 +54,7 @@ type Query struct {
 	Port       broker.Port // enforces ACLs: all records are read through it, as Who
 	Formats    format.Formats
 	Scope      expr.Scope // Failed, Memory and Workspace are set by the session
+	Exports    bool       // Limits.ScanRows does not apply
 	Earliest   bool       // a push query starts at the oldest record
 
 	Options sql.Options // of which the session sets App, Latest, Emit and Unread
