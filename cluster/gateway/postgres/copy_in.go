@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/millstream-io/millstream/cluster/gateway/postgres/internal/copyformat"
+	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/cluster/internal/tempfile"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -37,7 +38,7 @@ func (c *conn) copyIn(p *portal, command *syntax.SessionCommand) (tag string, er
 		defer lease.Release()
 		in.spool = spool{
 			reserve: func(bytes int64) error { return lease.Take(ctx, bytes, "the data of COPY") },
-			file:    tempfile.File{Space: c.server.spools},
+			file:    tempfile.File{Space: c.server.spools, Client: querymemory.ClientOf(c.who())},
 		}
 		defer in.spool.file.Remove()
 		load.Receive = func(columns []row.Column) error {

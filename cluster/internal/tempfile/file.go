@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"sync/atomic"
+	"sync"
 	"syscall"
 )
 
@@ -26,19 +26,40 @@ func (d Disk) Clear() error { return os.RemoveAll(d.Dir) }
 // Space counts files that share one bound: half of the room that the disk would have without them. It is safe for concurrent use.
 type Space struct {
 	Disk
-	// Fair is for files of different clients. A file then counts twice for its own writes, so that it cannot use up the bound: of 90 GB,
-	// a first one gets at most 30, and a second one beside it 10.
+	// Fair is for files of different clients. Those of one then count twice for its own writes, so that it cannot use up the bound: of
+	// 90 GB, a first client gets at most 30, and a second one beside it 10.
 	Fair bool
 
-	used atomic.Int64
+	mu       sync.Mutex
+	used     int64
+	byClient map[string]int64
+}
+
+// add returns the new sums of all files, and of the client's.
+func (s *Space) add(client string, bytes int64) (used, own int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.byClient == nil {
+		s.byClient = map[string]int64{}
+	}
+	s.used, own = s.used+bytes, s.byClient[client]+bytes
+	if s.byClient[client] = own; own == 0 {
+		delete(s.byClient, client)
+	}
+	return s.used, own
 }
 
 // Used returns the bytes of all files.
-func (s *Space) Used() int64 { return s.used.Load() }
+func (s *Space) Used() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.used
+}
 
 // File is a sequence of bytes for one goroutine. It is created by its first Append, and must be removed.
 type File struct {
-	Space *Space
+	Space  *Space
+	Client string // for Space.Fair
 
 	file *os.File
 	size int64
@@ -48,10 +69,10 @@ type File struct {
 func (f *File) Append(b []byte) error {
 	n := int64(len(b))
 	f.size += n
-	used := f.Space.used.Add(n)
+	used, own := f.Space.add(f.Client, n)
 	needed := used
 	if f.Space.Fair {
-		needed += f.size
+		needed += own
 	}
 	err := ErrNoRoom
 	if f.Space.Free()-n >= needed {
@@ -87,6 +108,6 @@ func (f *File) Remove() {
 		_ = f.file.Close()           // its content is no longer needed
 		_ = os.Remove(f.file.Name()) // the next start of the node empties the folder
 	}
-	f.Space.used.Add(-f.size)
-	*f = File{Space: f.Space}
+	f.Space.add(f.Client, -f.size)
+	*f = File{Space: f.Space, Client: f.Client}
 }
