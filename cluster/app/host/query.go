@@ -176,7 +176,10 @@ func reaches(from, to *plan.Node, seen map[*plan.Node]bool) bool {
 
 // windowSize is the size of the window that a row key begins with, 0 where the store has none.
 func (t *queried) windowSize(row []byte) time.Duration {
-	if start, _, err := window.SplitKey(row); err == nil && t.store.Window > 0 {
+	if t.store.Window <= 0 { // SplitKey would make an error for most of its keys
+		return t.store.Window
+	}
+	if start, _, err := window.SplitKey(row); err == nil {
 		return time.Duration(t.store.Windows.End(start)-start) * time.Millisecond
 	}
 	return t.store.Window
