@@ -30,7 +30,7 @@ func (b *binder) create(c *syntax.Create) error {
 	}
 	if _, ok := written(c, "KAFKA_TOPIC"); !ok && config.CheckName(c.Name.Text) != nil {
 		return syntax.Errorf(c.Name.Pos, "%s is no name for a topic, which has 1 to 249 of a-z, A-Z, 0-9, '.', '_' and '-'; "+
-			"name one: WITH (KAFKA_TOPIC = %s)", syntax.QuoteName(c.Name.Text), syntax.QuoteString(slug(c.Name.Text)))
+			"name one: WITH (KAFKA_TOPIC = %s, PARTITIONS = 1)", syntax.QuoteName(c.Name.Text), syntax.QuoteString(slug(c.Name.Text)))
 	}
 	b.step.change = change{operation: "create " + kindOf(c.Table), resource: kindOf(c.Table), name: c.Name.Text}
 	if old != nil {

@@ -3,6 +3,7 @@ package statements
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/millstream-io/millstream/cluster/internal/querymemory"
 	"github.com/millstream-io/millstream/cluster/statements/internal/mutation"
@@ -128,6 +129,11 @@ func (b *binder) insertQuery(i *syntax.Insert) error {
 	b.register(n.Sink)
 	b.step.change.operation, b.step.change.name = "create query", n.ID
 	b.say("query %s writes into %s", n.ID, called(n.Sink))
+	readsStream := slices.ContainsFunc(n.program.Sources, func(s sql.Source) bool { return !s.Table })
+	if b.dialect == syntax.Postgres && !readsStream {
+		b.remark(warningPrefix+"unlike in PostgreSQL, this appends every version that a row has had or will have, also of deleted rows; "+
+			"to copy the present rows once, TERMINATE %s, and insert into a table with a primary key, with ON CONFLICT DO NOTHING", n.ID)
+	}
 	return nil
 }
 

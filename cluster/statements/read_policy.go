@@ -23,6 +23,7 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/pgtext"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -92,11 +93,16 @@ func (r readPolicy) run(ctx context.Context, recent *catalog, q transient.Query,
 			ending.Notes = append(ending.Notes, warningPrefix+"a snapshot or a truncation has changed a source during the query; run it again")
 		}
 	}
-	if r.snapshot.keepWarnings(unread, ending.Notes); err == nil {
-		err = r.reject(ending.Notes)
+	aboutSources := slices.DeleteFunc(slices.Clone(ending.Notes), isAboutText)
+	if err == nil {
+		err = r.reject(aboutSources)
 	}
+	r.snapshot.keepWarnings(unread, slices.DeleteFunc(aboutSources, func(note string) bool { return !strings.HasPrefix(note, warningPrefix) }))
 	return ending, err
 }
+
+// isAboutText is true for a warning that casts no doubt on a query's sources.
+func isAboutText(note string) bool { return note == warningPrefix+pgtext.DayFirstWarning }
 
 // renew renews as much of the status upstream as the session's settings need.
 func (r readPolicy) renew(ctx context.Context) {

@@ -159,7 +159,10 @@ func (r *resolver) searchQualified(schema, n syntax.Name, declared *source) (syn
 	case len(found) > 1:
 		return n, ambiguousTable(n, found)
 	}
-	remedy := cmp.Or(r.nearestActorType(n), "; a name with a dot needs quotes, as "+syntax.QuoteName(schema.Text+"."+n.Text))
+	remedy, dotted := r.nearestActorType(n), schema.Text+"."+n.Text
+	if remedy == "" && r.draft.schema(schema) == nil {
+		remedy = "; a name with a dot needs quotes, as " + syntax.QuoteName(dotted)
+	}
 	if len(all) > 0 {
 		remedy = "; did you mean " + all[0].origin.String() + "?"
 	}

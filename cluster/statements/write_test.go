@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -43,5 +44,28 @@ func TestReturningNeedsRead(t *testing.T) {
 			writer.refused("INSERT INTO"+strings.Repeat(" ", spaces)+"t VALUES (0, 0) RETURNING (SELECT max(n) FROM v)", fault.TopicDenied)
 		}
 		w.equal(writer.do("INSERT INTO t VALUES (0, 7) RETURNING n").Returned[0][0].Int(), "7")
+	})
+}
+
+// Goal: a user who expects PostgreSQL's INSERT … SELECT is told what happens instead, and the advice works. Method: a table with a history.
+func TestInsertSelectFromATable(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(inPostgres + `CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1), (2, 2); DELETE FROM t WHERE id = 2;
+			CREATE TABLE log (id int, n int); CREATE TABLE again (id int, n int); CREATE TABLE copied (id int PRIMARY KEY, n int)`)
+		w.has(w.do(inPostgres+"INSERT INTO log SELECT * FROM t").Notes, "also of deleted rows")
+		w.equal(strings.Contains(strings.Join(w.do(inPostgres+"INSERT INTO again SELECT * FROM log").Notes, " "), "deleted rows"), "false")
+		w.do(inPostgres + "INSERT INTO copied SELECT * FROM t ON CONFLICT DO NOTHING")
+		w.gives("SELECT id FROM copied", "[1]")
+	})
+}
+
+// Goal: GMT+0200 is east of Greenwich in every form of a time, while GMT+2 is west, as in PostgreSQL. Method: casts.
+func TestOffsetAfterGMT(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		for text, hour := range map[string]string{
+			"2024-07-01 10:00:00 GMT+0200": "08", "Mon Jul 01 2024 10:00:00 GMT+0200": "08", "2024-07-01 10:00:00 GMT+2": "12",
+		} {
+			w.gives(inPostgres+"SELECT '"+text+"'::timestamptz = '2024-07-01 "+hour+":00Z'::timestamptz", "[true]")
+		}
 	})
 }

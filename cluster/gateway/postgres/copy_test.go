@@ -70,7 +70,8 @@ func TestCopyToUntranslatable(t *testing.T) {
 
 // Goal: COPY TO sends a whole view, however few rows a plain query of it may return. Method: a limit of two rows.
 func TestCopyToIgnoresTheRowLimit(t *testing.T) {
-	config := cluster.Config{SQL: &statements.Config{Limits: statements.Limits{ScanRows: 2}}}
+	config := cluster.Config{SQL: new(statements.Config)}
+	config.SQL.Limits.ScanRows = 2
 	c := serve(t, startNode(t, config).SQL(), postgres.Options{}).connect()
 	c.transcript("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2), (3)")
 	c.transcript("CREATE MATERIALIZED VIEW v AS SELECT id, count(*) FROM t GROUP BY id; FLUSH")

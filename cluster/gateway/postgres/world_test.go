@@ -3,6 +3,7 @@
 package postgres_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -39,7 +40,7 @@ func equal(t testing.TB, got any, want string) {
 
 func startNode(t testing.TB, c cluster.Config) *cluster.Member {
 	t.Helper()
-	c.DataDir, c.SQL = t.TempDir(), &statements.Config{}
+	c.DataDir, c.SQL = t.TempDir(), cmp.Or(c.SQL, &statements.Config{})
 	return clustertest.Start(t, c)
 }
 

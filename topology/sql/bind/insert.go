@@ -66,7 +66,8 @@ func (b *binder) target(name syntax.Name) source.Source {
 func (o *output) insert(i *syntax.Insert) {
 	b := o.b
 	if o.Sink = b.target(i.Into); o.Sink.Table {
-		b.refuse(wrongObjectType, i.Into.Pos, "INSERT … SELECT writes a stream, and %s is a table", syntax.QuoteName(o.Sink.Name))
+		b.refuse(wrongObjectType, i.Into.Pos, "INSERT … SELECT writes a stream, and %s is a table; "+
+			"to copy rows once, add ON CONFLICT DO NOTHING or DO UPDATE", syntax.QuoteName(o.Sink.Name))
 	}
 	places := o.insertedPlaces(i)
 	if o.checkSink(i.Into); b.failed() {
