@@ -5,7 +5,10 @@ package statements_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -49,4 +52,70 @@ func TestWritesAreFencedAfterGrowth(t *testing.T) {
 			t.Errorf("%s: %v, want %v", name, err, want)
 		}
 	}
+}
+
+// Goal: a record that is placed with the old count after a change of its row wins, or readers are warned. Method: write it after an UPDATE
+// and a DELETE, with the present time and an earlier one, and read the table and views from before and after the growth.
+func TestLateRecordAfterGrowth(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		key := movingKey()
+		for i, c := range []struct {
+			change string
+			age    time.Duration
+			rows   string
+		}{
+			{"UPDATE %s SET n = 2", 0, "[3]"}, {"UPDATE %s SET n = 2", time.Minute, "[2]"},
+			{"DELETE FROM %s", 0, "[3]"}, {"DELETE FROM %s", time.Minute, "[]"},
+		} {
+			name := fmt.Sprint("t", i)
+			w.topic(name, 1)
+			w.do(fmt.Sprintf(`CREATE TABLE %s (k VARCHAR PRIMARY KEY, n INT); INSERT INTO %[1]s VALUES ('%s', 1);
+				CREATE MATERIALIZED VIEW %[1]s_old AS SELECT k, n FROM %[1]s; FLUSH`, name, key))
+			w.ok(w.m.Client().AddPartitions(w.ctx, name, 2))
+			w.do(fmt.Sprintf("CREATE MATERIALIZED VIEW %s_new AS SELECT k, n FROM %[1]s;", name) + fmt.Sprintf(c.change, name) + "; FLUSH")
+			<-time.After(time.Second) // the clock is fake
+			w.produce(client.Record{Topic: name, Key: key, Value: []byte(`{"n":3}`)}.Timed(time.Now().Add(-c.age).UnixMilli()).At(0))
+			w.do("FLUSH")
+			for _, reader := range []string{name, name + "_old", name + "_new"} {
+				a := &answer{begun: make(chan struct{})}
+				end, err := w.m.SQL().Query(w.ctx, statements.Request{Text: "SELECT n FROM " + reader}, a)
+				w.ok(err)
+				w.equal(a.rows, c.rows)
+				w.has(slices.Concat([]string{reader}, a.header.Notes, end.Notes), "is a guess from timestamps")
+			}
+		}
+	})
+}
+
+// movingKey returns a key that leaves partition 0 when its topic gets a second one.
+func movingKey() []byte {
+	key := []byte("a")
+	for record.PartitionFor(key, 2) == 0 {
+		key[0]++
+	}
+	return key
+}
+
+// Goal: where readers trust the timestamps, a change never overwrites a record that it has not read. Method: one reaches the old partition
+// long after the fence. The control has producers' timestamps, of which readers warn.
+func TestOldPartitionIsCheckedWithAppendTime(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		port, who, key := statements.PortOf(w.m.SQL()), caller.Local("test"), movingKey()
+		writer := atomicwrite.New(port, who, 2)
+		for name, want := range map[string]error{"LogAppendTime": atomicwrite.ErrConflict, "CreateTime": nil} {
+			_, err := w.m.Client().EnsureTopic(w.ctx, client.NewTopic{
+				Name: name, Partitions: 2, Configs: map[string]string{"message.timestamp.type": name},
+			})
+			w.ok(err)
+			topic, _ := port.Topic(who, broker.TopicRef{Name: name})
+			w.ok(writer.Fence(w.ctx, topic))
+			<-time.After(10 * time.Minute)
+			w.produce(client.Record{Topic: name, Key: key}.At(0))
+			condition := atomicwrite.Condition{Read: atomicwrite.Ends{1, 1}, Conflicts: func(*record.Record) bool { return true }}
+			err = writer.AppendIf(w.ctx, topic, []atomicwrite.Record{{Record: record.Record{Key: key}, Partition: 1}}, condition)
+			if !errors.Is(err, want) {
+				t.Errorf("%s: %v, want %v", name, err, want)
+			}
+		}
+	})
 }

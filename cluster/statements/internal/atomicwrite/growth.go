@@ -7,7 +7,9 @@ package atomicwrite
 //
 // An append that has passed the check was prepared before the growth. So it either precedes the marker and is read, or it misses its
 // end, checks again, and starts anew. A transaction checks the count after its last batch, so the fence waits for it. Other producers
-// may keep the old count for minutes, and only a read of all partitions notices them (Condition.Anywhere).
+// may keep the old count for minutes, and only a read of all partitions notices them (Condition.Anywhere). A record
+// that it misses has no known order with the change, so readers warn (source.Placement). With LogAppendTime they would trust the
+// timestamps, so the read is then never given up.
 
 import (
 	"cmp"
@@ -37,7 +39,7 @@ func (w *Writer) fenceOf(topic broker.Topic) (f fence, found bool) {
 // mayHaveOldWriters reports whether producers may still place keys as before the topic has grown.
 func (w *Writer) mayHaveOldWriters(topic broker.Topic) bool {
 	f, found := w.fenceOf(topic)
-	return found && time.Since(f.at) < staleMetadata
+	return found && (time.Since(f.at) < staleMetadata || topic.Config.LogAppendTime)
 }
 
 // Fence is for a topic that has grown, and does nothing if this node has fenced it with this count. Errors: ErrConflict, ErrLocked.
