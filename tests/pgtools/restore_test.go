@@ -3,6 +3,7 @@
 package pgtools
 
 import (
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -55,21 +56,17 @@ func TestDumpKeepsSchemasAndConstraints(t *testing.T) {
 }
 
 // Goal: a dump makes the views of captured tables on a cluster with the same capture. Method: two nodes get the change events of an
-// external Debezium, for tables of two schemas. The script must make neither those nor their schema.
+// external Debezium, for tables of two schemas. The script must not make those.
 func TestDumpOfCapturedTables(t *testing.T) {
 	database := servers.Postgres(t)
 	original, restored := startNode(t, database), startNode(t, database)
 	for _, node := range []server{original, restored} {
-		for _, topic := range []string{"db.eu.sales", "db.public.shops"} {
-			node.psql(t, "-c", "CREATE STREAM raw (k text KEY, op text, after STRUCT<id int, n int>) "+
-				"WITH (PARTITIONS = 1, KAFKA_TOPIC = '"+topic+"')",
-				"-c", `INSERT INTO raw VALUES ('{"id":1}', 'c', STRUCT(id := 1, n := 21))`, "-c", "DROP STREAM raw")
-		}
+		node.capture(t)
 	}
 	original.psql(t, "-c", `CREATE VIEW joined AS SELECT sales.n + shops.n AS n FROM sales JOIN shops USING (id);
 		CREATE MATERIALIZED VIEW eu.total AS SELECT sum(n) FROM joined`)
 	script := original.dump(t)
-	if strings.Contains(script, "CREATE TABLE") || strings.Contains(script, "CREATE SCHEMA") {
+	if strings.Contains(script, "CREATE TABLE") || strings.Contains(script, "COPY") {
 		t.Fatal(script)
 	}
 	restored.restore(t, script)
@@ -79,5 +76,45 @@ func TestDumpOfCapturedTables(t *testing.T) {
 	results := func(s server) string { return s.psql(t, "-c", "FLUSH", "-c", "SELECT * FROM eu.total") }
 	if problem := difference(results(restored), results(original), "42"); problem != "" {
 		t.Error(problem)
+	}
+}
+
+// capture writes the change events of eu.sales and public.shops, each with the row (1, 21).
+func (s server) capture(t *testing.T) {
+	for _, topic := range []string{"db.eu.sales", "db.public.shops"} {
+		s.psql(t, "-c", "CREATE STREAM raw (k text KEY, op text, after STRUCT<id int, n int>) WITH (PARTITIONS = 1, KAFKA_TOPIC = '"+topic+"')",
+			"-c", `INSERT INTO raw VALUES ('{"id":1}', 'c', STRUCT(id := 1, n := 21))`, "-c", "DROP STREAM raw")
+	}
+}
+
+// Goal: a dump has the rows of captured tables, and a restore does not add them to a capture. Method: dump with several options, and
+// restore the data with and without them.
+func TestDumpHasCapturedRows(t *testing.T) {
+	database := servers.Postgres(t)
+	node, restored := startNode(t, database), startNode(t, database)
+	dump := func(options ...string) string {
+		return run(t, nil, servers.PostgresProgram(t, "pg_dump"), append(options, "-d", string(node))...)
+	}
+	node.capture(t)
+	restored.capture(t)
+	node.psql(t, "-c", "CREATE TABLE own (id int PRIMARY KEY); INSERT INTO own VALUES (7)",
+		"-c", "SELECT * FROM sales, shops") // a topic of an external Debezium becomes a table at its first use
+	whole := dump()
+	for _, table := range []string{"eu.sales", "public.shops"} {
+		for _, script := range []string{whole, dump("-t", table)} {
+			if !strings.Contains(script, "COPY "+table+" (id, n) FROM stdin;\n1\t21\n") {
+				t.Errorf("the row of %s is not in\n%s", table, script)
+			}
+		}
+	}
+	restored.restore(t, dump("--schema-only"))
+	restored.restore(t, dump("--data-only", "--exclude-table-data=eu.sales", "--exclude-table-data=shops"))
+	if got := restored.psql(t, "-Atc", "SELECT id FROM own"); got != "7\n" {
+		t.Error(got)
+	}
+	psql := exec.CommandContext(t.Context(), servers.PostgresProgram(t, "psql"), "-X", "-v", "ON_ERROR_STOP=1", "-d", string(restored))
+	psql.Stdin = strings.NewReader(dump("--data-only", "-t", "eu.sales"))
+	if out, err := psql.CombinedOutput(); err == nil || !strings.Contains(string(out), "is only read") {
+		t.Errorf("%v: %s", err, out)
 	}
 }
