@@ -100,8 +100,8 @@ func (b *binder) neverWritten(s *source) error {
 	return err
 }
 
-// requireKeys gives a stream's topic the configuration of a table, with which the broker rejects records without a key. Only then is it
-// certain that the topic has none. If a writer was faster, the configuration is put back.
+// requireKeys gives a stream's topic the configuration of a table, with which the broker rejects records without a key. Then it checks
+// that the topic has none. If a writer was faster, the configuration is put back. For a slower one, see warnOfAddedKey.
 func (b *binder) requireKeys(ctx context.Context, s *source) error {
 	t, err := b.ports.Port.Topic(engineCaller, broker.TopicRef{Name: s.Topic})
 	if err != nil {
@@ -124,6 +124,26 @@ func (b *binder) requireKeys(ctx context.Context, s *source) error {
 		return fmt.Errorf("no key is added, but the topic is compacted; set its cleanup.policy to delete, and retention.ms to -1: %w", stuck)
 	}
 	return err
+}
+
+// warnOfAddedKey follows a write. A leader that learns late of the configuration of requireKeys accepts records without a key after its
+// check. If the newest metadata lacks that configuration after a write, any such check is still to come, and will find the records. So
+// a node asks once for each topic.
+func (t *writeTarget) warnOfAddedKey(ctx context.Context) (notes []string) {
+	e := t.engine
+	if t.declared == nil || !t.declared.OwnsTopic || t.into.Table {
+		return nil
+	}
+	if id, _ := e.filledTopics.Load(t.topic.Name); id == t.topic.ID {
+		return nil
+	}
+	e.tryCatchUp(ctx)
+	if now, err := t.ports.Port.Topic(engineCaller, broker.TopicRef{Name: t.topic.Name}); err == nil && now.Config.Compact {
+		return []string{fmt.Sprintf("%sthe topic of %s has just become compacted, as by ADD PRIMARY KEY, and these rows have no key; "+
+			"if the table has a primary key now, they are lost, so write them again", warningPrefix, called(t.into))}
+	}
+	e.filledTopics.Store(t.topic.Name, t.topic.ID)
+	return nil
 }
 
 func (b *binder) configure(ctx context.Context, topic string, ops []config.Op) error {

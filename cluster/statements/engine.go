@@ -55,6 +55,7 @@ type Engine struct {
 	cancels      sync.Map // the context.CancelFunc of each run, by *hosted
 	columnChecks sync.Map // columnCheck, by topicColumn
 	wantedEnds   sync.Map // by topic, whether another request is due; see recordEnds
+	filledTopics sync.Map // record.TopicID, by topic; see warnOfAddedKey
 	serdes       sync.Map // serdeReport, by changelog
 
 	ctx  context.Context

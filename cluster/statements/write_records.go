@@ -82,7 +82,7 @@ func (t *writeTarget) produceOne(ctx context.Context, r sql.Record) (notes []str
 	if n := t.partitions(out.Topic); t.into.Table && n != len(t.topic.Partitions) && n > 0 && record.PartitionFor(r.Key, n) != at.Partition {
 		notes = append(notes, warningPrefix+"the topic has got more partitions meanwhile, so an UPDATE may have missed the row; look at it")
 	}
-	return append(notes, t.awaitVisible(ctx, ends)...), nil
+	return slices.Concat(notes, t.awaitVisible(ctx, ends), t.warnOfAddedKey(ctx)), nil
 }
 
 // appendRecords writes all records or none, whatever their keys had before.
@@ -91,7 +91,7 @@ func (t *writeTarget) appendRecords(ctx context.Context, records iter.Seq2[*atom
 	if err != nil {
 		return nil, err
 	}
-	return t.awaitVisible(ctx, ends), nil
+	return append(t.awaitVisible(ctx, ends), t.warnOfAddedKey(ctx)...), nil
 }
 
 // awaitVisible lets a session read what it has written, although another writer's transaction was open. It leaves out a stream that a
