@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/topology/sql"
@@ -52,16 +53,35 @@ func (s *source) statementWithTopic() string {
 	return s.Statement[:first] + with + ", " + s.Statement[first:]
 }
 
-// warnOfCopies warns if a new declaration names no topic, and a mirror has copied another one that its name may have had after a RENAME.
+// maxWarnedCopies is how many topics a warning of warnOfCopies names.
+const maxWarnedCopies = 5
+
+// warnOfCopies warns if a new declaration names no topic, and a mirror has copied another one that may have its rows after a RENAME. That
+// is one beside its name. If the declaration gets an empty topic, it is any that is not declared yet.
 func (b *binder) warnOfCopies(c *syntax.Create, s sql.Source) {
 	if _, named := written(c, "KAFKA_TOPIC"); named {
 		return
 	}
 	name := b.step.name.full()
+	var beside, others []string
 	for _, topic := range slices.Sorted(maps.Keys(b.copies())) {
-		if topic != s.Topic && isBeside(topic, name) && b.draft.over(topic) == nil && b.may(access.Describe, topicNamed(topic)) {
-			b.remark(warningPrefix+"%s gets topic %s, but after a RENAME at the other site its rows may be in the copied topic %s; "+
-				"if so, DROP it, and declare it with KAFKA_TOPIC = %s", syntax.QuoteName(name), s.Topic, topic, syntax.QuoteString(topic))
+		switch {
+		case topic == s.Topic || b.draft.over(topic) != nil || !b.may(access.Describe, topicNamed(topic)):
+		case isBeside(topic, name):
+			beside = append(beside, topic)
+		case len(b.step.topics) > 0 && usable(topic) == nil && !strings.HasPrefix(topic, "sql-"):
+			others = append(others, topic)
 		}
+	}
+	for _, topic := range beside {
+		b.remark(warningPrefix+"%s gets topic %s, but after a RENAME at the other site its rows may be in the copied topic %s; "+
+			"if so, DROP it, and declare it with KAFKA_TOPIC = %s", syntax.QuoteName(name), s.Topic, topic, syntax.QuoteString(topic))
+	}
+	if more := len(others) - maxWarnedCopies; more > 0 {
+		others = append(others[:maxWarnedCopies], fmt.Sprintf("and %d more", more))
+	}
+	if len(beside) == 0 && len(others) > 0 {
+		b.remark(warningPrefix+"%s gets a new, empty topic; if it was renamed at the other site, its rows are in the copied topic of its "+
+			"first name (%s), so DROP it, and declare it with that as KAFKA_TOPIC", syntax.QuoteName(name), strings.Join(others, ", "))
 	}
 }

@@ -3,6 +3,7 @@
 package mirrored
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster/statements"
@@ -29,4 +30,21 @@ func TestRenamedTablesAtSecondSite(t *testing.T) {
 		standby.equal("the notes", standby.notes(inPostgres+was.Statement), "")
 		standby.equal("the topic of "+name, describe(standby, name).Topic, was.Topic)
 	}
+}
+
+// Goal: a declaration that has only the new name of a table is warned that its topic is empty. Method: declare it, and apply the remedy.
+// The controls are a table that was not renamed, and a new one once all copies are declared.
+func TestNewNameAtSecondSite(t *testing.T) {
+	create := func(name, with string) string {
+		return "SET 'dialect' = 'postgres'; CREATE TABLE " + name + " (id int PRIMARY KEY, n int)" + with + ";"
+	}
+	main, standby := sqlSite(t), sqlSite(t)
+	main.ok(main.sql(create("kept", "") + create("draft", "") + "INSERT INTO draft VALUES (1, 2); ALTER TABLE draft RENAME TO orders"))
+	standby.follow(main)
+	standby.awaitCopyOf(main)
+	standby.promoteAll(false)
+	standby.equal("a warning for kept", strings.Contains(standby.notes(create("kept", "")), "warning"), "false")
+	standby.has(standby.notes(create("orders", "")), "warning: orders gets a new, empty topic", "(draft)")
+	standby.equal("the notes of the remedy", standby.notes("DROP TABLE orders;"+create("orders", " WITH (KAFKA_TOPIC = 'draft')")), "")
+	standby.equal("the notes of a new table", standby.notes(create("fresh", "")), "")
 }
