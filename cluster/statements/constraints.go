@@ -48,7 +48,14 @@ func (b *binder) constraintsOf(s sql.Source) *mutation.Constraints {
 
 // target returns the builder of a source's rows for one statement.
 func (r *resolver) target(s sql.Source, at syntax.Pos) (*mutation.Target, error) {
-	return mutation.NewTarget(s, r.constraintsOf(s), r.env(), r.writeScope(), at)
+	return mutation.NewTarget(s, r.constraintsOf(s), r.env(), r.rowScope(), at)
+}
+
+// rowScope is writeScope for the values and constraints of written rows.
+func (b *binder) rowScope() expr.Scope {
+	scope := b.writeScope()
+	scope.Inexact = dayOrderWarner(func(text string) { b.remark(warningPrefix+"%s", text) })
+	return scope
 }
 
 // writeScope is the session's scope. All its uses within a statement agree on the time.

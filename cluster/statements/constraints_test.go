@@ -62,9 +62,15 @@ func TestDayFirstIsWarnedOf(t *testing.T) {
 			"CREATE TABLE t (id int PRIMARY KEY, d date DEFAULT '01.03.2024', s text)", "INSERT INTO t VALUES (1, '01.03.2024', '02.03.2024')",
 			"UPDATE t SET d = '01.03.2024'", "DELETE FROM t WHERE d < '01.03.2024'", "CREATE VIEW v AS SELECT date '01.03.2024'",
 			"CREATE MATERIALIZED VIEW m AS SELECT id FROM t WHERE d > '01.03.2024'",
+			"UPDATE t SET d = s::date", "DELETE FROM t WHERE s::date < d", "INSERT INTO t SELECT 1, s::date FROM t ON CONFLICT DO NOTHING",
+			"INSERT INTO t (id) VALUES (1) ON CONFLICT (id) DO UPDATE SET d = t.s::date",
+			"CREATE TABLE u (id int PRIMARY KEY, d date DEFAULT '01.03.2024', s text CHECK (s::date > '2024-01-01'))",
+			"INSERT INTO u VALUES (1, ('01.03.' || '2024')::date)", "INSERT INTO u VALUES (1, NULL, '01.03.2024')",
+			"UPDATE u SET d = NULL",
 		} {
 			w.has(append(w.do(inPostgres+text).Notes, text), pgtext.DayFirstWarning)
 		}
+		w.equal(w.do(inPostgres+"UPDATE t SET d = replace(s, '02.', '13.')::date").Notes, "[]")
 		ask := func(r statements.Request, want string) []string {
 			a := &answer{begun: make(chan struct{})}
 			ending, err := w.m.SQL().Query(w.ctx, r, a)

@@ -13,3 +13,12 @@ func (r *resolver) warnOfDayOrder(_ syntax.Pos, text string, t row.Type, _ row.V
 		r.remark(warningPrefix+"%s", pgtext.DayFirstWarning)
 	}
 }
+
+// dayOrderWarner returns an expr.Scope.Inexact for the texts that a write casts while it runs. Planning gives the other warnings.
+func dayOrderWarner(warn func(text string)) func(string, bool) {
+	return func(warning string, _ bool) {
+		if warning == pgtext.DayFirstWarning {
+			warn(warning)
+		}
+	}
+}

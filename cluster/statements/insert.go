@@ -82,7 +82,7 @@ func (r *resolver) holdRows(i *syntax.Insert, bytes int64) error {
 // records evaluates the rows of INSERT … VALUES. complete is as mutation.Target.Complete, and may be nil.
 func (r *resolver) records(i *syntax.Insert, into sql.Source, parameters []row.Type, complete func(row.Row, []int) error,
 ) ([]sql.Record, error) {
-	env, c := r.env(), rel.Compiler{Scope: r.writeScope(), Parameters: parameters, Values: r.request.Parameters}
+	env, c := r.env(), rel.Compiler{Scope: r.rowScope(), Parameters: parameters, Values: r.request.Parameters}
 	c.Scope.Literal = r.warnOfDayOrder
 	env.Target, env.Complete = func(syntax.Name) (sql.Source, error) { return into, nil }, complete
 	_, records, err := sqlsource.ValuesIn(i, env, c.ExprScope(), func(built sql.Record) error {
