@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
@@ -55,9 +56,17 @@ func (w world) meanwhile(text string) (wait func() (statements.Result, error)) {
 
 // hold opens a Kafka transaction in a partition, with a record that changes no row.
 func (w world) hold(topic string, p record.Partition) (commitAfter func(time.Duration)) {
-	opened, closing := make(chan error), make(chan time.Duration)
+	return w.holdAs(fmt.Sprint("holder of ", topic, p), topic, p)
+}
+
+// asStatement is the transactional id of a producer that counts as a statement.
+const asStatement = "sql-write/holder"
+
+func (w world) holdAs(id, topic string, p record.Partition) (commitAfter func(time.Duration)) {
+	opened, closing, ended := make(chan error), make(chan time.Duration), make(chan struct{})
 	go func() {
-		err := w.m.Client().Transact(w.ctx, "holder of "+topic, func(tx *client.Tx) error {
+		defer close(ended)
+		err := w.m.Client().Transact(w.ctx, id, func(tx *client.Tx) error {
 			_, err := tx.Produce(w.ctx, client.Record{Topic: topic, Key: []byte("held")}.At(p))
 			opened <- err
 			select {
@@ -72,7 +81,12 @@ func (w world) hold(topic string, p record.Partition) (commitAfter func(time.Dur
 		}
 	}()
 	w.ok(<-opened)
-	return func(d time.Duration) { closing <- d }
+	return func(d time.Duration) {
+		if closing <- d; d == 0 {
+			<-ended
+			synctest.Wait() // for the markers
+		}
+	}
 }
 
 // writerOf returns a writer like that of another node.
@@ -105,7 +119,7 @@ func TestWritesSeeHiddenRows(t *testing.T) {
 			name := fmt.Sprint("t", i)
 			w.do(fmt.Sprintf(racedTable, name, 1))
 			commitAfter := w.hold(name, 0)
-			w.has(w.do("INSERT INTO "+name+" VALUES ('a', 1)").Notes, "no query sees them")
+			w.do("INSERT INTO " + name + " VALUES ('a', 1)")
 			commitAfter(time.Second)
 			w.equal(w.do(fmt.Sprintf(text, name)).Rows, "1")
 		}
@@ -157,11 +171,11 @@ func TestCutBetweenMarkers(t *testing.T) {
 		w.ok(err)
 		pins := [][]record.Offset{{ends[0], 0}, ends, ends}
 		cut := func() {
-			whole, err := writer.Cut(w.ctx, topic, func() (next []record.Offset, _ error) {
+			verdict, err := writer.Cut(w.ctx, topic, func() (next []record.Offset, _ error) {
 				next, pins = pins[0], pins[1:]
 				return next, nil
 			})
-			w.equal(fmt.Sprint(whole, err), "true <nil>")
+			w.equal(fmt.Sprint(verdict, err), "{false <nil>} <nil>")
 		}
 		cut()
 		w.equal(len(pins), "1")
@@ -271,11 +285,11 @@ func TestSlowWriteIsNotOvertakenForever(t *testing.T) {
 	})
 }
 
-// Goal: a session reads its own INSERT into a stream. Method: a transaction is open before it, for a second.
+// Goal: a session reads its own INSERT into a stream. Method: a statement is open before it, for a second.
 func TestInsertIntoStreamIsVisible(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		w.do("CREATE STREAM s (n INT) WITH (PARTITIONS = 1)")
-		w.hold("s", 0)(time.Second)
+		w.holdAs(asStatement, "s", 0)(time.Second)
 		w.do("INSERT INTO s VALUES (1)")
 		w.equal(fmt.Sprint(w.askNotes("SELECT n FROM s", nil)), "[1] []")
 	})

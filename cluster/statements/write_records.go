@@ -27,7 +27,7 @@ const (
 	lockNotAvailable     = "55P03"
 )
 
-// visibleTimeout is how long an INSERT waits for an older transaction that hides its rows.
+// visibleTimeout is how long an INSERT waits for an older statement that hides its rows.
 const visibleTimeout = 2 * time.Second
 
 // writeInserted produces the rows of a plain INSERT, with the same partitioner as Kafka's clients.
@@ -94,16 +94,16 @@ func (t *writeTarget) appendRecords(ctx context.Context, records iter.Seq2[*atom
 	return append(t.awaitVisible(ctx, ends), t.warnOfAddedKey(ctx)...), nil
 }
 
-// awaitVisible lets a session read what it has written, although another writer's transaction was open. It leaves out a stream that a
-// query writes, which has one open nearly all the time.
+// awaitVisible lets a session read what it has written, although another statement's transaction was open. It does not wait for other
+// producers, which may have one open nearly all the time.
 func (t *writeTarget) awaitVisible(ctx context.Context, ends atomicwrite.Ends) (notes []string) {
 	e, topic := t.engine, t.topic
-	if !e.hasTransactions() || !t.into.Table && len(t.draft.live(func(q *query) bool { return q.Sink.Topic == topic.Name })) > 0 {
+	if !e.hasTransactions() {
 		return nil
 	}
 	limited, cancel := context.WithTimeout(ctx, 2*visibleTimeout)
 	defer cancel()
-	if err := e.writer.AwaitStable(limited, topic, ends, visibleTimeout); errors.Is(err, atomicwrite.ErrLocked) {
+	if err := e.writer.AwaitStatements(limited, topic, ends, visibleTimeout); errors.Is(err, atomicwrite.ErrLocked) {
 		return []string{fmt.Sprintf("%sthe rows are written, but no query sees them while %v; see millstream txn ls", warningPrefix, err)}
 	}
 	return nil
@@ -116,7 +116,11 @@ func (e *Engine) cut(ctx context.Context, topic broker.Topic, pin func() ([]reco
 			return true, err
 		}
 	}
-	return e.writer.Cut(ctx, topic, pin)
+	v, err := e.writer.Cut(ctx, topic, pin)
+	if v.Doubt != nil && err == nil {
+		e.ports.Logger.Warn("a query could not check that it sees only whole statements", "topic", topic.Name, "err", v.Doubt)
+	}
+	return !v.Split, err
 }
 
 // hasTransactions reports whether any producer of the cluster has ever had a transactional id.

@@ -164,12 +164,12 @@ func TestConcurrentInsertsHaveOneWinner(t *testing.T) {
 }
 
 // Goal: the transaction of a node that stays dead is aborted, and the others go on, also over HTTP. Method: a kill during a COPY that
-// waits for another transaction in its last partition.
+// waits in its last partition for a transaction with the id of a statement.
 func TestWriterStaysDead(t *testing.T) {
 	c := startWritten(t)
 	victim, other := &session{writtenCluster: c}, &session{writtenCluster: c, node: 1}
 	victim.must("CREATE TABLE t (id int PRIMARY KEY, note text) WITH (PARTITIONS = 3); INSERT INTO t VALUES (0, 'old')")
-	holder, err := kgo.NewClient(kgo.SeedBrokers(c.Servers[0].Kafka()), kgo.TransactionalID("holder"),
+	holder, err := kgo.NewClient(kgo.SeedBrokers(c.Servers[0].Kafka()), kgo.TransactionalID("sql-write/holder"),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		t.Fatal(err)

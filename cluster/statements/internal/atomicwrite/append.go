@@ -121,23 +121,29 @@ func (s *stream) flush(ctx context.Context, last bool) error {
 	switch {
 	case s.producer == nil && last && s.Sweep == nil:
 		return s.sendOnlyWave(ctx, wave, kindFor(wave, bytes))
+	case s.producer == nil && s.Keyed:
+		wave, err = s.openLocked(ctx, wave)
 	case s.producer == nil:
-		if s.producer, err = s.acquire(ctx, lengthy, s.topic); err != nil {
-			return err
-		}
-		s.opened = time.Now()
+		err = s.open(ctx)
 	case time.Since(s.opened) > lengthyTimeout-commitMargin:
 		return ErrTooSlow
+	case s.Keyed:
+		wave, err = s.lock(ctx, wave)
 	}
-	if s.Keyed {
-		if wave, err = s.lock(ctx, wave); err != nil {
-			return err
-		}
+	if err != nil {
+		return err
 	}
 	if s.start(ctx, wave); last {
 		return s.wait()
 	}
 	return nil
+}
+
+// open takes a producer for a transaction that may wait for records or for locks.
+func (s *stream) open(ctx context.Context) (err error) {
+	s.producer, err = s.acquire(ctx, lengthy, s.topic)
+	s.opened = time.Now()
+	return err
 }
 
 // sendOnlyWave takes locks only if it has to.
@@ -161,12 +167,7 @@ func (s *stream) sendOnlyWave(ctx context.Context, wave [][]batch, kind producer
 	if !errors.Is(err, errOverlap) {
 		return err
 	}
-	_ = s.producer.finish(ctx, err)
-	clear(s.ends)
-	if s.producer, err = s.acquire(ctx, lengthy, s.topic); err != nil { // it may wait for longer than a brief one lasts
-		return err
-	}
-	if wave, err = s.lock(ctx, wave); err != nil {
+	if wave, err = s.openLocked(ctx, wave); err != nil {
 		return err
 	}
 	s.start(ctx, wave)

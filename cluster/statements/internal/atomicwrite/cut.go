@@ -5,23 +5,23 @@ package atomicwrite
 //
 //  1. The caller pins some ends. Then the high watermarks are listed. A transaction with a record before the ends was committed by the
 //     time of the pin, so all its records are before those watermarks. If they equal the ends, nothing is split.
-//  2. Otherwise the batches up to the watermarks are read, starting at the first ends that were pinned. A transaction is suspect if it
-//     has a record from the ends on, and may have one before them. One that a later round meets for the first time has none before
-//     the first ends, so all of it is known.
-//  3. A suspect is cleared if its coordinator says that it is still open, or that it belongs to no Writer.
-//  4. If one remains, the caller pins later ends.
+//  2. Otherwise the partitions tell their producers. If no Writer has recently ended a transaction, nothing is split.
+//  3. Where one has, and this node has not looked since, the batches are read, starting at the first ends that were pinned.
+//  4. A statement is suspect if it has a record from the ends on, may have one before them, and is committed. So is one that is open
+//     in one partition and has ended in another. If there is a suspect, the caller pins later ends.
 //
 // Example: T writes offset 4 of partition 0 and offset 7 of partition 1. A reader pins 6 and 7, between T's markers. It finds T at 7,
-// and T is not open. So it pins 6 and 9. U has written offset 6 of partition 0 meanwhile, but has nothing before those ends.
+// and a marker of T in partition 0. So it pins 6 and 9. U has written offset 6 of partition 0 meanwhile, but has nothing before those ends.
 
 import (
+	"cmp"
 	"context"
-	"maps"
+	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	state "github.com/millstream-io/millstream/partition/producer"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -29,135 +29,177 @@ import (
 const (
 	// cutTimeout is how long Cut searches after the first pin.
 	cutTimeout = 2 * time.Second
-	// maxStrangers bounds the producers that a Writer remembers to be no Writer's.
-	maxStrangers = 4096
+	// readTimeout is how long a round reads. Later ends may make the rest needless.
+	readTimeout = 250 * time.Millisecond
+	// recent is how long a statement may stay hidden: four times the default limit of a transaction's timeout.
+	recent = time.Hour
 )
 
 var stableBackoff = backoff.Policy{Min: time.Millisecond, Max: 50 * time.Millisecond}
 
-// transaction names one of a Writer, whose epoch rises at each end.
-type transaction struct {
-	producer record.ProducerID
-	epoch    record.ProducerEpoch
+// Verdict is what Cut has found out about the last ends.
+type Verdict struct {
+	Split bool  // a statement may be on both sides
+	Doubt error // why the search is incomplete, or has taken an unknown producer for a Writer; or nil
 }
 
-func transactionOf(b record.Batch) transaction { return transaction{b.ProducerID(), b.ProducerEpoch()} }
-
-// footprint is where a transaction has batches.
-type footprint struct {
-	partial     bool // it may have others before the first ends
-	first, last map[record.Partition]record.Offset
-}
-
-func (f *footprint) maySpan(ends Ends) bool {
-	before, after := f.partial, false
-	for p := range f.first {
-		before, after = before || f.first[p] < ends[p], after || f.last[p] >= ends[p]
-	}
-	return before && after
+// hiddenTopic is what a search leaves for the next. It is immutable.
+type hiddenTopic struct {
+	id         record.TopicID
+	partitions []hidden
 }
 
 // cutSearch is one call of Cut.
 type cutSearch struct {
 	*Writer
-	topic broker.Topic
-	read  Ends // nil before the first round
-	met   map[transaction]*footprint
+	topic      broker.Topic
+	partitions []hidden // nil before the first round, and after an incomplete one
+	first      []epochs // of the round that has set partitions
+	verdict    Verdict
 }
 
-// Cut calls pin until the last stable offsets that it returns split no statement, and reports whether they do so within cutTimeout.
-// Errors: those of pin and of ctx.
-func (w *Writer) Cut(ctx context.Context, topic broker.Topic, pin func() ([]record.Offset, error)) (whole bool, _ error) {
+// Cut calls pin until the last stable offsets that it returns split no statement, or for cutTimeout. Errors: those of pin and of ctx.
+func (w *Writer) Cut(ctx context.Context, topic broker.Topic, pin func() ([]record.Offset, error)) (Verdict, error) {
 	ends, err := pin()
-	if err != nil {
-		return false, err
-	}
 	limited, cancel := context.WithTimeout(ctx, cutTimeout)
 	defer cancel()
-	s := cutSearch{Writer: w, topic: topic, met: map[transaction]*footprint{}}
+	s := cutSearch{Writer: w, topic: topic}
 	for round := 0; err == nil; round++ {
-		if s.isWhole(limited, ends) {
-			return true, nil
+		if err := s.examine(limited, ends); err != nil {
+			s.partitions, s.verdict.Doubt = nil, cmp.Or(s.verdict.Doubt, err)
+		} else if !s.verdict.Split {
+			return Verdict{}, nil
 		}
 		if stableBackoff.Wait(limited, round) != nil {
-			return false, context.Cause(ctx)
+			return s.verdict, context.Cause(ctx)
 		}
 		ends, err = pin()
 	}
-	return false, err
+	return Verdict{}, err
 }
 
-// isWhole is steps 1 to 3. It is false also if a partition or a coordinator does not respond.
-func (s *cutSearch) isWhole(ctx context.Context, ends Ends) bool {
-	if err := s.readOn(ctx, ends); err != nil {
-		s.read = nil
-		clear(s.met)
-		return false
+// examine is one round. The verdict stays as it was if the partitions do not respond.
+func (s *cutSearch) examine(ctx context.Context, ends Ends) error {
+	highWatermarks, err := s.ends(ctx, s.topic, false)
+	if err != nil {
+		return err
 	}
-	suspects := map[transaction]bool{}
-	for t, f := range s.met {
-		if f.maySpan(ends) && !s.isStranger(t.producer) {
-			suspects[t] = true
-		}
-	}
-	if len(suspects) > 0 {
-		s.clearSuspects(ctx, suspects)
-	}
-	return len(suspects) == 0
-}
-
-func (s *cutSearch) readOn(ctx context.Context, ends Ends) error {
-	isFirst := s.read == nil
-	if isFirst {
-		s.read = slices.Clone(ends)
-	}
-	return s.readSince(ctx, s.topic, s.read, func(p record.Partition, b record.Batch) error {
-		if !b.Transactional() || b.Control() {
-			return nil
-		}
-		f := s.met[transactionOf(b)]
-		if f == nil {
-			f = &footprint{partial: isFirst, first: map[record.Partition]record.Offset{}, last: map[record.Partition]record.Offset{}}
-			s.met[transactionOf(b)] = f
-		}
-		if _, has := f.first[p]; !has {
-			f.first[p] = b.BaseOffset()
-		}
-		f.last[p] = b.BaseOffset()
+	if slices.Equal(highWatermarks, ends) {
+		s.verdict = Verdict{}
 		return nil
-	})
+	}
+	producers, err := s.recentlyBumped(ctx, len(ends))
+	if err != nil {
+		return err
+	}
+	writers, doubt := s.withoutStrangers(ctx, producers...)
+	if !slices.ContainsFunc(writers, func(all []state.Active) bool { return len(all) > 0 }) {
+		s.verdict = Verdict{}
+		return nil
+	}
+	if s.partitions == nil {
+		s.begin(ends, writers)
+	}
+	err = s.readOn(ctx, writers)
+	s.remember()
+	s.verdict = Verdict{Split: s.hasSuspect(ends, writers), Doubt: doubt}
+	return err
 }
 
-// clearSuspects is step 3.
-func (w *Writer) clearSuspects(ctx context.Context, suspects map[transaction]bool) {
-	by, _ := ctx.Deadline()
-	all, _ := broker.Await(ctx, func(done func([]broker.DescribedTransaction)) {
-		w.port.ListTransactions(w.who, by, func(all []broker.DescribedTransaction, _ error) { done(all) })
-	})
-	for _, d := range all {
-		maps.DeleteFunc(suspects, func(t transaction, _ bool) bool {
-			switch {
-			case d.Err != nil || d.Producer != t.producer:
-				return false
-			case !strings.HasPrefix(d.ID, idPrefix):
-				w.addStranger(t.producer)
+// recentlyBumped returns, by partition, the states of the producers that have recently ended a transaction in the topic as a Writer
+// does: with a new epoch.
+func (s *cutSearch) recentlyBumped(ctx context.Context, count int) ([][]state.Active, error) {
+	partitions := make([]record.Partition, count)
+	for p := range partitions {
+		partitions[p] = record.Partition(p)
+	}
+	all, err := s.producersOf(ctx, s.topic, partitions...)
+	if err != nil {
+		return nil, err
+	}
+	bumped, sinceMs := map[record.ProducerID]bool{}, time.Now().Add(-recent).UnixMilli()
+	for _, producers := range all {
+		for _, a := range producers {
+			if a.Epoch > 0 && a.CoordinatorEpoch != record.NoEpoch && (a.Open >= 0 || a.Last == record.NoSequence) && a.LastMs > sinceMs {
+				bumped[a.ID] = true
+			}
+		}
+	}
+	for p := range all {
+		all[p] = slices.DeleteFunc(all[p], func(a state.Active) bool { return !bumped[a.ID] })
+	}
+	return all, nil
+}
+
+// begin goes on from what an earlier search has read.
+func (s *cutSearch) begin(ends Ends, writers [][]state.Active) {
+	s.partitions, s.first = make([]hidden, len(ends)), make([]epochs, len(ends))
+	if stored, has := s.searched.Load(s.topic.Name); has && stored.(hiddenTopic).id == s.topic.ID {
+		copy(s.partitions, stored.(hiddenTopic).partitions)
+	}
+	for p, h := range s.partitions {
+		s.partitions[p], s.first[p] = h.since(ends[p]), epochsOf(writers[p])
+	}
+}
+
+func (s *cutSearch) remember() {
+	kept := hiddenTopic{id: s.topic.ID}
+	for _, h := range s.partitions {
+		kept.partitions = append(kept.partitions, h.since(h.from))
+	}
+	s.searched.Store(s.topic.Name, kept)
+}
+
+// readOn is step 3.
+func (s *cutSearch) readOn(ctx context.Context, writers [][]state.Active) error {
+	highWatermarks, err := s.ends(ctx, s.topic, false)
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	for p := 0; p < len(writers) && err == nil; p++ {
+		h := &s.partitions[p]
+		h.expect(writers[p], highWatermarks[p])
+		t := tail{Writer: s.Writer, topic: s.topic, partition: record.Partition(p), next: h.read}
+		err = t.readTo(ctx, h.due, func(b record.Batch) error {
+			if (b.Transactional() || b.Control()) && !s.isStranger(b.ProducerID()) {
+				h.add(b)
+			}
+			return nil
+		})
+		if h.read = t.next; err != nil {
+			return fmt.Errorf("read %s/%d from offset %d: %w", s.topic.Name, p, h.read, err)
+		}
+	}
+	return err
+}
+
+// hasSuspect is step 4.
+func (s *cutSearch) hasSuspect(ends Ends, writers [][]state.Active) bool {
+	newest := epochs{}
+	for _, a := range slices.Concat(writers...) {
+		newest[a.ID] = max(newest[a.ID], a.Epoch)
+	}
+	isSuspect := func(t transaction) bool { return t.epoch < newest[t.producer] && s.mayPrecede(t, ends) }
+	for p, h := range s.partitions {
+		for t, at := range h.spans {
+			if at.committed && at.last >= ends[p] && isSuspect(t) {
 				return true
 			}
-			return d.State == "Ongoing" && d.Epoch == t.epoch
-		})
+		}
+		if slices.ContainsFunc(writers[p], func(a state.Active) bool { return a.Open >= 0 && isSuspect(transaction{a.ID, a.Epoch}) }) {
+			return true
+		}
 	}
+	return false
 }
 
-func (w *Writer) isStranger(id record.ProducerID) bool {
-	_, is := w.strangers.Load(id)
-	return is
-}
-
-func (w *Writer) addStranger(id record.ProducerID) {
-	if w.strangersAdded.Add(1)%maxStrangers == 0 {
-		w.strangers.Clear()
+// mayPrecede reports whether a transaction may have a record before the ends. One before the first ends had its marker by the first round.
+func (s *cutSearch) mayPrecede(t transaction, ends Ends) bool {
+	for p, h := range s.partitions {
+		if at, has := h.spans[t]; has && (at.first < ends[p] || !at.begins) || !has && s.first[p][t.producer] > t.epoch {
+			return true
+		}
 	}
-	w.strangers.Store(id, true)
+	return false
 }
 
 // CheckRead returns ErrConflict if a transaction has a record from some last stable offsets on. Otherwise those hide nothing that was
@@ -177,7 +219,7 @@ func (w *Writer) Settle(ctx context.Context, topic broker.Topic) error {
 	if err != nil {
 		return err
 	}
-	return w.AwaitStable(ctx, topic, ends, lockTimeout)
+	return w.awaitStable(ctx, topic, ends, lockTimeout, func(record.Partition) (bool, error) { return true, nil })
 }
 
 // SettledCut returns ends that split no statement, and follow all that was committed before the call. Errors: ErrConflict, ErrLocked.
@@ -185,11 +227,11 @@ func (w *Writer) SettledCut(ctx context.Context, topic broker.Topic) (ends Ends,
 	if err := w.Settle(ctx, topic); err != nil {
 		return nil, err
 	}
-	whole, err := w.Cut(ctx, topic, func() (_ []record.Offset, err error) {
+	v, err := w.Cut(ctx, topic, func() (_ []record.Offset, err error) {
 		ends, err = w.ends(ctx, topic, true)
 		return ends, err
 	})
-	if err == nil && !whole {
+	if err == nil && (v.Split || v.Doubt != nil) {
 		err = ErrConflict
 	}
 	return ends, err

@@ -4,7 +4,7 @@
 //	several batches: a Kafka transaction
 //
 // Append writes whatever the topic has. AppendIf writes only if no other producer has written one of its keys since they were read.
-// Cut finds the ends up to which a reader sees only whole statements.
+// Cut finds the ends up to which a reader sees only whole statements. Append and Cut disregard the transactions of other producers.
 //
 // Invariants:
 //   - After an error nothing is committed, unless the error wraps ErrOutcomeUnknown.

@@ -51,6 +51,9 @@ func (w *Writer) acquire(ctx context.Context, kind producerKind, topic broker.To
 	select {
 	case p = <-w.idle[kind]:
 	default:
+	}
+	// At its last epoch a transactional id gets another producer id, after which no other node could identify the former one.
+	if p == nil || p.Epoch > math.MaxInt16/2 {
 		if p = (&producer{Writer: w, kind: kind}); kind != idempotent {
 			p.ID = w.prefix + strconv.FormatUint(w.numbers.Add(1), 10)
 		}
@@ -77,6 +80,9 @@ func (p *producer) init(ctx context.Context) error {
 		a, err := broker.Await(ctx, func(done func(broker.InitedProducer)) { p.port.InitProducer(request, done) })
 		if err = cmp.Or(err, a.Err); err == nil {
 			p.Producer, p.Epoch, p.sequences = a.ID, a.Epoch, map[record.TopicID][]record.Sequence{}
+			if p.kind != idempotent {
+				p.isWriter.Store(a.ID, true)
+			}
 		}
 		return err
 	})

@@ -48,7 +48,7 @@ func (t *tail) catchUp(ctx context.Context, visit func(record.Batch) error) erro
 func (t *tail) readTo(ctx context.Context, end record.Offset, visit func(record.Batch) error) error {
 	for by := time.Now().Add(lockTimeout); t.next < end; {
 		if time.Now().After(by) {
-			return fmt.Errorf("%w in %s/%d at offset %d", ErrLocked, t.topic.Name, t.partition, t.next)
+			return locked(t.topic, t.partition, t.next)
 		}
 		if err := retry(ctx, func(time.Time) error { return t.fetch(ctx, end, visit) }); err != nil {
 			return asConflict(err)
@@ -114,24 +114,34 @@ func (w *Writer) readSince(ctx context.Context, topic broker.Topic, next Ends, v
 	return err
 }
 
-// AwaitStable waits until read_committed consumers can read up to some offsets. Error after the timeout: ErrLocked.
-func (w *Writer) AwaitStable(ctx context.Context, topic broker.Topic, ends Ends, timeout time.Duration) error {
-	by := time.Now().Add(timeout)
+// awaitStable waits until read_committed consumers can read up to some offsets, in the partitions in which that is worth waiting for.
+// Error after the timeout: ErrLocked.
+func (w *Writer) awaitStable(ctx context.Context, topic broker.Topic, ends Ends, timeout time.Duration,
+	worth func(record.Partition) (bool, error)) error {
+	by, p := time.Now().Add(timeout), 0
 	return backoff.Retry(ctx, stableBackoff, func() (again bool, err error) {
-		for p, end := range ends {
-			if end == 0 {
+		for ; p < len(ends); p++ {
+			if ends[p] == 0 {
 				continue
 			}
 			stable, err := w.listOffsets(ctx, offsetQuery(topic, p, true))
 			if err != nil {
 				return false, err
+			} else if stable[0] >= ends[p] {
+				continue
 			}
-			if stable[0] < end {
-				return time.Now().Before(by), fmt.Errorf("%w in %s/%d at offset %d", ErrLocked, topic.Name, p, stable[0])
+			if waits, err := worth(record.Partition(p)); err != nil {
+				return false, err
+			} else if waits {
+				return time.Now().Before(by), locked(topic, record.Partition(p), stable[0])
 			}
 		}
 		return false, nil
 	})
+}
+
+func locked(topic broker.Topic, p record.Partition, at record.Offset) error {
+	return fmt.Errorf("%w in %s/%d at offset %d", ErrLocked, topic.Name, p, at)
 }
 
 func (w *Writer) ends(ctx context.Context, topic broker.Topic, stable bool) (Ends, error) {

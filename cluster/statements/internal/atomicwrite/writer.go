@@ -40,6 +40,7 @@ type Port interface {
 	Produce(p broker.Produce, done func(broker.Produced))
 	Fetch(f broker.Fetch, done func(broker.Fetched)) (cancel func())
 	ListOffsets(who broker.Who, q []broker.OffsetQuery, deadline time.Time, done func([]broker.OffsetAnswer))
+	DescribeProducers(who broker.Who, wanted []broker.PartitionName, deadline time.Time, done func([]broker.DescribedProducers))
 	InitProducer(p broker.InitProducer, done func(broker.InitedProducer))
 	AddToTransaction(a broker.AddToTransaction, done func(error))
 	EndTransaction(e broker.EndTransaction, done func(broker.EndedTransaction))
@@ -68,8 +69,10 @@ type Writer struct {
 	fenced  sync.Map // by topic; see Fence
 	sampled sync.Map // by topic; see HasOtherPartitioner
 
-	strangers      sync.Map // the producer ids that Cut knows to be no Writer's
-	strangersAdded atomic.Uint64
+	searched   sync.Map // by topic, a hiddenTopic
+	isWriter   sync.Map // by producer id; see identify
+	identified atomic.Int64
+	listing    atomic.Pointer[listing] // the last
 }
 
 // New returns a Writer, which needs no closing.

@@ -1,0 +1,178 @@
+package atomicwrite
+
+// Only the transactions of statements need a reader's or a writer's attention, not those of strangers such as Flink. A partition tells
+// its producers' ids, epochs and open transactions, without reading a record. Whether an id is a Writer's only its coordinator knows.
+// That never changes, so a node lists the transactional ids once for each producer that it has not met before.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	state "github.com/millstream-io/millstream/partition/producer"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+const (
+	// listingWait is how long after its start callers wait for a listing.
+	listingWait = 250 * time.Millisecond
+	// listingPause is how long after a failed listing callers get its error at once.
+	listingPause = 5 * time.Second
+	// maxIdentified bounds the producer ids that a Writer remembers.
+	maxIdentified = 1 << 17
+)
+
+// listing is one request for all transactional ids, which concurrent callers share.
+type listing struct {
+	began time.Time
+	done  chan struct{} // closed when the rest is set
+	ended time.Time
+	err   error
+}
+
+func (l *listing) hasEnded() bool {
+	select {
+	case <-l.done:
+		return true
+	default:
+		return false
+	}
+}
+
+func (l *listing) wait(ctx context.Context) error {
+	limited, cancel := context.WithDeadline(ctx, l.began.Add(listingWait))
+	defer cancel()
+	select {
+	case <-l.done:
+	case <-limited.Done():
+	}
+	if l.hasEnded() {
+		return l.err
+	}
+	return cmp.Or(context.Cause(ctx), errors.New("a transaction coordinator has not responded"))
+}
+
+// identify finds out which producers are Writers. After an error some remain unknown.
+func (w *Writer) identify(ctx context.Context, ids []record.ProducerID) error {
+	isKnown := func(id record.ProducerID) bool { _, known := w.isWriter.Load(id); return known }
+	for {
+		if ids = slices.DeleteFunc(ids, isKnown); len(ids) == 0 {
+			return nil
+		}
+		l := w.listing.Load()
+		if l == nil || l.hasEnded() && (l.err == nil || time.Since(l.ended) > listingPause) {
+			next := &listing{began: time.Now(), done: make(chan struct{})}
+			if !w.listing.CompareAndSwap(l, next) {
+				continue
+			}
+			l = next
+			w.list(l, slices.Clone(ids))
+		}
+		if err := l.wait(ctx); err != nil {
+			return fmt.Errorf("find the transactional id of producer %d: %w", ids[0], err)
+		}
+	}
+}
+
+// list does not block. A producer that has written before the listing, and is not in it, is a stranger.
+func (w *Writer) list(l *listing, ids []record.ProducerID) {
+	w.port.ListTransactions(w.who, l.began.Add(attemptTimeout), func(all []broker.DescribedTransaction, err error) {
+		defer close(l.done)
+		if l.ended, l.err = time.Now(), err; err != nil {
+			return
+		}
+		if w.identified.Add(int64(len(ids))) > maxIdentified {
+			w.identified.Store(int64(len(ids)))
+			w.isWriter.Clear()
+		}
+		for _, d := range all {
+			if strings.HasPrefix(d.ID, idPrefix) {
+				w.isWriter.Store(d.Producer, true)
+			}
+		}
+		for _, id := range ids {
+			w.isWriter.LoadOrStore(id, false)
+		}
+	})
+}
+
+// isStranger is false for a producer that is not identified.
+func (w *Writer) isStranger(id record.ProducerID) bool {
+	is, known := w.isWriter.Load(id)
+	return known && !is.(bool)
+}
+
+// producersOf returns the producers of some partitions. It asks all at once, since each leader consults its followers.
+func (w *Writer) producersOf(ctx context.Context, topic broker.Topic, partitions ...record.Partition) (all [][]state.Active, err error) {
+	all = make([][]state.Active, len(partitions))
+	err = retry(ctx, func(deadline time.Time) (err error) {
+		responses := make([]chan broker.DescribedProducers, len(partitions))
+		for i, p := range partitions {
+			response := make(chan broker.DescribedProducers, 1)
+			responses[i] = response
+			w.port.DescribeProducers(w.who, []broker.PartitionName{{Topic: topic.Name, Partition: p}}, deadline,
+				func(d []broker.DescribedProducers) { response <- d[0] })
+		}
+		for i, response := range responses {
+			select {
+			case d := <-response:
+				all[i], err = d.Active, cmp.Or(err, d.Err)
+			case <-ctx.Done():
+				return context.Cause(ctx)
+			}
+		}
+		return err
+	})
+	return all, err
+}
+
+// withoutStrangers filters producers in place. Those that it cannot identify remain, and doubt says why.
+func (w *Writer) withoutStrangers(ctx context.Context, lists ...[]state.Active) (_ [][]state.Active, doubt error) {
+	var ids []record.ProducerID
+	for _, a := range slices.Concat(lists...) {
+		ids = append(ids, a.ID)
+	}
+	doubt = w.identify(ctx, ids)
+	for i := range lists {
+		lists[i] = slices.DeleteFunc(lists[i], func(a state.Active) bool { return w.isStranger(a.ID) })
+	}
+	return lists, doubt
+}
+
+// openBefore returns the producers whose open transaction in a partition begins before an offset.
+func (w *Writer) openBefore(ctx context.Context, topic broker.Topic, p record.Partition, end record.Offset) ([]state.Active, error) {
+	all, err := w.producersOf(ctx, topic, p)
+	return slices.DeleteFunc(all[0], func(a state.Active) bool { return a.Open < 0 || a.Open >= end }), err
+}
+
+// statementsBefore is openBefore without strangers. A producer that cannot be identified counts as a Writer.
+func (w *Writer) statementsBefore(ctx context.Context, topic broker.Topic, p record.Partition, end record.Offset) ([]state.Active, error) {
+	stable, err := w.listOffsets(ctx, offsetQuery(topic, int(p), true))
+	if err != nil || stable[0] >= end {
+		return nil, err
+	}
+	open, err := w.openBefore(ctx, topic, p, end)
+	if err != nil {
+		return nil, err
+	}
+	writers, _ := w.withoutStrangers(ctx, open)
+	return writers[0], nil
+}
+
+// AwaitStatements waits until no statement's transaction hides the records before some offsets. Those of strangers, and of producers
+// that cannot be identified, may still do so. Error after the timeout: ErrLocked.
+func (w *Writer) AwaitStatements(ctx context.Context, topic broker.Topic, ends Ends, timeout time.Duration) error {
+	return w.awaitStable(ctx, topic, ends, timeout, func(p record.Partition) (bool, error) {
+		open, err := w.openBefore(ctx, topic, p, ends[p])
+		if err != nil || len(open) == 0 { // it has just ended
+			return true, err
+		}
+		writers, _ := w.withoutStrangers(ctx, open)
+		return slices.ContainsFunc(writers[0], func(a state.Active) bool { is, _ := w.isWriter.Load(a.ID); return is == true }), nil
+	})
+}
