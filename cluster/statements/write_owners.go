@@ -34,6 +34,11 @@ func (b *binder) unmaintained(s sql.Source) error {
 	topic, _ := b.ports.Port.Topic(engineCaller, broker.TopicRef{Name: s.Topic})
 	writers := b.draft.live(func(q *query) bool { return q.Sink.Topic == s.Topic })
 	captures := func(other *source) bool { return other.Topic == s.Topic && isCaptured(other.Source) }
+	writes := func(t capturestate.Table) bool {
+		copied := b.copies()[s.Topic]
+		hasPromoted := copied != nil && copied.Mirror == t.Connector
+		return !t.Dropped && !hasPromoted
+	}
 	switch {
 	case isCaptured(s), slices.ContainsFunc(b.draft.allSources(), captures), len(e.captureStates(ctx, s.Topic)[s.Topic]) > 0:
 		return unchangeable(s, "a connector captures them from a database", "change them in that database")
@@ -43,7 +48,7 @@ func (b *binder) unmaintained(s sql.Source) error {
 		return unchangeable(s, "they belong to windows", "change what their query reads")
 	case topic.Mirror != "":
 		return unchangeable(s, "a mirror copies them from another cluster", "change them there, or promote the topic")
-	case slices.ContainsFunc(e.otherStates(ctx, s.Topic)[s.Topic], func(t capturestate.Table) bool { return !t.Dropped }):
+	case slices.ContainsFunc(e.otherStates(ctx, s.Topic)[s.Topic], writes):
 		return unchangeable(s, "a source connector writes its topic", "change them at the source, or delete the connector")
 	case e.applicationWrites(s.Topic):
 		return unchangeable(s, "an application writes its topic", "change what the application reads, or stop it; millstream app ls lists them")

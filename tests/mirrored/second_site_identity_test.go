@@ -222,3 +222,16 @@ func TestResumedStateOfAUserDefinedFunction(t *testing.T) {
 	standby.equal("the control warns", strings.Contains(fmt.Sprint(standby.notes(declareOrders+createTotals)), "inexact"), false)
 	standby.has(standby.notes(createWeights), "had the same code for")
 }
+
+// Goal: the rows of a copied table can be changed after the promotion, although the mirror still exists. Method: UPDATE, before and after.
+func TestPromotedTableIsWritable(t *testing.T) {
+	const declare = "CREATE TABLE t (id INT PRIMARY KEY, n INT) WITH (KAFKA_TOPIC = 't', VALUE_FORMAT = 'JSON', PARTITIONS = 1);"
+	main, standby := sqlSite(t), sqlSite(t)
+	main.ok(main.sql(declare + "INSERT INTO t VALUES (1, 1)"))
+	standby.follow(main)
+	standby.ok(standby.sql(declare))
+	standby.has(fmt.Sprint(standby.sql("UPDATE t SET n = 2")), "a mirror copies them")
+	standby.promoteAll(false)
+	standby.ok(standby.sql("UPDATE t SET n = n + 2"))
+	standby.selects("SELECT n FROM t", "[[3]]")
+}
