@@ -101,29 +101,38 @@ func (b *binder) neverWritten(s *source) error {
 }
 
 // requireKeys gives a stream's topic the configuration of a table, with which the broker rejects records without a key. Then it checks
-// that the topic has none. If a writer was faster, the configuration is put back. For a slower one, see warnOfAddedKey.
+// that the topic has none. If a writer was faster, or the statement fails, that is undone. For a slower writer, see warnOfAddedKey.
 func (b *binder) requireKeys(ctx context.Context, s *source) error {
 	t, err := b.ports.Port.Topic(engineCaller, broker.TopicRef{Name: s.Topic})
 	if err != nil {
 		return err
 	}
 	ops := []config.Op{{Key: "cleanup.policy", Verb: config.Set, Value: new("compact")}, {Key: config.KeyRetentionMs, Verb: config.Delete}}
+	b.step.undo = func(ctx context.Context) error { return b.allowKeyless(ctx, s, ops, t.Config.Overrides) }
 	if err := b.configure(ctx, s.Topic, ops); err != nil {
 		return err
 	}
-	if err = b.neverWritten(s); err == nil {
+	return b.neverWritten(s)
+}
+
+// allowKeyless puts back the settings that requireKeys has changed, unless the stream has become a table after all.
+func (b *binder) allowKeyless(ctx context.Context, s *source, changed []config.Op, former map[string]string) error {
+	b.engine.tryCatchUp(ctx)
+	if c, _ := b.engine.catalog(); c != nil && c.sources[fold(s.Name)] != nil && c.sources[fold(s.Name)].Table {
 		return nil
 	}
-	for i, op := range ops {
-		ops[i] = config.Op{Key: op.Key, Verb: config.Delete}
-		if was, set := t.Config.Overrides[op.Key]; set {
-			ops[i].Verb, ops[i].Value = config.Set, &was
+	var ops []config.Op
+	for _, op := range changed {
+		if was, set := former[op.Key]; set {
+			ops = append(ops, config.Op{Key: op.Key, Verb: config.Set, Value: &was})
+		} else {
+			ops = append(ops, config.Op{Key: op.Key, Verb: config.Delete})
 		}
 	}
-	if stuck := b.configure(ctx, s.Topic, ops); stuck != nil {
-		return fmt.Errorf("no key is added, but the topic is compacted; set its cleanup.policy to delete, and retention.ms to -1: %w", stuck)
+	if err := b.configure(ctx, s.Topic, ops); err != nil {
+		return fmt.Errorf("no key is added, but the topic is compacted; set its cleanup.policy to delete, and retention.ms to -1: %w", err)
 	}
-	return err
+	return nil
 }
 
 // warnOfAddedKey follows a write. A leader that learns late of the configuration of requireKeys accepts records without a key after its

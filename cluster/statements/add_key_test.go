@@ -3,13 +3,17 @@
 package statements_test
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 // Goal: an INSERT warns if its rows without a key were accepted although ADD PRIMARY KEY has configured the topic. Method: the
@@ -34,5 +38,19 @@ func TestInsertWarnsOfAddedKey(t *testing.T) {
 				return <-configured
 			}))
 		}
+	})
+}
+
+// Goal: a table still takes rows after a canceled ADD PRIMARY KEY. Method: the statement is canceled as it configures the topic.
+func TestCanceledAddKey(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(inPostgres + "CREATE TABLE t (id int)")
+		ctx, cancel := context.WithCancel(w.ctx)
+		alter := statements.Request{Text: "ALTER TABLE t ADD PRIMARY KEY (id)", Dialect: syntax.Postgres}
+		if _, err := statements.ExecuteOvertaken(ctx, w.m.SQL(), alter, func(broker.NewTopic) { cancel() }); err == nil {
+			t.Error("the statement has succeeded")
+		}
+		w.do("INSERT INTO t VALUES (1)")
+		w.gives("SELECT id FROM t", "[1]")
 	})
 }

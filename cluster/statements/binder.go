@@ -59,6 +59,7 @@ type step struct {
 	created []string // those of them that prepare has created, or found as planned
 	schemas []schemaOf
 	ready   func(context.Context) error // may be nil, and may be repeated
+	undo    func(context.Context) error // of ready, if the catalog is not changed; may be nil
 	// The catalog is stored at this point.
 	stopped []string    // applications whose stop is awaited
 	deletes []string    // topics

@@ -1,6 +1,7 @@
 package statements
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -234,6 +235,7 @@ func (e *Engine) executeOne(ctx context.Context, a requester, sm *sampler, st sy
 	var b *binder
 	var s *step
 	var leftOver []string
+	var undo func(context.Context) error // of the first attempt, which has seen what was before
 	defer func() { b.releaseRows() }()
 	err := e.change(ctx, func(draft *catalog) (err error) {
 		b.releaseRows() // of an earlier attempt
@@ -244,10 +246,17 @@ func (e *Engine) executeOne(ctx context.Context, a requester, sm *sampler, st sy
 		}
 		err = e.prepare(ctx, a, s, false)
 		if leftOver = append(leftOver, s.created...); err == nil && s.ready != nil {
-			err = s.ready(ctx)
+			if err = s.ready(ctx); undo == nil {
+				undo = s.undo
+			}
 		}
 		return err
 	})
+	if err != nil && undo != nil {
+		patient, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTime)
+		err = cmp.Or(undo(patient), err)
+		cancel()
+	}
 	if s != nil {
 		a.note(s.change, err)
 	}
