@@ -17,14 +17,14 @@ import (
 )
 
 // Goal: an INSERT warns if its rows without a key were accepted although ADD PRIMARY KEY has configured the topic. Method: the
-// configuration arrives after the rows, while an open transaction makes the INSERT wait. The control has no such change.
+// configuration arrives after the rows, while an open statement makes the INSERT wait. The control has no such change.
 func TestInsertWarnsOfAddedKey(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		for i, c := range []struct{ rows, policy string }{{"(1)", "compact"}, {"(1), (2)", "compact"}, {"(1)", "delete"}} {
 			name := fmt.Sprint("t", i)
 			w.do(inPostgres + "CREATE TABLE " + name + " (id int)")
 			configured := make(chan error, 1)
-			w.ok(w.m.Client().Transact(w.ctx, name, func(tx *client.Tx) error {
+			w.ok(w.m.Client().Transact(w.ctx, asStatement+name, func(tx *client.Tx) error {
 				if _, err := tx.Produce(w.ctx, client.Record{Topic: name, Value: []byte(`{"id":0}`)}); err != nil {
 					return err
 				}
