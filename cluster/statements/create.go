@@ -29,8 +29,12 @@ func (b *binder) create(c *syntax.Create) error {
 		return b.refuse(c.Name.Pos, withState(duplicateTable, err))
 	}
 	if _, ok := written(c, "KAFKA_TOPIC"); !ok && config.CheckName(c.Name.Text) != nil {
+		with := "KAFKA_TOPIC = " + syntax.QuoteString(slug(c.Name.Text))
+		if c.As == nil && c.Query == nil { // a declaration creates a named topic only with its partitions
+			with += ", PARTITIONS = 1"
+		}
 		return syntax.Errorf(c.Name.Pos, "%s is no name for a topic, which has 1 to 249 of a-z, A-Z, 0-9, '.', '_' and '-'; "+
-			"name one: WITH (KAFKA_TOPIC = %s, PARTITIONS = 1)", syntax.QuoteName(c.Name.Text), syntax.QuoteString(slug(c.Name.Text)))
+			"name one: WITH (%s)", syntax.QuoteName(c.Name.Text), with)
 	}
 	b.step.change = change{operation: "create " + kindOf(c.Table), resource: kindOf(c.Table), name: c.Name.Text}
 	if old != nil {

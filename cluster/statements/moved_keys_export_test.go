@@ -18,7 +18,7 @@ func DuringUpgrade(e *Engine) *Engine {
 	ports.KnowDatabaseTypes = func() error { return errors.New("an upgrade is under way") }
 	earlier := &Engine{
 		config: e.config, ports: ports, formats: e.formats, sessions: e.sessions, indexes: e.indexes, reconciler: e.reconciler, ctx: e.ctx,
-		listings: e.listings, staleReports: e.staleReports,
+		listings: e.listings, staleReports: e.staleReports, writer: e.writer,
 	}
 	earlier.compiled.Store(e.compiled.Load())
 	return earlier

@@ -102,7 +102,7 @@ func (s *cutSearch) examine(ctx context.Context, ends Ends) error {
 	}
 	err = s.readOn(ctx, writers)
 	s.remember()
-	s.verdict = Verdict{Split: s.hasSuspect(ends, writers), Doubt: doubt}
+	s.verdict = Verdict{Split: err != nil || s.hasSuspect(ends, writers), Doubt: doubt} // what is unread may have a suspect
 	return err
 }
 
