@@ -73,6 +73,8 @@ func (p *parser) alter(from Pos) *Alter {
 		at := p.tok.pos
 		p.tableConstraint(&Create{})
 		a.Key = p.written(at).Text
+	case a.Object == "TABLE":
+		p.refuseAlteration()
 	default:
 		p.refuse("this form of ALTER "+a.Object, advice)
 	}
