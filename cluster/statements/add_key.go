@@ -27,7 +27,7 @@ func (b *binder) addKey(old *source, key string) error {
 		return err
 	}
 	b.step.edited = true
-	s, err := b.sourceOf(c)
+	c, s, err := b.keepingTimes(c, old)
 	if err == nil {
 		err = b.gateWrittenTypes(&s)
 	}
@@ -61,7 +61,7 @@ func withKey(s *source, key string) (*syntax.Create, error) {
 		return c, nil
 	}
 	if s.Table && !s.Derived {
-		return nil, withState(invalidDefinition, fmt.Errorf("%s has a primary key already", s.called()))
+		return nil, withState(invalidDefinition, fmt.Errorf("%s has a primary key already; for another one, %s", s.called(), newKeyAdvice))
 	}
 	c, _ := parse(s.Statement)
 	if c == nil || !c.Table || !s.OwnsTopic {
@@ -95,7 +95,7 @@ func (b *binder) neverWritten(s *source) error {
 	_, ends, err := b.offsets(s.Topic, client.TimestampLatest)
 	if err == nil && slices.ContainsFunc(ends, func(end record.Offset) bool { return end > 0 }) {
 		return withState(notSupported, fault.New(fault.InvalidRequest, "%s has had rows, whose records have no key", s.called()).
-			WithHint("declare the key in CREATE TABLE; restore a dump with --schema-only first, and then one with --data-only"))
+			WithHint("%s; or restore a dump with --schema-only first, and then one with --data-only", newKeyAdvice))
 	}
 	return err
 }

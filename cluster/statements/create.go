@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -55,8 +56,13 @@ func (b *binder) create(c *syntax.Create) error {
 // keyless turns PostgreSQL's table without a primary key into a stream, which may also have equal rows.
 func (b *binder) keyless(c *syntax.Create) *syntax.Create {
 	keyed := slices.ContainsFunc(c.Columns, func(d syntax.ColumnDefinition) bool { return d.Key })
-	_, formatted := written(c, "FORMAT", "KEY_FORMAT")
-	if b.dialect != syntax.Postgres || !c.Table || len(c.Columns) == 0 || keyed || formatted {
+	if b.dialect != syntax.Postgres || !c.Table || len(c.Columns) == 0 || keyed {
+		return c
+	}
+	// The records of an existing topic have keys in that format. For a new topic it is that of a key which pg_dump adds later.
+	// The error must not tell whether a hidden topic exists.
+	p, formatted := written(c, "FORMAT", "KEY_FORMAT")
+	if formatted && (!b.may(access.Describe, topicNamed(c.Name.Text)) || !b.ownsTopic(c) || strings.EqualFold(p.Value, "DEBEZIUM")) {
 		return c
 	}
 	b.remark("%s has no PRIMARY KEY, so it is a stream: rows can only be added", syntax.QuoteName(c.Name.Text))
@@ -146,7 +152,7 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 		return err
 	}
 	declared := s.KeyFormat
-	if err := b.fit(c, &s); err != nil {
+	if err := b.fit(c, &s, old); err != nil {
 		return err
 	}
 	if old != nil && len(b.draft.users(old.Name)) > 0 && s.WrappedKey && !old.WrappedKey && old.KeyFormat == declared {
@@ -173,7 +179,11 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 		b.remark("warning: a sink of topic %s merges inserted rows whose keys differ only by microseconds; let it read a materialized view",
 			s.Topic)
 	}
-	return b.enterDeclared(c, s, old, owns)
+	if err := b.enterDeclared(c, s, old, owns); err != nil {
+		return err
+	}
+	b.warnOfExistingRows(old, b.draft.sources[fold(s.Name)])
+	return nil
 }
 
 // enterDeclared adds a checked declaration to the draft.
@@ -297,12 +307,8 @@ func (b *binder) register(s sql.Source) {
 func (b *binder) usersFollow(old, next sql.Source) error {
 	users := b.draft.users(old.Name)
 	why := unlike(old, next)
-	for _, c := range old.Columns {
-		if why == "" && !slices.ContainsFunc(next.Columns, func(n sql.Column) bool { return n.Name == c.Name }) {
-			why = "loses the column " + syntax.QuoteName(c.Name)
-		}
-	}
-	if why == "" || len(users) == 0 {
+	lost := slices.IndexFunc(old.Columns, func(c sql.Column) bool { return !hasColumn(next, c.Name) })
+	if why == "" && lost < 0 || len(users) == 0 {
 		return b.viewsFollow(&source{Source: next})
 	}
 	if was := b.draft.sources[fold(old.Name)]; b.canRebuild() && was.materialized() {
@@ -312,6 +318,11 @@ func (b *binder) usersFollow(old, next sql.Source) error {
 			return err
 		}
 		return b.readersFollow(&source{Source: next})
+	}
+	if why == "" {
+		return fault.New(fault.PolicyViolation, "%s loses the column %s, and no column can go while queries use the %s (%s), even one that "+
+			"they do not read", called(old), syntax.QuoteName(old.Columns[lost].Name), kindOf(old.Table), b.naming(users)).
+			WithHint("keep the column; or DROP those materialized views and TERMINATE other queries first, and create them again afterwards")
 	}
 	return b.cannotFollow(old, why)
 }

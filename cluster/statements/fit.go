@@ -16,8 +16,8 @@ import (
 
 // fit checks a declaration against the newest records of its topic. If no key format is named, it adopts the one that change data
 // capture has written, and it warns about all other records that cannot be read. An unavailable topic is not checked.
-// It fails only for lack of memory.
-func (b *binder) fit(c *syntax.Create, s *sql.Source) error {
+// old is the declaration that is replaced, or nil. It fails only for lack of memory.
+func (b *binder) fit(c *syntax.Create, s *sql.Source, old *source) error {
 	if b.before != nil || len(b.step.topics) > 0 || !b.may(access.Read, topicNamed(s.Topic)) {
 		return nil
 	}
@@ -44,7 +44,9 @@ func (b *binder) fit(c *syntax.Create, s *sql.Source) error {
 		part, n = "keys", m.Keys
 	}
 	advice := "no declaration was found that reads them all"
-	if better, ok := b.fitting(*s, m, records); ok {
+	if m.KeyErr != nil && old != nil && old.Topic == s.Topic && len(old.KeyColumns()) > 0 && b.readsKeys(old.Source, records) {
+		advice = "the former key reads them: " + describedKey(old.Source)
+	} else if better, ok := b.fitting(*s, m, records); ok {
 		advice = "this declaration reads them: " + declaration(better) + ";"
 	}
 	b.remark("warning: the %s of %d of the newest %d records of topic %s cannot be read so: %v; %s", part, n, len(records), s.Topic,
@@ -98,7 +100,8 @@ func (b *binder) fitting(s sql.Source, m sql.Misfit, records []sql.Record) (sql.
 	return s, false
 }
 
-// otherKeys lists variants of s with other keys, the closest first: in another format, with the keys' own fields, and as text.
+// otherKeys lists variants of s with other keys, the closest first: in another format, with the keys' own fields, as a number,
+// and as text.
 func (b *binder) otherKeys(s sql.Source, records []sql.Record) (all []sql.Source) {
 	with := func(name string, key []row.Column, wrapped bool) {
 		other := s
@@ -135,6 +138,8 @@ func (b *binder) otherKeys(s sql.Source, records []sql.Record) (all []sql.Source
 			}
 		}
 	}
-	with("KAFKA", []row.Column{{Name: declared[0].Name, Type: row.Of(row.Varchar)}}, false)
+	for _, kind := range []row.Kind{row.Int, row.BigInt, row.Varchar} { // any bytes can be read as text
+		with("KAFKA", []row.Column{{Name: declared[0].Name, Type: row.Of(kind)}}, false)
+	}
 	return all
 }

@@ -85,6 +85,14 @@ func (r *resolver) records(i *syntax.Insert, into sql.Source, parameters []row.T
 	env, c := r.env(), rel.Compiler{Scope: r.rowScope(), Parameters: parameters, Values: r.request.Parameters}
 	c.Scope.Literal = r.warnOfDayOrder
 	env.Target, env.Complete = func(syntax.Name) (sql.Source, error) { return into, nil }, complete
+	env.TruncatedKey = func(key sql.Column, at syntax.Pos) error {
+		err := mutation.TruncatedKey(into, key, at)
+		if i.OnConflict != nil || i.Returning != nil {
+			return err
+		}
+		r.remark("%sa key is truncated: %s", warningPrefix, syntax.Errors(err)[0].Message) // release 0.3.0 accepts a plain INSERT
+		return nil
+	}
 	_, records, err := sqlsource.ValuesIn(i, env, c.ExprScope(), func(built sql.Record) error {
 		bytes := 2 * int64(recordBytes+len(built.Key)+len(built.Value)) // with its copy in the producer's batch
 		for _, h := range built.Headers {

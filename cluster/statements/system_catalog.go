@@ -78,6 +78,9 @@ func (b *binder) relationOf(s *source) pgcatalog.Relation {
 			r.Key = append(r.Key, i)
 		}
 	}
+	if len(r.Key) > 1 {
+		orderKey(s, &r)
+	}
 	switch {
 	case !b.seesStatement(s):
 	case r.Kind == pgcatalog.Table:
@@ -92,6 +95,16 @@ func (b *binder) relationOf(s *source) pgcatalog.Relation {
 		}
 	}
 	return r
+}
+
+// orderKey lists the key's columns as PRIMARY KEY (b, a) does. The records have them in the order of the columns.
+func orderKey(s *source, r *pgcatalog.Relation) {
+	if c := parseCreate(s.Statement); c != nil {
+		place := func(at int) int {
+			return slices.IndexFunc(c.KeyOrder, func(n syntax.Name) bool { return n.Matches(r.Columns[at].Name) })
+		}
+		slices.SortStableFunc(r.Key, func(a, b int) int { return place(a) - place(b) })
+	}
 }
 
 func (s *source) relationKind() pgcatalog.Kind {
@@ -145,7 +158,10 @@ func tableOptions(s *source) []string {
 	}
 	if c := parseCreate(text); c != nil && fitsCreateTable(s) {
 		if _, named := written(c, "KAFKA_TOPIC"); !named || !s.Table { // pg_dump adds keys last, which addKey would refuse
-			return relationOptions(c.With)
+			_, hasFormat := written(c, "FORMAT")
+			return slices.DeleteFunc(relationOptions(c.With), func(option string) bool { // PostgreSQL takes the script without it
+				return strings.EqualFold(option, "key_format=JSON") && hasFineKey(s.Source) && !hasFormat // addKey chooses it anyway
+			})
 		}
 	}
 	return []string{"statement=" + text}

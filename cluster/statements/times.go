@@ -48,6 +48,7 @@ func (b *binder) declareTimes(s *sql.Source) {
 	*s = sqlsource.MarkTimes(*s, func(_ sql.Column, t *row.Type) { t.Micros = b.dialect == syntax.Postgres })
 	b.truncateUnreadableKey(s)
 	b.settleTimes(s)
+	b.truncateUnreadableKey(s) // a column that has kept its microseconds may have become the key
 }
 
 // hasFineKey reports whether a table's records have microseconds beside the fields of their keys.
@@ -73,6 +74,28 @@ func (b *binder) truncateUnreadableKey(s *sql.Source) {
 				"KEY_FORMAT = 'JSON' keeps them apart", s.KeyFormat, syntax.QuoteName(c.Name))
 		}
 	})
+}
+
+// keepingTimes returns the source of a declaration that gives a stream a key. If the default format would cost that key its microseconds,
+// the declaration gets the format JSON.
+func (b *binder) keepingTimes(c *syntax.Create, stream *source) (*syntax.Create, sql.Source, error) {
+	s, err := b.sourceOf(c)
+	if _, named := written(c, "FORMAT", "KEY_FORMAT"); err != nil || named || !hasUnreadableKey(sqlsource.KeepTimes(s, stream.Source)) {
+		return c, s, err
+	}
+	text := c.Text + " WITH (KEY_FORMAT = 'JSON')"
+	if len(c.With) > 0 {
+		at := c.With[0].Name.Pos.Offset - c.Pos.Offset
+		text = c.Text[:at] + "KEY_FORMAT = 'JSON', " + c.Text[at:]
+	}
+	withFormat := parseCreate(text)
+	if withFormat == nil {
+		return c, s, nil // it is warned of as in CREATE
+	}
+	withFormat.Name = c.Name
+	b.remark("the key of %s has the format JSON, which keeps its microseconds", stream.called())
+	s, err = b.sourceOf(withFormat)
+	return withFormat, s, err
 }
 
 // bindInMillis is for a result whose key has no room for microseconds. With only the key truncated, groups would replace each other.

@@ -3,7 +3,6 @@
 package pgtools
 
 import (
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -116,5 +115,26 @@ func TestDumpHasCapturedRows(t *testing.T) {
 	psql.Stdin = strings.NewReader(dump("--data-only", "-t", "eu.sales"))
 	if out, err := psql.CombinedOutput(); err == nil || !strings.Contains(string(out), "is only read") {
 		t.Errorf("%v: %s", err, out)
+	}
+}
+
+// Goal: a dump keeps the format, the precision and the order of keys. Method: restore it on another node, and load times that differ by a
+// microsecond there.
+func TestDumpKeepsKeys(t *testing.T) {
+	database := servers.Postgres(t)
+	original, restored := startNode(t, database), startNode(t, database)
+	original.psql(t, "-c", `CREATE TABLE named (id int PRIMARY KEY, v int) WITH (KEY_FORMAT = 'JSON');
+		CREATE TABLE pair (a int, b int, v int, PRIMARY KEY (b, a));
+		CREATE TABLE fine (at timestamp PRIMARY KEY, v int) WITH (KEY_FORMAT = 'JSON')`)
+	script := original.dump(t)
+	restored.restore(t, script)
+	for _, part := range []string{"PRIMARY KEY (b, a)", "key_format"} {
+		if problem := difference(restored.dump(t), script, part); problem != "" {
+			t.Error(problem)
+		}
+	}
+	restored.restore(t, "COPY fine FROM stdin;\n2024-01-01 00:00:00.000001\t21\n2024-01-01 00:00:00.000002\t21\n\\.\n")
+	if sum := restored.psql(t, "-c", "SELECT sum(v) FROM fine"); !strings.Contains(sum, "42") {
+		t.Error(sum)
 	}
 }

@@ -178,10 +178,13 @@ func (b *binder) placesOf(target source.Source, names []syntax.Name, twice strin
 
 // typedFor gives an untyped value the type of its column. Others are converted later, because a cast would cut a text that is too long.
 func (b *binder) typedFor(e syntax.Expr, target source.Source, at int) syntax.Expr {
-	t := source.ReadAs(target, b.env.Scope.Times).Columns[at].Type
 	if !b.untyped(e) {
 		return e
 	}
+	whole := source.MarkTimes(target, func(c source.Column, t *row.Type) { // so that the writer sees a key that would be truncated
+		t.Micros = t.Micros || target.Table && c.Key
+	})
+	t := source.ReadAs(whole, b.env.Scope.Times).Columns[at].Type
 	if p, ok := e.(*syntax.Parameter); ok {
 		b.infer(p, t)
 		return e

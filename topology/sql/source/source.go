@@ -211,6 +211,11 @@ type Env struct {
 	//
 	// Unstable: it is for the engine.
 	Complete func(r row.Row, omitted []int) error
+	// TruncatedKey is told of a value of INSERT … VALUES for which Column.Truncates holds, in a table's key. Its error refuses the row.
+	// It may be nil.
+	//
+	// Unstable: it is for the engine.
+	TruncatedKey func(c Column, at syntax.Pos) error
 	// Target, if set, finds what an INSERT writes to, in place of Source.
 	//
 	// Unstable: it is for the engine.

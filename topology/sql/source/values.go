@@ -51,8 +51,11 @@ func ValuesIn(i *syntax.Insert, env Env, scope expr.Scope, built func(Record) er
 	} else if scope.Dialect == syntax.Postgres && len(i.Rows) > 0 {
 		places = places[:min(len(places), len(i.Rows[0]))]
 	}
+	if !into.Table {
+		env.TruncatedKey = nil
+	}
 	for _, values := range i.Rows {
-		r, err := constants(values, places, columns, scope)
+		r, err := env.constants(values, places, columns, scope)
 		if err == nil && env.Complete != nil {
 			err = env.Complete(r[:len(into.Columns)], omitted(values, places, len(into.Columns)))
 		}
@@ -115,7 +118,7 @@ func (s Source) PlacesOf(named []syntax.Name) (places []int, err error) {
 	return places, nil
 }
 
-func constants(values []syntax.Expr, places []int, columns []Column, scope expr.Scope) (row.Row, error) {
+func (env Env) constants(values []syntax.Expr, places []int, columns []Column, scope expr.Scope) (row.Row, error) {
 	if len(values) != len(places) {
 		return nil, syntax.Errorf(values[0].Position(), "there are %d values for %d columns; name the columns, as in INSERT INTO s (a, b)",
 			len(values), len(places))
@@ -132,6 +135,11 @@ func constants(values []syntax.Expr, places []int, columns []Column, scope expr.
 		to := columns[places[n]]
 		if r[places[n]], err = to.Assign(c, e.Position()); err != nil {
 			return nil, err
+		}
+		if to.Key && env.TruncatedKey != nil && to.Truncates(c) {
+			if err := env.TruncatedKey(to, e.Position()); err != nil {
+				return nil, err
+			}
 		}
 		if bytes += expr.PrintedBytes(&to.Type, r[places[n]]); bytes > expr.MaxRowBytes {
 			return nil, syntax.Codef("54000", e.Position(), "the row is larger than %d MiB; insert shorter values", expr.MaxRowBytes>>20)
@@ -168,6 +176,21 @@ func (c Column) Assign(e expr.Compiled, at syntax.Pos) (row.Value, error) {
 		return v, syntax.Codef(code, at, "column %s: %v", syntax.QuoteName(c.Name), err)
 	}
 	return v, nil
+}
+
+// Truncates reports whether Assign drops microseconds of an expression's value, because the column has only milliseconds.
+//
+// Unstable: it is for the engine.
+func (c Column) Truncates(e expr.Compiled) (truncates bool) {
+	if !micros.Any(c.Type, func(t row.Type) bool { return !t.Micros }) {
+		return false
+	}
+	v, _ := expr.Assign(e, micros.Mark(c.Type, func(t *row.Type) { t.Micros, t.Millis = true, false })) // Assign reports the error
+	micros.Map(c.Type, v, func(t row.Type, v row.Value) row.Value {
+		truncates = truncates || !t.Micros && micros.Excess(t, v) != 0
+		return v
+	})
+	return truncates
 }
 
 // Record encodes a row with the checks of INSERT … VALUES. A format with a schema registry may block. The error is a *syntax.Error.

@@ -196,13 +196,17 @@ func (p *parser) markKey(c *Create, key []Name) {
 	if key != nil && slices.ContainsFunc(c.Columns, func(d ColumnDefinition) bool { return d.Key }) {
 		p.fail(key[0].Pos, "the declaration has a key already; write it after the columns' types or in this list")
 	}
+	last := 0
 	for _, name := range key {
 		i := slices.IndexFunc(c.Columns, func(d ColumnDefinition) bool { return name.Matches(d.Name.Text) })
 		if i < 0 {
 			p.fail(name.Pos, "the key names %s, which is not among the columns", shown(name.Text))
 			return
 		}
-		c.Columns[i].Key = true
+		if i < last {
+			c.KeyOrder = key
+		}
+		c.Columns[i].Key, last = true, i
 	}
 }
 

@@ -67,6 +67,10 @@ type Create struct {
 	//
 	// Unstable: it is for the engine.
 	Constraints []Constraint
+	// KeyOrder is the list of PRIMARY KEY (b, a) if Columns has them in another order, and otherwise nil.
+	//
+	// Unstable: it is for the engine.
+	KeyOrder []Name
 }
 
 // ColumnDefinition is a column of a declaration. Key stands for KEY and PRIMARY KEY.

@@ -20,6 +20,7 @@ const (
 	featureNotSupported  = "0A000"
 	cardinalityViolation = "21000"
 	dataException        = "22000"
+	datetimeOverflow     = "22008"
 	notNullViolation     = "23502"
 	uniqueViolation      = "23505"
 	checkViolation       = "23514"
@@ -142,7 +143,17 @@ func (t *Target) Convert(column int, from row.Type, v row.Value) (row.Value, err
 	if err != nil {
 		return v, err
 	}
+	if to := t.Columns[column]; t.Table && to.Key && to.Truncates(compiled) {
+		return v, TruncatedKey(t.Source, to, t.at)
+	}
 	return t.Columns[column].Assign(compiled, t.at)
+}
+
+// TruncatedKey returns the error for a time with microseconds in a key column that has only milliseconds.
+func TruncatedKey(table source.Source, c source.Column, at syntax.Pos) error {
+	return syntax.Codef(datetimeOverflow, at, "the key column %s of %s has only milliseconds, so a row with microseconds in it could replace "+
+		"another; truncate the value with date_trunc('milliseconds', …), or create a new table WITH (KEY_FORMAT = 'JSON') in the "+
+		"dialect postgres", syntax.QuoteName(c.Name), syntax.QuoteName(table.Name))
 }
 
 func needsNoConversion(from, to *row.Type) bool {

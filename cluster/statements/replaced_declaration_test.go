@@ -1,0 +1,127 @@
+//go:build node || integration
+
+package statements_test
+
+import (
+	"fmt"
+	"iter"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// advised returns the statement that ends a warning, from its first word on.
+func (w world) advised(r statements.Result, verb string) string {
+	w.t.Helper()
+	for _, note := range r.Notes {
+		if at := strings.LastIndex(note, verb); at >= 0 {
+			return inPostgres + note[at:]
+		}
+	}
+	w.t.Fatalf("no %s in %q", verb, r.Notes)
+	return ""
+}
+
+// Goal: another key for existing rows is warned of, with a remedy that works. Method: three such keys; an empty table is the control.
+func TestReplacedKeyWarns(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const original, moved = "TABLE pk (id int PRIMARY KEY, b int, v int)", "TABLE pk (id int, b int PRIMARY KEY, v int)"
+		w.do(inPostgres + "CREATE " + moved)
+		w.warns("CREATE OR REPLACE "+original, "warning", false)
+		w.do(inPostgres + "INSERT INTO pk VALUES (1, 10, 1), (2, 20, 2)")
+		w.warns("CREATE OR REPLACE "+original, "warning", false)
+		for _, columns := range []string{"id bigint PRIMARY KEY, b int, v int", "id int, b int, v int, PRIMARY KEY (id, b)"} {
+			w.has(w.do(inPostgres+"CREATE OR REPLACE TABLE pk ("+columns+")").Notes, "the former key reads them: (id INT", "RENAME")
+			w.warns("CREATE OR REPLACE "+original, "warning", false)
+		}
+		w.has(w.do(inPostgres+"CREATE TABLE other (id bigint PRIMARY KEY, v int) WITH (KAFKA_TOPIC = 'pk')").Notes, "other (id INT")
+		w.do(inPostgres + "DROP TABLE other")
+		w.has(w.do(inPostgres+"CREATE OR REPLACE "+moved).Notes, "warning: the key of table pk was (id INT", "ON CONFLICT DO NOTHING")
+		w.do(inPostgres + "CREATE OR REPLACE " + original + `; CREATE TABLE next (id int, b int PRIMARY KEY, v int);
+			INSERT INTO next SELECT * FROM pk ON CONFLICT DO NOTHING; DROP TABLE pk; ALTER TABLE next RENAME TO pk;
+			INSERT INTO pk VALUES (9, 2, 99)`)
+		w.rows(inPostgres+"SELECT * FROM pk ORDER BY id", "[1,10,1 2,20,2 9,2,99]")
+	})
+}
+
+// Goal: a replacement says what it does not do to existing rows. Method: each such change, and then what its warning advises.
+func TestReplacedColumnsWarn(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		replace := func(columns string) statements.Result {
+			return w.do(inPostgres + "CREATE OR REPLACE TABLE t (id int PRIMARY KEY, " + columns + ")")
+		}
+		replace("old int")
+		w.do(inPostgres + "INSERT INTO t VALUES (1, -1), (2, NULL), (3, 3)")
+		w.has(replace("x int").Notes, "have NULL for x", "not the values of", "UPDATE t SET new = old")
+		w.equal(replace("old int, x int").Notes, "[]")
+		w.do(inPostgres + "UPDATE t SET x = old")
+		w.equal(replace("x int").Notes, "[]")
+		const defaults = ", y int NOT NULL DEFAULT 5, z int NOT NULL DEFAULT 6"
+		w.do(w.advised(replace("x int"+defaults), "UPDATE"))
+		w.rows(inPostgres+"SELECT * FROM t ORDER BY id", "[1,-1,5,6 2,null,5,6 3,3,5,6]")
+		w.rows(w.advised(replace("x int NOT NULL CHECK (x > 0)"+defaults), "SELECT")+" ORDER BY id", "[1,-1,5,6 2,null,5,6]")
+		w.equal(replace("x int NOT NULL CHECK (x > 0)"+defaults).Notes, "[]")
+
+		w.do(inPostgres + "CREATE TABLE log (n int); INSERT INTO log VALUES (1)")
+		w.warns("CREATE OR REPLACE TABLE log (n int, m int DEFAULT 1)", "read them with coalesce", true)
+	})
+}
+
+// Goal: the refusal to drop a column does not blame a view that does not read it, and its advice works. Method: follow it.
+func TestColumnStaysUnderView(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const view, fewer = "CREATE MATERIALIZED VIEW m AS SELECT id, x FROM t", "CREATE OR REPLACE TABLE t (id int PRIMARY KEY, x int)"
+		w.do(inPostgres + "CREATE TABLE t (id int PRIMARY KEY, x int, s text); INSERT INTO t VALUES (1, 2, 'a');" + view)
+		_, err := w.try(inPostgres + fewer)
+		w.has(err, "loses the column s", "even one that they do not read", "DROP")
+		w.do(inPostgres + "DROP MATERIALIZED VIEW m;" + fewer + ";" + view)
+		w.flushed("SELECT * FROM m", "[1,2]")
+	})
+}
+
+// Goal: no write merges rows in silence by truncating their keys. Method: each kind of write, with and without microseconds.
+func TestTruncatedKeyIsRefused(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const fine, whole = "'2024-01-01 00:00:00.000001'", "'2024-01-01 00:00:00.001'"
+		w.do(inPostgres + "CREATE TABLE k (a timestamp PRIMARY KEY, v timestamp)")
+		w.warns("INSERT INTO k VALUES ("+whole+", "+fine+")", "warning", false)
+		for _, text := range []string{
+			"UPDATE k SET a = %s", "UPDATE k SET a = %s::timestamp", "INSERT INTO k VALUES (%s) ON CONFLICT DO NOTHING",
+			"INSERT INTO k SELECT %s ON CONFLICT DO NOTHING", "INSERT INTO k SELECT a FROM k ON CONFLICT (a) DO UPDATE SET a = %s",
+			"INSERT INTO k VALUES (%s) RETURNING a",
+		} {
+			w.rejects(inPostgres+fmt.Sprintf(text, fine), "22008", "KEY_FORMAT = 'JSON'")
+			w.do(inPostgres + fmt.Sprintf(text, whole))
+		}
+		w.rejects(inPostgres+"UPDATE k SET a = a + interval '1 microsecond'", "22008")
+		_, err := w.m.SQL().Load(w.ctx, statements.Request{Who: w.who, Text: "k", Dialect: syntax.Postgres}, statements.Load{
+			Into: syntax.Name{Text: "k"}, Rows: func([]row.Column) iter.Seq2[row.Row, error] {
+				return func(yield func(row.Row, error) bool) { yield(row.Row{row.FromMicros(1001), {}}, nil) }
+			},
+		})
+		w.hasState(err, "22008")
+		w.warns("INSERT INTO k VALUES ("+fine+")", "warning: a key is truncated", true)
+		w.do(inPostgres + "CREATE TABLE rounded (a timestamp(3) PRIMARY KEY, v int); INSERT INTO rounded VALUES (" + fine + ") RETURNING a")
+	})
+}
+
+// Goal: an added key keeps its microseconds, or says that it does not. Method: two times in one millisecond, and each way to name a format.
+func TestAddedKeyKeepsMicroseconds(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const rows = " VALUES ('2024-01-01 00:00:00.000001', 1), ('2024-01-01 00:00:00.000002', 2) ON CONFLICT DO NOTHING"
+		for i, with := range []string{"", "WITH (PARTITIONS = 2)", "WITH (key_format = 'JSON')", "WITH (format = 'JSON')"} {
+			name := fmt.Sprint("t", i)
+			w.do(inPostgres + "CREATE TABLE " + name + " (a timestamp, v int) " + with)
+			w.warns("ALTER TABLE "+name+" ADD PRIMARY KEY (a)", "warning", false)
+			w.do(inPostgres + "INSERT INTO " + name + rows + "; DELETE FROM " + name + " WHERE v = 1")
+			w.rows(inPostgres+"SELECT a::text FROM "+name, `["2024-01-01 00:00:00.000002"]`)
+		}
+		w.do(inPostgres + "CREATE TABLE plain (a timestamp, v int) WITH (key_format = 'KAFKA')")
+		w.warns("ALTER TABLE plain ADD PRIMARY KEY (a)", "has milliseconds", true)
+		w.rejects(inPostgres+"INSERT INTO plain"+rows, "22008")
+	})
+}
