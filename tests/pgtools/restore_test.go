@@ -3,6 +3,7 @@
 package pgtools
 
 import (
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -136,5 +137,19 @@ func TestDumpKeepsKeys(t *testing.T) {
 	restored.restore(t, "COPY fine FROM stdin;\n2024-01-01 00:00:00.000001\t21\n2024-01-01 00:00:00.000002\t21\n\\.\n")
 	if sum := restored.psql(t, "-c", "SELECT sum(v) FROM fine"); !strings.Contains(sum, "42") {
 		t.Error(sum)
+	}
+}
+
+// Goal: COPY merges no rows whose keys differ by a microsecond. Method: psql sends two to a key in milliseconds.
+func TestCopyRefusesTruncatedKey(t *testing.T) {
+	node := startNode(t, servers.Postgres(t))
+	node.psql(t, "-c", "CREATE TABLE k (at timestamp PRIMARY KEY, v int)")
+	load := exec.CommandContext(t.Context(), servers.PostgresProgram(t, "psql"), "-X", "-d", string(node), "-c", "COPY k FROM stdin")
+	load.Stdin = strings.NewReader("2024-01-01 00:00:00.001\t1\n2024-01-01 00:00:00.001002\t2\n")
+	if out, err := load.CombinedOutput(); err == nil || !strings.Contains(string(out), "has only milliseconds") {
+		t.Errorf("%s: %v", out, err)
+	}
+	if got := node.psql(t, "-At", "-c", "SELECT count(*) FROM k"); got != "0\n" {
+		t.Errorf("the table has %s rows", got)
 	}
 }
