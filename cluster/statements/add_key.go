@@ -82,7 +82,8 @@ func (b *binder) mayAddKey(s *source) error {
 		return err
 	}
 	others := b.draft.live(func(q *query) bool {
-		return q.Sink.Topic == s.Topic || slices.Contains(q.topics(), s.Topic) && !(q.Materialized && q.reads(s.Name))
+		isItsView := q.Materialized && q.reads(s.Name)
+		return q.Sink.Topic == s.Topic || slices.Contains(q.topics(), s.Topic) && !isItsView
 	})
 	if len(others) > 0 {
 		return withState(hasDependents, fault.New(fault.PolicyViolation, "queries use %s as a stream (%s)", s.called(), b.naming(others)).

@@ -156,7 +156,7 @@ func (b *binder) creationSchema(n syntax.Name) (string, error) {
 func (b *binder) qualified(st syntax.Statement) (_ syntax.Statement, err error) {
 	_, creates := created(st)
 	insert, inserts := st.(*syntax.Insert)
-	if !creates && !(inserts && insert.Persistent()) || !b.searchPath().chooses() {
+	if isStored := creates || inserts && insert.Persistent(); !isStored || !b.searchPath().chooses() {
 		return st, nil
 	}
 	text := syntax.ReplaceTables(st, func(n syntax.Name, read bool) []string {

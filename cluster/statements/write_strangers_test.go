@@ -111,8 +111,8 @@ func TestCutReadsOnlyAfterStatements(t *testing.T) {
 	})
 }
 
-// Goal: a search that runs out of time reports no split. Method: each fetch of hidden records takes longer than the search may.
-func TestSlowCutIsNoSplit(t *testing.T) {
+// Goal: a search that runs out of time cannot rule out a split, and the next goes on. Method: a fetch takes longer than the search may.
+func TestSlowCut(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		w.do(fmt.Sprintf(racedTable, "t", 2) + "INSERT INTO t" + sixRows)
 		defer w.hold("t", 0)(0)
@@ -120,7 +120,7 @@ func TestSlowCutIsNoSplit(t *testing.T) {
 		port, _, cut := w.watched("t")
 		port.fetchDelay = 3 * time.Second
 		v := cut()
-		w.equal(v.Split, "false")
+		w.equal(v.Split, "true")
 		w.has(v.Doubt, "read t/1")
 		w.equal(cut(), "{false <nil>}")
 		w.equal(port.fetches.Load(), "2")

@@ -158,7 +158,7 @@ func (f tableFinder) inFrom(item FromItem) {
 	case *TableRef:
 		isEntry := func(entry Name) bool { return item.Name.Matches(declaredName(entry)) }
 		if item.Schema.Text != "" || !slices.ContainsFunc(f.with, isEntry) {
-			f.found[item.Pos.Offset] = item
+			f.found[item.Offset] = item
 		}
 		f.inExpressions(item.AsOf)
 	case *DerivedTable:

@@ -113,8 +113,10 @@ func (s *stream) checkKeys(ctx context.Context, batches []batch) error {
 func keysOf(batches []batch) map[string]bool {
 	keys := map[string]bool{}
 	for _, b := range batches {
-		for r := range record.Batch(b.frame[broker.FrameRoom:]).Records(maxInflatedBytes) {
-			keys[string(r.Key)] = true
+		for r, err := range record.Batch(b.frame[broker.FrameRoom:]).Records(maxInflatedBytes) {
+			if err == nil { // a batcher's own batches are well-formed
+				keys[string(r.Key)] = true
+			}
 		}
 	}
 	return keys
