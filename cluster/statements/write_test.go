@@ -58,14 +58,3 @@ func TestInsertSelectFromATable(t *testing.T) {
 		w.gives("SELECT id FROM copied", "[1]")
 	})
 }
-
-// Goal: GMT+0200 is east of Greenwich in every form of a time, while GMT+2 is west, as in PostgreSQL. Method: casts.
-func TestOffsetAfterGMT(t *testing.T) {
-	withMember(t, cluster.Config{}, func(w world) {
-		for text, hour := range map[string]string{
-			"2024-07-01 10:00:00 GMT+0200": "08", "Mon Jul 01 2024 10:00:00 GMT+0200": "08", "2024-07-01 10:00:00 GMT+2": "12",
-		} {
-			w.gives(inPostgres+"SELECT '"+text+"'::timestamptz = '2024-07-01 "+hour+":00Z'::timestamptz", "[true]")
-		}
-	})
-}

@@ -25,9 +25,7 @@ var (
 		` *([+-][\d:]+|[Zz]|[A-Za-z]{3}[\w/+:-]*|US/\w+)?$`)
 	zoneOffset = regexp.MustCompile(`^(?:[A-Za-z]{3,}|<[^>]*>)?([+-]?)(\d\d?)(?::?([0-5]\d)(?::([0-5]\d))?)?$`)
 	statedZone = regexp.MustCompile(`(?i)\dZ|\b(Z|UTC?|GMT)\b|\+|:\d\d[\d. apm]*-\d|T\d+-`)
-	// eastwardZone is how JavaScript and mail write an offset. PostgreSQL rejects it, and counts GMT+2 westwards.
-	eastwardZone = regexp.MustCompile(`^(?i:GMT|UTC)[+-]\d{4}$`)
-	zoneWord     = regexp.MustCompile(`[a-z]+`)
+	zoneWord   = regexp.MustCompile(`[a-z]+`)
 )
 
 const maxTimeBytes = 128
@@ -90,7 +88,7 @@ func parseAnyTime(k row.Kind, s string, truncate bool) (local int64, stated *tim
 	if k == row.Time && m[4] == "" || k != row.Time && m[1] == "" {
 		return 0, nil, errTime
 	}
-	if seconds, ok := offsetSeconds(m[8]); ok && (m[8][0] < 'A' || eastwardZone.MatchString(m[8])) {
+	if seconds, ok := offsetSeconds(m[8]); ok && m[8][0] < 'A' {
 		stated = time.FixedZone("", seconds)
 	} else if m[8] != "" {
 		if stated, err = Zone(m[8]); err != nil {

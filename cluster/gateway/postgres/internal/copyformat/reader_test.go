@@ -96,6 +96,7 @@ func TestDayOrder(t *testing.T) {
 		{date, "01.03.2024", true}, {date, "1. 12. 2024", true}, {instant, "12.1.2024 10:00:00-01", true},
 		{row.ArrayOf(date), "{2024-01-01,03.03.2024,02.03.2024}", true},
 		{date, "31.12.2024", false}, {date, "21.03.2024", false}, {date, "3.03.2024", false}, {date, "2024.01.03", false},
+		{instant, "2024-07-01 10:00:00 GMT+0200", true}, {instant, "2024-07-01 10:00:00 GMT+2", false},
 		{instant, "2024-01-03 10:00:01.5", false}, {textType, "01.03.2024", false},
 	} {
 		if _, err := read("", columnsOf(c.typ), strings.NewReader(c.text)); (err != nil) != c.refused ||
