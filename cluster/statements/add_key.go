@@ -141,7 +141,7 @@ func (b *binder) allowKeyless(ctx context.Context, s *source, changed []config.O
 // a node asks once for each topic.
 func (t *writeTarget) warnOfAddedKey(ctx context.Context) (notes []string) {
 	e := t.engine
-	if t.declared == nil || !t.declared.OwnsTopic || t.into.Table {
+	if t.declared == nil || !t.declared.OwnsTopic || len(t.into.KeyColumns()) > 0 {
 		return nil
 	}
 	if id, _ := e.filledTopics.Load(t.topic.Name); id == t.topic.ID {

@@ -13,6 +13,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/topology/sql"
@@ -56,6 +57,9 @@ func (s *source) statementWithTopic() string {
 // maxWarnedCopies is how many topics a warning of warnOfCopies names.
 const maxWarnedCopies = 5
 
+// declaringTime is how long after a promotion the other site's statements are expected. Later, an undeclared copy is an ordinary topic.
+const declaringTime = 24 * time.Hour
+
 // warnOfCopies warns if a new declaration names no topic, and a mirror has copied another one that may have its rows after a RENAME. That
 // is one beside its name. If the declaration gets an empty topic, it is any that is not declared yet.
 func (b *binder) warnOfCopies(c *syntax.Create, s sql.Source) {
@@ -63,13 +67,18 @@ func (b *binder) warnOfCopies(c *syntax.Create, s sql.Source) {
 		return
 	}
 	name := b.step.name.full()
+	copied := b.copies()
+	isRecent := func(topic string) bool {
+		p := copied[topic].Promotion
+		return p == nil || b.ports.Now().Sub(time.UnixMilli(p.TimeMs)) < declaringTime
+	}
 	var beside, others []string
-	for _, topic := range slices.Sorted(maps.Keys(b.copies())) {
+	for _, topic := range slices.Sorted(maps.Keys(copied)) {
 		switch {
 		case topic == s.Topic || b.draft.over(topic) != nil || !b.may(access.Describe, topicNamed(topic)):
 		case isBeside(topic, name):
 			beside = append(beside, topic)
-		case len(b.step.topics) > 0 && usable(topic) == nil && !strings.HasPrefix(topic, "sql-"):
+		case len(b.step.topics) > 0 && usable(topic) == nil && !strings.HasPrefix(topic, "sql-") && isRecent(topic):
 			others = append(others, topic)
 		}
 	}

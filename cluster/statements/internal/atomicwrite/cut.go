@@ -78,7 +78,7 @@ func (w *Writer) Cut(ctx context.Context, topic broker.Topic, pin func() ([]reco
 	return Verdict{}, err
 }
 
-// examine is one round. The verdict stays as it was if the partitions do not respond.
+// examine is one round. The verdict stays as it was if the partitions do not tell their ends.
 func (s *cutSearch) examine(ctx context.Context, ends Ends) error {
 	highWatermarks, err := s.ends(ctx, s.topic, false)
 	if err != nil {
@@ -90,6 +90,7 @@ func (s *cutSearch) examine(ctx context.Context, ends Ends) error {
 	}
 	producers, err := s.recentlyBumped(ctx, len(ends))
 	if err != nil {
+		s.verdict.Split = true // something is hidden, and nobody says whose it is
 		return err
 	}
 	writers, doubt := s.withoutStrangers(ctx, producers...)

@@ -79,7 +79,8 @@ func (w *Writer) identify(ctx context.Context, ids []record.ProducerID) error {
 	}
 }
 
-// list does not block. A producer that has written before the listing, and is not in it, is a stranger.
+// list does not block. A producer that has written before the listing, and is not in it, is a stranger only for a while:
+// a listing can lack the ids of a coordinator that is moving.
 func (w *Writer) list(l *listing, ids []record.ProducerID) {
 	w.port.ListTransactions(w.who, l.began.Add(attemptTimeout), func(all []broker.DescribedTransaction, err error) {
 		defer close(l.done)
@@ -90,13 +91,16 @@ func (w *Writer) list(l *listing, ids []record.ProducerID) {
 			w.identified.Store(int64(len(ids)))
 			w.isWriter.Clear()
 		}
+		listed := map[record.ProducerID]bool{}
 		for _, d := range all {
-			if strings.HasPrefix(d.ID, idPrefix) {
+			if listed[d.Producer] = true; strings.HasPrefix(d.ID, idPrefix) {
 				w.isWriter.Store(d.Producer, true)
 			}
 		}
 		for _, id := range ids {
-			w.isWriter.LoadOrStore(id, false)
+			if _, known := w.isWriter.LoadOrStore(id, false); !known && !listed[id] {
+				time.AfterFunc(listingPause, func() { w.isWriter.CompareAndDelete(id, false) })
+			}
 		}
 	})
 }
