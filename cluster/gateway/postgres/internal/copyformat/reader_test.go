@@ -100,7 +100,7 @@ func TestDayOrder(t *testing.T) {
 		{instant, "2024-01-03 10:00:01.5", false}, {textType, "01.03.2024", false},
 	} {
 		if _, err := read("", columnsOf(c.typ), strings.NewReader(c.text)); (err != nil) != c.refused ||
-			c.refused && !strings.Contains(err.Error(), "with the day or with the month") {
+			c.refused && !strings.Contains(err.Error(), `" may be`) {
 			t.Errorf("%s: %v", c.text, err)
 		}
 	}
