@@ -28,5 +28,5 @@ for query in [
     "SELECT * FROM postgres_query('shop', 'SELECT * FROM best')",
 ]:
     result = connection.sql(query)
-    print(query, list(zip(result.columns, map(str, result.types))), sep="\n")
+    print(query, list(zip(result.columns, map(str, result.types), strict=True)), sep="\n")
     print(*result.project("COLUMNS(*)::VARCHAR").fetchall(), sep="\n")  # Python's times with a zone would need pytz

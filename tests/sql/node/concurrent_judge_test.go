@@ -184,7 +184,9 @@ func TestWriterStaysDead(t *testing.T) {
 		fmt.Fprintf(&rows, "%d\t%01000d\n", id, id)
 	}
 	var copying sync.WaitGroup
-	copying.Go(func() { _, _ = victim.conn.CopyFrom(t.Context(), strings.NewReader(rows.String()), "COPY t FROM STDIN") })
+	copying.Go(func() {
+		_, _ = victim.conn.CopyFrom(t.Context(), strings.NewReader(rows.String()), "COPY t FROM STDIN")
+	})
 	awaitRecordOfTransaction(t, c.Servers[0].Kafka(), "t")
 	c.Servers[victim.node%3].Kill()
 	copying.Wait()
