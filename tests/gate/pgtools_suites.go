@@ -10,7 +10,7 @@ func postgresToolSuites() []step {
 	guide := part("dbt-guide", 90, dbt, "GuideToDbt")
 	guide.folders = append(guide.folders, "docs/dbt.md", "cmd/examples/dbt/...", "cluster/connectors/postgres")
 	return []step{
-		part("programs", 20, nil, "Dump", "Psql", "Comparison"),
+		part("programs", 20, nil, "Dump", "Psql", "Comparison", "CopyRefuses"),
 		part("python", 30, []string{"python-venv", "python/pgtools"}, "Polars", "ADBC", "Pgcli"),
 		part("duckdb", 10, []string{"python-venv", "python/duckdb"}, "DuckDB"),
 		part("load", 40, nil, "LargeCopy"),

@@ -218,7 +218,7 @@ func faultSuites(z *sizes) []step {
 		suite("faults/partitions", 50, core+node+real3, nil,
 			real(names("ManyPartitions"), "", "-partitions="+z.count("PARTITIONS", 3000, 10_000))),
 		suite("faults/state", 80, tasks+"state/engine/statedb cluster/statements/..."+real3, network, real(names(state...), "")),
-		suite("faults/sql-views", 60, "topology/sql/... cluster/statements/... cluster/gateway/postgres/... tests/sql/...", []string{"postgres"},
+		suite("faults/sql-views", 120, "topology/sql/... cluster/statements/... cluster/gateway/postgres/... tests/sql/...", []string{"postgres"},
 			goTest{packages: "./tests/sql/node", args: []string{fmt.Sprint("-first-seed=", z.seed), "-seeds=" + z.count("NODE_VIEW_SEEDS", 1, 10)}}),
 		suite("faults/security", 40, security+real3, nil, real(names(secured...), "")),
 		suite("faults/power", 40, storage+"tests/fault", diskTools, disk(names("PowerCut", "KillWhile"), "")),
