@@ -47,6 +47,10 @@ type Task struct {
 	Legacy bool
 	// Snapshots holds the latest snapshot request for each table that ever had one, by SCHEMA.TABLE.
 	Snapshots map[string]Snapshot
+	// Services holds what the node lends to one of its own plugins. It may be nil.
+	//
+	// Unstable: it is for the engine.
+	Services any
 }
 
 // Has reports whether the user has set a setting.
