@@ -2,6 +2,7 @@ package s3
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"net"
 	"net/http"
@@ -39,6 +40,9 @@ type Config struct {
 
 	// Proxy chooses an HTTP proxy, as in http.Transport. Nil means none.
 	Proxy func(*http.Request) (*url.URL, error)
+
+	// Dial opens every connection. Nil means net.Dialer.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 	// StallTimeout fails an attempt after that long without traffic. Zero means 20 seconds.
 	StallTimeout time.Duration
@@ -122,6 +126,13 @@ func (c Config) clientOptions() (o s3client.Options, err error) {
 	o = s3client.Options{
 		Address: endpoint.Host, Region: c.Region, Lookup: lookup, Credentials: credentials.New(&keyCache{source: c.Credentials}),
 		Dial: (&net.Dialer{Timeout: timeout}).DialContext, Proxy: c.Proxy, StallTimeout: timeout,
+	}
+	if c.Dial != nil {
+		o.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+			ctx, cancel := context.WithTimeout(ctx, timeout)
+			defer cancel()
+			return c.Dial(ctx, network, address)
+		}
 	}
 	if endpoint.Scheme == "https" {
 		o.TLS = cmp.Or(c.TLS.Clone(), &tls.Config{MinVersion: tls.VersionTLS12})
