@@ -1,0 +1,131 @@
+package rest
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/internal/iceberg"
+)
+
+// catalog is an iceberg.Catalog.
+type catalog struct {
+	*client
+	*stores
+	namespaces string // the URL of their list
+	separator  string // of the levels of a namespace in a URL
+}
+
+func (c *catalog) Close() error {
+	c.web.Close()
+	return c.stores.close()
+}
+
+func (c *catalog) tablesURL(name iceberg.Name) string {
+	return c.namespaces + "/" + escape(strings.ReplaceAll(name.Namespace, ".", c.separator)) + "/tables"
+}
+
+func (c *catalog) tableURL(name iceberg.Name) string {
+	return c.tablesURL(name) + "/" + escape(name.Table)
+}
+
+// tableResponse is the response to loading, creating and committing.
+type tableResponse struct {
+	File     string          `json:"metadata-location"`
+	Metadata json.RawMessage `json:"metadata"`
+}
+
+// table returns the table of a response, or else the request's error.
+func (r *tableResponse) table(verb string, name iceberg.Name, err error) (*iceberg.Table, error) {
+	if err == nil && len(r.Metadata) == 0 {
+		err = errNoCatalog
+	}
+	var m *iceberg.Metadata
+	if err == nil {
+		m, err = iceberg.ParseMetadata(r.Metadata)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s table %s: %w", verb, name, err)
+	}
+	return &iceberg.Table{Name: name, Metadata: m, MetadataFile: r.File}, nil
+}
+
+func (c *catalog) Load(ctx context.Context, name iceberg.Name) (*iceberg.Table, error) {
+	var response tableResponse
+	err := c.get(ctx, c.tableURL(name), &response)
+	if rejectionOf(err).isMissing() {
+		err = iceberg.ErrNoTable
+	}
+	return response.table("load", name, err)
+}
+
+// Create tries the table first, so that a user who may not create namespaces can use one that exists.
+func (c *catalog) Create(ctx context.Context, name iceberg.Name, d iceberg.Draft) (*iceberg.Table, error) {
+	var response tableResponse
+	request := createRequest(name, d)
+	err := c.post(ctx, c.tablesURL(name), request, &response)
+	if rejectionOf(err).status == http.StatusNotFound {
+		if err = c.createNamespace(ctx, strings.Split(name.Namespace, ".")); err == nil {
+			err = c.post(ctx, c.tablesURL(name), request, &response)
+		}
+	}
+	if rejectionOf(err).isConflict() {
+		err = fmt.Errorf("%w: it exists", iceberg.ErrConflict)
+	}
+	return response.table("create", name, err)
+}
+
+// createNamespace also creates the parents, if the catalog needs them. It succeeds if the namespace exists.
+func (c *catalog) createNamespace(ctx context.Context, levels []string) error {
+	request := object{"namespace": levels, "properties": object{}}
+	err := c.post(ctx, c.namespaces, request, nil)
+	if status := rejectionOf(err).status; len(levels) > 1 && (status == http.StatusNotFound || status == http.StatusBadRequest) {
+		if err = c.createNamespace(ctx, levels[:len(levels)-1]); err != nil {
+			return err
+		}
+		err = c.post(ctx, c.namespaces, request, nil)
+	}
+	if err != nil && !rejectionOf(err).isConflict() {
+		return fmt.Errorf("create namespace %s: %w", strings.Join(levels, "."), err)
+	}
+	return nil
+}
+
+func (c *catalog) Commit(ctx context.Context, base *iceberg.Table, change iceberg.Change) (*iceberg.Table, error) {
+	var response tableResponse
+	err := c.post(ctx, c.tableURL(base.Name), commitRequest(base, change), &response)
+	switch r := rejectionOf(err); {
+	case r.isMissing():
+		err = iceberg.ErrNoTable
+	case r.isConflict():
+		err = c.confirmConflict(ctx, base.Name, change, r)
+	}
+	table, err := response.table("commit to", base.Name, err)
+	if err == nil && (table.UUID != base.UUID || change.Snapshot != nil && !hasSnapshot(table, change)) {
+		return nil, fmt.Errorf("commit to table %s: the catalog accepts the commit, but responds with a table without it: see the "+
+			"catalog's log", base.Name)
+	}
+	return table, err
+}
+
+// confirmConflict looks at the table, because a proxy that repeats a commit gets a conflict with the first copy. The caller of Commit
+// deletes its files after ErrConflict.
+func (c *catalog) confirmConflict(ctx context.Context, name iceberg.Name, change iceberg.Change, r rejection) error {
+	if change.Snapshot != nil {
+		switch table, err := c.Load(ctx, name); {
+		case err != nil:
+			return err
+		case hasSnapshot(table, change):
+			return errors.New("the catalog reports a conflict, but has applied the commit: let no proxy in front of it repeat a POST")
+		}
+	}
+	return fmt.Errorf("%w (%s)", iceberg.ErrConflict, r.message)
+}
+
+func hasSnapshot(table *iceberg.Table, change iceberg.Change) bool {
+	_, ok := table.Snapshot(change.Snapshot.ID)
+	return ok
+}
