@@ -17,6 +17,7 @@ import (
 // format asks first. The upgrade suite (storingFeatures in tests/real) checks that it does ask.
 var formatGates = map[string]func(*placement.Table) error{
 	"cluster/backup/archive partialVersion 2":      meta.KnowPartialBackups,
+	"cluster/internal/lake pointerVersion 1":       meta.KnowTables,
 	"cluster/internal/workerapps optionsVersion 2": meta.KnowWaitingMessages,
 	"partition/queue missedRowVersion 3":           meta.KnowLosses,
 	"proto/disk/v1 MetadataCommandVersion 21":      meta.KnowMirrors,

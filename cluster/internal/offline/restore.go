@@ -14,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/backup/archive"
 	"github.com/millstream-io/millstream/cluster/internal/datadir"
 	"github.com/millstream-io/millstream/cluster/internal/directory"
+	"github.com/millstream-io/millstream/cluster/internal/lake"
 	"github.com/millstream-io/millstream/cluster/internal/membership"
 	"github.com/millstream-io/millstream/cluster/internal/metadata"
 	"github.com/millstream-io/millstream/cluster/internal/repair"
@@ -191,6 +192,9 @@ func (r *restoration) refound() error {
 			r.Note("connector %s is paused; millstream connect resume starts it", d.Name)
 		}
 		return body, err
+	}
+	for _, e := range lake.Entries(r.metadata.Table(), "") {
+		r.Note("Iceberg table %q is not restored; the original's files are in %s", e.Name, e.Location)
 	}
 	if err := r.metadata.Refound(changes); err != nil {
 		return err

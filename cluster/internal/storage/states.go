@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/cluster/internal/streams"
 	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
 	"github.com/millstream-io/millstream/state"
@@ -19,6 +20,8 @@ func AppOf(name string) string {
 		return streamsApp
 	} else if strings.HasPrefix(name, scan.DatabasePrefix) {
 		return "(sql-indexes)"
+	} else if strings.HasPrefix(name, iceberg.IndexPrefix) {
+		return "(iceberg-indexes)"
 	}
 	if of, _, ok := task.ParseGlobalName(name); ok {
 		return of

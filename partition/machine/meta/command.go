@@ -160,6 +160,7 @@ const (
 	versionOfHolds         = 19 // no command has it: a node says by it that it honours the hold of an upgrade
 	versionOfProtection    = 20 // encrypted objects, partial backups and the record of losses
 	versionOfMirrors       = 21 // mirrored topics, and the requests that copy their batches
+	versionOfTables        = 22 // no command has it: a node says by it that it knows the pointers to Iceberg tables
 )
 
 func command(c *diskv1.MetadataCommand) Command {

@@ -10,7 +10,7 @@ import (
 )
 
 // Newest is the newest command version that this build reads. A node reports it when it registers.
-const Newest = versionOfMirrors
+const Newest = versionOfTables
 
 // Readable rejects a command that some node could not decode, which would stop that node's replica of the metadata log. A node
 // that reports no build is assumed to read what a single node writes. An away node is ignored if the cluster has given it up, or

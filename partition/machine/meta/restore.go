@@ -77,7 +77,8 @@ func (m *Machine) Refound(r Refounding) error {
 		member.Away = member.Link != "" // until it registers
 	}
 	t.Definitions = maps.Clone(was.Definitions)
-	for kind, all := range was.Definitions {
+	delete(t.Definitions, TableKind) // a backup has no files of tables, and those of the original stay its own
+	for kind, all := range t.Definitions {
 		t.Definitions[kind] = nil
 		for _, d := range all {
 			var err error

@@ -54,6 +54,7 @@ var features = map[uint32]string{
 	versionOfProtection: "encrypted objects, partial backups, the record of losses, the stored backlog of blocked actors, " +
 		"schema id validation, and database types, microseconds and rebuilds in SQL",
 	versionOfMirrors: "mirrors",
+	versionOfTables:  "Iceberg tables",
 }
 
 // FormatName is the release whose Newest is this version, such as "0.3.0". Other builds are like "format 19 (after 0.3.0)".

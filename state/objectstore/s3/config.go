@@ -98,7 +98,9 @@ func (c Config) open(location *url.URL, observer objectstore.Observer) (objectst
 	if err != nil {
 		return nil, err
 	}
-	s.credentials = options.Credentials
+	s.credentials, s.endpoint, s.region = options.Credentials, strings.TrimSuffix(c.Endpoint, "/"), c.Region
+	prefersVirtual := s3utils.IsVirtualHostSupported(url.URL{Scheme: "https", Host: options.Address}, s.bucket)
+	s.pathStyle = options.Lookup == minio.BucketLookupPath || options.Lookup == minio.BucketLookupAuto && !prefersVirtual
 	if s.client, err = s3client.New(options); err != nil {
 		return nil, fault.New(fault.InvalidConfig, "invalid S3 endpoint: %w", err)
 	}

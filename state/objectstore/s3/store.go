@@ -22,17 +22,24 @@ const pageObjects = 1000 // the most that S3 lists in one response
 
 // store is an objectstore.Store under a prefix of a bucket.
 type store struct {
-	client      s3client.Client
-	credentials *credentials.Credentials
-	bucket      string
-	prefix      string // empty, or ends in a slash
-	attempts    int
-	observer    objectstore.Observer
-	crc         atomic.Pointer[crcSupport] // nil before the first multipart upload
+	client           s3client.Client
+	credentials      *credentials.Credentials
+	bucket           string
+	prefix           string // empty, or ends in a slash
+	endpoint, region string // as configured
+	pathStyle        bool
+	attempts         int
+	observer         objectstore.Observer
+	crc              atomic.Pointer[crcSupport] // nil before the first multipart upload
 }
 
 func (s *store) URL(key string) string {
 	return strings.TrimSuffix("s3://"+s.bucket+"/"+s.prefix+key, "/")
+}
+
+// Connection returns what other programs need to reach the bucket, apart from credentials. endpoint is empty for Amazon S3.
+func (s *store) Connection() (endpoint, region string, pathStyle bool) {
+	return s.endpoint, s.region, s.pathStyle
 }
 
 func (s *store) Close() error { return s.client.Close() }

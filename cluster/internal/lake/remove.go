@@ -1,0 +1,89 @@
+package lake
+
+// A removal has three steps, so that a repetition finds what an interrupted one has left:
+//
+//	mark the pointer as Removing, which ends reads and commits → delete the files below its location → drop the pointer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/millstream-io/millstream/proto/definition"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/state/objectstore"
+)
+
+// concurrentDeletes bounds the requests of one removal.
+const concurrentDeletes = 8
+
+// Removed is the result of a removal.
+type Removed struct {
+	Files int64 `json:"files"`
+	Bytes int64 `json:"bytes"`
+	// Left is the table's location if no node can reach it any more, so that its files have stayed.
+	Left string `json:"left,omitempty"`
+}
+
+// Remove deletes the table that e describes. It blocks. After an error, look the table up and call it again. Error:
+// fault.ConditionFailed if the table has changed.
+func (l *Lake) Remove(ctx context.Context, e Entry) (r Removed, _ error) {
+	if err := l.checkOriginal(); err != nil {
+		return r, err
+	}
+	store, folder, unreachable := l.storeOf(e)
+	switch {
+	case e.Unreadable:
+		return r, unreachable
+	case unreachable != nil && e.Node != l.c.Self && l.c.Table().Members[e.Node] != nil:
+		return r, fault.New(fault.InvalidRequest, "the files of table %s are in the data directory of node %d", e.Name, e.Node).
+			WithHint("send the request to that node")
+	case unreachable != nil && e.Node == 0 && l.shared == nil:
+		return r, unreachable // the other nodes may have the store
+	}
+	if !e.Removing {
+		e.Removing = true
+		if err := l.c.Define(ctx, []definition.Change{e.change()}); err != nil {
+			return r, err
+		}
+	}
+	if unreachable != nil {
+		r.Left = e.Location
+	} else if err := deleteFolder(ctx, store, folder, &r); err != nil {
+		return r, fmt.Errorf("delete the files of table %s: %w", e.Name, err)
+	}
+	return r, l.dropPointer(ctx, e)
+}
+
+func deleteFolder(ctx context.Context, store objectstore.Store, folder string, r *Removed) error {
+	deletes, running := errgroup.WithContext(ctx)
+	deletes.SetLimit(concurrentDeletes)
+	var listing error
+	for object, err := range store.List(running, folder) {
+		if listing = err; err != nil {
+			break
+		}
+		r.Files, r.Bytes = r.Files+1, r.Bytes+object.Size
+		deletes.Go(func() error { return store.Delete(running, object.Key) })
+	}
+	if err := deletes.Wait(); err != nil {
+		return err
+	}
+	return listing
+}
+
+// dropPointer succeeds if a concurrent removal has been faster.
+func (l *Lake) dropPointer(ctx context.Context, e Entry) error {
+	is, ok := find(l.c.Table(), e.Name)
+	if !ok || is.UUID != e.UUID {
+		return nil
+	}
+	drop := is.change()
+	drop.Drop = true
+	if err := l.c.Define(ctx, []definition.Change{drop}); !is.Removing || !errors.Is(err, fault.ConditionFailed) {
+		return err
+	}
+	return nil // only a drop changes a marked pointer
+}
