@@ -24,6 +24,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/internal/directory"
 	"github.com/millstream-io/millstream/cluster/internal/inprocess"
 	"github.com/millstream-io/millstream/cluster/internal/jobs"
+	"github.com/millstream-io/millstream/cluster/internal/lake"
 	"github.com/millstream-io/millstream/cluster/internal/linksecret"
 	"github.com/millstream-io/millstream/cluster/internal/listeners"
 	"github.com/millstream-io/millstream/cluster/internal/logfold"
@@ -111,6 +112,7 @@ type Member struct {
 	schemas    *schemaaccess.Registry
 	sql        *statements.Engine  // nil: there is none
 	connect    *worker.Worker      // nil: there is none
+	lake       *lake.Lake          // the built-in catalog of Iceberg tables
 	workerApps *workerapps.Service // applications whose handlers run in workers
 	jobReports *jobreport.Store    // of jobs in processes of their own
 	jobService *jobs.Service

@@ -106,6 +106,7 @@ func (m *Member) closeStorage() (faults []error) {
 	if m.storage != nil {
 		faults = append(faults, m.storage.States.Close())
 	}
+	faults = append(faults, m.lake.Close())
 	m.remote.Reader.Close()
 	if m.jobs != nil {
 		m.jobs.Close()

@@ -27,14 +27,15 @@ var errClosed = fault.New(fault.Closing, "the node is closing").WithHint("ask an
 
 // Engine executes SQL on one node. It is safe for concurrent use.
 type Engine struct {
-	config   Config
-	ports    Ports
-	formats  format.Formats
-	outputs  atomic.Pointer[outputs]
-	doubts   atomic.Pointer[doubtCache]
-	sessions *transient.Sessions
-	indexes  *scan.Indexes
-	writer   *atomicwrite.Writer
+	config       Config
+	ports        Ports
+	formats      format.Formats
+	outputs      atomic.Pointer[outputs]
+	declarations atomic.Pointer[declarations]
+	doubts       atomic.Pointer[doubtCache]
+	sessions     *transient.Sessions
+	indexes      *scan.Indexes
+	writer       *atomicwrite.Writer
 
 	read     atomic.Pointer[catalog]  // the newest one that was read
 	compiled atomic.Pointer[compiled] // what the reconciler has published

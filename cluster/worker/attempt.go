@@ -104,6 +104,7 @@ func (w *Worker) run(ctx context.Context, l connector.Attempt, p *aclCheck, slot
 	attempt.Comparisons = w.comparisons(d, p)
 	attempt.Refill = w.refillOf(d)
 	attempt.Schemas, attempt.Audited = w.schemaAccess(d.owner, d.ID), w.audited(d.owner, attempt.Task.Connector)
+	defer w.lendIndex(d, attempt.Task)()
 	attempt.Task.Logger.Debug("task begins", "epoch", l.Epoch)
 	return runner.Run(ctx, attempt)
 }

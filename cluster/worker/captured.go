@@ -3,11 +3,14 @@ package worker
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
+	"github.com/millstream-io/millstream/topology/connect/change"
+	"github.com/millstream-io/millstream/topology/connect/data"
 	"github.com/millstream-io/millstream/topology/sql/debezium"
 )
 
@@ -23,19 +26,30 @@ type description struct {
 	generation  uint64
 	at, retryAt time.Time
 	tables      []statements.CapturedTable // after a failure, those of the last success
-	failed      bool
+	rows        map[string][]*data.Schema  // of those tables, by topic
+	err         error                      // of the last attempt
 }
 
 // CapturedTables implements statements.Ports.Captured. It is not a method, because Worker's methods are public API.
 func CapturedTables(ctx context.Context, w *Worker, maxAge time.Duration) (all []statements.CapturedTable, complete bool) {
-	oldest := w.ports.Now().Add(-maxAge)
+	current := w.describe(ctx, w.ports.Now().Add(-maxAge), func(*defined) bool { return true })
+	complete = current != nil && ctx.Err() == nil
+	for _, name := range slices.Sorted(maps.Keys(current)) {
+		all, complete = slices.Concat(all, current[name].tables), complete && current[name].err == nil
+	}
+	return all, complete
+}
+
+// describe returns the descriptions of all connectors that capture changes, after renewing the wanted ones that are not newer than
+// oldest. The result is read-only, and nil if ctx ends while another caller contacts the databases.
+func (w *Worker) describe(ctx context.Context, oldest time.Time, wanted func(*defined) bool) map[string]description {
 	var known map[string]description
 	select {
 	case known = <-w.descriptions:
 	case <-ctx.Done():
-		return nil, false
+		return nil
 	}
-	current, complete := map[string]description{}, true
+	current := map[string]description{}
 	defer func() {
 		w.captures.described.Store(&current)
 		w.captures.version.Add(1)
@@ -49,18 +63,18 @@ func CapturedTables(ctx context.Context, w *Worker, maxAge time.Duration) (all [
 		if found.generation != d.Generation {
 			found = description{generation: d.Generation}
 		}
-		if !found.at.After(oldest) && !found.retryAt.After(w.ports.Now()) && ctx.Err() == nil {
+		if !found.at.After(oldest) && !found.retryAt.After(w.ports.Now()) && ctx.Err() == nil && wanted(d) {
 			found = w.describeTables(ctx, d, found)
 		}
-		current[d.name], all, complete = found, slices.Concat(all, found.tables), complete && !found.failed
+		current[d.name] = found
 	}
-	return all, complete && ctx.Err() == nil
+	return current
 }
 
 func (w *Worker) describeTables(request context.Context, d *defined, last description) description {
 	ctx, cancel := w.request(request, describeTime)
 	defer cancel()
-	next := description{generation: d.Generation, at: w.ports.Now()}
+	next := description{generation: d.Generation, at: w.ports.Now(), rows: map[string][]*data.Schema{}}
 	err := w.withAttempt(d, func(l runner.Attempt) error {
 		samples, err := runner.Describe(ctx, l)
 		plugin, _ := w.plugin(d.Plugin)
@@ -72,6 +86,9 @@ func (w *Worker) describeTables(request context.Context, d *defined, last descri
 			}
 			if l.Allow(runner.WriteTopic, t.Topic) == nil { // a connector cannot declare another user's topic
 				next.tables = append(next.tables, t)
+				if row, _ := change.Row(s.Record.Value); row.Schema != nil && row.Schema.Type == data.TypeStruct {
+					next.rows[t.Topic] = append(next.rows[t.Topic], row.Schema)
+				}
 			}
 		}
 		return err
@@ -81,7 +98,7 @@ func (w *Worker) describeTables(request context.Context, d *defined, last descri
 	}
 	if now := w.ports.Now(); err != nil {
 		w.ports.Logger.Warn("connector cannot describe its tables", "connector", d.name, "err", err)
-		next.tables, next.failed, next.retryAt = slices.Clone(last.tables), true, now.Add(describeBackoff*now.Sub(next.at))
+		next.tables, next.rows, next.err, next.retryAt = slices.Clone(last.tables), last.rows, err, now.Add(describeBackoff*now.Sub(next.at))
 		for i := range next.tables {
 			next.tables[i].Stale = true
 		}

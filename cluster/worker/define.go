@@ -8,8 +8,10 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/connect"
 )
@@ -120,6 +122,9 @@ func (a requester) admit(ctx context.Context, c *catalog, d *defined) error {
 		}
 	}
 	if err := a.admitBesideMirrors(d.name, d.isMirror()); err != nil {
+		return err
+	}
+	if err := meta.KnowTables(a.w.ports.Port.Table()); err != nil && d.Plugin == iceberg.SinkName {
 		return err
 	}
 	if limit := a.w.config.Limits.Connectors; len(c.from) >= limit {

@@ -25,6 +25,7 @@ func (w *Worker) task(s *setup, number, count int) connect.Task {
 	return connect.Task{
 		Connector: s.name, Number: number, Count: count, Config: s.config, Logger: w.logger(s).With("task", number), Now: w.ports.Now,
 		Dial: dial, Files: w.files, Program: w.program, ClusterID: w.ports.Port.Table().ClusterID, Topic: w.topicInfo, Written: s.has,
+		Services: w.servicesFor(s),
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
+	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -27,7 +28,8 @@ func (w *Worker) refillOf(sink *defined) func(context.Context, *placement.Topic)
 			case d.Plugin == "sql-source": // it writes no truncations, and in bulk mode all rows at each poll
 				polled = polled || d.Config["mode"] != "bulk"
 			case d.Plugin == "mongodb-source":
-				unordered := sink.Plugin == "sql-sink" && len(t.Partitions) > 1 // its truncations have no place in a log
+				truncates := sink.Plugin == "sql-sink" || sink.Plugin == iceberg.SinkName
+				unordered := truncates && len(t.Partitions) > 1 // its truncations have no place in a log
 				refill.KeepsRows = refill.KeepsRows || unordered
 				table.Schema, table.Name, _ = strings.Cut(runner.CollectionOf(d.Config, t.Name), ".")
 				tables, allNamed = append(tables, table), allNamed && d.Config["transforms"] == "" // they may route any collection here
@@ -50,6 +52,8 @@ func (d *defined) mayKeepTruncatedRows() bool {
 	switch {
 	case d.hasTransform(func(kind string) bool { return !passingTransform.MatchString(kind) }):
 		return true
+	case d.Plugin == iceberg.SinkName:
+		return !strings.EqualFold(d.Config["truncate.enabled"], "true")
 	case d.Plugin == "sql-sink":
 		return !strings.EqualFold(d.Config["truncate.enabled"], "true") || strings.EqualFold(d.Config["delete.enabled"], "false")
 	}

@@ -24,9 +24,12 @@ func (w *Worker) result(topic string) *statements.Output {
 	return w.ports.Result(topic)
 }
 
-// rowsFor is runner.Attempt.Rows. Converters that the user has set take precedence.
+// rowsFor is runner.Attempt.Rows. Converters that the user has set take precedence over the types of SQL's results.
 func (w *Worker) rowsFor(s *setup) func(topic string) runner.RowReader {
-	if !s.plugin.Tables || s.config[keyKeyConverter] != "auto" || s.config[keyValueConverter] != "auto" {
+	describe := func(topic string) (*statements.Output, error) { return w.result(topic), nil }
+	if s.readsDeclarations() {
+		describe = w.declaration
+	} else if !s.plugin.Tables || s.config[keyKeyConverter] != "auto" || s.config[keyValueConverter] != "auto" {
 		return nil
 	}
 	type known struct {
@@ -35,8 +38,10 @@ func (w *Worker) rowsFor(s *setup) func(topic string) runner.RowReader {
 	}
 	byTopic := map[string]known{}
 	return func(topic string) runner.RowReader {
-		r := w.result(topic)
-		if r == nil {
+		r, err := describe(topic)
+		if err != nil {
+			return func(_, _ []byte, _ []record.Header) (k, v data.Value, _ error) { return k, v, err }
+		} else if r == nil {
 			return nil
 		}
 		if byTopic[topic].of != r {

@@ -49,7 +49,7 @@ func SinkPartitions(w *Worker, group string, visit func(node record.MemberID, to
 			return
 		}
 		for p := range t.Partitions {
-			task := record.Partition(runner.TaskOf(t.Name, index, p, d.Tasks))
+			task := record.Partition(runner.TaskOf(d.Plugin, t.Name, index, p, d.Tasks))
 			visit(tasks[placement.TaskName(0, task)].Member, t.Name, record.Partition(p))
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
@@ -128,6 +129,9 @@ func (w *Worker) Validate(ctx context.Context, who caller.Who, plugin string, co
 		problems = connect.Problemf(keyClass, "%v", err)
 	}
 	if err := meta.KnowMirrors(w.ports.Port.Table()); err != nil && s.plugin.Name == mirror.Plugin {
+		problems = connect.Problemf(keyClass, "%v", err)
+	}
+	if err := meta.KnowTables(w.ports.Port.Table()); err != nil && s.plugin.Name == iceberg.SinkName {
 		problems = connect.Problemf(keyClass, "%v", err)
 	}
 	var advice []connect.Problem

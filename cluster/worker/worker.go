@@ -13,6 +13,8 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/internal/crashloop"
+	"github.com/millstream-io/millstream/cluster/internal/lake"
+	"github.com/millstream-io/millstream/state"
 
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/connector"
@@ -91,6 +93,11 @@ type Ports struct {
 	// Unstable: it is for the node.
 	SQL func() *statements.Engine
 
+	// Lake and States serve iceberg-sink. CleanupDelay is how long the index of a task that has moved away is kept.
+	Lake         *lake.Lake
+	States       state.States
+	CleanupDelay time.Duration
+
 	Logger *slog.Logger
 	Now    func() time.Time
 }
@@ -156,6 +163,7 @@ func Start(c Config, p Ports) (*Worker, error) {
 		return nil, fmt.Errorf("start the host of connectors: %w", err)
 	}
 	w.follower.Go(func() { w.follow(next) })
+	w.follower.Go(w.sweepIndexes)
 	return w, nil
 }
 

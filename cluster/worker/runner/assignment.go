@@ -10,6 +10,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
+	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -65,7 +66,11 @@ func (p *part) same(was *part) bool {
 const ByPattern = -1
 
 // TaskOf returns which of a sink's tasks reads a partition. index is that of the topic among the sink's sorted topics, or ByPattern.
-func TaskOf(topic string, index, partition, tasks int) int {
+// One task writes an Iceberg table, so that plugin gets whole topics.
+func TaskOf(plugin, topic string, index, partition, tasks int) int {
+	if plugin == iceberg.SinkName {
+		partition = 0
+	}
 	if index == ByPattern {
 		index = int(record.PartitionFor([]byte(topic), tasks))
 	}
@@ -77,7 +82,7 @@ func TaskOf(topic string, index, partition, tasks int) int {
 func (s *taskEnv) assign(table *placement.Table) (parts []*part, err error) {
 	share := func(t *placement.Topic, index int) {
 		for p := range t.Partitions {
-			if TaskOf(t.Name, index, p, s.Task.Count) == s.Task.Number {
+			if TaskOf(s.Plugin.Name, t.Name, index, p, s.Task.Count) == s.Task.Number {
 				parts = append(parts, &part{topic: t, number: p})
 			}
 		}

@@ -1,0 +1,37 @@
+package worker
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/internal/iceberg"
+	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/state/serde"
+)
+
+// readsDeclarations reports whether a sink reads all its topics with the types that SQL has for them.
+func (s *setup) readsDeclarations() bool {
+	return s.plugin.Name == iceberg.SinkName && strings.EqualFold(strings.TrimSpace(s.config["schema"]), "sql")
+}
+
+// undeclaredError is no fault of a record: the attempt ends, and is retried.
+type undeclaredError struct{ error }
+
+func (undeclaredError) Is(target error) bool { return target == serde.ErrUnavailable }
+
+// declaration describes a topic by the query that writes it, or else by its declaration.
+func (w *Worker) declaration(topic string) (*statements.Output, error) {
+	if r := w.result(topic); r != nil {
+		return r, nil
+	}
+	var r *statements.Output
+	err := errors.New("this node has no SQL")
+	if w.ports.SQL != nil && w.ports.SQL() != nil {
+		r, err = statements.DeclarationOf(w.ports.SQL(), topic)
+	}
+	if err != nil {
+		return nil, undeclaredError{fmt.Errorf("topic %s cannot be read with schema=sql: %w", topic, err)}
+	}
+	return r, nil
+}
