@@ -19,6 +19,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/http/restproxy"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/internal/calls"
+	"github.com/millstream-io/millstream/cluster/internal/lake"
 	"github.com/millstream-io/millstream/cluster/internal/status"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/cluster/security/audit"
@@ -72,7 +73,7 @@ func (m *Member) mountRoutes(mux *nethttp.ServeMux, who http.Who, port func() br
 		Registry: m.schemas.Served, Filter: m.config.Filter, Decoder: m.config.Decode, Now: m.config.Now, Source: m.sampler,
 		Logs: status.RequestAll(m.fanout, status.LogsReport), Traces: status.RequestAll(m.fanout, status.TraceReport),
 		Metrics:    status.ClusterMetrics(m.fanout, m.metrics),
-		AuditTopic: audit.Topic,
+		AuditTopic: audit.Topic, Audit: m.protection.Note, Lake: func() *lake.Lake { return m.lake },
 		RemoveApp: func(ctx context.Context, who broker.Who, name string, deleteState bool) (app.Reset, error) {
 			return m.workerApps.Remove(ctx, who, name, deleteState)
 		},

@@ -15,10 +15,13 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/http/internal/icebergapi"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
+	"github.com/millstream-io/millstream/cluster/internal/lake"
 	"github.com/millstream-io/millstream/cluster/internal/registry"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/cluster/readable"
+	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -58,6 +61,10 @@ type Options struct {
 	// AuditTopic is the topic that a caller must be allowed to read to see log lines about denied requests, which repeat its records.
 	AuditTopic string
 
+	// Lake returns the built-in catalog of Iceberg tables. It is not called while the node starts. Audit gets the removals of tables.
+	Lake  func() *lake.Lake
+	Audit func(audit.Event)
+
 	Admin Admin
 }
 
@@ -83,6 +90,7 @@ func Mount(d *router.Router, o Options) {
 		Options: o, filtering: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
 		hub: hub{watch: o.Source.Watch}, searches: make(chan struct{}, maxSearches),
 	}
+	icebergapi.Mount(d, icebergapi.Options{Lake: o.Lake, Audit: o.Audit})
 	d.Mount(router.Set{OpenAPI: openAPI, Timeout: requestTimeout, Routes: map[string]router.Route{
 		"GET /api/v1/topics":                  r.route(call.listTopics),
 		"POST /api/v1/topics":                 r.route(call.createTopic),
