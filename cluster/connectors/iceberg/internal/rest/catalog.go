@@ -24,8 +24,12 @@ func (c *catalog) Close() error {
 	return c.stores.close()
 }
 
+func (c *catalog) namespaceURL(levels []string) string {
+	return c.namespaces + "/" + escape(strings.Join(levels, c.separator))
+}
+
 func (c *catalog) tablesURL(name iceberg.Name) string {
-	return c.namespaces + "/" + escape(strings.ReplaceAll(name.Namespace, ".", c.separator)) + "/tables"
+	return c.namespaceURL(strings.Split(name.Namespace, ".")) + "/tables"
 }
 
 func (c *catalog) tableURL(name iceberg.Name) string {
@@ -62,31 +66,48 @@ func (c *catalog) Load(ctx context.Context, name iceberg.Name) (*iceberg.Table, 
 	return response.table("load", name, err)
 }
 
-// Create tries the table first, so that a user who may not create namespaces can use one that exists.
+// Create does not rely on the catalog's rejections. SeaweedFS 4.18 creates an existing table "again", and responds with metadata that
+// it does not keep. After a table's creation in a missing namespace, it can never create that namespace.
 func (c *catalog) Create(ctx context.Context, name iceberg.Name, d iceberg.Draft) (*iceberg.Table, error) {
+	exists := fmt.Errorf("create table %s: %w: it exists", name, iceberg.ErrConflict)
+	switch _, err := c.Load(ctx, name); {
+	case err == nil:
+		return nil, exists
+	case !errors.Is(err, iceberg.ErrNoTable):
+		return nil, err
+	}
 	var response tableResponse
-	request := createRequest(name, d)
-	err := c.post(ctx, c.tablesURL(name), request, &response)
-	if rejectionOf(err).status == http.StatusNotFound {
-		if err = c.createNamespace(ctx, strings.Split(name.Namespace, ".")); err == nil {
-			err = c.post(ctx, c.tablesURL(name), request, &response)
-		}
+	err := c.ensureNamespace(ctx, strings.Split(name.Namespace, "."))
+	if err == nil {
+		err = c.post(ctx, c.tablesURL(name), createRequest(name, d), &response)
 	}
 	if rejectionOf(err).isConflict() {
-		err = fmt.Errorf("%w: it exists", iceberg.ErrConflict)
+		return nil, exists
 	}
-	return response.table("create", name, err)
+	created, err := response.table("create", name, err)
+	if err != nil {
+		return nil, err
+	}
+	kept, err := c.Load(ctx, name)
+	if err == nil && kept.UUID != created.UUID {
+		return nil, exists
+	}
+	return kept, err
 }
 
-// createNamespace also creates the parents, if the catalog needs them. It succeeds if the namespace exists.
-func (c *catalog) createNamespace(ctx context.Context, levels []string) error {
-	request := object{"namespace": levels, "properties": object{}}
-	err := c.post(ctx, c.namespaces, request, nil)
-	if status := rejectionOf(err).status; len(levels) > 1 && (status == http.StatusNotFound || status == http.StatusBadRequest) {
-		if err = c.createNamespace(ctx, levels[:len(levels)-1]); err != nil {
-			return err
+// ensureNamespace also creates the parents, which some catalogs need. A user who may not look at a namespace may still create tables.
+func (c *catalog) ensureNamespace(ctx context.Context, levels []string) error {
+	err := c.get(ctx, c.namespaceURL(levels), nil)
+	switch rejectionOf(err).status {
+	case http.StatusForbidden:
+		return nil
+	case http.StatusNotFound:
+		if len(levels) > 1 {
+			if err := c.ensureNamespace(ctx, levels[:len(levels)-1]); err != nil {
+				return err
+			}
 		}
-		err = c.post(ctx, c.namespaces, request, nil)
+		err = c.post(ctx, c.namespaces, object{"namespace": levels, "properties": object{}}, nil)
 	}
 	if err != nil && !rejectionOf(err).isConflict() {
 		return fmt.Errorf("create namespace %s: %w", strings.Join(levels, "."), err)
