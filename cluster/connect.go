@@ -21,7 +21,7 @@ func (m *Member) openConnect(context.Context) (err error) {
 	m.lake, err = lake.Open(lake.Config{
 		Self: m.id.member, DataDir: m.dir, URL: store.URL, Opener: objectstore.Opener{Drivers: store.Drivers, Observer: m.metrics.ObjectStore()},
 		Encrypted: store.KeyFile != "", Table: m.table.Load, Define: m.metadata.Define, CatchUp: m.metadata.AwaitCurrent,
-		CopiedMs: m.repairs.CopiedMs, Logger: m.config.Logger, Now: m.config.Now,
+		CopiedMs: m.repairs.CopiedMs, CheckUnused: worker.CheckTablesUnused, Logger: m.config.Logger, Now: m.config.Now,
 	})
 	if err != nil || m.config.Connect == nil {
 		return err

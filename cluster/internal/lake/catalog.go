@@ -152,7 +152,7 @@ func (c catalog) Create(ctx context.Context, name iceberg.Name, d iceberg.Draft)
 		return nil, err
 	}
 	if was, exists := find(c.c.Table(), name); was.Removing {
-		return nil, fault.New(fault.PolicyViolation, "the removal of table %s is not finished", name).WithHint("repeat `millstream iceberg rm`")
+		return nil, unfinished(name)
 	} else if exists {
 		return nil, fmt.Errorf("create table %s: %w", name, iceberg.ErrConflict)
 	}

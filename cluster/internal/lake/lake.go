@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -34,6 +35,8 @@ type Config struct {
 	Define func(context.Context, []definition.Change) error
 	// CatchUp waits until Table has all changes that were committed before the call.
 	CatchUp func(context.Context) error
+	// CheckUnused returns an error while the connector of a namespace may write its tables.
+	CheckUnused func(t *placement.Table, namespace string) error
 	// CopiedMs returns 0 unless the cluster may be an unacknowledged copy.
 	CopiedMs func() (ms int64, decided bool)
 
@@ -108,6 +111,19 @@ func (l *Lake) storeOf(e Entry) (objectstore.Store, string, error) {
 	}
 	return nil, "", fault.New(fault.InvalidConfig, "table %s is in %s, which is outside this node's object store", e.Name, e.Location).
 		WithHint("start the node with its earlier --object-store-url and data directory; or %s", rebuildHint)
+}
+
+// Check returns why this node cannot serve a table, or nil. It does not block.
+func (l *Lake) Check(e Entry) error {
+	if e.Removing {
+		return unfinished(e.Name)
+	}
+	_, _, err := l.storeOf(e)
+	return err
+}
+
+func unfinished(name iceberg.Name) error {
+	return fault.New(fault.PolicyViolation, "the removal of table %s is not finished", name).WithHint("repeat `millstream iceberg rm`")
 }
 
 // checkOriginal rejects a change while the original of a copied cluster may still write the same tables.

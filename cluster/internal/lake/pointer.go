@@ -78,7 +78,7 @@ func definitionName(n iceberg.Name) string { return n.Namespace + "/" + n.Table 
 func readEntry(d definition.Definition) Entry {
 	e := Entry{version: d.Version}
 	e.Name.Namespace, e.Name.Table, _ = strings.Cut(d.Name, "/")
-	if json.Unmarshal(d.Body, &e.Pointer) != nil || e.Form != pointerVersion {
+	if json.Unmarshal(d.Body, &e.Pointer) != nil || e.Form != pointerVersion || e.FileBytes < 0 || e.FileBytes > maxFileBytes {
 		e.Pointer, e.Unreadable = Pointer{}, true
 	}
 	return e
@@ -103,7 +103,7 @@ func Entries(t *placement.Table, namespace string) (all []Entry) {
 
 func find(t *placement.Table, name iceberg.Name) (Entry, bool) {
 	d, ok := t.Definition(meta.TableKind, definitionName(name))
-	if !ok {
+	if !ok || strings.Contains(name.Namespace, "/") {
 		return Entry{}, false
 	}
 	return readEntry(d), true

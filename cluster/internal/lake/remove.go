@@ -5,9 +5,9 @@ package lake
 //	mark the pointer as Removing, which ends reads and commits → delete the files below its location → drop the pointer
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 
 	"golang.org/x/sync/errgroup"
 
@@ -30,7 +30,7 @@ type Removed struct {
 // Remove deletes the table that e describes. It blocks. After an error, look the table up and call it again. Error:
 // fault.ConditionFailed if the table has changed.
 func (l *Lake) Remove(ctx context.Context, e Entry) (r Removed, _ error) {
-	if err := l.checkOriginal(); err != nil {
+	if err := cmp.Or(l.c.CatchUp(ctx), l.checkOriginal()); err != nil {
 		return r, err
 	}
 	store, folder, unreachable := l.storeOf(e)
@@ -43,7 +43,10 @@ func (l *Lake) Remove(ctx context.Context, e Entry) (r Removed, _ error) {
 	case unreachable != nil && e.Node == 0 && l.shared == nil:
 		return r, unreachable // the other nodes may have the store
 	}
-	if !e.Removing {
+	if !e.Removing { // otherwise a running connector waits for the removal
+		if err := l.c.CheckUnused(l.c.Table(), e.Name.Namespace); err != nil {
+			return r, err
+		}
 		e.Removing = true
 		if err := l.c.Define(ctx, []definition.Change{e.change()}); err != nil {
 			return r, err
@@ -52,7 +55,8 @@ func (l *Lake) Remove(ctx context.Context, e Entry) (r Removed, _ error) {
 	if unreachable != nil {
 		r.Left = e.Location
 	} else if err := deleteFolder(ctx, store, folder, &r); err != nil {
-		return r, fmt.Errorf("delete the files of table %s: %w", e.Name, err)
+		return r, fault.New(fault.StorageError, "table %s is gone, but not all its files are: %v", e.Name, err).
+			WithHint("repeat `millstream iceberg rm`")
 	}
 	return r, l.dropPointer(ctx, e)
 }
