@@ -23,6 +23,12 @@ var doors = map[string][]string{
 		"cluster/observe/live", "cluster/app", "cluster/app/drawing", "cluster/app/trace", "topology/plan", // the live feed, traces and graphs
 		"cluster/internal/queues", "cluster/client", "partition/queue", "partition/stream", "proto/nats", // queues and streams, through the port
 		"partition/permit", // validates ACLs, and predicts whether a change locks its caller out
+		// It mounts the routes of Iceberg tables.
+		"cluster/gateway/http/internal/icebergapi", "cluster/internal/lake", "cluster/security/audit",
+	},
+	"cluster/gateway/http/internal/icebergapi": {
+		"cluster/gateway/http/router", "cluster/security/audit", "proto/access", "proto/fault", "state/objectstore",
+		"cluster/internal/iceberg", "cluster/internal/lake", // the catalog, which it filters by the port's ACLs
 	},
 	"cluster/gateway/budget":          {},
 	"cluster/gateway/listener":        {"cluster/caller", "proto/fault"},

@@ -133,7 +133,7 @@ func (s *shell) app() *urfave.App {
 		Commands: []*urfave.Command{
 			s.devCommand(), s.serverCommand(), s.topicCommand(), s.produceCommand(), s.consumeCommand(), s.replayCommand(),
 			s.groupCommand(), s.txnCommand(), s.appCommand(), s.actorCommand(),
-			s.sqlCommand(), s.schemaCommand(), s.connectCommand(), s.mirrorCommand(), s.clusterCommand(),
+			s.sqlCommand(), s.schemaCommand(), s.connectCommand(), s.mirrorCommand(), s.icebergCommand(), s.clusterCommand(),
 			s.userCommand(), s.aclCommand(), s.quotaCommand(), s.secureCommand(), s.benchCommand(), s.contextCommand(), s.doctorCommand(),
 			s.backupCommand(), s.recoverCommand(),
 			s.debugCommand(), s.genCommand(), s.completionCommand(), s.versionCommand(), s.completeCommand(), s.nodeCommand(),

@@ -1,10 +1,12 @@
 package icebergapi
 
 import (
+	_ "embed"
 	"errors"
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
@@ -15,6 +17,12 @@ import (
 	"github.com/millstream-io/millstream/state/objectstore"
 )
 
+//go:embed openapi.json
+var openAPI []byte
+
+// removeTimeout bounds a removal, which deletes each file with a request of its own.
+const removeTimeout = time.Hour
+
 // Options are what the routes need. Lake is not called while the node starts.
 type Options struct {
 	Lake  func() *lake.Lake
@@ -23,6 +31,11 @@ type Options struct {
 
 // Mount adds the routes.
 func Mount(r *router.Router, o Options) {
+	const tables = "/api/v1/iceberg/tables"
+	r.Mount(router.Set{OpenAPI: openAPI, Routes: map[string]router.Route{
+		"GET " + tables: o.list, "GET " + tables + "/{namespace}/{table}": o.describe,
+	}})
+	r.Mount(router.Set{Timeout: removeTimeout, Routes: map[string]router.Route{"DELETE " + tables + "/{namespace}/{table}": o.remove}})
 	o.mountREST(r)
 }
 

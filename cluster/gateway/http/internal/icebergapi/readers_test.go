@@ -1,0 +1,34 @@
+package icebergapi
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster/internal/iceberg"
+	"github.com/millstream-io/millstream/cluster/internal/lake"
+)
+
+// Goal: a table's name stays text in each reader's language, and each gets the bucket's settings. Method: a name with all their quotes.
+func TestLinesOfReaders(t *testing.T) {
+	c := connection{
+		endpoint: "http://node:8080/iceberg", authenticates: true, s3: &lake.S3{Endpoint: "http://s3:9000", Region: "r", PathStyle: true},
+		table: iceberg.Name{Namespace: "my.lake", Table: "a\"b`c'd\\"},
+	}
+	want := map[string][]string{
+		"DuckDB":    {"ms.\"my.lake\".\"a\"\"b`c'd\\\" LIMIT", "ENDPOINT 's3:9000', USE_SSL false, URL_STYLE 'path'", "TOKEN 'USER:PASSWORD'"},
+		"PyIceberg": {"((\"my.lake\", \"a\\\"b`c'd\\\\\"))", `token="USER:PASSWORD"`},
+		"Spark":     {"ms.`my.lake`.`a\"b``c'd\\` LIMIT", "ms.token=USER:PASSWORD;"},
+		"Trino":     {"ms.\"my.lake\".\"a\"\"b`c'd\\\" LIMIT", "s3.endpoint=http://s3:9000"},
+	}
+	for _, r := range c.readers() {
+		for _, part := range append(want[r.Name], c.endpoint) {
+			if !strings.Contains(r.Lines, part) {
+				t.Errorf("the lines for %s lack %s:\n%s", r.Name, part, r.Lines)
+			}
+		}
+		delete(want, r.Name)
+	}
+	if len(want) > 0 {
+		t.Errorf("no lines for %v", want)
+	}
+}
