@@ -53,6 +53,8 @@ type Snapshot struct {
 	Connectors []ConnectorTask
 	// Mirrors are all mirrors, with their tasks that live here.
 	Mirrors []mirrorstatus.Metrics
+	// IcebergTables are all tables of the built-in catalog.
+	IcebergTables []IcebergTable
 
 	// Apps are the applications that run here, with what was counted here.
 	Apps []app.Report
@@ -168,7 +170,7 @@ func (c *snapshotCollector) Describe(to chan<- *prometheus.Desc) {
 		to <- d
 	}
 	for _, d := range slices.Concat(healthMetrics, backupMetrics, connectMetrics, mirrorMetrics, appmetrics.Collected, workerMetrics,
-		lagMetrics) {
+		lagMetrics, icebergMetrics) {
 		to <- d
 	}
 }
@@ -213,6 +215,7 @@ func (c *snapshotCollector) Collect(to chan<- prometheus.Metric) {
 	appmetrics.CollectCalls(series.Sink(out), s.Calls)
 	out.lags(s.Lags)
 	out.mirrors(s.Mirrors)
+	out.icebergTables(s.IcebergTables)
 	for _, t := range s.Connectors {
 		out.connectorTask(t, s.NowMs)
 	}

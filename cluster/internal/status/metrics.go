@@ -2,6 +2,7 @@ package status
 
 import (
 	"github.com/millstream-io/millstream/cluster/internal/directory"
+	"github.com/millstream-io/millstream/cluster/internal/lake"
 	"github.com/millstream-io/millstream/cluster/internal/memory"
 	"github.com/millstream-io/millstream/cluster/internal/own"
 	"github.com/millstream-io/millstream/cluster/internal/storage"
@@ -29,6 +30,7 @@ func (r *Reporter) Snapshot() observe.Snapshot {
 	if services.Connect != nil {
 		s.Mirrors = worker.MirrorsOf(services.Connect).Metrics()
 	}
+	s.IcebergTables = icebergTables(table)
 	s.Health, s.StalledFor = r.Health(), r.parts.Storage.Log.Stalled()
 	s.ScrubbedBytes, s.ScrubbedMs = r.scrubbedBytes.Load(), r.scrubbedMs.Load()
 	s.Backups.Interval = services.BackupInterval
@@ -52,6 +54,18 @@ func (r *Reporter) Snapshot() observe.Snapshot {
 		}
 	}
 	return s
+}
+
+func icebergTables(t *placement.Table) (all []observe.IcebergTable) {
+	for _, e := range lake.Entries(t, "") {
+		if !e.Removing && !e.Unreadable {
+			all = append(all, observe.IcebergTable{
+				Connector: e.Name.Namespace, Table: e.Name.Table, Rows: e.Rows, DataFiles: e.DataFiles, DeleteFiles: e.DeleteFiles, Bytes: e.Bytes,
+				CommittedMs: e.CommittedMs, NewestMs: e.NewestMs,
+			})
+		}
+	}
+	return all
 }
 
 // Observed is what metrics tell of one replica.

@@ -112,9 +112,10 @@ func TestMetricsAreThere(t *testing.T) {
 	source := harness.StartServer(t, t.TempDir())
 	millstream(t, "", "topic", "create", "old-orders", "--addr", source.GRPC())
 	millstream(t, "", "mirror", "add", "old", "--from", "kafka://"+source.Kafka(), "--http", member.HTTP())
-	// Only a node that captures PostgreSQL has this metric, so tests/connect looks for it.
+	// Only a node that captures PostgreSQL has this metric, so tests/connect looks for it. The tests of the catalog look for those
+	// of Iceberg tables.
 	all := slices.DeleteFunc(slices.Concat(alerts(t), charts(t)), func(q query) bool {
-		return strings.HasPrefix(q.expr, "millstream_connect_retained_wal_bytes ")
+		return strings.HasPrefix(q.expr, "millstream_connect_retained_wal_bytes ") || strings.Contains(q.expr, "millstream_iceberg_table_")
 	})
 	var metrics string
 	var missing []string

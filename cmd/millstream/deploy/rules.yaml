@@ -191,6 +191,16 @@ groups:
         annotations:
           summary: "PostgreSQL retains {{ $value | humanize }}B of WAL for the connector {{ $labels.connector }}."
           description: "Check for a long transaction there, and the connector's lag, before the server's disk is full."
+      # An old commit alone may only mean that the topic is idle. A sink's group advances with its commits.
+      - alert: MillstreamIcebergTablesStale
+        expr: >-
+          max by (job, connector) (label_replace(millstream_group_lag_seconds, "connector", "$1", "group", "connect-(.+)")) > 3600
+          and max by (job, connector) (millstream_iceberg_table_rows)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Records have waited {{ $value | humanizeDuration }} for the Iceberg tables of the connector {{ $labels.connector }}."
+          description: "millstream iceberg ls shows their last commits; the connector's status says what it waits for."
       - alert: MillstreamMirrorStopped
         expr: max by (job, mirror) (millstream_mirror_stopped_topics) > 0
         for: 1m

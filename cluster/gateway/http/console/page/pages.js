@@ -45,6 +45,10 @@ export const sections = [
     list: async () => (await import('./buckets.js')).bucketsPage, detail: async () => (await import('./buckets.js')).bucketPage,
   },
   {
+    path: 'iceberg', title: 'Iceberg tables', group: 'Data', styles: ['admin.css'],
+    list: async () => (await import('./iceberg.js')).tablesPage, detail: async () => (await import('./iceberg.js')).tablePage,
+  },
+  {
     path: 'transactions', title: 'Transactions', group: 'Data', styles: ['admin.css'],
     list: async () => (await import('./transactions.js')).transactionsPage,
     detail: async () => (await import('./transactions.js')).transactionPage,
