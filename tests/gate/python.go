@@ -26,7 +26,7 @@ func (g *gate) python(environment string, args ...string) error {
 // checkPython runs the linters, and the tests that need no node.
 func checkPython(g *gate) error {
 	linted := []string{"--config=pyproject.toml", ".", "../../../cmd/examples/detectors", "../../../benchmarks/python", "../../../tests/bank",
-		"../../../tests/workers", "../../../tests/stored", "../../../tests/matrix", "../../../tests/pgtools"}
+		"../../../tests/workers", "../../../tests/stored", "../../../tests/matrix", "../../../tests/pgtools", "../../../tests/lakereaders"}
 	return errors.Join(
 		g.python("oldest", "scripts/generate.py", "--check"),
 		g.python("newest", append([]string{"-m", "ruff", "check"}, linted...)...),

@@ -59,7 +59,7 @@ func allSuites(z *sizes) []step {
 	return slices.Concat(simulationSuites(z), slowSuites(), faultSuites(z), oddStoreSuites(z),
 		protocolSuites(z), groupSuites(), actorCallSuites(z), answerSuites(z),
 		connectorSuites(z), programSuites(z), browserSuites(), pythonSuites(z), releasedClientSuites(z), overloadSuites(), handoverSuites(),
-		matrixSuites(z), mirrorSuites(z), postgresToolSuites())
+		matrixSuites(z), mirrorSuites(z), postgresToolSuites(), icebergSuites())
 }
 
 // inFakeTime runs tests of whole clusters in one process. No power is cut there, and their many fsyncs take most of the time on some
@@ -395,6 +395,18 @@ func connectorSuites(z *sizes) (suites []step) {
 				args: []string{fmt.Sprint("-seed=", z.seed), "-steps=" + z.count("COPY_STEPS", 300, 5000)}}),
 		suite("connectors/upgrade", 120, copying, append([]string{"commit/" + release2, "commit/" + release3}, databases...),
 			goTest{packages: "./tests/connect", run: names("StoredBy")}))
+}
+
+// icebergSuites have other programs read Iceberg tables, and run the client of an external catalog.
+func icebergSuites() []step {
+	const folders = "cluster/connectors/iceberg/... cluster/internal/iceberg cluster/internal/lake/... tests/lakereaders/..."
+	const packages = "./tests/lakereaders ./cluster/connectors/iceberg/internal/rest"
+	needs := []string{"weed", "python-venv", "python/lakereaders"}
+	return []step{
+		suite("iceberg/readers", 60, folders, needs, goTest{packages: packages, skip: names("Spark")}),
+		suite("iceberg/spark", 90, folders, append(needs, "javac", "mvn", "python/spark"),
+			goTest{packages: "./tests/lakereaders", run: names("Spark")}),
+	}
 }
 
 // programSuites run jobs, the console, what is deployed, and the smoke tests of examples and benchmarks.
