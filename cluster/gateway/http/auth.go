@@ -27,15 +27,25 @@ type porter struct {
 	asks bool // the listener requires authentication
 }
 
-// who authenticates a request. If that fails, the connection is closed after the response: it would only stay pending.
+// who authenticates a request.
 func (p porter) who(w nethttp.ResponseWriter, r *nethttp.Request) (who broker.Who, err error) {
 	who = broker.Who{ClientID: r.UserAgent(), Remote: r.RemoteAddr}
 	if p.asks {
 		if who.Principal, err = sessionOf(r.Context()).Login(r.Context(), r.Header.Values("Authorization")); err != nil {
-			w.Header().Set("Connection", "close")
+			closeUnauthenticated(w, r)
 		}
 	}
 	return who, err
+}
+
+// closeUnauthenticated closes the connection after the response to a request that is not authenticated: it would only stay pending.
+//
+// A browser asks for some files without its credentials first, also on a connection that has authenticated. Closing that one would fail
+// the other requests that the browser has queued for it.
+func closeUnauthenticated(w nethttp.ResponseWriter, r *nethttp.Request) {
+	if session := sessionOf(r.Context()); !session.Admitted() || session.HasCredentials(r.Header.Values("Authorization")) {
+		w.Header().Set("Connection", "close")
+	}
 }
 
 // allowed returns an error unless who may do op on the cluster. While the node starts it has no ACLs, so only super users may.
@@ -76,7 +86,7 @@ func (p porter) confides(w nethttp.ResponseWriter, r *nethttp.Request) bool {
 		return true
 	}
 	if !sessionOf(r.Context()).HasCredentials(r.Header.Values("Authorization")) {
-		w.Header().Set("Connection", "close")
+		closeUnauthenticated(w, r)
 		return false
 	}
 	who, err := p.who(w, r)

@@ -3,6 +3,7 @@ package http
 import (
 	"context"
 	"crypto/tls"
+	"io"
 	"net"
 	nethttp "net/http"
 	"strings"
@@ -73,6 +74,33 @@ func TestWhoIsToldWhat(t *testing.T) {
 					t.Errorf("%s for %q: %d %q", path, c.user, status, body)
 				}
 			}
+		}
+	}
+}
+
+// Goal: a request without credentials ends a connection that has never authenticated, and no other. Method: a browser's requests on one
+// connection, with and without an authenticated one first.
+func TestChallengeKeepsAnAuthenticatedConnection(t *testing.T) {
+	d := openBefore(t, ruled{}, Options{Security: listener.Security{Authenticator: tokens{}}, Metrics: nethttp.NotFoundHandler()})
+	for _, authenticated := range []bool{false, true} {
+		client := &nethttp.Client{Transport: &nethttp.Transport{MaxConnsPerHost: 1}}
+		defer client.CloseIdleConnections()
+		get := func(header nethttp.Header) *nethttp.Response {
+			request, _ := nethttp.NewRequestWithContext(t.Context(), nethttp.MethodGet, "http://"+d.addr+"/metrics", nil)
+			request.Header = header
+			response, err := client.Do(request)
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, _ = io.Copy(io.Discard, response.Body)
+			_ = response.Body.Close()
+			return response
+		}
+		if authenticated {
+			get(nethttp.Header{"Authorization": {"Bearer admin"}})
+		}
+		if r := get(nethttp.Header{}); r.StatusCode != nethttp.StatusUnauthorized || r.Close == authenticated {
+			t.Errorf("authenticated before: %t; status %d, closed: %t", authenticated, r.StatusCode, r.Close)
 		}
 	}
 }
