@@ -22,6 +22,23 @@ type Reporter interface {
 	ReportTo(keep func(subject, warning string))
 }
 
+// Spreader is a connect.Skipper that may spread a partition over several targets by itself, as transforms do.
+type Spreader interface {
+	// Spreads may be called before Open, and does no I/O.
+	Spreads() bool
+}
+
+// ReceiptKeeper is a connect.Bookkeeper that can tell from a short text whether its target still has what it has written. The text is
+// committed with a partition's offset, and ends with its reading: when a user sets the offset, or the topic is recreated.
+type ReceiptKeeper interface {
+	// Receipts is called before Open with the committed receipts. The plugin updates the map in its methods, at the latest when it reports
+	// records as durable. A receipt has at most MaxReceiptBytes characters of base64url.
+	Receipts(map[connect.Partition]string)
+}
+
+// MaxReceiptBytes leaves room for the rest of an offset's metadata.
+const MaxReceiptBytes = 600
+
 // Boundary returns the first offset, from the given one on, at which a leader epoch or the log ends.
 func (l Log) Boundary(from record.Offset) (at record.Offset, err error) {
 	at = max(from, l.End)

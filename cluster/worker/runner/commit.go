@@ -59,6 +59,7 @@ const (
 	boundForm   = " sent=%d scope=%d exceeded=%d in=%d assumed=%d doubted=%d"
 	growthForm  = " partitions=%d reordered=%d"
 	missedKey   = " missed="
+	receiptKey  = " receipt="
 	incidentKey = " incidents="
 )
 
@@ -73,6 +74,9 @@ func (n note) String() string {
 	if n.partitions > 0 {
 		optional += fmt.Sprintf(growthForm, n.partitions, n.reordered)
 	}
+	if n.receipt != "" {
+		optional += receiptKey + n.receipt
+	}
 	return fmt.Sprintf(noteForm+lineageForm+boundForm+"%s%s%s%s",
 		n.epoch, n.topic, n.reading, n.offset, n.leaderEpoch, n.cluster, n.forkedAt, n.inferred, n.fetched,
 		n.sent, n.scope, n.exceeded, n.sentEpoch, n.assumed, n.doubted, n.drops.Note(), optional, n.incidents, n.branch)
@@ -85,6 +89,8 @@ func noteOf(o broker.CommitOffset) (n note, ours bool) {
 		n.branch = branch
 		n.drops = task.ReadDrops(text)
 		_, n.incidents, _ = strings.Cut(text, incidentKey)
+		_, n.receipt, _ = strings.Cut(text, receiptKey)
+		n.receipt, _, _ = strings.Cut(n.receipt, " ")
 		_, err = fmt.Sscanf(text[strings.Index(text, " leader="):], lineageForm,
 			&n.leaderEpoch, &n.cluster, &n.forkedAt, &n.inferred, &n.fetched)
 		if i := strings.Index(text, " sent="); i >= 0 && err == nil {
@@ -208,6 +214,13 @@ func (k *sink) publishReadings(ctx context.Context) error {
 		names[p.name()] = strconv.FormatUint(p.reading, 16) + p.branch.String()
 	}
 	b.Readings(names)
+	if keeper, ok := b.(history.ReceiptKeeper); ok {
+		k.receipts = map[connect.Partition]string{}
+		for _, p := range k.parts {
+			k.receipts[p.name()] = p.receipt
+		}
+		keeper.Receipts(k.receipts)
+	}
 	return nil
 }
 
@@ -243,6 +256,9 @@ func (k *sink) commit(ctx context.Context, last bool) error {
 			}
 		}
 		p.stored = now
+		if k.receipts != nil {
+			p.receipt = k.receipts[p.name()]
+		}
 		n, ours := noteOf(now)
 		offsetDiffers := max(now.Offset, 0) != p.durable
 		noteDiffers := !ours || n.reading != p.reading || n.lineage != p.lineage

@@ -67,6 +67,8 @@ type sink struct {
 
 	reported map[uint32]time.Time // when keepIncident last stored each subject
 
+	receipts map[connect.Partition]string // shared with a history.ReceiptKeeper
+
 	gaps    map[string]*gappedTopic
 	gapsDue time.Time // of the next checkGaps
 

@@ -47,6 +47,7 @@ type lineage struct {
 	sentBound
 	growthNote
 	incidents string        // see keepIncident
+	receipt   string        // see history.ReceiptKeeper
 	missed    record.Offset // earlier records were deleted before the sink read them; see checkGaps
 	drops     task.Drops    // before the offset, without a cause; see keepDrops
 }
@@ -75,7 +76,7 @@ func (p *part) locate(l history.Log, clusterID string, now time.Time) error {
 		n, ours = note{lineage: lineage{drops: n.drops}}, false
 	}
 	if !ours {
-		n.reading = rand.Uint64()
+		n.reading, n.receipt = rand.Uint64(), ""
 	}
 	p.reading, p.lineage = n.reading, n.lineage
 	p.leaderEpoch, p.cluster = l.Epoch, cluster
@@ -146,7 +147,7 @@ func (k *sink) copyLineages(ctx context.Context) error {
 // accepts the records that the sink has missed.
 func (p *part) lineageNote() note {
 	n := note{topic: p.topic.ID.String(), offset: -1, lineage: p.lineage}
-	n.missed, n.growthNote = 0, growthNote{}
+	n.missed, n.growthNote, n.receipt = 0, growthNote{}, ""
 	return n
 }
 

@@ -57,7 +57,7 @@ func (k *sink) boundScope() boundScope {
 	case history.Rewriter:
 		return boundEpoch
 	case connect.Skipper:
-		if k.Transform != nil && plugin.Routes() {
+		if spreader, ok := plugin.(history.Spreader); ok && spreader.Spreads() || k.Transform != nil && plugin.Routes() {
 			return boundExact
 		}
 		return boundEpoch
