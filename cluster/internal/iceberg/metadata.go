@@ -63,8 +63,9 @@ type Snapshot struct {
 	SchemaID     *int              `json:"schema-id,omitempty"`
 }
 
-// The totals in Snapshot.Summary. A table has TotalRecords - TotalPositionDeletes rows if this project has written its last snapshot.
+// The totals in Snapshot.Summary. Only the sink writes TotalRows; the others also count deleted rows, and deletes that no longer apply.
 const (
+	TotalRows            = "millstream.total-rows"
 	TotalRecords         = "total-records"
 	TotalPositionDeletes = "total-position-deletes"
 	TotalEqualityDeletes = "total-equality-deletes"

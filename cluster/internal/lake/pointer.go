@@ -67,7 +67,7 @@ func (p Pointer) MetadataFile() string { return p.Location + "/" + p.File }
 func (p *Pointer) describe(m *iceberg.Metadata) {
 	s, _ := m.Snapshot(m.CurrentSnapshotID)
 	p.Topics, p.Mode, p.CommittedMs = m.Topics(), m.Properties[iceberg.PropertyMode], s.TimestampMs
-	p.Rows, p.Bytes = s.Total(iceberg.TotalRecords)-s.Total(iceberg.TotalPositionDeletes), s.Total(iceberg.TotalBytes)
+	p.Rows, p.Bytes = s.Total(iceberg.TotalRows), s.Total(iceberg.TotalBytes)
 	p.DataFiles, p.DeleteFiles = s.Total(iceberg.TotalDataFiles), s.Total(iceberg.TotalDeleteFiles)
 	p.NewestMs, _ = strconv.ParseInt(m.Properties[iceberg.PropertyNewest], 10, 64) // 0 without the property
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/generator"
 	"github.com/millstream-io/millstream/cluster/connectors/graphite"
 	"github.com/millstream-io/millstream/cluster/connectors/http"
+	"github.com/millstream-io/millstream/cluster/connectors/iceberg"
 	"github.com/millstream-io/millstream/cluster/connectors/influxdb"
 	"github.com/millstream-io/millstream/cluster/connectors/kafka"
 	"github.com/millstream-io/millstream/cluster/connectors/mongodb"
@@ -33,7 +34,7 @@ func All() *worker.Config {
 			file.Source(), file.Sink(), generator.Source(), exec.Source(), exec.Sink(), exec.Task(),
 			http.Source(), http.Sink(), http.Webhook(), opensearch.Sink(), influxdb.Sink(), graphite.Sink(),
 			postgres.Source(), mysql.Source(), sql.Source(dialects...), sql.Sink(dialects...), mongodb.Source(), mongodb.Sink(),
-			s3.Source(), s3.Sink(), kafka.Source(), kafka.Sink(), nats.Source(), nats.Sink(), mqtt.Source(), mqtt.Sink(),
+			iceberg.Sink(), s3.Source(), s3.Sink(), kafka.Source(), kafka.Sink(), nats.Source(), nats.Sink(), mqtt.Source(), mqtt.Sink(),
 			redis.Source(), redis.Sink(), kafka.Mirror(),
 		},
 		Transforms: []connect.Transform{expression.Expr()},

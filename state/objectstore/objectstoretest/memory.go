@@ -19,6 +19,8 @@ import (
 
 // Memory is an objectstore.Store in memory. It starts no goroutine, so it works in fake time. The zero value is an empty store.
 type Memory struct {
+	Now func() time.Time // the store's clock; nil means the real one
+
 	mu       sync.Mutex
 	objects  map[string]object
 	requests map[string]int
@@ -119,7 +121,11 @@ func (m *Memory) Put(ctx context.Context, key string, write func(io.Writer) erro
 		return err
 	}
 	return m.request(ctx, "put", key, func() error {
-		m.objects[key] = object{content.Bytes(), time.Now()}
+		now := time.Now
+		if m.Now != nil {
+			now = m.Now
+		}
+		m.objects[key] = object{content.Bytes(), now()}
 		return nil
 	})
 }

@@ -1,0 +1,215 @@
+package iceberg
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/columns"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/change"
+	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/connect/origin"
+)
+
+// edit is a record with what its value and headers say about it.
+type edit struct {
+	*connect.Record
+	change.Change // Op is "" unless the value is an envelope
+	topic         *topic
+	exact         change.Exact
+	sequence      origin.Sequence
+	captured      bool // by a connector of this project
+}
+
+// rawSchema is the row of a value without fields.
+var rawSchema = &data.Schema{Type: data.TypeStruct, Fields: []data.Field{{Name: "value", Schema: &data.Schema{Type: data.TypeBytes}}}}
+
+func unfit(format string, args ...any) error { return connect.Unfit(fmt.Errorf(format, args...)) }
+
+func waiting(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", errWait, fmt.Sprintf(format, args...))
+}
+
+// apply buffers what the first record does to the table, and reports whether it does anything.
+func (t *target) apply(ctx context.Context, from *topic, records []connect.Record) (applied bool, err error) {
+	e := edit{Record: &records[0], topic: from}
+	if e.Change, _ = change.Of(e.Value); len(e.Headers) > 0 {
+		e.sequence, e.captured = origin.Captured(e.Headers)
+		if e.exact, err = change.ExactOf(e.Headers); err != nil {
+			return false, unfit("its header %s cannot be read", change.HeaderExact)
+		}
+	}
+	if !t.decided {
+		t.decide(&e, records)
+	}
+	if err := t.checkSource(&e); err != nil {
+		return false, err
+	}
+	switch gone := e.Value.Tree == nil || e.Op == change.OpDelete || e.Op == change.OpTruncate; {
+	case !t.Ledger.Upsert:
+		applied, err = t.append(ctx, &e)
+	case gone && t.Metadata() == nil:
+	case e.Op == change.OpTruncate:
+		applied, err = t.truncate(&e)
+	default:
+		applied, err = t.upsert(ctx, &e, gone)
+	}
+	t.decided = t.decided || applied
+	return applied, err
+}
+
+// replacesRows reports whether a record stands for the latest state of its key.
+func (e *edit) replacesRows() bool {
+	_, hasKeyFields := e.Key.Tree.(data.Object)
+	return e.Op != "" || !e.topic.Stream && (e.topic.Compacted || e.captured && hasKeyFields)
+}
+
+// decide sets the mode and the shape of a table by its first records.
+func (t *target) decide(e *edit, records []connect.Record) {
+	mode := t.sink.task.Config[keyMode]
+	t.Ledger.Upsert = mode == modeUpsert || mode == modeAuto && t.sink.router.field == nil && (t.idColumns != nil || e.replacesRows())
+	t.Ledger.Raw = !slices.ContainsFunc(records, func(r connect.Record) bool { // a stray line of text is a dead letter, also as the first
+		_, hasFields := r.Value.Tree.(data.Object)
+		return hasFields && r.Topic == e.Topic
+	})
+}
+
+// checkSource stops at a record that would make the table wrong in silence.
+func (t *target) checkSource(e *edit) error {
+	c := t.sink.task.Config
+	switch {
+	case !t.Ledger.Upsert && (t.idColumns != nil || e.replacesRows()) && c[keyMode] == modeAuto:
+		return waiting("it is appended to, and the records of topic %s now replace or delete rows. To add each as a row, set mode=append. %s",
+			e.topic.name, t.rebuildAdvice())
+	case len(t.topics) > 0 && !slices.Contains(t.topics, e.topic.name) && isOwnTablePerTopic(c):
+		return waiting("it has the rows of topic %s, and the name of topic %s leads to it too: give that topic another connector",
+			strings.Join(t.topics, ", "), e.topic.name)
+	}
+	return nil
+}
+
+// rowOf returns the row of a value, which is null in an appended tombstone.
+func (t *target) rowOf(e *edit, v data.Value, notes map[string]change.Note) (columns.Row, error) {
+	row := columns.Row{Schema: v.Schema, Plain: v.Schema == nil, Record: e.Record}
+	members, hasFields := v.Tree.(data.Object)
+	switch {
+	case v.Tree == nil:
+		row.Schema, row.Plain = nil, true
+	case t.Ledger.Raw:
+		row.Members, row.Schema, row.Plain = data.Object{{Name: "value", Value: append([]byte{}, data.AppendText(nil, v)...)}}, rawSchema, false
+	case !hasFields:
+		return row, unfit("the value has no fields to make columns of, unlike the table's other records: check value.converter")
+	default:
+		row.Members, row.Notes, row.Change = members, notes, t.Ledger.Upsert && (e.captured || e.Op != "")
+	}
+	return row, nil
+}
+
+func (t *target) append(ctx context.Context, e *edit) (applied bool, err error) {
+	switch isTombstone := e.Value.Tree == nil; {
+	case isTombstone && e.captured && e.sequence.IsSecond() && t.hasColumn("op"): // the delete event before it is the row
+		return false, nil
+	case isTombstone && t.Metadata() == nil && t.Ledger.Raw: // it says nothing about the table's shape
+		t.Ledger.Raw = false
+	}
+	notes := e.exact.After
+	if e.Op != "" {
+		notes = nil
+	}
+	row, err := t.rowOf(e, e.Value, notes)
+	if err != nil {
+		return false, err
+	}
+	// SQL has the key's columns in the row.
+	if e.Key.Tree != nil && !(e.Value.Schema != nil && isKeyInRow(e.Key, e.Value)) && (t.evolves() || t.hasColumn(columns.Key)) {
+		row.Key = t.keyText(e.Key)
+	}
+	if t.row, err = t.encode(ctx, e, &row, t.row[:0]); err != nil {
+		return false, err
+	}
+	t.Append(t.row)
+	if t.noteLosses(); e.Op != "" && hasLostValues(e.exact) {
+		t.Ledger.Warn("exact", "has change events with values that their fields cannot hold, such as NaN; their header ms-exact is not stored")
+	}
+	return true, nil
+}
+
+func hasLostValues(exact change.Exact) bool {
+	for _, note := range exact.After {
+		if note.Bounds != nil || note.Text != "" && note.Text != change.JSONString && note.Text != change.JSONNull {
+			return true
+		}
+	}
+	return false
+}
+
+// truncate follows sql-sink.
+func (t *target) truncate(e *edit) (applied bool, err error) {
+	c := t.sink.task.Config
+	// The snapshot after a new key restores all rows, if no other topic has any.
+	isRefilled := t.idColumns == nil && len(t.topics) == 1 && t.topics[0] == e.topic.name &&
+		slices.ContainsFunc(e.Headers, func(h record.Header) bool { return h.Key == origin.HeaderNewKey })
+	switch enabled := c.Bool(keyTruncate); {
+	case !enabled && t.sink.task.Has(keyTruncate):
+		return false, nil
+	case !enabled && !isRefilled:
+		return false, unfit("the record says that its table was truncated: set truncate.enabled to true to empty this one too, or to false to " +
+			"leave truncations out")
+	}
+	t.Truncate()
+	if e.topic.hint = (hint{}); e.topic.Partitions > 1 && e.sequence.At == (connect.Mark{}) {
+		t.Ledger.Warn("order", "was emptied in no order with the other partitions of its topic, so it may differ from its source")
+	}
+	if others := slices.DeleteFunc(slices.Clone(t.topics), func(name string) bool { return name == e.topic.name }); len(others) > 0 {
+		t.Ledger.Warn("shared", fmt.Sprintf("was emptied by a truncation in topic %s, and so lacks the earlier rows of %.200s", e.topic.name,
+			strings.Join(others, ", ")))
+	}
+	return true, nil
+}
+
+// upsert deletes the row that a record replaces or deletes, unless its key does that, and adds its new row.
+func (t *target) upsert(ctx context.Context, e *edit, gone bool) (applied bool, err error) {
+	plan, err := t.planUpsert(e, gone)
+	if err != nil || !plan.puts && !plan.deletes {
+		return false, err
+	}
+	for version := -1; version != t.version; { // the columns for one row may change the encoding of the other
+		if version = t.version; plan.deletes {
+			if t.former, err = t.encodeKeyed(ctx, e, &plan.former, &plan.identity, t.former[:0]); err != nil {
+				return false, err
+			}
+		}
+		if plan.puts {
+			if t.row, err = t.encodeKeyed(ctx, e, &plan.row, &plan.identity, t.row[:0]); err != nil {
+				return false, err
+			}
+		}
+	}
+	if err := t.followKey(ctx, &plan.identity); err != nil {
+		return false, err
+	}
+	if plan.deletes && !(plan.puts && t.SameKey(t.former, t.row) && !plan.repeats) {
+		t.Delete(t.former)
+	}
+	if plan.puts {
+		t.Put(t.row, t.encoder.Unsent)
+		t.noteLosses()
+	}
+	return true, nil
+}
+
+func (t *target) hasColumn(name string) bool {
+	fields, _ := t.Fields()
+	return columns.Index(fields, name) >= 0
+}
+
+func (t *target) noteLosses() {
+	for _, l := range t.encoder.Losses {
+		fields, _ := t.Fields()
+		t.Ledger.Warn(fields[l.Column].Name+" "+l.What, fmt.Sprintf("differs from its source in the column %.100q, where the sink has %s",
+			fields[l.Column].Name, l.What))
+	}
+}

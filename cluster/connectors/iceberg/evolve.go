@@ -1,0 +1,206 @@
+package iceberg
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/cell"
+	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/columns"
+	"github.com/millstream-io/millstream/cluster/internal/iceberg"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/change"
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+// encoding is a target's state for turning records into rows.
+type encoding struct {
+	encoder *columns.Encoder // nil after the columns have changed
+	version int              // of the columns in this task attempt
+	schemas []*data.Schema   // recent ones that the columns hold
+	inexact bool             // a rewrite for doubles has failed
+
+	identity        identity // of the last record
+	identityVersion int      // one more than the version that it was checked for
+
+	row, former, key []byte
+}
+
+const (
+	maxKnownSchemas = 8
+	maxAskedNames   = 10_000
+)
+
+// hint has the types that a captured table has in its database, for records in plain JSON.
+type hint struct {
+	fetched       bool
+	row, envelope *data.Schema
+	asked         map[string]bool // the fields without a column that it was fetched for
+}
+
+func (t *target) evolves() bool { return t.sink.task.Config.Bool(keyEvolve) }
+
+// encode appends the encoding of a row, after it has created the table or evolved its columns for that.
+func (t *target) encode(ctx context.Context, e *edit, row *columns.Row, dst []byte) ([]byte, error) {
+	hinted := row.Plain && e.captured && t.sink.task.Config[keySchema] != "infer" && t.sink.services.CapturedRow != nil
+	if hinted {
+		if err := t.setHint(ctx, e, row, !e.topic.fetched); err != nil {
+			return dst, err
+		}
+	}
+	if fields, _ := t.Fields(); fields != nil && (row.Plain || row.Record == nil || slices.Contains(t.schemas, row.Schema)) {
+		if t.encoder == nil {
+			t.encoder = columns.NewEncoder(fields)
+		}
+		encoded, err := t.encoder.Append(dst, row)
+		if err == nil && !(hinted && e.topic.hasNewName(t.encoder.Untyped)) {
+			return encoded, nil
+		}
+		if hinted {
+			if err := t.setHint(ctx, e, row, true); err != nil {
+				return dst, err
+			}
+		}
+	}
+	if err := t.evolve(ctx, e, row); err != nil {
+		return dst, err
+	}
+	fields, _ := t.Fields()
+	t.encoder = columns.NewEncoder(fields)
+	dst, err := t.encoder.Append(dst, row)
+	if err != nil {
+		return dst, connect.Unfit(err)
+	}
+	if !row.Plain && !slices.Contains(t.schemas, row.Schema) {
+		t.schemas = append(t.schemas[max(0, len(t.schemas)-maxKnownSchemas+1):], row.Schema)
+	}
+	return dst, nil
+}
+
+// hasNewName reports whether a field without a column is met for the first time.
+func (h *hint) hasNewName(names []string) (found bool) {
+	for _, name := range names {
+		if !h.asked[name] && len(h.asked) < maxAskedNames {
+			h.asked[name], found = true, true
+		}
+	}
+	return found
+}
+
+// setHint gives a row the types of its source, after asking for them if fetch is set.
+func (t *target) setHint(ctx context.Context, e *edit, row *columns.Row, fetch bool) error {
+	h := &e.topic.hint
+	if fetch {
+		schema, err := t.sink.services.CapturedRow(ctx, e.topic.name)
+		if err != nil {
+			return waiting("the types of its columns come from its database: %v. To infer them from the records, set schema=infer", err)
+		}
+		if h.fetched, h.row, h.envelope = true, schema, nil; schema != nil {
+			h.envelope = &data.Schema{Type: data.TypeStruct, Fields: []data.Field{{Name: "before", Schema: schema}, {Name: "after", Schema: schema}}}
+		}
+		if h.asked == nil {
+			h.asked = map[string]bool{}
+		}
+	}
+	if row.Schema = h.row; e.Op != "" && !t.Ledger.Upsert {
+		row.Schema = h.envelope
+	}
+	return nil
+}
+
+// evolve gives the table the columns that a row needs.
+func (t *target) evolve(ctx context.Context, e *edit, row *columns.Row) error {
+	c := t.sink.task.Config
+	if i := slices.IndexFunc(e.Headers, change.IsTypesHeader); i >= 0 {
+		_ = json.Unmarshal(e.Headers[i].Value, &row.Types) // without them, those fields are text
+	}
+	was, lastID := t.Fields()
+	is, err := columns.Evolve(was, lastID, row, columns.Options{Rename: c[keyTypeChange] == "rename", NumericAsString: c[keyNumeric] == "string"})
+	if _, isConflict := errors.AsType[*columns.Conflict](err); isConflict {
+		return waiting("%v, which Iceberg cannot change it to. Set type.change=rename to keep its values under another name, and to continue "+
+			"in a new column", err)
+	} else if err != nil {
+		return connect.Unfit(err)
+	}
+	if !t.evolves() && was != nil { // it does without the columns that the sink would add
+		is.Fields = slices.DeleteFunc(is.Fields, func(f iceberg.Field) bool {
+			return f.ID > lastID && columns.IsOwn(f.Name) && f.Name != columns.Key
+		})
+	}
+	switch {
+	case was != nil && reflect.DeepEqual(is.Fields, was):
+		return nil
+	case t.Metadata() == nil:
+		err = t.create(ctx, e, is.Fields)
+	case !t.evolves():
+		return waiting("a record needs a new or a wider column: alter the table, or set %s=true", keyEvolve)
+	case is.Retyped:
+		err = t.retype(ctx, is)
+	default:
+		err = t.SetFields(is.Fields, is.LastID)
+	}
+	t.encoder, t.schemas = nil, nil
+	t.version++
+	return err
+}
+
+func (t *target) create(ctx context.Context, e *edit, fields []iceberg.Field) error {
+	c := t.sink.task.Config
+	if !c.Bool(keyCreate) {
+		return waiting("it does not exist: create it, or set %s=true", keyCreate)
+	}
+	partitions, err := partitionFields(settingOf(c, t.Name, "partition-by", keyPartitionBy), t.Ledger.Upsert, fields)
+	if err != nil {
+		return waiting("%v", err)
+	}
+	properties := map[string]string{"write.parquet.compression-codec": c[keyCodec]}
+	maps.Copy(properties, c.Below(keyProperties))
+	t.topics = []string{e.topic.name}
+	properties[iceberg.PropertyTopics], properties[iceberg.PropertyMode] = strings.Join(t.topics, ","), modeName(t.Ledger.Upsert)
+	if err = t.Create(ctx, iceberg.Draft{Fields: fields, Partitions: partitions, Properties: properties}); err == nil {
+		t.decided = true
+		t.sink.task.Logger.Info("table is created", "identity", t.Name.String(), "topic", e.topic.name)
+	}
+	return err
+}
+
+// retype rewrites the table, because a field of plain JSON that had only integers has got a fraction.
+func (t *target) retype(ctx context.Context, is columns.Evolved) error {
+	var fixed []int
+	if !t.Ledger.Key.Repeats {
+		fixed = slices.Clone(t.Ledger.Key.Columns)
+	}
+	for _, spec := range t.Metadata().Specs {
+		for _, f := range spec.Fields {
+			fixed = append(fixed, f.SourceID)
+		}
+	}
+	was, _ := t.Fields()
+	for _, id := range fixed {
+		_, before, had := iceberg.Schema{Fields: was}.Path(id)
+		if _, after, _ := (iceberg.Schema{Fields: is.Fields}).Path(id); had && !reflect.DeepEqual(before, after) {
+			return unfit("the field %.100q of its key or its partitions has a fraction, and had only integers so far", before.Name)
+		}
+	}
+	if t.inexact {
+		return connect.Unfit(columns.ErrInexact)
+	}
+	if t.IsDirty() {
+		if err := t.commitRows(ctx); err != nil {
+			return err
+		}
+	}
+	t.sink.task.Logger.Info("table is rewritten, because a column of integers has got a fraction", "identity", t.Name.String())
+	err := t.Retype(ctx, is.Fields, is.LastID, func(row *cell.Value) error { return columns.Retype(row, was, is.Fields) })
+	if t.inexact = errors.Is(err, columns.ErrInexact); t.inexact {
+		return connect.Unfit(columns.ErrInexact)
+	} else if err != nil {
+		return fmt.Errorf("rewrite it for a column of doubles: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,117 @@
+package iceberg
+
+import (
+	"math"
+	"math/big"
+	"strconv"
+	"testing"
+
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/change"
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+func schemaOf(t data.Type, name string) *data.Schema {
+	return &data.Schema{Type: t, Name: name, Optional: true}
+}
+
+func decimalSchema(precision, scale int) *data.Schema {
+	s := data.DecimalSchema(scale, true)
+	s.Parameters[data.ParameterPrecision] = strconv.Itoa(precision)
+	return s
+}
+
+// structOf takes names and schemas in turn.
+func structOf(fields ...any) *data.Schema {
+	s := &data.Schema{Type: data.TypeStruct}
+	for i := 0; i < len(fields); i += 2 {
+		s.Fields = append(s.Fields, data.Field{Name: fields[i].(string), Schema: fields[i+1].(*data.Schema)})
+	}
+	return s
+}
+
+func (w *world) typed(s *data.Schema, trees ...any) connect.Record {
+	r, members := w.record(0, "", ""), data.Object{}
+	for i, tree := range trees {
+		members = append(members, data.Member{Name: s.Fields[i].Name, Value: tree})
+	}
+	r.Value = data.Value{Schema: s, Tree: members}
+	return r
+}
+
+// Goal: columns follow schemas, also within one commit, and a type that cannot be widened waits for a remedy that works.
+func TestSchemasEvolve(t *testing.T) {
+	w := newWorld(t)
+	a := w.start()
+	first := structOf("n", schemaOf(data.TypeInt32, ""), "f", schemaOf(data.TypeFloat32, ""), "d", decimalSchema(5, 2))
+	wider := structOf("d", decimalSchema(30, 2), "n", schemaOf(data.TypeInt64, ""), "f", schemaOf(data.TypeFloat64, ""),
+		"at", schemaOf(data.TypeInt64, data.NameMicroTime))
+	decimal := func(text string) data.Decimal { d, _ := data.ParseDecimal(text); return d }
+	a.deliver(w.typed(first, int32(1), float32(0.5), decimal("-1.25")))
+	a.deliver(w.typed(first, int32(2), nil, nil), w.typed(wider, decimal("-123456789012345678901.50"), int64(math.MaxInt64), 0.1, int64(1)))
+	w.expectTypes("n long; f double; d decimal(30, 2); at string")
+	w.expect("n f d at", "1 0.5 -1.25 null", "2 null null null", "9223372036854775807 0.1 -123456789012345678901.50 00:00:00.000001")
+
+	rest := []connect.Record{w.typed(first, int32(3), nil, nil), w.typed(structOf("n", schemaOf(data.TypeString, "")), "four")}
+	expectError(t, a.write(rest...), errWait, `the column "n" has the type long, and the record needs string`)
+	if len(w.rows(orders, "n")) != 4 {
+		t.Error("the record before it is not committed")
+	}
+	w.start(keyTypeChange, "rename").deliver(rest...)
+	w.expect("n n_1", "null 1", "null 2", "null 3", "null 9223372036854775807", "four null")
+}
+
+// Goal: plain JSON gives columns as they reveal their types, a fraction after integers loses nothing, and other conflicts cost one record.
+func TestPlainJSON(t *testing.T) {
+	w := newWorld(t)
+	w.info.Compacted = true
+	a := w.start()
+	a.deliver(w.record(0, "1", `{"price":9,"none":null,"tags":[],"mixed":[1,"a"]}`), w.record(0, "2", `{"price":1}`))
+	a.deliver(w.record(0, "2", `{"price":8,"items":[{"n":1},{"n":2,"name":"b"}],"mixed":"text"}`))
+	a.deliver(w.record(0, "3", `{"price":7}`), w.record(0, "4", `{"price":9.5,"items":[{"n":0.5}]}`))
+	a.deliver(w.record(0, "3", ""))
+	w.expectTypes("price double; mixed string; items list<struct>")
+	w.expect("price mixed items", `9 [1,"a"] null`, `8 "text" ((1 null) (2 b))`, "9.5 null ((0.5 null))")
+	for value, why := range map[string]string{
+		`{"price":"free"}`: "does not fit", `{"items":1}`: "since an earlier record", `{"PRICE":1}`: "cannot tell", `{"":1}`: "empty name",
+		`{"price":9007199254740993}`: "does not fit",
+	} {
+		expectError(t, a.write(w.record(0, "5", value)), connect.ErrUnfit, why)
+	}
+	a.deliver(w.record(0, "6", `{"id":9007199254740993}`))
+	expectError(t, a.write(w.record(0, "7", `{"id":0.5}`)), connect.ErrUnfit, "too large for a double")
+	a.deliver(w.record(0, "1", ""))
+	w.expect("ms_key id", "2 null", "4 null", "6 9007199254740993")
+}
+
+// Goal: a captured table in plain JSON gets its database's types, follows their changes, and warns of each value that they cannot hold.
+func TestCapturedTypes(t *testing.T) {
+	w := newWorld(t)
+	columns := []any{
+		"id", schemaOf(data.TypeInt32, ""), "real", schemaOf(data.TypeFloat32, ""), "n", schemaOf(data.TypeString, change.NameNumericText),
+		"day", schemaOf(data.TypeInt32, data.NameDays), "at", schemaOf(data.TypeString, data.NameZonedTimestamp),
+		"doc", schemaOf(data.TypeString, data.NameJSON), "raw", schemaOf(data.TypeBytes, ""),
+	}
+	w.captured = structOf(columns...)
+	a := w.start()
+	a.deliver(w.change("c", `{"id":1}`, "",
+		`{"id":1,"real":0.1,"n":"1.5","day":"-0043-03-15","at":"10000-01-01T00:00:00.5Z","doc":"a","raw":"aGk="}`))
+	w.expectTypes("id int; real float; n decimal(38, 18); day date; at timestamptz; doc string; raw binary")
+	w.expect("real n day at doc raw", `0.10000000149011612 1.500000000000000000 -735160 253402300800500000 "a" hi`)
+	a.expectWarning("")
+
+	columns[1], columns[3] = schemaOf(data.TypeInt64, ""), schemaOf(data.TypeFloat64, "")
+	w.captured = structOf(append(columns, "price", decimalSchema(6, 2))...)
+	a.deliver(w.change("c", `{"id":3000000000}`, "", `{"id":3000000000,"real":0.123456789012,"price":null}`), w.change("d", `{"id":1}`, "", ""))
+	w.expectTypes("id long; real double; n decimal(38, 18); day date; at timestamptz; doc string; raw binary; price decimal(6, 2)")
+	w.expect("id real", "3000000000 0.123456789012")
+
+	for value, warning := range map[string]string{`"n":"-0.0000000000000000005"`: "rounded", `"day":"infinity"`: "null", `"price":"NaN"`: "null"} {
+		a.deliver(w.change("c", `{"id":2}`, "", `{"id":2,`+value+`}`))
+		a.expectWarning(warning)
+		clear(a.targets[orders].Ledger.Warnings)
+	}
+	expectError(t, a.write(w.change("c", `{"id":2}`, "", `{"id":2,"day":"2026-01-01T10:00:00"}`)), errWait, `"day"`)
+	huge := new(big.Int).Lsh(big.NewInt(1), 100).String()
+	expectError(t, a.write(w.change("c", `{"id":2}`, "", `{"id":2,"n":"`+huge+`"}`)), errWait, "type.change=rename")
+}

@@ -1,0 +1,278 @@
+package datafile
+
+// Parquet stores each primitive part of a row in a column of its own. Two levels beside each value restore the nesting: the definition
+// level counts the optional and repeated parts above it that are present, and the repetition level says in which list it is a further
+// element. For an optional list of optional numbers:
+//
+//	row         value, repetition, definition
+//	null        -, 0, 0
+//	[]          -, 0, 1
+//	[7, null]   7, 0, 3   then   -, 1, 2
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/compress"
+	"github.com/parquet-go/parquet-go/compress/zstd"
+
+	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/cell"
+	"github.com/millstream-io/millstream/cluster/internal/iceberg"
+)
+
+const (
+	// Rows are given to the columns in batches of this many rows or bytes.
+	batchRows  = 256
+	batchBytes = 256 << 10
+	// groupBytes limits the rows of a row group, before compression. A writer holds one group in memory.
+	groupBytes = 32 << 20
+	// The buffers for pages, and the dictionaries, of all columns each share this much.
+	columnBudget = 4 << 20
+	// boundLength is where the bounds of strings are cut, as Iceberg's default has it.
+	boundLength = 16
+)
+
+// Codecs has the compressions by the names that Iceberg gives them.
+var Codecs = map[string]compress.Codec{
+	"zstd": &zstd.Codec{Level: zstd.SpeedFastest}, "snappy": &parquet.Snappy, "gzip": &parquet.Gzip, "uncompressed": &parquet.Uncompressed,
+}
+
+// Stats describes a written file.
+type Stats struct {
+	Rows, Bytes int64
+	Columns     []ColumnStats // of the primitive columns outside lists and maps
+}
+
+// ColumnStats is what a manifest says about a column of a file.
+type ColumnStats struct {
+	ID           int
+	cell.Range          // its kind and counts
+	Lower, Upper []byte // nil: unknown
+}
+
+// Writer writes one file.
+type Writer struct {
+	file   *parquet.Writer
+	out    counter
+	root   part
+	leaves []*part
+
+	batch    []byte // encoded rows
+	row      cell.Value
+	rows     int64
+	batched  int
+	inGroup  int    // bytes of rows
+	decimals []byte // the digits that the batch's values refer to
+}
+
+// part is a field, at its place in the schema.
+type part struct {
+	field      iceberg.Field
+	parts      []part
+	definition int // where it is present
+	repetition int // of a further element, if it is a list or a map
+
+	// Of a primitive field.
+	column int
+	values []parquet.Value // of the batch
+	stats  *cell.Range     // nil inside a list or a map
+}
+
+type counter struct {
+	io.Writer
+	bytes int64
+}
+
+func (c *counter) Write(b []byte) (int, error) {
+	n, err := c.Writer.Write(b)
+	c.bytes += int64(n)
+	return n, err
+}
+
+// NewWriter begins a file with these columns. codec is a key of Codecs.
+func NewWriter(out io.Writer, fields []iceberg.Field, codec string) *Writer {
+	w := &Writer{out: counter{Writer: out}}
+	w.root.field = iceberg.Field{Required: true, Type: iceberg.Type{Kind: iceberg.Struct, Fields: fields}}
+	options := []parquet.WriterOption{parquet.NewSchema("table", groupOf(fields)), parquet.Compression(Codecs[codec])}
+	w.place(&w.root, 0, 0, nil, &options)
+	share := max(columnBudget/len(w.leaves), 4<<10)
+	options = append(options, parquet.PageBufferSize(min(share, 256<<10)), parquet.DictionaryMaxBytes(int64(min(share, 256<<10))),
+		parquet.DataPageStatistics(false))
+	w.file = parquet.NewWriter(&w.out, options...)
+	return w
+}
+
+// place gives a part and its parts their levels and columns. path leads to it in the Parquet schema.
+func (w *Writer) place(p *part, definition, repetition int, path []string, options *[]parquet.WriterOption) {
+	t := p.field.Type
+	if !p.field.Required {
+		definition++
+	}
+	p.definition = definition
+	switch t.Kind {
+	case iceberg.List:
+		definition, repetition, path = definition+1, repetition+1, append(path, "list")
+	case iceberg.Map:
+		definition, repetition, path = definition+1, repetition+1, append(path, "key_value")
+	}
+	p.repetition, p.parts = repetition, make([]part, len(t.Fields))
+	for i, f := range t.Fields {
+		p.parts[i].field = f
+		w.place(&p.parts[i], definition, repetition, append(slices.Clone(path), f.Name), options)
+	}
+	if t.IsNested() {
+		return
+	}
+	p.column, w.leaves = len(w.leaves), append(w.leaves, p)
+	if repetition == 0 {
+		p.stats = &cell.Range{Kind: t.Kind}
+	}
+	// Readers would skip rows by Parquet's own bounds: they leave out NaN, and parquet-go orders a decimal's bytes without their sign.
+	if t.Kind == iceberg.Float || t.Kind == iceberg.Double || t.Kind == iceberg.Decimal && t.Precision > int64Digits ||
+		t.Kind == iceberg.Binary { // these would only be large
+		*options = append(*options, parquet.SkipPageBounds(path...))
+	}
+}
+
+// Write adds an encoded row, which it copies.
+func (w *Writer) Write(row []byte) error {
+	w.batch = append(w.batch, row...)
+	w.rows++
+	if w.batched++; w.batched < batchRows && len(w.batch) < batchBytes {
+		return nil
+	}
+	return w.flush()
+}
+
+// Rows returns the position of the next row.
+func (w *Writer) Rows() int64 { return w.rows }
+
+func (w *Writer) flush() error {
+	for rest := w.batch; len(rest) > 0; {
+		rest = w.row.Decode(rest)
+		if err := w.shred(&w.root, &w.row, 0); err != nil {
+			return err
+		}
+	}
+	for i, column := range w.file.ColumnWriters() {
+		leaf := w.leaves[i]
+		if len(leaf.values) == 0 {
+			continue
+		}
+		if _, err := column.WriteRowValues(leaf.values); err != nil {
+			return err
+		}
+		leaf.values = leaf.values[:0]
+	}
+	w.inGroup += len(w.batch)
+	w.batch, w.batched, w.decimals = w.batch[:0], 0, w.decimals[:0]
+	if w.inGroup < groupBytes {
+		return nil
+	}
+	w.inGroup = 0
+	return w.file.Flush()
+}
+
+var null cell.Value
+
+// shred gives the columns of a part their values. repetition is the level of the first.
+func (w *Writer) shred(p *part, v *cell.Value, repetition int) error {
+	switch kind := p.field.Type.Kind; {
+	case !v.Set && p.field.Required:
+		return fmt.Errorf("the required column %.100q is null", p.field.Name)
+	case !v.Set:
+		p.addNulls(repetition, p.definition-1)
+	case kind == iceberg.Struct:
+		for i := range p.parts {
+			field := &null
+			if i < len(v.Parts) {
+				field = &v.Parts[i]
+			}
+			if err := w.shred(&p.parts[i], field, repetition); err != nil {
+				return err
+			}
+		}
+	case kind == iceberg.List || kind == iceberg.Map:
+		if len(v.Parts) == 0 {
+			p.addNulls(repetition, p.definition)
+		}
+		for i := range v.Parts {
+			if i == len(p.parts) { // the second element or entry
+				repetition = p.repetition
+			}
+			if err := w.shred(&p.parts[i%len(p.parts)], &v.Parts[i], repetition); err != nil {
+				return err
+			}
+		}
+	default:
+		p.values = append(p.values, w.primitive(&p.field.Type, v).Level(repetition, p.definition, p.column))
+		if p.stats != nil {
+			p.stats.Add(v)
+		}
+	}
+	return nil
+}
+
+func (p *part) addNulls(repetition, definition int) {
+	for i := range p.parts {
+		p.parts[i].addNulls(repetition, definition)
+	}
+	if !p.field.Type.IsNested() {
+		p.values = append(p.values, parquet.NullValue().Level(repetition, definition, p.column))
+		if p.stats != nil {
+			p.stats.Add(&null)
+		}
+	}
+}
+
+func (w *Writer) primitive(t *iceberg.Type, v *cell.Value) parquet.Value {
+	switch t.Kind {
+	case iceberg.Boolean:
+		return parquet.BooleanValue(v.Int != 0)
+	case iceberg.Int, iceberg.Date:
+		return parquet.Int32Value(int32(v.Int))
+	case iceberg.Float:
+		return parquet.FloatValue(float32(v.Float()))
+	case iceberg.Double:
+		return parquet.DoubleValue(v.Float())
+	case iceberg.String, iceberg.Binary:
+		return parquet.ByteArrayValue(v.Bytes)
+	case iceberg.UUID, iceberg.Fixed:
+		return parquet.FixedLenByteArrayValue(v.Bytes)
+	case iceberg.Decimal:
+		if t.Precision <= int32Digits {
+			return parquet.Int32Value(int32(v.Int))
+		}
+		if t.Precision > int64Digits {
+			from := len(w.decimals)
+			w.decimals = v.AppendDigits(w.decimals, cell.DecimalBytes(t.Precision))
+			return parquet.FixedLenByteArrayValue(w.decimals[from:])
+		}
+	}
+	return parquet.Int64Value(v.Int)
+}
+
+// Close ends the file.
+func (w *Writer) Close() (Stats, error) {
+	if err := w.flush(); err != nil {
+		return Stats{}, err
+	}
+	if err := w.file.Close(); err != nil {
+		return Stats{}, err
+	}
+	stats := Stats{Rows: w.rows, Bytes: w.out.bytes}
+	for _, leaf := range w.leaves {
+		if leaf.stats == nil {
+			continue
+		}
+		c, length := ColumnStats{ID: leaf.field.ID, Range: *leaf.stats}, boundLength
+		if c.ID == DeleteFields[0].ID { // readers match a delete file to its data files by these bounds
+			length = 0
+		}
+		c.Lower, c.Upper = c.Bounds(length)
+		stats.Columns = append(stats.Columns, c)
+	}
+	return stats, nil
+}

@@ -1,0 +1,102 @@
+package table
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"github.com/millstream-io/millstream/cluster/internal/iceberg"
+)
+
+// ledgerProperty holds the Ledger. Expiry by another program can remove a snapshot's summary, but not a property.
+const ledgerProperty = "millstream.sink"
+
+// ledgerVersion changes when an earlier release would misread the Ledger.
+const ledgerVersion = 1
+
+// Ledger is what the sink stores about a table, in that table.
+type Ledger struct {
+	Version   int    `json:"version"`
+	Cluster   string `json:"cluster"`
+	Connector string `json:"connector"`
+	// Snapshot and Sequence are those of the sink's last commit, or 0.
+	Snapshot int64 `json:"snapshot"`
+	Sequence int64 `json:"sequence"`
+
+	Upsert bool `json:"upsert,omitempty"`
+	Raw    bool `json:"raw,omitempty"` // values are not taken apart
+	Key    Key  `json:"key,omitzero"`
+
+	Offsets  map[string]Offset `json:"offsets,omitempty"`  // by TOPIC/PARTITION
+	Warnings map[string]string `json:"warnings,omitempty"` // by subject; a truncation ends them
+}
+
+// Key says what identifies a row of an upserted table.
+type Key struct {
+	Columns []int `json:"columns"` // field IDs, ascending
+	// Repeats means that several rows may have the same values in Columns, as in a captured table without a key.
+	Repeats bool `json:"repeats,omitempty"`
+}
+
+// Offset says how much of a partition the table has.
+type Offset struct {
+	TopicID string `json:"topic"`
+	Reading string `json:"reading"`
+	Next    int64  `json:"next"`
+}
+
+// maxWarnings bounds the Ledger.
+const maxWarnings = 50
+
+// Warn stores a warning with the next commit, unless its subject has one.
+func (l *Ledger) Warn(subject, text string) {
+	if _, known := l.Warnings[subject]; !known && len(l.Warnings) < maxWarnings {
+		l.Warnings[subject] = text
+	}
+}
+
+// ledgerOf returns an empty Ledger, with Version 0, for a table that the sink has never written.
+func ledgerOf(m *iceberg.Metadata) (Ledger, error) {
+	l := Ledger{Offsets: map[string]Offset{}, Warnings: map[string]string{}}
+	if m == nil || m.Properties[ledgerProperty] == "" {
+		return l, nil
+	}
+	if json.Unmarshal([]byte(m.Properties[ledgerProperty]), &l) != nil || l.Version < 1 || l.Offsets == nil || l.Warnings == nil {
+		return l, &Unusable{fmt.Sprintf("its property %s was changed by another program", ledgerProperty)}
+	}
+	if l.Version > ledgerVersion {
+		return l, fmt.Errorf("a later release has written it: upgrade this node")
+	}
+	return l, nil
+}
+
+func (l Ledger) String() string {
+	l.Version = ledgerVersion
+	text, _ := json.Marshal(l) // these types cannot fail
+	return string(text)
+}
+
+// Unusable is the error about a table that cannot be continued, and has to be built again.
+type Unusable struct{ Why string }
+
+func (u *Unusable) Error() string { return u.Why }
+
+// isRolledBack reports whether the current snapshot does not descend from the sink's last one.
+func isRolledBack(m *iceberg.Metadata, l Ledger) bool {
+	if l.Snapshot == 0 {
+		return false
+	}
+	id := m.CurrentSnapshotID
+	for range len(m.Snapshots) + 1 { // the bound is for a cycle
+		s, kept := m.Snapshot(id)
+		switch {
+		case id == l.Snapshot:
+			return false
+		case id == 0 || kept && s.Sequence <= l.Sequence:
+			return true
+		case !kept: // another program has expired the snapshots in between
+			return false
+		}
+		id = s.ParentID
+	}
+	return true
+}

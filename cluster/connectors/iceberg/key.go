@@ -1,0 +1,216 @@
+package iceberg
+
+// A row of an upserted table is identified by values in its columns, so that the index can be built again from the files:
+//
+//	the record has                                      the key's columns are
+//	the setting id-columns                              those
+//	a key whose fields are in its row, with a schema    those fields
+//	  or in a change event
+//	any other key                                       ms_key, with the key as text
+//	a change event without a key                        all; several rows may then be equal
+//
+// When a source's key changes, the buffered rows are committed and the index is built for the new key.
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"reflect"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/columns"
+	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/table"
+	"github.com/millstream-io/millstream/topology/connect/change"
+	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/connect/origin"
+)
+
+// identity says what identifies a record's row.
+type identity struct {
+	fields  data.Object // only their names count; nil: ms_key
+	repeats bool
+	all     bool // every column of the table, because the record may leave out its nulls
+}
+
+// upsertPlan is what a record does to an upserted table.
+type upsertPlan struct {
+	identity
+	row, former   columns.Row
+	puts, deletes bool
+}
+
+func (t *target) planUpsert(e *edit, gone bool) (p upsertPlan, err error) {
+	value := e.Value
+	if e.Op != "" {
+		value = e.After
+	}
+	if p.puts = !gone; p.puts {
+		if p.row, err = t.rowOf(e, value, e.exact.After); err != nil {
+			return p, err
+		}
+	}
+	key := keyFields(e)
+	_, hasFields := key.Tree.(data.Object)
+	switch isChange := e.captured || e.Op != ""; {
+	case t.idColumns != nil:
+		return p, t.planByColumns(e, &p)
+	case key.Tree == nil && isChange && !e.topic.Compacted:
+		return p, t.planWithoutKey(e, &p)
+	case key.Tree == nil && !e.topic.Compacted: // there, it is the key of a view with one row
+		return p, unfit("the record has no key to identify its row: set %s, or mode=append", keyIDColumns)
+	case hasFields && (isChange || key.Schema != nil) && !t.Ledger.Raw && !t.hasTextKey() && (gone || isKeyInRow(key, value)):
+		p.fields, p.former = key.Tree.(data.Object), columns.Row{Members: key.Tree.(data.Object), Schema: key.Schema, Plain: key.Schema == nil}
+	case len(t.KeyColumns()) > 0 && !t.hasTextKey() && !t.Ledger.Key.Repeats:
+		return p, unfit("the record's key is not that of the table's rows, or differs from the row's fields of the same names: check " +
+			"key.converter, and that transforms change both alike")
+	default:
+		p.row.Key = t.keyText(key)
+		p.former = columns.Row{Plain: true, Key: p.row.Key}
+	}
+	p.deletes = gone
+	return p, nil
+}
+
+// planByColumns takes a former row's identity from the envelope, or else from the key.
+func (t *target) planByColumns(e *edit, p *upsertPlan) error {
+	for _, name := range t.idColumns {
+		p.fields = append(p.fields, data.Member{Name: name})
+	}
+	has := func(v data.Value) bool {
+		return !slices.ContainsFunc(t.idColumns, func(name string) bool { f, _ := v.Field(name); return f.Tree == nil })
+	}
+	former := e.Before
+	_, keyHasFields := e.Key.Tree.(data.Object)
+	switch {
+	case p.puts && !has(data.Value{Tree: p.row.Members}):
+		return unfit("the record has no value for a column of %s", keyIDColumns)
+	case has(former), p.puts && e.Op != change.OpUpdate:
+	case has(e.Key):
+		former = e.Key
+	case p.puts && keyHasFields && t.Metadata() != nil:
+		t.Ledger.Warn("ids", "keeps a row's former version if an update changes a column of "+keyIDColumns+", since its changes lack the "+
+			"former row: remove that setting, or capture the table with REPLICA IDENTITY FULL")
+	case p.puts:
+	case e.Op == "" && e.captured && e.sequence.IsSecond(): // the tombstone after a delete event
+		return nil
+	case e.Key.Tree != nil && !keyHasFields && len(t.idColumns) == 1:
+		former = data.Value{Tree: data.Object{{Name: t.idColumns[0], Value: e.Key.Tree}}}
+	default:
+		return unfit("the deletion has no value for a column of %s: remove that setting, or capture the table with REPLICA IDENTITY FULL",
+			keyIDColumns)
+	}
+	if p.deletes = has(former); p.deletes {
+		p.former = columns.Row{Schema: former.Schema, Plain: former.Schema == nil}
+		for _, name := range t.idColumns {
+			f, _ := former.Field(name)
+			p.former.Members = append(p.former.Members, data.Member{Name: name, Value: f.Tree})
+		}
+	}
+	return nil
+}
+
+func (t *target) planWithoutKey(e *edit, p *upsertPlan) (err error) {
+	p.repeats, p.fields, p.all = true, p.row.Members, e.Value.Schema == nil && !e.captured
+	if p.deletes = e.Op == change.OpUpdate || e.Op == change.OpDelete; !p.deletes {
+		return nil
+	}
+	if e.Before.Tree == nil {
+		return unfit("the change has neither a key nor its former row: give the table a primary key, or REPLICA IDENTITY FULL")
+	}
+	p.former, err = t.rowOf(e, e.Before, e.exact.Before)
+	p.fields, p.former.Record = p.former.Members, nil
+	return err
+}
+
+// keyFields leaves out the fields of a former key; see origin.HeaderKey.
+func keyFields(e *edit) data.Value {
+	fields, _ := e.Key.Tree.(data.Object)
+	isNull := func(m data.Member) bool { return m.Value == nil }
+	for i := 0; i < len(e.Headers) && slices.ContainsFunc(fields, isNull); i++ {
+		var names []string
+		if h := e.Headers[i]; h.Key == origin.HeaderKey && json.Unmarshal(h.Value, &names) == nil {
+			fields = slices.DeleteFunc(slices.Clone(fields), func(m data.Member) bool { return isNull(m) && !slices.Contains(names, m.Name) })
+			key := data.Value{Tree: fields}
+			if e.Key.Schema != nil {
+				key.Schema = &data.Schema{Type: data.TypeStruct}
+				key.Schema.Fields = slices.DeleteFunc(slices.Clone(e.Key.Schema.Fields), func(f data.Field) bool { return !slices.Contains(names, f.Name) })
+			}
+			return key
+		}
+	}
+	return e.Key
+}
+
+// isKeyInRow reports whether a key has fields, and the row has the same values for them.
+func isKeyInRow(key, row data.Value) bool {
+	fields, _ := key.Tree.(data.Object)
+	for i, m := range fields {
+		in, ok := row.Field(m.Name)
+		if !ok || !reflect.DeepEqual(in.Tree, m.Value) && !bytes.Equal(data.AppendJSON(nil, in), data.AppendJSON(nil, key.Member(i))) {
+			return false
+		}
+	}
+	return len(fields) > 0
+}
+
+func (t *target) hasTextKey() bool {
+	fields, _ := t.Fields()
+	at := t.KeyColumns()
+	return len(at) == 1 && fields[at[0]].Name == columns.Key
+}
+
+// keyText returns the value of ms_key, which is valid until the next call. Bytes that are no text look as in PostgreSQL.
+func (t *target) keyText(key data.Value) []byte {
+	if t.key = append(t.key[:0], 0)[:0]; key.Tree != nil { // not nil, since an empty key is a key
+		t.key = data.AppendText(t.key, key)
+	}
+	if !utf8.Valid(t.key) || bytes.IndexByte(t.key, 0) >= 0 || bytes.HasPrefix(t.key, []byte(`\x`)) {
+		t.key = hex.AppendEncode([]byte(`\x`), t.key)
+	}
+	return t.key
+}
+
+// encodeKeyed is encode for a row whose key has to be exact.
+func (t *target) encodeKeyed(ctx context.Context, e *edit, row *columns.Row, id *identity, dst []byte) (_ []byte, err error) {
+	if dst, err = t.encode(ctx, e, row, dst); err != nil || id.repeats {
+		return dst, err
+	}
+	fields, _ := t.Fields()
+	for _, l := range t.encoder.Losses {
+		if name := fields[l.Column].Name; slices.ContainsFunc(id.fields, func(m data.Member) bool { return columns.NameOf(m.Name) == name }) {
+			return dst, unfit("the sink would have %s in the column %.100q of the key, so different rows might replace each other", l.What, name)
+		}
+	}
+	return dst, nil
+}
+
+// followKey gives the table the key of a record whose rows are encoded.
+func (t *target) followKey(ctx context.Context, id *identity) error {
+	sameName := func(a, b data.Member) bool { return a.Name == b.Name }
+	was := &t.identity
+	if t.identityVersion == t.version+1 && was.repeats == id.repeats && was.all == id.all && slices.EqualFunc(was.fields, id.fields, sameName) {
+		return nil
+	}
+	key := table.Key{Repeats: id.repeats}
+	fields, _ := t.Fields()
+	for _, f := range fields {
+		named := slices.ContainsFunc(id.fields, func(m data.Member) bool { return columns.NameOf(m.Name) == f.Name })
+		if named || id.all && !columns.IsOwn(f.Name) || id.fields == nil && !id.repeats && f.Name == columns.Key {
+			key.Columns = append(key.Columns, f.ID)
+		}
+	}
+	if slices.Sort(key.Columns); key.Repeats != t.Ledger.Key.Repeats || !slices.Equal(key.Columns, t.Ledger.Key.Columns) {
+		if t.IsDirty() {
+			if err := t.commitRows(ctx); err != nil {
+				return err
+			}
+		}
+		if err := t.SetKey(key); err != nil {
+			return err
+		}
+	}
+	t.identity, t.identityVersion = *id, t.version+1
+	return nil
+}

@@ -1,0 +1,293 @@
+package iceberg
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/table"
+	"github.com/millstream-io/millstream/cluster/internal/history"
+	"github.com/millstream-io/millstream/cluster/internal/iceberg"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// target is a table with the state of the records that lead to it.
+type target struct {
+	*table.Table
+	sink *sink
+	lost *table.Unusable // why it takes no record; a table that records only may name does not fail the task until one does
+
+	progress map[connect.Partition]*progress
+	last     *progress // of the last record
+	topics   []string  // that have rows in it
+	newestMs int64
+
+	decided   bool // the Ledger has its mode
+	idColumns []string
+	encoding
+
+	dueAt               time.Time // of the commit, or without buffered rows of a look at the catalog
+	isWaiting           bool      // dueAt is that of a commit
+	buffered, footprint int64
+}
+
+// progress says how much of a partition a table has.
+type progress struct {
+	partition connect.Partition
+	topic     *topic
+	next      record.Offset // with the buffered records
+	first     record.Offset // of those
+	isHeld    bool          // there are some
+	former    record.Offset // the table's next offset before a user set the sink's
+}
+
+var (
+	// errWait is in the chain of an error that no record is at fault for, and that a user has to remove.
+	errWait    = errors.New("waits")
+	errDropped = &table.Unusable{Why: "it was dropped, and a new table would lack the records that the sink has passed"}
+)
+
+func offsetKey(p connect.Partition) string { return p.Topic + "/" + strconv.Itoa(int(p.Number)) }
+
+// target opens a table, unless it is open.
+func (s *sink) target(ctx context.Context, name iceberg.Name) (*target, error) {
+	if t := s.targets[name]; t != nil {
+		return t, nil
+	}
+	t := &target{sink: s, progress: map[connect.Partition]*progress{}}
+	var err error
+	t.Table, err = table.Open(ctx, &s.env, name)
+	if t.lost, _ = errors.AsType[*table.Unusable](err); err != nil && t.lost == nil {
+		return nil, fmt.Errorf("table %q: %w", name, err)
+	}
+	if t.lost == nil {
+		t.lost = t.checkHistory()
+	}
+	if s.targets[name] = t; t.lost != nil {
+		return t, nil
+	}
+	t.idColumns = connect.Config{"": settingOf(s.task.Config, name, "id-columns", keyIDColumns)}.List("")
+	if m := t.Metadata(); m != nil {
+		t.topics, t.decided, t.footprint = m.Topics(), t.Ledger.Version > 0, t.Footprint()
+		t.newestMs, _ = strconv.ParseInt(m.Properties[iceberg.PropertyNewest], 10, 64)
+	}
+	for p, reading := range s.readings {
+		if stored, ok := t.Ledger.Offsets[offsetKey(p)]; ok {
+			t.resume(p, stored, reading)
+		}
+	}
+	t.rest()
+	return t, nil
+}
+
+// checkHistory compares a table with the receipts of the task's partitions, and with its settings.
+func (t *target) checkHistory() *table.Unusable {
+	m := t.Metadata()
+	for _, text := range t.sink.receipts {
+		for _, r := range parseReceipts(text) {
+			switch {
+			case r.name() != t.Name:
+			case m == nil || receiptOf(t.Name, m, r.Sequence) != r:
+				return errDropped
+			case t.Ledger.Sequence < r.Sequence:
+				return &table.Unusable{Why: "its catalog has gone back, so it lacks records that the sink has passed"}
+			}
+		}
+	}
+	if mode := t.sink.task.Config[keyMode]; t.Ledger.Version > 0 && mode != modeAuto && mode != modeName(t.Ledger.Upsert) {
+		return &table.Unusable{Why: "it was written with mode=" + modeName(t.Ledger.Upsert)}
+	}
+	return nil
+}
+
+func modeName(upsert bool) string {
+	if upsert {
+		return modeUpsert
+	}
+	return modeAppend
+}
+
+// resume converts a stored offset to the partition's present reading.
+func (t *target) resume(p connect.Partition, stored table.Offset, reading string) {
+	at := &progress{partition: p, topic: t.sink.topics[p.Topic], next: history.Covered(stored.Reading, record.Offset(stored.Next), reading)}
+	was, _ := history.Split(stored.Reading)
+	if is, _ := history.Split(reading); was == is {
+		t.Ledger.Offsets[offsetKey(p)] = table.Offset{TopicID: at.topic.ID, Reading: reading, Next: int64(at.next)}
+		t.noteReceipt(p) // the last attempt may have ended before it could
+	} else if stored.TopicID == at.topic.ID {
+		at.former = record.Offset(stored.Next)
+	}
+	t.progress[p] = at
+}
+
+func (t *target) noteReceipt(p connect.Partition) {
+	if t.sink.receipts != nil {
+		t.sink.receipts[p] = withReceipt(t.sink.receipts[p], receiptOf(t.Name, t.Metadata(), t.Ledger.Sequence))
+	}
+}
+
+// write buffers the first record, unless the table has it. The others only help to decide the shape of a new table.
+func (t *target) write(ctx context.Context, records []connect.Record) error {
+	r, at := &records[0], t.last
+	if p := r.Place.Partition; at == nil || at.partition != p {
+		if at = t.progress[p]; at == nil {
+			at = &progress{partition: p, topic: t.sink.topics[p.Topic]}
+			t.progress[p] = at
+		}
+		t.last = at
+	}
+	if r.Place.Offset < at.next {
+		return nil
+	}
+	applied, err := t.apply(ctx, at.topic, records)
+	if t.count(); err != nil || !applied {
+		return t.failure(err)
+	}
+	if r.Place.Offset < at.former && (!t.Ledger.Upsert || t.Ledger.Key.Repeats) {
+		t.Ledger.Warn("reset", "has records twice, because the sink's offsets were set back")
+	}
+	if !at.isHeld {
+		t.hold(at, r.Place.Offset)
+	}
+	if at.next = r.Place.Offset + 1; !r.Time.IsZero() {
+		t.newestMs = max(t.newestMs, r.Time.UnixMilli())
+	}
+	return nil
+}
+
+// hold notes a partition's first record since the last commit.
+func (t *target) hold(at *progress, first record.Offset) {
+	at.isHeld, at.first = true, first
+	if !slices.Contains(t.topics, at.topic.name) {
+		t.topics = append(t.topics, at.topic.name)
+	}
+	if wait := t.sink.interval; !t.isWaiting {
+		if t.Ledger.Snapshot == 0 {
+			wait = min(wait, firstCommitTime)
+		}
+		t.dueAt, t.isWaiting = t.sink.task.Now().Add(wait), true
+	}
+}
+
+// count updates the sink's sum of all buffers.
+func (t *target) count() {
+	t.sink.buffered += t.Buffered() - t.buffered
+	t.buffered = t.Buffered()
+}
+
+// rest schedules the next look at a table without buffered rows.
+func (t *target) rest() {
+	t.dueAt, t.isWaiting = t.sink.task.Now().Add(min(max(t.sink.interval, time.Second), time.Minute)), false
+}
+
+// tick commits or maintains the table if that is due.
+func (t *target) tick(ctx context.Context) error {
+	switch {
+	case t.lost != nil || t.sink.task.Now().Before(t.dueAt):
+		return nil
+	case t.IsDirty():
+		return t.commit(ctx)
+	}
+	err := t.Refresh(ctx)
+	if err == nil {
+		err = t.maintain(ctx)
+	}
+	if lost, ok := errors.AsType[*table.Unusable](err); ok && !isFixed(t.sink.task.Config) {
+		t.lost, err = lost, nil
+		clear(t.sink.routes)
+	}
+	return t.failure(err)
+}
+
+func (t *target) commit(ctx context.Context) error {
+	if err := t.commitRows(ctx); err != nil {
+		return t.failure(err)
+	}
+	return t.failure(t.maintain(ctx))
+}
+
+func (t *target) commitRows(ctx context.Context) error {
+	for p, at := range t.progress {
+		if at.isHeld {
+			t.Ledger.Offsets[offsetKey(p)] = table.Offset{TopicID: at.topic.ID, Reading: t.sink.readings[p], Next: int64(at.next)}
+		}
+	}
+	t.Properties[iceberg.PropertyTopics] = strings.Join(t.topics, ",")
+	t.Properties[iceberg.PropertyMode] = modeName(t.Ledger.Upsert)
+	t.Properties[iceberg.PropertyNewest] = strconv.FormatInt(t.newestMs, 10)
+	t.sink.hold(fileBytes)
+	defer t.sink.hold(0)
+	if err := t.Commit(ctx); err != nil {
+		return err
+	}
+	for p, at := range t.progress {
+		if at.isHeld {
+			at.isHeld = false
+			t.noteReceipt(p)
+		}
+	}
+	t.sink.commits++
+	t.count()
+	t.rest()
+	return nil
+}
+
+func (t *target) maintain(ctx context.Context) (err error) {
+	if t.sink.task.Config.Bool(keyMaintenance) {
+		t.sink.hold(fileBytes)
+		err = t.Maintain(ctx)
+	}
+	t.footprint = t.Footprint()
+	t.sink.hold(0)
+	t.rest()
+	return err
+}
+
+// failure names the table in an error, which may be nil, and says how to rebuild an unusable table.
+func (t *target) failure(err error) error {
+	if err == nil {
+		return nil
+	}
+	if _, ok := errors.AsType[*table.Unusable](err); ok {
+		return connect.Fatal(fmt.Errorf("table %q cannot be continued: %w. %s", t.Name, err, t.rebuildAdvice()))
+	}
+	if errors.Is(err, errWait) {
+		return fmt.Errorf("table %q %w", t.Name, err)
+	}
+	return fmt.Errorf("table %q: %w", t.Name, err)
+}
+
+func (t *target) rebuildAdvice() string {
+	remove := "drop the sink's tables in their catalog"
+	if t.sink.router.builtIn {
+		remove = "remove the sink's tables with `millstream iceberg rm`"
+	}
+	return fmt.Sprintf("To build it again from what the topics have, run `millstream connect stop %s`, %s, and run `millstream connect "+
+		"offsets %[1]s --reset --yes` and `millstream connect resume %[1]s`", t.sink.task.Connector, remove)
+}
+
+func (t *target) warnings() (all []string) {
+	if t.lost != nil {
+		if !strings.HasPrefix(t.lost.Why, "it was dropped") { // no reader is misled by a table that is gone
+			all = append(all, t.failure(t.lost).Error())
+		}
+		return all
+	}
+	for subject, text := range t.Ledger.Warnings {
+		id := fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(t.Metadata().UUID+subject)))
+		if !slices.Contains(t.sink.task.Config.List(keyDismissed), id) {
+			all = append(all, fmt.Sprintf("table %q %s. The warning ends when the table is truncated or built again; to accept it, add %s to %s",
+				t.Name, text, id, keyDismissed))
+		}
+	}
+	if err := t.Trouble(); err != nil {
+		all = append(all, fmt.Sprintf("table %q has all its rows, but its maintenance fails: %v", t.Name, err))
+	}
+	return all
+}
