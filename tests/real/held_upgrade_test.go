@@ -85,6 +85,7 @@ func heldUpgradeOfOneNode(t *testing.T, r harness.Release) {
 	site.round()
 	site.backUp()
 	site.expectMirrorsToWait()
+	site.expectTablesToWait()
 	node.Kill()
 	site.expectUploadsToWait(dir)
 

@@ -1,0 +1,19 @@
+//go:build integration
+
+package real
+
+import (
+	"os/exec"
+	"strings"
+
+	"github.com/millstream-io/millstream/tests/harness"
+)
+
+// expectTablesToWait creates an Iceberg sink during a hold. It is no row of storingFeatures, since 0.3.0 has no such connector.
+func (s *featureSite) expectTablesToWait() {
+	create := exec.Command(harness.Binary(s.t), "connect", "create", "-", "--name", "lake", "--http", s.node().HTTP())
+	create.Stdin = strings.NewReader("connector.class=iceberg-sink\ntopics=sink_this\n")
+	if out, err := create.CombinedOutput(); err == nil || !strings.Contains(string(out), "the upgrade is held open") {
+		s.t.Errorf("an Iceberg sink during the hold: %v\n%s", err, out)
+	}
+}
