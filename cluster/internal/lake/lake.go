@@ -92,7 +92,7 @@ func (l *Lake) storeForNew() (objectstore.Store, record.MemberID, error) {
 }
 
 // rebuildHint is the remedy for a table whose files no node can reach any more.
-const rebuildHint = "stop its connector, remove the table with `millstream iceberg rm`, reset the connector's offsets, and resume it"
+const rebuildHint = "stop its connector, remove the table with `millstream iceberg rm`, delete its topics' offsets, and resume it"
 
 // storeOf returns the store of a table's files, and their key prefix. Error: fault.InvalidConfig if this node cannot reach them.
 func (l *Lake) storeOf(e Entry) (objectstore.Store, string, error) {

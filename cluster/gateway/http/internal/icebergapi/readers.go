@@ -108,7 +108,8 @@ func (c connection) spark() string {
 	}
 	lines := "-- in spark-sql, started with " + packages + "\n"
 	for _, s := range settings {
-		lines += "SET spark.sql.catalog.ms" + s + ";\n"
+		key, value, _ := strings.Cut(s, "=")
+		lines += "SET `spark.sql.catalog.ms" + key + "`=" + value + ";\n" // only a quoted key may have a hyphen
 	}
 	return lines + c.query("`")
 }

@@ -17,7 +17,7 @@ func TestLinesOfReaders(t *testing.T) {
 	want := map[string][]string{
 		"DuckDB":    {"ms.\"my.lake\".\"a\"\"b`c'd\\\" LIMIT", "ENDPOINT 's3:9000', USE_SSL false, URL_STYLE 'path'", "TOKEN 'USER:PASSWORD'"},
 		"PyIceberg": {"((\"my.lake\", \"a\\\"b`c'd\\\\\"))", `token="USER:PASSWORD"`},
-		"Spark":     {"ms.`my.lake`.`a\"b``c'd\\` LIMIT", "ms.token=USER:PASSWORD;"},
+		"Spark":     {"ms.`my.lake`.`a\"b``c'd\\` LIMIT", "ms.token`=USER:PASSWORD;"},
 		"Trino":     {"ms.\"my.lake\".\"a\"\"b`c'd\\\" LIMIT", "s3.endpoint=http://s3:9000"},
 	}
 	for _, r := range c.readers() {
