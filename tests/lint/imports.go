@@ -88,7 +88,7 @@ var owners = []owner{
 	{what: "github.com/coreos/go-oidc", may: []string{"cluster/security/login"}},
 	{what: "github.com/go-jose/go-jose", may: []string{"cluster/security/login/..."}},
 	{what: "github.com/xdg-go/scram", tests: true, may: []string{"tests/...", "benchmarks/..."}},
-	{what: "github.com/twmb/avro", may: []string{"state/schema/avro", "state/serde/avro"}},
+	{what: "github.com/twmb/avro", may: []string{"state/schema/avro", "state/serde/avro", "cluster/connectors/iceberg/internal/manifest"}},
 	{what: "github.com/bufbuild/protocompile", may: []string{"state/schema/protobuf"}},
 	{what: "github.com/santhosh-tekuri/jsonschema", may: []string{
 		"state/schema/jsonschema", "state/serde/jsonschema", "cluster/statements/schemaformat", "cluster/gateway/http/router/routertest",

@@ -120,7 +120,8 @@ func (t *target) evolve(ctx context.Context, e *edit, row *columns.Row) error {
 		_ = json.Unmarshal(e.Headers[i].Value, &row.Types) // without them, those fields are text
 	}
 	was, lastID := t.Fields()
-	is, err := columns.Evolve(was, lastID, row, columns.Options{Rename: c[keyTypeChange] == "rename", NumericAsString: c[keyNumeric] == "string"})
+	options := columns.Options{Rename: c[keyTypeChange] == "rename", NumericAsString: c[keyNumeric] == "string"}
+	is, err := columns.Evolve(was, lastID, row, options)
 	if _, isConflict := errors.AsType[*columns.Conflict](err); isConflict {
 		return waiting("%v, which Iceberg cannot change it to. Set type.change=rename to keep its values under another name, and to continue "+
 			"in a new column", err)

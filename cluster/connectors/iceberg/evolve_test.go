@@ -102,11 +102,14 @@ func TestCapturedTypes(t *testing.T) {
 
 	columns[1], columns[3] = schemaOf(data.TypeInt64, ""), schemaOf(data.TypeFloat64, "")
 	w.captured = structOf(append(columns, "price", decimalSchema(6, 2))...)
-	a.deliver(w.change("c", `{"id":3000000000}`, "", `{"id":3000000000,"real":0.123456789012,"price":null}`), w.change("d", `{"id":1}`, "", ""))
+	a.deliver(w.change("c", `{"id":3000000000}`, "", `{"id":3000000000,"real":0.123456789012,"price":null}`),
+		w.change("d", `{"id":1}`, "", ""))
 	w.expectTypes("id long; real double; n decimal(38, 18); day date; at timestamptz; doc string; raw binary; price decimal(6, 2)")
 	w.expect("id real", "3000000000 0.123456789012")
 
-	for value, warning := range map[string]string{`"n":"-0.0000000000000000005"`: "rounded", `"day":"infinity"`: "null", `"price":"NaN"`: "null"} {
+	for value, warning := range map[string]string{
+		`"n":"-0.0000000000000000005"`: "rounded", `"day":"infinity"`: "null", `"price":"NaN"`: "null",
+	} {
 		a.deliver(w.change("c", `{"id":2}`, "", `{"id":2,`+value+`}`))
 		a.expectWarning(warning)
 		clear(a.targets[orders].Ledger.Warnings)

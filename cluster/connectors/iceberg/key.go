@@ -135,7 +135,8 @@ func keyFields(e *edit) data.Value {
 			key := data.Value{Tree: fields}
 			if e.Key.Schema != nil {
 				key.Schema = &data.Schema{Type: data.TypeStruct}
-				key.Schema.Fields = slices.DeleteFunc(slices.Clone(e.Key.Schema.Fields), func(f data.Field) bool { return !slices.Contains(names, f.Name) })
+				isFormer := func(f data.Field) bool { return !slices.Contains(names, f.Name) }
+				key.Schema.Fields = slices.DeleteFunc(slices.Clone(e.Key.Schema.Fields), isFormer)
 			}
 			return key
 		}
@@ -190,7 +191,8 @@ func (t *target) encodeKeyed(ctx context.Context, e *edit, row *columns.Row, id 
 func (t *target) followKey(ctx context.Context, id *identity) error {
 	sameName := func(a, b data.Member) bool { return a.Name == b.Name }
 	was := &t.identity
-	if t.identityVersion == t.version+1 && was.repeats == id.repeats && was.all == id.all && slices.EqualFunc(was.fields, id.fields, sameName) {
+	isSame := was.repeats == id.repeats && was.all == id.all && slices.EqualFunc(was.fields, id.fields, sameName)
+	if isSame && t.identityVersion == t.version+1 {
 		return nil
 	}
 	key := table.Key{Repeats: id.repeats}

@@ -122,7 +122,8 @@ func (r *router) route(names []iceberg.Name, topic string, value data.Value) ([]
 			}
 		}
 		if value.Tree == nil || formats == nil {
-			return nil, fmt.Errorf("its field %s is null or leads to no table: drop such records with the transform Filter", strings.Join(r.field, "."))
+			return nil, fmt.Errorf("its field %s is null or leads to no table: drop such records with the transform Filter",
+				strings.Join(r.field, "."))
 		}
 	}
 	for _, format := range formats {

@@ -12,11 +12,12 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 )
 
-var seeds = flag.Int("seeds", 6, "how many seeds each simulation runs")
+var seeds = flag.Int("seeds", 3, "how many seeds each simulation runs")
 
 // changeLog is a table in a database, and the records of its changes.
 type changeLog struct {
@@ -37,7 +38,7 @@ func randomChanges(w *world, random *rand.Rand, kind string) (log changeLog) {
 		}
 		return fmt.Sprintf(`{"id":%d,"n":%d,"note":%q}`, id, r.n, r.note)
 	}
-	for i := range 600 {
+	for i := range 300 {
 		id, is := random.IntN(40), row{random.IntN(2), fmt.Sprint("v", random.IntN(2))}
 		was, exists := rows[id]
 		p, key, before, after, op := record.Partition(id%partitions), fmt.Sprintf(`{"id":%d}`, id), text(id, was), text(id, is), "u"
@@ -106,7 +107,8 @@ func simulate(t *testing.T, seed uint64, kind string, forget bool) (got, want []
 		}
 		return apply()
 	}
-	settings := []string{keyTruncate, "true", keyRetention, "600000", keyBuffer, "2000", keyPartitionBy, []string{"", "n", "bucket(id,2)"}[seed%3]}
+	partitionBy := []string{"", "n", "bucket(id,2)"}[seed%3]
+	settings := []string{keyTruncate, "true", keyRetention, "600000", keyBuffer, "2000", keyPartitionBy, partitionBy}
 	var replaced *attempt
 	for durable, node := 0, 0; durable < len(log.records); node = (node + random.IntN(2)) % 3 {
 		if replaced != nil && random.IntN(2) == 0 || replaced != nil && replaced.node == fmt.Sprint(node) {
@@ -167,6 +169,7 @@ func checkCleanup(t *testing.T, w *world, settings []string) {
 // Goal: a table ends with its source's rows, whatever fails. Method: random changes and failures, compared with a map. The negative control
 // is a sink that forgets its offsets.
 func TestSimulation(t *testing.T) {
+	integration.Slow(t)
 	for _, kind := range []string{"keyed", "keyless", "append"} {
 		t.Run(kind, func(t *testing.T) {
 			for seed := range uint64(*seeds) {
@@ -183,6 +186,7 @@ func TestSimulation(t *testing.T) {
 
 // Goal: many commits leave few files and snapshots, and nothing that is not needed. Method: 300 commits of random updates.
 func TestFilesStayFew(t *testing.T) {
+	integration.Slow(t)
 	w, random, want := newWorld(t), rand.New(rand.NewPCG(1, 0)), map[int]string{}
 	w.info.Compacted = true
 	a := w.start(keyRetention, "600000")

@@ -34,7 +34,8 @@ func TestAppend(t *testing.T) {
 		t.Errorf("held %v", held)
 	}
 	must(t, a.commit())
-	w.expect("n ms_key ms_partition ms_offset ms_row_id source_ms_offset", "1 null 0 0 null null", "2 k 2 0 r 9", `null {"id":1} 2 1 null null`)
+	w.expect("n ms_key ms_partition ms_offset ms_row_id source_ms_offset",
+		"1 null 0 0 null null", "2 k 2 0 r 9", `null {"id":1} 2 1 null null`)
 	if files := a.Figures()["table_files"]; files != 2 {
 		t.Errorf("%d files", files)
 	}
@@ -73,6 +74,7 @@ func TestUnusableTables(t *testing.T) {
 			}
 			_, err := w.open("other")
 			expectError(t, err, connect.ErrFatal, why)
+			expectError(t, err, connect.ErrFatal, "offsets test --reset --topic orders --yes")
 			delete(w.tables, orders)
 			clear(w.receipts)
 			w.reading = "b"

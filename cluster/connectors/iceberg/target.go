@@ -5,16 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/table"
+	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
 // target is a table with the state of the records that lead to it.
@@ -263,13 +266,29 @@ func (t *target) failure(err error) error {
 	return fmt.Errorf("table %q: %w", t.Name, err)
 }
 
+// rebuildAdvice leaves the sink's other tables alone, whose topics may no longer have all their rows.
 func (t *target) rebuildAdvice() string {
-	remove := "drop the sink's tables in their catalog"
-	if t.sink.router.builtIn {
-		remove = "remove the sink's tables with `millstream iceberg rm`"
+	connector, topics := t.sink.task.Connector, map[string]bool{}
+	for name := range t.sink.topics {
+		names, _ := t.sink.router.route(nil, name, data.Value{})
+		topics[name] = slices.Contains(t.topics, name) || isFixed(t.sink.task.Config) && slices.Contains(names, t.Name)
 	}
-	return fmt.Sprintf("To build it again from what the topics have, run `millstream connect stop %s`, %s, and run `millstream connect "+
-		"offsets %[1]s --reset --yes` and `millstream connect resume %[1]s`", t.sink.task.Connector, remove)
+	for p, text := range t.sink.receipts {
+		topics[p.Topic] = topics[p.Topic] || slices.ContainsFunc(parseReceipts(text), func(r receipt) bool { return r.name() == t.Name })
+	}
+	reset := ""
+	for _, name := range slices.Sorted(maps.Keys(topics)) {
+		if topics[name] {
+			reset += " --topic " + name
+		}
+	}
+	remove := "drop the table in its catalog"
+	if t.sink.router.builtIn {
+		remove = "run `millstream iceberg rm " + capturestate.ShellWord(t.Name.String()) + " --yes`"
+	}
+	return fmt.Sprintf("To build it again from what its topics have, run `millstream connect stop %s`; if the table exists, %s, or keep it "+
+		"and set another name in %s; then run `millstream connect offsets %[1]s --reset%[4]s --yes` and `millstream connect resume %[1]s`",
+		connector, remove, keyTables, reset)
 }
 
 func (t *target) warnings() (all []string) {

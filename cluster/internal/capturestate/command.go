@@ -8,8 +8,13 @@ import (
 
 // SnapshotCommand returns the shell command that reads a table again.
 func SnapshotCommand(connector, table string) string {
-	if strings.ContainsFunc(table, func(r rune) bool { return change.Topic(string(r)) != string(r) }) {
-		table = "'" + strings.ReplaceAll(table, "'", `'\''`) + "'"
+	return "millstream connect snapshot " + connector + " " + ShellWord(table)
+}
+
+// ShellWord quotes a name for a shell, if it needs that.
+func ShellWord(name string) string {
+	if strings.ContainsFunc(name, func(r rune) bool { return change.Topic(string(r)) != string(r) }) {
+		return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
 	}
-	return "millstream connect snapshot " + connector + " " + table
+	return name
 }

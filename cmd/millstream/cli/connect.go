@@ -69,7 +69,9 @@ func (s *shell) connectCommand() *urfave.Command {
 				&urfave.IntFlag{Name: "records", Aliases: []string{"n"}, Value: 5, Usage: "at most `N` records"}),
 			command("offsets", "NAME", "show the offsets of a connector, or change those of a stopped one", "", s.connectOffsets,
 				&urfave.StringFlag{Name: "set", Usage: "set the offsets in `FILE`, in the format that --output json prints"},
-				on("reset", "delete all offsets: the connector starts from the beginning"), on("yes", unasked), outputFlag()),
+				on("reset", "delete all offsets: the connector starts from the beginning"),
+				&urfave.StringSliceFlag{Name: "topic", Usage: "with --reset, delete only a sink's offsets in `TOPIC`; may be repeated"},
+				on("yes", unasked), outputFlag()),
 		},
 		Action: func(c *urfave.Context) error { return urfave.ShowSubcommandHelp(c) },
 	}

@@ -18,6 +18,9 @@ func (s *shell) connectOffsets(c *urfave.Context) error {
 	if err := cmp.Or(schemaWords(c, 1, 1), checkOutput(c.String("output"))); err != nil {
 		return err
 	}
+	if c.IsSet("topic") && !c.Bool("reset") {
+		return usage("--topic needs --reset").hint("both, or neither")
+	}
 	if c.Bool("reset") || c.IsSet("set") {
 		return s.changeOffsets(c, c.Args().First())
 	}
@@ -47,6 +50,8 @@ func (s *shell) changeOffsets(c *urfave.Context, name string) (err error) {
 	switch {
 	case c.Bool("reset") && c.IsSet("set"):
 		err = usage("--set and --reset exclude each other").hint("one of them")
+	case c.IsSet("topic"):
+		err = s.confirmUnlessYes(c, "delete the offsets of connector "+name+" in "+strings.Join(c.StringSlice("topic"), ", "))
 	case c.Bool("reset"):
 		err = s.confirmUnlessYes(c, "delete the offsets of connector "+name)
 	default:
@@ -57,9 +62,12 @@ func (s *shell) changeOffsets(c *urfave.Context, name string) (err error) {
 	}
 	return s.callConnect(c, "the offsets were not changed", func(ctx context.Context, cl *connectors.Client) (err error) {
 		var said string
-		if c.Bool("reset") {
+		switch {
+		case c.IsSet("topic"):
+			said, err = resetTopics(ctx, cl, name, c.StringSlice("topic"))
+		case c.Bool("reset"):
 			said, err = cl.ResetOffsets(ctx, name)
-		} else {
+		default:
 			said, err = cl.AlterOffsets(ctx, name, to)
 		}
 		if err == nil {
@@ -67,6 +75,33 @@ func (s *shell) changeOffsets(c *urfave.Context, name string) (err error) {
 		}
 		return err
 	})
+}
+
+// resetTopics deletes a sink's offsets in some topics. A topic without any is no error, so that the command can be repeated.
+func resetTopics(ctx context.Context, cl *connectors.Client, name string, topics []string) (said string, err error) {
+	all, err := cl.Offsets(ctx, name)
+	if err != nil {
+		return "", err
+	}
+	var deletions report.Offsets
+	var found []string
+	for _, o := range all.Offsets {
+		if topic, _ := o.Partition["kafka_topic"].(string); slices.Contains(topics, topic) {
+			deletions.Offsets, found = append(deletions.Offsets, report.Offset{Partition: o.Partition}), append(found, topic)
+		}
+	}
+	var lines []string
+	for _, topic := range topics {
+		if slices.Contains(found, topic) {
+			lines = append(lines, "the offsets in topic "+topic+" are deleted")
+		} else {
+			lines = append(lines, "it has no offsets in topic "+topic)
+		}
+	}
+	if found != nil {
+		_, err = cl.AlterOffsets(ctx, name, deletions)
+	}
+	return strings.Join(lines, "; "), err
 }
 
 func (s *shell) readOffsets(file string) (o report.Offsets, err error) {

@@ -44,7 +44,8 @@ type cursor struct {
 
 // Read calls see with the position and the encoding of each row, as a struct of the given fields. The bytes are valid during the call.
 // wanted, which may be nil, can exclude the row groups with the positions [from, to).
-func Read(file io.ReaderAt, size int64, fields []iceberg.Field, wanted func(from, to int64) bool, see func(int64, []byte) error) (err error) {
+func Read(file io.ReaderAt, size int64, fields []iceberg.Field, wanted func(from, to int64) bool, see func(int64, []byte) error,
+) (err error) {
 	defer func() {
 		if r := recover(); r != nil { // parquet-go panics at some damage
 			err = fmt.Errorf("%w: %v", ErrUnreadable, r)

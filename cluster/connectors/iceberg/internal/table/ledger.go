@@ -69,6 +69,7 @@ func ledgerOf(m *iceberg.Metadata) (Ledger, error) {
 	return l, nil
 }
 
+// String returns the value of the property.
 func (l Ledger) String() string {
 	l.Version = ledgerVersion
 	text, _ := json.Marshal(l) // these types cannot fail
@@ -78,6 +79,7 @@ func (l Ledger) String() string {
 // Unusable is the error about a table that cannot be continued, and has to be built again.
 type Unusable struct{ Why string }
 
+// Error returns Why.
 func (u *Unusable) Error() string { return u.Why }
 
 // isRolledBack reports whether the current snapshot does not descend from the sink's last one.
