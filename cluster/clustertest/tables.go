@@ -13,7 +13,7 @@ import (
 )
 
 // TableSink returns a stand-in for iceberg-sink, for tests of the built-in catalog that need no Parquet. It creates a table for each
-// topic, or one for all with the setting table. Each record becomes a commit of one row and one file, which has the record's offset.
+// topic, or one for all with the setting table. Each record becomes exactly one commit, with one row and a file of ten bytes.
 func TableSink() connect.Plugin {
 	return connect.Plugin{
 		Name: iceberg.SinkName, Keys: []connect.Key{{Name: "table", Doc: "the table of all topics"}}, ValueConverter: "bytes",
@@ -61,6 +61,10 @@ func (s *tableSink) commit(ctx context.Context, r connect.Record) error {
 	if err != nil {
 		return err
 	}
+	next := fmt.Sprintf("next.%s.%d", r.Topic, r.Place.Partition.Number)
+	if offset, _ := strconv.ParseInt(t.Properties[next], 10, 64); int64(r.Place.Offset) < offset {
+		return nil // an earlier attempt has written it
+	}
 	n := t.LastSequence + 1
 	store, key, err := s.Locate(fmt.Sprintf("%s/data/%d", t.Location, n))
 	if err != nil {
@@ -71,9 +75,9 @@ func (s *tableSink) commit(ctx context.Context, r connect.Record) error {
 	}
 	count := strconv.FormatInt(n, 10)
 	_, err = s.Commit(ctx, t, iceberg.Change{
-		Properties: map[string]string{iceberg.PropertyNewest: strconv.FormatInt(r.Time.UnixMilli(), 10)},
+		Properties: map[string]string{iceberg.PropertyNewest: fmt.Sprint(r.Time.UnixMilli()), next: fmt.Sprint(int64(r.Place.Offset) + 1)},
 		Snapshot: &iceberg.Snapshot{ID: n, Sequence: n, TimestampMs: s.task.Now().UnixMilli(), Summary: map[string]string{
-			iceberg.TotalRecords: count, iceberg.TotalDataFiles: count, iceberg.TotalBytes: count + "0",
+			iceberg.TotalRows: count, iceberg.TotalDataFiles: count, iceberg.TotalBytes: count + "0",
 		}},
 	})
 	return err

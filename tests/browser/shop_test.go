@@ -47,7 +47,7 @@ func countOrders() (*topology.Topology, error) {
 
 func openMember(t *testing.T) *shop {
 	t.Helper()
-	connectors := worker.Config{Plugins: []connect.Plugin{generator.Source(), httpconnectors.Sink(), kafka.Mirror()}}
+	connectors := worker.Config{Plugins: []connect.Plugin{generator.Source(), httpconnectors.Sink(), kafka.Mirror(), clustertest.TableSink()}}
 	m := clustertest.Start(t, cluster.Config{
 		HTTP: "127.0.0.1:0", Kafka: "127.0.0.1:0", Schemas: languages.All(), Connect: &connectors, Filter: expression.Filter,
 		Decode: schemaconvert.Decoder,

@@ -118,7 +118,7 @@ func draft() iceberg.Draft {
 
 func snapshot(id int64) iceberg.Change {
 	return iceberg.Change{Snapshot: &iceberg.Snapshot{ID: id, Sequence: id, TimestampMs: 1000 * id, Summary: map[string]string{
-		iceberg.TotalRecords: fmt.Sprint(10 * id), iceberg.TotalPositionDeletes: "3", iceberg.TotalBytes: "77",
+		iceberg.TotalRows: fmt.Sprint(10*id - 3), iceberg.TotalBytes: "77",
 	}}}
 }
 
