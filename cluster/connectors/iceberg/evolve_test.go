@@ -118,3 +118,16 @@ func TestCapturedTypes(t *testing.T) {
 	huge := new(big.Int).Lsh(big.NewInt(1), 100).String()
 	expectError(t, a.write(w.change("c", `{"id":2}`, "", `{"id":2,"n":"`+huge+`"}`)), errWait, "type.change=rename")
 }
+
+// Goal: plain JSON gives a captured table the same extreme values as a schema does: a decimal that is too wide for Iceberg keeps its
+// scale, and a time that is too late is null with a warning, and does not stop the table.
+func TestCapturedExtremes(t *testing.T) {
+	w := newWorld(t)
+	w.captured = structOf("id", schemaOf(data.TypeInt32, ""), "wide", decimalSchema(50, 3), "at", schemaOf(data.TypeInt64, data.NameMicroTimestamp))
+	a := w.start()
+	a.deliver(w.change("c", `{"id":1}`, "", `{"id":1,"wide":1.500,"at":"1970-01-01T00:00:01"}`))
+	a.expectWarning("")
+	a.deliver(w.change("c", `{"id":2}`, "", `{"id":2,"wide":0.000,"at":"294276-01-01T00:00:00"}`))
+	w.expect("wide at", "1.500 1000000", "0.000 null")
+	a.expectWarning("after the year 290000")
+}

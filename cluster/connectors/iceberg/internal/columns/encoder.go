@@ -39,6 +39,7 @@ const (
 	lostSpecial = "written null in place of NaN, an infinity or a zero date"
 	lostDigits  = "rounded a number to 18 decimal places"
 	lostNanos   = "cut a time to microseconds"
+	lostRange   = "written null in place of a time after the year 290000"
 	lostShape   = "flattened an array that has several dimensions or does not start at 1"
 )
 

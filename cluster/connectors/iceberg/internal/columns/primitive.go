@@ -79,6 +79,8 @@ func (e *Encoder) appendString(dst []byte, n *node, v data.Value) ([]byte, error
 	default: // a time of day, a huge decimal, or a value from before its column became text in the source
 		if d, ok := variableDecimal(v); ok {
 			v = data.Value{Tree: d}
+		} else if d, ok := declaredScale(v); ok && e.plain {
+			v = data.Value{Tree: d}
 		}
 		e.text = data.AppendText(e.text[:0], v)
 	}
@@ -141,6 +143,18 @@ func variableDecimal(v data.Value) (data.Decimal, bool) {
 	}
 	d, err := typed.Scaled(typed.Get[[]byte](o, "value"), int(typed.Get[int32](o, "scale")))
 	return d, err == nil
+}
+
+// declaredScale gives a number of plain JSON the trailing zeros of its declared type, which parsing has dropped.
+func declaredScale(v data.Value) (data.Decimal, bool) {
+	if !typed.IsDecimal(v.Schema) {
+		return data.Decimal{}, false
+	}
+	scale, _ := typed.Scale(v.Schema) // the source has declared it
+	if d, ok := decimalOf(v); ok {
+		return d.Rescaled(max(scale, 0))
+	}
+	return data.Decimal{}, false
 }
 
 func decimalOf(v data.Value) (d data.Decimal, ok bool) {
@@ -236,6 +250,9 @@ func (e *Encoder) appendMoment(dst []byte, n *node, v data.Value) ([]byte, error
 	switch days := at.Unix() / daySeconds; {
 	case ok && isDate && at.Unix()%daySeconds == 0 && days == int64(int32(days)):
 		return cell.AppendInt(dst, days), nil
+	case ok && !isDate && !isRepresentable(at) && at.Unix() > 0: // PostgreSQL's go on to the year 294276
+		e.lose(lostRange)
+		return appendNull(dst, n)
 	case !ok || isDate || !isRepresentable(at):
 		return dst, misfit(n, v)
 	case at.Nanosecond()%1000 != 0:
