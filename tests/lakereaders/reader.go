@@ -85,6 +85,26 @@ func (r *Reader) Columns(namespace, table string) (columns []Column, err error) 
 	return columns, err
 }
 
+// Files describes what a table's metadata refers to.
+type Files struct {
+	Sequence, Snapshots int      // the last sequence number, and the count of kept snapshots
+	Manifests           int      // of the current snapshot
+	Data, Deletes       []string // the URLs of its files
+	Referenced          []string // the URLs of all files of all snapshots, and of the metadata files
+}
+
+// Files reads every manifest of every snapshot. Only PyIceberg has it.
+func (r *Reader) Files(namespace, table string) (files Files, err error) {
+	err = r.call(&files, "files", namespace, table)
+	return files, err
+}
+
+// AddEqualityDeletes commits an equality delete file for a column's values in one data file of a table without partitions. Only Spark
+// has it.
+func (r *Reader) AddEqualityDeletes(namespace, table, column string) error {
+	return r.call(new(any), "add_equality_deletes", namespace, table, column)
+}
+
 // SQL runs a statement, in which a table is lake.NAMESPACE.TABLE, and returns its rows in their order. Only DuckDB and Spark have it.
 func (r *Reader) SQL(statement string) (rows []map[string]any, err error) {
 	err = r.call(&rows, "sql", statement)

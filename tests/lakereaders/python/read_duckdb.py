@@ -35,6 +35,7 @@ class Reader:
             options = f"TOKEN {literal(catalog['Token'])}"
         elif catalog["User"]:
             options += f", EXTRA_HTTP_HEADERS MAP {{'Authorization': {literal(authorization(catalog))}}}"
+        options += ", ACCESS_DELEGATION_MODE 'none'"  # otherwise a table's settings, which have no keys, replace the secret
         self.attach = f"ATTACH {literal(catalog['Warehouse'])} AS lake (TYPE iceberg, ENDPOINT {literal(catalog['URI'])}, {options})"
 
     def sql(self, statement: str) -> canonical.Rows:

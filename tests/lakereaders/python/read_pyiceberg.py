@@ -4,6 +4,7 @@ from typing import Any
 
 import canonical
 from pyiceberg.catalog.rest import RestCatalog
+from pyiceberg.manifest import DataFileContent
 from pyiceberg.table import StaticTable, Table
 from serving import Catalog, serve
 
@@ -42,6 +43,27 @@ class Reader:
 
     def rows_of_file(self, metadata_file: str, condition: str) -> canonical.Rows:
         return scan(StaticTable.from_metadata(metadata_file, self.properties), condition)
+
+    def files(self, namespace: str, table: str) -> dict[str, Any]:
+        loaded = self.load(namespace, table)
+        referenced = {loaded.metadata_location, *(entry.metadata_file for entry in loaded.metadata.metadata_log)}
+        for snapshot in loaded.snapshots():
+            referenced.add(snapshot.manifest_list)
+            for manifest in snapshot.manifests(loaded.io):
+                if manifest.manifest_path not in referenced:
+                    referenced.add(manifest.manifest_path)
+                    referenced.update(entry.data_file.file_path for entry in manifest.fetch_manifest_entry(loaded.io))
+        current = loaded.current_snapshot()
+        manifests = current.manifests(loaded.io) if current else []
+        live = [entry.data_file for manifest in manifests for entry in manifest.fetch_manifest_entry(loaded.io)]
+        return {
+            "sequence": loaded.metadata.last_sequence_number,
+            "snapshots": len(loaded.snapshots()),
+            "manifests": len(manifests),
+            "data": sorted(file.file_path for file in live if file.content == DataFileContent.DATA),
+            "deletes": sorted(file.file_path for file in live if file.content != DataFileContent.DATA),
+            "referenced": sorted(referenced),
+        }
 
     def columns(self, namespace: str, table: str) -> canonical.Rows:
         return canonical.columns(self.load(namespace, table).schema().model_dump_json())

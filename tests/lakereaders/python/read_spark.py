@@ -1,6 +1,7 @@
 """Spark as a reader."""
 
 import os
+import uuid
 from typing import Any
 
 import canonical
@@ -47,6 +48,7 @@ def settings(catalog: Catalog) -> dict[str, Any]:
 class Reader:
     def __init__(self, catalog: Catalog) -> None:
         self.spark: Any = SparkSession.builder.config(map=settings(catalog)).getOrCreate()
+        self.iceberg = self.spark._jvm.org.apache.iceberg
 
     def sql(self, statement: str) -> canonical.Rows:
         result = self.spark.sql(statement)
@@ -55,10 +57,27 @@ class Reader:
     def rows(self, namespace: str, table: str, condition: str) -> canonical.Rows:
         return self.sql(f"SELECT * FROM {qualified(namespace, table)} WHERE {condition or 'true'}")
 
+    def load(self, namespace: str, table: str) -> Any:
+        return self.iceberg.spark.Spark3Util.loadIcebergTable(self.spark._jsparkSession, qualified(namespace, table))
+
     def columns(self, namespace: str, table: str) -> canonical.Rows:
-        iceberg = self.spark._jvm.org.apache.iceberg
-        loaded = iceberg.spark.Spark3Util.loadIcebergTable(self.spark._jsparkSession, qualified(namespace, table))
-        return canonical.columns(iceberg.SchemaParser.toJson(loaded.schema()))
+        return canonical.columns(self.iceberg.SchemaParser.toJson(self.load(namespace, table).schema()))
+
+    def add_equality_deletes(self, namespace: str, table: str, column: str) -> None:
+        """A delete file may have more columns than it compares, so a copy of a data file is one."""
+        loaded = self.load(namespace, table)
+        data = loaded.newScan().planFiles().iterator().next().file()
+        source = loaded.io().newInputFile(data.location()).newStream()
+        path = f"{loaded.location()}/data/{uuid.uuid4()}.parquet"
+        copy = loaded.io().newOutputFile(path).createOrOverwrite()
+        source.transferTo(copy)
+        source.close()
+        copy.close()
+        ids = self.spark.sparkContext._gateway.new_array(self.spark._jvm.int, 1)
+        ids[0] = loaded.schema().findField(column).fieldId()
+        file = self.iceberg.FileMetadata.deleteFileBuilder(loaded.spec()).ofEqualityDeletes(ids).withPath(path).withFormat("parquet")
+        file = file.withFileSizeInBytes(data.fileSizeInBytes()).withRecordCount(data.recordCount())
+        loaded.newRowDelta().addDeletes(file.build()).commit()
 
 
 def stop_jvm() -> None:
