@@ -51,7 +51,7 @@ func (t *target) apply(ctx context.Context, from *topic, records []connect.Recor
 	switch gone := e.Value.Tree == nil || e.Op == change.OpDelete || e.Op == change.OpTruncate; {
 	case !t.Ledger.Upsert:
 		applied, err = t.append(ctx, &e)
-	case gone && t.Metadata() == nil:
+	case gone && t.IsEmpty(): // and a deletion would have to guess the key
 	case e.Op == change.OpTruncate:
 		applied, err = t.truncate(&e)
 	default:
@@ -71,10 +71,12 @@ func (e *edit) replacesRows() bool {
 func (t *target) decide(e *edit, records []connect.Record) {
 	mode := t.sink.task.Config[keyMode]
 	t.Ledger.Upsert = mode == modeUpsert || mode == modeAuto && t.sink.router.field == nil && (t.idColumns != nil || e.replacesRows())
-	t.Ledger.Raw = !slices.ContainsFunc(records, func(r connect.Record) bool { // a stray line of text is a dead letter, also as the first
+	// A stray line of text is a dead letter, also as the first. It comes again without the others when its batch is bisected.
+	t.sawFields = t.sawFields || slices.ContainsFunc(records, func(r connect.Record) bool {
 		_, hasFields := r.Value.Tree.(data.Object)
 		return hasFields && r.Topic == e.Topic
 	})
+	t.Ledger.Raw = !t.sawFields && e.Value.Tree != nil
 }
 
 // checkSource stops at a record that would make the table wrong in silence.
@@ -99,6 +101,9 @@ func (t *target) rowOf(e *edit, v data.Value, notes map[string]change.Note) (col
 	case v.Tree == nil:
 		row.Schema, row.Plain = nil, true
 	case t.Ledger.Raw:
+		if hasFields {
+			t.Ledger.Warn("raw", "has only the column value, because its first record had no fields, and later records have some")
+		}
 		row.Members, row.Schema, row.Plain = data.Object{{Name: "value", Value: append([]byte{}, data.AppendText(nil, v)...)}}, rawSchema, false
 	case !hasFields:
 		return row, unfit("the value has no fields to make columns of, unlike the table's other records: check value.converter")
@@ -109,11 +114,8 @@ func (t *target) rowOf(e *edit, v data.Value, notes map[string]change.Note) (col
 }
 
 func (t *target) append(ctx context.Context, e *edit) (applied bool, err error) {
-	switch isTombstone := e.Value.Tree == nil; {
-	case isTombstone && e.captured && e.sequence.IsSecond() && t.hasColumn("op"): // the delete event before it is the row
+	if e.Value.Tree == nil && e.captured && e.sequence.IsSecond() && t.hasColumn("op") { // the delete event before it is the row
 		return false, nil
-	case isTombstone && t.Metadata() == nil && t.Ledger.Raw: // it says nothing about the table's shape
-		t.Ledger.Raw = false
 	}
 	notes := e.exact.After
 	if e.Op != "" {
@@ -130,7 +132,12 @@ func (t *target) append(ctx context.Context, e *edit) (applied bool, err error) 
 	if t.row, err = t.encode(ctx, e, &row, t.row[:0]); err != nil {
 		return false, err
 	}
-	t.Append(t.row)
+	if err := t.Append(t.row); err != nil {
+		return false, connect.Unfit(err)
+	}
+	if e.Value.Tree == nil && row.Key != nil && !e.topic.Stream && t.sink.task.Config[keyMode] == modeAuto {
+		t.Ledger.Warn("tombstones", "is appended to, so its topic's tombstones delete no rows: if they should, build it again with mode=upsert")
+	}
 	if t.noteLosses(); e.Op != "" && hasLostValues(e.exact) {
 		t.Ledger.Warn("exact", "has change events with values that their fields cannot hold, such as NaN; their header ms-exact is not stored")
 	}

@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/cell"
 	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/columns"
@@ -23,7 +24,10 @@ type encoding struct {
 	encoder *columns.Encoder // nil after the columns have changed
 	version int              // of the columns in this task attempt
 	schemas []*data.Schema   // recent ones that the columns hold
-	inexact bool             // a rewrite for doubles has failed
+	inexact map[string]bool  // the columns for which a rewrite has failed
+	hasHuge bool             // a buffered row may have many values
+
+	rewrites, keyChanges allowance
 
 	identity        identity // of the last record
 	identityVersion int      // one more than the version that it was checked for
@@ -31,7 +35,30 @@ type encoding struct {
 	row, former, key []byte
 }
 
+// allowance bounds costly work that records cause.
+type allowance struct {
+	since time.Time
+	spent int64
+}
+
+// spend reports whether an amount is within what an hour allows, and then counts it.
+func (a *allowance) spend(now time.Time, amount, hourly int64) bool {
+	if now.Sub(a.since) > time.Hour {
+		*a = allowance{since: now}
+	}
+	if a.spent+amount > hourly {
+		return false
+	}
+	a.spent += amount
+	return true
+}
+
 const (
+	// A table may be rewritten hourlyRewrites times an hour, and more often while it is smaller than smallTableBytes.
+	hourlyRewrites  = 10
+	smallTableBytes = 64 << 20
+	hugeValues      = 2000
+
 	maxKnownSchemas = 8
 	maxAskedNames   = 10_000
 )
@@ -58,6 +85,7 @@ func (t *target) encode(ctx context.Context, e *edit, row *columns.Row, dst []by
 			t.encoder = columns.NewEncoder(fields)
 		}
 		encoded, err := t.encoder.Append(dst, row)
+		t.hasHuge = t.hasHuge || t.encoder.Values > hugeValues
 		if err == nil && !(hinted && e.topic.hasNewName(t.encoder.Untyped)) {
 			return encoded, nil
 		}
@@ -73,7 +101,7 @@ func (t *target) encode(ctx context.Context, e *edit, row *columns.Row, dst []by
 	fields, _ := t.Fields()
 	t.encoder = columns.NewEncoder(fields)
 	dst, err := t.encoder.Append(dst, row)
-	if err != nil {
+	if t.hasHuge = t.hasHuge || t.encoder.Values > hugeValues; err != nil {
 		return dst, connect.Unfit(err)
 	}
 	if !row.Plain && !slices.Contains(t.schemas, row.Schema) {
@@ -140,10 +168,8 @@ func (t *target) evolve(ctx context.Context, e *edit, row *columns.Row) error {
 		err = t.create(ctx, e, is.Fields)
 	case !t.evolves():
 		return waiting("a record needs a new or a wider column: alter the table, or set %s=true", keyEvolve)
-	case is.Retyped:
-		err = t.retype(ctx, is)
 	default:
-		err = t.SetFields(is.Fields, is.LastID)
+		err = t.alter(ctx, is)
 	}
 	t.encoder, t.schemas = nil, nil
 	t.version++
@@ -170,8 +196,29 @@ func (t *target) create(ctx context.Context, e *edit, fields []iceberg.Field) er
 	return err
 }
 
+// alter gives an existing table other columns.
+func (t *target) alter(ctx context.Context, is columns.Evolved) error {
+	was, lastID := t.Fields()
+	for _, spec := range t.Metadata().Specs {
+		for _, p := range spec.Fields {
+			if at := columns.Index(is.Fields, p.Name); at >= 0 && is.Fields[at].ID > lastID { // Spark would reject the table
+				return unfit("the new column %.100q would have the name of a partition field: rename it with the transform ReplaceField", p.Name)
+			}
+		}
+	}
+	if t.IsDirty() && (is.Retyped || t.hasHuge) { // each element of a buffered list would gain a null for a new field
+		if err := t.commitRows(ctx); err != nil {
+			return err
+		}
+	}
+	if t.hasHuge = false; is.Retyped {
+		return t.retype(ctx, was, is)
+	}
+	return t.SetFields(is.Fields, is.LastID)
+}
+
 // retype rewrites the table, because a field of plain JSON that had only integers has got a fraction.
-func (t *target) retype(ctx context.Context, is columns.Evolved) error {
+func (t *target) retype(ctx context.Context, was []iceberg.Field, is columns.Evolved) error {
 	var fixed []int
 	if !t.Ledger.Key.Repeats {
 		fixed = slices.Clone(t.Ledger.Key.Columns)
@@ -181,24 +228,34 @@ func (t *target) retype(ctx context.Context, is columns.Evolved) error {
 			fixed = append(fixed, f.SourceID)
 		}
 	}
-	was, _ := t.Fields()
 	for _, id := range fixed {
 		_, before, had := iceberg.Schema{Fields: was}.Path(id)
 		if _, after, _ := (iceberg.Schema{Fields: is.Fields}).Path(id); had && !reflect.DeepEqual(before, after) {
 			return unfit("the field %.100q of its key or its partitions has a fraction, and had only integers so far", before.Name)
 		}
 	}
-	if t.inexact {
-		return connect.Unfit(columns.ErrInexact)
-	}
-	if t.IsDirty() {
-		if err := t.commitRows(ctx); err != nil {
-			return err
+	changed := ""
+	for i := range was {
+		if !reflect.DeepEqual(was[i], is.Fields[i]) {
+			changed += was[i].Name + ","
 		}
+	}
+	current, _ := t.Metadata().Snapshot(t.Metadata().CurrentSnapshotID)
+	size := current.Total(iceberg.TotalBytes) + 1<<20 // a commit has a cost too
+	switch {
+	case t.inexact[changed]:
+		return connect.Unfit(columns.ErrInexact)
+	case !t.rewrites.spend(t.sink.task.Now(), size, hourlyRewrites*max(size, smallTableBytes)):
+		return unfit("a field that had only integers has a fraction, and the table was rewritten for that too often in this hour: send the " +
+			"record again later, or declare the types with a schema or schema=sql")
 	}
 	t.sink.task.Logger.Info("table is rewritten, because a column of integers has got a fraction", "identity", t.Name.String())
 	err := t.Retype(ctx, is.Fields, is.LastID, func(row *cell.Value) error { return columns.Retype(row, was, is.Fields) })
-	if t.inexact = errors.Is(err, columns.ErrInexact); t.inexact {
+	if errors.Is(err, columns.ErrInexact) {
+		if t.inexact == nil {
+			t.inexact = map[string]bool{}
+		}
+		t.inexact[changed] = true
 		return connect.Unfit(columns.ErrInexact)
 	} else if err != nil {
 		return fmt.Errorf("rewrite it for a column of doubles: %w", err)

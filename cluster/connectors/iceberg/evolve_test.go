@@ -4,6 +4,7 @@ import (
 	"math"
 	"math/big"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/millstream-io/millstream/topology/connect"
@@ -57,8 +58,10 @@ func TestSchemasEvolve(t *testing.T) {
 	if len(w.rows(orders, "n")) != 4 {
 		t.Error("the record before it is not committed")
 	}
-	w.start(keyTypeChange, "rename").deliver(rest...)
-	w.expect("n n_1", "null 1", "null 2", "null 3", "null 9223372036854775807", "four null")
+	a = w.start(keyTypeChange, "rename")
+	a.deliver(rest...)
+	a.deliver(w.typed(wider, nil, int64(5), nil, nil)) // from a producer that is not upgraded yet
+	w.expect("n n_1", "null 1", "null 2", "null 3", "null 9223372036854775807", "four null", "5 null")
 }
 
 // Goal: plain JSON gives columns as they reveal their types, a fraction after integers loses nothing, and other conflicts cost one record.
@@ -130,4 +133,26 @@ func TestCapturedExtremes(t *testing.T) {
 	a.deliver(w.change("c", `{"id":2}`, "", `{"id":2,"wide":0.000,"at":"294276-01-01T00:00:00"}`))
 	w.expect("wide at", "1.500 1000000", "0.000 null")
 	a.expectWarning("after the year 290000")
+}
+
+// Goal: a record that would cost far more than its size, or make the table unreadable, costs only itself.
+func TestCostlyRecords(t *testing.T) {
+	w, wide := newWorld(t), ""
+	for i := range 1900 {
+		wide += `"f` + strconv.Itoa(i) + `":1,`
+	}
+	a := w.start()
+	must(t, a.write(w.record(0, "", `{"n":1,"s":{"b":1},"a":[{"x":1}`+strings.Repeat(",null", 100_000)+`]}`)))
+	must(t, a.write(w.record(0, "", `{"n":2,"a":[{`+wide+`"x":1}]}`)))
+	for value, why := range map[string]string{
+		`{"a":[{}` + strings.Repeat(",{}", 300_000) + `]}`:   "more than 1048576 values",
+		`{"a":[{}` + strings.Repeat(",null", 300_000) + `]}`: "more than 1048576 values",
+		`{"` + strings.Repeat("n", 1000) + `":1}`:            "more than 512 bytes",
+		`{"s.b":1}`:              "cannot tell",
+		`{"ms_timestamp_day":1}`: "partition field",
+	} {
+		expectError(t, a.write(w.record(0, "", value)), connect.ErrUnfit, why)
+	}
+	must(t, a.commit())
+	w.expect("n", "1", "2")
 }

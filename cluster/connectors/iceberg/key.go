@@ -27,6 +27,9 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
+// maxKeyChanges is how often a table's key may change in an hour. Without a key, each new column counts.
+const maxKeyChanges = 50
+
 // identity says what identifies a record's row.
 type identity struct {
 	fields  data.Object // only their names count; nil: ms_key
@@ -53,6 +56,7 @@ func (t *target) planUpsert(e *edit, gone bool) (p upsertPlan, err error) {
 	}
 	key := keyFields(e)
 	_, hasFields := key.Tree.(data.Object)
+	mayUseFields := !t.Ledger.Raw && !t.hasTextKey()
 	switch isChange := e.captured || e.Op != ""; {
 	case t.idColumns != nil:
 		return p, t.planByColumns(e, &p)
@@ -60,7 +64,7 @@ func (t *target) planUpsert(e *edit, gone bool) (p upsertPlan, err error) {
 		return p, t.planWithoutKey(e, &p)
 	case key.Tree == nil && !e.topic.Compacted: // there, it is the key of a view with one row
 		return p, unfit("the record has no key to identify its row: set %s, or mode=append", keyIDColumns)
-	case hasFields && (isChange || key.Schema != nil) && !t.Ledger.Raw && !t.hasTextKey() && (gone || isKeyInRow(key, value)):
+	case gone && t.hasKey(key), hasFields && (isChange || key.Schema != nil) && mayUseFields && (gone || isKeyInRow(key, value)):
 		p.fields, p.former = key.Tree.(data.Object), columns.Row{Members: key.Tree.(data.Object), Schema: key.Schema, Plain: key.Schema == nil}
 	case len(t.KeyColumns()) > 0 && !t.hasTextKey() && !t.Ledger.Key.Repeats:
 		return p, unfit("the record's key is not that of the table's rows, or differs from the row's fields of the same names: check " +
@@ -86,7 +90,7 @@ func (t *target) planByColumns(e *edit, p *upsertPlan) error {
 	switch {
 	case p.puts && !has(data.Value{Tree: p.row.Members}):
 		return unfit("the record has no value for a column of %s", keyIDColumns)
-	case has(former), p.puts && e.Op != change.OpUpdate:
+	case has(former), p.puts && e.Op != change.OpUpdate && (e.Op != "" || !e.captured): // an unwrapped row may be an update
 	case has(e.Key):
 		former = e.Key
 	case p.puts && keyHasFields && t.Metadata() != nil:
@@ -156,6 +160,16 @@ func isKeyInRow(key, row data.Value) bool {
 	return len(fields) > 0
 }
 
+// hasKey reports whether the fields of a record's key are the table's key. A tombstone in plain JSON shows in no other way that it belongs
+// to change events.
+func (t *target) hasKey(key data.Value) bool {
+	members, _ := key.Tree.(data.Object)
+	fields, _ := t.Fields()
+	return len(members) > 0 && len(members) == len(t.KeyColumns()) && !slices.ContainsFunc(members, func(m data.Member) bool {
+		return !slices.Contains(t.KeyColumns(), columns.Index(fields, columns.NameOf(m.Name)))
+	})
+}
+
 func (t *target) hasTextKey() bool {
 	fields, _ := t.Fields()
 	at := t.KeyColumns()
@@ -204,6 +218,10 @@ func (t *target) followKey(ctx context.Context, id *identity) error {
 		}
 	}
 	if slices.Sort(key.Columns); key.Repeats != t.Ledger.Key.Repeats || !slices.Equal(key.Columns, t.Ledger.Key.Columns) {
+		if !t.keyChanges.spend(t.sink.task.Now(), 1, maxKeyChanges) {
+			return unfit("the table's records keep changing their key, and each change reads the whole table: give all the same key, "+
+				"or set %s", keyIDColumns)
+		}
 		if t.IsDirty() {
 			if err := t.commitRows(ctx); err != nil {
 				return err

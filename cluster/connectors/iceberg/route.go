@@ -19,7 +19,8 @@ import (
 const (
 	topicPlaceholder = "${topic}"
 	// maxNameBytes lets a receipt hold any name.
-	maxNameBytes = 380
+	maxNameBytes  = 380
+	maxTableBytes = 255
 )
 
 // router chooses the tables of a record.
@@ -95,10 +96,11 @@ func (r *router) name(format, topic string) (n iceberg.Name, err error) {
 	if dot := strings.LastIndexByte(format, '.'); dot >= 0 {
 		n = iceberg.Name{Namespace: format[:dot], Table: format[dot+1:]}
 	}
-	isText := utf8.ValidString(format) && !strings.ContainsFunc(format, unicode.IsControl)
+	isText := utf8.ValidString(format) && !strings.ContainsFunc(format, unicode.IsControl) && !strings.Contains(format, "/")
 	switch {
-	case n.Table == "" || strings.HasPrefix(format, ".") || !isText || len(n.String()) > maxNameBytes:
-		err = fmt.Errorf("a table's name is TABLE or NAMESPACE.TABLE, with at most %d bytes of printable text", maxNameBytes)
+	case n.Table == "" || strings.HasPrefix(format, ".") || !isText || len(n.String()) > maxNameBytes || len(n.Table) > maxTableBytes:
+		err = fmt.Errorf("a table's name is TABLE or NAMESPACE.TABLE, in printable text without a slash, and TABLE has at most %d bytes",
+			maxTableBytes)
 	case r.builtIn && r.connector != "" && n.Namespace != r.connector:
 		err = fmt.Errorf("in the built-in catalog a table's namespace is the connector's name: leave it out, or set %s", keyCatalog)
 	}

@@ -179,9 +179,12 @@ func TestSimulation(t *testing.T) {
 			}
 		})
 	}
-	if got, want := simulate(t, 0, "append", true); slices.Equal(got, want) {
-		t.Error("repeated records are not found")
+	for seed := range uint64(20) { // not every seed repeats a record
+		if got, want := simulate(t, seed, "append", true); !slices.Equal(got, want) {
+			return
+		}
 	}
+	t.Error("repeated records are not found")
 }
 
 // Goal: many commits leave few files and snapshots, and nothing that is not needed. Method: 300 commits of random updates.

@@ -1,6 +1,7 @@
 package iceberg
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +15,9 @@ import (
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
 const (
@@ -189,13 +192,23 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 		for err == nil && s.buffered > s.most {
 			err = s.relieve(ctx)
 		}
-		if errors.Is(err, errWait) { // the attempt ends, so it keeps what it has
-			return errors.Join(err, s.commitAll(ctx))
-		} else if err != nil {
-			return err
+		if err != nil {
+			return s.beforeWaiting(ctx, err, records)
 		}
 	}
 	return nil
+}
+
+// beforeWaiting commits what is buffered if an error may end each attempt at the same record. It returns that error, or its own.
+func (s *sink) beforeWaiting(ctx context.Context, err error, records []connect.Record) error {
+	r := &records[0]
+	_, isEnvelope := change.Of(r.Value)
+	_, isCaptured := origin.Captured(r.Headers)
+	isRejectedChange := errors.Is(err, connect.ErrUnfit) && len(records) == 1 && (isEnvelope || isCaptured)
+	if errors.Is(err, errWait) || isRejectedChange {
+		return cmp.Or(s.commitAll(ctx), err)
+	}
+	return err
 }
 
 // hold tells the node what the task takes, and sets how much it may buffer. The default of buffer.bytes shrinks to what the node allows.

@@ -1,6 +1,7 @@
 package iceberg
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
@@ -47,7 +49,14 @@ func TestValuesWithoutFields(t *testing.T) {
 	w.start().deliver(w.record(0, "", `"text"`), w.record(0, "", `[1]`))
 	w.expect("value", "text", "[1]")
 	w = newWorld(t)
-	expectError(t, w.start().write(w.record(0, "", `"text"`), w.record(0, "", `{"n":1}`)), connect.ErrUnfit, "no fields")
+	a, batch := w.start(), []connect.Record{w.record(0, "", `"text"`), w.record(0, "", `{"n":1}`)}
+	expectError(t, a.write(batch...), connect.ErrUnfit, "no fields")
+	expectError(t, a.write(batch[0]), connect.ErrUnfit, "no fields") // as the runner bisects
+
+	a = newWorld(t).start()
+	a.deliver(batch[0])
+	a.deliver(batch[1])
+	a.expectWarning("only the column value")
 }
 
 // Goal: a table that has lost commits, or is another's, stops the task with a remedy that works, whether or not the task saw it happen.
@@ -178,6 +187,7 @@ func TestRouteField(t *testing.T) {
 	a = w.start(keyDynamic, "true", keyRouteField, "to")
 	a.deliver(w.record(0, "", `{"to":"Orders"}`))
 	w.expect("to", "Orders")
+	expectError(t, a.write(w.record(0, "", `{"to":"a/b"}`)), connect.ErrUnfit, "without a slash")
 	expectError(t, a.write(w.record(0, "", `{"to":"other.orders"}`)), connect.ErrUnfit, "namespace")
 	expectError(t, a.write(w.record(0, "", `{"to":"low"}`)), connect.ErrFatal, "was dropped")
 }
@@ -241,4 +251,76 @@ func FuzzPartitions(f *testing.F) {
 			t.Errorf("%q is %v, and then %v", text, terms, again)
 		}
 	})
+}
+
+// Goal: the change events of MongoDB and of an external Debezium have no header, and their tombstones no schema.
+func TestEventsOfOtherSources(t *testing.T) {
+	w := newWorld(t)
+	a := w.start()
+	for _, key := range []string{`{"_id":{"$oid":"a"}}`, `{"_id":{"$oid":"b"}}`} {
+		a.deliver(w.record(0, key, `{"before":null,"after":`+key+`,"source":{},"op":"c"}`))
+	}
+	a.deliver(w.record(0, `{"_id":{"$oid":"a"}}`, ""))
+	w.expect("_id", "(b)")
+
+	w = newWorld(t)
+	a = w.start()
+	a.deliver(w.record(0, "1", `{"n":1}`), w.record(0, "1", ""))
+	a.expectWarning("tombstones delete no rows")
+}
+
+// Goal: a truncation before the table exists is not applied when it comes again after later rows of another partition.
+func TestRepeatedTruncation(t *testing.T) {
+	w := newWorld(t)
+	truncation, row := w.change("t", "", "", ""), w.change("c", `{"id":1}`, "", `{"id":1}`)
+	row.Place.Number = 1
+	a := w.start(keyTruncate, "true")
+	must(t, a.write(truncation, row))
+	a.deliver(truncation, row)
+	must(t, a.Close())
+	w.start(keyTruncate, "true").deliver(truncation, row)
+	w.expect("id", "1")
+}
+
+// Goal: a merge that lands while its response is lost, and whose table then cannot be read, costs no row.
+func TestFailedReload(t *testing.T) {
+	w := newWorld(t)
+	a, want := w.start(), []string{"10"}
+	for n := range 10 {
+		if want = append(want, fmt.Sprint(n)); n == 9 {
+			commits := 0
+			w.onCommit = func(apply func() error) error {
+				if commits++; commits == 1 {
+					return apply()
+				}
+				must(t, apply())
+				w.otherCommit(7)
+				w.store.SetDown(true)
+				return errors.New("the response is lost")
+			}
+		}
+		a.deliver(w.record(0, "", fmt.Sprintf(`{"n":%d}`, n)))
+	}
+	w.store.SetDown(false)
+	w.onCommit = nil
+	last := w.record(0, "", `{"n":10}`)
+	if must(t, a.write(last)); a.commit() != nil {
+		w.start().deliver(last)
+	}
+	w.expect("n", want...)
+}
+
+// Goal: rows whose unsent values are larger than the buffer are completed.
+func TestManyLargeUnsentValues(t *testing.T) {
+	w, large := newWorld(t), strings.Repeat("x", 1<<20)
+	a := w.start()
+	for n, text := range []string{large, change.Unavailable, change.Unavailable} {
+		for id := range 10 {
+			must(t, a.write(w.change("u", fmt.Sprintf(`{"id":%d}`, id), "", fmt.Sprintf(`{"id":%d,"n":%d,"text":%q}`, id, n, text))))
+		}
+		must(t, a.commit())
+	}
+	if rows := w.rows(orders, "n", "text"); len(rows) != 10 || len(slices.Compact(rows)) != 1 || rows[0] != "(2 "+large+")" {
+		t.Errorf("%d rows: %.20q", len(rows), rows)
+	}
 }

@@ -32,6 +32,7 @@ type target struct {
 	newestMs int64
 
 	decided   bool // the Ledger has its mode
+	sawFields bool // until then: a value had fields
 	idColumns []string
 	encoding
 
@@ -47,6 +48,7 @@ type progress struct {
 	next      record.Offset // with the buffered records
 	first     record.Offset // of those
 	isHeld    bool          // there are some
+	hasMoved  bool          // next is not stored
 	former    record.Offset // the table's next offset before a user set the sink's
 }
 
@@ -85,7 +87,9 @@ func (s *sink) target(ctx context.Context, name iceberg.Name) (*target, error) {
 			t.resume(p, stored, reading)
 		}
 	}
-	t.rest()
+	if !t.decided { // any other is maintained at once, since it may have no room for a commit until snapshots expire
+		t.rest()
+	}
 	return t, nil
 }
 
@@ -149,8 +153,12 @@ func (t *target) write(ctx context.Context, records []connect.Record) error {
 		return nil
 	}
 	applied, err := t.apply(ctx, at.topic, records)
-	if t.count(); err != nil || !applied {
+	if t.count(); err != nil {
 		return t.failure(err)
+	}
+	// Also a record that does nothing must not come again: after later records of another partition, a truncation would.
+	if at.next, at.hasMoved = r.Place.Offset+1, true; !applied {
+		return nil
 	}
 	if r.Place.Offset < at.former && (!t.Ledger.Upsert || t.Ledger.Key.Repeats) {
 		t.Ledger.Warn("reset", "has records twice, because the sink's offsets were set back")
@@ -158,7 +166,7 @@ func (t *target) write(ctx context.Context, records []connect.Record) error {
 	if !at.isHeld {
 		t.hold(at, r.Place.Offset)
 	}
-	if at.next = r.Place.Offset + 1; !r.Time.IsZero() {
+	if !r.Time.IsZero() {
 		t.newestMs = max(t.newestMs, r.Time.UnixMilli())
 	}
 	return nil
@@ -217,7 +225,7 @@ func (t *target) commit(ctx context.Context) error {
 
 func (t *target) commitRows(ctx context.Context) error {
 	for p, at := range t.progress {
-		if at.isHeld {
+		if at.hasMoved {
 			t.Ledger.Offsets[offsetKey(p)] = table.Offset{TopicID: at.topic.ID, Reading: t.sink.readings[p], Next: int64(at.next)}
 		}
 	}
@@ -230,8 +238,8 @@ func (t *target) commitRows(ctx context.Context) error {
 		return err
 	}
 	for p, at := range t.progress {
-		if at.isHeld {
-			at.isHeld = false
+		if at.hasMoved {
+			at.isHeld, at.hasMoved = false, false
 			t.noteReceipt(p)
 		}
 	}
@@ -242,7 +250,7 @@ func (t *target) commitRows(ctx context.Context) error {
 }
 
 func (t *target) maintain(ctx context.Context) (err error) {
-	if t.sink.task.Config.Bool(keyMaintenance) {
+	if t.decided && t.sink.task.Config.Bool(keyMaintenance) { // its commits would store a mode
 		t.sink.hold(fileBytes)
 		err = t.Maintain(ctx)
 	}

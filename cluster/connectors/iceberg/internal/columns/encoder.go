@@ -49,6 +49,7 @@ type Encoder struct {
 	Losses  []Loss
 	Untyped []string // its members without a column, which have no value for one
 	Unsent  bool     // it has a cell.Value that is Unsent
+	Values  int      // how many it has in a file, where a null struct is a null in each of its columns
 
 	root   node
 	plain  bool
@@ -61,6 +62,7 @@ type node struct {
 	field  *iceberg.Field
 	isJSON bool
 	isOwn  bool // the sink adds this column
+	leaves int  // its primitive parts, or 1
 	parts  []node
 
 	// Of a struct.
@@ -68,7 +70,13 @@ type node struct {
 	members []int // for each field, the index of its member in the present object, or -1
 }
 
-var errNoColumn = errors.New("the table has no column for it")
+// maxValues bounds Encoder.Values. A short array of empty objects would otherwise take the memory of all fields that its column has.
+const maxValues = 1 << 20
+
+var (
+	errNoColumn   = errors.New("the table has no column for it")
+	errManyValues = fmt.Errorf("with the nulls for the fields that it lacks, the record has more than %d values: split it", maxValues)
+)
 
 // NewEncoder returns an encoder for these columns.
 func NewEncoder(fields []iceberg.Field) *Encoder {
@@ -88,7 +96,9 @@ func newNode(f *iceberg.Field, inJSON bool) node {
 		part := &f.Type.Fields[i]
 		isLast := i == len(f.Type.Fields)-1 // an element or a value
 		n.parts, n.byName[part.Name] = append(n.parts, newNode(part, n.isJSON && f.Type.Kind != iceberg.Struct && isLast)), i
+		n.leaves += n.parts[i].leaves
 	}
+	n.leaves = max(n.leaves, 1)
 	return n
 }
 
@@ -101,7 +111,7 @@ func (e *Encoder) Append(dst []byte, r *Row) ([]byte, error) {
 }
 
 func (e *Encoder) appendColumns(dst []byte, r *Row) (_ []byte, err error) {
-	e.Losses, e.Untyped, e.Unsent, e.plain = e.Losses[:0], e.Untyped[:0], false, r.Plain
+	e.Losses, e.Untyped, e.Unsent, e.Values, e.plain = e.Losses[:0], e.Untyped[:0], false, 0, r.Plain
 	if err := e.match(&e.root, r.Members, r.Schema); err != nil {
 		return dst, err
 	}
@@ -244,10 +254,15 @@ func appendNull(dst []byte, n *node) ([]byte, error) {
 }
 
 func (e *Encoder) appendValue(dst []byte, n *node, v data.Value) (_ []byte, err error) {
+	kind := n.field.Type.Kind
+	if v.Tree == nil || kind != iceberg.Struct { // a list counts too, since it may be empty
+		if e.Values += n.leaves; e.Values > maxValues {
+			return dst, errManyValues
+		}
+	}
 	if v.Tree == nil {
 		return appendNull(dst, n)
 	}
-	kind := n.field.Type.Kind
 	if kind < iceberg.Struct {
 		return e.appendPrimitive(dst, n, v)
 	}

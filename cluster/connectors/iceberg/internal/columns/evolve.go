@@ -79,9 +79,9 @@ func Evolve(fields []iceberg.Field, lastID int, r *Row, o Options) (Evolved, err
 			return Evolved{}, &Conflict{f.Name, fields[at].Type, f.Type}
 		}
 	}
-	count := 0
-	fields, err := numbered(fields, &lastID, &count)
-	if e.budget < 0 || count > maxFields {
+	names := map[string]bool{}
+	fields, err := numbered(fields, "", &lastID, names)
+	if e.budget < 0 || len(names) > maxFields {
 		err = errManyFields
 	}
 	return Evolved{fields, lastID, e.retyped}, err
@@ -122,14 +122,18 @@ func (e *evolution) column(fields []iceberg.Field, r *Row, i int) ([]iceberg.Fie
 		return fields, nil
 	}
 	merged, err := e.merge(fields[at], needed)
-	switch {
+	switch isRenamed := !r.Plain && hasEarlier(fields, needed); {
 	case err == nil:
 		fields[at] = merged
 	case !isDeclared:
 		return nil, fmt.Errorf("%v since an earlier record: give the field one type with a transform", err) // %v: it is no Conflict
 	case !e.Rename:
 		return nil, err
+	case isRenamed && fields[at].Type.Kind == iceberg.String:
 	default:
+		if isRenamed { // two schemas take turns, and would add a column each time. A string holds the values of both
+			needed = named(primitive(iceberg.String), needed.Name)
+		}
 		fields[at].Name, fields[at].Required = freeName(fields, needed.Name), false
 		fields = append(fields, needed)
 	}
@@ -150,6 +154,15 @@ func withType(tree any, name string) any {
 		return example
 	}
 	return tree
+}
+
+// hasEarlier reports whether a column was renamed when it had the type of a field with its name.
+func hasEarlier(fields []iceberg.Field, f iceberg.Field) bool {
+	for n := 1; ; n++ {
+		if at := Index(fields, fmt.Sprintf("%s_%d", f.Name, n)); at < 0 || fields[at].Type.String() == f.Type.String() {
+			return at >= 0
+		}
+	}
 }
 
 func freeName(fields []iceberg.Field, name string) string {
@@ -228,24 +241,27 @@ func (e *evolution) absorbs(column, of iceberg.Type) bool {
 	return is(column.Kind) && !column.IsNested()
 }
 
-// numbered gives new fields their IDs, and counts all.
-func numbered(fields []iceberg.Field, lastID, count *int) (_ []iceberg.Field, err error) {
+// maxNameBytes bounds a field's name with the names above it, since each version of the schema is in the table's metadata.
+const maxNameBytes = 512
+
+// numbered gives new fields their IDs. names collects the full names of all, which readers compare without regard to case.
+func numbered(fields []iceberg.Field, above string, lastID *int, names map[string]bool) (_ []iceberg.Field, err error) {
 	fields = slices.Clone(fields)
-	folded := map[string]string{}
-	for i := range fields {
+	for i := 0; err == nil && i < len(fields); i++ {
 		f := &fields[i]
-		other, taken := folded[strings.ToLower(f.Name)]
-		if folded[strings.ToLower(f.Name)] = f.Name; f.ID == 0 {
-			if taken || f.Name == "" {
-				return nil, fmt.Errorf("readers cannot tell the field %.100q from %.100q: rename it with the transform ReplaceField", f.Name, other)
-			}
+		name := above + f.Name
+		switch taken := names[strings.ToLower(name)]; {
+		case f.ID != 0 && !taken:
+		case len(name) > maxNameBytes:
+			return nil, fmt.Errorf("the name of the field %.100q has more than %d bytes", name, maxNameBytes)
+		case taken || f.Name == "":
+			return nil, fmt.Errorf("readers cannot tell the field %.100q from another: rename it with the transform ReplaceField", name)
+		default:
 			*lastID++
 			f.ID = *lastID
 		}
-	}
-	*count += len(fields)
-	for i := 0; err == nil && i < len(fields); i++ {
-		fields[i].Type.Fields, err = numbered(fields[i].Type.Fields, lastID, count)
+		names[strings.ToLower(name)] = true
+		f.Type.Fields, err = numbered(f.Type.Fields, name+".", lastID, names)
 	}
 	return fields, err
 }

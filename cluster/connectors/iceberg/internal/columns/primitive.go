@@ -52,7 +52,7 @@ func (e *Encoder) appendPrimitive(dst []byte, n *node, v data.Value) ([]byte, er
 		}
 	default:
 		b, ok := v.Tree.([]byte)
-		if text, isText := v.Tree.(string); isText && e.plain {
+		if text, isText := v.Tree.(string); isText && e.plain && (v.Schema == nil || v.Schema.Type == data.TypeBytes) {
 			var err error
 			b, err = base64.StdEncoding.DecodeString(text)
 			ok = err == nil

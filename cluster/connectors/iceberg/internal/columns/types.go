@@ -177,7 +177,7 @@ func (e *evolution) inferred(tree any) iceberg.Field {
 	case data.Map:
 		return jsonField
 	case data.Object:
-		if e.budget -= len(tree); len(tree) > maxFields {
+		if len(tree) > maxFields {
 			e.budget = -1
 			return iceberg.Field{}
 		}
@@ -197,6 +197,9 @@ func (e *evolution) inferredOfAll(trees []any) (all iceberg.Field, ok bool) {
 		var err error
 		if all, err = e.merge(all, e.inferred(tree)); err != nil {
 			return all, false
+		}
+		if len(trees)*len(all.Type.Fields) > maxValues { // the encoder rejects that, and merging all would take long
+			break
 		}
 	}
 	return all, true

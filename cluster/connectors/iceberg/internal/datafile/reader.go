@@ -17,8 +17,12 @@ import (
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 )
 
-// readBudget is shared by the read buffers of all columns.
-const readBudget = 8 << 20
+const (
+	// readBudget is shared by the read buffers of all columns.
+	readBudget = 8 << 20
+	// maxRowBytes is for a row whose lists have gained many fields since it was written.
+	maxRowBytes = 16 << 20
+)
 
 // ErrUnreadable is in the chain of the error about a file whose layout or types this package does not read.
 var ErrUnreadable = errors.New("the file cannot be read here")
@@ -209,6 +213,9 @@ func (s *source) appendValue(dst []byte) []byte {
 	for further := s.column.MaxRepetitionLevel() + 1; ; {
 		for i := range s.parts {
 			dst = s.parts[i].appendValue(dst)
+		}
+		if len(dst) > maxRowBytes {
+			first.err, first.ready = fmt.Errorf("%w: a row has more than %d bytes", ErrUnreadable, maxRowBytes), nil
 		}
 		if !first.fill() || first.ready[0].RepetitionLevel() != further {
 			return cell.Close(dst)

@@ -26,6 +26,10 @@ const (
 	// Rows are given to the columns in batches of this many rows or bytes.
 	batchRows  = 256
 	batchBytes = 256 << 10
+	// The columns also get them once they have this many values.
+	batchValues = 1 << 16
+	// maxRowValues is for a row whose lists have gained many fields since it was accepted.
+	maxRowValues = 4 << 20
 	// groupBytes limits the rows of a row group, before compression. A writer holds one group in memory.
 	groupBytes = 32 << 20
 	// The buffers for pages, and the dictionaries, of all columns each share this much.
@@ -63,6 +67,7 @@ type Writer struct {
 	row      cell.Value
 	rows     int64
 	batched  int
+	values   int    // that the columns have not got yet
 	inGroup  int    // bytes of rows
 	decimals []byte // the digits that the batch's values refer to
 }
@@ -73,6 +78,8 @@ type part struct {
 	parts      []part
 	definition int // where it is present
 	repetition int // of a further element, if it is a list or a map
+
+	leaves int // its columns
 
 	// Of a primitive field.
 	column int
@@ -121,11 +128,12 @@ func (w *Writer) place(p *part, definition, repetition int, path []string, optio
 	for i, f := range t.Fields {
 		p.parts[i].field = f
 		w.place(&p.parts[i], definition, repetition, append(slices.Clone(path), f.Name), options)
+		p.leaves += p.parts[i].leaves
 	}
 	if t.IsNested() {
 		return
 	}
-	p.column, w.leaves = len(w.leaves), append(w.leaves, p)
+	p.leaves, p.column, w.leaves = 1, len(w.leaves), append(w.leaves, p)
 	if repetition == 0 {
 		p.stats = &cell.Range{Kind: t.Kind}
 	}
@@ -152,34 +160,46 @@ func (w *Writer) Rows() int64 { return w.rows }
 func (w *Writer) flush() error {
 	for rest := w.batch; len(rest) > 0; {
 		rest = w.row.Decode(rest)
-		if err := w.shred(&w.root, &w.row, 0); err != nil {
+		err := w.shred(&w.root, &w.row, 0)
+		if err == nil && (len(rest) == 0 || w.values >= batchValues) {
+			err = w.writeColumns()
+		}
+		if err != nil {
 			return err
 		}
-	}
-	for i, column := range w.file.ColumnWriters() {
-		leaf := w.leaves[i]
-		if len(leaf.values) == 0 {
-			continue
-		}
-		if _, err := column.WriteRowValues(leaf.values); err != nil {
-			return err
-		}
-		leaf.values = leaf.values[:0]
 	}
 	w.inGroup += len(w.batch)
-	w.batch, w.batched, w.decimals = w.batch[:0], 0, w.decimals[:0]
-	if w.inGroup < groupBytes {
+	if w.batch, w.batched = w.batch[:0], 0; w.inGroup < groupBytes {
 		return nil
 	}
 	w.inGroup = 0
 	return w.file.Flush()
 }
 
+func (w *Writer) writeColumns() error {
+	for i, column := range w.file.ColumnWriters() {
+		leaf := w.leaves[i]
+		if _, err := column.WriteRowValues(leaf.values); err != nil {
+			return err
+		}
+		if leaf.values = leaf.values[:0]; cap(leaf.values) > 4*batchRows && len(w.leaves) > 16 { // or each column would keep its peak
+			leaf.values = nil
+		}
+	}
+	w.values, w.decimals = 0, w.decimals[:0]
+	return nil
+}
+
 var null cell.Value
 
 // shred gives the columns of a part their values. repetition is the level of the first.
 func (w *Writer) shred(p *part, v *cell.Value, repetition int) error {
+	if len(v.Parts) == 0 {
+		w.values += p.leaves
+	}
 	switch kind := p.field.Type.Kind; {
+	case w.values > maxRowValues:
+		return fmt.Errorf("%w: a row has more than %d values", ErrUnreadable, maxRowValues)
 	case !v.Set && p.field.Required:
 		return fmt.Errorf("the required column %.100q is null", p.field.Name)
 	case !v.Set:

@@ -12,7 +12,6 @@ package table
 // A request that is applied late is harmless: of it and the next attempt's first commit, only one can succeed.
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -123,11 +122,14 @@ func (t *Table) publish(ctx context.Context, e *edit) error {
 	if next.Properties[ledgerProperty] != change.Properties[ledgerProperty] || !reflect.DeepEqual(next.Schema().Fields, schema.Fields) {
 		return ErrReplaced
 	}
-	t.base, t.Ledger = next, ledger
 	if next.CurrentSnapshotID != s.ID {
-		return cmp.Or(t.load(ctx, next), errOvertaken)
+		if err := t.load(ctx, next); err != nil { // base stays with its contents, so the next commit is a conflict
+			return err
+		}
+		t.base, t.Ledger = next, ledger
+		return errOvertaken
 	}
-	t.manifests = manifests
+	t.base, t.Ledger, t.manifests = next, ledger, manifests
 	t.apply(e, s.Sequence, places)
 	return nil
 }

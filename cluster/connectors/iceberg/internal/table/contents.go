@@ -99,8 +99,13 @@ func (d deletions) add(f *file, at int64) {
 // maxFileRows keeps a wrong manifest from making a set of positions huge.
 const maxFileRows = 1 << 32
 
-// load reads the contents of a table's current snapshot.
+// load reads the contents of a table's current snapshot. After an error, the contents are as before.
 func (t *Table) load(ctx context.Context, base *iceberg.Table) (err error) {
+	defer func(was contents) {
+		if err != nil {
+			t.contents = was
+		}
+	}(t.contents)
 	if stored, _ := ledgerOf(base.Metadata); isRolledBack(base.Metadata, stored) {
 		return &Unusable{"it was rolled back to an earlier snapshot, so it lacks records that the sink has passed"}
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -21,6 +22,8 @@ type pending struct {
 	appended map[string]*rowBuffer // by partition
 	staged   []written             // appended rows that had no room in memory
 	changes  map[string]*keyChange // by key
+
+	partitions map[string]bool // of the committed files, once they are many
 
 	row     cell.Value
 	scratch []byte
@@ -49,22 +52,45 @@ func (t *Table) IsDirty() bool { return t.dirty }
 // Buffered returns the memory of the rows that are not in a file yet.
 func (t *Table) Buffered() int64 { return t.buffered }
 
-// Append adds an encoded row to a table that is not upserted. Like Put and Delete, it copies the row.
-func (t *Table) Append(row []byte) {
-	t.dirty = true
+// Append adds an encoded row to a table that is not upserted. Like Put and Delete, it copies the row. An error concerns only that row.
+func (t *Table) Append(row []byte) error {
 	if len(t.partitioner.Types) > 0 {
 		t.row.Decode(row)
 	}
 	t.scratch = t.partitioner.Append(t.scratch[:0], &t.row)
 	b := t.appended[string(t.scratch)]
 	if b == nil {
+		if !t.hasRoomFor(string(t.scratch)) {
+			return fmt.Errorf("the record would give the table more than %d partitions: check its time, or use coarser ones", maxPartitions)
+		}
 		if b = (&rowBuffer{}); t.appended == nil {
 			t.appended = map[string]*rowBuffer{}
 		}
 		t.appended[string(t.scratch)] = b
 	}
-	t.buffered += b.add(row)
+	t.dirty, t.buffered = true, t.buffered+b.add(row)
+	return nil
 }
+
+// maxPartitions bounds the files that are never merged, as those of records with random times.
+const maxPartitions = 200_000
+
+// hasRoomFor reports whether rows of a partition may be appended.
+func (t *Table) hasRoomFor(values string) bool {
+	if len(t.files)+len(t.staged)+len(t.appended) < maxPartitions {
+		return true
+	}
+	if t.partitions == nil {
+		t.partitions = map[string]bool{}
+		for _, f := range t.files {
+			t.partitions[f.partition.values] = true
+		}
+	}
+	return t.partitions[values] || len(t.partitions)+len(t.staged)+len(t.appended) < maxPartitions
+}
+
+// IsEmpty reports whether the table has neither files nor buffered changes.
+func (t *Table) IsEmpty() bool { return len(t.files) == 0 && !t.dirty }
 
 func (b *rowBuffer) add(row []byte) (grown int64) {
 	last, size := len(b.chunks)-1, len(row)+binary.MaxVarintLen32

@@ -12,6 +12,7 @@ package table
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -31,7 +32,7 @@ type keyedRow struct {
 type upsert struct {
 	added, removed []keyedRow // by key
 	deletions      deletions
-	partials       map[*file]map[int64]int // for the position of a former row, the index in added of a row that needs its values
+	partials       map[*file]map[int64]keyedRow // instead of in added: by the position of the former row, whose values they need
 }
 
 // prepareUpsert writes the files for the buffered changes.
@@ -44,18 +45,20 @@ func (t *Table) prepareUpsert(ctx context.Context, e *edit) (u *upsert, err erro
 	if u, err = t.findFormerRows(ctx); err != nil {
 		return nil, err
 	}
-	if err := t.completeRows(ctx, u); err != nil {
+	written, err := t.completeRows(ctx, u, e)
+	if err != nil {
 		return nil, err
 	}
 	if err := t.writeRows(ctx, u.added, e); err != nil {
 		return nil, err
 	}
+	u.added = append(u.added, written...)
 	return u, t.writeDeletes(ctx, u.deletions, e)
 }
 
 // findFormerRows looks the keys up in their order, which is faster than at random.
 func (t *Table) findFormerRows(ctx context.Context) (_ *upsert, err error) {
-	u := &upsert{added: make([]keyedRow, 0, len(t.changes)), deletions: deletions{}, partials: map[*file]map[int64]int{}}
+	u := &upsert{added: make([]keyedRow, 0, len(t.changes)), deletions: deletions{}, partials: map[*file]map[int64]keyedRow{}}
 	x, repeats := t.index(), t.Ledger.Key.Repeats
 	var former []location
 	for _, key := range slices.Sorted(maps.Keys(t.changes)) {
@@ -83,9 +86,10 @@ func (t *Table) findFormerRows(ctx context.Context) (_ *upsert, err error) {
 		case c.partial:
 			f := t.files[former[0].file]
 			if u.partials[f] == nil {
-				u.partials[f] = map[int64]int{}
+				u.partials[f] = map[int64]keyedRow{}
 			}
-			u.partials[f][former[0].position] = len(u.added)
+			u.partials[f][former[0].position] = keyedRow{key: key, row: c.rows[0]}
+			continue
 		}
 		for _, row := range c.rows {
 			u.added = append(u.added, keyedRow{key: key, row: row})
@@ -94,8 +98,14 @@ func (t *Table) findFormerRows(ctx context.Context) (_ *upsert, err error) {
 	return u, nil
 }
 
-// completeRows takes the values that a source has not sent from the former rows.
-func (t *Table) completeRows(ctx context.Context, u *upsert) error {
+// completedBytes bounds the completed rows in memory. The values that a source has not sent are the large ones.
+const completedBytes = 8 << 20
+
+// completeRows takes those values from the former rows. It writes the rows whenever they are many, and returns those without their bytes.
+// The last ones join u.added.
+func (t *Table) completeRows(ctx context.Context, u *upsert, e *edit) (written []keyedRow, err error) {
+	var rows []keyedRow
+	size := 0
 	for f, needed := range u.partials {
 		sorted := slices.Sorted(maps.Keys(needed))
 		wanted := func(from, to int64) bool {
@@ -103,16 +113,31 @@ func (t *Table) completeRows(ctx context.Context, u *upsert) error {
 			return i < len(sorted) && sorted[i] < to
 		}
 		err := t.readFile(ctx, f, t.fields, wanted, func(at int64, former []byte) error {
-			if i, ok := needed[at]; ok {
-				u.added[i].row, _ = completed(u.added[i].row, former)
+			r, ok := needed[at]
+			if !ok {
+				return nil
 			}
-			return nil
-		})
-		if err != nil {
+			delete(needed, at)
+			r.row, _ = completed(r.row, former)
+			if rows, size = append(rows, r), size+len(r.row); size < completedBytes {
+				return nil
+			}
+			err := t.writeRows(ctx, rows, e)
+			for _, r := range rows {
+				written = append(written, keyedRow{key: r.key, location: r.location})
+			}
+			rows, size = nil, 0
 			return err
+		})
+		if err == nil && len(needed) > 0 {
+			err = fmt.Errorf("%s has fewer rows than its manifest says", f.url)
+		}
+		if err != nil {
+			return nil, err
 		}
 	}
-	return nil
+	u.added = append(u.added, rows...)
+	return written, nil
 }
 
 // writeRows writes a file for each partition, and sets the rows' locations.
