@@ -12,11 +12,12 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
+	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
 // capturedRowAge is how long a description that has a topic is used.
-const capturedRowAge = time.Second
+const capturedRowAge = iceberg.CapturedRowAge
 
 // capturedRow is iceberg.Services.CapturedRow.
 func (w *Worker) capturedRow(ctx context.Context, topic string) (*data.Schema, error) {

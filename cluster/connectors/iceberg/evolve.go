@@ -14,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/cell"
 	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/columns"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -68,6 +69,7 @@ type hint struct {
 	fetched       bool
 	row, envelope *data.Schema
 	asked         map[string]bool // the fields without a column that it was fetched for
+	awaited       []string        // those that it has lacked
 }
 
 func (t *target) evolves() bool { return t.sink.task.Config.Bool(keyEvolve) }
@@ -125,6 +127,11 @@ func (t *target) setHint(ctx context.Context, e *edit, row *columns.Row, fetch b
 	h := &e.topic.hint
 	if fetch {
 		schema, err := t.sink.services.CapturedRow(ctx, e.topic.name)
+		if err == nil && t.mayBeOutdated(schema, e, row) {
+			if err = backoff.Sleep(ctx, iceberg.CapturedRowAge); err == nil {
+				schema, err = t.sink.services.CapturedRow(ctx, e.topic.name)
+			}
+		}
 		if err != nil {
 			return waiting("the types of its columns come from its database: %v. To infer them from the records, set schema=infer", err)
 		}
@@ -139,6 +146,21 @@ func (t *target) setHint(ctx context.Context, e *edit, row *columns.Row, fetch b
 		row.Schema = h.envelope
 	}
 	return nil
+}
+
+// mayBeOutdated reports whether a description lacks a field that has no column yet. The field may be newer than the description, or may
+// have been dropped, so each is reported once.
+func (t *target) mayBeOutdated(schema *data.Schema, e *edit, row *columns.Row) (outdated bool) {
+	h := &e.topic.hint
+	if isEnvelope := e.Op != "" && !t.Ledger.Upsert; schema == nil || isEnvelope {
+		return false
+	}
+	for _, m := range row.Members {
+		if schema.Index(m.Name) < 0 && !t.hasColumn(columns.NameOf(m.Name)) && !slices.Contains(h.awaited, m.Name) && len(h.awaited) < 100 {
+			h.awaited, outdated = append(h.awaited, m.Name), true
+		}
+	}
+	return outdated
 }
 
 // evolve gives the table the columns that a row needs.

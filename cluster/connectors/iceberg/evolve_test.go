@@ -1,12 +1,14 @@
 package iceberg
 
 import (
+	"context"
 	"math"
 	"math/big"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -155,4 +157,19 @@ func TestCostlyRecords(t *testing.T) {
 	}
 	must(t, a.commit())
 	w.expect("n", "1", "2")
+}
+
+// Goal: a column that is newer than the node's description of its table still gets its type.
+func TestOutdatedDescription(t *testing.T) {
+	integration.Slow(t)
+	w, id := newWorld(t), schemaOf(data.TypeInt32, "")
+	a, asked := w.start(), 0
+	a.services.CapturedRow = func(context.Context, string) (*data.Schema, error) {
+		if asked++; asked == 1 {
+			return structOf("id", id), nil
+		}
+		return structOf("id", id, "day", schemaOf(data.TypeInt32, data.NameDays)), nil
+	}
+	a.deliver(w.change("c", `{"id":1}`, "", `{"id":1,"day":"2026-01-01"}`))
+	w.expectTypes("id int; day date")
 }

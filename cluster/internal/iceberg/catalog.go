@@ -3,6 +3,7 @@ package iceberg
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/objectstore"
@@ -62,6 +63,9 @@ type Change struct {
 	Properties map[string]string
 	Expired    []int64 // the snapshots to remove
 }
+
+// CapturedRowAge is how old a result of Services.CapturedRow may be.
+const CapturedRowAge = time.Second
 
 // Services is what a node lends the sink, in connect.Task.Services.
 type Services struct {
