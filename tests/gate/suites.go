@@ -436,8 +436,9 @@ func programSuites(z *sizes) []step {
 		suite("examples", 120, "cmd/examples/...", []string{"python3", "postgres", "pgbouncer"},
 			goTest{packages: "./cmd/examples/...", skip: names("Python")}),
 		suite("tutorial", 30,
-			"docs/tutorial.md tests/tutorial cmd/millstream/cli cluster/connectors/postgres cluster/statements/... cluster/host/...",
-			[]string{"postgres"}, goTest{packages: "./tests/tutorial"}),
+			"docs/tutorial.md tests/tutorial cmd/millstream/cli cluster/connectors/postgres cluster/statements/... cluster/host/... "+
+				"cluster/connectors/iceberg/...",
+			[]string{"postgres", "python-venv", "python/lakereaders"}, goTest{packages: "./tests/tutorial"}),
 		suite("benchmarks/own", 210, "benchmarks/... cmd/millstream/load tests/harness",
 			slices.Concat(connectJVM, []string{"root", "postgres", "weed", "duckdb", "clients/mirrormaker/4.3.1"}),
 			goTest{packages: "./benchmarks/...", skip: names("Python")}),

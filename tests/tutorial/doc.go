@@ -1,5 +1,5 @@
-// Package tutorial runs docs/tutorial.md as a reader would: its commands in bash and its Go program, against the real binary and a real
-// PostgreSQL server.
+// Package tutorial runs docs/tutorial.md as a reader would: its commands in bash and its Go program, against the real binary, a real
+// PostgreSQL server and DuckDB.
 //
 //	go test -tags integration ./tests/tutorial
 //

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/tests/harness"
+	"github.com/millstream-io/millstream/tests/lakereaders"
 	"github.com/millstream-io/millstream/tests/servers"
 )
 
@@ -26,6 +27,7 @@ const timeout = 3 * time.Minute
 // referenceQueries compute in PostgreSQL what the page's queries of Millstream must return.
 var referenceQueries = []struct{ query, header, reference string }{
 	{"SELECT * FROM inventory ORDER BY sku;", "sku remaining revenue", inventoryQuery},
+	{"round(revenue, 2) AS revenue FROM ms.lake.inventory ORDER BY sku;", "sku remaining revenue", inventoryQuery},
 	{"SELECT * FROM reorders;", "sku boxes", "SELECT sku, ceil((20 - remaining) / 6.0) FROM (" + inventoryQuery + ") i WHERE remaining < 5"},
 }
 
@@ -70,7 +72,7 @@ func TestTutorial(t *testing.T) {
 			r.checkConsole(section)
 		}
 	}
-	if compared < 6 || !r.sawConsole {
+	if compared < 7 || !r.sawConsole {
 		t.Errorf("%d results were compared with PostgreSQL; the console was checked: %t", compared, r.sawConsole)
 	}
 	if slots := r.server.Rows(t, "SELECT slot_name FROM pg_replication_slots"); len(slots) > 0 {
@@ -99,8 +101,8 @@ func newReader(t *testing.T) *reader {
 	}
 	page, err := os.ReadFile(filepath.Join(harness.Root(), "docs/tutorial.md"))
 	check(t, err)
-	r.page = strings.NewReplacer("5432", r.server.Port, "open-sesame", servers.DatabasePassword, "127.0.0.1:9092", r.kafka).
-		Replace(string(page))
+	r.page = strings.NewReplacer("5432", r.server.Port, "open-sesame", servers.DatabasePassword, "127.0.0.1:9092", r.kafka,
+		"127.0.0.1:8080", r.http).Replace(string(page))
 
 	// A workspace lets the job use this checkout's packages from the build cache, without a file being written to the checkout.
 	mod, err := os.ReadFile(filepath.Join(harness.Root(), "go.mod"))
@@ -114,6 +116,7 @@ func newReader(t *testing.T) *reader {
 	bin := t.TempDir()
 	check(t, os.Symlink(harness.Binary(t), filepath.Join(bin, "millstream")))
 	check(t, os.Symlink(servers.PostgresProgram(t, "psql"), filepath.Join(bin, "psql")))
+	lakereaders.InstallDuckDBCommand(t, bin)
 	r.env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "PSQLRC="+os.DevNull,
 		"MILLSTREAM_ADDR="+r.grpc, "MILLSTREAM_HTTP_LISTEN="+r.http,
 		"XDG_CACHE_HOME="+t.TempDir(), // the job's state directory; the build cache must not move with it
@@ -250,7 +253,7 @@ func (r *reader) compareWithPostgres(command, shown string) (queries int) {
 			want += strings.Join(row, " ") + "\n"
 		}
 	}
-	if queries > 0 && normalize(shown) != want {
+	if queries > 0 && normalize(strings.ReplaceAll(shown, ",", " ")) != want { // DuckDB prints CSV
 		r.t.Fatalf("for %s the page shows\n%s\nbut PostgreSQL computes\n%s", command, shown, want)
 	}
 	return queries
