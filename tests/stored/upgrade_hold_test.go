@@ -16,16 +16,17 @@ import (
 // formatGates has, for each line of testdata/formats.txt that 0.3.0 lacks, the function of package meta that the writer of that
 // format asks first. The upgrade suite (storingFeatures in tests/real) checks that it does ask.
 var formatGates = map[string]func(*placement.Table) error{
-	"cluster/backup/archive partialVersion 2":      meta.KnowPartialBackups,
-	"cluster/internal/lake pointerVersion 1":       meta.KnowTables,
-	"cluster/internal/workerapps optionsVersion 2": meta.KnowWaitingMessages,
-	"partition/queue missedRowVersion 3":           meta.KnowLosses,
-	"proto/disk/v1 MetadataCommandVersion 21":      meta.KnowMirrors,
-	"proto/disk/v1 MetadataSnapshotVersion 17":     meta.KnowMirrors,
-	"state/objectstore/encrypted formatVersion 1":  meta.KnowEncryption,
-	"topology/actor/mailbox waitingVersion 2":      meta.KnowWaitingMessages,
-	"topology/sql/dataflow Layout 3":               meta.KnowDatabaseTypes,
-	"topology/task aheadMarkVersion 2":             meta.KnowDatabaseTypes,
+	"cluster/backup/archive partialVersion 2":                   meta.KnowPartialBackups,
+	"cluster/connectors/iceberg/internal/table ledgerVersion 1": meta.KnowTables,
+	"cluster/internal/lake pointerVersion 1":                    meta.KnowTables,
+	"cluster/internal/workerapps optionsVersion 2":              meta.KnowWaitingMessages,
+	"partition/queue missedRowVersion 3":                        meta.KnowLosses,
+	"proto/disk/v1 MetadataCommandVersion 21":                   meta.KnowMirrors,
+	"proto/disk/v1 MetadataSnapshotVersion 17":                  meta.KnowMirrors,
+	"state/objectstore/encrypted formatVersion 1":               meta.KnowEncryption,
+	"topology/actor/mailbox waitingVersion 2":                   meta.KnowWaitingMessages,
+	"topology/sql/dataflow Layout 3":                            meta.KnowDatabaseTypes,
+	"topology/task aheadMarkVersion 2":                          meta.KnowDatabaseTypes,
 }
 
 // ungated returns the formats that 0.3.0 lacks, and that no gate keeps back while an upgrade from it is held open.

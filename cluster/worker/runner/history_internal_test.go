@@ -241,6 +241,19 @@ func TestStoredGaps(t *testing.T) {
 	}
 }
 
+// Goal: a sink's receipt stays readable between the other parts of its note. Method: the sample of its first format.
+func TestStoredReceipt(t *testing.T) {
+	sample, err := os.ReadFile("../../../tests/stored/testdata/connector-receipt-1.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	metadata := strings.TrimSpace(string(sample))
+	n, ours := noteOf(broker.CommitOffset{Offset: 7, Metadata: metadata})
+	if !ours || n.receipt != "a-Z_9" || n.missed != 6 || n.partitions != 3 || n.incidents != "e30" || n.String() != metadata {
+		t.Error(n)
+	}
+}
+
 // Goal: a new hole always concerns a source, and a lost end only if no row shows how far it has written. Method: a table.
 func TestGapOfLoss(t *testing.T) {
 	for name, c := range map[string]struct {
