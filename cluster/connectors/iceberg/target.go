@@ -16,6 +16,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/objectstore"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
@@ -55,8 +56,11 @@ type progress struct {
 var (
 	// errWait is in the chain of an error that no record is at fault for, and that a user has to remove.
 	errWait    = errors.New("waits")
-	errDropped = &table.Unusable{Why: "it was dropped, and a new table would lack the records that the sink has passed"}
+	errDropped = &table.Unusable{Why: "it was dropped or not restored, and a new table would lack the records that the sink has passed"}
 )
+
+// subjectReset is the subject of the warning about repeated records. It is stored.
+const subjectReset = "reset"
 
 func offsetKey(p connect.Partition) string { return p.Topic + "/" + strconv.Itoa(int(p.Number)) }
 
@@ -69,7 +73,8 @@ func (s *sink) target(ctx context.Context, name iceberg.Name) (*target, error) {
 	var err error
 	t.Table, err = table.Open(ctx, &s.env, name)
 	if t.lost, _ = errors.AsType[*table.Unusable](err); err != nil && t.lost == nil {
-		return nil, fmt.Errorf("table %q: %w", name, err)
+		t.Table = &table.Table{Name: name}
+		return nil, t.failure(err)
 	}
 	if t.lost == nil {
 		t.lost = t.checkHistory()
@@ -161,7 +166,7 @@ func (t *target) write(ctx context.Context, records []connect.Record) error {
 		return nil
 	}
 	if r.Place.Offset < at.former && (!t.Ledger.Upsert || t.Ledger.Key.Repeats) {
-		t.Ledger.Warn("reset", "has records twice, because the sink's offsets were set back")
+		t.Ledger.Warn(subjectReset, "has records twice, because the sink's offsets were set back")
 	}
 	if !at.isHeld {
 		t.hold(at, r.Place.Offset)
@@ -271,6 +276,10 @@ func (t *target) failure(err error) error {
 	if errors.Is(err, errWait) {
 		return fmt.Errorf("table %q %w", t.Name, err)
 	}
+	if errors.Is(err, objectstore.ErrNotFound) { // not fatal: a folder may be mounted late
+		return fmt.Errorf("table %q lacks a file: %w. Unless the store gets that back, it cannot be continued; a recovery or older disks "+
+			"can cause this. %s", t.Name, err, t.rebuildAdvice())
+	}
 	return fmt.Errorf("table %q: %w", t.Name, err)
 }
 
@@ -309,8 +318,12 @@ func (t *target) warnings() (all []string) {
 	for subject, text := range t.Ledger.Warnings {
 		id := fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(t.Metadata().UUID+subject)))
 		if !slices.Contains(t.sink.task.Config.List(keyDismissed), id) {
-			all = append(all, fmt.Sprintf("table %q %s. The warning ends when the table is truncated or built again; to accept it, add %s to %s",
-				t.Name, text, id, keyDismissed))
+			text = fmt.Sprintf("table %q %s. The warning ends when the table is truncated or built again; to accept it, add %s to %s",
+				t.Name, text, id, keyDismissed)
+			if subject == subjectReset {
+				text += ". " + t.rebuildAdvice()
+			}
+			all = append(all, text)
 		}
 	}
 	if err := t.Trouble(); err != nil {
