@@ -118,7 +118,7 @@ func (c catalog) load(ctx context.Context, name iceberg.Name, known *iceberg.Tab
 
 // ReadFile fills into, which has e.FileBytes, with a table's current metadata file. It blocks.
 func (l *Lake) ReadFile(ctx context.Context, e Entry, into []byte) error {
-	store, folder, err := l.storeOf(e)
+	store, folder, err := l.storeToRead(e)
 	if err != nil {
 		return err
 	}

@@ -94,9 +94,23 @@ func (l *Lake) storeForNew() (objectstore.Store, record.MemberID, error) {
 // rebuildHint is the remedy for a table whose files no node can reach any more.
 const rebuildHint = "stop its connector, remove the table with `millstream iceberg rm`, delete its topics' offsets, and resume it"
 
-// storeOf returns the store of a table's files, and their key prefix. Error: fault.InvalidConfig if this node cannot reach them.
+// storeOf returns the store of a table's files, and their key prefix. Error: fault.InvalidConfig if this node may not write there.
 func (l *Lake) storeOf(e Entry) (objectstore.Store, string, error) {
-	key := l.folderOf(e.Name.Namespace) + e.UUID
+	return l.storeAt(e, l.folderOf(e.Name.Namespace)+e.UUID)
+}
+
+// storeToRead is storeOf also for a table from before a recovery, which has given the cluster a new ID. The nodes that were given up may
+// return and use its files, so nothing there is written or deleted.
+func (l *Lake) storeToRead(e Entry) (objectstore.Store, string, error) {
+	if at := strings.LastIndex(strings.TrimSuffix(e.Location, "/"+e.Name.Namespace+"/"+e.UUID), "/iceberg/"); at >= 0 {
+		if store, folder, err := l.storeAt(e, e.Location[at+1:]); err == nil {
+			return store, folder, nil
+		}
+	}
+	return l.storeOf(e)
+}
+
+func (l *Lake) storeAt(e Entry, key string) (objectstore.Store, string, error) {
 	switch {
 	case e.Unreadable:
 		return nil, "", fault.New(fault.UnsupportedVersion, "table %s was written by a later build", e.Name).
@@ -118,7 +132,7 @@ func (l *Lake) Check(e Entry) error {
 	if e.Removing {
 		return unfinished(e.Name)
 	}
-	_, _, err := l.storeOf(e)
+	_, _, err := l.storeToRead(e)
 	return err
 }
 

@@ -23,7 +23,7 @@ const concurrentDeletes = 8
 type Removed struct {
 	Files int64 `json:"files"`
 	Bytes int64 `json:"bytes"`
-	// Left is the table's location if no node can reach it any more, so that its files have stayed.
+	// Left is the table's location if its files have stayed: no node can reach them any more, or they are from before a recovery.
 	Left string `json:"left,omitempty"`
 }
 

@@ -225,7 +225,7 @@ func (s *shell) icebergRemove(c *urfave.Context) error {
 	}
 	fmt.Fprintf(s.Stdout, "removed table %s, and %s with %s\n", name, count(removed.Files, "file"), smallVolume(removed.Bytes))
 	if removed.Left != "" {
-		s.notef("its files have stayed in %s, which the node cannot reach", printable(removed.Left))
+		s.notef("its files have stayed in %s, which the node cannot reach or may not change", printable(removed.Left))
 	}
 	return nil
 }

@@ -88,7 +88,7 @@ func (t *Table) begin(ctx context.Context, base *iceberg.Table) (err error) {
 	case l.Version == 0:
 		t.Ledger.Cluster, t.Ledger.Connector = t.env.Cluster, t.env.Connector
 	case l.Cluster != t.env.Cluster:
-		return &Unusable{"another cluster has written it, or this one before it was restored, so its offsets name other records"}
+		return &Unusable{"another cluster has written it, or this one before a restore or a recovery, so its offsets name other records"}
 	case l.Connector != t.env.Connector:
 		return &Unusable{fmt.Sprintf("the connector %.200q has written it, and a table has one writer", l.Connector)}
 	}
