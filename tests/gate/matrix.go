@@ -7,7 +7,8 @@ import (
 
 // matrixSuites run every feature under every event.
 func matrixSuites(z *sizes) []step {
-	needs := slices.Concat(pythonTools, []string{"root", "ip", "postgres", "postgres-newest", "weed", "commit/" + release3})
+	needs := slices.Concat(pythonTools,
+		[]string{"root", "ip", "postgres", "postgres-newest", "weed", "python/lakereaders", "commit/" + release3})
 	matrix := func(run string, args ...string) goTest {
 		return goTest{packages: "./tests/matrix", run: run, args: append(args, fmt.Sprint("-seed=", z.seed))}
 	}

@@ -8,12 +8,14 @@ var _ = addRow(row{
 	name: "sqlsink", title: "SQL sinks", group: connectors,
 	passesFields: true,
 	isExternal:   true, redelivers: true,
-	new: func(p *place) feature { return sqlSink{connector{p}} },
-	reactions: []reaction{missedInput, pausedByRestore, sinkContinues, sinkInputRecreated, sinkCannotOrder, {
-		to: at("incompatible-schema"), says: `"reason":"dead letter"`, lasts: true, after: hasDeadLetter,
-		effect: "The record becomes a dead letter, and the sink is degraded for an hour.",
-	}},
+	new:       func(p *place) feature { return sqlSink{connector{p}} },
+	reactions: []reaction{missedInput, pausedByRestore, sinkContinues, sinkInputRecreated, sinkCannotOrder, becomesDeadLetter},
 })
+
+var becomesDeadLetter = reaction{
+	to: at("incompatible-schema"), says: `"reason":"dead letter"`, lasts: true, after: hasDeadLetter,
+	effect: "The record becomes a dead letter, and the sink is degraded for an hour.",
+}
 
 // sqlSink inserts into a table without a key, so that a repeated record shows.
 type sqlSink struct{ connector }
