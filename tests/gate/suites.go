@@ -399,13 +399,13 @@ func connectorSuites(z *sizes) (suites []step) {
 
 // icebergSuites have other programs read Iceberg tables, and run the client of an external catalog.
 func icebergSuites() []step {
-	const folders = "cluster/connectors/iceberg/... cluster/internal/iceberg cluster/internal/lake/... tests/lakereaders/..."
-	const packages = "./tests/lakereaders ./cluster/connectors/iceberg/internal/rest"
-	needs := []string{"weed", "python-venv", "python/lakereaders"}
+	const folders = "cluster/connectors/iceberg/... cluster/internal/iceberg cluster/internal/lake/... tests/lakereaders/... tests/iceberg"
+	const packages = "./tests/lakereaders ./tests/iceberg ./cluster/connectors/iceberg/internal/rest"
+	needs := []string{"weed", "postgres", "python-venv", "python/lakereaders"}
 	return []step{
-		suite("iceberg/readers", 60, folders, needs, goTest{packages: packages, skip: names("Spark")}),
-		suite("iceberg/spark", 90, folders, append(needs, "javac", "mvn", "python/spark"),
-			goTest{packages: "./tests/lakereaders", run: names("Spark")}),
+		suite("iceberg/readers", 240, folders, needs, goTest{packages: packages, skip: names("Spark")}),
+		suite("iceberg/spark", 360, folders, append(needs, "javac", "mvn", "python/spark"),
+			goTest{packages: "./tests/lakereaders ./tests/iceberg", run: names("Spark")}),
 	}
 }
 

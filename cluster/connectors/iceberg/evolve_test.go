@@ -128,7 +128,8 @@ func TestCapturedTypes(t *testing.T) {
 // scale, and a time that is too late is null with a warning, and does not stop the table.
 func TestCapturedExtremes(t *testing.T) {
 	w := newWorld(t)
-	w.captured = structOf("id", schemaOf(data.TypeInt32, ""), "wide", decimalSchema(50, 3), "at", schemaOf(data.TypeInt64, data.NameMicroTimestamp))
+	w.captured = structOf("id", schemaOf(data.TypeInt32, ""), "wide", decimalSchema(50, 3),
+		"at", schemaOf(data.TypeInt64, data.NameMicroTimestamp))
 	a := w.start()
 	a.deliver(w.change("c", `{"id":1}`, "", `{"id":1,"wide":1.500,"at":"1970-01-01T00:00:01"}`))
 	a.expectWarning("")

@@ -1,0 +1,98 @@
+//go:build integration
+
+package iceberg
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster/worker/report"
+)
+
+// awaitWarning waits until the sink has a warning with these words, and is degraded.
+func (w *world) awaitWarning(words string) (warning string) {
+	w.t.Helper()
+	w.await(func() error {
+		status := w.status()
+		for _, task := range status.Tasks {
+			status.Warnings = append(status.Warnings, task.Warnings...)
+		}
+		for _, warning = range status.Warnings {
+			if strings.Contains(warning, words) && status.Degraded.Any() {
+				return nil
+			}
+		}
+		return fmt.Errorf("the sink has no warning with %q", words)
+	})
+	return warning
+}
+
+func (w *world) awaitNoWarning() {
+	w.t.Helper()
+	w.await(func() error {
+		if status := w.status(); status.Degraded.Any() || len(status.Tasks) == 0 || status.Tasks[0].State != report.Running {
+			return errors.New("the sink is degraded, or does not run")
+		}
+		return nil
+	})
+}
+
+// rebuild waits until the task has failed for a reason, and runs the commands that its error quotes. drop follows the first, if it is set.
+func (w *world) rebuild(reason string, drop func()) {
+	w.t.Helper()
+	failed := w.awaitTask("has not failed because "+reason, func(task report.TaskState) bool {
+		return task.State == report.Failed && strings.Contains(task.Trace, reason)
+	})
+	for i, line := range commandsIn(failed.Trace) {
+		if w.command(line); i == 0 && drop != nil {
+			drop()
+		}
+	}
+}
+
+// Goal: a table that differs from its source says so in the sink's status, until the remedy. Method: a column is added with a default,
+// which the log lacks. Then an update of a key leaves out a large value that the source does not query.
+func TestWarnings(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, inFolder, 1)
+	d := w.capture(shopTables, settings{"table.poll.interval.ms": "200", "reselect.unavailable.values": "false"})
+	w.putSink(settings{"topics.regex": allCaptured, "truncate.enabled": "true"})
+	d.awaitTable("customers")
+	w.awaitNoWarning()
+
+	d.run("ALTER TABLE customers ADD level int DEFAULT 3")
+	_, remedy, _ := strings.Cut(w.awaitWarning("public.customers"), "; run ")
+	remedy, _, _ = strings.Cut(remedy, " (")
+	w.command(remedy)
+	d.awaitTable("customers")
+	w.awaitNoWarning()
+
+	d.run("UPDATE documents SET id = 100 WHERE id = 1")
+	w.awaitWarning("TOAST")
+	w.command("millstream connect snapshot capture public.documents --truncate")
+	d.awaitTable("documents")
+	w.awaitNoWarning()
+}
+
+// Goal: the commands in the error about a built-in table build it again, and leave the sink's other table alone. Method: one table has
+// been upserted, and the mode becomes append.
+func TestRebuild(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, inFolder, 1)
+	first, other := w.feed("first", nil), w.feed("other", nil)
+	topics := settings{"topics": "first,other"}
+	w.putSink(topics, settings{"iceberg.table.first.id-columns": "id"})
+	for _, f := range []*feed{first, other} {
+		f.send(10, jsonEvent(0))
+		f.await()
+	}
+	w.putSink(topics, settings{"mode": "append"})
+	w.rebuild("it was written with mode=upsert", nil)
+	for _, f := range []*feed{first, other} {
+		f.send(10, jsonEvent(0))
+		f.await()
+	}
+	w.awaitNoWarning()
+}
