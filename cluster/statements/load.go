@@ -75,6 +75,7 @@ type loadRun struct {
 	places []int
 	target *mutation.Target
 	passes func(row.Row) (bool, error) // nil: all rows do
+	last   sql.Record                  // its bytes are used again for the next record
 }
 
 func (l *loadRun) bind(ctx context.Context, e *Engine, r Request) (err error) {
@@ -151,7 +152,7 @@ func (l *loadRun) records(ctx context.Context, topic broker.Topic) iter.Seq2[*at
 	}
 }
 
-// encode returns the record of a row, unless Where leaves it out. whole is its buffer.
+// encode returns the record of a row, unless Where leaves it out. whole is its buffer. The record is valid until the next call.
 func (l *loadRun) encode(values, whole row.Row, omitted []int, maxBytes int) (encoded sql.Record, passes bool, err error) {
 	if err := l.fill(whole, values, omitted); err != nil {
 		return encoded, false, err
@@ -164,7 +165,8 @@ func (l *loadRun) encode(values, whole row.Row, omitted []int, maxBytes int) (en
 	if err := l.target.Complete(whole, nil); err != nil {
 		return encoded, false, err
 	}
-	encoded, err = l.target.Encode(whole)
+	encoded, err = l.target.EncodeOver(l.last, whole)
+	l.last = encoded
 	if bytes := len(encoded.Key) + len(encoded.Value); err == nil && bytes > maxBytes { // the broker's error would not name the row
 		err = syntax.Codef(recordTooLarge, l.Into.Pos, "the row's record has %d bytes, and the topic %s takes %d; raise its "+
 			"max.message.bytes", bytes, l.into.Topic, maxBytes)

@@ -38,10 +38,11 @@ func TestMicrosRoundTrip(t *testing.T) {
 	pick := func() row.Value {
 		return row.FromMicros((random.Int64N(5)-2)*999_000 + []int64{0, 1, -1, 500}[random.IntN(4)])
 	}
+	var written Record
 	for range 2000 {
 		r := row.Row{pick(), row.FromInterval(random.Int64N(2), 0, 0).AddMicros(pick().Micros()), row.Pack(pick(), row.Value{}, pick())}
-		written, _ := encoder.record(r)
-		if old, _ := coarse.record(r); !bytes.Equal(written.Value, old.Value) || !bytes.Equal(bytes.TrimSpace(written.Key), old.Key) {
+		written, _ = encoder.record(written, r) // as a load does
+		if old, _ := coarse.record(Record{}, r); !bytes.Equal(written.Value, old.Value) || !bytes.Equal(bytes.TrimSpace(written.Key), old.Key) {
 			t.Fatalf("%q and %q, want %q and %q", written.Key, written.Value, old.Key, old.Value)
 		}
 		if got, err := reader.ReadWithHeaders(written.Key, written.Value, written.Headers); err != nil || !slices.Equal(got, r) {

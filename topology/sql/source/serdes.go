@@ -130,7 +130,10 @@ func NewEncoder(s Source, formats format.Formats) (*Encoder, error) {
 }
 
 // KeyOf encodes the values of the key columns. A key that is a single NULL, or has no columns, is null.
-func (e *Encoder) KeyOf(values row.Row) (Key, error) {
+func (e *Encoder) KeyOf(values row.Row) (Key, error) { return e.keyWith(nil, values) }
+
+// keyWith is KeyOf with an empty buffer, to which the key does not refer.
+func (e *Encoder) keyWith(buffer []byte, values row.Row) (Key, error) {
 	values, nulls := e.nulled.split(values)
 	switch {
 	case nulls.After != nil && e.source.Table:
@@ -140,7 +143,7 @@ func (e *Encoder) KeyOf(values row.Row) (Key, error) {
 	case e.source.KeyFormat == KafkaFormat && e.source.Columns[e.Keys[0]].Type.Kind == row.Varchar:
 		return Key{values[0].Text, true}, nil
 	}
-	b, err := e.key(nil, values)
+	b, err := e.key(buffer, values)
 	return Key{string(b), true}, err
 }
 

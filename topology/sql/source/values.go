@@ -68,7 +68,7 @@ func ValuesIn(i *syntax.Insert, env Env, scope expr.Scope, built func(Record) er
 		if err := env.checkInfinite(into, r); err != nil {
 			return into, nil, syntax.Codef("22008", values[0].Position(), "%v", err)
 		}
-		rec, err := e.record(r[:len(into.Columns)])
+		rec, err := e.record(Record{}, r[:len(into.Columns)])
 		if err != nil {
 			return into, nil, syntax.Errorf(values[0].Position(), "%v", err)
 		}
@@ -194,30 +194,41 @@ func (c Column) Truncates(e expr.Compiled) (truncates bool) {
 }
 
 // Record encodes a row with the checks of INSERT … VALUES. A format with a schema registry may block. The error is a *syntax.Error.
+// The result overwrites the key and the value of spent, which is an earlier result or zero.
 //
 // Unstable: it is for the engine.
-func (e *Encoder) Record(r row.Row, env Env, at syntax.Pos) (Record, error) {
+func (e *Encoder) Record(spent Record, r row.Row, env Env, at syntax.Pos) (Record, error) {
 	if err := env.checkInfiniteColumns(e.source, r); err != nil {
 		return Record{}, syntax.Codef("22008", at, "%v", err)
 	}
-	rec, err := e.record(r)
+	rec, err := e.record(spent, r)
 	if err != nil {
 		return rec, syntax.Errorf(at, "%v", err)
 	}
 	return rec, nil
 }
 
-func (e *Encoder) record(r row.Row) (rec Record, err error) {
-	k, err := e.KeyOf(Pick(r, e.Keys))
+func (e *Encoder) record(spent Record, r row.Row) (rec Record, err error) {
+	k, err := e.keyWith(spent.Key[:0], e.keyColumns(r))
 	switch {
 	case err != nil:
 		return rec, err
-	case k.Set:
+	case k.Set && spent.Key == nil:
 		rec.Key = append([]byte{}, k.Text...)
+	case k.Set:
+		rec.Key = append(spent.Key[:0], k.Text...)
 	case e.source.Table:
 		return rec, errors.New("a row of a table needs a key that is not NULL")
 	}
 	rec.Headers = e.Headers(nil, r)
-	rec.Value, err = serde.Encode[row.Row](e.value, nil, serde.Info{Topic: e.source.Topic}, r)
+	rec.Value, err = serde.Encode[row.Row](e.value, spent.Value[:0], serde.Info{Topic: e.source.Topic}, r)
 	return rec, err
+}
+
+// keyColumns is Pick, without a copy if the key columns are adjacent.
+func (e *Encoder) keyColumns(r row.Row) row.Row {
+	if n := len(e.Keys); n > 0 && e.Keys[n-1]-e.Keys[0] == n-1 {
+		return r[e.Keys[0]:][:n:n]
+	}
+	return Pick(r, e.Keys)
 }

@@ -208,7 +208,10 @@ func (t *Target) Omitted(given []int) (all []int) {
 }
 
 // Encode returns the record of a complete row.
-func (t *Target) Encode(r row.Row) (source.Record, error) {
+func (t *Target) Encode(r row.Row) (source.Record, error) { return t.EncodeOver(source.Record{}, r) }
+
+// EncodeOver is Encode that overwrites the key and the value of an earlier result.
+func (t *Target) EncodeOver(spent source.Record, r row.Row) (source.Record, error) {
 	var bytes int64
 	for i := range t.Columns {
 		bytes += expr.PrintedBytes(&t.Columns[i].Type, r[i])
@@ -217,7 +220,7 @@ func (t *Target) Encode(r row.Row) (source.Record, error) {
 		return source.Record{}, syntax.Codef(programLimitExceeded, t.at, "the row is larger than %d MiB; write shorter values",
 			expr.MaxRowBytes>>20)
 	}
-	encoded, err := t.encoder.Record(r, t.env, t.at)
+	encoded, err := t.encoder.Record(spent, r, t.env, t.at)
 	t.scope.Workspace.Reset()
 	return encoded, cmp.Or(err, t.CheckValue(encoded))
 }
