@@ -136,11 +136,11 @@ func Scan[K, V any](
 func rowsBetween[K, V any](
 	ctx context.Context, q Querier, app string, s Store[K, V], lo, hi []byte, opts []QueryOption,
 ) iter.Seq2[Row[K, V], error] {
-	scan := scanOf(targetOf(s.decl, app, s.kind()), lo, hi, opts)
+	scan, changelog := scanOf(targetOf(s.decl, app, s.kind()), lo, hi, opts), changelogOf(app, s.name)
 	return scanRows(ctx, q, scan, func(raw query.Row, _ time.Duration) (r Row[K, V], ok bool, err error) {
 		r.Partition = raw.Partition
-		if r.Key, err = s.DecodeKey(app, raw.Key); err == nil {
-			r.Value, r.Time, err = s.DecodeValue(app, raw.Value)
+		if r.Key, err = decodeRowKey(s.decl, changelog, raw.Key); err == nil {
+			r.Value, r.Time, err = decodeRowValue(s.decl, changelog, raw.Value)
 		}
 		return r, true, err
 	})

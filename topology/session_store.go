@@ -35,8 +35,8 @@ func (s SessionStore[K, V]) DecodeRow(app string, rowKey, row []byte) (session S
 	if err != nil {
 		return session, v, false, err
 	}
-	k, keyErr := decodeRowKey(s.decl, app, key)
-	v, end, err := decodeRowValue(s.decl, app, row)
+	k, keyErr := decodeRowKey(s.decl, changelogOf(app, s.name), key)
+	v, end, err := decodeRowValue(s.decl, changelogOf(app, s.name), row)
 	err = errors.Join(keyErr, err)
 	return Session[K]{Key: k, Start: time.UnixMilli(start), End: end}, v, err == nil, err
 }

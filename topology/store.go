@@ -149,13 +149,13 @@ func (s Store[K, V]) AppendKey(dst []byte, app string, k K) ([]byte, error) {
 
 // DecodeKey returns the key of a row.
 func (s Store[K, V]) DecodeKey(app string, row []byte) (K, error) {
-	return decodeRowKey(s.decl, app, row)
+	return decodeRowKey(s.decl, changelogOf(app, s.name), row)
 }
 
 // DecodeValue returns the value of a row and its event time. The error of a damaged row is
 // fault.CorruptRecord.
 func (s Store[K, V]) DecodeValue(app string, row []byte) (V, time.Time, error) {
-	return decodeRowValue(s.decl, app, row)
+	return decodeRowValue(s.decl, changelogOf(app, s.name), row)
 }
 
 // AppendKey appends the row key of k in the window that begins at start, in the application app.
@@ -173,13 +173,13 @@ func (s WindowStore[K, V]) DecodeKey(app string, row []byte) (k K, start time.Ti
 	if err != nil {
 		return k, start, false, err
 	}
-	k, err = decodeRowKey(s.decl, app, key)
+	k, err = decodeRowKey(s.decl, changelogOf(app, s.name), key)
 	return k, time.UnixMilli(ms), err == nil, err
 }
 
 // DecodeValue returns the value of a row and its event time; see Store.DecodeValue.
 func (s WindowStore[K, V]) DecodeValue(app string, row []byte) (V, time.Time, error) {
-	return decodeRowValue(s.decl, app, row)
+	return decodeRowValue(s.decl, changelogOf(app, s.name), row)
 }
 
 func appendRowKey[K, V any](d decl[K, V], dst []byte, app string, k K) ([]byte, error) {
@@ -189,14 +189,14 @@ func appendRowKey[K, V any](d decl[K, V], dst []byte, app string, k K) ([]byte, 
 	return d.key.Append(dst, serde.Info{Topic: changelogOf(app, d.name), IsKey: true}, k)
 }
 
-func decodeRowKey[K, V any](d decl[K, V], app string, row []byte) (k K, err error) {
+func decodeRowKey[K, V any](d decl[K, V], changelog string, row []byte) (k K, err error) {
 	if d.key == nil || d.keyAssumed {
 		return k, noSerde[K](d.name, "key")
 	}
-	return d.key.Decode(row, serde.Info{Topic: changelogOf(app, d.name), IsKey: true})
+	return d.key.Decode(row, serde.Info{Topic: changelog, IsKey: true})
 }
 
-func decodeRowValue[K, V any](d decl[K, V], app string, row []byte) (v V, at time.Time, err error) {
+func decodeRowValue[K, V any](d decl[K, V], changelog string, row []byte) (v V, at time.Time, err error) {
 	if d.value == nil || d.valueAssumed {
 		return v, at, noSerde[V](d.name, "value")
 	}
@@ -204,7 +204,7 @@ func decodeRowValue[K, V any](d decl[K, V], app string, row []byte) (v V, at tim
 	if err != nil {
 		return v, at, err
 	}
-	v, err = d.value.Decode(b, serde.Info{Topic: changelogOf(app, d.name)})
+	v, err = d.value.Decode(b, serde.Info{Topic: changelog})
 	return v, time.UnixMilli(ms), err
 }
 

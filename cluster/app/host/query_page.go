@@ -3,6 +3,7 @@ package host
 import (
 	"bytes"
 	"context"
+	"slices"
 
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/partition/placement"
@@ -18,6 +19,12 @@ import (
 const (
 	contextRows    = 256    // rows between two looks at the context
 	windowsPerPage = 10_000 // looked into for one key
+)
+
+// Rows of up to maxSharedRowBytes are copied into blocks that they share. Blocks grow with the page, so that a short page stays small.
+const (
+	maxSharedRowBytes = 1 << 10
+	maxRowBlockBytes  = 16 << 10
 )
 
 // QueryPage reads one page of committed rows of a store of an application that runs here; see topology.Scan, which
@@ -85,6 +92,8 @@ type pager struct {
 	page query.Page
 	err  error // within a walk
 	seen int   // rows
+
+	block []byte // its spare capacity is for the next rows
 }
 
 // take adds rows of one task from behind a row key on, nil: from the first.
@@ -132,13 +141,29 @@ func (p *pager) add(at record.Partition, key, value []byte) bool {
 		return false
 	}
 	p.left -= size
-	b := append(append(make([]byte, 0, len(key)+len(value)), key...), value...)
+	b := append(append(p.allocate(len(key)+len(value)), key...), value...)
 	row := query.Row{Partition: at, Key: b[:len(key):len(key)], Value: b[len(key):]}
 	if w := p.t.windowSize(key); w != p.page.Window {
 		row.Window = w
 	}
+	if n := len(p.page.Rows); n == cap(p.page.Rows) { // append would grow it by a quarter, and so copy a long page five times
+		p.page.Rows = slices.Grow(p.page.Rows, min(n, max(p.left/size, 0))+1)
+	}
 	p.page.Rows = append(p.page.Rows, row)
 	return true
+}
+
+// allocate returns an empty slice whose capacity is exactly size, so that appending to one row cannot change the next.
+func (p *pager) allocate(size int) []byte {
+	if size > maxSharedRowBytes {
+		return make([]byte, 0, size)
+	}
+	if p.block == nil || size > cap(p.block)-len(p.block) {
+		p.block = make([]byte, 0, max(size, min(2*cap(p.block), maxRowBlockBytes)))
+	}
+	from := len(p.block)
+	p.block = p.block[:from+size]
+	return p.block[from : from : from+size]
 }
 
 func (p *pager) alive() bool {

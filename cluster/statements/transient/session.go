@@ -37,6 +37,7 @@ type session struct {
 	values  *querymemory.Lease // of Scope.Workspace
 	buffers *querymemory.Lease // the rest
 
+	created   time.Time
 	header    Header
 	begun     bool
 	left      int64 // rows until LIMIT; below 0: there is none
@@ -47,7 +48,7 @@ type session struct {
 func newSession(ctx context.Context, of *Sessions, e *entry, q Query, out Rows) *session {
 	s := &session{Query: q, ctx: ctx, of: of, entry: e, out: out, header: Header{QueryID: e.ID, Notes: q.Notes}}
 	s.watch = watch{port: q.Port, who: q.Who, allowed: q.Allowed}
-	s.status.told = q.Notes
+	s.status.told, s.created = q.Notes, time.Now()
 	lease := querymemory.FromContext(ctx)
 	s.state, s.caches, s.values, s.buffers = lease.Sibling(), lease.Sibling(), lease.Sibling(), lease.Sibling()
 	s.Scope.Memory, s.Scope.Workspace = &expr.PlanMemory{Budget: s}, expr.NewWorkspace(s.holdValues)
@@ -168,7 +169,7 @@ func (s *session) look() error {
 	if s.ctx.Err() != nil {
 		return context.Cause(s.ctx)
 	}
-	now := time.Now()
+	now := s.created.Add(time.Since(s.created)) // it runs for each row, and time.Now would read the wall clock too
 	if err := s.watch.look(now); err != nil {
 		return s.end(err)
 	}
