@@ -76,7 +76,9 @@ func parseUsualTime(k row.Kind, s string) (local int64, stated *time.Location, o
 	if !ok || k == row.Date || s[0] != ' ' && s[0] != 'T' {
 		return 0, nil, false
 	}
-	stated = usualZones[zone]
+	if zone != "" {
+		stated = usualZones[zone]
+	}
 	return midnight*1000 + clock, stated, stated != nil || zone == ""
 }
 

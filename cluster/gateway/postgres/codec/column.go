@@ -16,6 +16,7 @@ type Column struct {
 	typ   row.Type
 	wire  pgcatalog.WireType
 	plain bool // the value is its text, in both formats
+	usual bool // pgtext.Parse alone reads its text
 }
 
 // Columns returns a Column for each of columns.
@@ -24,6 +25,7 @@ func (c Codec) Columns(columns []row.Column) []Column {
 	for i, column := range columns {
 		all[i] = Column{codec: c, typ: column.Type, wire: pgcatalog.Describe(column.Type)}
 		all[i].plain = all[i].IsText() && column.Type.Kind == row.Varchar && column.Type.Rules == nil
+		all[i].usual = !pgcatalog.IsReference(column.Type) && !isNestedArray(column.Type)
 	}
 	return all
 }
@@ -55,8 +57,11 @@ func (c *Column) AppendBinary(dst []byte, v row.Value) []byte {
 
 // Parse reads the format Text from valid UTF-8. The value may refer to text.
 func (c *Column) Parse(text string) (row.Value, error) {
-	if c.plain {
+	switch {
+	case c.plain:
 		return row.FromText(text), nil
+	case c.usual:
+		return coded(pgtext.Parse(c.typ, text, c.codec.Zone))
 	}
 	return coded(c.codec.parse(c.typ, text))
 }

@@ -78,7 +78,9 @@ func Split(ms int64) (days, rest int64) {
 // Midnight returns the local time at which a day begins. It reports false if the years 1 to 9999 have no such day.
 func Midnight(year, month, day int64) (int64, bool) {
 	t := time.Date(int(year), time.Month(month), int(day), 0, 0, 0, 0, time.UTC)
-	return t.UnixMilli(), year >= 1 && year <= 9999 && int64(t.Month()) == month && int64(t.Day()) == day
+	const shortestMonth = 28
+	exists := month >= 1 && month <= 12 && day >= 1 && (day <= shortestMonth || int64(t.Day()) == day)
+	return t.UnixMilli(), year >= 1 && year <= 9999 && exists
 }
 
 // DaysIn returns the length of a month.

@@ -161,6 +161,13 @@ func (r *Reader) appendUnquoted(line []byte) (length int, err *Error) {
 // appendUnescaped is appendUnquoted for the format text.
 func (r *Reader) appendUnescaped(line []byte) (length int, err *Error) {
 	delimiter, contents := r.format.delimiter, r.contents
+	if length = bytes.IndexByte(line, delimiter); length < 0 {
+		length = len(line)
+	}
+	if escape := bytes.IndexByte(line[:length], '\\'); escape >= 0 {
+		length = escape
+	}
+	contents = append(contents, line[:length]...) // most fields are complete with that
 	for length < len(line) && line[length] != delimiter {
 		b := line[length]
 		if length++; b == '\\' {
