@@ -5,7 +5,8 @@
 // Method:
 //   - Each repetition has a new node and a new database. Both sync each commit, and one connection sends one statement at a time.
 //   - COPY FROM loads text into a table with a primary key. A node builds the table's index at its first use, which is not timed.
-//   - The binary COPY TO reads a materialized view of all rows, once that is complete.
+//   - The binary COPY TO reads a materialized view of all rows, once that is complete. It runs twice, since a node's first scan
+//     of a store also writes the rows that only the store's cache has.
 //   - UPDATE and INSERT are prepared. The ten rows of an INSERT go to three partitions, and so are a transaction.
 //   - The table's sum is checked at the end.
 package main

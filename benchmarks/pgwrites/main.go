@@ -70,6 +70,7 @@ func run(c settings, w io.Writer) error {
 	out.Table()
 	out.Ratio("rows_per_s", ours+"/copy from", theirs+"/copy from", "")
 	out.Ratio("rows_per_s", ours+"/copy to", theirs+"/copy to", "")
+	out.Ratio("rows_per_s", ours+"/copy to again", theirs+"/copy to again", "")
 	out.Ratio("p50_ms", ours+"/update", theirs+"/update", "")
 	out.Ratio("p50_ms", ours+"/insert", theirs+"/insert", "")
 	return nil

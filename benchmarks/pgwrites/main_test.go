@@ -15,7 +15,7 @@ func TestQuick(t *testing.T) {
 	servers.PostgresProgram(t, "initdb")
 	var out strings.Builder
 	err := run(settings{Settings: measure.Settings{Dir: t.TempDir(), Quick: true}}, &out)
-	if t.Log(&out); err != nil || strings.Count(out.String(), "# ratio ") != 4 {
-		t.Fatalf("there are not four ratios: %v", err)
+	if t.Log(&out); err != nil || strings.Count(out.String(), "# ratio ") != 5 {
+		t.Fatalf("there are not five ratios: %v", err)
 	}
 }

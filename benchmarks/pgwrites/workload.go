@@ -66,11 +66,13 @@ func (w *workload) copyTo(ctx context.Context) error {
 	if err := w.exec(ctx, "CREATE MATERIALIZED VIEW v AS SELECT * FROM t", w.awaitView, "SELECT * FROM v WHERE id = 0"); err != nil {
 		return err
 	}
-	err := w.timeCopy("copy to", func() (pgconn.CommandTag, error) {
-		return w.conn.CopyTo(ctx, io.Discard, "COPY (SELECT * FROM v) TO STDOUT (FORMAT binary)")
-	})
-	if err != nil {
-		return err
+	for _, subject := range []string{"copy to", "copy to again"} {
+		err := w.timeCopy(subject, func() (pgconn.CommandTag, error) {
+			return w.conn.CopyTo(ctx, io.Discard, "COPY (SELECT * FROM v) TO STDOUT (FORMAT binary)")
+		})
+		if err != nil {
+			return err
+		}
 	}
 	return w.exec(ctx, "DROP MATERIALIZED VIEW v", "SELECT * FROM t WHERE id = 0") // only a node would maintain the view
 }
