@@ -4,6 +4,7 @@ package postgres_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -79,5 +80,29 @@ func TestCopyToIgnoresTheRowLimit(t *testing.T) {
 		if got := c.transcript(text); !strings.Contains(got, want) {
 			t.Errorf("%s lacks %s: %s", text, want, got)
 		}
+	}
+}
+
+// Goal: a view of many pages is copied with each row once, also after a scan that has ended early. Method: rows of up to 2 KB, on both
+// sides of the size up to which those of a page share memory, are loaded, and come back from the view's store.
+func TestCopyOfManyPages(t *testing.T) {
+	conn, err := pgconn.ConnectConfig(t.Context(), &serve(t, startNode(t, cluster.Config{}).SQL(), postgres.Options{}).config().Config)
+	ok(t, err)
+	defer func() { _ = conn.Close(t.Context()) }()
+	var want []string
+	for id := range 4000 {
+		want = append(want, fmt.Sprintf("%d\t%s\n", id, strings.Repeat(string(rune('a'+id%26)), id*37%2000)))
+	}
+	ok(t, conn.Exec(t.Context(), "CREATE TABLE t (id int PRIMARY KEY, name text) WITH (PARTITIONS = 3)").Close())
+	_, err = conn.CopyFrom(t.Context(), strings.NewReader(strings.Join(want, "")), "COPY t FROM STDIN")
+	ok(t, err)
+	for _, text := range []string{"CREATE MATERIALIZED VIEW v AS SELECT * FROM t", "FLUSH", "SELECT * FROM v LIMIT 1000"} {
+		ok(t, conn.Exec(t.Context(), text).Close())
+	}
+	var got strings.Builder
+	_, err = conn.CopyTo(t.Context(), &got, "COPY v TO STDOUT")
+	ok(t, err)
+	if slices.Sort(want); !slices.Equal(slices.Sorted(strings.Lines(got.String())), want) {
+		t.Errorf("the %d lines differ from the %d that were loaded", strings.Count(got.String(), "\n"), len(want))
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/internal/querymemory"
+	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology"
@@ -122,6 +123,8 @@ func (in *inputs) pull(ctx context.Context, store Store, g *plan.Graph, r batch.
 	values, emitted := make(row.Row, len(r.Fields)), false
 	pages := in.buffers.Sibling()
 	defer pages.Release()
+	ahead := &scan.ReadAhead{Querier: in.Querier, Helpers: in.of.helpers, Memory: in.buffers.Sibling()}
+	defer ahead.Close()
 	found := func(stored row.Row, startMs, timeMs int64) error {
 		pseudo := [...]int64{timeField: timeMs, startField: startMs, endField: startMs + r.Source.WindowMs}
 		for i, field := range r.Fields {
@@ -134,7 +137,7 @@ func (in *inputs) pull(ctx context.Context, store Store, g *plan.Graph, r batch.
 		emitted = true
 		return emit(values)
 	}
-	read := func() error { return store.Read(ctx, stores{in.session, pages}, r.Keys, fromMs, toMs, found) }
+	read := func() error { return store.Read(ctx, stores{in.session, pages, ahead}, r.Keys, fromMs, toMs, found) }
 	if store.Computes() { // the expressions of the table's query do not know ctx
 		err = g.Interruptible(expr.ForReader(ctx), read)
 	} else { // which saves a lookup the stack trace that Interruptible takes
@@ -170,8 +173,9 @@ func (s *session) complete(store Store, g *plan.Graph, fromMs int64) bool {
 
 // stores wraps the session's Querier with retries, for as long as the session may continue.
 type stores struct {
-	s    *session
-	page *querymemory.Lease // holds the last page
+	s     *session
+	page  *querymemory.Lease // holds the last page
+	ahead *scan.ReadAhead
 }
 
 func (q stores) QueryRow(ctx context.Context, g query.Get) (query.Got, error) {
@@ -179,17 +183,22 @@ func (q stores) QueryRow(ctx context.Context, g query.Get) (query.Got, error) {
 	return retryWhileMoving(q.s, func() (query.Got, error) { return q.s.Querier.QueryRow(ctx, g) })
 }
 
-func (q stores) QueryPage(ctx context.Context, scan query.Scan) (query.Page, error) {
-	scan.Wait = false
-	page, err := retryWhileMoving(q.s, func() (query.Page, error) { return q.s.Querier.QueryPage(ctx, scan) })
+func (q stores) QueryPage(ctx context.Context, request query.Scan) (query.Page, error) {
+	request.Wait = false
+	page, err := retryWhileMoving(q.s, func() (query.Page, error) {
+		if page, ok := q.ahead.Take(request); ok {
+			return page, nil
+		}
+		return q.s.Querier.QueryPage(ctx, request)
+	})
 	if err != nil {
 		return page, err
 	}
-	var bytes int64
-	for _, r := range page.Rows {
-		bytes += int64(query.RowOverhead + len(r.Key) + len(r.Value))
+	if err := q.page.Take(ctx, scan.PageBytes(page)-q.page.Held(), "the rows of a state store"); err != nil {
+		return page, q.s.end(err)
 	}
-	return page, q.s.end(q.page.Take(ctx, bytes-q.page.Held(), "the rows of a state store"))
+	q.ahead.Follow(ctx, request, page)
+	return page, nil
 }
 
 func retryWhileMoving[A any](s *session, ask func() (A, error)) (a A, err error) {

@@ -3,6 +3,8 @@
 //	a stream, a table's history: topic → cursor → decode
 //	a table's current rows:      topic → cursor → entries, in the table's index or else in memory → decode
 //
+// ReadAhead reads the next page of a state store with one of the helpers that decode streams.
+//
 // Invariants:
 //   - A Scanner reads only committed records, and every scan of a stream or table within one query ends at the same offsets.
 //   - The first scan of a table moves those offsets forward if its index is ahead, or compaction may have removed a row before them.
